@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -108,6 +110,22 @@ func TestRecordedBulkLoad(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 	c.quiet()
+}
+
+// A server that dies leaves any of its files half written. It begins them again.
+func TestBulkLoadAfterACrashWhileFetching(t *testing.T) {
+	root, folder := withFolder(t)
+	bulkloadtest.Unpack(t, root)
+	c := newCluster(t, 1, folder)
+	c.table(1, bulkloadtest.Partitions, nil)
+	l := newLoading(t, c.meta, 1, bulkloadtest.Partitions, bulkloadtest.Folder)
+	for part, name := range []string{"files.json.tmp", "files.json", "1.sst.part", "1.sst"} {
+		dir := filepath.Join(c.dir, "loading", fmt.Sprintf("1.%d", part), fmt.Sprint(l.order.Load))
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, name), []byte(`[{"na`), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.everywhere(proto.LoadFetch, proto.LoadReady)
 }
 
 // Files that are damaged, missing or of another kind are refused, for the reason that Apache

@@ -115,7 +115,8 @@ func TestBulkLoadThroughKills(t *testing.T) {
 	began := time.Now()
 	for s := status(); s != proto.BulkLoadSucceed; s = status() {
 		if s == proto.BulkLoadFailed || s == proto.BulkLoadCanceled || time.Since(began) > 10*patience {
-			t.Fatalf("the load is %v after %v", s, time.Since(began))
+			jobs, err := a.Jobs(t.Context())
+			t.Fatalf("the load is %v after %v; jobs: %+v, %v", s, time.Since(began), jobs, err)
 		}
 		if s == proto.BulkLoadIngesting && ctx == nil {
 			ctx, end = context.WithCancel(t.Context())

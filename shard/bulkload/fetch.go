@@ -104,16 +104,8 @@ func (m *member) bring(ctx context.Context, at datadir.Replica, dir string) ([]f
 }
 
 func readList(files disk.FS, dir string) (list []format.File, err error) {
-	f, err := files.Open(filepath.Join(dir, listFile))
-	if err != nil {
-		return nil, err
-	}
-	size, err := f.Size()
-	text := make([]byte, size)
+	text, err := disk.ReadFile(files, filepath.Join(dir, listFile))
 	if err == nil {
-		_, err = f.ReadAt(text, 0)
-	}
-	if err = errors.Join(err, f.Close()); err == nil || errors.Is(err, io.EOF) {
 		err = json.Unmarshal(text, &list)
 	}
 	return list, err
@@ -125,19 +117,7 @@ func writeList(files disk.FS, dir string, list []format.File) error {
 	if err != nil {
 		return err
 	}
-	name := filepath.Join(dir, listFile)
-	to, err := files.Create(name + ".tmp")
-	if err != nil {
-		return err
-	}
-	_, err = to.WriteAt(text, 0)
-	if err == nil {
-		err = to.Sync()
-	}
-	if err = errors.Join(err, to.Close()); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(name+".tmp", name), disk.OS().SyncDir(dir))
+	return disk.WriteFile(files, filepath.Join(dir, listFile), text)
 }
 
 // remove deletes the files for a replica, on whatever disk they are.
