@@ -185,6 +185,8 @@ type Effects struct {
 
 	// StateChanged: role, ballot or members changed; meta wants a report, clients may have to be told.
 	StateChanged bool
+	// LearnersChanged: meta wants a report, for it proposes no other node while one learns.
+	LearnersChanged bool
 }
 
 // Reset empties e and keeps its memory.
@@ -202,8 +204,8 @@ func (e *Effects) Reset() {
 
 // None tells whether e is empty.
 func (e *Effects) None() bool {
-	return e.Persist == 0 && !e.StateChanged && len(e.Append)+len(e.Commit)+len(e.Rejects)+len(e.Sends)+len(e.Asks)+len(e.ReadLog)+
-		len(e.SendCheckpoint)+len(e.Install)+len(e.Release) == 0
+	return e.Persist == 0 && !e.StateChanged && !e.LearnersChanged && len(e.Append)+len(e.Commit)+len(e.Rejects)+len(e.Sends)+len(e.Asks)+
+		len(e.ReadLog)+len(e.SendCheckpoint)+len(e.Install)+len(e.Release) == 0
 }
 
 // LeaseView is what a replica asks of its node's lease keeper; Leases implements it. now is a fresh reading of the clock.

@@ -143,7 +143,16 @@ func (r *Replica) logRead(node proto.NodeID, ms []Mutation, failed bool, out *Ef
 	p.sentAt = r.now
 }
 
+// maxCheckpoints is how many are made for a learner. One that needs more cannot fetch or install
+// them, and meta, which waits for it as long as it learns, may know a node that can.
+const maxCheckpoints = 5
+
 func (r *Replica) ship(p *peer, out *Effects) {
+	if p.checkpoints == maxCheckpoints {
+		r.forget(p, out)
+		return
+	}
+	p.checkpoints++
 	p.phase = shipping
 	out.SendCheckpoint = append(out.SendCheckpoint, SendCheckpoint{Learner: p.node})
 }

@@ -16,6 +16,7 @@ type peer struct {
 	drop            bool  // to be removed, whatever its beacons say
 	phase           phase // of a learner
 	elsewhere       bool  // it was sent a checkpoint in place of what others had given it
+	checkpoints     uint8 // that were made for a learner
 	proved          bool  // a learner has acknowledged something since it asked; its question alone may be of what a restart forgets
 
 	confirmed uint64 // lease term in which it confirmed this primary

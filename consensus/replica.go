@@ -154,6 +154,7 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 	if r.born < 0 {
 		r.born = r.now
 	}
+	learners := r.learners
 	switch ev.Kind {
 	case EventPropose:
 		r.propose(ev, out)
@@ -195,6 +196,9 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 	}
 	if r.ask.due {
 		r.drive(out)
+	}
+	if r.learners != learners {
+		out.LearnersChanged = true
 	}
 	r.check()
 }
@@ -355,6 +359,15 @@ func (r *Replica) State() State {
 		}
 	}
 	return s
+}
+
+// Report is what meta is told of the replica, as far as the protocol knows it.
+func (r *Replica) Report() proto.ReplicaReport {
+	s := r.State()
+	return proto.ReplicaReport{
+		GPID: r.gpid, Ballot: s.Config.Ballot, Role: int32(r.Role()), Prepared: s.Prepared, Committed: s.Committed, Durable: s.Durable,
+		Learners: s.Learners,
+	}
 }
 
 // GPID is the partition.

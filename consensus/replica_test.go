@@ -3,6 +3,7 @@ package consensus
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"pegasus/netcore/proto"
@@ -191,5 +192,43 @@ func TestLearnerWithoutLeases(t *testing.T) {
 	}
 	if n := invited(); n != inviteTries || c.nodes[0].peer(late) != nil {
 		t.Errorf("%d invitations, want %d; still there: %v", n, inviteTries, c.nodes[0].peer(late) != nil)
+	}
+}
+
+// Meta proposes no other node while one learns, so it has to hear of every learner that comes or
+// goes, whatever the reason.
+func TestLearnersAreReported(t *testing.T) {
+	learner := trioNode(7)
+	ask := Event{Kind: EventMessage, Node: learner, Message: &proto.ReplMessage{Type: proto.ReplLearnRequest, Ballot: 1, Decree: 99}}
+	for name, events := range map[string][]Event{
+		"lost":    {{Kind: EventTick, Now: 10 * int64(DefaultTiming().Grace)}},
+		"removed": {{Kind: EventRemove, Node: learner}},
+		"absent":  {{Kind: EventMessage, Node: learner, Message: &proto.ReplMessage{Type: proto.ReplAbsent, Ballot: 1}}},
+		"installs nothing": append(
+			slices.Repeat([]Event{ask, {Kind: EventCheckpointSent, Node: learner}}, maxCheckpoints), ask),
+	} {
+		c := newTrio(t, 1)
+		c.leases[0].Watch([]proto.NodeID{trioNode(0), trioNode(1), trioNode(2), learner}, 0)
+		r := c.nodes[0]
+		var told []proto.NodeID
+		step := func(ev Event) {
+			var out Effects
+			if ev.Message != nil {
+				ev.Message.GPID = r.GPID()
+			}
+			if r.Step(&ev, &out); out.LearnersChanged || out.StateChanged {
+				told = r.Report().Learners
+			}
+		}
+		step(Event{Kind: EventAddLearner, Node: learner})
+		for _, ev := range events {
+			if !slices.Equal(told, []proto.NodeID{learner}) {
+				t.Errorf("%s: while it learns meta knows of %v", name, told)
+			}
+			step(ev)
+		}
+		if len(told) > 0 {
+			t.Errorf("%s: in the end meta knows of %v", name, told)
+		}
 	}
 }

@@ -211,15 +211,11 @@ func (p *partition) note(w pendingWork) {
 
 // report describes the replica to meta.
 func (p *partition) report() proto.ReplicaReport {
-	r := proto.ReplicaReport{GPID: p.gpid, DiskTag: p.dir.Tag, Failure: p.life.Reason()}
+	r := proto.ReplicaReport{GPID: p.gpid}
 	if p.replica != nil {
-		r.Ballot, r.Role = p.replica.Ballot(), int32(p.replica.Role())
-		r.Prepared, r.Committed = p.replica.Prepared(), p.replica.Committed()
+		r = p.replica.Report()
 	}
-	r.Durable, r.Partitions = p.flushed, max(p.partitions(), 0)
-	if p.replica != nil {
-		r.Learners = p.replica.State().Learners
-	}
+	r.DiskTag, r.Failure, r.Durable, r.Partitions = p.dir.Tag, p.life.Reason(), p.flushed, max(p.partitions(), 0)
 	return r
 }
 

@@ -113,6 +113,8 @@ func (p *partition) sendEffects(e *consensus.Effects) {
 	}
 	if e.StateChanged {
 		p.roleChanged()
+	} else if e.LearnersChanged {
+		p.shard.node.reportChanged(p)
 	}
 }
 

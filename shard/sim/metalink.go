@@ -377,10 +377,7 @@ func (l *metaLink) report(r *replica) {
 }
 
 func (r *replica) report() proto.ReplicaReport {
-	st := r.machine.State()
-	rep := proto.ReplicaReport{
-		GPID: gpid(r.part), Ballot: st.Config.Ballot, Role: int32(st.Role), Prepared: st.Prepared, Committed: st.Committed, Durable: st.Durable,
-	}
+	rep := r.machine.Report()
 	rep.Failure = r.life.Reason()
 	return rep
 }

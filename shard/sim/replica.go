@@ -263,10 +263,10 @@ func (r *replica) step(ev *consensus.Event) {
 			int64(after.Role), int64(after.Config.Ballot), int64(after.Committed), int64(after.Prepared))
 		s.serving.role(r, after.Role, after.Config.Ballot)
 	}
-	if e.StateChanged {
-		if n.guest != nil {
-			n.guest.Changed(Replica{r})
-		}
+	if e.StateChanged && n.guest != nil {
+		n.guest.Changed(Replica{r})
+	}
+	if e.StateChanged || e.LearnersChanged {
 		n.link.report(r)
 	}
 }
