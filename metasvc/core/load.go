@@ -57,6 +57,11 @@ func (r *memberLoad) rests() bool {
 	return false
 }
 
+// lacksFiles tells whether it has tried to fetch them in vain.
+func (r *memberLoad) lacksFiles() bool {
+	return r.state.Step == proto.LoadWaiting && r.state.Err != proto.ErrOK && r.state.Records == 0
+}
+
 // loadWriter is the member that writes the records of a partition, or has done so.
 type loadWriter struct {
 	node proto.NodeID
@@ -245,11 +250,21 @@ func (c *Core) writeRecords(now Now, j *state.Job, out *Effects) (st stepState) 
 }
 
 // chooseWriter finds the member that writes the records of a partition: the one that is at it, the
-// primary, or another one, but none that has failed. Where nobody can it is the primary.
+// primary, or another one, but none that has failed, nor one that cannot get the files while
+// another has them. Where nobody can it is the primary.
 func (c *Core) chooseWriter(run *loadRun, p *state.Partition, part int32, now proto.NodeID) (best proto.NodeID) {
 	fit := func(n proto.NodeID) bool {
 		m, r := c.byID[n], run.members[loadMember{part, n}]
 		return m != nil && m.usable() && (r == nil || r.failure == nil)
+	}
+	var ready proto.NodeID
+	membersOf(p, func(n proto.NodeID) {
+		if r := run.members[loadMember{part, n}]; ready.IsZero() && fit(n) && r != nil && r.state.Step == proto.LoadReady {
+			ready = n
+		}
+	})
+	if r := run.members[loadMember{part, now}]; r != nil && r.lacksFiles() && !ready.IsZero() {
+		return ready
 	}
 	if p.IsMember(now) && fit(now) {
 		return now

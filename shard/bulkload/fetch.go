@@ -44,6 +44,15 @@ func (m *member) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if kept, err := readList(m.server.o.Dirs.Files(), dir); err == nil {
+		if m.found, err = m.look(ctx, dir, kept); err == nil || ctx.Err() != nil {
+			return err
+		}
+		// Half removed, or spoiled by this disk: only new ones tell whether the load is bad.
+		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
+			return err
+		}
+	}
 	files, err := m.bring(ctx, at, dir)
 	if err != nil {
 		return err
@@ -70,9 +79,6 @@ func (m *member) staging(at datadir.Replica) (string, error) {
 // bring has all files lie in dir, and returns what they are.
 func (m *member) bring(ctx context.Context, at datadir.Replica, dir string) ([]format.File, error) {
 	s, files := m.server, m.server.o.Dirs.Files()
-	if list, err := readList(files, dir); err == nil {
-		return list, nil
-	}
 	store, err := s.o.Provider(m.order.Provider)
 	if err != nil {
 		return nil, errors.Join(errProvider, err)
@@ -81,7 +87,8 @@ func (m *member) bring(ctx context.Context, at datadir.Replica, dir string) ([]f
 	if err != nil {
 		return nil, err
 	}
-	if err := s.room.claim(m.order.GPID, at.Tag, p.Total); err != nil {
+	if err := s.room.claim(m.order.GPID, at.Tag, timesItsSize*p.Total-bytesIn(dir)); err != nil {
+		s.makeRoom(m.order.Load) // for the next try
 		return nil, err
 	}
 	s.mu.Lock()
@@ -100,7 +107,19 @@ func (m *member) bring(ctx context.Context, at datadir.Replica, dir string) ([]f
 	if err != nil {
 		return nil, err
 	}
+	s.room.took(m.order.GPID, (timesItsSize-1)*p.Total)
 	return p.Files, writeList(files, dir, p.Files)
+}
+
+// bytesIn is what earlier tries have brought, as far as that can be told.
+func bytesIn(dir string) (sum int64) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			sum += info.Size()
+		}
+	}
+	return sum
 }
 
 func readList(files disk.FS, dir string) (list []format.File, err error) {
@@ -148,8 +167,8 @@ type claim struct {
 // beside that for a while.
 const timesItsSize = 3
 
-// claim finds out whether a disk has room for files of so many bytes and all that becomes of them.
-func (r *room) claim(g proto.GPID, tag string, size int64) error {
+// claim finds out whether a disk has room for so many more bytes.
+func (r *room) claim(g proto.GPID, tag string, need int64) error {
 	d := r.dirs.ByTag(tag)
 	if d == nil {
 		return fmt.Errorf("%w: no data directory %q", fs.ErrNotExist, tag)
@@ -162,12 +181,20 @@ func (r *room) claim(g proto.GPID, tag string, size int64) error {
 			free -= c.bytes
 		}
 	}
-	need := timesItsSize * size
 	if free < need {
-		return fmt.Errorf("%w: disk %s has %d MiB for the bulk load, which needs %d", syscall.ENOSPC, d.Name(), max(free, 0)>>20, need>>20)
+		return fmt.Errorf("%w: disk %s has %d MiB for the bulk load, which needs %d", syscall.ENOSPC, d.Name(), max(free, 0)>>20, (need+1<<20-1)>>20)
 	}
 	r.taken[g] = claim{tag, need}
 	return nil
+}
+
+// took lessens a claim to what is left of it: the disk itself counts the rest now.
+func (r *room) took(g proto.GPID, left int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c, ok := r.taken[g]; ok {
+		r.taken[g] = claim{c.tag, left}
+	}
 }
 
 func (r *room) giveUp(g proto.GPID) {

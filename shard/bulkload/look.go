@@ -31,7 +31,7 @@ type source struct {
 // readBytes is how much of a file is read at a time.
 const readBytes = 128 << 10
 
-// look reads all files to their end.
+// look reads all files to their end. It returns nil unless it has: what is found gets written.
 func (m *member) look(ctx context.Context, dir string, files []format.File) (*found, error) {
 	f := &found{sources: make([]source, len(files))}
 	for i := range files {
@@ -49,8 +49,11 @@ func (m *member) look(ctx context.Context, dir string, files []format.File) (*fo
 		own.Add(l.own)
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	f.records, f.own = records.Load(), own.Load()
-	return f, err
+	return f, nil
 }
 
 // looker judges the records of a file.

@@ -84,7 +84,11 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		return proto.LoadHeld, nil
 	case proto.LoadForget:
 		m.found = nil
-		return proto.LoadGone, m.server.remove(m.order.GPID)
+		// No load begins before this one is gone, so a failed disk must not hold it.
+		if err := m.server.remove(m.order.GPID); err != nil {
+			m.server.o.Logger.Warn("files of a bulk load not removed", zap.Stringer("gpid", m.order.GPID), zap.Error(err))
+		}
+		return proto.LoadGone, nil
 	}
 	if m.found == nil {
 		if err := m.fetch(ctx); err != nil {

@@ -3,6 +3,7 @@ package bulkload
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -58,6 +59,21 @@ func (s *Server) sweepOne(dir string, g proto.GPID, now time.Time) {
 	if err != nil || now.Sub(info.ModTime()) < keepStaging {
 		return
 	}
+	s.discard(dir, g)
+}
+
+// makeRoom removes the files of other loads that nobody asks for, such as those of a table that was
+// dropped, before their hour is over.
+func (s *Server) makeRoom(load int64) {
+	s.staged(func(dir string, g proto.GPID) {
+		if _, err := os.Stat(filepath.Join(dir, strconv.FormatInt(load, 10))); err != nil {
+			s.discard(dir, g)
+		}
+	})
+}
+
+// discard removes the files for a replica unless a member has them.
+func (s *Server) discard(dir string, g proto.GPID) {
 	s.mu.Lock() // so that nobody begins with them meanwhile
 	defer s.mu.Unlock()
 	if s.members[g] != nil {

@@ -1,0 +1,117 @@
+package shard
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"pegasus/netcore/backup"
+	"pegasus/netcore/bulkload"
+	"pegasus/netcore/bulkload/bulkloadtest"
+	"pegasus/netcore/objstore"
+	"pegasus/netcore/proto"
+)
+
+// What an attempt at a bulk load leaves behind, in memory or on the disk, neither misleads nor
+// hinders the next one.
+
+var firstLoaded = proto.GPID{App: 1}
+
+// loadingAlone is a server with a table of one partition, and the provider with its files.
+func loadingAlone(t *testing.T) (*loading, *cluster, objstore.Store) {
+	root, folder := withFolder(t)
+	bulkloadtest.Unpack(t, root)
+	store, err := objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: root})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newCluster(t, 1, folder)
+	c.table(1, 1, nil)
+	return newLoading(t, c.meta, 1, 1, bulkloadtest.Folder), c, store
+}
+
+// leave puts a file among those of bulk loads.
+func leave(t *testing.T, c *cluster, name, content string) string {
+	t.Helper()
+	name = filepath.Join(c.dir, "loading", name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+// Files that were not read to their end, because of a pause or of a fault, do not count as read.
+func TestBulkLoadLooksAgain(t *testing.T) {
+	l, c, store := loadingAlone(t)
+	info, err := store.Write(t.Context(), bulkload.FileName(bulkloadtest.Folder, 0, "1.sst"), bytes.NewReader(make([]byte, 99)), 99)
+	if err == nil {
+		err = bulkload.WritePartition(t.Context(), store, bulkloadtest.Folder, 0, []backup.File{{Name: "1.sst", Size: 99, MD5: info.MD5}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if s := l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadFailed); s.Err != proto.ErrIngestionFailed {
+			t.Errorf("%v: %s", s.Err, s.Reason)
+		}
+		l.everywhere(proto.LoadHold, proto.LoadHeld)
+	}
+}
+
+// A server that has noted all files as there may have lost or spoiled some since.
+func TestBulkLoadFetchesAgain(t *testing.T) {
+	l, c, _ := loadingAlone(t)
+	for _, spoiled := range []string{"", "no table file"} {
+		l.order.Load++
+		dir := fmt.Sprintf("1.0/%d/", l.order.Load)
+		leave(t, c, dir+"files.json", `[{"name":"1.sst","size":1780}]`)
+		if spoiled != "" {
+			leave(t, c, dir+"1.sst", spoiled)
+		}
+		if s := l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadReady); s.Total != 1780+1229 {
+			t.Errorf("%d bytes are there", s.Total)
+		}
+	}
+}
+
+// A load without room says so and waits. It takes that of loads which were given up.
+func TestBulkLoadWithoutRoom(t *testing.T) {
+	l, c, store := loadingAlone(t)
+	list := func(f backup.File) {
+		if err := bulkload.WritePartition(t.Context(), store, bulkloadtest.Folder, 0, []backup.File{f}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	list(backup.File{Name: "1.sst", Size: 1 << 58})
+	dropped, own := leave(t, c, "9.0/7/1.sst", "x"), leave(t, c, fmt.Sprintf("1.1/%d/1.sst", l.order.Load), "x")
+	eventually(t, "the load to lack room", func() bool {
+		return l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadWaiting).Err == proto.ErrDiskInsufficient
+	})
+	if _, err := os.Stat(dropped); err == nil {
+		t.Error("the files of a load that was given up are kept")
+	}
+	if _, err := os.Stat(own); err != nil {
+		t.Errorf("files of the same load: %v", err)
+	}
+	list(backup.File{Name: "1.sst", Size: 1780})
+	l.everywhere(proto.LoadFetch, proto.LoadReady)
+}
+
+// A server waits for a replica that it does not have yet.
+func TestBulkLoadBeforeTheReplica(t *testing.T) {
+	_, c, _ := loadingAlone(t)
+	l, g := newLoading(t, c.meta, 2, 1, bulkloadtest.Folder), proto.GPID{App: 2}
+	eventually(t, "the load to wait", func() bool { return l.until(g, c.node.ID(), proto.LoadFetch, proto.LoadWaiting).Reason != "" })
+	c.table(2, 1, nil)
+	l.everywhere(proto.LoadFetch, proto.LoadReady)
+}
+
+// Files that cannot be removed do not keep the load from ending, and others from beginning.
+func TestBulkLoadEndsOnABadDisk(t *testing.T) {
+	l, c, _ := loadingAlone(t)
+	leave(t, c, "", "a file in place of the folder")
+	l.everywhere(proto.LoadForget, proto.LoadGone)
+}
