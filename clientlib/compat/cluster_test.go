@@ -37,13 +37,15 @@ const (
 	EnvReplicas = "PEGASUS_REPLICAS"
 )
 
+// localService is the provider that the recorder had.
+const localService = "[backup.provider.local_service]\ntype = \"local_service\"\nroot = \"../backups\"\n"
+
 func openCluster(t *testing.T) cluster {
 	if metas, replicas := os.Getenv(EnvMetas), os.Getenv(EnvReplicas); metas != "" && replicas != "" {
 		return running{strings.Split(metas, ","), strings.Split(replicas, ",")}
 	}
 	// One meta server, as the recorder had, and its settings as far as answers show them.
-	const backups = "[backup.provider.local_service]\ntype = \"local_service\"\nroot = \"../backups\"\n"
-	return onebox.Start(t, onebox.Options{Metas: 1, Replicas: 3, NoTables: true, ReplicaExtra: backups, MetaExtra: backups + `[cluster]
+	return onebox.Start(t, onebox.Options{Metas: 1, Replicas: 3, NoTables: true, ReplicaExtra: localService, MetaExtra: localService + `[cluster]
 live_percentage = 50
 add_secondary_max_count_for_one_node = 20
 `})

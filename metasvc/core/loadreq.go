@@ -42,7 +42,7 @@ func (c *Core) startLoad(_ Now, r *proto.StartBulkLoadRequest, w waiter, out *Ef
 	a := c.st.AppByName(r.AppName)
 	switch {
 	case c.st.AnyLoading():
-		fail(proto.ErrBusy, "meta server is busy now, please wait")
+		fail(proto.ErrBusy, proto.HintLoading)
 		return
 	case a == nil:
 		fail(proto.ErrAppNotExist, "app %s is not existed", r.AppName)
@@ -256,9 +256,13 @@ func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status p
 			ingested = proto.IngestionSucceed
 		}
 	case proto.BulkLoadPausing, proto.BulkLoadPaused:
-		paused = r.state.Step == proto.LoadHeld
+		if paused = r.state.Step == proto.LoadHeld; !paused {
+			s.DownloadStatus = new(proto.ErrCode)
+		}
 	default:
-		gone = r.state.Step == proto.LoadGone
+		if gone = r.state.Step == proto.LoadGone; !gone {
+			s.DownloadStatus = new(proto.ErrCode)
+		}
 	}
 	return s, true
 }

@@ -60,7 +60,7 @@ func (c *StartLoad) check(s *State) (Result, bool) {
 	a := s.App(c.AppID)
 	switch {
 	case !c.Others && s.AnyLoading():
-		return Result{Err: proto.ErrBusy, Hint: "meta server is busy now, please wait"}, true
+		return Result{Err: proto.ErrBusy, Hint: proto.HintLoading}, true
 	case a == nil:
 		return Result{Err: proto.ErrAppNotExist, Hint: fmt.Sprintf("app %d is not existed", c.AppID)}, true
 	case !a.Available():

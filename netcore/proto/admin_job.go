@@ -63,6 +63,9 @@ type StartBulkLoadRequest struct {
 	IngestBehind     bool   `thrift:"5"`
 }
 
+// HintLoading comes with ErrBusy while another bulk load is under way, as in Apache Pegasus.
+const HintLoading = "meta server is busy now, please wait"
+
 // StartBulkLoadResponse answers RPC_CM_START_BULK_LOAD.
 type StartBulkLoadResponse struct {
 	Err     ErrCode `thrift:"1"`

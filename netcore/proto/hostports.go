@@ -1,5 +1,7 @@
 package proto
 
+import "slices"
+
 // Answers that name servers by host_port. No released client of Apache Pegasus knows such a field,
 // and none can pass over it: it is announced as a struct but is none. A generic reader takes the
 // first byte of the host's length, a zero, for the end of that struct and goes on in the middle of
@@ -25,9 +27,10 @@ type hostPortAnswer interface {
 // zero host_port in the innermost one, and closes all but the outermost.
 func appendZeroHostPort(dst []byte, id int16, structs int) []byte {
 	dst = AppendField(dst[:len(dst)-structs], TStruct, id)
-	const length = 4 + 2 + 1 // of the host's length, the port, the kind
-	return append(dst, make([]byte, length+structs-1)...)
+	return append(dst, make([]byte, zeroHostPort+structs-1)...)
 }
+
+const zeroHostPort = 4 + 2 + 1 // bytes of the host's length, the port, the kind
 
 func (r *ListNodesResponse) appendOpen(dst []byte) []byte {
 	if len(r.Infos) == 0 {
@@ -73,10 +76,25 @@ func (r *DDDDiagnoseResponse) appendOpen(dst []byte) []byte {
 	return appendZeroHostPort(append(dst, TStop, TStop), hpPrimaryID, 3)
 }
 
-// Fields that hold a host_port: hp_node of NodeInfo, hp_primary of PartitionConfiguration.
+func (r *QueryBulkLoadResponse) appendOpen(dst []byte) []byte {
+	if !slices.ContainsFunc(r.HPBulkLoadStates, func(m map[HostPort]PartitionBulkLoadState) bool { return len(m) > 0 }) {
+		return nil
+	}
+	plain := *r
+	plain.HPBulkLoadStates = nil
+	dst = Marshal(dst, &plain)
+	// Here host_ports are keys: a list of one map, with a zero one and an empty state.
+	dst = AppendList(AppendField(dst[:len(dst)-1], TList, hpLoadStatesID), TMap, 1)
+	dst = AppendI32(append(dst, TStruct, TStruct), 1)
+	return append(dst, make([]byte, zeroHostPort+1)...)
+}
+
+// Fields that hold a host_port: hp_node of NodeInfo, hp_primary of PartitionConfiguration,
+// hp_bulk_load_states of QueryBulkLoadResponse.
 const (
-	hpNodeID    = 3
-	hpPrimaryID = 9
+	hpNodeID       = 3
+	hpPrimaryID    = 9
+	hpLoadStatesID = 9
 )
 
 func (p PartitionConfiguration) withoutHostPorts() PartitionConfiguration {

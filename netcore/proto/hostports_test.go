@@ -46,6 +46,11 @@ type (
 		Dropped []releasedDropped `thrift:"2"`
 		Reason  string            `thrift:"3"`
 	}
+	releasedLoad struct {
+		Err              ErrCode                                 `thrift:"1"`
+		PartitionsStatus []BulkLoadStatus                        `thrift:"4"`
+		BulkLoadStates   []map[RPCAddress]PartitionBulkLoadState `thrift:"6"`
+	}
 	releasedDiagnosis struct {
 		Err        ErrCode        `thrift:"1"`
 		Partitions []releasedDead `thrift:"2"`
@@ -72,7 +77,12 @@ func TestHostPortAnswers(t *testing.T) {
 			oldCfg := releasedQueryCfg{AppID: 3, PartitionCount: int32(n), IsStateful: true, Partitions: []releasedPartition{}}
 			oldNodes := releasedNodes{Infos: []releasedNode{}}
 			oldDead := releasedDiagnosis{Partitions: []releasedDead{}}
+			load := QueryBulkLoadResponse{PartitionsStatus: []BulkLoadStatus{}, BulkLoadStates: []map[RPCAddress]PartitionBulkLoadState{}}
 			for i := range n {
+				state := PartitionBulkLoadState{IsPaused: new(bool)}
+				load.PartitionsStatus = append(load.PartitionsStatus, BulkLoadPausing)
+				load.BulkLoadStates = append(load.BulkLoadStates, map[RPCAddress]PartitionBulkLoadState{addresses[i]: state})
+				load.HPBulkLoadStates = append(load.HPBulkLoadStates, map[HostPort]PartitionBulkLoadState{hosts[i]: state})
 				p, old := config(int32(i))
 				cfg.Partitions, oldCfg.Partitions = append(cfg.Partitions, p), append(oldCfg.Partitions, old)
 				nodes.Infos = append(nodes.Infos, NodeInfo{NodeAlive, addresses[i], hosts[i]})
@@ -80,7 +90,8 @@ func TestHostPortAnswers(t *testing.T) {
 				dead.Partitions = append(dead.Partitions, DDDPartitionInfo{p, []DDDNodeInfo{{addresses[i], 1, true, true, 2, 3, 4, hosts[i]}}, "why"})
 				oldDead.Partitions = append(oldDead.Partitions, releasedDead{old, []releasedDropped{{addresses[i], 1, true, true, 2, 3, 4}}, "why"})
 			}
-			for _, c := range []struct{ answer, released any }{{&cfg, &oldCfg}, {&nodes, &oldNodes}, {&dead, &oldDead}} {
+			oldLoad := releasedLoad{PartitionsStatus: load.PartitionsStatus, BulkLoadStates: load.BulkLoadStates}
+			for _, c := range []struct{ answer, released any }{{&cfg, &oldCfg}, {&nodes, &oldNodes}, {&dead, &oldDead}, {&load, &oldLoad}} {
 				b := AppendResult(nil, c.answer)
 				for _, want := range []any{c.answer, c.released} {
 					got := reflect.New(reflect.TypeOf(want).Elem()).Interface()
