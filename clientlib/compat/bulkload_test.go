@@ -181,6 +181,10 @@ func (r *loadReplay) follow(recorded []map[string]any) {
 				r.t.Fatalf("never recorded: %s\n%v", trait, got)
 			}
 		}
+		empty := func(members any) bool { return len(members.(map[string]any)) == 0 }
+		if got["is_bulk_loading"] == true && slices.ContainsFunc(got["bulk_load_states"].([]any), empty) {
+			r.t.Fatalf("admin-cli crashes on a partition without members: %v", got)
+		}
 		if want := recorded[0]; withoutReason(got, want)["hint_msg"] != want["hint_msg"] || got["app_name"] != want["app_name"] {
 			r.t.Fatalf("got  %v\nwant %v", got, want)
 		}

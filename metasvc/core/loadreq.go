@@ -216,11 +216,8 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResp
 		resp.PartitionsStatus = append(resp.PartitionsStatus, own)
 		byIP, byName := map[proto.RPCAddress]proto.PartitionBulkLoadState{}, map[proto.HostPort]proto.PartitionBulkLoadState{}
 		membersOf(&a.Partitions[i], func(id proto.NodeID) {
-			n, s, known := c.st.Node(id), proto.PartitionBulkLoadState{}, false
-			if a.Load != nil {
-				s, known = c.memberState(a, part, id, own)
-			}
-			if n != nil && known {
+			if n := c.st.Node(id); n != nil && a.Load != nil {
+				s := c.memberState(a, part, id, own)
 				byIP[n.IP], byName[n.Address] = s, s
 			}
 		})
@@ -229,17 +226,17 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResp
 	return resp
 }
 
-// memberState describes a member as Apache Pegasus does; known is false where nothing was heard of
-// it.
-func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status proto.BulkLoadStatus) (s proto.PartitionBulkLoadState, known bool) {
+// memberState describes a member as Apache Pegasus does. One that was not heard of yet has not
+// begun: admin-cli crashes on a partition without members.
+func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status proto.BulkLoadStatus) (s proto.PartitionBulkLoadState) {
 	progress, ingested, paused, gone := int32(0), proto.IngestionInvalid, false, a.Load.Left
 	s = proto.PartitionBulkLoadState{DownloadProgress: &progress, IngestStatus: &ingested, IsPaused: &paused, IsCleanedUp: &gone}
 	if a.Load.Left {
-		return s, true
+		return s
 	}
 	r := c.loadOf(a).members[loadMember{part, node}]
-	if r == nil || r.state.Step == 0 {
-		return s, false
+	if r == nil {
+		r = &memberLoad{}
 	}
 	switch status {
 	case proto.BulkLoadDownloading, proto.BulkLoadDownloaded:
@@ -264,5 +261,5 @@ func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status p
 			s.DownloadStatus = new(proto.ErrCode)
 		}
 	}
-	return s, true
+	return s
 }
