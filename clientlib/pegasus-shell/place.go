@@ -70,6 +70,9 @@ func (p provider) Read(ctx context.Context, name string) (io.ReadCloser, error) 
 	return r, known(err)
 }
 
+// Remove implements files.Remover.
+func (p provider) Remove(ctx context.Context, name string) error { return p.store.Remove(ctx, name) }
+
 // Write implements files.Place.
 func (p provider) Write(ctx context.Context, name string, from io.ReadSeeker, size int64) error {
 	_, err := p.store.Write(ctx, name, from, size)

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -16,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
-	"pegasus/clientlib/admin"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/transfer"
 	"pegasus/netcore/proto"
@@ -124,8 +121,8 @@ func (c *call) bulkFiles(m *transfer.Import, t *clientlib.Table, k *bulkFlags) e
 	}
 	if k.load {
 		k.to.AppName = t.Name()
-		if err := c.ask(func(ctx context.Context, a admin.Admin) error { return a.StartBulkLoad(ctx, &k.to) }); err != nil {
-			return err
+		if err := c.startBulkLoad(&k.to); err != nil {
+			return fmt.Errorf("the files are made, and `start_bulk_load` loads them: %w", err)
 		}
 		if err := c.followBulkLoad(t.Name()); err != nil {
 			return err
@@ -137,18 +134,14 @@ func (c *call) bulkFiles(m *transfer.Import, t *clientlib.Table, k *bulkFlags) e
 	return nil
 }
 
-// patienceAfterInterrupt is how long the tool may take to remove its temporary files.
-const patienceAfterInterrupt = 10 * time.Second
-
 // sortBulk sends all records to pegasus-replica, which has RocksDB and makes the files, see
 // offline.go.
 func (c *call) sortBulk(m *transfer.Import, args []string) (r transfer.Result, made bulkMade, err error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	var said strings.Builder
-	cmd := exec.CommandContext(ctx, c.opt.Replica, args...)
-	cmd.Stderr, cmd.WaitDelay = &said, patienceAfterInterrupt
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd := c.replicaCommand(ctx, args)
+	cmd.Stderr = &said
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return r, made, err

@@ -3,12 +3,15 @@ package shell
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/shell/report"
 	"pegasus/netcore/proto"
@@ -50,7 +53,7 @@ func (s *Shell) startBulkLoadCommand() *cobra.Command {
 		if r.FileProviderType == "" {
 			return usagef("--file_provider_type: want the provider that has the files")
 		}
-		if err := c.ask(func(ctx context.Context, a admin.Admin) error { return a.StartBulkLoad(ctx, &r) }); err != nil {
+		if err := c.startBulkLoad(&r); err != nil {
 			return err
 		}
 		if wait {
@@ -64,6 +67,40 @@ func (s *Shell) startBulkLoadCommand() *cobra.Command {
 	f.BoolVarP(&r.IngestBehind, "ingest_behind", "i", false, "keep every record that is there; the table needs the env rocksdb.allow_ingest_behind")
 	f.BoolVarP(&wait, "wait", "w", false, "wait until the records are there")
 	return cmd
+}
+
+// A load that has ended holds off the next one for some seconds, while servers remove its files.
+const (
+	endedLoadPatience = 30 * time.Second
+	endedLoadLook     = 200 * time.Millisecond
+)
+
+// startBulkLoad begins a load, also right behind another one.
+func (c *call) startBulkLoad(r *proto.StartBulkLoadRequest) error {
+	for began := time.Now(); ; {
+		ending := false
+		err := c.ask(func(ctx context.Context, a admin.Admin) error {
+			err := a.StartBulkLoad(ctx, r)
+			var refused *clientlib.ServerError
+			if !errors.As(err, &refused) || refused.Code != proto.ErrBusy || refused.Hint != proto.HintLoading {
+				return err
+			}
+			jobs, unknown := a.Jobs(ctx)
+			if at := slices.IndexFunc(jobs, func(j admin.Job) bool { return j.Kind == "bulk_load" && !j.IsEnded() }); at >= 0 {
+				return fmt.Errorf("one table is loaded at a time, and job %d is at table %s: %w", jobs[at].ID, jobs[at].Table, err)
+			}
+			ending = unknown == nil
+			return err
+		})
+		if !ending || time.Since(began) > endedLoadPatience {
+			return err
+		}
+		select {
+		case <-time.After(endedLoadLook):
+		case <-c.ctx.Done():
+			return errInterrupted
+		}
+	}
 }
 
 // loadPlace adds the options that say where the files of a bulk load lie.

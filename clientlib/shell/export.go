@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,7 +89,7 @@ func (s *Shell) exportCommand() *cobra.Command {
 	f.StringVar(&k.backup, "backup", "", "folder of a backup, root/backup_id, in place of the table: no cluster is needed")
 	f.StringVar(&k.config, "config", "", "configuration file of a server that has the provider of the backup; by default that of `providers` in the configuration")
 	f.StringVar(&k.provider, "provider", "", "provider in that file; by default the backup is a directory on this machine")
-	f.BoolVar(&k.overwrite, "overwrite", false, "replace the file if it exists")
+	f.BoolVar(&k.overwrite, "overwrite", false, "replace the file if it exists, or an export in the folder")
 	f.IntVar(&k.rate, "rate", 0, "records per second, 0 for no limit")
 	w.add(cmd)
 	dashes(cmd)
@@ -153,10 +154,14 @@ func (c *call) mayWrite(x *transfer.Export, name string, k *exportFlags) error {
 			return nil // what is there was exported before the interruption
 		}
 		list, err := x.Place.List(c.ctx, x.Name)
-		if err == nil && len(list) > 0 {
-			err = usagef("the folder %s is not empty, and an import would read everything in it", name)
+		switch {
+		case err != nil || len(list) == 0:
+			return err
+		case slices.ContainsFunc(list, func(e files.Entry) bool { return !transfer.Exported(e) }):
+			return usagef("the folder %s is not empty, and an import would read everything in it", name)
+		case !k.overwrite:
+			return usagef("the folder %s is not empty: say --overwrite to replace the export that is there, whole or interrupted", name)
 		}
-		return err
 	}
 	return nil
 }

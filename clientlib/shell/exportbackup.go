@@ -119,6 +119,7 @@ func (c *call) readBackup(ctx context.Context, args []string, take func(*tabular
 		}
 	}()
 	cancel()
+	_ = r.Close() // nobody takes what the tool still prints
 	if failed := <-ended; err == nil || errors.Is(err, failed) {
 		return failed
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 
 	"pegasus/clientlib/shell/report"
 	"pegasus/clientlib/tabular"
+	"pegasus/clientlib/tabular/files"
 	"pegasus/clientlib/transfer"
 )
 
@@ -77,6 +80,11 @@ func (c *call) importOf(k *importFlags, args []string) (*transfer.Import, error)
 	if k.maxRejects < 0 || k.rate < 0 {
 		return nil, usagef("--max_rejects %d, --rate %d: want 0 or more", k.maxRejects, k.rate)
 	}
+	for _, own := range []string{k.rejects, k.resume} { // now, and not after hours of reading
+		if info, err := os.Stat(filepath.Dir(own)); own != "" && (err != nil || !info.IsDir()) {
+			return nil, usagef("%s: there is no folder %s", own, filepath.Dir(own))
+		}
+	}
 	o, err := k.options(c)
 	if err != nil {
 		return nil, err
@@ -85,16 +93,36 @@ func (c *call) importOf(k *importFlags, args []string) (*transfer.Import, error)
 	if err != nil {
 		return nil, err
 	}
-	for _, in := range inputs {
-		if in.Title == k.rejects || in.Title == k.resume {
-			return nil, usagef("%s is a file to be imported, and would be overwritten", in.Title)
-		}
+	if inputs, err = k.withoutOwn(inputs, args); err != nil {
+		return nil, err
 	}
 	return &transfer.Import{
 		Inputs: inputs, Files: o, Unchecked: k.noCheck, Rejects: k.rejects, MaxRejects: k.maxRejects, Resume: k.resume,
 		Settings: c.settled(), NoOverwrite: k.noOverwrite, Rate: k.rate,
 		Note: func(text string) { fmt.Fprintln(c.opt.Err, "note:", text) },
 	}, nil
+}
+
+// withoutOwn keeps the files that the import writes apart from those that it reads. When it goes
+// on, it may find its own in a folder.
+func (k *importFlags) withoutOwn(inputs []files.Input, args []string) (rest []files.Input, err error) {
+	_, err = os.Stat(k.resume)
+	resumed := err == nil
+	for _, in := range inputs {
+		switch {
+		case !sameFile(in.Title, k.rejects) && !sameFile(in.Title, k.resume):
+			rest = append(rest, in)
+		case !resumed || slices.Contains(args, in.Title):
+			return nil, usagef("%s is a file to be imported, and would be overwritten", in.Title)
+		}
+	}
+	return rest, nil
+}
+
+func sameFile(a, b string) bool {
+	one, err := os.Stat(a)
+	other, err2 := os.Stat(b)
+	return err == nil && err2 == nil && os.SameFile(one, other)
 }
 
 // settled are the options that must be the same when a transfer goes on.

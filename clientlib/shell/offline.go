@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
@@ -99,10 +100,20 @@ var errNoReplica = errors.New("the offline tools are part of pegasus-replica, wh
 // replica runs a tool of pegasus-replica. Its exit codes are those of the shell.
 func (c *call) replica(ctx context.Context, out io.Writer, args ...string) error {
 	var said strings.Builder
-	cmd := exec.CommandContext(ctx, c.opt.Replica, args...)
+	cmd := c.replicaCommand(ctx, args)
 	cmd.Stdout, cmd.Stderr = out, &said
-	cmd.WaitDelay = time.Second
 	return c.replicaError(ctx, cmd.Run(), said.String())
+}
+
+// patienceAfterInterrupt is how long a tool may take to remove its temporary files.
+const patienceAfterInterrupt = 10 * time.Second
+
+// replicaCommand is a tool that is interrupted when ctx ends, and killed only if that is no use.
+func (c *call) replicaCommand(ctx context.Context, args []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.opt.Replica, args...)
+	cmd.WaitDelay = patienceAfterInterrupt
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	return cmd
 }
 
 // replicaError is what a tool of pegasus-replica has ended with.

@@ -3,11 +3,8 @@ package transfer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path"
 	"strings"
 	"sync"
 	"time"
@@ -66,10 +63,15 @@ func (x *Export) Run(ctx context.Context) (rows int64, err error) {
 		x.limit = rate.NewLimiter(rate.Limit(x.Rate), max(x.Rate/20, 1))
 	}
 	x.place = exportPlace{Version: placeVersion, Settings: x.Settings}
-	if x.Resume != "" {
-		if err := x.resume(); err != nil {
-			return 0, err
-		}
+	goesOn, err := x.resume()
+	if err == nil && x.Folder {
+		err = x.claimFolder(ctx, goesOn)
+	}
+	if err == nil && !goesOn { // from here on the files that are there are ours
+		err = savePlace(x.Resume, &x.place)
+	}
+	if err != nil {
+		return 0, err
 	}
 	switch {
 	case x.Folder:
@@ -85,24 +87,24 @@ func (x *Export) Run(ctx context.Context) (rows int64, err error) {
 	return x.Progress.Rows.Load(), err
 }
 
-func (x *Export) resume() error {
-	if _, disk := x.Place.(files.Disk); !disk && !x.Folder || !x.Format.Pieces() && !x.Folder {
-		return tabular.Formf("--resume: this file cannot go on after an interruption; export into a folder (%s/)", strings.TrimSuffix(x.Name, "/"))
+// resume takes up the place of an export that was interrupted, if there is one.
+func (x *Export) resume() (goesOn bool, err error) {
+	if x.Resume == "" {
+		return false, nil
+	}
+	if _, disk := x.Place.(files.Disk); !x.Folder && (!disk || !x.Format.Pieces() || x.special()) {
+		return false, tabular.Formf("--resume: this file cannot go on after an interruption; export into a folder (%s/)", strings.TrimSuffix(x.Name, "/"))
 	}
 	var p exportPlace
-	found, err := loadPlace(x.Resume, &p)
-	if err != nil {
-		return err
-	}
-	if !found { // from here on the files that are there are ours
-		return savePlace(x.Resume, &x.place)
+	if found, err := loadPlace(x.Resume, &p); !found {
+		return false, err
 	}
 	if p.Version != placeVersion || p.Settings != x.Settings {
-		return other(x.Resume, "of other records, or with other options")
+		return false, other(x.Resume, "of other records, or with other options")
 	}
 	x.place = p
 	x.Progress.Rows.Store(p.Rows)
-	return nil
+	return true, nil
 }
 
 // whole writes a file that has its name only when it is whole.
@@ -117,6 +119,9 @@ func (x *Export) whole(ctx context.Context) (err error) {
 			return err
 		}
 		return x.send(ctx, f, x.Name)
+	}
+	if x.special() {
+		return x.through(ctx)
 	}
 	name := x.Name + files.Unfinished
 	flags := os.O_RDWR | os.O_CREATE
@@ -143,7 +148,26 @@ func (x *Export) whole(ctx context.Context) (err error) {
 		return err
 	}
 	x.sync = f.Sync
-	return x.file(ctx, f)
+	if err := errors.Join(x.file(ctx, f), f.Sync()); err != nil {
+		return err
+	}
+	return forgetPlace(x.Resume) // first: a place whose file has gone would hold up the next export
+}
+
+// special tells whether the name is that of a pipe or a device, which no file must replace.
+func (x *Export) special() bool {
+	info, err := os.Stat(x.Name)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+// through writes into what is special.
+func (x *Export) through(ctx context.Context) error {
+	f, err := os.OpenFile(x.Name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	x.To = f
+	return errors.Join(x.file(ctx, f), f.Close())
 }
 
 // send brings a file to its place.
@@ -229,7 +253,8 @@ func (x *Export) note(n int64) error {
 	x.place.Done++
 	x.place.Size += n
 	x.Progress.Bytes.Add(n)
-	if x.Resume == "" || time.Since(x.saved) < windowTime && x.place.Done < len(x.Parts) {
+	// The files of a folder count as soon as they are there, so their rows must.
+	if x.Resume == "" || !x.Folder && time.Since(x.saved) < windowTime && x.place.Done < len(x.Parts) {
 		return nil
 	}
 	x.saved = time.Now()
@@ -239,86 +264,4 @@ func (x *Export) note(n int64) error {
 		}
 	}
 	return savePlace(x.Resume, &x.place)
-}
-
-// folder writes a file for each part.
-func (x *Export) folder(ctx context.Context) error {
-	_, disk := x.Place.(files.Disk)
-	if disk {
-		if err := os.MkdirAll(x.Name, 0o755); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	work := make(chan *Part, len(x.Parts))
-	for i := range x.Parts {
-		work <- &x.Parts[i]
-	}
-	close(work)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for range min(max(x.Parallel, 1), len(x.Parts)) {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			for p := range work {
-				if ctx.Err() != nil {
-					return
-				}
-				name := path.Join(x.Name, fmt.Sprintf("part-%05d%s", p.Index, x.Format.Ending()))
-				rows, size, err := x.one(ctx, p, name, disk)
-				if err != nil {
-					cancel(err)
-					return
-				}
-				mu.Lock()
-				x.place.Rows += rows
-				err = x.note(size)
-				mu.Unlock()
-				if err != nil {
-					cancel(err)
-					return
-				}
-			}
-		}()
-	}
-	wg.Wait()
-	return context.Cause(ctx)
-}
-
-// one writes the file of a part, unless an earlier run has.
-func (x *Export) one(ctx context.Context, p *Part, name string, disk bool) (rows, size int64, err error) {
-	if x.Resume != "" {
-		if _, err := x.Place.Stat(ctx, name); err == nil {
-			return 0, 0, nil
-		} else if disk && !errors.Is(err, fs.ErrNotExist) {
-			return 0, 0, err
-		}
-	}
-	if !disk {
-		f, err := files.Scratch("")
-		if err != nil {
-			return 0, 0, err
-		}
-		defer f.Close()
-		if rows, err = x.read(ctx, p, f, &x.Format, true); err != nil {
-			return rows, 0, err
-		}
-		return rows, 0, x.send(ctx, f, name)
-	}
-	f, err := os.Create(name + files.Unfinished)
-	if err != nil {
-		return 0, 0, err
-	}
-	if rows, err = x.read(ctx, p, f, &x.Format, true); err == nil {
-		size, err = f.Seek(0, io.SeekEnd)
-	}
-	if x.Resume != "" && err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return rows, size, errors.Join(err, os.Remove(name+files.Unfinished))
-	}
-	return rows, size, os.Rename(name+files.Unfinished, name)
 }

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ func (x *Export) readOnce(ctx context.Context, part *Part, f *os.File, format *f
 		x.Progress.Rows.Add(1)
 		return sink.Write(r)
 	})
-	return rows, errors.Join(err, sink.Close())
+	return rows, cmp.Or(err, sink.Close()) // a sink that has failed says it once more
 }
 
 // stream joins pieces.

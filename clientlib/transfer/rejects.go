@@ -40,10 +40,10 @@ func openRejects(name string, size int64) (*rejects, error) {
 	n, err := io.ReadFull(f, begin)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
-	case n > 0 && string(begin) != rejectReason:
+	case !strings.HasPrefix(rejectReason, string(begin[:n])): // a full disk cuts it anywhere
 		err = tabular.Formf("--rejects: %s is there, and has something else than rejected rows", name)
 	default:
-		err = f.Truncate(size)
+		err = cutRejects(f, size)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -56,13 +56,25 @@ func openRejects(name string, size int64) (*rejects, error) {
 		if r.names, err = csv.NewReader(f).Read(); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
-		r.names = r.names[3:]
+		r.names = r.names[min(3, len(r.names)):]
 	}
 	if _, err := f.Seek(size, io.SeekStart); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	r.w = csv.NewWriter(f)
 	return r, nil
+}
+
+// cutRejects removes the rows behind a place, which will come again.
+func cutRejects(f *os.File, size int64) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if info.Size() < size {
+		return tabular.Formf("--rejects: %s lacks rows that it had when the import was interrupted: put it back, or delete the file of --resume to begin anew", f.Name())
+	}
+	return f.Truncate(size)
 }
 
 func (r *rejects) add(e *tabular.RowError, names []string) error {
@@ -94,15 +106,19 @@ func (r *rejects) add(e *tabular.RowError, names []string) error {
 	return r.w.Write(line)
 }
 
-// flush returns the size of the file.
-func (r *rejects) flush() (int64, error) {
+// flush returns the size of the file, which is on the disk if it is more than before.
+func (r *rejects) flush(before int64) (int64, error) {
 	if r == nil {
 		return 0, nil
 	}
 	if r.w.Flush(); r.w.Error() != nil {
 		return 0, r.w.Error()
 	}
-	return r.file.Seek(0, io.SeekCurrent)
+	size, err := r.file.Seek(0, io.SeekCurrent)
+	if err == nil && size > before {
+		err = r.file.Sync()
+	}
+	return size, err
 }
 
 func (r *rejects) close() error {

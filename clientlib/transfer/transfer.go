@@ -49,9 +49,12 @@ func savePlace(name string, from any) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
+	// Always the same name, so that what a killed process leaves does not pile up.
+	next := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+".next")
+	_ = os.Remove(next) // making it tells if it is still there
+	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return err
+		return fmt.Errorf("--resume %s: %w", name, err)
 	}
 	_, err = f.Write(append(text, '\n'))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {

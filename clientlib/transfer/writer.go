@@ -236,7 +236,7 @@ func (w *writer) flush(ctx context.Context) error {
 	if err = errors.Join(err, w.err); err != nil {
 		return err
 	}
-	if w.next.RejectsSize, err = w.rej.flush(); err != nil {
+	if w.next.RejectsSize, err = w.rej.flush(w.place.RejectsSize); err != nil {
 		return err
 	}
 	w.next.Written += w.alone.Written

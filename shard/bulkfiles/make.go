@@ -23,6 +23,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/backup"
 	"pegasus/netcore/bulkload"
+	"pegasus/netcore/disk"
 	"pegasus/netcore/objstore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/recordpipe"
@@ -72,6 +73,11 @@ func Make(ctx context.Context, o Options, from *recordpipe.Reader) (err error) {
 	case !o.Overwrite:
 		return fmt.Errorf("%s: %w", o.Folder, ErrThere)
 	}
+	dir, remove, err := disk.Scratch(o.Temp, "pegasus-bulk-files-")
+	if err != nil {
+		return fmt.Errorf("the folder for temporary files: %w", err)
+	}
+	defer func() { err = errors.Join(err, remove()) }()
 	count := int(o.Table.PartitionCount)
 	s, err := newSorter(o.Temp, o.Memory, o.Parallel, count)
 	if err != nil {
@@ -89,11 +95,6 @@ func Make(ctx context.Context, o Options, from *recordpipe.Reader) (err error) {
 	if err := bulkload.RemoveInfo(ctx, o.Store, o.Folder); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(o.Temp, "pegasus-bulk-files-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atATime)
 	for i := range count {

@@ -11,6 +11,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/backup"
+	"pegasus/netcore/disk"
 	"pegasus/netcore/objstore"
 )
 
@@ -33,7 +34,8 @@ func backupRecords(t *tool, args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx := context.Background()
+	ctx, stop := untilInterrupted()
+	defer stop()
 	b, err := backup.Find(ctx, store, at)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return toolError{exitNotFound, err}
@@ -87,11 +89,11 @@ func (t *tool) partitionRecords(ctx context.Context, store objstore.Store, table
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "pegasus-backup-*")
+	dir, remove, err := disk.Scratch("", "pegasus-backup-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, remove()) }()
 	for _, f := range p.Files {
 		to, err := os.Create(filepath.Join(dir, f.Name))
 		if err != nil {
@@ -119,6 +121,9 @@ func (t *tool) partitionRecords(ctx context.Context, store objstore.Store, table
 	now := uint32(time.Now().Unix() - engine.EpochOffset)
 	var rows engine.Rows
 	for more := true; more; {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if more, _, err = it.Next(&rows, engine.SliceLimit{MaxBytes: 1 << 20}); err != nil {
 			return err
 		}

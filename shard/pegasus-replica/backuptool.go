@@ -98,7 +98,10 @@ func placeOfBackup(name string) (backup.Place, error) {
 // it, and at is changed accordingly.
 func providerOf(config, name string, at *backup.Place) (objstore.Store, error) {
 	if config == "" {
-		root := at.Root
+		root, err := filepath.Abs(at.Root)
+		if err != nil {
+			return nil, err
+		}
 		if info, err := os.Stat(root); err != nil || !info.IsDir() {
 			return nil, toolError{exitNotFound, fmt.Errorf("there is no folder %s", root)}
 		}

@@ -27,6 +27,12 @@ const (
 	leastBulkMemory = 16 * conf.MiB
 )
 
+// untilInterrupted lets a tool remove its temporary files when it is told to end, and when the
+// shell that reads its output has died.
+func untilInterrupted() (context.Context, context.CancelFunc) {
+	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
+}
+
 // bulkFiles makes the files of a bulk load from records that pegasus-shell sends, see recordpipe,
 // and prints what each partition has got.
 func bulkFiles(t *tool, args []string) error {
@@ -90,7 +96,7 @@ func bulkFiles(t *tool, args []string) error {
 		defer one.Unlock()
 		return errors.Join(t.object(p, fmt.Sprintf("partition %d: %d records in %d files", p.Index, p.Records, p.Files)), t.out.Flush())
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := untilInterrupted()
 	defer stop()
 	err = bulkfiles.Make(ctx, o, recordpipe.NewReader(os.Stdin))
 	switch {

@@ -17,6 +17,9 @@ import (
 // Unfinished ends the names of files that are still being written.
 const Unfinished = ".part"
 
+// UnfinishedFolder is a file that lies in a folder until all of an export does.
+const UnfinishedFolder = "_UNFINISHED"
+
 // Entry is a file or a folder.
 type Entry struct {
 	Name   string // from the root of its place
@@ -33,6 +36,11 @@ type Place interface {
 	Read(ctx context.Context, name string) (io.ReadCloser, error)
 	// Write makes or replaces a file as a whole.
 	Write(ctx context.Context, name string, from io.ReadSeeker, size int64) error
+}
+
+// Remover is a Place whose files can be removed. One that is not there is no error.
+type Remover interface {
+	Remove(ctx context.Context, name string) error
 }
 
 // Disk are the files of this machine.
@@ -78,6 +86,14 @@ func (Disk) Write(_ context.Context, name string, from io.ReadSeeker, _ int64) e
 	return errors.Join(err, f.Close())
 }
 
+// Remove implements Remover.
+func (Disk) Remove(_ context.Context, name string) error {
+	if err := os.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // Input is a file to be read.
 type Input struct {
 	Entry
@@ -106,6 +122,14 @@ func (i *Input) Open(ctx context.Context, o *Options) (*Reader, error) {
 // Find returns a file, or all that lie in a folder and below it. What programs leave beside their
 // data is left out.
 func Find(ctx context.Context, p Place, name, title string) ([]Input, error) {
+	all, err := find(ctx, p, name, title)
+	if err == nil && len(all) == 0 {
+		err = tabular.Formf("%s: there are no files in this folder", title)
+	}
+	return all, err
+}
+
+func find(ctx context.Context, p Place, name, title string) ([]Input, error) {
 	e, err := p.Stat(ctx, name)
 	if err != nil {
 		return nil, err
@@ -124,17 +148,17 @@ func Find(ctx context.Context, p Place, name, title string) ([]Input, error) {
 	var all []Input
 	for _, e := range entries {
 		base := path.Base(filepath.ToSlash(e.Name))
+		if base == UnfinishedFolder {
+			return nil, tabular.Formf("%s: the export into this folder has not ended, and records are missing: complete it, or name its files one by one", title)
+		}
 		if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") || strings.HasSuffix(base, ".crc") || strings.HasSuffix(base, Unfinished) {
 			continue
 		}
-		more, err := Find(ctx, p, e.Name, strings.TrimRight(title, "/")+"/"+base)
+		more, err := find(ctx, p, e.Name, strings.TrimRight(title, "/")+"/"+base)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, more...)
-	}
-	if len(all) == 0 {
-		return nil, tabular.Formf("%s: there are no files in this folder", title)
 	}
 	return all, nil
 }

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"pegasus/clientlib/clienttest"
+	"pegasus/conf/onebox"
+)
+
+// What an import, an export or a bulk load leaves behind neither misleads nor hinders the next one.
+
+// inFolder runs commands in a folder, where $shell is the shell for $TABLE, and wants them to say
+// something.
+func (w *world) inFolder(t *testing.T, dir string) func(commands, says string) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(commands, says string) {
+		t.Helper()
+		out, err := w.try(t, "cd "+dir+"\nshell=\""+self+" -t $TABLE\"\n"+commands)
+		if err != nil || !strings.Contains(out, says) {
+			t.Fatalf("%s: %v; want it to say %q:\n%s", commands, err, says, out)
+		}
+	}
+}
+
+// besideFake is a folder with in.csv, of which one row is bad, and a table of four partitions.
+func besideFake(t *testing.T) (dir string, run func(commands, says string)) {
+	c := clienttest.New(t, 1, 1, 4)
+	w := fakeWorld(t, c)
+	w.env = append(w.env, "TABLE="+c.Table, "PATH="+os.Getenv("PATH"))
+	run = w.inFolder(t, w.tmp)
+	run(`{ echo hash_key,value,ttl; echo bad,v,soon; seq -f 'user%g,v,' 40; } >in.csv`, "")
+	return w.tmp, run
+}
+
+func TestExportIntoWhatIsThere(t *testing.T) {
+	dir, run := besideFake(t)
+	run("$shell import in.csv --rejects r.csv || [ $? = 5 ]", "40 records")
+
+	run("$shell export out/ --rate 1 & until ! kill -0 $! || [ -e out/part-00000.csv.part ]; do sleep 0.02; done; kill -9 $!; wait $! || true", "")
+	run("! $shell import out", "has not ended")
+	run("! $shell export out/", "--overwrite")
+	run("$shell export out/ --overwrite --format jsonl; ls out | xargs", "part-00000.jsonl part-00001.jsonl part-00002.jsonl part-00003.jsonl\n")
+	run("mkdir out/empty; $shell import out", "40 records")
+	run("! $shell export out/ --overwrite", "an import would read everything")
+	if n := len(recordsIn(t, filepath.Join(dir, "out"))); n != 40 {
+		t.Errorf("%d records are left", n)
+	}
+
+	run("mkfifo pipe.csv; wc -l <pipe.csv & $shell export pipe.csv --overwrite; wait; [ -p pipe.csv ]", "41\n")
+}
+
+func TestImportBesideItsOwnFiles(t *testing.T) {
+	dir, run := besideFake(t)
+	run("! $shell import in.csv --rejects ./in.csv", "would be overwritten")
+	run("! $shell import in.csv --rejects nowhere/r.csv", "there is no folder nowhere")
+	run("printf rej >r.csv; $shell import in.csv --rejects r.csv || [ $? = 5 ]", "1 rejected")
+
+	// Its own files lie in the folder that it reads.
+	const again = "$shell import data --rejects data/r.csv --resume data/place"
+	run("mkdir data; mv in.csv data; "+again+` --rate 4 &
+until ! kill -0 $! || grep -qs '"rejected":1' data/place; do sleep 0.02; done; kill -9 $!; wait $! || true`, "")
+	rejects := filepath.Join(dir, "data", "r.csv")
+	kept, err := os.ReadFile(rejects)
+	if err = errors.Join(err, os.Remove(rejects)); err != nil {
+		t.Fatal(err)
+	}
+	run("! "+again, "lacks rows")
+	if err := os.WriteFile(rejects, kept, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(again+" || [ $? = 5 ]", "40 records")
+}
+
+// On a cluster with TLS, logins and encrypted disks, one load follows another at once, and what
+// they have brought comes out of a backup.
+func TestLoadsOfASecuredCluster(t *testing.T) {
+	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Encrypted: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
+	w.env = append(w.env, "TABLE=t", "TMPDIR="+filepath.Join(w.cluster.Dir, "tmp"))
+	run := w.inFolder(t, w.cluster.Dir)
+	run(`mkdir -p tmp/pegasus-bulk-files-killed; touch tmp/pegasus-bulk-files-killed/.in-use
+for name in one two; do
+	{ echo hash_key,value; seq -f "$name%g,a value that is secret" 5000; } | $shell bulk_files - -p local -r $name --config replica1/replica.toml --load
+done
+! grep -rl "that is secret" replica1`, "")
+	run("pegasus-shell backup t local --wait; $shell export all.csv --backup backups/onebox/1*", "10000 records")
+	run(`$shell export slow.csv --backup backups/onebox/1* --rate 1 &
+until ! kill -0 $! || [ -n "$(find tmp -name '*.sst')" ]; do sleep 0.02; done; kill -9 $!`, "")
+	eventually(t, "the temporary files to go", func() bool {
+		left, err := os.ReadDir(filepath.Join(w.cluster.Dir, "tmp"))
+		return err == nil && len(left) == 0
+	})
+}

@@ -1,0 +1,53 @@
+package disk
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Scratch makes a folder for temporary files below parent, "" for the usual place, and returns what
+// removes it. It first removes those with the same prefix whose process was killed: they are large,
+// and take the room that this attempt needs.
+func Scratch(parent, prefix string) (dir string, remove func() error, err error) {
+	parent = cmp.Or(parent, os.TempDir())
+	entries, _ := os.ReadDir(parent) // making the folder tells what is wrong
+	for _, e := range entries {
+		if old := filepath.Join(parent, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), prefix) {
+			removeAbandoned(old)
+		}
+	}
+	if dir, err = os.MkdirTemp(parent, prefix); err != nil {
+		return "", nil, err
+	}
+	// The lock gets its name once it is held, so nobody finds it free while this process lives.
+	held, err := os.CreateTemp(dir, scratchLock)
+	if err != nil {
+		return "", nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	remove = func() error { return errors.Join(held.Close(), os.RemoveAll(dir)) }
+	if unix.Flock(int(held.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil { // some shares have no locks
+		if err := os.Rename(held.Name(), filepath.Join(dir, scratchLock)); err != nil {
+			return "", nil, errors.Join(err, remove())
+		}
+	}
+	return dir, remove, nil
+}
+
+const scratchLock = ".in-use"
+
+// removeAbandoned leaves alone what has no lock: Scratch has not made it.
+func removeAbandoned(dir string) {
+	f, err := os.OpenFile(filepath.Join(dir, scratchLock), os.O_RDWR|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		_ = os.RemoveAll(dir) // the next one tries again
+	}
+}
