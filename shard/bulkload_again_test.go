@@ -87,8 +87,9 @@ func TestBulkLoadWithoutRoom(t *testing.T) {
 	}
 	list(backup.File{Name: "1.sst", Size: 1 << 58})
 	dropped, own := leave(t, c, "9.0/7/1.sst", "x"), leave(t, c, fmt.Sprintf("1.1/%d/1.sst", l.order.Load), "x")
-	eventually(t, "the load to lack room", func() bool {
-		return l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadWaiting).Err == proto.ErrDiskInsufficient
+	l.until(firstLoaded, c.node.ID(), proto.LoadFetch, proto.LoadWaiting)
+	eventually(t, "the load to tell unasked that it lacks room", func() bool {
+		return get(c.meta, func() proto.ErrCode { return c.meta.loads[loadAt{firstLoaded, c.node.ID()}].Err }) == proto.ErrDiskInsufficient
 	})
 	if _, err := os.Stat(dropped); err == nil {
 		t.Error("the files of a load that was given up are kept")

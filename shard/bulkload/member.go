@@ -37,7 +37,7 @@ func (m *member) answer() proto.LoadState {
 	return state
 }
 
-// become changes the state, and tells the metas where a step has ended.
+// become changes the state, and tells the metas where a step has ended or is held up.
 func (m *member) become(step proto.LoadStep, err error) {
 	s := m.server
 	s.mu.Lock()
@@ -50,7 +50,7 @@ func (m *member) become(step proto.LoadStep, err error) {
 	}
 	state, current := m.answer(), s.members[m.order.GPID] == m
 	s.mu.Unlock()
-	if current && (step != proto.LoadWaiting && step != proto.LoadFetching && step != proto.LoadWriting) {
+	if current && step != proto.LoadFetching && step != proto.LoadWriting {
 		s.o.Tell(state)
 	}
 }
