@@ -258,6 +258,10 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 	if c.cfg.KeepAlive > 0 && a.accepted {
 		// For the rest of the descriptors the kernel's word is final; a connection without keep-alive still works.
 		_ = conn.SetKeepAlive(true, c.cfg.KeepAlive, max(c.cfg.KeepAlive/3, time.Second), 3)
+	} else if c.cfg.KeepAlive > 0 {
+		// TCP repeats at intervals that double, up to two minutes: after a network partition the
+		// connection would stay silent for about as long again. A new one is there at once.
+		_ = unix.SetsockoptInt(conn.Fd(), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(c.cfg.KeepAlive.Milliseconds()/3))
 	}
 	s := &Session{loop: c, sink: c.sink, State: a.state, Dialled: !a.accepted, spare: spare, lastActive: c.now}
 	s.RemoteAddr, s.LocalAddr = addrString(conn.RemoteAddr()), addrString(conn.LocalAddr())

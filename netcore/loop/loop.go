@@ -109,6 +109,7 @@ type Config struct {
 	IdleTimeout time.Duration
 
 	// KeepAlive is the TCP keep-alive time of accepted connections, which finds half-open ones. Default 30 s; negative: off.
+	// A dialled connection ends when what it has sent is not acknowledged for a third of that.
 	KeepAlive time.Duration
 
 	// LingerTimeout bounds how long a closing session may take to send what it has. Default 5 s.
