@@ -154,8 +154,8 @@ bench-peak: release ## gets, puts and incrs with many in flight, with one and tw
 bench-secure: release ## what TLS, a login and encryption at rest cost the servers per get and put, release build
 	bin/release/pegasus-bench --secure --conns 1 --depth 64 --duration 2s --warmup 500ms
 
-bench-data: release ## import, export and files of bulk loads of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 15 minutes
-	bin/release/pegasus-bench --data $(if $(RECORDS),$(RECORDS),1000000,10000000) --servers 1
+bench-data: release ## import, bulk load and export of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 15 minutes
+	bin/release/pegasus-bench --data $(if $(RECORDS),$(RECORDS),1000000,10000000)
 
 bench-suite: release ## every workload, depth, rate, value size; report.html and report.json in SUITE, release build
 	bin/release/pegasus-bench --suite $(SUITE) --duration 8s

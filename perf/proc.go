@@ -118,6 +118,18 @@ func ProcessOf(pid int) (Process, error) {
 	return Process{PID: pid, Name: strings.TrimSpace(string(name))}, nil
 }
 
+// CPUOf is the time that processes have used so far, all together.
+func CPUOf(processes []Process) (sum time.Duration, err error) {
+	for _, p := range processes {
+		cpu, err := readCPU(p.PID)
+		if err != nil {
+			return 0, err
+		}
+		sum += cpu.Total()
+	}
+	return sum, nil
+}
+
 // readCPU returns the time that all threads of a process have used so far.
 func readCPU(pid int) (CPU, error) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

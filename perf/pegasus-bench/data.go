@@ -2,6 +2,8 @@ package main
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,14 +17,17 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"pegasus/clientlib"
 	"pegasus/clientlib/tabular"
 	"pegasus/conf/onebox"
+	"pegasus/perf"
 )
 
-// The scenario of data imports and exports tables of different sizes with pegasus-shell, and makes
-// files of bulk loads, beside the client library that writes the same records by itself. Rates and
-// memory should not depend on the size.
+// The scenario of data imports, loads and exports tables of different sizes with pegasus-shell,
+// beside the client library that writes the same records by itself. Each way of writing fills a
+// table of its own. Rates and memory should not depend on the size.
 
 // parseCounts reads the numbers of records.
 func parseCounts(text string) (counts []int, err error) {
@@ -39,15 +44,20 @@ func parseCounts(text string) (counts []int, err error) {
 // perHashKey is how many records have a hash key in common.
 const perHashKey = 10
 
-// eachRecord makes n records with values of so many letters.
+// eachRecord makes n records with values of so many letters. Hash keys come in no order, as batch
+// jobs leave them: a store that gets them sorted has little to search and nothing to compact.
 func eachRecord(n, size int, f func(r *tabular.Record) error) error {
 	rnd := rand.New(rand.NewPCG(1, uint64(n)))
 	value := make([]byte, size)
 	for i := range n {
+		var bits uint64
 		for j := range value {
-			value[j] = "0123456789abcdef"[rnd.Uint32()%16]
+			if bits >>= 4; j%16 == 0 {
+				bits = rnd.Uint64()
+			}
+			value[j] = "0123456789abcdef"[bits%16]
 		}
-		r := tabular.Record{HashKey: fmt.Appendf(nil, "user%08d", i/perHashKey), SortKey: fmt.Appendf(nil, "field%d", i%perHashKey), Value: value}
+		r := tabular.Record{HashKey: fmt.Appendf(nil, "user%08x", uint32(i/perHashKey)*2654435761), SortKey: fmt.Appendf(nil, "field%d", i%perHashKey), Value: value}
 		if err := f(&r); err != nil {
 			return err
 		}
@@ -66,13 +76,19 @@ func runData(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io
 			return err
 		}
 	}
-	if err := whole(ctx, cluster, benchTable, o.servers); err != nil {
+	client, err := cluster.Client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	servers, err := perf.ProcessesOf(cluster.Dir)
+	if err != nil {
 		return err
 	}
 	t := newTable(stdout)
-	t.row("records", "what", "seconds", "records/s", "CPU us/record", "memory MiB")
+	t.row("records", "what", "seconds", "records/s", "client us/record", "servers us/record", "client MiB")
 	for _, n := range o.data {
-		d := data{ctx: ctx, o: o, cluster: cluster, shell: shell, n: n, t: t, csv: filepath.Join(cluster.Dir, "data.csv")}
+		d := data{ctx: ctx, o: o, cluster: cluster, client: client, servers: servers, shell: shell, n: n, t: t, csv: filepath.Join(cluster.Dir, "data.csv")}
 		if err := d.run(); err != nil {
 			return err
 		}
@@ -80,71 +96,137 @@ func runData(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io
 	return t.w.Flush()
 }
 
+// dataTable is made again for each way of writing.
+const dataTable = "data"
+
 // data are the measurements with one number of records.
 type data struct {
 	ctx        context.Context
 	o          *options
 	cluster    *onebox.Cluster
+	client     *clientlib.Client
+	servers    []perf.Process
 	shell, csv string
 	n          int
 	t          table
 }
 
+// dataStep is one measurement. It tells what the client has used; memory is 0 where nobody knows.
+type dataStep struct {
+	what string
+	do   func(*clientlib.Table) (cpu time.Duration, memory int64, err error)
+}
+
 func (d *data) run() error {
-	if err := d.client(); err != nil {
-		return err
-	}
 	if err := d.generate(); err != nil {
 		return err
 	}
-	out, loads := filepath.Join(d.cluster.Dir, "out"), filepath.Join(d.cluster.Dir, "loads")
-	if err := os.MkdirAll(loads, 0o755); err != nil {
-		return err
-	}
-	for _, step := range []struct {
-		what string
-		args []string
-	}{
-		{"import CSV", []string{"import", d.csv}}, {"bulk files", []string{"bulk_files", d.csv, "-r", loads, "--temp", d.cluster.Dir}},
-		{"export CSV", []string{"export", out + ".csv"}},
-		{"export Parquet", []string{"export", out + ".parquet"}}, {"import Parquet", []string{"import", out + ".parquet"}},
+	out, provider := filepath.Join(d.cluster.Dir, "out"), filepath.Join(d.cluster.Dir, "replica1", "replica.toml")
+	for _, steps := range [][]dataStep{
+		{{"set", d.own(d.sets)}},
+		{{"multi_set", d.own(d.multiSets)}},
+		{{"import CSV", d.command("import", d.csv)}},
+		{
+			{"bulk load CSV", d.command("bulk_files", d.csv, "--load", "--overwrite", "-p", "local", "-r", "loads", "--config", provider,
+				"--temp", d.cluster.Dir, "--memory", sortMemory)},
+			{"export CSV", d.command("export", out+".csv")},
+			{"export Parquet", d.command("export", out+".parquet")},
+		},
+		{{"import Parquet", d.command("import", out+".parquet")}},
 	} {
-		if err := d.step(step.what, step.args); err != nil {
+		if err := d.onNewTable(steps); err != nil {
 			return err
 		}
 	}
-	return errors.Join(os.Remove(out+".csv"), os.Remove(out+".parquet"), os.RemoveAll(loads), os.Remove(d.csv))
+	return errors.Join(os.Remove(out+".csv"), os.Remove(out+".parquet"), os.Remove(d.csv))
 }
 
-// row prints one measurement; memory is 0 where nobody knows.
-func (d *data) row(what string, took, cpu time.Duration, memory int64) {
+// sortMemory is less than a million records take, so that all sizes are sorted on the disk.
+const sortMemory = "128MiB"
+
+func (d *data) onNewTable(steps []dataStep) error {
+	if _, err := d.client.CreateTable(d.ctx, clientlib.TableSpec{Name: dataTable, Partitions: 8, Replicas: int32(d.o.servers)}); err != nil {
+		return err
+	}
+	if err := whole(d.ctx, d.cluster, dataTable, d.o.servers); err != nil {
+		return err
+	}
+	table, err := d.client.OpenTable(d.ctx, dataTable)
+	if err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if err := d.measure(s, table); err != nil {
+			return fmt.Errorf("%s: %w", s.what, err)
+		}
+	}
+	return d.client.DropTable(d.ctx, dataTable)
+}
+
+func (d *data) measure(s dataStep, table *clientlib.Table) error {
+	before, err := perf.CPUOf(d.servers)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	cpu, memory, err := s.do(table)
+	if err != nil {
+		return err
+	}
+	took := time.Since(began)
+	after, err := perf.CPUOf(d.servers)
 	size := "-"
 	if memory > 0 {
 		size = fmt.Sprint(memory >> 20)
 	}
-	d.t.row(d.n, what, fmt.Sprintf("%.1f", took.Seconds()), fmt.Sprintf("%.0f", float64(d.n)/took.Seconds()),
-		fmt.Sprintf("%.2f", float64(cpu.Nanoseconds())/1e3/float64(d.n)), size)
+	each := func(t time.Duration) string { return fmt.Sprintf("%.2f", float64(t.Nanoseconds())/1e3/float64(d.n)) }
+	d.t.row(d.n, s.what, fmt.Sprintf("%.1f", took.Seconds()), fmt.Sprintf("%.0f", float64(d.n)/took.Seconds()), each(cpu), each(after-before), size)
+	return err
 }
 
-// client writes the records with the client library: those of a hash key in one multi_set.
-func (d *data) client() error {
-	client, err := d.cluster.Client()
-	if err != nil {
-		return err
+// own is a step that this process takes.
+func (d *data) own(write func(*clientlib.Table) error) func(*clientlib.Table) (time.Duration, int64, error) {
+	return func(table *clientlib.Table) (time.Duration, int64, error) {
+		before := ownCPU()
+		err := write(table)
+		return ownCPU() - before, 0, err
 	}
-	defer client.Close()
-	table, err := client.OpenTable(d.ctx, benchTable)
-	if err != nil {
-		return err
+}
+
+// setsInFlight is enough for the servers to gather as many sets in a turn as they can.
+const setsInFlight = 1024
+
+// sets writes each record by a request of its own.
+func (d *data) sets(table *clientlib.Table) error {
+	g, ctx := errgroup.WithContext(d.ctx)
+	records := make(chan tabular.Record, setsInFlight)
+	for range setsInFlight {
+		g.Go(func() error {
+			for r := range records {
+				if err := table.Set(ctx, r.HashKey, r.SortKey, r.Value); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
-	began, before := time.Now(), ownCPU()
+	err := eachRecord(d.n, d.o.config.Work.ValueSize, func(r *tabular.Record) error {
+		select {
+		case records <- tabular.Record{HashKey: r.HashKey, SortKey: r.SortKey, Value: bytes.Clone(r.Value)}:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	})
+	close(records)
+	return cmp.Or(g.Wait(), err)
+}
+
+// multiSets writes the records of a hash key in one request.
+func (d *data) multiSets(table *clientlib.Table) error {
 	w := table.NewBulkWriter(&clientlib.BulkOptions{RepeatDoubtful: true})
-	err = eachRecord(d.n, d.o.config.Work.ValueSize, func(r *tabular.Record) error { return w.Set(d.ctx, r.HashKey, r.SortKey, r.Value, 0) })
-	if err = errors.Join(err, w.Close(d.ctx)); err != nil {
-		return err
-	}
-	d.row("client", time.Since(began), ownCPU()-before, 0)
-	return nil
+	err := eachRecord(d.n, d.o.config.Work.ValueSize, func(r *tabular.Record) error { return w.Set(d.ctx, r.HashKey, r.SortKey, r.Value, 0) })
+	return errors.Join(err, w.Close(d.ctx))
 }
 
 func ownCPU() time.Duration {
@@ -171,18 +253,17 @@ func (d *data) generate() error {
 	return errors.Join(err, w.Flush(), f.Close())
 }
 
-// step runs the shell.
-func (d *data) step(what string, args []string) error {
-	cmd := exec.CommandContext(d.ctx, d.shell, append([]string{"-c", strings.Join(d.cluster.Metas(), ","), "-t", benchTable}, args...)...)
-	began := time.Now()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w\n%s", what, err, out)
+// command is a step that the shell takes, with the programs that it starts.
+func (d *data) command(args ...string) func(*clientlib.Table) (time.Duration, int64, error) {
+	return func(table *clientlib.Table) (time.Duration, int64, error) {
+		cmd := exec.CommandContext(d.ctx, d.shell, append([]string{"-c", strings.Join(d.cluster.Metas(), ","), "-t", table.Name()}, args...)...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return 0, 0, fmt.Errorf("%w\n%s", err, out)
+		}
+		used, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage)
+		if !ok {
+			return 0, 0, errors.New("the system does not say what a process has used")
+		}
+		return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), used.Maxrss << 10, nil
 	}
-	took := time.Since(began)
-	used, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage)
-	if !ok {
-		return errors.New("the system does not say what a process has used")
-	}
-	d.row(what, took, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), used.Maxrss<<10)
-	return nil
 }

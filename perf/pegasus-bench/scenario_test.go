@@ -226,8 +226,8 @@ func TestDataScenario(t *testing.T) {
 	}
 	t.Setenv("PATH", bin+":"+servers+":"+os.Getenv("PATH"))
 	out := runScenario(t, "--data", "1000,2000", "--servers", "1")
-	if n := len(regexp.MustCompile(`(?m)^ *[12]000 +(import|export) (CSV|Parquet)( +[0-9.]+){3} +[1-9]\d+$`).FindAllString(out, -1)); n != 8 {
-		t.Errorf("%d rows, want 8", n)
+	if n := len(regexp.MustCompile(`(?m)^ *[12]000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+$`).FindAllString(out, -1)); n != 10 {
+		t.Errorf("%d rows, want 10", n)
 	}
 }
 
