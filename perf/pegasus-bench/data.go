@@ -26,8 +26,8 @@ import (
 )
 
 // The scenario of data imports, loads and exports tables of different sizes with pegasus-shell,
-// beside the client library that writes the same records by itself. Each way of writing fills a
-// table of its own. Rates and memory should not depend on the size.
+// beside the client library that writes the same records by itself. Each way of writing has a
+// cluster of its own. Rates and memory should not depend on the size.
 
 // parseCounts reads the numbers of records.
 func parseCounts(text string) (counts []int, err error) {
@@ -65,7 +65,7 @@ func eachRecord(n, size int, f func(r *tabular.Record) error) error {
 	return nil
 }
 
-func runData(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io.Writer) error {
+func runData(ctx context.Context, o *options, s starter, stdout io.Writer) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -76,105 +76,95 @@ func runData(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io
 			return err
 		}
 	}
-	client, err := cluster.Client()
+	dir, err := os.MkdirTemp("", "pegasus-bench-data-")
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	servers, err := perf.ProcessesOf(cluster.Dir)
-	if err != nil {
-		return err
-	}
+	defer os.RemoveAll(dir)
 	t := newTable(stdout)
 	t.row("records", "what", "seconds", "records/s", "client us/record", "servers us/record", "client MiB")
 	for _, n := range o.data {
-		d := data{ctx: ctx, o: o, cluster: cluster, client: client, servers: servers, shell: shell, n: n, t: t, csv: filepath.Join(cluster.Dir, "data.csv")}
-		if err := d.run(); err != nil {
+		d := data{ctx: ctx, o: o, shell: shell, n: n, t: t, dir: dir, csv: filepath.Join(dir, "data.csv")}
+		if err := d.run(s); err != nil {
 			return err
 		}
 	}
 	return t.w.Flush()
 }
 
-// dataTable is made again for each way of writing.
-const dataTable = "data"
-
 // data are the measurements with one number of records.
 type data struct {
-	ctx        context.Context
-	o          *options
-	cluster    *onebox.Cluster
-	client     *clientlib.Client
-	servers    []perf.Process
-	shell, csv string
-	n          int
-	t          table
+	ctx             context.Context
+	o               *options
+	shell, dir, csv string
+	n               int
+	t               table
 }
 
 // dataStep is one measurement. It tells what the client has used; memory is 0 where nobody knows.
 type dataStep struct {
 	what string
-	do   func(*clientlib.Table) (cpu time.Duration, memory int64, err error)
+	do   dataWork
 }
 
-func (d *data) run() error {
+type dataWork func(*onebox.Cluster, *clientlib.Table) (cpu time.Duration, memory int64, err error)
+
+func (d *data) run(s starter) error {
 	if err := d.generate(); err != nil {
 		return err
 	}
-	out, provider := filepath.Join(d.cluster.Dir, "out"), filepath.Join(d.cluster.Dir, "replica1", "replica.toml")
+	out := filepath.Join(d.dir, "out")
 	for _, steps := range [][]dataStep{
 		{{"set", d.own(d.sets)}},
 		{{"multi_set", d.own(d.multiSets)}},
 		{{"import CSV", d.command("import", d.csv)}},
-		{
-			{"bulk load CSV", d.command("bulk_files", d.csv, "--load", "--overwrite", "-p", "local", "-r", "loads", "--config", provider,
-				"--temp", d.cluster.Dir, "--memory", sortMemory)},
-			{"export CSV", d.command("export", out+".csv")},
-			{"export Parquet", d.command("export", out+".parquet")},
-		},
+		{{"bulk load CSV", d.bulkLoad}, {"export CSV", d.command("export", out+".csv")}, {"export Parquet", d.command("export", out+".parquet")}},
 		{{"import Parquet", d.command("import", out+".parquet")}},
 	} {
-		if err := d.onNewTable(steps); err != nil {
+		if err := s.with(d.ctx, nil, func(c *onebox.Cluster) error { return d.take(c, steps) }); err != nil {
 			return err
 		}
 	}
 	return errors.Join(os.Remove(out+".csv"), os.Remove(out+".parquet"), os.Remove(d.csv))
 }
 
-// sortMemory is less than a million records take, so that all sizes are sorted on the disk.
-const sortMemory = "128MiB"
-
-func (d *data) onNewTable(steps []dataStep) error {
-	if _, err := d.client.CreateTable(d.ctx, clientlib.TableSpec{Name: dataTable, Partitions: 8, Replicas: int32(d.o.servers)}); err != nil {
+func (d *data) take(c *onebox.Cluster, steps []dataStep) error {
+	if err := whole(d.ctx, c, benchTable, d.o.servers); err != nil {
 		return err
 	}
-	if err := whole(d.ctx, d.cluster, dataTable, d.o.servers); err != nil {
+	client, err := c.Client()
+	if err != nil {
 		return err
 	}
-	table, err := d.client.OpenTable(d.ctx, dataTable)
+	defer client.Close()
+	table, err := client.OpenTable(d.ctx, benchTable)
 	if err != nil {
 		return err
 	}
 	for _, s := range steps {
-		if err := d.measure(s, table); err != nil {
+		if err := d.measure(s, c, table); err != nil {
 			return fmt.Errorf("%s: %w", s.what, err)
 		}
 	}
-	return d.client.DropTable(d.ctx, dataTable)
+	return nil
 }
 
-func (d *data) measure(s dataStep, table *clientlib.Table) error {
-	before, err := perf.CPUOf(d.servers)
+func (d *data) measure(s dataStep, c *onebox.Cluster, table *clientlib.Table) error {
+	servers, err := perf.ProcessesOf(c.Dir)
+	if err != nil {
+		return err
+	}
+	before, err := perf.CPUOf(servers)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	cpu, memory, err := s.do(table)
+	cpu, memory, err := s.do(c, table)
 	if err != nil {
 		return err
 	}
 	took := time.Since(began)
-	after, err := perf.CPUOf(d.servers)
+	after, err := perf.CPUOf(servers)
 	size := "-"
 	if memory > 0 {
 		size = fmt.Sprint(memory >> 20)
@@ -185,8 +175,8 @@ func (d *data) measure(s dataStep, table *clientlib.Table) error {
 }
 
 // own is a step that this process takes.
-func (d *data) own(write func(*clientlib.Table) error) func(*clientlib.Table) (time.Duration, int64, error) {
-	return func(table *clientlib.Table) (time.Duration, int64, error) {
+func (d *data) own(write func(*clientlib.Table) error) dataWork {
+	return func(_ *onebox.Cluster, table *clientlib.Table) (time.Duration, int64, error) {
 		before := ownCPU()
 		err := write(table)
 		return ownCPU() - before, 0, err
@@ -254,9 +244,9 @@ func (d *data) generate() error {
 }
 
 // command is a step that the shell takes, with the programs that it starts.
-func (d *data) command(args ...string) func(*clientlib.Table) (time.Duration, int64, error) {
-	return func(table *clientlib.Table) (time.Duration, int64, error) {
-		cmd := exec.CommandContext(d.ctx, d.shell, append([]string{"-c", strings.Join(d.cluster.Metas(), ","), "-t", table.Name()}, args...)...)
+func (d *data) command(args ...string) dataWork {
+	return func(c *onebox.Cluster, table *clientlib.Table) (time.Duration, int64, error) {
+		cmd := exec.CommandContext(d.ctx, d.shell, append([]string{"-c", strings.Join(c.Metas(), ","), "-t", table.Name()}, args...)...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return 0, 0, fmt.Errorf("%w\n%s", err, out)
 		}
@@ -266,4 +256,11 @@ func (d *data) command(args ...string) func(*clientlib.Table) (time.Duration, in
 		}
 		return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), used.Maxrss << 10, nil
 	}
+}
+
+// bulkLoad goes from the CSV to a table that serves its records. The memory for sorting is less than
+// a million records take, so that all sizes are sorted on the disk.
+func (d *data) bulkLoad(c *onebox.Cluster, table *clientlib.Table) (time.Duration, int64, error) {
+	return d.command("bulk_files", d.csv, "--load", "-p", "local", "-r", "loads", "--config", filepath.Join(c.Dir, "replica1", "replica.toml"),
+		"--temp", d.dir, "--memory", "128MiB")(c, table)
 }

@@ -41,7 +41,7 @@ func scenario(ctx context.Context, o *options, stdout, stderr io.Writer) error {
 		}
 		return on(o.tailStore, runTails)
 	case len(o.data) > 0:
-		return on(nil, runData)
+		return runData(ctx, o, s, stdout)
 	case len(o.cold) > 0:
 		return runCold(ctx, o, s, stdout)
 	case len(o.scale) > 0:

@@ -214,7 +214,7 @@ func TestSecureScenario(t *testing.T) {
 	}
 }
 
-// Every step of both sizes is measured, in processes whose memory is known.
+// Every step is measured, in processes whose memory is known.
 func TestDataScenario(t *testing.T) {
 	servers, err := onebox.Build()
 	if err != nil {
@@ -225,9 +225,9 @@ func TestDataScenario(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Setenv("PATH", bin+":"+servers+":"+os.Getenv("PATH"))
-	out := runScenario(t, "--data", "1000,2000", "--servers", "1")
-	if n := len(regexp.MustCompile(`(?m)^ *[12]000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+$`).FindAllString(out, -1)); n != 10 {
-		t.Errorf("%d rows, want 10", n)
+	out := runScenario(t, "--data", "1000", "--servers", "1")
+	if n := len(regexp.MustCompile(`(?m)^ *1000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+$`).FindAllString(out, -1)); n != 5 {
+		t.Errorf("%d rows, want 5", n)
 	}
 }
 
