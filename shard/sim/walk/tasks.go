@@ -109,7 +109,12 @@ func (n *node) Gone(driver.Task) {
 }
 
 // putAway gives up what the disk has of the replica.
-func (n *node) putAway() { n.files, n.reborn, n.mixed = files{}, true, n.lost != nil }
+func (n *node) putAway() {
+	n.files, n.reborn, n.mixed = files{}, true, n.lost != nil
+	if n.wal != nil {
+		n.wal.orphans = true
+	}
+}
 
 // accept takes an invitation that had to wait.
 func (n *node) accept() {

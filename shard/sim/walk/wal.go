@@ -24,6 +24,9 @@ type wal struct {
 	// lost is what a write that failed was to bring. Until the log has written something else, it
 	// may be found, and else what it was to replace; from then on neither.
 	lost []consensus.Mutation
+	// orphans: since the log was opened a store was put away, whose flushed records the model has
+	// given up and the log may still have.
+	orphans bool
 	// beside is the last decree of another partition, whose records make segments come and go.
 	beside proto.Decree
 	due    int // the beat in which it writes again
@@ -180,7 +183,8 @@ func (n *node) crash(tear int) {
 		w.disk.PowerLoss(rng)
 	}
 	found := n.recover()
-	if !n.there && n.lost == nil { // it was put away, and the log will hear of that once more
+	orphans := w.orphans
+	if w.orphans = false; !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
 		n.log, n.pending, w.lost = found, nil, nil
 		return
 	}
