@@ -115,6 +115,8 @@ var arrows = map[string][]string{
 	"clientlib":          {"clientlib/...", "netcore/access", "netcore/login", "netcore/proto", "netcore/invariant", "netcore/secure", "netcore/visitors", "conf/plain"},
 	"clientlib/route":    {"netcore/proto", "netcore/invariant"},
 	"clientlib/notation": {"netcore/proto"},
+	// Who writes keys of Redis finds their hash keys as the servers do.
+	"clientlib/fromredis": {"clientlib", "clientlib/fromredis/rdb", "shard/redis", "shard/resp", "engine", "netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":       {"clientlib/notation", "clientlib/tabular/...", "conf/plain"},
 	"clientlib/shell":         {"clientlib/...", "netcore/recordpipe", "netcore/proto", "netcore/invariant", "conf/plain"},

@@ -16,7 +16,8 @@ import (
 
 // wholeCommands go through whole tables, several partitions at a time.
 func (s *Shell) wholeCommands() []*cobra.Command {
-	return []*cobra.Command{s.changesCommand(), s.fullScanCommand(), s.countDataCommand(), s.copyDataCommand(), s.clearDataCommand(), s.importCommand(), s.exportCommand()}
+	return []*cobra.Command{s.changesCommand(), s.fullScanCommand(), s.countDataCommand(), s.copyDataCommand(), s.clearDataCommand(), s.importCommand(), s.exportCommand(),
+		s.redisImportCommand(), s.redisRepairCommand()}
 }
 
 // wholeFlags are the options that all of them have.
@@ -85,10 +86,15 @@ func (c *call) openFor(ms int64) (t *clientlib.Table, done func(), err error) {
 		t, err = c.open(c.ctx)
 		return t, func() {}, err
 	}
+	return c.openNamed(c.table, ms)
+}
+
+// openNamed opens a table with a client of its own.
+func (c *call) openNamed(table string, ms int64) (t *clientlib.Table, done func(), err error) {
 	if _, err := c.connect(); err != nil {
 		return nil, nil, err
 	}
-	if c.table == "" {
+	if table == "" {
 		return nil, nil, usageError{errNoTable}
 	}
 	o, err := c.clientOptions(&c.cluster)
@@ -101,7 +107,7 @@ func (c *call) openFor(ms int64) (t *clientlib.Table, done func(), err error) {
 		return nil, nil, usageError{err}
 	}
 	done = func() { _ = client.Close() } // always nil
-	if t, err = client.OpenTable(c.ctx, c.table); err != nil {
+	if t, err = client.OpenTable(c.ctx, table); err != nil {
 		done()
 	}
 	return t, done, err

@@ -1,0 +1,296 @@
+package fromredis
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"pegasus/clientlib/fromredis/rdb"
+)
+
+// fetcher is what a Follower needs to read keys as an ordinary client.
+type fetcher struct {
+	client *conn
+	// exact: the server tells the moment of an expiry, not just the time that is left.
+	exact bool
+	// ahead has the offset at which a key was fetched. The table has its changes up to there.
+	ahead map[name]int64
+	// unsureUntil is up to where changes may be those of keys that ahead had no room for.
+	unsureUntil int64
+	// newest is the highest offset in ahead; aheadBytes is about its size.
+	newest     int64
+	aheadBytes int
+}
+
+const (
+	askAtOnce      = 128
+	mostAheadBytes = 64 << 20
+	aheadEntry     = 64 // bytes beside the key
+)
+
+// passed forgets what no change after an offset is concerned by.
+func (f *fetcher) passed(offset int64) {
+	if offset >= f.newest {
+		f.ahead, f.aheadBytes = nil, 0
+	} else if f.aheadBytes > mostAheadBytes {
+		maps.DeleteFunc(f.ahead, func(n name, at int64) bool {
+			if at <= offset {
+				f.aheadBytes -= aheadEntry + len(n.key)
+			}
+			return at <= offset
+		})
+		if f.aheadBytes > mostAheadBytes/2 {
+			f.ahead, f.aheadBytes, f.unsureUntil = nil, 0, f.newest
+		}
+	}
+}
+
+func (f *fetcher) fetched(n name, offset int64) {
+	if f.ahead == nil {
+		f.ahead = map[name]int64{}
+	}
+	if _, known := f.ahead[n]; !known {
+		f.aheadBytes += aheadEntry + len(n.key)
+	}
+	f.ahead[n], f.newest = offset, max(f.newest, offset)
+}
+
+// ask calls do with the connection, and once more if that was lost, as idle ones are.
+func (f *Follower) ask(ctx context.Context, do func(c *conn) error) (err error) {
+	for range 2 {
+		if f.client == nil {
+			if f.client, err = f.Server.dial(ctx); err != nil {
+				return err
+			}
+			// Replicas of Redis Cluster need it, and other servers refuse it.
+			_, _ = f.client.do(words("READONLY"))
+		}
+		if err = do(f.client); !errors.Is(err, errLost) {
+			return err
+		}
+		f.client.close()
+		f.client = nil
+	}
+	return err
+}
+
+// tryFetching finds out before the snapshot whether the server allows what following needs.
+func (f *Follower) tryFetching(ctx context.Context) error {
+	const key = "pegasus"
+	return f.ask(ctx, func(c *conn) error {
+		known, err := c.do(words("COMMAND", "INFO", "pexpiretime"))
+		if err != nil {
+			return err
+		}
+		f.exact = len(known.at(0).list) > 0
+		for _, try := range []command{words("SELECT", 0), words("MULTI"), words("EXEC"), words("TIME"), words("TYPE", key),
+			words(f.expiry(), key), words("DUMP", key), words("COMMAND", "GETKEYS", "GET", key)} {
+			if r, err := c.do(try); err != nil && !elsewhere(r) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// elsewhere tells whether a node of Redis Cluster says that another one has a key.
+func elsewhere(r reply) bool {
+	return r.kind == '-' && len(r.text) > 5 && string(r.text[:5]) == "MOVED"
+}
+
+func (f *fetcher) expiry() string {
+	if f.exact {
+		return "PEXPIRETIME"
+	}
+	return "PTTL"
+}
+
+// offsetOf reads the answer to INFO replication.
+func (f *Follower) offsetOf(info reply) (int64, error) {
+	all := facts(info)
+	if all["master_replid"] != f.id {
+		return 0, errors.New("it is no longer the server of the snapshot: it was restarted, or there was a fail-over")
+	}
+	return number([]byte(all["master_repl_offset"])), nil
+}
+
+// present is the offset that the server is at.
+func (f *Follower) present(ctx context.Context) (offset int64, err error) {
+	err = f.ask(ctx, func(c *conn) error {
+		info, err := c.do(words("INFO", "replication"))
+		if err == nil {
+			offset, err = f.offsetOf(info)
+		}
+		return err
+	})
+	return offset, err
+}
+
+// askAll returns the replies to commands, errors among them.
+func (f *Follower) askAll(ctx context.Context, commands []command) ([]reply, error) {
+	replies := make([]reply, len(commands))
+	return replies, f.ask(ctx, func(c *conn) error {
+		err := c.send(commands...)
+		for i := 0; err == nil && i < len(commands); i++ {
+			replies[i], err = readReply(c.in, 0)
+		}
+		return err
+	})
+}
+
+// keysOf returns a list of keys for each change, or an error for one without keys.
+func (f *Follower) keysOf(ctx context.Context, changes []placed) ([]reply, error) {
+	var commands []command
+	for _, c := range changes {
+		commands = append(commands, append(words("COMMAND", "GETKEYS"), c.words...))
+	}
+	return f.askAll(ctx, commands)
+}
+
+// taken tells whether an answer of TYPE is one that DUMP is worth asking for.
+func taken(kind []byte) bool {
+	return slices.Contains([]rdb.Kind{rdb.String, rdb.Hash, rdb.Set, rdb.Sorted, rdb.List, "none"}, rdb.Kind(kind))
+}
+
+// fetch makes keys of the tables what they are in Redis now.
+func (f *Follower) fetch(ctx context.Context, names []name) error {
+	for len(names) > 0 {
+		var next []name // their type has changed between two questions
+		w := f.newWriter(ctx, true)
+		var err error
+		for some := range slices.Chunk(names, askAtOnce) {
+			if err = f.fetchSome(ctx, w, some, &next); err != nil {
+				break
+			}
+		}
+		if err = w.wait(err); err != nil {
+			return err
+		}
+		names = next
+	}
+	return nil
+}
+
+func (f *Follower) fetchSome(ctx context.Context, w *writer, names []name, next *[]name) error {
+	// A stream may be large and change often, and would be dumped in vain.
+	var commands []command
+	for _, n := range names {
+		commands = append(commands, words("SELECT", n.db), words("TYPE", n.key))
+	}
+	types, err := f.askAll(ctx, commands)
+	if err != nil {
+		return err
+	}
+	dumped := func(i int) bool { return f.Tables[names[i].db] != nil && taken(types[2*i+1].text) }
+	done := 0 // a second connection goes on behind the keys that the first has brought
+	return f.ask(ctx, func(c *conn) error {
+		commands = commands[:0]
+		for i := done; i < len(names); i++ {
+			commands = append(commands, f.questions(names[i], dumped(i))...)
+		}
+		if err := c.send(commands...); err != nil {
+			return err
+		}
+		for ; done < len(names); done++ {
+			settled, err := f.answer(c, w, names[done], dumped(done))
+			if err != nil {
+				return fmt.Errorf("reading the key %.100q: %w", names[done].key, err)
+			}
+			if !settled {
+				*next = append(*next, names[done])
+			}
+		}
+		return nil
+	})
+}
+
+// questions ask for a key and for the offset at which it is so, in one transaction.
+func (f *Follower) questions(n name, dump bool) []command {
+	all := []command{words("SELECT", n.db), words("MULTI"),
+		words("INFO", "replication"), words("TIME"), words(f.expiry(), n.key), words("TYPE", n.key)}
+	if dump {
+		all = append(all, words("DUMP", n.key))
+	}
+	return append(all, words("EXEC"))
+}
+
+// answer reads the replies to questions, and gives the key to w. It reports false if the key has to
+// be asked for again.
+func (f *Follower) answer(c *conn, w *writer, n name, dumped bool) (settled bool, err error) {
+	questions := f.questions(n, dumped)
+	for _, q := range questions[:len(questions)-1] {
+		if _, err := c.reply(string(q[0])); err != nil {
+			return false, err
+		}
+	}
+	if head, _, err := readHead(c.in); err != nil {
+		return false, err
+	} else if head.kind != '*' {
+		return false, fmt.Errorf("EXEC is refused: %s", head.text)
+	}
+	var info, now, expiry, kind reply
+	for i, r := range []*reply{&info, &now, &expiry, &kind} {
+		if *r, err = c.reply(string(questions[2+i][0])); err != nil {
+			return false, err
+		}
+	}
+	offset, err := f.offsetOf(info)
+	if err != nil {
+		return false, err
+	}
+	key := rdb.Piece{DB: n.db, Key: []byte(n.key), First: true, Last: true}
+	if at := number(expiry.text); at >= 0 && f.exact {
+		key.Expires = at
+	} else if at >= 0 {
+		key.Expires = 1000*number(now.at(0).text) + number(now.at(1).text)/1000 + at
+	}
+	switch {
+	case dumped:
+		err = readDump(c, key, w)
+	case f.Tables[n.db] == nil && string(kind.text) == "none":
+	case f.Tables[n.db] != nil && taken(kind.text):
+		return false, nil
+	default:
+		key.Unread = "type " + string(kind.text)
+		err = w.add(&key)
+	}
+	if err == nil {
+		f.fetched(n, offset)
+	}
+	return true, err
+}
+
+// readDump writes a key while the answer to DUMP comes in.
+func readDump(c *conn, key rdb.Piece, w *writer) error {
+	head, size, err := readHead(c.in)
+	switch {
+	case err != nil:
+		return err
+	case head.kind != '$':
+		return fmt.Errorf("DUMP is refused: %s", head.text)
+	case size < 0:
+		return w.add(&key) // without items it is deleted
+	}
+	dump := io.LimitReader(c.in, size+2)
+	// The last piece is written in the background, so it waits until no second attempt can follow.
+	var last *rdb.Piece
+	key.Last = false
+	err = rdb.ReadDump(bufio.NewReader(dump), key, func(p *rdb.Piece) error {
+		if p.Last {
+			last = p
+			return nil
+		}
+		return w.add(p)
+	})
+	if err == nil {
+		_, err = io.Copy(io.Discard, dump)
+	}
+	if err != nil {
+		return err
+	}
+	return w.add(last)
+}

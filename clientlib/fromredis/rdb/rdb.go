@@ -1,0 +1,204 @@
+// Package rdb reads the snapshots of Redis, and what DUMP answers, in pieces of a bounded size.
+//
+// The packed encodings, LZF and the checksum are left to github.com/hdt3213/rdb. What stands around
+// them is read here, because the parser of that library holds whole keys in memory, trusts lengths,
+// does not compare the checksum, and refuses the files of Redis Cluster and of Redis 8.6 and later.
+package rdb
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/hdt3213/rdb/crc64jones"
+)
+
+// Kind is what a key holds, in the words of TYPE.
+type Kind string
+
+// The kinds that have items.
+const (
+	String Kind = "string"
+	Hash   Kind = "hash"
+	Set    Kind = "set"
+	Sorted Kind = "zset"
+	List   Kind = "list"
+)
+
+// Item is a string, an element of a list, a member, or a field.
+type Item struct {
+	Name    []byte // of a field
+	Value   []byte
+	Score   float64
+	Expires int64 // of a field, as that of a key
+}
+
+// Piece is a key, or some of the items of a large one. It belongs to whoever is given it.
+type Piece struct {
+	DB          int
+	Key         []byte
+	Kind        Kind
+	Expires     int64 // milliseconds since 1970; 0: never
+	Items       []Item
+	Bytes       int // of the items
+	First, Last bool
+	// Unread says why a key has no items, or lacks some. It is set in the last piece.
+	Unread string
+}
+
+const (
+	pieceItems = 1000
+	pieceBytes = 256 << 10
+)
+
+// Summary is what a snapshot has beside its keys.
+type Summary struct {
+	// StreamDB is the database that is selected when the changes after the snapshot begin.
+	StreamDB int
+	// Functions counts libraries of functions. Modules have data that belongs to no key.
+	Functions int
+	Modules   []string
+}
+
+// Error says what is wrong with the bytes.
+type Error string
+
+func (e Error) Error() string { return string(e) }
+
+// What stands between keys.
+const (
+	opKeyMeta   = 243
+	opSlotInfo  = 244
+	opFunction  = 245
+	opModuleAux = 247
+	opIdle      = 248
+	opFrequency = 249
+	opAux       = 250
+	opResize    = 251
+	opExpireMS  = 252
+	opExpire    = 253
+	opSelect    = 254
+	opEnd       = 255
+)
+
+const (
+	firstWithChecksum = 5
+	// newest is the version of Redis 8.8. Later ones are read as far as they have nothing new.
+	newest = 14
+)
+
+// Read gives visit the pieces of a snapshot, and takes nothing from in that follows it. The
+// checksum is at the end: until Read has returned, any piece may be a damaged one.
+func Read(in *bufio.Reader, visit func(*Piece) error) (s Summary, err error) {
+	r := &reader{in: in, sum: crc64jones.New(), visit: visit}
+	r.header()
+	db, expires := 0, int64(0)
+	for r.err == nil {
+		switch op := r.byte(); op {
+		case opEnd:
+			r.checksum()
+			return s, r.err
+		case opSelect:
+			db = int(r.length())
+		case opExpire:
+			expires = max(1000*int64(binary.LittleEndian.Uint32(r.fixed(4))), 1)
+		case opExpireMS:
+			expires = max(r.int64(), 1)
+		case opAux:
+			if name, value := r.text(), r.text(); string(name) == "repl-stream-db" {
+				s.StreamDB, _ = strconv.Atoi(string(value))
+			}
+		case opResize:
+			r.skipLengths(2)
+		case opSlotInfo:
+			r.skipLengths(3)
+		case opIdle:
+			r.skipLengths(1)
+		case opFrequency:
+			r.byte()
+		case opFunction:
+			r.skipText()
+			s.Functions++
+		case opModuleAux:
+			s.Modules = append(s.Modules, r.skipModule())
+		case opKeyMeta:
+			r.skipKeyMeta()
+		default:
+			r.large = false
+			r.value(op, Piece{DB: db, Key: r.text(), Expires: expires})
+			expires = 0
+		}
+	}
+	return s, r.err
+}
+
+// ReadDump gives visit the pieces of what DUMP has answered for the key that of describes. It
+// leaves the version and checksum at the end unread.
+func ReadDump(in *bufio.Reader, of Piece, visit func(*Piece) error) error {
+	// The type that Valkey and Redis disagree on was used by no release of Redis.
+	r := &reader{in: in, sum: crc64jones.New(), visit: visit, valkey: true}
+	kind := r.byte()
+	if kind == opKeyMeta {
+		r.skipKeyMeta()
+		kind = r.byte()
+	}
+	r.value(kind, of)
+	return r.err
+}
+
+func (r *reader) header() {
+	const size = 9
+	head, err := r.in.Peek(size)
+	digits, redis := bytes.CutPrefix(head, []byte("REDIS"))
+	if !redis {
+		digits, r.valkey = bytes.CutPrefix(head, []byte("VALKEY"))
+	}
+	version, notNumber := strconv.Atoi(string(digits))
+	switch {
+	case err != nil && !errors.Is(err, io.EOF), redis && len(head) < size:
+		r.fixed(size) // says why it cannot be read
+	case len(head) == 0:
+		r.err = Error("it is empty")
+	case head[0] == '*':
+		r.err = Error("it has commands, as an append-only file does, and is no RDB file: " + loadIt)
+	case !redis && !r.valkey || notNumber != nil:
+		r.err = Error(fmt.Sprintf("it is no RDB file: it begins with %q, not with REDIS and a version", head))
+	default:
+		r.version = version
+		r.fixed(size)
+	}
+}
+
+const loadIt = "have a Redis load it, and import from there"
+
+func (r *reader) checksum() {
+	if r.version < firstWithChecksum {
+		return
+	}
+	want := r.sum.Sum64()
+	// It is 0 with `rdbchecksum no`.
+	if have := uint64(r.int64()); r.err == nil && have != 0 && have != want {
+		r.err = Error(fmt.Sprintf("it is damaged: its checksum is %016x, and that of its content %016x", have, want))
+	}
+}
+
+// ReadFile is Read for what must have nothing but a snapshot.
+func ReadFile(in *bufio.Reader, visit func(*Piece) error) (Summary, error) {
+	s, err := Read(in, visit)
+	if err != nil {
+		return s, err
+	}
+	switch next, err := in.Peek(1); {
+	case errors.Is(err, io.EOF):
+		return s, nil
+	case err != nil:
+		return s, Error("it is damaged at its end: " + err.Error())
+	case next[0] == '*':
+		return s, Error("commands follow the snapshot, as in an append-only file: " + loadIt)
+	}
+	return s, Error("other data follows the end of the snapshot")
+}

@@ -1,0 +1,169 @@
+package rdb
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"strconv"
+
+	"github.com/hdt3213/rdb/lzf"
+)
+
+// MaxText is the longest string that is read: no server takes a longer request.
+const MaxText = 64 << 20
+
+// reader reads numbers and strings. After the first error it returns zeros.
+type reader struct {
+	in      *bufio.Reader
+	sum     hash.Hash64
+	at      int64
+	err     error
+	version int
+	valkey  bool
+	scratch [16]byte
+
+	visit func(*Piece) error
+	piece Piece
+	large bool   // a string of this key was passed over
+	key   []byte // the last one that was begun
+}
+
+// where helps to find the place of a mistake.
+func (r *reader) where() string {
+	if r.key == nil {
+		return fmt.Sprintf("at byte %d", r.at)
+	}
+	return fmt.Sprintf("at byte %d, in or after the key %.100q", r.at, r.key)
+}
+
+func (r *reader) damaged(format string, args ...any) {
+	if r.err == nil {
+		r.err = Error(fmt.Sprintf("it is damaged %s: %s", r.where(), fmt.Sprintf(format, args...)))
+	}
+}
+
+func (r *reader) took(n int64, err error) {
+	r.at += n
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		err = Error("it is cut off, or a length in it is damaged: it ends " + r.where())
+	}
+	r.err = err
+}
+
+func (r *reader) fill(b []byte) []byte {
+	if r.err == nil {
+		n, err := io.ReadFull(r.in, b)
+		r.sum.Write(b[:n])
+		r.took(int64(n), err)
+	}
+	if r.err != nil {
+		clear(b)
+	}
+	return b
+}
+
+func (r *reader) skip(n uint64) {
+	if r.err == nil {
+		r.took(io.CopyN(r.sum, r.in, int64(min(n, 1<<62))))
+	}
+}
+
+// fixed returns a few bytes, which are good until the next call.
+func (r *reader) fixed(n int) []byte { return r.fill(r.scratch[:n]) }
+func (r *reader) byte() byte         { return r.fixed(1)[0] }
+func (r *reader) int64() int64       { return int64(binary.LittleEndian.Uint64(r.fixed(8))) }
+
+// lengthOrForm reads a length, or the number of a special form of a string.
+func (r *reader) lengthOrForm() (n uint64, form bool) {
+	first := r.byte()
+	switch low := uint64(first & 0x3f); {
+	case first < 0x40:
+		return low, false
+	case first < 0x80:
+		return low<<8 | uint64(r.byte()), false
+	case first == 0x80:
+		return uint64(binary.BigEndian.Uint32(r.fixed(4))), false
+	case first == 0x81:
+		return binary.BigEndian.Uint64(r.fixed(8)), false
+	case first >= 0xc0 && low <= formLZF:
+		return low, true
+	}
+	r.damaged("%#x begins no length", first)
+	return 0, false
+}
+
+// The special forms.
+const (
+	formInt8 = iota
+	formInt16
+	formInt32
+	formLZF
+)
+
+func (r *reader) length() uint64 {
+	n, form := r.lengthOrForm()
+	if form {
+		r.damaged("a string stands in the place of a length")
+		return 0
+	}
+	return n
+}
+
+func (r *reader) skipLengths(n int) {
+	for range n {
+		r.length()
+	}
+}
+
+// each reads a number, and calls f so many times.
+func (r *reader) each(f func()) { r.times(r.length(), f) }
+
+func (r *reader) times(n uint64, f func()) {
+	for ; n > 0 && r.err == nil; n-- {
+		f()
+	}
+}
+
+// text reads a string. One of more than MaxText bytes is passed over, and noted in large.
+func (r *reader) text() []byte {
+	text, read := r.textUpTo(MaxText)
+	r.large = r.large || !read
+	return text
+}
+
+func (r *reader) skipText() { r.textUpTo(0) }
+
+func (r *reader) textUpTo(most uint64) (text []byte, read bool) {
+	n, form := r.lengthOrForm()
+	size := n
+	if form {
+		switch n {
+		case formInt8:
+			return strconv.AppendInt(nil, int64(int8(r.byte())), 10), true
+		case formInt16:
+			return strconv.AppendInt(nil, int64(int16(binary.LittleEndian.Uint16(r.fixed(2)))), 10), true
+		case formInt32:
+			return strconv.AppendInt(nil, int64(int32(binary.LittleEndian.Uint32(r.fixed(4)))), 10), true
+		}
+		n, size = r.length(), r.length()
+	}
+	if max(n, size) > most {
+		r.skip(n)
+		return nil, false
+	}
+	if text = r.fill(make([]byte, n)); form && r.err == nil {
+		return r.inflate(text, int(size)), true
+	}
+	return text, true
+}
+
+func (r *reader) inflate(packed []byte, size int) []byte {
+	text, err := lzf.Decompress(packed, len(packed), size)
+	if err != nil || len(text) != size {
+		r.damaged("a compressed string cannot be unpacked")
+	}
+	return text
+}

@@ -1,0 +1,122 @@
+package rdb
+
+// What has no place in a table is read only to find what follows it.
+
+// skipValue reports false for a type that is unknown.
+func (r *reader) skipValue(of byte) bool {
+	switch of {
+	case typeModule:
+		r.piece.Unread = "type " + r.skipModule()
+	case typeStream1, typeStream2, typeStream3, typeStream4, typeStream5:
+		r.piece.Unread = "type stream"
+		r.skipStream(of)
+	case typeArray:
+		r.piece.Unread = "type array"
+		r.skipArray()
+	default:
+		return false
+	}
+	return true
+}
+
+// skipModule returns the name of the module's type.
+func (r *reader) skipModule() string {
+	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	id := r.length() // nine letters of six bits, and ten bits of a version
+	var name [9]byte
+	for i := range name {
+		name[i] = letters[id>>(58-6*i)&63]
+	}
+	r.skipModuleData()
+	return string(name[:])
+}
+
+func (r *reader) skipModuleData() {
+	const end, signed, unsigned, float, double, text = 0, 1, 2, 3, 4, 5
+	for {
+		switch tag := r.length(); tag {
+		case end:
+			return
+		case signed, unsigned:
+			r.length()
+		case float:
+			r.fixed(4)
+		case double:
+			r.fixed(8)
+		case text:
+			r.skipText()
+		default:
+			r.damaged("%d begins no data of a module", tag)
+		}
+	}
+}
+
+// skipKeyMeta passes what modules have attached to the next key.
+func (r *reader) skipKeyMeta() {
+	r.each(func() {
+		r.fixed(4)
+		r.skipModuleData()
+	})
+}
+
+func (r *reader) skipStream(of byte) {
+	const id, moment = 16, 8
+	ids := func() { r.each(func() { r.fixed(id) }) }
+	r.each(func() { // the entries
+		r.skipText()
+		r.skipText()
+	})
+	r.skipLengths(3) // their number, and the last ID
+	if of >= typeStream2 {
+		r.skipLengths(5) // the first ID, the last deleted one, how many were added
+	}
+	r.each(func() { // the groups
+		r.skipText()
+		r.skipLengths(2)
+		if of >= typeStream2 {
+			r.length()
+		}
+		r.each(func() { // their pending entries
+			r.skip(id + moment)
+			r.length()
+		})
+		r.each(func() { // their consumers
+			r.skipText()
+			r.fixed(moment)
+			if of >= typeStream3 {
+				r.fixed(moment)
+			}
+			ids()
+		})
+		if of >= typeStream5 {
+			ids() // entries that were given back
+		}
+	})
+	if of >= typeStream4 { // what makes producers idempotent
+		r.skipLengths(2)
+		r.each(func() {
+			r.skipText()
+			r.each(func() {
+				r.skipText()
+				r.skipLengths(2)
+			})
+		})
+		r.skipLengths(2)
+	}
+}
+
+func (r *reader) skipArray() {
+	const integer, float = 1, 2
+	count := r.length()
+	if r.length() != 0 {
+		r.length() // where the next element is inserted
+	}
+	r.times(count, func() {
+		r.length() // the index
+		if tag := r.length(); tag == integer || tag == float {
+			r.fixed(8)
+		} else {
+			r.skipText()
+		}
+	})
+}

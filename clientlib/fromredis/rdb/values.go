@@ -1,0 +1,218 @@
+package rdb
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/hdt3213/rdb/core"
+	"github.com/hdt3213/rdb/model"
+)
+
+// The types of values.
+const (
+	typeString         = 0
+	typeList           = 1
+	typeSet            = 2
+	typeSortedText     = 3
+	typeHash           = 4
+	typeSorted         = 5
+	typeModule         = 7
+	typeHashZipmap     = 9
+	typeListZiplist    = 10
+	typeIntset         = 11
+	typeSortedZiplist  = 12
+	typeHashZiplist    = 13
+	typeQuicklist      = 14
+	typeStream1        = 15
+	typeHashListpack   = 16
+	typeSortedListpack = 17
+	typeQuicklist2     = 18
+	typeStream2        = 19
+	typeSetListpack    = 20
+	typeStream3        = 21
+	typeHashValkey     = 22
+	typeHashExpiring   = 24
+	typeHashExpiringLP = 25
+	typeStream4        = 26
+	typeStream5        = 27
+	typeArray          = 28
+)
+
+var kinds = map[byte]Kind{
+	typeString: String,
+	typeList:   List, typeListZiplist: List, typeQuicklist: List, typeQuicklist2: List,
+	typeSet: Set, typeIntset: Set, typeSetListpack: Set,
+	typeSortedText: Sorted, typeSorted: Sorted, typeSortedZiplist: Sorted, typeSortedListpack: Sorted,
+	typeHash: Hash, typeHashZipmap: Hash, typeHashZiplist: Hash, typeHashListpack: Hash,
+	typeHashValkey: Hash, typeHashExpiring: Hash, typeHashExpiringLP: Hash,
+}
+
+// value reads that of a key.
+func (r *reader) value(of byte, key Piece) {
+	if r.err != nil {
+		return
+	}
+	r.piece = key
+	r.piece.Kind, r.piece.First = kinds[of], true
+	before := r.key
+	r.key = key.Key
+	if !r.items(of) && !r.skipValue(of) {
+		r.key = before
+		if r.version > newest {
+			r.err = Error(fmt.Sprintf("it has the unknown type %d %s: its version is %d, and this program knows those up to %d",
+				of, r.where(), r.version, newest))
+		}
+		r.damaged("%d is no type of a value", of)
+	}
+	if r.large {
+		r.piece.Unread = fmt.Sprintf("a string of more than %d MiB", MaxText>>20)
+	}
+	r.piece.Last = true
+	r.flush()
+}
+
+// items reads a value of one of the kinds; it reports false for other types.
+func (r *reader) items(of byte) bool {
+	switch of {
+	case typeString:
+		r.add(Item{Value: r.text()})
+	case typeList, typeSet:
+		r.each(func() { r.add(Item{Value: r.text()}) })
+	case typeSortedText:
+		r.each(func() { r.add(Item{Value: r.text(), Score: r.scoreText()}) })
+	case typeSorted:
+		r.each(func() { r.add(Item{Value: r.text(), Score: math.Float64frombits(uint64(r.int64()))}) })
+	case typeHash:
+		r.each(func() { r.add(Item{Name: r.text(), Value: r.text()}) })
+	case typeHashValkey:
+		if !r.valkey {
+			return false
+		}
+		r.each(func() { r.add(Item{Name: r.text(), Value: r.text(), Expires: max(r.int64(), 0)}) })
+	case typeHashExpiring:
+		earliest := r.int64()
+		r.each(func() {
+			expires := int64(r.length()) // 1 stands for the earliest one
+			if expires > 0 {
+				expires += earliest - 1
+			}
+			r.add(Item{Name: r.text(), Value: r.text(), Expires: expires})
+		})
+	case typeHashExpiringLP:
+		r.int64() // the earliest expiry
+		r.packed(of)
+	case typeQuicklist:
+		r.each(func() { r.packed(typeListZiplist) })
+	case typeQuicklist2:
+		const plain = 1
+		r.each(func() {
+			if r.length() == plain {
+				r.add(Item{Value: r.text()})
+			} else {
+				r.packed(typeSetListpack) // a listpack of single elements, whose order is kept
+			}
+		})
+	default:
+		if kinds[of] == "" {
+			return false
+		}
+		r.packed(of)
+	}
+	return true
+}
+
+func (r *reader) scoreText() float64 {
+	size := r.byte()
+	if size >= 253 {
+		return []float64{math.NaN(), math.Inf(1), math.Inf(-1)}[size-253]
+	}
+	text := r.fill(make([]byte, size))
+	score, err := strconv.ParseFloat(string(text), 64)
+	if err != nil {
+		r.damaged("%q is no score", text)
+	}
+	return score
+}
+
+func (r *reader) add(i Item) {
+	p := &r.piece
+	if r.large || p.Unread != "" {
+		return
+	}
+	size := len(i.Name) + len(i.Value)
+	if len(p.Items) == pieceItems || len(p.Items) > 0 && p.Bytes+size > pieceBytes {
+		r.flush()
+	}
+	p.Items, p.Bytes = append(p.Items, i), p.Bytes+size
+}
+
+func (r *reader) flush() {
+	if r.err == nil {
+		p := r.piece
+		r.err = r.visit(&p)
+	}
+	r.piece.Items, r.piece.Bytes, r.piece.First = nil, 0, false
+}
+
+// packed reads a string that has items in it. The library is shown it as a snapshot of one key.
+func (r *reader) packed(of byte) {
+	blob := r.text()
+	if r.err != nil || r.large || !r.counted(of, blob) {
+		return
+	}
+	file := append(make([]byte, 0, len(blob)+32), "REDIS0012"...)
+	file = append(file, of, 0)
+	if of == typeHashExpiringLP {
+		file = binary.LittleEndian.AppendUint64(file, 0)
+	}
+	file = binary.BigEndian.AppendUint32(append(file, 0x80), uint32(len(blob)))
+	file = append(append(file, blob...), opEnd)
+	var object model.RedisObject
+	if err := core.NewDecoder(bytes.NewReader(file)).Parse(func(o model.RedisObject) bool { object = o; return true }); err != nil {
+		r.damaged("its packed elements cannot be read")
+	}
+	var values [][]byte
+	switch o := object.(type) {
+	case *model.ListObject:
+		values = o.Values
+	case *model.SetObject:
+		values = o.Members
+	case *model.ZSetObject:
+		for _, e := range o.Entries {
+			r.add(Item{Value: []byte(e.Member), Score: e.Score})
+		}
+	case *model.HashObject:
+		for name, value := range o.Hash {
+			r.add(Item{Name: []byte(name), Value: value, Expires: o.FieldExpirations[name]})
+		}
+	}
+	for _, value := range values {
+		r.add(Item{Value: value})
+	}
+}
+
+// counted tells whether the number of items at the head of a blob can be trusted, as the library
+// does.
+func (r *reader) counted(of byte, blob []byte) bool {
+	at := 4
+	switch of {
+	case typeHashZipmap:
+		return true
+	case typeIntset:
+		le := binary.LittleEndian
+		if len(blob) < 8 || le.Uint32(blob) == 0 || uint64(le.Uint32(blob))*uint64(le.Uint32(blob[4:])) != uint64(len(blob)-8) {
+			r.damaged("a set of numbers has not the size that it tells")
+		}
+		return r.err == nil
+	case typeListZiplist, typeSortedZiplist, typeHashZiplist:
+		at = 8
+	}
+	if len(blob) >= at+2 && binary.LittleEndian.Uint16(blob[at:]) == math.MaxUint16 {
+		r.piece.Unread = "more than 65,534 entries in one listpack or ziplist"
+		return false
+	}
+	return true
+}

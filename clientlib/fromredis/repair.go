@@ -1,0 +1,189 @@
+package fromredis
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"pegasus/clientlib"
+	"pegasus/engine"
+	"pegasus/netcore/proto"
+	"pegasus/shard/redis"
+)
+
+// Repair moves the strings that the Redis proxy of Apache Pegasus has written to where the port for
+// Redis looks for them. That proxy sends most commands to partition 0, whatever the key, and knows
+// no hash tags. The counts may be read at any time.
+type Repair struct {
+	Table *clientlib.Table
+	// Look only finds the records. Keep leaves them where they are, beside their copies.
+	Look, Keep bool
+	OnConflict Conflict
+	// Tell is given, one at a time, the records that stay and why, or with Look all of them.
+	Tell func(key []byte, partition int, why string)
+
+	Scanned, Found, Moved, Dropped, Left atomic.Int64
+	Partitions                           atomic.Int64 // that are done
+
+	mu sync.Mutex
+}
+
+// Conflict is what becomes of a record whose key has another value in the right place.
+type Conflict int
+
+// The kinds of Conflict.
+const (
+	Leave   Conflict = iota // both stay
+	Drop                    // the record is deleted
+	Replace                 // the record takes the place of the other value
+)
+
+// stray is a record in the wrong place.
+type stray struct {
+	partition  int
+	key, value []byte
+	expires    int64
+}
+
+// Run goes through the table. It may be run again after an interruption. Partition 0 comes first:
+// of two records of a key, the proxy answered GET with that one.
+func (r *Repair) Run(ctx context.Context) error {
+	count := r.Table.Partitions()
+	for p := range count {
+		group, ctx := errgroup.WithContext(ctx)
+		group.SetLimit(keysInFlight)
+		err := r.scan(ctx, p, count, func(s stray) {
+			r.Found.Add(1)
+			group.Go(func() error { return r.move(ctx, s, count) })
+		})
+		if failed := group.Wait(); failed != nil {
+			return failed
+		} else if err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
+		}
+		r.Partitions.Add(1)
+	}
+	if r.Table.Partitions() != count {
+		return clientlib.ErrPartitionsChanged
+	}
+	return nil
+}
+
+// scan finds the strays of a partition. Scanners of the client would not be shown those of a table
+// that validates hashes.
+func (r *Repair) scan(ctx context.Context, p, count int, found func(stray)) error {
+	req := proto.GetScannerRequest{
+		Start: []byte{0, 0}, StartInclusive: true, Stop: []byte{0xff, 0xff}, BatchSize: 500,
+		FullScan: proto.BoolTrue, ReturnExpire: proto.BoolTrue, ValidateHash: proto.BoolFalse,
+	}
+	if p > 0 {
+		req.HashFilterType, req.HashFilter = proto.FilterAnywhere, []byte("{")
+	}
+	for code, args := proto.CodeGetScanner, req.AppendArgs(nil); ; {
+		body, err := r.Table.Exec(ctx, code, uint64(p), args)
+		if err != nil {
+			return err
+		}
+		var batch proto.ScanResponse
+		if err := batch.DecodeResult(body); err != nil {
+			return err
+		}
+		if batch.Error != proto.StorageOK {
+			return fmt.Errorf("the server has lost the scan, try again: %w", &clientlib.ServerError{Status: batch.Error})
+		}
+		list := batch.KVs.Reader()
+		for range batch.KVs.N {
+			kv := list.KeyValue()
+			key, sortKey, err := clientlib.SplitKey(kv.Key)
+			if err = errors.Join(list.Err(), err); err != nil {
+				return err
+			}
+			r.Scanned.Add(1)
+			home := int(proto.KeyHash(key) % uint64(count))
+			// What another partition has of others is what a split has left behind.
+			misrouted, tagged := p == 0 && home != 0, home == p && !bytes.Equal(redis.HashKey(key), key)
+			if len(sortKey) == 0 && len(key) > 0 && (misrouted || tagged) {
+				s := stray{partition: p, key: key, value: kv.Value}
+				if kv.HasExpire && kv.Expire != 0 {
+					s.expires = 1000 * (int64(uint32(kv.Expire)) + engine.EpochOffset)
+				}
+				found(s)
+			}
+		}
+		if batch.Context == proto.ScanCompleted || batch.Context == proto.ScanNone {
+			return nil
+		}
+		code, args = proto.CodeScan, proto.AppendScanArgs(nil, batch.Context)
+	}
+}
+
+func (r *Repair) tell(s stray, why string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Tell(s.key, s.partition, why)
+}
+
+func (r *Repair) move(ctx context.Context, s stray, count int) error {
+	if r.Look {
+		r.tell(s, "")
+		return nil
+	}
+	set := words("SET", s.key, s.value)
+	if r.OnConflict != Replace {
+		set = append(set, []byte("NX"))
+	}
+	if s.expires != 0 {
+		set = append(set, words("PXAT", s.expires)...)
+	}
+	// The same value counts as moved: an earlier run may have ended between copy and deletion.
+	replies, err := target{r.Table, s.key}.do(ctx, set, words("GET", s.key))
+	var refused refusal
+	if err != nil && !errors.As(err, &refused) {
+		return err
+	}
+	otherType := bytes.HasPrefix([]byte(refused), []byte("WRONGTYPE"))
+	conflict := otherType || err == nil && replies[0].kind != '+' && !bytes.Equal(replies[1].text, s.value)
+	outcome := &r.Moved
+	switch {
+	case conflict && r.OnConflict == Drop:
+		outcome = &r.Dropped
+	case conflict:
+		refused = "the key has another value in the right place"
+		fallthrough
+	case err != nil:
+		r.Left.Add(1)
+		r.tell(s, string(refused))
+		return nil
+	}
+	if !r.Keep {
+		if err := r.remove(ctx, s, count); err != nil {
+			return err
+		}
+	}
+	outcome.Add(1)
+	return nil
+}
+
+// remove deletes a stray, unless somebody has changed it since the scan.
+func (r *Repair) remove(ctx context.Context, s stray, count int) error {
+	req := proto.CheckAndMutateRequest{HashKey: s.key, CheckType: proto.CheckBytesEqual, CheckOperand: s.value}
+	req.Mutations.AddMutation(proto.Mutation{Op: proto.MutateDelete})
+	// For the hash 0 a server would go by the key.
+	hash, args := uint64(count+s.partition), req.AppendArgs(nil)
+	return again(ctx, func() error {
+		body, err := r.Table.Exec(ctx, proto.CodeCheckAndMutate, hash, args)
+		var result proto.CheckResponse
+		if err == nil {
+			err = result.DecodeResult(body)
+		}
+		if err == nil && result.Error != proto.StorageOK && result.Error != proto.StorageTryAgain {
+			err = &clientlib.ServerError{Status: result.Error}
+		}
+		return err
+	})
+}

@@ -1,0 +1,107 @@
+package fromredis
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strconv"
+)
+
+// reply is one of RESP2.
+type reply struct {
+	kind byte
+	text []byte
+	list []reply
+	size int64 // on the wire
+}
+
+// at is an element of a list, or nothing.
+func (r reply) at(i int) reply {
+	if i >= len(r.list) {
+		return reply{}
+	}
+	return r.list[i]
+}
+
+// wire is where replies come from.
+type wire interface {
+	io.Reader
+	io.ByteReader
+}
+
+const (
+	mostLine    = 64 << 10
+	mostNesting = 16
+)
+
+// readLine returns a line without its end, and how many bytes it had with it.
+func readLine(in wire) (line []byte, size int64, err error) {
+	for len(line) < mostLine {
+		c, err := in.ReadByte()
+		if err != nil {
+			return nil, 0, err
+		}
+		if c == '\n' {
+			return bytes.TrimSuffix(line, []byte("\r")), int64(len(line)) + 1, nil
+		}
+		line = append(line, c)
+	}
+	return nil, 0, notRESP(line)
+}
+
+func notRESP(line []byte) error {
+	return fmt.Errorf("the answer %.40q is not in the protocol of Redis", line)
+}
+
+// readHead reads the first line of a reply. n is the length of a string or list, -1 for others.
+func readHead(in wire) (r reply, n int64, err error) {
+	var line []byte
+	for len(line) == 0 { // a server that prepares a snapshot sends empty lines
+		if line, n, err = readLine(in); err != nil {
+			return r, 0, err
+		}
+		r.size += n
+	}
+	switch r.kind = line[0]; r.kind {
+	case '+', '-', ':':
+		r.text = line[1:]
+		return r, -1, nil
+	case '$', '*':
+		if n, err = strconv.ParseInt(string(line[1:]), 10, 48); err == nil {
+			return r, n, nil
+		}
+	}
+	return r, 0, notRESP(line)
+}
+
+func readReply(in wire, depth int) (reply, error) {
+	r, n, err := readHead(in)
+	switch {
+	case err != nil || n < 0:
+		return r, err
+	case depth > mostNesting:
+		return r, notRESP([]byte{r.kind})
+	case r.kind == '$':
+		if n < mostLine {
+			r.text = make([]byte, n+2)
+			_, err = io.ReadFull(in, r.text)
+		} else { // memory is taken as the bytes come
+			var b bytes.Buffer
+			_, err = io.CopyN(&b, in, n+2)
+			r.text = b.Bytes()
+		}
+		if err != nil {
+			return r, err
+		}
+		r.text, r.size = r.text[:n], r.size+n+2
+		return r, nil
+	}
+	for range n {
+		e, err := readReply(in, depth+1)
+		if err != nil {
+			return r, err
+		}
+		r.list, r.size = append(r.list, e), r.size+e.size
+	}
+	return r, nil
+}

@@ -1,0 +1,172 @@
+package fromredis
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"pegasus/clientlib"
+	"pegasus/netcore/proto"
+	"pegasus/shard/redis"
+	"pegasus/shard/resp"
+)
+
+// command is the words of one.
+type command [][]byte
+
+// words makes a command of strings, bytes and numbers.
+func words(all ...any) command {
+	c := make(command, len(all))
+	for i, w := range all {
+		if b, ok := w.([]byte); ok {
+			c[i] = b
+		} else {
+			c[i] = fmt.Append(nil, w)
+		}
+	}
+	return c
+}
+
+// refusal is why a table does not take a key. Other keys are not affected.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+const (
+	tooLarge refusal = "larger than a write may be (limits.max_write)"
+	tooLong  refusal = "a key of more than 65,534 bytes"
+)
+
+// target is a key in a table.
+type target struct {
+	table *clientlib.Table
+	key   []byte
+}
+
+// once runs commands as a transaction and returns their replies. The first of these that is an
+// error is returned as a refusal.
+func (t target) once(ctx context.Context, commands ...command) ([]reply, error) {
+	if _, err := clientlib.RawKey(nil, t.key, nil); err != nil && len(t.key) > 0 {
+		return nil, tooLong
+	}
+	req := proto.RedisRequest{HashKey: redis.HashKey(t.key), Together: true}
+	for _, c := range commands {
+		req.Commands = resp.AppendCommand(req.Commands, c...)
+	}
+	body, err := t.table.Exec(ctx, proto.CodeRedisWrite, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
+	if errors.Is(err, clientlib.ErrWriteTooLarge) {
+		return nil, tooLarge
+	} else if err != nil {
+		return nil, err
+	}
+	var result proto.ReadResponse
+	if err := result.DecodeResult(body); err != nil {
+		return nil, err
+	}
+	if result.Error != proto.StorageOK {
+		return nil, &clientlib.ServerError{Status: result.Error}
+	}
+	all, err := readReply(bytes.NewBuffer(result.Value), 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range append(all.list, all) {
+		if r.kind == '-' {
+			return nil, refusal(strings.TrimPrefix(string(r.text), "ERR "))
+		}
+	}
+	if len(all.list) != len(commands) {
+		return nil, fmt.Errorf("%w: %d replies to %d commands", clientlib.ErrReply, len(all.list), len(commands))
+	}
+	return all.list, nil
+}
+
+const (
+	// tablePatience is how long a write is tried: servers may be restarted meanwhile.
+	tablePatience = 2 * time.Minute
+	pause         = 100 * time.Millisecond
+)
+
+// again calls f until its outcome is known. Doing f twice must do no harm.
+func again(ctx context.Context, f func() error) error {
+	for end := time.Now().Add(tablePatience); ; {
+		err := f()
+		if !errors.Is(err, clientlib.ErrUnknownOutcome) && !errors.Is(err, clientlib.ErrRetriable) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// do is once for commands that may be repeated.
+func (t target) do(ctx context.Context, commands ...command) (replies []reply, err error) {
+	err = again(ctx, func() error {
+		replies, err = t.once(ctx, commands...)
+		return err
+	})
+	return replies, err
+}
+
+// replace is do for commands that begin by deleting the key, whatever its size.
+func (t target) replace(ctx context.Context, commands ...command) error {
+	_, err := t.do(ctx, commands...)
+	if errors.Is(err, refusal(redis.ErrMany.Error())) {
+		if err = t.drain(ctx); err == nil {
+			_, err = t.do(ctx, commands...)
+		}
+	}
+	return err
+}
+
+// drain deletes a key that has more elements than one command may go through.
+func (t target) drain(ctx context.Context) error {
+	const atOnce = 1000
+	for cursor := []byte(redis.FirstCursor); ; {
+		kind, err := t.do(ctx, words("TYPE", t.key))
+		if err != nil {
+			return err
+		}
+		var scan, remove command
+		switch string(kind[0].text) {
+		case "list":
+			remove = words("LTRIM", t.key, atOnce, -1)
+		case "zset":
+			remove = words("ZREMRANGEBYRANK", t.key, 0, atOnce-1)
+		case "set":
+			scan, remove = words("SSCAN", t.key, cursor), words("SREM", t.key)
+		case "hash":
+			scan, remove = words("HSCAN", t.key, cursor, "NOVALUES"), words("HDEL", t.key)
+		default:
+			return nil
+		}
+		if scan != nil {
+			found, err := t.do(ctx, scan)
+			if err != nil {
+				return err
+			}
+			cursor = found[0].at(0).text
+			for _, name := range found[0].at(1).list {
+				remove = append(remove, name.text)
+			}
+		}
+		if _, err := t.do(ctx, remove); err != nil {
+			return err
+		}
+	}
+}
+
+// past tells whether an expiry in milliseconds is over.
+func past(expires int64) bool { return expires != 0 && expires <= time.Now().UnixMilli() }
+
+func number(text []byte) int64 {
+	n, _ := strconv.ParseInt(string(text), 10, 64)
+	return n
+}

@@ -1,0 +1,286 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"pegasus/clientlib"
+	"pegasus/clientlib/fromredis"
+	"pegasus/clientlib/fromredis/rdb"
+	"pegasus/clientlib/shell/progress"
+	"pegasus/clientlib/tabular/files"
+)
+
+// redisFlags are the options of redis_import.
+type redisFlags struct {
+	dbs                       []string
+	skipped                   []int
+	rejects                   string
+	passwordFile, authorities string
+	rate                      int
+	dryRun, noCheck, noFollow bool
+}
+
+const longRedisImport = `Write the keys of a Redis into the current table: strings, hashes, sets, sorted sets and lists, with their expiries.
+
+The source is RDB files, named as for import, or one live server: redis://[USER@]HOST[:PORT], rediss://... for TLS, or
+unix://[USER@]/PATH. A live server is followed, and the lag is shown. When the application has stopped writing to it,
+Ctrl-C or SIGTERM ends the command as soon as the tables have everything; a second one ends it at once.
+
+Existing keys are replaced. What cannot be taken, such as a stream, is named, and the exit code is 5.`
+
+func (s *Shell) redisImportCommand() *cobra.Command {
+	var k redisFlags
+	cmd := s.command(groupWhole, "redis_import <file|server> [file...]", "write the keys of an RDB file or a live Redis into tables, and follow its changes",
+		func(c *call, args []string) error { return c.redisImport(&k, args) })
+	cmd.Long = longRedisImport
+	f := cmd.Flags()
+	f.StringSliceVar(&k.dbs, "db", nil, "table of a database, such as 1=sessions; by default database 0 goes into the current table")
+	f.IntSliceVar(&k.skipped, "skip_db", nil, "databases that are not wanted, such as 2,3")
+	f.StringVar(&k.rejects, "rejects", "", "file for the names of what is left out, in place of the error output")
+	f.StringVar(&k.passwordFile, "redis_password_file", "", "file with the password of the server as its only line (default $"+envRedisPassword+")")
+	f.StringVar(&k.authorities, "redis_authorities", "", "PEM file of the authorities that a rediss:// server is checked with (default those of the system)")
+	f.IntVar(&k.rate, "rate", 0, "keys and elements of the snapshot per second, 0 for no limit")
+	f.BoolVar(&k.dryRun, "dry_run", false, "write nothing: check the files, count their keys and name what would be left out")
+	f.BoolVar(&k.noCheck, "no_check", false, "begin to write before all files were read")
+	f.BoolVar(&k.noFollow, "no_follow", false, "end when the tables have what the server had at the end of the snapshot")
+	dashes(cmd)
+	return cmd
+}
+
+// redisMove is a run of redis_import.
+type redisMove struct {
+	*call
+	*redisFlags
+	fromredis.Import
+	tables map[int]string // by database; "" for one that is skipped
+	list   *os.File       // of --rejects
+}
+
+func (c *call) redisImport(k *redisFlags, args []string) (err error) {
+	m := &redisMove{call: c, redisFlags: k}
+	if k.rate < 0 {
+		return usagef("--rate %d: want 0 or more", k.rate)
+	}
+	if m.tables, err = k.databases(c.table); err != nil {
+		return err
+	}
+	server, err := k.server(args)
+	if err != nil {
+		return err
+	}
+	var inputs []files.Input
+	if server == nil {
+		if inputs, err = m.rdbFiles(args); err != nil {
+			return err
+		}
+	}
+	m.Rate, m.Omit, m.Note = k.rate, m.omit, func(text string) { c.aside("note: %s", text) }
+	m.Tables = map[int]*clientlib.Table{}
+	for db, name := range m.tables {
+		if m.Tables[db] = nil; name == "" {
+			continue
+		}
+		t, done, err := c.openNamed(name, max(c.timeout, transferPatience).Milliseconds())
+		if err != nil {
+			return err
+		}
+		defer done()
+		m.Tables[db] = t
+	}
+	if k.rejects != "" {
+		if m.list, err = os.Create(k.rejects); err != nil {
+			return usageError{err}
+		}
+		defer func() {
+			if failed := m.list.Close(); failed != nil {
+				err = failed
+			}
+		}()
+	}
+	if server != nil {
+		return m.fromServer(server)
+	}
+	return m.fromFiles(inputs)
+}
+
+// databases reads --db and --skip_db.
+func (k *redisFlags) databases(current string) (map[int]string, error) {
+	tables := map[int]string{}
+	taken := func(table string) bool { return slices.Contains(slices.Collect(maps.Values(tables)), table) }
+	for _, word := range k.dbs {
+		number, table, _ := strings.Cut(word, "=")
+		db, err := strconv.Atoi(number)
+		switch {
+		case err != nil || db < 0 || table == "":
+			return nil, usagef("--db %s: want the number of a database and a table, such as 1=sessions", word)
+		case tables[db] != "":
+			return nil, usagef("--db %s: database %d is named twice", word, db)
+		case taken(table):
+			return nil, usagef("--db %s: two databases cannot share a table, as their keys would replace each other", word)
+		}
+		tables[db] = table
+	}
+	for _, db := range k.skipped {
+		if tables[db] != "" {
+			return nil, usagef("--skip_db %d: --db names a table for it", db)
+		}
+		tables[db] = ""
+	}
+	if _, named := tables[0]; !named && current != "" && !taken(current) {
+		tables[0] = current
+	}
+	if current == "" && len(k.dbs) == 0 {
+		return nil, usageError{errNoTable}
+	}
+	return tables, nil
+}
+
+// placed is an error if there are keys in databases that nothing was said of.
+func (m *redisMove) placed(source string, keys map[int]int64) error {
+	var list []string
+	first := 0
+	for _, db := range slices.Sorted(maps.Keys(keys)) {
+		if _, named := m.tables[db]; !named {
+			if list = append(list, fmt.Sprintf("%s in database %d", countedKeys(keys[db]), db)); len(list) == 1 {
+				first = db
+			}
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return usagef("%s has %s: say --db %d=TABLE or --skip_db %d", source, strings.Join(list, ", "), first, first)
+}
+
+func countedKeys(n int64) string { return strings.Replace(counted(int(n)), "record", "key", 1) }
+
+// aside prints a line on the error output, in the place of a bar that may be there.
+func (c *call) aside(format string, args ...any) {
+	if c.opt.ErrTerminal {
+		format = "\r\x1b[K" + format
+	}
+	fmt.Fprintf(c.opt.Err, format+"\n", args...)
+}
+
+func (m *redisMove) omit(o fromredis.Omission) error {
+	text := o.Why
+	if o.Key != nil {
+		text = fmt.Sprintf("database %d, key %.1000q: %s", o.DB, o.Key, o.Why)
+	}
+	if m.list == nil {
+		m.aside("left out: %s", text)
+		return nil
+	}
+	_, err := fmt.Fprintln(m.list, text)
+	return err
+}
+
+func (m *redisMove) rdbFiles(args []string) ([]files.Input, error) {
+	inputs, err := m.inputs(args)
+	if err != nil && looksLikeServer.MatchString(args[0]) {
+		return nil, usagef("there is no file %s; a server is named redis://%s", args[0], args[0])
+	}
+	if slices.ContainsFunc(inputs, func(in files.Input) bool { return sameFile(in.Title, m.rejects) }) {
+		return nil, usagef("%s is a file to be imported, and would be overwritten", m.rejects)
+	}
+	return inputs, err
+}
+
+func sameFile(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
+}
+
+func (m *redisMove) fromFiles(inputs []files.Input) error {
+	begun := time.Now()
+	for _, in := range inputs {
+		if !m.dryRun && (m.noCheck || in.Once()) {
+			continue
+		}
+		if err := m.readFile("checking", &in, func(r *files.Unpacked) error {
+			keys, err := m.Check(m.ctx, r, m.dryRun)
+			if err != nil {
+				return err
+			}
+			return m.placed("it", keys)
+		}); err != nil {
+			return err
+		}
+	}
+	var err error
+	for i := 0; i < len(inputs) && err == nil && !m.dryRun; i++ {
+		err = m.readFile("importing", &inputs[i], func(r *files.Unpacked) error { return m.File(m.ctx, r) })
+	}
+	return m.report(begun, "", err)
+}
+
+// readFile shows how far read is with a file.
+func (m *redisMove) readFile(label string, in *files.Input, read func(*files.Unpacked) error) error {
+	r, err := in.Unpack(m.ctx)
+	if err != nil {
+		return asUsage(err)
+	}
+	bar := m.watchShare(label, &m.Written, func() float64 { return float64(r.BytesRead()) / float64(max(in.Size, r.BytesRead(), 1)) })
+	err = read(r)
+	bar.Stop()
+	if err = errors.Join(err, r.Close()); err == nil {
+		return nil
+	}
+	err = fmt.Errorf("%s: %w", in.Title, err)
+	if errors.As(err, new(rdb.Error)) {
+		return usageError{err}
+	}
+	return asUsage(err)
+}
+
+// watchShare draws a bar, if somebody looks.
+func (c *call) watchShare(label string, rows *atomic.Int64, share func() float64) *progress.Bar {
+	w := c.opt.Err
+	if !c.opt.ErrTerminal {
+		w = nil
+	}
+	return progress.Watch(w, func() progress.State { return progress.State{Label: label, Share: min(share(), 1), Rows: rows.Load()} })
+}
+
+// report prints the outcome; more is what was done after the snapshot.
+func (m *redisMove) report(begun time.Time, more string, err error) error {
+	took := time.Since(begun)
+	text := fmt.Sprintf("%s written in %v", countedKeys(m.Written.Load()), took.Round(time.Millisecond))
+	if m.dryRun {
+		text = countedKeys(m.Written.Load()) + " would be written"
+	}
+	omitted := "%d left out"
+	if m.rejects != "" {
+		omitted += " (see " + strings.ReplaceAll(m.rejects, "%", "%%") + ")"
+	}
+	text += nonZero("%d had expired", m.Expired.Load()) + nonZero("%d in skipped databases", m.Skipped.Load()) + nonZero(omitted, m.Omitted.Load()) + more
+	complete := err == nil
+	if errors.Is(err, context.Canceled) {
+		err = fmt.Errorf("%w: the tables may lack keys and changes", errInterrupted)
+	}
+	if err == nil && m.Omitted.Load() > 0 {
+		err = quietError{errRejected}
+	}
+	return errors.Join(m.out.Object(text, "written", m.Written.Load(), "expired", m.Expired.Load(), "skipped", m.Skipped.Load(),
+		"rejected", m.Omitted.Load(), "changes", m.Changes.Load(), "complete", complete, "seconds", took.Seconds()), err)
+}
+
+// nonZero is a further part of a summary.
+func nonZero(format string, n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return ", " + fmt.Sprintf(format, n)
+}

@@ -1,0 +1,84 @@
+package shell
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"pegasus/clientlib/fromredis"
+)
+
+const longRedisRepair = `Move the records that the Redis proxy of Apache Pegasus has left in the wrong place of the current table.
+
+These are the records with an empty sort key that lie in partition 0 although their key belongs elsewhere, and those whose
+hash key has a part in braces. Each is written where clients of Redis look for it, with its expiry, and then deleted.
+
+A key that has another value there keeps it. Such a record stays and is named, and the exit code is 5.`
+
+func (s *Shell) redisRepairCommand() *cobra.Command {
+	var look, keep bool
+	var conflict string
+	cmd := s.command(groupWhole, "redis_repair", "move what the Redis proxy of Apache Pegasus has written to where it is looked for", func(c *call, _ []string) error {
+		on, err := oneOf("on_conflict", conflict, map[string]fromredis.Conflict{"leave": fromredis.Leave, "drop": fromredis.Drop, "replace": fromredis.Replace})
+		if err != nil {
+			return err
+		}
+		if keep && on == fromredis.Drop {
+			return usagef("--keep deletes nothing, so that it allows no --on_conflict drop")
+		}
+		t, done, err := c.openPatiently()
+		if err != nil {
+			return err
+		}
+		defer done()
+		if !look {
+			if err := c.confirm(fmt.Sprintf("Records of table %s of cluster %s will be moved; --dry_run lists them.", t.Name(), c.clusterName())); err != nil {
+				return err
+			}
+		}
+		return c.repair(&fromredis.Repair{Table: t, Look: look, Keep: keep, OnConflict: on})
+	})
+	cmd.Long = longRedisRepair
+	f := cmd.Flags()
+	f.BoolVar(&look, "dry_run", false, "change nothing: list the records that are in the wrong place")
+	f.BoolVar(&keep, "keep", false, "copy the records, and delete none")
+	f.StringVar(&conflict, "on_conflict", "leave", "for a key that has another value in the right place: leave both, drop the record, or replace that value")
+	flagWords(cmd, "on_conflict", choice("leave", "drop", "replace"))
+	dashes(cmd)
+	return note(cmd, noteDanger)
+}
+
+func (c *call) repair(r *fromredis.Repair) error {
+	var unprinted error
+	r.Tell = func(key []byte, partition int, why string) {
+		text := fmt.Sprintf("%s in partition %d", c.quoted(hashKey, key), partition)
+		if !r.Look {
+			c.aside("left: %s: %s", text, why)
+		} else if unprinted == nil {
+			unprinted = c.out.Object(text, "hash_key", c.shown(hashKey, key), "partition", partition)
+		}
+	}
+	begun := time.Now()
+	var err error
+	if r.Look {
+		err = r.Run(c.ctx)
+	} else {
+		bar := c.watchShare("repairing", &r.Scanned, func() float64 { return float64(r.Partitions.Load()) / float64(r.Table.Partitions()) })
+		err = r.Run(c.ctx)
+		bar.Stop()
+	}
+	text := counted(int(r.Found.Load())) + " in the wrong place"
+	moved := "%d moved"
+	if r.Keep {
+		moved = "%d copied"
+	}
+	text += nonZero(moved, r.Moved.Load()) + nonZero("%d dropped", r.Dropped.Load()) + nonZero("%d left", r.Left.Load())
+	complete := err == nil
+	if err = goesOn(err, ""); err == nil && r.Left.Load() > 0 {
+		err = quietError{errRejected}
+	}
+	return errors.Join(unprinted, c.out.Object(text, "found", r.Found.Load(), "moved", r.Moved.Load(), "dropped", r.Dropped.Load(), "left", r.Left.Load(),
+		"complete", complete, "seconds", time.Since(begun).Seconds()), err)
+}
