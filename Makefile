@@ -34,7 +34,7 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package package-test test sim sim-scale planted planted-fresh check interop apache-test console-test upgrade-test faults s3-server bench perf perf-micro bench-clients bench-limit bench-cold \
-	bench-official bench-peak bench-secure bench-data bench-suite bench-groups bench-learn bench-load onebox onebox-stop onebox-status clean
+	bench-official bench-peak bench-secure bench-redis bench-data bench-suite bench-groups bench-learn bench-load onebox onebox-stop onebox-status clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -153,6 +153,9 @@ bench-peak: release ## gets, puts and incrs with many in flight, with one and tw
 
 bench-secure: release ## what TLS, a login and encryption at rest cost the servers per get and put, release build
 	bin/release/pegasus-bench --secure --conns 1 --depth 64 --duration 2s --warmup 500ms
+
+bench-redis: $(if $(PROGRAMS),,release) ## redis-benchmark against the port for Redis, a Redis that syncs and Kvrocks, release build (or PROGRAMS=FOLDER)
+	$(or $(PROGRAMS),bin/release)/pegasus-bench --redis --conns 64 --depth 16 --duration 1500ms --warmup 400ms
 
 bench-data: release ## import, export and files of bulk loads of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 15 minutes
 	bin/release/pegasus-bench --data $(if $(RECORDS),$(RECORDS),1000000,10000000) --servers 1

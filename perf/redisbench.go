@@ -9,6 +9,7 @@ import (
 	"net"
 	"os/exec"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -24,7 +25,12 @@ const redisStart = 10 * time.Second
 
 // StartRedis starts a server with its data in dir. It is an exec.ErrNotFound where Redis is not installed.
 func StartRedis(ctx context.Context, dir string) (*RedisServer, error) {
-	for _, program := range []string{"redis-server", "redis-benchmark"} {
+	return startRedisLike(ctx, "redis-server", "--save", "", "--appendonly", "no", "--dir", dir)
+}
+
+// startRedisLike starts a program that takes its port as Redis does.
+func startRedisLike(ctx context.Context, server string, args ...string) (*RedisServer, error) {
+	for _, program := range []string{server, "redis-benchmark"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return nil, err
 		}
@@ -38,7 +44,7 @@ func StartRedis(ctx context.Context, dir string) (*RedisServer, error) {
 		return nil, err
 	}
 	s := &RedisServer{port: port}
-	s.cmd = exec.CommandContext(ctx, "redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", dir)
+	s.cmd = exec.CommandContext(ctx, server, append([]string{"--port", port, "--bind", "127.0.0.1"}, args...)...)
 	if err := s.cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -52,7 +58,7 @@ func StartRedis(ctx context.Context, dir string) (*RedisServer, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("redis-server does not serve: %w", err), s.Close())
+			return nil, errors.Join(fmt.Errorf("%s does not serve: %w", server, err), s.Close())
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -77,7 +83,13 @@ func (s *RedisServer) Get(ctx context.Context, records, ops int) (BenchmarkLine,
 }
 
 func (s *RedisServer) run(ctx context.Context, args ...string) (BenchmarkLine, error) {
-	cmd := exec.CommandContext(ctx, "redis-benchmark", append([]string{"-p", s.port, "-d", "100", "--csv"}, args...)...)
+	return redisBenchmark(ctx, append([]string{"-p", s.port, "-d", "100"}, args...)...)
+}
+
+func redisBenchmark(ctx context.Context, args ...string) (BenchmarkLine, error) {
+	cmd := exec.CommandContext(ctx, "redis-benchmark", append([]string{"--csv"}, args...)...)
+	var complaints strings.Builder
+	cmd.Stderr = &complaints
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return BenchmarkLine{}, err
@@ -88,7 +100,7 @@ func (s *RedisServer) run(ctx context.Context, args ...string) (BenchmarkLine, e
 	line, err := readBenchmark(out)
 	_, drained := io.Copy(io.Discard, out)
 	if err = errors.Join(err, drained, cmd.Wait()); err != nil {
-		return BenchmarkLine{}, fmt.Errorf("redis-benchmark: %w", err)
+		return BenchmarkLine{}, fmt.Errorf("redis-benchmark: %w\n%s", err, &complaints)
 	}
 	return line, nil
 }

@@ -37,7 +37,7 @@ type options struct {
 	fullScan bool   // of the table, nothing else
 	burn     bursts // of processor time, nothing else
 
-	groups, learn, limit, scans, tails, peak, secure bool
+	groups, learn, limit, scans, tails, peak, secure, redis bool
 
 	blockCache        conf.Size // of each server, for data that is larger; 0: the default of the scenario
 	shards            int
@@ -56,7 +56,7 @@ const usage = `pegasus-bench [flags] generates load on a running store and repor
   pegasus-bench --store redis --address HOST:PORT --pids PID          Redis, or etcd, for comparison
 
 or starts clusters of its own from the daemons beside it, for one of the scenarios:
-  --suite DIR, --peak, --secure, --scans, --tails, --scale N,..., --cold N,..., --data N,..., --groups, --learn, --limit
+  --suite DIR, --peak, --secure, --redis, --scans, --tails, --scale N,..., --cold N,..., --data N,..., --groups, --learn, --limit
 
 or compares two builds: --gate-base DIR --gate-head DIR (make perf does both builds).
 
@@ -124,6 +124,8 @@ func parse(args []string, stdout, stderr io.Writer) (*options, error) {
 	})
 	f.BoolVar(&o.peak, "peak", false, "scenario: gets, puts and incrs in turn, on clusters with one and with two event loops per server; best with --conns 16 --depth 32")
 	f.BoolVar(&o.secure, "secure", false, "scenario: server CPU per get and put in turn on clusters without protection, with TLS, logins and encryption at rest")
+	f.BoolVar(&o.redis, "redis", false, "scenario: SET and GET of redis-benchmark against the port for Redis, a Redis that syncs, and Kvrocks if it is installed; "+
+		"best with --conns 64 --depth 16")
 	f.BoolVar(&o.scans, "scans", false, "scenario: gets at --rate (default: one that leaves half of the processors free), alone and beside full scans of the table")
 	f.BoolVar(&o.tails, "tails", false, "scenario: gets at 70 % of what is possible, beside puts that make stores flush and compact; best with --value-size 1000")
 	f.Func("block-cache", "block cache of each server of --tails (default 256MiB) and of cold-get in --suite (default 4MiB), such as 8MiB; the row cache has an "+
@@ -240,7 +242,7 @@ func (o *options) fits(f *flag.FlagSet) error {
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	var chosen []string
-	for _, name := range []string{"groups", "learn", "limit", "suite", "scale", "scans", "tails", "peak", "secure", "cold", "data", "gate-base", "gate-head", "full-scan", "burn"} {
+	for _, name := range []string{"groups", "learn", "limit", "suite", "scale", "scans", "tails", "peak", "secure", "redis", "cold", "data", "gate-base", "gate-head", "full-scan", "burn"} {
 		if given[name] && !(name == "gate-head" && given["gate-base"]) {
 			chosen = append(chosen, name)
 		}
@@ -267,7 +269,8 @@ func (o *options) fits(f *flag.FlagSet) error {
 	}{
 		{"json", chosen}, {"repeat", chosen}, {"profile", chosen}, {"store", chosen}, {"workload", chosen}, {"read", append(chosen, "workload")},
 		{"pids", chosen}, {"onebox-dir", chosen}, {"preload", chosen}, {"shards", []string{"peak"}},
-		{"rate", []string{"data", "suite", "tails", "peak", "secure", "cold", "scale", "learn", "groups", "limit"}},
+		{"rate", []string{"data", "suite", "tails", "peak", "secure", "redis", "cold", "scale", "learn", "groups", "limit"}},
+		{"ops", []string{"redis"}}, {"apart", []string{"redis"}}, {"key-size", []string{"redis"}}, {"distribution", []string{"redis"}},
 	} {
 		for _, other := range rule.clashes {
 			if given[rule.name] && given[other] {
@@ -279,11 +282,11 @@ func (o *options) fits(f *flag.FlagSet) error {
 }
 
 // scenarioNames are the flags of scenarios.
-var scenarioNames = []string{"groups", "learn", "limit", "suite", "scale", "scans", "tails", "peak", "secure", "cold", "data"}
+var scenarioNames = []string{"groups", "learn", "limit", "suite", "scale", "scans", "tails", "peak", "secure", "redis", "cold", "data"}
 
 // scenario tells whether one is asked for.
 func (o *options) scenario() bool {
-	return o.groups || o.learn || o.limit || o.suite != "" || len(o.scale) > 0 || o.scans || o.tails || o.peak || o.secure || len(o.cold) > 0 || len(o.data) > 0
+	return o.groups || o.learn || o.limit || o.suite != "" || len(o.scale) > 0 || o.scans || o.tails || o.peak || o.secure || o.redis || len(o.cold) > 0 || len(o.data) > 0
 }
 
 // driver is nil for a cluster, whose addresses are in the configuration.

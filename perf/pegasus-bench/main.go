@@ -15,6 +15,7 @@
 //	pegasus-bench --data 1000000        import and export with pegasus-shell, beside the client by itself
 //	pegasus-bench --peak                gets, puts and incrs with many in flight, with one and with two loops per server
 //	pegasus-bench --secure              what TLS, a login and encryption at rest cost
+//	pegasus-bench --redis               redis-benchmark against the port for Redis, Redis and Kvrocks
 //
 // and the gate compares two builds: pegasus-bench --gate-base BIN --gate-head BIN (see .ci/perf).
 package main

@@ -29,6 +29,8 @@ func scenario(ctx context.Context, o *options, stdout, stderr io.Writer) error {
 		return runPeak(ctx, o, s, stdout)
 	case o.secure:
 		return runSecure(ctx, o, s, stdout)
+	case o.redis:
+		return runRedis(ctx, o, s, stdout)
 	case o.learn:
 		return on(nil, runLearn)
 	case o.limit:

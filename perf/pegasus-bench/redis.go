@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"pegasus/conf/onebox"
+	"pegasus/perf"
+)
+
+// The scenario of Redis asks what the port for Redis does under redis-benchmark, beside servers that
+// sync one copy. All serve all the time, and are measured in turn: ratios are those of one round.
+
+const redisRounds = 3
+
+// contender is a server of the comparison.
+type contender struct {
+	name string
+	perf.RedisTarget
+}
+
+// rivals begin with the one that all are compared with.
+var rivals = []struct {
+	name     string
+	start    func(context.Context, string) (*perf.RedisServer, error)
+	optional bool
+}{
+	{"Redis, appendfsync always", perf.StartSyncingRedis, false},
+	{"Kvrocks, synced", perf.StartSyncingKvrocks, true},
+}
+
+func runRedis(ctx context.Context, o *options, start starter, stdout io.Writer) error {
+	var all []contender
+	for _, r := range rivals {
+		dir, err := os.MkdirTemp("", "pegasus-bench-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		s, err := r.start(ctx, dir)
+		switch missing := errors.Is(err, exec.ErrNotFound); {
+		case missing && r.optional:
+			_, _ = fmt.Fprintf(stdout, "not measured: %v\n", err)
+			continue
+		case missing:
+			return fmt.Errorf("%w; Debian's package redis-server brings both programs", err)
+		case err != nil:
+			return err
+		}
+		defer s.Close()
+		_, _ = fmt.Fprintln(stdout, s.Version(ctx))
+		all = append(all, contender{r.name, s.Target()})
+	}
+	return start.with(ctx, func(c *onebox.Options) { c.Redis = true }, func(cluster *onebox.Cluster) error {
+		if err := whole(ctx, cluster, benchTable, o.servers); err != nil {
+			return err
+		}
+		ports, err := cluster.Redis()
+		if err != nil {
+			return err
+		}
+		processes, err := perf.ProcessesOf(cluster.Dir)
+		if err != nil {
+			return err
+		}
+		all = append(all, contender{"Pegasus, 3 synced copies", perf.RedisTarget{Address: ports[0], Processes: processes}})
+		return compareRedis(ctx, &o.config, all, stdout)
+	})
+}
+
+func compareRedis(ctx context.Context, c *perf.Config, all []contender, stdout io.Writer) error {
+	load := perf.RedisLoad{Conns: c.Conns, Records: int(c.Work.Records), ValueSize: c.Work.ValueSize}
+	for _, s := range all {
+		if err := s.Fill(ctx, load); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	_, _ = fmt.Fprintf(stdout, "redis-benchmark -c %d -r %d -d %d, medians of %d rounds\n", load.Conns, load.Records, load.ValueSize, redisRounds)
+	t := newTable(stdout)
+	t.row("op", "-P", "server", "ops/s", "times Redis", "server us/op", "times Redis", "p50 ms", "p99 ms")
+	for _, load.Command = range []string{"set", "get"} {
+		for _, load.Pipeline = range slices.Compact([]int{1, c.Depth}) {
+			runs, err := redisRuns(ctx, c, all, load)
+			if err != nil {
+				return err
+			}
+			for i, s := range all {
+				median := func(of func(own, redis perf.RedisFigures) float64) float64 {
+					var list []float64
+					for round, own := range runs[i] {
+						list = append(list, of(own, runs[0][round]))
+					}
+					return perf.MedianOf(list)
+				}
+				cells := []any{strings.ToUpper(load.Command), load.Pipeline, s.name}
+				for _, column := range redisColumns {
+					cells = append(cells, fmt.Sprintf("%.*f", column.digits, median(column.of)))
+				}
+				t.row(cells...)
+			}
+		}
+	}
+	return t.w.Flush()
+}
+
+var redisColumns = []struct {
+	digits int
+	of     func(own, redis perf.RedisFigures) float64
+}{
+	{0, func(own, _ perf.RedisFigures) float64 { return own.PerSec }},
+	{2, func(own, redis perf.RedisFigures) float64 { return own.PerSec / redis.PerSec }},
+	{2, func(own, _ perf.RedisFigures) float64 { return own.ServerUSPerOp }},
+	{2, func(own, redis perf.RedisFigures) float64 { return own.ServerUSPerOp / redis.ServerUSPerOp }},
+	{2, func(own, _ perf.RedisFigures) float64 { return 1000 * own.P50.Seconds() }},
+	{2, func(own, _ perf.RedisFigures) float64 { return 1000 * own.P99.Seconds() }},
+}
+
+// leastOps are those of the first run, which finds out how fast a server is: redis-benchmark is
+// given a number, not a time.
+const leastOps = 1024
+
+// redisRuns returns the rounds of each server.
+func redisRuns(ctx context.Context, c *perf.Config, all []contender, load perf.RedisLoad) ([][]perf.RedisFigures, error) {
+	runs, rates := make([][]perf.RedisFigures, len(all)), make([]float64, len(all))
+	times := append([]time.Duration{0, c.Warmup}, slices.Repeat([]time.Duration{c.Duration}, redisRounds)...)
+	for _, d := range times {
+		for i, s := range all {
+			f, err := s.Measure(ctx, load, max(int(rates[i]*d.Seconds()), leastOps))
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", s.name, err)
+			}
+			runs[i], rates[i] = append(runs[i], f), f.PerSec
+		}
+	}
+	for i := range runs {
+		runs[i] = runs[i][len(times)-redisRounds:]
+	}
+	return runs, nil
+}

@@ -1,0 +1,116 @@
+package perf
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"strconv"
+	"time"
+)
+
+// StartSyncingRedis starts a Redis that answers a write when it is on disk. It does not rewrite its
+// log, which another process would do.
+func StartSyncingRedis(ctx context.Context, dir string) (*RedisServer, error) {
+	return startRedisLike(ctx, "redis-server", "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+		"--auto-aof-rewrite-percentage", "0")
+}
+
+// StartSyncingKvrocks is the same for Kvrocks. It is an exec.ErrNotFound where that is not installed.
+func StartSyncingKvrocks(ctx context.Context, dir string) (*RedisServer, error) {
+	return startRedisLike(ctx, "kvrocks", "--dir", dir, "--log-dir", dir, "--rocksdb.write_options.sync", "yes")
+}
+
+// Target is the server as redis-benchmark measures it.
+func (s *RedisServer) Target() RedisTarget {
+	return RedisTarget{Address: "127.0.0.1:" + s.port, Processes: []Process{{PID: s.cmd.Process.Pid}}}
+}
+
+// Version is the first line that the program prints for --version.
+func (s *RedisServer) Version(ctx context.Context) string {
+	out, err := exec.CommandContext(ctx, s.cmd.Path, "--version").Output()
+	if err != nil {
+		return s.cmd.Path + ": " + err.Error()
+	}
+	_, line, _ := bufio.ScanLines(out, true)
+	return string(line)
+}
+
+// RedisTarget is anything that speaks the protocol of Redis, and the processes that do its work.
+type RedisTarget struct {
+	Address   string
+	Processes []Process
+}
+
+// RedisLoad is a run of redis-benchmark.
+type RedisLoad struct {
+	Command            string // set or get
+	Conns, Pipeline    int
+	Records, ValueSize int
+}
+
+// Fill writes every key that redis-benchmark may ask for, so that no GET misses.
+func (t RedisTarget) Fill(ctx context.Context, l RedisLoad) (err error) {
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "tcp", t.Address)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	// With MSET, as a server may sync each command of a pipeline by itself.
+	atOnce := min(500, 1+(512<<10)/max(l.ValueSize, 1))
+	in, value := bufio.NewReader(conn), make([]byte, l.ValueSize)
+	for from := 0; from < l.Records && err == nil; from += atOnce {
+		words := [][]byte{[]byte("MSET")}
+		for i := from; i < min(from+atOnce, l.Records); i++ {
+			words = append(words, fmt.Appendf(nil, "key:%012d", i), value)
+		}
+		if _, err = conn.Write(appendBulks(nil, words...)); err == nil {
+			_, err = readRESP(in, 0)
+		}
+	}
+	return err
+}
+
+// RedisFigures are those of a run.
+type RedisFigures struct {
+	BenchmarkLine
+	ServerUSPerOp float64
+}
+
+// Measure runs redis-benchmark for about so many operations, and at least one turn of each
+// connection.
+func (t RedisTarget) Measure(ctx context.Context, l RedisLoad, ops int) (f RedisFigures, err error) {
+	host, port, err := net.SplitHostPort(t.Address)
+	if err != nil {
+		return f, err
+	}
+	turn := l.Conns * l.Pipeline
+	ops = max(ops/turn, 1) * turn
+	before, err := t.cpu()
+	if err != nil {
+		return f, err
+	}
+	f.BenchmarkLine, err = redisBenchmark(ctx, "-h", host, "-p", port, "-t", l.Command, "-n", strconv.Itoa(ops), "-c", strconv.Itoa(l.Conns),
+		"-P", strconv.Itoa(l.Pipeline), "-r", strconv.Itoa(l.Records), "-d", strconv.Itoa(l.ValueSize))
+	if err != nil {
+		return f, err
+	}
+	after, err := t.cpu()
+	f.ServerUSPerOp = float64((after - before).Microseconds()) / float64(ops)
+	return f, err
+}
+
+func (t RedisTarget) cpu() (sum time.Duration, err error) {
+	for _, p := range t.Processes {
+		used, err := readCPU(p.PID)
+		if err != nil {
+			return 0, err
+		}
+		sum += used.Total()
+	}
+	return sum, nil
+}
