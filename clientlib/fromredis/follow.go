@@ -124,6 +124,8 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 	c, err := f.Server.dial(ctx)
 	var r reply
 	if err == nil {
+		// Valkey sends expiries of fields only to replicas of this version. Redis refuses the word.
+		_, _ = c.do(words("REPLCONF", "version", "9.0.0"))
 		if _, err = c.do(words("REPLCONF", "capa", "eof")); err == nil {
 			r, err = c.do(words("PSYNC", id, offset))
 		}

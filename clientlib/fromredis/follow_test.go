@@ -1,0 +1,53 @@
+package fromredis
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"pegasus/clientlib"
+)
+
+func TestSpoolGivesBackWhatCameAndLetsGoOfIt(t *testing.T) {
+	sent := make([]byte, 2*fileBytes+1000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
+	s := newSpool()
+	defer s.close()
+	s.fill(iotest.HalfReader(bytes.NewReader(sent)))
+	if behind, _ := s.behind(1000); behind != 2*fileBytes || len(s.files) != 3 {
+		t.Errorf("%d bytes behind, in %d files", behind, len(s.files))
+	}
+	got, err := io.ReadAll(s)
+	if behind, since := s.behind(int64(len(sent))); err != nil || !bytes.Equal(got, sent) || len(s.files) != 1 || behind != 0 || since != 0 {
+		t.Errorf("%d bytes, %v; %d files left, %d bytes and %v behind", len(got), err, len(s.files), behind, since)
+	}
+}
+
+// A change that a fetched key has already is never run again, also when the key is forgotten.
+func TestChangesOfFetchedKeys(t *testing.T) {
+	f := &Follower{Import: &Import{Tables: map[int]*clientlib.Table{0: {}}}}
+	planned := func(end int64) string {
+		p := plan{}
+		f.planKnown(p, "incr", change{words("INCR", "n"), end})
+		switch w := p[name{0, "n"}]; {
+		case w == nil:
+			return "nothing"
+		case w.fetch:
+			return "fetch"
+		}
+		return "run"
+	}
+	f.fetched(name{0, "n"}, 100)
+	f.passed(50)
+	if got := planned(100) + " " + planned(101); got != "nothing run" {
+		t.Error(got)
+	}
+	f.fetched(name{0, strings.Repeat("k", mostAheadBytes)}, 100)
+	f.passed(60)
+	if got := planned(100) + " " + planned(101); got != "fetch run" || f.ahead != nil {
+		t.Errorf("%s, with %d keys remembered", got, len(f.ahead))
+	}
+}
