@@ -18,7 +18,7 @@ func StartSyncingRedis(ctx context.Context, dir string) (*RedisServer, error) {
 		"--auto-aof-rewrite-percentage", "0")
 }
 
-// StartSyncingKvrocks is the same for Kvrocks. It is an exec.ErrNotFound where that is not installed.
+// StartSyncingKvrocks is the same for Kvrocks. Without the program it is an exec.ErrNotFound.
 func StartSyncingKvrocks(ctx context.Context, dir string) (*RedisServer, error) {
 	return startRedisLike(ctx, "kvrocks", "--dir", dir, "--log-dir", dir, "--rocksdb.write_options.sync", "yes")
 }

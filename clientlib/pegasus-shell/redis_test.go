@@ -281,9 +281,11 @@ func (m *move) live() {
 	if err := m.cluster.Restart("replica3"); err != nil {
 		m.t.Fatal(err)
 	}
-	m.redis.must("MULTI")
-	change(2000)
-	m.redis.ask("EXEC")
+	for range 200 {
+		m.redis.must("MULTI")
+		change(10)
+		m.redis.ask("EXEC")
+	}
 	change(2000)
 	f.end(syscall.SIGINT, 0, "changes followed")
 	if keys := same(m.t, m.redis, m.port, 0, 1); keys < 100 {

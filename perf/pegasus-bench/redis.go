@@ -15,8 +15,8 @@ import (
 	"pegasus/perf"
 )
 
-// The scenario of Redis asks what the port for Redis does under redis-benchmark, beside servers that
-// sync one copy. All serve all the time, and are measured in turn: ratios are those of one round.
+// The scenario of Redis asks what the port for Redis does under redis-benchmark, beside servers
+// that sync one copy. All serve all the time and take turns: ratios are those of one round.
 
 const redisRounds = 3
 
