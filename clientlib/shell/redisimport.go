@@ -197,12 +197,6 @@ func (m *redisMove) rdbFiles(args []string) ([]files.Input, error) {
 	return inputs, err
 }
 
-func sameFile(a, b string) bool {
-	x, errA := os.Stat(a)
-	y, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(x, y)
-}
-
 func (m *redisMove) fromFiles(inputs []files.Input) error {
 	begun := time.Now()
 	for _, in := range inputs {

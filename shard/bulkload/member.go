@@ -37,7 +37,7 @@ func (m *member) answer() proto.LoadState {
 	return state
 }
 
-// become changes the state, and tells the metas where a step has ended.
+// become changes the state, and tells the metas where a step has ended or is held up.
 func (m *member) become(step proto.LoadStep, err error) {
 	s := m.server
 	s.mu.Lock()
@@ -50,7 +50,7 @@ func (m *member) become(step proto.LoadStep, err error) {
 	}
 	state, current := m.answer(), s.members[m.order.GPID] == m
 	s.mu.Unlock()
-	if current && (step != proto.LoadWaiting && step != proto.LoadFetching && step != proto.LoadWriting) {
+	if current && step != proto.LoadFetching && step != proto.LoadWriting {
 		s.o.Tell(state)
 	}
 }
@@ -84,7 +84,11 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		return proto.LoadHeld, nil
 	case proto.LoadForget:
 		m.found = nil
-		return proto.LoadGone, m.server.remove(m.order.GPID)
+		// No load begins before this one is gone, so a failed disk must not hold it.
+		if err := m.server.remove(m.order.GPID); err != nil {
+			m.server.o.Logger.Warn("files of a bulk load not removed", zap.Stringer("gpid", m.order.GPID), zap.Error(err))
+		}
+		return proto.LoadGone, nil
 	}
 	if m.found == nil {
 		if err := m.fetch(ctx); err != nil {
