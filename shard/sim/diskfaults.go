@@ -68,6 +68,7 @@ func (s *Sim) unmount() {
 // mount brings the missing disks back. Where there is a newer replica by now, the old one is of no
 // use.
 func (n *node) mount() {
+	again := false
 	for part, m := range n.missing {
 		if m == nil {
 			continue
@@ -77,7 +78,7 @@ func (n *node) mount() {
 			r = n.parts[part]
 		}
 		if r != nil && r.life.Busy() {
-			n.s.q.after(100*millisecond, n.mount)
+			again = true
 			continue
 		}
 		n.missing[part] = nil
@@ -88,6 +89,9 @@ func (n *node) mount() {
 				r.regain(m)
 			}
 		}
+	}
+	if again {
+		n.s.q.after(100*millisecond, n.mount)
 	}
 }
 
