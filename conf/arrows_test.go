@@ -39,14 +39,14 @@ var arrows = map[string][]string{
 
 	"engine": {"engine/...", "netcore/proto", "netcore/invariant"},
 
-	"shard":                 {"shard/...", "consensus/...", "engine/...", "netcore/..."},
+	"shard":                 {"shard/...", "consensus/...", "engine/...", "netcore/...", "clientlib/geo/geoindex"},
 	"shard/pegasus-replica": {"shard/...", "consensus/...", "engine/...", "netcore/...", "conf", "conf/gates", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
 	// The rooms of a replica server. shard puts them together; none imports shard or a row below
 	// its own.
 	"shard/rrdb":      {"engine", "netcore/proto", "netcore/invariant"},
 	"shard/resp":      {"shard/rrdb"},
-	"shard/redis":     {"shard/resp", "shard/rrdb", "engine", "netcore/proto"},
+	"shard/redis":     {"clientlib/geo/geoindex", "shard/resp", "shard/rrdb", "engine", "netcore/proto"},
 	"shard/tableenv":  {"shard/rrdb", "engine"},
 	"shard/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
 	"shard/datadir":   {"consensus/mutlog", "engine", "netcore/atrest", "netcore/disk", "netcore/proto"},
@@ -86,7 +86,7 @@ var arrows = map[string][]string{
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/routes":    {"clientlib/route", "netcore/proto"},
-	"shard/redisport": {"shard/redis", "shard/resp", "shard/routes", "clientlib/route", "engine", "netcore/proto"},
+	"shard/redisport": {"shard/redis", "shard/resp", "shard/routes", "clientlib/geo/geoindex", "clientlib/route", "engine", "netcore/proto"},
 
 	// shard/duplicate makes a replica server a client of other clusters.
 	"shard/duplicate": {"shard/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto"},
@@ -115,6 +115,8 @@ var arrows = map[string][]string{
 	"clientlib":          {"clientlib/...", "netcore/access", "netcore/login", "netcore/proto", "netcore/invariant", "netcore/secure", "netcore/visitors", "conf/plain"},
 	"clientlib/route":    {"netcore/proto", "netcore/invariant"},
 	"clientlib/notation": {"netcore/proto"},
+	// Servers have it too.
+	"clientlib/geo/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":       {"clientlib/notation", "clientlib/tabular/...", "conf/plain"},
 	"clientlib/shell":         {"clientlib/...", "netcore/recordpipe", "netcore/proto", "netcore/invariant", "conf/plain"},

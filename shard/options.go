@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/clientlib/geo/geoindex"
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/engine/rocks"
@@ -79,6 +80,9 @@ type Redis struct {
 	Listen string   // host:port
 	Tables []string // the numbered databases
 	Flush  bool     // clients may empty them
+
+	Indexes map[string]string // of the tables of points
+	Layout  geoindex.Layout
 }
 
 // Limits bound what a node holds for its callers. Past a limit the caller gets ERR_BUSY or the session is closed.

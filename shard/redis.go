@@ -45,6 +45,7 @@ func (n *Node) newRedis() *redisPort {
 	server := &redisport.Server{
 		Routes: routes.New(n.life, ask), Tables: tables, Most: n.opts.Limits.MaxInFlight, MaxBytes: n.opts.Limits.MaxFrame,
 		Flush: n.opts.Redis.Flush, Self: redisID(n.id), Info: n.redisInfo,
+		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout,
 	}
 	return &redisPort{Server: server, port: portOf(n.opts.Redis.Listen), self: n.address.String()}
 }

@@ -290,7 +290,8 @@ func (p *plan) redis(r *replicaPlan) string {
 	for _, t := range p.o.Tables {
 		tables = append(tables, fmt.Sprintf("%q", t.Name))
 	}
-	return fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [%s]\nflush = \"yes\"\n", address(r.host, r.redis), strings.Join(tables, ", "))
+	return fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [%s]\nflush = \"yes\"\ngeo = [\"places=places_geo\"]\n",
+		address(r.host, r.redis), strings.Join(tables, ", "))
 }
 
 func (p *plan) debug(port int) string {

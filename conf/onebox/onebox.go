@@ -49,7 +49,8 @@ type Options struct {
 	// Debug gives every daemon a debug port on 127.0.0.1. It cannot be had with Network.
 	Debug bool
 	// Redis gives every replica server a port for clients of Redis: 6379, 6380 and so on, or a free
-	// one. The databases 0, 1 and so on are the tables that are made at the start.
+	// one. The databases 0, 1 and so on are the tables that are made at the start. Tables named
+	// places and places_geo, once they are made, are one of points and its index.
 	Redis bool
 	// MetaExtra and ReplicaExtra are TOML tables for the end of the nodes' files, other than those that are there already. A
 	// table [store] takes the place of the one that would be there, which is for servers that share a small machine.

@@ -118,7 +118,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 		TransferListen: transfers,
 		TransferRate:   int64(c.Replication.TransferRate),
 		Backup:         backup,
-		Redis:          shard.Redis{Listen: c.Redis.Listen, Tables: c.Redis.Tables, Flush: c.Redis.Flush == "yes"},
+		Redis:          redisOptions(&c.Redis),
 		Store:          rocks.Options{WriteBufferBytes: uint64(c.Store.WriteBuffer)},
 		Shared: rocks.SharedOptions{
 			BlockCacheBytes:  uint64(c.Store.BlockCache),
@@ -132,4 +132,10 @@ func options(c *conf.Replica) (shard.Options, error) {
 		AckTimeout:     time.Duration(c.MetaLink.AckTimeout),
 		DialTimeout:    time.Duration(c.MetaLink.DialTimeout),
 	}, nil
+}
+
+func redisOptions(r *conf.Redis) shard.Redis {
+	o := shard.Redis{Listen: r.Listen, Tables: r.Tables, Flush: r.Flush == "yes", Indexes: r.Indexes()}
+	o.Layout.Level, o.Layout.LatField, o.Layout.LngField = r.GeoLevel, r.GeoLatitude, r.GeoLongitude
+	return o
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // templates are commands for the comparison with a real Redis. K is a key, F a field or member, V a
-// value, N a small number, S a score, I an index.
+// value, N a small number, S a score, I an index; G is a key of places, X a longitude, Y a latitude,
+// R a length.
 var templates = []string{
 	"set K V", "set K V nx", "set K V xx", "set K V get", "set K V keepttl", "set K V ex 1000", "get K", "setnx K V", "setex K 1000 V",
 	"psetex K 1000000 V", "getset K V", "getdel K", "getex K ex 1000", "getex K persist", "getex K", "mget K K K", "mset K V K V", "msetnx K V K V",
@@ -31,6 +32,10 @@ var templates = []string{
 	"zrevrangebyscore K +inf S limit 0 -1", "zrange K S +inf byscore", "zrangestore K K I I", "zpopmin K", "zpopmax K 2", "zremrangebyrank K I I", "zremrangebyscore K S S",
 	"zunion 2 K K withscores", "zinter 2 K K weights 2 3 withscores", "zdiff 2 K K", "zunionstore K 2 K K aggregate max", "zinterstore K 2 K K aggregate min", "zdiffstore K 2 K K",
 	"zintercard 2 K K", "zscan K 0",
+	"geoadd G X Y F", "geoadd G ch X Y F X Y F X Y F", "geoadd G nx X Y F", "geoadd G xx ch X Y F", "geoadd G X 86 F", "zrem G F", "zscore G F", "geopos G F F", "geohash G F F",
+	"geodist G F F", "geodist G F F mi", "georadius G X Y R km withdist withhash withcoord asc", "georadius_ro G X Y R mi count 2", "geopos V", "geodist G F F V",
+	"geosearch G fromlonlat X Y bybox R R km desc withdist", "geosearch G fromlonlat X Y byradius R ft asc", "geosearchstore G G fromlonlat X Y byradius R km",
+	"georadiusbymember G F R km asc withdist", "geosearch G frommember F bybox R R km asc count 3", "georadius G X Y R km store G",
 	"lpush K V", "rpush K V V", "lpushx K V", "rpushx K V", "lpop K", "rpop K", "lpop K N", "llen K", "lindex K I", "lrange K I I", "lrange K 0 -1", "lset K I V", "ltrim K I I",
 	"lrem K I V", "linsert K before V V", "linsert K after V V", "lpos K V", "lpos K V rank -1", "lpos K V count 0", "lmove K K left right", "lmove K K right left", "rpoplpush K K",
 }
@@ -86,6 +91,14 @@ func fill(template string, r *rand.Rand) string {
 			w = pick("a", "b", "c", "d", `"\x00x"`, `""`)
 		case "V":
 			w = pick("1", "2", "17", "-3", "abc", "x", "2.5", `"\x00\xff"`) // an empty one is 0 to incr of Pegasus
+		case "G":
+			w = pick("{t}g", "{t}h")
+		case "X":
+			w = fmt.Sprint([]float64{-179.9, 0, 13, 179.8}[r.IntN(4)] + r.Float64()/10)
+		case "Y":
+			w = fmt.Sprint([]float64{-60, -0.05, 38}[r.IntN(3)] + r.Float64()/10)
+		case "R":
+			w = pick("0.5", "8", "50", "900", "6000", "12000")
 		case "N":
 			w = fmt.Sprint(r.IntN(12))
 		case "I":

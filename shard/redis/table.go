@@ -152,7 +152,19 @@ var table = []Command{
 	{Name: "lmove", Arity: 5, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "lists", run: lmove, Note: "within a hash tag"},
 	{Name: "rpoplpush", Arity: 3, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "lists", run: rpoplpush, Note: "within a hash tag"},
 
+	{Name: "geoadd", Arity: -5, Write: true, Keys: one, Group: "places", run: geoadd},
+	{Name: "geopos", Arity: -2, Keys: one, Group: "places", run: geopos},
+	{Name: "geohash", Arity: -2, Keys: one, Group: "places", run: geohash},
+	{Name: "geodist", Arity: -4, Keys: one, Group: "places", run: geodist},
+	{Name: "geosearch", Arity: -7, Keys: one, Group: "places", run: geosearch},
+	{Name: "geosearchstore", Arity: -8, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "places", run: geosearch, Note: "within a hash tag"},
+	{Name: "georadius", Arity: -6, Write: true, Keys: one, Group: "places", run: geosearch, Note: "STORE within a hash tag"},
+	{Name: "georadius_ro", Arity: -6, Keys: one, Group: "places", run: geosearch},
+	{Name: "georadiusbymember", Arity: -5, Write: true, Keys: one, Group: "places", run: geosearch, Note: "as georadius"},
+	{Name: "georadiusbymember_ro", Arity: -5, Keys: one, Group: "places", run: geosearch},
+
 	// Between servers:
+	{Name: IfStill, Arity: -5, Write: true, Keys: one, run: ifStill},
 	{Name: Watched, Arity: 2, Keys: one, run: watched},
 	{Name: KeyScan, Arity: 5, run: keyscan},
 	{Name: Wipe, Arity: 1, Write: true, run: wipe},

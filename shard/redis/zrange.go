@@ -192,12 +192,12 @@ func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
 		c.tellScored(members, r.with, true)
 		return
 	}
-	c.storeScored(members)
+	c.storeScored(c.words[1], members)
 }
 
-// storeScored has the key of the second word hold these members, and answers their number.
-func (c *call) storeScored(members []scored) {
-	to := c.open(c.words[1])
+// storeScored has a key hold these members, and answers their number.
+func (c *call) storeScored(name []byte, members []scored) {
+	to := c.open(name)
 	if to.kind == foreign {
 		c.fail(notOurs)
 		return
@@ -293,7 +293,7 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 	}
 	sortScored(members)
 	if store {
-		c.storeScored(members)
+		c.storeScored(c.words[1], members)
 	} else {
 		c.tellScored(members, w.with, true)
 	}

@@ -34,6 +34,8 @@ type Call struct {
 	// turn makes what the client is told of the reply; nil: it is that. If it is not done, the call
 	// goes on with another request.
 	turn func(c *Call, text []byte) (reply []byte, done bool)
+	// then takes the encoded result, or the error for the client, of a call that is a step of a task.
+	then func(result, failure []byte)
 }
 
 // Patience is how long a request may take, with all attempts.
@@ -290,6 +292,10 @@ func (c *Conn) Reply(frame []byte) {
 		c.judge(call, route.Replied, code)
 		return
 	}
+	if call.then != nil {
+		c.conclude(call, r.Body, nil)
+		return
+	}
 	var m proto.ReadResponse
 	switch err := m.DecodeResult(r.Body); {
 	case err != nil:
@@ -354,10 +360,15 @@ func (c *Conn) Resume() {
 			c.send(call)
 		}
 	}
+	c.resumeTasks()
 }
 
 // finish ends a call with its reply.
 func (c *Conn) finish(call *Call, text []byte) {
+	if call.then != nil {
+		c.conclude(call, nil, text)
+		return
+	}
 	if call.turn != nil {
 		var done bool
 		if text, done = call.turn(call, text); !done {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/clientlib/geo/geoindex"
 	"pegasus/clientlib/route"
 	"pegasus/netcore/proto"
 	"pegasus/shard/redis"
@@ -55,6 +56,9 @@ type Server struct {
 	Routes *routes.Routes
 	// Tables are the numbered databases.
 	Tables []string
+	// Indexes names the index of each table of points, and Layout is that of all of them.
+	Indexes map[string]string
+	Layout  geoindex.Layout
 	// Flush: clients may empty them.
 	Flush bool
 	// Most is how many commands of a connection may wait for their replies.
@@ -79,6 +83,7 @@ type Conn struct {
 	v3     bool
 	db     int
 	table  *routes.Table
+	index  *routes.Table // of table, if that is one of points
 	rand   route.Rand
 
 	owed    []answer // in the order of the commands, from next on
@@ -94,6 +99,9 @@ type Conn struct {
 	timed   bool               // Expire will be called
 	ending  error
 	closed  bool
+
+	tasks     []*task // of the command under way
+	tasksDone func()  // answers it
 
 	transaction *transaction
 	watched     []*watch
@@ -119,13 +127,20 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	return c
 }
 
-func (c *Conn) use(db int) {
-	c.db = db
-	c.table = c.server.Routes.Table(c.server.Tables[db])
+func (c *Conn) use(db int) { c.useTable(db, c.server.Tables[db]) }
+
+func (c *Conn) useTable(db int, name string) {
+	c.db, c.table, c.index = db, c.server.Routes.Table(name), nil
+	if index, ok := c.server.Indexes[name]; ok {
+		c.index = c.server.Routes.Table(index)
+	}
 }
 
 // Closed says that the client is gone.
-func (c *Conn) Closed() { c.closed = true }
+func (c *Conn) Closed() {
+	c.closed = true
+	c.stopTasks()
+}
 
 // Data has the contract of loop.Sink.
 func (c *Conn) Data(in []byte) (consumed, need int, err error) {
@@ -198,6 +213,8 @@ func (c *Conn) command(words [][]byte, raw []byte) bool {
 	switch {
 	case cmd == nil || cmd.Group == "":
 		c.fail("ERR unknown command '" + string(words[0]) + "'")
+	case c.index != nil && ofPoints(cmd):
+		return c.points(cmd, words)
 	case !cmd.Fits(len(words)):
 		c.fail(cmd.Misfit(words[0]))
 	default:

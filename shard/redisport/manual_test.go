@@ -22,7 +22,7 @@ func TestManual(t *testing.T) {
 	if !ok || !ended {
 		t.Fatalf("%s has no place for the commands", page)
 	}
-	groups := []string{"strings", "keys", "hashes", "sets", "sorted sets", "lists", "transactions", "connection", "server", "cluster"}
+	groups := []string{"strings", "keys", "hashes", "sets", "sorted sets", "lists", "places", "transactions", "connection", "server", "cluster"}
 	var b strings.Builder
 	b.WriteString("| | commands |\n|---|---|\n")
 	notes := "\n| command | note |\n|---|---|\n"

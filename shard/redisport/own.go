@@ -224,7 +224,7 @@ func selectTable(c *Conn, words [][]byte) bool {
 	db, err := strconv.Atoi(string(words[1]))
 	switch {
 	case err != nil && len(words[1]) > 0 && len(words[1]) <= maxName:
-		c.db, c.table = 0, c.server.Routes.Table(string(words[1]))
+		c.useTable(0, string(words[1]))
 	case err != nil || db < 0 || db >= len(c.server.Tables):
 		c.fail("ERR DB index is out of range")
 		return true

@@ -313,6 +313,11 @@ func (c *Conn) flush(tables []*routes.Table) bool {
 	if c.next < len(c.owed) {
 		return false
 	}
+	for _, t := range tables {
+		if index, ok := c.server.Indexes[t.Name]; ok {
+			tables = append(tables, c.server.Routes.Table(index))
+		}
+	}
 	number := c.owe(answer{left: len(tables), split: redis.All, parts: make([][]byte, len(tables))})
 	c.alone++
 	left := len(tables)

@@ -66,6 +66,10 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 		}
 		return
 	}
+	if c.index != nil && ofPoints(cmd) {
+		refuse("ERR '" + cmd.Name + "' is not allowed in transactions on a table of points, see redis.geo")
+		return
+	}
 	if !cmd.Fits(len(words)) {
 		refuse(cmd.Misfit(words[0]))
 		return

@@ -112,6 +112,15 @@ func (w *Writer) Double(f float64) {
 	w.B = append(AppendFloat(append(w.B, ','), f), '\r', '\n')
 }
 
+// Decimal is Double for a number that is written already.
+func (w *Writer) Decimal(text []byte) {
+	if !w.V3 {
+		w.Bulk(text)
+		return
+	}
+	w.B = append(append(append(w.B, ','), text...), '\r', '\n')
+}
+
 // Verbatim appends text for people.
 func (w *Writer) Verbatim(s string) {
 	if !w.V3 {

@@ -1,0 +1,254 @@
+package geoindex
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+const (
+	// HoldLife is how long the hold of a writer that died keeps an entry. One that lives must not
+	// stall for longer between two of its requests.
+	HoldLife = time.Hour
+	// traceLife is how long a mark stays after the last writer: a search, and as much for clocks
+	// that differ.
+	traceLife = 2 * SearchPatience
+	// maxTries bounds how often a writer begins again because another one was faster.
+	maxTries = 1000
+)
+
+// ErrContended says that others have changed a point again and again. Nothing was written.
+var ErrContended = errors.New("too many writers change this point at once")
+
+// Commit changes a record if its value is still old, or with nil, if there is still none.
+type Commit func(old []byte) (done bool, err error)
+
+// Put writes a record, with or without coordinates, that lives for ttl if that is positive.
+func (t *Tables) Put(k Key, value []byte, ttl time.Duration) error {
+	put := proto.Mutation{Op: proto.MutatePut, SortKey: k.Sort, Value: value, Expire: t.expiry(ttl)}
+	return t.Change(k, func([]byte) []byte { return value }, t.mutate(k, put))
+}
+
+// Delete removes a record, if there is one.
+func (t *Tables) Delete(k Key) error {
+	remove := proto.Mutation{Op: proto.MutateDelete, SortKey: k.Sort}
+	return t.Change(k, func([]byte) []byte { return nil }, t.mutate(k, remove))
+}
+
+func (t *Tables) mutate(k Key, m proto.Mutation) Commit {
+	return func(old []byte) (bool, error) {
+		requests := []Request{swap(false, k, old, m)}
+		t.Store.Do(requests)
+		done, _, err := requests[0].swapped()
+		return done, err
+	}
+}
+
+// Change has commit change a record, and the index follow. next says which value the record may
+// have afterwards, other than none; commit may also leave it as it is.
+func (t *Tables) Change(k Key, next func(old []byte) []byte, commit Commit) error {
+	w := writer{Tables: t, key: k}
+	err := w.change(next, commit)
+	if !w.doubt {
+		// The record has its entry whether this succeeds or not.
+		_ = w.release()
+	}
+	return err
+}
+
+// Mend makes the index agree with a record about a position: it has an entry there if the record is
+// there, and none otherwise. It leaves that to others who hold the entry.
+func (t *Tables) Mend(k, entry Key) error {
+	w := writer{Tables: t, key: k, holds: []*hold{{entry: entry}}}
+	if err := w.acquire(); err != nil {
+		return err
+	}
+	return w.release()
+}
+
+// Record is the key of the record that an entry is about. Marks, and whatever else is in the table
+// of the index, are about none.
+func (l Layout) Record(entry Key) (k Key, ok bool) {
+	k, _, ok = l.parse(entry)
+	return k, ok && entry.Sort[0] != markSign
+}
+
+// writer changes one record.
+type writer struct {
+	*Tables
+	key   Key
+	holds []*hold
+	doubt bool // the record may change at any time, so its entries must stay
+}
+
+// hold is that of a writer on an entry.
+type hold struct {
+	entry Key
+	value []byte // that the entry is to have before the record changes; nil: it need not exist
+	mark  []byte // as it was seen last; nil: there was none
+
+	held, written bool
+}
+
+func (w *writer) change(next func(old []byte) []byte, commit Commit) error {
+	for range maxTries {
+		values, err := w.Values(w.key)
+		if err != nil {
+			return err
+		}
+		old := values[0]
+		if p, ok := w.Position(old); ok && w.key.valid() {
+			w.want(p)
+		}
+		value := next(old)
+		if p, ok := w.Position(value); ok {
+			if !w.key.valid() {
+				return ErrKey
+			}
+			w.want(p).value = value
+		}
+		if err := w.acquire(); err != nil {
+			return err
+		}
+		if done, err := commit(old); done || err != nil {
+			w.doubt = err != nil && w.Store.Doubtful(err)
+			return err
+		}
+	}
+	return ErrContended
+}
+
+func (w *writer) want(p Point) *hold {
+	entry := w.Entry(w.key, p)
+	i := slices.IndexFunc(w.holds, func(h *hold) bool { return h.entry.Equal(entry) })
+	if i < 0 {
+		i, w.holds = len(w.holds), append(w.holds, &hold{entry: entry})
+	}
+	return w.holds[i]
+}
+
+// count reads the mark. One that makes no sense has no holders.
+func (h *hold) count() (holders, version int64) {
+	if _, err := fmt.Sscanf(string(h.mark), "%d %d", &holders, &version); err != nil || holders < 0 {
+		return 0, 0
+	}
+	return holders, version
+}
+
+// step is a change of a mark, and of its entry with it.
+type step struct {
+	*hold
+	next  []byte // the mark afterwards
+	life  time.Duration
+	along []proto.Mutation
+}
+
+// counted is the step that leaves a mark with so many holders.
+func (h *hold) counted(holders int64) step {
+	_, version := h.count()
+	s := step{hold: h, next: fmt.Appendf(nil, "%d %d", holders, version+1), life: HoldLife}
+	if holders == 0 {
+		s.life = traceLife
+	}
+	return s
+}
+
+// take makes steps whose marks are as they were seen, and calls done for each that was made.
+func (w *writer) take(steps []step, done func(step)) (err error) {
+	for some := range slices.Chunk(steps, Batch) {
+		requests := make([]Request, len(some))
+		for i, s := range some {
+			k := Key{s.entry.Hash, append([]byte{markSign}, s.entry.Sort...)}
+			m := proto.Mutation{Op: proto.MutatePut, SortKey: k.Sort, Value: s.next, Expire: w.expiry(s.life)}
+			if s.next == nil {
+				m = proto.Mutation{Op: proto.MutateDelete, SortKey: k.Sort}
+			}
+			requests[i] = swap(true, k, s.mark, append(s.along, m)...)
+		}
+		w.Store.Do(requests)
+		for i, s := range some {
+			switch made, found, failed := requests[i].swapped(); {
+			case failed != nil:
+				// To let go of what may not be held would take the hold of another writer.
+				s.held, err = false, failed
+			case made:
+				s.mark = s.next
+				done(s)
+			default:
+				s.mark = found
+			}
+		}
+	}
+	return err
+}
+
+// acquire returns when all entries are held, and those exist that have to.
+func (w *writer) acquire() error {
+	for range maxTries {
+		var steps []step
+		for _, h := range w.holds {
+			if h.held && (h.written || h.value == nil) {
+				continue
+			}
+			holders, _ := h.count()
+			if !h.held {
+				holders++
+			}
+			s := h.counted(holders)
+			if h.value != nil {
+				// It does not expire, as nobody knows yet when the record will.
+				s.along = []proto.Mutation{{Op: proto.MutatePut, SortKey: h.entry.Sort, Value: h.value}}
+			}
+			steps = append(steps, s)
+		}
+		if len(steps) == 0 {
+			return nil
+		}
+		if err := w.take(steps, func(s step) { s.held, s.written = true, s.value != nil }); err != nil {
+			return err
+		}
+	}
+	return ErrContended
+}
+
+// release lets go of all entries.
+func (w *writer) release() error {
+	for range maxTries {
+		if w.holds = slices.DeleteFunc(w.holds, func(h *hold) bool { return !h.held }); len(w.holds) == 0 {
+			return nil
+		}
+		// Read after the marks: whoever moves the record to or from an entry later changes its mark.
+		record, err := w.record(w.key)
+		if err != nil {
+			return err
+		}
+		steps := make([]step, len(w.holds))
+		for i, h := range w.holds {
+			steps[i] = w.letGo(h, record)
+		}
+		if err := w.take(steps, func(s step) { s.held = false }); err != nil {
+			return err
+		}
+	}
+	return ErrContended
+}
+
+func (w *writer) letGo(h *hold, record proto.KeyValue) step {
+	holders, version := h.count()
+	if holders > 1 {
+		return h.counted(holders - 1)
+	}
+	s := h.counted(0)
+	if p, ok := w.Position(record.Value); !ok || !h.entry.Equal(w.Entry(w.key, p)) {
+		s.along = []proto.Mutation{{Op: proto.MutateDelete, SortKey: h.entry.Sort}}
+		return s
+	}
+	s.along = []proto.Mutation{{Op: proto.MutatePut, SortKey: h.entry.Sort, Value: record.Value, Expire: record.Expire}}
+	if version == 1 {
+		s.next = nil // this writer has made the mark, so no search relies on it
+	}
+	return s
+}

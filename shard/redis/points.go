@@ -1,0 +1,45 @@
+package redis
+
+import (
+	"bytes"
+
+	"pegasus/clientlib/geo/geoindex"
+	"pegasus/engine"
+)
+
+// What a table of points needs of the server of a key. Its points are strings.
+
+// IfStill is the command that carries out another one if a string is what it was, between servers:
+//
+//	ifstill KEY 0|1 VALUE COMMAND ...
+//
+// With 0 there must be no string. Otherwise the reply is NotStill.
+const (
+	IfStill  = "ifstill"
+	NotStill = "+CHANGED\r\n"
+)
+
+func ifStill(c *call) {
+	v, exist := c.get(c.at(c.words[1]).raw())
+	switch {
+	case Find(c.words[4]) == c.cmd:
+		c.fail(syntaxError)
+	case exist != (string(c.words[2]) == "1") || exist && !bytes.Equal(v.User, c.words[3]):
+		c.Out.B = append(c.Out.B, NotStill...)
+	default:
+		c.run(c.words[4:])
+	}
+}
+
+// StringKey is the key of the record that has the string of a name, of at most MaxHashKeyLen bytes.
+func StringKey(name []byte) geoindex.Key {
+	w := Work{hash: HashKey(name)}
+	hash, sort, _ := engine.SplitKey(w.at(name).raw())
+	return geoindex.Key{Hash: hash, Sort: sort}
+}
+
+// NameOf is the key that a record belongs to.
+func NameOf(k geoindex.Key) []byte {
+	name, _ := named(k.Hash, k.Sort)
+	return name
+}
