@@ -39,6 +39,10 @@ type redisStep struct {
 	Other    string `json:"other_client"` // get or set by a client of Pegasus
 	Key      string
 	ValueHex string `json:"value_hex"`
+
+	Unordered bool
+	Table     string   // that Written and Gone are about
+	Gone      []string `json:"gone_key_hex"`
 }
 
 type redisRecord struct {
@@ -100,7 +104,7 @@ func redisMended(s *redisStep, words []string, want string) (reply, why string, 
 	name := strings.ToLower(words[0])
 	switch {
 	case strings.HasPrefix(name, "geo"):
-		return "-ERR unknown command '" + words[0] + "'\r\n", "there are no commands for places", true
+		return "", "without an index, places are members of sorted sets", true
 	case strings.HasPrefix(want, "-ERR unknown command") && redis.Find([]byte(name)) != nil, redisOwn[name]:
 		return "", "the command is known", true
 	case name == "pttl" && want == ":-1000\r\n":

@@ -181,7 +181,8 @@ func (s *search) trim() {
 	}
 }
 
-// Sort brings results into the order; equal distances into that of their keys.
+// Sort brings results into the order; at equal distances the greater key is the nearer one, as
+// the proxy of Apache Pegasus has answered.
 func (o Order) Sort(results []Result) {
 	if o == Unordered {
 		return
@@ -193,6 +194,6 @@ func (o Order) Sort(results []Result) {
 		if a.Distance != b.Distance {
 			return cmp.Compare(a.Distance, b.Distance)
 		}
-		return cmp.Or(bytes.Compare(a.Hash, b.Hash), bytes.Compare(a.Key.Sort, b.Key.Sort))
+		return cmp.Or(bytes.Compare(b.Hash, a.Hash), bytes.Compare(b.Sort, a.Sort))
 	})
 }
