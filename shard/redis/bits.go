@@ -113,6 +113,9 @@ func bitcount(c *call) {
 }
 
 func bitpos(c *call) {
+	if _, ok := c.intAt(2); !ok {
+		return
+	}
 	bit := string(c.words[2])
 	if bit != "0" && bit != "1" {
 		c.fail("ERR The bit argument must be 1 or 0.")

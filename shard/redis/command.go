@@ -124,8 +124,11 @@ func (c *Command) EachKey(words [][]byte, visit func(i int) bool) bool {
 
 // BadCount is what the client is told when EachKey reports false.
 func BadCount(words [][]byte, cmd *Command) string {
-	if n, ok := strictInt(words[cmd.Keys.First]); ok && n > 0 {
+	switch n, ok := strictInt(words[cmd.Keys.First]); {
+	case ok && n > 0:
 		return "ERR Number of keys can't be greater than number of args"
+	case ok && cmd.Group == "sorted sets" && cmd.Name != "zmpop":
+		return "ERR at least 1 input key is needed for '" + cmd.Name + "' command"
 	}
 	return "ERR numkeys should be greater than 0"
 }
@@ -265,7 +268,7 @@ func Reads(args []byte, w *Work, add func(raw []byte)) {
 	}
 	words := w.parser.Words
 	cmd := Find(words[0])
-	if cmd == nil || !cmd.Fits(len(words)) || cmd.Keys.First == 0 || cmd.Keys.Counted {
+	if cmd == nil || !cmd.Fits(len(words)) || cmd.Keys.First == 0 || cmd.Keys.First >= len(words) || cmd.Keys.Counted {
 		return
 	}
 	k := w.at(words[cmd.Keys.First])

@@ -101,6 +101,10 @@ append a y => :2
 ttl a => :2
 set a z xx get => $2 xy
 ttl a => :-1
+expire a 9223370399119966 => -ERR invalid expire time in 'expire' command
+pexpire a 9223372036854770000 => -ERR invalid expire time in 'pexpire' command
+bitpos a x => -ERR value is not an integer or out of range
+bitpos a 2 => -ERR The bit argument must be 1 or 0.
 hset a f v => -WRONGTYPE Operation against a key holding the wrong kind of value
 hset h f v "" e "\x00s" z => :3
 hgetall h => *6 $0  $1 e $2 `+"\x00"+`s $1 z $1 f $1 v
@@ -127,6 +131,13 @@ zrangebyscore z (1 2 => *2 $1 c $1 b
 zadd z -inf a => :0
 zrange z 0 0 => *1 $1 a
 zrange z 2 2 => *1 $1 b
+zrange z (a [c bylex => *2 $1 b $1 c
+zrevrangebylex z (c - limit 0 1 => *1 $1 b
+zlexcount z - + => :3
+zadd z 1`+strings.Repeat("0", 308)+`.0 b => :0
+zscore z b => $6 1e+308
+zunion 0 z => -ERR at least 1 input key is needed for 'zunion' command
+hincrbyfloat h f +inf => -ERR value is NaN or Infinity
 zrem z a b c => :3
 type z => +none
 rpush l a b c => :3
@@ -279,6 +290,7 @@ func TestOddWords(t *testing.T) {
 			req.Commands = resp.AppendCommand(nil, words...)
 		}
 		w := &b.work
+		Reads(req.AppendArgs(nil), w, func([]byte) {})
 		w.Env, w.Store, w.Tier, w.Most = &b.env, b.store, engine.TierAll, 10_000
 		w.Evaluate(req)
 		reply := string(w.Out.B)

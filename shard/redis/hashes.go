@@ -199,6 +199,10 @@ func hincrby(c *call) {
 }
 
 func hincrbyfloat(c *call) {
+	if n, ok := longFloat(c.words[3]); ok && n.IsInf() {
+		c.fail("ERR value is NaN or Infinity")
+		return
+	}
 	k, ok := c.as(c.words[1], aHash)
 	if !ok {
 		return

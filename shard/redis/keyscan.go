@@ -41,7 +41,7 @@ func keyscan(c *call) {
 	seen := 0
 	for again := true; again && c.Err == nil && !c.Blocked; {
 		again = false
-		same := 0
+		same, full := 0, false
 		c.walk(part{lower: from, upper: []byte{0xff, 0xff}}, func(raw, value []byte) bool {
 			hash, sort, ok := engine.SplitKey(raw)
 			if !ok || !c.Env.Owns(raw) {
@@ -57,7 +57,7 @@ func keyscan(c *call) {
 			}
 			same = 0
 			if seen == count {
-				from = bytes.Clone(raw)
+				from, full = bytes.Clone(raw), true
 				return false
 			}
 			if _, exist := live(c.Env, value, &c.Stored); !exist {
@@ -72,7 +72,7 @@ func keyscan(c *call) {
 			}
 			return true
 		})
-		if !again && seen < count {
+		if !again && !full {
 			from = nil
 		}
 	}

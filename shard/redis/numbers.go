@@ -65,6 +65,9 @@ func (w *Work) moment(n int64, u unit) (expire uint32, past, ok bool) {
 	} else {
 		s += now
 	}
+	if !u.absolute && s > math.MaxInt64/1000-engine.EpochOffset { // no number of milliseconds since 1970
+		return 0, false, false
+	}
 	return uint32(min(max(s, 0), math.MaxUint32-1)), s <= now, true
 }
 

@@ -12,7 +12,7 @@ import (
 
 // templates are commands for the comparison with a real Redis. K is a key, F a field or member, V a
 // value, N a small number, S a score, I an index; G is a key of places, X a longitude, Y a latitude,
-// R a length.
+// R a length; L is an end of a range of names.
 var templates = []string{
 	"set K V", "set K V nx", "set K V xx", "set K V get", "set K V keepttl", "set K V ex 1000", "get K", "setnx K V", "setex K 1000 V",
 	"psetex K 1000000 V", "getset K V", "getdel K", "getex K ex 1000", "getex K persist", "getex K", "mget K K K", "mset K V K V", "msetnx K V K V",
@@ -32,6 +32,7 @@ var templates = []string{
 	"zrevrangebyscore K +inf S limit 0 -1", "zrange K S +inf byscore", "zrangestore K K I I", "zpopmin K", "zpopmax K 2", "zremrangebyrank K I I", "zremrangebyscore K S S",
 	"zunion 2 K K withscores", "zinter 2 K K weights 2 3 withscores", "zdiff 2 K K", "zunionstore K 2 K K aggregate max", "zinterstore K 2 K K aggregate min", "zdiffstore K 2 K K",
 	"zintercard 2 K K", "zscan K 0",
+	"zadd {t}names 0 F 0 F", "zrangebylex {t}names L L", "zrevrangebylex {t}names L L limit 1 2", "zlexcount {t}names L L", "zremrangebylex {t}names L L",
 	"geoadd G X Y F", "geoadd G ch X Y F X Y F X Y F", "geoadd G nx X Y F", "geoadd G xx ch X Y F", "geoadd G X 86 F", "zrem G F", "zscore G F", "geopos G F F", "geohash G F F",
 	"geodist G F F", "geodist G F F mi", "georadius G X Y R km withdist withhash withcoord asc", "georadius_ro G X Y R mi count 2", "geopos V", "geodist G F F V",
 	"geosearch G fromlonlat X Y bybox R R km desc withdist", "geosearch G fromlonlat X Y byradius R ft asc", "geosearchstore G G fromlonlat X Y byradius R km",
@@ -91,6 +92,8 @@ func fill(template string, r *rand.Rand) string {
 			w = pick("a", "b", "c", "d", `"\x00x"`, `""`)
 		case "V":
 			w = pick("1", "2", "17", "-3", "abc", "x", "2.5", `"\x00\xff"`) // an empty one is 0 to incr of Pegasus
+		case "L":
+			w = pick("-", "+", "[", "(", "[a", "(a", "[c", "(d", `"[\x00x"`, `"(\x00x"`)
 		case "G":
 			w = pick("{t}g", "{t}h")
 		case "X":

@@ -59,13 +59,18 @@ func (k *key) removeScored(all []scored) {
 	}
 }
 
-// inOrder visits the members from the lowest score to the highest, or back.
+// inOrder visits the members from the lowest score to the highest, or back; between bounds of
+// names, in the order of those.
 func (k *key) inOrder(lower, upper []byte, reverse bool, visit func(m scored) bool) {
 	if k.kind == nothing {
 		return
 	}
-	k.w.each(lower, upper, reverse, func(raw []byte, _ engine.Value) bool {
-		s := k.sortKey(raw)[len(markScore):]
+	k.w.each(lower, upper, reverse, func(raw []byte, v engine.Value) bool {
+		s, byScore := bytes.CutPrefix(k.sortKey(raw), []byte(markScore))
+		if !byScore {
+			score, _ := resp.ParseFloat(v.User)
+			return visit(scored{k.elementOf(raw), score})
+		}
 		return visit(scored{s[8:], scoreOf(s)})
 	})
 }

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"strings"
 
 	"pegasus/engine"
@@ -44,33 +43,21 @@ func (k *key) scoreBound(s []byte, upper bool) (raw []byte, ok bool) {
 	return raw, true
 }
 
-// nameBound does so for a range of names. All members have the same score then.
-func (k *key) nameBound(s []byte, upper bool, score []byte) (raw []byte, ok bool) {
-	head := k.raw([]byte(markScore), score)
+// nameBound does so for a range of names, whatever the scores are.
+func (k *key) nameBound(s []byte, upper bool) (raw []byte, ok bool) {
 	switch {
 	case string(s) == "-":
-		return head, true
+		return k.raw([]byte(markName)), true
 	case string(s) == "+":
-		return engine.AppendNext(nil, head), true
+		return k.end(), true
 	case len(s) == 0 || s[0] != '(' && s[0] != '[':
 		return nil, false
 	}
-	raw = append(bytes.Clone(head), s[1:]...)
+	raw = k.element(s[1:])
 	if (s[0] == '(') != upper {
 		raw = append(raw, 0)
 	}
 	return raw, true
-}
-
-// anyScore is that of some member, as it is stored.
-func (k *key) anyScore() (score []byte) {
-	lower, upper := k.allScores()
-	score = sortable(0)
-	k.inOrder(lower, upper, false, func(m scored) bool {
-		score = sortable(m.score)
-		return false
-	})
-	return score
 }
 
 // bounds reads both ends, of which the lower one comes first.
@@ -92,9 +79,8 @@ func (c *call) bounds(k *key, r *zrange, low, high []byte) bool {
 			c.fail("ERR min or max is not a float")
 		}
 	case byName:
-		score := k.anyScore()
-		r.lower, ok = k.nameBound(low, false, score)
-		r.upper, fine = k.nameBound(high, true, score)
+		r.lower, ok = k.nameBound(low, false)
+		r.upper, fine = k.nameBound(high, true)
 		if !ok || !fine {
 			c.fail("ERR min or max not valid string range item")
 		}

@@ -96,12 +96,15 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 		}
 	}
 	until := c.host.Now() + int64(seconds*float64(time.Second))
-	wait, i := firstWait, 0
+	wait, i, waited := firstWait, 0, false
 	c.alone++
 	hash, _ := oneHash(tries[0].words)
 	call := c.prepare(c.owe(answer{left: 1}), 0, true, hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, tries[0].words...)})
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
-		if !empty(text) {
+		// A key that has become something else meanwhile is one with nothing to take. Of a command
+		// that moves the element, the error may be about the destination.
+		other := waited && !tries[i].bulk && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
+		if !empty(text) && !other {
 			c.alone--
 			return withKey(tries[i].key, text), true
 		}
@@ -116,7 +119,7 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 				}
 				return w.B, true
 			}
-			call.pause = wait
+			call.pause, waited = wait, true
 			wait = min(2*wait, mostWait)
 		}
 		hash, _ := oneHash(tries[i].words)

@@ -149,9 +149,12 @@ func AppendFloat(dst []byte, f float64) []byte {
 	}
 }
 
+// maxFloat is how many bytes a number may have: the largest one has 309 before its point.
+const maxFloat = 5 << 10
+
 // ParseFloat reads a number as Redis does: decimal or hexadecimal, also infinite, but not nan.
 func ParseFloat(s []byte) (f float64, ok bool) {
-	if len(s) == 0 || len(s) > 255 || strings.ContainsRune(string(s), '_') {
+	if len(s) == 0 || len(s) > maxFloat || strings.ContainsRune(string(s), '_') {
 		return 0, false
 	}
 	f, err := strconv.ParseFloat(string(s), 64)
