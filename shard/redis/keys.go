@@ -177,11 +177,18 @@ func rename(c *call) {
 func copyKey(c *call) {
 	replace := false
 	for i := 3; i < len(c.words); i++ {
-		if !strings.EqualFold(string(c.words[i]), "REPLACE") {
+		switch option := strings.ToUpper(string(c.words[i])); {
+		case option == "REPLACE":
+			replace = true
+		case option == "DB" && i+1 < len(c.words): // the port has seen to it that it is this one
+			i++
+			if _, ok := c.intAt(i); !ok {
+				return
+			}
+		default:
 			c.fail(syntaxError)
 			return
 		}
-		replace = true
 	}
 	if bytes.Equal(c.words[1], c.words[2]) {
 		c.fail("ERR source and destination objects are the same")

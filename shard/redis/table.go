@@ -51,7 +51,7 @@ var table = []Command{
 	{Name: "persist", Arity: 2, Write: true, Keys: one, Group: "keys", run: persist, Note: "as expire"},
 	{Name: "rename", Arity: 3, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "keys", run: rename, Note: "within a hash tag; copies all elements"},
 	{Name: "renamenx", Arity: 3, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "keys", run: rename, Note: "as rename"},
-	{Name: "copy", Arity: -3, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "keys", run: copyKey, Note: "within a hash tag"},
+	{Name: "copy", Arity: -3, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "keys", run: copyKey, Note: "within a hash tag and a database"},
 	{Name: "object", Arity: -2, Keys: Keys{First: 2, Last: 2, Step: 1}, Group: "keys", run: objectOf, Note: "ENCODING only"},
 
 	{Name: "memory", Arity: -3, Keys: Keys{First: 2, Last: 2, Step: 1}, Group: "keys", run: memoryOf, Note: "USAGE only: the bytes of all records"},
@@ -164,6 +164,7 @@ var table = []Command{
 	{Name: "georadiusbymember_ro", Arity: -5, Keys: one, Group: "places", run: geosearch},
 
 	// Between servers:
+	{Name: FirstOf, Arity: -3, Write: true, Keys: Keys{First: 2, Last: -1, Step: 1}, run: firstOf},
 	{Name: IfStill, Arity: -5, Write: true, Keys: one, run: ifStill},
 	{Name: Watched, Arity: 2, Keys: one, run: watched},
 	{Name: KeyScan, Arity: 5, run: keyscan},

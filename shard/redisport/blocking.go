@@ -2,7 +2,6 @@ package redisport
 
 import (
 	"bytes"
-	"strconv"
 	"time"
 
 	"pegasus/netcore/proto"
@@ -75,13 +74,10 @@ func instead(name string, words [][]byte) (out [][]byte) {
 // block tries commands until one finds something or the time is over. The connection takes nothing
 // else meanwhile.
 func (c *Conn) block(timeout []byte, tries []attempt) bool {
-	seconds, ok := resp.ParseFloat(timeout)
+	seconds, problem := timeoutOf(timeout)
 	switch {
-	case !ok || seconds > 1e9:
-		c.fail("ERR timeout is not a float or out of range")
-		return true
-	case seconds < 0:
-		c.fail("ERR timeout is negative")
+	case problem != "":
+		c.fail(problem)
 		return true
 	case c.next < len(c.owed):
 		return false
@@ -104,9 +100,9 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 		// A key that has become something else meanwhile is one with nothing to take. Of a command
 		// that moves the element, the error may be about the destination.
 		other := waited && !tries[i].bulk && bytes.HasPrefix(text, []byte("-WRONGTYPE"))
-		if !empty(text) && !other {
+		if !redis.Empty(text) && !other {
 			c.alone--
-			return withKey(tries[i].key, text), true
+			return redis.WithKey(tries[i].key, text), true
 		}
 		if i = (i + 1) % len(tries); i == 0 {
 			if seconds > 0 && c.host.Now() >= until {
@@ -132,31 +128,30 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 	return true
 }
 
-// empty tells whether a reply says that there was nothing.
-func empty(text []byte) bool {
-	switch string(text) {
-	case "$-1\r\n", "*-1\r\n", "_\r\n", "*0\r\n":
-		return true
+// timeoutOf reads the seconds that a command may wait, or says what is wrong with them.
+func timeoutOf(word []byte) (seconds float64, problem string) {
+	switch seconds, ok := resp.ParseFloat(word); {
+	case !ok:
+		return 0, "ERR timeout is not a float or out of range"
+	case seconds > 1e9:
+		return 0, "ERR timeout is out of range"
+	case seconds < 0:
+		return 0, "ERR timeout is negative"
+	default:
+		return seconds, ""
 	}
-	return false
 }
 
-// withKey puts the key before what was taken from it.
-func withKey(key, text []byte) []byte {
-	if key == nil || text[0] == '-' {
-		return text
+// once is a command that would wait as a transaction carries it out: with one try.
+func once(name string, words [][]byte) (try [][]byte, timeout []byte) {
+	last := len(words) - 1
+	switch name {
+	case "blmpop", "bzmpop":
+		return instead(name[1:], words[2:]), words[1]
+	case "blmove", "brpoplpush":
+		return instead(name[1:], words[1:last]), words[last]
 	}
-	w := resp.Writer{}
-	if text[0] != '*' {
-		w.Array(2)
-		w.Bulk(key)
-		return append(w.B, text...)
-	}
-	size, rest, _ := bytes.Cut(text[1:], []byte("\r\n"))
-	n, _ := strconv.Atoi(string(size))
-	w.Array(1 + n)
-	w.Bulk(key)
-	return append(w.B, rest...)
+	return append([][]byte{[]byte(redis.FirstOf)}, instead(name[1:], words[1:last])...), words[last]
 }
 
 // oneHash is the hash key of all keys of a command, or what is wrong with it.

@@ -8,6 +8,7 @@ package redisport
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
@@ -80,6 +81,7 @@ type Conn struct {
 	parser resp.Parser
 	id     int64
 	name   string
+	lib    struct{ name, version string } // of the client, as it says
 	v3     bool
 	db     int
 	table  *routes.Table
@@ -217,10 +219,25 @@ func (c *Conn) command(words [][]byte, raw []byte) bool {
 		return c.points(cmd, words)
 	case !cmd.Fits(len(words)):
 		c.fail(cmd.Misfit(words[0]))
+	case c.leavesDatabase(cmd, words):
+		c.fail(otherDatabase)
 	default:
 		return c.data(cmd, words, raw)
 	}
 	return true
+}
+
+const otherDatabase = "ERR a key cannot be copied to another database"
+
+// leavesDatabase tells whether a command is a COPY to another one. Some clients always name one.
+func (c *Conn) leavesDatabase(cmd *redis.Command, words [][]byte) bool {
+	for i := 3; cmd.Name == "copy" && i+1 < len(words); i++ {
+		db, err := strconv.Atoi(string(words[i+1]))
+		if err == nil && strings.EqualFold(string(words[i]), "DB") && db != c.db {
+			return true
+		}
+	}
+	return false
 }
 
 var errWeb = errors.New("a browser was made to speak to a server of Redis")

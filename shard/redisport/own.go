@@ -18,6 +18,8 @@ type own struct {
 	note  string
 	// open: it may come before a login. control: it is carried out within a transaction too.
 	open, control bool
+	// waits: it is tried until it finds something, but once in a transaction.
+	waits bool
 	// tell answers what needs no more than the words; such a command may be part of a transaction.
 	// run is for all others, and reports false when the command has to wait, as Conn.command does.
 	tell func(c *Conn, words [][]byte, w *resp.Writer)
@@ -53,14 +55,14 @@ func init() {
 		{name: "watch", arity: -2, group: "transactions", control: true, run: watchKeys, note: "reads the whole key"},
 		{name: "unwatch", arity: 1, group: "transactions", run: unwatch},
 
-		{name: "blpop", arity: -3, group: "lists", run: blpop, note: polls},
-		{name: "brpop", arity: -3, group: "lists", run: brpop, note: polls},
-		{name: "blmove", arity: 6, group: "lists", run: blmove, note: polls},
-		{name: "brpoplpush", arity: 4, group: "lists", run: brpoplpush, note: polls},
-		{name: "blmpop", arity: -5, group: "lists", run: blmpop, note: polls},
-		{name: "bzpopmin", arity: -3, group: "sorted sets", run: bzpopmin, note: polls},
-		{name: "bzpopmax", arity: -3, group: "sorted sets", run: bzpopmax, note: polls},
-		{name: "bzmpop", arity: -5, group: "sorted sets", run: bzmpop, note: polls},
+		{name: "blpop", arity: -3, group: "lists", run: blpop, waits: true, note: polls},
+		{name: "brpop", arity: -3, group: "lists", run: brpop, waits: true, note: polls},
+		{name: "blmove", arity: 6, group: "lists", run: blmove, waits: true, note: polls},
+		{name: "brpoplpush", arity: 4, group: "lists", run: brpoplpush, waits: true, note: polls},
+		{name: "blmpop", arity: -5, group: "lists", run: blmpop, waits: true, note: polls},
+		{name: "bzpopmin", arity: -3, group: "sorted sets", run: bzpopmin, waits: true, note: polls},
+		{name: "bzpopmax", arity: -3, group: "sorted sets", run: bzpopmax, waits: true, note: polls},
+		{name: "bzmpop", arity: -5, group: "sorted sets", run: bzmpop, waits: true, note: polls},
 
 		{name: "scan", arity: -2, group: "keys", run: scan, note: "a cursor is good for the server that gave it, for some time"},
 		{name: "keys", arity: 2, group: "keys", run: keys, note: "goes through the whole table"},
@@ -248,18 +250,38 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 	case sub == "GETNAME":
 		w.Text(c.name)
 	case sub == "SETNAME" && len(words) == 3:
-		if strings.ContainsFunc(string(words[2]), func(r rune) bool { return r <= ' ' || r > '~' }) || len(words[2]) > maxName {
+		if !printable(words[2]) {
 			w.Error("ERR Client names cannot contain spaces, newlines or special characters.")
 			return
 		}
 		c.name = string(words[2])
 		w.Status("OK")
-	case sub == "SETINFO" && len(words) == 4, sub == "NO-EVICT", sub == "NO-TOUCH":
+	case sub == "SETINFO" && len(words) == 4:
+		c.setInfo(strings.ToLower(string(words[2])), words[3], w)
+	case sub == "NO-EVICT", sub == "NO-TOUCH":
 		w.Status("OK")
 	case sub == "INFO", sub == "LIST":
 		w.Verbatim(c.describe() + "\n")
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
+	}
+}
+
+// printable tells whether a word may stand in the line of CLIENT INFO.
+func printable(word []byte) bool {
+	return len(word) <= maxName && !strings.ContainsFunc(string(word), func(r rune) bool { return r <= ' ' || r > '~' })
+}
+
+func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
+	field := map[string]*string{"lib-name": &c.lib.name, "lib-ver": &c.lib.version}[what]
+	switch {
+	case field == nil:
+		w.Error("ERR Unrecognized option '" + what + "'")
+	case !printable(value):
+		w.Error("ERR " + what + " cannot contain spaces, newlines or special characters.")
+	default:
+		*field = string(value)
+		w.Status("OK")
 	}
 }
 
@@ -273,7 +295,7 @@ func (c *Conn) describe() string {
 		v = "3"
 	}
 	return "id=" + strconv.FormatInt(c.id, 10) + " addr=" + c.host.Address() + " name=" + c.name + " db=" + strconv.Itoa(c.db) +
-		" user=" + user + " resp=" + v
+		" user=" + user + " resp=" + v + " lib-name=" + c.lib.name + " lib-ver=" + c.lib.version
 }
 
 func clock(_ *Conn, _ [][]byte, w *resp.Writer) {

@@ -54,7 +54,14 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 		c.fail(text)
 	}
 	cmd := redis.Find(words[0])
-	if cmd == nil || cmd.Group == "" {
+	if own := findOwn(words[0]); own != nil && own.waits && own.fits(len(words)) {
+		try, timeout := once(own.name, words)
+		if _, problem := timeoutOf(timeout); problem != "" {
+			refuse(problem)
+			return
+		}
+		cmd, words, raw = redis.Find(try[0]), try, resp.AppendCommand(nil, try...)
+	} else if cmd == nil || cmd.Group == "" {
 		if own := findOwn(words[0]); own != nil && own.tell != nil && own.fits(len(words)) {
 			t.own = append(t.own, ownPart{t.count, own, instead(own.name, words[1:])})
 			c.say(func(w *resp.Writer) { w.Status("QUEUED") })
@@ -72,6 +79,10 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 	}
 	if !cmd.Fits(len(words)) {
 		refuse(cmd.Misfit(words[0]))
+		return
+	}
+	if c.leavesDatabase(cmd, words) {
+		refuse(otherDatabase)
 		return
 	}
 	same := true

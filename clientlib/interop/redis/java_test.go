@@ -1,0 +1,18 @@
+package redis
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// TestJava uses Jedis and Lettuce, each as a client of one server and as one of a cluster.
+func TestJava(t *testing.T) {
+	if out, err := run("", "javac", "-version"); err != nil {
+		t.Skipf("there is no compiler for Java: %v\n%s", err, out)
+	}
+	pom, err := filepath.Abs(filepath.Join("testdata", "pom.xml"))
+	must(t, err)
+	dir := install(t, "jedis-7.1.0-lettuce-7.3.1",
+		[]string{"cp", pom, "."}, []string{"mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=jars"})
+	suite(t, dir, "Suite.java", "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "jars/*")
+}

@@ -1,0 +1,56 @@
+package redis
+
+import (
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// tool runs a program of Redis against a server: one that is installed, or that .ci/deps has fetched.
+func tool(t *testing.T, name string, server int, args ...string) string {
+	t.Helper()
+	command := []string{name}
+	if _, err := exec.LookPath(name); err != nil {
+		const fetched = "../../../.cache/redis/usr"
+		path, err := exec.LookPath(filepath.Join(fetched, "bin", name))
+		if err != nil {
+			t.Skipf("there is no %s; `sh .ci/deps test` fetches it", name)
+		}
+		libraries, err := filepath.Glob(filepath.Join(fetched, "lib", "*-linux-gnu"))
+		must(t, err)
+		command = []string{"env", "LD_LIBRARY_PATH=" + strings.Join(libraries, ":"), path}
+	}
+	host, port, err := net.SplitHostPort(servers()[server])
+	must(t, err)
+	out, err := run("", append(append(command, "-h", host, "-p", port), args...)...)
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", name, args, err, out)
+	}
+	return strings.TrimSpace(out)
+}
+
+func TestCLI(t *testing.T) {
+	for i, step := range [][2]string{
+		{"set cli:a 1", "OK"}, {"-c incr cli:a", "2"}, {"-c get cli:a", "2"}, {"-c hset cli:h f v", "1"},
+		{"-3 --no-raw hgetall cli:h", `1# "f" => "v"`}, {"--scan --pattern cli:h*", "cli:h"},
+	} {
+		if got := tool(t, "redis-cli", i%len(servers()), strings.Fields(step[0])...); got != step[1] {
+			t.Errorf("%s: %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
+// TestBenchmark runs redis-benchmark for a moment, which ends with an error if a reply is one.
+func TestBenchmark(t *testing.T) {
+	tests := []string{"ping_inline", "set", "get", "incr", "lpush", "lpop", "sadd", "hset", "spop", "zadd", "zpopmin", "mset"}
+	for _, mode := range [][]string{{"-P", "1"}, {"-P", "16"}, {"--cluster"}} {
+		out := tool(t, "redis-benchmark", 0, append(mode, "--csv", "-n", "96", "-c", "6", "-r", "100", "-t", strings.Join(tests, ","))...)
+		for _, name := range tests {
+			if !strings.Contains(out, "\n\""+strings.ToUpper(name)) || strings.Contains(out, "WARN") {
+				t.Fatalf("%s: no result for %s, or a warning:\n%s", mode, name, out)
+			}
+		}
+	}
+}
