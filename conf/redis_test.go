@@ -22,7 +22,7 @@ func TestTablesOfPoints(t *testing.T) {
 		`geo = ["a=a"]`:          `the table "a" is named twice`,
 		`geo = ["a=i", "b=i"]`:   `the table "i" is named twice`,
 		`geo_latitude_field = 4`: "want another field",
-		`geo_level = 30`:         "1..29",
+		`geo_level = 30`:         "want 1 to 29",
 	} {
 		if _, err := LoadReplica(write(t, port+text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
