@@ -37,8 +37,8 @@ var geoMended = map[string]string{
 	"geosearch 1": "*2\r\n$4\r\np069\r\n$4\r\np003\r\n", "geosearch 2": "*1\r\n$11\r\nwx4", "geosearch 3": "*2\r\n",
 }
 
-// TestRedisGeoRecordings has a table of points answer what the original's proxy was asked in its geo
-// mode, and compares both tables with what that left in its own.
+// TestRedisGeoRecordings has a table of points answer what the original's proxy was asked in its
+// geo mode, and compares both tables with what that left in its own.
 func TestRedisGeoRecordings(t *testing.T) {
 	c := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{
 		{Name: "places", Partitions: 4, Replicas: 3}, {Name: "places_geo", Partitions: 8, Replicas: 3},

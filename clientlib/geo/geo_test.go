@@ -145,8 +145,8 @@ func library(b *bench) {
 	}
 }
 
-// foreignRecords has what the library of Apache Pegasus leaves: a point, an entry that it has failed
-// to remove, and a record whose entry it has failed to write.
+// foreignRecords has what the library of Apache Pegasus leaves: a point, an entry that it has
+// failed to remove, and a record whose entry it has failed to write.
 func foreignRecords(b *bench) {
 	const value = "||||116.334441|40.030202"
 	for _, r := range []struct {
@@ -247,8 +247,8 @@ func moves(b *bench) {
 	}
 }
 
-// many has more points in a cell than a scan brings at once, and finds them also after the index was
-// split, with clients that knew it before.
+// many has more points in a cell than a scan brings at once, and finds them also after the index
+// was split, with clients that knew it before.
 func many(b *bench) {
 	const n = 700
 	line := "geoadd k"

@@ -11,8 +11,8 @@ import (
 )
 
 // templates are commands for the comparison with a real Redis. K is a key, F a field or member, V a
-// value, N a small number, S a score, I an index; G is a key of places, X a longitude, Y a latitude,
-// R a length; L is an end of a range of names.
+// value, N a small number, S a score, I an index; G is a key of places, X a longitude, Y a
+// latitude, R a length; L is an end of a range of names.
 var templates = []string{
 	"set K V", "set K V nx", "set K V xx", "set K V get", "set K V keepttl", "set K V ex 1000", "get K", "setnx K V", "setex K 1000 V",
 	"psetex K 1000000 V", "getset K V", "getdel K", "getex K ex 1000", "getex K persist", "getex K", "mget K K K", "mset K V K V", "msetnx K V K V",

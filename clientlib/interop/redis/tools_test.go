@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// tool runs a program of Redis against a server: one that is installed, or that .ci/deps has fetched.
+// tool runs a program of Redis against a server: one that is installed, or that .ci/deps has
+// fetched.
 func tool(t *testing.T, name string, server int, args ...string) string {
 	t.Helper()
 	command := []string{name}
