@@ -49,8 +49,8 @@ var (
 )
 
 // moment turns a number into an expiry as it is stored: whole seconds, rounded up, from the
-// beginning of the present one, and in the year 2152 at the latest. past: that was before now. ok is
-// false for what is no time.
+// beginning of the present one, and in the year 2152 at the latest. past: that was before now. ok
+// is false for what is no time.
 func (w *Work) moment(n int64, u unit) (expire uint32, past, ok bool) {
 	if most := math.MaxInt64 / 1000 * u.perSecond; n > most || n < -most {
 		return 0, false, false
