@@ -54,7 +54,14 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 		c.fail(text)
 	}
 	cmd := redis.Find(words[0])
-	if cmd == nil || cmd.Group == "" {
+	if own := findOwn(words[0]); own != nil && own.waits && own.fits(len(words)) {
+		try, timeout := once(own.name, words)
+		if _, problem := timeoutOf(timeout); problem != "" {
+			refuse(problem)
+			return
+		}
+		cmd, words, raw = redis.Find(try[0]), try, resp.AppendCommand(nil, try...)
+	} else if cmd == nil || cmd.Group == "" {
 		if own := findOwn(words[0]); own != nil && own.tell != nil && own.fits(len(words)) {
 			t.own = append(t.own, ownPart{t.count, own, instead(own.name, words[1:])})
 			c.say(func(w *resp.Writer) { w.Status("QUEUED") })
@@ -66,8 +73,16 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 		}
 		return
 	}
+	if c.index != nil && ofPoints(cmd) {
+		refuse("ERR '" + cmd.Name + "' is not allowed in transactions on a table of points, see redis.geo")
+		return
+	}
 	if !cmd.Fits(len(words)) {
 		refuse(cmd.Misfit(words[0]))
+		return
+	}
+	if c.leavesDatabase(cmd, words) {
+		refuse(otherDatabase)
 		return
 	}
 	same := true
