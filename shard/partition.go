@@ -194,7 +194,7 @@ func (p *partition) Reign() int { return p.reigns }
 // FreshEnv returns the partition's environment with the time of this turn.
 func (p *partition) FreshEnv() *rrdb.Env {
 	us := p.shard.loop.WallMicros()
-	p.env.NowEpoch = uint32(us/1e6 - engine.EpochOffset)
+	p.env.NowEpoch, p.env.NowMillis = uint32(us/1e6-engine.EpochOffset), uint16(us/1e3%1e3)
 	return &p.env
 }
 

@@ -48,35 +48,34 @@ var (
 	sinceMS   = unit{1000, true}
 )
 
-// moment turns a number into an expiry as it is stored: whole seconds, rounded up, from the
-// beginning of the present one, and in the year 2152 at the latest. past: that was before now. ok
-// is false for what is no time.
+// moment turns a number into an expiry as it is stored: the next whole second, so that a lock never
+// ends before its holder expects it to, and in the year 2152 at the latest. past: that was before
+// now. ok is false for what is no time.
 func (w *Work) moment(n int64, u unit) (expire uint32, past, ok bool) {
 	if most := math.MaxInt64 / 1000 * u.perSecond; n > most || n < -most {
 		return 0, false, false
 	}
-	s := n / u.perSecond
-	if n%u.perSecond > 0 {
+	now := 1000*(int64(w.Env.NowEpoch)+engine.EpochOffset) + int64(w.Env.NowMillis)
+	at := n * (1000 / u.perSecond)
+	if !u.absolute {
+		if at > math.MaxInt64-now { // no number of milliseconds since 1970
+			return 0, false, false
+		}
+		at += now
+	}
+	s := at/1000 - engine.EpochOffset
+	if at%1000 > 0 {
 		s++
 	}
-	now := int64(w.Env.NowEpoch)
-	if u.absolute {
-		s -= engine.EpochOffset
-	} else {
-		s += now
-	}
-	if !u.absolute && s > math.MaxInt64/1000-engine.EpochOffset { // no number of milliseconds since 1970
-		return 0, false, false
-	}
-	return uint32(min(max(s, 0), math.MaxUint32-1)), s <= now, true
+	return uint32(min(max(s, 0), math.MaxUint32-1)), at <= now, true
 }
 
-// left is how long a record has to live, in seconds; -1: for ever.
+// left is how many whole seconds a record has to live; -1: for ever.
 func (w *Work) left(expire uint32) int64 {
 	if expire == 0 {
 		return -1
 	}
-	return int64(expire) - int64(w.Env.NowEpoch)
+	return int64(expire) - int64(w.Env.NowEpoch) - min(int64(w.Env.NowMillis), 1)
 }
 
 // span turns the ends of a range, of which negative ones count from the end, into places in a

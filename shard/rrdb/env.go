@@ -13,6 +13,7 @@ type Env struct {
 	GPID        proto.GPID
 	Server      []byte // host:port as it stands in replies; never changed once set
 	NowEpoch    uint32 // seconds since engine.EpochOffset
+	NowMillis   uint16 // since that second began
 	TimestampUS int64  // of the mutation that a write goes into, microseconds since 1970
 	ClusterID   uint8  // own id for timetags, 0..127
 	Tombstones  bool   // other clusters have the table too: a deletion leaves a trace
