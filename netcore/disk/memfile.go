@@ -80,7 +80,9 @@ func (f *inode) setDiskLength(n int) {
 func (f *inode) sync() {
 	f.setDiskLength(len(f.data))
 	for s := range f.dirty {
-		f.store(s, f.sector(s))
+		if from := s * SectorSize; from < len(f.data) {
+			f.store(s, f.data[from:min(from+SectorSize, len(f.data))])
+		}
 	}
 	f.clean()
 }

@@ -152,7 +152,7 @@ func (c *Cluster) arrive(e *envelope) {
 	case Tell:
 		c.nodes[e.to].told(e.config)
 	case Beacon, BeaconAck:
-		c.lease(e)
+		c.lease(e.from, e.to, &e.lease)
 	case Saved:
 		if n := c.nodes[e.to]; n.life == e.life {
 			n.step(&consensus.Event{Kind: consensus.EventLogSynced, Ballot: e.m.Ballot, Decree: e.m.Decree})
@@ -167,18 +167,25 @@ func (c *Cluster) arrive(e *envelope) {
 }
 
 // lease hands a lease message on, and the answer back.
-func (c *Cluster) lease(e *envelope) {
-	n := c.nodes[e.to]
-	if n.paused || n.down || c.cut[e.from][e.to] {
+func (c *Cluster) lease(from, to int, m *proto.LeaseMessage) {
+	n := c.nodes[to]
+	if n.paused || n.down || c.cut[from][to] {
 		return
 	}
-	if answer, ok := n.leases.OnMessage(nodeID(e.from), &e.lease, n.clock()); ok {
-		if back := (envelope{from: e.to, to: e.from, kind: BeaconAck, lease: answer}); !c.caught(&back) {
-			c.lease(&back)
-		}
+	now := n.clock()
+	if answer, ok := n.leases.OnMessage(nodeID(from), m, now); ok {
+		c.sendLease(to, from, BeaconAck, &answer)
 	}
-	if n.standing != n.leases.Standing(n.clock()) {
+	if n.standing != n.leases.Standing(now) {
 		n.tick()
+	}
+}
+
+// sendLease has a lease message arrive at once unless it is caught. They are most of all messages,
+// so only one that a net takes gets an envelope.
+func (c *Cluster) sendLease(from, to int, kind Kind, m *proto.LeaseMessage) {
+	if c.netFor(from, to, kind) == nil || !c.caught(&envelope{from: from, to: to, kind: kind, lease: *m}) {
+		c.lease(from, to, m)
 	}
 }
 

@@ -148,6 +148,8 @@ type Explorer struct {
 	rng *rand.Rand
 	// Seen counts the abstract states that were reached.
 	Seen map[uint64]int
+
+	last *Cluster // of the history before, whose memory for mail the next one gets
 }
 
 // Found is a failure with the shortest history that was found for it.
@@ -190,6 +192,11 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 		p.Drift = 1 + r.IntN(3)
 	}
 	c := p.begin()
+	if old := e.last; old != nil {
+		c.mail, c.spareMail, c.late = append(old.mail[:0], c.mail...), old.spareMail[:0], old.late[:0]
+		c.asks, c.spareAsks, p.Steps = append(old.asks[:0], c.asks...), old.spareAsks[:0], make([]Step, 0, 80)
+	}
+	e.last = c
 	// Most histories know a few kinds of steps only.
 	var weights [ops]int
 	for op := range weights {
@@ -324,7 +331,7 @@ func (c *Cluster) abstract() uint64 {
 		}
 		return 0
 	}
-	members := append([]proto.NodeID{c.reg.Primary}, c.reg.Secondaries...)
+	members := append(append(make([]proto.NodeID, 0, Size), c.reg.Primary), c.reg.Secondaries...)
 	for i, n := range c.nodes {
 		if n == nil {
 			continue

@@ -34,24 +34,27 @@ type Net struct {
 	Copy     bool
 }
 
-func (t *Net) takes(e *envelope) bool {
-	lease := e.kind == Beacon || e.kind == BeaconAck
-	return (t.From < 0 || t.From == e.from) && (t.To < 0 || t.To == e.to) &&
-		(t.Kind == 0 || t.Kind == e.kind || t.Kind == Data && !lease)
+// netFor returns the first net that takes such a message, or nil.
+func (c *Cluster) netFor(from, to int, kind Kind) *Net {
+	lease := kind == Beacon || kind == BeaconAck
+	for i := range c.nets {
+		t := &c.nets[i]
+		if t.Left != 0 && (t.From < 0 || t.From == from) && (t.To < 0 || t.To == to) && (t.Kind == 0 || t.Kind == kind || t.Kind == Data && !lease) {
+			return t
+		}
+	}
+	return nil
 }
 
 // caught puts what a net catches aside; false when it is to arrive now.
 func (c *Cluster) caught(e *envelope) bool {
-	for i := range c.nets {
-		t := &c.nets[i]
-		if t.Left == 0 || !t.takes(e) {
-			continue
-		}
-		t.Left--
-		c.late = append(c.late, *e)
-		return !t.Copy
+	t := c.netFor(e.from, e.to, e.kind)
+	if t == nil {
+		return false
 	}
-	return false
+	t.Left--
+	c.late = append(c.late, *e)
+	return !t.Copy
 }
 
 // post sends something.

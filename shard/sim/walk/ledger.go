@@ -235,7 +235,7 @@ func (c *Cluster) member(m proto.NodeID) {
 		return
 	}
 	have := n.flushed
-	tail, _, err := driver.Join(proto.Decree(n.flushed), n.kept, n.behind(n.log))
+	tail, _, err := driver.Join(proto.Decree(n.flushed), n.kept, n.log[n.stored(n.log):])
 	for i := range tail {
 		if err != nil || have == len(c.history) || !bytes.Equal(tail[i].Batch, c.history[have]) {
 			break

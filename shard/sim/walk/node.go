@@ -96,10 +96,10 @@ func (n *node) start() {
 	c.lives++
 	n.life = c.lives
 	n.leases = consensus.NewLeases(nodeID(n.id), c.lives, timing, n.clock())
-	var all []proto.NodeID
+	all := make([]proto.NodeID, 0, Size)
 	c.each(func(m *node) { all = append(all, nodeID(m.id)) })
 	c.each(func(m *node) {
-		if m.leases != nil && !m.down || m == n {
+		if m == n || m.leases != nil && !m.down && len(m.leases.Nodes()) != len(all)-1 {
 			m.leases.Watch(all, m.clock())
 		}
 	})
@@ -135,7 +135,9 @@ func (n *node) carryOut(e *consensus.Effects) {
 	}
 	for i := range e.Append {
 		m := e.Append[i]
-		c.printf("%s: append %d@%d %s\n", n.name(), m.Decree, m.Ballot, m.Batch)
+		if !c.quiet {
+			c.printf("%s: append %d@%d %s\n", n.name(), m.Decree, m.Ballot, m.Batch)
+		}
 		m.Tokens = nil
 		n.append(&m)
 		if consensus.Planted(consensus.SyncSavedEarly) {
@@ -146,7 +148,9 @@ func (n *node) carryOut(e *consensus.Effects) {
 		n.commit(&e.Commit[i])
 	}
 	for _, r := range e.Rejects {
-		c.printf("%s: reject%s %v\n", n.name(), tokenText(r.Tokens), r.Err)
+		if !c.quiet {
+			c.printf("%s: reject%s %v\n", n.name(), tokenText(r.Tokens), r.Err)
+		}
 		c.rejected(&r)
 	}
 	for i := range e.Sends {
@@ -167,7 +171,9 @@ func (n *node) carryOut(e *consensus.Effects) {
 
 func (n *node) commit(m *consensus.Mutation) {
 	c := n.c
-	c.printf("%s: commit %d %s%s\n", n.name(), m.Decree, m.Batch, tokenText(m.Tokens))
+	if !c.quiet {
+		c.printf("%s: commit %d %s%s\n", n.name(), m.Decree, m.Batch, tokenText(m.Tokens))
+	}
 	if len(n.applied) != int(m.Decree)-1 {
 		c.fail("gap", "%s commits %d after %d", n.name(), m.Decree, len(n.applied))
 	}
@@ -240,9 +246,7 @@ func (n *node) missed(who int) {
 func (n *node) beacon() {
 	n.beacons = n.leases.Beacon(n.clock(), n.beacons[:0])
 	for _, b := range n.beacons {
-		if e := (envelope{from: n.id, to: index(b.To), kind: Beacon, lease: b.Message}); !n.c.caught(&e) {
-			n.c.lease(&e)
-		}
+		n.c.sendLease(n.id, index(b.To), Beacon, &b.Message)
 	}
 }
 

@@ -203,15 +203,20 @@ func (n *node) open(log []consensus.Mutation) {
 // behind are the records of a log that the store lacks after a restart. It may be on a missing
 // disk.
 func (n *node) behind(log []consensus.Mutation) []consensus.Mutation {
+	return append([]consensus.Mutation{}, log[n.stored(log):]...)
+}
+
+// stored is how many records of a log come before those.
+func (n *node) stored(log []consensus.Mutation) int {
 	stored := n.flushed
 	if !n.there && n.lost != nil {
 		stored = n.lost.flushed
 	}
 	at := slices.IndexFunc(log, func(m consensus.Mutation) bool { return int(m.Decree) > stored })
 	if at < 0 {
-		return []consensus.Mutation{}
+		return len(log)
 	}
-	return slices.Clone(log[at:])
+	return at
 }
 
 // takeBack gives the log what was kept beside the store, when it has room.
