@@ -83,9 +83,7 @@ func (s *Server) releaseUnconfirmed() {
 
 // request passes a call to core.
 func (s *Server) request(args any, c call) {
-	s.token++
-	token := s.token
-	s.calls[token] = c
+	token := s.keep(c)
 	if !s.whenConfirmed(func() { s.pass(token, args) }) {
 		s.reply(&core.Reply{Token: token, Err: proto.ErrBusy})
 	}

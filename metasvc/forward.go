@@ -1,6 +1,8 @@
 package metasvc
 
 import (
+	"bytes"
+	"encoding/binary"
 	"math"
 	"reflect"
 	"time"
@@ -26,6 +28,10 @@ const (
 	maxWait        = 10 * time.Second
 	maxForwards    = 4096 // calls that wait for a leader or its answer
 	forwardDialers = 1
+	// An answer of more than largeAnswer bytes is not decoded on the loop, see large.go. None has
+	// more than largestAnswer.
+	largeAnswer   = 64 << 10
+	largestAnswer = 256 << 20
 )
 
 // fromMeta marks a request that one meta server sends to another on behalf of a client, by a
@@ -42,6 +48,14 @@ type forwards struct {
 	waiting []call   // that wait for a leader, or for the connection to it
 	expiry  timer.ID // when the first of them is refused; zero while none waits
 	expires int64    // that time
+	large   arriving
+}
+
+// arriving is a large answer of which left bytes have not come yet.
+type arriving struct {
+	seq  int32
+	left int
+	body written
 }
 
 // forwarded is a call that was sent to the leader.
@@ -161,7 +175,7 @@ func (f *forwards) leaderChanged() {
 // the rest it is unknown whether they were executed.
 func (f *forwards) disconnected() {
 	sent := f.sent
-	f.sent = make(map[int32]*forwarded)
+	f.sent, f.large = make(map[int32]*forwarded), arriving{}
 	for _, a := range sent {
 		f.s.loop.Cancel(a.giveUp)
 		if core.OnlyReads(a.call.args) {
@@ -184,18 +198,28 @@ func (f *forwards) Down(_ *peer.Link, cause error) {
 // Data implements peer.Events: answers of the leader.
 func (f *forwards) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
 	for consumed < len(in) {
+		if f.large.left > 0 {
+			consumed += f.takeLarge(in[consumed:])
+			continue
+		}
 		var r proto.Reply
-		n, need, err := proto.ParseReply(in[consumed:], maxInbound, &r)
+		if rest := in[consumed:]; len(rest) >= 4 && binary.BigEndian.Uint32(rest) > largeAnswer {
+			n, need, err := f.beginLarge(rest)
+			if n == 0 || err != nil {
+				return consumed, need, err
+			}
+			consumed += n
+			continue
+		}
+		n, need, err := proto.ParseReply(in[consumed:], largeAnswer, &r)
 		if n == 0 || err != nil {
 			return consumed, need, err
 		}
 		consumed += n
-		a := f.sent[r.Seq]
+		a := f.answered(r.Seq)
 		if a == nil {
-			continue // too late
+			continue
 		}
-		delete(f.sent, r.Seq)
-		f.s.loop.Cancel(a.giveUp)
 		switch code := r.Code(); code {
 		case proto.ErrOK:
 			if err := proto.UnmarshalArgs(r.Body, a.answer); err != nil {
@@ -209,4 +233,49 @@ func (f *forwards) Data(_ *peer.Link, in []byte) (consumed, need int, err error)
 		}
 	}
 	return consumed, 0, nil
+}
+
+// answered ends the wait for an answer; nil: it comes too late.
+func (f *forwards) answered(seq int32) *forwarded {
+	a := f.sent[seq]
+	if a != nil {
+		delete(f.sent, seq)
+		f.s.loop.Cancel(a.giveUp)
+	}
+	return a
+}
+
+// beginLarge reads what a large answer has before its body.
+func (f *forwards) beginLarge(in []byte) (n, need int, err error) {
+	const head = 1024 // is more than that
+	if len(in) < head {
+		return 0, head, nil
+	}
+	size, short := int(binary.BigEndian.Uint32(in)), binary.BigEndian.AppendUint32(nil, head)
+	var r proto.Reply
+	if _, _, err := proto.ParseReply(append(short, in[len(short):head]...), head, &r); err != nil {
+		return 0, 0, err
+	}
+	if size > largestAnswer || r.Code() != proto.ErrOK {
+		return 0, 0, proto.ErrFrameTooLarge
+	}
+	n = head - len(r.Body)
+	f.large = arriving{seq: r.Seq, left: size - n}
+	return n, 0, nil
+}
+
+// takeLarge keeps what has come of a large answer, and passes it on when that is all.
+func (f *forwards) takeLarge(in []byte) (n int) {
+	l := &f.large
+	n = min(len(in), l.left)
+	if f.sent[l.seq] != nil {
+		l.body = append(l.body, bytes.Clone(in[:n]))
+	}
+	if l.left -= n; l.left == 0 {
+		if a := f.answered(l.seq); a != nil {
+			f.s.passOn(a, l.body)
+		}
+		*l = arriving{}
+	}
+	return n
 }

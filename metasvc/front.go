@@ -199,6 +199,9 @@ func (s *Server) reply(r *core.Reply) {
 		return
 	case r.Soon && s.forwards.forward(&c, r.Body):
 		return
+	case r.Large:
+		s.answerLarge(&c, r.Body)
+		return
 	case !r.Forward:
 	case c.fromMeta:
 		s.answer(&c, proto.ErrForwardToOthers, nil)
@@ -221,10 +224,15 @@ func (s *Server) answer(c *call, err proto.ErrCode, body any) {
 	if ses == nil {
 		return
 	}
+	s.trimFor(c, body)
+	s.write(ses, &c.to, err, body)
+}
+
+// trimFor takes out of an answer what the client may not see.
+func (s *Server) trimFor(c *call, body any) {
 	if !s.opt.Door.Open(c.by.who) {
 		core.Trim(s.core.State(), c.args, body, s.sees(&c.by))
 	}
-	s.write(ses, &c.to, err, body)
 }
 
 // write appends a reply. body is a pointer to the result, nil for none.

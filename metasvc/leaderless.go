@@ -55,29 +55,42 @@ func (s *Server) answerLeaderless(c *call) bool {
 		return false
 	}
 	now := s.loop.Now()
-	age := time.Duration(now - s.leaderless.since)
+	age := s.leaderlessFor()
 	certain := now < s.leaderless.until
 	if !certain {
 		s.lookForMajority()
 	}
-	ours := q.WantShards != nil && *q.WantShards
-	wanted := ours && q.AnyAge != nil && *q.AnyAge
 	switch {
-	case wanted && (certain || age >= leaderPatience):
+	case takesAnyAge(q) && (certain || age >= leaderPatience):
 	case q.WantShards == nil && certain && (c.follows || now >= c.since+int64(elsewhere)):
 	default:
 		return false
+	}
+	if s.core.ManyKnown(q) {
+		s.awaitPlaces(s.keep(*c), q, true)
+		return true
 	}
 	known := s.core.LastKnown(q)
 	if known == nil {
 		return false
 	}
-	if wanted {
+	tellAge(known, q, age)
+	s.answer(c, proto.ErrOK, known)
+	return true
+}
+
+func (s *Server) leaderlessFor() time.Duration {
+	return time.Duration(s.loop.Now() - s.leaderless.since)
+}
+
+func takesAnyAge(q *proto.QueryCfgRequest) bool { return isTrue(q.WantShards) && isTrue(q.AnyAge) }
+
+// tellAge says how old an answer may be, to a client that has asked for one of any age.
+func tellAge(known *proto.QueryCfgResponse, q *proto.QueryCfgRequest, age time.Duration) {
+	if takesAnyAge(q) {
 		ms := age.Milliseconds()
 		known.Age = &ms
 	}
-	s.answer(c, proto.ErrOK, known)
-	return true
 }
 
 // lookForMajority finds out whether a leader can exist. Later requests see the outcome: those that

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"pegasus/metasvc/core"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 )
 
@@ -27,16 +26,12 @@ type opening struct {
 type openingKey struct {
 	table          string
 	shards, served bool
-	alone          uint64 // token of a request that names partitions: nobody shares its answer
+	leaderless     bool   // the answer is what this meta knows without a leader
+	alone          uint64 // token of a request whose answer nobody shares
 }
-
-// written is the body of an answer in the bytes of the protocol.
-type written []byte
 
 const (
 	placesQueue = 1024
-	// placesPiece is how many bytes of an answer are written in one turn of the loop.
-	placesPiece = 1 << 20
 	// placesKept is for how long an answer is kept for others who ask.
 	placesKept = 10 * time.Second
 )
@@ -50,8 +45,13 @@ func (s *Server) pass(token uint64, args any) {
 		s.step(core.Request{Token: token, Args: args})
 		return
 	}
-	key := openingKey{table: q.AppName, shards: isTrue(q.WantShards), served: isTrue(q.Served)}
-	if len(q.PartitionIndices) > 0 {
+	s.awaitPlaces(token, q, false)
+}
+
+// awaitPlaces has a request wait for the next answer that fits it.
+func (s *Server) awaitPlaces(token uint64, q *proto.QueryCfgRequest, leaderless bool) {
+	key := openingKey{table: q.AppName, shards: isTrue(q.WantShards), served: isTrue(q.Served), leaderless: leaderless}
+	if len(q.PartitionIndices) > 0 || leaderless && takesAnyAge(q) {
 		key.alone = token
 	}
 	o := s.openings[key]
@@ -75,7 +75,7 @@ func (s *Server) open(key openingKey, o *opening, q *proto.QueryCfgRequest) {
 	err := s.places.Submit(func() {
 		by := &survey{s: s}
 		if answer == nil {
-			answer, revision = by.places(q)
+			answer, revision = by.places(q, key.leaderless)
 		}
 		for ; answer != nil && len(asked) > 0; asked = asked[1:] {
 			s.handOver(asked[0], answer)
@@ -83,7 +83,7 @@ func (s *Server) open(key openingKey, o *opening, q *proto.QueryCfgRequest) {
 		// It fails only when the loop has stopped; then nobody waits.
 		_ = s.loop.PostMust(func() {
 			o.making, o.answer, o.revision, o.at = false, answer, revision, s.loop.Now()
-			for _, token := range asked { // this meta does not lead any more
+			for _, token := range asked { // this meta has another role by now
 				s.pass(token, s.calls[token].args)
 			}
 			if len(o.asked) > 0 && !o.making {
@@ -101,63 +101,32 @@ func (s *Server) open(key openingKey, o *opening, q *proto.QueryCfgRequest) {
 	}
 }
 
-// places makes an answer; nil when this meta does not lead.
-func (v *survey) places(q *proto.QueryCfgRequest) (written, int64) {
+// places makes an answer; nil when this meta does not lead, or has a leader again if it was to
+// answer without one.
+func (v *survey) places(q *proto.QueryCfgRequest, leaderless bool) (written, int64) {
 	var p *core.Places
-	for more := true; more; {
+	var age time.Duration
+	for more, entitled := true, false; more; {
 		if !v.turn(func() {
+			if entitled = v.leads; leaderless {
+				entitled, age = v.s.leaderless.since != 0, v.s.leaderlessFor()
+			}
 			if p == nil {
 				p = v.s.core.Places(q)
 			}
 			more = v.s.core.AddPlaces(p)
-		}) || !v.leads {
+		}) || !entitled {
 			return nil, 0
 		}
 	}
-	return proto.AppendResult(nil, p.Answer()), p.Revision
-}
-
-// handOver answers a client, a piece in each turn of the loop. Until the last is written nothing
-// else may be written to it: no further request is read, and answers to earlier ones wait. Who has
-// given up is spared the long answer.
-func (s *Server) handOver(token uint64, answer written) {
-	var to loop.Ref
-	if !s.turn(func() {
-		c := s.calls[token]
-		if s.loop.Now() >= c.until {
-			s.reply(&core.Reply{Token: token, Err: proto.ErrTimeout})
-			return
+	answer := p.Answer()
+	if leaderless {
+		if answer.Err != proto.ErrOK {
+			return nil, 0 // nobody but a leader can deny a table
 		}
-		delete(s.calls, token)
-		if ses := s.loop.Session(c.session); ses != nil {
-			to = c.session
-			ses.Hold()
-			ses.State.(*conn).behind = new([]byte)
-			out, mark := proto.AppendReply(ses.Out(), &c.to, proto.ErrOK, s.self)
-			ses.SetOut(proto.FinishReplyBefore(out, mark, len(answer)))
-		}
-	}) || to.IsZero() {
-		return
+		tellAge(answer, q, age)
 	}
-	for open := true; open && len(answer) > 0; {
-		piece := answer[:min(len(answer), placesPiece)]
-		answer = answer[len(piece):]
-		if !s.turn(func() {
-			ses := s.loop.Session(to)
-			if open = ses != nil; !open {
-				return
-			}
-			out := append(ses.Out(), piece...)
-			if c := ses.State.(*conn); len(answer) == 0 {
-				out = append(out, *c.behind...)
-				c.behind = nil
-				ses.Release()
-			}
-			ses.SetOut(out)
-		}) {
-			return
-		}
-	}
+	return written{proto.AppendResult(nil, answer)}, p.Revision
 }
 
 // forgetOpenings frees the memory of answers that nobody has asked for lately.

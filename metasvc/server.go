@@ -118,7 +118,7 @@ type Server struct {
 	config   *httpfront.Config
 	export   *export.Exporter
 	pages    *lane.Lane // where pages are made that take long
-	places   *lane.Lane // where answers are made that name many partitions
+	places   *lane.Lane // where answers are made that name many partitions, see large.go
 	surveys  *lane.Lane // where the members of the meta group are asked how they do
 	logins   *lane.Lane // where passwords of HTTP are checked
 

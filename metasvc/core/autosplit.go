@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"maps"
 
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
@@ -29,44 +30,73 @@ const (
 // Both halves of a split keep the files of the whole until a full compaction. So one is begun, and
 // before it has ended nobody knows how large the partitions are.
 func (c *Core) autoSplit(now Now, out *Effects) {
-	if !c.opt.Split.Auto || now.Mono < c.looksAt || c.Level() <= proto.LevelFreezed {
+	if !c.opt.Split.Auto || now.Mono < c.looksAt || !c.sizePace.due(now) || c.Level() <= proto.LevelFreezed {
 		return
 	}
 	c.looksAt = now.Mono + splitLookPeriod
-	c.visit(len(c.st.Tables()))
-	for _, a := range c.st.Tables() {
-		id := a.Info.AppID
-		if !a.Available() || a.Splitting {
-			delete(c.overgrown, id)
-			continue
+	maps.DeleteFunc(c.overgrown, func(id int32, _ int) bool {
+		a := c.st.App(id)
+		return a == nil || !a.Available() || a.Splitting
+	})
+	var s sizes
+	c.repeat(now, &c.sizePace, c.overTables(c.tablesThat(nil), func(now Now, a *state.App, i int32, out *Effects) {
+		if i == 0 {
+			s = sizes{halves: compacted{since: a.SplitEnded}}
 		}
-		if a.SplitEnded > 0 {
-			if finished, all, _ := c.compacted(a, a.SplitEnded); finished < all {
-				c.compactHalves(now, a, out)
-				continue
-			}
+		if c.addSizes(&s, a, i); int(i) == len(a.Partitions)-1 && !a.Splitting {
+			c.judgeSizes(now, a, &s, out)
 		}
-		why := c.tooLarge(a)
-		if why == "" {
-			delete(c.overgrown, id)
-			continue
+	}), nil, out)
+}
+
+// sizes are those of the partitions of a table.
+type sizes struct {
+	largest, sum struct{ bytes, requests int64 }
+	unknown      bool      // a primary has not told
+	halves       compacted // since its last split
+}
+
+func (c *Core) addSizes(s *sizes, a *state.App, i int32) {
+	if s.halves.since > 0 {
+		c.countCompacted(&s.halves, a, i)
+	}
+	m := c.byID[a.Partitions[i].Primary]
+	if m == nil || m.statusAt == 0 {
+		s.unknown = true
+		return
+	}
+	l := m.loads.Of(proto.GPID{App: a.Info.AppID, Part: i})
+	requests := l.ReadsPerSec + l.WritesPerSec
+	s.largest.bytes, s.largest.requests = max(s.largest.bytes, l.Bytes), max(s.largest.requests, requests)
+	s.sum.bytes, s.sum.requests = s.sum.bytes+l.Bytes, s.sum.requests+requests
+}
+
+// judgeSizes decides about a table of which all partitions were seen.
+func (c *Core) judgeSizes(now Now, a *state.App, s *sizes, out *Effects) {
+	if s.halves.finished < s.halves.all {
+		c.compactHalves(now, a, out)
+		return
+	}
+	id, why := a.Info.AppID, c.tooLarge(a, s)
+	if why == "" {
+		delete(c.overgrown, id)
+		return
+	}
+	c.overgrown[id]++
+	n := c.overgrown[id]
+	count := 2 * a.Info.PartitionCount
+	cmd := &state.StartSplit{AppID: id, Count: count}
+	_, refused := c.st.Check(cmd)
+	switch {
+	case n < splitLooks, count > c.opt.Split.Partitions, refused:
+	case c.Level() < proto.LevelLively:
+		if n == splitLooks {
+			c.remark(now, fmt.Sprintf("table %s should be split into %d partitions: %s", a.Info.AppName, count, why), out)
 		}
-		c.overgrown[id]++
-		n := c.overgrown[id]
-		count := 2 * a.Info.PartitionCount
-		cmd := &state.StartSplit{AppID: id, Count: count}
-		_, refused := c.st.Check(cmd)
-		switch {
-		case n < splitLooks, count > c.opt.Split.Partitions, refused:
-		case c.Level() < proto.LevelLively:
-			if n == splitLooks {
-				c.remark(now, fmt.Sprintf("table %s should be split into %d partitions: %s", a.Info.AppName, count, why), out)
-			}
-		default:
-			delete(c.overgrown, id)
-			c.remark(now, fmt.Sprintf("splitting table %s: %s", a.Info.AppName, why), out)
-			c.propose(cmd, waiter{}, out)
-		}
+	default:
+		delete(c.overgrown, id)
+		c.remark(now, fmt.Sprintf("splitting table %s: %s", a.Info.AppName, why), out)
+		c.propose(cmd, waiter{}, out)
 	}
 }
 
@@ -90,19 +120,11 @@ func (c *Core) compactHalves(now Now, a *state.App, out *Effects) {
 
 // tooLarge says in which way a table has outgrown its partitions; empty: it has not. Where few hash
 // keys make one partition large, the others stay small, and a split would not help.
-func (c *Core) tooLarge(a *state.App) string {
-	var largest, sum struct{ bytes, requests int64 }
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		m := c.byID[a.Partitions[i].Primary]
-		if m == nil || m.statusAt == 0 {
-			return ""
-		}
-		l := m.loads.Of(proto.GPID{App: a.Info.AppID, Part: int32(i)})
-		requests := l.ReadsPerSec + l.WritesPerSec
-		largest.bytes, largest.requests = max(largest.bytes, l.Bytes), max(largest.requests, requests)
-		sum.bytes, sum.requests = sum.bytes+l.Bytes, sum.requests+requests
+func (c *Core) tooLarge(a *state.App, s *sizes) string {
+	if s.unknown {
+		return ""
 	}
+	largest, sum := s.largest, s.sum
 	passes := func(largest, sum, limit int64) bool {
 		return limit > 0 && largest > limit && 2*sum >= largest*int64(len(a.Partitions))
 	}

@@ -29,10 +29,8 @@ func (c *Core) ViewBackup(b *state.Backup) proto.BackupView {
 		v.Reason = c.removeTrouble
 	}
 	if run := c.backupRunOf(b.ID); run != nil && b.Status == state.BackupRunning {
-		for _, p := range run.parts {
-			v.Bytes += p.state.Total
-			v.Sent += p.state.Done
-		}
+		v.Bytes += run.total
+		v.Sent += run.sent
 	}
 	return v
 }

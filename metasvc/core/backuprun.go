@@ -2,8 +2,6 @@ package core
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"pegasus/metasvc/state"
@@ -16,14 +14,27 @@ import (
 
 const (
 	orderAgain    = 5 * time.Second
-	ordersPerLook = 512 // so that a large table does not flood the nodes
+	ordersPerLook = 512 // to each node, so that a large table does not flood it
 	completeAgain = 10 * time.Second
 )
+
+// orders counts what each node was ordered in one look at a job.
+type orders map[*member]int
+
+// grant counts one more, unless the node has had enough.
+func (o orders) grant(m *member) bool {
+	o[m]++
+	return o[m] <= ordersPerLook
+}
 
 // backupRun is what a leader knows of a backup that is being made.
 type backupRun struct {
 	id    int64
 	parts map[proto.GPID]*partRun
+	known []proto.GPID // its keys
+	// total and sent are the bytes of all parts together.
+	total, sent int64
+	changes     int // of its job
 	// Of the last step: the errand under way, when to try again and why, and its outcome.
 	errand   uint64
 	again    int64
@@ -36,9 +47,10 @@ type backupRun struct {
 
 // partRun is a partition, whose primary at node was last asked at a time. The state is that node's.
 type partRun struct {
-	node  proto.NodeID
-	asked int64
-	state proto.BackupState
+	node    proto.NodeID
+	asked   int64
+	changes int // of the job until then
+	state   proto.BackupState
 }
 
 func (p *partRun) final() bool { return p.state.Step >= proto.BackupDone }
@@ -47,9 +59,16 @@ func (r *backupRun) part(g proto.GPID) *partRun {
 	p := r.parts[g]
 	if p == nil {
 		p = &partRun{}
-		r.parts[g] = p
+		r.parts[g], r.known = p, append(r.known, g)
 	}
 	return p
+}
+
+// set keeps how far a node is with a part.
+func (r *backupRun) set(p *partRun, node proto.NodeID, s proto.BackupState) {
+	r.total += s.Total - p.state.Total
+	r.sent += s.Done - p.state.Done
+	p.node, p.state = node, s
 }
 
 // backupRun returns what is known of the backup that a job makes.
@@ -71,103 +90,102 @@ func (c *Core) backupRunOf(id int64) *backupRun {
 	return nil
 }
 
+// tablesOf lists the tables of a backup that are still there.
+func (c *Core) tablesOf(b *state.Backup) (list []*state.App) {
+	for _, t := range b.Tables {
+		if a := c.st.App(t.ID); a != nil && a.Available() {
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
 // backUpPartitions is the first step. A table that is dropped meanwhile is left out.
-func (c *Core) backUpPartitions(now Now, j *state.Job, out *Effects) (st stepState) {
+func (c *Core) backUpPartitions(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	b, run := c.st.Backup(j.Since), c.backupRun(j)
 	if b == nil {
 		return stepState{failed: "the record of the backup is gone"}
 	}
-	tables, working := 0, false
-	orders := ordersPerLook
-	for _, t := range b.Tables {
-		a := c.st.App(t.ID)
-		if a == nil || !a.Available() {
-			continue
+	tables, working, given := c.tablesOf(b), false, orders{}
+	if len(tables) == 0 && len(b.Tables) > 0 {
+		return stepState{failed: "the table was dropped"}
+	}
+	s := c.overTables(tables, func(now Now, a *state.App, i int32, out *Effects) {
+		g := proto.GPID{App: a.Info.AppID, Part: i}
+		p := run.part(g)
+		if p.state.Step == proto.BackupDone {
+			return
 		}
-		tables++
-		c.visit(len(a.Partitions))
-		for i := range a.Partitions {
-			g := proto.GPID{App: t.ID, Part: int32(i)}
-			p := run.part(g)
-			if p.state.Step == proto.BackupDone {
-				continue
-			}
-			st.left++
-			why := p.state.Reason
-			switch p.state.Step {
-			case proto.BackupFailed:
-				st.failed = fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(p.node), why)
-				continue
-			case proto.BackupCheckpointing, proto.BackupUploading, proto.BackupVerifying:
-				working = true
-			}
-			if m := c.byID[a.Partitions[i].Primary]; m == nil || !m.usable() {
-				why = "no primary responds"
-			} else if orders > 0 && c.orderBackup(now, b, g, p, m, false, out) {
-				orders--
-			}
-			if why != "" && st.waiting == "" {
-				st.waiting = c.st.PartitionName(g) + ": " + why
-			}
+		st.left++
+		why := p.state.Reason
+		switch p.state.Step {
+		case proto.BackupFailed:
+			st.failed = fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(p.node), why)
+			return
+		case proto.BackupCheckpointing, proto.BackupUploading, proto.BackupVerifying:
+			working = true
 		}
+		if m := c.byID[a.Partitions[i].Primary]; m == nil || !m.usable() {
+			why = "no primary responds"
+		} else {
+			c.orderBackup(now, b, run, g, m, false, given, out)
+		}
+		if why != "" && st.waiting == "" {
+			st.waiting = c.st.PartitionName(g) + ": " + why
+		}
+	})
+	for _, a := range tables {
+		s.while(intact(a)) // one that is recalled at once must not count as done
 	}
-	if tables == 0 && len(b.Tables) > 0 {
-		st.failed = "the table was dropped"
-	}
-	if working {
-		st.waiting = ""
-	}
-	return st
+	return after(s, func(Now, *Effects) stepState {
+		if working {
+			st.waiting = ""
+		}
+		return st
+	})
 }
 
 // orderBackup tells a primary what is to become of the backup of its partition, unless it was told
-// just now.
-func (c *Core) orderBackup(now Now, b *state.Backup, g proto.GPID, p *partRun, m *member, pause bool, out *Effects) bool {
-	if p.node == m.id && p.asked != 0 && now.Mono-p.asked < int64(orderAgain) {
-		return false
+// just now or has had enough orders.
+func (c *Core) orderBackup(now Now, b *state.Backup, run *backupRun, g proto.GPID, m *member, pause bool, given orders, out *Effects) {
+	p := run.part(g)
+	told := p.node == m.id && p.asked != 0 && p.changes == run.changes
+	if told && now.Mono-p.asked < int64(orderAgain) || !given.grant(m) {
+		return
 	}
 	if p.node != m.id {
-		p.node, p.state = m.id, proto.BackupState{}
+		run.set(p, m.id, proto.BackupState{})
 	}
-	p.asked = now.Mono
+	p.asked, p.changes = now.Mono, run.changes
 	out.Send = append(out.Send, Send{Link: m.link, Kind: proto.PeerBackupOrder, Msg: &proto.BackupOrder{
 		GPID: g, Ballot: c.st.Partition(g).Ballot, AppName: b.NameOf(g.App), BackupID: b.ID, Provider: b.Provider, Root: b.Root,
 		Incremental: b.Incremental, Pause: pause,
 	}})
-	return true
 }
 
 // holdBackup keeps the primaries from going on with a backup whose job is paused.
-func (c *Core) holdBackup(now Now, j *state.Job, out *Effects) {
-	b, run := c.st.Backup(j.Since), c.backupRun(j)
+func (c *Core) holdBackup(j *state.Job) *sweep {
+	b, run, given := c.st.Backup(j.Since), c.backupRun(j), orders{}
 	if b == nil || j.Step > 0 {
-		return
+		return nil
 	}
-	orders := ordersPerLook
-	for _, t := range b.Tables {
-		a := c.st.App(t.ID)
-		if a == nil || !a.Available() {
-			continue
+	return c.overTables(c.tablesOf(b), func(now Now, a *state.App, i int32, out *Effects) {
+		g := proto.GPID{App: a.Info.AppID, Part: i}
+		if m := c.byID[a.Partitions[i].Primary]; !run.part(g).final() && m != nil && m.usable() {
+			c.orderBackup(now, b, run, g, m, true, given, out)
 		}
-		c.visit(len(a.Partitions))
-		for i := range a.Partitions {
-			g := proto.GPID{App: t.ID, Part: int32(i)}
-			p, m := run.part(g), c.byID[a.Partitions[i].Primary]
-			if !p.final() && m != nil && m.usable() && orders > 0 && c.orderBackup(now, b, g, p, m, true, out) {
-				orders--
-			}
-		}
-	}
+	})
 }
 
 // giveUpBackup tells the nodes that were at a backup to leave off.
-func (c *Core) giveUpBackup(run *backupRun, out *Effects) {
-	for _, g := range slices.SortedFunc(maps.Keys(run.parts), proto.GPID.Compare) {
+func (c *Core) giveUpBackup(now Now, run *backupRun, out *Effects) {
+	c.start(now, overList(run.known, func(_ Now, g proto.GPID, out *Effects) {
 		p := run.parts[g]
 		if m := c.byID[p.node]; m != nil && m.usable() && !p.final() {
 			c.sendCancel(m, g, run.id, out)
 		}
-	}
+	}), nil, out)
 }
 
 func (c *Core) sendCancel(m *member, g proto.GPID, id int64, out *Effects) {
@@ -202,7 +220,7 @@ func (c *Core) backupNews(e BackupNews, out *Effects) {
 	}
 	p := run.part(e.Msg.GPID)
 	if p.node == m.id && !p.final() || e.Msg.Step == proto.BackupDone {
-		p.node, p.state = m.id, *e.Msg
+		run.set(p, m.id, *e.Msg)
 	}
 }
 

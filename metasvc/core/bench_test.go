@@ -80,7 +80,8 @@ func BenchmarkDrain(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		out.Reset()
-		c.drainPrimaries(Now{Mono: 2}, j, &out)
+		for s := c.drainPrimaries(Now{Mono: 2}, j, &out).sweep; s.next(Now{Mono: 2}, &out); {
+		}
 		c.dropPlans()
 	}
 }

@@ -159,6 +159,7 @@ func (c *Core) book(now Now, m move) {
 		delete(c.ahead, g)
 		delete(c.appointed, g)
 		delete(c.archives, g)
+		delete(c.duplicated, g)
 	}
 	c.watch(g)
 }

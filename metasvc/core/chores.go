@@ -1,5 +1,7 @@
 package core
 
+import "pegasus/metasvc/state"
+
 // No step may keep clients and servers waiting, so what visits many partitions or servers is cut
 // into pieces, and each piece is done in another turn of the driver's loop. What needs no State
 // goes elsewhere altogether, see PlanMoves.
@@ -24,7 +26,14 @@ type chore func(now Now, limit int, out *Effects) (visited int, done bool)
 // chores are done one after the other.
 type chores struct {
 	todo    []chore
-	resting bool // a Rest is under way
+	sweeps  []*sweep // see sweep.go
+	resting bool     // a Rest is under way
+	worked  int      // what both have visited in this step
+
+	answering  map[uint64]awaited  // by token
+	describing map[*state.App]bool // see describeLater
+	// The paces of the sweeps that ticks begin.
+	splitPace, sizePace, duplicationPace pace
 }
 
 // begin takes on a chore. What is short ends at once, unless others are waiting.
@@ -35,17 +44,21 @@ func (c *Core) begin(now Now, do chore, out *Effects) {
 	}
 }
 
-// goOn does a piece.
+// goOn does a piece, or what is left of one in this step.
 func (c *Core) goOn(now Now, out *Effects) {
 	c.resting = true // a chore may begin another one
-	for limit := pieceSize; limit > 0 && len(c.todo) > 0; {
-		visited, done := c.todo[0](now, limit, out)
+	for c.worked < pieceSize && len(c.todo)+len(c.sweeps) > 0 {
+		if len(c.todo) == 0 {
+			c.worked += max(c.sweepOn(now, pieceSize-c.worked, out), 1)
+			continue
+		}
+		visited, done := c.todo[0](now, pieceSize-c.worked, out)
 		c.visit(visited)
-		if limit -= max(visited, 1); done {
+		if c.worked += max(visited, 1); done {
 			c.todo = c.todo[1:]
 		}
 	}
-	if c.resting = len(c.todo) > 0; c.resting {
+	if c.resting = len(c.todo)+len(c.sweeps) > 0; c.resting {
 		c.send(&Rest{}, waiter{}, out)
 	}
 }

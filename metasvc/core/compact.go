@@ -42,7 +42,7 @@ func init() {
 				a.HintMsg = "succeed"
 			}
 		})
-	reads(proto.CodeCMQueryManualCompactStatus, func(r *proto.QueryAppManualCompactRequest) subjects { return named(r.AppName) },
+	readsMany(proto.CodeCMQueryManualCompactStatus, func(r *proto.QueryAppManualCompactRequest) subjects { return named(r.AppName) },
 		(*Core).queryCompact, func(a *proto.QueryAppManualCompactResponse, o outcome) { a.Err, a.HintMsg = o.Err, o.Hint })
 }
 
@@ -97,7 +97,8 @@ func (c *Core) startCompact(now Now, r *proto.StartAppManualCompactRequest, w wa
 }
 
 // compactProgress is the only step of a compaction: replicas do it by themselves.
-func (c *Core) compactProgress(_ Now, j *state.Job, _ *Effects) (st stepState) {
+func (c *Core) compactProgress(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	a := c.st.App(j.App)
 	if a == nil || !a.Available() {
 		return stepState{failed: "the table was dropped"}
@@ -105,40 +106,37 @@ func (c *Core) compactProgress(_ Now, j *state.Job, _ *Effects) (st stepState) {
 	if a.Info.Envs[envCompactTime] == "" {
 		return stepState{failed: "the table environment that requested it was removed"}
 	}
-	finished, all, running := c.compacted(a, j.Since)
-	st.all = int64(all)
-	if st.left = int64(all - finished); st.left > 0 && running == 0 {
-		st.waiting = "no replica is compacting right now"
-	}
-	return st
+	n := compacted{since: j.Since}
+	return after(c.overTable(a, func(_ Now, a *state.App, i int32, _ *Effects) { c.countCompacted(&n, a, i) }), func(Now, *Effects) stepState {
+		st.all = int64(n.all)
+		if st.left = int64(n.all - n.finished); st.left > 0 && n.running == 0 {
+			st.waiting = "no replica is compacting right now"
+		}
+		return st
+	})
 }
 
-// compacted counts the replicas of a table that compacted since an order, all replicas, and those at it.
-func (c *Core) compacted(a *state.App, since int64) (finished, all, running int) {
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		g, p := proto.GPID{App: a.Info.AppID, Part: int32(i)}, &a.Partitions[i]
-		look := func(id proto.NodeID) {
-			all++
-			m := c.byID[id]
-			if m == nil {
-				return
-			}
-			switch l := m.loads.Of(g); {
-			case l.ManualCompactEnded/1000 >= since && l.ManualCompactEnded > 0:
-				finished++
-			case l.ManualCompact == compactQueuing, l.ManualCompact == compactRunning:
-				running++
-			}
+// compacted counts the replicas that compacted since an order, all replicas, and those at it.
+type compacted struct {
+	since                  int64
+	finished, all, running int
+}
+
+// countCompacted adds those of a partition.
+func (c *Core) countCompacted(n *compacted, a *state.App, i int32) {
+	membersOf(&a.Partitions[i], func(id proto.NodeID) {
+		n.all++
+		m := c.byID[id]
+		if m == nil {
+			return
 		}
-		if !p.Primary.IsZero() {
-			look(p.Primary)
+		switch l := m.loads.Of(proto.GPID{App: a.Info.AppID, Part: i}); {
+		case l.ManualCompactEnded/1000 >= n.since && l.ManualCompactEnded > 0:
+			n.finished++
+		case l.ManualCompact == compactQueuing, l.ManualCompact == compactRunning:
+			n.running++
 		}
-		for _, n := range p.Secondaries {
-			look(n)
-		}
-	}
-	return finished, all, running
+	})
 }
 
 // Values of ReplicaLoad.ManualCompact.
@@ -148,18 +146,18 @@ const (
 )
 
 // queryCompact answers RPC_CM_QUERY_MANUAL_COMPACT_STATUS.
-func (c *Core) queryCompact(r *proto.QueryAppManualCompactRequest) *proto.QueryAppManualCompactResponse {
+func (c *Core) queryCompact(r *proto.QueryAppManualCompactRequest) (*proto.QueryAppManualCompactResponse, *sweep) {
 	a, err, hint := c.tableToCompact(r.AppName)
 	if a == nil {
-		return &proto.QueryAppManualCompactResponse{Err: err, HintMsg: hint}
+		return &proto.QueryAppManualCompactResponse{Err: err, HintMsg: hint}, nil
 	}
 	since, ordered := envInt(a.Info.Envs[envCompactTime], 64)
 	if !ordered {
-		return &proto.QueryAppManualCompactResponse{Err: proto.ErrInvalidState, HintMsg: fmt.Sprintf("app %s is not manual compaction", r.AppName)}
+		return &proto.QueryAppManualCompactResponse{Err: proto.ErrInvalidState, HintMsg: fmt.Sprintf("app %s is not manual compaction", r.AppName)}, nil
 	}
-	progress := int32(0)
-	if finished, all, _ := c.compacted(a, since); all > 0 {
-		progress = int32(100 * finished / all)
-	}
-	return &proto.QueryAppManualCompactResponse{HintMsg: "succeed", Progress: &progress}
+	progress, n := int32(0), compacted{since: since}
+	return &proto.QueryAppManualCompactResponse{HintMsg: "succeed", Progress: &progress}, c.overTable(a, func(_ Now, a *state.App, i int32, _ *Effects) {
+		c.countCompacted(&n, a, i)
+		progress = int32(100 * n.finished / max(n.all, 1))
+	})
 }

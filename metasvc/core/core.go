@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"time"
 
 	"pegasus/metasvc/state"
@@ -126,6 +127,7 @@ type Core struct {
 
 	splitter
 	duplicated   map[proto.GPID]*proto.DuplicationReport // the newest of each primary
+	reporting    map[int32]bool                          // the tables that they are of
 	duplicatedAt int64                                   // when that may be stored again
 }
 
@@ -173,7 +175,7 @@ func (c *Core) Role() Role { return c.role }
 
 // Step works off one event and appends to out what follows from it. An error is fatal: the process must end.
 func (c *Core) Step(now Now, ev Event, out *Effects) error {
-	c.visits = 0
+	c.visits, c.worked = 0, 0
 	if !steady(ev) {
 		c.open = openings{}
 	}
@@ -238,21 +240,26 @@ func (c *Core) lead(now Now, e Leadership, out *Effects) {
 				c.lost(w, out)
 			}
 		}
+		for _, token := range sortedKeys(c.answering) {
+			err := cmp.Or(c.refusal(), proto.ErrServiceNotActive)
+			c.answerErr(c.answering[token].waiter, err, out) // the next leader is asked
+		}
 		c.waiting, c.members, c.byID, c.byLink = nil, nil, nil, nil
 		c.guardian, c.news, c.runs, c.loads = guardian{}, nil, nil, nil
 		c.books, c.chores, c.picture = books{}, chores{}, nil
 		c.rescue = rescue{}
-		c.duplicated = nil
+		c.duplicated, c.reporting = nil, nil
 		c.backups = backups{lastErrand: c.lastErrand, lastBackup: c.lastBackup}
 	}
 	if c.role != Leading {
 		return
 	}
-	c.waiting = make(map[uint64]waiter)
+	c.waiting, c.answering = make(map[uint64]waiter), make(map[uint64]awaited)
 	c.byID = make(map[proto.NodeID]*member)
 	c.byLink = make(map[uint64]*member)
 	c.runs, c.loads = make(map[int64]*jobRun), make(map[int32]*loadRun)
 	c.duplicated, c.duplicatedAt = make(map[proto.GPID]*proto.DuplicationReport), 0
+	c.reporting, c.describing = make(map[int32]bool), make(map[*state.App]bool)
 	c.backups = backups{
 		errands: make(map[uint64]errand), lastErrand: c.lastErrand, lastBackup: c.lastBackup, troubles: make(map[string]trouble),
 		restores: make(map[proto.GPID]restoring), archives: make(map[proto.GPID]proto.ArchiveState),

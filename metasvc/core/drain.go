@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
@@ -18,37 +19,41 @@ const maxEmptying = 32
 
 // empty makes plans for partitions of a node, some at a time. plan returns false for those that do not matter at present, and
 // says why a partition cannot be moved.
-func (c *Core) empty(j *state.Job, plan func(proto.GPID, *state.App, *state.Partition) (steps []planStep, why string, matters bool)) (st stepState) {
-	busy := 0
-	c.visit(len(c.st.Tables()))
-	for _, a := range c.st.Tables() {
-		c.visit(len(a.Partitions))
-		for i := range a.Partitions {
-			g, p := proto.GPID{App: a.Info.AppID, Part: int32(i)}, &a.Partitions[i]
-			if !a.Available() || !p.IsMember(j.Node) {
-				continue
-			}
-			steps, why, matters := plan(g, a, p)
-			if !matters {
-				continue
-			}
-			st.left++
-			switch {
-			case c.moving(g):
-				busy++
-			case busy >= maxEmptying:
-			case steps == nil:
-				st.waiting = cmp.Or(st.waiting, why)
-			default:
-				busy++
-				c.setPlan(g, steps, j.ID)
-			}
+func (c *Core) empty(j *state.Job, plan func(proto.GPID, *state.App, *state.Partition) (steps []planStep, why string, matters bool)) stepState {
+	var st stepState
+	m, node, busy := c.byID[j.Node], j.Node, 0
+	if m == nil {
+		return st
+	}
+	if c.behind() { // what is near the node may lack something
+		return stepState{thinking: true}
+	}
+	return after(overList(slices.Clone(c.near(m)), func(_ Now, g proto.GPID, _ *Effects) {
+		a, p := c.st.App(g.App), c.st.Partition(g)
+		if p == nil || !a.Available() || !p.IsMember(node) {
+			return
 		}
-	}
-	if busy > 0 {
-		st.waiting = ""
-	}
-	return st
+		steps, why, matters := plan(g, a, p)
+		if !matters {
+			return
+		}
+		st.left++
+		switch {
+		case c.moving(g):
+			busy++
+		case busy >= maxEmptying:
+		case steps == nil:
+			st.waiting = cmp.Or(st.waiting, why)
+		default:
+			busy++
+			c.setPlan(g, steps, j.ID)
+		}
+	}), func(Now, *Effects) stepState {
+		if busy > 0 {
+			st.waiting = ""
+		}
+		return st
+	})
 }
 
 // drainPrimaries is the first step: other members become primaries.

@@ -22,9 +22,9 @@ func init() {
 		})
 	proposes(proto.CodeCMModifyDuplication, func(r *proto.DuplicationModifyRequest) subjects { return named(r.AppName) },
 		(*Core).modifyDuplication, func(a *proto.DuplicationModifyResponse, o outcome) { a.Err, a.AppID = o.Err, o.AppID })
-	reads(proto.CodeCMQueryDuplication, func(r *proto.DuplicationQueryRequest) subjects { return named(r.AppName) },
+	readsMany(proto.CodeCMQueryDuplication, func(r *proto.DuplicationQueryRequest) subjects { return named(r.AppName) },
 		(*Core).queryDuplication, func(a *proto.DuplicationQueryResponse, o outcome) { a.Err = o.Err })
-	trims(reads(proto.CodeCMListDuplication, allTables, (*Core).listDuplications, func(a *proto.DuplicationListResponse, o outcome) { a.Err, a.HintMessage = o.Err, o.Hint }),
+	trims(readsMany(proto.CodeCMListDuplication, allTables, (*Core).listDuplications, func(a *proto.DuplicationListResponse, o outcome) { a.Err, a.HintMessage = o.Err, o.Hint }),
 		func(st *state.State, a *proto.DuplicationListResponse, visible sight) {
 			a.AppStates = maps.Clone(a.AppStates)
 			maps.DeleteFunc(a.AppStates, func(name string, _ proto.DuplicationAppState) bool { return !visible(st.AccessTo(name)) })
@@ -107,26 +107,40 @@ func (c *Core) modifyDuplication(_ Now, r *proto.DuplicationModifyRequest) (stat
 	return &state.SetDuplication{AppID: a.Info.AppID, Duplication: next}, state.Result{}
 }
 
-// duplicationEntries describes the duplications of a table.
-func (c *Core) duplicationEntries(a *state.App, details *bool) []proto.DuplicationEntry {
+// duplicationEntries describes the duplications of a table, without their partitions.
+func duplicationEntries(a *state.App) []proto.DuplicationEntry {
 	list := []proto.DuplicationEntry{}
-	for i := range a.Duplications {
-		d := &a.Duplications[i]
-		e := proto.DuplicationEntry{
+	for _, d := range a.Duplications {
+		list = append(list, proto.DuplicationEntry{
 			DupID: d.ID, Status: d.Status, Remote: d.Remote, CreateTS: d.Created, FailMode: &d.FailMode,
 			RemoteAppName: &d.Table, RemoteReplicaCount: &d.Replicas, PartitionStates: map[int32]proto.DuplicationPartitionState{},
-		}
-		c.visit(len(d.Confirmed))
-		for part := range d.Confirmed {
-			s := c.LookAtDuplication(a, d, int32(part))
+		})
+	}
+	return list
+}
+
+// overDuplications is the sweep that adds the partitions to the entries of tables; nil when there
+// are none.
+func (c *Core) overDuplications(entries map[*state.App][]proto.DuplicationEntry, details *bool) *sweep {
+	tables := c.tablesThat(func(a *state.App) bool { return len(entries[a]) > 0 })
+	if len(tables) == 0 {
+		return nil
+	}
+	s := c.overTables(tables, func(_ Now, a *state.App, part int32, _ *Effects) {
+		for _, e := range entries[a] {
+			s := c.LookAtDuplication(a, a.Duplication(e.DupID), part)
 			if details == nil || !*details {
 				s.More = nil
 			}
-			e.PartitionStates[int32(part)] = s
+			e.PartitionStates[part] = s
 		}
-		list = append(list, e)
+	})
+	for _, a := range tables {
+		s.while(intact(a)).while(func() bool {
+			return !slices.ContainsFunc(entries[a], func(e proto.DuplicationEntry) bool { return a.Duplication(e.DupID) == nil })
+		})
 	}
-	return list
+	return s
 }
 
 // LookAtDuplication tells how far a duplication is with a partition, and what its primary said
@@ -143,22 +157,24 @@ func (c *Core) LookAtDuplication(a *state.App, d *state.Duplication, part int32)
 }
 
 // queryDuplication answers RPC_CM_QUERY_DUPLICATION.
-func (c *Core) queryDuplication(r *proto.DuplicationQueryRequest) *proto.DuplicationQueryResponse {
+func (c *Core) queryDuplication(r *proto.DuplicationQueryRequest) (*proto.DuplicationQueryResponse, *sweep) {
 	a := c.st.AppByName(r.AppName)
 	if a == nil || !a.Available() {
-		return &proto.DuplicationQueryResponse{Err: proto.ErrAppNotExist}
+		return &proto.DuplicationQueryResponse{Err: proto.ErrAppNotExist}, nil
 	}
-	return &proto.DuplicationQueryResponse{AppID: a.Info.AppID, EntryList: c.duplicationEntries(a, r.Details)}
+	resp := &proto.DuplicationQueryResponse{AppID: a.Info.AppID, EntryList: duplicationEntries(a)}
+	return resp, c.overDuplications(map[*state.App][]proto.DuplicationEntry{a: resp.EntryList}, r.Details)
 }
 
 // listDuplications answers RPC_CM_LIST_DUPLICATION.
-func (c *Core) listDuplications(r *proto.DuplicationListRequest) *proto.DuplicationListResponse {
+func (c *Core) listDuplications(r *proto.DuplicationListRequest) (*proto.DuplicationListResponse, *sweep) {
+	entries := map[*state.App][]proto.DuplicationEntry{}
 	resp := &proto.DuplicationListResponse{AppStates: map[string]proto.DuplicationAppState{}}
 	c.visit(len(c.st.Tables()))
 	for _, a := range c.st.Tables() {
 		matched, hint := matchName(a.Info.AppName, r.AppNamePattern, r.MatchType)
 		if hint != "" {
-			return &proto.DuplicationListResponse{Err: proto.ErrNotImplemented, HintMessage: hint}
+			return &proto.DuplicationListResponse{Err: proto.ErrNotImplemented, HintMessage: hint}, nil
 		}
 		if !matched || !a.Available() {
 			continue
@@ -166,12 +182,13 @@ func (c *Core) listDuplications(r *proto.DuplicationListRequest) *proto.Duplicat
 		s := proto.DuplicationAppState{
 			AppID: a.Info.AppID, AppName: a.Info.AppName, PartitionCount: a.Info.PartitionCount, Duplications: map[int32]proto.DuplicationEntry{},
 		}
-		for _, e := range c.duplicationEntries(a, r.Details) {
+		entries[a] = duplicationEntries(a)
+		for _, e := range entries[a] {
 			s.Duplications[e.DupID] = e
 		}
 		resp.AppStates[a.Info.AppName] = s
 	}
-	return resp
+	return resp, c.overDuplications(entries, r.Details)
 }
 
 // DuplicationNews is what a primary says of the duplications of its partition.
@@ -191,35 +208,56 @@ func (c *Core) duplicationNews(e DuplicationNews) {
 	if m == nil || p == nil || p.Primary != m.id {
 		return
 	}
-	c.duplicated[g] = e.Msg
+	c.duplicated[g], c.reporting[g.App] = e.Msg, true
 }
 
-// noteDuplications stores what is new of duplications.
+// noteDuplications stores what is new of duplications, a piece in each command.
 func (c *Core) noteDuplications(now Now, out *Effects) {
-	if now.Mono < c.duplicatedAt || len(c.duplicated) == 0 {
+	if now.Mono < c.duplicatedAt || len(c.reporting) == 0 || !c.duplicationPace.due(now) {
 		return
 	}
+	maps.DeleteFunc(c.reporting, func(id int32, _ bool) bool { return c.st.App(id) == nil })
 	cmd := &state.NoteDuplications{}
-	for _, g := range slices.SortedFunc(maps.Keys(c.duplicated), proto.GPID.Compare) {
-		a, r := c.st.App(g.App), c.duplicated[g]
-		if a == nil || !a.Available() {
-			delete(c.duplicated, g)
-			continue
+	store := func(now Now, out *Effects) {
+		if len(cmd.Parts)+len(cmd.Shared) > 0 {
+			c.duplicatedAt = now.Mono + int64(noteDuplicationsEvery)
+			c.propose(cmd, waiter{}, out)
+			cmd = &state.NoteDuplications{}
+		}
+	}
+	tables := c.tablesThat(func(a *state.App) bool { return c.reporting[a.Info.AppID] })
+	c.repeat(now, &c.duplicationPace, c.overTables(tables, func(now Now, a *state.App, part int32, out *Effects) {
+		g := proto.GPID{App: a.Info.AppID, Part: part}
+		r := c.duplicated[g]
+		if r == nil {
+			return
 		}
 		if r.Receives && !a.Shared && !slices.Contains(cmd.Shared, g.App) {
 			cmd.Shared = append(cmd.Shared, g.App)
 		}
 		for _, s := range r.States {
-			if d := a.Duplication(s.ID); d != nil && (s.Confirmed > d.Confirmed[g.Part] || s.There != 0 && s.There != d.There[g.Part]) {
+			if d := a.Duplication(s.ID); d != nil && (s.Confirmed > d.Confirmed[part] || s.There != 0 && s.There != d.There[part]) {
 				cmd.Parts = append(cmd.Parts, state.DuplicatedPart{GPID: g, ID: s.ID, Confirmed: s.Confirmed, There: s.There})
 				cmd.Newest = append(cmd.Newest, s.Newest)
 			}
 		}
+		if len(cmd.Parts) >= pieceSize {
+			store(now, out)
+		}
+	}), store, out)
+}
+
+// entriesPerVisit is how many numbers of duplications are written in the time of a visit.
+const entriesPerVisit = 32
+
+// bulk is what it takes to describe a table to a node, in visits: that says of each partition how
+// far it is duplicated.
+func bulk(a *state.App) (n int) {
+	for i := range a.Duplications {
+		d := &a.Duplications[i]
+		n += len(d.Confirmed) + len(d.There) + len(d.Newest)
 	}
-	if len(cmd.Parts)+len(cmd.Shared) > 0 {
-		c.duplicatedAt = now.Mono + int64(noteDuplicationsEvery)
-		c.propose(cmd, waiter{}, out)
-	}
+	return n / entriesPerVisit
 }
 
 // duplicationsOf are those of a table as its nodes have to know them.
@@ -227,14 +265,15 @@ func (c *Core) duplicationsOf(a *state.App) (list []proto.TableDuplication) {
 	if len(a.Duplications) == 0 {
 		return nil
 	}
+	c.visit(bulk(a))
 	clusters := c.RemoteClusters()
 	for i := range a.Duplications {
 		d := &a.Duplications[i]
 		remote := clusters[d.Remote]
 		list = append(list, proto.TableDuplication{
 			ID: d.ID, Cluster: d.Remote, ClusterID: remote.ID, Metas: remote.Metas, Table: d.Table, Replicas: d.Replicas, Copy: d.Copy,
-			Paused: d.Status == proto.DupPause, Confirmed: slices.Clone(d.Confirmed),
-			HoldBack: int32(remote.HoldBack.Milliseconds()), Rate: remote.Rate, FailMode: d.FailMode, There: maps.Clone(d.There), Newest: maps.Clone(d.Newest),
+			Paused: d.Status == proto.DupPause, Confirmed: d.Confirmed,
+			HoldBack: int32(remote.HoldBack.Milliseconds()), Rate: remote.Rate, FailMode: d.FailMode, There: d.There, Newest: d.Newest,
 		})
 	}
 	return list

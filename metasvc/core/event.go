@@ -129,13 +129,15 @@ type Send struct {
 // Reply answers a Request. With Err other than ErrOK the call fails at the RPC level and Body is
 // nil; else Body is a pointer to the response struct, to be encoded before the next Step. Forward
 // marks the answer of a meta that does not lead; Leader is whom native clients are sent to, 0 when
-// nobody is known. Soon marks the answer of one that is about to.
+// nobody is known. Soon marks the answer of one that is about to. Large marks a Body that takes
+// too long to encode for one step: it is the driver's own, and no later Step changes it.
 type Reply struct {
 	Token   uint64
 	Err     proto.ErrCode
 	Body    any
 	Forward bool
 	Soon    bool
+	Large   bool `json:",omitempty"`
 	Leader  proto.RPCAddress
 }
 

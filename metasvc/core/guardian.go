@@ -350,6 +350,7 @@ func (c *Core) ask(now Now, g proto.GPID, act action, out *Effects) {
 // sendProposal tells a node what to bring about. A learner must know the table when it is invited, so it is told first.
 func (c *Core) sendProposal(now Now, g proto.GPID, act action, out *Effects) {
 	a := c.st.App(g.App)
+	c.sight -= bulk(a) * nodesPerLook
 	if l := c.byID[act.node]; act.typ == proto.CTAddSecondary && l.link != 0 && l.apps[g.App] < a.Revision {
 		c.sendAssign(now, l, []proto.AppInfo{a.Info}, nil, nil, out)
 	}

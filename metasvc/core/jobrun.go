@@ -20,6 +20,14 @@ type stepState struct {
 	remark  string // what people should know of a step that has ended
 	// thinking: nothing has changed yet; it is found out elsewhere what to do.
 	thinking bool
+	// sweep, if there is one, has to be made first; after it outcome tells all of the above.
+	sweep   *sweep
+	outcome func(now Now, out *Effects) stepState
+}
+
+// after is what a look returns that has to see many partitions.
+func after(s *sweep, outcome func(now Now, out *Effects) stepState) stepState {
+	return stepState{sweep: s, outcome: outcome}
 }
 
 // look does some of what is left of a step, and tells how much that is. It is called again and
@@ -44,6 +52,7 @@ type jobRun struct {
 	step   int32
 	total  int64  // most that was ever left in this step, and what was done since
 	moving uint64 // the proposal of a MoveJob that is under way; 0: none
+	pace   pace
 
 	// Of a balance: what is under way, how much that was, and how often a partition's move was given up.
 	planned map[proto.GPID][]planStep
@@ -85,56 +94,78 @@ func (c *Core) runJobs(now Now, out *Effects) {
 		if r.step != j.Step { // every step counts for itself
 			r.step, r.total, r.stepState = j.Step, 0, stepState{}
 		}
-		if j.Status == state.JobPaused && j.Kind == state.JobBackup {
-			c.holdBackup(now, j, out)
-		}
-		if j.Status == state.JobPaused && j.Kind == state.JobLoad {
-			c.holdLoad(now, j, out)
-		}
-		if r.moving != 0 || j.Status != state.JobRunning {
-			continue
-		}
-		steps := looks[j.Kind]
-		switch {
-		case int(j.Step) >= len(steps):
-			c.moveJob(now, j, r, state.JobFailed, j.Step, "this version does not support this kind of job", out)
-			continue
-		case frozen:
-			r.waiting = "the function level is freezed or lower"
-			continue
-		}
-		was := r.left
-		st := steps[j.Step](c, now, j, out)
-		if st.thinking {
-			continue
-		}
-		r.stepState = st
-		if r.left > was {
-			r.total += r.left - was
-		}
-		if r.all > 0 {
-			r.total = r.all
-		}
-		switch {
-		case r.failed != "":
-			c.moveJob(now, j, r, state.JobFailed, j.Step, r.failed, out)
-		case r.pause != "":
-			c.moveJob(now, j, r, state.JobPaused, j.Step, r.pause, out)
-		case r.left > 0:
-		default:
-			if next, ok := j.Next(); ok {
-				c.moveJob(now, j, r, state.JobRunning, next, "", out)
-			} else {
-				c.moveJob(now, j, r, state.JobDone, j.Step, r.remark, out)
-			}
+		if r.pace.due(now) {
+			c.lookAtJob(now, j, r, frozen, out)
 		}
 	}
 	for id, r := range c.runs {
 		if j := c.st.Job(id); j == nil || !j.Active() {
 			if r.backup != nil {
-				c.giveUpBackup(r.backup, out)
+				c.giveUpBackup(now, r.backup, out)
 			}
 			delete(c.runs, id)
+		}
+	}
+}
+
+// holds are what keeps servers from going on with a job that is paused; nil: nothing needs to.
+var holds = map[state.JobKind]func(*Core, *state.Job) *sweep{
+	state.JobBackup: (*Core).holdBackup,
+	state.JobLoad:   (*Core).holdLoad,
+}
+
+func (c *Core) lookAtJob(now Now, j *state.Job, r *jobRun, frozen bool, out *Effects) {
+	id, status, step := j.ID, j.Status, j.Step
+	same := func() bool {
+		j := c.st.Job(id)
+		return j != nil && j.Status == status && j.Step == step
+	}
+	switch steps := looks[j.Kind]; {
+	case status == state.JobPaused && holds[j.Kind] != nil:
+		if s := holds[j.Kind](c, j); s != nil {
+			c.repeat(now, &r.pace, s.while(same), nil, out)
+		}
+	case r.moving != 0 || status != state.JobRunning:
+	case int(step) >= len(steps):
+		c.moveJob(now, j, r, state.JobFailed, step, "this version does not support this kind of job", out)
+	case frozen:
+		r.waiting = "the function level is freezed or lower"
+	default:
+		st := steps[step](c, now, j, out)
+		if st.sweep == nil {
+			c.judgeJob(now, j, r, st, out)
+			return
+		}
+		c.repeat(now, &r.pace, st.sweep.while(same), func(now Now, out *Effects) {
+			c.judgeJob(now, c.st.Job(id), r, st.outcome(now, out), out)
+		}, out)
+	}
+}
+
+// judgeJob has a job go on by what a look found.
+func (c *Core) judgeJob(now Now, j *state.Job, r *jobRun, st stepState, out *Effects) {
+	if st.thinking {
+		return
+	}
+	was := r.left
+	r.stepState = st
+	if r.left > was {
+		r.total += r.left - was
+	}
+	if r.all > 0 {
+		r.total = r.all
+	}
+	switch {
+	case r.failed != "":
+		c.moveJob(now, j, r, state.JobFailed, j.Step, r.failed, out)
+	case r.pause != "":
+		c.moveJob(now, j, r, state.JobPaused, j.Step, r.pause, out)
+	case r.left > 0:
+	default:
+		if next, ok := j.Next(); ok {
+			c.moveJob(now, j, r, state.JobRunning, next, "", out)
+		} else {
+			c.moveJob(now, j, r, state.JobDone, j.Step, r.remark, out)
 		}
 	}
 }
@@ -166,9 +197,7 @@ func (c *Core) jobChanged(id int64) {
 		c.dropPlansOf(id)
 	}
 	if r := c.runs[id]; r != nil && r.backup != nil {
-		for _, p := range r.backup.parts {
-			p.asked = 0 // paused or resumed: its node is told at once
-		}
+		r.backup.changes++ // paused or resumed: all nodes are told at once
 	}
 }
 

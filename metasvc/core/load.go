@@ -30,6 +30,9 @@ type loadRun struct {
 	since   int64         // the earliest clock of the members that are ready
 	err     proto.ErrCode // of which kind the failure is
 	leftAt  int64         // when its end was proposed last
+	// reached is the step that all members were at when all were looked at last; 0: none.
+	reached proto.LoadStep
+	leaving pace
 }
 
 type loadMember struct {
@@ -83,9 +86,10 @@ func membersOf(p *state.Partition, do func(proto.NodeID)) {
 	}
 }
 
-// orderLoad tells a member its task, unless it was told just now or orders is used up. It returns
-// what is known of it.
-func (c *Core) orderLoad(now Now, a *state.App, part int32, node proto.NodeID, task proto.LoadTask, orders *int, out *Effects) *memberLoad {
+// orderLoad tells a member its task, unless it was told just now or has had enough orders. It
+// returns what is known of it.
+func (c *Core) orderLoad(now Now, a *state.App, part int32, node proto.NodeID, task proto.LoadTask, given orders, out *Effects) *memberLoad {
+	c.visit(1)
 	run, m := c.loadOf(a), c.byID[node]
 	r := run.members[loadMember{part, node}]
 	if r == nil {
@@ -101,10 +105,10 @@ func (c *Core) orderLoad(now Now, a *state.App, part int32, node proto.NodeID, t
 	if r.rests() {
 		again = int64(restsAgain)
 	}
-	if r.task == task && r.link == m.link && now.Mono-r.asked < again || *orders == 0 {
+	if r.task == task && r.link == m.link && now.Mono-r.asked < again || !given.grant(m) {
 		return r
 	}
-	if *orders--; r.task != task || r.link != m.link {
+	if r.task != task || r.link != m.link {
 		r.state = proto.LoadState{}
 	}
 	r.task, r.link, r.asked = task, m.link, now.Mono
@@ -146,17 +150,29 @@ func (c *Core) loaded(j *state.Job) *state.App {
 
 var tableGone = stepState{failed: "the table was dropped"}
 
+// overLoad is a sweep over a table for its present bulk load.
+func (c *Core) overLoad(a *state.App, each visitor) *sweep {
+	id := a.Load.ID
+	return c.overTable(a, each).while(func() bool { return a.Load != nil && a.Load.ID == id })
+}
+
+// reach notes whether all members are at a step.
+func (r *loadRun) reach(step proto.LoadStep, all bool) {
+	if r.reached = 0; all {
+		r.reached = step
+	}
+}
+
 // fetchFiles is the first step: every member has all files, and they are right.
-func (c *Core) fetchFiles(now Now, j *state.Job, out *Effects) (st stepState) {
+func (c *Core) fetchFiles(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	a := c.loaded(j)
 	if a == nil {
 		return tableGone
 	}
-	run, orders, working := c.loadOf(a), ordersPerLook, false
-	run.since = 0
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		p, part := &a.Partitions[i], int32(i)
+	run, given, working, since := c.loadOf(a), orders{}, false, int64(0)
+	return after(c.overLoad(a, func(now Now, a *state.App, part int32, out *Effects) {
+		p := &a.Partitions[part]
 		wait := func(why string) {
 			st.left++
 			if why != "" && st.waiting == "" {
@@ -168,11 +184,11 @@ func (c *Core) fetchFiles(now Now, j *state.Job, out *Effects) (st stepState) {
 		}
 		membersOf(p, func(n proto.NodeID) {
 			st.all++
-			r := c.orderLoad(now, a, part, n, proto.LoadFetch, &orders, out)
+			r := c.orderLoad(now, a, part, n, proto.LoadFetch, given, out)
 			switch s := &r.state; s.Step {
 			case proto.LoadReady:
-				if run.since == 0 || s.Clock < run.since {
-					run.since = s.Clock
+				if since == 0 || s.Clock < since {
+					since = s.Clock
 				}
 			case proto.LoadFailed:
 				run.err = s.Err
@@ -188,60 +204,62 @@ func (c *Core) fetchFiles(now Now, j *state.Job, out *Effects) (st stepState) {
 				wait(why)
 			}
 		})
-	}
-	if working {
-		st.waiting = ""
-	}
-	return st
+	}), func(Now, *Effects) stepState {
+		if run.since = since; working {
+			st.waiting = ""
+		}
+		run.reach(proto.LoadReady, st.left == 0 && st.failed == "")
+		return st
+	})
 }
 
 // writeRecords is the last step: the records are in the partitions.
-func (c *Core) writeRecords(now Now, j *state.Job, out *Effects) (st stepState) {
+func (c *Core) writeRecords(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	a := c.loaded(j)
 	if a == nil {
 		return tableGone
 	}
-	run, orders, working, foreign := c.loadOf(a), ordersPerLook, false, int64(0)
+	run, given, working, foreign := c.loadOf(a), orders{}, false, int64(0)
 	st.all = int64(len(a.Partitions))
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		p, part := &a.Partitions[i], int32(i)
-		w := run.writers[part]
+	return after(c.overLoad(a, func(now Now, a *state.App, part int32, out *Effects) {
+		p, w := &a.Partitions[part], run.writers[part]
 		if !w.done {
 			w.node = c.chooseWriter(run, p, part, w.node)
 		}
-		name := c.st.PartitionName(proto.GPID{App: j.App, Part: part})
+		g := proto.GPID{App: j.App, Part: part}
 		membersOf(p, func(n proto.NodeID) {
 			task := proto.LoadFetch // it keeps its files, in case that the other one dies
 			if n == w.node {
 				task = proto.LoadWrite
 			}
-			r := c.orderLoad(now, a, part, n, task, &orders, out)
+			r := c.orderLoad(now, a, part, n, task, given, out)
 			switch s := &r.state; {
 			case n != w.node || w.done:
 			case s.Step == proto.LoadDone:
 				w.done = true
 			case r.failure != nil: // and nobody else can
 				run.err = r.failure.Err
-				st.failed = fmt.Sprintf("%s on %s: %s", name, c.name(n), r.failure.Reason)
+				st.failed = fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(n), r.failure.Reason)
 			case s.Step == proto.LoadWriting && s.Reason == "":
 				working = true
 			case s.Reason != "" && st.waiting == "":
-				st.waiting = fmt.Sprintf("%s on %s: %s", name, c.name(n), s.Reason)
+				st.waiting = fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(n), s.Reason)
 			}
 			foreign += r.state.Foreign
 		})
 		if run.writers[part] = w; !w.done {
 			st.left++
 		}
-	}
-	if working {
-		st.waiting = ""
-	}
-	if foreign > 0 {
-		st.remark = "some files have records of other partitions than theirs, which were left out"
-	}
-	return st
+	}), func(Now, *Effects) stepState {
+		if working {
+			st.waiting = ""
+		}
+		if foreign > 0 {
+			st.remark = "some files have records of other partitions than theirs, which were left out"
+		}
+		return st
+	})
 }
 
 // chooseWriter finds the member that writes the records of a partition: the one that is at it, the
@@ -266,24 +284,29 @@ func (c *Core) chooseWriter(run *loadRun, p *state.Partition, part int32, now pr
 }
 
 // holdLoad has the members leave off while the job is paused.
-func (c *Core) holdLoad(now Now, j *state.Job, out *Effects) {
-	if a := c.loaded(j); a != nil {
-		c.orderAll(now, a, proto.LoadHold, proto.LoadHeld, out)
+func (c *Core) holdLoad(j *state.Job) *sweep {
+	a, all := c.loaded(j), true
+	if a == nil {
+		return nil
 	}
+	given := orders{}
+	return c.overLoad(a, func(now Now, a *state.App, part int32, out *Effects) {
+		c.orderAll(now, a, part, proto.LoadHold, proto.LoadHeld, given, out)
+		if all = all && c.partAt(a, part, proto.LoadHeld); int(part) == len(a.Partitions)-1 {
+			c.loadOf(a).reach(proto.LoadHeld, all)
+		}
+	})
 }
 
-// orderAll gives all members a task, and tells how many are not at the step yet that it ends with.
-func (c *Core) orderAll(now Now, a *state.App, task proto.LoadTask, step proto.LoadStep, out *Effects) (left int) {
-	orders := ordersPerLook
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		membersOf(&a.Partitions[i], func(n proto.NodeID) {
-			r := c.orderLoad(now, a, int32(i), n, task, &orders, out)
-			if m := c.byID[n]; r.state.Step != step && m != nil && m.usable() {
-				left++
-			}
-		})
-	}
+// orderAll gives the members of a partition a task, and tells how many are not at the step yet that
+// it ends with.
+func (c *Core) orderAll(now Now, a *state.App, part int32, task proto.LoadTask, step proto.LoadStep, given orders, out *Effects) (left int) {
+	membersOf(&a.Partitions[part], func(n proto.NodeID) {
+		r := c.orderLoad(now, a, part, n, task, given, out)
+		if m := c.byID[n]; r.state.Step != step && m != nil && m.usable() {
+			left++
+		}
+	})
 	return left
 }
 
@@ -296,17 +319,23 @@ func (c *Core) leaveLoads(now Now, out *Effects) {
 			delete(c.loads, a.Info.AppID)
 			continue
 		}
-		if a.Load.End == 0 {
-			continue
+		if a.Load.End != 0 && c.loadOf(a).leaving.due(now) {
+			c.leaveLoad(now, a, out)
 		}
-		run := c.loadOf(a)
-		left := c.orderAll(now, a, proto.LoadForget, proto.LoadGone, out)
+	}
+}
+
+func (c *Core) leaveLoad(now Now, a *state.App, out *Effects) {
+	run, given, left := c.loadOf(a), orders{}, 0
+	c.repeat(now, &run.leaving, c.overLoad(a, func(now Now, a *state.App, part int32, out *Effects) {
+		left += c.orderAll(now, a, part, proto.LoadForget, proto.LoadGone, given, out)
+	}), func(now Now, out *Effects) {
 		shown := a.Load.End != proto.BulkLoadFailed || now.Unix >= a.Load.Ended+failedShows
 		if left == 0 && shown && (run.leftAt == 0 || now.Mono-run.leftAt >= int64(orderAgain)) {
 			run.leftAt = now.Mono
 			c.propose(&state.LeaveLoad{AppID: a.Info.AppID, Load: a.Load.ID}, waiter{}, out)
 		}
-	}
+	}, out)
 }
 
 // loadMoves completes a command that moves the job of a bulk load.

@@ -14,7 +14,7 @@ func init() {
 		(*Core).startLoad, func(a *proto.StartBulkLoadResponse, o outcome) { a.Err, a.HintMsg = o.Err, o.Hint })
 	proposes(proto.CodeCMControlBulkLoad, func(r *proto.ControlBulkLoadRequest) subjects { return named(r.AppName) },
 		(*Core).controlLoad, func(a *proto.ControlBulkLoadResponse, o outcome) { a.Err, a.HintMsg = o.Err, hintOf(o.Result) })
-	reads(proto.CodeCMQueryBulkLoadStatus, func(r *proto.QueryBulkLoadRequest) subjects { return named(r.AppName) },
+	readsMany(proto.CodeCMQueryBulkLoadStatus, func(r *proto.QueryBulkLoadRequest) subjects { return named(r.AppName) },
 		(*Core).queryLoad, func(a *proto.QueryBulkLoadResponse, o outcome) { a.Err, a.HintMsg = o.Err, hintOf(o.Result) })
 	proposes(proto.CodeCMClearBulkLoad, func(r *proto.ClearBulkLoadStateRequest) subjects { return named(r.AppName) },
 		(*Core).clearLoad, func(a *proto.ClearBulkLoadStateResponse, o outcome) {
@@ -123,8 +123,12 @@ func (c *Core) loadStatus(a *state.App) proto.BulkLoadStatus {
 	return proto.BulkLoadDownloading
 }
 
-// allAt tells whether all members of a table are at a step of its bulk load.
+// allAt tells whether all members of a table are at a step of its bulk load. Of a large table it
+// is what its job found last.
 func (c *Core) allAt(a *state.App, step proto.LoadStep) bool {
+	if len(a.Partitions) > pieceSize {
+		return c.loadOf(a).reached == step
+	}
 	c.visit(len(a.Partitions))
 	for i := range a.Partitions {
 		if !c.partAt(a, int32(i), step) {
@@ -186,11 +190,11 @@ func (c *Core) clearLoad(_ Now, r *proto.ClearBulkLoadStateRequest) (state.Body,
 }
 
 // queryLoad answers RPC_CM_QUERY_BULK_LOAD_STATUS.
-func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResponse {
+func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) (*proto.QueryBulkLoadResponse, *sweep) {
 	a := c.st.AppByName(r.AppName)
 	if a == nil || !a.Available() {
 		hint := fmt.Sprintf("app(%s) is not existed or not available", r.AppName)
-		return &proto.QueryBulkLoadResponse{Err: proto.ErrAppNotExist, AppName: r.AppName, HintMsg: &hint}
+		return &proto.QueryBulkLoadResponse{Err: proto.ErrAppNotExist, AppName: r.AppName, HintMsg: &hint}, nil
 	}
 	loading, status := a.Loading(), c.loadStatus(a)
 	resp := &proto.QueryBulkLoadResponse{AppName: r.AppName, AppStatus: status, MaxReplicaCount: a.Info.MaxReplicaCount, IsBulkLoading: &loading}
@@ -203,9 +207,9 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResp
 			}
 		}
 	}
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		part := int32(i)
+	had := a.Load != nil
+	return resp, c.overTable(a, func(_ Now, a *state.App, part int32, _ *Effects) {
+		c.visit(a.Partitions[part].Members())
 		own := status
 		switch {
 		case status == proto.BulkLoadDownloading && c.partAt(a, part, proto.LoadReady):
@@ -215,7 +219,7 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResp
 		}
 		resp.PartitionsStatus = append(resp.PartitionsStatus, own)
 		byIP, byName := map[proto.RPCAddress]proto.PartitionBulkLoadState{}, map[proto.HostPort]proto.PartitionBulkLoadState{}
-		membersOf(&a.Partitions[i], func(id proto.NodeID) {
+		membersOf(&a.Partitions[part], func(id proto.NodeID) {
 			n, s, known := c.st.Node(id), proto.PartitionBulkLoadState{}, false
 			if a.Load != nil {
 				s, known = c.memberState(a, part, id, own)
@@ -225,8 +229,7 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) *proto.QueryBulkLoadResp
 			}
 		})
 		resp.BulkLoadStates, resp.HPBulkLoadStates = append(resp.BulkLoadStates, byIP), append(resp.HPBulkLoadStates, byName)
-	}
-	return resp
+	}).while(func() bool { return had == (a.Load != nil) })
 }
 
 // memberState describes a member as Apache Pegasus does; known is false where nothing was heard of
@@ -243,7 +246,8 @@ func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status p
 	}
 	switch status {
 	case proto.BulkLoadDownloading, proto.BulkLoadDownloaded:
-		s.DownloadStatus = &r.state.Err
+		err := r.state.Err
+		s.DownloadStatus = &err
 		if r.state.Step == proto.LoadReady {
 			progress = 100
 		} else if r.state.Total > 0 {

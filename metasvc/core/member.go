@@ -399,7 +399,9 @@ func (c *Core) push(now Now, parts []state.PartitionChange, tables []int32, out 
 		})
 	}
 	for _, id := range tables {
-		if a := c.st.App(id); a != nil {
+		if a := c.st.App(id); a != nil && a.Available() && len(a.Partitions) > pieceSize {
+			c.describeLater(now, a, out)
+		} else if a != nil {
 			c.whomApp(a, func(m *member) { of(m).want[id] = true })
 		}
 	}
@@ -415,6 +417,28 @@ func (c *Core) push(now Now, parts []state.PartitionChange, tables []int32, out 
 			c.sendAssign(now, m, apps, n.parts, nil, out)
 		}
 	}
+}
+
+// describeLater tells the nodes of a large table what that has become, one after the other. If it
+// changes again meanwhile, all of them are told once more afterwards.
+func (c *Core) describeLater(now Now, a *state.App, out *Effects) {
+	if c.describing[a] {
+		return
+	}
+	c.describing[a] = true
+	revision, seen := a.Revision, make(map[*member]bool)
+	c.start(now, c.overTables([]*state.App{a}, func(now Now, a *state.App, i int32, out *Effects) {
+		c.whom(proto.GPID{App: a.Info.AppID, Part: i}, &a.Partitions[i], func(m *member) {
+			if !seen[m] {
+				seen[m] = true
+				c.sendAssign(now, m, []proto.AppInfo{a.Info}, nil, nil, out)
+			}
+		})
+	}), func(now Now, _ bool, out *Effects) {
+		if delete(c.describing, a); a.Revision != revision && a.Available() {
+			c.describeLater(now, a, out)
+		}
+	}, out)
 }
 
 // pushOne is push for one partition, which is what most commands change.

@@ -67,10 +67,15 @@ func served(a *state.App, r *proto.QueryCfgRequest) int32 {
 	return a.Info.PartitionCount
 }
 
-// ManyPlaces tells whether the answer of a leader to a query takes more than one piece.
+// ManyPlaces tells whether this meta leads, and its answer to a query takes more than one piece.
 func (c *Core) ManyPlaces(r *proto.QueryCfgRequest) bool {
+	return c.refusal() == proto.ErrOK && c.ManyKnown(r)
+}
+
+// ManyKnown tells whether LastKnown would take more than one piece.
+func (c *Core) ManyKnown(r *proto.QueryCfgRequest) bool {
 	a := c.st.AppByName(r.AppName)
-	return c.refusal() == proto.ErrOK && a != nil && (!r.Short || len(r.PartitionIndices) > 0) && max(len(a.Partitions), len(r.PartitionIndices)) > pieceSize
+	return a != nil && a.Busy() == proto.ErrOK && (!r.Short || len(r.PartitionIndices) > 0) && max(len(a.Partitions), len(r.PartitionIndices)) > pieceSize
 }
 
 // AddPlaces makes a piece of an answer; more is false when it was the last. It begins anew when the

@@ -140,7 +140,7 @@ func init() {
 			a.Hint = hintOf(o.Result)
 		}
 	})
-	reads(proto.CodeCMQueryRestoreStatus, func(r *proto.QueryRestoreRequest) subjects { return numbered(r.RestoreAppID) },
+	readsMany(proto.CodeCMQueryRestoreStatus, func(r *proto.QueryRestoreRequest) subjects { return numbered(r.RestoreAppID) },
 		(*Core).queryRestore, func(a *proto.QueryRestoreResponse, o outcome) { a.Err = o.Err })
 }
 
@@ -203,18 +203,20 @@ func (c *Core) restorer(now Now, g proto.GPID) (m *member, wait bool) {
 }
 
 // restorePartitions is the only step of restoring.
-func (c *Core) restorePartitions(_ Now, j *state.Job, _ *Effects) (st stepState) {
+func (c *Core) restorePartitions(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	a := c.st.App(j.App)
 	if a == nil || !a.Available() {
 		return stepState{failed: "the table was dropped"}
 	}
 	skipped := 0
 	st.all = int64(len(a.Partitions))
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		g := proto.GPID{App: j.App, Part: int32(i)}
-		r := c.restores[g]
-		why := fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(r.node), r.reason)
+	return after(c.overTable(a, func(_ Now, a *state.App, i int32, _ *Effects) {
+		g := proto.GPID{App: j.App, Part: i}
+		r, why := c.restores[g], ""
+		if r.err != proto.ErrOK {
+			why = fmt.Sprintf("%s on %s: %s", c.st.PartitionName(g), c.name(r.node), r.reason)
+		}
 		switch {
 		case r.err == proto.ErrIgnoreBadData:
 			if skipped++; skipped == 1 {
@@ -228,26 +230,26 @@ func (c *Core) restorePartitions(_ Now, j *state.Job, _ *Effects) (st stepState)
 		if a.Partitions[i].Fresh() {
 			st.left++
 		}
-	}
-	if skipped > 0 {
-		st.remark = fmt.Sprintf("%d damaged partitions are empty: %s", skipped, st.remark)
-	}
-	return st
+	}), func(Now, *Effects) stepState {
+		if skipped > 0 {
+			st.remark = fmt.Sprintf("%d damaged partitions are empty: %s", skipped, st.remark)
+		}
+		return st
+	})
 }
 
 // queryRestore answers RPC_CM_QUERY_RESTORE_STATUS.
-func (c *Core) queryRestore(r *proto.QueryRestoreRequest) *proto.QueryRestoreResponse {
+func (c *Core) queryRestore(r *proto.QueryRestoreRequest) (*proto.QueryRestoreResponse, *sweep) {
 	a := c.st.App(r.RestoreAppID)
 	switch {
 	case a == nil:
-		return &proto.QueryRestoreResponse{Err: proto.ErrAppNotExist}
+		return &proto.QueryRestoreResponse{Err: proto.ErrAppNotExist}, nil
 	case !a.Available():
-		return &proto.QueryRestoreResponse{Err: proto.ErrAppDropped}
+		return &proto.QueryRestoreResponse{Err: proto.ErrAppDropped}, nil
 	}
 	resp := &proto.QueryRestoreResponse{}
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions {
-		r := c.restores[proto.GPID{App: r.RestoreAppID, Part: int32(i)}]
+	return resp, c.overTable(a, func(_ Now, a *state.App, i int32, _ *Effects) {
+		r := c.restores[proto.GPID{App: r.RestoreAppID, Part: i}]
 		status, progress := proto.ErrOK, r.progress
 		if r.err == proto.ErrIgnoreBadData {
 			status, progress = r.err, 1000
@@ -256,6 +258,5 @@ func (c *Core) queryRestore(r *proto.QueryRestoreRequest) *proto.QueryRestoreRes
 			progress = 1000
 		}
 		resp.RestoreStatus, resp.RestoreProgress = append(resp.RestoreStatus, status), append(resp.RestoreProgress, progress)
-	}
-	return resp
+	})
 }

@@ -242,7 +242,7 @@ func (c *Core) allSpoke(now Now) bool {
 }
 
 func init() {
-	trims(reads(proto.CodeCMDDDDiagnose, func(r *proto.DDDDiagnoseRequest) subjects {
+	trims(readsMany(proto.CodeCMDDDDiagnose, func(r *proto.DDDDiagnoseRequest) subjects {
 		if r.PID.App <= 0 {
 			return allTables(r)
 		}
@@ -255,39 +255,32 @@ func init() {
 }
 
 // diagnose answers RPC_CM_DDD_DIAGNOSE: the dead partitions, and who could be appointed.
-func (c *Core) diagnose(r *proto.DDDDiagnoseRequest) *proto.DDDDiagnoseResponse {
+func (c *Core) diagnose(r *proto.DDDDiagnoseRequest) (*proto.DDDDiagnoseResponse, *sweep) {
 	resp := &proto.DDDDiagnoseResponse{Partitions: []proto.DDDPartitionInfo{}}
 	if a := c.st.App(r.PID.App); r.PID.App != -1 && (a == nil || !a.Available()) {
 		resp.Err = proto.ErrAppNotExist
-		return resp
+		return resp, nil
 	}
-	c.visit(len(c.st.Tables()))
-	for _, a := range c.st.Tables() {
-		if !a.Available() || r.PID.App != -1 && r.PID.App != a.Info.AppID {
-			continue
+	tables := c.tablesThat(func(a *state.App) bool { return r.PID.App == -1 || r.PID.App == a.Info.AppID })
+	return resp, c.overTables(tables, func(_ Now, a *state.App, i int32, _ *Effects) {
+		if r.PID.Part != -1 && r.PID.Part != i {
+			return
 		}
-		c.visit(len(a.Partitions))
-		for i := range a.Partitions {
-			if r.PID.Part != -1 && r.PID.Part != int32(i) {
-				continue
-			}
-			g, p := proto.GPID{App: a.Info.AppID, Part: int32(i)}, &a.Partitions[i]
-			reason := c.deadReason(g, p)
-			if reason == "" || p.Unborn() {
-				continue
-			}
-			info := proto.DDDPartitionInfo{Config: c.configuration(a, int32(i)), Reason: reason}
-			who := append(slices.Clone(p.LastDrops), p.Secondaries...)
-			if !p.Primary.IsZero() {
-				who = append(who, p.Primary)
-			}
-			for _, n := range slices.Backward(who) {
-				info.Dropped = append(info.Dropped, c.dddNode(g, n))
-			}
-			resp.Partitions = append(resp.Partitions, info)
+		g, p := proto.GPID{App: a.Info.AppID, Part: i}, &a.Partitions[i]
+		reason := c.deadReason(g, p)
+		if reason == "" || p.Unborn() {
+			return
 		}
-	}
-	return resp
+		info := proto.DDDPartitionInfo{Config: c.configuration(a, i), Reason: reason}
+		who := append(slices.Clone(p.LastDrops), p.Secondaries...)
+		if !p.Primary.IsZero() {
+			who = append(who, p.Primary)
+		}
+		for _, n := range slices.Backward(who) {
+			info.Dropped = append(info.Dropped, c.dddNode(g, n))
+		}
+		resp.Partitions = append(resp.Partitions, info)
+	})
 }
 
 func (c *Core) dddNode(g proto.GPID, id proto.NodeID) proto.DDDNodeInfo {

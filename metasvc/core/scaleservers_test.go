@@ -21,6 +21,9 @@ type simServer struct {
 	revision int64
 	status   *proto.NodeStatusReport
 	teller   loads.Teller
+
+	held, written map[proto.GPID]bool // partitions whose backup it has paused, or that it has loaded
+	duplicated    int                 // of how many partitions it was last told where they are copied to
 }
 
 const (
@@ -48,7 +51,7 @@ func simNode(n int) state.Node {
 }
 
 func (s *scaleSim) addServer(n int) *simServer {
-	x := &simServer{id: simID(n)}
+	x := &simServer{id: simID(n), held: map[proto.GPID]bool{}, written: map[proto.GPID]bool{}}
 	s.servers = append(s.servers, x)
 	s.byID[x.id] = x
 	return x
@@ -70,6 +73,7 @@ func (s *scaleSim) hellos() map[proto.NodeID]*proto.NodeHello {
 		n := simNode(i)
 		m := &proto.NodeHello{
 			Node: x.id, Address: n.Address, IP: n.IP, Shards: n.Shards, ShardPort: n.ShardPort, Incarnation: 1, Zone: n.Zone, Version: n.Version,
+			Loads: true,
 		}
 		m.Transfer, _ = proto.ParseHostPort(n.Transfer)
 		all[x.id] = m
@@ -155,7 +159,7 @@ func (s *scaleSim) tellStatus(x *simServer, at int64) {
 	})
 }
 
-// follow keeps count of partitions that lack something, and has members say what they have become.
+// follow keeps count of partitions that lack something, and has members report the new ballot.
 func (s *scaleSim) follow() {
 	for _, ch := range s.c.delta.Parts {
 		p, before := s.c.st.Partition(ch.GPID), 0
@@ -163,6 +167,7 @@ func (s *scaleSim) follow() {
 			before = 1 + len(ch.OldSecondaries)
 		}
 		switch now := p.Members(); {
+		case s.c.st.App(ch.GPID.App).Info.MaxReplicaCount < 3:
 		case p.Ballot == 0, before >= 3 && now < 3:
 			s.lacking++
 		case before < 3 && now >= 3:
@@ -171,18 +176,26 @@ func (s *scaleSim) follow() {
 		if x := s.byID[p.Primary]; x != nil && !x.dead {
 			delete(s.headless, ch.GPID)
 		}
-		everyMember(p, func(id proto.NodeID) {
-			same := id == ch.OldPrimary && id == p.Primary || id != p.Primary && slices.Contains(ch.OldSecondaries, id)
-			if x := s.byID[id]; !same && !x.dead {
-				s.report(x, proto.ReplicaReport{GPID: ch.GPID, Ballot: p.Ballot, Role: 1, DiskTag: "ssd1"})
-			}
-		})
+		s.learners[ch.GPID] = slices.DeleteFunc(s.learners[ch.GPID], p.IsMember)
+		if p.Primary != ch.OldPrimary || len(s.learners[ch.GPID]) == 0 {
+			delete(s.learners, ch.GPID)
+		}
+		everyMember(p, func(id proto.NodeID) { s.report(s.byID[id], ch.GPID) })
 	}
 }
 
-func (s *scaleSim) report(x *simServer, r proto.ReplicaReport) {
+// report has a server tell of a replica, as it does whenever its role or ballot changes, and as a
+// primary whenever a learner comes or goes.
+func (s *scaleSim) report(x *simServer, g proto.GPID) {
+	p := s.c.st.Partition(g)
+	r := proto.ReplicaReport{GPID: g, Ballot: p.Ballot, Role: 1, DiskTag: "ssd1"}
+	if p.Primary == x.id {
+		r.Learners = slices.Clone(s.learners[g])
+	}
 	s.in(simMilli, func() {
-		s.step(Report{Link: x.link, Msg: read(s, &proto.NodeReport{Node: x.id, Replicas: []proto.ReplicaReport{r}})})
+		if !x.dead {
+			s.step(Report{Link: x.link, Msg: read(s, &proto.NodeReport{Node: x.id, Replicas: []proto.ReplicaReport{r}})})
+		}
 	})
 }
 
@@ -205,6 +218,15 @@ func (s *scaleSim) deliver(f *Send) {
 		}
 	case *proto.Assignments:
 		x.revision = max(x.revision, m.Revision)
+		for i := range m.Settings {
+			for _, d := range m.Settings[i].Duplications {
+				x.duplicated = len(d.There)
+			}
+		}
+	case *proto.BackupOrder:
+		s.backUp(x, m)
+	case *proto.LoadOrder:
+		s.load(x, m)
 	case *proto.Proposal:
 		s.obey(x, m)
 	case *proto.UpdateConfigAck:
@@ -219,13 +241,19 @@ func (s *scaleSim) deliver(f *Send) {
 func (s *scaleSim) obey(x *simServer, m *proto.Proposal) {
 	u := proto.UpdateConfig{Config: m.Config, Type: m.Type, Node: m.Node, From: x.id}
 	u.Config.Ballot++
-	took := simMilli
-	if u.Type == proto.CTAddSecondary {
+	g, took := m.Config.GPID, simMilli
+	switch u.Type {
+	case proto.CTRegisterChild:
+		s.splits++ // and gets no further
+		return
+	case proto.CTAddSecondary:
 		u.Type = proto.CTUpgradeToSecondary
 		took += s.copying
-	}
-	if took > simSecond {
-		s.report(x, proto.ReplicaReport{GPID: m.Config.GPID, Ballot: m.Config.Ballot, Role: 1, DiskTag: "ssd1", Learners: []proto.NodeID{m.Node}})
+		if !slices.Contains(s.learners[g], m.Node) {
+			s.learners[g] = append(s.learners[g], m.Node)
+			s.report(x, g)
+			s.report(s.byID[m.Node], g)
+		}
 	}
 	s.in(took, func() { s.ask(x, u) })
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
 )
 
@@ -26,13 +27,20 @@ type scaleSim struct {
 	timed   bool
 	reading int64 // what it takes to read that clock, which is none of the leader's work
 
-	servers []*simServer
-	byID    map[proto.NodeID]*simServer
-	byLink  map[uint64]*simServer
-	links   uint64
-	copying int64 // how long a server takes for a copy
-	waits   map[proto.GPID]int64
-	replies map[uint64]func(*Reply)
+	servers  []*simServer
+	byID     map[proto.NodeID]*simServer
+	byLink   map[uint64]*simServer
+	links    uint64
+	copying  int64 // how long a server takes for a copy
+	waits    map[proto.GPID]int64
+	replies  map[uint64]func(*Reply)
+	learners map[proto.GPID][]proto.NodeID // as their primaries know them
+
+	stalled  bool                   // servers get nowhere with backups and bulk loads
+	restored proto.AppInfo          // what is found in a backup
+	kinds    map[state.JobKind]bool // of the jobs that were run
+	// How many partitions have paused their backup, were loaded, and were told to split.
+	paused, loaded, splits int
 
 	journal []Proposed
 	syncing bool
@@ -182,9 +190,8 @@ func (s *scaleSim) step(ev Event) {
 		s.deliver(f)
 	}
 	for _, e := range out.Errands {
-		if r := reflex(e); r != nil {
-			s.in(0, func() { s.step(*r) })
-		}
+		r := s.errand(e)
+		s.in(0, func() { s.step(r) })
 	}
 	for i := range out.Reply {
 		if f := s.replies[out.Reply[i].Token]; f != nil {

@@ -45,7 +45,7 @@ func init() {
 		(*Core).requestSplit, func(a *proto.StartPartitionSplitResponse, o outcome) { a.Err, a.HintMsg = o.Err, o.Hint })
 	proposes(proto.CodeCMControlPartitionSplit, func(r *proto.ControlSplitRequest) subjects { return named(r.AppName) },
 		(*Core).requestSplitControl, func(a *proto.ControlSplitResponse, o outcome) { a.Err, a.HintMsg = o.Err, hintOf(o.Result) })
-	reads(proto.CodeCMQueryPartitionSplit, func(r *proto.QuerySplitRequest) subjects { return named(r.AppName) },
+	readsMany(proto.CodeCMQueryPartitionSplit, func(r *proto.QuerySplitRequest) subjects { return named(r.AppName) },
 		(*Core).querySplit, func(a *proto.QuerySplitResponse, o outcome) { a.Err, a.HintMsg = o.Err, hintOf(o.Result) })
 }
 
@@ -75,9 +75,9 @@ func (c *Core) requestSplitControl(_ Now, r *proto.ControlSplitRequest) (state.B
 }
 
 // querySplit answers RPC_CM_QUERY_PARTITION_SPLIT with the parents whose child is not registered.
-func (c *Core) querySplit(r *proto.QuerySplitRequest) *proto.QuerySplitResponse {
-	fail := func(err proto.ErrCode, hint string) *proto.QuerySplitResponse {
-		return &proto.QuerySplitResponse{Err: err, Status: map[int32]proto.SplitStatus{}, HintMsg: &hint}
+func (c *Core) querySplit(r *proto.QuerySplitRequest) (*proto.QuerySplitResponse, *sweep) {
+	fail := func(err proto.ErrCode, hint string) (*proto.QuerySplitResponse, *sweep) {
+		return &proto.QuerySplitResponse{Err: err, Status: map[int32]proto.SplitStatus{}, HintMsg: &hint}, nil
 	}
 	a := c.st.AppByName(r.AppName)
 	switch {
@@ -89,13 +89,11 @@ func (c *Core) querySplit(r *proto.QuerySplitRequest) *proto.QuerySplitResponse 
 		return fail(proto.ErrInvalidState, fmt.Sprintf("app(%s) is not splitting", r.AppName))
 	}
 	resp := &proto.QuerySplitResponse{NewPartitionCount: a.Info.PartitionCount, Status: map[int32]proto.SplitStatus{}}
-	c.visit(len(a.Partitions))
-	for i := range a.Partitions[:a.Parents()] {
-		if st := a.Partitions[i].Split; st != proto.SplitNotSplit {
-			resp.Status[int32(i)] = st
+	return resp, c.overTable(a, func(_ Now, a *state.App, i int32, _ *Effects) {
+		if st := a.Partitions[i].Split; i < a.Parents() && st != proto.SplitNotSplit {
+			resp.Status[i] = st
 		}
-	}
-	return resp
+	})
 }
 
 func hintOf(res state.Result) *string {
@@ -107,47 +105,56 @@ func hintOf(res state.Result) *string {
 
 // runSplits tells primaries to split their partitions, as many at a time as the nodes take.
 func (c *Core) runSplits(now Now, out *Effects) {
-	if c.Level() <= proto.LevelFreezed {
+	if c.Level() <= proto.LevelFreezed || !c.splitPace.due(now) {
+		return
+	}
+	var tables []*state.App
+	c.visit(len(c.st.Tables()))
+	for _, a := range c.st.Tables() {
+		since, seen := c.since[a.Info.AppID]
+		switch {
+		case !a.Splitting || !a.Available():
+			delete(c.since, a.Info.AppID)
+		case !seen:
+			c.since[a.Info.AppID] = now.Mono
+		case now.Mono-since >= int64(splitDelay):
+			tables = append(tables, a)
+		}
+	}
+	if len(tables) == 0 {
 		return
 	}
 	busy := map[*member]int{}
-	c.visit(len(c.st.Tables()))
-	for _, a := range c.st.Tables() {
-		if !a.Splitting || !a.Available() {
-			delete(c.since, a.Info.AppID)
-			continue
+	c.repeat(now, &c.splitPace, c.overTables(tables, func(now Now, a *state.App, i int32, out *Effects) {
+		if a.Splitting && i < a.Parents() {
+			c.orderSplit(now, a, i, busy, out)
 		}
-		since, seen := c.since[a.Info.AppID]
-		if !seen {
-			c.since[a.Info.AppID] = now.Mono
-		}
-		if !seen || now.Mono-since < int64(splitDelay) {
-			continue
-		}
-		for i := range a.Parents() {
-			g, p := proto.GPID{App: a.Info.AppID, Part: i}, &a.Partitions[i]
-			members := []*member{c.byID[p.Primary]}
-			for _, n := range p.Secondaries {
-				members = append(members, c.byID[n])
-			}
-			at, ordered := c.orders[g]
-			if p.Split != proto.SplitSplitting {
-				delete(c.orders, g)
-				continue
-			}
-			under := ordered && now.Mono-at < int64(splitOrderAgain)
-			free := !slices.ContainsFunc(members, func(m *member) bool { return m == nil || !m.usable() || busy[m] >= splitsPerNode })
-			as := c.asks[g] // one that has ended without an answer stays until somebody looks
-			if !under && !(free && c.sound(a, g) && !c.moving(g) && (as == nil || as.to == nil)) {
-				continue
-			}
-			for _, m := range members {
-				busy[m]++
-			}
-			if !under {
-				c.orders[g] = now.Mono
-				c.sendProposal(now, g, action{proto.CTRegisterChild, p.Primary, members[0]}, out)
-			}
-		}
+	}), nil, out)
+}
+
+// orderSplit tells the primary of a parent to split it, unless a member is busy with another one.
+func (c *Core) orderSplit(now Now, a *state.App, i int32, busy map[*member]int, out *Effects) {
+	g, p := proto.GPID{App: a.Info.AppID, Part: i}, &a.Partitions[i]
+	if p.Split != proto.SplitSplitting {
+		delete(c.orders, g)
+		return
+	}
+	members := append(make([]*member, 0, 8), c.byID[p.Primary])
+	for _, n := range p.Secondaries {
+		members = append(members, c.byID[n])
+	}
+	at, ordered := c.orders[g]
+	under := ordered && now.Mono-at < int64(splitOrderAgain)
+	free := !slices.ContainsFunc(members, func(m *member) bool { return m == nil || !m.usable() || busy[m] >= splitsPerNode })
+	as := c.asks[g] // one that has ended without an answer stays until somebody looks
+	if !under && !(free && c.sound(a, g) && !c.moving(g) && (as == nil || as.to == nil)) {
+		return
+	}
+	for _, m := range members {
+		busy[m]++
+	}
+	if !under {
+		c.orders[g] = now.Mono
+		c.sendProposal(now, g, action{proto.CTRegisterChild, p.Primary, members[0]}, out)
 	}
 }

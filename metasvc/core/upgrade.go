@@ -35,8 +35,28 @@ func (c *Core) toUpgrade(version string) (left []string) {
 }
 
 // awaitHealth is the step before each server, and after the last one.
-func (c *Core) awaitHealth(now Now, j *state.Job, _ *Effects) (st stepState) {
-	serving := int32(0)
+func (c *Core) awaitHealth(now Now, j *state.Job, _ *Effects) stepState {
+	st, serving := c.awaitServers(now, j)
+	if st.pause != "" {
+		return st
+	}
+	lacking := int64(0)
+	return after(c.overTables(c.tablesThat(nil), func(_ Now, a *state.App, i int32, _ *Effects) {
+		if !a.Partitions[i].Unborn() && !c.whole(a, i, serving) {
+			lacking++
+		}
+	}), func(now Now, _ *Effects) stepState {
+		st, _ := c.awaitServers(now, j) // one may have gone silent meanwhile
+		if st.pause == "" && lacking > 0 {
+			st.left += lacking
+			st.waiting = fmt.Sprintf("%d partitions lack a member", st.left)
+		}
+		return st
+	})
+}
+
+// awaitServers is its part about the servers, and counts those in service.
+func (c *Core) awaitServers(now Now, j *state.Job) (st stepState, serving int32) {
 	c.visit(len(c.members))
 	for _, m := range c.members {
 		n := c.st.Node(m.id)
@@ -46,23 +66,13 @@ func (c *Core) awaitHealth(now Now, j *state.Job, _ *Effects) (st stepState) {
 			serving++
 		case m.usable(), m.id == j.Node: // it was drained, or a restart is what it needs
 		case silent > upgradePatience:
-			return stepState{left: 1, pause: fmt.Sprintf("%s is not responding", c.name(m.id))}
+			return stepState{left: 1, pause: fmt.Sprintf("%s is not responding", c.name(m.id))}, serving
 		default:
 			st.left++
 			st.waiting = fmt.Sprintf("%s has been silent for %v", c.name(m.id), silent.Round(time.Second))
 		}
 	}
-	c.visit(len(c.st.Tables()))
-	for _, a := range c.st.Tables() {
-		c.visit(len(a.Partitions))
-		for i := range a.Partitions {
-			if a.Available() && !a.Partitions[i].Unborn() && !c.whole(a, int32(i), serving) {
-				st.left++
-				st.waiting = fmt.Sprintf("%d partitions lack a member", st.left)
-			}
-		}
-	}
-	return st
+	return st, serving
 }
 
 // whole reports whether a partition has a primary and as many members that are well as the servers
@@ -133,10 +143,11 @@ func orUnknown(version string) string {
 // returnPrimaries is the last step of an upgrade, which has moved every primary: the server that
 // was restarted last would end without any. A balance would do as well for most clusters, but it
 // would also undo what an operator has arranged.
-func (c *Core) returnPrimaries(now Now, j *state.Job, out *Effects) (st stepState) {
+func (c *Core) returnPrimaries(_ Now, j *state.Job, _ *Effects) stepState {
+	var st stepState
 	r, busy := c.runs[j.ID], 0
-	tries := r.tries
-	j.EachHome(func(home proto.NodeID, g proto.GPID) {
+	tries, homes := r.tries, j.ReadHomes()
+	each := func(now Now, home proto.NodeID, g proto.GPID) {
 		p := c.st.Partition(g)
 		switch {
 		case p == nil || !c.st.App(g.App).Available() || p.Primary == home:
@@ -154,13 +165,26 @@ func (c *Core) returnPrimaries(now Now, j *state.Job, out *Effects) (st stepStat
 			c.setPlan(g, []planStep{{proto.CTUpgradeToPrimary, home}}, j.ID)
 		}
 		st.left++
+	}
+	return after(&sweep{next: func(now Now, _ *Effects) bool {
+		home, g, ok := homes.Next()
+		if ok {
+			each(now, home, g)
+		}
+		return ok
+	}}, func(now Now, out *Effects) stepState {
+		if busy > 0 {
+			st.waiting = ""
+		}
+		if st.left > 0 {
+			return st
+		}
+		return c.judgeSpread(now, r, out)
 	})
-	if busy > 0 {
-		st.waiting = ""
-	}
-	if st.left > 0 {
-		return st
-	}
+}
+
+// judgeSpread ends an upgrade with a word on whether the primaries are spread evenly.
+func (c *Core) judgeSpread(now Now, r *jobRun, out *Effects) (st stepState) {
 	if r.surveyed == 0 {
 		r.surveyed = now.Mono
 	}

@@ -61,6 +61,33 @@ func TestOnlyToursSeeAll(t *testing.T) {
 	}
 }
 
+// whole are the functions of the leader that may go over all partitions of a table in one step.
+var whole = map[string]string{
+	"allAt":   "only of small tables",
+	"whomApp": "only of small tables, and of dropped ones until every server is found",
+	"shortly": "makes a few bytes of each",
+	"rebuild": "nothing is served yet",
+}
+
+// TestOnlySweepsSeeAll: the leader goes over the partitions of a table in pieces, see sweep.go.
+func TestOnlySweepsSeeAll(t *testing.T) {
+	files, list := sources(t, "*.go")
+	for _, file := range list {
+		for _, d := range file.Decls {
+			f, ok := d.(*ast.FuncDecl)
+			if !ok || whole[f.Name.Name] != "" {
+				continue
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				if r, ok := n.(*ast.RangeStmt); ok && walks(r, "Partitions", "PartitionCount", "Parents()", "Confirmed") {
+					t.Errorf("%v: %s goes over all of them in one step", files.Position(r.Pos()), f.Name.Name)
+				}
+				return true
+			})
+		}
+	}
+}
+
 // TestWalksAreCounted: whatever the leader does that goes over all partitions, servers or proposals
 // says so to visit, or TestNoStepIsLong could not see it.
 func TestWalksAreCounted(t *testing.T) {

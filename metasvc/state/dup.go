@@ -133,7 +133,7 @@ func (s *State) touch(a *App, d *Delta) {
 }
 
 func (c *NoteDuplications) apply(s *State, d *Delta) Result {
-	changed := false
+	changed, gap := false, 0 // gap: the partition that was last found without anything confirmed
 	for _, id := range c.Shared {
 		if a := s.App(id); a != nil && !a.Shared {
 			a.Shared = true
@@ -166,7 +166,7 @@ func (c *NoteDuplications) apply(s *State, d *Delta) Result {
 		}
 		dup.Confirmed[p.GPID.Part] = p.Confirmed
 		changed = true
-		if dup.Status == proto.DupPrepare && !slices.Contains(dup.Confirmed, -1) {
+		if dup.Status == proto.DupPrepare && dup.allConfirmed(&gap) {
 			dup.Status = proto.DupLog
 			s.touch(a, d)
 		}
@@ -175,6 +175,21 @@ func (c *NoteDuplications) apply(s *State, d *Delta) Result {
 		s.revision++
 	}
 	return Result{}
+}
+
+// allConfirmed tells whether something is confirmed of every partition. It looks at gap first and
+// leaves there the last one that lacks it, so that a note of many need not search for each.
+func (d *Duplication) allConfirmed(gap *int) bool {
+	if *gap < len(d.Confirmed) && d.Confirmed[*gap] == -1 {
+		return false
+	}
+	for i, confirmed := range slices.Backward(d.Confirmed) {
+		if confirmed == -1 {
+			*gap = i
+			return false
+		}
+	}
+	return true
 }
 
 func (*NoteDuplications) tell(*State, *Delta) (kind, text string) { return "", "" }

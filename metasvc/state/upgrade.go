@@ -90,13 +90,26 @@ func (s *State) homes() (list []string) {
 	return list
 }
 
-// EachHome calls f with what homes has listed.
-func (j *Job) EachHome(f func(home proto.NodeID, g proto.GPID)) {
-	for _, text := range j.Homes {
-		var home proto.NodeID
-		b := []byte(text)
-		for b = b[copy(home[:], b):]; len(b) >= 8; b = b[8:] {
-			f(home, proto.GPID{App: int32(binary.BigEndian.Uint32(b)), Part: int32(binary.BigEndian.Uint32(b[4:]))})
+// Homes reads what homes has listed.
+type Homes struct {
+	list []string
+	home proto.NodeID
+	rest []byte // of its partitions
+}
+
+// ReadHomes begins with the first.
+func (j *Job) ReadHomes() *Homes { return &Homes{list: j.Homes} }
+
+// Next returns a partition and the server that was its primary; ok is false after the last.
+func (h *Homes) Next() (home proto.NodeID, g proto.GPID, ok bool) {
+	for len(h.rest) < 8 {
+		if len(h.list) == 0 {
+			return home, g, false
 		}
+		b := []byte(h.list[0])
+		h.list, h.rest = h.list[1:], b[copy(h.home[:], b):]
 	}
+	g = proto.GPID{App: int32(binary.BigEndian.Uint32(h.rest)), Part: int32(binary.BigEndian.Uint32(h.rest[4:]))}
+	h.rest = h.rest[8:]
+	return h.home, g, true
 }

@@ -186,3 +186,33 @@ func (l *ReplicaLoad) read(r *Reader) {
 		}
 	}
 }
+
+// appendByPartition writes the entries of a map that has a number for most partitions of a large
+// table, which is many times as fast without reflection and sorting. ok is false for all
+// other maps.
+func appendByPartition(dst []byte, v reflect.Value) (_ []byte, ok bool) {
+	const few = 64
+	if v.Len() < few || !v.CanInterface() {
+		return dst, false
+	}
+	switch m := v.Interface().(type) {
+	case map[int32]int32:
+		return appendDense(dst, m, AppendI32)
+	case map[int32]int64:
+		return appendDense(dst, m, AppendI64)
+	}
+	return dst, false
+}
+
+// appendDense tries all keys in order, unless that would be many more than there are.
+func appendDense[V any](dst []byte, m map[int32]V, value func([]byte, V) []byte) (_ []byte, ok bool) {
+	const sparsest = 16
+	left := len(m)
+	for k := int32(0); left > 0 && int(k) < sparsest*len(m); k++ {
+		if v, has := m[k]; has {
+			dst = value(AppendI32(dst, k), v)
+			left--
+		}
+	}
+	return dst, left == 0
+}

@@ -86,6 +86,9 @@ func mapPlan(t reflect.Type) *plan {
 		func(dst []byte, v reflect.Value) []byte {
 			dst = append(dst, key.wire, val.wire)
 			dst = AppendI32(dst, int32(v.Len()))
+			if quick, ok := appendByPartition(dst, v); ok {
+				return quick
+			}
 			for _, k := range sortedKeys(v) {
 				dst = key.append(dst, k)
 				dst = val.append(dst, v.MapIndex(k))
