@@ -79,6 +79,7 @@ func (c *StartSplit) apply(s *State, d *Delta) Result {
 	for i := range a.Partitions {
 		a.Partitions[i].Split = proto.SplitSplitting
 	}
+	a.Partitions = slices.Grow(a.Partitions, len(a.Partitions))
 	for range a.Info.PartitionCount {
 		a.Partitions = append(a.Partitions, Partition{Ballot: proto.InvalidBallot})
 		for i := range a.Duplications {

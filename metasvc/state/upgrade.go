@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -69,22 +70,27 @@ func (j *Job) nextOfUpgrade() (step int32, ok bool) {
 // homes lists the primaries of each server: its ID and, for each partition, table and index. They
 // are strings because metas of earlier releases can skip those.
 func (s *State) homes() (list []string) {
-	parts := map[proto.NodeID][]byte{}
+	parts, usual := make(map[proto.NodeID]*strings.Builder, len(s.nodes)), s.partitions/max(len(s.nodes), 1)
 	for _, a := range s.apps {
 		for i := range a.Partitions {
-			home := a.Partitions[i].Primary
+			home := &a.Partitions[i].Primary
 			if !a.Available() || home.IsZero() {
 				continue
 			}
-			if parts[home] == nil {
-				parts[home] = home[:]
+			var entry [8]byte
+			text := parts[*home]
+			if text == nil {
+				text = new(strings.Builder)
+				text.Grow(len(home) + len(entry)*usual)
+				text.Write(home[:])
+				parts[*home] = text
 			}
-			parts[home] = binary.BigEndian.AppendUint32(parts[home], uint32(a.Info.AppID))
-			parts[home] = binary.BigEndian.AppendUint32(parts[home], uint32(i))
+			binary.BigEndian.PutUint64(entry[:], uint64(a.Info.AppID)<<32|uint64(i))
+			text.Write(entry[:])
 		}
 	}
-	for _, p := range parts {
-		list = append(list, string(p))
+	for _, text := range parts {
+		list = append(list, text.String())
 	}
 	slices.Sort(list)
 	return list
