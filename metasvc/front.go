@@ -289,7 +289,13 @@ func (s *Server) servePeer(ses *loop.Session, f *proto.PeerFrame) error {
 	default:
 		return fmt.Errorf("metasvc: peer frame of kind %d", f.Kind)
 	}
-	if err := proto.Unmarshal(f.Body, msg); err != nil {
+	var err error
+	if m, ok := msg.(*proto.NodeHello); ok {
+		err = s.core.ReadHello(f.Body, m)
+	} else {
+		err = proto.Unmarshal(f.Body, msg)
+	}
+	if err != nil {
 		return fmt.Errorf("metasvc: peer frame of kind %d: %w", f.Kind, err)
 	}
 	if m, ok := msg.(*proto.NodeStatusReport); ok {

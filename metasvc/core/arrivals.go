@@ -16,6 +16,7 @@ type arrivals struct {
 	// answered is how much was visited to answer others in the turn that began at turn.
 	turn     int64
 	answered int
+	warmed   int // keeps the compiler from leaving out what warm reads
 }
 
 // cost is how much has to be visited to answer a server: its replicas, and all other servers.
@@ -65,4 +66,55 @@ func (c *Core) excuse(now Now) {
 			m.heard = now.Mono
 		}
 	}
+}
+
+// ReadHello decodes a Hello. What it says of tables is half of the work, and of no use but to a
+// group that recovers.
+func (c *Core) ReadHello(frame []byte, m *proto.NodeHello) error {
+	if c.recovering() {
+		return proto.Unmarshal(frame, m)
+	}
+	return m.UnmarshalWithoutApps(frame)
+}
+
+// warm touches what the answer to a server needs of its partitions. They lie all over memory, and
+// a short loop has the processor fetch many at a time.
+func (c *Core) warm(replicas []proto.ReplicaReport) {
+	sum := 0
+	for i := range replicas {
+		if p := c.st.Partition(replicas[i].GPID); p != nil && len(p.Secondaries) > 0 {
+			sum += int(p.Ballot) + int(p.Revision) + int(p.Secondaries[0][0])
+		}
+	}
+	for i := range replicas {
+		sum += len(c.holders.of(replicas[i].GPID))
+	}
+	c.warmed = sum
+}
+
+// scratch is memory for lists in frames, which live until the next step. The answers to a thousand
+// servers would else take 60 MB that nothing has used before.
+type scratch struct {
+	apps     arena[proto.AppInfo]
+	parts    arena[proto.PartitionConfig]
+	settings arena[proto.TableSettings]
+}
+
+func (s *scratch) reset() {
+	s.apps, s.parts, s.settings = s.apps[:0], s.parts[:0], s.settings[:0]
+}
+
+type arena[T any] []T
+
+// take returns an empty list with room for n; nil for none.
+func (a *arena[T]) take(n int) []T {
+	if n == 0 {
+		return nil
+	}
+	if cap(*a)-len(*a) < n {
+		*a = make([]T, 0, 2*max(n, cap(*a)))
+	}
+	from := len(*a)
+	*a = (*a)[:from+n]
+	return (*a)[from : from : from+n]
 }

@@ -110,6 +110,7 @@ type Core struct {
 	books
 	chores
 	visits
+	scratch scratch
 	picture *picture // that is being drawn for a plan, see picture.go
 
 	guardian
@@ -176,6 +177,7 @@ func (c *Core) Role() Role { return c.role }
 // Step works off one event and appends to out what follows from it. An error is fatal: the process must end.
 func (c *Core) Step(now Now, ev Event, out *Effects) error {
 	c.visits, c.worked = 0, 0
+	c.scratch.reset()
 	if !steady(ev) {
 		c.open = openings{}
 	}
@@ -267,7 +269,7 @@ func (c *Core) lead(now Now, e Leadership, out *Effects) {
 	c.expiring = false
 	c.housekeeping, c.jobsAt, c.leadingSince = now.Mono, now.Mono, now.Mono
 	c.balanceAt = now.Mono + int64(c.opt.BalancePeriod)
-	c.guardian.init(c.st.PartitionCount())
+	c.guardian.init()
 	c.counts = census{}
 	c.splitter = splitter{since: make(map[int32]int64), orders: make(map[proto.GPID]int64), overgrown: make(map[int32]int)}
 	for _, n := range c.st.Nodes() {

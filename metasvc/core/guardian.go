@@ -39,9 +39,8 @@ type guardian struct {
 	// appointed are the partitions whose new primary has to open its replica first, since when.
 	appointed map[proto.GPID]int64
 	// rooms is for how many more replicas nodes may open files, see room.go.
-	rooms map[proto.NodeID]room
-	// holders are the nodes that report a replica of a partition, see near.go.
-	holders map[proto.GPID][]*member
+	rooms   map[proto.NodeID]room
+	holders holders
 	// sight is how many more nodes may be looked at to find some for partitions, before others get
 	// their turn.
 	sight int
@@ -68,16 +67,12 @@ type ask struct {
 	restores bool         // the node takes the data out of a backup first, which takes as long as it takes
 }
 
-// manyHeld partitions have their place in holders from the beginning. To make room for more would
-// take too long for one step.
-const manyHeld = 1 << 17
-
-func (gd *guardian) init(partitions int) {
+func (gd *guardian) init() {
 	*gd = guardian{
 		queued: make(map[proto.GPID]bool), asks: make(map[proto.GPID]*ask), plans: make(map[proto.GPID]plan),
 		changing: make(map[proto.GPID]uint64), dropped: make(map[proto.GPID]int64),
 		ahead: make(map[proto.GPID]bool), appointed: make(map[proto.GPID]int64), rooms: make(map[proto.NodeID]room),
-		holders: make(map[proto.GPID][]*member, min(partitions, manyHeld)),
+		holders: make(holders),
 	}
 }
 

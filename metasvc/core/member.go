@@ -31,6 +31,8 @@ type member struct {
 	// load counts the partitions that this node serves or has been asked to serve, in all and per table.
 	load
 	perApp   map[int32]*load // of tables of which it has any, see of
+	lastApp  int32           // the table that was counted last
+	last     *load           // and its entry there; nil: none
 	assigns  int             // primaries asked for and not taken yet; at most maxAssignsPerNode
 	restores int             // those of them that take their data out of a backup first
 	learning int             // secondaries asked for and not added yet; maxAddsPerNode unless an operator wanted more
@@ -93,15 +95,19 @@ func (c *Core) count(app int32, id proto.NodeID, primaries, replicas int) {
 	if m.replicas += replicas; !m.alive && (m.replicas == 0 || m.replicas == replicas) {
 		c.counts = census{} // it may be one that nobody expects back, or was
 	}
-	l := m.perApp[app]
-	if l == nil {
-		l = &load{}
-		m.perApp[app] = l
+	l := m.last
+	if l == nil || m.lastApp != app {
+		if l = m.perApp[app]; l == nil {
+			l = &load{}
+			m.perApp[app] = l
+		}
+		m.lastApp, m.last = app, l
 	}
 	l.primaries += primaries
 	l.replicas += replicas
 	if c.tally(m, app, *l); *l == (load{}) {
 		delete(m.perApp, app)
+		m.last = nil
 	}
 }
 
@@ -226,7 +232,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	m.link, m.heard, m.shunned = link, now.Mono, 0
 	c.setAlive(m, true)
 	c.byLink[link] = m
-	clear(m.apps)
+	m.apps = make(map[int32]int64, len(m.perApp))
 	c.unreportedAll(m)
 	m.metas, m.book = c.opt.Metas, 0
 	m.welcomed, m.statusAt, m.disks, m.loads, m.unsure, m.closed, m.cleared = now.Mono, 0, nil, loads.List{}, false, nil, nil
@@ -234,6 +240,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	if len(m.reports) == 0 {
 		m.reports = make(reports, min(len(msg.Replicas), state.MaxPartitions))
 	}
+	c.warm(msg.Replicas)
 	c.note(m, msg.Replicas)
 	apps, parts := c.collect(m, -1)
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
@@ -504,7 +511,7 @@ func (c *Core) peers() []proto.PeerNode {
 }
 
 func (c *Core) settingsOf(apps []proto.AppInfo) []proto.TableSettings {
-	var out []proto.TableSettings
+	out := c.scratch.settings.take(len(apps))
 	for i := range apps {
 		out = append(out, c.settings(c.st.App(apps[i].AppID)))
 	}
@@ -536,6 +543,9 @@ func (m *member) unsaid(metas []string) []string {
 // always listed with its partitions.
 func (c *Core) collect(m *member, after int64) (apps []proto.AppInfo, parts []proto.PartitionConfig) {
 	near := c.near(m)
+	if after < 0 && len(near) > 0 {
+		apps, parts = c.scratch.apps.take(len(m.perApp)), c.scratch.parts.take(len(near))
+	}
 	for len(near) > 0 {
 		a := c.st.App(near[0].App)
 		first := len(parts)

@@ -171,7 +171,7 @@ func (c *Core) approachNew(m *move) {
 
 // approachAll notes whom a partition concerns from now on.
 func (c *Core) approachAll(g proto.GPID, p *state.Partition) {
-	if p.Fresh() && len(c.holders[g]) == 0 {
+	if p.Fresh() && len(c.holders.of(g)) == 0 {
 		return
 	}
 	c.approach(p.Primary, g)
@@ -181,7 +181,7 @@ func (c *Core) approachAll(g proto.GPID, p *state.Partition) {
 	for _, id := range p.LastDrops {
 		c.approach(id, g)
 	}
-	for _, m := range c.holders[g] {
+	for _, m := range c.holders.of(g) {
 		c.approach(m.id, g)
 	}
 }
@@ -218,9 +218,6 @@ func (r reports) of(g proto.GPID) *proto.ReplicaReport {
 	return &untold
 }
 
-// usualHolders is how many nodes have a replica of most partitions.
-const usualHolders = 3
-
 // reported keeps what a node says of a replica of p, which is nil if there is no such partition.
 func (c *Core) reported(m *member, r *proto.ReplicaReport, p *state.Partition) {
 	if old := m.reports[r.GPID]; old != nil {
@@ -230,11 +227,7 @@ func (c *Core) reported(m *member, r *proto.ReplicaReport, p *state.Partition) {
 	}
 	m.failed += failures(r)
 	m.reports[r.GPID] = r
-	all := c.holders[r.GPID]
-	if all == nil {
-		all = make([]*member, 0, usualHolders)
-	}
-	c.holders[r.GPID] = append(all, m)
+	c.holders.add(r.GPID, m)
 	if p == nil || !p.Concerns(m.id) { // else that was noted when it began to
 		c.approach(m.id, r.GPID)
 	}
@@ -259,11 +252,7 @@ func (m *member) failure(g proto.GPID) string {
 func (c *Core) unreported(m *member, g proto.GPID) {
 	m.failed -= failures(m.reports.of(g))
 	delete(m.reports, g)
-	if rest := slices.DeleteFunc(c.holders[g], func(x *member) bool { return x == m }); len(rest) > 0 {
-		c.holders[g] = rest
-	} else {
-		delete(c.holders, g)
-	}
+	c.holders.remove(g, m)
 }
 
 // unreportedAll forgets all replicas of a node.
@@ -288,7 +277,7 @@ func (c *Core) whom(g proto.GPID, p *state.Partition, do func(*member)) {
 	for _, id := range p.LastDrops {
 		named(id)
 	}
-	for _, m := range c.holders[g] {
+	for _, m := range c.holders.of(g) {
 		if m.link != 0 {
 			do(m)
 		}

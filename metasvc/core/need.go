@@ -197,7 +197,7 @@ func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 	if m := c.byID[avoid]; m != nil {
 		failed = append(failed, m)
 	}
-	for _, m := range c.holders[g] {
+	for _, m := range c.holders.of(g) {
 		if m.failure(g) != "" {
 			failed = append(failed, m)
 		}

@@ -17,8 +17,10 @@ func init() {
 const maxOptionLen = 64 << 10
 
 func (c *Core) number(key string, def int64) int64 {
-	if n, err := strconv.ParseInt(c.st.Options()[key], 10, 64); err == nil {
-		return n
+	if text := c.st.Options()[key]; text != "" { // an error would be allocated
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return n
+		}
 	}
 	return def
 }

@@ -126,13 +126,13 @@ func (w *world) checkNear() {
 			}
 		}
 		for g := range m.reports {
-			if held++; !slices.Contains(c.holders[g], m) {
+			if held++; !slices.Contains(c.holders.of(g), m) {
 				w.t.Fatalf("%s reported %v, which is not in the books", short(m.id), g)
 			}
 		}
 	}
-	for _, list := range c.holders {
-		held -= len(list)
+	for _, shelf := range c.holders {
+		held -= shelf.entries
 	}
 	kept := c.open
 	if kept.nodes != nil {

@@ -41,7 +41,7 @@ const (
 func simID(n int) proto.NodeID { return proto.NodeID{0: byte(n >> 8), 1: byte(n), 15: 1} }
 
 func simNode(n int) state.Node {
-	host := fmt.Sprintf("10.1.%d.%d", n>>8, n&255)
+	host := fmt.Sprintf("127.1.%d.%d", n>>8, n&255)
 	hello := &proto.NodeHello{Address: proto.NewHostPort(host, 34801)}
 	resolveIP(hello)
 	return state.Node{

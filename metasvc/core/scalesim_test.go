@@ -203,9 +203,16 @@ func (s *scaleSim) step(ev Event) {
 
 // read is what the loop does with a message before anything else.
 func read[T any](s *scaleSim, msg *T) *T {
-	b, got := proto.Marshal(nil, msg), new(T)
+	got := new(T)
+	s.buf = proto.Marshal(s.buf[:0], msg)
 	s.charge("read a frame", func() {
-		if err := proto.Unmarshal(b, got); err != nil {
+		var err error
+		if m, ok := any(got).(*proto.NodeHello); ok {
+			err = s.c.ReadHello(s.buf, m)
+		} else {
+			err = proto.Unmarshal(s.buf, got)
+		}
+		if err != nil {
 			s.t.Fatal(err)
 		}
 	})

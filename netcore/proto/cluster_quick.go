@@ -1,6 +1,11 @@
 package proto
 
-import "reflect"
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+)
 
 // quick writes and reads a struct without reflection, in the bytes of the schema codec. Either may
 // be nil. read takes the fields that it expects next, as a writer like ours has them, and leaves
@@ -14,6 +19,7 @@ type quick struct {
 // servers are each told of a thousand, and tell of thousands of replicas. And clients are told of
 // all partitions of a table.
 var quickly = map[reflect.Type]quick{
+	reflect.TypeFor[AppInfo]():                quickOf((*AppInfo).append, nil),
 	reflect.TypeFor[PeerNode]():               quickOf((*PeerNode).append, nil),
 	reflect.TypeFor[PartitionConfig]():        quickOf((*PartitionConfig).append, (*PartitionConfig).read),
 	reflect.TypeFor[PartitionConfiguration](): quickOf((*PartitionConfiguration).append, nil),
@@ -74,6 +80,50 @@ func (n *PeerNode) append(dst []byte) []byte {
 	dst = n.Transfer.append(AppendField(dst, TStruct, 5))
 	dst = AppendBool(AppendField(dst, TBool, 6), n.Alive)
 	return append(dst, TStop)
+}
+
+func (a *AppInfo) append(dst []byte) []byte {
+	dst = AppendI32(AppendField(dst, TI32, 1), int32(a.Status))
+	dst = AppendBlob(AppendField(dst, TString, 2), a.AppType)
+	dst = AppendBlob(AppendField(dst, TString, 3), a.AppName)
+	dst = AppendI32(AppendField(dst, TI32, 4), a.AppID)
+	dst = AppendI32(AppendField(dst, TI32, 5), a.PartitionCount)
+	dst = AppendI32(append(AppendField(dst, TMap, 6), TString, TString), int32(len(a.Envs)))
+	if len(a.Envs) > 0 {
+		for _, key := range slices.Sorted(maps.Keys(a.Envs)) {
+			dst = AppendBlob(AppendBlob(dst, key), a.Envs[key])
+		}
+	}
+	dst = AppendBool(AppendField(dst, TBool, 7), a.IsStateful)
+	dst = AppendI32(AppendField(dst, TI32, 8), a.MaxReplicaCount)
+	for i, second := range [...]int64{a.ExpireSecond, a.CreateSecond, a.DropSecond} {
+		dst = AppendI64(AppendField(dst, TI64, int16(9+i)), second)
+	}
+	dst = appendIfSet(dst, 12, a.Duplicating)
+	dst = AppendI32(AppendField(dst, TI32, 13), a.InitPartitionCount)
+	dst = appendIfSet(appendIfSet(dst, 14, a.IsBulkLoading), 15, a.AtomicIdempotent)
+	return append(dst, TStop)
+}
+
+func appendIfSet(dst []byte, id int16, b *bool) []byte {
+	if b == nil {
+		return dst
+	}
+	return AppendBool(AppendField(dst, TBool, id), *b)
+}
+
+var helloWithoutApps = sync.OnceValue(func() *structPlan {
+	t := reflect.TypeFor[NodeHello]()
+	p := buildStruct(t)
+	p.fields = slices.DeleteFunc(p.fields, func(f fieldPlan) bool { return t.Field(f.index).Name == "Apps" })
+	return p
+})
+
+// UnmarshalWithoutApps is Unmarshal, but passes over Apps.
+func (m *NodeHello) UnmarshalWithoutApps(b []byte) error {
+	r := NewReader(b)
+	helloWithoutApps().read(&r, reflect.ValueOf(m).Elem(), 0)
+	return r.Err()
 }
 
 func (c *PartitionConfiguration) append(dst []byte) []byte {

@@ -13,6 +13,7 @@ import (
 func TestQuickIsTheSame(t *testing.T) {
 	for _, gen := range []*rapid.Generator[any]{
 		sample[PartitionConfiguration](), sample[PeerNode](), sample[PartitionConfig](), sample[ReplicaReport](), sample[ReplicaLoad](),
+		sample[AppInfo](),
 	} {
 		rapid.Check(t, func(t *rapid.T) {
 			v := reflect.ValueOf(gen.Draw(t, "message"))
@@ -48,4 +49,39 @@ func TestQuickIsTheSame(t *testing.T) {
 
 func sample[T any]() *rapid.Generator[any] {
 	return rapid.Map(rapid.Make[T](), func(m T) any { return &m })
+}
+
+func TestHelloWithoutApps(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b := Marshal(nil, sample[NodeHello]().Draw(t, "hello"))
+		var want, got NodeHello
+		wanted, err := Unmarshal(b, &want), got.UnmarshalWithoutApps(b)
+		if want.Apps = nil; err != wanted || err == nil && !reflect.DeepEqual(got, want) {
+			t.Fatalf("%+v, %v, want %+v, %v", got, err, want, wanted)
+		}
+	})
+}
+
+// Maps by partition are written in the order of their keys like all others, whatever keys they have.
+func TestMapsByPartition(t *testing.T) {
+	type other int32
+	rapid.Check(t, func(t *rapid.T) {
+		keys := rapid.Int32Range(rapid.Int32Range(-1, 0).Draw(t, "least"), rapid.SampledFrom([]int32{200, 1 << 16}).Draw(t, "most"))
+		var quick struct {
+			Small map[int32]int32 `thrift:"1"`
+			Large map[int32]int64 `thrift:"2"`
+		}
+		var plain struct {
+			Small map[other]int32 `thrift:"1"`
+			Large map[other]int64 `thrift:"2"`
+		}
+		quick.Small, plain.Small, plain.Large = map[int32]int32{}, map[other]int32{}, map[other]int64{}
+		quick.Large = rapid.MapOfN(keys, rapid.Int64(), 60, 100).Draw(t, "map")
+		for k, v := range quick.Large {
+			quick.Small[k], plain.Small[other(k)], plain.Large[other(k)] = int32(v), int32(v), v
+		}
+		if got, want := Marshal(nil, &quick), Marshal(nil, &plain); !bytes.Equal(got, want) {
+			t.Fatalf("%x, want %x", got, want)
+		}
+	})
 }
