@@ -19,6 +19,7 @@ TEST_TIMEOUT ?= 20m
 SIZE         ?= 1024
 RECORDS      ?=
 SCALE        ?= 1000,100000
+OF           ?=
 VERSUS       ?=
 SHOTS        ?=
 SUITE        ?= bin/suite
@@ -34,7 +35,7 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package package-test test sim sim-scale planted planted-fresh check interop apache-test console-test upgrade-test faults s3-server bench perf perf-micro bench-clients bench-limit bench-cold \
-	bench-official bench-peak bench-secure bench-data bench-suite bench-groups bench-learn bench-load onebox onebox-stop onebox-status clean
+	bench-official bench-peak bench-secure bench-data bench-suite bench-groups bench-learn bench-load bench-rest onebox onebox-stop onebox-status clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -71,8 +72,12 @@ test: ## vet, then all tests: packages, real clusters, foreign clients
 sim: ## fresh seeds of the simulators of one cluster and of several, each for SECONDS of wall time; a failing seed tells how to replay it
 	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim
 
-sim-scale: ## what a large cluster costs the meta leader: SCALE=servers,partitions in virtual time
-	SCALE=$(SCALE) go test -count=1 -v -timeout 2h -run 'TestScale$$' ./metasvc/core
+sim-scale: ## what a large cluster costs the meta leader: SCALE=servers,partitions in virtual time; OF=Jobs, Leader or Daemon for other stories
+	SCALE=$(SCALE) go test -count=1 -v -timeout 2h -run 'TestScale$(OF:%=Of%)$$' ./metasvc/core
+
+bench-rest: deps ## what replicas and leases cost a replica server that nobody asks anything, and RocksDB's own share
+	go test -run '^$$' -bench 'AtRest' -benchtime 30x ./shard
+	go test -run '^$$' -bench 'EmptyStores/workers=1$$|BareDatabases' -benchtime 200x ./engine/rocks
 
 planted: ## bugs planted into replication and duplication: each rule's must be found, and each checker must find one alone
 	go test -tags pacbugs -timeout $(TEST_TIMEOUT) -run 'TestPlantedBugs|TestEveryChecker' ./shard/sim ./shard/sim/dupsim

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linxGnu/grocksdb"
+
 	"pegasus/engine/rocks"
 )
 
@@ -51,6 +53,47 @@ func BenchmarkEmptyStores(b *testing.B) {
 			all(func(i int) { stores[i].Close() })
 		})
 	}
+}
+
+// BenchmarkBareDatabases is the floor of that: RocksDB by itself makes empty databases with the two
+// column families that a store must have, with a shared cache and the least that its options allow.
+func BenchmarkBareDatabases(b *testing.B) {
+	cache, table, o := grocksdb.NewLRUCache(8<<20), grocksdb.NewDefaultBlockBasedTableOptions(), grocksdb.NewDefaultOptions()
+	defer func() { o.Destroy(); table.Destroy(); cache.Destroy() }()
+	table.SetBlockCache(cache)
+	o.SetBlockBasedTableFactory(table)
+	o.SetCreateIfMissing(true)
+	o.SetCreateIfMissingColumnFamilies(true)
+	o.SetMaxFileOpeningThreads(1)
+	o.SetTableCacheNumshardbits(0)
+	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
+	o.SetStatsDumpPeriodSec(0)
+	o.SetStatsPersistPeriodSec(0)
+	o.SetManifestPreallocationSize(64 << 10)
+	dir := b.TempDir()
+	open := func(what string, from, to int) (closeAll func()) {
+		var ends []func()
+		cpu := cpuTime(b)
+		for i := from; i < to; i++ {
+			db, families, err := grocksdb.OpenDbColumnFamilies(o, filepath.Join(dir, strconv.Itoa(i)), []string{"default", "meta"}, []*grocksdb.Options{o, o})
+			if err != nil {
+				b.Fatal(err)
+			}
+			ends = append(ends, families[0].Destroy, families[1].Destroy, db.Close)
+		}
+		b.ReportMetric(float64((cpuTime(b)-cpu).Microseconds())/float64(to-from), what+"-cpu-µs")
+		return func() {
+			for _, end := range ends {
+				end()
+			}
+		}
+	}
+	defer open("make", -1, 0)() // what the library needs once
+	before := resident(b)
+	closeAll := open("make", 0, b.N)
+	b.ReportMetric(float64(resident(b)-before)/float64(b.N)/1024, "KiB/store")
+	closeAll()
+	open("open", 0, b.N)()
 }
 
 // resident is the memory of the process.

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -98,7 +99,7 @@ func TestWalksAreCounted(t *testing.T) {
 			if !ok || f.Recv == nil {
 				continue
 			}
-			if star, ok := f.Recv.List[0].Type.(*ast.StarExpr); !ok || star.X.(*ast.Ident).Name != "Core" {
+			if types.ExprString(f.Recv.List[0].Type) != "*Core" {
 				continue
 			}
 			counts := false
