@@ -60,7 +60,7 @@ func (e *errands) start(do core.Errand) {
 	}
 	switch d := do.Do.(type) {
 	case *core.Rest:
-		e.back(e.leads, core.Returned{ID: do.ID})
+		e.rest(e.leads, do.ID, e.s.loop.ReadClock())
 		return
 	case *core.PlanMoves:
 		e.plan(do.ID, d)
@@ -97,6 +97,25 @@ func (e *errands) start(do core.Errand) {
 			}
 		})
 	}
+}
+
+// longestRest is for how long sockets may keep long work waiting.
+const longestRest = 5 * time.Millisecond
+
+// rest has long work go on after a turn in which no socket had anything. The loop may end many
+// turns before it looks at the sockets again, one for each connection that was closed: with a piece
+// in each, a slow leader would lose the servers that it has while it takes others in.
+func (e *errands) rest(leads context.Context, id uint64, since int64) {
+	heard := e.s.heard
+	_ = e.s.loop.PostMust(func() { // it fails only when the loop has stopped
+		switch {
+		case leads.Err() != nil:
+		case heard != e.s.heard && e.s.loop.ReadClock()-since < int64(longestRest):
+			e.rest(leads, id, since)
+		default:
+			e.s.step(core.Returned{ID: id})
+		}
+	})
 }
 
 // back steps the outcome of an errand in another turn of the loop, if this leadership lasts so

@@ -44,6 +44,7 @@ func (s *Server) Opened(ses *loop.Session) error {
 // Closed implements loop.Sink.
 func (s *Server) Closed(ses *loop.Session, _ error) {
 	c := ses.State.(*conn)
+	s.heard++
 	s.named(c)
 	c.visit.End()
 	if c.dialect == proto.DialectPeer {
@@ -60,6 +61,7 @@ func (s *Server) Turn() {}
 // Data implements loop.Sink: the first bytes choose the protocol of the connection, then frame by frame.
 func (s *Server) Data(ses *loop.Session, in []byte) (consumed, need int, err error) {
 	c := ses.State.(*conn)
+	s.heard++
 	if c.from == "" {
 		s.meet(ses, c)
 	}

@@ -108,6 +108,7 @@ type Server struct {
 	calls    map[uint64]call
 	openings map[openingKey]*opening
 	token    uint64
+	heard    uint64 // how often a socket had bytes or was closed
 	failed   error
 	watch    *watcher
 	leader   core.Leadership  // as last reported

@@ -24,12 +24,7 @@
 //
 // # No groups of servers
 //
-// Placement could be confined to groups of servers (copysets), so that fewer combinations of three
-// dead servers take all copies of a partition with them. With 1,000 servers and a million
-// partitions anywhere, 0.6 % of all such combinations do; with 100 possible neighbours for each
-// server, 0.01 %. But then 100 servers and not 999 share the copying after a death. That takes up
-// to ten times as long, and two more deaths within the time are up to a hundred times as likely.
-// Zones keep apart what fails together, and new servers need no new groups.
+// Placement is not confined to groups of servers (copysets); ../OPERATIONS.md says why.
 package balance
 
 import "cmp"

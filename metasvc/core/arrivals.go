@@ -22,20 +22,19 @@ type arrivals struct {
 // cost is how much has to be visited to answer a server: its replicas, and all other servers.
 func (c *Core) cost(m *proto.NodeHello) int { return len(m.Replicas) + len(c.members) }
 
-// mustWait tells whether a server has to wait. One that finds no other before it never does.
+// mustWait tells whether a server has to wait.
 func (c *Core) mustWait(now Now, m *proto.NodeHello) bool {
 	if c.turn != now.Mono {
 		c.turn, c.answered = now.Mono, 0
 	}
-	was := c.answered
 	c.answered += c.cost(m)
-	return c.counting || len(c.line) > 0 || was > 0 && c.answered > pieceSize
+	return c.counting || len(c.line) > 0 || c.answered > pieceSize
 }
 
-func (c *Core) wait(now Now, e Hello, out *Effects) {
+func (c *Core) wait(e Hello, out *Effects) {
 	c.hungUp(e.Link) // it says Hello again
 	if c.line = append(c.line, e); len(c.line) == 1 && !c.counting {
-		c.begin(now, c.receive, out)
+		c.later(c.receive, out) // or each of many that came together would find the line empty
 	}
 }
 

@@ -44,6 +44,14 @@ func (c *Core) begin(now Now, do chore, out *Effects) {
 	}
 }
 
+// later takes on a chore that does not begin in this turn.
+func (c *Core) later(do chore, out *Effects) {
+	if c.todo = append(c.todo, do); !c.resting {
+		c.resting = true
+		c.send(&Rest{}, waiter{}, out)
+	}
+}
+
 // goOn does a piece, or what is left of one in this step.
 func (c *Core) goOn(now Now, out *Effects) {
 	c.resting = true // a chore may begin another one

@@ -158,7 +158,7 @@ func (c *Core) hello(now Now, e Hello, out *Effects) {
 		return
 	}
 	if c.mustWait(now, e.Msg) {
-		c.wait(now, e, out)
+		c.wait(e, out)
 		return
 	}
 	c.takeIn(now, e, out)

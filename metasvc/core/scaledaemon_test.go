@@ -27,7 +27,7 @@ import (
 // TestScaleOfDaemon has a real meta server, with a third of a core, take in the servers of the
 // simulated cluster, which are played over loopback. All must be in at the same time, and stay.
 func TestScaleOfDaemon(t *testing.T) {
-	const patience, stay = 5 * time.Minute, 10 * time.Second
+	const patience, stay = 2 * time.Minute, 10 * time.Second
 	servers, partitions := scale(t)
 	s := newScaleSim(t, servers, partitions, 100)
 	hellos := s.hellos()
@@ -38,17 +38,22 @@ func TestScaleOfDaemon(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer end()
-	running.Go(func() { throttle(ctx, pid) })
+	running.Go(func() { throttle(ctx, t, pid) })
 	crowd := &crowd{address: address, all: int64(servers), whole: make(chan struct{}, 1)}
 	began, before := time.Now(), processTime(t, pid)
 	for i, x := range s.servers {
 		hello := peerFrame(proto.PeerHello, hellos[x.id])
 		running.Go(func() { crowd.play(ctx, x, hello, time.Duration(int64(i)*helloPause/int64(servers))) })
 	}
-	select {
-	case <-crowd.whole:
-	case <-ctx.Done():
-		t.Fatalf("%d of %d servers are in after %v", crowd.in.Load(), servers, patience)
+	for whole := false; !whole; {
+		select {
+		case <-crowd.whole:
+			whole = true
+		case <-time.After(5 * time.Second):
+			t.Logf("%d servers are in after %d hellos; the daemon has had %.2f s", crowd.in.Load(), crowd.hellos.Load(), (processTime(t, pid) - before).Seconds())
+		case <-ctx.Done():
+			t.Fatalf("not all servers are in after %v", patience)
+		}
 	}
 	t.Logf("all servers are in after %.1f s and %d hellos; the daemon has had %.2f s of processor time",
 		time.Since(began).Seconds(), crowd.hellos.Load(), (processTime(t, pid) - before).Seconds())
@@ -108,14 +113,22 @@ func startDaemon(t *testing.T, snapshot []byte) (address string, pid int) {
 	return "", 0
 }
 
-// throttle lets a process run for a third of the time, as the quota of a container does.
-func throttle(ctx context.Context, pid int) {
-	const share, period = 3, 90 * time.Millisecond
-	for ctx.Err() == nil {
-		pause(ctx, period/share)
-		_ = syscall.Kill(pid, syscall.SIGSTOP) // if it has ended, the servers notice
-		pause(ctx, period-period/share)
-		_ = syscall.Kill(pid, syscall.SIGCONT)
+// throttle stops a process for the rest of each period in which it has had its share, as the quota
+// of a container does. What it takes beyond that is taken off the next one.
+func throttle(ctx context.Context, t *testing.T, pid int) {
+	const share, period = 3, 100 * time.Millisecond
+	for allowed := processTime(t, pid); ctx.Err() == nil; {
+		end := time.Now().Add(period)
+		allowed = min(allowed, processTime(t, pid)) + period/share
+		for time.Now().Before(end) && ctx.Err() == nil {
+			if left := allowed - processTime(t, pid); left > 0 {
+				pause(ctx, max(left, time.Millisecond))
+				continue
+			}
+			_ = syscall.Kill(pid, syscall.SIGSTOP) // if it has ended, the servers notice
+			pause(ctx, time.Until(end))
+			_ = syscall.Kill(pid, syscall.SIGCONT)
+		}
 	}
 }
 
@@ -131,7 +144,7 @@ func processTime(t *testing.T, pid int) time.Duration {
 	const scheduled = 2 // see clock_getcpuclockid(3)
 	var ts unix.Timespec
 	if err := unix.ClockGettime(int32(^pid<<3|scheduled), &ts); err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 	return time.Duration(ts.Nano())
 }
