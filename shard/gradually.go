@@ -2,9 +2,9 @@ package shard
 
 import "time"
 
-// What a shard does for all its replicas, once a second or ten times, takes 2 to 50 us each, for no cache holds their memory: for a
-// thousand of them 20 ms and more, in which no request is served. So it is done for some of them at a time, with a pause for everything
-// else.
+// What a shard does for all its replicas, once a second or ten times, takes 2 to 50 us each, for no
+// cache holds their memory: for a thousand of them 20 ms and more, in which no request is served.
+// So it is done for some of them at a time, with a pause for everything else.
 const gradualPause = time.Millisecond
 
 // gradualTurn is for how long it goes on before a pause. To wake an idle loop costs more than

@@ -17,6 +17,9 @@ func TestCreateRefusesWhatServersCannotOpen(t *testing.T) {
 		var out, none Effects
 		hello := &proto.NodeHello{Node: nodeID(n), Address: c.st.Node(nodeID(n)).Address, Incarnation: 2}
 		err := c.Step(Now{Mono: 1}, Hello{Link: uint64(n), Msg: hello}, &out)
+		for _, e := range out.Errands { // it has had to wait
+			err = errors.Join(err, c.Step(Now{Mono: 1}, *reflex(e), &out))
+		}
 		for _, p := range out.Propose {
 			err = errors.Join(err, c.Step(Now{Mono: 1}, Committed{Data: p.Data}, &none))
 		}

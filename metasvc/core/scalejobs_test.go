@@ -164,7 +164,7 @@ func (s *scaleSim) duplicate(a *state.App) {
 	})
 }
 
-// restore has a table of so many partitions begun to be restored and then to be split, and drops it.
+// restore has a table of so many partitions restored, begins to split it, and drops it.
 func (s *scaleSim) restore(partitions int32) {
 	const name = "restored"
 	s.restored = proto.AppInfo{AppID: 1, AppName: name, PartitionCount: partitions, MaxReplicaCount: 1, AppType: "pegasus", IsStateful: true}

@@ -62,7 +62,7 @@ func TestHelloWithoutApps(t *testing.T) {
 	})
 }
 
-// Maps by partition are written in the order of their keys like all others, whatever keys they have.
+// Maps by partition are written in the order of their keys like all others, whatever those are.
 func TestMapsByPartition(t *testing.T) {
 	type other int32
 	rapid.Check(t, func(t *rapid.T) {
