@@ -42,7 +42,7 @@ func (c *Core) startLoad(_ Now, r *proto.StartBulkLoadRequest, w waiter, out *Ef
 	a := c.st.AppByName(r.AppName)
 	switch {
 	case c.st.AnyLoading():
-		fail(proto.ErrBusy, "meta server is busy now, please wait")
+		fail(proto.ErrBusy, proto.HintLoading)
 		return
 	case a == nil:
 		fail(proto.ErrAppNotExist, "app %s is not existed", r.AppName)
@@ -220,11 +220,8 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) (*proto.QueryBulkLoadRes
 		resp.PartitionsStatus = append(resp.PartitionsStatus, own)
 		byIP, byName := map[proto.RPCAddress]proto.PartitionBulkLoadState{}, map[proto.HostPort]proto.PartitionBulkLoadState{}
 		membersOf(&a.Partitions[part], func(id proto.NodeID) {
-			n, s, known := c.st.Node(id), proto.PartitionBulkLoadState{}, false
-			if a.Load != nil {
-				s, known = c.memberState(a, part, id, own)
-			}
-			if n != nil && known {
+			if n := c.st.Node(id); n != nil && a.Load != nil {
+				s := c.memberState(a, part, id, own)
 				byIP[n.IP], byName[n.Address] = s, s
 			}
 		})
@@ -232,17 +229,17 @@ func (c *Core) queryLoad(r *proto.QueryBulkLoadRequest) (*proto.QueryBulkLoadRes
 	}).while(func() bool { return had == (a.Load != nil) })
 }
 
-// memberState describes a member as Apache Pegasus does; known is false where nothing was heard of
-// it.
-func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status proto.BulkLoadStatus) (s proto.PartitionBulkLoadState, known bool) {
+// memberState describes a member as Apache Pegasus does. One that was not heard of yet has not
+// begun: admin-cli crashes on a partition without members.
+func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status proto.BulkLoadStatus) (s proto.PartitionBulkLoadState) {
 	progress, ingested, paused, gone := int32(0), proto.IngestionInvalid, false, a.Load.Left
 	s = proto.PartitionBulkLoadState{DownloadProgress: &progress, IngestStatus: &ingested, IsPaused: &paused, IsCleanedUp: &gone}
 	if a.Load.Left {
-		return s, true
+		return s
 	}
 	r := c.loadOf(a).members[loadMember{part, node}]
-	if r == nil || r.state.Step == 0 {
-		return s, false
+	if r == nil {
+		r = &memberLoad{}
 	}
 	switch status {
 	case proto.BulkLoadDownloading, proto.BulkLoadDownloaded:
@@ -260,9 +257,13 @@ func (c *Core) memberState(a *state.App, part int32, node proto.NodeID, status p
 			ingested = proto.IngestionSucceed
 		}
 	case proto.BulkLoadPausing, proto.BulkLoadPaused:
-		paused = r.state.Step == proto.LoadHeld
+		if paused = r.state.Step == proto.LoadHeld; !paused {
+			s.DownloadStatus = new(proto.ErrCode)
+		}
 	default:
-		gone = r.state.Step == proto.LoadGone
+		if gone = r.state.Step == proto.LoadGone; !gone {
+			s.DownloadStatus = new(proto.ErrCode)
+		}
 	}
-	return s, true
+	return s
 }
