@@ -44,6 +44,7 @@ func (s *Server) Opened(ses *loop.Session) error {
 // Closed implements loop.Sink.
 func (s *Server) Closed(ses *loop.Session, _ error) {
 	c := ses.State.(*conn)
+	s.heard++
 	s.named(c)
 	c.visit.End()
 	if c.dialect == proto.DialectPeer {
@@ -60,6 +61,7 @@ func (s *Server) Turn() {}
 // Data implements loop.Sink: the first bytes choose the protocol of the connection, then frame by frame.
 func (s *Server) Data(ses *loop.Session, in []byte) (consumed, need int, err error) {
 	c := ses.State.(*conn)
+	s.heard++
 	if c.from == "" {
 		s.meet(ses, c)
 	}
@@ -199,6 +201,9 @@ func (s *Server) reply(r *core.Reply) {
 		return
 	case r.Soon && s.forwards.forward(&c, r.Body):
 		return
+	case r.Large:
+		s.answerLarge(&c, r.Body)
+		return
 	case !r.Forward:
 	case c.fromMeta:
 		s.answer(&c, proto.ErrForwardToOthers, nil)
@@ -221,10 +226,15 @@ func (s *Server) answer(c *call, err proto.ErrCode, body any) {
 	if ses == nil {
 		return
 	}
+	s.trimFor(c, body)
+	s.write(ses, &c.to, err, body)
+}
+
+// trimFor takes out of an answer what the client may not see.
+func (s *Server) trimFor(c *call, body any) {
 	if !s.opt.Door.Open(c.by.who) {
 		core.Trim(s.core.State(), c.args, body, s.sees(&c.by))
 	}
-	s.write(ses, &c.to, err, body)
 }
 
 // write appends a reply. body is a pointer to the result, nil for none.
@@ -281,7 +291,13 @@ func (s *Server) servePeer(ses *loop.Session, f *proto.PeerFrame) error {
 	default:
 		return fmt.Errorf("metasvc: peer frame of kind %d", f.Kind)
 	}
-	if err := proto.Unmarshal(f.Body, msg); err != nil {
+	var err error
+	if m, ok := msg.(*proto.NodeHello); ok {
+		err = s.core.ReadHello(f.Body, m)
+	} else {
+		err = proto.Unmarshal(f.Body, msg)
+	}
+	if err != nil {
 		return fmt.Errorf("metasvc: peer frame of kind %d: %w", f.Kind, err)
 	}
 	if m, ok := msg.(*proto.NodeStatusReport); ok {

@@ -108,6 +108,7 @@ type Server struct {
 	calls    map[uint64]call
 	openings map[openingKey]*opening
 	token    uint64
+	heard    uint64 // how often a socket had bytes or was closed
 	failed   error
 	watch    *watcher
 	leader   core.Leadership  // as last reported
@@ -118,7 +119,7 @@ type Server struct {
 	config   *httpfront.Config
 	export   *export.Exporter
 	pages    *lane.Lane // where pages are made that take long
-	places   *lane.Lane // where answers are made that name many partitions
+	places   *lane.Lane // where answers are made that name many partitions, see large.go
 	surveys  *lane.Lane // where the members of the meta group are asked how they do
 	logins   *lane.Lane // where passwords of HTTP are checked
 

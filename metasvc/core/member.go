@@ -31,6 +31,8 @@ type member struct {
 	// load counts the partitions that this node serves or has been asked to serve, in all and per table.
 	load
 	perApp   map[int32]*load // of tables of which it has any, see of
+	lastApp  int32           // the table that was counted last
+	last     *load           // and its entry there; nil: none
 	assigns  int             // primaries asked for and not taken yet; at most maxAssignsPerNode
 	restores int             // those of them that take their data out of a backup first
 	learning int             // secondaries asked for and not added yet; maxAddsPerNode unless an operator wanted more
@@ -93,15 +95,19 @@ func (c *Core) count(app int32, id proto.NodeID, primaries, replicas int) {
 	if m.replicas += replicas; !m.alive && (m.replicas == 0 || m.replicas == replicas) {
 		c.counts = census{} // it may be one that nobody expects back, or was
 	}
-	l := m.perApp[app]
-	if l == nil {
-		l = &load{}
-		m.perApp[app] = l
+	l := m.last
+	if l == nil || m.lastApp != app {
+		if l = m.perApp[app]; l == nil {
+			l = &load{}
+			m.perApp[app] = l
+		}
+		m.lastApp, m.last = app, l
 	}
 	l.primaries += primaries
 	l.replicas += replicas
 	if c.tally(m, app, *l); *l == (load{}) {
 		delete(m.perApp, app)
+		m.last = nil
 	}
 }
 
@@ -152,7 +158,7 @@ func (c *Core) hello(now Now, e Hello, out *Effects) {
 		return
 	}
 	if c.mustWait(now, e.Msg) {
-		c.wait(now, e, out)
+		c.wait(e, out)
 		return
 	}
 	c.takeIn(now, e, out)
@@ -226,7 +232,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	m.link, m.heard, m.shunned = link, now.Mono, 0
 	c.setAlive(m, true)
 	c.byLink[link] = m
-	clear(m.apps)
+	m.apps = make(map[int32]int64, len(m.perApp))
 	c.unreportedAll(m)
 	m.metas, m.book = c.opt.Metas, 0
 	m.welcomed, m.statusAt, m.disks, m.loads, m.unsure, m.closed, m.cleared = now.Mono, 0, nil, loads.List{}, false, nil, nil
@@ -234,6 +240,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	if len(m.reports) == 0 {
 		m.reports = make(reports, min(len(msg.Replicas), state.MaxPartitions))
 	}
+	c.warm(msg.Replicas)
 	c.note(m, msg.Replicas)
 	apps, parts := c.collect(m, -1)
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
@@ -399,7 +406,9 @@ func (c *Core) push(now Now, parts []state.PartitionChange, tables []int32, out 
 		})
 	}
 	for _, id := range tables {
-		if a := c.st.App(id); a != nil {
+		if a := c.st.App(id); a != nil && a.Available() && len(a.Partitions) > pieceSize {
+			c.describeLater(now, a, out)
+		} else if a != nil {
 			c.whomApp(a, func(m *member) { of(m).want[id] = true })
 		}
 	}
@@ -415,6 +424,28 @@ func (c *Core) push(now Now, parts []state.PartitionChange, tables []int32, out 
 			c.sendAssign(now, m, apps, n.parts, nil, out)
 		}
 	}
+}
+
+// describeLater tells the nodes of a large table what that has become, one after the other. If it
+// changes again meanwhile, all of them are told once more afterwards.
+func (c *Core) describeLater(now Now, a *state.App, out *Effects) {
+	if c.describing[a] {
+		return
+	}
+	c.describing[a] = true
+	revision, seen := a.Revision, make(map[*member]bool)
+	c.start(now, c.overTables([]*state.App{a}, func(now Now, a *state.App, i int32, out *Effects) {
+		c.whom(proto.GPID{App: a.Info.AppID, Part: i}, &a.Partitions[i], func(m *member) {
+			if !seen[m] {
+				seen[m] = true
+				c.sendAssign(now, m, []proto.AppInfo{a.Info}, nil, nil, out)
+			}
+		})
+	}), func(now Now, _ bool, out *Effects) {
+		if delete(c.describing, a); a.Revision != revision && a.Available() {
+			c.describeLater(now, a, out)
+		}
+	}, out)
 }
 
 // pushOne is push for one partition, which is what most commands change.
@@ -480,7 +511,7 @@ func (c *Core) peers() []proto.PeerNode {
 }
 
 func (c *Core) settingsOf(apps []proto.AppInfo) []proto.TableSettings {
-	var out []proto.TableSettings
+	out := c.scratch.settings.take(len(apps))
 	for i := range apps {
 		out = append(out, c.settings(c.st.App(apps[i].AppID)))
 	}
@@ -512,6 +543,9 @@ func (m *member) unsaid(metas []string) []string {
 // always listed with its partitions.
 func (c *Core) collect(m *member, after int64) (apps []proto.AppInfo, parts []proto.PartitionConfig) {
 	near := c.near(m)
+	if after < 0 && len(near) > 0 {
+		apps, parts = c.scratch.apps.take(len(m.perApp)), c.scratch.parts.take(len(near))
+	}
 	for len(near) > 0 {
 		a := c.st.App(near[0].App)
 		first := len(parts)

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -69,34 +70,52 @@ func (j *Job) nextOfUpgrade() (step int32, ok bool) {
 // homes lists the primaries of each server: its ID and, for each partition, table and index. They
 // are strings because metas of earlier releases can skip those.
 func (s *State) homes() (list []string) {
-	parts := map[proto.NodeID][]byte{}
+	parts, usual := make(map[proto.NodeID]*strings.Builder, len(s.nodes)), s.partitions/max(len(s.nodes), 1)
 	for _, a := range s.apps {
 		for i := range a.Partitions {
-			home := a.Partitions[i].Primary
+			home := &a.Partitions[i].Primary
 			if !a.Available() || home.IsZero() {
 				continue
 			}
-			if parts[home] == nil {
-				parts[home] = home[:]
+			var entry [8]byte
+			text := parts[*home]
+			if text == nil {
+				text = new(strings.Builder)
+				text.Grow(len(home) + len(entry)*usual)
+				text.Write(home[:])
+				parts[*home] = text
 			}
-			parts[home] = binary.BigEndian.AppendUint32(parts[home], uint32(a.Info.AppID))
-			parts[home] = binary.BigEndian.AppendUint32(parts[home], uint32(i))
+			binary.BigEndian.PutUint64(entry[:], uint64(a.Info.AppID)<<32|uint64(i))
+			text.Write(entry[:])
 		}
 	}
-	for _, p := range parts {
-		list = append(list, string(p))
+	for _, text := range parts {
+		list = append(list, text.String())
 	}
 	slices.Sort(list)
 	return list
 }
 
-// EachHome calls f with what homes has listed.
-func (j *Job) EachHome(f func(home proto.NodeID, g proto.GPID)) {
-	for _, text := range j.Homes {
-		var home proto.NodeID
-		b := []byte(text)
-		for b = b[copy(home[:], b):]; len(b) >= 8; b = b[8:] {
-			f(home, proto.GPID{App: int32(binary.BigEndian.Uint32(b)), Part: int32(binary.BigEndian.Uint32(b[4:]))})
+// Homes reads what homes has listed.
+type Homes struct {
+	list []string
+	home proto.NodeID
+	rest []byte // of its partitions
+}
+
+// ReadHomes begins with the first.
+func (j *Job) ReadHomes() *Homes { return &Homes{list: j.Homes} }
+
+// Next returns a partition and the server that was its primary; ok is false after the last.
+func (h *Homes) Next() (home proto.NodeID, g proto.GPID, ok bool) {
+	for len(h.rest) < 8 {
+		if len(h.list) == 0 {
+			return home, g, false
 		}
+		b := []byte(h.list[0])
+		h.list, h.rest = h.list[1:], b[copy(h.home[:], b):]
 	}
+	g = proto.GPID{App: int32(binary.BigEndian.Uint32(h.rest)), Part: int32(binary.BigEndian.Uint32(h.rest[4:]))}
+	h.rest = h.rest[8:]
+	return h.home, g, true
 }
