@@ -9,12 +9,13 @@ import (
 
 // Join puts what was kept beside a store around what a log still has of the replica, both behind
 // the last decree of the store. The log can have a part of it, when the process died before it had
-// forgotten the replica or while it was given the records back; it never has anything else. Those
-// behind logged are to be given to it again.
+// forgotten the replica or while it was given the records back. It can also have records of a write
+// that failed and reached the disk all the same, which replace those that were kept and all behind
+// them. Those behind logged are to be given to it again.
 func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus.Mutation, logged proto.Decree, err error) {
-	first := proto.Decree(0)
+	first, ballot := proto.Decree(0), proto.Ballot(0)
 	if n := len(log); n > 0 {
-		first, logged = log[0].Decree, log[n-1].Decree
+		first, logged, ballot = log[0].Decree, log[n-1].Decree, log[n-1].Ballot
 	}
 	var behind []consensus.Mutation
 	for _, m := range kept {
@@ -22,7 +23,7 @@ func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus
 		case m.Decree <= stored:
 		case first == 0 || m.Decree < first:
 			tail = append(tail, m)
-		case m.Decree > logged:
+		case m.Decree > logged && m.Ballot >= ballot:
 			behind = append(behind, m)
 		}
 	}
@@ -30,6 +31,9 @@ func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus
 	for i := range tail {
 		if want := stored + 1 + proto.Decree(i); tail[i].Decree != want {
 			return tail, logged, fmt.Errorf("decree %d is neither in the store nor beside it nor in the log", want)
+		}
+		if i > 0 && tail[i].Ballot < tail[i-1].Ballot {
+			return tail, logged, fmt.Errorf("decree %d has ballot %d after %d: the log is of another replica", tail[i].Decree, tail[i].Ballot, tail[i-1].Ballot)
 		}
 	}
 	return tail, logged, nil

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"pegasus/shard/sim/walk"
 )
 
 // fixedSeeds run every time: numbers under which the search for a bug, planted or real, has ended, when the options drawn for
@@ -100,7 +102,8 @@ func TestFreshSeeds(t *testing.T) {
 		first = uint64(time.Now().UnixNano()) >> 16 << 8
 	}
 	whole := seconds() / wholeShare
-	freshSteps(t, first, seconds()-whole)
+	freshSteps(t, first, seconds()-3*whole)
+	freshSteps(t, first|walk.RealLogs, 2*whole)
 	began := processorTime()
 	sum := campaign(first, whole, wholly)
 	t.Log(tally("whole clusters", sum.runs, "seeds", processorTime()-began, sum.failed != nil))

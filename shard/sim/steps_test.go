@@ -94,7 +94,11 @@ func reportSteps(t *testing.T, sum stepTotals) {
 func freshSteps(t *testing.T, first uint64, spend time.Duration) {
 	began, until := processorTime(), time.Now().Add(spend)
 	sum := stepCampaign(first, func() bool { return time.Now().After(until) })
-	t.Log(tally("step by step", sum.sessions*walk.Histories, "histories", processorTime()-began, sum.found != nil))
+	how := "step by step"
+	if first&walk.RealLogs != 0 {
+		how += ", all with real logs"
+	}
+	t.Log(tally(how, sum.sessions*walk.Histories, "histories", processorTime()-began, sum.found != nil))
 	t.Logf("from seed %d: %.1f simulated hours, %d abstract states, %d of them met once",
 		first, float64(sum.virtual)/float64(3600*second), len(sum.states), once(sum.states))
 	reportSteps(t, sum)

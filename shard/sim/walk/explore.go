@@ -149,6 +149,7 @@ type Explorer struct {
 	// Seen counts the abstract states that were reached.
 	Seen map[uint64]int
 
+	logs bool     // in all histories
 	last *Cluster // of the history before, whose memory for mail the next one gets
 }
 
@@ -164,7 +165,7 @@ const Histories = 20
 // Session draws the histories of one seed, and stops at the first failure. It counts the abstract
 // states that it meets in seen, and says how many nanoseconds passed in the clusters.
 func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
-	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen}
+	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0}
 	for range Histories {
 		plan, c := e.draw()
 		virtual += c.now
@@ -178,6 +179,10 @@ func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
 // logShare is in how many histories one has the log that servers have.
 const logShare = 16
 
+// RealLogs is the bit of a seed with which all its histories have that log. They take three times
+// as long, and only they meet writes that fail and are on the disk all the same.
+const RealLogs = 1 << 63
+
 // draw lets things happen, one after the other, as they make sense in the state that they bring
 // about.
 func (e *Explorer) draw() (Plan, *Cluster) {
@@ -187,7 +192,7 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 		p.Want = 1 // its replica may move
 	}
 	p.Min = 1 + r.IntN(p.Want)
-	p.Bury, p.Load, p.Log = r.IntN(2*Size)-Size, r.IntN(2) == 0, r.IntN(logShare) == 0
+	p.Bury, p.Load, p.Log = r.IntN(2*Size)-Size, r.IntN(2) == 0, r.IntN(logShare) == 0 || e.logs
 	if r.IntN(3) == 0 {
 		p.Drift = 1 + r.IntN(3)
 	}
