@@ -43,6 +43,9 @@
 //     counts, the rest is dropped. Rot in the very last write of a log cannot be told from a torn tail, nor in that of a
 //     segment where it hits a record that replaced another.
 //
+// In both cases a record that is the first of its ballot behind the damage proves nothing: records of that ballot before it
+// may be lost, while those that they replaced are there. It counts as missing too.
+//
 // A spoiled partition is replayed up to its first lost decree and listed in Report.Spoiled. Its neighbours are untouched.
 // Damage to what a store has flushed (Options.Flushed) spoils nobody.
 //

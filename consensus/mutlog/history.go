@@ -141,6 +141,13 @@ func (h *history) mutation(r *Record, at position) {
 	case p.lost.First != 0 && r.Decree > p.lost.First:
 		p.lost.Last = min(p.lost.Last, r.Decree-1)
 		return
+	case h.doubtful(p, r):
+		// It has replaced what follows it in any case. So a table that counts it finds it lacking.
+		p.index.cut(r.Decree - 1)
+		if p.hole == nil {
+			p.hole = &hole{r.Decree, at}
+		}
+		return
 	case r.Decree == last+1, r.Decree <= p.flushed+1 && r.Decree > last:
 	case last == 0 && (p.unchecked || len(h.open) == 0):
 		// Nothing was lost before it here: what it continues is in another log, or the store; merge will see.
@@ -160,6 +167,18 @@ func (h *history) mutation(r *Record, at position) {
 	}
 	p.index.add(r.Decree, at, stride)
 	p.ballot, p.lastAt, p.hole, p.lost = r.Ballot, at, nil, Range{}
+}
+
+// doubtful tells whether a record only seems to continue what was accepted: it has a higher ballot,
+// and the damage before it may have been records of that ballot which replaced earlier decrees. Its
+// commit point would make those that were replaced count as committed.
+func (h *history) doubtful(p *past, r *Record) bool {
+	if len(h.open) == 0 || r.Ballot <= p.ballot || min(p.index.last, r.Decree-1) <= p.flushed {
+		return false
+	}
+	return slices.ContainsFunc(h.open, func(d damage) bool {
+		return p.lastAt.less(d.at) && (!d.known || d.gpid == p.gpid && d.decree > p.flushed && d.decree < r.Decree)
+	})
 }
 
 // table settles everything before it.

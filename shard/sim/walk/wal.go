@@ -194,6 +194,9 @@ func (n *node) crash(tear int) {
 		if slices.EqualFunc(n.behind(found), n.behind(n.log), sameRecord) {
 			break
 		}
+		if n.replacedInPart(found) {
+			break
+		}
 		if len(n.pending) == 0 {
 			n.c.fail("wal", "%s: its log has %s after a crash, and should have %s", n.name(), recordText(found), recordText(n.log))
 			break
@@ -201,6 +204,19 @@ func (n *node) crash(tear int) {
 		n.write(1)
 	}
 	n.pending = nil
+}
+
+// replacedInPart allows for a torn write of which a later record has arrived and an earlier one has
+// not: the log takes neither, and gives up what the later one replaces.
+func (n *node) replacedInPart(found []consensus.Mutation) bool {
+	for _, m := range n.pending[min(1, len(n.pending)):] {
+		rest := slices.DeleteFunc(slices.Clone(n.log), func(old consensus.Mutation) bool { return m.Decree > 0 && old.Decree >= m.Decree })
+		if slices.EqualFunc(n.behind(found), n.behind(rest), sameRecord) {
+			n.log = rest
+			return true
+		}
+	}
+	return false
 }
 
 func sameRecord(a, b consensus.Mutation) bool {
