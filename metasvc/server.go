@@ -142,6 +142,7 @@ type Server struct {
 	errands    errands
 	guests     guests
 	book       *access.Book // in force at opt.Door
+	informed   bool         // see knowsUsers
 	prober     prober
 	ranger     ranger
 }
@@ -303,6 +304,7 @@ func (s *Server) onLoop(fn func()) bool {
 
 func (s *Server) tick() {
 	s.step(core.Tick{})
+	s.knowsUsers()
 	s.confirm()
 	s.forwards.retry()
 	s.forgetOpenings()

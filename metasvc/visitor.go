@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/metasvc/core"
 	"pegasus/netcore/access"
 	"pegasus/netcore/audit"
 	"pegasus/netcore/login"
@@ -117,8 +118,12 @@ func (s *Server) negotiate(ses *loop.Session, c *conn, to proto.ReplyTo, q *prot
 	if err != nil {
 		s.loginFailed(&c.visitor, err)
 	}
+	// Clients give up when they are refused, and come again when the connection ends.
+	unsure := login.Guessed(err) && !s.knowsUsers()
 	answer := func(ses *loop.Session) {
-		s.write(ses, &to, proto.ErrOK, resp)
+		if !unsure {
+			s.write(ses, &to, proto.ErrOK, resp)
+		}
 		if err != nil {
 			ses.Close(err)
 		}
@@ -128,6 +133,13 @@ func (s *Server) negotiate(ses *loop.Session, c *conn, to proto.ReplyTo, q *prot
 		return
 	}
 	answer(ses)
+}
+
+// knowsUsers tells whether this server has caught up with the journal since its start. Until then
+// it may lack a user, or have an old password.
+func (s *Server) knowsUsers() bool {
+	s.informed = s.informed || s.leader.Role == core.Leading || s.leader.Role == core.Following && s.journal != nil && s.journal.CaughtUp()
+	return s.informed
 }
 
 // later goes on with a connection after a while. It reads no further request meanwhile.

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/conf/onebox"
 	"pegasus/conf/plain"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
@@ -100,4 +102,26 @@ func trustEachOther(t *testing.T, a, b *world) {
 		securetest.Put(t, w.Access().Authorities, all)
 		w.ok(w.logged("new connections use them"))
 	}
+}
+
+// A meta server that starts without a leader has not read its journal yet, where the users are. It
+// must not tell clients that their password is wrong, for they would give up.
+func TestStartingMetaRefusesNoPassword(t *testing.T) {
+	w := start(t, onebox.Options{Secure: true, Replicas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: 1}}})
+	metas := names(onebox.Meta, w.Cluster)
+	w.ok(w.Kill(metas...))
+	w.ok(w.Start(metas[0]))
+	alone, err := w.Node(metas[0])
+	w.ok(err)
+	if _, err := w.connect(alone.Address); err == nil || errors.Is(err, login.ErrRefused) {
+		t.Errorf("a login at a server that knows no users yet: %v; want the connection to end", err)
+	}
+	w.ok(w.Start(metas[1:]...))
+	w.ok(eventually(patience, func() error {
+		nc, err := w.connect(alone.Address)
+		if err == nil {
+			err = nc.Close()
+		}
+		return err
+	}))
 }

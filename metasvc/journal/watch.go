@@ -76,6 +76,12 @@ func (j *Journal) await(f raft.Future) error {
 	}
 }
 
+// CaughtUp tells whether a leader has said what is committed, and all of that is handed out.
+func (j *Journal) CaughtUp() bool {
+	committed := j.raft.CommitIndex()
+	return committed > 0 && j.raft.AppliedIndex() >= committed
+}
+
 func (j *Journal) look() Status {
 	_, id := j.raft.LeaderWithID()
 	return Status{
