@@ -458,7 +458,9 @@ func TestMetasRestored(t *testing.T) {
 	_, err = w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: "later", Partitions: 2, Replicas: replicas})
 	w.ok(err)
 	w.ok(w.client.WaitHealthy(contextFor(t), "later", replicas))
-	before, now := l.failures(), w.primaries()
+	before := l.failures()
+	known, err := w.client.QueryConfig(contextFor(t), table)
+	w.ok(err)
 	metas := names(onebox.Meta, w.Cluster)
 	w.ok(w.Kill(metas...))
 	bin := os.Getenv(onebox.EnvBin)
@@ -477,10 +479,14 @@ func TestMetasRestored(t *testing.T) {
 	}
 	w.ok(w.Start(metas...))
 	w.ok(eventually(patience, func() error {
-		if got := w.primaries(); !slices.Equal(got, now) {
-			return fmt.Errorf("primaries %v, before %v", got, now)
+		// Any member may be the one to go on with: under load the one that reports last has most.
+		cfg, err := w.client.QueryConfig(contextFor(t), table)
+		for i := 0; err == nil && i < partitions; i++ {
+			if got, was := cfg.Partitions[i].Ballot, known.Partitions[i].Ballot; got <= was {
+				err = fmt.Errorf("partition %d has ballot %d, and its servers know of %d", i, got, was)
+			}
 		}
-		return nil
+		return err
 	}))
 	w.healthy()
 	w.ok(l.progress(everything()...))
