@@ -1,10 +1,12 @@
 package walk
 
 import (
+	"errors"
 	"slices"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
 )
 
@@ -38,7 +40,10 @@ func (n *node) do(s driver.Step) {
 		n.openStore()
 		return
 	case driver.Append:
-		if !n.takeBack() {
+		if err := n.takeBack(); errors.Is(err, mutlog.ErrBusy) || errors.Is(err, mutlog.ErrFull) {
+			return
+		} else if err != nil {
+			n.done(err.Error())
 			return
 		}
 	case driver.DropKept:
@@ -219,16 +224,17 @@ func (n *node) stored(log []consensus.Mutation) int {
 	return at
 }
 
-// takeBack gives the log what was kept beside the store, when it has room.
-func (n *node) takeBack() bool {
-	for len(n.tail) > 0 {
-		if !n.room(n.tail[0].Batch) {
-			return false
+// takeBack gives the log what was kept beside the store, as far as it takes it.
+func (n *node) takeBack() error {
+	for ; len(n.tail) > 0; n.tail = n.tail[1:] {
+		if n.wal != nil {
+			if err := n.wal.log.Check(gpid, len(n.tail[0].Batch)); err != nil {
+				return err
+			}
 		}
 		n.append(&n.tail[0])
-		n.tail = n.tail[1:]
 	}
-	return true
+	return nil
 }
 
 // swap puts the checkpoint in the place of the store.
