@@ -234,6 +234,9 @@ const settled = 12 * second
 // middle of a change of members too, because one ask can be accepted under the ballot that stands, it removes one of them at
 // most, and the one that is left asks next. With one other, the register must have come to rest. A learner may go at any time.
 func (s *Sim) expendable(n *node) bool {
+	if s.dropping() {
+		return false // only its last primary takes a partition over when the table is recalled
+	}
 	for part := range s.o.most() {
 		c := s.registers.parts[part]
 		m := members(c.now)
