@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/shard/redis/redistest"
 )
 
 func TestRedisScenario(t *testing.T) {
+	redistest.OnPath(t)
 	if _, err := exec.LookPath("redis-benchmark"); err != nil {
 		t.Skip("there is no redis-benchmark (Debian's packages redis-server and redis-tools)")
 	}

@@ -37,6 +37,15 @@ func program(t testing.TB) (path, libraries string) {
 	return path, libraries
 }
 
+// OnPath has the test and what it starts find the server, and the tools of Redis beside it, by name.
+func OnPath(t testing.TB) {
+	t.Helper()
+	if path, libraries := program(t); libraries != "" {
+		t.Setenv("PATH", filepath.Dir(path)+":"+os.Getenv("PATH"))
+		t.Setenv("LD_LIBRARY_PATH", libraries)
+	}
+}
+
 // patience is how long a test waits for a Redis.
 const patience = 20 * time.Second
 
