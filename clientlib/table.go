@@ -116,6 +116,9 @@ func (t *Table) Name() string { return t.name }
 // another.
 func (t *Table) ID() int32 { return t.routing.Load().m.App }
 
+// RedisSlots tells whether the table was created with redis.layout=slots.
+func (t *Table) RedisSlots() bool { return t.routing.Load().m.RedisSlots }
+
 // Partitions returns how many partitions the table has, as far as the client knows.
 func (t *Table) Partitions() int { return len(t.routing.Load().nodes) }
 

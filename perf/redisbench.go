@@ -1,6 +1,7 @@
 package perf
 
 import (
+	"bytes"
 	"context"
 	"encoding/csv"
 	"errors"
@@ -113,7 +114,12 @@ type BenchmarkLine struct {
 
 // readBenchmark reads the table of one command that `redis-benchmark --csv` prints (version 7).
 func readBenchmark(r io.Reader) (BenchmarkLine, error) {
-	rows, err := csv.NewReader(r).ReadAll()
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return BenchmarkLine{}, err
+	}
+	// With --cluster it names the servers first.
+	rows, err := csv.NewReader(bytes.NewReader(text[max(bytes.IndexByte(text, '"'), 0):])).ReadAll()
 	if err != nil {
 		return BenchmarkLine{}, err
 	}

@@ -42,6 +42,11 @@ func (s *RedisServer) Version(ctx context.Context) string {
 type RedisTarget struct {
 	Address   string
 	Processes []Process
+	// Database is the one that is selected.
+	Database int
+	// Servers, if not 0, is how many a cluster has to all of which connections go: `redis-benchmark
+	// --cluster`. It takes the keys for a server from one slot.
+	Servers int
 }
 
 // RedisLoad is a run of redis-benchmark.
@@ -53,6 +58,11 @@ type RedisLoad struct {
 
 // Fill writes every key that redis-benchmark may ask for, so that no GET misses.
 func (t RedisTarget) Fill(ctx context.Context, l RedisLoad) (err error) {
+	if t.Servers > 0 { // the program alone knows its hash tags; one key in 3,000 stays out
+		l.Command, l.Pipeline = "set", 64
+		_, err := t.Measure(ctx, l, 8*l.Records)
+		return err
+	}
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, "tcp", t.Address)
 	if err != nil {
@@ -63,6 +73,9 @@ func (t RedisTarget) Fill(ctx context.Context, l RedisLoad) (err error) {
 	// With MSET, as a server may sync each command of a pipeline by itself.
 	atOnce := min(500, 1+(512<<10)/max(l.ValueSize, 1))
 	in, value := bufio.NewReader(conn), make([]byte, l.ValueSize)
+	if _, err = conn.Write(appendBulks(nil, []byte("SELECT"), []byte(strconv.Itoa(t.Database)))); err == nil {
+		_, err = readRESP(in, 0)
+	}
 	for from := 0; from < l.Records && err == nil; from += atOnce {
 		words := [][]byte{[]byte("MSET")}
 		for i := from; i < min(from+atOnce, l.Records); i++ {
@@ -94,8 +107,14 @@ func (t RedisTarget) Measure(ctx context.Context, l RedisLoad, ops int) (f Redis
 	if err != nil {
 		return f, err
 	}
-	f.BenchmarkLine, err = redisBenchmark(ctx, "-h", host, "-p", port, "-t", l.Command, "-n", strconv.Itoa(ops), "-c", strconv.Itoa(l.Conns),
-		"-P", strconv.Itoa(l.Pipeline), "-r", strconv.Itoa(l.Records), "-d", strconv.Itoa(l.ValueSize))
+	args := []string{
+		"-h", host, "-p", port, "-t", l.Command, "-n", strconv.Itoa(ops), "-c", strconv.Itoa(l.Conns), "-P", strconv.Itoa(l.Pipeline),
+		"-r", strconv.Itoa(l.Records / max(t.Servers, 1)), "-d", strconv.Itoa(l.ValueSize), "--dbnum", strconv.Itoa(t.Database),
+	}
+	if t.Servers > 1 {
+		args = append(args, "--cluster")
+	}
+	f.BenchmarkLine, err = redisBenchmark(ctx, args...)
 	if err != nil {
 		return f, err
 	}

@@ -31,7 +31,6 @@ var redisIDs atomic.Int64
 type redisPort struct {
 	*redisport.Server
 	port string
-	self string // the address of this server, as routes have it
 }
 
 func (n *Node) newRedis() *redisPort {
@@ -47,7 +46,10 @@ func (n *Node) newRedis() *redisPort {
 		Flush: n.opts.Redis.Flush, Self: redisID(n.id), Info: n.redisInfo,
 		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout,
 	}
-	return &redisPort{Server: server, port: portOf(n.opts.Redis.Listen), self: n.address.String()}
+	port := portOf(n.opts.Redis.Listen)
+	own, _ := strconv.Atoi(port)
+	server.Address, server.Apart = n.address.String(), own-int(n.advertised.Port)
+	return &redisPort{Server: server, port: port}
 }
 
 // ofRedis tells whether a connection came to the port for clients of Redis.
@@ -109,7 +111,7 @@ func (r *redisClient) Send(c *redisport.Call, g proto.GPID, address string) {
 	if sh.node.logins() {
 		d.Who = sh.whose(r.s, r.st, &req)
 	}
-	if address != sh.node.redis.self {
+	if address != sh.node.redis.Address {
 		sh.relays.Ask(address, d, &req)
 		return
 	}
@@ -230,14 +232,12 @@ func (r *redisClient) Login(name, password string, done func(refused error)) {
 // node.listen as this one.
 func (r *redisClient) Nodes() []redisport.Node {
 	sh := r.sh
-	own, _ := strconv.Atoi(sh.node.redis.port)
-	apart := own - int(sh.node.advertised.Port)
 	at := func(id proto.NodeID, a proto.HostPort) redisport.Node {
 		host := a.Host
 		if ip := net.ParseIP(host); host == "localhost" || ip == nil && id == sh.node.id {
-			host, _, _ = net.SplitHostPort(sh.node.redis.self)
+			host, _, _ = net.SplitHostPort(sh.node.redis.Address)
 		}
-		return redisport.Node{ID: redisID(id), Host: host, Port: int(a.Port) + apart}
+		return redisport.Node{ID: redisID(id), Host: host, Port: int(a.Port) + sh.node.redis.Apart}
 	}
 	nodes := []redisport.Node{at(sh.node.id, sh.node.advertised)}
 	for _, id := range sh.peers.Nodes() {

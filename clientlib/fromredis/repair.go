@@ -53,6 +53,9 @@ type stray struct {
 // Run goes through the table. It may be run again after an interruption. Partition 0 comes first:
 // of two records of a key, the proxy answered GET with that one.
 func (r *Repair) Run(ctx context.Context) error {
+	if r.Table.RedisSlots() {
+		return fmt.Errorf("table %s has %s=%s, in which the proxy never wrote", r.Table.Name(), proto.EnvRedisLayout, proto.LayoutSlots)
+	}
 	count := r.Table.Partitions()
 	for p := range count {
 		group, ctx := errgroup.WithContext(ctx)

@@ -53,7 +53,7 @@ func (t target) once(ctx context.Context, commands ...command) ([]reply, error) 
 	if _, err := clientlib.RawKey(nil, t.key, nil); err != nil && len(t.key) > 0 {
 		return nil, tooLong
 	}
-	req := proto.RedisRequest{HashKey: redis.HashKey(t.key), Together: true}
+	req := proto.RedisRequest{HashKey: redis.Layout{BySlot: t.table.RedisSlots()}.HashKey(t.key), Together: true}
 	for _, c := range commands {
 		req.Commands = resp.AppendCommand(req.Commands, c...)
 	}

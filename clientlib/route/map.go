@@ -23,8 +23,10 @@ type Map struct {
 	App     int32
 	Version uint64 // grows with every answer of meta
 	Entries []Entry
-	serving []int32 // by partition of a hash: the one that serves it
-	shards  map[string]shards
+	// RedisSlots: the table has the keys of Redis by slot.
+	RedisSlots bool
+	serving    []int32 // by partition of a hash: the one that serves it
+	shards     map[string]shards
 }
 
 // shards are the ports of a server's shards: shard i listens on first+i.
@@ -127,6 +129,7 @@ func (m *Map) set(p *proto.PartitionConfiguration, part int32) error {
 }
 
 func (m *Map) finish(known map[string]shards, resp *proto.QueryCfgResponse) {
+	m.RedisSlots = resp.RedisSlots
 	if m.shards = known; len(resp.Shards) > 0 {
 		m.shards = maps.Clone(known)
 		if m.shards == nil {

@@ -141,6 +141,9 @@ func validCreateEnvs(envs map[string]string) bool {
 // are labels of the users' own.
 func createEnvsHint(envs map[string]string) string {
 	for _, key := range slices.Sorted(maps.Keys(envs)) {
+		if slips(key, proto.EnvRedisLayout) <= 2 && (key != proto.EnvRedisLayout || envs[key] != proto.LayoutSlots) {
+			return fmt.Sprintf("app_env '%s=%s' is not supported, did you mean '%s=%s'?", key, envs[key], proto.EnvRedisLayout, proto.LayoutSlots)
+		}
 		if _, known := envRules[key]; known {
 			if hint := validateEnv(key, envs[key]); hint != "" {
 				return fmt.Sprintf("app_env '%s': %s", key, hint)
@@ -191,6 +194,9 @@ func init() {
 
 // changeEnvs judges keys and values; whether there is such a table, the command does.
 func (c *Core) changeEnvs(_ Now, r *proto.UpdateAppEnvRequest) (state.Body, state.Result) {
+	if r.Op != proto.AppEnvOpClear && slices.Contains(r.Keys, proto.EnvRedisLayout) {
+		return refuse(proto.ErrInvalidParameters, "app_env '%s' says where records lie, and is given when a table is created", proto.EnvRedisLayout)
+	}
 	switch r.Op {
 	case proto.AppEnvOpSet:
 		if len(r.Keys) == 0 || len(r.Keys) != len(r.Values) {

@@ -39,6 +39,7 @@ func (c *Core) Places(r *proto.QueryCfgRequest) *Places {
 	}
 	count := served(a, r)
 	p.table, p.answer = a, proto.QueryCfgResponse{AppID: a.Info.AppID, PartitionCount: count, IsStateful: a.Info.IsStateful}
+	p.answer.RedisSlots = r.WantShards != nil && *r.WantShards && a.Info.RedisSlots()
 	// Order and repetitions of the request are kept, what is out of range is left out (recorded). A
 	// request has no reason to name more partitions than the largest table has.
 	for _, i := range r.PartitionIndices[:min(len(r.PartitionIndices), state.MaxAppPartitions)] {

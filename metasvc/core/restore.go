@@ -106,6 +106,9 @@ func restoreEnvs(r *proto.RestoreRequest, more *proto.RestoreMore, e Returned) m
 	if envs == nil {
 		envs = map[string]string{}
 	}
+	if e.App.RedisSlots() { // its records would not be found otherwise
+		envs[proto.EnvRedisLayout] = proto.LayoutSlots
+	}
 	envs[envRestoreProvider], envs[envRestoreCluster] = r.BackupProviderName, r.ClusterName
 	envs[envRestorePolicy], envs[state.EnvRestoreAppName] = e.Policy, r.AppName
 	envs[envRestoreAppID], envs[state.EnvRestoreBackup] = strconv.Itoa(int(r.AppID)), strconv.FormatInt(e.Backup, 10)

@@ -85,6 +85,9 @@ func envsToDelete(envs map[string]string, r *proto.UpdateAppEnvRequest) []string
 	}
 	prefix := *r.ClearPrefix
 	for _, k := range slices.Sorted(maps.Keys(envs)) {
+		if k == proto.EnvRedisLayout && envs[k] == proto.LayoutSlots {
+			continue // the records would not be found any more
+		}
 		if prefix == "" || len(k) > len(prefix)+1 && strings.HasPrefix(k, prefix+".") {
 			gone = append(gone, k)
 		}

@@ -50,7 +50,19 @@ type QueryCfgResponse struct {
 	Age *int64 `thrift:"102,opt"`
 	// Short is only sent to those who asked for it; see Expand.
 	Short *ShortPartitions `thrift:"103,opt"`
+	// RedisSlots is AppInfo.RedisSlots. Only sent to those who ask for Shards.
+	RedisSlots bool `thrift:"104,opt"`
 }
+
+// EnvRedisLayout is the environment that says how the keys of Redis lie in a table, and
+// LayoutSlots its one value. A table has it from its creation on, or never.
+const (
+	EnvRedisLayout = "redis.layout"
+	LayoutSlots    = "slots"
+)
+
+// RedisSlots tells whether the table has the keys of Redis by the slots of Redis Cluster.
+func (a *AppInfo) RedisSlots() bool { return a.Envs[EnvRedisLayout] == LayoutSlots }
 
 // ServerShards tells the ports of a server's shards: shard i listens on First+i, beside the port that all share. Placement
 // tells which shard owns a partition.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/clientlib"
 	"pegasus/conf/onebox"
 	"pegasus/perf"
 )
@@ -58,8 +59,11 @@ func runRedis(ctx context.Context, o *options, start starter, stdout io.Writer) 
 		_, _ = fmt.Fprintln(stdout, s.Version(ctx))
 		all = append(all, contender{r.name, s.Target()})
 	}
-	return start.with(ctx, func(c *onebox.Options) { c.Redis = true }, func(cluster *onebox.Cluster) error {
-		if err := whole(ctx, cluster, benchTable, o.servers); err != nil {
+	const plainTable = "plain"
+	return start.with(ctx, func(c *onebox.Options) {
+		c.Redis, c.Tables = true, append(c.Tables, onebox.Table{Name: plainTable, Partitions: 8, Replicas: o.servers})
+	}, func(cluster *onebox.Cluster) error {
+		if err := errors.Join(bySlots(ctx, cluster, benchTable, o.servers), whole(ctx, cluster, plainTable, o.servers)); err != nil {
 			return err
 		}
 		ports, err := cluster.Redis()
@@ -70,9 +74,28 @@ func runRedis(ctx context.Context, o *options, start starter, stdout io.Writer) 
 		if err != nil {
 			return err
 		}
-		all = append(all, contender{"Pegasus, 3 synced copies", perf.RedisTarget{Address: ports[0], Processes: processes}})
+		all = append(all,
+			contender{"Pegasus, 3 synced copies", perf.RedisTarget{Address: ports[0], Processes: processes, Database: 1}},
+			contender{"the same by slots, --cluster", perf.RedisTarget{Address: ports[0], Processes: processes, Servers: o.servers}})
 		return compareRedis(ctx, &o.config, all, stdout)
 	})
+}
+
+// bySlots puts a table of slots in the place of an empty one.
+func bySlots(ctx context.Context, cluster *onebox.Cluster, table string, members int) error {
+	client, err := cluster.Client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := client.DropTable(ctx, table); err != nil {
+		return err
+	}
+	spec := clientlib.TableSpec{Name: table, Partitions: 8, Replicas: int32(members), Envs: map[string]string{"redis.layout": "slots"}}
+	if _, err := client.CreateTable(ctx, spec); err != nil {
+		return err
+	}
+	return whole(ctx, cluster, table, members)
 }
 
 func compareRedis(ctx context.Context, c *perf.Config, all []contender, stdout io.Writer) error {

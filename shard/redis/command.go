@@ -241,7 +241,7 @@ func (w *Work) run(words [][]byte) {
 	}
 	alone := true
 	if ok := cmd.EachKey(words, func(i int) bool {
-		alone = bytes.Equal(HashKey(words[i]), w.hash)
+		alone = bytes.Equal(w.hashKey(words[i]), w.hash)
 		return alone
 	}); !ok {
 		w.Out.Error(BadCount(words, cmd))

@@ -88,7 +88,7 @@ func geosearch(c *call) {
 	q, problem := ofSets.ReadGeoQuery(c.cmd, c.words)
 	switch {
 	case problem != "":
-	case q.Store != nil && !bytes.Equal(HashKey(q.Store), c.hash):
+	case q.Store != nil && !bytes.Equal(c.hashKey(q.Store), c.hash):
 		problem = crossSlot
 	case q.Member != nil && k.kind != nothing:
 		if q.Center, ok = k.point(q.Member); !ok {

@@ -97,7 +97,7 @@ func behind(hash, sort, name []byte, plain bool) []byte {
 // isOf tells whether a key exists and is of a type; an empty one is any.
 func (c *call) isOf(name, want []byte) bool {
 	hash := c.hash
-	c.hash = HashKey(name)
+	c.hash = c.hashKey(name)
 	k := c.open(name)
 	is := k.exists()
 	c.hash = hash

@@ -11,7 +11,8 @@ import (
 )
 
 // How a Redis key lies in a table. Its hash key is what Redis Cluster hashes: the key itself, or
-// its hash tag. So all records of a key, and all keys of a tag, are in one partition.
+// its hash tag; in a table of slots it is that of its slot (slots.go). So all records of a key, and
+// all keys of a tag, are in one partition.
 //
 //	sort key           value
 //	(empty)            a string
@@ -20,7 +21,7 @@ import (
 //	0 ~ NAME           the same for a NAME that is empty or begins with a zero byte
 //	0 s SCORE MEMBER   a member of a sorted set in the order of scores (empty)
 //	0 l POSITION       an element of a list
-//	0 { LENGTH KEY ... a record of a key with a hash tag; the dots stand for all of the above
+//	0 { LENGTH KEY ... a record of a key that is not its hash key; the dots stand for all of the above
 //
 // All records of a key have its expiry, so that the store lets go of them by itself. Only fields of
 // a hash may have an earlier one.
@@ -55,27 +56,6 @@ func HashKey(key []byte) []byte {
 		}
 	}
 	return key
-}
-
-// Slot is the slot that Redis Cluster gives a key.
-func Slot(key []byte) int { return int(crc16(HashKey(key))) % Slots }
-
-// Slots is how many there are.
-const Slots = 16384
-
-// crc16 is CRC-16/XMODEM.
-func crc16(s []byte) (crc uint16) {
-	for _, c := range s {
-		crc ^= uint16(c) << 8
-		for range 8 {
-			if crc&0x8000 != 0 {
-				crc = crc<<1 ^ 0x1021
-			} else {
-				crc <<= 1
-			}
-		}
-	}
-	return crc
 }
 
 // key is a Redis key and what it holds.
@@ -329,22 +309,22 @@ func position(at int64) []byte {
 }
 
 // AppendStringArg appends the argument of a GET for the string under a key.
-func AppendStringArg(dst, name []byte) []byte {
+func AppendStringArg(dst, hash, name []byte) []byte {
 	var room [256]byte
-	w := Work{hash: HashKey(name), keys: room[:0]}
-	return proto.AppendBlobArg(dst, w.at(name).raw())
+	raw := engine.AppendKey(room[:0], hash, nil)
+	if !bytes.Equal(name, hash) {
+		raw = engine.AppendKey(append(raw, markTagged...), name, nil)
+	}
+	return proto.AppendBlobArg(dst, raw)
 }
 
-// StringArg is the key that such an argument is about.
-func StringArg(args []byte) []byte {
+// StringArg is the hash key and the key that such an argument is about.
+func StringArg(args []byte) (hash, name []byte) {
 	raw, err := proto.DecodeBlobArg(args)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	hash, sort, _ := engine.SplitKey(raw)
-	if tagged, ok := bytes.CutPrefix(sort, []byte(markTagged)); ok {
-		name, _, _ := engine.SplitKey(tagged)
-		return name
-	}
-	return hash
+	name, _ = named(hash, sort)
+	return hash, name
 }

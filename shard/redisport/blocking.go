@@ -83,7 +83,7 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 		return false
 	}
 	for _, t := range tries {
-		if hash, problem := oneHash(t.words); problem != "" {
+		if hash, problem := c.oneHash(t.words); problem != "" {
 			c.fail(problem)
 			return true
 		} else if len(hash) == 0 {
@@ -94,7 +94,7 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 	until := c.host.Now() + int64(seconds*float64(time.Second))
 	wait, i, waited := firstWait, 0, false
 	c.alone++
-	hash, _ := oneHash(tries[0].words)
+	hash, _ := c.oneHash(tries[0].words)
 	call := c.prepare(c.owe(answer{left: 1}), 0, true, hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, tries[0].words...)})
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		// A key that has become something else meanwhile is one with nothing to take. Of a command
@@ -118,7 +118,7 @@ func (c *Conn) block(timeout []byte, tries []attempt) bool {
 			call.pause, waited = wait, true
 			wait = min(2*wait, mostWait)
 		}
-		hash, _ := oneHash(tries[i].words)
+		hash, _ := c.oneHash(tries[i].words)
 		c.rehash(call, hash)
 		req := proto.RedisRequest{HashKey: hash, V3: c.v3, Commands: resp.AppendCommand(nil, tries[i].words...)}
 		call.Args = req.AppendArgs(nil)
@@ -155,13 +155,13 @@ func once(name string, words [][]byte) (try [][]byte, timeout []byte) {
 }
 
 // oneHash is the hash key of all keys of a command, or what is wrong with it.
-func oneHash(words [][]byte) (hash []byte, problem string) {
+func (c *Conn) oneHash(words [][]byte) (hash []byte, problem string) {
 	cmd := redis.Find(words[0])
 	if !cmd.Fits(len(words)) {
 		return nil, "ERR syntax error"
 	}
 	known := cmd.EachKey(words, func(i int) bool {
-		h := redis.HashKey(words[i])
+		h := c.layout.HashKey(words[i])
 		if hash == nil {
 			hash = h
 		}

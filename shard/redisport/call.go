@@ -28,6 +28,7 @@ type Call struct {
 	piece    int // of the answer
 	write    bool
 	sent     bool // and not answered
+	passed   bool // a later write of its hash key has been carried out
 	attempts route.Attempts
 	until    int64
 	pause    time.Duration // before its next request
@@ -101,12 +102,12 @@ func (c *Conn) busyWith(call *Call) *uint16 {
 
 // data carries out a command for keys.
 func (c *Conn) data(cmd *redis.Command, words [][]byte, raw []byte) bool {
-	var hash []byte
+	var hash, first []byte
 	apart, waits, long := false, false, false
 	known := cmd.EachKey(words, func(i int) bool {
-		h := redis.HashKey(words[i])
+		h := c.layout.HashKey(words[i])
 		if hash == nil {
-			hash = h
+			hash, first = h, words[i]
 		}
 		apart = apart || !bytes.Equal(h, hash)
 		long = long || len(words[i]) > engine.MaxHashKeyLen
@@ -130,6 +131,11 @@ func (c *Conn) data(cmd *redis.Command, words [][]byte, raw []byte) bool {
 			c.split(cmd, words)
 		}
 		return true
+	}
+	if c.layout.BySlot && hash != nil {
+		if elsewhere, told := c.redirect(first); elsewhere {
+			return told
+		}
 	}
 	if scans(cmd) {
 		c.scanKey(words, hash)
@@ -163,7 +169,7 @@ func (c *Conn) split(cmd *redis.Command, words [][]byte) {
 		}
 		part := words[1+i*step : 1+(i+1)*step]
 		one := resp.AppendCommand(nil, append([][]byte{words[0]}, part...)...)
-		c.run(number, i, cmd.Write, redis.HashKey(part[0]), &proto.RedisRequest{Commands: one})
+		c.run(number, i, cmd.Write, c.layout.HashKey(part[0]), &proto.RedisRequest{Commands: one})
 	}
 }
 
@@ -197,7 +203,7 @@ func merge(a *answer, v3 bool) []byte {
 // get reads a string as any client does. While a write of the same hash key is under way, it takes
 // its turn behind it instead.
 func (c *Conn) get(number uint64, piece int, name []byte) {
-	hash := redis.HashKey(name)
+	hash := c.layout.HashKey(name)
 	h := proto.KeyHash(hash)
 	if c.busy[1][h%buckets] > 0 {
 		if c.answerOf(number).split == redis.Whole {
@@ -212,7 +218,7 @@ func (c *Conn) get(number uint64, piece int, name []byte) {
 	}
 	call := c.calls.new()
 	call.Code, call.Hash, call.answer, call.piece = proto.CodeGet, h, number, piece
-	call.Args = redis.AppendStringArg(call.Args, name)
+	call.Args = redis.AppendStringArg(call.Args, hash, name)
 	c.start(call)
 }
 
@@ -304,13 +310,28 @@ func (c *Conn) Reply(frame []byte) {
 		c.finishGet(call, m.Value)
 	case m.Error == proto.StorageOK:
 		if call.write {
-			c.served[call.Hash%buckets] = call.Seq
+			c.overtake(call)
 		}
 		c.finish(call, m.Value)
 	case m.Error == proto.StorageNotFound && call.Code == proto.CodeGet:
 		c.missed(call)
 	default:
 		c.finish(call, []byte("-ERR internal error "+strconv.Itoa(int(m.Error))+"\r\n"))
+	}
+}
+
+// overtake notes that a write was carried out before earlier ones of its hash key were answered.
+func (c *Conn) overtake(call *Call) {
+	if *c.busyWith(call) == 1 {
+		return
+	}
+	for _, earlier := range c.calls.list[c.calls.next:] {
+		if earlier == call {
+			return
+		}
+		if earlier != nil && earlier.Hash == call.Hash && earlier.table == call.table {
+			earlier.passed = true
+		}
 	}
 }
 
@@ -344,8 +365,8 @@ func (c *Conn) missed(call *Call) {
 		c.finish(call, w.B)
 		return
 	}
-	name := redis.StringArg(call.Args)
-	req := proto.RedisRequest{HashKey: redis.HashKey(name), V3: c.v3, Commands: resp.AppendCommand(nil, []byte("get"), name)}
+	hash, name := redis.StringArg(call.Args)
+	req := proto.RedisRequest{HashKey: hash, V3: c.v3, Commands: resp.AppendCommand(nil, []byte("get"), name)}
 	call.Code, call.Args = proto.CodeRedisRead, req.AppendArgs(nil)
 	c.resumed = append(c.resumed, call)
 	c.host.Soon()
@@ -385,6 +406,7 @@ func (c *Conn) finish(call *Call, text []byte) {
 // goOn sends the next request of a call, after its pause.
 func (c *Conn) goOn(call *Call) {
 	pause := call.pause
+	call.passed = false
 	call.pause, call.until = 0, c.host.Now()+int64(pause)+int64(Patience)
 	if pause == 0 {
 		c.resumed = append(c.resumed, call)
@@ -455,7 +477,7 @@ func (c *Conn) again() {
 	for _, call := range list {
 		switch {
 		case c.calls.find(call.Seq) != call: // it has expired
-		case call.write && c.served[call.Hash%buckets]-call.Seq > 0:
+		case call.write && call.passed:
 			c.finish(call, []byte("-TRYAGAIN the server of the key has changed meanwhile\r\n"))
 		default:
 			c.send(call)

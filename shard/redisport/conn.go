@@ -68,6 +68,10 @@ type Server struct {
 	MaxBytes int
 	// Self is the ID of this server.
 	Self string
+	// Address is that of this server, as routes have it.
+	Address string
+	// Apart is how far the port for Redis of each server is from the one in its address.
+	Apart int
 	// Info tells of the server.
 	Info func() []Fact
 
@@ -86,6 +90,7 @@ type Conn struct {
 	db     int
 	table  *routes.Table
 	index  *routes.Table // of table, if that is one of points
+	layout redis.Layout  // of table, as of the command at hand
 	rand   route.Rand
 
 	owed    []answer // in the order of the commands, from next on
@@ -93,12 +98,12 @@ type Conn struct {
 	first   uint64 // number of the command that owed[next] is for
 	calls   calls
 	busy    [2][buckets]uint16 // reads and writes under way, by hash key
-	served  [buckets]int32     // the newest write that was carried out
 	sent    int                // calls that others have
 	waiting []*Call            // to be sent again, in order
 	resumed []*Call            // to go on with
 	stalled bool               // the next command waits for others
 	timed   bool               // Expire will be called
+	asking  int64              // since when the next command waits for the metas; 0: it does not
 	ending  error
 	closed  bool
 
@@ -169,6 +174,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		consumed += n
+		c.asking = 0
 	}
 	if c.ending != nil {
 		consumed = len(in)
@@ -200,6 +206,16 @@ func (c *Conn) command(words [][]byte, raw []byte) bool {
 		c.fail("NOAUTH Authentication required.")
 		return true
 	}
+	if (own == nil || own.group != "connection" && own.group != "server") && !c.knowsLayout() {
+		if c.await(Patience) {
+			return false
+		}
+		if c.transaction != nil {
+			c.transaction.bad = true
+		}
+		c.say(func(w *resp.Writer) { w.B = append(w.B, errorText(proto.ErrTimeout)...) })
+		return true
+	}
 	if c.transaction != nil && (own == nil || !own.control) {
 		c.queue(words, raw)
 		return true
@@ -215,6 +231,8 @@ func (c *Conn) command(words [][]byte, raw []byte) bool {
 	switch {
 	case cmd == nil || cmd.Group == "":
 		c.fail("ERR unknown command '" + string(words[0]) + "'")
+	case c.index != nil && c.layout.BySlot:
+		c.fail("ERR a table of points, see redis.geo, cannot have redis.layout=slots")
 	case c.index != nil && ofPoints(cmd):
 		return c.points(cmd, words)
 	case !cmd.Fits(len(words)):

@@ -20,6 +20,8 @@ type own struct {
 	open, control bool
 	// waits: it is tried until it finds something, but once in a transaction.
 	waits bool
+	// fresh: what it tells of a table of slots must be recent.
+	fresh bool
 	// tell answers what needs no more than the words; such a command may be part of a transaction.
 	// run is for all others, and reports false when the command has to wait, as Conn.command does.
 	tell func(c *Conn, words [][]byte, w *resp.Writer)
@@ -31,6 +33,9 @@ var owns []own // set by init, as some of them describe all
 func (o *own) fits(words int) bool { return words == o.arity || o.arity < 0 && words >= -o.arity }
 
 func (o *own) carryOut(c *Conn, words [][]byte) bool {
+	if o.fresh && c.layout.BySlot && !c.recent(c.table.View()) {
+		return false
+	}
 	if o.tell == nil {
 		return o.run(c, words)
 	}
@@ -64,10 +69,10 @@ func init() {
 		{name: "bzpopmax", arity: -3, group: "sorted sets", run: bzpopmax, waits: true, note: polls},
 		{name: "bzmpop", arity: -5, group: "sorted sets", run: bzmpop, waits: true, note: polls},
 
-		{name: "scan", arity: -2, group: "keys", run: scan, note: "a cursor is good for the server that gave it, for some time"},
-		{name: "keys", arity: 2, group: "keys", run: keys, note: "goes through the whole table"},
+		{name: "scan", arity: -2, group: "keys", fresh: true, run: scan, note: "a cursor is good for the server that gave it, for some time"},
+		{name: "keys", arity: 2, group: "keys", fresh: true, run: keys, note: "goes through the whole table"},
 		{name: "randomkey", arity: 1, group: "keys", run: randomkey},
-		{name: "dbsize", arity: 1, group: "keys", run: dbsize, note: "goes through the whole table"},
+		{name: "dbsize", arity: 1, group: "keys", fresh: true, run: dbsize, note: "goes through the whole table"},
 
 		{name: "flushdb", arity: -1, group: "keys", run: flushdb, note: "if `redis.flush` allows it"},
 		{name: "flushall", arity: -1, group: "keys", run: flushall, note: "the tables of `redis.tables`, if `redis.flush` allows it"},
@@ -76,7 +81,7 @@ func init() {
 		{name: "time", arity: 1, group: "server", tell: clock},
 		{name: "command", arity: -1, group: "server", tell: command, note: "COUNT, INFO, DOCS, LIST, GETKEYS"},
 		{name: "config", arity: -2, group: "server", tell: config, note: "GET, for what tools ask for"},
-		{name: "cluster", arity: -2, group: "cluster", tell: cluster, note: "INFO, SLOTS, SHARDS, NODES, MYID, KEYSLOT"},
+		{name: "cluster", arity: -2, group: "cluster", tell: cluster, fresh: true, note: "INFO, SLOTS, SHARDS, NODES, MYID, KEYSLOT"},
 		{name: "readonly", arity: 1, group: "cluster", tell: fine},
 		{name: "readwrite", arity: 1, group: "cluster", tell: fine},
 		{name: "asking", arity: 1, group: "cluster", tell: fine},

@@ -143,6 +143,20 @@ func nextPart(m *route.Map, part int32) int32 {
 	return part
 }
 
+// nextOwn is the first partition from one on whose keys this server tells; ok is false when there
+// is none.
+func (c *Conn) nextOwn(m *route.Map, from int32) (part int32, ok bool) {
+	if m == nil {
+		return from, true // the call fails, and says why
+	}
+	for part = from; int(part) < len(m.Entries) && m.Entries[part].Ballot >= 0; part++ {
+		if c.leads(m, part) {
+			return part, true
+		}
+	}
+	return 0, false
+}
+
 func scan(c *Conn, words [][]byte) bool {
 	count, pattern, kind := int64(10), []byte(nil), []byte(nil)
 	for i := 2; i < len(words); i += 2 {
@@ -175,6 +189,12 @@ func scan(c *Conn, words [][]byte) bool {
 	if !ok {
 		return true
 	}
+	if len(p.from) == 0 { // a partition that was begun is ended, wherever it is now
+		if p.part, ok = c.nextOwn(c.table.View().Map, p.part); !ok {
+			c.say(func(w *resp.Writer) { w.B = append(w.B, "*2\r\n$1\r\n0\r\n*0\r\n"...) })
+			return true
+		}
+	}
 	call := c.partition(c.owe(answer{left: 1}), p.part, false, []byte(redis.KeyScan), p.from, strconv.AppendInt(nil, count, 10), pattern, kind)
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		next, rest, ok := firstOfTwo(text)
@@ -183,7 +203,8 @@ func scan(c *Conn, words [][]byte) bool {
 		}
 		to := place{part: call.part, from: bytes.Clone(next)}
 		if len(next) == 0 {
-			to = place{part: nextPart(call.seen, call.part)}
+			to = place{}
+			to.part, _ = c.nextOwn(call.seen, call.part+1)
 		}
 		id := int64(0)
 		if to.part != 0 || len(to.from) > 0 {
@@ -270,7 +291,12 @@ func dbsize(c *Conn, _ [][]byte) bool {
 // and their number, again and again, and in the end reply makes the answer.
 func (c *Conn) wholeTable(pattern []byte, take func(names []byte, n int), reply func(*resp.Writer)) {
 	count := strconv.AppendInt(nil, maxScan, 10)
-	call := c.partition(c.owe(answer{left: 1}), 0, false, []byte(redis.KeyScan), nil, count, pattern, nil)
+	first, ok := c.nextOwn(c.table.View().Map, 0)
+	if !ok {
+		c.say(reply)
+		return
+	}
+	call := c.partition(c.owe(answer{left: 1}), first, false, []byte(redis.KeyScan), nil, count, pattern, nil)
 	size := 0
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		next, rest, ok := firstOfTwo(text)
@@ -281,7 +307,7 @@ func (c *Conn) wholeTable(pattern []byte, take func(names []byte, n int), reply 
 		take(rest, members(text)-1)
 		part := call.part
 		if len(next) == 0 {
-			part = nextPart(call.seen, part)
+			part, _ = c.nextOwn(call.seen, part+1)
 		}
 		if len(next) == 0 && part == 0 || size > redis.MaxReply && pattern != nil {
 			w := resp.Writer{V3: c.v3}

@@ -87,7 +87,7 @@ func (c *Conn) queue(words [][]byte, raw []byte) {
 	}
 	same := true
 	known := cmd.EachKey(words, func(i int) bool {
-		hash := redis.HashKey(words[i])
+		hash := c.layout.HashKey(words[i])
 		if t.hash == nil {
 			t.hash = append([]byte{}, hash...)
 		}
@@ -132,11 +132,11 @@ func exec(c *Conn, _ [][]byte) bool {
 		c.say(func(w *resp.Writer) { w.B = append(w.B, c.withOwn(t, []byte("*0\r\n"))...) })
 		return true
 	case t.hash == nil:
-		t.hash = redis.HashKey(watched[0].name)
+		t.hash = c.layout.HashKey(watched[0].name)
 	}
 	req := proto.RedisRequest{Together: true}
 	for i := range watched {
-		if !bytes.Equal(redis.HashKey(watched[i].name), t.hash) || watched[i].table != c.table {
+		if !bytes.Equal(c.layout.HashKey(watched[i].name), t.hash) || watched[i].table != c.table {
 			c.fail("CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction")
 			return true
 		}
@@ -194,7 +194,7 @@ func watchKeys(c *Conn, words [][]byte) bool {
 		c.watched = append(c.watched, w)
 		c.watching++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
-		call := c.prepare(number, i, false, redis.HashKey(name), &req)
+		call := c.prepare(number, i, false, c.layout.HashKey(name), &req)
 		call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 			c.watching--
 			if text[0] != '$' {

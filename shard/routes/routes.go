@@ -39,6 +39,9 @@ const (
 	// served where it was: it may have another name by then.
 	askPatience = 10 * time.Second
 	lookEvery   = 10 * time.Second
+	// moment is how old a view may be by which a client is sent elsewhere. Nobody refuses such a
+	// command, so that nothing else would show that the view is wrong.
+	moment = 250 * time.Millisecond
 )
 
 // Table is a table as it is known by its name.
@@ -58,6 +61,8 @@ type Table struct {
 type View struct {
 	Map  *route.Map    // nil before the first answer
 	Gone proto.ErrCode // why there is no such table; proto.ErrOK when there is
+
+	asked time.Duration // when the question began that it answers, as time since Routes.started
 }
 
 // Table returns the table of a name, which need not exist.
@@ -95,6 +100,19 @@ func (t *Table) View() *View {
 		}
 	}
 	return v
+}
+
+// Recent tells whether a view says what was so a moment ago. If it does not, a later one will, as
+// soon as the metas answer.
+func (t *Table) Recent(v *View) bool {
+	if (v.Map != nil || v.Gone != proto.ErrOK) && time.Since(t.routes.started)-v.asked <= moment {
+		return true
+	}
+	t.mu.Lock()
+	t.route.Refresh()
+	t.mu.Unlock()
+	t.kick()
+	return false
 }
 
 // Suspect says that a partition was not served where a map said.
@@ -154,7 +172,7 @@ func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
 		return
 	}
 	_, _ = t.route.Answer(now, resp) // one that makes no sense counts as none
-	v := &View{Map: t.route.Map(), Gone: t.route.Gone()}
+	v := &View{Map: t.route.Map(), Gone: t.route.Gone(), asked: t.route.Known()}
 	if v.Gone == proto.ErrOK && v.Map == nil {
 		v.Gone = t.route.Missing()
 	}

@@ -25,6 +25,7 @@ type Env struct {
 	Limits           Limits
 	// AtomicIdempotent is the table's mode in which an atomic operation that fails is answered with decree -1.
 	AtomicIdempotent bool
+	RedisSlots       bool // the keys of Redis lie by slot
 }
 
 // Limits bound one call of a range read. What lies behind a limit is fetched by the client's next call.

@@ -144,11 +144,14 @@ func install(t *testing.T, name string, commands ...[]string) string {
 	return dir
 }
 
+// layout is that of database 0, which the suites are told: "keys" or "slots".
+var layout = "keys"
+
 func suite(t *testing.T, dir, file string, command ...string) {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("testdata", file))
 	must(t, err)
-	out, err := run(dir, append(append([]string{"env", "NODE_PATH=" + filepath.Join(dir, "node_modules")}, command...), path, servers()[0])...)
+	out, err := run(dir, append(append([]string{"env", "NODE_PATH=" + filepath.Join(dir, "node_modules")}, command...), path, servers()[0], layout)...)
 	if err != nil || !strings.HasSuffix(strings.TrimSpace(out), "all well") {
 		t.Fatalf("%v\n%s", err, out)
 	}

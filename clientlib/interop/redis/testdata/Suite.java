@@ -1,4 +1,4 @@
-// Jedis and Lettuce against a cluster: java Suite.java HOST:PORT.
+// Jedis and Lettuce against a cluster: java Suite.java HOST:PORT keys|slots.
 
 import io.lettuce.core.GeoArgs;
 import io.lettuce.core.GeoSearch;
@@ -58,8 +58,8 @@ public class Suite {
         same(k + " geosearch", Math.round(near.get(0).getDistance()), 7L);
     }
 
-    public static void main(String[] args) {
-        var server = HostAndPort.from(args[0]);
+    static void ofOneServer(String address) {
+        var server = HostAndPort.from(address);
         try (var c = new Jedis(server.getHost(), server.getPort(), 30_000)) {
             jedis(c, "jedis");
             c.watch("{j}a");
@@ -68,17 +68,23 @@ public class Suite {
             t.incrBy("{j}b", 5);
             same("jedis exec", t.exec(), List.of(1L, 5L));
         }
-        try (var c = new JedisCluster(server, 30_000)) {
-            jedis(c, "jediscluster");
-            same("servers that Jedis knows", c.getClusterNodes().size(), 3);
-        }
-        try (var client = RedisClient.create("redis://" + args[0])) {
+        try (var client = RedisClient.create("redis://" + address)) {
             var c = client.connect().sync();
             lettuce(c, "lettuce");
             c.multi();
             c.incr("{l}a");
             c.incrby("{l}b", 5);
             same("lettuce exec", c.exec().stream().toList(), List.of(1L, 5L));
+        }
+    }
+
+    public static void main(String[] args) {
+        if (args[1].equals("keys")) {
+            ofOneServer(args[0]);
+        }
+        try (var c = new JedisCluster(HostAndPort.from(args[0]), 30_000)) {
+            jedis(c, "jediscluster");
+            same("servers that Jedis knows", c.getClusterNodes().size(), 3);
         }
         try (var client = RedisClusterClient.create("redis://" + args[0])) {
             lettuce(client.connect().sync(), "lettucecluster");

@@ -1,4 +1,4 @@
-"""The Redis client of Python against a cluster: suite.py HOST:PORT."""
+"""The Redis client of Python against a cluster: suite.py HOST:PORT keys|slots."""
 import sys
 
 import redis
@@ -12,7 +12,7 @@ def same(what, got, want):
         raise AssertionError("%s: got %r, want %r" % (what, got, want))
 
 
-for protocol in (2, 3):
+for protocol in (2, 3) if sys.argv[2] == "keys" else ():
     r = redis.Redis(host=host, port=int(port), protocol=protocol, decode_responses=True)
     k = "py%d" % protocol
     same("set", r.set(k, "1", ex=100), True)

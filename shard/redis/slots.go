@@ -1,0 +1,79 @@
+package redis
+
+import (
+	"math/bits"
+	"strconv"
+	"sync"
+
+	"pegasus/netcore/proto"
+)
+
+// Slots is how many Redis Cluster has.
+const (
+	slotBits = 14
+	Slots    = 1 << slotBits
+)
+
+// Slot is the slot that Redis Cluster gives a key.
+func Slot(key []byte) int { return int(crc16(HashKey(key))) % Slots }
+
+// crc16 is CRC-16/XMODEM.
+func crc16(s []byte) (crc uint16) {
+	for _, c := range s {
+		crc = crc<<8 ^ crc16Table[byte(crc>>8)^c]
+	}
+	return crc
+}
+
+var crc16Table = func() (table [256]uint16) {
+	for i := range table {
+		crc := uint16(i) << 8
+		for range 8 {
+			crc = crc<<1 ^ crc>>15*0x1021
+		}
+		table[i] = crc
+	}
+	return table
+}()
+
+// Layout says under which hash keys a table has the keys of Redis.
+//
+// Redis Cluster places a key by one hash and Pegasus by another. So that a client can tell the
+// server from the slot, a table of slots has all keys of a slot under one hash key. That is chosen
+// so that a partition has a run of slots, and a split cuts each run in two.
+type Layout struct{ BySlot bool }
+
+// HashKey is the hash key under which a key lies. It must not be changed.
+func (l Layout) HashKey(key []byte) []byte {
+	if l.BySlot {
+		return slotKeys()[Slot(key)].text
+	}
+	return HashKey(key)
+}
+
+// SlotHash is the partition hash of a slot in a table of slots.
+func SlotHash(slot int) uint64 { return slotKeys()[slot].hash }
+
+type slotKey struct {
+	text []byte
+	hash uint64
+}
+
+// slotKeys has for each slot the least number, in decimal digits, whose partition hash ends with the
+// bits of the slot in reverse order.
+var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
+	keys := new([Slots]slotKey)
+	for n, left := int64(0), Slots; left > 0; n++ {
+		var room [20]byte
+		text := strconv.AppendInt(room[:0], n, 10)
+		hash := proto.KeyHash(text)
+		if k := &keys[bits.Reverse16(uint16(hash))>>(16-slotBits)]; k.text == nil {
+			k.text, k.hash = append(make([]byte, 0, len(text)), text...), hash
+			left--
+		}
+	}
+	return keys
+})
+
+// hashKey is that of a key in the table at hand.
+func (w *Work) hashKey(key []byte) []byte { return Layout{BySlot: w.Env.RedisSlots}.HashKey(key) }
