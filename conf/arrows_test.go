@@ -64,7 +64,7 @@ var arrows = map[string][]string{
 	"shard/readlane": {"netcore/lane", "netcore/proto"},
 	"shard/lookup":   {"shard/readlane", "shard/explain", "engine", "engine/rowcache", "netcore/proto"},
 	"shard/monitor":  {"shard/replymem", "shard/datadir", "shard/hotkey", "shard/meter", "consensus/mutlog", "engine/...", "netcore/..."},
-	"shard/recovery": {"shard/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "netcore/atrest", "netcore/disk", "netcore/loop", "netcore/proto"},
+	"shard/recovery": {"shard/apply", "shard/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "netcore/atrest", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"shard/relay": {"shard/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/learning": {

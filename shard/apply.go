@@ -148,7 +148,9 @@ func (p *partition) awaitStore() {
 	if p.committed.Surprised() {
 		sh.logger.Warn("store is stalled by flushes or compactions; committed writes wait in memory", zap.Stringer("gpid", p.gpid))
 	}
-	sh.stats.Stalls++
+	if !p.committed.Ingests() {
+		sh.stats.Stalls++
+	}
 	go func() { sh.deliverLater(&storeReady{partition: p, store: store, err: store.AwaitWrites()}) }()
 }
 
@@ -180,6 +182,7 @@ func (m *storeReady) deliver(sh *Shard) {
 	switch {
 	case err != nil:
 	case done:
+		p.cacheRows()
 		p.note(workWrite)
 	default:
 		sh.deliverLater(m)
@@ -194,7 +197,12 @@ func (p *partition) failPending() {
 }
 
 // Changing drops the cached rows that batches are about to change.
-func (p *partition) Changing(batches [][]byte) { p.records.Changing(p.shard.gets.Rows, batches) }
+func (p *partition) Changing(batches [][]byte) {
+	if p.committed.Ingests() {
+		p.cacheRows() // none, until the files are in
+	}
+	p.records.Changing(p.shard.gets.Rows, batches)
+}
 
 // Answer replies to the operations of the oldest mutation in flight, which is m.
 func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {

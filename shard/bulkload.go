@@ -1,14 +1,20 @@
 package shard
 
 import (
+	"context"
 	"time"
 
+	"pegasus/consensus/driver"
+	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/bulkload"
 	"pegasus/shard/metalink"
+	"pegasus/shard/rrdb"
+	"pegasus/shard/session"
 )
 
-// What bulk loads bring is fetched by package shard/bulkload, and comes to the loops as writes.
+// What bulk loads bring is fetched by package shard/bulkload, and comes to the loops as writes: of
+// records, or one that has all members ingest their files.
 
 func (n *Node) newLoads() *bulkload.Server {
 	most := n.opts.Limits.MaxWrite
@@ -18,7 +24,7 @@ func (n *Node) newLoads() *bulkload.Server {
 	return bulkload.New(bulkload.Options{
 		Provider: n.opts.Backup.Providers.Get, FilesAtATime: n.opts.Backup.FilesAtATime, Dirs: n.disks, MinFree: n.opts.MinFree,
 		Shared: n.shared, MaxRecord: most,
-		Home: &n.home, Metas: n.opts.Metas,
+		Replicas: (*loadedReplicas)(n), Home: &n.home, Metas: n.opts.Metas,
 		Tell:   func(s proto.LoadState) { n.tell(func(l *metalink.Link) { l.Tell(proto.PeerLoadState, &s) }) },
 		Logger: n.logger.Named("load"),
 	})
@@ -48,3 +54,92 @@ func (p *partition) hurries() bool {
 
 // Load carries out an order of the metas.
 func (s *metaServer) Load(o *proto.LoadOrder) proto.LoadState { return s.node.loads.Order(o) }
+
+// load takes a BULK_LOAD that was admitted.
+func (p *partition) load(c *session.Call, args []byte) {
+	var m proto.LoadRequest
+	if m.DecodeArgs(args) == nil && m.Ingest != 0 {
+		if code := p.ingest(c, &m); code != proto.ErrOK {
+			p.shard.replies.Fail(c, code)
+		}
+		return
+	}
+	since, err := rrdb.LoadedSince(args)
+	if err != nil {
+		p.shard.replies.Fail(c, proto.ErrNotImplemented)
+		return
+	}
+	p.shard.node.loads.TookRecords(p.gpid)
+	p.writes.Load(c, args, since)
+}
+
+// ingest has all members take in their files. It refuses with ErrOperationDisabled where the records
+// have to go through the log, or may have done so.
+func (p *partition) ingest(c *session.Call, m *proto.LoadRequest) proto.ErrCode {
+	p.writes.Evaluate()
+	if ready, _ := p.Evaluable(); !ready || p.writes.Queue.Len() > 0 {
+		return proto.ErrNotEnoughMember // soon again
+	}
+	store, state := p.committed.Upkeep(), p.replica.State()
+	switch ingester, can := store.(engine.Ingester); {
+	case can && ingester.Ingested() == m.Ingest: // its answer was lost
+		if reply := rrdb.Loaded(); !p.Tell(c, &reply) {
+			return proto.ErrInvalidState
+		}
+	case !can, state.Config.Ballot != m.Ballot, len(state.Learners) > 0, p.followed(), p.settings.DefaultTTL != 0,
+		!p.shard.node.loads.MayIngest(p.gpid, m.Ingest, store.DiskBytes() == 0):
+		return proto.ErrOperationDisabled
+	default:
+		p.writes.Ingest(c, m.Ingest)
+	}
+	return proto.ErrOK
+}
+
+// followed tells whether anybody but members reads the log of the partition, or compares what it
+// has with the writes of another cluster.
+func (p *partition) followed() bool {
+	t := p.shard.tables[p.gpid.App]
+	return t.Shared || len(t.Duplications) > 0 || p.shared.receives || p.shared.sends() || p.settings.Archive != "" ||
+		p.shared.Wanted(p.shard.loop.Now())
+}
+
+// loadedReplicas are those of a server as its bulk loads see them.
+type loadedReplicas Node
+
+// Flush implements bulkload.Replicas.
+func (r *loadedReplicas) Flush(ctx context.Context, g proto.GPID, ingested int64) error {
+	const lookEvery = 5 * time.Millisecond
+	sh, done := r.shards[proto.Placement(g, len(r.shards))], make(chan error, 1)
+	prepared := proto.Decree(-1)
+	var look func()
+	look = func() {
+		p := sh.partitions[g]
+		if ctx.Err() != nil || p == nil || !p.life.Open() && p.life.State() != driver.Opening && p.life.State() != driver.Replacing {
+			done <- ctx.Err()
+			return
+		}
+		store := p.settled()
+		if store != nil && prepared < 0 {
+			prepared = p.replica.State().Prepared
+		}
+		if store == nil || store.AppliedDecree() < min(prepared, p.replica.State().Prepared) {
+			sh.loop.After(lookEvery, look)
+			return
+		}
+		if ingester, can := store.(engine.Ingester); ingested != 0 && (!can || ingester.Ingested() != ingested) {
+			done <- nil
+			return
+		}
+		p.Errand(r.learning, func() func() {
+			_, err := store.Flush()
+			return func() { done <- err }
+		})
+	}
+	sh.call(look)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

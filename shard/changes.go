@@ -1,9 +1,11 @@
 package shard
 
 import (
+	"errors"
 	"time"
 
 	"pegasus/consensus/mutlog"
+	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/duplicate"
 	"pegasus/shard/session"
@@ -96,6 +98,9 @@ func (c *changesCall) read(committed proto.Decree) {
 		err := duplicate.ReadChanges(reader, changesBytes, resp)
 		return onLoop(func() {
 			missed := len(reader.Missed()) > 0
+			if errors.Is(err, engine.ErrIngestion) {
+				missed, err = true, nil
+			}
 			_ = reader.Close() // its errors have been heard
 			switch {
 			case missed && len(resp.Changes) == 0:

@@ -79,7 +79,7 @@ func (sh *Shard) duplicate() {
 			continue
 		}
 		store := p.settled()
-		if store == nil || !p.committed.CaughtUp(p.replica.Committed()) {
+		if store == nil || p.committed.Len() > 0 || !p.committed.CaughtUp(p.replica.Committed()) {
 			continue // its store lacks something that is committed
 		}
 		parts[g.App] = append(parts[g.App], duplicate.Part{

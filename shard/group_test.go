@@ -58,6 +58,9 @@ func newGroup(t testing.TB, shards []int, change ...func(*Options)) *group {
 		if plain {
 			m.opts.Plain = PlainAll
 		}
+		if os.Getenv("PEGASUS_CROWD") != "" { // so that every test can run as in a large cluster
+			asInACrowd(&m.opts)
+		}
 		for _, fn := range change {
 			fn(&m.opts)
 		}

@@ -29,11 +29,11 @@ func (a *assignment) deliver(sh *Shard) {
 	if len(a.nodes) > 0 {
 		sh.peers.SetNodes(a.nodes, a.complete)
 		if sh.id == 0 {
-			sh.node.leases.Watch(sh.peers.Nodes())
+			sh.node.leases.SetNodes(sh.peers.Nodes())
 		}
 	}
 	for i := range a.settings {
-		sh.tables[a.settings[i].AppID] = a.settings[i]
+		sh.setTable(&a.settings[i])
 	}
 	for i := range a.apps {
 		sh.apps[a.apps[i].AppID] = a.apps[i]
@@ -66,6 +66,11 @@ func (a *assignment) deliver(sh *Shard) {
 			p.close()
 		}
 	}
+}
+
+func (sh *Shard) setTable(t *proto.TableSettings) {
+	old := sh.tables[t.AppID]
+	sh.tables[t.AppID] = t.After(&old)
 }
 
 // configure takes a configuration from meta's register.
@@ -118,7 +123,9 @@ func (m *proposal) deliver(sh *Shard) {
 	if sh.draining || sh.stopped {
 		return
 	}
-	sh.apps[m.App.AppID], sh.tables[m.App.AppID] = m.App, m.Settings
+	sh.apps[m.App.AppID] = m.App
+	m.Settings.AppID = m.App.AppID
+	sh.setTable(&m.Settings)
 	g := m.Config.GPID
 	p := sh.partitions[g]
 	if m.Type != proto.CTAssignPrimary {

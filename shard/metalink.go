@@ -39,8 +39,8 @@ func (s *metaServer) Describe(done func(*proto.NodeHello)) {
 			tables[0].AddAll(t)
 		}
 		done(&proto.NodeHello{
-			Loads: true,
-			Node:  n.id, Address: n.advertised, IP: n.address, Shards: int32(len(n.shards)), ShardPort: int32(n.opts.ShardPort),
+			Loads: true, Sparse: true,
+			Node: n.id, Address: n.advertised, IP: n.address, Shards: int32(len(n.shards)), ShardPort: int32(n.opts.ShardPort),
 			Incarnation: n.incarnation, Replicas: slices.Concat(reports...), Transfer: n.transferAddress, Zone: n.opts.Zone,
 			Apps: tables[0].Apps(), Version: Version,
 		})

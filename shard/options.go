@@ -17,6 +17,7 @@ import (
 	"pegasus/shard/datadir"
 	"pegasus/shard/replymem"
 	"pegasus/shard/rrdb"
+	"pegasus/shard/transport"
 )
 
 // Options configure a node. The zero value is not usable; package conf holds the defaults and their reasons.
@@ -46,6 +47,7 @@ type Options struct {
 
 	Window consensus.Limits // of prepared, uncommitted mutations per partition
 	Timing consensus.Timing // of leases, repetitions and hand-overs
+	Crowd  transport.Crowd  // from when on fewer beacons are sent
 
 	TransferListen string // host:port where checkpoints are handed out to learners; port 0 picks one
 	TransferRate   int64  // bytes per second that learning may read and write, 0 = no limit

@@ -77,23 +77,33 @@ func BenchmarkReplicasAtRest(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkLeasesAtRest is the share of a core that the loop of shard 0 takes for the leases with
-// all other servers, sockets included. On loopback a sender also does the kernel's work for the
-// receiver.
+// BenchmarkLeasesAtRest is the share of a core that the loop of shard 0 takes for its leases, sockets
+// included. On loopback a sender also does the kernel's work for the receiver. Of 1,000 servers, 330
+// are neighbours where there are 100,000 partitions, and all where there are a million.
 func BenchmarkLeasesAtRest(b *testing.B) {
 	usual, calm := consensus.DefaultTiming(), consensus.DefaultTiming()
 	calm.Beacon, calm.Lease, calm.Grace = time.Second, 2500*time.Millisecond, 3500*time.Millisecond
 	for _, size := range []struct {
-		servers int
-		timing  consensus.Timing
-	}{{100, usual}, {1000, usual}, {1000, calm}} {
-		b.Run(fmt.Sprintf("servers=%d/beacon=%v", size.servers, size.timing.Beacon), func(b *testing.B) {
+		servers, neighbours int
+		timing              consensus.Timing
+	}{{100, 99, usual}, {1000, 330, usual}, {1000, 999, usual}, {1000, 999, calm}} {
+		b.Run(fmt.Sprintf("servers=%d/neighbours=%d/beacon=%v", size.servers, size.neighbours, size.timing.Beacon), func(b *testing.B) {
 			c := newCluster(b, 1, usualIntervals, func(o *Options) { o.Timing = size.timing })
-			var others []proto.PeerNode
-			for i := range size.servers - 1 {
-				others = append(others, playLeases(b, c, proto.NodeID{0: byte(i >> 8), 1: byte(i), 15: 1}))
+			played := size.timing
+			if size.neighbours > 128 { // as transport.Crowd has it
+				played.Beacon = played.Lease / 2 / played.Beacon * played.Beacon
 			}
-			c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 1, Nodes: others})
+			var all []proto.PeerNode
+			for i := range size.servers - 1 {
+				id := proto.NodeID{0: byte(i >> 8), 1: byte(i), 15: 1}
+				if i < size.neighbours {
+					all = append(all, playLeases(b, c, id, played))
+				} else {
+					all = append(all, proto.PeerNode{Node: id, Shards: 1, Alive: true})
+				}
+			}
+			others := all[:size.neighbours]
+			c.meta.push(proto.PeerAssign, &proto.Assignments{Revision: 1, Nodes: all})
 			held := func() (n int) {
 				for _, o := range others {
 					if c.node.leases.Until(o.Node) > c.node.shards[0].clock() {
@@ -124,7 +134,7 @@ func BenchmarkLeasesAtRest(b *testing.B) {
 }
 
 // playLeases plays a server that does nothing but keep leases with that of c, until the end of b.
-func playLeases(b *testing.B, c *cluster, id proto.NodeID) proto.PeerNode {
+func playLeases(b *testing.B, c *cluster, id proto.NodeID, timing consensus.Timing) proto.PeerNode {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -134,7 +144,7 @@ func playLeases(b *testing.B, c *cluster, id proto.NodeID) proto.PeerNode {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { listener.Close(); to.Close() })
-	started, node, timing := time.Now(), c.node.id, c.opts.Timing
+	started, node := time.Now(), c.node.id
 	now := func() int64 { return int64(time.Hour + time.Since(started)) }
 	var mu sync.Mutex
 	keeper := consensus.NewLeases(id, 1, timing, now())
@@ -147,7 +157,7 @@ func playLeases(b *testing.B, c *cluster, id proto.NodeID) proto.PeerNode {
 	_, _ = to.Write(frame(nil, proto.PeerIntro, proto.Marshal(nil, &proto.NodeIntro{Node: id, Incarnation: 1})))
 	ended := b.Context().Done()
 	go func() {
-		period := timing.Beacon / consensus.BeaconCalls
+		period := c.opts.Timing.Beacon / consensus.BeaconCalls
 		for wait := time.NewTimer(rand.N(period)); ; wait.Reset(period) {
 			select {
 			case <-ended:

@@ -6,7 +6,7 @@ import "pegasus/engine/rowcache"
 // has.
 func (p *partition) cacheRows() {
 	s := &p.settings
-	p.records.Allow(p.shard.gets.Rows != nil && s.DefaultTTL == 0 && s.Rules == nil && !s.NoBlockCache, p.committed.Upkeep())
+	p.records.Allow(p.shard.gets.Rows != nil && s.DefaultTTL == 0 && s.Rules == nil && !s.NoBlockCache && !p.committed.Ingests(), p.committed.Upkeep())
 }
 
 // awaitsRows reports whether rows could be cached if only the store were steady.

@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/bulkload"
 	"pegasus/shard/datadir"
 	"pegasus/shard/explain"
 	"pegasus/shard/rrdb"
@@ -64,7 +65,8 @@ func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.background = lane.New("background", 1, 1024)
 	n.space = datadir.NewHealth(fsys, 0, datadir.NewSet(nil), logDir, opts.Logger)
-	n.leases = n.newLeases()
+	n.leases, n.loads = n.newLeases(), bulkload.New(bulkload.Options{Dirs: datadir.NewSet(nil), Logger: opts.Logger})
+	t.Cleanup(n.loads.Close)
 	for i := range opts.Shards {
 		sh := n.newShard(proto.ShardID(i))
 		n.shards = append(n.shards, sh)

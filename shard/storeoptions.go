@@ -4,6 +4,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
+	"pegasus/shard/bulkload"
 	"pegasus/shard/tableenv"
 )
 
@@ -19,6 +20,7 @@ func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settin
 	o.Shared = n.shared
 	o.Table = tableOptions(s, g, partitions)
 	o.Levels = s.Levels
+	o.LoadFiles = func(load int64) ([]string, error) { return bulkload.Staged(n.disks, g, load) }
 	if w := s.Tuning.WriteBufferBytes; w != 0 {
 		o.WriteBufferBytes = w
 	}

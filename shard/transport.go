@@ -37,7 +37,7 @@ type nodeLeases struct {
 
 func (n *Node) newLeases() *nodeLeases {
 	l := &nodeLeases{base: boottime.Nanos()}
-	l.Leases = transport.NewLeases(n.id, n.incarnation, n.opts.Timing, l.now, n)
+	l.Leases = transport.NewLeases(n.id, n.incarnation, n.opts.Timing, n.opts.Crowd, l.now, n)
 	return l
 }
 
@@ -60,6 +60,9 @@ func (n *Node) LeasesChanged() {
 		sh.deliverLater(&leasesChanged{})
 	}
 }
+
+// LeasesWanted has shard 0 begin with leases that replicas lack.
+func (n *Node) LeasesWanted() { n.shards[0].call(n.leases.Welcome) }
 
 type leasesChanged struct{}
 

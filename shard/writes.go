@@ -29,25 +29,20 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 	case req.Code == proto.CodeDuplicate:
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
-		since, err := rrdb.LoadedSince(req.Args)
-		if err != nil {
-			p.shard.replies.Fail(&c, proto.ErrNotImplemented)
-			return
-		}
-		p.writes.Load(&c, req.Args, since)
+		p.load(&c, req.Args)
 	default:
 		p.writes.Write(&c, req.Code, req.Args)
 	}
 }
 
 // Evaluable reports whether operations can be evaluated on the store. They wait while the store
-// lacks some of what this primary found when it took over, or lags behind. Whatever ends that
+// lacks some of what this primary found when it took over, lags behind, or is about to take in files. Whatever ends that
 // schedules another turn.
 func (p *partition) Evaluable() (bool, proto.ErrCode) {
 	if !p.mayWrite() || p.settled() == nil {
 		return false, proto.ErrInvalidState
 	}
-	return p.committed.CaughtUp(p.replica.Committed()) && p.committed.Readable(), proto.ErrOK
+	return p.committed.CaughtUp(p.replica.Committed()) && p.committed.Readable() && !p.writes.Ingests(), proto.ErrOK
 }
 
 // Tell answers an operation that wrote nothing. One that has to be explained goes the usual way.

@@ -67,9 +67,16 @@ type changes struct {
 	made map[int]map[string]bool // the values that are possible; one where the client was answered
 }
 
-// change sets and removes keys until ctx ends. No key is touched twice.
+// change sets and removes keys that have been loaded, until ctx ends. No key is touched twice.
 func (c *changes) change(ctx context.Context, tb *clientlib.Table, records int) {
-	for i := 0; i < records && ctx.Err() == nil; i += 97 {
+	for i := 0; ctx.Err() == nil; i = (i + 97) % records {
+		if c.made[i] != nil {
+			return
+		}
+		if got, err := tb.Get(ctx, loadedKey(i), nil); err != nil || got == nil {
+			hold(time.Millisecond) // the others of its partition are not there either
+			continue
+		}
 		value, err := "", error(nil)
 		if i%2 == 0 {
 			value = fmt.Sprint("changed ", i)
@@ -87,7 +94,7 @@ func (c *changes) change(ctx context.Context, tb *clientlib.Table, records int) 
 }
 
 // Servers die at every step of a bulk load, that of the records included. All records are there in
-// the end, and so is what clients have written and deleted meanwhile.
+// the end, and so is what clients have made of those that they have seen.
 func TestBulkLoadThroughKills(t *testing.T) {
 	const records = 100_000
 	w := open(t, onebox.Options{})

@@ -64,6 +64,9 @@ func (s *Store) AwaitWrites() error {
 		return engine.ErrClosed
 	}
 	defer s.gate.leave()
+	if err := s.awaitIngestion(); err != nil {
+		return err
+	}
 	return s.awaitWrites()
 }
 

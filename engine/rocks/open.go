@@ -247,6 +247,9 @@ func (s *Store) load() error {
 		return err
 	}
 	s.compacted.Store(int64(compacted))
+	if err := s.loadIngested(); err != nil {
+		return err
+	}
 	scenario, ok, err := s.metaGet(keyUsageScenario)
 	if err != nil || !ok || scenario == ScenarioNormal {
 		return err

@@ -21,6 +21,8 @@ type Options struct {
 	Table engine.TableOptions
 	// MustExist makes Open fail with ErrNotStore instead of creating a store.
 	MustExist bool
+	// LoadFiles returns the files of a bulk load that is ingested, in the order in which they count.
+	LoadFiles func(load int64) ([]string, error)
 
 	// WriteBufferBytes is the size at which a memtable is flushed. The default is 64 MiB: flushes of that size sort straight
 	// into files of TargetFileBytes. Smaller ones make more files at level 0, which every get has to look at.
@@ -199,8 +201,16 @@ func (o Options) dataFamily() *grocksdb.Options {
 	cf.SetMaxBytesForLevelBase(o.LevelBaseBytes)
 	cf.SetDisableAutoCompactions(o.NoAutoCompact)
 
-	t := grocksdb.NewDefaultBlockBasedTableOptions()
+	t := o.tables()
 	t.SetBlockCache(o.Shared.cache)
+	cf.SetBlockBasedTableFactory(t)
+	t.Destroy() // it was copied
+	return cf
+}
+
+// tables says how the files with records are laid out.
+func (o Options) tables() *grocksdb.BlockBasedTableOptions {
+	t := grocksdb.NewDefaultBlockBasedTableOptions()
 	t.SetBlockSize(o.BlockBytes)
 	t.SetFormatVersion(tableFormat)
 	t.SetChecksum(tableChecksum)
@@ -224,9 +234,7 @@ func (o Options) dataFamily() *grocksdb.Options {
 		t.SetFilterPolicy(grocksdb.NewBloomFilter(float64(o.BloomBits)))
 		t.SetWholeKeyFiltering(true)
 	}
-	cf.SetBlockBasedTableFactory(t)
-	t.Destroy() // it was copied
-	return cf
+	return t
 }
 
 // metaFamily holds a handful of records. Each flush of the records of the store overwrites the

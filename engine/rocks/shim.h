@@ -78,6 +78,8 @@ void pg_options_files(void *opts, const pg_shared *shared);
 // directory no log is written.
 void pg_options_database(void *opts, pg_shared *shared, uint64_t disk, const pg_state *state, const char *log_dir, size_t len);
 void pg_options_data(void *opts, const pg_state *state, int prefix, int memtable);
+// Has the filters of table files know hash keys.
+void pg_options_prefix(void *opts);
 
 // db, data and meta are a rocksdb_t * and two rocksdb_column_family_handle_t *. The caller keeps owning them and frees
 // the pg_store first.
@@ -124,6 +126,8 @@ void pg_flush_meta(pg_store *s, pg_status *st);
 void pg_compact(pg_store *s, int level, int force, const char *lower, size_t lower_len, const char *upper, size_t upper_len, pg_status *st);
 // Rewrites all files of the meta family, which are tiny.
 void pg_compact_meta(pg_store *s, pg_status *st);
+// Moves table files into the store, on top of what it has. Each path ends with a zero byte. The memtables have no records.
+void pg_ingest(pg_store *s, const char *paths, size_t len, pg_status *st);
 // Makes a pg_compact that runs end soon, and every later one at once.
 void pg_abort_compact(pg_store *s, int yes);
 // Reads the flushed decree from storage and remembers it for pg_state_flushed.

@@ -1,10 +1,14 @@
 package rocks
 
+// #include "shim.h"
+import "C"
+
 import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// SSTWriter makes a file for a bulk load, with RocksDB's default options. Servers make none.
+// SSTWriter makes a file for a bulk load, laid out like those that stores write: it may become
+// one of them. Servers make none.
 type SSTWriter struct {
 	env  *grocksdb.EnvOptions
 	opts *grocksdb.Options
@@ -14,6 +18,11 @@ type SSTWriter struct {
 // NewSSTWriter begins a file.
 func NewSSTWriter(path string) (*SSTWriter, error) {
 	w := &SSTWriter{env: grocksdb.NewDefaultEnvOptions(), opts: grocksdb.NewDefaultOptions()}
+	tables := Options{}.withDefaults().tables()
+	defer tables.Destroy() // it is copied
+	w.opts.SetBlockBasedTableFactory(tables)
+	w.opts.SetCompression(compressions[Options{}.withDefaults().Compression])
+	C.pg_options_prefix(handle(w.opts))
 	w.w = grocksdb.NewSSTFileWriter(w.env, w.opts)
 	if err := w.w.Open(path); err != nil {
 		w.destroy()

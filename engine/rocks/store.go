@@ -92,6 +92,8 @@ type Store struct {
 	steady    atomic.Uint64       // value of replaced for which no compaction of earlier options is left
 	batch     []byte              // the representation of the batch being applied, reused
 	deleted   *deletions          // by the batches, nil before the first
+
+	ingestions ingestions
 }
 
 var (
@@ -212,6 +214,11 @@ func (s *Store) TryApply(decree proto.Decree, batches ...[]byte) error {
 	if int64(decree) <= last { // asserted in here, because the arguments of an assertion go to the heap
 		invariant.Assertf(false, "apply of decree %d after %d", decree, last)
 	}
+	if len(batches) == 1 {
+		if load := engine.Ingestion(batches[0]); load != 0 {
+			return s.tryIngestion(decree, load)
+		}
+	}
 	if err := s.compose(batches); err != nil {
 		return err
 	}
@@ -243,6 +250,9 @@ func (s *Store) compose(batches [][]byte) error {
 	count := uint32(0)
 	rep := append(s.batch[:0], make([]byte, repHeader)...)
 	for _, b := range batches {
+		if engine.Ingestion(b) != 0 {
+			return engine.ErrIngestion
+		}
 		r := engine.ReadBatch(b)
 		n := r.Count()
 		for r.Next() {

@@ -265,7 +265,6 @@ func (c *Core) duplicationsOf(a *state.App) (list []proto.TableDuplication) {
 	if len(a.Duplications) == 0 {
 		return nil
 	}
-	c.visit(bulk(a))
 	clusters := c.RemoteClusters()
 	for i := range a.Duplications {
 		d := &a.Duplications[i]

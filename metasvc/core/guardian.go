@@ -345,11 +345,13 @@ func (c *Core) ask(now Now, g proto.GPID, act action, out *Effects) {
 // sendProposal tells a node what to bring about. A learner must know the table when it is invited, so it is told first.
 func (c *Core) sendProposal(now Now, g proto.GPID, act action, out *Effects) {
 	a := c.st.App(g.App)
-	c.sight -= bulk(a) * nodesPerLook
+	if !act.to.sparse(a) {
+		c.sight -= bulk(a) * nodesPerLook
+	}
 	if l := c.byID[act.node]; act.typ == proto.CTAddSecondary && l.link != 0 && l.apps[g.App] < a.Revision {
 		c.sendAssign(now, l, []proto.AppInfo{a.Info}, nil, nil, out)
 	}
 	out.Send = append(out.Send, Send{Link: act.to.link, Kind: proto.PeerProposal, Msg: &proto.Proposal{
-		App: a.Info, Config: a.Config(g.Part), Type: act.typ, Node: act.node, Settings: c.settings(a),
+		App: a.Info, Config: a.Config(g.Part), Type: act.typ, Node: act.node, Settings: c.settingsFor(act.to, a, g),
 	}})
 }

@@ -176,6 +176,9 @@ func (c *Core) moveJob(now Now, j *state.Job, r *jobRun, to state.JobStatus, ste
 		m.Bytes, m.LeftOut = r.backup.bytes, r.backup.leftOut
 	}
 	c.loadMoves(m, j)
+	if turn := c.byID[j.Node]; j.HomesInTurn && j.BeginsTurn(step) && turn != nil {
+		m.Homes = c.st.HomesOf(turn.id, c.near(turn))
+	}
 	if step == j.Step {
 		m.Done, m.Total = max(0, r.total-r.left), r.total
 	}
@@ -333,6 +336,7 @@ func (c *Core) startJob(now Now, r *StartRequest) (state.Body, state.Result) {
 		}
 		job.Version, job.Servers = r.Version, int32(len(job.Left))
 		copy(job.Node[:], job.Left[0])
+		job.HomesInTurn = c.st.PartitionCount() > pieceSize
 	}
 	if r.Table != "" {
 		a := c.st.AppByName(r.Table)

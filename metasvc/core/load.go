@@ -27,9 +27,10 @@ type loadRun struct {
 	id      int64
 	members map[loadMember]*memberLoad
 	writers map[int32]loadWriter
-	since   int64         // the earliest clock of the members that are ready
-	err     proto.ErrCode // of which kind the failure is
-	leftAt  int64         // when its end was proposed last
+	whole   map[int32]proto.Ballot // see proto.LoadOrder
+	since   int64                  // the earliest clock of the members that are ready
+	err     proto.ErrCode          // of which kind the failure is
+	leftAt  int64                  // when its end was proposed last
 	// reached is the step that all members were at when all were looked at last; 0: none.
 	reached proto.LoadStep
 	leaving pace
@@ -75,7 +76,7 @@ type loadWriter struct {
 func (c *Core) loadOf(a *state.App) *loadRun {
 	r := c.loads[a.Info.AppID]
 	if r == nil || r.id != a.Load.ID {
-		r = &loadRun{id: a.Load.ID, members: make(map[loadMember]*memberLoad), writers: make(map[int32]loadWriter)}
+		r = &loadRun{id: a.Load.ID, members: make(map[loadMember]*memberLoad), writers: make(map[int32]loadWriter), whole: make(map[int32]proto.Ballot)}
 		c.loads[a.Info.AppID] = r
 	}
 	return r
@@ -120,7 +121,7 @@ func (c *Core) orderLoad(now Now, a *state.App, part int32, node proto.NodeID, t
 	l := a.Load
 	out.Send = append(out.Send, Send{Link: m.link, Kind: proto.PeerLoadOrder, Msg: &proto.LoadOrder{
 		GPID: proto.GPID{App: a.Info.AppID, Part: part}, Load: l.ID, Task: task, AppName: a.Info.AppName, Partitions: a.Info.PartitionCount,
-		Provider: l.Provider, Folder: l.Folder, Since: l.Since,
+		Provider: l.Provider, Folder: l.Folder, Since: l.Since, Whole: run.whole[part],
 	}})
 	return r
 }
@@ -187,9 +188,11 @@ func (c *Core) fetchFiles(_ Now, j *state.Job, _ *Effects) stepState {
 		if p.Primary.IsZero() {
 			wait(": it has no primary")
 		}
+		whole := !a.Load.Behind
 		membersOf(p, func(n proto.NodeID) {
 			st.all++
 			r := c.orderLoad(now, a, part, n, proto.LoadFetch, given, out)
+			whole = whole && r.state.Step == proto.LoadReady && r.state.Ingests
 			switch s := &r.state; s.Step {
 			case proto.LoadReady:
 				if since == 0 || s.Clock < since {
@@ -209,6 +212,9 @@ func (c *Core) fetchFiles(_ Now, j *state.Job, _ *Effects) stepState {
 				wait(why)
 			}
 		})
+		if delete(run.whole, part); whole {
+			run.whole[part] = p.Ballot
+		}
 	}), func(Now, *Effects) stepState {
 		if run.since = since; working {
 			st.waiting = ""

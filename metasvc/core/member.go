@@ -45,6 +45,7 @@ type member struct {
 	disks      []proto.DiskStatus
 	loads      loads.List
 	takesLoads bool                 // and orders of bulk loads
+	takesSome  bool                 // and proto.TableDuplication.Some
 	unsure     bool                 // they may not be as the node told them, so that it is to tell all of them again
 	sifted     int64                // when its reports were compared with them
 	closed     map[proto.GPID]idle  // replicas on its disks that are not open
@@ -236,7 +237,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	c.unreportedAll(m)
 	m.metas, m.book = c.opt.Metas, 0
 	m.welcomed, m.statusAt, m.disks, m.loads, m.unsure, m.closed, m.cleared = now.Mono, 0, nil, loads.List{}, false, nil, nil
-	m.takesLoads = msg.Loads
+	m.takesLoads, m.takesSome = msg.Loads, msg.Sparse
 	if len(m.reports) == 0 {
 		m.reports = make(reports, min(len(msg.Replicas), state.MaxPartitions))
 	}
@@ -246,7 +247,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
 	out.Send = append(out.Send, Send{Link: link, Kind: proto.PeerHelloAck, Seq: seq, Msg: &proto.NodeHelloAck{
 		ClusterName: c.opt.ClusterName, Leader: c.opt.Self, Revision: c.st.Revision(), Apps: apps, Partitions: parts,
-		Nodes: c.peers(), Settings: c.settingsOf(apps), Metas: c.opt.Metas, Access: c.unread(m), StatusChanges: true,
+		Nodes: c.peers(), Settings: c.settingsOf(m, apps, parts), Metas: c.opt.Metas, Access: c.unread(m), StatusChanges: true,
 	}})
 }
 
@@ -510,10 +511,34 @@ func (c *Core) peers() []proto.PeerNode {
 	return c.directory
 }
 
-func (c *Core) settingsOf(apps []proto.AppInfo) []proto.TableSettings {
+// settingsOf are those of the tables that a node is told of, and of those whose duplications it has
+// to know for some partitions.
+func (c *Core) settingsOf(m *member, apps []proto.AppInfo, parts []proto.PartitionConfig) []proto.TableSettings {
 	out := c.scratch.settings.take(len(apps))
+	var near []proto.GPID
 	for i := range apps {
-		out = append(out, c.settings(c.st.App(apps[i].AppID)))
+		a := c.st.App(apps[i].AppID)
+		if near == nil && m.sparse(a) {
+			near = c.near(m)
+		}
+		out = append(out, c.settingsFor(m, a, near...))
+	}
+	var a *state.App
+	var described *proto.TableSettings // of a; nil: it is not sparse
+	for i := range parts {
+		g := parts[i].GPID
+		if a == nil || a.Info.AppID != g.App {
+			if a, described = c.st.App(g.App), nil; m.sparse(a) {
+				at := slices.IndexFunc(out, func(t proto.TableSettings) bool { return t.AppID == g.App })
+				if at < 0 {
+					at, out = len(out), append(slices.Clip(out), c.settingsFor(m, a))
+				}
+				described = &out[at]
+			}
+		}
+		if described != nil {
+			addProgress(described, a, g.Part)
+		}
 	}
 	return out
 }
@@ -525,7 +550,7 @@ func (c *Core) sendAssign(now Now, m *member, apps []proto.AppInfo, parts []prot
 	}
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
 	out.Send = append(out.Send, Send{Link: m.link, Kind: proto.PeerAssign, Msg: &proto.Assignments{
-		Revision: c.st.Revision(), Apps: apps, Partitions: parts, Nodes: nodes, Settings: c.settingsOf(apps),
+		Revision: c.st.Revision(), Apps: apps, Partitions: parts, Nodes: nodes, Settings: c.settingsOf(m, apps, parts),
 		Metas: m.unsaid(c.opt.Metas), Access: c.unread(m),
 	}})
 }

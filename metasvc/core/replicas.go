@@ -32,6 +32,39 @@ func (c *Core) MinReplicas(a *state.App) int32 {
 	return 1
 }
 
+// settingsFor are those of a table for a node. Of a large one it is told how far some partitions are
+// duplicated, and not all.
+func (c *Core) settingsFor(m *member, a *state.App, some ...proto.GPID) proto.TableSettings {
+	t := c.settings(a)
+	if !m.sparse(a) {
+		c.visit(bulk(a))
+		return t
+	}
+	for i := range t.Duplications {
+		d := &t.Duplications[i]
+		d.Sparse, d.Some, d.Confirmed, d.There, d.Newest = true, map[int32]proto.DuplicationProgress{}, nil, nil, nil
+	}
+	for _, g := range some {
+		if g.App == a.Info.AppID {
+			c.visit(1)
+			addProgress(&t, a, g.Part)
+		}
+	}
+	return t
+}
+
+// sparse tells whether that is so.
+func (m *member) sparse(a *state.App) bool {
+	return m.takesSome && len(a.Duplications) > 0 && len(a.Partitions) > pieceSize
+}
+
+func addProgress(t *proto.TableSettings, a *state.App, part int32) {
+	for i := range a.Duplications {
+		d := &a.Duplications[i]
+		t.Duplications[i].Some[part] = proto.DuplicationProgress{Confirmed: d.Confirmed[part], There: d.There[part], Newest: d.Newest[part]}
+	}
+}
+
 func (c *Core) settings(a *state.App) proto.TableSettings {
 	return proto.TableSettings{
 		AppID: a.Info.AppID, MinReplicas: c.MinReplicas(a), Shared: a.Shared, ClusterID: c.ClusterID(), Duplications: c.duplicationsOf(a),

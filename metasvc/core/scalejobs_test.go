@@ -146,11 +146,14 @@ func (s *scaleSim) duplicate(a *state.App) {
 		if !s.run(simPatience, func() bool { return a.Duplication(id).Status == proto.DupLog && len(s.c.describing) == 0 }) {
 			s.t.Error("the duplication does not get past its first copy")
 		}
-		everyMember(&a.Partitions[len(a.Partitions)-1], func(n proto.NodeID) {
-			if s.byID[n].duplicated != len(a.Partitions) {
-				s.t.Errorf("a server knows of %d partitions that they are duplicated", s.byID[n].duplicated)
-			}
-		})
+		for i := range a.Partitions {
+			everyMember(&a.Partitions[i], func(n proto.NodeID) {
+				d := &s.byID[n].tables[a.Info.AppID].Duplications[0]
+				if got, _ := d.Of(int32(i)); got != (proto.DuplicationProgress{Confirmed: confirmed, There: 1, Newest: 1}) || len(d.Some) > len(a.Partitions)/2 {
+					s.t.Fatalf("a member of partition %d knows %+v of it, and of %d partitions in all", i, got, len(d.Some))
+				}
+			})
+		}
 		s.askEverything(a)
 		states := s.must(&proto.DuplicationQueryRequest{AppName: name}).(*proto.DuplicationQueryResponse).EntryList[0].PartitionStates
 		for i := range a.Partitions {
@@ -219,6 +222,15 @@ func (s *scaleSim) tend() {
 	s.job("an upgrade", a, &StartRequest{Kind: "upgrade"}, state.JobDone, func(j *state.Job) {
 		if !s.run(simPatience, func() bool { return j.Step > 0 }) {
 			s.t.Errorf("the upgrade does not begin: %+v", s.c.ViewJob(j))
+		}
+		homes := 0
+		for list := j.ReadHomes(); ; homes++ {
+			if home, _, ok := list.Next(); !ok || home != j.Node {
+				break
+			}
+		}
+		if homes == 0 || len(j.Homes) != 1 {
+			s.t.Errorf("the homes of %d servers are noted, %d of the one whose turn it is", len(j.Homes), homes)
 		}
 		// To restart every server would take too long: on to the step that gives primaries back.
 		j.Step, j.Left, j.Node = int32(len(looks[j.Kind])-1), nil, proto.NodeID{}

@@ -22,8 +22,8 @@ type simServer struct {
 	status   *proto.NodeStatusReport
 	teller   loads.Teller
 
-	held, written map[proto.GPID]bool // partitions whose backup it has paused, or that it has loaded
-	duplicated    int                 // of how many partitions it was last told where they are copied to
+	held, written map[proto.GPID]bool           // partitions whose backup it has paused, or that it has loaded
+	tables        map[int32]proto.TableSettings // that are duplicated
 }
 
 const (
@@ -73,7 +73,7 @@ func (s *scaleSim) hellos() map[proto.NodeID]*proto.NodeHello {
 		n := simNode(i)
 		m := &proto.NodeHello{
 			Node: x.id, Address: n.Address, IP: n.IP, Shards: n.Shards, ShardPort: n.ShardPort, Incarnation: 1, Zone: n.Zone, Version: n.Version,
-			Loads: true,
+			Loads: true, Sparse: true,
 		}
 		m.Transfer, _ = proto.ParseHostPort(n.Transfer)
 		all[x.id] = m
@@ -219,8 +219,8 @@ func (s *scaleSim) deliver(f *Send) {
 	case *proto.Assignments:
 		x.revision = max(x.revision, m.Revision)
 		for i := range m.Settings {
-			for _, d := range m.Settings[i].Duplications {
-				x.duplicated = len(d.There)
+			if t, old := m.Settings[i], x.tables[m.Settings[i].AppID]; len(t.Duplications) > 0 {
+				x.tables = map[int32]proto.TableSettings{t.AppID: t.After(&old)}
 			}
 		}
 	case *proto.BackupOrder:

@@ -95,6 +95,9 @@ type Job struct {
 	Servers int32    `thrift:"17,opt"`
 	// Homes are the primaries of each server when an upgrade began, until it has ended.
 	Homes []string `thrift:"18,opt"`
+	// HomesInTurn: those of a server are added when its turn comes, for all at once would take too
+	// long. Of a partition that is named twice the first counts.
+	HomesInTurn bool `thrift:"19,opt"`
 }
 
 // Active tells whether the job has not ended.
@@ -143,6 +146,8 @@ type MoveJob struct {
 	// kind the reason is that it failed for.
 	LoadSince int64         `thrift:"13,opt"`
 	LoadErr   proto.ErrCode `thrift:"14,opt"`
+	// Homes is added to those of an upgrade; see HomesOf.
+	Homes string `thrift:"15,opt"`
 }
 
 // NodeMode says what is to become of a node.
@@ -221,7 +226,9 @@ func (c *StartJob) apply(s *State, d *Delta) Result {
 	case JobDecommission:
 		s.setMode(j.Node, NodeLeaving, d)
 	case JobUpgrade:
-		j.Homes = s.homes()
+		if !j.HomesInTurn {
+			j.Homes = s.homes()
+		}
 	}
 	if a := s.App(j.App); len(c.Keys) > 0 && len(c.Keys) == len(c.Values) && a != nil {
 		s.do(&UpdateAppEnv{proto.UpdateAppEnvRequest{AppName: a.Info.AppName, Op: proto.AppEnvOpSet, Keys: c.Keys, Values: c.Values}}, d)
@@ -278,6 +285,9 @@ func (c *MoveJob) apply(s *State, d *Delta) Result {
 		}
 		s.jobEnded(j, c.Now, d)
 	} else if j.Kind == JobUpgrade {
+		if c.Homes != "" {
+			j.Homes = append(j.Homes, c.Homes)
+		}
 		s.upgradeMoved(j, from, d)
 	}
 	return Result{Job: j.ID}

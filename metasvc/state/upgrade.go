@@ -96,18 +96,52 @@ func (s *State) homes() (list []string) {
 	return list
 }
 
+// BeginsTurn tells whether the next server's turn begins when an upgrade moves to a step.
+func (j *Job) BeginsTurn(step int32) bool {
+	return j.Kind == JobUpgrade && step == upgradeDrain && j.Step != step
+}
+
+// HomesOf is the entry of homes for a server, which leads some of these partitions.
+func (s *State) HomesOf(home proto.NodeID, parts []proto.GPID) string {
+	text := slices.Clone(home[:])
+	for _, g := range parts {
+		if s.App(g.App).Available() && s.Partition(g).Primary == home {
+			text = binary.BigEndian.AppendUint64(text, uint64(g.App)<<32|uint64(g.Part))
+		}
+	}
+	return string(text)
+}
+
 // Homes reads what homes has listed.
 type Homes struct {
+	read map[int32][]bool // by table and partition
 	list []string
 	home proto.NodeID
 	rest []byte // of its partitions
 }
 
 // ReadHomes begins with the first.
-func (j *Job) ReadHomes() *Homes { return &Homes{list: j.Homes} }
+func (j *Job) ReadHomes() *Homes { return &Homes{read: map[int32][]bool{}, list: j.Homes} }
 
 // Next returns a partition and the server that was its primary; ok is false after the last.
 func (h *Homes) Next() (home proto.NodeID, g proto.GPID, ok bool) {
+	for {
+		if home, g, ok = h.next(); !ok {
+			return home, g, false
+		}
+		read := h.read[g.App]
+		if more := int(g.Part) + 1 - len(read); more > 0 {
+			read = append(read, make([]bool, more)...)
+			h.read[g.App] = read
+		}
+		if !read[g.Part] {
+			read[g.Part] = true
+			return home, g, true
+		}
+	}
+}
+
+func (h *Homes) next() (home proto.NodeID, g proto.GPID, ok bool) {
 	for len(h.rest) < 8 {
 		if len(h.list) == 0 {
 			return home, g, false

@@ -72,6 +72,8 @@ type NodeHello struct {
 	Version string `thrift:"11,opt"`
 	// Loads says that the node takes a LoadOrder.
 	Loads bool `thrift:"12,opt"`
+	// Sparse says that it takes a TableDuplication that is.
+	Sparse bool `thrift:"13,opt"`
 }
 
 // PeerNode is a registered node as the others reach it. An invalid Address is that of a node whose address another one

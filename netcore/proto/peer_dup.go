@@ -1,5 +1,10 @@
 package proto
 
+import (
+	"maps"
+	"slices"
+)
+
 // PeerDuplicationState is what primaries say of duplications, every few seconds: DuplicationReport,
 // node to meta.
 const PeerDuplicationState PeerKind = 16
@@ -29,6 +34,51 @@ type TableDuplication struct {
 	There map[int32]int32 `thrift:"13"`
 	// Newest has by partition DuplicationState.Newest, as it was reported with Confirmed.
 	Newest map[int32]int64 `thrift:"14,opt"`
+	// Sparse says that Some stands in place of Confirmed, There and Newest, with those partitions
+	// that the message is about. What a node was told of others before still holds.
+	Sparse bool                          `thrift:"15,opt"`
+	Some   map[int32]DuplicationProgress `thrift:"16,opt"`
+}
+
+// DuplicationProgress is what a TableDuplication says of one partition.
+type DuplicationProgress struct {
+	Confirmed Decree `thrift:"1"`
+	There     int32  `thrift:"2"`
+	Newest    int64  `thrift:"3"`
+}
+
+// Of tells how far a partition is; known is false while the node has not been told.
+func (d *TableDuplication) Of(part int32) (p DuplicationProgress, known bool) {
+	if d.Sparse {
+		p, known = d.Some[part]
+		return p, known
+	}
+	p = DuplicationProgress{Confirmed: -1, There: d.There[part], Newest: d.Newest[part]}
+	if int(part) < len(d.Confirmed) {
+		p.Confirmed = d.Confirmed[part]
+	}
+	return p, true
+}
+
+// After returns the settings that hold when these follow old ones, which are of no use afterwards.
+// Its sparse duplications share no memory with t.
+func (t TableSettings) After(old *TableSettings) TableSettings {
+	t.Duplications = slices.Clone(t.Duplications)
+	for i := range t.Duplications {
+		d := &t.Duplications[i]
+		if !d.Sparse {
+			continue
+		}
+		known := map[int32]DuplicationProgress{}
+		for j := range old.Duplications {
+			if was := &old.Duplications[j]; was.ID == d.ID && was.Sparse {
+				known = was.Some
+			}
+		}
+		maps.Copy(known, d.Some)
+		d.Some = known
+	}
+	return t
 }
 
 // DuplicationReport is what a primary knows of the duplications of its partition. Metas keep it.

@@ -31,6 +31,9 @@ type LoadOrder struct {
 	Folder     string `thrift:"7"` // of the load, below the provider's root
 	// Since is as in LoadRequest.
 	Since int64 `thrift:"8"`
+	// Whole is the ballot whose members have all said Ingests, before anybody was told to write; 0:
+	// there is none.
+	Whole Ballot `thrift:"9,opt"`
 }
 
 // LoadStep is how far a member is with a bulk load. Numbers are fixed for ever.
@@ -62,4 +65,6 @@ type LoadState struct {
 	// Records are all that the files have; of these, Foreign belong to other partitions.
 	Records int64 `thrift:"9,opt"`
 	Foreign int64 `thrift:"10,opt"`
+	// Ingests: its store can take the files as they are.
+	Ingests bool `thrift:"11,opt"`
 }

@@ -217,6 +217,8 @@ type LeaseMessage struct {
 	For uint64
 	// DiskFull: the sender has a full disk, so primaries should refuse writes of which it is a member.
 	DiskFull bool
+	// Idle: the sender has no use for the lease itself, and asks because it is asked.
+	Idle bool
 	// Lease is how long a lease a beacon asks for, in milliseconds begun; 0 from nodes that do not
 	// say.
 	Lease uint32
@@ -225,7 +227,7 @@ type LeaseMessage struct {
 }
 
 // AppendLeaseMessage appends m, LeaseMessageLen bytes: version 1, whether it is an acknowledgement,
-// whether a disk is full, a byte of 0, 4 bytes of Lease, then Incarnation, For, SentAt, little
+// DiskFull as bit 0 and Idle as bit 1, a byte of 0, 4 bytes of Lease, then Incarnation, For, SentAt, little
 // endian.
 func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	ack := byte(0)
@@ -235,6 +237,9 @@ func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	full := byte(0)
 	if m.DiskFull {
 		full = 1
+	}
+	if m.Idle {
+		full |= 2
 	}
 	dst = append(dst, ReplVersion, ack, full, 0)
 	dst = binary.LittleEndian.AppendUint32(dst, m.Lease)
@@ -251,6 +256,7 @@ func ParseLeaseMessage(in []byte, m *LeaseMessage) error {
 	*m = LeaseMessage{
 		Ack:         in[1] == 1,
 		DiskFull:    in[2]&1 == 1,
+		Idle:        in[2]&2 == 2,
 		Lease:       binary.LittleEndian.Uint32(in[4:]),
 		Incarnation: binary.LittleEndian.Uint64(in[8:]),
 		For:         binary.LittleEndian.Uint64(in[16:]),

@@ -8,6 +8,10 @@ type LoadRequest struct {
 	Since int64
 	// Records are a batch of the engine, of puts only. Their timetags do not matter.
 	Records []byte
+	// Ingest, in place of Records, is the load whose files all members take in. It counts only at
+	// Ballot, whose members have them.
+	Ingest int64
+	Ballot Ballot
 }
 
 // DecodeArgs decodes the argument of a request as views into args. One of Apache Pegasus has no
@@ -21,6 +25,10 @@ func (m *LoadRequest) DecodeArgs(args []byte) error {
 			m.Since = r.I64()
 		case 101<<8 | tagString:
 			m.Records = r.Blob()
+		case 102<<8 | tagI64:
+			m.Ingest = r.I64()
+		case 103<<8 | tagI64:
+			m.Ballot = Ballot(r.I64())
 		default:
 			r.skipTag(tag)
 		}
@@ -31,5 +39,8 @@ func (m *LoadRequest) DecodeArgs(args []byte) error {
 // AppendArgs appends the argument of a request.
 func (m *LoadRequest) AppendArgs(dst []byte) []byte {
 	dst = appendI64Field(beginArgs(dst), 100, m.Since)
+	if m.Ingest != 0 {
+		dst = appendI64Field(appendI64Field(dst, 102, m.Ingest), 103, int64(m.Ballot))
+	}
 	return endStruct(appendStringField(dst, 101, m.Records))
 }

@@ -45,8 +45,8 @@ func (s *Server) queryProgress(home Loop, c *session.Call, args []string) {
 			for _, d := range table.Duplications {
 				if d.ID == state.ID {
 					state.Cluster, state.Table = d.Cluster, d.Table
-					if int(g.Part) < len(d.Confirmed) {
-						state.Stored = d.Confirmed[g.Part]
+					if stored, known := d.Of(g.Part); known {
+						state.Stored = stored.Confirmed
 					}
 				}
 			}

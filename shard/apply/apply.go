@@ -31,6 +31,7 @@ package apply
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"pegasus/consensus"
@@ -119,6 +120,8 @@ type Queue struct {
 	owed      int   // how many have a token
 	owedSince int64 // when the first of those was committed
 
+	ingestions int // how many are of files, see engine.Ingestion
+
 	state     state
 	surprised bool  // the last stall came out of the blue
 	waryUntil int64 // see waryTime
@@ -202,6 +205,9 @@ func (q *Queue) Commit(list []consensus.Mutation, now int64) {
 			}
 			q.owed++
 		}
+		if engine.Ingestion(m.Batch) != 0 {
+			q.ingestions++
+		}
 		q.bytes += len(m.Batch)
 		q.list = append(q.list, m)
 	}
@@ -228,6 +234,9 @@ func (q *Queue) become(s state) {
 func (q *Queue) Process(r Replica, d Demand, now int64) error {
 	if q.state != flowing || len(q.list) == 0 {
 		return nil
+	}
+	if q.ingestions > 0 {
+		d = Now
 	}
 	if q.owed > 0 && d == AnswerFirst && q.bytes < GatherBytes && !q.Shard.Plain && now >= q.waryUntil && !q.store.Stalled() {
 		q.answerEarly(r, now)
@@ -275,8 +284,36 @@ func (q *Queue) Settled(r Replica) (store engine.Store, err error) {
 	return q.store, err
 }
 
-// apply writes the first n mutations to the store, with one write.
+// Ingests reports whether an ingestion waits. The store is stalled while it takes the files in.
+func (q *Queue) Ingests() bool { return q.ingestions > 0 }
+
+// apply writes the first n mutations to the store.
 func (q *Queue) apply(n int, r Replica) error {
+	for q.ingestions > 0 && n > 0 {
+		some := together(q.list[:n])
+		if err := q.write(some, r); err != nil {
+			return err
+		}
+		n -= some
+	}
+	if n == 0 {
+		return nil
+	}
+	return q.write(n, r)
+}
+
+// together is how many of the first mutations go into one write: an ingestion is alone.
+func together(list []Mutation) int {
+	for i := range list {
+		if engine.Ingestion(list[i].Batch) != 0 {
+			return max(i, 1)
+		}
+	}
+	return len(list)
+}
+
+// write is apply with one write.
+func (q *Queue) write(n int, r Replica) error {
 	batches := q.Shard.scratch[:0]
 	for i := range q.list[:n] {
 		if len(q.list[i].Batch) > 0 {
@@ -289,6 +326,10 @@ func (q *Queue) apply(n int, r Replica) error {
 	q.Shard.scratch = batches[:0]
 	switch {
 	case err == nil:
+	case errors.Is(err, engine.ErrStalled) && engine.Ingestion(q.list[0].Batch) != 0:
+		q.surprised = false
+		q.become(stalled)
+		return err
 	case errors.Is(err, engine.ErrStalled):
 		now := q.Shard.Clock()
 		q.surprised = now >= q.waryUntil
@@ -302,6 +343,9 @@ func (q *Queue) apply(n int, r Replica) error {
 	now := int64(0)
 	if q.owed > 0 {
 		now = q.Shard.Clock()
+	}
+	if engine.Ingestion(q.list[0].Batch) != 0 {
+		q.ingestions--
 	}
 	for i := range q.list[:n] {
 		if m := &q.list[i]; m.Token != 0 {
@@ -363,7 +407,7 @@ func (q *Queue) Retry() {
 // Clear gives up everything that waits.
 func (q *Queue) Clear() {
 	q.drop(len(q.list))
-	q.state = flowing
+	q.state, q.ingestions = flowing, 0
 }
 
 // Inherit says that this replica has become primary with mutations prepared up to d.
@@ -402,29 +446,37 @@ func (q *Queue) Overfull() bool {
 func (q *Queue) Blocked() bool { return q.state == noSpace || q.Overfull() }
 
 // Rest is what a replica that is being closed has committed and its store lacks.
-type Rest struct {
-	last    proto.Decree
-	batches [][]byte
-}
+type Rest struct{ list []Mutation }
 
 // Rest returns what waits.
-func (q *Queue) Rest() (r Rest) {
-	for i := range q.list {
-		if len(q.list[i].Batch) > 0 {
-			r.batches = append(r.batches, q.list[i].Batch)
-		}
-		r.last = q.list[i].Decree
-	}
-	return r
-}
+func (q *Queue) Rest() Rest { return Rest{slices.Clone(q.list)} }
 
 // Empty reports whether nothing was left.
-func (r *Rest) Empty() bool { return r.last == 0 }
+func (r *Rest) Empty() bool { return len(r.list) == 0 }
 
 // Apply writes it to the store. It blocks until the store takes writes.
 func (r *Rest) Apply(store engine.Store) error {
-	if r.Empty() {
-		return nil
+	for list := r.list; len(list) > 0; {
+		n := together(list)
+		var batches [][]byte
+		for i := range list[:n] {
+			if len(list[i].Batch) > 0 {
+				batches = append(batches, list[i].Batch)
+			}
+		}
+		if err := store.Apply(list[n-1].Decree, batches...); err != nil {
+			return err
+		}
+		list = list[n:]
 	}
-	return store.Apply(r.last, r.batches...)
+	return nil
+}
+
+// Replay writes committed mutations to a store that nobody else uses, as Rest.Apply does.
+func Replay(store engine.Store, mutations []consensus.Mutation) error {
+	r := Rest{make([]Mutation, len(mutations))}
+	for i := range mutations {
+		r.list[i] = Mutation{Decree: mutations[i].Decree, Batch: mutations[i].Batch}
+	}
+	return r.Apply(store)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/consensus/mutlog"
+	"pegasus/engine"
 	format "pegasus/netcore/archive"
 	"pegasus/netcore/objstore"
 	"pegasus/netcore/proto"
@@ -153,6 +154,11 @@ func (r *Round) read(ctx context.Context, of map[proto.GPID]*work) {
 			continue // its provider is not there
 		}
 		held -= w.builder.Len()
+		if engine.Ingestion(rec.Payload) != 0 { // just before the archive began
+			w.fail(errGap)
+			delete(of, rec.GPID)
+			continue
+		}
 		w.builder.Add(&format.Mutation{Ballot: rec.Ballot, Decree: rec.Decree, Timestamp: rec.Timestamp, Batch: rec.Payload})
 		held += w.builder.Len()
 		if w.builder.Len() < format.SegmentSize {

@@ -9,21 +9,25 @@
 // before all members of all partitions have said that they are ready. So a damaged file, a disk
 // without room or a cancel leave the table as it was.
 //
-// # Records, not files
+// # As files
 //
-// Apache Pegasus then hands the files to RocksDB, and nothing else of the system knows what came:
-// duplications skip it, a log from before cannot be replayed past it, and writes wait meanwhile.
-// Here one member of the partition reads its files in the order of their keys and sends the
-// records to the primary, as a client of its own cluster, in requests as small as those of clients.
-// What follows a table knows of them as it does of any write: logs, learners, the other half of a
-// split, backups, the archive, feeds of changes, other clusters, caches and estimates; and what
-// looks after data at rest finds nothing new. Writes of clients go on, and wait for no longer than
-// one such request takes.
+// Then the primary proposes one small mutation, an engine.Ingestion, and each member that applies it
+// links its files into its store. That takes milliseconds whatever their size, and they replace what
+// was written before that mutation. A member keeps the files until its store has been flushed; a
+// learner that lacks them gets a checkpoint.
 //
-// The records count as written when everybody was ready (proto.LoadRequest.Since): what clients
-// write or delete from then on stays. So a record may be sent twice, and when the server that sends
-// them dies, another member begins again at the front without harm. A load behind what is there
-// (ingest_behind) counts from before everything.
+// # As records
 //
-// The price is that records pass through the log and the memtables of the members.
+// An ingestion tells nothing to those who read the log, and needs every member to have the files.
+// So where a table has a duplication, an archive or a feed of changes, where members have changed
+// since they were ready, or where the files cannot be taken as they are, one member reads them in the
+// order of their keys and sends the records to the primary, as a client of its own cluster, in
+// requests as small as those of clients. Everything that follows a table knows of them as it does of
+// any write. The price is that they pass through the logs and memtables of the members.
+//
+// These records count as written when everybody was ready (proto.LoadRequest.Since): what clients
+// write or delete from then on stays. So a record may be sent twice, also after an ingestion, and
+// when the server that sends them dies, another member begins again at the front without harm. An
+// ingestion after records would undo writes of clients that have seen them; see trail. A load behind
+// what is there (ingest_behind) goes as records, and counts from before everything.
 package bulkload

@@ -20,6 +20,7 @@ type found struct {
 	sources      []source // in the order in which they are listed
 	bytes        int64
 	records, own int64 // all, and those that belong into the partition
+	ingests      bool  // a store takes them as they are
 }
 
 // source is a file that was looked through.
@@ -53,6 +54,7 @@ func (m *member) look(ctx context.Context, dir string, files []format.File) (*fo
 		return nil, err
 	}
 	f.records, f.own = records.Load(), own.Load()
+	f.ingests = m.ingestible(f)
 	return f, nil
 }
 

@@ -26,6 +26,7 @@ type member struct {
 	patience *time.Timer
 	state    proto.LoadState // guarded by Server.mu; bytes are counted in done
 	done     atomic.Int64
+	trail    *trail
 
 	found *found // only its goroutine has it; nil: the files were not looked through
 }
@@ -47,6 +48,10 @@ func (m *member) become(step proto.LoadStep, err error) {
 	}
 	if f := m.found; f != nil {
 		m.state.Total, m.state.Records, m.state.Foreign = f.bytes, f.records, f.records-f.own
+	}
+	m.trail.files = 0
+	if m.state.Ingests = m.found != nil && m.found.ingests; m.state.Ingests {
+		m.trail.files = len(m.found.sources)
 	}
 	state, current := m.answer(), s.members[m.order.GPID] == m
 	s.mu.Unlock()
@@ -84,6 +89,9 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		return proto.LoadHeld, nil
 	case proto.LoadForget:
 		m.found = nil
+		if err := m.release(ctx); err != nil {
+			return 0, err
+		}
 		// No load begins before this one is gone, so a failed disk must not hold it.
 		if err := m.server.remove(m.order.GPID); err != nil {
 			m.server.o.Logger.Warn("files of a bulk load not removed", zap.Stringer("gpid", m.order.GPID), zap.Error(err))

@@ -24,6 +24,7 @@ type Options struct {
 	Shared       *rocks.Shared
 	MaxRecord    int // bytes of a key and its value together; 0: any
 
+	Replicas Replicas
 	// Home is this cluster, of which the server is a client, and Metas are its meta servers.
 	Home  Home
 	Metas []string
@@ -122,7 +123,11 @@ func (s *Server) begin(before *member, o *proto.LoadOrder) *member {
 			delete(s.members, o.GPID)
 		}
 	})
+	m.trail = &trail{whole: o.Since == 0 && o.Task != proto.LoadWrite}
 	if before != nil {
+		if before.order.Load == o.Load {
+			m.trail = before.trail
+		}
 		before.end()
 		before.patience.Stop()
 	}

@@ -27,7 +27,7 @@ const (
 	sendPause   = 100 * time.Millisecond
 )
 
-// write sends all records that belong into the partition.
+// write brings all records that belong into the partition there.
 func (m *member) write(ctx context.Context) error {
 	leave, err := backup.Turn(ctx, m.server.writing)
 	if err != nil {
@@ -42,6 +42,9 @@ func (m *member) write(ctx context.Context) error {
 	}
 	if n := t.Partitions(); n != int(m.order.Partitions) {
 		return fmt.Errorf("table %q has %d partitions, and the bulk load is for %d", m.order.AppName, n, m.order.Partitions)
+	}
+	if done, err := m.ingest(ctx, t); done || err != nil {
+		return err
 	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)

@@ -11,6 +11,9 @@ import (
 func ReadChanges(reader *mutlog.Several, size int, resp *proto.ChangesResponse) error {
 	for size > 0 && reader.Next() {
 		m := reader.Record()
+		if engine.Ingestion(m.Payload) != 0 {
+			return engine.ErrIngestion
+		}
 		for records := engine.ReadBatch(m.Payload); ; {
 			if !records.Next() {
 				if records.Err() != nil {

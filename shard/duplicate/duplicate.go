@@ -195,10 +195,8 @@ func (p *Part) course(d *proto.TableDuplication, log Log, now int64) *course {
 	if p.courses == nil {
 		p.courses = map[int32]*course{}
 	}
-	c = &course{confirmed: -1, until: now, stored: d.Newest[p.GPID.Part], there: d.There[p.GPID.Part], asked: now - askEvery}
-	if i := int(p.GPID.Part); i < len(d.Confirmed) {
-		c.confirmed = d.Confirmed[i]
-	}
+	stored, _ := d.Of(p.GPID.Part)
+	c = &course{confirmed: stored.Confirmed, until: now, stored: stored.Newest, there: stored.There, asked: now - askEvery}
 	if c.confirmed >= 0 {
 		c.confirmed = max(c.confirmed, min(p.told, p.Committed))
 		if Planted(GoOnFromCommitted) {

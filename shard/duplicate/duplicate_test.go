@@ -409,3 +409,21 @@ func TestCopyHoldsBack(t *testing.T) {
 		}
 	}
 }
+
+// Who has not been told how far a partition is must not take it for one of which nothing is there.
+func TestSparseDuplicationWaitsForItsWord(t *testing.T) {
+	told := func(old *proto.TableSettings, part int32) proto.TableSettings {
+		some := map[int32]proto.DuplicationProgress{part: {Confirmed: 5}}
+		return proto.TableSettings{Duplications: []proto.TableDuplication{{ID: 3, Copy: true, Sparse: true, Some: some}}}.After(old)
+	}
+	p := part(&Position{}, 9)
+	table := told(&proto.TableSettings{}, p.GPID.Part+1)
+	if r := Begin(fakeLog{1}, &table.Duplications[0], &proto.AppInfo{}, 1, 0, []Part{p}); r != nil || len(p.courses) > 0 {
+		t.Fatalf("it begins: %+v", p.courses)
+	}
+	table = told(&table, p.GPID.Part)
+	table = told(&table, p.GPID.Part+2)
+	if c := p.course(&table.Duplications[0], fakeLog{1}, 0); c.confirmed != 5 || c.copying {
+		t.Errorf("it goes on with %+v", c)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"pegasus/consensus/mutlog"
@@ -62,6 +63,12 @@ type work struct {
 
 // Begin finds out what is to be sent; nil: nothing.
 func Begin(log Log, d *proto.TableDuplication, table *proto.AppInfo, own uint8, now int64, parts []Part) *Round {
+	if d.Sparse { // the word of the metas on a partition follows that on its primary
+		parts = slices.DeleteFunc(slices.Clone(parts), func(p Part) bool {
+			_, known := d.Of(p.GPID.Part)
+			return !known
+		})
+	}
 	r := &Round{dup: d, table: table, own: own, began: now, size: roundBytes, all: parts}
 	var wanted []mutlog.Wanted
 	for _, p := range parts {
@@ -170,6 +177,9 @@ func (r *Round) latest(now time.Time) int64 {
 // addMutation adds those records of a mutation that were written in this cluster: whoever wrote the
 // others has sent them to everybody.
 func (r *Round) addMutation(w *work, m *mutlog.Record) error {
+	if engine.Ingestion(m.Payload) != 0 { // just before the duplication began
+		return errGap
+	}
 	w.out.next()
 	records := engine.ReadBatch(m.Payload)
 	for records.Next() {

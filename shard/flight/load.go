@@ -1,6 +1,9 @@
 package flight
 
 import (
+	"slices"
+
+	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/rrdb"
 	"pegasus/shard/session"
@@ -24,4 +27,19 @@ func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
 	off := m.Builder.Len()
 	reply, err := rrdb.Load(&m.Builder, env, args, stored)
 	w.add(m, c, off, reply, err)
+}
+
+// Ingest proposes the ingestion of a load, in a mutation of its own. Nothing may be queued: what was
+// read for it would be out of date.
+func (w *Writer) Ingest(c *session.Call, load int64) {
+	w.Replica.Propose()
+	m, _ := w.begin(0)
+	m.Builder.Ingest(load)
+	m.Ops = append(m.Ops, Op{Call: *c, Reply: rrdb.Loaded()})
+	w.Replica.Propose()
+}
+
+// Ingests reports whether an ingestion is in flight. No overlay has its records.
+func (w *Window) Ingests() bool {
+	return slices.ContainsFunc(w.proposed, func(m *Mutation) bool { return engine.Ingestion(m.Builder.Bytes()) != 0 })
 }

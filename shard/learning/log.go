@@ -7,6 +7,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
+	"pegasus/engine"
 	"pegasus/netcore/proto"
 )
 
@@ -18,6 +19,10 @@ func ReadLog(r *mutlog.Reader, from proto.Decree, bytes int) (list []consensus.M
 		rec := r.Record()
 		if rec.Decree != next {
 			err = fmt.Errorf("log has decree %d where %d is wanted", rec.Decree, next)
+			break
+		}
+		if engine.Ingestion(rec.Payload) != 0 { // a checkpoint has its files
+			err = engine.ErrIngestion
 			break
 		}
 		list = append(list, consensus.Mutation{

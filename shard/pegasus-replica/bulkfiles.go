@@ -22,8 +22,9 @@ import (
 const bulkFilesUsage = "bulk_files [--config=FILE --provider=NAME] --root=PATH [--cluster=NAME] --table=NAME --table_id=N --partitions=N < RECORDS"
 
 const (
-	// bulkFileBytes is what pegasus-spark puts into a file.
-	bulkFileBytes   = 64 << 20
+	// bulkFileBytes is four times what pegasus-spark puts into a file: a store that has records takes
+	// in only so many files at once.
+	bulkFileBytes   = 256 << 20
 	leastBulkMemory = 16 * conf.MiB
 )
 

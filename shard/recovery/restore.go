@@ -25,6 +25,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/apply"
 	"pegasus/shard/datadir"
 )
 
@@ -109,14 +110,8 @@ const ApplyChunk = 64
 // Apply writes mutations out of a log into a store.
 func Apply(store *rocks.Store, g proto.GPID, mutations []consensus.Mutation) error {
 	for chunk := range slices.Chunk(mutations, ApplyChunk) {
-		var batches [][]byte
-		for i := range chunk {
-			if len(chunk[i].Batch) > 0 {
-				batches = append(batches, chunk[i].Batch)
-			}
-		}
 		last := chunk[len(chunk)-1].Decree
-		if err := store.Apply(last, batches...); err != nil {
+		if err := apply.Replay(store, chunk); err != nil {
 			return fmt.Errorf("replay of %v up to decree %d: %w", g, last, err)
 		}
 	}

@@ -80,5 +80,8 @@ func Load(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (Reply
 		b.Truncate(length, count)
 		return Reply{}, r.err
 	}
-	return Reply{code: proto.CodeBulkLoad}, nil
+	return Loaded(), nil
 }
+
+// Loaded is the reply to a BULK_LOAD.
+func Loaded() Reply { return Reply{code: proto.CodeBulkLoad} }

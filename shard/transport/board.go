@@ -16,36 +16,76 @@ import (
 // another.
 type board struct {
 	edition atomic.Uint64
-	said    atomic.Pointer[map[proto.NodeID]*atomic.Pointer[consensus.LeaseSaid]] // the map never changes
+	posted  atomic.Pointer[notices]
+	// missed is told of a node that somebody has asked about and that is not watched; nil: nobody.
+	missed func(proto.NodeID)
+	// rounds is part of the standing, see neighbours.
+	rounds atomic.Uint64
+}
+
+// notices are those of the nodes that are watched. Neither map nor list changes.
+type notices struct {
+	byNode map[proto.NodeID]*notice
+	list   []*notice
+}
+
+// notice is the place of a node on the board, for as long as it is watched.
+type notice struct {
+	said  atomic.Pointer[consensus.LeaseSaid]
+	asked atomic.Bool // by a replica, in this round
+
+	// The keeper's own.
+	needed bool // by a replica, in the round before
+	wanted bool // by a replica of that node, in this round
+	prompt bool // it has been asked in answer to its first beacon
 }
 
 // show shows what has changed; from is the node whose message was taken since the last call.
 func (b *board) show(l *consensus.Leases, from proto.NodeID) {
-	if l.Changed() || b.said.Load() == nil {
+	if l.Changed() || b.posted.Load() == nil {
 		b.showAll(l)
 	} else if said, ok := l.Said(from); ok {
-		(*b.said.Load())[from].Store(&said)
+		b.notice(from).said.Store(&said)
 	}
 	b.edition.Store(l.Edition())
 }
 
 func (b *board) showAll(l *consensus.Leases) {
 	nodes := l.Nodes()
-	all, list := make(map[proto.NodeID]*atomic.Pointer[consensus.LeaseSaid], len(nodes)), make([]consensus.LeaseSaid, len(nodes))
-	for i, n := range nodes {
-		list[i], _ = l.Said(n)
-		all[n] = new(atomic.Pointer[consensus.LeaseSaid])
-		all[n].Store(&list[i])
+	all, said := notices{make(map[proto.NodeID]*notice, len(nodes)), make([]*notice, len(nodes))}, make([]consensus.LeaseSaid, len(nodes))
+	for i, node := range nodes {
+		n := b.notice(node)
+		if n == nil {
+			n = new(notice)
+		}
+		said[i], _ = l.Said(node)
+		n.said.Store(&said[i])
+		all.byNode[node], all.list[i] = n, n
 	}
-	b.said.Store(&all)
+	b.posted.Store(&all)
 }
 
-// of returns what is said of a node; nil: it is not watched.
-func (b *board) of(node proto.NodeID) *consensus.LeaseSaid {
-	if said := (*b.said.Load())[node]; said != nil {
-		return said.Load()
+// notice returns that of a node; nil: it is not watched.
+func (b *board) notice(node proto.NodeID) *notice {
+	if all := b.posted.Load(); all != nil {
+		return all.byNode[node]
 	}
 	return nil
+}
+
+// of tells a replica what is said of a node; nil: it is not watched.
+func (b *board) of(node proto.NodeID) *consensus.LeaseSaid {
+	n := b.notice(node)
+	if n == nil {
+		if b.missed != nil {
+			b.missed(node)
+		}
+		return nil
+	}
+	if !n.asked.Load() { // all loops read this cache line
+		n.asked.Store(true)
+	}
+	return n.said.Load()
 }
 
 // The methods of consensus.LeaseView, for replicas on any shard.
@@ -78,8 +118,8 @@ func (b *board) Lost(node proto.NodeID, now int64) bool {
 
 // Standing is another number whenever replicas have to look at the leases.
 func (b *board) Standing(now int64) (sum uint64) {
-	for _, said := range *b.said.Load() {
-		sum += said.Load().Standing(now)
+	for _, n := range b.posted.Load().list {
+		sum += n.said.Load().Standing(now)
 	}
-	return sum
+	return sum + b.rounds.Load()
 }

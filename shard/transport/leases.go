@@ -28,6 +28,7 @@ type Leases struct {
 	server Server
 	links  *Links // of shard 0
 	ended  bool
+	near   neighbours
 	out    []consensus.LeaseSend
 	// standing is that of the keeper when the shards were last told to look.
 	standing uint64
@@ -47,12 +48,15 @@ type Server interface {
 	// LeasesChanged has all replicas look at the leases now: something stands otherwise that they
 	// would see with their next tick, and a server that died keeps clients waiting until then.
 	LeasesChanged()
+	// LeasesWanted has Welcome called soon. It may be called on any loop.
+	LeasesWanted()
 }
 
 // NewLeases makes the leases of a server. The clock counts nanoseconds, never goes back, and runs
 // while the machine is suspended. Use follows before anything is sent or received.
-func NewLeases(self proto.NodeID, incarnation int64, timing consensus.Timing, clock func() int64, server Server) *Leases {
+func NewLeases(self proto.NodeID, incarnation int64, timing consensus.Timing, crowd Crowd, clock func() int64, server Server) *Leases {
 	l := &Leases{clock: clock, timing: timing, server: server, mayDropAt: map[proto.NodeID]int64{}}
+	l.near.Crowd, l.missed = crowd.withDefaults(), l.miss
 	l.looked.Store(clock())
 	l.keeper = consensus.NewLeases(self, uint64(incarnation), timing, clock())
 	l.show(l.keeper, proto.NodeID{})
@@ -81,7 +85,7 @@ func (l *Leases) Died(node proto.NodeID) {
 		zap.Stringer("address", peer.Address), zap.Stringer("node", node))
 	l.keeper.Died(node, l.clock())
 	l.changed(node)
-	l.Ask()
+	l.ask(true)
 }
 
 // Reached says that there is a way to a server.
@@ -90,15 +94,10 @@ func (l *Leases) Reached(node proto.NodeID) {
 	l.Ask()
 }
 
-// Watch makes nodes the ones to exchange beacons with.
-func (l *Leases) Watch(nodes []proto.NodeID) {
-	l.keeper.Watch(nodes, l.clock())
-	l.show(l.keeper, proto.NodeID{})
-}
-
 // Beat asks for the leases that are due and comes back.
 func (l *Leases) Beat() {
 	if !l.ended {
+		l.endRound(l.clock())
 		l.Ask()
 		l.links.loop.AtMultiple(l.timing.Beacon/consensus.BeaconCalls, l.Beat)
 	}
@@ -110,7 +109,10 @@ func (l *Leases) Beat() {
 func (l *Leases) Awake(now int64) bool { return now-l.looked.Load() <= int64(l.timing.Beacon) }
 
 // Ask sends the beacons that are due.
-func (l *Leases) Ask() {
+func (l *Leases) Ask() { l.ask(false) }
+
+// ask is Ask; with all, none is spared.
+func (l *Leases) ask(all bool) {
 	l.out = l.out[:0]
 	now := l.clock()
 	slept := !l.Awake(now)
@@ -122,13 +124,15 @@ func (l *Leases) Ask() {
 		l.show(l.keeper, proto.NodeID{})
 	}
 	for i := range l.out {
-		l.send(l.out[i].To, &l.out[i].Message)
+		if all || !l.spared(l.out[i].To, now) {
+			l.send(l.out[i].To, &l.out[i].Message)
+		}
 	}
 }
 
 func (l *Leases) send(to proto.NodeID, m *proto.LeaseMessage) {
 	if link := l.links.control(to); link != nil && link.up {
-		m.DiskFull = l.server.DiskFull()
+		m.DiskFull, m.Idle = l.server.DiskFull(), l.idle(to)
 		// A beacon that cannot be sent is a beacon that was lost.
 		_ = link.control(proto.PeerLease, proto.AppendLeaseMessage(nil, m))
 	}
@@ -138,6 +142,9 @@ func (l *Leases) send(to proto.NodeID, m *proto.LeaseMessage) {
 func (l *Leases) Receive(from proto.NodeID, m proto.LeaseMessage) {
 	if !l.Awake(l.clock()) {
 		l.Ask()
+	}
+	if !m.Ack {
+		l.heard(from, &m)
 	}
 	answer, ok := l.keeper.OnMessage(from, &m, l.clock())
 	// The board first: whoever gets the answer may rely on what it grants.

@@ -39,7 +39,7 @@ type server struct {
 func newServer(t *testing.T, id byte) *server {
 	s := &server{t: t, id: proto.NodeID{id}}
 	dialer := peer.NewDialer(1, 16)
-	s.leases = NewLeases(s.id, 1, consensus.DefaultTiming(), boottime.Nanos, s)
+	s.leases = NewLeases(s.id, 1, consensus.DefaultTiming(), Crowd{}, boottime.Nanos, s)
 	s.links = NewLinks(Config{
 		Self: s.id, Incarnation: 1, Dialer: dialer, DialTimeout: time.Second, BackoffMax: 20 * time.Millisecond, MaxUnsent: 1 << 20,
 		MaxFrame: 1 << 20, Logger: zap.NewNop(), Died: s.leases.Died,
@@ -65,6 +65,8 @@ func newServer(t *testing.T, id byte) *server {
 	})
 	return s
 }
+
+func (s *server) LeasesWanted() { _ = s.loop.DoMust(s.leases.Welcome) } // fails when the test is over
 
 func (s *server) do(fn func()) {
 	done := make(chan struct{})
@@ -92,7 +94,7 @@ func (s *server) knows(others ...*server) {
 	}
 	s.do(func() {
 		s.links.SetNodes(nodes, true)
-		s.leases.Watch(s.links.Nodes())
+		s.leases.SetNodes(s.links.Nodes())
 	})
 }
 

@@ -1,0 +1,130 @@
+package bulkload
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"pegasus/clientlib"
+	"pegasus/engine/rocks"
+	"pegasus/netcore/proto"
+	"pegasus/shard/datadir"
+)
+
+// Replicas are those of this server.
+type Replicas interface {
+	// Flush returns when the store of a replica has on storage all that the replica has been sent so
+	// far, or there is no replica in service. With a load, only a store that has ingested it is
+	// flushed.
+	Flush(ctx context.Context, g proto.GPID, ingested int64) error
+}
+
+const (
+	// mostOnTop is how many files are put on top of others. They may all go to level 0, and with 30
+	// files there a store delays its writes.
+	mostOnTop = 16
+	// flushPatience is how long files are kept for a replica that does not get on. Should it need them
+	// after all, it learns from the primary, which was flushed before the load counted as done.
+	flushPatience = 30 * time.Second
+)
+
+// trail is what a server knows of a load of a partition over all its orders. It is guarded by
+// Server.mu.
+type trail struct {
+	// whole: this process has known the load since before anybody was told to write, and its replica
+	// has taken no records of it.
+	whole bool
+	files int // that can be ingested; 0: they cannot, or not any more
+}
+
+// TookRecords notes that the replica of a partition, its primary, has been sent records of a load.
+func (s *Server) TookRecords(g proto.GPID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m := s.members[g]; m != nil {
+		m.trail.whole = false
+	}
+}
+
+// MayIngest tells a primary whether it may propose the ingestion of a load.
+func (s *Server) MayIngest(g proto.GPID, load int64, empty bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.members[g]
+	return m != nil && m.order.Load == load && m.order.Task == proto.LoadWrite && m.trail.whole && m.trail.files > 0 &&
+		(empty || m.trail.files <= mostOnTop)
+}
+
+// Staged returns the files of a load that this server has for a partition.
+func Staged(dirs *datadir.Set, g proto.GPID, load int64) (paths []string, err error) {
+	err = fs.ErrNotExist
+	for _, d := range dirs.All() {
+		dir := filepath.Join(stagingDir(d, g), strconv.FormatInt(load, 10))
+		list, failed := readList(dirs.Files(), dir)
+		if failed == nil {
+			for _, f := range list {
+				paths = append(paths, filepath.Join(dir, f.Name))
+			}
+			return paths, nil
+		} else if !errors.Is(failed, fs.ErrNotExist) {
+			err = failed
+		}
+	}
+	return nil, err
+}
+
+// ingestible tells whether a store takes files as they are, and should.
+func (m *member) ingestible(f *found) bool {
+	if f.own != f.records || len(f.sources) == 0 {
+		return false
+	}
+	paths := make([]string, len(f.sources))
+	for i := range f.sources {
+		paths[i] = f.sources[i].path
+	}
+	err := rocks.TryIngest(paths, m.server.o.Shared)
+	if err != nil {
+		m.server.o.Logger.Info("files of a bulk load cannot be ingested; their records will be written",
+			zap.Stringer("gpid", m.order.GPID), zap.Error(err))
+	}
+	return err == nil
+}
+
+// ingest has all members take in their files. done is false when the primary wants records instead.
+func (m *member) ingest(ctx context.Context, t *clientlib.Table) (done bool, err error) {
+	o, replicas := &m.order, m.server.o.Replicas
+	if o.Whole == 0 {
+		return false, nil
+	}
+	// Writes wait for the flush that an ingestion begins with: that one has little left to do.
+	if err := replicas.Flush(ctx, o.GPID, 0); err != nil {
+		return false, err
+	}
+	args := proto.LoadRequest{Since: o.Since, Ingest: o.Load, Ballot: o.Whole}
+	limited, end := context.WithTimeout(ctx, sendTimeout)
+	defer end()
+	// The partition of a hash that is its number is itself.
+	_, err = t.ExecOn(limited, o.GPID.App, proto.CodeBulkLoad, uint64(o.GPID.Part), args.AppendArgs(nil))
+	if refused := new(clientlib.ServerError); errors.As(err, &refused) && refused.Code == proto.ErrOperationDisabled {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	m.done.Store(m.found.bytes)
+	return true, replicas.Flush(ctx, o.GPID, o.Load)
+}
+
+// release waits until the replica does not need the files any more.
+func (m *member) release(ctx context.Context) error {
+	limited, end := context.WithTimeout(ctx, flushPatience)
+	defer end()
+	if err := m.server.o.Replicas.Flush(limited, m.order.GPID, m.order.Load); limited.Err() == nil {
+		return err
+	}
+	return ctx.Err()
+}

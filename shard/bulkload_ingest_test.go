@@ -1,0 +1,182 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/rocks"
+	"pegasus/netcore/backup"
+	"pegasus/netcore/bulkload"
+	"pegasus/netcore/objstore"
+	"pegasus/netcore/proto"
+)
+
+// loadedCount is what the files of ingesting have under the key "n".
+const loadedCount = 1_000_000
+
+// ingesting is a group with a table of one partition, whose members are ready to load a file.
+func ingesting(t *testing.T) (*group, *loading) {
+	root, folder := withFolder(t)
+	door := newClientDoor(t)
+	g := newGroup(t, []int{1, 2, 1}, folder, door.known, func(o *Options) {
+		o.Timing.Lease, o.Timing.Grace = 4*time.Second, 5*time.Second // another ballot would have records written
+	})
+	door.of(g.meta)
+	g.meta.groupTable(1, 1, 3)
+	g.full(1, 1, 3)
+
+	records := map[string]string{string(rawKey("n", "s")): strconv.Itoa(loadedCount)}
+	for i := range 100 {
+		records[string(rawKey(fmt.Sprint("k", i), "s"))] = "loaded"
+	}
+	name := filepath.Join(t.TempDir(), "1.sst")
+	w, err := rocks.NewSSTWriter(name)
+	noError(t, err)
+	for _, key := range slices.Sorted(maps.Keys(records)) {
+		noError(t, w.Put([]byte(key), append(engine.AppendValueHeader(nil, 0, 0), records[key]...)))
+	}
+	noError(t, w.Close())
+	store, err := objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: root})
+	noError(t, err)
+	f, err := os.Open(name)
+	noError(t, err)
+	size, err := f.Seek(0, 2)
+	noError(t, err)
+	info, err := store.Write(t.Context(), bulkload.FileName("in", 0, "1.sst"), f, size)
+	noError(t, errors.Join(err, f.Close()))
+	noError(t, bulkload.WritePartition(t.Context(), store, "in", 0, []backup.File{{Name: "1.sst", Size: size, MD5: info.MD5}}))
+
+	l := newLoading(t, g.meta, 1, 1, "in")
+	for _, node := range l.members(part0) {
+		if !l.until(part0, node, proto.LoadFetch, proto.LoadReady).Ingests {
+			t.Fatal("a member cannot ingest the file")
+		}
+	}
+	l.order.Since, l.order.Whole = time.Now().UnixMicro(), g.meta.config(part0).Ballot
+	return g, l
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// write has the primary load the partition, and tells whether it did so by an ingestion.
+func (l *loading) write(g *group) (ingested bool) {
+	primary := g.primary(part0)
+	l.until(part0, primary.id, proto.LoadWrite, proto.LoadDone)
+	return onPartition(primary.node, part0, func(p *partition) bool { return p.settled().(engine.Ingester).Ingested() == l.order.Load })
+}
+
+func (g *group) holds(key, want string) {
+	g.t.Helper()
+	if got, err := g.client().get(1, 1, key); got != want || err != nil {
+		g.t.Errorf("%s is %q, %v; want %q", key, got, err, want)
+	}
+}
+
+// The files take effect at one moment: cached rows are gone, no increment counts on from what was
+// there before, and doing it again undoes nothing.
+func TestIngestion(t *testing.T) {
+	g, l := ingesting(t)
+	c := g.client()
+	noError(t, c.put(1, 1, "k1", "before"))
+	g.holds("k1", "before")
+	var adding sync.WaitGroup
+	var stop atomic.Bool
+	var before, after atomic.Int64
+	for range 4 {
+		conn := dialNode(t, g.primary(part0).opts.Listen)
+		adding.Go(func() {
+			for !stop.Load() {
+				if conn.number(conn.call(proto.CodeIncr, part0, 0, incrArgs("n", "s", 1))) > loadedCount {
+					after.Add(1)
+				} else {
+					before.Add(1)
+				}
+			}
+		})
+	}
+	defer func() { stop.Store(true); adding.Wait() }()
+	eventually(t, "increments before the load", func() bool { return before.Load() > 20 })
+	if !l.write(g) {
+		t.Error("records were written")
+	}
+	eventually(t, "increments after the load", func() bool { return after.Load() > 20 })
+	stop.Store(true)
+	adding.Wait()
+	g.holds("n", fmt.Sprint(loadedCount+after.Load()))
+	g.holds("k1", "loaded")
+
+	noError(t, c.put(1, 1, "k2", "after"))
+	l.everywhere(proto.LoadHold, proto.LoadHeld)
+	l.write(g)
+	g.holds("k2", "after")
+
+	// Each member has it for itself, without the files.
+	l.everywhere(proto.LoadForget, proto.LoadGone)
+	stopTogether(g.nodes...)
+	for _, m := range g.nodes {
+		if left, _ := filepath.Glob(filepath.Join(m.dir, "loading", "*")); len(left) > 0 {
+			t.Errorf("left: %q", left)
+		}
+		m.restart(1)
+	}
+	g.full(1, 1, 3)
+	g.same(1, 1)
+	g.holds("k99", "loaded")
+}
+
+// A server that joins later has no files, and the log has none of their records.
+func TestLearningPastAnIngestion(t *testing.T) {
+	g, l := ingesting(t)
+	if !l.write(g) {
+		t.Fatal("records were written")
+	}
+	l.everywhere(proto.LoadForget, proto.LoadGone)
+	newcomer := g.add(1)
+	g.secondary(part0).stop()
+	eventually(t, "the newcomer is a member", func() bool { return slices.Contains(g.meta.config(part0).Secondaries, newcomer.id) })
+	g.same(1, 1)
+	if content, _ := newcomer.content(part0); len(content) != 101 {
+		t.Errorf("it has %d records", len(content))
+	}
+}
+
+func TestRecordsInPlaceOfAnIngestion(t *testing.T) {
+	for name, change := range map[string]func(*group, *loading){
+		"members have changed": func(_ *group, l *loading) { l.order.Whole-- },
+		"somebody follows the changes": func(g *group, _ *loading) {
+			onPartition(g.primary(part0).node, part0, func(p *partition) bool {
+				p.shared.Reads(1, p.replica.Committed(), p.shard.loop.Now())
+				return true
+			})
+		},
+		"clients have seen records": func(g *group, l *loading) {
+			l.until(part0, g.secondary(part0).id, proto.LoadWrite, proto.LoadDone)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, l := ingesting(t)
+			change(g, l)
+			noError(t, g.client().put(1, 1, "k2", "since"))
+			if l.write(g) {
+				t.Error("the files were ingested")
+			}
+			g.holds("k1", "loaded")
+			g.holds("k2", "since")
+		})
+	}
+}

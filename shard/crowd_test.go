@@ -1,0 +1,59 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pegasus/shard/transport"
+)
+
+// asInACrowd has a server choose its neighbours, and spare beacons, as if there were thousands.
+func asInACrowd(o *Options) { o.Crowd = transport.Crowd{All: -1, Brisk: -1, Round: 2 * o.Timing.Grace} }
+
+// Servers exchange beacons when they share a partition, and no longer.
+func TestNeighbours(t *testing.T) {
+	g := newGroup(t, []int{1, 2, 1, 1}, asInACrowd)
+	lonely := func() (n int) {
+		for _, m := range g.nodes {
+			if m.node != nil && m.node.leases.Watched() == 0 {
+				n++
+			}
+		}
+		return n
+	}
+	if n := lonely(); n != 4 {
+		t.Errorf("without a table %d of 4 servers watch nobody", n)
+	}
+	g.meta.groupTable(1, 1, 3)
+	g.full(1, 1, 3)
+	l := g.load(1, 1, 2)
+	l.more(g, 50)
+	eventually(t, "one server watches nobody", func() bool { return lonely() == 1 })
+
+	// A secondary takes over, and needs the other one and the fourth server at once.
+	old := g.primary(part0)
+	thaw := old.freeze()
+	defer thaw()
+	g.meta.with(func() { g.meta.group.away[old.id] = true })
+	eventually(t, "the others are the members", func() bool {
+		c := g.meta.config(part0)
+		return c.Primary != old.id && len(c.Secondaries) == 2 && !slices.Contains(c.Secondaries, old.id)
+	})
+	thaw()
+	l.more(g, 50)
+	l.verify(g, 1, 1)
+	old.stop()
+	eventually(t, "the members have let go of the former one", func() bool {
+		return !slices.ContainsFunc(g.nodes, func(m *groupNode) bool { return m.node != nil && m.node.leases.Watched() > 2 })
+	})
+
+	// Calm replicas keep their neighbours over several rounds.
+	began := time.Now()
+	eventually(t, "three rounds have passed", func() bool {
+		if n := g.primary(part0).node.leases.Watched(); n == 0 {
+			t.Fatalf("the primary watches %d servers", n)
+		}
+		return time.Since(began) > 3*old.opts.Crowd.Round
+	})
+}
