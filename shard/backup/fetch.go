@@ -82,7 +82,7 @@ func Bring(ctx context.Context, files disk.FS, name string, f format.File, sound
 	if err != nil {
 		return err
 	}
-	err = fetch(io.NewOffsetWriter(to, 0))
+	err = fetch(&steadyWriter{file: to})
 	if err == nil {
 		err = to.Sync()
 	}
@@ -90,6 +90,23 @@ func Bring(ctx context.Context, files disk.FS, name string, f format.File, sound
 		return errors.Join(err, os.Remove(name+arriving))
 	}
 	return os.Rename(name+arriving, name)
+}
+
+// steadyWriter has a file go to its disk as it arrives. All at once, the syncs of the logs on that
+// disk would wait behind it.
+type steadyWriter struct {
+	file       disk.File
+	at, synced int64
+}
+
+const steadyBytes = 1 << 20
+
+func (w *steadyWriter) Write(b []byte) (int, error) {
+	n, err := w.file.WriteAt(b, w.at)
+	if w.at += int64(n); err == nil && w.at-w.synced >= steadyBytes {
+		w.synced, err = w.at, w.file.Datasync()
+	}
+	return n, err
 }
 
 // expect begins to count the bytes of a partition.

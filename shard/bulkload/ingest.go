@@ -13,6 +13,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
+	"pegasus/shard/backup"
 	"pegasus/shard/datadir"
 )
 
@@ -101,6 +102,11 @@ func (m *member) ingest(ctx context.Context, t *clientlib.Table) (done bool, err
 	if o.Whole == 0 {
 		return false, nil
 	}
+	leave, err := backup.Turn(ctx, m.server.ingesting)
+	if err != nil {
+		return false, err
+	}
+	defer leave()
 	// Writes wait for the flush that an ingestion begins with: that one has little left to do.
 	if err := replicas.Flush(ctx, o.GPID, 0); err != nil {
 		return false, err

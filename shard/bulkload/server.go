@@ -53,11 +53,12 @@ const (
 
 // Server is the bulk loads of a replica server. It may be used from any goroutine.
 type Server struct {
-	o        Options
-	files    func() *lane.Lane // started when it is needed first
-	fetching chan struct{}     // has an element for each partition that is at it
-	writing  chan struct{}
-	room     room
+	o         Options
+	files     func() *lane.Lane // started when it is needed first
+	fetching  chan struct{}     // has an element for each partition that is at it
+	writing   chan struct{}
+	ingesting chan struct{}
+	room      room
 
 	life context.Context
 	end  context.CancelFunc
@@ -75,6 +76,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		o: o, members: map[proto.GPID]*member{}, fetching: make(chan struct{}, fetchesAtATime), writing: make(chan struct{}, writesAtATime),
+		ingesting: make(chan struct{}, 1), // flushes of a server wait for each other, and writes for them
 		files: sync.OnceValue(func() *lane.Lane {
 			return lane.New("loading", o.FilesAtATime, 2*o.FilesAtATime*fetchesAtATime, lane.Nice(niceness))
 		}),
