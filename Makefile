@@ -21,6 +21,7 @@ RECORDS      ?=
 SCALE        ?= 1000,100000
 OF           ?=
 VERSUS       ?=
+PEERS        ?=
 SHOTS        ?=
 SUITE        ?= bin/suite
 BASE         ?= HEAD
@@ -35,7 +36,7 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package package-test test sim sim-scale planted planted-fresh check interop apache-test console-test upgrade-test faults s3-server bench perf perf-micro bench-clients bench-limit bench-cold \
-	bench-official bench-peak bench-secure bench-redis bench-data bench-suite bench-groups bench-learn bench-load bench-rest onebox onebox-stop onebox-status clean
+	bench-official bench-peers bench-peak bench-secure bench-redis bench-data bench-suite bench-groups bench-learn bench-load bench-rest onebox onebox-stop onebox-status clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -152,6 +153,10 @@ bench-official: release ## get and set by 1, 16, 64 callers of Apache Pegasus' o
 	cd perf/official && go build -o ../../bin/release/ .
 	bin/release/pegasus-onebox --debug run -- sh -c \
 		'exec bin/release/pegasus-official --metas "$$PEGASUS_METAS" --onebox-dir "$$PEGASUS_ONEBOX_DIR" --floor --rounds 4 --duration 3s'
+
+bench-peers: release ## all kinds of requests beside a Redis that syncs, the least C servers and, with APACHE=FOLDER, Apache Pegasus; PEERS="--only put" for some
+	cd perf/official && go build -o ../../bin/release/ .
+	bin/release/pegasus-official --peers bin/release --rounds 3 --duration 1500ms $(if $(APACHE),--apache $(APACHE)) $(PEERS)
 
 bench-peak: release ## gets, puts and incrs with many in flight, with one and two event loops per server, release build
 	bin/release/pegasus-bench --peak --conns 16 --depth 32 --key-size 32 --duration 3s --warmup 500ms

@@ -60,6 +60,15 @@ func (o *Op) Value(i int) []byte {
 // sortKey appends the sort key of the i-th record.
 func (o *Op) sortKey(dst []byte, i int) []byte { return appendKey(dst, o.First+uint64(i), SortKeyLen) }
 
+// SortKeys are those of all its records.
+func (o *Op) SortKeys() [][]byte {
+	keys := make([][]byte, o.N)
+	for i := range keys {
+		keys[i] = o.sortKey(nil, i)
+	}
+	return keys
+}
+
 // flatKey appends hash and sort key of the i-th record: its key in a store that knows no sort keys.
 func (o *Op) flatKey(dst []byte, i int) []byte {
 	dst = append(dst, o.HashKey...)

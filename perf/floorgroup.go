@@ -119,13 +119,27 @@ func (g *FloorGroup) replies(o FloorGroupOptions) [][]byte {
 		}
 		table.Partitions = append(table.Partitions, c)
 	}
-	alive := proto.Request{Code: proto.CodeTTL} // what our client asks a server that has been silent
+	scanned := proto.ScanResponse{KVs: floorRows(o, appendRaw(nil, make([]byte, 32), nil)), Context: 1, Server: someServer} // without end
+	alive := proto.Request{Code: proto.CodeTTL}                                                                             // what our client asks a server that has been silent
 	return [][]byte{
 		okReply(proto.CodeCMQueryPartitionConfigByIndex, func(dst []byte) []byte { return proto.AppendResult(dst, &table) }),
 		getReply(o.ValueSize),
 		putReply(),
+		okReply(proto.CodeMultiPut, (&proto.UpdateResponse{Decree: 1, Server: someServer}).AppendResult),
+		okReply(proto.CodeIncr, (&proto.IncrResponse{NewValue: 1, Decree: 1, Server: someServer}).AppendResult),
+		okReply(proto.CodeMultiGet, (&proto.MultiGetResponse{KVs: floorRows(o, nil), Server: someServer}).AppendResult),
+		okReply(proto.CodeGetScanner, scanned.AppendResult),
+		okReply(proto.CodeScan, scanned.AppendResult),
 		proto.AppendErrorReply(nil, &alive, proto.ErrHandlerNotFound, 0),
 	}
+}
+
+// floorRows are those of a reply with several: a hundred, or as many as a frame of the program holds.
+func floorRows(o FloorGroupOptions, prefix []byte) (rows proto.List) {
+	for i := range min(scanBatch, floorMaxValue/(o.ValueSize+len(prefix)+4*SortKeyLen)) {
+		rows.AddKeyValue(proto.KeyValue{Key: appendKey(slices.Clone(prefix), uint64(i), SortKeyLen), Value: make([]byte, o.ValueSize)})
+	}
+	return rows
 }
 
 // Metas returns the addresses by which clients find the table, whatever they call it.

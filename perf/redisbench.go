@@ -65,6 +65,9 @@ func startRedisLike(ctx context.Context, server string, args ...string) (*RedisS
 	}
 }
 
+// Driver puts load on the server.
+func (s *RedisServer) Driver() *Redis { return &Redis{Address: "127.0.0.1:" + s.port} }
+
 // Close ends the server.
 func (s *RedisServer) Close() error {
 	err := s.cmd.Process.Kill()

@@ -1,22 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/onebox/apache"
 )
 
 // envApache names a folder with the pegasus_server of Apache Pegasus; `make apache-test` sets it.
@@ -27,76 +22,20 @@ const envApache = "PEGASUS_APACHE"
 // answers. Scripts of w know it as $OLD.
 func (w *world) startApache(t *testing.T) (meta string, stop func()) {
 	t.Helper()
-	bin, err := filepath.Abs(filepath.Join(os.Getenv(envApache), "pegasus_server"))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	old, err := apache.Start(ctx, apache.Options{Folder: os.Getenv(envApache), Dir: t.TempDir(), New: w.cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile("testdata/apache-server/config.ini")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ports := freePorts(t, 4)
-	w.env = append(w.env, "OLD=127.0.0.1:"+ports[0])
-	var ends []func()
-	stop = sync.OnceFunc(func() {
-		for _, end := range ends {
-			end()
+	w.env = append(w.env, "OLD="+old.Meta)
+	stop = func() {
+		if err := old.Stop(); err != nil {
+			t.Error(err)
 		}
-	})
+	}
 	t.Cleanup(stop)
-	for i, port := range ports {
-		role := "replica"
-		if i == 0 {
-			role = "meta"
-		}
-		s, gone := exec.Command(bin, "config.ini", "-app_list", role), make(chan struct{})
-		s.Dir = t.TempDir()
-		config := strings.NewReplacer("@META@", ports[0], "@PORT@", port, "@NEW@", strings.Join(w.cluster.Metas(), ",")).Replace(string(text))
-		if err := os.WriteFile(filepath.Join(s.Dir, "config.ini"), []byte(config), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		s.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		s.Env = append(os.Environ(), "LD_LIBRARY_PATH="+filepath.Dir(bin))
-		var said bytes.Buffer
-		s.Stdout, s.Stderr = &said, &said
-		if err := s.Start(); err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			_ = s.Wait() // a killed one fails
-			close(gone)
-		}()
-		ends = append(ends, func() {
-			select {
-			case <-gone:
-				t.Errorf("the %s server at port %s ended by itself: %v\n%s", role, port, s.ProcessState, &said)
-			default:
-				_ = s.Process.Kill()
-				<-gone
-			}
-		})
-		if role == "meta" { // a replica server exits when it does not lead yet
-			eventually(t, "the meta server of Apache Pegasus", func() bool {
-				_, err := w.try(t, "pegasus-shell -c $OLD nodes")
-				return err == nil
-			})
-		}
-	}
-	return "127.0.0.1:" + ports[0], stop
-}
-
-// freePorts returns ports on which nobody listens now.
-func freePorts(t *testing.T, n int) (ports []string) {
-	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		ports = append(ports, strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
-	}
-	return ports
+	return old.Meta, stop
 }
 
 // mix makes writes of the kinds that a duplicated table of Apache Pegasus takes.

@@ -1,6 +1,6 @@
 #define _GNU_SOURCE
 // The floor of a replica: the least that a server of a group of three can do for gets and puts that clients of Apache Pegasus
-// send, in one thread.
+// send, in one thread. To it a multi_put or an incr is a put, and any other read a get.
 //
 // What it does, because it cannot be left out: it takes requests off the wire, and a put is answered when it lies in a log that
 // was synced on every member. Everything read in one round (one epoll_wait) goes together: one prepare per peer with all puts of
@@ -83,12 +83,14 @@ struct link {
 struct answer {
     const char *frame, *name; // name: of the request, name_len bytes
     size_t len, seq, name_len; // seq: where the sequence id stands
+    int logged;                // the request is a write
 };
 
 struct pending {
     int fd;
     uint64_t conn, number; // of the connection and of the prepare
     uint32_t seq;          // as it came
+    const struct answer *answer;
 };
 
 static struct conn *conns[MAX_FDS], *peers[PEERS];
@@ -97,7 +99,7 @@ static uint64_t conn_ids;
 static int dirty[MAX_FDS], n_dirty; // connections with bytes in out
 static int ep;
 
-static struct answer answers[ANSWERS], *put_answer;
+static struct answer answers[ANSWERS];
 static int n_answers;
 
 static int log_fd;
@@ -204,7 +206,7 @@ static void answer_puts(void)
         const struct pending *p = &pending[first % PENDING];
         struct conn *c = conns[p->fd];
         if (c != NULL && c->id == p->conn) {
-            reply(c, put_answer, p->seq);
+            reply(c, p->answer, p->seq);
         }
     }
 }
@@ -255,7 +257,7 @@ static void end_round(void)
     flush_all();
 }
 
-static int put(struct conn *c, uint32_t seq, const char *args, uint32_t len)
+static int put(struct conn *c, const struct answer *a, uint32_t seq, const char *args, uint32_t len)
 {
     if (linked < PEERS || next - first == PENDING) {
         return -1;
@@ -266,7 +268,7 @@ static int put(struct conn *c, uint32_t seq, const char *args, uint32_t len)
     memcpy(mine + mine_len, &len, sizeof len);
     memcpy(mine + mine_len + sizeof len, args, len);
     mine_len += sizeof len + len;
-    pending[next++ % PENDING] = (struct pending){c->fd, c->id, sent + 1, seq};
+    pending[next++ % PENDING] = (struct pending){c->fd, c->id, sent + 1, seq, a};
     n_puts++;
     return 0;
 }
@@ -296,10 +298,10 @@ static ssize_t request(struct conn *c, const char *in, size_t have)
         if (a->name_len != name_len || memcmp(a->name, name, name_len) != 0) {
             continue;
         }
-        if (a != put_answer) {
+        if (!a->logged) {
             store_get();
             reply(c, a, seq);
-        } else if (put(c, seq, name + name_len + 4, body - 12 - name_len) < 0) {
+        } else if (put(c, a, seq, name + name_len + 4, body - 12 - name_len) < 0) {
             return -1;
         }
         return (ssize_t)(HEADER + body);
@@ -469,10 +471,8 @@ static int learn_answer(void)
         bad("a reply");
     }
     struct answer *a = &answers[n_answers++];
-    *a = (struct answer){f, f + name, n, name + name_len, name_len - 4}; // less _ACK
-    if (a->name_len == 17 && memcmp(a->name, "RPC_RRDB_RRDB_PUT", 17) == 0) {
-        put_answer = a;
-    }
+    *a = (struct answer){f, f + name, n, name + name_len, name_len - 4, 0}; // less _ACK
+    a->logged = memmem(a->name, a->name_len, "_PUT", 4) != NULL || memmem(a->name, a->name_len, "_INCR", 5) != NULL;
     return 1;
 }
 

@@ -3,6 +3,7 @@
 //
 //	official --metas HOST:PORT,... --table temp --onebox-dir DIR --callers 1,16,64
 //	official --floor --metas ""
+//	official --peers BIN [--apache FOLDER]
 package main
 
 import (
@@ -14,6 +15,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +35,7 @@ type driver struct {
 func (d *driver) Name() string { return d.store + ", official Go client" }
 
 func (d *driver) Supports(k perf.Kind) bool {
-	return k == perf.Get || k == perf.Put || k == perf.Incr && d.store != "floor"
+	return slices.Contains([]perf.Kind{perf.Get, perf.Put, perf.Incr, perf.MultiGet, perf.MultiPut, perf.TableScan}, k)
 }
 
 func (d *driver) Servers(ctx context.Context) []perf.Server {
@@ -41,8 +43,9 @@ func (d *driver) Servers(ctx context.Context) []perf.Server {
 }
 
 type conn struct {
-	client pegasus.Client
-	table  pegasus.TableConnector
+	client  pegasus.Client
+	table   pegasus.TableConnector
+	callers int
 }
 
 func (d *driver) Dial(ctx context.Context, _ int) (perf.Conn, error) {
@@ -54,12 +57,19 @@ func (d *driver) Dial(ctx context.Context, _ int) (perf.Conn, error) {
 	return &conn{client: client, table: table}, nil
 }
 
-func (c *conn) Slot() perf.Slot { return &caller{table: c.table} }
+func (c *conn) Slot() perf.Slot {
+	c.callers++
+	return &caller{table: c.table, number: c.callers}
+}
 
 // Close waits for the client's connections, of which one that is being read has nothing to tell any more.
 func (c *conn) Close() { _ = errors.Join(c.table.Close(), c.client.Close()) }
 
-type caller struct{ table pegasus.TableConnector }
+type caller struct {
+	table   pegasus.TableConnector
+	number  int             // says which partition it scans
+	scanner pegasus.Scanner // nil: it begins again
+}
 
 func (c *caller) Blocks() bool { return true }
 
@@ -82,7 +92,40 @@ func (c *caller) Start(op *perf.Op) {
 	case perf.Incr:
 		_, err := c.table.Incr(ctx, op.HashKey, sortKey, 1)
 		op.Done(false, err)
+	case perf.MultiGet: // all of a hash key, which is a range
+		rows, _, err := c.table.MultiGetOpt(ctx, op.HashKey, nil, &pegasus.MultiGetOptions{StartInclusive: true, MaxFetchCount: op.N + 1})
+		op.Done(len(rows) < op.N, err)
+	case perf.MultiPut:
+		values := make([][]byte, op.N)
+		for i := range values {
+			values[i] = op.Value(i)
+		}
+		op.Done(false, c.table.MultiSet(ctx, op.HashKey, op.SortKeys(), values))
+	case perf.TableScan:
+		op.Done(false, c.scan(ctx, op.N))
 	}
+}
+
+// scan reads the next records of its partition, and the first ones after the last.
+func (c *caller) scan(ctx context.Context, records int) error {
+	for read := 0; read < records; {
+		if c.scanner == nil {
+			all, err := c.table.GetUnorderedScanners(ctx, perf.MaxDepth, &pegasus.ScannerOptions{BatchSize: records})
+			if err != nil {
+				return err
+			}
+			c.scanner = all[c.number%len(all)]
+		}
+		switch done, _, _, _, err := c.scanner.Next(ctx); {
+		case err != nil:
+			return err
+		case done:
+			c.scanner = nil
+		default:
+			read++
+		}
+	}
+	return nil
 }
 
 func main() {
@@ -115,8 +158,16 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	rounds := f.Int("rounds", 1, "how often everything is measured; of more than one, medians are printed")
 	redis := f.Bool("redis", true, "at the end, compare gets by one caller with redis-benchmark -c 1 GET, if Redis is installed")
 	asJSON := f.Bool("json", false, "print one JSON object per measurement, and nothing else")
+	var p peers
+	f.StringVar(&p.bin, "peers", "", "folder of programs: start clusters of them, and measure all loads beside the floor and Redis")
+	f.StringVar(&p.apache, "apache", "", "with --peers: folder with the pegasus_server of Apache Pegasus, which is measured too")
+	f.StringVar(&p.only, "only", "", "with --peers: only the loads that have this in their names")
 	if err := f.Parse(args); err != nil {
 		return err
+	}
+	if p.bin != "" && *rounds > 0 {
+		p.rounds, p.duration, p.progress = *rounds, *duration, stderr
+		return p.run(ctx, stdout)
 	}
 	if *metas == "" && !*floor || *rounds < 1 {
 		return errors.New("want a cluster or --floor, and at least one round")
