@@ -31,7 +31,7 @@
 //
 // Who is to become a member learns first, and is promoted when it has all that is committed. What a
 // learner has acknowledged may be why its primary asks for its promotion, so nothing takes that
-// back before the ballot has moved, neither a checkpoint that is announced late nor a new
+// back before the ballot has moved, neither a checkpoint, late or after a restart, nor a new
 // beginning. A primary that waits for a former one promotes nobody, since the new member would not
 // know whom to wait for.
 //

@@ -259,6 +259,10 @@ func (r *Replica) tickLearner(out *Effects) {
 // back. What goes beyond everything that the primary knows is from elsewhere, and is replaced; but
 // not once the primary has replaced it or added to it, which it may also have done under this ballot
 // before a restart.
+//
+// After a restart it cannot tell which records of its log it has acknowledged under this ballot, and
+// a checkpoint begins with forgetting them all. If the primary has committed no more than the log
+// has, it may have asked for the promotion: so it is told to move the ballot first.
 func (r *Replica) onLearnCheckpoint(from proto.NodeID, m *proto.ReplMessage, out *Effects) {
 	if r.role != Learner {
 		return
@@ -267,6 +271,10 @@ func (r *Replica) onLearnCheckpoint(from proto.NodeID, m *proto.ReplMessage, out
 	elsewhere := r.committed > m.Committed && (!fed || bug(InstallAgain))
 	if have := min(r.verified, r.logged); !elsewhere && (m.Decree <= have && !bug(InstallAgain) || m.Decree <= r.committed) {
 		r.requestLearn(out)
+		return
+	}
+	if m.Ballot <= r.restored && m.Decree <= r.logged && !bug(InstallAgain) {
+		r.send(from, &proto.ReplMessage{Type: proto.ReplAbsent, GPID: r.gpid, Ballot: r.config.Ballot}, out)
 		return
 	}
 	r.follower.installing = true
