@@ -156,7 +156,9 @@ bench-official: release ## get and set by 1, 16, 64 callers of Apache Pegasus' o
 
 bench-peers: release ## all kinds of requests beside a Redis that syncs, the least C servers and, with APACHE=FOLDER, Apache Pegasus; PEERS="--only put" for some
 	cd perf/official && go build -o ../../bin/release/ .
-	bin/release/pegasus-official --peers bin/release --rounds 3 --duration 1500ms $(if $(APACHE),--apache $(APACHE)) $(PEERS)
+	@flags=$$(sh engine/rocks/build-release.sh .cache/rocksdb-release) && eval "$$flags" && \
+		bin/release/pegasus-official --peers bin/release --rounds 3 --duration 1200ms $(if $(APACHE),--apache $(APACHE)) --floor-cxxflags "$$CGO_CXXFLAGS" \
+			--floor-ldflags "$$CGO_LDFLAGS -lrocksdb -lz -lbz2 -lsnappy -llz4 -lzstd -ldl -lpthread" $(PEERS)
 
 bench-peak: release ## gets, puts and incrs with many in flight, with one and two event loops per server, release build
 	bin/release/pegasus-bench --peak --conns 16 --depth 32 --key-size 32 --duration 3s --warmup 500ms

@@ -79,6 +79,16 @@ func (s *Server) check(v *visitor, look func() *access.Who, done func(*access.Wh
 		s.loop.After(tryAgain, func() { s.check(v, look, done, refuse) })
 		return
 	}
+	if !s.knowsUsers() { // a password that it does not know may be right
+		found := done
+		done = func(who *access.Who) {
+			if who == nil {
+				refuse(httpfront.Text(503, "this meta server has just started and may not know all users: try again in a moment\n"))
+				return
+			}
+			found(who)
+		}
+	}
 	err := s.logins.Submit(func() {
 		who := look()
 		// It fails only when the loop has stopped; then nobody waits.

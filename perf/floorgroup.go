@@ -21,6 +21,9 @@ import (
 //go:embed floor/replica.c
 var replicaSource []byte
 
+//go:embed floor/rows.cc
+var rowsSource []byte
+
 // FloorGroup is a cluster of three C programs (floor/replica.c says what they leave out) that serves gets and puts of any client
 // of Apache Pegasus: what a replicated, synced put and a get cost this machine at least. Each is a meta server, too, which
 // names them as the primaries of a table in turn.
@@ -36,6 +39,25 @@ type FloorGroupOptions struct {
 	// Stores is set for gets that get a record each, from the stores of one server per member,
 	// which rest; its Server is the folder that has those of all, replica1 to replica3.
 	Stores *StoreReader
+	// Rows, in place of Stores, gives each member a RocksDB of its own.
+	Rows *FloorRows
+}
+
+// FloorRows is what such a RocksDB holds (floor/rows.cc).
+type FloorRows struct {
+	CXXFlags, LDFlags []string // find a RocksDB; empty: that of the system
+	CacheMiB          int
+	Records           uint64
+	SortKeys, Times   int // of a hash key; how often each record is written
+	Compacted         bool
+}
+
+func (r *FloorRows) args(folder string) []string {
+	compacted := 0
+	if r.Compacted {
+		compacted = 1
+	}
+	return append([]string{strconv.Itoa(r.CacheMiB), folder}, strings.Fields(fmt.Sprintln(r.Records, r.SortKeys, r.Times, compacted))...)
 }
 
 const (
@@ -75,6 +97,9 @@ func StartFloorGroup(ctx context.Context, o FloorGroupOptions) (g *FloorGroup, e
 			}
 			args = append(append(args, strconv.Itoa(o.Stores.CacheMiB)), stores...)
 		}
+		if o.Rows != nil {
+			args = append(args, o.Rows.args(filepath.Join(o.Dir, "rows"+strconv.Itoa(i+1)))...)
+		}
 		m, err := startMember(ctx, program, args)
 		if err != nil {
 			return g, err
@@ -95,14 +120,17 @@ func StartFloorGroup(ctx context.Context, o FloorGroupOptions) (g *FloorGroup, e
 }
 
 func (o *FloorGroupOptions) compile(ctx context.Context) (program string, err error) {
-	if o.Stores == nil {
+	source, flags, found := readerSource, []string{"-DSTORE"}, o.Stores
+	if o.Rows != nil {
+		source, flags, found = rowsSource, append(flags, "-DROWS"), &StoreReader{CXXFlags: o.Rows.CXXFlags, LDFlags: o.Rows.LDFlags}
+	} else if o.Stores == nil {
 		return compile(ctx, o.Dir, "replica", ".c", replicaSource, "gcc", nil, nil)
 	}
-	store, err := compile(ctx, o.Dir, "store.o", ".cc", readerSource, "g++", append([]string{"-c", "-DPART"}, o.Stores.CXXFlags...), nil)
+	store, err := compile(ctx, o.Dir, "store.o", ".cc", source, "g++", append([]string{"-c", "-DPART"}, found.CXXFlags...), nil)
 	if err != nil {
 		return "", err
 	}
-	return compile(ctx, o.Dir, "replica", ".c", replicaSource, "gcc", []string{"-DSTORE"}, slices.Concat([]string{store}, o.Stores.ld(), []string{"-lstdc++", "-lm"}))
+	return compile(ctx, o.Dir, "replica", ".c", replicaSource, "gcc", flags, slices.Concat([]string{store}, found.ld(), []string{"-lstdc++", "-lm"}))
 }
 
 // replies are those that a member knows, ready-made.

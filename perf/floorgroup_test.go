@@ -197,7 +197,7 @@ func TestFloorGroupClosesOnGarbage(t *testing.T) {
 		"a long name":      spoilt(52, "\x00\x00\x01\x00"),
 		"a longer name":    spoilt(52, "\xff\xff\xff\xff"),
 		"an unknown name":  spoilt(56, "rpc"),
-		"an unknown RPC":   string(request(proto.CodeMultiGet, 1)),
+		"an unknown RPC":   string(request(proto.CodeCheckAndSet, 1)),
 		"a peer too many":  "PEER" + strings.Repeat("\x00", 12),
 		"a strange peer":   "PREP" + strings.Repeat("\x00", 12),
 		"a peer with data": "PEER\x01\x00\x00\x00" + strings.Repeat("\x00", 9),

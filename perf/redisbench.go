@@ -17,8 +17,9 @@ import (
 // RedisServer is a Redis of one's own, without persistence, to compare with: a server in C with one event loop that answers from
 // memory, and the client in C that comes with it.
 type RedisServer struct {
-	port string
-	cmd  *exec.Cmd
+	port     string
+	cmd      *exec.Cmd
+	replicas []*RedisServer
 }
 
 // redisStart bounds the start of a server.
@@ -72,6 +73,9 @@ func (s *RedisServer) Driver() *Redis { return &Redis{Address: "127.0.0.1:" + s.
 func (s *RedisServer) Close() error {
 	err := s.cmd.Process.Kill()
 	_ = s.cmd.Wait() // it was killed, which is no news
+	for _, r := range s.replicas {
+		err = errors.Join(err, r.Close())
+	}
 	return err
 }
 

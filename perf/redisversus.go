@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -14,8 +17,53 @@ import (
 // StartSyncingRedis starts a Redis that answers a write when it is on disk. It does not rewrite its
 // log, which another process would do.
 func StartSyncingRedis(ctx context.Context, dir string) (*RedisServer, error) {
-	return startRedisLike(ctx, "redis-server", "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always",
-		"--auto-aof-rewrite-percentage", "0")
+	return startRedisLike(ctx, "redis-server", slices.Concat(syncing, []string{"--dir", dir})...)
+}
+
+var syncing = []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"}
+
+// StartSyncingRedises starts such a Redis with two replicas, which sync too. It does not wait for them
+// before it answers.
+func StartSyncingRedises(ctx context.Context, dir string) (*RedisServer, error) {
+	start := func(name string, args ...string) (*RedisServer, error) {
+		own := filepath.Join(dir, name)
+		if err := os.Mkdir(own, 0o700); err != nil {
+			return nil, err
+		}
+		return startRedisLike(ctx, "redis-server", slices.Concat(syncing, []string{"--dir", own, "--repl-diskless-sync-delay", "0"}, args)...)
+	}
+	s, err := start("master")
+	for i := 0; i < 2 && err == nil; i++ {
+		var replica *RedisServer
+		if replica, err = start(fmt.Sprint("replica", i), "--replicaof", "127.0.0.1", s.port); err == nil {
+			s.replicas = append(s.replicas, replica)
+		}
+	}
+	if err == nil {
+		err = s.awaitReplicas(ctx)
+	}
+	if err != nil && s != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, err
+}
+
+// awaitReplicas returns when all of them have had a write.
+func (s *RedisServer) awaitReplicas(ctx context.Context) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+s.port)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if _, err := fmt.Fprintf(conn, "SET ready 1\r\nWAIT %d %d\r\n", len(s.replicas), redisStart.Milliseconds()); err != nil {
+		return err
+	}
+	var ok string
+	var have int
+	if _, err := fmt.Fscanf(bufio.NewReader(conn), "%s\n:%d", &ok, &have); err != nil || have < len(s.replicas) {
+		return errors.Join(fmt.Errorf("%d of %d replicas of Redis follow it", have, len(s.replicas)), err)
+	}
+	return nil
 }
 
 // StartSyncingKvrocks is the same for Kvrocks. Without the program it is an exec.ErrNotFound.
@@ -25,7 +73,11 @@ func StartSyncingKvrocks(ctx context.Context, dir string) (*RedisServer, error) 
 
 // Target is the server as redis-benchmark measures it.
 func (s *RedisServer) Target() RedisTarget {
-	return RedisTarget{Address: "127.0.0.1:" + s.port, Processes: []Process{{PID: s.cmd.Process.Pid}}}
+	t := RedisTarget{Address: "127.0.0.1:" + s.port, Processes: []Process{{PID: s.cmd.Process.Pid}}}
+	for _, r := range s.replicas {
+		t.Processes = append(t.Processes, r.Target().Processes...)
+	}
+	return t
 }
 
 // Version is the first line that the program prints for --version.

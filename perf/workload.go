@@ -193,9 +193,14 @@ var presets = map[string]func(w *Workload){
 			w.Batch = scanBatch
 		}
 	},
-	"incr":    func(w *Workload) { w.Mix = Mix{Incr: 1} },
-	"cas":     func(w *Workload) { w.Mix = Mix{CheckAndSet: 1} },
-	"bulk":    func(w *Workload) { w.Mix, w.Distribution = Mix{MultiPut: 1}, Sequential; w.batched(100) },
+	"incr": func(w *Workload) { w.Mix = Mix{Incr: 1} },
+	"cas":  func(w *Workload) { w.Mix = Mix{CheckAndSet: 1} },
+	"bulk": func(w *Workload) { w.Mix, w.Distribution = Mix{MultiPut: 1}, Sequential; w.batched(100) },
+	"hot-rows": func(w *Workload) {
+		w.Mix = Mix{Scan: 0.9, MultiPut: 0.1}
+		w.batched(100)
+		w.Records = min(w.Records, 50*uint64(w.SortKeys))
+	},
 	"hot-get": func(w *Workload) { w.Mix, w.Distribution = Mix{Get: 1}, Hot },
 	"hot-put": func(w *Workload) { w.Mix, w.Distribution = Mix{Put: 1}, Hot },
 	// The table that Apache Pegasus publishes: single records of 1 KiB, zipfian, reads to writes 0:1, 1:3, 1:1, 3:1, 1:0.

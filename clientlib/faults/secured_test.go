@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"os"
 	"testing"
 	"time"
@@ -115,6 +116,18 @@ func TestStartingMetaRefusesNoPassword(t *testing.T) {
 	w.ok(err)
 	if _, err := w.connect(alone.Address); err == nil || errors.Is(err, login.ErrRefused) {
 		t.Errorf("a login at a server that knows no users yet: %v; want the connection to end", err)
+	}
+	password, err := plain.Secret(w.Access().PasswordFile)
+	w.ok(err)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+alone.Address+"/api/v1/me", nil)
+	w.ok(err)
+	req.SetBasicAuth(w.Access().User, password)
+	resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return w.client.Connect(ctx, address)
+	}}).RoundTrip(req)
+	w.ok(err)
+	if w.ok(resp.Body.Close()); resp.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("the same by HTTP: %s", resp.Status)
 	}
 	w.ok(w.Start(metas[1:]...))
 	w.ok(eventually(patience, func() error {

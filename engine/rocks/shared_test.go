@@ -26,7 +26,7 @@ func TestManyStoresDoNotFlushEachWrite(t *testing.T) {
 	}
 	for d := range 3 {
 		for i, s := range all {
-			if err := s.Apply(proto.Decree(d+1), slotBatch(int64(i))); err != nil {
+			if err := s.Apply(proto.Decree(d+1), slotBatch(int64(i+d*stores))); err != nil {
 				t.Fatal(err)
 			}
 		}

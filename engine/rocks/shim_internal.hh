@@ -69,6 +69,34 @@ class SkipList;
 struct ActiveList {
     std::atomic<SkipList *> list{nullptr};
     std::atomic<int> users{0}; // a list does not go while there are any
+    std::atomic<uint32_t> readers{0}; // of the store, see Reader and Alone
+};
+
+// While it lives, the memtable keeps every version of a row. It is made before RocksDB is asked for a record or an iterator, and waits
+// for a write that is Alone.
+class Reader
+{
+public:
+    explicit Reader(ActiveList &a);
+    ~Reader() { _active.readers.fetch_sub(1, std::memory_order_release); }
+    Reader(const Reader &) = delete;
+    Reader &operator=(const Reader &) = delete;
+
+private:
+    ActiveList &_active;
+};
+
+// If the store has no Reader, it gets none while this lives, and what the thread writes may take the place of earlier versions.
+class Alone
+{
+public:
+    explicit Alone(ActiveList &a);
+    ~Alone();
+    Alone(const Alone &) = delete;
+    Alone &operator=(const Alone &) = delete;
+
+private:
+    ActiveList &_active;
 };
 
 // Keeps a list from going away. Only for a few microseconds: a thread of RocksDB may wait for it.
@@ -111,8 +139,8 @@ public:
     ~Plan();
     Plan(const Plan &) = delete;
     Plan &operator=(const Plan &) = delete;
-    // The trail of the record that is inserted next, nullptr for none.
-    const Trail *next(const rocksdb::Slice &key, uint64_t list);
+    // The trail of the record that is inserted next, nullptr for none; near: it follows another one of its hash key.
+    const Trail *next(const rocksdb::Slice &key, uint64_t list, bool *near);
 
 private:
     // Of a batch no more keys are walked ahead than have their nodes in the second cache until they are needed.
@@ -121,6 +149,7 @@ private:
     struct { // nothing that a constructor would touch for each batch
         const char *data;
         size_t len;
+        bool near; // right behind the one before, most likely: it has no trail
         Trail trail;
     } _records[max_ahead];
 };

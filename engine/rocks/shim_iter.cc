@@ -10,6 +10,9 @@
 using rocksdb::Slice;
 
 struct pg_iter : pegasus::Counted {
+    explicit pg_iter(pegasus::ActiveList &memtable) : reader(memtable) {}
+
+    pegasus::Reader reader;
     std::string lower, upper;
     Slice lower_slice, upper_slice; // RocksDB keeps pointers to these
     std::unique_ptr<rocksdb::Iterator> it;
@@ -188,7 +191,7 @@ extern "C" pg_iter *pg_iter_new(pg_store *s, const char *lower, size_t lower_len
                                 int flags, pg_status *st)
 {
     return pegasus::guarded(st, [&]() -> pg_iter * {
-        auto p = std::make_unique<pg_iter>();
+        auto p = std::make_unique<pg_iter>(*s->memtable);
         p->lower.assign(lower, lower_len);
         p->upper.assign(upper, upper_len);
         p->lower_slice = p->lower;

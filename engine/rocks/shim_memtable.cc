@@ -8,6 +8,9 @@
 // again, that has arrived. The real searches after them go on from where they ended. A batch whose keys come in order behind what was
 // inserted last needs no search, and one search by itself, or a scan, asks for the nodes that it may need next.
 //
+// Rows that are written again and again would fill it with versions that nobody can ask for: stores have no snapshots but those of
+// iterators and lookups under way. So while there is none of these (Alone), a record that fits takes the place of the one before it.
+//
 // RocksDB's own list does not let anybody look at its nodes, hence this one, of the same kind: one writer, readers
 // without locks, nothing is removed. It knows that keys are compared by their bytes, so that a comparison is no chain of virtual calls.
 //
@@ -81,6 +84,15 @@ struct Key {
     bool same_row(const Key &k) const { return len == k.len && std::memcmp(data, k.data, len) == 0; }
 };
 
+// An entry ends with the length of the value, and the value.
+size_t entry_size(const char *entry)
+{
+    uint32_t n;
+    const char *p = varint(entry, &n);
+    p = varint(p + n, &n);
+    return size_t(p - entry) + n;
+}
+
 int compare(const Key &a, const Key &b)
 {
     int c = std::memcmp(a.data, b.data, std::min(a.len, b.len));
@@ -133,6 +145,19 @@ thread_local Plan *ahead_of_batch = nullptr;
 
 // RocksDB looks a key up through an iterator that it does not free, see SkipList::Get.
 thread_local bool for_get = false;
+
+// See Alone.
+thread_local bool alone = false;
+constexpr uint32_t writer = 1u << 31; // in ActiveList::readers
+
+// Where the entry of a thread that is Alone is drafted, since it may need no node. Larger ones are not copied twice.
+constexpr size_t max_draft = 4 << 10;
+thread_local char draft[max_draft];
+
+// What takes the place of another record counts as this part of its size. A store has to be flushed some time, or its log would grow,
+// and with it the time that a start takes.
+constexpr size_t replaced_share = 4;
+constexpr size_t replaced_piece = 8 << 10; // that is taken from the arena for it, and never touched
 
 // See Sees.
 thread_local uint64_t seen = 0;
@@ -193,39 +218,38 @@ public:
 
     KeyHandle Allocate(const size_t len, char **buf) override
     {
-        int height = 1;
-        while (height < max_height && random() % branching == 0) {
-            height++;
+        if (alone && len <= max_draft) {
+            _drafted = len;
+            return *buf = draft;
         }
-        Node *node = allocate(height, len, buf);
-        node->lowest.store(reinterpret_cast<Node *>(uintptr_t(height)), std::memory_order_relaxed); // until it is inserted
-        node->far.store(0, std::memory_order_relaxed);
-        return node;
+        return new_node(len, buf);
     }
 
     void Insert(KeyHandle handle) override { InsertKey(handle); }
 
     bool InsertKey(KeyHandle handle) override
     {
-        auto node = static_cast<Node *>(handle);
-        int height = int(reinterpret_cast<uintptr_t>(node->lowest.load(std::memory_order_relaxed)));
-        const Key key = Key::of(node);
-        const Trail *trail = ahead_of_batch == nullptr ? nullptr : ahead_of_batch->next(Slice(key.data, key.len), _number);
-        if (!follows(key)) {
-            if (trail != nullptr) {
-                std::copy_n(trail->before, max_height, _before);
-            } else {
-                find(key, _before);
-            }
-        }
-        Node *next = pass(&_before[0], key, 0), *oldest = nullptr;
+        const bool drafted = handle == draft;
+        const Key key = drafted ? Key::of(draft) : Key::of(static_cast<Node *>(handle));
+        Node *next = place(key), *oldest = nullptr;
         if (next != nullptr && Key::of(next).same_row(key)) {
             if (Key::of(next).version == key.version) {
                 return false;
             }
+            if (drafted && _drafted <= entry_size(next->entry())) {
+                replace(next);
+                return true;
+            }
             oldest = next->oldest();
-            node->far.store(reinterpret_cast<uintptr_t>(oldest), std::memory_order_relaxed);
         }
+        auto node = static_cast<Node *>(handle);
+        if (drafted) {
+            char *entry;
+            node = new_node(_drafted, &entry);
+            std::memcpy(entry, draft, _drafted);
+        }
+        int height = int(reinterpret_cast<uintptr_t>(node->lowest.load(std::memory_order_relaxed)));
+        node->far.store(reinterpret_cast<uintptr_t>(oldest), std::memory_order_relaxed);
         if (height > _height.load(std::memory_order_relaxed)) {
             // A reader that has the new height already finds no links up there, and goes down.
             _height.store(height, std::memory_order_relaxed);
@@ -361,6 +385,66 @@ private:
         return node;
     }
 
+    Node *new_node(size_t len, char **buf)
+    {
+        int height = 1;
+        while (height < max_height && random() % branching == 0) {
+            height++;
+        }
+        Node *node = allocate(height, len, buf);
+        node->lowest.store(reinterpret_cast<Node *>(uintptr_t(height)), std::memory_order_relaxed); // until it is inserted
+        return node;
+    }
+
+    // Has the draft take the place of the newest version of its row. The key stays, so that walks beside this do not mind.
+    void replace(Node *node)
+    {
+        const Key key = Key::of(node);
+        const size_t same = size_t(key.data + key.len - node->entry());
+        std::memcpy(const_cast<char *>(node->entry()) + same, draft + same, _drafted - same);
+        _before[0] = node;
+        if ((_replaced += _drafted) >= replaced_share * replaced_piece) {
+            char *unused;
+            MemTableRep::Allocate(replaced_piece, &unused);
+            _replaced -= replaced_share * replaced_piece;
+        }
+    }
+
+    // Moves _before to where a key belongs, its lowest level exactly, and returns the node behind that.
+    Node *place(const Key &key)
+    {
+        bool near = false;
+        const Trail *trail = ahead_of_batch == nullptr ? nullptr : ahead_of_batch->next(Slice(key.data, key.len), _number, &near);
+        if (follows(key)) {
+            return _before[0]->next(0);
+        }
+        if (trail != nullptr) {
+            std::copy_n(trail->before, max_height, _before);
+        } else if (near && _before[0] != _head && compare(Key::of(_before[0]), key) < 0) {
+            go_on(key);
+        } else {
+            find(key, _before);
+        }
+        return pass(&_before[0], key, 0);
+    }
+
+    // find for a key behind what was inserted last, in as many steps as the way between the two takes.
+    void go_on(const Key &key)
+    {
+        int top = 0;
+        for (Node *next; top + 1 < max_height && (next = _before[top + 1]->next(top + 1)) != nullptr && compare(Key::of(next), key) < 0;) {
+            top++;
+        }
+        bool moved = false;
+        for (int level = top; level > 0; level--) {
+            Node *from = _before[level];
+            pass(&_before[level], key, level);
+            if ((moved = moved || _before[level] != from)) {
+                _before[level - 1] = _before[level];
+            }
+        }
+    }
+
     uint32_t random() // xorshift32 of Marsaglia
     {
         _random ^= _random << 13;
@@ -438,6 +522,8 @@ private:
     Node *_before[max_height];
     std::atomic<int> _height{1};
     uint32_t _random = 2463534242;
+    size_t _drafted = 0;  // bytes of the draft
+    size_t _replaced = 0; // bytes that have not been counted yet
 };
 
 // A search that goes along with others.
@@ -563,19 +649,23 @@ Plan::Plan(ActiveList &active, const char *rep, size_t len)
         if (!take(&key) || (put && !take(&value))) {
             return; // RocksDB will say what is wrong with it
         }
-        ascending = ascending && (keys == 0 || key.compare(before) > 0);
+        const bool behind = keys > 0 && key.compare(before) > 0;
+        const size_t hash_key = hash_key_part(key);
+        ascending = ascending && (keys == 0 || behind);
+        _records[keys].near = behind && hash_key > 0 && before.starts_with(Slice(key.data(), hash_key));
         _records[keys].data = key.data();
         _records[keys].len = key.size();
     }
     if (ascending && keys > 0 && pinned.list()->all_follow(Slice(_records[0].data, _records[0].len), key)) {
         return; // there is nothing to search
     }
-    for (int first = 0; first < keys; first += walk_group) {
+    for (int i = 0; i < keys;) {
         Walk w[walk_group];
-        int k = std::min(keys - first, walk_group);
-        for (int i = 0; i < k; i++) {
-            auto &r = _records[first + i];
-            w[i] = Walk(pinned.list(), Slice(r.data, r.len), &r.trail);
+        int k = 0;
+        for (; i < keys && k < walk_group; i++) {
+            if (auto &r = _records[i]; !r.near) {
+                w[k++] = Walk(pinned.list(), Slice(r.data, r.len), &r.trail);
+            }
         }
         Walk::all(w, k);
     }
@@ -585,13 +675,37 @@ Plan::Plan(ActiveList &active, const char *rep, size_t len)
 
 Plan::~Plan() { ahead_of_batch = nullptr; }
 
-const Trail *Plan::next(const Slice &key, uint64_t list)
+const Trail *Plan::next(const Slice &key, uint64_t list, bool *near)
 {
-    if (_at == _n || Slice(_records[_at].data, _records[_at].len) != key || _records[_at].trail.list != list) {
+    if (_at == _n || Slice(_records[_at].data, _records[_at].len) != key || (!_records[_at].near && _records[_at].trail.list != list)) {
         _n = _at; // this is not what it was made for
         return nullptr;
     }
-    return &_records[_at++].trail;
+    auto &r = _records[_at++];
+    *near = r.near;
+    return r.near ? nullptr : &r.trail;
+}
+
+Reader::Reader(ActiveList &a) : _active(a)
+{
+    for (uint32_t now = a.readers.fetch_add(1, std::memory_order_acquire); (now & writer) != 0;
+         now = a.readers.load(std::memory_order_acquire)) {
+        std::this_thread::yield(); // a write is over in microseconds, and the next one finds a reader
+    }
+}
+
+Alone::Alone(ActiveList &a) : _active(a)
+{
+    uint32_t none = 0;
+    alone = a.readers.compare_exchange_strong(none, writer, std::memory_order_acquire);
+}
+
+Alone::~Alone()
+{
+    if (alone) {
+        _active.readers.fetch_sub(writer, std::memory_order_release);
+    }
+    alone = false;
 }
 
 Ahead::Ahead(const Trail *trail) { ahead_of_get = trail; }

@@ -157,6 +157,7 @@ uint64_t cached_gets(F store_of, int waits, const char *keys, const uint32_t *en
         }
         for (int i = 0; i < m && go_on(); i++) {
             if (stores[i] != nullptr) {
+                Reader reader(*stores[i]->memtable);
                 Ahead ahead(m > 1 ? &trails[i] : nullptr);
                 ro.fill_cache = stores[i]->keep_blocks.load(std::memory_order_relaxed);
                 Status status = stores[i]->db->Get(ro, stores[i]->data, slices[i], &value);
@@ -282,6 +283,8 @@ void pg_options_database(void *opts, pg_shared *shared, uint64_t disk, const pg_
     o.write_dbid_to_manifest = false;
     // Close must not flush: what is not flushed comes back from the shard log, and a close must be quick.
     o.avoid_flush_during_shutdown = true;
+    // A memtable has fewer records than it was given: see shim_memtable.cc.
+    o.flush_verify_memtable_count = false;
     o.listeners.push_back(pegasus::new_listener(state->s->watch, shared->cache));
     o.info_log = pegasus::new_logger(log_dir, len);
 }
@@ -354,6 +357,7 @@ uint64_t pg_multiget(pg_store *s, const char *keys, const uint32_t *ends, int n,
             return pegasus::cached_gets([&](int i) { return wanted(i) ? s : nullptr; }, 0, keys, ends, n, vals, used, cap, results, st,
                                         nullptr);
         }
+        pegasus::Reader reader(*s->memtable);
         rocksdb::ReadOptions ro;
         ro.fill_cache = s->keep_blocks;
         if (n == 1) {
@@ -421,6 +425,7 @@ void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_statu
         if (len > 0) {
             pegasus::Plan plan(*s->memtable, rep, len);
             s->batch.assign(rep, len);
+            pegasus::Alone alone(*s->memtable);
             Status status = s->db->Write(unlogged(), &s->batch);
             if (!status.ok()) {
                 s->state->watch->refused = len;

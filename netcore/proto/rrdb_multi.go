@@ -20,6 +20,11 @@ func (kv KeyValue) Append(dst []byte) []byte {
 	return append(dst, TStop)
 }
 
+// AppendKeyValue is Append of a KeyValue without an expiry, whose arguments stay in registers.
+func AppendKeyValue(dst, key, value []byte) []byte {
+	return append(appendBlobField(appendBlobField(dst, 1, key), 2, value), TStop)
+}
+
 // KeyValue reads a struct value as views.
 func (r *Reader) KeyValue() (kv KeyValue) {
 	for tag := r.tag(); tag != 0; tag = r.tag() {

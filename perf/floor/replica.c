@@ -19,6 +19,8 @@
 //
 //   replica LOG MIB CACHE_MIB STORE ...
 //
+// With -DSTORE -DROWS and rows.cc it has a store of its own instead, for reads and writes of all kinds.
+//
 // It prints its port, reads its configuration from standard input (u32 of this machine's byte order: number of peers to dial, their
 // ports; then the replies it knows as frames of THFT, and u32 0), prints "ready" when it has both its peers, then a line of
 // counters for whatever it reads, and ends when standard input ends. A request is answered with the reply of its name + "_ACK",
@@ -60,6 +62,15 @@ static void store_open(int cache_mib, int n, char **stores) { (void)cache_mib, (
 static void store_get(void) {}
 #endif
 
+#ifdef ROWS
+void store_range(void), store_scan(void), store_put(void), store_apply(void);
+#else
+static void store_range(void) {}
+static void store_scan(void) {}
+static void store_put(void) {}
+static void store_apply(void) {}
+#endif
+
 enum kind { UNKNOWN, CLIENT, PEER };
 
 struct conn {
@@ -84,6 +95,7 @@ struct answer {
     const char *frame, *name; // name: of the request, name_len bytes
     size_t len, seq, name_len; // seq: where the sequence id stands
     int logged;                // the request is a write
+    void (*read)(void);        // what the store does for it first
 };
 
 struct pending {
@@ -124,6 +136,10 @@ static void bad(const char *what)
     fprintf(stderr, "configuration: %s\n", what);
     exit(1);
 }
+
+static void nothing(void) {}
+
+static int named(const struct answer *a, const char *part) { return memmem(a->name, a->name_len, part, strlen(part)) != NULL; }
 
 static uint32_t be32(const char *p)
 {
@@ -225,6 +241,18 @@ static void sync_log(size_t own)
     n_syncs++;
 }
 
+// apply has the store take the puts of prepares, each behind its length.
+static void apply(const char *puts, size_t n)
+{
+    for (uint32_t len; n >= sizeof len; puts += sizeof len + len, n -= sizeof len + len) {
+        memcpy(&len, puts, sizeof len);
+        if (len > n - sizeof len) {
+            return;
+        }
+        store_put();
+    }
+}
+
 // end_round lets everything out that a round has brought. It closes no connection.
 static void end_round(void)
 {
@@ -245,8 +273,6 @@ static void end_round(void)
     }
     sync_log(own);
     synced = sent;
-    mine_len = sizeof(struct link);
-    theirs_len = 0;
     for (int i = 0; i < PEERS; i++) {
         if (peers[i] != NULL && peers[i]->got > 0) {
             const struct link l = {"ACKS", 0, peers[i]->got};
@@ -255,6 +281,11 @@ static void end_round(void)
         }
     }
     flush_all();
+    apply(mine + sizeof(struct link), mine_len - sizeof(struct link));
+    apply(theirs, theirs_len);
+    store_apply();
+    mine_len = sizeof(struct link);
+    theirs_len = 0;
 }
 
 static int put(struct conn *c, const struct answer *a, uint32_t seq, const char *args, uint32_t len)
@@ -298,8 +329,8 @@ static ssize_t request(struct conn *c, const char *in, size_t have)
         if (a->name_len != name_len || memcmp(a->name, name, name_len) != 0) {
             continue;
         }
+        a->read();
         if (!a->logged) {
-            store_get();
             reply(c, a, seq);
         } else if (put(c, a, seq, name + name_len + 4, body - 12 - name_len) < 0) {
             return -1;
@@ -471,8 +502,13 @@ static int learn_answer(void)
         bad("a reply");
     }
     struct answer *a = &answers[n_answers++];
-    *a = (struct answer){f, f + name, n, name + name_len, name_len - 4, 0}; // less _ACK
-    a->logged = memmem(a->name, a->name_len, "_PUT", 4) != NULL || memmem(a->name, a->name_len, "_INCR", 5) != NULL;
+    *a = (struct answer){f, f + name, n, name + name_len, name_len - 4, 0, store_get}; // less _ACK
+    a->logged = named(a, "_PUT") || named(a, "_INCR");
+    if (named(a, "_PUT") || named(a, "_CM_")) {
+        a->read = nothing;
+    } else if (named(a, "_MULTI_GET") || named(a, "_SCAN")) {
+        a->read = named(a, "_SCAN") ? store_scan : store_range;
+    }
     return 1;
 }
 

@@ -19,6 +19,7 @@ import (
 // stores serve all the time and take turns, so that what stands in a row is of the same minute.
 type peers struct {
 	bin, apache, only string
+	cxxFlags, ldFlags string // find the RocksDB of the floor
 	rounds            int
 	duration          time.Duration
 	progress          io.Writer
@@ -32,11 +33,11 @@ type peerRow struct {
 	runs    map[string][]*perf.Report
 }
 
-var columns = []string{theirs, redis, floor, ours}
+var columns = []string{theirs, redis, floor, rocks, ours}
 
 func (p *peers) run(ctx context.Context, stdout io.Writer) error {
-	for _, cold := range []bool{false, true} {
-		chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return l.data.cold != cold || !strings.Contains(l.name, p.only) })
+	for _, d := range []*dataset{singles, coldSingles, groups, overwritten} {
+		chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return l.data != d || !strings.Contains(l.name, p.only) })
 		if len(chosen) == 0 {
 			continue
 		}
@@ -50,7 +51,7 @@ func (p *peers) run(ctx context.Context, stdout io.Writer) error {
 	return p.write(stdout)
 }
 
-// measure starts the stores for some loads, and goes through them.
+// measure starts the stores for some loads of one dataset, and goes through them.
 func (p *peers) measure(ctx context.Context, chosen []load) (err error) {
 	dir, err := os.MkdirTemp("", "pegasus-peers-")
 	if err != nil {
@@ -63,13 +64,17 @@ func (p *peers) measure(ctx context.Context, chosen []load) (err error) {
 		if err := os.Mkdir(own, 0o700); err != nil {
 			return err
 		}
-		s, failed := p.start(ctx, name, own, chosen[0].data.cold)
+		s, failed := p.start(ctx, name, own, chosen[0].data)
 		if failed != nil {
 			return fmt.Errorf("%s: %w", name, failed)
 		}
-		if s != nil {
-			stores = append(stores, s)
-			defer func() { err = errors.Join(err, s.stop()) }()
+		if s == nil {
+			continue
+		}
+		stores = append(stores, s)
+		defer func() { err = errors.Join(err, s.stop()) }()
+		if err := s.fill(ctx, chosen[0].data); err != nil {
+			return fmt.Errorf("filling %s: %w", name, err)
 		}
 	}
 	for i := range chosen {
@@ -90,12 +95,6 @@ func (p *peers) measure(ctx context.Context, chosen []load) (err error) {
 
 func (p *peers) round(ctx context.Context, row *peerRow, stores []*store) error {
 	for _, s := range stores {
-		if !s.has(row.load) {
-			continue
-		}
-		if err := s.fill(ctx, row.load.data); err != nil {
-			return fmt.Errorf("filling %s: %w", s.name, err)
-		}
 		c := s.config(row.load, row.callers)
 		c.Warmup, c.Duration = p.duration/4, p.duration
 		r, err := perf.Run(ctx, c)
@@ -113,7 +112,8 @@ func (p *peers) round(ctx context.Context, row *peerRow, stores []*store) error 
 func (p *peers) write(stdout io.Writer) error {
 	t := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
 	line := func(cells ...string) { _, _ = fmt.Fprintln(t, strings.Join(cells, "\t")+"\t") } // Flush has the error
-	line(slices.Concat([]string{"server CPU per operation, us", "callers"}, columns, []string{"times the floor", "switches"})...)
+	line(slices.Concat([]string{"server CPU per operation, us", "callers"}, columns, []string{"times that", "switches: floor, ours"})...)
+	switches := func(r *perf.Report) float64 { return r.SwitchesPerOp }
 	for _, row := range p.rows {
 		cells := []string{row.load.name, fmt.Sprint(row.callers)}
 		for _, name := range columns {
@@ -121,9 +121,9 @@ func (p *peers) write(stdout io.Writer) error {
 		}
 		var ratios []float64
 		for i, r := range row.runs[ours] {
-			ratios = append(ratios, r.ServerUSPerOp/row.runs[floor][i].ServerUSPerOp)
+			ratios = append(ratios, r.ServerUSPerOp/row.runs[rocks][i].ServerUSPerOp)
 		}
-		line(append(cells, fmt.Sprintf("%.1f", perf.MedianOf(ratios)), row.median(ours, func(r *perf.Report) float64 { return r.SwitchesPerOp }))...)
+		line(append(cells, fmt.Sprintf("%.2f", perf.MedianOf(ratios)), row.median(floor, switches)+", "+row.median(ours, switches))...)
 	}
 	for _, row := range p.rows {
 		if row.load.kind != perf.Put {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"pegasus/clientlib"
@@ -21,10 +22,9 @@ type store struct {
 	name    string
 	metas   []string          // if it speaks the protocol of Pegasus
 	redis   *perf.RedisServer // otherwise
-	empty   bool              // it keeps no records
+	empty   bool              // it takes no records of others
 	watched []perf.Process
 	stop    func() error
-	filled  map[*dataset]bool
 }
 
 // The columns.
@@ -32,15 +32,17 @@ const (
 	theirs = "Apache Pegasus"
 	redis  = "Redis"
 	floor  = "floor"
+	rocks  = "with RocksDB" // the floor, and the work of a store
 	ours   = "ours"
 )
 
 // patience bounds the start of a store, and waiting for a table.
 const patience = 2 * time.Minute
 
-// start starts the store of a column; nil: it is not installed, or was not asked for.
-func (p *peers) start(ctx context.Context, name, dir string, cold bool) (s *store, err error) {
-	s = &store{name: name, filled: map[*dataset]bool{}}
+// start starts the store of a column for a dataset; nil: it is not installed, or was not asked for.
+func (p *peers) start(ctx context.Context, name, dir string, d *dataset) (s *store, err error) {
+	cold := d.cold
+	s = &store{name: name}
 	switch name {
 	case ours:
 		err = s.startOurs(ctx, p.bin, dir, cold)
@@ -49,12 +51,25 @@ func (p *peers) start(ctx context.Context, name, dir string, cold bool) (s *stor
 			return nil, nil
 		}
 		err = s.startTheirs(ctx, p.apache, dir, cold)
-	case floor:
+	case floor, rocks:
+		o := perf.FloorGroupOptions{Dir: dir, ValueSize: 100}
+		if name == rocks {
+			o.Rows = &perf.FloorRows{
+				CXXFlags: strings.Fields(p.cxxFlags), LDFlags: strings.Fields(p.ldFlags), CacheMiB: 256,
+				Records: d.records, SortKeys: d.sortKeys, Times: d.times, Compacted: cold,
+			}
+			if cold {
+				o.Rows.CacheMiB = coldCache >> 20
+			}
+		}
 		var group *perf.FloorGroup
-		if group, err = perf.StartFloorGroup(ctx, perf.FloorGroupOptions{Dir: dir, ValueSize: 100}); err == nil {
+		if group, err = perf.StartFloorGroup(ctx, o); err == nil {
 			s.metas, s.empty, s.watched, s.stop = group.Metas(), true, group.Processes(), group.Close
 		}
 	case redis:
+		if d != singles { // it has no rows, and all of its data in memory
+			return nil, nil
+		}
 		if s.redis, err = perf.StartSyncingRedis(ctx, dir); errors.Is(err, exec.ErrNotFound) {
 			_, err = io.WriteString(p.progress, "not compared with Redis: Debian's package redis-server brings it\n")
 			return nil, err
@@ -113,15 +128,11 @@ func (s *store) startTheirs(ctx context.Context, folder, dir string, cold bool) 
 	return nil
 }
 
-// has tells whether the store takes a load. Redis has no rows, and all of its data in memory.
-func (s *store) has(l *load) bool { return s.redis == nil || l.data == singles }
-
 // fill has the store hold a dataset.
 func (s *store) fill(ctx context.Context, d *dataset) error {
-	if s.empty || s.filled[d] {
+	if s.empty {
 		return nil
 	}
-	s.filled[d] = true
 	if s.redis != nil {
 		return d.fill(ctx, s.redis.Driver())
 	}

@@ -39,6 +39,9 @@ var gateCases = []gateCase{
 	{"zipfian 1 KiB, 1:1, 64 in flight", "published-1-1", 64, 1024},
 	{"multi_get of 10, 16 in flight", "multi-get", 16, 100},
 	{"scan of 1 to 100, 16 in flight", "scan", 16, 100},
+	{"full scan in batches of 100, 8 in flight", "full-scan", 8, 100},
+	{"multi_set of 100 rows that are there, 16 in flight", "bulk", 16, 100},
+	{"scan of rows that are written again and again, 16 in flight", "hot-rows", 16, 100},
 }
 
 const (

@@ -34,6 +34,7 @@ var rivals = []struct {
 	optional bool
 }{
 	{"Redis, appendfsync always", perf.StartSyncingRedis, false},
+	{"the same with 2 replicas", perf.StartSyncingRedises, false},
 	{"Kvrocks, synced", perf.StartSyncingKvrocks, true},
 }
 
@@ -76,7 +77,7 @@ func runRedis(ctx context.Context, o *options, start starter, stdout io.Writer) 
 		}
 		all = append(all,
 			contender{"Pegasus, 3 synced copies", perf.RedisTarget{Address: ports[0], Processes: processes, Database: 1}},
-			contender{"the same by slots, --cluster", perf.RedisTarget{Address: ports[0], Processes: processes, Servers: o.servers}})
+			contender{"Pegasus by slots, --cluster", perf.RedisTarget{Address: ports[0], Processes: processes, Servers: o.servers}})
 		return compareRedis(ctx, &o.config, all, stdout)
 	})
 }

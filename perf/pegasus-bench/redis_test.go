@@ -21,12 +21,12 @@ func TestRedisScenario(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	args := strings.Fields("--redis --conns 32 --depth 4 --records 700 --duration 1ms --warmup 0 --bin")
+	args := strings.Fields("--redis --conns 32 --depth 4 --records 3000 --duration 1ms --warmup 0 --bin")
 	if err := run(t.Context(), append(args, bin), &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []string{"SET +1", "SET +4", "GET +1", "GET +4"} {
-		for _, server := range []string{`Redis, appendfsync always +[1-9]\d* +1\.00`, `Pegasus, 3 synced copies +[1-9]\d* +[0-9.]+ +[0-9.]+`, `the same by slots, --cluster +[1-9]\d*`} {
+		for _, server := range []string{`Redis, appendfsync always +[1-9]\d* +1\.00`, `Pegasus, 3 synced copies +[1-9]\d* +[0-9.]+ +[0-9.]+`, `Pegasus by slots, --cluster +[1-9]\d*`} {
 			if !regexp.MustCompile(row + " +" + server).MatchString(out.String()) {
 				t.Errorf("no row %s %s in\n%s", row, server, &out)
 			}

@@ -2,6 +2,7 @@ package redisport
 
 import (
 	"bytes"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"time"
@@ -27,8 +28,9 @@ type Call struct {
 	answer   uint64
 	piece    int // of the answer
 	write    bool
-	sent     bool // and not answered
-	passed   bool // a later write of its hash key has been carried out
+	sent     bool   // and not answered
+	key      uint64 // the hash of the one key that it is about; 0: any of its hash key
+	passed   bool   // a later write of its key has been carried out
 	attempts route.Attempts
 	until    int64
 	pause    time.Duration // before its next request
@@ -38,6 +40,8 @@ type Call struct {
 	// then takes the encoded result, or the error for the client, of a call that is a step of a task.
 	then func(result, failure []byte)
 }
+
+var keySeed = maphash.MakeSeed()
 
 // Patience is how long a request may take, with all attempts.
 const Patience = 5 * time.Second
@@ -103,12 +107,13 @@ func (c *Conn) busyWith(call *Call) *uint16 {
 // data carries out a command for keys.
 func (c *Conn) data(cmd *redis.Command, words [][]byte, raw []byte) bool {
 	var hash, first []byte
-	apart, waits, long := false, false, false
+	apart, waits, long, keys := false, false, false, 0
 	known := cmd.EachKey(words, func(i int) bool {
 		h := c.layout.HashKey(words[i])
 		if hash == nil {
 			hash, first = h, words[i]
 		}
+		keys++
 		apart = apart || !bytes.Equal(h, hash)
 		long = long || len(words[i]) > engine.MaxHashKeyLen
 		waits = waits || cmd.Write && c.busy[0][proto.KeyHash(h)%buckets] > 0
@@ -149,7 +154,11 @@ func (c *Conn) data(cmd *redis.Command, words [][]byte, raw []byte) bool {
 	if raw[0] != '*' {
 		raw = resp.AppendCommand(nil, words...)
 	}
-	c.run(number, 0, cmd.Write, hash, &proto.RedisRequest{Commands: raw})
+	call := c.prepare(number, 0, cmd.Write, hash, &proto.RedisRequest{Commands: raw})
+	if keys == 1 && cmd.Group != "places" { // GEORADIUS may name a second one among its options
+		call.key = maphash.Bytes(keySeed, first)
+	}
+	c.start(call)
 	return true
 }
 
@@ -320,7 +329,7 @@ func (c *Conn) Reply(frame []byte) {
 	}
 }
 
-// overtake notes that a write was carried out before earlier ones of its hash key were answered.
+// overtake notes that a write was carried out before earlier ones of its key were answered.
 func (c *Conn) overtake(call *Call) {
 	if *c.busyWith(call) == 1 {
 		return
@@ -329,7 +338,7 @@ func (c *Conn) overtake(call *Call) {
 		if earlier == call {
 			return
 		}
-		if earlier != nil && earlier.Hash == call.Hash && earlier.table == call.table {
+		if earlier != nil && earlier.Hash == call.Hash && earlier.table == call.table && (earlier.key == call.key || earlier.key == 0 || call.key == 0) {
 			earlier.passed = true
 		}
 	}
@@ -462,7 +471,7 @@ func (c *Conn) later(call *Call, pause time.Duration) {
 	}
 }
 
-// again sends the calls that wait. One that a later write of the same hash key has overtaken would
+// again sends the calls that wait. One that a later write of the same key has overtaken would
 // undo that: it fails.
 func (c *Conn) again() {
 	if c.closed || len(c.waiting) == 0 {

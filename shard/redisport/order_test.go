@@ -311,8 +311,8 @@ func (p *partition) one(t testing.TB, line string) string {
 	return string(reply)
 }
 
-// TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, each written once, and partitions
-// that refuse much.
+// TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, some of one hash tag, each written
+// once, and partitions that refuse much.
 func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
 	const keys = 4 * buckets
 	for seed := range uint64(10) {
@@ -320,7 +320,7 @@ func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
 		h.refuses = 20
 		var input []byte
 		for i := range keys {
-			input = fmt.Appendf(input, "set k%d v\r\n", i)
+			input = fmt.Appendf(input, "set {%d}k%d v\r\n", i/2, i)
 		}
 		if h.run(input); string(h.out) != strings.Repeat("+OK\r\n", keys) {
 			t.Fatalf("seed %d: the replies other than OK are %q", seed, strings.ReplaceAll(string(h.out), "+OK\r\n", ""))

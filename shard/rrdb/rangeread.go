@@ -236,9 +236,18 @@ func (r *rangeRead) takeRows() {
 	if r.end != running || r.taken == r.mem.rows.Len() {
 		return
 	}
-	var left engine.Rows
-	left.SetArena(r.mem.rows.Arena()[r.past:], r.mem.rows.Len()-r.taken)
-	left.Each(r.visit)
+	for plain := r.plain(); r.end == running && r.taken < r.mem.rows.Len(); {
+		rows := r.mem.rows.Len() - r.taken
+		if plain {
+			if r.takePlain() {
+				return
+			}
+			rows = 1
+		}
+		var left engine.Rows
+		left.SetArena(r.mem.rows.Arena()[r.past:], rows)
+		left.Each(r.visit)
+	}
 }
 
 // rowHeader is what a row has in the arena of engine.Rows besides key and value.
