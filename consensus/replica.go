@@ -69,9 +69,13 @@ type Replica struct {
 	limits     Limits
 	history    history
 	timing     Timing
-	restored   proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
-	succeeds   bool         // became primary under a ballot that it did not know before
-	vowed      proto.Ballot // the highest under which it may have acknowledged anything, see CountedOn
+	// floor is the ballot of the replica in whose place this one has begun with nothing. Late messages
+	// of lower ones could make it a learner under one, and then, in the other's name, a secondary
+	// that trusts that tail.
+	floor    proto.Ballot
+	restored proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
+	succeeds bool         // became primary under a ballot that it did not know before
+	vowed    proto.Ballot // the highest under which it may have acknowledged anything, see CountedOn
 }
 
 // Warm reads from every cache line of the replica that MayRead or Step needs, so that the processor fetches those of several replicas
@@ -91,12 +95,17 @@ func (r *Replica) WarmPeers() (sum uint64) {
 	return sum
 }
 
-// Promises are whom a replica has confirmed and still waits for. They outlive it in its process,
-// whose leases go on: see Restored.
-type Promises []promise
+// Promises are whom a replica has confirmed and still waits for, and the ballot below which it
+// follows nobody. They outlive it in its process, whose leases go on: see Restored.
+type Promises struct {
+	nodes  []promise
+	ballot proto.Ballot
+}
 
 // Promises are what the next replica of the partition in this process must know.
-func (r *Replica) Promises() Promises { return slices.Clone(r.promises) }
+func (r *Replica) Promises() Promises {
+	return Promises{slices.Clone(r.promises), max(r.config.Ballot, r.floor)}
+}
 
 // promise is a node that this one confirmed as primary. Until it is known to have stopped, nobody may write without it.
 type promise struct {
@@ -122,7 +131,10 @@ func NewReplica(gpid proto.GPID, self proto.NodeID, limits Limits, r Restored) *
 	}
 	rep.restored, rep.stable = rep.config.Ballot, rep.config.Ballot
 	if !bug(PromiseCloses) {
-		rep.promises = r.Promises
+		rep.promises = r.Promises.nodes
+	}
+	if rep.restored == 0 && !bug(AcksForgotten) {
+		rep.floor = r.Promises.ballot
 	}
 	if !bug(AcksForgotten) {
 		rep.vowed = rep.restored

@@ -232,3 +232,24 @@ func TestLearnersAreReported(t *testing.T) {
 		}
 	}
 }
+
+// A replica that begins with nothing in the place of another one follows no ballot that was over for
+// that one.
+func TestNewReplicaRefusesWhatTheFormerOneWould(t *testing.T) {
+	g, self, primary := proto.GPID{App: 1}, proto.NodeID{1}, proto.NodeID{2}
+	former := NewReplica(g, self, Limits{}, Restored{Ballot: 7})
+	r := NewReplica(g, self, Limits{}, Restored{Promises: NewReplica(g, self, Limits{}, Restored{Promises: former.Promises()}).Promises()})
+	r.Attach(NewLeases(self, 1, DefaultTiming(), 1), DefaultTiming())
+	for _, c := range []struct {
+		ballot proto.Ballot
+		answer proto.ReplType
+	}{{5, proto.ReplRefuse}, {7, proto.ReplLearnRequest}} {
+		var out Effects
+		r.Step(&Event{Kind: EventMessage, Now: 1, Node: primary, Message: &proto.ReplMessage{
+			Type: proto.ReplLearnInvite, Learner: true, GPID: g, Ballot: c.ballot, Primary: primary,
+		}}, &out)
+		if len(out.Send) != 1 || out.Send[0].Message.Type != c.answer || out.Send[0].Message.Ballot != 7 {
+			t.Errorf("an invitation under ballot %d is answered with %+v", c.ballot, out.Send)
+		}
+	}
+}

@@ -34,6 +34,9 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 		}
 		r.send(from, &proto.ReplMessage{Type: proto.ReplRefuse, GPID: r.gpid, Ballot: r.config.Ballot}, out)
 		return
+	case m.Ballot < r.floor:
+		r.send(from, &proto.ReplMessage{Type: proto.ReplRefuse, GPID: r.gpid, Ballot: r.floor}, out)
+		return
 	case r.failed:
 		// Also to an invitation: what is here may have made somebody ask for the promotion of this
 		// learner, see answer.

@@ -74,18 +74,16 @@ func (p *partition) Gone(after driver.Task) {
 	}
 }
 
-// remember keeps whom a replica that ends has confirmed as primary: the leases of this process go
-// on.
+// remember keeps whom a replica that ends has confirmed as primary, and its ballot: the leases of this
+// process go on, and messages to it may still come.
 func (sh *Shard) remember(p *partition) {
 	if p.replica == nil {
 		return
 	}
-	if promises := p.replica.Promises(); len(promises) > 0 {
-		if sh.former == nil {
-			sh.former = map[proto.GPID]consensus.Promises{}
-		}
-		sh.former[p.gpid] = promises
+	if sh.former == nil {
+		sh.former = map[proto.GPID]consensus.Promises{}
 	}
+	sh.former[p.gpid] = p.replica.Promises()
 }
 
 // discard is meta's word that nobody needs a replica.

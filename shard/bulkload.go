@@ -118,7 +118,10 @@ func (r *loadedReplicas) Flush(ctx context.Context, g proto.GPID, ingested int64
 			done <- ctx.Err()
 			return
 		}
-		store := p.settled()
+		var store engine.Store
+		if p.life.Open() {
+			store = p.settled()
+		}
 		if store != nil && prepared < 0 {
 			prepared = p.replica.State().Prepared
 		}

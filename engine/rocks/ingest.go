@@ -6,6 +6,7 @@ import "C"
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,6 +29,9 @@ const keyIngested = "pegasus_last_ingested_load"
 // ingestions is what a store knows of them.
 type ingestions struct {
 	last atomic.Int64
+	// taking is held while files are taken in. Two may wait for that, the loop's helper and who closes
+	// the replica; the second must not put the files on top of what has been applied since.
+	taking sync.Mutex
 
 	mu     sync.Mutex
 	decree proto.Decree // that TryApply has refused
@@ -71,6 +75,8 @@ func (s *Store) tryIngestion(decree proto.Decree, load int64) error {
 // awaitIngestion takes in the files that TryApply waits for, if it does.
 func (s *Store) awaitIngestion() error {
 	in := &s.ingestions
+	in.taking.Lock()
+	defer in.taking.Unlock()
 	in.mu.Lock()
 	load := in.load
 	in.mu.Unlock()
@@ -107,7 +113,7 @@ func (s *Store) ingest(files []string) error {
 	// RocksDB removes the names that it is given, and copies what lies on another disk.
 	var paths []byte
 	for _, name := range files {
-		second := name + ".ingested"
+		second := fmt.Sprintf("%s.%08x", name, crc32.ChecksumIEEE([]byte(s.dir))) // a replica that moves has two stores
 		_ = os.Remove(second) // what a crash has left; Link says if it stays
 		defer os.Remove(second)
 		if err := os.Link(name, second); errors.Is(err, syscall.ENOSPC) {

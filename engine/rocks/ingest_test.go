@@ -114,3 +114,30 @@ func TestTryIngest(t *testing.T) {
 		}
 	}
 }
+
+// Whoever has waited for the files beside another one does not put them on top of later records.
+func TestIngestionAwaitedTwice(t *testing.T) {
+	o, dir := keyed(t, 1, false), t.TempDir()
+	file, taken := loadFile(t, dir, "loaded", "a"), 0
+	o.LoadFiles = func(int64) ([]string, error) {
+		taken++
+		return []string{file}, nil
+	}
+	s, err := rocks.Open(filepath.Join(dir, "store"), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var ingestion, later engine.BatchBuilder
+	ingestion.Ingest(7)
+	later.Put(ingestKey("a"), 0, 0, []byte("later"))
+	if err := s.TryApply(1, ingestion.Bytes()); !errors.Is(err, engine.ErrStalled) {
+		t.Fatal(err)
+	}
+	beside := make(chan error)
+	go func() { beside <- s.AwaitWrites() }()
+	err = errors.Join(s.Apply(1, ingestion.Bytes()), s.Apply(2, later.Bytes()), <-beside)
+	if got := content(t, s)[string(ingestKey("a"))]; err != nil || got != "later" || taken != 1 {
+		t.Errorf("the record is %q, and the files were taken %d times: %v", got, taken, err)
+	}
+}

@@ -3,6 +3,7 @@ package transport
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"pegasus/netcore/proto"
@@ -42,7 +43,7 @@ func (c Crowd) withDefaults() Crowd {
 // neighbours is what Leases know to choose them.
 type neighbours struct {
 	Crowd
-	large   bool // more servers than Crowd.All
+	large   atomic.Bool // more servers than Crowd.All
 	roundAt int64
 
 	mu      sync.Mutex
@@ -51,7 +52,7 @@ type neighbours struct {
 
 // SetNodes says which other servers there are.
 func (l *Leases) SetNodes(nodes []proto.NodeID) {
-	if l.near.large = len(nodes) > l.near.All; l.near.large {
+	if l.near.large.Store(len(nodes) > l.near.All); l.near.large.Load() {
 		nodes = slices.DeleteFunc(nodes, func(node proto.NodeID) bool { return l.notice(node) == nil })
 		l.rounds.Add(1) // a replica may have asked about one that nobody knew then
 	}
@@ -66,6 +67,9 @@ func (l *Leases) watch(nodes []proto.NodeID) {
 // miss notes that a replica needs a node. It may be called on any loop.
 func (l *Leases) miss(node proto.NodeID) {
 	n := &l.near
+	if !n.large.Load() { // it is watched as soon as the metas name it
+		return
+	}
 	n.mu.Lock()
 	first := len(n.missing) == 0
 	if !slices.Contains(n.missing, node) {
@@ -122,7 +126,7 @@ func (l *Leases) heard(from proto.NodeID, m *proto.LeaseMessage) {
 
 // endRound lets go of the nodes that nobody has needed.
 func (l *Leases) endRound(now int64) {
-	if !l.near.large || l.near.roundAt == 0 {
+	if !l.near.large.Load() || l.near.roundAt == 0 {
 		l.near.roundAt = now + int64(l.near.Round)
 	}
 	if now < l.near.roundAt {
@@ -145,7 +149,7 @@ func (l *Leases) endRound(now int64) {
 // idle tells whether no replica of this server has a use for the lease of a node.
 func (l *Leases) idle(node proto.NodeID) bool {
 	n := l.notice(node)
-	return l.near.large && n != nil && !n.needed && !n.asked.Load()
+	return l.near.large.Load() && n != nil && !n.needed && !n.asked.Load()
 }
 
 // spared tells whether a beacon that is due may be left out.

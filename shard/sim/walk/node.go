@@ -111,7 +111,7 @@ func (n *node) start() {
 		n.crash(0) // it is ended to start again
 	}
 	n.down, n.paused, n.standing, n.misled = false, false, 0, false
-	n.partition, n.former = partition{}, nil
+	n.partition, n.former = partition{}, consensus.Promises{}
 	n.pending, n.writing = nil, 0
 	n.recall()
 }
