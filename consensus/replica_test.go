@@ -248,8 +248,8 @@ func TestNewReplicaRefusesWhatTheFormerOneWould(t *testing.T) {
 		r.Step(&Event{Kind: EventMessage, Now: 1, Node: primary, Message: &proto.ReplMessage{
 			Type: proto.ReplLearnInvite, Learner: true, GPID: g, Ballot: c.ballot, Primary: primary,
 		}}, &out)
-		if len(out.Send) != 1 || out.Send[0].Message.Type != c.answer || out.Send[0].Message.Ballot != 7 {
-			t.Errorf("an invitation under ballot %d is answered with %+v", c.ballot, out.Send)
+		if len(out.Sends) != 1 || out.Sends[0].Message.Type != c.answer || out.Sends[0].Message.Ballot != 7 {
+			t.Errorf("an invitation under ballot %d is answered with %+v", c.ballot, out.Sends)
 		}
 	}
 }
