@@ -114,7 +114,7 @@ func (s *Store) ingest(files []string) error {
 	var paths []byte
 	for _, name := range files {
 		second := fmt.Sprintf("%s.%08x", name, crc32.ChecksumIEEE([]byte(s.dir))) // a replica that moves has two stores
-		_ = os.Remove(second) // what a crash has left; Link says if it stays
+		_ = os.Remove(second)                                                     // what a crash has left; Link says if it stays
 		defer os.Remove(second)
 		if err := os.Link(name, second); errors.Is(err, syscall.ENOSPC) {
 			return fmt.Errorf("%w: %w", engine.ErrNoSpace, err)
