@@ -125,12 +125,15 @@ func (m *member) ingest(ctx context.Context, t *clientlib.Table) (done bool, err
 	return true, replicas.Flush(ctx, o.GPID, o.Load)
 }
 
-// release waits until the replica does not need the files any more.
+// release waits until the replica does not need the files any more, or cannot be helped by keeping
+// them. It fails only when ctx ends: no load begins before this one is gone, so a store that cannot
+// be flushed must not hold it.
 func (m *member) release(ctx context.Context) error {
 	limited, end := context.WithTimeout(ctx, flushPatience)
 	defer end()
-	if err := m.server.o.Replicas.Flush(limited, m.order.GPID, m.order.Load); limited.Err() == nil {
-		return err
+	if err := m.server.o.Replicas.Flush(limited, m.order.GPID, m.order.Load); err != nil && ctx.Err() == nil {
+		m.server.o.Logger.Warn("files of a bulk load go although their store was not flushed",
+			zap.Stringer("gpid", m.order.GPID), zap.Error(err))
 	}
 	return ctx.Err()
 }
