@@ -58,19 +58,17 @@ func (s *metaServer) Load(o *proto.LoadOrder) proto.LoadState { return s.node.lo
 // load takes a BULK_LOAD that was admitted.
 func (p *partition) load(c *session.Call, args []byte) {
 	var m proto.LoadRequest
-	if m.DecodeArgs(args) == nil && m.Ingest != 0 {
+	switch err := m.DecodeArgs(args); {
+	case err != nil, m.Ingest == 0 && len(m.Records) == 0: // such as Apache Pegasus' own arguments
+		p.shard.replies.Fail(c, proto.ErrNotImplemented)
+	case m.Ingest == 0:
+		p.shard.node.loads.TookRecords(p.gpid)
+		p.writes.Load(c, args, m.Since)
+	default:
 		if code := p.ingest(c, &m); code != proto.ErrOK {
 			p.shard.replies.Fail(c, code)
 		}
-		return
 	}
-	since, err := rrdb.LoadedSince(args)
-	if err != nil {
-		p.shard.replies.Fail(c, proto.ErrNotImplemented)
-		return
-	}
-	p.shard.node.loads.TookRecords(p.gpid)
-	p.writes.Load(c, args, since)
 }
 
 // ingest has all members take in their files. It refuses with ErrOperationDisabled where the records
