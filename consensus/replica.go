@@ -71,7 +71,7 @@ type Replica struct {
 	timing     Timing
 	// floor is the ballot of the replica in whose place this one has begun with nothing. Late messages
 	// of lower ones could make it a learner under one, and then, in the other's name, a secondary
-	// that trusts that tail.
+	// that trusts that tail. It is in memory only: a restart of the process forgets it.
 	floor    proto.Ballot
 	restored proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
 	succeeds bool         // became primary under a ballot that it did not know before

@@ -26,7 +26,7 @@ type member struct {
 	patience *time.Timer
 	state    proto.LoadState // guarded by Server.mu; bytes are counted in done
 	done     atomic.Int64
-	trail    *trail
+	trail    *trail // shared with the members of earlier orders of its load
 
 	found *found // only its goroutine has it; nil: the files were not looked through
 }

@@ -24,6 +24,7 @@ type Options struct {
 	Shared       *rocks.Shared
 	MaxRecord    int // bytes of a key and its value together; 0: any
 
+	// Replicas are flushed around an ingestion and before its files go. Required.
 	Replicas Replicas
 	// Home is this cluster, of which the server is a client, and Metas are its meta servers.
 	Home  Home
@@ -57,7 +58,7 @@ type Server struct {
 	files     func() *lane.Lane // started when it is needed first
 	fetching  chan struct{}     // has an element for each partition that is at it
 	writing   chan struct{}
-	ingesting chan struct{}
+	ingesting chan struct{} // one at a time: flushes wait for each other, and writes for them
 	room      room
 
 	life context.Context
@@ -76,7 +77,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		o: o, members: map[proto.GPID]*member{}, fetching: make(chan struct{}, fetchesAtATime), writing: make(chan struct{}, writesAtATime),
-		ingesting: make(chan struct{}, 1), // flushes of a server wait for each other, and writes for them
+		ingesting: make(chan struct{}, 1),
 		files: sync.OnceValue(func() *lane.Lane {
 			return lane.New("loading", o.FilesAtATime, 2*o.FilesAtATime*fetchesAtATime, lane.Nice(niceness))
 		}),
