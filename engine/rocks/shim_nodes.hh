@@ -1,0 +1,116 @@
+// The records of the memtable: how their keys are read and ordered, and the nodes that hold them.
+// Part of shim_memtable.cc, see shim_skiplist.hh.
+#pragma once
+
+#include <algorithm>
+#include <cstring>
+
+#include "shim_internal.hh"
+
+namespace pegasus {
+namespace {
+
+using rocksdb::Slice;
+
+const char *varint(const char *p, uint32_t *v)
+{
+    auto u = reinterpret_cast<const unsigned char *>(p);
+    uint32_t result = 0;
+    for (int shift = 0;; shift += 7) {
+        uint32_t b = *u++;
+        result |= (b & 127) << shift;
+        if (b < 128 || shift == 28) {
+            *v = result;
+            return reinterpret_cast<const char *>(u);
+        }
+    }
+}
+
+uint64_t fixed64(const char *p)
+{
+    uint64_t v;
+    std::memcpy(&v, p, sizeof v);
+    return v;
+}
+
+// The sequence number and type behind the bytes of a user key; of equal keys the newest comes first.
+constexpr size_t trailer = 8;
+// What a search for any version of a key looks for.
+constexpr uint64_t newest = UINT64_MAX;
+
+struct Key {
+    const char *data;
+    size_t len;
+    uint64_t version;
+
+    Key(const char *data, size_t len, uint64_t version) : data(data), len(len), version(version) {}
+    explicit Key(const Slice &internal)
+        : data(internal.data()), len(internal.size() - trailer), version(fixed64(internal.data() + len))
+    {
+    }
+    // entry: the length of the internal key, the internal key, and what else RocksDB has put there.
+    static Key of(const char *entry)
+    {
+        uint32_t n;
+        const char *p = varint(entry, &n);
+        return Key(p, n - trailer, fixed64(p + n - trailer));
+    }
+    static Key of(const Node *n);
+    bool same_row(const Key &k) const { return len == k.len && std::memcmp(data, k.data, len) == 0; }
+};
+
+// An entry ends with the length of the value, and the value.
+size_t entry_size(const char *entry)
+{
+    uint32_t n;
+    const char *p = varint(entry, &n);
+    p = varint(p + n, &n);
+    return size_t(p - entry) + n;
+}
+
+int compare(const Key &a, const Key &b)
+{
+    int c = std::memcmp(a.data, b.data, std::min(a.len, b.len));
+    if (c != 0) {
+        return c;
+    }
+    if (a.len != b.len) {
+        return a.len < b.len ? -1 : 1;
+    }
+    return a.version == b.version ? 0 : a.version > b.version ? -1 : 1;
+}
+
+} // namespace
+
+// A node has its entry behind itself and its links above the lowest in front of itself.
+//
+// All versions of a row that is overwritten again and again stand here next to each other, the
+// newest first. A scan wants one of them, and passes over the others in one step: each version leads
+// to the oldest, and that one to the newest. New versions only ever come in front of the others.
+struct Node {
+    std::atomic<Node *> lowest;
+    std::atomic<uintptr_t> far; // that other version; the lowest bit tells the oldest. 0: there is one version only
+
+    const char *entry() const { return reinterpret_cast<const char *>(this + 1); }
+    std::atomic<Node *> &link(int level) { return *(&lowest - level); }
+    Node *next(int level) { return link(level).load(std::memory_order_acquire); }
+
+    Node *oldest()
+    {
+        uintptr_t to = far.load(std::memory_order_relaxed);
+        return to == 0 || (to & 1) != 0 ? this : reinterpret_cast<Node *>(to);
+    }
+    // Of the oldest version of several; nullptr for all others.
+    Node *newest() const
+    {
+        uintptr_t to = far.load(std::memory_order_acquire);
+        return (to & 1) != 0 ? reinterpret_cast<Node *>(to - 1) : nullptr;
+    }
+};
+
+namespace {
+
+inline Key Key::of(const Node *n) { return of(n->entry()); }
+
+} // namespace
+} // namespace pegasus
