@@ -22,8 +22,8 @@
 // it found when it became primary committed. A secondary takes the place of its primary only after every lease it granted has
 // ended, and from its ask on does not confirm the old one. A secondary that becomes primary without having asked (it was told
 // to, or asked before a crash that it does not remember) waits until the one it had confirmed knows, or its leases have ended.
-// This outlives a replica that is closed, since the leases of its process go on; so does its ballot, for
-// one that begins with nothing in its place.
+// This outlives a replica that is closed, since the leases of its process go on; so does its
+// ballot, for one that begins with nothing in its place.
 //
 // While a change of the configuration is asked for, it may have happened: the old members and the asked ones all count, for
 // commits and for leases. After a restart nothing that was in memory counts: a primary takes a new ballot, a secondary confirms

@@ -260,9 +260,9 @@ func (r *Replica) tickLearner(out *Effects) {
 // not once the primary has replaced it or added to it, which it may also have done under this ballot
 // before a restart.
 //
-// After a restart it cannot tell which records of its log it has acknowledged under this ballot, and
-// a checkpoint begins with forgetting them all. If the primary has committed no more than the log
-// has, it may have asked for the promotion: so it is told to move the ballot first.
+// After a restart it cannot tell which records of its log it has acknowledged under this ballot,
+// and a checkpoint begins with forgetting them all. If the primary has committed no more than the
+// log has, it may have asked for the promotion: so it is told to move the ballot first.
 func (r *Replica) onLearnCheckpoint(from proto.NodeID, m *proto.ReplMessage, out *Effects) {
 	if r.role != Learner {
 		return

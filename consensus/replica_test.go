@@ -233,8 +233,8 @@ func TestLearnersAreReported(t *testing.T) {
 	}
 }
 
-// A replica that begins with nothing in the place of another one follows no ballot that was over for
-// that one.
+// A replica that begins with nothing in the place of another one follows no ballot that was over
+// for that one.
 func TestNewReplicaRefusesWhatTheFormerOneWould(t *testing.T) {
 	g, self, primary := proto.GPID{App: 1}, proto.NodeID{1}, proto.NodeID{2}
 	former := NewReplica(g, self, Limits{}, Restored{Ballot: 7})

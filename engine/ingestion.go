@@ -30,8 +30,8 @@ func Ingestion(batch []byte) (load int64) {
 	return int64(binary.BigEndian.Uint64(batch[len(ingestionHead):]))
 }
 
-// Ingester is a Store that takes ingestions. TryApply of one ends with ErrStalled, AwaitWrites takes
-// the files in, and the next TryApply succeeds.
+// Ingester is a Store that takes ingestions. TryApply of one ends with ErrStalled, AwaitWrites
+// takes the files in, and the next TryApply succeeds.
 type Ingester interface {
 	// Ingested is the load that was applied last, 0 if none was. It does not block.
 	Ingested() int64

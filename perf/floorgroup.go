@@ -162,7 +162,8 @@ func (g *FloorGroup) replies(o FloorGroupOptions) [][]byte {
 	}
 }
 
-// floorRows are those of a reply with several: a hundred, or as many as a frame of the program holds.
+// floorRows are those of a reply with several: a hundred, or as many as a frame of the program
+// holds.
 func floorRows(o FloorGroupOptions, prefix []byte) (rows proto.List) {
 	for i := range min(scanBatch, floorMaxValue/(o.ValueSize+len(prefix)+4*SortKeyLen)) {
 		rows.AddKeyValue(proto.KeyValue{Key: appendKey(slices.Clone(prefix), uint64(i), SortKeyLen), Value: make([]byte, o.ValueSize)})

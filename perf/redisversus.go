@@ -22,8 +22,8 @@ func StartSyncingRedis(ctx context.Context, dir string) (*RedisServer, error) {
 
 var syncing = []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"}
 
-// StartSyncingRedises starts such a Redis with two replicas, which sync too. It does not wait for them
-// before it answers.
+// StartSyncingRedises starts such a Redis with two replicas, which sync too. It does not wait for
+// them before it answers.
 func StartSyncingRedises(ctx context.Context, dir string) (*RedisServer, error) {
 	start := func(name string, args ...string) (*RedisServer, error) {
 		own := filepath.Join(dir, name)

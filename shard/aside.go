@@ -74,9 +74,9 @@ func (p *partition) Gone(after driver.Task) {
 	}
 }
 
-// remember keeps whom a replica that ends has confirmed as primary, and its ballot: the leases of this
-// process go on, and messages to it may still come. The entry, one for a partition, stays until the
-// next replica of that partition takes it or the process ends.
+// remember keeps whom a replica that ends has confirmed as primary, and its ballot: the leases of
+// this process go on, and messages to it may still come. The entry, one for a partition, stays
+// until the next replica of that partition takes it or the process ends.
 func (sh *Shard) remember(p *partition) {
 	if p.replica == nil {
 		return

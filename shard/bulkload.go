@@ -71,9 +71,9 @@ func (p *partition) load(c *session.Call, args []byte) {
 	}
 }
 
-// ingest has all members take in their files. It refuses with ErrOperationDisabled where the records
-// have to go through the log, or may have done so, and with ErrNotEnoughMember, which the sender
-// retries, while the partition is not ready or has writes queued.
+// ingest has all members take in their files. It refuses with ErrOperationDisabled where the
+// records have to go through the log, or may have done so, and with ErrNotEnoughMember, which the
+// sender retries, while the partition is not ready or has writes queued.
 func (p *partition) ingest(c *session.Call, m *proto.LoadRequest) proto.ErrCode {
 	p.writes.Evaluate()
 	if ready, _ := p.Evaluable(); !ready || p.writes.Queue.Len() > 0 {

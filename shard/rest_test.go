@@ -77,9 +77,10 @@ func BenchmarkReplicasAtRest(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkLeasesAtRest is the share of a core that the loop of shard 0 takes for its leases, sockets
-// included. On loopback a sender also does the kernel's work for the receiver. Of 1,000 servers, 330
-// are neighbours where there are 100,000 partitions, and all where there are a million.
+// BenchmarkLeasesAtRest is the share of a core that the loop of shard 0 takes for its leases,
+// sockets included. On loopback a sender also does the kernel's work for the receiver. Of 1,000
+// servers, 330 are neighbours where there are 100,000 partitions, and all where there are a
+// million.
 func BenchmarkLeasesAtRest(b *testing.B) {
 	usual, calm := consensus.DefaultTiming(), consensus.DefaultTiming()
 	calm.Beacon, calm.Lease, calm.Grace = time.Second, 2500*time.Millisecond, 3500*time.Millisecond

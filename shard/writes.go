@@ -36,8 +36,8 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 }
 
 // Evaluable reports whether operations can be evaluated on the store. They wait while the store
-// lacks some of what this primary found when it took over, lags behind, or is about to take in files. Whatever ends that
-// schedules another turn.
+// lacks some of what this primary found when it took over, lags behind, or is about to take in
+// files. Whatever ends that schedules another turn.
 func (p *partition) Evaluable() (bool, proto.ErrCode) {
 	if !p.mayWrite() || p.settled() == nil {
 		return false, proto.ErrInvalidState

@@ -126,7 +126,8 @@ void pg_flush_meta(pg_store *s, pg_status *st);
 void pg_compact(pg_store *s, int level, int force, const char *lower, size_t lower_len, const char *upper, size_t upper_len, pg_status *st);
 // Rewrites all files of the meta family, which are tiny.
 void pg_compact_meta(pg_store *s, pg_status *st);
-// Moves table files into the store, on top of what it has. Each path ends with a zero byte. The memtables have no records.
+// Moves table files into the store, on top of what it has. Each path ends with a zero byte. The
+// memtables have no records.
 void pg_ingest(pg_store *s, const char *paths, size_t len, pg_status *st);
 // Makes a pg_compact that runs end soon, and every later one at once.
 void pg_abort_compact(pg_store *s, int yes);

@@ -72,8 +72,8 @@ struct ActiveList {
     std::atomic<uint32_t> readers{0}; // of the store, see Reader and Alone
 };
 
-// While it lives, the memtable keeps every version of a row. It is made before RocksDB is asked for a record or an iterator, and waits
-// for a write that is Alone.
+// While it lives, the memtable keeps every version of a row. It is made before RocksDB is asked for
+// a record or an iterator, and waits for a write that is Alone.
 class Reader
 {
 public:
@@ -86,7 +86,8 @@ private:
     ActiveList &_active;
 };
 
-// If the store has no Reader, it gets none while this lives, and what the thread writes may take the place of earlier versions.
+// If the store has no Reader, it gets none while this lives, and what the thread writes may take
+// the place of earlier versions.
 class Alone
 {
 public:
@@ -139,7 +140,8 @@ public:
     ~Plan();
     Plan(const Plan &) = delete;
     Plan &operator=(const Plan &) = delete;
-    // The trail of the record that is inserted next, nullptr for none; near: it follows another one of its hash key.
+    // The trail of the record that is inserted next, nullptr for none; near: it follows another one
+    // of its hash key.
     const Trail *next(const rocksdb::Slice &key, uint64_t list, bool *near);
 
 private:

@@ -8,8 +8,9 @@
 // again, that has arrived. The real searches after them go on from where they ended. A batch whose keys come in order behind what was
 // inserted last needs no search, and one search by itself, or a scan, asks for the nodes that it may need next.
 //
-// Rows that are written again and again would fill it with versions that nobody can ask for: stores have no snapshots but those of
-// iterators and lookups under way. So while there is none of these (Alone), a record that fits takes the place of the one before it.
+// Rows that are written again and again would fill it with versions that nobody can ask for: stores
+// have no snapshots but those of iterators and lookups under way. So while there is none of these
+// (Alone), a record that fits takes the place of the one before it.
 //
 // RocksDB's own list does not let anybody look at its nodes, hence this one, of the same kind: one writer, readers
 // without locks, nothing is removed. It knows that keys are compared by their bytes, so that a comparison is no chain of virtual calls.

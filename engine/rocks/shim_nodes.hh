@@ -33,7 +33,8 @@ uint64_t fixed64(const char *p)
     return v;
 }
 
-// The sequence number and type behind the bytes of a user key; of equal keys the newest comes first.
+// The sequence number and type behind the bytes of a user key; of equal keys the newest comes
+// first.
 constexpr size_t trailer = 8;
 // What a search for any version of a key looks for.
 constexpr uint64_t newest = UINT64_MAX;
@@ -85,8 +86,9 @@ int compare(const Key &a, const Key &b)
 // A node has its entry behind itself and its links above the lowest in front of itself.
 //
 // All versions of a row that is overwritten again and again stand here next to each other, the
-// newest first. A scan wants one of them, and passes over the others in one step: each version leads
-// to the oldest, and that one to the newest. New versions only ever come in front of the others.
+// newest first. A scan wants one of them, and passes over the others in one step: each version
+// leads to the oldest, and that one to the newest. New versions only ever come in front of the
+// others.
 struct Node {
     std::atomic<Node *> lowest;
     std::atomic<uintptr_t> far; // that other version; the lowest bit tells the oldest. 0: there is one version only

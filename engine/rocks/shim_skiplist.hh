@@ -32,20 +32,21 @@ thread_local bool for_get = false;
 thread_local bool alone = false;
 constexpr uint32_t writer = 1u << 31; // in ActiveList::readers
 
-// Where the entry of a thread that is Alone is drafted, since it may need no node. Larger ones are not copied twice.
+// Where the entry of a thread that is Alone is drafted, since it may need no node. Larger ones are
+// not copied twice.
 constexpr size_t max_draft = 4 << 10;
 thread_local char draft[max_draft];
 
-// What takes the place of another record counts as this part of its size. A store has to be flushed some time, or its log would grow,
-// and with it the time that a start takes.
+// What takes the place of another record counts as this part of its size. A store has to be flushed
+// some time, or its log would grow, and with it the time that a start takes.
 constexpr size_t replaced_share = 4;
 constexpr size_t replaced_piece = 8 << 10; // that is taken from the arena for it, and never touched
 
 // See Sees.
 thread_local uint64_t seen = 0;
 
-// Memory from an arena. An arena is an allocator, and an allocator's memory is to be had through a memtable: neither is declared in a
-// public header.
+// Memory from an arena. An arena is an allocator, and an allocator's memory is to be had through a
+// memtable: neither is declared in a public header.
 class Arenas : public MemTableRep
 {
 public:
@@ -180,7 +181,8 @@ public:
         return for_get ? new (own) Lookup(this) : GetIterator(arena);
     }
 
-    // For the thread that inserts: whether keys from first to last, in order, come right behind what was inserted last.
+    // For the thread that inserts: whether keys from first to last, in order, come right behind
+    // what was inserted last.
     bool all_follow(const Slice &first, const Slice &last) const
     {
         if (!follows(Key(first.data(), first.size(), newest))) {
@@ -207,7 +209,8 @@ private:
             }
             _node = _node->next(0);
             if (_node != nullptr) {
-                // The node and the start of its record: by the time that this one has been read, they are here.
+                // The node and the start of its record: by the time that this one has been read,
+                // they are here.
                 auto p = reinterpret_cast<const char *>(_node->next(0));
                 __builtin_prefetch(p);
                 __builtin_prefetch(p + 64);
@@ -278,7 +281,8 @@ private:
         return node;
     }
 
-    // Has the draft take the place of the newest version of its row. The key stays, so that walks beside this do not mind.
+    // Has the draft take the place of the newest version of its row. The key stays, so that walks
+    // beside this do not mind.
     void replace(Node *node)
     {
         const Key key = Key::of(node);
@@ -292,7 +296,8 @@ private:
         }
     }
 
-    // Moves _before to where a key belongs, its lowest level exactly, and returns the node behind that.
+    // Moves _before to where a key belongs, its lowest level exactly, and returns the node behind
+    // that.
     Node *place(const Key &key)
     {
         bool near = false;
@@ -310,7 +315,8 @@ private:
         return pass(&_before[0], key, 0);
     }
 
-    // find for a key behind what was inserted last, in as many steps as the way between the two takes.
+    // find for a key behind what was inserted last, in as many steps as the way between the two
+    // takes.
     void go_on(const Key &key)
     {
         int top = 0;
@@ -335,7 +341,8 @@ private:
         return _random >> 8;
     }
 
-    // Tells whether key belongs right behind the record that was inserted last: records that come in order need no search.
+    // Tells whether key belongs right behind the record that was inserted last: records that come
+    // in order need no search.
     bool follows(const Key &key) const
     {
         Node *last = _before[0];
@@ -346,7 +353,8 @@ private:
         return next == nullptr || compare(Key::of(next), key) > 0;
     }
 
-    // Goes on from *at, which is before key, to the last node of the level that is, and returns the one behind that.
+    // Goes on from *at, which is before key, to the last node of the level that is, and returns the
+    // one behind that.
     static Node *pass(Node **at, const Key &key, int level)
     {
         Node *next;
@@ -356,14 +364,16 @@ private:
         return next;
     }
 
-    // The first node that is not before key, nullptr when there is none, and the last ones of every level that are.
+    // The first node that is not before key, nullptr when there is none, and the last ones of every
+    // level that are.
     Node *find(const Key &key, Node **before) const
     {
         Node *at = _head, *next = nullptr, *beyond = nullptr;
         for (int level = _height.load(std::memory_order_relaxed) - 1; level >= 0; level--) {
             while ((next = at->next(level)) != nullptr && next != beyond) {
                 if (level > 0) {
-                    // Two searches in five go down here: so they do not wait for that node once they have waited for this one.
+                    // Two searches in five go down here: so they do not wait for that node once
+                    // they have waited for this one.
                     __builtin_prefetch(at->next(level - 1));
                 }
                 if (compare(Key::of(next), key) >= 0) {
@@ -400,7 +410,8 @@ private:
     std::shared_ptr<ActiveList> _active;
     Node *_head;
     const uint64_t _number = lists.fetch_add(1, std::memory_order_relaxed) + 1;
-    // Of every level, a node before what was inserted last and close to it, or that itself; the head of levels that have no nodes.
+    // Of every level, a node before what was inserted last and close to it, or that itself; the
+    // head of levels that have no nodes.
     Node *_before[max_height];
     std::atomic<int> _height{1};
     uint32_t _random = 2463534242;

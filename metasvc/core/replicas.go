@@ -32,8 +32,8 @@ func (c *Core) MinReplicas(a *state.App) int32 {
 	return 1
 }
 
-// settingsFor are those of a table for a node. Of a large one it is told how far some partitions are
-// duplicated, and not all.
+// settingsFor are those of a table for a node. Of a large one it is told how far some partitions
+// are duplicated, and not all.
 func (c *Core) settingsFor(m *member, a *state.App, some ...proto.GPID) proto.TableSettings {
 	t := c.settings(a)
 	if !m.sparse(a) {

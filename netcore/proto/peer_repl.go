@@ -227,8 +227,8 @@ type LeaseMessage struct {
 }
 
 // AppendLeaseMessage appends m, LeaseMessageLen bytes: version 1, whether it is an acknowledgement,
-// DiskFull as bit 0 and Idle as bit 1, a byte of 0, 4 bytes of Lease, then Incarnation, For, SentAt, little
-// endian.
+// DiskFull as bit 0 and Idle as bit 1, a byte of 0, 4 bytes of Lease, then Incarnation, For,
+// SentAt, little endian.
 func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	ack := byte(0)
 	if m.Ack {

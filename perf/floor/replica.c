@@ -19,7 +19,8 @@
 //
 //   replica LOG MIB CACHE_MIB STORE ...
 //
-// With -DSTORE -DROWS and rows.cc it has a store of its own instead, for reads and writes of all kinds.
+// With -DSTORE -DROWS and rows.cc it has a store of its own instead, for reads and writes of all
+// kinds.
 //
 // It prints its port, reads its configuration from standard input (u32 of this machine's byte order: number of peers to dial, their
 // ports; then the replies it knows as frames of THFT, and u32 0), prints "ready" when it has both its peers, then a line of

@@ -1,10 +1,11 @@
-// The store of replica.c, built with -DROWS: a RocksDB as it comes, without a log of its own, and with nothing around it. Whatever a
-// request names, it is done with records at random, of the shape that the load has.
+// The store of replica.c, built with -DROWS: a RocksDB as it comes, without a log of its own, and
+// with nothing around it. Whatever a request names, it is done with records at random, of the shape
+// that the load has.
 //
 //   replica LOG MIB CACHE_MIB FOLDER RECORDS SORT_KEYS TIMES COMPACT
 //
-// Each of so many records, so many for a hash key, is written so many times at the start. A member reads a third of them, as it is the
-// primary of a third.
+// Each of so many records, so many for a hash key, is written so many times at the start. A member
+// reads a third of them, as it is the primary of a third.
 
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>

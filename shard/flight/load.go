@@ -29,8 +29,8 @@ func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
 	w.add(m, c, off, reply, err)
 }
 
-// Ingest proposes the ingestion of a load, in a mutation of its own. Nothing may be queued: what was
-// read for it would be out of date.
+// Ingest proposes the ingestion of a load, in a mutation of its own. Nothing may be queued: what
+// was read for it would be out of date.
 func (w *Writer) Ingest(c *session.Call, load int64) {
 	w.Replica.Propose()
 	m, _ := w.begin(0)

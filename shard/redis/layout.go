@@ -21,7 +21,7 @@ import (
 //	0 ~ NAME           the same for a NAME that is empty or begins with a zero byte
 //	0 s SCORE MEMBER   a member of a sorted set in the order of scores (empty)
 //	0 l POSITION       an element of a list
-//	0 { LENGTH KEY ... a record of a key that is not its hash key; the dots stand for all of the above
+//	0 { LENGTH KEY ... a record of a key that is not its hash key; the dots are any of the above
 //
 // All records of a key have its expiry, so that the store lets go of them by itself. Only fields of
 // a hash may have an earlier one.

@@ -59,8 +59,8 @@ type slotKey struct {
 	hash uint64
 }
 
-// slotKeys has for each slot the least number, in decimal digits, whose partition hash ends with the
-// bits of the slot in reverse order.
+// slotKeys has for each slot the least number, in decimal digits, whose partition hash ends with
+// the bits of the slot in reverse order.
 var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
 	keys := new([Slots]slotKey)
 	for n, left := int64(0), Slots; left > 0; n++ {

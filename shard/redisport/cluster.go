@@ -17,9 +17,9 @@ import (
 )
 
 // What clients of Redis Cluster are told. In a table of slots a slot is part of a partition: its
-// primary is named for it, and other servers answer MOVED. In any other table the keys of a slot are
-// in all partitions. There every server passes on what is for another one, and is named for an equal
-// part of the slots, which spreads the load.
+// primary is named for it, and other servers answer MOVED. In any other table the keys of a slot
+// are in all partitions. There every server passes on what is for another one, and is named for an
+// equal part of the slots, which spreads the load.
 
 // Node is a server as clients of Redis Cluster see it.
 type Node struct {

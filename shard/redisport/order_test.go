@@ -311,8 +311,8 @@ func (p *partition) one(t testing.TB, line string) string {
 	return string(reply)
 }
 
-// TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, some of one hash tag, each written
-// once, and partitions that refuse much.
+// TestOnlyWritesOfItsKeyOvertakeAWrite has more keys than buckets, some of one hash tag, each
+// written once, and partitions that refuse much.
 func TestOnlyWritesOfItsKeyOvertakeAWrite(t *testing.T) {
 	const keys = 4 * buckets
 	for seed := range uint64(10) {

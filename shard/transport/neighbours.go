@@ -10,15 +10,15 @@ import (
 )
 
 // A beacon and its answers cost both sides some system calls, so a server of a large cluster sends
-// fewer. Neither way touches what makes leases safe: a beacon that is not sent is one that was lost,
-// and a node that is not watched is granted nothing and accused of nothing.
+// fewer. Neither way touches what makes leases safe: a beacon that is not sent is one that was
+// lost, and a node that is not watched is granted nothing and accused of nothing.
 //
 // It watches only its neighbours: nodes that one of its replicas asks the board about, and nodes
 // whose replicas need it. So no list of who shares what has to be kept right. Once in a round all
 // replicas look at the leases, and who was of use to neither side in a whole round is let go.
 //
-// With many neighbours all the same, it renews leases as seldom as lets them survive the loss of one
-// beacon.
+// With many neighbours all the same, it renews leases as seldom as lets them survive the loss of
+// one beacon.
 
 // Crowd says from when on a cluster is large. Zero fields are the defaults.
 type Crowd struct {
@@ -96,7 +96,8 @@ func (l *Leases) Welcome() {
 	l.Ask()
 }
 
-// add watches more nodes, as far as they are servers of the cluster, and returns those that are new.
+// add watches more nodes, as far as they are servers of the cluster, and returns those that are
+// new.
 func (l *Leases) add(nodes ...proto.NodeID) []proto.NodeID {
 	nodes = slices.DeleteFunc(nodes, func(node proto.NodeID) bool {
 		_, known := l.links.nodes[node]

@@ -1,5 +1,5 @@
-// Package apache runs a cluster of Apache Pegasus on this machine, to test and to measure against: a
-// meta server and three replica servers, without ZooKeeper. Its name is "old".
+// Package apache runs a cluster of Apache Pegasus on this machine, to test and to measure against:
+// a meta server and three replica servers, without ZooKeeper. Its name is "old".
 package apache
 
 import (

@@ -37,7 +37,8 @@ func program(t testing.TB) (path, libraries string) {
 	return path, libraries
 }
 
-// OnPath has the test and what it starts find the server, and the tools of Redis beside it, by name.
+// OnPath has the test and what it starts find the server, and the tools of Redis beside it, by
+// name.
 func OnPath(t testing.TB) {
 	t.Helper()
 	if path, libraries := program(t); libraries != "" {
