@@ -98,6 +98,19 @@ func (m *metaGroup) unreachable(since time.Duration) bool {
 	})
 }
 
+// probeMetas has the next question to each meta server try to connect, however lately that failed.
+func (c *Client) probeMetas() {
+	c.metas.mu.Lock()
+	list := slices.Clone(c.metas.core.List())
+	c.metas.mu.Unlock()
+	for _, address := range list {
+		n := c.node(address)
+		n.mu.Lock()
+		n.circuit.Probe()
+		n.mu.Unlock()
+	}
+}
+
 // leaderless tells whether the last questions to the meta servers found no leader.
 func (c *Client) leaderless() bool {
 	m := &c.metas

@@ -141,7 +141,8 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	args := proto.AppendArgs(nil, q.request, 1)
-	begun, told := c.now(), time.Duration(0)
+	begun := c.now()
+	var told, lastRound time.Duration
 	strange := 0          // how often a server did not let this client in
 	class := ErrRetriable // becomes ErrUnknownOutcome once an answer was lost
 	failed := func(cause error) error {
@@ -203,7 +204,12 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 			}
 			if c.metas.unreachable(begun) {
 				left := c.opt.MetaPatience - (c.now() - begun)
-				if left <= 0 {
+				switch {
+				case left > 0:
+				case lastRound == 0: // an open circuit only repeats what was heard seconds ago
+					lastRound = c.now()
+					c.probeMetas()
+				case c.metas.unreachable(lastRound):
 					return failed(c.whyNoLeader())
 				}
 				pause = min(pause, left)

@@ -164,3 +164,33 @@ func TestFirstCallsTogether(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A server that has refused is left alone for a while. That is no reason to give up: it may be
+// there by now.
+func TestGivesUpForNoOldRefusal(t *testing.T) {
+	c := clienttest.New(t, 1, 1, 1)
+	var down atomic.Bool
+	down.Store(true)
+	client, err := clientlib.Dial(clientlib.Options{
+		Metas: c.Metas(), MetaPatience: time.Millisecond,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if down.Load() {
+				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = client.Close() }()
+	for range 3 {
+		if _, err = client.OpenTable(context.Background(), c.Table); !errors.Is(err, clientlib.ErrNoMeta) {
+			t.Fatal(err)
+		}
+	}
+	down.Store(false)
+	if _, err = client.OpenTable(context.Background(), c.Table); err != nil {
+		t.Error(err)
+	}
+}

@@ -80,7 +80,9 @@ func (t *Table) ask(ctx context.Context) error {
 		if known >= since {
 			return nil
 		}
-		if waited && (errors.Is(failed, ErrNoMeta) && !errors.Is(failed, ErrTimeout) || errors.Is(failed, ErrRefused)) {
+		// A question that was under way has had its patience, but not that of this caller.
+		noMeta := errors.Is(failed, ErrNoMeta) && !errors.Is(failed, ErrTimeout) && t.failedSince(since)
+		if waited && (noMeta || errors.Is(failed, ErrRefused)) {
 			return failed
 		}
 		if err := t.await(ctx, news, failed); err != nil {
@@ -134,6 +136,13 @@ func (t *Table) heard() (news chan struct{}, known time.Duration, failed error) 
 		return t.news, r.known, t.askErr
 	}
 	return t.news, -1, t.askErr
+}
+
+// failedSince tells whether the last question that failed was put at a time or later.
+func (t *Table) failedSince(since time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.route.Failed() >= since
 }
 
 // await waits for the end of a question.

@@ -28,6 +28,9 @@ func (c *Circuit) Failed(now time.Duration, rnd *Rand) {
 	c.failures++
 }
 
+// Probe allows the next attempt at once.
+func (c *Circuit) Probe() { c.openUntil = 0 }
+
 // Succeeded reports an answer of the server.
 func (c *Circuit) Succeeded() { *c = Circuit{} }
 

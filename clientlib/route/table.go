@@ -39,6 +39,7 @@ type Table struct {
 	asking  bool
 	asked   []int32       // by the question under way; nil means all
 	began   time.Duration // of that question
+	failed  time.Duration // when the last one began that had no answer
 	serious bool          // that question: requests were refused
 	wanted  []int32       // in doubt, not asked yet, sorted; unused when all is true
 	all     bool
@@ -195,7 +196,13 @@ func (t *Table) Answer(now time.Duration, resp *proto.QueryCfgResponse) (changed
 }
 
 // Fail ends the question under way without an answer.
-func (t *Table) Fail(now time.Duration) { t.missed(now) }
+func (t *Table) Fail(now time.Duration) {
+	t.failed = t.began
+	t.missed(now)
+}
+
+// Failed is when the last question began that has ended without an answer.
+func (t *Table) Failed() time.Duration { return t.failed }
 
 // missed asks the same again later, unless it was only a look: whoever needs that looks again.
 func (t *Table) missed(now time.Duration) {
