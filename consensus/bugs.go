@@ -66,6 +66,7 @@ const (
 	ServeWhenRefused          // after a refused hand-over the ballot has to move
 	LearnWithHole             // a learner takes what follows what it has
 	LearnerTrustsPoint        // a learner trusts only what it was sent
+	MemberByHearsay           // so does a secondary of which only a primary has said that it is one
 	QuestionProves            // a learner has proved nothing by its question
 	InviteAgain               // a learner that lost its replica begins anew under a new ballot
 	PromoteBehind             // a learner is promoted when it has everything committed
@@ -189,6 +190,7 @@ var bugNames = [NumBugs]string{
 	"serve-when-refused",
 	"learn-with-hole",
 	"learner-trusts-point",
+	"member-by-hearsay",
 	"question-proves",
 	"invite-again",
 	"promote-behind",

@@ -15,7 +15,9 @@
 // A member never acts under a lower ballot than it knows; the configuration of a higher one it takes over from whoever is the
 // primary in it. What it had prepared under lower ballots and not committed it keeps: a prepare of the same mutation confirms it,
 // a prepare of another one under the same decree replaces it and everything behind it. To drop more would be wrong, because it
-// may be committed and the copy may be the last one by tomorrow.
+// may be committed and the copy may be the last one by tomorrow. That a commit point covers such a
+// mutation it believes only once the register has spoken to it: a deposed primary may take a new
+// replica for the member that was there before.
 //
 // Reads are answered by the primary alone, from committed state. It has to know that nobody took its place: it needs a lease
 // from the node of every secondary (see Leases), each secondary's confirmation in the present term of that lease, and all that
@@ -71,7 +73,7 @@
 //     clients take ERR_TIMEOUT for; with any other error it has none and never will.
 //  6. Sends: encode the message before the next Step. Messages may be lost, doubled, delayed and arrive in any order.
 //  7. Asks: send to meta. Whatever it answers with a configuration goes back as EventConfigure. The replica repeats what is not
-//     answered.
+//     answered. What meta said to an earlier process is not passed on.
 //  8. ReadLog, SendCheckpoint, Install, Release: the transfer to a learner, see Effects. While Install is under way nothing is
 //     applied. A learner acknowledges what it has got because its old records are gone, so the log must have forgotten them,
 //     durably, before EventCheckpointInstalled.

@@ -32,6 +32,7 @@ type Replica struct {
 	known     bool // config names the secondaries; a prepare alone tells only ballot and primary
 	failed    bool // the log failed: Inactive for good, only a new Replica may serve again
 	replaced  bool // some record was replaced by one of the same decree
+	informed  bool // the register has told of a configuration since this Replica was made; see advance
 	unticked  bool // has taken a step, or was told of other numbers of members, since its last tick
 	peers     []*peer
 	promises  []promise
@@ -69,9 +70,8 @@ type Replica struct {
 	limits     Limits
 	history    history
 	timing     Timing
-	// floor is the ballot of the replica in whose place this one has begun with nothing. Late messages
-	// of lower ones could make it a learner under one, and then, in the other's name, a secondary
-	// that trusts that tail. It is in memory only: a restart of the process forgets it.
+	// floor is the ballot of the replica in whose place this one has begun with nothing in this
+	// process. What the register has told that one may come late, and is no word on this one.
 	floor    proto.Ballot
 	restored proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
 	succeeds bool         // became primary under a ballot that it did not know before
@@ -181,6 +181,7 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 	case EventConfigure:
 		r.stable = max(r.stable, ev.Config.Ballot)
 		r.configure(&ev.Config, out)
+		r.inform(out)
 	case EventLogFailed:
 		r.logFailed(out)
 	case EventAddLearner:

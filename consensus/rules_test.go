@@ -40,6 +40,7 @@ var rules = []rule{
 	}, ""},
 	{"What it had prepared under lower ballots", []Bug{DropTail, VerifiedForEver, LogAgain, KeepConflictTail, LearnerTrustsPoint}, ""},
 	{"To drop more would be wrong", []Bug{DropTail}, ""},
+	{"That a commit point covers such a mutation", []Bug{MemberByHearsay}, ""},
 	{"Reads are answered by the primary alone", []Bug{HandOverServes}, ""},
 	{"It has to know that nobody took its place", []Bug{
 		ServeAfterLease, OneLeaseEnough, LeaseIsEnough, NoTermBump, GranterForgets, ReadBeforeFound, CacheOverStep, LeaseFromReceipt, LeaseOfEarlierLife,
@@ -84,6 +85,7 @@ var rules = []rule{
 	{"Sends: encode the message", []Bug{EncodeLate}, ""},
 	{"Messages may be lost", []Bug{SendOnce, SkipNack, AnswerOfOldBallot}, ""},
 	{"Asks: send to meta", nil, explains},
+	{"What meta said to an earlier process", nil, explains},
 	{"Whatever it answers with a configuration", []Bug{BallotFalls}, ""},
 	{"The replica repeats what is not answered", []Bug{AskOnce}, ""},
 	{"ReadLog, SendCheckpoint", nil, explains},

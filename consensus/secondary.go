@@ -153,10 +153,32 @@ func (r *Replica) hasRoom(batch int) bool {
 // prepared under some ballot with every member's acknowledgement, and each later primary was one of them. So a secondary's own
 // tail is the primary's up to the commit point, whatever ballots it carries. A learner was no member; it trusts only what it
 // was sent.
+//
+// Only the register can say that this is a member. A replica that began with nothing may be fed by
+// one deposed primary, and then be taken by another for the member that was here before it. Until
+// the register has spoken it trusts no more than what was logged under the present ballot.
 func (r *Replica) advance(point proto.Decree) {
 	r.follower.point = max(r.follower.point, point)
-	if r.role == Secondary || bug(LearnerTrustsPoint) {
-		r.verified = max(r.verified, min(r.follower.point, r.prepared))
+	to := min(r.follower.point, r.prepared)
+	if to <= r.verified || r.role != Secondary && !bug(LearnerTrustsPoint) {
+		return
+	}
+	if r.informed || r.in(to).Ballot == r.config.Ballot || bug(MemberByHearsay) {
+		r.verified = to
+	}
+}
+
+// inform takes note that the register has spoken. A secondary that has heard its primary first may
+// have refused prepares meanwhile, and asks for them at once.
+func (r *Replica) inform(out *Effects) {
+	was, verified := r.informed, r.verified
+	if r.informed = true; was || r.role != Secondary || r.follower.installing {
+		return
+	}
+	if r.advance(r.follower.point); r.verified > verified {
+		r.applyReady(out)
+		r.nack(out)
+		r.acknowledge(out)
 	}
 }
 

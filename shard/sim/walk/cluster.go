@@ -54,7 +54,7 @@ type envelope struct {
 	lease    proto.LeaseMessage
 	ask      *consensus.Ask
 	asker    *driver.Life // nil: no replica knows that it has asked
-	life     uint64       // in which the disk has done something
+	life     uint64       // in which the disk has done something, or to which meta speaks
 	config   *consensus.Config
 }
 
@@ -150,7 +150,11 @@ func (c *Cluster) arrive(e *envelope) {
 	case Ask:
 		c.judge(e)
 	case Tell:
-		c.nodes[e.to].told(e.config)
+		// Meta speaks over a connection, which ends with the process. Its word comes to a later one
+		// all the same, to be hard on it, except where a new replica would take it for its own.
+		if n := c.nodes[e.to]; n.life == e.life || !n.reborn {
+			n.told(e.config)
+		}
 	case Beacon, BeaconAck:
 		c.lease(e.from, e.to, &e.lease)
 	case Saved:

@@ -214,7 +214,7 @@ func (c *Cluster) judge(e *envelope) {
 	next, ok := c.next(e)
 	if !ok || c.reject > 0 {
 		c.reject = max(0, c.reject-1)
-		c.post(&envelope{from: meta, to: e.from, kind: Tell, config: &consensus.Config{}}) // an error
+		c.post(&envelope{from: meta, to: e.from, kind: Tell, life: c.nodes[e.from].life, config: &consensus.Config{}}) // an error
 		return
 	}
 	was := c.reg
@@ -253,7 +253,7 @@ func (c *Cluster) next(e *envelope) (next consensus.Config, ok bool) {
 // tell sends the register to a node.
 func (c *Cluster) tell(to int) {
 	now := c.reg
-	c.post(&envelope{from: meta, to: to, kind: Tell, config: &now})
+	c.post(&envelope{from: meta, to: to, kind: Tell, life: c.nodes[to].life, config: &now})
 }
 
 // govern is what meta does by itself: it tells those who are behind, and proposes to remove members

@@ -10,7 +10,7 @@ var situations = []func(*Explorer, *Cluster) []Step{
 	(*Explorer).forgottenAsk, (*Explorer).refusedHandOver, (*Explorer).oldLease, (*Explorer).rebornLearner, (*Explorer).otherTeacher, (*Explorer).replacedWrite, (*Explorer).cutOff, (*Explorer).slowLearner,
 	(*Explorer).lateCheckpoint, (*Explorer).waiting, (*Explorer).lateAcknowledgement, (*Explorer).givenUp, (*Explorer).move,
 	(*Explorer).otherDisk, (*Explorer).dropped, (*Explorer).saved, (*Explorer).away, (*Explorer).unneeded,
-	(*Explorer).unwritten, (*Explorer).reopened, (*Explorer).oldLog, (*Explorer).twoTeachers,
+	(*Explorer).unwritten, (*Explorer).reopened, (*Explorer).oldLog, (*Explorer).twoTeachers, (*Explorer).hearsay,
 }
 
 func (e *Explorer) between(lo, hi int) int { return lo + e.rng.IntN(hi-lo+1) }
@@ -295,6 +295,24 @@ func (e *Explorer) twoTeachers(c *Cluster) []Step {
 		{Op: Live, N: e.between(2600, 4000)}, {Op: Resume, A: p}, {Op: Catch, A: -1, B: p, Kind: Data, N: 1000}, {Op: Start, A: l}, {Op: Live, N: e.between(300, 1000)},
 		{Op: Release}, {Op: Live, N: e.between(500, 2000)}, {Op: Kill, A: l, N: 1}, {Op: Unmount, A: l}, {Op: Start, A: l}, {Op: Live, N: e.between(300, 1500)},
 	}
+}
+
+// hearsay is a replica that begins anew after a restart, and gets what was sent to the one before
+// it: first as a learner what its primary lost afterwards, then as a member.
+func (e *Explorer) hearsay(c *Cluster) []Step {
+	p, l := index(c.reg.Primary), e.member(c)
+	prepare, invite := Kind(proto.ReplPrepare), Kind(proto.ReplLearnInvite)
+	steps := []Step{
+		{Op: Forget}, {Op: Double, A: p, B: l, Kind: invite, N: 1}, {Op: Catch, A: l, B: p, Kind: Kind(proto.ReplLearnAck), N: 1000},
+		{Op: Remove, A: p, B: l}, {Op: Live, N: e.between(600, 1200)}, {Op: Catch, A: p, B: l, Kind: prepare, N: 1000},
+		{Op: Propose, A: p, N: e.between(1, 2)}, {Op: Kill, A: p}, {Op: Boot, A: p}, {Op: Pass}, {Op: Live, N: e.between(1400, 2500)},
+		{Op: Propose, A: -1, N: 2}, {Op: Live, N: e.between(1000, 2500)}, {Op: Catch, A: -1, B: l, Kind: prepare, N: 1}, {Op: Propose, A: -1, N: 1},
+		{Op: FailLog, A: l}, {Op: Catch, A: -1, B: l, Kind: invite, N: 1000}, {Op: Live, N: e.between(500, 1100)}, {Op: Kill, A: l}, {Op: Start, A: l},
+	}
+	for range e.between(4, 12) {
+		steps = append(steps, Step{Op: Release}, Step{Op: Live})
+	}
+	return steps
 }
 
 // away is a node that starts without the disk of its replica, or when that is full.
