@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf"
 	"pegasus/conf/onebox"
@@ -138,17 +139,21 @@ func (r *coldRun) fill(ctx context.Context) error {
 
 func (r *coldRun) counters() uint64 { return max(r.base.Work.Records/coldCounters, coldSortKeys) }
 
-// compact brings all files of the table to their last level.
 func (r *coldRun) compact(ctx context.Context) error {
 	client, err := r.cluster.Client()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	return compactTable(ctx, client, benchTable)
+}
+
+// compactTable brings all records of a table into files of the last level.
+func compactTable(ctx context.Context, client *clientlib.Client, table string) error {
 	ctx, cancel := context.WithTimeout(ctx, coldSettle)
 	defer cancel()
 	a := admin.New(client)
-	if err := a.StartManualCompact(ctx, benchTable, admin.CompactSpec{Bottommost: true}); err != nil {
+	if err := a.StartManualCompact(ctx, table, admin.CompactSpec{Bottommost: true}); err != nil {
 		return err
 	}
 	every := time.NewTicker(200 * time.Millisecond)
@@ -159,7 +164,7 @@ func (r *coldRun) compact(ctx context.Context) error {
 			return errors.New("the table is not compacted in time")
 		case <-every.C:
 		}
-		if done, err := a.ManualCompactProgress(ctx, benchTable); err != nil || done == 100 {
+		if done, err := a.ManualCompactProgress(ctx, table); err != nil || done == 100 {
 			return err
 		}
 	}

@@ -45,6 +45,7 @@ var gateCases = []gateCase{
 }
 
 const (
+	gateTable   = "temp"  // every onebox has it
 	gateRecords = 100_000 // of every load
 	// cpuThreshold and wallThreshold are the slow-downs that fail the gate when noise does not explain them. Processor time per
 	// operation is steady; throughput depends on what else the machine does.
@@ -105,13 +106,6 @@ func (s *served) close() error { return errors.Join(s.stdin.Close(), s.cmd.Wait(
 
 // runGate measures both builds and fails when that of the working tree is slower.
 func runGate(ctx context.Context, o *options, stdout, stderr io.Writer) (err error) {
-	var sides [2]*served
-	for i, side := range []struct{ name, bin string }{{"base", o.gateBase}, {"working tree", o.gateHead}} {
-		if sides[i], err = serve(ctx, side.name, side.bin, stderr); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, sides[i].close()) }()
-	}
 	slower := false
 	t := newTable(stdout)
 	defer func() { err = errors.Join(t.w.Flush(), err) }() // also what came before an error
@@ -120,15 +114,8 @@ func runGate(ctx context.Context, o *options, stdout, stderr io.Writer) (err err
 		if !strings.Contains(c.name, o.gateOnly) {
 			continue
 		}
-		if c == gateCold {
-			for _, s := range sides {
-				if err := s.shrinkCaches(ctx); err != nil {
-					return err
-				}
-			}
-		}
 		fmt.Fprintln(stderr, "measuring", c.name)
-		figures, err := measureCase(ctx, o, &c, sides)
+		figures, err := measureAfresh(ctx, o, &c, stderr)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
@@ -167,16 +154,41 @@ type figure struct {
 	base, head []float64
 }
 
+// measureAfresh measures a load on clusters of its own. What earlier loads leave in memtables
+// differs between the sides, and decides whether the next records are read from there or from
+// files: up to a third of the processor time of a multi_get.
+func measureAfresh(ctx context.Context, o *options, c *gateCase, stderr io.Writer) (_ []figure, err error) {
+	var sides [2]*served
+	for i, side := range []struct{ name, bin string }{{"base", o.gateBase}, {"working tree", o.gateHead}} {
+		if sides[i], err = serve(ctx, side.name, side.bin, stderr); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, sides[i].close()) }()
+		if *c == gateCold {
+			if err := sides[i].makeCold(ctx, o); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return measureCase(ctx, o, c, sides)
+}
+
+func (c *gateCase) workload(o *options) (perf.Workload, error) {
+	w := perf.Workload{Records: o.gateRecords, KeySize: 32, ValueSize: c.valueLen, Distribution: perf.Uniform}
+	err := w.Preset(c.preset)
+	return w, err
+}
+
 func measureCase(ctx context.Context, o *options, c *gateCase, sides [2]*served) ([]figure, error) {
 	figures := []figure{{name: "server cpu us/op", threshold: cpuThreshold}, {name: "wall us/op", threshold: wallThreshold}}
 	for run := range o.gateRuns {
 		for i, s := range sides {
-			w := perf.Workload{Records: o.gateRecords, KeySize: 32, ValueSize: c.valueLen, Distribution: perf.Uniform}
-			if err := w.Preset(c.preset); err != nil {
+			w, err := c.workload(o)
+			if err != nil {
 				return nil, err
 			}
 			r, err := perf.Run(ctx, perf.Config{
-				Metas: s.metas, Table: "temp", Conns: 1, Depth: c.depth, Work: w, Preload: run == 0 && *c != gateCold, Warmup: o.config.Duration / 4,
+				Metas: s.metas, Table: gateTable, Conns: 1, Depth: c.depth, Work: w, Preload: run == 0 && *c != gateCold, Warmup: o.config.Duration / 4,
 				Duration: o.config.Duration, Processes: s.watch, Seed: uint64(run),
 			})
 			if err != nil {

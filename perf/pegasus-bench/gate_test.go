@@ -63,7 +63,7 @@ func TestGateMeasuresBothSides(t *testing.T) {
 		}
 	}
 	before := sides[0].watch
-	if err := sides[0].shrinkCaches(ctx); err != nil {
+	if err := sides[0].makeCold(ctx, &o); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range sides[0].watch {

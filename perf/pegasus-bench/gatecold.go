@@ -8,15 +8,36 @@ import (
 	"path/filepath"
 	"strings"
 
+	"pegasus/clientlib"
 	"pegasus/perf"
 )
 
-// gateCold is measured last, on what the loads before have left: 100 MB in each server, of which
-// clients read a third there.
+// gateCold has 100 MB in the files of each server, of which clients read a third there.
 var gateCold = gateCase{"get of data 8 times the cache, 64 in flight", "get", 64, 1024}
 
 // gateCaches are the sizes that a side gets for it.
 const gateCaches = "block_cache = \"4MiB\"\nrow_cache = \"0B\"\n"
+
+// makeCold gives a side the records of gateCold, all in files, and small caches.
+func (s *served) makeCold(ctx context.Context, o *options) error {
+	w, err := gateCold.workload(o)
+	if err != nil {
+		return err
+	}
+	fill := perf.Config{Metas: s.metas, Table: gateTable, Conns: 1, Depth: gateCold.depth, Work: w, Preload: true, Ops: 1}
+	if _, err := perf.Run(ctx, fill); err != nil {
+		return err
+	}
+	client, err := clientlib.Dial(clientlib.Options{Metas: s.metas})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := compactTable(ctx, client, gateTable); err != nil {
+		return err
+	}
+	return s.shrinkCaches(ctx)
+}
 
 // shrinkCaches starts the replica servers of a side anew, with small caches.
 func (s *served) shrinkCaches(ctx context.Context) error {
