@@ -2,6 +2,7 @@ package rrdb_test
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"pegasus/engine"
@@ -91,6 +92,37 @@ func BenchmarkIncr(b *testing.B) {
 			b.Fatal(err)
 		}
 		out = reply.Append(out[:0], env, 9)
+	}
+}
+
+// What a read of named keys allocates does not grow with their number.
+func TestNamedKeysUseMemoryAgain(t *testing.T) {
+	env, store := testEnv(), mem.New(mem.Options{})
+	out := make([]byte, 0, 64<<10)
+	allocations := func(keys int) float64 {
+		req := proto.MultiGetRequest{HashKey: []byte("user0001")}
+		for i := range keys {
+			sort := fmt.Sprintf("sort%04d", i)
+			put(t, store, "user0001", sort, string(make([]byte, 100)))
+			req.SortKeys.AddBlob([]byte(sort))
+		}
+		args := req.AppendArgs(nil)
+		// The least of several: a pool may drop what it is given.
+		least := math.Inf(1)
+		for range 20 {
+			least = min(least, testing.AllocsPerRun(1, func() {
+				read := mustRead(t, store, env, proto.CodeMultiGet, args)
+				if state, err := read.Run(engine.TierCache, engine.SliceLimit{}); state != rrdb.Done {
+					t.Fatal(state, err)
+				}
+				out = read.AppendReply(out[:0])
+				read.Close()
+			}))
+		}
+		return least
+	}
+	if one, hundred := allocations(1), allocations(100); hundred > one || one > 4 {
+		t.Errorf("%v allocations for one key, %v for a hundred", one, hundred)
 	}
 }
 

@@ -2,6 +2,7 @@ package rrdb
 
 import (
 	"bytes"
+	"sync"
 
 	"pegasus/engine"
 	"pegasus/netcore/proto"
@@ -26,18 +27,31 @@ type keysRead struct {
 	left    int          // keys behind walk
 	taken   int          // of the last call
 	perCall int          // keys
-	gets    engine.GetBatch
-	results results
 	bytes   int
 	room    int // that the results may take; 0 = no limit
 	end     ending
 	status  proto.StorageStatus
 	err     error
+
+	keysMemory
+	home *keysMemory // where that goes back to; nil when it has
 }
 
+// keysMemory is what a keysRead leaves to later ones.
+type keysMemory struct {
+	asked   []byte // the bytes of the request
+	key     []byte // a raw key while it is made
+	gets    engine.GetBatch
+	results results
+}
+
+var keysMemories = sync.Pool{New: func() any { return new(keysMemory) }}
+
 func (r *keysRead) init(store engine.Store, env *Env, request proto.List) {
-	r.store, r.env = store, *env
-	r.request = proto.List{N: request.N, Raw: bytes.Clone(request.Raw)}
+	r.store, r.env, r.home = store, *env, keysMemories.Get().(*keysMemory)
+	r.keysMemory = *r.home
+	r.asked = append(r.asked[:0], request.Raw...)
+	r.request = proto.List{N: request.N, Raw: r.asked}
 	r.Restart()
 }
 
@@ -176,13 +190,23 @@ func (r *keysRead) looked() int { return r.request.N - r.left }
 func (r *keysRead) TimeUp() {}
 
 // Close is that of Read.
-func (r *keysRead) Close() { r.results.reset() }
+func (r *keysRead) Close() {
+	if r.home == nil {
+		return
+	}
+	r.results.reset()
+	r.gets.Trim()
+	if max(cap(r.asked), cap(r.results.Raw)) <= 2*keptBytes { // memory grows by doubling
+		*r.home = r.keysMemory
+		keysMemories.Put(r.home)
+	}
+	r.home, r.keysMemory, r.request = nil, keysMemory{}, proto.List{}
+}
 
 // multiGetKeys is a MULTI_GET that names sort keys. Missing and expired ones are left out without a word.
 type multiGetKeys struct {
 	keysRead
 	hashKey  []byte
-	key      []byte
 	noValue  bool
 	maxCount int
 	maxBytes int
@@ -249,10 +273,7 @@ func (g *multiGetKeys) AppendReply(dst []byte) []byte {
 }
 
 // batchGet is a BATCH_GET.
-type batchGet struct {
-	keysRead
-	key []byte
-}
+type batchGet struct{ keysRead }
 
 func newBatchGet(store engine.Store, env *Env, args []byte) (Read, error) {
 	var m proto.BatchGetRequest
