@@ -6,11 +6,35 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"pegasus/clientlib"
 	"pegasus/netcore/bulkload/bulkloadtest"
 )
+
+// loadRecorded loads the recorded files into the table temp, and returns what can be read of them.
+func (w *world) loadRecorded(t *testing.T, table *clientlib.Table) map[string]string {
+	t.Helper()
+	provider := filepath.Join(w.cluster.Dir, "backups")
+	bulkloadtest.Unpack(t, provider)
+	if err := os.Rename(filepath.Join(provider, bulkloadtest.Folder), filepath.Join(provider, "loads/onebox/temp")); err != nil {
+		t.Fatal(err)
+	}
+	forTable(t, provider, "loads/onebox/temp", table)
+	w.script(t, "loading", "pegasus-shell start_bulk_load temp -p local -r loads -c onebox --wait")
+	want := map[string]string{}
+	for _, r := range bulkloadtest.Records(t) {
+		if r.Visible {
+			want[r.HashKey+"/"+r.SortKey] = r.Value
+		}
+	}
+	if got := contents(t, w, "temp"); !maps.Equal(got, want) || len(want) < 400 {
+		t.Fatalf("%d records are loaded, want %d", len(got), len(want))
+	}
+	return want
+}
 
 // Whoever follows a table has what a bulk load brought: another cluster, a feed of changes, and the
 // archive, from which the table comes back as it was.
@@ -30,21 +54,7 @@ func TestLoadIsFollowed(t *testing.T) {
 	}
 	defer feed.Close()
 
-	bulkloadtest.Unpack(t, provider)
-	if err := os.Rename(filepath.Join(provider, bulkloadtest.Folder), filepath.Join(provider, "loads/onebox/temp")); err != nil {
-		t.Fatal(err)
-	}
-	forTable(t, provider, "loads/onebox/temp", table)
-	here.script(t, "loading", "pegasus-shell start_bulk_load temp -p local -r loads -c onebox --wait")
-	want := map[string]string{}
-	for _, r := range bulkloadtest.Records(t) {
-		if r.Visible {
-			want[r.HashKey+"/"+r.SortKey] = r.Value
-		}
-	}
-	if got := contents(t, here, "temp"); !maps.Equal(got, want) || len(want) < 400 {
-		t.Fatalf("%d records are loaded, want %d", len(got), len(want))
-	}
+	want := here.loadRecorded(t, table)
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -72,5 +82,27 @@ func TestLoadIsFollowed(t *testing.T) {
 	eventually(t, "the archive to go that far", func() bool { _, err := here.try(t, restore); return err == nil })
 	if got := contents(t, here, "before"); !maps.Equal(got, want) {
 		t.Errorf("%d records have come back, want %d", len(got), len(want))
+	}
+}
+
+// The log has no records of files that were ingested. Who begins to read it before them does not go
+// on as if nothing had come.
+func TestFollowersThatComeAfterALoad(t *testing.T) {
+	here, there := pair(t, 1)
+	table := openTemp(t, here, 5*time.Second)
+	there.script(t, "a table", "pegasus-shell create temp -p 4 -r 1")
+	here.script(t, "a backup", "pegasus-shell backup temp local --wait")
+	want := here.loadRecorded(t, table)
+	here.script(t, "followers", "pegasus-shell -t temp set_app_envs backup.archive local\npegasus-shell add_dup temp there --new_only -r 1\n"+
+		"pegasus-shell -t temp set later s v")
+	want["later/s"] = "v"
+	eventually(t, "the other cluster to have everything", func() bool { return maps.Equal(contents(t, there, "temp"), want) })
+
+	moment := time.Now().Add(time.Second).Truncate(time.Second)
+	time.Sleep(time.Until(moment) + time.Second) // moments are named to the second
+	here.script(t, "a mistake", "pegasus-shell drop temp --yes")
+	out, err := here.try(t, "pegasus-shell restore -a temp -n before --wait --time "+moment.Format("2006-01-02T15:04:05"))
+	if err == nil || !strings.Contains(out, "the archive has a gap") {
+		t.Errorf("%d of %d records have come back: %v: %s", len(contents(t, here, "before")), len(want), err, out)
 	}
 }
