@@ -23,7 +23,7 @@ func (p *program) place(name string) (files.Place, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := providers.Open(c.Backup)
+	b, err := providers.OpenForTool(c.Backup)
 	if err != nil {
 		return nil, err
 	}

@@ -29,3 +29,11 @@ func Open(b conf.Backup) (objstore.Backups, error) {
 func rates(up, down conf.Size) objstore.Rates {
 	return objstore.Rates{Upload: int64(up), Download: int64(down)}
 }
+
+// OpenForTool opens the providers of a server's configuration for a program that a person has
+// started. Each keeps its own rates. Those of all together spare the clients of that server, and
+// do not hold.
+func OpenForTool(b conf.Backup) (objstore.Backups, error) {
+	b.UploadRate, b.DownloadRate = 0, 0
+	return Open(b)
+}

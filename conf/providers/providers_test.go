@@ -1,10 +1,12 @@
 package providers
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/conf"
 )
@@ -34,6 +36,26 @@ func TestOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(filepath.Dir(path), ".f.meta")); err != nil {
+		t.Error(err)
+	}
+}
+
+// At a byte per second this would take days.
+func TestToolHasNotTheRatesOfTheServer(t *testing.T) {
+	b, err := OpenForTool(conf.Backup{UploadRate: 1, DownloadRate: 1, Provider: map[string]conf.BackupProvider{
+		"nas": {Type: "local_service", Root: t.TempDir()},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nas, err := b.Providers.Get("nas")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	const size = 4 << 20
+	if _, err := nas.Write(ctx, "f", strings.NewReader(strings.Repeat("x", size)), size); err != nil {
 		t.Error(err)
 	}
 }

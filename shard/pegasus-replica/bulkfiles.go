@@ -71,7 +71,7 @@ func bulkFiles(t *tool, args []string) error {
 		if err != nil {
 			return err
 		}
-		b, err := providers.Open(c.Backup) // without encryption.backup_key, which metas do not have
+		b, err := providers.OpenForTool(c.Backup) // without encryption.backup_key, which metas do not have
 		if err == nil {
 			o.Store, err = b.Providers.Get(*provider)
 		}
