@@ -120,6 +120,7 @@ type Event struct {
 	Message   *proto.ReplMessage
 	Mutations []Mutation
 	Failed    bool
+	Sole      bool // of EventConfigure: meta knows no other server than this one
 }
 
 // Reject is a proposal that was refused, or (ErrTimeout) whose outcome this replica can no longer learn.

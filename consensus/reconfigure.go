@@ -51,9 +51,6 @@ func (r *Replica) configure(c *Config, out *Effects) {
 	case contains(c.Secondaries, r.self):
 		role = Secondary
 	}
-	if role == Primary && r.config.Primary != r.self && c.Ballot > r.restored && r.leases != nil {
-		r.succeeds = true
-	}
 	if role == Primary && r.restored > 0 && c.Ballot == r.restored && !bug(ReuseDecree) {
 		// It may have been primary under this ballot before it restarted, and may have sent
 		// prepares that its log has lost. Decrees must not be used twice under one ballot, so it
@@ -118,11 +115,10 @@ func (r *Replica) becomeLearner(out *Effects) {
 // lead begins a ballot as its primary: everything that is not committed is prepared again under it, at every member. What this
 // replica has found in its log may be committed already, elsewhere; so reads wait until all of it is.
 func (r *Replica) lead(out *Effects) {
-	// A table that wants one replica has two while that moves, and seldom does. So its primary serves
-	// at once after a restart, unless it became primary meanwhile, perhaps in the place of another.
-	// That is forgotten if it is started twice within a lease.
+	// A table that wants one replica has two while that moves, and a restart forgets whom this one
+	// was waiting for. So only the one server of a cluster serves at once.
 	r.holdUntil = 0
-	if r.restored > 0 && (r.want > 1 || r.succeeds) && !bug(NoHoldAfterRestart) {
+	if r.restored > 0 && (r.want > 1 || r.leases != nil && !r.sole) && !bug(NoHoldAfterRestart) {
 		// Whom it confirmed before the restart counts its lease by another clock.
 		r.holdUntil = r.born + int64(clockSpread(r.timing.Lease))
 	}
@@ -254,6 +250,11 @@ func (r *Replica) wanted() (Ask, bool) {
 	}
 	if r.ask.bump || r.ask.outdated {
 		return r.renew(), true
+	}
+	for _, p := range r.peers {
+		if p.learner && p.asked && p.drop && !bug(ChangeOfMind) {
+			return r.renew(), true // it counts until then, and another promotion may be refused for ever
+		}
 	}
 	for _, p := range r.peers {
 		if r.ready(p) || p.learner && p.asked && !p.drop {

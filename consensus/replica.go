@@ -74,7 +74,7 @@ type Replica struct {
 	// process. What the register has told that one may come late, and is no word on this one.
 	floor    proto.Ballot
 	restored proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
-	succeeds bool         // became primary under a ballot that it did not know before
+	sole     bool         // see Event.Sole
 	vowed    proto.Ballot // the highest under which it may have acknowledged anything, see CountedOn
 }
 
@@ -180,6 +180,7 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 		r.flushed(ev.Decree)
 	case EventConfigure:
 		r.stable = max(r.stable, ev.Config.Ballot)
+		r.sole = ev.Sole
 		r.configure(&ev.Config, out)
 		r.inform(out)
 	case EventLogFailed:

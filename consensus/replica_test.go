@@ -253,3 +253,17 @@ func TestNewReplicaRefusesWhatTheFormerOneWould(t *testing.T) {
 		}
 	}
 }
+
+// After a restart the one replica of a partition waits for leases that it may have granted, unless
+// there is nobody to have granted any to.
+func TestSoleServerServesAtOnce(t *testing.T) {
+	g, self := proto.GPID{App: 1}, proto.NodeID{1}
+	for _, sole := range []bool{true, false} {
+		r := NewReplica(g, self, Limits{}, Restored{Ballot: 3})
+		r.Attach(NewLeases(self, 1, DefaultTiming(), 1), DefaultTiming())
+		r.Step(&Event{Kind: EventConfigure, Now: 1, Config: Config{Ballot: 4, Primary: self}, Sole: sole}, new(Effects))
+		if now, later := r.MayRead(2), r.MayRead(int64(2*DefaultTiming().Lease)); now != sole || !later {
+			t.Errorf("sole %v: it reads at once %v, after two leases %v", sole, now, later)
+		}
+	}
+}

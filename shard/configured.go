@@ -25,6 +25,7 @@ func (c *configured) adopt() { c.Adopt(&c.p.life, c.p) }
 
 // Step has the replica take an event, and then a proposal that was based on it.
 func (p *partition) Step(ev *consensus.Event) {
+	ev.Sole = p.shard.peers.None()
 	p.step(ev)
 	if m := p.assigned.ahead; ev.Kind == consensus.EventConfigure && m != nil && p.life.Open() {
 		p.assigned.ahead = nil

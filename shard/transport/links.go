@@ -124,6 +124,9 @@ func (ls *Links) Nodes() (list []proto.NodeID) {
 	return list
 }
 
+// None tells whether meta has named no other server. It names them before any configuration.
+func (ls *Links) None() bool { return len(ls.nodes) == 0 }
+
 // Node is what meta says of a server.
 func (ls *Links) Node(id proto.NodeID) (proto.PeerNode, bool) {
 	n, ok := ls.nodes[id]

@@ -27,7 +27,7 @@ func (n *node) do(s driver.Step) {
 	switch {
 	case s == driver.Nothing:
 		return
-	case n.scratch:
+	case n.scratch && s != driver.Forget: // which is only said to the log, and cannot fail
 		if n.scratch = false; s == driver.PlaceCopy {
 			n.done("") // it stays where it is
 			return
