@@ -169,7 +169,7 @@ bench-secure: release ## what TLS, a login and encryption at rest cost the serve
 bench-redis: $(if $(PROGRAMS),,release) ## redis-benchmark against the port for Redis, a Redis that syncs and Kvrocks, release build (or PROGRAMS=FOLDER)
 	$(or $(PROGRAMS),bin/release)/pegasus-bench --redis --conns 64 --depth 16 --duration 2500ms --warmup 400ms
 
-bench-data: release ## import, bulk load and export of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 11 minutes
+bench-data: release ## import, bulk load and export of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 12 minutes
 	bin/release/pegasus-bench --data $(if $(RECORDS),$(RECORDS),1000000,10000000)
 
 bench-suite: release ## every workload, depth, rate, value size; report.html and report.json in SUITE, release build
