@@ -134,14 +134,23 @@ const (
 func (c *Client) WaitHealthy(ctx context.Context, table string, replicas int) error {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
+	var earlier error
 	for {
+		began := c.now()
 		why := c.healthy(ctx, table, replicas)
 		if why == nil {
 			return nil
 		}
-		if err := c.pause(ctx, healthPoll); err != nil {
-			return classified{ErrRetriable, fmt.Errorf("clientlib: table %s is not healthy: %w", table, causeOf(why))}
+		if c.pause(ctx, healthPoll) == nil {
+			earlier = why
+			continue
 		}
+		// A look that the end of ctx has cut short says nothing of the cluster.
+		cut := errors.Is(why, ErrTimeout) || ctx.Err() != nil && errors.Is(why, ctx.Err())
+		if cut && earlier != nil && c.now()-began < probePatience {
+			why = earlier
+		}
+		return classified{ErrRetriable, fmt.Errorf("clientlib: table %s is not healthy: %w", table, causeOf(why))}
 	}
 }
 

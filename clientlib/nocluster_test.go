@@ -194,3 +194,30 @@ func TestGivesUpForNoOldRefusal(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// secondQuestion ends a context when the meta servers are asked for the second time.
+type secondQuestion struct {
+	asked  atomic.Int32
+	cancel context.CancelFunc
+}
+
+func (s *secondQuestion) Observe(e clientlib.Event) {
+	if e.Kind == clientlib.EventAsked && s.asked.Add(1) == 2 {
+		s.cancel()
+	}
+}
+
+// The reason why a table is not healthy is not that the last question had no time left.
+func TestWaitHealthyTellsWhatItSaw(t *testing.T) {
+	c := clienttest.New(t, 1, 1, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas(), Observer: &secondQuestion{cancel: cancel}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = client.Close() }()
+	if err := client.WaitHealthy(ctx, c.Table, 3); err == nil || !strings.Contains(err.Error(), "0 secondaries") {
+		t.Error(err)
+	}
+}
