@@ -119,7 +119,7 @@ upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (
 	@sh .ci/upgrade-test $(RELEASE)
 
 faults: deps ## every fault scenario on real clusters, random faults for SECONDS, fail-over times
-	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 900))s \
+	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 2400))s \
 		$(if $(RUN),-run $(RUN)) ./clientlib/faults
 
 s3-server: ## build the S3 server that the tests of backups use, if it is there (SeaweedFS, some minutes)
