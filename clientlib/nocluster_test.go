@@ -101,12 +101,7 @@ func TestStartsBeforeItsCluster(t *testing.T) {
 			down.Store(false)
 			said <- text
 		}), nil)),
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			if down.Load() {
-				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
-			}
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
-		},
+		Dial: refusedWhile(&down),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -117,6 +112,16 @@ func TestStartsBeforeItsCluster(t *testing.T) {
 	}
 	if text := <-said; !strings.Contains(text, "connection refused") {
 		t.Errorf("the log says %q", text)
+	}
+}
+
+// refusedWhile dials as if nobody listened while down is set.
+func refusedWhile(down *atomic.Bool) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		if down.Load() {
+			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
 }
 
@@ -173,12 +178,7 @@ func TestGivesUpForNoOldRefusal(t *testing.T) {
 	down.Store(true)
 	client, err := clientlib.Dial(clientlib.Options{
 		Metas: c.Metas(), MetaPatience: time.Millisecond,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			if down.Load() {
-				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
-			}
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
-		},
+		Dial: refusedWhile(&down),
 	})
 	if err != nil {
 		t.Fatal(err)
