@@ -30,7 +30,8 @@ type Options struct {
 	// MetaPatience is how long an operation goes on while every meta server refuses connections or
 	// has a name that nobody knows, and none has ever answered this client. Then it ends with
 	// ErrNoMeta. 0, the default, is until its deadline, so that a program may start together with
-	// its cluster. A tool that people wait for sets less.
+	// its cluster. A tool that people wait for sets less. OpenTable may take twice as long when a
+	// question about its table is under way already.
 	MetaPatience time.Duration
 	// Logger is told why an operation waits for the meta servers, once per client, unless there is
 	// an Observer, which is told as well. Default: slog.Default().

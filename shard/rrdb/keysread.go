@@ -37,7 +37,8 @@ type keysRead struct {
 	home *keysMemory // where that goes back to; nil when it has
 }
 
-// keysMemory is what a keysRead leaves to later ones.
+// keysMemory is what a keysRead leaves to later ones, unless its request or results have grown
+// beyond twice keptBytes. What a read hands out of it, as by Work, is invalid after Close.
 type keysMemory struct {
 	asked   []byte // the bytes of the request
 	key     []byte // a raw key while it is made
