@@ -14,8 +14,9 @@ import (
 type inode struct {
 	data []byte
 	disk []byte
-	// dirty holds, per sector written since the last sync, the contents it had since then, oldest first: write-back may
-	// have stored any of them. Sectors past the end of disk or data read as zero.
+	// dirty holds, per sector written since the last sync, the contents it had since then before
+	// those in data, oldest first: write-back may have stored any of them, or the present ones.
+	// Sectors past the end of disk or data read as zero.
 	dirty map[int][][]byte
 	// lengths are the lengths the file had since the last sync, oldest first, without the length on disk.
 	lengths []int
@@ -24,14 +25,17 @@ type inode struct {
 // dirtyVersions bounds the remembered contents per sector; older ones are forgotten.
 const dirtyVersions = 4
 
-// touch records that [from, to) of data changed.
+// touch records that [from, to) of data is about to change.
 func (f *inode) touch(from, to int) {
 	for s := from / SectorSize; s*SectorSize < to; s++ {
-		v := f.dirty[s]
-		if len(v) == dirtyVersions {
+		v, dirty := f.dirty[s]
+		if len(v) == dirtyVersions-1 {
 			v = slices.Delete(v, 0, 1)
 		}
-		f.dirty[s] = append(v, f.sector(s))
+		if dirty {
+			v = append(v, f.sector(s))
+		}
+		f.dirty[s] = v
 	}
 }
 
@@ -47,10 +51,10 @@ func (f *inode) resize(n int) {
 	old := len(f.data)
 	switch {
 	case n < old:
-		clear(f.data[n:])
-		f.data = f.data[:n]
 		// What was cut off must not come back when the file grows again.
 		f.touch(n, old)
+		clear(f.data[n:])
+		f.data = f.data[:n]
 	case n > old:
 		f.data = slices.Grow(f.data, n-old)[:n]
 		clear(f.data[old:])
@@ -98,8 +102,9 @@ func (f *inode) writeBack(rng *rand.Rand) {
 		f.setDiskLength(f.lengths[i-1])
 	}
 	for _, s := range slices.Sorted(maps.Keys(f.dirty)) {
-		if i := rng.IntN(len(f.dirty[s]) + 1); i > 0 {
-			f.store(s, f.dirty[s][i-1])
+		versions := append(f.dirty[s], f.sector(s))
+		if i := rng.IntN(len(versions) + 1); i > 0 {
+			f.store(s, versions[i-1])
 		}
 	}
 	f.clean()
@@ -195,8 +200,8 @@ func (f *memFile) put(b []byte, off int) (int, error) {
 	if end := off + len(b); end > len(f.inode.data) {
 		f.inode.resize(end)
 	}
-	copy(f.inode.data[off:], b)
 	f.inode.touch(off, off+len(b))
+	copy(f.inode.data[off:], b)
 	return len(b), cause
 }
 

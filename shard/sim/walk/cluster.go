@@ -30,6 +30,7 @@ type Cluster struct {
 	late  []envelope // caught on their way, to arrive whenever somebody wants
 	nets  []Net
 	reg   consensus.Config
+	said  *consensus.Config // the register as it was last told
 	asks  []envelope
 
 	spareMail, spareAsks []envelope // memory for the next round
@@ -58,12 +59,16 @@ type envelope struct {
 	config   *consensus.Config
 }
 
-func nodeID(i int) proto.NodeID {
-	if i < 0 {
-		return proto.NodeID{}
+// ids are those of none and of each letter. To put one together would stall the processor at every
+// lease message.
+var ids = func() (all [1 + 26]proto.NodeID) {
+	for i := range all[1:] {
+		all[1+i][0] = byte('a' + i)
 	}
-	return proto.NodeID{0: byte('a' + i)}
-}
+	return all
+}()
+
+func nodeID(i int) proto.NodeID { return ids[max(0, i+1)] }
 
 // index is the inverse of nodeID, -1 for none.
 func index(n proto.NodeID) int { return int(n[0]) - 'a' }

@@ -113,7 +113,7 @@ func (c *Cluster) command(d *datadriven.TestData) error {
 	switch d.Cmd {
 	case "cluster": // cluster nodes=3 want=3 min=2: the beginning of a history
 		p := Plan{Nodes: w.number("nodes", 3), Want: w.number("want", 3), Min: w.number("min", 1), Drift: w.number("drift", 0), Log: w.text("log", "false") == "true"}
-		*c = *p.begin()
+		*c = *p.begin(new(Cluster))
 		c.each(func(n *node) { n.c = c })
 	case "group": // group primary=a secondaries=(b,c) ballot=1 min=2: the register, and everybody told of it
 		c.group(w)

@@ -52,7 +52,7 @@ func (n *node) write(records int) (last consensus.Mutation) {
 		}
 		n.log = append(n.log, m)
 	}
-	n.pending = n.pending[records:]
+	n.pending = slices.Delete(n.pending, 0, records)
 	return last
 }
 

@@ -21,8 +21,12 @@ type Plan struct {
 }
 
 // begin makes the cluster of a plan, with everybody told of the first configuration.
-func (p *Plan) begin() *Cluster {
+// It takes over the memory of old, which is of no use from then on.
+func (p *Plan) begin(old *Cluster) *Cluster {
 	c := &Cluster{quiet: true, want: p.Want, min: p.Min, real: p.Log && !modelOnly(), tidy: p.Bury%2 == 0}
+	c.mail, c.spareMail, c.late = old.mail[:0], old.spareMail[:0], old.late[:0]
+	c.asks, c.spareAsks = old.asks[:0], old.spareAsks[:0]
+	c.past, c.history = old.past[:0], old.history[:0]
 	c.now = 1 // a trouble at 0 would be none
 	c.tokens, c.void = map[uint64][]byte{}, map[string]bool{}
 	first := consensus.Config{Ballot: 1, Primary: nodeID(0)}
@@ -30,7 +34,16 @@ func (p *Plan) begin() *Cluster {
 		first.Secondaries = append(first.Secondaries, nodeID(i))
 	}
 	for i := range p.Nodes {
-		c.nodes[i] = &node{c: c, id: i, files: files{there: i < p.Want}}
+		n := old.nodes[i]
+		if n == nil {
+			n = new(node)
+		}
+		n.effects.Reset()
+		*n = node{
+			c: c, id: i, files: files{there: i < p.Want},
+			effects: n.effects, beacons: n.beacons, inbox: n.inbox[:0], log: n.log[:0],
+		}
+		c.nodes[i] = n
 		if p.Drift > 0 {
 			c.nodes[i].pace = int64((p.Drift+i)%3 - 1)
 		}
@@ -62,7 +75,7 @@ func (p *Plan) Run() *Failure {
 func (p *Plan) Tell() string { return p.run(false).out.String() }
 
 func (p *Plan) run(quiet bool) *Cluster {
-	c := p.begin()
+	c := p.begin(new(Cluster))
 	c.quiet = quiet
 	c.guarded(func() {
 		for _, s := range p.Steps {
@@ -92,8 +105,8 @@ func (c *Cluster) end(bury int, load bool) {
 		}
 		n.resume()
 	})
-	for len(c.late) > 0 && c.failure == nil {
-		c.release(0)
+	for i := 0; i < len(c.late) && c.failure == nil; i++ { // no net adds to them now
+		c.arriveLate(&c.late[i])
 		c.flow(1)
 	}
 	for _, write := range []bool{false, true} {
@@ -149,8 +162,11 @@ type Explorer struct {
 	// Seen counts the abstract states that were reached.
 	Seen map[uint64]int
 
-	logs bool     // in all histories
-	last *Cluster // of the history before, whose memory for mail the next one gets
+	logs bool // in all histories
+
+	// Of the history before, whose memory the next one gets.
+	last  *Cluster
+	steps []Step
 }
 
 // Found is a failure with the shortest history that was found for it.
@@ -165,7 +181,7 @@ const Histories = 20
 // Session draws the histories of one seed, and stops at the first failure. It counts the abstract
 // states that it meets in seen, and says how many nanoseconds passed in the clusters.
 func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
-	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0}
+	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0, last: new(Cluster)}
 	for range Histories {
 		plan, c := e.draw()
 		virtual += c.now
@@ -196,12 +212,8 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 	if r.IntN(3) == 0 {
 		p.Drift = 1 + r.IntN(3)
 	}
-	c := p.begin()
-	if old := e.last; old != nil {
-		c.mail, c.spareMail, c.late = append(old.mail[:0], c.mail...), old.spareMail[:0], old.late[:0]
-		c.asks, c.spareAsks, p.Steps = append(old.asks[:0], c.asks...), old.spareAsks[:0], make([]Step, 0, 80)
-	}
-	e.last = c
+	c := p.begin(e.last)
+	e.last, p.Steps = c, e.steps[:0]
 	// Most histories know a few kinds of steps only.
 	var weights [ops]int
 	for op := range weights {
@@ -236,6 +248,7 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 		}
 		c.end(p.Bury, p.Load)
 	})
+	e.steps = p.Steps
 	return p, c
 }
 

@@ -252,8 +252,10 @@ func (c *Cluster) next(e *envelope) (next consensus.Config, ok bool) {
 
 // tell sends the register to a node.
 func (c *Cluster) tell(to int) {
-	now := c.reg
-	c.post(&envelope{from: meta, to: to, kind: Tell, life: c.nodes[to].life, config: &now})
+	if c.said == nil || c.said.Ballot != c.reg.Ballot {
+		c.said = new(c.reg)
+	}
+	c.post(&envelope{from: meta, to: to, kind: Tell, life: c.nodes[to].life, config: c.said})
 }
 
 // govern is what meta does by itself: it tells those who are behind, and proposes to remove members

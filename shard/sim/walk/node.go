@@ -13,6 +13,7 @@ type node struct {
 	c       *Cluster
 	id      int
 	leases  *consensus.Leases
+	effects consensus.Effects     // of its newest step
 	beacons []consensus.LeaseSend // memory for the next ones
 	down    bool
 	paused  bool
@@ -61,12 +62,11 @@ type partition struct {
 	fate    *driver.Life // nil: there is none
 	claims  driver.Claims
 	replica *consensus.Replica // nil when its store is not open
-	effects consensus.Effects
-	last    int64         // time of its newest step
-	shown   int           // decrees that were applied when it last did its work
-	mayRead bool          // as it was when the reads began that end now
-	heard   proto.Ballot  // in messages
-	wish    consensus.Ask // the last one that it sent
+	last    int64              // time of its newest step
+	shown   int                // decrees that were applied when it last did its work
+	mayRead bool               // as it was when the reads began that end now
+	heard   proto.Ballot       // in messages
+	wish    consensus.Ask      // the last one that it sent
 
 	record     proto.Ballot         // on its way to the disk
 	again      consensus.Config     // the register's word while it closed
@@ -121,9 +121,12 @@ func (n *node) step(ev *consensus.Event) {
 		return
 	}
 	ev.Now, n.last = n.clock(), n.clock()
-	n.effects.Reset()
-	n.replica.Step(ev, &n.effects)
-	n.carryOut(&n.effects)
+	if !n.effects.None() { // most steps bring nothing about
+		n.effects.Reset()
+	}
+	if n.replica.Step(ev, &n.effects); !n.effects.None() {
+		n.carryOut(&n.effects)
+	}
 	n.c.remembers(n)
 }
 
@@ -245,7 +248,8 @@ func (n *node) missed(who int) {
 
 func (n *node) beacon() {
 	n.beacons = n.leases.Beacon(n.clock(), n.beacons[:0])
-	for _, b := range n.beacons {
+	for i := range n.beacons {
+		b := &n.beacons[i]
 		n.c.sendLease(n.id, index(b.To), Beacon, &b.Message)
 	}
 }

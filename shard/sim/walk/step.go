@@ -175,7 +175,7 @@ func (c *Cluster) Do(s Step) {
 	case Release:
 		c.release(s.N)
 	case Forget:
-		c.late = nil
+		c.late = c.late[:0]
 	case StickLog:
 		n.stuckLog = true
 	case StickBallot:
@@ -316,13 +316,12 @@ func (c *Cluster) release(i int) {
 	}
 	i %= len(c.late)
 	e := c.late[i]
-	if i == 0 {
-		c.late = c.late[1:]
-	} else {
-		c.late = slices.Delete(c.late, i, i+1)
+	c.late = slices.Delete(c.late, i, i+1)
+	c.arriveLate(&e)
+}
+
+func (c *Cluster) arriveLate(e *envelope) {
+	if e.to == meta || !c.nodes[e.to].down && !c.nodes[e.to].paused {
+		c.arrive(e)
 	}
-	if e.to != meta && (c.nodes[e.to].down || c.nodes[e.to].paused) {
-		return
-	}
-	c.arrive(&e)
 }
