@@ -141,8 +141,9 @@ func (j *rangeJob) answer() (bytes int) {
 	if keep {
 		scanner.SetHandle(p.scanners.Put(scanner, sh.loop.Now()+int64(sh.opts.Limits.ScannerExpiry), sh.opts.Limits.MaxScanners))
 	}
-	buf, mark := sh.replies.Begin(&j.call)
-	if size := j.read.Size(); size > replymem.Free {
+	size := j.read.Size()
+	buf, mark := sh.replies.BeginFor(&j.call, size)
+	if size > replymem.Free {
 		buf = slices.Grow(buf, size+replymem.Free)
 	}
 	header := len(buf)

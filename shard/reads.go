@@ -128,7 +128,7 @@ func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome,
 	if !g.ttl && !p.shard.replies.Room(&g.call, len(value)) {
 		return false
 	}
-	buf, mark := p.shard.replies.Begin(&g.call)
+	buf, mark := p.shard.replies.BeginFor(&g.call, len(value))
 	if g.ttl {
 		buf = rrdb.AppendTTLReply(buf, env, outcome, value)
 	} else {

@@ -1,5 +1,10 @@
 package proto
 
+import (
+	"encoding/binary"
+	"slices"
+)
+
 // Messages about several records of one hash key, and BATCH_GET.
 
 // KeyValue is key_value. In MULTI_PUT and MULTI_GET Key is a sort key, in scans a raw key.
@@ -22,7 +27,16 @@ func (kv KeyValue) Append(dst []byte) []byte {
 
 // AppendKeyValue is Append of a KeyValue without an expiry, whose arguments stay in registers.
 func AppendKeyValue(dst, key, value []byte) []byte {
-	return append(appendBlobField(appendBlobField(dst, 1, key), 2, value), TStop)
+	const head = 7 // of a blob: type, id, length
+	at, size := len(dst), head+len(key)+head+len(value)+1
+	dst = slices.Grow(dst, size)[:at+size]
+	out := dst[at:]
+	// Each head is one store, whose eighth byte is written again by what follows.
+	binary.BigEndian.PutUint64(out, uint64(TStruct)<<56|1<<40|uint64(len(key))<<8)
+	out = out[head+copy(out[head:], key):]
+	binary.BigEndian.PutUint64(out, uint64(TStruct)<<56|2<<40|uint64(len(value))<<8)
+	out[head+copy(out[head:], value)] = TStop
+	return dst
 }
 
 // KeyValue reads a struct value as views.

@@ -3,7 +3,7 @@
 //
 //	official --metas HOST:PORT,... --table temp --onebox-dir DIR --callers 1,16,64
 //	official --floor --metas ""
-//	official --peers BIN [--apache FOLDER]
+//	official --peers BIN [--apache FOLDER] [--beside BIN]
 package main
 
 import (
@@ -161,6 +161,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	var p peers
 	f.StringVar(&p.bin, "peers", "", "folder of programs: start clusters of them, and measure all loads beside the floor and Redis")
 	f.StringVar(&p.apache, "apache", "", "with --peers: folder with the pegasus_server of Apache Pegasus, which is measured too")
+	f.StringVar(&p.other, "beside", "", "with --peers: folder with another build of the programs, which is measured too")
 	f.StringVar(&p.cxxFlags, "floor-cxxflags", "", "with --peers: flags by which g++ finds the RocksDB of the floor; none: that of the system")
 	f.StringVar(&p.ldFlags, "floor-ldflags", "", "the same for the linker")
 	f.StringVar(&p.only, "only", "", "with --peers: only the loads that have this in their names")

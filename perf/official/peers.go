@@ -19,6 +19,7 @@ import (
 // stores serve all the time and take turns, so that what stands in a row is of the same minute.
 type peers struct {
 	bin, apache, only string
+	other             string // folder of programs, like bin
 	cxxFlags, ldFlags string // find the RocksDB of the floor
 	rounds            int
 	duration          time.Duration
@@ -33,7 +34,7 @@ type peerRow struct {
 	runs    map[string][]*perf.Report
 }
 
-var columns = []string{theirs, redis, floor, rocks, ours}
+var columns = []string{theirs, redis, floor, rocks, before, ours}
 
 func (p *peers) run(ctx context.Context, stdout io.Writer) error {
 	for _, d := range []*dataset{singles, coldSingles, groups, overwritten} {
@@ -112,7 +113,7 @@ func (p *peers) round(ctx context.Context, row *peerRow, stores []*store) error 
 func (p *peers) write(stdout io.Writer) error {
 	t := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
 	line := func(cells ...string) { _, _ = fmt.Fprintln(t, strings.Join(cells, "\t")+"\t") } // Flush has the error
-	line(slices.Concat([]string{"server CPU per operation, us", "callers"}, columns, []string{"times that", "switches: floor, ours"})...)
+	line(slices.Concat([]string{"server CPU per operation, us", "callers"}, columns, []string{"times that with RocksDB", "switches: floor, ours"})...)
 	switches := func(r *perf.Report) float64 { return r.SwitchesPerOp }
 	for _, row := range p.rows {
 		cells := []string{row.load.name, fmt.Sprint(row.callers)}

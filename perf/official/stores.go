@@ -33,6 +33,7 @@ const (
 	redis  = "Redis"
 	floor  = "floor"
 	rocks  = "with RocksDB" // the floor, and the work of a store
+	before = "other build"
 	ours   = "ours"
 )
 
@@ -46,6 +47,11 @@ func (p *peers) start(ctx context.Context, name, dir string, d *dataset) (s *sto
 	switch name {
 	case ours:
 		err = s.startOurs(ctx, p.bin, dir, cold)
+	case before:
+		if p.other == "" {
+			return nil, nil
+		}
+		err = s.startOurs(ctx, p.other, dir, cold)
 	case theirs:
 		if p.apache == "" {
 			return nil, nil

@@ -24,8 +24,8 @@ func newSortkeyCount(store engine.Store, env *Env, args []byte) (Read, error) {
 		c.end = complete
 		return c, nil
 	}
-	c.opts.Lower = engine.AppendKey(nil, hashKey, nil)
-	c.opts.Upper = engine.AppendNextHashKey(nil, hashKey)
+	c.opts.Lower = engine.AppendKey(c.mem.start[:0], hashKey, nil)
+	c.opts.Upper = engine.AppendNextHashKey(c.mem.next[:0], hashKey)
 	return c, nil
 }
 

@@ -52,10 +52,11 @@ func multiGetLimits(env *Env, m *proto.MultiGetRequest) (count, size int) {
 
 // setRange works out the asked range, narrowed by a prefix filter, and what the iterator may see of the store.
 func (g *multiGet) setRange(m *proto.MultiGetRequest) {
-	start, startInclusive := engine.AppendKey(nil, m.HashKey, m.Start), m.StartInclusive
-	stop, stopInclusive := engine.AppendNextHashKey(nil, m.HashKey), false
+	next := engine.AppendNextHashKey(g.mem.next[:0], m.HashKey)
+	start, startInclusive := engine.AppendKey(g.mem.start[:0], m.HashKey, m.Start), m.StartInclusive
+	stop, stopInclusive := next, false
 	if len(m.Stop) > 0 {
-		stop, stopInclusive = engine.AppendKey(nil, m.HashKey, m.Stop), m.StopInclusive
+		stop, stopInclusive = engine.AppendKey(g.mem.stop[:0], m.HashKey, m.Stop), m.StopInclusive
 	}
 	if g.sortFilter.prefix() {
 		prefix := engine.AppendKey(nil, m.HashKey, g.sortFilter.pattern)
@@ -78,9 +79,10 @@ func (g *multiGet) setRange(m *proto.MultiGetRequest) {
 		g.opts.Upper = upperBound(stop, stopInclusive)
 		return
 	}
-	g.far, g.farInclusive = stop, stopInclusive
-	g.opts.Lower = lowerBound(start, startInclusive)
-	g.opts.Upper = engine.AppendNextHashKey(nil, m.HashKey)
+	if !bytes.Equal(stop, next) { // else the iterator ends there by itself
+		g.far, g.farInclusive = stop, stopInclusive
+	}
+	g.opts.Lower, g.opts.Upper = lowerBound(start, startInclusive), next
 }
 
 func emptyRange(start []byte, startInclusive bool, stop []byte, stopInclusive bool) bool {

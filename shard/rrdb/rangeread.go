@@ -50,7 +50,6 @@ type rangeRead struct {
 	dry   bool                         // the iterator has nothing behind mem.rows
 	taken int                          // rows at the start of mem.rows that are done with
 	past  int                          // their bytes in its arena
-	visit func(key, value []byte) bool // visitRow, bound once
 
 	count int
 	iter  int
@@ -85,6 +84,9 @@ type arena struct {
 	kvs    results
 	ends   []int  // of each result in kvs.Raw, for reverse reads
 	turned []byte // kvs.Raw, last result first
+
+	// Room for the keys between which a read of one hash key walks; longer ones are allocated.
+	start, stop, next [128]byte
 }
 
 // keptBytes is the size of results above which their memory is not kept for later.
@@ -125,7 +127,7 @@ func (a *arena) borrow() {
 }
 
 func (r *rangeRead) init(store engine.Store, env *Env) {
-	r.store, r.env, r.visit = store, *env, r.visitRow
+	r.store, r.env = store, *env
 	r.mem = arenas.Get().(*arena)
 	r.maxCount, r.maxIter = math.MaxInt, math.MaxInt
 }
@@ -246,7 +248,7 @@ func (r *rangeRead) takeRows() {
 		}
 		var left engine.Rows
 		left.SetArena(r.mem.rows.Arena()[r.past:], rows)
-		left.Each(r.visit)
+		left.Each(r.visitRow)
 	}
 }
 

@@ -39,9 +39,15 @@ func NewReplies(c Config) Replies { return Replies{Config: c, batches: make([]*B
 
 // Begin starts a successful reply: the returned buffer ends where the result struct goes. Pass it,
 // with the result appended, to End; nothing else may be replied in between.
-func (r *Replies) Begin(c *Call) (buf []byte, mark int) {
-	return proto.AppendReply(r.buffer(&c.Dest), &c.To, proto.ErrOK, r.Address)
+func (r *Replies) Begin(c *Call) (buf []byte, mark int) { return r.BeginFor(c, 0) }
+
+// BeginFor is Begin for a result whose records are known to take so many bytes.
+func (r *Replies) BeginFor(c *Call, records int) (buf []byte, mark int) {
+	return proto.AppendReply(r.buffer(&c.Dest, records), &c.To, proto.ErrOK, r.Address)
 }
+
+// framing is more than a reply takes besides its records, unless a host has a very long name.
+const framing = 256
 
 // End finishes what Begin began.
 func (r *Replies) End(c *Call, buf []byte, mark int) {
@@ -60,7 +66,7 @@ func (r *Replies) Fail(c *Call, code proto.ErrCode) {
 	if c.Trace != 0 {
 		r.traceFailed(c, code)
 	}
-	buf, mark := proto.AppendReply(r.buffer(&c.Dest), &c.To, code, r.Address)
+	buf, mark := proto.AppendReply(r.buffer(&c.Dest, 0), &c.To, code, r.Address)
 	r.send(&c.Dest, proto.FinishReply(buf, mark), false)
 }
 
@@ -70,7 +76,7 @@ func (r *Replies) Silence(d *Dest) {
 		r.EndTrace(d.Trace, "not answered")
 	}
 	if d.Shard != r.Shard {
-		r.buffer(d)
+		r.buffer(d, 0)
 		b := r.batches[d.Shard]
 		b.replies = append(b.replies, reply{ref: d.Ref, end: len(b.buf)})
 		return
@@ -82,10 +88,10 @@ func (r *Replies) Silence(d *Dest) {
 
 // buffer returns what a reply to d is appended to: the session's own output, the batch for the
 // shard that has the session, or a sink when the session is gone.
-func (r *Replies) buffer(d *Dest) []byte {
+func (r *Replies) buffer(d *Dest, records int) []byte {
 	if d.Shard == r.Shard {
 		if s := r.Sessions.Session(d.Ref); s != nil && frontOf(s) == nil {
-			return s.Out()
+			return s.OutFor(records + framing)
 		}
 		return r.sink[:0]
 	}
