@@ -239,7 +239,7 @@ func TestMemtableReadersBesideWriter(t *testing.T) {
 					}
 				}
 				if round%50 == 0 {
-					keys := scan(t, s, engine.IterOptions{Tier: engine.TierAll, Reverse: round%100 == 0})
+					keys := scan(t, s, engine.IterOptions{Tier: engine.TierAll, Reverse: round%100 == 0, NoFillCache: worker > 0})
 					if round%100 == 0 {
 						slices.Reverse(keys)
 					}

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "shim_internal.hh"
+#include "shim_merge.hh"
 
 using rocksdb::Slice;
 
@@ -15,7 +15,7 @@ struct pg_iter : pegasus::Counted {
     pegasus::Reader reader;
     std::string lower, upper;
     Slice lower_slice, upper_slice; // RocksDB keeps pointers to these
-    std::unique_ptr<rocksdb::Iterator> it;
+    pegasus::Merged it;
     bool reverse = false;
     bool sought = false;
     bool no_wait = false;
@@ -35,8 +35,8 @@ constexpr uint64_t most_skipped = 2048;
 
 constexpr size_t scan_readahead = 128 << 10;
 
-// Rows between two readings of the clock: a row costs some hundred nanoseconds.
-constexpr uint64_t rows_per_clock = 16;
+// Rows between two readings of the clock: a row costs some hundred nanoseconds at most.
+constexpr uint64_t rows_per_clock = 32;
 
 // Tells whether all of [lower, upper) has one hash key, so that the prefix filters of whole files may be asked.
 bool one_prefix(const Slice &lower, const Slice &upper)
@@ -90,9 +90,9 @@ public:
         // A compaction would not drop the tombstones.
         _p->dead += rocksdb::get_perf_context()->internal_delete_skipped_count - _deleted + _expired - _tombstones;
         _p->live += rows - _expired;
-        if (_p->dead <= _p->live && _p->it->Valid()) {
+        if (_p->dead <= _p->live && _p->it.valid()) {
             _p->dead = _p->live = 0;
-            _p->from.assign(_p->it->key().data(), _p->it->key().size());
+            _p->from.assign(_p->it.key().data(), _p->it.key().size());
         }
         return _p->dead;
     }
@@ -117,11 +117,9 @@ void seek(pg_iter *p)
     p->sought = true;
     if (p->reverse) {
         // The upper bound is exclusive, and RocksDB starts below it by itself.
-        p->it->SeekToLast();
-    } else if (p->lower.empty()) {
-        p->it->SeekToFirst();
+        p->it.seek_last();
     } else {
-        p->it->Seek(p->lower_slice);
+        p->it.seek(p->lower_slice);
     }
 }
 
@@ -134,7 +132,7 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
     DeadRecords dead(p, now);
     const uint64_t before = slice->rows;
     auto step = [&]() -> int {
-        rocksdb::Iterator &it = *p->it;
+        pegasus::Merged &it = p->it;
         if (!p->sought) {
             seek(p);
         }
@@ -142,7 +140,7 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
         if (max_us > 0) {
             deadline = std::chrono::steady_clock::now() + std::chrono::microseconds(max_us);
         }
-        while (it.Valid()) {
+        while (it.valid()) {
             if ((max_rows > 0 && slice->rows >= max_rows) || (max_bytes > 0 && slice->rows > 0 && slice->bytes >= max_bytes) ||
                 (max_us > 0 && slice->rows > 0 && slice->rows % rows_per_clock == 0 && std::chrono::steady_clock::now() >= deadline)) {
                 return PG_MORE;
@@ -154,9 +152,9 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
             dead.row(value);
             slice->rows++;
             if (p->reverse) {
-                it.Prev();
+                it.prev();
             } else {
-                it.Next();
+                it.next();
             }
         }
         rocksdb::Status s = it.status();
@@ -221,8 +219,7 @@ extern "C" pg_iter *pg_iter_new(pg_store *s, const char *lower, size_t lower_len
         bool prefix = s->prefix && !(flags & PG_NO_PREFIX) && !p->reverse && one_prefix(p->lower_slice, p->upper_slice);
         ro.total_order_seek = !prefix;
         pegasus::NoWait no_wait(p->no_wait ? 0 : pegasus::NoWait::unlimited);
-        pegasus::Sees sees(s->db->GetLatestSequenceNumber()); // RocksDB takes the snapshot later
-        p->it.reset(s->db->NewIterator(ro, s->data));
+        p->it.open(s, ro, !p->reverse && ro.ignore_range_deletions && (p->no_wait || (flags & PG_NO_FILL)));
         return p.release();
     });
 }
@@ -263,8 +260,10 @@ extern "C" pg_range pg_iter_dead(pg_iter *p)
     // From where the walk began to where it stands; backwards that is the other way round.
     p->told.swap(p->from);
     Slice began = !p->told.empty() ? Slice(p->told) : p->reverse ? p->upper_slice : p->lower_slice;
-    Slice stands = p->it->Valid() ? p->it->key() : p->reverse ? p->lower_slice : p->upper_slice;
-    p->from.assign(stands.data(), stands.size());
+    const Slice *reached = p->it.reached();
+    Slice stands = reached ? *reached : p->reverse ? p->lower_slice : p->upper_slice;
+    Slice next = p->it.valid() ? p->it.key() : stands;
+    p->from.assign(next.data(), next.size());
     if (p->reverse) {
         std::swap(began, stands);
     }

@@ -24,6 +24,7 @@
 #include <algorithm>
 #include <cstring>
 #include <optional>
+#include <stdexcept>
 #include <thread>
 
 #include "shim_skiplist.hh"
@@ -217,6 +218,49 @@ Ahead::~Ahead() { ahead_of_get = nullptr; }
 
 Sees::Sees(uint64_t sequence) { seen = sequence << 8 | 0xff; }
 Sees::~Sees() { seen = 0; }
+
+Fresh::Apart::Apart(Fresh *rows) { apart = rows; }
+Fresh::Apart::~Apart() { apart = nullptr; }
+
+void Fresh::seek(const Slice &lower)
+{
+    if (_list != nullptr) {
+        arrive(_list->find(Key(lower.data(), lower.size(), _seen), nullptr));
+    }
+}
+
+void Fresh::next() { arrive(_node->oldest()->next(0)); }
+
+void Fresh::arrive(Node *n)
+{
+    // RocksDB's types of records, which are part of its file format.
+    constexpr uint8_t deletion = 0, plain = 1, single_deletion = 7;
+    // A row may have any number of versions that are too new: after so many, a search is quicker.
+    constexpr int most_steps = 8;
+    _node = nullptr;
+    for (int steps = 1; n != nullptr; steps++) {
+        const Key k = Key::of(n);
+        key = Slice(k.data, k.len);
+        if (!_upper.empty() && key.compare(_upper) >= 0) {
+            return;
+        }
+        if (k.version > _seen) {
+            n = steps % most_steps != 0 ? n->next(0) : _list->find(Key(k.data, k.len, _seen), nullptr);
+            continue;
+        }
+        n->fetch_next();
+        const auto type = uint8_t(k.version);
+        deleted = type == deletion || type == single_deletion;
+        if (!deleted && type != plain) {
+            throw std::runtime_error("the memtable has a record of type " + std::to_string(type));
+        }
+        uint32_t len;
+        const char *at = varint(k.data + k.len + trailer, &len);
+        value = Slice(at, len);
+        _node = n;
+        return;
+    }
+}
 
 // With many stores all of the way to the first node of a list is in no cache either, so that is gone in step as well.
 void fetch_for_gets(pg_store *const *stores, const Slice *keys, int n, Trail *trails)

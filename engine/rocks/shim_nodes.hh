@@ -108,6 +108,17 @@ struct Node {
         uintptr_t to = far.load(std::memory_order_acquire);
         return (to & 1) != 0 ? reinterpret_cast<Node *>(to - 1) : nullptr;
     }
+
+    // Asks for the node behind this one and the start of its record: by the time that this one has
+    // been read, they are here.
+    void fetch_next()
+    {
+        auto p = reinterpret_cast<const char *>(next(0));
+        __builtin_prefetch(p);
+        __builtin_prefetch(p + 64);
+        __builtin_prefetch(p + 128);
+        __builtin_prefetch(oldest());
+    }
 };
 
 namespace {

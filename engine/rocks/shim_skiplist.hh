@@ -9,6 +9,7 @@
 #include <new>
 #include <thread>
 
+#include "shim_merge.hh"
 #include "shim_nodes.hh"
 
 namespace pegasus {
@@ -44,6 +45,9 @@ constexpr size_t replaced_piece = 8 << 10; // that is taken from the arena for i
 
 // See Sees.
 thread_local uint64_t seen = 0;
+
+// See Fresh::Apart.
+thread_local Fresh *apart = nullptr;
 
 // Memory from an arena. An arena is an allocator, and an allocator's memory is to be had through a
 // memtable: neither is declared in a public header.
@@ -171,6 +175,10 @@ public:
 
     Iterator *GetIterator(rocksdb::Arena *arena) override
     {
+        if (apart != nullptr && arena != nullptr && _active->list.load() == this) {
+            apart->_list = this;
+            return new (Arenas::take(arena, sizeof(Hidden))) Hidden(this);
+        }
         return arena == nullptr ? new Cursor(this) : new (Arenas::take(arena, sizeof(Cursor))) Cursor(this);
     }
 
@@ -194,6 +202,7 @@ public:
 
 private:
     friend class Walk;
+    friend class Fresh;
 
     class Cursor : public Iterator
     {
@@ -209,13 +218,7 @@ private:
             }
             _node = _node->next(0);
             if (_node != nullptr) {
-                // The node and the start of its record: by the time that this one has been read,
-                // they are here.
-                auto p = reinterpret_cast<const char *>(_node->next(0));
-                __builtin_prefetch(p);
-                __builtin_prefetch(p + 64);
-                __builtin_prefetch(p + 128);
-                __builtin_prefetch(_node->oldest());
+                _node->fetch_next();
             }
         }
         void Prev() override
@@ -258,6 +261,17 @@ private:
                 _node = _list->find(key, nullptr);
             }
         }
+    };
+
+    // What RocksDB sees of a list that is read as Fresh.
+    class Hidden final : public Cursor
+    {
+    public:
+        using Cursor::Cursor;
+        void Seek(const Slice &, const char *) override {}
+        void SeekForPrev(const Slice &, const char *) override {}
+        void SeekToFirst() override {}
+        void SeekToLast() override {}
     };
 
     Node *allocate(int height, size_t len, char **buf)

@@ -12,8 +12,15 @@ import (
 )
 
 // TestScansBetweenVersions has iterators go on while the rows that they are about to read, and have
-// read, are overwritten and deleted: they read what was there when they were opened.
+// read, are overwritten and deleted: they read what was there when they were opened, whether that is
+// in the memtable, in files, or in both.
 func TestScansBetweenVersions(t *testing.T) {
+	t.Run("memtable", func(t *testing.T) { scansBetweenVersions(t, 0) })
+	t.Run("over files", func(t *testing.T) { scansBetweenVersions(t, 5) })
+}
+
+// scansBetweenVersions flushes in one round of so many; 0: never.
+func scansBetweenVersions(t *testing.T, flushes int) {
 	const rows, rounds = 30, 400
 	rng := rand.New(rand.NewPCG(36, 1))
 	s := mustOpen(t, t.TempDir(), rocks.Options{})
@@ -30,7 +37,12 @@ func TestScansBetweenVersions(t *testing.T) {
 	var b engine.BatchBuilder
 	for round := range rounds {
 		b.Reset()
-		for range 1 + rng.IntN(2*rows) {
+		if flushes > 0 && rng.IntN(flushes) == 0 {
+			if _, err := s.Flush(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 1 + rng.IntN(2*rows)>>rng.IntN(3) {
 			i := rng.IntN(rows)
 			if rng.IntN(8) == 0 {
 				values[i] = ""
@@ -43,12 +55,16 @@ func TestScansBetweenVersions(t *testing.T) {
 		if err := s.Apply(s.AppliedDecree()+1, b.Bytes()); err != nil {
 			t.Fatal(err)
 		}
-		reverse := rng.IntN(2) == 0
-		it, err := s.NewIterator(engine.IterOptions{Tier: engine.TierAll, Reverse: reverse})
+		reverse, lower := rng.IntN(3) == 0, rng.IntN(rows/2)
+		upper := lower + 1 + rng.IntN(rows-lower)
+		it, err := s.NewIterator(engine.IterOptions{
+			Lower: row(lower), Upper: row(upper), Tier: engine.TierAll, Reverse: reverse,
+			NoFillCache: rng.IntN(4) > 0,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := slices.DeleteFunc(slices.Clone(values), func(v string) bool { return v == "" })
+		want := slices.DeleteFunc(slices.Clone(values[lower:upper]), func(v string) bool { return v == "" })
 		if reverse {
 			slices.Reverse(want)
 		}
@@ -77,8 +93,45 @@ func TestScansBetweenVersions(t *testing.T) {
 			i--
 		}
 	}
-	if st := s.Stats(); st.FilesAtLevel0 != 0 || st.LiveBytes != 0 {
-		t.Error("the memtable was flushed: the test is about nothing else")
+	if st := s.Stats(); (st.FilesAtLevel0 != 0 || st.LiveBytes != 0) != (flushes > 0) {
+		t.Errorf("%d files of level 0 and %d bytes: the test is about something else",
+			st.FilesAtLevel0, st.LiveBytes)
+	}
+}
+
+// A read that must not wait gives up among the deletions of a memtable as among those of files, and
+// shows nothing of what they hide; one that may wait gets past them.
+func TestFreshDeletions(t *testing.T) {
+	const rows, before, behind = 6000, 3, 2
+	for _, flushed := range []bool{false, true} {
+		s := mustOpen(t, t.TempDir(), rocks.Options{})
+		defer s.Close()
+		applyRows(t, s, 0, rows, func(b *engine.BatchBuilder, i int) { b.Put(queueKey(i), 0, 0, nil) })
+		if flushed {
+			if _, err := s.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			countRows(t, s, "queue", false) // for the cache
+		}
+		applyRows(t, s, before, rows-behind, func(b *engine.BatchBuilder, i int) { b.Delete(queueKey(i)) })
+
+		it, err := s.NewIterator(engine.IterOptions{Tier: engine.TierCache})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got engine.Rows
+		all := engine.SliceLimit{MaxRows: rows}
+		if more, _, err := it.Next(&got, all); !more || err != nil || got.Len() != before {
+			t.Errorf("flushed %v: %d rows, more %v, %v; want %d", flushed, got.Len(), more, err, before)
+		}
+		if _, outcome, _ := it.Next(&got, all); outcome != engine.WouldBlock {
+			t.Errorf("flushed %v: then %v with %d rows", flushed, outcome, got.Len())
+		}
+		it.Close()
+		left := scan(t, s, engine.IterOptions{Tier: engine.TierAll, NoFillCache: true})
+		if len(left) != before+behind {
+			t.Errorf("flushed %v: %d rows are left, want %d", flushed, len(left), before+behind)
+		}
 	}
 }
 
