@@ -3,7 +3,6 @@
 package lane
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -45,7 +44,7 @@ type Lane struct {
 	workers int
 	nice    int
 	jobs    chan func()
-	bell    int // eventfd that counts the jobs in the queue, for workers with threads of their own; -1: none
+	bell    *bell // for workers with threads of their own; nil: they wait for the queue itself
 	wg      sync.WaitGroup
 
 	open      spin.Gate // a send on a closed channel would panic
@@ -62,15 +61,7 @@ type Option func(*Lane)
 
 // Threads gives every worker a thread of its own, which the kernel wakes: for jobs that a loop hands out often, and for those that
 // sit in system calls or cgo for long.
-func Threads() Option {
-	return func(l *Lane) {
-		fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_SEMAPHORE)
-		if err != nil {
-			return // out of descriptors: the lane works without, only dearer
-		}
-		l.bell = fd
-	}
-}
+func Threads() Option { return func(l *Lane) { l.bell = new(bell) } }
 
 // Nice makes the workers give way to everything else: their threads, which are theirs alone, are nicer than the process by n (1 to 19,
 // see nice(1)). For work that takes much time of a processor and that nobody waits for by the microsecond.
@@ -80,7 +71,7 @@ func Nice(n int) Option { return func(l *Lane) { l.nice = n } }
 // one worker jobs run in the order of Submit, with more they start in that order.
 func New(name string, workers, limit int, opts ...Option) *Lane {
 	invariant.Assertf(workers > 0 && limit > 0, "lane %s: %d workers, limit %d", name, workers, limit)
-	l := &Lane{name: name, workers: workers, jobs: make(chan func(), limit), bell: -1}
+	l := &Lane{name: name, workers: workers, jobs: make(chan func(), limit)}
 	for _, o := range opts {
 		o(l)
 	}
@@ -110,7 +101,7 @@ func (l *Lane) Submit(job func()) error {
 
 func (l *Lane) work() {
 	defer l.wg.Done()
-	if l.bell >= 0 || l.nice != 0 {
+	if l.bell != nil || l.nice != 0 {
 		runtime.LockOSThread()
 		if l.nice == 0 {
 			defer runtime.UnlockOSThread()
@@ -123,7 +114,9 @@ func (l *Lane) work() {
 		}
 	}
 	for {
-		l.wait()
+		if l.bell != nil {
+			l.bell.wait()
+		}
 		job, open := <-l.jobs
 		if !open {
 			return
@@ -138,28 +131,9 @@ func (l *Lane) work() {
 }
 
 // ring tells n workers with threads of their own to look into the queue.
-func (l *Lane) ring(n uint64) {
-	if l.bell < 0 {
-		return
-	}
-	var b [8]byte
-	binary.NativeEndian.PutUint64(b[:], n)
-	if _, err := unix.Write(l.bell, b[:]); err != nil {
-		invariant.Assertf(false, "lane %s: ring: %v", l.name, err)
-	}
-}
-
-// wait returns when there is a job for this worker, or the lane is closed. Without a bell the queue itself is waited for.
-func (l *Lane) wait() {
-	var b [8]byte
-	for l.bell >= 0 {
-		switch _, err := unix.Read(l.bell, b[:]); err {
-		case nil:
-			return
-		case unix.EINTR:
-		default:
-			invariant.Assertf(false, "lane %s: wait: %v", l.name, err)
-		}
+func (l *Lane) ring(n int) {
+	if l.bell != nil {
+		l.bell.ring(n)
 	}
 }
 
@@ -169,11 +143,8 @@ func (l *Lane) Close() {
 	l.closeOnce.Do(func() {
 		l.open.Shut()
 		close(l.jobs)
-		l.ring(uint64(l.workers)) // each job has been rung for already
+		l.ring(l.workers) // each job has been rung for already
 		l.wg.Wait()
-		if l.bell >= 0 {
-			unix.Close(l.bell)
-		}
 	})
 }
 

@@ -137,6 +137,40 @@ func closeUnderLoad(t *testing.T, opts ...Option) {
 	}
 }
 
+// A job wakes one of the workers that sleep, and not all.
+func TestJobWakesOneWorker(t *testing.T) {
+	const workers, jobs = 16, 400
+	l := New("t", workers, 1, Threads())
+	defer l.Close()
+	first, last := map[int]int64{}, map[int]int64{} // how often each thread had gone to sleep
+	done := make(chan error)
+	for range jobs {
+		err := l.Submit(func() {
+			var u unix.Rusage
+			err := unix.Getrusage(unix.RUSAGE_THREAD, &u)
+			if _, known := first[unix.Gettid()]; !known {
+				first[unix.Gettid()] = u.Nvcsw
+			}
+			last[unix.Gettid()] = u.Nvcsw
+			done <- err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	var sleeps int64
+	for thread := range last {
+		sleeps += last[thread] - first[thread]
+	}
+	// Besides for a job, a worker may wait for Go's scheduler before and after it.
+	if sleeps > 4*jobs {
+		t.Errorf("%d jobs have woken workers %d times", jobs, sleeps)
+	}
+}
+
 func BenchmarkSubmit(b *testing.B) {
 	b.ReportAllocs()
 	l := New("bench", 1, 1024)

@@ -1,0 +1,54 @@
+package lane
+
+import (
+	"sync/atomic"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"pegasus/netcore/invariant"
+)
+
+// bell is a semaphore for which threads wait in the kernel. It counts the jobs in the queue.
+//
+// It is a futex, which wakes as many threads as it is told to, and needs no system call while all
+// workers are busy. An eventfd wakes every thread that reads it, for one of them to get the count.
+type bell struct {
+	rung     atomic.Int32
+	sleepers atomic.Int32
+}
+
+// FUTEX_WAIT and FUTEX_WAKE of futex(2), with FUTEX_PRIVATE_FLAG.
+const (
+	futexWait = 128 | 0
+	futexWake = 128 | 1
+)
+
+// ring lets n waits end.
+func (b *bell) ring(n int) {
+	b.rung.Add(int32(n))
+	if b.sleepers.Load() == 0 { // who goes to sleep after this finds that it has rung
+		return
+	}
+	_, _, err := unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(&b.rung)), futexWake, uintptr(n), 0, 0, 0)
+	if err != 0 {
+		invariant.Assertf(false, "waking a worker: %v", err)
+	}
+}
+
+func (b *bell) wait() {
+	for {
+		if n := b.rung.Load(); n > 0 {
+			if b.rung.CompareAndSwap(n, n-1) {
+				return
+			}
+			continue
+		}
+		b.sleepers.Add(1)
+		_, _, err := unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(&b.rung)), futexWait, 0, 0, 0, 0)
+		b.sleepers.Add(-1)
+		if err != 0 && err != unix.EAGAIN && err != unix.EINTR {
+			invariant.Assertf(false, "waiting for a job: %v", err)
+		}
+	}
+}
