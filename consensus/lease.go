@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"pegasus/netcore/invariant"
@@ -79,14 +80,15 @@ type LeaseSend struct {
 // NewLeases returns a keeper without leases. incarnation is not 0 and differs at every start of the process.
 func NewLeases(self proto.NodeID, incarnation uint64, t Timing, now int64) *Leases {
 	invariant.Assertf(incarnation != 0 && t.Validate() == nil, "leases of %v: incarnation %d, %v", self, incarnation, t.Validate())
-	return &Leases{timing: t, self: self, own: incarnation, started: now, called: now, pairs: make(map[proto.NodeID]*pair)}
+	return &Leases{timing: t, self: self, own: incarnation, started: now, called: now}
 }
 
 // Watch makes nodes the ones to exchange beacons with: every node that shares a partition with this one, better too many than
 // too few. What is known of nodes that stay is kept; a node that is new has a whole grace to show up.
 func (l *Leases) Watch(nodes []proto.NodeID, now int64) {
 	old := l.pairs
-	l.pairs, l.nodes, l.list = make(map[proto.NodeID]*pair, len(nodes)), l.nodes[:0], l.list[:0]
+	l.pairs = make(map[proto.NodeID]*pair, len(nodes))
+	l.nodes, l.list = slices.Grow(l.nodes[:0], len(nodes)), slices.Grow(l.list[:0], len(nodes))
 	for _, n := range nodes {
 		if n == l.self || l.pairs[n] != nil {
 			continue

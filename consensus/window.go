@@ -36,7 +36,7 @@ func (w *window) push(m *Mutation) *Mutation {
 }
 
 func (w *window) grow() {
-	slots := make([]Mutation, max(16, 2*len(w.slots)))
+	slots := make([]Mutation, max(4, 2*len(w.slots)))
 	for i := range w.count {
 		slots[i] = *w.at(i)
 	}

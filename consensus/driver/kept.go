@@ -2,6 +2,7 @@ package driver
 
 import (
 	"fmt"
+	"slices"
 
 	"pegasus/consensus"
 	"pegasus/netcore/proto"
@@ -11,7 +12,7 @@ import (
 // the last decree of the store. The log can have a part of it, when the process died before it had
 // forgotten the replica or while it was given the records back. It can also have records of a write
 // that failed and reached the disk all the same, which replace those that were kept and all behind
-// them. Those behind logged are to be given to it again.
+// them. Those behind logged are to be given to it again. The tail may be log itself.
 func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus.Mutation, logged proto.Decree, err error) {
 	first, ballot := proto.Decree(0), proto.Ballot(0)
 	if n := len(log); n > 0 {
@@ -27,7 +28,11 @@ func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus
 			behind = append(behind, m)
 		}
 	}
-	tail = append(append(tail, log...), behind...)
+	if len(tail)+len(behind) == 0 {
+		tail = log
+	} else {
+		tail = slices.Concat(tail, log, behind)
+	}
 	for i := range tail {
 		if want := stored + 1 + proto.Decree(i); tail[i].Decree != want {
 			return tail, logged, fmt.Errorf("decree %d is neither in the store nor beside it nor in the log", want)

@@ -27,7 +27,11 @@ const BlockSize = 4096
 
 // Blocks returns n zero bytes, n a multiple of BlockSize, in memory of the alignment that WriteBlocks needs.
 func Blocks(n int) []byte {
-	b := make([]byte, n+BlockSize)
+	b := make([]byte, n) // the runtime aligns such sizes, but does not promise to
+	if uintptr(unsafe.Pointer(unsafe.SliceData(b)))&(BlockSize-1) == 0 {
+		return b
+	}
+	b = make([]byte, n+BlockSize)
 	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) & (BlockSize - 1)
 	return b[skip : skip+n : skip+n]
 }

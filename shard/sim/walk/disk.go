@@ -37,7 +37,7 @@ func (n *node) write(records int) (last consensus.Mutation) {
 	for _, m := range n.pending[:records] {
 		last = m
 		if m.Decree == 0 {
-			n.log = nil
+			n.log = n.log[:0]
 			continue
 		}
 		if i := slices.IndexFunc(n.log, func(o consensus.Mutation) bool { return o.Decree == m.Decree }); i >= 0 {

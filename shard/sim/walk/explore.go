@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"pegasus/consensus"
@@ -40,8 +41,8 @@ func (p *Plan) begin(old *Cluster) *Cluster {
 		}
 		n.effects.Reset()
 		*n = node{
-			c: c, id: i, files: files{there: i < p.Want},
-			effects: n.effects, beacons: n.beacons, inbox: n.inbox[:0], log: n.log[:0],
+			c: c, id: i, files: files{there: i < p.Want, applied: n.applied[:0]},
+			effects: n.effects, beacons: n.beacons, inbox: n.inbox[:0], log: n.log[:0], pending: n.pending[:0],
 		}
 		c.nodes[i] = n
 		if p.Drift > 0 {
@@ -181,7 +182,9 @@ const Histories = 20
 // Session draws the histories of one seed, and stops at the first failure. It counts the abstract
 // states that it meets in seen, and says how many nanoseconds passed in the clusters.
 func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
-	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0, last: new(Cluster)}
+	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0}
+	e.last = spent.Get().(*Cluster)
+	defer func() { spent.Put(e.last) }()
 	for range Histories {
 		plan, c := e.draw()
 		virtual += c.now
@@ -191,6 +194,9 @@ func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
 	}
 	return nil, virtual
 }
+
+// spent are the last clusters of sessions, for their memory.
+var spent = sync.Pool{New: func() any { return new(Cluster) }}
 
 // logShare is in how many histories one has the log that servers have.
 const logShare = 16

@@ -172,7 +172,7 @@ func (n *node) readLog(failed bool) bool {
 		}
 	}
 	ev.Failed = len(ev.Mutations) == 0
-	n.reads = n.reads[1:]
+	n.reads = slices.Delete(n.reads, 0, 1)
 	n.step(&ev)
 	return true
 }

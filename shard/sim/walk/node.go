@@ -112,7 +112,7 @@ func (n *node) start() {
 	}
 	n.down, n.paused, n.standing, n.misled = false, false, 0, false
 	n.partition, n.former = partition{}, consensus.Promises{}
-	n.pending, n.writing = nil, 0
+	n.pending, n.writing = n.pending[:0], 0
 	n.recall()
 }
 
@@ -192,8 +192,12 @@ func (n *node) send(s *consensus.Send) {
 	c := n.c
 	m := envelope{from: n.id, to: index(s.To), kind: Kind(s.Message.Type), m: s.Message}
 	c.vows(n, &m.m)
-	if len(m.m.Secondaries) > 0 {
-		m.m.Secondaries = slices.Clone(m.m.Secondaries)
+	switch named := m.m.Secondaries; { // the replica will change them; those of the register stay
+	case len(named) == 0:
+	case slices.Equal(named, c.reg.Secondaries):
+		m.m.Secondaries = c.reg.Secondaries
+	default:
+		m.m.Secondaries = slices.Clone(named)
 	}
 	if !c.quiet {
 		c.printf("%s\n", m.String())

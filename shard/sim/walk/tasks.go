@@ -157,7 +157,7 @@ func (n *node) openStore() {
 
 // open makes the replica out of the store and what there is behind it.
 func (n *node) open(log []consensus.Mutation) {
-	tail, logged, err := driver.Join(proto.Decree(n.flushed), n.kept, n.behind(log))
+	tail, logged, err := driver.Join(proto.Decree(n.flushed), n.kept, log[n.stored(log):])
 	switch {
 	case err != nil && n.mixed:
 		n.done(err.Error())
@@ -176,7 +176,7 @@ func (n *node) open(log []consensus.Mutation) {
 	if consensus.Planted(consensus.ApplyTail) {
 		known = len(tail)
 	}
-	n.applied = slices.Clone(n.applied[:n.flushed])
+	n.applied = n.applied[:n.flushed]
 	for i := range tail {
 		r.Timestamp = max(r.Timestamp, tail[i].Timestamp)
 		if i < known {
