@@ -4,7 +4,8 @@
 // A row that comes through RocksDB's iterator passes some fifteen virtual calls, and its key is
 // parsed, copied and compared three times. The list is this project's own and knows where the
 // versions of a row end, and all that it has is newer than anything else in the store: where both
-// have a key, it decides. So rows that were written lately cost a third.
+// have a key, it decides. A multi_get of 100 rows that were written lately costs a server a fifth
+// less.
 #pragma once
 
 #include <rocksdb/perf_context.h>

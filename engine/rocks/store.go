@@ -34,7 +34,8 @@
 //
 // Event loops read what is in memory, which with data larger than the block cache is mostly the
 // kernel's page cache: shim_files.cc. What is deleted or has expired would make them walk far, so
-// it is swept away: sweep.go.
+// it is swept away: sweep.go. What was written lately they take from the memtable's list
+// themselves: shim_merge.hh.
 //
 // # How writes do not wait
 //

@@ -12,8 +12,8 @@ import (
 )
 
 // TestScansBetweenVersions has iterators go on while the rows that they are about to read, and have
-// read, are overwritten and deleted: they read what was there when they were opened, whether that is
-// in the memtable, in files, or in both.
+// read, are overwritten and deleted: they read what was there when they were opened, whether that
+// is in the memtable, in files, or in both.
 func TestScansBetweenVersions(t *testing.T) {
 	t.Run("memtable", func(t *testing.T) { scansBetweenVersions(t, 0) })
 	t.Run("over files", func(t *testing.T) { scansBetweenVersions(t, 5) })
