@@ -496,6 +496,38 @@ func TestSetOutAllocatesNothing(t *testing.T) {
 	})
 }
 
+// Replies of some kilobytes make no garbage, however their number changes from turn to turn.
+func TestOutForAllocatesNothing(t *testing.T) {
+	h := newEcho()
+	l := startLoop(t, Config{}, h)
+	dial(t, l)
+	eventually(t, "a session", func() bool { return h.openedCount() == 1 })
+	onLoop(t, l, func() {
+		var s *Session
+		l.EachSession(func(x *Session) { s = x })
+		was := s.t
+		defer func() { s.t = was }()
+		s.t = &sinkTransport{}
+		reply := make([]byte, 12_000)
+		turn := func(replies int) {
+			for range replies {
+				s.SetOut(append(s.OutFor(len(reply)), reply...))
+			}
+			l.flush()
+		}
+		round := func() {
+			for range 30 {
+				turn(1)
+			}
+			turn(16)
+		}
+		round()
+		if n := testing.AllocsPerRun(20, round); n != 0 {
+			t.Errorf("%v allocations per round", n)
+		}
+	})
+}
+
 // sinkTransport takes everything.
 type sinkTransport struct{}
 

@@ -36,13 +36,14 @@ func (p *Plan) begin(old *Cluster) *Cluster {
 	}
 	for i := range p.Nodes {
 		n := old.nodes[i]
-		if n == nil {
+		if n == nil || consensus.Planted(consensus.EncodeLate) { // that bug shows how memory is used
 			n = new(node)
 		}
 		n.effects.Reset()
 		*n = node{
 			c: c, id: i, files: files{there: i < p.Want, applied: n.applied[:0]},
-			effects: n.effects, beacons: n.beacons, inbox: n.inbox[:0], log: n.log[:0], pending: n.pending[:0],
+			effects: n.effects, beacons: n.beacons,
+			inbox: n.inbox[:0], log: n.log[:0], pending: n.pending[:0],
 		}
 		c.nodes[i] = n
 		if p.Drift > 0 {
@@ -184,7 +185,6 @@ const Histories = 20
 func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
 	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0}
 	e.last = spent.Get().(*Cluster)
-	defer func() { spent.Put(e.last) }()
 	for range Histories {
 		plan, c := e.draw()
 		virtual += c.now
@@ -192,10 +192,12 @@ func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
 			return &Found{plan, c.failure}, virtual
 		}
 	}
+	spent.Put(e.last)
 	return nil, virtual
 }
 
-// spent are the last clusters of sessions, for their memory.
+// spent are the last clusters of sessions, for their memory. None has failed: a panic leaves it in
+// any state.
 var spent = sync.Pool{New: func() any { return new(Cluster) }}
 
 // logShare is in how many histories one has the log that servers have.
