@@ -47,9 +47,9 @@ type rangeRead struct {
 
 	it    engine.Iterator
 	mem   *arena
-	dry   bool                         // the iterator has nothing behind mem.rows
-	taken int                          // rows at the start of mem.rows that are done with
-	past  int                          // their bytes in its arena
+	dry   bool // the iterator has nothing behind mem.rows
+	taken int  // rows at the start of mem.rows that are done with
+	past  int  // their bytes in its arena
 
 	count int
 	iter  int
