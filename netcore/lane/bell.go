@@ -18,10 +18,10 @@ type bell struct {
 	sleepers atomic.Int32
 }
 
-// FUTEX_WAIT and FUTEX_WAKE of futex(2), with FUTEX_PRIVATE_FLAG.
+// FUTEX_WAIT_PRIVATE and FUTEX_WAKE_PRIVATE of futex(2).
 const (
-	futexWait = 128 | 0
-	futexWake = 128 | 1
+	futexWait = 128
+	futexWake = 129
 )
 
 // ring lets n waits end.
