@@ -41,6 +41,14 @@ func (a *Assignment) Assign(c Config) bool {
 	return true
 }
 
+// Succeed takes over what the register has told a replica whose disk was missing. That may be
+// nothing, which must not reach the replica as the register's word.
+func (a *Assignment) Succeed(wanted Config) {
+	if wanted.Ballot > 0 {
+		a.Assign(wanted)
+	}
+}
+
 // Promise takes a ballot of Effects.Persist.
 func (a *Assignment) Promise(b proto.Ballot) { a.promised = max(a.promised, b) }
 

@@ -7,6 +7,20 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// A disk that comes back before the register has said anything brings no word of it: the replica
+// would trust what a deposed primary sends it, see Replica.advance.
+func TestSilenceIsNoWordOfTheRegister(t *testing.T) {
+	var a Assignment
+	var ev Event
+	if a.Succeed(Config{}); a.Next(&ev) {
+		t.Fatalf("the replica is given %+v", ev)
+	}
+	a.Restore(3)
+	if a.Succeed(Config{Ballot: 3}); !a.Next(&ev) || ev.Kind != EventConfigure || ev.Config.Ballot != 3 {
+		t.Errorf("the replica is given %+v, want the configuration of ballot 3", ev)
+	}
+}
+
 // Whatever comes in whatever order: no event is about a ballot that is not on disk, none goes back
 // behind one that was, and in the end everything that the newest word asks for has been said.
 func TestAssignmentActsOnWhatIsDurable(t *testing.T) {

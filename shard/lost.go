@@ -165,9 +165,7 @@ func (m *regained) deliver(sh *Shard) {
 		p.configureTable(&app)
 	}
 	p.life.Turn(driver.Recover)
-	if w := lost.assigned.Wanted(); w.Ballot > 0 {
-		p.assigned.Assign(*w)
-	}
+	p.assigned.Succeed(*lost.assigned.Wanted())
 	sh.background(func() message {
 		salvaged, err := m.dir.Replace(lost.dir)
 		return onLoop(func() { p.regain(salvaged, err) })

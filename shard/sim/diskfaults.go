@@ -99,7 +99,7 @@ func (n *node) mount() {
 // saved.
 func (r *replica) regain(m *media) {
 	found := r.n.newReplica(r.part, m)
-	found.assigned.Assign(*r.assigned.Wanted())
+	found.assigned.Succeed(*r.assigned.Wanted())
 	found.life.Turn(driver.Recover)
 	if m.kept != nil {
 		found.life.Turn(driver.Regain)

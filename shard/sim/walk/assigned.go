@@ -52,7 +52,7 @@ func (n *node) mount() {
 		wanted, kept := *n.claims.Wanted(), n.kept
 		n.files = *old
 		n.begin()
-		if n.claims.Assign(wanted); n.kept == nil {
+		if n.claims.Succeed(wanted); n.kept == nil {
 			n.kept = kept // what was saved meanwhile
 		}
 		if n.fate.Turn(driver.Recover); n.kept != nil {
