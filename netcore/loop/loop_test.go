@@ -471,22 +471,13 @@ func TestTimersUnderLoad(t *testing.T) {
 }
 
 func TestSetOutAllocatesNothing(t *testing.T) {
-	h := newEcho()
-	l := startLoop(t, Config{}, h)
-	dial(t, l)
-	eventually(t, "a session", func() bool { return h.openedCount() == 1 })
-	onLoop(t, l, func() {
-		var s *Session
-		l.EachSession(func(x *Session) { s = x })
-		real := s.t
-		defer func() { s.t = real }()
-		s.t = &sinkTransport{}
+	withSink(t, func(s *Session, flush func()) {
 		reply := make([]byte, 300)
 		round := func() {
 			for range 20 {
 				s.SetOut(append(s.Out(), reply...))
 			}
-			l.flush()
+			flush()
 		}
 		round()
 		round()
@@ -498,22 +489,13 @@ func TestSetOutAllocatesNothing(t *testing.T) {
 
 // Replies of some kilobytes make no garbage, however their number changes from turn to turn.
 func TestOutForAllocatesNothing(t *testing.T) {
-	h := newEcho()
-	l := startLoop(t, Config{}, h)
-	dial(t, l)
-	eventually(t, "a session", func() bool { return h.openedCount() == 1 })
-	onLoop(t, l, func() {
-		var s *Session
-		l.EachSession(func(x *Session) { s = x })
-		was := s.t
-		defer func() { s.t = was }()
-		s.t = &sinkTransport{}
+	withSink(t, func(s *Session, flush func()) {
 		reply := make([]byte, 12_000)
 		turn := func(replies int) {
 			for range replies {
 				s.SetOut(append(s.OutFor(len(reply)), reply...))
 			}
-			l.flush()
+			flush()
 		}
 		round := func() {
 			for range 30 {
@@ -525,6 +507,23 @@ func TestOutForAllocatesNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(20, round); n != 0 {
 			t.Errorf("%v allocations per round", n)
 		}
+	})
+}
+
+// withSink calls do on a loop, with a session whose output goes nowhere.
+func withSink(t *testing.T, do func(s *Session, flush func())) {
+	t.Helper()
+	h := newEcho()
+	l := startLoop(t, Config{}, h)
+	dial(t, l)
+	eventually(t, "a session", func() bool { return h.openedCount() == 1 })
+	onLoop(t, l, func() {
+		var s *Session
+		l.EachSession(func(x *Session) { s = x })
+		was := s.t
+		defer func() { s.t = was }()
+		s.t = &sinkTransport{}
+		do(s, l.flush)
 	})
 }
 
