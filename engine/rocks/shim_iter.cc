@@ -35,8 +35,8 @@ constexpr uint64_t most_skipped = 2048;
 
 constexpr size_t scan_readahead = 128 << 10;
 
-// Rows between two readings of the clock: a row costs some hundred nanoseconds at most.
-constexpr uint64_t rows_per_clock = 32;
+// Rows between two readings of the clock: a row costs some hundred nanoseconds.
+constexpr uint64_t rows_per_clock = 16;
 
 // Tells whether all of [lower, upper) has one hash key, so that the prefix filters of whole files may be asked.
 bool one_prefix(const Slice &lower, const Slice &upper)
