@@ -38,11 +38,13 @@ public:
         _seen = sequence << 8 | 0xff;
         _upper = upper;
     }
+    // Both throw at a record that is neither a value nor a deletion.
     void seek(const rocksdb::Slice &lower);
     void next();
     void end() { _node = nullptr; }
     bool valid() const { return _node != nullptr; }
 
+    // Of the present row, while valid. They lie in the memtable, which the iterator keeps.
     rocksdb::Slice key, value;
     bool deleted = false;
 

@@ -86,7 +86,7 @@ func (s *Session) Out() []byte {
 
 // OutFor is Out with room for n bytes more, out of the loop's pool: what append takes when replies
 // of some kilobytes come in varying numbers is garbage that costs them a tenth of their time.
-// Beyond what the pool keeps it makes no room.
+// Where the output would pass half of bufpool.MaxKept it makes no room, and append has to.
 func (s *Session) OutFor(n int) []byte {
 	if out := s.Out(); cap(out)-len(out) < n && len(out)+n <= bufpool.MaxKept/2 {
 		s.out = s.loop.pool.Grow(out, n)

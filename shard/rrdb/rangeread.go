@@ -452,4 +452,5 @@ func (r *rangeRead) closeIterator() {
 }
 
 // Work tells where the read begins and how many records it has looked at, for explanations.
+// The key may lie in the arena: it is invalid after Close.
 func (r *rangeRead) Work() (rawKey []byte, records int) { return r.opts.Lower, r.iter }
