@@ -5,13 +5,10 @@ package lane
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"pegasus/netcore/internal/spin"
 	"pegasus/netcore/invariant"
@@ -78,7 +75,11 @@ func New(name string, workers, limit int, opts ...Option) *Lane {
 	l.open.Open()
 	l.wg.Add(workers)
 	for range workers {
-		go l.work()
+		if l.nice != 0 {
+			goNicer(l.nice, l.work)
+		} else {
+			go l.work()
+		}
 	}
 	return l
 }
@@ -101,17 +102,9 @@ func (l *Lane) Submit(job func()) error {
 
 func (l *Lane) work() {
 	defer l.wg.Done()
-	if l.bell != nil || l.nice != 0 {
+	if l.bell != nil {
 		runtime.LockOSThread()
-		if l.nice == 0 {
-			defer runtime.UnlockOSThread()
-		} else {
-			// On Linux a priority is a thread's. Nothing that the workers do needs it, so a refusal is none of theirs. The thread
-			// ends with the goroutine.
-			if room, err := unix.Getpriority(unix.PRIO_PROCESS, os.Getpid()); err == nil { // the system call tells 20 - nice
-				_ = unix.Setpriority(unix.PRIO_PROCESS, 0, min(19, 20-room+l.nice))
-			}
-		}
+		defer runtime.UnlockOSThread()
 	}
 	for {
 		if l.bell != nil {

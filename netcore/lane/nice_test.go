@@ -1,0 +1,19 @@
+package lane
+
+import (
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// So many workers use up all idle threads, the main thread among them.
+func TestNiceSparesMainThread(t *testing.T) {
+	New("batch", 64, 1, Nice(1)).Close()
+	main, err := unix.Getpriority(unix.PRIO_PROCESS, os.Getpid())
+	if err != nil || main != startPriority {
+		t.Errorf("the nice value of the process went from %d to %d (%v)", 20-startPriority, 20-main, err)
+	}
+}
+
+var startPriority, _ = unix.Getpriority(unix.PRIO_PROCESS, os.Getpid())
