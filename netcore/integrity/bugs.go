@@ -16,6 +16,7 @@ const (
 	IgnoreClocks     // a member that is ahead of the common time is compared
 	TrustPrimary     // the primary wins against any number of members
 	AcceptTie        // half of the members count as a majority
+	ForgetTie        // a tie is not compared again when a missing member returns
 
 	ReplaceLastCopy // a damaged member is quarantined although no member is intact
 	TrustUnverified // a member is rebuilt from a primary whose files were not verified

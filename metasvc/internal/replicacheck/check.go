@@ -27,6 +27,8 @@ type check struct {
 	first      integrity.Verdict
 	filter     []string
 	mismatches int
+	// tied is the size of an incomplete group that had no majority. The check waits for a larger one.
+	tied int
 }
 
 func (k *check) restart() { k.first, k.filter = integrity.Verdict{}, nil }
@@ -44,6 +46,10 @@ func (r *run) compare(cl Cluster, p *Partition) {
 		r.wait(cl, "a quarantined replica is being rebuilt")
 		return
 	}
+	if len(p.Members) <= k.tied && k.tied < p.Wanted {
+		return
+	}
+	k.tied = 0
 	if len(p.Members) == 1 {
 		k.job.addSingle()
 		r.conclude(cl, p, "")
@@ -112,6 +118,9 @@ func (r *run) narrow(cl Cluster, p *Partition, digests []proto.ContentDigest, ve
 	k.job.addFailure(p.Name + ": " + finding)
 	r.conclude(cl, p, finding)
 	r.finishCheck(cl)
+	if len(minority) == 0 && len(p.Members) < p.Wanted && !integrity.Planted(integrity.ForgetTie) {
+		r.check = &check{tied: len(p.Members)}
+	}
 }
 
 // conclude tells the members the result, which they keep across changes of the meta leader.

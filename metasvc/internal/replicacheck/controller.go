@@ -80,7 +80,7 @@ func (c *Controller) Report(cl Cluster, from proto.NodeID, report *proto.Integri
 		}
 	}
 	for _, g := range report.Due {
-		if c.runs[g] == nil && !cl.Frozen() {
+		if r := c.runs[g]; (r == nil || r.check != nil && r.check.tied > 0) && !cl.Frozen() {
 			c.start(cl, g, nil)
 		}
 	}

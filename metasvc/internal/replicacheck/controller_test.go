@@ -25,6 +25,7 @@ type server struct {
 	corrupt  bool // its files
 	known    bool // that they are
 	old      bool // takes no orders
+	absent   bool // from the group, for the first half of a run
 	rebuilds int
 	// lagging and ahead count the digests that it takes at an earlier decree, or with a clock by
 	// which more has expired. Both lack a record.
@@ -61,7 +62,9 @@ func (w *world) Frozen() bool            { return false }
 func (w *world) Partition(proto.GPID) (Partition, bool) {
 	p := Partition{Name: "t.0", Ballot: w.ballot, Wanted: len(w.servers), MinWritable: 2}
 	for _, s := range w.servers {
-		p.Members = append(p.Members, Member{ID: s.id(), Name: s.name, Available: true, TakesOrders: !s.old})
+		if !s.absent {
+			p.Members = append(p.Members, Member{ID: s.id(), Name: s.name, Available: true, TakesOrders: !s.old})
+		}
 	}
 	return p, true
 }
@@ -135,7 +138,13 @@ func (w *world) run(job *Job) (text string) {
 	for _, s := range w.servers {
 		w.report(s)
 	}
-	for range 600 {
+	for tick := range 600 {
+		for _, s := range w.servers {
+			if s.absent && tick == 300 {
+				s.absent = false
+				w.ballot++
+			}
+		}
 		w.now += int64(100 * time.Millisecond)
 		orders := w.orders
 		w.orders = nil
@@ -174,6 +183,8 @@ var scenarios = []struct {
 	{name: "two of five", servers: 5, records: 10, rebuilt: "AB", text: "agree on 10 records",
 		prepare: func(s []*server) { delete(s[0].records, "k1"); delete(s[1].records, "k1") }},
 	{name: "a tie", servers: 2, records: 10, text: "in key k1; no majority", prepare: func(s []*server) { delete(s[1].records, "k1") }},
+	{name: "a returning member breaks a tie", servers: 3, records: 10, rebuilt: "B", text: "in key k1; no majority",
+		prepare: func(s []*server) { delete(s[1].records, "k1"); s[2].absent = true }},
 	{name: "all differ", servers: 3, records: 10, text: "in keys k1, k2; no majority",
 		prepare: func(s []*server) { delete(s[0].records, "k1"); delete(s[1].records, "k2") }},
 	{name: "snapshots at other decrees", servers: 3, records: 10, text: "agree", prepare: func(s []*server) { s[1].lagging = 2 }},
