@@ -167,7 +167,11 @@ func (s *Sim) hangAllDisks() {
 // awaitCalm waits until the last pauses and slow operations of the storm are over and forgotten.
 func (s *Sim) awaitCalm() {
 	busy := func(n *node) bool {
-		return !n.up || !n.link.up || n.pausedUntil > s.q.now-metaSilent || n.watchdog.verdict.Probe
+		end := n.pausedUntil
+		if n.asleep { // its timers, and with them reports of dead nodes, are late by the length of the sleep
+			end += n.pausedUntil - n.pausedAt
+		}
+		return !n.up || !n.link.up || end > s.q.now-metaSilent || n.watchdog.verdict.Probe || n.reconfiguring()
 	}
 	for waited := 0; slices.ContainsFunc(s.nodes, busy) && s.failure == nil; waited++ {
 		if s.runFor(second); waited == 120 {
@@ -177,6 +181,13 @@ func (s *Sim) awaitCalm() {
 	if why := s.settle(120 * second); why != "" {
 		s.fail("live", s.sick, "not at rest 120 s after all nodes were well: %s", why)
 	}
+}
+
+// reconfiguring reports whether a primary on the node still asks for a change of its group.
+func (n *node) reconfiguring() bool {
+	return slices.ContainsFunc(n.parts, func(r *replica) bool {
+		return r != nil && r.life.Open() && r.machine.Role() == consensus.Primary && r.machine.State().Asking
+	})
 }
 
 // awaitRecovery demands that the cluster comes to rest and takes writes.

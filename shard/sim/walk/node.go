@@ -72,6 +72,7 @@ type partition struct {
 	claims  driver.Claims
 	replica *consensus.Replica // nil when its store is not open
 	last    int64              // time of its newest step
+	led     bool               // it was primary when that step began
 	shown   int                // decrees that were applied when it last did its work
 	mayRead bool               // as it was when the reads began that end now
 	heard   proto.Ballot       // in messages
@@ -140,7 +141,7 @@ func (n *node) step(ev *consensus.Event) {
 	if !n.serves() {
 		return
 	}
-	ev.Now, n.last = n.clock(), n.clock()
+	ev.Now, n.last, n.led = n.clock(), n.clock(), n.replica.Role() == consensus.Primary
 	if !n.effects.None() { // most steps bring nothing about
 		n.effects.Reset()
 	}
@@ -220,8 +221,8 @@ func (n *node) commit(m *consensus.Mutation) {
 	if len(n.installs) > 0 {
 		c.fail("install", "%s commits %d while its store is replaced", n.name(), m.Decree)
 	}
-	// A mutation with tokens was committed as primary, earlier in the turn that brought the ballot.
-	asPrimary := n.replica.Role() == consensus.Primary || len(m.Tokens) > 0
+	// The message that deposes a primary may first release it from a promise, and so let it commit.
+	asPrimary := n.replica.Role() == consensus.Primary || n.led
 	if c.past != nil && n.ballot < n.replica.Ballot() && !asPrimary {
 		c.fail("vow", "%s applies decree %d under ballot %d, which a flush would make it forget", n.name(), m.Decree, n.replica.Ballot())
 	}

@@ -103,6 +103,11 @@ func (c *Cluster) resumes(n *node) {
 		}
 		n.offBranch = false
 	}
+	// Late messages of a primary from before the fork can make a new replica on the abandoned branch.
+	// It must end in quarantine like the old ones.
+	if c.fork != nil && role != consensus.Inactive && n.replica.Ballot() < c.fork.Ballot && !c.reg.Has(nodeID(n.id)) {
+		n.offBranch = true
+	}
 	if !n.rolledBack || role != consensus.Primary {
 		return
 	}
