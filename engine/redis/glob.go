@@ -20,6 +20,9 @@ func MatchWithin(pattern, name []byte, steps *int) bool {
 		}
 		if p < len(pattern) {
 			if pattern[p] == '*' {
+				if p == len(pattern)-1 {
+					return true
+				}
 				star, again = p, n
 				p++
 				continue
@@ -39,6 +42,7 @@ func MatchWithin(pattern, name []byte, steps *int) bool {
 	}
 	for p < len(pattern) && pattern[p] == '*' {
 		p++
+		*steps--
 	}
 	return p == len(pattern)
 }

@@ -59,6 +59,7 @@ const maxUnsentMessages = 32 << 20
 
 var (
 	errSlowSubscriber = errors.New("the subscriber has not read 32 MiB of messages")
+	errCostlyPatterns = errors.New("the subscriber's patterns take too long to match")
 	errRevoked        = errors.New("the subscriber may no longer read its table")
 )
 
@@ -231,6 +232,9 @@ func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []b
 
 // Revoked implements pubsub.Client. The client would otherwise wait for messages in vain.
 func (s *subscriber) Revoked() { s.disconnect(errRevoked) }
+
+// OverBudget implements pubsub.Client.
+func (s *subscriber) OverBudget() { s.disconnect(errCostlyPatterns) }
 
 func (s *subscriber) disconnect(why error) {
 	s.conn.ending = why

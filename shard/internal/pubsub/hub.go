@@ -55,12 +55,9 @@ type Result struct {
 	Counts []int64 `thrift:"1,opt"`
 	// Names may contain duplicates.
 	Names []string `thrift:"2,opt"`
-	// Incomplete reports that a query exceeded maxQuerySteps.
+	// Incomplete reports that a query exceeded maxSteps.
 	Incomplete bool `thrift:"3,opt"`
 }
-
-// maxQuerySteps bounds the matching of a query on an event loop, see redis.MatchWithin.
-const maxQuerySteps = 16 << 20
 
 // Add merges the result of another hub or server.
 func (r *Result) Add(other *Result) {
@@ -89,6 +86,8 @@ type Client interface {
 	Deliver(kind Kind, name string, channel, payload []byte) bool
 	// Revoked is called when the client may no longer read the table in which it subscribed.
 	Revoked()
+	// OverBudget is called when its patterns took too long to match. Its subscriptions have ended.
+	OverBudget()
 }
 
 // Subscriber holds the subscriptions of a connection.
@@ -194,6 +193,7 @@ func (h *Hub) Handle(r *Request) *Result {
 		db = strconv.Itoa(i)
 	}
 	result := &Result{Counts: make([]int64, len(r.Events))}
+	patterns := matcher{hub: h, table: table, free: freeSteps}
 	for i := range r.Events {
 		e := &r.Events[i]
 		channel, payload := e.Message(db)
@@ -202,10 +202,8 @@ func (h *Hub) Handle(r *Request) *Result {
 			continue
 		}
 		result.Counts[i] = h.deliver(Channel, string(channel), table, channel, payload)
-		for pattern := range h.subscribers[Pattern] {
-			if redis.Match([]byte(pattern), channel) {
-				result.Counts[i] += h.deliver(Pattern, pattern, table, channel, payload)
-			}
+		for _, pattern := range patterns.matching(channel) {
+			result.Counts[i] += h.deliver(Pattern, pattern, table, channel, payload)
 		}
 	}
 	return result
@@ -242,7 +240,7 @@ func (h *Hub) query(q *Query, table string) *Result {
 		result.Counts = append(result.Counts, count(name))
 	}
 	if q.List {
-		pattern, steps := []byte(q.Pattern), maxQuerySteps
+		pattern, steps := []byte(q.Pattern), maxSteps
 		for name := range h.subscribers[q.Kind] {
 			if count(name) > 0 && (q.Pattern == "*" || redis.MatchWithin(pattern, []byte(name), &steps)) {
 				result.Names = append(result.Names, name)

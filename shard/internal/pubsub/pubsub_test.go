@@ -15,10 +15,13 @@ type reader struct {
 	table   string
 	got     []string
 	revoked bool
+
+	overBudget bool
 }
 
 func (r *reader) MayRead(t access.Table) bool { return t.Name == r.table }
 func (r *reader) Revoked()                    { r.revoked = true }
+func (r *reader) OverBudget()                 { r.overBudget = true }
 
 func (r *reader) Deliver(_ Kind, _ string, channel, payload []byte) bool {
 	r.got = append(r.got, string(channel)+" "+string(payload))
