@@ -37,7 +37,7 @@ var settings = map[string]string{
 	"rocksdb.checkpoint.reserve_time_seconds": "Minimum age at which such a checkpoint is removed.",
 	"rocksdb.allow_ingest_behind": "Allows [bulk loads](../operate/bulk-load.md) that never replace " +
 		"existing records. Deletes then leave tombstones.",
-	"rocksdb.write_buffer_size": "Bytes of one memtable of each replica.",
+	"rocksdb.write_buffer_size": "Bytes of one memtable of each replica, in place of `store.write_buffer`.",
 	"rocksdb.num_levels":        "Levels of a replica's store when it is created.",
 	"manual_compact.disabled":   "`true`: no manual compaction starts.",
 	"manual_compact.max_concurrent_running_count": "No manual compaction of this table starts on a " +

@@ -103,7 +103,7 @@ func (s *Store) setTuning(t engine.Tuning) error {
 	}
 	// In one step: RocksDB asserts that the limits ascend.
 	options := fmt.Sprintf("level0_file_num_compaction_trigger=%d;level0_slowdown_writes_trigger=%d;"+
-		"level0_stop_writes_trigger=%d;disable_auto_compactions=%v;write_buffer_size=%d", compact, slowdown, stop, off, t.WriteBufferBytes)
+		"level0_stop_writes_trigger=%d;disable_auto_compactions=%v;write_buffer_size=%d", compact, slowdown, stop, off, staggered(t.WriteBufferBytes))
 	var st C.pg_status
 	C.pg_set_options(s.c, text(options), C.size_t(len(options)), &st)
 	if st.code == 0 {

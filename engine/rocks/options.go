@@ -179,7 +179,7 @@ const arenaBlock = 64 << 10
 
 func (o Options) dataFamily() *grocksdb.Options {
 	cf := grocksdb.NewDefaultOptions()
-	cf.SetWriteBufferSize(o.WriteBufferBytes)
+	cf.SetWriteBufferSize(staggered(o.WriteBufferBytes))
 	cf.SetMaxWriteBufferNumber(o.WriteBuffers)
 	// The default would be 1 MiB. The memory of a memtable counts in whole arena blocks, and a process has thousands of
 	// nearly empty ones.
