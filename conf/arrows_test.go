@@ -128,7 +128,7 @@ var arrows = map[string][]string{
 	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
 	"metasvc/internal/replicacheck": {"netcore/integrity", "netcore/proto"},
 	"netcore/integrity":             {"netcore/proto"},
-	"shard/internal/scrub":          {"engine", "netcore/disk", "netcore/integrity", "netcore/problem", "netcore/proto"},
+	"shard/internal/scrub":          {"engine", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
@@ -182,14 +182,14 @@ var arrows = map[string][]string{
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
-	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant"},
+	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/heldport"},
 	"perf/pegasus-bench":    {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 	"perf/pegasus-bulkload": {"perf", "clientlib", "clientlib/admin", "conf/onebox", "engine", "shard/bulkfiles", "engine/format/bulkload", "engine/objstore", "netcore/proto", "engine/format/recordpipe"},
 }
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "shard/sim"}
+var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}

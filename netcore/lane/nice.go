@@ -7,6 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// RunNicer runs a single long job at the priority of Nice(n), and waits for it.
+func RunNicer(n int, job func() error) error {
+	done := make(chan error, 1)
+	goNicer(n, func() { done <- job() })
+	return <-done
+}
+
 // goNicer runs f on a dedicated thread whose nice value is n above that of the process. The thread
 // ends with f. It is never the main thread: its value counts as that of the process, in ps and for
 // every thread that lowers its priority later.

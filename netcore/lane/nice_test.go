@@ -1,6 +1,7 @@
 package lane
 
 import (
+	"errors"
 	"os"
 	"testing"
 
@@ -13,6 +14,17 @@ func TestNiceSparesMainThread(t *testing.T) {
 	main, err := unix.Getpriority(unix.PRIO_PROCESS, os.Getpid())
 	if err != nil || main != startPriority {
 		t.Errorf("the nice value of the process went from %d to %d (%v)", 20-startPriority, 20-main, err)
+	}
+}
+
+func TestRunNicer(t *testing.T) {
+	var got int
+	err := RunNicer(2, func() error {
+		got, _ = unix.Getpriority(unix.PRIO_PROCESS, unix.Gettid())
+		return os.ErrClosed
+	})
+	if want := max(startPriority-2, 1); got != want || !errors.Is(err, os.ErrClosed) {
+		t.Errorf("nice value %d, want %d; error %v", 20-got, 20-want, err)
 	}
 }
 

@@ -96,7 +96,7 @@ func (r *Replica) markDamaged(reason string, clearIfIntact bool) {
 		r.s.o.Logger.Error("replica is corrupt", zap.Stringer("gpid", r.gpid), zap.String("reason", reason))
 		r.update(func(p *Progress) { p.Damaged = true })
 		// On an error the keys stay unknown until the next verification.
-		_ = holding(r.ctx, r.s.urgent, func() error { return r.verify(r.ctx, engine.ScrubOptions{Direct: true}, clearIfIntact) })
+		_ = r.s.urgently(r.ctx, func() error { return r.verify(r.ctx, engine.ScrubOptions{Direct: true}, clearIfIntact) })
 	})
 }
 
@@ -207,7 +207,7 @@ func (r *Replica) scrub() error {
 	savedAt := time.Now()
 	position := func(to *Progress) { to.Started, to.Next = p.Started, p.Next }
 	for _, f := range p.Remaining(files) {
-		err := holding(r.ctx, r.s.background, func() error {
+		err := r.s.inBackground(r.ctx, func() error {
 			return r.store.VerifyFile(r.ctx, f, engine.ScrubOptions{BytesPerSecond: r.s.o.Rate, Direct: true})
 		})
 		if errors.Is(err, engine.ErrCorruption) {

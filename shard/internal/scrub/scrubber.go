@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/lane"
 	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 )
@@ -32,6 +33,8 @@ const (
 	urgentReaders = 2
 	// jobRateFactor is how much faster than the scrub each digest of a job reads.
 	jobRateFactor = 4
+	// backgroundNice gives the scrub the priority of compactions.
+	backgroundNice = 10
 )
 
 // Options configure a Scrubber.
@@ -211,6 +214,16 @@ func sleep(ctx context.Context, d time.Duration) bool {
 		}
 	}
 	return ctx.Err() == nil
+}
+
+// inBackground runs fn as the one background reader, which yields the processors to event loops.
+func (s *Scrubber) inBackground(ctx context.Context, fn func() error) error {
+	return holding(ctx, s.background, func() error { return lane.RunNicer(backgroundNice, fn) })
+}
+
+// urgently runs fn as a reader that a job or a repair waits for.
+func (s *Scrubber) urgently(ctx context.Context, fn func() error) error {
+	return holding(ctx, s.urgent, fn)
 }
 
 // holding runs fn while it holds one of the slots.

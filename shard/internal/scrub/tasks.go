@@ -52,7 +52,7 @@ func (r *Replica) Accept(o *proto.IntegrityOrder) bool {
 		return true
 	}
 	t.reading = r.s.spawn(func() {
-		r.finish(t, proto.ContentDigest{}, holding(t.ctx, r.s.urgent, func() error {
+		r.finish(t, proto.ContentDigest{}, r.s.urgently(t.ctx, func() error {
 			return r.verify(t.ctx, engine.ScrubOptions{Direct: true}, true)
 		}))
 	})
@@ -105,12 +105,12 @@ func (r *Replica) Digest(round int64, snapshot Snapshot, released func()) {
 	r.s.mu.Lock()
 	t := r.current(round)
 	started := t != nil && !t.reading && t.result == nil && r.s.spawn(func() {
-		slots, rate := r.s.urgent, jobRateFactor*r.s.o.Rate
+		run, rate := r.s.urgently, jobRateFactor*r.s.o.Rate
 		if t.order.Background {
-			slots, rate = r.s.background, r.s.o.Rate
+			run, rate = r.s.inBackground, r.s.o.Rate
 		}
 		var digest proto.ContentDigest
-		err := holding(t.ctx, slots, func() (err error) {
+		err := run(t.ctx, func() (err error) {
 			digest, err = snapshot.Digest(t.ctx, &t.order, rate)
 			return err
 		})
