@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"pegasus/netcore/heldport"
 )
 
 // RedisServer is a Redis of one's own, without persistence, to compare with: a server in C with one event loop that answers from
@@ -37,14 +39,12 @@ func startRedisLike(ctx context.Context, server string, args ...string) (*RedisS
 			return nil, err
 		}
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	number, free, err := heldport.Reserve(1)
 	if err != nil {
 		return nil, err
 	}
-	_, port, err := net.SplitHostPort(ln.Addr().String())
-	if err = errors.Join(err, ln.Close()); err != nil {
-		return nil, err
-	}
+	defer free()
+	port := strconv.Itoa(number)
 	s := &RedisServer{port: port}
 	s.cmd = exec.CommandContext(ctx, server, append([]string{"--port", port, "--bind", "127.0.0.1"}, args...)...)
 	if err := s.cmd.Start(); err != nil {

@@ -1,4 +1,4 @@
-// Package heldport reserves TCP ports for tests whose servers start, or restart, on a port chosen
+// Package heldport reserves TCP ports for tests and benchmarks whose servers start, or restart, on a port chosen
 // in advance. A port that was merely found free may be taken by a concurrent test by then.
 //
 // Each port is reserved by a socket that is bound to it and does not listen. The kernel never
@@ -8,6 +8,7 @@ package heldport
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 
@@ -26,17 +27,24 @@ const attempts = 100
 // Take reserves n consecutive ports on 127.0.0.1 until the test ends, and returns the first.
 func Take(t TB, n int) (first int) {
 	t.Helper()
-	var err error
+	first, free, err := Reserve(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(free)
+	return first
+}
+
+// Reserve is Take outside of tests. The ports are reserved until free is called, once.
+func Reserve(n int) (first int, free func(), err error) {
 	for range attempts {
 		var held []int
 		if first, held, err = take(n); err == nil {
-			t.Cleanup(func() { release(held) })
-			return first
+			return first, func() { release(held) }, nil
 		}
 		release(held)
 	}
-	t.Fatal("no ports in a row: ", err)
-	return 0
+	return 0, nil, fmt.Errorf("cannot reserve %d consecutive ports: %w", n, err)
 }
 
 // Address reserves one port and returns it as host:port.
