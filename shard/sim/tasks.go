@@ -86,7 +86,7 @@ func (r *replica) do(s driver.Step) {
 	case driver.PutAway:
 		n.media[r.part] = nil
 	case driver.SaveLog:
-		if lost := n.missing[r.part]; lost != nil {
+		if lost := n.missing[r.part]; lost != nil && n.media[r.part] == nil {
 			m = lost // it gets the saved records when it is back
 		}
 		if tail, spoiled, err := n.log.Tail(gpid(r.part)); err == nil && m.kept == nil { // otherwise the saved records include all that the log can have

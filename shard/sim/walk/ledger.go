@@ -268,7 +268,9 @@ func (c *Cluster) reads() {
 		if shows < c.floor {
 			c.fail("read", "%s answers reads at decree %d, decree %d was shown or acknowledged before", n.name(), shows, c.floor)
 		}
-		c.floor = max(c.floor, shows)
+		if !n.offBranch { // a former primary may show lost writes until its lease ends
+			c.floor = max(c.floor, shows)
+		}
 		s := n.replica.State()
 		if n.heard > s.Config.Ballot {
 			c.fail("heard", "%s answers reads under ballot %d and has heard of ballot %d", n.name(), s.Config.Ballot, n.heard)

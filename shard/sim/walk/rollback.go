@@ -142,8 +142,10 @@ func (c *Cluster) resumes(n *node) {
 	})
 }
 
+// holdsLostWrites compares contents too: a store that returns with its disk may find records of the
+// new branch in the log.
 func (c *Cluster) holdsLostWrites(n *node) bool {
-	return n.offBranch && proto.Decree(len(n.applied)) > c.fork.Decree
+	return n.offBranch && proto.Decree(len(n.applied)) > c.fork.Decree && common(n.applied, c.history) < len(n.applied)
 }
 
 // learns checks that a restart would not mistake what a replica asks for for lost writes.
