@@ -144,11 +144,19 @@ func checkScans(t *testing.T, s *rocks.Store, rng *rand.Rand, model map[string][
 // Batches of every shape find their places beside what is there, whatever of the batch itself comes between a record and where it
 // was looked for: more of them than are looked for ahead, keys once and again, next to each other, and in order.
 func TestMemtableBatchesAgainstModel(t *testing.T) {
+	t.Run("hash keys", func(t *testing.T) {
+		testMemtableBatches(t, func(i int) []byte { return engine.AppendKey(nil, fmt.Appendf(nil, "user%06d", i), []byte("sort")) })
+	})
+	t.Run("sort keys", func(t *testing.T) {
+		testMemtableBatches(t, func(i int) []byte { return engine.AppendKey(nil, []byte("user"), fmt.Appendf(nil, "sort%06d", i)) })
+	})
+}
+
+func testMemtableBatches(t *testing.T, key func(i int) []byte) {
 	rng := rand.New(rand.NewPCG(3, 9))
 	s := mustOpen(t, t.TempDir(), rocks.Options{})
 	defer s.Close()
 	model := map[string][]byte{}
-	key := func(i int) []byte { return engine.AppendKey(nil, fmt.Appendf(nil, "user%06d", i), []byte("sort")) }
 	const space = 40_000
 	shapes := map[string]func(from, i, n int) int{
 		"ascending":   func(from, i, n int) int { return from + i },
@@ -178,7 +186,7 @@ func TestMemtableBatchesAgainstModel(t *testing.T) {
 		}
 	}
 	for round := range 200 {
-		n := []int{2, 3, 15, 16, 17, 40, 300}[rng.IntN(7)]
+		n := []int{2, 3, 15, 16, 17, 40, 300, 700}[rng.IntN(8)]
 		shape, from := shapes[names[round%len(names)]], n+rng.IntN(space)
 		var keys [][]byte
 		for i := range n {

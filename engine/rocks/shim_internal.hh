@@ -136,17 +136,24 @@ struct Trail {
 class Plan
 {
 public:
-    Plan(ActiveList &active, const char *rep, size_t len);
+    Plan(const char *rep, size_t len);
     ~Plan();
     Plan(const Plan &) = delete;
     Plan &operator=(const Plan &) = delete;
     // The trail of the record that is inserted next, nullptr for none; near: it follows another one
     // of its hash key.
-    const Trail *next(const rocksdb::Slice &key, uint64_t list, bool *near);
+    const Trail *next(const rocksdb::Slice &key, const SkipList *list, bool *near);
 
 private:
-    // Of a batch no more keys are walked ahead than have their nodes in the second cache until they are needed.
+    // Reads the keys of the next window, and reports whether they ascend.
+    bool read_window();
+    void walk_window(const SkipList *list);
+    rocksdb::Slice key_at(int i) const { return {_records[i].data, _records[i].len}; }
+
+    static constexpr size_t header = 12; // of a batch; it ends with the number of records
+    // A batch is walked in windows of so many keys, whose nodes stay in the L2 cache until they are needed.
     static constexpr int max_ahead = 256;
+    const char *_rest, *_end; // the records after the window
     int _n = 0, _at = 0;
     struct { // nothing that a constructor would touch for each batch
         const char *data;

@@ -3,7 +3,7 @@
 // A search in a memtable of a hundred thousand records goes through some twenty nodes, and all but the upper few lie in no cache of the
 // processor. It waits for one after the other, 0.1 to 0.2 us each, and does next to nothing meanwhile: more than half of the time
 // of an apply, and with it a sixth of what a replicated put costs all servers, was this waiting. The keys of a batch are
-// known in advance, though. So before a batch is written, and before the gets of a turn are answered, the searches of up to 16 keys
+// known in advance, though. So while a batch is written, and before the gets of a turn are answered, the searches of up to 16 keys
 // walk down their lists in step: each takes one step and asks for the memory of its next one, and by the time that its turn comes
 // again, that has arrived. The real searches after them go on from where they ended. A batch whose keys come in order behind what was
 // inserted last needs no search, and one search by itself, or a scan, asks for the nodes that it may need next.
@@ -121,69 +121,76 @@ std::shared_ptr<rocksdb::MemTableRepFactory> new_memtable_factory(std::shared_pt
     return std::make_shared<SkipListFactory>(std::move(active));
 }
 
-// Of the records of the data family in RocksDB's representation of a batch, up to the first of another kind: tag, key, value. The
-// decree's, which is longer than the five bytes of a length, stands behind them: reading one does not leave the batch.
-Plan::Plan(ActiveList &active, const char *rep, size_t len)
+Plan::Plan(const char *rep, size_t len) : _rest(rep + header), _end(rep + len)
 {
-    constexpr size_t header = 12;
-    constexpr char tag_delete = 0, tag_put = 1;
-    const char *p = rep + header, *end = rep + len;
-    uint32_t n = 0; // first the number of records: that of the decree and one more need no company
-    std::memcpy(&n, p - sizeof n, sizeof n);
-    if (n < 3) {
-        return;
+    uint32_t records = 0;
+    std::memcpy(&records, _rest - sizeof records, sizeof records);
+    if (records >= 3) { // fewer searches gain nothing from overlapping
+        ahead_of_batch = this;
     }
-    auto take = [&](Slice *s) {
-        if (p == end || (p = varint(p, &n)) > end || n > size_t(end - p)) {
-            return false;
-        }
-        *s = Slice(p, n);
-        p += n;
-        return true;
-    };
-    Pinned pinned(active);
-    if (pinned.list() == nullptr) {
-        return;
-    }
-    int keys = 0;
-    bool ascending = true;
-    Slice key, value;
-    for (; keys < max_ahead && p < end && (*p == tag_put || *p == tag_delete); keys++) {
-        bool put = *p++ == tag_put;
-        Slice before = key;
-        if (!take(&key) || (put && !take(&value))) {
-            return; // RocksDB will say what is wrong with it
-        }
-        const bool behind = keys > 0 && key.compare(before) > 0;
-        const size_t hash_key = hash_key_part(key);
-        ascending = ascending && (keys == 0 || behind);
-        _records[keys].near = behind && hash_key > 0 && before.starts_with(Slice(key.data(), hash_key));
-        _records[keys].data = key.data();
-        _records[keys].len = key.size();
-    }
-    if (ascending && keys > 0 && pinned.list()->all_follow(Slice(_records[0].data, _records[0].len), key)) {
-        return; // there is nothing to search
-    }
-    for (int i = 0; i < keys;) {
-        Walk w[walk_group];
-        int k = 0;
-        for (; i < keys && k < walk_group; i++) {
-            if (auto &r = _records[i]; !r.near) {
-                w[k++] = Walk(pinned.list(), Slice(r.data, r.len), &r.trail);
-            }
-        }
-        Walk::all(w, k);
-    }
-    _n = keys;
-    ahead_of_batch = this;
 }
 
 Plan::~Plan() { ahead_of_batch = nullptr; }
 
-const Trail *Plan::next(const Slice &key, uint64_t list, bool *near)
+// A record is a tag, a key and, for a put, a value. Store.compose has validated them.
+bool Plan::read_window()
 {
-    if (_at == _n || Slice(_records[_at].data, _records[_at].len) != key || (!_records[_at].near && _records[_at].trail.list != list)) {
-        _n = _at; // this is not what it was made for
+    constexpr char tag_put = 1;
+    // After the keys of a hash key were out of order, as the members of a sorted set are, so many
+    // must ascend before they count as neighbours again.
+    constexpr int min_run = 8;
+    auto take = [&] {
+        uint32_t len;
+        const char *data = varint(_rest, &len);
+        _rest = data + len;
+        return Slice(data, len);
+    };
+    bool ascending = true;
+    int run = min_run;
+    Slice before;
+    for (_n = _at = 0; _n < max_ahead && _rest < _end; _n++) {
+        const bool put = *_rest++ == tag_put;
+        const Slice key = take();
+        if (put) {
+            take();
+        }
+        const bool behind = _n > 0 && key.compare(before) > 0;
+        const size_t hash_key = hash_key_part(key);
+        const bool same_hash_key = hash_key > 0 && before.starts_with(Slice(key.data(), hash_key));
+        ascending = ascending && (_n == 0 || behind);
+        run = !same_hash_key ? min_run : behind ? run + 1 : 0;
+        _records[_n].near = same_hash_key && run >= min_run;
+        _records[_n].data = key.data();
+        _records[_n].len = key.size();
+        before = key;
+    }
+    return ascending;
+}
+
+void Plan::walk_window(const SkipList *list)
+{
+    const bool appended = read_window() && _n > 0 && list->all_follow(key_at(0), key_at(_n - 1));
+    for (int i = 0; i < _n;) {
+        Walk w[walk_group];
+        int k = 0;
+        for (; i < _n && k < walk_group; i++) {
+            auto &r = _records[i];
+            r.near = r.near || appended;
+            if (!r.near) {
+                w[k++] = Walk(list, key_at(i), &r.trail);
+            }
+        }
+        Walk::all(w, k);
+    }
+}
+
+const Trail *Plan::next(const Slice &key, const SkipList *list, bool *near)
+{
+    if (_at == _n) {
+        walk_window(list);
+    }
+    if (_at == _n || key_at(_at) != key || (!_records[_at].near && _records[_at].trail.list != list->_number)) {
+        ahead_of_batch = nullptr; // the record is not from this batch
         return nullptr;
     }
     auto &r = _records[_at++];

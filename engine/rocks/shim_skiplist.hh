@@ -201,6 +201,7 @@ public:
     }
 
 private:
+    friend class Plan;
     friend class Walk;
     friend class Fresh;
 
@@ -315,12 +316,13 @@ private:
     Node *place(const Key &key)
     {
         bool near = false;
-        const Trail *trail = ahead_of_batch == nullptr ? nullptr : ahead_of_batch->next(Slice(key.data, key.len), _number, &near);
+        const Trail *trail = ahead_of_batch == nullptr ? nullptr : ahead_of_batch->next(Slice(key.data, key.len), this, &near);
         if (follows(key)) {
             return _before[0]->next(0);
         }
         if (trail != nullptr) {
             std::copy_n(trail->before, max_height, _before);
+            go_on(key); // the batch may have inserted many records here since the walk
         } else if (near && _before[0] != _head && compare(Key::of(_before[0]), key) < 0) {
             go_on(key);
         } else {
@@ -329,8 +331,7 @@ private:
         return pass(&_before[0], key, 0);
     }
 
-    // Like find for a key after the last inserted record, at a cost that depends on the distance
-    // between the two.
+    // Like find for a key after _before, at a cost that depends on the distance between the two.
     void go_on(const Key &key)
     {
         int top = 0;

@@ -425,7 +425,7 @@ void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_statu
     guarded(st, [&] {
         uint64_t last_record = 0;
         if (len > 0) {
-            pegasus::Plan plan(*s->memtable, rep, len);
+            pegasus::Plan plan(rep, len);
             s->batch.assign(rep, len);
             pegasus::Alone alone(*s->memtable);
             Status status = s->db->Write(unlogged(), &s->batch);
