@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 	"encoding/binary"
-	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -42,7 +41,9 @@ const (
 type rankNode struct {
 	bounds [][]byte
 	counts []int64
-	ids    []uint64 // of the groups, in the root
+	// The root has the ID of each group, and the groups that the command has read.
+	ids    []uint64
+	groups []*rankNode
 
 	recounted, reshaped bool
 }
@@ -80,8 +81,8 @@ func total(counts []int64) (sum int64) {
 	return sum
 }
 
-func (n *rankNode) encodeCounts() []byte {
-	text := make([]byte, 0, 3*len(n.counts))
+func (n *rankNode) encodeCounts(w *Work) []byte {
+	text := w.buffer(3 * len(n.counts))
 	for _, count := range n.counts {
 		text = binary.AppendUvarint(text, uint64(count))
 	}
@@ -111,7 +112,9 @@ func (p *rankNodes) new(entries int) *rankNode {
 	}
 	n := &p.nodes[p.used]
 	p.used++
-	*n = rankNode{bounds: slices.Grow(n.bounds[:0], entries), counts: slices.Grow(n.counts[:0], entries), ids: n.ids[:0]}
+	*n = rankNode{
+		bounds: slices.Grow(n.bounds[:0], entries), counts: slices.Grow(n.counts[:0], entries), ids: n.ids[:0], groups: n.groups[:0],
+	}
 	return n
 }
 
@@ -134,7 +137,7 @@ func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rank
 		}
 		n.bounds, bounds = append(n.bounds, bounds[:size]), bounds[size:]
 		if root {
-			n.ids = append(n.ids, number(&bounds))
+			n.ids, n.groups = append(n.ids, number(&bounds)), append(n.groups, nil)
 		}
 	}
 	if !ok || len(bounds) > 0 || len(n.counts) == 0 || total(n.counts) != members {
@@ -145,9 +148,8 @@ func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rank
 
 // rankIndex holds the nodes that a command has read.
 type rankIndex struct {
-	k      *key
-	root   *rankNode
-	groups map[uint64]*rankNode
+	k    *key
+	root *rankNode
 }
 
 // ranks returns the rank index, or nil if there is none. Its first call must precede changes of the
@@ -163,7 +165,7 @@ func (k *key) ranks() *rankIndex {
 			k.forgetRanks()
 			return nil
 		}
-		k.index = &rankIndex{k, root, map[uint64]*rankNode{}}
+		k.index = &rankIndex{k, root}
 	}
 	return k.index
 }
@@ -179,8 +181,7 @@ func (k *key) rankRecord(mark string, id uint64) []byte {
 
 // group returns an entry of the root, or nil if the index is inconsistent.
 func (x *rankIndex) group(g int) *rankNode {
-	id := x.root.ids[g]
-	if x.groups[id] == nil {
+	if id := x.root.ids[g]; x.root.groups[g] == nil {
 		bounds, _ := x.k.w.get(x.k.rankRecord(markRankBounds, id))
 		counts, _ := x.k.w.get(x.k.rankRecord(markRankCounts, id))
 		n := x.k.w.rankNodes.parse(bounds.User, counts.User, false, x.root.counts[g])
@@ -188,9 +189,9 @@ func (x *rankIndex) group(g int) *rankNode {
 			x.k.forgetRanks()
 			return nil
 		}
-		x.groups[id] = n
+		x.root.groups[g] = n
 	}
-	return x.groups[id]
+	return x.root.groups[g]
 }
 
 // lowerBound returns the first position of a leaf of a group that has been read.
@@ -198,7 +199,7 @@ func (x *rankIndex) lowerBound(g, leaf int) []byte {
 	if leaf == 0 {
 		return x.root.bounds[g]
 	}
-	return x.groups[x.root.ids[g]].bounds[leaf]
+	return x.root.groups[g].bounds[leaf]
 }
 
 // visitFrom visits the raw keys of the members from a position on. visit must not retain them.
@@ -278,7 +279,8 @@ func (k *key) updateRanks() {
 	case k.rankCounts == nil && k.count > rankedCount:
 		root := &rankNode{bounds: [][]byte{nil}, counts: []int64{k.count}, ids: []uint64{rootID + 1}, reshaped: true}
 		group := &rankNode{bounds: [][]byte{nil}, counts: []int64{k.count}, reshaped: true, recounted: true}
-		k.index, k.rankCounts = &rankIndex{k, root, map[uint64]*rankNode{rootID + 1: group}}, root.encodeCounts()
+		root.groups = []*rankNode{group}
+		k.index, k.rankCounts = &rankIndex{k, root}, root.encodeCounts(k.w)
 	}
 	if k.index != nil {
 		k.index.balance()
@@ -301,7 +303,6 @@ func (k *key) removeRanks() {
 func (x *rankIndex) removeGroup(id uint64) {
 	x.k.w.remove(x.k.rankRecord(markRankBounds, id))
 	x.k.w.remove(x.k.rankRecord(markRankCounts, id))
-	delete(x.groups, id)
 }
 
 // divideRanks does a step of the dividing that commands have left to the background.
@@ -330,7 +331,7 @@ func (x *rankIndex) balance() {
 	budget := int64(rankStep + k.added)
 	k.added = 0
 	for g := 0; g < len(x.root.ids) && k.index != nil; g++ {
-		group := x.groups[x.root.ids[g]]
+		group := x.root.groups[g]
 		if group == nil || !group.recounted {
 			continue
 		}
@@ -372,7 +373,7 @@ func (x *rankIndex) joinGroups(g, fanout int) bool {
 		a.counts, a.reshaped, a.recounted = append(a.counts, b.counts...), true, true
 		x.removeGroup(root.ids[right])
 		root.join(right)
-		root.ids = slices.Delete(root.ids, right, right+1)
+		root.ids, root.groups = slices.Delete(root.ids, right, right+1), slices.Delete(root.groups, right, right+1)
 		return true
 	}
 	return false
@@ -380,18 +381,18 @@ func (x *rankIndex) joinGroups(g, fanout int) bool {
 
 // divideGroup moves the leaves beyond the fanout to a new group.
 func (x *rankIndex) divideGroup(g, fanout int) {
-	left, id := x.groups[x.root.ids[g]], slices.Max(x.root.ids)+1
+	left, id := x.root.groups[g], slices.Max(x.root.ids)+1
 	right := &rankNode{bounds: left.bounds[fanout:], counts: left.counts[fanout:], reshaped: true, recounted: true}
 	left.bounds, left.counts, left.reshaped = slices.Clip(left.bounds[:fanout]), slices.Clip(left.counts[:fanout]), true
 	x.root.divide(g, right.bounds[0], total(left.counts))
-	x.root.ids = slices.Insert(x.root.ids, g+1, id)
-	right.bounds[0], x.groups[id] = nil, right
+	x.root.ids, x.root.groups = slices.Insert(x.root.ids, g+1, id), slices.Insert(x.root.groups, g+1, right)
+	right.bounds[0] = nil
 }
 
 // divideLeaf cuts leaves off the start of an oversized one, and returns their number. It leaves the
 // rest to the background once it has passed as many members as the budget has.
 func (x *rankIndex) divideLeaf(g, leaf int, size int64, budget *int64) (cuts int) {
-	k, group := x.k, x.groups[x.root.ids[g]]
+	k, group := x.k, x.root.groups[g]
 	oversized := func() bool { return group.counts[leaf+cuts] >= 2*size }
 	var last []byte
 	passed, tried := int64(0), *budget > 0
@@ -425,18 +426,21 @@ func (x *rankIndex) divideLeaf(g, leaf int, size int64, budget *int64) (cuts int
 
 func (x *rankIndex) store() {
 	k := x.k
-	for _, id := range slices.Sorted(maps.Keys(x.groups)) {
-		group := x.groups[id]
+	for g, group := range x.root.groups {
+		if group == nil {
+			continue
+		}
+		id := x.root.ids[g]
 		if group.reshaped {
 			k.w.put(k.rankRecord(markRankBounds, id), group.encodeBounds(), k.expire)
 		}
 		if group.reshaped || group.recounted {
-			k.w.put(k.rankRecord(markRankCounts, id), group.encodeCounts(), k.expire)
+			k.w.put(k.rankRecord(markRankCounts, id), group.encodeCounts(k.w), k.expire)
 		}
 		group.reshaped, group.recounted = false, false
 	}
 	if x.root.reshaped {
 		k.w.put(k.rankRecord(markRankBounds, rootID), x.root.encodeBounds(), k.expire)
 	}
-	k.rankCounts, x.root.reshaped = x.root.encodeCounts(), false
+	k.rankCounts, x.root.reshaped = x.root.encodeCounts(k.w), false
 }
