@@ -28,9 +28,10 @@ type overlay struct {
 	base    int64
 
 	// ordered has the key of the newest entry of each record while sorted is set, which lasts from
-	// a range read until the overlay is empty.
+	// a range read until the overlay is empty, or until maintaining it has cost as much as a rebuild.
 	ordered redis.KeyIndex
 	sorted  bool
+	readAt  int64 // absolute index of the first entry after the last range read
 }
 
 var keySeed = maphash.MakeSeed()
@@ -46,6 +47,7 @@ func (o *overlay) keys() *redis.KeyIndex {
 			o.ordered.Add(o.entries[i].rec.Key)
 		}
 	}
+	o.readAt = o.base + int64(len(o.entries))
 	return &o.ordered
 }
 
@@ -122,7 +124,7 @@ func (o *overlay) drop(ops *Mutation) {
 		return // there may be no overlay
 	}
 	end := o.gone + ops.overlaid
-	if end == len(o.entries) {
+	if end == len(o.entries) || o.readAt <= o.oldest() {
 		o.unsort()
 	}
 	for i := o.gone; i < end; i++ {

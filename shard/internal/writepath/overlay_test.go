@@ -67,6 +67,9 @@ func TestOverlayAgainstAList(t *testing.T) {
 				if ok != exist || ok && (outcome == engine.NotFound) != rec.Delete || string(value) != string(rec.Value) {
 					t.Fatalf("seed %d: %q is %v %q %v, want %+v %v", seed, key, outcome, value, ok, rec, exist)
 				}
+				if rng.IntN(1+10*int(seed)) == 0 && (string(o.keys().Above(key, true)) == string(key)) != exist {
+					t.Fatalf("seed %d: %q is in flight: %v, but the ordered keys disagree", seed, key, exist)
+				}
 			}
 		}
 		for _, m := range inFlight {
