@@ -78,6 +78,16 @@ func TestSubscriberLimits(t *testing.T) {
 	}
 }
 
+func TestCostlyPatternsDisconnect(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	costly, modest := w.client("psubscribe *"+strings.Repeat("a", 1000)+"b"), w.client("psubscribe a*")
+	w.client("publish " + strings.Repeat("a", 30_000) + " x").got(":1")
+	if !errors.Is(costly.aborted, errCostlyPatterns) || modest.aborted != nil {
+		t.Errorf("the costly subscriber was closed with %v, the other with %v", costly.aborted, modest.aborted)
+	}
+}
+
 func TestConfiguringNotifications(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

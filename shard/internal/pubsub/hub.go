@@ -136,6 +136,7 @@ type Hub struct {
 	// subscribers maps each name to its subscribers and the tables in which they subscribed.
 	subscribers [kinds]map[string]map[*Subscriber]string
 	count       atomic.Int64
+	found       []string // reused by the matchers
 }
 
 // Idle reports whether the hub has no subscriptions. It may be called from any goroutine.
@@ -193,7 +194,7 @@ func (h *Hub) Handle(r *Request) *Result {
 		db = strconv.Itoa(i)
 	}
 	result := &Result{Counts: make([]int64, len(r.Events))}
-	patterns := matcher{hub: h, table: table, free: freeSteps}
+	patterns := matcher{hub: h, table: table, free: freeSteps, found: h.found}
 	for i := range r.Events {
 		e := &r.Events[i]
 		channel, payload := e.Message(db)
@@ -206,6 +207,7 @@ func (h *Hub) Handle(r *Request) *Result {
 			result.Counts[i] += h.deliver(Pattern, pattern, table, channel, payload)
 		}
 	}
+	h.found = patterns.found
 	return result
 }
 

@@ -1,8 +1,6 @@
 package pubsub
 
 import (
-	"slices"
-
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
 )
@@ -41,14 +39,18 @@ func (m *matcher) matching(channel []byte) []string {
 	}
 	m.found = m.found[:0]
 	for pattern, subscribers := range m.patterns {
-		if !slices.ContainsFunc(subscribers, m.withinBudget) {
+		budget := -1 // the largest that one of its subscribers has left
+		for _, s := range subscribers {
+			budget = max(budget, maxSteps-m.spent[s])
+		}
+		if budget < 0 {
 			delete(m.patterns, pattern)
 			continue
 		}
-		left := maxSteps
+		left := budget
 		m.try(pattern, channel, &left)
 		for _, s := range subscribers {
-			m.charge(s, maxSteps-left)
+			m.charge(s, budget-left)
 		}
 	}
 	return m.found
