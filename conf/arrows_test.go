@@ -189,7 +189,7 @@ var arrows = map[string][]string{
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "shard/sim"}
+var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}
@@ -289,8 +289,9 @@ func TestImportArrows(t *testing.T) {
 				if !permitted(rule, target) {
 					t.Errorf("%s imports %s; it may import %v", folder, target, rule)
 				}
+				benchmarkPorts := folder == "perf" && target == "netcore/heldport"
 				for _, f := range forTests {
-					if within(target, f) && !within(folder, f) && !isForTests(folder) {
+					if within(target, f) && !within(folder, f) && !isForTests(folder) && !benchmarkPorts {
 						t.Errorf("%s imports %s, which is for tests", folder, target)
 					}
 				}
