@@ -179,7 +179,7 @@ type CompactOptions struct {
 type Tuning struct {
 	// Scenario is normal, prefer_write (compactions wait) or bulk_load (no compaction until it changes).
 	Scenario string
-	// WriteBufferBytes is the size at which a memtable is flushed.
+	// WriteBufferBytes is the size at which a memtable is flushed. A store may lower it by up to a quarter.
 	WriteBufferBytes uint64
 }
 

@@ -26,6 +26,7 @@ type Options struct {
 
 	// WriteBufferBytes is the size at which a memtable is flushed. The default is 64 MiB: flushes of that size sort straight
 	// into files of TargetFileBytes. Smaller ones make more files at level 0, which every get has to look at.
+	// Each store lowers it by a random share; see staggered.
 	WriteBufferBytes uint64
 	// WriteBuffers is the number of memtables, the one being written included, at which writes stop. The default is 4: one
 	// burst may run three flushes ahead of the disk.
