@@ -81,6 +81,7 @@ func total(counts []int64) (sum int64) {
 	return sum
 }
 
+// encodeCounts returns bytes that are valid until the next evaluation of w.
 func (n *rankNode) encodeCounts(w *Work) []byte {
 	text := w.buffer(3 * len(n.counts))
 	for _, count := range n.counts {

@@ -136,12 +136,13 @@ struct Trail {
 class Plan
 {
 public:
+    // rep must come from Store.compose: its records are read without bounds checks.
     Plan(const char *rep, size_t len);
     ~Plan();
     Plan(const Plan &) = delete;
     Plan &operator=(const Plan &) = delete;
     // The trail of the record that is inserted next, nullptr for none; near: it follows another one
-    // of its hash key.
+    // of its hash key, or its whole window follows the last insert.
     const Trail *next(const rocksdb::Slice &key, const SkipList *list, bool *near);
 
 private:

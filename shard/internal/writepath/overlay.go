@@ -28,7 +28,7 @@ type overlay struct {
 	base    int64
 
 	// ordered has the key of the newest entry of each record while sorted is set, which lasts from
-	// a range read until the overlay is empty, or until maintaining it has cost as much as a rebuild.
+	// a range read until the overlay is empty, or until all entries from before the last range read have left.
 	ordered redis.KeyIndex
 	sorted  bool
 	readAt  int64 // absolute index of the first entry after the last range read
