@@ -178,7 +178,8 @@ func balanceMoves(o *operated) {
 
 func diskMigrates(o *operated) {
 	type place struct{ GPID, Tag, Role string }
-	node := o.address("replica2")
+	// Placement is not deterministic, so a given server may have no secondary.
+	node := o.members("t", 1).others()[0]
 	places := func() (list []place) {
 		var all struct{ Replicas []place }
 		o.ask(&all, "disk_replica", "-n", node, "-t", "t")
@@ -196,7 +197,7 @@ func diskMigrates(o *operated) {
 	more := "more:" + filepath.Join(o.tmp, "more")
 	o.do("add_disk", "-n", node, "-d", more)
 	// For the next start, as operators are told to: a later test restarts servers that may have put a replica there.
-	o.configure("replica2", func(text string) string {
+	o.configure(o.name(node), func(text string) string {
 		return strings.Replace(text, `data_dirs = ["data"]`, fmt.Sprintf(`data_dirs = ["data", %q]`, more), 1)
 	})
 	o.do("disk_migrate", "-n", node, "-g", moved.GPID, "-f", moved.Tag, "-t", "more")
