@@ -179,6 +179,10 @@ const (
 	QuarantineSkipsSaveLog // its log is saved beside its store,
 	QuarantineSkipsPutAway // its directory is moved aside,
 	QuarantineSkipsForget  // and the log forgets it
+	LearnOverUndecided     // uncommitted mutations beyond a resumption are saved before a replica learns
+	LearnWhileSaving       // it waits until they are durable
+	LearnAfterFailedSave   // also after a failed attempt
+	DiscardUndecided       // they are saved before it is discarded
 
 	// Of splits, see package split.
 	MarkEarly       // the mark is put when no write is on its way
@@ -366,6 +370,10 @@ var bugNames = [NumBugs]string{
 	"quarantine-skips-save-log",
 	"quarantine-skips-put-away",
 	"quarantine-skips-forget",
+	"learn-over-undecided",
+	"learn-while-saving",
+	"learn-after-failed-save",
+	"discard-undecided",
 	"mark-early",
 	"write-behind-mark",
 	"make-elsewhere",

@@ -106,6 +106,8 @@ const (
 	EventRenew
 	// EventLineageDurable answers the newest Effects.SaveLineage.
 	EventLineageDurable
+	// EventUndecidedSaved answers Effects.SaveUndecided: the mutations are durable, or Failed.
+	EventUndecidedSaved
 )
 
 // Event is one input of a Replica. Tokens and configurations are copied by Step; batches are kept, see Effects.
@@ -175,6 +177,10 @@ type Effects struct {
 	Persist proto.Ballot
 	// SaveLineage: Replica.Lineage is to be made durable, and reported with EventLineageDurable.
 	SaveLineage bool
+	// SaveUndecided are mutations that learning will replace although they may have been
+	// acknowledged. They are to be stored for an operator outside the replica's directory, and
+	// reported with EventUndecidedSaved. The driver owns the slice and its batches.
+	SaveUndecided []Mutation
 
 	Append  []Mutation
 	Commit  []Mutation
@@ -216,7 +222,7 @@ func (e *Effects) Reset() {
 // None tells whether e is empty.
 func (e *Effects) None() bool {
 	return e.Persist == 0 && !e.SaveLineage && !e.BallotReused && !e.StateChanged && !e.LearnersChanged && len(e.Append)+len(e.Commit)+len(e.Rejects)+len(e.Sends)+len(e.Asks)+
-		len(e.ReadLog)+len(e.SendCheckpoint)+len(e.Install)+len(e.Release) == 0
+		len(e.ReadLog)+len(e.SendCheckpoint)+len(e.Install)+len(e.Release)+len(e.SaveUndecided) == 0
 }
 
 // LeaseView is what a replica asks of its node's lease keeper; Leases implements it. now is a fresh reading of the clock.

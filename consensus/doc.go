@@ -52,13 +52,14 @@
 // members durably record a resumption, its ballot and last decree, before it serves. Learners store
 // the resumptions too, and each replica the last ballot that it followed. A replica that left
 // before a resumption and has committed beyond it holds writes that the group lost: it is
-// quarantined instead of being overwritten or discarded.
+// quarantined instead of being overwritten or discarded. Its uncommitted mutations beyond a
+// resumption may have been acknowledged too, but any power failure leaves some, so they are only
+// saved for an operator before the replica learns or is discarded.
 //
 // The comparison is by decree, which leaves three cases open: a snapshot with mutations that were
 // replaced afterwards and that reach as far as all that the others know to be committed; a snapshot
 // of a replica that had no ballot yet; and a deposed primary that still runs, unaware, when the disk
-// of its successor is rolled back. A returning replica's mutations that none of its records marks
-// as committed cannot be told from unacknowledged ones, and are replaced.
+// of its successor is rolled back.
 //
 // # A register that was rolled back
 //

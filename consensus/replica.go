@@ -83,6 +83,8 @@ type Replica struct {
 	lineage  proto.Lineage
 	incoming proto.Decree // of the checkpoint that is being installed
 	target   proto.Decree // what the primary had prepared at its newest ping, see vouch
+
+	undecided undecidedCopy
 }
 
 // Warm reads from every cache line of the replica that MayRead or Step needs, so that the processor fetches those of several replicas
@@ -212,6 +214,8 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 		r.ballotDurable(ev.Ballot, out)
 	case EventLineageDurable:
 		r.lineageDurable(out)
+	case EventUndecidedSaved:
+		r.undecided.writing, r.undecided.failed = false, ev.Failed
 	case EventAskRefused:
 		r.askRefused()
 	case EventRenew:

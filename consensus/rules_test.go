@@ -67,8 +67,8 @@ var rules = []rule{
 	{"So the primary and its members durably record", []Bug{ResumeUnrecorded, ResumeBeforeDurable, ResumeBeforeMembers}, ""},
 	{"Learners store", []Bug{LineageUntold, LearnBeforeLineage, LearnUninvited, InvitedWhileInstalling, ApplyBeforeLineage, InstallBeforeLineage, FollowedIsBallot}, ""},
 	{"A replica that left before a resumption", span(LearnOverFork, QuarantineSkipsForget), ""},
+	{"Its uncommitted mutations beyond", span(LearnOverUndecided, DiscardUndecided), ""},
 	{"The comparison is by decree", nil, explains},
-	{"A returning replica's mutations", nil, explains},
 
 	{"Meta state from a snapshot", nil, explains},
 	{"Where meta cannot rule that out", nil, "package core of metasvc has the rule and its bugs"},

@@ -55,6 +55,8 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 		return
 	case r.installsFork(resumed) && !bug(InvitedWhileInstalling):
 		return // the primary repeats the invitation, and Forked then sees the outcome
+	case m.Type == proto.ReplLearnInvite && r.savesUndecided(resumed, from, m.Ballot, out):
+		return
 	case r.missedInvitation(m) && !bug(LearnUninvited):
 		r.send(from, &proto.ReplMessage{Type: proto.ReplAbsent, GPID: r.gpid, Ballot: m.Ballot}, out)
 		return

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"errors"
 	"math"
 
 	"go.uber.org/zap"
@@ -21,6 +22,17 @@ func (p *partition) rollbackEffects(e *consensus.Effects) {
 		p.assigned.Amend()
 		p.note(workPersist)
 	}
+	if tail := e.SaveUndecided; len(tail) > 0 {
+		n, g, dir := p.shard.node, p.gpid, p.dir
+		p.RunAsync(n.background, func() func() {
+			err := n.saveUndecided(g, dir, tail)
+			return func() {
+				if p.life.Open() {
+					p.step(&consensus.Event{Kind: consensus.EventUndecidedSaved, Failed: err != nil})
+				}
+			}
+		})
+	}
 	if e.RolledBack {
 		p.shard.logger.Warn("replica was rolled back: it lacks writes that it had acknowledged, and will learn them again",
 			zap.Stringer("gpid", p.gpid), zap.Int64("decree", int64(p.replica.Prepared())))
@@ -35,6 +47,19 @@ func (p *partition) rollbackEffects(e *consensus.Effects) {
 	}
 }
 
+// saveUndecided stores and reports the mutations of consensus.Effects.SaveUndecided. It blocks.
+func (n *Node) saveUndecided(g proto.GPID, dir datadir.Replica, tail []consensus.Mutation) error {
+	path, err := recovery.SaveUndecided(dir, g, tail)
+	if err != nil {
+		n.logger.Error("cannot save undecided writes; the replica stays as it is", zap.Stringer("gpid", g), zap.Error(err))
+		n.space.Suspect(dir.Tag)
+		return err
+	}
+	n.logger.Warn("saved undecided writes that the partition lacks", zap.Stringer("gpid", g), zap.String("dir", path))
+	n.problems.Raise(problem.UndecidedWrites.OfPartition(g, path))
+	return nil
+}
+
 const revived = "it may hold writes that its partition lacks since another replica was made its primary"
 
 // quarantineReason returns why a replica that meta wants discarded must be kept, or "". r is nil if
@@ -47,13 +72,14 @@ func quarantineReason(d *proto.Discard, r *consensus.Replica) string {
 }
 
 // closedQuarantineReason is quarantineReason for a replica that is closed. Only one that left its
-// group before a resumption has to be opened, to see how far it got. It blocks.
+// group before a resumption has to be opened, to see how far it got. If the result is "", its
+// undecided mutations have been saved. It blocks.
 func (n *Node) closedQuarantineReason(d *proto.Discard, dir datadir.Replica, record *datadir.Record) (string, error) {
 	if record.Ballot < d.QuarantineBelow {
 		return revived, nil
 	}
-	followed := cmp.Or(record.Lineage.Followed, record.Ballot)
-	if _, left := proto.ParseResumptions([]byte(d.Resumed)).Fork(followed, math.MaxInt64); !left || d.Quarantine {
+	followed, resumed := cmp.Or(record.Lineage.Followed, record.Ballot), proto.ParseResumptions([]byte(d.Resumed))
+	if _, left := resumed.Fork(followed, math.MaxInt64); !left || d.Quarantine {
 		return quarantineReason(d, nil), nil
 	}
 	settings := tableenv.Parse(record.Envs)
@@ -67,5 +93,9 @@ func (n *Node) closedQuarantineReason(d *proto.Discard, dir datadir.Replica, rec
 		return "it may hold writes that its partition has lost, and cannot be opened: " + err.Error(), nil
 	}
 	replica := consensus.NewReplica(d.GPID, n.id, consensus.Limits{}, found.State())
-	return quarantineReason(d, replica), found.Store.Close()
+	reason := quarantineReason(d, replica)
+	if tail := driver.MustSave(replica, resumed); reason == "" && len(tail) > 0 {
+		err = n.saveUndecided(d.GPID, dir, tail)
+	}
+	return reason, errors.Join(err, found.Store.Close())
 }

@@ -130,11 +130,11 @@ func TestRolledBackServerLosesNothing(t *testing.T) {
 	}
 }
 
-// The restored server resumes alone. The first intact one that returns is ahead of it; the second
-// returns when the group has written more than it had lost.
-func TestLateIntactServersAreQuarantined(t *testing.T) {
-	t.Parallel()
-	w := start(t, onebox.Options{
+// resumeAlone restores the primary of a partition to the time before lose, and starts it alone after
+// a full outage. It returns the intact servers, which are down.
+func resumeAlone(t *testing.T, lose func(*world)) (w *world, intact []string) {
+	t.Helper()
+	w = start(t, onebox.Options{
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: replicas}},
 		// By default the metas change no group while most servers are down.
 		MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1",
@@ -143,11 +143,19 @@ func TestLateIntactServersAreQuarantined(t *testing.T) {
 	w.fill("a")
 	restored := w.primaries()[0]
 	restore := w.snapshot(restored)
-	w.fill("lost")
-	intact := slices.DeleteFunc(w.outage(), func(name string) bool { return name == restored })
+	lose(w)
+	intact = slices.DeleteFunc(w.outage(), func(name string) bool { return name == restored })
 	restore()
 	w.ok(w.Start(restored))
 	w.has("a")
+	return w, intact
+}
+
+// The restored server resumes alone. The first intact one that returns is ahead of it; the second
+// returns when the group has written more than it had lost.
+func TestLateIntactServersAreQuarantined(t *testing.T) {
+	t.Parallel()
+	w, intact := resumeAlone(t, func(w *world) { w.fill("lost") })
 	for _, name := range intact {
 		w.ok(w.Start(name))
 		testenv.Eventually(t, name+" has quarantined its replica", func() bool { return len(w.quarantined(name)) == 1 })
@@ -162,11 +170,11 @@ func TestLateIntactServersAreQuarantined(t *testing.T) {
 	})
 }
 
-// The group is complete again when the intact server returns, so nobody invites it to learn and the
-// meta discards its replica.
-func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
-	t.Parallel()
-	w := start(t, onebox.Options{
+// replaceIntact is resumeAlone for a group that is complete again when the intact server returns,
+// so that nobody invites it to learn and the meta discards its replica.
+func replaceIntact(t *testing.T, lose func(*world)) (w *world, intact string) {
+	t.Helper()
+	w = start(t, onebox.Options{
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: 2}},
 		MetaExtra: "[cluster]\nreplica_assign_delay = \"0s\"\nstale_replica_delay = \"0s\"",
 	})
@@ -174,7 +182,7 @@ func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
 	w.fill("a")
 	restored := w.primaries()[0]
 	restore := w.snapshot(restored)
-	w.fill("lost")
+	lose(w)
 	var members []string
 	testenv.Eventually(t, "the partition has both members", func() bool {
 		config, err := w.client.QueryConfig(contextFor(t), table)
@@ -184,7 +192,7 @@ func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
 		members = []string{config.Partitions[0].Primary.String(), config.Partitions[0].Secondaries[0].String()}
 		return true
 	})
-	intact := w.Nodes[slices.IndexFunc(w.Nodes, func(n *onebox.Node) bool {
+	intact = w.Nodes[slices.IndexFunc(w.Nodes, func(n *onebox.Node) bool {
 		return n.Name != restored && slices.Contains(members, n.Address)
 	})].Name
 	others := slices.DeleteFunc(w.outage(), func(name string) bool { return name == intact })
@@ -193,5 +201,11 @@ func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
 	w.fill("b")
 	w.ok(w.client.WaitHealthy(contextFor(t), table, 2))
 	w.ok(w.Start(intact))
+	return w, intact
+}
+
+func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
+	t.Parallel()
+	w, intact := replaceIntact(t, func(w *world) { w.fill("lost") })
 	testenv.Eventually(t, intact+" has quarantined its replica", func() bool { return len(w.quarantined(intact)) == 1 })
 }

@@ -27,3 +27,12 @@ func MustQuarantine(r *consensus.Replica, resumed proto.Resumptions) string {
 	}
 	return r.Forked(resumed)
 }
+
+// MustSave returns the mutations to save for an operator before a replica is discarded without
+// quarantine; see consensus.Effects.SaveUndecided.
+func MustSave(r *consensus.Replica, resumed proto.Resumptions) []consensus.Mutation {
+	if consensus.Planted(consensus.DiscardUndecided) {
+		return nil
+	}
+	return r.Undecided(resumed)
+}

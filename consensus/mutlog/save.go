@@ -33,6 +33,9 @@ func SaveRecords(fsys disk.FS, name string, g proto.GPID, records []Record) erro
 	return save(fsys, name, g, &recordList{left: records}, "")
 }
 
+// SavedName is the name under which Dump finds a saved log in a directory.
+func SavedName() string { return segmentName(savedSeq) }
+
 // source is where save takes records from.
 type source interface {
 	Next() bool

@@ -105,6 +105,10 @@ var (
 	ServerRolledBack = define(Kind{Name: "server_rolled_back", Severity: info, Expiry: 24 * time.Hour,
 		Meaning: "A server started with older data than it had acknowledged, within the last day.",
 		Remedy:  "Its replicas catch up from other members. Find out why its disks went back in time."})
+	UndecidedWrites = define(Kind{Name: "undecided_writes", Severity: info, Expiry: 24 * time.Hour,
+		Meaning: "A server that returned after an outage had writes that its partition lacks, and saved them, within the last day.",
+		Remedy: "If another server was restored from a snapshot, they may have been acknowledged: read them with `mlog_dump`. " +
+			"Otherwise they were never acknowledged. Then delete `reps/*.undecided`."})
 )
 
 // Duplications, backups and jobs.

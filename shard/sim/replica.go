@@ -236,6 +236,10 @@ func (r *replica) step(ev *consensus.Event) {
 		r.assigned.Amend()
 		n.after(0, r.adopt)
 	}
+	if len(e.SaveUndecided) > 0 {
+		s.notePart(r.part, n, "saves %d undecided mutations", int64(len(e.SaveUndecided)))
+		r.errand(n.diskTime(), func() { r.step(&consensus.Event{Kind: consensus.EventUndecidedSaved}) })
+	}
 	if e.Quarantine != "" {
 		defer r.quarantine(e.Quarantine)
 	}

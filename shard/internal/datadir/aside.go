@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/disk"
+	"pegasus/netcore/proto"
 )
 
 // The directory of a retired replica is renamed with the time in unix microseconds and a suffix,
@@ -29,6 +31,8 @@ const (
 	// AsQuarantined marks a replica that may hold data which no other has. It has the reason
 	// inside, and only an operator deletes it.
 	AsQuarantined Aside = ".quarantined"
+	// AsUndecided marks log records that a replica had to give up, see Replica.Undecided.
+	AsUndecided Aside = ".undecided"
 )
 
 // suffixMoving marks a copy that is being made for a move to another disk.
@@ -43,7 +47,7 @@ func (r Replica) Copy() Replica {
 // any, into it.
 func (r Replica) SetAside(why Aside, reason string) error {
 	if reason != "" {
-		if err := os.WriteFile(filepath.Join(r.Path, "reason.txt"), []byte(reason+"\n"), 0o644); err != nil {
+		if err := writeReason(r.Path, reason); err != nil {
 			return err
 		}
 	}
@@ -51,10 +55,26 @@ func (r Replica) SetAside(why Aside, reason string) error {
 	return errors.Join(os.Rename(r.Path, name), disk.OS().SyncDir(filepath.Dir(r.Path)))
 }
 
-// IsAside reports whether name is that of a failed, discarded or quarantined directory.
+func writeReason(dir, reason string) error {
+	return os.WriteFile(filepath.Join(dir, "reason.txt"), []byte(reason+"\n"), 0o644)
+}
+
+// Undecided creates a directory beside the replica for some of its log records, with the reason
+// inside. Only an operator deletes it. The name has the first decree and the time of the last
+// record, so a repeated attempt reuses it. It lacks ".pegasus", which would mean that the replica
+// itself was set aside; see Set.Explains.
+func (r Replica) Undecided(first proto.Decree, timestamp int64, reason string) (path string, err error) {
+	path = fmt.Sprintf("%s.%d.%d%s", strings.TrimSuffix(r.Path, replicaSuffix), first, timestamp, AsUndecided)
+	if err := os.Mkdir(path, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return path, err
+	}
+	return path, errors.Join(writeReason(path, reason), disk.OS().SyncDir(filepath.Dir(path)))
+}
+
+// IsAside reports whether name is that of a failed, discarded, quarantined or undecided directory.
 func IsAside(name string) bool {
 	return strings.HasSuffix(name, string(AsFailed)) || strings.HasSuffix(name, string(AsGarbage)) ||
-		strings.HasSuffix(name, string(AsQuarantined))
+		strings.HasSuffix(name, string(AsQuarantined)) || strings.HasSuffix(name, string(AsUndecided))
 }
 
 // asideSince reads the time from a name that SetAside gave.

@@ -130,8 +130,11 @@ func (n *node) keepBallot() {
 	}
 }
 
-// save completes the pending writes of ballots.
+// save completes the pending writes of ballots and of undecided mutations.
 func (n *node) save() {
+	if n.undecided != nil {
+		n.finishUndecided()
+	}
 	for n.adopt(); n.record > 0; n.adopt() {
 		b := n.record
 		n.storeRecord()

@@ -334,6 +334,8 @@ func (n *node) discard() {
 		if reason := driver.MustQuarantine(n.replica, resumed); reason != "" {
 			n.quarantined = true
 			c.quarantines(n, reason)
+		} else {
+			n.saveUndecided(driver.MustSave(n.replica, resumed))
 		}
 		n.discardedEarly = c.fork == nil
 		n.close()

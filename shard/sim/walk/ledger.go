@@ -22,6 +22,7 @@ type ledger struct {
 	serial       uint64            // of clients' writes
 	lastAnswered uint64            // the newest of them that was acknowledged
 	fork         *proto.Resumption // where the history forked, if it did; its end was dropped there
+	abandoned    [][]byte          // the history before that
 	failure      *Failure
 }
 

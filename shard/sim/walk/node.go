@@ -47,7 +47,8 @@ type node struct {
 	badShips, badInstalls int  // so many checkpoints cannot be made, or fetched
 	due                   bool // the driver has asked for the next step of the task
 
-	image *image // the newest snapshot of its disks
+	image *image               // the newest snapshot of its disks
+	saved []consensus.Mutation // for an operator, outside the replica's directory
 
 	partition
 	standing uint64
@@ -80,6 +81,7 @@ type partition struct {
 
 	record         proto.Ballot         // on its way to the disk
 	recordLineage  proto.Lineage        // with it
+	undecided      []consensus.Mutation // on their way to the disk
 	quarantined    bool                 // its directory is to be kept when it has closed
 	discardedEarly bool                 // its discard was ordered before the history forked
 	again          consensus.Config     // a configuration that arrived while it was closing
@@ -162,6 +164,10 @@ func (n *node) carryOut(e *consensus.Effects) {
 	}
 	if e.SaveLineage {
 		n.claims.Amend()
+	}
+	if len(e.SaveUndecided) > 0 {
+		n.fate.Enter()
+		n.undecided = e.SaveUndecided
 	}
 	if e.StateChanged {
 		c.resumes(n)

@@ -38,6 +38,12 @@ func (im *image) content() (all [][]byte, committed int) {
 	return all, im.flushed + driver.Decided(tail)
 }
 
+// onDisk returns all mutations that a restart of the node would find.
+func (n *node) onDisk() [][]byte {
+	all, _ := (&image{files{applied: n.applied[:n.flushed], flushed: n.flushed, kept: n.kept}, n.log}).content()
+	return all
+}
+
 // common is the length of the common prefix of two histories.
 func common(a, b [][]byte) (n int) {
 	for n < len(a) && n < len(b) && bytes.Equal(a[n], b[n]) {
@@ -101,6 +107,7 @@ func (c *Cluster) resumes(n *node) {
 		if c.holdsLostWrites(n) {
 			c.fail("overwritten", "%s holds writes that its group has lost, and takes part as %v", n.name(), role)
 		}
+		c.checkSaved(n)
 		n.offBranch = false
 	}
 	// Late messages of a primary from before the fork can make a new replica on the abandoned branch.
@@ -112,8 +119,7 @@ func (c *Cluster) resumes(n *node) {
 		return
 	}
 	s := n.replica.State()
-	own, _ := (&image{files{applied: n.applied[:n.flushed], flushed: n.flushed, kept: n.kept}, n.log}).content()
-	kept := common(own, c.history)
+	kept := common(n.onDisk(), c.history)
 	for _, m := range s.Config.Secondaries {
 		if o := c.nodes[index(m)]; !o.rolledBack {
 			// A deposed primary that resumes late lacks its successor's writes, but has no lease.
@@ -134,6 +140,7 @@ func (c *Cluster) resumes(n *node) {
 		}
 	}
 	c.printf("%s: forks the history behind decree %d\n", n.name(), kept)
+	c.abandoned = slices.Clone(c.history)
 	c.fork, c.history, c.floor = &at, c.history[:kept], min(c.floor, kept)
 	c.each(func(m *node) {
 		if m.offBranch = !s.Config.Has(nodeID(m.id)); m.lost != nil {
@@ -171,8 +178,11 @@ func (c *Cluster) setsAside(n *node, quarantined bool) {
 	switch {
 	case quarantined && n.flushed+len(n.kept) < len(n.applied):
 		c.fail("overwritten", "%s is quarantined without the records of its log", n.name())
-	case !quarantined && !n.failed() && !n.discardedEarly && c.holdsLostWrites(n):
+	case quarantined || n.failed() || n.discardedEarly:
+	case c.holdsLostWrites(n):
 		c.fail("overwritten", "%s holds writes that its group has lost, and is discarded", n.name())
+	default:
+		c.checkSaved(n)
 	}
 }
 
