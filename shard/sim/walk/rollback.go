@@ -38,9 +38,9 @@ func (im *image) content() (all [][]byte, committed int) {
 	return all, im.flushed + driver.Decided(tail)
 }
 
-// onDisk returns all mutations that a restart of the node would find.
-func (n *node) onDisk() [][]byte {
-	all, _ := (&image{files{applied: n.applied[:n.flushed], flushed: n.flushed, kept: n.kept}, n.log}).content()
+// mutations returns all that the node's replica directory and these log records hold.
+func (n *node) mutations(log []consensus.Mutation) [][]byte {
+	all, _ := (&image{files{applied: n.applied[:n.flushed], flushed: n.flushed, kept: n.kept}, log}).content()
 	return all
 }
 
@@ -119,7 +119,7 @@ func (c *Cluster) resumes(n *node) {
 		return
 	}
 	s := n.replica.State()
-	kept := common(n.onDisk(), c.history)
+	kept := common(n.mutations(n.log), c.history)
 	for _, m := range s.Config.Secondaries {
 		if o := c.nodes[index(m)]; !o.rolledBack {
 			// A deposed primary that resumes late lacks its successor's writes, but has no lease.

@@ -31,7 +31,7 @@ func (c *Cluster) checkSaved(n *node) {
 	if !n.offBranch {
 		return
 	}
-	own := n.onDisk()
+	own := n.mutations(n.held()) // the log forgets a replica that failed, or whose disk was missing
 	for i := max(int(c.fork.Decree), len(n.applied)); i < common(own, c.abandoned); i++ {
 		same := func(m consensus.Mutation) bool { return int(m.Decree) == i+1 && bytes.Equal(m.Batch, own[i]) }
 		if !slices.ContainsFunc(n.saved, same) {
