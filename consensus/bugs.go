@@ -182,6 +182,7 @@ const (
 	LearnOverUndecided     // uncommitted mutations beyond a resumption are saved before a replica learns
 	LearnWhileSaving       // it waits until they are durable
 	LearnAfterFailedSave   // also after a failed attempt
+	ServeWhileSaving       // a deposed primary stops serving meanwhile
 	DiscardUndecided       // they are saved before it is discarded
 
 	// Of splits, see package split.
@@ -373,6 +374,7 @@ var bugNames = [NumBugs]string{
 	"learn-over-undecided",
 	"learn-while-saving",
 	"learn-after-failed-save",
+	"serve-while-saving",
 	"discard-undecided",
 	"mark-early",
 	"write-behind-mark",

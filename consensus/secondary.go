@@ -56,16 +56,15 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 	case r.installsFork(resumed) && !bug(InvitedWhileInstalling):
 		return // the primary repeats the invitation, and Forked then sees the outcome
 	case m.Type == proto.ReplLearnInvite && r.savesUndecided(resumed, from, m.Ballot, out):
+		if m.Ballot > r.config.Ballot && !bug(ServeWhileSaving) { // a deposed primary must stop serving meanwhile
+			r.adoptFrom(from, m, Inactive, out)
+		}
 		return
 	case r.missedInvitation(m) && !bug(LearnUninvited):
 		r.send(from, &proto.ReplMessage{Type: proto.ReplAbsent, GPID: r.gpid, Ballot: m.Ballot}, out)
 		return
 	case m.Ballot > r.config.Ballot || r.config.Primary.IsZero():
-		if m.Ballot > r.stable && !bug(BallotInMemory) {
-			out.Persist = m.Ballot
-		}
-		r.adopt(&Config{Ballot: m.Ballot, Primary: from, Secondaries: m.Secondaries}, !m.Primary.IsZero(), r.roleFor(m), out)
-		r.follower.unwritten = m.Ballot > r.stable && !bug(ApplyBeforeLineage)
+		r.adoptFrom(from, m, r.roleFor(m), out)
 	case from != r.config.Primary:
 		return
 	case r.role == Inactive && m.Learner:
@@ -109,6 +108,15 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 	case proto.ReplLearnCheckpoint:
 		r.onLearnCheckpoint(from, m, out)
 	}
+}
+
+// adoptFrom takes the configuration from a message of its primary.
+func (r *Replica) adoptFrom(from proto.NodeID, m *proto.ReplMessage, role Role, out *Effects) {
+	if m.Ballot > r.stable && !bug(BallotInMemory) {
+		out.Persist = m.Ballot
+	}
+	r.adopt(&Config{Ballot: m.Ballot, Primary: from, Secondaries: m.Secondaries}, !m.Primary.IsZero(), role, out)
+	r.follower.unwritten = m.Ballot > r.stable && !bug(ApplyBeforeLineage)
 }
 
 // roleFor is the role that a primary's message under a new ballot gives this replica. A ping to a replica outside of the
