@@ -20,10 +20,10 @@ func (sh *Shard) newRelays() *relay.Relays {
 // relay forwards a request to the primary because this node is not the primary. It returns false if
 // the request must be rejected instead.
 //
-// That includes a write that may have waited while the process was paused. Its client may have
+// A write that may have waited while the process was paused is not forwarded. Its client may have
 // given up and written another value through the new primary, which this write would undo.
 func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
-	if sh.draining || sh.stopped || req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()) {
+	if sh.draining || sh.stopped {
 		return false
 	}
 	p := sh.partitions[req.GPID]
@@ -35,10 +35,11 @@ func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
 	// using when it learns of more partitions. So it must get no error that makes it query the meta
 	// servers.
 	fragile := req.Hash == 0 && p != nil && p.splitAt > 0
+	stale := req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock())
 	switch {
-	case leads && !fragile:
+	case (leads || stale) && !fragile:
 		return false
-	case leads && req.Relayed:
+	case stale, leads && req.Relayed:
 		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 		return true
 	case leads: // it may be able to serve in a moment
@@ -56,15 +57,23 @@ func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
 // child yet. The child was created on this server; if it has moved, the request is relayed again.
 func (p *partition) relayToChild(d session.Dest, req *proto.Request) bool {
 	sh, hash := p.shard, req.Hash
-	if sh.draining || sh.stopped || req.Relayed || req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()) {
-		return false
-	}
 	if hash == 0 {
 		hash, _ = rrdb.RequestHash(req.Code, req.Args)
 	}
 	child := proto.GPID{App: p.gpid.App, Part: split.NextHalf(p.gpid.Part, hash)}
 	if child == p.gpid {
 		return false
+	}
+	// A client without a hash reaches the child only through the parent's primary, so while the
+	// lease holds, none of its later writes can have overtaken this one.
+	stale := req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()) && (req.Hash != 0 || !p.mayRead(false))
+	if sh.draining || sh.stopped || req.Relayed || stale {
+		if req.Hash != 0 {
+			return false
+		}
+		// That client stops reading its connection at ERR_PARENT_PARTITION_MISUSED, which it cannot parse.
+		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
+		return true
 	}
 	if sh.tables[p.gpid.App].Splitting {
 		d.Known = true // the meta servers still report the old count, so a rejection would not help

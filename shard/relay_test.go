@@ -125,19 +125,72 @@ func TestWritesAfterStandstill(t *testing.T) {
 	}
 	testenv.Eventually(t, "writes are passed on", func() bool { return put("passed on") == proto.ErrOK })
 
-	onPartition(first.node, part0, func(*partition) bool {
-		cl.add(proto.CodePut, part0, hash, putArgs("h", "s", "old"))
-		cl.flush()
-		<-time.After(2 * standstill)
-		return true
-	})
-	if r := cl.recv(); r.Code() != proto.ErrInvalidState {
-		t.Errorf("a write that had waited was answered %v", r.Code())
+	if code := putDuringStall(first.node, cl, hash, "h", "old"); code != proto.ErrInvalidState {
+		t.Errorf("a write that had waited was answered %v", code)
 	}
 	if v, _ := cl.get(1, 1, "h", "s"); v != "passed on" {
 		t.Errorf("the record is %q", v)
 	}
 	testenv.Eventually(t, "writes are passed on again", func() bool { return put("new") == proto.ErrOK })
+}
+
+// putDuringStall sends a put to partition 0 while its event loop is stalled.
+func putDuringStall(n *Node, cl *testClient, hash uint64, key, value string) proto.ErrCode {
+	onPartition(n, part0, func(*partition) bool {
+		cl.add(proto.CodePut, part0, hash, putArgs(key, "s", value))
+		cl.flush()
+		<-time.After(2 * standstill)
+		return true
+	})
+	r := cl.recv()
+	return r.Code()
+}
+
+// keyIn returns a hash key of one of the two partitions of table 1.
+func keyIn(partition int32) string {
+	for i := 0; ; i++ {
+		key := fmt.Sprint("k", i)
+		if g, _ := partOf(1, 2, key); g.Part == partition {
+			return key
+		}
+	}
+}
+
+// After a split, a client without a hash survives neither ERR_PARENT_PARTITION_MISUSED nor a
+// routing refresh, so a stall must cause neither.
+func TestStalledParentServesHashlessClients(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.table(1, 2, map[string]string{"replica.split.validate_partition_hash": "true"})
+	cl, key := c.dial(), keyIn(1)
+	if code := putDuringStall(c.node, cl, 0, key, "hashless"); code != proto.ErrOK {
+		t.Errorf("a write without a hash was answered %v", code)
+	}
+	for range 2 { // the first one is rejected even without a stall
+		if code := putDuringStall(c.node, cl, proto.KeyHash([]byte(key)), key, "stale"); code != proto.ErrParentPartitionMisused {
+			t.Errorf("a write with a hash was answered %v", code)
+		}
+	}
+	if v, _ := cl.get(1, 2, key, "s"); v != "hashless" {
+		t.Errorf("the child has %q", v)
+	}
+}
+
+func TestStalledFormerParentAnswersBusy(t *testing.T) {
+	t.Parallel()
+	g, first := ledByFirst(t, 1, 1)
+	cl := dialNode(t, first.opts.Listen)
+	cl.put(1, 1, keyIn(0), "s", "before")
+	g.leadBy(g.nodes[1])
+	onPartition(first.node, part0, func(p *partition) bool {
+		p.learnPartitions(&proto.PartitionConfig{GPID: part0, Partitions: 2, SplitAt: 1})
+		return true
+	})
+	for half := range int32(2) {
+		if code := putDuringStall(first.node, cl, 0, keyIn(half), "stale"); code != proto.ErrBusy {
+			t.Errorf("a write for partition %d was answered %v", half, code)
+		}
+	}
 }
 
 // A client of the primary from before a split does not know the child partition. Its requests are
