@@ -3,7 +3,7 @@ package interop
 import (
 	"context"
 	"fmt"
-	"strings"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +20,10 @@ func TestSplit(t *testing.T) {
 	tb, err := client.OpenTable(deadline(t), "split")
 	must(t, err)
 	const workers = 8
+	// A server refuses writes for a second after a stall, which must not exhaust the limit below.
+	const interval, backoff = 5 * time.Millisecond, 100 * time.Millisecond
+	// Clients without a hash get ERR_BUSY in place of the other two.
+	refusal := regexp.MustCompile("MISUSED|SPLITTING|ERR_BUSY")
 	var last [workers]string
 	refusals := 0
 	var mu sync.Mutex
@@ -27,7 +31,7 @@ func TestSplit(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range workers {
 		wg.Go(func() {
-			pace := time.NewTicker(5 * time.Millisecond)
+			pace := time.NewTicker(interval)
 			defer pace.Stop()
 			for n := 0; ; n++ {
 				select {
@@ -41,12 +45,14 @@ func TestSplit(t *testing.T) {
 				cancel()
 				if err == nil {
 					last[i] = value
+					pace.Reset(interval)
 					continue
 				}
+				pace.Reset(backoff)
 				mu.Lock()
 				refusals++
 				mu.Unlock()
-				if s := err.Error(); !strings.Contains(s, "MISUSED") && !strings.Contains(s, "SPLITTING") {
+				if !refusal.MatchString(err.Error()) {
 					t.Errorf("write %d of %d: %v", n, i, err)
 				}
 			}
