@@ -2,6 +2,7 @@ package backupcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
@@ -285,7 +287,11 @@ func switchPolicyCommand(s *cli.Shell, action string) *cobra.Command {
 		if force {
 			r.ForceDisable = &force
 		}
-		return modify(c, action+" policy", r)
+		err := modify(c, action+" policy", r)
+		if disable && !force {
+			explainBusyPolicy(err)
+		}
+		return err
 	})
 	cmd.Flags().StringVarP(&name, "policy_name", "p", "", "name of the policy")
 	if action == "disable" {
@@ -293,4 +299,13 @@ func switchPolicyCommand(s *cli.Shell, action string) *cobra.Command {
 	}
 	cli.Needs(cmd, "policy_name")
 	return cmd
+}
+
+// explainBusyPolicy adds the cause to a refusal to disable a policy. Like Apache Pegasus the server
+// gives none, and the general advice for ERR_BUSY is about throttling.
+func explainBusyPolicy(err error) {
+	var refusal *clientlib.ServerError
+	if errors.As(err, &refusal) && refusal.Code == proto.ErrBusy && refusal.Hint == "" {
+		refusal.Hint = "a policy cannot be disabled during its backup; wait for the backup, or pass --force"
+	}
 }
