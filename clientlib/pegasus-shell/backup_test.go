@@ -68,6 +68,12 @@ func (w *world) try(t *testing.T, text string) (string, error) {
 	return string(out), err
 }
 
+// postponePolicy moves the start time of the example backup policy half a day ahead. Otherwise a
+// test that runs within an hour after 02:30 meets an unexpected backup.
+func postponePolicy(script string) string {
+	return strings.ReplaceAll(script, "-s 02:30", "-s "+time.Now().Add(12*time.Hour).Format("15:04"))
+}
+
 // The scripts of the backup page restore a table and a whole cluster.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
@@ -76,7 +82,7 @@ func TestBackupPage(t *testing.T) {
 	if out := w.script(t, "a table", all["Restore a table"]); !strings.Contains(out, "Ada") {
 		t.Errorf("the record has not come back:\n%s", out)
 	}
-	if out := w.script(t, "a policy", all["Scheduled backups"]); !strings.Contains(out, "nightly") {
+	if out := w.script(t, "a policy", postponePolicy(all["Scheduled backups"])); !strings.Contains(out, "nightly") {
 		t.Errorf("no policy:\n%s", out)
 	}
 	w.script(t, "the archive", all["Point-in-time restore"])

@@ -118,7 +118,7 @@ func TestEveryCommand(t *testing.T) {
 			}
 			return "ok\n"
 		}
-		input := strings.NewReplacer(kept...).Replace(vars.Replace(d.Input))
+		input := strings.NewReplacer(kept...).Replace(vars.Replace(postponePolicy(d.Input)))
 		for _, word := range strings.Fields(input) {
 			used[word] = true
 		}

@@ -97,10 +97,10 @@ func TestBackupAndLoadSafeguards(t *testing.T) {
 	})
 	t.Run("misplaced records", w.misplacedRecords)
 	t.Run("policy after rename and merge", func(t *testing.T) {
-		w.script(t, "renaming and merging", `pegasus-shell add_backup_policy -p nightly -b nas -a two -s 02:30
+		w.script(t, "renaming and merging", postponePolicy(`pegasus-shell add_backup_policy -p nightly -b nas -a two -s 02:30
 			pegasus-shell disable_backup_policy -p nightly
 			pegasus-shell rename two deux
-			pegasus-shell merge deux --to 1 --yes`)
+			pegasus-shell merge deux --to 1 --yes`))
 		client, err := w.cluster.Client()
 		if err != nil {
 			t.Fatal(err)

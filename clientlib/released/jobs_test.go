@@ -1,6 +1,7 @@
 package released
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,6 +84,8 @@ func checkJobs(t *testing.T, c, other *onebox.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The release's backup is the oldest; depending on the time of day, the policy is making another.
+	slices.SortFunc(backups, func(a, b proto.BackupView) int { return cmp.Compare(a.ID, b.ID) })
 	i := slices.IndexFunc(backups, func(b proto.BackupView) bool { return slices.Contains(b.Tables, "grown") })
 	if i < 0 {
 		t.Fatalf("no backup of table grown: %+v", backups)
