@@ -140,6 +140,14 @@ func (p *pending) encodeMultiGet(hashKey []byte, sortKeys [][]byte, start, stop 
 }
 
 func (p *pending) encodeMultiSet(c Compressor, hashKey []byte, sortKeys, values [][]byte, ttl time.Duration) error {
+	expire, err := expiryAfter(ttl)
+	if err != nil {
+		return err
+	}
+	return p.encodeMultiSetUntil(c, hashKey, sortKeys, values, expire)
+}
+
+func (p *pending) encodeMultiSetUntil(c Compressor, hashKey []byte, sortKeys, values [][]byte, expire int32) error {
 	if err := p.hashed(hashKey); err != nil {
 		return err
 	}
@@ -148,10 +156,6 @@ func (p *pending) encodeMultiSet(c Compressor, hashKey []byte, sortKeys, values 
 	}
 	for i, k := range sortKeys {
 		p.list.AddKeyValue(proto.KeyValue{Key: k, Value: compressed(c, values[i])})
-	}
-	expire, err := expiryAfter(ttl)
-	if err != nil {
-		return err
 	}
 	req := proto.MultiPutRequest{HashKey: hashKey, KVs: p.list, Expire: expire}
 	p.Args = req.AppendArgs(p.Args[:0])

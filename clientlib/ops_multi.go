@@ -128,6 +128,16 @@ func (t *Table) MultiSetOpt(ctx context.Context, hashKey []byte, sortKeys, value
 	return p.decodeUpdate()
 }
 
+// MultiSetUntil is MultiSet with an absolute expiry, as in SetUntil.
+func (t *Table) MultiSetUntil(ctx context.Context, hashKey []byte, sortKeys, values [][]byte, expires time.Time) error {
+	p := newPending(proto.CodeMultiPut)
+	defer p.release()
+	if err := t.run(ctx, p, p.encodeMultiSetUntil(t.client.opt.Compressor, hashKey, sortKeys, values, expireOn(expires))); err != nil {
+		return err
+	}
+	return p.decodeUpdate()
+}
+
 // MultiDel removes records of one hash key atomically. It is no error if they do not exist.
 func (t *Table) MultiDel(ctx context.Context, hashKey []byte, sortKeys [][]byte) error {
 	p := newPending(proto.CodeMultiRemove)

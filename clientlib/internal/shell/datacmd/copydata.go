@@ -89,7 +89,7 @@ func copyData(c *cli.Call, w *WholeFlags, k *CopyFlags) error {
 	bar := Bar(c, "copying", parts, &r, false)
 	err = sweep.Table(c.Ctx, from, r, parts, w.Parallel, func(_ int, rows []*clientlib.Record) error {
 		err := InFlight(c, k.concurrency, func(start func(func(context.Context) error) error) error {
-			return CopyRows(c, to, k, rows, &copied, &skipped, start)
+			return CopyRows(to, k, rows, &copied, &skipped, start)
 		})
 		bar.Items(len(rows))
 		return err
@@ -107,8 +107,9 @@ func copyData(c *cli.Call, w *WholeFlags, k *CopyFlags) error {
 	return errors.Join(c.Out.Object(text, "copied", copied.Load(), "existed", skipped.Load(), "seconds", bar.Elapsed().Seconds()), err)
 }
 
-// CopyRows starts the writes of a batch. Records that have expired on the way are left out.
-func CopyRows(c *cli.Call, to *clientlib.Table, k *CopyFlags, rows []*clientlib.Record, copied, skipped *atomic.Int64,
+// CopyRows starts the writes of a batch. The copies get the same absolute expiry. Records that had
+// expired when they were received are left out.
+func CopyRows(to *clientlib.Table, k *CopyFlags, rows []*clientlib.Record, copied, skipped *atomic.Int64,
 	start func(func(context.Context) error) error) error {
 	most := 1
 	if k.useMultiSet {
@@ -119,11 +120,11 @@ func CopyRows(c *cli.Call, to *clientlib.Table, k *CopyFlags, rows []*clientlib.
 			// Records that are written at once expire at once, so a run is cut where the expiry changes.
 			for len(run) > 0 {
 				n := 1
-				for n < len(run) && run[n].TTL == run[0].TTL {
+				for n < len(run) && run[n].Expires.Equal(run[0].Expires) {
 					n++
 				}
-				if ttl := run[0].TTL; k.noTTL || ttl != 0 {
-					done, err := copyRun(c, ctx, to, k, run[:n], time.Duration(max(ttl, 0))*time.Second)
+				if k.noTTL || run[0].TTL != 0 {
+					done, err := copyRun(ctx, to, k, run[:n])
 					if err != nil {
 						return err
 					}
@@ -138,7 +139,7 @@ func CopyRows(c *cli.Call, to *clientlib.Table, k *CopyFlags, rows []*clientlib.
 }
 
 // copyRun writes records with one expiry, and returns how many.
-func copyRun(c *cli.Call, ctx context.Context, to *clientlib.Table, k *CopyFlags, run []*clientlib.Record, ttl time.Duration) (int, error) {
+func copyRun(ctx context.Context, to *clientlib.Table, k *CopyFlags, run []*clientlib.Record) (int, error) {
 	if k.noValue {
 		for i := range run {
 			run[i].Value = nil
@@ -146,21 +147,21 @@ func copyRun(c *cli.Call, ctx context.Context, to *clientlib.Table, k *CopyFlags
 	}
 	switch {
 	case k.noOverwrite:
-		return copyNew(c, ctx, to, run[0], ttl)
+		return copyNew(ctx, to, run[0])
 	case len(run) == 1:
-		return 1, to.SetTTL(ctx, run[0].HashKey, run[0].SortKey, run[0].Value, ttl)
+		return 1, to.SetUntil(ctx, run[0].HashKey, run[0].SortKey, run[0].Value, run[0].Expires)
 	}
 	sortKeys, values := make([][]byte, len(run)), make([][]byte, len(run))
 	for i, r := range run {
 		sortKeys[i], values[i] = r.SortKey, r.Value
 	}
-	return len(run), to.MultiSetOpt(ctx, run[0].HashKey, sortKeys, values, ttl)
+	return len(run), to.MultiSetUntil(ctx, run[0].HashKey, sortKeys, values, run[0].Expires)
 }
 
 // copyNew writes a record that does not exist yet.
-func copyNew(c *cli.Call, ctx context.Context, to *clientlib.Table, r *clientlib.Record, ttl time.Duration) (int, error) {
+func copyNew(ctx context.Context, to *clientlib.Table, r *clientlib.Record) (int, error) {
 	res, err := to.CheckAndSet(ctx, r.HashKey, r.SortKey, clientlib.CheckTypeValueNotExist, nil, r.SortKey, r.Value,
-		&clientlib.CheckAndSetOptions{SetValueTTLSeconds: int(ttl / time.Second)})
+		&clientlib.CheckAndSetOptions{SetValueExpires: r.Expires})
 	if err != nil || !res.SetSucceed {
 		return 0, err
 	}

@@ -219,7 +219,7 @@ func (m *merge) copyAll() error {
 	return sweep.Table(m.Ctx, m.from, r, parts, sweep.Parallel, func(_ int, rows []*clientlib.Record) error {
 		bar.Items(len(rows))
 		return datacmd.InFlight(m.Call, datacmd.Writers, func(start func(func(context.Context) error) error) error {
-			return datacmd.CopyRows(m.Call, m.to, &k, rows, &copied, &skipped, start)
+			return datacmd.CopyRows(m.to, &k, rows, &copied, &skipped, start)
 		})
 	}, func(int) { bar.Part() })
 }
@@ -267,14 +267,10 @@ func (m *merge) gather() (latest map[string]*clientlib.Change, last time.Time, e
 }
 
 func (m *merge) apply(ctx context.Context, change *clientlib.Change) error {
-	ttl := time.Duration(0)
-	if !change.Expires.IsZero() {
-		ttl = time.Until(change.Expires)
-	}
-	if change.Deleted || ttl < 0 {
+	if change.Deleted {
 		return m.to.Del(ctx, change.HashKey, change.SortKey)
 	}
-	return m.to.SetTTL(ctx, change.HashKey, change.SortKey, change.Value, ttl)
+	return m.to.SetUntil(ctx, change.HashKey, change.SortKey, change.Value, change.Expires)
 }
 
 // awaitDenied returns when no partition accepts writes. It probes with conditional writes whose
