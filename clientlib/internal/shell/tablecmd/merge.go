@@ -274,7 +274,7 @@ func (m *merge) apply(ctx context.Context, change *clientlib.Change) error {
 }
 
 // awaitDenied returns when no partition accepts writes. It probes with conditional writes whose
-// condition never holds.
+// condition never holds: no value is less than the empty one.
 func (m *merge) awaitDenied() error {
 	all, cancel := context.WithTimeout(m.Ctx, denyTimeout)
 	defer cancel()
@@ -288,7 +288,7 @@ func (m *merge) awaitDenied() error {
 		}
 		for !refused[part] {
 			ctx, cancel := context.WithTimeout(all, 100*time.Millisecond)
-			_, err := m.from.CheckAndSet(ctx, key, nil, clientlib.CheckTypeValueExist, nil, nil, nil, &clientlib.CheckAndSetOptions{})
+			_, err := m.from.CheckAndSet(ctx, key, nil, clientlib.CheckTypeBytesLess, nil, nil, nil, &clientlib.CheckAndSetOptions{})
 			cancel()
 			if all.Err() != nil {
 				return fmt.Errorf("partition %d still takes writes: %w", part, err)
