@@ -64,8 +64,8 @@ func (p *partition) relayToChild(d session.Dest, req *proto.Request) bool {
 	if child == p.gpid {
 		return false
 	}
-	// A client without a hash reaches the child only through the parent's primary, so while the
-	// lease holds, none of its later writes can have overtaken this one.
+	// A client without a hash does not learn of the child and keeps using this server while it leads
+	// the parent. So while the lease holds, none of its later writes can have overtaken this one.
 	stale := req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()) && (req.Hash != 0 || !p.mayRead(false))
 	if sh.draining || sh.stopped || req.Relayed || stale {
 		if req.Hash != 0 {
