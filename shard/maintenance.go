@@ -94,10 +94,12 @@ func (sh *Shard) publish() {
 // to learn for a while: what it has prepared would hold the log for ever.
 //
 // Nor is a replica needed for long that no configuration has ever named: a child whose split was
-// given up. It is opened again if one does.
+// given up. It is opened again if one does. Until the meta servers have described its table it stays
+// open, because a recovery of their state may need it.
 func (p *partition) idle(now int64) bool {
 	if p.life.Open() && p.replica.Role() == consensus.Inactive && p.replica.Ballot() == 0 && p.assigned.Wanted().Ballot == 0 {
-		return now-p.opened >= int64(unregisteredTime)
+		_, described := p.shard.apps[p.gpid.App]
+		return described && now-p.opened >= int64(unregisteredTime)
 	}
 	return p.life.Open() && p.replica.Role() == consensus.Inactive && p.assigned.Wanted().Ballot > 0 && p.assigned.Settled() && !p.assigned.Named() &&
 		now-p.idleSince >= int64(p.shard.opts.Timing.Grace)

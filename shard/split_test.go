@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"pegasus/consensus"
 	"pegasus/consensus/split"
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
@@ -28,6 +29,25 @@ func TestOnlyUnregisteredChildrenAreRemoved(t *testing.T) {
 			t.Errorf("ballot %d: %v, %v", ballot, err, gone)
 		}
 	}
+}
+
+// A closed replica is not reported to meta servers that wait for a recovery.
+func TestChildWithoutBallotWaitsForMeta(t *testing.T) {
+	t.Parallel()
+	s := newSolo(t, disk.NewMem(1), "/log")
+	app := proto.AppInfo{Status: proto.AppAvailable, AppID: 1, PartitionCount: 2}
+	p := newPartition(s.sh, proto.GPID{App: 1, Part: 1}, datadir.Replica{})
+	s.turn(func() {
+		p.configureTable(&app)
+		p.open(mem.New(mem.Options{}), consensus.Restored{})
+		later := p.opened + int64(unregisteredTime)
+		if p.idle(later) {
+			t.Error("the child is closed before the meta servers have described its table")
+		}
+		if s.sh.apps[1] = app; !p.idle(later) {
+			t.Error("the child of an abandoned split stays open")
+		}
+	})
 }
 
 // A client that gets a retry-later error does not query meta for the new primary.

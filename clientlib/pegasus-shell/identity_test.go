@@ -175,18 +175,41 @@ func TestReplicaOfAnotherTableIsQuarantined(t *testing.T) {
 	o.await("health")
 }
 
+// splitAndKill splits the only partition of table t, and kills its server.
+func (o *operator) splitAndKill() {
+	o.t.Helper()
+	o.shell("split t --wait --yes")
+	testenv.Eventually(o.t, "the parent to store the split", func() bool {
+		record := o.record("replica1", "1.0")
+		return strings.Contains(record, `"partition_count": 2`) && !strings.Contains(record, "own_partition_count")
+	})
+	o.check(o.cluster.Kill("replica1"))
+}
+
+func TestRecoverAfterCrashDuringSplit(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
+	want := o.put("t", "a", 16)
+	o.splitAndKill()
+	// The crash came before the child stored its first ballot.
+	o.rewrite(filepath.Join(o.node("replica1").Dir, "data", "reps", "1.1.pegasus", "replica.json"), `"ballot": \d+`, `"ballot": 0`)
+	o.loseMetaState("yes")
+	o.launch(o.node("replica1"))
+	o.recoverMetaState()
+	o.await("health")
+	o.wantContents("t", want)
+	if got := o.put("t", "b", 16); len(got) != 32 {
+		t.Errorf("%d records after further writes, want 32", len(got))
+	}
+}
+
 func TestMetaStateFromBeforeASplit(t *testing.T) {
 	t.Parallel()
 	const records = 16
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	want := o.put("t", "a", records)
 	rollBack := o.snapshotMeta()
-	o.shell("split t --wait --yes")
-	testenv.Eventually(t, "the parent to store the split", func() bool {
-		record := o.record("replica1", "1.0")
-		return strings.Contains(record, `"partition_count": 2`) && !strings.Contains(record, "own_partition_count")
-	})
-	o.check(o.cluster.Kill("replica1"))
+	o.splitAndKill()
 	rollBack()
 	o.check(o.cluster.Start("replica1"))
 	o.awaitProblem("unknown replicas", "older than a split")

@@ -97,14 +97,18 @@ func (c *Controller) StartRecovery(now control.Now, r *proto.RecoveryRequest) (s
 func rebuild(nodes []*proto.NodeHello) (cmd *state.Recover, hint string, lost int) {
 	cmd = &state.Recover{}
 	tables := make(map[int32]*state.App)
-	held := make(map[proto.GPID][]Candidate)
+	held, withoutBallot := make(map[proto.GPID][]Candidate), make(map[proto.GPID][]Candidate)
 	identities := newestTables(nodes)
 	for _, h := range nodes {
 		n, superseded := control.NodeOf(h), identities.superseded(h)
 		cmd.Nodes = append(cmd.Nodes, n)
 		for _, r := range h.Replicas {
-			if r.Failure == "" && r.Ballot > 0 && !superseded[r.GPID.App] {
+			switch {
+			case r.Failure != "" || superseded[r.GPID.App]:
+			case r.Ballot > 0:
 				held[r.GPID] = append(held[r.GPID], Candidate{Node: h.Node, Report: r})
+			default:
+				withoutBallot[r.GPID] = append(withoutBallot[r.GPID], Candidate{Node: h.Node, Report: r})
 			}
 		}
 		for _, info := range h.Apps {
@@ -133,11 +137,17 @@ func rebuild(nodes []*proto.NodeHello) (cmd *state.Recover, hint string, lost in
 		names[a.Info.AppName] = true
 		a.Partitions = make([]state.Partition, a.Info.PartitionCount)
 		for i := range a.Partitions {
-			list := held[proto.GPID{App: id, Part: int32(i)}]
-			best, highest := ChooseReplica(list)
-			if best.IsZero() && recoverParent(a, i, held) {
-				continue
+			g := proto.GPID{App: id, Part: int32(i)}
+			list := held[g]
+			if len(list) == 0 {
+				if recoverParent(a, i, held) {
+					continue
+				}
+				if list = childrenWithoutBallot(g, withoutBallot[g], held); len(list) > 0 {
+					hints = append(hints, fmt.Sprintf("partition %v of table %s continues from its split: no server reports a later state", g, a.Info.AppName))
+				}
 			}
+			best, highest := ChooseReplica(list)
 			if best.IsZero() {
 				lost++
 				hints = append(hints, fmt.Sprintf("partition %d.%d of table %s is lost", id, i, a.Info.AppName))
