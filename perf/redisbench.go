@@ -81,7 +81,8 @@ func (s *RedisServer) Close() error {
 
 // Fill writes records of 100 bytes.
 func (s *RedisServer) Fill(ctx context.Context, records int) error {
-	_, err := s.run(ctx, "-t", "set", "-n", strconv.Itoa(2*records), "-r", strconv.Itoa(records), "-P", "64")
+	const pipeline = 64
+	_, err := s.run(ctx, "-t", "set", "-n", requestCount(2*records, pipeline), "-r", strconv.Itoa(records), "-P", strconv.Itoa(pipeline))
 	return err
 }
 
@@ -92,6 +93,12 @@ func (s *RedisServer) Get(ctx context.Context, records, ops int) (BenchmarkLine,
 
 func (s *RedisServer) run(ctx context.Context, args ...string) (BenchmarkLine, error) {
 	return redisBenchmark(ctx, append([]string{"-p", s.port, "-d", "100"}, args...)...)
+}
+
+// requestCount rounds the argument of -n up to whole pipelines. Otherwise redis-benchmark finishes
+// more requests than it expects, and aborts if its progress timer fires after the last reply.
+func requestCount(ops, pipeline int) string {
+	return strconv.Itoa((ops + pipeline - 1) / pipeline * pipeline)
 }
 
 func redisBenchmark(ctx context.Context, args ...string) (BenchmarkLine, error) {

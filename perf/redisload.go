@@ -174,7 +174,7 @@ func (t RedisTarget) benchmark(ctx context.Context, l RedisLoad, template string
 		return BenchmarkLine{}, err
 	}
 	args := []string{
-		"-h", host, "-p", port, "-n", strconv.Itoa(ops), "-c", strconv.Itoa(l.Conns), "-P", strconv.Itoa(l.Pipeline),
+		"-h", host, "-p", port, "-n", requestCount(ops, l.Pipeline), "-c", strconv.Itoa(l.Conns), "-P", strconv.Itoa(l.Pipeline),
 		"-r", strconv.Itoa(l.Records / max(t.Servers, 1)), "--dbnum", strconv.Itoa(t.Database),
 	}
 	if t.Servers > 1 {
