@@ -226,6 +226,9 @@ var wrongs = map[string][]wrong{
 	"Table.MultiSetOpt": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
 		return t.MultiSetOpt(ctx, hash, [][]byte{text}, [][]byte{huge}, time.Hour)
 	}, clientlib.ErrRefused, `the value of "h"/"text" has 2097152 bytes`}},
+	"Table.MultiSetUntil": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
+		return t.MultiSetUntil(ctx, hash, [][]byte{text}, nil, time.Now())
+	}, clientlib.ErrRefused, "1 sort keys and 0 values"}},
 	"Table.ResumeScanner": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
 		return last(t.ResumeScanner(ctx, text, nil))
 	}, clientlib.ErrRefused, "bad scanner token"}},

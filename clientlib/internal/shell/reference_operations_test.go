@@ -20,7 +20,7 @@ var operations = map[proto.Code]operation{
 	proto.CodeGet:    {"Get Exist BatchGet", "get exist", "Reads one record. An empty value differs from a missing record."},
 	proto.CodeRemove: {"Del", "del", "Deletes one record. A missing record is no error."},
 	proto.CodeTTL:    {"TTL", "ttl", "Seconds that a record has left: -1 if it does not expire."},
-	proto.CodeMultiPut: {"MultiSet MultiSetOpt", "multi_set",
+	proto.CodeMultiPut: {"MultiSet MultiSetOpt MultiSetUntil", "multi_set",
 		"Writes records of one hash key atomically, all with the same expiry."},
 	proto.CodeMultiRemove: {"MultiDel DelRange DelRangeOpt", "multi_del multi_del_range",
 		"Deletes records of one hash key atomically. A range is deleted in batches, so not atomically."},
