@@ -254,27 +254,50 @@ func ended(ctx context.Context) error {
 }
 
 // askOne asks one meta server, and waits for it no longer than another might take to answer.
+// A request that cannot be repeated has no other server to try once it is sent, so it waits until
+// ctx ends or the server stops answering pings.
 func (c *Client) askOne(ctx context.Context, address string, q *question, args []byte) *OpError {
-	ctx, cancel := context.WithTimeout(ctx, route.MetaPatience)
+	attempt, cancel := context.WithTimeout(ctx, route.MetaPatience)
 	defer cancel()
 	c.observe(Event{Kind: EventAsked, Node: address, Op: q.code})
-	return c.exchange(ctx, address, proto.GPID{}, q.code, q.request, args, q.response)
+	cn, err := c.connectFor(attempt, address, q.code)
+	if err != nil {
+		return err
+	}
+	if q.repeats || onlyReads(q.code, q.request) {
+		ctx = attempt
+	}
+	return c.exchangeOn(ctx, cn, proto.GPID{}, q.code, q.request, args, q.response)
 }
 
 // exchange sends one request to one server and decodes its response. REQUIRES: ctx has a deadline.
 func (c *Client) exchange(ctx context.Context, address string, g proto.GPID, code proto.Code, request any, args []byte, response any) *OpError {
-	failed := func(class, cause error) *OpError {
-		return &OpError{Op: opName(code), Partition: -1, Node: address, Class: class, Cause: cause}
-	}
-	cn, err := c.node(address).connect(ctx)
+	cn, err := c.connectFor(ctx, address, code)
 	if err != nil {
-		switch {
-		case errors.Is(err, context.DeadlineExceeded):
-			err = ErrTimeout
-		case errors.Is(err, ErrLogin):
-			return failed(ErrRefused, err)
-		}
-		return failed(ErrRetriable, err)
+		return err
+	}
+	return c.exchangeOn(ctx, cn, g, code, request, args, response)
+}
+
+// connectFor returns the connection for a request, or the error of that request.
+func (c *Client) connectFor(ctx context.Context, address string, code proto.Code) (*conn, *OpError) {
+	cn, err := c.node(address).connect(ctx)
+	class := ErrRetriable
+	switch {
+	case err == nil:
+		return cn, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		err = ErrTimeout
+	case errors.Is(err, ErrLogin):
+		class = ErrRefused
+	}
+	return nil, &OpError{Op: opName(code), Partition: -1, Node: address, Class: class, Cause: err}
+}
+
+// exchangeOn is exchange on an open connection.
+func (c *Client) exchangeOn(ctx context.Context, cn *conn, g proto.GPID, code proto.Code, request any, args []byte, response any) *OpError {
+	failed := func(class, cause error) *OpError {
+		return &OpError{Op: opName(code), Partition: -1, Node: cn.node.address, Class: class, Cause: cause}
 	}
 	p := newPending(code)
 	defer p.release()
