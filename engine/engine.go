@@ -95,7 +95,7 @@ type Upkeep interface {
 	// AwaitWrites blocks until another try is worth it after one that ended with ErrStalled, and
 	// ends with ErrClosed when the store is closed meanwhile. It may run beside everything else.
 	// Where writes are delayed and not stopped it keeps their pace, so it is to be called for each
-	// ErrStalled.
+	// ErrStalled. If the work that it waits for fails, it returns that error, such as ErrNoSpace.
 	AwaitWrites() error
 
 	// Stalled tells whether Apply would wait, or might soon.

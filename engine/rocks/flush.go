@@ -82,7 +82,7 @@ const stallPoll = 5 * time.Millisecond
 const nudgeEvery = 3 * time.Second
 
 // awaitWrites returns once writes are not stopped. If they are delayed, it also waits out the delay
-// of the last refused write.
+// of the last refused write. Either wait ends early with the error of a failed flush or compaction.
 func (s *Store) awaitWrites() error {
 	var began time.Time // of the delay
 	nudge := time.Now().Add(nudgeEvery)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -92,11 +93,19 @@ func putRandom(s engine.Store, r *rand.ChaCha8, keys uint64, size int) error {
 	return s.Apply(s.AppliedDecree()+1, b.Bytes())
 }
 
-// putsAgain waits until a store takes writes after its disk has been full.
-func putsAgain(t *testing.T, put func() error) {
+// putsAgain waits until a store takes and flushes writes after its disk has been full. A put alone
+// proves too little: a background job may report the full disk after space was freed.
+func putsAgain(t *testing.T, s engine.Store, put func() error) {
 	t.Helper()
-	testenv.Succeeds(t, "a put to succeed", func() error {
+	testenv.Succeeds(t, "a put and a flush to succeed", func() error {
 		err := put()
+		if err == nil {
+			want := s.AppliedDecree()
+			var d proto.Decree
+			if d, err = s.Flush(); err == nil && (d != want || s.FlushedDecree() != want) {
+				t.Fatalf("flushed %d, then %d, want %d", d, s.FlushedDecree(), want)
+			}
+		}
 		if err != nil && !errors.Is(err, engine.ErrNoSpace) {
 			t.Fatal(err)
 		}
@@ -139,8 +148,7 @@ func TestNoSpace(t *testing.T) {
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
 		}
-		putsAgain(t, put)
-		flushesAll(t, s)
+		putsAgain(t, s, put)
 	})
 }
 
@@ -148,7 +156,9 @@ func TestNoSpace(t *testing.T) {
 // full.
 func TestNoSpaceForCompaction(t *testing.T) {
 	t.Parallel()
-	onSmallDisk(t, "40m", func(t *testing.T, dir string) {
+	// RocksDB resumes only when the input of the failed compactions fits into the free space. With
+	// lagging compactions that is the whole store, up to twice the 20 MB written.
+	onSmallDisk(t, "128m", func(t *testing.T, dir string) {
 		s := mustOpen(t, filepath.Join(dir, "rdb"), rocks.Options{WriteBufferBytes: 128 << 10, TargetFileBytes: 256 << 10, LevelBaseBytes: 1 << 20})
 		defer s.Close()
 		other := mustOpen(t, filepath.Join(t.TempDir(), "rdb"), rocks.Options{WriteBufferBytes: 64 << 10})
@@ -167,6 +177,7 @@ func TestNoSpaceForCompaction(t *testing.T) {
 			if n == 20000 {
 				t.Fatal("the disk never got full")
 			}
+			fill(t, dir, int64(max(0, 3<<20-n<<10))) // or compactions could free enough space forever
 			err = put()
 		}
 		if !errors.Is(err, engine.ErrNoSpace) {
@@ -181,8 +192,96 @@ func TestNoSpaceForCompaction(t *testing.T) {
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
 		}
-		putsAgain(t, put)
-		flushesAll(t, s)
+		putsAgain(t, s, put)
+	})
+}
+
+// endsWithNoSpace repeats op until it fails, which it must do with ErrNoSpace instead of blocking.
+func endsWithNoSpace(t *testing.T, op func() error) {
+	t.Helper()
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		for err == nil {
+			err = op()
+		}
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		if !errors.Is(err, engine.ErrNoSpace) {
+			t.Fatalf("got %v, want %v", err, engine.ErrNoSpace)
+		}
+	case <-time.After(testenv.Timeout):
+		t.Fatal("blocked on a full disk")
+	}
+}
+
+// A flush that waits for a compaction gets the error of that compaction.
+func TestNoSpaceDuringFlushStall(t *testing.T) {
+	t.Parallel()
+	onSmallDisk(t, "32m", func(t *testing.T, dir string) {
+		s := mustOpen(t, filepath.Join(dir, "rdb"), rocks.Options{WriteBufferBytes: 2 << 20, L0Compact: 4, L0Slowdown: 5})
+		defer s.Close()
+		random := rand.NewChaCha8([32]byte{5})
+		put := func() error { return putRandom(s, random, 1<<40, 100<<10) }
+		if err := s.SetUsageScenario(rocks.ScenarioPreferWrite); err != nil {
+			t.Fatal(err)
+		}
+		for range 4 {
+			for range 10 {
+				if err := put(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			flushesAll(t, s)
+		}
+		ballast := fill(t, dir, 2<<20)
+		// This starts a compaction of 4 MB, and another file at level 0 would delay writes.
+		if err := s.SetUsageScenario(rocks.ScenarioNormal); err != nil && !errors.Is(err, engine.ErrNoSpace) {
+			t.Fatal(err)
+		}
+		endsWithNoSpace(t, func() error {
+			if err := put(); err != nil {
+				return err
+			}
+			_, err := s.Flush()
+			return err
+		})
+		endsWithNoSpace(t, func() error { return s.Compact(engine.CompactOptions{}) })
+		if err := os.Remove(ballast); err != nil {
+			t.Fatal(err)
+		}
+		putsAgain(t, s, put)
+	})
+}
+
+// A write that waits for a flush gets the error of that flush.
+func TestNoSpaceDuringWriteStall(t *testing.T) {
+	t.Parallel()
+	onSmallDisk(t, "32m", func(t *testing.T, dir string) {
+		// The rate limit lets both memtables fill up before the first flush fails.
+		slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 1 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer slow.Close()
+		s := mustOpen(t, filepath.Join(dir, "rdb"), rocks.Options{Shared: slow, WriteBufferBytes: 2 << 20, WriteBuffers: 2})
+		defer s.Close()
+		ballast := fill(t, dir, 1<<20)
+		random := rand.NewChaCha8([32]byte{4})
+		put := func() error { return putRandom(s, random, 1<<40, 100<<10) }
+		endsWithNoSpace(t, put)
+		if err := os.Remove(ballast); err != nil {
+			t.Fatal(err)
+		}
+		// Enough puts for another stall, which must not report the old error.
+		putsAgain(t, s, func() (err error) {
+			for n := 0; n < 50 && err == nil; n++ {
+				err = put()
+			}
+			return err
+		})
 	})
 }
 

@@ -114,6 +114,7 @@ void pg_begin(pg_store *s, int64_t decree);
 // does the latter. It never waits for flushes or compactions: the status is then Incomplete, and nothing was written.
 void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_status *st);
 // Whether writes are stopped, or else for how many microseconds the last one that was refused must be put off; 0: not at all.
+// While writes are stopped or delayed, st receives the current background error.
 int64_t pg_stall(pg_store *s, int *stopped, pg_status *st);
 
 // The steps of a flush. The first gets all records to storage, the second writes down which decree they reach, not waiting, as pg_apply, and

@@ -172,6 +172,13 @@ uint64_t cached_gets(F store_of, int waits, const char *keys, const uint32_t *en
     return used;
 }
 
+// CompactRange requests a flush; see Watch::hard_error.
+Status compact(pg_store *s, const rocksdb::CompactRangeOptions &co, ColumnFamilyHandle *family, const Slice *from, const Slice *to)
+{
+    Status error = s->state->watch->hard_error();
+    return error.ok() ? s->db->CompactRange(co, family, from, to) : error;
+}
+
 } // namespace
 } // namespace pegasus
 
@@ -448,7 +455,12 @@ int64_t pg_stall(pg_store *s, int *stopped, pg_status *st)
     return guarded(st, [&]() -> int64_t {
         uint64_t value = 0;
         *stopped = s->db->GetIntProperty(s->data, DB::Properties::kIsWriteStopped, &value) && value != 0;
-        if (*stopped || !s->db->GetIntProperty(s->data, DB::Properties::kActualDelayedWriteRate, &value) || value == 0) {
+        if (!*stopped && (!s->db->GetIntProperty(s->data, DB::Properties::kActualDelayedWriteRate, &value) || value == 0)) {
+            return 0;
+        }
+        // The flush or compaction that would end the stall may have failed.
+        set_status(st, s->state->watch->background_error());
+        if (*stopped) {
             return 0;
         }
         return int64_t(2e6 * double(s->state->watch->refused.load()) / double(value)) + 1000; // it counts in milliseconds
@@ -494,7 +506,7 @@ void pg_compact(pg_store *s, int level, int force, const char *lower, size_t low
         co.change_level = level >= 0;
         co.target_level = level;
         Slice from(lower, lower_len), to(upper, upper_len);
-        set_status(st, s->db->CompactRange(co, s->data, lower_len > 0 ? &from : nullptr, upper_len > 0 ? &to : nullptr));
+        set_status(st, pegasus::compact(s, co, s->data, lower_len > 0 ? &from : nullptr, upper_len > 0 ? &to : nullptr));
         return 0;
     });
 }
@@ -506,7 +518,7 @@ void pg_compact_meta(pg_store *s, pg_status *st)
         co.exclusive_manual_compaction = false;
         co.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
         co.canceled = &s->abort_compact;
-        set_status(st, s->db->CompactRange(co, s->meta, nullptr, nullptr));
+        set_status(st, pegasus::compact(s, co, s->meta, nullptr, nullptr));
         return 0;
     });
 }
@@ -517,6 +529,7 @@ void pg_store_stop(pg_store *s)
 {
     // First what runs by itself: before 8.0 a compaction by hand that waits for it cannot be ended.
     rocksdb::CancelAllBackgroundWork(s->db, false);
+    s->state->watch->stopping = true;
     s->db->DisableManualCompaction();
 }
 

@@ -133,22 +133,57 @@ Status Watch::flush(Family &f)
 {
     const uint64_t last = f.last.load();
     for (;;) {
+        rocksdb::FlushOptions fo;
+        // Flush would wait too, but even for a compaction that has run out of space.
+        while (!stopping && !fo.allow_write_stall && needs_compaction_first(f)) {
+            if (reached(f, last, std::chrono::milliseconds(10))) {
+                return Status::OK();
+            }
+            if (Status error = background_error(); !error.ok()) {
+                return error;
+            }
+            // 7.8 may not schedule a failed compaction again until the next flush.
+            fo.allow_write_stall = number(f, DB::Properties::kCompactionPending) == 0 && number(f, DB::Properties::kNumRunningCompactions) == 0;
+        }
         uint64_t errors = number(f, DB::Properties::kBackgroundErrors);
-        Status s = _db->Flush(rocksdb::FlushOptions(), f.handle);
+        Status s = hard_error();
+        if (s.ok()) {
+            s = _db->Flush(fo, f.handle);
+        }
         if (!s.ok()) {
             return s;
         }
         do {
-            std::unique_lock<std::mutex> lock(_progress_mu);
-            if (_progress.wait_for(lock, std::chrono::seconds(1), [&] { return f.written >= last; })) {
+            if (reached(f, last, std::chrono::seconds(1))) {
                 return s;
             }
-            lock.unlock();
             if (drained(f)) {
                 written(f, last);
             }
         } while (number(f, DB::Properties::kBackgroundErrors) == errors);
     }
+}
+
+// Reports whether flushing all memtables would delay writes until a compaction ends.
+bool Watch::needs_compaction_first(const Family &f)
+{
+    const rocksdb::Options o = _db->GetOptions(f.handle);
+    // In this order, a memtable that is flushed meanwhile is not missed.
+    uint64_t files = number(f, DB::Properties::kNumImmutableMemTable);
+    files += level0_files(f);
+    if (o.disable_auto_compactions || files < uint64_t(o.level0_file_num_compaction_trigger)) {
+        return false;
+    }
+    const uint64_t max_debt = o.soft_pending_compaction_bytes_limit;
+    return files + 1 >= uint64_t(o.level0_slowdown_writes_trigger) ||
+           (max_debt > 0 && number(f, DB::Properties::kEstimatePendingCompactionBytes) >= max_debt);
+}
+
+// Waits until a record is on storage. Returns false after the timeout.
+bool Watch::reached(Family &f, uint64_t last_record, std::chrono::milliseconds timeout)
+{
+    std::unique_lock<std::mutex> lock(_progress_mu);
+    return _progress.wait_for(lock, timeout, [&] { return f.written >= last_record; });
 }
 
 // Reports whether a column family has empty memtables. A record that moves between the two queries
@@ -163,6 +198,13 @@ uint64_t Watch::number(const Family &f, const std::string &property)
     uint64_t value = 0;
     _db->GetIntProperty(f.handle, property, &value);
     return value;
+}
+
+uint64_t Watch::level0_files(const Family &f)
+{
+    std::string files;
+    _db->GetProperty(f.handle, DB::Properties::kNumFilesAtLevelPrefix + "0", &files);
+    return std::strtoull(files.c_str(), nullptr, 10);
 }
 
 int64_t Watch::persisted(Status *s)
@@ -220,9 +262,7 @@ void Watch::advance()
 void Watch::look()
 {
     stall(by_rocksdb, number(_data, DB::Properties::kIsWriteStopped) != 0 || number(_data, DB::Properties::kActualDelayedWriteRate) != 0);
-    std::string files;
-    _db->GetProperty(_data.handle, DB::Properties::kNumFilesAtLevelPrefix + "0", &files);
-    stall(level0, std::strtoull(files.c_str(), nullptr, 10) >= max_level0.load());
+    stall(level0, level0_files(_data) >= max_level0.load());
 }
 
 // Persists the decree of the flushed records. That fails while writes are stopped; the event that
@@ -234,13 +274,42 @@ void Watch::follow()
         return;
     }
     look();
-    if (!note().ok()) {
+    if (!hard_error().ok() || !note().ok()) {
         return;
     }
     rocksdb::FlushOptions fo;
     fo.wait = false;
     fo.allow_write_stall = true; // or it would wait for this very thread
     _db->Flush(fo, _meta.handle).PermitUncheckedError();
+}
+
+Status Watch::background_error()
+{
+    std::lock_guard<std::mutex> lock(_error_mu);
+    return _error;
+}
+
+Status Watch::hard_error()
+{
+    Status error = background_error();
+    return error.severity() >= Status::Severity::kHardError ? error : Status::OK();
+}
+
+void Watch::failed(const Status &error)
+{
+    std::lock_guard<std::mutex> lock(_error_mu);
+    if (error.severity() > _error.severity()) {
+        _error = error;
+    }
+}
+
+// A more severe error is newer than this notification, and stays.
+void Watch::recovered(const Status &from)
+{
+    std::lock_guard<std::mutex> lock(_error_mu);
+    if (_error.severity() <= from.severity()) {
+        _error = Status::OK();
+    }
 }
 
 // The cache keeps at least half of the limit, however many files are open.
@@ -302,11 +371,17 @@ public:
         if (reason == rocksdb::BackgroundErrorReason::kCompaction && error->IsCorruption()) {
             _watch->corruption = true;
             *error = Status::OK();
+            return;
         }
+        _watch->failed(*error);
     }
 
     void OnErrorRecoveryEnd(const rocksdb::BackgroundErrorRecoveryInfo &info) override
     {
+        // In 7.8, new_bg_error may be a later error although this recovery succeeded.
+        if (info.old_bg_error.IsNoSpace() || info.new_bg_error.ok()) {
+            _watch->recovered(info.old_bg_error);
+        }
         if (info.new_bg_error.ok()) {
             _watch->follow();
         }

@@ -7,6 +7,7 @@
 #include <rocksdb/listener.h>
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <memory>
@@ -55,8 +56,19 @@ public:
     // Reads the decree that is on storage and remembers it in flushed.
     int64_t persisted(rocksdb::Status *s);
 
+    // The most severe error of a flush or compaction from which RocksDB has not recovered, or OK.
+    rocksdb::Status background_error();
+
+    // The background error if it stops flushes, or OK. No flush may be requested meanwhile: 9.10 queues
+    // one request per column family, so ours would displace that of its recovery. It then discards
+    // ours, and the recovery waits forever.
+    rocksdb::Status hard_error();
+
     // The decree that a crash now would come back to.
     std::atomic<int64_t> flushed{0};
+
+    // The store is being closed, and its compactions are cancelled.
+    std::atomic<bool> stopping{false};
 
     // A compaction has found a corrupt file.
     std::atomic<bool> corruption{false};
@@ -86,8 +98,11 @@ private:
     };
 
     rocksdb::Status flush(Family &f);
+    bool needs_compaction_first(const Family &f);
+    bool reached(Family &f, uint64_t last_record, std::chrono::milliseconds timeout);
     bool drained(const Family &f);
     uint64_t number(const Family &f, const std::string &property);
+    uint64_t level0_files(const Family &f);
     void sealed(uint64_t first_record);
     void written(Family &f, uint64_t last_record);
     void advance();
@@ -95,6 +110,8 @@ private:
     void stall(Reason why, bool on) { on ? stalled.fetch_or(why) : stalled.fetch_and(~uint32_t(why)); }
     void look();
     void follow();
+    void failed(const rocksdb::Status &error);
+    void recovered(const rocksdb::Status &from);
 
     // Held during a callback that uses the store, so that it is not closed meanwhile.
     std::mutex _open_mu;
@@ -112,6 +129,9 @@ private:
 
     std::mutex _note_mu;
     int64_t _noted = 0;
+
+    std::mutex _error_mu;
+    rocksdb::Status _error;
 };
 
 // Keeps the block cache plus the memory of open table files below a limit.
