@@ -98,13 +98,16 @@ func rebuild(nodes []*proto.NodeHello) (cmd *state.Recover, hint string, lost in
 	cmd = &state.Recover{}
 	tables := make(map[int32]*state.App)
 	held, withoutBallot := make(map[proto.GPID][]Candidate), make(map[proto.GPID][]Candidate)
+	failedOn := make(map[proto.GPID][]string)
 	identities := newestTables(nodes)
 	for _, h := range nodes {
 		n, superseded := control.NodeOf(h), identities.superseded(h)
 		cmd.Nodes = append(cmd.Nodes, n)
 		for _, r := range h.Replicas {
 			switch {
-			case r.Failure != "" || superseded[r.GPID.App]:
+			case superseded[r.GPID.App]:
+			case r.Failure != "":
+				failedOn[r.GPID] = append(failedOn[r.GPID], h.Address.String())
 			case r.Ballot > 0:
 				held[r.GPID] = append(held[r.GPID], Candidate{Node: h.Node, Report: r})
 			default:
@@ -143,7 +146,15 @@ func rebuild(nodes []*proto.NodeHello) (cmd *state.Recover, hint string, lost in
 				if recoverParent(a, i, held) {
 					continue
 				}
-				if list = childrenWithoutBallot(g, withoutBallot[g], held); len(list) > 0 {
+				switch children := childrenWithoutBallot(g, withoutBallot[g], held); {
+				case len(children) == 0:
+				case len(failedOn[g]) > 0:
+					lost++
+					hints = append(hints, fmt.Sprintf("partition %v of table %s may have writes after its split in a failed replica on %s: "+
+						"repair the replica, or stop its server to continue from the split", g, a.Info.AppName, strings.Join(failedOn[g], ", ")))
+					continue
+				default:
+					list = children
 					hints = append(hints, fmt.Sprintf("partition %v of table %s continues from its split: no server reports a later state", g, a.Info.AppName))
 				}
 			}

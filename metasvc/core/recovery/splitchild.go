@@ -6,11 +6,11 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// childrenWithoutBallot returns the copies of partition g whose server crashed after the parent had
-// stored the split and before the child stored its first ballot. They have the data as of the
-// split, and inherit the parent's ballot.
+// childrenWithoutBallot returns the copies of partition g that have no ballot although the parent on
+// their server was split, as after a crash at the end of a split. They inherit the parent's ballot.
 //
-// An abandoned split also leaves a child without a ballot, but beside a parent that was not split.
+// They are a last resort. Replicas do not store the decree of their split, so a leftover of an
+// abandoned attempt looks the same once its parent has been split by a later attempt.
 func childrenWithoutBallot(g proto.GPID, withoutBallot []Candidate, held map[proto.GPID][]Candidate) (children []Candidate) {
 	for _, c := range withoutBallot {
 		parents := held[proto.GPID{App: g.App, Part: g.Part - c.Report.Partitions/2}]
