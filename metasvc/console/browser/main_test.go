@@ -49,8 +49,18 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
-	os.Exit(m.Run())
+	var err error
+	if browserFiles, err = os.MkdirTemp("", "browser"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer os.RemoveAll(browserFiles)
+	m.Run()
 }
+
+// browserFiles holds Chromium's profiles and temporary files. It outlives each test, because the
+// child processes of a killed Chromium may still write there.
+var browserFiles string
 
 // onebox runs a command on the cluster.
 func onebox(t *testing.T, args ...string) {
@@ -180,6 +190,11 @@ func open(t *testing.T, l look, address string) *tab {
 	}
 	opts = append(opts, chromedp.ExecPath(testenv.Program(t, "chromium")), chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
 	opts = append(opts, chromedp.WSURLReadTimeout(testenv.Timeout))
+	profile, err := os.MkdirTemp(browserFiles, "profile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts = append(opts, chromedp.UserDataDir(profile), chromedp.Env("TMPDIR="+browserFiles))
 	alloc, endAlloc := chromedp.NewExecAllocator(context.Background(), opts...)
 	ctx, end := chromedp.NewContext(alloc)
 	ctx, endTime := context.WithTimeout(ctx, 5*time.Minute)
