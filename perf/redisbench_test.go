@@ -9,6 +9,14 @@ import (
 	"pegasus/netcore/testenv"
 )
 
+func TestRequestCountIsWholePipelines(t *testing.T) {
+	for ops, want := range map[int]string{1: "16", 16: "16", 17: "32"} {
+		if got := requestCount(ops, 16); got != want {
+			t.Errorf("%d operations: -n %s, want %s", ops, got, want)
+		}
+	}
+}
+
 // The table that redis-benchmark 7.0.15 prints.
 func TestReadBenchmark(t *testing.T) {
 	const head = `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"` + "\n"
