@@ -16,7 +16,8 @@ type Question struct {
 	// Verdict reads the error and the hint, if there is one, out of Response.
 	Verdict func() (err proto.ErrCode, hint string)
 	// Repeats says that asking twice does no harm. What does not repeat and whose answer is lost ends with
-	// ErrUnknownOutcome.
+	// ErrUnknownOutcome. Such a request waits for its answer until the deadline; a repeatable request is sent again
+	// when an answer is slow.
 	Repeats bool
 }
 
