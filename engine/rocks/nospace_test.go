@@ -2,6 +2,7 @@ package rocks_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -100,11 +101,7 @@ func putsAgain(t *testing.T, s engine.Store, put func() error) {
 	testenv.Succeeds(t, "a put and a flush to succeed", func() error {
 		err := put()
 		if err == nil {
-			want := s.AppliedDecree()
-			var d proto.Decree
-			if d, err = s.Flush(); err == nil && (d != want || s.FlushedDecree() != want) {
-				t.Fatalf("flushed %d, then %d, want %d", d, s.FlushedDecree(), want)
-			}
+			err = checkedFlush(s)
 		}
 		if err != nil && !errors.Is(err, engine.ErrNoSpace) {
 			t.Fatal(err)
@@ -115,10 +112,19 @@ func putsAgain(t *testing.T, s engine.Store, put func() error) {
 
 func flushesAll(t *testing.T, s engine.Store) {
 	t.Helper()
-	want := s.AppliedDecree()
-	if d, err := s.Flush(); err != nil || d != want || s.FlushedDecree() != want {
-		t.Fatalf("flushed %d, then %d, want %d: %v", d, s.FlushedDecree(), want, err)
+	if err := checkedFlush(s); err != nil {
+		t.Fatal(err)
 	}
+}
+
+// checkedFlush flushes s and verifies that the applied decree has become durable.
+func checkedFlush(s engine.Store) error {
+	want := s.AppliedDecree()
+	d, err := s.Flush()
+	if err == nil && (d != want || s.FlushedDecree() != want) {
+		return fmt.Errorf("flushed %d, then %d, want %d", d, s.FlushedDecree(), want)
+	}
+	return err
 }
 
 // On a full disk Apply says so and writes nothing; when there is space again the open store goes on
@@ -245,8 +251,7 @@ func TestNoSpaceDuringFlushStall(t *testing.T) {
 			if err := put(); err != nil {
 				return err
 			}
-			_, err := s.Flush()
-			return err
+			return checkedFlush(s)
 		})
 		endsWithNoSpace(t, func() error { return s.Compact(engine.CompactOptions{}) })
 		if err := os.Remove(ballast); err != nil {
