@@ -113,6 +113,7 @@ type Upkeep interface {
 	FlushedDecree() proto.Decree
 
 	// Flush makes everything applied so far durable and returns the decree reached. It blocks.
+	// ErrNoSpace may also come from a compaction that it has to wait for; retry when there is space.
 	Flush() (proto.Decree, error)
 
 	// Compact rewrites the whole key range, applying the compaction filter (expired, default TTL, stale after split, rules).
