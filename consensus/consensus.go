@@ -202,6 +202,9 @@ type Effects struct {
 	RolledBack bool
 	// BallotReused: the register has given the present ballot to another primary, and is ignored.
 	BallotReused bool
+	// FailedOver, if not zero, is the unresponsive member that this primary has had removed or has
+	// replaced. It comes with StateChanged, and never with a change that meta has proposed.
+	FailedOver proto.NodeID
 	// Quarantine, if not empty, is why the replica has failed and its files must be kept for ever.
 	Quarantine string
 }

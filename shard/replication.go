@@ -115,6 +115,11 @@ func (p *partition) sendEffects(e *consensus.Effects) {
 		p.assigned.Promise(e.Persist)
 		p.note(workPersist)
 	}
+	if !e.FailedOver.IsZero() {
+		failed, _ := p.shard.peers.Node(e.FailedOver)
+		p.shard.logger.Warn("failover: the partition continues without an unresponsive member",
+			zap.Stringer("gpid", p.gpid), zap.Stringer("member", failed.Address))
+	}
 	if e.StateChanged {
 		p.roleChanged()
 	} else if e.LearnersChanged {
