@@ -82,6 +82,7 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	f.StringVar(&c.o.Sync, "sync", "", `when a write is acknowledged, "group" or "os", for a new cluster (default "group")`)
 	f.BoolVar(&c.o.FreePorts, "free-ports", false, "use free ports instead of 34601.. and 34801.., for a new cluster")
 	f.BoolVar(&c.o.Redis, "redis", false, "give every replica server a port for clients of Redis: 6379, 6380.., for a new cluster")
+	f.BoolVar(&c.o.Steady, "steady", false, "leases of a minute, so that a busy machine causes no failover and a real one takes as long, for a new cluster")
 	f.BoolVar(&c.o.Debug, "debug", false, "give every daemon a debug port (profiles and counters), for a new cluster")
 	c.o.MinPasswordLength = onebox.DefaultMinPasswordLength
 	f.BoolVar(&c.o.Secure, "secure", false, "require TLS and logins, for a new cluster; makes certificates, secrets and a first administrator")
