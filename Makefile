@@ -8,7 +8,7 @@ BROWSER := metasvc/console/browser
 MODULES := $(INTEROP) perf/official $(BROWSER)
 
 # Arguments for one's own: make bench BENCH="--read 0.5 --conns 16", make onebox ONEBOX_FLAGS="--replicas 1", make test RUN=TestX,
-# make faults SECONDS=600 SECURE=yes,
+# make faults SECONDS=600 SECURE=yes, make stress RUN=TestX COUNT=50 LOAD=8,
 # make console-test SHOTS=/tmp/shots, make release VERSION=1.2.3.
 BENCH        ?= --conns 8 --depth 16 --read 0.5 --value-size 100
 SCENARIO     ?= default
@@ -41,11 +41,13 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 # A cross-compiled RocksDB does not replace this machine's.
 ROCKSDB   := .cache/rocksdb-release$(GOARCH:%=-%)
 SCENARIOS := $(shell sed -n 's/^bench-\([a-z0-9-]*\):.*/\1/p' Makefile)
-SUITE_RUN := TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
+SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
+# The stages with short leases, beside which no CPU-heavy stage may run.
+FAILOVER  := failover failover-packages,interop-failover then console
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
-	console-test test-race sim planted-fresh mutate faults upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
+	console-test test-race stress sim planted-fresh mutate faults upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
 
@@ -116,7 +118,7 @@ test-unit: deps ## the tests that start no cluster, with a few fixed simulator s
 	@$(SUITE_RUN) unit
 
 test: test-deps build ## all tests: clusters, foreign clients, planted bugs, the console, the race detector, S3
-	@$(SUITE_RUN) packages,interop race,console,planted
+	@$(SUITE_RUN) $(if $(value RUN),selected,packages race,planted,interop then $(FAILOVER))
 
 test-deps: deps
 	@sh .ci/deps test
@@ -129,7 +131,7 @@ planted: deps ## bugs planted into replication and duplication: each rule's must
 	@$(SUITE_RUN) planted
 
 interop: test-deps build ## Apache Pegasus' own clients (Go, Python, Java, Node as far as they can be installed), go-ycsb, and clients and frameworks of Redis, on real clusters
-	@PEGASUS_FRAMEWORKS=all $(SUITE_RUN) interop
+	@PEGASUS_FRAMEWORKS=all $(SUITE_RUN) interop,interop-failover
 
 console-test: build ## the web console of a real cluster in headless Chromium; SHOTS=FOLDER keeps pictures
 	@sh .ci/deps console
@@ -138,7 +140,10 @@ console-test: build ## the web console of a real cluster in headless Chromium; S
 ##@ Long tests
 
 test-race: test-deps build ## the race detector on every package, with the tests that start clusters
-	@TEST_TIMEOUT=2h RUN='$(value RUN)' sh .ci/suite race-all
+	@RACE=1 TEST_TIMEOUT=2h RUN='$(value RUN)' sh .ci/suite $(if $(value RUN),selected,packages,failover,failover-packages)
+
+stress: test-deps build ## repeat the tests RUN=... COUNT times beside LOAD busy processes, and report their failure rates
+	@COUNT=$(COUNT) LOAD=$(LOAD) TEST_TIMEOUT=12h RUN='$(value RUN)' sh .ci/stress
 
 sim: ## fresh seeds of the simulators of one cluster and of several, each for SECONDS of wall time; a failing seed tells how to replay it
 	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim
