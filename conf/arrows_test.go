@@ -180,6 +180,7 @@ var arrows = map[string][]string{
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/audit", "netcore/login/...", "netcore/tlsconn"},
 	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
+	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/proto", "netcore/testenv"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/heldport"},
@@ -189,7 +190,7 @@ var arrows = map[string][]string{
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "shard/sim"}
+var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}

@@ -11,7 +11,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
-	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -128,12 +128,12 @@ func TestDuplicationNeedsGrant(t *testing.T) {
 	near, sender := startSecured(t, "ledger")
 	far, receiver := startSecured(t, "ledger")
 	var authorities []byte
-	for _, c := range []*onebox.Cluster{near, far} {
+	for _, c := range []*testcluster.Cluster{near, far} {
 		pem, err := os.ReadFile(c.Access().Authorities)
 		check(t, err)
 		authorities = append(authorities, pem...)
 	}
-	for _, c := range []*onebox.Cluster{near, far} {
+	for _, c := range []*testcluster.Cluster{near, far} {
 		securetest.Put(t, c.Access().Authorities, authorities)
 	}
 	k := []byte("k")

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/metasvc"
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/core/catalog"
@@ -79,7 +79,7 @@ const (
 
 // tenants is a secured cluster with the tables secret and mine.a, and a backup of both.
 type tenants struct {
-	*onebox.Cluster
+	*testcluster.Cluster
 	root, owner      admin.Admin
 	secretID, mineID int32
 	backup           proto.BackupView
@@ -92,28 +92,25 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func startSecured(t *testing.T, tables ...string) (*onebox.Cluster, admin.Admin) {
+func startSecured(t *testing.T, tables ...string) (*testcluster.Cluster, admin.Admin) {
 	t.Helper()
 	o := onebox.Options{Secure: true, Metas: 1, Replicas: 1}
 	for _, name := range tables {
 		o.Tables = append(o.Tables, onebox.Table{Name: name, Partitions: 1, Replicas: 1})
 	}
-	c := onebox.Start(t, o)
+	c := testcluster.Start(t, o)
 	return c, dial(t, c, c.AsAdministrator)
 }
 
-func dial(t *testing.T, c *onebox.Cluster, as func(*clientlib.Options)) admin.Admin {
+func dial(t *testing.T, c *testcluster.Cluster, as func(*clientlib.Options)) admin.Admin {
 	t.Helper()
-	o := clientlib.Options{Metas: c.Metas(), Timeout: time.Minute}
+	o := clientlib.Options{Timeout: testcluster.Timeout}
 	as(&o)
-	client, err := clientlib.Dial(o)
-	check(t, err)
-	t.Cleanup(func() { _ = client.Close() })
-	return admin.New(client)
+	return admin.New(c.In(t).ConnectWith(o))
 }
 
 // addUser returns a client of a new user, once the replica server knows the user and the grants.
-func addUser(t *testing.T, c *onebox.Cluster, root admin.Admin, name string, grants ...admin.Grant) admin.Admin {
+func addUser(t *testing.T, c *testcluster.Cluster, root admin.Admin, name string, grants ...admin.Grant) admin.Admin {
 	t.Helper()
 	for _, g := range grants {
 		g.To = name

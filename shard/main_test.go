@@ -4,13 +4,14 @@ import (
 	"context"
 	"os"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
+
+	"pegasus/netcore/testenv"
 )
 
 // patience is how long a test waits for a condition before it gives up; only a failing test ever waits so long.
-const patience = 60 * time.Second
+const patience = testenv.Timeout
 
 // TestMain proves that no test leaves a goroutine behind. The pool that gnet enrolls connections with is one per process
 // and keeps idle workers for ten seconds. A process started by the crash test runs a node instead of tests.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 )
 
@@ -168,7 +169,7 @@ func (r *loadReplay) follow(recorded []map[string]any) {
 	if ingesting {
 		r.holdWrites()
 	}
-	for deadline := sound.Add(loadPatience); ; time.Sleep(loadLook) {
+	for deadline := sound.Add(testcluster.Timeout); ; time.Sleep(loadLook) {
 		asked := time.Now()
 		got := r.status(r.table)
 		at := slices.IndexFunc(recorded, func(a map[string]any) bool { return phaseOf(a) == phaseOf(got) })
@@ -255,7 +256,7 @@ func (c *loadCluster) functionTest() {
 	start := &proto.StartBulkLoadRequest{AppName: behindTable, ClusterName: "onebox", FileProviderType: "local_service", RemoteRootPath: "/pegasus-bulkloader", IngestBehind: true}
 	for _, env := range []struct{ value, want string }{{"false", "ERR_INCONSISTENT_STATE"}, {"true", "ERR_OK"}} {
 		c.setEnv(behindTable, "rocksdb.allow_ingest_behind", env.value)
-		c.ok(table.Set(ctx, []byte("pre0"), []byte("s"), []byte("before")))
+		c.Must(table.Set(ctx, []byte("pre0"), []byte("s"), []byte("before")))
 		if got := c.ask(proto.CodeCMStartBulkLoad.String(), start); got["err"] != env.want {
 			c.t.Fatalf("with the env %s: %v", env.value, got)
 		}
@@ -266,8 +267,8 @@ func (c *loadCluster) functionTest() {
 	}
 	changed := map[string]string{"pre0/s": "before"}
 	c.hasRecords(behindTable, changed)
-	c.ok(table.Set(ctx, []byte("pre0"), []byte("s"), []byte("later")))
-	c.ok(table.Del(ctx, []byte("pre1"), []byte("s")))
+	c.Must(table.Set(ctx, []byte("pre0"), []byte("s"), []byte("later")))
+	c.Must(table.Del(ctx, []byte("pre1"), []byte("s")))
 	changed["pre0/s"], changed["pre1/s"] = "later", deleted
 	c.hasRecords(behindTable, changed)
 }

@@ -15,6 +15,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden"
 )
@@ -49,7 +50,7 @@ func openCluster(t *testing.T) cluster {
 		return running{strings.Split(metas, ","), strings.Split(replicas, ",")}
 	}
 	// One meta server, as the recorder had, and its settings as far as answers show them.
-	return onebox.Start(t, onebox.Options{Metas: 1, Replicas: 3, NoTables: true, ReplicaExtra: localService + leases, MetaExtra: localService + `[cluster]
+	return testcluster.Start(t, onebox.Options{Metas: 1, Replicas: 3, NoTables: true, ReplicaExtra: localService + leases, MetaExtra: localService + `[cluster]
 live_percentage = 50
 add_secondary_max_count_for_one_node = 20
 `})
@@ -113,7 +114,7 @@ func ask(address, rpc string, frame []byte) (map[string]any, error) {
 	if err := link.send(frame, 0); err != nil {
 		return nil, err
 	}
-	reply, outcome := link.await(1, patience)
+	reply, outcome := link.await(1, testcluster.Timeout)
 	if outcome != golden.OutcomeReply {
 		return nil, fmt.Errorf("%s: %s to %s", address, outcome, rpc)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto/golden"
 )
 
@@ -35,6 +36,7 @@ type tally struct {
 // TestGolden replays every recording.
 func TestGolden(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}

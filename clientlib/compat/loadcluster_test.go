@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/format/backup"
 	"pegasus/engine/format/bulkload"
 	"pegasus/engine/format/bulkload/bulkloadtest"
@@ -26,15 +27,14 @@ import (
 )
 
 const (
-	loadPatience = time.Minute
-	loadLook     = 20 * time.Millisecond
-	behindTable  = "temp"
+	loadLook    = 20 * time.Millisecond
+	behindTable = "temp"
 )
 
 // loadCluster is a cluster with a table, and a provider with the recorded files for it.
 type loadCluster struct {
+	*testcluster.Cluster
 	t      *testing.T
-	box    *onebox.Cluster
 	client *clientlib.Client
 	meta   *link
 	seq    int64
@@ -45,43 +45,33 @@ type loadCluster struct {
 }
 
 func newLoadCluster(t *testing.T, table string) *loadCluster {
-	// A server that is held stays a member, however slow this machine is.
-	o := onebox.Options{Metas: 1, Replicas: 3, Steady: true, ReplicaExtra: localService, MetaExtra: localService}
+	o := onebox.Options{Metas: 1, Replicas: 3, ReplicaExtra: localService, MetaExtra: localService}
 	o.Tables = []onebox.Table{{Name: table, Partitions: bulkloadtest.Partitions, Replicas: 3}}
 	if table == "bl_ok" {
 		o.Tables = append(o.Tables, onebox.Table{Name: behindTable, Partitions: 8, Replicas: 3})
 	}
-	c := &loadCluster{t: t, box: onebox.Start(t, o), table: table, folder: bulkload.Folder("loads", "onebox", table)}
-	c.root = filepath.Join(c.box.Dir, "backups")
+	c := &loadCluster{t: t, Cluster: testcluster.Start(t, o), table: table, folder: bulkload.Folder("loads", "onebox", table)}
+	c.root = filepath.Join(c.Dir, "backups")
 	var err error
-	c.client, err = clientlib.Dial(clientlib.Options{Metas: c.box.Metas(), Timeout: loadPatience})
-	c.ok(err)
-	c.meta, err = dialLink(c.box.Metas()[0], true)
-	c.ok(err)
-	t.Cleanup(func() { c.hold(""); c.meta.close(); _ = c.client.Close() })
+	c.client = c.Connect()
+	c.meta, err = dialLink(c.Metas()[0], true)
+	c.Must(err)
+	t.Cleanup(func() { c.hold(""); c.meta.close() })
 	c.store, err = objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: c.root})
-	c.ok(err)
-	c.ok(c.client.WaitHealthy(t.Context(), table, 3))
-	c.ok(c.open(table).Set(t.Context(), []byte("pre0"), []byte("s"), []byte("before")))
+	c.Must(err)
+	c.Must(c.open(table).Set(t.Context(), []byte("pre0"), []byte("s"), []byte("before")))
 	c.prepare("")
 	return c
 }
 
-func (c *loadCluster) ok(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 func (c *loadCluster) open(table string) *clientlib.Table {
 	t, err := c.client.OpenTable(c.t.Context(), table)
-	c.ok(err)
+	c.Must(err)
 	return t
 }
 
 func (c *loadCluster) setEnv(table, name, value string) {
-	c.ok(admin.New(c.client).SetEnvs(c.t.Context(), table, map[string]string{name: value}))
+	c.Must(admin.New(c.client).SetEnvs(c.t.Context(), table, map[string]string{name: value}))
 }
 
 // hold pauses a replica server, and so the load, and resumes the previously paused one. "" pauses
@@ -91,10 +81,10 @@ func (c *loadCluster) hold(server string) {
 		return
 	}
 	if server != "" {
-		c.ok(c.box.Pause(server))
+		c.Must(c.Pause(server))
 	}
 	if c.held != "" {
-		c.ok(c.box.Resume(c.held))
+		c.Must(c.Resume(c.held))
 	}
 	c.held = server
 }
@@ -103,7 +93,7 @@ func (c *loadCluster) hold(server string) {
 // pausing replica1 once that is ready.
 func (c *loadCluster) holdWrites() {
 	ready := func(members any) bool {
-		state, _ := members.(map[string]any)[c.box.Replicas()[0]].(map[string]any)
+		state, _ := members.(map[string]any)[c.Replicas()[0]].(map[string]any)
 		return state["download_progress"] == json.Number("100")
 	}
 	c.await(c.table, func(a map[string]any) bool {
@@ -137,14 +127,14 @@ func (c *loadCluster) ask(rpc string, request any) map[string]any {
 	le.PutUint64(frame[24:], uint64(c.seq))
 	copy(frame[40:], rpc)
 	le.PutUint64(frame[104:], asksInThriftBinary)
-	le.PutUint32(frame[120:], uint32(loadPatience.Milliseconds()))
-	c.ok(c.meta.send(frame, 0))
-	reply, outcome := c.meta.await(c.seq, loadPatience)
+	le.PutUint32(frame[120:], uint32(testcluster.Timeout.Milliseconds()))
+	c.Must(c.meta.send(frame, 0))
+	reply, outcome := c.meta.await(c.seq, testcluster.Timeout)
 	if outcome != golden.OutcomeReply {
 		c.t.Fatalf("%s: %s", rpc, outcome)
 	}
 	resp, err := decode(true, rpc, reply)
-	c.ok(err)
+	c.Must(err)
 	body, ok := resp["body"].(map[string]any)
 	if !ok {
 		c.t.Fatalf("%s: %v", rpc, resp)
@@ -158,25 +148,25 @@ func (c *loadCluster) status(table string) map[string]any {
 
 func (c *loadCluster) write(name string, content []byte) backup.File {
 	info, err := c.store.Write(c.t.Context(), name, bytes.NewReader(content), int64(len(content)))
-	c.ok(err)
+	c.Must(err)
 	return backup.File{Name: info.Name, Size: info.Size, MD5: info.MD5}
 }
 
 // prepare restores the files, and then damages them as a recording's note describes.
 func (c *loadCluster) prepare(note string) {
 	ctx, table := c.t.Context(), c.open(c.table)
-	c.ok(c.store.Remove(ctx, c.folder))
+	c.Must(c.store.Remove(ctx, c.folder))
 	if bulkloadtest.Unpack(c.t, c.root); c.folder != bulkloadtest.Folder {
-		c.ok(os.Rename(filepath.Join(c.root, bulkloadtest.Folder), filepath.Join(c.root, c.folder)))
+		c.Must(os.Rename(filepath.Join(c.root, bulkloadtest.Folder), filepath.Join(c.root, c.folder)))
 	}
 	info := func(id, partitions int32) {
-		c.ok(bulkload.WriteInfo(ctx, c.store, c.folder, bulkload.Info{AppID: id, AppName: c.table, PartitionCount: partitions}))
+		c.Must(bulkload.WriteInfo(ctx, c.store, c.folder, bulkload.Info{AppID: id, AppName: c.table, PartitionCount: partitions}))
 	}
 	info(table.ID(), bulkloadtest.Partitions)
 	switch note {
 	case "", "other provider", "ingest_behind without the env":
 	case "no bulk_load_info":
-		c.ok(bulkload.RemoveInfo(ctx, c.store, c.folder))
+		c.Must(bulkload.RemoveInfo(ctx, c.store, c.folder))
 	case "bulk_load_info is no JSON":
 		c.write(path.Join(c.folder, "bulk_load_info"), []byte("no JSON"))
 	case "bulk_load_info with another app id":
@@ -189,12 +179,12 @@ func (c *loadCluster) prepare(note string) {
 		content[100] ^= 1
 		c.write(name, content)
 	case "partition 1: 1.sst missing":
-		c.ok(c.store.Remove(ctx, bulkload.FileName(c.folder, 1, "1.sst")))
+		c.Must(c.store.Remove(ctx, bulkload.FileName(c.folder, 1, "1.sst")))
 	case "partition 0: bulk_load_metadata missing":
-		c.ok(c.store.Remove(ctx, bulkload.FileName(c.folder, 0, "bulk_load_metadata")))
+		c.Must(c.store.Remove(ctx, bulkload.FileName(c.folder, 0, "bulk_load_metadata")))
 	case "partition 3: 1.sst is no SST file, sizes and md5 right":
 		f := c.write(bulkload.FileName(c.folder, 3, "1.sst"), bytes.Repeat([]byte("text"), 500))
-		c.ok(bulkload.WritePartition(ctx, c.store, c.folder, 3, []backup.File{f}))
+		c.Must(bulkload.WritePartition(ctx, c.store, c.folder, 3, []backup.File{f}))
 	default:
 		c.t.Fatalf("unknown note %q", note)
 	}
@@ -202,7 +192,7 @@ func (c *loadCluster) prepare(note string) {
 
 func (c *loadCluster) read(name string) []byte {
 	content, err := os.ReadFile(filepath.Join(c.root, name))
-	c.ok(err)
+	c.Must(err)
 	return content
 }
 
@@ -218,9 +208,9 @@ func (c *loadCluster) sameFilesEverywhere(table *clientlib.Table) {
 				files = append(files, c.write(bulkload.FileName(folder, to, fmt.Sprint(from, "-", name)), content))
 			}
 		}
-		c.ok(bulkload.WritePartition(c.t.Context(), c.store, folder, to, files))
+		c.Must(bulkload.WritePartition(c.t.Context(), c.store, folder, to, files))
 	}
-	c.ok(bulkload.WriteInfo(c.t.Context(), c.store, folder, bulkload.Info{AppID: table.ID(), PartitionCount: count}))
+	c.Must(bulkload.WriteInfo(c.t.Context(), c.store, folder, bulkload.Info{AppID: table.ID(), PartitionCount: count}))
 }
 
 // deleted stands for the value of a record that is not there.
@@ -246,10 +236,10 @@ func (c *loadCluster) hasNoRecords() { c.has(c.table, map[string]string{"pre0/s"
 func (c *loadCluster) has(table string, want map[string]string) {
 	c.t.Helper()
 	s, err := c.open(table).GetOrderedScanner(c.t.Context(), nil)
-	c.ok(err)
+	c.Must(err)
 	got := map[string]string{}
 	for r, err := range s.All(c.t.Context()) {
-		c.ok(err)
+		c.Must(err)
 		got[string(r.HashKey)+"/"+string(r.SortKey)] = string(r.Value)
 	}
 	if !maps.Equal(got, want) {

@@ -9,12 +9,12 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/zstd"
-	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 // operationsOnRealServers has the client do all it can on real daemons: the tests of package clientlib do the same in
 // front of a fake.
-func operationsOnRealServers(t *testing.T, c *onebox.Cluster) { operations(t, c.Metas()) }
+func operationsOnRealServers(t *testing.T, c *testcluster.Cluster) { operations(t, c.Metas()) }
 
 // operations is the conformance test of servers and of package clienttest. It needs a table "ops".
 func operations(t *testing.T, metas []string) {

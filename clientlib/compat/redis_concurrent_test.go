@@ -13,7 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/resp"
 )
@@ -127,7 +127,7 @@ func concurrentHistory(t *testing.T, ports []string, tag string) (history []*red
 	return history, failure
 }
 
-func redisConcurrentClients(t *testing.T, c *onebox.Cluster) {
+func redisConcurrentClients(t *testing.T, c *testcluster.Cluster) {
 	original := redistest.Dial(t, redistest.Start(t))
 	ports, err := c.Redis()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
-	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/resp"
 )
@@ -39,7 +39,7 @@ var geoMended = map[string]string{
 
 // redisGeoRecordings replays the recorded requests of the Apache proxy's geo mode, and compares
 // both tables with the proxy's.
-func redisGeoRecordings(t *testing.T, c *onebox.Cluster) {
+func redisGeoRecordings(t *testing.T, c *testcluster.Cluster) {
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
 		t.Fatal(err)

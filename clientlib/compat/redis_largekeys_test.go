@@ -12,6 +12,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -20,7 +21,8 @@ import (
 // The space of large keys is reclaimed, also by another primary and in the halves of a split.
 func TestRedisLargeKeysAreReclaimed(t *testing.T) {
 	t.Parallel()
-	cluster := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	testcluster.ShortLeases(t)
+	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // or each call would get only 10 s
 	defer cancel()
 	must := func(err error) {

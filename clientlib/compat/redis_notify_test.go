@@ -11,6 +11,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
 )
@@ -18,7 +19,7 @@ import (
 // notifyCluster is a cluster with authentication and the table "n". The user "app" may read, write
 // and configure it, and "reader" may read it.
 type notifyCluster struct {
-	*onebox.Cluster
+	*testcluster.Cluster
 	t      *testing.T
 	ctx    context.Context
 	client *clientlib.Client
@@ -28,13 +29,6 @@ type notifyCluster struct {
 const notifyPassword = "a-long-password"
 
 var readerGrant = admin.Grant{To: "reader", On: "n", Rights: []string{"read"}}
-
-func (c *notifyCluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
 
 // until repeats a command until its reply has a prefix, because a loaded machine causes fail-overs.
 func (c *notifyCluster) until(conn *redistest.Conn, line, prefix string) {
@@ -58,23 +52,22 @@ func lastElement(conn *redistest.Conn) string {
 
 func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	c := &notifyCluster{t: t, ctx: ctx, Cluster: onebox.Start(t, onebox.Options{
+	c := &notifyCluster{t: t, ctx: ctx, Cluster: testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true, Logins: true, Tables: []onebox.Table{{Name: "n", Partitions: 2, Replicas: 3}},
 	})}
+	c.client = c.Connect()
 	var err error
-	c.client, err = c.Client()
-	c.must(err)
-	defer c.client.Close()
 	c.ports, err = c.Redis()
-	c.must(err)
+	c.Must(err)
 	a := admin.New(c.client)
-	c.must(a.Revoke(ctx, admin.Grant{To: "*", On: "*", Rights: []string{"read", "write"}}))
-	c.must(a.Grant(ctx, admin.Grant{To: "app", On: "n", Rights: []string{"read", "write", "control"}}))
-	c.must(a.Grant(ctx, readerGrant))
+	c.Must(a.Revoke(ctx, admin.Grant{To: "*", On: "*", Rights: []string{"read", "write"}}))
+	c.Must(a.Grant(ctx, admin.Grant{To: "app", On: "n", Rights: []string{"read", "write", "control"}}))
+	c.Must(a.Grant(ctx, readerGrant))
 	for _, user := range []string{"app", "reader"} {
-		c.must(a.SetPassword(ctx, user, notifyPassword))
+		c.Must(a.SetPassword(ctx, user, notifyPassword))
 	}
 	c.messages()
 	c.notifications()
@@ -122,7 +115,7 @@ func (c *notifyCluster) messages() {
 	reader := c.dial(1, "reader")
 	c.until(reader, "publish news x", "-NOPERM")
 	c.until(reader, "config set notify-keyspace-events KEA", "-NOPERM this user has no permissions to change")
-	c.must(admin.New(c.client).Revoke(c.ctx, readerGrant))
+	c.Must(admin.New(c.client).Revoke(c.ctx, readerGrant))
 	testenv.Eventually(c.t, "the subscribers are disconnected", func() bool {
 		return publisher.Do("publish news secret") == ":0\r\n" && strings.HasSuffix(publisher.Do("pubsub numsub news"), ":0\r\n")
 	})
@@ -173,8 +166,8 @@ func (c *notifyCluster) wakeUps() {
 		return err == nil && len(config.Partitions) == 4 && c.client.WaitHealthy(c.ctx, "n", 3) == nil
 	})
 	feed(4, 10)
-	c.must(c.client.WaitHealthy(c.ctx, "n", 3)) // the victim must not be the last member of a group
-	c.must(c.Kill("replica" + strconv.Itoa(victim+1)))
+	c.Must(c.client.WaitHealthy(c.ctx, "n", 3)) // the victim must not be the last member of a group
+	c.Must(c.Kill("replica" + strconv.Itoa(victim+1)))
 	feed(10, 16)
 	c.until(workers[1], "subscribe news", "*3")
 	c.until(producer, "publish news after", ":1")

@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
@@ -19,7 +20,8 @@ import (
 // kills that server, and runs the loaded script through a server that has never seen it.
 func TestRedisScriptsAcrossFailover(t *testing.T) {
 	t.Parallel()
-	c := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	testcluster.ShortLeases(t)
+	c := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
 		t.Fatal(err)

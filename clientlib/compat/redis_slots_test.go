@@ -13,6 +13,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
@@ -67,8 +68,9 @@ func (c *slotClient) follow(address, line string) string {
 
 func TestRedisTableOfSlots(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	const keys = 60
-	cluster := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	must := func(err error) {

@@ -17,6 +17,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
@@ -141,7 +142,7 @@ var redisOwn = func() map[string]bool {
 
 // redisRecordings replays the Apache proxy's recorded requests on the Redis port, and compares the
 // table with the proxy's.
-func redisRecordings(t *testing.T, c *onebox.Cluster) {
+func redisRecordings(t *testing.T, c *testcluster.Cluster) {
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
 		t.Fatal(err)
@@ -311,7 +312,8 @@ func (r *redisReplay) look(s *redisStep) {
 // Every acknowledged increment must count; unacknowledged ones may.
 func TestRedisFailover(t *testing.T) {
 	t.Parallel()
-	c := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	testcluster.ShortLeases(t)
+	c := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
 		t.Fatal(err)

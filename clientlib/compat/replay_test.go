@@ -13,12 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto/golden"
 	"pegasus/netcore/proto/golden/compare"
 )
-
-// patience is how long a step waits for a reply, or for its connection to be closed.
-const patience = 30 * time.Second
 
 // replay runs the steps of one case. It is used by one goroutine.
 type replay struct {
@@ -110,7 +108,7 @@ func (r *replay) once(group []*golden.Step) ([]map[string]any, error) {
 }
 
 func (r *replay) collect(s *golden.Step, l *link) (map[string]any, error) {
-	wait := patience
+	wait := testcluster.Timeout
 	if s.WaitMS > 0 && s.Response["outcome"] == string(golden.OutcomeNoReply) {
 		wait = time.Duration(s.WaitMS) * time.Millisecond
 	}
@@ -160,12 +158,12 @@ func (r *replay) http(s *golden.Step) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc, err := net.DialTimeout("tcp", address, patience)
+	nc, err := net.DialTimeout("tcp", address, testcluster.Timeout)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = nc.Close() }()
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(testcluster.Timeout)); err != nil {
 		return nil, err
 	}
 	req, err := http.NewRequest(s.HTTP.Method, "http://"+address+path, strings.NewReader(s.HTTP.Body))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden"
 )
@@ -98,10 +99,10 @@ func (w *world) shows(table *clientlib.Table, tb *golden.Table, part uint64, key
 	switch key + "=" + value {
 	case "default_ttl=86400":
 		put := proto.PutRequest{Key: raw, Value: []byte("probe")}
-		if _, err := do(table, proto.CodePut, raw, put.AppendArgs(nil), patience); err != nil {
+		if _, err := do(table, proto.CodePut, raw, put.AppendArgs(nil), testcluster.Timeout); err != nil {
 			return false, err
 		}
-		body, err := do(table, proto.CodeTTL, raw, proto.AppendBlobArg(nil, raw), patience)
+		body, err := do(table, proto.CodeTTL, raw, proto.AppendBlobArg(nil, raw), testcluster.Timeout)
 		if err != nil {
 			return false, err
 		}
@@ -109,7 +110,7 @@ func (w *world) shows(table *clientlib.Table, tb *golden.Table, part uint64, key
 		if err := ttl.DecodeResult(body); err != nil {
 			return false, err
 		}
-		_, err = do(table, proto.CodeRemove, raw, proto.AppendBlobArg(nil, raw), patience)
+		_, err = do(table, proto.CodeRemove, raw, proto.AppendBlobArg(nil, raw), testcluster.Timeout)
 		return ttl.Seconds > 0, err
 	case "replica.deny_client_request=timeout*read":
 		_, err := do(table, proto.CodeTTL, raw, proto.AppendBlobArg(nil, raw), denied)
@@ -133,7 +134,7 @@ func (w *world) refusesHash(tb *golden.Table, part int32, raw []byte) (bool, err
 	if err != nil {
 		return false, err
 	}
-	frame, mark := proto.AppendRequest(nil, proto.CodeTTL, proto.GPID{App: id, Part: part}, 1, int32(patience.Milliseconds()), 1<<32+uint64(part^1))
+	frame, mark := proto.AppendRequest(nil, proto.CodeTTL, proto.GPID{App: id, Part: part}, 1, int32(testcluster.Timeout.Milliseconds()), 1<<32+uint64(part^1))
 	frame = proto.FinishRequest(proto.AppendBlobArg(frame, raw), mark)
 	resp, err := ask(address, "RPC_RRDB_RRDB_TTL", frame)
 	return err == nil && at(resp, "err") == "ERR_PARENT_PARTITION_MISUSED", err

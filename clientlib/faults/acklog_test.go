@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -101,7 +102,7 @@ func (a *ackLog) check() (ok, maybe int, lost []error) {
 
 func (a *ackLog) checkKey(key string, res outcome) error {
 	var value []byte
-	err := testenv.Poll(patience, func() (err error) {
+	err := testenv.Poll(testcluster.Timeout, func() (err error) {
 		ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 		defer cancel()
 		value, err = a.table.Get(ctx, []byte(key), sortKey)

@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine"
 	"pegasus/engine/format/backup"
 	"pegasus/engine/format/bulkload"
@@ -29,7 +30,7 @@ import (
 func (w *world) loadable(tb *clientlib.Table, folder string, records int) {
 	w.t.Helper()
 	store, err := objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: filepath.Join(w.Dir, "backups")})
-	w.ok(err)
+	w.Must(err)
 	parts := make([]map[string]string, tb.Partitions())
 	for i := range records {
 		key := engine.AppendKey(nil, loadedKey(i), nil)
@@ -42,20 +43,20 @@ func (w *world) loadable(tb *clientlib.Table, folder string, records int) {
 	for p, has := range parts {
 		name := filepath.Join(w.t.TempDir(), "1.sst")
 		sst, err := rocks.NewSSTWriter(name)
-		w.ok(err)
+		w.Must(err)
 		for _, k := range slices.Sorted(maps.Keys(has)) {
-			w.ok(sst.Put([]byte(k), append(engine.AppendValueHeader(nil, 0, engine.Timetag(1_700_000_000_000_000, 1, false)), has[k]...)))
+			w.Must(sst.Put([]byte(k), append(engine.AppendValueHeader(nil, 0, engine.Timetag(1_700_000_000_000_000, 1, false)), has[k]...)))
 		}
-		w.ok(sst.Close())
+		w.Must(sst.Close())
 		f, err := os.Open(name)
-		w.ok(err)
+		w.Must(err)
 		size, err := f.Seek(0, 2)
-		w.ok(err)
+		w.Must(err)
 		info, err := store.Write(w.t.Context(), bulkload.FileName(folder, int32(p), "1.sst"), f, size)
-		w.ok(errors.Join(err, f.Close()))
-		w.ok(bulkload.WritePartition(w.t.Context(), store, folder, int32(p), []backup.File{{Name: "1.sst", Size: info.Size, MD5: info.MD5}}))
+		w.Must(errors.Join(err, f.Close()))
+		w.Must(bulkload.WritePartition(w.t.Context(), store, folder, int32(p), []backup.File{{Name: "1.sst", Size: info.Size, MD5: info.MD5}}))
 	}
-	w.ok(bulkload.WriteInfo(w.t.Context(), store, folder, bulkload.Info{AppID: tb.ID(), AppName: tb.Name(), PartitionCount: int32(len(parts))}))
+	w.Must(bulkload.WriteInfo(w.t.Context(), store, folder, bulkload.Info{AppID: tb.ID(), AppName: tb.Name(), PartitionCount: int32(len(parts))}))
 }
 
 func loadedKey(i int) []byte   { return fmt.Appendf(nil, "key%07d", i) }
@@ -97,13 +98,14 @@ func (c *changes) change(ctx context.Context, tb *clientlib.Table, records int) 
 // records are present, as are the clients' changes to records that they had seen.
 func TestBulkLoadThroughKills(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	const records = 100_000
 	w := open(t, onebox.Options{})
 	tb, err := w.client.OpenTable(t.Context(), table)
-	w.ok(err)
+	w.Must(err)
 	w.loadable(tb, "loads/"+table, records)
 	a := admin.New(w.client)
-	w.ok(a.StartBulkLoad(t.Context(), &proto.StartBulkLoadRequest{AppName: table, FileProviderType: "local", RemoteRootPath: "loads"}))
+	w.Must(a.StartBulkLoad(t.Context(), &proto.StartBulkLoadRequest{AppName: table, FileProviderType: "local", RemoteRootPath: "loads"}))
 
 	rng := testenv.Rand(t)
 	killed := map[string]int{}
@@ -111,7 +113,7 @@ func TestBulkLoadThroughKills(t *testing.T) {
 	var changing sync.WaitGroup
 	defer func() { end(); changing.Wait() }()
 	status := func() (s proto.BulkLoadStatus) {
-		w.ok(testenv.Poll(patience, func() error {
+		w.Must(testenv.Poll(testcluster.Timeout, func() error {
 			resp, err := a.BulkLoadStatus(t.Context(), table)
 			if err == nil {
 				s = resp.AppStatus
@@ -122,7 +124,7 @@ func TestBulkLoadThroughKills(t *testing.T) {
 	}
 	began := time.Now()
 	for s := status(); s != proto.BulkLoadSucceed; s = status() {
-		if s == proto.BulkLoadFailed || s == proto.BulkLoadCanceled || time.Since(began) > 10*patience {
+		if s == proto.BulkLoadFailed || s == proto.BulkLoadCanceled || time.Since(began) > 10*testcluster.Timeout {
 			jobs, err := a.Jobs(t.Context())
 			t.Fatalf("the load is %v after %v; jobs: %+v, %v", s, time.Since(began), jobs, err)
 		}
@@ -136,26 +138,26 @@ func TestBulkLoadThroughKills(t *testing.T) {
 		}
 		victim := w.Nodes[rng.IntN(len(w.Nodes))].Name
 		hold(time.Duration(rng.IntN(300)) * time.Millisecond)
-		w.ok(w.Kill(victim))
+		w.Must(w.Kill(victim))
 		killed[s.String()]++
 		hold(time.Duration(rng.IntN(1000)) * time.Millisecond)
-		w.ok(w.Start(victim))
+		w.Must(w.Start(victim))
 	}
 	end()
 	changing.Wait()
 	t.Logf("loaded in %v; servers killed: %v; %d records changed meanwhile", time.Since(began), killed, len(c.made))
-	w.healthy()
+	w.Settle()
 
 	left := map[string]int{}
 	for i := range records {
 		left[string(loadedKey(i))] = i
 	}
 	scanners, err := tb.GetUnorderedScanners(t.Context(), 1, &clientlib.ScannerOptions{})
-	w.ok(err)
+	w.Must(err)
 	for _, s := range scanners {
 		for {
 			done, hashKey, _, value, err := s.Next(t.Context())
-			w.ok(err)
+			w.Must(err)
 			if done {
 				break
 			}

@@ -17,6 +17,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 )
 
@@ -389,13 +390,13 @@ func TestErrorClasses(t *testing.T) {
 			t.Errorf("no call of %s with bad input", f)
 		}
 	}
-	w := open(t, onebox.Options{Steady: true})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	w := open(t, onebox.Options{})
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
 	tb, err := w.client.OpenTable(ctx, table)
-	w.ok(err)
-	w.ok(tb.Set(ctx, hash, text, text))
-	w.ok(tb.Set(ctx, hash, number, []byte("7")))
+	w.Must(err)
+	w.Must(tb.Set(ctx, hash, text, text))
+	w.Must(tb.Set(ctx, hash, number, []byte("7")))
 	names := slices.Sorted(maps.Keys(wrongs))
 	for _, name := range names {
 		for _, c := range wrongs[name] {
@@ -416,7 +417,7 @@ func TestErrorClasses(t *testing.T) {
 	end()
 	for _, closed := range []bool{false, true} {
 		if closed {
-			w.ok(w.client.Close())
+			w.Must(w.client.Close())
 			over = ctx
 		}
 		for _, name := range names {

@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -54,7 +55,7 @@ func (c *counters) increment(i int) {
 	defer cancel()
 	from := time.Now()
 	_, err := c.tb.Incr(ctx, fmt.Appendf(nil, "counter%d", i), sortKey, 1)
-	if took := time.Since(from); took > opTimeout+patience {
+	if took := time.Since(from); took > opTimeout+testcluster.Timeout {
 		c.t.Errorf("an operation with a deadline of %v took %v: %v", opTimeout, took, err)
 	}
 	switch {
@@ -71,7 +72,7 @@ func (c *counters) increment(i int) {
 // progress waits until each caller could have had success since.
 func (c *counters) progress() error {
 	want := c.good.Load() + int64(len(c.acked))
-	return testenv.Poll(patience, func() error {
+	return testenv.Poll(testcluster.Timeout, func() error {
 		if now := c.good.Load(); now < want {
 			return fmt.Errorf("%d operations succeed, of which %d are wanted", now, want)
 		}
@@ -85,7 +86,7 @@ func (c *counters) check() {
 	c.wg.Wait()
 	doubts := int64(0)
 	for i := range c.acked {
-		value, err := c.tb.Get(contextFor(c.t), fmt.Appendf(nil, "counter%d", i), sortKey)
+		value, err := c.tb.Get(testcluster.Context(c.t), fmt.Appendf(nil, "counter%d", i), sortKey)
 		n, perr := strconv.ParseInt(string(value), 10, 64)
 		acked, doubt := c.acked[i].Load(), c.doubt[i].Load()
 		if err != nil || perr != nil || n < acked || n > acked+doubt {
@@ -101,30 +102,31 @@ func (c *counters) check() {
 // and the metas are asked a few times, not a few times for each caller.
 func TestClientThroughFaults(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := open(t, onebox.Options{})
 	const name, callers = "counters", 200
 	create := func() {
 		t.Helper()
-		_, err := w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: name, Partitions: partitions, Replicas: replicas, IfMissing: true})
-		w.ok(err)
-		w.ok(w.client.WaitHealthy(contextFor(t), name, replicas))
+		_, err := w.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: name, Partitions: partitions, Replicas: replicas, IfMissing: true})
+		w.Must(err)
+		w.Must(w.client.WaitHealthy(testcluster.Context(t), name, replicas))
 	}
 	create()
 	tale := &tellTale{}
 	client, err := clientlib.Dial(w.options(clientlib.Options{Observer: tale}))
-	w.ok(err)
+	w.Must(err)
 	t.Cleanup(func() { _ = client.Close() })
-	tb, err := client.OpenTable(contextFor(t), name)
-	w.ok(err)
+	tb, err := client.OpenTable(testcluster.Context(t), name)
+	w.Must(err)
 	c := startCounters(t, tb, callers)
 	defer c.stop.Store(true)
-	w.ok(c.progress())
+	w.Must(c.progress())
 
 	phase := func(what string, do func()) {
 		t.Helper()
 		before, from := tale.asked.Load(), time.Now()
 		do()
-		w.ok(c.progress())
+		w.Must(c.progress())
 		// Questions keep a distance that grows to a second; a leader who is gone costs a round of them.
 		took := time.Since(from)
 		if n, most := tale.asked.Load()-before, 20+int64(4*took/time.Second); n > most {
@@ -132,39 +134,39 @@ func TestClientThroughFaults(t *testing.T) {
 		}
 	}
 	victim := w.busiest()
-	phase("a server killed", func() { w.ok(w.Kill(victim)) })
+	phase("a server killed", func() { w.Must(w.Kill(victim)) })
 	phase("and started", func() {
-		w.ok(w.Start(victim))
-		w.ok(w.client.WaitHealthy(contextFor(t), name, replicas))
+		w.Must(w.Start(victim))
+		w.Must(w.client.WaitHealthy(testcluster.Context(t), name, replicas))
 	})
 	phase("a server paused", func() {
-		w.ok(w.Pause(victim))
+		w.Must(w.Pause(victim))
 		hold(outage)
-		w.ok(c.progress())
-		w.ok(w.Resume(victim))
+		w.Must(c.progress())
+		w.Must(w.Resume(victim))
 	})
 	leader := w.metaLeader()
 	phase("the leader of the metas killed", func() {
-		w.ok(w.Kill(leader.Name))
+		w.Must(w.Kill(leader.Name))
 		w.metaLeader()
-		w.ok(w.Start(leader.Name))
+		w.Must(w.Start(leader.Name))
 	})
-	w.ok(w.client.WaitHealthy(contextFor(t), name, replicas))
+	w.Must(w.client.WaitHealthy(testcluster.Context(t), name, replicas))
 	c.check()
 
 	before := tale.asked.Load()
-	w.ok(w.client.DropTable(contextFor(t), name))
-	w.ok(testenv.Poll(patience, func() error {
-		if _, err := tb.Get(contextFor(t), []byte("counter0"), sortKey); !errors.Is(err, clientlib.ErrNoTable) || !errors.Is(err, clientlib.ErrRefused) {
+	w.Must(w.client.DropTable(testcluster.Context(t), name))
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		if _, err := tb.Get(testcluster.Context(t), []byte("counter0"), sortKey); !errors.Is(err, clientlib.ErrNoTable) || !errors.Is(err, clientlib.ErrRefused) {
 			return fmt.Errorf("get from a table that was dropped: %v", err)
 		}
 		return nil
 	}))
 	create()
-	if value, err := tb.Get(contextFor(t), []byte("counter0"), sortKey); err != nil || value != nil {
+	if value, err := tb.Get(testcluster.Context(t), []byte("counter0"), sortKey); err != nil || value != nil {
 		t.Errorf("a new table holds %q, %v", value, err)
 	}
-	if n, err := tb.Incr(contextFor(t), []byte("counter0"), sortKey, 1); err != nil || n != 1 {
+	if n, err := tb.Incr(testcluster.Context(t), []byte("counter0"), sortKey, 1); err != nil || n != 1 {
 		t.Errorf("increment in the new table: %d, %v", n, err)
 	}
 	if n := tale.asked.Load() - before; n > 60 {

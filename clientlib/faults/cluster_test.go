@@ -7,14 +7,13 @@
 package faults
 
 import (
-	"context"
-	"log/slog"
 	"os"
 	"testing"
 	"time"
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 const (
@@ -22,14 +21,12 @@ const (
 	partitions = 6
 	replicas   = 3
 
-	// patience bounds every wait for the cluster to do what it should, far beyond what it should need.
-	patience = 60 * time.Second
-	look     = 20 * time.Millisecond
+	look = 20 * time.Millisecond
 )
 
 // world is a cluster under test.
 type world struct {
-	*onebox.Cluster
+	*testcluster.Cluster
 	t      *testing.T
 	client *clientlib.Client
 }
@@ -45,9 +42,7 @@ func long(t *testing.T) {
 func open(t *testing.T, o onebox.Options) *world {
 	t.Helper()
 	o.Tables = []onebox.Table{{Name: table, Partitions: partitions, Replicas: replicas}}
-	w := start(t, o)
-	w.healthy()
-	return w
+	return start(t, o)
 }
 
 // start is open for those who make their tables themselves.
@@ -57,14 +52,9 @@ func start(t *testing.T, o onebox.Options) *world {
 	if secured() {
 		o.Secure, o.Encrypted = true, true
 	}
-	w := &world{Cluster: onebox.Start(t, o), t: t}
-	w.client = w.dial()
+	w := &world{Cluster: testcluster.Start(t, o), t: t}
+	w.client = w.Connect()
 	return w
-}
-
-func (w *world) dial() *clientlib.Client {
-	w.t.Helper()
-	return w.dialAs(w.options(clientlib.Options{Logger: slog.New(slog.DiscardHandler)}))
 }
 
 // options has a client find the cluster, and come in.
@@ -74,34 +64,11 @@ func (w *world) options(o clientlib.Options) clientlib.Options {
 	return o
 }
 
-func (w *world) ok(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// healthy waits until every partition has all its members and serves.
-func (w *world) healthy() {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	w.ok(w.client.WaitHealthy(ctx, table, replicas))
-}
-
 // primaries returns the name of the node that leads each partition, as the meta leader has it.
 func (w *world) primaries() (names []string) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cfg, err := w.client.QueryConfig(ctx, table)
-	w.ok(err)
-	byAddress := map[string]string{}
-	for _, n := range w.Nodes {
-		byAddress[n.Address] = n.Name
-	}
-	for i := range cfg.Partitions {
-		names = append(names, byAddress[cfg.Partitions[i].Primary.String()])
+	for _, members := range w.Members(table) {
+		names = append(names, members[0].Name)
 	}
 	return names
 }
@@ -128,15 +95,6 @@ func (w *world) busiest() string {
 		}
 	}
 	return best
-}
-
-func names(k onebox.Kind, c *onebox.Cluster) (list []string) {
-	for _, n := range c.Nodes {
-		if n.Kind == k {
-			list = append(list, n.Name)
-		}
-	}
-	return list
 }
 
 func everything() []int {

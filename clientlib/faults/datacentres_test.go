@@ -17,6 +17,7 @@ import (
 	"pegasus/clientlib/internal/shell"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -35,7 +36,7 @@ const (
 	sharedKeys = 50
 
 	// catchUp bounds the time in which a backlog must get through a narrow link.
-	catchUp = 2 * patience
+	catchUp = 2 * testcluster.Timeout
 )
 
 // centres starts two clusters with a link between them and a client load in each.
@@ -50,11 +51,11 @@ func centres(t *testing.T) (both [2]*centre, link *wan) {
 	t.Cleanup(second.Close)
 	for i, n := range []*onebox.Network{network, second} {
 		c := &centre{world: open(t, onebox.Options{Metas: 1, Network: n}), name: []string{"berlin", "paris"}[i]}
-		_, err := c.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: spread, Partitions: int32(2 + i), Replicas: replicas})
-		c.ok(err)
-		c.ok(c.client.WaitHealthy(contextFor(t), spread, replicas))
-		c.table, err = c.client.OpenTable(contextFor(t), spread)
-		c.ok(err)
+		_, err := c.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: spread, Partitions: int32(2 + i), Replicas: replicas})
+		c.Must(err)
+		c.Must(c.client.WaitHealthy(testcluster.Context(t), spread, replicas))
+		c.table, err = c.client.OpenTable(testcluster.Context(t), spread)
+		c.Must(err)
 		both[i] = c
 	}
 	if secured() {
@@ -63,12 +64,12 @@ func centres(t *testing.T) (both [2]*centre, link *wan) {
 	link = newWAN(t, both[0].Nodes, both[1].Nodes)
 	for i, c := range both {
 		other := both[1-i]
-		c.ok(c.admin().SetClusterID(contextFor(t), int32(i+1)))
-		c.ok(c.admin().AddCluster(contextFor(t), other.name, admin.Cluster{ID: int32(2 - i), Metas: other.Metas()}))
+		c.Must(c.admin().SetClusterID(testcluster.Context(t), int32(i+1)))
+		c.Must(c.admin().AddCluster(testcluster.Context(t), other.name, admin.Cluster{ID: int32(2 - i), Metas: other.Metas()}))
 	}
 	for i, c := range both {
-		_, err := c.admin().AddDuplication(contextFor(t), &proto.DuplicationAddRequest{AppName: spread, RemoteClusterName: both[1-i].name})
-		c.ok(err)
+		_, err := c.admin().AddDuplication(testcluster.Context(t), &proto.DuplicationAddRequest{AppName: spread, RemoteClusterName: both[1-i].name})
+		c.Must(err)
 		c.load = startLoad(t, c.client, spread, c.name, uint64(i))
 		c.load.run(c.contend)
 		t.Cleanup(func() {
@@ -110,9 +111,9 @@ func (c *centre) reaches(other *centre) time.Duration {
 	from := time.Now()
 	for i := range keys {
 		keys[i] = fmt.Append(nil, "mark of ", c.name, c.marks, ".", i)
-		c.ok(c.table.Set(ctx, keys[i], sortKey, keys[i]))
+		c.Must(c.table.Set(ctx, keys[i], sortKey, keys[i]))
 	}
-	c.ok(testenv.Poll(catchUp, func() error {
+	c.Must(testenv.Poll(catchUp, func() error {
 		for len(keys) > 0 {
 			if v, err := other.table.Get(ctx, keys[0], sortKey); err != nil || !bytes.Equal(v, keys[0]) {
 				return fmt.Errorf("%s does not reach %s: %w", keys[0], other.name, cmp.Or(err, c.behind()))
@@ -132,13 +133,13 @@ func (c *centre) fill(bytes int) {
 	for i := range bytes / size {
 		value := make([]byte, size)
 		_, _ = random.Read(value) // never fails
-		c.ok(c.table.Set(contextFor(c.t), fmt.Append(nil, "filled by ", c.name, i), sortKey, value))
+		c.Must(c.table.Set(testcluster.Context(c.t), fmt.Append(nil, "filled by ", c.name, i), sortKey, value))
 	}
 }
 
 // behind returns the duplication backlog that the meta server reports, or nil if there is none.
 func (c *centre) behind() error {
-	list, err := c.admin().Duplications(contextFor(c.t), spread)
+	list, err := c.admin().Duplications(testcluster.Context(c.t), spread)
 	if err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (c *centre) parts() (all []int) {
 
 // records reads the whole table.
 func (c *centre) records() (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
 	scanners, err := c.table.GetUnorderedScanners(ctx, 1, nil)
 	if err != nil {
@@ -215,7 +216,7 @@ func (c *centre) verify(other *centre) {
 		In: strings.NewReader(""), Out: &out, Err: &out,
 	})
 	defer s.Close()
-	if err := shell.Run(s, contextFor(c.t), []string{"verify_duplication", spread, other.name}); err != nil || !strings.Contains(out.String(), "the same records") {
+	if err := shell.Run(s, testcluster.Context(c.t), []string{"verify_duplication", spread, other.name}); err != nil || !strings.Contains(out.String(), "the same records") {
 		c.t.Errorf("verify_duplication in %s: %v\n%s", c.name, err, &out)
 	}
 }
@@ -224,6 +225,7 @@ func (c *centre) verify(other *centre) {
 // narrow, lossy and cut, and their clients notice nothing.
 func TestBadLinkBetweenDataCentres(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	needTUN(t)
 	if !alone(t) {
 		return
@@ -253,7 +255,7 @@ func TestBadLinkBetweenDataCentres(t *testing.T) {
 			berlin.fill(phase.backlog)
 		}
 		for _, c := range both {
-			c.ok(c.load.progress(c.parts()...))
+			c.Must(c.load.progress(c.parts()...))
 		}
 		link.cut(false, false)
 		t.Logf("%s: then writes reach paris in %v, berlin in %v", phase.name, berlin.reaches(paris), paris.reaches(berlin))
@@ -262,8 +264,8 @@ func TestBadLinkBetweenDataCentres(t *testing.T) {
 		c.load.end()
 	}
 	from := time.Now()
-	berlin.ok(testenv.Poll(catchUp, func() error { return same(both) }))
-	berlin.ok(testenv.Poll(patience, func() error { return errors.Join(berlin.behind(), paris.behind()) }))
+	berlin.Must(testenv.Poll(catchUp, func() error { return same(both) }))
+	berlin.Must(testenv.Poll(testcluster.Timeout, func() error { return errors.Join(berlin.behind(), paris.behind()) }))
 	t.Logf("both were the same %v after the last write; %v", time.Since(from).Round(time.Millisecond), link)
 	for i, c := range both {
 		c.verify(both[1-i])

@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -24,24 +25,24 @@ func TestFullDisk(t *testing.T) {
 	const reserve = 16 << 20
 	dir := t.TempDir()
 	disk := mountSmall(t, dir, "replica1", "600m")
-	w := open(t, onebox.Options{Dir: dir, Metas: 1, Steady: true, ReplicaExtra: "[limits]\nmin_free_disk = \"16MiB\""})
+	w := open(t, onebox.Options{Dir: dir, Metas: 1, ReplicaExtra: "[limits]\nmin_free_disk = \"16MiB\""})
 	l := startLoad(t, w.client, table, t.Name(), 1)
 	t.Cleanup(func() { l.end(); l.tell() })
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 	pids := map[string]int{}
 	for _, n := range w.Nodes {
 		pids[n.Name] = n.PID()
 	}
-	handle, err := w.client.OpenTable(contextFor(t), table)
-	w.ok(err)
+	handle, err := w.client.OpenTable(testcluster.Context(t), table)
+	w.Must(err)
 	put := func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		return handle.Set(ctx, []byte("full"), []byte("s"), make([]byte, 1000))
 	}
 	ballots := func() (list []int64) {
-		cfg, err := w.client.QueryConfig(contextFor(t), table)
-		w.ok(err)
+		cfg, err := w.client.QueryConfig(testcluster.Context(t), table)
+		w.Must(err)
 		for i := range cfg.Partitions {
 			list = append(list, int64(cfg.Partitions[i].Ballot))
 		}
@@ -51,7 +52,7 @@ func TestFullDisk(t *testing.T) {
 	for _, left := range []int64{reserve / 2, 0} {
 		ballast := filepath.Join(disk, "ballast")
 		fill(t, disk, ballast, left)
-		w.ok(testenv.Poll(patience, func() error {
+		w.Must(testenv.Poll(testcluster.Timeout, func() error {
 			var refused *clientlib.ServerError
 			if err := put(); errors.As(err, &refused) && refused.Code == proto.ErrDiskInsufficient {
 				return nil
@@ -60,12 +61,12 @@ func TestFullDisk(t *testing.T) {
 			}
 			return errors.New("writes are taken")
 		}))
-		if _, err := handle.Get(contextFor(t), []byte("full"), []byte("s")); err != nil {
+		if _, err := handle.Get(testcluster.Context(t), []byte("full"), []byte("s")); err != nil {
 			t.Errorf("a read: %v", err)
 		}
-		w.ok(os.Remove(ballast))
-		w.ok(testenv.Poll(patience, put))
-		w.ok(l.progress(everything()...))
+		w.Must(os.Remove(ballast))
+		w.Must(testenv.Poll(testcluster.Timeout, put))
+		w.Must(l.progress(everything()...))
 	}
 	for _, n := range w.Nodes {
 		if n.PID() != pids[n.Name] {
@@ -78,7 +79,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	aside, err := filepath.Glob(filepath.Join(dir, "replica*", "data", "reps", "*.err"))
-	w.ok(err)
+	w.Must(err)
 	if len(aside) > 0 {
 		t.Errorf("replicas were given up: %v", aside)
 	}

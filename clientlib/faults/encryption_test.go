@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -22,15 +23,15 @@ const known = "a text that must not be found on a disk"
 func (w *world) encrypted(n *onebox.Node, key string) {
 	w.t.Helper()
 	text, err := os.ReadFile(n.Config())
-	w.ok(err)
+	w.Must(err)
 	text = regexp.MustCompile(`(?s)\n\[encryption\]\n.*`).ReplaceAll(text, nil)
-	w.ok(os.WriteFile(n.Config(), fmt.Appendf(text, "\n[encryption]\nat_rest = \"on\"\nmaster_key = %q\n", key), 0o644))
+	w.Must(os.WriteFile(n.Config(), fmt.Appendf(text, "\n[encryption]\nat_rest = \"on\"\nmaster_key = %q\n", key), 0o644))
 }
 
 // shown lists a server's files, other than its text log, that contain the known plaintext.
 func (w *world) shown(n *onebox.Node) (names []string) {
 	w.t.Helper()
-	w.ok(filepath.WalkDir(n.Dir, func(path string, e fs.DirEntry, err error) error {
+	w.Must(filepath.WalkDir(n.Dir, func(path string, e fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
 			return nil
 		}
@@ -62,14 +63,15 @@ func (w *world) replicas() (list []*onebox.Node) {
 // and in the end no file contains plaintext. Then a server is given a wrong key.
 func TestEncryptLivingCluster(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	fromPlain(t)
 	w := open(t, onebox.Options{})
-	tb, err := w.client.OpenTable(contextFor(t), table)
-	w.ok(err)
+	tb, err := w.client.OpenTable(testcluster.Context(t), table)
+	w.Must(err)
 	const records = 500
 	write := func(from int) {
 		for i := from; i < from+records; i++ {
-			w.ok(tb.Set(contextFor(t), fmt.Appendf(nil, "key %d", i), sortKey, fmt.Appendf(nil, "%s, %d", known, i)))
+			w.Must(tb.Set(testcluster.Context(t), fmt.Appendf(nil, "key %d", i), sortKey, fmt.Appendf(nil, "%s, %d", known, i)))
 		}
 	}
 	write(0)
@@ -80,7 +82,7 @@ func TestEncryptLivingCluster(t *testing.T) {
 	}
 
 	key := filepath.Join(t.TempDir(), "master.key")
-	w.ok(os.WriteFile(key, []byte("\xef\xbb\xbf"+strings.Repeat("0f", 32)+"\r\n"), 0o600))
+	w.Must(os.WriteFile(key, []byte("\xef\xbb\xbf"+strings.Repeat("0f", 32)+"\r\n"), 0o600))
 	p := w.patient()
 	for _, n := range w.replicas() {
 		w.encrypted(n, key)
@@ -88,7 +90,7 @@ func TestEncryptLivingCluster(t *testing.T) {
 	}
 	write(records)
 	for _, n := range w.replicas() {
-		w.ok(testenv.Poll(4*patience, func() error {
+		w.Must(testenv.Poll(4*testcluster.Timeout, func() error {
 			if names := w.shown(n); len(names) > 0 {
 				return fmt.Errorf("%s still shows the text in %q", n.Name, names)
 			}
@@ -101,7 +103,7 @@ func TestEncryptLivingCluster(t *testing.T) {
 	w.demand(failed, 0)
 	read := func() {
 		for i := range 2 * records {
-			got, err := tb.Get(contextFor(t), fmt.Appendf(nil, "key %d", i), sortKey)
+			got, err := tb.Get(testcluster.Context(t), fmt.Appendf(nil, "key %d", i), sortKey)
 			if want := fmt.Sprintf("%s, %d", known, i); err != nil || string(got) != want {
 				t.Fatalf("record %d is %q, %v", i, got, err)
 			}
@@ -111,24 +113,24 @@ func TestEncryptLivingCluster(t *testing.T) {
 
 	// With a wrong key a server does not start, says why, and leaves everything as it is.
 	n := w.replicas()[0]
-	w.finish(w.admin().Drain(contextFor(t), n.Address))
-	w.ok(w.Kill(n.Name))
+	w.finish(w.admin().Drain(testcluster.Context(t), n.Address))
+	w.Must(w.Kill(n.Name))
 	before := sizes(t, filepath.Join(n.Dir, "data"))
-	w.ok(os.WriteFile(key, []byte(strings.Repeat("0e", 32)), 0o600))
+	w.Must(os.WriteFile(key, []byte(strings.Repeat("0e", 32)), 0o600))
 	if err := w.Start(n.Name); err == nil {
 		t.Error("a server started with the wrong key")
 	}
 	log, err := os.ReadFile(n.Log())
-	w.ok(err)
+	w.Must(err)
 	if !bytes.Contains(log, []byte("is locked with the master key")) {
 		t.Errorf("the log does not name the cause:\n%s", log[max(0, len(log)-1000):])
 	}
 	if after := sizes(t, filepath.Join(n.Dir, "data")); after != before {
 		t.Errorf("the start changed the data:\n%s\nbefore:\n%s", after, before)
 	}
-	w.ok(os.WriteFile(key, []byte(strings.Repeat("0f", 32)), 0o600))
-	w.ok(w.Start(n.Name))
-	w.healthy()
+	w.Must(os.WriteFile(key, []byte(strings.Repeat("0f", 32)), 0o600))
+	w.Must(w.Start(n.Name))
+	w.Settle()
 	read()
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -83,7 +84,7 @@ func (p *probe) end() []attempt {
 // served returns when a number of attempts that began after a moment have succeeded without a
 // failure between them.
 func (p *probe) served(after time.Time, n int) error {
-	return testenv.Poll(patience, func() error {
+	return testenv.Poll(testcluster.Timeout, func() error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		row := 0
@@ -182,8 +183,8 @@ type watched struct {
 // watch has a probe on each while something happens.
 func (w *world) watch(list []watched, event func()) {
 	w.t.Helper()
-	tb, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
+	tb, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
 	start := time.Now()
 	probes := make([]*probe, len(list))
 	for i, it := range list {
@@ -204,7 +205,7 @@ func (w *world) watch(list []watched, event func()) {
 		failed, stall := outageOf(p.end(), at)
 		list[i].r.add(failed, stall)
 	}
-	w.ok(err)
+	w.Must(err)
 }
 
 // loss is what something that happens to a server does to the partitions that it leads and to those
@@ -241,7 +242,7 @@ func (w *world) lose(victim string, l *loss, event func()) {
 // which leads fewest.
 func (w *world) pick(i int) string {
 	w.t.Helper()
-	all := names(onebox.Replica, w.Cluster)
+	all := w.Names(onebox.Replica)
 	count := map[string]int{}
 	for _, n := range w.primaries() {
 		count[n]++
@@ -254,6 +255,7 @@ func (w *world) pick(i int) string {
 // killed or stands still, and when a primary is asked to hand over. It judges nothing but that
 // service comes back.
 func TestFailOverTimes(t *testing.T) {
+	testcluster.ShortLeases(t)
 	kills, pauses, moves := replicas, 0, 2*replicas
 	if duration() > 0 {
 		kills, pauses, moves = 21, 3, 10
@@ -264,16 +266,16 @@ func TestFailOverTimes(t *testing.T) {
 	for i := range kills {
 		hold(settling)
 		victim := w.pick(i)
-		w.lose(victim, killed, func() { w.ok(w.Kill(victim)) })
-		w.ok(w.Start(victim))
-		w.healthy()
+		w.lose(victim, killed, func() { w.Must(w.Kill(victim)) })
+		w.Must(w.Start(victim))
+		w.Settle()
 	}
 	for i := range pauses {
 		hold(settling)
 		victim := w.pick(i)
-		w.lose(victim, paused, func() { w.ok(w.Pause(victim)) })
-		w.ok(w.Resume(victim))
-		w.healthy()
+		w.lose(victim, paused, func() { w.Must(w.Pause(victim)) })
+		w.Must(w.Resume(victim))
+		w.Settle()
 	}
 	for i := range moves {
 		part := i % partitions
@@ -288,9 +290,9 @@ func TestFailOverTimes(t *testing.T) {
 // handOver asks for another primary of a partition and returns when meta shows it.
 func (w *world) handOver(part int) {
 	w.t.Helper()
-	w.healthy()
-	cfg, err := w.client.QueryConfig(contextFor(w.t), table)
-	w.ok(err)
+	w.Settle()
+	cfg, err := w.client.QueryConfig(testcluster.Context(w.t), table)
+	w.Must(err)
 	p := &cfg.Partitions[part]
 	move := proto.BalanceMovePrimary
 	args := proto.AppendArgs(nil, &proto.BalancerRequest{GPID: p.PID, BalanceType: &move, ActionList: []proto.ProposalAction{
@@ -298,7 +300,7 @@ func (w *world) handOver(part int) {
 		{Target: p.Secondaries[0], Node: p.Secondaries[0], Type: proto.CTUpgradeToPrimary},
 	}}, 1)
 	var resp proto.BalancerResponse
-	w.ok(w.exchange(w.metaLeader().Address, patience, proto.CodeCMProposeBalancer, proto.GPID{}, 0, args, func(r *proto.Reply) error {
+	w.Must(w.exchange(w.metaLeader().Address, testcluster.Timeout, proto.CodeCMProposeBalancer, proto.GPID{}, 0, args, func(r *proto.Reply) error {
 		if r.Code() != proto.ErrOK {
 			return r.Code()
 		}
@@ -307,8 +309,8 @@ func (w *world) handOver(part int) {
 	if resp.Err != proto.ErrOK {
 		w.t.Fatalf("the hand-over was refused: %v", resp.Err)
 	}
-	w.ok(testenv.Poll(patience, func() error {
-		now, err := w.client.QueryConfig(contextFor(w.t), table)
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		now, err := w.client.QueryConfig(testcluster.Context(w.t), table)
 		if err != nil {
 			return err
 		}
@@ -321,11 +323,11 @@ func (w *world) handOver(part int) {
 
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	w, l := begin(t, onebox.Options{Steady: true})
+	w, l := begin(t, onebox.Options{})
 	for range 2 {
 		for _, part := range everything() {
 			w.handOver(part)
-			w.ok(l.progress(part))
+			w.Must(l.progress(part))
 		}
 	}
 	w.settled(l)

@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/tlsconn/securetest"
 )
 
@@ -20,6 +21,7 @@ import (
 // the directory of an earlier release that has logins, the restarts are a rolling upgrade from it.
 func TestRestartsWithHostCertificates(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	for _, secret := range []bool{false, true} {
 		t.Run(fmt.Sprint("secret=", secret), func(t *testing.T) {
 			t.Parallel()
@@ -44,13 +46,13 @@ func restartWithHostCertificates(t *testing.T, secret bool, oldBin string) {
 		o.Metas = 3
 	}
 	w := open(t, o)
-	w.ok(errors.Join(w.client.Close(), w.Stop()))
+	w.Must(errors.Join(w.client.Close(), w.Stop()))
 	authority := securetest.New(t, "company")
 	securetest.Put(t, w.Access().Authorities, authority.PEM)
 	for _, n := range w.Nodes {
 		authority.Write(n.Dir, "127.0.0.1")
 		text, err := os.ReadFile(n.Config())
-		w.ok(err)
+		w.Must(err)
 		text = regexp.MustCompile(`"[^"]*server\.pem"`).ReplaceAll(text, []byte(`"cert.pem"`))
 		text = regexp.MustCompile(`"[^"]*server\.key"`).ReplaceAll(text, []byte(`"key.pem"`))
 		if !secret {
@@ -62,12 +64,12 @@ func restartWithHostCertificates(t *testing.T, secret bool, oldBin string) {
 	// node listens. The first meta server's certificate is recognized from the start.
 	for _, name := range []string{"cert.pem", "key.pem"} {
 		text, err := os.ReadFile(filepath.Join(w.Nodes[0].Dir, name))
-		w.ok(err)
+		w.Must(err)
 		securetest.Put(t, filepath.Join(w.Nodes[len(w.Nodes)-1].Dir, name), text)
 	}
-	w.Cluster = onebox.Start(t, onebox.Options{Dir: w.Dir, Bin: bin, Metas: o.Metas, NoTables: true})
-	w.client = w.dial()
-	w.healthy()
+	w.Cluster = testcluster.Start(t, onebox.Options{Dir: w.Dir, Bin: bin, Metas: o.Metas, NoTables: true})
+	w.client = w.Connect()
+	w.Settle()
 
 	install(current)
 	p := w.patient()
@@ -88,7 +90,7 @@ func restartWithHostCertificates(t *testing.T, secret bool, oldBin string) {
 	cert, key := authority.IssueWith(func(c *x509.Certificate) { c.Subject.CommonName = "web" }, "127.0.0.1")
 	securetest.Put(t, files.Certificate, cert)
 	securetest.Put(t, files.Key, key)
-	if err := w.dialAs(clientlib.Options{TLSFiles: &files}).DropTable(contextFor(t), table); !errors.Is(err, clientlib.ErrRefused) {
+	if err := w.ConnectWith(clientlib.Options{TLSFiles: &files}).DropTable(testcluster.Context(t), table); !errors.Is(err, clientlib.ErrRefused) {
 		t.Errorf("a web server drops a table: %v", err)
 	}
 }

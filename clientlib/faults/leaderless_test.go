@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 )
 
@@ -30,15 +31,15 @@ func TestNoMetaLeader(t *testing.T) {
 			other = n
 		}
 	}
-	w.ok(w.Kill(leader.Name))
-	w.ok(w.Kill(other.Name))
+	w.Must(w.Kill(leader.Name))
+	w.Must(w.Kill(other.Name))
 
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
-	late := w.dial()
+	late := w.Connect()
 	tb, err := late.OpenTable(ctx, table)
-	w.ok(err)
-	w.ok(tb.Set(ctx, hash, text, text))
+	w.Must(err)
+	w.Must(tb.Set(ctx, hash, text, text))
 	if v, err := tb.Get(ctx, hash, text); err != nil || string(v) != "text" {
 		t.Errorf("without a leader: %q, %v", v, err)
 	}
@@ -65,8 +66,8 @@ func TestNoMetaLeader(t *testing.T) {
 
 	listed := make(chan error)
 	go func() { listed <- last(late.ListTables(ctx, proto.AppAvailable)) }()
-	w.ok(w.Restart(other.Name))
-	w.ok(<-listed)
+	w.Must(w.Restart(other.Name))
+	w.Must(<-listed)
 	if address, err := late.MetaLeader(ctx); err != nil || address != left.Address && address != other.Address {
 		t.Errorf("the leader is %s, %v", address, err)
 	}
@@ -98,17 +99,17 @@ func (w waits) Observe(e clientlib.Event) {
 func TestNoCluster(t *testing.T) {
 	t.Parallel()
 	w := open(t, onebox.Options{Metas: 1, Replicas: 3})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
 	told := make(waits, 1)
 	known, err := clientlib.Dial(w.options(clientlib.Options{MetaPatience: time.Millisecond, Observer: told}))
-	w.ok(err)
+	w.Must(err)
 	defer func() { _ = known.Close() }()
-	w.ok(last(known.ListNodes(ctx, proto.NodeAlive)))
+	w.Must(last(known.ListNodes(ctx, proto.NodeAlive)))
 
-	w.ok(w.Kill("meta1"))
+	w.Must(w.Kill("meta1"))
 	late, err := clientlib.Dial(w.options(clientlib.Options{MetaPatience: 2 * time.Second}))
-	w.ok(err)
+	w.Must(err)
 	defer func() { _ = late.Close() }()
 	says := "no meta server can be reached: " + w.Metas()[0] + ": connection refused"
 	together(map[string]func(context.Context) error{
@@ -129,7 +130,7 @@ func TestNoCluster(t *testing.T) {
 	if why := <-told; !strings.Contains(why.Error(), says) {
 		t.Errorf("it waits because %v", why)
 	}
-	w.ok(w.Restart("meta1"))
-	w.ok(<-listed)
-	w.ok(last(late.OpenTable(ctx, table)))
+	w.Must(w.Restart("meta1"))
+	w.Must(<-listed)
+	w.Must(last(late.OpenTable(ctx, table)))
 }

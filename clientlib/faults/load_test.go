@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -109,7 +110,7 @@ func keyIn(stem string, part, parts int) string {
 // startLoad puts a table under load. name keeps its keys apart from those of other loads.
 func startLoad(t *testing.T, client *clientlib.Client, table, name string, seed uint64) *load {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
 	tb, err := client.OpenTable(ctx, table)
 	if err != nil {
@@ -293,7 +294,7 @@ func (l *load) progress(parts ...int) error {
 	for i, p := range parts {
 		marks[i] = [2]int64{l.parts[p].writes.Load(), l.parts[p].reads.Load()}
 	}
-	return testenv.Poll(patience, func() error {
+	return testenv.Poll(testcluster.Timeout, func() error {
 		for i, p := range parts {
 			w, r := l.parts[p].writes.Load()-marks[i][0], l.parts[p].reads.Load()-marks[i][1]
 			if w < fresh || r < fresh {
@@ -312,7 +313,7 @@ func (l *load) check() {
 	keys := slices.Sorted(maps.Keys(l.rec.keys))
 	l.rec.mu.Unlock()
 	for _, key := range keys {
-		if err := testenv.Poll(patience, func() error {
+		if err := testenv.Poll(testcluster.Timeout, func() error {
 			o := &op{worker: -1, verb: opGet, from: l.rec.now()}
 			ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 			defer cancel()

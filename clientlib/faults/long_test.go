@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 // Variables of `make faults`: how long TestRandomFaults goes on, and from which seed its choices come.
@@ -40,7 +41,7 @@ type breaker struct {
 	random  *rand.Rand
 }
 
-func (b *breaker) server() string { return b.one(names(onebox.Replica, b.Cluster)) }
+func (b *breaker) server() string { return b.one(b.Names(onebox.Replica)) }
 
 func (b *breaker) one(list []string) string { return list[b.random.IntN(len(list))] }
 
@@ -52,61 +53,61 @@ func (b *breaker) moment() time.Duration {
 var randomFaults = []fault{
 	{"kill a server", func(b *breaker) {
 		victim := b.server()
-		b.ok(b.Kill(victim))
+		b.Must(b.Kill(victim))
 		hold(b.moment())
-		b.ok(b.Start(victim))
+		b.Must(b.Start(victim))
 	}},
 	{"kill two servers", func(b *breaker) {
-		all := names(onebox.Replica, b.Cluster)
+		all := b.Names(onebox.Replica)
 		b.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		b.ok(b.Kill(all[0]))
+		b.Must(b.Kill(all[0]))
 		hold(b.moment())
-		b.ok(b.Kill(all[1]))
+		b.Must(b.Kill(all[1]))
 		hold(b.moment())
-		b.ok(b.Start(all[:2]...))
+		b.Must(b.Start(all[:2]...))
 	}},
 	{"kill all servers", func(b *breaker) {
-		all := names(onebox.Replica, b.Cluster)
-		b.ok(b.Kill(all...))
-		b.ok(b.Start(all...))
+		all := b.Names(onebox.Replica)
+		b.Must(b.Kill(all...))
+		b.Must(b.Start(all...))
 	}},
 	{"pause a server", func(b *breaker) {
 		victim := b.server()
-		b.ok(b.Pause(victim))
+		b.Must(b.Pause(victim))
 		hold(b.moment())
-		b.ok(b.Resume(victim))
+		b.Must(b.Resume(victim))
 	}},
-	{"restart a server", func(b *breaker) { b.ok(b.Restart(b.server())) }},
+	{"restart a server", func(b *breaker) { b.Must(b.Restart(b.server())) }},
 	{"kill a meta", func(b *breaker) {
-		victim := b.one(names(onebox.Meta, b.Cluster))
-		b.ok(b.Kill(victim))
+		victim := b.one(b.Names(onebox.Meta))
+		b.Must(b.Kill(victim))
 		hold(b.moment())
-		b.ok(b.Start(victim))
+		b.Must(b.Start(victim))
 	}},
 	{"kill all metas and a server", func(b *breaker) {
-		metas, victim := names(onebox.Meta, b.Cluster), b.server()
-		b.ok(b.Kill(metas...))
-		b.ok(b.Kill(victim))
+		metas, victim := b.Names(onebox.Meta), b.server()
+		b.Must(b.Kill(metas...))
+		b.Must(b.Kill(victim))
 		hold(b.moment())
-		b.ok(b.Start(metas...))
-		b.ok(b.Start(victim))
+		b.Must(b.Start(metas...))
+		b.Must(b.Start(victim))
 	}},
 	{"wipe a server", func(b *breaker) {
 		victim := b.server()
-		b.healthy() // one wiped disk at a time is what is survived
-		b.ok(b.Kill(victim))
+		b.Settle() // one wiped disk at a time is what is survived
+		b.Must(b.Kill(victim))
 		hold(b.moment())
-		b.ok(b.WipeData(victim))
-		b.ok(b.Start(victim))
+		b.Must(b.WipeData(victim))
+		b.Must(b.Start(victim))
 	}},
 	{"cut a server off", func(b *breaker) {
 		if b.network == nil {
 			return
 		}
 		self, rest := b.others(b.server())
-		b.ok(b.network.Cut(self, rest...))
+		b.Must(b.Cut(self, rest...))
 		hold(b.moment())
-		b.ok(b.network.Mend())
+		b.Must(b.Mend())
 	}},
 	{"cut one link one way", func(b *breaker) {
 		if b.network == nil {
@@ -114,9 +115,9 @@ var randomFaults = []fault{
 		}
 		_, servers := b.others("", onebox.Replica)
 		b.random.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-		b.ok(b.network.CutOneWay(servers[0], servers[1]))
+		b.Must(b.CutOneWay(servers[0], servers[1]))
 		hold(b.moment())
-		b.ok(b.network.Mend())
+		b.Must(b.Mend())
 	}},
 }
 
@@ -125,6 +126,7 @@ const faultsPerRound = 5
 
 // TestRandomFaults applies random faults for as long as it is told to, with links that can be cut where that is possible.
 func TestRandomFaults(t *testing.T) {
+	testcluster.ShortLeases(t)
 	if duration() == 0 {
 		t.Skip("runs by `make faults SECONDS=n`")
 	}
@@ -158,14 +160,14 @@ func (b *breaker) round(name string, seed uint64, end time.Time) {
 	l := startLoad(b.t, b.client, table, name, seed)
 	defer l.tell()
 	defer l.end()
-	b.ok(l.progress(everything()...))
+	b.Must(l.progress(everything()...))
 	for range faultsPerRound {
 		f := randomFaults[b.random.IntN(len(randomFaults))]
 		b.t.Logf("%s %s: %s", time.Now().Format(time.TimeOnly), name, f.name)
 		f.apply(b)
 		if b.random.IntN(2) == 0 { // else the next one meets a cluster that is still busy with this one
-			b.healthy()
-			b.ok(l.progress(everything()...))
+			b.Settle()
+			b.Must(l.progress(everything()...))
 		}
 	}
 	b.settled(l)

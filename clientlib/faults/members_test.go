@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -27,16 +28,15 @@ type logins struct {
 // change restarts a server with new authentication settings.
 func (w *world) change(name string, l logins) {
 	w.t.Helper()
-	n, err := w.Node(name)
-	w.ok(err)
+	n := w.Named(name)
 	text, err := os.ReadFile(n.Config())
-	w.ok(err)
+	w.Must(err)
 	text = regexp.MustCompile(`(?s)\n\[login\]\n.*`).ReplaceAll(text, nil)
 	text = fmt.Appendf(text, "\n[login]\nmode = %q\nadministrators = [\"root\"]\ncluster_secret = %q\n", l.mode, l.secret)
 	if n.Kind == onebox.Replica {
 		text = fmt.Appendf(text, "\n[replication]\ntransfer_listen = %q\n", l.transfers)
 	}
-	w.ok(os.WriteFile(n.Config(), text, 0o644))
+	w.Must(os.WriteFile(n.Config(), text, 0o644))
 	w.restart(name)
 }
 
@@ -44,18 +44,19 @@ func (w *world) change(name string, l logins) {
 // load. In the end the servers authenticate each other by the cluster secret: a new meta leader and
 // a server that recopies its replicas are accepted, and intruders are not.
 func TestMoveToLogins(t *testing.T) {
+	testcluster.ShortLeases(t)
 	fromPlain(t)
 	w := open(t, onebox.Options{})
 	dir := t.TempDir()
 	put := func(name, text string) string {
 		t.Helper()
 		path := filepath.Join(dir, name)
-		w.ok(os.WriteFile(path, []byte(text), 0o600))
+		w.Must(os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	const secret = "the secret of this cluster\n"
 	transfers := map[string]string{}
-	for _, name := range names(onebox.Replica, w.Cluster) {
+	for _, name := range w.Names(onebox.Replica) {
 		transfers[name] = heldport.Address(t)
 	}
 	all := func(mode string) {
@@ -75,12 +76,12 @@ func TestMoveToLogins(t *testing.T) {
 	}
 
 	during("clients without a login while it becomes allowed", func() { all("allowed") })
-	w.ok(w.admin().SetPassword(contextFor(t), "root", "correct horse"))
+	w.Must(w.admin().SetPassword(testcluster.Context(t), "root", "correct horse"))
 	t.Setenv("PEGASUS_USER", "root")
 	t.Setenv("PEGASUS_PASSWORD", "correct horse")
-	w.ok(w.client.Close())
-	w.client = w.dial()
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(w.client.Close())
+	w.client = w.Connect()
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		found, err := w.strangers()
 		if len(found) > 0 {
 			err = errors.New(strings.Join(found, "; "))
@@ -91,16 +92,16 @@ func TestMoveToLogins(t *testing.T) {
 
 	during("a new leader of the metas", func() {
 		old := w.leading("")
-		w.ok(w.Kill(old))
+		w.Must(w.Kill(old))
 		w.leading(old)
-		w.ok(w.Start(old))
+		w.Must(w.Start(old))
 	})
 	during("a server that copies everything", func() {
-		w.finish(w.admin().Drain(contextFor(t), w.address("replica1")))
-		w.ok(w.Kill("replica1"))
-		w.ok(w.WipeData("replica1"))
-		w.ok(w.Start("replica1"))
-		w.healthy()
+		w.finish(w.admin().Drain(testcluster.Context(t), w.Named("replica1").Address))
+		w.Must(w.Kill("replica1"))
+		w.Must(w.WipeData("replica1"))
+		w.Must(w.Start("replica1"))
+		w.Settle()
 	})
 
 	const intruder = "only servers of the cluster may speak here"
@@ -121,13 +122,12 @@ func TestMoveToLogins(t *testing.T) {
 
 	// A server with the wrong secret logs why it is rejected, and joins without a restart once the
 	// secret is corrected.
-	n, err := w.Node("replica1")
-	w.ok(err)
-	w.ok(w.Kill(n.Name))
+	n := w.Named("replica1")
+	w.Must(w.Kill(n.Name))
 	put(n.Name, "the secret of another one")
 	started := make(chan error, 1)
 	go func() { started <- w.Start(n.Name) }()
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		log, err := os.ReadFile(n.Log())
 		if err == nil && !strings.Contains(string(log), "the server does not accept the cluster's secret") {
 			err = errors.New("nothing is said of the secret")
@@ -135,15 +135,15 @@ func TestMoveToLogins(t *testing.T) {
 		return err
 	}))
 	put(n.Name, secret)
-	w.ok(<-started)
-	w.healthy()
+	w.Must(<-started)
+	w.Settle()
 }
 
 // leading waits for a meta leader other than before, and returns its name.
 func (w *world) leading(before string) (name string) {
 	w.t.Helper()
-	w.ok(testenv.Poll(patience, func() error {
-		members, err := w.admin().MetaMembers(contextFor(w.t))
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		members, err := w.admin().MetaMembers(testcluster.Context(w.t))
 		if err != nil {
 			return err
 		}
@@ -160,18 +160,11 @@ func (w *world) leading(before string) (name string) {
 	return name
 }
 
-func (w *world) address(name string) string {
-	w.t.Helper()
-	n, err := w.Node(name)
-	w.ok(err)
-	return n.Address
-}
-
 // raft returns a meta server's Raft address.
 func (w *world) raft(meta string) string {
 	w.t.Helper()
-	members, err := w.admin().MetaMembers(contextFor(w.t))
-	w.ok(err)
+	members, err := w.admin().MetaMembers(testcluster.Context(w.t))
+	w.Must(err)
 	for _, m := range members {
 		if m.Address == meta {
 			return m.Raft
@@ -186,11 +179,11 @@ func (w *world) raft(meta string) string {
 func (w *world) intrude(address string, first []byte) string {
 	w.t.Helper()
 	conn, err := net.Dial("tcp", address)
-	w.ok(err)
+	w.Must(err)
 	defer conn.Close()
-	w.ok(conn.SetDeadline(time.Now().Add(patience)))
+	w.Must(conn.SetDeadline(time.Now().Add(testcluster.Timeout)))
 	_, err = conn.Write(first)
-	w.ok(err)
+	w.Must(err)
 	said, err := io.ReadAll(conn)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		w.t.Errorf("%s keeps a stranger", address)

@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -17,8 +18,8 @@ import (
 // groupCommand has the leading meta carry out a command about its group and demands that it did.
 func (w *world) groupCommand(args ...string) {
 	w.t.Helper()
-	w.ok(testenv.Poll(patience, func() error {
-		text, err := w.admin().Command(contextFor(w.t), w.metaLeader().Address, args[0], args[1:]...)
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		text, err := w.admin().Command(testcluster.Context(w.t), w.metaLeader().Address, args[0], args[1:]...)
 		if err != nil {
 			return err
 		}
@@ -33,19 +34,18 @@ func (w *world) groupCommand(args ...string) {
 // replaceMeta puts a server without a memory in the place of a dead one, as an operator does whose machine is lost.
 func (w *world) replaceMeta(name string) {
 	w.t.Helper()
-	n, err := w.Node(name)
-	w.ok(err)
+	n := w.Named(name)
 	w.groupCommand("meta.remove", n.Address)
-	w.ok(w.WipeData(name))
+	w.Must(w.WipeData(name))
 	text, err := os.ReadFile(n.Config())
-	w.ok(err)
+	w.Must(err)
 	joining := strings.Replace(string(text), "[node]\n", "[node]\njoin = \"yes\"\n", 1)
 	raft := regexp.MustCompile(`address = "` + regexp.QuoteMeta(n.Address) + `"\nraft = "([^"]+)"`).FindStringSubmatch(joining)
 	if raft == nil || joining == string(text) {
 		w.t.Fatalf("cannot make it join:\n%s", text)
 	}
-	w.ok(os.WriteFile(n.Config(), []byte(joining), 0o644))
-	w.ok(w.Start(name))
+	w.Must(os.WriteFile(n.Config(), []byte(joining), 0o644))
+	w.Must(w.Start(name))
 	w.groupCommand("meta.add", n.Address, raft[1])
 }
 
@@ -53,23 +53,24 @@ func (w *world) replaceMeta(name string) {
 // the first group, and nothing is forgotten. No operation on data fails.
 func TestMetasReplaced(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	over := w.unharmed(l)
-	for i, name := range names(onebox.Meta, w.Cluster) {
-		w.ok(w.Kill(name))
+	for i, name := range w.Names(onebox.Meta) {
+		w.Must(w.Kill(name))
 		w.replaceMeta(name)
 		// What was made before has to be known by those who were not there yet.
 		made := fmt.Sprint("made", i)
-		_, err := w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: made, Partitions: 2, Replicas: replicas, IfMissing: true})
-		w.ok(err)
-		w.ok(w.client.WaitHealthy(contextFor(t), made, replicas))
-		w.ok(l.progress(everything()...))
+		_, err := w.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: made, Partitions: 2, Replicas: replicas, IfMissing: true})
+		w.Must(err)
+		w.Must(w.client.WaitHealthy(testcluster.Context(t), made, replicas))
+		w.Must(l.progress(everything()...))
 	}
 	// The new ones are a group: it stands the loss of its leader.
 	leader := w.metaLeader()
-	w.ok(w.Kill(leader.Name))
-	tables, err := w.client.ListTables(contextFor(t), proto.AppAvailable)
-	w.ok(err)
+	w.Must(w.Kill(leader.Name))
+	tables, err := w.client.ListTables(testcluster.Context(t), proto.AppAvailable)
+	w.Must(err)
 	found := map[string]bool{}
 	for _, info := range tables {
 		found[info.AppName] = true
@@ -80,6 +81,6 @@ func TestMetasReplaced(t *testing.T) {
 		}
 	}
 	over()
-	w.ok(w.Start(leader.Name))
+	w.Must(w.Start(leader.Name))
 	w.settled(l)
 }

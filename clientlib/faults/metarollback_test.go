@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -14,40 +15,42 @@ func outdateMeta(t *testing.T, metaExtra string) (w *world, meta, stale string, 
 	w = start(t, onebox.Options{
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: replicas}}, MetaExtra: metaExtra,
 	})
-	w.healthy()
+	w.Settle()
 	w.fill("a")
-	meta, stale = names(onebox.Meta, w.Cluster)[0], w.primaries()[0]
+	meta, stale = w.Names(onebox.Meta)[0], w.primaries()[0]
 	restore := w.snapshot(meta)
-	w.ok(w.Kill(stale))
+	w.Must(w.Kill(stale))
 	w.fill("later")
-	w.ok(w.Kill(meta))
+	w.Must(w.Kill(meta))
 	restore()
-	current = slices.DeleteFunc(names(onebox.Replica, w.Cluster), func(name string) bool { return name == stale })
+	current = slices.DeleteFunc(w.Names(onebox.Replica), func(name string) bool { return name == stale })
 	return w, meta, stale, current
 }
 
 // The old state names the former primary, which asks for a ballot that the others already use.
 func TestOldMetaStateLosesNothing(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, meta, stale, _ := outdateMeta(t, "")
-	w.ok(w.Start(stale, meta))
+	w.Must(w.Start(stale, meta))
 	w.fill("b")
-	w.healthy()
+	w.Settle()
 	w.has("a")
 	w.has("later")
 }
 
 func TestOldMetaStateKeepsLateReplicas(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	// By default the metas change no group while most servers are down.
 	w, meta, stale, current := outdateMeta(t, "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1")
-	w.ok(w.Kill(current...))
-	w.ok(w.Start(stale, meta))
+	w.Must(w.Kill(current...))
+	w.Must(w.Start(stale, meta))
 	w.has("a")
-	w.ok(w.Start(current...))
+	w.Must(w.Start(current...))
 	for _, name := range current {
 		testenv.Eventually(t, name+" has quarantined its replica", func() bool { return len(w.quarantined(name)) == 1 })
 	}
-	w.healthy()
+	w.Settle()
 	w.fill("b")
 }

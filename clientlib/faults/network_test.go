@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -23,7 +24,7 @@ func alone(t *testing.T) bool {
 	if err := onebox.NetworkPossible(); err != nil {
 		t.Skip(err)
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v="+verbose(), "-test.timeout="+(2*time.Minute+duration()).String())
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v="+verbose(), "-test.timeout="+(10*time.Minute+duration()).String())
 	cmd.Env = append(os.Environ(), envPrivate+"=1")
 	onebox.Private(cmd)
 	out, err := cmd.CombinedOutput()
@@ -42,15 +43,14 @@ func verbose() string {
 }
 
 // split opens a cluster whose links can be cut.
-func split(t *testing.T) (*world, *load, *onebox.Network) {
+func split(t *testing.T) (*world, *load) {
 	t.Helper()
 	network, err := onebox.NewNetwork()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(network.Close)
-	w, l := begin(t, onebox.Options{Network: network})
-	return w, l, network
+	return begin(t, onebox.Options{Network: network})
 }
 
 // others returns all nodes but one, those of one kind only if so asked.
@@ -73,6 +73,7 @@ func (w *world) others(than string, kinds ...onebox.Kind) (self *onebox.Node, re
 // A primary that reaches nobody but its clients must stop answering before somebody else takes over.
 func TestPrimaryCutOff(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	cutOff(t)
 }
 
@@ -81,6 +82,7 @@ func TestPrimaryCutOff(t *testing.T) {
 // read, and written again when it has company.
 func TestServerCutOffFromItsPeers(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	cutOff(t, onebox.Replica)
 }
 
@@ -89,18 +91,18 @@ func cutOff(t *testing.T, from ...onebox.Kind) {
 	if !alone(t) {
 		return
 	}
-	w, l, network := split(t)
+	w, l := split(t)
 	victim := w.busiest()
 	part := w.leads(victim)[0]
 	stop := l.insist(w, part)
-	w.ok(l.progress(part))
+	w.Must(l.progress(part))
 	self, rest := w.others(victim, from...)
-	w.ok(network.Cut(self, rest...))
+	w.Must(w.Cut(self, rest...))
 	hold(outage)
-	w.ok(l.progress(everything()...))
-	w.ok(network.Mend())
-	w.healthy()
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
+	w.Must(w.Mend())
+	w.Settle()
+	w.Must(l.progress(everything()...))
 	stop()
 	w.settled(l)
 }
@@ -108,46 +110,49 @@ func cutOff(t *testing.T, from ...onebox.Kind) {
 // Packets get through in one direction only: a server is not heard, or does not hear.
 func TestMuteServer(t *testing.T) {
 	long(t)
-	oneWay(t, (*onebox.Network).CutOneWay)
+	testcluster.ShortLeases(t)
+	oneWay(t, (*world).CutOneWay)
 }
 
 func TestDeafServer(t *testing.T) {
 	long(t)
-	oneWay(t, func(n *onebox.Network, victim, peer *onebox.Node) error { return n.CutOneWay(peer, victim) })
+	testcluster.ShortLeases(t)
+	oneWay(t, func(w *world, victim, peer *onebox.Node) error { return w.CutOneWay(peer, victim) })
 }
 
-func oneWay(t *testing.T, cut func(n *onebox.Network, victim, peer *onebox.Node) error) {
+func oneWay(t *testing.T, cut func(w *world, victim, peer *onebox.Node) error) {
 	if !alone(t) {
 		return
 	}
-	w, l, network := split(t)
+	w, l := split(t)
 	victim, peers := w.others(w.busiest(), onebox.Replica)
 	for _, p := range peers {
-		w.ok(cut(network, victim, p))
+		w.Must(cut(w, victim, p))
 	}
 	hold(outage)
-	w.ok(l.progress(everything()...))
-	w.ok(network.Mend())
+	w.Must(l.progress(everything()...))
+	w.Must(w.Mend())
 	w.settled(l)
 }
 
 // Without the metas nothing is reconfigured, and nothing needs to be.
 func TestMetasCutOff(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	if !alone(t) {
 		return
 	}
-	w, l, network := split(t)
+	w, l := split(t)
 	over := w.unharmed(l)
 	for _, n := range w.Nodes {
 		if n.Kind == onebox.Meta {
 			_, servers := w.others(n.Name, onebox.Replica)
-			w.ok(network.Cut(n, servers...))
+			w.Must(w.Cut(n, servers...))
 		}
 	}
 	hold(outage)
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 	over()
-	w.ok(network.Mend())
+	w.Must(w.Mend())
 	w.settled(l)
 }

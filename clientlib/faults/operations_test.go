@@ -18,6 +18,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -29,9 +30,9 @@ func (w *world) admin() admin.Admin { return admin.New(w.client) }
 // finish waits for a job to end and demands that it ended well.
 func (w *world) finish(j admin.Job, err error) admin.Job {
 	w.t.Helper()
-	w.ok(err)
-	w.ok(testenv.Poll(4*patience, func() error {
-		if j, err = w.admin().Job(contextFor(w.t), j.ID); err != nil {
+	w.Must(err)
+	w.Must(testenv.Poll(4*testcluster.Timeout, func() error {
+		if j, err = w.admin().Job(testcluster.Context(w.t), j.ID); err != nil {
 			return err
 		}
 		if !j.IsEnded() {
@@ -54,8 +55,8 @@ func (w *world) carried(tables ...string) (replicas, primaries map[string]int) {
 		byAddress[n.Address] = n.Name
 	}
 	for _, name := range tables {
-		cfg, err := w.client.QueryConfig(contextFor(w.t), name)
-		w.ok(err)
+		cfg, err := w.client.QueryConfig(testcluster.Context(w.t), name)
+		w.Must(err)
 		for i := range cfg.Partitions {
 			p := &cfg.Partitions[i]
 			primaries[byAddress[p.Primary.String()]]++
@@ -76,8 +77,8 @@ type patient struct {
 	wg     sync.WaitGroup
 }
 
-// patientTimeout is the deadline of each attempt. A second is shorter than a fail-over, and so shows
-// that maintenance causes none, but only on an idle machine: make faults uses it.
+// patientTimeout is the deadline of each attempt. make faults needs an idle machine, where it also
+// checks that maintenance delays no operation for a second.
 func patientTimeout() time.Duration {
 	if duration() > 0 {
 		return opTimeout
@@ -87,8 +88,8 @@ func patientTimeout() time.Duration {
 
 func (w *world) patient() *patient {
 	p := &patient{quit: make(chan struct{})}
-	tb, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
+	tb, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
 	for part := range partitions {
 		p.wg.Go(func() {
 			key := []byte(keyIn("patient", part, partitions))
@@ -188,6 +189,7 @@ func (w *world) unharmed(l *load) (over func()) {
 // TestRollingRestart drains and restarts every replica server under load, as an upgrade does: no operation fails.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	p := w.patient()
 	defer p.end()
@@ -195,23 +197,22 @@ func TestRollingRestart(t *testing.T) {
 	times, failed := p.take()
 	w.report("quiet", times, failed)
 	before := l.failures()
-	for _, name := range names(onebox.Replica, w.Cluster) {
-		n, err := w.Node(name)
-		w.ok(err)
+	for _, name := range w.Names(onebox.Replica) {
+		n := w.Named(name)
 		from := time.Now()
-		w.finish(w.admin().Drain(contextFor(t), n.Address))
+		w.finish(w.admin().Drain(testcluster.Context(t), n.Address))
 		drained := time.Since(from)
 		if replicas, _ := w.carried(table); replicas[name] > 0 {
 			t.Errorf("%s is drained and a member of %d partitions", name, replicas[name])
 		}
-		w.ok(w.Restart(name))
+		w.Must(w.RestartDrained(name))
 		restarted := time.Since(from)
-		w.healthy()
+		w.Settle()
 		t.Logf("%s: drained after %v, restarted after %v, whole after %v", name, drained, restarted, time.Since(from))
-		w.ok(l.progress(everything()...))
+		w.Must(l.progress(everything()...))
 	}
-	w.finish(w.admin().Rebalance(contextFor(t), ""))
-	w.ok(l.progress(everything()...))
+	w.finish(w.admin().Rebalance(testcluster.Context(t), ""))
+	w.Must(l.progress(everything()...))
 	times, failed = p.take()
 	w.report("rolling restart", times, failed)
 	w.demand(failed, l.failures()-before)
@@ -225,14 +226,15 @@ func TestRollingRestart(t *testing.T) {
 // lacked. A second balance finds nothing to do.
 func TestGrow(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w := start(t, onebox.Options{Replicas: 5, NoTables: true, MetaExtra: "[cluster]\nlive_percentage = 1\nstale_replica_delay = \"2s\""})
 	late := []string{"replica4", "replica5"}
-	w.ok(w.Kill(late...))
+	w.Must(w.Kill(late...))
 	for _, n := range late {
-		w.ok(w.WipeData(n))
+		w.Must(w.WipeData(n))
 	}
-	w.ok(testenv.Poll(patience, func() error {
-		alive, err := w.client.ListNodes(contextFor(t), proto.NodeAlive)
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		alive, err := w.client.ListNodes(testcluster.Context(t), proto.NodeAlive)
 		if err == nil && len(alive) != 3 {
 			err = fmt.Errorf("%d servers live", len(alive))
 		}
@@ -240,33 +242,33 @@ func TestGrow(t *testing.T) {
 	}))
 	all := []string{table, "other"}
 	for _, name := range all {
-		_, err := w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: name, Partitions: partitions, Replicas: replicas, IfMissing: true})
-		w.ok(err)
-		w.ok(w.client.WaitHealthy(contextFor(t), name, replicas))
+		_, err := w.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: name, Partitions: partitions, Replicas: replicas, IfMissing: true})
+		w.Must(err)
+		w.Must(w.client.WaitHealthy(testcluster.Context(t), name, replicas))
 	}
 	l := startLoad(t, w.client, table, t.Name(), 1)
 	defer l.tell()
 	defer l.end()
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 	p := w.patient()
 	defer p.end()
 	before := l.failures()
 	was, _ := w.carried(all...)
 
-	w.ok(w.Start(late...))
-	w.ok(testenv.Poll(patience, func() error {
-		alive, err := w.client.ListNodes(contextFor(t), proto.NodeAlive)
+	w.Must(w.Start(late...))
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		alive, err := w.client.ListNodes(testcluster.Context(t), proto.NodeAlive)
 		if err == nil && len(alive) != 5 {
 			err = fmt.Errorf("%d servers live", len(alive))
 		}
 		return err
 	}))
-	j := w.finish(w.admin().Rebalance(contextFor(t), ""))
+	j := w.finish(w.admin().Rebalance(testcluster.Context(t), ""))
 	now, primaries := w.carried(all...)
 	t.Logf("replicas %v, then %v; primaries %v; %d moves", was, now, primaries, j.Done)
 	spread := func(m map[string]int) int {
 		low, high := 1<<30, 0
-		for _, n := range names(onebox.Replica, w.Cluster) {
+		for _, n := range w.Names(onebox.Replica) {
 			low, high = min(low, m[n]), max(high, m[n])
 		}
 		return high - low
@@ -278,22 +280,21 @@ func TestGrow(t *testing.T) {
 	if gained := now["replica4"] + now["replica5"]; j.Done > int64(gained+2*partitions) {
 		t.Errorf("%d moves for %d replicas", j.Done, gained)
 	}
-	if again := w.finish(w.admin().Rebalance(contextFor(t), "")); again.Done != 0 {
+	if again := w.finish(w.admin().Rebalance(testcluster.Context(t), "")); again.Done != 0 {
 		t.Errorf("a second balance made %d moves", again.Done)
 	}
 	// And back: a server leaves for good, with everything copied to the others first.
-	leaver, err := w.Node("replica2")
-	w.ok(err)
-	j = w.finish(w.admin().Decommission(contextFor(t), leaver.Address))
+	leaver := w.Named("replica2")
+	j = w.finish(w.admin().Decommission(testcluster.Context(t), leaver.Address))
 	if now, _ = w.carried(all...); now["replica2"] > 0 || j.Done != j.Total {
 		t.Errorf("decommissioned after %d of %d, and a member of %d partitions", j.Done, j.Total, now["replica2"])
 	}
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 	times, failed := p.take()
 	w.report("growing and shrinking", times, failed)
 	w.demand(failed, l.failures()-before)
 	// What moved away leaves copies behind that nobody needs; they go, and nothing else does.
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		carried, _ := w.carried(all...)
 		for _, n := range w.Nodes {
 			held, err := filepath.Glob(filepath.Join(n.Dir, "data", "reps", "*.pegasus"))
@@ -312,6 +313,7 @@ func TestGrow(t *testing.T) {
 // TestCreationsThroughLeaderLoss has the meta leader die while a hundred tables are made and while a replica server is lost.
 func TestCreationsThroughLeaderLoss(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	const tables, makers = 100, 8
 	w, l := begin(t, onebox.Options{MetaExtra: "[cluster]\nlive_percentage = 1"})
 	next := make(chan string, tables)
@@ -327,7 +329,7 @@ func TestCreationsThroughLeaderLoss(t *testing.T) {
 	for range makers {
 		wg.Go(func() {
 			for name := range next {
-				if err := testenv.Poll(patience, func() error {
+				if err := testenv.Poll(testcluster.Timeout, func() error {
 					ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 					defer cancel()
 					id, err := w.client.CreateTable(ctx, clientlib.TableSpec{Name: name, Partitions: 2, Replicas: 3, IfMissing: true})
@@ -349,17 +351,17 @@ func TestCreationsThroughLeaderLoss(t *testing.T) {
 	<-half
 	leader := w.metaLeader()
 	victim := w.busiest()
-	w.ok(w.Kill(leader.Name, victim))
+	w.Must(w.Kill(leader.Name, victim))
 	wg.Wait()
 	select {
 	case err := <-errs:
 		t.Fatal(err)
 	default:
 	}
-	w.ok(l.progress(everything()...))
-	w.ok(w.Start(leader.Name, victim))
-	apps, err := w.client.ListTables(contextFor(t), proto.AppAvailable)
-	w.ok(err)
+	w.Must(l.progress(everything()...))
+	w.Must(w.Start(leader.Name, victim))
+	apps, err := w.client.ListTables(testcluster.Context(t), proto.AppAvailable)
+	w.Must(err)
 	seen := map[string]int{}
 	for _, a := range apps {
 		seen[a.AppName]++
@@ -371,7 +373,7 @@ func TestCreationsThroughLeaderLoss(t *testing.T) {
 		if seen[name] != 1 {
 			t.Errorf("%d tables %s", seen[name], name)
 		}
-		w.ok(testenv.Poll(2*patience, func() error { return w.client.WaitHealthy(contextFor(t), name, 3) }))
+		w.Must(testenv.Poll(2*testcluster.Timeout, func() error { return w.client.WaitHealthy(testcluster.Context(t), name, 3) }))
 	}
 	w.settled(l)
 }
@@ -379,16 +381,17 @@ func TestCreationsThroughLeaderLoss(t *testing.T) {
 // TestMetasGoneForAMinute is TestAllMetasDown for as long as it takes to notice and to act.
 func TestMetasGoneForAMinute(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	p := w.patient()
 	defer p.end()
-	metas := names(onebox.Meta, w.Cluster)
+	metas := w.Names(onebox.Meta)
 	before := l.failures()
-	w.ok(w.Kill(metas...))
+	w.Must(w.Kill(metas...))
 	hold(time.Minute)
-	w.ok(l.progress(everything()...))
-	w.ok(w.Start(metas...))
-	w.healthy()
+	w.Must(l.progress(everything()...))
+	w.Must(w.Start(metas...))
+	w.Settle()
 	times, failed := p.take()
 	w.report("a minute without metas", times, failed)
 	w.demand(failed, l.failures()-before)
@@ -399,9 +402,10 @@ func TestMetasGoneForAMinute(t *testing.T) {
 // the time.
 func TestMetasLost(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{MetaExtra: "[cluster]\nlive_percentage = 1"})
-	ctx := contextFor(t)
-	w.ok(w.admin().SetEnvs(ctx, table, map[string]string{"business.info": "kept"}))
+	ctx := testcluster.Context(t)
+	w.Must(w.admin().SetEnvs(ctx, table, map[string]string{"business.info": "kept"}))
 	for _, address := range w.Replicas() {
 		testenv.Eventually(t, address+" has the setting", func() bool {
 			var resp proto.QueryAppInfoResponse
@@ -409,29 +413,28 @@ func TestMetasLost(t *testing.T) {
 			return err == nil && len(resp.Apps) == 1 && resp.Apps[0].Envs["business.info"] == "kept"
 		})
 	}
-	metas := names(onebox.Meta, w.Cluster)
+	metas := w.Names(onebox.Meta)
 	before := l.failures()
-	w.ok(w.Kill(metas...))
+	w.Must(w.Kill(metas...))
 	for _, name := range metas {
-		w.ok(w.WipeData(name))
-		n, err := w.Node(name)
-		w.ok(err)
+		w.Must(w.WipeData(name))
+		n := w.Named(name)
 		text, err := os.ReadFile(n.Config())
-		w.ok(err)
-		w.ok(os.WriteFile(n.Config(), []byte(strings.Replace(string(text), "[cluster]\n",
+		w.Must(err)
+		w.Must(os.WriteFile(n.Config(), []byte(strings.Replace(string(text), "[cluster]\n",
 			"[cluster]\nrecover_from_replica_server = \"yes\"\n", 1)), 0o644))
 	}
-	w.ok(w.Start(metas...))
-	w.ok(l.progress(everything()...))
+	w.Must(w.Start(metas...))
+	w.Must(l.progress(everything()...))
 	var nodes []proto.RPCAddress
 	for _, a := range w.Replicas() {
 		nodes = append(nodes, proto.NewRPCAddress(netip.MustParseAddrPort(a)))
 	}
 	operator, err := w.Client() // the metas have lost the users, too
-	w.ok(err)
+	w.Must(err)
 	defer operator.Close()
-	w.ok(testenv.Poll(patience, func() error {
-		hint, err := admin.New(operator).Recover(contextFor(t), nodes, false, false)
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		hint, err := admin.New(operator).Recover(testcluster.Context(t), nodes, false, false)
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, hint)
 		}
@@ -441,14 +444,14 @@ func TestMetasLost(t *testing.T) {
 	if w.Secured() {
 		w.usersAgain(operator)
 	}
-	w.healthy()
-	w.ok(l.progress(everything()...))
-	apps, err := w.client.ListTables(contextFor(t), proto.AppAvailable)
-	w.ok(err)
+	w.Settle()
+	w.Must(l.progress(everything()...))
+	apps, err := w.client.ListTables(testcluster.Context(t), proto.AppAvailable)
+	w.Must(err)
 	if len(apps) != 1 || apps[0].AppName != table || apps[0].Envs["business.info"] != "kept" || apps[0].MaxReplicaCount != replicas {
 		t.Errorf("recovered tables: %+v", apps)
 	}
-	if _, err := w.admin().Recover(contextFor(t), nodes, false, false); !errors.Is(err, proto.ErrServiceAlreadyRunning) {
+	if _, err := w.admin().Recover(testcluster.Context(t), nodes, false, false); !errors.Is(err, proto.ErrServiceAlreadyRunning) {
 		t.Errorf("a second recovery: %v", err)
 	}
 	t.Logf("%d operations failed meanwhile", l.failures()-before)
@@ -459,43 +462,43 @@ func TestMetasLost(t *testing.T) {
 // since is believed, and a table that was made since is not overwritten by a new one.
 func TestMetasRestored(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{MetaExtra: "[cluster]\nlive_percentage = 1"})
-	text, err := w.admin().Command(contextFor(t), w.metaLeader().Address, "meta.backup", "before")
-	w.ok(err)
+	text, err := w.admin().Command(testcluster.Context(t), w.metaLeader().Address, "meta.backup", "before")
+	w.Must(err)
 	var written struct{ Error, File string }
-	w.ok(json.Unmarshal([]byte(text), &written))
+	w.Must(json.Unmarshal([]byte(text), &written))
 	if written.Error != "ok" {
 		t.Fatal(text)
 	}
 	backup := filepath.Join(t.TempDir(), "before")
 	b, err := os.ReadFile(written.File)
-	w.ok(err)
-	w.ok(os.WriteFile(backup, b, 0o644))
+	w.Must(err)
+	w.Must(os.WriteFile(backup, b, 0o644))
 	for _, part := range everything() {
 		w.handOver(part)
 	}
-	_, err = w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: "later", Partitions: 2, Replicas: replicas})
-	w.ok(err)
-	w.ok(w.client.WaitHealthy(contextFor(t), "later", replicas))
+	_, err = w.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: "later", Partitions: 2, Replicas: replicas})
+	w.Must(err)
+	w.Must(w.client.WaitHealthy(testcluster.Context(t), "later", replicas))
 	before := l.failures()
-	known, err := w.client.QueryConfig(contextFor(t), table)
-	w.ok(err)
-	metas := names(onebox.Meta, w.Cluster)
-	w.ok(w.Kill(metas...))
+	known, err := w.client.QueryConfig(testcluster.Context(t), table)
+	w.Must(err)
+	metas := w.Names(onebox.Meta)
+	w.Must(w.Kill(metas...))
 	bin := onebox.Daemons(t)
 	for _, name := range metas {
-		w.ok(w.WipeData(name))
-		n, err := w.Node(name)
-		w.ok(err)
+		w.Must(w.WipeData(name))
+		n := w.Named(name)
 		out, err := exec.Command(filepath.Join(bin, "pegasus-meta"), "--config", n.Config(), "--restore", backup).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	w.ok(w.Start(metas...))
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(w.Start(metas...))
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		// Any member may be the one to go on with: under load the one that reports last has most.
-		cfg, err := w.client.QueryConfig(contextFor(t), table)
+		cfg, err := w.client.QueryConfig(testcluster.Context(t), table)
 		for i := 0; err == nil && i < partitions; i++ {
 			if got, was := cfg.Partitions[i].Ballot, known.Partitions[i].Ballot; got <= was {
 				err = fmt.Errorf("partition %d has ballot %d, and its servers know of %d", i, got, was)
@@ -503,11 +506,11 @@ func TestMetasRestored(t *testing.T) {
 		}
 		return err
 	}))
-	w.healthy()
-	w.ok(l.progress(everything()...))
-	_, err = w.client.CreateTable(contextFor(t), clientlib.TableSpec{Name: "new", Partitions: 2, Replicas: replicas})
-	w.ok(err)
-	w.ok(w.client.WaitHealthy(contextFor(t), "new", replicas))
+	w.Settle()
+	w.Must(l.progress(everything()...))
+	_, err = w.client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: "new", Partitions: 2, Replicas: replicas})
+	w.Must(err)
+	w.Must(w.client.WaitHealthy(testcluster.Context(t), "new", replicas))
 	t.Logf("%d operations failed meanwhile", l.failures()-before)
 	w.settled(l)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -32,7 +33,7 @@ func (w *world) exchange(address string, timeout time.Duration, code proto.Code,
 }
 
 func request(dst []byte, code proto.Code, g proto.GPID, seq int32, hash uint64, args []byte) []byte {
-	dst, mark := proto.AppendRequest(dst, code, g, seq, int32(patience.Milliseconds()), hash)
+	dst, mark := proto.AppendRequest(dst, code, g, seq, int32(testcluster.Timeout.Milliseconds()), hash)
 	return proto.FinishRequest(append(dst, args...), mark)
 }
 
@@ -66,7 +67,7 @@ func replies(nc net.Conn, take func(*proto.Reply) (more bool, err error)) error 
 func (w *world) metaLeader() (leader *onebox.Node) {
 	w.t.Helper()
 	args := proto.AppendArgs(nil, &proto.QueryCfgRequest{AppName: table}, 1)
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		for _, n := range w.Nodes {
 			if n.Kind != onebox.Meta {
 				continue
@@ -104,11 +105,11 @@ func (c *timedConn) Read(b []byte) (int, error) {
 // is too old. Requests are sent without waiting for answers, so that some wait in its socket when it comes back.
 func (l *load) insist(w *world, part int) (stop func()) {
 	w.t.Helper()
-	cfg, err := w.client.QueryConfig(contextFor(w.t), table)
-	w.ok(err)
+	cfg, err := w.client.QueryConfig(testcluster.Context(w.t), table)
+	w.Must(err)
 	p := &cfg.Partitions[part]
-	nc, err := w.connect(p.Primary.String(), patience)
-	w.ok(err)
+	nc, err := w.connect(p.Primary.String(), testcluster.Timeout)
+	w.Must(err)
 	type waiting struct {
 		key string
 		op  *op

@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -31,16 +32,16 @@ func (w *world) has(prefix string) {
 
 func (w *world) eachKey(prefix string, write bool) {
 	w.t.Helper()
-	handle, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
+	handle, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
 	for i := range 30 {
 		key := fmt.Append(nil, prefix, i)
 		got := key
 		testenv.Succeeds(w.t, "the partition of "+string(key)+" answers", func() (err error) {
 			if write {
-				return handle.Set(contextFor(w.t), key, nil, key)
+				return handle.Set(testcluster.Context(w.t), key, nil, key)
 			}
-			got, err = handle.Get(contextFor(w.t), key, nil)
+			got, err = handle.Get(testcluster.Context(w.t), key, nil)
 			return err
 		})
 		if string(got) != string(key) {
@@ -57,8 +58,8 @@ func (w *world) dataOf(name string) string { return filepath.Join(w.Dir, name, "
 func (w *world) snapshot(name string) (restore func()) {
 	w.t.Helper()
 	data, image := w.dataOf(name), fstest.MapFS{}
-	w.ok(w.Pause(name))
-	w.ok(fs.WalkDir(os.DirFS(data), ".", func(path string, e fs.DirEntry, err error) error {
+	w.Must(w.Pause(name))
+	w.Must(fs.WalkDir(os.DirFS(data), ".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -68,23 +69,23 @@ func (w *world) snapshot(name string) (restore func()) {
 		}
 		return err
 	}))
-	w.ok(w.Resume(name))
-	return func() { w.ok(errors.Join(os.RemoveAll(data), os.CopyFS(data, image))) }
+	w.Must(w.Resume(name))
+	return func() { w.Must(errors.Join(os.RemoveAll(data), os.CopyFS(data, image))) }
 }
 
 // outage stops all replica servers at one moment, so that none goes on without the others.
 func (w *world) outage() (all []string) {
 	w.t.Helper()
-	all = names(onebox.Replica, w.Cluster)
-	w.ok(w.Pause(all...))
-	w.ok(w.Kill(all...))
+	all = w.Names(onebox.Replica)
+	w.Must(w.Pause(all...))
+	w.Must(w.Kill(all...))
 	return all
 }
 
 func (w *world) quarantined(name string) []string {
 	w.t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(w.dataOf(name), "*", "*.quarantined"))
-	w.ok(err)
+	w.Must(err)
 	return dirs
 }
 
@@ -92,6 +93,7 @@ func (w *world) quarantined(name string) []string {
 // with less than it had.
 func TestRolledBackServerLosesNothing(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	// The long grace lets all servers start before any gives another up, also on a busy machine.
 	w := open(t, onebox.Options{Metas: 1, ReplicaExtra: "[replication]\ngrace = \"1m\""})
 	w.fill("a")
@@ -108,17 +110,16 @@ func TestRolledBackServerLosesNothing(t *testing.T) {
 				t.Fatalf("log files: %v, %v", files, err)
 			}
 			for _, name := range files {
-				w.ok(os.Remove(name))
+				w.Must(os.Remove(name))
 			}
 		}
-		w.ok(w.Start(all...))
+		w.Must(w.Start(all...))
 		w.has("a")
 		w.has(loss)
 		w.fill("after " + loss)
-		w.healthy()
+		w.Settle()
 		w.has(loss)
-		node, err := w.Node(victim)
-		w.ok(err)
+		node := w.Named(victim)
 		if log, err := os.ReadFile(node.Log()); err != nil || !strings.Contains(string(log), "replica was rolled back") {
 			t.Errorf("after the loss of %s, %s has not logged the rollback: %v", loss, victim, err)
 		}
@@ -139,14 +140,14 @@ func resumeAlone(t *testing.T, lose func(*world)) (w *world, intact []string) {
 		// By default the metas change no group while most servers are down.
 		MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1",
 	})
-	w.healthy()
+	w.Settle()
 	w.fill("a")
 	restored := w.primaries()[0]
 	restore := w.snapshot(restored)
 	lose(w)
 	intact = slices.DeleteFunc(w.outage(), func(name string) bool { return name == restored })
 	restore()
-	w.ok(w.Start(restored))
+	w.Must(w.Start(restored))
 	w.has("a")
 	return w, intact
 }
@@ -155,17 +156,18 @@ func resumeAlone(t *testing.T, lose func(*world)) (w *world, intact []string) {
 // returns when the group has written more than it had lost.
 func TestLateIntactServersAreQuarantined(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, intact := resumeAlone(t, func(w *world) { w.fill("lost") })
 	for _, name := range intact {
-		w.ok(w.Start(name))
+		w.Must(w.Start(name))
 		testenv.Eventually(t, name+" has quarantined its replica", func() bool { return len(w.quarantined(name)) == 1 })
 		w.fill("b")
 		w.fill("c")
 	}
-	w.healthy()
+	w.Settle()
 	w.has("c")
 	testenv.Eventually(t, "the metas report both quarantined replicas", func() bool {
-		identity, err := admin.New(w.client).Identity(contextFor(t))
+		identity, err := admin.New(w.client).Identity(testcluster.Context(t))
 		return err == nil && len(identity.Problems) == 2 && identity.Problems[0].Kind == proto.ProblemQuarantinedReplica
 	})
 }
@@ -178,14 +180,14 @@ func replaceIntact(t *testing.T, lose func(*world)) (w *world, intact string) {
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: 2}},
 		MetaExtra: "[cluster]\nreplica_assign_delay = \"0s\"\nstale_replica_delay = \"0s\"",
 	})
-	w.ok(w.client.WaitHealthy(contextFor(t), table, 2))
+	w.Must(w.client.WaitHealthy(testcluster.Context(t), table, 2))
 	w.fill("a")
 	restored := w.primaries()[0]
 	restore := w.snapshot(restored)
 	lose(w)
 	var members []string
 	testenv.Eventually(t, "the partition has both members", func() bool {
-		config, err := w.client.QueryConfig(contextFor(t), table)
+		config, err := w.client.QueryConfig(testcluster.Context(t), table)
 		if err != nil || len(config.Partitions[0].Secondaries) == 0 {
 			return false
 		}
@@ -197,15 +199,16 @@ func replaceIntact(t *testing.T, lose func(*world)) (w *world, intact string) {
 	})].Name
 	others := slices.DeleteFunc(w.outage(), func(name string) bool { return name == intact })
 	restore()
-	w.ok(w.Start(others...))
+	w.Must(w.Start(others...))
 	w.fill("b")
-	w.ok(w.client.WaitHealthy(contextFor(t), table, 2))
-	w.ok(w.Start(intact))
+	w.Must(w.client.WaitHealthy(testcluster.Context(t), table, 2))
+	w.Must(w.Start(intact))
 	return w, intact
 }
 
 func TestUnneededIntactReplicaIsQuarantined(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, intact := replaceIntact(t, func(w *world) { w.fill("lost") })
 	testenv.Eventually(t, intact+" has quarantined its replica", func() bool { return len(w.quarantined(intact)) == 1 })
 }

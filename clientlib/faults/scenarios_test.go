@@ -6,17 +6,11 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 // Longer than a lease and the grace after it, so that a paused or cut-off primary is replaced.
 const outage = 5 * time.Second
-
-func contextFor(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // begin opens a cluster under load that is checked when the test ends well.
 func begin(t *testing.T, o onebox.Options) (*world, *load) {
@@ -27,15 +21,15 @@ func begin(t *testing.T, o onebox.Options) (*world, *load) {
 		l.end()
 		l.tell()
 	})
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 	return w, l
 }
 
 // settled waits until the cluster is whole again and serves, and checks what happened.
 func (w *world) settled(l *load) {
 	w.t.Helper()
-	w.healthy()
-	w.ok(l.progress(everything()...))
+	w.Settle()
+	w.Must(l.progress(everything()...))
 	l.check()
 }
 
@@ -44,54 +38,58 @@ func hold(d time.Duration) { <-time.After(d) }
 
 func TestKillEachServer(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
-	for _, name := range names(onebox.Replica, w.Cluster) {
-		w.ok(w.Kill(name))
-		w.ok(l.progress(everything()...))
-		w.ok(w.Start(name))
-		w.healthy()
-		w.ok(l.progress(everything()...))
+	for _, name := range w.Names(onebox.Replica) {
+		w.Must(w.Kill(name))
+		w.Must(l.progress(everything()...))
+		w.Must(w.Start(name))
+		w.Settle()
+		w.Must(l.progress(everything()...))
 	}
 	w.settled(l)
 }
 
 func TestKillAllServersAtOnce(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
-	all := names(onebox.Replica, w.Cluster)
+	all := w.Names(onebox.Replica)
 	for range 2 {
-		w.ok(w.Kill(all...))
-		w.ok(w.Start(all...))
-		w.healthy()
-		w.ok(l.progress(everything()...))
+		w.Must(w.Kill(all...))
+		w.Must(w.Start(all...))
+		w.Settle()
+		w.Must(l.progress(everything()...))
 	}
 	w.settled(l)
 }
 
 func TestRestartEachServer(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
-	for _, name := range names(onebox.Replica, w.Cluster) {
-		w.ok(w.Restart(name))
-		w.healthy()
-		w.ok(l.progress(everything()...))
+	for _, name := range w.Names(onebox.Replica) {
+		w.Must(w.Restart(name))
+		w.Settle()
+		w.Must(l.progress(everything()...))
 	}
 	w.settled(l)
 }
 
 func TestPausedPrimary(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	victim := w.busiest()
 	part := w.leads(victim)[0]
 	stop := l.insist(w, part)
-	w.ok(l.progress(part))
-	w.ok(w.Pause(victim))
+	w.Must(l.progress(part))
+	w.Must(w.Pause(victim))
 	hold(outage)
-	w.ok(l.progress(everything()...))
-	w.ok(w.Resume(victim))
-	w.healthy()
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
+	w.Must(w.Resume(victim))
+	w.Settle()
+	w.Must(l.progress(everything()...))
 	stop()
 	w.settled(l)
 }
@@ -99,13 +97,14 @@ func TestPausedPrimary(t *testing.T) {
 // A short pause is over before anybody is replaced: leases lapse and are had again.
 func TestHiccups(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
-	for _, name := range names(onebox.Replica, w.Cluster) {
+	for _, name := range w.Names(onebox.Replica) {
 		for _, d := range []time.Duration{200 * time.Millisecond, 1700 * time.Millisecond} {
-			w.ok(w.Pause(name))
+			w.Must(w.Pause(name))
 			hold(d)
-			w.ok(w.Resume(name))
-			w.ok(l.progress(everything()...))
+			w.Must(w.Resume(name))
+			w.Must(l.progress(everything()...))
 		}
 	}
 	w.settled(l)
@@ -113,25 +112,26 @@ func TestHiccups(t *testing.T) {
 
 func TestWipedServer(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	// The last part leaves one server of three, which metas are not to take for a split network here.
 	w, l := begin(t, onebox.Options{MetaExtra: "[cluster]\nlive_percentage = 1"})
-	all := names(onebox.Replica, w.Cluster)
+	all := w.Names(onebox.Replica)
 	victim := w.busiest()
-	w.ok(w.Kill(victim))
-	w.ok(l.progress(everything()...))
-	w.ok(w.WipeData(victim))
-	w.ok(w.Start(victim))
-	w.healthy()
-	w.ok(l.progress(everything()...))
+	w.Must(w.Kill(victim))
+	w.Must(l.progress(everything()...))
+	w.Must(w.WipeData(victim))
+	w.Must(w.Start(victim))
+	w.Settle()
+	w.Must(l.progress(everything()...))
 	l.end()
 	// What it learned must be everything: the others go, one after the other, and it is read alone.
 	for _, name := range all {
 		if name == victim {
 			continue
 		}
-		w.ok(w.Kill(name))
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		w.ok(w.client.WaitHealthy(ctx, table, 1))
+		w.Must(w.Kill(name))
+		ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
+		w.Must(w.client.WaitHealthy(ctx, table, 1))
 		cancel()
 	}
 	l.check()

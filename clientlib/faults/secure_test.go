@@ -12,6 +12,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -23,7 +24,7 @@ func (w *world) guard(mode, files string) {
 	old := regexp.MustCompile(`(?s)\n\[security\]\n.*`)
 	for _, n := range w.Nodes {
 		text, err := os.ReadFile(n.Config())
-		w.ok(err)
+		w.Must(err)
 		text = fmt.Appendf(old.ReplaceAll(text, nil), `
 [security]
 tls = %[1]q
@@ -36,26 +37,16 @@ mode = %[1]q
 administrators = ["admin"]
 cluster_secret = "%[2]s/cluster.secret"
 `, mode, files)
-		w.ok(os.WriteFile(n.Config(), text, 0o644))
+		w.Must(os.WriteFile(n.Config(), text, 0o644))
 		w.restart(n.Name)
 	}
-}
-
-// dialAs connects as the options say.
-func (w *world) dialAs(o clientlib.Options) *clientlib.Client {
-	w.t.Helper()
-	o.Metas = w.Metas()
-	c, err := clientlib.Dial(o)
-	w.ok(err)
-	w.t.Cleanup(func() { _ = c.Close() })
-	return c
 }
 
 // strangers lists the meta servers with connections that would be rejected if TLS and
 // authentication were required.
 func (w *world) strangers() (found []string, err error) {
 	for _, m := range w.Metas() {
-		s, err := w.admin().Security(contextFor(w.t), m)
+		s, err := w.admin().Security(testcluster.Context(w.t), m)
 		if err != nil {
 			return nil, err
 		}
@@ -70,10 +61,11 @@ func (w *world) strangers() (found []string, err error) {
 // No operation fails.
 func TestSecureLivingCluster(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	fromPlain(t)
 	w := open(t, onebox.Options{})
 	dir := t.TempDir()
-	w.ok(onebox.Site{Name: "living", Hosts: []string{"127.0.0.1"}, Data: "/nowhere", Secure: true}.Write(dir))
+	w.Must(onebox.Site{Name: "living", Hosts: []string{"127.0.0.1"}, Data: "/nowhere", Secure: true}.Write(dir))
 	files := filepath.Join(dir, "127.0.0.1")
 	unharmed := func(what string, p *patient) {
 		t.Helper()
@@ -94,15 +86,15 @@ func TestSecureLivingCluster(t *testing.T) {
 
 	// Add users, and grant permissions to the application only.
 	tls := &clientlib.TLSFiles{Authorities: filepath.Join(files, "ca.pem")}
-	w.client = w.dialAs(clientlib.Options{TLSFiles: tls, ClusterSecret: filepath.Join(files, "cluster.secret")})
-	w.ok(w.admin().SetPassword(contextFor(t), "app", "of the application"))
-	w.ok(w.admin().SetPassword(contextFor(t), "eve", "of eve"))
-	w.ok(w.admin().Grant(contextFor(t), admin.Grant{To: "app", On: table, Rights: []string{"read", "write"}}))
-	w.ok(w.admin().Revoke(contextFor(t), admin.Grant{To: "*", On: "*", Rights: []string{"read", "write"}}))
+	w.client = w.ConnectWith(clientlib.Options{TLSFiles: tls, ClusterSecret: filepath.Join(files, "cluster.secret")})
+	w.Must(w.admin().SetPassword(testcluster.Context(t), "app", "of the application"))
+	w.Must(w.admin().SetPassword(testcluster.Context(t), "eve", "of eve"))
+	w.Must(w.admin().Grant(testcluster.Context(t), admin.Grant{To: "app", On: table, Rights: []string{"read", "write"}}))
+	w.Must(w.admin().Revoke(testcluster.Context(t), admin.Grant{To: "*", On: "*", Rights: []string{"read", "write"}}))
 
 	// Move the clients to TLS and authentication, then require both.
-	w.ok(plain.Close())
-	w.ok(testenv.Poll(patience, func() error {
+	w.Must(plain.Close())
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		found, err := w.strangers()
 		if len(found) > 0 {
 			err = errors.New(strings.Join(found, "; "))
@@ -110,7 +102,7 @@ func TestSecureLivingCluster(t *testing.T) {
 		return err
 	}))
 	operator := w.client
-	w.client = w.dialAs(clientlib.Options{TLSFiles: tls, User: "app", Password: "of the application"})
+	w.client = w.ConnectWith(clientlib.Options{TLSFiles: tls, User: "app", Password: "of the application"})
 	p = w.patient()
 	w.client = operator
 	w.guard("required", files)
@@ -123,9 +115,9 @@ func TestSecureLivingCluster(t *testing.T) {
 		"password is wrong":           {TLSFiles: tls, User: "app", Password: "guessed"},
 		"user eve has no right to do": {TLSFiles: tls, User: "eve", Password: "of eve"},
 	} {
-		tb, err := w.dialAs(o).OpenTable(contextFor(t), table)
+		tb, err := w.ConnectWith(o).OpenTable(testcluster.Context(t), table)
 		if err == nil {
-			err = tb.Set(contextFor(t), []byte("a"), nil, nil)
+			err = tb.Set(testcluster.Context(t), []byte("a"), nil, nil)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || !errors.Is(err, clientlib.ErrRefused) {
 			t.Errorf("%v, want %q", err, want)

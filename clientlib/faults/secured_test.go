@@ -12,6 +12,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -86,8 +87,8 @@ func (w *world) usersAgain(operator *clientlib.Client) {
 	w.t.Helper()
 	a := w.Access()
 	text, err := textfile.Secret(a.PasswordFile)
-	w.ok(err)
-	w.ok(testenv.Poll(patience, func() error { return admin.New(operator).SetPassword(contextFor(w.t), a.User, text) }))
+	w.Must(err)
+	w.Must(testenv.Poll(testcluster.Timeout, func() error { return admin.New(operator).SetPassword(testcluster.Context(w.t), a.User, text) }))
 }
 
 // trustEachOther has the servers of two clusters, each with an authority of its own, know each
@@ -97,13 +98,13 @@ func trustEachOther(t *testing.T, a, b *world) {
 	var all []byte
 	for _, w := range []*world{a, b} {
 		one, err := os.ReadFile(w.Access().Authorities)
-		w.ok(err)
+		w.Must(err)
 		all = append(all, one...)
 	}
 	for _, w := range []*world{a, b} {
 		securetest.Put(t, w.Access().Authorities, all)
-		w.ok(w.logged("new connections use them"))
-		w.ok(w.admin().Grant(contextFor(t), admin.Grant{To: "cluster:onebox", On: "*", Rights: []string{"read", "write", "create"}}))
+		w.Must(w.logged("new connections use them"))
+		w.Must(w.admin().Grant(testcluster.Context(t), admin.Grant{To: "cluster:onebox", On: "*", Rights: []string{"read", "write", "create"}}))
 	}
 }
 
@@ -112,29 +113,29 @@ func trustEachOther(t *testing.T, a, b *world) {
 func TestStartingMetaRefusesNoPassword(t *testing.T) {
 	t.Parallel()
 	w := start(t, onebox.Options{Secure: true, Replicas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: 1}}})
-	metas := names(onebox.Meta, w.Cluster)
-	w.ok(w.Kill(metas...))
-	w.ok(w.Start(metas[0]))
+	metas := w.Names(onebox.Meta)
+	w.Must(w.Kill(metas...))
+	w.Must(w.Start(metas[0]))
 	alone, err := w.Node(metas[0])
-	w.ok(err)
+	w.Must(err)
 	if _, err := w.connect(alone.Address, opTimeout); err == nil || errors.Is(err, login.ErrRefused) {
 		t.Errorf("a login at a server that knows no users yet: %v; want the connection to end", err)
 	}
 	password, err := textfile.Secret(w.Access().PasswordFile)
-	w.ok(err)
+	w.Must(err)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+alone.Address+"/api/v1/me", nil)
-	w.ok(err)
+	w.Must(err)
 	req.SetBasicAuth(w.Access().User, password)
 	resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return w.client.Connect(ctx, address)
 	}}).RoundTrip(req)
-	w.ok(err)
-	if w.ok(resp.Body.Close()); resp.StatusCode != http.StatusServiceUnavailable {
+	w.Must(err)
+	if w.Must(resp.Body.Close()); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("the same by HTTP: %s", resp.Status)
 	}
-	w.ok(w.Start(metas[1:]...))
-	w.ok(testenv.Poll(patience, func() error {
-		nc, err := w.connect(alone.Address, patience)
+	w.Must(w.Start(metas[1:]...))
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		nc, err := w.connect(alone.Address, testcluster.Timeout)
 		if err == nil {
 			err = nc.Close()
 		}

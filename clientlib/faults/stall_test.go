@@ -16,13 +16,11 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
-
-// stallPatience bounds the waits for a stall to be found, or to be over.
-const stallPatience = 90 * time.Second
 
 // freezable is a file system of a test's own, mounted as the data directory of a server.
 type freezable struct {
@@ -81,23 +79,18 @@ func openFreezable(t *testing.T, o onebox.Options, servers ...string) (*world, m
 		disks[name] = mountFreezable(t, dir, name)
 	}
 	o.Dir = dir
-	return open(t, o), disks
-}
-
-func (w *world) addressOfServer(name string) string {
-	w.t.Helper()
-	n, err := w.Node(name)
-	w.ok(err)
-	return n.Address
+	w := open(t, o)
+	w.PlanFailovers(servers...)
+	return w, disks
 }
 
 // awaitProblem waits until health lists a problem of a server, or until it does not. Health must not
 // call that server dead while it names the cause.
 func (w *world) awaitProblem(kind *problem.Kind, server string, listed bool) {
 	w.t.Helper()
-	address := w.addressOfServer(server)
-	w.ok(testenv.Poll(stallPatience, func() error {
-		health, err := admin.New(w.client).Health(contextFor(w.t))
+	address := w.Named(server).Address
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		health, err := admin.New(w.client).Health(testcluster.Context(w.t))
 		if err != nil {
 			return err
 		}
@@ -114,11 +107,11 @@ func (w *world) awaitProblem(kind *problem.Kind, server string, listed bool) {
 // everyPartition waits until each partition has answered a read, or taken a write.
 func (w *world) everyPartition(write bool) {
 	w.t.Helper()
-	tb, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
+	tb, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
 	for part := range partitions {
 		key := []byte(keyIn("stall", part, partitions))
-		w.ok(testenv.Poll(stallPatience, func() error {
+		w.Must(testenv.Poll(testcluster.Timeout, func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 			defer cancel()
 			if write {
@@ -136,8 +129,8 @@ func (w *world) everyPartition(write bool) {
 // keepReading reads from every partition until the test ends. Event loops that see reads leave log
 // writes to their lanes, so they do not block on a frozen disk.
 func (w *world) keepReading() {
-	tb, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
+	tb, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
 	for part := range partitions {
 		p := startProbe(tb, part, true)
 		w.t.Cleanup(func() { p.end() })
@@ -147,9 +140,9 @@ func (w *world) keepReading() {
 // awaitMembers waits until a server is a member of all partitions, or of none.
 func (w *world) awaitMembers(server string, member bool) {
 	w.t.Helper()
-	address := w.addressOfServer(server)
-	w.ok(testenv.Poll(stallPatience, func() error {
-		cfg, err := w.client.QueryConfig(contextFor(w.t), table)
+	address := w.Named(server).Address
+	w.Must(testenv.Poll(testcluster.Timeout, func() error {
+		cfg, err := w.client.QueryConfig(testcluster.Context(w.t), table)
 		if err != nil {
 			return err
 		}
@@ -166,10 +159,11 @@ func (w *world) awaitMembers(server string, member bool) {
 // All partitions of a server with a frozen disk fail over, and the server rejoins when it thaws.
 func TestStalledReplicaDisk(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, disks := openFreezable(t, onebox.Options{Metas: 1}, "replica1")
 	l := startLoad(t, w.client, table, t.Name(), 1)
 	t.Cleanup(func() { l.end(); l.tell() })
-	w.ok(l.progress(everything()...))
+	w.Must(l.progress(everything()...))
 
 	thaw := disks["replica1"].freeze()
 	w.awaitMembers("replica1", false)
@@ -188,6 +182,7 @@ var inlineWrites = onebox.Options{Metas: 1, Sync: "os"}
 // Without reads the event loops write the log themselves and block. Health still names the disk.
 func TestStalledDiskBlocksEventLoops(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	w, disks := openFreezable(t, inlineWrites, "replica1")
 	time.Sleep(settling) // until then the lanes write
 	r := &row{event: "replica disk frozen under an event loop: write"}
@@ -207,6 +202,7 @@ func TestStalledDiskBlocksEventLoops(t *testing.T) {
 // When all disks stall together, no partition loses a member.
 func TestAllDisksStall(t *testing.T) {
 	long(t) // on a loaded machine a member may be lost for other reasons
+	testcluster.ShortLeases(t)
 	for _, reads := range []bool{true, false} {
 		t.Run(fmt.Sprintf("reads=%t", reads), func(t *testing.T) {
 			servers := []string{"replica1", "replica2", "replica3"}
@@ -216,10 +212,10 @@ func TestAllDisksStall(t *testing.T) {
 			if reads {
 				w.keepReading()
 			}
-			before, err := w.client.QueryConfig(contextFor(t), table)
-			w.ok(err)
-			tb, err := w.client.OpenTable(contextFor(t), table)
-			w.ok(err)
+			before, err := w.client.QueryConfig(testcluster.Context(t), table)
+			w.Must(err)
+			tb, err := w.client.OpenTable(testcluster.Context(t), table)
+			w.Must(err)
 			var thaws []func()
 			for _, name := range servers {
 				thaws = append(thaws, disks[name].freeze())
@@ -239,8 +235,8 @@ func TestAllDisksStall(t *testing.T) {
 				thaw()
 			}
 			w.everyPartition(true)
-			after, err := w.client.QueryConfig(contextFor(t), table)
-			w.ok(err)
+			after, err := w.client.QueryConfig(testcluster.Context(t), table)
+			w.Must(err)
 			for i, p := range after.Partitions {
 				if was := before.Partitions[i].Ballot; p.Ballot != was {
 					t.Errorf("partition %d went from ballot %d to %d", i, was, p.Ballot)
@@ -253,10 +249,11 @@ func TestAllDisksStall(t *testing.T) {
 // A meta leader with a frozen disk is replaced, so that a dead replica server still fails over.
 func TestStalledMetaLeader(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, disks := openFreezable(t, onebox.Options{Metas: 3}, "meta1", "meta2", "meta3")
 	old := w.metaLeader().Name
 	thaw := disks[old].freeze()
-	w.ok(w.Kill("replica1"))
+	w.Must(w.Kill("replica1"))
 	w.awaitMembers("replica1", false)
 	w.everyPartition(true)
 	w.awaitProblem(problem.DiskStalled, old, true)
@@ -267,6 +264,7 @@ func TestStalledMetaLeader(t *testing.T) {
 // TestStallTimes prints how long stalled disks interrupt service. The aim for each row is 15 s.
 func TestStallTimes(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t)
 	const rounds = 3
 	reading, writing := &row{event: "replica disk frozen, with reads: write"}, &row{event: "replica disk frozen, without reads: write"}
 	meta := &row{event: "meta leader's disk frozen, primary killed: write"}
@@ -300,13 +298,13 @@ func TestStallTimes(t *testing.T) {
 		w.watch(writes(meta), func() {
 			began := time.Now()
 			thaw = disks[old].freeze()
-			w.ok(w.Kill(victim))
+			w.Must(w.Kill(victim))
 			testenv.Eventually(t, "a new meta leader", func() bool { return w.metaLeader().Name != old })
 			elections = append(elections, time.Since(began).Round(time.Millisecond))
 		})
 		thaw()
-		w.ok(w.Start(victim))
-		w.healthy()
+		w.Must(w.Start(victim))
+		w.Settle()
 		w.awaitProblem(problem.DiskStalled, old, false)
 	}
 	t.Logf("a new meta leader after %v\n%s", elections, print([]*row{reading, writing, meta}))
@@ -351,6 +349,7 @@ func fillUp(t *testing.T, disk string) (name string) {
 // restarted server rejoins its groups.
 func TestRollingRestartOnFullDisks(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	dir, servers, disks := t.TempDir(), []string{"replica1", "replica2", "replica3"}, []string{}
 	for _, name := range servers {
 		// After a restart, the two logs and the reserve file need a little over 200 MiB.
@@ -358,7 +357,7 @@ func TestRollingRestartOnFullDisks(t *testing.T) {
 	}
 	w := open(t, onebox.Options{Dir: dir, Metas: 1})
 	w.everyPartition(true)
-	w.healthy()
+	w.Settle()
 	var junk []string
 	for _, disk := range disks {
 		testenv.Eventually(t, "the reserve exists", func() bool {
@@ -371,15 +370,15 @@ func TestRollingRestartOnFullDisks(t *testing.T) {
 		w.awaitProblem(problem.DiskFull, name, true)
 	}
 	for _, name := range servers {
-		w.ok(w.Kill(name))
+		w.Must(w.Kill(name))
 		w.awaitMembers(name, false)
 		w.everyPartition(false)
-		w.ok(w.Start(name))
+		w.Must(w.Start(name))
 		w.awaitMembers(name, true)
 	}
 	w.everyPartition(false)
 	for _, name := range junk {
-		w.ok(os.Remove(name))
+		w.Must(os.Remove(name))
 	}
 	w.everyPartition(true)
 }
@@ -391,6 +390,6 @@ func TestFullMetaDiskIsNamed(t *testing.T) {
 	w := open(t, onebox.Options{Dir: dir, Metas: 3})
 	junk := fillUp(t, disk)
 	w.awaitProblem(problem.DiskFull, "meta2", true)
-	w.ok(os.Remove(junk))
+	w.Must(os.Remove(junk))
 	w.awaitProblem(problem.DiskFull, "meta2", false)
 }

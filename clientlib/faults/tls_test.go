@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/tlsconn/securetest"
@@ -25,10 +26,10 @@ func (w *world) secure(mode string, f *clientlib.TLSFiles) {
 	old := regexp.MustCompile(`(?s)\n\[security\]\n.*`)
 	for _, n := range w.Nodes {
 		text, err := os.ReadFile(n.Config())
-		w.ok(err)
+		w.Must(err)
 		text = fmt.Appendf(old.ReplaceAll(text, nil), "\n[security]\ntls = %q\ncertificate = %q\nkey = %q\nauthorities = %q\n",
 			mode, f.Certificate, f.Key, f.Authorities)
-		w.ok(os.WriteFile(n.Config(), text, 0o644))
+		w.Must(os.WriteFile(n.Config(), text, 0o644))
 		w.restart(n.Name)
 	}
 }
@@ -36,18 +37,18 @@ func (w *world) secure(mode string, f *clientlib.TLSFiles) {
 // restart drains and restarts a server, so that clients see no errors.
 func (w *world) restart(name string) {
 	w.t.Helper()
-	n, err := w.Node(name)
-	w.ok(err)
+	n := w.Named(name)
 	if n.Kind == onebox.Replica {
-		w.finish(w.admin().Drain(contextFor(w.t), n.Address))
+		w.finish(w.admin().Drain(testcluster.Context(w.t), n.Address))
 	}
-	w.ok(w.Restart(name))
-	w.healthy()
+	w.Must(w.RestartDrained(name))
+	w.Settle()
 }
 
 // TestMoveToTLS enables TLS on a cluster under load, first with plaintext clients and then with TLS
 // clients. No operation fails.
 func TestMoveToTLS(t *testing.T) {
+	testcluster.ShortLeases(t)
 	fromPlain(t)
 	w := open(t, onebox.Options{})
 	dir := t.TempDir()
@@ -68,7 +69,7 @@ func TestMoveToTLS(t *testing.T) {
 
 	plain := w.client
 	t.Setenv("PEGASUS_TLS_AUTHORITIES", files.Authorities)
-	w.client = w.dial()
+	w.client = w.Connect()
 	p = w.patient()
 	w.secure("required", &files)
 	w.browse(authority.Pool())
@@ -77,14 +78,14 @@ func TestMoveToTLS(t *testing.T) {
 	// Rotate to certificates of a new CA while clients connect.
 	next := securetest.New(t, "next authority")
 	securetest.Put(t, files.Authorities, append(append([]byte{}, authority.PEM...), next.PEM...))
-	w.ok(w.logged("new connections use them"))
+	w.Must(w.logged("new connections use them"))
 	cert, key := next.Issue("127.0.0.1")
 	securetest.Put(t, files.Certificate, cert)
 	securetest.Put(t, files.Key, key)
 	w.restart("replica1")
 	unharmed("clients with TLS while it becomes required", p)
 
-	_, err := plain.OpenTable(contextFor(t), "stat")
+	_, err := plain.OpenTable(testcluster.Context(t), "stat")
 	if err == nil || errors.Is(err, clientlib.ErrClosed) {
 		t.Errorf("a client without TLS got %v", err)
 	}
@@ -96,20 +97,20 @@ func (w *world) browse(trusted *x509.CertPool) {
 	w.t.Helper()
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}}
 	for _, m := range w.Metas() {
-		req, err := http.NewRequestWithContext(contextFor(w.t), http.MethodGet, "https://"+m+"/meta/nodes", nil)
-		w.ok(err)
+		req, err := http.NewRequestWithContext(testcluster.Context(w.t), http.MethodGet, "https://"+m+"/meta/nodes", nil)
+		w.Must(err)
 		resp, err := client.Do(req)
-		w.ok(err)
-		w.ok(resp.Body.Close())
+		w.Must(err)
+		w.Must(resp.Body.Close())
 		if resp.StatusCode != http.StatusOK {
 			w.t.Errorf("%s answered %s", m, resp.Status)
 		}
-		req, err = http.NewRequestWithContext(contextFor(w.t), http.MethodGet, "https://"+m+"/api/v1/metas", nil)
-		w.ok(err)
+		req, err = http.NewRequestWithContext(testcluster.Context(w.t), http.MethodGet, "https://"+m+"/api/v1/metas", nil)
+		w.Must(err)
 		req.Header.Set("Origin", "https://"+m)
 		resp, err = client.Do(req)
-		w.ok(err)
-		w.ok(resp.Body.Close())
+		w.Must(err)
+		w.Must(resp.Body.Close())
 		if got := resp.Header.Get("Access-Control-Allow-Origin"); got != "https://"+m && got != "*" {
 			w.t.Errorf("%s lets scripts of %q read its pages", m, got)
 		}
@@ -131,14 +132,14 @@ func (w *world) membersOnly(a *securetest.Authority) {
 				config.Certificates = []tls.Certificate{a.Pair("server")}
 			}
 			conn, err := tls.Dial("tcp", n.Address, config)
-			w.ok(err)
+			w.Must(err)
 			_, err = conn.Write(intro)
-			w.ok(err)
-			wait := patience // for the server to close the connection
+			w.Must(err)
+			wait := testcluster.Timeout // for the server to close the connection
 			if known {
 				wait = time.Second
 			}
-			w.ok(conn.SetReadDeadline(time.Now().Add(wait)))
+			w.Must(conn.SetReadDeadline(time.Now().Add(wait)))
 			_, err = conn.Read(make([]byte, 1))
 			if served := errors.Is(err, os.ErrDeadlineExceeded); served != known {
 				w.t.Errorf("%s, with a certificate %v: %v", n.Name, known, err)
@@ -150,7 +151,7 @@ func (w *world) membersOnly(a *securetest.Authority) {
 
 // logged waits until every server has logged a text.
 func (w *world) logged(text string) error {
-	return testenv.Poll(patience, func() error {
+	return testenv.Poll(testcluster.Timeout, func() error {
 		for _, n := range w.Nodes {
 			log, err := os.ReadFile(n.Log())
 			if err != nil {

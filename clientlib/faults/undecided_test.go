@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -17,19 +18,18 @@ import (
 // writeLast makes one acknowledged write, which no later log record marks as committed.
 func (w *world) writeLast() {
 	w.t.Helper()
-	handle, err := w.client.OpenTable(contextFor(w.t), table)
-	w.ok(err)
-	w.ok(handle.Set(contextFor(w.t), []byte("last key"), nil, []byte("last value")))
+	handle, err := w.client.OpenTable(testcluster.Context(w.t), table)
+	w.Must(err)
+	w.Must(handle.Set(testcluster.Context(w.t), []byte("last key"), nil, []byte("last value")))
 }
 
 // savedLast waits until a server has reported that write as undecided, and reads it as an operator would.
 func (w *world) savedLast(name string) {
 	w.t.Helper()
-	node, err := w.Node(name)
-	w.ok(err)
+	node := w.Named(name)
 	var dir string
 	testenv.Succeeds(w.t, name+" reports undecided writes", func() error {
-		health, err := admin.New(w.client).Health(contextFor(w.t))
+		health, err := admin.New(w.client).Health(testcluster.Context(w.t))
 		if err != nil {
 			return err
 		}
@@ -51,9 +51,10 @@ func (w *world) savedLast(name string) {
 
 func TestLastWriteIsSavedBeforeLearning(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, intact := resumeAlone(t, (*world).writeLast)
-	w.ok(w.Start(intact...))
-	w.healthy()
+	w.Must(w.Start(intact...))
+	w.Settle()
 	w.fill("b") // replaces the decree of the lost write
 	for _, name := range intact {
 		w.savedLast(name)
@@ -62,6 +63,7 @@ func TestLastWriteIsSavedBeforeLearning(t *testing.T) {
 
 func TestLastWriteIsSavedBeforeDiscard(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, intact := replaceIntact(t, (*world).writeLast)
 	w.savedLast(intact)
 }

@@ -13,6 +13,7 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/geo"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/geoindex"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
@@ -75,7 +76,7 @@ func (b *bench) tidy() {
 }
 
 func TestOnACluster(t *testing.T) {
-	c := onebox.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "places", Partitions: 4, Replicas: 3}}})
+	c := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "places", Partitions: 4, Replicas: 3}}})
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	b := &bench{T: t, ctx: ctx}

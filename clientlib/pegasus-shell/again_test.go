@@ -23,7 +23,7 @@ func (w *world) inFolder(t *testing.T, dir string) func(commands, says string) {
 	}
 	return func(commands, says string) {
 		t.Helper()
-		out, err := w.try(t, "cd "+dir+"\nshell=\""+self+" -t $TABLE\"\n"+commands)
+		out, err := w.Try(t, "cd "+dir+"\nshell=\""+self+" -t $TABLE\"\n"+commands)
 		if err != nil || !strings.Contains(out, says) {
 			t.Fatalf("%s: %v; want it to say %q:\n%s", commands, err, says, out)
 		}
@@ -34,7 +34,7 @@ func (w *world) inFolder(t *testing.T, dir string) func(commands, says string) {
 func besideFake(t *testing.T) (dir string, run func(commands, says string)) {
 	c := clienttest.New(t, 1, 1, 4)
 	w := fakeWorld(t, c)
-	w.env = append(w.env, "TABLE="+c.Table, "PATH="+os.Getenv("PATH"))
+	w.Env = append(w.Env, "TABLE="+c.Table, "PATH="+os.Getenv("PATH"))
 	run = w.inFolder(t, w.tmp)
 	run(`{ echo hash_key,value,ttl; echo bad,v,soon; seq -f 'user%g,v,' 40; } >in.csv`, "")
 	return w.tmp, run
@@ -86,7 +86,7 @@ until ! kill -0 $! || grep -qs '"rejected":1' data/place; do sleep 0.02; done; k
 func TestLoadsOfASecuredCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Encrypted: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
-	w.env = append(w.env, "TABLE=t", "TMPDIR="+filepath.Join(w.cluster.Dir, "tmp"))
+	w.Env = append(w.Env, "TABLE=t", "TMPDIR="+filepath.Join(w.cluster.Dir, "tmp"))
 	run := w.inFolder(t, w.cluster.Dir)
 	run(`mkdir -p tmp/pegasus-bulk-files-killed; touch tmp/pegasus-bulk-files-killed/.in-use
 for name in one two; do

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -96,6 +97,7 @@ func (w *world) removeDup(t *testing.T, cluster string) {
 // and here again, one after the other, and miss nothing. Then the old cluster ends.
 func TestMovingFromApacheWithClients(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w, old, stopOld := besideApache(t)
 	here, program := strings.Join(w.cluster.Metas(), ","), buildMover(t)
 	a, b := &mover{program: program, memory: filepath.Join(w.tmp, "a")}, &mover{program: program, memory: filepath.Join(w.tmp, "b")}
@@ -132,7 +134,7 @@ func TestMovingFromApacheWithClients(t *testing.T) {
 		}
 	}
 	testenv.Eventually(t, "a healthy cluster", func() bool {
-		_, err := w.try(t, "pegasus-shell health")
+		_, err := w.Try(t, "pegasus-shell health")
 		return err == nil
 	})
 	for _, node := range w.cluster.Replicas() {

@@ -12,6 +12,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
 	"pegasus/conf/onebox/apache"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -23,13 +24,13 @@ const envApache = "PEGASUS_APACHE"
 // whatever the other cluster answers. Scripts of w reach it as $OLD.
 func (w *world) startApache(t *testing.T) (meta string, stop func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	old, err := apache.Start(ctx, apache.Options{Folder: os.Getenv(envApache), Dir: t.TempDir(), New: w.cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.env = append(w.env, "OLD="+old.Meta)
+	w.Env = append(w.Env, "OLD="+old.Meta)
 	stop = func() {
 		if err := old.Stop(); err != nil {
 			t.Error(err)
@@ -41,13 +42,13 @@ func (w *world) startApache(t *testing.T) (meta string, stop func()) {
 
 // mix makes writes of the kinds that a duplicated table of Apache Pegasus takes.
 func mix(t *testing.T, meta, table, name string, n int) {
-	client, err := clientlib.Dial(clientlib.Options{Metas: []string{meta}, Timeout: patience})
+	client, err := clientlib.Dial(clientlib.Options{Metas: []string{meta}, Timeout: testcluster.Timeout})
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testcluster.Timeout)
 	defer cancel()
 	opened, err := client.OpenTable(ctx, table)
 	for i := 0; i < n && err == nil; i++ {
@@ -80,7 +81,7 @@ func besideApache(t *testing.T) (w *world, old string, stop func()) {
 	w = newWorldOf(t, onebox.Options{Metas: 1, Shards: 2, Tables: []onebox.Table{}})
 	old, stop = w.startApache(t)
 	testenv.Eventually(t, "the servers of Apache Pegasus", func() bool {
-		out, err := w.try(t, "pegasus-shell -c $OLD nodes")
+		out, err := w.Try(t, "pegasus-shell -c $OLD nodes")
 		return err == nil && strings.Count(out, " ALIVE") == 3
 	})
 	w.script(t, "know each other", "pegasus-shell add_cluster old 1 $OLD --own_id 2 --hold_back 1s; pegasus-shell -c $OLD create users -p 4 --atomic_idempotent")
@@ -98,7 +99,7 @@ func (w *world) sameAsOld(t *testing.T, when string) {
 	}()
 	testenv.Eventually(t, "the same records "+when, func() (ok bool) {
 		var err error
-		out, err = w.try(t, "pegasus-shell verify_duplication users old")
+		out, err = w.Try(t, "pegasus-shell verify_duplication users old")
 		return err == nil && strings.Contains(out, "the same records")
 	})
 }

@@ -45,7 +45,7 @@ func (w *auditedWorld) secretFile(text string) string {
 
 func (w *auditedWorld) shell(want int, line string) string {
 	w.t.Helper()
-	out, code := w.run(w.t, strings.Fields(line), "")
+	out, code := w.Exec(w.t, strings.Fields(line), "")
 	if code != want {
 		w.t.Fatalf("%s: exit %d, want %d\n%s", line, code, want, out)
 	}
@@ -120,7 +120,7 @@ func TestAuditLog(t *testing.T) {
 		"remote_command -t replica-server trace get 1.0 hidden hidden",
 		"add_disk -n " + replica + " -d tag:relative",
 	} {
-		w.run(t, strings.Fields(root+line), "") // the records below show the outcome
+		w.Exec(t, strings.Fields(root+line), "") // the records below show the outcome
 	}
 	ports, err := w.cluster.Redis()
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,25 +46,7 @@ func (w *world) script(t *testing.T, what, text string) string {
 	if text == "" {
 		t.Fatalf("the page has no script for %q", what)
 	}
-	out, err := w.try(t, text)
-	if err != nil {
-		t.Fatalf("%s: %v\n%s\n%s", what, err, text, out)
-	}
-	return out
-}
-
-// try runs a script that may fail.
-func (w *world) try(t *testing.T, text string) (string, error) {
-	t.Helper()
-	// The shell is this test program.
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", "pegasus-shell() { "+self+` "$@"; }`+"\n"+text)
-	cmd.Env = w.env
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return w.Succeeds(t, text)
 }
 
 // postponePolicy moves the start time of the example backup policy half a day ahead. Otherwise a
@@ -95,7 +76,7 @@ func TestBackupPage(t *testing.T) {
 	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(w.cluster.Dir, "backups"))
 	anew := newWorldOf(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider})
 	// Without the first lines, which drop the conflicting tables, the restore skips those tables.
-	out, err := anew.try(t, after[strings.LastIndex(strings.TrimSpace(after), "\n"):])
+	out, err := anew.Try(t, after[strings.LastIndex(strings.TrimSpace(after), "\n"):])
 	if err == nil || !strings.Contains(out, "empty tables have their names: stat, temp;") {
 		t.Errorf("the names are taken: %v\n%s", err, out)
 	}
@@ -148,7 +129,7 @@ func TestRestoreTime(t *testing.T) {
 	time.Sleep(time.Until(moment) + time.Second)
 	w.script(t, "a mistake", "pegasus-shell -t temp del user1 name")
 	restore := "pegasus-shell restore -a temp -n before --wait --time " + moment.Format("2006-01-02T15:04:05")
-	testenv.Eventually(t, "the archive to go that far", func() bool { _, err := w.try(t, restore); return err == nil })
+	testenv.Eventually(t, "the archive to go that far", func() bool { _, err := w.Try(t, restore); return err == nil })
 	if out := w.script(t, "the record", "pegasus-shell -t before get user1 name"); !strings.Contains(out, "Grace") {
 		t.Errorf("at %v it was %s", moment, out)
 	}

@@ -41,7 +41,7 @@ func TestBulkFilesPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.env = append(w.env, "PEGASUS_SHELL_CONFIG="+settings, "TMPDIR="+dir)
+	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+settings, "TMPDIR="+dir)
 
 	out := w.script(t, "making and loading", "cd "+dir+"\n"+page)
 	if !strings.Contains(out, fmt.Sprintf("%d records in 4 files", len(want))) || !strings.Contains(out, "1 had expired") {
@@ -68,14 +68,14 @@ func TestBulkFilesPage(t *testing.T) {
 	}
 	again := "pegasus-shell -t users bulk_files " + dir + "/bad.csv -p local -r loads -c onebox --overwrite --config " +
 		filepath.Join(w.cluster.Dir, "replica1", "replica.toml")
-	if out, err := w.try(t, again); err == nil || !strings.Contains(out, "bad.csv:2: the hash key is empty") {
+	if out, err := w.Try(t, again); err == nil || !strings.Contains(out, "bad.csv:2: the hash key is empty") {
 		t.Errorf("%v:\n%s", err, out)
 	}
 	if files, err := filepath.Glob(filepath.Join(w.cluster.Dir, "backups/loads/onebox/users/*/1.sst")); err != nil || len(files) != 4 {
 		t.Errorf("there are %v, %v", files, err)
 	}
 	// With --rejects the valid rows are loaded, and the exit code is 5.
-	if out, err := w.try(t, again+" --rejects "+dir+"/rejects.csv || [ $? = 5 ]"); err != nil || !strings.Contains(out, "1 record in 4 files") {
+	if out, err := w.Try(t, again+" --rejects "+dir+"/rejects.csv || [ $? = 5 ]"); err != nil || !strings.Contains(out, "1 record in 4 files") {
 		t.Errorf("%v:\n%s", err, out)
 	}
 	if rejects, err := os.ReadFile(filepath.Join(dir, "rejects.csv")); err != nil || !strings.Contains(string(rejects), "the hash key is empty") {
@@ -88,7 +88,7 @@ func TestBulkFilesPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, command := range []string{"import --dry_run", "import", "bulk_files -p local -r large -c onebox"} {
-		out, err := w.try(t, "pegasus-shell -t users "+command+" "+large)
+		out, err := w.Try(t, "pegasus-shell -t users "+command+" "+large)
 		if err == nil || !strings.Contains(out, "large.csv:3: the record is too large") || strings.Contains(out, "was assumed") {
 			t.Errorf("%s: %v:\n%.500s", command, err, out)
 		}

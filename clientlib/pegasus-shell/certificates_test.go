@@ -81,7 +81,7 @@ func TestCertificateLifecycle(t *testing.T) {
 		})
 	}
 	testenv.Eventually(t, "health to report the expiry", func() bool {
-		out, _ := w.try(t, "pegasus-shell health")
+		out, _ := w.Try(t, "pegasus-shell health")
 		return strings.Contains(out, "certificate_expiry_imminent")
 	})
 }
@@ -101,7 +101,7 @@ func TestDaemonsIgnoreClientCredentials(t *testing.T) {
 		}
 	}
 	w := newWorldOf(t, onebox.Options{Bin: bin, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
-	w.env = append(w.env, "TABLE=t")
+	w.Env = append(w.Env, "TABLE=t")
 	w.inFolder(t, w.cluster.Dir)(`printf 'hash_key,value\nk,loaded\n' | $shell bulk_files - -p local -r one --config replica1/replica.toml --load
 $shell get k ''`, "loaded")
 }

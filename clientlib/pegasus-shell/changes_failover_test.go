@@ -13,7 +13,7 @@ import (
 func TestFeedSurvivesPrimaryMoveBeforeBulkLoad(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 3}}})
-	w.env = append(w.env, "DIR="+t.TempDir(), "BOX="+w.cluster.Dir)
+	w.Env = append(w.Env, "DIR="+t.TempDir(), "BOX="+w.cluster.Dir)
 	w.script(t, "read the table, then move its primary", `
 		cd $DIR
 		pegasus-shell -t temp export all.csv --token_file token

@@ -8,6 +8,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 // A feed's token is refused by any other table, even one that got the same name later, because the
@@ -15,7 +16,7 @@ import (
 func TestChangesOfAnotherTable(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}, {Name: "other", Partitions: 2, Replicas: 1}}})
-	w.env = append(w.env, "DIR="+t.TempDir())
+	w.Env = append(w.Env, "DIR="+t.TempDir())
 	w.script(t, "a token", `
 		cd $DIR
 		for i in $(seq 20); do pegasus-shell -t temp set user$i name Ada; done
@@ -24,15 +25,15 @@ func TestChangesOfAnotherTable(t *testing.T) {
 		pegasus-shell -t temp set user1 name Grace
 		wait $!
 		for i in $(seq 5); do pegasus-shell -t other set user$i name Ada; done`)
-	if out, err := w.try(t, "cd $DIR; pegasus-shell -t other changes --token_file token --count 1"); err == nil || !strings.Contains(out, "another table") || !strings.Contains(out, "delete the file token") {
+	if out, err := w.Try(t, "cd $DIR; pegasus-shell -t other changes --token_file token --count 1"); err == nil || !strings.Contains(out, "another table") || !strings.Contains(out, "delete the file token") {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	if out, err := w.try(t, "cd $DIR; echo rubbish > bad; pegasus-shell -t temp changes --token_file bad"); err == nil || !strings.Contains(out, "bad token") {
+	if out, err := w.Try(t, "cd $DIR; echo rubbish > bad; pegasus-shell -t temp changes --token_file bad"); err == nil || !strings.Contains(out, "bad token") {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
-	table := openTemp(t, w, patience)
+	table := openTemp(t, w, testcluster.Timeout)
 	feed, err := table.Changes(ctx, nil)
 	if err != nil {
 		t.Fatal(err)

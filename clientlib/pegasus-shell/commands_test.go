@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,23 +15,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"pegasus/clientlib/internal/shell/words"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
 )
-
-// run runs pegasus-shell with a command line and what it reads, and returns what it printed, on either output, and its
-// exit code.
-func (w *world) run(t *testing.T, args []string, stdin string) (string, int) {
-	t.Helper()
-	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env, cmd.Stdin = w.env, strings.NewReader(stdin)
-	out, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
-	return string(out), cmd.ProcessState.ExitCode()
-}
 
 // shape describes JSON without its values: one line for each path in it.
 func shape(t *testing.T, text string) string {
@@ -94,6 +80,7 @@ func (w *world) vars(t *testing.T) *strings.Replacer {
 //	----
 func TestEveryCommand(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorld(t)
 	vars := w.vars(t)
 	used := map[string]bool{}
@@ -142,12 +129,12 @@ func TestEveryCommand(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		out, code := w.run(t, args, stdin)
+		out, code := w.Exec(t, args, stdin)
 		testenv.Eventually(t, "output with "+until, func() bool {
 			if until == "" || strings.Contains(out, until) {
 				return true
 			}
-			out, code = w.run(t, args, stdin)
+			out, code = w.Exec(t, args, stdin)
 			return false
 		})
 		if keep, ok := d.Arg("keep"); ok {
@@ -170,17 +157,17 @@ func TestEveryCommand(t *testing.T) {
 	})
 	// A value that is a file comes out as it went in.
 	for _, file := range []string{"", "Zoë\n", "\x00\xff\r\n\\x41 'q' --", strings.Repeat("line\n", 1<<15)} {
-		if out, code := w.run(t, []string{"-t", "temp", "set", "file", "-1", "--stdin", "100000"}, file); code != 0 {
+		if out, code := w.Exec(t, []string{"-t", "temp", "set", "file", "-1", "--stdin", "100000"}, file); code != 0 {
 			t.Errorf("set --stdin: %s", out)
 		}
-		if out, code := w.run(t, []string{"-t", "temp", "get", "--raw", "file", "-1"}, ""); code != 0 || out != file {
+		if out, code := w.Exec(t, []string{"-t", "temp", "get", "--raw", "file", "-1"}, ""); code != 0 || out != file {
 			t.Errorf("%d bytes came back as %d: %.100q", len(file), len(out), out)
 		}
 	}
 	if b, err := os.ReadFile(filepath.Join(w.tmp, "removed")); err != nil || string(b) != "\"a\"\n\"b\"\n" {
 		t.Errorf("multi_del_range -o wrote %q, %v", b, err)
 	}
-	out, _ := w.run(t, []string{"__complete", ""}, "")
+	out, _ := w.Exec(t, []string{"__complete", ""}, "")
 	for _, l := range strings.Split(out, "\n") {
 		name, _, ok := strings.Cut(l, "\t")
 		if ok && !used[name] {

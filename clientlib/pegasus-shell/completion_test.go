@@ -37,7 +37,7 @@ func commandLine(t *testing.T, w *world, name string) *terminal {
 	if err := os.WriteFile(rc, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	env := slices.DeleteFunc(slices.Clone(w.env), func(s string) bool { return strings.HasPrefix(s, "PATH=") })
+	env := slices.DeleteFunc(slices.Clone(w.Env), func(s string) bool { return strings.HasPrefix(s, "PATH=") })
 	env = append(env, "PATH="+dir+":/usr/bin:/bin", "ZDOTDIR="+dir)
 	return startTerminal(t, env, path, args...)
 }

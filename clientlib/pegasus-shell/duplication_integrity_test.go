@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -53,14 +54,6 @@ func awaitRecords(t *testing.T, here, there *world, table string, n int) {
 	})
 }
 
-// mustFail runs a script that has to fail with some text in its output.
-func mustFail(t *testing.T, w *world, script, want string) {
-	t.Helper()
-	if out, err := w.try(t, script); err == nil || !strings.Contains(out, want) {
-		t.Fatalf("%s: want a failure with %q, got %v:\n%s", script, want, err, out)
-	}
-}
-
 // A receiver that is restored from a snapshot gets everything again: with or without further
 // writes, with another partition count, and including the records that it wrote itself.
 func TestReceiverRestoredFromSnapshot(t *testing.T) {
@@ -73,7 +66,7 @@ func TestReceiverRestoredFromSnapshot(t *testing.T) {
 	setKeys(t, here, "idle", "a")
 	awaitRecords(t, here, there, "temp", 10)
 	awaitRecords(t, here, there, "idle", 10)
-	feed, err := openTemp(t, there, patience).Changes(t.Context(), nil)
+	feed, err := openTemp(t, there, testcluster.Timeout).Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +79,7 @@ func TestReceiverRestoredFromSnapshot(t *testing.T) {
 	here.script(t, "delete", "pegasus-shell -t idle del a1 s")
 	awaitRecords(t, here, there, "temp", 30)
 	awaitRecords(t, here, there, "idle", 19)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	for range 20 {
 		if c, err := feed.Next(ctx); err != nil || c.Deleted {
@@ -121,10 +114,10 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	here.script(t, "right addresses", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0])
 	awaitRecords(t, here, there, "temp", written)
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	next := func(w *world, token []byte) (*clientlib.Change, []byte, error) {
-		feed, err := openTemp(t, w, patience).Changes(ctx, token)
+		feed, err := openTemp(t, w, testcluster.Timeout).Changes(ctx, token)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -161,7 +154,7 @@ func TestDuplicatedTablesConverge(t *testing.T) {
 	if err := os.WriteFile(clusters, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	berlin.env = append(berlin.env, "PEGASUS_SHELL_CONFIG="+clusters)
+	berlin.Env = append(berlin.Env, "PEGASUS_SHELL_CONFIG="+clusters)
 	berlin.script(t, "rename the cluster", "pegasus-shell remove_cluster there --yes; pegasus-shell add_cluster paris 2 "+paris.cluster.Metas()[0])
 	for name, run := range map[string]func(*testing.T, *world, *world){
 		"winner": testWinner, "added again": testAddedAgain, "undo and repair": testUndoAndRepair,
@@ -186,7 +179,7 @@ func testWinner(t *testing.T, berlin, paris *world) {
 			create := fmt.Sprintf("pegasus-shell create %s -p 1 -r 1; printf '%%s\\n' ", winner)
 			berlin.script(t, "write", create+"'set deleted s new' 'del deleted s' 'set ours s v' 'set both s older' | pegasus-shell -t "+winner)
 			paris.script(t, "write", create+"'set deleted s old' 'set both s newer' | pegasus-shell -t "+winner)
-			mustFail(t, berlin, "pegasus-shell add_dup "+winner+" paris", "1 keys are only in table "+winner+" of this cluster and 1 only in")
+			berlin.Fails(t, "pegasus-shell add_dup "+winner+" paris", "1 keys are only in table "+winner+" of this cluster and 1 only in")
 			berlin.script(t, "answer", fmt.Sprintf("pegasus-shell add_dup %s paris --winner %[1]s", winner))
 			paris.script(t, "the second direction", "pegasus-shell add_dup "+winner+" here")
 			awaitRecords(t, berlin, paris, winner, len(want))
@@ -224,25 +217,25 @@ func testUndoAndRepair(t *testing.T, berlin, paris *world) {
 		t.Error(out)
 	}
 	awaitRecords(t, berlin, paris, "temp", 10)
-	if ttl, err := openTemp(t, paris, patience).TTL(t.Context(), []byte("a1"), []byte("s")); err != nil || ttl < 4000 || ttl > 5000 {
+	if ttl, err := openTemp(t, paris, testcluster.Timeout).TTL(t.Context(), []byte("a1"), []byte("s")); err != nil || ttl < 4000 || ttl > 5000 {
 		t.Errorf("the repaired record has the TTL %d, %v", ttl, err)
 	}
 	const dup = "temp $(pegasus-shell query_dup temp | awk '/DS_/{print $1}')"
 	paris.script(t, "duplicate back", "pegasus-shell add_dup temp here --wait; pegasus-shell pause_dup "+dup)
-	mustFail(t, berlin, page["Repair differences"], "a repair would undo them")
+	berlin.Fails(t, page["Repair differences"], "a repair would undo them")
 	paris.script(t, "resume", "pegasus-shell start_dup "+dup)
 
 	before := "BEFORE=" + time.Now().Format(time.RFC3339Nano) + "\n"
 	paris.script(t, "the accident", "pegasus-shell -t temp clear_data --yes --force; pegasus-shell -t temp set a3 s later")
 	awaitRecords(t, berlin, paris, "temp", 1)
 	testenv.Succeeds(t, "the archive to reach the accident", func() error {
-		out, err := berlin.try(t, before+"pegasus-shell restore -a temp --time $BEFORE -n good --wait")
+		out, err := berlin.Try(t, before+"pegasus-shell restore -a temp --time $BEFORE -n good --wait")
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
 	})
-	mustFail(t, berlin, "pegasus-shell rename temp bad; pegasus-shell rename good temp", "copy_data -a temp --no_overwrite")
+	berlin.Fails(t, "pegasus-shell rename temp bad; pegasus-shell rename good temp", "copy_data -a temp --no_overwrite")
 	berlin.script(t, "give the name back", "pegasus-shell rename bad temp")
 	berlin.script(t, "undo", before+scripts(t, "operate/backup.md")["Undo an accidental delete"])
 	awaitRecords(t, berlin, paris, "temp", 10)

@@ -17,6 +17,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -29,7 +30,7 @@ func contents(t *testing.T, w *world, table string) map[string]string {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	opened, err := client.OpenTable(ctx, table)
 	if err != nil {
@@ -75,7 +76,7 @@ func TestDuplicationPage(t *testing.T) {
 	if err := os.WriteFile(clusters, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	berlin.env = append(berlin.env, "PEGASUS_SHELL_CONFIG="+clusters, "BERLIN="+berlin.cluster.Metas()[0], "PARIS="+paris.cluster.Metas()[0])
+	berlin.Env = append(berlin.Env, "PEGASUS_SHELL_CONFIG="+clusters, "BERLIN="+berlin.cluster.Metas()[0], "PARIS="+paris.cluster.Metas()[0])
 	berlin.script(t, "one way, and the other", scripts(t, "operate/duplication.md")["Duplicate a table"])
 }
 
@@ -101,7 +102,7 @@ func openTemp(t *testing.T, w *world, timeout time.Duration) *clientlib.Table {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	table, err := client.OpenTable(ctx, "temp")
 	if err != nil {
@@ -147,6 +148,7 @@ func (w *writer) verify(t *testing.T, got map[string]string) {
 // Existing records, later writes and deletes reach the other cluster, and its writes come back.
 func TestDuplication(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	here, there := pair(t, 3)
 	a := startWriter(t, here, "a")
 	a.write(t.Context(), 300)
@@ -189,10 +191,10 @@ func TestDuplication(t *testing.T) {
 	same()
 
 	// verify_duplication reports a record that only one side has.
-	if err := openTemp(t, there, patience).Set(t.Context(), []byte("stranger"), []byte("s"), []byte("v")); err != nil {
+	if err := openTemp(t, there, testcluster.Timeout).Set(t.Context(), []byte("stranger"), []byte("s"), []byte("v")); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := here.try(t, "pegasus-shell verify_duplication temp there --settle 1s"); err == nil || !strings.Contains(out, "stranger") ||
+	if out, err := here.Try(t, "pegasus-shell verify_duplication temp there --settle 1s"); err == nil || !strings.Contains(out, "stranger") ||
 		!strings.Contains(out, "missing here") || !strings.Contains(out, "1 keys differ") {
 		t.Errorf("%v:\n%s", err, out)
 	}
@@ -275,7 +277,7 @@ func TestThreeClusters(t *testing.T) {
 			t.Fatal(err)
 		}
 		testenv.Eventually(t, "another leader", func() bool {
-			_, err := worlds[0].try(t, "pegasus-shell query_dup temp")
+			_, err := worlds[0].Try(t, "pegasus-shell query_dup temp")
 			return err == nil
 		})
 		if err := worlds[0].cluster.Start(meta); err != nil {
@@ -363,8 +365,9 @@ func TestTableOfMaster(t *testing.T) {
 // token after its primaries have died.
 func TestChanges(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
-	a := &writer{table: openTemp(t, w, patience), name: "a", own: map[string]string{}}
+	a := &writer{table: openTemp(t, w, testcluster.Timeout), name: "a", own: map[string]string{}}
 	feed, err := a.table.Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -372,7 +375,7 @@ func TestChanges(t *testing.T) {
 	seen := map[string][]string{}
 	follow := func(feed *clientlib.Changes, last string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 		defer cancel()
 		for {
 			c, err := feed.Next(ctx)
@@ -443,7 +446,7 @@ func TestDuplicationThatCannotBegin(t *testing.T) {
 	there := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
 	here.script(t, "the other cluster", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0]+" --own_id 1")
 	there.script(t, "this cluster", "pegasus-shell add_cluster here 1 "+here.cluster.Metas()[0]+" --own_id 2")
-	out, err := here.try(t, "pegasus-shell add_dup temp there --wait")
+	out, err := here.Try(t, "pegasus-shell add_dup temp there --wait")
 	if err == nil || !strings.Contains(out, "cannot begin") || !strings.Contains(out, "as many servers as replicas") {
 		t.Errorf("%v: %s", err, out)
 	}

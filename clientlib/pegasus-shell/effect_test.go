@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -26,7 +27,7 @@ type operated struct {
 // do runs a command line that must succeed.
 func (o *operated) do(line ...string) string {
 	o.t.Helper()
-	out, code := o.run(o.t, line, "")
+	out, code := o.Exec(o.t, line, "")
 	if code != 0 {
 		o.t.Fatalf("%s: [exit %d] %s", strings.Join(line, " "), code, out)
 	}
@@ -45,10 +46,7 @@ func (o *operated) ask(to any, line ...string) {
 // healthy waits until every table has all its members.
 func (o *operated) healthy() {
 	o.t.Helper()
-	testenv.Eventually(o.t, "the cluster is healthy", func() bool {
-		_, code := o.run(o.t, []string{"health"}, "")
-		return code == 0
-	})
+	o.AwaitSuccess(o.t, "pegasus-shell health")
 }
 
 // members of a partition.
@@ -84,33 +82,6 @@ func (o *operated) outsider(m *members) string {
 	return ""
 }
 
-func (o *operated) address(name string) string {
-	o.t.Helper()
-	n, err := o.cluster.Node(name)
-	if err != nil {
-		o.t.Fatal(err)
-	}
-	return n.Address
-}
-
-func (o *operated) name(address string) string {
-	o.t.Helper()
-	for _, n := range o.cluster.Nodes {
-		if n.Address == address {
-			return n.Name
-		}
-	}
-	o.t.Fatalf("no node %s", address)
-	return ""
-}
-
-func (o *operated) ok(err error) {
-	o.t.Helper()
-	if err != nil {
-		o.t.Fatal(err)
-	}
-}
-
 // held counts what a server has.
 func (o *operated) held(node string) (replicas, primaries int) {
 	o.t.Helper()
@@ -135,6 +106,7 @@ func (o *operated) held(node string) (replicas, primaries int) {
 // about. The order matters: the cluster is lost and found again at the end.
 func TestCommandsHaveTheirEffect(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{
 		Replicas: 4, Shards: 1, MetaExtra: "[cluster]\nlive_percentage = 1", Tables: []onebox.Table{{Name: "t", Partitions: 4, Replicas: 3}},
 	})
@@ -145,7 +117,7 @@ func TestCommandsHaveTheirEffect(t *testing.T) {
 		{"balance", balanceMoves}, {"disk_migrate", diskMigrates}, {"jobs", jobsObey}, {"drain", drainEmpties}, {"meta", metaIsReplaced},
 		{"ddd_diagnose", deadIsRevived}, {"recover", clusterIsRecovered},
 	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(&operated{w, t}) }) {
+		if !t.Run(step.name, func(t *testing.T) { step.run(&operated{w.in(t), t}) }) {
 			return
 		}
 	}
@@ -197,7 +169,7 @@ func diskMigrates(o *operated) {
 	more := "more:" + filepath.Join(o.tmp, "more")
 	o.do("add_disk", "-n", node, "-d", more)
 	// For the next start, as operators are told to: a later test restarts servers that may have put a replica there.
-	o.configure(o.name(node), func(text string) string {
+	o.configure(o.cluster.At(node).Name, func(text string) string {
 		return strings.Replace(text, `data_dirs = ["data"]`, fmt.Sprintf(`data_dirs = ["data", %q]`, more), 1)
 	})
 	o.do("disk_migrate", "-n", node, "-g", moved.GPID, "-f", moved.Tag, "-t", "more")
@@ -224,7 +196,7 @@ func jobsObey(o *operated) {
 	// A table on all servers: nobody can take what the fourth one has, so the job cannot end by itself.
 	o.do("create", "wide", "-p", "2", "-r", "4")
 	o.healthy()
-	node := o.address("replica4")
+	node := o.cluster.Named("replica4").Address
 	id := strconv.Itoa(o.job("decommission", node, "--yes").ID)
 	testenv.Eventually(o.t, "the job waits", func() bool {
 		j := o.job("job", id)
@@ -291,14 +263,14 @@ func (o *operated) metaMembers() []metaMember {
 func (o *operated) configure(name string, change func(string) string) {
 	o.t.Helper()
 	n, err := o.cluster.Node(name)
-	o.ok(err)
+	o.cluster.Must(err)
 	text, err := os.ReadFile(n.Config())
-	o.ok(err)
+	o.cluster.Must(err)
 	changed := change(string(text))
 	if changed == string(text) {
 		o.t.Fatalf("%s: nothing to change in\n%s", name, text)
 	}
-	o.ok(os.WriteFile(n.Config(), []byte(changed), 0o644))
+	o.cluster.Must(os.WriteFile(n.Config(), []byte(changed), 0o644))
 }
 
 const joins = "[node]\njoin = \"yes\"\n"
@@ -307,7 +279,7 @@ const joins = "[node]\njoin = \"yes\"\n"
 func metaIsReplaced(o *operated) {
 	all := o.metaMembers()
 	gone := all[slices.IndexFunc(all, func(m metaMember) bool { return !m.Leader })]
-	name := o.name(gone.Address)
+	name := o.cluster.At(gone.Address).Name
 	if out := o.do("meta_remove", gone.Address, "--yes"); !strings.Contains(out, "has 2 members and needs each") {
 		o.t.Errorf("nobody is told that the group must not lose another one: %s", out)
 	}
@@ -317,13 +289,13 @@ func metaIsReplaced(o *operated) {
 	if n := len(o.metaMembers()); n != len(all)-1 || has() {
 		o.t.Errorf("%d members after %s was removed: %+v", n, gone.Address, o.metaMembers())
 	}
-	o.ok(o.cluster.Kill(name))
-	o.ok(o.cluster.WipeData(name))
+	o.cluster.Must(o.cluster.Kill(name))
+	o.cluster.Must(o.cluster.WipeData(name))
 	o.configure(name, func(text string) string { return strings.Replace(text, "[node]\n", joins, 1) })
-	o.ok(o.cluster.Start(name))
+	o.cluster.Must(o.cluster.Start(name))
 	// On a busy machine the leader may just have changed.
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		out, code := o.run(o.t, []string{"meta_add", gone.Address, gone.Raft}, "")
+	for end := time.Now().Add(testcluster.Timeout); ; time.Sleep(100 * time.Millisecond) {
+		out, code := o.Exec(o.t, []string{"meta_add", gone.Address, gone.Raft}, "")
 		if code == 0 {
 			break
 		}
@@ -343,9 +315,9 @@ func deadIsRevived(o *operated) {
 	o.do("-t", "lone", "set", "h", "s", "v")
 	m := o.members("lone", 0)
 	first, last := m.others()[0], m.Primary
-	o.ok(o.cluster.Kill(o.name(first)))
+	o.cluster.Must(o.cluster.Kill(o.cluster.At(first).Name))
 	testenv.Eventually(o.t, "the primary is alone", func() bool { return len(o.members("lone", 0).others()) == 0 })
-	o.ok(o.cluster.Kill(o.name(last)))
+	o.cluster.Must(o.cluster.Kill(o.cluster.At(last).Name))
 	var table struct {
 		General struct {
 			AppID int `json:"app_id"`
@@ -370,9 +342,9 @@ func deadIsRevived(o *operated) {
 	}
 	// As long as the primary is thought to live, what the other one has is of no use, and would be thrown away.
 	testenv.Eventually(o.t, "it is listed as dead", listed(func(m member) bool { return m.Node == last && !m.Alive }))
-	o.ok(o.cluster.Start(o.name(first)))
+	o.cluster.Must(o.cluster.Start(o.cluster.At(first).Name))
 	testenv.Eventually(o.t, "it is listed with what the other one has", listed(func(m member) bool { return m.Node == first && m.Alive && m.Ballot > 0 && m.Committed != "unknown" }))
-	if out, code := o.run(o.t, []string{"ddd_diagnose", "-g", gpid, "-d"}, ""); code != 2 || !strings.Contains(out, "pass --yes") {
+	if out, code := o.Exec(o.t, []string{"ddd_diagnose", "-g", gpid, "-d"}, ""); code != 2 || !strings.Contains(out, "pass --yes") {
 		o.t.Errorf("without --yes: [exit %d] %s", code, out)
 	}
 	if out := o.do("ddd_diagnose", "-g", gpid, "-d", "--yes"); !strings.Contains(out, gpid+": proposed "+first) {
@@ -380,10 +352,10 @@ func deadIsRevived(o *operated) {
 	}
 	testenv.Eventually(o.t, "it serves again", func() bool { return o.members("lone", 0).Primary == first })
 	testenv.Eventually(o.t, "what it knew is there", func() bool {
-		out, code := o.run(o.t, []string{"-t", "lone", "get", "h", "s"}, "")
+		out, code := o.Exec(o.t, []string{"-t", "lone", "get", "h", "s"}, "")
 		return code == 0 && out == "\"v\"\n"
 	})
-	o.ok(o.cluster.Start(o.name(last)))
+	o.cluster.Must(o.cluster.Start(o.cluster.At(last).Name))
 	o.healthy()
 }
 
@@ -392,19 +364,19 @@ func clusterIsRecovered(o *operated) {
 	o.do("-t", "t", "set", "h", "s", "kept")
 	o.do("-t", "t", "set_app_envs", "default_ttl", "100000")
 	metas := []string{"meta1", "meta2", "meta3"}
-	o.ok(o.cluster.Kill(metas...))
+	o.cluster.Must(o.cluster.Kill(metas...))
 	for _, name := range metas {
-		o.ok(o.cluster.WipeData(name))
+		o.cluster.Must(o.cluster.WipeData(name))
 		o.configure(name, func(text string) string {
 			text = strings.Replace(text, joins, "[node]\n", 1)
 			return regexp.MustCompile(`(?m)^\[cluster\]\n`).ReplaceAllString(text, "[cluster]\nrecover_from_replica_server = \"yes\"\n")
 		})
 	}
-	o.ok(o.cluster.Start(metas...))
+	o.cluster.Must(o.cluster.Start(metas...))
 	var out string
 	testenv.Eventually(o.t, "the tables are recovered", func() bool {
 		var code int
-		out, code = o.run(o.t, []string{"recover", "-s", strings.Join(o.cluster.Replicas(), ","), "--yes"}, "")
+		out, code = o.Exec(o.t, []string{"recover", "-s", strings.Join(o.cluster.Replicas(), ","), "--yes"}, "")
 		return code == 0
 	})
 	if !strings.HasPrefix(out, "recovered") {
@@ -421,7 +393,7 @@ func clusterIsRecovered(o *operated) {
 	}
 	// recover does not bring back the dropped table "wide", so its replicas are reported as unknown.
 	testenv.Eventually(o.t, "the dropped table is discarded", func() bool {
-		_, code := o.run(o.t, []string{"discard_unknown_table", "2", "--yes"}, "")
+		_, code := o.Exec(o.t, []string{"discard_unknown_table", "2", "--yes"}, "")
 		return code == 0
 	})
 	// Former members may still have replicas. Without the history of the partitions, these are
@@ -430,10 +402,10 @@ func clusterIsRecovered(o *operated) {
 		for _, disk := range []string{filepath.Join(o.cluster.Dir, "replica*", "data"), filepath.Join(o.tmp, "more")} {
 			quarantined, _ := filepath.Glob(filepath.Join(disk, "reps", "*.quarantined"))
 			for _, dir := range quarantined {
-				o.ok(os.RemoveAll(dir))
+				o.cluster.Must(os.RemoveAll(dir))
 			}
 		}
-		if out, code := o.run(o.t, []string{"health"}, ""); code != 0 {
+		if out, code := o.Exec(o.t, []string{"health"}, ""); code != 0 {
 			return errors.New(out)
 		}
 		return nil

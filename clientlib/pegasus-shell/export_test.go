@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib/tabular/files"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -55,7 +56,7 @@ func recordsIn(t *testing.T, name string) map[string]string {
 func TestExportIsOfOneMoment(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
-	table := openTemp(t, w, patience)
+	table := openTemp(t, w, testcluster.Timeout)
 	const between = 20000
 	load := table.NewBulkWriter(nil)
 	for i := range between {
@@ -85,7 +86,7 @@ func TestExportIsOfOneMoment(t *testing.T) {
 		name := filepath.Join(w.tmp, fmt.Sprint(i, ".csv"))
 		done := make(chan string, 1)
 		go func() {
-			out, code := w.run(t, []string{"-t", "temp", "export", name, "--rate", "20000"}, "")
+			out, code := w.Exec(t, []string{"-t", "temp", "export", name, "--rate", "20000"}, "")
 			if code == 0 {
 				out = ""
 			}

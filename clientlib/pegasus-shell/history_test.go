@@ -37,7 +37,7 @@ func (w *world) hashKeys(t *testing.T, table string) string {
 func (w *world) restores(t *testing.T, name, options, want string) {
 	t.Helper()
 	testenv.Eventually(t, "the archive to reach the moment", func() bool {
-		out, err := w.try(t, "pegasus-shell restore -a t -b local --wait -n "+name+" "+options)
+		out, err := w.Try(t, "pegasus-shell restore -a t -b local --wait -n "+name+" "+options)
 		if err != nil && !strings.Contains(out, "does not go that far") && !strings.Contains(out, "nothing is archived") {
 			t.Fatalf("restore %s: %v\n%s", options, err, out)
 		}
@@ -80,7 +80,7 @@ func TestClustersShareBackupRoot(t *testing.T) {
 	drill.restores(t, "own", "--time "+duringDrill, "a drill drill2")
 	production.restores(t, "newest", "", "a")
 	production.restores(t, "moment", "--time "+duringDrill, "a b c")
-	production.prints(t, "pegasus-shell ls_backups local", "later cluster")
+	production.Succeeds(t, "pegasus-shell ls_backups local", "later cluster")
 	if err := production.cluster.Kill("meta1", "replica1"); err != nil {
 		t.Fatal(err)
 	}
@@ -88,15 +88,15 @@ func TestClustersShareBackupRoot(t *testing.T) {
 	replacement := start()
 	page := scripts(t, "operate/backup.md")["Restore a whole cluster to a point in time"]
 	at := func(moment string) string { return strings.Replace(page, "2026-12-01T10:15:00", moment, 1) }
-	replacement.refuses(t, at(now()), "if that cluster is lost this is the last moment")
-	replacement.refuses(t, at(duringDrill), "1 tables cannot be restored to that moment")
-	replacement.refuses(t, at(beforeDrill), "other tables have their names: t;")
+	replacement.Fails(t, at(now()), "if that cluster is lost this is the last moment")
+	replacement.Fails(t, at(duringDrill), "1 tables cannot be restored to that moment")
+	replacement.Fails(t, at(beforeDrill), "other tables have their names: t;")
 	replacement.script(t, "the rest", "pegasus-shell restore --all -b local --old_cluster_name onebox --wait")
 	if got := replacement.hashKeys(t, "t") + " " + replacement.hashKeys(t, "unarchived"); got != "a b c u" {
 		t.Errorf("the replacement has %q", got)
 	}
 	replacement.restores(t, "earlier", "--time "+beforeDrill, "a b")
-	choices := replacement.refuses(t, "pegasus-shell restore -a t -b local -n either --time "+duringDrill, "--old_cluster_uuid")
+	choices := replacement.Fails(t, "pegasus-shell restore -a t -b local -n either --time "+duringDrill, "--old_cluster_uuid")
 	uuid := regexp.MustCompile(`([0-9a-f]{32}) +in onebox,`).FindStringSubmatch(choices)
 	if uuid == nil {
 		t.Fatalf("production is not offered:\n%s", choices)

@@ -15,6 +15,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -54,8 +55,8 @@ func TestForeignServerIsRefused(t *testing.T) {
 	orders := prod.put("orders", "o", 20)
 	test.put("junk", "j", 40)
 	wantStoredUUIDs(t, test.world)
-	test.check(test.cluster.Kill("replica1", "meta1"))
-	stranger := test.node("replica1")
+	test.cluster.Must(test.cluster.Kill("replica1", "meta1"))
+	stranger := test.cluster.Named("replica1")
 	records := filepath.Join(stranger.Dir, "data", "reps", "*", "replica.json")
 	test.rewrite(records, `"ballot": \d+`, `"ballot": 100`)
 	test.rewrite(stranger.Config(), `(?m)^metas = .*`, fmt.Sprintf("metas = [%q]", prod.cluster.Metas()[0]))
@@ -82,13 +83,14 @@ func TestForeignServerIsRefused(t *testing.T) {
 
 func TestClonedServerIsRefused(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 3, onebox.Table{Name: "t", Partitions: 1, Replicas: 3})
 	o.put("t", "a", 10)
-	original := o.members("t")[0]
+	original := o.cluster.Members("t")[0][0]
 	clone := &onebox.Node{Kind: onebox.Replica, Dir: t.TempDir()}
-	o.check(o.cluster.Kill(original.Name))
-	o.check(os.CopyFS(clone.Dir, os.DirFS(original.Dir)))
-	o.check(o.cluster.Start(original.Name))
+	o.cluster.Must(o.cluster.Kill(original.Name))
+	o.cluster.Must(os.CopyFS(clone.Dir, os.DirFS(original.Dir)))
+	o.cluster.Must(o.cluster.Start(original.Name))
 	o.await("health")
 	o.rewrite(clone.Config(), `listen = "127\.0\.0\.1`, `listen = "127.0.0.2`)
 
@@ -96,9 +98,9 @@ func TestClonedServerIsRefused(t *testing.T) {
 	o.awaitProblem("cloned server", "127.0.0.2")
 	o.put("t", "b", 10)
 	// The clone does not take the original's place while that restarts.
-	o.check(o.cluster.Kill(original.Name))
+	o.cluster.Must(o.cluster.Kill(original.Name))
 	o.awaitProblem("cloned server", "unalive_node_count : 1")
-	o.check(o.cluster.Start(original.Name))
+	o.cluster.Must(o.cluster.Start(original.Name))
 	want := o.put("t", "c", 10)
 	if nodes := o.shell("nodes"); strings.Contains(nodes, "127.0.0.2") || len(want) != 30 {
 		t.Errorf("%d of 30 records, and the nodes\n%s", len(want), nodes)
@@ -110,6 +112,7 @@ func TestClonedServerIsRefused(t *testing.T) {
 
 func TestLostMetaStateReusesNothing(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 1, onebox.Table{Name: "kept", Partitions: 1, Replicas: 1}, onebox.Table{Name: "secrets", Partitions: 1, Replicas: 1})
 	kept := o.put("kept", "k", 10)
 	o.put("secrets", "s", 10)
@@ -136,7 +139,7 @@ func TestLostMetaStateReusesNothing(t *testing.T) {
 		t.Errorf("the new table has %v", got)
 	}
 	o.wantContents("kept", kept)
-	if out, err := o.try(t, "pegasus-shell discard_unknown_table 1 --yes"); err == nil {
+	if out, err := o.Try(t, "pegasus-shell discard_unknown_table 1 --yes"); err == nil {
 		t.Errorf("a known table was discarded: %s", out)
 	}
 	o.shell("discard_unknown_table 2 --yes")
@@ -146,32 +149,33 @@ func TestLostMetaStateReusesNothing(t *testing.T) {
 // The only server that knows a table is down while rolled-back metas give its number away.
 func TestReplicaOfAnotherTableIsQuarantined(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 2)
 	rollBack := o.snapshotMeta()
 	o.shell("create old -p 1 -r 1")
 	o.put("old", "o", 10)
-	holder := o.members("old")[0]
+	holder := o.cluster.Members("old")[0][0]
 	// Until then only the creation time identifies the table, and both may be created in one
 	// second.
 	testenv.Eventually(t, "the replica to record its table's UUID", func() bool {
 		record, _ := os.ReadFile(filepath.Join(holder.Dir, "data", "reps", "1.0.pegasus", "replica.json"))
 		return strings.Contains(string(record), `"table_uuid"`)
 	})
-	o.check(o.cluster.Kill(holder.Name))
+	o.cluster.Must(o.cluster.Kill(holder.Name))
 	rollBack()
 	o.await("create new -p 1 -r 1")
 	want := o.put("new", "n", 5)
-	o.check(o.cluster.Start(holder.Name))
+	o.cluster.Must(o.cluster.Start(holder.Name))
 	o.awaitProblem("quarantined replica", holder.Address)
 	o.shell("set_replica_count new 2 --yes")
-	testenv.Eventually(t, "the server to get a replica of the new table", func() bool { return len(o.members("new")) == 2 })
+	testenv.Eventually(t, "the server to get a replica of the new table", func() bool { return len(o.cluster.Members("new")[0]) == 2 })
 	o.wantContents("new", want)
 
 	kept, err := filepath.Glob(filepath.Join(holder.Dir, "data", "reps", "1.0.pegasus.*.quarantined", "rdb", "*.sst"))
 	if err != nil || len(kept) == 0 {
 		t.Fatalf("the records of the old table are gone: %v", err)
 	}
-	o.check(os.RemoveAll(filepath.Dir(filepath.Dir(kept[0]))))
+	o.cluster.Must(os.RemoveAll(filepath.Dir(filepath.Dir(kept[0]))))
 	o.await("health")
 }
 
@@ -183,18 +187,19 @@ func (o *operator) splitAndKill() {
 		record := o.record("replica1", "1.0")
 		return strings.Contains(record, `"partition_count": 2`) && !strings.Contains(record, "own_partition_count")
 	})
-	o.check(o.cluster.Kill("replica1"))
+	o.cluster.Must(o.cluster.Kill("replica1"))
 }
 
 func TestRecoverAfterCrashDuringSplit(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	want := o.put("t", "a", 16)
 	o.splitAndKill()
 	// The crash came before the child stored its first ballot.
-	o.rewrite(filepath.Join(o.node("replica1").Dir, "data", "reps", "1.1.pegasus", "replica.json"), `"ballot": \d+`, `"ballot": 0`)
+	o.rewrite(filepath.Join(o.cluster.Named("replica1").Dir, "data", "reps", "1.1.pegasus", "replica.json"), `"ballot": \d+`, `"ballot": 0`)
 	o.loseMetaState("yes")
-	o.launch(o.node("replica1"))
+	o.launch(o.cluster.Named("replica1"))
 	o.recoverMetaState()
 	o.await("health")
 	o.wantContents("t", want)
@@ -205,13 +210,14 @@ func TestRecoverAfterCrashDuringSplit(t *testing.T) {
 
 func TestMetaStateFromBeforeASplit(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	const records = 16
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	want := o.put("t", "a", records)
 	rollBack := o.snapshotMeta()
 	o.splitAndKill()
 	rollBack()
-	o.check(o.cluster.Start("replica1"))
+	o.cluster.Must(o.cluster.Start("replica1"))
 	o.awaitProblem("unknown replicas", "older than a split")
 
 	accepted := 0
@@ -230,13 +236,13 @@ func TestMetaStateFromBeforeASplit(t *testing.T) {
 			return accepted > 0
 		})
 	})
-	if out, err := o.try(t, "pegasus-shell --timeout 500ms -t t full_scan"); accepted == records || err == nil {
+	if out, err := o.Try(t, "pegasus-shell --timeout 500ms -t t full_scan"); accepted == records || err == nil {
 		t.Errorf("%d of %d gets were answered, and the scan gave %v:\n%s", accepted, records, err, out)
 	}
 
-	o.check(o.cluster.Kill("replica1"))
+	o.cluster.Must(o.cluster.Kill("replica1"))
 	o.loseMetaState("yes")
-	o.launch(o.node("replica1"))
+	o.launch(o.cluster.Named("replica1"))
 	o.recoverMetaState()
 	o.await("health")
 	o.wantContents("t", want)
@@ -244,8 +250,9 @@ func TestMetaStateFromBeforeASplit(t *testing.T) {
 
 func TestRecallAfterDecommission(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 4, onebox.Table{Name: "t", Partitions: 1, Replicas: 2})
-	want, members := o.put("t", "a", 20), o.members("t")
+	want, members := o.put("t", "a", 20), o.cluster.Members("t")[0]
 	o.shell("drop t --yes")
 	dropped := o.shell("ls -a -d")
 	for _, n := range members {
@@ -254,27 +261,28 @@ func TestRecallAfterDecommission(t *testing.T) {
 	if now := o.shell("ls -a -d"); now != dropped {
 		t.Errorf("the dropped table was\n%s\nand is\n%s", dropped, now)
 	}
-	o.check(o.cluster.Kill(members[0].Name, members[1].Name))
+	o.cluster.Must(o.cluster.Kill(members[0].Name, members[1].Name))
 	o.shell("recall 1")
 	o.wantContents("t", want)
 }
 
 func TestMetaServerWithNewAddress(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	o.put("t", "a", 1)
 	wantStoredUUIDs(t, o.world)
-	meta, replica, before := o.node("meta1"), o.node("replica1"), o.identity()
-	o.check(o.cluster.Kill(meta.Name, replica.Name))
+	meta, replica, before := o.cluster.Named("meta1"), o.cluster.Named("replica1"), o.identity()
+	o.cluster.Must(o.cluster.Kill(meta.Name, replica.Name))
 	o.rewrite(meta.Config(), `127\.0\.0\.1`, "127.0.0.2")
 	o.rewrite(replica.Config(), `127\.0\.0\.1`, "127.0.0.2")
 	if out, err := o.daemon(meta).CombinedOutput(); err == nil || !regexp.MustCompile(`--backup.*--restore`).Match(out) {
 		t.Fatalf("the meta server names no remedy: %v\n%s", err, out)
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
-	o.check(o.daemon(meta, "--backup", backup).Run())
-	o.check(o.cluster.WipeData(meta.Name))
-	o.check(o.daemon(meta, "--restore", backup).Run())
+	o.cluster.Must(o.daemon(meta, "--backup", backup).Run())
+	o.cluster.Must(o.cluster.WipeData(meta.Name))
+	o.cluster.Must(o.daemon(meta, "--restore", backup).Run())
 	o.launch(meta)
 	o.launch(replica)
 	moved := "-c " + strings.Replace(meta.Address, "127.0.0.1", "127.0.0.2", 1)
@@ -287,14 +295,15 @@ func TestMetaServerWithNewAddress(t *testing.T) {
 
 func TestDiagnoseShowsNoStaleDecrees(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o := newOperator(t, 3, onebox.Table{Name: "t", Partitions: 1, Replicas: 3})
 	o.put("t", "a", 5)
-	members := o.members("t")
+	members := o.cluster.Members("t")[0]
 	primary, lagging := members[0], members[1]
-	o.check(o.cluster.Kill(lagging.Name))
+	o.cluster.Must(o.cluster.Kill(lagging.Name))
 	o.put("t", "b", 5)
-	o.check(o.cluster.Kill(primary.Name, members[2].Name))
-	o.check(o.cluster.Start(lagging.Name))
+	o.cluster.Must(o.cluster.Kill(primary.Name, members[2].Name))
+	o.cluster.Must(o.cluster.Start(lagging.Name))
 	o.awaitProblem("dead_partitions")
 	row := regexp.MustCompile(regexp.QuoteMeta(primary.Address) + ` +false +\d+ +unknown +unknown`)
 	if out := o.shell("ddd_diagnose"); !row.MatchString(out) {
@@ -302,7 +311,7 @@ func TestDiagnoseShowsNoStaleDecrees(t *testing.T) {
 	}
 	// The partition may be listed before the restarted server has reported its copy.
 	testenv.Succeeds(t, "a warning about the lagging copy", func() error {
-		if out, _ := o.try(t, "pegasus-shell ddd_diagnose -d </dev/null"); !strings.Contains(out, "lacks every write") {
+		if out, _ := o.Try(t, "pegasus-shell ddd_diagnose -d </dev/null"); !strings.Contains(out, "lacks every write") {
 			return errors.New(out)
 		}
 		return nil

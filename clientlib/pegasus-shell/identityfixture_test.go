@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,19 +30,7 @@ func newOperator(t *testing.T, replicas int, tables ...onebox.Table) *operator {
 		Metas: 1, Replicas: replicas, Tables: tables, NoTables: len(tables) == 0,
 		MetaExtra: "[cluster]\nrecover_from_replica_server = \"no\"\nstale_replica_delay = \"1s\"\n",
 	})
-	o := &operator{world: w, t: t}
-	client, err := w.cluster.Client()
-	o.check(err)
-	t.Cleanup(func() { client.Close() })
-	o.admin = admin.New(client)
-	return o
-}
-
-func (o *operator) check(err error) {
-	o.t.Helper()
-	if err != nil {
-		o.t.Fatal(err)
-	}
+	return &operator{world: w, t: t, admin: admin.New(w.cluster.Connect())}
 }
 
 func (o *operator) shell(args string) string {
@@ -51,32 +38,11 @@ func (o *operator) shell(args string) string {
 	return o.script(o.t, args, "pegasus-shell "+args)
 }
 
-func (o *operator) node(name string) *onebox.Node {
-	o.t.Helper()
-	n, err := o.cluster.Node(name)
-	o.check(err)
-	return n
-}
-
-func (o *operator) nodeAt(address string) *onebox.Node {
-	return o.cluster.Nodes[slices.IndexFunc(o.cluster.Nodes, func(n *onebox.Node) bool { return n.Address == address })]
-}
-
-// members returns the servers of partition 0, the primary first.
-func (o *operator) members(table string) (list []*onebox.Node) {
-	o.t.Helper()
-	row := regexp.MustCompile(`(?m)^pidx.*\n.*`).FindString(o.shell("app " + table + " -d"))
-	for _, address := range regexp.MustCompile(`127\.0\.0\.1:\d+`).FindAllString(row, -1) {
-		list = append(list, o.nodeAt(address))
-	}
-	return list
-}
-
 // record returns the replica.json of a replica.
 func (o *operator) record(node, gpid string) string {
 	o.t.Helper()
-	text, err := os.ReadFile(filepath.Join(o.node(node).Dir, "data", "reps", gpid+".pegasus", "replica.json"))
-	o.check(err)
+	text, err := os.ReadFile(filepath.Join(o.cluster.Named(node).Dir, "data", "reps", gpid+".pegasus", "replica.json"))
+	o.cluster.Must(err)
 	return string(text)
 }
 
@@ -89,8 +55,8 @@ func (o *operator) rewrite(glob, pattern, replacement string) {
 	}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
-		o.check(err)
-		o.check(os.WriteFile(path, regexp.MustCompile(pattern).ReplaceAll(text, []byte(replacement)), 0o644))
+		o.cluster.Must(err)
+		o.cluster.Must(os.WriteFile(path, regexp.MustCompile(pattern).ReplaceAll(text, []byte(replacement)), 0o644))
 	}
 }
 
@@ -100,10 +66,10 @@ func (o *operator) launch(n *onebox.Node) (kill func()) {
 	o.t.Helper()
 	cmd := o.daemon(n)
 	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	o.check(err)
+	o.cluster.Must(err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	o.check(cmd.Start())
+	o.cluster.Must(cmd.Start())
 	kill = func() {
 		_ = cmd.Process.Kill() // both fail if it has ended
 		_ = cmd.Wait()
@@ -135,69 +101,56 @@ func (o *operator) put(table, prefix string, count int) map[string]string {
 func (o *operator) withTable(table string, use func(context.Context, *clientlib.Table)) {
 	o.t.Helper()
 	client, err := o.cluster.Client()
-	o.check(err)
+	o.cluster.Must(err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(o.t.Context(), testenv.Timeout)
 	defer cancel()
 	tb, err := client.OpenTable(ctx, table)
-	o.check(err)
+	o.cluster.Must(err)
 	use(ctx, tb)
 }
 
 func (o *operator) identity() admin.Identity {
 	o.t.Helper()
 	id, err := o.admin.Identity(o.t.Context())
-	o.check(err)
+	o.cluster.Must(err)
 	return id
 }
 
 // awaitProblem waits until health fails with all these texts, and returns its output.
-func (o *operator) awaitProblem(texts ...string) (out string) {
+func (o *operator) awaitProblem(texts ...string) string {
 	o.t.Helper()
-	testenv.Succeeds(o.t, "health to report "+strings.Join(texts, ", "), func() error {
-		var err error
-		out, err = o.try(o.t, "pegasus-shell health")
-		if err == nil || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) }) {
-			return fmt.Errorf("got %v:\n%s", err, out)
-		}
-		return nil
-	})
-	return out
+	return o.AwaitFailure(o.t, "pegasus-shell health", texts...)
 }
 
 // await repeats a shell command until it succeeds.
 func (o *operator) await(args string) {
 	o.t.Helper()
-	testenv.Succeeds(o.t, args, func() error {
-		if out, err := o.try(o.t, "pegasus-shell "+args); err != nil {
-			return fmt.Errorf("%w:\n%s", err, out)
-		}
-		return nil
-	})
+	o.AwaitSuccess(o.t, "pegasus-shell "+args)
 }
 
 // loseMetaState restarts the meta server with an empty directory.
 func (o *operator) loseMetaState(recover string) {
 	o.t.Helper()
-	o.check(o.cluster.Kill("meta1"))
-	o.check(o.cluster.WipeData("meta1"))
-	o.rewrite(o.node("meta1").Config(), `recover_from_replica_server = .*`, fmt.Sprintf("recover_from_replica_server = %q", recover))
-	o.check(o.cluster.Start("meta1"))
+	o.cluster.Must(o.cluster.Kill("meta1"))
+	o.cluster.Must(o.cluster.WipeData("meta1"))
+	o.rewrite(o.cluster.Named("meta1").Config(), `recover_from_replica_server = .*`, fmt.Sprintf("recover_from_replica_server = %q", recover))
+	o.cluster.Must(o.cluster.Start("meta1"))
 }
 
 // snapshotMeta copies the directory of the meta server, and returns the rollback to that copy.
 func (o *operator) snapshotMeta() (rollBack func()) {
 	o.t.Helper()
-	data, snapshot := filepath.Join(o.node("meta1").Dir, "data"), o.t.TempDir()
-	o.check(o.cluster.Kill("meta1"))
-	o.check(os.CopyFS(snapshot, os.DirFS(data)))
-	o.check(o.cluster.Start("meta1"))
+	data, snapshot := filepath.Join(o.cluster.Named("meta1").Dir, "data"), o.t.TempDir()
+	o.cluster.Must(o.cluster.Kill("meta1"))
+	o.cluster.Must(os.CopyFS(snapshot, os.DirFS(data)))
+	o.cluster.Must(o.cluster.Start("meta1"))
 	o.await("health")
 	return func() {
-		o.check(o.cluster.Kill("meta1"))
-		o.check(os.RemoveAll(data))
-		o.check(os.CopyFS(data, os.DirFS(snapshot)))
-		o.check(o.cluster.Start("meta1"))
+		o.cluster.Must(o.cluster.Kill("meta1"))
+		o.cluster.Must(os.RemoveAll(data))
+		o.cluster.Must(os.CopyFS(data, os.DirFS(snapshot)))
+		o.cluster.Must(o.cluster.Start("meta1"))
 	}
 }
 

@@ -17,13 +17,14 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 // fakeWorld has the servers of package clienttest in place of real ones.
 func fakeWorld(t *testing.T, c *clienttest.Cluster) *world {
 	t.Helper()
-	return &world{tmp: t.TempDir(), env: []string{envRun + "=1", "HOME=" + t.TempDir(), "PEGASUS_METAS=" + strings.Join(c.Metas(), ",")}}
+	return &world{tmp: t.TempDir(), Shell: testShell(t, "HOME="+t.TempDir(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))}
 }
 
 // recordsOf are the records of a table.
@@ -34,7 +35,7 @@ func recordsOf(t *testing.T, c *clienttest.Cluster) map[string]string {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	table, err := client.OpenTable(ctx, c.Table)
 	if err != nil {
@@ -88,7 +89,7 @@ func TestKilledImportGoesOn(t *testing.T) {
 	kills := 0
 	for begun := false; ; {
 		cmd := exec.Command(os.Args[0], args...)
-		cmd.Env = w.env
+		cmd.Env = w.Env
 		var out bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &out, &out
 		if err := cmd.Start(); err != nil {
@@ -175,7 +176,7 @@ func TestKilledExportGoesOn(t *testing.T) {
 		for ended := false; !ended; {
 			cmd := exec.Command(os.Args[0], "-t", c.Table, "export", filepath.Join(w.tmp, name)+name[len(strings.TrimRight(name, "/")):], "--format", "csv.gz",
 				"--resume", place, "--rate", "5000", "--parallel", "2")
-			cmd.Env = w.env
+			cmd.Env = w.Env
 			var out bytes.Buffer
 			cmd.Stdout, cmd.Stderr = &out, &out
 			if err := cmd.Start(); err != nil {

@@ -15,6 +15,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -67,7 +68,7 @@ func TestLagAfterARestart(t *testing.T) {
 			all, ok = lags()
 			return ok
 		})
-		if least, most := slices.Min(all), slices.Max(all); least < waited || most > time.Since(written)+patience {
+		if least, most := slices.Min(all), slices.Max(all); least < waited || most > time.Since(written)+testcluster.Timeout {
 			t.Errorf("after a restart of %v writes have waited for %v, it says", nodes, all)
 		}
 	}

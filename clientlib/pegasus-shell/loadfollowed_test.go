@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/format/bulkload/bulkloadtest"
 	"pegasus/netcore/testenv"
 )
@@ -58,7 +59,7 @@ func TestLoadIsFollowed(t *testing.T) {
 
 	want := here.loadRecorded(t, table)
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	told := map[string]string{}
 	for len(told) < len(want) {
@@ -81,7 +82,7 @@ func TestLoadIsFollowed(t *testing.T) {
 	time.Sleep(time.Until(moment) + time.Second)
 	here.script(t, "a mistake", "pegasus-shell drop temp --yes")
 	restore := "pegasus-shell restore -a temp -n before --wait --time " + moment.Format("2006-01-02T15:04:05")
-	testenv.Eventually(t, "the archive to go that far", func() bool { _, err := here.try(t, restore); return err == nil })
+	testenv.Eventually(t, "the archive to go that far", func() bool { _, err := here.Try(t, restore); return err == nil })
 	if got := contents(t, here, "before"); !maps.Equal(got, want) {
 		t.Errorf("%d records have come back, want %d", len(got), len(want))
 	}
@@ -104,7 +105,7 @@ func TestFollowersThatComeAfterALoad(t *testing.T) {
 	moment := time.Now().Add(time.Second).Truncate(time.Second)
 	time.Sleep(time.Until(moment) + time.Second) // moments are named to the second
 	here.script(t, "a mistake", "pegasus-shell drop temp --yes")
-	out, err := here.try(t, "pegasus-shell restore -a temp -n before --wait --time "+moment.Format("2006-01-02T15:04:05"))
+	out, err := here.Try(t, "pegasus-shell restore -a temp -n before --wait --time "+moment.Format("2006-01-02T15:04:05"))
 	if err == nil || !strings.Contains(out, "the archive has a gap") {
 		t.Errorf("%d of %d records have come back: %v: %s", len(contents(t, here, "before")), len(want), err, out)
 	}

@@ -1,17 +1,13 @@
 package main
 
 import (
-	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"pegasus/clientlib"
 	"pegasus/conf/onebox"
-	"pegasus/netcore/testenv"
+	"pegasus/conf/testcluster"
 )
 
 // envRun makes the test program be pegasus-shell.
@@ -24,13 +20,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// patience is how long a test waits for something that ought to take moments; the machine may be busy.
-const patience = testenv.Timeout
-
 // world is a cluster, and the environment of a shell that knows it by the name "test".
 type world struct {
-	cluster *onebox.Cluster
-	env     []string
+	*testcluster.Shell
+	cluster *testcluster.Cluster
 	tmp     string
 }
 
@@ -39,44 +32,31 @@ func newWorld(t *testing.T) *world {
 	return newWorldOf(t, onebox.Options{Shards: 2, Tables: onebox.DefaultTables})
 }
 
-// newWorldOf waits until the tables of o have all their members.
 func newWorldOf(t *testing.T, o onebox.Options) *world {
 	t.Helper()
-	bin := o.Bin
-	if bin == "" {
-		bin = onebox.Daemons(t)
+	if o.Bin == "" {
+		o.Bin = onebox.Daemons(t)
 	}
-	o.Bin = bin
-	c := onebox.Start(t, o)
-	options := clientlib.Options{Metas: c.Metas()}
-	c.AsAdministrator(&options)
-	client, err := clientlib.Dial(options)
+	c := testcluster.Start(t, o)
+	return &world{Shell: testShell(t, c.ShellEnv(o.Bin)...), cluster: c, tmp: t.TempDir()}
+}
+
+// testShell runs this test program as the shell, so that it needs no build and has the race
+// detector if the test does.
+func testShell(t *testing.T, env ...string) *testcluster.Shell {
+	t.Helper()
+	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	for _, k := range o.Tables {
-		if err := client.WaitHealthy(ctx, k.Name, k.Replicas); err != nil {
-			t.Fatal(err)
-		}
-	}
-	dir := t.TempDir()
-	config := filepath.Join(dir, "shell.toml")
-	text := fmt.Sprintf("timeout = \"20s\"\n[history]\nfile = \"history\"\n[[clusters]]\nname = \"test\"\nmetas = [\"%s\"]\n",
-		strings.Join(c.Metas(), `", "`))
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	env := []string{
-		envRun + "=1", "PEGASUS_SHELL_CONFIG=" + config, "HOME=" + dir, "INPUTRC=/dev/null", "TERM=xterm", "NO_COLOR=1",
-		"PATH=" + bin + ":" + os.Getenv("PATH"),
-	}
-	if a := c.Access(); c.Secured() {
-		env = append(env, "PEGASUS_TLS_AUTHORITIES="+a.Authorities, "PEGASUS_USER="+a.User, "PEGASUS_PASSWORD_FILE="+a.PasswordFile)
-	}
-	return &world{cluster: c, env: env, tmp: t.TempDir()}
+	return &testcluster.Shell{Program: self, Env: append(env, envRun+"=1")}
+}
+
+// in returns the same world for use in a subtest.
+func (w *world) in(t *testing.T) *world {
+	sub := *w
+	sub.cluster = w.cluster.In(t)
+	return &sub
 }
 
 // normal replaces what differs from run to run: addresses, times, folders, durations.

@@ -169,7 +169,7 @@ func (r *reader) run(c example) {
 		return
 	}
 	testenv.Succeeds(r.t, line, func() error {
-		x := startTerminal(r.t, r.env, "bash", "-c", "cd "+r.dir+" && "+line)
+		x := startTerminal(r.t, r.Env, "bash", "-c", "cd "+r.dir+" && "+line)
 		sure := false
 		out := x.await(r.t, 0, "end", func(lines []string, _ string, ended bool) bool {
 			if !sure && strings.HasSuffix(strings.Join(lines, ""), "[y/N]") {
@@ -257,9 +257,9 @@ func TestManual(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.env = append(w.env, "PEGASUS_SHELL_CONFIG="+filepath.Join(r.dir, "shell.toml"), "PATH="+filepath.Join(r.dir, "bin")+":"+os.Getenv("PATH"))
+	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+filepath.Join(r.dir, "shell.toml"), "PATH="+filepath.Join(r.dir, "bin")+":"+os.Getenv("PATH"))
 
-	names, _ := w.run(t, []string{"__complete", ""}, "")
+	names, _ := w.Exec(t, []string{"__complete", ""}, "")
 	shell := map[string]bool{}
 	for l := range strings.Lines(names) {
 		name, _, _ := strings.Cut(l, "\t")

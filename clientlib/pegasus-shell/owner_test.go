@@ -39,7 +39,7 @@ func TestTableOwnerBacksUpAndRestores(t *testing.T) {
 		{owner + "restore -a secret -n mine.c", "no complete backup", 1},
 		{owner + "restore -a mine.a -n other", "lacks the right", 1},
 	} {
-		out, exit := w.run(t, strings.Fields(step.line), "")
+		out, exit := w.Exec(t, strings.Fields(step.line), "")
 		leaks := strings.HasPrefix(step.line, owner) && exit == 0 && strings.Contains(out, "secret")
 		if exit != step.exit || !strings.Contains(out, step.want) || leaks {
 			t.Errorf("%s: [exit %d] %s, want %q", step.line, exit, out, step.want)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -49,29 +50,30 @@ func TestHealthFindsFrozenServer(t *testing.T) {
 		Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}},
 		MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n",
 	})}
-	o.check(o.cluster.Kill("meta1"))
-	o.rewrite(o.node("meta1").Config(), `(?m)^grace = .*`, `grace = "10m"`)
-	o.check(o.cluster.Start("meta1"))
+	o.cluster.Must(o.cluster.Kill("meta1"))
+	o.rewrite(o.cluster.Named("meta1").Config(), `(?m)^grace = .*`, `grace = "10m"`)
+	o.cluster.Must(o.cluster.Start("meta1"))
 	o.await("health")
-	frozen := o.members("t")[0]
-	o.check(o.cluster.Pause(frozen.Name))
+	frozen := o.cluster.Members("t")[0][0]
+	o.cluster.Must(o.cluster.Pause(frozen.Name))
 	o.awaitEverywhere("reads_failing", "no answer from "+frozen.Address)
-	o.check(o.cluster.Resume(frozen.Name))
+	o.cluster.Must(o.cluster.Resume(frozen.Name))
 	o.await("health")
 }
 
 func TestHealthFindsFailingDuplication(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	o, remote := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1}), newOperator(t, 1)
 	o.await("add_cluster far 2 --own_id 1 " + remote.cluster.Metas()[0])
 	remote.await("add_cluster near 1 --own_id 2 " + o.cluster.Metas()[0])
 	o.await("add_dup t far --remote_replica_count 1 --wait")
 	o.await("health")
-	o.check(remote.cluster.Kill("replica1"))
-	remote.awaitEverywhere("server_dead", remote.node("replica1").Address)
+	o.cluster.Must(remote.cluster.Kill("replica1"))
+	remote.awaitEverywhere("server_dead", remote.cluster.Named("replica1").Address)
 	o.put("t", "k", 1)
 	o.awaitEverywhere("duplication_failing", "to far")
-	o.check(remote.cluster.Start("replica1"))
+	o.cluster.Must(remote.cluster.Start("replica1"))
 	o.await("health")
 }
 
@@ -79,17 +81,17 @@ func TestHealthFindsFailingDuplication(t *testing.T) {
 func TestHealthyWithLoginsWithoutTLS(t *testing.T) {
 	t.Parallel()
 	o := &operator{t: t, world: newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, NoTables: true, Logins: true})}
-	o.env = slices.DeleteFunc(o.env, func(v string) bool { return strings.HasPrefix(v, "PEGASUS_TLS_") })
+	o.Env = slices.DeleteFunc(o.Env, func(v string) bool { return strings.HasPrefix(v, "PEGASUS_TLS_") })
 	o.await("health")
 }
 
 func TestHealthWithoutMetaLeader(t *testing.T) {
 	t.Parallel()
 	o := &operator{t: t, world: newWorldOf(t, onebox.Options{Metas: 2, Replicas: 1, NoTables: true})}
-	o.check(o.cluster.Kill("meta2"))
+	o.cluster.Must(o.cluster.Kill("meta2"))
 	testenv.Succeeds(t, "health to name the missing meta server", func() error {
-		out, err := o.try(t, "pegasus-shell --timeout 3s health")
-		if err == nil || !strings.Contains(out, "no_meta_leader") || !strings.Contains(out, "meta_unavailable  "+o.node("meta2").Address) {
+		out, err := o.Try(t, "pegasus-shell --timeout 3s health")
+		if err == nil || !strings.Contains(out, "no_meta_leader") || !strings.Contains(out, "meta_unavailable  "+o.cluster.Named("meta2").Address) {
 			return fmt.Errorf("got %v:\n%s", err, out)
 		}
 		t.Log(out)

@@ -37,7 +37,7 @@ func dataThrough(t *testing.T, settings string) {
 			t.Fatal(err)
 		}
 	}
-	w.env = append(w.env, "PEGASUS_SHELL_CONFIG="+config)
+	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+config)
 	w.script(t, "in and out", strings.Join([]string{
 		"pegasus-shell -t temp bulk_files " + file + " -p far -r loads -c onebox --load",
 		"pegasus-shell -t temp export far:out/temp.csv",

@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
@@ -30,6 +31,7 @@ type move struct {
 
 func TestMovingFromRedis(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, Redis: true,
 		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}, {Name: "sessions", Partitions: 2, Replicas: 3}}})
 	ports, err := w.cluster.Redis()
@@ -59,7 +61,7 @@ func TestMovingFromRedis(t *testing.T) {
 // expect runs a command on the table temp. Its output must have all of the texts.
 func (m *move) expect(line string, code int, texts ...string) {
 	m.t.Helper()
-	out, got := m.run(m.t, append([]string{"-t", "temp"}, strings.Fields(line)...), "")
+	out, got := m.Exec(m.t, append([]string{"-t", "temp"}, strings.Fields(line)...), "")
 	m.check(line, out, got, code, texts)
 }
 
@@ -116,7 +118,7 @@ func (m *move) files() {
 	m.isEmpty()
 	m.port.must("SADD", "short", "what is replaced")
 	m.port.must("RPUSH", "long elements", "what is replaced")
-	out, code := m.run(m.t, []string{"-t", "temp", "redis_import", "-", "--db", "1=sessions", "--skip_db", "2"}, string(gzipped(data)))
+	out, code := m.Exec(m.t, []string{"-t", "temp", "redis_import", "-", "--db", "1=sessions", "--skip_db", "2"}, string(gzipped(data)))
 	m.check("from the standard input", out, code, 0, []string{fmt.Sprintf("%d keys written", same(m.t, m.redis, m.port, 0, 1))})
 }
 
@@ -242,7 +244,7 @@ func (m *move) start(args ...string) *following {
 		m.t.Fatal(err)
 	}
 	defer out.Close()
-	f.cmd.Env, f.cmd.Stdout, f.cmd.Stderr = m.env, out, out
+	f.cmd.Env, f.cmd.Stdout, f.cmd.Stderr = m.Env, out, out
 	if err := f.cmd.Start(); err != nil {
 		m.t.Fatal(err)
 	}

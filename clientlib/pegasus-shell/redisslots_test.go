@@ -95,7 +95,7 @@ func TestSlotsGoWithTheRecords(t *testing.T) {
 
 	here.script(t, "here", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0]+" --own_id 1")
 	there.script(t, "there", "pegasus-shell add_cluster here 1 "+here.cluster.Metas()[0]+" --own_id 2")
-	if out, err := here.try(t, "pegasus-shell add_dup temp there --wait -r 1"); err == nil || !strings.Contains(out, "has another redis.layout") {
+	if out, err := here.Try(t, "pegasus-shell add_dup temp there --wait -r 1"); err == nil || !strings.Contains(out, "has another redis.layout") {
 		t.Errorf("into an ordinary table: %v: %s", err, out)
 	}
 	there.script(t, "making room", "pegasus-shell drop temp --yes")

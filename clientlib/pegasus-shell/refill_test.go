@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -66,7 +67,7 @@ func TestAwayForLongerThanTheLog(t *testing.T) {
 		pegasus-shell -t temp set deleted s v
 		pegasus-shell add_cluster there 2 `+there.cluster.Metas()[0]+` --rate 8
 		pegasus-shell add_dup temp there --wait`)
-	table := openTemp(t, here, patience)
+	table := openTemp(t, here, testcluster.Timeout)
 	feed, err := table.Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -46,24 +47,6 @@ func (w *nasWorld) bulkFiles(t *testing.T, table, root, rows string) string {
 	return fmt.Sprintf("pegasus-shell -t %s bulk_files %s -p nas -r %s -c onebox --config %s/replica1/replica.toml", table, file, root, w.cluster.Dir)
 }
 
-// refuses runs a command that must fail with a message.
-func (w *world) refuses(t *testing.T, command, message string) string {
-	t.Helper()
-	out, err := w.try(t, command)
-	if err == nil || !strings.Contains(out, message) {
-		t.Fatalf("%s: %v, want a failure with %q:\n%s", command, err, message, out)
-	}
-	return out
-}
-
-// prints runs a command that must succeed with a text.
-func (w *world) prints(t *testing.T, command, text string) {
-	t.Helper()
-	if out := w.script(t, command, command); !strings.Contains(out, text) {
-		t.Fatalf("%s: want %q:\n%s", command, text, out)
-	}
-}
-
 func (w *world) countRecords(t *testing.T, table string) int {
 	t.Helper()
 	client, err := w.cluster.Client()
@@ -85,15 +68,16 @@ func numberedRows(n int, value string) string {
 // Operator mistakes and awkward data around backups and bulk loads, on one cluster.
 func TestBackupAndLoadSafeguards(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newNASWorld(t)
 	w.script(t, "tables", "pegasus-shell create one -p 1\npegasus-shell create two -p 2\npegasus-shell create hosts -p 4")
 	t.Run("unknown archive provider", func(t *testing.T) {
-		w.refuses(t, "pegasus-shell -t one set_app_envs backup.archive nsa", `no backup provider "nsa"`)
-		w.refuses(t, "pegasus-shell create archived -p 1 -e backup.archive=nsa", `no backup provider "nsa"`)
+		w.Fails(t, "pegasus-shell -t one set_app_envs backup.archive nsa", `no backup provider "nsa"`)
+		w.Fails(t, "pegasus-shell create archived -p 1 -e backup.archive=nsa", `no backup provider "nsa"`)
 	})
 	t.Run("split beyond capacity", func(t *testing.T) {
-		w.refuses(t, "pegasus-shell split two --to 131072 --yes", "too many partitions")
-		w.prints(t, "pegasus-shell query_split two", "is not being split")
+		w.Fails(t, "pegasus-shell split two --to 131072 --yes", "too many partitions")
+		w.Succeeds(t, "pegasus-shell query_split two", "is not being split")
 	})
 	t.Run("misplaced records", w.misplacedRecords)
 	t.Run("policy after rename and merge", func(t *testing.T) {
@@ -110,7 +94,7 @@ func TestBackupAndLoadSafeguards(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.prints(t, "pegasus-shell ls_backup_policy", fmt.Sprintf(" {%d} ", merged.ID()))
+		w.Succeeds(t, "pegasus-shell ls_backup_policy", fmt.Sprintf(" {%d} ", merged.ID()))
 	})
 	t.Run("unmounted provider", w.unmountedProvider)
 	t.Run("files replaced during a load", w.replacedFiles)
@@ -138,7 +122,7 @@ func (w *nasWorld) unmountedProvider(t *testing.T) {
 		"pegasus-shell restore -a hosts -n copy --wait --skip_bad_partition",
 		"pegasus-shell backup hosts nas --wait",
 	} {
-		if out := w.refuses(t, command, "not mounted on this server"); strings.Contains(out, "damaged") {
+		if out := w.Fails(t, command, "not mounted on this server"); strings.Contains(out, "damaged") {
 			t.Errorf("the backup is called damaged:\n%s", out)
 		}
 	}
@@ -155,7 +139,7 @@ func (w *nasWorld) replacedFiles(t *testing.T) {
 	testenv.Eventually(t, "two members to have the files", func() bool {
 		return strings.Count(w.script(t, "status", "pegasus-shell query_bulk_load_status one -i 0 -d -j"), `"download_progress":100`) == 2
 	})
-	w.refuses(t, w.bulkFiles(t, "one", "loads", "k,tuesday\n")+" --overwrite", "is being loaded")
+	w.Fails(t, w.bulkFiles(t, "one", "loads", "k,tuesday\n")+" --overwrite", "is being loaded")
 
 	w.script(t, "replacing the files", fmt.Sprintf("cd %s\nrm -r loads/onebox/one\nmv newer/onebox/one loads/onebox", w.nas))
 	w.mount(t, "replica3", w.nas)
@@ -170,7 +154,7 @@ func (w *nasWorld) replacedFiles(t *testing.T) {
 	w.script(t, "loading again", `pegasus-shell -t one set k "" sunday
 		pegasus-shell start_manual_compact one --target_level 3
 		pegasus-shell start_bulk_load one -p nas -r loads -c onebox --wait`)
-	w.prints(t, `pegasus-shell -t one get k ""`, "tuesday")
+	w.Succeeds(t, `pegasus-shell -t one get k ""`, "tuesday")
 }
 
 // markerInRecords gives the servers keys after they have written plain files and a plain backup.

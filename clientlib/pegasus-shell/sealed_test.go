@@ -75,7 +75,7 @@ func TestSealedBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the record", func() bool {
-		out, _ := there.try(t, "pegasus-shell -t back get user1 name")
+		out, _ := there.Try(t, "pegasus-shell -t back get user1 name")
 		return strings.Contains(out, "Ada Lovelace")
 	})
 }

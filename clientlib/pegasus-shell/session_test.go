@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/creack/pty"
 	"github.com/hinshun/vt10x"
+
+	"pegasus/conf/testcluster"
 )
 
 // terminal is a person's: a program on a pseudo terminal, and what it has drawn. It is so high that nothing scrolls away.
@@ -77,7 +79,7 @@ func (x *terminal) state() (lines []string, row int, before string, ended bool) 
 // await waits for a condition on what is drawn, and returns the lines from first on, all of them when the screen was cleared.
 func (x *terminal) await(t *testing.T, first int, what string, ok func(lines []string, before string, ended bool) bool) string {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testcluster.Timeout); ; time.Sleep(5 * time.Millisecond) {
 		lines, row, before, ended := x.state()
 		if row < first {
 			first = 0
@@ -113,7 +115,7 @@ var keyNames = strings.NewReplacer("<space>", " ", "<tab>", "\t", "<enter>", "\r
 func TestSession(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	x := startTerminal(t, w.env, os.Args[0])
+	x := startTerminal(t, w.Env, os.Args[0])
 	x.await(t, 0, "the prompt", func(_ []string, before string, _ bool) bool { return before == "test>" })
 	datadriven.RunTest(t, "testdata/session.txt", func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "keys" {
@@ -145,6 +147,6 @@ func TestSession(t *testing.T) {
 		t.Errorf("the shell ended with %v", err)
 	}
 	// A cluster that was given by its addresses says its name.
-	x = startTerminal(t, w.env, os.Args[0], "-c", strings.Join(w.cluster.Metas(), ","))
+	x = startTerminal(t, w.Env, os.Args[0], "-c", strings.Join(w.cluster.Metas(), ","))
 	x.await(t, 0, "the prompt", func(_ []string, before string, _ bool) bool { return before == "onebox>" })
 }

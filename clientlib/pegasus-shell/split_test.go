@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -51,7 +52,7 @@ func (w *splitWriter) run(ctx context.Context) {
 
 func splitWriters(t *testing.T, w *world, n int) (writers []*splitWriter, stop func()) {
 	t.Helper()
-	table := openTemp(t, w, patience)
+	table := openTemp(t, w, testcluster.Timeout)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	for i := range n {
@@ -99,7 +100,7 @@ func verifySplit(t *testing.T, w *world, writers []*splitWriter) {
 // scanWhile scans the table repeatedly during a split and counts the preexisting records. Each must
 // be seen once, unless the scan reports that the partitions have changed.
 func scanWhile(t *testing.T, w *world, static int, until <-chan struct{}) {
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas(), Timeout: patience})
+	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas(), Timeout: testcluster.Timeout})
 	if err != nil {
 		t.Error(err)
 		return
@@ -158,7 +159,7 @@ func followWhile(t *testing.T, table *clientlib.Table, feed **clientlib.Changes,
 	var ended time.Time
 	// AtEnd may rest on replies from before the last writes.
 	caughtUp := func() bool { return (*feed).AtEnd() && len(staleChanges(writers, last)) == 0 }
-	for n := 1; ended.IsZero() || !caughtUp() && time.Since(ended) < patience; n++ {
+	for n := 1; ended.IsZero() || !caughtUp() && time.Since(ended) < testcluster.Timeout; n++ {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		change, err := (*feed).Next(ctx)
 		cancel()
@@ -247,6 +248,7 @@ func TestSplit(t *testing.T) {
 // A split continues whichever server dies, and every acknowledged write is present exactly once.
 func TestSplitSurvives(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{Metas: 3, Replicas: 3, Shards: 2, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
 	writers, stop := splitWriters(t, w, 2)
 	for i, node := range []string{"replica1", "meta1", "replica2"} {
@@ -259,7 +261,7 @@ func TestSplitSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		testenv.Eventually(t, "the split to end", func() bool {
-			out, err := w.try(t, "pegasus-shell query_split temp")
+			out, err := w.Try(t, "pegasus-shell query_split temp")
 			return err == nil && strings.Contains(out, "not being split")
 		})
 	}
@@ -285,12 +287,12 @@ func TestMerge(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self, "merge", "temp", "--yes")
-	cmd.Env = w.env
+	cmd.Env = w.Env
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the merge to begin", func() bool {
-		out, err := w.try(t, "pegasus-shell app temp_merging")
+		out, err := w.Try(t, "pegasus-shell app temp_merging")
 		return err == nil && strings.Contains(out, "temp_merging")
 	})
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
@@ -310,7 +312,7 @@ func TestMerge(t *testing.T) {
 	})
 	defer feed.Close()
 	w.script(t, "merge", scripts(t, "operate/split.md")["Merge partitions"])
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	for err == nil {
 		_, err = feed.Next(ctx)
@@ -320,7 +322,7 @@ func TestMerge(t *testing.T) {
 	}
 	stop()
 	noticedNothing(t, w, writers)
-	if n := openTemp(t, w, patience).Partitions(); n != 4 {
+	if n := openTemp(t, w, testcluster.Timeout).Partitions(); n != 4 {
 		t.Errorf("%d partitions", n)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -57,7 +58,7 @@ func (w *world) bundle(t *testing.T, wanted []string, args ...string) (files map
 	t.Helper()
 	testenv.Succeeds(t, "a bundle with all files", func() error {
 		name, code := filepath.Join(t.TempDir(), "bundle.tar.gz"), 0
-		if out, code = w.run(t, append(args, name), ""); code != 0 {
+		if out, code = w.Exec(t, append(args, name), ""); code != 0 {
 			t.Fatalf("[exit %d] %s", code, out)
 		}
 		files = readBundle(t, name)
@@ -94,7 +95,7 @@ func TestSupportBundle(t *testing.T) {
 		"user add ann --new-password-file " + password, "grant ann read,write,list temp",
 		"-t temp set private-hash private-sort private-value", "-t temp get private-hash private-sort",
 	} {
-		if out, code := w.run(t, strings.Fields(line), ""); code != 0 {
+		if out, code := w.Exec(t, strings.Fields(line), ""); code != 0 {
 			t.Fatalf("%s: [exit %d] %s", line, code, out)
 		}
 	}
@@ -133,17 +134,17 @@ func TestSupportBundle(t *testing.T) {
 	}
 
 	denied := filepath.Join(w.tmp, "denied.tar.gz")
-	out, code := w.run(t, []string{"--user", "ann", "--password-file", password, "support_bundle", denied}, "")
+	out, code := w.Exec(t, []string{"--user", "ann", "--password-file", password, "support_bundle", denied}, "")
 	if _, err := os.Stat(denied); code != 1 || !strings.Contains(out, "right to control the cluster") || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without the permission: [exit %d] %s; the archive: %v", code, out, err)
 	}
 	for _, server := range []string{meta, replica} {
-		out, _ := w.run(t, []string{"--user", "ann", "--password-file", password, "remote_command", "-l", server, "diagnostics", "log"}, "")
+		out, _ := w.Exec(t, []string{"--user", "ann", "--password-file", password, "remote_command", "-l", server, "diagnostics", "log"}, "")
 		if strings.Contains(out, "message") {
 			t.Errorf("%s shows its log to a user without the permission: %s", server, out)
 		}
 	}
-	if out, code := w.run(t, []string{"support_bundle", password}, ""); code == 0 || !strings.Contains(out, "exists") {
+	if out, code := w.Exec(t, []string{"support_bundle", password}, ""); code == 0 || !strings.Contains(out, "exists") {
 		t.Errorf("an existing file must not be overwritten: [exit %d] %s", code, out)
 	}
 }
@@ -151,8 +152,9 @@ func TestSupportBundle(t *testing.T) {
 // The cluster requires logins without TLS, where HTTP pages are closed to the shell.
 func TestSupportBundleWithServersDown(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{Logins: true, Metas: 1, Replicas: 2, NoTables: true})
-	w.env = append(w.env, "PEGASUS_TLS_AUTHORITIES=")
+	w.Env = append(w.Env, "PEGASUS_TLS_AUTHORITIES=")
 	up, down := w.cluster.Replicas()[0], w.cluster.Replicas()[1]
 	log := serverFiles("replica", up, "log.jsonl")
 	if err := w.cluster.Kill("replica2"); err != nil {

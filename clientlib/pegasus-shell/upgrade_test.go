@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -81,7 +82,7 @@ func (r *restarter) restart(address string) string {
 	}
 	name := r.w.cluster.Nodes[at].Name
 	r.restarted = append(r.restarted, name)
-	if err := r.w.cluster.RestartProcess(name); err != nil {
+	if err := r.w.cluster.RestartDrained(name); err != nil {
 		return err.Error()
 	}
 	return "ok"
@@ -96,6 +97,7 @@ func (r *restarter) command() string {
 // the programs of an earlier release, both versions run side by side, and the downgrade works too.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	now := onebox.Daemons(t)
 	old := os.Getenv(envOld)
 	installed := programs(t.TempDir())
@@ -148,9 +150,10 @@ func TestUpgrade(t *testing.T) {
 // it is canceled.
 func TestUpgradePauses(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
 	r := newRestarter(t, w)
-	out, err := w.try(t, "pegasus-shell upgrade 99.1 --yes --restart '"+r.command()+"'")
+	out, err := w.Try(t, "pegasus-shell upgrade 99.1 --yes --restart '"+r.command()+"'")
 	if err == nil || len(r.restarted) != 1 || !strings.Contains(out, "not 99.1") {
 		t.Fatalf("restarted %v: %v\n%s", r.restarted, err, out)
 	}
@@ -171,7 +174,7 @@ func TestUpgradePauses(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the cluster to be whole", func() bool {
-		_, err := w.try(t, "pegasus-shell health")
+		_, err := w.Try(t, "pegasus-shell health")
 		return err == nil
 	})
 }

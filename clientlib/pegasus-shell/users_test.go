@@ -38,7 +38,7 @@ func TestUsers(t *testing.T) {
 		{ann, "drop shop.orders -y", "user ann has no right to do this", 1},
 		{ann, "grant ann all *", "ann lacks the right", 1},
 	} {
-		out, code := w.run(t, append(append([]string{}, c.as...), strings.Fields(c.line)...), "")
+		out, code := w.Exec(t, append(append([]string{}, c.as...), strings.Fields(c.line)...), "")
 		if code != c.code || !strings.Contains(out, c.says) {
 			t.Errorf("%s %s: [exit %d] %s, want %q", c.as, c.line, code, out, c.says)
 		}

@@ -19,6 +19,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -174,7 +175,7 @@ func (s *server) names() []string {
 }
 
 // archive has the log of a table archived, for the metric of its lag.
-func archive(t *testing.T, c *onebox.Cluster) {
+func archive(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
@@ -187,7 +188,7 @@ func archive(t *testing.T, c *onebox.Cluster) {
 }
 
 // duplicate has a table that nobody writes to duplicated, for the metric of the lag.
-func duplicate(t *testing.T, c *onebox.Cluster) {
+func duplicate(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {
@@ -211,7 +212,7 @@ var variables = strings.NewReplacer("$__rate_interval", "5s", "$table", ".*", "$
 func TestScrape(t *testing.T) {
 	t.Parallel()
 	promtool := testenv.Program(t, "promtool")
-	c := onebox.Start(t, onebox.Options{})
+	c := testcluster.Start(t, onebox.Options{})
 	stop := load(t, c)
 	defer stop()
 	archive(t, c)
@@ -284,7 +285,7 @@ func expressions(t *testing.T) (list []string) {
 }
 
 // load sets and gets until stop is called.
-func load(t *testing.T, c *onebox.Cluster) (stop func()) {
+func load(t *testing.T, c *testcluster.Cluster) (stop func()) {
 	t.Helper()
 	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/resp"
 	"pegasus/shard/redisserver"
@@ -22,7 +23,7 @@ func TestAnyInput(t *testing.T) {
 	for _, name := range []string{"temp", "kept", "places", "places_geo"} {
 		tables = append(tables, onebox.Table{Name: name, Partitions: 2, Replicas: 1})
 	}
-	ports, err := onebox.Start(t, onebox.Options{Metas: 1, Replicas: 1, Sync: "os", Redis: true, Tables: tables}).Redis()
+	ports, err := testcluster.Start(t, onebox.Options{Metas: 1, Replicas: 1, Sync: "os", Redis: true, Tables: tables}).Redis()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,12 +7,14 @@ import (
 
 	"github.com/go-redsync/redsync/v4"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 // TestFrameworksAcrossFailover kills the primary of a single-layout table while BullMQ works
 // through a queue and redsync holds a lock.
 func TestFrameworksAcrossFailover(t *testing.T) {
+	testcluster.ShortLeases(t)
 	if !allFrameworks() {
 		t.Skip("runs with " + envFrameworks + "=all")
 	}

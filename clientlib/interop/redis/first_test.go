@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -57,7 +58,7 @@ func TestReadmeWithDev(t *testing.T) {
 		}
 	}
 	address, dir := submatch(t, `redis://(\S+)`, printed), submatch(t, `data and logs +(.+) \(deleted`, printed)
-	db := redis.NewClient(&redis.Options{Addr: address, DialTimeout: patience, ReadTimeout: patience})
+	db := redis.NewClient(&redis.Options{Addr: address, DialTimeout: testcluster.Timeout, ReadTimeout: testcluster.Timeout})
 	defer db.Close()
 	firstApplication(t, submatch(t, `native clients +(\S+)`, printed), address, "Ann has 1 visits\n", func(t *testing.T) {
 		must(t, db.Del(t.Context(), "user:1").Err())
@@ -105,7 +106,7 @@ func firstApplication(t *testing.T, meta, redisAddress, want string, prepare fun
 		path := filepath.Join(t.TempDir(), file)
 		must(t, os.WriteFile(path, []byte(strings.ReplaceAll(source, usual, ours)), 0o644))
 		prepare(t)
-		out, err := runFor(frameworkPatience, dir, append(command, path)...)
+		out, err := runFor(programTimeout, dir, append(command, path)...)
 		if err != nil || !strings.Contains(out, want) {
 			t.Fatalf("%v\n%s", err, out)
 		}

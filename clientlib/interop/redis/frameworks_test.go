@@ -12,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -26,9 +26,6 @@ import (
 const envFrameworks = "PEGASUS_FRAMEWORKS"
 
 func allFrameworks() bool { return os.Getenv(envFrameworks) == "all" }
-
-// frameworkPatience bounds an installation, or the run of a framework.
-const frameworkPatience = 4 * time.Minute
 
 // The tables that frameworks run on. Clients are in cluster mode only on slots.
 const (
@@ -96,7 +93,7 @@ func TestFrameworks(t *testing.T) {
 // cluster has one table, which is database 0. Its target is not the primary of partition 0, unless
 // there is no other server.
 type cluster struct {
-	*onebox.Cluster
+	*testcluster.Cluster
 	target
 	primary *onebox.Node
 	direct  string // the Redis address of primary
@@ -105,10 +102,8 @@ type cluster struct {
 func startCluster(t testing.TB, layout string, servers int) *cluster {
 	t.Helper()
 	tables := []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}} // replaced below
-	c := &cluster{Cluster: onebox.Start(t, onebox.Options{Metas: 1, Replicas: servers, Redis: true, Tables: tables})}
-	client, err := c.Client()
-	must(t, err)
-	defer client.Close()
+	c := &cluster{Cluster: testcluster.Start(t, onebox.Options{Metas: 1, Replicas: servers, Redis: true, Tables: tables})}
+	client := c.Connect()
 	spec := clientlib.TableSpec{Name: "temp", Partitions: 8, Replicas: int32(servers)}
 	if layout != ordinary {
 		spec.Envs = map[string]string{proto.EnvRedisLayout: layout}
@@ -116,22 +111,14 @@ func startCluster(t testing.TB, layout string, servers int) *cluster {
 	if layout == single {
 		spec.Partitions = 1
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), frameworkPatience)
-	defer cancel()
-	must(t, admin.New(client).DropTable(ctx, spec.Name, 0))
-	_, err = client.CreateTable(ctx, spec)
+	must(t, admin.New(client).DropTable(t.Context(), spec.Name, 0))
+	_, err := client.CreateTable(t.Context(), spec)
 	must(t, err)
-	must(t, client.WaitHealthy(ctx, spec.Name, servers))
-	config, err := client.QueryConfig(ctx, spec.Name)
-	must(t, err)
+	c.Settle()
 	addresses, err := c.Redis()
 	must(t, err)
-	primary := slices.Index(c.Replicas(), config.Partitions[0].Primary.String())
-	if primary < 0 {
-		t.Fatalf("the primary %v is not among %v", config.Partitions[0].Primary, c.Replicas())
-	}
-	c.primary, err = c.Node(fmt.Sprint("replica", primary+1))
-	must(t, err)
+	c.primary = c.Members(spec.Name)[0][0]
+	primary := slices.Index(c.Replicas(), c.primary.Address)
 	c.target, c.direct = target{addresses[(primary+1)%servers], layout}, addresses[primary]
 	return c
 }
@@ -141,7 +128,7 @@ func (c *cluster) checkPermanentLayout(t *testing.T) {
 	client, err := c.Client()
 	must(t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	a := admin.New(client)
 	for _, err := range []error{a.Split(ctx, "temp", 2), a.DelEnvs(ctx, "temp", proto.EnvRedisLayout)} {
@@ -198,12 +185,12 @@ func program(ctx context.Context, at target, dir string, command ...string) ([]b
 	if _, err := netip.ParseAddrPort(at.address); err != nil {
 		return nil, err // libraries would fall back to their default address
 	}
-	ctx, cancel := context.WithTimeout(ctx, frameworkPatience)
+	ctx, cancel := context.WithTimeout(ctx, programTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), "REDIS_ADDRESS="+at.address, "REDIS_LAYOUT="+at.layout,
 		"NODE_PATH="+filepath.Join(dir, "node_modules"), "PYTHONPYCACHEPREFIX="+filepath.Join(dir, "pycache"))
-	cmd.Dir, cmd.SysProcAttr, cmd.WaitDelay = dir, &syscall.SysProcAttr{Setpgid: true}, patience
+	cmd.Dir, cmd.SysProcAttr, cmd.WaitDelay = dir, &syscall.SysProcAttr{Setpgid: true}, testcluster.Timeout
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd.CombinedOutput()
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"pegasus/conf/testcluster"
 )
 
 // TestGoPlaces runs go-redis geo commands on a sorted set and a geo table, over RESP2 and RESP3.
@@ -21,7 +23,7 @@ func TestGoPlaces(t *testing.T) {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprint(table, protocol), func(t *testing.T) {
 				c := redis.NewClient(&redis.Options{
-					Addr: servers()[0], Protocol: protocol, ReadTimeout: patience,
+					Addr: servers()[0], Protocol: protocol, ReadTimeout: testcluster.Timeout,
 					OnConnect: func(ctx context.Context, conn *redis.Conn) error {
 						return conn.Process(ctx, redis.NewStatusCmd(ctx, "select", table))
 					},

@@ -14,14 +14,15 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 func connect(t testing.TB, at target) (c redis.UniversalClient) {
 	if at.layout == slots {
-		c = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{at.address}, ReadTimeout: patience, WriteTimeout: patience})
+		c = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{at.address}, ReadTimeout: testcluster.Timeout, WriteTimeout: testcluster.Timeout})
 	} else {
-		c = redis.NewClient(&redis.Options{Addr: at.address, ReadTimeout: patience, WriteTimeout: patience, PoolSize: 100})
+		c = redis.NewClient(&redis.Options{Addr: at.address, ReadTimeout: testcluster.Timeout, WriteTimeout: testcluster.Timeout, PoolSize: 100})
 	}
 	t.Cleanup(func() { c.Close() })
 	return c
@@ -34,7 +35,7 @@ func newMutex(c redis.UniversalClient, name string, tries int) *redsync.Mutex {
 
 // useRedsync guards a read-modify-write.
 func useRedsync(t *testing.T, at target) {
-	ctx, cancel := context.WithTimeout(t.Context(), frameworkPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), programTimeout)
 	defer cancel()
 	c := connect(t, at)
 	must(t, c.Set(ctx, "redsync:counter", 0, 0).Err())

@@ -14,10 +14,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
-
-const patience = 60 * time.Second
 
 func TestMain(m *testing.M) {
 	// The frameworks and the benchmark start their own clusters.
@@ -39,11 +38,11 @@ func must(t testing.TB, err error) {
 
 // TestGo uses go-redis as a client of one server and as one of a cluster.
 func TestGo(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
-	one := redis.NewClient(&redis.Options{Addr: servers()[0], ReadTimeout: patience})
+	one := redis.NewClient(&redis.Options{Addr: servers()[0], ReadTimeout: testcluster.Timeout})
 	defer one.Close()
-	many := redis.NewClusterClient(&redis.ClusterOptions{Addrs: servers()[1:2], ReadTimeout: patience})
+	many := redis.NewClusterClient(&redis.ClusterOptions{Addrs: servers()[1:2], ReadTimeout: testcluster.Timeout})
 	defer many.Close()
 	for name, c := range map[string]redis.UniversalClient{"one": one, "cluster": many} {
 		t.Run(name, func(t *testing.T) { use(t, ctx, c, name) })
@@ -124,10 +123,12 @@ func use(t *testing.T, ctx context.Context, c redis.UniversalClient, name string
 	}
 }
 
-// runPatience bounds a command, which may download or compile a program on a busy machine.
-const runPatience = 10 * time.Minute
+// programTimeout bounds a command, which may download or compile a program on a busy machine.
+const programTimeout = 10 * time.Minute
 
-func run(dir string, command ...string) (string, error) { return runFor(runPatience, dir, command...) }
+func run(dir string, command ...string) (string, error) {
+	return runFor(programTimeout, dir, command...)
+}
 
 func runFor(timeout time.Duration, dir string, command ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)

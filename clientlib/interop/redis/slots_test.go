@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"pegasus/conf/testcluster"
 )
 
 // anew recreates the table of database 0, the only one that cluster clients use.
@@ -47,9 +49,9 @@ func TestTableOfSlots(t *testing.T) {
 		}
 	})
 	t.Run("go-redis", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 		defer cancel()
-		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: servers()[1:2], MaxRedirects: -1, ReadTimeout: patience})
+		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: servers()[1:2], MaxRedirects: -1, ReadTimeout: testcluster.Timeout})
 		defer c.Close()
 		before, err := c.DBSize(ctx).Result()
 		must(t, err)

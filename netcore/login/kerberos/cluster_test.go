@@ -13,6 +13,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -80,7 +81,7 @@ func TestReplayAtAnotherServer(t *testing.T) {
 	}
 	section := fmt.Sprintf("[login]\nmode = \"required\"\ncluster_secret = %q\nkerberos_keytab = %q\nkerberos_principal = %q\n",
 		secret, path, service)
-	c := onebox.Start(t, onebox.Options{Metas: 1, Replicas: 1, NoTables: true, MetaExtra: section, ReplicaExtra: section})
+	c := testcluster.Start(t, onebox.Options{Metas: 1, Replicas: 1, NoTables: true, MetaExtra: section, ReplicaExtra: section})
 	meta, replica := c.Metas()[0], c.Replicas()[0]
 	for _, order := range [][2]string{{meta, replica}, {replica, meta}} {
 		// A stalled meta server lets a replay pass, so this may take another login.
