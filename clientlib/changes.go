@@ -41,7 +41,7 @@ type Changes struct {
 	counts  []int32 // per partition, the table's partition count at that decree
 	answers chan changesAnswer
 	asked   []bool
-	empty   []bool   // by partition: its last answer had no changes
+	atEnd   []bool   // by partition: its latest reply reported the end of its log
 	ready   []Change // fetched changes of one partition
 	from    int      // partition of ready
 	then    int64    // the decree that follows ready
@@ -179,7 +179,7 @@ func (c *Changes) failed(class, cause error) error {
 func (c *Changes) grow(count int) {
 	for len(c.next) < count {
 		c.next, c.counts = append(c.next, notYet), append(c.counts, int32(count))
-		c.asked, c.empty = append(c.asked, false), append(c.empty, false)
+		c.asked, c.atEnd = append(c.asked, false), append(c.atEnd, false)
 	}
 }
 
@@ -290,11 +290,14 @@ func (c *Changes) Next(ctx context.Context) (*Change, error) {
 	return &change, nil
 }
 
-// AtEnd reports whether the latest reply of every partition had no further changes. If writes have
-// been blocked since before the feed began, the feed has then returned everything.
+// AtEnd reports whether the latest reply of every partition reported the end of its log. The feed
+// has then returned every write that was acknowledged before it was opened, and so everything if
+// writes have been blocked since. Only Next receives replies, and a server reports the end after
+// up to three seconds without a write.
 func (c *Changes) AtEnd() bool {
-	for part, empty := range c.empty {
-		if !empty && c.share.has(part, c.counts[part]) {
+	for part, atEnd := range c.atEnd {
+		// Until the feed passes a split, the parent answers for its child.
+		if !atEnd && c.next[part] != notYet {
 			return false
 		}
 	}
@@ -315,6 +318,7 @@ func (c *Changes) All(ctx context.Context) iter.Seq2[*Change, error] {
 
 // handleReply processes a reply and queues its changes in c.ready.
 func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
+	c.atEnd[a.part] = false
 	if err := c.identify(&a.resp); err != nil {
 		return err
 	}
@@ -339,7 +343,9 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 		return &OpError{Op: "CHANGES", Table: c.t.name, Partition: a.part, Class: ErrRefused, Cause: ErrChangesLost}
 	}
 	c.from, c.then = a.part, int64(a.resp.Next)
-	c.empty[a.part] = len(a.resp.Changes) == 0
+	// An empty reply that moves the position is not the end: it has skipped log entries without
+	// records, such as the mark of a split, or comes from a new primary that is still behind.
+	c.atEnd[a.part] = len(a.resp.Changes) == 0 && c.then == c.next[a.part]
 	for i := range a.resp.Changes {
 		r := &a.resp.Changes[i]
 		hash, sort, err := SplitKey(r.Key)
@@ -357,6 +363,11 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 		} else {
 			var err error
 			if change.Value, err = original(c.t.client.opt.Compressor, r.Value); err != nil {
+				// The feed stops before this mutation, and fails when it is the next one.
+				c.ready = slices.DeleteFunc(c.ready, func(r Change) bool { return r.Decree == change.Decree })
+				if c.then = change.Decree; len(c.ready) > 0 {
+					return nil
+				}
 				return c.failed(ErrRetriable, joined{ErrReply, err})
 			}
 		}
@@ -376,7 +387,6 @@ func (c *Changes) split(part int, resp *proto.ChangesResponse) {
 	half := c.halve(part, resp.Partitions)
 	c.moveTo(part, int64(resp.SplitAt)+1)
 	c.moveTo(half, int64(resp.SplitAt)+1)
-	c.empty[part], c.empty[half] = false, false
 }
 
 // halve records that a partition was split, and returns the index of its child.
@@ -394,7 +404,8 @@ func (c *Changes) fetch(ctx context.Context, source feedSource, part int, next i
 		Next: proto.Decree(next), Reader: c.reader, Partitions: count, Follow: int32(part) + 1, Cluster: source.cluster, Table: source.table,
 	}
 	if next != 0 {
-		req.WaitMS = int32(changesWait.Milliseconds())
+		// The reply must arrive before the request times out, or the feed never sees the end.
+		req.WaitMS = int32(min(changesWait, c.t.client.opt.Timeout/4*3).Milliseconds())
 	}
 	result, err := c.t.ExecOn(ctx, c.app, proto.CodeChanges, uint64(part), proto.AppendArgs(nil, &req, 1))
 	if err == nil {

@@ -71,9 +71,12 @@ func (c *changesCall) look() {
 		}
 		committed = p.splitAt
 	}
-	first := sh.log.First(p.gpid)
+	first, position := sh.log.First(p.gpid), c.Next == 0
 	switch {
-	case c.Next == 0 || c.Next > committed+1:
+	case c.Next > committed+1 && !p.mayReadAt(false, sh.clock()):
+		c.wait(now) // a new primary has yet to commit what the reader got from its predecessor
+		return
+	case position || c.Next > committed+1:
 		c.Next = committed + 1
 	case c.Next <= committed && (first == 0 || first > c.Next):
 		c.answer(&proto.ChangesResponse{Err: proto.ErrObjectNotFound, Next: committed + 1})
@@ -88,11 +91,29 @@ func (c *changesCall) look() {
 	switch {
 	case c.Next <= committed:
 		c.read(committed)
-	case now >= c.until:
+	case now >= c.until && (position || p.logComplete()):
 		c.answer(&proto.ChangesResponse{Next: c.Next, Changes: []proto.RecordChange{}})
 	default:
-		sh.loop.After(changesPause, c.look)
+		c.wait(now)
 	}
+}
+
+// wait polls again. At the deadline it refuses the request, so that the client retries: an empty
+// answer would report the end of the log.
+func (c *changesCall) wait(now int64) {
+	if sh := c.p.shard; now < c.until {
+		sh.loop.After(changesPause, c.look)
+	} else {
+		sh.replies.Fail(&c.Call, proto.ErrInvalidState)
+	}
+}
+
+// logComplete reports whether the committed log has every write that was admitted so far. Like a
+// read, that needs the lease, and no child of a running split may be serving yet.
+func (p *partition) logComplete() bool {
+	v := p.splitView()
+	return v.Prepared == v.Committed && !v.Writing && p.mayReadAt(false, p.shard.clock()) &&
+		!(p.split.under() && p.split.Holds(false, 0))
 }
 
 // answer sends a response with the identity of the table.
@@ -120,6 +141,9 @@ func (c *changesCall) read(committed proto.Decree) {
 				resp.Err = proto.ErrObjectNotFound
 			case err != nil:
 				sh.replies.Fail(&c.Call, proto.ErrFileOperationFailed)
+				return
+			case resp.Next == c.Next: // the log returns only durable entries
+				c.wait(sh.loop.Now())
 				return
 			}
 			c.answer(resp)

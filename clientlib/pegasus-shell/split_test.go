@@ -155,11 +155,9 @@ func scanWhile(t *testing.T, w *world, static int, until <-chan struct{}) {
 
 // followWhile follows a table's changes through its splits and to their end. It sometimes restarts
 // from its token. The writers must have stopped when until is closed.
-func followWhile(t *testing.T, table *clientlib.Table, feed **clientlib.Changes, writers []*splitWriter, last map[string]string, until <-chan struct{}) {
-	var ended time.Time
-	// AtEnd may rest on replies from before the last writes.
-	caughtUp := func() bool { return (*feed).AtEnd() && len(staleChanges(writers, last)) == 0 }
-	for n := 1; ended.IsZero() || !caughtUp() && time.Since(ended) < testcluster.Timeout; n++ {
+func followWhile(t *testing.T, table *clientlib.Table, feed **clientlib.Changes, last map[string]string, until <-chan struct{}) {
+	ended := false
+	for n := 1; !ended || !(*feed).AtEnd(); n++ {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		change, err := (*feed).Next(ctx)
 		cancel()
@@ -172,8 +170,8 @@ func followWhile(t *testing.T, table *clientlib.Table, feed **clientlib.Changes,
 		}
 		select {
 		case <-until:
-			if ended.IsZero() {
-				ended, n = time.Now(), 0
+			if !ended { // the feed is reopened, so its end comes after all writes
+				ended, n = true, 0
 			}
 		default:
 		}
@@ -187,19 +185,6 @@ func followWhile(t *testing.T, table *clientlib.Table, feed **clientlib.Changes,
 			*feed = again
 		}
 	}
-}
-
-// staleChanges describes the keys whose last change in a feed is not their acknowledged value. A
-// key without a change has not been written since the feed began.
-func staleChanges(writers []*splitWriter, last map[string]string) (list []string) {
-	for _, s := range writers {
-		for k, v := range s.values {
-			if got, seen := last[k]; v != "" && seen && got != v {
-				list = append(list, fmt.Sprintf("the last change of %s is %q, acknowledged was %q", k, got, v))
-			}
-		}
-	}
-	return list
 }
 
 // A table is split twice while it is written, read and scanned. Our client sees no error.
@@ -223,7 +208,7 @@ func TestSplit(t *testing.T) {
 	var scanning sync.WaitGroup
 	scanning.Go(func() { scanWhile(t, w, static, done) })
 	last := map[string]string{} // by the feed
-	scanning.Go(func() { followWhile(t, writers[0].table, &feed, writers, last, done) })
+	scanning.Go(func() { followWhile(t, writers[0].table, &feed, last, done) })
 	out := w.script(t, "split", scripts(t, "operate/split.md")["Split a table"])
 	if !strings.Contains(out, "has 16 partitions") {
 		t.Error(out)
@@ -235,8 +220,12 @@ func TestSplit(t *testing.T) {
 	if len(last) < 500 {
 		t.Errorf("the feed had %d records", len(last))
 	}
-	for _, stale := range staleChanges(writers, last) {
-		t.Error(stale)
+	for _, s := range writers {
+		for k, v := range s.values {
+			if got, seen := last[k]; v != "" && seen && got != v { // not seen: not written since the feed began
+				t.Errorf("the last change of %s is %q, acknowledged was %q", k, got, v)
+			}
+		}
 	}
 	noticedNothing(t, w, writers)
 	if out := w.script(t, "look", "pegasus-shell query_split temp; pegasus-shell app temp -d"); !strings.Contains(out, "not being split") ||

@@ -23,7 +23,8 @@ type ChangesRequest struct {
 type ChangesResponse struct {
 	Err  ErrCode `thrift:"1"` // ErrObjectNotFound: the log no longer has Next
 	Next Decree  `thrift:"2"` // to ask for next
-	// Changes are in the order of the writes.
+	// Changes are in the order of the writes. A response without changes reports the end of the log
+	// only if Next is that of the request and Partitions is 0.
 	Changes []RecordChange `thrift:"3"`
 	// Partitions, if not 0, is the table's new partition count: the reader has all changes up to
 	// SplitAt, and later ones are in this partition and in its child.
