@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/tabular/files"
 )
@@ -131,7 +132,7 @@ func (x *Export) writeSingleFile(ctx context.Context) (err error) {
 	}
 	defer func() {
 		if err = errors.Join(err, f.Close()); err == nil {
-			err = os.Rename(name, x.Name)
+			err = durable.Rename(name, x.Name)
 		} else if x.Resume == "" {
 			err = errors.Join(err, os.Remove(name))
 		}

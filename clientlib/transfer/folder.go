@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular/files"
 )
 
@@ -129,5 +130,5 @@ func (x *Export) writePartFile(ctx context.Context, p *Part, name string, disk b
 	if err = errors.Join(err, f.Close()); err != nil {
 		return rows, size, errors.Join(err, os.Remove(name+files.Unfinished))
 	}
-	return rows, size, os.Rename(name+files.Unfinished, name)
+	return rows, size, durable.Rename(name+files.Unfinished, name)
 }

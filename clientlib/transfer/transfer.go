@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 
+	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular"
 )
 
@@ -40,7 +40,7 @@ func loadCheckpoint(name string, to any) (found bool, err error) {
 	return true, nil
 }
 
-// saveCheckpoint replaces the checkpoint file atomically.
+// saveCheckpoint replaces the checkpoint file atomically and durably.
 func saveCheckpoint(name string, from any) error {
 	if name == "" {
 		return nil
@@ -49,19 +49,8 @@ func saveCheckpoint(name string, from any) error {
 	if err != nil {
 		return err
 	}
-	// The name is fixed, so that leftovers of killed processes do not accumulate.
-	next := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+".next")
-	_ = os.Remove(next) // if this fails, so does the exclusive create
-	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	if err := durable.WriteFile(name, append(text, '\n')); err != nil {
 		return fmt.Errorf("--resume %s: %w", name, err)
-	}
-	_, err = f.Write(append(text, '\n'))
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/internal/shell/cli"
 )
 
@@ -63,7 +65,10 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if tokenFile == "" {
 				return nil
 			}
-			return WriteAtomically(tokenFile, feed.Token())
+			if err := syncOutput(c.Opt.Out); err != nil {
+				return err
+			}
+			return durable.WriteFile(tokenFile, feed.Token())
 		}
 		if err := save(); err != nil {
 			return err
@@ -98,6 +103,18 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 	return cli.Note(cmd, cli.NotePlain)
 }
 
+// syncOutput syncs output that goes to a file, so that a power loss cannot leave the token ahead.
+func syncOutput(out io.Writer) error {
+	f, ok := out.(*os.File)
+	if !ok {
+		return nil
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return f.Sync()
+}
+
 // explainLostToken adds the remedy to the error of a feed that cannot resume at its token.
 func explainLostToken(err error, tokenFile string) error {
 	for _, lost := range []error{clientlib.ErrChangesLost, clientlib.ErrPartitionsChanged, clientlib.ErrToken} {
@@ -125,13 +142,4 @@ func printChange(c *cli.Call, change *clientlib.Change) error {
 		_, err = fmt.Fprintf(c.Opt.Out, "%s\n", text)
 	}
 	return err
-}
-
-// WriteAtomically replaces a file atomically.
-func WriteAtomically(name string, data []byte) error {
-	part := name + ".part"
-	if err := os.WriteFile(part, data, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(part, name)
 }

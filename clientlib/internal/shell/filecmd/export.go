@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/sweep"
@@ -254,7 +255,7 @@ func saveFeedToken(c *cli.Call, t *clientlib.Table, file, resume string) error {
 		return err
 	}
 	defer feed.Close()
-	return datacmd.WriteAtomically(file, feed.Token())
+	return durable.WriteFile(file, feed.Token())
 }
 
 // estimateRecords estimates the number of records; 0 if unknown.
