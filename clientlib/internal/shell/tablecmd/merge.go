@@ -126,10 +126,21 @@ func (m *merge) run() error {
 	if ids[m.table] != id {
 		return errors.Join(moved, m.undo(ctx, a, ids))
 	}
-	if err := a.DropTable(ctx, m.old, 0); err != nil {
+	if err := m.dropOld(ctx, a); err != nil {
 		return fmt.Errorf("table %s has %d partitions now, but the old one, %s, cannot be dropped: %w", m.table, m.partitions, m.old, err)
 	}
 	return m.Done("table %s has %d partitions; `recall %d` brings the old one back, as table %s", m.table, m.partitions, m.info.AppID, m.old)
+}
+
+// dropOld drops the replaced table. If a split of it began during the merge, that has to end first.
+func (m *merge) dropOld(ctx context.Context, a admin.Admin) error {
+	if err := a.DropTable(ctx, m.old, 0); !errors.Is(err, proto.ErrSplitting) {
+		return err
+	}
+	if err := awaitSplit(m.Call, m.old); err != nil {
+		return err
+	}
+	return m.Ask(func(ctx context.Context, a admin.Admin) error { return a.DropTable(ctx, m.old, 0) })
 }
 
 // undo leaves the table as it was.
@@ -205,23 +216,36 @@ func (m *merge) deny(what string) error {
 	})
 }
 
-// copyAll copies the existing records. Concurrent changes arrive through the feed.
+// copyAll copies the existing records. Concurrent changes arrive through the feed. A split ends the
+// scan, which starts over once: the feed cannot follow from two splits behind.
 func (m *merge) copyAll() error {
+	if err := m.scan(); !errors.Is(err, clientlib.ErrPartitionsChanged) {
+		return err
+	}
+	if err := awaitSplit(m.Call, m.table); err != nil {
+		return err
+	}
+	return m.scan()
+}
+
+// scan copies the records of all partitions, and fails if their number changes meanwhile.
+func (m *merge) scan() error {
 	r := sweep.Request{WithTTL: true, Batch: 500}
 	k := datacmd.CopyFlags{Table: m.copy}
 	var copied, skipped atomic.Int64
-	parts := make([]int, m.from.Partitions())
-	for i := range parts {
-		parts[i] = i
-	}
+	parts := sweep.All(m.from)
 	bar := datacmd.Bar(m.Call, "copying", parts, &r, false)
 	defer bar.Stop()
-	return sweep.Table(m.Ctx, m.from, r, parts, sweep.Parallel, func(_ int, rows []*clientlib.Record) error {
+	err := sweep.Table(m.Ctx, m.from, r, parts, sweep.Parallel, func(_ int, rows []*clientlib.Record) error {
 		bar.Items(len(rows))
 		return datacmd.InFlight(m.Call, datacmd.Writers, func(start func(func(context.Context) error) error) error {
 			return datacmd.CopyRows(m.to, &k, rows, &copied, &skipped, start)
 		})
 	}, func(int) { bar.Part() })
+	if err == nil && m.from.Partitions() != len(parts) { // split before the scanners were made
+		return clientlib.ErrPartitionsChanged
+	}
+	return err
 }
 
 // follow applies the feed's changes until its end, or until it has nearly caught up: the available
@@ -276,9 +300,14 @@ func (m *merge) apply(ctx context.Context, change *clientlib.Change) error {
 // awaitDenied returns when no partition accepts writes. It probes with conditional writes whose
 // condition never holds: no value is less than the empty one.
 func (m *merge) awaitDenied() error {
+	// The client may have missed a split. The children of a later split refuse writes from the start.
+	partitions, err := partitionCount(m.Call, m.table)
+	if err != nil {
+		return err
+	}
 	all, cancel := context.WithTimeout(m.Ctx, denyTimeout)
 	defer cancel()
-	count := uint64(m.from.Partitions())
+	count := uint64(partitions)
 	refused := make([]bool, count)
 	for left, i := count, 0; left > 0; i++ {
 		key := fmt.Appendf(nil, "merge-%d", i)
