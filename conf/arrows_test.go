@@ -154,6 +154,7 @@ var arrows = map[string][]string{
 
 	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
+	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto"},
@@ -331,7 +332,7 @@ func TestClientIsStandalone(t *testing.T) {
 	}
 	testenv.Integration(t)
 	// With -trimpath, to share the build cache with TestToolsFromTheReadme.
-	cmd := exec.Command("go", "build", "-trimpath", "./clientlib/...", "./netcore/proto", "./perf/pegasus-bench")
+	cmd := exec.Command("go", "build", "-trimpath", "./clientlib/...", "./conf/onebox", "./netcore/proto", "./perf/pegasus-bench")
 	cmd.Dir = root(t)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -15,13 +15,9 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// patience is how long a test waits for something that ought to take moments; the machine may be
-// busy.
-const patience = 60 * time.Second
-
 func dial(t *testing.T, c *onebox.Cluster) *clientlib.Client {
 	t.Helper()
-	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas(), Timeout: patience})
+	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas(), Timeout: testenv.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +34,7 @@ func records(client *clientlib.Client, table string, want int) error {
 }
 
 func count(client *clientlib.Client, table string) (n int, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testenv.Timeout)
 	defer cancel()
 	t, err := client.OpenTable(ctx, table)
 	if err != nil {
@@ -70,7 +66,7 @@ func checkJobs(t *testing.T, c, other *onebox.Cluster) {
 		testenv.Succeeds(t, "the duplicated records", func() error { return records(client, "sent", 70) })
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)
 	defer cancel()
 	a := admin.New(here)
 	policies, err := a.BackupPolicies(ctx, 1, "nightly")
@@ -106,7 +102,7 @@ func splitGrown(t *testing.T, c *onebox.Cluster) {
 	t.Helper()
 	client := dial(t, c)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testenv.Timeout)
 	defer cancel()
 	if _, err := client.CreateTable(ctx, clientlib.TableSpec{Name: "grown", Partitions: 2, Replicas: 3}); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 )
 
 // releases are the commits of which there are data and a program, without authentication. For
-// adc5380b, see secured_test.go.
+// adc5380b, see secured_test.go; for 1f7d8bc7, redis_test.go.
 var releases = []string{"c3d545d", "f1a3362"}
 
 // TestStoredData opens the data of earlier releases twice. The second start opens it as this
@@ -80,7 +80,7 @@ func TestPrograms(t *testing.T) {
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			c := onebox.Start(t, onebox.Options{NoTables: true})
+			c := onebox.Start(t, onebox.Options{NoTables: true, Steady: true})
 			if release == "f1a3362" {
 				splitGrown(t, c)
 			}

@@ -25,7 +25,7 @@ func TestStoredSecuredData(t *testing.T) {
 		redis, err := c.Redis()
 		must(t, err)
 		env := []string{"N=40", "PEGASUS_REDIS=" + redis[0]}
-		client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas(), Timeout: patience, User: "admin", PasswordFile: filepath.Join(box, "admin.password")})
+		client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas(), Timeout: testenv.Timeout, User: "admin", PasswordFile: filepath.Join(box, "admin.password")})
 		must(t, err)
 		for _, table := range []string{"temp", "slots", "places", "places_geo", "loaded"} {
 			must(t, client.WaitHealthy(t.Context(), table, 3))
