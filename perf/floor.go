@@ -52,7 +52,8 @@ type FloorOptions struct {
 	// CXXFlags and LDFlags find a RocksDB; empty: that of the system.
 	CXXFlags, LDFlags []string
 	Conns, Depth      int
-	Duration          time.Duration
+	Duration          time.Duration // of each echo load, unless Ops is set
+	Ops               int64
 	Work              Workload
 	Partitions, Batch int
 	CacheMiB          int
@@ -172,7 +173,8 @@ func putReply() []byte {
 func measureEcho(ctx context.Context, program string, o FloorOptions, kind Kind) (us float64, err error) {
 	w := o.Work
 	w.Mix = Mix{kind: 1}
-	r, err := loadEcho(ctx, program, Config{Conns: o.Conns, Depth: o.Depth, Work: w, Warmup: o.Duration / 4, Duration: o.Duration}, kind)
+	c := Config{Conns: o.Conns, Depth: o.Depth, Work: w, Warmup: o.Duration / 4, Duration: o.Duration, Ops: o.Ops}
+	r, err := loadEcho(ctx, program, c, kind)
 	if err != nil {
 		return 0, err
 	}

@@ -4,18 +4,17 @@ import (
 	"context"
 	"os/exec"
 	"testing"
-	"time"
 )
 
 // The programs build, and what they print is taken apart. The figures say nothing here.
 func TestFloor(t *testing.T) {
 	f, err := MeasureFloor(context.Background(), FloorOptions{
-		Dir: t.TempDir(), Conns: 2, Depth: 8, Duration: 100 * time.Millisecond, Work: small(1), Partitions: 2, Batch: 8, CacheMiB: 8,
+		Dir: t.TempDir(), Conns: 2, Depth: 8, Ops: 500, Work: small(1), Partitions: 2, Batch: 8, CacheMiB: 8,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.Get <= 0 || f.Put <= 0 || f.Log <= 0 {
+	if f.GetEcho <= 0 || f.SetEcho <= 0 || f.Get <= 0 || f.Put <= 0 || f.Log <= 0 {
 		t.Errorf("%+v", f)
 	}
 	limit := Floor{GetEcho: 1, SetEcho: 2, Get: 3, Put: 4, Log: 10}

@@ -13,11 +13,13 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// pausing is a store that answers at once, except that it stands still from one moment to another.
+// pausing is a store that answers at once, except that it stands still for a while from
+// operation number from on.
 type pausing struct {
-	from, to time.Duration
-	begin    atomic.Pointer[time.Time]
-	started  atomic.Int64
+	from    int64
+	pause   time.Duration
+	resume  atomic.Pointer[time.Time]
+	started atomic.Int64
 }
 
 func (d *pausing) Name() string                            { return "pausing" }
@@ -28,15 +30,15 @@ func (d *pausing) Slot() Slot                              { return d }
 func (d *pausing) Close()                                  {}
 func (d *pausing) Blocks() bool                            { return false }
 func (d *pausing) Start(op *Op) {
-	d.started.Add(1)
-	now := time.Now()
-	d.begin.CompareAndSwap(nil, &now)
-	since := now.Sub(*d.begin.Load())
-	if since < d.from || since >= d.to {
-		op.Done(false, nil)
+	if d.started.Add(1) == d.from {
+		resume := time.Now().Add(d.pause)
+		d.resume.Store(&resume)
+	}
+	if resume := d.resume.Load(); resume != nil && time.Now().Before(*resume) {
+		time.AfterFunc(time.Until(*resume), func() { op.Done(false, nil) })
 		return
 	}
-	time.AfterFunc(d.to-since, func() { op.Done(false, nil) })
+	op.Done(false, nil)
 }
 
 // A store that stands still for a quarter of the time: everything that was due meanwhile waited, however few were in flight, so
@@ -44,17 +46,13 @@ func (d *pausing) Start(op *Op) {
 func TestOpenLoadSeesPauses(t *testing.T) {
 	const pause = 100 * time.Millisecond
 	run := func(rate float64) *Report {
-		d := &pausing{from: 50 * time.Millisecond, to: 50*time.Millisecond + pause}
-		c := Config{Driver: d, Conns: 1, Depth: 4, Work: small(1), Rate: rate, Duration: 400 * time.Millisecond}
-		if rate > 0 {
-			c.Ops, c.Duration = int64(rate*c.Duration.Seconds()), 0
-		}
+		c := Config{Driver: &pausing{from: 100, pause: pause}, Conns: 1, Depth: 4, Work: small(1), Rate: rate, Ops: 800}
 		r, err := Run(context.Background(), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Failed != 0 {
-			t.Fatalf("failures: %v", r.Errors)
+		if r.Ops != c.Ops || r.Failed != 0 {
+			t.Fatalf("%d operations, failures: %v", r.Ops, r.Errors)
 		}
 		return r
 	}
@@ -65,8 +63,20 @@ func TestOpenLoadSeesPauses(t *testing.T) {
 	if closed.All.P90 > pause/4 {
 		t.Errorf("closed load: p90 %v", closed.All.P90)
 	}
-	if open.Ops != 800 || open.Elapsed < 399*time.Millisecond {
+	if open.Elapsed < 399*time.Millisecond {
 		t.Errorf("%d operations at 2000 a second took %v", open.Ops, open.Elapsed)
+	}
+}
+
+// Operations that still wait when the last one is due are carried out too.
+func TestCountedOpenLoadStartsEveryOperation(t *testing.T) {
+	store := &pausing{from: 1, pause: 100 * time.Millisecond}
+	r, err := Run(t.Context(), Config{Driver: store, Conns: 2, Depth: 1, Work: small(1), Rate: 1e6, Ops: 50})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Ops != 50 || r.Failed != 0 {
+		t.Errorf("%d operations, failures: %v", r.Ops, r.Errors)
 	}
 }
 

@@ -95,6 +95,13 @@ func (o *openConn) schedule(at time.Time) bool {
 	return true
 }
 
+// waiting reports whether operations are due and not started.
+func (o *openConn) waiting() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.count > 0
+}
+
 // end ends the lanes that are idle; the others end when they become so. It returns how many operations were due and not started.
 func (o *openConn) end() (waiting int) {
 	o.mu.Lock()
@@ -139,6 +146,10 @@ func (b *bench) startOpen(rate float64) {
 			}
 		}
 		for i, c := range conns {
+			// A counted load starts all its operations, however late, unless it is stopped.
+			for c.waiting() && !b.src.stop.Load() {
+				time.Sleep(minPace)
+			}
 			for range c.end() {
 				b.meters[i].failed(errOverload)
 			}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -74,17 +75,45 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestRunByTime(t *testing.T) {
+func TestRunCountsMisses(t *testing.T) {
 	c := clienttest.New(t, 1, 1, 1)
-	r, err := Run(context.Background(), Config{
-		Metas: c.Metas(), Table: c.Table, Conns: 1, Depth: 4, Work: small(1), Duration: 50 * time.Millisecond,
-		Warmup: 10 * time.Millisecond,
-	})
+	r, err := Run(t.Context(), Config{Metas: c.Metas(), Table: c.Table, Conns: 1, Depth: 4, Work: small(1), Ops: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Ops == 0 || r.Misses != r.Ops || r.Elapsed < 50*time.Millisecond {
-		t.Errorf("%d ops, %d misses in %v", r.Ops, r.Misses, r.Elapsed)
+	if r.Ops != 100 || r.Misses != 100 {
+		t.Errorf("%d ops, %d misses", r.Ops, r.Misses)
+	}
+}
+
+// Each operation takes a second of virtual time. Those of the warm-up are not reported.
+func TestRunByTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, c := newScriptedStore()
+		c.Warmup, c.Duration = 2500*time.Millisecond, 9500*time.Millisecond
+		began := time.Now()
+		r, err := Run(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if all := time.Since(began); r.Ops != 10 || r.Elapsed != 10*time.Second || all != 13*time.Second {
+			t.Errorf("%d ops in %v, %v with the warm-up", r.Ops, r.Elapsed, all)
+		}
+	})
+}
+
+// A few operations use less than a tick of CPU time.
+func TestShortRunHasCPUTime(t *testing.T) {
+	for range 5 {
+		r, err := Run(t.Context(), Config{
+			Driver: &pausing{}, Conns: 1, Depth: 1, Work: small(1), Ops: 1, Processes: []Process{{PID: os.Getpid()}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.ServerUSPerOp <= 0 || r.ServerUserUS < 0 || r.ServerSysUS < 0 {
+			t.Errorf("CPU time %+v", r.Processes[0].CPU)
+		}
 	}
 }
 
@@ -266,9 +295,14 @@ func TestProcessReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	to.cpu, to.written = from.cpu, from.written+4096
-	to.cpu.User += time.Second
+	to.cpu.User += 3 * tick
+	to.cpu.Sys += tick
+	to.exactCPU = from.exactCPU + time.Second
 	to.counters = map[string]uint64{"log_syncs": 15, "go_heap_bytes": 20, "go_gc_cpu_ns": uint64(100 * time.Millisecond)}
 	r := processReport(p, from, to)
+	if want := (CPU{User: 750 * time.Millisecond, Sys: 250 * time.Millisecond}); r.CPU != want {
+		t.Errorf("CPU time %+v, want %+v", r.CPU, want)
+	}
 	if r.RSS == 0 || r.Written != 4096 || r.Counters["log_syncs"] != 5 || r.Counters["go_heap_bytes"] != 0 || from.switches.Voluntary == 0 {
 		t.Errorf("%+v", r)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/BurntSushi/toml"
+	"golang.org/x/sys/unix"
 )
 
 // tick is the unit of the times in /proc/PID/stat: USER_HZ, which is 100 on every Linux that Go runs on.
@@ -121,13 +122,34 @@ func ProcessOf(pid int) (Process, error) {
 // CPUOf is the time that processes have used so far, all together.
 func CPUOf(processes []Process) (sum time.Duration, err error) {
 	for _, p := range processes {
-		cpu, err := readCPU(p.PID)
+		cpu, err := exactCPU(p.PID)
 		if err != nil {
 			return 0, err
 		}
-		sum += cpu.Total()
+		sum += cpu
 	}
 	return sum, nil
+}
+
+// exactCPU returns the total of readCPU from the CPU clock of the process, which counts
+// nanoseconds: a short run may use less than a tick. Without that clock it returns the ticks.
+func exactCPU(pid int) (time.Duration, error) {
+	const schedulerClock = 2 // CPUCLOCK_SCHED; the ID is built as in clock_getcpuclockid(3)
+	var ts unix.Timespec
+	if unix.ClockGettime(^int32(pid)<<3|schedulerClock, &ts) == nil {
+		return time.Duration(ts.Nano()), nil
+	}
+	cpu, err := readCPU(pid)
+	return cpu.Total(), err
+}
+
+// scaledTo divides total between user and system time in the proportion of c.
+func (c CPU) scaledTo(total time.Duration) CPU {
+	var sys time.Duration
+	if c.Sys > 0 {
+		sys = time.Duration(float64(total) * float64(c.Sys) / float64(c.Total()))
+	}
+	return CPU{User: total - sys, Sys: sys}
 }
 
 // readCPU returns the time that all threads of a process have used so far.

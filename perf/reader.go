@@ -23,7 +23,8 @@ type StoreReader struct {
 	CXXFlags, LDFlags []string // locate RocksDB; empty: the system's
 	Server            string   // folder of the server
 	CacheMiB          int
-	Duration          time.Duration
+	Duration          time.Duration // of a run, unless Ops is set
+	Ops               int64         // gets, or batches of a scan
 }
 
 // storesOf returns the folders of all stores of a server.
@@ -67,7 +68,7 @@ func (s *StoreReader) Read(ctx context.Context, threads int, ready func() error)
 	if err != nil {
 		return r, err
 	}
-	args := []string{strconv.Itoa(threads), strconv.FormatFloat(s.Duration.Seconds(), 'f', 3, 64), strconv.Itoa(s.CacheMiB)}
+	args := []string{strconv.Itoa(threads), strconv.FormatFloat(s.Duration.Seconds(), 'f', 3, 64), strconv.FormatInt(s.Ops, 10), strconv.Itoa(s.CacheMiB)}
 	cmd := exec.CommandContext(ctx, program, append(args, stores...)...)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

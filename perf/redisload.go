@@ -67,6 +67,7 @@ type RedisLoad struct {
 // RedisFigures are the results of a run.
 type RedisFigures struct {
 	BenchmarkLine
+	Ops           int
 	ServerUSPerOp float64
 }
 
@@ -149,7 +150,7 @@ func (t RedisTarget) Measure(ctx context.Context, l RedisLoad, ops int) (f Redis
 			return f, err
 		}
 	}
-	before, err := t.cpu()
+	before, err := CPUOf(t.Processes)
 	if err != nil {
 		return f, err
 	}
@@ -160,8 +161,8 @@ func (t RedisTarget) Measure(ctx context.Context, l RedisLoad, ops int) (f Redis
 	if math.IsInf(f.PerSec, 0) { // redis-benchmark counts whole milliseconds
 		f.PerSec = float64(ops) / time.Since(began).Seconds()
 	}
-	after, err := t.cpu()
-	f.ServerUSPerOp = float64((after - before).Microseconds()) / float64(ops)
+	after, err := CPUOf(t.Processes)
+	f.Ops, f.ServerUSPerOp = ops, (after-before).Seconds()*1e6/float64(ops)
 	return f, err
 }
 
@@ -183,15 +184,4 @@ func (t RedisTarget) benchmark(ctx context.Context, l RedisLoad, template string
 	ctx, cancel := context.WithTimeout(ctx, benchmarkDeadline)
 	defer cancel()
 	return redisBenchmark(ctx, append(args, strings.Split(t.expand(l, template), " ")...)...)
-}
-
-func (t RedisTarget) cpu() (sum time.Duration, err error) {
-	for _, p := range t.Processes {
-		used, err := readCPU(p.PID)
-		if err != nil {
-			return 0, err
-		}
-		sum += used.Total()
-	}
-	return sum, nil
 }

@@ -22,9 +22,9 @@ type WakeUpFigures struct {
 // settleTime lets a BLPOP reach the state of waiting.
 const settleTime = 5 * time.Millisecond
 
-// MeasureWakeUps times the wake-ups of one worker for a duration, and then measures the CPU for as
-// long without and with idle workers.
-func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers int, d time.Duration) (f WakeUpFigures, err error) {
+// MeasureWakeUps times the wake-ups of one worker, at least count of them and for at least d. It
+// then measures the CPU for as long without and with idle workers.
+func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers, count int, d time.Duration) (f WakeUpFigures, err error) {
 	ctx, closeAll := context.WithCancel(ctx)
 	defer closeAll()
 	conns := make([]*lineConn, 2+workers)
@@ -34,7 +34,8 @@ func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers int, d time.Dur
 		}
 	}
 	var pushes, delays []time.Duration
-	for end := time.Now().Add(d); len(delays) == 0 || time.Now().Before(end); {
+	began := time.Now()
+	for len(delays) < max(count, 1) || time.Since(began) < d {
 		// Several keys, so that both local and remote primaries are measured.
 		push, delay, err := wakeUp(conns[0], conns[1], "wake:"+strconv.Itoa(len(delays)%16))
 		if err != nil {
@@ -42,6 +43,7 @@ func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers int, d time.Dur
 		}
 		pushes, delays = append(pushes, push), append(delays, delay)
 	}
+	d = time.Since(began)
 	slices.Sort(pushes)
 	slices.Sort(delays)
 	f.Push, f.P50, f.P99 = pushes[len(pushes)/2], delays[len(delays)/2], delays[len(delays)*99/100]
@@ -84,13 +86,13 @@ func wakeUp(producer, worker *lineConn, key string) (push, delay time.Duration, 
 
 // cores returns the number of cores that the target uses during the next d.
 func (t RedisTarget) cores(d time.Duration) (float64, error) {
-	before, err := t.cpu()
+	before, err := CPUOf(t.Processes)
 	if err != nil {
 		return 0, err
 	}
 	start := time.Now()
 	time.Sleep(d)
-	after, err := t.cpu()
+	after, err := CPUOf(t.Processes)
 	return (after - before).Seconds() / time.Since(start).Seconds(), err
 }
 

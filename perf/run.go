@@ -148,6 +148,9 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 		return nil, err
 	}
 	report.gather(b.meters)
+	if c.Ops > 0 {
+		_, _ = fmt.Fprintf(c.Progress, "%d operations succeeded, %d failed\n", report.Ops, report.Failed)
+	}
 	return report, nil
 }
 

@@ -16,7 +16,8 @@ import (
 // usage is what a process has used so far, as /proc and its debug port tell. What cannot be learned is 0: /proc/PID/io needs the
 // right to trace the process, counters need a debug port.
 type usage struct {
-	cpu      CPU
+	cpu      CPU // in ticks
+	exactCPU time.Duration
 	switches Switches
 	written  uint64 // bytes that it made the kernel write to disks
 	rss      uint64 // bytes, now
@@ -34,6 +35,9 @@ const debugTimeout = 30 * time.Second
 
 func readUsage(p Process) (u usage, err error) {
 	if u.cpu, err = readCPU(p.PID); err != nil {
+		return u, err
+	}
+	if u.exactCPU, err = exactCPU(p.PID); err != nil {
 		return u, err
 	}
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.PID))
@@ -117,8 +121,9 @@ func sample(ps []Process) ([]usage, error) {
 func processReport(p Process, from, to usage) ProcessReport {
 	// Threads that ended take their switches with them.
 	less := func(a, b uint64) uint64 { return max(a, b) - b }
+	cpu := to.cpu.Sub(from.cpu).scaledTo(to.exactCPU - from.exactCPU)
 	r := ProcessReport{
-		Name: p.Name, PID: p.PID, CPU: to.cpu.Sub(from.cpu), RSS: to.rss, Written: less(to.written, from.written),
+		Name: p.Name, PID: p.PID, CPU: cpu, RSS: to.rss, Written: less(to.written, from.written),
 		Switches: Switches{less(to.switches.Voluntary, from.switches.Voluntary), less(to.switches.Involuntary, from.switches.Involuntary)},
 	}
 	if to.counters != nil {

@@ -2,11 +2,11 @@
 // random records from the stores of a server, without any other work. Indexes and filters are on
 // the heap, and the block cache has a single shard.
 //
-//   reader THREADS SECONDS CACHE_MIB STORE ...
+//   reader THREADS SECONDS OPS CACHE_MIB STORE ...
 //
 // prints gets per second, CPU microseconds per get, and the p99 latency in microseconds. With 0
 // threads it reads all records in order, repeatedly, and copies them into batches of 100 as a scan
-// does.
+// does. It runs for SECONDS or, if OPS is not 0, for that many gets or batches.
 //
 // Built with -DPART it is the store of replica.c instead, which gets a record at random for every
 // request that it answers.
@@ -102,7 +102,13 @@ extern "C" void store_get(void)
 
 #else
 
-// scan reads records in order until end and returns how many there were.
+static long ops;
+static std::atomic<long> started;
+
+// more tells whether another operation is to start. A run by time shares no counter.
+static bool more(double now, double end) { return ops > 0 ? started++ < ops : now < end; }
+
+// scan reads records in order until the run is over and returns how many there were.
 static size_t scan(double end)
 {
     size_t n = 0;
@@ -112,7 +118,7 @@ static size_t scan(double end)
             std::unique_ptr<rocksdb::Iterator> it(db->NewIterator(rocksdb::ReadOptions()));
             for (it->SeekToFirst(); it->Valid(); it->Next()) {
                 if (n++ % 100 == 0) {
-                    if (seconds(CLOCK_MONOTONIC) > end) {
+                    if (!more(seconds(CLOCK_MONOTONIC), end)) {
                         return n;
                     }
                     batch.clear();
@@ -127,12 +133,13 @@ static size_t scan(double end)
 
 int main(int argc, char **argv)
 {
-    if (argc < 5) {
+    if (argc < 6) {
         return 2;
     }
     const int threads = atoi(argv[1]);
     const double duration = atof(argv[2]);
-    open_stores(atoi(argv[3]), argc - 4, argv + 4);
+    ops = atol(argv[3]);
+    open_stores(atoi(argv[4]), argc - 5, argv + 5);
     printf("ready\n");
     fflush(stdout);
     getchar(); // the files are to be forgotten first
@@ -149,7 +156,7 @@ int main(int argc, char **argv)
         workers.emplace_back([&, i] {
             std::mt19937_64 rng(i);
             rocksdb::PinnableSlice value;
-            for (double now = seconds(CLOCK_MONOTONIC); now < begin + duration;) {
+            for (double now = seconds(CLOCK_MONOTONIC); more(now, begin + duration);) {
                 read_record(rng, value);
                 const double end = seconds(CLOCK_MONOTONIC);
                 took[i].push_back(float(end - now));

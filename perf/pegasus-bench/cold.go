@@ -243,7 +243,7 @@ func (r *coldRun) used(ctx context.Context) error {
 		return err
 	}
 	gets, puts := r.load(perf.Get, coldDepth), r.load(perf.Put, coldDepth)
-	puts.Warmup, puts.Duration, puts.Rate, puts.Processes = 0, 0, coldPuts, nil
+	puts.Warmup, puts.Duration, puts.Ops, puts.Rate, puts.Processes = 0, 0, 0, coldPuts, nil
 	gets.During = func(beside context.Context) error {
 		p := puts
 		p.Until = beside.Done()
@@ -329,13 +329,16 @@ func (r *coldRun) floor(ctx context.Context) error {
 func (r *coldRun) reader(dir string) perf.StoreReader {
 	return perf.StoreReader{
 		Dir: dir, CXXFlags: strings.Fields(r.o.floorCXX), LDFlags: strings.Fields(r.o.floorLD), Server: filepath.Join(r.cluster.Dir, "replica1"),
-		CacheMiB: int(r.cache() >> 20), Duration: r.base.Duration,
+		CacheMiB: int(r.cache() >> 20), Duration: r.base.Duration, Ops: r.base.Ops,
 	}
 }
 
 // official measures gets with the Apache Pegasus Go client, if that program is built. servers are
 // the arguments that name the server processes.
 func (r *coldRun) official(ctx context.Context, data string, records uint64, metas []string, servers ...string) error {
+	if r.base.Ops > 0 {
+		return r.note("the official Go client is measured only with --duration")
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err

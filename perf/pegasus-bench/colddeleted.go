@@ -81,6 +81,9 @@ func (r *coldRun) deleted(ctx context.Context) error {
 		if err := out.row(row...); err != nil {
 			return err
 		}
+		if second == deletedFor {
+			break
+		}
 		select {
 		case <-every.C:
 		case <-ctx.Done():

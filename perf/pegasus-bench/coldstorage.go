@@ -96,7 +96,7 @@ func (r *coldRun) hotBeside(ctx context.Context) error {
 	hot := r.load(perf.Get, 1)
 	hot.Work.Records = hotRecords
 	cold := r.load(perf.Get, coldDepth)
-	cold.Warmup, cold.Duration, cold.Rate, cold.Processes = 0, 0, hotBeside, nil
+	cold.Warmup, cold.Duration, cold.Ops, cold.Rate, cold.Processes = 0, 0, 0, hotBeside, nil
 	var alone, beside, ratios []float64
 	for range hotRounds {
 		a, err := perf.Run(ctx, hot)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -46,6 +45,7 @@ type options struct {
 
 	blockCache        conf.Size // of each server, for data that is larger; 0: the default of the scenario
 	shards            int
+	steady            bool   // long leases
 	servers           int    // of the cluster, 1 or 3, and so members of its table
 	floorCXX, floorLD string // flags of the compiler and linker that find RocksDB for the floor
 	bin               string // folder of the daemons
@@ -149,10 +149,11 @@ func parse(args []string, stdout, stderr io.Writer) (*options, error) {
 		}
 		return err
 	})
-	f.BoolVar(&o.fullScan, "full-scan", false, "scan the whole table repeatedly for --duration and print the number of records as JSON")
+	f.BoolVar(&o.fullScan, "full-scan", false, "scan the whole table repeatedly, for --duration or for at least --ops requests, and print the number of records as JSON")
 	f.Var(&o.burn, "burn", "only burn CPU for --duration, as BURSTSxMICROSECONDS: bursts per second, and the length of each")
 	f.IntVar(&o.shards, "shards", 1, "event loops per server of the scenarios' cluster")
 	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak or --data: 3, or 1 for a server by itself")
+	f.BoolVar(&o.steady, "steady", false, "give the scenarios' clusters leases of about a minute, so that a busy machine causes no fail-over")
 	f.StringVar(&o.bin, "bin", "", "directory of the daemons that scenarios start; default: that of this program")
 	f.StringVar(&o.replicaExtra, "replica-extra", "", "TOML text that is added to the configuration of the scenarios' replica servers")
 	f.Func("size", "MiB of values that --learn fills in (default 1024)", func(text string) error {
@@ -219,17 +220,22 @@ func parse(args []string, stdout, stderr io.Writer) (*options, error) {
 		return nil, err
 	}
 	if o.profile != "" {
-		if c.Ops > 0 || c.Duration < minProfile {
-			return nil, fmt.Errorf("--profile needs a --duration of at least %v", minProfile)
+		if o.plannedDuration() < minProfile {
+			return nil, fmt.Errorf("--profile needs a --duration, or --ops at a --rate, of at least %v", minProfile)
 		}
 		if !slices.ContainsFunc(c.Processes, func(p perf.Process) bool { return p.Debug != "" }) {
 			return nil, errors.New("--profile needs daemons with debug ports: the --onebox-dir of a cluster that was started by pegasus-onebox --debug")
 		}
-		c.During = func(ctx context.Context) error {
-			return perf.Profile(ctx, c.Processes, c.Duration-time.Second, o.profile)
-		}
 	}
 	return &o, c.Validate()
+}
+
+// plannedDuration returns the length of a measurement, or 0 if that depends on the store's speed.
+func (o *options) plannedDuration() time.Duration {
+	if c := &o.config; c.Ops > 0 && c.Rate > 0 {
+		return time.Duration(float64(c.Ops) / c.Rate * float64(time.Second))
+	}
+	return o.config.Duration
 }
 
 // logIn has all clients of this program log in: they find in the environment what they are not
@@ -271,7 +277,7 @@ func (o *options) fits(f *flag.FlagSet) error {
 		{"size", []string{"learn"}}, {"block-cache", []string{"tails", "suite"}}, {"floor-cxxflags", []string{"limit", "cold"}},
 		{"floor-ldflags", []string{"limit", "cold"}}, {"gate-runs", []string{"gate-base"}}, {"gate-head", []string{"gate-base"}}, {"address", []string{"store"}},
 		{"bin", scenarioNames}, {"replica-extra", scenarioNames}, {"shards", scenarioNames}, {"servers", []string{"tails", "scans", "peak", "data"}},
-		{"no-shard-ports", []string{"loops"}}, {"deadline", append([]string{"gate-base"}, scenarioNames...)},
+		{"steady", scenarioNames}, {"no-shard-ports", []string{"loops"}}, {"deadline", append([]string{"gate-base"}, scenarioNames...)},
 		{"apart", append([]string{"onebox-dir", "pids"}, scenarioNames...)},
 	} {
 		if given[rule.name] && !slices.ContainsFunc(rule.needs, func(n string) bool { return given[n] }) {
@@ -285,7 +291,8 @@ func (o *options) fits(f *flag.FlagSet) error {
 		{"json", chosen}, {"repeat", chosen}, {"profile", chosen}, {"store", chosen}, {"workload", chosen}, {"read", append(chosen, "workload")},
 		{"pids", chosen}, {"onebox-dir", chosen}, {"preload", chosen}, {"shards", []string{"peak", "loops"}},
 		{"rate", []string{"data", "suite", "tails", "peak", "secure", "redis", "cold", "scale", "learn", "groups", "limit", "loops", "soak"}},
-		{"ops", []string{"redis", "loops", "soak"}}, {"apart", []string{"redis"}}, {"key-size", []string{"redis"}}, {"distribution", []string{"redis", "soak"}},
+		{"steady", []string{"learn"}},
+		{"ops", []string{"loops", "soak"}}, {"apart", []string{"redis"}}, {"key-size", []string{"redis"}}, {"distribution", []string{"redis", "soak"}},
 	} {
 		for _, other := range rule.clashes {
 			if given[rule.name] && given[other] {

@@ -218,7 +218,7 @@ func (c *gateCase) measure(ctx context.Context, o *options, s *served, run int) 
 	}
 	r, err := perf.Run(ctx, perf.Config{
 		Metas: s.metas, Table: gateTable, Conns: 1, Depth: c.depth, Work: w, Preload: run == 0 && *c != gateCold, Warmup: o.config.Duration / 4,
-		Duration: o.config.Duration, Processes: s.watch, Seed: uint64(run),
+		Duration: o.config.Duration, Ops: o.config.Ops, Processes: s.watch, Seed: uint64(run),
 	})
 	if err != nil {
 		return 0, 0, err

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
 
 // Two clusters of the same build are started, measured in turn and stopped; the verdict says nothing at this length.
+// The clusters have short leases: with long ones, the restarts of makeCold take minutes.
 func TestGateMeasuresBothSides(t *testing.T) {
 	bin := t.TempDir()
 	for _, folder := range []string{"metasvc/pegasus-meta", "shard/pegasus-replica", "conf/pegasus-onebox"} {
@@ -25,8 +25,7 @@ func TestGateMeasuresBothSides(t *testing.T) {
 		}
 	}
 	var err error
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := t.Context()
 	var stderr bytes.Buffer
 	var sides [2]*served
 	for i, name := range []string{"base", "head"} {
@@ -40,7 +39,7 @@ func TestGateMeasuresBothSides(t *testing.T) {
 		}()
 	}
 	o := options{gateRuns: 2, gateRecords: 500}
-	o.config.Duration = 50 * time.Millisecond
+	o.config.Ops = testOps
 	figures, err := measureCase(ctx, &o, &gateCase{"set", "put", 8, 100}, sides)
 	if err != nil {
 		t.Fatal(err)
@@ -58,8 +57,7 @@ func TestGateMeasuresBothSides(t *testing.T) {
 			t.Errorf("%s: %v and %v", f.name, f.base, f.head)
 		}
 		for _, v := range append(f.base, f.head...) {
-			// The processor time of so short a run may be less than the kernel counts in.
-			if v < 0 || v == 0 && !strings.Contains(f.name, "cpu") {
+			if v <= 0 {
 				t.Errorf("%s: %v", f.name, v)
 			}
 		}

@@ -41,13 +41,17 @@ func (c *gateCase) measureRedis(ctx context.Context, o *options, s *served, comm
 			return mean, err
 		}
 	}
-	perSec, err := calibrate(ctx, target, load, o.config.Duration/16)
-	if err != nil {
-		return mean, err
-	}
 	ports := float64(len(s.redis))
+	ops := int(o.config.Ops) / len(s.redis)
+	if o.config.Ops == 0 {
+		perSec, err := calibrate(ctx, target, load, o.config.Duration/16)
+		if err != nil {
+			return mean, err
+		}
+		ops = max(int(perSec*o.config.Duration.Seconds()/ports), calibrationOps)
+	}
 	for _, target.Address = range s.redis {
-		f, err := target.Measure(ctx, load, max(int(perSec*o.config.Duration.Seconds()/ports), calibrationOps))
+		f, err := target.Measure(ctx, load, ops)
 		if err != nil {
 			return mean, err
 		}

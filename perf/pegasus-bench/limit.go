@@ -35,7 +35,7 @@ func runLimit(ctx context.Context, o *options, cluster *onebox.Cluster, stdout i
 	inFlight := base.Conns * base.Depth
 	floor := perf.FloorOptions{
 		Dir: dir, CXXFlags: strings.Fields(o.floorCXX), LDFlags: strings.Fields(o.floorLD), Conns: base.Conns, Depth: base.Depth,
-		Duration: base.Duration, Work: base.Work, Partitions: partitions, Batch: max(1, inFlight/partitions), CacheMiB: 64,
+		Duration: base.Duration, Ops: base.Ops, Work: base.Work, Partitions: partitions, Batch: max(1, inFlight/partitions), CacheMiB: 64,
 	}
 	var gets, sets, getLimits, setLimits []float64
 	for round := range limitRounds {

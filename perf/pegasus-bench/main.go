@@ -31,6 +31,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"pegasus/perf"
 )
@@ -65,6 +66,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	if o.scenario() {
 		return withDeadline(ctx, o, stdout, stderr, scenario)
+	}
+	if o.profile != "" {
+		// Not the context of the measured phase: on a busy machine the profiles arrive after its end.
+		o.config.During = func(context.Context) error {
+			return perf.Profile(ctx, o.config.Processes, o.plannedDuration()-time.Second, o.profile)
+		}
 	}
 	var reports []*perf.Report
 	for i := range o.repeat {

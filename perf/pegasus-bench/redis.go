@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 // The Redis scenario runs redis-benchmark against the Redis port and against servers that sync one
 // copy. All run throughout and are measured in turn; ratios are computed within a round.
 
-const redisRounds = 3
+var redisRounds = 3
 
 // contender is a server of the comparison.
 type contender struct {
@@ -71,7 +72,7 @@ func runRedis(ctx context.Context, o *options, start starter, stdout io.Writer) 
 			return err
 		}
 		all = append(all, own...)
-		if err := compareWakeUps(ctx, o.config.Duration, all, stdout); err != nil {
+		if err := compareWakeUps(ctx, &o.config, all, stdout); err != nil {
 			return err
 		}
 		return compareRedis(ctx, &o.config, all, stdout)
@@ -128,7 +129,7 @@ func layoutContenders(ctx context.Context, cluster *onebox.Cluster, servers int)
 // idleWorkers is the number of blocked clients whose CPU use is measured.
 const idleWorkers = 200
 
-func compareWakeUps(ctx context.Context, d time.Duration, all []contender, stdout io.Writer) error {
+func compareWakeUps(ctx context.Context, c *perf.Config, all []contender, stdout io.Writer) error {
 	t := newTable(stdout)
 	t.row("BLPOP", "RPUSH ms", "then p50 ms", "then p99 ms", fmt.Sprintf("%% of a core for %d idle", idleWorkers))
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.2f", 1000*d.Seconds()) }
@@ -136,7 +137,8 @@ func compareWakeUps(ctx context.Context, d time.Duration, all []contender, stdou
 		if s.Servers > 0 { // the measuring client does not follow MOVED
 			continue
 		}
-		f, err := s.MeasureWakeUps(ctx, idleWorkers, d)
+		// The worker is one connection, so it gets one connection's share of the operations.
+		f, err := s.MeasureWakeUps(ctx, idleWorkers, int(c.Ops)/c.Conns, c.Duration)
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
@@ -211,15 +213,21 @@ func calibrate(ctx context.Context, t perf.RedisTarget, load perf.RedisLoad, lea
 func redisRuns(ctx context.Context, c *perf.Config, all []contender, load perf.RedisLoad) (_ [][]perf.RedisFigures, err error) {
 	runs, rates := make([][]perf.RedisFigures, len(all)), make([]float64, len(all))
 	for i, s := range all {
+		if c.Ops > 0 && c.Warmup == 0 { // calibration is also the warm-up
+			break
+		}
 		if rates[i], err = calibrate(ctx, s.RedisTarget, load, c.Warmup); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
 	for range redisRounds {
 		for i, s := range all {
-			f, err := s.Measure(ctx, load, max(int(rates[i]*c.Duration.Seconds()), calibrationOps))
+			f, err := s.Measure(ctx, load, cmp.Or(int(c.Ops), max(int(rates[i]*c.Duration.Seconds()), calibrationOps)))
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", s.name, err)
+			}
+			if c.Ops > 0 { // redis-benchmark fails at the first error reply
+				_, _ = fmt.Fprintf(c.Progress, "%d operations succeeded, 0 failed\n", f.Ops)
 			}
 			runs[i], rates[i] = append(runs[i], f), f.PerSec
 		}

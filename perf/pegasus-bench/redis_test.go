@@ -2,24 +2,27 @@ package main
 
 import (
 	"io"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
-	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
+	"pegasus/perf"
 )
 
 func TestRedisScenario(t *testing.T) {
 	testenv.Program(t, "redis-benchmark")
-	bin := onebox.Daemons(t)
-	var out strings.Builder
-	args := strings.Fields("--redis --conns 32 --depth 4 --records 1000 --duration 1ms --warmup 0 --bin")
-	if err := run(t.Context(), append(args, bin), &out, io.Discard); err != nil {
-		t.Fatal(err)
+	t.Parallel()
+	redisRounds = 1
+	servers := 5
+	if _, err := exec.LookPath("kvrocks"); err == nil {
+		servers++
 	}
-	if !regexp.MustCompile(`(?m)^ *Pegasus, 3 synced copies( +-?[0-9.]+){4} *$`).MatchString(out.String()) {
-		t.Errorf("no wake-up figures in\n%s", &out)
+	out := runScenario(t, runs{testOps: 2 * len(perf.RedisCommands) * servers},
+		"--redis", "--conns", "32", "--depth", "4", "--records", "1000")
+	if !regexp.MustCompile(`(?m)^ *Pegasus, 3 synced copies( +-?[0-9.]+){4} *$`).MatchString(out) {
+		t.Errorf("no wake-up figures in\n%s", out)
 	}
 	for _, row := range []string{
 		" GET +1", "HGETALL +1", "ZREVRANGE +1", " SET +1", "HSET +1", "ZADD +1", "RPOP +1",
@@ -29,8 +32,8 @@ func TestRedisScenario(t *testing.T) {
 			`Redis, appendfsync always +[1-9]\d* +1\.00`, `Pegasus, 3 synced copies +[1-9]\d* +[0-9.]+ +[0-9.]+`,
 			`Pegasus by slots, --cluster +[1-9]\d*`, `Pegasus single, at the primary +[1-9]\d*`,
 		} {
-			if !regexp.MustCompile(row + " +" + server).MatchString(out.String()) {
-				t.Errorf("no row %s %s in\n%s", row, server, &out)
+			if !regexp.MustCompile(row + " +" + server).MatchString(out) {
+				t.Errorf("no row %s %s in\n%s", row, server, out)
 			}
 		}
 	}

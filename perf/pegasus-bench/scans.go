@@ -54,7 +54,7 @@ func runScans(ctx context.Context, o *options, cluster *onebox.Cluster, stdout i
 	}
 	t := newTable(stdout)
 	t.row("gets", "ops/s", "p50 us", "p99 us", "p99.9 us", "processors %", "others %", "servers us/op", "rows scanned/s", "scan's client %")
-	idle, err := scanProcess(ctx, &c, c.Duration, io.Discard)
+	idle, err := scanProcess(ctx, &c, io.Discard, "--duration", c.Duration.String(), "--ops", fmt.Sprint(c.Ops))
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func beside(ctx context.Context, c *perf.Config, phase int, scan *scanReport) (*
 	go func() {
 		if phase == 1 {
 			var err error
-			*scan, err = scanProcess(other, c, 0, working)
+			*scan, err = scanProcess(other, c, working, "--duration", "1h")
 			ended <- err
 			return
 		}
@@ -245,14 +245,12 @@ func (r scanReport) bursts() *bursts {
 	}
 }
 
-// scanProcess scans the table in a process of its own, for some time or until ctx ends.
+// scanProcess scans the table in a process of its own, until the flags in bound or ctx end it.
 // Its output is also written to watcher.
-func scanProcess(ctx context.Context, c *perf.Config, d time.Duration, watcher io.Writer) (r scanReport, err error) {
-	if d == 0 {
-		d = time.Hour
-	}
+func scanProcess(ctx context.Context, c *perf.Config, watcher io.Writer, bound ...string) (r scanReport, err error) {
+	args := append([]string{"--full-scan", "--metas", strings.Join(c.Metas, ","), "--table", c.Table}, bound...)
 	var out bytes.Buffer
-	if err := child(ctx, io.MultiWriter(&out, watcher), "--full-scan", "--metas", strings.Join(c.Metas, ","), "--table", c.Table, "--duration", d.String()); err != nil {
+	if err := child(ctx, io.MultiWriter(&out, watcher), args...); err != nil {
 		return r, err
 	}
 	return r, json.Unmarshal(out.Bytes(), &r)
@@ -297,9 +295,12 @@ func scanForDuration(ctx context.Context, o *options, stdout io.Writer) error {
 	}
 	var r scanReport
 	before, begin := usedBy(unix.RUSAGE_SELF), time.Now()
-	ctx, cancel := context.WithTimeout(ctx, o.config.Duration)
-	defer cancel()
-	for pass := 0; ctx.Err() == nil; pass++ {
+	if o.config.Ops == 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, o.config.Duration)
+		defer cancel()
+	}
+	for pass := 0; ctx.Err() == nil && (o.config.Ops == 0 || r.Batches < o.config.Ops); pass++ {
 		if pass == 1 {
 			_, _ = fmt.Fprintln(stdout) // see outputSignal
 		}

@@ -83,7 +83,7 @@ func (s starter) with(ctx context.Context, change func(*onebox.Options), f func(
 	}
 	defer os.RemoveAll(dir)
 	options := onebox.Options{
-		Dir: dir, Bin: bin, FreePorts: true, DieWithParent: true, Debug: true, Shards: s.o.shards, Progress: s.stderr,
+		Dir: dir, Bin: bin, FreePorts: true, DieWithParent: true, Debug: true, Shards: s.o.shards, Steady: s.o.steady, Progress: s.stderr,
 		Replicas: s.o.servers, Tables: []onebox.Table{{Name: benchTable, Partitions: 8, Replicas: s.o.servers}},
 		// The defaults of a server that has a disk to itself are larger than what a test machine may have left.
 		ReplicaExtra: "[limits]\nmin_free_disk = \"64MiB\"\n" + s.o.replicaExtra,

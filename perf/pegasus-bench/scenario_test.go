@@ -5,58 +5,76 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/perf"
 )
 
-// patience bounds what takes seconds, for machines that have much else to do.
-const patience = 5 * time.Minute
+// testOps is the number of operations of each measurement. No test measures for a duration, because
+// a busy machine may complete nothing in that time.
+const testOps = 256
 
-func runScenario(t *testing.T, args ...string) string {
+// runs counts measurements by their number of operations.
+type runs map[int]int
+
+// runScenario runs a scenario with testOps operations per measurement, checks that it made exactly
+// the wanted measurements without a failure, and returns its output.
+func runScenario(t *testing.T, want runs, args ...string) string {
 	t.Helper()
-	out, err := tryScenario(t, args...)
-	if err != nil {
-		t.Fatal(err)
+	out, progress := scenarioOutput(t, append(args, "--steady")...)
+	got := runs{}
+	for _, r := range outcomes(progress) {
+		if got[r.succeeded]++; r.failed > 0 {
+			t.Errorf("%d operations failed", r.failed)
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("measurements by number of operations: %v, want %v", got, want)
 	}
 	return out
 }
 
-func tryScenario(t *testing.T, args ...string) (string, error) {
+func scenarioOutput(t *testing.T, args ...string) (out, progress string) {
 	t.Helper()
-	out, err := tryScenarioFor(t, "300ms", args)
-	// CPU time is counted in ticks of 10 ms. On an overloaded machine a short run may not get one.
-	if err != nil && strings.Contains(err.Error(), "a run without a figure") {
-		return tryScenarioFor(t, "2s", args)
+	var stdout, stderr bytes.Buffer
+	args = append(args, "--bin", onebox.Daemons(t), "--ops", strconv.Itoa(testOps), "--warmup", "0")
+	if err := run(t.Context(), args, &stdout, &stderr); err != nil {
+		t.Fatalf("%v\n%s", err, &stderr)
 	}
-	return out, err
+	t.Log("\n" + stdout.String())
+	return stdout.String(), stderr.String()
 }
 
-func tryScenarioFor(t *testing.T, duration string, args []string) (string, error) {
-	t.Helper()
-	bin := onebox.Daemons(t)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var out, progress bytes.Buffer
-	args = append(args, "--bin", bin, "--duration", duration, "--warmup", "0")
-	if err := run(ctx, args, &out, &progress); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, &progress)
+type outcome struct{ succeeded, failed int }
+
+// outcomes returns the counts that each measurement printed as progress.
+func outcomes(progress string) (all []outcome) {
+	for line := range strings.Lines(progress) {
+		var o outcome
+		if _, err := fmt.Sscanf(line, "%d operations succeeded, %d failed", &o.succeeded, &o.failed); err == nil {
+			all = append(all, o)
+		}
 	}
-	t.Log("\n" + out.String())
-	return out.String(), nil
+	return all
 }
 
 // The scenario is small, but what it measures happens: a node is wiped and gets everything again, and no operation fails once it
-// is there.
+// is there. It needs a fail-over, so its cluster has short leases.
 func TestLearnScenario(t *testing.T) {
-	out := runScenario(t, "--learn", "--size", "4", "--value-size", "4096", "--depth", "4")
+	out, progress := scenarioOutput(t, "--learn", "--size", "4", "--value-size", "4096", "--depth", "4")
+	// The fill, then each phase but the one that lasts until the node has learned.
+	if got := outcomes(progress); len(got) != 4 || got[1] != (outcome{testOps, 0}) ||
+		got[2].succeeded+got[2].failed != testOps || got[3] != (outcome{testOps, 0}) {
+		t.Errorf("operations: %+v", got)
+	}
 	for _, phase := range []string{"before", "without the node", "while it learns", "after"} {
 		if !strings.Contains(out, phase) {
 			t.Errorf("no phase %q", phase)
@@ -74,7 +92,8 @@ func TestLearnScenario(t *testing.T) {
 }
 
 func TestGroupsScenario(t *testing.T) {
-	out := strings.TrimSpace(runScenario(t, "--groups"))
+	t.Parallel()
+	out := strings.TrimSpace(runScenario(t, runs{testOps: 8}, "--groups"))
 	if n := strings.Count(out, "\n"); n != 8 {
 		t.Errorf("%d rows, want 8", n)
 	}
@@ -85,6 +104,7 @@ func TestScenarioArguments(t *testing.T) {
 		{"--learn", "--groups"}, {"--learn", "--size", "0"}, {"--size", "x"}, {"--size", "5"}, {"--scale", "8,x"}, {"--scale", "0"}, {"--scans", "--json"},
 		{"--tails", "--profile", "x"}, {"--tails", "--block-cache", "1KiB"}, {"--tails", "--block-cache", "8"}, {"--block-cache", "8MiB"}, {"--peak", "--shards", "2"},
 		{"--shards", "2"}, {"--suite", "x", "--workload", "get"}, {"--suite", "x", "--rate", "5"}, {"--gate-runs", "7"}, {"--peak", "--store", "redis"},
+		{"--steady"}, {"--learn", "--steady"},
 	} {
 		var out bytes.Buffer
 		if err := run(context.Background(), args, &out, &out); err == nil {
@@ -96,9 +116,13 @@ func TestScenarioArguments(t *testing.T) {
 // Every workload runs against real servers without a failure and finds what it asks for, the report is written, and a scan sees
 // the whole table.
 func TestSuiteScenario(t *testing.T) {
-	suiteDepths, suiteLoads, suiteSizes, suitePartitions = []int{1, 8}, []float64{0.5}, []int{16, 65536}, []int32{2, 4}
+	t.Parallel()
+	suiteDepths, suiteLoads, suiteSizes, suitePartitions = []int{1, suiteDepth}, []float64{0.5}, []int{16, 65536}, []int32{2, 4}
 	dir := t.TempDir()
-	runScenario(t, "--suite", dir, "--records", "500", "--conns", "1", "--duration", "40ms", "--block-cache", "1MiB")
+	const partitionReports, partitionRounds = 2 * 2, 3
+	others := 2*3 + 2*3 + len(suiteMixes) + 1
+	runScenario(t, runs{testOps: others + partitionReports*partitionRounds},
+		"--suite", dir, "--records", "200", "--conns", "1", "--block-cache", "1MiB")
 	raw, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -107,14 +131,14 @@ func TestSuiteScenario(t *testing.T) {
 	if err := json.Unmarshal(raw, &s); err != nil {
 		t.Fatal(err)
 	}
-	if want := 2*3 + 2*3 + len(suiteMixes) + 1 + 2*2; len(s.Reports) != want {
+	if want := others + partitionReports; len(s.Reports) != want {
 		t.Errorf("%d reports, want %d", len(s.Reports), want)
 	}
 	for _, r := range s.Reports {
-		if r.Ops == 0 || r.Failed != 0 || r.Misses != 0 {
+		if r.Ops != testOps || r.Failed != 0 || r.Misses != 0 {
 			t.Errorf("%s: %d operations, %d misses, failures %v", r.Name, r.Ops, r.Misses, r.Errors)
 		}
-		if r.AllocsPerOp == 0 || r.RSS == 0 || r.SwitchesPerOp == 0 {
+		if r.ServerUSPerOp == 0 || r.AllocsPerOp == 0 || r.RSS == 0 || r.SwitchesPerOp == 0 {
 			t.Errorf("%s: figures of the servers are missing", r.Name)
 		}
 	}
@@ -125,8 +149,9 @@ func TestSuiteScenario(t *testing.T) {
 }
 
 func TestScansScenario(t *testing.T) {
+	t.Parallel()
 	quietShare = math.Inf(1) // a busy machine's share, counted in ticks, can exceed 100
-	out := runScenario(t, "--scans", "--records", "2000", "--rate", "1000", "--duration", "200ms")
+	out := runScenario(t, runs{testOps: 1 + scanRounds*len(scanPhases)}, "--scans", "--records", "2000", "--rate", "5000")
 	rows := regexp.MustCompile(`beside a scan .* ([1-9]\d*) +[0-9.]+\s*\n`).FindAllString(out, -1)
 	if len(rows) != scanRounds {
 		t.Errorf("rows were scanned in %d rounds, want %d", len(rows), scanRounds)
@@ -140,20 +165,10 @@ func TestScansScenario(t *testing.T) {
 // any of those waits for storage: the files were written just now, so the system has them in
 // memory.
 func TestTailsScenario(t *testing.T) {
-	defer func(rate float64) { tailPuts = rate }(tailPuts)
-	tailPuts = 500 // what a machine that runs other tests besides has room for
-	var out string
-	for attempt := 1; ; attempt++ {
-		var err error
-		out, err = tryScenario(t, "--tails", "--records", "3000", "--value-size", "5000", "--block-cache", "1MiB", "--depth", "8", "--duration", "1s")
-		if err == nil {
-			break
-		}
-		// The machine may have too much else to do for a while to keep up with the rate.
-		if attempt == 4 || !strings.Contains(err.Error(), "overload") {
-			t.Fatal(err)
-		}
-	}
+	t.Parallel()
+	tailPutCount = 400 // the rounds together overflow every memtable
+	out := runScenario(t, runs{testOps: 1 + tailRounds, 400: 1 + tailRounds},
+		"--tails", "--records", "3000", "--value-size", "5000", "--block-cache", "1MiB", "--depth", "8")
 	if n := len(regexp.MustCompile(`(?m)^ *open( +[0-9.]+){13}$`).FindAllString(out, -1)); n != tailRounds {
 		t.Errorf("%d rounds, want %d", n, tailRounds)
 	}
@@ -169,8 +184,12 @@ func TestTailsScenario(t *testing.T) {
 // What is cached, compacted, on storage, in use and deleted is measured, finds its records, and
 // storage is asked only where it should be.
 func TestColdScenario(t *testing.T) {
+	t.Parallel()
 	deletedFor = 1
-	out := runScenario(t, "--cold", "2", "--records", "30000", "--duration", "200ms")
+	const records = 30000
+	// Cached, compacted, by C++ servers, multi_get, incr, scan and in use; then those on storage.
+	want := runs{testOps: 7 + len(storageDepths) + 2*hotRounds, records / coldSortKeys: 1, records / coldBatch: 1}
+	out := runScenario(t, want, "--cold", "2", "--records", strconv.Itoa(records))
 	for row, want := range map[string]int{
 		`(?m)^ +cached +2 +get +64( +[0-9.]+){5}$`:                       1,
 		`(?m)^ +compacted +2 +(get|multi_get of 10|incr) +64( +[0-9.]+)`: 3,
@@ -192,7 +211,8 @@ func TestColdScenario(t *testing.T) {
 }
 
 func TestScaleScenario(t *testing.T) {
-	out := runScenario(t, "--scale", "4,16", "--records", "500")
+	t.Parallel()
+	out := runScenario(t, runs{testOps: 2 * len(scaleKinds) * turnRounds}, "--scale", "4,16", "--records", "500")
 	if n := strings.Count(out, "\n"); n != 8 {
 		t.Errorf("%d lines, want 8", n)
 	}
@@ -202,7 +222,8 @@ func TestScaleScenario(t *testing.T) {
 }
 
 func TestPeakScenario(t *testing.T) {
-	out := runScenario(t, "--peak", "--records", "500", "--depth", "8")
+	t.Parallel()
+	out := runScenario(t, runs{testOps: len(peakLoops) * len(peakKinds) * turnRounds}, "--peak", "--records", "500", "--depth", "8")
 	if n := len(regexp.MustCompile(`(?m)^ *[12] +(get|put|incr) +[1-9].* 0$`).FindAllString(out, -1)); n != 2*len(peakKinds) {
 		t.Errorf("%d rows, want %d", n, 2*len(peakKinds))
 	}
@@ -213,7 +234,9 @@ func TestPeakScenario(t *testing.T) {
 
 // Each protection is measured on a cluster that has it, and lets the client in.
 func TestSecureScenario(t *testing.T) {
-	out := runScenario(t, "--secure", "--records", "500", "--depth", "8")
+	t.Parallel()
+	out := runScenario(t, runs{testOps: len(protections) * len(secureKinds) * secureRounds},
+		"--secure", "--records", "500", "--depth", "8")
 	for _, p := range protections {
 		if n := len(regexp.MustCompile(`(?m)^ *`+p.name+` +(get|put)( +[0-9.]+){5} +0$`).FindAllString(out, -1)); n != len(secureKinds) {
 			t.Errorf("%d rows of %s, want %d", n, p.name, len(secureKinds))
@@ -226,7 +249,7 @@ func TestDataScenario(t *testing.T) {
 	servers := onebox.Daemons(t)
 	bin := filepath.Dir(onebox.Program(t, "clientlib/pegasus-shell"))
 	t.Setenv("PATH", bin+":"+servers+":"+os.Getenv("PATH"))
-	out := runScenario(t, "--data", "1000", "--servers", "1")
+	out := runScenario(t, runs{}, "--data", "1000", "--servers", "1")
 	if n := len(regexp.MustCompile(`(?m)^ *1000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+$`).FindAllString(out, -1)); n != 5 {
 		t.Errorf("%d rows, want 5", n)
 	}
@@ -234,26 +257,18 @@ func TestDataScenario(t *testing.T) {
 
 // Every daemon leaves every view, as a profile and as text.
 func TestProfile(t *testing.T) {
-	bin := onebox.Daemons(t)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cluster, err := onebox.Up(ctx, onebox.Options{Dir: t.TempDir(), Bin: bin, FreePorts: true, DieWithParent: true, Debug: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := cluster.Stop(); err != nil {
-			t.Error(err)
-		}
-		cluster.Release()
-	}()
+	t.Parallel()
+	cluster := onebox.Start(t, onebox.Options{Debug: true, Steady: true})
 	dir := t.TempDir()
 	var out bytes.Buffer
-	if err := run(ctx, []string{
-		"--metas", strings.Join(cluster.Metas(), ","), "--onebox-dir", cluster.Dir, "--workload", "mixed", "--depth", "4", "--warmup", "0", "--duration", "2s",
-		"--profile", dir,
+	if err := run(t.Context(), []string{
+		"--metas", strings.Join(cluster.Metas(), ","), "--onebox-dir", cluster.Dir, "--workload", "mixed", "--depth", "4", "--warmup", "0",
+		"--ops", "1000", "--rate", "500", "--profile", dir,
 	}, &out, &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
+	}
+	if got := outcomes(out.String()); len(got) != 1 || got[0] != (outcome{1000, 0}) {
+		t.Errorf("operations: %+v", got)
 	}
 	for _, node := range cluster.Nodes {
 		for _, view := range []string{"cpu.pb.gz", "allocs.pb.gz", "block.pb.gz", "wall.pb.gz", "cpu.txt", "allocs.txt", "block.txt", "wall.txt", "offcpu.txt"} {

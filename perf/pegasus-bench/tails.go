@@ -35,7 +35,11 @@ const (
 
 // tailPuts is the rate of the puts, operations per second; with values of 1,000 bytes each replica of eight partitions flushes a
 // memtable of tailMemtable every four seconds.
-var tailPuts = 2000.0
+const tailPuts = 2000.0
+
+// tailPutCount, if not 0, is the number of puts of each round. Tests set it, so that the amount of
+// data written does not depend on the speed of the machine.
+var tailPutCount int64
 
 // runTails measures and prints every round, then the median of the ratios.
 func runTails(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io.Writer) error {
@@ -50,7 +54,9 @@ func runTails(ctx context.Context, o *options, cluster *onebox.Cluster, stdout i
 	puts.Work.Mix, puts.Depth = perf.Mix{perf.Put: 1}, min(tailDepth*c.Depth, perf.MaxDepth)
 	c.During = func(beside context.Context) error {
 		p := puts
-		p.Until = beside.Done()
+		if p.Ops = tailPutCount; p.Ops == 0 {
+			p.Until = beside.Done()
+		}
 		r, err := perf.Run(ctx, p)
 		if err == nil && r.Failed > r.Ops/10 { // some were due and not started at the end
 			err = fmt.Errorf("puts beside gets failed: %v", r.Errors)

@@ -40,6 +40,8 @@ type options struct {
 	records, clients uint64
 	valueSize, depth int
 	quiet            time.Duration
+	ops              int64
+	steady           bool
 }
 
 func main() {
@@ -52,6 +54,8 @@ func main() {
 	flag.IntVar(&o.depth, "depth", 8, "gets and puts that clients have in flight meanwhile")
 	flag.Uint64Var(&o.clients, "others", 100_000, "number of records that those are for")
 	flag.DurationVar(&o.quiet, "duration", 10*time.Second, "how long to measure before and after the load")
+	flag.Int64Var(&o.ops, "ops", 0, "number of operations to measure before and after the load, in place of --duration")
+	flag.BoolVar(&o.steady, "steady", false, "give the cluster leases of about a minute, so that a busy machine causes no fail-over")
 	flag.Parse()
 	if err := run(ctx, &o, os.Stdout, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, "pegasus-bulkload:", err)
@@ -74,7 +78,7 @@ func run(ctx context.Context, o *options, stdout, stderr io.Writer) error {
 	}
 	defer os.RemoveAll(dir)
 	cluster, err := onebox.Up(ctx, onebox.Options{
-		Dir: dir, Bin: o.bin, FreePorts: true, DieWithParent: true, Debug: true, Progress: stderr,
+		Dir: dir, Bin: o.bin, FreePorts: true, DieWithParent: true, Debug: true, Steady: o.steady, Progress: stderr,
 		Tables:       []onebox.Table{{Name: table, Partitions: partitions, Replicas: members}},
 		ReplicaExtra: "[limits]\nmin_free_disk = \"64MiB\"\n",
 	})
@@ -112,8 +116,13 @@ func measure(ctx context.Context, o *options, cluster *onebox.Cluster, stdout, s
 	c := perf.Config{Metas: cluster.Metas(), Table: table, Conns: 1, Depth: o.depth, Seed: 1, Progress: stderr, Preload: true}
 	c.Work = perf.Workload{Records: o.clients, KeySize: 16, ValueSize: o.valueSize, ReadShare: 0.5, Distribution: perf.Uniform, SortKeys: 1, Batch: 1}
 	phase := func(name string, until <-chan struct{}) error {
-		if c.Duration, c.Until = o.quiet, until; until != nil {
-			c.Duration = 0
+		c.Duration, c.Ops, c.Until = 0, 0, until
+		switch {
+		case until != nil:
+		case o.ops != 0:
+			c.Ops = o.ops
+		default:
+			c.Duration = o.quiet
 		}
 		r, err := perf.Run(ctx, c)
 		if err != nil {
