@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"errors"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
@@ -10,7 +11,8 @@ import (
 )
 
 // configured holds a replica's configuration from meta, and the part of it that is on disk. The
-// replica acts on a configuration only once the record beside its store has that ballot.
+// replica acts on a configuration only once the record beside its store has that ballot, and
+// the UUIDs of its table and cluster are durable.
 type configured struct {
 	driver.Claims
 	p *partition
@@ -22,8 +24,21 @@ type configured struct {
 	asking    proto.PartitionConfig // basis of a proposal to become primary, until the store is open
 }
 
-// adopt stores pending ballots and passes the events that are due to the replica.
-func (c *configured) adopt() { c.Adopt(&c.p.life, c.p) }
+// adopt stores pending ballots and UUIDs, and passes the events that are due to the replica.
+func (c *configured) adopt() {
+	// No event is due during a write. The write of a new ballot includes the UUIDs.
+	if c.p.life.Open() && c.Newest() == c.Durable() && c.uuidsPending() && c.Rewrite() {
+		c.p.WriteRecord(c.Durable())
+	}
+	c.Adopt(&c.p.life, c.p)
+}
+
+// uuidsPending reports whether the metas have named a UUID that is not durable yet. Metas of a
+// release without UUIDs name none.
+func (c *configured) uuidsPending() bool {
+	sh := c.p.shard
+	return sh.node.clusterUUIDPending() || c.recorded.Table.IsZero() && !sh.tables[c.p.gpid.App].Table.IsZero()
+}
 
 // Step passes an event to the replica, and then a proposal that was waiting for that configuration.
 func (p *partition) Step(ev *consensus.Event) {
@@ -35,12 +50,16 @@ func (p *partition) Step(ev *consensus.Event) {
 	}
 }
 
-// WriteRecord stores the table's description and the ballot, which makes the ballot durable.
+// WriteRecord stores the table's description and the ballot, which makes the ballot durable. A
+// pending cluster UUID is stored first.
 func (p *partition) WriteRecord(ballot proto.Ballot) {
 	c := &p.assigned
-	dir, record := p.dir, c.record(ballot)
-	p.RunAsync(p.shard.node.background, func() func() {
-		err := dir.WriteRecord(record)
+	n, dir, record := p.shard.node, p.dir, c.record(ballot)
+	p.RunAsync(n.background, func() func() {
+		err := n.storeClusterUUID()
+		if err == nil {
+			err = dir.WriteRecord(record)
+		}
 		return func() { c.written(record, err) }
 	})
 }
@@ -51,7 +70,7 @@ func (c *configured) written(record datadir.Record, err error) {
 	}
 	c.Written(record.Ballot)
 	switch {
-	case datadir.Transient(err):
+	case datadir.Transient(err), errors.Is(err, errClusterUUID): // the replica itself is intact
 		c.p.shard.retryLater(datadir.RecordFile, c.p, err, c.adopt)
 	case err != nil:
 		c.p.quarantine("cannot write " + datadir.RecordFile + ": " + err.Error())

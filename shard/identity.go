@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +23,9 @@ import (
 // identity is a server's knowledge of its cluster. It may be used from any goroutine.
 type identity struct {
 	cluster atomic.Pointer[proto.ClusterUUID]
-	stored  atomic.Bool // the directories have the cluster UUID, or are being written
+	stored  atomic.Bool // the directories have the cluster UUID
+	joining atomic.Bool // joinCluster has a write under way
+	storing sync.Mutex  // held during a write, so that concurrent callers share it
 
 	quarantined atomic.Pointer[[]string]
 	rescan      chan struct{} // has room for one
@@ -47,19 +50,40 @@ func (id *identity) init(stored proto.ClusterUUID) {
 // joinCluster stores the UUID that the metas name; the link has checked it against a known one. A
 // write that fails is repeated with their next message.
 func (n *Node) joinCluster(id proto.ClusterUUID) {
-	if id.IsZero() || n.identity.stored.Swap(true) {
+	if id.IsZero() || n.identity.stored.Load() || n.identity.joining.Swap(true) {
 		return
 	}
 	n.identity.cluster.Store(&id)
 	n.shards[0].background(func() message {
-		err := n.disks.JoinCluster(id)
+		err := n.storeClusterUUID()
 		return onLoop(func() {
+			n.identity.joining.Store(false)
 			if err != nil {
-				n.identity.stored.Store(false)
-				n.logger.Warn("cannot store the cluster UUID in the data directories", zap.Error(err))
+				n.logger.Warn("replicas wait for the cluster UUID to be stored", zap.Error(err))
 			}
 		})
 	})
+}
+
+var errClusterUUID = errors.New("cannot store the cluster UUID in the data directories")
+
+// clusterUUIDPending reports whether the metas have named a cluster UUID that is not durable yet.
+func (n *Node) clusterUUIDPending() bool {
+	return !n.identity.stored.Load() && !n.ClusterUUID().IsZero()
+}
+
+// storeClusterUUID makes a pending cluster UUID durable. It blocks.
+func (n *Node) storeClusterUUID() error {
+	n.identity.storing.Lock()
+	defer n.identity.storing.Unlock()
+	if !n.clusterUUIDPending() {
+		return nil
+	}
+	if err := n.disks.JoinCluster(n.ClusterUUID()); err != nil {
+		return fmt.Errorf("%w: %w", errClusterUUID, err)
+	}
+	n.identity.stored.Store(true)
+	return nil
 }
 
 // assignedTable identifies a table as the metas have described it to the shard.

@@ -26,7 +26,8 @@ func (o *operator) wantContents(table string, want map[string]string) {
 	}
 }
 
-// wantStoredUUIDs waits until every server has stored the cluster UUID and a table UUID.
+// wantStoredUUIDs waits until every server has stored the cluster UUID and a table UUID. Only
+// an upgraded cluster needs the wait: its tables serve while they get their UUIDs.
 func wantStoredUUIDs(t *testing.T, w *world) {
 	t.Helper()
 	testenv.Succeeds(t, "the UUIDs to be stored", func() error {
@@ -54,7 +55,6 @@ func TestForeignServerIsRefused(t *testing.T) {
 	test := newOperator(t, 1, onebox.Table{Name: "junk", Partitions: 1, Replicas: 1})
 	orders := prod.put("orders", "o", 20)
 	test.put("junk", "j", 40)
-	wantStoredUUIDs(t, test.world)
 	test.cluster.Must(test.cluster.Kill("replica1", "meta1"))
 	stranger := test.cluster.Named("replica1")
 	records := filepath.Join(stranger.Dir, "data", "reps", "*", "replica.json")
@@ -155,12 +155,6 @@ func TestReplicaOfAnotherTableIsQuarantined(t *testing.T) {
 	o.shell("create old -p 1 -r 1")
 	o.put("old", "o", 10)
 	holder := o.cluster.Members("old")[0][0]
-	// Until then only the creation time identifies the table, and both may be created in one
-	// second.
-	testenv.Eventually(t, "the replica to record its table's UUID", func() bool {
-		record, _ := os.ReadFile(filepath.Join(holder.Dir, "data", "reps", "1.0.pegasus", "replica.json"))
-		return strings.Contains(string(record), `"table_uuid"`)
-	})
 	o.cluster.Must(o.cluster.Kill(holder.Name))
 	rollBack()
 	o.await("create new -p 1 -r 1")
@@ -271,7 +265,6 @@ func TestMetaServerWithNewAddress(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	o.put("t", "a", 1)
-	wantStoredUUIDs(t, o.world)
 	meta, replica, before := o.cluster.Named("meta1"), o.cluster.Named("replica1"), o.identity()
 	o.cluster.Must(o.cluster.Kill(meta.Name, replica.Name))
 	o.rewrite(meta.Config(), `127\.0\.0\.1`, "127.0.0.2")

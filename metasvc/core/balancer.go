@@ -93,6 +93,10 @@ func (c *Core) proposeBalancer(now Now, r *proto.BalancerRequest, w waiter, out 
 		steps = append(steps, step)
 	}
 	if r.Force != nil && *r.Force {
+		if p.Fresh() && !c.identities.Identified(r.GPID.App) {
+			answer(proto.ErrBusy)
+			return
+		}
 		if len(steps) == 1 && steps[0].Type == proto.CTAssignPrimary && (!p.Fresh() || !c.keeper(r.GPID).IsZero()) {
 			c.appointByHand(now, r.GPID, steps[0].Node, w, out)
 			return

@@ -255,6 +255,10 @@ func (c *Core) settle(now Now, out *Effects) {
 		if !c.homeless(g) {
 			continue
 		}
+		if !c.identities.Identified(g.App) {
+			later = append(later, g)
+			continue
+		}
 		restorer, wait := c.backups.Restorer(now, g)
 		m := c.byID[restorer]
 		if wait {

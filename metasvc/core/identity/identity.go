@@ -68,9 +68,14 @@ func (c *Controller) AdoptTableUUIDs(held []proto.TableIdentity, out *control.Ef
 	}
 }
 
-// Committed follows up on a committed command, which has changed some tables. The UUID of a
-// new table enters the journal before any of its partitions can have a primary. announce reports
-// that the servers must be sent the cluster's UUID.
+// Identified reports whether the UUIDs of a table and of the cluster are committed. A partition
+// gets its first primary only then, so that every replica is created with both.
+func (c *Controller) Identified(app int32) bool {
+	return len(c.opt.Entropy) == 0 || !c.State().ClusterUUID().IsZero() && !c.State().TableUUID(app).IsZero()
+}
+
+// Committed follows up on a committed command, which has changed some tables: it proposes the UUID
+// of a new table. announce reports that the servers must be sent the cluster's UUID.
 func (c *Controller) Committed(now control.Now, body state.Body, res state.Result, changed []int32, out *control.Effects) (announce bool) {
 	switch b := body.(type) {
 	case *state.CreateApp, *state.RestoreApp:

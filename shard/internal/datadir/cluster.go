@@ -13,7 +13,14 @@ func (s *Set) JoinCluster(id proto.ClusterUUID) error {
 	s.locks.mu.Lock()
 	defer s.locks.mu.Unlock()
 	s.homes.cluster = id
-	return s.writeDirectoryList()
+	err := s.writeDirectoryList()
+	if NoSpace(err) { // replicas wait for this write, as for that of their records
+		for _, k := range s.homes.known {
+			makeRoom(k.Path, recordRoom)
+		}
+		err = s.writeDirectoryList()
+	}
+	return err
 }
 
 // TableIdentity identifies the table that the record's replica belongs to.

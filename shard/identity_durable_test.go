@@ -1,0 +1,92 @@
+package shard
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"pegasus/consensus"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+)
+
+// restartUnassigned leaves partition 1.0 as a release without UUIDs has stored it, open and
+// inactive, and returns its configuration.
+func restartUnassigned(c *cluster) proto.PartitionConfig {
+	c.table(1, 1, nil)
+	g := proto.GPID{App: 1}
+	config := get(c.meta, func() proto.PartitionConfig { c.meta.silent = true; return c.meta.parts[g] })
+	c.restart(1)
+	return config
+}
+
+// A replica takes its role only when the table UUID is in its record, whether the UUID arrives
+// with the configuration or during the write of its ballot.
+func TestRoleWaitsForTheTableUUID(t *testing.T) {
+	t.Parallel()
+	for name, newBallots := range map[string]proto.Ballot{"same ballot": 0, "during a ballot write": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, uuid := newCluster(t, 1), proto.TableUUID{7}
+			config := restartUnassigned(c)
+			config.Ballot += newBallots
+			onShard(c.node, 0, func(sh *Shard) {
+				a := assignment{partitions: []proto.PartitionConfig{config}}
+				if newBallots > 0 {
+					a.deliver(sh)
+				}
+				a.settings = []proto.TableSettings{{AppID: 1, Table: uuid}}
+				a.deliver(sh)
+			})
+			testenv.Eventually(t, "the replica to be primary", func() bool {
+				return onPartition(c.node, config.GPID, func(p *partition) bool {
+					if p.replica.Role() != consensus.Primary {
+						return false
+					}
+					if stored := p.dir.TableIdentity().UUID; stored != uuid {
+						t.Errorf("the primary has stored UUID %q, want %q", stored, uuid)
+					}
+					return true
+				})
+			})
+		})
+	}
+}
+
+// While node.json cannot be written a replica takes no role, and does not fail either.
+func TestRoleWaitsForTheClusterUUID(t *testing.T) {
+	t.Parallel()
+	for name, newBallots := range map[string]proto.Ballot{"same ballot": 0, "new ballot": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, uuid := newCluster(t, 1), proto.ClusterUUID{7}
+			config := restartUnassigned(c)
+			config.Ballot += newBallots
+			file := filepath.Join(c.dir, "node.json")
+			obstacle := file + ".tmp"
+			if err := os.MkdirAll(filepath.Join(obstacle, "child"), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			onShard(c.node, 0, func(*Shard) {
+				(&metaServer{c.node}).Assign(&proto.Assignments{Cluster: uuid, Partitions: []proto.PartitionConfig{config}}, false)
+			})
+			testenv.Eventually(t, "a write to fail", func() bool {
+				return onPartition(c.node, config.GPID, func(p *partition) bool {
+					if !p.life.Open() || p.replica.Role() != consensus.Inactive {
+						t.Errorf("the replica is %v without a stored cluster UUID", p.status())
+						return true
+					}
+					return len(p.shard.retries) > 0
+				})
+			})
+			if err := os.RemoveAll(obstacle); err != nil {
+				t.Fatal(err)
+			}
+			c.served(1, 1)
+			if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), uuid.String()) {
+				t.Errorf("node.json lacks the cluster UUID: %v\n%s", err, text)
+			}
+		})
+	}
+}
