@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 )
 
@@ -78,7 +79,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorldOf(t, onebox.Options{Steady: true, Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}})
-			table, want := openTemp(t, w, patience), map[string]string{}
+			table, want := openTemp(t, w, testcluster.Timeout), map[string]string{}
 			write := func(first int, value string) {
 				for i := first; i < first+20; i++ {
 					if err := table.Set(t.Context(), fmt.Append(nil, i), []byte("s"), []byte(value)); err != nil {
@@ -99,7 +100,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			ended := make(chan struct{})
 			go func() {
 				defer close(ended)
-				out, err = w.try(t, "pegasus-shell -c "+proxy+" --timeout 5m merge temp --to 1 --yes")
+				out, err = w.Try(t, "pegasus-shell -c "+proxy+" --timeout 5m merge temp --to 1 --yes")
 			}()
 			select {
 			case <-held:
@@ -118,7 +119,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			if got := contents(t, w, "temp"); !maps.Equal(got, want) {
 				t.Errorf("the table has %v, want %v", got, want)
 			}
-			if n := openTemp(t, w, patience).Partitions(); n != c.partitions {
+			if n := openTemp(t, w, testcluster.Timeout).Partitions(); n != c.partitions {
 				t.Errorf("%d partitions, want %d", n, c.partitions)
 			}
 			if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merg") || strings.Contains(out, "deny") {
