@@ -18,7 +18,6 @@ type asking struct {
 	at       int64
 	wait     int64
 	accuseAt int64
-	suspect  proto.NodeID // the unresponsive member whose removal was last asked for
 }
 
 // handOver is a planned change of the primary: stop, let everything in flight commit, ask.
@@ -89,10 +88,10 @@ func (r *Replica) adopt(c *Config, known bool, role Role, out *Effects) {
 	r.config.Ballot, r.config.Primary, r.known = c.Ballot, c.Primary, known
 	r.config.Secondaries = append(r.config.Secondaries[:0], c.Secondaries...)
 	r.follower = follower{point: r.committed, installing: r.follower.installing, heardAt: r.now}
-	if suspect := r.ask.suspect; role == Primary && !contains(c.Secondaries, suspect) {
-		out.FailedOver = suspect
+	if role == Primary && !contains(c.Secondaries, r.suspect) {
+		out.FailedOver = r.suspect
 	}
-	r.ask = asking{due: true}
+	r.ask, r.suspect = asking{due: true}, proto.NodeID{}
 	r.handOver, r.target = handOver{}, 0
 	if !bug(VerifiedForEver) {
 		r.verified = r.committed
@@ -233,9 +232,9 @@ func (r *Replica) drive(out *Effects) {
 	r.follower.accused = r.role == Secondary && r.known
 	switch {
 	case r.role == Secondary:
-		r.ask.suspect = r.config.Primary
+		r.suspect = r.config.Primary
 	case a.Type == proto.CTRemove && !r.peer(a.Node).drop:
-		r.ask.suspect = a.Node
+		r.suspect = a.Node
 	}
 	if a.Type == proto.CTUpgradeToSecondary {
 		p := r.peer(a.Node)

@@ -79,6 +79,7 @@ type Replica struct {
 	floor    proto.Ballot
 	restored proto.Ballot // config.Ballot at the start: what this replica did under it is forgotten
 	sole     bool         // see Event.Sole
+	suspect  proto.NodeID // the unresponsive member whose removal was last asked for
 	vowed    proto.Ballot // the highest under which it may have acknowledged anything, see CountedOn
 	lineage  proto.Lineage
 	incoming proto.Decree // of the checkpoint that is being installed
