@@ -183,7 +183,12 @@ func (m *merge) move(client *clientlib.Client) (err error) {
 	if err := m.deny("reconfig*write"); err != nil {
 		return err
 	}
-	if err := m.awaitDenied(); err != nil {
+	// The client may have missed a split. The children of a later split refuse writes from the start.
+	partitions, err := partitionCount(m.Call, m.table)
+	if err != nil {
+		return err
+	}
+	if err := m.awaitDenied(uint64(partitions)); err != nil {
 		return err
 	}
 	// A feed that starts now has reached its end when every partition reports no more changes.
@@ -299,15 +304,9 @@ func (m *merge) apply(ctx context.Context, change *clientlib.Change) error {
 
 // awaitDenied returns when no partition accepts writes. It probes with conditional writes whose
 // condition never holds: no value is less than the empty one.
-func (m *merge) awaitDenied() error {
-	// The client may have missed a split. The children of a later split refuse writes from the start.
-	partitions, err := partitionCount(m.Call, m.table)
-	if err != nil {
-		return err
-	}
+func (m *merge) awaitDenied(count uint64) error {
 	all, cancel := context.WithTimeout(m.Ctx, denyTimeout)
 	defer cancel()
-	count := uint64(partitions)
 	refused := make([]bool, count)
 	for left, i := count, 0; left > 0; i++ {
 		key := fmt.Appendf(nil, "merge-%d", i)

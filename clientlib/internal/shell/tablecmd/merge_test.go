@@ -34,7 +34,7 @@ func TestMergeProbeChangesNoRecord(t *testing.T) {
 	if err := m.from.Set(m.Ctx, key, nil, []byte("kept")); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.awaitDenied(); err != nil {
+	if err := m.awaitDenied(1); err != nil {
 		t.Fatal(err)
 	}
 	if value, err := m.from.Get(m.Ctx, key, nil); string(value) != "kept" {
