@@ -28,6 +28,7 @@ var (
 	seed       = flag.Uint64("seed", 1, "seed of the sample")
 	only       = flag.String("only", "", "comma-separated IDs of mutants to try instead of a sample")
 	files      = flag.String("files", "", "regular expression for the names of the files to mutate")
+	functions  = flag.String("funcs", "", "regular expression for the functions to mutate; a method is named as in partition.close")
 	moreTests  = flag.String("tests", "", "comma-separated packages whose tests run in addition")
 	testFilter = flag.String("run", "", "regular expression for the names of the tests to use")
 	budget     = flag.Duration("budget", 0, "CPU time after which a mutant counts as a survivor; 0: no limit")

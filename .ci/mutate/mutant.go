@@ -51,6 +51,10 @@ func findMutants(p *goPackage) (mutants []*mutant, err error) {
 	if err != nil {
 		return nil, err
 	}
+	wantedFunction, err := regexp.Compile(*functions)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range p.GoFiles {
 		if !wanted.MatchString(name) {
 			continue
@@ -65,10 +69,26 @@ func findMutants(p *goPackage) (mutants []*mutant, err error) {
 			return nil, err
 		}
 		f := finder{pkg: p, file: set.File(tree.Pos()), source: source, seen: map[string]int{}}
-		ast.Inspect(tree, f.visit)
+		for _, decl := range tree.Decls {
+			if wantedFunction.MatchString(f.functionName(decl)) {
+				ast.Inspect(decl, f.visit)
+			}
+		}
 		mutants = append(mutants, f.mutants...)
 	}
 	return mutants, nil
+}
+
+// functionName returns "name" or "type.name", and "" for other declarations.
+func (f *finder) functionName(decl ast.Decl) string {
+	fn, ok := decl.(*ast.FuncDecl)
+	switch {
+	case !ok:
+		return ""
+	case fn.Recv == nil:
+		return fn.Name.Name
+	}
+	return strings.TrimPrefix(f.text(fn.Recv.List[0].Type), "*") + "." + fn.Name.Name
 }
 
 func (f *finder) visit(n ast.Node) bool {
