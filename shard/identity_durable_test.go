@@ -12,12 +12,14 @@ import (
 )
 
 // restartUnassigned leaves partition 1.0 as a release without UUIDs has stored it, open and
-// inactive, and returns its configuration.
+// inactive. It returns a configuration that makes the replica a secondary, since a restarted primary
+// would need an answer from meta.
 func restartUnassigned(c *cluster) proto.PartitionConfig {
 	c.table(1, 1, nil)
 	g := proto.GPID{App: 1}
 	config := get(c.meta, func() proto.PartitionConfig { c.meta.silent = true; return c.meta.parts[g] })
 	c.restart(1)
+	config.Primary, config.Secondaries = proto.NodeID{5}, []proto.NodeID{config.Primary}
 	return config
 }
 
@@ -39,13 +41,13 @@ func TestRoleWaitsForTheTableUUID(t *testing.T) {
 				a.settings = []proto.TableSettings{{AppID: 1, Table: uuid}}
 				a.deliver(sh)
 			})
-			testenv.Eventually(t, "the replica to be primary", func() bool {
+			testenv.Eventually(t, "the replica to be a secondary", func() bool {
 				return onPartition(c.node, config.GPID, func(p *partition) bool {
-					if p.replica.Role() != consensus.Primary {
+					if p.replica.Role() != consensus.Secondary {
 						return false
 					}
 					if stored := p.dir.TableIdentity().UUID; stored != uuid {
-						t.Errorf("the primary has stored UUID %q, want %q", stored, uuid)
+						t.Errorf("the secondary has stored UUID %q, want %q", stored, uuid)
 					}
 					return true
 				})
@@ -83,7 +85,7 @@ func TestRoleWaitsForTheClusterUUID(t *testing.T) {
 			if err := os.RemoveAll(obstacle); err != nil {
 				t.Fatal(err)
 			}
-			c.served(1, 1)
+			c.awaitRole(config.GPID, consensus.Secondary, config.Ballot)
 			if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), uuid.String()) {
 				t.Errorf("node.json lacks the cluster UUID: %v\n%s", err, text)
 			}

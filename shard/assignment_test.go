@@ -1,0 +1,304 @@
+package shard
+
+import (
+	"net"
+	"testing"
+
+	"pegasus/consensus"
+	"pegasus/consensus/driver"
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/session"
+)
+
+// servingAlone starts a server with the primary of partition 1.0. Its meta then falls silent, so
+// that the test is the only source of assignments.
+func servingAlone(t *testing.T) (*cluster, proto.PartitionConfig) {
+	c := newCluster(t, 1)
+	c.table(1, 1, nil)
+	return c, get(c.meta, func() proto.PartitionConfig { c.meta.silent = true; return c.meta.parts[proto.GPID{App: 1}] })
+}
+
+func listOf(complete bool, configs ...proto.PartitionConfig) *assignment {
+	return &assignment{complete: complete, partitions: configs}
+}
+
+// later returns a configuration with a higher ballot and only the given member.
+func later(c proto.PartitionConfig, ballots proto.Ballot, primary proto.NodeID) proto.PartitionConfig {
+	c.Ballot, c.Primary, c.Secondaries = c.Ballot+ballots, primary, nil
+	return c
+}
+
+func (c *cluster) awaitRole(g proto.GPID, role consensus.Role, ballot proto.Ballot) {
+	c.t.Helper()
+	testenv.Eventually(c.t, "the replica to be "+role.String(), func() bool {
+		return onPartition(c.node, g, func(p *partition) bool {
+			return p != nil && p.life.Open() && p.replica.Role() == role && p.assigned.Settled() && p.assigned.Durable() == ballot
+		})
+	})
+}
+
+// Only a complete list that omits a replica closes it, also while a new ballot is being stored.
+func TestAssignmentDuringARoleChange(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	next := later(config, 1, config.Primary)
+	onShard(c.node, 0, func(sh *Shard) {
+		for i, a := range []*assignment{listOf(false, next), listOf(false), listOf(true, next), listOf(true, config)} {
+			if a.deliver(sh); !sh.partitions[config.GPID].life.Open() {
+				t.Errorf("list %d has closed the replica", i)
+			}
+		}
+	})
+	c.awaitRole(config.GPID, consensus.Primary, next.Ballot)
+
+	demoted := later(next, 2, proto.NodeID{5})
+	demoted.Secondaries = []proto.NodeID{config.Primary}
+	onShard(c.node, 0, func(sh *Shard) {
+		listOf(false, later(next, 1, config.Primary)).deliver(sh)
+		listOf(true, demoted).deliver(sh)
+	})
+	c.awaitRole(config.GPID, consensus.Secondary, demoted.Ballot)
+
+	onShard(c.node, 0, func(sh *Shard) {
+		p := sh.partitions[config.GPID]
+		listOf(false, later(demoted, 1, demoted.Primary)).deliver(sh)
+		if listOf(true).deliver(sh); p.life.State() != driver.Closing {
+			t.Errorf("the omitted replica is in state %v", p.life.State())
+		}
+	})
+}
+
+// A learner is in no configuration, so no list names it. It closes only with its table.
+func TestAssignmentKeepsALearner(t *testing.T) {
+	t.Parallel()
+	c, _ := servingAlone(t)
+	primary, g := proto.NodeID{5}, proto.GPID{App: 3}
+	app := proto.AppInfo{Status: proto.AppAvailable, AppID: g.App, AppName: "u", AppType: "pegasus", PartitionCount: 1, MaxReplicaCount: 3}
+	onShard(c.node, 0, func(sh *Shard) {
+		sh.handleMessage(primary, &proto.ReplMessage{Type: proto.ReplLearnInvite, Learner: true, GPID: g, Ballot: 1, Primary: primary})
+		(&assignment{apps: []proto.AppInfo{app}}).deliver(sh)
+	})
+	testenv.Eventually(t, "the replica to learn", func() bool {
+		return onPartition(c.node, g, func(p *partition) bool {
+			return p != nil && p.replica != nil && p.replica.Role() == consensus.Learner
+		})
+	})
+	onShard(c.node, 0, func(sh *Shard) {
+		p := sh.partitions[g]
+		if (&assignment{complete: true, apps: []proto.AppInfo{app}}).deliver(sh); !p.life.Open() {
+			t.Error("a complete list has closed the learner")
+		}
+		app.Status = proto.AppDropped
+		if (&assignment{apps: []proto.AppInfo{app}}).deliver(sh); p.life.Open() {
+			t.Error("the learner of a dropped table is open")
+		}
+	})
+}
+
+// A replica whose store is being replaced counts as a learner.
+func TestAssignmentKeepsAReplicaDuringAnInstall(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	testenv.Eventually(t, "the store to have no users", func() bool {
+		return onPartition(c.node, config.GPID, func(p *partition) bool {
+			// Only the state changes, and only within this turn of the loop.
+			defer func(saved driver.Life) { p.life = saved }(p.life)
+			if !p.life.Want(driver.Install) || !p.life.Begin(driver.Install) {
+				return false
+			}
+			if listOf(true).deliver(p.shard); p.life.State() != driver.Replacing {
+				t.Errorf("the replica is in state %v", p.life.State())
+			}
+			return true
+		})
+	})
+}
+
+// A failed replica is set aside when its group has gone on without it, and no earlier.
+func TestAssignmentReleasesAFailedReplica(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	c.quiet()
+	testenv.Eventually(t, "the store to have no users", func() bool {
+		return onPartition(c.node, config.GPID, func(p *partition) bool {
+			if p.life.Busy() {
+				return false
+			}
+			p.life.Fail("test")
+			if listOf(false, later(config, 1, config.Primary)).deliver(p.shard); p.life.Doing() == driver.SetAside {
+				t.Error("a member is being set aside")
+			}
+			if listOf(false, later(config, 2, proto.NodeID{5})).deliver(p.shard); p.life.Doing() != driver.SetAside {
+				t.Error("the released replica stays")
+			}
+			return true
+		})
+	})
+}
+
+// A restore ends when another server leads the partition.
+func TestAssignmentEndsASupersededRestore(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	onShard(c.node, 0, func(sh *Shard) {
+		p := sh.partitions[config.GPID]
+		p.endRestore = func() {}
+		if listOf(false, later(config, 1, proto.NodeID{5})).deliver(sh); p.life.State() != driver.Closing {
+			t.Errorf("the replica is in state %v", p.life.State())
+		}
+	})
+}
+
+// The last assignment that arrives while a replica closes decides whether it opens again.
+func TestAssignmentWhileClosing(t *testing.T) {
+	t.Parallel()
+	for name, withdrawal := range map[string]func(proto.PartitionConfig) *assignment{
+		"named again":        nil,
+		"then omitted":       func(proto.PartitionConfig) *assignment { return listOf(true) },
+		"then moved":         func(c proto.PartitionConfig) *assignment { return listOf(false, later(c, 1, proto.NodeID{5})) },
+		"then table dropped": droppedTable,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, config := servingAlone(t)
+			next := later(config, 1, proto.NodeID{5})
+			next.Secondaries = []proto.NodeID{config.Primary}
+			app := get(c.meta, func() proto.AppInfo { return c.meta.apps[1] })
+			app.Envs = map[string]string{"default_ttl": "77"}
+			var old *partition
+			onShard(c.node, 0, func(sh *Shard) {
+				old = sh.partitions[config.GPID]
+				listOf(true).deliver(sh)
+				(&assignment{apps: []proto.AppInfo{app}, partitions: []proto.PartitionConfig{next}}).deliver(sh)
+				if withdrawal != nil {
+					withdrawal(next).deliver(sh)
+				}
+			})
+			testenv.Eventually(t, "the replica to close", func() bool {
+				return onPartition(c.node, config.GPID, func(p *partition) bool { return p != old })
+			})
+			if withdrawal != nil {
+				if onPartition(c.node, config.GPID, func(p *partition) bool { return p != nil }) {
+					t.Error("the replica has opened again")
+				}
+				return
+			}
+			c.awaitRole(config.GPID, consensus.Secondary, next.Ballot)
+			if ttl := onPartition(c.node, config.GPID, func(p *partition) int { return int(p.env.DefaultTTL) }); ttl != 77 {
+				t.Errorf("the reopened replica has a default TTL of %d, want 77", ttl)
+			}
+		})
+	}
+}
+
+func droppedTable(c proto.PartitionConfig) *assignment {
+	return &assignment{apps: []proto.AppInfo{{AppID: c.GPID.App, Status: proto.AppDropped}}, partitions: []proto.PartitionConfig{c}}
+}
+
+// closedAlone is servingAlone after the replica has closed.
+func closedAlone(t *testing.T) (*cluster, proto.PartitionConfig) {
+	c, config := servingAlone(t)
+	onShard(c.node, 0, listOf(true).deliver)
+	testenv.Eventually(t, "the replica to close", func() bool {
+		return onPartition(c.node, config.GPID, func(p *partition) bool { return p == nil })
+	})
+	return c, config
+}
+
+func TestAssignmentClosesAnOpeningReplica(t *testing.T) {
+	t.Parallel()
+	c, config := closedAlone(t)
+	onShard(c.node, 0, func(sh *Shard) {
+		listOf(false, config).deliver(sh)
+		p := sh.partitions[config.GPID]
+		if listOf(true).deliver(sh); p.life.State() != driver.Closing {
+			t.Errorf("the replica is in state %v", p.life.State())
+		}
+	})
+}
+
+// A configuration that arrives while the directory is being discarded applies afterwards.
+func TestAssignmentWaitsForADiscard(t *testing.T) {
+	t.Parallel()
+	c, config := closedAlone(t)
+	next := later(config, 1, proto.NodeID{5})
+	next.Secondaries = []proto.NodeID{config.Primary}
+	onShard(c.node, 0, func(sh *Shard) {
+		// The record has a higher ballot than this order, so the directory stays.
+		(&discard{proto.Discard{GPID: config.GPID, Ballot: config.Ballot - 1}}).deliver(sh)
+		if listOf(false, next).deliver(sh); sh.partitions[config.GPID] != nil {
+			t.Error("the replica opens during the discard")
+		}
+	})
+	c.awaitRole(config.GPID, consensus.Secondary, next.Ballot)
+}
+
+// A closed replica stays closed for a configuration that gives it no role.
+func TestAssignmentWithoutARoleOpensNothing(t *testing.T) {
+	t.Parallel()
+	c, config := closedAlone(t)
+	onShard(c.node, 0, func(sh *Shard) {
+		for name, a := range map[string]*assignment{
+			"another server": listOf(false, later(config, 1, proto.NodeID{5})),
+			"no ballot":      listOf(false, later(config, -config.Ballot, config.Primary)),
+			"dropped table":  droppedTable(config),
+		} {
+			if a.deliver(sh); sh.partitions[config.GPID] != nil {
+				t.Errorf("%s: the replica is being opened", name)
+			}
+		}
+	})
+}
+
+// A server that shuts down closes its replicas itself, after it has handed them over.
+func TestAssignmentIsIgnoredDuringShutdown(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	onShard(c.node, 0, func(sh *Shard) {
+		for name, phase := range map[string]*bool{"draining": &sh.draining, "stopped": &sh.stopped} {
+			*phase = true
+			listOf(true).deliver(sh)
+			*phase = false
+			if !sh.partitions[config.GPID].life.Open() {
+				t.Errorf("a list has closed the replica of a %s shard", name)
+			}
+		}
+	})
+}
+
+// A process that meta has replaced by a newer one loses its connections.
+func TestAssignmentDisconnectsAReplacedPeer(t *testing.T) {
+	t.Parallel()
+	c, _ := servingAlone(t)
+	peer := proto.NodeID{5}
+	admit := func(incarnation int64) {
+		onShard(c.node, 0, (&assignment{nodes: []proto.PeerNode{{Node: peer, Incarnation: incarnation}}}).deliver)
+	}
+	connected := func() (found bool) {
+		onShard(c.node, 0, func(sh *Shard) {
+			sh.loop.EachSession(func(s *loop.Session) {
+				st, ok := s.State.(*session.State)
+				found = found || ok && st.Peer == peer
+			})
+		})
+		return found
+	}
+	admit(1)
+	conn, err := net.Dial("tcp", c.opts.Listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	frame, mark := proto.AppendPeerFrame(nil, proto.PeerIntro, 0, 1)
+	if _, err := conn.Write(proto.FinishPeerFrame(proto.Marshal(frame, &proto.NodeIntro{Node: peer, Incarnation: 1}), mark)); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the peer to connect", connected)
+	if admit(1); !connected() {
+		t.Fatal("the admitted process was disconnected")
+	}
+	admit(2)
+	testenv.Eventually(t, "the replaced process to be disconnected", func() bool { return !connected() })
+}
