@@ -22,8 +22,7 @@ func TestSplit(t *testing.T) {
 	const workers = 8
 	// A server refuses writes for a second after a stall, which must not exhaust the limit below.
 	const interval, backoff = 5 * time.Millisecond, 100 * time.Millisecond
-	// Clients without a hash get ERR_BUSY in place of the other two.
-	refusal := regexp.MustCompile("MISUSED|SPLITTING|ERR_BUSY")
+	refusal := regexp.MustCompile(pegasus.SplitErrors)
 	var last [workers]string
 	refusals := 0
 	var mu sync.Mutex

@@ -64,3 +64,6 @@ var (
 	NewRemoteCmdClient = admin.NewRemoteCmdClient
 	SetLogger          = pegalog.SetLogger
 )
+
+// SplitErrors matches the errors that conf/docs/operate/split.md allows for this client during a split.
+const SplitErrors = "ERR_BUSY"

@@ -82,8 +82,8 @@ def scans(c):
 
 @defer.inlineCallbacks
 def split(c):
-    """Writes while the table is split by the command of PEGASUS_SPLIT. Some writes are refused, none that was
-    acknowledged is lost."""
+    """Writes while the table is split by the command of PEGASUS_SPLIT. A write fails only with ERR_BUSY, after a
+    server has stalled. No read fails, and no acknowledged write is lost."""
     splitting = subprocess.Popen(os.environ["PEGASUS_SPLIT"], shell=True)
     last, refused, i = {}, 0, 0
     while splitting.poll() is None or i < 64:
@@ -91,18 +91,14 @@ def split(c):
         if code == OK:
             last[i % 32] = b"%d" % i
         else:
+            same("code of a refused write", code, error_types.ERR_BUSY.value)
             refused += 1
+            yield task.deferLater(reactor, 1, lambda: None)  # the duration of the refusals
         i += 1
         yield task.deferLater(reactor, 0.002, lambda: None)
     same("status of the split", splitting.returncode, 0)
     for key, value in last.items():
-        # This client fails a request that goes by the old partitions, until it has asked meta again.
-        for _ in range(20):
-            got = yield c.get(b"split%d" % key, b"s")
-            if got[0] in (OK, 1):  # 1 is "not found", which must fail the test
-                break
-            yield task.deferLater(reactor, 0.5, lambda: None)
-        same("value after the split", got, (OK, value))
+        same("value after the split", (yield c.get(b"split%d" % key, b"s")), (OK, value))
         yield c.remove(b"split%d" % key, b"s")
     print("refused", refused)
 
