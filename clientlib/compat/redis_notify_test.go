@@ -30,7 +30,7 @@ const notifyPassword = "a-long-password"
 
 var readerGrant = admin.Grant{To: "reader", On: "n", Rights: []string{"read"}}
 
-// until repeats a command until its reply has a prefix, because a loaded machine causes fail-overs.
+// until repeats a command until its reply has a prefix, because grants and failovers take a moment.
 func (c *notifyCluster) until(conn *redistest.Conn, line, prefix string) {
 	c.t.Helper()
 	testenv.Eventually(c.t, line+" replies "+prefix, func() bool { return strings.HasPrefix(conn.Do(line), prefix) })
@@ -153,8 +153,7 @@ func (c *notifyCluster) wakeUps() {
 	feed := func(from, to int) {
 		for i := from; i < to; i++ {
 			c.until(producer, "rpush q"+strconv.Itoa(i)+" job", ":")
-			// An unplanned fail-over may hit the pop itself.
-			if got := lastElement(workers[i]); got != "job" && !strings.Contains(got, "the outcome is unknown") {
+			if got := lastElement(workers[i]); got != "job" {
 				c.t.Fatalf("worker %d got %q", i, got)
 			}
 		}

@@ -30,9 +30,8 @@ func TestCorruptionDoesNotSpreadByCopies(t *testing.T) {
 	members := c.members("t")
 	c.rot(members[0])
 	c.shell.Succeeds(t, "pegasus-shell decommission "+members[1].Address+" --wait --yes")
-	// After an unplanned failover the copy has another source, and the check finds the damage.
-	c.shell.Succeeds(t, "pegasus-shell check_replicas t --wait", intact)
 	c.awaitSetAside(members[0])
+	c.shell.Succeeds(t, "pegasus-shell check_replicas t --wait", intact)
 	c.awaitHealth(true, "corruption_repaired", members[0].Address, "checksum")
 	c.wantAllRecords("t")
 }
