@@ -51,6 +51,7 @@ func wantStoredUUIDs(t *testing.T, w *world) {
 // higher ballot.
 func TestForeignServerIsRefused(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	prod := newOperator(t, 2, onebox.Table{Name: "orders", Partitions: 1, Replicas: 2})
 	test := newOperator(t, 1, onebox.Table{Name: "junk", Partitions: 1, Replicas: 1})
 	orders := prod.put("orders", "o", 20)

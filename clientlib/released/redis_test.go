@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -31,6 +32,7 @@ var redisTables = []clientlib.TableSpec{
 // second start opens the data as this release left it.
 func TestStoredRedisData(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	if !alone(t) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 )
 
 // releases are the commits of which there are data and a program, without authentication. For
@@ -23,6 +24,7 @@ var releases = []string{"c3d545d", "f1a3362"}
 // release left it.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

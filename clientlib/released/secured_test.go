@@ -7,6 +7,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -15,6 +16,7 @@ import (
 // and backups. The second start opens the data as this release left it.
 func TestStoredSecuredData(t *testing.T) {
 	t.Parallel()
+	testcluster.ShortLeases(t)
 	if !alone(t) {
 		return
 	}
