@@ -43,7 +43,7 @@ ROCKSDB   := .cache/rocksdb-release$(GOARCH:%=-%)
 SCENARIOS := $(shell sed -n 's/^bench-\([a-z0-9-]*\):.*/\1/p' Makefile)
 SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
 # The stages with short leases, beside which no CPU-heavy stage may run.
-FAILOVER  := failover failover-packages,interop-failover then console
+FAILOVER  := failover failover-packages interop-failover then console
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
@@ -118,7 +118,7 @@ test-unit: deps ## the tests that start no cluster, with a few fixed simulator s
 	@$(SUITE_RUN) unit
 
 test: test-deps build ## all tests: clusters, foreign clients, planted bugs, the console, the race detector, S3
-	@$(SUITE_RUN) $(if $(value RUN),selected,packages race,planted,interop then $(FAILOVER))
+	@$(SUITE_RUN) $(if $(value RUN),selected,packages race interop,planted then $(FAILOVER))
 
 test-deps: deps
 	@sh .ci/deps test
