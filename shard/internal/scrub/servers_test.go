@@ -26,7 +26,10 @@ const intact = "all files are intact, and the replicas agree"
 func TestCorruptionDoesNotSpreadByCopies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, onebox.Options{Replicas: 4})
-	c.create("t", 3)
+	// No log has the records of a restored table, so a new member must copy the primary's files.
+	c.create("original", 3)
+	c.shell.Succeeds(t, "pegasus-shell backup original local --wait; pegasus-shell restore -a original -n t --wait")
+	c.Settle()
 	members := c.members("t")
 	c.rot(members[0])
 	c.shell.Succeeds(t, "pegasus-shell decommission "+members[1].Address+" --wait --yes")
