@@ -154,24 +154,25 @@ func TestMigrationOffAFullDisk(t *testing.T) {
 	})
 	full := &fullStore{err: engine.ErrNoSpace}
 	var from string
-	onPartition(m.node, part0, func(p *partition) bool {
-		full.Store = p.committed.Take()
-		p.committed.Put(full)
-		from = p.dir.Tag
-		return true
+	// The disk fills up after the writes: a secondary that has met a full disk acknowledges no more.
+	testenv.Eventually(t, "the secondary to gather writes", func() bool {
+		for i := range 10 {
+			if err := c.put(1, 1, fmt.Sprint("k", i), "v"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return onPartition(m.node, part0, func(p *partition) bool {
+			if p.committed.Len() == 0 {
+				return false
+			}
+			full.Store, from = p.committed.Take(), p.dir.Tag
+			p.committed.Put(full)
+			return true
+		})
 	})
 	to := "other"
 	if from == to {
 		to = "disk1"
-	}
-	for i := range 10 {
-		if err := c.put(1, 1, fmt.Sprint("k", i), "v"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	waiting := onPartition(m.node, part0, func(p *partition) int { return p.committed.Len() })
-	if waiting == 0 {
-		t.Fatal("nothing was gathered")
 	}
 	if code, hint := m.migrate(from, to); code != proto.ErrOK {
 		t.Fatal(code, hint)
