@@ -12,8 +12,8 @@ import (
 )
 
 // restartUnassigned leaves partition 1.0 as a release without UUIDs has stored it, open and
-// inactive. It returns a configuration that makes the replica a secondary, since a restarted primary
-// would need an answer from meta.
+// inactive. It returns a configuration that makes the replica a secondary, since a restarted
+// primary would need an answer from meta.
 func restartUnassigned(c *cluster) proto.PartitionConfig {
 	c.table(1, 1, nil)
 	g := proto.GPID{App: 1}

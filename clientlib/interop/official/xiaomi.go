@@ -65,5 +65,6 @@ var (
 	SetLogger          = pegalog.SetLogger
 )
 
-// SplitErrors matches the errors that conf/docs/operate/split.md allows for this client during a split.
+// SplitErrors matches the errors that conf/docs/operate/split.md allows for this client during
+// a split.
 const SplitErrors = "ERR_BUSY"
