@@ -55,7 +55,7 @@ func (p *partition) Step(ev *consensus.Event) {
 func (p *partition) WriteRecord(ballot proto.Ballot) {
 	c := &p.assigned
 	n, dir, record := p.shard.node, p.dir, c.record(ballot)
-	p.RunAsync(n.background, func() func() {
+	p.RunAsync(n.recording, func() func() {
 		err := n.storeClusterUUID()
 		if err == nil {
 			err = dir.WriteRecord(record)

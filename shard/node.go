@@ -65,7 +65,8 @@ type Node struct {
 	guard      *access.Guard // who may do what; nil when nobody has to log in
 	proving    *lane.Lane    // credentials are looked at here
 	aclCache   *auth.ACLCache
-	background *lane.Lane // records, close, flush; bounded by the number of partitions
+	background *lane.Lane // close, flush; bounded by the number of partitions
+	recording  *lane.Lane // ballots and UUIDs made durable
 	opening    *lane.Lane // stores made or opened
 	compacting *compaction.Server
 	dialer     *lane.Lane
@@ -171,6 +172,7 @@ func (n *Node) start() error {
 	}
 	n.leases = n.newLeases()
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
+	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)
 	n.opening = lane.New("opening", openingWorkers, backgroundQueue, lane.Nice(openingNice))
 	n.compacting = compaction.NewServer(backgroundQueue, n.statusChanged, n.logger)
 	n.learning = lane.New("learning", learningWorkers, backgroundQueue)
@@ -241,9 +243,12 @@ const (
 	// peerDialers bound the attempts to reach other nodes that are under way at once.
 	peerDialers   = 4
 	peerDialQueue = 1 << 12
-	// backgroundWorkers flush and close stores, and write records; two, so that one slow disk does not
+	// backgroundWorkers flush and close stores, and make log files; two, so that one slow disk does not
 	// hold up the other work.
 	backgroundWorkers = 2
+	// recordingWorkers write the records of replicas. A partition does not serve until its new ballot
+	// is durable, so these writes must not queue behind background jobs, which can take seconds.
+	recordingWorkers = 2
 	// openingWorkers make and open stores. That is mostly waiting for the disk, one sync after the
 	// other, and a server that comes back or a large new table needs thousands of them. What it takes
 	// of the processor is time that nobody else wants.

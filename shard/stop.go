@@ -145,6 +145,7 @@ func (n *Node) release() error {
 	if n.background != nil {
 		n.opening.Close()
 		n.background.Close()
+		n.recording.Close()
 		n.dialer.Close()
 	}
 	for _, sh := range n.shards {
