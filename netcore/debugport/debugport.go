@@ -119,7 +119,7 @@ func sample(w http.ResponseWriter, r *http.Request, name string, on, off func())
 	_ = rtpprof.Lookup(name).WriteTo(w, 0) // the client sees a short answer
 }
 
-// runtimeCounters are what the Go runtime tells without stopping the world.
+// runtimeCounters are the metrics of the Go runtime.
 var runtimeCounters = map[string]string{
 	"go_allocs":      "/gc/heap/allocs:objects",
 	"go_alloc_bytes": "/gc/heap/allocs:bytes",
@@ -134,6 +134,9 @@ func writeCounters(w http.ResponseWriter, own Counters) {
 	if own != nil {
 		out = own()
 	}
+	// The runtime counts a small object only when its span leaves a processor's cache, thousands of
+	// allocations later. ReadMemStats flushes those caches, for which it briefly stops the world.
+	runtime.ReadMemStats(new(runtime.MemStats))
 	for name, metric := range runtimeCounters {
 		s := []metrics.Sample{{Name: metric}}
 		metrics.Read(s)

@@ -59,6 +59,28 @@ func TestCounters(t *testing.T) {
 	}
 }
 
+func TestAllocationsAreCountedAtOnce(t *testing.T) {
+	var objects [50]*[16]byte
+	url := open(t, func() map[string]uint64 {
+		for i := range objects {
+			objects[i] = new([16]byte)
+		}
+		return map[string]uint64{}
+	})
+	var before uint64
+	for range 100 {
+		_, body := get(t, url+"/debug/counters")
+		var got map[string]uint64
+		if err := json.Unmarshal(body, &got); err != nil {
+			t.Fatal(err)
+		}
+		if n := got["go_allocs"] - before; n < uint64(len(objects)) {
+			t.Fatalf("%d allocations were counted, want at least %d", n, len(objects))
+		}
+		before = got["go_allocs"]
+	}
+}
+
 // samples reads a profile and tells how many samples it has.
 func samples(t *testing.T, url string) int {
 	t.Helper()
