@@ -33,6 +33,8 @@ type rangeJob struct {
 	state     rrdb.State
 	err       error
 	room      int // bytes that were taken for the results
+
+	opening *proto.Request // of a scan's first batch; see discard
 }
 
 // rangeRead takes a read of several records, or one of a scan, that was admitted.
@@ -53,8 +55,7 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	}
 	switch {
 	case errors.Is(err, rrdb.ErrNoScanner):
-		buf, mark := p.shard.replies.Begin(&c)
-		p.shard.replies.End(&c, rrdb.AppendNoScannerReply(buf, p.FreshEnv()), mark)
+		answerNoScanner(p, &c)
 	case err != nil:
 		p.shard.replies.Fail(&c, proto.ErrInvalidData)
 	default:
@@ -89,6 +90,9 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 		return
 	}
 	cold := job
+	if req.Code == proto.CodeGetScanner {
+		cold.opening = keep(req)
+	}
 	if job.state == rrdb.Crowded {
 		cold.wait()
 		return
@@ -138,8 +142,7 @@ func (j *rangeJob) answer() (bytes int) {
 	defer j.returnRoom()
 	now := sh.clock()
 	if !p.mayReadAt(j.backup, now) {
-		j.read.Close()
-		sh.replies.Fail(&j.call, proto.ErrInvalidState)
+		j.discard()
 		return 0
 	}
 	scanner, _ := j.read.(*rrdb.Scanner)

@@ -31,6 +31,9 @@ func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
 	if ofRefusedScan(req, leads) {
 		return sh.endsScan(d, req)
 	}
+	if postponeScan(p, d, req) {
+		return true
+	}
 	// The Go client from before August 2021, which sends no hash, closes connections that it keeps
 	// using when it learns of more partitions. So it must get no error that makes it query the meta
 	// servers.

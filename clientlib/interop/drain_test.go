@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,6 +33,23 @@ func leader(t *testing.T) string {
 		t.Fatalf("%+v, %v", table, err)
 	}
 	return table.Replicas[0].Primary
+}
+
+// countPrefix scans the table and counts the records whose hash key has the prefix.
+func countPrefix(ctx context.Context, tb pegasus.TableConnector, options *pegasus.ScannerOptions, prefix string) (int, error) {
+	scanners, err := tb.GetUnorderedScanners(ctx, 1, options)
+	if err != nil {
+		return 0, err
+	}
+	for n := 0; ; {
+		done, hash, _, _, err := scanners[0].Next(ctx)
+		if done || err != nil {
+			return n, err
+		}
+		if bytes.HasPrefix(hash, []byte(prefix)) {
+			n++
+		}
+	}
 }
 
 // TestDrain drains a server while the official client reads, writes and scans. The client looks for
@@ -88,6 +106,19 @@ func TestDrain(t *testing.T) {
 		}
 		return !done && err == nil
 	}
+	wg.Go(func() { // so that scan requests arrive in every phase of the drain
+		for {
+			select {
+			case <-quit:
+				return
+			default:
+			}
+			if n, err := countPrefix(ctx, tb, options, "drain"); err != nil || n != 3*hashKeys {
+				t.Errorf("a scan during the drain saw %d of %d records: %v", n, 3*hashKeys, err)
+				return
+			}
+		}
+	})
 	for i := range scanners {
 		next(i) // opens the scan context on a server
 	}

@@ -30,6 +30,7 @@ type Scanner struct {
 	handle  int64
 	total   bool // walks the whole partition, not one hash key
 	later   bool // not the first batch
+	follows bool // see FollowsRecords
 	invalid bool
 	empty   bool // nothing to scan: a reply of its own kind
 }
@@ -146,6 +147,10 @@ func (s *Scanner) SetHandle(handle int64) { s.handle = handle }
 // records twice.
 func (s *Scanner) Resumable() bool { return s.mem.kvs.N > 0 }
 
+// FollowsRecords reports whether the previous batch was Resumable, so that the client can do
+// without the current one.
+func (s *Scanner) FollowsRecords() bool { return s.follows }
+
 // NextBatch begins the batch of a SCAN. Only a scanner that is Unfinished has one. Unlike the first batch it looks at no
 // more records than it may return, so it can come out empty and still be Unfinished (recorded).
 func (s *Scanner) NextBatch(env *Env) {
@@ -186,6 +191,7 @@ func (s *Scanner) AppendReply(dst []byte) []byte {
 		}
 	}
 	dst = reply.AppendResult(dst)
+	s.follows = s.Resumable()
 	if s.Unfinished() && s.bytes > keptBytes {
 		s.shrink()
 	}

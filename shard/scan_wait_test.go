@@ -1,0 +1,167 @@
+package shard
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"pegasus/consensus"
+	"pegasus/netcore/disk"
+	"pegasus/netcore/lane"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+)
+
+// occupy blocks the workers of a lane until release is called or the test ends.
+func occupy(t *testing.T, l *lane.Lane, workers int) (release func()) {
+	t.Helper()
+	released := make(chan struct{})
+	release = sync.OnceFunc(func() { close(released) })
+	t.Cleanup(release)
+	var blocked sync.WaitGroup
+	for range workers {
+		blocked.Add(1)
+		if err := l.Submit(func() { blocked.Done(); <-released }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	blocked.Wait()
+	return release
+}
+
+// proposeUntil repeats a proposal for part0, as a meta server does, until the replica on the given
+// node has adopted a later ballot.
+func proposeUntil(g *group, adopter *groupNode, change proto.ConfigType, about *groupNode) {
+	g.t.Helper()
+	config := g.meta.config(part0)
+	testenv.Eventually(g.t, "a new ballot", func() bool {
+		g.meta.with(func() {
+			g.meta.group.frozen = true
+			g.meta.group.sessions[config.Primary].send(proto.PeerProposal, &proto.Proposal{
+				App: g.meta.apps[1], Config: config, Type: change, Node: about.id, Settings: g.meta.group.settings[1],
+			})
+		})
+		return onPartition(adopter.node, part0, func(p *partition) bool { return p.replica.Ballot() > config.Ballot })
+	})
+}
+
+func fullScanArgs(b []byte) []byte {
+	return (&proto.GetScannerRequest{Start: []byte{0, 0}, Stop: []byte{0xff, 0xff}, BatchSize: 1}).AppendArgs(b)
+}
+
+func nextBatchArgs(handle int64) func([]byte) []byte {
+	return func(b []byte) []byte { return proto.AppendScanArgs(b, handle) }
+}
+
+func TestHandOverDoesNotWaitForBackgroundJobs(t *testing.T) {
+	t.Parallel()
+	g, _ := ledByFirst(t, 1, 1)
+	for _, m := range g.nodes {
+		occupy(t, m.node.background, backgroundWorkers)
+	}
+	g.leadBy(g.nodes[1])
+	dialNode(t, g.nodes[1].opts.Listen).put(1, 1, "h", "s", "v")
+}
+
+// The second node is slow to adopt the new ballot, as a remaining secondary or as the new primary.
+func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change proto.ConfigType
+		node   int
+		want   proto.StorageStatus
+	}{
+		"a secondary leaves": {proto.CTRemove, 2, proto.StorageOK},
+		"the primary moves":  {proto.CTUpgradeToPrimary, 1, proto.StorageNotFound}, // the client reopens the scan
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, first := ledByFirst(t, 1, 1, 1)
+			cl := dialNode(t, first.opts.Listen)
+			cl.put(1, 1, "h", "1", "v")
+			cl.put(1, 1, "h", "2", "v")
+			next := nextBatchArgs(cl.batch(cl.call(proto.CodeGetScanner, part0, 0, fullScanArgs)).Context)
+			release := occupy(t, g.nodes[1].node.recording, recordingWorkers)
+			if c.change == proto.CTRemove { // a secondary confirms the same primary without a disk write
+				release = g.nodes[1].freeze()
+				defer release()
+			}
+			proposeUntil(g, first, c.change, g.nodes[c.node])
+
+			began := time.Now()
+			if r := cl.call(proto.CodeGetScanner, part0, 0, fullScanArgs); r.Code() != proto.ErrInvalidState || time.Since(began) < maxScanWait/2 {
+				t.Fatalf("%v after %v, want a rejection after %v", r.Code(), time.Since(began), maxScanWait)
+			}
+
+			began = time.Now()
+			scan := cl.add(proto.CodeScan, part0, 0, next)
+			// The former primary relays the second get, so its rejection follows the scan's arrival.
+			var r proto.Reply
+			for i := 0; i < 2 && r.Seq != scan; i++ {
+				cl.add(proto.CodeGet, part0, proto.KeyHash([]byte("h")), keyArgs("h", "1"))
+				cl.flush()
+				r = cl.recv()
+			}
+			for release(); r.Seq != scan; {
+				r = cl.recv()
+			}
+			if r.Code() == proto.ErrInvalidState && time.Since(began) >= maxScanWait {
+				t.Skip("the machine stalled for longer than a scan waits")
+			}
+			var batch proto.ScanResponse
+			if err := batch.DecodeResult(r.Body); r.Code() != proto.ErrOK || err != nil || batch.Error != c.want {
+				t.Errorf("%v with status %v, want %v; %v", r.Code(), batch.Error, c.want, err)
+			}
+		})
+	}
+}
+
+func TestFirstBatchIsRelayedAfterAHandOver(t *testing.T) {
+	t.Parallel()
+	g, first := ledByFirst(t, 1, 1)
+	cl := dialNode(t, first.opts.Listen)
+	cl.put(1, 1, "h", "s", "v")
+	_, long := first.node.shards[0].reads.Lanes()
+	release := occupy(t, long, first.opts.Limits.ReadWorkers)
+	cl.add(proto.CodeGetScanner, part0, 0, fullScanArgs)
+	cl.flush()
+	testenv.Eventually(t, "the scan to reach the lane", func() bool { return long.Stats().Depth > 0 })
+	g.leadBy(g.nodes[1])
+	release()
+	if keys := scannedKeys(cl.batch(cl.recv())); len(keys) != 1 {
+		t.Errorf("the batch has the keys %q", keys)
+	}
+}
+
+// A client reopens a scan behind the last record of its last batch. After a batch without records
+// it would start over, so then the scan must fail instead.
+func TestDiscardedBatchRepeatsNoRecord(t *testing.T) {
+	t.Parallel()
+	for countOnly, want := range map[proto.OptBool]proto.ErrCode{proto.BoolFalse: proto.ErrOK, proto.BoolTrue: proto.ErrInvalidState} {
+		s := newSolo(t, disk.NewMem(1), "/log")
+		p := s.open(solo1, newColdStore(always, false))
+		for i := range 10 {
+			s.put(seqName(i), "v")
+		}
+		s.finish()
+		open := proto.GetScannerRequest{Start: []byte{0, 0}, Stop: []byte{0xff, 0xff}, BatchSize: 3, OnlyReturnCount: countOnly}
+		var seq int32
+		s.turn(func() { seq = s.request(proto.CodeGetScanner, solo1, open.AppendArgs) })
+		s.finish()
+		var batch proto.ScanResponse
+		if err := batch.DecodeResult(s.replies[seq].Body); err != nil {
+			t.Fatal(err)
+		}
+		s.turn(func() {
+			seq = s.request(proto.CodeScan, solo1, nextBatchArgs(batch.Context))
+			p.assigned.Restore(2)
+			p.assigned.Assign(consensus.Config{Ballot: 2, Primary: proto.NodeID{9}})
+			p.assigned.adopt()
+		})
+		s.finish()
+		s.want(seq, want)
+		if want == proto.ErrOK && (batch.DecodeResult(s.replies[seq].Body) != nil || batch.Error != proto.StorageNotFound || batch.KVs.N != 0) {
+			t.Errorf("a former primary answers %+v", batch)
+		}
+	}
+}
