@@ -2,6 +2,7 @@ package shard
 
 import (
 	"net"
+	"slices"
 	"testing"
 
 	"pegasus/consensus"
@@ -301,4 +302,18 @@ func TestAssignmentDisconnectsAReplacedPeer(t *testing.T) {
 	}
 	admit(2)
 	testenv.Eventually(t, "the replaced process to be disconnected", func() bool { return !connected() })
+}
+
+// A list without servers says nothing about them, even if its replicas are complete.
+func TestAssignmentWithoutServersKeepsThePeers(t *testing.T) {
+	t.Parallel()
+	c, config := servingAlone(t)
+	peer := proto.NodeID{5}
+	onShard(c.node, 0, func(sh *Shard) {
+		(&assignment{nodes: []proto.PeerNode{{Node: peer}}}).deliver(sh)
+		listOf(true, config).deliver(sh)
+		if !slices.Contains(sh.peers.Nodes(), peer) {
+			t.Error("the peer was forgotten")
+		}
+	})
 }

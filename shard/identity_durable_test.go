@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -89,6 +90,52 @@ func TestRoleWaitsForTheClusterUUID(t *testing.T) {
 			if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), uuid.String()) {
 				t.Errorf("node.json lacks the cluster UUID: %v\n%s", err, text)
 			}
+		})
+	}
+}
+
+// A new UUID costs one write of the record, which includes a new ballot. Concurrent writes would
+// share a temporary file, and the directory of a closing replica may be moved.
+func TestTableUUIDIsWrittenOnce(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		newBallots proto.Ballot
+		closing    bool
+		writes     int
+	}{"same ballot": {writes: 1}, "new ballot": {newBallots: 1, writes: 1}, "closing": {closing: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 1)
+			config := restartUnassigned(c)
+			config.Ballot += tc.newBallots
+			release := occupy(t, c.node.recording, recordingWorkers)
+			onShard(c.node, 0, func(sh *Shard) {
+				p := sh.partitions[config.GPID]
+				if tc.closing {
+					p.close()
+				}
+				a := listOf(false, config)
+				a.settings = []proto.TableSettings{{AppID: 1, Table: proto.TableUUID{7}}}
+				a.deliver(sh)
+				p.assigned.adopt()
+				if n := c.node.recording.Stats().Depth; n != tc.writes {
+					t.Errorf("%d writes of the record, want %d", n, tc.writes)
+					return
+				}
+				if tc.closing {
+					return
+				}
+				// No second write can start while this function blocks the loop.
+				release()
+				if err := testenv.Poll(testenv.Timeout, func() error {
+					if r, err := p.dir.ReadRecord(); err != nil || r.Table.IsZero() || r.Ballot != config.Ballot {
+						return fmt.Errorf("the record is %+v: %v", r, err)
+					}
+					return nil
+				}); err != nil {
+					t.Error(err)
+				}
+			})
 		})
 	}
 }
