@@ -245,7 +245,10 @@ func backups(extra string) string {
 }
 
 func (p *plan) replica(i int) string {
-	r := p.replicas[i]
+	r, segment := p.replicas[i], 32*conf.MiB
+	if p.o.SmallLog {
+		segment = 8 * conf.MiB
+	}
 	return fmt.Sprintf(`# Replica server %d of a local cluster. Only settings that differ from the defaults are here; conf/pegasus-replica.toml in
 # the sources, or in /usr/share/doc/pegasus, explains every key. Paths are relative to this file. Edit it and restart the node.
 
@@ -260,10 +263,10 @@ shard_port_base = %d
 
 [log]
 sync = %q
-segment_size = "32MiB"
+segment_size = "%v"
 max_total_size = "1GiB"
-max_pending = "16MiB"
-`, i+1, p.name, p.metaList(), address(r.host, r.serve), p.o.Shards, r.shards, p.o.Sync) + p.replication() + p.store() + p.secured + p.encrypted + backups(p.o.ReplicaExtra) + p.redis(&r) + p.debug(r.debug) + extra(p.o.ReplicaExtra)
+max_pending = "%v"
+`, i+1, p.name, p.metaList(), address(r.host, r.serve), p.o.Shards, r.shards, p.o.Sync, segment, segment/2) + p.replication() + p.store() + p.secured + p.encrypted + backups(p.o.ReplicaExtra) + p.redis(&r) + p.debug(r.debug) + extra(p.o.ReplicaExtra)
 }
 
 func (p *plan) metaGrace() string {
