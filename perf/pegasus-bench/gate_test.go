@@ -12,12 +12,15 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 // Two clusters of the same build are started, measured in turn and stopped; the verdict says nothing at this length.
 // The clusters have short leases: with long ones, the restarts of makeCold take minutes.
 func TestGateMeasuresBothSides(t *testing.T) {
+	t.Parallel()
+	testcluster.ShortLeases(t)
 	bin := t.TempDir()
 	for _, folder := range []string{"metasvc/pegasus-meta", "shard/pegasus-replica", "conf/pegasus-onebox"} {
 		if err := os.Symlink(onebox.Program(t, folder), filepath.Join(bin, filepath.Base(folder))); err != nil {

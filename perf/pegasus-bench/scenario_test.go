@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/perf"
 )
 
@@ -69,6 +70,8 @@ func outcomes(progress string) (all []outcome) {
 // The scenario is small, but what it measures happens: a node is wiped and gets everything again, and no operation fails once it
 // is there. It needs a fail-over, so its cluster has short leases.
 func TestLearnScenario(t *testing.T) {
+	t.Parallel()
+	testcluster.ShortLeases(t)
 	out, progress := scenarioOutput(t, "--learn", "--size", "4", "--value-size", "4096", "--depth", "4")
 	// The fill, then each phase but the one that lasts until the node has learned.
 	if got := outcomes(progress); len(got) != 4 || got[1] != (outcome{testOps, 0}) ||
@@ -258,7 +261,7 @@ func TestDataScenario(t *testing.T) {
 // Every daemon leaves every view, as a profile and as text.
 func TestProfile(t *testing.T) {
 	t.Parallel()
-	cluster := onebox.Start(t, onebox.Options{Debug: true, Steady: true})
+	cluster := onebox.Start(t, onebox.Options{Metas: 1, Replicas: 1, Debug: true, Steady: true})
 	dir := t.TempDir()
 	var out bytes.Buffer
 	if err := run(t.Context(), []string{
