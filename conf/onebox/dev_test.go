@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -99,7 +100,9 @@ func startDevContainer(t *testing.T, dir string) *devContainer {
 		if port == nil {
 			t.Fatalf("no %s in\n%s", pattern, printed)
 		}
-		go c.forward(outside[i], "127.0.0.2:"+port[1])
+		var forwarding sync.WaitGroup
+		forwarding.Go(func() { c.forward(outside[i], "127.0.0.2:"+port[1]) })
+		t.Cleanup(func() { outside[i].Close(); forwarding.Wait() }) // before the namespace is closed
 	}
 	return c
 }

@@ -29,9 +29,9 @@ func TestGateMeasuresBothSides(t *testing.T) {
 	}
 	var err error
 	ctx := t.Context()
-	var stderr bytes.Buffer
 	var sides [2]*served
 	for i, name := range []string{"base", "head"} {
+		var stderr bytes.Buffer
 		if sides[i], err = serve(ctx, name, bin, &stderr, "--redis"); err != nil {
 			t.Fatalf("%v\n%s", err, &stderr)
 		}
