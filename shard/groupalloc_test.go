@@ -248,6 +248,8 @@ func TestSecondaryGathersCommits(t *testing.T) {
 	}
 	testenv.Eventually(t, "what was gathered is applied when its time is over", func() (applied bool) {
 		h.do(func() {
+			defer func(saved int64) { h.sh.applying.ExtraTime = saved }(h.sh.applying.ExtraTime)
+			h.sh.applying.ExtraTime = 0
 			h.p.tick()
 			h.work()
 			applied = lag() == 0

@@ -88,6 +88,7 @@ func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)
 	}
 	n.complete.Store(true)
 	s.node, s.sh = n, n.shards[0]
+	s.sh.applying.ExtraTime = int64(slowEnough)
 	s.sh.log.Log, _, err = mutlog.Open(fsys, logDir, mutlog.Options{
 		Sync: mutlog.SyncOS, SegmentSize: 4 << 20, MaxPending: 2 << 20, MaxRecord: 1 << 20, MaxPartitions: 256,
 	}, func(mutlog.Record) error { return nil })

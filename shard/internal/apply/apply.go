@@ -153,6 +153,8 @@ type Shard struct {
 	Batches
 	// Plain disables batching and early answers.
 	Plain bool
+	// ExtraTime is added to GatherTime, for tests that must not depend on the speed of the machine.
+	ExtraTime int64
 
 	mutations, bytes int // gathered
 	keptBytes        int // backlog of stalled stores, counted apart so that others can still batch
@@ -287,8 +289,8 @@ func (q *Queue) answerEarly(r Replica, now int64) {
 // gathers reports whether the committed mutations should wait for a larger batch.
 func (q *Queue) gathers(d Demand, now int64) bool {
 	s := q.Shard
-	return d != Now && q.owed == 0 && !s.Plain && len(q.list) < GatherMutations && q.bytes < GatherBytes && now-q.since < GatherTime &&
-		s.mutations < MaxGathered && s.bytes < MaxGatheredBytes
+	return d != Now && q.owed == 0 && !s.Plain && len(q.list) < GatherMutations && q.bytes < GatherBytes &&
+		now-q.since < GatherTime+s.ExtraTime && s.mutations < MaxGathered && s.bytes < MaxGatheredBytes
 }
 
 // Settled applies all mutations, unless the store accepts no writes at present, and returns the
