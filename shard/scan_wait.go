@@ -20,7 +20,8 @@ const (
 )
 
 // postponeScan delays a scan request if the replica may be able to serve or relay it soon, and
-// reports whether it did. Half of the client's timeout is left for a retry.
+// reports whether it did. Half of the client's timeout is left for a retry. The request shares the
+// bound of throttled requests, beyond which it gets ERR_BUSY, and is not counted in the read rate.
 func postponeScan(p *partition, d session.Dest, req *proto.Request) bool {
 	if req.Code != proto.CodeGetScanner && req.Code != proto.CodeScan || p == nil || !p.life.Open() {
 		return false

@@ -106,6 +106,7 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 				r = cl.recv()
 			}
 			if r.Code() == proto.ErrInvalidState && time.Since(began) >= maxScanWait {
+				// This rejection is correct, and leaves no batch to check. An earlier one fails below.
 				t.Skip("the machine stalled for longer than a scan waits")
 			}
 			var batch proto.ScanResponse

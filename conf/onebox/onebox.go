@@ -46,8 +46,8 @@ type Options struct {
 	NoTables bool
 	// Sync is log.sync of the replica servers, default "group".
 	Sync string
-	// SmallLog makes log segments of 8 MiB instead of 32 MiB. Servers fill two per event loop with
-	// zeros at every start, which is most of the disk traffic of a short test.
+	// SmallLog makes log segments of 8 MiB instead of 32 MiB, so that servers fill less with zeros
+	// when they start. It also lowers log.max_pending to 4 MiB; writes beyond that get ERR_BUSY.
 	SmallLog bool
 	// Steady raises leases and grace periods to about a minute, so that a busy machine causes no
 	// failover. It is for tests that need none. It excludes [replication] in ReplicaExtra.
