@@ -32,8 +32,10 @@ func TestNamesAreValidated(t *testing.T) {
 			t.Errorf("%+v: %+v, want %v", args, replies, want)
 		}
 	}
-	expect(proto.ErrOK, createIfMissing("Az09.-_:"))
-	for _, name := range []string{"a/../../b", "a\nb", "\x1b[2J", "a b", "..", "a*"} {
+	for _, name := range []string{"Az09.-_:", "orders_日本", "my table"} {
+		expect(proto.ErrOK, createIfMissing(name))
+	}
+	for _, name := range []string{"a/../../b", "a\nb", "\x1b[2J", "@cluster", "..", "a*"} {
 		expect(proto.ErrInvalidParameters, createIfMissing(name))
 		expect(proto.ErrInvalidParameters, &proto.RenameAppRequest{OldAppName: "t", NewAppName: name})
 		expect(proto.ErrInvalidParameters, &proto.RecallAppRequest{AppID: 3, NewAppName: name})

@@ -240,8 +240,8 @@ func TestLinesOfPeople(t *testing.T) {
 	if out, exit := d.run(t); exit != cli.ExitNotFound || out != want {
 		t.Errorf("exit %d:\n%s\nwant\n%s", exit, out, want)
 	}
-	for _, name := range []string{"", "temp ", "a/b", "ä"} {
-		if out, exit := d.run(t, "create", name); exit != cli.ExitUsage || !strings.Contains(out, "want letters, digits") {
+	for _, name := range []string{"", "temp ", "a/../b", "a*"} {
+		if out, exit := d.run(t, "create", name); exit != cli.ExitUsage || !strings.Contains(out, "table name") {
 			t.Errorf("create %q: exit %d: %s", name, exit, out)
 		}
 	}

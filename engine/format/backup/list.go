@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	"pegasus/engine/objstore"
 )
@@ -77,7 +78,21 @@ func Find(ctx context.Context, s objstore.Store, at Place) (*Backup, error) {
 	if b.Info == nil && len(b.Tables) == 0 {
 		return nil, fmt.Errorf("backup %s: %w", at.Dir(), objstore.ErrNotFound)
 	}
+	b.addNestedTables()
 	return b, nil
+}
+
+// addNestedTables adds the tables with a slash in their name, whose folders are further down.
+func (b *Backup) addNestedTables() {
+	if b.Info == nil {
+		return
+	}
+	for id, name := range b.Info.Apps {
+		if t := (Table{Place: b.Place, Name: name, ID: id}); path.Dir(t.Dir()) != b.Dir() {
+			b.Tables = append(b.Tables, t)
+		}
+	}
+	slices.SortFunc(b.Tables, func(x, y Table) int { return strings.Compare(x.Dir(), y.Dir()) })
 }
 
 // listFolder lists a folder. A missing folder is empty.

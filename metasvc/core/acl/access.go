@@ -73,10 +73,11 @@ func (c *Controller) ChangeGrant(_ control.Now, r *GrantRequest) (state.Body, st
 		!slices.ContainsFunc(c.State().Access().Grants, func(g access.Grant) bool { return g.To == r.To && g.On == r.On }) {
 		return nil, state.Result{} // scripts revoke the default grant, which a new cluster does not have
 	}
-	return valid(checkGrant(r), &state.ChangeGrant{To: r.To, On: r.On, Give: r.Give, Take: r.Take})
+	return valid(checkGrant(r, c.State().AppByName(r.On) != nil), &state.ChangeGrant{To: r.To, On: r.On, Give: r.Give, Take: r.Take})
 }
 
-func checkGrant(r *GrantRequest) error {
+// checkGrant takes a name that looks like a typing error only if a table of that name exists.
+func checkGrant(r *GrantRequest, exists bool) error {
 	if r.Give|r.Take == 0 {
 		return fmt.Errorf("no right is named")
 	}
@@ -97,7 +98,7 @@ func checkGrant(r *GrantRequest) error {
 	switch {
 	case len(name) > state.MaxNameLen:
 		return fmt.Errorf("the name of the table has more than %d bytes", state.MaxNameLen)
-	case strings.ContainsAny(name, "* \t\r\n") || strings.HasPrefix(name, access.GroupMark):
+	case strings.ContainsAny(name, "*\t\r\n"), !exists && (strings.Trim(r.On, " ") != r.On || strings.HasPrefix(name, access.GroupMark)):
 		return fmt.Errorf("%q: want a table, a prefix followed by *, or %s", r.On, access.ClusterWord)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (c *Controller) checkApps(ids []int32) string {
 	return ""
 }
 
-// checkPolicyName allows the names that tables may have. Apache Pegasus makes a metric of each
+// checkPolicyName allows names that need no quoting. Apache Pegasus makes a metric of each
 // policy, whose names have no dashes.
 func checkPolicyName(name string) string {
 	switch {

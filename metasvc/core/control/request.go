@@ -60,11 +60,8 @@ func CheckPaths(paths ...string) string {
 // CheckNewName returns why a table cannot be given a name, or "". Tables that got other names from
 // earlier releases or from Apache Pegasus keep them, so only new names are checked.
 func CheckNewName(name string) string {
-	switch {
-	case !proto.ValidTableName(name):
-		return fmt.Sprintf("table name %.300q: want %s", name, proto.TableNameRule)
-	case name == "." || name == "..": // the name is a path element in bulk loads
-		return fmt.Sprintf("table name %q: it is reserved", name)
+	if err := proto.CheckTableName(name); err != nil {
+		return err.Error()
 	}
 	return ""
 }

@@ -254,10 +254,13 @@ func createCommand(s *cli.Shell) *cobra.Command {
 // newName refuses names of new tables that people would not find again. A table that exists may
 // have one: servers of Apache Pegasus take any.
 func newName(c *cli.Call, name string) error {
-	if proto.ValidTableName(name) {
-		return nil
+	if err := proto.CheckTableName(name); err != nil {
+		return cli.Usagef("%v", err)
 	}
-	return cli.Usagef("table name %q: want %s", name, proto.TableNameRule)
+	if strings.Trim(strings.TrimSpace(name), "\ufeff") != name {
+		return cli.Usagef("table name %q: it begins or ends with white space", name)
+	}
+	return nil
 }
 
 // createPerPartition is how much longer a new table may take for each of its partitions.
