@@ -75,7 +75,6 @@ const (
 	CheckpointKeepsTail       // a checkpoint replaces the tail too
 	InstallAgain              // a checkpoint takes back nothing that a learner has acknowledged
 	PromoteInHold             // a primary that waits for a former one promotes nobody
-	ConfirmUnwritten          // who would be taken for new after a restart confirms no primary
 	AcksForgotten             // a replica that failed may be counted on for what it acknowledged before a restart
 
 	// Of availability. These lose nothing; they stall writes, reads or a rebuild.
@@ -185,6 +184,20 @@ const (
 	ServeWhileSaving       // a deposed primary stops serving meanwhile
 	DiscardUndecided       // they are saved before it is discarded
 
+	// Of history checksums.
+	TrustWithoutBallot        // a replica from a disk is unchecked even if it has no ballot
+	ChecksumBeforeFinalize    // no checksum is sent before the cluster version allows it
+	FollowOtherHistory        // a replica follows no primary whose history differs from its own
+	CountOtherHistory         // a primary counts no member whose history differs from its own
+	ApplyUncompared           // a commit point covers only the part of a tail that has been compared
+	KeepLongerBranch          // a member that has committed more than its primary holds is quarantined
+	OverwriteShorterBranch    // so is one that was restored to an abandoned branch and is far behind
+	ResumeByPosition          // a resumption also reveals lost writes below its decree
+	LongestHistoryWins        // of two histories the one with the later ballot leads
+	OutrankTrusted            // a member that is known to be current leads instead of a primary that differs
+	CheckpointWithoutChecksum // a checkpoint brings its checksum
+	ReplayOtherHistory        // a log is replayed only onto the store that it continues
+
 	// Of splits, see package split.
 	MarkEarly       // the mark is put when no write is on its way
 	WriteBehindMark // writes wait while the child is made
@@ -281,7 +294,6 @@ var bugNames = [NumBugs]string{
 	"checkpoint-keeps-tail",
 	"install-again",
 	"promote-in-hold",
-	"confirm-unwritten",
 	"acks-forgotten",
 	"keep-dead-member",
 	"keep-slow-member",
@@ -376,6 +388,18 @@ var bugNames = [NumBugs]string{
 	"learn-after-failed-save",
 	"serve-while-saving",
 	"discard-undecided",
+	"trust-without-ballot",
+	"checksum-before-finalize",
+	"follow-other-history",
+	"count-other-history",
+	"apply-uncompared",
+	"keep-longer-branch",
+	"overwrite-shorter-branch",
+	"resume-by-position",
+	"longest-history-wins",
+	"outrank-trusted",
+	"checkpoint-without-checksum",
+	"replay-other-history",
 	"mark-early",
 	"write-behind-mark",
 	"make-elsewhere",

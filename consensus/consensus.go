@@ -54,6 +54,8 @@ type Mutation struct {
 	Decree    proto.Decree
 	Committed proto.Decree // the proposer's commit point when it was prepared
 	Timestamp int64        // microseconds since 1970, unique and rising per partition
+	// Checksum covers the history up to and including this mutation, and never changes.
+	Checksum proto.HistoryChecksum
 	// Batch is the write-batch records (engine.BatchBuilder); empty for an empty mutation. It must not change until the
 	// mutation is committed and logged.
 	Batch []byte
@@ -123,6 +125,7 @@ type Event struct {
 	Node      proto.NodeID
 	Message   *proto.ReplMessage
 	Mutations []Mutation
+	Checksum  proto.HistoryChecksum // of EventCheckpointInstalled: that of the new store
 	Failed    bool
 	Sole      bool // of EventConfigure: meta knows no other server than this one
 }

@@ -29,8 +29,7 @@
 //
 // While a change of the configuration is asked for, it may have happened: the old members and the asked ones all count, for
 // commits and for leases. After a restart nothing that was in memory counts: a primary takes a new ballot, a secondary confirms
-// nobody of whom it has not heard, a node accuses nobody for one grace. A replica without a ballot on
-// disk would be taken for a new one then, so it confirms no primary yet.
+// nobody of whom it has not heard, a node accuses nobody for one grace.
 //
 // Who is to become a member learns first, and is promoted when it has all that is committed. What a
 // learner has acknowledged may be why its primary asks for its promotion, so nothing takes that
@@ -56,10 +55,26 @@
 // resumption may have been acknowledged too, but any power failure leaves some, so they are only
 // saved for an operator before the replica learns or is discarded.
 //
-// The comparison is by decree, which leaves three cases open: a snapshot with mutations that were
-// replaced afterwards and that reach as far as all that the others know to be committed; a snapshot
-// of a replica that had no ballot yet; and a deposed primary that still runs, unaware, when the disk
-// of its successor is rolled back.
+// # History checksums
+//
+// Once the cluster version allows it, every mutation carries a checksum of the history up to it, and
+// the ballot under which it was proposed. The store keeps that of its decree, so it travels with
+// checkpoints and splits. A log that does not continue its store is not replayed.
+//
+// A follower compares every prepare, commit point and ping with its own history. It applies its tail
+// only as far as that has matched. If its committed history differs, is longer than the primary's, or
+// was left out by a resumption, it is quarantined. The primary in turn counts only answers that match
+// its history. So members with different histories never serve together.
+//
+// Of the members that a restarted primary hears, the one whose last mutation has the highest ballot
+// is ahead, and among equals the longest. A trusted member that differs is ahead in any case.
+// Resumptions still decide about a copy that is older than the primary's log, which no checksum can
+// be compared with; they include that ballot.
+//
+// Beside an intact member, a rollback can do harm in two cases only. If a deposed primary still
+// runs, unaware, when the disk of its successor is rolled back, it may serve again for a moment. And
+// a write that was committed after a failover, but never acknowledged, loses against a snapshot with
+// a later proposal, if no write has followed.
 //
 // # A register that was rolled back
 //

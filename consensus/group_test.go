@@ -93,6 +93,7 @@ func (c *trio) round(depth int) {
 
 func TestGroupAllocatesNothing(t *testing.T) {
 	c := newTrio(t, 400)
+	c.nodes[0].EnableChecksums()
 	for range 16 {
 		c.round(16)
 	}
@@ -125,6 +126,7 @@ func BenchmarkGroup(b *testing.B) {
 	for _, depth := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("depth=%d", depth), func(b *testing.B) {
 			c := newTrio(b, 400)
+			c.nodes[0].EnableChecksums()
 			b.ReportAllocs()
 			for b.Loop() {
 				c.round(depth)

@@ -299,7 +299,7 @@ func (r *Replica) onLearnCheckpoint(from proto.NodeID, m *proto.ReplMessage, out
 	out.Install = append(out.Install, Install{From: from, Decree: m.Decree})
 }
 
-func (r *Replica) checkpointInstalled(d proto.Decree, failed bool, out *Effects) {
+func (r *Replica) checkpointInstalled(d proto.Decree, checksum proto.HistoryChecksum, failed bool, out *Effects) {
 	if !r.follower.installing {
 		return
 	}
@@ -309,6 +309,9 @@ func (r *Replica) checkpointInstalled(d proto.Decree, failed bool, out *Effects)
 			r.window.popBack()
 		}
 		r.durable, r.committed, r.logged, r.prepared, r.verified = d, d, d, d, d
+		if !bug(CheckpointWithoutChecksum) {
+			r.chain.committed = checksum
+		}
 		r.follower.fed = true // from now on the primary may count on what is here
 		out.StateChanged = true
 	}

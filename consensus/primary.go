@@ -54,6 +54,9 @@ func (r *Replica) propose(ev *Event, out *Effects) {
 		Ballot: r.config.Ballot, Decree: r.prepared + 1, Committed: r.committed,
 		Timestamp: ev.Timestamp, Batch: ev.Batch, Tokens: ev.Tokens,
 	}
+	if r.chain.enabled {
+		m.Checksum = r.checksumAt(r.prepared).Next(m.Ballot, m.Decree, m.Timestamp, m.Batch)
+	}
 	out.Append = append(out.Append, *r.push(&m))
 	r.verified = r.prepared
 	r.ownDelay.sample(r.prepared, r.now)
@@ -186,8 +189,13 @@ func (r *Replica) answer(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 	}
 	switch m.Type {
 	case proto.ReplPrepareAck, proto.ReplLearnAck:
-		r.acknowledged(p, m, out)
+		if r.memberAgrees(p, m, m.Decree) {
+			r.acknowledged(p, m, out)
+		}
 	case proto.ReplPong:
+		if m.Term != 0 && !r.memberAgrees(p, m, m.Committed) {
+			return
+		}
 		if m.Term < p.confirmed {
 			return // it is late, and may be of an earlier life
 		}
@@ -323,6 +331,7 @@ func (r *Replica) feed(p *peer, m *Mutation, out *Effects) {
 	out.Sends = append(out.Sends, Send{To: p.node, Message: proto.ReplMessage{
 		Type: typ, Learner: p.learner, GPID: r.gpid, Ballot: r.config.Ballot, Decree: m.Decree, Committed: r.committed,
 		Timestamp: m.Timestamp, Term: r.leases.Term(p.node), Batch: m.Batch,
+		Checksum: m.Checksum, HasChecksum: r.chain.enabled || !m.Checksum.IsZero(),
 	}})
 	p.next++
 	p.flight += len(m.Batch)
@@ -375,10 +384,10 @@ func (r *Replica) tellPoint(p *peer, out *Effects) {
 	if bug(PointUntold) {
 		return
 	}
-	r.send(p.node, &proto.ReplMessage{
+	r.send(p.node, r.withChecksum(&proto.ReplMessage{
 		Type: proto.ReplCommitPoint, Learner: p.learner, GPID: r.gpid, Ballot: r.config.Ballot, Committed: r.committed,
 		Term: r.leases.Term(p.node),
-	}, out)
+	}, r.committed), out)
 }
 
 // ping has p confirm this primary for the current lease term. Without a lease there is nothing to confirm.
@@ -413,5 +422,5 @@ func (r *Replica) sendPing(to proto.NodeID, learner bool, out *Effects) {
 	if !bug(LineageUntold) {
 		m.Batch = r.lineage.Resumed.Encode()
 	}
-	r.send(to, &m, out)
+	r.send(to, r.withChecksum(&m, r.committed), out)
 }

@@ -59,7 +59,7 @@ func (r *Replica) configure(c *Config, out *Effects) {
 	}
 	// A disk that was rolled back may have forgotten any ballot up to the first that the register tells.
 	used := c.Ballot == r.restored || !r.informed && !bug(ReuseForgottenBallot)
-	if role == Primary && r.restored > 0 && used && !bug(ReuseDecree) {
+	if role == Primary && r.recovered.fromDisk && used && !bug(ReuseDecree) {
 		// It may have been primary under this ballot before it restarted, and may have sent
 		// prepares that its log has lost. Decrees must not be used twice under one ballot, so it
 		// takes a new one before it acts. So does one that is alone: it may have asked meta to
@@ -129,7 +129,7 @@ func (r *Replica) lead(out *Effects) {
 	// A table that wants one replica has two while that moves, and a restart forgets whom this one
 	// was waiting for. So only the one server of a cluster serves at once.
 	r.holdUntil = 0
-	if r.restored > 0 && (r.want > 1 || r.leases != nil && !r.sole) && !bug(NoHoldAfterRestart) {
+	if r.recovered.fromDisk && (r.want > 1 || r.leases != nil && !r.sole) && !bug(NoHoldAfterRestart) {
 		// Whom it confirmed before the restart counts its lease by another clock.
 		r.holdUntil = r.born + int64(clockSpread(r.timing.Lease))
 	}

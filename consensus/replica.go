@@ -18,6 +18,11 @@ type Restored struct {
 	// Durable is the decree up to which the store survives a crash without the log; Committed is the last decree applied
 	// to the store. Durable <= Committed.
 	Durable, Committed proto.Decree
+	// Checksum is that of the history up to Committed.
+	Checksum proto.HistoryChecksum
+	// Recovered says that the replica's directory is older than this process. It may be a snapshot
+	// then, even without a ballot.
+	Recovered bool
 	// Timestamp is the highest mutation timestamp seen.
 	Timestamp int64
 	// Log is the replayed tail: Committed+1, Committed+2, ... without gaps. All of it is durable. New keeps the batches.
@@ -56,6 +61,7 @@ type Replica struct {
 	// verified is up to where the own tail is known to be the primary's. What lies behind was prepared under an older ballot
 	// and is kept, because it may be the only copy of something, until the primary replaces it. A primary's is prepared.
 	verified proto.Decree
+	chain    chain
 	window   window       // (committed, prepared]
 	config   Config       // newest known; Primary is zero until somebody confirmed one
 	stable   proto.Ballot // the highest that a restart would not forget
@@ -85,6 +91,7 @@ type Replica struct {
 	incoming proto.Decree // of the checkpoint that is being installed
 	target   proto.Decree // what the primary had prepared at its newest ping, see vouch
 
+	recovered recoveredState
 	undecided undecidedCopy
 }
 
@@ -93,8 +100,8 @@ type Replica struct {
 // the replica refers to, and is to be called when the lines of all have been asked for. The sums have no meaning; use them, or the
 // compiler drops the reads.
 func (r *Replica) Warm() uint64 {
-	return uint64(r.role) + uint64(r.committed) + uint64(r.ask.at) + uint64(r.verified) + uint64(r.stable) + uint64(r.now) + uint64(r.follower.term) +
-		uint64(r.min) + uint64(r.timing.Beacon)
+	return uint64(r.role) + uint64(r.committed) + uint64(r.ask.at) + uint64(r.verified) + uint64(r.window.count) + uint64(r.now) + uint64(r.follower.term) +
+		uint64(r.min) + uint64(r.limits.InFlight) + uint64(r.timing.Beacon)
 }
 
 // WarmPeers is the second step; see Warm.
@@ -110,11 +117,13 @@ func (r *Replica) WarmPeers() (sum uint64) {
 type Promises struct {
 	nodes  []promise
 	ballot proto.Ballot
+	// recovered is Restored.Recovered of a replica that still has no ballot to show that.
+	recovered bool
 }
 
 // Promises are what the next replica of the partition in this process must know.
 func (r *Replica) Promises() Promises {
-	return Promises{slices.Clone(r.promises), max(r.config.Ballot, r.floor)}
+	return Promises{slices.Clone(r.promises), max(r.config.Ballot, r.floor), r.recovered.fromDisk && r.stable == 0}
 }
 
 // promise is a node that this one confirmed as primary. Until it is known to have stopped, nobody may write without it.
@@ -131,12 +140,13 @@ func NewReplica(gpid proto.GPID, self proto.NodeID, limits Limits, r Restored) *
 		gpid: gpid, self: self, limits: limits.withDefaults(), timing: DefaultTiming(), want: 1, min: 1, born: -1, unticked: true,
 		config:  Config{Ballot: r.Ballot},
 		durable: r.Durable, committed: r.Committed, logged: r.Committed, prepared: r.Committed, verified: r.Committed,
-		timestamp: r.Timestamp,
+		timestamp: r.Timestamp, chain: chain{committed: r.Checksum},
 	}
 	for i := range r.Log {
 		m := &r.Log[i]
 		rep.push(m)
 		rep.logged = m.Decree
+		rep.chain.enabled = rep.chain.enabled || !m.Checksum.IsZero()
 		rep.config.Ballot = max(rep.config.Ballot, m.Ballot)
 	}
 	rep.restored, rep.stable = rep.config.Ballot, rep.config.Ballot
@@ -210,7 +220,7 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 	case EventCheckpointSent:
 		r.checkpointSent(ev.Node, ev.Decree, ev.Failed, out)
 	case EventCheckpointInstalled:
-		r.checkpointInstalled(ev.Decree, ev.Failed, out)
+		r.checkpointInstalled(ev.Decree, ev.Checksum, ev.Failed, out)
 	case EventBallotDurable:
 		r.ballotDurable(ev.Ballot, out)
 	case EventLineageDurable:
@@ -240,6 +250,7 @@ func (r *Replica) message(from proto.NodeID, m *proto.ReplMessage, out *Effects)
 	if m.GPID != r.gpid || from == r.self {
 		return
 	}
+	r.chain.enabled = r.chain.enabled || m.HasChecksum
 	r.released(from, m.Ballot, out)
 	switch m.Type {
 	case proto.ReplPrepare, proto.ReplLearnData, proto.ReplCommitPoint, proto.ReplPing, proto.ReplLearnInvite,
@@ -357,6 +368,7 @@ func (r *Replica) commitFront(out *Effects) {
 	}
 	out.Commit = append(out.Commit, *m)
 	r.committed++
+	r.chain.committed = m.Checksum
 	r.window.popFront()
 }
 

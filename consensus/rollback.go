@@ -17,6 +17,14 @@ const (
 	recording              // as primary: no member is ahead, and all are storing the resumption
 )
 
+// recoveredState describes the disk that a replica was read from.
+type recoveredState struct {
+	fromDisk  bool
+	followed  proto.Ballot
+	committed proto.Decree
+	checksum  proto.HistoryChecksum
+}
+
 // restoreLineage restores the lineage that was stored with the ballot. Call it after the log
 // replay.
 func (r *Replica) restoreLineage(from *Restored) {
@@ -24,7 +32,9 @@ func (r *Replica) restoreLineage(from *Restored) {
 	if r.lineage.Followed == 0 || r.restored > from.Ballot || bug(FollowedIsBallot) {
 		r.lineage.Followed = r.restored
 	}
-	if r.restored > 0 && !bug(ServeUncompared) {
+	r.recovered = recoveredState{followed: r.lineage.Followed, committed: r.committed, checksum: from.Checksum}
+	r.recovered.fromDisk = r.restored > 0 || (from.Recovered || from.Promises.recovered) && !bug(TrustWithoutBallot)
+	if r.recovered.fromDisk && !bug(ServeUncompared) {
 		r.trust = unchecked
 	}
 }
@@ -44,7 +54,7 @@ func (r *Replica) compare(p *peer, m *proto.ReplMessage, out *Effects) {
 	if r.trust == recording && m.Timestamp != 0 && m.Timestamp <= int64(r.config.Ballot) {
 		return // see pong
 	}
-	ahead := m.Decree > r.prepared
+	ahead := r.outranks(m)
 	if bug(CompareCommittedOnly) {
 		ahead = m.Committed > r.prepared
 	}
@@ -75,7 +85,11 @@ func (r *Replica) conclude(out *Effects) {
 		return
 	}
 	if r.want > 1 && !bug(ResumeUnrecorded) {
-		r.lineage.Resumed = r.lineage.Resumed.With(proto.Resumption{Ballot: r.config.Ballot, Decree: r.prepared})
+		at := proto.Resumption{Ballot: r.config.Ballot, Decree: r.prepared}
+		if r.chain.enabled && !bug(ResumeByPosition) {
+			at.Proposed = r.checksumAt(r.prepared).Ballot
+		}
+		r.lineage.Resumed = r.lineage.Resumed.With(at)
 		r.trust, r.saving, out.SaveLineage = recording, true, true
 		if !bug(ResumeBeforeMembers) {
 			r.pollMembers(out)
@@ -130,6 +144,12 @@ func (r *Replica) pong(term uint64, out *Effects) {
 	if n := len(r.lineage.Resumed); n > 0 && !r.saving {
 		m.Timestamp += int64(r.lineage.Resumed[n-1].Ballot)
 	}
+	if r.follower.polled {
+		r.withChecksum(&m, r.prepared)
+	} else {
+		r.withChecksum(&m, r.committed)
+	}
+	m.Trusted = m.HasChecksum && r.trust == trusted && r.informed
 	r.send(r.config.Primary, &m, out)
 }
 
@@ -156,7 +176,7 @@ func (r *Replica) leave(out *Effects) {
 // vouch trusts a secondary that holds all that a serving primary had prepared when it pinged. That
 // was after the restart, so it includes all that the secondary had acknowledged before.
 func (r *Replica) vouch() {
-	reached := min(r.verified, r.logged) >= r.target || bug(TrustAtFirstPing)
+	reached := r.provenUpTo(min(r.verified, r.logged)) >= r.target || bug(TrustAtFirstPing)
 	if r.role == Secondary && r.informed && r.target > 0 && reached {
 		r.trust = trusted
 	}
@@ -180,16 +200,22 @@ func (r *Replica) Forked(resumed proto.Resumptions) string {
 	for i := range r.window.count { // a restart would apply what its records say is committed
 		known = max(known, r.window.at(i).Committed)
 	}
-	if at, forked := resumed.Fork(r.lineage.Followed, known); forked {
+	if at, forked := resumed.Omits(r.lineage.Followed, known, r.checksumAt(min(known, r.prepared))); forked {
 		return lostWrites(known, at.Decree)
+	}
+	// A snapshot of an abandoned branch on a member follows the present ballot before it is compared.
+	at, forked := resumed.Omits(r.recovered.followed, r.recovered.committed, r.recovered.checksum)
+	if forked && r.chain.enabled && r.trust != trusted && !bug(OverwriteShorterBranch) {
+		return lostWrites(r.recovered.committed, at.Decree)
 	}
 	return ""
 }
 
-// installsFork reports whether the checkpoint that is being installed holds writes that a group
+// installsFork reports whether the checkpoint that is being installed may hold writes that a group
 // with these resumptions has lost. Following that group now would pass them off as its own.
 func (r *Replica) installsFork(resumed proto.Resumptions) bool {
-	_, forked := resumed.Fork(r.lineage.Followed, r.incoming)
+	unknown := proto.HistoryChecksum{Ballot: r.lineage.Followed} // the highest that it can have
+	_, forked := resumed.Omits(r.lineage.Followed, r.incoming, unknown)
 	return r.follower.installing && forked
 }
 

@@ -14,6 +14,8 @@ type follower struct {
 	left      bool         // it was told that this replica was rolled back
 	polled    bool         // the last ping was of a primary that does not serve yet
 	unwritten bool         // the ballot came with a message and is not yet stored beside the store
+	checked   bool         // it sends checksums
+	matched   proto.Decree // up to here its history is known to equal the own one
 	nacked    proto.Decree
 	nackedAt  int64
 
@@ -86,8 +88,17 @@ func (r *Replica) follow(from proto.NodeID, m *proto.ReplMessage, out *Effects) 
 	if r.follower.installing && !bug(FollowWhileInstalling) {
 		return
 	}
-	if r.rolledBack(m.Committed) && !bug(StayRolledBack) && !bug(TrustRolledBackTail) {
-		r.leave(out)
+	if !r.sharesHistory(m, out) {
+		return
+	}
+	// With checksums the shorter history may be the later one, so a primary that compares needs a pong.
+	asked := m.Type == proto.ReplPing && m.Term == 0 && m.HasChecksum
+	if r.rolledBack(m.Committed) && !asked && !bug(StayRolledBack) && !bug(TrustRolledBackTail) {
+		if reason := r.Forked(resumed); reason != "" {
+			r.quarantine(reason, from, m.Ballot, out)
+		} else {
+			r.leave(out)
+		}
 		return
 	}
 	switch m.Type {
@@ -164,10 +175,12 @@ func (r *Replica) onPrepare(m *proto.ReplMessage, out *Effects) {
 		}
 		mu := Mutation{
 			Ballot: m.Ballot, Decree: d, Committed: min(r.follower.point, d), Timestamp: m.Timestamp, Batch: m.Batch,
+			Checksum: m.Checksum,
 		}
 		out.Append = append(out.Append, *r.push(&mu))
 		r.verified, r.follower.fed = d, true
 	}
+	r.follower.matched = max(r.follower.matched, d)
 	r.applyReady(out)
 	if r.logged >= d || bug(AckBeforeSync) {
 		r.acknowledge(out)
@@ -176,7 +189,7 @@ func (r *Replica) onPrepare(m *proto.ReplMessage, out *Effects) {
 
 // repeats tells whether a prepare is of the same mutation: its ballot may have changed, its content never does.
 func (own *Mutation) repeats(m *proto.ReplMessage) bool {
-	return own.Ballot == m.Ballot || own.Timestamp == m.Timestamp && bytes.Equal(own.Batch, m.Batch)
+	return own.Ballot == m.Ballot || own.Timestamp == m.Timestamp && own.Checksum == m.Checksum && bytes.Equal(own.Batch, m.Batch)
 }
 
 // hasRoom bounds the window of a follower. The primary's limits keep it far below, so what does not fit was not sent in earnest.
@@ -194,7 +207,7 @@ func (r *Replica) hasRoom(batch int) bool {
 // the register has spoken it trusts no more than what was logged under the present ballot.
 func (r *Replica) advance(point proto.Decree) {
 	r.follower.point = max(r.follower.point, point)
-	to := min(r.follower.point, r.prepared)
+	to := r.provenUpTo(min(r.follower.point, r.prepared))
 	if to <= r.verified || r.role != Secondary && !bug(LearnerTrustsPoint) {
 		return
 	}
@@ -269,9 +282,9 @@ func (r *Replica) acknowledgeUpTo(d proto.Decree, out *Effects) {
 	if r.role == Learner {
 		typ = proto.ReplLearnAck
 	}
-	r.send(r.config.Primary, &proto.ReplMessage{
+	r.send(r.config.Primary, r.withChecksum(&proto.ReplMessage{
 		Type: typ, GPID: r.gpid, Ballot: r.config.Ballot, Decree: d, Committed: r.committed, Term: r.confirm(),
-	}, out)
+	}, min(d, r.prepared)), out)
 }
 
 func (r *Replica) ballotDurable(b proto.Ballot, out *Effects) {
@@ -305,12 +318,9 @@ func (r *Replica) nack(out *Effects) {
 //
 // The own ask to replace the primary may have been granted without the answer having arrived; then confirming it would let it
 // serve reads beside its successor. So from the ask on nothing is confirmed until the register is known to have moved.
-//
-// Nor does a replica confirm anything that has no ballot on disk: after a restart it would be taken
-// for a new one, which has nobody to wait for when it becomes primary.
 func (r *Replica) confirm() uint64 {
 	f := &r.follower
-	if f.accused && !bug(PongThoughAsked) || f.term == 0 || r.stable == 0 && !bug(ConfirmUnwritten) {
+	if f.accused && !bug(PongThoughAsked) || f.term == 0 {
 		return 0
 	}
 	for i := range r.promises {

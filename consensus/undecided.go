@@ -18,12 +18,11 @@ type undecidedCopy struct {
 // in which it took no part. They were either in flight during an outage, or acknowledged and then
 // lost by a rollback; no disk can show which.
 func (r *Replica) Undecided(resumed proto.Resumptions) (tail []Mutation) {
-	at, beyond := resumed.Fork(r.lineage.Followed, r.prepared)
-	if !beyond {
-		return nil
-	}
-	for d := max(at.Decree, r.committed) + 1; d <= r.prepared; d++ {
+	for d := r.committed + 1; d <= r.prepared; d++ {
 		m := *r.in(d)
+		if _, omitted := resumed.Omits(r.lineage.Followed, d, m.Checksum); !omitted {
+			continue
+		}
 		m.Batch, m.Tokens = bytes.Clone(m.Batch), nil
 		tail = append(tail, m)
 	}

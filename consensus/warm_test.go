@@ -24,8 +24,9 @@ func TestWarmFields(t *testing.T) {
 	}
 	reads := []uintptr{unsafe.Offsetof(r.role), unsafe.Offsetof(r.committed), unsafe.Offsetof(r.ask) + unsafe.Offsetof(r.ask.at)}
 	check("reads", unsafe.Offsetof(r.ask)+unsafe.Offsetof(r.ask.outdated), reads...)
-	check("steps", unsafe.Offsetof(r.timing), append(reads, unsafe.Offsetof(r.verified), unsafe.Offsetof(r.stable),
+	check("steps", unsafe.Offsetof(r.timing), append(reads, unsafe.Offsetof(r.verified), unsafe.Offsetof(r.window)+unsafe.Offsetof(r.window.count),
 		unsafe.Offsetof(r.now), unsafe.Offsetof(r.follower)+unsafe.Offsetof(r.follower.term), unsafe.Offsetof(r.min),
+		unsafe.Offsetof(r.limits)+unsafe.Offsetof(r.limits.InFlight),
 		unsafe.Offsetof(r.timing)+unsafe.Offsetof(r.timing.Beacon))...)
 	check("peer", unsafe.Offsetof(p.requiredAt), unsafe.Offsetof(p.acked), unsafe.Offsetof(p.sentAt))
 }

@@ -86,7 +86,7 @@ type history struct {
 
 // keep copies m, which follows the last one held, and then drops what limit does not allow.
 func (h *history) keep(m *Mutation, limit int) {
-	c := Mutation{Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp}
+	c := Mutation{Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum}
 	c.Batch = append([]byte(nil), m.Batch...)
 	h.held = append(h.held, c)
 	h.bytes += len(c.Batch)

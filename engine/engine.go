@@ -76,6 +76,10 @@ type Store interface {
 	// TryApply is Apply for loops: where that would wait, it ends with ErrStalled at once.
 	TryApply(decree proto.Decree, batches ...[]byte) error
 
+	// StageChecksum gives the history checksum that the Apply of decree stores with it. An Apply of
+	// any other decree leaves the store without a checksum.
+	StageChecksum(decree proto.Decree, c proto.HistoryChecksum)
+
 	// NewIterator returns an iterator over a snapshot of the store taken now. The caller closes it,
 	// before the Store.
 	NewIterator(o IterOptions) (Iterator, error)
@@ -111,6 +115,9 @@ type Upkeep interface {
 	// yet must not be read from.
 	AppliedDecree() proto.Decree
 	FlushedDecree() proto.Decree
+
+	// AppliedChecksum is the history checksum of AppliedDecree. Only the owner calls it.
+	AppliedChecksum() proto.HistoryChecksum
 
 	// Flush makes everything applied so far durable and returns the decree reached. It blocks.
 	// ErrNoSpace may also come from a compaction that it has to wait for; retry when there is space.

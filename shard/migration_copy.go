@@ -68,7 +68,7 @@ func (c *diskCopy) CatchUp(r *mutlog.Reader) error {
 		if want := c.store.AppliedDecree() + proto.Decree(len(chunk)) + 1; rec.Decree != want {
 			return fmt.Errorf("log has decree %d where %d is wanted", rec.Decree, want)
 		}
-		chunk = append(chunk, consensus.Mutation{Decree: rec.Decree, Batch: append([]byte(nil), rec.Payload...)})
+		chunk = append(chunk, consensus.Mutation{Decree: rec.Decree, Checksum: rec.Checksum, Batch: append([]byte(nil), rec.Payload...)})
 		if len(chunk) == recovery.ApplyChunk {
 			if err := recovery.Apply(c.store, c.gpid, chunk); err != nil {
 				return err

@@ -150,7 +150,7 @@ func (p *partition) Serve(after driver.Task) {
 	p.tune()
 	switch after {
 	case driver.Install:
-		p.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: p.install.decree})
+		p.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: p.install.decree, Checksum: p.committed.Upkeep().AppliedChecksum()})
 	case driver.Move:
 		p.noteFlushed(p.committed.Upkeep().FlushedDecree())
 	}

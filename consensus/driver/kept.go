@@ -47,6 +47,18 @@ func Join(stored proto.Decree, kept, log []consensus.Mutation) (tail []consensus
 	return tail, logged, nil
 }
 
+// CheckHistory returns an error unless a tail continues the history of the store, which has the
+// checksum stored. They differ if only one of their disks was restored from a snapshot.
+func CheckHistory(stored proto.HistoryChecksum, tail []consensus.Mutation) error {
+	for i := range tail {
+		if !tail[i].Follows(stored) && !consensus.Planted(consensus.ReplayOtherHistory) {
+			return fmt.Errorf("decree %d in the log does not continue the history with checksum %v: the log belongs to another replica", tail[i].Decree, stored)
+		}
+		stored = tail[i].Checksum
+	}
+	return nil
+}
+
 // Decided returns how many records at the start of a tail are known to be committed, from the
 // commit points that its records carry.
 func Decided(tail []consensus.Mutation) (n int) {

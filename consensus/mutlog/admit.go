@@ -8,7 +8,7 @@ func (l *Log) Check(g proto.GPID, payload int) error { return l.check(l.find(g),
 
 // check is Check for what find returned.
 func (l *Log) check(p *part, payload int) error {
-	size := recordSize(payload)
+	size := maxRecordSize(payload)
 	switch {
 	case payload > l.o.MaxRecord:
 		return ErrTooLarge

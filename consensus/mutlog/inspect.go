@@ -104,8 +104,7 @@ func entryOf(seq uint64, it *item) *Entry {
 	case it.header.typ == typeForget:
 		e.Kind, e.Record = EntryForget, it.header.rec
 	default:
-		e.Record = it.header.rec
-		e.Record.Payload = it.payload
+		e.Record = it.header.record(it.payload)
 	}
 	return e
 }

@@ -51,7 +51,7 @@ func (m replayed) decrees(g proto.GPID) string {
 
 func sameRecord(a, b Record) bool {
 	return a.GPID == b.GPID && a.Ballot == b.Ballot && a.Decree == b.Decree && a.Committed == b.Committed &&
-		a.Timestamp == b.Timestamp && slices.Equal(a.Payload, b.Payload)
+		a.Timestamp == b.Timestamp && a.Checksum == b.Checksum && slices.Equal(a.Payload, b.Payload)
 }
 
 func mustOpen(t testing.TB, fsys disk.FS, dir string, o Options) (*Log, Report, replayed) {

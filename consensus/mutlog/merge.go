@@ -168,9 +168,7 @@ func (m *merged) replayImage(fsys disk.FS, im *image, deliver func(Record) error
 			if it.damaged || it.header.typ != typeMutation || !m.counts(im, s.seq, it) {
 				return nil
 			}
-			r := it.header.rec
-			r.Payload = it.payload
-			return deliver(r)
+			return deliver(it.header.record(it.payload))
 		})
 		if err != nil {
 			return err

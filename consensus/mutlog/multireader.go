@@ -101,8 +101,7 @@ func (s *MultiReader) Next() bool {
 			s.off += int64(h.size())
 			continue
 		}
-		s.rec = h.rec
-		s.rec.Payload = all[recordHeaderLen:]
+		s.rec = h.record(all[recordHeaderLen:])
 		s.off += int64(h.size())
 		c.end = position{s.seq, s.off}
 		if c.next++; c.next > c.to {

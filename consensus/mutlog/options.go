@@ -126,7 +126,7 @@ func (o Options) validate() error {
 	if o.MaxRecord < 0 || o.MaxPartitions < 1 || o.IndexStride < 1 {
 		bad("max record %d, max partitions %d, index stride %d: want positive numbers", o.MaxRecord, o.MaxPartitions, o.IndexStride)
 	}
-	if o.MaxPending < recordSize(o.MaxRecord) {
+	if o.MaxPending < maxRecordSize(o.MaxRecord) {
 		bad("max pending %d cannot hold a record of max record %d", o.MaxPending, o.MaxRecord)
 	}
 	// Forget is never refused, so pending may exceed its bound by one forget record per partition.

@@ -121,8 +121,7 @@ func (r *Reader) advance() error {
 		if !h.payloadOK(all[recordHeaderLen:]) {
 			return fmt.Errorf("%w: segment %d at %d, decree %d", ErrDamaged, r.seq, r.off, r.next)
 		}
-		r.rec = h.rec
-		r.rec.Payload = all[recordHeaderLen:]
+		r.rec = h.record(all[recordHeaderLen:])
 		r.off += int64(h.size())
 		r.next++
 		return nil

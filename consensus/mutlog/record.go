@@ -15,11 +15,18 @@ type Record struct {
 	Decree    proto.Decree
 	Committed proto.Decree // the proposer's commit point
 	Timestamp int64        // microseconds since 1970
+	Checksum  proto.HistoryChecksum
 	Payload   []byte
 }
 
-// Version is the format version that is written. Version 1 is the first.
-const Version = 1
+// Version is the newest format version. Only records with a history checksum are written in it, so
+// earlier releases can read the log until the cluster version allows checksums.
+const Version = checksumVersion
+
+const (
+	plainVersion    = 1
+	checksumVersion = 2 // the payload of a mutation begins with its history checksum
+)
 
 // recordType says what a record is.
 type recordType uint8
@@ -62,6 +69,9 @@ func recordSize(payload int) int {
 	return (recordHeaderLen + payload + recordAlign - 1) &^ (recordAlign - 1)
 }
 
+// maxRecordSize is the space that a mutation takes if it has a checksum.
+func maxRecordSize(payload int) int { return recordSize(proto.HistoryChecksumLen + payload) }
+
 // header is a decoded record header.
 type header struct {
 	version    uint8
@@ -78,14 +88,27 @@ type header struct {
 // size is the space of the whole record.
 func (h *header) size() int { return recordSize(h.length) }
 
+// record returns the mutation with this header and these verified bytes after it.
+func (h *header) record(body []byte) Record {
+	r := h.rec
+	if h.version == checksumVersion && len(body) >= proto.HistoryChecksumLen {
+		r.Checksum, body = proto.ParseHistoryChecksum([proto.HistoryChecksumLen]byte(body)), body[proto.HistoryChecksumLen:]
+	}
+	r.Payload = body
+	return r
+}
+
 // appendRecord encodes a record up to the fields that depend on its place, which stamp fills in.
 func appendRecord(dst []byte, typ recordType, r *Record) []byte {
 	le := binary.LittleEndian
 	var h [recordHeaderLen]byte
 	le.PutUint16(h[8:], recordMagic)
-	h[10] = Version
+	length := len(r.Payload)
+	if h[10] = plainVersion; !r.Checksum.IsZero() {
+		h[10], length = checksumVersion, length+proto.HistoryChecksumLen
+	}
 	h[11] = byte(typ)
-	le.PutUint32(h[12:], uint32(len(r.Payload)))
+	le.PutUint32(h[12:], uint32(length))
 	le.PutUint32(h[32:], uint32(r.GPID.App))
 	le.PutUint32(h[36:], uint32(r.GPID.Part))
 	le.PutUint64(h[40:], uint64(r.Ballot))
@@ -93,9 +116,12 @@ func appendRecord(dst []byte, typ recordType, r *Record) []byte {
 	le.PutUint64(h[56:], uint64(r.Committed))
 	le.PutUint64(h[64:], uint64(r.Timestamp))
 	dst = append(dst, h[:]...)
+	if !r.Checksum.IsZero() {
+		dst = r.Checksum.Append(dst)
+	}
 	dst = append(dst, r.Payload...)
 	var zeros [recordAlign]byte
-	return append(dst, zeros[:recordSize(len(r.Payload))-recordHeaderLen-len(r.Payload)]...)
+	return append(dst, zeros[:recordSize(length)-recordHeaderLen-length]...)
 }
 
 // place is where a record goes and what it says about the bytes before it.
@@ -165,7 +191,7 @@ func segmentHeader(seq uint64) []byte {
 	b := make([]byte, segmentHeaderLen)
 	le := binary.LittleEndian
 	copy(b, segmentMagic)
-	le.PutUint32(b[8:], Version)
+	le.PutUint32(b[8:], plainVersion)
 	le.PutUint64(b[16:], seq)
 	le.PutUint32(b[24:], crc32.Checksum(b[:24], castagnoli))
 	return b

@@ -83,7 +83,7 @@ func writeSaved(f disk.File, g proto.GPID, r source, spoiled string) error {
 	off := int64(0)
 	at := place{seq: savedSeq}
 	add := func(typ recordType, rec *Record) error {
-		if off+int64(len(buf)) > math.MaxUint32-int64(recordSize(len(rec.Payload))) {
+		if off+int64(len(buf)) > math.MaxUint32-int64(maxRecordSize(len(rec.Payload))) {
 			return fmt.Errorf("%w: a saved log may have 4 GiB", ErrTooLarge)
 		}
 		start := len(buf)
@@ -135,9 +135,7 @@ func Load(fsys disk.FS, name string, g proto.GPID, deliver func(Record) error) (
 		case it.header.typ != typeMutation:
 			return fmt.Errorf("%w: %s at %d", ErrDamaged, name, it.off)
 		}
-		r := it.header.rec
-		r.Payload = it.payload
-		return deliver(r)
+		return deliver(it.header.record(it.payload))
 	})
 	if err == nil && !whole {
 		err = fmt.Errorf("%w: %s has no end", ErrDamaged, name)

@@ -14,7 +14,8 @@ import (
 )
 
 // A store on disk is one file: magic, u64 decree, u64 rows, per row u32 key length, u32 value length, key, value; then
-// the crc32c of all that. Integers are little endian. It is written to a temporary name and renamed.
+// the history checksum if there is one, and the crc32c of all that. Integers are little endian.
+// It is written to a temporary name and renamed.
 const (
 	fileName = "store.mem"
 	magic    = "PGMEM001"
@@ -66,6 +67,9 @@ func save(dir string, st *state) error {
 		b = append(append(b, n.key...), n.value...)
 		return true
 	})
+	if !st.checksum.IsZero() {
+		b = st.checksum.Append(b)
+	}
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	path := filepath.Join(dir, fileName)
 	if err := os.WriteFile(path+".tmp", b, 0o644); err != nil {
@@ -102,6 +106,9 @@ func load(dir string) (*state, error) {
 		}
 		st.insert(body[:kl:kl], body[kl:kl+vl:kl+vl])
 		body = body[kl+vl:]
+	}
+	if len(body) == proto.HistoryChecksumLen {
+		st.checksum = proto.ParseHistoryChecksum([proto.HistoryChecksumLen]byte(body))
 	}
 	return st, nil
 }

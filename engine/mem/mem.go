@@ -46,10 +46,11 @@ type Options struct {
 
 // state is one consistent content of the store. It is immutable.
 type state struct {
-	root   *node
-	decree proto.Decree
-	rows   int
-	bytes  int
+	root     *node
+	decree   proto.Decree
+	checksum proto.HistoryChecksum
+	rows     int
+	bytes    int
 }
 
 // Store implements engine.Store.
@@ -64,6 +65,7 @@ type Store struct {
 	flushed   atomic.Pointer[state]
 	applyMu   sync.Mutex // Apply is never concurrent with itself, but Compact and Flush may run beside it
 	broken    bool       // an Apply failed; guarded by applyMu
+	staged    engine.StagedChecksum
 	closed    atomic.Bool
 	iters     atomic.Int64
 
@@ -154,7 +156,7 @@ func (s *Store) TryApply(decree proto.Decree, batches ...[]byte) error {
 	old := s.now.Load()
 	invariant.Assertf(decree > old.decree, "apply of decree %d after %d", decree, old.decree)
 	next := *old
-	next.decree = decree
+	next.decree, next.checksum = decree, s.staged.For(decree)
 	for _, b := range batches {
 		if err := next.apply(b); err != nil {
 			return err
@@ -244,6 +246,14 @@ func (s *Store) DataVersion() engine.DataVersion { return engine.DataV1 }
 
 // AppliedDecree implements engine.Store.
 func (s *Store) AppliedDecree() proto.Decree { return s.now.Load().decree }
+
+// StageChecksum implements engine.Store.
+func (s *Store) StageChecksum(decree proto.Decree, c proto.HistoryChecksum) {
+	s.staged = engine.StagedChecksum{Decree: decree, Checksum: c}
+}
+
+// AppliedChecksum implements engine.Store.
+func (s *Store) AppliedChecksum() proto.HistoryChecksum { return s.now.Load().checksum }
 
 // FlushedDecree implements engine.Store.
 func (s *Store) FlushedDecree() proto.Decree { return s.flushed.Load().decree }

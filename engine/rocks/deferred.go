@@ -73,6 +73,6 @@ func (s *Store) writeBesideReaders(rep []byte) error {
 		return err
 	}
 	defer C.pg_snapshot_free(reader)
-	C.pg_apply(s.c, chars(rep), C.size_t(len(rep)), C.int64_t(s.applied.Load()), &st)
+	C.pg_apply(s.c, chars(rep), C.size_t(len(rep)), C.pg_position{}, &st)
 	return statusErr(&st)
 }

@@ -65,11 +65,9 @@ func (s *Store) tryIngestion(decree proto.Decree, load int64) error {
 		in.decree, in.load = decree, load
 		return engine.ErrStalled
 	}
-	var st C.pg_status
-	C.pg_apply(s.c, nil, 0, C.int64_t(decree), &st)
-	s.applied.Store(int64(decree))
+	err := s.advance(nil, decree)
 	in.last.Store(load)
-	return statusErr(&st)
+	return err
 }
 
 // awaitIngestion ingests the files that TryApply is waiting for, if any.

@@ -242,6 +242,9 @@ func (s *Store) load() error {
 	}
 	s.applied.Store(int64(decree))
 	C.pg_begin(s.c, C.int64_t(decree))
+	if err := s.loadChecksum(decree); err != nil {
+		return err
+	}
 	compacted, err := s.metaNumber(keyCompactFinish)
 	if err != nil {
 		return err

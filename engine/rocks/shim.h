@@ -108,11 +108,18 @@ uint64_t pg_multiget(pg_store *s, const char *keys, const uint32_t *ends, int n,
 uint64_t pg_gather(const uintptr_t *stores, int waits, const char *keys, const uint32_t *ends, int n, int retry, char *vals, uint64_t used,
                    uint64_t cap, pg_result *results, pg_status *st);
 
+// A decree and its history checksum; ballot 0: there is no checksum.
+typedef struct {
+    int64_t decree, ballot;
+    uint64_t sum;
+} pg_position;
+
 // Tells the decree that an open store begins with.
 void pg_begin(pg_store *s, int64_t decree);
 // Writes a write batch given in RocksDB's representation, without WAL, and remembers the decree that it reaches. Without a batch it only
 // does the latter. It never waits for flushes or compactions: the status is then Incomplete, and nothing was written.
-void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_status *st);
+// A position that is not ahead of the store leaves its decree as it is.
+void pg_apply(pg_store *s, const char *rep, size_t len, pg_position to, pg_status *st);
 // Whether writes are stopped, or else for how many microseconds the last one that was refused must be put off; 0: not at all.
 // While writes are stopped or delayed, st receives the current background error.
 int64_t pg_stall(pg_store *s, int *stopped, pg_status *st);

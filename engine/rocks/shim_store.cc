@@ -427,7 +427,7 @@ uint64_t pg_gather(const uintptr_t *stores, int waits, const char *keys, const u
     return used;
 }
 
-void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_status *st)
+void pg_apply(pg_store *s, const char *rep, size_t len, pg_position to, pg_status *st)
 {
     guarded(st, [&] {
         uint64_t last_record = 0;
@@ -443,7 +443,7 @@ void pg_apply(pg_store *s, const char *rep, size_t len, int64_t decree, pg_statu
             }
             last_record = last_sequence(s->batch);
         }
-        s->state->watch->applied_up_to(decree, last_record);
+        s->state->watch->applied_up_to(to, last_record);
         return 0;
     });
 }

@@ -28,6 +28,7 @@ std::shared_ptr<Watch> new_watch() { return std::make_shared<Watch>(); }
 namespace {
 
 const char decree_key[] = "pegasus_last_flushed_decree";
+const char checksum_key[] = "pegasus_history_checksum"; // see checksum.go
 
 std::atomic<uint64_t> follows{0}; // of all stores of the process
 
@@ -85,16 +86,25 @@ void Watch::close()
 void Watch::begin(int64_t decree)
 {
     flushed = decree;
-    _applied = _noted = _covered = decree;
+    _applied.decree = _noted = _covered.decree = decree;
+}
+
+pg_position Watch::applied()
+{
+    std::lock_guard<std::mutex> lock(_applied_mu);
+    return _applied;
 }
 
 Status Watch::put(const rocksdb::Slice &key, const rocksdb::Slice &value)
 {
     rocksdb::WriteBatch batch;
     Status s = batch.Put(_meta.handle, key, value);
-    if (s.ok()) {
-        s = _db->Write(unlogged(), &batch);
-    }
+    return s.ok() ? write_meta(batch) : s;
+}
+
+Status Watch::write_meta(rocksdb::WriteBatch &batch)
+{
+    Status s = _db->Write(unlogged(), &batch);
     if (s.ok()) {
         uint64_t last = last_sequence(batch), old = _meta.last.load();
         while (old < last && !_meta.last.compare_exchange_weak(old, last)) {
@@ -106,23 +116,31 @@ Status Watch::put(const rocksdb::Slice &key, const rocksdb::Slice &value)
 Status Watch::note()
 {
     std::lock_guard<std::mutex> lock(_note_mu);
-    int64_t decree = covered();
-    if (decree <= _noted) {
+    const pg_position at = covered();
+    if (at.decree <= _noted) {
         return Status::OK();
     }
-    Status s = put(decree_key, std::to_string(decree));
+    const std::string decree = std::to_string(at.decree);
+    rocksdb::WriteBatch batch;
+    Status s = batch.Put(_meta.handle, decree_key, decree);
+    if (s.ok() && at.ballot != 0) {
+        s = batch.Put(_meta.handle, checksum_key, decree + " " + std::to_string(at.ballot) + " " + std::to_string(at.sum));
+    }
     if (s.ok()) {
-        _noted = decree;
+        s = write_meta(batch);
+    }
+    if (s.ok()) {
+        _noted = at.decree;
     }
     return s;
 }
 
-int64_t Watch::covered()
+pg_position Watch::covered()
 {
     std::lock_guard<std::mutex> lock(_progress_mu);
-    int64_t applied = _applied.load(std::memory_order_acquire);
+    const pg_position at = applied();
     if (_data.last.load(std::memory_order_acquire) <= _data.written) {
-        _covered = std::max(_covered, applied);
+        raise(_covered, at);
     }
     return _covered;
 }
@@ -234,9 +252,9 @@ int64_t Watch::persisted(Status *s)
 // predecessors hold all records of the last applied decree.
 void Watch::sealed(uint64_t first_record)
 {
-    int64_t decree = _applied.load(std::memory_order_acquire);
+    const pg_position at = applied();
     std::lock_guard<std::mutex> lock(_progress_mu);
-    _sealed.push_back({first_record, decree});
+    _sealed.push_back({first_record, at});
     advance(); // the flush may have been quicker than this call
 }
 
@@ -252,7 +270,7 @@ void Watch::written(Family &f, uint64_t last_record)
 void Watch::advance()
 {
     while (!_sealed.empty() && _sealed.front().first_record <= _data.written) {
-        _covered = std::max(_covered, _sealed.front().decree);
+        raise(_covered, _sealed.front().applied);
         _sealed.pop_front();
     }
     stall(memtables, _sealed.size() >= max_memtables.load());

@@ -13,6 +13,8 @@
 #include <memory>
 #include <mutex>
 
+#include "shim.h"
+
 namespace pegasus {
 
 extern const char data_cf[];
@@ -36,12 +38,13 @@ public:
 
     // Called by the only writer of records after a batch is in the memtable. last_record is 0 for
     // an empty batch.
-    void applied_up_to(int64_t decree, uint64_t last_record)
+    void applied_up_to(const pg_position &to, uint64_t last_record)
     {
         if (last_record != 0) {
             _data.last.store(last_record, std::memory_order_release);
         }
-        _applied.store(decree, std::memory_order_release);
+        std::lock_guard<std::mutex> lock(_applied_mu);
+        raise(_applied, to);
     }
 
     // Write to the meta family. note writes the decree up to which all records are durable, if it
@@ -94,9 +97,17 @@ private:
     // A sealed memtable: its first sequence number, and the applied decree when it was sealed.
     struct Sealed {
         uint64_t first_record;
-        int64_t decree;
+        pg_position applied;
     };
 
+    static void raise(pg_position &p, const pg_position &to)
+    {
+        if (to.decree > p.decree) {
+            p = to;
+        }
+    }
+    pg_position applied();
+    rocksdb::Status write_meta(rocksdb::WriteBatch &batch);
     rocksdb::Status flush(Family &f);
     bool needs_compaction_first(const Family &f);
     bool reached(Family &f, uint64_t last_record, std::chrono::milliseconds timeout);
@@ -106,7 +117,7 @@ private:
     void sealed(uint64_t first_record);
     void written(Family &f, uint64_t last_record);
     void advance();
-    int64_t covered();
+    pg_position covered();
     void stall(Reason why, bool on) { on ? stalled.fetch_or(why) : stalled.fetch_and(~uint32_t(why)); }
     void look();
     void follow();
@@ -120,12 +131,13 @@ private:
 
     // The last sequence number is stored before the decree and loaded after it, so it is never the
     // older of the two.
-    std::atomic<int64_t> _applied{0};
+    std::mutex _applied_mu;
+    pg_position _applied{};
 
     std::mutex _progress_mu;
     std::condition_variable _progress;
     std::deque<Sealed> _sealed; // memtables that are not on storage, oldest first
-    int64_t _covered = 0;       // the decree up to which all records are on storage
+    pg_position _covered{};     // the decree up to which all records are on storage
 
     std::mutex _note_mu;
     int64_t _noted = 0;

@@ -76,6 +76,9 @@ type Store struct {
 	version  engine.DataVersion
 	deferred atomic.Pointer[deferredWrite]
 
+	staged   engine.StagedChecksum
+	checksum proto.HistoryChecksum // of applied
+
 	dir   string
 	o     Options
 	opts  *optionSet
@@ -234,9 +237,7 @@ func (s *Store) TryApply(decree proto.Decree, batches ...[]byte) error {
 	if err := s.compose(batches); err != nil {
 		return err
 	}
-	var st C.pg_status
-	C.pg_apply(s.c, chars(s.batch), C.size_t(len(s.batch)), C.int64_t(decree), &st)
-	if err := statusErr(&st); err != nil {
+	if err := s.advance(s.batch, decree); err != nil {
 		// Both say that nothing was written. A full disk stops RocksDB until it has recovered by
 		// itself.
 		if !errors.Is(err, engine.ErrStalled) && !errors.Is(err, engine.ErrNoSpace) {
@@ -244,7 +245,6 @@ func (s *Store) TryApply(decree proto.Decree, batches ...[]byte) error {
 		}
 		return err
 	}
-	s.applied.Store(int64(decree))
 	return nil
 }
 

@@ -29,6 +29,9 @@ func GlanceRepl(in []byte) (g GPID, n int) {
 	}
 	g = GPID{App: int32(binary.LittleEndian.Uint32(in[8:])), Part: int32(binary.LittleEndian.Uint32(in[12:]))}
 	n = ReplHeaderLen + int(binary.LittleEndian.Uint32(in[4:]))
+	if in[1]&replHasChecksum != 0 {
+		n += HistoryChecksumLen
+	}
 	if in[1]&replHasConfig != 0 {
 		n += nodeIDLen * (1 + int(binary.LittleEndian.Uint16(in[2:])))
 	}

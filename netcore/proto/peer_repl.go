@@ -11,7 +11,7 @@ import (
 // A peer frame carries many: its body is one version byte and then messages until the end.
 //
 //	 0  1  type
-//	 1  1  flags: 1 the receiver learns, 2 a configuration follows
+//	 1  1  flags: 1 the receiver learns, 2 a configuration follows, 4 a checksum follows, 8 trusted
 //	 2  2  number of secondaries in the configuration
 //	 4  4  length of the batch
 //	 8  8  app id, partition index
@@ -20,7 +20,7 @@ import (
 //	32  8  committed
 //	40  8  timestamp
 //	48  8  term
-//	56  -  with flag 2: primary, secondaries, 16 bytes each; then the batch
+//	56  -  with flag 4: a HistoryChecksum; with flag 2: primary, secondaries, 16 bytes each; then the batch
 
 // The kinds of peer frames between replica servers; see PeerKind.
 const (
@@ -40,9 +40,12 @@ const (
 )
 
 const (
-	replLearner   = 1
-	replHasConfig = 2
-	nodeIDLen     = len(NodeID{})
+	replLearner     = 1
+	replHasConfig   = 2
+	replHasChecksum = 4
+	replTrusted     = 8
+	replFlags       = replLearner | replHasConfig | replHasChecksum | replTrusted
+	nodeIDLen       = len(NodeID{})
 )
 
 // ErrBadReplMessage is the error of decoders for bytes that are no replication message.
@@ -132,11 +135,20 @@ type ReplMessage struct {
 	Primary     NodeID
 	Secondaries []NodeID
 	Batch       []byte
+	// Checksum, if HasChecksum is set, is that of the sender's history. It reaches Decree in a
+	// prepare, an acknowledgement and the pong for a primary that compares logs, else Committed.
+	Checksum    HistoryChecksum
+	HasChecksum bool
+	// Trusted, in a pong with a checksum, says that the sender is known not to be rolled back.
+	Trusted bool
 }
 
 // ReplMessageLen is the encoded size of m in bytes.
 func ReplMessageLen(m *ReplMessage) int {
 	n := ReplHeaderLen + len(m.Batch)
+	if m.HasChecksum {
+		n += HistoryChecksumLen
+	}
 	if !m.Primary.IsZero() {
 		n += nodeIDLen * (1 + len(m.Secondaries))
 	}
@@ -148,6 +160,12 @@ func AppendReplMessage(dst []byte, m *ReplMessage) []byte {
 	flags, secondaries := byte(0), m.Secondaries
 	if m.Learner {
 		flags |= replLearner
+	}
+	if m.HasChecksum {
+		flags |= replHasChecksum
+	}
+	if m.Trusted {
+		flags |= replTrusted
 	}
 	if m.Primary.IsZero() {
 		secondaries = nil
@@ -164,6 +182,9 @@ func AppendReplMessage(dst []byte, m *ReplMessage) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(m.Committed))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(m.Timestamp))
 	dst = binary.LittleEndian.AppendUint64(dst, m.Term)
+	if m.HasChecksum {
+		dst = m.Checksum.Append(dst)
+	}
 	if flags&replHasConfig != 0 {
 		dst = append(dst, m.Primary[:]...)
 		for i := range secondaries {
@@ -181,19 +202,22 @@ func ParseReplMessage(in []byte, m *ReplMessage) (n int, err error) {
 	}
 	typ, flags, secondaries := ReplType(in[0]), in[1], int(binary.LittleEndian.Uint16(in[2:]))
 	batch := int64(binary.LittleEndian.Uint32(in[4:]))
-	if typ < ReplPrepare || int(typ) >= len(replTypeNames) || flags&^(replLearner|replHasConfig) != 0 || secondaries > MaxSecondaries ||
+	if typ < ReplPrepare || int(typ) >= len(replTypeNames) || flags&^replFlags != 0 || secondaries > MaxSecondaries ||
 		flags&replHasConfig == 0 && secondaries > 0 {
 		return 0, ErrBadReplMessage
 	}
-	nodes := 0
+	at, nodes := ReplHeaderLen, 0
+	if flags&replHasChecksum != 0 {
+		at += HistoryChecksumLen
+	}
 	if flags&replHasConfig != 0 {
 		nodes = nodeIDLen * (1 + secondaries)
 	}
-	if int64(len(in)) < int64(ReplHeaderLen+nodes)+batch {
+	if int64(len(in)) < int64(at+nodes)+batch {
 		return 0, ErrBadReplMessage
 	}
 	*m = ReplMessage{
-		Type: typ, Learner: flags&replLearner != 0,
+		Type: typ, Learner: flags&replLearner != 0, HasChecksum: flags&replHasChecksum != 0, Trusted: flags&replTrusted != 0,
 		GPID:        GPID{App: int32(binary.LittleEndian.Uint32(in[8:])), Part: int32(binary.LittleEndian.Uint32(in[12:]))},
 		Ballot:      Ballot(binary.LittleEndian.Uint64(in[16:])),
 		Decree:      Decree(binary.LittleEndian.Uint64(in[24:])),
@@ -202,7 +226,9 @@ func ParseReplMessage(in []byte, m *ReplMessage) (n int, err error) {
 		Term:        binary.LittleEndian.Uint64(in[48:]),
 		Secondaries: m.Secondaries[:0],
 	}
-	at := ReplHeaderLen
+	if m.HasChecksum {
+		m.Checksum = ParseHistoryChecksum([HistoryChecksumLen]byte(in[ReplHeaderLen:]))
+	}
 	if nodes > 0 {
 		at += copy(m.Primary[:], in[at:])
 		if m.Primary.IsZero() {

@@ -12,7 +12,7 @@ func TestResumptionsKeepEveryFork(t *testing.T) {
 	for range 200 {
 		var all, kept Resumptions
 		for range rng.IntN(MaxResumptions) {
-			r := Resumption{Ballot(1 + rng.IntN(12)), Decree(rng.IntN(12))}
+			r := Resumption{Ballot: Ballot(1 + rng.IntN(12)), Decree: Decree(rng.IntN(12))}
 			all, kept = append(all, r), kept.With(r)
 		}
 		if got := ParseResumptions(kept.Encode()); !slices.Equal(got, kept) {
@@ -32,7 +32,7 @@ func TestResumptionsKeepEveryFork(t *testing.T) {
 func TestResumptionsAreBounded(t *testing.T) {
 	var rs Resumptions
 	for i := range 3 * MaxResumptions {
-		rs = rs.With(Resumption{Ballot(i), Decree(i)})
+		rs = rs.With(Resumption{Ballot: Ballot(i), Decree: Decree(i)})
 	}
 	if len(rs) != MaxResumptions || rs[0].Ballot != 2*MaxResumptions {
 		t.Errorf("kept %v, want the newest %d", rs, MaxResumptions)

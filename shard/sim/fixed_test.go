@@ -32,7 +32,8 @@ func TestFixedSteps(t *testing.T) {
 	}
 	seeds := failedSteps
 	for i := range sessions {
-		seeds = append(seeds, i+1, (i+1)|walk.RealLogs, (i+1)|walk.Rollbacks)
+		seed := (i + 1) | i%2*walk.Checksums
+		seeds = append(seeds, seed, seed|walk.RealLogs, seed|walk.Rollbacks)
 	}
 	for _, seed := range seeds {
 		if found, _ := walk.Session(seed, nil); found != nil {

@@ -106,9 +106,11 @@ func TestFreshSeeds(t *testing.T) {
 	}
 	spend := seconds(t)
 	whole := spend / wholeShare
-	freshSteps(t, first, spend-4*whole)
-	freshSteps(t, first|walk.Rollbacks, 2*whole)
-	freshSteps(t, first|walk.RealLogs, whole)
+	freshSteps(t, first, whole/2)
+	freshSteps(t, first|walk.Rollbacks, whole/2)
+	freshSteps(t, first|walk.Checksums, spend-5*whole)
+	freshSteps(t, first|walk.Checksums|walk.Rollbacks, 2*whole)
+	freshSteps(t, first|walk.Checksums|walk.RealLogs, whole)
 	began := processorTime()
 	sum := campaign(first, whole, wholly)
 	t.Log(tally("whole clusters", sum.runs, "seeds", processorTime()-began, sum.failed != nil))

@@ -101,6 +101,9 @@ func freshSteps(t *testing.T, first uint64, spend time.Duration) {
 	if first&walk.Rollbacks != 0 {
 		how += ", with disks rolled back"
 	}
+	if first&walk.Checksums != 0 {
+		how += ", with checksums"
+	}
 	t.Log(tally(how, sum.sessions*walk.Histories, "histories", processorTime()-began, sum.found != nil))
 	t.Logf("from seed %d: %.1f simulated hours, %d abstract states, %d of them met once",
 		first, float64(sum.virtual)/float64(3600*second), len(sum.states), once(sum.states))

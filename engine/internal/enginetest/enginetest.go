@@ -31,6 +31,7 @@ func Run(t *testing.T, open Opener) {
 		{"ApplyRefusesGarbage", testApplyRefusesGarbage},
 		{"EmptyMutation", testEmptyMutation},
 		{"Decrees", testDecrees},
+		{"Checksum", testChecksum},
 		{"Checkpoint", testCheckpoint},
 		{"ScanBounds", testScanBounds},
 		{"ScanSlices", testScanSlices},

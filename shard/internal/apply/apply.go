@@ -69,9 +69,10 @@ const (
 
 // Mutation is a committed mutation that the store lacks.
 type Mutation struct {
-	Decree proto.Decree
-	Batch  []byte
-	Token  uint64 // identifies it to Replica.Answer; 0: no client waits
+	Decree   proto.Decree
+	Checksum proto.HistoryChecksum
+	Batch    []byte
+	Token    uint64 // identifies it to Replica.Answer; 0: no client waits
 
 	large bool // the store writes it off the loop
 }
@@ -212,7 +213,7 @@ func (q *Queue) Commit(list []consensus.Mutation, now int64) {
 	}
 	before := q.bytes
 	for i := range list {
-		m := Mutation{Decree: list[i].Decree, Batch: list[i].Batch}
+		m := Mutation{Decree: list[i].Decree, Checksum: list[i].Checksum, Batch: list[i].Batch}
 		if len(list[i].Tokens) > 0 {
 			m.Token = list[i].Tokens[0]
 			if q.owed == 0 {
@@ -346,6 +347,7 @@ func (q *Queue) write(n int, r Replica) error {
 	if d, can := q.store.(deferrer); can && q.list[0].large {
 		d.Defer(q.list[0].Decree, q.list[0].Batch)
 	}
+	q.store.StageChecksum(q.list[n-1].Decree, q.list[n-1].Checksum)
 	err := q.store.TryApply(q.list[n-1].Decree, batches...)
 	clear(batches)
 	q.Shard.scratch = batches[:0]
@@ -488,6 +490,7 @@ func (r *Rest) Apply(store engine.Store) error {
 				batches = append(batches, list[i].Batch)
 			}
 		}
+		store.StageChecksum(list[n-1].Decree, list[n-1].Checksum)
 		if err := store.Apply(list[n-1].Decree, batches...); err != nil {
 			return err
 		}
@@ -500,7 +503,7 @@ func (r *Rest) Apply(store engine.Store) error {
 func Replay(store engine.Store, mutations []consensus.Mutation) error {
 	r := Rest{make([]Mutation, len(mutations))}
 	for i := range mutations {
-		r.list[i] = Mutation{Decree: mutations[i].Decree, Batch: mutations[i].Batch}
+		r.list[i] = Mutation{Decree: mutations[i].Decree, Checksum: mutations[i].Checksum, Batch: mutations[i].Batch}
 	}
 	return r.Apply(store)
 }

@@ -272,7 +272,8 @@ func (r *restore) publish() error {
 	if err != nil {
 		return err
 	}
-	if err := s.Close(); err != nil {
+	// The ballot in the checksum would outrank those of the new table.
+	if err := errors.Join(s.ClearChecksum(), s.Close()); err != nil {
 		return err
 	}
 	if err := r.made.WriteRecord(r.Record); err != nil {

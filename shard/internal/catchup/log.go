@@ -27,6 +27,7 @@ func ReadLog(r *mutlog.Reader, from proto.Decree, bytes int) (list []consensus.M
 		}
 		list = append(list, consensus.Mutation{
 			Ballot: rec.Ballot, Decree: rec.Decree, Committed: rec.Committed, Timestamp: rec.Timestamp, Batch: slices.Clone(rec.Payload),
+			Checksum: rec.Checksum,
 		})
 		read += len(rec.Payload)
 	}

@@ -53,13 +53,15 @@ type Replica struct {
 	// ballot is the highest ballot of any record. Mutations acknowledged under it are durable, so
 	// it must be durable too.
 	ballot proto.Ballot
+	// recovered is set if the directory is older than this process.
+	recovered bool
 }
 
 // State returns the initial state for consensus.
 func (r *Replica) State() consensus.Restored {
 	return consensus.Restored{
 		Ballot: max(r.Record.Ballot, r.ballot), Durable: r.Flushed, Committed: r.Store.AppliedDecree(), Timestamp: max(r.newest, r.Record.Timestamp), Log: r.tail,
-		Lineage: r.Record.Lineage,
+		Lineage: r.Record.Lineage, Checksum: r.Store.AppliedChecksum(), Recovered: r.recovered,
 	}
 }
 
@@ -72,18 +74,22 @@ func (r *Replica) take(rec *mutlog.Record) {
 func mutation(rec *mutlog.Record) consensus.Mutation {
 	return consensus.Mutation{
 		Ballot: rec.Ballot, Decree: rec.Decree, Committed: rec.Committed, Timestamp: rec.Timestamp, Batch: slices.Clone(rec.Payload),
+		Checksum: rec.Checksum,
 	}
 }
 
 // LogRecord converts a mutation to a log record.
 func LogRecord(g proto.GPID, m *consensus.Mutation) mutlog.Record {
-	return mutlog.Record{GPID: g, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Payload: m.Batch}
+	return mutlog.Record{GPID: g, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Payload: m.Batch}
 }
 
 // applyKnownCommitted applies the part of the tail that later records say was committed. The rest
 // is for consensus to decide.
 func (r *Replica) applyKnownCommitted() {
 	if r.Err != nil {
+		return
+	}
+	if r.Err = driver.CheckHistory(r.Store.AppliedChecksum(), r.tail); r.Err != nil {
 		return
 	}
 	n := driver.Decided(r.tail)
@@ -166,7 +172,7 @@ func Start(o Options) (n *Node, err error) {
 		return nil, err
 	}
 	for g, dir := range found {
-		n.Replicas[g] = &Replica{gpid: g, Dir: dir}
+		n.Replicas[g] = &Replica{gpid: g, Dir: dir, recovered: true}
 	}
 	defer func(begun *Node) {
 		if err != nil {

@@ -87,7 +87,7 @@ func ReopenWithLog(g proto.GPID, dir datadir.Replica, options rocks.Options, tai
 	if err != nil {
 		return r, err
 	}
-	r.Flushed = r.Store.FlushedDecree()
+	r.Flushed, r.recovered = r.Store.FlushedDecree(), true
 	for tail != nil && tail.Next() {
 		if rec := tail.Record(); rec.Decree > r.Flushed {
 			r.take(&rec)

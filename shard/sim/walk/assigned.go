@@ -27,7 +27,7 @@ func (n *node) recall() {
 		n.fate.Suspend()
 	case n.there:
 		n.begin()
-		n.open(n.log)
+		n.open(n.log, n.restarted)
 	case n.lost != nil:
 		n.lose()
 	case n.wal != nil || len(n.log) > 0: // the real log may remember a partition without holding records of it
@@ -85,6 +85,7 @@ func (n *node) told(to *consensus.Config) {
 	default: // an empty replica would silently lose its data
 		n.lose()
 	}
+	n.hearVersion()
 	switch n.claims.Told(n.fate, n.replica, *to) {
 	case driver.Later:
 		n.again = *to

@@ -45,6 +45,7 @@ type Cluster struct {
 	min     int
 	lives   uint64
 	ledger
+	branches
 }
 
 // envelope is a message in flight: a replication message, a lease message, a request to meta, or

@@ -113,6 +113,7 @@ func (c *Cluster) command(d *datadriven.TestData) error {
 	switch d.Cmd {
 	case "cluster": // cluster nodes=3 want=3 min=2: the beginning of a history
 		p := Plan{Nodes: w.number("nodes", 3), Want: w.number("want", 3), Min: w.number("min", 1), Drift: w.number("drift", 0), Log: w.text("log", "false") == "true"}
+		p.Checksums, p.Reckless = w.text("checksums", "false") == "true", w.text("reckless", "false") == "true"
 		*c = *p.begin(new(Cluster))
 		c.each(func(n *node) { n.c = c })
 	case "group": // group primary=a secondaries=(b,c) ballot=1 min=2: the register, and everybody told of it
@@ -172,6 +173,10 @@ func (c *Cluster) command(d *datadriven.TestData) error {
 		for _, i := range all {
 			fmt.Fprintf(&c.out, "%s: %v\n", c.node(i).name(), c.node(i).replica.MayRead(c.node(i).clock()))
 		}
+	case "stores": // the applied batches
+		c.each(func(n *node) {
+			fmt.Fprintf(&c.out, "%s: %s, quarantined %d\n", n.name(), n.applied, c.quarantined[n.id])
+		})
 	case "state":
 		c.describe()
 	default:

@@ -33,6 +33,9 @@
 // that no acknowledged write is lost while an intact member takes part, and that otherwise every
 // replica which holds lost writes ends in quarantine, and no other.
 //
+// Seeds with the bit Checksums have history checksums. Some of their histories restore any snapshot
+// at any time; branches.go checks that members with different histories never serve together.
+//
 // The same seed is the same session. A failure is told as the shortest script that was found for
 // it, which can go into testdata as it is.
 package walk

@@ -18,6 +18,8 @@ type Plan struct {
 	Bury             int  // a node that does not come back if it is dead in the end and the others can do without; -1: none
 	Load             bool // clients go on to write while the group comes to rest
 	Log              bool // nodes run package mutlog beside the model of a log
+	Checksums        bool // the cluster version allows them from the start
+	Reckless         bool // disks are rolled back even where writes may be lost
 	Steps            []Step
 	// Outage is a fault that follows the steps and never ends; Victim chooses whom it strikes, and how.
 	Outage Outage
@@ -33,6 +35,7 @@ func (p *Plan) begin(old *Cluster) *Cluster {
 	c.past, c.history = old.past[:0], old.history[:0]
 	c.now = 1 // a trouble time of 0 means none
 	c.tokens, c.void = map[uint64][]byte{}, map[string]bool{}
+	c.branches = branches{finalized: p.Checksums, chained: p.Checksums, reckless: p.Reckless, proposals: map[string]*proposal{}}
 	first := consensus.Config{Ballot: 1, Primary: nodeID(0)}
 	for i := 1; i < p.Want; i++ {
 		first.Secondaries = append(first.Secondaries, nodeID(i))
@@ -178,6 +181,7 @@ type Explorer struct {
 
 	logs      bool // in all histories
 	rollbacks bool
+	checksums bool
 
 	// Memory of the previous history, for reuse.
 	last  *Cluster
@@ -197,6 +201,7 @@ const Histories = 20
 // states that it meets in seen, and says how many nanoseconds passed in the clusters.
 func Session(seed uint64, seen map[uint64]int) (found *Found, virtual int64) {
 	e := Explorer{rng: rand.New(rand.NewPCG(seed, 0x3a1c)), Seen: seen, logs: seed&RealLogs != 0, rollbacks: seed&Rollbacks != 0}
+	e.checksums = seed&Checksums != 0
 	e.last = spent.Get().(*Cluster)
 	for range Histories {
 		plan, c := e.draw()
@@ -223,6 +228,9 @@ const RealLogs = 1 << 63
 // Rollbacks is the bit of a seed with which disks are rolled back and logs lost in its histories.
 const Rollbacks = 1 << 62
 
+// Checksums is the bit of a seed whose histories have checksums, from the start or after an upgrade.
+const Checksums = 1 << 61
+
 // draw generates a history step by step, choosing each step to fit the state that the earlier ones
 // have produced.
 func (e *Explorer) draw() (Plan, *Cluster) {
@@ -245,6 +253,11 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 			p.Outage, p.Victim = RolledBack, r.IntN(1<<20)
 		}
 	}
+	restores := rollbackSituations
+	if e.checksums {
+		p.Checksums, restores = r.IntN(4) > 0, checksumSituations
+		p.Reckless = p.Checksums && r.IntN(3) == 0
+	}
 	c := p.begin(e.last)
 	e.last, p.Steps = c, e.steps[:0]
 	// Most histories know a few kinds of steps only.
@@ -261,8 +274,10 @@ func (e *Explorer) draw() (Plan, *Cluster) {
 	c.guarded(func() {
 		for n := 10 + r.IntN(50); len(p.Steps) < n; {
 			var steps []Step
-			if e.rollbacks && r.IntN(6) == 0 {
-				steps = rollbackSituations[r.IntN(len(rollbackSituations))](e, c)
+			if e.checksums && !c.chained && r.IntN(6) == 0 {
+				steps = []Step{{Op: Finalize, A: e.some(c)}}
+			} else if e.rollbacks && r.IntN(6) == 0 {
+				steps = restores[r.IntN(len(restores))](e, c)
 			} else if r.IntN(8) < special {
 				steps = situations[r.IntN(len(situations))](e, c)
 			} else {
@@ -431,7 +446,7 @@ func (f *Found) Shrink() {
 
 // String formats the history as a script.
 func (f *Found) String() string {
-	return fmt.Sprintf("%v\ncluster nodes=%d want=%d min=%d drift=%d bury=%d load=%v log=%v outage=%v victim=%d\n%s",
+	return fmt.Sprintf("%v\ncluster nodes=%d want=%d min=%d drift=%d bury=%d load=%v log=%v checksums=%v reckless=%v outage=%v victim=%d\n%s",
 		f.Failure, f.Plan.Nodes, f.Plan.Want, f.Plan.Min, f.Plan.Drift, f.Plan.Bury, f.Plan.Load, f.Plan.Log,
-		f.Plan.Outage, f.Plan.Victim, script(f.Plan.Steps))
+		f.Plan.Checksums, f.Plan.Reckless, f.Plan.Outage, f.Plan.Victim, script(f.Plan.Steps))
 }

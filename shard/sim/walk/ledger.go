@@ -23,6 +23,7 @@ type ledger struct {
 	lastAnswered uint64            // the newest of them that was acknowledged
 	fork         *proto.Resumption // where the history forked, if it did; its end was dropped there
 	abandoned    [][]byte          // the history before that
+	resumed      [][]byte          // all that the primary held then
 	failure      *Failure
 }
 
@@ -45,7 +46,7 @@ func (f *Failure) Error() string { return f.Kind + ": " + f.What }
 
 // fail records the first failure.
 func (c *Cluster) fail(kind, format string, args ...any) {
-	if c.failure == nil {
+	if c.failure == nil && (!c.lossy || slices.Contains(despiteLoss, kind)) {
 		c.failure = &Failure{kind, fmt.Sprintf(format, args...)}
 	}
 }
@@ -53,8 +54,9 @@ func (c *Cluster) fail(kind, format string, args ...any) {
 // committed compares what a node has committed, or found committed in its log, with the one
 // history.
 func (c *Cluster) committed(n *node, d proto.Decree, batch []byte) {
+	c.checkPath(n, d, batch)
 	switch at := int(d) - 1; {
-	case n.offBranch:
+	case n.offBranch || c.lossy:
 	case at < len(c.history):
 		if !bytes.Equal(c.history[at], batch) {
 			c.fail("history", "%s commits %q under decree %d, %q was committed there", n.name(), batch, d, c.history[at])
@@ -72,7 +74,7 @@ func (c *Cluster) committed(n *node, d proto.Decree, batch []byte) {
 
 // answered takes the tokens of a mutation whose clients hear now that it is committed.
 func (c *Cluster) answered(n *node, m *consensus.Mutation) {
-	if c.tokens == nil || n.offBranch {
+	if c.tokens == nil || n.offBranch && !c.lossy {
 		return
 	}
 	for _, t := range m.Tokens {
@@ -80,6 +82,9 @@ func (c *Cluster) answered(n *node, m *consensus.Mutation) {
 			c.fail("token", "token %d is answered that waits for nothing", t)
 		}
 		delete(c.tokens, t)
+		if c.lossy {
+			c.floor++ // it only shows progress now
+		}
 		c.floor, c.lastAnswered = max(c.floor, int(m.Decree)), max(c.lastAnswered, t)
 	}
 }
@@ -227,7 +232,7 @@ func (c *Cluster) replaced(n *node, under proto.Ballot) {
 // members checks the condition that lets any member become primary: every committed mutation is on
 // its disk.
 func (c *Cluster) members() {
-	if c.past == nil || c.reg.Primary.IsZero() {
+	if c.past == nil || c.lossy || c.reg.Primary.IsZero() {
 		return
 	}
 	c.member(c.reg.Primary)
@@ -337,6 +342,9 @@ func (c *Cluster) rest(members int) string {
 		if !s.serves() || s.replica.Role() != consensus.Secondary || s.replica.Ballot() != c.reg.Ballot ||
 			s.replica.Committed() != p.replica.Committed() {
 			return fmt.Sprintf("%s does not follow %s up to decree %d under ballot %d", s.name(), p.name(), p.replica.Committed(), c.reg.Ballot)
+		}
+		if common(s.applied, p.applied) < len(p.applied) {
+			return fmt.Sprintf("%s has applied other writes than %s", s.name(), p.name())
 		}
 		// A replica that closed before it had stored them gets them with the next ballot or lease term.
 		for _, at := range p.replica.Lineage().Resumed {

@@ -10,22 +10,24 @@ import (
 
 // node is a machine with its disks, and the process on it.
 type node struct {
-	c        *Cluster
-	id       int
-	leases   *consensus.Leases
-	effects  consensus.Effects     // of its newest step
-	beacons  []consensus.LeaseSend // memory for the next ones
-	down     bool
-	paused   bool
-	since    int64      // when it was paused
-	inbox    []envelope // what came since
-	base     int64      // of its clock
-	pace     int64      // of its clock, in twelfths
-	life     uint64
-	risen    int64 // when it was started again
-	reopened bool  // this process has closed a replica
-	misled   bool  // this process was wrongly told that a node had died
-	trouble  int64 // time of the last fault
+	c         *Cluster
+	id        int
+	leases    *consensus.Leases
+	effects   consensus.Effects     // of its newest step
+	beacons   []consensus.LeaseSend // memory for the next ones
+	down      bool
+	paused    bool
+	since     int64      // when it was paused
+	inbox     []envelope // what came since
+	base      int64      // of its clock
+	pace      int64      // of its clock, in twelfths
+	life      uint64
+	risen     int64 // when it was started again
+	restarted bool  // this is not its first process
+	finalized bool  // it knows that the cluster version allows checksums
+	reopened  bool  // this process has closed a replica
+	misled    bool  // this process was wrongly told that a node had died
+	trouble   int64 // time of the last fault
 
 	files                        // of its replica
 	lost    *files               // on a disk that is missing; nil: none is
@@ -117,7 +119,7 @@ var timing = consensus.DefaultTiming()
 func (n *node) start() {
 	c := n.c
 	c.lives++
-	n.life = c.lives
+	n.life, n.restarted = c.lives, n.life != 0
 	n.leases = consensus.NewLeases(nodeID(n.id), c.lives, timing, n.clock())
 	all := make([]proto.NodeID, 0, Size)
 	c.each(func(m *node) { all = append(all, nodeID(m.id)) })
@@ -178,6 +180,7 @@ func (n *node) carryOut(e *consensus.Effects) {
 			c.printf("%s: append %d@%d %s\n", n.name(), m.Decree, m.Ballot, m.Batch)
 		}
 		m.Tokens = nil
+		c.noteAppend(n, &m)
 		n.append(&m)
 		if consensus.Planted(consensus.SyncSavedEarly) {
 			c.mail = append(c.mail, envelope{from: n.id, to: n.id, kind: Saved, life: n.life, m: proto.ReplMessage{Ballot: m.Ballot, Decree: m.Decree}})
@@ -234,6 +237,7 @@ func (n *node) commit(m *consensus.Mutation) {
 	}
 	n.applied = append(n.applied, m.Batch)
 	c.committed(n, m.Decree, m.Batch)
+	c.checkHolders(n, m.Batch)
 	c.answered(n, m)
 }
 
@@ -242,6 +246,9 @@ func (n *node) send(s *consensus.Send) {
 	m := envelope{from: n.id, to: index(s.To), kind: Kind(s.Message.Type), m: s.Message}
 	c.checkAcknowledgement(n, &m.m)
 	c.learns(n, &m.m)
+	if m.m.HasChecksum && !c.finalized {
+		c.fail("version", "%s sends a checksum, which an old release cannot parse", n.name())
+	}
 	switch named := m.m.Secondaries; { // the replica will change them; those of the register stay
 	case len(named) == 0:
 	case slices.Equal(named, c.reg.Secondaries):

@@ -61,9 +61,16 @@ func (n *node) loseLog() {
 
 // rollBack replaces the disks of a node that is down. That takes longer than any message travels.
 func (n *node) rollBack(im *image) {
-	if !n.down || im == nil || !n.covered(im) {
+	if !n.down || im == nil || n.snapshot() == nil {
 		return
 	}
+	if covered := n.covered(im); covered || n.c.reckless {
+		n.c.lossy = n.c.lossy || !covered
+		n.replaceDisks(im)
+	}
+}
+
+func (n *node) replaceDisks(im *image) {
 	c := n.c
 	c.printf("%s: is rolled back\n", n.name())
 	n.files, n.log = im.files, slices.Clone(im.log)
@@ -73,17 +80,18 @@ func (n *node) rollBack(im *image) {
 	c.each(func(m *node) { m.inbox = slices.DeleteFunc(m.inbox, concerns) })
 }
 
-// covered reports whether the guarantee of package consensus covers a rollback to an image; its
-// package comment has the cases that it leaves open. A history forks once at most.
+// covered reports whether the ledger can follow a rollback to an image: it knows of one fork at
+// most, and none of the losses that the comment of package consensus lists.
 func (n *node) covered(im *image) bool {
 	c, now := n.c, n.snapshot()
-	if now == nil || im.ballot == 0 || c.fork != nil || c.want == 1 {
+	if c.fork != nil || c.want == 1 {
 		return false
 	}
 	old, _ := im.content()
 	current, _ := now.content()
-	replaced := common(old, current) < len(old)
-	ok := true
+	// Without checksums, a replaced tail is recognized only by its position.
+	replaced := common(old, current) < len(old) && c.checksumOf(old).IsZero()
+	ok := c.checksumOf(old).IsZero() || c.supersedes(old)
 	c.each(func(m *node) {
 		if m.replica != nil && m.replica.State().Role == consensus.Primary && m.replica.Ballot() < c.reg.Ballot {
 			ok = false
@@ -115,7 +123,7 @@ func (c *Cluster) resumes(n *node) {
 	if c.fork != nil && role != consensus.Inactive && n.replica.Ballot() < c.fork.Ballot && !c.reg.Has(nodeID(n.id)) {
 		n.offBranch = true
 	}
-	if !n.rolledBack || role != consensus.Primary {
+	if !n.rolledBack || c.lossy || role != consensus.Primary {
 		return
 	}
 	s := n.replica.State()
@@ -140,8 +148,10 @@ func (c *Cluster) resumes(n *node) {
 		}
 	}
 	c.printf("%s: forks the history behind decree %d\n", n.name(), kept)
+	c.resumed = n.mutations(n.log)
 	c.abandoned = slices.Clone(c.history)
 	c.fork, c.history, c.floor = &at, c.history[:kept], min(c.floor, kept)
+	c.keepAbandoned()
 	c.each(func(m *node) {
 		if m.offBranch = !s.Config.Has(nodeID(m.id)); m.lost != nil {
 			m.lost.offBranch = true
@@ -152,7 +162,7 @@ func (c *Cluster) resumes(n *node) {
 // holdsLostWrites compares contents too: a store that returns with its disk may find records of the
 // new branch in the log.
 func (c *Cluster) holdsLostWrites(n *node) bool {
-	return n.offBranch && proto.Decree(len(n.applied)) > c.fork.Decree && common(n.applied, c.history) < len(n.applied)
+	return n.offBranch && (c.chained || proto.Decree(len(n.applied)) > c.fork.Decree) && max(common(n.applied, c.history), common(n.applied, c.resumed)) < len(n.applied)
 }
 
 // learns checks that a restart would not mistake what a replica asks for for lost writes.
@@ -167,6 +177,7 @@ func (c *Cluster) learns(n *node, m *proto.ReplMessage) {
 
 // quarantines checks that no replica is quarantined without cause.
 func (c *Cluster) quarantines(n *node, reason string) {
+	c.quarantined[n.id]++
 	if c.printf("%s: quarantine: %s\n", n.name(), reason); c.past != nil && !n.offBranch {
 		c.fail("quarantine", "%s is quarantined though no write was lost: %s", n.name(), reason)
 	}
@@ -195,7 +206,12 @@ func (c *Cluster) restoreMembers(seed int) {
 		members = append(members, c.nodes[index(m)])
 	}
 	r.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
-	if c.fork != nil || c.want == 1 || slices.ContainsFunc(members, func(n *node) bool { return n.rolledBack }) {
+	c.restoreAbandoned(r, members)
+	if c.fork != nil || c.lossy || c.want == 1 || slices.ContainsFunc(members, func(n *node) bool { return n.rolledBack }) {
+		return
+	}
+	if c.chained && len(members) > 2 && r.IntN(4) == 0 {
+		c.restoreLaterProposal()
 		return
 	}
 	restored, ballot := members[:1+r.IntN(len(members)-1)], c.reg.Ballot

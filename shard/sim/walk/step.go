@@ -54,6 +54,7 @@ const (
 	Snapshot              // the disks of A are copied, as a crash would leave them
 	RollBack              // A, which is down, gets that copy back
 	LoseLog               // A, which is down, loses its log
+	Finalize              // the cluster version allows checksums from now on, and A hears of it
 	ops
 )
 
@@ -61,6 +62,7 @@ var opNames = [ops]string{
 	"live", "write", "kill", "start", "boot", "pause", "resume", "cut", "heal", "catch", "double", "release", "forget", "stick-log",
 	"stick-ballot", "unstick", "hand-over", "remove", "log-fails", "flush", "deaf", "hear", "refuse", "miss", "invite", "pass",
 	"close", "use", "move", "salvage", "fill", "scratch", "unmount", "mount", "discard", "snapshot", "roll-back", "lose-log",
+	"finalize",
 }
 
 // Step is an operation with all its arguments, so equal steps give an equal history. A is -1 for
@@ -145,7 +147,7 @@ func (c *Cluster) Do(s Step) {
 		return
 	}
 	switch s.Op {
-	case Propose, Flush, Use, Move, Snapshot, RollBack, LoseLog:
+	case Propose, Flush, Use, Move, Snapshot, RollBack, LoseLog, Finalize:
 	case Kill, Start, Boot, Pause, Resume, StickLog, StickBallot, Unstick, FailLog, Close, Salvage, Fill, Scratch, Unmount, Mount, Discard:
 		n.trouble = c.now
 	default:
@@ -208,6 +210,9 @@ func (c *Cluster) Do(s Step) {
 		n.image = n.snapshot()
 	case RollBack:
 		n.rollBack(n.image)
+	case Finalize:
+		c.finalized = true
+		n.hearVersion()
 	case LoseLog:
 		n.loseLog()
 	default:

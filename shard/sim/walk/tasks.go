@@ -104,7 +104,7 @@ func (n *node) Failed() { n.reportedFailure, n.scanning = true, false }
 func (n *node) Serve(after driver.Task) {
 	switch after {
 	case driver.Install:
-		n.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: proto.Decree(n.flushed)})
+		n.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: proto.Decree(n.flushed), Checksum: n.c.checksumOf(n.applied)})
 	case driver.Move:
 		if !n.placed {
 			n.c.fail("task", "%s ends a move without having tried the other disk", n.name())
@@ -180,16 +180,19 @@ func (n *node) give(t driver.Task) {
 func (n *node) openStore() {
 	if n.fate.Doing() == driver.Recover {
 		n.fate.Turn(driver.Load)
-		n.open(n.held())
+		n.open(n.held(), true)
 		return
 	}
 	n.there = true
-	n.open(nil)
+	n.open(nil, false)
 }
 
 // open builds the replica from the store and the records that follow it.
-func (n *node) open(log []consensus.Mutation) {
+func (n *node) open(log []consensus.Mutation, recovered bool) {
 	tail, logged, err := driver.Join(proto.Decree(n.flushed), n.kept, log[n.stored(log):])
+	if err == nil {
+		err = driver.CheckHistory(n.c.checksumOf(n.applied[:n.flushed]), tail)
+	}
 	switch {
 	case err != nil && n.mixed:
 		n.done(err.Error())
@@ -217,10 +220,14 @@ func (n *node) open(log []consensus.Mutation) {
 		}
 	}
 	r.Committed, r.Log = proto.Decree(len(n.applied)), tail[known:]
+	r.Checksum, r.Recovered = n.c.checksumOf(n.applied), recovered
 	if n.kept != nil { // committed records then need no log
 		n.flushed, r.Durable = len(n.applied), r.Committed
 	}
 	n.replica = consensus.NewReplica(gpid, nodeID(n.id), consensus.Limits{InFlight: 64, History: 64}, r)
+	if n.finalized {
+		n.replica.EnableChecksums()
+	}
 	n.replica.Attach(n.leases, timing)
 	if !consensus.Planted(consensus.MembersUnsaid) {
 		n.replica.SetMembers(n.c.want, n.c.min)
@@ -274,6 +281,7 @@ func (n *node) takeBack() error {
 func (n *node) swap() {
 	n.store++
 	n.applied, n.flushed = n.checkpoint, len(n.checkpoint)
+	n.c.noteCheckpoint(n)
 	if len(n.behind(n.log)) > 0 {
 		n.c.fail("task", "after a crash %s would replay records of its old store onto the checkpoint", n.name())
 	}

@@ -32,7 +32,11 @@ func (c *Cluster) checkSaved(n *node) {
 		return
 	}
 	own := n.mutations(n.held()) // the log forgets a replica that failed, or whose disk was missing
-	for i := max(int(c.fork.Decree), len(n.applied)); i < common(own, c.abandoned); i++ {
+	kept := int(c.fork.Decree)
+	if c.chained {
+		kept = common(c.resumed, c.abandoned)
+	}
+	for i := max(kept, len(n.applied)); i < common(own, c.abandoned); i++ {
 		same := func(m consensus.Mutation) bool { return int(m.Decree) == i+1 && bytes.Equal(m.Batch, own[i]) }
 		if !slices.ContainsFunc(n.saved, same) {
 			c.fail("overwritten", "%s gives up decree %d, which its group has lost, without saving it", n.name(), i+1)

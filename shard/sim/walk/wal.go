@@ -68,6 +68,7 @@ func (n *node) recover() (found []consensus.Mutation) {
 	w.log, rep, err = mutlog.Open(w.disk, "/log", o, func(r mutlog.Record) error {
 		found = append(found, consensus.Mutation{
 			Ballot: r.Ballot, Decree: r.Decree, Committed: r.Committed, Timestamp: r.Timestamp, Batch: bytes.Clone(r.Payload),
+			Checksum: r.Checksum,
 		})
 		return nil
 	})
@@ -84,7 +85,7 @@ func (n *node) room(batch []byte) bool {
 }
 
 func (n *node) logged(m *consensus.Mutation) {
-	r := mutlog.Record{GPID: gpid, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Payload: m.Batch}
+	r := mutlog.Record{GPID: gpid, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Payload: m.Batch}
 	if err := n.wal.log.Append(&r); err != nil {
 		n.c.fail("wal", "%s: %d@%d is refused: %v", n.name(), m.Decree, m.Ballot, err)
 	}
@@ -222,7 +223,7 @@ func (n *node) replacedInPart(found []consensus.Mutation) bool {
 }
 
 func sameRecord(a, b consensus.Mutation) bool {
-	return a.Ballot == b.Ballot && a.Decree == b.Decree && a.Committed == b.Committed && a.Timestamp == b.Timestamp && bytes.Equal(a.Batch, b.Batch)
+	return a.Ballot == b.Ballot && a.Decree == b.Decree && a.Committed == b.Committed && a.Timestamp == b.Timestamp && a.Checksum == b.Checksum && bytes.Equal(a.Batch, b.Batch)
 }
 
 func recordText(ms []consensus.Mutation) string {
@@ -258,7 +259,7 @@ func (w *wal) read(from, to proto.Decree) (ms []consensus.Mutation) {
 	}
 	for r.Next() {
 		m := r.Record()
-		ms = append(ms, consensus.Mutation{Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Batch: bytes.Clone(m.Payload)})
+		ms = append(ms, consensus.Mutation{Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Batch: bytes.Clone(m.Payload)})
 	}
 	if r.Err() != nil || r.Close() != nil {
 		return nil
