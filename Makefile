@@ -159,7 +159,7 @@ faults: deps ## every fault scenario on real clusters, random faults for SECONDS
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 2400))s \
 		$(if $(RUN),-run $(RUN)) ./clientlib/faults
 
-upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (default: the oldest that is supported), and back
+upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (default: the oldest that is supported), back, again, and finalize
 	@sh .ci/upgrade-test $(RELEASE)
 
 package-test: ## as root, in fresh systems of Debian 12 and 13: the quick start of the README; install, upgrade and remove the package

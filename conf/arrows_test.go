@@ -28,6 +28,7 @@ var arrows = map[string][]string{
 	"netcore/tlsconn":                     {"netcore/internal/insecure"}, // clients have it too
 	"netcore/problem":                     {"netcore/problem", "netcore/proto"},
 	"netcore/statename":                   {"netcore/proto"},
+	"netcore/clusterversion":              {"netcore/proto"},
 	"netcore/redact":                      {},
 	"netcore/stall":                       {},
 	"netcore/internal/insecure":           {},
@@ -56,11 +57,11 @@ var arrows = map[string][]string{
 	// its own.
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
-	"engine/redis":             {"engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto"},
+	"engine/redis":             {"engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":      {"netcore/resp"},
 	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
 	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
-	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto"},
+	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
 	"shard/internal/transport": {"consensus", "netcore/peer", "netcore/proto", "netcore/timer"},
@@ -85,7 +86,7 @@ var arrows = map[string][]string{
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer"},
+	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
@@ -107,7 +108,7 @@ var arrows = map[string][]string{
 	"shard/internal/pubsub":   {"engine/redis", "netcore/access", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
-	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto"},
+	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clusterversion", "engine/redis"},
 
 	// shard/internal/bulkload makes it a client of its own cluster.
 	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/rocks", "netcore/..."},
@@ -119,7 +120,7 @@ var arrows = map[string][]string{
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/stall", "netcore/disk", "netcore/proto"},
-	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route"},
+	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/proto", "netcore/invariant",
 	},
@@ -132,7 +133,7 @@ var arrows = map[string][]string{
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
-	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto"},
+	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
 	"metasvc/core/recovery":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/identity"},
 	"metasvc/core/rebalance":        {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/internal/balance"},
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
@@ -141,6 +142,7 @@ var arrows = map[string][]string{
 	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/bulkload":         {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/duplication":      {"metasvc/core/control", "metasvc/state", "netcore/proto"},
+	"metasvc/core/versiongate":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/clusterversion"},
 	"metasvc/core/split":            {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/internal/backupio":     {"engine/encryption", "engine/format/...", "engine/objstore", "metasvc/core/...", "metasvc/state", "netcore/..."},
 	"metasvc/internal/server":       {"engine/encryption", "engine/objstore", "metasvc/internal/probe", "metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio"},
@@ -148,7 +150,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/admincmd":     {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio", "metasvc/internal/monitor", "metasvc/internal/server"},
 	"metasvc/internal/httpapi":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/admincmd", "metasvc/internal/monitor", "metasvc/internal/server", "metasvc/internal/records", "engine/redis"},
 	"metasvc/internal/records":      {"metasvc/console", "engine", "engine/redis", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
-	"metasvc/state":                 {"netcore/access", "netcore/proto", "netcore/invariant"},
+	"metasvc/state":                 {"netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"metasvc/internal/balance":      {},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
@@ -157,7 +159,7 @@ var arrows = map[string][]string{
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
-	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto"},
+	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/objstore":       {"netcore/heldport", "netcore/testenv"},
 	"engine/encryption":     {"netcore/krb5conf", "netcore/disk"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
@@ -194,7 +196,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}
+var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

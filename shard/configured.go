@@ -37,7 +37,7 @@ func (c *configured) adopt() {
 // release without UUIDs name none.
 func (c *configured) uuidsPending() bool {
 	sh := c.p.shard
-	return sh.node.clusterUUIDPending() || c.recorded.Table.IsZero() && !sh.tables[c.p.gpid.App].Table.IsZero()
+	return sh.node.identityPending() || c.recorded.Table.IsZero() && !sh.tables[c.p.gpid.App].Table.IsZero()
 }
 
 // Step passes an event to the replica, and then a proposal that was waiting for that configuration.
@@ -56,7 +56,7 @@ func (p *partition) WriteRecord(ballot proto.Ballot) {
 	c := &p.assigned
 	n, dir, record := p.shard.node, p.dir, c.record(ballot)
 	p.RunAsync(n.recording, func() func() {
-		err := n.storeClusterUUID()
+		err := n.storeIdentity()
 		if err == nil {
 			err = dir.WriteRecord(record)
 		}

@@ -36,7 +36,7 @@ func (s *duplicationState) join() {
 // identity returns the UUIDs of the cluster and the table.
 func (s *duplicationState) identity() duplicate.Identity {
 	sh := s.p.shard
-	return duplicate.Identity{Cluster: sh.node.ClusterUUID(), Table: sh.tables[s.p.gpid.App].Table}
+	return duplicate.Identity{Cluster: sh.node.ClusterUUID(), Table: sh.tables[s.p.gpid.App].Table, Version: sh.node.ClusterVersion()}
 }
 
 // sends reports whether the partition's log is duplicated to other clusters.

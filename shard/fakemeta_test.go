@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 )
@@ -156,6 +157,13 @@ func (m *fakeMeta) nodeOf(s *metaSession) proto.NodeID {
 }
 
 func (s *metaSession) send(kind proto.PeerKind, body any) {
+	switch msg := body.(type) {
+	case *proto.NodeHelloAck:
+		msg.ClusterVersion = clusterversion.Latest
+	case *proto.Assignments:
+		versioned := *msg // several sessions may send it
+		versioned.ClusterVersion, body = clusterversion.Latest, &versioned
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seq++

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
@@ -23,9 +24,10 @@ import (
 // identity is a server's knowledge of its cluster. It may be used from any goroutine.
 type identity struct {
 	cluster atomic.Pointer[proto.ClusterUUID]
-	stored  atomic.Bool // the directories have the cluster UUID
-	joining atomic.Bool // joinCluster has a write under way
-	storing sync.Mutex  // held during a write, so that concurrent callers share it
+	version atomic.Int32 // the cluster version
+	stored  atomic.Int32 // the version in the directories; 0 until they have the cluster UUID
+	joining atomic.Bool  // joinCluster has a write under way
+	storing sync.Mutex   // held during a write, so that concurrent callers share it
 
 	quarantined atomic.Pointer[[]string]
 	rescan      chan struct{} // has room for one
@@ -40,26 +42,34 @@ func (n *Node) ClusterUUID() proto.ClusterUUID {
 	return proto.ClusterUUID{}
 }
 
-func (id *identity) init(stored proto.ClusterUUID) {
+func (id *identity) init(stored proto.ClusterUUID, v proto.ClusterVersion) {
 	id.cluster.Store(&stored)
-	id.stored.Store(!stored.IsZero())
+	id.version.Store(int32(clusterversion.OrBaseline(v)))
+	if !stored.IsZero() {
+		id.stored.Store(id.version.Load())
+	}
 	id.rescan = make(chan struct{}, 1)
 	id.quarantined.Store(new([]string))
 }
 
-// joinCluster stores the UUID that the metas name; the link has checked it against a known one. A
-// write that fails is repeated with their next message.
+// durable reports whether the directories have the cluster UUID and the current version.
+func (id *identity) durable() bool { return id.stored.Load() == id.version.Load() }
+
+// joinCluster stores the cluster version and the UUID that the metas name, which the link has
+// checked. A write that fails is repeated with their next message.
 func (n *Node) joinCluster(id proto.ClusterUUID) {
-	if id.IsZero() || n.identity.stored.Load() || n.identity.joining.Swap(true) {
+	if id.IsZero() || n.identity.durable() || n.identity.joining.Swap(true) {
 		return
 	}
 	n.identity.cluster.Store(&id)
 	n.shards[0].background(func() message {
-		err := n.storeClusterUUID()
+		err := n.storeIdentity()
 		return onLoop(func() {
 			n.identity.joining.Store(false)
 			if err != nil {
 				n.logger.Warn("replicas wait for the cluster UUID to be stored", zap.Error(err))
+			} else {
+				n.joinCluster(id) // the version may have risen meanwhile
 			}
 		})
 	})
@@ -67,22 +77,23 @@ func (n *Node) joinCluster(id proto.ClusterUUID) {
 
 var errClusterUUID = errors.New("cannot store the cluster UUID in the data directories")
 
-// clusterUUIDPending reports whether the metas have named a cluster UUID that is not durable yet.
-func (n *Node) clusterUUIDPending() bool {
-	return !n.identity.stored.Load() && !n.ClusterUUID().IsZero()
+// identityPending reports whether the metas have named a UUID or version that is not durable yet.
+func (n *Node) identityPending() bool {
+	return !n.identity.durable() && !n.ClusterUUID().IsZero()
 }
 
-// storeClusterUUID makes a pending cluster UUID durable. It blocks.
-func (n *Node) storeClusterUUID() error {
+// storeIdentity makes a pending cluster UUID and version durable. It blocks.
+func (n *Node) storeIdentity() error {
 	n.identity.storing.Lock()
 	defer n.identity.storing.Unlock()
-	if !n.clusterUUIDPending() {
+	if !n.identityPending() {
 		return nil
 	}
-	if err := n.disks.JoinCluster(n.ClusterUUID()); err != nil {
+	v := n.ClusterVersion()
+	if err := n.disks.JoinCluster(n.ClusterUUID(), v); err != nil {
 		return fmt.Errorf("%w: %w", errClusterUUID, err)
 	}
-	n.identity.stored.Store(true)
+	n.identity.stored.Store(int32(v))
 	return nil
 }
 

@@ -305,6 +305,7 @@ func (p *partition) put(store engine.Store, restored consensus.Restored) {
 	p.replica = consensus.NewReplica(p.gpid, p.shard.node.id, p.shard.opts.Window, restored)
 	p.replica.Attach(p.shard.node.leases, p.shard.opts.Timing)
 	p.setMembers()
+	p.applyClusterVersion()
 	p.writes.Restore(restored.Timestamp)
 	p.openedStore(store)
 }

@@ -18,6 +18,7 @@ type metaServer struct{ node *Node }
 func (n *Node) newMetaLink() *metalink.Link {
 	return metalink.New(metalink.Config{
 		Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID,
+		ClusterVersion: n.ClusterVersion,
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
@@ -68,6 +69,7 @@ func (sh *Shard) described() metalink.Tables {
 // Assign distributes assignments: tables and nodes to all shards, and each configuration to its
 // owner.
 func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
+	s.node.raiseClusterVersion(a.ClusterVersion)
 	s.node.joinCluster(a.Cluster)
 	s.node.applyACL(a.Access, complete)
 	shards := s.node.shards

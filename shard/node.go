@@ -158,7 +158,7 @@ func (n *Node) start() error {
 		return err
 	}
 	n.id = found.Node
-	n.identity.init(found.Cluster)
+	n.identity.init(found.Cluster, found.Version)
 	n.incarnation = n.started.UnixNano()
 	n.aclCache = &auth.ACLCache{Guard: n.guard, Dirs: n.disks, Encrypt: n.opts.Encrypt, Logger: n.logger}
 	n.aclCache.Restore()

@@ -2,9 +2,7 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"strconv"
-	"strings"
 
 	"pegasus/netcore/proto"
 )
@@ -18,7 +16,7 @@ type Identity = proto.ClusterIdentity
 func (a Admin) Identity(ctx context.Context) (Identity, error) {
 	answer, err := a.leaderCommand(ctx, "meta.identity")
 	switch {
-	case errors.Is(err, errGarbled) && strings.Contains(err.Error(), "unknown command"):
+	case isUnknownCommand(err):
 		return Identity{}, nil
 	case err != nil:
 		return Identity{}, err

@@ -37,6 +37,8 @@ type leaderAnswer struct {
 	ClusterID int32              `json:"cluster_id"`
 	Clusters  map[string]Cluster `json:"clusters"`
 	Problem   string             `json:"problem"` // of policies
+
+	ClusterVersion VersionStatus `json:"cluster_version"`
 }
 
 // failure is an error of a class whose text says enough.

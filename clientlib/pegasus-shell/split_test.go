@@ -26,6 +26,8 @@ type splitWriter struct {
 	longest time.Duration
 	writes  atomic.Int64
 	errs    []error
+	// crashing allows writes with an unknown outcome, because the test is killing a server.
+	crashing atomic.Bool
 }
 
 func (w *splitWriter) run(ctx context.Context) {
@@ -35,7 +37,9 @@ func (w *splitWriter) run(ctx context.Context) {
 		err := w.table.Set(context.WithoutCancel(ctx), []byte(k), []byte("s"), []byte(v))
 		w.longest = max(w.longest, time.Since(began))
 		if err != nil {
-			w.errs = append(w.errs, err)
+			if !w.crashing.Load() || !errors.Is(err, clientlib.ErrUnknownOutcome) {
+				w.errs = append(w.errs, err)
+			}
 			v = ""
 		}
 		w.values[k] = v

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,12 +15,20 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
-// envOld names the folder with the programs of an earlier release, from which and back to which the
-// upgrade then goes: `make upgrade-test`.
-const envOld = "PEGASUS_OLD_BIN"
+// oldRelease returns the folder with the programs of the release that `make upgrade-test` names, and
+// its cluster version. In other runs they are those of the working tree.
+func oldRelease(t *testing.T) (bin string, v proto.ClusterVersion) {
+	if bin = os.Getenv("PEGASUS_OLD_BIN"); bin == "" {
+		return onebox.Daemons(t), clusterversion.Latest
+	}
+	n, _ := strconv.Atoi(os.Getenv("PEGASUS_OLD_VERSION"))
+	return bin, max(proto.ClusterVersion(n), clusterversion.Initial)
+}
 
 // programs is an installation folder whose daemons come from another folder.
 type programs string
@@ -93,57 +102,142 @@ func (r *restarter) command() string {
 	return fmt.Sprintf(`echo "$PEGASUS_NODE" >%s; read -r answer <%s; echo "$answer"; test "$answer" = ok`, r.ask, r.done)
 }
 
+// upgradeRun is a cluster whose programs are replaced.
+type upgradeRun struct {
+	*restarter
+	t         *testing.T
+	installed programs
+	writers   []*splitWriter
+	redis     *redisLoad
+}
+
+func (u *upgradeRun) restartMetas(bin string, names ...string) {
+	u.installed.install(u.t, bin)
+	for _, name := range names {
+		u.w.cluster.Must(u.w.cluster.Restart(name))
+	}
+}
+
+// roll runs the upgrade job, which must cause no failover.
+func (u *upgradeRun) roll(bin string) {
+	u.installed.install(u.t, bin)
+	u.restarted = nil
+	began, failovers := time.Now(), len(u.w.cluster.Failovers())
+	out := u.w.script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
+	if slices.Sort(u.restarted); !slices.Equal(u.restarted, u.w.cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
+		u.t.Fatalf("restarted %v\n%s", u.restarted, out)
+	}
+	if all := u.w.cluster.Failovers(); len(all) > failovers {
+		u.t.Errorf("failovers during the upgrade: %v", all)
+	}
+	u.t.Logf("four servers were restarted in %v", time.Since(began))
+	u.redis.awaitRound()
+}
+
+// crash kills a replica server, and waits until the others serve without it.
+func (u *upgradeRun) crash(name string) {
+	for _, w := range u.writers {
+		w.crashing.Store(true)
+		defer w.crashing.Store(false)
+	}
+	c := u.w.cluster
+	c.Must(c.Kill(name))
+	testenv.Eventually(u.t, "the failover of "+name, func() bool {
+		return !slices.Contains(slices.Concat(c.Members("temp")...), c.Named(name))
+	})
+	u.redis.awaitRound()
+}
+
+func (u *upgradeRun) start(name, bin string) {
+	u.installed.install(u.t, bin)
+	u.w.cluster.Must(u.w.cluster.Start(name))
+	u.w.cluster.Settle()
+}
+
+// failOver crashes a replica server and starts it from bin.
+func (u *upgradeRun) failOver(name, bin string) {
+	u.crash(name)
+	u.start(name, bin)
+}
+
 // `upgrade` restarts all servers one at a time while clients write and read without errors. With
-// the programs of an earlier release, both versions run side by side, and the downgrade works too.
+// the programs of an earlier release, the cluster also fails over between the releases, is rolled
+// back, upgraded again and finalized.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	now := onebox.Daemons(t)
-	old := os.Getenv(envOld)
-	installed := programs(t.TempDir())
-	if old == "" {
-		installed.install(t, now)
-	} else {
-		installed.install(t, old)
-	}
+	old, version := oldRelease(t)
+	u := &upgradeRun{t: t, installed: programs(t.TempDir())}
+	u.installed.install(t, old)
 	// Configuration files say nothing of [backup], which the oldest release does not know.
 	const plain = "\n# no [backup]\n"
-	w := newWorldOf(t, onebox.Options{
-		Bin: string(installed), Metas: 3, Replicas: 4, Shards: 2, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}, MetaExtra: plain, ReplicaExtra: plain,
-	})
-	r := newRestarter(t, w)
+	o := onebox.Options{
+		Bin: string(u.installed), Metas: 3, Replicas: 4, Shards: 2, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}, MetaExtra: plain, ReplicaExtra: plain,
+	}
+	if o.Redis = old != now && version >= clusterversion.ExtendedRedisKeys; o.Redis {
+		o.Tables = append(o.Tables, onebox.Table{Name: redisTable, Partitions: 8, Replicas: 3})
+	}
+	w := newWorldOf(t, o)
+	u.restarter = newRestarter(t, w)
 	writers, stop := splitWriters(t, w, 2)
-	metas := func() {
-		for _, n := range w.cluster.Nodes {
-			if n.Kind == onebox.Meta {
-				if err := w.cluster.Restart(n.Name); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
+	u.writers = writers
+	stopRedis := func() {}
+	if o.Redis {
+		u.redis, stopRedis = startRedisLoad(t, w)
 	}
-	upgrade := func() {
-		r.restarted = nil
-		began := time.Now()
-		out := w.script(t, "upgrade", "pegasus-shell upgrade --yes --restart '"+r.command()+"'")
-		if slices.Sort(r.restarted); !slices.Equal(r.restarted, []string{"replica1", "replica2", "replica3", "replica4"}) || !strings.Contains(out, "done") {
-			t.Fatalf("restarted %v\n%s", r.restarted, out)
-		}
-		t.Logf("four servers were upgraded in %v", time.Since(began))
+	if old != now {
+		u.restartMetas(now, w.cluster.Names(onebox.Meta)...) // the oldest release has no upgrade job
 	}
-	if old != "" {
-		installed.install(t, now)
-		metas() // only the new meta servers support the upgrade job
-	}
-	upgrade()
+	u.roll(now)
 	wantStoredUUIDs(t, w)
-	if old != "" {
-		installed.install(t, old)
-		upgrade()
-		metas()
+	if version < clusterversion.Latest {
+		u.rollBackAndFinalize(old, now, version)
 	}
 	stop()
+	stopRedis()
 	noticedNothing(t, w, writers)
+	if old != now {
+		for _, table := range o.Tables {
+			w.Succeeds(t, "pegasus-shell check_replicas --wait "+table.Name)
+		}
+	}
+}
+
+func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterVersion) {
+	const finalize = "pegasus-shell finalize_upgrade --yes"
+	t, w, metas := u.t, u.w, u.w.cluster.Names(onebox.Meta)
+	w.AwaitSuccess(t, "pegasus-shell health", "upgrade_not_finalized")
+
+	// Of any three members, one is old and one is new after the first two failovers.
+	u.failOver("replica1", old)
+	u.failOver("replica2", old)
+	w.Fails(t, finalize, "replica server "+w.cluster.Named("replica1").Address+" runs an older release")
+	u.failOver("replica3", now)
+	u.failOver("replica4", now)
+	u.failOver("replica1", old)
+	u.failOver("replica2", old)
+
+	u.roll(old)
+	u.restartMetas(old, metas...)
+	u.redis.awaitRound()
+
+	u.restartMetas(now, metas...)
+	u.roll(now)
+	u.restartMetas(old, metas[0])
+	w.AwaitFailure(t, finalize, "release")
+	u.restartMetas(now, metas[0])
+	wantClusterVersion(t, w, clusterversion.OrBaseline(version))
+	w.AwaitSuccess(t, finalize)
+	wantClusterVersion(t, w, clusterversion.Latest)
+	u.failOver("replica1", now)
+
+	last := w.cluster.Named("replica2")
+	awaitStamp(t, last)
+	u.crash(last.Name)
+	wantRefusal(t, old, last, "version")
+	u.start(last.Name, now)
+	u.redis.awaitRound()
 }
 
 // An upgrade pauses when a server comes back with another version than was asked for, and ends when

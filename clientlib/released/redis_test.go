@@ -7,13 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -29,7 +32,7 @@ var redisTables = []clientlib.TableSpec{
 }
 
 // TestStoredRedisData opens the cluster of 1f7d8bc7 and restores a table from its log archive. The
-// second start opens the data as this release left it.
+// second start opens the data as this release left it after finalizing the upgrade.
 func TestStoredRedisData(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
@@ -54,8 +57,42 @@ func TestStoredRedisData(t *testing.T) {
 		if got := redisInteger(t, c, restored, "ZCARD board"); got != 5040 {
 			t.Errorf("the restored sorted set has %d members, want 5040", got)
 		}
+		if restored == "again" {
+			finalize(t, c)
+		}
 		stop(t, c)
 	}
+}
+
+// finalize checks that the cluster has kept the version of its release so far, raises that, and
+// adds a mutation with a checksum to a history without one.
+func finalize(t *testing.T, c *onebox.Cluster) {
+	t.Helper()
+	client := dial(t, c)
+	defer client.Close()
+	a := admin.New(client)
+	expect := func(want proto.ClusterVersion) {
+		testenv.Succeeds(t, fmt.Sprint("cluster version ", want), func() error {
+			v, err := a.ClusterVersion(t.Context())
+			if err != nil {
+				return err
+			}
+			health, err := a.Health(t.Context())
+			if err != nil {
+				return err
+			}
+			notice := slices.ContainsFunc(health.Problems, func(p proto.Problem) bool { return p.Name == "upgrade_not_finalized" })
+			if v.Version != want || notice != (want < clusterversion.Latest) {
+				return fmt.Errorf("version %d, problems %+v", v.Version, health.Problems)
+			}
+			return nil
+		})
+	}
+	expect(clusterversion.Baseline)
+	testenv.Succeeds(t, "finalize_upgrade", func() error { return a.FinalizeUpgrade(t.Context()) })
+	expect(clusterversion.Latest)
+	redisInteger(t, c, "single", "SADD finalized 1")
+	redisInteger(t, c, "single", "DEL finalized")
 }
 
 // TestRedisProgram fills a new cluster with the program of 1f7d8bc7, and reads everything back.

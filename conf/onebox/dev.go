@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/conf"
 	"pegasus/netcore/proto"
 )
@@ -318,6 +319,16 @@ func (d *Dev) makeTables(ctx context.Context) error {
 			defer cancel()
 			return f(attempt)
 		})
+	}
+	// A development server is never downgraded.
+	if err := step("the newest cluster version", func(ctx context.Context) error {
+		a := admin.New(client)
+		if v, err := a.ClusterVersion(ctx); err != nil || v.Version == v.Supported {
+			return err
+		}
+		return a.FinalizeUpgrade(ctx)
+	}); err != nil {
+		return err
 	}
 	for _, spec := range devTables() {
 		spec.Replicas = 1

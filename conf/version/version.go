@@ -3,44 +3,22 @@
 package version
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
 	"strings"
 )
 
+// release is the number of this source.
+const release = "1.4.0"
+
 // given is set by the linker: `make VERSION=1.2.3 release`, or `make package`.
 var given string
 
-// Number returns the version without a leading v: the one set by the linker, or else the one that
-// the go command found in git or the module, such as 0.0.0-20261223185100-ed6f06812345 without a
-// tag, or else "dev".
-func Number() string {
-	if given != "" {
-		return strings.TrimPrefix(given, "v")
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return number("")
-	}
-	return number(own(info).Version)
-}
-
-// own returns the program's module after any replacement: an application may install it from a
-// source other than its module path.
-func own(info *debug.BuildInfo) *debug.Module {
-	if info.Main.Replace != nil {
-		return info.Main.Replace
-	}
-	return &info.Main
-}
-
-func number(module string) string {
-	if module == "" || module == "(devel)" {
-		return "dev"
-	}
-	return strings.TrimPrefix(module, "v")
-}
+// Number returns the version without a leading v: the one set by the linker, or else the release of
+// the source.
+func Number() string { return cmp.Or(strings.TrimPrefix(given, "v"), release) }
 
 // Commit is the revision that the program was built from, "unknown" if the build did not record it.
 func Commit() string {

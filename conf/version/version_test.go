@@ -1,25 +1,29 @@
 package version
 
 import (
+	"fmt"
 	"regexp"
 	"testing"
+
+	"pegasus/netcore/clusterversion"
 )
 
 func TestNumber(t *testing.T) {
-	for module, want := range map[string]string{
-		"":                                    "dev",
-		"(devel)":                             "dev",
-		"v1.4.0":                              "1.4.0",
-		"v0.0.0-20261223185100-ed6f06812345":  "0.0.0-20261223185100-ed6f06812345",
-		"v1.4.1-0.20261223185100-ed6f0+dirty": "1.4.1-0.20261223185100-ed6f0+dirty",
-	} {
-		if got := number(module); got != want {
-			t.Errorf("module version %q: %s, want %s", module, got, want)
-		}
+	if newest := clusterversion.Describe(clusterversion.Latest).Release; semver(Number()) < semver(newest) {
+		t.Errorf("a plain build reports %s, and its cluster version needs %s", Number(), newest)
 	}
 	defer func() { given = "" }()
 	given = "v2.0.0"
 	if got := Line("pegasus-x"); !regexp.MustCompile(`^pegasus-x 2\.0\.0 \(commit \w+, go\S+, linux/\w+\)$`).MatchString(got) {
 		t.Error(got)
 	}
+}
+
+// semver makes a release number sortable. A malformed one comes first.
+func semver(number string) string {
+	var major, minor, patch int
+	if _, err := fmt.Sscanf(number, "%d.%d.%d", &major, &minor, &patch); err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%05d%05d%05d", major, minor, patch)
 }

@@ -24,6 +24,8 @@ type Overview struct {
 	Leader  string   `json:"leader"`
 	Metas   []string `json:"metas"`
 	Level   string   `json:"level"` // in force
+	// ClusterVersion selects the formats in use; finalize_upgrade raises it.
+	ClusterVersion int32 `json:"cluster_version"`
 	// WantedLevel is the level that is set; Level is lower while too few nodes live.
 	WantedLevel string `json:"wanted_level"`
 	// Changes tells whether the API changes anything on this meta; see docs/reference/http-api.md.

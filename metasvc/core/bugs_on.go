@@ -7,5 +7,8 @@ import "pegasus/metasvc/core/control"
 // Bugs lists the bugs that can be planted in the leader and its controllers.
 var Bugs = control.Bugs
 
+// VersionBugs lists those that show only during an upgrade.
+var VersionBugs = control.VersionBugs
+
 // Plant builds a bug into every Core of the process; "" removes it.
 func Plant(b control.Bug) { control.Plant(b) }

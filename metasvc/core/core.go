@@ -290,7 +290,7 @@ func (c *Core) committed(now Now, e Committed, out *Effects) error {
 	c.index(now, out)
 	c.spread(now, out) // before anything that speaks of a new node
 	if c.identities.Committed(now, cmd.Body, res, c.delta.Apps, out) {
-		c.announceClusterUUID(now, out)
+		c.announceIdentity(now, out)
 	}
 	if cmd.Origin == c.opt.Origin {
 		if w, ok := c.waiting[cmd.Seq]; ok {
@@ -333,6 +333,12 @@ func changes(body state.Body) (g proto.GPID, ok bool) {
 func (c *Core) propose(body state.Body, w waiter, out *Effects) uint64 {
 	if w != (waiter{}) && len(c.waiting) >= maxWaiting {
 		c.answerErr(w, proto.ErrBusy, out)
+		return 0
+	}
+	if err := state.CheckEnabled(body, c.st.ClusterVersion()); err != nil {
+		if w != (waiter{}) {
+			c.answerResult(w, state.Result{Err: proto.ErrInvalidState, Hint: err.Error()}, out)
+		}
 		return 0
 	}
 	c.seq++

@@ -70,3 +70,5 @@ func (m *member) HasClosed(g proto.GPID) bool {
 func (m *member) Counts() control.ReplicaCounts {
 	return control.ReplicaCounts{Primaries: m.primaries, Replicas: m.replicas, Assigns: m.assigns, Learning: m.learning}
 }
+
+func (m *member) MaxClusterVersion() proto.ClusterVersion { return m.maxVersion }

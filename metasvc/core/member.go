@@ -8,6 +8,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/recovery"
+	"pegasus/metasvc/core/versiongate"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/loadreport"
 	"pegasus/netcore/proto"
@@ -52,6 +53,8 @@ type member struct {
 	sifted     int64                // when its reports were compared with them
 	closed     map[proto.GPID]idle  // replicas on its disks that are not open
 	cleared    map[proto.GPID]int64 // when it was told to throw aside what does not fit
+
+	maxVersion proto.ClusterVersion // the newest that it supports
 
 	stall   proto.DiskStall // its last report of stalled disks, see stall.go
 	stallAt int64           // monotonic time of that report; 0: none
@@ -194,8 +197,9 @@ func (c *Core) takeIn(now Now, e Hello, out *Effects) {
 		c.identities.AssignClusterUUID(now, e.Msg.Cluster, out)
 	}
 	c.identities.AdoptTableUUIDs(e.Msg.Tables, out)
-	// The welcome follows the registration in the journal, and so the reservation too.
-	if c.identities.ReserveNumbers(e.Msg.Tables, out) || old == nil || *old != n {
+	raised := versiongate.Adopt(leaderView{c}, e.Msg, len(c.members) == 0, out)
+	// The welcome follows the registration in the journal, and so the version and the reservation too.
+	if c.identities.ReserveNumbers(e.Msg.Tables, out) || raised || old == nil || *old != n {
 		c.propose(&state.RegisterNode{Node: n}, waiter{link: e.Link, seq: e.Seq, args: e.Msg}, out)
 		return
 	}
@@ -246,7 +250,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	c.unreportedAll(m)
 	m.metas, m.book = c.opt.Metas, 0
 	m.welcomed, m.statusAt, m.disks, m.loads, m.unsure, m.closed, m.cleared = now.Mono, 0, nil, loadreport.List{}, false, nil, nil
-	m.takesLoads, m.takesSome = msg.Loads, msg.Sparse
+	m.takesLoads, m.takesSome, m.maxVersion = msg.Loads, msg.Sparse, msg.MaxClusterVersion
 	c.identities.Welcomed(m.id)
 	if len(m.reports) == 0 {
 		m.reports = make(reports, min(len(msg.Replicas), state.MaxPartitions))
@@ -258,7 +262,7 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	out.Send = append(out.Send, Send{Link: link, Kind: proto.PeerHelloAck, Seq: seq, Msg: &proto.NodeHelloAck{
 		ClusterName: c.opt.ClusterName, Leader: c.opt.Self, Revision: c.st.Revision(), Apps: apps, Partitions: parts,
 		Nodes: c.peers(), Settings: c.settingsOf(m, apps, parts), Metas: c.opt.Metas, Access: c.aclUpdateFor(m), StatusChanges: true, Integrity: true,
-		Cluster: c.st.ClusterUUID(),
+		Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(),
 	}})
 }
 
@@ -271,6 +275,8 @@ func (c *Core) beacon(now Now, e Beacon, out *Effects) {
 	case ack.Err != proto.ErrOK:
 	case m == nil || m.id != e.Msg.Node || c.st.Node(m.id).Incarnation != e.Msg.Incarnation:
 		ack.Err = proto.ErrObjectNotFound // say Hello
+	case !versiongate.Supports(m.maxVersion, c.st): // it was admitted while the version rose
+		ack.Err = proto.ErrObjectNotFound
 	default:
 		m.heard = now.Mono
 		c.setAlive(m, true)
@@ -571,7 +577,7 @@ func (c *Core) sendAssign(now Now, m *member, apps []proto.AppInfo, parts []prot
 	m.relevant, m.pushed = c.st.Revision(), now.Mono
 	out.Send = append(out.Send, Send{Link: m.link, Kind: proto.PeerAssign, Msg: &proto.Assignments{
 		Revision: c.st.Revision(), Apps: apps, Partitions: parts, Nodes: nodes, Settings: c.settingsOf(m, apps, parts),
-		Metas: m.unsaid(c.opt.Metas), Access: c.aclUpdateFor(m), Cluster: c.st.ClusterUUID(),
+		Metas: m.unsaid(c.opt.Metas), Access: c.aclUpdateFor(m), Cluster: c.st.ClusterUUID(), ClusterVersion: c.st.ClusterVersion(),
 	}})
 }
 
@@ -634,7 +640,7 @@ func (c *Core) refuseHello(link, seq uint64, why *proto.HelloRefusal, out *Effec
 	}})
 }
 
-func (c *Core) announceClusterUUID(now Now, out *Effects) {
+func (c *Core) announceIdentity(now Now, out *Effects) {
 	c.visit(len(c.members))
 	for _, m := range c.members {
 		if m.link != 0 {

@@ -129,6 +129,7 @@ type AdminResponse struct {
 	Cluster *proto.BackedUpCluster
 	Access  *access.Snapshot `json:",omitempty"` // must not be changed
 
+	Version  *proto.VersionStatus   `json:",omitempty"`
 	Identity *proto.ClusterIdentity `json:",omitempty"`
 }
 

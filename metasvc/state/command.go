@@ -63,6 +63,7 @@ var bodies = [...]Body{
 	34: (*StartLoad)(nil),
 	35: (*LeaveLoad)(nil),
 	36: (*ReserveTables)(nil),
+	37: (*RaiseVersion)(nil),
 }
 
 // numberOf is where bodies has the type of b.
@@ -113,6 +114,9 @@ func ParseCommand(b []byte) (Command, error) {
 	c.Body = reflect.New(reflect.TypeOf(bodies[b[1]]).Elem()).Interface().(Body)
 	if err := proto.Unmarshal(b[commandHeaderLen:], c.Body); err != nil {
 		return Command{}, fmt.Errorf("state: command kind %d: %w", b[1], err)
+	}
+	if raise, ok := c.Body.(*RaiseVersion); ok {
+		return c, raise.To.Check("the cluster")
 	}
 	return c, nil
 }

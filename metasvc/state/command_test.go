@@ -77,7 +77,7 @@ func TestLaterFormats(t *testing.T) {
 	for _, c := range sampleCommands() {
 		s.ApplyAt(1, &c, d)
 	}
-	sampled := map[byte]bool{numberOf(&Recover{}): true} // see TestRecoverFormat
+	sampled := map[byte]bool{numberOf(&Recover{}): true, numberOf(&RaiseVersion{}): true} // see TestRecoverFormat, TestVersionFormat
 	for _, c := range slices.Concat(sampleCommands(), laterCommands()) {
 		sampled[numberOf(c.Body)] = true
 	}

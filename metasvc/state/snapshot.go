@@ -4,12 +4,16 @@ import (
 	"fmt"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
 // A snapshot is a version byte and the struct below in the schema codec, so a later version may add fields without a
 // new number; the number changes when an old reader must not read it.
 const snapshotVersion = 1
+
+// stampedVersion is the number of a snapshot with a cluster version, which decides about its readers.
+const stampedVersion = 2
 
 type snapshot struct {
 	Revision int64  `thrift:"1"`
@@ -26,6 +30,8 @@ type snapshot struct {
 	Backups   []Backup           `thrift:"11,opt"`
 	Policies  []Policy           `thrift:"12,opt"`
 	Access    *access.Snapshot   `thrift:"13,opt"`
+
+	Version *clusterversion.Stamp `thrift:"14,opt"`
 }
 
 // AppendSnapshot appends the whole state. Equal states give equal bytes.
@@ -60,6 +66,10 @@ func (s *State) appendSnapshot(dst []byte, book *access.Snapshot) []byte {
 	if len(s.forgotten) > 0 {
 		snap.Forgotten = s.forgotten
 	}
+	if s.version.Version > 0 {
+		snap.Version = &s.version
+		return proto.Marshal(append(dst, stampedVersion), &snap)
+	}
 	return proto.Marshal(append(dst, snapshotVersion), &snap)
 }
 
@@ -68,14 +78,20 @@ func ReadSnapshot(b []byte) (*State, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("state: empty snapshot")
 	}
-	if b[0] != snapshotVersion {
-		return nil, fmt.Errorf("state: snapshot version %d, supported up to %d", b[0], snapshotVersion)
+	if b[0] != snapshotVersion && b[0] != stampedVersion {
+		return nil, fmt.Errorf("state: snapshot version %d, supported up to %d", b[0], stampedVersion)
 	}
 	var snap snapshot
 	if err := proto.Unmarshal(b[1:], &snap); err != nil {
 		return nil, fmt.Errorf("state: snapshot: %w", err)
 	}
 	s := New()
+	if snap.Version != nil {
+		s.version = *snap.Version
+	}
+	if err := s.version.Check("the meta state"); err != nil {
+		return nil, err
+	}
 	s.revision, s.nextApp = snap.Revision, snap.NextApp
 	for i := range snap.Apps {
 		a := &snap.Apps[i]

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -31,6 +32,7 @@ type State struct {
 	policies map[string]*Policy
 	options  map[string]string
 	ids      identities
+	version  clusterversion.Stamp
 	// forgotten are the tables that expired: what nodes still have of them may go. At most maxForgotten, the newest.
 	forgotten map[int32]struct{}
 	// restored: the state came from a backup, so nodes may know more than it does.

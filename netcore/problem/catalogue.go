@@ -48,6 +48,12 @@ var (
 	ServerUnresponsive = define(Kind{Name: "server_unresponsive", Severity: warning,
 		Meaning: "A replica server still counts as alive, but is disconnected or sends no status reports.",
 		Remedy:  "Check that it is running and reachable. If it hangs, collect a `support_bundle` and restart it."})
+	IncompatibleServer = define(Kind{Name: "incompatible_server", Severity: warning,
+		Meaning: "A replica server was refused because its release, or that of the meta servers, is too old.",
+		Remedy:  "Install the release that the entry names."})
+	UpgradeNotFinalized = define(Kind{Name: "upgrade_not_finalized", Severity: info,
+		Meaning: "The cluster uses only the formats of an earlier release, so that it can be downgraded.",
+		Remedy:  "Upgrade all servers, and run `finalize_upgrade` when you no longer need the way back."})
 	NoMetaLeader = define(Kind{Name: "no_meta_leader", Severity: critical,
 		Meaning: "The meta servers have no leader. Reads and writes continue, but failover does not.",
 		Remedy:  "Start the meta servers that are down. If a majority is running, check their disks and network."})

@@ -83,6 +83,10 @@ type NodeHello struct {
 	Tables []TableIdentity `thrift:"16,opt"`
 	// Duplicate says that this process was refused as a clone, which lasts until it ends.
 	Duplicate bool `thrift:"17,opt"`
+	// ClusterVersion is the version in the node's directories, MaxClusterVersion the newest that it
+	// supports.
+	ClusterVersion    ClusterVersion `thrift:"18,opt"`
+	MaxClusterVersion ClusterVersion `thrift:"19,opt"`
 }
 
 // PeerNode is a registered node as the others reach it. An invalid Address is that of a node whose address another one
@@ -145,6 +149,8 @@ type NodeHelloAck struct {
 	Refusal *HelloRefusal `thrift:"13,opt"`
 	// Integrity says that the leader takes an IntegrityReport and repairs damaged replicas.
 	Integrity bool `thrift:"14,opt"`
+	// ClusterVersion is the version in force.
+	ClusterVersion ClusterVersion `thrift:"15,opt"`
 }
 
 // NodeBeacon says that the node lives. SentAt is the node's own monotonic clock in nanoseconds, echoed unread.
@@ -177,6 +183,8 @@ type Assignments struct {
 	Metas      []string          `thrift:"6,opt"` // as in NodeHelloAck, when the group changed
 	Access     []byte            `thrift:"7,opt"` // as in NodeHelloAck, when it changed
 	Cluster    ClusterUUID       `thrift:"8,opt"` // as in NodeHelloAck
+
+	ClusterVersion ClusterVersion `thrift:"9,opt"` // as in NodeHelloAck
 }
 
 // Proposal asks a node to bring about a change of configuration: members act, meta only proposes. It may be lost, doubled

@@ -43,6 +43,7 @@ type IdentityProblem struct {
 const (
 	ProblemForeignServer      = "foreign server"
 	ProblemClonedServer       = "cloned server"
+	ProblemIncompatibleServer = "server of an incompatible release"
 	ProblemUnknownReplicas    = "unknown replicas"
 	ProblemQuarantinedReplica = "quarantined replica"
 )

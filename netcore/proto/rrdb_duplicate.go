@@ -35,6 +35,8 @@ type DuplicateVerdict struct {
 	Cluster ClusterUUID  `thrift:"1,opt"`
 	Table   TableUUID    `thrift:"2,opt"`
 	Outcome GuardOutcome `thrift:"3"`
+	// Version is the cluster version of the receiver.
+	Version ClusterVersion `thrift:"4,opt"`
 }
 
 // GuardOutcome is the result of checking a DuplicateGuard. The entries are written only with

@@ -36,6 +36,8 @@ func TestPlantedBugs(t *testing.T) {
 				run = inClusters(ending(intrusionsRow))
 			} else if b >= consensus.MarkEarly {
 				run = inClusters(func(seed uint64) Options { return provokeSplit(b, seed) })
+			} else if b >= consensus.TrustWithoutBallot {
+				run = func(seed uint64) error { return inSteps(seed | walk.Rollbacks | walk.Checksums) }
 			} else if b >= consensus.ServeUncompared {
 				run = func(seed uint64) error { return inSteps(seed | walk.Rollbacks) }
 			}
@@ -44,6 +46,11 @@ func TestPlantedBugs(t *testing.T) {
 	}
 	for _, b := range core.Bugs {
 		findInEndings(t, seeds, string(b), intrusionsRow, core.Plant, b)
+	}
+	for _, b := range core.VersionBugs {
+		if run := inClusters(upgrading); chosen(string(b)) {
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(integrityBugs)) {
 		findInEndings(t, seeds, name, failuresRow, integrity.Plant, integrityBugs[name])

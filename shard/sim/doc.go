@@ -20,6 +20,11 @@
 // In the rest a foreign server or a clone calls the metas, or their state is rolled back
 // while a node that has missed the changes since then returns.
 //
+// # Mixed versions
+//
+// A third of the clusters run a release without history checksums. Half of those end with an
+// upgrade instead, see upgrade.go.
+//
 // # Splits
 //
 // Some seeds have operators double the partitions while faults strike. Clients know a key by its

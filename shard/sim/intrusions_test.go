@@ -8,6 +8,7 @@ func ending(row uint64) func(seed uint64) Options {
 	return func(seed uint64) Options {
 		o := Draw(seed*uint64(len(endings)) + row)
 		o.On, o.Storm, o.Splits, o.Think = [faultCount]bool{}, second, 0, 60*millisecond
+		o.Upgrade = false
 		return o
 	}
 }
@@ -24,5 +25,19 @@ func TestStallsAndCorruption(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(24) {
 		report(t, Run(ending(failuresRow)(seed), nil))
+	}
+}
+
+// upgrading draws the options of a run that ends with an upgrade.
+func upgrading(seed uint64) Options {
+	o := ending(failuresRow)(seed)
+	o.OldRelease, o.Upgrade = true, true
+	return o
+}
+
+func TestUpgradeOfMixedVersions(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		report(t, Run(upgrading(seed), nil))
 	}
 }

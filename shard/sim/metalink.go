@@ -168,6 +168,7 @@ func (n *node) hello() *proto.NodeHello {
 	hello := &proto.NodeHello{
 		Node: n.name, Address: nodeAddress(n.id), Shards: 1, ShardPort: 34900, Incarnation: int64(n.life),
 		Cluster: n.cluster, ClusterName: clusterName, Transfer: nodeAddress(n.id), Replicas: []proto.ReplicaReport{},
+		ClusterVersion: n.version, MaxClusterVersion: n.maxVersion(),
 	}
 	for _, r := range n.parts {
 		if r != nil {
@@ -253,6 +254,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		}
 		l.up, l.revision, l.lastAck = true, ack.Revision, l.n.clock()
 		l.n.cluster = cmp.Or(l.n.cluster, ack.Cluster)
+		l.n.raiseVersion(ack.ClusterVersion)
 		l.n.told(ack.Settings)
 		l.assign(ack.Apps, ack.Partitions, true)
 	case proto.PeerBeaconAck:
@@ -267,6 +269,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		var a proto.Assignments
 		decode(&a)
 		l.revision = max(l.revision, a.Revision)
+		l.n.raiseVersion(a.ClusterVersion)
 		l.n.told(a.Settings)
 		l.assign(a.Apps, a.Partitions, false)
 	case proto.PeerProposal:

@@ -41,7 +41,9 @@ type node struct {
 	id         int // machine
 	name       proto.NodeID
 	cluster    proto.ClusterUUID // stored when it is first admitted
-	births     int               // of names
+	version    proto.ClusterVersion
+	oldRelease bool
+	births     int // of names
 	disk       *disk.Mem
 	media      []*media
 	missing    []*media     // on disks that are not there
@@ -79,7 +81,7 @@ type node struct {
 }
 
 func newNode(s *Sim, id int) *node {
-	n := &node{s: s, id: id, rate: 1, wasCorrupt: map[int]bool{}, media: make([]*media, s.o.most()), missing: make([]*media, s.o.most())}
+	n := &node{s: s, id: id, oldRelease: s.o.OldRelease, rate: 1, wasCorrupt: map[int]bool{}, media: make([]*media, s.o.most()), missing: make([]*media, s.o.most())}
 	if s.o.On[FaultDrift] {
 		// Up to a twelfth either way, which is what a daemon does that sets the time slowly.
 		n.rate = (11 + 2*s.rng.Float64()) / 12
@@ -92,7 +94,7 @@ func newNode(s *Sim, id int) *node {
 // format gives the machine an empty disk; a process on it is a new node.
 func (n *node) format() {
 	n.births++
-	n.cluster = proto.ClusterUUID{}
+	n.cluster, n.version = proto.ClusterUUID{}, 0
 	n.name = proto.NodeID{0: byte(n.id + 1), 1: byte(n.births)}
 	n.s.slots[n.name] = n.id
 	n.s.names = append(n.s.names, n.name)

@@ -83,7 +83,10 @@ type Options struct {
 	Pending                  int // bytes that a log takes before it writes them; 0: 64 KiB
 	Window                   int // mutations in flight
 	CrashStep                int // one node dies at this boundary between effects, counted from the storm's begin; 0: none
-	On                       [faultCount]bool
+	// OldRelease starts all nodes with a release that has no cluster version; Upgrade then ends the
+	// run with their upgrade.
+	OldRelease, Upgrade bool
+	On                  [faultCount]bool
 	// Only, if not empty, is the one kind of checker that looks. Runs end without it when a core breaks down or nothing moves.
 	Only string
 }
@@ -114,6 +117,8 @@ func Draw(seed uint64) Options {
 	for f := FaultStall; f < faultCount; f++ {
 		o.On[f] = r.Int64N(100) < chance
 	}
+	o.OldRelease = r.IntN(3) == 0
+	o.Upgrade = o.OldRelease && r.IntN(2) == 0
 	return o
 }
 

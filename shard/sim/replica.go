@@ -27,13 +27,14 @@ type replica struct {
 	appended mark         // last record handed to the log
 	onDisk   proto.Decree // last record that the log has reported durable, whatever the machine believes
 
-	assigned driver.Claims
-	again    proto.PartitionConfig // the register's word while it closed
-	asking   *proto.UpdateConfig   // to be the first primary, when it is open
-	opened   bool                  // its store was, once
-	tail     []consensus.Mutation  // to be given to the log again
-	copied   *mem.Store            // on another disk, to which it moves
-	unneeded int64                 // own clock; since when no configuration names it
+	assigned  driver.Claims
+	again     proto.PartitionConfig // the register's word while it closed
+	asking    *proto.UpdateConfig   // to be the first primary, when it is open
+	opened    bool                  // its store was, once
+	recovered bool                  // its directory is older than the process
+	tail      []consensus.Mutation  // to be given to the log again
+	copied    *mem.Store            // on another disk, to which it moves
+	unneeded  int64                 // own clock; since when no configuration names it
 
 	flushing  bool
 	nextFlush int64 // true time
@@ -89,7 +90,9 @@ func (n *node) recover() bool {
 			n.s.lose(part, n)
 			n.newReplica(part, m).did("its log lost records")
 		default:
-			n.newReplica(part, m).open(tails[part])
+			r := n.newReplica(part, m)
+			r.recovered = true
+			r.open(tails[part])
 		}
 	}
 	return true
@@ -121,6 +124,9 @@ func (r *replica) open(log []consensus.Mutation) {
 	n, m := r.n, r.media
 	behind := slices.DeleteFunc(log, func(rec consensus.Mutation) bool { return rec.Decree <= m.store.FlushedDecree() })
 	tail, logged, err := driver.Join(m.store.FlushedDecree(), m.kept, behind)
+	if err == nil {
+		err = driver.CheckHistory(m.store.AppliedChecksum(), tail)
+	}
 	if err != nil {
 		n.s.fail("hole", r.part, "node %d: %v", n.id, err)
 		return
@@ -146,6 +152,7 @@ func (r *replica) open(log []consensus.Mutation) {
 		flush(m.store) // what is decided needs no log then
 	}
 	restored.Durable, restored.Committed, restored.Log = m.store.FlushedDecree(), m.store.AppliedDecree(), tail[known:]
+	restored.Checksum, restored.Recovered = m.store.AppliedChecksum(), r.recovered
 	for i := range restored.Log {
 		r.prints[restored.Log[i].Decree] = fingerprint(restored.Log[i].Timestamp, restored.Log[i].Batch)
 		if restored.Log[i].Decree > logged {
@@ -171,6 +178,7 @@ func (r *replica) begin(restored consensus.Restored) {
 	r.opened, restored.Promises = true, n.former[r.part]
 	r.onDisk = restored.Committed + proto.Decree(len(restored.Log))
 	r.machine = consensus.NewReplica(gpid(r.part), n.name, consensus.Limits{Mutations: n.s.o.Window, History: 64 << 10, InFlight: 8 << 10}, restored)
+	r.applyVersion()
 	r.machine.Attach(n.leases, simTiming)
 	r.machine.SetMembers(n.s.o.Replicas, consensus.MinMembers(n.s.o.Replicas, n.s.o.MinWrite))
 	r.nextFlush = n.s.q.now + n.s.rng.Int64N(2*n.s.o.FlushEvery)
@@ -190,6 +198,7 @@ func (n *node) create(part int, partitions int32) *replica {
 func newStore() *mem.Store { return mem.New(mem.Options{Now: func() uint32 { return 1 }}) }
 
 func apply(store *mem.Store, m *consensus.Mutation) {
+	store.StageChecksum(m.Decree, m.Checksum)
 	var err error
 	if len(m.Batch) > 0 {
 		err = store.Apply(m.Decree, m.Batch)
@@ -361,6 +370,7 @@ func (n *node) receive(from proto.NodeID, bytes []byte) {
 	if _, err := proto.ParseReplMessage(slices.Clone(bytes), &m); err != nil {
 		invariant.Assertf(false, "replication message: %v", err)
 	}
+	n.checkReadable(&m)
 	part := int(m.GPID.Part)
 	r := n.parts[part]
 	if m.Type == proto.ReplLearnInvite && (r == nil || r.life.Failed()) {

@@ -170,6 +170,9 @@ func (s *Sim) live(res *Result) {
 	if s.awaitWrites("although the partition was healthy"); s.failure == nil {
 		s.o.Think = max(s.o.Think, 20*millisecond) // endings are long, and need little load
 		some := endings[s.o.Seed%uint64(len(endings))]
+		if s.o.Upgrade {
+			some = []func(*Sim){(*Sim).upgrade}
+		}
 		some[s.rng.IntN(len(some))](s)
 	}
 	if s.failure != nil || s.lostWrites != nil {

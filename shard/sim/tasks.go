@@ -111,6 +111,7 @@ func (r *replica) openStore() {
 		r.open(nil)
 		return
 	}
+	r.recovered = true
 	r.life.Turn(driver.Load)
 	tail, spoiled, err := r.n.log.Tail(gpid(r.part))
 	if errors.Is(err, mutlog.ErrNotInLog) {
@@ -260,11 +261,11 @@ func records(reader *mutlog.Reader) (list []consensus.Mutation, err error) {
 }
 
 func mutation(r *mutlog.Record) consensus.Mutation {
-	return consensus.Mutation{Ballot: r.Ballot, Decree: r.Decree, Committed: r.Committed, Timestamp: r.Timestamp, Batch: slices.Clone(r.Payload)}
+	return consensus.Mutation{Ballot: r.Ballot, Decree: r.Decree, Committed: r.Committed, Timestamp: r.Timestamp, Checksum: r.Checksum, Batch: slices.Clone(r.Payload)}
 }
 
 func logRecord(part int, m *consensus.Mutation) mutlog.Record {
-	return mutlog.Record{GPID: gpid(part), Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Payload: m.Batch}
+	return mutlog.Record{GPID: gpid(part), Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Payload: m.Batch}
 }
 
 // waiter waits for a write of the log.

@@ -46,7 +46,7 @@ func rewriteStore(from *mem.Store, change func(*integrity.Record)) *mem.Store {
 		b.Put(r.Key, r.Expire, r.Timetag, r.Value)
 	})
 	if d := from.AppliedDecree(); d > 0 {
-		m := consensus.Mutation{Decree: d, Batch: b.Bytes()}
+		m := consensus.Mutation{Decree: d, Checksum: from.AppliedChecksum(), Batch: b.Bytes()}
 		apply(to, &m)
 	}
 	flush(to)
@@ -174,5 +174,5 @@ func (r *replica) installed(d proto.Decree, failed bool) {
 	} else {
 		r.n.s.notePart(r.part, r.n, "installs the checkpoint of decree %d", int64(d))
 	}
-	r.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: d, Failed: failed})
+	r.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: d, Checksum: r.media.store.AppliedChecksum(), Failed: failed})
 }

@@ -80,6 +80,7 @@ var examples = map[string]string{
 	"cancel_job":            "cancel_job 4 -j",
 	"check_replicas":        "check_replicas t1",
 	"decommission":          "decommission 10.0.0.4:34801 --yes",
+	"finalize_upgrade":      "finalize_upgrade --yes",
 	"discard_unknown_table": "discard_unknown_table 999 --yes",
 	"drain":                 "drain 10.0.0.3:34801 --yes --wait -j",
 	"job":                   "job 1",

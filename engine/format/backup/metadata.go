@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"pegasus/engine/objstore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -60,6 +61,9 @@ func WriteTable(ctx context.Context, s objstore.Store, t Table, app *proto.AppIn
 // ReadTable reads a table's description. AppName is its name at the time of the backup, which may
 // differ from t.Name. Envs are empty in backups of Apache Pegasus.
 func ReadTable(ctx context.Context, s objstore.Store, t Table) (proto.AppInfo, error) {
+	if err := checkVersion(ctx, s, t); err != nil {
+		return proto.AppInfo{}, err
+	}
 	name := path.Join(t.Dir(), tableFile)
 	var m tableJSON
 	if err := ReadJSON(ctx, s, name, &m); err != nil {
@@ -85,6 +89,15 @@ func ReadTable(ctx context.Context, s objstore.Store, t Table) (proto.AppInfo, e
 		app.AtomicIdempotent = &idempotent
 	}
 	return app, nil
+}
+
+// checkVersion refuses the backup of a table whose records need a newer release.
+func checkVersion(ctx context.Context, s objstore.Store, t Table) error {
+	var stamp clusterversion.Stamp
+	if err := ReadJSON(ctx, s, path.Join(t.Dir(), versionFile), &stamp); err != nil && !errors.Is(err, objstore.ErrNotFound) {
+		return err
+	}
+	return stamp.Check("the backup of table " + t.String())
 }
 
 // sizeJSON is app_backup_status.

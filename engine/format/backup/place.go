@@ -14,6 +14,7 @@ const (
 	infoFile       = "backup_info"
 	tableFile      = "meta/app_metadata"
 	envsFile       = "meta/app_envs"
+	versionFile    = "meta/cluster_version" // only if the records need more than clusterversion.Baseline
 	sizeFile       = "meta/app_backup_status"
 	currentFile    = "current_checkpoint"
 	checkpointFile = "backup_metadata"
@@ -54,8 +55,8 @@ type Table struct {
 // Dir is the folder of the table.
 func (t Table) Dir() string {
 	folder := t.Name + "_" + strconv.Itoa(int(t.ID))
-	// Earlier releases accepted any table name. A name with plain slashes keeps the nested folder
-	// that their backups have; a name that could leave the folder of the backup is escaped.
+	// A name with slashes gets nested folders. Earlier releases also accepted names that could leave
+	// the folder of the backup, which are escaped.
 	if path.Clean("/"+folder) != "/"+folder || strings.ContainsRune(folder, 0) {
 		folder = url.PathEscape(folder)
 	}

@@ -60,16 +60,25 @@ type Conn struct {
 // Dial connects; an address with a slash is a socket.
 func Dial(t testing.TB, address string) *Conn {
 	t.Helper()
+	c, err := TryDial(t, address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// TryDial is Dial for a server that may be down.
+func TryDial(t testing.TB, address string) (*Conn, error) {
 	network := "tcp"
 	if filepath.IsAbs(address) {
 		network = "unix"
 	}
 	conn, err := net.Dial(network, address)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	t.Cleanup(func() { conn.Close() })
-	return &Conn{t: t, conn: conn, in: bufio.NewReader(conn)}
+	return &Conn{t: t, conn: conn, in: bufio.NewReader(conn)}, nil
 }
 
 // Send writes bytes.
@@ -84,12 +93,25 @@ func (c *Conn) Send(b []byte) {
 // Do sends a command, typed as a line, and returns the bytes of its reply.
 func (c *Conn) Do(line string) string {
 	c.t.Helper()
+	reply, err := c.Try(line)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return reply
+}
+
+// Try is Do for a connection that may break.
+func (c *Conn) Try(line string) (string, error) {
 	words, ok := resp.Split(nil, []byte(line))
 	if !ok {
-		c.t.Fatalf("%q: quotes", line)
+		return "", errors.New("unbalanced quotes in " + line)
 	}
-	c.Send(resp.AppendCommand(nil, words...))
-	return c.Reply()
+	_ = c.conn.SetDeadline(time.Now().Add(patience))
+	if _, err := c.conn.Write(resp.AppendCommand(nil, words...)); err != nil {
+		return "", err
+	}
+	reply, err := c.reply(nil)
+	return string(reply), err
 }
 
 // Reply takes the next reply.

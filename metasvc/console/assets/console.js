@@ -212,7 +212,7 @@ function draw() {
   // What had the focus may have moved, which browsers take for its end, or be gone or of no use now. The focus must not fall to the
   // top of the page.
   if (focused !== document.body && (document.activeElement !== focused || focused.disabled)) (focused.isConnected && !focused.disabled ? focused : main).focus({ preventScroll: true });
-  show(document.getElementById("foot"), shortened() ? "Nodes are shown without their domain and port. " : "", `Pegasus ${o.version}; function level ${o.level}; revision ${o.revision}; metas ${o.metas.join(", ")}. Keys: ${document.getElementById("nav").children.length > 1 ? `1 to ${Math.min(9, document.getElementById("nav").children.length)} open a page, ` : ""}/ filters. `, el("a", { href: "/?" }, "Pages for programs"));
+  show(document.getElementById("foot"), shortened() ? "Nodes are shown without their domain and port. " : "", `Pegasus ${o.version}; cluster version ${o.cluster_version}; function level ${o.level}; revision ${o.revision}; metas ${o.metas.join(", ")}. Keys: ${document.getElementById("nav").children.length > 1 ? `1 to ${Math.min(9, document.getElementById("nav").children.length)} open a page, ` : ""}/ filters. `, el("a", { href: "/?" }, "Pages for programs"));
 }
 
 // One asks every two seconds, for as long as somebody looks: a hidden page is silent.

@@ -21,7 +21,7 @@ function group(o, v, again) {
       { name: "Role", value: role },
       { name: "State", value: (m) => m.state, cell: metaState },
     ], v.members, { keyOf: (m) => m.address, again }),
-    el("p.quiet.note", null, `The leader runs Pegasus ${o.version}. The cluster state has revision ${o.revision}, and the function level is ${o.level}.`),
+    el("p.quiet.note", null, `The leader runs Pegasus ${o.version}, and the cluster version is ${o.cluster_version}. The cluster state has revision ${o.revision}, and the function level is ${o.level}.`),
     problemList({ ...o, problems: o.problems?.filter((p) => v.members.some((m) => m.address === p.server)) }, again)];
 }
 

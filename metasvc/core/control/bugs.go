@@ -24,9 +24,21 @@ const (
 	GrantBeforeReports Bug = "grant-before-reports"
 	// A member that continues alone without having been confirmed by another skips ballots.
 	AloneWithoutGap Bug = "alone-without-gap"
+
+	// The cluster version rises only if no server runs an older release.
+	FinalizeWithOld Bug = "finalize-with-old"
+	// Nor does it rise while a server is down.
+	FinalizeWithoutAbsent Bug = "finalize-without-absent"
+	// Afterwards a server of an older release is refused.
+	AdmitOldRelease Bug = "admit-old-release"
+	// Meta state from before a finalization gets the version back from the servers.
+	ForgetFinalization Bug = "forget-finalization"
 )
 
-// Bugs lists them all.
+// VersionBugs lists the bugs of the cluster version.
+var VersionBugs = []Bug{FinalizeWithOld, FinalizeWithoutAbsent, AdmitOldRelease, ForgetFinalization}
+
+// Bugs lists all others.
 var Bugs = []Bug{
 	AdmitOtherName, AdmitOtherCluster, AdmitClone, KeepStaleRegister, GrantWhileAhead, ReconcileWithoutGap,
 	GrantBeforeReports, AloneWithoutGap, SkipWithoutClock,

@@ -18,6 +18,8 @@ type Member interface {
 	Welcomed() int64 // time of its Hello
 	StatusAt() int64 // time of its last status report
 
+	MaxClusterVersion() proto.ClusterVersion // the newest that it supports, by its Hello
+
 	Disks() []proto.DiskStatus
 	Full() bool    // no disk has room for another replica
 	FreeMB() int64 // room on its good disks; -1 before it has reported

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/core/control"
+	"pegasus/metasvc/core/versiongate"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
 )
@@ -45,6 +46,9 @@ func (c *Controller) Admit(now control.Now, link uint64, msg *proto.NodeHello, o
 		entry = &refusedServer{first: now.Mono}
 	}
 	kind, reason := proto.ProblemForeignServer, c.foreign(msg)
+	if reason == "" {
+		kind, reason = proto.ProblemIncompatibleServer, versiongate.Incompatible(c.State(), msg)
+	}
 	if reason == "" {
 		kind, reason = c.duplicate(link, msg, entry)
 	}

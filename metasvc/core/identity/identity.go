@@ -75,13 +75,15 @@ func (c *Controller) Identified(app int32) bool {
 }
 
 // Committed follows up on a committed command, which has changed some tables: it proposes the UUID
-// of a new table. announce reports that the servers must be sent the cluster's UUID.
+// of a new table. announce reports that the servers must be sent the cluster's UUID and version.
 func (c *Controller) Committed(now control.Now, body state.Body, res state.Result, changed []int32, out *control.Effects) (announce bool) {
 	switch b := body.(type) {
 	case *state.CreateApp, *state.RestoreApp:
 		if len(c.opt.Entropy) > 0 && res.Err == proto.ErrOK && c.State().TableUUID(res.AppID).IsZero() {
 			c.assignTableUUID(res.AppID, c.randomUUID(now), out)
 		}
+	case *state.RaiseVersion:
+		return true
 	case *state.SetOption:
 		for _, app := range changed {
 			if !c.State().TableUUID(app).IsZero() {

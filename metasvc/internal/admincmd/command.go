@@ -74,6 +74,7 @@ func init() {
 	register(backupCommands...)
 	register(groupCommands...)
 	register(identityCommands...)
+	register(versionCommands...)
 	register(accessCommands...)
 	register(tokenCommands...)
 	register(rangerCommands...)

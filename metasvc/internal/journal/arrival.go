@@ -45,6 +45,8 @@ type about struct {
 	Admitted map[string]uint64 `json:"admitted,omitempty"`
 	// DiskDelay is stall.Verdict.Delay.
 	DiskDelay time.Duration `json:"disk_delay,omitempty"`
+	// MaxClusterVersion is the newest that the member supports.
+	MaxClusterVersion proto.ClusterVersion `json:"max_cluster_version,omitempty"`
 	// Problems are the member's own, see ShareProblems.
 	Problems []proto.Problem `json:"problems,omitempty"`
 }

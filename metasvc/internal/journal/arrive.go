@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"pegasus/netcore/clusterversion"
 )
 
 // A member with an empty disk queries the others here, and carries out the decisions of arrival.go.
@@ -128,7 +130,7 @@ func (j *Journal) Waiting() string {
 func (j *Journal) view() view {
 	now := j.look()
 	v := view{Term: now.Term, Last: j.raft.LastIndex(), about: &about{Leader: now.LeaderID, Voters: voters(j.raft)}}
-	v.DiskDelay = j.disk.lastVerdict().Delay
+	v.DiskDelay, v.MaxClusterVersion = j.disk.lastVerdict().Delay, clusterversion.Latest
 	if source := j.problems.Load(); source != nil {
 		v.Problems = (*source)()
 	}

@@ -102,6 +102,9 @@ const (
 
 // Journal is one running member. All methods may be called from any goroutine.
 type Journal struct {
+	dir     string
+	version atomic.Int32 // the last argument of SetVersion
+
 	raft      *raft.Raft
 	store     *raftboltdb.BoltStore
 	snapshots *raft.FileSnapshotStore
@@ -146,6 +149,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 		confirmer: confirmer{peers: map[Member]*confirming{}, answered: make(chan struct{}, 1)},
 		proposals: make(chan []byte, maxProposals),
 		notices:   make(chan raft.Observation, 16),
+		dir:       cfg.Dir,
 		stop:      make(chan struct{}),
 		disk:      newDiskWatch(&cfg),
 	}
@@ -261,6 +265,9 @@ func openStores(cfg *Config) (*raftboltdb.BoltStore, *raft.FileSnapshotStore, er
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
 		return nil, nil, fmt.Errorf("journal: %w", err)
+	}
+	if err := checkVersion(cfg.Dir); err != nil {
+		return nil, nil, err
 	}
 	path := filepath.Join(cfg.Dir, "raft.db")
 	store, err := raftboltdb.New(raftboltdb.Options{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -30,6 +31,8 @@ type MemberState struct {
 	// Refused means that its host refused the connection, so no process is listening. A member that
 	// is Unreachable for another reason may still be in contact with others.
 	Refused bool
+	// MaxClusterVersion is the newest that the member supports; 0 if it does not say.
+	MaxClusterVersion proto.ClusterVersion
 	// Problems are those that another member shares; none for the member that asks.
 	Problems []proto.Problem
 }
@@ -49,7 +52,7 @@ func (j *Journal) Survey(wait time.Duration) []MemberState {
 	for i, s := range list {
 		out[i] = MemberState{Member: memberOf(s), Votes: s.Suffrage == raft.Voter, Condition: Unreachable}
 		if out[i].ID == j.self {
-			out[i].Condition = Alive
+			out[i].Condition, out[i].MaxClusterVersion = Alive, clusterversion.Latest
 			continue
 		}
 		if j.begin() {
@@ -68,7 +71,7 @@ func (j *Journal) Survey(wait time.Duration) []MemberState {
 		case a := <-answers:
 			out[a.member].Condition, out[a.member].Refused = a.condition(term, commit), errors.Is(a.err, syscall.ECONNREFUSED)
 			if a.v.about != nil {
-				out[a.member].Problems = a.v.Problems
+				out[a.member].Problems, out[a.member].MaxClusterVersion = a.v.Problems, a.v.MaxClusterVersion
 			}
 			if !out[a.member].Votes && out[a.member].Condition == Alive {
 				out[a.member].Condition = Behind // it is about to be promoted

@@ -25,6 +25,7 @@ import (
 type figures struct {
 	leading     bool
 	revision    int64
+	version     proto.ClusterVersion
 	level       proto.MetaFunctionLevel
 	alive, dead int
 	tables      []tableFigures
@@ -80,7 +81,7 @@ func (w *Watcher) ownFigures() figures {
 	if !f.leading {
 		return f
 	}
-	f.level = c.Level()
+	f.level, f.version = c.Level(), c.State().ClusterVersion()
 	c.Inspect().EachAlive(func(id proto.NodeID, alive bool) {
 		switch {
 		case !c.State().Node(id).Address.IsValid(), c.Removed(id):
@@ -142,6 +143,7 @@ func (f *figures) families(e *export.Families) {
 		return // only the leader knows of the cluster
 	}
 	e.Gauge("pegasus_meta_function_level", "Function level in force: 100 stopped, 200 blind, 300 freezed, 400 steady, 500 lively.", float64(f.level))
+	e.Gauge("pegasus_meta_cluster_version", "Cluster version in force; finalize_upgrade raises it.", float64(f.version))
 	e.Gauge("pegasus_meta_nodes", "Registered replica servers.", float64(f.alive), "state", "alive")
 	e.Gauge("pegasus_meta_nodes", "Registered replica servers.", float64(f.dead), "state", "dead")
 	e.Gauge("pegasus_meta_tables", "Tables that are not dropped.", float64(len(f.tables)))

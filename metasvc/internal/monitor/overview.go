@@ -81,7 +81,8 @@ func (w *Watcher) outline() *console.Overview {
 	c, st := w.s.Core, w.s.Core.State()
 	v := &console.Overview{
 		Cluster: w.s.Options.ClusterName, Version: w.s.Options.Version, Leader: w.s.Options.Advertise,
-		Level: levelWord(c.Level()), WantedLevel: levelWord(c.WantedLevel()), Changes: w.s.Options.Changes, Exposed: w.s.Options.Exposed, Revision: st.Revision(),
+		ClusterVersion: int32(st.ClusterVersion()),
+		Level:          levelWord(c.Level()), WantedLevel: levelWord(c.WantedLevel()), Changes: w.s.Options.Changes, Exposed: w.s.Options.Exposed, Revision: st.Revision(),
 		Nodes: []console.Node{}, Tables: []console.Table{}, Concerns: []console.Concern{}, Jobs: []proto.Job{}, Hot: []console.Hot{},
 		Problems: []proto.Problem{},
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 )
@@ -22,10 +23,11 @@ const surveyQueue = 64
 // entropy returns a value for core.Options.Entropy.
 func entropy() []byte { return []byte(rand.Text()) }
 
-// nameCluster passes the cluster UUID to the journal once it is assigned.
+// nameCluster passes the cluster UUID and version to the journal once they are assigned.
 func (s *Server) nameCluster() {
 	if id := s.Core.State().ClusterUUID(); !id.IsZero() && s.Journal != nil {
 		s.Journal.SetCluster(id.String())
+		s.Journal.SetVersion(clusterversion.StampOf(s.Core.State().ClusterVersion()))
 	}
 }
 

@@ -238,6 +238,7 @@ func (r *round) table(t *Table) {
 var IdentityKinds = map[string]*problem.Kind{
 	proto.ProblemForeignServer:      problem.ForeignServer,
 	proto.ProblemClonedServer:       problem.ClonedServer,
+	proto.ProblemIncompatibleServer: problem.IncompatibleServer,
 	proto.ProblemUnknownReplicas:    problem.UnknownReplicas,
 	proto.ProblemQuarantinedReplica: problem.ReplicaQuarantined,
 }

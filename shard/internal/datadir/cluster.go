@@ -8,11 +8,12 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// JoinCluster writes the UUID of the server's cluster into every data and log directory. It blocks.
-func (s *Set) JoinCluster(id proto.ClusterUUID) error {
+// JoinCluster writes the UUID and version of the cluster into every data and log directory.
+// It blocks.
+func (s *Set) JoinCluster(id proto.ClusterUUID, v proto.ClusterVersion) error {
 	s.locks.mu.Lock()
 	defer s.locks.mu.Unlock()
-	s.homes.cluster = id
+	s.homes.cluster, s.homes.version = id, max(s.homes.version, v)
 	err := s.writeDirectoryList()
 	if NoSpace(err) { // replicas wait for this write, as for that of their records
 		for _, k := range s.homes.known {

@@ -12,7 +12,7 @@ import (
 func TestEveryDirectoryGetsTheClusterUUID(t *testing.T) {
 	d, id := disks{t, t.TempDir()}, proto.ClusterUUID{1}
 	s, _ := d.must("", "logs", "a")
-	if err := s.JoinCluster(id); err != nil {
+	if err := s.JoinCluster(id, 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, found := d.must("", "logs", "a", "added"); found.Cluster != id {

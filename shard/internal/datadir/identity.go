@@ -8,11 +8,16 @@ import (
 	"os"
 	"path/filepath"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
 
 const identityFile = "node.json"
+
+// stampedFormat is the format of a node.json with a cluster version. Releases that would ignore the
+// version refuse the format.
+const stampedFormat = 2
 
 // identity is the content of node.json, which is in every directory of a server. It names the
 // server and lists its other directories. So a server keeps its identity when it loses a directory,
@@ -23,6 +28,8 @@ type identity struct {
 	Server string `json:"server,omitempty"` // its address when this was written, for operators
 	// Cluster is the UUID of the server's cluster; zero until the metas have named one.
 	Cluster proto.ClusterUUID `json:"cluster_uuid,omitzero"`
+	// Version is zero up to clusterversion.Baseline.
+	Version clusterversion.Stamp `json:"cluster_version,omitzero"`
 	// Directory is the id of the directory itself, wherever it is mounted.
 	Directory string `json:"directory_id,omitempty"`
 	// Revision counts the changes of Directories: a directory that was away has an old list.
@@ -55,8 +62,11 @@ func readIdentity(dir string) (who identity, err error) {
 	if err = json.Unmarshal(b, &who); err == nil {
 		who.node, err = proto.ParseNodeID(who.Node)
 	}
-	if err == nil && (who.Format < 1 || who.Format > formatVersion) {
-		err = fmt.Errorf("format %d, this version reads up to %d", who.Format, formatVersion)
+	if tooOld := who.Version.Check(dir); tooOld != nil {
+		return who, tooOld
+	}
+	if err == nil && (who.Format < 1 || who.Format > stampedFormat) {
+		err = fmt.Errorf("format %d, this version reads up to %d", who.Format, stampedFormat)
 	}
 	if err != nil {
 		return who, fmt.Errorf("%w: %s: %w", errIdentity, name, err)
@@ -66,6 +76,9 @@ func readIdentity(dir string) (who identity, err error) {
 
 func (who *identity) write(dir string) error {
 	who.Format, who.Node = formatVersion, who.node.String()
+	if who.Version.Version > 0 {
+		who.Format = stampedFormat
+	}
 	b, err := json.MarshalIndent(who, "", "  ")
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine/encryption"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
@@ -30,7 +31,8 @@ type Opening struct {
 // Found is the result of opening a server's directories.
 type Found struct {
 	Node    proto.NodeID
-	Cluster proto.ClusterUUID // zero until JoinCluster
+	Cluster proto.ClusterUUID    // zero until JoinCluster
+	Version proto.ClusterVersion // the highest in any directory
 	// FormerLogs are folders like LogsDir that had the logs at an earlier start, and may have some
 	// still.
 	FormerLogs []string
@@ -60,7 +62,7 @@ func (s *Set) Open(o Opening) (f Found, err error) {
 	if h.node.IsZero() {
 		h.node = o.Fresh()
 	}
-	f.Node, f.Cluster = h.node, h.cluster
+	f.Node, f.Cluster, f.Version = h.node, h.cluster, h.version
 	var errs []error
 	for _, p := range places {
 		if p.err != nil && !errors.Is(p.err, fs.ErrNotExist) {
@@ -186,7 +188,7 @@ func (s *Set) register(places []*place, logger *zap.Logger) error {
 			return fmt.Errorf("directory %s: %w", p.path, err)
 		}
 		if p.err == nil && p.who.Revision == s.homes.revision && p.who.Server == s.server && p.who.Key == s.homes.key &&
-			p.who.Cluster == s.homes.cluster {
+			p.who.Cluster == s.homes.cluster && p.who.Version.Version == s.homes.version {
 			continue
 		}
 		switch err := s.homes.writeTo(p.path, p.who.Directory, s.server); {
@@ -202,6 +204,7 @@ func (s *Set) register(places []*place, logger *zap.Logger) error {
 // writeTo writes node.json to a directory.
 func (h *directoryList) writeTo(path, id, server string) error {
 	who := identity{node: h.node, Cluster: h.cluster, Server: server, Directory: id, Revision: h.revision, Directories: h.known, Key: h.key}
+	who.Version = clusterversion.StampOf(h.version)
 	return who.write(path)
 }
 

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -32,6 +33,7 @@ type place struct {
 type directoryList struct {
 	node     proto.NodeID // zero: the server is new
 	cluster  proto.ClusterUUID
+	version  proto.ClusterVersion
 	known    []knownDirectory // from the list with the highest revision
 	key      string           // ID of the data encryption key; "": there is none
 	revision int
@@ -45,7 +47,7 @@ var ErrForeignDirectory = errors.New("a directory of another server")
 func checkOwnership(places []*place) (h directoryList, err error) {
 	var first *place
 	for _, p := range places {
-		if errors.Is(p.err, errIdentity) {
+		if errors.Is(p.err, errIdentity) || errors.Is(p.err, clusterversion.ErrProgramTooOld) {
 			return h, p.err
 		}
 		if p.err != nil {
@@ -60,7 +62,7 @@ func checkOwnership(places []*place) (h directoryList, err error) {
 		if p.who.Cluster.Conflicts(h.cluster) {
 			return h, fmt.Errorf("%w: %s is of cluster %v, others of cluster %v", ErrForeignDirectory, p.path, p.who.Cluster, h.cluster)
 		}
-		h.cluster = cmp.Or(h.cluster, p.who.Cluster)
+		h.cluster, h.version = cmp.Or(h.cluster, p.who.Cluster), max(h.version, p.who.Version.Version)
 		if p.who.Key != "" {
 			h.key = p.who.Key
 		}

@@ -1,10 +1,10 @@
 package duplicate
 
 import (
-	"sync/atomic"
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 )
 
@@ -24,9 +24,10 @@ const (
 // in order of arrival, so it gets them one at a time.
 type outbox struct {
 	targets   []target
-	table     int32         // ID of the remote table; 0: whichever has the name
-	packs     *atomic.Bool  // the other cluster accepts compressed requests
-	timeout   time.Duration // for all requests; 0: that of the round
+	table     int32 // ID of the remote table; 0: whichever has the name
+	receiver  *capabilities
+	needs     proto.ClusterVersion // to interpret the records
+	timeout   time.Duration        // for all requests; 0: that of the round
 	ordered   bool
 	most      int // bytes at which a request is sent
 	records   int64
@@ -70,8 +71,8 @@ func (o *outbox) begin(targets int, ordered bool) {
 	if o.most == 0 {
 		o.most = requestBytes
 	}
-	if o.packs == nil {
-		o.packs = new(atomic.Bool)
+	if o.receiver == nil {
+		o.receiver = new(capabilities)
 	}
 }
 
@@ -91,6 +92,7 @@ func (o *outbox) add(key []byte, v *engine.Value, own uint8) {
 	if engine.TimetagDeleted(v.Timetag) {
 		e.Code, o.args = proto.CodeRemove, proto.AppendBlobArg(o.args[:0], key)
 	} else {
+		o.needs = max(o.needs, redis.RecordVersion(key, v.User))
 		put := proto.PutRequest{Key: key, Value: v.User, Expire: int32(v.Expire)}
 		e.Code, o.args = proto.CodePut, put.AppendArgs(o.args[:0])
 	}
@@ -121,6 +123,7 @@ func (o *outbox) join(other *outbox) {
 	for i := range o.targets {
 		o.targets[i].requests = append(o.targets[i].requests, other.targets[i].requests...)
 	}
+	o.needs = max(o.needs, other.needs)
 	o.records += other.records
 	o.bytes += other.bytes
 }

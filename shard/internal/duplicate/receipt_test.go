@@ -48,7 +48,7 @@ type guardedLink struct {
 func newGuardedLink(t *testing.T) *guardedLink {
 	l := &guardedLink{
 		t: t, dup: proto.TableDuplication{ID: 3, ClusterID: 2, Copy: true}, store: mem.New(mem.Options{}), targets: 1,
-		identity: Identity{proto.ClusterUUID{2}, proto.TableUUID{2}}, timetags: map[string]uint64{},
+		identity: Identity{Cluster: proto.ClusterUUID{2}, Table: proto.TableUUID{2}}, timetags: map[string]uint64{},
 	}
 	l.round()
 	if s := l.state(); s.Receipt.Mark == 0 || s.Receipt.Cluster != l.identity.Cluster || s.Receipt.Table != l.identity.Table {

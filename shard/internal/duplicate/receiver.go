@@ -5,15 +5,16 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Identity has the UUIDs of a table and its cluster.
+// Identity has the UUIDs of a table and its cluster, and the cluster version.
 type Identity struct {
 	Cluster proto.ClusterUUID
 	Table   proto.TableUUID
+	Version proto.ClusterVersion
 }
 
 // Verdict encodes the answer of this table to a guard.
 func (id Identity) Verdict(outcome proto.GuardOutcome) []byte {
-	return proto.Marshal(nil, &proto.DuplicateVerdict{Cluster: id.Cluster, Table: id.Table, Outcome: outcome})
+	return proto.Marshal(nil, &proto.DuplicateVerdict{Cluster: id.Cluster, Table: id.Table, Outcome: outcome, Version: id.Version})
 }
 
 // maxWatermarks bounds the watermarks that a primary remembers.

@@ -9,7 +9,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -23,12 +22,12 @@ type Remotes struct {
 	// Dial makes the connections. The default is the client library's dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
-	mu      sync.Mutex
-	clients map[string]*clientlib.Client // by the addresses of their metas
-	tables  map[string]*clientlib.Table  // the last opened tables, by meta addresses and name
-	limits  map[string]*rate.Limiter     // byte rate limits by cluster name
-	packs   map[string]*atomic.Bool      // by cluster name: it accepts compressed requests
-	closed  bool
+	mu        sync.Mutex
+	clients   map[string]*clientlib.Client // by the addresses of their metas
+	tables    map[string]*clientlib.Table  // the last opened tables, by meta addresses and name
+	limits    map[string]*rate.Limiter     // byte rate limits by cluster name
+	receivers map[string]*capabilities     // by cluster name
+	closed    bool
 }
 
 // Close ends all connections.
@@ -95,17 +94,17 @@ func (r *Remotes) limit(d *proto.TableDuplication) *rate.Limiter {
 	return l
 }
 
-// acceptsCompressed returns the flag that records whether a cluster accepts compressed requests.
-func (r *Remotes) acceptsCompressed(cluster string) *atomic.Bool {
+// capabilitiesOf returns the record of a cluster's capabilities.
+func (r *Remotes) capabilitiesOf(cluster string) *capabilities {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.packs == nil {
-		r.packs = map[string]*atomic.Bool{}
+	if r.receivers == nil {
+		r.receivers = map[string]*capabilities{}
 	}
-	if r.packs[cluster] == nil {
-		r.packs[cluster] = new(atomic.Bool)
+	if r.receivers[cluster] == nil {
+		r.receivers[cluster] = new(capabilities)
 	}
-	return r.packs[cluster]
+	return r.receivers[cluster]
 }
 
 // rateBurst exceeds the size of any request.

@@ -35,9 +35,9 @@ func (r *Round) Run(ctx context.Context, remotes *Remotes, sender proto.ClusterU
 	}
 	to, err := r.find(ctx, remotes)
 	if err == nil {
-		packs := remotes.acceptsCompressed(r.dup.Cluster)
+		receiver := remotes.capabilitiesOf(r.dup.Cluster)
 		for _, w := range r.parts {
-			w.out.packs, w.out.table = packs, r.opened
+			w.out.receiver, w.out.table = receiver, r.opened
 		}
 		r.Read(ctx, to.Partitions(), time.Now())
 	}
@@ -90,6 +90,9 @@ func (r *Round) send(ctx context.Context, to *clientlib.Table, limit *rate.Limit
 func (o *outbox) send(ctx context.Context, to *clientlib.Table) error {
 	ctx, end := context.WithTimeout(ctx, cmp.Or(o.timeout, SendTimeout))
 	defer end()
+	if err := o.checkReceiver(ctx, to); err != nil {
+		return err
+	}
 	var sending sync.WaitGroup
 	slots := make(chan struct{}, maxInFlight)
 	var first error
@@ -126,7 +129,7 @@ func (o *outbox) send(ctx context.Context, to *clientlib.Table) error {
 // send sends a request until it is answered. Requests are idempotent.
 func (q *request) send(ctx context.Context, to *clientlib.Table, o *outbox) error {
 	m := q.message()
-	if o.packs.Load() && q.list.N > 0 {
+	if o.receiver.compressed.Load() && q.list.N > 0 {
 		pack(&m)
 	}
 	ended := make(chan struct{}, 1)
@@ -145,8 +148,9 @@ func (q *request) send(ctx context.Context, to *clientlib.Table, o *outbox) erro
 			if answer.Error != proto.StorageOK {
 				return fmt.Errorf("the other cluster refuses writes with status %d: %s", answer.Error, answer.Hint)
 			}
-			o.packs.Store(answer.TakesPacked)
-			if err := q.takeVerdict(answer.Verdict); errors.Is(err, errRetry) && ctx.Err() == nil {
+			err := q.takeVerdict(answer.Verdict)
+			o.receiver.note(q, &answer)
+			if errors.Is(err, errRetry) && ctx.Err() == nil {
 				continue
 			} else if err != nil {
 				return err

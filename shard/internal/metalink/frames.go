@@ -1,10 +1,12 @@
 package metalink
 
 import (
+	"cmp"
 	"fmt"
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loadreport"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
@@ -37,7 +39,7 @@ func (l *Link) take(f *proto.PeerFrame) error {
 		return unmarshal(f, l.beaconed)
 	case proto.PeerAssign:
 		return unmarshal(f, func(a *proto.Assignments) error {
-			if err := l.checkCluster(a.Cluster); err != nil {
+			if err := cmp.Or(l.checkCluster(a.Cluster), l.checkVersion(a.ClusterVersion)); err != nil {
 				return err
 			}
 			l.revision = max(l.revision, a.Revision)
@@ -86,6 +88,19 @@ func (l *Link) checkCluster(theirs proto.ClusterUUID) error {
 	return nil
 }
 
+// checkVersion refuses a leader that is too old for the server's data, and a cluster that is too new
+// for this program. The leader then names the release when it refuses the next Hello.
+func (l *Link) checkVersion(theirs proto.ClusterVersion) error {
+	switch ours := l.ClusterVersion(); {
+	case theirs > clusterversion.Latest:
+		return fmt.Errorf("%w for cluster version %d", clusterversion.ErrProgramTooOld, theirs)
+	case clusterversion.OrBaseline(theirs) < ours:
+		return fmt.Errorf("the data of this server has cluster version %d, so the meta servers need release %s or later",
+			ours, clusterversion.Describe(ours).Release)
+	}
+	return nil
+}
+
 // rejected acts on a refusal. The leader of another cluster has no say about the replicas here.
 func (l *Link) rejected(ack *proto.NodeHelloAck) error {
 	delete(l.unanswered, l.address)
@@ -110,7 +125,7 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	if ack.ClusterName != l.ClusterName {
 		return fmt.Errorf("it belongs to cluster %q, this server to %q (cluster_name in both configurations)", ack.ClusterName, l.ClusterName)
 	}
-	if err := l.checkCluster(ack.Cluster); err != nil {
+	if err := cmp.Or(l.checkCluster(ack.Cluster), l.checkVersion(ack.ClusterVersion)); err != nil {
 		return err
 	}
 	l.up, l.changes, l.status.teller = true, ack.StatusChanges, loadreport.DeltaEncoder{}
@@ -124,7 +139,7 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	clear(l.unanswered)
 	l.Logger.Info("connected to the meta leader", zap.String("meta", l.address), zap.Int("tables", len(ack.Apps)), zap.Int("partitions", len(ack.Partitions)))
 	l.assign(&proto.Assignments{Apps: ack.Apps, Partitions: ack.Partitions, Nodes: ack.Nodes, Settings: ack.Settings, Access: ack.Access,
-		Cluster: ack.Cluster}, true)
+		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion}, true)
 	l.sendStatus()
 	for _, u := range l.asked {
 		l.send(proto.PeerUpdateConfig, &u)

@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
@@ -74,6 +75,8 @@ type Config struct {
 	Incarnation int64
 	// Cluster returns the UUID of the server's cluster; zero while it has none.
 	Cluster func() proto.ClusterUUID
+	// ClusterVersion returns the version of the server's data.
+	ClusterVersion func() proto.ClusterVersion
 
 	DialTimeout    time.Duration
 	BeaconInterval time.Duration
@@ -192,6 +195,7 @@ func (l *Link) Opened(s *loop.Session) error {
 	l.server.Describe(func(hello *proto.NodeHello) {
 		if epoch == l.epoch && !l.ref.IsZero() {
 			hello.Cluster, hello.ClusterName, hello.Duplicate = l.Cluster(), l.ClusterName, l.clone
+			hello.ClusterVersion, hello.MaxClusterVersion = l.ClusterVersion(), clusterversion.Latest
 			l.send(proto.PeerHello, hello)
 		}
 	})

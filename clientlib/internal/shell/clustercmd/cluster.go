@@ -82,6 +82,10 @@ func clusterInfoCommand(s *cli.Shell) *cobra.Command {
 					}
 					f.Set(p.Key, p.Value)
 				}
+				// The RPC keeps the keys of Apache Pegasus, whose servers refuse this command.
+				if v, err := a.ClusterVersion(ctx); err == nil && v.Version > 0 {
+					f.Set("cluster_version", fmt.Sprint(v.Version))
+				}
 				return c.Print(&d)
 			})
 		})

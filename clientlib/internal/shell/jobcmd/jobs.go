@@ -86,7 +86,7 @@ func JobCommands(s *cli.Shell) []*cobra.Command {
 		return completeJob(s, arg0, args, arg2)
 	}
 	return []*cobra.Command{
-		drain, decommission, back, clustercmd.DiscardUnknownTableCommand(s), upgradeCommand(s), balance, cli.Note(all, cli.NoteWatch), cli.Note(one, cli.NoteWatch),
+		drain, decommission, back, clustercmd.DiscardUnknownTableCommand(s), upgradeCommand(s), finalizeCommand(s), balance, cli.Note(all, cli.NoteWatch), cli.Note(one, cli.NoteWatch),
 		controlCommand(s, "pause", "pause a job; moves in progress finish"),
 		controlCommand(s, "resume", "resume a paused job"),
 		controlCommand(s, "cancel", "cancel a job; replicas it has moved stay where they are"),

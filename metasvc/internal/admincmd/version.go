@@ -1,0 +1,42 @@
+package admincmd
+
+import (
+	"pegasus/metasvc/core"
+	"pegasus/metasvc/core/versiongate"
+	"pegasus/metasvc/internal/journal"
+	"pegasus/metasvc/internal/server"
+	"pegasus/netcore/proto"
+)
+
+var versionCommands = []command{
+	asking("meta.cluster_version", seeing, "Show the cluster version", "",
+		func(*Commands, []string) (any, error) { return &versiongate.StatusRequest{}, nil },
+		func(r *core.AdminResponse) any { return map[string]any{"error": "ok", "cluster_version": r.Version} }),
+	{"meta.finalize_upgrade", changing, "Raise the cluster version once every server supports it", "", (*Commands).cmdFinalize},
+}
+
+// cmdFinalize surveys the meta group first, whose members the core does not know.
+func (s *Commands) cmdFinalize(args []string, reply func(string)) {
+	j := s.Journal
+	switch {
+	case len(args) > 0:
+		reply(server.Failure("%v", errArguments))
+		return
+	case j == nil:
+		reply(server.Failure("%v", proto.ErrServiceNotActive))
+		return
+	}
+	err := s.Surveys.Submit(func() {
+		r := new(versiongate.FinalizeRequest)
+		for _, m := range j.Survey(server.AnswerTimeout) {
+			r.Metas = append(r.Metas, versiongate.Server{
+				Address: m.ID, Reachable: m.Condition != journal.Unreachable, Newest: m.MaxClusterVersion,
+			})
+		}
+		// It fails only when the loop has stopped; then no caller waits.
+		_ = s.Loop.PostMust(func() { s.Ask(r, reply, JustDone) })
+	})
+	if err != nil {
+		reply(server.Failure("%v: too many pending requests", proto.ErrBusy))
+	}
+}
