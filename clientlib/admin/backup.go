@@ -21,6 +21,11 @@ func (a Admin) Backup(ctx context.Context, provider string, tables []string, o B
 	if len(tables) > 0 {
 		args[1] = strings.Join(tables, ",")
 	}
+	if strings.Count(args[1], ",") >= len(tables) { // a name has a comma
+		for _, name := range tables {
+			args = append(args, "table="+name)
+		}
+	}
 	if o.Path != "" {
 		args = append(args, "path="+o.Path)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -18,12 +19,15 @@ func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
 	o, client := &operated{w, t}, w.cluster.Connect()
-	names := []string{"orders_日本", "my table", "team/orders", `@a"b\c,%2F#?<i>'`}
+	names := []string{"orders_日本", "my table", "team/orders", `@a"b\c,%2F#?&+;<i>'`}
 	for _, name := range names {
 		_, err := client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: name, Partitions: 1, Replicas: 1})
 		w.cluster.Must(err)
 		o.do("-t", name, "set", "k", "s", "kept")
 		o.do("grant", "*", "read", name)
+		if page := pageAt(w.cluster.Metas()[0], "/api/v1/table?name="+strings.ReplaceAll(url.QueryEscape(name), "+", "%20")); !strings.HasPrefix(page, "{") {
+			t.Errorf("the console gets %q for table %s", page, name)
+		}
 	}
 	var list struct {
 		Tables []struct {
@@ -37,7 +41,10 @@ func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 		}
 	}
 	for _, n := range w.cluster.Nodes {
-		testenv.Succeeds(t, "the names in the metrics of "+n.Name, func() error { return findLabels(n.Address, names) })
+		for _, name := range names {
+			label := fmt.Sprintf("=%q", name)
+			testenv.Eventually(t, "the label "+label+" on "+n.Name, func() bool { return strings.Contains(pageAt(n.Address, "/metrics"), label) })
+		}
 	}
 	o.do("backup", "--all", "local", "--wait")
 	backups := o.do("ls_backups", "local")
@@ -50,20 +57,17 @@ func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 			t.Errorf("the restored table %s has %s", name, out)
 		}
 	}
+	o.do("backup", names[3], "local", "--wait")
+	o.do("add_backup_policy", "-p", "nightly", "-b", "local", "-a", names[1])
 }
 
-// findLabels looks for label values in a server's metrics.
-func findLabels(address string, values []string) error {
-	resp, err := http.Get("http://" + address + "/metrics")
+// pageAt returns the body of a server's HTTP page, or "" after an error.
+func pageAt(address, path string) string {
+	resp, err := http.Get("http://" + address + path)
 	if err != nil {
-		return err
+		return ""
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	for _, v := range values {
-		if label := fmt.Sprintf("=%q", v); err == nil && !strings.Contains(string(text), label) {
-			return fmt.Errorf("there is no label %s", label)
-		}
-	}
-	return err
+	text, _ := io.ReadAll(resp.Body)
+	return string(text)
 }

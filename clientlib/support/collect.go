@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"path"
 	"strings"
 	"time"
@@ -64,7 +65,7 @@ func (b *bundle) collectCluster(ctx context.Context) (metas, replicas []string) 
 		names = append(names, tables[i].AppName)
 	}
 	inParallel(names, func(table string) {
-		_, _ = state(ctx, b, "cluster/partitions/"+fileName(table)+".json", func(ctx context.Context) ([]partition, error) {
+		_, _ = state(ctx, b, "cluster/partitions/"+fileName(url.PathEscape(table))+".json", func(ctx context.Context) ([]partition, error) {
 			return partitionsOf(a.Client().QueryConfig(ctx, table))
 		})
 	})

@@ -40,6 +40,16 @@ func (r *Request) Path() (string, error) {
 	return strings.Join(segments, "/"), nil
 }
 
+// ExactQuery is Query for routes that Apache Pegasus lacks. It cuts at "&" before it decodes, so a
+// value may contain that character.
+func (r *Request) ExactQuery() (url.Values, error) {
+	_, query := r.split()
+	return url.ParseQuery(literalInQuery.Replace(query))
+}
+
+// literalInQuery escapes the characters that url.ParseQuery interprets and Query does not.
+var literalInQuery = strings.NewReplacer("+", "%2B", ";", "%3B")
+
 // Query returns the parameters; one without "=" has the value "". As Apache Pegasus does, it decodes the query as a
 // whole before cutting it at "&", and leaves "+" alone. A name that occurs twice is an error there: see Duplicate.
 func (r *Request) Query() (url.Values, error) {

@@ -16,8 +16,7 @@ addEventListener("hashchange", () => ([shown, draft] = [null, {}]));
 export const recordsLink = (query) => "#/records/" + encodeURIComponent(new URLSearchParams(query));
 
 async function read(s, query) {
-  // The server cuts a query at &, even if it is percent-encoded.
-  const parameters = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value.replaceAll("&", "\\x26"))}`);
+  const parameters = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   const later = (problem) => ({ problem: problem + " Trying again…", retryAt: Date.now() + retryAfter });
   try {
     const r = await reach(`${s.base}/api/v1/records?${parameters.join("&")}`, { signal: AbortSignal.timeout(30000) });

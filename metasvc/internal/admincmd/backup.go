@@ -15,7 +15,7 @@ import (
 // Commands for backups, beside the RPCs that Apache Pegasus has for them; docs/operate/backup.md
 // describes them.
 var backupCommands = []command{
-	asking("backup", changing, "Start a backup of some tables, or of all tables (*) and the state of the cluster", "<provider> <table,...|*> [path=PATH] [incremental=yes|no]", backupAsked, backupBegun),
+	asking("backup", changing, "Start a backup of some tables, or of all tables (*) and the state of the cluster", "<provider> <table,...|*> [path=PATH] [incremental=yes|no] [table=NAME ...]", backupAsked, backupBegun),
 	asking("backup.list", seeing, "List the backups that the cluster knows, or those in a directory of a provider", "[provider] [root]", backupsAsked, backupsText),
 	asking("backup.cluster", seeing, "Show the options and backup policies in a backup of the whole cluster", "<provider> <root> <id>", clusterAsked, func(r *core.AdminResponse) any {
 		return clusterText{"ok", r.Cluster}
@@ -73,8 +73,12 @@ func backupAsked(_ *Commands, args []string) (any, error) {
 	if args[1] != "*" {
 		r.Tables = strings.Split(args[1], ",")
 	}
+	var exact []string // names with a comma cannot be in the list, so these replace it
 	for _, a := range args[2:] {
 		switch name, value, _ := strings.Cut(a, "="); {
+		case name == "table":
+			exact = append(exact, value)
+			r.Tables = exact
 		case name == "path":
 			r.Path = value
 		case name == "incremental" && (value == "yes" || value == "no"):

@@ -68,7 +68,7 @@ func (s *API) consolePage(v *server.Caller, path string, req *httpfront.Request,
 		answer(httpfront.Text(404, fmt.Sprintf("service not found for %q", path)))
 		return true
 	}
-	args, err := req.Query()
+	args, err := req.ExactQuery()
 	if err != nil {
 		answer(httpfront.Text(400, err.Error()))
 		return true

@@ -56,8 +56,8 @@ func (r *reader) showValue(value []byte) {
 // scope precedes a remembered key, so that only readers of its table can resolve it.
 func (r *reader) scope() []byte { return binary.BigEndian.AppendUint32(nil, uint32(r.table.ID)) }
 
-// ref returns the parameter that stands for a key. It has no &, at which a query is cut even if it
-// is percent-encoded.
+// ref returns the parameter that stands for a key. It has no &, so that it can be appended to a
+// query as it is.
 func (r *reader) ref(key []byte) string {
 	if len(key) <= maxLiteral {
 		return strings.ReplaceAll(escape(key), "&", `\x26`)

@@ -119,7 +119,8 @@ func followBackup(c *cli.Call, job *admin.Job, id int64) error {
 	return nil
 }
 
-// tableNames resolves a comma-separated list of table names and IDs to names.
+// tableNames resolves a comma-separated list of table names and IDs to names. A list that is the
+// name of a table means that table.
 func tableNames(ctx context.Context, a admin.Admin, list string) (names []string, err error) {
 	var tables []proto.AppInfo
 	for _, word := range strings.Split(list, ",") {
@@ -131,6 +132,9 @@ func tableNames(ctx context.Context, a admin.Admin, list string) (names []string
 			if tables, err = a.ListTables(ctx, proto.AppAvailable, "", proto.PMTInvalid); err != nil {
 				return nil, err
 			}
+		}
+		if hasTable(tables, list) {
+			return []string{list}, nil
 		}
 		name := word
 		for i := range tables {
@@ -145,6 +149,10 @@ func tableNames(ctx context.Context, a admin.Admin, list string) (names []string
 		names = append(names, name)
 	}
 	return names, nil
+}
+
+func hasTable(tables []proto.AppInfo, name string) bool {
+	return slices.ContainsFunc(tables, func(t proto.AppInfo) bool { return t.AppName == name })
 }
 
 // tableID finds a table by name or id; an id need not exist any more.

@@ -73,7 +73,13 @@ func (m *policyExtensionFlags) more(f *pflag.FlagSet) *proto.PolicyMore {
 
 // tableIDs finds tables by names and ids.
 func tableIDs(ctx context.Context, a admin.Admin, list string) (ids []int32, err error) {
-	for _, word := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
+	words := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(words) > 1 {
+		if id, err := tableID(ctx, a, list); err == nil { // the separators are part of a name
+			return []int32{id}, nil
+		}
+	}
+	for _, word := range words {
 		id, err := tableID(ctx, a, word)
 		if err != nil {
 			return nil, err
