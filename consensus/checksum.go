@@ -121,7 +121,7 @@ func (r *Replica) comparePrepare(m *proto.ReplMessage) (at proto.Decree, differs
 	}
 	next := Mutation{Decree: d, Timestamp: m.Timestamp, Batch: m.Batch, Checksum: m.Checksum}
 	before := r.checksumAt(d - 1)
-	if !next.Follows(before) {
+	if !next.Follows(before) || m.Checksum.IsZero() && !before.IsZero() {
 		return d - 1, true
 	}
 	if d <= r.prepared && r.in(d).Ballot == m.Ballot {
