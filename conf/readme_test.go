@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/conf/version"
 	"pegasus/netcore/testenv"
 )
 
@@ -70,11 +71,11 @@ func TestToolsFromTheReadme(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}
 	}
-	out, err := exec.Command(filepath.Join(bin, "pegasus-shell"), "version").Output()
+	out, err := exec.Command(filepath.Join(bin, "pegasus-bench"), "--version").Output()
 	if short := git("rev-parse", "--short=12", "HEAD"); err != nil || !strings.Contains(string(out), short) {
-		t.Errorf("the installed shell says %q, %v, want commit %s", out, err, short)
+		t.Errorf("the installed load generator says %q, %v, want commit %s", out, err, short)
 	}
-	if _, err := os.Stat(filepath.Join(bin, "pegasus-bench")); err != nil {
-		t.Error(err)
+	if out, err := exec.Command(filepath.Join(bin, "pegasus-shell"), "version").Output(); err != nil || !strings.Contains(string(out), version.Number()) {
+		t.Errorf("the installed shell says %q, %v, want release %s", out, err, version.Number())
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -9,9 +10,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
@@ -23,6 +27,12 @@ import (
 func wantClusterVersion(t *testing.T, w *world, v proto.ClusterVersion) {
 	t.Helper()
 	w.AwaitSuccess(t, fmt.Sprintf(`pegasus-shell cluster_info | grep -E '^cluster_version\W+%d$'`, v))
+	for path, text := range map[string]string{"/metrics": `pegasus_meta_cluster_version\S* %d\n`, "/api/v1/overview": `"cluster_version": ?%d\b`} {
+		want := regexp.MustCompile(fmt.Sprintf(text, v))
+		testenv.Eventually(t, "the cluster version in "+path, func() bool {
+			return slices.ContainsFunc(w.cluster.Metas(), func(meta string) bool { return want.MatchString(pageAt(meta, path)) })
+		})
+	}
 }
 
 // digests returns a checksum of each file below a directory.
@@ -114,4 +124,28 @@ func TestUpgradeOfAReceiver(t *testing.T) {
 		}
 	}
 	testenv.Eventually(t, "the stream to arrive", func() bool { return maps.Equal(contents(t, there, "temp"), contents(t, here, "temp")) })
+}
+
+func TestUpgradeOfADevelopmentServer(t *testing.T) {
+	t.Parallel()
+	old, version := oldRelease(t)
+	if version < clusterversion.Baseline || version == clusterversion.Latest {
+		t.Skip("needs an earlier release with a development server: make upgrade-test RELEASE=1.3.0")
+	}
+	dir := t.TempDir()
+	for _, bin := range []string{old, onebox.Daemons(t)} {
+		dev, err := onebox.StartDev(testcluster.Context(t), onebox.DevOptions{Dir: dir, Bin: bin, FreePorts: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var status admin.VersionStatus
+		client, err := clientlib.Dial(clientlib.Options{Metas: []string{dev.Meta}})
+		if err == nil {
+			status, err = admin.New(client).ClusterVersion(testcluster.Context(t))
+			client.Close()
+		}
+		if err = errors.Join(err, dev.Stop()); err != nil || (status.Version == clusterversion.Latest) != (bin != old) {
+			t.Fatalf("with the programs in %s: %+v, %v", bin, status, err)
+		}
+	}
 }

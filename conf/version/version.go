@@ -28,6 +28,10 @@ func Commit() string {
 				return s.Value
 			}
 		}
+		// `go install` records only the module's version, which ends with the commit unless it is a tag.
+		if v := cmp.Or(info.Main.Replace, &info.Main).Version; strings.Count(v, "-") >= 2 {
+			return v[strings.LastIndexByte(v, '-')+1:]
+		}
 	}
 	return "unknown"
 }
