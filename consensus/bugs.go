@@ -75,6 +75,7 @@ const (
 	CheckpointKeepsTail       // a checkpoint replaces the tail too
 	InstallAgain              // a checkpoint takes back nothing that a learner has acknowledged
 	PromoteInHold             // a primary that waits for a former one promotes nobody
+	ConfirmUnwritten          // a replica without a ballot on disk confirms no primary
 	AcksForgotten             // a replica that failed may be counted on for what it acknowledged before a restart
 
 	// Of availability. These lose nothing; they stall writes, reads or a rebuild.
@@ -294,6 +295,7 @@ var bugNames = [NumBugs]string{
 	"checkpoint-keeps-tail",
 	"install-again",
 	"promote-in-hold",
+	"confirm-unwritten",
 	"acks-forgotten",
 	"keep-dead-member",
 	"keep-slow-member",

@@ -29,7 +29,8 @@
 //
 // While a change of the configuration is asked for, it may have happened: the old members and the asked ones all count, for
 // commits and for leases. After a restart nothing that was in memory counts: a primary takes a new ballot, a secondary confirms
-// nobody of whom it has not heard, a node accuses nobody for one grace.
+// nobody of whom it has not heard, a node accuses nobody for one grace. A replica without a ballot on
+// disk confirms no primary yet, which therefore keeps pinging it.
 //
 // Who is to become a member learns first, and is promoted when it has all that is committed. What a
 // learner has acknowledged may be why its primary asks for its promotion, so nothing takes that

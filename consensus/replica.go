@@ -20,7 +20,7 @@ type Restored struct {
 	Durable, Committed proto.Decree
 	// Checksum is that of the history up to Committed.
 	Checksum proto.HistoryChecksum
-	// Recovered says that the replica's directory is older than this process. It may be a snapshot
+	// Recovered says that the replica's directory was not created just now. It may be a snapshot
 	// then, even without a ballot.
 	Recovered bool
 	// Timestamp is the highest mutation timestamp seen.
@@ -117,13 +117,11 @@ func (r *Replica) WarmPeers() (sum uint64) {
 type Promises struct {
 	nodes  []promise
 	ballot proto.Ballot
-	// recovered is Restored.Recovered of a replica that still has no ballot to show that.
-	recovered bool
 }
 
 // Promises are what the next replica of the partition in this process must know.
 func (r *Replica) Promises() Promises {
-	return Promises{slices.Clone(r.promises), max(r.config.Ballot, r.floor), r.recovered.fromDisk && r.stable == 0}
+	return Promises{slices.Clone(r.promises), max(r.config.Ballot, r.floor)}
 }
 
 // promise is a node that this one confirmed as primary. Until it is known to have stopped, nobody may write without it.

@@ -33,7 +33,7 @@ func (r *Replica) restoreLineage(from *Restored) {
 		r.lineage.Followed = r.restored
 	}
 	r.recovered = recoveredState{followed: r.lineage.Followed, committed: r.committed, checksum: from.Checksum}
-	r.recovered.fromDisk = r.restored > 0 || (from.Recovered || from.Promises.recovered) && !bug(TrustWithoutBallot)
+	r.recovered.fromDisk = r.restored > 0 || from.Recovered && !bug(TrustWithoutBallot)
 	if r.recovered.fromDisk && !bug(ServeUncompared) {
 		r.trust = unchecked
 	}

@@ -52,6 +52,7 @@ var rules = []rule{
 		CountLearnerLate, RemoveBeforeAnswer, ForgetAsked, ChangeOfMind, LearnerWithoutLease, DroppedWithoutLease, GiveUpHandOver, ServeWhenRefused,
 	}, ""},
 	{"After a restart nothing that was in memory counts", []Bug{ReuseDecree, NoHoldAfterRestart, GranterForgets, AccuseAtStart}, ""},
+	{"A replica without a ballot on disk", []Bug{ConfirmUnwritten}, ""},
 	{"Who is to become a member learns first", []Bug{PromoteBehind}, ""},
 	{"What a learner has acknowledged may be why", []Bug{InstallAgain, InviteAgain, AcksForgotten}, ""},
 	{"A primary that waits for a former one promotes nobody", []Bug{PromoteInHold}, ""},

@@ -318,9 +318,12 @@ func (r *Replica) nack(out *Effects) {
 //
 // The own ask to replace the primary may have been granted without the answer having arrived; then confirming it would let it
 // serve reads beside its successor. So from the ask on nothing is confirmed until the register is known to have moved.
+//
+// Nor does a replica confirm anything that has no ballot on disk: if it were closed and opened now,
+// only another ping would bring it back into the group.
 func (r *Replica) confirm() uint64 {
 	f := &r.follower
-	if f.accused && !bug(PongThoughAsked) || f.term == 0 {
+	if f.accused && !bug(PongThoughAsked) || f.term == 0 || r.stable == 0 && !bug(ConfirmUnwritten) {
 		return 0
 	}
 	for i := range r.promises {

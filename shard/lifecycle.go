@@ -264,6 +264,7 @@ func (m *replicaOpened) deliver(sh *Shard) {
 	p.assigned.Restore(record.Ballot)
 	p.assigned.recorded = record
 	p.flushed = m.restored.Durable
+	m.restored.Recovered = m.restored.Recovered && !p.created
 	p.put(m.found.Store, m.restored)
 	if m.found.Salvaged {
 		p.life.Turn(driver.TakeBack)

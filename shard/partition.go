@@ -80,7 +80,9 @@ type partition struct {
 	splitAt proto.Decree // the last mutation that it has in common with its other half
 	half    memberSplit
 	born    func(error) // of a child that is being made: told when it is open
-	opened  int64       // loop time
+	// created is set if a split or a restore has just made its directory.
+	created bool
+	opened  int64 // loop time
 
 	heldUntil int64 // loop time until which commands of Redis are held back; see keepRedisOrder
 

@@ -73,6 +73,7 @@ func (m *restored) deliver(sh *Shard) {
 	p := m.partition
 	p.endRestore = nil
 	if m.err == nil && p.life.State() == driver.Opening {
+		p.created = true
 		p.openDir()
 		return
 	}

@@ -192,7 +192,7 @@ func (sh *Shard) openChild(child proto.GPID, tag string, app *proto.AppInfo, bor
 	sh.node.disks.Moved(child, tag)
 	dir, _ := sh.node.disks.Find(child)
 	p := newPartition(sh, child, dir)
-	p.own, p.born = app.PartitionCount, born
+	p.own, p.born, p.created = app.PartitionCount, born, true
 	p.configureTable(app)
 	sh.partitions[child] = p
 	p.openDir()

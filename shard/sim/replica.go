@@ -27,14 +27,14 @@ type replica struct {
 	appended mark         // last record handed to the log
 	onDisk   proto.Decree // last record that the log has reported durable, whatever the machine believes
 
-	assigned  driver.Claims
-	again     proto.PartitionConfig // the register's word while it closed
-	asking    *proto.UpdateConfig   // to be the first primary, when it is open
-	opened    bool                  // its store was, once
-	recovered bool                  // its directory is older than the process
-	tail      []consensus.Mutation  // to be given to the log again
-	copied    *mem.Store            // on another disk, to which it moves
-	unneeded  int64                 // own clock; since when no configuration names it
+	assigned driver.Claims
+	again    proto.PartitionConfig // the register's word while it closed
+	asking   *proto.UpdateConfig   // to be the first primary, when it is open
+	opened   bool                  // its store was, once
+	created  bool                  // its directory is new
+	tail     []consensus.Mutation  // to be given to the log again
+	copied   *mem.Store            // on another disk, to which it moves
+	unneeded int64                 // own clock; since when no configuration names it
 
 	flushing  bool
 	nextFlush int64 // true time
@@ -90,9 +90,7 @@ func (n *node) recover() bool {
 			n.s.lose(part, n)
 			n.newReplica(part, m).did("its log lost records")
 		default:
-			r := n.newReplica(part, m)
-			r.recovered = true
-			r.open(tails[part])
+			n.newReplica(part, m).open(tails[part])
 		}
 	}
 	return true
@@ -152,7 +150,7 @@ func (r *replica) open(log []consensus.Mutation) {
 		flush(m.store) // what is decided needs no log then
 	}
 	restored.Durable, restored.Committed, restored.Log = m.store.FlushedDecree(), m.store.AppliedDecree(), tail[known:]
-	restored.Checksum, restored.Recovered = m.store.AppliedChecksum(), r.recovered
+	restored.Checksum, restored.Recovered = m.store.AppliedChecksum(), !r.created
 	for i := range restored.Log {
 		r.prints[restored.Log[i].Decree] = fingerprint(restored.Log[i].Timestamp, restored.Log[i].Batch)
 		if restored.Log[i].Decree > logged {
@@ -190,6 +188,7 @@ func (r *replica) begin(restored consensus.Restored) {
 // create begins to make an empty replica.
 func (n *node) create(part int, partitions int32) *replica {
 	r := n.newReplica(part, &media{partitions: partitions, store: newStore()})
+	r.created = true
 	r.life.Turn(driver.Make)
 	r.Do(r.life.Step())
 	return r

@@ -226,7 +226,9 @@ func (r *replica) makeChild(child int, at proto.Decree, finish func(bool)) {
 				return
 			}
 			delete(n.s.prefix.lost[child], n.name)
-			n.newReplica(child, m).open(nil)
+			c := n.newReplica(child, m)
+			c.created = true
+			c.open(nil)
 			finish(true)
 		})
 	})

@@ -111,7 +111,6 @@ func (r *replica) openStore() {
 		r.open(nil)
 		return
 	}
-	r.recovered = true
 	r.life.Turn(driver.Load)
 	tail, spoiled, err := r.n.log.Tail(gpid(r.part))
 	if errors.Is(err, mutlog.ErrNotInLog) {

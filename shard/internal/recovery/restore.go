@@ -53,15 +53,15 @@ type Replica struct {
 	// ballot is the highest ballot of any record. Mutations acknowledged under it are durable, so
 	// it must be durable too.
 	ballot proto.Ballot
-	// recovered is set if the directory is older than this process.
-	recovered bool
+	// created is set if the directory is new.
+	created bool
 }
 
 // State returns the initial state for consensus.
 func (r *Replica) State() consensus.Restored {
 	return consensus.Restored{
 		Ballot: max(r.Record.Ballot, r.ballot), Durable: r.Flushed, Committed: r.Store.AppliedDecree(), Timestamp: max(r.newest, r.Record.Timestamp), Log: r.tail,
-		Lineage: r.Record.Lineage, Checksum: r.Store.AppliedChecksum(), Recovered: r.recovered,
+		Lineage: r.Record.Lineage, Checksum: r.Store.AppliedChecksum(), Recovered: !r.created,
 	}
 }
 
@@ -172,7 +172,7 @@ func Start(o Options) (n *Node, err error) {
 		return nil, err
 	}
 	for g, dir := range found {
-		n.Replicas[g] = &Replica{gpid: g, Dir: dir, recovered: true}
+		n.Replicas[g] = &Replica{gpid: g, Dir: dir}
 	}
 	defer func(begun *Node) {
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 // acknowledged. gone reports that it ran out of space or file descriptors and has removed the
 // directory, which needs no space.
 func Create(g proto.GPID, dir datadir.Replica, record datadir.Record, options rocks.Options) (r *Replica, gone bool, err error) {
-	r = &Replica{gpid: g, Dir: dir, Record: record}
+	r = &Replica{gpid: g, Dir: dir, Record: record, created: true}
 	if r.Store, err = create(dir, record, options); datadir.Transient(err) {
 		left := os.RemoveAll(dir.Path)
 		gone, err = left == nil, errors.Join(err, left)
@@ -87,7 +87,7 @@ func ReopenWithLog(g proto.GPID, dir datadir.Replica, options rocks.Options, tai
 	if err != nil {
 		return r, err
 	}
-	r.Flushed, r.recovered = r.Store.FlushedDecree(), true
+	r.Flushed = r.Store.FlushedDecree()
 	for tail != nil && tail.Next() {
 		if rec := tail.Record(); rec.Decree > r.Flushed {
 			r.take(&rec)

@@ -184,7 +184,7 @@ func (n *node) openStore() {
 		return
 	}
 	n.there = true
-	n.open(nil, false)
+	n.open(nil, n.fate.Doing() != driver.Make)
 }
 
 // open builds the replica from the store and the records that follow it.
