@@ -43,7 +43,8 @@ func (n *Node) PID() int {
 	return pid
 }
 
-// forkTime returns the kernel's start time of a process, and whether it runs. A zombie does not.
+// forkTime returns the kernel's start time of a process, and whether it runs. A zombie does not,
+// unless it has other threads: the state is the main thread's, which ends when another calls exec.
 func forkTime(pid int) (ticks string, alive bool) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -51,11 +52,14 @@ func forkTime(pid int) (ticks string, alive bool) {
 	}
 	// The second field is the name in brackets and may hold anything; state is the third field, start time the 22nd.
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	const state, start = 3 - 3, 22 - 3
+	const state, threads, start = 3 - 3, 20 - 3, 22 - 3
 	if len(fields) <= start {
 		return "", false
 	}
-	return fields[start], fields[state] != "Z" && fields[state] != "X"
+	if fields[threads] == "0" {
+		return forkTime(pid) // the thread was released during the read: it is gone now, or replaced
+	}
+	return fields[start], fields[state] != "Z" && fields[state] != "X" || fields[threads] != "1"
 }
 
 // start runs the daemon of a node that does not run.

@@ -38,11 +38,14 @@ const (
 	Normal = 50 * time.Microsecond
 )
 
+// Only initialization is sure to run on the main thread, so main stays there until Restart. An exec
+// from another thread loses the parent-death signal, and shows the process as a zombie for a moment.
+func init() { runtime.LockOSThread() }
+
 // Restart gives the whole process a slack by executing its program again, same process, arguments and environment, unless it has as
 // much already. Call it before anything else in main. Where it cannot be done the program goes on as it is.
 func Restart(slack time.Duration) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	defer runtime.UnlockOSThread() // locked by init
 	if have, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0); err != nil || have >= int(slack) {
 		return
 	}

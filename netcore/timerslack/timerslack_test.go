@@ -17,8 +17,11 @@ const childEnv = "TIMERSLACK_TEST_CHILD"
 
 // The child restarts itself with the slack and prints its process number before and after, its arguments and its slack.
 func TestMain(m *testing.M) {
-	if os.Getenv(childEnv) == "" {
+	switch os.Getenv(childEnv) {
+	case "":
 		os.Exit(m.Run())
+	case deathSignalChild:
+		printDeathSignalAfterRestart()
 	}
 	if before := os.Getenv(childEnv); before == "first" {
 		os.Setenv(childEnv, fmt.Sprint(os.Getpid()))
