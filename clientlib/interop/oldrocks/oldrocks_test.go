@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -176,7 +177,7 @@ func read(t *testing.T, jar string, folders []string) map[string]string {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	records, metas := map[string]string{}, 0
+	records, metas := map[string]string{}, map[string]int{}
 	for line := range strings.Lines(out) {
 		var family, key, value []byte
 		if n, _ := fmt.Sscanf(line, "%s %x %x", &family, &key, &value); n < 2 {
@@ -186,7 +187,7 @@ func read(t *testing.T, jar string, folders []string) map[string]string {
 			continue
 		}
 		if string(family) == "pegasus_meta_cf" {
-			metas++
+			metas[string(key)]++
 			continue
 		}
 		const header = 12 // expiry and time
@@ -196,8 +197,13 @@ func read(t *testing.T, jar string, folders []string) map[string]string {
 		n := 2 + int(binary.BigEndian.Uint16(key))
 		records[string(key[2:n])+"/"+string(key[n:])] = string(value[header:])
 	}
-	if metas != 3*len(folders) {
-		t.Errorf("%d records tell of %d partitions, want three of each", metas, len(folders))
+	// Apache Pegasus looks up the first three by name, and never lists the column family.
+	want := map[string]int{
+		"pegasus_data_version": len(folders), "pegasus_last_flushed_decree": len(folders),
+		"pegasus_last_manual_compact_finish_time": len(folders), "pegasus_history_checksum": len(folders),
+	}
+	if !maps.Equal(metas, want) {
+		t.Errorf("the partitions have the meta keys %v, want %v", metas, want)
 	}
 	return records
 }
