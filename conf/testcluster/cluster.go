@@ -35,7 +35,9 @@ type Cluster struct {
 func Start(t testing.TB, o onebox.Options) *Cluster {
 	t.Helper()
 	o.Steady = o.Steady || !hasShortLeases(t)
-	o.SmallLog = o.SmallLog || o.Dir == "" // a test with its own directory may depend on the log's size
+	// A test with its own directory may depend on the log's size, and releases before 1.3.0 refuse
+	// segments that small.
+	o.SmallLog = o.SmallLog || o.Dir == "" && o.Bin == ""
 	c := &Cluster{Cluster: onebox.Start(t, o), t: t, network: o.Network}
 	c.audit = newFailoverAudit(c.Nodes)
 	// This runs before the cleanup that stops the servers, which causes failovers of its own.
