@@ -20,6 +20,7 @@ import (
 	backupctl "pegasus/metasvc/core/backup"
 	loadctl "pegasus/metasvc/core/bulkload"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
@@ -449,7 +450,7 @@ func (e *Worker) readClusterState(store objstore.Store, at backup.Place) (*proto
 		return nil, err
 	}
 	_, st, err := ReadBackup(b, e.StateKey)
-	if errors.Is(err, disk.ErrKey) {
+	if errors.Is(err, disk.ErrKey) || errors.Is(err, clusterversion.ErrProgramTooOld) {
 		return nil, fmt.Errorf("%s: %w", at.MetaState(), err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", at.MetaState(), objstore.ErrCorrupt, err)
@@ -483,7 +484,7 @@ func FaultOf(err error) proto.ErrCode {
 		return proto.ErrObjectNotFound
 	case errors.Is(err, objstore.ErrCorrupt):
 		return proto.ErrCorruption
-	case errors.Is(err, objstore.ErrUnknown):
+	case errors.Is(err, objstore.ErrUnknown), errors.Is(err, clusterversion.ErrProgramTooOld):
 		return proto.ErrInvalidParameters
 	case errors.Is(err, context.DeadlineExceeded):
 		return proto.ErrTimeout
