@@ -27,9 +27,10 @@ func TestFinalizeNeedsEveryServer(t *testing.T) {
 		}
 		return ""
 	}
+	var since int64
 	finalize := func(meta versiongate.Server) (refusal string) {
 		meta.Address = "m:1"
-		r := &versiongate.FinalizeRequest{Metas: []versiongate.Server{meta}}
+		r := &versiongate.FinalizeRequest{Metas: []versiongate.Server{meta}, Since: since}
 		return stepAll(t, c, now, Request{Args: r}).Reply[0].Body.(*AdminResponse).Hint
 	}
 	expect := func(got, want string, v proto.ClusterVersion) {
@@ -44,6 +45,12 @@ func TestFinalizeNeedsEveryServer(t *testing.T) {
 	hello(2, 0, latest)
 	expect(finalize(versiongate.Server{Reachable: true}), ": meta server m:1 runs an older release", clusterversion.Baseline)
 	expect(finalize(versiongate.Server{}), ": meta server m:1 is not available", clusterversion.Baseline)
+	since = now.Mono
+	now.Mono++
+	for n := 1; n <= 2; n++ {
+		expect(finalize(upgraded), "waiting for a heartbeat of every replica server", clusterversion.Baseline)
+		stepAll(t, c, now, Beacon{Link: uint64(n), Msg: &proto.NodeBeacon{Node: nodeID(n), Incarnation: 1}})
+	}
 	expect(finalize(upgraded), "", latest)
 	expect(hello(3, 0, 0), "needs release "+clusterversion.Describe(latest).Release+" or later", latest)
 	expect(hello(4, latest+1, latest+1), "the meta servers need its release, 9.0.0", latest)

@@ -47,6 +47,8 @@ func (s *Sim) upgrade() {
 		s.reinstall(n, false)
 	}
 	last := s.anyNode()
+	last.crash(false)
+	s.finalize(clusterversion.Baseline, "a node has just stopped to be rolled back")
 	s.reinstall(last, true)
 	s.finalize(clusterversion.Baseline, "a node runs the old release")
 	last.crash(false)
@@ -77,10 +79,17 @@ func (s *Sim) reinstall(n *node, oldRelease bool) {
 	s.awaitRecovery("the installation of a release")
 }
 
-// finalize asks several times, as a node may be reconnecting.
+// finalize repeats its request, as the command does while heartbeats are missing.
 func (s *Sim) finalize(want proto.ClusterVersion, situation string) {
+	requests := map[*meta]*versiongate.FinalizeRequest{} // each meta has its own clock
+	for _, m := range s.metas.metas {
+		requests[m] = &versiongate.FinalizeRequest{Since: m.now().Mono}
+	}
 	for range 5 {
-		s.metas.ask(&versiongate.FinalizeRequest{}, func(core.Reply) {})
+		if s.metas.leader >= 0 {
+			m := s.metas.metas[s.metas.leader]
+			m.ask(requests[m], func(core.Reply) {})
+		}
 		s.runFor(second)
 	}
 	s.expectVersion(want, situation)

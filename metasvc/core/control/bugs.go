@@ -29,6 +29,8 @@ const (
 	FinalizeWithOld Bug = "finalize-with-old"
 	// Nor does it rise while a server is down.
 	FinalizeWithoutAbsent Bug = "finalize-without-absent"
+	// A server counts as running only if it has sent a heartbeat since the command.
+	FinalizeUnconfirmed Bug = "finalize-unconfirmed"
 	// Afterwards a server of an older release is refused.
 	AdmitOldRelease Bug = "admit-old-release"
 	// Meta state from before a finalization gets the version back from the servers.
@@ -36,7 +38,7 @@ const (
 )
 
 // VersionBugs lists the bugs of the cluster version.
-var VersionBugs = []Bug{FinalizeWithOld, FinalizeWithoutAbsent, AdmitOldRelease, ForgetFinalization}
+var VersionBugs = []Bug{FinalizeWithOld, FinalizeWithoutAbsent, FinalizeUnconfirmed, AdmitOldRelease, ForgetFinalization}
 
 // Bugs lists all others.
 var Bugs = []Bug{

@@ -56,14 +56,18 @@ type Server struct {
 	Newest    proto.ClusterVersion
 }
 
-// FinalizeRequest asks for the newest version. Metas is a fresh survey of the meta group.
-type FinalizeRequest struct{ Metas []Server }
+// FinalizeRequest asks for the newest version.
+type FinalizeRequest struct {
+	Metas []Server // a fresh survey of the meta group
+	Since int64    // the leader's monotonic time when the operator's command arrived
+}
 
 // maxNamed bounds the servers that a refusal names.
 const maxNamed = 10
 
 // Finalize raises the version if every server is known to support the newest one. A server that is
-// down may come back with any release, unless it has been decommissioned.
+// down may come back with any release, unless it has been decommissioned. The leader learns late
+// that a server is down, so it answers ErrTryAgain until it has heard from all since the command.
 func Finalize(l control.Leader, r *FinalizeRequest) (state.Body, state.Result) {
 	if l.State().ClusterVersion() == clusterversion.Latest {
 		return nil, state.Result{}
@@ -80,9 +84,11 @@ func Finalize(l control.Leader, r *FinalizeRequest) (state.Body, state.Result) {
 	for _, s := range r.Metas {
 		check("meta", s)
 	}
+	confirmed := true
 	for _, m := range l.ListedMembers() {
 		if m.Usable() || l.State().Node(m.ID()).Mode != state.NodeLeaving || m.Counts().Replicas > 0 {
 			check("replica", Server{l.ServerName(m.ID()), m.Usable(), m.MaxClusterVersion()})
+			confirmed = confirmed && (!m.Usable() || m.Heard() > r.Since)
 		}
 	}
 	to := clusterversion.StampOf(clusterversion.Latest)
@@ -92,6 +98,9 @@ func Finalize(l control.Leader, r *FinalizeRequest) (state.Body, state.Result) {
 	if len(obstacles) > 0 {
 		return control.Refuse(proto.ErrInvalidState, "every server must run release %s or later, or be removed from the cluster: %s",
 			to.Release, strings.Join(obstacles, "; "))
+	}
+	if !confirmed && !control.Planted(control.FinalizeUnconfirmed) {
+		return control.Refuse(proto.ErrTryAgain, "waiting for a heartbeat of every replica server")
 	}
 	return &state.RaiseVersion{To: to}, state.Result{}
 }

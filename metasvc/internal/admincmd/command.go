@@ -212,21 +212,22 @@ func JustDone(*core.AdminResponse) any { return map[string]string{"error": "ok"}
 
 // Ask passes an operator's request to the core and has its answer made into text.
 func (s *Commands) Ask(args any, reply func(string), render func(*core.AdminResponse) any) {
-	s.Request(args, server.Call{Render: func(r *core.Reply) {
-		resp, ok := r.Body.(*core.AdminResponse)
-		switch {
-		case !ok:
-			reply(server.Failure("%v", r.Err))
-		case resp.Err == proto.ErrForwardToOthers:
-			reply(server.Pretty(map[string]string{"error": resp.Err.String(), "leader": s.LeaderAddress()}))
-		case resp.Err != proto.ErrOK && resp.Hint != "":
-			reply(server.Failure("%v: %s", resp.Err, resp.Hint))
-		case resp.Err != proto.ErrOK:
-			reply(server.Failure("%v", resp.Err))
-		default:
-			reply(server.Pretty(render(resp)))
-		}
-	}})
+	s.Request(args, server.Call{Render: func(r *core.Reply) { reply(s.format(r, render)) }})
+}
+
+func (s *Commands) format(r *core.Reply, render func(*core.AdminResponse) any) string {
+	resp, ok := r.Body.(*core.AdminResponse)
+	switch {
+	case !ok:
+		return server.Failure("%v", r.Err)
+	case resp.Err == proto.ErrForwardToOthers:
+		return server.Pretty(map[string]string{"error": resp.Err.String(), "leader": s.LeaderAddress()})
+	case resp.Err != proto.ErrOK && resp.Hint != "":
+		return server.Failure("%v: %s", resp.Err, resp.Hint)
+	case resp.Err != proto.ErrOK:
+		return server.Failure("%v", resp.Err)
+	}
+	return server.Pretty(render(resp))
 }
 
 // Commands executes the text commands of one server.

@@ -1,6 +1,8 @@
 package admincmd
 
 import (
+	"time"
+
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/core/versiongate"
 	"pegasus/metasvc/internal/journal"
@@ -26,17 +28,31 @@ func (s *Commands) cmdFinalize(args []string, reply func(string)) {
 		reply(server.Failure("%v", proto.ErrServiceNotActive))
 		return
 	}
+	r := &versiongate.FinalizeRequest{Since: s.Now().Mono}
 	err := s.Surveys.Submit(func() {
-		r := new(versiongate.FinalizeRequest)
 		for _, m := range j.Survey(server.AnswerTimeout) {
 			r.Metas = append(r.Metas, versiongate.Server{
 				Address: m.ID, Reachable: m.Condition != journal.Unreachable, Newest: m.MaxClusterVersion,
 			})
 		}
 		// It fails only when the loop has stopped; then no caller waits.
-		_ = s.Loop.PostMust(func() { s.Ask(r, reply, JustDone) })
+		_ = s.Loop.PostMust(func() { s.finalize(r, reply) })
 	})
 	if err != nil {
 		reply(server.Failure("%v: too many pending requests", proto.ErrBusy))
 	}
+}
+
+const finalizeRetry = 100 * time.Millisecond
+
+// finalize repeats the request while heartbeats are missing. That ends within the grace period,
+// after which a silent server counts as down.
+func (s *Commands) finalize(r *versiongate.FinalizeRequest, reply func(string)) {
+	s.Request(r, server.Call{Render: func(answer *core.Reply) {
+		if resp, ok := answer.Body.(*core.AdminResponse); ok && resp.Err == proto.ErrTryAgain {
+			s.Loop.After(finalizeRetry, func() { s.finalize(r, reply) })
+			return
+		}
+		reply(s.format(answer, JustDone))
+	}})
 }
