@@ -92,6 +92,9 @@ func (r *Replica) onLearnRequest(p *peer, d proto.Decree, out *Effects) {
 	if !p.learner || p.phase == reading || p.phase == shipping || r.committed < r.found {
 		return // it asks again
 	}
+	if p.phase == invited && r.leases.Lost(p.node, r.now) {
+		return // a restarted node may ask before it answers beacons, and would be promoted and removed again
+	}
 	p.acked, p.sentAt, p.retry = d, r.now, int64(r.timing.Retry)
 	if d > r.prepared {
 		// It is ahead of everything that was decided: its data is from elsewhere. If it asks again

@@ -122,13 +122,15 @@ func (u *upgradeRun) restartMetas(bin string, names ...string) {
 func (u *upgradeRun) roll(bin string) {
 	u.installed.install(u.t, bin)
 	u.restarted = nil
-	began, failovers := time.Now(), len(u.w.cluster.Failovers())
+	began, earlier := time.Now(), u.w.cluster.Failovers()
 	out := u.w.script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
 	if slices.Sort(u.restarted); !slices.Equal(u.restarted, u.w.cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
 		u.t.Fatalf("restarted %v\n%s", u.restarted, out)
 	}
-	if all := u.w.cluster.Failovers(); len(all) > failovers {
-		u.t.Errorf("failovers during the upgrade: %v", all)
+	for _, f := range u.w.cluster.Failovers() {
+		if !slices.Contains(earlier, f) {
+			u.t.Errorf("a failover during the upgrade: %v", f)
+		}
 	}
 	u.t.Logf("four servers were restarted in %v", time.Since(began))
 	u.redis.awaitRound()
