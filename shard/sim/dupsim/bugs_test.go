@@ -25,9 +25,9 @@ const searchLimit = 120 * time.Second
 // known are seeds that found a bug for which the search is long. Nothing depends on them but how
 // long this test takes.
 var known = map[duplicate.Bug]uint64{
-	duplicate.GoOnFromCommitted: 2, duplicate.LogFromCopyEnd: 6, duplicate.ForgetWaiting: 14, duplicate.GiveUp: 6, duplicate.ClockStands: 5,
-	duplicate.NewestOfBefore: 33, duplicate.LoserAtOnce: 7024577377397670,
-	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 6, duplicate.KeepStream: 92,
+	duplicate.GoOnFromCommitted: 2, duplicate.LogFromCopyEnd: 6, duplicate.ForgetWaiting: 18, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
+	duplicate.NewestOfBefore: 34, duplicate.LoserAtOnce: 7024577377397714,
+	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 114,
 }
 
 // eyes names for each bug the checker that must find it with all others turned off. Otherwise a
