@@ -66,8 +66,10 @@ func (r *coldRun) storage(ctx context.Context) error {
 	floor := r.reader(dir)
 	for _, depth := range storageDepths {
 		var got *perf.Report
+		gets := r.load(perf.Get, depth)
+		gets.Seed += uint64(depth) << 32 // the keys of earlier loads are in the servers' caches
 		if err := r.withPageCacheEviction(func() (err error) {
-			got, err = r.measure(ctx, data, r.load(perf.Get, depth))
+			got, err = r.measure(ctx, data, gets)
 			return err
 		}); err != nil {
 			return err
