@@ -154,7 +154,8 @@ func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 	}
 	n.replaceDisks(&im)
 	n.mixed = logKept
-	_, reached := im.content()
+	held, reached := im.content()
+	differs := common(held[:reached], history) < reached // a member's tail may have brought the writes back
 	idle := r.IntN(2) == 0
 	for i := 0; !idle && i < reached; i++ {
 		c.primary().write1() // it waits for the member
@@ -166,7 +167,7 @@ func (c *Cluster) restoreAbandoned(r *rand.Rand, members []*node) {
 	if kept := common(c.primary().applied, history); kept < len(history) {
 		c.fail("branch", "the group has lost decree %d to an abandoned branch", kept+1)
 	}
-	if c.quarantined[n.id] == 0 && !logKept && (c.reg.Has(nodeID(n.id)) || idle && reached > len(history)) {
+	if differs && c.quarantined[n.id] == 0 && !logKept && (c.reg.Has(nodeID(n.id)) || idle && reached > len(history)) {
 		c.fail("branch", "%s has given up the writes of an abandoned branch without quarantine", n.name())
 	}
 }
