@@ -21,6 +21,7 @@ func (n *node) forget() {
 	n.pending = append(n.pending, consensus.Mutation{})
 	if n.wal != nil {
 		n.wal.log.Forget(gpid)
+		n.wal.spoiled = ""
 	}
 }
 

@@ -194,6 +194,9 @@ func (n *node) open(log []consensus.Mutation, recovered bool) {
 		err = driver.CheckHistory(n.c.checksumOf(n.applied[:n.flushed]), tail)
 	}
 	switch {
+	case n.wal != nil && n.wal.spoiled != "":
+		n.done(n.wal.spoiled)
+		return
 	case err != nil && n.mixed:
 		n.done(err.Error())
 		return

@@ -27,6 +27,8 @@ type wal struct {
 	// orphans: since the log was opened a store was put away, whose flushed records the model has
 	// given up and the log may still have.
 	orphans bool
+	// spoiled is why the log does not continue an older store that has returned. That replica fails.
+	spoiled string
 	// beside is the last decree of another partition, whose records make segments come and go.
 	beside proto.Decree
 	due    int // the beat in which it writes again
@@ -72,6 +74,10 @@ func (n *node) recover() (found []consensus.Mutation) {
 		})
 		return nil
 	})
+	if w.spoiled = ""; n.mixed {
+		w.spoiled = rep.Spoiled[gpid]
+		delete(rep.Spoiled, gpid)
+	}
 	if err != nil || len(rep.Spoiled) > 0 || rep.Suspect {
 		n.c.fail("wal", "%s: its log is opened with %+v, %v", n.name(), rep, err)
 	}
@@ -187,7 +193,7 @@ func (n *node) crash(tear int) {
 	}
 	found := n.recover()
 	orphans := w.orphans
-	if w.orphans = false; !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
+	if w.orphans = false; w.spoiled != "" || !n.there && (n.lost == nil || orphans) { // it was put away, and the log will hear of that once more
 		n.log, n.pending, w.lost = found, nil, nil
 		return
 	}
