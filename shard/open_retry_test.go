@@ -50,6 +50,11 @@ func TestStartOnAFullDisk(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(small, datadir.ReserveFile)); err != nil {
 		t.Fatal(err)
 	}
+	// RocksDB deletes its old info log at the start, which can free enough space to open the store.
+	// With a second link to each file it frees none.
+	if out, err := exec.Command("cp", "-al", filepath.Join(small, datadir.ReplicasDir), filepath.Join(small, "links")).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	ballast := filepath.Join(small, "ballast")
 	f, err := os.Create(ballast)
 	if err != nil {
