@@ -56,10 +56,11 @@ func forkTime(pid int) (ticks string, alive bool) {
 	if len(fields) <= start {
 		return "", false
 	}
-	if fields[threads] == "0" {
+	mainEnded := fields[state] == "Z" || fields[state] == "X"
+	if mainEnded && fields[threads] == "0" {
 		return forkTime(pid) // the thread was released during the read: it is gone now, or replaced
 	}
-	return fields[start], fields[state] != "Z" && fields[state] != "X" || fields[threads] != "1"
+	return fields[start], !mainEnded || fields[threads] != "1"
 }
 
 // start runs the daemon of a node that does not run.
