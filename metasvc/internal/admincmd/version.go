@@ -17,18 +17,22 @@ var versionCommands = []command{
 	{"meta.finalize_upgrade", changing, "Raise the cluster version once every server supports it", "", (*Commands).cmdFinalize},
 }
 
-// cmdFinalize surveys the meta group first, whose members the core does not know.
 func (s *Commands) cmdFinalize(args []string, reply func(string)) {
-	j := s.Journal
-	switch {
-	case len(args) > 0:
+	if len(args) > 0 {
 		reply(server.Failure("%v", errArguments))
 		return
-	case j == nil:
+	}
+	s.surveyAndFinalize(s.Now().Mono, reply)
+}
+
+// surveyAndFinalize surveys the meta group first, whose members the core does not know.
+func (s *Commands) surveyAndFinalize(since int64, reply func(string)) {
+	j := s.Journal
+	if j == nil {
 		reply(server.Failure("%v", proto.ErrServiceNotActive))
 		return
 	}
-	r := &versiongate.FinalizeRequest{Since: s.Now().Mono}
+	r := &versiongate.FinalizeRequest{Since: since}
 	err := s.Surveys.Submit(func() {
 		for _, m := range j.Survey(server.AnswerTimeout) {
 			r.Metas = append(r.Metas, versiongate.Server{
@@ -45,12 +49,12 @@ func (s *Commands) cmdFinalize(args []string, reply func(string)) {
 
 const finalizeRetry = 100 * time.Millisecond
 
-// finalize repeats the request while heartbeats are missing. That ends within the grace period,
-// after which a silent server counts as down.
+// finalize starts over while heartbeats are missing, so that the survey is never old. That ends
+// within the grace period, after which a silent server counts as down.
 func (s *Commands) finalize(r *versiongate.FinalizeRequest, reply func(string)) {
 	s.Request(r, server.Call{Render: func(answer *core.Reply) {
 		if resp, ok := answer.Body.(*core.AdminResponse); ok && resp.Err == proto.ErrTryAgain {
-			s.Loop.After(finalizeRetry, func() { s.finalize(r, reply) })
+			s.Loop.After(finalizeRetry, func() { s.surveyAndFinalize(r.Since, reply) })
 			return
 		}
 		reply(s.format(answer, JustDone))
