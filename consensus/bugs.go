@@ -81,6 +81,7 @@ const (
 	// Of availability. These lose nothing; they stall writes, reads or a rebuild.
 	KeepDeadMember      // a secondary that is lost is removed
 	KeepSlowMember      // a secondary that is much slower than the others is removed
+	RemoveForPastDelay  // it is removed only while a write waits for it
 	DropNeededMember    // a slow secondary stays when the group could not write without it
 	IsolatedActs        // a member that is cut off leaves the register to the others
 	EndlessHandOver     // a hand-over that cannot complete is given up
@@ -299,6 +300,7 @@ var bugNames = [NumBugs]string{
 	"acks-forgotten",
 	"keep-dead-member",
 	"keep-slow-member",
+	"remove-for-past-delay",
 	"drop-needed-member",
 	"isolated-acts",
 	"endless-hand-over",

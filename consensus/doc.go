@@ -36,7 +36,8 @@
 // learner has acknowledged may be why its primary asks for its promotion, so nothing takes that
 // back before the ballot has moved, neither a checkpoint, late or after a restart, nor a new
 // beginning. A primary that waits for a former one promotes nobody, since the new member would not
-// know whom to wait for.
+// know whom to wait for. A learner stays invited until it answers beacons, or it would be promoted
+// and removed again.
 //
 // # Disks that were rolled back
 //
@@ -87,12 +88,13 @@
 // # Progress
 //
 // A write needs every member, so the primary has a secondary removed that is lost, and one that is
-// much slower than the others unless the group would be too small to write without it. A member
-// that reaches too few others waits for one grace before it asks for anything, so that a majority
-// goes on first. A hand-over that cannot complete is given up before it is asked for. Commits wait
-// for a learner only briefly. A learner that is lost, or cannot install checkpoints, is given up
-// and reported, so that the log is released and meta can choose another node. A checkpoint that
-// could not be made is tried again.
+// much slower than the others unless the group would be too small to write without it. A past
+// delay is no reason: a write must be waiting for the slow secondary at its removal. A member that
+// reaches too few others waits for one grace before it asks for anything, so that a majority goes on
+// first. A hand-over that cannot complete is given up before it is asked for. Commits wait for a
+// learner only briefly. A learner that is lost, or cannot install checkpoints, is given up and
+// reported, so that the log is released and meta can choose another node. A checkpoint that could not
+// be made is tried again.
 //
 // # Splits
 //

@@ -56,6 +56,7 @@ var rules = []rule{
 	{"Who is to become a member learns first", []Bug{PromoteBehind}, ""},
 	{"What a learner has acknowledged may be why", []Bug{InstallAgain, InviteAgain, AcksForgotten}, ""},
 	{"A primary that waits for a former one promotes nobody", []Bug{PromoteInHold}, ""},
+	{"A learner stays invited", nil, "testdata/group/55_learner_before_its_lease plays it"},
 
 	{"A disk that was restored from a snapshot", []Bug{ServeUncompared, TrustWithoutBallot}, ""},
 	{"As a secondary it is trusted", []Bug{TrustAtFirstPing}, ""},
@@ -90,6 +91,7 @@ var rules = []rule{
 	{"A configuration that gives a known ballot", nil, "testdata/alone/two_primaries.txt plays it"},
 
 	{"A write needs every member", []Bug{KeepDeadMember, KeepSlowMember, DropNeededMember}, ""},
+	{"A past delay is no reason", []Bug{RemoveForPastDelay}, ""},
 	{"A member that reaches too few others", []Bug{IsolatedActs}, ""},
 	{"A hand-over that cannot complete", []Bug{EndlessHandOver}, ""},
 	{"Commits wait for a learner", []Bug{LearnerBlocksWrites}, ""},

@@ -43,10 +43,15 @@ func (d *delay) reached(decree proto.Decree, now int64) {
 
 // estimate is the average, or what the measurement under way has taken already if that is more.
 func (d *delay) estimate(now int64) int64 {
-	if d.decree != 0 {
-		return max(d.average, now-d.since)
+	return max(d.average, d.pending(now))
+}
+
+// pending is the age of the measurement under way, or 0.
+func (d *delay) pending(now int64) int64 {
+	if d.decree == 0 {
+		return 0
 	}
-	return d.average
+	return now - d.since
 }
 
 // judgeDelays removes at most one slow secondary.
@@ -58,6 +63,11 @@ func (r *Replica) judgeDelays() {
 		if p.learner || p.drop {
 			continue
 		}
+		// Only writes lower the average, so it can outlast its cause, which may be a pause of this process.
+		confirmed := p.delay.pending(r.now) >= slowest || bug(RemoveForPastDelay)
+		if p.delay.slow != 0 && !confirmed && r.now-p.delay.since > int64(r.timing.Slow) {
+			p.delay.average = 0
+		}
 		mine := p.delay.estimate(r.now)
 		if mine < slowest || mine <= slowRatio*r.medianWithout(p) {
 			p.delay.slow = 0
@@ -67,7 +77,7 @@ func (r *Replica) judgeDelays() {
 			p.delay.slow = r.now // also when this process stood still, for then it saw nothing
 		}
 		p.delay.judged = r.now
-		if r.now-p.delay.slow >= int64(r.timing.Slow) && r.leases.MayDrop(p.node, r.now) {
+		if confirmed && r.now-p.delay.slow >= int64(r.timing.Slow) && r.leases.MayDrop(p.node, r.now) {
 			p.drop, r.ask.due = true, true
 			return
 		}
