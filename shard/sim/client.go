@@ -17,6 +17,8 @@ type client struct {
 	metas route.Metas
 	rnd   route.Rand
 
+	writesTo int // the partition of a writer, see newWriter; -1 for other clients
+
 	part     int // that the attempt was routed to
 	op       *op
 	attempts route.Attempts
@@ -43,13 +45,20 @@ var repeatsLostWrites bool
 func (s *Sim) clientEndpoint() int { return s.o.Nodes + s.o.Metas }
 
 func newClient(s *Sim, id int) *client {
-	c := &client{s: s, id: id, rnd: route.Rand(s.rng.Uint64())}
+	c := &client{s: s, id: id, writesTo: -1, rnd: route.Rand(s.rng.Uint64())}
 	c.table.Rand, c.metas.Rand = route.Rand(s.rng.Uint64()), route.Rand(s.rng.Uint64())
 	var metas []string
 	for i := range s.metas.metas {
 		metas = append(metas, metaAddress(i).String())
 	}
 	c.metas.Set(metas)
+	return c
+}
+
+// newWriter returns a client that only writes, to one partition, and so measures its availability.
+func newWriter(s *Sim, id, part int) *client {
+	c := newClient(s, id)
+	c.writesTo = part
 	return c
 }
 
@@ -64,6 +73,11 @@ func (c *client) next(d int64) {
 // issue starts an operation on a random key.
 func (c *client) issue() {
 	s := c.s
+	if part := c.writesTo; part >= 0 {
+		s.values += valueStep
+		c.perform(&op{kind: opSet, key: s.hotKey(part, s.rng.IntN(len(s.hot[part]))), client: c.id, arg: s.values})
+		return
+	}
 	part := s.rng.IntN(s.o.Partitions)
 	o := &op{kind: opKind(s.rng.IntN(int(opKinds))), key: s.hotKey(part, s.rng.IntN(len(s.hot[part]))), client: c.id}
 	switch o.kind {
@@ -113,11 +127,11 @@ func (c *client) try() {
 	address, _ := proto.ParseHostPort(m.Entries[c.part].Primary)
 	to := int(address.Port - nodeAddress(0).Port)
 	n, part := s.nodes[to], c.part
-	if !s.net.reliable(s.clientEndpoint(), to, func() {
+	if !s.net.call(s.clientEndpoint(), to, func() {
 		n.run(n.life, func() {
 			life := n.life
 			n.handle(part, &request{op: o, hash: hash, answer: func(err proto.ErrCode, result cell) {
-				if n.life == life && !s.net.reliable(to, s.clientEndpoint(), func() { c.ended(turn, route.Replied, err, result) }) {
+				if n.life == life && !s.net.call(to, s.clientEndpoint(), func() { c.ended(turn, route.Replied, err, result) }) {
 					c.later(turn, s.rng.Int64N(second), route.Lost)
 				}
 			}})
@@ -193,6 +207,9 @@ func (c *client) judge(how route.Outcome, err proto.ErrCode, result cell) {
 		c.next(clientBackOff + s.rng.Int64N(clientBackOff))
 	}
 	c.busy = false
+	if c.writesTo >= 0 && s.available != nil {
+		s.available.wrote(c.writesTo, c.deadline-clientTimeout, o.done)
+	}
 }
 
 // ask carries the next question about the table to a meta, if one is due.
@@ -226,15 +243,15 @@ func (c *client) carry() {
 		}
 	}
 	req := &proto.QueryCfgRequest{AppName: TableName, PartitionIndices: c.question.Partitions}
-	if !s.net.reliable(s.clientEndpoint(), m.endpoint(), func() {
+	if !s.net.call(s.clientEndpoint(), m.endpoint(), func() {
 		life := m.life
 		if !m.up {
-			s.net.reliable(m.endpoint(), s.clientEndpoint(), failed) // refuses the connection
+			s.net.call(m.endpoint(), s.clientEndpoint(), failed) // refuses the connection
 			return
 		}
 		m.ask(req, func(r core.Reply) {
 			if m.life == life {
-				s.net.reliable(m.endpoint(), s.clientEndpoint(), func() {
+				s.net.call(m.endpoint(), s.clientEndpoint(), func() {
 					if c.asking == asking {
 						c.told(from, r.Body.(*proto.QueryCfgResponse))
 					}

@@ -79,6 +79,17 @@ var strikes = [faultCount]func(*Sim){
 	FaultUnmount:     (*Sim).unmount,
 	FaultStall:       (*Sim).stallDisks,
 	FaultCorrupt:     (*Sim).corruptStore,
+
+	FaultZoneLoss:        during((*Sim).loseZone),
+	FaultVanish:          during((*Sim).vanish),
+	FaultDeadConnections: during((*Sim).forgetConnections),
+	FaultServerDelay:     during((*Sim).delayServer),
+	FaultPacketLoss:      during((*Sim).losePackets),
+	FaultStutter:         during((*Sim).stutter),
+	FaultLargePackets:    during((*Sim).loseLargePackets),
+	FaultBrokenLink:      during((*Sim).breakLink),
+	FaultServerFlap:      during((*Sim).flapServer),
+	FaultLeaderCut:       during((*Sim).cutFromLeader),
 }
 
 func (s *Sim) anyNode() *node { return s.nodes[s.rng.IntN(len(s.nodes))] }

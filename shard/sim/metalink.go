@@ -21,6 +21,7 @@ type conn struct {
 	m        *meta
 	metaLife int
 	open     bool
+	out, in  stream // of the node
 }
 
 func sortedLinks(conns map[uint64]*conn) []uint64 { return slices.Sorted(maps.Keys(conns)) }
@@ -31,6 +32,8 @@ func (c *conn) broken() {
 		return
 	}
 	c.open = false
+	c.out.reset()
+	c.in.reset()
 	s := c.n.s
 	s.q.after(s.rng.Int64N(2*second), func() {
 		if c.m.up && c.m.life == c.metaLife {
@@ -44,33 +47,31 @@ func (c *conn) broken() {
 
 // toMeta carries a frame of the node.
 func (c *conn) toMeta(kind proto.PeerKind, seq uint64, body []byte) {
-	s := c.n.s
-	if !c.open {
-		return
-	}
-	if !s.net.reliable(c.n.id, c.m.endpoint(), func() {
+	c.carry(c.n.id, c.m.endpoint(), &c.out, len(body), func() {
 		if c.open && c.m.up && c.m.life == c.metaLife {
 			c.m.receive(c, kind, seq, body)
 		}
-	}) {
-		c.broken()
-	}
+	})
 }
 
 // toNode carries a frame of the meta.
 func (c *conn) toNode(kind proto.PeerKind, seq uint64, body []byte) {
-	s := c.n.s
-	if !c.open {
-		return
-	}
-	if !s.net.reliable(c.m.endpoint(), c.n.id, func() {
+	c.carry(c.m.endpoint(), c.n.id, &c.in, len(body), func() {
 		c.n.run(c.life, func() {
 			if c.open && c.n.link.c == c {
 				c.n.link.receive(kind, body)
 			}
 		})
-	}) {
-		c.broken()
+	})
+}
+
+func (c *conn) carry(from, to int, st *stream, size int, arrive func()) {
+	if w := c.n.s.net; c.open {
+		w.write(w.link(from, to), st, size > mtu, func() {
+			if !w.reliable(from, to, arrive) {
+				c.broken()
+			}
+		})
 	}
 }
 
@@ -152,6 +153,10 @@ func (l *metaLink) connect() {
 	}
 	l.leader = -1
 	m := s.metas.metas[to]
+	if !s.net.reachable(l.n.id, m.endpoint()) {
+		l.n.after(dialTimeout, l.retry)
+		return
+	}
 	ok := m.up && s.net.reliable(l.n.id, m.endpoint(), func() {})
 	if !ok {
 		l.retry()
@@ -168,7 +173,7 @@ func (n *node) hello() *proto.NodeHello {
 	hello := &proto.NodeHello{
 		Node: n.name, Address: nodeAddress(n.id), Shards: 1, ShardPort: 34900, Incarnation: int64(n.life),
 		Cluster: n.cluster, ClusterName: clusterName, Transfer: nodeAddress(n.id), Replicas: []proto.ReplicaReport{},
-		ClusterVersion: n.version, MaxClusterVersion: n.maxVersion(),
+		ClusterVersion: n.version, MaxClusterVersion: n.maxVersion(), Zone: n.zoneName(),
 	}
 	for _, r := range n.parts {
 		if r != nil {

@@ -46,6 +46,13 @@ const (
 	deposedUnaware = 500 * millisecond
 )
 
+// Defaults of a meta server that other runs replace, so that more happens in them.
+const (
+	defaultLivePercentage = 65
+	defaultMetaGrace      = 3 * time.Second
+	defaultAssignDelay    = 10 * time.Minute
+)
+
 const clusterName = "sim"
 
 // The table of every cluster.
@@ -87,6 +94,12 @@ func metaOptions(id, life int, o Options) core.Options {
 		Self: metaAddress(id), Origin: uint64(id)<<32 | uint64(life), ClusterName: clusterName, Level: proto.LevelSteady,
 		MinLiveNodes: 1, LivePercentage: 0, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: 100, Grace: time.Duration(metaGrace),
 		Entropy: fmt.Append(nil, o.Seed, id, life),
+	}
+	if o.Zones > 0 {
+		opt.LivePercentage = defaultLivePercentage
+	}
+	if o.Scenario != "" {
+		opt.Grace, opt.AssignDelay = defaultMetaGrace, defaultAssignDelay
 	}
 	for i := range o.Metas {
 		opt.Metas = append(opt.Metas, metaAddress(i).String())
@@ -151,6 +164,7 @@ func (m *meta) propose(p core.Proposed) {
 		if !m.up || m.life != life {
 			return
 		}
+		g.checkQuorum()
 		i := m.proposed(p.Seq)
 		if i < 0 {
 			return
@@ -222,7 +236,7 @@ func (g *metaGroup) elect() {
 		}
 		var up []*meta
 		for _, m := range g.metas {
-			if m.up {
+			if m.up && g.hasQuorum(m) {
 				up = append(up, m)
 			}
 		}
@@ -243,6 +257,25 @@ func (g *metaGroup) elect() {
 			}
 		}
 	})
+}
+
+// hasQuorum reports whether the network lets a meta reach a majority of the group.
+func (g *metaGroup) hasQuorum(m *meta) bool {
+	reached := 0
+	for _, o := range g.metas {
+		if g.s.net.reachable(m.endpoint(), o.endpoint()) {
+			reached++
+		}
+	}
+	return 2*reached > len(g.metas)
+}
+
+// checkQuorum replaces a leader that is cut off from the majority.
+func (g *metaGroup) checkQuorum() {
+	if g.leader >= 0 && !g.hasQuorum(g.metas[g.leader]) {
+		g.depose()
+		g.elect()
+	}
 }
 
 // crash ends a meta's life; its connections break.

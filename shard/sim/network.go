@@ -9,6 +9,10 @@ type link struct {
 	conn     int   // number of the current connection
 	last     int64 // arrival of the newest message of this connection
 	ordered  int64 // the same for connections to metas and clients
+
+	path
+	peer    stream // carries the messages between two nodes
+	dialing bool   // peer is being replaced
 }
 
 // network joins endpoints: the nodes, then the metas.
@@ -18,6 +22,8 @@ type network struct {
 	links []link // from*n + to
 	sent  uint64
 	lost  uint64
+
+	impairments []*impairment
 }
 
 func newNetwork(s *Sim, endpoints int) *network {
@@ -27,10 +33,15 @@ func newNetwork(s *Sim, endpoints int) *network {
 func (w *network) link(from, to int) *link { return &w.links[from*w.n+to] }
 
 // send carries one message: arrive runs once, twice or never. Delays are those of a data centre with rare outliers.
-func (w *network) send(from, to int, arrive func()) {
+func (w *network) send(from, to int, large bool, arrive func()) {
+	if l := w.link(from, to); !l.dialing {
+		w.write(l, &l.peer, large, func() { w.transmit(l, arrive) })
+	}
+}
+
+func (w *network) transmit(l *link, arrive func()) {
 	s := w.s
 	w.sent++
-	l := w.link(from, to)
 	if l.blocked || s.storming && s.o.On[FaultLoss] && s.rng.IntN(1000) < s.o.Loss {
 		w.lost++
 		return
@@ -41,9 +52,9 @@ func (w *network) send(from, to int, arrive func()) {
 	}
 }
 
-func (w *network) delay(l *link) int64 {
+func (w *network) transit(l *link) int64 {
 	rng := w.s.rng
-	d := 30*microsecond + rng.Int64N(100*microsecond)
+	d := l.delay + 30*microsecond + rng.Int64N(100*microsecond)
 	if rng.IntN(200) == 0 {
 		d += rng.Int64N(3 * millisecond)
 	}
@@ -55,7 +66,7 @@ func (w *network) delay(l *link) int64 {
 
 func (w *network) carry(l *link, arrive func()) {
 	s := w.s
-	at := s.q.now + w.delay(l)
+	at := s.q.now + w.transit(l)
 	if s.storming && s.o.On[FaultReorder] && s.rng.IntN(1000) < s.o.Reorder {
 		at += s.rng.Int64N(20 * millisecond)
 	} else {
@@ -72,10 +83,23 @@ func (w *network) reliable(from, to int, arrive func()) bool {
 	if l.blocked || s.storming && s.o.On[FaultLoss] && s.rng.IntN(4000) < s.o.Loss {
 		return false
 	}
-	at := max(s.q.now+w.delay(l), l.ordered+1)
+	at := max(s.q.now+w.transit(l), l.ordered+1)
 	l.ordered = at
 	s.q.after(at-s.q.now, arrive)
 	return true
+}
+
+// call is reliable for a connection that is used for one request, and given up before long: a path
+// that is cut swallows the message, and no end is told.
+func (w *network) call(from, to int, arrive func()) bool {
+	l := w.link(from, to)
+	switch {
+	case l.cut:
+		return true
+	case w.drops(l, false):
+		return w.reliable(from, to, func() { w.s.q.after(minRetransmit, arrive) })
+	}
+	return w.reliable(from, to, arrive)
 }
 
 // reconnect starts a new connection: what comes next may overtake what is on its way.
@@ -87,6 +111,8 @@ func (w *network) reconnect(from, to int) {
 
 // heal ends everything that troubles the links.
 func (w *network) heal() {
+	w.impairments = nil
+	w.combineImpairments()
 	for i := range w.links {
 		l := &w.links[i]
 		l.blocked, l.flapping, l.slow = false, false, 0

@@ -241,7 +241,7 @@ func (n *node) sendLease(to proto.NodeID, m proto.LeaseMessage) {
 		m.DiskDelay = n.watchdog.verdict.Delay
 	}
 	from, bytes := n.name, proto.AppendLeaseMessage(nil, &m)
-	n.s.toNode(n, to, func(o *node) {
+	n.s.toNode(n, to, false, func(o *node) {
 		var m proto.LeaseMessage
 		if err := proto.ParseLeaseMessage(bytes, &m); err != nil {
 			invariant.Assertf(false, "lease message: %v", err)
@@ -295,7 +295,7 @@ func (n *node) beacon() {
 // mourn tells all that can see it of the end of a process. What they see may be late.
 func (s *Sim) mourn(dead *node, name proto.NodeID) {
 	for _, o := range s.nodes {
-		if o == dead || !o.up || s.net.link(o.id, dead.id).blocked || s.net.link(dead.id, o.id).blocked {
+		if o == dead || !o.up || !s.net.open(o.id, dead.id) {
 			continue
 		}
 		late := s.duration(millisecond, 50*millisecond)
@@ -422,6 +422,7 @@ func (n *node) crash(power bool) {
 		}
 	}
 	n.link.drop()
+	n.s.net.closeConnections(n)
 	n.parts = nil
 }
 

@@ -50,7 +50,22 @@ const (
 	FaultStall                    // the disk of one node, or those of all, complete nothing for a while
 	FaultCorrupt                  // a block of a store is damaged, and nobody knows
 
+	// The partial faults, see partial.go.
+
+	FaultZoneLoss        // a zone is cut off with its nodes and metas
+	FaultVanish          // all packets of a host are dropped
+	FaultDeadConnections // established connections carry nothing until they are redialled
+	FaultServerDelay     // the packets of a server are delayed
+	FaultPacketLoss      // a server loses a tenth of its packets
+	FaultStutter         // a process pauses briefly every second
+	FaultLargePackets    // a server loses its full-size packets
+	FaultBrokenLink      // all packets between two servers are dropped
+	FaultServerFlap      // a host vanishes and returns several times
+	FaultLeaderCut       // a server is cut off from only the meta leader
+
 	faultCount
+
+	firstPartialFault = FaultZoneLoss
 )
 
 var faultNames = [faultCount]string{
@@ -58,6 +73,7 @@ var faultNames = [faultCount]string{
 	"power-all", "restart-loop", "step-crash", "pause", "drift", "slow-disk", "sync-error", "no-space", "rot", "wipe",
 	"meta-leader", "meta-crash", "meta-outage", "meta-slow", "hand-over", "grow", "drain", "balance", "sleep", "refuse",
 	"move", "drop", "scratch", "unmount", "stall", "corrupt",
+	"zone-loss", "vanish", "dead-connections", "server-delay", "packet-loss", "stutter", "large-packets", "broken-link", "server-flap", "leader-cut",
 }
 
 // String is the name used in reports.
@@ -68,6 +84,7 @@ type Options struct {
 	Seed       uint64
 	Nodes      int // replica servers
 	Metas      int
+	Zones      int // 0: none, and the metas never freeze the cluster
 	Partitions int
 	Splits     int // how often operators double the partitions
 	Replicas   int // max_replica_count
@@ -87,6 +104,8 @@ type Options struct {
 	// run with their upgrade.
 	OldRelease, Upgrade bool
 	On                  [faultCount]bool
+	// Scenario, if not empty, names the partial fault that takes the place of the storm.
+	Scenario string
 	// Only, if not empty, is the one kind of checker that looks. Runs end without it when a core breaks down or nothing moves.
 	Only string
 }
@@ -114,7 +133,7 @@ func Draw(seed uint64) Options {
 		o.Splits = 1 + r.IntN(3-n)
 	}
 	// These come last, so that recorded seeds keep their other options.
-	for f := FaultStall; f < faultCount; f++ {
+	for f := FaultStall; f < firstPartialFault; f++ {
 		o.On[f] = r.Int64N(100) < chance
 	}
 	o.OldRelease = r.IntN(3) == 0
@@ -156,6 +175,9 @@ func (o Options) Without(f Fault) Options {
 
 // String says in one line what was drawn.
 func (o Options) String() string {
+	if o.Scenario != "" {
+		return fmt.Sprintf("seed %d: %s with %d nodes in %d zones, %d partitions", o.Seed, o.Scenario, o.Nodes, o.Zones, o.Partitions)
+	}
 	return fmt.Sprintf("seed %d: %d nodes, %d metas, %d partitions, split %d times, of %d replicas (min %d), %d clients every %d ms, storm %d s with a fault every %d ms, "+
 		"loss %d‰ dup %d‰ reorder %d‰, flush every %d ms, segments of %d KiB, window %d; faults: %s",
 		o.Seed, o.Nodes, o.Metas, o.Partitions, o.Splits, o.Replicas, o.MinWrite, o.Clients, o.Think/millisecond, o.Storm/second,

@@ -108,12 +108,18 @@ func TestFreshSeeds(t *testing.T) {
 	whole := spend / wholeShare
 	freshSteps(t, first, whole/2)
 	freshSteps(t, first|walk.Rollbacks, whole/2)
-	freshSteps(t, first|walk.Checksums, spend-5*whole)
-	freshSteps(t, first|walk.Checksums|walk.Rollbacks, 2*whole)
+	freshSteps(t, first|walk.Checksums, spend-11*whole/2)
+	freshSteps(t, first|walk.Checksums|walk.Rollbacks, 3*whole/2)
 	freshSteps(t, first|walk.Checksums|walk.RealLogs, whole)
+	freshClusters(t, "whole clusters", first, whole/2, wholly)
+	freshClusters(t, "storms with partial faults", first, whole/2, DrawPartial)
+	freshClusters(t, "scenarios", first, whole, anyScenario)
+}
+
+func freshClusters(t *testing.T, name string, first uint64, spend time.Duration, options func(seed uint64) Options) {
 	began := processorTime()
-	sum := campaign(first, whole, wholly)
-	t.Log(tally("whole clusters", sum.runs, "seeds", processorTime()-began, sum.failed != nil))
+	sum := campaign(first, spend, options)
+	t.Log(tally(name, sum.runs, "seeds", processorTime()-began, sum.failed != nil))
 	t.Logf("from seed %d: %.1f simulated hours, %d events, %d mutations, %d operations, %d keys undecided",
 		first, float64(sum.virtual)/float64(3600*second), sum.events, sum.mutations, sum.answered, sum.undecided)
 	if sum.failed != nil {
@@ -126,6 +132,9 @@ func TestFreshSeeds(t *testing.T) {
 func TestEachFaultAlone(t *testing.T) {
 	for f := Fault(0); f < faultCount; f++ {
 		o := Draw(7000 + uint64(f))
+		if f >= firstPartialFault {
+			o = DrawPartial(o.Seed)
+		}
 		o.On = [faultCount]bool{}
 		o.On[f] = true
 		report(t, Run(o, nil))

@@ -52,6 +52,7 @@ type Sim struct {
 	prefix    *prefix
 	registers *registers
 	serving   serving
+	available *availability // nil until a scenario's fault strikes
 	// lostWrites are the replicas with writes that their groups went on without; nil before a fork.
 	lostWrites map[*media]bool
 	failure    *Failure
@@ -89,7 +90,8 @@ type Result struct {
 	LostInChange int
 	// JobsDone and JobsEnded count the jobs of operators that were finished, and those that ended in any way.
 	JobsDone, JobsEnded int
-	Born                int // partitions that were split off
+	Born                int     // partitions that were split off
+	Figures             Figures // of a scenario
 }
 
 // traceWords is how many events a failure tells.
@@ -102,6 +104,9 @@ func Run(o Options, verbose func(string)) Result {
 	s.guarded(func() { s.live(&res) })
 	res.Failure, res.Hash, res.Events, res.Virtual = s.failure, s.trace.hash, s.q.done, s.q.now
 	res.Answered, res.Unanswered, res.Refused, res.Reads = s.answered, s.unanswered, s.refused, s.serving.reads
+	if s.available != nil {
+		res.Figures = s.available.figures
+	}
 	res.LostInChange = s.lostInChange
 	res.JobsDone, res.JobsEnded = s.metas.jobs()
 	for part := range s.partitions {
@@ -159,21 +164,10 @@ func (s *Sim) live(res *Result) {
 		clients[i].next(s.rng.Int64N(s.o.Think))
 	}
 	s.runFor(second)
-	s.Storm()
-	s.runFor(s.o.Storm)
-	s.heal()
-	s.awaitRepairs()
-	if why := s.settle(120 * second); why != "" {
-		s.fail("live", s.sick, "not at rest 120 s after all faults ended: %s", why)
-		return
-	}
-	if s.awaitWrites("although the partition was healthy"); s.failure == nil {
-		s.o.Think = max(s.o.Think, 20*millisecond) // endings are long, and need little load
-		some := endings[s.o.Seed%uint64(len(endings))]
-		if s.o.Upgrade {
-			some = []func(*Sim){(*Sim).upgrade}
-		}
-		some[s.rng.IntN(len(some))](s)
+	if sc := s.o.scenario(); sc != nil {
+		s.endure(sc)
+	} else {
+		s.weather()
 	}
 	if s.failure != nil || s.lostWrites != nil {
 		return
@@ -194,6 +188,26 @@ func (s *Sim) live(res *Result) {
 			fmt.Fprintf(&ops, "\n  %v", &s.seen.keys[bad][i])
 		}
 		s.fail("linear", s.home(bad), "key %d is not linearizable:%s", bad, ops.String())
+	}
+}
+
+// weather runs the storm, the recovery and an ending.
+func (s *Sim) weather() {
+	s.Storm()
+	s.runFor(s.o.Storm)
+	s.heal()
+	s.awaitRepairs()
+	if why := s.settle(120 * second); why != "" {
+		s.fail("live", s.sick, "not at rest 120 s after all faults ended: %s", why)
+		return
+	}
+	if s.awaitWrites("although the partition was healthy"); s.failure == nil {
+		s.o.Think = max(s.o.Think, 20*millisecond) // endings are long, and need little load
+		some := endings[s.o.Seed%uint64(len(endings))]
+		if s.o.Upgrade {
+			some = []func(*Sim){(*Sim).upgrade}
+		}
+		some[s.rng.IntN(len(some))](s)
 	}
 }
 
@@ -296,13 +310,13 @@ func (s *Sim) describe() string {
 }
 
 // toNode sends a message from one node to another, by name: a name that its machine no longer has reaches nobody.
-func (s *Sim) toNode(from *node, to proto.NodeID, take func(*node)) {
+func (s *Sim) toNode(from *node, to proto.NodeID, large bool, take func(*node)) {
 	slot := s.slot(to)
 	if slot < 0 {
 		return
 	}
 	o := s.nodes[slot]
-	s.net.send(from.id, slot, func() {
+	s.net.send(from.id, slot, large, func() {
 		if o.name == to {
 			o.run(o.life, func() { take(o) })
 		}

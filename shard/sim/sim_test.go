@@ -10,10 +10,13 @@ import (
 )
 
 var (
-	seedFlag   = flag.Uint64("seed", 0, "run this one seed with its whole trace in words")
-	onlyFlag   = flag.String("only", "", "with -seed: only these faults, by name, separated by commas")
-	splitsFlag = flag.Bool("splits", false, "with -seed: the table is split, as TestSplitsUnderFaults has it")
-	fromFlag   = flag.Uint64("from", 0, "first of the fresh seeds; 0: by the clock")
+	seedFlag          = flag.Uint64("seed", 0, "run this one seed with its whole trace in words")
+	onlyFlag          = flag.String("only", "", "with -seed: only these faults, by name, separated by commas")
+	splitsFlag        = flag.Bool("splits", false, "with -seed: the table is split, as TestSplitsUnderFaults has it")
+	partialFlag       = flag.Bool("partial", false, "with -seed: the storm has partial faults too")
+	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
+	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 2, "how many seeds TestScenarios runs of each scenario")
+	fromFlag          = flag.Uint64("from", 0, "first of the fresh seeds; 0: by the clock")
 )
 
 // TestSeed replays one seed: go test ./shard/sim -run TestSeed -seed=N -v
@@ -26,8 +29,15 @@ func TestSeed(t *testing.T) {
 		verbose = func(line string) { fmt.Println(line) }
 	}
 	o := Draw(*seedFlag)
-	if *splitsFlag {
+	switch {
+	case *splitsFlag:
 		o = splitting(*seedFlag)
+	case *partialFlag:
+		o = DrawPartial(*seedFlag)
+	case *scenarioFlag != "":
+		if o = DrawScenario(*scenarioFlag, *seedFlag); o.scenario() == nil {
+			t.Fatalf("no scenario is called %q", *scenarioFlag)
+		}
 	}
 	if *onlyFlag != "" {
 		on, err := ParseFaults(*onlyFlag)
@@ -53,7 +63,11 @@ func report(t *testing.T, r Result) {
 	if o := Draw(r.Options.Seed); o.On != r.Options.On {
 		only = " -only=" + r.Options.Names()
 	}
-	if o := splitting(r.Options.Seed); o.Splits == r.Options.Splits && o.Partitions == r.Options.Partitions {
+	if r.Options.Scenario != "" {
+		only = " -scenario=" + r.Options.Scenario
+	} else if r.Options.Zones > 0 {
+		only = " -partial" + only
+	} else if o := splitting(r.Options.Seed); o.Splits == r.Options.Splits && o.Partitions == r.Options.Partitions {
 		only = " -splits" + only
 	}
 	t.Errorf("%v\n%v\n\n%s\n%s\nreplay: go test ./shard/sim -run TestSeed -seed=%d%s -v",

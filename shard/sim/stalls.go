@@ -91,7 +91,7 @@ func (n *node) reportStall() {
 		report.Disks, w.reported = []proto.StalledDisk{{Tag: "log"}}, n.clock()
 	}
 	for _, m := range n.s.metas.metas {
-		n.s.net.reliable(n.id, m.endpoint(), func() {
+		n.s.net.call(n.id, m.endpoint(), func() {
 			if m.up {
 				m.step(core.DiskStalled{Msg: report})
 			}

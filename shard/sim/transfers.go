@@ -132,7 +132,7 @@ func (r *replica) fetch(in consensus.Install) {
 	r.errand(10*millisecond+s.rng.Int64N(300*millisecond), func() {
 		source := s.nodes[s.slot(in.From)]
 		var o *offer
-		if source.up && source.name == in.From && !s.net.link(source.id, n.id).blocked && !s.net.link(n.id, source.id).blocked {
+		if source.up && source.name == in.From && s.net.open(source.id, n.id) {
 			if from := source.parts[r.part]; from != nil {
 				o = from.offers[n.name]
 			}
