@@ -156,8 +156,9 @@ mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that n
 	go run ./.ci/mutate $(MUTATE) $(PACKAGES)
 
 faults: deps ## every fault scenario on real clusters, random faults for SECONDS, fail-over times
-	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 2400))s \
-		$(if $(RUN),-run $(RUN)) ./clientlib/faults
+	@sh .ci/deps faults
+	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 4200))s \
+		$(if $(value RUN),-run '$(value RUN)') ./clientlib/faults
 
 upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (default: the oldest that is supported), back, again, and finalize
 	@sh .ci/upgrade-test $(RELEASE)

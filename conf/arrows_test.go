@@ -186,6 +186,8 @@ var arrows = map[string][]string{
 	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/proto", "netcore/testenv"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
+	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
+
 	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/heldport"},
 	"perf/pegasus-bench":    {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 	"perf/pegasus-bulkload": {"perf", "clientlib", "clientlib/admin", "conf/onebox", "engine", "shard/bulkfiles", "engine/format/bulkload", "engine/objstore", "netcore/proto", "engine/format/recordpipe"},

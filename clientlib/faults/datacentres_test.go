@@ -18,6 +18,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -226,17 +227,17 @@ func (c *centre) verify(other *centre) {
 func TestBadLinkBetweenDataCentres(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
-	needTUN(t)
+	netlab.NeedRelay(t)
 	if !alone(t) {
 		return
 	}
 	both, link := centres(t)
 	berlin, paris := both[0], both[1]
-	const slow, lossy = 100 * time.Millisecond, 30
+	const slow, lossy = 100 * time.Millisecond, 0.03
 	for _, phase := range []struct {
 		name                  string
 		roundTrip             time.Duration
-		loss                  int64
+		loss                  float64
 		fromBerlin, fromParis bool // the link is cut in this direction
 		backlog               int  // bytes that berlin gets meanwhile
 	}{

@@ -10,6 +10,7 @@ import (
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/conf/testcluster/netlab"
 )
 
 // Variables of `make faults`: how long TestRandomFaults goes on, and from which seed its choices come.
@@ -131,7 +132,7 @@ func TestRandomFaults(t *testing.T) {
 		t.Skip("runs by `make faults SECONDS=n`")
 	}
 	var network *onebox.Network
-	if onebox.NetworkPossible() == nil {
+	if netlab.Possible() == nil {
 		if !alone(t) {
 			return
 		}

@@ -1,45 +1,17 @@
 package faults
 
 import (
-	"os"
-	"os/exec"
 	"testing"
-	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/testenv"
+	"pegasus/conf/testcluster/netlab"
 )
-
-// envPrivate is set in a process that has a network of its own.
-const envPrivate = "PEGASUS_FAULTS_PRIVATE"
 
 // alone runs the test once more, in a process with a network of its own, and tells that process from the first one.
 func alone(t *testing.T) bool {
 	t.Helper()
-	testenv.Integration(t)
-	if os.Getenv(envPrivate) != "" {
-		return true
-	}
-	if err := onebox.NetworkPossible(); err != nil {
-		t.Skip(err)
-	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v="+verbose(), "-test.timeout="+(10*time.Minute+duration()).String())
-	cmd.Env = append(os.Environ(), envPrivate+"=1")
-	onebox.Private(cmd)
-	out, err := cmd.CombinedOutput()
-	t.Logf("%s", out)
-	if err != nil {
-		t.Error(err)
-	}
-	return false
-}
-
-func verbose() string {
-	if testing.Verbose() {
-		return "true"
-	}
-	return "false"
+	return netlab.Isolate(t)
 }
 
 // split opens a cluster whose links can be cut.

@@ -260,13 +260,20 @@ listen = %q
 data_dirs = ["data"]
 shards = %d
 shard_port_base = %d
-
+%s
 [log]
 sync = %q
 segment_size = "%v"
 max_total_size = "1GiB"
 max_pending = "%v"
-`, i+1, p.name, p.metaList(), address(r.host, r.serve), p.o.Shards, r.shards, p.o.Sync, segment, segment/2) + p.replication() + p.store() + p.secured + p.encrypted + backups(p.o.ReplicaExtra) + p.redis(&r) + p.debug(r.debug) + extra(p.o.ReplicaExtra)
+`, i+1, p.name, p.metaList(), address(r.host, r.serve), p.o.Shards, r.shards, p.zone(i), p.o.Sync, segment, segment/2) + p.replication() + p.store() + p.secured + p.encrypted + backups(p.o.ReplicaExtra) + p.redis(&r) + p.debug(r.debug) + extra(p.o.ReplicaExtra)
+}
+
+func (p *plan) zone(i int) string {
+	if len(p.o.Zones) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("zone = %q\n", p.o.Zones[i%len(p.o.Zones)])
 }
 
 func (p *plan) metaGrace() string {

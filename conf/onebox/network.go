@@ -27,8 +27,9 @@ import (
 // that a machine needs.
 type Network struct {
 	site   int                 // second number of the addresses
-	spaces map[string]*os.File // by name of the node
+	spaces map[string]*os.File // by address of the host
 	cuts   map[string]bool     // "from A to B"
+	shared bool                // meta N runs on the host of replica N
 }
 
 const (
@@ -93,6 +94,10 @@ func newSite(n int) *Network {
 // router. Each of the two needs a Close.
 func (w *Network) Second() *Network { return newSite(w.site + 1) }
 
+// ShareHosts puts meta N on the host of replica N, as Site does. A cut then affects both. Call it
+// before the cluster starts.
+func (w *Network) ShareHosts() { w.shared = true }
+
 // Close gives the namespaces back. Those of nodes that still run last as long as these.
 func (w *Network) Close() {
 	for _, f := range w.spaces {
@@ -136,17 +141,20 @@ func (n *Node) host() string {
 	return host
 }
 
-// connect gives each node a namespace and a pair of interfaces, one of them here.
+// connect gives each host a namespace and a pair of interfaces, one of them here.
 func (w *Network) connect(nodes []*Node) error {
 	if w == nil {
 		return nil
 	}
 	for i, n := range nodes {
+		if w.space(n) != nil {
+			continue
+		}
 		space, err := newSpace()
 		if err != nil {
 			return err
 		}
-		w.spaces[n.Name] = space
+		w.spaces[n.host()] = space
 		here := fmt.Sprintf("node%d.%d", w.site, i)
 		// The new interface is made in the namespace that ip finds open as file 3.
 		pair := exec.Command("ip", strings.Fields("link add "+here+" type veth peer name up0 netns /proc/self/fd/3")...)
@@ -171,12 +179,15 @@ func (w *Network) space(n *Node) *os.File {
 	if w == nil {
 		return nil
 	}
-	return w.spaces[n.Name]
+	return w.spaces[n.host()]
 }
 
 func (w *Network) host(k Kind, i int) string {
 	if w == nil {
 		return loopback
+	}
+	if w.shared {
+		k = Replica
 	}
 	return fmt.Sprintf(nodeFormat, w.site, int(k)+1, i+1)
 }

@@ -32,8 +32,10 @@ type Options struct {
 	Dir      string // folder of the cluster, made when absent; needed
 	Bin      string // folder of pegasus-meta and pegasus-replica; needed
 	Metas    int    // 1 to 5, default 3
-	Replicas int    // 1 to 9, default 3
+	Replicas int    // 1 to 9 or, with Network, to 250; default 3
 	Shards   int    // event loops per replica server, 1 to 8 or, with FreePorts, to 64; default 1
+	// Zones are given to the replica servers in turn, as their node.zone.
+	Zones []string
 	// NoShardPorts leaves node.shard_port_base at 0, so that all connections use the node port.
 	NoShardPorts bool
 	// FreePorts takes ports that nobody uses instead of 34601, 34801 and so on. They are kept until Release.
@@ -116,10 +118,14 @@ func (o *Options) ensureDefaults() error {
 	if o.FreePorts && o.Network == nil {
 		mostShards = 64
 	}
+	mostReplicas := 9
+	if o.Network != nil {
+		mostReplicas = 250 // the number of a server is the last byte of its address
+	}
 	for _, n := range []struct {
 		what       string
 		have, most int
-	}{{"metas", o.Metas, 5}, {"replica servers", o.Replicas, 9}, {"event loops per replica server (shards)", o.Shards, mostShards}} {
+	}{{"metas", o.Metas, 5}, {"replica servers", o.Replicas, mostReplicas}, {"event loops per replica server (shards)", o.Shards, mostShards}} {
 		if n.have < 1 || n.have > n.most {
 			return fmt.Errorf("onebox: %d %s: want 1 to %d", n.have, n.what, n.most)
 		}
