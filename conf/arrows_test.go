@@ -30,6 +30,7 @@ var arrows = map[string][]string{
 	"netcore/statename":                   {"netcore/proto"},
 	"netcore/clusterversion":              {"netcore/proto"},
 	"netcore/redact":                      {},
+	"netcore/linkhealth":                  {"netcore/proto"},
 	"netcore/stall":                       {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
@@ -64,7 +65,7 @@ var arrows = map[string][]string{
 	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
-	"shard/internal/transport": {"consensus", "netcore/peer", "netcore/proto", "netcore/timer"},
+	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
 	"shard/internal/watchdog":  {"netcore/proto", "netcore/stall"},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
@@ -198,7 +199,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "clientlib/route"}
+var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

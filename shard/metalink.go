@@ -22,7 +22,7 @@ func (n *Node) newMetaLink() *metalink.Link {
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
-		Integrity: integrityLink{n},
+		Integrity: integrityLink{n}, Links: func() *proto.LinkReport { return n.leases.LinkReport() },
 	}, &metaServer{n}, n.shards[0].loop, n.dialer)
 }
 

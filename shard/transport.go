@@ -70,6 +70,17 @@ func (n *Node) LeasesChanged() {
 // LeasesWanted has shard 0 begin with leases that replicas lack.
 func (n *Node) LeasesWanted() { n.shards[0].call(n.leases.Welcome) }
 
+// Silent has all shards redial a server that does not answer beacons.
+func (n *Node) Silent(node proto.NodeID) {
+	for _, sh := range n.shards {
+		sh.deliverLater(&peerSilent{node})
+	}
+}
+
+type peerSilent struct{ node proto.NodeID }
+
+func (m *peerSilent) deliver(sh *Shard) { sh.peers.Redial(m.node) }
+
 type leasesChanged struct{}
 
 func (*leasesChanged) deliver(sh *Shard) { sh.tickNow() }

@@ -19,9 +19,10 @@ const (
 	AccessControlAndRedis
 	ExtendedRedisKeys
 	HistoryChecksums
+	LinkProbes
 
 	// Latest is the newest version that this program supports.
-	Latest = HistoryChecksums
+	Latest = LinkProbes
 	// Baseline is the version of a cluster, server or directory that names none. The releases up to
 	// it had no gate, so their formats are always allowed.
 	Baseline = ExtendedRedisKeys
@@ -60,6 +61,11 @@ var table = [Latest + 1]Entry{
 		Release: "1.4.0", LastCommand: 37,
 		Formats:  "history checksums in logs and stores, the cluster version in directories and meta snapshots",
 		Messages: "history checksums in replication",
+	},
+	LinkProbes: {
+		Release: "1.5.0", LastCommand: 37,
+		Formats:  "none",
+		Messages: "link probes, standby learners, forced take-overs",
 	},
 }
 

@@ -191,7 +191,7 @@ func (l *Link) Hurry() {
 
 func (l *Link) dial() { l.dialBy(l.dialer.lane.Submit) }
 
-// dialAgain is the first attempt after a connection was lost. It waits for no other attempt, for
+// dialAgain is the first attempt after a connection was lost or an attempt timed out. It waits for no other attempt, for
 // those may be to machines that are gone and take all their time.
 func (l *Link) dialAgain() { l.dialBy(l.dialer.apart) }
 
@@ -220,9 +220,14 @@ func (l *Link) dialBy(submit func(job func()) error) {
 
 // failed ends attempt n, which did not become a connection.
 func (l *Link) failed(n uint64, cause error) {
-	if n == l.attempt {
-		l.down(cause, l.backoff(), l.dial)
+	if n != l.attempt {
+		return
 	}
+	again := l.dial
+	if timeout := net.Error(nil); errors.As(cause, &timeout) && timeout.Timeout() {
+		again = l.dialAgain // the hosts of a lost zone must not occupy the lane that live peers need
+	}
+	l.down(cause, l.backoff(), again)
 }
 
 func (l *Link) down(cause error, pause time.Duration, again func()) {

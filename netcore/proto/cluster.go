@@ -37,6 +37,8 @@ type ReplicaReport struct {
 	Partitions int32 `thrift:"10,opt"`
 	// Resumed are the Resumptions of a primary, encoded.
 	Resumed string `thrift:"11,opt"`
+	// Standby lists the Learners that are not to be promoted, see Proposal.
+	Standby []NodeID `thrift:"12,opt"`
 }
 
 // PartitionConfig is a configuration of a partition as meta's register holds it.
@@ -159,6 +161,8 @@ type NodeBeacon struct {
 	Incarnation int64  `thrift:"2"`
 	SentAt      int64  `thrift:"3"`
 	Revision    int64  `thrift:"4"` // newest revision applied; meta pushes again what lies behind
+	// Links is the state of the node's links to other nodes; nil from earlier releases.
+	Links *LinkReport `thrift:"5,opt"`
 }
 
 // NodeBeaconAck answers NodeBeacon. Any Err but ErrOK tells the node to say Hello again, at Leader if that is valid.
@@ -201,6 +205,12 @@ type Proposal struct {
 	Type     ConfigType      `thrift:"3"`
 	Node     NodeID          `thrift:"4"` // the node that the change is about
 	Settings TableSettings   `thrift:"5"`
+	// Standby, with CTAddSecondary, keeps Node a learner until a proposal without it, or until the
+	// group has too few members to write.
+	Standby bool `thrift:"6,opt"`
+	// Force, with CTUpgradeToPrimary to Node itself, has it take over although the primary still has
+	// its lease.
+	Force bool `thrift:"7,opt"`
 }
 
 // UpdateConfig asks meta to change the configuration with ballot Config.Ballot-1. Type and Node are what is asked; meta

@@ -37,6 +37,8 @@ const (
 	MaxSecondaries = 31
 	// LeaseMessageLen is the size of an encoded LeaseMessage, in bytes.
 	LeaseMessageLen = 32
+	// LeaseProbeLen is the size of a LeaseMessage with Probe. It fills a jumbo frame.
+	LeaseProbeLen = 9000
 )
 
 const (
@@ -259,6 +261,9 @@ type LeaseMessage struct {
 	DiskDelay time.Duration
 	// Idle: the sender has no use for the lease itself, and asks because it is asked.
 	Idle bool
+	// Probe pads the message to LeaseProbeLen, to find a path that loses large packets. The
+	// acknowledgement of a probe is padded too. It needs cluster version 6.
+	Probe bool
 	// Lease is how long a lease a beacon asks for, in milliseconds begun; 0 from nodes that do not
 	// say.
 	Lease uint32
@@ -270,7 +275,7 @@ const diskDelayUnit = 100 * time.Millisecond
 
 // AppendLeaseMessage appends m, LeaseMessageLen bytes: version 1, whether it is an acknowledgement,
 // DiskFull as bit 0 and Idle as bit 1, a byte of DiskDelay, 4 bytes of Lease, then Incarnation,
-// For, SentAt, little endian.
+// For, SentAt, little endian. A probe has bit 2 set, and zeros follow.
 func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	ack := byte(0)
 	if m.Ack {
@@ -283,22 +288,29 @@ func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	if m.Idle {
 		full |= 2
 	}
+	padding := 0
+	if m.Probe {
+		full, padding = full|4, LeaseProbeLen-LeaseMessageLen
+	}
 	dst = append(dst, ReplVersion, ack, full, byte(min(m.DiskDelay/diskDelayUnit, 255)))
 	dst = binary.LittleEndian.AppendUint32(dst, m.Lease)
 	dst = binary.LittleEndian.AppendUint64(dst, m.Incarnation)
 	dst = binary.LittleEndian.AppendUint64(dst, m.For)
-	return binary.LittleEndian.AppendUint64(dst, uint64(m.SentAt))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(m.SentAt))
+	return append(dst, make([]byte, padding)...)
 }
 
 // ParseLeaseMessage reads a message that fills in.
 func ParseLeaseMessage(in []byte, m *LeaseMessage) error {
-	if len(in) != LeaseMessageLen || in[0] != ReplVersion || in[1] > 1 {
+	probe := len(in) == LeaseProbeLen && in[2]&4 == 4
+	if len(in) != LeaseMessageLen && !probe || in[0] != ReplVersion || in[1] > 1 {
 		return ErrBadReplMessage
 	}
 	*m = LeaseMessage{
 		Ack:         in[1] == 1,
 		DiskFull:    in[2]&1 == 1,
 		Idle:        in[2]&2 == 2,
+		Probe:       probe,
 		DiskDelay:   time.Duration(in[3]) * diskDelayUnit,
 		Lease:       binary.LittleEndian.Uint32(in[4:]),
 		Incarnation: binary.LittleEndian.Uint64(in[8:]),

@@ -88,6 +88,8 @@ type Config struct {
 	Logger *zap.Logger
 
 	Integrity Integrity // may be nil
+	// Links returns the report that each beacon carries. It may be nil.
+	Links func() *proto.LinkReport
 }
 
 // Link is the connection. Its methods are called on its loop.
@@ -271,7 +273,11 @@ func (l *Link) beat(epoch int) {
 		return
 	}
 	if l.up {
-		l.send(proto.PeerBeacon, &proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision})
+		beacon := proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision}
+		if l.Links != nil {
+			beacon.Links = l.Links()
+		}
+		l.send(proto.PeerBeacon, &beacon)
 	}
 	l.host.AtMultiple(l.BeaconInterval, func() { l.beat(epoch) })
 }

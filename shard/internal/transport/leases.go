@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
+	"pegasus/netcore/linkhealth"
 	"pegasus/netcore/proto"
 )
 
@@ -24,6 +25,7 @@ import (
 type Leases struct {
 	board
 	keeper *consensus.Leases
+	health *linkhealth.Monitor
 	clock  func() int64
 	timing consensus.Timing
 	server Server
@@ -54,12 +56,16 @@ type Server interface {
 	LeasesChanged()
 	// LeasesWanted schedules a call of Welcome. It may be called on any loop.
 	LeasesWanted()
+	// Silent has all shards redial a peer that does not answer beacons. It is repeated with a back-off.
+	Silent(node proto.NodeID)
+	// ClusterVersion decides whether probes may be sent.
+	ClusterVersion() proto.ClusterVersion
 }
 
 // NewLeases makes the leases of a server. The clock counts nanoseconds, never goes back, and runs
 // while the machine is suspended. Use follows before anything is sent or received.
 func NewLeases(self proto.NodeID, incarnation int64, timing consensus.Timing, crowd LargeCluster, clock func() int64, server Server) *Leases {
-	l := &Leases{clock: clock, timing: timing, server: server, mayDropAt: map[proto.NodeID]int64{}}
+	l := &Leases{clock: clock, timing: timing, server: server, health: newMonitor(timing), mayDropAt: map[proto.NodeID]int64{}}
 	l.near.LargeCluster, l.missed = crowd.withDefaults(), l.miss
 	l.looked.Store(clock())
 	l.keeper = consensus.NewLeases(self, uint64(incarnation), timing, clock())
@@ -88,6 +94,7 @@ func (l *Leases) Died(node proto.NodeID) {
 	l.links.Logger.Warn("replica server is down: its connections are closed and new ones refused",
 		zap.Stringer("address", peer.Address), zap.Stringer("node", node))
 	l.keeper.Died(node, l.clock())
+	l.health.Died(node)
 	l.changed(node)
 	l.ask(true)
 }
@@ -103,6 +110,7 @@ func (l *Leases) Beat() {
 	if !l.ended {
 		l.endRound(l.clock())
 		l.Ask()
+		l.redialSilent(l.clock())
 		l.links.loop.AtMultiple(l.timing.Beacon/consensus.BeaconCalls, l.Beat)
 	}
 }
@@ -139,6 +147,9 @@ func (l *Leases) ask(all bool) {
 }
 
 func (l *Leases) send(to proto.NodeID, m *proto.LeaseMessage) {
+	if !m.Ack {
+		l.measure(to, m)
+	}
 	if link := l.links.control(to); link != nil && link.up {
 		m.DiskFull, m.Idle = l.server.DiskFull(), l.idle(to)
 		_, m.DiskDelay = l.server.DiskSpeed()
@@ -154,6 +165,8 @@ func (l *Leases) Receive(from proto.NodeID, m proto.LeaseMessage) {
 	}
 	if !m.Ack {
 		l.heard(from, &m)
+	} else if m.For == uint64(l.links.Incarnation) {
+		l.health.Answered(from, m.Incarnation, m.SentAt, l.clock())
 	}
 	answer, ok := l.keeper.OnMessage(from, &m, l.clock())
 	// Publish first: the receiver of the answer may rely on the lease that it grants.
@@ -161,6 +174,7 @@ func (l *Leases) Receive(from proto.NodeID, m proto.LeaseMessage) {
 	if !ok || l.server.Mute(l.clock()) {
 		return
 	}
+	answer.Probe = m.Probe
 	l.send(from, &answer)
 	if beacon, due := l.keeper.BeaconAlong(from, l.clock()); due {
 		l.send(from, &beacon)

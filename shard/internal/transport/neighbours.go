@@ -63,6 +63,7 @@ func (l *Leases) SetNodes(nodes []proto.NodeID) {
 
 func (l *Leases) watch(nodes []proto.NodeID) {
 	l.keeper.Watch(nodes, l.clock())
+	l.health.Watch(l.keeper.Nodes())
 	l.show(l.keeper, proto.NodeID{})
 }
 

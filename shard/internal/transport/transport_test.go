@@ -32,6 +32,7 @@ type server struct {
 	mute    atomic.Bool
 	changes atomic.Int64
 	reached atomic.Int64
+	version atomic.Int32
 
 	mu     sync.Mutex
 	frames [][]string // replication messages, by frame
@@ -102,6 +103,9 @@ func (s *server) knows(others ...*server) {
 func (s *server) Mute(int64) bool { return s.mute.Load() }
 func (s *server) DiskFull() bool  { return false }
 func (s *server) LeasesChanged()  { s.changes.Add(1) }
+
+func (s *server) Silent(node proto.NodeID)             { s.links.Redial(node) }
+func (s *server) ClusterVersion() proto.ClusterVersion { return proto.ClusterVersion(s.version.Load()) }
 
 func (s *server) DiskSpeed() (bool, time.Duration) { return false, 0 }
 

@@ -1,0 +1,5 @@
+//go:build !pacbugs
+
+package linkhealth
+
+func planted(Bug) bool { return false }

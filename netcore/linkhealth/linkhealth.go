@@ -1,0 +1,231 @@
+// Package linkhealth judges a server's links by the round trips of its beacons. It decides when a
+// beacon is padded to a full-size probe, when a silent peer is redialled, and which links are
+// reported to the meta leader. It is pure: replica servers and the simulator run the same rules.
+//
+// A link is slow only in comparison with the server's other links, so load or a network that slows
+// all of them alike is no fault. A server cannot tell whether a peer or only the path to it is bad;
+// the meta leader decides that from the reports of all servers.
+package linkhealth
+
+import (
+	"slices"
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+const (
+	// SlowRoundTrip is the least round trip of a link that is slow all the time. It is well above
+	// the distance between zones.
+	SlowRoundTrip = 40 * time.Millisecond
+	// SlowPeak is the least delay of a link that is slow in bursts, as with packet loss or pauses.
+	SlowPeak = 80 * time.Millisecond
+	// MaxFaults bounds the faults of a report.
+	MaxFaults = 128
+
+	// A slow link takes slowRatio times as long as the server's median link.
+	slowRatio = 5
+	// A link becomes slow with slowIntervals bad intervals among the last intervals, and stays so with
+	// stillSlowIntervals.
+	intervals, slowIntervals, stillSlowIntervals = 8, 4, 2
+
+	// A link is unstable if an outage begins within relapse of the end of the previous one, and until
+	// settle after its end.
+	relapse, settle = time.Minute, 3 * time.Second
+	// maxRedialDoublings bounds the back-off between the redials of one outage.
+	maxRedialDoublings = 2
+
+	// calmProbes and alertProbes are the probes per interval, over all links. The monitor is alert
+	// while a link has had an outage lately.
+	calmProbes, alertProbes = 1, 64
+	// sampled is the number of responsive peers in a report.
+	sampled = 8
+)
+
+// Timing has the durations of the leases, whose beacons the monitor observes.
+type Timing struct {
+	Tick   time.Duration // between two calls of Monitor.Tick
+	Beacon time.Duration
+	Lease  time.Duration
+	Grace  time.Duration
+}
+
+// interval is the period over which round trips are summarized.
+func (t Timing) interval() int64 { return int64(max(time.Second, 3*t.Beacon)) }
+
+// outage is the silence after which a peer is redialled: by default early enough that no lease lapses,
+// but never so early that a busy machine causes it.
+func (t Timing) outage() int64 { return int64(max(time.Second, t.Lease*2/3)) }
+
+// Monitor holds the state of one server's links. Times are monotonic nanoseconds above 0. It is not
+// safe for concurrent use.
+type Monitor struct {
+	timing Timing
+	byPeer map[proto.NodeID]*link
+	links  []*link // in the order of the peers' IDs
+
+	called     int64 // when the process last ran
+	alertUntil int64
+	probePlan  int64 // the interval for which probes were chosen
+	nextProbe  int   // index in links
+	nextSample int   // likewise
+}
+
+type link struct {
+	peer        proto.NodeID
+	incarnation uint64 // of the peer's process; 0 before its first answer
+
+	waitingSince int64 // when the oldest unanswered beacon was sent; 0: none
+	lastSent     int64
+	answeredAt   int64
+	probeDue     bool
+
+	redials     int   // in the current outage; 0: there is none
+	outageEnded int64 // 0: there was none
+	outageTook  int64
+	relapsed    bool // the latest outage followed soon after another
+
+	window [intervals]summary
+	slow   bool
+}
+
+// summary describes the answers of one interval.
+type summary struct {
+	interval          int64
+	shortest, longest int64
+}
+
+// NewMonitor returns a monitor without peers.
+func NewMonitor(t Timing) *Monitor { return &Monitor{timing: t, probePlan: -1} }
+
+// Watch sets the peers. The history of those that stay is kept.
+func (m *Monitor) Watch(peers []proto.NodeID) {
+	old := m.byPeer
+	m.byPeer, m.links = make(map[proto.NodeID]*link, len(peers)), m.links[:0]
+	for _, p := range peers {
+		l := old[p]
+		if l == nil {
+			l = &link{peer: p}
+		}
+		m.byPeer[p], m.links = l, append(m.links, l)
+	}
+	slices.SortFunc(m.links, func(a, b *link) int { return slices.Compare(a.peer[:], b.peer[:]) })
+}
+
+// Sent records a beacon, whether or not the link could take it. It reports whether the beacon is to be
+// a probe. A peer that owes an answer gets none, so that small messages pass after a redial.
+func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
+	m.resume(now)
+	l := m.byPeer[peer]
+	if l == nil {
+		return false
+	}
+	if l.lastSent = now; l.waitingSince != 0 {
+		return false
+	}
+	l.waitingSince = now
+	probe, l.probeDue = l.probeDue, false
+	return probe
+}
+
+// Answered records the acknowledgement, by a process of the peer, of the beacon sent at sentAt.
+func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now int64) {
+	m.resume(now)
+	l := m.byPeer[peer]
+	if l == nil {
+		return
+	}
+	if l.incarnation != incarnation { // a restart is no fault of the link
+		*l = link{peer: peer, incarnation: incarnation, answeredAt: now}
+		return
+	}
+	if l.answeredAt = now; l.waitingSince == 0 {
+		return
+	}
+	waited := now - l.waitingSince // includes the beacons that were lost
+	if l.redials > 0 {
+		l.redials, l.outageEnded, l.outageTook = 0, now, waited
+		m.alertUntil = now + intervals*m.timing.interval()
+	}
+	l.record(now/m.timing.interval(), min(now-sentAt, waited), waited)
+	if l.waitingSince = 0; l.lastSent > sentAt {
+		l.waitingSince = now
+	}
+}
+
+func (l *link) record(interval, roundTrip, waited int64) {
+	s := &l.window[interval%intervals]
+	if s.interval != interval {
+		*s = summary{interval, roundTrip, waited}
+	}
+	s.shortest, s.longest = min(s.shortest, roundTrip), max(s.longest, waited)
+}
+
+// Died records that the peer's process has ended, which is no fault of the link.
+func (m *Monitor) Died(peer proto.NodeID) {
+	if l := m.byPeer[peer]; l != nil {
+		*l = link{peer: peer}
+	}
+}
+
+// Pause is called instead of Tick while the server sends no beacons: no answers are owed then.
+func (m *Monitor) Pause(now int64) {
+	m.called = now
+	for _, l := range m.links {
+		l.waitingSince, l.redials = 0, 0
+	}
+}
+
+// resume discounts the time in which this process did not run.
+func (m *Monitor) resume(now int64) {
+	gap := now - m.called
+	if m.called = now; gap <= int64(m.timing.Tick+SlowPeak/2) || planted(BlamePeersForPause) {
+		return
+	}
+	for _, l := range m.links {
+		if l.waitingSince != 0 {
+			l.waitingSince += gap
+		}
+	}
+}
+
+// Tick appends to silent the peers whose connections are to be dropped and dialled again.
+func (m *Monitor) Tick(now int64, silent []proto.NodeID) []proto.NodeID {
+	m.resume(now)
+	for _, l := range m.links {
+		if l.waitingSince == 0 || now-l.waitingSince < m.redialAfter(l.redials) {
+			continue
+		}
+		if l.redials++; l.redials == 1 {
+			l.relapsed = l.outageEnded != 0 && l.waitingSince-l.outageEnded < int64(relapse)
+		}
+		if !planted(KeepSilentConnections) {
+			silent = append(silent, l.peer)
+		}
+	}
+	m.planProbes(now)
+	return silent
+}
+
+// redialAfter returns the length of a silence at which the redial after the given number is due.
+func (m *Monitor) redialAfter(redials int) int64 {
+	doubled := min(redials, maxRedialDoublings)
+	return m.timing.outage() * int64((2<<doubled)-1+(redials-doubled)<<maxRedialDoublings)
+}
+
+// planProbes chooses the links of this interval's probes, in turn.
+func (m *Monitor) planProbes(now int64) {
+	interval := now / m.timing.interval()
+	if interval == m.probePlan || planted(NeverProbe) {
+		return
+	}
+	m.probePlan = interval
+	budget := calmProbes
+	if now < m.alertUntil {
+		budget = alertProbes
+	}
+	for range min(budget, len(m.links)) {
+		m.nextProbe = (m.nextProbe + 1) % len(m.links)
+		m.links[m.nextProbe].probeDue = true
+	}
+}

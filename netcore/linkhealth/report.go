@@ -1,0 +1,103 @@
+package linkhealth
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+// delays describes the recent round trips of a link. Each value was reached in several intervals, so a
+// single pause does not show.
+type delays struct {
+	steady int64 // by the fastest answer of an interval
+	peak   int64 // by the slowest
+}
+
+// delays returns the values that the given number of recent intervals reached.
+func (l *link) delays(interval int64, count int) delays {
+	var shortest, longest [intervals]int64
+	for i, s := range l.window {
+		if s.interval > interval-intervals {
+			shortest[i], longest[i] = s.shortest, s.longest
+		}
+	}
+	slices.Sort(shortest[:])
+	slices.Sort(longest[:])
+	return delays{shortest[intervals-count], longest[intervals-count]}
+}
+
+// usualDelays returns the lower median over the links that answer, so that a server with two links
+// compares the slower with the faster. It takes the worse intervals of each: when all links slow down,
+// the reference rises before any of them counts as slow.
+func (m *Monitor) usualDelays(interval int64) (usual delays) {
+	var steady, peak []int64
+	for _, l := range m.links {
+		if l.incarnation != 0 && l.redials == 0 {
+			d := l.delays(interval, stillSlowIntervals)
+			steady, peak = append(steady, d.steady), append(peak, d.peak)
+		}
+	}
+	if len(steady) == 0 || planted(SlowWithoutComparison) {
+		return usual
+	}
+	slices.Sort(steady)
+	slices.Sort(peak)
+	return delays{steady[(len(steady)-1)/2], peak[(len(peak)-1)/2]}
+}
+
+// Report judges the links. alive tells which peers the meta leader takes for alive: the silence of the
+// others is known.
+func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkReport {
+	m.resume(now)
+	report, interval := &proto.LinkReport{}, now/m.timing.interval()
+	usual := m.usualDelays(interval)
+	for _, l := range m.links {
+		kind, took := m.judge(l, now, usual)
+		if kind != proto.LinkUnstable && !alive(l.peer) {
+			continue
+		}
+		if report.Watched++; kind != 0 && len(report.Faults) < MaxFaults {
+			millis := int32(min(took/int64(time.Millisecond), math.MaxInt32))
+			report.Faults = append(report.Faults, proto.LinkFault{Peer: l.peer, Kind: kind, Millis: millis})
+		}
+	}
+	for range len(m.links) {
+		if len(report.Responsive) == sampled {
+			break
+		}
+		m.nextSample = (m.nextSample + 1) % len(m.links)
+		if l := m.links[m.nextSample]; l.answeredAt != 0 && now-l.answeredAt <= 2*int64(m.timing.Beacon) {
+			report.Responsive = append(report.Responsive, l.peer)
+		}
+	}
+	return report
+}
+
+// judge returns the link's fault, or 0, and the duration that shows it.
+func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, int64) {
+	unstable := l.relapsed && !planted(ForgetOutages)
+	switch {
+	case unstable && l.redials > 0:
+		return proto.LinkUnstable, now - l.waitingSince
+	case unstable && now-l.outageEnded < int64(settle):
+		return proto.LinkUnstable, l.outageTook
+	case l.redials > 0 && now-l.waitingSince >= int64(m.timing.Grace):
+		return proto.LinkSilent, now - l.waitingSince
+	}
+	count := slowIntervals
+	if l.slow {
+		count = stillSlowIntervals
+	}
+	d, floor := l.delays(now/m.timing.interval(), count), int64(SlowRoundTrip)
+	if planted(SlowWithoutFloor) {
+		floor = 1
+	}
+	l.slow = d.steady >= max(floor, slowRatio*usual.steady) ||
+		d.peak >= max(int64(SlowPeak), slowRatio*usual.peak) && !planted(IgnorePeaks)
+	if l.slow {
+		return proto.LinkSlow, d.peak
+	}
+	return 0, 0
+}
