@@ -40,6 +40,7 @@ func (s *Sim) forkHistory() {
 	snapshot, stale := s.outgrowSnapshot()
 	others := s.stopAllBut(stale)
 	s.o.Only, s.lostWrites = "fork", map[*media]bool{}
+	s.o.LivePercentage = 0 // frozen metas would wait for the others
 	s.restoreMetas(snapshot)
 	s.bringBack(stale)
 	had := s.logEndsOnOpening(stale, 6*metaGrace)

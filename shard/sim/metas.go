@@ -92,11 +92,8 @@ func (m *meta) start() {
 func metaOptions(id, life int, o Options) core.Options {
 	opt := core.Options{
 		Self: metaAddress(id), Origin: uint64(id)<<32 | uint64(life), ClusterName: clusterName, Level: proto.LevelSteady,
-		MinLiveNodes: 1, LivePercentage: 0, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: 100, Grace: time.Duration(metaGrace),
+		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: 100, Grace: time.Duration(metaGrace),
 		Entropy: fmt.Append(nil, o.Seed, id, life),
-	}
-	if o.Zones > 0 {
-		opt.LivePercentage = defaultLivePercentage
 	}
 	if o.Scenario != "" {
 		opt.Grace, opt.AssignDelay = defaultMetaGrace, defaultAssignDelay

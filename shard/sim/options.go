@@ -81,18 +81,19 @@ func (f Fault) String() string { return faultNames[f] }
 
 // Options are what a seed draws before a run starts.
 type Options struct {
-	Seed       uint64
-	Nodes      int // replica servers
-	Metas      int
-	Zones      int // 0: none, and the metas never freeze the cluster
-	Partitions int
-	Splits     int // how often operators double the partitions
-	Replicas   int // max_replica_count
-	MinWrite   int // fewer members refuse writes; 0: derived
-	Clients    int
-	Think      int64 // mean pause of a client between operations
-	Storm      int64 // how long faults last
-	Gap        int64 // mean pause between two faults
+	Seed           uint64
+	Nodes          int // replica servers
+	Metas          int
+	Zones          int // 0: none
+	LivePercentage int // with fewer nodes alive the metas freeze the cluster
+	Partitions     int
+	Splits         int // how often operators double the partitions
+	Replicas       int // max_replica_count
+	MinWrite       int // fewer members refuse writes; 0: derived
+	Clients        int
+	Think          int64 // mean pause of a client between operations
+	Storm          int64 // how long faults last
+	Gap            int64 // mean pause between two faults
 	// Loss, Duplicate and Reorder are per mille of messages.
 	Loss, Duplicate, Reorder int
 	FlushEvery               int64 // mean pause between flushes of a partition

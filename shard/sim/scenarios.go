@@ -54,7 +54,7 @@ func DrawScenario(name string, seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x5ce0))
 	o := Draw(seed)
 	o.Scenario, o.On, o.Splits, o.OldRelease, o.Upgrade = name, [faultCount]bool{}, 0, false, false
-	o.Zones, o.Metas, o.Replicas, o.MinWrite = 3, 3, 3, 0
+	o.Zones, o.LivePercentage, o.Metas, o.Replicas, o.MinWrite = 3, defaultLivePercentage, 3, 3, 0
 	o.Nodes = []int{3, 4, 5, 5, 5, 6, 7, 8}[r.IntN(8)]
 	o.Partitions, o.Clients, o.Think = o.Nodes, 1, 100*millisecond
 	return o
@@ -64,7 +64,7 @@ func DrawScenario(name string, seed uint64) Options {
 func DrawPartial(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x9a27))
 	o := Draw(seed)
-	o.Zones = 3
+	o.Zones, o.LivePercentage = 3, defaultLivePercentage
 	for f := firstPartialFault; f < faultCount; f++ {
 		o.On[f] = r.IntN(3) == 0
 	}
