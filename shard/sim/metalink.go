@@ -226,7 +226,7 @@ func (l *metaLink) tick() {
 		l.hangUp()
 	case l.up && now >= l.beatAt:
 		l.beatAt = now + metaBeacon
-		l.send(proto.PeerBeacon, &proto.NodeBeacon{Node: l.n.name, Incarnation: int64(l.n.life), SentAt: now, Revision: l.revision})
+		l.send(proto.PeerBeacon, &proto.NodeBeacon{Node: l.n.name, Incarnation: int64(l.n.life), SentAt: now, Revision: l.revision, Links: l.n.monitor.report()})
 		for _, r := range l.n.parts {
 			if r != nil {
 				l.report(r)
@@ -261,6 +261,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		l.n.cluster = cmp.Or(l.n.cluster, ack.Cluster)
 		l.n.raiseVersion(ack.ClusterVersion)
 		l.n.told(ack.Settings)
+		l.n.monitor.told(ack.Nodes)
 		l.assign(ack.Apps, ack.Partitions, true)
 	case proto.PeerBeaconAck:
 		var ack proto.NodeBeaconAck
@@ -276,6 +277,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		l.revision = max(l.revision, a.Revision)
 		l.n.raiseVersion(a.ClusterVersion)
 		l.n.told(a.Settings)
+		l.n.monitor.told(a.Nodes)
 		l.assign(a.Apps, a.Partitions, false)
 	case proto.PeerProposal:
 		var p proto.Proposal

@@ -71,6 +71,7 @@ type node struct {
 	choreAfter int64
 	leases     *consensus.Leases
 	watchdog   watchdog
+	monitor    linkMonitor
 	watched    int    // names that leases know
 	standing   uint64 // of leases, at the last tick
 	parts      []*replica
@@ -185,6 +186,7 @@ func (n *node) start() {
 	n.started = n.clock()
 	n.leases = consensus.NewLeases(n.name, uint64(n.life), simTiming, n.clock())
 	n.watchdog = watchdog{detector: stall.NewDetector[proto.NodeID](stall.Half), probed: n.clock()}
+	n.monitor = newLinkMonitor(n)
 	n.link = metaLink{n: n, next: n.id, leader: -1}
 	n.s.noteNode(n, "starts, life %d", int64(n.life))
 	if n.s.guest != nil {
@@ -212,6 +214,7 @@ func (n *node) watch() {
 	if n.watched != len(n.s.names) {
 		n.watched = len(n.s.names)
 		n.leases.Watch(n.s.names, n.clock())
+		n.monitor.Watch(n.leases.Nodes())
 	}
 }
 
@@ -221,6 +224,7 @@ func (n *node) tick() {
 		n.watch()
 		n.watchDisk()
 		n.beacon()
+		n.monitor.tick()
 		standing := n.leases.Standing(now)
 		for _, r := range n.parts {
 			if r != nil && n.up {
@@ -240,14 +244,17 @@ func (n *node) sendLease(to proto.NodeID, m proto.LeaseMessage) {
 	if !consensus.Planted(consensus.StallUntold) {
 		m.DiskDelay = n.watchdog.verdict.Delay
 	}
+	n.monitor.sending(to, &m)
 	from, bytes := n.name, proto.AppendLeaseMessage(nil, &m)
-	n.s.toNode(n, to, false, func(o *node) {
+	n.s.toNode(n, to, len(bytes) > mtu, func(o *node) {
 		var m proto.LeaseMessage
 		if err := proto.ParseLeaseMessage(bytes, &m); err != nil {
 			invariant.Assertf(false, "lease message: %v", err)
 		}
 		o.watchdog.detector.Heard(from, m.DiskDelay, o.clock())
+		o.monitor.received(from, &m)
 		if answer, ok := o.leases.OnMessage(from, &m, o.clock()); ok && !o.watchdog.verdict.Withdrawn {
+			answer.Probe = m.Probe
 			o.sendLease(from, answer)
 			if beacon, due := o.leases.BeaconAlong(from, o.clock()); due {
 				o.sendLease(from, beacon)
@@ -275,6 +282,7 @@ func (n *node) leasesMoved() {
 // buried: the connections of this node to another one were reset and refused.
 func (n *node) buried(name proto.NodeID) {
 	n.leases.Died(name, n.clock())
+	n.monitor.Died(name)
 	n.beacon()
 	n.leasesMoved()
 }
