@@ -67,6 +67,7 @@ var arrows = map[string][]string{
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
 	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
 	"shard/internal/watchdog":  {"netcore/proto", "netcore/stall"},
+	"shard/internal/readiness": {},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
 	"shard/internal/slowlog":   {"netcore/resp", "shard/internal/meter", "shard/internal/datadir", "engine", "netcore/proto"},
@@ -92,7 +93,7 @@ var arrows = map[string][]string{
 
 	"shard/admin": {
 		"shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
-		"shard/internal/transfer", "shard/redisserver", "netcore/...",
+		"shard/internal/transfer", "shard/internal/readiness", "shard/redisserver", "netcore/...",
 	},
 
 	// shard/internal/backup sends checkpoints away and brings them back; shard/internal/archive does so with logs.
@@ -103,7 +104,7 @@ var arrows = map[string][]string{
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
 		"engine/redis", "netcore/resp", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
-		"clientlib/route", "engine", "netcore/access", "netcore/proto",
+		"shard/internal/readiness", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/blocking": {},
 	"shard/internal/pubsub":   {"engine/redis", "netcore/access", "netcore/proto"},

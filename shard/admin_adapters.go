@@ -29,7 +29,7 @@ func (n *Node) newAdmin() *admin.Server {
 		Address: string(n.server), Version: Version, Commit: Commit, Build: build(), Started: n.started, Metas: n.opts.Metas,
 		Text: n.opts.ConfigText, Life: n.life, Stats: n.Stats, Collector: n.collector, Slow: n.slow, Disks: n.disks, Cleaner: n.cleaner,
 		Copies: n.transferBudget, CopyRate: n.opts.TransferRate, Pages: n.pages, Background: n.background, AddDisk: n.addDisk,
-		SlowAfter: n.setSlowAfter, Logger: n.logger, Redis: n.redisStatus,
+		SlowAfter: n.setSlowAfter, Logger: n.logger, Redis: n.redisStatus, Readiness: n.readiness.state,
 		AskAll: func(home admin.Loop, each func(int, admin.Loop), done func()) {
 			n.askAll(home.Post, func(sh *Shard) { each(int(sh.id), adminLoop{sh}) }, done)
 		},

@@ -64,6 +64,10 @@ func (sh *Shard) serveHTTP(s *loop.Session, st *session.State, in []byte) (consu
 
 // makePage answers a request that who, which may be nil, is authorized to make.
 func (sh *Shard) makePage(s *loop.Session, req *httpfront.Request, who *access.Principal) {
+	if response, ok := sh.node.admin.Probe(req); ok {
+		sh.answerPage(s.Ref(), req, response)
+		return
+	}
 	ref, record := s.Ref(), sh.auditor(who, s.RemoteAddr)
 	foreign := req.FromOtherOrigin() && sh.node.admin.ConsoleOrigin(req.Origin) == ""
 	if foreign && admin.NeedOfPage(req).Right == proto.RightControl {

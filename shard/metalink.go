@@ -82,6 +82,9 @@ func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
 		parts[i].apps, parts[i].settings, parts[i].nodes, parts[i].complete = a.Apps, a.Settings, a.Nodes, complete
 		shards[i].deliverLater(&parts[i])
 	}
+	if complete {
+		s.node.readiness.joined.Store(true)
+	}
 }
 
 func (s *metaServer) Propose(p *proto.Proposal) {

@@ -97,6 +97,7 @@ type Node struct {
 	integrity nodeIntegrity
 	problems  problem.Registry // reported to the meta leader with each status
 	identity  identity
+	readiness readinessWatch
 	files     atomic.Pointer[files]
 	complete  atomic.Bool // all loops exist; until then sessions wait, as their requests may be for any shard
 }
@@ -120,6 +121,7 @@ func Start(opts Options) (*Node, error) {
 	}
 	n := &Node{opts: opts, logger: opts.Logger, started: time.Now(), slow: &slowlog.Log{Logger: opts.Logger.Named("slow"), OmitKeys: opts.Encrypt}}
 	n.slowAfter.Store(int64(opts.SlowAfter))
+	n.readiness.node = n
 	if opts.Login != nil && opts.Login.Mode() != access.Off {
 		n.guard = opts.Login.Guard
 		opts.TLS.UseDirectory(n.serverAddresses)
@@ -387,6 +389,7 @@ func (*startShard) deliver(sh *Shard) {
 	if sh.id == 0 {
 		sh.node.leases.Beat()
 		sh.node.link.Start()
+		sh.node.readiness.start()
 	}
 }
 

@@ -44,7 +44,7 @@ func (n *Node) newRedis() *redisPort {
 	server := &redisserver.Server{
 		Routes: routes.New(n.life, ask), Tables: tables, Most: n.opts.Limits.MaxInFlight, MaxBytes: n.opts.Limits.MaxFrame,
 		Flush: n.opts.Redis.Flush, Self: redisID(n.id), Release: Version,
-		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout,
+		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout, Readiness: n.readiness.state,
 	}
 	port := portOf(n.opts.Redis.Listen)
 	own, _ := strconv.Atoi(port)

@@ -21,6 +21,7 @@ import (
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/slowlog"
 	"pegasus/shard/internal/transfer"
@@ -88,6 +89,7 @@ type Config struct {
 	Life      context.Context // ends when the server stops
 	Stats     func() monitor.Stats
 	Redis     func() redisserver.Status
+	Readiness func() readiness.State
 	Collector *monitor.Collector
 	Slow      *slowlog.Log
 	Disks     *datadir.Set

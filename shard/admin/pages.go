@@ -35,6 +35,7 @@ func pages() map[string]page {
 		"/version": {proto.NeedNothing, "Query the server version.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {
 			return jsonPage(struct{ Version, GitCommit string }{s.Version, s.Commit})
 		}},
+		"/ready": {proto.NeedNothing, "Whether this replica server should get clients: 200 if so, 503 with the reason if not.", (*Server).readyPage},
 		"/recentStartTime": {settings, "Get the server start time.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {
 			return jsonPage(struct{ RecentStartTime string }{s.Started.Format("2006-01-02 15:04:05")})
 		}},

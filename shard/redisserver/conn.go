@@ -19,6 +19,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/routes"
 )
 
@@ -79,6 +80,8 @@ type Server struct {
 	// Port is this server's Redis port, and Release its Pegasus version.
 	Port    int
 	Release string
+	// Readiness returns the state that PING reports; nil means always ready.
+	Readiness func() readiness.State
 
 	keyCursors, elementCursors redis.Cursors
 	keyCounts                  keyCounts

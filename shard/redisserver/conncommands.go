@@ -77,7 +77,7 @@ func (o *connCommand) execute(c *Conn, words [][]byte) bool {
 
 func init() {
 	register([]connCommand{
-		{name: "ping", arity: -1, group: "connection", tell: ping},
+		{name: "ping", arity: -1, group: "connection", tell: ping, note: "fails while the server is not ready"},
 		{name: "echo", arity: 2, group: "connection", tell: echo},
 		{name: "quit", arity: -1, group: "connection", open: true, control: true, run: quit},
 		{name: "reset", arity: 1, group: "connection", open: true, control: true, barrier: true, run: reset, note: "keeps the login"},
@@ -148,7 +148,11 @@ func findConnCommand(name []byte) *connCommand {
 
 func fine(_ *Conn, _ [][]byte, w *resp.Writer) { w.Status("OK") }
 
-func ping(_ *Conn, words [][]byte, w *resp.Writer) {
+func ping(c *Conn, words [][]byte, w *resp.Writer) {
+	if why := c.server.notReady(); why != "" {
+		w.Error(why)
+		return
+	}
 	switch len(words) {
 	case 1:
 		w.Status("PONG")

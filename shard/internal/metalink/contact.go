@@ -1,0 +1,8 @@
+package metalink
+
+import "time"
+
+// AnsweredWithin reports whether the link is up and the meta leader has answered within d.
+func (l *Link) AnsweredWithin(d time.Duration) bool {
+	return l.up && l.host.Now()-l.lastAck <= int64(d)
+}

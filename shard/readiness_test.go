@@ -1,0 +1,106 @@
+package shard
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/heldport"
+	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/readiness"
+)
+
+func withRedisPort(t *testing.T) func(*Options) {
+	return func(o *Options) { o.Redis.Listen = fmt.Sprintf("127.0.0.1:%d", heldport.Take(t, 1)) }
+}
+
+// awaitState waits until /ready, the metric and PING all report a state.
+func awaitState(t *testing.T, o *Options, state readiness.State, pingCode string) {
+	t.Helper()
+	wantStatus, wantGauge := 503, 0.0
+	if state == readiness.Ready {
+		wantStatus, wantGauge = 200, 1
+	}
+	testenv.Succeeds(t, state.String(), func() error {
+		if status, body := pageOf(t, o.Listen, "/ready"); status != wantStatus || body != state.String()+"\n" {
+			return fmt.Errorf("/ready answers %d %q", status, body)
+		}
+		_, metrics := pageOf(t, o.Listen, "/metrics")
+		if gauge, ok := sample(metrics, "pegasus_ready"); !ok || gauge != wantGauge {
+			return fmt.Errorf("pegasus_ready is %v, exported: %v", gauge, ok)
+		}
+		c := redistest.Dial(t, o.Redis.Listen)
+		defer c.Close()
+		if reply, err := c.Try("PING"); !strings.HasPrefix(reply, pingCode) {
+			return fmt.Errorf("PING answers %q, %v", reply, err)
+		}
+		return nil
+	})
+}
+
+func TestServerIsNotReadyBeforeItJoinsOrWhileItStops(t *testing.T) {
+	t.Parallel()
+	meta := newFakeMeta(t)
+	meta.with(func() { meta.cluster = "other" })
+	o := testOptions(t, t.TempDir(), 2, meta.addr())
+	withRedisPort(t)(&o)
+	n, err := Start(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Stop(within(t)); err != nil {
+			t.Error(err)
+		}
+	})
+	awaitState(t, &o, readiness.Joining, "-LOADING ")
+	meta.with(func() { meta.cluster = o.ClusterName })
+	awaitState(t, &o, readiness.Ready, "+PONG")
+	n.endLife() // the first step of Stop
+	awaitState(t, &o, readiness.Stopping, "-MASTERDOWN ")
+}
+
+func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
+	t.Parallel()
+	for name, size := range map[string]func(*Options){
+		"small cluster": func(*Options) {},
+		// Without partitions the server watches no peer until it loses the metas.
+		"large cluster": asInACrowd,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newGroup(t, []int{2, 1, 1}, withRedisPort(t), size)
+			server := g.nodes[0]
+			awaitState(t, &server.opts, readiness.Ready, "+PONG")
+			testenv.Eventually(t, "the servers know each other", func() bool {
+				known := 0
+				for _, m := range g.nodes {
+					onShard(m.node, 0, func(sh *Shard) { known += len(sh.peers.Nodes()) })
+				}
+				return known == 6
+			})
+			client := redistest.Dial(t, server.opts.Redis.Listen)
+			g.meta.close()
+			testenv.Eventually(t, "the server watches its peers", func() bool { return server.node.leases.Watched() == 2 })
+			if reply := client.Do("PING"); reply != "+PONG\r\n" {
+				t.Fatalf("without the metas PING answers %q", reply)
+			}
+
+			thaw1, thaw2 := g.nodes[1].freeze(), g.nodes[2].freeze()
+			defer thaw1()
+			defer thaw2()
+			awaitState(t, &server.opts, readiness.Isolated, "-MASTERDOWN ")
+			client.Closed()
+			opened := time.Now()
+			redistest.Dial(t, server.opts.Redis.Listen).Closed()
+			if age := time.Since(opened); age < isolatedConnectionAge {
+				t.Errorf("a new connection was closed after %v, too early for a health check", age)
+			}
+
+			thaw1()
+			awaitState(t, &server.opts, readiness.Ready, "+PONG")
+		})
+	}
+}
