@@ -21,6 +21,16 @@ x-replica: &replica
   <<: *server
   command: [pegasus-replica, --config, /etc/pegasus/replica.toml]
   configs: [{source: replica, target: /etc/pegasus/replica.toml}]
+  healthcheck:
+    # The image has no HTTP client.
+    test:
+      - CMD
+      - bash
+      - -c
+      - exec 3<>/dev/tcp/127.0.0.1/3480$$NODE && printf 'GET /ready HTTP/1.0\r\n\r\n' >&3 && head -1 <&3 | grep ' 200 '
+    interval: 2s
+    timeout: 5s
+    start_period: 1m
 
 services:
   # Holds the network, so that any server can be stopped.
@@ -38,9 +48,13 @@ services:
   replica1: {<<: *replica, environment: [NODE=1], volumes: ["replica1:/var/lib/pegasus"]}
   replica2: {<<: *replica, environment: [NODE=2], volumes: ["replica2:/var/lib/pegasus"]}
   replica3: {<<: *replica, environment: [NODE=3], volumes: ["replica3:/var/lib/pegasus"]}
-  # Creates the Redis databases 0 and 1 once the servers are up.
+  # Creates the Redis databases 0 and 1 once the servers are ready.
   tables:
     <<: *server
+    depends_on:
+      replica1: {condition: service_healthy}
+      replica2: {condition: service_healthy}
+      replica3: {condition: service_healthy}
     restart: on-failure
     command:
       - sh

@@ -214,6 +214,7 @@ spec:
             httpGet: {path: /ready, port: client}
             periodSeconds: 5
             timeoutSeconds: 5
+          # Not /ready: a restart does not cure isolation.
           livenessProbe:
             httpGet: {path: /version, port: client}
             periodSeconds: 20
@@ -325,9 +326,10 @@ spec:
             # An hour, for a long log to be replayed.
             failureThreshold: 720
           readinessProbe:
-            httpGet: {path: /version, port: client}
-            periodSeconds: 5
+            httpGet: {path: /ready, port: client}
+            periodSeconds: 1
             timeoutSeconds: 5
+          # Not /ready: a restart does not cure isolation.
           livenessProbe:
             httpGet: {path: /version, port: client}
             periodSeconds: 20

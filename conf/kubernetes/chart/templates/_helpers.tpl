@@ -127,9 +127,10 @@ startupProbe:
   # An hour, for a long log to be replayed.
   failureThreshold: 720
 readinessProbe:
-  httpGet: {path: {{ if eq .component "meta" }}/ready{{ else }}/version{{ end }}, port: client{{ include "pegasus.scheme" . }}}
-  periodSeconds: 5
+  httpGet: {path: /ready, port: client{{ include "pegasus.scheme" . }}}
+  periodSeconds: {{ if eq .component "meta" }}5{{ else }}1{{ end }}
   timeoutSeconds: 5
+# Not /ready: a restart does not cure isolation.
 livenessProbe:
   httpGet: {path: /version, port: client{{ include "pegasus.scheme" . }}}
   periodSeconds: 20
