@@ -15,6 +15,8 @@ SCENARIO     ?= default
 ONEBOX_FLAGS ?=
 RUN          ?=
 SECONDS      ?= 120
+BUSY_SECONDS := $(if $(filter file,$(origin SECONDS)),600,$(SECONDS))
+SERVERS      ?= 50
 SECURE       ?=
 TEST_TIMEOUT ?= 40m
 SIZE         ?= 1024
@@ -47,7 +49,7 @@ FAILOVER  := failover failover-packages interop-failover then console
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
-	console-test test-race stress sim planted-fresh mutate faults upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
+	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
 
@@ -159,6 +161,12 @@ faults: deps ## every fault scenario on real clusters, random faults for SECONDS
 	@sh .ci/deps faults
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 4200))s \
 		$(if $(value RUN),-run '$(value RUN)') ./clientlib/faults
+
+faults-large: ## SERVERS=50 real servers in three zones: lose a zone, bring it back, restart each server
+	@PEGASUS_FAULTS_SERVERS=$(SERVERS) $(MAKE) --no-print-directory faults RUN=TestManyServers
+
+faults-busy: ## a cluster at full CPU load for SECONDS=600 must put no server on probation
+	@PEGASUS_FAULTS_BUSY_SECONDS=$(BUSY_SECONDS) $(MAKE) --no-print-directory faults RUN=TestFullLoad SECONDS=$(BUSY_SECONDS)
 
 upgrade-test: deps ## upgrade a cluster under load from the servers of RELEASE (default: the oldest that is supported), back, again, and finalize
 	@sh .ci/upgrade-test $(RELEASE)
