@@ -136,6 +136,7 @@ var arrows = map[string][]string{
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
 	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
+	"metasvc/core/probation":        {"metasvc/core/control", "netcore/proto"},
 	"metasvc/core/recovery":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/identity"},
 	"metasvc/core/rebalance":        {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/internal/balance"},
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
@@ -200,7 +201,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
+var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

@@ -67,6 +67,7 @@ type Cluster struct {
 	StaleDelay       Duration `toml:"stale_replica_delay" allow:"0s..720h"`
 	BalancePeriod    Duration `toml:"balance_period" allow:"1s..1h"`
 	ProbeInterval    Duration `toml:"probe_interval" allow:"0s..1h"`
+	Probation        bool     `toml:"probation"`
 	Recover          string   `toml:"recover_from_replica_server" allow:"no|yes"`
 }
 
@@ -125,6 +126,7 @@ func DefaultMeta() *Meta {
 			MaxReplicaCount:       5,
 			HoldSecondsForDropped: 604800,
 			LevelOnStart:          "steady",
+			Probation:             true,
 			AssignDelay:           Duration(10 * time.Minute),
 			AddsPerNode:           10,
 			StaleDelay:            Duration(10 * time.Minute),

@@ -92,6 +92,12 @@ const (
 	LearnersUnreported  // meta is told when a learner is given up
 	KeepLearnerPin      // the log is released when a learner is given up
 
+	// Of standby learners and forced take-overs.
+	PromoteStandby        // a standby is not promoted, and no commit waits for it
+	WithholdNeededStandby // unless the group has too few members to write
+	KeepReplacedStandby   // it is given up when the group is complete
+	IgnoreForcedTakeOver  // a secondary replaces a primary with leases if meta proposes it
+
 	// Of package driver.
 	BeginAnewAtOnce // a replica that failed makes room for an empty one under a ballot in which it has acknowledged nothing
 	HeedAnybody     // the ballot of an invitation says nothing of what one that could not be opened has acknowledged
@@ -310,6 +316,10 @@ var bugNames = [NumBugs]string{
 	"checkpoint-once",
 	"learners-unreported",
 	"keep-learner-pin",
+	"promote-standby",
+	"withhold-needed-standby",
+	"keep-replaced-standby",
+	"ignore-forced-take-over",
 	"begin-anew-at-once",
 	"heed-anybody",
 	"release-counted",

@@ -84,7 +84,7 @@ const (
 	EventMessage
 	// EventTick: time passed. A few times per Timing.Retry is enough; it costs little when nothing is due.
 	EventTick
-	// EventAddLearner: meta proposes to the primary that Node become a secondary.
+	// EventAddLearner: meta proposes to the primary that Node become a secondary, or only a Standby.
 	EventAddLearner
 	// EventHandOver: meta proposes to the primary that Node, a secondary, become primary.
 	EventHandOver
@@ -110,6 +110,8 @@ const (
 	EventLineageDurable
 	// EventUndecidedSaved answers Effects.SaveUndecided: the mutations are durable, or Failed.
 	EventUndecidedSaved
+	// EventTakeOver: meta proposes to a secondary that it replace its primary, which still has leases.
+	EventTakeOver
 )
 
 // Event is one input of a Replica. Tokens and configurations are copied by Step; batches are kept, see Effects.
@@ -128,6 +130,7 @@ type Event struct {
 	Checksum  proto.HistoryChecksum // of EventCheckpointInstalled: that of the new store
 	Failed    bool
 	Sole      bool // of EventConfigure: meta knows no other server than this one
+	Standby   bool // of EventAddLearner
 }
 
 // Reject is a proposal that was refused, or (ErrTimeout) whose outcome this replica can no longer learn.

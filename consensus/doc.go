@@ -96,6 +96,11 @@
 // reported, so that the log is released and meta can choose another node. A checkpoint that could not
 // be made is tried again.
 //
+// A learner that meta has proposed as a standby is fed but not promoted, unless the group has too few
+// members to write. It is given up when another node has taken its place. Meta may also have a
+// secondary replace a primary that still has its leases; the new primary then waits like any that has
+// not seen them end.
+//
 // # Splits
 //
 // The primary of a partition that is split marks a decree when no write is on its way. Until every

@@ -198,7 +198,7 @@ func (r *Replica) tellCheckpoint(p *peer, out *Effects) {
 // A primary that waits for a former one to stop promotes nobody: the new member would know nothing
 // of whom to wait for, and would act at once when it became primary.
 func (r *Replica) consider(p *peer, out *Effects) {
-	if !p.learner || p.phase != streaming || p.asked || p.drop || !p.proved || r.committed < r.found {
+	if !p.learner || p.phase != streaming || p.asked || p.drop || !p.proved || r.committed < r.found || r.withheld(p) {
 		return
 	}
 	if !p.required && p.acked+nearly >= r.committed && p.next > r.committed {

@@ -16,6 +16,7 @@ type peer struct {
 	drop            bool  // to be removed, whatever its beacons say
 	compared        bool  // a member has told a primary that does not serve yet that it is not ahead
 	phase           phase // of a learner
+	standby         bool  // a learner that is not to be promoted, see standby.go
 	elsewhere       bool  // it was sent a checkpoint in place of what others had given it
 	checkpoints     uint8 // that were made for a learner
 	proved          bool  // a learner has acknowledged something since it asked; its question alone may be of what a restart forgets
@@ -38,6 +39,7 @@ type peer struct {
 	requiredAt int64
 	addedAt    int64 // when meta proposed it as a learner
 	delay      delay
+	resent     uint64 // lease term in which everything was last sent again
 	ponged     uint64 // lease term in which it answered a ping, and so got the resumptions
 }
 
@@ -348,14 +350,20 @@ func (r *Replica) tickPrimary(out *Effects) {
 	for i := len(r.peers) - 1; i >= 0; i-- {
 		p := r.peers[i]
 		if p.learner {
-			if r.hopeless(p) {
+			if r.hopeless(p) || r.superfluous(p) {
 				r.forget(p, out)
 				continue
 			}
-			r.tickLearning(p, out)
+			if r.tickLearning(p, out); p.standby {
+				r.tickStandby(p, out)
+			}
 		}
 		if p.streams() && !r.comparing() {
+			if p.retry > int64(r.timing.Retry) && p.resent != r.leases.Term(p.node) {
+				p.retry = int64(r.timing.Retry) // the link has returned, so the back-off has no reason any more
+			}
 			if p.next > p.acked+1 && r.now-p.sentAt >= p.retry && !bug(SendOnce) {
+				p.resent = r.leases.Term(p.node)
 				p.retry = min(2*p.retry, maxRetry*int64(r.timing.Retry))
 				r.rewind(p, p.acked+1, out)
 			}

@@ -209,6 +209,11 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 		r.logFailed(out)
 	case EventAddLearner:
 		r.addLearner(ev.Node, out)
+		if p := r.peer(ev.Node); p != nil && r.role == Primary {
+			r.setStandby(p, ev.Standby, out)
+		}
+	case EventTakeOver:
+		r.forceTakeOver()
 	case EventHandOver:
 		r.startHandOver(ev.Node)
 	case EventRemove:
@@ -388,6 +393,7 @@ type State struct {
 	// Trusted: it is known to have all that it ever acknowledged. A primary serves nothing before.
 	Trusted  bool
 	Learners []proto.NodeID
+	Standby  []proto.NodeID // those of the Learners that are not to be promoted
 }
 
 // State returns a snapshot.
@@ -403,6 +409,9 @@ func (r *Replica) State() State {
 	for _, p := range r.peers {
 		if p.learner && r.role == Primary {
 			s.Learners = append(s.Learners, p.node)
+			if p.standby {
+				s.Standby = append(s.Standby, p.node)
+			}
 		}
 	}
 	return s
@@ -413,7 +422,7 @@ func (r *Replica) Report() proto.ReplicaReport {
 	s := r.State()
 	report := proto.ReplicaReport{
 		GPID: r.gpid, Ballot: s.Config.Ballot, Role: int32(r.Role()), Prepared: s.Prepared, Committed: s.Committed, Durable: s.Durable,
-		Learners: s.Learners,
+		Learners: s.Learners, Standby: s.Standby,
 	}
 	if r.config.Primary == r.self {
 		report.Resumed = string(r.lineage.Resumed.Encode())

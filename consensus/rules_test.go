@@ -97,6 +97,9 @@ var rules = []rule{
 	{"Commits wait for a learner", []Bug{LearnerBlocksWrites}, ""},
 	{"A learner that is lost", []Bug{KeepDeadLearner, EndlessCheckpoints, LearnersUnreported, KeepLearnerPin}, ""},
 	{"A checkpoint that could not be made", []Bug{CheckpointOnce}, ""},
+	{"A learner that meta has proposed as a standby", []Bug{PromoteStandby, WithholdNeededStandby}, ""},
+	{"It is given up when another node", []Bug{KeepReplacedStandby}, ""},
+	{"Meta may also have a secondary replace", []Bug{IgnoreForcedTakeOver}, ""},
 
 	{"The primary of a partition that is split marks a decree", []Bug{MarkEarly}, ""},
 	{"Until every member has made its replica of the child", []Bug{WriteBehindMark, MakeElsewhere, ClearLate}, ""},

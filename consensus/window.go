@@ -114,4 +114,13 @@ func (h *history) find(d proto.Decree) *Mutation {
 	return &h.held[i]
 }
 
+// dropThrough drops the mutations up to a decree.
+func (h *history) dropThrough(d proto.Decree) {
+	for len(h.held) > 0 && h.held[0].Decree <= d {
+		h.bytes -= len(h.held[0].Batch)
+		h.held[0] = Mutation{}
+		h.held = h.held[1:]
+	}
+}
+
 func (h *history) clear() { *h = history{} }

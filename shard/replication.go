@@ -211,10 +211,14 @@ func (p *partition) handleProposal(m *proposal) {
 	}
 	switch m.Type {
 	case proto.CTAddSecondary, proto.CTAddSecondaryForLB:
-		p.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: m.Node})
+		p.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: m.Node, Standby: m.Standby})
 	case proto.CTRemove, proto.CTDowngradeToInactive:
 		p.step(&consensus.Event{Kind: consensus.EventRemove, Node: m.Node})
 	case proto.CTUpgradeToPrimary:
+		if m.Force {
+			p.step(&consensus.Event{Kind: consensus.EventTakeOver})
+			return
+		}
 		// To the primary: hand over. To a secondary: the primary is dead, which it finds by itself
 		// when its grace is over.
 		p.step(&consensus.Event{Kind: consensus.EventHandOver, Node: m.Node})

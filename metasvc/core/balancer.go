@@ -143,9 +143,9 @@ func (c *Core) addressee(p *state.Partition, step planStep) action {
 	case node == nil:
 		return action{}
 	case step.Type == proto.CTAssignPrimary, step.Type == proto.CTUpgradeToPrimary && (primary == nil || !primary.alive):
-		return action{step.Type, step.Node, node}
+		return action{typ: step.Type, node: step.Node, to: node}
 	}
-	return action{step.Type, step.Node, primary}
+	return action{typ: step.Type, node: step.Node, to: primary}
 }
 
 // planned returns the next step of the plan for a partition. ok is false when there is none; an action without an
@@ -179,7 +179,7 @@ func (c *Core) planned(g proto.GPID, a *state.App, primary *member) (act action,
 		case step.Type == proto.CTAddSecondary && (!m.usable() || m.learning >= c.addLimit()):
 			return action{}, true
 		default:
-			return action{step.Type, step.Node, primary}, true
+			return action{typ: step.Type, node: step.Node, to: primary}, true
 		}
 	}
 	return action{}, false

@@ -10,5 +10,8 @@ var Bugs = control.Bugs
 // VersionBugs lists those that show only during an upgrade.
 var VersionBugs = control.VersionBugs
 
+// NetworkBugs lists those that show under partial network faults.
+var NetworkBugs = control.NetworkBugs
+
 // Plant builds a bug into every Core of the process; "" removes it.
 func Plant(b control.Bug) { control.Plant(b) }

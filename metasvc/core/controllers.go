@@ -10,6 +10,7 @@ import (
 	"pegasus/metasvc/core/identity"
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/core/maintenance"
+	"pegasus/metasvc/core/probation"
 	"pegasus/metasvc/core/rebalance"
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/core/routing"
@@ -33,6 +34,7 @@ type controllers struct {
 	maintainer *maintenance.Controller
 	routes     *routing.Controller
 	inspector  *inspect.Controller
+	network    network
 }
 
 func (c *Core) resetControllers() {
@@ -50,6 +52,7 @@ func (c *Core) resetControllers() {
 		recoverer:  recovery.New(l, recovery.Options{ClusterName: o.ClusterName, Grace: o.Grace, Authentication: len(o.Tokens) > 0}),
 		balancer:   rebalance.New(l, o.BalancePeriod, c.balancer),
 		routes:     routing.New(l),
+		network:    network{c, probation.New(o.Grace)},
 	}
 	c.maintainer = maintenance.New(l, c.balancer)
 	c.inspector = inspect.New(l, inspect.Sources{

@@ -40,6 +40,8 @@ type Options struct {
 	// AssignDelay is how long the guardian waits for a lost member to come back before it has another node copy
 	// everything, as long as enough members remain.
 	AssignDelay time.Duration
+	// NoProbation leaves servers and links with a bad network in their groups, see package probation.
+	NoProbation bool
 	// AddsPerNode is how many secondaries are added to a node at a time. Default 10.
 	AddsPerNode int
 	// StaleDelay is how long a replica on a node must have been without use before it is discarded.
@@ -387,12 +389,11 @@ func (c *Core) tick(now Now, out *Effects) {
 	c.deferFailureDetection(now)
 	c.visit(len(c.members))
 	for _, m := range c.members {
-		if m.alive && now.Mono-m.heard > int64(c.opt.Grace) {
-			c.setAlive(m, false)
-			c.abandon(m)
-			c.watchNode(now, m, out)
+		if now.Mono-m.heard > int64(c.opt.Grace) {
+			c.network.detectFailure(now, m, out)
 		}
 	}
+	c.network.judge(now, out)
 	c.expireAsks(now)
 	if now.Mono >= c.housekeeping {
 		c.housekeeping = now.Mono + int64(housekeepingPeriod)

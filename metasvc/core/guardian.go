@@ -35,6 +35,8 @@ type guardian struct {
 	changing map[proto.GPID]uint64
 	// dropped is when a partition lost a member, as far as this leader saw it.
 	dropped map[proto.GPID]int64
+	// standbyAgain is when a standby may be proposed again.
+	standbyAgain map[proto.GPID]int64
 	// ahead are the partitions of which a node knows a configuration that the register does not.
 	ahead map[proto.GPID]bool
 	// appointed are the partitions whose new primary has to open its replica first, since when.
@@ -54,6 +56,8 @@ type action struct {
 	typ  proto.ConfigType
 	node proto.NodeID // whom it is about
 	to   *member      // who is asked to act
+
+	standby, force bool // see proto.Proposal
 }
 
 // ask is an action under way while to is set, and else the memory of failed ones.
@@ -71,7 +75,7 @@ func (gd *guardian) init() {
 		queued: make(map[proto.GPID]bool), asks: make(map[proto.GPID]*ask), plans: make(map[proto.GPID]plan),
 		changing: make(map[proto.GPID]uint64), dropped: make(map[proto.GPID]int64),
 		ahead: make(map[proto.GPID]bool), appointed: make(map[proto.GPID]int64),
-		holders: make(holders),
+		holders: make(holders), standbyAgain: make(map[proto.GPID]int64),
 	}
 }
 
@@ -105,7 +109,8 @@ func (c *Core) sound(a *state.App, g proto.GPID) bool {
 		m := c.byID[n]
 		return m != nil && m.alive && m.failure(g) == "" && m.lacks(g) == ""
 	}
-	if p.Members() != int(a.Info.MaxReplicaCount) || !well(p.Primary) || len(c.plans[g].steps) > 0 || c.ahead[g] {
+	if p.Members() != int(a.Info.MaxReplicaCount) || !well(p.Primary) || len(c.plans[g].steps) > 0 || c.ahead[g] ||
+		c.avoiding(g, a).affected() {
 		return false
 	}
 	for _, n := range p.Secondaries {
@@ -137,6 +142,7 @@ func (c *Core) watchNode(now Now, m *member, out *Effects) {
 
 // settled ends the proposal for a partition whose configuration changed.
 func (c *Core) settled(g proto.GPID) {
+	delete(c.standbyAgain, g)
 	if a := c.asks[g]; a != nil {
 		c.release(g, a)
 		delete(c.asks, g)
@@ -178,7 +184,7 @@ func (c *Core) abandon(m *member) {
 func (c *Core) expireAsks(now Now) {
 	for _, g := range c.asksOf(func(a *ask) bool { return a.to != nil && now.Mono >= a.deadline }) {
 		a := c.asks[g]
-		if a.typ == proto.CTAddSecondary && slices.Contains(a.to.reports.of(g).Learners, a.node) {
+		if r := a.to.reports.of(g); a.typ == proto.CTAddSecondary && slices.Contains(r.Learners, a.node) && !slices.Contains(r.Standby, a.node) {
 			a.deadline = now.Mono + int64(assignTimeout)
 			continue
 		}
@@ -208,7 +214,7 @@ func (c *Core) asksOf(is func(*ask) bool) []proto.GPID {
 
 // guard proposes as much as the nodes may be asked at a time. It looks at no more than limit partitions of a kind.
 func (c *Core) guard(now Now, limit int, out *Effects) {
-	if c.role != Leading || c.behind() || c.Level() <= proto.LevelFreezed {
+	if c.role != Leading || c.behind() || c.WantedLevel() <= proto.LevelFreezed {
 		return
 	}
 	c.sight = limit * nodesPerLook
@@ -245,7 +251,7 @@ func (gd *guardian) ailing() int {
 
 // settle finds a primary for the partitions that never had one, for some at a time.
 func (c *Core) settle(now Now, out *Effects) {
-	if c.st.Restored() && !c.allSpoke(now) {
+	if c.autoFrozen() || c.st.Restored() && !c.allSpoke(now) {
 		return
 	}
 	taken := 0
@@ -271,7 +277,7 @@ func (c *Core) settle(now Now, out *Effects) {
 		if m == nil || m.assigns-m.restores >= maxAssignsPerNode {
 			break // the least loaded node is busy: to take another one would leave the cluster uneven
 		}
-		c.ask(now, g, action{proto.CTAssignPrimary, m.id, m}, out)
+		c.ask(now, g, action{typ: proto.CTAssignPrimary, node: m.id, to: m}, out)
 	}
 	c.fresh = append(c.fresh[taken:], later...)
 }
@@ -317,10 +323,10 @@ func (c *Core) pick(now Now, app int32) *member {
 	return open[best].member
 }
 
-// takes tells whether a node may get replicas that it does not have: it answers, is in service and has room.
+// takes tells whether a node may get replicas that it does not have: it answers, is in service, has room and is not on probation.
 func (c *Core) takes(m *member) bool {
 	n := c.st.Node(m.id)
-	return m.usable() && n.Mode == state.NodeInService && n.Address.IsValid() && !m.full()
+	return m.usable() && !m.probation && n.Mode == state.NodeInService && n.Address.IsValid() && !m.full()
 }
 
 // ask sends a proposal and books it.
@@ -357,5 +363,6 @@ func (c *Core) sendProposal(now Now, g proto.GPID, act action, out *Effects) {
 	}
 	out.Send = append(out.Send, Send{Link: act.to.link, Kind: proto.PeerProposal, Msg: &proto.Proposal{
 		App: a.Info, Config: a.Config(g.Part), Type: act.typ, Node: act.node, Settings: c.settingsFor(act.to, a, g),
+		Standby: act.standby, Force: act.force,
 	}})
 }

@@ -80,5 +80,5 @@ func (v checkedCluster) Order(to proto.NodeID, o *proto.IntegrityOrder) {
 
 func (v checkedCluster) HandOver(g proto.GPID, to proto.NodeID) {
 	primary := v.c.byID[v.c.st.Partition(g).Primary]
-	v.c.sendProposal(v.now, g, action{proto.CTUpgradeToPrimary, to, primary}, v.out)
+	v.c.sendProposal(v.now, g, action{typ: proto.CTUpgradeToPrimary, node: to, to: primary}, v.out)
 }

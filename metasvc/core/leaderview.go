@@ -77,7 +77,7 @@ func (l leaderView) Idle(a *state.App, g proto.GPID) bool {
 }
 
 func (l leaderView) OrderSplit(now Now, g proto.GPID, primary proto.NodeID, out *Effects) {
-	l.c.sendProposal(now, g, action{proto.CTRegisterChild, primary, l.c.byID[primary]}, out)
+	l.c.sendProposal(now, g, action{typ: proto.CTRegisterChild, node: primary, to: l.c.byID[primary]}, out)
 }
 
 func (l leaderView) PrimaryLoad(a *state.App, part int32) *proto.ReplicaLoad {

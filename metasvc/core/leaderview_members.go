@@ -48,6 +48,7 @@ func (m *member) ID() proto.NodeID            { return m.id }
 func (m *member) Link() uint64                { return m.link }
 func (m *member) Alive() bool                 { return m.alive }
 func (m *member) Usable() bool                { return m.usable() }
+func (m *member) OnProbation() bool           { return m.probation }
 func (m *member) Heard() int64                { return m.heard }
 func (m *member) Welcomed() int64             { return m.welcomed }
 func (m *member) StatusAt() int64             { return m.statusAt }

@@ -17,6 +17,7 @@ func (l leaderView) Moving(g proto.GPID) bool                { return l.c.moving
 func (l leaderView) Asked(g proto.GPID) bool                 { return l.c.asks[g] != nil }
 func (l leaderView) Ahead(g proto.GPID) bool                 { return l.c.ahead[g] }
 func (l leaderView) Behind() bool                            { return l.c.behind() }
+func (l leaderView) ProbationInForce() bool                  { return l.c.network.InForce() }
 func (l leaderView) Repairing() bool                         { return l.c.ailing() > 0 }
 
 func (l leaderView) DeadReason(g proto.GPID, p *state.Partition) string { return l.c.deadReason(g, p) }

@@ -59,6 +59,12 @@ type member struct {
 	stall   proto.DiskStall // its last report of stalled disks, see stall.go
 	stallAt int64           // monotonic time of that report; 0: none
 
+	// See network.go.
+	vouched     int64 // monotonic time at which another server last reported an answer from it
+	cutOff      bool  // it is alive only by the word of other servers
+	probation   bool
+	incarnation int64 // of its last Hello
+
 	short map[string]shortage   // disks without room, by tag
 	left  map[proto.GPID]string // for which of them it was removed from a group
 }
@@ -66,7 +72,7 @@ type member struct {
 // load is a number of partitions: those served as primary, and all.
 type load struct{ primaries, replicas int }
 
-func (m *member) usable() bool { return m.alive && m.link != 0 && !m.stall.Withdrawn }
+func (m *member) usable() bool { return m.alive && m.link != 0 && !m.cutOff && !m.stall.Withdrawn }
 
 func compareIDs(a, b proto.NodeID) int { return slices.Compare(a[:], b[:]) }
 
@@ -90,6 +96,7 @@ func (c *Core) removeMember(m *member) {
 	c.counts = census{}
 	c.lives++
 	c.identities.Forget(m.id)
+	c.network.Restarted(m.id)
 	delete(c.byID, m.id)
 	delete(c.byLink, m.link)
 	c.members, c.directory = slices.DeleteFunc(c.members, func(x *member) bool { return x == m }), nil
@@ -245,6 +252,11 @@ func (c *Core) welcome(now Now, link, seq uint64, msg *proto.NodeHello, out *Eff
 	delete(c.byLink, m.link)
 	m.link, m.heard, m.shunned = link, now.Mono, 0
 	c.setAlive(m, true)
+	c.network.setCutOff(m, false)
+	if m.incarnation != 0 && m.incarnation != msg.Incarnation {
+		c.network.Restarted(m.id)
+	}
+	m.incarnation = msg.Incarnation
 	c.byLink[link] = m
 	m.apps = make(map[int32]int64, len(m.perApp))
 	c.unreportedAll(m)
@@ -280,6 +292,8 @@ func (c *Core) beacon(now Now, e Beacon, out *Effects) {
 	default:
 		m.heard = now.Mono
 		c.setAlive(m, true)
+		c.network.setCutOff(m, false)
+		c.network.report(now, m, e.Msg.Links)
 		c.expireStall(now, m)
 		ack.WholeStatus = m.unsure
 	}
@@ -354,7 +368,7 @@ func (c *Core) update(now Now, e Update, out *Effects) {
 		c.answerErr(w, proto.ErrObjectNotFound, out)
 	case !e.Msg.From.IsZero() && e.Msg.From != m.id: // nobody speaks for another node
 		c.answerErr(w, proto.ErrInvalidParameters, out)
-	case c.Level() <= proto.LevelFreezed:
+	case c.frozenFor(e.Msg.Type):
 		c.answerErr(w, proto.ErrStateFreezed, out)
 	default:
 		e.Msg.From = m.id

@@ -27,6 +27,9 @@ func (c *Core) treat(now Now, g proto.GPID, out *Effects) (again bool) {
 		return false // likewise
 	}
 	if c.ahead[g] || p.Orphan() {
+		if c.autoFrozen() {
+			return true // too few servers have reported to choose a history
+		}
 		if c.ahead[g] {
 			c.reconcile(now, g, p, out)
 		} else {
@@ -50,6 +53,10 @@ func (c *Core) treat(now Now, g proto.GPID, out *Effects) (again bool) {
 func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act action, wait bool) {
 	p := &a.Partitions[g.Part]
 	primary := c.byID[p.Primary]
+	avoid, frozen := c.avoiding(g, a), c.autoFrozen()
+	if act, ok := avoid.force(now, primary); ok {
+		return act, false
+	}
 	if primary == nil || !primary.alive {
 		return c.takeOver(now, g, p, primary)
 	}
@@ -62,24 +69,30 @@ func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act acti
 		}
 		delete(c.appointed, g)
 	}
-	act, planned := c.planned(g, a, primary)
-	if act.to != nil {
-		return act, false
+	planned := false
+	if !frozen {
+		if act, planned = c.planned(g, a, primary); act.to != nil {
+			return act, false
+		}
 	}
 	if primary.failure(g) != "" {
 		best := c.bestSecondary(now, g, p)
 		if best == nil {
 			return action{}, true // a failed primary cannot change its group
 		}
-		return action{proto.CTUpgradeToPrimary, best.id, primary}, false
+		return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: primary}, false
 	}
 	for _, n := range p.Secondaries {
 		// The primary removes a secondary that it finds dead or failed. This is for what it cannot see.
-		if m := c.byID[n]; m == nil || m.failure(g) != "" || c.longDead(now, m) {
-			return action{proto.CTRemove, n, primary}, false
+		// During a freeze it may be the leader that is cut off.
+		if m := c.byID[n]; m == nil || m.failure(g) != "" || c.longDead(now, m) && !frozen {
+			return action{typ: proto.CTRemove, node: n, to: primary}, false
 		}
 	}
 	if act, ok := c.relieve(now, g, a, primary); ok {
+		return act, false
+	}
+	if act, ok := avoid.relieve(primary); ok {
 		return act, false
 	}
 	switch want := int(a.Info.MaxReplicaCount); {
@@ -87,8 +100,8 @@ func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act acti
 		return action{}, true
 	case p.Members() < want:
 		return c.grow(now, g, a, primary, out)
-	case p.Members() > want:
-		return action{proto.CTRemove, c.mostLoaded(p), primary}, false
+	case p.Members() > want && !frozen:
+		return action{typ: proto.CTRemove, node: c.mostLoaded(p), to: primary}, false
 	}
 	return action{}, !c.sound(a, g)
 }
@@ -107,7 +120,7 @@ func (c *Core) takeOver(now Now, g proto.GPID, p *state.Partition, primary *memb
 		return action{}, true
 	}
 	if best := c.bestSecondary(now, g, p); best != nil {
-		return action{proto.CTUpgradeToPrimary, best.id, best}, false
+		return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: best}, false
 	}
 	return action{}, true
 }
@@ -138,22 +151,30 @@ const vainSearch = 3
 // grow finds a node for another secondary.
 func (c *Core) grow(now Now, g proto.GPID, a *state.App, primary *member, out *Effects) (act action, wait bool) {
 	p := &a.Partitions[g.Part]
-	learners := 0
-	for _, n := range primary.reports.of(g).Learners {
-		if !p.IsMember(n) {
+	learners, avoid, report := 0, c.avoiding(g, a), primary.reports.of(g)
+	for _, n := range report.Learners {
+		if !p.IsMember(n) && !slices.Contains(report.Standby, n) && !avoid.barred(n) {
 			learners++
 		}
 	}
-	if p.Members()+learners >= int(a.Info.MaxReplicaCount) || c.mayReturn(now, g, a) {
+	if p.Members()+learners >= int(a.Info.MaxReplicaCount) {
 		return action{}, true
 	}
-	c.clearAway(now, g, p, out)
+	if act, ok := avoid.restore(now, primary, out); ok {
+		return act, act.to == nil
+	}
+	if c.mayReturn(now, g, a) {
+		return action{}, true
+	}
+	if !c.autoFrozen() {
+		c.clearAway(now, g, p, out)
+	}
 	m := c.newcomer(g, p)
 	if m == nil || m.learning >= c.addLimit() {
 		c.saw(vainSearch * len(c.open.nodes))
 		return action{}, true // as with primaries: to take another node would leave the cluster uneven
 	}
-	return action{proto.CTAddSecondary, m.id, primary}, false
+	return action{typ: proto.CTAddSecondary, node: m.id, to: primary}, false
 }
 
 // mayReturn tells whether it is better to wait for the member that was lost last than to copy everything to another
@@ -170,22 +191,27 @@ func (c *Core) mayReturn(now Now, g proto.GPID, a *state.App) bool {
 	if m == nil || !c.st.Node(last).Address.IsValid() || c.st.BlackListed(last) {
 		return false
 	}
+	avoid := c.avoiding(g, a)
+	if avoid.affected() {
+		return false // writes stay slow until there is another member
+	}
 	mode := c.st.Node(last).Mode
-	return !m.usable() && mode != state.NodeLeaving || mode == state.NodeDraining || mode == state.NodeDrained
+	return (!m.usable() || avoid.barred(last)) && mode != state.NodeLeaving || mode == state.NodeDraining || mode == state.NodeDrained
 }
 
 // newcomer returns the node for another secondary: one that was a member lately and has the data still, the newest
 // first; then one that did not fail at it just now, in a zone with fewest members, with fewest replicas of the table, then
-// of all, then with most room, then lowest id.
+// of all, then with most room, then lowest id. During the automatic freeze only a former member is taken.
 func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 	var avoid proto.NodeID
 	if as := c.asks[g]; as != nil {
 		avoid = as.avoid
 	}
+	frozen := c.autoFrozen() && !control.Planted(control.CopyWhileFrozen)
 	for _, n := range slices.Backward(p.LastDrops) {
 		m := c.byID[n]
-		if m == nil || !c.takes(m) && !c.rejoinsFull(m, g, p) || n == avoid || p.IsMember(n) || c.st.BlackListed(n) || c.crowds(g.App, p, n) ||
-			c.misfit(m, g, p) || m.gaveUp(g) {
+		if m == nil || !c.takes(m) && !c.rejoinsFull(m, g, p) || p.IsMember(n) || c.st.BlackListed(n) || !frozen && (n == avoid || c.crowds(g.App, p, n)) ||
+			c.misfit(m, g, p) || m.gaveUp(g) || c.network.LinkOnProbation(p.Primary, n) {
 			continue
 		}
 		if r, holds := m.reports[g]; holds && r.Failure == "" {
@@ -194,6 +220,9 @@ func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 		if _, holds := m.closed[g]; holds {
 			return m
 		}
+	}
+	if frozen {
+		return nil
 	}
 	var failed []*member // or did not act when they were asked
 	if m := c.byID[avoid]; m != nil {
@@ -234,7 +263,8 @@ func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 	for i := range open {
 		m := open[i].member
 		if r, near := rank(m), countOf(zones, open[i].zone); better(i, r, near) &&
-			!(hurry && m.learning >= limit) && !open[i].black && !p.IsMember(m.id) && !c.misfit(m, g, p) && !m.gaveUp(g) {
+			!(hurry && m.learning >= limit) && !open[i].black && !p.IsMember(m.id) && !c.misfit(m, g, p) && !m.gaveUp(g) &&
+			!c.network.LinkOnProbation(p.Primary, m.id) {
 			best, bestRank, bestNear = i, r, near
 		}
 	}

@@ -39,8 +39,8 @@ func (c *Core) census() (alive, all int) {
 }
 
 // Level is the function level in force: the wanted one, or freezed while so few nodes live that it
-// is more likely the network that is ill than the nodes: whatever was decided then would have to be
-// taken back (spec admin 4).
+// is more likely the network that is ill than the nodes: data that was moved then would have to be
+// moved back (spec admin 4).
 func (c *Core) Level() proto.MetaFunctionLevel {
 	alive, all := c.census()
 	level := c.WantedLevel()
@@ -49,6 +49,20 @@ func (c *Core) Level() proto.MetaFunctionLevel {
 		return proto.LevelFreezed
 	}
 	return level
+}
+
+// autoFrozen reports whether the level is freezed only because too few servers are alive. That stops the
+// movement of data, but no change among the servers that hold a partition: leases make those safe.
+func (c *Core) autoFrozen() bool {
+	return c.Level() <= proto.LevelFreezed && c.WantedLevel() > proto.LevelFreezed
+}
+
+// frozenFor reports whether the function level forbids a change that a server asks for.
+func (c *Core) frozenFor(change proto.ConfigType) bool {
+	if change == proto.CTAssignPrimary || change == proto.CTRegisterChild || control.Planted(control.FreezeStopsFailOver) {
+		return c.Level() <= proto.LevelFreezed
+	}
+	return c.WantedLevel() <= proto.LevelFreezed
 }
 
 func (c *Core) assignDelay() int64 {
@@ -112,6 +126,10 @@ func (c *Core) Configured(key string) int64 {
 		return int64(c.opt.AddsPerNode)
 	case state.OptFlowControl:
 		return 1
+	case state.OptProbation:
+		if !c.opt.NoProbation {
+			return 1
+		}
 	case state.OptClusterID:
 		return int64(c.opt.Duplication.ID)
 	case state.OptStaleDelay:

@@ -97,7 +97,7 @@ func (c *Core) reconcile(now Now, g proto.GPID, p *state.Partition, out *Effects
 	c.visit(len(c.holders.of(g)))
 	for _, m := range slices.SortedFunc(slices.Values(c.holders.of(g)), func(a, b *member) int { return compareIDs(a.id, b.id) }) {
 		r := m.reports.of(g)
-		if recovery.IsAhead(m.id, r, p) && m.alive && !m.usable() {
+		if recovery.IsAhead(m.id, r, p) && m.alive && !m.cutOff && !m.usable() {
 			return // it is reconnecting
 		}
 		stale, highest = stale || recovery.IsAhead(m.id, r, p), max(highest, r.Ballot)

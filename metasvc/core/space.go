@@ -137,11 +137,11 @@ func (c *Core) relieve(now Now, g proto.GPID, a *state.App, primary *member) (ac
 	}
 	if full == primary {
 		best := c.bestSecondary(now, g, p)
-		return action{proto.CTUpgradeToPrimary, best.id, primary}, true
+		return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: primary}, true
 	}
 	if full.left == nil {
 		full.left = make(map[proto.GPID]string)
 	}
 	full.left[g] = full.lacks(g)
-	return action{proto.CTRemove, full.id, primary}, true
+	return action{typ: proto.CTRemove, node: full.id, to: primary}, true
 }

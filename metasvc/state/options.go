@@ -26,6 +26,7 @@ const (
 	OptBlackList       = "meta.lb.assign_secondary_black_list"
 	OptFlowControl     = "meta.lb.add_secondary_enable_flow_control"
 	OptAddSecondaryMax = "meta.lb.add_secondary_max_count_for_one_node"
+	OptProbation       = "meta.probation"
 	OptStaleDelay      = "meta.stale_replica_delay_ms"
 	OptClusterID       = "meta.duplication.cluster_id"
 	OptRemoteCluster   = "meta.duplication.cluster." // followed by the cluster name
@@ -85,6 +86,7 @@ func (s *State) touchDuplicatedTables(key string, d *Delta) {
 // movableOptions can be restored into another cluster, because they name neither tables nor nodes.
 var movableOptions = []string{
 	OptLivePercentage, OptAssignDelay, OptInTurn, OptOnlyPrimaries, OptOnlyMovePrimary, OptFlowControl, OptAddSecondaryMax, OptStaleDelay,
+	OptProbation,
 }
 
 // BackedUp returns the options and backup policies that are worth restoring into a new cluster.

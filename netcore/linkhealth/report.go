@@ -79,7 +79,7 @@ func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkRe
 func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, int64) {
 	unstable := l.relapsed && !planted(ForgetOutages)
 	switch {
-	case unstable && l.redials > 0:
+	case unstable && l.redials > 0 && now-l.waitingSince < int64(relapse): // after that it is simply down
 		return proto.LinkUnstable, now - l.waitingSince
 	case unstable && now-l.outageEnded < int64(settle):
 		return proto.LinkUnstable, l.outageTook

@@ -48,6 +48,18 @@ var (
 	ServerUnresponsive = define(Kind{Name: "server_unresponsive", Severity: warning,
 		Meaning: "A replica server still counts as alive, but is disconnected or sends no status reports.",
 		Remedy:  "Check that it is running and reachable. If it hangs, collect a `support_bundle` and restart it."})
+	ServerOnProbation = define(Kind{Name: "server_on_probation", Severity: warning,
+		Meaning: "Most peers of a replica server find it slow or unstable. It has no primaries, and writes do not wait for it.",
+		Remedy:  "Check the server's network and load. It is readmitted by itself once it has been sound for a while."})
+	LinkDegraded = define(Kind{Name: "link_degraded", Severity: warning,
+		Meaning: "The link between two replica servers is slow, unstable or broken.",
+		Remedy:  "Check the path between the servers: cables, firewalls and the MTU."})
+	MetaLinkBroken = define(Kind{Name: "meta_link_broken", Severity: warning,
+		Meaning: "A replica server serves and reaches its peers, but not the meta leader, so it gets no changes of tables or rights.",
+		Remedy:  "Check the path from the server to the meta leader: firewalls and the MTU."})
+	ClusterFrozen = define(Kind{Name: "cluster_frozen", Severity: warning,
+		Meaning: "Too few replica servers are alive, so no data is copied or moved and no table is created. Failover continues.",
+		Remedy:  "Start the servers that are down. If they are gone for good, lower `meta.live_percentage`."})
 	IncompatibleServer = define(Kind{Name: "incompatible_server", Severity: warning,
 		Meaning: "A replica server was refused because its release, or that of the meta servers, is too old.",
 		Remedy:  "Install the release that the entry names."})

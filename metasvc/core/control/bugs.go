@@ -35,7 +35,44 @@ const (
 	AdmitOldRelease Bug = "admit-old-release"
 	// Meta state from before a finalization gets the version back from the servers.
 	ForgetFinalization Bug = "forget-finalization"
+
+	// The automatic freeze does not stop a fail-over.
+	FreezeStopsFailOver Bug = "freeze-stops-fail-over"
+	// It stops the copying of replicas.
+	CopyWhileFrozen Bug = "copy-while-frozen"
+	// A server that its peers hear is not dead.
+	DeadIfLeaderDeaf Bug = "dead-if-leader-deaf"
+	// A server that most of its peers report is put on probation.
+	NoProbation Bug = "no-probation"
+	// Probation can be switched off.
+	ProbationAlwaysOn Bug = "probation-always-on"
+	// A single peer's report is no reason for it.
+	ProbationByOnePeer Bug = "probation-by-one-peer"
+	// It affects only a minority of the servers.
+	ProbationForMajority Bug = "probation-for-majority"
+	// It leaves a partition enough members to write.
+	ProbationBelowMinimum Bug = "probation-below-minimum"
+	// A server on probation gives up its primaries.
+	KeepSlowPrimary Bug = "keep-slow-primary"
+	// They are taken from it if it gets no proposals.
+	NeverForceTakeOver Bug = "never-force-take-over"
+	// It keeps catching up.
+	NoStandby Bug = "no-standby"
+	// It must be sound for a term before it is readmitted.
+	ReadmitAtOnce Bug = "readmit-at-once"
+	// The term grows with each relapse.
+	TermDoesNotGrow Bug = "term-does-not-grow"
+	// The term ends.
+	NeverReadmit Bug = "never-readmit"
+	// A link that both ends report is avoided.
+	IgnoreBadLinks Bug = "ignore-bad-links"
 )
+
+// NetworkBugs lists the bugs that show under partial network faults.
+var NetworkBugs = []Bug{
+	FreezeStopsFailOver, CopyWhileFrozen, DeadIfLeaderDeaf, NoProbation, ProbationAlwaysOn, ProbationByOnePeer, ProbationForMajority,
+	ProbationBelowMinimum, KeepSlowPrimary, NeverForceTakeOver, NoStandby, ReadmitAtOnce, TermDoesNotGrow, NeverReadmit, IgnoreBadLinks,
+}
 
 // VersionBugs lists the bugs of the cluster version.
 var VersionBugs = []Bug{FinalizeWithOld, FinalizeWithoutAbsent, FinalizeUnconfirmed, AdmitOldRelease, ForgetFinalization}

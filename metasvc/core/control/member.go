@@ -12,6 +12,8 @@ type Member interface {
 	ID() proto.NodeID
 	Link() uint64 // its connection to this leader; 0: none
 	Alive() bool  // it was heard within the grace period
+	// OnProbation reports whether its network is bad, see package probation.
+	OnProbation() bool
 	Usable() bool // it is alive and connected, and has not withdrawn for a stalled disk
 
 	Heard() int64    // time of its last sign of life

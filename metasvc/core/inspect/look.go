@@ -112,9 +112,15 @@ func (c *Controller) Doing(now control.Now, a *state.App, i int32) string {
 	if !repair.To.IsZero() {
 		return c.Explain(repair.To, repair.Type, repair.Node) + tries(repair.Tries)
 	}
+	var standby []proto.NodeID
+	if m := c.Member(p.Primary); m != nil && m.Alive() && len(m.Report(g).Standby) == len(m.Report(g).Learners) {
+		standby = m.Report(g).Standby
+	}
 	switch h := c.Health(a, i); {
 	case h == Healthy && p.Members() <= int(a.Info.MaxReplicaCount):
 		return ""
+	case len(standby) > 0:
+		return c.names(standby) + " follows as a standby until the probation of the server or its link ends"
 	case c.Level() <= proto.LevelFreezed:
 		return "on hold: the function level is freezed or lower"
 	case h == Dead && p.Primary.IsZero():

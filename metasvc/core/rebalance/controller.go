@@ -13,6 +13,8 @@ type Leader interface {
 	control.Planner
 	// Repairing reports whether partitions wait for repair.
 	Repairing() bool
+	// ProbationInForce reports whether a server or link is on probation.
+	ProbationInForce() bool
 	// Proposing reports whether a server has yet to act on a proposal.
 	Proposing() bool
 	// JobLeft returns the units that were left at the last check of a job.

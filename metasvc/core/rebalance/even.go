@@ -44,6 +44,9 @@ func (c *Controller) atRest() (bool, string) {
 			return false, "a node is being drained or decommissioned"
 		}
 	}
+	if c.ProbationInForce() {
+		return false, "a server or link is on probation"
+	}
 	if c.Repairing() {
 		return false, "partitions are being repaired"
 	}

@@ -16,6 +16,7 @@ var optionCommands = []command{
 	number(state.OptAssignDelay, "control the replica_assign_delay_ms_for_dropouts config", 0, math.MaxInt32),
 	number(state.OptStaleDelay, "how long a node keeps a replica that is no longer a member, in ms", 0, math.MaxInt32),
 	number(state.OptAddSecondaryMax, "control the max count to add secondary for one node", 0, 1000),
+	boolean(state.OptProbation, "whether writes stop waiting for servers and links with a bad network"),
 	boolean(state.OptInTurn, "control whether do app balancer in turn"),
 	boolean(state.OptOnlyPrimaries, "control whether do only primary balancer"),
 	boolean(state.OptOnlyMovePrimary, "control whether only move primary in balancer"),

@@ -66,15 +66,15 @@ func (a *Assessor) Assess(now time.Time, c *Cluster) *proto.Health {
 	for i := range c.Servers {
 		r.reported(c.Servers[i].Address, c.Servers[i].Problems, tables)
 	}
-	stalled := map[string]bool{}
+	explained := map[string]bool{}
 	for i := range r.list {
-		if p := &r.list[i]; p.Name == problem.DiskStalled.Name {
-			stalled[p.Server] = true
+		if p := &r.list[i]; p.Name == problem.DiskStalled.Name || p.Name == problem.MetaLinkBroken.Name {
+			explained[p.Server] = true
 		}
 	}
 	for i := range c.Servers {
 		s := &c.Servers[i]
-		r.server(s, stalled[s.Address])
+		r.server(s, explained[s.Address])
 		if !s.Alive {
 			h.DeadServers++
 		}
@@ -166,11 +166,11 @@ func isDiskProblem(p proto.Problem) bool {
 	return p.Name == problem.DiskStalled.Name || p.Name == problem.DiskFull.Name || p.Name == problem.DiskFailed.Name
 }
 
-func (r *round) server(s *Server, stalled bool) {
+func (r *round) server(s *Server, explained bool) {
 	add := func(p proto.Problem) { r.add(onServer(s.Address, p)) }
 	switch {
 	case s.Removed:
-	case stalled: // it is running, and disk_stalled explains its silence
+	case explained: // it is running, and disk_stalled or meta_link_broken explains its silence
 	case !s.Alive:
 		p := problem.ServerDead.New(s.Mode, "no heartbeats")
 		if s.Silent > 0 {

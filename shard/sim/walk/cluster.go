@@ -39,6 +39,7 @@ type Cluster struct {
 	reject  int  // number of requests that meta refuses regardless of their ballot
 	real    bool // nodes run package mutlog
 	tidy    bool // unneeded replicas are discarded
+	holding bool // meta proposes no learners, as during a probation
 	orderly bool // meta proposes no more learners than members are lacking, as the real one does
 	turn    int  // the node that it has proposed last
 	want    int

@@ -348,9 +348,13 @@ func (e *Explorer) fill(c *Cluster, op Op) Step {
 	case Release:
 		s.N = r.IntN(max(1, len(c.late)))
 	case HandOver, Remove:
+		drawn := s.A
 		s.A = index(c.reg.Primary)
 		if k := len(c.reg.Secondaries); k > 0 {
 			s.B = index(c.reg.Secondaries[r.IntN(k)])
+			if op == HandOver && drawn == s.B {
+				s.A = s.B
+			}
 		}
 	case Invite:
 		s.A = index(c.reg.Primary)

@@ -297,7 +297,7 @@ func (c *Cluster) govern() {
 			return
 		}
 	}
-	if 1+len(c.reg.Secondaries) >= c.want {
+	if 1+len(c.reg.Secondaries) >= c.want || c.holding {
 		return
 	}
 	if c.orderly {

@@ -59,6 +59,7 @@ func (c *Cluster) finish(p *Plan) {
 		c.hungSecondary(victim, p.Victim%2 == 0)
 	case SlowSecondary:
 		c.slowSecondary(victim)
+		c.probation(victim, p.Victim)
 	case Isolated:
 		if p.Victim%2 == 0 {
 			victim = c.primary()

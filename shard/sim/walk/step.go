@@ -32,7 +32,7 @@ const (
 	StickLog              // the log writes of A do not complete
 	StickBallot           // the ballot writes of A do not complete
 	Unstick               //
-	HandOver              // meta proposes to A that B be primary
+	HandOver              // meta proposes to A that B be primary; if B is A, that it replace a primary with leases
 	Remove                // meta proposes to A to remove B
 	FailLog               // a write of A's log fails
 	Flush                 // A's store is durable, and the log forgets what the store has
@@ -188,6 +188,10 @@ func (c *Cluster) Do(s Step) {
 	case Unstick:
 		n.stuckLog, n.stuckBallot, n.full = false, false, false
 	case HandOver:
+		if s.A == s.B {
+			n.forceTakeOver()
+			return
+		}
 		n.step(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.B)})
 	case Remove:
 		n.step(&consensus.Event{Kind: consensus.EventRemove, Node: nodeID(s.B)})

@@ -1,0 +1,157 @@
+package core
+
+import (
+	"slices"
+
+	"pegasus/metasvc/core/control"
+	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
+)
+
+// avoidance rearranges one partition so that its writes wait for no server or link on probation. Only
+// the links of the primary carry replication, so another primary avoids a bad link without the loss of
+// a member.
+type avoidance struct {
+	c *Core
+	g proto.GPID
+	a *state.App
+	p *state.Partition
+}
+
+func (c *Core) avoiding(g proto.GPID, a *state.App) avoidance {
+	return avoidance{c, g, a, &a.Partitions[g.Part]}
+}
+
+// barred reports whether writes should not wait for a server.
+func (v avoidance) barred(id proto.NodeID) bool {
+	n := v.c.network
+	return n.InForce() && (n.OnProbation(id) || n.LinkOnProbation(v.p.Primary, id))
+}
+
+// affected reports whether a member is barred.
+func (v avoidance) affected() bool {
+	return v.c.network.InForce() && (v.barred(v.p.Primary) || slices.ContainsFunc(v.p.Secondaries, v.barred))
+}
+
+// enoughWithout reports whether the other working members could take writes.
+func (v avoidance) enoughWithout(id proto.NodeID) bool {
+	working := 0
+	for _, n := range append([]proto.NodeID{v.p.Primary}, v.p.Secondaries...) {
+		if n != id && v.c.well(n, v.g) {
+			working++
+		}
+	}
+	return working >= int(v.c.MinReplicas(v.a)) || control.Planted(control.ProbationBelowMinimum)
+}
+
+// betterPrimary returns the sound secondary with the fewest primaries that has good links to all
+// members and to the server also, or nil.
+func (v avoidance) betterPrimary(also proto.NodeID) (best *member) {
+	others := append([]proto.NodeID{v.p.Primary, also}, v.p.Secondaries...)
+	for _, id := range v.p.Secondaries {
+		m := v.c.byID[id]
+		if m == nil || !m.usable() || m.probation || m.failure(v.g) != "" || m.lacks(v.g) != "" || v.c.st.Node(id).Mode != state.NodeInService ||
+			slices.ContainsFunc(others, func(n proto.NodeID) bool { return v.c.network.LinkOnProbation(id, n) }) {
+			continue
+		}
+		if best == nil || m.primaries < best.primaries {
+			best = m
+		}
+	}
+	return best
+}
+
+// force has a secondary take over from a primary that keeps its leases, but that should go and does not
+// get the leader's proposals.
+func (v avoidance) force(now Now, primary *member) (act action, ok bool) {
+	if primary == nil || !primary.probation && !primary.cutOff || v.c.st.ClusterVersion() < clusterversion.LinkProbes ||
+		control.Planted(control.NeverForceTakeOver) {
+		return act, false
+	}
+	as := v.c.asks[v.g]
+	handOverFailed := !primary.usable() || as != nil && as.typ == proto.CTUpgradeToPrimary
+	// A primary that cannot reach the leader cannot have a dead member removed either.
+	stuck := primary.cutOff && slices.ContainsFunc(v.p.Secondaries, func(id proto.NodeID) bool {
+		m := v.c.byID[id]
+		return m == nil || v.c.longDead(now, m)
+	})
+	if !stuck && !(primary.probation && handOverFailed && v.enoughWithout(primary.id)) {
+		return act, false
+	}
+	best := v.betterPrimary(proto.NodeID{})
+	if best == nil {
+		return act, false
+	}
+	return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: best, force: true}, true
+}
+
+// relieve hands over a barred primary, or removes a barred secondary.
+func (v avoidance) relieve(primary *member) (act action, ok bool) {
+	if !v.affected() {
+		return act, false
+	}
+	badLink := slices.ContainsFunc(v.p.Secondaries, func(id proto.NodeID) bool { return v.c.network.LinkOnProbation(primary.id, id) })
+	if primary.probation && !control.Planted(control.KeepSlowPrimary) || badLink {
+		if best := v.betterPrimary(proto.NodeID{}); best != nil {
+			return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: primary}, true
+		}
+	}
+	for _, id := range v.p.Secondaries {
+		if v.barred(id) && v.enoughWithout(id) && !primary.probation {
+			return action{typ: proto.CTRemove, node: id, to: primary}, true
+		}
+	}
+	return act, false
+}
+
+// restore looks after the former member of an incomplete group that is or was barred: it finds a primary
+// that reaches it, keeps it as a standby, or readmits it. ok is false if the group may look for another
+// server.
+func (v avoidance) restore(now Now, primary *member, out *Effects) (act action, ok bool) {
+	c, report := v.c, primary.reports.of(v.g)
+	if !c.network.InForce() && len(report.Standby) == 0 {
+		return act, false
+	}
+	if _, known := c.dropped[v.g]; !known && len(report.Standby) > 0 {
+		c.dropped[v.g] = now.Mono
+	}
+	for _, id := range report.Standby {
+		m := c.byID[id]
+		switch {
+		case m == nil || v.p.IsMember(id) || v.barred(id) || !c.takes(m):
+		case now.Mono-c.leadingSince < 2*int64(c.opt.Grace), m.learning >= c.addLimit():
+			return act, true // a new leader has no verdicts yet
+		default:
+			return action{typ: proto.CTAddSecondary, node: id, to: primary}, true
+		}
+	}
+	for _, id := range report.Learners {
+		if v.barred(id) && !v.p.IsMember(id) && !slices.Contains(report.Standby, id) {
+			v.proposeStandby(now, id, primary, out)
+		}
+	}
+	if len(v.p.LastDrops) == 0 {
+		return act, false
+	}
+	last := c.byID[v.p.LastDrops[len(v.p.LastDrops)-1]]
+	if last == nil || !last.alive || !v.barred(last.id) || v.p.IsMember(last.id) || c.st.Node(last.id).Mode != state.NodeInService ||
+		c.st.BlackListed(last.id) || last.failure(v.g) != "" || last.gaveUp(v.g) || c.misfit(last, v.g, v.p) {
+		return act, false
+	}
+	if best := v.betterPrimary(last.id); best != nil && !last.probation {
+		return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: primary}, true
+	}
+	if !slices.Contains(report.Learners, last.id) {
+		v.proposeStandby(now, last.id, primary, out)
+	}
+	return act, false
+}
+
+// proposeStandby sends a proposal that changes no configuration, so it is not booked like the others.
+func (v avoidance) proposeStandby(now Now, id proto.NodeID, primary *member, out *Effects) {
+	if now.Mono >= v.c.standbyAgain[v.g] && !control.Planted(control.NoStandby) {
+		v.c.standbyAgain[v.g] = now.Mono + int64(assignTimeout)
+		v.c.sendProposal(now, v.g, action{typ: proto.CTAddSecondary, node: id, to: primary, standby: true}, out)
+	}
+}
