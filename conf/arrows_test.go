@@ -122,7 +122,7 @@ var arrows = map[string][]string{
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/stall", "netcore/disk", "netcore/proto"},
-	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate"},
+	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/proto", "netcore/invariant",
 	},

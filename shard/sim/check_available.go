@@ -22,9 +22,10 @@ type availability struct {
 }
 
 type partitionService struct {
-	viable       bool // it has enough sound members
-	configs      int  // that the register had granted before the fault
-	writes, slow int  // that began after scenario.fastAfter
+	viable       bool  // it has enough sound members
+	lastWrite    int64 // acknowledged to its writer, or the start of the fault
+	configs      int   // that the register had granted before the fault
+	writes, slow int   // that began after scenario.fastAfter
 }
 
 // Figures are the measurements of a scenario, each of the worst partition.
@@ -41,8 +42,8 @@ func newAvailability(s *Sim, sc *scenario, unsound []*node) *availability {
 		r := &s.registers.parts[part]
 		sound := slices.DeleteFunc(members(r.now), func(m proto.NodeID) bool { return slices.Contains(unsound, s.nodes[s.slot(m)]) })
 		// Servers that are merely delayed serve, however many they are.
-		viable := len(sound) >= a.minimum() || sc.fastAfter == 0
-		a.parts[part] = partitionService{viable: viable, configs: len(r.past)}
+		viable := len(sound) >= s.minMembers() || sc.onlyDelays
+		a.parts[part] = partitionService{viable: viable, lastWrite: a.began, configs: len(r.past)}
 		if viable {
 			a.figures.Viable++
 		}
@@ -50,21 +51,25 @@ func newAvailability(s *Sim, sc *scenario, unsound []*node) *availability {
 	return a
 }
 
-func (a *availability) minimum() int { return consensus.MinMembers(a.s.o.Replicas, a.s.o.MinWrite) }
+func (s *Sim) minMembers() int { return consensus.MinMembers(s.o.Replicas, s.o.MinWrite) }
 
 // look checks the present state.
 func (a *availability) look() {
-	s := a.s
-	for part, p := range a.parts {
-		if !p.viable {
-			continue
-		}
-		gap := s.q.now - max(a.began, s.lastWrite[part])
-		if a.figures.Gap = max(a.figures.Gap, gap); gap > a.sc.maxGap {
-			s.fail("available", part, "%s: no write succeeds for %d ms", a.sc.name, gap/millisecond)
-		}
+	for part := range a.parts {
+		a.measureGap(part)
 	}
 	a.countChanges()
+}
+
+func (a *availability) measureGap(part int) {
+	p := &a.parts[part]
+	if !p.viable || a.sc.maxGap == 0 {
+		return
+	}
+	gap := a.s.q.now - p.lastWrite
+	if a.figures.Gap = max(a.figures.Gap, gap); gap > a.sc.maxGap {
+		a.s.fail("available", part, "%s: no write succeeds for %d ms", a.sc.name, gap/millisecond)
+	}
 }
 
 func (a *availability) countChanges() {
@@ -79,7 +84,14 @@ func (a *availability) countChanges() {
 // wrote is told the end of each write of a partition's writer.
 func (a *availability) wrote(part int, began int64, acknowledged bool) {
 	p := &a.parts[part]
-	if a.ended || !p.viable || a.sc.fastAfter == 0 {
+	if a.ended {
+		return
+	}
+	if acknowledged {
+		a.measureGap(part)
+		p.lastWrite = a.s.q.now
+	}
+	if !p.viable || a.sc.fastAfter == 0 {
 		return
 	}
 	slow := !acknowledged || a.s.q.now-began > slowWrite
@@ -103,6 +115,3 @@ func (a *availability) faultEnds() {
 		}
 	}
 }
-
-// atRest checks the cluster that has recovered.
-func (a *availability) atRest() { a.countChanges() }

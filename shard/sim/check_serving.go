@@ -158,7 +158,8 @@ func (v *serving) acts(r *replica) {
 // As a rule nobody reads whom the register has replaced: leases have ended before anybody asks for
 // that. A replica may ask, be closed or die, and the next one there may confirm the old primary,
 // because it does not know what was asked for; if the ask arrives then, the new primary must not
-// act before the old one has stopped. Nor may a primary that rolled-back metas have appointed.
+// act before the old one has stopped. Nor may a primary that rolled-back metas have appointed,
+// or that meta has forced to take over.
 func (v *serving) read(r *replica, applied, acked proto.Decree) {
 	v.reads++
 	s, n := v.s, r.n
@@ -168,7 +169,8 @@ func (v *serving) read(r *replica, applied, acked proto.Decree) {
 	if b, replaced := g.successor(n.name, c.Ballot); replaced {
 		asker := g.askers[takeOver{g.before(b) + 1, g.past[b].Primary}]
 		forgotten := asker != nil && !asker.alive()
-		if !forgotten && !s.registers.stale || g.acted > c.Ballot {
+		forced := asker != nil && asker.forcedUnder == g.before(b)
+		if !forgotten && !forced && !s.registers.stale || g.acted > c.Ballot {
 			s.fail("stale-read", r.part, "node %d answers a read as primary of ballot %d; ballot %d has replaced it", n.id, c.Ballot, g.now.Ballot)
 		}
 	}

@@ -95,8 +95,11 @@ func metaOptions(id, life int, o Options) core.Options {
 		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: 100, Grace: time.Duration(metaGrace),
 		Entropy: fmt.Append(nil, o.Seed, id, life),
 	}
-	if o.Scenario != "" {
+	if sc := o.scenario(); sc != nil {
 		opt.Grace, opt.AssignDelay = defaultMetaGrace, defaultAssignDelay
+		if sc.configure != nil {
+			sc.configure(&opt)
+		}
 	}
 	for i := range o.Metas {
 		opt.Metas = append(opt.Metas, metaAddress(i).String())

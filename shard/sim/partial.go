@@ -69,17 +69,22 @@ func between(a, b int) func(from, to int) bool {
 	return func(from, to int) bool { return from == a && to == b || from == b && to == a }
 }
 
-func touching(n *node) func(from, to int) bool {
-	return func(from, to int) bool { return from == n.id || to == n.id }
+func touching(nodes ...*node) func(from, to int) bool {
+	return func(from, to int) bool {
+		return slices.ContainsFunc(nodes, func(n *node) bool { return n.id == from || n.id == to })
+	}
 }
 
 func leaving(nodes []*node) func(from, to int) bool {
 	return func(from, _ int) bool { return slices.ContainsFunc(nodes, func(n *node) bool { return n.id == from }) }
 }
 
-// loseZone cuts a zone off with its nodes and metas.
-func (s *Sim) loseZone() incident {
-	zone := s.zone(s.anyNode().id)
+func (s *Sim) loseZone() incident { return s.cutOffZone(s.zone(s.anyNode().id)) }
+
+func (s *Sim) loseLargestZone() incident { return s.cutOffZone(0) }
+
+// cutOffZone cuts a zone off with its nodes and metas.
+func (s *Sim) cutOffZone(zone int) incident {
 	s.note("zone %d is cut off", int64(zone))
 	end := s.net.impair(path{cut: true}, s.zoneBorder(zone))
 	s.q.after(raftTimeout+s.rng.Int64N(raftTimeout), s.metas.checkQuorum)
@@ -117,10 +122,17 @@ func (s *Sim) losePackets() incident {
 	return incident{[]*node{n}, s.net.impair(path{loss: lossPercent}, touching(n))}
 }
 
-func (s *Sim) loseLargePackets() incident {
-	n := s.anyNode()
-	s.noteNode(n, "loses large packets")
-	return incident{[]*node{n}, s.net.impair(path{dropsLarge: true}, touching(n))}
+func (s *Sim) loseLargePackets() incident { return s.dropLargePackets(s.someNodes(1)) }
+
+func (s *Sim) halfLoseLargePackets() incident {
+	return s.dropLargePackets(s.someNodes((len(s.nodes) + 1) / 2))
+}
+
+func (s *Sim) dropLargePackets(nodes []*node) incident {
+	for _, n := range nodes {
+		s.noteNode(n, "loses large packets")
+	}
+	return incident{nodes, s.net.impair(path{dropsLarge: true}, touching(nodes...))}
 }
 
 // stutter pauses a process briefly every second.
@@ -174,6 +186,12 @@ func (s *Sim) breakLink() incident {
 	return incident{[]*node{b}, s.net.impair(path{cut: true}, between(a.id, b.id))}
 }
 
+func (s *Sim) delayLink() incident {
+	a, b := s.replicationLink()
+	s.noteNode(a, "has a delayed link to %d", int64(b.id))
+	return incident{[]*node{b}, s.net.impair(path{delay: slowServerDelay / 2}, between(a.id, b.id))}
+}
+
 func (s *Sim) flapLink() incident {
 	a, b := s.replicationLink()
 	s.noteNode(a, "has a flapping link to %d", int64(b.id))
@@ -202,10 +220,22 @@ func (s *Sim) flapPaths(affects func(from, to int) bool) (end func()) {
 }
 
 // cutFromLeader cuts a server off from the meta leader and from nothing else.
-func (s *Sim) cutFromLeader() incident {
-	n, leader := s.anyNode(), s.metas.metas[max(s.metas.leader, 0)]
+func (s *Sim) cutFromLeader() incident { return incident{end: s.cutLeaderLink(s.anyNode())} }
+
+func (s *Sim) cutLeaderLink(n *node) (end func()) {
+	leader := s.metas.metas[max(s.metas.leader, 0)]
 	s.noteNode(n, "is cut off from meta %d", int64(leader.id))
-	return incident{end: s.net.impair(path{cut: true}, between(n.id, leader.endpoint()))}
+	return s.net.impair(path{cut: true}, between(n.id, leader.endpoint()))
+}
+
+// delayAndCutFromLeader delays a server that cannot be told to hand over its primaries.
+func (s *Sim) delayAndCutFromLeader() incident {
+	delayed := s.delayServer()
+	reconnect := s.cutLeaderLink(delayed.unsound[0])
+	return incident{delayed.unsound, func() {
+		delayed.end()
+		reconnect()
+	}}
 }
 
 // distanceZone puts a zone a few milliseconds away, which is no fault.

@@ -36,6 +36,8 @@ type replica struct {
 	copied   *mem.Store            // on another disk, to which it moves
 	unneeded int64                 // own clock; since when no configuration names it
 
+	forcedUnder proto.Ballot // under which meta last had it replace a primary with leases
+
 	flushing  bool
 	nextFlush int64 // true time
 

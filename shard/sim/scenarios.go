@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
+	"time"
+
+	"pegasus/metasvc/core"
 )
 
 // scenario is a partial fault that strikes a healthy cluster with the default settings, and the
@@ -11,42 +15,78 @@ type scenario struct {
 	name   string
 	strike func(*Sim) incident
 	lasts  int64
-	// maxGap is the longest time without an acknowledged write.
+	nodes  int // 0: the seed draws their number
+	// maxGap is the longest time without an acknowledged write; 0: any.
 	maxGap int64
 	// fastAfter is the time after which writes are as fast as without the fault; 0: never.
 	fastAfter int64
 	// maxChanges bounds the configuration changes of each partition, until the cluster is at rest again.
 	maxChanges int
-	// noProbation runs the cluster with probation switched off.
-	noProbation bool
+	diagnosis  diagnosis
+	// onlyDelays: no lease lapses, so only the meta leader has reason to remove a member.
+	onlyDelays bool
+	// frozen: so many servers are lost that no replica may be copied.
+	frozen bool
+	// relapses is how often the fault returns after the cluster has come to rest.
+	relapses int
+	// configure, if not nil, changes the default settings of the metas.
+	configure func(*core.Options)
 }
 
 const (
 	failOverBound = 5 * second
 	redialBound   = 3 * second
 	slowBound     = 15 * second
+	// flapBound is the end of the third flap.
+	flapBound = 20 * second
 	// noGap allows for a few slow writes in a row.
 	noGap = 2 * second
 	// changesPerFault allows for a new primary, the removal of a member and its return, each twice.
 	changesPerFault = 6
+	unbounded       = math.MaxInt
 )
 
 var scenarios = []scenario{
-	{name: "zone-loss", strike: (*Sim).loseZone, lasts: 20 * second, maxGap: failOverBound, fastAfter: failOverBound, maxChanges: changesPerFault},
-	{name: "vanished-host", strike: (*Sim).vanish, lasts: 20 * second, maxGap: failOverBound, fastAfter: failOverBound, maxChanges: changesPerFault},
-	{name: "dead-connections", strike: (*Sim).forgetConnections, lasts: 15 * second, maxGap: redialBound, fastAfter: redialBound},
-	{name: "delayed-server", strike: (*Sim).delayServer, lasts: 45 * second, maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault},
-	{name: "packet-loss", strike: (*Sim).losePackets, lasts: 45 * second, maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault},
-	{name: "stuttering-server", strike: (*Sim).stutter, lasts: 45 * second, maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault},
-	{name: "large-packet-loss", strike: (*Sim).loseLargePackets, lasts: 45 * second, maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault},
-	{name: "broken-link", strike: (*Sim).breakLink, lasts: 45 * second, maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault},
-	{name: "flapping-link", strike: (*Sim).flapLink, lasts: 45 * second, maxGap: failOverBound, maxChanges: 2 * changesPerFault},
-	{name: "flapping-server", strike: (*Sim).flapServer, lasts: 45 * second, maxGap: failOverBound, maxChanges: 2 * changesPerFault},
-	{name: "cut-from-leader", strike: (*Sim).cutFromLeader, lasts: 25 * second, maxGap: noGap, fastAfter: second},
-	{name: "far-zone", strike: (*Sim).distanceZone, lasts: 25 * second, maxGap: noGap},
-	{name: "all-delayed", strike: (*Sim).delayAll, lasts: 25 * second, maxGap: noGap},
-	{name: "several-delayed", strike: (*Sim).delaySeveral, lasts: 30 * second, maxGap: failOverBound, maxChanges: 2 * changesPerFault},
-	{name: "probation-off", strike: (*Sim).delayServer, lasts: 25 * second, maxGap: noGap, noProbation: true},
+	{name: "zone-loss", strike: (*Sim).loseZone, lasts: 15 * second,
+		maxGap: failOverBound, fastAfter: failOverBound, maxChanges: changesPerFault},
+	{name: "frozen-cluster", strike: (*Sim).loseLargestZone, lasts: 20 * second, nodes: 5, frozen: true,
+		configure: func(o *core.Options) { o.AssignDelay = 5 * time.Second },
+		maxGap:    failOverBound, fastAfter: failOverBound, maxChanges: changesPerFault},
+	{name: "vanished-host", strike: (*Sim).vanish, lasts: 15 * second,
+		maxGap: failOverBound, fastAfter: failOverBound, maxChanges: changesPerFault},
+	{name: "dead-connections", strike: (*Sim).forgetConnections, lasts: 12 * second,
+		maxGap: redialBound, fastAfter: redialBound},
+	{name: "delayed-server", strike: (*Sim).delayServer, lasts: 25 * second, onlyDelays: true, relapses: 1,
+		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "packet-loss", strike: (*Sim).losePackets, lasts: 40 * second,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "stuttering-server", strike: (*Sim).stutter, lasts: 25 * second, onlyDelays: true,
+		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "large-packet-loss", strike: (*Sim).loseLargePackets, lasts: 40 * second,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "broken-link", strike: (*Sim).breakLink, lasts: 25 * second,
+		maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesLink},
+	{name: "delayed-link", strike: (*Sim).delayLink, lasts: 25 * second, onlyDelays: true,
+		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesLink},
+	{name: "flapping-link", strike: (*Sim).flapLink, lasts: 40 * second,
+		maxGap: failOverBound, fastAfter: flapBound, maxChanges: 2 * changesPerFault, diagnosis: blamesLink},
+	{name: "flapping-server", strike: (*Sim).flapServer, lasts: 40 * second,
+		maxGap: failOverBound, fastAfter: flapBound, maxChanges: 2 * changesPerFault, diagnosis: blamesServer},
+	{name: "cut-from-leader", strike: (*Sim).cutFromLeader, lasts: 15 * second,
+		maxGap: noGap, fastAfter: second},
+	{name: "delayed-and-cut-from-leader", strike: (*Sim).delayAndCutFromLeader, lasts: 25 * second,
+		maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "far-zone", strike: (*Sim).distanceZone, lasts: 15 * second, onlyDelays: true,
+		maxGap: noGap},
+	{name: "all-delayed", strike: (*Sim).delayAll, lasts: 15 * second, onlyDelays: true,
+		maxGap: noGap},
+	{name: "several-delayed", strike: (*Sim).delaySeveral, lasts: 25 * second, onlyDelays: true,
+		maxGap: failOverBound, maxChanges: 2 * changesPerFault, diagnosis: blamesAnyMinority},
+	{name: "half-lose-large-packets", strike: (*Sim).halfLoseLargePackets, lasts: 20 * second,
+		maxChanges: unbounded, diagnosis: blamesAnyMinority},
+	{name: "probation-off", strike: (*Sim).delayServer, lasts: 20 * second, onlyDelays: true,
+		configure: func(o *core.Options) { o.NoProbation = true },
+		maxGap:    noGap, maxChanges: changesPerFault, diagnosis: namesServer},
 }
 
 // DrawScenario returns the options of a seed for the scenario with that name.
@@ -56,6 +96,9 @@ func DrawScenario(name string, seed uint64) Options {
 	o.Scenario, o.On, o.Splits, o.OldRelease, o.Upgrade = name, [faultCount]bool{}, 0, false, false
 	o.Zones, o.LivePercentage, o.Metas, o.Replicas, o.MinWrite = 3, defaultLivePercentage, 3, 3, 0
 	o.Nodes = []int{3, 4, 5, 5, 5, 6, 7, 8}[r.IntN(8)]
+	if sc := o.scenario(); sc != nil && sc.nodes > 0 {
+		o.Nodes = sc.nodes
+	}
 	o.Partitions, o.Clients, o.Think = o.Nodes, 1, 100*millisecond
 	return o
 }
@@ -84,20 +127,31 @@ func (s *Sim) endure(sc *scenario) {
 	for part := range s.o.Partitions {
 		newWriter(s, s.o.Clients+1+part, part).next(s.rng.Int64N(s.o.Think))
 	}
-	// A node that has just started accuses nobody.
-	s.runFor(int64(simTiming.Grace) + s.rng.Int64N(2*second))
-	s.storming = true
-	fault := sc.strike(s)
+	think, seed := s.o.Think, s.rng.Uint64()
+	for relapse := 0; relapse <= sc.relapses && s.failure == nil; relapse++ {
+		// A node that has just started accuses nobody.
+		s.o.Think = think
+		s.runFor(int64(simTiming.Grace) + s.rng.Int64N(2*second))
+		s.storming = true
+		s.rng = rand.New(rand.NewPCG(seed, 0)) // a relapse strikes the same server
+		s.sufferOnce(sc, sc.strike(s), relapse)
+	}
+}
+
+func (s *Sim) sufferOnce(sc *scenario, fault incident, relapse int) {
 	s.available = newAvailability(s, sc, fault.unsound)
+	verdicts := newProbationChecker(s, sc, fault.unsound, relapse)
 	for until := s.q.now + sc.lasts; s.q.now < until && s.failure == nil; {
-		s.runFor(nodeTick)
+		s.runFor(metaTick)
 		s.available.look()
+		verdicts.look()
 	}
 	s.available.faultEnds()
+	verdicts.faultEnds()
 	fault.end()
-	s.storming = false
-	s.note("the fault ends")
+	s.heal()
 	s.o.Think = 500 * millisecond // recovery is long, and needs little load
+	verdicts.awaitReadmission()
 	s.awaitRecovery("the scenario " + sc.name)
-	s.available.atRest()
+	s.available.countChanges()
 }
