@@ -51,6 +51,7 @@ const (
 	defaultLivePercentage = 65
 	defaultMetaGrace      = 3 * time.Second
 	defaultAssignDelay    = 10 * time.Minute
+	defaultStaleDelay     = 10 * time.Minute
 )
 
 const clusterName = "sim"
@@ -96,7 +97,7 @@ func metaOptions(id, life int, o Options) core.Options {
 		Entropy: fmt.Append(nil, o.Seed, id, life),
 	}
 	if sc := o.scenario(); sc != nil {
-		opt.Grace, opt.AssignDelay = defaultMetaGrace, defaultAssignDelay
+		opt.Grace, opt.AssignDelay, opt.StaleDelay = defaultMetaGrace, defaultAssignDelay, defaultStaleDelay
 		if sc.configure != nil {
 			sc.configure(&opt)
 		}
