@@ -78,7 +78,7 @@ var arrows = map[string][]string{
 	"shard/internal/auth":     {"shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
 	"shard/internal/readlane": {"netcore/lane", "netcore/proto"},
 	"shard/internal/lookup":   {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis", "engine/rowcache", "netcore/proto"},
-	"shard/internal/monitor":  {"shard/internal/replymem", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/monitor":  {"shard/internal/transport", "shard/internal/replymem", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/recovery": {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},

@@ -52,6 +52,9 @@ func (m *snapshotAsked) deliver(sh *Shard) {
 	s := m.to
 	s.At = sh.clock()
 	s.Stats, s.Failures, s.LogMeter, s.Log = sh.counters(), sh.replies.Failures, sh.logMeter, sh.log.Stats()
+	if sh.id == 0 {
+		s.Links = sh.node.leases.Health()
+	}
 	m.list = sh.everyPartition(m.list[:0])
 	sh.gradually(m.list, m.take, m.done)
 }

@@ -21,6 +21,7 @@ type simServer struct {
 	tries    int  // hellos without an answer
 	revision int64
 	status   *proto.NodeStatusReport
+	links    *proto.LinkReport
 	teller   loadreport.DeltaEncoder
 
 	held, written map[proto.GPID]bool           // partitions whose backup it has paused, or that it has loaded
@@ -151,7 +152,7 @@ func (s *scaleSim) beacon(x *simServer, at int64) {
 			return
 		}
 		s.late = max(s.late, s.clock-at)
-		s.step(Beacon{Link: x.link, Msg: read(s, &proto.NodeBeacon{Node: x.id, Incarnation: 1, SentAt: at, Revision: x.revision})})
+		s.step(Beacon{Link: x.link, Msg: read(s, &proto.NodeBeacon{Node: x.id, Incarnation: 1, SentAt: at, Revision: x.revision, Links: x.links})})
 		s.beacon(x, at+beaconPeriod)
 	})
 }
@@ -256,6 +257,9 @@ func (s *scaleSim) obey(x *simServer, m *proto.Proposal) {
 		s.splits++ // and gets no further
 		return
 	case proto.CTAddSecondary:
+		if m.Standby {
+			return // it is invited again and again, which costs the leader more than a standby that follows
+		}
 		u.Type = proto.CTUpgradeToSecondary
 		took += s.copying
 		if !slices.Contains(s.learners[g], m.Node) {

@@ -21,7 +21,7 @@ const (
 	// SlowPeak is the least delay of a link that is slow in bursts, as with packet loss or pauses.
 	SlowPeak = 80 * time.Millisecond
 	// MaxFaults bounds the faults of a report.
-	MaxFaults = 128
+	MaxFaults = 512
 
 	// A slow link takes slowRatio times as long as the server's median link.
 	slowRatio = 5
@@ -60,6 +60,7 @@ func (t Timing) outage() int64 { return int64(max(time.Second, t.Lease*2/3)) }
 // Monitor holds the state of one server's links. Times are monotonic nanoseconds above 0. It is not
 // safe for concurrent use.
 type Monitor struct {
+	self   proto.NodeID
 	timing Timing
 	byPeer map[proto.NodeID]*link
 	links  []*link // in the order of the peers' IDs
@@ -68,7 +69,6 @@ type Monitor struct {
 	alertUntil int64
 	probePlan  int64 // the interval for which probes were chosen
 	nextProbe  int   // index in links
-	nextSample int   // likewise
 }
 
 type link struct {
@@ -96,7 +96,9 @@ type summary struct {
 }
 
 // NewMonitor returns a monitor without peers.
-func NewMonitor(t Timing) *Monitor { return &Monitor{timing: t, probePlan: -1} }
+func NewMonitor(self proto.NodeID, t Timing) *Monitor {
+	return &Monitor{self: self, timing: t, probePlan: -1}
+}
 
 // Watch sets the peers. The history of those that stay is kept.
 func (m *Monitor) Watch(peers []proto.NodeID) {

@@ -63,16 +63,25 @@ func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkRe
 			report.Faults = append(report.Faults, proto.LinkFault{Peer: l.peer, Kind: kind, Millis: millis})
 		}
 	}
-	for range len(m.links) {
-		if len(report.Responsive) == sampled {
-			break
-		}
-		m.nextSample = (m.nextSample + 1) % len(m.links)
-		if l := m.links[m.nextSample]; l.answeredAt != 0 && now-l.answeredAt <= 2*int64(m.timing.Beacon) {
-			report.Responsive = append(report.Responsive, l.peer)
+	report.Responsive = m.responsive(now)
+	return report
+}
+
+// responsive returns the first peers after this server, in the circular order of IDs, that have just
+// answered. So each server is named by a few others, however large the cluster is.
+func (m *Monitor) responsive(now int64) (peers []proto.NodeID) {
+	first, _ := slices.BinarySearchFunc(m.links, m.self, func(l *link, id proto.NodeID) int { return slices.Compare(l.peer[:], id[:]) })
+	for i := 0; i < len(m.links) && len(peers) < sampled; i++ {
+		if l := m.links[(first+i)%len(m.links)]; l.answeredAt != 0 && now-l.answeredAt <= 2*int64(m.timing.Beacon) {
+			peers = append(peers, l.peer)
 		}
 	}
-	return report
+	return peers
+}
+
+// UsualRoundTrip returns the recent round trip of the server's median link.
+func (m *Monitor) UsualRoundTrip(now int64) time.Duration {
+	return time.Duration(m.usualDelays(now / m.timing.interval()).steady)
 }
 
 // judge returns the link's fault, or 0, and the duration that shows it.

@@ -7,7 +7,7 @@ type LinkReport struct {
 	Watched int32 `thrift:"1"`
 	// Faults lists the bad links, in the order of the peers' IDs.
 	Faults []LinkFault `thrift:"2,opt"`
-	// Responsive is a rotating sample of the peers that have just answered. The meta leader does not
+	// Responsive is a sample of the peers that have just answered. The meta leader does not
 	// take them for dead even if it does not hear them itself.
 	Responsive []NodeID `thrift:"3,opt"`
 }

@@ -18,7 +18,7 @@ type linkMonitor struct {
 
 func newLinkMonitor(n *node) linkMonitor {
 	timing := linkhealth.Timing{Tick: time.Duration(nodeTick), Beacon: simTiming.Beacon, Lease: simTiming.Lease, Grace: simTiming.Grace}
-	return linkMonitor{Monitor: linkhealth.NewMonitor(timing), n: n, alive: map[proto.NodeID]bool{}}
+	return linkMonitor{Monitor: linkhealth.NewMonitor(n.name, timing), n: n, alive: map[proto.NodeID]bool{}}
 }
 
 // sending records a beacon, and makes it a probe if one is due.

@@ -34,7 +34,7 @@ const (
 type Cluster struct {
 	// Heard reports whether a server's heartbeats arrive, and nothing else, such as a stalled disk,
 	// explains a silence towards its peers.
-	Heard func(proto.NodeID) bool
+	Heard        func(proto.NodeID) bool
 	Alive, Total int // servers
 	// Enabled allows probation. Without it faults are only listed.
 	Enabled bool

@@ -31,6 +31,7 @@ import (
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/meter"
+	"pegasus/shard/internal/transport"
 )
 
 const (
@@ -71,6 +72,7 @@ type Snapshot struct {
 	Failures meter.Failures
 	LogMeter meter.Log
 	Log      mutlog.Stats
+	Links    transport.Health // of shard 0
 	Replicas map[proto.GPID]*Replica
 	// Last marks the end of a period, which resets the hot key counters.
 	Last bool

@@ -287,6 +287,9 @@ func (c *Collector) shardFamilies(f *export.Families, a *Snapshot) {
 	f.Histogram("pegasus_log_write_duration_seconds", "Duration of shard log writes, including the sync.", &a.LogMeter.Took, 1e-9, firstNanos, lastNanos, "shard", id)
 	f.Histogram("pegasus_log_write_batch_records", "Records per write of the shard log.", &a.LogMeter.Records, 1, firstRecords, lastRecords, "shard", id)
 	f.Histogram("pegasus_log_write_batch_bytes", "Bytes per write of the shard log.", &a.LogMeter.Bytes, 1, firstBytes, lastBytes, "shard", id)
+	if a.shard == 0 {
+		linkFamilies(f, &a.Links)
+	}
 	for class, errs := range map[string]*[256]uint64{"read": &a.Failures.Reads, "write": &a.Failures.Writes} {
 		for code, n := range errs {
 			if n > 0 {

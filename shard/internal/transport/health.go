@@ -2,6 +2,9 @@ package transport
 
 import (
 	"errors"
+	"time"
+
+	"go.uber.org/zap"
 
 	"pegasus/consensus"
 	"pegasus/netcore/clusterversion"
@@ -11,8 +14,8 @@ import (
 
 // The beacons of the leases also measure the links; package linkhealth has the rules.
 
-func newMonitor(t consensus.Timing) *linkhealth.Monitor {
-	return linkhealth.NewMonitor(linkhealth.Timing{Tick: t.Beacon / consensus.BeaconCalls, Beacon: t.Beacon, Lease: t.Lease, Grace: t.Grace})
+func newMonitor(self proto.NodeID, t consensus.Timing) *linkhealth.Monitor {
+	return linkhealth.NewMonitor(self, linkhealth.Timing{Tick: t.Beacon / consensus.BeaconCalls, Beacon: t.Beacon, Lease: t.Lease, Grace: t.Grace})
 }
 
 // measure records a beacon, and makes it a probe if one is due.
@@ -27,6 +30,10 @@ func (l *Leases) redialSilent(now int64) {
 		return
 	}
 	for _, node := range l.health.Tick(now, nil) {
+		if peer := l.links.nodes[node]; peer.Alive {
+			l.links.Logger.Warn("replica server does not answer; its connections are dialled again", zap.Stringer("address", peer.Address))
+		}
+		l.redials++
 		l.server.Silent(node)
 	}
 }
@@ -34,6 +41,28 @@ func (l *Leases) redialSilent(now int64) {
 // LinkReport judges the links for the meta leader.
 func (l *Leases) LinkReport() *proto.LinkReport {
 	return l.health.Report(l.clock(), func(node proto.NodeID) bool { return l.links.nodes[node].Alive })
+}
+
+// Health is the state of the links, for metrics.
+type Health struct {
+	RoundTrip time.Duration // of the median link
+	Redials   uint64
+	Faults    []Fault
+}
+
+// Fault is a bad link, see proto.LinkFault.
+type Fault struct {
+	Peer, Kind string
+	Delay      time.Duration
+}
+
+// Health returns the state of the links.
+func (l *Leases) Health() Health {
+	h := Health{RoundTrip: l.health.UsualRoundTrip(l.clock()), Redials: l.redials}
+	for _, f := range l.LinkReport().Faults {
+		h.Faults = append(h.Faults, Fault{l.links.nodes[f.Peer].Address.String(), f.Kind.String(), time.Duration(f.Millis) * time.Millisecond})
+	}
+	return h
 }
 
 var errSilent = errors.New("the peer does not answer beacons")

@@ -33,6 +33,8 @@ type Leases struct {
 	ended  bool
 	near   neighbours
 	out    []consensus.LeaseSend
+	// redials counts the calls of Server.Silent.
+	redials uint64
 	// standing is the keeper's Standing when the shards were last notified.
 	standing uint64
 	looked   atomic.Int64 // when the keeper last checked for due beacons
@@ -65,7 +67,7 @@ type Server interface {
 // NewLeases makes the leases of a server. The clock counts nanoseconds, never goes back, and runs
 // while the machine is suspended. Use follows before anything is sent or received.
 func NewLeases(self proto.NodeID, incarnation int64, timing consensus.Timing, crowd LargeCluster, clock func() int64, server Server) *Leases {
-	l := &Leases{clock: clock, timing: timing, server: server, health: newMonitor(timing), mayDropAt: map[proto.NodeID]int64{}}
+	l := &Leases{clock: clock, timing: timing, server: server, health: newMonitor(self, timing), mayDropAt: map[proto.NodeID]int64{}}
 	l.near.LargeCluster, l.missed = crowd.withDefaults(), l.miss
 	l.looked.Store(clock())
 	l.keeper = consensus.NewLeases(self, uint64(incarnation), timing, clock())

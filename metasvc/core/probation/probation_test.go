@@ -1,0 +1,150 @@
+package probation
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+func id(n int) proto.NodeID { return proto.NodeID{0: byte(n)} }
+
+// rig is a cluster of servers numbered from 1, whose reports follow from a rule.
+type rig struct {
+	*Tracker
+	now      time.Duration
+	size     int
+	disabled bool
+	unheard  int
+}
+
+func newRig(size int) *rig { return &rig{Tracker: New(3 * time.Second), now: time.Hour, size: size} }
+
+// faults returns the fault that a server reports about a peer, or 0.
+type faults func(from, peer int) proto.LinkFaultKind
+
+func sound(int, int) proto.LinkFaultKind { return 0 }
+
+// bad has the other servers report the given ones.
+func bad(kind proto.LinkFaultKind, servers ...int) faults {
+	return func(from, peer int) proto.LinkFaultKind {
+		if slices.Contains(servers, peer) && !slices.Contains(servers, from) {
+			return kind
+		}
+		return 0
+	}
+}
+
+func (r *rig) run(d time.Duration, rule faults) {
+	for end := r.now + d; r.now < end; r.now += period {
+		for from := 1; from <= r.size && r.now%time.Second == 0; from++ {
+			report := &proto.LinkReport{Watched: int32(r.size - 1)}
+			for peer := 1; peer <= r.size; peer++ {
+				if kind := rule(from, peer); kind != 0 {
+					report.Faults = append(report.Faults, proto.LinkFault{Peer: id(peer), Kind: kind})
+				}
+			}
+			r.Report(int64(r.now), id(from), report)
+		}
+		heard := func(n proto.NodeID) bool { return n != id(r.unheard) }
+		r.Judge(int64(r.now), Cluster{Heard: heard, Alive: r.size, Total: r.size, Enabled: !r.disabled})
+	}
+}
+
+func (r *rig) expect(t *testing.T, want ...int) {
+	t.Helper()
+	var got []int
+	for n := 1; n <= r.size; n++ {
+		if r.OnProbation(id(n)) {
+			got = append(got, n)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("on probation: %v, want %v", got, want)
+	}
+}
+
+func TestTermGrowsWithEachRelapseAndIsForgotten(t *testing.T) {
+	r := newRig(5)
+	serve := func(term time.Duration) {
+		t.Helper()
+		r.run(3*time.Second, bad(proto.LinkSlow, 2))
+		r.run(term-time.Second, sound)
+		r.expect(t, 2)
+		r.run(2*time.Second, sound)
+		r.expect(t)
+	}
+	for _, seconds := range []time.Duration{10, 20, 40, 80, 160, 320, 600, 600} {
+		serve(seconds * time.Second)
+	}
+	if r.run(memory, sound); len(r.servers) > 0 || r.InForce() {
+		t.Errorf("%d records are left", len(r.servers))
+	}
+	serve(FirstTerm)
+}
+
+func TestOnlyAMinorityIsPutOnProbation(t *testing.T) {
+	r := newRig(5)
+	r.run(3*time.Second, bad(proto.LinkSlow, 1, 2))
+	r.expect(t, 1, 2)
+	r.run(5*time.Second, func(_, peer int) proto.LinkFaultKind { return bad(proto.LinkSlow, 1, 2, 3)(0, peer) })
+	r.expect(t, 1, 2)
+
+	r = newRig(5)
+	r.run(5*time.Second, func(int, int) proto.LinkFaultKind { return proto.LinkUnstable })
+	if r.expect(t); r.InForce() || len(r.Faults(int64(r.now))) != 5 {
+		t.Errorf("faults %+v", r.Faults(int64(r.now)))
+	}
+}
+
+func TestLinkNeedsTheReportsOfBothEnds(t *testing.T) {
+	r := newRig(3)
+	link := func(both bool) faults {
+		return func(from, peer int) proto.LinkFaultKind {
+			if from == 1 && peer == 3 || both && from == 3 && peer == 1 {
+				return proto.LinkSlow
+			}
+			return 0
+		}
+	}
+	if r.run(5*time.Second, link(false)); r.InForce() {
+		t.Fatal("a single report caused a probation")
+	}
+	r.run(5*time.Second, link(true))
+	if r.expect(t); !r.LinkOnProbation(id(3), id(1)) || r.LinkOnProbation(id(1), id(2)) {
+		t.Fatalf("faults %+v", r.Faults(int64(r.now)))
+	}
+	if r.run(FirstTerm+time.Second, sound); r.InForce() {
+		t.Error("the link was not readmitted")
+	}
+}
+
+func TestSilenceCountsOnlyWhileTheLeaderHearsTheServer(t *testing.T) {
+	r := newRig(5)
+	r.unheard = 2
+	r.run(10*time.Second, bad(proto.LinkSilent, 2))
+	r.unheard = 0
+	r.run(2*time.Second, bad(proto.LinkSilent, 2))
+	r.expect(t)
+	r.run(2*time.Second, bad(proto.LinkSilent, 2))
+	r.expect(t, 2)
+	r.run(time.Second, sound)
+	r.expect(t)
+}
+
+func TestRestartAndSwitchEndAProbation(t *testing.T) {
+	r := newRig(5)
+	r.run(3*time.Second, bad(proto.LinkSlow, 2))
+	r.Restarted(id(2))
+	r.run(time.Second, sound)
+	r.expect(t)
+
+	r.run(3*time.Second, bad(proto.LinkSlow, 2))
+	r.expect(t, 2)
+	r.disabled = true
+	r.run(time.Second, bad(proto.LinkSlow, 2))
+	if r.expect(t); len(r.Faults(int64(r.now))) != 1 {
+		t.Error("the fault is not listed while probation is off")
+	}
+}
