@@ -337,6 +337,8 @@ func (l *metaLink) propose(p *proto.Proposal) {
 		if p.Type == proto.CTUpgradeToPrimary && !p.Force {
 			n.transfer(part, fromRegister(&p.Config), p.Node)
 		}
+	case p.Config.Ballot > r.machine.Ballot() && r.life.Open():
+		r.ahead = p
 	case p.Type == proto.CTAddSecondary:
 		r.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: p.Node, Standby: p.Standby})
 	case p.Type == proto.CTRemove, p.Type == proto.CTDowngradeToInactive:

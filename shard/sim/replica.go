@@ -29,6 +29,7 @@ type replica struct {
 
 	assigned driver.Claims
 	again    proto.PartitionConfig // the register's word while it closed
+	ahead    *proto.Proposal       // the newest one, if its ballot is not durable yet
 	asking   *proto.UpdateConfig   // to be the first primary, when it is open
 	opened   bool                  // its store was, once
 	created  bool                  // its directory is new
@@ -496,8 +497,14 @@ func (r *replica) adopt() {
 	}
 }
 
-// Step has the machine take an event.
-func (r *replica) Step(ev *consensus.Event) { r.step(ev) }
+// Step has the machine take an event, and then a proposal that was waiting for that configuration.
+func (r *replica) Step(ev *consensus.Event) {
+	r.step(ev)
+	if p := r.ahead; p != nil && r.alive() && p.Config.Ballot <= r.machine.Ballot() {
+		r.ahead = nil
+		r.n.link.propose(p)
+	}
+}
 
 // WriteRecord makes a ballot durable.
 func (r *replica) WriteRecord(b proto.Ballot) {
