@@ -92,11 +92,11 @@ const (
 	LearnersUnreported  // meta is told when a learner is given up
 	KeepLearnerPin      // the log is released when a learner is given up
 
-	// Of standby learners and forced take-overs.
-	PromoteStandby        // a standby is not promoted, and no commit waits for it
-	WithholdNeededStandby // unless the group has too few members to write
-	KeepReplacedStandby   // it is given up when the group is complete
-	IgnoreForcedTakeOver  // a secondary replaces a primary with leases if meta proposes it
+	// Of probation.
+	PromoteStandby            // a standby is not promoted, and no commit waits for it
+	WithholdNeededStandby     // unless the group has too few members to write
+	KeepReplacedStandby       // it is given up when the group is complete
+	LearnerWaitsForHungMember // a member that keeps a new primary from feeding a learner is removed
 
 	// Of package driver.
 	BeginAnewAtOnce // a replica that failed makes room for an empty one under a ballot in which it has acknowledged nothing
@@ -319,7 +319,7 @@ var bugNames = [NumBugs]string{
 	"promote-standby",
 	"withhold-needed-standby",
 	"keep-replaced-standby",
-	"ignore-forced-take-over",
+	"learner-waits-for-hung-member",
 	"begin-anew-at-once",
 	"heed-anybody",
 	"release-counted",

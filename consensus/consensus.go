@@ -110,8 +110,6 @@ const (
 	EventLineageDurable
 	// EventUndecidedSaved answers Effects.SaveUndecided: the mutations are durable, or Failed.
 	EventUndecidedSaved
-	// EventTakeOver: meta proposes to a secondary that it replace its primary, which still has leases.
-	EventTakeOver
 )
 
 // Event is one input of a Replica. Tokens and configurations are copied by Step; batches are kept, see Effects.

@@ -357,6 +357,7 @@ func (r *Replica) tickPrimary(out *Effects) {
 			if r.tickLearning(p, out); p.standby {
 				r.tickStandby(p, out)
 			}
+			r.unblockLearner(p)
 		}
 		if p.streams() && !r.comparing() {
 			if p.retry > int64(r.timing.Retry) && p.resent != r.leases.Term(p.node) {

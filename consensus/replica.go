@@ -212,8 +212,6 @@ func (r *Replica) Step(ev *Event, out *Effects) {
 		if p := r.peer(ev.Node); p != nil && r.role == Primary {
 			r.setStandby(p, ev.Standby, out)
 		}
-	case EventTakeOver:
-		r.forceTakeOver()
 	case EventHandOver:
 		r.startHandOver(ev.Node)
 	case EventRemove:

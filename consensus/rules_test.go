@@ -99,7 +99,8 @@ var rules = []rule{
 	{"A checkpoint that could not be made", []Bug{CheckpointOnce}, ""},
 	{"A learner that meta has proposed as a standby", []Bug{PromoteStandby, WithholdNeededStandby}, ""},
 	{"It is given up when another node", []Bug{KeepReplacedStandby}, ""},
-	{"Meta may also have a secondary replace", []Bug{IgnoreForcedTakeOver}, ""},
+	{"Meta itself may exchange", []Bug{IgnorePromises}, ""},
+	{"A member that keeps a new primary", []Bug{LearnerWaitsForHungMember}, ""},
 
 	{"The primary of a partition that is split marks a decree", []Bug{MarkEarly}, ""},
 	{"Until every member has made its replica of the child", []Bug{WriteBehindMark, MakeElsewhere, ClearLate}, ""},

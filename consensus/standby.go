@@ -41,10 +41,16 @@ func (r *Replica) tickStandby(p *peer, out *Effects) {
 	}
 }
 
-// forceTakeOver is meta's proposal to replace a primary that has its leases but cannot hand over. The
-// promise to that primary keeps this replica from serving until the other has stopped.
-func (r *Replica) forceTakeOver() {
-	if r.role == Secondary && r.known && r.trust == trusted && !bug(IgnoreForcedTakeOver) {
-		r.follower.accused, r.ask.due = true, true
+// unblockLearner removes the secondaries that keep a new primary from committing the mutations that it
+// found. Until then it takes no writes and cannot feed the learner that would replace them.
+func (r *Replica) unblockLearner(learner *peer) {
+	if learner.standby || r.committed >= r.found || r.logged < r.found || !r.acting() ||
+		r.now-learner.addedAt < int64(r.timing.Grace) || r.now >= r.leases.Until(learner.node) || bug(LearnerWaitsForHungMember) {
+		return
+	}
+	for _, p := range r.peers {
+		if !p.learner && p.acked < r.found {
+			p.drop, r.ask.due = true, true
+		}
 	}
 }

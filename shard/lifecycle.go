@@ -136,7 +136,7 @@ func (m *proposal) deliver(sh *Shard) {
 	if m.Type != proto.CTAssignPrimary {
 		switch {
 		case p == nil || p.life.Failed():
-			if m.Type == proto.CTUpgradeToPrimary && !m.Force {
+			if m.Type == proto.CTUpgradeToPrimary {
 				sh.transferPrimary(&m.Config, m.Node)
 			}
 		case p.life.Open():

@@ -215,10 +215,6 @@ func (p *partition) handleProposal(m *proposal) {
 	case proto.CTRemove, proto.CTDowngradeToInactive:
 		p.step(&consensus.Event{Kind: consensus.EventRemove, Node: m.Node})
 	case proto.CTUpgradeToPrimary:
-		if m.Force {
-			p.step(&consensus.Event{Kind: consensus.EventTakeOver})
-			return
-		}
 		// To the primary: hand over. To a secondary: the primary is dead, which it finds by itself
 		// when its grace is over.
 		p.step(&consensus.Event{Kind: consensus.EventHandOver, Node: m.Node})

@@ -5,7 +5,6 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -62,28 +61,33 @@ func (v avoidance) betterPrimary(also proto.NodeID) (best *member) {
 	return best
 }
 
-// force has a secondary take over from a primary that keeps its leases, but that should go and does not
-// get the leader's proposals.
-func (v avoidance) force(now Now, primary *member) (act action, ok bool) {
-	if primary == nil || !primary.probation && !primary.cutOff || v.c.st.ClusterVersion() < clusterversion.LinkProbes ||
-		control.Planted(control.NeverForceTakeOver) {
-		return act, false
+// exchange makes a secondary the primary, and the primary a secondary, if the primary keeps its leases but
+// should go and cannot hand over. The new primary serves once the former one knows of it.
+func (v avoidance) exchange(now Now, primary *member, out *Effects) bool {
+	c := v.c
+	if primary == nil || !primary.probation && !primary.cutOff || control.Planted(control.NeverExchangePrimary) {
+		return false
 	}
-	as := v.c.asks[v.g]
-	handOverFailed := !primary.usable() || as != nil && as.typ == proto.CTUpgradeToPrimary
-	// A primary that cannot reach the leader cannot have a dead member removed either.
-	stuck := primary.cutOff && slices.ContainsFunc(v.p.Secondaries, func(id proto.NodeID) bool {
-		m := v.c.byID[id]
-		return m == nil || v.c.longDead(now, m)
-	})
-	if !stuck && !(primary.probation && handOverFailed && v.enoughWithout(primary.id)) {
-		return act, false
+	as := c.asks[v.g]
+	cannotHandOver := !primary.usable() || c.network.Unreliable(primary.id) || as != nil && as.typ == proto.CTUpgradeToPrimary
+	// A primary that does not reach the leader cannot have a member removed either.
+	stuck := primary.cutOff && slices.ContainsFunc(v.p.Secondaries, func(id proto.NodeID) bool { return !c.well(id, v.g) || v.barred(id) })
+	if !stuck && !(primary.probation && cannotHandOver) {
+		return false
 	}
 	best := v.betterPrimary(proto.NodeID{})
-	if best == nil {
-		return act, false
+	if best == nil || best.reports.of(v.g).Ballot != v.p.Ballot {
+		return false
 	}
-	return action{typ: proto.CTUpgradeToPrimary, node: best.id, to: best, force: true}, true
+	u := proto.UpdateConfig{Config: v.a.Config(v.g.Part), Type: proto.CTUpgradeToPrimary, Node: best.id, From: primary.id}
+	if u.Config.Ballot++; c.recoverer.MustDefer(now, best, &u) {
+		return false
+	}
+	delete(c.plans, v.g)
+	if seq := c.propose(&state.Reconfigure{Update: u}, waiter{}, out); seq != 0 {
+		c.changing[v.g] = seq
+	}
+	return true
 }
 
 // relieve hands over a barred primary, or removes a barred secondary.

@@ -57,7 +57,7 @@ type action struct {
 	node proto.NodeID // whom it is about
 	to   *member      // who is asked to act
 
-	standby, force bool // see proto.Proposal
+	standby bool // see proto.Proposal
 }
 
 // ask is an action under way while to is set, and else the memory of failed ones.
@@ -363,6 +363,6 @@ func (c *Core) sendProposal(now Now, g proto.GPID, act action, out *Effects) {
 	}
 	out.Send = append(out.Send, Send{Link: act.to.link, Kind: proto.PeerProposal, Msg: &proto.Proposal{
 		App: a.Info, Config: a.Config(g.Part), Type: act.typ, Node: act.node, Settings: c.settingsFor(act.to, a, g),
-		Standby: act.standby, Force: act.force,
+		Standby: act.standby,
 	}})
 }

@@ -54,8 +54,8 @@ func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act acti
 	p := &a.Partitions[g.Part]
 	primary := c.byID[p.Primary]
 	avoid, frozen := c.avoiding(g, a), c.autoFrozen()
-	if act, ok := avoid.force(now, primary); ok {
-		return act, false
+	if avoid.exchange(now, primary, out) {
+		return action{}, true
 	}
 	if primary == nil || !primary.alive {
 		return c.takeOver(now, g, p, primary)

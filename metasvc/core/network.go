@@ -134,8 +134,11 @@ func describeFault(f probation.Fault) string {
 		return fmt.Sprintf("was %v; it is trusted again if it stays sound for another %v", f.Kind, f.Remaining.Round(time.Second))
 	}
 	text := fmt.Sprintf("is %v: no answer for %v", f.Kind, f.Delay.Round(100*time.Millisecond))
-	if f.Kind == proto.LinkSlow {
+	switch f.Kind {
+	case proto.LinkSlow:
 		text = fmt.Sprintf("is slow: round trips take up to %v", f.Delay)
+	case proto.LinkLossy:
+		text = "loses packets"
 	}
 	if f.Peer.IsZero() {
 		text += fmt.Sprintf(", as %d of %d peers report", f.Accusers, f.Peers)

@@ -14,6 +14,8 @@ const (
 	ForgetOutages Bug = "forget-outages"
 	// IgnorePeaks breaks the rule that frequent bursts of delay make a link slow.
 	IgnorePeaks Bug = "ignore-peaks"
+	// IgnoreLoss breaks the rule that many retransmissions make a link lossy.
+	IgnoreLoss Bug = "ignore-loss"
 	// SlowWithoutFloor breaks the rule that a few milliseconds are no fault.
 	SlowWithoutFloor Bug = "slow-without-floor"
 	// SlowWithoutComparison breaks the rule that a slow link is slower than the others.
@@ -24,5 +26,5 @@ const (
 
 // Bugs lists them.
 var Bugs = []Bug{
-	KeepSilentConnections, NeverProbe, ForgetOutages, IgnorePeaks, SlowWithoutFloor, SlowWithoutComparison, BlamePeersForPause,
+	KeepSilentConnections, NeverProbe, ForgetOutages, IgnorePeaks, IgnoreLoss, SlowWithoutFloor, SlowWithoutComparison, BlamePeersForPause,
 }

@@ -87,6 +87,8 @@ type link struct {
 
 	window [intervals]summary
 	slow   bool
+
+	loss loss
 }
 
 // summary describes the answers of one interval.

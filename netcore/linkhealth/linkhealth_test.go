@@ -176,6 +176,33 @@ func TestProbesFindTheLossOfLargePackets(t *testing.T) {
 	}
 }
 
+func TestLossIsAFaultOnlyIfItLastsAndOtherLinksHaveNone(t *testing.T) {
+	for name, c := range map[string]struct {
+		links, seconds, lost int // of 100 segments per second
+		want                 proto.LinkFaultKind
+	}{
+		"one link":  {1, 8, 10, proto.LinkLossy},
+		"one burst": {1, 2, 50, 0},
+		"little":    {1, 8, 1, 0},
+		"all links": {4, 8, 10, 0},
+	} {
+		r := newRig(4)
+		for range c.seconds {
+			for peer := range c.links {
+				r.Transmitted(id(peer+1), 100, c.lost, int64(r.now))
+			}
+			r.run(time.Second)
+		}
+		if got := r.fault(t); got != c.want {
+			t.Errorf("%s: reported %v, want %v", name, r.report().Faults, c.want)
+		}
+	}
+	r := newRig(4)
+	if r.PeerLosing(id(1), true); r.fault(t) != proto.LinkLossy {
+		t.Error("loss in the other direction is not reported")
+	}
+}
+
 func TestSoundServerSendsOneProbePerSecond(t *testing.T) {
 	r := newRig(100)
 	r.probes = 0

@@ -52,9 +52,12 @@ func (m *Monitor) usualDelays(interval int64) (usual delays) {
 func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkReport {
 	m.resume(now)
 	report, interval := &proto.LinkReport{}, now/m.timing.interval()
-	usual := m.usualDelays(interval)
+	usual, lossIsRare := m.usualDelays(interval), m.lossIsRare()
 	for _, l := range m.links {
 		kind, took := m.judge(l, now, usual)
+		if kind == 0 && lossIsRare && l.loss.lossy() {
+			kind, took = proto.LinkLossy, l.delays(interval, 1).peak
+		}
 		if kind != proto.LinkUnstable && !alive(l.peer) {
 			continue
 		}

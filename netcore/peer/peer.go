@@ -116,6 +116,7 @@ type Link struct {
 	pause   timer.ID
 	cancel  context.CancelFunc
 	lastErr error
+	counted loop.Segments // of the session, at the last NewSegments
 }
 
 // New makes a link; Start begins to dial. The dialer may be shared by many links of many loops.
@@ -138,6 +139,16 @@ func (l *Link) Unsent() int {
 		return 0
 	}
 	return l.session.Unsent()
+}
+
+// NewSegments returns the number of TCP segments sent since the last call, and how many were lost.
+func (l *Link) NewSegments() (sent, lost int) {
+	if l.session == nil {
+		return 0, 0
+	}
+	before := l.counted
+	l.counted = l.session.Segments()
+	return max(int(int32(l.counted.Sent-before.Sent)), 0), max(int(int32(l.counted.Lost-before.Lost)), 0)
 }
 
 // Send lets add append to the output, which leaves with everything else of this turn. It returns ErrDown or ErrFull
@@ -260,6 +271,7 @@ func (c *connection) Opened(s *loop.Session) error {
 		return errStale
 	}
 	l.session, l.state, l.upSince = s, Up, l.host.Now()
+	l.counted = loop.Segments{}
 	l.ev.Up(l)
 	return nil
 }

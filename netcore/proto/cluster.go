@@ -208,9 +208,6 @@ type Proposal struct {
 	// Standby, with CTAddSecondary, keeps Node a learner until a proposal without it, or until the
 	// group has too few members to write.
 	Standby bool `thrift:"6,opt"`
-	// Force, with CTUpgradeToPrimary to Node itself, has it take over although the primary still has
-	// its lease.
-	Force bool `thrift:"7,opt"`
 }
 
 // UpdateConfig asks meta to change the configuration with ballot Config.Ballot-1. Type and Node are what is asked; meta

@@ -16,7 +16,7 @@ type LinkReport struct {
 type LinkFault struct {
 	Peer NodeID        `thrift:"1"`
 	Kind LinkFaultKind `thrift:"2"`
-	// Millis is the round trip of a slow link, or the length of the latest silence.
+	// Millis is the round trip of a slow or lossy link, or the length of the latest silence.
 	Millis int32 `thrift:"3"`
 }
 
@@ -27,6 +27,8 @@ type LinkFaultKind int32
 const (
 	// LinkSlow is a link whose round trips take much longer than those of the server's other links.
 	LinkSlow LinkFaultKind = iota + 1
+	// LinkLossy is a link on which TCP retransmits many segments, unlike on the server's other links.
+	LinkLossy
 	// LinkUnstable is a link that keeps falling silent: it flaps, or loses large packets.
 	LinkUnstable
 	// LinkSilent is a link without answers, to a peer that the meta leader takes for alive.
@@ -37,6 +39,8 @@ func (k LinkFaultKind) String() string {
 	switch k {
 	case LinkSlow:
 		return "slow"
+	case LinkLossy:
+		return "lossy"
 	case LinkUnstable:
 		return "unstable"
 	case LinkSilent:

@@ -264,6 +264,8 @@ type LeaseMessage struct {
 	// Probe pads the message to LeaseProbeLen, to find a path that loses large packets. The
 	// acknowledgement of a probe is padded too. It needs cluster version 6.
 	Probe bool
+	// Losing says that the sender's connection to the receiver loses packets, which only the sender sees.
+	Losing bool
 	// Lease is how long a lease a beacon asks for, in milliseconds begun; 0 from nodes that do not
 	// say.
 	Lease uint32
@@ -275,7 +277,7 @@ const diskDelayUnit = 100 * time.Millisecond
 
 // AppendLeaseMessage appends m, LeaseMessageLen bytes: version 1, whether it is an acknowledgement,
 // DiskFull as bit 0 and Idle as bit 1, a byte of DiskDelay, 4 bytes of Lease, then Incarnation,
-// For, SentAt, little endian. A probe has bit 2 set, and zeros follow.
+// For, SentAt, little endian. Bit 3 is Losing. A probe has bit 2 set, and zeros follow.
 func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	ack := byte(0)
 	if m.Ack {
@@ -287,6 +289,9 @@ func AppendLeaseMessage(dst []byte, m *LeaseMessage) []byte {
 	}
 	if m.Idle {
 		full |= 2
+	}
+	if m.Losing {
+		full |= 8
 	}
 	padding := 0
 	if m.Probe {
@@ -311,6 +316,7 @@ func ParseLeaseMessage(in []byte, m *LeaseMessage) error {
 		DiskFull:    in[2]&1 == 1,
 		Idle:        in[2]&2 == 2,
 		Probe:       probe,
+		Losing:      in[2]&8 == 8,
 		DiskDelay:   time.Duration(in[3]) * diskDelayUnit,
 		Lease:       binary.LittleEndian.Uint32(in[4:]),
 		Incarnation: binary.LittleEndian.Uint64(in[8:]),

@@ -159,7 +159,7 @@ func (v *serving) acts(r *replica) {
 // that. A replica may ask, be closed or die, and the next one there may confirm the old primary,
 // because it does not know what was asked for; if the ask arrives then, the new primary must not
 // act before the old one has stopped. Nor may a primary that rolled-back metas have appointed,
-// or that meta has forced to take over.
+// or that meta has exchanged with the old one without an ask.
 func (v *serving) read(r *replica, applied, acked proto.Decree) {
 	v.reads++
 	s, n := v.s, r.n
@@ -168,9 +168,9 @@ func (v *serving) read(r *replica, applied, acked proto.Decree) {
 	g := &s.registers.parts[r.part]
 	if b, replaced := g.successor(n.name, c.Ballot); replaced {
 		asker := g.askers[takeOver{g.before(b) + 1, g.past[b].Primary}]
-		forgotten := asker != nil && !asker.alive()
-		forced := asker != nil && asker.forcedUnder == g.before(b)
-		if !forgotten && !forced && !s.registers.stale || g.acted > c.Ballot {
+		forgotten := asker != nil && asker.n.name == g.past[b].Primary && !asker.alive()
+		exchanged := asker == nil && slices.Contains(g.past[b].Secondaries, n.name)
+		if !forgotten && !exchanged && !s.registers.stale || g.acted > c.Ballot {
 			s.fail("stale-read", r.part, "node %d answers a read as primary of ballot %d; ballot %d has replaced it", n.id, c.Ballot, g.now.Ballot)
 		}
 	}

@@ -334,7 +334,7 @@ func (l *metaLink) propose(p *proto.Proposal) {
 	case p.Type == proto.CTAssignPrimary:
 		l.assignPrimary(part, p)
 	case r == nil || r.life.Failed():
-		if p.Type == proto.CTUpgradeToPrimary && !p.Force {
+		if p.Type == proto.CTUpgradeToPrimary {
 			n.transfer(part, fromRegister(&p.Config), p.Node)
 		}
 	case p.Config.Ballot > r.machine.Ballot() && r.life.Open():
@@ -343,9 +343,6 @@ func (l *metaLink) propose(p *proto.Proposal) {
 		r.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: p.Node, Standby: p.Standby})
 	case p.Type == proto.CTRemove, p.Type == proto.CTDowngradeToInactive:
 		r.step(&consensus.Event{Kind: consensus.EventRemove, Node: p.Node})
-	case p.Type == proto.CTUpgradeToPrimary && p.Force:
-		r.forcedUnder = r.machine.Ballot()
-		r.step(&consensus.Event{Kind: consensus.EventTakeOver})
 	case p.Type == proto.CTUpgradeToPrimary:
 		// A proposal to take over changes nothing: a secondary does so by itself once its grace is over, and not before.
 		if p.Node != n.name {

@@ -37,8 +37,6 @@ type replica struct {
 	copied   *mem.Store            // on another disk, to which it moves
 	unneeded int64                 // own clock; since when no configuration names it
 
-	forcedUnder proto.Ballot // under which meta last had it replace a primary with leases
-
 	flushing  bool
 	nextFlush int64 // true time
 
@@ -413,7 +411,7 @@ func (n *node) receive(from proto.NodeID, bytes []byte) {
 
 func (r *replica) ask(a *consensus.Ask) {
 	r.n.s.notePart(r.part, r.n, "asks meta for a change of type %d about %d to ballot %d", int64(a.Type), int64(r.n.s.slot(a.Node)), int64(a.Config.Ballot))
-	if a.Type == proto.CTUpgradeToPrimary && a.Node == r.n.name {
+	if a.Type == proto.CTUpgradeToPrimary {
 		r.n.s.registers.parts[r.part].askers[takeOver{a.Config.Ballot, a.Node}] = r
 	}
 	r.n.link.update(proto.UpdateConfig{

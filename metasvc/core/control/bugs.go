@@ -55,7 +55,7 @@ const (
 	// A server on probation gives up its primaries.
 	KeepSlowPrimary Bug = "keep-slow-primary"
 	// They are taken from it if it gets no proposals.
-	NeverForceTakeOver Bug = "never-force-take-over"
+	NeverExchangePrimary Bug = "never-exchange-primary"
 	// It keeps catching up.
 	NoStandby Bug = "no-standby"
 	// It must be sound for a term before it is readmitted.
@@ -71,7 +71,7 @@ const (
 // NetworkBugs lists the bugs that show under partial network faults.
 var NetworkBugs = []Bug{
 	FreezeStopsFailOver, CopyWhileFrozen, DeadIfLeaderDeaf, NoProbation, ProbationAlwaysOn, ProbationByOnePeer, ProbationForMajority,
-	ProbationBelowMinimum, KeepSlowPrimary, NeverForceTakeOver, NoStandby, ReadmitAtOnce, TermDoesNotGrow, NeverReadmit, IgnoreBadLinks,
+	ProbationBelowMinimum, KeepSlowPrimary, NeverExchangePrimary, NoStandby, ReadmitAtOnce, TermDoesNotGrow, NeverReadmit, IgnoreBadLinks,
 }
 
 // VersionBugs lists the bugs of the cluster version.

@@ -257,6 +257,12 @@ func (t *Tracker) OnProbation(id proto.NodeID) bool {
 	return s != nil && s.active
 }
 
+// Unreliable reports whether a server's latest fault is that messages do not arrive, rather than late.
+func (t *Tracker) Unreliable(id proto.NodeID) bool {
+	s := t.servers[id]
+	return s != nil && s.kind >= proto.LinkUnstable
+}
+
 // LinkOnProbation reports whether the link between two servers is to be avoided.
 func (t *Tracker) LinkOnProbation(a, b proto.NodeID) bool {
 	if len(t.links) == 0 {

@@ -12,9 +12,9 @@ func linkFamilies(f *export.Families, h *transport.Health) {
 		h.RoundTrip.Seconds())
 	f.Counter("pegasus_peer_redials_total", "Times that the connections to a replica server were dialled again because it did not answer.",
 		float64(h.Redials))
-	f.Gauge("pegasus_peer_link_faults", "Links to other replica servers that are slow, unstable or silent.", float64(len(h.Faults)))
+	f.Gauge("pegasus_peer_link_faults", "Links to other replica servers that are slow, lossy, unstable or silent.", float64(len(h.Faults)))
 	for _, fault := range h.Faults {
-		f.Gauge("pegasus_peer_link_fault_seconds", "Round trip of a slow link, or the latest silence of an unstable or silent one.",
+		f.Gauge("pegasus_peer_link_fault_seconds", "Round trip of a slow or lossy link, or the latest silence of an unstable or silent one.",
 			fault.Delay.Seconds(), "peer", fault.Peer, "kind", fault.Kind)
 	}
 }

@@ -21,6 +21,11 @@ func newMonitor(self proto.NodeID, t consensus.Timing) *linkhealth.Monitor {
 // measure records a beacon, and makes it a probe if one is due.
 func (l *Leases) measure(to proto.NodeID, beacon *proto.LeaseMessage) {
 	beacon.Probe = l.health.Sent(to, beacon.SentAt) && l.server.ClusterVersion() >= clusterversion.LinkProbes
+	if link := l.links.control(to); link != nil && link.conn != nil && l.health.CountDue(to, beacon.SentAt) {
+		segments, lost := link.conn.NewSegments()
+		l.health.Transmitted(to, segments, lost, beacon.SentAt)
+	}
+	beacon.Losing = l.health.Losing(to)
 }
 
 // redialSilent tells the server of the peers that do not answer.

@@ -167,6 +167,7 @@ func (l *Leases) Receive(from proto.NodeID, m proto.LeaseMessage) {
 	}
 	if !m.Ack {
 		l.heard(from, &m)
+		l.health.PeerLosing(from, m.Losing)
 	} else if m.For == uint64(l.links.Incarnation) {
 		l.health.Answered(from, m.Incarnation, m.SentAt, l.clock())
 	}

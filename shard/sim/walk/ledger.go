@@ -152,8 +152,6 @@ func (c *Cluster) asked(n *node, a *consensus.Ask) {
 			c.fail("hand-over", "%s hands over to %s with %d writes under way", n.name(), nodeName(a.Node), s.WindowMutations)
 		}
 		return
-	case n.forced == n.replica.Ballot():
-		return // the promise protects the reads, which their own checker confirms
 	}
 	p := c.nodes[index(n.replica.Primary())]
 	if p != nil && !p.down && p.replica != nil && p.replica.Ballot() == n.replica.Ballot() && p.replica.MayRead(p.clock()) {

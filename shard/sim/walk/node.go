@@ -22,13 +22,12 @@ type node struct {
 	base      int64      // of its clock
 	pace      int64      // of its clock, in twelfths
 	life      uint64
-	risen     int64        // when it was started again
-	restarted bool         // this is not its first process
-	finalized bool         // it knows that the cluster version allows checksums
-	reopened  bool         // this process has closed a replica
-	forced    proto.Ballot // under which meta had it replace a primary with leases
-	misled    bool         // this process was wrongly told that a node had died
-	trouble   int64        // time of the last fault
+	risen     int64 // when it was started again
+	restarted bool  // this is not its first process
+	finalized bool  // it knows that the cluster version allows checksums
+	reopened  bool  // this process has closed a replica
+	misled    bool  // this process was wrongly told that a node had died
+	trouble   int64 // time of the last fault
 
 	files                        // of its replica
 	lost    *files               // on a disk that is missing; nil: none is

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/consensus"
+	"pegasus/netcore/proto"
 )
 
 // probation plays meta's proposals for a server with a bad network, in a group that is at rest.
@@ -15,16 +16,14 @@ func (c *Cluster) probation(s *node, variant int) {
 		return
 	}
 	c.trouble = c.now
-	if variant%4 == 0 {
-		s.forceTakeOver()
-		c.expect("a forced take-over", timing.Lease, func() bool { return c.reg.Primary == nodeID(s.id) })
-		c.expectWrite("a write after a forced take-over", timing.Grace)
-		return
-	}
 	p := c.primary()
 	c.holding = true
 	defer func() { c.holding = false }()
 	c.removeMember(s)
+	if variant%4 == 0 && len(c.reg.Secondaries) > 0 {
+		c.replaceHungPrimary(c.nodes[index(c.reg.Secondaries[0])])
+		return
+	}
 	p.step(&consensus.Event{Kind: consensus.EventAddLearner, Node: nodeID(s.id), Standby: true})
 	for range 4 {
 		c.expectWrite("a write beside a standby", timing.Slow)
@@ -49,11 +48,26 @@ func (c *Cluster) probation(s *node, variant int) {
 	}
 }
 
-func (n *node) forceTakeOver() {
-	if n.replica != nil {
-		n.forced = n.replica.Ballot()
-		n.step(&consensus.Event{Kind: consensus.EventTakeOver})
+// exchange has meta make a secondary the primary, and the primary a secondary, without an ask. Only the
+// new primary is told at once.
+func (c *Cluster) exchange(s *node) {
+	swap := consensus.Ask{Type: proto.CTUpgradeToPrimary, Node: nodeID(s.id)}
+	if next, ok := c.next(&envelope{from: index(c.reg.Primary), ask: &swap}); ok && s.serves() && s.replica.Ballot() == c.reg.Ballot {
+		c.register(next, s.id, nil)
+		c.tell(s.id)
 	}
+}
+
+// replaceHungPrimary exchanges the primary of a group that has no member to spare. The group must
+// write again although the former primary acknowledges nothing.
+func (c *Cluster) replaceHungPrimary(s *node) {
+	p := c.primary()
+	p.stuckLog = true
+	p.write1()
+	c.live(100 * time.Millisecond)
+	c.exchange(s)
+	c.holding = false
+	c.expectWrite("a write after the exchange of a hung primary", slowPatience)
 }
 
 func (c *Cluster) removeMember(s *node) {

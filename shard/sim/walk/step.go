@@ -32,7 +32,7 @@ const (
 	StickLog              // the log writes of A do not complete
 	StickBallot           // the ballot writes of A do not complete
 	Unstick               //
-	HandOver              // meta proposes to A that B be primary; if B is A, that it replace a primary with leases
+	HandOver              // meta proposes to A that B be primary; if B is A, meta itself exchanges it with the primary
 	Remove                // meta proposes to A to remove B
 	FailLog               // a write of A's log fails
 	Flush                 // A's store is durable, and the log forgets what the store has
@@ -189,7 +189,7 @@ func (c *Cluster) Do(s Step) {
 		n.stuckLog, n.stuckBallot, n.full = false, false, false
 	case HandOver:
 		if s.A == s.B {
-			n.forceTakeOver()
+			c.exchange(n)
 			return
 		}
 		n.step(&consensus.Event{Kind: consensus.EventHandOver, Node: nodeID(s.B)})
