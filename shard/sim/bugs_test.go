@@ -55,6 +55,7 @@ func TestPlantedBugs(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(integrityBugs)) {
 		findInEndings(t, seeds, name, failuresRow, integrity.Plant, integrityBugs[name])
 	}
+	findInScenarios(t, seeds)
 }
 
 // integrityBugs are those of the repair and the comparison that do not depend on files or clocks.

@@ -20,6 +20,14 @@
 // In the rest a foreign server or a clone calls the metas, or their state is rolled back
 // while a node that has missed the changes since then returns.
 //
+// # Partial faults
+//
+// Some faults leave every process running: a zone is cut off, a server delays or loses packets, a
+// firewall forgets its connections (partial.go). They act on packets, so servers see them as TCP shows
+// them (tcp.go). DrawPartial mixes them into a storm. DrawScenario has one strike a healthy cluster with
+// the default settings, which must then stay available while the fault lasts (scenarios.go). Raft, the
+// connection to the meta leader and dialling are models.
+//
 // # Mixed versions
 //
 // A third of the clusters run a release without history checksums. Half of those end with an
@@ -55,5 +63,6 @@
 // Each is in a file of its own, check_*.go: history (what is committed never differs nor gets
 // lost), serving (one primary per ballot, no read after the lease), prefix, content, halves, linear
 // (porcupine), live. With Options.Only a single one looks: each must find a planted bug alone, or
-// it is no checker.
+// it is no checker. Scenarios add available (gaps between writes, their latency, changes of
+// membership) and probation (the meta leader's diagnosis and its limits).
 package sim

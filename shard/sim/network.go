@@ -24,6 +24,7 @@ type network struct {
 	lost  uint64
 
 	impairments []*impairment
+	smallWrites bool // see isLarge
 }
 
 func newNetwork(s *Sim, endpoints int) *network {

@@ -137,16 +137,35 @@ func (s *Sim) dropLargePackets(nodes []*node) incident {
 
 // stutter pauses a process briefly every second.
 func (s *Sim) stutter() incident {
-	n, ended := s.anyNode(), false
+	nodes := s.someNodes(1)
+	return incident{nodes, s.pauseRepeatedly(nodes, hiccup, second)}
+}
+
+// pauseAll stops all processes together, as their common host would, for longer than it takes to
+// redial a silent peer. A delay sees to it that beacons are under way then.
+func (s *Sim) pauseAll() incident {
+	delayed := s.delayAll()
+	endPauses := s.pauseRepeatedly(s.nodes, 4*hiccup, 4*second)
+	return incident{end: func() {
+		delayed.end()
+		endPauses()
+	}}
+}
+
+func (s *Sim) pauseRepeatedly(nodes []*node, length, period int64) (end func()) {
+	ended := false
 	var pause func()
 	pause = func() {
-		if !ended {
-			n.pause(hiccup, false)
-			s.later(second, pause)
+		if ended {
+			return
 		}
+		for _, n := range nodes {
+			n.pause(length, false)
+		}
+		s.later(period, pause)
 	}
 	pause()
-	return incident{[]*node{n}, func() { ended = true }}
+	return func() { ended = true }
 }
 
 // forgetConnections has a firewall drop the established connections of one server, or of all. New

@@ -344,8 +344,7 @@ func (r *replica) commit(m *consensus.Mutation) {
 func (n *node) transmit(part int, to proto.NodeID, m *proto.ReplMessage) {
 	n.s.notePart(part, n, messageFormats[m.Type], int64(n.s.slot(to)), int64(m.Ballot), int64(m.Decree), int64(m.Committed), int64(m.Term))
 	from, bytes := n.name, proto.AppendReplMessage(nil, m)
-	// The model's values are tiny, so the batch of every fourth decree stands for a large one.
-	large := len(bytes) > mtu || len(m.Batch) > 0 && m.Decree%4 == 0
+	large := n.s.net.isLarge(m, len(bytes))
 	if m.Type != proto.ReplSplit {
 		n.s.toNode(n, to, large, func(o *node) { o.receive(from, bytes) })
 		return

@@ -25,6 +25,8 @@ type scenario struct {
 	diagnosis  diagnosis
 	// onlyDelays: no lease lapses, so only the meta leader has reason to remove a member.
 	onlyDelays bool
+	// smallWrites: only probes need full-size packets.
+	smallWrites bool
 	// frozen: so many servers are lost that no replica may be copied.
 	frozen bool
 	// relapses is how often the fault returns after the cluster has come to rest.
@@ -62,7 +64,9 @@ var scenarios = []scenario{
 		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
 	{name: "stuttering-server", strike: (*Sim).stutter, lasts: 25 * second, onlyDelays: true,
 		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
-	{name: "large-packet-loss", strike: (*Sim).loseLargePackets, lasts: 40 * second,
+	{name: "large-packet-loss", strike: (*Sim).loseLargePackets, lasts: 30 * second,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: 2 * changesPerFault, diagnosis: blamesServer},
+	{name: "unused-large-packets", strike: (*Sim).loseLargePackets, lasts: 20 * second, smallWrites: true,
 		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
 	{name: "broken-link", strike: (*Sim).breakLink, lasts: 25 * second,
 		maxGap: failOverBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesLink},
@@ -80,6 +84,8 @@ var scenarios = []scenario{
 		maxGap: noGap},
 	{name: "all-delayed", strike: (*Sim).delayAll, lasts: 15 * second, onlyDelays: true,
 		maxGap: noGap},
+	{name: "all-paused", strike: (*Sim).pauseAll, lasts: 15 * second, onlyDelays: true,
+		maxGap: failOverBound},
 	{name: "several-delayed", strike: (*Sim).delaySeveral, lasts: 25 * second, onlyDelays: true,
 		maxGap: failOverBound, maxChanges: 2 * changesPerFault, diagnosis: blamesAnyMinority},
 	{name: "half-lose-large-packets", strike: (*Sim).halfLoseLargePackets, lasts: 20 * second,
@@ -127,6 +133,7 @@ func (s *Sim) endure(sc *scenario) {
 	for part := range s.o.Partitions {
 		newWriter(s, s.o.Clients+1+part, part).next(s.rng.Int64N(s.o.Think))
 	}
+	s.net.smallWrites = sc.smallWrites
 	think, seed := s.o.Think, s.rng.Uint64()
 	for relapse := 0; relapse <= sc.relapses && s.failure == nil; relapse++ {
 		// A node that has just started accuses nobody.

@@ -1,6 +1,10 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"pegasus/netcore/proto"
+)
 
 // Partial faults act on packets, and a server sees them through TCP: nothing is lost or reported,
 // but a connection stands still until its oldest segment gets through or it is redialled.
@@ -62,6 +66,12 @@ func (w *network) reachable(a, b int) bool { return !w.link(a, b).cut && !w.link
 func (w *network) open(a, b int) bool {
 	there, back := w.link(a, b), w.link(b, a)
 	return w.reachable(a, b) && !there.blocked && !back.blocked && !there.dropsLarge && !back.dropsLarge
+}
+
+// isLarge reports whether a replication message of a size needs full-size packets. The model's values
+// are tiny, so the batch of every fourth decree stands for a large one.
+func (w *network) isLarge(m *proto.ReplMessage, size int) bool {
+	return size > mtu || !w.smallWrites && len(m.Batch) > 0 && m.Decree%4 == 0
 }
 
 // drops decides the fate of one packet.
