@@ -23,16 +23,26 @@ func newLinkMonitor(n *node) linkMonitor {
 
 // sending records a beacon, and makes it a probe if one is due.
 func (m *linkMonitor) sending(to proto.NodeID, msg *proto.LeaseMessage) {
-	if !msg.Ack {
-		msg.Probe = m.Sent(to, msg.SentAt) && m.n.version >= clusterversion.LinkProbes
+	if msg.Ack {
+		return
 	}
+	s := m.n.s
+	msg.Probe = m.Sent(to, msg.SentAt) && m.n.version >= clusterversion.LinkProbes
+	if peer := s.nodes[s.slot(to)]; peer.name == to && m.CountDue(to, msg.SentAt) {
+		st := &s.net.link(m.n.id, peer.id).peer
+		m.Transmitted(to, st.segments, st.lost, msg.SentAt)
+		st.segments, st.lost = 0, 0
+	}
+	msg.Losing = m.Losing(to)
 }
 
 func (m *linkMonitor) received(from proto.NodeID, msg *proto.LeaseMessage) {
 	if msg.Probe && m.n.oldRelease {
 		m.n.s.fail("version", -1, "node %d runs the old release and gets a probe", m.n.id)
 	}
-	if msg.Ack && msg.For == uint64(m.n.life) {
+	if !msg.Ack {
+		m.PeerLosing(from, msg.Losing)
+	} else if msg.For == uint64(m.n.life) {
 		m.Answered(from, msg.Incarnation, msg.SentAt, m.n.clock())
 	}
 }

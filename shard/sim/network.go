@@ -97,7 +97,7 @@ func (w *network) call(from, to int, arrive func()) bool {
 	switch {
 	case l.cut:
 		return true
-	case w.drops(l, false):
+	case w.drops(l, false) && !w.repairs(l, false):
 		return w.reliable(from, to, func() { w.s.q.after(minRetransmit, arrive) })
 	}
 	return w.reliable(from, to, arrive)

@@ -116,10 +116,18 @@ func (s *Sim) delaySeveral() incident { return s.delayServers(2 + s.rng.IntN(len
 
 func (s *Sim) delayAll() incident { return s.delayServers(len(s.nodes)) }
 
-func (s *Sim) losePackets() incident {
+// losePackets has every loss wait for the retransmission timer, as on an idle connection.
+func (s *Sim) losePackets() incident { return s.dropPackets(path{loss: lossPercent}) }
+
+// losePacketsUnderTraffic has later packets reveal most losses, so that few beacons are late.
+func (s *Sim) losePacketsUnderTraffic() incident {
+	return s.dropPackets(path{loss: lossPercent, repaired: 90})
+}
+
+func (s *Sim) dropPackets(p path) incident {
 	n := s.anyNode()
 	s.noteNode(n, "loses packets")
-	return incident{[]*node{n}, s.net.impair(path{loss: lossPercent}, touching(n))}
+	return incident{[]*node{n}, s.net.impair(p, touching(n))}
 }
 
 func (s *Sim) loseLargePackets() incident { return s.dropLargePackets(s.someNodes(1)) }

@@ -25,6 +25,7 @@ type path struct {
 	cut        bool  // all are dropped
 	dropsLarge bool  // those of full size are dropped
 	loss       int   // percent
+	repaired   int   // percent of the losses, by a fast retransmission that costs no time
 	delay      int64 // of each
 }
 
@@ -51,7 +52,7 @@ func (w *network) combineImpairments() {
 			var p path
 			for _, i := range w.impairments {
 				if from != to && i.affects(from, to) {
-					p = path{p.cut || i.cut, p.dropsLarge || i.dropsLarge, max(p.loss, i.loss), p.delay + i.delay}
+					p = path{p.cut || i.cut, p.dropsLarge || i.dropsLarge, max(p.loss, i.loss), max(p.repaired, i.repaired), p.delay + i.delay}
 				}
 			}
 			w.link(from, to).path = p
@@ -79,12 +80,19 @@ func (w *network) drops(l *link, large bool) bool {
 	return l.cut || large && l.dropsLarge || l.loss > 0 && w.s.rng.IntN(100) < l.loss
 }
 
+// repairs decides whether a lost packet is retransmitted at once.
+func (w *network) repairs(l *link, large bool) bool {
+	return l.repaired > 0 && !l.cut && !(large && l.dropsLarge) && w.s.rng.IntN(100) < l.repaired
+}
+
 // stream is one direction of a TCP connection.
 type stream struct {
 	// forgotten: a firewall has lost the connection's state, and drops its packets for good.
 	forgotten bool
 	held      []segment // behind a lost packet
 	resets    int       // tells a retransmission timer that its connection is gone
+
+	segments, lost int // since they were last read
 }
 
 type segment struct {
@@ -94,11 +102,15 @@ type segment struct {
 
 // write calls transmit when the segment and all before it have got past the path's condition.
 func (w *network) write(l *link, st *stream, large bool, transmit func()) {
+	dropped := w.drops(l, large)
+	if st.segments++; dropped {
+		st.lost++
+	}
 	switch {
 	case st.forgotten:
 	case len(st.held) > 0:
 		st.held = append(st.held, segment{large, transmit})
-	case w.drops(l, large):
+	case dropped && !w.repairs(l, large):
 		st.held = append(st.held, segment{large, transmit})
 		w.retransmit(l, st, minRetransmit)
 	default:
@@ -112,7 +124,9 @@ func (w *network) retransmit(l *link, st *stream, timeout int64) {
 		if st.resets != resets || st.forgotten {
 			return
 		}
-		if !w.drops(l, st.held[0].large) {
+		if st.segments++; w.drops(l, st.held[0].large) {
+			st.lost++
+		} else {
 			for len(st.held) > 0 && !(st.held[0].large && l.dropsLarge) {
 				next := st.held[0]
 				st.held = st.held[1:]
