@@ -48,7 +48,7 @@ func (l *loading) until(g proto.GPID, node proto.NodeID, task proto.LoadTask, st
 	}()
 	testenv.Eventually(l.t, g.String()+" is at the step", func() bool {
 		last = get(l.meta, func() proto.LoadState {
-			for _, s := range l.meta.conns {
+			for s := range l.meta.greetedSessions {
 				if l.meta.nodeOf(s) == node {
 					s.send(proto.PeerLoadOrder, &o)
 				}

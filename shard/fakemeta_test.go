@@ -52,6 +52,8 @@ type metaSession struct {
 	mu   sync.Mutex
 	conn net.Conn
 	seq  uint64
+
+	greeted bool // guarded by fakeMeta.mu
 }
 
 func newFakeMeta(t testing.TB) *fakeMeta {
@@ -184,6 +186,7 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 		var h proto.NodeHello
 		unmarshal(&h)
 		m.hellos++
+		s.greeted = true
 		m.node, m.hello = h.Node, h
 		for _, r := range h.Replicas {
 			m.reports[r.GPID] = r
@@ -212,6 +215,14 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 	case proto.PeerBeacon:
 		var b proto.NodeBeacon
 		unmarshal(&b)
+		if !s.greeted { // the node looks for the leader
+			ack := proto.NodeBeaconAck{Err: proto.ErrObjectNotFound}
+			if m.redirect.IsValid() {
+				ack = proto.NodeBeaconAck{Err: proto.ErrForwardToOthers, Leader: m.redirect}
+			}
+			s.send(proto.PeerBeaconAck, &ack)
+			return
+		}
 		m.beacons++
 		if !m.deaf && !m.silent {
 			s.send(proto.PeerBeaconAck, &proto.NodeBeaconAck{SentAt: b.SentAt})
@@ -272,11 +283,20 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 	}
 }
 
+// greetedSessions yields the connections on which a node has said Hello.
+func (m *fakeMeta) greetedSessions(yield func(*metaSession) bool) {
+	for _, s := range m.conns {
+		if s.greeted && !yield(s) {
+			return
+		}
+	}
+}
+
 // push sends to every connection.
 func (m *fakeMeta) push(kind proto.PeerKind, body any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range m.conns {
+	for s := range m.greetedSessions {
 		s.send(kind, body)
 	}
 }
@@ -312,7 +332,7 @@ func (m *fakeMeta) table(id int32, partitions int32, envs map[string]string) {
 		m.parts[g] = proto.PartitionConfig{GPID: g}
 		p := proto.Proposal{App: app, Config: m.parts[g], Type: proto.CTAssignPrimary, Node: node}
 		m.proposed[g] = p
-		for _, s := range m.conns {
+		for s := range m.greetedSessions {
 			s.send(proto.PeerProposal, &p)
 		}
 	}

@@ -44,7 +44,7 @@ func newGroupMeta() *groupMeta {
 func (m *fakeMeta) joined(s *metaSession, h *proto.NodeHello) {
 	n := proto.PeerNode{Node: h.Node, Address: h.Address, Shards: h.Shards, ShardPort: h.ShardPort, Transfer: h.Transfer, Alive: true}
 	m.group.nodes[h.Node], m.group.sessions[h.Node] = n, s
-	for _, other := range m.conns {
+	for other := range m.greetedSessions {
 		if other != s {
 			other.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Nodes: []proto.PeerNode{n}})
 		}
@@ -81,7 +81,7 @@ func (m *fakeMeta) reconfigure(u *proto.UpdateConfig) proto.UpdateConfigAck {
 		return proto.UpdateConfigAck{Err: proto.ErrInvalidParameters, Config: now}
 	}
 	m.parts[now.GPID] = next
-	for _, s := range m.conns {
+	for s := range m.greetedSessions {
 		s.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Partitions: []proto.PartitionConfig{next}})
 	}
 	return proto.UpdateConfigAck{Config: next}

@@ -47,6 +47,7 @@ func TestLinkLeavesASilentMeta(t *testing.T) {
 			bad := newFakeMeta(t)
 			bad.with(func() { bad.silent, bad.deaf = how == "silent from the start", true })
 			good := newFakeMeta(t)
+			good.with(func() { good.redirect = hostPort(t, bad.addr()) })
 			opts := testOptions(t, t.TempDir(), 1, bad.addr(), good.addr())
 			leavesSilentMeta(&opts)
 			n, err := Start(opts)
@@ -59,6 +60,7 @@ func TestLinkLeavesASilentMeta(t *testing.T) {
 				}
 			}()
 			testenv.Eventually(t, "the bad meta is asked first", func() bool { return bad.greeted() > 0 })
+			good.with(func() { good.redirect = proto.HostPort{} })
 			testenv.Eventually(t, "the good meta gets beacons", func() bool { return good.beaconed() > 1 })
 		})
 	}

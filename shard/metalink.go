@@ -17,7 +17,7 @@ type metaServer struct{ node *Node }
 
 func (n *Node) newMetaLink() *metalink.Link {
 	return metalink.New(metalink.Config{
-		Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID,
+		Life: n.life, Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID,
 		ClusterVersion: n.ClusterVersion,
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,

@@ -3,17 +3,17 @@ package metalink
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loadreport"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 )
 
-// Data takes what meta sent.
-func (l *Link) Data(_ *loop.Session, in []byte) (consumed, need int, err error) {
+// receive handles the frames that meta sent.
+func (l *Link) receive(in []byte) (consumed, need int, err error) {
 	for consumed < len(in) {
 		var f proto.PeerFrame
 		n, more, err := proto.ParsePeer(in[consumed:], l.MaxFrame, &f)
@@ -120,7 +120,7 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 		return l.rejected(ack)
 	}
 	if ack.Err != proto.ErrOK {
-		return l.refused(ack.Err, ack.Leader)
+		return l.refused(ack.Err)
 	}
 	if ack.ClusterName != l.ClusterName {
 		return fmt.Errorf("it belongs to cluster %q, this server to %q (cluster_name in both configurations)", ack.ClusterName, l.ClusterName)
@@ -162,20 +162,18 @@ func (l *Link) assign(a *proto.Assignments, complete bool) {
 
 func (l *Link) beaconed(ack *proto.NodeBeaconAck) error {
 	if ack.Err != proto.ErrOK {
-		return l.refused(ack.Err, ack.Leader)
+		return l.refused(ack.Err)
 	}
 	l.lastAck = l.host.Now()
+	l.roundTrip = time.Duration(l.lastAck - ack.SentAt)
 	if ack.WholeStatus {
 		l.status.teller = loadreport.DeltaEncoder{}
 	}
 	return nil
 }
 
-func (l *Link) refused(code proto.ErrCode, leader proto.HostPort) error {
+func (l *Link) refused(code proto.ErrCode) error {
 	delete(l.unanswered, l.address)
-	if leader.IsValid() {
-		l.leader = leader.String()
-	}
 	return fmt.Errorf("%w: %w", errNotLeader, code)
 }
 

@@ -2,8 +2,10 @@
 // describes the server's replicas, sends beacons, delivers meta's pushes, and carries the replicas'
 // requests and the server's status reports.
 //
-// The link connects to the leader: a follower names the leader, or else the next meta server on the
-// list is tried. Unanswered requests are retried on the next connection; configurations change by
+// The link finds the leader by asking all meta servers at once (search.go). It also searches while
+// an answer is overdue, and leaves its connection as soon as a leader answers on a new one. So a
+// vanished leader or a dead connection costs no timeout, and a slow leader keeps its connections.
+// Unanswered requests are retried on the next connection; configurations change by
 // compare-and-swap, so a duplicate request is harmless.
 package metalink
 
@@ -62,6 +64,7 @@ type Host interface {
 	Now() int64
 	After(d time.Duration, fn func()) timer.ID
 	AtMultiple(period time.Duration, fn func()) timer.ID
+	Cancel(id timer.ID) bool
 	Adopt(conn net.Conn, state any) error
 	DoMust(fn func()) error
 	Session(ref loop.Ref) *loop.Session
@@ -69,6 +72,7 @@ type Host interface {
 
 // Config of a link.
 type Config struct {
+	Life        context.Context // ends the search for the leader
 	Metas       []string
 	ClusterName string
 	Node        proto.NodeID
@@ -100,35 +104,37 @@ type Link struct {
 	dialer  *lane.Lane
 	metas   []string
 	known   atomic.Pointer[[]string] // metas, for other goroutines
-	next    int                      // index in metas of the one to try next
-	leader  string                   // named by a meta that is not it; tried first
+	search  *search                  // nil while the leader answers
 	ref     loop.Ref
 	up      bool // Hello was accepted
 	changes bool // meta accepts incremental status reports
-	dialing bool
 	stopped bool
 	clone   bool   // a leader has refused this process as a clone
-	address string // of the meta server that is dialled or connected
+	address string // of the meta server that is or was last connected
 	// unanswered counts the connections to each meta server on which it did not answer Hello.
 	unanswered map[string]int
 	warned     map[string]int64 // when an error of this meta server was last logged, loop time
 	epoch      int              // of the connection, to recognize descriptions for an earlier one
 	seq        uint64
 
-	revision int64
-	lastAck  int64 // loop time, nanoseconds
-	asked    map[proto.GPID]proto.UpdateConfig
-	status   status
+	revision  int64
+	lastAck   int64         // loop time, nanoseconds
+	overdue   timer.ID      // starts a search unless meta sends something first
+	roundTrip time.Duration // of the last beacon
+	asked     map[proto.GPID]proto.UpdateConfig
+	status    status
 }
 
 var (
 	errMetaSilent = errors.New("no heartbeat answer")
+	errReplaced   = errors.New("an answer is overdue, and a leader answers on a new connection")
+	errSearchOver = errors.New("the search for the leader is over")
 	errNotLeader  = errors.New("this meta server is not the leader")
 	errRejected   = errors.New("the meta leader does not admit this server")
 	errStopping   = errors.New("server is stopping")
 )
 
-// New makes a link, which Start connects. The dialer is a lane for the one dial at a time.
+// New makes a link, which Start connects. The dialer is a lane for the one search at a time.
 func New(c Config, s Server, host Host, dialer *lane.Lane) *Link {
 	if c.Dial == nil {
 		var d net.Dialer
@@ -140,55 +146,118 @@ func New(c Config, s Server, host Host, dialer *lane.Lane) *Link {
 
 // Start connects.
 func (l *Link) Start() {
-	l.connect()
+	l.startSearch(0)
 	l.tickStatus()
 }
 
-// connect dials the leader if it is known, else the next meta; the dial itself is done in a lane.
-func (l *Link) connect() {
-	if l.dialing || l.stopped || !l.ref.IsZero() {
+// omitted is the delay of a meta server that a search must not ask.
+const omitted = -1
+
+// startSearch looks for the leader, unless a search is under way. The meta server of the last
+// connection is asked after delay, which gives the others a head start.
+func (l *Link) startSearch(delay time.Duration) {
+	if l.search != nil || l.stopped {
 		return
 	}
-	address := l.leader
-	l.leader = ""
-	if address == "" {
-		address = l.metas[l.next]
-		l.next = (l.next + 1) % len(l.metas)
-	}
-	l.dialing, l.address = true, address
-	failed := func(err error) {
+	ctx, cancel := context.WithCancel(l.Life)
+	s := &search{Config: &l.Config, cancel: cancel}
+	s.found = func(address string, conn net.Conn) error { return l.host.Adopt(conn, &connection{l, s, address}) }
+	s.failed = func(address string, err error) {
 		// Posting fails only if the loop has stopped; then no caller waits.
 		_ = l.host.DoMust(func() {
-			l.dialing = false
-			l.warn(err)
-			l.retry()
+			if l.search == s && l.ref.IsZero() {
+				l.warn(address, err)
+			}
 		})
 	}
-	err := l.dialer.Submit(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), l.DialTimeout)
-		defer cancel()
-		conn, err := l.Dial(ctx, address)
-		if err == nil {
-			err = l.host.Adopt(conn, l)
-		}
-		if err != nil {
-			failed(err)
-		}
-	})
-	if err != nil {
-		failed(err)
+	l.search = s
+	metas, last := l.metas, l.address
+	if l.dialer.Submit(func() { s.run(ctx, metas, last, delay) }) != nil { // earlier searches are still ending
+		l.host.After(l.askPause(), func() {
+			if l.search == s {
+				l.endSearch()
+				l.startSearch(delay)
+			}
+		})
 	}
 }
 
-// retry connects again after a pause, so that a meta group without a leader is not stormed.
-func (l *Link) retry() { l.host.After(l.BeaconInterval/2, l.connect) }
-
-// Opened is called when the connection is up: it lists the server's replicas, then sends the Hello.
-func (l *Link) Opened(s *loop.Session) error {
-	if l.stopped {
-		return errStopping
+func (l *Link) endSearch() {
+	l.host.Cancel(l.overdue)
+	l.overdue = timer.ID{}
+	if l.search != nil {
+		l.search.cancel()
+		l.search = nil
 	}
-	l.dialing, l.up = false, false
+}
+
+// expectAnswer starts a search if meta sends nothing in time. A leader that has yet to answer Hello
+// may be busy with all the other servers, so then only a successor is looked for.
+func (l *Link) expectAnswer() {
+	if l.overdue != (timer.ID{}) {
+		return
+	}
+	wait, delay := l.AckTimeout/3, time.Duration(omitted)
+	if l.up {
+		wait, delay = min(wait, l.AckTimeout/6+l.roundTrip), 0
+	}
+	l.overdue = l.host.After(wait, func() { l.startSearch(delay) })
+}
+
+// connection is the state of a session that a search has found. Only one becomes the link's.
+type connection struct {
+	link    *Link
+	search  *search
+	address string
+}
+
+// Opened implements loop.Sink.
+func (c *connection) Opened(s *loop.Session) error {
+	l := c.link
+	if l.search != c.search {
+		return errSearchOver
+	}
+	l.endSearch()
+	old := l.host.Session(l.ref)
+	if !l.ref.IsZero() {
+		l.disconnected(errReplaced)
+	}
+	if old != nil {
+		old.Abort(errReplaced)
+	}
+	l.address = c.address
+	l.opened(s)
+	return nil
+}
+
+// Data implements loop.Sink.
+func (c *connection) Data(s *loop.Session, in []byte) (consumed, need int, err error) {
+	if s.Ref() != c.link.ref {
+		return len(in), 0, nil
+	}
+	c.link.endSearch()
+	return c.link.receive(in)
+}
+
+// Closed implements loop.Sink.
+func (c *connection) Closed(s *loop.Session, cause error) {
+	l := c.link
+	if s.Ref() != l.ref {
+		return
+	}
+	if !l.up || l.search == nil { // a search that asks every meta server keeps its connections
+		l.endSearch()
+	}
+	l.disconnected(cause)
+	if errors.Is(cause, errRejected) {
+		l.startSearch(rejectedPause)
+	} else {
+		l.startSearch(l.redialPause())
+	}
+}
+
+// opened lists the server's replicas, then sends the Hello.
+func (l *Link) opened(s *loop.Session) {
 	l.ref = s.Ref()
 	l.epoch++
 	l.lastAck = l.host.Now()
@@ -199,29 +268,21 @@ func (l *Link) Opened(s *loop.Session) error {
 			hello.Cluster, hello.ClusterName, hello.Duplicate = l.Cluster(), l.ClusterName, l.clone
 			hello.ClusterVersion, hello.MaxClusterVersion = l.ClusterVersion(), clusterversion.Latest
 			l.send(proto.PeerHello, hello)
+			l.expectAnswer()
 		}
 	})
-	return nil
 }
 
-// Closed is called when the connection is gone.
-func (l *Link) Closed(_ *loop.Session, cause error) {
+func (l *Link) disconnected(cause error) {
 	led := l.up
 	l.ref, l.up = loop.Ref{}, false
 	switch {
 	case l.stopped:
-		return
 	case led:
 		l.Logger.Warn("lost the connection to the meta leader", zap.String("meta", l.address), zap.Error(cause))
-	case errors.Is(cause, errRejected):
-		l.warn(cause)
-		l.leader = l.address // it reports the server for as long as the server keeps retrying
-		l.host.After(rejectedPause, l.connect)
-		return
 	default:
-		l.warn(cause)
+		l.warn(l.address, cause)
 	}
-	l.retry()
 }
 
 // rejectedPause is how long a server that was not admitted waits before it reconnects.
@@ -231,20 +292,17 @@ const rejectedPause = 500 * time.Millisecond
 // each other much faster.
 const warnAgain = time.Minute
 
-func (l *Link) warn(cause error) {
-	if errors.Is(cause, errNotLeader) && l.leader != "" {
-		return // it named the leader, which is next
-	}
+func (l *Link) warn(address string, cause error) {
 	now := l.host.Now()
-	if last, ok := l.warned[l.address]; ok && now-last < int64(warnAgain) {
+	if last, ok := l.warned[address]; ok && now-last < int64(warnAgain) {
 		return
 	}
-	l.warned[l.address] = now
+	l.warned[address] = now
 	level := zap.WarnLevel
 	if errors.Is(cause, errNotLeader) {
 		level = zap.InfoLevel // as in every election
 	}
-	l.Logger.Log(level, "not connected to the meta leader yet", zap.String("tried", l.address), zap.Error(cause))
+	l.Logger.Log(level, "not connected to the meta leader yet", zap.String("tried", address), zap.Error(cause))
 }
 
 func (l *Link) send(kind proto.PeerKind, body any) {
@@ -278,6 +336,7 @@ func (l *Link) beat(epoch int) {
 			beacon.Links = l.Links()
 		}
 		l.send(proto.PeerBeacon, &beacon)
+		l.expectAnswer()
 	}
 	l.host.AtMultiple(l.BeaconInterval, func() { l.beat(epoch) })
 }
@@ -311,7 +370,7 @@ func (l *Link) learnMetas(group []string) {
 			metas = append(metas, a)
 		}
 	}
-	l.metas, l.next = metas, 0
+	l.metas = metas
 	l.known.Store(&metas)
 }
 
@@ -353,7 +412,6 @@ func (l *Link) Tell(kind proto.PeerKind, state any) {
 // checked.
 func (l *Link) Renew() {
 	if s := l.host.Session(l.ref); s != nil {
-		l.leader = l.address
 		s.Close(errors.New("the server has found more replicas"))
 	}
 }
@@ -361,6 +419,7 @@ func (l *Link) Renew() {
 // Stop ends the link for good.
 func (l *Link) Stop() {
 	l.stopped = true
+	l.endSearch()
 	if s := l.host.Session(l.ref); s != nil {
 		s.Close(errStopping)
 	}
