@@ -155,6 +155,8 @@ var arrows = map[string][]string{
 	"metasvc/internal/records":      {"metasvc/console", "engine", "engine/redis", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
 	"metasvc/state":                 {"netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"metasvc/internal/balance":      {},
+	"metasvc/internal/handover":     {},
+	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
 	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile"},
@@ -201,7 +203,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
+var pure = []string{"metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

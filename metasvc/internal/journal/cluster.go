@@ -96,11 +96,11 @@ func (g *gate) foreign(command any) error {
 
 // AppendEntries implements raft.Transport.
 func (g *gate) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	return g.NetworkTransport.AppendEntries(id, to, tagged(g, q), r)
+	return g.transport.AppendEntries(id, to, tagged(g, q), r)
 }
 
 // InstallSnapshot implements raft.Transport.
 func (g *gate) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest,
 	r *raft.InstallSnapshotResponse, data io.Reader) error {
-	return g.NetworkTransport.InstallSnapshot(id, to, tagged(g, q), r, data)
+	return g.transport.InstallSnapshot(id, to, tagged(g, q), r, data)
 }

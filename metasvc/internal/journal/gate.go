@@ -15,11 +15,13 @@ import (
 // gate filters the messages between Raft and the other members. It keeps Raft out of the group
 // until this member may safely take part, and answers the status queries of this package.
 type gate struct {
-	*raft.NetworkTransport
+	*transport
 	rpcs   chan raft.RPC
 	member gated
 	stop   chan struct{}
 	ended  chan struct{}
+
+	campaign campaign
 
 	// term is the lowest term whose leader is accepted; shut accepts none.
 	term atomic.Uint64
@@ -42,6 +44,8 @@ type gated interface {
 	view() view
 	last() uint64 // entry in the log
 	claimed(by string)
+	look() Status
+	answerProbe(full bool) (*raft.AppendEntriesResponse, error)
 }
 
 // shut is a term that no leader has.
@@ -53,8 +57,8 @@ var (
 	errElector = errors.New("this member has lost its data and takes no part in elections until it has caught up")
 )
 
-func newGate(t *raft.NetworkTransport, m gated) *gate {
-	return &gate{NetworkTransport: t, member: m, rpcs: make(chan raft.RPC), recheck: make(chan struct{}, 1),
+func newGate(t *transport, m gated) *gate {
+	return &gate{transport: t, member: m, rpcs: make(chan raft.RPC), recheck: make(chan struct{}, 1),
 		stop: make(chan struct{}), ended: make(chan struct{})}
 }
 
@@ -78,6 +82,9 @@ func (g *gate) run() {
 
 // pass answers a message or hands it to Raft, which takes none while it waits for the disk.
 func (g *gate) pass(rpc raft.RPC) {
+	if q, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok && q.LastLogIndex >= g.member.last() && g.member.look().LeaderID == "" {
+		g.campaign.yield(string(q.ID))
+	}
 	for !g.answers(rpc) {
 		select {
 		case g.rpcs <- rpc:
@@ -103,7 +110,11 @@ func (g *gate) withdraw(on bool) {
 // answers responds to status queries and refused messages, and reports whether it did.
 func (g *gate) answers(rpc raft.RPC) bool {
 	if c, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && c.Term == 0 {
-		rpc.Respond(reply(g.member.view()))
+		if c.PrevLogTerm == probeMark {
+			rpc.Respond(g.member.answerProbe(len(*senderField(c)) > 0))
+		} else {
+			rpc.Respond(reply(g.member.view()))
+		}
 		return true
 	}
 	err := g.refuses(rpc.Command)
@@ -197,7 +208,7 @@ func (g *gate) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.Requ
 	if err := g.elector(); err != nil {
 		return err
 	}
-	return g.NetworkTransport.RequestVote(id, to, tagged(g, q), r)
+	return g.transport.RequestVote(id, to, tagged(g, q), r)
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -205,7 +216,8 @@ func (g *gate) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.R
 	if err := g.elector(); err != nil {
 		return err
 	}
-	return g.NetworkTransport.RequestPreVote(id, to, q, r)
+	leaderless := func() bool { s := g.member.look(); return s.LeaderID == "" && s.Term < q.Term && r.Term <= q.Term }
+	return g.campaign.preVote(r, leaderless, func() error { return g.transport.RequestPreVote(id, to, q, r) })
 }
 
 // A status query is an AppendEntries request of term 0, which no leader has. Members of earlier

@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 	"go.uber.org/zap"
 
+	"pegasus/metasvc/internal/handover"
 	"pegasus/netcore/proto"
 )
 
@@ -75,6 +76,9 @@ type Config struct {
 	Listener net.Listener
 	// Dial connects to other members. Default: TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Redialed is called when the connections to a member have stopped working and a new one works.
+	// It must not block. Default: nothing.
+	Redialed func(member string)
 
 	// Election is how long members wait for a silent leader. Shorter finds a new one faster and mistakes a busy machine
 	// for a dead one more often. Default 2 s. A group of one waits for nobody.
@@ -108,7 +112,7 @@ type Journal struct {
 	raft      *raft.Raft
 	store     *raftboltdb.BoltStore
 	snapshots *raft.FileSnapshotStore
-	transport *raft.NetworkTransport
+	transport *transport
 	gate      *gate
 	machine   Machine
 	log       *zap.Logger
@@ -123,6 +127,10 @@ type Journal struct {
 	problems  atomic.Pointer[func() []proto.Problem]
 	fatal     func(error)
 	failOnce  sync.Once
+
+	// See links.go.
+	surroundings atomic.Pointer[Surroundings]
+	linkReport   atomic.Pointer[handover.Report]
 
 	proposals chan []byte
 	notices   chan raft.Observation
@@ -156,13 +164,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	dialing, hangUp := context.WithCancel(context.Background())
 	j.hangUp = hangUp
 	logger := newLogger(cfg.Logger)
-	j.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream{cfg.Listener, dialing, cfg.Dial}, MaxPool: maxPool, Timeout: dialTimeout, Logger: logger,
-		MsgpackUseNewTimeFormat: true,
-		// No pipeline: its sender waits without a time limit for a peer that has stopped, and holds up Shutdown (v1.7.3). An
-		// entry costs a sync, and what is proposed meanwhile goes in one message anyway.
-		MaxRPCsInFlight: 1,
-	})
+	j.transport = newTransport(stream{cfg.Listener, dialing, cfg.Dial}, j.election/4, cfg.Redialed, logger)
 	defer func() {
 		if err != nil {
 			hangUp()
@@ -208,6 +210,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j.gate = newGate(j.transport, j)
+	j.gate.campaign = campaign{self: cfg.Self, timeout: j.election, ended: dialing.Done()}
 	if err := j.loadCluster(); err != nil {
 		return nil, err
 	}
@@ -229,7 +232,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	}
 	if list := servers(j.raft); len(list) == 1 && string(list[0].ID) == cfg.Self {
 		j.gate.alone.Store(!changed)
-		if err := j.lookNow(rc); err != nil {
+		if err := j.lookNow(); err != nil {
 			j.raft.Shutdown().Error()
 			return nil, err
 		}
@@ -251,6 +254,8 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	}
 	j.workers.Go(func() { j.disk.probeUntil(j.stop) })
 	j.workers.Go(j.watchDisk)
+	j.workers.Go(j.watchSilence)
+	j.workers.Go(j.watchLinks)
 	j.workers.Add(3)
 	go j.manageNonVoters()
 	go j.submit()
@@ -293,9 +298,13 @@ func (c *Config) election() time.Duration {
 // lookNow has Raft look for a leader at once, as it does when its time limits are lowered, in place
 // of waiting for one first (v1.7.3, ReloadConfig). So a group of one needs no limits of its own,
 // which it could not change completely when it grows.
-func (j *Journal) lookNow(rc *raft.Config) error {
+func (j *Journal) lookNow() error {
 	now := j.raft.ReloadableConfig()
-	now.HeartbeatTimeout = rc.HeartbeatTimeout - time.Millisecond
+	now.HeartbeatTimeout = j.election
+	if err := j.raft.ReloadConfig(now); err != nil {
+		return err
+	}
+	now.HeartbeatTimeout -= time.Millisecond
 	return j.raft.ReloadConfig(now)
 }
 
@@ -373,6 +382,7 @@ func (j *Journal) Close() error {
 			}
 		}
 		j.hangUp()
+		j.transport.interrupt()
 		err := j.raft.Shutdown().Error()
 		close(j.stop)
 		j.closing.Lock()

@@ -82,7 +82,10 @@ func (j *Journal) watchDisk() {
 			j.follow(best.view)
 		case j.raft.State() == raft.Leader && time.Since(transferred) >= transferPeriod:
 			transferred = time.Now()
-			j.workers.Go(func() { j.startElection(best.Member) })
+			j.workers.Go(func() {
+				err := j.startElection(best.Member)
+				j.log.Warn("handing the leadership over because the disk is stalled", zap.String("to", best.ID), zap.Error(err))
+			})
 		}
 	}
 }
@@ -135,11 +138,10 @@ func (j *Journal) follow(v view) {
 	}
 }
 
-func (j *Journal) startElection(m Member) {
+func (j *Journal) startElection(m Member) error {
 	self := j.transport.EncodePeer(raft.ServerID(j.self), j.transport.LocalAddr())
 	req := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(j.self), Addr: self}}
-	err := j.gate.TimeoutNow(raft.ServerID(m.ID), raft.ServerAddress(m.Address), &req, new(raft.TimeoutNowResponse))
-	j.log.Warn("handing the leadership over because the disk is stalled", zap.String("to", m.ID), zap.Error(err))
+	return j.gate.TimeoutNow(raft.ServerID(m.ID), raft.ServerAddress(m.Address), &req, new(raft.TimeoutNowResponse))
 }
 
 // logVerdict logs a change on another goroutine: the log file may be on the stalled disk.

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"reflect"
 	"time"
@@ -170,6 +171,19 @@ func (f *forwards) leaderChanged() {
 		f.disconnected()
 	}
 	f.retry()
+}
+
+var errDeadConnections = errors.New("the other connections to this meta server have stopped working")
+
+// redial replaces the connection to a member, because the journal has found its own connections to
+// that member dead. It may be called from any goroutine.
+func (f *forwards) redial(member string) {
+	// It fails only when the loop has stopped.
+	_ = f.s.Loop.PostMust(func() {
+		if address, _ := proto.ParseHostPort(member); f.link != nil && f.link.Addr() == address.String() {
+			f.link.Drop(errDeadConnections)
+		}
+	})
 }
 
 // disconnected handles the calls that the leader will not answer any more. Reads are retried; for

@@ -308,6 +308,7 @@ func (s *Server) servePeer(ses *loop.Session, f *proto.PeerFrame) error {
 	if m, ok := msg.(*proto.NodeStatusReport); ok {
 		s.monitor.StatusReported(l, m)
 	}
+	s.reach.note(s, ev)
 	if f.Kind != proto.PeerUpdateConfig {
 		s.Step(ev)
 	} else if !s.WhenConfirmed(func() { s.Step(ev) }) {

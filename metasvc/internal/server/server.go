@@ -145,6 +145,7 @@ type Server struct {
 
 	Forwards   forwards
 	leaderless leaderless
+	reach      reach
 	errands    asyncTasks
 	Guests     AuthStats
 	book       *access.Snapshot // in force at opt.Door
@@ -190,7 +191,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s := &Server{
 		Options: opt, Log: opt.Logger, opened: make(chan struct{}), calls: make(map[uint64]Call), openings: make(map[routingCacheKey]*routingCacheEntry), Started: time.Now(),
 		addresses: make(map[proto.HostPort]proto.RPCAddress), lookingUp: make(map[proto.HostPort]bool),
-		unknown: make(map[proto.HostPort]bool),
+		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)},
 	}
 	defer func() {
 		if err != nil {
@@ -254,7 +255,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s.OnLoop(s.lookUpNames)
 	j, err := journal.Open(journal.Config{
 		Dir: opt.DataDir, Self: opt.Advertise, Members: members, Listener: opt.RaftListen, Dial: opt.Dialer(), Election: opt.Election,
-		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal,
+		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal, Redialed: s.Forwards.redial,
 	}, s)
 	if err != nil {
 		return nil, errors.Join(err, s.stopLoop())
@@ -324,6 +325,7 @@ func (s *Server) tick() {
 	s.nameCluster()
 	s.confirm()
 	s.Forwards.retry()
+	s.reach.publish(s)
 	s.evictRoutingCache()
 	s.armTick()
 }
