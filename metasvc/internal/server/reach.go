@@ -56,5 +56,5 @@ func (r *reach) publish(s *Server) {
 			delete(r.heard, node)
 		}
 	}
-	s.Journal.SetSurroundings(journal.Surroundings{Servers: len(r.heard)})
+	s.Journal.SetSurroundings(journal.Surroundings{Servers: len(r.heard), Probation: s.Core.HostOnProbation()})
 }
