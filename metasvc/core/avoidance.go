@@ -2,11 +2,16 @@ package core
 
 import (
 	"slices"
+	"time"
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
 )
+
+// slowHandOverTimeout is how long a server on probation may take to hand over before it is exchanged. The
+// server gives up after a second.
+const slowHandOverTimeout = 2 * time.Second
 
 // avoidance rearranges one partition so that its writes wait for no server or link on probation. Only
 // the links of the primary carry replication, so another primary avoids a bad link without the loss of

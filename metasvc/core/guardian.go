@@ -338,6 +338,9 @@ func (c *Core) ask(now Now, g proto.GPID, act action, out *Effects) {
 	}
 	invariant.Assertf(as.to == nil, "%v: two proposals under way", g)
 	timeout := min(assignTimeout<<min(as.tries, 8), maxAssignTimeout)
+	if act.typ == proto.CTUpgradeToPrimary && act.to.probation {
+		timeout = slowHandOverTimeout
+	}
 	*as = ask{action: act, deadline: now.Mono + int64(timeout), tries: as.tries + 1, avoid: as.avoid}
 	switch act.typ {
 	case proto.CTAssignPrimary:

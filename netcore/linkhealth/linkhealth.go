@@ -38,6 +38,9 @@ const (
 	// calmProbes and alertProbes are the probes per interval, over all links. The monitor is alert
 	// while a link has had an outage lately.
 	calmProbes, alertProbes = 1, 64
+	// probePause is how long a server sends no probes after most of its links were unstable. A lost
+	// probe blocks its connection, which must not keep happening if all paths lose large packets.
+	probePause = 10 * time.Minute
 	// sampled is the number of responsive peers in a report.
 	sampled = 8
 )
@@ -67,6 +70,7 @@ type Monitor struct {
 
 	called     int64 // when the process last ran
 	alertUntil int64
+	quietUntil int64 // no probes until then
 	probePlan  int64 // the interval for which probes were chosen
 	nextProbe  int   // index in links
 }
@@ -157,6 +161,15 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 	}
 }
 
+// unstable reports whether a repeated outage is under way or has just ended. After a long one the peer
+// is simply down.
+func (l *link) unstable(now int64) bool {
+	if l.redials > 0 {
+		return l.relapsed && now-l.waitingSince < int64(relapse)
+	}
+	return l.relapsed && now-l.outageEnded < int64(settle)
+}
+
 func (l *link) record(interval, roundTrip, waited int64) {
 	s := &l.window[interval%intervals]
 	if s.interval != interval {
@@ -224,6 +237,18 @@ func (m *Monitor) planProbes(now int64) {
 		return
 	}
 	m.probePlan = interval
+	unstable := 0
+	for _, l := range m.links {
+		if l.unstable(now) {
+			unstable++
+		}
+	}
+	if 2*unstable > len(m.links) {
+		m.quietUntil = now + int64(probePause)
+	}
+	if now < m.quietUntil {
+		return
+	}
 	budget := calmProbes
 	if now < m.alertUntil {
 		budget = alertProbes

@@ -176,6 +176,26 @@ func TestProbesFindTheLossOfLargePackets(t *testing.T) {
 	}
 }
 
+func TestProbesPauseIfAllPathsLoseThem(t *testing.T) {
+	r := newRig(2)
+	blackHole := func() path {
+		until := time.Duration(0)
+		return func(at time.Duration, probe bool) time.Duration {
+			if probe {
+				until = at + 11*tick // the redial
+			}
+			if at < until {
+				return lost
+			}
+			return time.Millisecond
+		}
+	}
+	r.run(time.Minute, blackHole(), blackHole())
+	if len(r.redialled) < 2 || slices.Max(r.redialled) > 8*time.Second {
+		t.Errorf("redialled at %v", r.redialled)
+	}
+}
+
 func TestLossIsAFaultOnlyIfItLastsAndOtherLinksHaveNone(t *testing.T) {
 	for name, c := range map[string]struct {
 		links, seconds, lost int // of 100 segments per second

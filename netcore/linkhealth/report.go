@@ -89,11 +89,11 @@ func (m *Monitor) UsualRoundTrip(now int64) time.Duration {
 
 // judge returns the link's fault, or 0, and the duration that shows it.
 func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, int64) {
-	unstable := l.relapsed && !planted(ForgetOutages)
+	unstable := l.unstable(now) && !planted(ForgetOutages)
 	switch {
-	case unstable && l.redials > 0 && now-l.waitingSince < int64(relapse): // after that it is simply down
+	case unstable && l.redials > 0:
 		return proto.LinkUnstable, now - l.waitingSince
-	case unstable && now-l.outageEnded < int64(settle):
+	case unstable:
 		return proto.LinkUnstable, l.outageTook
 	case l.redials > 0 && now-l.waitingSince >= int64(m.timing.Grace):
 		return proto.LinkSilent, now - l.waitingSince

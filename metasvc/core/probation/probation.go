@@ -229,6 +229,9 @@ func (t *Tracker) judgeLinks(now int64, c Cluster, changed []proto.NodeID) []pro
 		if a == nil || b == nil || !a.reports(l[1]) || !b.reports(l[0]) || a.suspect() || b.suspect() {
 			r.suspectSince = 0
 		}
+		if t.OnProbation(l[0]) || t.OnProbation(l[1]) {
+			r.pardon() // the server was at fault, and its other end must be able to replace it
+		}
 		was := r.active
 		switch {
 		case r.active:
