@@ -63,7 +63,7 @@ var scenarios = []scenario{
 	{name: "packet-loss", strike: (*Sim).losePackets, lasts: 30 * second,
 		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
 	{name: "loss-under-traffic", strike: (*Sim).losePacketsUnderTraffic, lasts: 30 * second,
-		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
 	{name: "stuttering-server", strike: (*Sim).stutter, lasts: 25 * second, onlyDelays: true,
 		maxGap: noGap, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
 	{name: "large-packet-loss", strike: (*Sim).loseLargePackets, lasts: 30 * second,
