@@ -9,6 +9,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/tcpinfo"
 )
 
 // A conn is one TCP connection with many requests in flight. Callers append their frames to one shared buffer under the
@@ -37,6 +38,12 @@ type conn struct {
 	earliest time.Duration // no deadline of a call in flight is before it
 	err      error         // set once, when the connection ended
 	silence  route.Silence
+	// abandoned is arrived+1 when a call last ended without its reply. Until something arrives the
+	// silence goes on, so that short timeouts do not hide a dead connection.
+	abandoned uint64
+	// stuckAt is arrived+1 when the kernel was last found retransmitting during a silence. Until
+	// something arrives, requests for tables wait instead of risking an unknown outcome.
+	stuckAt atomic.Uint64
 
 	arrived atomic.Uint64     // replies
 	raw     nonBlockingWriter // nil when writes to nc have to wait
@@ -235,6 +242,7 @@ func (c *conn) takeReads(t *Table, moved func(part int32) bool) (calls []*Call) 
 	for i := range c.slots {
 		if s := &c.slots[i]; s.call != nil && s.call.table == t && !s.call.harmful() && moved(s.call.part) {
 			calls = append(calls, c.release(s))
+			c.abandoned = c.arrived.Load() + 1
 		}
 	}
 	return calls
@@ -247,6 +255,7 @@ func (c *conn) cancel(call *Call, cause error) bool {
 	mine := s.call == call
 	if mine {
 		c.release(s)
+		c.abandoned = c.arrived.Load() + 1
 	}
 	c.mu.Unlock()
 	if mine {
@@ -266,6 +275,7 @@ func (c *conn) expire(now time.Duration) {
 			case s.call == nil:
 			case s.call.deadline < now:
 				late = append(late, c.release(s))
+				c.abandoned = c.arrived.Load() + 1
 			default:
 				c.earliest = min(c.earliest, s.call.deadline)
 			}
@@ -281,8 +291,9 @@ func (c *conn) expire(now time.Duration) {
 func (c *conn) listen(now time.Duration) (busy bool) {
 	var inDoubt []doubt
 	c.mu.Lock()
-	busy = c.inflight > 0
-	alarm := c.silence.Look(now, c.arrived.Load(), busy)
+	arrived := c.arrived.Load()
+	busy = c.inflight > 0 || c.abandoned > arrived
+	alarm := c.silence.Look(now, arrived, busy, c)
 	if alarm == route.SuspectIt {
 		for i := range c.slots {
 			if call := c.slots[i].call; call != nil && call.table != nil {
@@ -299,11 +310,34 @@ func (c *conn) listen(now time.Duration) (busy bool) {
 	case route.PingIt:
 		// A data request for no partition: servers answer ERR_HANDLER_NOT_FOUND at once (spec wire 4).
 		c.post(proto.CodeTTL, proto.GPID{}, 0, pingArgs)
+	case route.AvoidIt:
+		if c.Retransmissions() > 0 {
+			c.stuckAt.Store(arrived + 1)
+		}
+		c.node.client.suspectNode(c.node)
 	case route.DropIt:
 		c.node.failed(errSilent)
 		c.fail(errSilent)
 	}
 	return busy
+}
+
+// Retransmissions implements route.Path.
+func (c *conn) Retransmissions() int {
+	nc := c.nc
+	if secure, ok := nc.(*tlsConn); ok {
+		nc = secure.below.Conn
+	}
+	if path, ok := nc.(route.Path); ok {
+		return path.Retransmissions()
+	}
+	return tcpinfo.ConnRetransmissions(nc)
+}
+
+// stuck reports whether the connection has stopped delivering.
+func (c *conn) stuck() bool {
+	at := c.stuckAt.Load()
+	return at != 0 && at > c.arrived.Load()
 }
 
 type doubt struct {

@@ -196,6 +196,9 @@ func (c *conn) replies(b []byte) (used, need int, err error) {
 			return used, need, err
 		}
 		c.arrived.Add(uint64(n))
+		if c.node.overdue.Load() {
+			c.node.overdue.Store(false)
+		}
 		if !burst {
 			burst = true
 			c.node.client.flusher.expect()

@@ -256,9 +256,18 @@ func ended(ctx context.Context) error {
 // askOne asks one meta server, and waits for it no longer than another might take to answer.
 // A request that cannot be repeated has no other server to try once it is sent, so it waits until
 // ctx ends or the server stops answering pings.
-func (c *Client) askOne(ctx context.Context, address string, q *question, args []byte) *OpError {
-	attempt, cancel := context.WithTimeout(ctx, route.MetaPatience)
+func (c *Client) askOne(ctx context.Context, address string, q *question, args []byte) (failure *OpError) {
+	patience, n := route.MetaPatience, c.node(address)
+	if q.code == proto.CodeCMQueryPartitionConfigByIndex && n.overdue.Load() && c.metas.count() > 1 {
+		patience = route.OverduePatience
+	}
+	attempt, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	defer func(ctx context.Context) {
+		if failure != nil && attempt.Err() != nil && ctx.Err() == nil {
+			n.overdue.Store(true)
+		}
+	}(ctx)
 	c.observe(Event{Kind: EventAsked, Node: address, Op: q.code})
 	cn, err := c.connectFor(attempt, address, q.code)
 	if err != nil {

@@ -21,12 +21,14 @@ type node struct {
 	troubled atomic.Bool          // the last attempt to connect failed
 	conn     atomic.Pointer[conn] // nil when there is none
 	unused   bool                 // nobody has asked for it since Client.prune looked; guarded by the client's lock
+	overdue  atomic.Bool          // a meta server exceeded route.MetaPatience, and has neither answered nor accepted a connection since
 	backlog  backlog              // what waits for room in the pipeline
 
 	mu       sync.Mutex
 	circuit  route.Circuit
 	rnd      route.Rand
 	dialling chan struct{} // closed when the attempt under way has ended; nil when there is none
+	dialedAt time.Duration // when that attempt began
 	lastErr  error         // of the last attempt, or why the last connection was given up
 	entered  any           // what filePassword had for the connection
 }
@@ -86,8 +88,18 @@ func (n *node) parkUntilDialled(call *Call) (parked bool, why error) {
 		}
 	}
 	// With mu held the end of the attempt, which releases the call, cannot come before it is parked.
-	n.client.clerk.park(call, call.deadline, n)
+	n.client.clerk.park(call, min(call.deadline, n.client.now()+dialRecheck), n)
 	return true, nil
+}
+
+// dialRecheck is how often a call that waits for a connection checks its route: the host may have vanished.
+const dialRecheck = 200 * time.Millisecond
+
+// slowToDial reports whether the attempt to connect puts the routes to the server in doubt.
+func (n *node) slowToDial(now time.Duration) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.dialling != nil && (n.circuit.Doubtful() || now-n.dialedAt >= dialRecheck)
 }
 
 // begin starts an attempt to connect. It returns nil when the client is closed. REQUIRES: mu is held.
@@ -102,6 +114,7 @@ func (n *node) begin() chan struct{} {
 			n.circuit.Failed(n.client.now(), &n.rnd)
 		} else {
 			n.circuit.Succeeded()
+			n.overdue.Store(false)
 		}
 		n.mu.Unlock()
 		close(over)
@@ -110,7 +123,7 @@ func (n *node) begin() chan struct{} {
 	if !started {
 		return nil
 	}
-	n.dialling = over
+	n.dialling, n.dialedAt = over, n.client.now()
 	return over
 }
 

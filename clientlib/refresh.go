@@ -3,6 +3,8 @@ package clientlib
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"pegasus/clientlib/route"
@@ -28,6 +30,24 @@ func (t *Table) suspect(part int32, version uint64) {
 	t.mu.Unlock()
 	if !newer {
 		t.kick()
+	}
+}
+
+// suspectNode has meta asked about every partition that is routed to a silent server.
+func (c *Client) suspectNode(n *node) {
+	c.mu.Lock()
+	tables := slices.Collect(maps.Values(c.tables))
+	c.mu.Unlock()
+	for _, t := range tables {
+		r := t.routing.Load()
+		if r == nil || r.gone != proto.ErrOK {
+			continue
+		}
+		for part, at := range r.nodes {
+			if at == n || at != nil && at.whole == n {
+				t.suspect(int32(part), r.m.Version)
+			}
+		}
 	}
 }
 
@@ -228,6 +248,7 @@ func (t *Table) reroute(old, next *routing, now time.Duration) {
 			if at == nil {
 				continue
 			}
+			t.client.clerk.releaseAll(at) // calls that wait for a connection
 			if cn := at.conn.Load(); cn != nil {
 				for _, call := range cn.takeReads(t, moved) {
 					t.try(call, now, false)

@@ -172,11 +172,18 @@ func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 	if cn == nil {
 		switch parked, why := n.parkUntilDialled(call); {
 		case parked:
+			if n.slowToDial(now) {
+				t.suspect(part, r.m.Version)
+			}
 		case t.client.loginRejected(call, now, why):
 			t.finish(call, call.failure(ErrRefused, why))
 		default:
 			t.judge(call, now, route.Unsent, proto.ErrOK, why)
 		}
+		return false
+	}
+	if cn.stuck() {
+		t.judge(call, now, route.Unsent, proto.ErrOK, errSilent)
 		return false
 	}
 	switch cn.start(call, proto.GPID{App: r.m.App, Part: part}, now, false) {

@@ -31,6 +31,7 @@ var arrows = map[string][]string{
 	"netcore/clusterversion":              {"netcore/proto"},
 	"netcore/redact":                      {},
 	"netcore/linkhealth":                  {"netcore/proto"},
+	"netcore/tcpinfo":                     {}, // clients have it too
 	"netcore/stall":                       {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
@@ -83,7 +84,7 @@ var arrows = map[string][]string{
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
-	"shard/internal/relay": {"shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
+	"shard/internal/relay": {"clientlib/route", "shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/internal/catchup": {
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
@@ -159,7 +160,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/tcpinfo"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},

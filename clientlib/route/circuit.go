@@ -34,52 +34,71 @@ func (c *Circuit) Probe() { c.openUntil = 0 }
 // Succeeded reports an answer of the server.
 func (c *Circuit) Succeeded() { *c = Circuit{} }
 
-// How long a connection with requests in flight may be silent. After SuspectAfter the routes of its requests are in doubt;
-// after pingAfter the server is asked for a sign of life, since a request may just be slow; without one the connection is
-// given up after silentMost.
+// How long a connection with requests in flight may be silent. After SuspectAfter the routes of its requests are in doubt,
+// and the server is pinged, since a request may just be slow. It has pingPatience to answer. The connection is given up
+// after silentMost, or after deadRetransmissions, which take about 1.5 s in a local network.
 const (
-	pingAfter  = time.Second
-	silentMost = 4 * time.Second
+	pingPatience        = 250 * time.Millisecond
+	silentMost          = 4 * time.Second
+	deadRetransmissions = 3
+	// maxLookGap is the most that counts between two looks: a process that was paused could hear nothing.
+	maxLookGap = 250 * time.Millisecond
+	// repeatAlarm is the interval of AvoidIt.
+	repeatAlarm = 50 * time.Millisecond
 )
 
 // Silence watches one connection for a server that has stopped answering, or a path that has stopped carrying. The zero
 // value is that of a new connection.
 type Silence struct {
 	seen    uint64        // replies when last looked
-	since   time.Duration // of the first look at this silence, 0: none
+	looked  time.Duration // the time of the last look
+	silent  time.Duration
+	due     time.Duration // the length of the silence at the next AvoidIt
 	stage   Alarm
 	watched bool
 }
 
-// Alarm is what a silence asks for, once each.
+// Alarm is what a silence asks for.
 type Alarm uint8
 
-// The alarms, in their order.
+// The alarms, in their order. Only AvoidIt is repeated.
 const (
 	NoAlarm   Alarm = iota
 	SuspectIt       // the routes of the requests in flight are in doubt
 	PingIt          // send something that is answered at once
+	AvoidIt         // the ping is unanswered: keep refreshing the routes to this server
 	DropIt          // give the connection up; the server's Circuit has failed
 )
 
-// Look is called a few times per SuspectAfter. replies grows with everything that arrives.
-func (s *Silence) Look(now time.Duration, replies uint64, inFlight bool) Alarm {
-	if !inFlight || !s.watched || replies != s.seen {
-		*s = Silence{seen: replies, since: now, watched: inFlight}
-		return NoAlarm
-	}
-	next := NoAlarm
-	switch silent := now - s.since; {
-	case silent >= silentMost:
-		next = DropIt
-	case silent >= pingAfter:
-		next = PingIt
-	case silent >= SuspectAfter:
-		next = SuspectIt
-	}
-	if next <= s.stage {
-		return NoAlarm
-	}
-	s.stage = next
-	return next
+// Path is the kernel's view of a connection.
+type Path interface {
+	// Retransmissions counts the attempts to deliver data since the other host last acknowledged any; 0 if unknown.
+	Retransmissions() int
 }
+
+// Look is called a few times per SuspectAfter. replies grows with everything that arrives. path is consulted only while a
+// ping is unanswered.
+func (s *Silence) Look(now time.Duration, replies uint64, inFlight bool, path Path) Alarm {
+	if !inFlight || !s.watched || replies != s.seen {
+		*s = Silence{seen: replies, looked: now, watched: inFlight}
+		return NoAlarm
+	}
+	s.silent += min(now-s.looked, maxLookGap)
+	s.looked = now
+	switch {
+	case s.stage == DropIt, s.silent < max(s.due, SuspectAfter):
+		return NoAlarm
+	case s.stage == NoAlarm:
+		s.stage = SuspectIt
+	case s.stage == SuspectIt:
+		s.stage, s.due = PingIt, s.silent+pingPatience
+	case s.silent >= silentMost || path.Retransmissions() >= deadRetransmissions:
+		s.stage = DropIt
+	default:
+		s.stage, s.due = AvoidIt, s.silent+repeatAlarm
+	}
+	return s.stage
+}
+
+// Duration returns the length of the silence at the last look.
+func (s *Silence) Duration() time.Duration { return s.silent }

@@ -7,12 +7,17 @@ import (
 )
 
 // A meta that does not answer for MetaPatience is passed over. Rounds in which no meta answers as leader are followed by a
-// pause that doubles from roundFirst to roundMost.
+// pause that doubles from roundFirst to roundMost. It stays below roundSoon for the first keenRounds, which outlast an election.
 const (
 	MetaPatience = time.Second
+	// OverduePatience replaces MetaPatience in queries for routes, for a meta that has been silent since it exceeded that:
+	// the others name a vanished leader until they have elected the next.
+	OverduePatience = 100 * time.Millisecond
 
 	roundFirst = 50 * time.Millisecond
+	roundSoon  = 200 * time.Millisecond
 	roundMost  = time.Second
+	keenRounds = 16
 )
 
 // Metas tells which meta server to ask. It remembers which one answered as leader last.
@@ -73,7 +78,11 @@ func (m *Metas) missed(from string) time.Duration {
 	m.leader = ""
 	m.misses++
 	if rounds := m.misses / len(m.list); rounds > 0 && m.misses%len(m.list) == 0 {
-		return m.Rand.Spread(doubled(roundFirst, roundMost, rounds-1))
+		most := roundMost
+		if rounds <= keenRounds {
+			most = roundSoon
+		}
+		return m.Rand.Spread(doubled(roundFirst, most, rounds-1))
 	}
 	return 0
 }

@@ -468,33 +468,49 @@ func TestCircuit(t *testing.T) {
 	}
 }
 
+type retransmissions int
+
+func (r retransmissions) Retransmissions() int { return int(r) }
+
 func TestSilence(t *testing.T) {
 	var s Silence
-	replies := uint64(5)
-	heard := func(from, to time.Duration, inFlight bool) (alarms []Alarm, at []time.Duration) {
-		for now := from; now <= to; now += 10 * ms {
-			if a := s.Look(now, replies, inFlight); a != NoAlarm {
-				alarms, at = append(alarms, a), append(at, now)
+	var now time.Duration
+	var replies uint64
+	// watch returns when each alarm was first raised during a time, and how often.
+	watch := func(length time.Duration, inFlight bool, path retransmissions) (first [DropIt + 1]time.Duration, count [DropIt + 1]int) {
+		for begin := now; now <= begin+length; now += 10 * ms {
+			if a := s.Look(now, replies, inFlight, path); a != NoAlarm {
+				if count[a]++; count[a] == 1 {
+					first[a] = now - begin
+				}
 			}
 		}
-		return alarms, at
+		return first, count
 	}
-	if a, _ := heard(0, 10*time.Second, false); a != nil {
-		t.Errorf("nothing in flight: %v", a)
+	if first, count := watch(10*time.Second, false, deadRetransmissions); count != [DropIt + 1]int{} {
+		t.Errorf("nothing in flight: alarms at %v", first)
 	}
-	from := 20 * time.Second
-	a, at := heard(from, from+3*time.Second, true)
-	if fmt.Sprint(a) != fmt.Sprint([]Alarm{SuspectIt, PingIt}) || at[0] != from+SuspectAfter || at[1] != from+pingAfter {
-		t.Errorf("%v at %v", a, at)
+	first, count := watch(6*time.Second, true, deadRetransmissions-1)
+	ping := SuspectAfter + 10*ms
+	if first != [...]time.Duration{0, SuspectAfter, ping, ping + pingPatience, silentMost + 10*ms} ||
+		count[SuspectIt] != 1 || count[PingIt] != 1 || count[AvoidIt] < 10 || count[DropIt] != 1 {
+		t.Errorf("a stopped server: alarms at %v, %v times", first, count)
 	}
-	replies++ // it lives
-	if a, at = heard(from+3*time.Second, from+3*time.Second+pingAfter-10*ms, true); len(a) != 1 || a[0] != SuspectIt {
-		t.Errorf("after a reply: %v at %v", a, at)
+	for range 10 {
+		replies++
+		if first, count = watch(ping+pingPatience-10*ms, true, 0); count[PingIt] != 1 || count[AvoidIt]+count[DropIt] > 0 {
+			t.Errorf("a server that answers pings: alarms at %v", first)
+		}
 	}
 	replies++
-	from += 10 * time.Second
-	if a, at = heard(from, from+6*time.Second, true); len(a) != 3 || a[2] != DropIt || at[2] != from+silentMost {
-		t.Errorf("%v at %v", a, at)
+	if first, _ = watch(time.Second, true, deadRetransmissions); first[DropIt] != ping+pingPatience {
+		t.Errorf("a dead path: alarms at %v", first)
+	}
+	replies++
+	watch(ping, true, 0)
+	now += time.Minute
+	if first, count = watch(time.Second, true, 0); count[DropIt] > 0 {
+		t.Errorf("after a pause of this process: alarms at %v", first)
 	}
 }
 

@@ -8,13 +8,13 @@ import (
 )
 
 // The distance between two questions about a table doubles from askFirst to askMost while answers
-// bring nothing new. For the first askKeen, in which a server that was lost is replaced, it stays
-// below askSoon: requests wait for that answer.
+// bring nothing new. For the first askKeen, in which a lost server is replaced even if the meta
+// leader was lost with it, it stays below askSoon: requests wait for that answer.
 const (
 	askFirst = 20 * time.Millisecond
 	askSoon  = 200 * time.Millisecond
 	askMost  = time.Second
-	askKeen  = 3 * time.Second
+	askKeen  = 6 * time.Second
 )
 
 // openExact is how many times in a row a table is looked up before an answer may be older than the
