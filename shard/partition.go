@@ -39,6 +39,7 @@ type partition struct {
 	writes    writepath.Writer
 	committed apply.Queue // the store, and what it lacks
 	slowAfter int64       // nanoseconds from which on a request is explained in the slow log
+	removal   removal
 	hotReads  hotkey.Counter
 	hotWrites hotkey.Counter
 	meter     meter.Meter

@@ -33,7 +33,8 @@ func newRedisBroker(sh *Shard) *redisBroker {
 func (b *redisBroker) Servers() (servers []pubsub.Server) {
 	for _, id := range b.sh.peers.Nodes() {
 		if info, ok := b.sh.peers.Node(id); ok && id != b.sh.node.id && !b.sh.stopped {
-			servers = append(servers, pubsub.Server{Address: info.Address.String(), Alive: info.Alive})
+			address := info.Address.String()
+			servers = append(servers, pubsub.Server{Address: address, Alive: info.Alive && !b.sh.relays.Unreachable(address)})
 		}
 	}
 	return servers

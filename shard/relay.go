@@ -6,15 +6,104 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/split"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/access"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/relay"
 	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/slowlog"
 )
 
 func (sh *Shard) newRelays() *relay.Relays {
+	host := relayHost{sh}
 	return relay.New(relay.Config{
-		Replies: &sh.replies, Find: sh.peers.Node, Dialer: sh.node.peerDialer, DialTimeout: sh.opts.DialTimeout,
+		Replies: &sh.replies, Find: sh.peers.Node, Identify: host.identify, Intermediaries: host.intermediaries,
+		Suspect: host.suspect, Explain: host.explain, SlowAfter: &sh.node.slowAfter,
+		Dial: sh.opts.dialer(), DialTimeout: sh.opts.DialTimeout,
 	})
+}
+
+// relayHost connects the relays of a shard to the server's peers, routes and slow log.
+type relayHost struct{ sh *Shard }
+
+// identify finds a server by its advertised address, or by the IP address that routes have for it.
+func (h relayHost) identify(address string) (proto.NodeID, bool) {
+	if redis := h.sh.node.redis; redis != nil {
+		address = redis.Routes.Advertised(address)
+	}
+	for _, id := range h.sh.peers.Nodes() {
+		if info, ok := h.sh.peers.Node(id); ok && info.Address.String() == address {
+			return id, true
+		}
+	}
+	return proto.NodeID{}, false
+}
+
+func (h relayHost) intermediaries() (servers []proto.PeerNode) {
+	if h.sh.node.ClusterVersion() < clusterversion.LinkProbes {
+		return nil
+	}
+	for _, id := range h.sh.peers.Nodes() {
+		if info, ok := h.sh.peers.Node(id); ok && info.Alive {
+			servers = append(servers, info)
+		}
+	}
+	return servers
+}
+
+func (h relayHost) suspect(address string) {
+	if redis := h.sh.node.redis; redis != nil {
+		redis.Routes.SuspectServer(address, 0)
+	}
+}
+
+func (h relayHost) explain(s relay.Slow) {
+	e := slowlog.Entry{
+		At: time.Now(), GPID: s.GPID, Kind: meter.KindOf(s.Code), Bytes: s.Bytes, Total: s.Nanos,
+		Stages: slowlog.Stages{Relay: s.Nanos}, WaitedFor: s.Server, Result: "relayed",
+	}
+	if p := h.sh.partitions[s.GPID]; p != nil {
+		e.Table = p.app.AppName
+	} else if redis := h.sh.node.redis; redis != nil {
+		e.Table = redis.Routes.NameOf(s.GPID.App)
+	}
+	if s.Via != "" {
+		e.Result += " through " + s.Via
+	}
+	if s.Result != proto.ErrOK {
+		e.Result += ", " + s.Result.String()
+	}
+	h.sh.node.slow.Add(&e)
+}
+
+// failoverWatch is how long the routes to a silent peer are refreshed even without requests. It
+// covers a failover that needs a new meta leader first.
+const failoverWatch = 5 * time.Second
+
+// avoidPeer moves requests away from a server that has stopped answering beacons. It runs on shard 0.
+func (n *Node) avoidPeer(node proto.NodeID) {
+	if info, ok := n.shards[0].peers.Node(node); ok && n.redis != nil {
+		n.redis.Routes.SuspectServer(info.Address.String(), failoverWatch)
+	}
+	for _, sh := range n.shards {
+		sh.call(func() { sh.relays.Avoid(node) })
+	}
+}
+
+// forwardDetour passes a request on for a server that cannot reach its target. Like relay, it
+// rejects a write that may have waited while the process was paused.
+func (sh *Shard) forwardDetour(st *session.State, d session.Dest, req *proto.Request) {
+	c := session.Call{Dest: d, To: req.ReplyTo()}
+	switch {
+	case sh.node.logins() && !sh.node.guard.May(st.Who, proto.NeedMember, access.Table{}):
+		sh.replies.Fail(&c, proto.ErrACLDeny)
+		sh.auditDenial(&d, "detour", "")
+	case sh.draining, req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()):
+		sh.replies.Fail(&c, proto.ErrInvalidState)
+	default:
+		sh.relays.Forward(d, req)
+	}
 }
 
 // relay forwards a request to the primary because this node is not the primary. It returns false if

@@ -128,6 +128,7 @@ func (p *partition) sendEffects(e *consensus.Effects) {
 }
 
 func (p *partition) ask(a *consensus.Ask) {
+	p.removal.note(a, p.shard.recent())
 	p.shard.node.updateConfig(proto.UpdateConfig{
 		Config: proto.PartitionConfig{
 			GPID: p.gpid, Ballot: a.Config.Ballot, Primary: a.Config.Primary, Secondaries: slices.Clone(a.Config.Secondaries),

@@ -106,6 +106,8 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	case req.Reject != proto.ErrOK:
 		s.SetOut(proto.AppendErrorReply(s.Out(), req, req.Reject, sh.node.address))
 		st.InFlight--
+	case req.Target != nil:
+		sh.forwardDetour(st, d, req)
 	case req.Code == proto.CodeUnknown:
 		s.SetOut(proto.AppendErrorReply(s.Out(), req, proto.ErrHandlerNotFound, sh.node.address))
 		st.InFlight--

@@ -4,7 +4,9 @@ import (
 	"strconv"
 	"time"
 
+	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/netcore/proto"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/slowlog"
@@ -18,10 +20,42 @@ func (p *partition) explain(c *session.Call, rawKey []byte, s slowlog.Stages, no
 		Members: 1 + len(p.assigned.Wanted().Secondaries), Traced: c.Trace != 0, Result: result,
 	}
 	r.SetKey(rawKey)
+	if c.To.Code.IsWrite() {
+		if member, ok := p.shard.peers.Node(awaitedMember(p, c.At, &r)); ok {
+			r.WaitedFor = member.Address.String()
+		}
+	}
 	p.shard.node.slow.Add(&r)
 	if c.Trace != 0 {
 		p.shard.replies.EndTrace(c.Trace, r.String())
 	}
+}
+
+// removal is the member that a primary last asked meta to remove. Writes that waited for it are
+// answered when it is no longer a peer.
+type removal struct {
+	node proto.NodeID
+	at   int64
+}
+
+func (r *removal) note(a *consensus.Ask, now int64) {
+	if a.Type == proto.CTRemove {
+		*r = removal{a.Node, now}
+	}
+}
+
+// awaitedMember returns the member that delayed a write. It is zero if the other members account for
+// less than a quarter of the write's time.
+func awaitedMember(p *partition, arrived int64, e *slowlog.Entry) proto.NodeID {
+	switch {
+	case e.Stages.Peers < e.Total/4:
+		return proto.NodeID{}
+	case !p.removal.node.IsZero() && p.removal.at >= arrived:
+		return p.removal.node
+	case p.replica == nil:
+		return proto.NodeID{}
+	}
+	return p.replica.Laggard()
 }
 
 // explain is p.explain for a range read.

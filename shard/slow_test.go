@@ -272,14 +272,15 @@ func TestSlowPutIsThePeers(t *testing.T) {
 	if err := c.put(1, 1, "warm", "v"); err != nil {
 		t.Fatal(err)
 	}
-	primary, thaw := g.primary(part0), g.secondary(part0).freeze()
+	primary, member := g.primary(part0), g.secondary(part0)
+	thaw := member.freeze()
 	defer thaw()
 	done := make(chan error, 1)
 	go func() { done <- c.put(1, 1, "waits", "v") }()
 	testenv.Eventually(t, "the write waits for the member only", func() bool {
 		return onPartition(primary.node, part0, func(p *partition) bool {
 			m := p.writes.Newest()
-			if m == nil || m.Logged == 0 {
+			if m == nil || m.Logged == 0 || p.replica.Laggard() != member.id {
 				return false
 			}
 			// It has waited for long: leases would not outlive a clock that jumps.
@@ -297,7 +298,7 @@ func TestSlowPutIsThePeers(t *testing.T) {
 	entries, _ := primary.node.slow.Newest(10)
 	for i := range entries {
 		if e := &entries[i]; string(e.HashKey) == "waits" {
-			if worst := slowest(t, e); worst != "peers" || e.Members != 3 {
+			if worst := slowest(t, e); worst != "peers" || e.Members != 3 || e.WaitedFor != member.node.advertised.String() {
 				t.Errorf("%v is blamed on %s", e, worst)
 			}
 			return

@@ -72,6 +72,7 @@ func (n *Node) LeasesWanted() { n.shards[0].call(n.leases.Welcome) }
 
 // Silent has all shards redial a server that does not answer beacons.
 func (n *Node) Silent(node proto.NodeID) {
+	n.avoidPeer(node)
 	for _, sh := range n.shards {
 		sh.deliverLater(&peerSilent{node})
 	}

@@ -22,6 +22,9 @@ type Request struct {
 	Seq       uint64 // thrift seqid (sign-extended i32) or native message id
 	// Relayed is set when another server has passed the request on. It is not passed on once more.
 	Relayed bool
+	// Target, unless nil, is the server that a relayed request is for, which its sender cannot
+	// reach. It is a view into the frame.
+	Target *NodeID
 	// User is whose request a server has passed on; empty: of somebody who has not logged in.
 	User []byte
 	// Name is the task code name, cut at the first NUL or at 47 bytes as Apache Pegasus does before it looks it up.

@@ -65,10 +65,16 @@ func parseTHFT0(in []byte, maxFrame int, req *Request) (n, need int, err error) 
 		Relayed:   string(in[thft0CRC:thft0CRC+4]) == relayedMark,
 	}
 	end := n
+	if string(in[thft0CRC:thft0CRC+4]) == detourMark {
+		if end -= len(NodeID{}); end < thft0HeaderLen {
+			return 0, 0, ErrBadMessageBegin
+		}
+		req.Relayed, req.Target = true, (*NodeID)(in[end:n])
+	}
 	if req.Relayed {
-		if user := int64(binary.BigEndian.Uint32(in[thft0UserLen:])); user > 0 && user <= int64(n-thft0HeaderLen) {
+		if user := int64(binary.BigEndian.Uint32(in[thft0UserLen:])); user > 0 && user <= int64(end-thft0HeaderLen) {
+			req.User = in[end-int(user) : end : end]
 			end -= int(user)
-			req.User = in[end:n:n]
 		}
 	}
 	if err := req.parseMessage(in[thft0HeaderLen:end:end]); err != nil {
@@ -194,6 +200,7 @@ const (
 	thft0CRC     = 12
 	thft0UserLen = 20
 	relayedMark  = magicPeer
+	detourMark   = "PGSD"
 )
 
 // FinishRelayed is FinishRequest for a request that a server passes on. See Request.Relayed and
@@ -202,6 +209,14 @@ func FinishRelayed(dst []byte, mark int, user string) []byte {
 	copy(dst[mark+thft0CRC:], relayedMark)
 	binary.BigEndian.PutUint32(dst[mark+thft0UserLen:], uint32(len(user)))
 	return FinishRequest(append(dst, user...), mark)
+}
+
+// FinishDetour is FinishRelayed for a request that the receiver is to pass on to another server.
+// It needs clusterversion.LinkProbes. See Request.Target.
+func FinishDetour(dst []byte, mark int, user string, target NodeID) []byte {
+	dst = append(FinishRelayed(dst, mark, user), target[:]...)
+	copy(dst[mark+thft0CRC:], detourMark)
+	return FinishRequest(dst, mark)
 }
 
 // FinishRequest completes the frame that AppendRequest began at mark.

@@ -188,6 +188,8 @@ type slowEntry struct {
 	Members int              `json:"members"`
 	Result  string           `json:"result"`
 	Traced  bool             `json:"traced"`
+
+	WaitedFor string `json:"waited_for,omitempty"`
 }
 
 // slowPage answers 204 to who has seen as many as there have been.
@@ -213,7 +215,7 @@ func (s *Server) slowPage(count, seen string) httpfront.Response {
 		e := slowEntry{
 			Seq: r.Seq, At: r.At.Format("2006-01-02T15:04:05.000Z07:00"), GPID: r.GPID.String(), Table: r.Table, Op: meter.Kind(r.Kind).String(),
 			HashKey: literal(r.HashKey), SortKey: literal(r.SortKey), Total: r.Total / 1000, Stages: map[string]int64{},
-			Bytes: r.Bytes, Members: r.Members, Result: r.Result, Traced: r.Traced,
+			Bytes: r.Bytes, Members: r.Members, Result: r.Result, Traced: r.Traced, WaitedFor: r.WaitedFor,
 		}
 		for _, stage := range r.Stages.Named() {
 			e.Stages[stage.Name] = stage.Nanos / 1000

@@ -351,6 +351,7 @@ func (b *blocked) judge(r *request, write bool, outcome route.Outcome, code prot
 	v := r.attempts.Judge(write, outcome, code, math.MaxInt64, &c.rand)
 	if v.Suspect {
 		c.table.Suspect(r.part, r.seen)
+		v.Pause = min(v.Pause, maxReroutePause)
 	}
 	r.sent, r.at = false, c.host.Now()+int64(v.Pause)
 	return v.Step

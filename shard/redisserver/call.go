@@ -477,6 +477,10 @@ func (c *Conn) rehash(call *Call, hash []byte) {
 	*c.busyWith(call)++
 }
 
+// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh of
+// the routes does not wake it.
+const maxReroutePause = 100 * time.Millisecond
+
 // retryOrFail decides whether a failed call is retried.
 func (c *Conn) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCode) {
 	left := time.Duration(call.until - c.host.Now())
@@ -489,6 +493,9 @@ func (c *Conn) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCode
 		call.table.Suspect(part, call.seen)
 	}
 	if v.Step == route.Again {
+		if v.Suspect {
+			v.Pause = min(v.Pause, maxReroutePause)
+		}
 		c.later(call, v.Pause)
 		return
 	}

@@ -13,7 +13,7 @@ const Patience = 2 * time.Second
 // Server is another replica server.
 type Server struct {
 	Address string
-	Alive   bool // according to the meta servers
+	Alive   bool // according to the meta servers, and not known to be unreachable
 }
 
 // Host is the event loop of a Cluster. It calls all functions on that loop, possibly at once.

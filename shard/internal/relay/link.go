@@ -1,108 +1,164 @@
 package relay
 
 import (
-	"maps"
+	"bytes"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 
+	"pegasus/clientlib/route"
 	"pegasus/netcore/access"
 	"pegasus/netcore/login"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
 )
 
 // link is the connection to another node, with its pending requests. It uses the client protocol,
 // and implements peer.Events.
 type link struct {
-	relays *Relays
-	conn   *peer.Link
-	up     bool
-	unsent int // bytes of requests that wait for the connection
-	seq    int32
-	calls  map[int32]*call
-	free   []*call
-	used   int64 // loop time
+	relays  *Relays
+	address string
+	conn    connection
+	up      bool
+	seq     int32
+	calls   map[int32]*call // sent on this connection, also as a detour for another link
+	queue   []*call         // not sent yet, oldest first
+	unsent  int             // bytes of the queue
+	used    int64           // loop time
 
-	background int // calls that have this flag
+	background int // calls and queued calls that have this flag
+
+	health
+	detour detour
 }
-
-// call is a request that waits for the primary's answer.
-type call struct {
-	session.Call
-	until  int64  // loop time
-	unsent []byte // the request, while it waits for the connection
-	sent   bool
-	// background marks a request that may stay unanswered for long. It does not count as load.
-	background bool
-	// done, unless nil, takes the result instead of a client; see Relays.Call.
-	done func(result []byte)
-}
-
-// maxFreeCalls is the number of answered calls that a link keeps for reuse.
-const maxFreeCalls = 1024
 
 // full reports whether further requests must be rejected.
 func (l *link) full() bool {
-	return len(l.calls)-l.background >= maxWaiting || l.unsent > l.relays.Replies.MaxOutbound/4
+	pending := len(l.calls) + len(l.queue) - l.background + l.detour.pending
+	return pending >= maxWaiting || l.unsent > l.relays.Replies.MaxOutbound/4
 }
 
-// remove ends a pending request.
-func (l *link) remove(seq int32) {
-	if l.calls[seq].background {
-		l.background--
-	}
-	delete(l.calls, seq)
-}
-
-func (l *link) fail(c *call, code proto.ErrCode) {
-	if c.done != nil {
-		c.done(nil)
-	} else {
-		l.relays.Replies.Fail(&c.Call, code)
-	}
-}
-
-// pass relays the request of a client.
-func (l *link) pass(d session.Dest, req *proto.Request, now int64) {
-	if len(l.free) == 0 {
-		l.free = append(l.free, new(call))
-	}
-	c := l.free[len(l.free)-1]
-	l.free = l.free[:len(l.free)-1]
-	*c = call{Call: session.Call{Dest: d, To: req.ReplyTo()}, background: req.Code == proto.CodeRedisWait}
-	l.start(c, req, now)
-}
-
-// start sends a request, or queues it until the connection is up.
-func (l *link) start(c *call, req *proto.Request, now int64) {
-	l.used = now
-	l.seq++
-	frame := func(dst []byte) []byte {
-		dst, mark := proto.AppendRequest(dst, req.Code, req.GPID, l.seq, req.TimeoutMS, req.Hash)
-		return proto.FinishRelayed(append(dst, req.Args...), mark, userOf(c.Who))
-	}
+// submit sends a request, queues it behind earlier ones, or rejects it as not executed.
+func (l *link) submit(c *call, req *proto.Request) {
+	now := l.relays.loop.Now()
 	wait := maxReplyWait
 	if req.TimeoutMS > 0 {
 		wait = min(wait, time.Duration(req.TimeoutMS)*time.Millisecond)
 	}
-	c.until = now + int64(wait)
-	if l.up {
-		c.sent = l.conn.Send(frame) == nil
-	} else if req.Code != proto.CodeClearScanner { // a relayed scan implies an open connection
-		c.unsent = frame(nil)
-		l.unsent += len(c.unsent)
+	c.target, c.gpid, c.began, c.until, l.used = l, req.GPID, now, now+int64(wait), now
+	l.relays.startWatching()
+	if req.Code.IsWrite() {
+		l.verifyIfIdle(now)
 	}
-	switch {
-	case req.Code == proto.CodeClearScanner: // has no answer
+	switch path := l.path(c); {
+	case path != nil && len(l.queue) == 0:
+		path.send(c, req)
+	case req.Code == proto.CodeClearScanner: // has no answer; the scan expires
 		l.relays.Replies.Silence(&c.Dest)
-	case l.up && !c.sent:
-		l.fail(c, proto.ErrBusy)
+	case path == nil && l.avoided && c.done == nil:
+		l.relays.fail(c, proto.ErrInvalidState)
 	default:
-		if l.calls[l.seq] = c; c.background {
+		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, Args: bytes.Clone(req.Args)}
+		l.queue = append(l.queue, c)
+		l.unsent += len(req.Args)
+		if c.background {
 			l.background++
 		}
 	}
+}
+
+// path returns the link that may carry a call now, or nil. Requests keep their order: the direct
+// path is not used again before the detour has drained.
+func (l *link) path(c *call) *link {
+	switch via := l.detour.via; {
+	case l.ready() && l.detour.pending == 0:
+		return l
+	case l.avoided && via != nil && via.ready() && !c.forwarded:
+		return via
+	}
+	return nil
+}
+
+// flush sends the queued calls that have a path.
+func (l *link) flush() {
+	for len(l.queue) > 0 {
+		c := l.queue[0]
+		path := l.path(c)
+		if path == nil {
+			return
+		}
+		l.queue[0], l.queue = nil, l.queue[1:]
+		if req := l.dequeued(c); l.relays.loop.Now() > c.until {
+			l.relays.abandon(c)
+		} else {
+			path.send(c, req)
+		}
+	}
+}
+
+// dequeued accounts for a call that has left the queue, and returns its request.
+func (l *link) dequeued(c *call) *proto.Request {
+	req := c.unsent
+	c.unsent = nil
+	l.unsent -= len(req.Args)
+	if c.background {
+		l.background--
+	}
+	return req
+}
+
+// takeQueued removes the matching calls from the queue and returns them.
+func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
+	l.queue = slices.DeleteFunc(l.queue, func(c *call) bool {
+		if !match(c) {
+			return false
+		}
+		l.dequeued(c)
+		taken = append(taken, c)
+		return true
+	})
+	return taken
+}
+
+// send writes a request to the connection, which is up.
+func (l *link) send(c *call, req *proto.Request) {
+	l.seq++
+	err := l.conn.Send(func(dst []byte) []byte {
+		dst, mark := proto.AppendRequest(dst, req.Code, req.GPID, l.seq, req.TimeoutMS, req.Hash)
+		dst = append(dst, req.Args...)
+		if c.target != l {
+			return proto.FinishDetour(dst, mark, userOf(c.Who), c.target.detour.node)
+		}
+		return proto.FinishRelayed(dst, mark, userOf(c.Who))
+	})
+	switch {
+	case req.Code == proto.CodeClearScanner: // has no answer
+		l.relays.Replies.Silence(&c.Dest)
+		return
+	case err != nil:
+		l.relays.fail(c, proto.ErrBusy)
+		return
+	}
+	l.calls[l.seq] = c
+	if c.target != l {
+		c.via, l.used = l, c.began
+	}
+	if c.background {
+		l.background++
+	} else if c.via != nil {
+		c.target.detour.pending++
+	}
+}
+
+// remove ends a call that was sent.
+func (l *link) remove(seq int32) {
+	if c := l.calls[seq]; c.background {
+		l.background--
+	} else if c.via != nil {
+		c.target.detour.pending--
+	}
+	delete(l.calls, seq)
 }
 
 // userOf returns the user name for a relayed request, which the peer trusts because this server is
@@ -120,78 +176,83 @@ func userOf(w *access.Principal) string {
 // expire drops the requests whose clients have timed out.
 func (l *link) expire(now int64) {
 	for seq, c := range l.calls {
-		if now <= c.until {
+		if now > c.until {
+			l.remove(seq)
+			l.relays.abandon(c)
+		}
+	}
+	for _, c := range l.takeQueued(func(c *call) bool { return now > c.until }) {
+		l.relays.abandon(c)
+	}
+}
+
+// Up sends the queued requests. After a failure the server must answer first, because its kernel
+// accepts connections even while the process is stopped.
+func (l *link) Up(*peer.Link) {
+	l.up, l.silence, l.heard = true, route.Silence{}, l.relays.loop.Now()
+	if l.avoided {
+		l.ping()
+	}
+	l.flush()
+}
+
+// Down fails the pending requests. After a silence, queued ones wait for the next attempt.
+func (l *link) Down(_ *peer.Link, cause error) {
+	l.up, l.pinged, l.verifying, l.avoided = false, false, false, true
+	if errors.Is(cause, syscall.ECONNREFUSED) {
+		l.silent = false
+	}
+	l.failSent(all)
+	if !errors.Is(cause, errSilent) && l.detour.via == nil {
+		l.rejectQueued(all)
+	}
+}
+
+func all(*call) bool        { return true }
+func ofClient(c *call) bool { return c.done == nil }
+
+// failSent ends the matching calls that were sent. The outcome of a write is unknown.
+func (l *link) failSent(match func(*call) bool) {
+	for seq, c := range l.calls {
+		if !match(c) {
 			continue
 		}
-		if l.remove(seq); c.done != nil {
-			c.done(nil)
+		if l.remove(seq); c.To.Code.IsWrite() {
+			l.relays.fail(c, proto.ErrTimeout)
 		} else {
-			l.relays.Replies.Silence(&c.Dest)
+			l.relays.fail(c, proto.ErrInvalidState)
 		}
 	}
 }
 
-// Up sends the queued requests that have not timed out.
-func (l *link) Up(*peer.Link) {
-	l.up, l.unsent = true, 0
-	l.expire(l.relays.loop.Now())
-	for _, seq := range slices.Sorted(maps.Keys(l.calls)) {
-		c := l.calls[seq]
-		frame := c.unsent
-		c.unsent = nil
-		if err := l.conn.Send(func(dst []byte) []byte { return append(dst, frame...) }); err != nil {
-			l.conn.Drop(err)
-			return
-		}
-		c.sent = true
+// rejectQueued ends the matching queued calls as not executed.
+func (l *link) rejectQueued(match func(*call) bool) {
+	for _, c := range l.takeQueued(match) {
+		l.relays.fail(c, proto.ErrInvalidState)
 	}
 }
 
-// Down fails the pending requests. The outcome of a write that was already sent is unknown.
-func (l *link) Down(*peer.Link, error) {
-	l.up, l.unsent = false, 0
-	l.refuse()
-}
-
-func (l *link) refuse() {
-	for seq, c := range l.calls {
-		l.remove(seq)
-		if c.sent && c.To.Code.IsWrite() {
-			l.fail(c, proto.ErrTimeout)
-		} else {
-			l.fail(c, proto.ErrInvalidState)
-		}
-	}
-}
+// progressBytes is how much of a large reply counts as a sign of life.
+const progressBytes = 16 << 10
 
 // Data forwards replies to the clients.
 func (l *link) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
-	replies := l.relays.Replies
+	l.answered()
 	for consumed < len(in) {
 		var reply proto.Reply
-		n, more, err := proto.ParseReply(in[consumed:], replies.MaxOutbound, &reply)
+		n, more, err := proto.ParseReply(in[consumed:], l.relays.Replies.MaxOutbound, &reply)
 		if err != nil || n == 0 {
-			return consumed, more, err
+			return consumed, min(more, len(in)-consumed+progressBytes), err
 		}
 		consumed += n
 		c := l.calls[reply.Seq]
 		if c == nil {
-			continue // the request has timed out
+			continue // a ping, or the request has timed out
 		}
 		l.remove(reply.Seq)
-		if code := reply.Code(); code != proto.ErrOK {
-			l.fail(c, code)
-			continue
-		}
-		if c.done != nil {
-			c.done(reply.Body)
-			continue
-		}
-		buf, mark := replies.Begin(&c.Call)
-		replies.End(&c.Call, append(buf, reply.Body...), mark)
-		if len(l.free) < maxFreeCalls {
-			l.free = append(l.free, c)
-		}
+		target := c.target
+		l.relays.answer(c, &reply)
+		target.flush()
 	}
 	return consumed, 0, nil
 }

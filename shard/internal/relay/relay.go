@@ -13,12 +13,18 @@
 //
 // A relayed request is marked and is not relayed again: it would loop while the members disagree
 // about the primary.
+//
+// The same links carry the commands of Redis clients to their primaries. They avoid a server that is
+// silent (health.go), and reach it through a third one if only the direct path is broken
+// (detour.go).
 package relay
 
 import (
+	"sync/atomic"
 	"time"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
@@ -38,20 +44,35 @@ const (
 type Config struct {
 	Replies *session.Replies
 	// Find returns the address of a server.
-	Find        func(proto.NodeID) (proto.PeerNode, bool)
-	Dialer      *peer.Dialer
+	Find func(proto.NodeID) (proto.PeerNode, bool)
+	// Identify returns the server at an address.
+	Identify func(address string) (proto.NodeID, bool)
+	// Intermediaries returns the other servers that can forward a detour.
+	Intermediaries func() []proto.PeerNode
+	// Suspect refreshes the routes to a silent server.
+	Suspect func(address string)
+	// Explain gets the requests that took SlowAfter nanoseconds or more, unless that is 0.
+	Explain   func(Slow)
+	SlowAfter *atomic.Int64
+
+	Dial        login.Dial
 	DialTimeout time.Duration
 }
 
 // Relays holds the relayed requests of a shard.
 type Relays struct {
 	Config
-	Outdated   StaleSessions
-	loop       peer.Host              // nil until Start
-	links      map[string]*link       // by address
-	rejectedAt map[rejectionKey]int64 // loop time of each session's last rejection
-	successors map[proto.GPID]successor
-	ticking    bool
+	Outdated                   StaleSessions
+	loop                       peer.Host              // nil until Start
+	links                      map[string]*link       // by address
+	rejectedAt                 map[rejectionKey]int64 // loop time of each session's last rejection
+	successors                 map[proto.GPID]successor
+	free                       []*call
+	dialer                     *peer.Dialer // nil until the first link
+	ticking, watching, stopped bool
+
+	newConnection func(*link) connection
+	watchFunc     func() // the method value, which would be allocated for each timer
 }
 
 // successor is the current primary of a partition that this node has led. It outlives the local replica.
@@ -72,7 +93,9 @@ const anyScan = -1
 
 // New makes the relays of a shard.
 func New(c Config) *Relays {
-	return &Relays{Config: c, links: map[string]*link{}, rejectedAt: map[rejectionKey]int64{}, successors: map[proto.GPID]successor{}}
+	r := &Relays{Config: c, links: map[string]*link{}, rejectedAt: map[rejectionKey]int64{}, successors: map[proto.GPID]successor{}}
+	r.newConnection, r.watchFunc = r.connect, r.watch
+	return r
 }
 
 // Start gives the relays their loop.
@@ -109,7 +132,7 @@ func (r *Relays) Pass(d session.Dest, req *proto.Request, quietly bool) bool {
 			return false
 		}
 	}
-	l.pass(d, req, now)
+	l.submit(r.newCall(d, req), req)
 	return true
 }
 
@@ -152,11 +175,11 @@ func (r *Relays) dueForRejection(d session.Dest, g proto.GPID, now int64) bool {
 // Ask relays a request to the server at an address, regardless of which server has its partition.
 func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 	l := r.at(address)
-	if l.full() {
+	if l == nil || l.full() {
 		r.Replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 		return
 	}
-	l.pass(d, req, r.loop.Now())
+	l.submit(r.newCall(d, req), req)
 }
 
 // Call sends a request of this server to the server at an address, after the earlier ones. done
@@ -164,11 +187,13 @@ func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 // server is believed to be alive, a connection is tried at once.
 func (r *Relays) Call(address string, alive bool, req *proto.Request, done func(result []byte)) {
 	l := r.at(address)
-	if l.full() {
+	if l == nil || l.full() {
 		done(nil)
 		return
 	}
-	l.start(&call{Call: session.Call{Dest: session.Dest{Who: member}}, done: done, background: !alive}, req, r.loop.Now())
+	c := &call{done: func(result []byte, _ proto.ErrCode) { done(result) }, background: !alive}
+	c.Who = member
+	l.submit(c, req)
 	if alive {
 		l.conn.Hurry()
 	}
@@ -185,13 +210,13 @@ func (r *Relays) to(node proto.NodeID) *link {
 	return r.at(info.Address.String())
 }
 
-// at returns the link to an address.
+// at returns the link to an address, or nil after Stop.
 func (r *Relays) at(address string) *link {
-	if l := r.links[address]; l != nil {
+	if l := r.links[address]; l != nil || r.stopped {
 		return l
 	}
-	l := &link{relays: r, calls: map[int32]*call{}}
-	l.conn = peer.New(r.loop, r.Dialer, peer.Config{Addr: address, DialTimeout: r.DialTimeout, MaxUnsent: r.Replies.MaxOutbound / 2}, l)
+	l := &link{relays: r, address: address, calls: map[int32]*call{}, used: r.loop.Now()}
+	l.conn = r.newConnection(l)
 	r.links[address] = l
 	l.conn.Start()
 	r.startTicking()
@@ -210,8 +235,9 @@ func (r *Relays) tick() {
 	now := r.loop.Now()
 	for address, l := range r.links {
 		l.expire(now)
-		if len(l.calls) == 0 && now-l.used > int64(idle) {
+		if len(l.calls)+len(l.queue) == 0 && now-l.used > int64(idle) {
 			l.conn.Stop()
+			l.up = false // it may be the detour of another link
 			delete(r.links, address)
 		}
 	}
@@ -229,7 +255,7 @@ func (r *Relays) tick() {
 // Waiting reports whether any request is pending that a stopping server should wait for.
 func (r *Relays) Waiting() bool {
 	for _, l := range r.links {
-		if len(l.calls) > l.background {
+		if len(l.calls)+len(l.queue) > l.background {
 			return true
 		}
 	}
@@ -238,9 +264,14 @@ func (r *Relays) Waiting() bool {
 
 // Stop fails the pending requests and closes the connections.
 func (r *Relays) Stop() {
+	r.stopped = true
 	for _, l := range r.links {
-		l.refuse()
+		l.failSent(all)
+		l.rejectQueued(all)
 		l.conn.Stop()
 	}
 	clear(r.links)
+	if r.dialer != nil {
+		go r.dialer.Close() // it waits for attempts that may be waiting for this loop
+	}
 }

@@ -22,6 +22,8 @@ type Routes struct {
 
 	mu     sync.Mutex
 	tables map[string]*Table
+	// advertised has the host name and port of each primary, by its address in routes.
+	advertised map[string]string
 }
 
 // Ask queries the meta servers for a table. "No such table" is a response, not an error.
@@ -29,7 +31,7 @@ type Ask func(ctx context.Context, table string) (*proto.QueryCfgResponse, error
 
 // New returns a routing cache that refreshes until life ends.
 func New(life context.Context, ask Ask) *Routes {
-	return &Routes{ask: ask, life: life, started: time.Now(), tables: map[string]*Table{}}
+	return &Routes{ask: ask, life: life, started: time.Now(), tables: map[string]*Table{}, advertised: map[string]string{}}
 }
 
 const (
@@ -55,6 +57,9 @@ type Table struct {
 	mu     sync.Mutex // guards the following
 	route  route.Table
 	asking bool
+	// silent has the servers whose partitions are queried again and again, and until when, as time
+	// since Routes.started.
+	silent map[string]time.Duration
 }
 
 // View is a snapshot of a table's routing.
@@ -78,7 +83,7 @@ func (r *Routes) Table(name string) *Table {
 			break
 		}
 	}
-	t := &Table{Name: name, routes: r}
+	t := &Table{Name: name, routes: r, silent: map[string]time.Duration{}}
 	t.seen.Store(&View{})
 	r.tables[name] = t
 	return t
@@ -163,8 +168,12 @@ func (t *Table) ask() {
 }
 
 func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
+	if err == nil {
+		t.routes.recordNames(resp)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	defer t.suspectSilent()
 	now := time.Since(t.routes.started)
 	if err != nil {
 		t.route.Fail(now)

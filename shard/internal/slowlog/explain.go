@@ -33,6 +33,7 @@ type Stages struct {
 	Peers int64 // from then on, until every other member had acknowledged
 	Apply int64 // from the commit until it was applied
 	Back  int64 // from the lane back to the loop
+	Relay int64 // waiting for the server that the request was relayed to
 }
 
 // Entry describes a slow or traced request.
@@ -46,10 +47,13 @@ type Entry struct {
 	SortKey []byte
 	Result  string // the outcome, if known
 	Bytes   int    // returned or written
-	Members int    // of the group
-	Total   int64
-	Stages  Stages
-	Traced  bool // requested by an operator, and not necessarily slow
+	Members int    // of the group; 0 if the request was relayed
+	// WaitedFor is the address of the server that the request was relayed to, or of the last member
+	// to acknowledge a write. It is empty if the request waited for no other server.
+	WaitedFor string
+	Total     int64
+	Stages    Stages
+	Traced    bool // requested by an operator, and not necessarily slow
 }
 
 const (
@@ -137,9 +141,15 @@ func (r *Entry) String() string {
 	for _, s := range r.Stages.Named() {
 		fmt.Fprintf(&b, " %s=%v", s.Name, RoundDuration(s.Nanos))
 	}
-	fmt.Fprintf(&b, "; %d bytes, %d members", r.Bytes, r.Members)
+	fmt.Fprintf(&b, "; %d bytes", r.Bytes)
+	if r.Members > 0 {
+		fmt.Fprintf(&b, ", %d members", r.Members)
+	}
 	if r.Result != "" {
 		b.WriteString(", " + r.Result)
+	}
+	if r.WaitedFor != "" {
+		b.WriteString("; waited for " + r.WaitedFor)
 	}
 	return b.String()
 }
@@ -156,7 +166,7 @@ type Stage struct {
 // Named lists the stages that took time, in their order.
 func (s *Stages) Named() []Stage {
 	all := []Stage{{"queue", s.Queue}, {"lane", s.Lane}, {"store", s.Store}, {"log", s.Log}, {"peers", s.Peers}, {"apply", s.Apply},
-		{"back", s.Back}}
+		{"back", s.Back}, {"relay", s.Relay}}
 	out := all[:0]
 	for _, n := range all {
 		if n.Nanos > 0 {
