@@ -5,24 +5,24 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/conf/testcluster/netlab"
+	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
 // The names of problems in `health`.
-const (
-	onProbation    = "server_on_probation"
-	linkDegraded   = "link_degraded"
-	metaLinkBroken = "meta_link_broken"
-	serverDead     = "server_dead"
-	frozen         = "cluster_frozen"
+var (
+	onProbation    = problem.ServerOnProbation.Name
+	linkDegraded   = problem.LinkDegraded.Name
+	metaLinkBroken = problem.MetaLinkBroken.Name
+	serverDead     = problem.ServerDead.Name
+	frozen         = problem.ClusterFrozen.Name
 )
 
 // lab is a cluster on test hosts, under traffic and observation.
@@ -124,11 +124,8 @@ func (l *lab) victim() *netlab.Host {
 func (l *lab) awaitListed(want bool, name string, hosts ...*netlab.Host) {
 	l.t.Helper()
 	matches := func(p proto.Problem) bool {
-		names := p.Server
-		if len(hosts) > 1 {
-			names += " " + p.Subject + " " + p.Detail
-		}
-		return p.Name == name && !slices.ContainsFunc(hosts, func(h *netlab.Host) bool { return !strings.Contains(names, h.Replica.Address) })
+		names := []string{p.Server, p.Subject}
+		return p.Name == name && !slices.ContainsFunc(hosts, func(h *netlab.Host) bool { return !slices.Contains(names, h.Replica.Address) })
 	}
 	testenv.Succeeds(l.t, fmt.Sprintf("health to list %s: %v", name, want), func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*l.traffic.timeout)

@@ -51,7 +51,7 @@ func (w *world) observe(interval time.Duration) *observer {
 		running.Wait()
 		if w.t.Failed() {
 			for _, c := range o.configs {
-				w.t.Logf("%s %v: ballot %d, %v %v", c.at.Format("15:04:05.000"), c.PID, c.Ballot, c.Primary, c.Secondaries)
+				w.t.Logf("%s %v: ballot %d, %v %v", c.at.Format(clockFormat), c.PID, c.Ballot, c.Primary, c.Secondaries)
 			}
 			for _, p := range o.problems {
 				w.t.Logf("health has listed %s %s %s: %s", p.Name, p.Server, p.Subject, p.Detail)

@@ -301,7 +301,7 @@ func TestNetworkBrokenLink(t *testing.T) {
 func (l *lab) noFailures(clients view, from time.Time) {
 	l.t.Helper()
 	if failed := clients.failures(from); len(failed) > 0 {
-		l.t.Errorf("%d requests failed, the first at %s (%v): %v", len(failed), failed[0].start.Format("15:04:05.000"), failed[0].stream, failed[0].err)
+		l.t.Errorf("%d requests failed, the first at %s (%v): %v", len(failed), failed[0].start.Format(clockFormat), failed[0].stream, failed[0].err)
 	}
 }
 

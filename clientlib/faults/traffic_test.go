@@ -175,15 +175,26 @@ func (tr *traffic) check() {
 
 var numbers = regexp.MustCompile(`\b\d[\d.:]*`)
 
+const clockFormat = "15:04:05.000"
+
+// logErrors groups the failures by protocol and message, and logs the period of each group.
 func (tr *traffic) logErrors() {
-	counts := map[string]int{}
+	groups := map[string][]time.Time{}
 	for _, s := range tr.samples {
 		if s.err != nil {
-			counts[fmt.Sprintf("%v: %s", s.client, numbers.ReplaceAllString(s.err.Error(), "N"))]++
+			text, _, _ := strings.Cut(numbers.ReplaceAllString(s.err.Error(), "N"), ";")
+			_, cause, native := strings.Cut(text, table+": ")
+			if native {
+				text = cause
+			}
+			text = s.client.protocol + ": " + text
+			groups[text] = append(groups[text], s.start)
 		}
 	}
-	for _, text := range slices.Sorted(maps.Keys(counts)) {
-		tr.t.Logf("  %6d x %s", counts[text], text)
+	for _, text := range slices.Sorted(maps.Keys(groups)) {
+		starts := groups[text]
+		first, last := slices.MinFunc(starts, time.Time.Compare), slices.MaxFunc(starts, time.Time.Compare)
+		tr.t.Logf("%s to %s: %d x %s", first.Format(clockFormat), last.Format(clockFormat), len(starts), text)
 	}
 }
 
