@@ -128,7 +128,7 @@ func (l *lab) awaitListed(want bool, name string, hosts ...*netlab.Host) {
 		return p.Name == name && !slices.ContainsFunc(hosts, func(h *netlab.Host) bool { return !slices.Contains(names, h.Replica.Address) })
 	}
 	testenv.Succeeds(l.t, fmt.Sprintf("health to list %s: %v", name, want), func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*l.traffic.timeout)
+		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 		defer cancel()
 		health, err := l.admin().Health(ctx)
 		if err == nil && slices.ContainsFunc(health.Problems, matches) != want {

@@ -9,6 +9,9 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// queryTimeout covers the time that `health` waits for unreachable servers.
+const queryTimeout = 10 * time.Second
+
 // observer polls the meta servers in the background, so that a test also learns of passing states.
 type observer struct {
 	mu       sync.Mutex
@@ -30,7 +33,7 @@ func (w *world) observe(interval time.Duration) *observer {
 	poll := func(interval time.Duration, query func(context.Context)) {
 		running.Go(func() {
 			for ; ctx.Err() == nil; hold(interval) {
-				ctx, cancel := context.WithTimeout(ctx, 2*opTimeout)
+				ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 				query(ctx)
 				cancel()
 			}
