@@ -21,7 +21,9 @@ type conn struct {
 	m        *meta
 	metaLife int
 	open     bool
-	out, in  stream // of the node
+	out, in  stream        // of the node
+	search   *leaderSearch // that asks on it; nil once it is adopted
+	answers  int           // to that search
 }
 
 func sortedLinks(conns map[uint64]*conn) []uint64 { return slices.Sorted(maps.Keys(conns)) }
@@ -58,8 +60,13 @@ func (c *conn) toMeta(kind proto.PeerKind, seq uint64, body []byte) {
 func (c *conn) toNode(kind proto.PeerKind, seq uint64, body []byte) {
 	c.carry(c.m.endpoint(), c.n.id, &c.in, len(body), func() {
 		c.n.run(c.life, func() {
-			if c.open && c.n.link.c == c {
-				c.n.link.receive(kind, body)
+			switch l := &c.n.link; {
+			case !c.open:
+			case l.c == c:
+				l.endSearch()
+				l.receive(kind, body)
+			case c.search != nil:
+				c.search.answered(c, body)
 			}
 		})
 	})
@@ -130,43 +137,27 @@ func (m *meta) forge(u *proto.UpdateConfig, link uint64) uint64 {
 	return link
 }
 
-// metaLink is the node's side of its one connection to the meta group, as the shard's is: to the leader if it is known, else to
-// one meta after the other.
+// metaLink is the node's side of its one connection to the meta leader, as the shard's is.
 type metaLink struct {
-	n        *node
-	c        *conn
-	up       bool // Hello was accepted
-	next     int
-	leader   int // named by a meta that is not it; -1: none
-	revision int64
-	lastAck  int64 // own clock
-	beatAt   int64
-	seq      uint64
+	n         *node
+	c         *conn
+	up        bool          // Hello was accepted
+	last      *meta         // of the newest connection
+	search    *leaderSearch // nil while the leader answers
+	revision  int64
+	lastAck   int64 // own clock
+	beatAt    int64
+	roundTrip int64 // of the last beacon
+	overdueAt int64 // when a search starts, unless a frame arrives first; 0: no answer is owed
+	seq       uint64
 }
 
-func (l *metaLink) connect() {
-	s := l.n.s
-	to := l.leader
-	if to < 0 {
-		l.next = (l.next + 1) % len(s.metas.metas)
-		to = l.next
-	}
-	l.leader = -1
-	m := s.metas.metas[to]
-	if !s.net.reachable(l.n.id, m.endpoint()) {
-		l.n.after(dialTimeout, l.retry)
-		return
-	}
-	ok := m.up && s.net.reliable(l.n.id, m.endpoint(), func() {})
-	if !ok {
-		l.retry()
-		return
-	}
-	s.links++
-	c := &conn{link: s.links, n: l.n, life: l.n.life, m: m, metaLife: m.life, open: true}
-	m.conns[c.link] = c
-	l.c, l.up, l.lastAck = c, false, l.n.clock()
+// adopt replaces the connection with one to a meta that leads.
+func (l *metaLink) adopt(c *conn) {
+	l.drop()
+	l.c, l.last, l.up, l.lastAck = c, c.m, false, l.n.clock()
 	l.send(proto.PeerHello, l.n.hello())
+	l.overdueAt = l.n.clock() + helloOverdue
 }
 
 func (n *node) hello() *proto.NodeHello {
@@ -185,8 +176,6 @@ func (n *node) hello() *proto.NodeHello {
 
 func nodeAddress(id int) proto.HostPort { return proto.NewHostPort("127.0.2.1", uint16(34801+id)) }
 
-func (l *metaLink) retry() { l.n.after(metaPause, l.connect) }
-
 func (l *metaLink) send(kind proto.PeerKind, body any) {
 	if l.c != nil {
 		l.seq++
@@ -197,13 +186,24 @@ func (l *metaLink) send(kind proto.PeerKind, body any) {
 // closed is told that a connection has ended.
 func (l *metaLink) closed(c *conn) {
 	if l.c == c {
-		l.c, l.up = nil, false
-		l.retry()
+		l.c = nil
+		l.disconnected()
+	} else if c.search != nil {
+		c.search.redial(c)
 	}
 }
 
-// drop ends the connection when the process dies.
+func (l *metaLink) disconnected() {
+	if !l.up { // a search that omits the last meta is not enough any more
+		l.endSearch()
+	}
+	l.up, l.overdueAt = false, 0
+	l.startSearch(l.n.s.beaconInterval() / 2)
+}
+
+// drop ends the connections, as the death of the process does.
 func (l *metaLink) drop() {
+	l.endSearch()
 	if l.c != nil {
 		l.c.broken()
 		l.c = nil
@@ -212,20 +212,26 @@ func (l *metaLink) drop() {
 
 // hangUp ends the connection because of what the other side says, or does not say.
 func (l *metaLink) hangUp() {
-	c := l.c
-	l.c, l.up = nil, false
-	c.broken()
-	l.retry()
+	l.c.broken()
+	l.c = nil
+	l.disconnected()
 }
 
 func (l *metaLink) tick() {
 	now := l.n.clock()
+	if l.overdueAt != 0 && now >= l.overdueAt {
+		if l.up {
+			l.startSearch(0)
+		} else {
+			l.startSearch(omitted) // it may be busy with all the other nodes
+		}
+	}
 	switch {
 	case l.c == nil:
 	case now-l.lastAck > metaSilent:
 		l.hangUp()
 	case l.up && now >= l.beatAt:
-		l.beatAt = now + metaBeacon
+		l.beatAt, l.overdueAt = now+l.n.s.beaconInterval(), cmp.Or(l.overdueAt, now+beaconOverdue+l.roundTrip)
 		l.send(proto.PeerBeacon, &proto.NodeBeacon{Node: l.n.name, Incarnation: int64(l.n.life), SentAt: now, Revision: l.revision, Links: l.n.monitor.report()})
 		for _, r := range l.n.parts {
 			if r != nil {
@@ -234,13 +240,6 @@ func (l *metaLink) tick() {
 		}
 		l.reportIntegrity()
 	}
-}
-
-func (l *metaLink) refused(leader proto.HostPort) {
-	if leader.IsValid() {
-		l.leader = int(leader.Port - metaAddress(0).Port)
-	}
-	l.hangUp()
 }
 
 func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
@@ -254,7 +253,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		var ack proto.NodeHelloAck
 		decode(&ack)
 		if ack.Err != proto.ErrOK {
-			l.refused(ack.Leader)
+			l.hangUp()
 			return
 		}
 		l.up, l.revision, l.lastAck = true, ack.Revision, l.n.clock()
@@ -267,10 +266,10 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		var ack proto.NodeBeaconAck
 		decode(&ack)
 		if ack.Err != proto.ErrOK {
-			l.refused(ack.Leader)
+			l.hangUp()
 			return
 		}
-		l.lastAck = l.n.clock()
+		l.lastAck, l.roundTrip = l.n.clock(), l.n.clock()-ack.SentAt
 	case proto.PeerAssign:
 		var a proto.Assignments
 		decode(&a)

@@ -271,11 +271,10 @@ func (g *metaGroup) hasQuorum(m *meta) bool {
 	return 2*reached > len(g.metas)
 }
 
-// checkQuorum replaces a leader that is cut off from the majority.
+// checkQuorum deposes a leader that is cut off from the majority.
 func (g *metaGroup) checkQuorum() {
 	if g.leader >= 0 && !g.hasQuorum(g.metas[g.leader]) {
 		g.depose()
-		g.elect()
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 const (
 	nodeTick   = 50 * millisecond
 	metaBeacon = 500 * millisecond
-	metaPause  = 250 * millisecond // before another meta is tried
 	metaSilent = 3 * second
 )
 
@@ -187,7 +186,7 @@ func (n *node) start() {
 	n.leases = consensus.NewLeases(n.name, uint64(n.life), simTiming, n.clock())
 	n.watchdog = watchdog{detector: stall.NewDetector[proto.NodeID](stall.Half), probed: n.clock()}
 	n.monitor = newLinkMonitor(n)
-	n.link = metaLink{n: n, next: n.id, leader: -1}
+	n.link = metaLink{n: n}
 	n.s.noteNode(n, "starts, life %d", int64(n.life))
 	if n.s.guest != nil {
 		n.guest = n.s.guest.Start(Node{n})
@@ -198,7 +197,7 @@ func (n *node) start() {
 		return
 	}
 	n.watch()
-	n.link.connect()
+	n.link.startSearch(0)
 	n.tick()
 	n.endTurn()
 }

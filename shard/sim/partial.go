@@ -12,9 +12,9 @@ const (
 	hiccup          = 300 * millisecond // each second
 	farZoneDelay    = 3 * millisecond
 	flaps           = 5
-	// raftTimeout is the least time in which the other metas notice that their leader is silent;
-	// the most is twice that.
-	raftTimeout = 500 * millisecond
+	// raftTimeout is when the other metas begin to replace a silent leader. With the election that
+	// takes two seconds on average, as on real servers.
+	raftTimeout = 2*second - electionTime
 )
 
 // incident is a partial fault that has struck.
@@ -87,7 +87,10 @@ func (s *Sim) loseLargestZone() incident { return s.cutOffZone(0) }
 func (s *Sim) cutOffZone(zone int) incident {
 	s.note("zone %d is cut off", int64(zone))
 	end := s.net.impair(path{cut: true}, s.zoneBorder(zone))
-	s.q.after(raftTimeout+s.rng.Int64N(raftTimeout), s.metas.checkQuorum)
+	s.q.after(raftTimeout, func() {
+		s.metas.checkQuorum()
+		s.metas.elect()
+	})
 	return incident{s.nodesIn(zone), func() {
 		end()
 		s.metas.elect()
