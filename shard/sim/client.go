@@ -31,6 +31,7 @@ type client struct {
 	asking   uint64 // counts questions: an answer to an older one finds nobody
 	alarmed  bool   // asks when the distance between questions is over
 	question route.Question
+	overdue  map[string]bool // metas that have been silent since a question ran out of patience
 }
 
 const (
@@ -45,7 +46,7 @@ var repeatsLostWrites bool
 func (s *Sim) clientEndpoint() int { return s.o.Nodes + s.o.Metas }
 
 func newClient(s *Sim, id int) *client {
-	c := &client{s: s, id: id, writesTo: -1, rnd: route.Rand(s.rng.Uint64())}
+	c := &client{s: s, id: id, writesTo: -1, overdue: map[string]bool{}, rnd: route.Rand(s.rng.Uint64())}
 	c.table.Rand, c.metas.Rand = route.Rand(s.rng.Uint64()), route.Rand(s.rng.Uint64())
 	var metas []string
 	for i := range s.metas.metas {
@@ -252,7 +253,7 @@ func (c *client) carry() {
 		m.ask(req, func(r core.Reply) {
 			if m.life == life {
 				s.net.call(m.endpoint(), s.clientEndpoint(), func() {
-					if c.asking == asking {
+					if delete(c.overdue, from); c.asking == asking {
 						c.told(from, r.Body.(*proto.QueryCfgResponse))
 					}
 				})
@@ -261,7 +262,16 @@ func (c *client) carry() {
 	}) {
 		s.q.after(s.rng.Int64N(second), failed)
 	}
-	s.q.after(int64(route.MetaPatience), failed)
+	patience := route.MetaPatience
+	if c.overdue[from] && len(s.metas.metas) > 1 {
+		patience = route.OverduePatience
+	}
+	s.q.after(int64(patience), func() {
+		if c.asking == asking {
+			c.overdue[from] = true
+			failed()
+		}
+	})
 }
 
 // carryOn asks again after a pause.

@@ -132,15 +132,16 @@ func (o *Options) scenario() *scenario {
 
 // endure runs a scenario.
 func (s *Sim) endure(sc *scenario) {
+	// A leader that takes office within three graces of a cold start waits for all nodes to report.
+	s.runFor(2 * int64(defaultMetaGrace))
 	for part := range s.o.Partitions {
 		newWriter(s, s.o.Clients+1+part, part).next(s.rng.Int64N(s.o.Think))
 	}
 	s.net.smallWrites = sc.smallWrites
 	think, seed := s.o.Think, s.rng.Uint64()
 	for relapse := 0; relapse <= sc.relapses && s.failure == nil; relapse++ {
-		// A node that has just started accuses nobody.
 		s.o.Think = think
-		s.runFor(int64(simTiming.Grace) + s.rng.Int64N(2*second))
+		s.runFor(2*second + s.rng.Int64N(2*second))
 		s.storming = true
 		s.rng = rand.New(rand.NewPCG(seed, 0)) // a relapse strikes the same server
 		s.sufferOnce(sc, sc.strike(s), relapse)
