@@ -77,10 +77,14 @@ func (n network) judge(now Now, out *Effects) {
 	c := n.c
 	heard := func(id proto.NodeID) bool {
 		m := c.byID[id]
-		return m != nil && now.Mono-m.heard <= int64(c.opt.Grace/2) && !m.reportedStall(now)
+		return m != nil && now.Mono-m.heard <= int64(c.opt.Grace/2)
+	}
+	stalled := func(id proto.NodeID) bool {
+		m := c.byID[id]
+		return m != nil && m.reportedStall(now)
 	}
 	alive, all := c.census()
-	changed, visited := n.Judge(now.Mono, probation.Cluster{Heard: heard, Alive: alive, Total: all, Enabled: n.enabled()})
+	changed, visited := n.Judge(now.Mono, probation.Cluster{Stalled: stalled, Heard: heard, Alive: alive, Total: all, Enabled: n.enabled()})
 	c.visit(visited / 4)
 	for _, id := range changed {
 		if m := c.byID[id]; m != nil {

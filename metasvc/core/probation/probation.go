@@ -32,8 +32,9 @@ const (
 
 // Cluster is the leader's view at one judgement.
 type Cluster struct {
-	// Heard reports whether a server's heartbeats arrive, and nothing else, such as a stalled disk,
-	// explains a silence towards its peers.
+	// Stalled reports whether a server has a stalled disk, which explains its silence and has its own remedy.
+	Stalled func(proto.NodeID) bool
+	// Heard reports whether a server's heartbeats arrive.
 	Heard        func(proto.NodeID) bool
 	Alive, Total int // servers
 	// Enabled allows probation. Without it faults are only listed.
@@ -202,6 +203,9 @@ func (t *Tracker) examine(now int64, id proto.NodeID, s *server, c Cluster) {
 	if !c.Heard(id) {
 		counted[proto.LinkSilent] = 0 // an ordinary outage, which the leases handle
 	}
+	if c.Stalled(id) {
+		clear(counted[:])
+	}
 	kind, accusers := proto.LinkSlow, 0
 	for k, n := range counted {
 		if accusers += n; n > counted[kind] {
@@ -226,7 +230,8 @@ func (t *Tracker) examine(now int64, id proto.NodeID, s *server, c Cluster) {
 func (t *Tracker) judgeLinks(now int64, c Cluster, changed []proto.NodeID) []proto.NodeID {
 	for l, r := range t.links {
 		a, b := t.servers[l[0]], t.servers[l[1]]
-		if a == nil || b == nil || !a.reports(l[1]) || !b.reports(l[0]) || a.suspect() || b.suspect() {
+		if a == nil || b == nil || !a.reports(l[1]) || !b.reports(l[0]) || a.suspect() || b.suspect() ||
+			c.Stalled(l[0]) || c.Stalled(l[1]) {
 			r.suspectSince = 0
 		}
 		if t.OnProbation(l[0]) || t.OnProbation(l[1]) {

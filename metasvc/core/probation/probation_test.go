@@ -17,6 +17,7 @@ type rig struct {
 	size     int
 	disabled bool
 	unheard  int
+	stalled  int
 }
 
 func newRig(size int) *rig { return &rig{Tracker: New(3 * time.Second), now: time.Hour, size: size} }
@@ -48,7 +49,8 @@ func (r *rig) run(d time.Duration, rule faults) {
 			r.Report(int64(r.now), id(from), report)
 		}
 		heard := func(n proto.NodeID) bool { return n != id(r.unheard) }
-		r.Judge(int64(r.now), Cluster{Heard: heard, Alive: r.size, Total: r.size, Enabled: !r.disabled})
+		stalled := func(n proto.NodeID) bool { return n == id(r.stalled) }
+		r.Judge(int64(r.now), Cluster{Stalled: stalled, Heard: heard, Alive: r.size, Total: r.size, Enabled: !r.disabled})
 	}
 }
 
@@ -147,4 +149,11 @@ func TestRestartAndSwitchEndAProbation(t *testing.T) {
 	if r.expect(t); len(r.Faults(int64(r.now))) != 1 {
 		t.Error("the fault is not listed while probation is off")
 	}
+}
+
+func TestStalledDiskIsNoNetworkFault(t *testing.T) {
+	r := newRig(5)
+	r.stalled = 2
+	r.run(10*time.Second, bad(proto.LinkUnstable, 2))
+	r.expect(t)
 }
