@@ -141,6 +141,15 @@ func (l *Link) Unsent() int {
 	return l.session.Unsent()
 }
 
+// Retransmissions returns the number of retransmission timeouts since the peer's host last acknowledged
+// data; 0 while the link is down.
+func (l *Link) Retransmissions() int {
+	if l.session == nil {
+		return 0
+	}
+	return l.session.Retransmissions()
+}
+
 // NewSegments returns the number of TCP segments sent since the last call, and how many were lost.
 func (l *Link) NewSegments() (sent, lost int) {
 	if l.session == nil {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -70,7 +71,10 @@ func (l *Leases) Health() Health {
 	return h
 }
 
-var errSilent = errors.New("the peer does not answer beacons")
+var (
+	errSilent      = errors.New("the peer does not answer beacons")
+	errUndelivered = errors.New("the peer's host acknowledges no data")
+)
 
 // Redial drops the connections to a server, which are then made again. A firewall that has lost its
 // state, or a packet that is too large for the path, blocks a connection while a new one works.
@@ -79,5 +83,38 @@ func (ls *Links) Redial(node proto.NodeID) {
 		if key.node == node && l.conn != nil {
 			l.conn.Drop(errSilent)
 		}
+	}
+}
+
+// Beacons travel only between the shards 0, but a bad path among several equal ones breaks single
+// connections. Each connection that has sent something is therefore checked for retransmission
+// timeouts; two of them take about a second.
+const (
+	deliveryPeriod  = 500 * time.Millisecond
+	deliveryChecks  = 2 // after the last frame; the first may come before any timeout
+	deliveryRetries = 2
+)
+
+func (l *Link) watchDelivery() {
+	if ls := l.links; l.checks == 0 {
+		if ls.busy = append(ls.busy, l); len(ls.busy) == 1 {
+			ls.loop.AtMultiple(deliveryPeriod, ls.checkDelivery)
+		}
+	}
+	l.checks = deliveryChecks
+}
+
+func (ls *Links) checkDelivery() {
+	ls.busy = slices.DeleteFunc(ls.busy, func(l *Link) bool {
+		switch timeouts := l.conn.Retransmissions(); {
+		case timeouts >= deliveryRetries:
+			l.conn.Drop(errUndelivered)
+		case timeouts == 0:
+			l.checks--
+		}
+		return l.checks == 0
+	})
+	if len(ls.busy) > 0 {
+		ls.loop.AtMultiple(deliveryPeriod, ls.checkDelivery)
 	}
 }

@@ -41,6 +41,7 @@ type Links struct {
 	replaced map[proto.NodeID]int64
 	links    map[linkKey]*Link
 	dirty    []*Link // have messages of this turn
+	busy     []*Link // have sent lately, see checkDelivery
 }
 
 // Config of the links of a shard.
@@ -78,6 +79,8 @@ type Link struct {
 	stood bool   // it was up, and the other side has not been declared dead since
 	out   []byte // the frame of this turn, begun; empty if there is none
 	seq   uint64
+	// checks is how often checkDelivery is still to look at it; above 0 it is in Links.busy.
+	checks int
 }
 
 // NewLinks makes the links of a shard; none is dialled before Start.
@@ -245,6 +248,7 @@ func (l *Link) send(frame []byte) error {
 	if l.conn == nil {
 		return nil
 	}
+	l.watchDelivery()
 	return l.conn.Send(func(out []byte) []byte {
 		if len(out) > 0 {
 			return append(out, frame...)

@@ -32,6 +32,7 @@ type server struct {
 	mute    atomic.Bool
 	changes atomic.Int64
 	reached atomic.Int64
+	probes  atomic.Int64 // received
 	version atomic.Int32
 
 	mu     sync.Mutex
@@ -137,6 +138,9 @@ func (s *server) Data(c *loop.Session, in []byte) (consumed, need int, err error
 			var m proto.LeaseMessage
 			if err := proto.ParseLeaseMessage(f.Body, &m); err != nil {
 				return consumed, 0, err
+			}
+			if m.Probe {
+				s.probes.Add(1)
 			}
 			s.leases.Receive(s.from(c), m)
 		case proto.PeerRepl:
