@@ -22,7 +22,7 @@ groups:
       - alert: PegasusProblemWarning
         expr: |
           count by (cluster, namespace, name, server, table) (
-            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated"}
+            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated|server_on_probation|link_degraded|meta_link_broken"}
           )
         for: 5m
         labels: {severity: warning}
@@ -116,6 +116,39 @@ groups:
         annotations:
           summary: "{{ $value }} replica servers are dead"
           description: "The console shows which. Their data is copied to other servers after cluster.replica_assign_delay."
+
+      - alert: PegasusServerNotReady
+        expr: pegasus_ready == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running but not ready"
+          description: "Its page /ready gives the reason: it has not joined the cluster, is isolated from the other servers, or has a stalled disk."
+
+      # The three rules below look back, so that a fault that comes and goes alerts too.
+      - alert: PegasusServerOnProbation
+        expr: count by (cluster, namespace, server) (last_over_time(pegasus_problem_start_time_seconds{name="server_on_probation"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.server }} is on probation"
+          description: "Its peers find it slow or unstable, so it has no primaries and writes do not wait for it. Check its network and load."
+
+      - alert: PegasusLinkDegraded
+        expr: count by (cluster, namespace, server, subject) (last_over_time(pegasus_problem_start_time_seconds{name="link_degraded"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the link from {{ $labels.server }} to {{ or $labels.subject \"its peers\" }} is degraded"
+          description: "It is slow, unstable or broken. Check the path between the servers: cables, firewalls and the MTU."
+
+      - alert: PegasusMetaLinkBroken
+        expr: count by (cluster, namespace, server) (last_over_time(pegasus_problem_start_time_seconds{name="meta_link_broken"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.server }} does not reach the meta leader"
+          description: "It still serves, but gets no changes of tables or rights. Check the path between the two: firewalls and the MTU."
 
       - alert: PegasusPartitionsUnserved
         expr: sum by (table) (pegasus_meta_partitions{health=~"dead|unreadable"}) > 0

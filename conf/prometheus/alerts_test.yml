@@ -492,3 +492,49 @@ tests:
             exp_annotations:
               summary: "certificate_expiring on n1"
               description: "`pegasus-shell health` and the console show the details and the remedy."
+
+  # Network faults name their server or link, and alert only once. The probation of n1 comes and goes; that of n5 is short.
+  - interval: 30s
+    input_series:
+      - series: 'pegasus_problem_start_time_seconds{name="server_on_probation",severity="warning",server="n1"}'
+        values: '1000x5 stale _ 1240x5 stale _ 1480x5'
+      - {series: 'pegasus_problem_start_time_seconds{name="server_on_probation",severity="warning",server="n5"}', values: '_x14 1000 1000 stale'}
+      - {series: 'pegasus_problem_start_time_seconds{name="link_degraded",severity="warning",server="n2",subject="n3"}', values: '1000x30'}
+      - {series: 'pegasus_problem_start_time_seconds{name="link_degraded",severity="warning",server="n4"}', values: '1000x30'}
+      - {series: 'pegasus_problem_start_time_seconds{name="meta_link_broken",severity="warning",server="n3"}', values: '1000x30'}
+      - {series: 'pegasus_ready{instance="n6"}', values: '0x30'}
+      - {series: 'pegasus_ready{instance="n7"}', values: '1x14 0 0 1x14'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: PegasusProblemWarning}
+      - eval_time: 8m
+        alertname: PegasusServerNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n6}
+            exp_annotations:
+              summary: "n6 is running but not ready"
+              description: "Its page /ready gives the reason: it has not joined the cluster, is isolated from the other servers, or has a stalled disk."
+      - eval_time: 8m
+        alertname: PegasusServerOnProbation
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n1}
+            exp_annotations:
+              summary: "n1 is on probation"
+              description: "Its peers find it slow or unstable, so it has no primaries and writes do not wait for it. Check its network and load."
+      - eval_time: 8m
+        alertname: PegasusLinkDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n2, subject: n3}
+            exp_annotations:
+              summary: "the link from n2 to n3 is degraded"
+              description: "It is slow, unstable or broken. Check the path between the servers: cables, firewalls and the MTU."
+          - exp_labels: {severity: warning, server: n4}
+            exp_annotations:
+              summary: "the link from n4 to its peers is degraded"
+              description: "It is slow, unstable or broken. Check the path between the servers: cables, firewalls and the MTU."
+      - eval_time: 8m
+        alertname: PegasusMetaLinkBroken
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n3}
+            exp_annotations:
+              summary: "n3 does not reach the meta leader"
+              description: "It still serves, but gets no changes of tables or rights. Check the path between the two: firewalls and the MTU."

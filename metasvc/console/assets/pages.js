@@ -11,7 +11,7 @@ import { bytes, clock, count, date, micros, plural, seconds } from "./format.js"
 import { hunt, huntBox } from "./hunt.js";
 import { metas } from "./metas.js";
 import { shortName, shortText } from "./names.js";
-import { faults, problemList } from "./problems.js";
+import { faults, networkFault, problemList } from "./problems.js";
 import { defaultMode, records, recordsLink } from "./records.js";
 import { redis } from "./redis.js";
 import { reach } from "./session.js";
@@ -45,9 +45,11 @@ function cards(o) {
     one(String(o.jobs.filter((j) => j.status === "running").length), "jobs running"));
 }
 
-function nodeState(n) {
+function nodeState(o, n) {
   if (!n.alive) return tag("bad", `${states.NS_UNALIVE} for ${n.met === false ? "over " : ""}${seconds(n.silent_ms / 1000)}`);
   if (n.mode && n.mode !== "in service") return tag("ill", n.mode);
+  const fault = networkFault(o, n.address);
+  if (fault) return tag("ill", fault);
   if (!n.connected) return tag("ill", "not connected");
   return tag("good", states.NS_ALIVE);
 }
@@ -72,7 +74,7 @@ function clusterMap(s) {
     return out;
   };
   return el("div.nodes", null, o.nodes.map((n) => el("section.card.node", { key: n.address, class: !n.alive ? "dead" : n.mode !== "in service" ? "draining" : null },
-    el("h3", null, link("node", n.address), nodeState(n)),
+    el("h3", null, link("node", n.address), nodeState(o, n)),
     n.replicas ? el("div.squares", { class: many(n.replicas), role: "img", "aria-label": `${n.primaries} primaries and ${n.replicas - n.primaries} secondaries` }, squares(n.address)) : el("p.quiet", null, "no replicas"),
     pair("primaries", bar(n.primaries, most, { mark: meanPrimaries, label: `${n.primaries} primaries; the mean is ${meanPrimaries.toFixed(1)}` }), n.primaries),
     pair("replicas", bar(n.replicas, most, { mark: meanReplicas, label: `${n.replicas} replicas; the mean is ${meanReplicas.toFixed(1)}` }), n.replicas),
@@ -228,7 +230,7 @@ export const pages = {
         sameVersion ? el("p.quiet", null, `All nodes run ${[...versions][0]}.`) : null,
         table("nodes", "nodes", [
           { name: "Node", named: true, value: (n) => n.address, cell: (n) => link("node", n.address) },
-          { name: "State", value: (n) => n.alive + n.mode, cell: nodeState },
+          { name: "State", value: (n) => n.alive + n.mode + (networkFault(s.overview, n.address) ?? ""), cell: (n) => nodeState(s.overview, n) },
           all.some((n) => n.zone) && { name: "Zone", value: (n) => n.zone, cell: (n) => (n.zone ? clip(n.zone) : "–") },
           !sameVersion && { name: "Version", named: true, value: (n) => n.version, cell: (n) => n.version || "–" },
           { name: "Primaries", num: true, value: (n) => n.primaries },
@@ -247,7 +249,7 @@ export const pages = {
       if (!s.page?.list) return [el("h1", null, address), pending(s)];
       const n = s.page.node, replicas = s.page.list.filter((r) => matches(s, r.table, r.gpid, r.role, r.failure));
       return [
-        el("h1", null, n.address, " ", nodeState(n)),
+        el("h1", null, n.address, " ", nodeState(s.overview, n)),
         el("p", null, `${plural(n.primaries, "primary", "primaries")}, ${plural(n.replicas - n.primaries, "secondary", "secondaries")}, ${plural(n.shards, "shard")}. `,
           el("a", { href: `${site(n.address)}/metrics` }, "metrics"), " · ", el("a", { href: `${site(n.address)}/slow` }, "slow requests"), el("span.quiet", null, ` · id ${n.id}`)),
         nodeActs(s, n),

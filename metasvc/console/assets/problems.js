@@ -11,8 +11,18 @@ const key = (p) => [p.name, p.server, p.table, p.subject].join(" ");
 // A meta leader of an earlier release sends no list.
 export const faults = (o) => (o.problems ? o.problems.filter((p) => p.severity !== "info").length : o.concerns.length + o.more_concerns);
 
+// The network fault of a node in a few words, or null. A degraded link has its other end as the subject.
+export function networkFault(o, address) {
+  const has = (name) => o?.problems?.some((p) => p.name === name && (p.server === address || p.subject === address));
+  if (has("server_on_probation")) return "on probation";
+  if (has("meta_link_broken")) return "no meta link";
+  return has("link_degraded") ? "link degraded" : null;
+}
+
 function affected(o, p) {
-  const server = p.server && (o.nodes.some((n) => n.address === p.server) ? link("node", p.server) : wrap(p.server));
+  const node = (address) => (o.nodes.some((n) => n.address === address) ? link("node", address) : wrap(address));
+  const server = p.server && node(p.server);
+  if (p.name === "link_degraded" && p.subject) return [server, " to ", node(p.subject)];
   const parts = [server, p.table && link("table", p.table), p.subject && wrap(p.subject)].filter(Boolean);
   return parts.length ? parts.map((part, i) => [i ? " " : "", part]) : "cluster";
 }

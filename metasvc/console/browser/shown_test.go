@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"pegasus/netcore/proto"
 )
 
 // Events of many partitions are merged into one line, so that the line with the cause stays
@@ -72,4 +74,24 @@ func TestDroppedTables(t *testing.T) {
 	p.goTo("table/old_sessions")
 	p.text("was dropped. It can be recalled until")
 	p.text("recall 101")
+}
+
+func TestNetworkFaultsMarkTheirNodes(t *testing.T) {
+	f := newFake(t, size{nodes: 6, tables: 1, partitions: 4, host: "127.0.0.%d", table: "t%d"})
+	node := func(i int) string { return f.over.Nodes[i].Address }
+	f.over.Problems = nil
+	for i, name := range []string{"server_on_probation", "meta_link_broken", "link_degraded"} {
+		f.over.Nodes[i].Alive, f.over.Nodes[i].Mode = true, "in service"
+		f.over.Problems = append(f.over.Problems, proto.Problem{Name: name, Severity: proto.SeverityWarning, Server: node(i)})
+	}
+	f.over.Nodes[3].Alive, f.over.Nodes[3].Mode, f.over.Problems[2].Subject = true, "in service", node(3)
+	p := open(t, desktop, f.URL+"/console/")
+	p.text(node(2) + " to " + node(3))
+	p.goTo("nodes")
+	for i, want := range []string{"on probation", "no meta link", "link degraded", "link degraded"} {
+		script := fmt.Sprintf("[...document.querySelectorAll('tbody tr')].find((r) => r.innerText.startsWith(%q)).cells[1].innerText", node(i))
+		if state := eval[string](p, script); state != want {
+			t.Errorf("%s is %q, want %q", node(i), state, want)
+		}
+	}
 }

@@ -146,12 +146,13 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 		for _, k := range columns {
 			heads = append(heads, k.name)
 		}
+		faults := readNetworkFaults(ctx, a)
 		var d report.Doc
 		t := d.Table("details", heads...)
 		for i := range list {
 			n := &list[i]
 			address := cli.NodeAddress(n)
-			row := []any{names.Name(ctx, address), report.State{Of: n.Status, Script: aliveMark(n.Status)}}
+			row := []any{names.Name(ctx, address), faults.status(address, n.Status)}
 			if detailed {
 				h := held[address]
 				if h == nil {
@@ -165,6 +166,7 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 			t.Row(row...)
 		}
 		showOutOfService(ctx, a, &d, slices.DeleteFunc(slices.Clone(list), func(n proto.NodeInfo) bool { return n.Status != proto.NodeAlive }))
+		faults.show(&d)
 		d.Fields("summary").Set("total_node_count", len(list)).Set("alive_node_count", len(alive)).
 			Set("unalive_node_count", len(list)-len(alive))
 		return c.Print(&d)

@@ -12,6 +12,8 @@ import (
 type State struct {
 	Of     fmt.Stringer
 	Script any // a string, Mark or Term
+	// Warning, unless empty, replaces the word on a terminal.
+	Warning string
 }
 
 // StateOf returns a State whose spelling for programs is its protocol name.
@@ -31,6 +33,9 @@ func spell(v any, word bool) any {
 	}
 	if !word {
 		return s.Script
+	}
+	if s.Warning != "" {
+		return Bad(s.Warning)
 	}
 	if mark, ok := s.Script.(Mark); ok {
 		return Mark{Text: statename.Of(s.Of), Bad: mark.Bad}

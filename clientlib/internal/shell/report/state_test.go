@@ -9,7 +9,7 @@ import (
 
 func TestStateSpellings(t *testing.T) {
 	var d Doc
-	d.Table("dups", "status", "lag").WithWord("state").Row(State{proto.DupLog, Good("DS_LOG")}, 3)
+	d.Table("dups", "status", "lag").WithWord("state").Row(State{Of: proto.DupLog, Script: Good("DS_LOG")}, 3)
 	d.Fields("replica").Set("status", StateOf(proto.PSPotentialSecondary))
 	for _, c := range []struct {
 		printer Printer
