@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"pegasus/metasvc/core"
@@ -56,5 +57,16 @@ func (r *reach) publish(s *Server) {
 			delete(r.heard, node)
 		}
 	}
-	s.Journal.SetSurroundings(journal.Surroundings{Servers: len(r.heard), Probation: s.Core.HostOnProbation()})
+	probation := s.Core.HostOnProbation() && !sharesHost(s.Options.Advertise, s.Members)
+	s.Journal.SetSurroundings(journal.Surroundings{Servers: len(r.heard), Probation: probation})
+}
+
+// sharesHost reports whether another member runs on the host of self, as in a test cluster. Then a
+// handover might not leave that host.
+func sharesHost(self string, members []journal.Member) bool {
+	own, _ := proto.ParseHostPort(self)
+	return slices.ContainsFunc(members, func(m journal.Member) bool {
+		other, _ := proto.ParseHostPort(m.ID)
+		return m.ID != self && other.Host == own.Host
+	})
 }
