@@ -68,6 +68,7 @@ type linkWatch struct {
 type probedLink struct {
 	Member
 	full, small bool          // a probe of that size is in flight
+	opened      bool          // the last small probe was answered
 	left        int           // full-size probes that follow in this round
 	waited      time.Duration // for the full-size probe in flight
 	worst       time.Duration // of this round
@@ -141,10 +142,13 @@ func (w *linkWatch) beginRound() {
 		}
 		w.links[m] = l
 		l.left, l.worst = w.judge.Probes(m.ID)-1, l.waited
+		// A small probe fetches the report when large packets are lost. It also opens the connection
+		// for that beforehand, and after any trouble.
+		if !l.small && (l.full || l.left > 0 || !l.opened) {
+			w.probe(l, false)
+		}
 		if !l.full {
 			w.probe(l, true)
-		} else if !l.small { // its report is needed most when large packets are lost
-			w.probe(l, false)
 		}
 	}
 }
@@ -159,7 +163,7 @@ func (w *linkWatch) probe(l *probedLink, full bool) {
 	w.j.workers.Go(func() {
 		var a raft.AppendEntriesResponse
 		r := probeResult{link: l, full: full}
-		r.err = w.j.transport.AppendEntries(raft.ServerID(l.ID), raft.ServerAddress(l.Address), &q, &a)
+		r.err = w.j.transport.probe(l.Member, full, &q, &a)
 		if r.term, r.last = a.Term, a.LastLog; r.err == nil && json.Unmarshal(a.Addr, &r.answer) != nil {
 			r.answer = probeAnswer{} // the oldest releases send no JSON
 		}
@@ -180,7 +184,7 @@ func (w *linkWatch) take(r *probeResult) {
 		w.judge.Heard(l.ID, r.answer.Report, time.Since(w.began))
 	}
 	if !r.full {
-		l.small = false
+		l.small, l.opened = false, r.err == nil
 		return
 	}
 	if l.full, l.waited = false, 0; r.err != nil {

@@ -21,11 +21,15 @@ import (
 type transport struct {
 	*raft.NetworkTransport
 	// fresh makes a new connection for every request.
-	fresh    *raft.NetworkTransport
-	overdue  time.Duration
-	redialed func(member string)
-	pools    sync.Map // *pool by raft.ServerAddress
-	unpooled pool     // the connections of fresh
+	fresh *raft.NetworkTransport
+	// On a path that loses large packets, a full-size probe blocks its connection, and a TLS handshake
+	// cannot make another. So those probes have their own connections, and control keeps a connection
+	// that only carries small requests, one at a time.
+	fullSize, control *raft.NetworkTransport
+	overdue           time.Duration
+	redialed          func(member string)
+	pools             sync.Map // *pool by raft.ServerAddress
+	unpooled          pool     // the connections of fresh
 }
 
 func newTransport(s stream, overdue time.Duration, redialed func(member string), logger hclog.Logger) *transport {
@@ -39,7 +43,11 @@ func newTransport(s stream, overdue time.Duration, redialed func(member string),
 		})
 	}
 	t.NetworkTransport = open(pooledStream{s, t.pool}, maxPool)
-	t.fresh = open(outboundStream{pooledStream{s, func(raft.ServerAddress) *pool { return &t.unpooled }}, make(chan struct{})}, 0)
+	outbound := func(p func(raft.ServerAddress) *pool, pooled int) *raft.NetworkTransport {
+		return open(outboundStream{pooledStream{s, p}, make(chan struct{})}, pooled)
+	}
+	t.fresh = outbound(func(raft.ServerAddress) *pool { return &t.unpooled }, 0)
+	t.fullSize, t.control = outbound(t.pool, 1), outbound(t.pool, 1)
 	return t
 }
 
@@ -54,7 +62,10 @@ func (t *transport) interrupt() {
 
 // Close implements raft.WithClose.
 func (t *transport) Close() error {
-	_ = t.fresh.Close() // it never fails
+	for _, outbound := range []*raft.NetworkTransport{t.fresh, t.fullSize, t.control} {
+		_ = outbound.Close() // it never fails
+		outbound.CloseStreams()
+	}
 	return t.NetworkTransport.Close()
 }
 
@@ -63,22 +74,42 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	if q.Term != 0 && (len(q.Entries) > 0 || q.PrevLogEntry != 0) { // unlike a heartbeat or a query, it may wait for the disk
 		return t.pool(to).retry(func() error { return t.NetworkTransport.AppendEntries(id, to, q, r) })
 	}
-	return hedge(t, (*raft.NetworkTransport).AppendEntries, id, to, *q, r)
+	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).AppendEntries, id, to, *q, r)
 }
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return hedge(t, (*raft.NetworkTransport).RequestVote, id, to, *q, r)
+	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestVote, id, to, *q, r)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	return hedge(t, (*raft.NetworkTransport).RequestPreVote, id, to, *q, r)
+	return hedge(t, t.NetworkTransport, (*raft.NetworkTransport).RequestPreVote, id, to, *q, r)
 }
 
 // TimeoutNow implements raft.Transport. It is not hedged, because each one starts an election.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
-	return t.pool(to).retry(func() error { return t.NetworkTransport.TimeoutNow(id, to, q, r) })
+	p := t.pool(to)
+	p.control.Lock()
+	defer p.control.Unlock()
+	send, began := func() error { return t.control.TimeoutNow(id, to, q, r) }, time.Now()
+	err := p.retry(send)
+	if err != nil && time.Since(began) < t.overdue { // the member may have restarted since the last request
+		err = p.retry(send)
+	}
+	return err
+}
+
+// probe sends a probe of package handover.
+func (t *transport) probe(m Member, full bool, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	id, to, via := raft.ServerID(m.ID), raft.ServerAddress(m.Address), t.fullSize
+	if !full {
+		p := t.pool(to)
+		p.control.Lock()
+		defer p.control.Unlock()
+		via = t.control
+	}
+	return hedge(t, via, (*raft.NetworkTransport).AppendEntries, id, to, *q, r)
 }
 
 // InstallSnapshot implements raft.Transport. A long transfer must not be dropped with the pool.
@@ -88,7 +119,8 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 }
 
 // hedge sends a request on a pooled connection, and again on a new one if the answer is overdue.
-func hedge[Request, Response any](t *transport, send func(*raft.NetworkTransport, raft.ServerID, raft.ServerAddress, *Request, *Response) error,
+func hedge[Request, Response any](t *transport, via *raft.NetworkTransport,
+	send func(*raft.NetworkTransport, raft.ServerID, raft.ServerAddress, *Request, *Response) error,
 	id raft.ServerID, to raft.ServerAddress, q Request, r *Response) error {
 	p := t.pool(to)
 	var settled atomic.Bool
@@ -107,7 +139,7 @@ func hedge[Request, Response any](t *transport, send func(*raft.NetworkTransport
 	defer timer.Stop()
 	defer settled.Store(true)
 	return p.retry(func() error {
-		err := send(t.NetworkTransport, id, to, &q, r)
+		err := send(via, id, to, &q, r)
 		if second := overtaking.Load(); err != nil && second != nil {
 			*r, err = *second, nil
 		}
@@ -129,6 +161,7 @@ type pool struct {
 	conns sync.Map // *pooledConn as keys
 	// casualties counts the reads and writes that failed because their connection was dropped.
 	casualties atomic.Uint64
+	control    sync.Mutex // held by the user of the control connection
 }
 
 func (p *pool) drop() {

@@ -19,6 +19,8 @@ type faultyNetwork struct {
 	dialed, deadUpTo atomic.Int32
 	// loses, if set, selects other writes that are lost.
 	loses atomic.Pointer[func(size int) bool]
+	// noHandshake makes dials hang, as with TLS when large packets are lost.
+	noHandshake atomic.Bool
 }
 
 type faultyConn struct {
@@ -29,6 +31,10 @@ type faultyConn struct {
 }
 
 func (n *faultyNetwork) dial(ctx context.Context, address string) (net.Conn, error) {
+	if n.noHandshake.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
@@ -109,6 +115,38 @@ func TestHeartbeatReplacesAllDeadConnections(t *testing.T) {
 	testenv.Eventually(t, "the redial is reported", func() bool { return l.redials.Load() == 1 })
 	go l.answer(1)
 	succeed(t, l.send(entry))
+}
+
+func TestElectionCanBeStartedWhenLargePacketsAndHandshakesAreLost(t *testing.T) {
+	l := newLink(t)
+	l.from.overdue = time.Hour
+	to := Member{ID: "to", Address: string(l.to.LocalAddr())}
+	probe := func(full bool, q *raft.AppendEntriesRequest) error {
+		return l.from.probe(to, full, q, new(raft.AppendEntriesResponse))
+	}
+	for _, full := range []bool{false, true} {
+		go l.answer(1)
+		if err := probe(full, new(raft.AppendEntriesRequest)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lost := make(chan struct{})
+	large := func(size int) bool {
+		if size > 1400 {
+			close(lost)
+		}
+		return size > 1400
+	}
+	l.loses.Store(&large)
+	l.noHandshake.Store(true)
+	go probe(true, &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: []byte(padding)}}})
+	defer l.from.interrupt()
+	<-lost
+
+	go l.answer(1)
+	if err := l.from.TimeoutNow("to", l.to.LocalAddr(), new(raft.TimeoutNowRequest), new(raft.TimeoutNowResponse)); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestSlowMemberKeepsItsConnections(t *testing.T) {
