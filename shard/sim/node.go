@@ -199,6 +199,7 @@ func (n *node) start() {
 	n.watch()
 	n.link.startSearch(0)
 	n.tick()
+	n.checkDelivery()
 	n.endTurn()
 }
 

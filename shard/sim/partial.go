@@ -234,9 +234,10 @@ func (s *Sim) flapServer() incident {
 	return incident{[]*node{n}, s.flapPaths(touching(n))}
 }
 
-// flapPaths cuts paths several times, each time for longer than a grace.
+// flapPaths cuts paths several times, each time for longer than a grace, and restores them for
+// long enough to connect again.
 func (s *Sim) flapPaths(affects func(from, to int) bool) (end func()) {
-	down, up := 3*second+s.rng.Int64N(second), second+s.rng.Int64N(3*second)
+	down, up := 3*second+s.rng.Int64N(second), dialTimeout+maxDialPause+s.rng.Int64N(2*second)
 	ended := false
 	for i := range int64(flaps) {
 		s.later(i*(down+up), func() {

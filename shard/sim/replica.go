@@ -345,6 +345,7 @@ func (n *node) transmit(part int, to proto.NodeID, m *proto.ReplMessage) {
 	n.s.notePart(part, n, messageFormats[m.Type], int64(n.s.slot(to)), int64(m.Ballot), int64(m.Decree), int64(m.Committed), int64(m.Term))
 	from, bytes := n.name, proto.AppendReplMessage(nil, m)
 	large := n.s.net.isLarge(m, len(bytes))
+	defer n.s.net.sentReplication(n.id, n.s.slot(to))
 	if m.Type != proto.ReplSplit {
 		n.s.toNode(n, to, large, func(o *node) { o.receive(from, bytes) })
 		return

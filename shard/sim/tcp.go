@@ -16,8 +16,9 @@ const (
 	// mtu is the size above which a message needs a full-size packet.
 	mtu = 1400
 	// The defaults of a replica server.
-	dialTimeout                = second
-	minDialPause, maxDialPause = 50 * millisecond, second
+	dialTimeout                     = second
+	minDialPause, maxDialPause      = 50 * millisecond, second
+	deliveryPeriod, deliveryRetries = 500 * millisecond, 2
 )
 
 // path is the condition of the packets in one direction between two endpoints.
@@ -92,7 +93,9 @@ type stream struct {
 	held      []segment // behind a lost packet
 	resets    int       // tells a retransmission timer that its connection is gone
 
-	segments, lost int // since they were last read
+	timeouts       int  // of the oldest held segment
+	replicates     bool // a replication message is among the held ones
+	segments, lost int  // since they were last read
 }
 
 type segment struct {
@@ -126,7 +129,9 @@ func (w *network) retransmit(l *link, st *stream, timeout int64) {
 		}
 		if st.segments++; w.drops(l, st.held[0].large) {
 			st.lost++
+			st.timeouts++
 		} else {
+			st.timeouts = 0
 			for len(st.held) > 0 && !(st.held[0].large && l.dropsLarge) {
 				next := st.held[0]
 				st.held = st.held[1:]
@@ -135,8 +140,18 @@ func (w *network) retransmit(l *link, st *stream, timeout int64) {
 		}
 		if len(st.held) > 0 {
 			w.retransmit(l, st, min(2*timeout, maxRetransmit))
+		} else {
+			st.replicates = false
 		}
 	})
+}
+
+// sentReplication is told of each replication message, after it was written.
+func (w *network) sentReplication(from, to int) {
+	if to >= 0 {
+		st := &w.link(from, to).peer
+		st.replicates = len(st.held) > 0
+	}
 }
 
 // reset ends the connection; its unsent segments are lost.
@@ -152,6 +167,18 @@ func (n *node) redial(to int) {
 	l.peer.reset()
 	l.dialing = true
 	n.dial(to, minDialPause)
+}
+
+// checkDelivery redials the connections on which replication messages keep timing out, as package
+// transport does.
+func (n *node) checkDelivery() {
+	for _, peer := range n.s.nodes {
+		if st := &n.s.net.link(n.id, peer.id).peer; st.replicates && st.timeouts >= deliveryRetries {
+			n.s.noteNode(n, "redials %d, which acknowledges no data", int64(peer.id))
+			n.redial(peer.id)
+		}
+	}
+	n.after(deliveryPeriod, n.checkDelivery)
 }
 
 func (n *node) dial(to int, pause int64) {
