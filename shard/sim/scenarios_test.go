@@ -31,7 +31,7 @@ func TestScenarios(t *testing.T) {
 // TestPartialFaultsInStorms mixes partial faults with all others, for the safety checkers.
 func TestPartialFaultsInStorms(t *testing.T) {
 	t.Parallel()
-	for seed := range 3 * *scenarioSeedsFlag {
+	for seed := range 6 * *scenarioSeedsFlag {
 		report(t, Run(DrawPartial(*fromFlag+seed+1), nil))
 	}
 }

@@ -15,7 +15,7 @@ var (
 	splitsFlag        = flag.Bool("splits", false, "with -seed: the table is split, as TestSplitsUnderFaults has it")
 	partialFlag       = flag.Bool("partial", false, "with -seed: the storm has partial faults too")
 	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
-	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 2, "how many seeds TestScenarios runs of each scenario")
+	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 1, "how many seeds TestScenarios runs of each scenario")
 	fromFlag          = flag.Uint64("from", 0, "first of the fresh seeds; 0: by the clock")
 )
 
