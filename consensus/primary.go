@@ -375,7 +375,7 @@ func (r *Replica) tickPrimary(out *Effects) {
 		r.ping(p, out)
 	}
 	for _, pr := range r.promises {
-		if r.peer(pr.node) == nil && r.now-r.announced >= announce {
+		if r.now-r.announced >= announce { // also to a peer: one that is on probation may get little else
 			r.sendPing(pr.node, false, out)
 		}
 	}

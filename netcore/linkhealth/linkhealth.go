@@ -20,6 +20,9 @@ const (
 	SlowRoundTrip = 40 * time.Millisecond
 	// SlowPeak is the least delay of a link that is slow in bursts, as with packet loss or pauses.
 	SlowPeak = 80 * time.Millisecond
+	// A connection that is redialled twice within BlockedAgain carries only small messages for
+	// SmallMessagesFirst.
+	BlockedAgain, SmallMessagesFirst = 10 * time.Second, 250 * time.Millisecond
 	// MaxFaults bounds the faults of a report.
 	MaxFaults = 512
 

@@ -81,8 +81,26 @@ var (
 func (ls *Links) Redial(node proto.NodeID) {
 	for key, l := range ls.links {
 		if key.node == node && l.conn != nil {
-			l.conn.Drop(errSilent)
+			l.drop(errSilent)
 		}
+	}
+}
+
+// drop ends a connection that delivers nothing. If the previous one ended so too, the path may lose large
+// packets. The next connection then carries no mutations at first, so that the small messages of a
+// reconfiguration pass before it is blocked again.
+func (l *Link) drop(cause error) {
+	if !l.up {
+		return
+	}
+	now := l.links.loop.Now()
+	l.relapsed, l.droppedAt = l.droppedAt != 0 && now-l.droppedAt < int64(linkhealth.BlockedAgain), now
+	l.conn.Drop(cause)
+}
+
+func (l *Link) holdMutations() {
+	if l.holding, l.relapsed = l.relapsed, false; l.holding {
+		l.links.loop.After(linkhealth.SmallMessagesFirst, func() { l.holding = false })
 	}
 }
 
@@ -108,7 +126,7 @@ func (ls *Links) checkDelivery() {
 	ls.busy = slices.DeleteFunc(ls.busy, func(l *Link) bool {
 		switch timeouts := l.conn.Retransmissions(); {
 		case timeouts >= deliveryRetries:
-			l.conn.Drop(errUndelivered)
+			l.drop(errUndelivered)
 		case timeouts == 0:
 			l.checks--
 		}

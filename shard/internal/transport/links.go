@@ -81,6 +81,9 @@ type Link struct {
 	seq   uint64
 	// checks is how often checkDelivery is still to look at it; above 0 it is in Links.busy.
 	checks int
+	// droppedAt is when it was last dropped for silence. relapsed and holding: see drop.
+	droppedAt         int64
+	relapsed, holding bool
 }
 
 // NewLinks makes the links of a shard; none is dialled before Start.
@@ -200,7 +203,7 @@ func (ls *Links) link(info *proto.PeerNode, shard proto.ShardID) *Link {
 // consensus retries it.
 func (ls *Links) Send(to proto.NodeID, m *proto.ReplMessage) {
 	l := ls.to(to, m.GPID)
-	if l == nil || !l.up {
+	if l == nil || !l.up || l.holding && (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) {
 		return
 	}
 	if len(l.out) == 0 {
@@ -313,6 +316,7 @@ func (e *events) leases() bool { return e.links.Shard == 0 && e.key.shard == 0 }
 func (e *events) Up(conn *peer.Link) {
 	l, ls := (*Link)(e), e.links
 	l.up, l.stood = true, true
+	l.holdMutations()
 	intro := proto.NodeIntro{Node: ls.Self, Incarnation: ls.Incarnation, Target: l.key.node.String()}
 	if ls.Cluster != nil {
 		intro.Cluster = ls.Cluster()
