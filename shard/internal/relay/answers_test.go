@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/session"
 )
 
 // Replies arrive in any order, and each goes to its client with that client's sequence number.
@@ -61,6 +62,31 @@ func TestClientsThatGaveUp(t *testing.T) {
 	f.target.reply(&f.target.requests[0], proto.ErrOK)
 	f.target.reply(&f.target.requests[1], proto.ErrOK)
 	f.expect("late replies", outcomes{patient: proto.ErrOK})
+}
+
+// discard is a connection that drops its output.
+type discard struct{ connection }
+
+func (discard) Write(frame) error { return nil }
+
+func TestRelayingAllocatesNothing(t *testing.T) {
+	f := connected(t)
+	l := f.target.link
+	l.conn = discard{}
+	var in []byte
+	allocs := testing.AllocsPerRun(100, func() {
+		req := proto.Request{Framing: proto.FramingTHFT0, Code: proto.CodePut, GPID: part}
+		f.Ask(l.address, session.Dest{}, &req)
+		to := proto.ReplyTo{Framing: req.Framing, Code: req.Code, Seq: uint64(l.seq)}
+		buf, mark := proto.AppendReply(in[:0], &to, proto.ErrOK, 0)
+		in = proto.FinishReply(buf, mark)
+		if _, _, err := l.Data(nil, in); err != nil || f.Waiting() {
+			t.Fatal("the request has not ended:", err)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations per request", allocs)
+	}
 }
 
 func TestSlowRequestNamesItsServer(t *testing.T) {

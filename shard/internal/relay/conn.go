@@ -6,6 +6,7 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/peer"
+	"pegasus/netcore/proto"
 )
 
 // connection is the transport of a link: a peerConn, except in tests.
@@ -15,7 +16,28 @@ type connection interface {
 	Stop()
 	Hurry()
 	Drop(cause error)
-	Send(add func(dst []byte) []byte) error
+	Write(f frame) error
+}
+
+// frame is a relayed request.
+type frame struct {
+	code      proto.Code
+	gpid      proto.GPID
+	seq       int32
+	timeoutMS int32
+	hash      uint64
+	args      []byte
+	user      string
+	target    *proto.NodeID // nil unless it is a detour
+}
+
+func (f *frame) appendTo(dst []byte) []byte {
+	dst, mark := proto.AppendRequest(dst, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
+	dst = append(dst, f.args...)
+	if f.target != nil {
+		return proto.FinishDetour(dst, mark, f.user, *f.target)
+	}
+	return proto.FinishRelayed(dst, mark, f.user)
 }
 
 // peerConn is a peer.Link that knows the state of its socket.
@@ -40,6 +62,9 @@ func (r *Relays) connect(l *link) connection {
 	c.Link = peer.New(recordingHost{r.loop, c}, r.dialer, config, l)
 	return c
 }
+
+// Write takes a value, because a function that is passed through an interface is allocated.
+func (c *peerConn) Write(f frame) error { return c.Send(f.appendTo) }
 
 func (c *peerConn) Retransmissions() int {
 	if c.State() != peer.Up {

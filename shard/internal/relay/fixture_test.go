@@ -80,10 +80,10 @@ func (s *server) Drop(cause error) {
 	}
 }
 
-func (s *server) Send(add func([]byte) []byte) error {
+func (s *server) Write(f frame) error {
 	var req proto.Request
 	switch {
-	case !s.link.up || !session.Parse(add(nil), false, &req):
+	case !s.link.up || !session.Parse(f.appendTo(nil), false, &req):
 		panic("an invalid request, or no connection")
 	case req.Code == proto.CodeUnknown:
 		s.pings = append(s.pings, req)

@@ -65,14 +65,11 @@ func (l *link) ping() {
 	}
 	l.seq++
 	l.pinged = true
-	// A connection that is too full for it has enough requests to answer.
-	_ = l.conn.Send(func(dst []byte) []byte {
-		dst, mark := proto.AppendRequest(dst, proto.CodeUnknown, proto.GPID{}, l.seq, 0, 0)
-		if l.avoided {
-			dst = append(dst, padding...)
-		}
-		return proto.FinishRelayed(dst, mark, userOf(member))
-	})
+	f := frame{seq: l.seq, user: userOf(member)}
+	if l.avoided {
+		f.args = padding
+	}
+	_ = l.conn.Write(f) // a connection that is too full for it has enough requests to answer
 	l.relays.startWatching()
 }
 

@@ -124,14 +124,11 @@ func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
 // send writes a request to the connection, which is up.
 func (l *link) send(c *call, req *proto.Request) {
 	l.seq++
-	err := l.conn.Send(func(dst []byte) []byte {
-		dst, mark := proto.AppendRequest(dst, req.Code, req.GPID, l.seq, req.TimeoutMS, req.Hash)
-		dst = append(dst, req.Args...)
-		if c.target != l {
-			return proto.FinishDetour(dst, mark, userOf(c.Who), c.target.detour.node)
-		}
-		return proto.FinishRelayed(dst, mark, userOf(c.Who))
-	})
+	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, timeoutMS: req.TimeoutMS, hash: req.Hash, args: req.Args, user: userOf(c.Who)}
+	if c.target != l {
+		f.target = &c.target.detour.node
+	}
+	err := l.conn.Write(f)
 	switch {
 	case req.Code == proto.CodeClearScanner: // has no answer
 		l.relays.Replies.Silence(&c.Dest)
