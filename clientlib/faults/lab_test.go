@@ -2,7 +2,6 @@ package faults
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -31,6 +30,7 @@ type lab struct {
 	net      *netlab.Lab
 	traffic  *traffic
 	observer *observer
+	started  time.Time
 }
 
 // timed reports whether the test asserts times. They need the idle machine of `make faults`.
@@ -39,6 +39,10 @@ func timed() bool { return duration() > 0 }
 // onHosts runs a scenario on five hosts, and then checks that the cluster is whole and the history
 // linearizable. `make faults` repeats it with TLS.
 func onHosts(t *testing.T, o trafficOptions, scenario func(*lab)) {
+	onHostsWith(t, onebox.Options{}, o, scenario)
+}
+
+func onHostsWith(t *testing.T, cluster onebox.Options, o trafficOptions, scenario func(*lab)) {
 	variants := []string{"plain"}
 	if secured() {
 		variants = []string{"secure"}
@@ -49,7 +53,8 @@ func onHosts(t *testing.T, o trafficOptions, scenario func(*lab)) {
 		t.Run(variant, func(t *testing.T) {
 			netlab.NeedRelay(t)
 			if netlab.Isolate(t) {
-				l := startLab(t, onebox.Options{TLS: variant == "tls"}, o)
+				cluster.TLS = variant == "tls"
+				l := startLab(t, cluster, o)
 				scenario(l)
 				l.verify()
 			}
@@ -66,7 +71,7 @@ func startLab(t *testing.T, cluster onebox.Options, o trafficOptions) *lab {
 	}
 	cluster.Tables = []onebox.Table{{Name: table, Partitions: o.partitions, Replicas: replicas}}
 	cluster.Secure, cluster.Encrypted = secured(), secured()
-	l := &lab{net: netlab.Start(t, cluster)}
+	l := &lab{net: netlab.Start(t, cluster), started: time.Now()}
 	l.world = &world{Cluster: l.net.Cluster, t: t, client: l.net.Connect()}
 	l.observer = l.observe(o.interval / 2)
 	l.traffic = l.startTraffic(o, l.net.Hosts[:5])
@@ -120,6 +125,15 @@ func (l *lab) victim() *netlab.Host {
 	return h
 }
 
+// leaderHost returns the host of the meta leader once the cold start is over. For three grace
+// periods after all meta servers have started, a new leader first waits for the servers' reports.
+func (l *lab) leaderHost() *netlab.Host {
+	l.t.Helper()
+	const coldStart = 9 * time.Second
+	hold(time.Until(l.started.Add(coldStart)))
+	return l.net.HostOf(l.metaLeader())
+}
+
 // awaitListed waits until `health` lists, or no longer lists, a problem that names all these hosts.
 func (l *lab) awaitListed(want bool, name string, hosts ...*netlab.Host) {
 	l.t.Helper()
@@ -128,13 +142,10 @@ func (l *lab) awaitListed(want bool, name string, hosts ...*netlab.Host) {
 		return p.Name == name && !slices.ContainsFunc(hosts, func(h *netlab.Host) bool { return !slices.Contains(names, h.Replica.Address) })
 	}
 	testenv.Succeeds(l.t, fmt.Sprintf("health to list %s: %v", name, want), func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
-		defer cancel()
-		health, err := l.admin().Health(ctx)
-		if err == nil && slices.ContainsFunc(health.Problems, matches) != want {
-			err = fmt.Errorf("it lists %v", health.Counts)
+		if problems, ok := l.observer.current(); !ok || slices.ContainsFunc(problems, matches) != want {
+			return fmt.Errorf("it lists %+v", problems)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -17,6 +17,7 @@ type observer struct {
 	mu       sync.Mutex
 	configs  []observedConfig
 	problems []proto.Problem // the first sighting of each name and server
+	latest   []proto.Problem // those of the last answer
 	reports  int             // answers of `health`
 }
 
@@ -78,6 +79,7 @@ func (o *observer) addProblems(problems []proto.Problem) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.reports++
+	o.latest = problems
 	for _, p := range problems {
 		if !slices.ContainsFunc(o.problems, func(known proto.Problem) bool { return known.Name == p.Name && known.Server == p.Server }) {
 			o.problems = append(o.problems, p)
@@ -90,6 +92,13 @@ func (o *observer) configsSince(from time.Time) []observedConfig {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(o.configs), func(c observedConfig) bool { return c.at.Before(from) })
+}
+
+// current returns the problems of the last answer of `health`, or false before the first answer.
+func (o *observer) current() ([]proto.Problem, bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.latest, o.reports > 0
 }
 
 // listed returns the problems of one name that `health` has ever listed, and the number of its answers.

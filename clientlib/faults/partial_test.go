@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/conf"
+	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/testenv"
@@ -36,14 +38,13 @@ func TestNetworkZoneLossWithMetaLeader(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
-		leader := l.metaLeader()
-		for ; l.net.HostOf(leader).Zone == "c"; leader = l.metaLeader() { // zone c has only one host
-			l.Must(l.Kill(leader.Name))
+		if h := l.net.HostOf(l.metaLeader()); len(l.net.Zone(h.Zone)) == 1 { // the lost zone must have two hosts
+			l.Must(l.Kill(h.Meta.Name))
 			l.metaLeader()
-			l.Must(l.Start(leader.Name))
+			l.Must(l.Start(h.Meta.Name))
+			l.started = time.Now() // its own cold start
 		}
-		l.outage(time.Now())
-		l.loseZone(l.net.HostOf(leader).Zone)
+		l.loseZone(l.leaderHost().Zone)
 	})
 }
 
@@ -77,15 +78,28 @@ func TestNetworkDelay(t *testing.T) {
 	parallelUnlessTimed(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
-		l.slowServer(func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{Delay: 100 * time.Millisecond}, h) })
+		l.slowServer(l.victim(), l.delay)
 	})
+}
+
+func TestNetworkDelayOfMetaLeader(t *testing.T) {
+	long(t)
+	testcluster.ShortLeases(t)
+	onHosts(t, trafficOptions{}, func(l *lab) {
+		l.slowServer(l.leaderHost(), l.delay)
+	})
+}
+
+func (l *lab) delay(h *netlab.Host) (end func()) {
+	const roundTrip = 200 * time.Millisecond
+	return l.net.Impair(netlab.Fault{Delay: roundTrip / 2}, h)
 }
 
 func TestNetworkPacketLoss(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
-		l.slowServer(func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{Loss: 0.1}, h) })
+		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{Loss: 0.1}, h) })
 	})
 }
 
@@ -93,7 +107,7 @@ func TestNetworkServerPauses(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
-		l.slowServer(func(h *netlab.Host) func() { return l.net.Stutter(h, 300*time.Millisecond, time.Second) })
+		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Stutter(h, 300*time.Millisecond, time.Second) })
 	})
 }
 
@@ -102,13 +116,12 @@ func TestNetworkLargePacketLoss(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{valueSize: 2000}, func(l *lab) {
-		l.slowServer(func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{MaxSize: 1400}, h) })
+		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{MaxSize: 1400}, h) })
 	})
 }
 
-// slowServer injects a lasting fault into a host with primaries.
-func (l *lab) slowServer(inject func(*netlab.Host) (end func())) {
-	victim := l.victim()
+// slowServer injects a lasting fault into a host, and expects its probation.
+func (l *lab) slowServer(victim *netlab.Host, inject func(*netlab.Host) (end func())) {
 	if !timed() {
 		end := inject(victim)
 		l.awaitProbation(victim)
@@ -183,6 +196,28 @@ func TestNetworkDroppedConnections(t *testing.T) {
 			if c.Primary.IsValid() && len(c.Secondaries) == 0 {
 				l.t.Errorf("partition %v shrank to one member", c.PID)
 			}
+		}
+		l.neverListed(onProbation)
+	})
+}
+
+// Only the connections of the second event loop go silent, while the beacons of the first continue.
+func TestNetworkDroppedConnectionsOfOneShard(t *testing.T) {
+	long(t)
+	testcluster.ShortLeases(t)
+	onHostsWith(t, onebox.Options{Shards: 2}, trafficOptions{}, func(l *lab) {
+		before, fault := l.ballots(), time.Now()
+		for _, h := range l.net.Hosts {
+			settings, err := conf.LoadReplica(h.Replica.Config())
+			l.Must(err)
+			l.net.ImpairPort(netlab.Fault{ForgetFlows: true}, h, uint16(settings.Node.ShardPortBase+1))
+		}
+		l.aim("writes stop for", l.outage(fault), 3*time.Second)
+		if l.traffic.without().writeP99(fault, time.Second) < 200*time.Millisecond {
+			l.t.Error("the fault has delayed no write")
+		}
+		if rise := l.ballotRise(before); rise > 0 {
+			l.t.Errorf("a ballot rose by %d", rise)
 		}
 		l.neverListed(onProbation)
 	})

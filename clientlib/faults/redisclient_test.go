@@ -9,9 +9,11 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/textfile"
 )
@@ -96,65 +98,128 @@ func (c *redisConn) reply() (last content, err error) {
 	return last, err
 }
 
-// redisPool is a client of one Redis port, with a connection for each concurrent command.
-type redisPool struct {
+// redisClient is a client of one Redis port. It pipelines the commands of each partition on one
+// connection, and replaces that after a timeout. A connection for each waiting command would
+// saturate a small machine with TLS handshakes, and so prolong the outage that a test measures.
+type redisClient struct {
 	dial func(context.Context) (*redisConn, error)
+	open context.Context // ends with the test
 
-	mu   sync.Mutex
-	idle []*redisConn
+	mu        sync.Mutex
+	pipelines []*pipeline // by partition
 }
 
-// perform is the counterpart of the native perform. Every failure of a write that was sent counts
-// as an unknown outcome.
-func (p *redisPool) perform(ctx context.Context, key string, o *op) error {
-	c, err := p.take(ctx)
-	if err != nil {
-		return err
+func (w *world) newRedisClient(address string, partitions int) *redisClient {
+	return &redisClient{
+		dial: func(ctx context.Context) (*redisConn, error) { return w.dialRedis(ctx, address) },
+		open: w.t.Context(), pipelines: make([]*pipeline, partitions),
 	}
+}
+
+// perform is the counterpart of the native perform. Every failure of a write counts as an unknown outcome.
+func (c *redisClient) perform(ctx context.Context, key string, o *op) (err error) {
+	p := c.pipeline(key)
 	switch o.verb {
 	case opGet:
-		o.seen, err = c.do(ctx, "GET", key)
+		o.seen, err = p.do(ctx, "GET", key)
+		return err
 	case opSet:
-		_, err = c.do(ctx, "SET", key, o.value)
+		_, err = p.do(ctx, "SET", key, o.value)
 	case opIncr:
-		o.seen, err = c.do(ctx, "INCRBY", key, strconv.FormatInt(o.by, 10))
+		o.seen, err = p.do(ctx, "INCRBY", key, strconv.FormatInt(o.by, 10))
 	default:
 		panic("no Redis command for " + o.verb.String())
 	}
-	if reply := errorReply(""); err == nil || errors.As(err, &reply) {
-		p.mu.Lock()
-		p.idle = append(p.idle, c)
-		p.mu.Unlock()
-	} else {
-		c.Close()
-		p.closeIdle() // they have probably failed too
+	if err != nil {
+		return fmt.Errorf("%w: %w", clientlib.ErrUnknownOutcome, err)
 	}
-	if err == nil || o.verb == opGet {
-		return err
-	}
-	o.seen = content{}
-	return fmt.Errorf("%w: %w", clientlib.ErrUnknownOutcome, err)
+	return nil
 }
 
-func (p *redisPool) take(ctx context.Context) (*redisConn, error) {
-	p.mu.Lock()
-	if last := len(p.idle) - 1; last >= 0 {
-		defer p.mu.Unlock()
-		c := p.idle[last]
-		p.idle = p.idle[:last]
-		return c, nil
+func (c *redisClient) pipeline(key string) *pipeline {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &c.pipelines[proto.KeyHash([]byte(key))%uint64(len(c.pipelines))]
+	if *p == nil || (*p).retired.Load() {
+		*p = newPipeline(c.open, c.dial)
 	}
-	p.mu.Unlock()
-	return p.dial(ctx)
+	return *p
 }
 
-func (p *redisPool) closeIdle() {
-	p.mu.Lock()
-	idle := p.idle
-	p.idle = nil
-	p.mu.Unlock()
-	for _, c := range idle {
-		_ = c.SetDeadline(time.Now()) // TLS would wait to send its closing alert
-		c.Close()
+// pipeline is a connection with several commands in flight.
+type pipeline struct {
+	commands chan *redisCommand
+	open     context.Context
+	close    context.CancelCauseFunc
+	retired  atomic.Bool // it gets no new commands
+}
+
+type redisCommand struct {
+	words []string
+	done  chan struct{}
+	reply content
+	err   error
+}
+
+func newPipeline(ctx context.Context, dial func(context.Context) (*redisConn, error)) *pipeline {
+	p := &pipeline{commands: make(chan *redisCommand)}
+	p.open, p.close = context.WithCancelCause(ctx)
+	go func() {
+		c, err := dial(p.open)
+		if err != nil {
+			p.close(err)
+			return
+		}
+		context.AfterFunc(p.open, func() { c.Close() })
+		const maxInFlight = 1024
+		sent := make(chan *redisCommand, maxInFlight)
+		go p.receive(c, sent)
+		p.close(p.send(c, sent))
+	}()
+	return p
+}
+
+func (p *pipeline) send(c *redisConn, sent chan<- *redisCommand) error {
+	defer close(sent)
+	for {
+		select {
+		case <-p.open.Done():
+			return nil
+		case command := <-p.commands:
+			if err := c.send(context.Background(), command.words...); err != nil {
+				return err
+			}
+			sent <- command
+		}
+	}
+}
+
+func (p *pipeline) receive(c *redisConn, sent <-chan *redisCommand) {
+	for command := range sent {
+		command.reply, command.err = c.reply()
+		if reply := errorReply(""); command.err != nil && !errors.As(command.err, &reply) {
+			p.close(command.err)
+			return
+		}
+		close(command.done)
+	}
+}
+
+func (p *pipeline) do(ctx context.Context, words ...string) (content, error) {
+	command := &redisCommand{words: words, done: make(chan struct{})}
+	for queue := p.commands; ; queue = nil {
+		select {
+		case queue <- command:
+		case <-command.done:
+			return command.reply, command.err
+		case <-p.open.Done():
+			p.retired.Store(true)
+			return content{}, context.Cause(p.open)
+		case <-ctx.Done():
+			if !p.retired.Swap(true) {
+				time.AfterFunc(opTimeout, func() { p.close(net.ErrClosed) }) // later commands may still be answered
+			}
+			return content{}, ctx.Err()
+		}
 	}
 }

@@ -80,9 +80,7 @@ func (w *world) startTraffic(o trafficOptions, redisHosts []*netlab.Host) *traff
 	tr := &traffic{trafficOptions: o, t: w.t, rec: newRecorder()}
 	tr.clients = []*trafficClient{{protocol: "native", perform: func(ctx context.Context, key string, o *op) error { return perform(ctx, tb, key, o) }}}
 	for _, h := range redisHosts {
-		pool := &redisPool{dial: func(ctx context.Context) (*redisConn, error) { return w.dialRedis(ctx, h.Redis) }}
-		w.t.Cleanup(pool.closeIdle)
-		tr.clients = append(tr.clients, &trafficClient{"redis", h, pool.perform})
+		tr.clients = append(tr.clients, &trafficClient{"redis", h, w.newRedisClient(h.Redis, o.partitions).perform})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

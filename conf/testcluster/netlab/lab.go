@@ -115,6 +115,11 @@ func (l *Lab) Impair(f Fault, hosts ...*Host) (end func()) {
 	return l.relay.Inject(Path{From: addresses(hosts)}, f)
 }
 
+// ImpairPort applies a fault to the connections to one port of a host. It plans no failover.
+func (l *Lab) ImpairPort(f Fault, h *Host, port uint16) (end func()) {
+	return l.relay.Inject(Path{From: []netip.Addr{h.Address}, Port: port}, f)
+}
+
 // Unplug makes hosts vanish. Their servers keep running.
 func (l *Lab) Unplug(hosts ...*Host) (end func()) { return l.Impair(Blackhole, hosts...) }
 
