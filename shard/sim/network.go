@@ -13,6 +13,8 @@ type link struct {
 	path
 	peer    stream // carries the messages between two nodes
 	dialing bool   // peer is being replaced
+	// redialledAt is when peer was last given up. It carries no mutations until holdsUntil.
+	redialledAt, holdsUntil int64
 }
 
 // network joins endpoints: the nodes, then the metas.

@@ -342,6 +342,9 @@ func (r *replica) commit(m *consensus.Mutation) {
 }
 
 func (n *node) transmit(part int, to proto.NodeID, m *proto.ReplMessage) {
+	if n.s.net.holdsBack(n.id, n.s.slot(to), m) {
+		return
+	}
 	n.s.notePart(part, n, messageFormats[m.Type], int64(n.s.slot(to)), int64(m.Ballot), int64(m.Decree), int64(m.Committed), int64(m.Term))
 	from, bytes := n.name, proto.AppendReplMessage(nil, m)
 	large := n.s.net.isLarge(m, len(bytes))

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"pegasus/netcore/linkhealth"
 	"pegasus/netcore/proto"
 )
 
@@ -146,6 +147,12 @@ func (w *network) retransmit(l *link, st *stream, timeout int64) {
 	})
 }
 
+// holdsBack reports whether a message is dropped because its connection is new and keeps getting
+// blocked: small messages must pass first.
+func (w *network) holdsBack(from, to int, m *proto.ReplMessage) bool {
+	return to >= 0 && w.s.q.now < w.link(from, to).holdsUntil && (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData)
+}
+
 // sentReplication is told of each replication message, after it was written.
 func (w *network) sentReplication(from, to int) {
 	if to >= 0 {
@@ -165,8 +172,9 @@ func (n *node) redial(to int) {
 		return
 	}
 	l.peer.reset()
-	l.dialing = true
-	n.dial(to, minDialPause)
+	relapsed := l.redialledAt != 0 && n.s.q.now-l.redialledAt < int64(linkhealth.BlockedAgain)
+	l.dialing, l.redialledAt = true, n.s.q.now
+	n.dial(to, minDialPause, relapsed)
 }
 
 // checkDelivery redials the connections on which replication messages keep timing out, as package
@@ -181,14 +189,16 @@ func (n *node) checkDelivery() {
 	n.after(deliveryPeriod, n.checkDelivery)
 }
 
-func (n *node) dial(to int, pause int64) {
+func (n *node) dial(to int, pause int64, relapsed bool) {
 	w, l := n.s.net, n.s.net.link(n.id, to)
 	if !w.reachable(n.id, to) {
-		n.after(dialTimeout+pause-n.s.rng.Int64N(pause/2), func() { n.dial(to, min(2*pause, maxDialPause)) })
+		n.after(dialTimeout+pause-n.s.rng.Int64N(pause/2), func() { n.dial(to, min(2*pause, maxDialPause), relapsed) })
 		return
 	}
 	n.after(l.delay+w.link(to, n.id).delay, func() {
-		l.dialing = false
+		if l.dialing = false; relapsed {
+			l.holdsUntil = n.s.q.now + int64(linkhealth.SmallMessagesFirst)
+		}
 		w.reconnect(n.id, to)
 		n.leases.BeaconSoon(n.s.nodes[to].name)
 		n.beacon()
@@ -200,7 +210,7 @@ func (w *network) closeConnections(n *node) {
 	for _, o := range w.s.nodes {
 		out := w.link(n.id, o.id)
 		out.peer.reset()
-		out.dialing = false
+		out.dialing, out.redialledAt, out.holdsUntil = false, 0, 0
 		if w.reachable(n.id, o.id) {
 			w.link(o.id, n.id).peer.reset()
 		}
