@@ -1,10 +1,7 @@
 package relay
 
 import (
-	"net"
-
 	"pegasus/clientlib/route"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
 )
@@ -40,11 +37,8 @@ func (f *frame) appendTo(dst []byte) []byte {
 	return proto.FinishRelayed(dst, mark, f.user)
 }
 
-// peerConn is a peer.Link that knows the state of its socket.
-type peerConn struct {
-	*peer.Link
-	session *loop.Session // the latest; nil before the first
-}
+// peerConn is a peer.Link that takes frames.
+type peerConn struct{ *peer.Link }
 
 const (
 	dialWorkers = 16
@@ -57,41 +51,9 @@ func (r *Relays) connect(l *link) connection {
 	if r.dialer == nil {
 		r.dialer = peer.NewDialerBy(dialWorkers, dialQueue, r.Dial)
 	}
-	c := new(peerConn)
 	config := peer.Config{Addr: l.address, DialTimeout: r.DialTimeout, MaxUnsent: r.Replies.MaxOutbound / 2}
-	c.Link = peer.New(recordingHost{r.loop, c}, r.dialer, config, l)
-	return c
+	return peerConn{peer.New(r.loop, r.dialer, config, l)}
 }
 
 // Write takes a value, because a function that is passed through an interface is allocated.
-func (c *peerConn) Write(f frame) error { return c.Send(f.appendTo) }
-
-func (c *peerConn) Retransmissions() int {
-	if c.State() != peer.Up {
-		return 0
-	}
-	return c.session.Retransmissions()
-}
-
-// recordingHost and recordingSink give a peerConn the sessions of its peer.Link.
-type recordingHost struct {
-	peer.Host
-	conn *peerConn
-}
-
-type recordingSink struct {
-	loop.Sink
-	conn *peerConn
-}
-
-func (h recordingHost) Adopt(conn net.Conn, state any) error {
-	return h.Host.Adopt(conn, recordingSink{state.(loop.Sink), h.conn})
-}
-
-func (s recordingSink) Opened(session *loop.Session) error {
-	err := s.Sink.Opened(session)
-	if err == nil {
-		s.conn.session = session
-	}
-	return err
-}
+func (c peerConn) Write(f frame) error { return c.Send(f.appendTo) }
