@@ -129,7 +129,7 @@ var arrows = map[string][]string{
 	},
 
 	"metasvc":                       {"metasvc/...", "netcore/..."},
-	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
+	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
 	"metasvc/internal/replicacheck": {"netcore/integrity", "netcore/proto"},
 	"netcore/integrity":             {"netcore/proto"},
 	"shard/internal/scrub":          {"engine", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},

@@ -67,7 +67,7 @@ type Cluster struct {
 	StaleDelay       Duration `toml:"stale_replica_delay" allow:"0s..720h"`
 	BalancePeriod    Duration `toml:"balance_period" allow:"1s..1h"`
 	ProbeInterval    Duration `toml:"probe_interval" allow:"0s..1h"`
-	Probation        bool     `toml:"probation"`
+	Probation        string   `toml:"probation" allow:"no|yes"`
 	Recover          string   `toml:"recover_from_replica_server" allow:"no|yes"`
 }
 
@@ -126,7 +126,7 @@ func DefaultMeta() *Meta {
 			MaxReplicaCount:       5,
 			HoldSecondsForDropped: 604800,
 			LevelOnStart:          "steady",
-			Probation:             true,
+			Probation:             "yes",
 			AssignDelay:           Duration(10 * time.Minute),
 			AddsPerNode:           10,
 			StaleDelay:            Duration(10 * time.Minute),
