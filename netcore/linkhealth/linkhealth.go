@@ -70,6 +70,8 @@ type Monitor struct {
 	timing Timing
 	byPeer map[proto.NodeID]*link
 	links  []*link // in the order of the peers' IDs
+	// scratch is memory for the medians.
+	scratch [2][]int64
 
 	called     int64 // when the process last ran
 	alertUntil int64

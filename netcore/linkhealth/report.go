@@ -32,13 +32,14 @@ func (l *link) delays(interval int64, count int) delays {
 // compares the slower with the faster. It takes the worse intervals of each: when all links slow down,
 // the reference rises before any of them counts as slow.
 func (m *Monitor) usualDelays(interval int64) (usual delays) {
-	var steady, peak []int64
+	steady, peak := m.scratch[0][:0], m.scratch[1][:0]
 	for _, l := range m.links {
 		if l.incarnation != 0 && l.redials == 0 {
 			d := l.delays(interval, stillSlowIntervals)
 			steady, peak = append(steady, d.steady), append(peak, d.peak)
 		}
 	}
+	m.scratch = [2][]int64{steady, peak}
 	if len(steady) == 0 || planted(SlowWithoutComparison) {
 		return usual
 	}
@@ -50,8 +51,14 @@ func (m *Monitor) usualDelays(interval int64) (usual delays) {
 // Report judges the links. alive tells which peers the meta leader takes for alive: the silence of the
 // others is known.
 func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkReport {
+	faults, watched := m.AppendFaults(nil, now, alive)
+	return &proto.LinkReport{Watched: int32(watched), Faults: faults, Responsive: m.responsive(now)}
+}
+
+// AppendFaults appends the faults of Report, and counts the peers that were judged.
+func (m *Monitor) AppendFaults(faults []proto.LinkFault, now int64, alive func(proto.NodeID) bool) (_ []proto.LinkFault, watched int) {
 	m.resume(now)
-	report, interval := &proto.LinkReport{}, now/m.timing.interval()
+	interval := now / m.timing.interval()
 	usual, lossIsRare := m.usualDelays(interval), m.lossIsRare()
 	for _, l := range m.links {
 		kind, took := m.judge(l, now, usual)
@@ -61,13 +68,12 @@ func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkRe
 		if kind != proto.LinkUnstable && !alive(l.peer) {
 			continue
 		}
-		if report.Watched++; kind != 0 && len(report.Faults) < MaxFaults {
+		if watched++; kind != 0 && len(faults) < MaxFaults {
 			millis := int32(min(took/int64(time.Millisecond), math.MaxInt32))
-			report.Faults = append(report.Faults, proto.LinkFault{Peer: l.peer, Kind: kind, Millis: millis})
+			faults = append(faults, proto.LinkFault{Peer: l.peer, Kind: kind, Millis: millis})
 		}
 	}
-	report.Responsive = m.responsive(now)
-	return report
+	return faults, watched
 }
 
 // responsive returns the first peers after this server, in the circular order of IDs, that have just

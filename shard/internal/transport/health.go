@@ -46,8 +46,10 @@ func (l *Leases) redialSilent(now int64) {
 
 // LinkReport judges the links for the meta leader.
 func (l *Leases) LinkReport() *proto.LinkReport {
-	return l.health.Report(l.clock(), func(node proto.NodeID) bool { return l.links.nodes[node].Alive })
+	return l.health.Report(l.clock(), l.alive)
 }
+
+func (l *Leases) alive(node proto.NodeID) bool { return l.links.nodes[node].Alive }
 
 // Health is the state of the links, for metrics.
 type Health struct {
@@ -65,7 +67,8 @@ type Fault struct {
 // Health returns the state of the links.
 func (l *Leases) Health() Health {
 	h := Health{RoundTrip: l.health.UsualRoundTrip(l.clock()), Redials: l.redials}
-	for _, f := range l.LinkReport().Faults {
+	faults, _ := l.health.AppendFaults(nil, l.clock(), l.alive)
+	for _, f := range faults {
 		h.Faults = append(h.Faults, Fault{l.links.nodes[f.Peer].Address.String(), f.Kind.String(), time.Duration(f.Millis) * time.Millisecond})
 	}
 	return h
