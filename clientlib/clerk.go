@@ -21,6 +21,7 @@ type clerk struct {
 	resting atomic.Bool
 	wake    chan struct{} // cap 1
 	nodes   []*node       // scratch of run
+	checked time.Duration // when checkIdle last pinged; only run uses it
 }
 
 // parking is the place of a call in the clerk's heap. Guarded by the clerk's lock.
@@ -220,6 +221,23 @@ func (k *clerk) look(now time.Duration) (busy bool) {
 		}
 	}
 	return busy
+}
+
+// checkIdleEvery is the least time between two pings of an idle connection.
+const checkIdleEvery = 5 * time.Second
+
+// checkIdle pings the idle connections, during look, after another has stopped delivering. A firewall
+// loses all of them at once, and each would otherwise be found dead only by a later request.
+func (k *clerk) checkIdle(now time.Duration) {
+	if k.checked != 0 && now-k.checked < checkIdleEvery {
+		return
+	}
+	k.checked = now
+	for _, n := range k.nodes {
+		if cn := n.conn.Load(); cn != nil {
+			cn.checkIdle()
+		}
+	}
 }
 
 // close ends all calls that are parked.

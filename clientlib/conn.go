@@ -313,6 +313,7 @@ func (c *conn) listen(now time.Duration) (busy bool) {
 	case route.AvoidIt:
 		if c.Retransmissions() > 0 {
 			c.stuckAt.Store(arrived + 1)
+			c.node.client.clerk.checkIdle(now)
 		}
 		c.node.client.suspectNode(c.node)
 	case route.DropIt:
@@ -320,6 +321,20 @@ func (c *conn) listen(now time.Duration) (busy bool) {
 		c.fail(errSilent)
 	}
 	return busy
+}
+
+// checkIdle pings the server unless its answer to something is awaited anyway.
+func (c *conn) checkIdle() {
+	c.mu.Lock()
+	arrived := c.arrived.Load()
+	idle := c.inflight == 0 && c.abandoned <= arrived
+	if idle {
+		c.abandoned = arrived + 1
+	}
+	c.mu.Unlock()
+	if idle {
+		c.post(proto.CodeTTL, proto.GPID{}, 0, pingArgs)
+	}
 }
 
 // Retransmissions implements route.Path.

@@ -22,6 +22,7 @@ type lossyNetwork struct {
 	mu    sync.Mutex
 	holes map[string]*atomic.Bool // of the present connections, by address
 	gone  map[string]bool         // addresses whose handshakes are lost
+	asked sync.Map                // addresses of dead connections whose retransmissions were read
 }
 
 type lossyConn struct {
@@ -34,7 +35,13 @@ func (c lossyConn) Retransmissions() int {
 	if !c.hole.Load() {
 		return 0
 	}
+	c.network.asked.Store(c.RemoteAddr().String(), true)
 	return int(c.network.retransmissions.Load())
+}
+
+func (n *lossyNetwork) consulted(address string) bool {
+	_, ok := n.asked.Load(address)
+	return ok
 }
 
 func newLossyNetwork(retransmissions int32) *lossyNetwork {
@@ -82,6 +89,25 @@ func TestDeadConnectionIsReplacedDespiteShortTimeouts(t *testing.T) {
 		time.Sleep(30 * time.Millisecond) // leaves the connection without requests
 		return table.Set(t.Context(), b("k"), nil, b("v")) == nil
 	})
+}
+
+func TestIdleConnectionsAreCheckedAfterOneWentDead(t *testing.T) {
+	t.Parallel()
+	c, network := clienttest.New(t, 1, 2, 2), newLossyNetwork(1)
+	client, table := dial(t, c, clientlib.Options{Dial: network.dial})
+	for part := range uint64(2) {
+		if err := table.Set(patient(t), keyOf(part, 2), nil, b("v")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, address := range c.Replicas() {
+		network.cut(address, false)
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { _, _ = table.Get(patient(t), keyOf(0, 2), nil) }) // ended by Close at the latest
+	testenv.Eventually(t, "the idle connection is found dead", func() bool { return network.consulted(c.Replicas()[1]) })
+	_ = client.Close()
+	wg.Wait()
 }
 
 func TestWriteWaitsForNewPrimaryOfVanishedHost(t *testing.T) {
