@@ -89,6 +89,7 @@ func (n network) judge(now Now, out *Effects) {
 	for _, id := range changed {
 		if m := c.byID[id]; m != nil {
 			m.probation, c.open = n.OnProbation(id), candidateCache{}
+			c.lives++
 			c.abandon(m)
 			c.watchNode(now, m, out)
 		}

@@ -17,14 +17,15 @@ import (
 // Watcher notes what a leader sees happen to the cluster, for people, beyond what commands do
 // (state.State notes that itself), and keeps what nodes say of their loads. It decides nothing.
 type Watcher struct {
-	s      *server.Server
-	role   core.Role
-	metas  []string // the group as it was known last
-	alive  map[proto.NodeID]bool
-	lives  int64                                    // core.Core.Lives at the last look at them
-	status map[proto.NodeID]*proto.NodeStatusReport // newest of each connected node, for its disks and problems
-	Cache  answerCache
-	logged int64 // Seq of the newest note that is in this server's log, or was not its to log
+	s         *server.Server
+	role      core.Role
+	metas     []string // the group as it was known last
+	alive     map[proto.NodeID]bool
+	probation map[proto.NodeID]bool
+	lives     int64                                    // core.Core.Lives at the last look at them
+	status    map[proto.NodeID]*proto.NodeStatusReport // newest of each connected node, for its disks and problems
+	Cache     answerCache
+	logged    int64 // Seq of the newest note that is in this server's log, or was not its to log
 
 	Assessor assessor
 
@@ -52,7 +53,8 @@ const (
 
 func NewWatcher(s *server.Server) *Watcher {
 	w := &Watcher{
-		s: s, alive: map[proto.NodeID]bool{}, status: map[proto.NodeID]*proto.NodeStatusReport{}, asked: map[proto.GPID]asked{},
+		s: s, alive: map[proto.NodeID]bool{}, probation: map[proto.NodeID]bool{},
+		status: map[proto.NodeID]*proto.NodeStatusReport{}, asked: map[proto.GPID]asked{},
 		Cache: answerCache{}, Credit: NoteCredit,
 	}
 	w.Assessor = assessor{s: s, watch: w}
@@ -148,6 +150,7 @@ func (w *Watcher) nodeOf(link uint64, p *proto.Proposal) proto.NodeID {
 // newRole begins anew; what was not stored is lost with the leadership.
 func (w *Watcher) newRole() {
 	clear(w.alive)
+	clear(w.probation)
 	w.lives = 0
 	clear(w.status)
 	clear(w.asked)
@@ -164,6 +167,7 @@ func (w *Watcher) newRole() {
 func (w *Watcher) lookAtNodes() {
 	st := w.s.Core.State()
 	w.s.Core.Inspect().EachAlive(func(id proto.NodeID, alive bool) {
+		w.noteProbation(id)
 		was, known := w.alive[id]
 		if was == alive && known {
 			return
@@ -177,6 +181,18 @@ func (w *Watcher) lookAtNodes() {
 			delete(w.status, id)
 		}
 	})
+}
+
+func (w *Watcher) noteProbation(id proto.NodeID) {
+	switch on := w.s.Core.Inspect().Member(id).OnProbation(); {
+	case on == w.probation[id]:
+	case on:
+		w.probation[id] = true
+		w.Note("node", "%s is put on probation: most of its peers report a bad link", w.s.Core.State().NodeName(id))
+	default:
+		delete(w.probation, id)
+		w.Note("node", "the probation of %s has ended", w.s.Core.State().NodeName(id))
+	}
 }
 
 // lookAtGroup tells how the meta group changed.
