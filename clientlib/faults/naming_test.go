@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -55,7 +56,8 @@ func TestShellAndMetricsNameNetworkFaults(t *testing.T) {
 	end := lab.Impair(netlab.Fault{Delay: 200 * time.Millisecond}, lab.Hosts[4])
 	await(problem.ServerOnProbation, lab.Hosts[4])
 	testenv.Eventually(t, "the probation in the leader's log", func() bool {
-		return strings.Contains(meta.Log(), lab.Hosts[4].Replica.Address+" is put on probation")
+		text, _ := os.ReadFile(meta.Log())
+		return strings.Contains(string(text), lab.Hosts[4].Replica.Address+" is put on probation")
 	})
 	end()
 	end = lab.Separate(lab.Hosts[1], lab.Hosts[2])
