@@ -25,9 +25,9 @@ const searchLimit = 120 * time.Second
 // known are seeds that found a bug for which the search is long. Nothing depends on them but how
 // long this test takes.
 var known = map[duplicate.Bug]uint64{
-	duplicate.GoOnFromCommitted: 2, duplicate.LogFromCopyEnd: 6, duplicate.ForgetWaiting: 18, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
-	duplicate.NewestOfBefore: 34, duplicate.LoserAtOnce: 7024577377397714,
-	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 114,
+	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 19, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
+	duplicate.NewestOfBefore: 41, duplicate.LoserAtOnce: 7024577377397790,
+	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 141,
 }
 
 // eyes names for each bug the checker that must find it with all others turned off. Otherwise a
