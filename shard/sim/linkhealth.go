@@ -50,7 +50,7 @@ func (m *linkMonitor) received(from proto.NodeID, msg *proto.LeaseMessage) {
 // tick redials the silent peers.
 func (m *linkMonitor) tick() {
 	n := m.n
-	if n.watchdog.verdict.Withdrawn {
+	if v := n.watchdog.verdict; v.Withdrawn || v.Slow {
 		m.Pause(n.clock())
 		return
 	}
