@@ -45,6 +45,10 @@ func TestPlantedBugs(t *testing.T) {
 		})
 	}
 	for _, b := range core.Bugs {
+		if run := inClusters(inPairs); b == "skip-without-clock" && chosen(string(b)) {
+			t.Run(string(b), func(t *testing.T) { seeds.find(t, string(b), plantedBy(core.Plant, b, run), run) })
+			continue
+		}
 		findInEndings(t, seeds, string(b), intrusionsRow, core.Plant, b)
 	}
 	for _, b := range core.VersionBugs {
@@ -56,6 +60,14 @@ func TestPlantedBugs(t *testing.T) {
 		findInEndings(t, seeds, name, failuresRow, integrity.Plant, integrityBugs[name])
 	}
 	findInScenarios(t, seeds)
+}
+
+// inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when one of
+// two members goes on alone.
+func inPairs(seed uint64) Options {
+	o := ending(intrusionsRow)(seed)
+	o.Replicas, o.MinWrite, o.Partitions = 2, 1, 3
+	return o
 }
 
 // integrityBugs are those of the repair and the comparison that do not depend on files or clocks.
