@@ -190,7 +190,8 @@ func (m *Monitor) Died(peer proto.NodeID) {
 	}
 }
 
-// Pause is called instead of Tick while the server sends no beacons: no answers are owed then.
+// Pause is called instead of Tick while the server sends no beacons or has a slow disk. Silence proves
+// nothing then.
 func (m *Monitor) Pause(now int64) {
 	m.called = now
 	for _, l := range m.links {

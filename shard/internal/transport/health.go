@@ -31,7 +31,7 @@ func (l *Leases) measure(to proto.NodeID, beacon *proto.LeaseMessage) {
 
 // redialSilent tells the server of the peers that do not answer.
 func (l *Leases) redialSilent(now int64) {
-	if l.server.Mute(now) {
+	if slow, _ := l.server.DiskSpeed(); slow || l.server.Mute(now) { // the peers may be waiting for the same storage
 		l.health.Pause(now)
 		return
 	}
