@@ -44,6 +44,7 @@ func Isolate(t *testing.T) bool {
 	if dir := flag.Lookup("test.gocoverdir"); dir != nil && dir.Value.String() != "" {
 		args = append(args, "-test.gocoverdir="+dir.Value.String())
 	}
+	onebox.Program(t, "clientlib/pegasus-shell") // the child would take a stale one from the daemons' folder
 	child := inNamespace(os.Args[0], args...)
 	child.Env = append(os.Environ(), envIsolated+"=1", "TMPDIR="+scratchDir(t), onebox.EnvBin+"="+onebox.Daemons(t))
 	runtime.LockOSThread() // Pdeathsig is sent when the parent's thread exits
