@@ -12,7 +12,17 @@ type Health = proto.Health
 // Health asks the meta leader for the problem list. Meta servers that do not compute one, such as
 // those of Apache Pegasus, cause clientlib.ErrRefused or proto.ErrHandlerNotFound.
 func (a Admin) Health(ctx context.Context) (*Health, error) {
-	answer, err := a.leaderCommand(ctx, "meta.problems")
+	return a.health(ctx)
+}
+
+// QuickHealth is Health without a new poll of the other meta servers, which takes seconds if one is
+// unreachable. The entries about them may be five seconds old.
+func (a Admin) QuickHealth(ctx context.Context) (*Health, error) {
+	return a.health(ctx, "no-poll")
+}
+
+func (a Admin) health(ctx context.Context, args ...string) (*Health, error) {
+	answer, err := a.leaderCommand(ctx, "meta.problems", args...)
 	if err != nil {
 		return nil, err
 	}

@@ -6,10 +6,11 @@ import (
 )
 
 // cmdProblems answers with a list that was computed after the request arrived.
-func (s *Commands) cmdProblems(_ []string, reply func(string)) {
+func (s *Commands) cmdProblems(args []string, reply func(string)) {
 	a := &s.Watch.Assessor
+	poll := len(args) == 0 || args[0] != "no-poll" // a poll waits for meta servers that are unreachable
 	err := s.Surveys.Submit(func() {
-		if v, ok := a.View(); ok && v.Responsible() {
+		if v, ok := a.View(); ok && v.Responsible() && poll {
 			a.Poll(v)
 		}
 		text := ""

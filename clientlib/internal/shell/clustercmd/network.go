@@ -17,7 +17,7 @@ type networkFaults []proto.Problem
 func readNetworkFaults(ctx context.Context, a admin.Admin) networkFaults {
 	ctx, cancel := context.WithTimeout(ctx, detailTime)
 	defer cancel()
-	h, err := a.Health(ctx)
+	h, err := a.QuickHealth(ctx)
 	if err != nil {
 		return nil
 	}
