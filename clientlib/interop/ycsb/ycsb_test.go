@@ -120,7 +120,7 @@ func open(t *testing.T, p *properties.Properties) *watched {
 		t.Fatal(err)
 	}
 	w := &watched{DB: db, written: map[string]map[string]bool{}}
-	t.Cleanup(func() { w.Close() })
+	t.Cleanup(func() { closeInBackground(w) })
 	return w
 }
 
@@ -197,7 +197,7 @@ func (w *watched) verify(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c := pegasus.NewClient(pegasus.Config{MetaServers: strings.Split(os.Getenv("PEGASUS_METAS"), ",")})
-	defer c.Close()
+	defer closeInBackground(c)
 	tb, err := c.OpenTable(ctx, "temp")
 	if err != nil {
 		t.Fatal(err)
@@ -219,4 +219,10 @@ func (w *watched) verify(t *testing.T) {
 			t.Fatalf("key %s holds %d fields, %v", key, len(row), err)
 		}
 	}
+}
+
+// closeInBackground does not wait, because the client that YCSB pins can deadlock in Close: it holds the
+// lock that its reader needs after delivering the last response.
+func closeInBackground(c interface{ Close() error }) {
+	go func() { _ = c.Close() }()
 }
