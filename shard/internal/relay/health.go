@@ -44,6 +44,7 @@ type health struct {
 	verifying bool // requests wait for the answer to the ping
 	avoided   bool // the connection has failed, or the server is silent
 	silent    bool
+	reported  bool // the server is silent on other connections too
 }
 
 // ready reports whether requests may be sent on the link's connection.
@@ -53,7 +54,7 @@ func (l *link) ready() bool { return l.up && !l.avoided && !l.verifying }
 func (l *link) answered() {
 	l.arrivals++
 	l.heard = l.relays.loop.Now()
-	l.pinged, l.verifying, l.avoided, l.silent = false, false, false, false
+	l.pinged, l.verifying, l.avoided, l.silent, l.reported = false, false, false, false, false
 	l.detour.via = nil
 	l.flush()
 }
@@ -91,7 +92,11 @@ func (l *link) watch(now int64) bool {
 	l.flush()
 	waiting := len(l.calls)+len(l.queue) > 0 || l.pinged
 	wanted := now-l.used < int64(wantedFor)
-	switch l.silence.Look(time.Duration(now), l.arrivals, waiting, l.conn) {
+	alarm := l.silence.Look(time.Duration(now), l.arrivals, waiting, l.conn)
+	if l.reported && l.up && l.conn.Retransmissions() > 0 { // the report has done the rest of the waiting
+		alarm, l.reported = route.DropIt, false
+	}
+	switch alarm {
 	case route.SuspectIt:
 		if !l.ready() { // the handshake or the ping is unanswered already
 			l.avoid()
@@ -120,7 +125,8 @@ func (l *link) watch(now int64) bool {
 }
 
 // Avoid reports that a server has stopped answering on other connections. An idle connection to it
-// is replaced; one with requests gets no more of them until the server has answered.
+// is replaced; one with requests gets no more of them until the server has answered, and is replaced at
+// its first retransmission.
 func (r *Relays) Avoid(node proto.NodeID) {
 	for _, l := range r.links {
 		if id, ok := r.Identify(l.address); !ok || id != node {
@@ -132,6 +138,7 @@ func (r *Relays) Avoid(node proto.NodeID) {
 		if l.avoid(); len(l.calls) == 0 {
 			l.conn.Drop(errSilent)
 		} else {
+			l.reported = true
 			l.ping()
 		}
 	}

@@ -123,4 +123,7 @@ func TestSilentPeerIsRedialledUnlessWritesWait(t *testing.T) {
 	if f.target.drops != 1 {
 		t.Errorf("%d drops, want 1", f.target.drops)
 	}
+	f.target.retransmits = 1
+	f.run(2 * watchInterval)
+	f.expect("the host acknowledges nothing", outcomes{write: proto.ErrTimeout})
 }
