@@ -73,6 +73,7 @@ func (w *world) normal(text string) string {
 		{`\d{6}\.sst`, "NUMBER.sst"},
 		{`meta[1-3]/`, "metaN/"},
 		{`took [0-9.]+(ms|s|µs):[^;]*;`, "took TIME: STAGES;"},
+		{`; waited for \S+`, ""}, // it depends on the durations
 		{`up to decree \d+`, "up to decree N"},
 		{`in \d+(\.\d+)?(ms|s|µs)`, "in TIME"},
 		{`dupid: \d{10}`, "dupid: DUPID_____"},
