@@ -88,6 +88,7 @@ type link struct {
 	lastSent     int64
 	answeredAt   int64
 	probeDue     bool
+	optional     bool // the latest beacon needed no answer, so the link is not judged
 
 	redials     int   // in the current outage; 0: there is none
 	outageEnded int64 // 0: there was none
@@ -133,12 +134,20 @@ func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
 	if l == nil {
 		return false
 	}
-	if l.lastSent = now; l.waitingSince != 0 {
+	if l.lastSent, l.optional = now, false; l.waitingSince != 0 {
 		return false
 	}
 	l.waitingSince = now
 	probe, l.probeDue = l.probeDue, false
 	return probe
+}
+
+// SentOptional is Sent for a beacon that the peer need not answer. In a large cluster it answers only
+// the servers that share partitions with it, so its silence proves nothing.
+func (m *Monitor) SentOptional(peer proto.NodeID) {
+	if l := m.byPeer[peer]; l != nil {
+		*l = link{peer: peer, incarnation: l.incarnation, answeredAt: l.answeredAt, optional: true}
+	}
 }
 
 // Answered records the acknowledgement, by a process of the peer, of the beacon sent at sentAt.
@@ -149,7 +158,7 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 		return
 	}
 	if l.incarnation != incarnation { // a restart is no fault of the link
-		*l = link{peer: peer, incarnation: incarnation, answeredAt: now}
+		*l = link{peer: peer, incarnation: incarnation, answeredAt: now, optional: l.optional}
 		return
 	}
 	if l.answeredAt = now; l.waitingSince == 0 {
@@ -174,6 +183,9 @@ func (l *link) unstable(now int64) bool {
 	}
 	return l.relapsed && now-l.outageEnded < int64(settle)
 }
+
+// answering reports whether the link counts in a comparison.
+func (l *link) answering() bool { return l.incarnation != 0 && l.redials == 0 && !l.optional }
 
 func (l *link) record(interval, roundTrip, waited int64) {
 	s := &l.window[interval%intervals]

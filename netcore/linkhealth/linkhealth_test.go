@@ -242,6 +242,20 @@ func TestOwnPauseIsNotBlamedOnPeers(t *testing.T) {
 	}
 }
 
+func TestOptionalBeaconNeedsNoAnswer(t *testing.T) {
+	r := newRig(4)
+	r.run(5*time.Second, constant(lost))
+	if r.SentOptional(id(1)); r.fault(t) != 0 || r.report().Watched != 3 {
+		t.Errorf("report %+v", r.report())
+	}
+	for range 100 {
+		r.now += tick
+		if silent := r.Tick(int64(r.now), nil); slices.Contains(silent, id(1)) {
+			t.Fatal("the peer is redialled")
+		}
+	}
+}
+
 func TestReportLeavesOutPeersKnownToBeDead(t *testing.T) {
 	r := newRig(4)
 	r.run(5*time.Second, constant(lost))

@@ -66,7 +66,7 @@ func (m *Monitor) PeerLosing(peer proto.NodeID, losing bool) {
 func (m *Monitor) lossIsRare() bool {
 	lossy, answering := 0, 0
 	for _, l := range m.links {
-		if l.incarnation != 0 && l.redials == 0 {
+		if l.answering() {
 			if answering++; l.loss.lossy() {
 				lossy++
 			}

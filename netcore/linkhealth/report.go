@@ -34,7 +34,7 @@ func (l *link) delays(interval int64, count int) delays {
 func (m *Monitor) usualDelays(interval int64) (usual delays) {
 	steady, peak := m.scratch[0][:0], m.scratch[1][:0]
 	for _, l := range m.links {
-		if l.incarnation != 0 && l.redials == 0 {
+		if l.answering() {
 			d := l.delays(interval, stillSlowIntervals)
 			steady, peak = append(steady, d.steady), append(peak, d.peak)
 		}
@@ -65,7 +65,7 @@ func (m *Monitor) AppendFaults(faults []proto.LinkFault, now int64, alive func(p
 		if kind == 0 && lossIsRare && l.loss.lossy() {
 			kind, took = proto.LinkLossy, l.delays(interval, 1).peak
 		}
-		if kind != proto.LinkUnstable && !alive(l.peer) {
+		if l.optional || kind != proto.LinkUnstable && !alive(l.peer) {
 			continue
 		}
 		if watched++; kind != 0 && len(faults) < MaxFaults {

@@ -21,6 +21,10 @@ func newMonitor(self proto.NodeID, t consensus.Timing) *linkhealth.Monitor {
 
 // measure records a beacon, and makes it a probe if one is due.
 func (l *Leases) measure(to proto.NodeID, beacon *proto.LeaseMessage) {
+	if l.idle(to) {
+		l.health.SentOptional(to)
+		return
+	}
 	beacon.Probe = l.health.Sent(to, beacon.SentAt) && l.server.ClusterVersion() >= clusterversion.LinkProbes
 	if link := l.links.control(to); link != nil && link.conn != nil && l.health.CountDue(to, beacon.SentAt) {
 		segments, lost := link.conn.NewSegments()
