@@ -37,6 +37,10 @@ type guardian struct {
 	dropped map[proto.GPID]int64
 	// standbyAgain is when a standby may be proposed again.
 	standbyAgain map[proto.GPID]int64
+	// judged are the servers with a new verdict whose partitions are not queued yet. reliefs counts the
+	// proposals under way for verdicts.
+	judged  []proto.NodeID
+	reliefs int
 	// ahead are the partitions of which a node knows a configuration that the register does not.
 	ahead map[proto.GPID]bool
 	// appointed are the partitions whose new primary has to open its replica first, since when.
@@ -58,6 +62,7 @@ type action struct {
 	to   *member      // who is asked to act
 
 	standby bool // see proto.Proposal
+	relief  bool // it counts in guardian.reliefs
 }
 
 // ask is an action under way while to is set, and else the memory of failed ones.
@@ -153,6 +158,9 @@ func (c *Core) settled(g proto.GPID) {
 func (c *Core) release(g proto.GPID, a *ask) {
 	if a.to == nil {
 		return
+	}
+	if a.relief {
+		c.reliefs--
 	}
 	switch a.typ {
 	case proto.CTAssignPrimary:
@@ -342,6 +350,9 @@ func (c *Core) ask(now Now, g proto.GPID, act action, out *Effects) {
 		timeout = slowHandOverTimeout
 	}
 	*as = ask{action: act, deadline: now.Mono + int64(timeout), tries: as.tries + 1, avoid: as.avoid}
+	if act.relief {
+		c.reliefs++
+	}
 	switch act.typ {
 	case proto.CTAssignPrimary:
 		act.to.assigns++

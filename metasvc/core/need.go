@@ -93,6 +93,10 @@ func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act acti
 		return act, false
 	}
 	if act, ok := avoid.relieve(primary); ok {
+		if c.reliefs >= maxReliefs {
+			return action{}, true
+		}
+		act.relief = true
 		return act, false
 	}
 	switch want := int(a.Info.MaxReplicaCount); {

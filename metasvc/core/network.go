@@ -20,6 +20,12 @@ type network struct {
 	*probation.Tracker
 }
 
+// The work of a large zone's probation is spread over the leader's steps.
+const (
+	verdictsPerTick = 8    // servers whose partitions are queued
+	maxReliefs      = 2048 // proposals under way
+)
+
 func init() {
 	reportsProblems(func(c *Core, now Now) []proto.Problem { return c.network.problems(now) })
 }
@@ -90,6 +96,12 @@ func (n network) judge(now Now, out *Effects) {
 		if m := c.byID[id]; m != nil {
 			m.probation, c.open = n.OnProbation(id), candidateCache{}
 			c.lives++
+			c.judged = append(c.judged, id)
+		}
+	}
+	for range min(len(c.judged), verdictsPerTick) {
+		m := c.byID[c.judged[0]]
+		if c.judged = c.judged[1:]; m != nil {
 			c.abandon(m)
 			c.watchNode(now, m, out)
 		}
