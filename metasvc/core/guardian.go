@@ -180,11 +180,18 @@ func (c *Core) release(g proto.GPID, a *ask) {
 
 // abandon gives up the proposals that a node cannot act on, or that are about it.
 func (c *Core) abandon(m *member) {
-	for _, g := range c.asksOf(func(a *ask) bool { return a.to != nil && (a.to == m || a.node == m.id) }) {
-		c.release(g, c.asks[g])
-		delete(c.asks, g)
-		c.watch(g)
+	for _, g := range c.asksOf(func(a *ask) bool { return a.involves(m.id) }) {
+		c.giveUp(g)
 	}
+}
+
+// involves reports whether a proposal is under way to a node or about it.
+func (a *ask) involves(id proto.NodeID) bool { return a.to != nil && (a.to.id == id || a.node == id) }
+
+func (c *Core) giveUp(g proto.GPID) {
+	c.release(g, c.asks[g])
+	delete(c.asks, g)
+	c.watch(g)
 }
 
 // expireAsks gives up the proposals that were not acted on in time. Adding a secondary takes as long as it takes, while

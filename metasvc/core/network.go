@@ -99,10 +99,25 @@ func (n network) judge(now Now, out *Effects) {
 			c.judged = append(c.judged, id)
 		}
 	}
-	for range min(len(c.judged), verdictsPerTick) {
-		m := c.byID[c.judged[0]]
-		if c.judged = c.judged[1:]; m != nil {
-			c.abandon(m)
+	n.queueJudged(now, out)
+}
+
+// queueJudged gives up the proposals that involve the next judged servers, and queues their partitions.
+func (n network) queueJudged(now Now, out *Effects) {
+	c := n.c
+	batch := c.judged[:min(len(c.judged), verdictsPerTick)]
+	if c.judged = c.judged[len(batch):]; len(batch) == 0 {
+		return
+	}
+	// A scan of all proposals for each server would make the step long.
+	involved := c.asksOf(func(a *ask) bool { return slices.ContainsFunc(batch, a.involves) })
+	for _, id := range batch {
+		for _, g := range involved {
+			if a := c.asks[g]; a != nil && a.involves(id) {
+				c.giveUp(g)
+			}
+		}
+		if m := c.byID[id]; m != nil {
 			c.watchNode(now, m, out)
 		}
 	}
