@@ -208,9 +208,9 @@ func (w *world) check() {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if r, ok := cmd.Body.(*state.Reconfigure); ok {
-			if inJournal[r.Update.Config.GPID]++; inJournal[r.Update.Config.GPID] > 1 {
-				w.t.Fatalf("%v: two changes under way", r.Update.Config.GPID)
+		if g, ok := changes(cmd.Body); ok {
+			if inJournal[g]++; inJournal[g] > 1 {
+				w.t.Fatalf("%v: two changes under way", g)
 			}
 		}
 	}
