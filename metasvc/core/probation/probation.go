@@ -117,7 +117,7 @@ func (t *Tracker) replaceFaults(s *server, faults []proto.LinkFault) {
 	}
 }
 
-// reports tells whether the server reports its link to a peer.
+// reports returns true if the server lists its link to a peer as faulty.
 func (s *server) reports(peer proto.NodeID) bool {
 	_, found := slices.BinarySearchFunc(s.faults, peer, func(f proto.LinkFault, id proto.NodeID) int { return compareIDs(f.Peer, id) })
 	return found

@@ -48,10 +48,10 @@ func (h *host) step(d time.Duration) {
 	}
 }
 
-// nobody has no sessions, so every reply is dropped.
-type nobody struct{}
+// noSessions has no sessions, so every reply is dropped.
+type noSessions struct{}
 
-func (nobody) Session(loop.Ref) *loop.Session { return nil }
+func (noSessions) Session(loop.Ref) *loop.Session { return nil }
 
 // server is the other end of a link, and its connection.
 type server struct {
@@ -151,7 +151,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	replies := session.NewReplies(session.Config{Shards: 2, MaxOutbound: 1 << 20})
-	replies.Sessions = nobody{}
+	replies.Sessions = noSessions{}
 	f := &fixture{t: t, host: &host{now: 1}}
 	newServer := func(id proto.NodeID, name string) *server {
 		return &server{PeerNode: proto.PeerNode{Node: id, Address: proto.NewHostPort(name, 1)}, accepts: true, answers: true}

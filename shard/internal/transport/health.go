@@ -33,7 +33,7 @@ func (l *Leases) measure(to proto.NodeID, beacon *proto.LeaseMessage) {
 	beacon.Losing = l.health.Losing(to)
 }
 
-// redialSilent tells the server of the peers that do not answer.
+// redialSilent reports the silent peers to the server, which redials them.
 func (l *Leases) redialSilent(now int64) {
 	if slow, _ := l.server.DiskSpeed(); slow || l.server.Mute(now) { // the peers may be waiting for the same storage
 		l.health.Pause(now)
