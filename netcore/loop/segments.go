@@ -10,11 +10,7 @@ type Segments struct {
 
 // Segments returns the kernel's counts for the session, or zeros if it has no socket.
 func (s *Session) Segments() Segments {
-	t := s.t
-	if secure, ok := t.(*tlsTransport); ok {
-		t = secure.inner
-	}
-	socket, ok := t.(*gnetTransport)
+	socket, ok := s.socket()
 	if !ok {
 		return Segments{}
 	}
