@@ -107,7 +107,7 @@ func (l *local) Write(ctx context.Context, name string, from io.ReadSeeker, size
 		return Info{}, l.fault(err)
 	}
 	if size >= 1<<20 { // smaller files do not justify listing the directory
-		sweep(filepath.Dir(path))
+		sweep(path)
 	}
 	return Info{Name: filepath.Base(path), Size: side.Size, MD5: side.MD5}, nil
 }
@@ -197,15 +197,21 @@ func syncFolder(path string) error {
 	return nil
 }
 
-// sweep removes the partial files that crashed servers left in a directory.
-func sweep(folder string) {
+// sweep removes the partial files that crashed servers left beside a file that was just written.
+// That file's modification time stands for the present, because the file system has its own clock.
+func sweep(written string) {
+	fresh, err := os.Stat(written)
+	if err != nil {
+		return
+	}
+	folder := filepath.Dir(written)
 	entries, err := os.ReadDir(folder)
 	if err != nil {
 		return
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") && strings.HasSuffix(e.Name(), partEnd) {
-			if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandoned {
+			if info, err := e.Info(); err == nil && fresh.ModTime().Sub(info.ModTime()) > abandoned {
 				_ = os.Remove(filepath.Join(folder, e.Name()))
 			}
 		}
