@@ -72,9 +72,9 @@ const (
 type Log struct {
 	file    file
 	warn    func(error)
-	now     func() time.Time
-	lost    atomic.Int64          // records that were not written
-	failure atomic.Pointer[error] // of the last write; nil if it succeeded
+	clock   atomic.Pointer[func() time.Time] // see UseClock
+	lost    atomic.Int64                     // records that were not written
+	failure atomic.Pointer[error]            // of the last write; nil if it succeeded
 	records chan entry
 	ended   sync.WaitGroup
 
@@ -97,7 +97,7 @@ type refusal struct{ who, host, action, target, detail, claimed string }
 type repeats struct {
 	last  entry
 	times int
-	since time.Time
+	since time.Time // has a monotonic reading, unlike the time of a record
 }
 
 // Open opens the log for appending, and creates it if necessary.
@@ -112,15 +112,25 @@ func Open(o Options) (*Log, error) {
 		o.Warn = func(error) {}
 	}
 	l := &Log{
-		file: file{path: o.Path, limit: o.Size, keep: o.Keep}, warn: o.Warn, now: time.Now,
+		file: file{path: o.Path, limit: o.Size, keep: o.Keep}, warn: o.Warn,
 		records: make(chan entry, queued), repeated: make(map[refusal]*repeats),
 	}
+	l.UseClock(time.Now)
 	if err := l.file.open(); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
 	l.ended.Go(l.run)
 	return l, nil
 }
+
+// UseClock sets the time that records show. Until then it is the system's.
+func (l *Log) UseClock(now func() time.Time) {
+	if l != nil {
+		l.clock.Store(&now)
+	}
+}
+
+func (l *Log) now() time.Time { return (*l.clock.Load())() }
 
 // Write queues a record. It does not block.
 func (l *Log) Write(r Record) {
@@ -223,7 +233,7 @@ func (l *Log) run() {
 			}
 			l.take(e)
 		case <-clock.C:
-			l.flushRepeats(l.now().Add(-repeatPause))
+			l.flushRepeats(time.Now().Add(-repeatPause))
 			l.reportLost()
 		}
 	}
@@ -239,7 +249,7 @@ func (l *Log) take(e entry) {
 			return
 		}
 		if len(l.repeated) < maxRepeated {
-			l.repeated[k] = &repeats{since: e.at}
+			l.repeated[k] = &repeats{since: time.Now()}
 		}
 	}
 	l.append(e, 0)

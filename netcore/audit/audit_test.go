@@ -57,7 +57,7 @@ func written(t *testing.T, l *Log) (out []map[string]any) {
 
 func TestRecords(t *testing.T) {
 	l := opened(t, Options{})
-	l.now = func() time.Time { return time.UnixMilli(1700000000123) }
+	l.UseClock(func() time.Time { return time.UnixMilli(1700000000123) })
 	l.Write(Record{Who: ann, From: "10.0.0.1:5000", Action: "drop", Target: "te\"mp\n<b>", Outcome: Done, Detail: "kept for a week"})
 	l.Write(Record{From: "10.0.0.2:5000", Action: "drop", Target: "temp", Outcome: Refused})
 	got := fmt.Sprint(written(t, l))
@@ -157,7 +157,8 @@ func TestContinuedAndShort(t *testing.T) {
 // Callers never wait for the disk: records that overflow the queue are counted, and the file
 // reports them.
 func TestLost(t *testing.T) {
-	l := &Log{now: time.Now, warn: func(error) {}, records: make(chan entry, 2), repeated: map[refusal]*repeats{}}
+	l := &Log{warn: func(error) {}, records: make(chan entry, 2), repeated: map[refusal]*repeats{}}
+	l.UseClock(time.Now)
 	l.file = file{path: filepath.Join(t.TempDir(), "audit.log"), limit: defaultSize, keep: 1}
 	if err := l.file.open(); err != nil {
 		t.Fatal(err)

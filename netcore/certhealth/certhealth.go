@@ -26,7 +26,7 @@ func Report(server *tlsconn.Server, problems *problem.Registry, metrics *export.
 					"Unix time at which the server's certificate, or the first of its authorities, expires.", "of", of).Set(float64(expiry.Unix()))
 			}
 		}
-		update(problems, s, time.Now())
+		update(problems, s, s.At)
 	})
 }
 

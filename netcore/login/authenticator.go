@@ -2,6 +2,7 @@ package login
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"pegasus/netcore/access"
@@ -37,7 +38,8 @@ type Authenticator struct {
 	known           principalCache
 	passwords       *passwords
 	expiries        expiries
-	unauthenticated *insecure.List // unauthenticated clients
+	unauthenticated *insecure.List                   // unauthenticated clients
+	clock           atomic.Pointer[func() time.Time] // see UseClock
 }
 
 // NewAuthenticator returns an authenticator with these settings.
@@ -56,6 +58,7 @@ func NewAuthenticator(s Settings) (*Authenticator, error) {
 			c.log(text, host, nil)
 		}),
 	}
+	d.clock.Store(new(time.Now))
 	p, err := NewPasswords(d.find)
 	if err != nil {
 		return nil, err

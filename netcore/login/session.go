@@ -32,7 +32,7 @@ func (d *Authenticator) Session(who *access.Principal) string {
 // VerifySession returns the principal and the expiry of a session cookie, or nil if it is not
 // valid.
 func (d *Authenticator) VerifySession(cookie string) (who *access.Principal, end time.Time) {
-	name, ends, ok := d.verified(sessionMark, cookie, time.Now())
+	name, ends, ok := d.verified(sessionMark, cookie, d.wallTime())
 	if !ok {
 		return nil, time.Time{}
 	}
@@ -48,7 +48,8 @@ func (d *Authenticator) signed(mark, name string, times ...time.Time) string {
 	return text + "." + d.signature(d.signingKeys()[0], name, mark+text)
 }
 
-// verified decodes a signed text with the same mark, unless it has expired or was logged out.
+// verified decodes a signed text with the same mark, unless it has expired, was logged out or is
+// from the future.
 func (d *Authenticator) verified(mark, text string, now time.Time) (name string, times []time.Time, ok bool) {
 	parts := strings.Split(text, ".")
 	if len(parts) < 3 || len(parts) > 4 || len(d.Rules().Tokens()) == 0 {
@@ -68,7 +69,9 @@ func (d *Authenticator) verified(mark, text string, now time.Time) (name string,
 	}
 	name, content := string(b), mark+strings.Join(parts[:last], ".")
 	signs := func(key []byte) bool { return hmac.Equal([]byte(parts[last]), []byte(d.signature(key, name, content))) }
-	if !now.Before(times[0]) || !slices.ContainsFunc(d.signingKeys(), signs) || d.Rules().Book().LoggedOut(name, times[len(times)-1].Unix()) {
+	end := times[len(times)-1]
+	current := now.Before(times[0]) && end.Add(-maxIssuerLead).Unix() <= d.firstExpiry(name, now)
+	if !current || !slices.ContainsFunc(d.signingKeys(), signs) || d.Rules().Book().LoggedOut(name, end.Unix()) {
 		return "", nil, false
 	}
 	return name, times, true

@@ -52,7 +52,7 @@ func (d *Authenticator) LoginsOf(cookie, header string) (logins []ConsoleLogin) 
 	}
 	token, _ := cutScheme(header, "Bearer")
 	for _, c := range [][2]string{{sessionMark, cookie}, {tokenMark, token}} {
-		if user, times, ok := d.verified(c[0], c[1], time.Now()); ok {
+		if user, times, ok := d.verified(c[0], c[1], d.wallTime()); ok {
 			logins = append(logins, ConsoleLogin{user, times[len(times)-1].Unix()})
 		}
 	}
@@ -71,6 +71,15 @@ const (
 	maxExpiryShift = 60
 )
 
+// firstExpiry returns the earliest expiry, in Unix seconds, of a login that begins at now.
+func (d *Authenticator) firstExpiry(user string, now time.Time) int64 {
+	return max(now.Add(SessionTime).Unix(), d.Rules().Book().LogoutsOf(user).Through+1)
+}
+
+// maxIssuerLead is how far the clock of the server that began a login may be ahead. A login from a
+// later time would outlast SessionTime by the error of that clock.
+const maxIssuerLead = time.Hour
+
 // NewExpiry returns the expiry for a login that begins now. It differs from those of the user's
 // other recent logins, so that a logout ends only one, and no logout covers it.
 func (d *Authenticator) NewExpiry(user string) time.Time {
@@ -80,7 +89,7 @@ func (d *Authenticator) NewExpiry(user string) time.Time {
 	if e.used == nil || len(e.used) >= maxExpiries {
 		e.used = map[ConsoleLogin]struct{}{}
 	}
-	first := max(time.Now().Add(SessionTime).Unix(), book.LogoutsOf(user).Through+1)
+	first := d.firstExpiry(user, d.wallTime())
 	for l := (ConsoleLogin{user, first}); ; l.Expiry++ {
 		if _, used := e.used[l]; (!used || l.Expiry >= first+maxExpiryShift) && !book.LoggedOut(user, l.Expiry) {
 			e.used[l] = struct{}{}

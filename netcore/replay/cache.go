@@ -44,7 +44,8 @@ var ErrRepeated = errors.New("the client's request is a duplicate, possibly a re
 
 var errFull = errors.New("too many logins within minutes")
 
-// Add records a digest for at least one Period and at most two.
+// Add records a digest for at least one Period and at most two. now needs a monotonic reading, so
+// that no step of a clock empties the cache.
 func (c *Cache) Add(d Digest, by Claimant, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -32,7 +32,8 @@ type Files struct {
 // Identity holds the last usable content of the files.
 type Identity struct {
 	files    Files
-	verify   func(*certBundle) error // further conditions for using the files; may be nil
+	verify   func(*certBundle, time.Time) error // further conditions for using the files; may be nil
+	clock    atomic.Pointer[func() time.Time]   // see Server.UseClock
 	now      atomic.Pointer[certBundle]
 	rejected atomic.Pointer[error] // why the files are not in use; nil if they are
 
@@ -67,8 +68,9 @@ func (b *certBundle) verifyConnection(s tls.ConnectionState) error {
 // Load reads the files.
 func Load(f Files) (*Identity, error) { return load(f, nil) }
 
-func load(f Files, verify func(*certBundle) error) (*Identity, error) {
+func load(f Files, verify func(*certBundle, time.Time) error) (*Identity, error) {
 	i := &Identity{files: f, verify: verify, lastReload: time.Now()}
+	i.clock.Store(new(time.Now))
 	c, err := f.read()
 	if err != nil {
 		return nil, err
@@ -81,6 +83,9 @@ func load(f Files, verify func(*certBundle) error) (*Identity, error) {
 	i.now.Store(p)
 	return i, nil
 }
+
+// wallTime returns the time at which certificates must be valid.
+func (i *Identity) wallTime() time.Time { return (*i.clock.Load())() }
 
 func (f *Files) read() (c contents, err error) {
 	for i, path := range []string{f.Certificate, f.Key, f.Authorities, f.RevocationList} {
@@ -95,13 +100,13 @@ func (f *Files) read() (c contents, err error) {
 }
 
 func (i *Identity) parse(c *contents) (*certBundle, error) {
-	f, p := &i.files, &certBundle{revoked: revokedSet{}}
+	f, p, now := &i.files, &certBundle{revoked: revokedSet{}}, i.wallTime()
 	if f.Certificate != "" {
 		pair, err := tls.X509KeyPair(c[0], c[1])
 		if err != nil {
 			return nil, fmt.Errorf("certificate %s with key %s: %w", f.Certificate, f.Key, err)
 		}
-		if now := time.Now(); now.After(pair.Leaf.NotAfter) {
+		if now.After(pair.Leaf.NotAfter) {
 			return nil, fmt.Errorf("certificate %s: expired on %s", f.Certificate, pair.Leaf.NotAfter.Format(time.DateTime))
 		} else if now.Before(pair.Leaf.NotBefore) {
 			return nil, fmt.Errorf("certificate %s: not valid before %s", f.Certificate, pair.Leaf.NotBefore.Format(time.DateTime))
@@ -119,7 +124,7 @@ func (i *Identity) parse(c *contents) (*certBundle, error) {
 		return nil, err
 	}
 	if i.verify != nil {
-		if err := i.verify(p); err != nil {
+		if err := i.verify(p, now); err != nil {
 			return nil, fmt.Errorf("certificate %s: %w", f.Certificate, err)
 		}
 	}
@@ -217,6 +222,7 @@ func (i *Identity) Server(must bool) *tls.Config {
 	// Connections are long-lived, so session tickets are not worth their bytes. A resumed session
 	// would also skip certificate verification, although the authorities may have changed.
 	base := &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, ClientAuth: auth}
+	base.Time = i.wallTime
 	var last atomic.Pointer[cachedConfig]
 	base.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		p := i.now.Load()
@@ -243,7 +249,7 @@ func (i *Identity) Client(address string) *tls.Config {
 	p := i.now.Load()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, DynamicRecordSizingDisabled: true, ServerName: i.files.serverName(address),
-		Certificates: p.certificates, RootCAs: p.authorities, VerifyConnection: p.verifyConnection,
+		Certificates: p.certificates, RootCAs: p.authorities, VerifyConnection: p.verifyConnection, Time: i.wallTime,
 	}
 }
 

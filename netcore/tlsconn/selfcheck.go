@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // verifyOwn checks the certificate of a server as the other servers will, and sets b.issuer. They
 // would refuse it only on their next connection, and with TLS 1.3 not even during its handshake.
-func (s *Settings) verifyOwn(b *certBundle) error {
+func (s *Settings) verifyOwn(b *certBundle, now time.Time) error {
 	leaf := b.leaf()
-	options := x509.VerifyOptions{Roots: b.authorities, Intermediates: x509.NewCertPool()}
+	options := x509.VerifyOptions{Roots: b.authorities, Intermediates: x509.NewCertPool(), CurrentTime: now}
 	for _, c := range b.intermediates {
 		options.Intermediates.AddCert(c)
 	}

@@ -95,6 +95,13 @@ func Open(s Settings) (*Server, error) {
 	return v, nil
 }
 
+// UseClock sets the time at which certificates must be valid. Until then it is the system's.
+func (v *Server) UseClock(now func() time.Time) {
+	if v != nil {
+		v.identity.clock.Store(&now)
+	}
+}
+
 const (
 	// reloadInterval is the interval at which the files are checked for changes.
 	reloadInterval = 5 * time.Second
@@ -115,7 +122,7 @@ func (v *Server) Watch(ctx context.Context) {
 		if observer := v.observer.Load(); observer != nil {
 			(*observer)(status)
 		}
-		if end := status.Expiry; time.Until(end) < expiresSoon && time.Since(warned) > warnEvery {
+		if end := status.Expiry; end.Sub(status.At) < expiresSoon && time.Since(warned) > warnEvery {
 			warned = time.Now()
 			v.settings.Log("the certificate of this server expires on "+end.Format(time.DateTime), "", nil)
 		}

@@ -5,6 +5,7 @@ import "time"
 // Status describes the TLS files of a server, for monitoring.
 type Status struct {
 	Files Files
+	At    time.Time // of this status, see Server.UseClock
 	// Expiry is that of the server's certificate, and AuthorityExpiry the earliest one among its
 	// issuers (zero for a self-signed certificate).
 	Expiry, AuthorityExpiry time.Time
@@ -15,7 +16,7 @@ type Status struct {
 // Status reports on the certificate in use.
 func (v *Server) Status() Status {
 	b := v.identity.now.Load()
-	s := Status{Files: v.settings.Files, Expiry: b.leaf().NotAfter}
+	s := Status{Files: v.settings.Files, At: v.identity.wallTime(), Expiry: b.leaf().NotAfter}
 	if b.issuer != nil {
 		s.AuthorityExpiry = b.issuer.NotAfter
 	}

@@ -27,6 +27,7 @@ import (
 type Client struct {
 	keytab string
 	name   types.PrincipalName
+	now    func() time.Time // see UseClock
 
 	mu     sync.Mutex
 	ticket *ticket
@@ -47,8 +48,12 @@ func NewClient(keytab, principal string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{keytab: keytab, name: k.principal}, nil
+	return &Client{keytab: keytab, name: k.principal, now: time.Now}, nil
 }
+
+// UseClock sets the time that logins state. It must be called before the first one. Requests to the
+// KDC state the system's time, which the library reads itself.
+func (c *Client) UseClock(now func() time.Time) { c.now = now }
 
 // Name implements login.Credential.
 func (*Client) Name() string { return Name }
@@ -108,7 +113,7 @@ func (c *Client) fetch() (*ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	life := time.Until(r.DecryptedEncPart.EndTime)
+	life := r.DecryptedEncPart.EndTime.Sub(c.now())
 	return &ticket{Ticket: r.Ticket, key: r.DecryptedEncPart.Key, renew: time.Now().Add(life * 4 / 5), keytab: b}, nil
 }
 
@@ -176,6 +181,8 @@ func (p *proof) request() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.CTime = p.client.now().UTC()
+	a.Cusec = a.CTime.Nanosecond() / 1000
 	if err := a.GenerateSeqNumberAndSubKey(t.key.KeyType, len(t.key.KeyValue)); err != nil {
 		return nil, err
 	}

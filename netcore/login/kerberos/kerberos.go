@@ -45,6 +45,7 @@ const (
 // Mechanism authenticates clients that have a ticket for the cluster's principal.
 type Mechanism struct {
 	keys *keys
+	now  func() time.Time // see UseClock
 	seen replay.Cache
 	// claim registers an authenticator with the cluster; nil: there is only the local cache.
 	claim func(authenticator []byte) error
@@ -57,7 +58,7 @@ func New(keytab, principal string, warn func(error)) (*Mechanism, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Mechanism{keys: k}, nil
+	return &Mechanism{keys: k, now: time.Now}, nil
 }
 
 // Name implements login.Mechanism.
@@ -68,6 +69,9 @@ func (m *Mechanism) Begin() login.Exchange { return &exchange{mechanism: m} }
 
 // ShareReplayCache implements login.TicketMechanism.
 func (m *Mechanism) ShareReplayCache(claim func(authenticator []byte) error) { m.claim = claim }
+
+// UseClock sets the time at which tickets must be valid. It must be called before the first login.
+func (m *Mechanism) UseClock(now func() time.Time) { m.now = now }
 
 // exchange is the state of an incoming login.
 type exchange struct {
