@@ -26,9 +26,11 @@ var arrows = map[string][]string{
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
 	"netcore/tlsconn":                     {"netcore/internal/insecure"}, // clients have it too
-	"netcore/problem":                     {"netcore/problem", "netcore/proto"},
+	"netcore/problem":                     {"netcore/problem", "netcore/proto", "netcore/clustertime"},
 	"netcore/statename":                   {"netcore/proto"},
 	"netcore/clusterversion":              {"netcore/proto"},
+	"netcore/clustertime":                 {"netcore/proto"},
+	"netcore/clustertime/clockhealth":     {"netcore/clustertime", "netcore/metric/export", "netcore/problem", "netcore/proto"},
 	"netcore/redact":                      {},
 	"netcore/linkhealth":                  {"netcore/proto"},
 	"netcore/tcpinfo":                     {}, // clients have it too
@@ -89,7 +91,7 @@ var arrows = map[string][]string{
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion"},
+	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
@@ -133,7 +135,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/replicacheck": {"netcore/integrity", "netcore/proto"},
 	"netcore/integrity":             {"netcore/proto"},
 	"shard/internal/scrub":          {"engine", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},
-	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/loadreport", "netcore/proto"},
+	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
 	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
@@ -189,7 +191,7 @@ var arrows = map[string][]string{
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/audit", "netcore/login/...", "netcore/tlsconn"},
 	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
-	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/proto", "netcore/testenv"},
+	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},

@@ -173,6 +173,12 @@ func (s *metaSession) send(kind proto.PeerKind, body any) {
 	s.conn.Write(proto.FinishPeerFrame(proto.Marshal(buf, body), mark))
 }
 
+// confirmClock answers a vote with the machine's time.
+func confirmClock(vote *proto.ClockReport) *proto.ClockReport {
+	now := time.Now().UnixMicro()
+	return &proto.ClockReport{Wall: now, Time: now, Status: proto.ClockConfirmed, Mono: now, Echo: vote.Mono}
+}
+
 func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -216,7 +222,7 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 		var b proto.NodeBeacon
 		unmarshal(&b)
 		if !s.greeted { // the node looks for the leader
-			ack := proto.NodeBeaconAck{Err: proto.ErrObjectNotFound}
+			ack := proto.NodeBeaconAck{Err: proto.ErrObjectNotFound, Clock: confirmClock(b.Clock)}
 			if m.redirect.IsValid() {
 				ack = proto.NodeBeaconAck{Err: proto.ErrForwardToOthers, Leader: m.redirect}
 			}
@@ -225,7 +231,7 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 		}
 		m.beacons++
 		if !m.deaf && !m.silent {
-			s.send(proto.PeerBeaconAck, &proto.NodeBeaconAck{SentAt: b.SentAt})
+			s.send(proto.PeerBeaconAck, &proto.NodeBeaconAck{SentAt: b.SentAt, Clock: confirmClock(b.Clock)})
 		}
 		if m.group != nil {
 			m.guard()

@@ -18,7 +18,7 @@ type metaServer struct{ node *Node }
 func (n *Node) newMetaLink() *metalink.Link {
 	return metalink.New(metalink.Config{
 		Life: n.life, Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID,
-		ClusterVersion: n.ClusterVersion,
+		ClusterVersion: n.ClusterVersion, Clock: n.clock,
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),

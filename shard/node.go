@@ -19,6 +19,8 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/access"
 	"pegasus/netcore/certhealth"
+	"pegasus/netcore/clustertime"
+	"pegasus/netcore/clustertime/clockhealth"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
@@ -51,6 +53,7 @@ type Node struct {
 	advertised  proto.HostPort
 	server      []byte // advertised host:port, as replies carry it
 	started     time.Time
+	clock       *clustertime.Clock
 
 	disks      *datadir.Set
 	space      *datadir.Health
@@ -120,6 +123,8 @@ func Start(opts Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{opts: opts, logger: opts.Logger, started: time.Now(), slow: &slowlog.Log{Logger: opts.Logger.Named("slow"), OmitKeys: opts.Encrypt}}
+	n.clock = clustertime.New()
+	n.problems.Clock = n.clock
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.readiness.node = n
 	if opts.Login != nil && opts.Login.Mode() != access.Off {
@@ -226,6 +231,7 @@ func (n *Node) start() error {
 	n.watching.Go(n.countFiles)
 	n.watching.Go(n.watchQuarantined)
 	certhealth.Report(n.opts.TLS, &n.problems, n.collector.Export)
+	n.watching.Go(func() { clockhealth.Watch(n.life, n.clock, &n.problems, n.collector.Export, n.logger) })
 	n.watching.Go(func() { n.opts.TLS.Watch(n.life) })
 	n.watching.Go(func() { n.opts.Login.Watch(n.life) })
 	if n.opts.Encrypt {
@@ -346,7 +352,7 @@ func (n *Node) listen() error {
 	}
 	for i, sh := range n.shards {
 		cfg := loop.Config{
-			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common],
+			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common], Clock: n.clock,
 			MaxSessions: n.opts.Limits.MaxSessions, MaxSessionsKey: maxSessionsKey, Vital: proto.Vital, TLS: n.opts.TLS.Gate(), MaxInbound: n.opts.Limits.MaxInbound,
 			MaxOutbound: n.opts.Limits.MaxOutbound, IdleTimeout: n.opts.Limits.IdleTimeout,
 			NormalPolicy: n.opts.NormalPolicy, LibraryWaits: n.opts.Plain.Has(PlainWait), OnFatal: n.opts.OnFatal, Logger: sh.logger,

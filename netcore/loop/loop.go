@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/mailbox"
@@ -68,6 +69,9 @@ type Waiter interface{ Sent() }
 type Config struct {
 	// Name is used in logs and errors.
 	Name string
+
+	// Clock is the source of WallMicros. Default: the system clock.
+	Clock *clustertime.Clock
 
 	// Addrs to listen on, as host:port. Port 0 picks a free one, see Loop.Addrs. SO_REUSEPORT is set: several loops may
 	// share an address, and the kernel spreads connections. At least one is needed.
@@ -251,7 +255,7 @@ func (c *core) EachSession(fn func(*Session)) {
 // Now is the monotonic time in nanoseconds since the loop was started, read once at the beginning of the turn.
 func (c *core) Now() int64 { return c.now }
 
-// WallMicros is the wall clock in microseconds since 1970, read once at the beginning of the turn.
+// WallMicros is the cluster time in microseconds since 1970, read once at the beginning of the turn.
 func (c *core) WallMicros() int64 { return c.wall }
 
 // ReadClock reads the monotonic clock now, on the scale of Now, from any goroutine. It is for decisions that must

@@ -119,9 +119,9 @@ func (c *core) init(cfg Config, sink Sink, h host) {
 }
 
 func (c *core) readClock() {
-	t := time.Now()
-	c.now = int64(t.Sub(c.base))
-	c.wall = t.UnixMicro()
+	elapsed := time.Since(c.base)
+	c.now = int64(elapsed)
+	c.wall = c.cfg.Clock.MicrosAt(c.base.Add(elapsed))
 }
 
 // begin opens a turn unless one is open. While it is open, posters need not wake the loop.

@@ -57,6 +57,15 @@ var (
 	MetaLinkBroken = define(Kind{Name: "meta_link_broken", Severity: warning,
 		Meaning: "A replica server serves and reaches its peers, but not the meta leader, so it gets no changes of tables or rights.",
 		Remedy:  "Check the path from the server to the meta leader: firewalls and the MTU."})
+	ClockSkew = define(Kind{Name: "clock_skew", Severity: warning,
+		Meaning: "A server's wall clock differs from the cluster time by more than a second. The server uses the cluster time.",
+		Remedy:  "Correct the clock and check NTP on that host, before most clocks are wrong."})
+	ClockUnconfirmed = define(Kind{Name: "clock_unconfirmed", Severity: warning, Grace: 10 * time.Second,
+		Meaning: "No majority of the clocks has agreed since the cluster started. Nothing is deleted by age, and no scheduled backup starts.",
+		Remedy:  "Start the servers that are down, and synchronise the clocks."})
+	ClockJumped = define(Kind{Name: "clock_jumped", Severity: warning,
+		Meaning: "Most clocks jumped together, and the cluster follows them. Deletion of older backups and dropped tables waits.",
+		Remedy:  "If the new time is wrong, correct the clocks before the time in the entry."})
 	ClusterFrozen = define(Kind{Name: "cluster_frozen", Severity: warning,
 		Meaning: "Too few replica servers are alive, so no data is copied or moved and no table is created. Failover continues.",
 		Remedy:  "Start the servers that are down. If they are gone for good, lower `meta.live_percentage`."})

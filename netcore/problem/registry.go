@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -16,6 +17,9 @@ const MaxPerKind = 16
 // and a nil Registry ignores all calls. Its methods may be called from any goroutine, but they lock
 // and allocate, so they do not belong on the path of a request.
 type Registry struct {
+	// Clock gives the start times of the problems. It must be set before the first use.
+	Clock *clustertime.Clock
+
 	mu      sync.Mutex
 	raised  map[Key]entry
 	sources []func() []proto.Problem
@@ -87,7 +91,7 @@ func (r *Registry) List(current ...proto.Problem) []proto.Problem {
 	var list []proto.Problem
 	add := func(p proto.Problem, first time.Time) {
 		if k := Named(p.Name); k == nil || now.Sub(first) >= k.Grace {
-			p.Since = cmp.Or(p.Since, first.Unix())
+			p.Since = cmp.Or(p.Since, r.Clock.Now().Add(first.Sub(now)).Unix())
 			list = append(list, p)
 		}
 	}

@@ -163,6 +163,8 @@ type NodeBeacon struct {
 	Revision    int64  `thrift:"4"` // newest revision applied; meta pushes again what lies behind
 	// Links is the state of the node's links to other nodes; nil from earlier releases.
 	Links *LinkReport `thrift:"5,opt"`
+	// Clock is the node's vote on the time; nil from earlier releases.
+	Clock *ClockReport `thrift:"6,opt"`
 }
 
 // NodeBeaconAck answers NodeBeacon. Any Err but ErrOK tells the node to say Hello again, at Leader if that is valid.
@@ -173,6 +175,8 @@ type NodeBeaconAck struct {
 	Revision int64    `thrift:"4"`
 	// WholeStatus asks for a NodeStatusReport without Changes: the meta lacks something.
 	WholeStatus bool `thrift:"5,opt"`
+	// Clock has the cluster time; nil from earlier releases.
+	Clock *ClockReport `thrift:"6,opt"`
 }
 
 // Assignments is a push of changed tables and configurations that concern the node. An app with a status other than

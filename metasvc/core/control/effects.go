@@ -1,20 +1,30 @@
 package control
 
 import (
+	"time"
+
 	"pegasus/metasvc/internal/balance"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
-// Now is the time of an event. Mono is a monotonic clock in nanoseconds, Unix the wall clock in
-// seconds and Milli the milliseconds of that second; the latter two are only for times that
-// operators see.
+// Now is the time of an event. Mono is a monotonic clock in nanoseconds, Unix the cluster time in
+// seconds and Milli the milliseconds of that second. The cluster time can jump in both directions.
 type Now struct {
 	Mono  int64
 	Unix  int64
 	Milli int64
+	// Unconfirmed and Since (unix microseconds) are as in clustertime.Time.
+	Unconfirmed bool
+	Since       int64
 }
 
-// UnixMilli is the wall clock in milliseconds.
+// MayDelete is clustertime.Time.MayDelete for a stamp in unix microseconds.
+func (n Now) MayDelete(stamp int64, settle time.Duration) bool {
+	return clustertime.Time{Micros: n.UnixMilli() * 1000, Confirmed: !n.Unconfirmed, Since: n.Since}.MayDelete(stamp, settle)
+}
+
+// UnixMilli is the cluster time in milliseconds.
 func (n Now) UnixMilli() int64 { return n.Unix*1000 + n.Milli }
 
 // Effects are the outputs of Step, appended to by it and emptied by the driver between steps.

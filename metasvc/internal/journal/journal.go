@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/metasvc/internal/handover"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -79,6 +80,10 @@ type Config struct {
 	// Redialed is called when the connections to a member have stopped working and a new one works.
 	// It must not block. Default: nothing.
 	Redialed func(member string)
+	// Clock, if set, is reported in the answers to probes. ClockProbed then gets the reports of the
+	// other members, nil from an earlier release. It must not block.
+	Clock       *clustertime.Clock
+	ClockProbed func(member string, r *proto.ClockReport)
 
 	// Election is how long members wait for a silent leader. Shorter finds a new one faster and mistakes a busy machine
 	// for a dead one more often. Default 2 s. A group of one waits for nobody.
@@ -106,6 +111,9 @@ const (
 
 // Journal is one running member. All methods may be called from any goroutine.
 type Journal struct {
+	clock       *clustertime.Clock
+	clockProbed func(member string, r *proto.ClockReport)
+
 	dir     string
 	version atomic.Int32 // the last argument of SetVersion
 
@@ -155,6 +163,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 		machine: m, fsm: &fsm{m: m}, log: cfg.Logger, self: cfg.Self, election: cfg.election(), file: cfg.Members, fatal: cfg.Fatal,
 		carer:     nonVoterTracker{failedHeartbeats: map[raft.ServerID]bool{}, wake: make(chan struct{}, 1)},
 		confirmer: confirmer{peers: map[Member]*confirming{}, answered: make(chan struct{}, 1)},
+		clock:     cfg.Clock, clockProbed: cfg.ClockProbed,
 		proposals: make(chan []byte, maxProposals),
 		notices:   make(chan raft.Observation, 16),
 		dir:       cfg.Dir,

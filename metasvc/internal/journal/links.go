@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/metasvc/internal/handover"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/stall"
 )
 
@@ -30,9 +31,10 @@ var padding = strings.Repeat("-", 3000)
 
 // probeAnswer is the JSON in the answer to a probe. Earlier releases send their about instead.
 type probeAnswer struct {
-	Report    *handover.Report `json:"report,omitempty"`
-	DiskDelay time.Duration    `json:"disk_delay,omitempty"`
-	Padding   string           `json:"padding,omitempty"`
+	Report    *handover.Report   `json:"report,omitempty"`
+	DiskDelay time.Duration      `json:"disk_delay,omitempty"`
+	Clock     *proto.ClockReport `json:"clock,omitempty"`
+	Padding   string             `json:"padding,omitempty"`
 }
 
 // Surroundings is the part of handover.Situation that only the Machine knows.
@@ -49,6 +51,9 @@ func (j *Journal) answerProbe(full bool) (*raft.AppendEntriesResponse, error) {
 	a := probeAnswer{Report: j.linkReport.Load(), DiskDelay: j.disk.lastVerdict().Delay}
 	if full {
 		a.Padding = padding
+	}
+	if j.clock != nil {
+		a.Clock = j.clock.Report(0)
 	}
 	text, err := json.Marshal(a)
 	return &raft.AppendEntriesResponse{
@@ -163,15 +168,34 @@ func (w *linkWatch) probe(l *probedLink, full bool) {
 	w.j.workers.Go(func() {
 		var a raft.AppendEntriesResponse
 		r := probeResult{link: l, full: full}
+		heard := w.j.timeProbe(l.ID)
 		r.err = w.j.transport.probe(l.Member, full, &q, &a)
 		if r.term, r.last = a.Term, a.LastLog; r.err == nil && json.Unmarshal(a.Addr, &r.answer) != nil {
 			r.answer = probeAnswer{} // the oldest releases send no JSON
+		}
+		if r.err == nil {
+			heard(r.answer.Clock)
 		}
 		select {
 		case w.results <- r:
 		case <-w.j.stop:
 		}
 	})
+}
+
+// timeProbe notes the start of a probe, which bounds the delay of the clock in its answer. The
+// result passes that clock on.
+func (j *Journal) timeProbe(member string) (heard func(*proto.ClockReport)) {
+	if j.clock == nil {
+		return func(*proto.ClockReport) {}
+	}
+	sent := j.clock.Report(0).Mono
+	return func(r *proto.ClockReport) {
+		if r != nil {
+			r.Echo = sent
+		}
+		j.clockProbed(member, r)
+	}
 }
 
 func (w *linkWatch) take(r *probeResult) {

@@ -308,6 +308,9 @@ func (s *Server) servePeer(ses *loop.Session, f *proto.PeerFrame) error {
 	if m, ok := msg.(*proto.NodeStatusReport); ok {
 		s.monitor.StatusReported(l, m)
 	}
+	if m, ok := msg.(*proto.NodeBeacon); ok {
+		s.timekeeping.beacon(m)
+	}
 	s.reach.note(s, ev)
 	if f.Kind != proto.PeerUpdateConfig {
 		s.Step(ev)
@@ -322,6 +325,9 @@ func (s *Server) send(f *core.Send) {
 	ses := s.Loop.Session(refOf(f.Link))
 	if ses == nil {
 		return
+	}
+	if ack, ok := f.Msg.(*proto.NodeBeaconAck); ok {
+		s.timekeeping.answer(ack)
 	}
 	out, mark := proto.AppendPeerFrame(ses.Out(), f.Kind, 0, f.Seq)
 	ses.SetOut(proto.FinishPeerFrame(proto.Marshal(out, f.Msg), mark))

@@ -19,6 +19,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/audit"
 	"pegasus/netcore/certhealth"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/lane"
@@ -102,6 +103,7 @@ type Server struct {
 	Log     *zap.Logger
 	self    proto.RPCAddress
 	Started time.Time
+	Clock   *clustertime.Clock
 	Loop    *loop.Loop[func()]
 	opened  chan struct{} // closed once loop is set
 
@@ -143,16 +145,17 @@ type Server struct {
 	confirms    *lane.Lane
 	Term        uint64
 
-	Forwards   forwards
-	leaderless leaderless
-	reach      reach
-	errands    asyncTasks
-	Guests     AuthStats
-	book       *access.Snapshot // in force at opt.Door
-	informed   bool             // see knowsUsers
-	Prober     prober
-	Problems   problem.Registry // of this server; safe for any goroutine
-	Ranger     rangerPoller
+	Forwards    forwards
+	leaderless  leaderless
+	reach       reach
+	timekeeping timekeeping
+	errands     asyncTasks
+	Guests      AuthStats
+	book        *access.Snapshot // in force at opt.Door
+	informed    bool             // see knowsUsers
+	Prober      prober
+	Problems    problem.Registry // of this server; safe for any goroutine
+	Ranger      rangerPoller
 }
 
 // Call is a client request that core has not answered yet.
@@ -191,8 +194,9 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s := &Server{
 		Options: opt, Log: opt.Logger, opened: make(chan struct{}), calls: make(map[uint64]Call), openings: make(map[routingCacheKey]*routingCacheEntry), Started: time.Now(),
 		addresses: make(map[proto.HostPort]proto.RPCAddress), lookingUp: make(map[proto.HostPort]bool),
-		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)},
+		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)}, Clock: clustertime.New(),
 	}
+	s.Problems.Clock = s.Clock
 	defer func() {
 		if err != nil {
 			opt.RaftListen.Close()
@@ -238,7 +242,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s.Running, s.end = context.WithCancel(context.Background())
 	s.errands = newAsyncTasks(s)
 	s.shareReplayCache()
-	s.Prober.s, s.Ranger.s = s, s
+	s.Prober.s, s.Ranger.s, s.timekeeping.s = s, s, s
 	certhealth.Report(opt.TLS, &s.Problems, s.Export)
 	if opt.Door.Mode() != access.Off {
 		opt.TLS.UseDirectory(s.serverAddresses)
@@ -246,7 +250,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 
 	s.Loop, err = loop.Start(loop.Config{
 		Name: "meta", Addrs: []string{opt.Listen}, MaxSessions: maxSessions, MaxInbound: maxInbound,
-		Vital: proto.Vital, TLS: opt.TLS.Gate(), Logger: opt.Logger, OnFatal: s.fatal,
+		Clock: s.Clock, Vital: proto.Vital, TLS: opt.TLS.Gate(), Logger: opt.Logger, OnFatal: s.fatal,
 	}, s)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("metasvc: %w", err), s.stopLanes())
@@ -256,6 +260,9 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	j, err := journal.Open(journal.Config{
 		Dir: opt.DataDir, Self: opt.Advertise, Members: members, Listener: opt.RaftListen, Dial: opt.Dialer(), Election: opt.Election,
 		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal, Redialed: s.Forwards.redial,
+		Clock: s.Clock, ClockProbed: func(member string, r *proto.ClockReport) {
+			_ = s.Loop.Post(func() { s.timekeeping.probed(member, r) }) // a lost vote is repeated
+		},
 	}, s)
 	if err != nil {
 		return nil, errors.Join(err, s.stopLoop())
@@ -267,6 +274,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	})
 	s.Prober.start(opt.ProbeInterval)
 	s.Ranger.start()
+	s.timekeeping.start()
 	s.monitor.Start(j)
 	return s, nil
 }
@@ -290,6 +298,7 @@ func (s *Server) stopLanes() error {
 	s.end()
 	s.Prober.ended.Wait()
 	s.Ranger.ended.Wait()
+	s.timekeeping.ended.Wait()
 	s.monitor.Wait()
 	s.errands.close()
 	s.Forwards.dialer.Close() // again, if the loop ran
@@ -320,6 +329,7 @@ func (s *Server) OnLoop(fn func()) bool {
 }
 
 func (s *Server) tick() {
+	s.timekeeping.tick()
 	s.Step(core.Tick{})
 	s.KnowsUsers()
 	s.nameCluster()
@@ -339,8 +349,8 @@ func (s *Server) armTick() {
 }
 
 func (s *Server) Now() core.Now {
-	wall := s.Loop.WallMicros()
-	return core.Now{Mono: s.Loop.Now(), Unix: wall / 1e6, Milli: wall / 1000 % 1000}
+	t := s.Clock.Read() // the loop's reading may predate a confirmation in this turn
+	return core.Now{Mono: s.Loop.Now(), Unix: t.Micros / 1e6, Milli: t.Micros / 1000 % 1000, Unconfirmed: !t.Confirmed, Since: t.Since}
 }
 
 // Step passes an event to the core and carries out what follows.
@@ -446,6 +456,7 @@ func (s *Server) Lead(st journal.Status) {
 		s.Leader, s.Term = l, st.Term
 		s.errands.lead(l.Role == core.Leading)
 		s.Step(l)
+		s.timekeeping.decide()
 		if l.Role != core.Leading {
 			s.releaseUnconfirmed()
 		}

@@ -140,6 +140,9 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	l.Logger.Info("connected to the meta leader", zap.String("meta", l.address), zap.Int("tables", len(ack.Apps)), zap.Int("partitions", len(ack.Partitions)))
 	l.assign(&proto.Assignments{Apps: ack.Apps, Partitions: ack.Partitions, Nodes: ack.Nodes, Settings: ack.Settings, Access: ack.Access,
 		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion}, true)
+	if l.time.unsettled {
+		l.sendBeacon() // its vote may complete a majority
+	}
 	l.sendStatus()
 	for _, u := range l.asked {
 		l.send(proto.PeerUpdateConfig, &u)
@@ -165,6 +168,7 @@ func (l *Link) beaconed(ack *proto.NodeBeaconAck) error {
 		return l.refused(ack.Err)
 	}
 	l.lastAck = l.host.Now()
+	l.time.answered(ack)
 	l.roundTrip = time.Duration(l.lastAck - ack.SentAt)
 	if ack.WholeStatus {
 		l.status.teller = loadreport.DeltaEncoder{}

@@ -20,6 +20,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
@@ -94,6 +95,8 @@ type Config struct {
 	Integrity Integrity // may be nil
 	// Links returns the report that each beacon carries. It may be nil.
 	Links func() *proto.LinkReport
+	// Clock votes in the beacons and follows their answers. It may be nil.
+	Clock *clustertime.Clock
 }
 
 // Link is the connection. Its methods are called on its loop.
@@ -123,6 +126,7 @@ type Link struct {
 	roundTrip time.Duration // of the last beacon
 	asked     map[proto.GPID]proto.UpdateConfig
 	status    status
+	time      timeExchange
 }
 
 var (
@@ -161,7 +165,9 @@ func (l *Link) startSearch(delay time.Duration) {
 	}
 	ctx, cancel := context.WithCancel(l.Life)
 	s := &search{Config: &l.Config, cancel: cancel}
-	s.found = func(address string, conn net.Conn) error { return l.host.Adopt(conn, &connection{l, s, address}) }
+	s.found = func(address string, conn net.Conn, e timeExchange) error {
+		return l.host.Adopt(conn, &connection{l, s, address, e})
+	}
 	s.failed = func(address string, err error) {
 		// Posting fails only if the loop has stopped; then no caller waits.
 		_ = l.host.DoMust(func() {
@@ -209,6 +215,7 @@ type connection struct {
 	link    *Link
 	search  *search
 	address string
+	time    timeExchange
 }
 
 // Opened implements loop.Sink.
@@ -225,7 +232,7 @@ func (c *connection) Opened(s *loop.Session) error {
 	if old != nil {
 		old.Abort(errReplaced)
 	}
-	l.address = c.address
+	l.address, l.time = c.address, c.time
 	l.opened(s)
 	return nil
 }
@@ -331,14 +338,18 @@ func (l *Link) beat(epoch int) {
 		return
 	}
 	if l.up {
-		beacon := proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision}
-		if l.Links != nil {
-			beacon.Links = l.Links()
-		}
-		l.send(proto.PeerBeacon, &beacon)
-		l.expectAnswer()
+		l.sendBeacon()
 	}
 	l.host.AtMultiple(l.BeaconInterval, func() { l.beat(epoch) })
+}
+
+func (l *Link) sendBeacon() {
+	beacon := proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision, Clock: l.time.vote()}
+	if l.Links != nil {
+		beacon.Links = l.Links()
+	}
+	l.send(proto.PeerBeacon, &beacon)
+	l.expectAnswer()
 }
 
 // maxTimeoutDoublings is how often the timeout doubles for a meta server that does not answer

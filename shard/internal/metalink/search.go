@@ -1,6 +1,7 @@
 package metalink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -18,10 +20,12 @@ import (
 // The question is a beacon without a Hello. Meta servers of every release answer it at once and at
 // little cost, and a follower's connection stays open for the next question. So a server is already
 // connected and logged in when that follower is elected.
+//
+// The answers also give the cluster time, so that no replica serves by a wrong local clock.
 type search struct {
 	*Config
 	// found takes over a connection to a meta server that leads. failed reports why there is none.
-	found  func(address string, conn net.Conn) error
+	found  func(address string, conn net.Conn, e timeExchange) error
 	failed func(address string, err error)
 
 	cancel  context.CancelFunc
@@ -73,7 +77,8 @@ func (s *search) visit(ctx context.Context, address string) error {
 		return err
 	}
 	unwatch := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	err = s.awaitLeadership(ctx, address, conn)
+	e := timeExchange{clock: s.Clock}
+	err = s.awaitLeadership(ctx, address, conn, &e)
 	switch {
 	case !unwatch():
 		return ctx.Err()
@@ -81,17 +86,17 @@ func (s *search) visit(ctx context.Context, address string) error {
 		_ = conn.Close() // err has the cause
 		return err
 	}
-	return s.found(address, conn)
+	return s.found(address, conn, e)
 }
 
-func (s *search) awaitLeadership(ctx context.Context, address string, conn net.Conn) error {
+func (s *search) awaitLeadership(ctx context.Context, address string, conn net.Conn, e *timeExchange) error {
 	for first := true; ; first = false {
-		ack, err := s.ask(conn)
+		ack, err := s.ask(conn, e)
 		switch {
 		case err != nil:
 			return err
-		case ack.Err != proto.ErrForwardToOthers && ack.Err != proto.ErrServiceNotActive:
-			return conn.SetDeadline(time.Time{})
+		case fromLeader(&ack):
+			return cmp.Or(s.awaitTime(ctx, conn, e), conn.SetDeadline(time.Time{}))
 		case ack.Leader.IsValid():
 			s.start(ctx, ack.Leader.String(), 0) // the group may have changed
 		case first:
@@ -103,13 +108,34 @@ func (s *search) awaitLeadership(ctx context.Context, address string, conn net.C
 	}
 }
 
+// timePause is the time between two questions for a confirmed time, after the first two.
+const timePause = 50 * time.Millisecond
+
+// awaitTime asks the leader until the time is settled, but no longer than clustertime.Patience: a
+// cluster without a majority of its clocks still serves. The second beacon is the first with a vote.
+func (s *search) awaitTime(ctx context.Context, conn net.Conn, e *timeExchange) error {
+	if !e.unsettled || s.Cluster().IsZero() { // a new server has no data, and no vote before its Hello
+		return nil
+	}
+	began := time.Now()
+	for wait := time.Duration(0); e.unsettled && time.Since(began) <= clustertime.Patience+timePause; wait = timePause {
+		if !pause(ctx, wait) {
+			return ctx.Err()
+		}
+		if _, err := s.ask(conn, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // ask sends a beacon and reads exactly its answer.
-func (s *search) ask(conn net.Conn) (ack proto.NodeBeaconAck, err error) {
+func (s *search) ask(conn net.Conn, e *timeExchange) (ack proto.NodeBeaconAck, err error) {
 	if err := conn.SetDeadline(time.Now().Add(s.AckTimeout)); err != nil {
 		return ack, err
 	}
 	out, mark := proto.AppendPeerFrame(nil, proto.PeerBeacon, 0, 0)
-	out = proto.Marshal(out, &proto.NodeBeacon{Node: s.Node, Incarnation: s.Incarnation})
+	out = proto.Marshal(out, &proto.NodeBeacon{Node: s.Node, Incarnation: s.Incarnation, Clock: e.vote()})
 	if _, err := conn.Write(proto.FinishPeerFrame(out, mark)); err != nil {
 		return ack, err
 	}
@@ -128,7 +154,9 @@ func (s *search) ask(conn net.Conn) (ack proto.NodeBeaconAck, err error) {
 	if f.Kind != proto.PeerBeaconAck {
 		return ack, fmt.Errorf("meta answered a heartbeat with a frame of kind %d", f.Kind)
 	}
-	err = proto.Unmarshal(f.Body, &ack)
+	if err = proto.Unmarshal(f.Body, &ack); err == nil {
+		e.answered(&ack)
+	}
 	return ack, err
 }
 
