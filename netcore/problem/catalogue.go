@@ -155,6 +155,11 @@ var (
 	ArchiveFailing = define(Kind{Name: "archive_failing", Severity: warning, Grace: 30 * time.Second,
 		Meaning: "Writes to a partition are not being archived, so it cannot be restored to the present.",
 		Remedy:  "Check the backup provider and the logs of the replica servers. A new `backup` closes a gap."})
+	FutureTimestamps = define(Kind{Name: "future_timestamps", Severity: warning,
+		Meaning: "Writes to a partition get timestamps in the future, because clocks were wrong. " +
+			"Until that time they are not duplicated, and no later moment can be restored.",
+		Remedy: "If `health` shows that the clocks are right, wait until the time that the entry names, or copy the table: " +
+			"`create` a new one, stop the writers, run `copy_data`, and `rename` both."})
 	JobStuck = define(Kind{Name: "job_stuck", Severity: warning, Grace: 2 * time.Minute,
 		Meaning: "A job is waiting for something and makes no progress.",
 		Remedy:  "Remove the cause that the entry names, or cancel the job. `jobs` has details."})
