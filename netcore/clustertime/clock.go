@@ -37,21 +37,16 @@ func New() *Clock {
 func (c *Clock) Now() time.Time { return time.UnixMicro(c.Read().Micros) }
 
 // Read returns the cluster time with its credibility.
-func (c *Clock) Read() Time {
+func (c *Clock) Read() Time { return c.At(time.Now()) }
+
+// At is Read for a moment that has just been read from the monotonic clock.
+func (c *Clock) At(moment time.Time) Time {
 	if c == nil {
 		return Time{Micros: time.Now().UnixMicro(), Confirmed: true}
 	}
 	t := *c.current.Load()
-	t.Micros += time.Since(c.base).Microseconds()
+	t.Micros += moment.Sub(c.base).Microseconds()
 	return t
-}
-
-// MicrosAt converts a moment that has a monotonic reading, which saves reading a clock again.
-func (c *Clock) MicrosAt(moment time.Time) int64 {
-	if c == nil {
-		return time.Now().UnixMicro()
-	}
-	return c.current.Load().Micros + moment.Sub(c.base).Microseconds()
 }
 
 // Watch calls fn now and after each adjustment. Calls do not overlap, and fn must not call Update.

@@ -256,7 +256,10 @@ func (c *core) EachSession(fn func(*Session)) {
 func (c *core) Now() int64 { return c.now }
 
 // WallMicros is the cluster time in microseconds since 1970, read once at the beginning of the turn.
-func (c *core) WallMicros() int64 { return c.wall }
+func (c *core) WallMicros() int64 { return c.wall.Micros }
+
+// Wall is WallMicros with the credibility of that reading.
+func (c *core) Wall() clustertime.Time { return c.wall }
 
 // ReadClock reads the monotonic clock now, on the scale of Now, from any goroutine. It is for decisions that must
 // not rest on the time at which the turn began, like the end of a lease.

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/mailbox"
@@ -74,7 +75,7 @@ type core struct {
 
 	base    time.Time
 	now     int64
-	wall    int64
+	wall    clustertime.Time
 	pool    *bufpool.Pool
 	timers  timer.Heap
 	table   table
@@ -121,7 +122,7 @@ func (c *core) init(cfg Config, sink Sink, h host) {
 func (c *core) readClock() {
 	elapsed := time.Since(c.base)
 	c.now = int64(elapsed)
-	c.wall = c.cfg.Clock.MicrosAt(c.base.Add(elapsed))
+	c.wall = c.cfg.Clock.At(c.base.Add(elapsed))
 }
 
 // begin opens a turn unless one is open. While it is open, posters need not wake the loop.

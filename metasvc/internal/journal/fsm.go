@@ -1,9 +1,11 @@
 package journal
 
 import (
+	"encoding/binary"
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -26,7 +28,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]Entry, 0, len(logs))
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
-			entries = append(entries, Entry{Data: l.Data, At: l.AppendedAt.UnixMilli()})
+			entries = append(entries, Entry{Data: l.Data, At: stampOf(l)})
 		}
 	}
 	var err error
@@ -40,6 +42,18 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		results[i] = err
 	}
 	return results
+}
+
+// stamp encodes the cluster time of an entry for its Extensions, which earlier releases ignore.
+func stamp(t time.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(t.UnixMilli())) }
+
+// stampOf returns the time of an entry in unix milliseconds. An entry of an earlier release only has
+// its leader's own clock.
+func stampOf(l *raft.Log) int64 {
+	if len(l.Extensions) != 8 {
+		return l.AppendedAt.UnixMilli()
+	}
+	return int64(binary.BigEndian.Uint64(l.Extensions))
 }
 
 // Apply implements raft.FSM.

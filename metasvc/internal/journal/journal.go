@@ -80,8 +80,8 @@ type Config struct {
 	// Redialed is called when the connections to a member have stopped working and a new one works.
 	// It must not block. Default: nothing.
 	Redialed func(member string)
-	// Clock, if set, is reported in the answers to probes. ClockProbed then gets the reports of the
-	// other members, nil from an earlier release. It must not block.
+	// Clock, if set, stamps the entries and is reported in the answers to probes. ClockProbed then
+	// gets the reports of the other members, nil from an earlier release. It must not block.
 	Clock       *clustertime.Clock
 	ClockProbed func(member string, r *proto.ClockReport)
 
@@ -374,7 +374,7 @@ func (j *Journal) submit() {
 	for {
 		select {
 		case data := <-j.proposals:
-			j.raft.Apply(data, 0)
+			j.raft.ApplyLog(raft.Log{Data: data, Extensions: stamp(j.clock.Now())}, 0)
 		case <-j.stop:
 			return
 		}

@@ -121,7 +121,7 @@ func (a *assessor) List(fresh bool) *proto.Health {
 	facts.Leaderless, facts.Metas, facts.Reported = !v.leading, a.metas(), v.ofLeader
 	if !v.leading {
 		a.health = nil
-		return a.rules.Assess(time.Now(), &facts.Cluster)
+		return a.rules.Assess(s.Clock.Now(), &facts.Cluster)
 	}
 	by := &server.Survey{Server: s, Begun: true, Leads: true}
 	for more := true; more; {
@@ -129,7 +129,7 @@ func (a *assessor) List(fresh bool) *proto.Health {
 			return nil
 		}
 	}
-	a.health = a.rules.Assess(time.Now(), &facts.Cluster)
+	a.health = a.rules.Assess(s.Clock.Now(), &facts.Cluster)
 	a.expires = time.Now().Add(max(answerAge, time.Duration(answerShare*by.Cost)))
 	return a.health
 }

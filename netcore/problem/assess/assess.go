@@ -102,7 +102,7 @@ func (r *round) observe(p proto.Problem, grace time.Duration, progress string) {
 		return
 	}
 	o, ok := r.last.observed[key]
-	if !ok || o.progress != progress {
+	if !ok || o.progress != progress || o.since.After(r.now) { // the cluster time can go back
 		o = observation{r.now, progress}
 		if p.Since != 0 {
 			o.since = time.Unix(p.Since, 0)
