@@ -37,6 +37,7 @@ type conn struct {
 	own      int           // frames written by their callers since the last reply
 	earliest time.Duration // no deadline of a call in flight is before it
 	err      error         // set once, when the connection ended
+	broken   bool          // a write has failed; the reader ends the connection
 	silence  route.Silence
 	// abandoned is arrived+1 when a call last ended without its reply. Until something arrives the
 	// silence goes on, so that short timeouts do not hide a dead connection.
@@ -93,7 +94,7 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 	switch {
 	case call.canceled.Load() != nil: // after the Store: either cancel finds this conn, or start sees the flag
 		no = startCanceled
-	case c.err != nil:
+	case c.err != nil || c.broken:
 		no = startEnded
 	case !c.room():
 		no = startNoRoom
@@ -364,13 +365,20 @@ type doubt struct {
 var pingArgs = proto.AppendBlobArg(nil, []byte{0, 1, 0})
 
 // fail ends the connection and every call in flight on it.
-func (c *conn) fail(err error) {
-	var lost []*Call
+func (c *conn) fail(err error) { c.end(err, nil) }
+
+// end is fail for a connection that may have ended with a notice of the server.
+func (c *conn) end(err error, notice *proto.ClosingNotice) {
+	var lost, unread []*Call
 	c.mu.Lock()
 	if c.err == nil {
 		c.err = err
 		for i := range c.slots {
-			if s := &c.slots[i]; s.call != nil {
+			switch s := &c.slots[i]; {
+			case s.call == nil:
+			case notice != nil && notice.Unread(s.seq, c.seq):
+				unread = append(unread, c.release(s))
+			default:
 				lost = append(lost, c.release(s))
 			}
 		}
@@ -382,5 +390,8 @@ func (c *conn) fail(err error) {
 	pulse(c.freed)
 	for _, call := range lost {
 		call.target.ended(call, route.Lost, proto.ErrOK, err)
+	}
+	for _, call := range unread {
+		call.target.ended(call, route.Unsent, proto.ErrOK, err)
 	}
 }

@@ -62,7 +62,7 @@ func (c *conn) writeNow() {
 // wrote ends a write of writeNow, which has sent the first n bytes of buf.
 func (c *conn) wrote(buf []byte, n int, err error) {
 	if err != nil {
-		c.fail(ErrSessionReset)
+		c.writeFailed()
 		return
 	}
 	c.mu.Lock()
@@ -97,7 +97,7 @@ func (c *conn) write() {
 			c.offerRoom()
 			c.mu.Unlock()
 			if _, err := c.nc.Write(buf); err != nil {
-				c.fail(ErrSessionReset)
+				c.writeFailed()
 				return
 			}
 			c.mu.Lock()
@@ -212,6 +212,8 @@ func (c *conn) replies(b []byte) (used, need int, err error) {
 		for i := range n {
 			if calls[i] != nil {
 				calls[i].answered(&batch[i])
+			} else if notice, ok := batch[i].ClosingNotice(); ok {
+				c.end(errStopping, &notice)
 			}
 		}
 		if n < replyBatch {

@@ -228,7 +228,7 @@ type plain struct{}
 
 func (plain) ended(call *Call, how route.Outcome, code proto.ErrCode, cause error) {
 	switch {
-	case how != route.Replied && call.Code.IsRead():
+	case how == route.Unsent, how != route.Replied && call.Code.IsRead():
 		call.done(call.failure(ErrRetriable, cause))
 	case how != route.Replied:
 		call.done(call.failure(ErrUnknownOutcome, cause))

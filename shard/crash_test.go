@@ -101,7 +101,7 @@ func (w *writer) run(addr string, partitions int32) error {
 		cl.out = cl.out[:0]
 		for range 16 {
 			r, err := cl.read()
-			if err != nil {
+			if _, closing := r.ClosingNotice(); err != nil || closing {
 				return nil
 			}
 			s, ok := inFlight[r.Seq]

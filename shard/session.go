@@ -60,6 +60,9 @@ func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error
 	case proto.DialectPeer:
 		return sh.servePeer(st, in)
 	}
+	if sh.closing {
+		return len(in), 0, nil
+	}
 	native, maxFrame := st.Dialect == proto.DialectRDSN, sh.auth.MaxFrame(st, sh.opts.Limits.MaxFrame)
 	var req proto.Request
 	warmed := len(in)

@@ -65,6 +65,7 @@ type phase struct {
 	started           bool          // all loops of the node exist, and Shard.loop is set
 	draining, stopped bool          // see Node.Stop
 	silent            bool          // replicas take no more steps
+	closing           bool          // requests are no longer read; see closeClients
 	drained           chan struct{} // closed when a drain has come to its end
 }
 

@@ -8,9 +8,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/session"
 )
 
 // Stop ends the node in the order that loses nothing and waits for nothing in vain: refuse new requests, let what is in flight
@@ -36,6 +38,7 @@ func (n *Node) Stop(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("shard %d: requests still in flight: %w", sh.id, ctx.Err()))
 		}
 	}
+	n.closeClients(ctx)
 	for _, sh := range n.shards {
 		errs = append(errs, sh.loop.Stop(ctx))
 	}
@@ -97,6 +100,41 @@ func (sh *Shard) checkDrained() {
 	sh.relays.Stop()
 	sh.draining, sh.stopped, sh.silent = false, true, true
 	close(sh.drained)
+}
+
+// closeClients closes the native clients' sessions so that no write gets an unknown outcome: the
+// drained shards refuse every request that was read, and a notice names those that were not.
+func (n *Node) closeClients(ctx context.Context) {
+	for _, sh := range n.shards {
+		sh.loop.StopAccepting(ctx) // a client that gets the notice must not connect again
+	}
+	// A request may cross to the shard of its partition, and its refusal back. Mailboxes keep their
+	// order, so each round runs after the batches of the round before it.
+	n.awaitShards(ctx, func(sh *Shard) { sh.closing = true; sh.sendBatches() })
+	n.awaitShards(ctx, (*Shard).sendBatches)
+	n.awaitShards(ctx, func(sh *Shard) { sh.loop.EachSession(sendClosingNotice) })
+}
+
+// awaitShards runs fn on every loop, and waits for that or for the end of ctx.
+func (n *Node) awaitShards(ctx context.Context, fn func(*Shard)) {
+	done := make(chan struct{})
+	n.askAll(func(last func()) { last() }, fn, func() { close(done) })
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// sendClosingNotice ends a THFT session, or a new one whose first request may be on its way.
+func sendClosingNotice(s *loop.Session) {
+	st, ok := s.State.(*session.State)
+	if !ok || st.Front != nil || s.Closing() || s.Handshaking() {
+		return
+	}
+	if st.Dialect == proto.DialectTHFT || st.Dialect == proto.DialectUnknown {
+		s.SetOut(proto.ClosingNotice{LastRead: st.LastRead}.Append(s.Out()))
+		s.CloseAcknowledged(loop.ErrStopped)
+	}
 }
 
 // release frees everything that start acquired, as far as it came. No loop runs any more, so it may touch what they owned.

@@ -89,6 +89,21 @@ func (c *core) closeListeners() {
 	})
 }
 
+// StopAccepting closes the listeners, from any other goroutine. It returns when every accepted
+// connection has become a session, or when ctx ends.
+func (c *core) StopAccepting(ctx context.Context) {
+	c.closeListeners()
+	adopted := make(chan struct{})
+	go func() {
+		c.hearers.Wait()
+		close(adopted)
+	}()
+	select {
+	case <-adopted:
+	case <-ctx.Done():
+	}
+}
+
 // accept takes connections until the listener is closed.
 func (c *core) accept(ln net.Listener) {
 	pause := acceptPauseMin

@@ -66,6 +66,8 @@ type Session struct {
 	broken     error // why reading failed
 	lastActive int64
 	lingerEnd  int64
+
+	acknowledgeBy int64 // see CloseAcknowledged
 }
 
 // Ref returns the name to keep for later.

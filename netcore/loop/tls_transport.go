@@ -28,6 +28,9 @@ var undecided = new(tlsTransport)
 // Secure reports whether the session uses TLS.
 func (s *Session) Secure() bool { return s.cover != nil && s.cover.conn != nil }
 
+// Handshaking reports whether the session may still begin a TLS handshake, or is in one.
+func (s *Session) Handshaking() bool { return s.cover != nil && s.cover.conn == nil }
+
 // Certified reports whether the peer has presented a valid certificate.
 func (s *Session) Certified() bool { return s.Secure() && s.cover.conn.Certified() }
 

@@ -351,7 +351,7 @@ func (c *core) reap() {
 		if s.t == nil {
 			continue
 		}
-		if !s.abort && s.t.unsent() > 0 {
+		if !s.abort && s.lingers() {
 			s.lingerEnd = c.now + int64(c.cfg.LingerTimeout)
 			c.watch(s)
 			continue
@@ -392,10 +392,9 @@ func (c *core) look() {
 
 // settled tells whether s need not be looked at again.
 func (c *core) settled(s *Session) bool {
-	n := s.t.unsent()
 	if s.closing {
 		switch {
-		case n == 0:
+		case !s.lingers():
 			c.closers = append(c.closers, s)
 		case s.abort || c.now >= s.lingerEnd && s.lingerEnd > 0:
 			s.abort = true
@@ -405,7 +404,7 @@ func (c *core) settled(s *Session) bool {
 		}
 		return true
 	}
-	if n > c.cfg.OutboundPause/2 {
+	if s.t.unsent() > c.cfg.OutboundPause/2 {
 		return false
 	}
 	s.paused = false

@@ -127,3 +127,16 @@ func TestSilentPeerIsRedialledUnlessWritesWait(t *testing.T) {
 	f.run(2 * watchInterval)
 	f.expect("the host acknowledges nothing", outcomes{write: proto.ErrTimeout})
 }
+
+func TestStoppingServerRejectsUnreadWrites(t *testing.T) {
+	f := connected(t)
+	read, unread := f.ask(proto.CodePut), f.ask(proto.CodePut)
+	notice := proto.ClosingNotice{LastRead: int32(f.target.requests[0].Seq)}
+	_, _, err := f.target.link.Data(nil, notice.Append(nil))
+	if err == nil {
+		t.Fatal("the connection stays open after the notice")
+	}
+	later := f.ask(proto.CodePut)
+	f.target.link.Down(nil, err)
+	f.expect("stopped", outcomes{read: proto.ErrTimeout, unread: proto.ErrInvalidState, later: proto.ErrInvalidState})
+}

@@ -222,6 +222,19 @@ func (l *link) failSent(match func(*call) bool) {
 	}
 }
 
+var errStopping = errors.New("relay: the server is stopping")
+
+// rejectUnread ends the calls that a stopping server has not read as not executed.
+func (l *link) rejectUnread(notice proto.ClosingNotice) {
+	l.up = false // Down follows only at the end of the turn
+	for seq, c := range l.calls {
+		if notice.Unread(seq, l.seq) {
+			l.remove(seq)
+			l.relays.fail(c, proto.ErrInvalidState)
+		}
+	}
+}
+
 // rejectQueued ends the matching queued calls as not executed.
 func (l *link) rejectQueued(match func(*call) bool) {
 	for _, c := range l.takeQueued(match) {
@@ -242,6 +255,10 @@ func (l *link) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
 			return consumed, min(more, len(in)-consumed+progressBytes), err
 		}
 		consumed += n
+		if notice, ok := reply.ClosingNotice(); ok {
+			l.rejectUnread(notice)
+			return consumed, 0, errStopping
+		}
 		c := l.calls[reply.Seq]
 		if c == nil {
 			continue // a ping, or the request has timed out

@@ -18,7 +18,8 @@ import (
 // State is a loop's state of a connection.
 type State struct {
 	Dialect  proto.Dialect
-	InFlight int // requests whose reply has not been written yet
+	InFlight int   // requests whose reply has not been written yet
+	LastRead int32 // sequence number of the last request, for proto.ClosingNotice
 	HTTP     httpfront.Parser
 	Peer     proto.NodeID // the other replica server, on a connection between servers
 	// PeerIncarnation identifies the process of Peer.
@@ -61,6 +62,9 @@ func New() *State { return &State{flow: flow{expected: firstReply}} }
 // gives.
 func (st *State) Received(req *proto.Request) (known bool) {
 	st.InFlight++
+	if req.Code != proto.CodeNegotiation { // a login has sequence numbers of its own
+		st.LastRead = int32(req.Seq)
+	}
 	if parks(req.Code) {
 		st.parked++
 	}
