@@ -35,9 +35,10 @@ func (n network) report(now Now, from *member, r *proto.LinkReport) {
 	if r == nil {
 		return
 	}
-	n.c.visit((len(r.Faults) + len(r.Responsive)) / 4)
-	n.Report(now.Mono, from.id, r)
-	for _, id := range r.Responsive {
+	responsive := r.Responsive[:min(len(r.Responsive), proto.MaxReportedLinks)]
+	n.c.visit((min(len(r.Faults), proto.MaxReportedLinks) + len(responsive)) / 4)
+	n.Report(now.Mono, from.id, r, func(id proto.NodeID) bool { return n.c.byID[id] != nil })
+	for _, id := range responsive {
 		if m := n.c.byID[id]; m != nil && m != from {
 			m.vouched = now.Mono
 		}

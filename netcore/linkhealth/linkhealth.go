@@ -23,8 +23,6 @@ const (
 	// A connection that is redialled twice within BlockedAgain carries only small messages for
 	// SmallMessagesFirst.
 	BlockedAgain, SmallMessagesFirst = 10 * time.Second, 250 * time.Millisecond
-	// MaxFaults bounds the faults of a report.
-	MaxFaults = 512
 
 	// A slow link takes slowRatio times as long as the server's median link.
 	slowRatio = 5

@@ -12,6 +12,9 @@ type LinkReport struct {
 	Responsive []NodeID `thrift:"3,opt"`
 }
 
+// MaxReportedLinks bounds each list of a LinkReport. The meta leader ignores further entries.
+const MaxReportedLinks = 512
+
 // LinkFault is a bad link to a peer.
 type LinkFault struct {
 	Peer NodeID        `thrift:"1"`

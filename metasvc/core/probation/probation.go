@@ -84,14 +84,16 @@ func (t *Tracker) server(id proto.NodeID) *server {
 	return s
 }
 
-// Report replaces a server's report.
-func (t *Tracker) Report(now int64, from proto.NodeID, r *proto.LinkReport) {
+// Report replaces a server's report. Faults beyond the limit and unregistered peers are ignored, so
+// that a defective server cannot make the tracker grow.
+func (t *Tracker) Report(now int64, from proto.NodeID, r *proto.LinkReport, registered func(proto.NodeID) bool) {
 	t.watched[from] = int(r.Watched)
 	if t.servers[from] == nil && len(r.Faults) == 0 {
 		return
 	}
-	faults := slices.DeleteFunc(slices.Clone(r.Faults), func(f proto.LinkFault) bool {
-		return f.Peer == from || f.Kind < proto.LinkSlow || f.Kind > proto.LinkSilent
+	faults := slices.Clone(r.Faults[:min(len(r.Faults), proto.MaxReportedLinks)])
+	faults = slices.DeleteFunc(faults, func(f proto.LinkFault) bool {
+		return f.Peer == from || !registered(f.Peer) || f.Kind < proto.LinkSlow || f.Kind > proto.LinkSilent
 	})
 	slices.SortFunc(faults, func(a, b proto.LinkFault) int { return compareIDs(a.Peer, b.Peer) })
 	faults = slices.CompactFunc(faults, func(a, b proto.LinkFault) bool { return a.Peer == b.Peer })

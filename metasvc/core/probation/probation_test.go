@@ -46,13 +46,15 @@ func (r *rig) run(d time.Duration, rule faults) {
 					report.Faults = append(report.Faults, proto.LinkFault{Peer: id(peer), Kind: kind})
 				}
 			}
-			r.Report(int64(r.now), id(from), report)
+			r.Report(int64(r.now), id(from), report, r.registered)
 		}
 		heard := func(n proto.NodeID) bool { return n != id(r.unheard) }
 		stalled := func(n proto.NodeID) bool { return n == id(r.stalled) }
 		r.Judge(int64(r.now), Cluster{Stalled: stalled, Heard: heard, Alive: r.size, Total: r.size, Enabled: !r.disabled})
 	}
 }
+
+func (r *rig) registered(n proto.NodeID) bool { return n == id(int(n[0])) && int(n[0]) <= r.size }
 
 func (r *rig) expect(t *testing.T, want ...int) {
 	t.Helper()
@@ -156,4 +158,24 @@ func TestStalledDiskIsNoNetworkFault(t *testing.T) {
 	r.stalled = 2
 	r.run(10*time.Second, bad(proto.LinkUnstable, 2))
 	r.expect(t)
+}
+
+func TestUnregisteredPeersAreIgnored(t *testing.T) {
+	r := newRig(3)
+	report := &proto.LinkReport{Faults: []proto.LinkFault{{Peer: id(2), Kind: proto.LinkSlow}, {Peer: id(4), Kind: proto.LinkSlow}}}
+	r.Report(1, id(1), report, r.registered)
+	if r.servers[id(4)] != nil || !r.servers[id(1)].reports(id(2)) {
+		t.Errorf("the tracker keeps the faults %v, want only that of server 2", r.servers[id(1)].faults)
+	}
+}
+
+func TestFaultsOfAReportAreBounded(t *testing.T) {
+	r, report := newRig(0), &proto.LinkReport{}
+	for n := range 2 * proto.MaxReportedLinks {
+		report.Faults = append(report.Faults, proto.LinkFault{Peer: proto.NodeID{2, byte(n >> 8), byte(n)}, Kind: proto.LinkSlow})
+	}
+	r.Report(1, id(1), report, func(proto.NodeID) bool { return true })
+	if peers := len(r.servers) - 1; peers != proto.MaxReportedLinks {
+		t.Errorf("the tracker keeps %d peers, want %d", peers, proto.MaxReportedLinks)
+	}
 }
