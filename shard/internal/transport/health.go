@@ -40,7 +40,8 @@ func (l *Leases) redialSilent(now int64) {
 		return
 	}
 	for _, node := range l.health.Tick(now, nil) {
-		if peer := l.links.nodes[node]; peer.Alive {
+		link := l.links.control(node)
+		if peer := l.links.nodes[node]; peer.Alive && (link == nil || !link.died) { // Died has logged a death
 			l.links.Logger.Warn("replica server does not answer; its connections are dialled again", zap.Stringer("address", peer.Address))
 		}
 		l.redials++

@@ -3,8 +3,12 @@ package transport
 import (
 	"testing"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"pegasus/netcore/boottime"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
@@ -22,6 +26,37 @@ func TestSilentPeerIsRedialled(t *testing.T) {
 	before := a.reached.Load()
 	b.mute.Store(true)
 	testenv.Eventually(t, "a new connection", func() bool { return a.reached.Load() > before })
+}
+
+func TestSilenceIsLoggedUnlessThePeerHasDied(t *testing.T) {
+	t.Parallel()
+	a, b := connectedPair(t)
+	core, warnings := observer.New(zap.WarnLevel)
+	alive := b.node()
+	alive.Alive = true
+	a.do(func() {
+		a.links.Logger = zap.New(core)
+		a.links.SetNodes([]proto.PeerNode{alive}, true)
+	})
+	logged := func(text string) bool { return warnings.FilterMessageSnippet(text).Len() > 0 }
+	b.mute.Store(true)
+	testenv.Eventually(t, "a warning about the silence", func() bool { return logged("does not answer") })
+
+	granted := a.leases.Until(b.id)
+	b.mute.Store(false)
+	testenv.Eventually(t, "a new lease", func() bool { return a.leases.Until(b.id) > granted })
+	b.stop()
+	testenv.Eventually(t, "a warning about the death", func() bool { return logged("is down") })
+	warnings.TakeAll()
+	redials := func() (n uint64) {
+		a.do(func() { n = a.leases.Health().Redials })
+		return n
+	}
+	before := redials()
+	testenv.Eventually(t, "a redial", func() bool { return redials() > before })
+	if logged("does not answer") {
+		t.Error("the silence of a dead peer was logged")
+	}
 }
 
 func TestProbesNeedTheClusterVersionAndAreEchoed(t *testing.T) {

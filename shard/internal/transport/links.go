@@ -77,6 +77,7 @@ type Link struct {
 	conn  *peer.Link
 	up    bool
 	stood bool   // it was up, and the other side has not been declared dead since
+	died  bool   // the other side was declared dead, and it has not been up since
 	out   []byte // the frame of this turn, begun; empty if there is none
 	seq   uint64
 	// checks is how often checkDelivery is still to look at it; above 0 it is in Links.busy.
@@ -315,7 +316,7 @@ func (e *events) leases() bool { return e.links.Shard == 0 && e.key.shard == 0 }
 // Up sends this server's introduction before any other message.
 func (e *events) Up(conn *peer.Link) {
 	l, ls := (*Link)(e), e.links
-	l.up, l.stood = true, true
+	l.up, l.stood, l.died = true, true, false
 	l.holdMutations()
 	intro := proto.NodeIntro{Node: ls.Self, Incarnation: ls.Incarnation, Target: l.key.node.String()}
 	if ls.Cluster != nil {
@@ -340,7 +341,7 @@ func (e *events) Down(_ *peer.Link, cause error) {
 	ls.Logger.Debug("link to a peer is down", zap.Stringer("node", l.key.node), zap.Error(cause))
 	l.up, l.out = false, l.out[:0]
 	if l.stood && errors.Is(cause, syscall.ECONNREFUSED) {
-		l.stood = false
+		l.stood, l.died = false, true
 		if e.leases() {
 			ls.Died(l.key.node)
 		}

@@ -34,6 +34,7 @@ type server struct {
 	reached atomic.Int64
 	probes  atomic.Int64 // received
 	version atomic.Int32
+	stop    func()
 
 	mu     sync.Mutex
 	frames [][]string // replication messages, by frame
@@ -57,7 +58,7 @@ func newServer(t *testing.T, id byte) *server {
 		s.leases.Use(s.links)
 		s.leases.Beat()
 	})
-	t.Cleanup(func() {
+	s.stop = sync.OnceFunc(func() {
 		s.do(func() { s.leases.Stop(); s.links.Stop() })
 		dialer.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -66,6 +67,7 @@ func newServer(t *testing.T, id byte) *server {
 			t.Error(err)
 		}
 	})
+	t.Cleanup(s.stop)
 	return s
 }
 
