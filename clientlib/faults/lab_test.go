@@ -36,13 +36,36 @@ type lab struct {
 // timed reports whether the test asserts times. They need the idle machine of `make faults`.
 func timed() bool { return duration() > 0 }
 
-// onHosts runs a scenario on five hosts, and then checks that all clients are served and the history is
-// linearizable. `make faults` repeats it with TLS.
+// onHosts runs a scenario of `make faults` on five hosts, without and with TLS, and then checks
+// that all clients are served and the history is linearizable.
 func onHosts(t *testing.T, o trafficOptions, scenario func(*lab)) {
 	onHostsWith(t, onebox.Options{}, o, scenario)
 }
 
 func onHostsWith(t *testing.T, cluster onebox.Options, o trafficOptions, scenario func(*lab)) {
+	long(t)
+	runVariants(t, cluster, o, scenario)
+}
+
+// onHostsInEveryRun is onHosts for a scenario that `make test` runs too, without TLS or time limits.
+func onHostsInEveryRun(t *testing.T, scenario func(*lab)) {
+	if !timed() {
+		t.Parallel()
+	}
+	runVariants(t, onebox.Options{}, trafficOptions{}, scenario)
+}
+
+// onIdleHosts runs a scenario of `make faults` on hosts with a small table and no traffic.
+func onIdleHosts(t *testing.T, cluster onebox.Options, scenario func(*netlab.Lab)) {
+	long(t)
+	netlab.NeedRelay(t)
+	if netlab.Isolate(t) {
+		cluster.Tables = []onebox.Table{{Name: table, Partitions: 4, Replicas: replicas}}
+		scenario(netlab.Start(t, cluster))
+	}
+}
+
+func runVariants(t *testing.T, cluster onebox.Options, o trafficOptions, scenario func(*lab)) {
 	variants := []string{"plain"}
 	if secured() {
 		variants = []string{"secure"}

@@ -18,51 +18,47 @@ import (
 )
 
 func TestShellAndMetricsNameNetworkFaults(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
-	netlab.NeedRelay(t)
-	if !netlab.Isolate(t) {
-		return
-	}
-	lab := netlab.Start(t, onebox.Options{Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 4, Replicas: 3}}})
-	meta := lab.Hosts[0].Meta
-	metrics := func() (string, error) {
-		response, err := http.Get("http://" + meta.Address + "/metrics")
-		if err != nil {
-			return "", err
+	onIdleHosts(t, onebox.Options{Metas: 1}, func(lab *netlab.Lab) {
+		meta := lab.Hosts[0].Meta
+		metrics := func() (string, error) {
+			response, err := http.Get("http://" + meta.Address + "/metrics")
+			if err != nil {
+				return "", err
+			}
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
+			return string(text), err
 		}
-		defer response.Body.Close()
-		text, err := io.ReadAll(response.Body)
-		return string(text), err
-	}
-	nodes := func() (string, error) { return lab.Shell().Try(t, "pegasus-shell nodes") }
-	// await waits until both outputs have a line with the problem and all of the hosts.
-	await := func(kind *problem.Kind, hosts ...*netlab.Host) {
-		for _, output := range []func() (string, error){nodes, metrics} {
-			testenv.Succeeds(t, kind.Name+" is shown", func() error {
-				text, err := output()
-				for line := range strings.Lines(text) {
-					lacks := func(h *netlab.Host) bool { return !strings.Contains(line, h.Replica.Address) }
-					if strings.Contains(line, kind.Name) && !slices.ContainsFunc(hosts, lacks) {
-						t.Log(strings.TrimSpace(line))
-						return nil
+		nodes := func() (string, error) { return lab.Shell().Try(t, "pegasus-shell nodes") }
+		// await waits until both outputs have a line with the problem and all of the hosts.
+		await := func(kind *problem.Kind, hosts ...*netlab.Host) {
+			for _, output := range []func() (string, error){nodes, metrics} {
+				testenv.Succeeds(t, kind.Name+" is shown", func() error {
+					text, err := output()
+					for line := range strings.Lines(text) {
+						lacks := func(h *netlab.Host) bool { return !strings.Contains(line, h.Replica.Address) }
+						if strings.Contains(line, kind.Name) && !slices.ContainsFunc(hosts, lacks) {
+							t.Log(strings.TrimSpace(line))
+							return nil
+						}
 					}
-				}
-				return fmt.Errorf("error %v, output:\n%s", err, text)
-			})
+					return fmt.Errorf("error %v, output:\n%s", err, text)
+				})
+			}
 		}
-	}
 
-	end := lab.Impair(netlab.Fault{Delay: 200 * time.Millisecond}, lab.Hosts[4])
-	await(problem.ServerOnProbation, lab.Hosts[4])
-	testenv.Eventually(t, "the probation in the leader's log", func() bool {
-		text, _ := os.ReadFile(meta.Log())
-		return strings.Contains(string(text), lab.Hosts[4].Replica.Address+" is put on probation")
+		end := lab.Impair(netlab.Fault{Delay: 200 * time.Millisecond}, lab.Hosts[4])
+		await(problem.ServerOnProbation, lab.Hosts[4])
+		testenv.Eventually(t, "the probation in the leader's log", func() bool {
+			text, _ := os.ReadFile(meta.Log())
+			return strings.Contains(string(text), lab.Hosts[4].Replica.Address+" is put on probation")
+		})
+		end()
+		end = lab.Separate(lab.Hosts[1], lab.Hosts[2])
+		await(problem.LinkDegraded, lab.Hosts[1], lab.Hosts[2])
+		end()
+		lab.CutFromMeta(lab.Hosts[3], meta)
+		await(problem.MetaLinkBroken, lab.Hosts[3])
 	})
-	end()
-	end = lab.Separate(lab.Hosts[1], lab.Hosts[2])
-	await(problem.LinkDegraded, lab.Hosts[1], lab.Hosts[2])
-	end()
-	lab.CutFromMeta(lab.Hosts[3], meta)
-	await(problem.MetaLinkBroken, lab.Hosts[3])
 }

@@ -23,9 +23,8 @@ import (
 
 // Two of five servers are enough for the automatic freeze, which must not hold up the failover.
 func TestNetworkZoneLoss(t *testing.T) {
-	parallelUnlessTimed(t)
 	testcluster.ShortLeases(t)
-	onHosts(t, trafficOptions{}, func(l *lab) {
+	onHostsInEveryRun(t, func(l *lab) {
 		zone := "a"
 		if l.net.HostOf(l.metaLeader()).Zone == zone {
 			zone = "b"
@@ -35,7 +34,6 @@ func TestNetworkZoneLoss(t *testing.T) {
 }
 
 func TestNetworkZoneLossWithMetaLeader(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		if h := l.net.HostOf(l.metaLeader()); len(l.net.Zone(h.Zone)) == 1 { // the lost zone must have two hosts
@@ -46,12 +44,6 @@ func TestNetworkZoneLossWithMetaLeader(t *testing.T) {
 		}
 		l.loseZone(l.leaderHost().Zone)
 	})
-}
-
-func parallelUnlessTimed(t *testing.T) {
-	if !timed() {
-		t.Parallel()
-	}
 }
 
 func (l *lab) loseZone(zone string) {
@@ -75,18 +67,40 @@ func (l *lab) loseZone(zone string) {
 }
 
 func TestNetworkDelay(t *testing.T) {
-	parallelUnlessTimed(t)
 	testcluster.ShortLeases(t)
-	onHosts(t, trafficOptions{}, func(l *lab) {
+	onHostsInEveryRun(t, func(l *lab) {
 		l.slowServer(l.victim(), l.delay)
 	})
 }
 
 func TestNetworkDelayOfMetaLeader(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		l.slowServer(l.leaderHost(), l.delay)
+	})
+}
+
+// The configuration file switches probation off, and the command overrides it in both directions.
+func TestNetworkProbationSwitch(t *testing.T) {
+	testcluster.ShortLeases(t)
+	onHostsWith(t, onebox.Options{MetaExtra: "[cluster]\nprobation = \"no\""}, trafficOptions{}, func(l *lab) {
+		victim := l.victim()
+		before, members := l.ballots(), l.memberships(victim)
+		end := l.delay(victim)
+		l.awaitListed(true, linkDegraded, victim) // only after a probation would have begun
+		l.neverListed(onProbation)
+		if rise := l.ballotRise(before); rise > 0 {
+			l.t.Errorf("a ballot rose by %d", rise)
+		}
+
+		l.Shell().Succeeds(l.t, "pegasus-shell remote_command -t meta-server meta.probation true")
+		l.awaitProbation(victim)
+
+		l.Shell().Succeeds(l.t, "pegasus-shell remote_command -t meta-server meta.probation false")
+		l.awaitListed(false, onProbation)
+		l.awaitListed(true, linkDegraded, victim)
+		testenv.Eventually(l.t, "the slow server to rejoin", func() bool { return l.memberships(victim) == members })
+		end()
 	})
 }
 
@@ -96,7 +110,6 @@ func (l *lab) delay(h *netlab.Host) (end func()) {
 }
 
 func TestNetworkPacketLoss(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{Loss: 0.1}, h) })
@@ -104,7 +117,6 @@ func TestNetworkPacketLoss(t *testing.T) {
 }
 
 func TestNetworkServerPauses(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Stutter(h, 300*time.Millisecond, time.Second) })
@@ -113,7 +125,6 @@ func TestNetworkServerPauses(t *testing.T) {
 
 // Beacons are small enough to pass, but the writes are not.
 func TestNetworkLargePacketLoss(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{valueSize: 2000}, func(l *lab) {
 		l.slowServer(l.victim(), func(h *netlab.Host) func() { return l.net.Impair(netlab.Fault{MaxSize: 1400}, h) })
@@ -152,7 +163,6 @@ func (l *lab) slowServer(victim *netlab.Host, inject func(*netlab.Host) (end fun
 
 // The Redis ports must stop relaying to a host that has vanished without a reset.
 func TestNetworkVanishedHost(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{interval: 50 * time.Millisecond}, func(l *lab) {
 		victim := l.victim()
@@ -183,7 +193,6 @@ func TestNetworkVanishedHost(t *testing.T) {
 
 // All established connections go silent and new ones work, as after the failover of a firewall.
 func TestNetworkDroppedConnections(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		before := l.ballots()
@@ -203,7 +212,6 @@ func TestNetworkDroppedConnections(t *testing.T) {
 
 // Only the connections of the second event loop go silent, while the beacons of the first continue.
 func TestNetworkDroppedConnectionsOfOneShard(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHostsWith(t, onebox.Options{Shards: 2}, trafficOptions{}, func(l *lab) {
 		before, fault := l.ballots(), time.Now()
@@ -225,7 +233,6 @@ func TestNetworkDroppedConnectionsOfOneShard(t *testing.T) {
 
 // A server that reaches only its clients must send them away.
 func TestNetworkIsolatedServer(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		victim, ctx := l.victim(), testcluster.Context(l.t)
@@ -309,7 +316,6 @@ func (l *lab) awaitDisconnection(c *redisConn) {
 
 // The clients of both ends must be served, although their servers cannot relay to each other.
 func TestNetworkBrokenLink(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		one := l.victim()
@@ -342,7 +348,6 @@ func (l *lab) noFailures(clients view, from time.Time) {
 
 // Each outage is long enough for a failover, and each return long enough to rejoin.
 func TestNetworkFlapping(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		const flaps, changesPerFlap, quietFrom = 5, 5, 3
@@ -370,7 +375,6 @@ func TestNetworkFlapping(t *testing.T) {
 
 // A server that reaches all others but the meta leader is not dead, and keeps serving.
 func TestNetworkCutFromMetaLeader(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		victim, before := l.victim(), l.ballots()
@@ -389,7 +393,6 @@ func TestNetworkCutFromMetaLeader(t *testing.T) {
 
 // A zone that is a few milliseconds away is no fault.
 func TestNetworkDistantZone(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {
 		const roundTrip, longerThanDetection = 6 * time.Millisecond, 20 * time.Second

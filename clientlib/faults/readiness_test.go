@@ -97,11 +97,13 @@ func (b *balancer) await(h *netlab.Host, want string) {
 	})
 }
 
-// startBalanced starts three hosts and their load balancer.
-func startBalanced(t *testing.T, secure bool) (*netlab.Lab, *balancer) {
-	t.Helper()
-	lab := netlab.Start(t, onebox.Options{Replicas: 3, Secure: secure, Tables: []onebox.Table{{Name: table, Partitions: 4, Replicas: 3}}})
-	return lab, startBalancer(t, lab, secure)
+// behindBalancer runs a scenario on three hosts and their load balancer.
+func behindBalancer(t *testing.T, secure bool, scenario func(*netlab.Lab, *balancer)) {
+	long(t)
+	testenv.Program(t, "haproxy")
+	onIdleHosts(t, onebox.Options{Replicas: 3, Secure: secure}, func(lab *netlab.Lab) {
+		scenario(lab, startBalancer(t, lab, secure))
+	})
 }
 
 // readyPage returns the status and the text of a server's /ready.
@@ -127,95 +129,84 @@ func awaitReadyPage(t *testing.T, n *onebox.Node, want string) {
 }
 
 func TestClientsOfAnIsolatedServerMoveThroughHAProxy(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
-	testenv.Program(t, "haproxy")
-	if !netlab.Isolate(t) {
-		return
-	}
-	lab, proxy := startBalanced(t, false)
-	victim := lab.Hosts[0]
-	subscribe := func(address string) *redistest.Conn {
-		c := redistest.Dial(t, address)
-		if reply := c.Do("SUBSCRIBE news"); !strings.Contains(reply, "subscribe") {
-			t.Fatalf("SUBSCRIBE answers %q", reply)
+	behindBalancer(t, false, func(lab *netlab.Lab, proxy *balancer) {
+		victim := lab.Hosts[0]
+		subscribe := func(address string) *redistest.Conn {
+			c := redistest.Dial(t, address)
+			if reply := c.Do("SUBSCRIBE news"); !strings.Contains(reply, "subscribe") {
+				t.Fatalf("SUBSCRIBE answers %q", reply)
+			}
+			return c
 		}
-		return c
-	}
-	subscriber, worker := subscribe(victim.Redis), redistest.Dial(t, victim.Redis)
-	worker.Send([]byte("BLPOP jobs 0\r\n"))
-	bystander := subscribe(lab.Hosts[1].Redis)
+		subscriber, worker := subscribe(victim.Redis), redistest.Dial(t, victim.Redis)
+		worker.Send([]byte("BLPOP jobs 0\r\n"))
+		bystander := subscribe(lab.Hosts[1].Redis)
 
-	began, mend := time.Now(), lab.Separate(victim, lab.Except(victim)...)
-	awaitReadyPage(t, victim.Replica, "503 the server is isolated")
-	t.Logf("not ready after %v", time.Since(began))
-	subscriber.Closed()
-	worker.Closed()
-	t.Logf("clients disconnected after %v", time.Since(began))
-	proxy.await(victim, "DOWN 503")
-	t.Logf("removed from the load balancer after %v", time.Since(began))
+		began, mend := time.Now(), lab.Separate(victim, lab.Except(victim)...)
+		awaitReadyPage(t, victim.Replica, "503 the server is isolated")
+		t.Logf("not ready after %v", time.Since(began))
+		subscriber.Closed()
+		worker.Closed()
+		t.Logf("clients disconnected after %v", time.Since(began))
+		proxy.await(victim, "DOWN 503")
+		t.Logf("removed from the load balancer after %v", time.Since(began))
 
-	// One connection per host, so that a balancer that ignored readiness would use the isolated one.
-	var moved []*redistest.Conn
-	for range lab.Hosts {
-		moved = append(moved, subscribe(balancerAddress))
-	}
-	publisher := redistest.Dial(t, balancerAddress)
-	testenv.Succeeds(t, "all subscribers are reached", func() error {
-		if reply := publisher.Do("PUBLISH news hello"); reply != ":4\r\n" {
-			return fmt.Errorf("PUBLISH answers %q", reply)
+		// One connection per host, so that a balancer that ignored readiness would use the isolated one.
+		var moved []*redistest.Conn
+		for range lab.Hosts {
+			moved = append(moved, subscribe(balancerAddress))
 		}
-		return nil
+		publisher := redistest.Dial(t, balancerAddress)
+		testenv.Succeeds(t, "all subscribers are reached", func() error {
+			if reply := publisher.Do("PUBLISH news hello"); reply != ":4\r\n" {
+				return fmt.Errorf("PUBLISH answers %q", reply)
+			}
+			return nil
+		})
+		for _, c := range append(moved, bystander) {
+			if message := c.Reply(); !strings.Contains(message, "hello") {
+				t.Errorf("a subscriber got %q", message)
+			}
+		}
+
+		began = time.Now()
+		mend()
+		awaitReadyPage(t, victim.Replica, "200")
+		t.Logf("ready again after %v", time.Since(began))
+		proxy.await(victim, "UP 200")
 	})
-	for _, c := range append(moved, bystander) {
-		if message := c.Reply(); !strings.Contains(message, "hello") {
-			t.Errorf("a subscriber got %q", message)
-		}
-	}
-
-	began = time.Now()
-	mend()
-	awaitReadyPage(t, victim.Replica, "200")
-	t.Logf("ready again after %v", time.Since(began))
-	proxy.await(victim, "UP 200")
 }
 
 func TestHAProxyChecksSecureServersWithoutCredentials(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
-	testenv.Program(t, "haproxy")
-	if !netlab.Isolate(t) {
-		return
-	}
-	lab, proxy := startBalanced(t, true)
-	victim := lab.Hosts[0]
-	mend := lab.Separate(victim, lab.Except(victim)...)
-	proxy.await(victim, "DOWN 503")
-	mend()
-	proxy.await(victim, "UP 200")
+	behindBalancer(t, true, func(lab *netlab.Lab, proxy *balancer) {
+		victim := lab.Hosts[0]
+		mend := lab.Separate(victim, lab.Except(victim)...)
+		proxy.await(victim, "DOWN 503")
+		mend()
+		proxy.await(victim, "UP 200")
+	})
 }
 
 func TestServersStayReadyWithoutAZoneOrTheMetas(t *testing.T) {
-	long(t)
 	testcluster.ShortLeases(t)
-	if !netlab.Isolate(t) {
-		return
-	}
-	lab := netlab.Start(t, onebox.Options{Tables: []onebox.Table{{Name: table, Partitions: 4, Replicas: 3}}})
-	rest := lab.Except(lab.Zone("a")...)
-	stayReady := func(event string, d time.Duration) {
-		for end := time.Now().Add(d); time.Now().Before(end); hold(100 * time.Millisecond) {
-			for _, h := range rest {
-				if page, err := readyPage(h.Replica); err != nil || !strings.HasPrefix(page, "200") {
-					t.Fatalf("%s: %s answers %q, error %v", event, h.Replica.Name, page, err)
+	onIdleHosts(t, onebox.Options{}, func(lab *netlab.Lab) {
+		rest := lab.Except(lab.Zone("a")...)
+		stayReady := func(event string, d time.Duration) {
+			for end := time.Now().Add(d); time.Now().Before(end); hold(100 * time.Millisecond) {
+				for _, h := range rest {
+					if page, err := readyPage(h.Replica); err != nil || !strings.HasPrefix(page, "200") {
+						t.Fatalf("%s: %s answers %q, error %v", event, h.Replica.Name, page, err)
+					}
 				}
 			}
 		}
-	}
-	lab.Unplug(lab.Zone("a")...)
-	stayReady("without a zone", 6*time.Second)
-	lab.Must(lab.Kill(lab.Names(onebox.Meta)...))
-	stayReady("without the metas too", 12*time.Second)
+		lab.Unplug(lab.Zone("a")...)
+		stayReady("without a zone", 6*time.Second)
+		lab.Must(lab.Kill(lab.Names(onebox.Meta)...))
+		stayReady("without the metas too", 12*time.Second)
+	})
 }
 
 func TestServerWithAStalledDiskIsNotReady(t *testing.T) {
