@@ -226,7 +226,7 @@ func (k *clerk) look(now time.Duration) (busy bool) {
 // checkIdleEvery is the least time between two pings of an idle connection.
 const checkIdleEvery = 5 * time.Second
 
-// checkIdle pings the idle connections, during look, after another has stopped delivering. A firewall
+// checkIdle pings the idle connections when a connection has stopped delivering. A firewall
 // loses all of them at once, and each would otherwise be found dead only by a later request.
 func (k *clerk) checkIdle(now time.Duration) {
 	if k.checked != 0 && now-k.checked < checkIdleEvery {

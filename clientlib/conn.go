@@ -39,11 +39,11 @@ type conn struct {
 	err      error         // set once, when the connection ended
 	broken   bool          // a write has failed; the reader ends the connection
 	silence  route.Silence
-	// abandoned is arrived+1 when a call last ended without its reply. Until something arrives the
+	// abandoned is arrived+1 when a call last ended without its reply. Until data arrives the
 	// silence goes on, so that short timeouts do not hide a dead connection.
 	abandoned uint64
 	// stuckAt is arrived+1 when the kernel was last found retransmitting during a silence. Until
-	// something arrives, requests for tables wait instead of risking an unknown outcome.
+	// data arrives, requests for tables wait instead of risking an unknown outcome.
 	stuckAt atomic.Uint64
 
 	arrived atomic.Uint64     // replies
@@ -324,7 +324,7 @@ func (c *conn) listen(now time.Duration) (busy bool) {
 	return busy
 }
 
-// checkIdle pings the server unless its answer to something is awaited anyway.
+// checkIdle pings the server unless a reply is awaited anyway.
 func (c *conn) checkIdle() {
 	c.mu.Lock()
 	arrived := c.arrived.Load()

@@ -92,7 +92,8 @@ func (n *node) parkUntilDialled(call *Call) (parked bool, why error) {
 	return true, nil
 }
 
-// dialRecheck is how often a call that waits for a connection checks its route: the host may have vanished.
+// dialRecheck is how often a call that waits for a connection checks its route: the host may have
+// vanished.
 const dialRecheck = 200 * time.Millisecond
 
 // slowToDial reports whether the attempt to connect puts the routes to the server in doubt.

@@ -47,7 +47,8 @@ func onHostsWith(t *testing.T, cluster onebox.Options, o trafficOptions, scenari
 	runVariants(t, cluster, o, scenario)
 }
 
-// onHostsInEveryRun is onHosts for a scenario that `make test` runs too, without TLS or time limits.
+// onHostsInEveryRun is onHosts for a scenario that `make test` runs too, without TLS or time
+// limits.
 func onHostsInEveryRun(t *testing.T, scenario func(*lab)) {
 	if !timed() {
 		t.Parallel()
@@ -174,7 +175,8 @@ func (l *lab) awaitListed(want bool, name string, hosts ...*netlab.Host) {
 	})
 }
 
-// neverListed fails the test if `health` has listed a problem at any time, other than for these hosts.
+// neverListed fails the test if `health` has listed a problem at any time, other than for these
+// hosts.
 func (l *lab) neverListed(name string, except ...*netlab.Host) {
 	l.t.Helper()
 	problems, reports := l.observer.listed(name)

@@ -373,7 +373,7 @@ func TestNetworkFlapping(t *testing.T) {
 	})
 }
 
-// A server that reaches all others but the meta leader is not dead, and keeps serving.
+// A server that reaches every server but the meta leader is not dead, and keeps serving.
 func TestNetworkCutFromMetaLeader(t *testing.T) {
 	testcluster.ShortLeases(t)
 	onHosts(t, trafficOptions{}, func(l *lab) {

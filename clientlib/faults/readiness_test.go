@@ -152,7 +152,8 @@ func TestClientsOfAnIsolatedServerMoveThroughHAProxy(t *testing.T) {
 		proxy.await(victim, "DOWN 503")
 		t.Logf("removed from the load balancer after %v", time.Since(began))
 
-		// One connection per host, so that a balancer that ignored readiness would use the isolated one.
+		// One connection per host, so that a balancer that ignored readiness would use the isolated
+		// one.
 		var moved []*redistest.Conn
 		for range lab.Hosts {
 			moved = append(moved, subscribe(balancerAddress))

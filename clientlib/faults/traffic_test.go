@@ -220,7 +220,8 @@ func (tr *traffic) without(hosts ...*netlab.Host) view {
 	return tr.where(func(s stream) bool { return !slices.Contains(hosts, s.client.host) })
 }
 
-// since returns the finished operations that started at or after a time, in the order of their start.
+// since returns the finished operations that started at or after a time, in the order of their
+// start.
 func (v view) since(from time.Time) (list []sample) {
 	v.traffic.mu.Lock()
 	all := v.traffic.samples

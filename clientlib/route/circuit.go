@@ -34,14 +34,16 @@ func (c *Circuit) Probe() { c.openUntil = 0 }
 // Succeeded reports an answer of the server.
 func (c *Circuit) Succeeded() { *c = Circuit{} }
 
-// How long a connection with requests in flight may be silent. After SuspectAfter the routes of its requests are in doubt,
-// and the server is pinged, since a request may just be slow. It has pingPatience to answer. The connection is given up
-// after silentMost, or after deadRetransmissions, which take about 1.5 s in a local network.
+// How long a connection with requests in flight may be silent. After SuspectAfter the routes of its
+// requests are in doubt, and the server is pinged, since a request may just be slow. It has
+// pingPatience to answer. The connection is given up after silentMost, or after
+// deadRetransmissions, which take about 1.5 s in a local network.
 const (
 	pingPatience        = 250 * time.Millisecond
 	silentMost          = 4 * time.Second
 	deadRetransmissions = 3
-	// maxLookGap is the most that counts between two looks: a process that was paused could hear nothing.
+	// maxLookGap is the most that counts between two looks: a process that was paused could hear
+	// nothing.
 	maxLookGap = 250 * time.Millisecond
 	// repeatAlarm is the interval of AvoidIt.
 	repeatAlarm = 50 * time.Millisecond
@@ -72,12 +74,13 @@ const (
 
 // Path is the kernel's view of a connection.
 type Path interface {
-	// Retransmissions counts the attempts to deliver data since the other host last acknowledged any; 0 if unknown.
+	// Retransmissions counts the attempts to deliver data since the other host last acknowledged
+	// any; 0 if unknown.
 	Retransmissions() int
 }
 
-// Look is called a few times per SuspectAfter. replies grows with everything that arrives. path is consulted only while a
-// ping is unanswered.
+// Look is called a few times per SuspectAfter. replies grows with everything that arrives. path is
+// consulted only while a ping is unanswered.
 func (s *Silence) Look(now time.Duration, replies uint64, inFlight bool, path Path) Alarm {
 	if !inFlight || !s.watched || replies != s.seen {
 		*s = Silence{seen: replies, looked: now, watched: inFlight}

@@ -9,13 +9,13 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// slowHandOverTimeout is how long a server on probation may take to hand over before it is exchanged. The
-// server gives up after a second.
+// slowHandOverTimeout is how long a server on probation may take to hand over before it is
+// exchanged. The server gives up after a second.
 const slowHandOverTimeout = 2 * time.Second
 
-// avoidance rearranges one partition so that its writes wait for no server or link on probation. Only
-// the links of the primary carry replication, so another primary avoids a bad link without the loss of
-// a member.
+// avoidance rearranges one partition so that its writes wait for no server or link on probation.
+// Only the links of the primary carry replication, so another primary avoids a bad link without the
+// loss of a member.
 type avoidance struct {
 	c *Core
 	g proto.GPID
@@ -66,8 +66,9 @@ func (v avoidance) betterPrimary(also proto.NodeID) (best *member) {
 	return best
 }
 
-// exchange makes a secondary the primary, and the primary a secondary, if the primary keeps its leases but
-// should go and cannot hand over. The new primary serves once the former one knows of it.
+// exchange makes a secondary the primary, and the primary a secondary, if the primary keeps its
+// leases but should go and cannot hand over. The new primary serves once the former primary knows
+// of the exchange.
 func (v avoidance) exchange(now Now, primary *member, out *Effects) bool {
 	c := v.c
 	if primary == nil || !primary.probation && !primary.cutOff || control.Planted(control.NeverExchangePrimary) {
@@ -114,9 +115,9 @@ func (v avoidance) relieve(primary *member) (act action, ok bool) {
 	return act, false
 }
 
-// restore looks after the former member of an incomplete group that is or was barred: it finds a primary
-// that reaches it, keeps it as a standby, or readmits it. ok is false if the group may look for another
-// server.
+// restore handles the former member of an incomplete group that is or was barred: it finds a
+// primary that reaches it, keeps it as a standby, or readmits it. ok is false if the group may look
+// for another server.
 func (v avoidance) restore(now Now, primary *member, out *Effects) (act action, ok bool) {
 	c, report := v.c, primary.reports.of(v.g)
 	if !c.network.InForce() && len(report.Standby) == 0 {
@@ -157,7 +158,8 @@ func (v avoidance) restore(now Now, primary *member, out *Effects) (act action, 
 	return act, false
 }
 
-// proposeStandby sends a proposal that changes no configuration, so it is not booked like the others.
+// proposeStandby sends a proposal that changes no configuration, so it is not tracked like other
+// proposals.
 func (v avoidance) proposeStandby(now Now, id proto.NodeID, primary *member, out *Effects) {
 	if now.Mono >= v.c.standbyAgain[v.g] && !control.Planted(control.NoStandby) {
 		v.c.standbyAgain[v.g] = now.Mono + int64(assignTimeout)

@@ -13,8 +13,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// network keeps the leader's view of partial network faults: the verdicts of package probation, and the
-// servers that only the leader does not hear. avoidance acts on them.
+// network keeps the leader's view of partial network faults: the verdicts of package probation, and
+// the servers that only the leader does not hear. avoidance acts on them.
 type network struct {
 	c *Core
 	*probation.Tracker
@@ -45,8 +45,8 @@ func (n network) report(now Now, from *member, r *proto.LinkReport) {
 	}
 }
 
-// answersPeers reports whether other servers still hear a server. Their word expires early enough not
-// to delay the detection of a death.
+// answersPeers reports whether other servers still hear a server. Their reports expire early enough
+// not to delay the detection of a death.
 func (n network) answersPeers(now Now, m *member) bool {
 	return m.vouched != 0 && now.Mono-m.vouched <= int64(n.c.opt.Grace*2/3) && !control.Planted(control.DeadIfLeaderDeaf)
 }
@@ -69,7 +69,8 @@ func (n network) setCutOff(m *member, cutOff bool) {
 	}
 }
 
-// enabled reports whether servers may be put on probation. Earlier releases would promote a standby.
+// enabled reports whether servers may be put on probation. Earlier releases would promote a
+// standby.
 func (n network) enabled() bool {
 	on := !n.c.opt.NoProbation
 	if value, set := n.c.st.Options()[state.OptProbation]; set {
@@ -79,7 +80,7 @@ func (n network) enabled() bool {
 		!control.Planted(control.NoProbation)
 }
 
-// judge updates the verdicts, and has the partitions of the affected servers looked at.
+// judge updates the verdicts, and queues the partitions of the affected servers.
 func (n network) judge(now Now, out *Effects) {
 	c := n.c
 	heard := func(id proto.NodeID) bool {
@@ -103,7 +104,8 @@ func (n network) judge(now Now, out *Effects) {
 	n.queueJudged(now, out)
 }
 
-// queueJudged gives up the proposals that involve the next judged servers, and queues their partitions.
+// queueJudged gives up the proposals that involve the next judged servers, and queues their
+// partitions.
 func (n network) queueJudged(now Now, out *Effects) {
 	c := n.c
 	batch := c.judged[:min(len(c.judged), verdictsPerTick)]
@@ -124,8 +126,8 @@ func (n network) queueJudged(now Now, out *Effects) {
 	}
 }
 
-// HostOnProbation reports whether a replica server on this leader's host is on probation. The host's
-// network is then bad for the leader too.
+// HostOnProbation reports whether a replica server on this leader's host is on probation. The
+// host's network is then bad for the leader too.
 func (c *Core) HostOnProbation() bool {
 	return c.role == Leading && c.network.InForce() && slices.ContainsFunc(c.members, func(m *member) bool {
 		return m.probation && c.st.Node(m.id).Address.Host == c.opt.Self.Host

@@ -1,7 +1,7 @@
 package linkhealth
 
-// Bug names a rule that builds with the tag pacbugs can break on purpose, to prove that the simulator
-// would notice.
+// Bug names a rule that builds with the tag pacbugs can break on purpose, to prove that the
+// simulator would notice.
 type Bug string
 
 // The bugs. Each one breaks the rule that its comment states.
@@ -18,7 +18,7 @@ const (
 	IgnoreLoss Bug = "ignore-loss"
 	// SlowWithoutFloor breaks the rule that a few milliseconds are no fault.
 	SlowWithoutFloor Bug = "slow-without-floor"
-	// SlowWithoutComparison breaks the rule that a slow link is slower than the others.
+	// SlowWithoutComparison breaks the rule that a slow link is slower than the other links.
 	SlowWithoutComparison Bug = "slow-without-comparison"
 	// BlamePeersForPause breaks the rule that a pause of this process is not a delay of its peers.
 	BlamePeersForPause Bug = "blame-peers-for-pause"

@@ -26,12 +26,12 @@ const (
 
 	// A slow link takes slowRatio times as long as the server's median link.
 	slowRatio = 5
-	// A link becomes slow with slowIntervals bad intervals among the last intervals, and stays so with
-	// stillSlowIntervals.
+	// A link becomes slow with slowIntervals bad intervals among the last intervals, and stays so
+	// with stillSlowIntervals.
 	intervals, slowIntervals, stillSlowIntervals = 8, 4, 2
 
-	// A link is unstable if an outage begins within relapse of the end of the previous one, and until
-	// settle after its end.
+	// A link is unstable if an outage begins within relapse of the end of the previous outage, and
+	// until settle after its end.
 	relapse, settle = time.Minute, 3 * time.Second
 	// maxRedialDoublings bounds the back-off between the redials of one outage.
 	maxRedialDoublings = 2
@@ -57,8 +57,8 @@ type Timing struct {
 // interval is the period over which round trips are summarized.
 func (t Timing) interval() int64 { return int64(max(time.Second, 3*t.Beacon)) }
 
-// outage is the silence after which a peer is redialled: by default early enough that no lease lapses,
-// but never so early that a busy machine causes it.
+// outage is the silence after which a peer is redialled: by default early enough that no lease
+// lapses, but never so early that a busy machine causes it.
 func (t Timing) outage() int64 { return int64(max(time.Second, t.Lease*2/3)) }
 
 // Monitor holds the state of one server's links. Times are monotonic nanoseconds above 0. It is not
@@ -110,7 +110,7 @@ func NewMonitor(self proto.NodeID, t Timing) *Monitor {
 	return &Monitor{self: self, timing: t, probePlan: -1}
 }
 
-// Watch sets the peers. The history of those that stay is kept.
+// Watch sets the peers. The history of remaining peers is kept.
 func (m *Monitor) Watch(peers []proto.NodeID) {
 	old := m.byPeer
 	m.byPeer, m.links = make(map[proto.NodeID]*link, len(peers)), m.links[:0]
@@ -124,8 +124,8 @@ func (m *Monitor) Watch(peers []proto.NodeID) {
 	slices.SortFunc(m.links, func(a, b *link) int { return slices.Compare(a.peer[:], b.peer[:]) })
 }
 
-// Sent records a beacon, whether or not the link could take it. It reports whether the beacon is to be
-// a probe. A peer that owes an answer gets none, so that small messages pass after a redial.
+// Sent records a beacon, whether or not the link could take it. It reports whether the beacon is to
+// be a probe. A peer that owes an answer gets none, so that small messages pass after a redial.
 func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
 	m.resume(now)
 	l := m.byPeer[peer]
@@ -140,8 +140,8 @@ func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
 	return probe
 }
 
-// SentOptional is Sent for a beacon that the peer need not answer. In a large cluster it answers only
-// the servers that share partitions with it, so its silence proves nothing.
+// SentOptional is Sent for a beacon that the peer need not answer. In a large cluster it answers
+// only the servers that share partitions with it, so its silence proves nothing.
 func (m *Monitor) SentOptional(peer proto.NodeID) {
 	if l := m.byPeer[peer]; l != nil {
 		*l = link{peer: peer, incarnation: l.incarnation, answeredAt: l.answeredAt, optional: true}
@@ -173,8 +173,8 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 	}
 }
 
-// unstable reports whether a repeated outage is under way or has just ended. After a long one the peer
-// is simply down.
+// unstable reports whether a repeated outage is under way or has just ended. After a long outage
+// the peer is simply down.
 func (l *link) unstable(now int64) bool {
 	if l.redials > 0 {
 		return l.relapsed && now-l.waitingSince < int64(relapse)
@@ -200,8 +200,8 @@ func (m *Monitor) Died(peer proto.NodeID) {
 	}
 }
 
-// Pause is called instead of Tick while the server sends no beacons or has a slow disk. Silence proves
-// nothing then.
+// Pause is called instead of Tick while the server sends no beacons or has a slow disk. Silence
+// proves nothing then.
 func (m *Monitor) Pause(now int64) {
 	m.called = now
 	for _, l := range m.links {

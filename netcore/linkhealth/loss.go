@@ -2,11 +2,12 @@ package linkhealth
 
 import "pegasus/netcore/proto"
 
-// On a busy connection TCP repairs most losses within a round trip, so few beacons are late although the
-// slowest writes wait for a retransmission timeout. The kernel's counts show the loss directly.
+// On a busy connection TCP repairs most losses within a round trip, so few beacons are late
+// although the slowest writes wait for a retransmission timeout. The kernel's counts show the loss
+// directly.
 
-// A connection is losing from lossyPercent of its segments on, lost in at least lossyIntervals of the recent
-// intervals; an outage affects fewer. It stays so down to a third of each.
+// A connection is losing from lossyPercent of its segments on, lost in at least lossyIntervals of
+// the recent intervals; an outage affects fewer. It stays so down to a third of each.
 const lossyPercent, lossyIntervals = 3, 3
 
 type loss struct {
@@ -23,7 +24,8 @@ func (m *Monitor) CountDue(peer proto.NodeID, now int64) bool {
 	return l != nil && l.loss.window[interval%intervals].interval != interval
 }
 
-// Transmitted records the TCP segments sent to a peer since the last call, and how many of them were lost.
+// Transmitted records the TCP segments sent to a peer since the last call, and how many of them
+// were lost.
 func (m *Monitor) Transmitted(peer proto.NodeID, segments, lost int, now int64) {
 	l, interval := m.byPeer[peer], now/m.timing.interval()
 	if l == nil {
@@ -61,8 +63,8 @@ func (m *Monitor) PeerLosing(peer proto.NodeID, losing bool) {
 	}
 }
 
-// lossIsRare reports whether at most half of the links are lossy. Otherwise the loss is this server's, or
-// the whole network's.
+// lossIsRare reports whether at most half of the links are lossy. Otherwise the loss is this
+// server's, or the whole network's.
 func (m *Monitor) lossIsRare() bool {
 	lossy, answering := 0, 0
 	for _, l := range m.links {

@@ -8,8 +8,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// delays describes the recent round trips of a link. Each value was reached in several intervals, so a
-// single pause does not show.
+// delays describes the recent round trips of a link. Each value was reached in several intervals,
+// so a single pause does not show.
 type delays struct {
 	steady int64 // by the fastest answer of an interval
 	peak   int64 // by the slowest
@@ -29,8 +29,8 @@ func (l *link) delays(interval int64, count int) delays {
 }
 
 // usualDelays returns the lower median over the links that answer, so that a server with two links
-// compares the slower with the faster. It takes the worse intervals of each: when all links slow down,
-// the reference rises before any of them counts as slow.
+// compares the slower with the faster. It takes the worse intervals of each: when all links slow
+// down, the reference rises before any of them counts as slow.
 func (m *Monitor) usualDelays(interval int64) (usual delays) {
 	steady, peak := m.scratch[0][:0], m.scratch[1][:0]
 	for _, l := range m.links {
@@ -48,8 +48,8 @@ func (m *Monitor) usualDelays(interval int64) (usual delays) {
 	return delays{steady[(len(steady)-1)/2], peak[(len(peak)-1)/2]}
 }
 
-// Report judges the links. alive tells which peers the meta leader takes for alive: the silence of the
-// others is known.
+// Report judges the links. alive tells which peers the meta leader takes for alive: the silence of
+// the other peers needs no report.
 func (m *Monitor) Report(now int64, alive func(proto.NodeID) bool) *proto.LinkReport {
 	faults, watched := m.AppendFaults(nil, now, alive)
 	return &proto.LinkReport{Watched: int32(watched), Faults: faults, Responsive: m.responsive(now)}
@@ -76,8 +76,8 @@ func (m *Monitor) AppendFaults(faults []proto.LinkFault, now int64, alive func(p
 	return faults, watched
 }
 
-// responsive returns the first peers after this server, in the circular order of IDs, that have just
-// answered. So each server is named by a few others, however large the cluster is.
+// responsive returns the first peers after this server, in the circular order of IDs, that have
+// just answered. So each server is named by a few peers, however large the cluster is.
 func (m *Monitor) responsive(now int64) (peers []proto.NodeID) {
 	first, _ := slices.BinarySearchFunc(m.links, m.self, func(l *link, id proto.NodeID) int { return slices.Compare(l.peer[:], id[:]) })
 	for i := 0; i < len(m.links) && len(peers) < sampled; i++ {

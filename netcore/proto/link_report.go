@@ -1,7 +1,7 @@
 package proto
 
-// LinkReport is a replica server's view of its links to other replica servers. It travels with every
-// NodeBeacon and replaces the previous report.
+// LinkReport is a replica server's view of its links to other replica servers. It travels with
+// every NodeBeacon and replaces the previous report.
 type LinkReport struct {
 	// Watched is the number of peers that were judged.
 	Watched int32 `thrift:"1"`
@@ -30,7 +30,8 @@ type LinkFaultKind int32
 const (
 	// LinkSlow is a link whose round trips take much longer than those of the server's other links.
 	LinkSlow LinkFaultKind = iota + 1
-	// LinkLossy is a link on which TCP retransmits many segments, unlike on the server's other links.
+	// LinkLossy is a link on which TCP retransmits many segments, unlike on the server's other
+	// links.
 	LinkLossy
 	// LinkUnstable is a link that keeps falling silent: it flaps, or loses large packets.
 	LinkUnstable

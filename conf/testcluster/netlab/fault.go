@@ -60,7 +60,7 @@ func parseHeader(packet []byte) (header, bool) {
 	return header{flow{endpoint(packet[12:], tcp), endpoint(packet[16:], tcp[2:])}, len(packet), tcp[13]&flagSYN != 0}, true
 }
 
-// direction returns 0 for a flow from From to To, 1 for the reverse, and false for one off the path.
+// direction returns 0 for a flow from From to To, 1 for the reverse, and false for any other flow.
 func (p Path) direction(f flow) (int, bool) {
 	if p.Port != 0 && f.from.Port() != p.Port && f.to.Port() != p.Port {
 		return 0, false

@@ -2,7 +2,8 @@
 // them. The test process is both the router and the clients' host. No namespace has a route out.
 //
 // A test calls Isolate, and then Start. Each fault returns the function that ends it, and plans the
-// failovers of its servers. Packets are dropped silently: no sender gets a reset or an ICMP message.
+// failovers of its servers. Packets are dropped silently: no sender gets a reset or an ICMP
+// message.
 package netlab
 
 import (
@@ -123,13 +124,13 @@ func (l *Lab) ImpairPort(f Fault, h *Host, port uint16) (end func()) {
 // Unplug makes hosts vanish. Their servers keep running.
 func (l *Lab) Unplug(hosts ...*Host) (end func()) { return l.Impair(Blackhole, hosts...) }
 
-// Separate cuts the links between a host and others. Clients still reach all of them.
+// Separate cuts the links between a host and other hosts. Clients still reach all of them.
 func (l *Lab) Separate(h *Host, from ...*Host) (end func()) {
 	l.plan(h)
 	return l.relay.Inject(Path{From: []netip.Addr{h.Address}, To: addresses(from)}, Blackhole)
 }
 
-// CutFromMeta cuts a host from one meta server, but not from the replica server beside that.
+// CutFromMeta cuts a host from one meta server, but not from the replica server on that host.
 func (l *Lab) CutFromMeta(h *Host, meta *onebox.Node) (end func()) {
 	server := netip.MustParseAddrPort(meta.Address)
 	return l.relay.Inject(Path{From: []netip.Addr{h.Address}, To: []netip.Addr{server.Addr()}, Port: server.Port()}, Blackhole)

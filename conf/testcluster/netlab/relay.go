@@ -89,8 +89,8 @@ func NewRelay(t testing.TB) *Relay {
 	return r
 }
 
-// divertable prepares the routes, so that a rule can divert any packet: also one from or to the
-// clients, whose address is local.
+// divertable prepares the routes, so that a rule can divert any packet, including packets from or
+// to the clients, whose address is local.
 func divertable() error {
 	settings := map[string]string{
 		"conf/*/rp_filter":    "0",
@@ -114,7 +114,8 @@ func divertable() error {
 	)
 }
 
-// Inject applies a fault to a path until end is called. Where paths overlap, the newest fault applies.
+// Inject applies a fault to a path until end is called. Where paths overlap, the newest fault
+// applies.
 func (r *Relay) Inject(p Path, f Fault) (end func()) {
 	r.t.Helper()
 	in := &injected{path: p, shaper: shaper{Fault: f}}

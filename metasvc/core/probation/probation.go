@@ -1,13 +1,13 @@
-// Package probation decides, from the link reports of all replica servers, whether a server or a single
-// link is at fault, and when it has been sound for long enough to be trusted again. It is pure, and
-// knows nothing of partitions: package core moves them.
+// Package probation decides, from the link reports of all replica servers, whether a server or a
+// single link is at fault, and when it has been sound for long enough to be trusted again. It is
+// pure, and knows nothing of partitions: package core moves them.
 //
-// A server is at fault if most of its peers report their links to it. A link is at fault if both of its
-// ends report it and neither is at fault. Only a minority of the servers can be on probation, because a
-// fault that most servers share cannot be avoided.
+// A server is at fault if most of its peers report their links to it. A link is at fault if both of
+// its ends report it and neither is at fault. Only a minority of the servers can be on probation,
+// because a fault that most servers share cannot be avoided.
 //
-// The state belongs to the leader. Its successor has the servers' reports within a heartbeat, but does
-// not know of earlier relapses.
+// The state belongs to the leader. Its successor has the servers' reports within a heartbeat, but
+// does not know of earlier relapses.
 package probation
 
 import (
@@ -22,9 +22,10 @@ import (
 const (
 	// period is the time between two judgements.
 	period = 250 * time.Millisecond
-	// A fault must be reported for so long before it counts. The reports of all peers arrive within the
-	// first. A link waits longer, in case a server turns out to be at fault. Silence waits longest: a server
-	// that has returned reaches the meta leader before its peers have dialled it again.
+	// A fault must be reported for so long before it counts. The reports of all peers arrive within
+	// the first. A link waits longer, in case a server turns out to be at fault. Silence waits
+	// longest: a server that has returned reaches the meta leader before its peers have dialled it
+	// again.
 	confirmServer, confirmLink, confirmSilence = 1250 * time.Millisecond, 2500 * time.Millisecond, 3 * time.Second
 	// maxLinks bounds the faulty links that are tracked.
 	maxLinks = 1024
@@ -32,7 +33,8 @@ const (
 
 // Cluster is the leader's view at one judgement.
 type Cluster struct {
-	// Stalled reports whether a server has a stalled disk, which explains its silence and has its own remedy.
+	// Stalled reports whether a server has a stalled disk, which explains its silence and has its
+	// own remedy.
 	Stalled func(proto.NodeID) bool
 	// Heard reports whether a server's heartbeats arrive.
 	Heard        func(proto.NodeID) bool
@@ -45,7 +47,7 @@ type Cluster struct {
 type Tracker struct {
 	expiry   int64 // of a report
 	watched  map[proto.NodeID]int
-	servers  map[proto.NodeID]*server // those that report a fault, are reported, or have a record
+	servers  map[proto.NodeID]*server // servers that report, are reported, or have a record
 	links    map[Link]*record
 	inForce  int // verdicts
 	judgedAt int64
@@ -137,8 +139,8 @@ func (t *Tracker) noteLink(now int64, l Link, f proto.LinkFault) {
 	}
 }
 
-// Restarted forgets the record of a server that has a new process or was removed, so that a repaired
-// server does not have to wait. The next judgement ends its probation.
+// Restarted forgets the record of a server that has a new process or was removed, so that a
+// repaired server does not have to wait. The next judgement ends its probation.
 func (t *Tracker) Restarted(id proto.NodeID) {
 	delete(t.watched, id)
 	if s := t.servers[id]; s != nil {
@@ -152,8 +154,8 @@ func (t *Tracker) Restarted(id proto.NodeID) {
 	}
 }
 
-// Judge updates the verdicts, if that is due. It returns the servers whose probation, or that of one
-// of their links, has begun or ended, and the number of records that it has visited.
+// Judge updates the verdicts, if that is due. It returns the servers whose probation, or that of
+// one of their links, has begun or ended, and the number of records that it has visited.
 func (t *Tracker) Judge(now int64, c Cluster) (changed []proto.NodeID, visited int) {
 	if len(t.servers)+len(t.links) == 0 || now-t.judgedAt < int64(period) {
 		return nil, 0
@@ -267,7 +269,8 @@ func (t *Tracker) OnProbation(id proto.NodeID) bool {
 	return s != nil && s.active
 }
 
-// Unreliable reports whether a server's latest fault is that messages do not arrive, rather than late.
+// Unreliable reports whether a server's latest fault is that messages do not arrive, rather than
+// late.
 func (t *Tracker) Unreliable(id proto.NodeID) bool {
 	s := t.servers[id]
 	return s != nil && s.kind >= proto.LinkUnstable

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// FirstTerm is how long a server or link must be sound before its first probation ends. The term
-	// doubles with each relapse, up to LongestTerm.
+	// FirstTerm is how long a server or link must be sound before its first probation ends. The
+	// term doubles with each relapse, up to LongestTerm.
 	FirstTerm = 10 * time.Second
 	// LongestTerm is the limit of that growth.
 	LongestTerm = 10 * time.Minute

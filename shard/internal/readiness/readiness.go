@@ -1,7 +1,7 @@
 // Package readiness decides whether a replica server should get clients. It is pure: the server
 // passes in observations and the time.
 //
-// A server cannot tell its own isolation from the death of all the others, so the rules use two
+// A server cannot tell its own isolation from the death of all its peers, so the rules use two
 // witnesses, the other replica servers and the meta leader, and lean towards being ready: a load
 // balancer that removes every server turns a partial outage into a complete one.
 package readiness
@@ -63,15 +63,15 @@ const (
 	// minorityFactor lengthens the patience of a server that still reaches some peers, so that it
 	// outlasts the election of a meta leader after the loss of a large zone.
 	minorityFactor = 3
-	// witnessDelay is how long all watched peers may be without a lease before others are asked. A
-	// newly watched peer needs a moment for its first answer.
+	// witnessDelay is how long all watched peers may be without a lease before more peers are
+	// asked. A newly watched peer needs a moment for its first answer.
 	witnessDelay = time.Second
 )
 
 // Observation is a server's view of the cluster at one moment.
 type Observation struct {
 	// Peers counts the watched replica servers, without the silent ones that the meta leader has
-	// reported dead. Answering counts those of them from which this server holds a lease.
+	// reported dead. Answering counts the peers from which this server holds a lease.
 	Peers, Answering int
 	// Meta says that the meta leader has answered recently.
 	Meta bool
@@ -82,8 +82,8 @@ type Observation struct {
 // Verdict is the result of an observation.
 type Verdict struct {
 	Isolated bool
-	// WantsWitnesses asks the server to watch more peers. In a large cluster it watches only those
-	// that share its partitions, which may be none, or all in one lost zone.
+	// WantsWitnesses asks the server to watch more peers. In a large cluster it watches only the
+	// peers that share its partitions, which may be none, or all in one lost zone.
 	WantsWitnesses bool
 }
 

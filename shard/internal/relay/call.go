@@ -19,7 +19,7 @@ type call struct {
 	// forwarded marks the detour of another server, which takes no further detour.
 	forwarded bool
 	// done, unless nil, takes the result instead of a client. Such a call is never repeated, so it
-	// waits for a path where others are rejected.
+	// waits for a path where other calls are rejected.
 	done func(result []byte, code proto.ErrCode)
 }
 

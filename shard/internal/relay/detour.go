@@ -9,13 +9,13 @@ import (
 	"pegasus/shard/internal/session"
 )
 
-// Requests for an avoided server go through a third one, once a ping has been answered that way.
-// So a write is not sent after a server that nobody reaches. The third server relays them on its
+// Requests for an avoided server go through a third server, once a ping has been answered that way.
+// So a write is not sent towards a server that no path reaches. The third server relays them on its
 // own link, in the name of the same user, and never by a further detour.
 
 const (
 	probeTimeout = time.Second
-	// enoughCandidates is the number of working links from which no others are opened for a detour.
+	// enoughCandidates is the number of working links from which no more are opened for a detour.
 	enoughCandidates = 3
 )
 
@@ -93,7 +93,8 @@ func (l *link) chooseDetour() *link {
 	return r.at(candidates[rand.N(len(candidates))])
 }
 
-// Forward relays the detour of another server to req.Target, which must be a server of this cluster.
+// Forward relays the detour of another server to req.Target, which must be a server of this
+// cluster.
 func (r *Relays) Forward(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	switch req.Code {

@@ -14,8 +14,8 @@ import (
 
 const (
 	watchInterval = 50 * time.Millisecond
-	// verifyAfter is the idle time after which a write waits for the answer to a ping. Otherwise the
-	// first write after the loss of a host would have an unknown outcome, however late it came.
+	// verifyAfter is the idle time after which a write waits for the answer to a ping. Otherwise
+	// the first write after the loss of a host would have an unknown outcome, however late it came.
 	verifyAfter = time.Second
 	// readPatience is the silence after which reads are rejected, to be repeated elsewhere.
 	readPatience = 1500 * time.Millisecond
@@ -23,7 +23,8 @@ const (
 	// there have been requests for it within wantedFor.
 	retryInterval = 250 * time.Millisecond
 	wantedFor     = 2 * time.Second
-	// fullSize is the size of a ping after a failure, which a path that loses large packets must fail.
+	// fullSize is the size of a ping after a failure, which a path that loses large packets must
+	// fail.
 	fullSize = 16 << 10
 )
 
@@ -125,8 +126,8 @@ func (l *link) watch(now int64) bool {
 }
 
 // Avoid reports that a server has stopped answering on other connections. An idle connection to it
-// is replaced; one with requests gets no more of them until the server has answered, and is replaced at
-// its first retransmission.
+// is replaced. A busy connection gets no more requests until the server has answered, and is
+// replaced at its first retransmission.
 func (r *Relays) Avoid(node proto.NodeID) {
 	for _, l := range r.links {
 		if id, ok := r.Identify(l.address); !ok || id != node {

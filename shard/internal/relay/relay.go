@@ -14,8 +14,8 @@
 // A relayed request is marked and is not relayed again: it would loop while the members disagree
 // about the primary.
 //
-// The same links carry the commands of Redis clients to their primaries. They avoid a server that is
-// silent (health.go), and reach it through a third one if only the direct path is broken
+// The same links carry the commands of Redis clients to their primaries. They avoid a server that
+// is silent (health.go), and reach it through a third server if only the direct path is broken
 // (detour.go).
 package relay
 

@@ -6,8 +6,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Contact counts the watched servers that are expected to answer, and those from which this server
-// holds a lease. A silent server that meta has reported dead is not expected to answer.
+// Contact counts the watched servers that are expected to answer, and the servers from which this
+// server holds a lease. A silent server that meta has reported dead is not expected to answer.
 func (l *Leases) Contact(now int64) (expected, answering int) {
 	for _, node := range l.keeper.Nodes() {
 		if l.keeper.Until(node) > now {

@@ -94,9 +94,9 @@ func (ls *Links) Redial(node proto.NodeID) {
 	}
 }
 
-// drop ends a connection that delivers nothing. If the previous one ended so too, the path may lose large
-// packets. The next connection then carries no mutations at first, so that the small messages of a
-// reconfiguration pass before it is blocked again.
+// drop ends a connection that delivers nothing. If the previous connection ended so too, the path
+// may lose large packets. The next connection then carries no mutations at first, so that the small
+// messages of a reconfiguration pass before it is blocked again.
 func (l *Link) drop(cause error) {
 	if !l.up {
 		return
@@ -113,7 +113,7 @@ func (l *Link) holdMutations() {
 }
 
 // Beacons travel only between the shards 0, but a bad path among several equal ones breaks single
-// connections. Each connection that has sent something is therefore checked for retransmission
+// connections. Each connection that has sent data is therefore checked for retransmission
 // timeouts; two of them take about a second.
 const (
 	deliveryPeriod  = 500 * time.Millisecond

@@ -58,7 +58,8 @@ type Server interface {
 	LeasesChanged()
 	// LeasesWanted schedules a call of Welcome. It may be called on any loop.
 	LeasesWanted()
-	// Silent has all shards redial a peer that does not answer beacons. It is repeated with a back-off.
+	// Silent has all shards redial a peer that does not answer beacons. It is repeated with a
+	// back-off.
 	Silent(node proto.NodeID)
 	// ClusterVersion decides whether probes may be sent.
 	ClusterVersion() proto.ClusterVersion

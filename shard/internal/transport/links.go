@@ -80,9 +80,10 @@ type Link struct {
 	died  bool   // the other side was declared dead, and it has not been up since
 	out   []byte // the frame of this turn, begun; empty if there is none
 	seq   uint64
-	// checks is how often checkDelivery is still to look at it; above 0 it is in Links.busy.
+	// checks counts the remaining visits of checkDelivery; above 0 the link is in Links.busy.
 	checks int
-	// droppedAt is when it was last dropped for silence. relapsed and holding: see drop.
+	// droppedAt is when the connection was last dropped for silence. relapsed and holding: see
+	// drop.
 	droppedAt         int64
 	relapsed, holding bool
 }
