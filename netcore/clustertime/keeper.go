@@ -15,7 +15,7 @@ type Keeper struct {
 }
 
 func (k *Keeper) offsetAt(now Reading) int64 {
-	if k.status == proto.ClockLocal {
+	if k.status == proto.ClockLocal || planted(TrustLocalClock) {
 		return now.offset()
 	}
 	return k.offset
@@ -42,15 +42,21 @@ func (k *Keeper) Report(now Reading, echo int64) *proto.ClockReport {
 
 // Follow takes the time from the meta leader's report, which is nil from an earlier release.
 func (k *Keeper) Follow(now Reading, leader *proto.ClockReport) {
-	if !usable(leader, now) || leader.Status == proto.ClockLocal || leader.Status < k.status {
+	if !usable(leader, now) || leader.Status == proto.ClockLocal || leader.Status < k.status && !planted(FollowEstimate) {
 		return
 	}
 	given := spanOf(leader.Time, leader, now)
-	if k.disputes(now, given) {
+	if planted(IgnoreDelay) {
+		given.hi = given.lo
+	}
+	if k.disputes(now, given) && !planted(NeverDispute) {
 		return
 	}
 	k.adjust(now, given)
 	k.status, k.since, k.jump = leader.Status, leader.Since, leader.Jump
+	if planted(ForgetTimeline) {
+		k.since = 0
+	}
 }
 
 // disputes reports whether to refuse a step that the local wall clock did not make. The leader's
@@ -60,7 +66,7 @@ func (k *Keeper) disputes(now Reading, given span) bool {
 		k.disputed = 0
 	} else if k.disputed == 0 {
 		k.disputed = now.Mono
-	} else if now.Mono-k.disputed >= Patience.Microseconds() {
+	} else if now.Mono-k.disputed >= Patience.Microseconds() && !planted(DisputeForever) {
 		k.disputed = 0
 	}
 	return k.disputed != 0

@@ -58,16 +58,19 @@ func (p *Poll) Decide(now Reading, k *Keeper, self string, electorate []string) 
 	k.disputed = 0
 	t := p.count(now, self, electorate)
 	agreed, ok := t.majority()
+	if planted(LeaderTrustsOwnClock) {
+		agreed = point(now.offset())
+	}
 	switch {
 	case ok && k.confirmed():
 		old := k.offset
-		if k.adjust(now, agreed); !point(old).near(point(k.offset), MinJump) {
+		if k.adjust(now, agreed); !point(old).near(point(k.offset), MinJump) && !planted(NoNewTimeline) {
 			k.since, k.jump = now.Mono+k.offset, k.offset-old
 		}
 	case ok:
 		k.adjust(now, agreed)
 		k.status, k.since, k.jump = proto.ClockConfirmed, now.Mono+k.offset, 0
-		if c := t.carrier(); c != nil && c.carried.near(point(k.offset), MinJump) {
+		if c := t.carrier(); c != nil && (c.carried.near(point(k.offset), MinJump) || planted(TimelineSpansJump)) && !planted(RestartBeginsTimeline) {
 			k.since, k.jump = c.since, c.jump
 		} else if c != nil {
 			k.jump = k.offset - c.carried.lo
@@ -81,16 +84,19 @@ func (p *Poll) Decide(now Reading, k *Keeper, self string, electorate []string) 
 // other servers have carried over its restart is confirmed again if a wall clock supports it.
 func (p *Poll) estimate(now Reading, k *Keeper, t *tally) {
 	c := t.carrier()
-	if c == nil {
+	if c == nil || planted(IgnoreCarriedTime) {
 		// In a tie the earlier clock wins, because it hides no live record.
 		median := t.firstMajority(t.present()-1, func(a, b vote) int { return cmp.Compare(a.wall.hi, b.wall.hi) })
 		k.adjust(now, median.wall)
 		k.status, p.waiting = proto.ClockProvisional, 0
+		if planted(ConfirmEstimate) {
+			k.status = proto.ClockConfirmed
+		}
 		return
 	}
 	k.adjust(now, c.carried)
 	k.status, p.waiting = proto.ClockProvisional, cmp.Or(p.waiting, now.Mono)
-	if now.Mono-p.waiting >= Patience.Microseconds() && t.weightNear(c.carried) > 0 {
+	if now.Mono-p.waiting >= Patience.Microseconds() && (t.weightNear(c.carried) > 0 || planted(ConfirmUnsupported)) {
 		k.status, k.since, k.jump = proto.ClockConfirmed, c.since, c.jump
 	}
 }
@@ -105,7 +111,9 @@ type tally struct {
 const hostWeight = 720720
 
 func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
-	maps.DeleteFunc(p.votes, func(_ string, v vote) bool { return now.Mono-v.at > voteLife.Microseconds() })
+	maps.DeleteFunc(p.votes, func(_ string, v vote) bool {
+		return now.Mono-v.at > voteLife.Microseconds() && !planted(KeepOldVotes)
+	})
 	servers := map[string]int64{hostOf(self): 1}
 	for _, s := range electorate {
 		if !p.votes[s].abstains {
@@ -116,7 +124,7 @@ func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 	t.votes = append(make([]vote, 0, len(electorate)+1), vote{wall: point(now.offset()), weight: t.total})
 	for _, s := range electorate {
 		v, heard := p.votes[s]
-		if v.abstains {
+		if v.abstains || !heard && planted(MajorityOfHeard) {
 			continue
 		}
 		v.weight = hostWeight / servers[hostOf(s)]
@@ -127,7 +135,12 @@ func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
 	return t
 }
 
-func hostOf(address string) string { return address[:max(0, strings.LastIndexByte(address, ':'))] }
+func hostOf(address string) string {
+	if planted(VotePerServer) {
+		return address
+	}
+	return address[:max(0, strings.LastIndexByte(address, ':'))]
+}
 
 // majority returns the range that holds the true time if most clocks are right: a majority says that
 // it is at least lo, a majority that it is at most hi, and each majority includes a right clock.
@@ -137,6 +150,9 @@ func (t *tally) majority() (agreed span, ok bool) {
 	}
 	agreed.lo = t.firstMajority(t.total, func(a, b vote) int { return cmp.Compare(b.wall.lo, a.wall.lo) }).wall.lo
 	agreed.hi = t.firstMajority(t.total, func(a, b vote) int { return cmp.Compare(a.wall.hi, b.wall.hi) }).wall.hi
+	if planted(MajorityWithoutAgreement) {
+		return point(agreed.hi), true
+	}
 	return agreed, agreed.hi-agreed.lo <= Agreement.Microseconds() && 2*t.weightNear(agreed) > t.total
 }
 

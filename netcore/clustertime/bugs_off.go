@@ -1,0 +1,5 @@
+//go:build !pacbugs
+
+package clustertime
+
+func planted(Bug) bool { return false }
