@@ -311,7 +311,7 @@ func TestFindBase(t *testing.T) {
 	}{
 		{at(290), 100, nil}, {at(106), 100, nil}, {at(105), 10, nil}, {at(16), 10, nil}, {at(5), 0, objstore.ErrNotFound}, {at(301), 0, ErrNotYet},
 	} {
-		got, err := FindBase(ctx, s, "r", 2, c.until)
+		got, err := FindBase(ctx, s, "r", 2, c.until, at(400), func(backup.Table) error { return nil })
 		if !errors.Is(err, c.err) || err == nil && got.Place.ID != at(c.want).UnixMilli() {
 			t.Errorf("until %v: %v, %v", c.until.Sub(noon), got, err)
 		}

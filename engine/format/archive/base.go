@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,16 +12,16 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// FindBase finds the base backup for a point-in-time restore: the newest complete backup from
-// before until. If the archive does not cover every partition from there to until, the error says
-// what is missing.
-func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, until time.Time) (backup.Table, error) {
-	return FindSoundBase(ctx, s, root, appID, until, func(backup.Table) error { return nil })
+// FindSoundBase is FindBase without the cluster time.
+func FindSoundBase(ctx context.Context, s objstore.Store, root string, appID int32, until time.Time, sound func(backup.Table) error) (backup.Table, error) {
+	return FindBase(ctx, s, root, appID, until, time.UnixMicro(0), sound)
 }
 
-// FindSoundBase is FindBase with an extra validation. A backup that sound reports as incomplete or
-// damaged is skipped, since the archive also continues older backups.
-func FindSoundBase(ctx context.Context, s objstore.Store, root string, appID int32, until time.Time, sound func(backup.Table) error) (backup.Table, error) {
+// FindBase finds the base backup for a point-in-time restore: the newest complete backup from
+// before until. If the archive does not cover every partition exactly from there to until, the
+// error says why. now is the cluster time. A backup that sound reports as incomplete or damaged is
+// skipped, since the archive also continues older backups.
+func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, until, now time.Time, sound func(backup.Table) error) (backup.Table, error) {
 	all, err := backup.List(ctx, s, root)
 	if err != nil {
 		return backup.Table{}, err
@@ -46,7 +47,7 @@ func FindSoundBase(ctx context.Context, s objstore.Store, root string, appID int
 			case err != nil:
 				return t, err
 			case bases != nil:
-				return t, checkAll(ctx, s, t, bases, until)
+				return t, checkAll(ctx, s, t, bases, until, now)
 			}
 		}
 	}
@@ -78,16 +79,22 @@ func basesOf(ctx context.Context, s objstore.Store, t backup.Table, until time.T
 }
 
 // checkAll verifies that the archive continues every partition of a backup up to until. If several
-// end earlier, the error names the earliest, up to which the table can be restored.
-func checkAll(ctx context.Context, s objstore.Store, t backup.Table, bases []Base, until time.Time) error {
+// cannot be restored to until, the error names times to which all of them can.
+func checkAll(ctx context.Context, s objstore.Store, t backup.Table, bases []Base, until, now time.Time) error {
 	root, err := RootAfter(ctx, s, t)
 	if err != nil {
 		return err
 	}
 	var earliest *endError
+	var widest *inexactError
 	for i, base := range bases {
 		var end *endError
-		switch err := Check(ctx, s, Partition{root, proto.GPID{App: t.ID, Part: int32(i)}}, base, until); {
+		var inexact *inexactError
+		p := Partition{root, proto.GPID{App: t.ID, Part: int32(i)}}
+		switch _, err := p.plan(ctx, s, base, exclusive(until), now.UnixMicro()); {
+		case errors.As(err, &inexact):
+			widest = cmp.Or(widest, inexact)
+			widest.From, widest.To = min(widest.From, inexact.From), max(widest.To, inexact.To)
 		case errors.As(err, &end):
 			if earliest == nil || end.reached < earliest.reached {
 				earliest = end
@@ -95,6 +102,9 @@ func checkAll(ctx context.Context, s objstore.Store, t backup.Table, bases []Bas
 		case err != nil:
 			return err
 		}
+	}
+	if widest != nil {
+		return widest
 	}
 	if earliest != nil {
 		return earliest

@@ -23,11 +23,18 @@
 // # Point in time
 //
 // A table as it was at T consists of the mutations with a timestamp below T. A mutation gets its
-// timestamp from the clock of its primary when its writes have arrived, and timestamps rise with
-// the decrees, also over changes of primary. So a write that was answered before T is there, one
-// that was sent after T is not, and one that was under way at T may be either. T means the clock of
-// the primary: clocks of several servers and clients differ by what their synchronization leaves,
-// and so do the moments at which the partitions of a table are restored.
+// timestamp from the cluster time when its writes have arrived, and timestamps rise with the
+// decrees, also over changes of primary. So a write that was answered before T is there, one that
+// was sent after T is not, and one that was under way at T may be either.
+//
+// That fails when the cluster time jumps, and after it has gone back, since timestamps then stay
+// ahead of it. Primaries record each such Period as a file beside the chains, before any segment
+// that would make it look restorable. Earlier releases ignore these files.
+//
+//	R/archive/<appid>/<partition>/jump-<from>-<to>
+//	R/archive/<appid>/<partition>/ahead-<from>-<to>
+//
+// A restore to a time in a period fails with ErrInexact.
 //
 // Records whose time to live has ended since T are gone in a restored table, like everywhere.
 //

@@ -89,18 +89,19 @@ func list(ctx context.Context, s objstore.Store, dir string) ([]objstore.Info, e
 	return found, err
 }
 
-// chains returns the chains of a partition, oldest first.
-func (p Partition) chains(ctx context.Context, s objstore.Store) ([]Chain, error) {
+// contents returns the chains of a partition, oldest first, and its periods.
+func (p Partition) contents(ctx context.Context, s objstore.Store) (chains []Chain, periods []Period, err error) {
 	found, err := list(ctx, s, p.Dir())
-	var all []Chain
 	for _, f := range found {
 		var begun, first int64
 		if f.Folder && parse(f.Name, &begun, &first) {
-			all = append(all, Chain{begun, proto.Decree(first)})
+			chains = append(chains, Chain{begun, proto.Decree(first)})
+		} else if d, ok := parsePeriod(f.Name); ok {
+			periods = append(periods, d)
 		}
 	}
-	slices.SortFunc(all, func(a, b Chain) int { return cmp.Or(cmp.Compare(a.Begun, b.Begun), cmp.Compare(a.First, b.First)) })
-	return all, err
+	slices.SortFunc(chains, func(a, b Chain) int { return cmp.Or(cmp.Compare(a.Begun, b.Begun), cmp.Compare(a.First, b.First)) })
+	return chains, periods, err
 }
 
 // hours are the folders with segments of a chain, oldest first.
@@ -126,9 +127,11 @@ func (p Partition) segments(ctx context.Context, s objstore.Store, c Chain, hour
 			all = append(all, Span{proto.Decree(first), proto.Decree(last), at, until})
 		}
 	}
-	slices.SortFunc(all, func(a, b Span) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last)) })
+	slices.SortFunc(all, byFirst)
 	return all, err
 }
+
+func byFirst(a, b Span) int { return cmp.Or(cmp.Compare(a.First, b.First), a.compare(b)) }
 
 // file returns the path of a segment.
 func (p Partition) file(c Chain, s Span) string {
@@ -138,7 +141,7 @@ func (p Partition) file(c Chain, s Span) string {
 // Newest returns the end of a partition's archive: its newest chain and that chain's last segment.
 // The chain is zero if nothing is archived.
 func (p Partition) Newest(ctx context.Context, s objstore.Store) (Chain, Span, error) {
-	chains, err := p.chains(ctx, s)
+	chains, _, err := p.contents(ctx, s)
 	for ; err == nil && len(chains) > 0; chains = chains[:len(chains)-1] {
 		c := chains[len(chains)-1]
 		var hours []string

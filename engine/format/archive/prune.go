@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"path"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,12 +38,13 @@ func pruneTable(ctx context.Context, s objstore.Store, root string, appID int32,
 }
 
 func (p Partition) prune(ctx context.Context, s objstore.Store, oldest time.Time) error {
-	chains, err := p.chains(ctx, s)
+	chains, periods, err := p.contents(ctx, s)
 	if err != nil {
 		return err
 	}
 	// One extra hour is kept, to allow for clock skew.
-	keep := oldest.Add(-time.Hour).UTC().Format(hourLayout)
+	from := oldest.Add(-time.Hour)
+	keep := from.UTC().Format(hourLayout)
 	for i, c := range chains {
 		hours, err := p.hours(ctx, s, c)
 		if err != nil {
@@ -63,5 +65,6 @@ func (p Partition) prune(ctx context.Context, s objstore.Store, oldest time.Time
 			}
 		}
 	}
-	return nil
+	kept := slices.DeleteFunc(slices.Clone(periods), func(d Period) bool { return d.To < from.UnixMicro() })
+	return p.ReplacePeriods(ctx, s, periods, kept)
 }

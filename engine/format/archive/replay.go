@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,16 +59,17 @@ func exclusive(until time.Time) int64 {
 // micros formats a timestamp for messages.
 func micros(us int64) string { return time.UnixMicro(us).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// Check verifies, from listings alone, that Replay has all the segments it needs.
+// Check verifies that Replay has all the segments it needs, and that the result is exact. It reads
+// segments only if their names suggest a wrong clock.
 func Check(ctx context.Context, s objstore.Store, p Partition, from Base, until time.Time) error {
-	_, err := p.plan(ctx, s, from, exclusive(until))
+	_, err := p.plan(ctx, s, from, exclusive(until), 0)
 	return err
 }
 
 // plan finds the segments with the mutations that follow a checkpoint and have a timestamp below
-// end, in order.
-func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end int64) ([]located, error) {
-	chains, err := p.chains(ctx, s)
+// end, in order. now is the cluster time, or 0 if it is unknown.
+func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, now int64) ([]located, error) {
+	chains, periods, err := p.contents(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -90,11 +92,16 @@ func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end in
 		return nil, fmt.Errorf("%w: that of partition %v begins at %s with decree %d, the backup ends with decree %d: a later one is needed",
 			ErrInterrupted, p.GPID, micros(chains[0].Begun), chains[0].First, from.Decree)
 	}
-	c := chains[at]
-	found, reached, err := p.follow(ctx, s, c, from, end)
+	r, err := p.follow(ctx, s, chains[at], from, end)
+	if err == nil && end != math.MaxInt64 {
+		err = p.checkExact(ctx, s, &history{route: r, base: from, recorded: periods, later: chains[at+1:]}, end, now)
+	}
+	found, reached := r.found, r.reached
 	switch {
 	case err != nil:
 		return nil, err
+	case reached >= end-1 && r.next <= from.Decree:
+		return nil, fmt.Errorf("%w: partition %v had decree %d then, the backup has decree %d", ErrLate, p.GPID, r.next-1, from.Decree)
 	case end == math.MaxInt64 && at == len(chains)-1 || reached >= end-1:
 		return found, nil
 	case later && (len(found) == 0 || found[len(found)-1].Last <= from.Decree): // nothing was written in the gap
@@ -113,47 +120,85 @@ func (c Chain) continues(from Base) bool {
 	return c.First <= from.Decree+1 && (from.Decree < c.First || from.Time.UnixMicro() >= c.Begun)
 }
 
+// route is the part of a chain that leads from a checkpoint to a requested time.
+type route struct {
+	chain   Chain
+	found   []located    // the segments to replay
+	next    proto.Decree // the first decree that they do not cover
+	reached int64        // the time up to which they are complete
+	listed  []Span       // those, empty ones, and the later ones of the same listing
+}
+
 // follow collects the segments of a chain, starting with the one that has the checkpoint's last
-// decree if it exists. reached is the time up to which they are complete.
-func (p Partition) follow(ctx context.Context, s objstore.Store, c Chain, from Base, end int64) (found []located, reached int64, err error) {
+// decree if it exists.
+func (p Partition) follow(ctx context.Context, s objstore.Store, c Chain, from Base, end int64) (route, error) {
 	hours, err := p.hours(ctx, s, c)
 	if err != nil {
-		return nil, 0, err
+		return route{}, err
 	}
 	first, err := p.firstHour(ctx, s, c, hours, from)
 	if err != nil {
-		return nil, 0, err
+		return route{}, err
 	}
-	next := max(from.Decree, 1) // the first decree not yet covered
-	reached = c.Begun
+	start := route{chain: c, next: max(from.Decree, 1), reached: c.Begun}
+	r := start
 	for _, hour := range hours[first:] {
-		all, err := p.segments(ctx, s, c, hour)
+		spans, err := p.segments(ctx, s, c, hour)
 		if err != nil {
-			return nil, 0, err
+			return r, err
 		}
-		for _, span := range all {
-			switch {
-			case span.First > max(next, from.Decree+1):
-				return nil, 0, fmt.Errorf("%w: decrees %d to %d of partition %v are missing", objstore.ErrCorrupt, next, span.First-1, p.GPID)
-			case span.Last >= next:
-				if span.Last >= span.First {
-					found = append(found, located{c, span})
-				}
-				next = span.Last + 1
-			}
-			if span.Last+1 == next {
-				reached = max(reached, span.Until)
-			}
-			switch {
-			case reached < end-1:
-			case next <= from.Decree:
-				return nil, 0, fmt.Errorf("%w: partition %v had decree %d then, the backup has decree %d", ErrLate, p.GPID, next-1, from.Decree)
-			default:
-				return found, reached, nil
-			}
+		if r.extend(spans, from, end) != 0 {
+			return p.followUnordered(ctx, s, start, hours, from, end)
+		}
+		if r.reached >= end-1 && len(spans) > 0 {
+			break
 		}
 	}
-	return found, reached, nil
+	return r, nil
+}
+
+// followUnordered is follow over all hours at once. Where timestamps went back, the hour folders
+// are not in the order of the decrees.
+func (p Partition) followUnordered(ctx context.Context, s objstore.Store, r route, hours []string, from Base, end int64) (route, error) {
+	var all []Span
+	for _, hour := range hours {
+		spans, err := p.segments(ctx, s, r.chain, hour)
+		if err != nil {
+			return r, err
+		}
+		all = append(all, spans...)
+	}
+	slices.SortFunc(all, byFirst)
+	if resumes := r.extend(all, from, end); resumes != 0 {
+		return r, fmt.Errorf("%w: decrees %d to %d of partition %v are missing", objstore.ErrCorrupt, r.next, resumes-1, p.GPID)
+	}
+	return r, nil
+}
+
+// extend adds sorted segments. If some are missing before end is reached, it returns the first
+// decree after the gap, and otherwise 0.
+func (r *route) extend(spans []Span, from Base, end int64) (resumes proto.Decree) {
+	next, arrived := r.next, false
+	for _, span := range spans {
+		switch {
+		case span.First > max(next, from.Decree+1) && arrived:
+			return 0
+		case span.First > max(next, from.Decree+1):
+			return span.First
+		case span.Last >= next:
+			if next = span.Last + 1; span.Last >= span.First && !arrived {
+				r.found = append(r.found, located{r.chain, span})
+			}
+		}
+		if span.Last+1 == next {
+			r.listed = append(r.listed, span)
+			if !arrived {
+				r.next, r.reached = next, max(r.reached, span.Until)
+			}
+		}
+		arrived = r.reached >= end-1
+	}
+	return 0
 }
 
 // firstHour finds the hour folder to start with: that of the checkpoint, or an earlier one after
@@ -184,10 +229,10 @@ const fetchAhead = 4
 // apply returns; an error of apply ends the replay and is returned as it is. Before the first call
 // Replay knows from the names of the segments that nothing is missing, so that ErrNotYet,
 // ErrInterrupted and ErrLate come before anything was applied. A damaged segment is found when its
-// turn comes.
+// turn comes, and so is ErrInexact if timestamps go back within the last segment.
 func Replay(ctx context.Context, s objstore.Store, p Partition, from Base, until time.Time, apply func(*Mutation) error) error {
 	end := exclusive(until)
-	segments, err := p.plan(ctx, s, from, end)
+	segments, err := p.plan(ctx, s, from, end, 0)
 	if err != nil {
 		return err
 	}
@@ -199,37 +244,46 @@ func Replay(ctx context.Context, s objstore.Store, p Partition, from Base, until
 	for fetched := range p.fetch(ctx, s, segments, &readers) {
 		got := <-fetched
 		if got.err != nil {
-			return fmt.Errorf("archived segment %s: %w", p.file(got.chain, got.Span), got.err)
+			return p.inSegment(got.located, got.err)
 		}
 		var failed error
+		var cut, applied int64 // timestamps of the first mutation that is left out, and of the one before
 		err := decode(got.file, p.GPID, got.Span, func(m *Mutation) error {
 			switch {
-			case m.Timestamp >= end && m.Decree <= from.Decree:
+			case cut != 0:
+				if m.Timestamp < cut {
+					failed = &inexactError{p.GPID, Period{From: max(applied, from.Time.UnixMicro()), To: got.Time}}
+				}
+			// If the segment ends before end, a later timestamp in it is from a wrong clock.
+			case m.Timestamp < end || got.Time < end:
+				if applied = m.Timestamp; m.Decree >= next {
+					next++
+					failed = apply(m)
+				}
+			case m.Decree <= from.Decree:
 				failed = fmt.Errorf("%w: that of partition %v has a write of %s", ErrLate, p.GPID, micros(m.Timestamp))
-			case m.Timestamp >= end:
-				failed = errEnd
-			case m.Decree < next:
-				return nil
 			default:
-				next++
-				failed = apply(m)
+				cut = m.Timestamp
 			}
 			return failed
 		})
-		switch {
-		case failed == errEnd:
-			return nil
-		case failed != nil:
+		if failed != nil {
 			return failed
-		case err != nil:
-			return fmt.Errorf("archived segment %s: %w", p.file(got.chain, got.Span), err)
+		}
+		if err != nil || cut != 0 {
+			return p.inSegment(got.located, err)
 		}
 	}
 	return ctx.Err()
 }
 
-// errEnd stops a replay at the requested time.
-var errEnd = errors.New("end")
+// inSegment adds the name of a segment to an error, unless that is nil.
+func (p Partition) inSegment(at located, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("archived segment %s: %w", p.file(at.chain, at.Span), err)
+}
 
 type fetched struct {
 	located

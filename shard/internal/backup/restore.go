@@ -222,7 +222,7 @@ func (r *restore) oneReady() {
 // isDataError reports whether an error concerns the backup's data, as opposed to a transient one.
 func isDataError(err error) bool {
 	return absent(err) || errors.Is(err, engine.ErrCorruption) || errors.Is(err, engine.ErrNotStore) ||
-		errors.Is(err, archive.ErrInterrupted) || errors.Is(err, archive.ErrLate)
+		errors.Is(err, archive.ErrInterrupted) || errors.Is(err, archive.ErrLate) || errors.Is(err, archive.ErrInexact)
 }
 
 // take loads one partition of the backup into the store, followed by its archived mutations.
