@@ -4,6 +4,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/engine/mem"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -50,6 +51,9 @@ func (n Node) ID() int { return n.n.id }
 
 // Clock is the node's monotonic clock, in nanoseconds.
 func (n Node) Clock() int64 { return n.n.clock() }
+
+// Time is the node's cluster time.
+func (n Node) Time() clustertime.Time { return n.n.time() }
 
 // After runs do in the process after d nanoseconds, if it still lives by then.
 func (n Node) After(d int64, do func()) { n.n.after(d, do) }

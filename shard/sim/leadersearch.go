@@ -85,7 +85,7 @@ func (ls *leaderSearch) visitAfter(d int64, m *meta) {
 
 func (ls *leaderSearch) ask(c *conn) {
 	answers := c.answers
-	c.toMeta(proto.PeerBeacon, 0, proto.Marshal(nil, &proto.NodeBeacon{Node: c.n.name, Incarnation: int64(c.life)}))
+	c.toMeta(proto.PeerBeacon, 0, proto.Marshal(nil, &proto.NodeBeacon{Node: c.n.name, Incarnation: int64(c.life), Clock: c.vote()}))
 	ls.after(metaSilent, func() {
 		if c.answers == answers {
 			c.broken()
@@ -100,12 +100,20 @@ func (ls *leaderSearch) answered(c *conn, body []byte) {
 		invariant.Assertf(false, "answer to a search: %v", err)
 	}
 	c.answers++
-	if ack.Err == proto.ErrForwardToOthers || ack.Err == proto.ErrServiceNotActive {
+	c.takeTime(&ack)
+	awaitsTime := c.n.wantsTime() && !c.n.cluster.IsZero()
+	switch now := c.n.clock(); {
+	case c.waitsUntil == 0 && !fromLeader(&ack):
 		ls.after(c.n.s.beaconInterval()/5, func() { ls.ask(c) })
-		return
+	case awaitsTime && c.waitsUntil == 0:
+		c.waitsUntil = now + patience + timePause
+		ls.ask(c)
+	case awaitsTime && now <= c.waitsUntil:
+		ls.after(timePause, func() { ls.ask(c) })
+	default:
+		ls.release(c)
+		ls.link.adopt(c)
 	}
-	ls.release(c)
-	ls.link.adopt(c)
 }
 
 // redial replaces a connection that has ended.

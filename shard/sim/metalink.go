@@ -8,6 +8,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/split"
 	"pegasus/metasvc/core"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 )
@@ -24,6 +25,9 @@ type conn struct {
 	out, in  stream        // of the node
 	search   *leaderSearch // that asks on it; nil once it is adopted
 	answers  int           // to that search
+
+	metaClock  clustertime.Peer
+	waitsUntil int64 // for a confirmed time, on the node's clock; 0: no leader has answered
 }
 
 func sortedLinks(conns map[uint64]*conn) []uint64 { return slices.Sorted(maps.Keys(conns)) }
@@ -96,6 +100,7 @@ func (m *meta) receive(c *conn, kind proto.PeerKind, seq uint64, body []byte) {
 	case proto.PeerBeacon:
 		msg := new(proto.NodeBeacon)
 		decode(msg)
+		m.timekeeping.beacon(c.n, msg)
 		m.step(core.Beacon{Link: c.link, Seq: seq, Msg: msg})
 	case proto.PeerReport:
 		msg := new(proto.NodeReport)
@@ -232,7 +237,7 @@ func (l *metaLink) tick() {
 		l.hangUp()
 	case l.up && now >= l.beatAt:
 		l.beatAt, l.overdueAt = now+l.n.s.beaconInterval(), cmp.Or(l.overdueAt, now+beaconOverdue+l.roundTrip)
-		l.send(proto.PeerBeacon, &proto.NodeBeacon{Node: l.n.name, Incarnation: int64(l.n.life), SentAt: now, Revision: l.revision, Links: l.n.monitor.report()})
+		l.sendBeacon()
 		for _, r := range l.n.parts {
 			if r != nil {
 				l.report(r)
@@ -240,6 +245,13 @@ func (l *metaLink) tick() {
 		}
 		l.reportIntegrity()
 	}
+}
+
+func (l *metaLink) sendBeacon() {
+	n := l.n
+	l.send(proto.PeerBeacon, &proto.NodeBeacon{
+		Node: n.name, Incarnation: int64(n.life), SentAt: n.clock(), Revision: l.revision, Links: n.monitor.report(), Clock: l.c.vote(),
+	})
 }
 
 func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
@@ -262,6 +274,9 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		l.n.told(ack.Settings)
 		l.n.monitor.told(ack.Nodes)
 		l.assign(ack.Apps, ack.Partitions, true)
+		if l.n.up && l.n.wantsTime() {
+			l.sendBeacon()
+		}
 	case proto.PeerBeaconAck:
 		var ack proto.NodeBeaconAck
 		decode(&ack)
@@ -270,6 +285,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 			return
 		}
 		l.lastAck, l.roundTrip = l.n.clock(), l.n.clock()-ack.SentAt
+		l.c.takeTime(&ack)
 	case proto.PeerAssign:
 		var a proto.Assignments
 		decode(&a)

@@ -35,6 +35,8 @@ type meta struct {
 	inflight []core.Proposed
 	conns    map[uint64]*conn
 
+	timekeeping timekeeping
+
 	lastRound int64 // true time at which the newest of inflight is committed
 }
 
@@ -82,12 +84,14 @@ func (m *meta) start() {
 	m.up, m.life, m.term, m.applied = true, m.life+1, 0, 0
 	m.conns = map[uint64]*conn{}
 	m.inflight = nil
+	m.timekeeping = timekeeping{m: m, leader: -1}
 	opt := metaOptions(m.id, m.life, s.o)
 	opt.Duplication = s.duplication
 	m.core = core.New(opt)
 	m.catchUp()
 	m.step(core.Leadership{Role: core.Following})
 	m.tick(m.life)
+	m.timekeeping.probe()
 }
 
 func metaOptions(id, life int, o Options) core.Options {
@@ -123,15 +127,19 @@ func (m *meta) tick(life int) {
 			if m.term == 0 {
 				m.catchUp()
 			}
+			m.timekeeping.decide()
 			m.step(core.Tick{})
 			m.tick(life)
 		}
 	})
 }
 
+// clock is the meta's monotonic clock.
+func (m *meta) clock() int64 { return m.group.s.q.now + int64(m.id)*second }
+
 func (m *meta) now() core.Now {
-	t := m.group.s.q.now
-	return core.Now{Mono: t + int64(m.id)*second, Unix: t / second}
+	t := m.timekeeping.time()
+	return core.Now{Mono: m.clock(), Unix: t.Micros / 1e6, Milli: t.Micros / 1000 % 1000, Unconfirmed: !t.Confirmed, Since: t.Since}
 }
 
 func (m *meta) step(ev core.Event) {
@@ -144,6 +152,9 @@ func (m *meta) step(ev core.Event) {
 	}
 	for _, send := range out.Send {
 		if c := m.conns[send.Link]; c != nil {
+			if ack, ok := send.Msg.(*proto.NodeBeaconAck); ok {
+				ack.Clock = m.timekeeping.report(m.timekeeping.echo)
+			}
 			c.toNode(send.Kind, send.Seq, proto.Marshal(nil, send.Msg))
 		}
 	}
@@ -219,7 +230,7 @@ func (g *metaGroup) depose() {
 }
 
 func (m *meta) follow() {
-	m.term = 0
+	m.term, m.timekeeping.leader = 0, m.group.leader
 	e := core.Leadership{Role: core.Following}
 	if l := m.group.leader; l >= 0 {
 		e.Address = metaAddress(l)
@@ -252,6 +263,7 @@ func (g *metaGroup) elect() {
 		m.step(core.Leadership{Role: core.Electing})
 		m.catchUp()
 		m.step(core.Leadership{Role: core.Leading, Address: metaAddress(m.id)})
+		m.timekeeping.decide()
 		for _, other := range up {
 			if other != m && other.term == 0 {
 				other.follow()

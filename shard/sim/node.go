@@ -7,6 +7,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/engine/mem"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
@@ -69,6 +70,7 @@ type node struct {
 	chores     bool
 	choreAfter int64
 	leases     *consensus.Leases
+	keeper     clustertime.Keeper
 	watchdog   watchdog
 	monitor    linkMonitor
 	watched    int    // names that leases know
@@ -182,7 +184,7 @@ func (n *node) start() {
 	n.writing, n.writes, n.waiting = nil, 0, nil
 	n.chores, n.choreAfter, n.watched = false, 0, 0
 	n.parts, n.former = make([]*replica, n.s.o.most()), map[int]consensus.Promises{}
-	n.started = n.clock()
+	n.started, n.keeper = n.clock(), clustertime.Keeper{}
 	n.leases = consensus.NewLeases(n.name, uint64(n.life), simTiming, n.clock())
 	n.watchdog = watchdog{detector: stall.NewDetector[proto.NodeID](stall.Half), probed: n.clock()}
 	n.monitor = newLinkMonitor(n)

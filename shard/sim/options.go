@@ -63,9 +63,12 @@ const (
 	FaultServerFlap      // a host vanishes and returns several times
 	FaultLeaderCut       // a server is cut off from only the meta leader
 
+	FaultClockStep // the wall clocks of a minority are set forward and back, see clocksteps.go
+
 	faultCount
 
 	firstPartialFault = FaultZoneLoss
+	lastPartialFault  = FaultLeaderCut
 )
 
 var faultNames = [faultCount]string{
@@ -74,10 +77,21 @@ var faultNames = [faultCount]string{
 	"meta-leader", "meta-crash", "meta-outage", "meta-slow", "hand-over", "grow", "drain", "balance", "sleep", "refuse",
 	"move", "drop", "scratch", "unmount", "stall", "corrupt",
 	"zone-loss", "vanish", "dead-connections", "server-delay", "packet-loss", "stutter", "large-packets", "broken-link", "server-flap", "leader-cut",
+	"clock-step",
 }
 
 // String is the name used in reports.
 func (f Fault) String() string { return faultNames[f] }
+
+// Hosts says which servers share a host, and with it a wall clock.
+type Hosts int
+
+// The layouts.
+const (
+	SeparateHosts        Hosts = iota
+	MetasBesideNodes           // each meta is on the host of the node with its number
+	MetasBesideFirstNode       // all metas are on the host of node 0
+)
 
 // Options are what a seed draws before a run starts.
 type Options struct {
@@ -85,6 +99,7 @@ type Options struct {
 	Nodes          int // replica servers
 	Metas          int
 	Zones          int // 0: none
+	Hosts          Hosts
 	LivePercentage int // with fewer nodes alive the metas freeze the cluster
 	Partitions     int
 	Splits         int // how often operators double the partitions

@@ -146,7 +146,7 @@ func (r *replica) propose() {
 		}
 		return
 	}
-	timestamp := max(n.clock()/microsecond, r.machine.Timestamp()+1)
+	timestamp := r.timestamp()
 	decree := r.machine.Prepared() + 1
 	var b engine.BatchBuilder
 	var tokens []uint64

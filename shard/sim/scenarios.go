@@ -116,7 +116,7 @@ func DrawPartial(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x9a27))
 	o := Draw(seed)
 	o.Zones, o.LivePercentage = 3, defaultLivePercentage
-	for f := firstPartialFault; f < faultCount; f++ {
+	for f := firstPartialFault; f <= lastPartialFault; f++ {
 		o.On[f] = r.IntN(3) == 0
 	}
 	return o

@@ -21,6 +21,9 @@ type Sim struct {
 	slots map[proto.NodeID]int // machine of every name ever given
 	names []proto.NodeID       // in the order in which they were given
 
+	clocks    []*wallClock // by endpoint
+	addresses []string     // of the servers, by endpoint
+
 	storming bool // faults strike
 	quiet    bool // clients issue nothing new
 
@@ -127,6 +130,13 @@ func newSim(o Options, q *queue, verbose func(string)) *Sim {
 	s.prefix, s.registers = newPrefix(s, o.most()), newRegisters(s, o.most())
 	s.halves = splitChecker{s: s}
 	s.serving = serving{s: s}
+	s.clocks = newWallClocks(&o)
+	for i := range o.Nodes {
+		s.addresses = append(s.addresses, nodeAddress(i).String())
+	}
+	for i := range o.Metas {
+		s.addresses = append(s.addresses, metaAddress(i).String())
+	}
 	return s
 }
 

@@ -107,7 +107,7 @@ func (r *replica) carryOut(s *split.Parent, out *split.Effects) {
 	}
 	if out.Mark {
 		mark := r.machine.Prepared() + 1
-		r.step(&consensus.Event{Kind: consensus.EventPropose, Timestamp: max(r.n.clock()/microsecond, r.machine.Timestamp()+1)})
+		r.step(&consensus.Event{Kind: consensus.EventPropose, Timestamp: r.timestamp()})
 		if r.alive() && r.machine.Prepared() == mark {
 			r.n.s.notePart(r.part, r.n, "marks decree %d for a split", int64(mark))
 			s.Marked(mark)
