@@ -33,8 +33,8 @@ type vote struct {
 }
 
 // Record takes a server's report, which is nil from an earlier release. It returns true if the
-// server had no vote before.
-func (p *Poll) Record(now Reading, server string, r *proto.ClockReport) (first bool) {
+// vote is the server's first or its clock has stepped; then a decision is worth making at once.
+func (p *Poll) Record(now Reading, server string, r *proto.ClockReport) (changed bool) {
 	v := vote{at: now.Mono, abstains: r == nil}
 	if r != nil {
 		if !usable(r, now) {
@@ -46,9 +46,9 @@ func (p *Poll) Record(now Reading, server string, r *proto.ClockReport) (first b
 	if p.votes == nil {
 		p.votes = map[string]vote{}
 	}
-	_, had := p.votes[server]
+	old, had := p.votes[server]
 	p.votes[server] = v
-	return !had
+	return !had || !old.wall.near(v.wall, MaxSkew)
 }
 
 // Decide sets the time of the leader, whose name is self. The electorate lists the other servers

@@ -11,8 +11,12 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// decisionPeriod is how often the leader counts the votes on a confirmed time.
-const decisionPeriod = 250 * time.Millisecond
+const (
+	// decisionPeriod is how often the leader counts votes that have not changed.
+	decisionPeriod = 500 * time.Millisecond
+	// decisionPause separates the counts for changed votes, which all servers can send at once.
+	decisionPause = 10 * time.Millisecond
+)
 
 // timekeeping connects the server's Clock to the other servers: every meta server collects their
 // votes, the leader counts them, and a follower takes the leader's time. It belongs to the loop.
@@ -20,6 +24,7 @@ type timekeeping struct {
 	s       *Server
 	poll    clustertime.Poll
 	decided int64 // loop time
+	changed bool  // a vote has changed since then
 	echo    int64 // for the answer to the beacon that is being served
 	ended   sync.WaitGroup
 }
@@ -52,15 +57,14 @@ func (t *timekeeping) probed(member string, r *proto.ClockReport) {
 }
 
 func (t *timekeeping) vote(server string, r *proto.ClockReport) {
-	first := false
-	t.s.Clock.Update(func(now clustertime.Reading, _ *clustertime.Keeper) { first = t.poll.Record(now, server, r) })
-	if first && !t.s.Clock.Read().Confirmed {
-		t.decide()
-	}
+	t.s.Clock.Update(func(now clustertime.Reading, _ *clustertime.Keeper) {
+		t.changed = t.poll.Record(now, server, r) || t.changed
+	})
+	t.tick()
 }
 
 func (t *timekeeping) tick() {
-	if time.Duration(t.s.Loop.Now()-t.decided) >= decisionPeriod {
+	if age := time.Duration(t.s.Loop.Now() - t.decided); age >= decisionPeriod || t.changed && age >= decisionPause {
 		t.decide()
 	}
 }
@@ -71,7 +75,7 @@ func (t *timekeeping) decide() {
 	if s.Core.Role() != core.Leading || !s.Core.HasNodes() {
 		return
 	}
-	t.decided = s.Loop.Now()
+	t.decided, t.changed = s.Loop.Now(), false
 	self := s.Options.Advertise
 	electorate := slices.DeleteFunc(s.Core.ClockVoters(), func(address string) bool { return address == self })
 	s.Clock.Update(func(now clustertime.Reading, k *clustertime.Keeper) { t.poll.Decide(now, k, self, electorate) })
