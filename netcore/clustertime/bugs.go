@@ -12,6 +12,8 @@ const (
 	FollowEstimate Bug = "follow-estimate"
 	// IgnoreDelay breaks the rule that a late answer gives only a range of times.
 	IgnoreDelay Bug = "ignore-delay"
+	// ConfirmLateAnswer breaks the rule that a late answer cannot give the first confirmed time.
+	ConfirmLateAnswer Bug = "confirm-late-answer"
 	// NeverDispute breaks the rule that a step of only the leader's time is refused at first.
 	NeverDispute Bug = "never-dispute"
 	// DisputeForever breaks the rule that a lasting step of the leader's time is followed.
@@ -45,8 +47,8 @@ const (
 
 // Bugs lists them.
 var Bugs = []Bug{
-	TrustLocalClock, FollowEstimate, IgnoreDelay, NeverDispute, DisputeForever, ForgetTimeline,
-	LeaderTrustsOwnClock, MajorityOfHeard, VotePerServer, KeepOldVotes, MajorityWithoutAgreement,
+	TrustLocalClock, FollowEstimate, IgnoreDelay, ConfirmLateAnswer, NeverDispute, DisputeForever,
+	ForgetTimeline, LeaderTrustsOwnClock, MajorityOfHeard, VotePerServer, KeepOldVotes, MajorityWithoutAgreement,
 	NoNewTimeline, TimelineSpansJump, RestartBeginsTimeline, ConfirmEstimate, IgnoreCarriedTime,
 	ConfirmUnsupported,
 }

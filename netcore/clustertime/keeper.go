@@ -53,6 +53,10 @@ func (k *Keeper) Follow(now Reading, leader *proto.ClockReport) {
 		return
 	}
 	k.adjust(now, given)
+	if !k.confirmed() && given.hi-given.lo > Patience.Microseconds() && !planted(ConfirmLateAnswer) {
+		k.status = proto.ClockProvisional // the time may be off by the whole delay
+		return
+	}
 	k.status, k.since, k.jump = leader.Status, leader.Since, leader.Jump
 	if planted(ForgetTimeline) {
 		k.since = 0

@@ -275,6 +275,20 @@ func TestDelayedReportsMoveNoClock(t *testing.T) {
 	m.expect(t, 0, true)
 }
 
+func TestLateAnswerGivesNoFirstConfirmedTime(t *testing.T) {
+	m := newModel(0, 0, year)
+	m.run(3)
+	m.restart(2)
+	leader, s := m.servers[0], m.servers[2]
+	answer := leader.Report(m.reading(leader), m.reading(s).Mono)
+	m.elapsed += time.Minute.Microseconds()
+	if s.Follow(m.reading(s), answer); m.time(2).Confirmed || m.errorOf(2).Abs() > time.Minute {
+		t.Fatalf("offset %v, confirmed %v; want a provisional time within the delay", m.errorOf(2), m.time(2).Confirmed)
+	}
+	m.run(1)
+	m.expect(t, 0, true)
+}
+
 func TestMalformedReportsAreIgnored(t *testing.T) {
 	for _, r := range []*proto.ClockReport{
 		{Time: 1, Status: proto.ClockConfirmed},
