@@ -1,13 +1,21 @@
 package core
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
+
+// voterAbsence is how long a silent server without replicas still counts. Otherwise a leader that
+// is cut off would soon be a majority by itself, for example after the last table was dropped.
+const voterAbsence = time.Hour
 
 // ClockVoters returns the addresses of the servers whose clocks count for the cluster time: the
 // meta servers, and the replica servers that are alive or expected back. Only a leader knows them.
-func (c *Core) ClockVoters() []string {
+func (c *Core) ClockVoters(now Now) []string {
 	voters := slices.Clone(c.opt.Metas)
 	for _, m := range c.members {
-		if address := c.st.Node(m.id).Address; address.IsValid() && (m.alive || m.replicas > 0) {
+		expected := m.replicas > 0 || now.Mono-m.heard < int64(voterAbsence)
+		if address := c.st.Node(m.id).Address; address.IsValid() && (m.alive || expected) {
 			voters = append(voters, address.String())
 		}
 	}

@@ -137,7 +137,7 @@ func (t *timekeeping) decide() {
 		return
 	}
 	var electorate []string
-	for _, address := range m.core.ClockVoters() {
+	for _, address := range m.core.ClockVoters(m.now()) {
 		if server := s.serverAt(address); server >= 0 && server != m.endpoint() {
 			electorate = append(electorate, s.voterName(server))
 		}

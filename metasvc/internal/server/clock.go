@@ -77,6 +77,6 @@ func (t *timekeeping) decide() {
 	}
 	t.decided, t.changed = s.Loop.Now(), false
 	self := s.Options.Advertise
-	electorate := slices.DeleteFunc(s.Core.ClockVoters(), func(address string) bool { return address == self })
+	electorate := slices.DeleteFunc(s.Core.ClockVoters(s.Now()), func(address string) bool { return address == self })
 	s.Clock.Update(func(now clustertime.Reading, k *clustertime.Keeper) { t.poll.Decide(now, k, self, electorate) })
 }
