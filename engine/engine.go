@@ -134,6 +134,7 @@ type Upkeep interface {
 	AllowCompact()
 
 	// CompactedAt is when a Compact last finished, also of an earlier life of the store; zero when none has.
+	// A Compact without a confirmed time does not count, because it has kept the expired records.
 	CompactedAt() time.Time
 
 	// Tune changes settings of the store itself. It may block for a moment. The scenario is remembered when the store is

@@ -66,6 +66,26 @@ func TestFilter(t *testing.T) {
 		if verdict != c.verdict || left != c.left {
 			t.Errorf("%s: verdict %d, expiry %d; want %d, %d", name, verdict, left, c.verdict, c.left)
 		}
+		want := Keep
+		if len(c.key) >= keyPrefixLen && c.o == split && keyPart(c.key) != 3 {
+			want = Drop
+		}
+		if verdict, _ := Filter(c.o, c.v, NoTime, c.key, c.value); verdict != want {
+			t.Errorf("%s, without a time: verdict %d, want %d", name, verdict, want)
+		}
+	}
+}
+
+func TestTimesOutsideTheRangeOfExpiriesDoNotWrap(t *testing.T) {
+	for _, c := range []struct {
+		unix            int64
+		seconds, filter uint32
+	}{
+		{-5, 1, NoTime}, {EpochOffset, 1, NoTime}, {EpochOffset + 7, 7, 7}, {EpochOffset + 1<<32 + 7, 1<<32 - 1, NoTime},
+	} {
+		if s, f := EpochSeconds(c.unix*1e6), FilterTime(c.unix*1e6, true); s != c.seconds || f != c.filter {
+			t.Errorf("Unix time %d is %d, for a filter %d; want %d and %d", c.unix, s, f, c.seconds, c.filter)
+		}
 	}
 }
 

@@ -177,6 +177,7 @@ func (n *Node) start() error {
 	if n.shared, err = rocks.NewShared(n.opts.Shared); err != nil {
 		return err
 	}
+	n.clock.Watch(func(t clustertime.Time) { n.shared.SetTime(t.Micros, t.Confirmed) })
 	n.leases = n.newLeases()
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
 	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)

@@ -41,6 +41,7 @@ type Options struct {
 	// Stalled is what Store.Stalled answers; nil: whether Stall was called.
 	Stalled func() bool
 	// Now is the clock of Compact, in seconds since engine.EpochOffset; the system's clock when nil.
+	// It returns engine.NoTime while there is no confirmed time.
 	Now func() uint32
 }
 
@@ -76,7 +77,7 @@ type Store struct {
 // New returns an empty store that lives in memory only.
 func New(o Options) *Store {
 	if o.Now == nil {
-		o.Now = func() uint32 { return uint32(time.Now().Unix() - engine.EpochOffset) }
+		o.Now = func() uint32 { return engine.EpochSeconds(time.Now().UnixMicro()) }
 	}
 	s := &Store{o: o}
 	s.table.Store(&o.Table)
@@ -319,7 +320,9 @@ func (s *Store) Compact(engine.CompactOptions) error {
 	if _, err := s.Flush(); err != nil {
 		return err
 	}
-	s.compacted.Store(time.Now().UnixMilli())
+	if now != engine.NoTime {
+		s.compacted.Store((int64(now) + engine.EpochOffset) * 1000)
+	}
 	return nil
 }
 

@@ -22,6 +22,12 @@ func open(t testing.TB, dir string) engine.Store {
 
 func TestConformance(t *testing.T) { enginetest.Run(t, open) }
 
+func TestCompactionsFollowTheConfirmedTime(t *testing.T) {
+	now := engine.NoTime
+	open := func(testing.TB, string) engine.Store { return mem.New(mem.Options{Now: func() uint32 { return now }}) }
+	enginetest.Time(t, open, func(micros int64, confirmed bool) { now = engine.FilterTime(micros, confirmed) })
+}
+
 func TestMetamorphic(t *testing.T) {
 	for seed := range uint64(10) {
 		enginetest.Metamorphic(t, seed, 300, func(dir string) (engine.Store, error) { return mem.Open(dir, mem.Options{}) })

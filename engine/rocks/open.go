@@ -173,7 +173,7 @@ func openers(dir string) int {
 // openDB opens what is in dir, or with fresh set creates it, and does not look at the content.
 func openDB(dir string, o Options, fresh bool) (*Store, error) {
 	var st C.pg_status
-	state := C.pg_state_new(C.uint32_t(engine.DataV1), &st)
+	state := C.pg_state_new(o.Shared.wbm, C.uint32_t(engine.DataV1), &st)
 	if err := statusErr(&st); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func openReadOnly(dir string, o Options, maxFiles int) (*ReadOnly, error) {
 		return nil, err
 	}
 	var st C.pg_status
-	state := C.pg_state_new(C.uint32_t(engine.DataV1), &st)
+	state := C.pg_state_new(o.Shared.wbm, C.uint32_t(engine.DataV1), &st)
 	if err := statusErr(&st); err != nil {
 		return nil, err
 	}

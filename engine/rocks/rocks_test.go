@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/internal/enginetest"
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if shared, err = rocks.NewShared(o); err != nil {
 		panic(err)
 	}
+	shared.SetTime(time.Now().UnixMicro(), true)
 	code := m.Run()
 	shared.Close()
 	os.Exit(code)

@@ -63,11 +63,13 @@ type Shared struct {
 	cache  *grocksdb.Cache
 	wbm    *C.pg_shared
 	stores atomic.Int64
-	closed atomic.Bool
 	seed   atomic.Pointer[seed] // nil until the first new store was made
 
 	sweeper  *sweeper
 	counting sync.Mutex // of stores, and the limit of memtables that follows from it
+
+	closing sync.Mutex
+	closed  bool
 }
 
 // NewShared allocates them.
@@ -110,6 +112,20 @@ func (s *Shared) count(n int64) {
 	C.pg_shared_limit_memtables(s.wbm, C.uint64_t(max(s.o.MemtableBytes, uint64(s.stores.Add(n))*MemtableFloor)))
 }
 
+// SetTime gives all stores the present cluster time in Unix microseconds, which they carry forward
+// on the monotonic clock. They have no other clock: until a confirmed time is set, their compaction
+// filters run with engine.NoTime. After Close it does nothing.
+func (s *Shared) SetTime(micros int64, confirmed bool) {
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	if !s.closed {
+		C.pg_shared_set_time(s.wbm, C.int64_t(micros), flag(confirmed, 1))
+	}
+}
+
+// now returns the confirmed cluster time in Unix milliseconds, or 0 without one.
+func (s *Shared) now() int64 { return max(int64(C.pg_shared_time(s.wbm))/1000, 0) }
+
 // BlockCacheUsage is the number of bytes in the block cache.
 func (s *Shared) BlockCacheUsage() uint64 { return s.cache.GetUsage() }
 
@@ -122,9 +138,12 @@ func (s *Shared) LimitedDisks() int { return int(C.pg_shared_limited_disks(s.wbm
 
 // Close frees everything. All stores must have been closed. A second call does nothing.
 func (s *Shared) Close() {
-	if s.closed.Swap(true) {
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	if s.closed {
 		return
 	}
+	s.closed = true
 	invariant.Assertf(s.stores.Load() == 0, "shared cache closed with %d open stores", s.stores.Load())
 	s.sweeper.close()
 	s.cache.Destroy()

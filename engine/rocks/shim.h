@@ -55,9 +55,12 @@ uint64_t pg_shared_memtable_bytes(const pg_shared *s);
 void pg_shared_limit_memtables(pg_shared *s, uint64_t bytes);
 // How many disks had a store opened under a limit.
 uint64_t pg_shared_limited_disks(pg_shared *s);
+// The cluster time of its stores, in Unix microseconds. pg_shared_time is 0 without a confirmed one.
+void pg_shared_set_time(pg_shared *s, int64_t micros, int confirmed);
+int64_t pg_shared_time(const pg_shared *s);
 void pg_shared_free(pg_shared *s);
 
-pg_state *pg_state_new(uint32_t data_version, pg_status *st);
+pg_state *pg_state_new(const pg_shared *shared, uint32_t data_version, pg_status *st);
 void pg_state_free(pg_state *s);
 void pg_state_set_table(pg_state *s, uint32_t default_ttl, int32_t partition_version, int32_t partition_index);
 // Rules in the encoding of engine.Rules; a length of 0 means none. What does not parse counts as none.

@@ -82,6 +82,7 @@ class RecordFilter : public rocksdb::CompactionFilter
 public:
     RecordFilter(const State &s, std::shared_ptr<const Rules> rules)
         : _rules(std::move(rules)),
+          _time(s.time),
           _version(s.data_version.load()),
           _default_ttl(s.default_ttl.load()),
           _partition(s.partition.load()),
@@ -103,6 +104,12 @@ public:
         if (key.size() < 2 || value.size() < _header) {
             return false;
         }
+        if (_records++ % records_per_clock == 0) {
+            _now = _time->filter_time();
+        }
+        if (_now == no_time) {
+            return stale(key);
+        }
         auto p = reinterpret_cast<const unsigned char *>(value.data()) + _expire_at;
         uint32_t expire = uint32_t(p[0]) << 24 | uint32_t(p[1]) << 16 | uint32_t(p[2]) << 8 | p[3];
         if (live_tombstone(value, expire)) {
@@ -110,12 +117,12 @@ public:
         }
         bool set = expire == 0 && _default_ttl != 0;
         if (set) {
-            expire = now() + _default_ttl;
+            expire = _now + _default_ttl;
         }
         if (_rules != nullptr && apply_rules(key, &expire, &set)) {
             return true;
         }
-        if ((expire != 0 && expired(expire, now())) || stale(key)) {
+        if (expired(expire, _now) || stale(key)) {
             return true;
         }
         if (set) {
@@ -129,15 +136,6 @@ public:
     }
 
 private:
-    // One filter serves one thread of one compaction.
-    uint32_t now() const
-    {
-        if (_clock_uses++ % records_per_clock == 0) {
-            _now = epoch_now();
-        }
-        return _now;
-    }
-
     bool live_tombstone(const rocksdb::Slice &value, uint32_t expire) const
     {
         if (!is_tombstone(_version, value, expire)) {
@@ -148,7 +146,7 @@ private:
         for (int i = 0; i < 7; i++) {
             timestamp = timestamp << 8 | p[i];
         }
-        return timestamp / 1000000 + tombstone_life > uint64_t(now()) + epoch_offset;
+        return timestamp / 1000000 + tombstone_life > uint64_t(_now) + epoch_offset;
     }
 
     // Runs the operations on a record; true: one of them deletes it.
@@ -160,14 +158,14 @@ private:
         }
         rocksdb::Slice hash_key(key.data() + 2, part - 2), sort_key(key.data() + part, key.size() - part);
         for (const Operation &op : *_rules) {
-            if (!matches(op, now(), *expire, hash_key, sort_key)) {
+            if (!matches(op, _now, *expire, hash_key, sort_key)) {
                 continue;
             }
             switch (op.op) {
             case 0:
                 return true;
             case 1:
-                *expire = now() + op.value;
+                *expire = _now + op.value;
                 *set = true;
                 break;
             case 2:
@@ -200,6 +198,7 @@ private:
     }
 
     const std::shared_ptr<const Rules> _rules;
+    const std::shared_ptr<const ClusterTime> _time;
     const uint32_t _version;
     const uint32_t _default_ttl;
     const uint64_t _partition;
@@ -207,7 +206,8 @@ private:
     const int32_t _partition_index;
     const size_t _expire_at;
     const size_t _header;
-    mutable uint32_t _clock_uses = 0;
+    // One filter serves one thread of one compaction.
+    mutable uint32_t _records = 0;
     mutable uint32_t _now = 0;
 };
 

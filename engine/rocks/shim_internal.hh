@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "shim.h"
+#include "shim_time.hh"
 
 namespace pegasus {
 
@@ -193,6 +194,8 @@ std::shared_ptr<Watch> new_watch();
 
 // Shared by the owner, the event listener and the compaction filter; the last one frees it.
 struct State {
+    std::shared_ptr<const ClusterTime> time; // the server's
+
     // Settings of the compaction filter.
     std::atomic<uint32_t> data_version{1};
     std::atomic<uint32_t> default_ttl{0};
@@ -261,16 +264,6 @@ std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second);
 
 // Allows what DB::DisableFileDeletions forbids.
 rocksdb::Status enable_file_deletions(rocksdb::DB *db);
-
-constexpr int64_t epoch_offset = 1451606400; // engine.EpochOffset
-
-// The time in which expiries are given. Not by std::time, which may lag behind Go's clock by a tick
-// and so be in the second before.
-inline uint32_t epoch_now()
-{
-    auto now = std::chrono::system_clock::now().time_since_epoch();
-    return uint32_t(std::chrono::duration_cast<std::chrono::seconds>(now).count() - epoch_offset);
-}
 
 inline bool expired(uint32_t expire, uint32_t now) { return expire > 0 && expire <= now; }
 

@@ -277,7 +277,7 @@ extern "C" void pg_iter_free(pg_iter *it) { delete it; }
 extern "C" int pg_iter_next(pg_iter *p, char *buf, uint64_t cap, uint64_t max_rows, uint64_t max_bytes, int64_t max_us,
                             uint32_t value_cut, pg_slice *slice, pg_status *st)
 {
-    return walk(p, max_rows, max_bytes, max_us, pegasus::epoch_now(), slice, st, [&](const Slice &key, const Slice &value) {
+    return walk(p, max_rows, max_bytes, max_us, p->state->time->filter_time(), slice, st, [&](const Slice &key, const Slice &value) {
         size_t value_len = value_cut > 0 && value.size() > value_cut ? value_cut : value.size();
         uint64_t need = 8 + key.size() + value_len;
         if (slice->used + need > cap) {

@@ -40,6 +40,8 @@ struct pg_shared : pegasus::Counted {
     std::shared_ptr<pegasus::CacheLimit> cache;
     int64_t io_bytes_per_second;
     rocksdb::Env *env;
+    const std::shared_ptr<pegasus::ClusterTime> time = std::make_shared<pegasus::ClusterTime>();
+    std::unique_ptr<rocksdb::Env> store_env; // env with that time
 
     // What limits the writes to a disk; grocksdb can give one to a single store only. nullptr: nothing.
     std::shared_ptr<rocksdb::RateLimiter> limiter(uint64_t disk)
@@ -210,6 +212,7 @@ pg_shared *pg_shared_new(void *cache, uint64_t cache_bytes, uint64_t write_buffe
         s->wbm = std::make_shared<rocksdb::WriteBufferManager>(write_buffer_bytes);
         s->io_bytes_per_second = io_bytes_per_second;
         s->env = pegasus::table_env(key, encrypt != 0);
+        s->store_env = pegasus::new_store_env(s->env, s->time);
         s->cache = std::make_shared<pegasus::CacheLimit>(static_cast<rocksdb_cache_t *>(cache)->rep, cache_bytes);
         return s.release();
     });
@@ -225,15 +228,20 @@ void pg_shared_limit_memtables(pg_shared *s, uint64_t bytes)
 
 uint64_t pg_shared_limited_disks(pg_shared *s) { return s->limited_disks(); }
 
+void pg_shared_set_time(pg_shared *s, int64_t micros, int confirmed) { s->time->set(micros, confirmed != 0); }
+
+int64_t pg_shared_time(const pg_shared *s) { return s->time->unix_micros(); }
+
 void pg_shared_free(pg_shared *s) { delete s; }
 
 void *pg_shared_env(const pg_shared *s) { return s->env; }
 
-pg_state *pg_state_new(uint32_t data_version, pg_status *st)
+pg_state *pg_state_new(const pg_shared *shared, uint32_t data_version, pg_status *st)
 {
     return guarded(st, [&]() -> pg_state * {
         auto s = std::make_unique<pg_state>();
         s->s = std::make_shared<pegasus::State>();
+        s->s->time = shared->time;
         s->s->data_version = data_version;
         return s.release();
     });
@@ -277,7 +285,7 @@ void pg_options_files(void *opts, const pg_shared *shared) { static_cast<rocksdb
 void pg_options_database(void *opts, pg_shared *shared, uint64_t disk, const pg_state *state, const char *log_dir, size_t len)
 {
     rocksdb::Options &o = static_cast<rocksdb_options_t *>(opts)->rep;
-    o.env = shared->env;
+    o.env = shared->store_env.get();
     o.write_buffer_manager = shared->wbm;
     o.rate_limiter = shared->limiter(disk);
     // RocksDB's own choice, but twice as much: pg_stall says why.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
@@ -39,6 +40,7 @@ func TestSteady(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Close()
+	slow.SetTime(time.Now().UnixMicro(), true)
 	s = mustOpen(t, dir, rocks.Options{Shared: slow, NoAutoCompact: true, Compression: "none",
 		Table: engine.TableOptions{DefaultTTL: 100_000, PartitionVersion: -1}})
 	defer s.Close()

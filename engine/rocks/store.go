@@ -375,6 +375,7 @@ func (s *Store) Compact(o engine.CompactOptions) error {
 	if err := s.flush(); err != nil {
 		return err
 	}
+	began := s.o.Shared.now()
 	var st C.pg_status
 	C.pg_compact(s.c, -1, flag(!o.SkipBottommost, 1), nil, 0, nil, 0, &st)
 	if err := statusErr(&st); err != nil {
@@ -385,11 +386,12 @@ func (s *Store) Compact(o engine.CompactOptions) error {
 			return err
 		}
 	}
-	now := time.Now().UnixMilli()
-	if err := s.metaPut(keyCompactFinish, strconv.FormatInt(now, 10)); err != nil {
-		return err
+	if now := s.o.Shared.now(); began != 0 && now != 0 {
+		if err := s.metaPut(keyCompactFinish, strconv.FormatInt(now, 10)); err != nil {
+			return err
+		}
+		s.compacted.Store(now)
 	}
-	s.compacted.Store(now)
 	if err := s.flushMeta(); err != nil { // or a crash would have it done again
 		return err
 	}
