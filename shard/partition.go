@@ -202,8 +202,9 @@ func (p *partition) Reign() int { return p.reigns }
 
 // FreshEnv returns the partition's environment with the time of this turn.
 func (p *partition) FreshEnv() *rrdb.Env {
-	us := p.shard.loop.WallMicros()
-	p.env.NowEpoch, p.env.NowMillis = uint32(us/1e6-engine.EpochOffset), uint16(us/1e3%1e3)
+	now := p.shard.loop.Wall()
+	p.env.NowEpoch, p.env.NowMillis = engine.EpochSeconds(now.Micros), uint16(now.Micros/1e3%1e3)
+	p.env.Unconfirmed = !now.Confirmed
 	return &p.env
 }
 

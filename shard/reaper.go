@@ -7,6 +7,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/session"
 )
@@ -15,19 +16,20 @@ import (
 // times from the commands that it evaluates, and from the index itself after a failover.
 type reaper struct {
 	due       int64 // Unix milliseconds of the next step; 0: none
-	timer     int64 // the same for the earliest pending timer
-	evaluated int64 // Unix microseconds at which the last step was due to be followed by another
+	timer     int64 // loop time of the earliest pending timer
+	evaluated int64 // server's monotonic time by which the command that set due was proposed
 	reign     int
+	timeline  int64 // clustertime.Time.Since
 	probeAt   int64 // loop time at which the index is read again
-	probes    int   // in this reign
+	probes    int   // in this reign and timeline
 }
 
 const (
 	// reapPause separates two steps, so that reclaiming leaves the loop and the log to the clients.
 	reapPause = time.Millisecond
-	// reapRetry is the wait while the partition takes no writes.
+	// reapRetry is the wait while the partition takes no writes or the time is not confirmed.
 	reapRetry = time.Second
-	// maxReapWait bounds a timer, because the wall clock may jump.
+	// maxReapWait bounds a timer, because one that an earlier timer has replaced stays pending.
 	maxReapWait = time.Minute
 
 	// The index is read regularly, in case that a step has failed or entries were imported. Most
@@ -40,11 +42,15 @@ const (
 // tick is called once a second.
 func (r *reaper) tick(p *partition) {
 	sh := p.shard
-	if sh.node.redis == nil || !p.mayWrite() {
+	now := sh.loop.Wall()
+	if r.due != 0 && r.due <= now.Micros/1000 {
+		r.arm(p, reapPause) // the timer is late if the cluster time has jumped forward
+	}
+	if sh.node.redis == nil || !p.mayWrite() || !mayReap(now) {
 		return
 	}
-	if r.reign != p.Reign() {
-		r.reign, r.probeAt, r.probes = p.Reign(), 0, 0
+	if r.reign != p.Reign() || r.timeline != now.Since {
+		r.reign, r.timeline, r.probeAt, r.probes = p.Reign(), now.Since, 0, 0
 	}
 	if sh.loop.Now() < r.probeAt || !p.committed.Readable() {
 		return
@@ -55,7 +61,7 @@ func (r *reaper) tick(p *partition) {
 	}
 	j := &dueProbe{reaper: r, p: p, store: store, env: *p.FreshEnv()}
 	if r.probes%fullProbes != 0 {
-		j.from = sh.loop.WallMicros()/1000 - probeWindow.Milliseconds()
+		j.from = now.Micros/1000 - probeWindow.Milliseconds()
 	}
 	r.probeAt = sh.loop.Now() + int64(probeInterval)
 	r.probes++
@@ -67,7 +73,7 @@ func (r *reaper) wake(p *partition, at int64) {
 	if r.due != 0 && r.due <= at {
 		return
 	}
-	r.due, r.evaluated = at, p.shard.loop.WallMicros()
+	r.due, r.evaluated = at, p.shard.recent()+int64(reapPause)
 	r.arm(p, reapPause)
 }
 
@@ -75,7 +81,7 @@ func (r *reaper) wake(p *partition, at int64) {
 func (r *reaper) arm(p *partition, pause time.Duration) {
 	now := p.shard.loop.WallMicros() / 1000
 	wait := max(pause, time.Duration(min(r.due-now, maxReapWait.Milliseconds()))*time.Millisecond)
-	at := now + wait.Milliseconds()
+	at := p.shard.loop.Now() + int64(wait)
 	if r.timer != 0 && r.timer <= at {
 		return
 	}
@@ -94,7 +100,7 @@ func (r *reaper) step(p *partition) {
 	case r.due == 0:
 	case sh.stopped || !p.mayWrite():
 		r.due, r.probeAt, r.probes = 0, 0, 0 // the next primary reads the index
-	case !p.takesBackgroundWrites():
+	case !p.takesBackgroundWrites() || !mayReap(sh.loop.Wall()):
 		r.arm(p, reapRetry)
 	case r.due > sh.loop.WallMicros()/1000 || r.inFlight(p):
 		r.arm(p, reapPause)
@@ -106,10 +112,15 @@ func (r *reaper) step(p *partition) {
 	}
 }
 
+// mayReap reports whether keys may be deleted by a time.
+func mayReap(now clustertime.Time) bool {
+	return engine.FilterTime(now.Micros, now.Confirmed) != engine.NoTime
+}
+
 // inFlight reports whether the previous step may still be uncommitted.
 func (r *reaper) inFlight(p *partition) bool {
 	m := p.writes.Oldest()
-	return m != nil && m.Earliest <= r.evaluated || p.committed.Overfull()
+	return m != nil && m != p.writes.Current && m.Proposed <= r.evaluated || p.committed.Overfull()
 }
 
 // takesBackgroundWrites is admitWrite for a write that may concern any key of the partition.

@@ -166,6 +166,7 @@ func (sh *Shard) resumeRedis() {
 
 func (r *redisClient) After(d time.Duration, fn func()) { r.sh.loop.After(d, fn) }
 func (r *redisClient) Now() int64                       { return r.sh.loop.Now() }
+func (r *redisClient) Time() time.Time                  { return r.sh.node.clock.Now() }
 func (r *redisClient) Hold()                            { r.s.Hold() }
 func (r *redisClient) Release()                         { r.s.Release() }
 func (r *redisClient) Close(why error)                  { r.s.Close(why) }

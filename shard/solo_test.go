@@ -12,6 +12,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/mem"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
@@ -55,13 +56,18 @@ func (h soloHandler) Message(m *message) {
 
 func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)) *solo {
 	t.Helper()
+	return newSoloWithClock(t, nil, fsys, logDir, change...)
+}
+
+func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logDir string, change ...func(*Options)) *solo {
+	t.Helper()
 	opts := Options{Shards: 2, Timing: consensus.DefaultTiming(), Reads: rrdb.DefaultLimits, Rows: 1 << 20, LogLane: true, Logger: zap.NewNop(), Metas: []string{"none"}}
 	for _, fn := range change {
 		fn(&opts)
 	}
 	opts.Limits.fillDefaults()
 	s := &solo{t: t, box: make(chan message, 1024), replies: map[int32]proto.Reply{}}
-	n := &Node{opts: opts, logger: opts.Logger, server: []byte("127.0.0.1:1"), id: proto.NodeID{1}, incarnation: 1, slow: &slowlog.Log{Logger: opts.Logger}}
+	n := &Node{opts: opts, logger: opts.Logger, server: []byte("127.0.0.1:1"), id: proto.NodeID{1}, incarnation: 1, clock: clock, slow: &slowlog.Log{Logger: opts.Logger}}
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.background = lane.New("background", 1, 1024)
 	n.recording = n.background
@@ -78,7 +84,7 @@ func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)
 		sh.gets = sh.newGets(rows)
 		t.Cleanup(func() { _ = rows.Close() })
 	}
-	l, err := loop.Start[message](loop.Config{Name: "solo", Addrs: []string{"127.0.0.1:0"}}, soloHandler{s})
+	l, err := loop.Start[message](loop.Config{Name: "solo", Addrs: []string{"127.0.0.1:0"}, Clock: clock}, soloHandler{s})
 	if err != nil {
 		t.Fatal(err)
 	}

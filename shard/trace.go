@@ -21,7 +21,7 @@ type traceRequest struct {
 
 // startTrace begins a trace for c, which asked with a remote command; the answer follows. An error is answered at once.
 func (sh *Shard) startTrace(c *session.Call, args []string) error {
-	req, err := slowlog.ParseRequest(args, uint32(sh.loop.WallMicros()/1e6-engine.EpochOffset))
+	req, err := slowlog.ParseRequest(args, engine.EpochSeconds(sh.loop.WallMicros()))
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (g *streamGroup) visit(name []byte, now, resolution int64) *streamConsumer 
 		g.consumerCount, g.dirty = g.consumerCount+1, true
 		g.changed(m)
 	}
-	if now-m.seen >= resolution {
+	if now-m.seen >= resolution || m.seen-now >= resolution { // the cluster time may have gone back
 		g.changed(m)
 	}
 	m.seen = now

@@ -171,7 +171,7 @@ func Merge(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (repl
 			continue
 		}
 		expire := env.expiry(rec.Expire)
-		if engine.TimetagDeleted(rec.Timetag) || engine.Expired(expire, env.NowEpoch) {
+		if engine.TimetagDeleted(rec.Timetag) || env.discards(expire) {
 			b.Tombstone(rec.Key, rec.Timetag)
 		} else {
 			b.Put(rec.Key, expire, rec.Timetag, rec.Value)

@@ -14,6 +14,7 @@ type Env struct {
 	Server      []byte // host:port as it stands in replies; never changed once set
 	NowEpoch    uint32 // seconds since engine.EpochOffset
 	NowMillis   uint16 // since that second began
+	Unconfirmed bool   // that time is provisional
 	TimestampUS int64  // of the mutation that a write goes into, microseconds since 1970
 	ClusterID   uint8  // own id for timetags, 0..127
 	Tombstones  bool   // other clusters have the table too: a deletion leaves a trace
@@ -30,6 +31,12 @@ type Env struct {
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
+}
+
+// discards reports whether an arriving record has expired, and need not be stored. A provisional
+// time must not decide that.
+func (env *Env) discards(expire uint32) bool {
+	return !env.Unconfirmed && engine.Expired(expire, env.NowEpoch)
 }
 
 // Limits bound one call of a range read. What lies behind a limit is fetched by the client's next call.

@@ -82,6 +82,7 @@ func (c *worldClient) got(want string) {
 }
 
 func (c *worldClient) Now() int64                       { return c.world.base.now }
+func (c *worldClient) Time() time.Time                  { return time.Now() }
 func (c *worldClient) After(d time.Duration, fn func()) { c.world.base.After(d, fn) }
 func (c *worldClient) Hub() *pubsub.Hub                 { return &c.world.hub }
 func (c *worldClient) Restricted() bool                 { return c.denied }

@@ -36,6 +36,8 @@ type Host interface {
 	After(time.Duration, func())
 	// Now is the loop's time in nanoseconds.
 	Now() int64
+	// Time is the cluster time. Any goroutine may call it.
+	Time() time.Time
 	// Full reports backpressure from pending output or expected replies. Data is called again when
 	// it eases.
 	Full() bool

@@ -377,8 +377,8 @@ func wait(c *Conn, words [][]byte, w *resp.Writer) {
 	w.Int(int64(least))
 }
 
-func clock(_ *Conn, _ [][]byte, w *resp.Writer) {
-	now := time.Now()
+func clock(c *Conn, _ [][]byte, w *resp.Writer) {
+	now := c.host.Time()
 	w.Array(2)
 	w.Text(strconv.FormatInt(now.Unix(), 10))
 	w.Text(strconv.Itoa(now.Nanosecond() / 1000))

@@ -153,6 +153,7 @@ func (h *fakeHost) After(d time.Duration, fn func()) {
 	h.timers = append(h.timers, timer{h.now + int64(d), fn})
 }
 func (h *fakeHost) Now() int64                          { return h.now }
+func (h *fakeHost) Time() time.Time                     { return time.Now() }
 func (h *fakeHost) Full() bool                          { return false }
 func (h *fakeHost) Hold()                               { h.held = true }
 func (h *fakeHost) Release()                            { h.held = false }

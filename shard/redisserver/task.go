@@ -159,4 +159,4 @@ func (t *task) Partitions() (int, error) {
 	return 0, noIndex(index.Name)
 }
 
-func (t *task) Now() time.Time { return time.Now() }
+func (t *task) Now() time.Time { return t.conn.host.Time() }
