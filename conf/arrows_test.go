@@ -65,7 +65,7 @@ var arrows = map[string][]string{
 	"engine/redis/script":      {"netcore/resp"},
 	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
 	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
-	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clusterversion"},
+	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
 	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
@@ -92,7 +92,7 @@ var arrows = map[string][]string{
 	},
 	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion", "netcore/clustertime"},
-	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/lane", "netcore/proto"},
+	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
 		"shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
@@ -134,7 +134,7 @@ var arrows = map[string][]string{
 	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
 	"metasvc/internal/replicacheck": {"netcore/integrity", "netcore/proto"},
 	"netcore/integrity":             {"netcore/proto"},
-	"shard/internal/scrub":          {"engine", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},
+	"shard/internal/scrub":          {"engine", "netcore/clustertime", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"maps"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -16,7 +15,7 @@ import (
 
 // configureTable takes over a table's description. It is idempotent.
 func (p *partition) configureTable(app *proto.AppInfo) {
-	p.assigned.described = time.Now().UnixMilli()
+	p.assigned.described = p.shard.node.clock.Now().UnixMilli()
 	if p.app.Envs != nil && maps.Equal(p.app.Envs, app.Envs) && p.app.PartitionCount == app.PartitionCount &&
 		p.app.AtomicIdempotent == app.AtomicIdempotent && p.app.MaxReplicaCount == app.MaxReplicaCount {
 		p.app = *app
@@ -45,7 +44,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	p.cacheRows()
 	if p.life.Open() {
 		p.tune()
-		p.compact.StartIfDue(&p.settings.Compaction, time.Now())
+		p.compact.StartIfDue(&p.settings.Compaction, p.shard.node.clock.Read())
 	}
 	p.setMembers()
 	p.shared.join()

@@ -23,7 +23,7 @@ func (n *Node) newLoads() *bulkload.Server {
 	}
 	return bulkload.New(bulkload.Options{
 		Provider: n.opts.Backup.Providers.Get, FilesAtATime: n.opts.Backup.FilesAtATime, Dirs: n.disks, MinFree: n.opts.MinFree,
-		Shared: n.shared, MaxRecord: most,
+		Shared: n.shared, Clock: n.clock, MaxRecord: most,
 		Replicas: (*loadedReplicas)(n), Home: &n.home, Metas: n.opts.Metas,
 		Tell:   func(s proto.LoadState) { n.tell(func(l *metalink.Link) { l.Tell(proto.PeerLoadState, &s) }) },
 		Logger: n.logger.Named("load"),

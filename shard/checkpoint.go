@@ -31,7 +31,7 @@ func (p *partition) keepCheckpoint() bool {
 	p.RunAsync(p.shard.node.learning, func() func() {
 		decree, err := dir.KeepCheckpoint(store)
 		if err == nil {
-			err = dir.DropCheckpoints(least, reserve, time.Now())
+			err = dir.DropCheckpoints(least, reserve, p.shard.node.clock.Read())
 		}
 		return func() {
 			p.checkpointing = false

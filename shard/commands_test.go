@@ -3,7 +3,6 @@ package shard
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -175,12 +174,9 @@ func TestKeptCheckpoints(t *testing.T) {
 	if len(names) != 4 {
 		t.Fatalf("of young checkpoints %q are left", names)
 	}
-	for _, n := range names {
-		if err := os.Chtimes(n, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := dir.DropCheckpoints(defaultCheckpointMin, defaultCheckpointTime, time.Now()); err != nil || len(kept()) != 2 {
+	later := c.node.clock.Read()
+	later.Micros += time.Hour.Microseconds()
+	if err := dir.DropCheckpoints(defaultCheckpointMin, defaultCheckpointTime, later); err != nil || len(kept()) != 2 {
 		t.Errorf("of old ones %q, %v", kept(), err)
 	}
 }

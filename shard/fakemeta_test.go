@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"pegasus/netcore/access"
 	"pegasus/netcore/clusterversion"

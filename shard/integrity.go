@@ -192,7 +192,7 @@ func (ri *replicaIntegrity) snapshot() {
 	}
 	p.Hold()
 	ri.tracked.Digest(ri.round, scrub.Snapshot{
-		Records: records, Decree: decree, Version: store.DataVersion(), Table: p.tableOptions(), Taken: time.Now(),
+		Records: records, Decree: decree, Version: store.DataVersion(), Table: p.tableOptions(), Taken: p.shard.node.clock.Now(),
 	}, func() { go p.shard.call(p.Release) }) // Digest may call it on this loop
 }
 

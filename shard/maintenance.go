@@ -37,12 +37,12 @@ type upkeep struct {
 
 // tick does the periodic work of a shard and comes back.
 func (sh *Shard) tick() {
-	now, wall := sh.loop.Now(), time.Now()
+	now, wall := sh.loop.Now(), sh.loop.Wall()
 	sh.retry()
 	sh.publish()
 	sh.loop.EachBehind(sh.replies.Behind)
 	if sh.id == 0 {
-		sh.watchReplies(wall)
+		sh.watchReplies(time.Now())
 	}
 	records, rows := recordsPerTick, false
 	sh.gradually(sh.everyPartition(nil), func(p *partition) {

@@ -133,7 +133,7 @@ func Start(opts Options) (*Node, error) {
 	}
 	n.remotes.Dial, n.home.Dial = opts.Login.DialRemoteCluster(opts.TLS.Dial), opts.dialer()
 	n.disks = datadir.NewSet(opts.DataDirs)
-	n.cleaner = datadir.NewCleaner(n.disks, datadir.Retention{Failed: opts.KeepErrors, Garbage: opts.KeepGarbage, Originals: opts.KeepErrors}, n.logger)
+	n.cleaner = datadir.NewCleaner(n.disks, datadir.Retention{Failed: opts.KeepErrors, Garbage: opts.KeepGarbage, Originals: opts.KeepErrors}, n.clock, n.logger)
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.stopLoops(), n.release())
 	}
@@ -182,7 +182,7 @@ func (n *Node) start() error {
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
 	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)
 	n.opening = lane.New("opening", openingWorkers, backgroundQueue, lane.Nice(openingNice))
-	n.compacting = compaction.NewServer(backgroundQueue, n.statusChanged, n.logger)
+	n.compacting = compaction.NewServer(backgroundQueue, n.clock, n.statusChanged, n.logger)
 	n.learning = lane.New("learning", learningWorkers, backgroundQueue)
 	n.fetching = lane.New("fetching", transfer.DefaultTransfers, backgroundQueue)
 	n.archiving = lane.New("archiving", n.opts.Shards, n.opts.Shards)

@@ -130,6 +130,9 @@ func TestKeepFlags(t *testing.T) {
 		if err := os.MkdirAll(aside[kind], 0o755); err != nil {
 			t.Fatal(err)
 		}
+		if err := os.WriteFile(filepath.Join(aside[kind], "retained_since"), []byte(old+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for kind, path := range aside {
 		if _, err := os.Stat(path); err != nil {

@@ -60,7 +60,7 @@ func (h relayHost) suspect(address string) {
 
 func (h relayHost) explain(s relay.Slow) {
 	e := slowlog.Entry{
-		At: time.Now(), GPID: s.GPID, Kind: meter.KindOf(s.Code), Bytes: s.Bytes, Total: s.Nanos,
+		At: h.sh.node.clock.Now(), GPID: s.GPID, Kind: meter.KindOf(s.Code), Bytes: s.Bytes, Total: s.Nanos,
 		Stages: slowlog.Stages{Relay: s.Nanos}, WaitedFor: s.Server, Result: "relayed",
 	}
 	if p := h.sh.partitions[s.GPID]; p != nil {

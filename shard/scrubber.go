@@ -24,7 +24,7 @@ type nodeIntegrity struct {
 
 func (ni *nodeIntegrity) start(n *Node, period time.Duration, rate int64) {
 	ni.scrubber.Start(n.life, scrub.Options{
-		Period: period, Rate: rate, Logger: n.logger.Named("scrub"),
+		Period: period, Rate: rate, Clock: n.clock, Logger: n.logger.Named("scrub"),
 		Report: func(r *proto.IntegrityReport) {
 			if !ni.managed.Load() {
 				return

@@ -16,7 +16,7 @@ import (
 // explain makes the entry of a request that was slow, or traced, and gives it to whom it concerns.
 func (p *partition) explain(c *session.Call, rawKey []byte, s slowlog.Stages, now int64, bytes int, result string) {
 	r := slowlog.Entry{
-		At: time.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.At, Stages: s,
+		At: p.shard.node.clock.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.At, Stages: s,
 		Members: 1 + len(p.assigned.Wanted().Secondaries), Traced: c.Trace != 0, Result: result,
 	}
 	r.SetKey(rawKey)

@@ -85,7 +85,7 @@ func (n *Node) diskStatus() []proto.DiskStatus {
 // tellLoad describes the replica's load since the last time.
 func (p *partition) tellLoad(now int64) proto.ReplicaLoad {
 	l := proto.ReplicaLoad{GPID: p.gpid, DiskTag: p.dir.Tag, Bytes: p.told.bytes,
-		ManualCompact: int32(p.compactStatus()), ManualCompactEnded: p.compact.Ended}
+		ManualCompact: int32(p.compactStatus()), ManualCompactEnded: p.compact.EndedBy(p.shard.node.clock.Now())}
 	served := p.meter.Traffic()
 	if since := now - p.told.at; p.told.at > 0 && since > 0 {
 		rate := func(is, was uint64) int64 { return int64(float64(is-was) * 1e9 / float64(since)) }
@@ -101,7 +101,7 @@ func (p *partition) tellLoad(now int64) proto.ReplicaLoad {
 }
 
 func (p *partition) compactStatus() proto.ManualCompactionStatus {
-	return p.compact.Status(&p.settings.Compaction, time.Now())
+	return p.compact.Status(&p.settings.Compaction, p.shard.node.clock.Now())
 }
 
 // recentLoad is what the collector last found out about a replica, or nil.

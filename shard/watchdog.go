@@ -10,7 +10,7 @@ import (
 
 func (n *Node) newWatchdog(clock func() int64) *watchdog.Watchdog {
 	return watchdog.New(watchdog.Config{
-		Node: n.id, Incarnation: n.incarnation, Clock: clock, Pending: n.pendingDiskOperations,
+		Node: n.id, Incarnation: n.incarnation, Clock: clock, Time: n.clock.Now, Pending: n.pendingDiskOperations,
 		Blocked: func(now int64) bool { return n.loopStuck(now, n.opts.Timing.Grace) },
 		Probe:   func(often bool) { n.space.ProbeOften(often) },
 		Metas:   func() []string { return n.link.KnownMetas() },

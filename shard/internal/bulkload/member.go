@@ -33,7 +33,7 @@ type member struct {
 // answer is the present state. Server.mu is held.
 func (m *member) answer() proto.LoadState {
 	state := m.state
-	state.Done, state.Clock = min(m.done.Load(), state.Total), time.Now().UnixMicro()
+	state.Done, state.Clock = min(m.done.Load(), state.Total), m.server.o.Clock.Read().Micros
 	return state
 }
 

@@ -90,17 +90,21 @@ func TestPartitionsShareTheSpaceOfADisk(t *testing.T) {
 func TestOnlyAbandonedFilesAreSwept(t *testing.T) {
 	abandoned, used := proto.GPID{App: 1}, proto.GPID{App: 2}
 	dirs := datadir.NewSet([]datadir.Spec{{Path: t.TempDir()}})
-	s := &Server{o: Options{Dirs: dirs, Logger: zap.NewNop()}, members: map[proto.GPID]*member{used: {}}}
+	s := &Server{o: Options{Dirs: dirs, Logger: zap.NewNop()}, members: map[proto.GPID]*member{used: {}}, unused: map[proto.GPID]time.Time{}}
+	now := time.Now()
+	for _, g := range []proto.GPID{abandoned, used} {
+		dir, wrong := stagingDir(dirs.All()[0], g), now.AddDate(-1, 0, 0) // by a clock that was behind
+		if err := errors.Join(os.MkdirAll(dir, 0o750), os.Chtimes(dir, wrong, wrong)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, tc := range []struct {
 		g    proto.GPID
 		age  time.Duration
 		kept bool
-	}{{abandoned, keepStaging / 2, true}, {used, 2 * keepStaging, true}, {abandoned, 2 * keepStaging, false}} {
+	}{{abandoned, 0, true}, {abandoned, keepStaging / 2, true}, {abandoned, keepStaging, false}, {used, 2 * keepStaging, true}} {
 		dir := stagingDir(dirs.All()[0], tc.g)
-		if err := os.MkdirAll(dir, 0o750); err != nil {
-			t.Fatal(err)
-		}
-		s.sweepOne(dir, tc.g, time.Now().Add(tc.age))
+		s.sweepOnce(now.Add(tc.age))
 		if _, err := os.Stat(dir); (err == nil) != tc.kept {
 			t.Errorf("%v after %v: %v", tc.g, tc.age, err)
 		}

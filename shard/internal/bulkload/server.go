@@ -10,6 +10,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/engine/objstore"
 	"pegasus/engine/rocks"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
@@ -32,6 +33,7 @@ type Options struct {
 	// Tell sends a state to the metas. It does not block.
 	Tell func(proto.LoadState)
 
+	Clock  *clustertime.Clock
 	Logger *zap.Logger
 }
 
@@ -68,6 +70,7 @@ type Server struct {
 	mu      sync.Mutex
 	closed  bool
 	members map[proto.GPID]*member
+	unused  map[proto.GPID]time.Time // see unusedFor
 }
 
 // New starts a Server.
@@ -77,7 +80,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		o: o, members: map[proto.GPID]*member{}, fetching: make(chan struct{}, fetchesAtATime), writing: make(chan struct{}, writesAtATime),
-		ingesting: make(chan struct{}, 1),
+		ingesting: make(chan struct{}, 1), unused: map[proto.GPID]time.Time{},
 		files: sync.OnceValue(func() *lane.Lane {
 			return lane.New("loading", o.FilesAtATime, 2*o.FilesAtATime*fetchesAtATime, lane.Nice(niceness))
 		}),
@@ -105,7 +108,7 @@ func (s *Server) Order(o *proto.LoadOrder) proto.LoadState {
 	m := s.members[o.GPID]
 	switch {
 	case s.closed || m != nil && o.Load < m.order.Load:
-		return proto.LoadState{GPID: o.GPID, Load: o.Load, Step: proto.LoadWaiting, Reason: "the server is stopping or has a newer load", Clock: time.Now().UnixMicro()}
+		return proto.LoadState{GPID: o.GPID, Load: o.Load, Step: proto.LoadWaiting, Reason: "the server is stopping or has a newer load", Clock: s.o.Clock.Read().Micros}
 	case m == nil || m.order.Load != o.Load || m.order.Task != o.Task || m.order.AppName != o.AppName:
 		m = s.begin(m, o)
 	}
@@ -116,6 +119,7 @@ func (s *Server) Order(o *proto.LoadOrder) proto.LoadState {
 // begin replaces a member with one for a new order. Server.mu is held.
 func (s *Server) begin(before *member, o *proto.LoadOrder) *member {
 	m := &member{server: s, order: *o, ended: make(chan struct{}), state: proto.LoadState{GPID: o.GPID, Load: o.Load, Step: proto.LoadWaiting}}
+	delete(s.unused, o.GPID)
 	ctx, end := context.WithCancel(s.life)
 	m.end = end
 	m.patience = time.AfterFunc(forgetAfter, func() {

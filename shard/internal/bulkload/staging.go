@@ -24,10 +24,9 @@ func stagingDir(d *datadir.Dir, g proto.GPID) string {
 	return filepath.Join(d.Path, stagingFolder, g.String())
 }
 
-// sweep periodically removes abandoned files. Their expiry restarts with the server.
+// sweep periodically removes abandoned files. Their expiry restarts with the server, so it needs
+// only the monotonic clock.
 func (s *Server) sweep() {
-	now := time.Now()
-	s.staged(func(dir string, _ proto.GPID) { _ = os.Chtimes(dir, now, now) }) // on failure it expires early and is downloaded again
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
 	for {
@@ -35,7 +34,7 @@ func (s *Server) sweep() {
 		case <-s.life.Done():
 			return
 		case now := <-ticker.C:
-			s.staged(func(dir string, g proto.GPID) { s.sweepOne(dir, g, now) })
+			s.sweepOnce(now)
 		}
 	}
 }
@@ -54,12 +53,23 @@ func (s *Server) staged(do func(dir string, g proto.GPID)) {
 	}
 }
 
-func (s *Server) sweepOne(dir string, g proto.GPID, now time.Time) {
-	info, err := os.Stat(dir)
-	if err != nil || now.Sub(info.ModTime()) < keepStaging {
-		return
+// sweepOnce removes the files that sweeps have found unused for keepStaging.
+func (s *Server) sweepOnce(now time.Time) {
+	s.staged(func(dir string, g proto.GPID) {
+		if s.unusedFor(g, now) >= keepStaging {
+			s.discard(dir, g)
+		}
+	})
+}
+
+// unusedFor returns the time since a sweep first found the files of a replica without a member.
+func (s *Server) unusedFor(g proto.GPID, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.unused[g]; !known || s.members[g] != nil {
+		s.unused[g] = now
 	}
-	s.discard(dir, g)
+	return now.Sub(s.unused[g])
 }
 
 // makeRoom removes the unused files of other loads, such as those of a dropped table, before they
@@ -80,6 +90,7 @@ func (s *Server) discard(dir string, g proto.GPID) {
 		return
 	}
 	s.room.giveUp(g)
+	delete(s.unused, g)
 	if err := os.RemoveAll(dir); err != nil {
 		s.o.Logger.Warn("cannot remove the files of an abandoned bulk load", zap.String("dir", dir), zap.Error(err))
 	}

@@ -14,6 +14,9 @@ import (
 // pause is the delay before a failed compaction is retried.
 const pause = time.Minute
 
+// futureSlack is the largest correction of the cluster time that does not count as a jump back.
+const futureSlack = time.Second
+
 // History is a replica's compaction state, as reported to the meta servers and operators. Times are
 // unix milliseconds; 0 means none.
 type History struct {
@@ -73,6 +76,28 @@ func (h *History) periodDue(times []int, now time.Time) bool {
 		}
 	}
 	return h.Ended < h.due
+}
+
+// EndedBy returns Ended unless that is after now, where it would pass for the end of a new request.
+func (h *History) EndedBy(now time.Time) int64 {
+	if h.Ended > now.Add(futureSlack).UnixMilli() {
+		return 0
+	}
+	return h.Ended
+}
+
+// ForgetFuture discards times after now, which must be confirmed. They were recorded by a wrong
+// clock or before the cluster time went back, and would stop the schedule until then. A requested
+// compaction then runs again, and stores a correct time.
+func (h *History) ForgetFuture(now time.Time) {
+	h.Ended = h.EndedBy(now)
+	latest := now.Add(futureSlack)
+	if h.due > latest.UnixMilli() {
+		h.due = 0
+	}
+	if h.failed.After(latest) {
+		h.failed = time.Time{}
+	}
 }
 
 // Opened sets the last compaction time from a newly opened store; zero means never.

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/tableenv"
@@ -21,14 +22,15 @@ const workers = 4
 type Server struct {
 	lane    *lane.Lane
 	Begun   atomic.Int64 // queued or running
+	clock   *clustertime.Clock
 	changed func()
 	logger  *zap.Logger
 }
 
 // NewServer returns a Server for that many replicas. changed is called when a compaction starts or
 // ends.
-func NewServer(replicas int, changed func(), logger *zap.Logger) *Server {
-	return &Server{lane: lane.New("compacting", workers, replicas), changed: changed, logger: logger}
+func NewServer(replicas int, clock *clustertime.Clock, changed func(), logger *zap.Logger) *Server {
+	return &Server{lane: lane.New("compacting", workers, replicas), clock: clock, changed: changed, logger: logger}
 }
 
 // Close waits for the compactions that run. Closing their stores ends them.
@@ -55,8 +57,14 @@ type Replica struct {
 }
 
 // StartIfDue starts a compaction that is due, unless the server is at the table's concurrency
-// limit; a later call then starts it.
-func (r *Replica) StartIfDue(c *tableenv.Compaction, now time.Time) {
+// limit or the time is not confirmed, without which it would keep the expired records. A later call
+// then starts it.
+func (r *Replica) StartIfDue(c *tableenv.Compaction, at clustertime.Time) {
+	if !at.Confirmed {
+		return
+	}
+	now := time.UnixMicro(at.Micros)
+	r.ForgetFuture(now)
 	how, due := r.Due(c, now)
 	if !due || !r.Host.Settled() {
 		return
@@ -77,7 +85,7 @@ func (r *Replica) StartIfDue(c *tableenv.Compaction, now time.Time) {
 }
 
 func (r *Replica) running() {
-	r.Begin(time.Now())
+	r.Begin(r.Server.clock.Now())
 	r.Server.logger.Info("manual compaction started", zap.Stringer("gpid", r.GPID))
 	r.Server.changed()
 }
@@ -88,7 +96,7 @@ func (r *Replica) ended(store engine.Upkeep, err error) {
 		r.Finish(store.CompactedAt())
 		r.Server.logger.Info("manual compaction finished", zap.Stringer("gpid", r.GPID))
 	} else {
-		r.Fail(time.Now())
+		r.Fail(r.Server.clock.Now())
 		if !errors.Is(err, engine.ErrClosed) { // not merely aborted
 			r.Server.logger.Error("manual compaction failed", zap.Stringer("gpid", r.GPID), zap.Error(err))
 		}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/tableenv"
@@ -48,9 +49,52 @@ func (h *host) RunAsync(l *lane.Lane, job func() func()) {
 	}
 }
 
+func confirmed(at time.Time) clustertime.Time {
+	return clustertime.Time{Micros: at.UnixMicro(), Confirmed: true}
+}
+
+func TestCompactionWaitsForAConfirmedTime(t *testing.T) {
+	s := NewServer(8, nil, func() {}, zap.NewNop())
+	defer s.Close()
+	now, h := time.Now(), newHost()
+	h.store.outcome <- nil
+	r, settings := Replica{Server: s, Host: h}, tableenv.Compaction{Once: now.Unix() - 10}
+	r.StartIfDue(&settings, clustertime.Time{Micros: now.UnixMicro()})
+	if status := r.Status(&settings, now); r.Queued() || status != proto.CompactionQueuing {
+		t.Fatalf("without a confirmed time: started %v, status %v", r.Queued(), status)
+	}
+	if r.StartIfDue(&settings, confirmed(now)); !r.Queued() {
+		t.Fatal("it does not start with a confirmed time")
+	}
+}
+
+func TestTimesFromTheFutureStopNoSchedule(t *testing.T) {
+	s := NewServer(8, nil, func() {}, zap.NewNop())
+	defer s.Close()
+	now := time.Date(2030, 1, 10, 12, 0, 0, 0, time.Local)
+	future := now.AddDate(1, 0, 0)
+	for name, settings := range map[string]tableenv.Compaction{"once": {Once: now.Unix() - 10}, "daily": {Periodic: []int{3600}}} {
+		h := newHost()
+		h.store.ended = now
+		h.store.outcome <- nil
+		r := Replica{Server: s, Host: h}
+		r.Opened(future)
+		r.Due(&settings, future)
+		r.Fail(future)
+		if r.StartIfDue(&settings, confirmed(now)); !r.Queued() {
+			t.Fatalf("%s: it does not start", name)
+		}
+		(<-h.loop)()
+		(<-h.loop)()
+		if r.StartIfDue(&settings, confirmed(now.Add(-futureSlack/2))); r.Queued() {
+			t.Fatalf("%s: it starts a second time", name)
+		}
+	}
+}
+
 func TestCompactionsOfAServer(t *testing.T) {
 	var changes atomic.Int32
-	s := NewServer(8, func() { changes.Add(1) }, zap.NewNop())
+	s := NewServer(8, nil, func() { changes.Add(1) }, zap.NewNop())
 	defer s.Close()
 	now := time.Now()
 	settings := tableenv.Compaction{Once: now.Unix() - 10, MaxRunning: 1}
@@ -59,16 +103,16 @@ func TestCompactionsOfAServer(t *testing.T) {
 	b := Replica{GPID: proto.GPID{App: 1, Part: 1}, Server: s, Host: second}
 
 	first.unsettled = true
-	if a.StartIfDue(&settings, now); a.Queued() {
+	if a.StartIfDue(&settings, confirmed(now)); a.Queued() {
 		t.Fatal("a replica that is out of service is compacted")
 	}
 	first.unsettled = false
-	a.StartIfDue(&settings, now)
+	a.StartIfDue(&settings, confirmed(now))
 	(<-first.loop)()
 	if got := a.Status(&settings, now); got != proto.CompactionRunning {
 		t.Fatalf("it runs, and its status is %v", got)
 	}
-	if b.StartIfDue(&settings, now); b.Queued() {
+	if b.StartIfDue(&settings, confirmed(now)); b.Queued() {
 		t.Fatal("two are under way where the table allows one")
 	}
 	first.store.ended = now
@@ -78,7 +122,7 @@ func TestCompactionsOfAServer(t *testing.T) {
 		t.Fatalf("%+v, %d under way, %d changes", a.History, s.Begun.Load(), changes.Load())
 	}
 
-	b.StartIfDue(&settings, now)
+	b.StartIfDue(&settings, confirmed(now))
 	(<-second.loop)()
 	b.Abort()
 	(<-second.loop)()
@@ -87,7 +131,7 @@ func TestCompactionsOfAServer(t *testing.T) {
 	}
 	damaged := newHost()
 	c := Replica{Server: s, Host: damaged}
-	c.StartIfDue(&settings, now)
+	c.StartIfDue(&settings, confirmed(now))
 	(<-damaged.loop)()
 	damaged.store.outcome <- engine.ErrCorruption
 	(<-damaged.loop)()

@@ -13,13 +13,15 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
 
 // The directory of a retired replica is renamed with the time in unix microseconds and a suffix,
 // and removed only after days: it is the last protection against data loss by an operator's
-// mistake. The suffixes are those of Apache Pegasus.
+// mistake. The suffixes are those of Apache Pegasus. The time in the name is by the local clock and
+// only makes it unique; see stampFile.
 
 // Aside says why a directory was set aside.
 type Aside string
@@ -51,6 +53,9 @@ func (r Replica) SetAside(why Aside, reason string) error {
 			return err
 		}
 	}
+	if err := removeStamp(r.Path); err != nil {
+		return err
+	}
 	name := fmt.Sprintf("%s.%d%s", r.Path, time.Now().UnixMicro(), why)
 	return errors.Join(os.Rename(r.Path, name), disk.OS().SyncDir(filepath.Dir(r.Path)))
 }
@@ -77,21 +82,16 @@ func IsAside(name string) bool {
 		strings.HasSuffix(name, string(AsQuarantined)) || strings.HasSuffix(name, string(AsUndecided))
 }
 
-// asideSince reads the time from a name that SetAside gave.
-func asideSince(name string, why Aside) (time.Time, bool) {
+// setAsideAs reports whether name is one that SetAside gives for that reason.
+func setAsideAs(name string, why Aside) bool {
 	base, ok := strings.CutSuffix(name, string(why))
-	if !ok {
-		return time.Time{}, false
-	}
 	dot := strings.LastIndexByte(base, '.')
-	if dot < 0 {
-		return time.Time{}, false
+	if !ok || dot < 0 {
+		return false
 	}
-	if _, ok := ParseName(strings.Replace(base[:dot], standInSuffix, replicaSuffix, 1)); !ok {
-		return time.Time{}, false
-	}
-	us, err := strconv.ParseInt(base[dot+1:], 10, 64)
-	return time.UnixMicro(us), err == nil
+	_, ok = ParseName(strings.Replace(base[:dot], standInSuffix, replicaSuffix, 1))
+	_, err := strconv.ParseInt(base[dot+1:], 10, 64)
+	return ok && err == nil
 }
 
 // Retention is how long directories that were set aside are kept; 0 means forever.
@@ -113,9 +113,12 @@ func (r Retention) interval() time.Duration {
 }
 
 // clean removes the expired directories. It blocks.
-func (s *Set) clean(now time.Time, r Retention) (removed int, err error) {
+func (c *Cleaner) clean(now clustertime.Time, r Retention) (removed int, err error) {
+	if !now.Confirmed {
+		return 0, nil
+	}
 	var errs []error
-	for _, d := range s.All() {
+	for _, d := range c.set.All() {
 		if d.failed.Load() {
 			continue
 		}
@@ -124,11 +127,13 @@ func (s *Set) clean(now time.Time, r Retention) (removed int, err error) {
 		errs = append(errs, err)
 		for _, e := range entries {
 			for why, keep := range map[Aside]time.Duration{AsFailed: r.Failed, AsOriginal: r.Originals, AsGarbage: r.Garbage} {
-				since, ok := asideSince(e.Name(), why)
-				if !ok || keep == 0 || now.Sub(since) < keep {
+				// A directory that is kept forever is stamped too, for a retention that is set later.
+				path := filepath.Join(dir, e.Name())
+				if !setAsideAs(e.Name(), why) || !c.ages.expired(path, keep, now) || keep == 0 {
 					continue
 				}
-				errs = append(errs, os.RemoveAll(filepath.Join(dir, e.Name())))
+				errs = append(errs, os.RemoveAll(path))
+				delete(c.ages, path)
 				removed++
 			}
 		}
@@ -140,6 +145,8 @@ func (s *Set) clean(now time.Time, r Retention) (removed int, err error) {
 // goroutine.
 type Cleaner struct {
 	set    *Set
+	clock  *clustertime.Clock
+	ages   ages // of Run
 	logger *zap.Logger
 
 	mu        sync.Mutex
@@ -148,8 +155,8 @@ type Cleaner struct {
 }
 
 // NewCleaner makes a cleaner; Run does the work.
-func NewCleaner(set *Set, r Retention, logger *zap.Logger) *Cleaner {
-	return &Cleaner{set: set, logger: logger, retention: r, changed: make(chan struct{}, 1)}
+func NewCleaner(set *Set, r Retention, clock *clustertime.Clock, logger *zap.Logger) *Cleaner {
+	return &Cleaner{set: set, clock: clock, ages: ages{}, logger: logger, retention: r, changed: make(chan struct{}, 1)}
 }
 
 // Retention returns the current retention.
@@ -173,15 +180,19 @@ func (c *Cleaner) Change(change func(*Retention)) {
 // Run removes expired directories until stop is closed.
 func (c *Cleaner) Run(stop <-chan struct{}) {
 	for {
-		r := c.Retention()
-		switch removed, err := c.set.clean(time.Now(), r); {
+		r, now := c.Retention(), c.clock.Read()
+		switch removed, err := c.clean(now, r); {
 		case err != nil:
 			c.logger.Warn("cannot delete expired replica directories (*.err, *.gar)", zap.Error(err))
 		case removed > 0:
 			c.logger.Info("deleted expired replica directories (*.err, *.gar)", zap.Int("count", removed))
 		}
+		wait := r.interval()
+		if !now.Confirmed { // or a server that restarts often would never clean
+			wait = time.Second
+		}
 		select {
-		case <-time.After(r.interval()):
+		case <-time.After(wait):
 		case <-c.changed:
 		case <-stop:
 			return

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
@@ -37,8 +38,8 @@ func (r Replica) KeepCheckpoint(store engine.Store) (proto.Decree, error) {
 }
 
 // DropCheckpoints removes the oldest kept checkpoints that are beyond the least number and older
-// than the reserve.
-func (r Replica) DropCheckpoints(least int, reserve time.Duration, now time.Time) error {
+// than the reserve. The age of a checkpoint counts from the first call that sees it.
+func (r Replica) DropCheckpoints(least int, reserve time.Duration, now clustertime.Time) error {
 	entries, err := os.ReadDir(r.Path)
 	if err != nil {
 		return err
@@ -53,13 +54,11 @@ func (r Replica) DropCheckpoints(least int, reserve time.Duration, now time.Time
 	}
 	slices.Sort(decrees)
 	var errs []error
-	for i := 0; i < len(decrees)-least; i++ {
-		name := filepath.Join(r.Path, fmt.Sprint(checkpointPrefix, decrees[i]))
-		if info, err := os.Stat(name); err != nil || now.Sub(info.ModTime()) < reserve {
-			errs = append(errs, err)
-			continue
+	for i, decree := range decrees {
+		name := filepath.Join(r.Path, fmt.Sprint(checkpointPrefix, decree))
+		if (ages{}).expired(name, reserve, now) && i < len(decrees)-least {
+			errs = append(errs, os.RemoveAll(name))
 		}
-		errs = append(errs, os.RemoveAll(name))
 	}
 	return errors.Join(errs...)
 }

@@ -80,10 +80,14 @@ func TestClean(t *testing.T) {
 		}
 		return strings.Join(names, " ")
 	}
-	if n, err := d.clean(now, Retention{Garbage: time.Minute}); n != 1 || err != nil {
+	c := NewCleaner(d, Retention{}, nil, nil)
+	for _, name := range []string{"1.2.pegasus.999999000000000.err", "1.4.pegasus.999999000000000.gar"} {
+		c.ages.expired(filepath.Join(reps, name), 0, confirmed(now.Add(-time.Hour)))
+	}
+	if n, err := c.clean(confirmed(now), Retention{Garbage: time.Minute}); n != 1 || err != nil {
 		t.Fatalf("%d removed, %v", n, err)
 	}
-	if n, err := d.clean(now, Retention{time.Minute, time.Minute, time.Minute}); n != 1 || err != nil {
+	if n, err := c.clean(confirmed(now), Retention{time.Minute, time.Minute, time.Minute}); n != 1 || err != nil {
 		t.Fatalf("%d removed, %v", n, err)
 	}
 	if got := list(); got != "1.0.pegasus 1.1.pegasus.999999999000000.err 1.3.pegasus.999999999000000.gar 1.5.pegasus.x.gar mine.999.gar readme" {
@@ -256,7 +260,7 @@ func TestSetAside(t *testing.T) {
 	if err != nil || len(names) != 1 {
 		t.Fatalf("left: %q, %v", names, err)
 	}
-	if since, ok := asideSince(names[0], AsGarbage); !ok || time.Since(since) > time.Minute || !IsAside(names[0]) {
-		t.Errorf("%s: set aside at %v", names[0], since)
+	if !setAsideAs(names[0], AsGarbage) || !IsAside(names[0]) {
+		t.Errorf("%s is not recognized", names[0])
 	}
 }

@@ -17,6 +17,8 @@ const ProgressFile = "scrub.json"
 const (
 	// overdueSlack keeps very short periods from raising alarms on a busy server.
 	overdueSlack = 10 * time.Second
+	// futureSlack covers small corrections of the cluster time.
+	futureSlack = time.Minute
 	// recheckMismatch is how soon a partition whose members differ is compared again.
 	recheckMismatch = time.Hour
 )
@@ -39,7 +41,7 @@ type Progress struct {
 // Due reports whether a pass should run. It starts after half of the period, which leaves the other
 // half for a server on which all replicas are due at once.
 func (p *Progress) Due(now time.Time, period time.Duration) bool {
-	return period > 0 && (!p.Started.IsZero() || now.Sub(p.Verified) >= period/2 || p.Verified.After(now.Add(period)))
+	return period > 0 && (!p.Started.IsZero() || now.Sub(p.Verified) >= period/2 || inFuture(p.Verified, now, period))
 }
 
 // Overdue reports whether a file may have gone unread for longer than the period.
@@ -49,7 +51,15 @@ func (p *Progress) Overdue(now time.Time, period time.Duration) bool {
 
 // ComparisonDue reports whether the members should be compared, which follows each pass.
 func (p *Progress) ComparisonDue(now time.Time, period time.Duration) bool {
-	return period > 0 && (p.Compared.Before(p.Verified) || p.Mismatch && now.Sub(p.Compared) >= recheckMismatch)
+	if period <= 0 || inFuture(p.Verified, now, period) { // the pass that corrects it comes first
+		return false
+	}
+	return p.Compared.Before(p.Verified) || inFuture(p.Compared, now, period) || p.Mismatch && now.Sub(p.Compared) >= recheckMismatch
+}
+
+// inFuture reports whether t was recorded by a wrong clock, or before the cluster time went back.
+func inFuture(t, now time.Time, period time.Duration) bool {
+	return t.Sub(now) > min(period/2, futureSlack)
 }
 
 // Remaining returns the files, which are sorted by number, that the current pass has yet to read.

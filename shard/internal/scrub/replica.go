@@ -191,14 +191,15 @@ func (r *Replica) scrub() error {
 	r.s.mu.Lock()
 	p, saved := r.progress, r.saved
 	r.s.mu.Unlock()
-	if !p.Due(time.Now(), r.s.o.Period) {
+	now := r.s.o.Clock.Now()
+	if !p.Due(now, r.s.o.Period) {
 		if !saved { // or a server that restarts often would never scrub
 			r.update(func(*Progress) {})
 		}
 		return nil
 	}
-	if p.Started.IsZero() {
-		p.Started, p.Next = time.Now(), 0
+	if p.Started.IsZero() || inFuture(p.Started, now, r.s.o.Period) {
+		p.Started, p.Next = now, 0
 	}
 	files, err := r.store.TableFiles()
 	if err != nil {
@@ -234,7 +235,7 @@ func (r *Replica) scrub() error {
 // load reads the saved state once. It blocks.
 func (r *Replica) load() {
 	r.loading.Do(func() {
-		p, found := loadProgress(r.dir, time.Now())
+		p, found := loadProgress(r.dir, r.s.o.Clock.Now())
 		if p.Mismatch {
 			p.Compared = time.Time{} // the keys are not saved, since they may have to be encrypted
 		}

@@ -2,8 +2,11 @@ package scrub_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -99,6 +102,19 @@ var scrubScenarios = map[string]func(dir string) error{
 		store.corrupt = 0
 		if _, problems := serve(dir, store, time.Minute); len(problems) > 0 {
 			return errors.New("a replaced store is still damaged")
+		}
+		return nil
+	},
+	"progress from the future stops neither the scrub nor the comparisons": func(dir string) error {
+		future := time.Now().AddDate(1, 0, 0)
+		text, err := json.Marshal(scrub.Progress{Verified: future, Started: future, Next: 3, Compared: future})
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, scrub.ProgressFile), text, 0o644)); err != nil {
+			return err
+		}
+		store := &slowStore{}
+		report, problems := serve(dir, store, 2*fileCount*fileTime)
+		if !slices.Equal(store.scrubbed, []uint64{1, 2, 3, 4, 5}) || len(report.Due) != 1 || len(problems) > 0 {
+			return fmt.Errorf("read %v, report %+v, problems %v", store.scrubbed, report, problems)
 		}
 		return nil
 	},

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
@@ -43,6 +44,7 @@ type Options struct {
 	Rate   int64         // bytes per second for the scrub and periodic checks together; 0: no limit
 	// Report sends a report to the meta leader.
 	Report func(*proto.IntegrityReport)
+	Clock  *clustertime.Clock
 	Logger *zap.Logger
 }
 
@@ -128,7 +130,7 @@ func (s *Scrubber) monitor() {
 			r.load()
 			r.watchCompactions()
 		}
-		s.o.Report(s.report(time.Now()))
+		s.o.Report(s.report(s.o.Clock.Now()))
 		if !sleep(s.life, reportPause) {
 			return
 		}
@@ -168,7 +170,8 @@ func (s *Scrubber) report(now time.Time) *proto.IntegrityReport {
 func (s *Scrubber) Problems() (list []proto.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
+	at := s.o.Clock.Read()
+	now := time.UnixMicro(at.Micros)
 	overdue, oldest := 0, now
 	for g, r := range s.replicas {
 		if d := r.damage; d != nil {
@@ -177,7 +180,7 @@ func (s *Scrubber) Problems() (list []proto.Problem) {
 		if r.primary && r.progress.Mismatch {
 			list = append(list, problem.ReplicaMismatch.OfPartition(g, cmp.Or(r.mismatch, "the last comparison found a mismatch")))
 		}
-		if r.loaded && r.progress.Overdue(now, s.o.Period) {
+		if at.Confirmed && r.loaded && r.progress.Overdue(now, s.o.Period) {
 			if overdue++; r.progress.Verified.Before(oldest) {
 				oldest = r.progress.Verified
 			}

@@ -150,7 +150,7 @@ func (r *Replica) Conclude(mismatch string) {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	r.mismatch = mismatch
-	now := time.Now()
+	now := r.s.o.Clock.Now()
 	record := func(p *Progress) { p.Compared, p.Mismatch = now, r.mismatch != "" }
 	record(&r.progress) // at once, or the next report would ask for another check
 	r.s.spawn(func() { r.update(record) })

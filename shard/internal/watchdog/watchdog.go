@@ -28,6 +28,7 @@ type Config struct {
 	Node        proto.NodeID
 	Incarnation int64
 	Clock       func() int64
+	Time        func() time.Time // the cluster time, for reports
 	// Pending appends the operations that are under way.
 	Pending func(now int64, list []Operation) []Operation
 	// Blocked reports whether an event loop has waited for a disk until the server lost its leases.
@@ -125,7 +126,7 @@ func (w *Watchdog) suspect(now int64) {
 		wait := time.Duration(now - op.Since)
 		known := slices.ContainsFunc(w.suspects, func(d proto.StalledDisk) bool { return d.Tag == op.Tag })
 		if wait >= stall.Long && !known {
-			w.suspects = append(w.suspects, proto.StalledDisk{Tag: op.Tag, Dir: op.Dir, Since: time.Now().Add(-wait).Unix()})
+			w.suspects = append(w.suspects, proto.StalledDisk{Tag: op.Tag, Dir: op.Dir, Since: w.Time().Add(-wait).Unix()})
 		}
 	}
 }
