@@ -22,7 +22,7 @@ groups:
       - alert: PegasusProblemWarning
         expr: |
           count by (cluster, namespace, name, server, table) (
-            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated|server_on_probation|link_degraded|meta_link_broken"}
+            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated|server_on_probation|link_degraded|meta_link_broken|clock_skew|clock_jumped"}
           )
         for: 5m
         labels: {severity: warning}
@@ -124,6 +124,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but not ready"
           description: "Its page /ready gives the reason: it has not joined the cluster, is isolated from the other servers, or has a stalled disk."
+
+      - alert: PegasusClockSkew
+        expr: count by (cluster, namespace, server) (pegasus_problem_start_time_seconds{name="clock_skew"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the clock of {{ $labels.server }} is wrong"
+          description: "The server uses the cluster time meanwhile. Correct the clock and check NTP, before most clocks are wrong."
+
+      # No delay and critical: deletion by the new time waits only for cluster.deletion_delay.
+      - alert: PegasusClockJumped
+        expr: count by (cluster, namespace) (pegasus_problem_start_time_seconds{name="clock_jumped"})
+        labels: {severity: critical}
+        annotations:
+          summary: "most clocks have jumped"
+          description: "Records expire by the new time. If it is wrong, correct the clocks before backups and dropped tables are deleted."
 
       # The three rules below look back, so that a fault that comes and goes alerts too.
       - alert: PegasusServerOnProbation

@@ -493,6 +493,29 @@ tests:
               summary: "certificate_expiring on n1"
               description: "`pegasus-shell health` and the console show the details and the remedy."
 
+  # A wrong clock alerts once and names its server; a jump of most clocks alerts at once.
+  - interval: 30s
+    input_series:
+      - {series: 'pegasus_problem_start_time_seconds{name="clock_skew",severity="warning",server="n1"}', values: '1000x30'}
+      - {series: 'pegasus_problem_start_time_seconds{name="clock_skew",severity="warning",server="n2"}', values: '_x14 1000 1000 stale'}
+      - {series: 'pegasus_problem_start_time_seconds{name="clock_jumped",severity="warning"}', values: '1000x30'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: PegasusProblemWarning}
+      - eval_time: 8m
+        alertname: PegasusClockSkew
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n1}
+            exp_annotations:
+              summary: "the clock of n1 is wrong"
+              description: "The server uses the cluster time meanwhile. Correct the clock and check NTP, before most clocks are wrong."
+      - eval_time: 1m
+        alertname: PegasusClockJumped
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "most clocks have jumped"
+              description: "Records expire by the new time. If it is wrong, correct the clocks before backups and dropped tables are deleted."
+
   # Network faults name their server or link, and alert only once. The probation of n1 comes and goes; that of n5 is short.
   - interval: 30s
     input_series:
