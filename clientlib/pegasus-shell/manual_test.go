@@ -31,7 +31,7 @@ var manualPages = strings.Fields(`
 	develop/redis-scripts.md develop/redis-streams.md
 	operate/deployment.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/tables.md operate/monitoring.md
 	operate/troubleshooting.md operate/storage-providers.md operate/backup.md operate/bulk-load.md operate/split.md
-	operate/duplication.md operate/meta-servers.md operate/machines.md operate/integrity.md operate/disks.md operate/network.md
+	operate/duplication.md operate/meta-servers.md operate/machines.md operate/integrity.md operate/disks.md operate/network.md operate/clocks.md
 	operate/upgrades.md operate/scaling.md operate/jobs.md`)
 
 // scriptPages have ```sh blocks, which other tests run through scripts.
