@@ -125,6 +125,9 @@ func Start(opts Options) (*Node, error) {
 	n := &Node{opts: opts, logger: opts.Logger, started: time.Now(), slow: &slowlog.Log{Logger: opts.Logger.Named("slow"), OmitKeys: opts.Encrypt}}
 	n.clock = clustertime.New()
 	n.problems.Clock = n.clock
+	opts.TLS.UseClock(n.clock.Now)
+	opts.Login.UseClock(n.clock.Now)
+	opts.Audit.UseClock(n.clock.Now)
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.readiness.node = n
 	if opts.Login != nil && opts.Login.Mode() != access.Off {

@@ -197,6 +197,9 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)}, Clock: clustertime.New(),
 	}
 	s.Problems.Clock = s.Clock
+	opt.TLS.UseClock(s.Clock.Now)
+	opt.Door.UseClock(s.Clock.Now)
+	opt.Audit.UseClock(s.Clock.Now)
 	defer func() {
 		if err != nil {
 			opt.RaftListen.Close()
