@@ -65,6 +65,7 @@ type Cluster struct {
 	AssignDelay      Duration `toml:"replica_assign_delay" allow:"0s..24h"`
 	AddsPerNode      int      `toml:"add_secondary_max_count_for_one_node" allow:"1..1000"`
 	StaleDelay       Duration `toml:"stale_replica_delay" allow:"0s..720h"`
+	DeletionDelay    Duration `toml:"deletion_delay" allow:"0s..720h"`
 	BalancePeriod    Duration `toml:"balance_period" allow:"1s..1h"`
 	ProbeInterval    Duration `toml:"probe_interval" allow:"0s..1h"`
 	Probation        string   `toml:"probation" allow:"no|yes"`
@@ -130,6 +131,7 @@ func DefaultMeta() *Meta {
 			AssignDelay:           Duration(10 * time.Minute),
 			AddsPerNode:           10,
 			StaleDelay:            Duration(10 * time.Minute),
+			DeletionDelay:         Duration(time.Hour),
 			BalancePeriod:         Duration(10 * time.Second),
 			ProbeInterval:         Duration(10 * time.Second),
 			Recover:               "no",

@@ -45,7 +45,7 @@ func TestRemovalPrunesArchive(t *testing.T) {
 		}
 		made = append(made, one)
 	}
-	e := backupio.Worker{Ctx: t.Context(), Backups: &b, Now: now}
+	e := backupio.Worker{Ctx: t.Context(), Backups: &b, Now: func() time.Time { return now }}
 	var left []bool
 	for i := range made {
 		if err := e.Remove(&backupctl.RemoveBackup{Backup: made[i]}); err != nil {

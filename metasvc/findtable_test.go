@@ -50,7 +50,7 @@ func TestFindAnyMoment(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	e := backupio.Worker{Ctx: t.Context(), Backups: &b, Now: now}
+	e := backupio.Worker{Ctx: t.Context(), Backups: &b, Now: func() time.Time { return now }}
 	find := func(ago time.Duration, dropped int64) (int64, error) {
 		r, err := e.Find(&backupctl.FindTable{Dropped: dropped, Request: proto.RestoreRequest{
 			ClusterName: b.Root, AppName: "t", AppID: 1, BackupProviderName: "local_service", More: &proto.RestoreMore{Time: now.Add(-ago).UnixMicro()},

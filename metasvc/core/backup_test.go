@@ -110,7 +110,7 @@ func (s *script) runBackup(d *datadriven.TestData, request func(any), arg func(s
 		for _, a := range s.c.st.Tables() {
 			var archived backup.Archived
 			s.c.backups.AddArchived(&archived, a, 0, len(a.Partitions))
-			if r, ok := s.c.backups.Restorable(a, archived); ok && a.Available() {
+			if r, ok := s.c.backups.Restorable(s.now, a, archived); ok && a.Available() {
 				s.say("%s: %d, %v old, at most %v", a.Info.AppName, r.At, time.Duration(s.now.Unix*1000-r.At)*time.Millisecond, r.Limit)
 			}
 		}

@@ -41,12 +41,12 @@ func (c *Core) resetControllers() {
 	l, o := leaderView{c}, &c.opt
 	c.sweeper = control.NewSweeper(l)
 	c.controllers = controllers{
-		backups:      backup.New(l, &o.Backups, o.MinReplicas, o.MaxReplicas, c.backups),
+		backups:      backup.New(l, &o.Backups, o.MinReplicas, o.MaxReplicas, o.DeletionDelay, c.backups),
 		bulkLoads:    bulkload.New(l),
 		duplications: duplication.New(l, &o.Duplication, o.ClusterName),
 		splits:       split.New(l, &o.Split),
 
-		acl:        acl.New(l, acl.Options{Administrators: o.Administrators, LoginsRequired: o.LoginsRequired, Tokens: o.Tokens}),
+		acl:        acl.New(l, acl.Options{Administrators: o.Administrators, LoginsRequired: o.LoginsRequired, Tokens: o.Tokens, DeletionDelay: o.DeletionDelay}),
 		catalog:    catalog.New(l, catalog.Options{MinReplicas: o.MinReplicas, MaxReplicas: o.MaxReplicas, HoldSeconds: o.HoldSeconds}),
 		identities: identity.New(l, identity.Options{ClusterName: o.ClusterName, Grace: o.Grace, Entropy: o.Entropy}),
 		recoverer:  recovery.New(l, recovery.Options{ClusterName: o.ClusterName, Grace: o.Grace, Authentication: len(o.Tokens) > 0}),

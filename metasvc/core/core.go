@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/core/backup"
+	"pegasus/metasvc/core/catalog"
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/duplication"
 	"pegasus/metasvc/core/split"
@@ -32,6 +33,9 @@ type Options struct {
 	MaxReplicas int32
 	// HoldSeconds is how long a dropped table is remembered when the request does not say.
 	HoldSeconds int64
+	// DeletionDelay is how long backups, dropped tables and logouts from before a cold start or a jump
+	// of the cluster time are kept, whatever their age.
+	DeletionDelay time.Duration
 	// Grace is how long a node may be silent before it counts as dead. It must be longer than the leases that nodes give
 	// each other.
 	Grace time.Duration
@@ -100,6 +104,7 @@ type Core struct {
 	delta  state.Delta
 
 	written encodedACL
+	drops   *catalog.Holds
 	// firstLeaderAt is when this process first knew of a leader, itself included; see package recovery.
 	firstLeaderAt int64
 
@@ -156,7 +161,7 @@ func New(opt Options) *Core {
 	if opt.BalancePeriod == 0 {
 		opt.BalancePeriod = 10 * time.Second
 	}
-	c := &Core{opt: opt, st: state.New()}
+	c := &Core{opt: opt, st: state.New(), drops: catalog.NewHolds(opt.DeletionDelay)}
 	c.resetControllers()
 	return c
 }
@@ -179,7 +184,7 @@ func (c *Core) Step(now Now, ev Event, out *Effects) error {
 		return c.committed(now, e, out)
 	case Restored:
 		invariant.Assertf(c.role != Leading, "the leader's state was replaced by a snapshot")
-		c.st = e.State
+		c.st, c.drops = e.State, catalog.NewHolds(c.opt.DeletionDelay)
 	case Leadership:
 		c.lead(now, e, out)
 	case Refused:
@@ -279,6 +284,7 @@ func (c *Core) committed(now Now, e Committed, out *Effects) error {
 		return err
 	}
 	res := c.st.ApplyAt(e.At, &cmd, &c.delta)
+	c.drops.Committed(now, cmd.Body, c.delta.Apps)
 	if c.role != Leading {
 		return nil
 	}
@@ -419,10 +425,14 @@ func (c *Core) expire(now Now, out *Effects) {
 		return
 	}
 	c.visit(len(c.st.Tables()))
+	for a, seconds := range c.drops.Corrections(now, c.st) {
+		c.maintainer.ShiftDrop(now, a, seconds, out)
+	}
+	through := c.drops.ExpiredThrough(now, c.st)
 	for _, a := range c.st.Tables() {
-		if a.Info.Status == proto.AppDropped && a.Info.ExpireSecond <= now.Unix {
+		if a.Info.Status == proto.AppDropped && a.Info.ExpireSecond <= through {
 			c.expiring = true
-			c.propose(&state.ExpireApps{Now: now.Unix}, waiter{}, out)
+			c.propose(&state.ExpireApps{Now: through}, waiter{}, out)
 			return
 		}
 	}

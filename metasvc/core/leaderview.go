@@ -100,6 +100,8 @@ func (l leaderView) Note(now Now, text string, out *Effects) {
 	l.Observe(state.Note{At: now.UnixMilli(), Kind: "table", Text: text}, out)
 }
 
+func (l leaderView) ExpiredThrough(now Now) int64 { return l.c.drops.ExpiredThrough(now, l.c.st) }
+
 func (l leaderView) UnknownProvider(name string) string { return l.c.backups.UnknownProvider(name) }
 
 func (l leaderView) CheckArchiveProvider(name string) string {

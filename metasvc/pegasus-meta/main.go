@@ -204,6 +204,7 @@ func options(c *conf.Meta) metasvc.Options {
 			AddsPerNode: c.Cluster.AddsPerNode, StaleDelay: time.Duration(c.Cluster.StaleDelay),
 			BalancePeriod: time.Duration(c.Cluster.BalancePeriod), Recovering: c.Cluster.Recover == "yes",
 			Administrators: c.Login.Administrators, NoProbation: c.Cluster.Probation == "no",
+			DeletionDelay: time.Duration(c.Cluster.DeletionDelay),
 		},
 		Listen: c.Node.Listen, Advertise: c.Node.Advertise, DataDir: c.Node.DataDir, Join: c.Node.Join == "yes",
 		Changes: c.Console.Changes == "yes", Config: c.String(), Version: version.Number(), Commit: version.Commit(),

@@ -42,7 +42,13 @@ type Backup struct {
 	// Missing are the tables of its policy that it lacks, because they were gone when it began or
 	// were dropped before it completed.
 	Missing []BackedUpTable `thrift:"13,opt"`
+	// Order replaces ID in the order of backups if an earlier one has a higher ID, from a clock that
+	// was ahead; otherwise it is 0. It only guides leaders, so earlier releases may skip it.
+	Order int64 `thrift:"14,opt"`
 }
+
+// Rank is higher for a backup that began later.
+func (b *Backup) Rank() int64 { return max(b.ID, b.Order) }
 
 // BackedUpTable is a table with the name that it had when the backup began.
 type BackedUpTable struct {
@@ -84,7 +90,13 @@ type ForgetBackups struct {
 }
 
 // Backups returns the known backups, oldest first.
-func (s *State) Backups() []*Backup { return s.backups }
+func (s *State) Backups() []*Backup {
+	byRank := func(a, b *Backup) int { return cmp.Compare(a.Rank(), b.Rank()) }
+	if slices.IsSortedFunc(s.backups, byRank) {
+		return s.backups
+	}
+	return slices.SortedStableFunc(slices.Values(s.backups), byRank)
+}
 
 func (s *State) findBackup(id int64) (int, bool) {
 	return slices.BinarySearchFunc(s.backups, id, func(b *Backup, id int64) int { return cmp.Compare(b.ID, id) })

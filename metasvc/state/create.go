@@ -93,6 +93,9 @@ type DropApp struct {
 	Request  proto.DropAppRequest `thrift:"1"`
 	Now      int64                `thrift:"2"`
 	ExpireAt int64                `thrift:"3"`
+	// Doubtful says that the times may be too early. It only guides leaders, so earlier releases may
+	// skip it.
+	Doubtful bool `thrift:"4,opt"`
 }
 
 func (c *DropApp) check(s *State) (res Result, done bool) {
@@ -119,6 +122,7 @@ func (c *DropApp) apply(s *State, d *Delta) Result {
 	a.Info.Status = proto.AppDropped
 	a.Info.DropSecond = c.Now
 	a.Info.ExpireSecond = c.ExpireAt
+	a.DropDoubtful = c.Doubtful
 	s.dropping(a)
 	s.tablesChanged()
 	d.Parts = slices.Grow(d.Parts, len(a.Partitions))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"math"
 	"strconv"
 
 	"pegasus/netcore/invariant"
@@ -31,7 +32,8 @@ type Evacuation struct {
 // EvacuationName is the temporary name of a table.
 func EvacuationName(app int32) string { return "__dropped_" + strconv.Itoa(int(app)) }
 
-// BeginEvacuation returns the commands that recall a dropped table for a job.
+// BeginEvacuation returns the commands that recall a dropped table for a job. now is
+// RecallApp.Now.
 func BeginEvacuation(job int64, a *App, now int64) []Body {
 	id, name := a.Info.AppID, EvacuationName(a.Info.AppID)
 	value, err := json.Marshal(Evacuation{Job: job, AppID: id, Name: a.Info.AppName, Deny: a.Info.Envs[envDeny]})
@@ -49,11 +51,25 @@ func BeginEvacuation(job int64, a *App, now int64) []Body {
 // original expiry, then the option is removed.
 func (s *State) EndEvacuation(e Evacuation) Body {
 	if a := s.App(e.AppID); s.Evacuating(a) {
-		return &DropApp{
-			Request: proto.DropAppRequest{AppName: a.Info.AppName}, Now: a.Info.DropSecond, ExpireAt: a.Info.ExpireSecond,
-		}
+		return dropAgain(a)
 	}
 	return &SetOption{Key: optEvacuation, Default: true}
+}
+
+func dropAgain(a *App) *DropApp {
+	return &DropApp{
+		Request: proto.DropAppRequest{AppName: EvacuationName(a.Info.AppID)},
+		Now:     a.Info.DropSecond, ExpireAt: a.Info.ExpireSecond, Doubtful: a.DropDoubtful,
+	}
+}
+
+// ShiftDrop returns the commands that add seconds to the times of a dropped table: an evacuation
+// without a job, whose option is still to be removed.
+func ShiftDrop(a *App, seconds int64) []Body {
+	drop := dropAgain(a)
+	drop.Now, drop.Doubtful = drop.Now+seconds, seconds < 0
+	drop.ExpireAt = min(drop.ExpireAt, math.MaxInt64-max(seconds, 0)) + seconds
+	return append(BeginEvacuation(0, a, 0), drop)
 }
 
 // Evacuation returns the evacuation in progress.

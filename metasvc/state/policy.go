@@ -108,19 +108,23 @@ func (c *SetPolicy) tell(*State, *Delta) (kind, text string) {
 const startWindow = time.Hour
 
 // Next returns when the next backup of a policy begins; at or before now means that it is due. zone
-// is the meta servers' time zone.
+// is the meta servers' time zone. After a last backup in the future, the policy begins anew.
 func (p *Policy) Next(now time.Time, zone *time.Location) time.Time {
+	added, first := time.Unix(p.Added, 0), p.LastStart == 0 || InFuture(p.LastStart, now.UnixMilli())
+	if InFuture(added.UnixMilli(), now.UnixMilli()) {
+		added = now
+	}
 	last := time.UnixMilli(p.LastStart).In(zone)
 	// Count calendar days, since a day may have 23 hours.
 	again := last.AddDate(0, 0, int(p.Interval/86400)).Add(time.Duration(p.Interval%86400) * time.Second)
 	if p.Hour >= 24 {
-		if p.LastStart == 0 {
-			return time.Unix(p.Added, 0)
+		if first {
+			return added
 		}
 		return again
 	}
-	from := time.Unix(p.Added, 0).In(zone).Add(-startWindow)
-	if p.LastStart != 0 {
+	from := added.In(zone).Add(-startWindow)
+	if !first {
 		// Backups begin slightly late; the delay must not accumulate.
 		from = again
 		if late := last.Sub(p.timeOfDay(last, 0)); late > 0 {

@@ -149,11 +149,13 @@ func DescribeMissing(tables []BackedUpTable) string {
 func (s *State) Superseded(p *Policy, now int64) (ids []int64) {
 	kept, ended := int32(0), false
 	having := map[int32]int32{} // the number of kept backups that include each table
-	for _, b := range slices.Backward(s.backups) {
+	backups := s.Backups()
+	began := startTimes(backups, now*1000)
+	for i, b := range slices.Backward(backups) {
 		if b.Policy != p.Name || b.Status == BackupRunning || b.Status == BackupRemoving {
 			continue
 		}
-		old := p.KeepSeconds > 0 && now-b.ID/1000 > p.KeepSeconds
+		old := p.KeepSeconds > 0 && now-began[i]/1000 > p.KeepSeconds
 		surplus := func(kept, keep int32) bool { return kept > 0 && (kept >= keep || old) }
 		needed := false
 		for _, t := range b.Tables {
@@ -174,6 +176,27 @@ func (s *State) Superseded(p *Policy, now int64) (ids []int64) {
 		ended = true
 	}
 	return ids
+}
+
+// startTimes returns when backups began, in Unix milliseconds. Their order corrects the IDs from wrong
+// clocks: a backup is no older than its predecessors, and one from the future is as old as its
+// successor.
+func startTimes(backups []*Backup, now int64) []int64 {
+	began, latest := make([]int64, len(backups)), int64(0)
+	for i, b := range backups {
+		if !InFuture(b.ID, now) {
+			latest = max(latest, b.ID)
+		}
+		began[i] = latest
+	}
+	next := now
+	for i, b := range slices.Backward(backups) {
+		if InFuture(b.ID, now) {
+			began[i] = next
+		}
+		next = began[i]
+	}
+	return began
 }
 
 // keptOf returns how many backups of a table the policy keeps, and the ID under which they are

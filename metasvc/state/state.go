@@ -60,6 +60,8 @@ type App struct {
 	SplitEnded int64 `thrift:"7,opt"`
 	// Load is the bulk load that is under way, or was the last one; it is replaced whole.
 	Load *Load `thrift:"8,opt"`
+	// DropDoubtful is DropApp.Doubtful of the last drop.
+	DropDoubtful bool `thrift:"9,opt"`
 	// EndedDuplications were removed recently, and can be added again without losing deletes.
 	EndedDuplications []proto.EndedDuplication `thrift:"20,opt"`
 }

@@ -8,8 +8,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// RecallApp takes a dropped table back into service. Now is unix seconds at the leader that
-// proposed it.
+// RecallApp takes a dropped table back into service. Now is the Unix time up to which the leader
+// counted dropped tables as expired.
 type RecallApp struct {
 	Request proto.RecallAppRequest `thrift:"1"`
 	Now     int64                  `thrift:"2"`

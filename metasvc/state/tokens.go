@@ -13,7 +13,7 @@ import (
 // releases apply without stopping. They keep the options, so the logouts take effect there as soon
 // as they are upgraded.
 const (
-	// optLogout is followed by "EXPIRY.USER". The value is the Unix time of the logout.
+	// optLogout is followed by "EXPIRY.USER". The value is the argument now of Logout.
 	optLogout = "access.logout."
 	// optLogoutsThrough is followed by the same, and stands for all logins up to that expiry.
 	optLogoutsThrough = "access.logouts_through."
@@ -25,7 +25,8 @@ const (
 // user's logins that are older still.
 const maxLogouts = 32
 
-// Logout returns the command that ends a user's login. Times are Unix seconds.
+// Logout returns the command that ends a user's login, and forgets the logouts of logins that had
+// expired by now. Times are Unix seconds.
 func Logout(user string, expiry, now int64) *SetOption {
 	return &SetOption{Key: logoutKey(optLogout, user, expiry), Value: strconv.FormatInt(now, 10)}
 }

@@ -19,7 +19,15 @@ type Backup struct {
 	Info   *Info   // nil for an incomplete backup, including an abandoned one
 }
 
-// List returns all backups below a root, oldest first, including those of Apache Pegasus before
+// Rank is higher for a backup that began later, even if the IDs are from different clocks.
+func (b *Backup) Rank() int64 {
+	if b.Info == nil {
+		return b.ID
+	}
+	return max(b.ID, b.Info.Order)
+}
+
+// List returns all backups below a root, by ID, including those of Apache Pegasus before
 // 2.2. A missing root has none.
 func List(ctx context.Context, s objstore.Store, root string) ([]Backup, error) {
 	found, others, err := listIn(ctx, s, root, "")

@@ -125,6 +125,9 @@ type Info struct {
 	Apps  map[int32]string
 	// Policy selects the form that policies write, which has an end and room for several tables.
 	Policy bool
+	// Order replaces the ID in the order of backups if an earlier one has a higher ID, from a clock
+	// that was ahead; otherwise it is 0 and not written.
+	Order int64
 }
 
 // onceJSON is backup_info of a one-time backup.
@@ -134,6 +137,7 @@ type onceJSON struct {
 	End      int64  `json:"end_time_ms"`
 	AppID    int32  `json:"app_id"`
 	AppName  string `json:"app_name"`
+	Order    int64  `json:"order,omitempty"`
 }
 
 // policyJSON is backup_info of a policy, and of a one-time backup of several tables.
@@ -144,6 +148,7 @@ type policyJSON struct {
 	AppIDs   []int32 `json:"app_ids"`
 	AppNames names   `json:"app_names"`
 	Status   int32   `json:"info_status"`
+	Order    int64   `json:"order,omitempty"`
 }
 
 const infoAlive = 1
@@ -153,10 +158,10 @@ func WriteInfo(ctx context.Context, s objstore.Store, b Place, i *Info) error {
 	name := path.Join(b.Dir(), infoFile)
 	ids := slices.Sorted(maps.Keys(i.Apps))
 	if !i.Policy && len(ids) == 1 {
-		return WriteJSON(ctx, s, name, &onceJSON{BackupID: b.ID, Start: i.Start, AppID: ids[0], AppName: i.Apps[ids[0]]})
+		return WriteJSON(ctx, s, name, &onceJSON{BackupID: b.ID, Start: i.Start, AppID: ids[0], AppName: i.Apps[ids[0]], Order: i.Order})
 	}
 	return WriteJSON(ctx, s, name, &policyJSON{
-		BackupID: b.ID, Start: i.Start, End: i.End, AppIDs: ids, AppNames: i.Apps, Status: infoAlive,
+		BackupID: b.ID, Start: i.Start, End: i.End, AppIDs: ids, AppNames: i.Apps, Status: infoAlive, Order: i.Order,
 	})
 }
 
@@ -170,13 +175,13 @@ func ReadInfo(ctx context.Context, s objstore.Store, b Place) (*Info, error) {
 	}
 	var once onceJSON
 	if decode(text, &once) == nil && once.AppID != 0 {
-		return &Info{Start: once.Start, End: once.End, Apps: map[int32]string{once.AppID: once.AppName}}, nil
+		return &Info{Start: once.Start, End: once.End, Apps: map[int32]string{once.AppID: once.AppName}, Order: once.Order}, nil
 	}
 	var all policyJSON
 	if err := decode(text, &all); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &Info{Start: all.Start, End: all.End, Apps: all.AppNames, Policy: true}, nil
+	return &Info{Start: all.Start, End: all.End, Apps: all.AppNames, Policy: true, Order: all.Order}, nil
 }
 
 // WriteJSON writes a metadata file as Apache Pegasus does.

@@ -1,6 +1,10 @@
 package acl
 
-import "pegasus/metasvc/core/control"
+import (
+	"time"
+
+	"pegasus/metasvc/core/control"
+)
 
 // Leader adds the sources and destinations of data to the common view of the leader.
 type Leader interface {
@@ -18,6 +22,7 @@ type Options struct {
 	Administrators []string
 	LoginsRequired bool
 	Tokens         []byte // empty if authentication is off
+	DeletionDelay  time.Duration
 }
 
 // Controller decides on changes of users, grants and tokens.

@@ -20,7 +20,12 @@ func (c *Controller) Logout(now control.Now, r *LogoutRequest) (state.Body, stat
 	if c.State().Access().LoggedOut(r.User, r.Expiry) {
 		return nil, state.Result{}
 	}
-	return state.Logout(r.User, r.Expiry, now.Unix), state.Result{}
+	// A logout that is forgotten on a wrong time would revive its login once the clocks are right.
+	var expired int64
+	if now.Settled(c.opt.DeletionDelay) {
+		expired = now.Unix
+	}
+	return state.Logout(r.User, r.Expiry, expired), state.Result{}
 }
 
 // RotateTokenKey validates a RotateTokenKeyRequest.

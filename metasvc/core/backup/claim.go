@@ -57,7 +57,7 @@ func (k *archiveClaims) run(c *Controller, now control.Now, out *control.Effects
 	for _, a := range c.State().Tables() {
 		at := archiveAt{a.Info.Envs[EnvArchive], c.State().TableUUID(a.Info.AppID)}
 		// The last writes of a table are archived after it was dropped.
-		ended := !a.Available() && now.Unix-a.Info.DropSecond > int64(archiveLimit.Seconds())
+		ended := !a.Available() && !now.Unconfirmed && now.Unix-a.Info.DropSecond > int64(archiveLimit.Seconds())
 		if !c.HasProvider(at.provider) || ended {
 			continue
 		}

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"time"
+
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
@@ -13,9 +15,10 @@ type Controller struct {
 	opt *Options
 	// minReplicas and maxReplicas bound the replica count of a restored table.
 	minReplicas, maxReplicas int32
+	settle                   time.Duration // see core.Options.DeletionDelay
 
-	runs       map[int64]*backupRun // by job
-	lastBackup int64                // the newest backup ID given out
+	runs map[int64]*backupRun // by job
+	ids  sequence
 	// removing is the task that deletes a backup, or 0. removeAt is when the next may start, and
 	// removeTrouble why the last one failed.
 	removing      uint64
@@ -28,14 +31,14 @@ type Controller struct {
 }
 
 // New returns a controller. It continues the backup IDs of previous, which may be nil.
-func New(l control.Leader, opt *Options, minReplicas, maxReplicas int32, previous *Controller) *Controller {
+func New(l control.Leader, opt *Options, minReplicas, maxReplicas int32, settle time.Duration, previous *Controller) *Controller {
 	c := &Controller{
-		Leader: l, Sweeper: control.NewSweeper(l), opt: opt, minReplicas: minReplicas, maxReplicas: maxReplicas,
+		Leader: l, Sweeper: control.NewSweeper(l), opt: opt, minReplicas: minReplicas, maxReplicas: maxReplicas, settle: settle,
 		runs: map[int64]*backupRun{}, troubles: map[string]policyFailure{},
 		restores: map[proto.GPID]restoring{}, archives: map[proto.GPID]proto.ArchiveState{},
 	}
 	if previous != nil {
-		c.lastBackup = previous.lastBackup
+		c.ids = previous.ids
 	}
 	return c
 }

@@ -100,7 +100,7 @@ func (c *Controller) removeBackups(now control.Now, out *control.Effects) {
 	if b == nil || c.removing != 0 || now.Mono < c.removeAt || now.Mono-c.LeadingSince() < int64(settledAfter) || c.incrementalRuns() {
 		return
 	}
-	c.removing = c.StartTask(&RemoveBackup{Backup: *b}, out)
+	c.removing = c.StartTask(&RemoveBackup{Backup: *b, KeepArchives: now.Unconfirmed}, out)
 }
 
 func (c *Controller) Removed(now control.Now, do *RemoveBackup, e control.TaskResult, out *control.Effects) {

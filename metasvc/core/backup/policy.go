@@ -218,6 +218,9 @@ func (c *Controller) PolicyStatus(now control.Now, p *state.Policy) *proto.Polic
 	}
 	if !p.Disabled {
 		s.Next = p.Next(time.UnixMilli(now.UnixMilli()), c.zone()).UnixMilli()
+		if now.Unconfirmed && s.Next <= now.UnixMilli() {
+			s.Waiting = "the cluster time is not confirmed"
+		}
 	}
 	return s
 }
@@ -273,12 +276,13 @@ func (c *Controller) policyFailed(now control.Now, name, why string) {
 
 // runPolicies starts the backups that are due and marks expired ones for removal.
 func (c *Controller) runPolicies(now control.Now, out *control.Effects) {
-	if c.opt.Disabled || c.Recovering() {
+	if c.opt.Disabled || c.Recovering() || now.Unconfirmed {
 		return
 	}
 	wall := time.UnixMilli(now.UnixMilli())
+	protected := func(id int64) bool { return !now.Deletable(id, c.settle) }
 	for _, p := range c.State().Policies() {
-		if old := c.State().Superseded(p, now.Unix); len(old) > 0 {
+		if old := slices.DeleteFunc(c.State().Superseded(p, now.Unix), protected); len(old) > 0 {
 			c.Propose(&state.ForgetBackups{Removing: old}, out)
 		}
 		if p.Disabled || p.Next(wall, c.zone()).After(wall) || now.Mono < c.troubles[p.Name].again ||

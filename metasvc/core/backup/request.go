@@ -98,11 +98,8 @@ func (c *Controller) beginBackup(now control.Now, b state.Backup, apps []*state.
 	if hint := control.CheckPaths(b.Path); hint != "" {
 		return control.Reject(proto.ErrInvalidParameters, "%s", hint)
 	}
-	c.lastBackup = max(c.lastBackup+1, now.UnixMilli())
-	if n := len(c.State().Backups()); n > 0 {
-		c.lastBackup = max(c.lastBackup, c.State().Backups()[n-1].ID+1)
-	}
-	b.ID, b.Root = c.lastBackup, control.JoinPath(b.Path, c.opt.Root)
+	b.ID, b.Order = c.ids.next(now, c.State())
+	b.Root = control.JoinPath(b.Path, c.opt.Root)
 	do := &DescribeTables{Claimant: c.claimant(b.Provider, b.Root)}
 	for _, a := range apps {
 		b.Tables = append(b.Tables, state.BackedUpTable{ID: a.Info.AppID, Name: a.Info.AppName})

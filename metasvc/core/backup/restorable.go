@@ -33,8 +33,8 @@ const (
 )
 
 // Restorable returns the recovery point of a table with this archive state; ok is false if no
-// backup was ever requested for it.
-func (c *Controller) Restorable(a *state.App, archived Archived) (r Restorable, ok bool) {
+// backup was ever requested for it. Backups from the future do not count: their age is unknown.
+func (c *Controller) Restorable(now control.Now, a *state.App, archived Archived) (r Restorable, ok bool) {
 	r.At = max(a.Info.CreateSecond, c.restoredSince(a.Info.AppID)) * 1000
 	asked := int64(0) // when the first of the policies was added
 	for _, p := range c.State().Policies() {
@@ -57,7 +57,7 @@ func (c *Controller) Restorable(a *state.App, archived Archived) (r Restorable, 
 	}
 	found := false
 	for _, b := range slices.Backward(c.State().Backups()) {
-		if b.Status != state.BackupComplete || !slices.ContainsFunc(b.Tables, func(t state.BackedUpTable) bool { return t.ID == a.Info.AppID || t.Name == a.Info.AppName }) {
+		if b.Status != state.BackupComplete || now.InFuture(b.ID) || !slices.ContainsFunc(b.Tables, func(t state.BackedUpTable) bool { return t.ID == a.Info.AppID || t.Name == a.Info.AppName }) {
 			continue
 		}
 		if !found {
@@ -73,6 +73,7 @@ func (c *Controller) Restorable(a *state.App, archived Archived) (r Restorable, 
 			break
 		}
 	}
+	r.At = min(r.At, now.UnixMilli())
 	return r, found || r.Limit > 0
 }
 

@@ -22,8 +22,12 @@ type (
 		Backup state.Backup
 		Gone   []int32
 	}
-	// RemoveBackup deletes the files of a backup that no other backup needs.
-	RemoveBackup struct{ Backup state.Backup }
+	// RemoveBackup deletes the files of a backup that no other backup needs, and unless
+	// KeepArchives is set, the archived log from before the remaining backups.
+	RemoveBackup struct {
+		Backup       state.Backup
+		KeepArchives bool
+	}
 	// FindTable looks for the backup of a table that is to be restored. It fails if a partition is
 	// missing, unless the request skips those.
 	FindTable struct {

@@ -343,7 +343,8 @@ func (c *Controller) leaveLoad(now control.Now, a *state.App, out *control.Effec
 	c.Repeat(now, &run.leaving, c.overLoad(a, func(now control.Now, a *state.App, part int32, out *control.Effects) {
 		left += c.orderAll(now, a, part, proto.LoadForget, proto.LoadGone, given, out)
 	}), func(now control.Now, out *control.Effects) {
-		shown := a.Load.End != proto.BulkLoadFailed || now.Unix >= a.Load.Ended+failureVisibleSeconds
+		shown := a.Load.End != proto.BulkLoadFailed || now.Unix >= a.Load.Ended+failureVisibleSeconds ||
+			now.InFuture(a.Load.Ended*1000)
 		if left == 0 && shown && (run.leftAt == 0 || now.Mono-run.leftAt >= int64(control.OrderAgain)) {
 			run.leftAt = now.Mono
 			c.Propose(&state.LeaveLoad{AppID: a.Info.AppID, Load: a.Load.ID}, out)

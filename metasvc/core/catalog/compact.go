@@ -82,7 +82,7 @@ func (c *Controller) StartCompact(now control.Now, r *proto.StartAppManualCompac
 }
 
 // CompactProgress is the only step of a compaction: replicas do it by themselves.
-func (c *Controller) CompactProgress(_ control.Now, j *state.Job, _ *control.Effects) control.StepState {
+func (c *Controller) CompactProgress(now control.Now, j *state.Job, _ *control.Effects) control.StepState {
 	var st control.StepState
 	a := c.State().App(j.App)
 	if a == nil || !a.Available() {
@@ -90,6 +90,9 @@ func (c *Controller) CompactProgress(_ control.Now, j *state.Job, _ *control.Eff
 	}
 	if a.Info.Envs[EnvCompactTime] == "" {
 		return control.StepState{Failed: "the table environment that requested it was removed"}
+	}
+	if !now.Unconfirmed && now.InFuture(min(j.Started, j.Since)*1000) { // replicas would wait for that time
+		return control.StepState{Failed: "the cluster time went back; start the compaction again"}
 	}
 	n := compacted{since: j.Since}
 	return control.After(c.OverTable(a, func(_ control.Now, a *state.App, i int32, _ *control.Effects) { c.countCompacted(&n, a, i) }), func(control.Now, *control.Effects) control.StepState {

@@ -10,6 +10,8 @@ type Leader interface {
 	control.Leader
 	// CheckArchiveProvider returns why a table cannot be archived at a provider, or "".
 	CheckArchiveProvider(name string) string
+	// ExpiredThrough is Holds.ExpiredThrough.
+	ExpiredThrough(now control.Now) int64
 }
 
 // Options are the limits of tables; see core.Options.

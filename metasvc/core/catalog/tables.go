@@ -18,7 +18,7 @@ func (c *Controller) RecallTable(now control.Now, r *proto.RecallAppRequest) (st
 			return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 		}
 	}
-	return &state.RecallApp{Request: *r, Now: now.Unix}, state.Result{}
+	return &state.RecallApp{Request: *r, Now: c.ExpiredThrough(now)}, state.Result{}
 }
 
 func (c *Controller) RenameTable(_ control.Now, r *proto.RenameAppRequest) (state.Body, state.Result) {
@@ -97,7 +97,7 @@ func (c *Controller) DropTable(now control.Now, r *proto.DropAppRequest) (state.
 	if hold < expire-now.Unix {
 		expire = now.Unix + hold
 	}
-	return &state.DropApp{Request: *r, Now: now.Unix, ExpireAt: expire}, state.Result{}
+	return &state.DropApp{Request: *r, Now: now.Unix, ExpireAt: expire, Doubtful: now.Unconfirmed}, state.Result{}
 }
 
 func (c *Controller) ListApps(r *proto.ListAppsRequest) *proto.ListAppsResponse {

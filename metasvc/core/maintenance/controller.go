@@ -17,6 +17,8 @@ type Leader interface {
 	PartitionsOf(id proto.NodeID) []proto.GPID
 	// Newcomer returns the best server for another secondary, or nil.
 	Newcomer(g proto.GPID, p *state.Partition) control.Member
+	// ExpiredThrough returns the Unix time up to which dropped tables count as expired.
+	ExpiredThrough(now control.Now) int64
 }
 
 // Controller runs the drains, decommissions and upgrades of one leadership.

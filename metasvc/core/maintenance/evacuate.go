@@ -40,7 +40,7 @@ func (c *Controller) evacuateDropped(now control.Now, j *state.Job, out *control
 	e, busy := c.State().Evacuation()
 	var next *state.App
 	var dropped, moving control.StepState
-	targets := 0
+	targets, expired := 0, c.ExpiredThrough(now)
 	for other := range c.Members() {
 		if other != m && c.Takes(other.ID()) {
 			targets++
@@ -60,7 +60,7 @@ func (c *Controller) evacuateDropped(now control.Now, j *state.Job, out *control
 			if !c.Asked(g) && c.Newcomer(g, p) == nil {
 				moving.Waiting = fmt.Sprintf("%v, of dropped table %s: no other node can take a replica", g, e.Name)
 			}
-		case !a.Available() && a.Info.ExpireSecond > now.Unix && keeps(m, g, a, p) && !c.dispensable(m, g, a, p, targets):
+		case !a.Available() && a.Info.ExpireSecond > expired && keeps(m, g, a, p) && !c.dispensable(m, g, a, p, targets):
 			next = a
 			dropped.Left++
 		}
@@ -80,7 +80,7 @@ func (c *Controller) evacuateDropped(now control.Now, j *state.Job, out *control
 		dropped.Waiting = fmt.Sprintf("the name %s is needed to move the replicas of dropped table %s: rename that table",
 			state.EvacuationName(next.Info.AppID), next.Info.AppName)
 	default:
-		for _, cmd := range state.BeginEvacuation(j.ID, next, now.Unix) {
+		for _, cmd := range state.BeginEvacuation(j.ID, next, expired) {
 			c.evacuationSeq = c.Propose(cmd, out)
 		}
 	}
@@ -108,6 +108,20 @@ func (c *Controller) dispensable(leaving control.Member, g proto.GPID, a *state.
 func keeps(m control.Member, g proto.GPID, a *state.App, p *state.Partition) bool {
 	last := p.LastDrops[max(0, len(p.LastDrops)-int(a.Info.MaxReplicaCount)):]
 	return slices.Contains(last, m.ID()) && (m.HasClosed(g) || m.Reports()[g] != nil || m.StatusAt() == 0)
+}
+
+// ShiftDrop adds seconds to the times of a dropped table. It does nothing during an evacuation.
+func (c *Controller) ShiftDrop(now control.Now, a *state.App, seconds int64, out *control.Effects) {
+	_, busy := c.State().Evacuation()
+	if busy || c.evacuationSeq != 0 || c.State().AppByName(state.EvacuationName(a.Info.AppID)) != nil {
+		return
+	}
+	text := fmt.Sprintf("the cluster time has changed since table %s was dropped: dropping it again to move its expiry by %d s",
+		a.Info.AppName, seconds)
+	c.Observe(state.Note{At: now.UnixMilli(), Kind: "table", Text: text}, out)
+	for _, cmd := range state.ShiftDrop(a, seconds) {
+		c.evacuationSeq = c.Propose(cmd, out)
+	}
 }
 
 // EndAbandonedEvacuation drops the table of an evacuation again if its job is not running.

@@ -43,12 +43,26 @@ func (c *Controller) AutoSplit(now control.Now, out *control.Effects) {
 	var s sizes
 	c.Repeat(now, &c.sizePace, c.OverTables(c.TablesThat(nil), func(now control.Now, a *state.App, i int32, out *control.Effects) {
 		if i == 0 {
-			s = sizes{splitEnded: a.SplitEnded}
+			s = sizes{splitEnded: c.splitEnded(now, a)}
 		}
 		if c.addSizes(&s, a, i); int(i) == len(a.Partitions)-1 && !a.Splitting {
 			c.judgeSizes(now, a, &s, out)
 		}
 	}), nil, out)
+}
+
+// splitEnded returns the Unix time of a table's last split. No compaction could follow a time in the
+// future, so the time at which this leader noticed that replaces it.
+func (c *Controller) splitEnded(now control.Now, a *state.App) int64 {
+	id := a.Info.AppID
+	if !now.InFuture(a.SplitEnded * 1000) {
+		delete(c.noticed, id)
+		return a.SplitEnded
+	}
+	if at, ok := c.noticed[id]; !ok || now.InFuture(at*1000) {
+		c.noticed[id] = now.Unix
+	}
+	return c.noticed[id]
 }
 
 // sizes summarizes the partitions of a table.
@@ -76,7 +90,7 @@ func (c *Controller) addSizes(s *sizes, a *state.App, i int32) {
 // judgeSizes decides whether to split a table, after all its partitions were visited.
 func (c *Controller) judgeSizes(now control.Now, a *state.App, s *sizes, out *control.Effects) {
 	if s.uncompacted {
-		c.compactHalves(now, a, out)
+		c.compactHalves(now, a, s.splitEnded, out)
 		return
 	}
 	id, why := a.Info.AppID, c.tooLarge(a, s)
@@ -103,9 +117,9 @@ func (c *Controller) judgeSizes(now control.Now, a *state.App, s *sizes, out *co
 }
 
 // compactHalves begins a full compaction of a table that was split, once for each split.
-func (c *Controller) compactHalves(now control.Now, a *state.App, out *control.Effects) {
+func (c *Controller) compactHalves(now control.Now, a *state.App, splitEnded int64, out *control.Effects) {
 	for _, j := range c.State().Jobs() {
-		if j.Kind == state.JobCompact && j.App == a.Info.AppID && (j.Active() || j.Since >= a.SplitEnded) {
+		if j.Kind == state.JobCompact && j.App == a.Info.AppID && (j.Active() || j.Since >= splitEnded && !now.InFuture(j.Started*1000)) {
 			return
 		}
 	}

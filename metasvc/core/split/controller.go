@@ -32,6 +32,7 @@ type Controller struct {
 	since     map[int32]int64      // by table: when this leader first saw it splitting
 	orders    map[proto.GPID]int64 // by parent: when its primary got the last order
 	overgrown map[int32]int        // by table: consecutive checks that found it too large
+	noticed   map[int32]int64      // by table: see splitEnded
 	looksAt   int64                // monotonic time of the next size check
 
 	splitPace, sizePace control.Pace
@@ -41,6 +42,6 @@ type Controller struct {
 func New(l Leader, opt *Options) *Controller {
 	return &Controller{
 		Leader: l, Sweeper: control.NewSweeper(l), opt: opt,
-		since: map[int32]int64{}, orders: map[proto.GPID]int64{}, overgrown: map[int32]int{},
+		since: map[int32]int64{}, orders: map[proto.GPID]int64{}, overgrown: map[int32]int{}, noticed: map[int32]int64{},
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/backupio"
@@ -188,7 +187,7 @@ func (s *Commands) regroup(reply func(string), change func() error) {
 
 // cmdBackup writes a backup on the leader's disk, off the loop.
 func (s *Commands) cmdBackup(args []string, reply func(string)) {
-	now := time.Now()
+	now := s.Clock.Now()
 	name := "meta-" + now.UTC().Format("20060102T150405Z") + ".backup"
 	if len(args) == 1 {
 		name = args[0]

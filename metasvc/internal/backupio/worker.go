@@ -29,7 +29,7 @@ import (
 type Worker struct {
 	Ctx      context.Context
 	Backups  *objstore.Backups
-	Now      time.Time
+	Now      func() time.Time       // the cluster time
 	Backup   func(time.Time) []byte // of the cluster's state
 	StateKey *encryption.Key        // decrypts such backups; nil: none
 }
@@ -39,7 +39,7 @@ func (e *Worker) claimArchives(d *backupctl.ClaimArchives) error {
 	if err != nil {
 		return err
 	}
-	root, err := backup.ClaimRoot(e.Ctx, store, d.Root, d.Claimant.Cluster, d.Claimant.Used, e.Now)
+	root, err := backup.ClaimRoot(e.Ctx, store, d.Root, d.Claimant.Cluster, d.Claimant.Used, e.Now())
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (e *Worker) describe(d *backupctl.DescribeTables) (root string, err error) 
 	if err != nil {
 		return "", err
 	}
-	if root, err = backup.ClaimRoot(e.Ctx, store, d.Backup.Root, d.Claimant.Cluster, d.Claimant.Used, e.Now); err != nil {
+	if root, err = backup.ClaimRoot(e.Ctx, store, d.Backup.Root, d.Claimant.Cluster, d.Claimant.Used, e.Now()); err != nil {
 		return "", err
 	}
 	for i := range d.Apps {
@@ -139,9 +139,9 @@ func (e *Worker) complete(d *backupctl.CompleteBackup) (r core.TaskDone, err err
 	}
 	var state []byte
 	if b.Cluster {
-		state = e.Backup(e.Now)
+		state = e.Backup(e.Now())
 	}
-	info := &backup.Info{Start: b.ID, Apps: map[int32]string{}, Policy: b.Policy != ""}
+	info := &backup.Info{Start: b.ID, Apps: map[int32]string{}, Policy: b.Policy != "", Order: b.Order}
 	for _, listed := range b.Tables {
 		t := backup.Table{Place: PlaceOf(b), Name: listed.Name, ID: listed.ID}
 		size, err := e.measure(store, t)
@@ -169,7 +169,7 @@ func (e *Worker) complete(d *backupctl.CompleteBackup) (r core.TaskDone, err err
 			return r, err
 		}
 	}
-	info.End = max(time.Now().UnixMilli(), b.ID+1)
+	info.End = max(e.Now().UnixMilli(), b.ID+1)
 	return r, backup.WriteInfo(e.Ctx, store, PlaceOf(b), info)
 }
 
@@ -196,23 +196,31 @@ func (e *Worker) Remove(d *backupctl.RemoveBackup) error {
 	if err != nil && !errors.Is(err, objstore.ErrCorrupt) { // corrupt: it is removed, and a retry would change nothing
 		return err
 	}
+	if d.KeepArchives {
+		return nil
+	}
 	return e.prune(store, &d.Backup)
 }
 
-// prune removes the archived log from before each table's oldest remaining backup.
+// prune removes the archived log from before each table's oldest remaining backup. The log of a
+// table with a backup from the future stays, because the age of that backup is unknown.
 func (e *Worker) prune(store objstore.Store, gone *state.Backup) error {
 	left, err := backup.List(e.Ctx, store, gone.Root)
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		return err
 	}
+	now := e.Now().UnixMilli()
 	for _, t := range gone.Tables {
-		oldest := e.Now
+		oldest, newest := now, now
 		for _, b := range left {
-			if b.ID < oldest.UnixMilli() && slices.ContainsFunc(b.Tables, func(have backup.Table) bool { return have.ID == t.ID }) {
-				oldest = time.UnixMilli(b.ID)
+			if slices.ContainsFunc(b.Tables, func(have backup.Table) bool { return have.ID == t.ID }) {
+				oldest, newest = min(oldest, b.ID), max(newest, b.ID)
 			}
 		}
-		if err := archive.Prune(e.Ctx, store, gone.Root, t.ID, oldest); err != nil {
+		if state.InFuture(newest, now) {
+			continue
+		}
+		if err := archive.Prune(e.Ctx, store, gone.Root, t.ID, time.UnixMilli(oldest)); err != nil {
 			return err
 		}
 	}
@@ -303,7 +311,7 @@ func (e *Worker) base(store objstore.Store, named backup.Table, until time.Time)
 	if err != nil && !errors.Is(err, objstore.ErrCorrupt) {
 		return named, err
 	}
-	return archive.FindSoundBase(e.Ctx, store, named.Root, named.ID, until, func(t backup.Table) error {
+	return archive.FindBase(e.Ctx, store, named.Root, named.ID, until, e.Now(), func(t backup.Table) error {
 		id, err := backup.ReadIdentity(e.Ctx, store, t)
 		if err != nil {
 			return err
@@ -334,6 +342,7 @@ func (e *Worker) newest(store objstore.Store, t backup.Table) (backup.Table, err
 	if err != nil {
 		return t, err
 	}
+	slices.SortStableFunc(all, func(a, b backup.Backup) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	for i := len(all) - 1; i >= 0; i-- {
 		b := all[i]
 		if b.Info == nil || b.Info.Apps[t.ID] == "" {
@@ -358,8 +367,9 @@ func (e *Worker) look(r *backupctl.ListRemoteRequest) (out core.TaskDone, err er
 	if err != nil {
 		return out, err
 	}
+	ranks := map[int64]int64{}
 	for i, h := range histories {
-		found, err := e.backupsIn(store, h.Root, r)
+		found, err := e.backupsIn(store, h.Root, r, ranks)
 		if err != nil {
 			return out, err
 		}
@@ -368,15 +378,18 @@ func (e *Worker) look(r *backupctl.ListRemoteRequest) (out core.TaskDone, err er
 			out.Found = append(out.Found, v)
 		}
 	}
-	slices.SortStableFunc(out.Found, func(a, b proto.BackupView) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(out.Found, func(a, b proto.BackupView) int { return cmp.Compare(ranks[a.ID], ranks[b.ID]) })
 	return out, nil
 }
 
-// backupsIn describes the backups of one history.
-func (e *Worker) backupsIn(store objstore.Store, root string, r *backupctl.ListRemoteRequest) ([]proto.BackupView, error) {
+// backupsIn describes the backups of one history, and adds their ranks by ID.
+func (e *Worker) backupsIn(store objstore.Store, root string, r *backupctl.ListRemoteRequest, ranks map[int64]int64) ([]proto.BackupView, error) {
 	all, err := backup.List(e.Ctx, store, root)
 	if err != nil {
 		return nil, err
+	}
+	for _, b := range all {
+		ranks[b.ID] = b.Rank()
 	}
 	found, errs := make([]proto.BackupView, len(all)), make([]error, len(all))
 	each(len(all), func(i int) { errs[i] = e.view(store, r.Provider, &all[i], &found[i]) })

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/bytedance/sonic"
 
@@ -147,7 +146,7 @@ func (s *API) api(v *server.Caller, name string, req *httpfront.Request, args ur
 		case a == nil:
 			return httpfront.Text(404, fmt.Sprintf("%s not found: %q", name, key))
 		default:
-			return a.Page(args.Get("etag"), time.Now().UnixMilli(), more)
+			return a.Page(args.Get("etag"), s.Clock.Now().UnixMilli(), more)
 		}
 	})
 }

@@ -163,7 +163,7 @@ func (s *API) pageMembers(_ *pageCall, reply func(httpfront.Response)) {
 
 func (s *API) pageBackup(_ *pageCall, reply func(httpfront.Response)) {
 	s.MakePage(reply, func() httpfront.Response {
-		return httpfront.Response{ContentType: "application/octet-stream", Body: s.Backup(time.Now())}
+		return httpfront.Response{ContentType: "application/octet-stream", Body: s.Backup(s.Clock.Now())}
 	})
 }
 

@@ -81,7 +81,7 @@ func (s *API) readRecords(id int32, viewer *access.Principal, args url.Values) (
 
 // routingOf copies a table's routing in pieces, so that a large table does not block the loop.
 func (s *API) routingOf(id int32) (t *records.Table, ok bool) {
-	t = &records.Table{ID: id}
+	t = &records.Table{ID: id, At: s.Clock.Now().UnixMilli()}
 	count, survey := 0, server.Survey{Server: s.Server}
 	ok = survey.Tables(inspect.IterateFrom(id), func(a *state.App, from, to int) bool {
 		if a.Info.AppID != id {

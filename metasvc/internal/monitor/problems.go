@@ -11,6 +11,7 @@ import (
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
+	"pegasus/netcore/clustertime/clockhealth"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/problem"
 	"pegasus/netcore/problem/assess"
@@ -75,6 +76,7 @@ func (a *assessor) View() (*metaView, bool) {
 		if !v.leading {
 			return
 		}
+		v.ofLeader = clockhealth.Jumped(s.Clock.Report(0), s.Options.DeletionDelay)
 		if s.Options.Exposed != "" {
 			v.ofLeader = append(v.ofLeader, problem.ClusterExposed.New("", s.Options.Exposed))
 		}

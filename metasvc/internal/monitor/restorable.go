@@ -17,8 +17,9 @@ type restorableAge struct {
 }
 
 func (w *Watcher) backupFigures(a *state.App, archived backupctl.Archived) restorableAge {
-	r, ok := w.s.Core.Backups().Restorable(a, archived)
-	return restorableAge{known: ok, age: max(0, time.Since(time.UnixMilli(r.At))), limit: r.Limit}
+	now := w.now()
+	r, ok := w.s.Core.Backups().Restorable(now, a, archived)
+	return restorableAge{known: ok, age: time.Duration(now.UnixMilli()-r.At) * time.Millisecond, limit: r.Limit}
 }
 
 // missing counts, for each enabled policy, its tables that no longer exist.

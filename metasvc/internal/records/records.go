@@ -37,6 +37,7 @@ type Table struct {
 	ID         int32
 	Layout     redis.Layout
 	Partitions []Partition
+	At         int64 // the cluster time of this routing, in Unix milliseconds
 }
 
 // Partition is the routing of a partition.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"pegasus/engine/redis"
 	"pegasus/metasvc/console"
@@ -104,7 +103,7 @@ func (r *reader) redisKey() error {
 		return err
 	}
 	if ms := ttl.integer(); ms >= 0 {
-		r.page.Expires = time.Now().UnixMilli() + ms
+		r.page.Expires = r.table.At + ms
 	}
 	c, isCollection := collections[r.page.Type]
 	var value []byte

@@ -64,7 +64,7 @@ func (e *asyncTasks) start(do core.AsyncTask) {
 	}
 	ctx, end := context.WithCancel(e.leads)
 	ctx, pulse := objstore.WithProgressMonitor(ctx)
-	job := backupio.Worker{Ctx: ctx, Backups: &e.s.Options.Backup, Now: time.Now(), Backup: e.s.Backup, StateKey: e.s.Options.BackupKey}
+	job := backupio.Worker{Ctx: ctx, Backups: &e.s.Options.Backup, Now: e.s.Clock.Now, Backup: e.s.Backup, StateKey: e.s.Options.BackupKey}
 	finish := func(r core.TaskDone, err error) {
 		end()
 		r.ID = do.ID
