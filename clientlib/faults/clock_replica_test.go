@@ -2,10 +2,6 @@ package faults
 
 import (
 	"fmt"
-	"io"
-	"math"
-	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -72,33 +68,10 @@ func (w *expiryWorld) do(line string) (reply string) {
 	return reply
 }
 
-var clockMetrics = regexp.MustCompile(`(?ms)^pegasus_clock_confirmed\S* 1$.*^pegasus_clock_offset_seconds\S* (\S+)$`)
-
-// awaitOffset waits until the server has measured its clock against a confirmed time.
-func (w *expiryWorld) awaitOffset(offset time.Duration) {
-	w.t.Helper()
-	testenv.Succeeds(w.t, "the server knows the offset of its clock", func() error {
-		response, err := http.Get("http://" + w.Named(w.wrong).Address + "/metrics")
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		page, err := io.ReadAll(response.Body)
-		found := clockMetrics.FindSubmatch(page)
-		if err != nil || found == nil {
-			return fmt.Errorf("no confirmed time: %v", err)
-		}
-		if seconds, err := strconv.ParseFloat(string(found[1]), 64); err != nil || math.Abs(seconds-offset.Seconds()) > 60 {
-			return fmt.Errorf("the offset is %s", found[1])
-		}
-		return nil
-	})
-}
-
 func (w *expiryWorld) shift(offset time.Duration) {
 	w.t.Helper()
 	w.ShiftClock(w.wrong, offset)
-	w.awaitOffset(offset)
+	w.AwaitClockOffset(w.wrong, offset, true)
 }
 
 // restartWith restarts the cluster, so that the server starts with a wrong clock and as a primary.
@@ -111,7 +84,7 @@ func (w *expiryWorld) restartWith(offset time.Duration) {
 	w.Settle()
 	testenv.Eventually(w.t, "the server is a primary", func() bool { return len(w.leads(w.wrong)) > 0 })
 	w.dial()
-	w.awaitOffset(offset)
+	w.AwaitClockOffset(w.wrong, offset, true)
 }
 
 // reap waits until the reapers have deleted some streams that expire at once.

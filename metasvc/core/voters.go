@@ -13,6 +13,7 @@ const voterAbsence = time.Hour
 // meta servers, and the replica servers that are alive or expected back. Only a leader knows them.
 func (c *Core) ClockVoters(now Now) []string {
 	voters := slices.Clone(c.opt.Metas)
+	c.visit(len(c.members))
 	for _, m := range c.members {
 		expected := m.replicas > 0 || now.Mono-m.heard < int64(voterAbsence)
 		if address := c.st.Node(m.id).Address; address.IsValid() && (m.alive || expected) {
