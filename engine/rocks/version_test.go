@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/linxGnu/grocksdb"
 
@@ -22,6 +23,7 @@ func newShared(t *testing.T) *Shared {
 		t.Fatal(err)
 	}
 	t.Cleanup(sh.Close)
+	sh.SetTime(time.Now().UnixMicro(), true)
 	return sh
 }
 

@@ -127,7 +127,7 @@ func (c *Cleaner) clean(now clustertime.Time, r Retention) (removed int, err err
 		errs = append(errs, err)
 		for _, e := range entries {
 			for why, keep := range map[Aside]time.Duration{AsFailed: r.Failed, AsOriginal: r.Originals, AsGarbage: r.Garbage} {
-				// A directory that is kept forever is stamped too, for a retention that is set later.
+				// Stamped also if it is kept forever, because the retention may change.
 				path := filepath.Join(dir, e.Name())
 				if !setAsideAs(e.Name(), why) || !c.ages.expired(path, keep, now) || keep == 0 {
 					continue
