@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/engine/rocks"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/backup"
 	"pegasus/shard/internal/datadir"
@@ -86,7 +87,14 @@ func (m *member) ingestible(f *validatedFiles) bool {
 		return false
 	}
 	paths := make([]string, len(f.sources))
+	// An ingestion keeps the timestamps of the machine that made the files. Future ones would win
+	// over later loads and over the writes of other clusters.
+	limit := m.server.o.Clock.Now().Add(clustertime.Agreement).UnixMicro()
 	for i := range f.sources {
+		if f.sources[i].newest > limit {
+			m.server.o.Logger.Info("files of a bulk load have future timestamps; their records will be written", zap.Stringer("gpid", m.order.GPID))
+			return false
+		}
 		paths[i] = f.sources[i].path
 	}
 	err := rocks.TryIngest(paths, m.server.o.Shared)

@@ -30,6 +30,7 @@ type validatedFiles struct {
 type source struct {
 	path        string
 	first, last []byte // keys; nil: it has none
+	newest      int64  // timestamp of its records
 }
 
 // readBytes is how much of a file is read at a time.
@@ -72,6 +73,7 @@ type validator struct {
 
 	last         []byte
 	records, own int64
+	newest       int64
 }
 
 func (l *validator) validateFile(ctx context.Context, path string, shared *rocks.Shared) (s source, err error) {
@@ -114,7 +116,7 @@ func (l *validator) validateFile(ctx context.Context, path string, shared *rocks
 			}
 		}
 	}
-	s.last = l.last
+	s.last, s.newest = l.last, l.newest
 	return s, nil
 }
 
@@ -134,10 +136,12 @@ func (l *validator) validateRecord(key, value []byte) error {
 	case l.most > 0 && len(key)+len(value) > l.most:
 		return fmt.Errorf("%d bytes; a record can have %d", len(key)+len(value), l.most)
 	}
-	if v, err := engine.ParseValue(engine.DataV1, value); err != nil || engine.TimetagTimestamp(v.Timetag) > latest {
+	v, err := engine.ParseValue(engine.DataV1, value)
+	if err != nil || engine.TimetagTimestamp(v.Timetag) > latest {
 		return errors.New("its value does not have the layout of data version 1: the file was made for tables of before Apache Pegasus 2.0")
 	}
 	l.last = append(l.last[:0], key...)
+	l.newest = max(l.newest, engine.TimetagTimestamp(v.Timetag))
 	l.records++
 	if hash%l.order == l.index {
 		l.own++

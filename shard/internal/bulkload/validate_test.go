@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"go.uber.org/zap"
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
@@ -71,6 +74,22 @@ func TestLookRefuses(t *testing.T) {
 		_, err := l.validateFile(context.Background(), path, shared)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || codeOf(err) != proto.ErrIngestionFailed || !isPermanent(err)) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestFilesWithFutureTimestampsAreNotIngested(t *testing.T) {
+	shared := newShared(t)
+	m := &member{server: &Server{o: Options{Shared: shared, Logger: zap.NewNop()}}}
+	for ahead, want := range map[time.Duration]bool{0: true, time.Hour: false} {
+		header := engine.AppendValueHeader(nil, 0, engine.Timetag(time.Now().Add(ahead).UnixMicro(), 0, false))
+		path := file(t, func(w *rocks.SSTWriter) error {
+			return errors.Join(w.Put(key("a", ""), header), w.Put(key("b", ""), value("v")))
+		})
+		l := validator{order: 1}
+		s, err := l.validateFile(t.Context(), path, shared)
+		if got := m.ingestible(&validatedFiles{sources: []source{s}}); got != want || err != nil {
+			t.Errorf("%v ahead: ingestible %v, %v", ahead, got, err)
 		}
 	}
 }
