@@ -2,9 +2,9 @@ package shard
 
 import (
 	"context"
+	"math/rand/v2"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/backup"
@@ -53,10 +53,10 @@ func (m checkpointRequest) deliver(sh *Shard) {
 		return
 	}
 	sh.archiver.Mark(featureReplica{p})
-	dir := filepath.Join(p.dir.Checkpoints(), "backup-"+strconv.FormatInt(time.Now().UnixNano(), 10))
+	dir := filepath.Join(p.dir.Checkpoints(), "backup-"+strconv.FormatUint(rand.Uint64(), 10))
 	store = p.integrity.verified(store)
 	p.RunAsync(sh.node.integrity.verifying, func() func() {
-		decree, left := m.Make(store, dir)
+		decree, left := m.Make(store, dir, sh.node.clock)
 		return func() {
 			p.noteFlushed(decree)
 			(&filesRemoved{left}).deliver(sh)

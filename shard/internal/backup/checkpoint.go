@@ -5,9 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -39,7 +39,7 @@ func (r *CheckpointRequest) Refuse() { r.refused <- ErrNotPrimary }
 
 // Make creates a checkpoint and hands it to the waiting backup. It blocks. It returns the decree
 // that the store has flushed, or 0, and an error if files were left behind.
-func (r *CheckpointRequest) Make(store engine.Store, dir string) (flushed proto.Decree, left error) {
+func (r *CheckpointRequest) Make(store engine.Store, dir string, clock *clustertime.Clock) (flushed proto.Decree, left error) {
 	err := os.MkdirAll(filepath.Dir(dir), 0o755)
 	if err == nil {
 		flushed, err = store.Checkpoint(dir, true)
@@ -49,7 +49,7 @@ func (r *CheckpointRequest) Make(store engine.Store, dir string) (flushed proto.
 		return 0, nil
 	}
 	select {
-	case r.made <- Local{Dir: dir, Decree: flushed, Time: time.Now().UnixMilli()}:
+	case r.made <- Local{Dir: dir, Decree: flushed, Time: clock.Now().UnixMilli()}:
 	case <-r.ctx.Done():
 		left = os.RemoveAll(dir)
 	}

@@ -34,15 +34,13 @@ func stagedReplica(dir string) (proto.GPID, bool) {
 	return datadir.ParseName(strings.TrimSuffix(filepath.Base(dir), stagingSuffix))
 }
 
-// findBegun finds the staging directories of an earlier process, and restarts their expiry.
+// findBegun finds the staging directories of an earlier process.
 func findBegun(dirs *datadir.Set) map[proto.GPID]string {
 	begun := map[proto.GPID]string{}
-	now := time.Now()
 	for _, d := range dirs.All() {
 		for _, dir := range stagingDirs(d) {
 			if g, ok := stagedReplica(dir); ok {
 				begun[g] = d.Tag
-				_ = os.Chtimes(dir, now, now) // on failure it expires early and is downloaded again
 			}
 		}
 	}
@@ -89,8 +87,10 @@ func (s *Server) ended(g proto.GPID, tag string) {
 	}
 }
 
-// sweep periodically removes abandoned staging directories.
+// sweep periodically removes abandoned staging directories. Their age is counted in sweeps, since
+// the times of files come from a clock that may be wrong.
 func (s *Server) sweep() {
+	var unused map[string]time.Duration
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
 	for {
@@ -98,22 +98,23 @@ func (s *Server) sweep() {
 		case <-s.life.Done():
 			return
 		case <-ticker.C:
-			s.sweepOnce(time.Now())
+			unused = s.sweepOnce(unused)
 		}
 	}
 }
 
-func (s *Server) sweepOnce(now time.Time) {
+// sweepOnce takes and returns for how long each staging directory has been seen unused.
+func (s *Server) sweepOnce(before map[string]time.Duration) map[string]time.Duration {
+	unused := map[string]time.Duration{}
 	for _, d := range s.o.Dirs.All() {
 		for _, dir := range stagingDirs(d) {
 			g, ok := stagedReplica(dir)
-			info, err := os.Stat(dir)
-			if !ok || err != nil || now.Sub(info.ModTime()) < keepStaging {
-				continue
-			}
 			// Under the lock, so that no restore begins in it meanwhile.
 			s.staging.Lock()
-			if !s.active[g] {
+			if ok && !s.active[g] {
+				unused[dir] = before[dir] + sweepEvery
+			}
+			if unused[dir] > keepStaging {
 				s.ended(g, "")
 				if err := os.RemoveAll(dir); err != nil {
 					s.o.Logger.Warn("cannot remove the files of an abandoned restore", zap.String("dir", dir), zap.Error(err))
@@ -122,4 +123,5 @@ func (s *Server) sweepOnce(now time.Time) {
 			s.staging.Unlock()
 		}
 	}
+	return unused
 }
