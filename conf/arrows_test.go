@@ -113,7 +113,7 @@ var arrows = map[string][]string{
 	"shard/internal/pubsub":   {"engine/redis", "netcore/access", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
-	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clusterversion", "engine/redis"},
+	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},
 
 	// shard/internal/bulkload makes it a client of its own cluster.
 	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/rocks", "netcore/..."},
@@ -127,7 +127,7 @@ var arrows = map[string][]string{
 	"shard/sim/walk": {"consensus/...", "netcore/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/dupsim": {
-		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/proto", "netcore/invariant",
+		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 	},
 
 	"metasvc":                       {"metasvc/...", "netcore/..."},

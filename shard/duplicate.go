@@ -3,7 +3,6 @@ package shard
 import (
 	"iter"
 	"slices"
-	"time"
 
 	"pegasus/consensus"
 	"pegasus/netcore/proto"
@@ -26,7 +25,12 @@ func (s *duplicationState) join() {
 	p := s.p
 	t := p.shard.tables[p.gpid.App]
 	p.env.ClusterID = uint8(t.ClusterID)
-	p.env.Tombstones = s.receives || t.Shared || t.Loading || len(t.Duplications) > 0 || time.Now().Unix() < t.TombstonesUntil
+	now, before := p.shard.node.clock.Read(), p.env.Tombstones
+	lingers := t.TombstonesUntil != 0 && (!now.Confirmed || now.Micros/1e6 < t.TombstonesUntil)
+	p.env.Tombstones = s.receives || t.Shared || t.Loading || len(t.Duplications) > 0 || lingers
+	if p.env.Tombstones && !before && p.role == consensus.Primary {
+		p.writes.Restore(now.Micros) // no log may tell how late the stored records are
+	}
 	s.Retain(t.Duplications)
 	if len(t.Duplications) > 0 {
 		p.shard.duplicator.Wake()
@@ -79,7 +83,7 @@ func (r featureReplica) DuplicationPart() (duplicate.Part, bool) {
 		return duplicate.Part{}, false
 	}
 	return duplicate.Part{
-		Position: &r.shared.Position, GPID: r.gpid, Committed: r.Committed(), Store: store, Until: r.writes.CompleteUntil(),
+		Position: &r.shared.Position, GPID: r.gpid, Committed: r.Committed(), Store: store, Until: r.writes.StampedUntil(),
 		Hold: r.Hold, Release: r.Release,
 	}, true
 }

@@ -29,7 +29,7 @@ func (sh *Shard) newFeatures() features {
 			Checks: n.proving, Logger: sh.logger,
 		},
 		archiver:   archive.Archiver{Host: archiveHost{host}, Options: &n.opts.Backup, Logger: sh.logger},
-		duplicator: duplicate.Scheduler{Host: duplicationHost{host}, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},
+		duplicator: duplicate.Scheduler{Host: duplicationHost{host}, Clock: n.clock, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},
 	}
 }
 

@@ -289,7 +289,7 @@ func TestSecondCopyHasWhatIsNew(t *testing.T) {
 		p := part(pos, store.AppliedDecree())
 		p.Store, p.Until = store, until
 		r := Begin(fakeLog{}, d, &proto.AppInfo{}, 1, 100, []Part{p})
-		r.Read(t.Context(), 1, time.UnixMicro(1e15))
+		r.Read(t.Context(), 1, confirmed(1e15))
 		if r.parts[0].err != nil {
 			t.Fatal(r.parts[0].err)
 		}
@@ -398,7 +398,7 @@ func TestCopyHoldsBack(t *testing.T) {
 		p.Store, p.Until = store, now-5e5
 		d := &proto.TableDuplication{ID: 3, ClusterID: 2, Copy: true, Confirmed: []proto.Decree{-1}, HoldBack: 1000}
 		r := Begin(fakeLog{}, d, &proto.AppInfo{}, 1, 100, []Part{p})
-		r.Read(t.Context(), 1, time.UnixMicro(now))
+		r.Read(t.Context(), 1, confirmed(now))
 		w := r.parts[0]
 		if !errors.Is(w.err, c.err) || c.err == nil && w.copied != c.sent {
 			t.Errorf("%s: %d sent, %v; want %d, %v", c.name, w.copied, w.err, c.sent, c.err)

@@ -104,6 +104,11 @@ func (r *Round) guard(w *work, sender proto.ClusterUUID, now int64) {
 		}
 		g.issued = max(g.issued+1, old.Mark+1, w.newest)
 		g.next.Mark, g.unsealed = g.issued, true
+		if inFuture(g.issued, now) {
+			// The clocks have gone back. The receiver may have the higher mark, so lower ones need new
+			// keys.
+			g.next.Stream, g.next.Mark = (now+1)<<7|int64(r.own), max(now-int64(r.dup.HoldBack)*1000, w.newest)
+		}
 		for _, key := range g.cache.of(layoutOf(&g.next)) {
 			expect := int64(0)
 			if unchecked[key] {
@@ -218,6 +223,9 @@ func (g *guarding) accept(w *work) {
 	if !all {
 		w.seals = true // the next probe tries again
 		return
+	}
+	if g.next.Stream != g.receipt.Stream {
+		g.issued = g.next.Mark
 	}
 	g.next.Cluster, g.next.Table = g.receipt.Cluster, g.receipt.Table
 	g.receipt, g.unsealed = g.next, g.unsealed && !w.seals

@@ -43,6 +43,7 @@ type guardedLink struct {
 	targets  int
 	timetags map[string]uint64
 	now      int64
+	ahead    time.Duration // of the cluster time
 }
 
 func newGuardedLink(t *testing.T) *guardedLink {
@@ -63,10 +64,10 @@ func (l *guardedLink) state() proto.DuplicationState { return l.sender.States(0,
 func (l *guardedLink) round() {
 	l.t.Helper()
 	l.now += pollInterval
-	p, wall := part(&l.sender, 0), time.UnixMicro(1e15+l.now/1000)
+	p, wall := part(&l.sender, 0), time.UnixMicro(1e15+l.now/1000).Add(l.ahead)
 	p.Store = l.store
 	r := Begin(fakeLog{}, &l.dup, &proto.AppInfo{PartitionCount: 1}, 1, l.now, []Part{p})
-	r.Read(l.t.Context(), l.targets, wall)
+	r.Read(l.t.Context(), l.targets, confirmed(wall.UnixMicro()))
 	r.Guard(proto.ClusterUUID{1}, wall)
 	for _, q := range r.Requests() {
 		args, guard, err := Unpack(q.Args())
@@ -164,7 +165,7 @@ func TestReceiverWithoutGuards(t *testing.T) {
 	pos := &Position{}
 	d := &proto.TableDuplication{ID: 3, Confirmed: []proto.Decree{0}}
 	r := Begin(fakeLog{}, d, &proto.AppInfo{PartitionCount: 1}, 1, 0, []Part{part(pos, 0)})
-	r.Read(t.Context(), 1, time.UnixMicro(1e15))
+	r.Read(t.Context(), 1, confirmed(1e15))
 	r.Guard(proto.ClusterUUID{1}, time.UnixMicro(1e15))
 	r.Requests()[0].Answered(nil)
 	r.End(0)

@@ -9,6 +9,7 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -58,7 +59,8 @@ type work struct {
 	idle    bool // it has nothing to send, and only checks its watermarks
 	seals   bool // its watermarks cannot overtake its records
 	guard   guarding
-	stopped bool // the rest is for the next round
+	stopped bool        // the rest is for the next round
+	future  futureError // why it has stopped, or 0
 	out     outbox
 	theirs  *receiverRecords // set during a copy
 	err     error
@@ -133,7 +135,7 @@ func (r *Round) Release() {
 }
 
 // Read collects the writes for a remote table with targets partitions. It blocks.
-func (r *Round) Read(ctx context.Context, targets int, now time.Time) {
+func (r *Round) Read(ctx context.Context, targets int, now clustertime.Time) {
 	of := make(map[proto.GPID]*work, len(r.parts))
 	held, most := 0, r.size
 	if r.dup.Rate > 0 {
@@ -162,6 +164,9 @@ func (r *Round) Read(ctx context.Context, targets int, now time.Time) {
 	for ctx.Err() == nil && held < most && r.reader.Next() {
 		rec := r.reader.Record()
 		w := of[rec.GPID]
+		if !w.stopped && inFuture(rec.Timestamp, now.Micros) {
+			w.stopped, w.future = true, futureError(rec.Timestamp)
+		}
 		if w.stopped || rec.Timestamp > latest && r.dup.HoldBack > 0 {
 			w.stopped = true
 			continue
@@ -182,8 +187,8 @@ func (r *Round) Read(ctx context.Context, targets int, now time.Time) {
 }
 
 // latest returns the newest timestamp that the other cluster accepts.
-func (r *Round) latest(now time.Time) int64 {
-	return now.Add(-time.Duration(r.dup.HoldBack) * time.Millisecond).UnixMicro()
+func (r *Round) latest(now clustertime.Time) int64 {
+	return now.Micros - int64(r.dup.HoldBack)*1000
 }
 
 // addMutation adds the records of a mutation that originated in this cluster. Other clusters send
@@ -212,7 +217,7 @@ func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 
 // readStore adds the next records of a store. The first copy includes records from other clusters,
 // because no other cluster sends records older than the duplication.
-func (r *Round) readStore(w *work, now time.Time) error {
+func (r *Round) readStore(w *work, now clustertime.Time) error {
 	it, err := w.part.Store.NewIterator(engine.IterOptions{Lower: w.cursor, Tier: engine.TierAll, NoFillCache: true})
 	if err != nil {
 		return err
@@ -222,7 +227,7 @@ func (r *Round) readStore(w *work, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	epoch := uint32(now.Unix() - engine.EpochOffset)
+	epoch := uint32(now.Micros/1e6 - engine.EpochOffset)
 	w.theirs = &receiverRecords{}
 	w.theirs.out.begin(len(w.out.targets), r.dup.HoldBack > 0)
 	w.rows.Each(func(key, value []byte) bool {
@@ -239,7 +244,7 @@ func (r *Round) readStore(w *work, now time.Time) error {
 		}
 		at, origin := engine.TimetagTimestamp(v.Timetag), engine.TimetagCluster(v.Timetag)
 		ours := origin == 0 || origin == r.own
-		if engine.Expired(v.Expire, epoch) && !engine.TimetagDeleted(v.Timetag) {
+		if now.Confirmed && engine.Expired(v.Expire, epoch) && !engine.TimetagDeleted(v.Timetag) {
 			if !ours || at == 0 {
 				return true
 			}
@@ -255,6 +260,10 @@ func (r *Round) readStore(w *work, now time.Time) error {
 				w.theirs.add(key, &v, r.own)
 			}
 			return true
+		}
+		if inFuture(at, now.Micros) {
+			err = futureError(at)
+			return false
 		}
 		if r.dup.HoldBack > 0 && at > r.latest(now) {
 			if !ours || at <= w.course.upTo {
@@ -314,6 +323,8 @@ func (r *Round) End(now int64) (more bool) {
 			switch {
 			case w.reached >= w.goal:
 				c.until = r.began
+			case w.future != 0:
+				c.trouble, c.restUntil = w.future.Error(), now+int64(retryBackoff)
 			case w.stopped: // at held-back writes, which are newer
 				c.until = max(c.until, r.began-int64(r.dup.HoldBack)*int64(time.Millisecond))
 			case w.reached > was:

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -43,6 +44,7 @@ type Replica interface {
 // belongs to the loop.
 type Scheduler struct {
 	Host    Host
+	Clock   *clustertime.Clock
 	Life    context.Context // ends when the server stops
 	Remotes *Remotes
 	Logger  *zap.Logger
@@ -101,7 +103,7 @@ func (s *Scheduler) start(app proto.AppInfo, t *proto.TableSettings, d *proto.Ta
 	s.running[key] = true
 	s.logRecopies(d, parts)
 	go func() {
-		round.Run(s.Life, s.Remotes, s.Host.ClusterUUID(), s.Host.Post)
+		round.Run(s.Life, s.Clock, s.Remotes, s.Host.ClusterUUID(), s.Host.Post)
 		s.Host.Post(func() {
 			delete(s.running, key)
 			if round.End(s.Host.Now()) {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"pegasus/clientlib"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
@@ -25,9 +26,9 @@ const (
 
 // Run executes the round. loop runs a function on the event loop, which releases the stores before
 // anything is sent. sender is the UUID of this cluster.
-func (r *Round) Run(ctx context.Context, remotes *Remotes, sender proto.ClusterUUID, loop func(func())) {
+func (r *Round) Run(ctx context.Context, clock *clustertime.Clock, remotes *Remotes, sender proto.ClusterUUID, loop func(func())) {
 	if len(r.dating.courses) > 0 {
-		r.EstimateLag(time.Now())
+		r.EstimateLag(clock.Now())
 		loop(r.ApplyLag)
 	}
 	if len(r.parts) == 0 && !r.asks {
@@ -39,7 +40,7 @@ func (r *Round) Run(ctx context.Context, remotes *Remotes, sender proto.ClusterU
 		for _, w := range r.parts {
 			w.out.receiver, w.out.table = receiver, r.opened
 		}
-		r.Read(ctx, to.Partitions(), time.Now())
+		r.Read(ctx, to.Partitions(), clock.Read())
 	}
 	loop(r.Release)
 	for _, w := range r.parts {
@@ -47,7 +48,7 @@ func (r *Round) Run(ctx context.Context, remotes *Remotes, sender proto.ClusterU
 	}
 	if err == nil {
 		r.resendLost(ctx, to)
-		r.Guard(sender, time.Now())
+		r.Guard(sender, clock.Now())
 		r.send(ctx, to, remotes.limit(r.dup))
 		r.there = to.ID()
 	}

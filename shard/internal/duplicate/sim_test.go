@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
@@ -139,7 +138,7 @@ func (s *simulation) send(from, to *site, faults bool) {
 	next := from.has[to.id]
 	if next < from.kept {
 		next = len(from.log)
-		if err := r.readStore(w, time.UnixMicro(s.now)); err != nil {
+		if err := r.readStore(w, confirmed(s.now)); err != nil {
 			s.t.Fatal(err)
 		}
 		if from.bug == copyWithoutTombs {

@@ -70,9 +70,10 @@ type Writer struct {
 	Shard   *Shard
 	Replica Replica
 
-	last   int64 // timestamp of the newest mutation, microseconds
-	newest int64 // upper bound of all records' timestamps
-	others int64 // likewise, without the records of bulk loads
+	last     int64 // timestamp of the newest mutation, microseconds
+	promised int64 // later mutations have later timestamps; see Promise
+	newest   int64 // upper bound of all records' timestamps
+	others   int64 // likewise, without the records of bulk loads
 }
 
 // WarmSelf prefetches every cache line of the writer itself.
@@ -95,19 +96,36 @@ func (w *Writer) Lead(timestamp int64) { w.newest, w.others = timestamp, timesta
 // Stamp is the timestamp of the next mutation. A former primary's clock may have been ahead of this
 // one.
 func (w *Writer) Stamp() int64 {
-	w.last = max(w.Shard.Wall(), w.last+1, w.Replica.Timestamp()+1)
+	w.last = max(w.Shard.Wall(), w.last+1, w.promised+1, w.Replica.Timestamp()+1)
 	return w.last
 }
 
-// CompleteUntil returns a time such that every uncommitted mutation has a later timestamp, as has
-// each of its records that was written in this cluster.
-func (w *Writer) CompleteUntil() int64 {
+// StampedUntil returns a time such that every uncommitted mutation has a later timestamp, as has
+// each of its records that was written in this cluster. It does not follow the clock.
+func (w *Writer) StampedUntil() int64 {
 	if m := w.Oldest(); m != nil {
 		return m.Earliest - 1
 	}
-	w.last = max(w.Shard.Wall(), w.last)
-	return w.last
+	return max(w.last, w.Replica.Timestamp())
 }
+
+// CompleteUntil is StampedUntil, except that an idle partition promises the present time.
+func (w *Writer) CompleteUntil() int64 {
+	if w.Oldest() != nil {
+		return w.StampedUntil()
+	}
+	w.Promise(w.Shard.Wall())
+	return max(w.promised, w.StampedUntil())
+}
+
+// Promise makes later mutations get timestamps after until, unless Retract is called first.
+func (w *Writer) Promise(until int64) { w.promised = max(w.promised, until) }
+
+// Retract withdraws the promises, which were made by a wrong clock.
+func (w *Writer) Retract() { w.promised = 0 }
+
+// Floor returns the time that the next timestamp exceeds, whatever the clock says.
+func (w *Writer) Floor() int64 { return max(w.last, w.promised, w.Replica.Timestamp()) }
 
 // Quiet reports whether nothing waits and nothing is in flight.
 func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }

@@ -88,6 +88,7 @@ func TestPlantedBugs(t *testing.T) {
 // seeds.
 func provoke(b duplicate.Bug, seed uint64) Options {
 	o := Draw(seed)
+	o.withClockSteps(false) // some bugs need skew between the clusters
 	for i := range o.Clusters {
 		o.Clusters[i].Storm = 8 * second
 	}

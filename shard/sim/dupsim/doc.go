@@ -6,9 +6,10 @@
 //
 // The clusters share a clock and an event queue. The link between them is slow, and loses, repeats
 // and reorders messages; at times it is cut for longer than the log is retained. In some runs one
-// cluster is restored to a state without the writes of the others (restore.go).
+// cluster is restored to a state without the writes of the others (restore.go). In some, the
+// clocks of single servers are set wrong by any amount (clocks.go).
 //
 // Clients write the same few keys in all clusters. When all faults have ended and nothing is left
 // to send, the checkers run, each in a file of its own: equal, winner, acked, live. Each finds a
-// planted bug with the others turned off.
+// planted bug with the others turned off. During a run, no timestamp may be in the future.
 package dupsim

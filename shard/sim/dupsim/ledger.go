@@ -7,6 +7,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/invariant"
 	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/sim"
 )
 
 // ledger knows of each key the newest write that any cluster has committed.
@@ -49,7 +50,7 @@ func (w record) String() string {
 	if engine.TimetagDeleted(w.timetag) {
 		what = "a deletion"
 	}
-	return fmt.Sprintf("%s of cluster %d at %d", what, engine.TimetagCluster(w.timetag), engine.TimetagTimestamp(w.timetag)-began)
+	return fmt.Sprintf("%s of cluster %d at %d", what, engine.TimetagCluster(w.timetag), engine.TimetagTimestamp(w.timetag)-sim.Epoch)
 }
 
 // stored parses a record in the format of a store.

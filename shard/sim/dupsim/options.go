@@ -29,6 +29,8 @@ type Options struct {
 	Cut      int64 // how long it is cut, at most
 	Segments int   // of the log that are kept for others
 	Restore  int64 // when in the storm the second cluster loses the writes of the others; 0: never
+	// ClockSteps sets the clocks of single servers wrong; see withClockSteps.
+	ClockSteps bool
 	// Unguarded makes senders omit guards, like earlier releases and Apache Pegasus.
 	Unguarded bool
 	// Round and Request bound what is sent at a time, in bytes.
@@ -57,15 +59,16 @@ func Draw(seed uint64) Options {
 		o.Restore = 1 + r.Int64N(storm/2)
 		o.Clusters[1].Splits = 0 // goBack needs all partitions at rest
 	}
+	o.withClockSteps(seed%4 == 3) // draws nothing, so the other seeds keep their runs
 	return o
 }
 
 // String says in a few lines what was drawn.
 func (o Options) String() string {
 	text := fmt.Sprintf("seed %d: %d keys with values of %d bytes, a write every %d ms; clocks differ by %d ms; %d ms to another cluster, loss %d‰, "+
-		"a fault every %d s, cut for %d s; %d segments are kept; rounds of %d bytes, requests of %d; early %v; restore after %d ms",
+		"a fault every %d s, cut for %d s; %d segments are kept; rounds of %d bytes, requests of %d; early %v; restore after %d ms; clock steps %v",
 		o.Seed, o.Keys, o.Value, o.Think/millisecond, o.Skew/millisecond, o.Way/millisecond, o.Loss,
-		o.Gap/second, o.Cut/second, o.Segments, o.Round, o.Request, o.Early, o.Restore/millisecond)
+		o.Gap/second, o.Cut/second, o.Segments, o.Round, o.Request, o.Early, o.Restore/millisecond, o.ClockSteps)
 	for _, c := range o.Clusters {
 		text += "\n" + c.String()
 	}

@@ -47,8 +47,9 @@ func campaign(first uint64, atATime int, enough func() bool, options func(seed u
 	return sum
 }
 
-// fixedSeeds run every time. Under some of them, faults in servers were found.
-var fixedSeeds = []uint64{2, 46, 53, 56}
+// fixedSeeds run every time. Under some of them, faults in servers were found. Seed 7 has
+// clock steps.
+var fixedSeeds = []uint64{2, 7, 46, 53, 56}
 
 func TestFixedSeeds(t *testing.T) {
 	copies := 0

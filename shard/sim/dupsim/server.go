@@ -130,12 +130,12 @@ func (sv *server) begin(d *proto.TableDuplication, parts []duplicate.Part) {
 	}
 	sv.rounds[d.ID] = true
 	sv.node.After(sv.node.DiskTime(), func() {
-		round.EstimateLag(time.UnixMicro(sv.site.wall(sv.node.ID())))
+		round.EstimateLag(time.UnixMicro(sv.time().Micros))
 		round.ApplyLag()
-		round.Read(context.Background(), to.sim.Partitions(), time.UnixMicro(sv.site.wall(sv.node.ID())))
+		round.Read(context.Background(), to.sim.Partitions(), sv.time())
 		round.Release()
 		if !r.o.Unguarded {
-			round.Guard(sv.site.identity().Cluster, time.UnixMicro(sv.site.wall(sv.node.ID())))
+			round.Guard(sv.site.identity().Cluster, time.UnixMicro(sv.time().Micros))
 		}
 		sv.send(round, to, func() {
 			delete(sv.rounds, d.ID)

@@ -37,17 +37,9 @@ func (s *site) Start(n sim.Node) sim.Process {
 }
 
 // Committed is told of each mutation that a replica commits.
-func (s *site) Committed(_ int, m *consensus.Mutation) { s.run.ledger.committed(s.id, m) }
-
-// began is the wall clock's time when a run begins, in microseconds since 1970.
-const began = int64(1_800_000_000_000_000)
-
-// wall is the clock of a machine in microseconds. It is set now and then, forward and back.
-func (s *site) wall(machine int) int64 {
-	if s.run.storming && s.run.rng.IntN(5000) == 0 {
-		s.skews[machine] = s.run.rng.Int64N(2*s.run.o.Skew) - s.run.o.Skew
-	}
-	return began + (s.run.world.Now()+s.skews[machine])/microsecond
+func (s *site) Committed(_ int, m *consensus.Mutation) {
+	s.run.ledger.committed(s.id, m)
+	s.run.checkTimestamp(s.id, m.Timestamp)
 }
 
 // clientTimeout is after how long a client gives a write up.

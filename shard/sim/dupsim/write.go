@@ -33,7 +33,7 @@ const maxAhead = 5_000_000
 // lead is called when the replica becomes or ceases to be the primary.
 func (p *partition) lead(primary bool) {
 	if primary && !p.leading {
-		p.newest = max(p.server.site.wall(p.server.node.ID())+maxAhead, p.Machine().Timestamp())
+		p.newest = max(p.server.time().Micros+maxAhead, p.Machine().Timestamp())
 		if duplicate.Planted(duplicate.NewestOfBefore) {
 			p.newest = 0
 		}
@@ -80,7 +80,7 @@ func (p *partition) env(at int64) *rrdb.Env {
 
 // timestamp is that of the next mutation.
 func (p *partition) timestamp() int64 {
-	return max(p.server.site.wall(p.server.node.ID()), p.last+1, p.Machine().Timestamp()+1)
+	return max(p.server.time().Micros, p.last+1, p.Machine().Timestamp()+1)
 }
 
 // write takes a write of a client. answer gets the timetag of its records, without the mark of
@@ -165,7 +165,7 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 		return
 	case err != nil:
 		invariant.Assertf(false, "a request of another cluster: %v", err)
-	case span.Last > sv.site.wall(sv.node.ID())+maxAhead:
+	case span.Last > sv.time().Micros+maxAhead:
 		answer(proto.ErrBusy)
 		return
 	}

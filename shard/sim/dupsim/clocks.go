@@ -1,0 +1,37 @@
+package dupsim
+
+import (
+	"pegasus/netcore/clustertime"
+	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/sim"
+)
+
+// withClockSteps makes package sim step a minority of the clocks in every cluster, by any amount
+// and in both directions. They stay wrong when the other faults have ended.
+func (o *Options) withClockSteps(on bool) {
+	o.ClockSteps = on
+	for i := range o.Clusters {
+		o.Clusters[i].On[sim.FaultClockStep] = on
+	}
+}
+
+// time returns the time by which a server stamps, sends and accepts writes. With clock steps that
+// is the cluster time of its keeper. Otherwise it is the true time with a skew that changes now and
+// then, which stands for the differences between clusters.
+func (sv *server) time() clustertime.Time {
+	s, machine := sv.site, sv.node.ID()
+	if s.run.o.ClockSteps {
+		return sv.node.Time()
+	}
+	if s.run.storming && s.run.rng.IntN(5000) == 0 {
+		s.skews[machine] = s.run.rng.Int64N(2*s.run.o.Skew) - s.run.o.Skew
+	}
+	return clustertime.Time{Micros: sim.Epoch + (s.run.world.Now()+s.skews[machine])/microsecond, Confirmed: true}
+}
+
+// checkTimestamp fails on a committed timestamp that would stall the duplication of its partition.
+func (r *run) checkTimestamp(cluster uint8, timestamp int64) {
+	if ahead := timestamp - sim.Epoch - r.world.Now()/microsecond; ahead > duplicate.FutureAfter.Microseconds() {
+		r.fail("future", "cluster %d has committed a timestamp that is %d s ahead", cluster, ahead/1e6)
+	}
+}
