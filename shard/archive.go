@@ -6,7 +6,9 @@ import (
 	"iter"
 	"time"
 
+	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/archive"
 	"pegasus/shard/internal/metalink"
@@ -32,6 +34,12 @@ type archiveHost struct{ featureHost }
 
 func (h archiveHost) Log() archive.Log { return h.sh.log }
 func (h archiveHost) PinBytes() int64  { return h.sh.pinBytes() }
+
+func (h archiveHost) Wall() clustertime.Time { return h.sh.loop.Wall() }
+
+func (h archiveHost) OnAdjustment(fn func()) {
+	h.sh.node.clock.Watch(func(clustertime.Time) { go h.sh.call(fn) }) // it may be called on this loop
+}
 
 func (h archiveHost) Replicas() iter.Seq[archive.Replica] {
 	return func(yield func(archive.Replica) bool) {
@@ -73,11 +81,22 @@ func (r featureReplica) Writable() bool             { return r.mayWrite() }
 func (r featureReplica) Leased() bool               { return r.mayReadAt(false, r.shard.clock()) }
 func (r featureReplica) CompleteUntil() int64       { return r.writes.CompleteUntil() }
 func (r featureReplica) Duplicated() bool           { return r.shared.sends() }
+func (r featureReplica) Promise(until int64)        { r.writes.Promise(until) }
+func (r featureReplica) Retract()                   { r.writes.Retract() }
+
+func (r featureReplica) Member() bool {
+	return r.role == consensus.Primary || r.role == consensus.Secondary
+}
 
 func (r featureReplica) ArchivePart() archive.Part {
+	slack := clustertime.MaxSkew
+	if r.env.Tombstones {
+		slack += maxAhead
+	}
 	return archive.Part{
 		Position: &r.archived, GPID: r.gpid, Provider: r.settings.Archive, Inherited: r.committed.Inherited(), SplitAt: r.splitAt,
 		Cluster: r.shard.node.ClusterUUID(), Table: cmp.Or(r.assigned.recorded.Table, r.shard.tables[r.gpid.App].Table),
+		Slack: slack,
 	}
 }
 

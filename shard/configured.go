@@ -87,6 +87,7 @@ func (c *configured) record(ballot proto.Ballot) datadir.Record {
 	r.Ballot, r.Described, r.Moved = ballot, c.described, c.recorded.Moved
 	r.Table = cmp.Or(c.recorded.Table, p.shard.tables[p.gpid.App].Table)
 	r.Lineage = c.Lineage(p.replica, c.recorded.Lineage)
+	r.Timestamp = p.timestampToRecord()
 	if p.own != p.app.PartitionCount {
 		r.OwnPartitions = p.own
 	}
@@ -97,13 +98,14 @@ func (c *configured) record(ballot proto.Ballot) datadir.Record {
 // ballot writes do not queue behind them.
 const recordsPerTick = 64
 
-// refresh rewrites the record of a replica if meta's description of its table has changed.
+// refresh rewrites the record of a replica if meta's description of its table has changed, or a
+// future timestamp is not recorded.
 func (c *configured) refresh() (begun bool) {
 	if !c.p.life.Open() || c.recorded.AppID == 0 {
 		return false
 	}
 	now := c.record(c.Durable())
-	if c.recorded.SameTable(&now) || !c.Rewrite() {
+	if c.recorded.SameTable(&now) && c.recorded.Timestamp == now.Timestamp || !c.Rewrite() {
 		return false
 	}
 	c.p.WriteRecord(c.Durable())

@@ -48,6 +48,8 @@ type replicaIntegrity struct {
 	// The digest of round needs a snapshot at pinned, while partition.pinning is set.
 	round  int64
 	pinned proto.Decree
+	// newestRecord is the latest timestamp that the last digest saw.
+	newestRecord int64
 }
 
 // track hands a store that was just opened to the scrubber.
@@ -191,9 +193,17 @@ func (ri *replicaIntegrity) snapshot() {
 		return
 	}
 	p.Hold()
+	scan := &timestampScan{Iterator: records, version: store.DataVersion()}
 	ri.tracked.Digest(ri.round, scrub.Snapshot{
-		Records: records, Decree: decree, Version: store.DataVersion(), Table: p.tableOptions(), Taken: p.shard.node.clock.Now(),
-	}, func() { go p.shard.call(p.Release) }) // Digest may call it on this loop
+		Records: scan, Decree: decree, Version: store.DataVersion(), Table: p.tableOptions(), Taken: p.shard.node.clock.Now(),
+	}, func() {
+		go p.shard.call(func() { // Digest may call it on this loop
+			if scan.complete {
+				ri.newestRecord = scan.newest
+			}
+			p.Release()
+		})
+	})
 }
 
 // verified returns the store for a use in which its files leave this disk.

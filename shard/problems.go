@@ -35,7 +35,7 @@ func (w *commitWatch) stalledFor(now int64, prepared, committed proto.Decree) ti
 
 // primaryProblems returns the problems of the shard's primaries.
 func (sh *Shard) primaryProblems() (list []proto.Problem) {
-	now := sh.loop.Now()
+	now, wall := sh.loop.Now(), time.UnixMicro(sh.loop.WallMicros())
 	for _, p := range sh.partitions {
 		if p.replica == nil || p.replica.Role() != consensus.Primary {
 			p.told.commits = commitWatch{}
@@ -44,8 +44,12 @@ func (sh *Shard) primaryProblems() (list []proto.Problem) {
 		prepared, committed := p.replica.Prepared(), p.replica.Committed()
 		if stalled := p.told.commits.stalledFor(now, prepared, committed); stalled >= commitTime {
 			entry := problem.WritesStalled.OfPartition(p.gpid, fmt.Sprintf("%d mutations wait behind decree %d", prepared-committed, committed))
-			entry.Since = time.Now().Add(-stalled).Unix()
+			entry.Since = wall.Add(-stalled).Unix()
 			list = append(list, entry)
+		}
+		if newest := max(p.writes.Floor(), p.integrity.newestRecord); sh.loop.Wall().Confirmed && p.inFuture(newest) {
+			until := time.UnixMicro(newest).UTC().Format(time.RFC3339)
+			list = append(list, problem.FutureTimestamps.OfPartition(p.gpid, "timestamps are in the future until "+until))
 		}
 		if lag := p.archiveLag(); lag > archiveTime || p.settings.Archive != "" && p.archived.LastError() != "" {
 			why := cmp.Or(p.archived.LastError(), fmt.Sprintf("%v behind", lag.Truncate(time.Second)))

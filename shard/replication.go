@@ -149,7 +149,7 @@ func (p *partition) roleChanged() {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
-			if p.env.Tombstones && p.replica.Timestamp() == 0 && p.replica.Committed() > 0 {
+			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.
 				p.writes.Restore(latest)
 			}

@@ -219,6 +219,8 @@ func (sh *Shard) closeStores() error {
 			if p.life.Open() {
 				if _, err = store.Flush(); err != nil {
 					sh.logger.Warn("flush at shutdown failed; the next start replays the log", zap.Stringer("gpid", p.gpid), zap.Error(err))
+				} else if err = p.recordTimestamp(); err != nil {
+					sh.logger.Warn("cannot record the newest timestamp at shutdown", zap.Stringer("gpid", p.gpid), zap.Error(err))
 				}
 			}
 			if err := store.Close(); err != nil {

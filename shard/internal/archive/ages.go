@@ -16,7 +16,7 @@ type age struct {
 
 // updateAges updates the ages. It is called right after a round has started.
 func (a *Archiver) updateAges() {
-	now := a.Host.WallMicros()
+	now := a.Host.Wall().Micros
 	var wanted []mutlog.Wanted
 	for r := range a.Host.Replicas() {
 		g, p := r.GPID(), r.Archive()

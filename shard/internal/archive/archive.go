@@ -11,6 +11,9 @@
 // however long the first segment takes, or after the last backup if the log still reaches back to
 // it. So archiving and the backup may be enabled in either order. The last segment of a dropped
 // table is written before its log is released.
+//
+// When the cluster time steps, or a partition's timestamps are ahead of it, the next round records
+// the times that cannot be restored exactly before it writes any segment; see jumps.go.
 package archive
 
 import (
@@ -47,6 +50,11 @@ type Position struct {
 	// ending is not nil while the last mutations of a dropped table are being archived.
 	ending *finalFlush
 
+	steps      []step          // of the cluster time, not recorded yet; secondaries keep them too
+	periods    []format.Period // as recorded
+	revising   bool            // a round has begun to change them, and has not succeeded
+	restorable int64           // see restorableUntil
+
 	trouble, told string // why the archive is not advancing, and the last reason reported
 }
 
@@ -75,7 +83,7 @@ func (p *Position) Until() int64 { return p.last.Until }
 
 // State returns the report for the meta servers.
 func (p *Position) State(g proto.GPID) proto.ArchiveState {
-	return proto.ArchiveState{GPID: g, Begun: p.chain.Begun, Until: p.last.Until}
+	return proto.ArchiveState{GPID: g, Begun: p.chain.Begun, Until: p.restorable}
 }
 
 // Lag returns how far the archive is behind, as far as this server knows. It is 0 on a secondary.
@@ -169,7 +177,9 @@ func (p *Position) Forget(log Log, g proto.GPID) {
 }
 
 // Resign resets the position when the replica stops being primary.
-func (p *Position) Resign() { *p = Position{pin: p.pin, reign: p.reign + 1, ending: p.ending} }
+func (p *Position) Resign() {
+	*p = Position{pin: p.pin, reign: p.reign + 1, ending: p.ending, steps: p.steps}
+}
 
 // Part is a primary that takes part in a round.
 type Part struct {
@@ -182,6 +192,9 @@ type Part struct {
 	// Now, in microseconds.
 	Committed proto.Decree
 	Now       int64
+	// Wall is the cluster time in microseconds, and Slack how far timestamps may be ahead of it.
+	Wall  int64
+	Slack time.Duration
 	// Inherited is the newest decree that this server had when it became the primary. No earlier
 	// primary has archived a later one.
 	Inherited proto.Decree

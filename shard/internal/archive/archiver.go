@@ -10,13 +10,16 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine/objstore"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
 
 // Host is the shard whose log is archived. Only Post may be called from other goroutines.
 type Host interface {
 	Now() int64
-	WallMicros() int64
+	Wall() clustertime.Time // of the same moment as Now
+	// OnAdjustment has fn called on the loop soon after each adjustment of the cluster time.
+	OnAdjustment(fn func())
 	Post(fn func())
 	Stopping() bool
 
@@ -36,7 +39,7 @@ type Replica interface {
 	GPID() proto.GPID
 	Archive() *Position
 	ArchiveProvider() string // "" if the table is not archived
-	// ArchivePart describes the replica for a round, without Committed, Now and Last.
+	// ArchivePart describes the replica for a round, without Committed, Now, Wall and Last.
 	ArchivePart() Part
 	// AnnounceArchived tells the secondaries that they may release their logs up to a decree.
 	AnnounceArchived(d proto.Decree)
@@ -48,6 +51,7 @@ type Replica interface {
 	Hold()
 	Release()
 
+	Member() bool // it is a primary or a secondary
 	Primary() bool
 	Writable() bool // it accepts writes of clients
 	Leased() bool   // it is a primary that may serve reads
@@ -55,6 +59,10 @@ type Replica interface {
 	CaughtUp() bool // all mutations that it inherited as the primary are committed
 	// CompleteUntil returns a timestamp earlier than that of any uncommitted write.
 	CompleteUntil() int64
+	// Promise makes later writes get timestamps after until. Retract withdraws all such promises,
+	// and those of CompleteUntil.
+	Promise(until int64)
+	Retract()
 	Duplicated() bool // its log is sent to other clusters
 }
 
@@ -67,13 +75,42 @@ type Archiver struct {
 	Running bool  // a round is under way
 	NextAt  int64 // loop time of the next round
 	ages    map[proto.GPID]age
+	clock   stepDetector
+	watches bool // for adjustments of the cluster time
 }
 
 // Tick starts a round if one is due, and updates the lags. It is called once a second.
 func (a *Archiver) Tick() {
+	if !a.watches {
+		a.watches = true
+		a.Host.OnAdjustment(a.observeClock)
+	}
+	a.observeClock()
 	a.markAll()
 	a.startRound()
 	a.updateAges()
+}
+
+// observeClock passes a step of the cluster time to the members of archived partitions, each of
+// which may be the primary in the next round.
+func (a *Archiver) observeClock() {
+	s, stepped := a.clock.observe(a.Host.Wall(), a.Host.Now())
+	if !stepped {
+		return
+	}
+	for r := range a.Host.Replicas() {
+		if s.corrects {
+			r.Retract() // an idle partition must not stay in the future; see Part.owed
+		}
+		if r.ArchiveProvider() == "" || !r.Open() || !r.Member() {
+			continue
+		}
+		if !s.corrects && s.to < s.from {
+			r.Promise(s.from) // the times before the step may be the right ones
+		}
+		r.Archive().stepped(s)
+		a.NextAt = 0
+	}
 }
 
 func (a *Archiver) startRound() {
@@ -105,7 +142,7 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 			return part, false
 		}
 		part = r.ArchivePart()
-		part.Last = true
+		part.Last, part.Wall = true, a.Host.Wall().Micros
 		part.Now, part.Committed = p.End(r.CompleteUntil(), r.Committed())
 		return part, true
 	case r.ArchiveProvider() == "":
@@ -121,6 +158,8 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 		return part, false
 	}
 	part = r.ArchivePart()
+	part.Wall = a.Host.Wall().Micros
+	r.Promise(part.owed())
 	part.Now, part.Committed = r.CompleteUntil(), r.Committed()
 	return part, true
 }

@@ -40,6 +40,9 @@ type partitionRound struct {
 	store   objstore.Store
 	at      format.Partition
 	builder *format.Builder
+	timing  timing
+	revise  bool            // the periods may have to change
+	periods []format.Period // after a lookup or a revision
 
 	mu      sync.Mutex
 	written []format.Span
@@ -52,12 +55,15 @@ func Begin(log Log, o *objstore.Backups, parts []Part) *Round {
 	var wanted []mutlog.Wanted
 	for _, p := range parts {
 		w := &partitionRound{part: p, reign: p.reign, from: p.state, look: p.chain.IsZero(), at: format.Partition{Root: p.root, GPID: p.GPID}}
+		w.timing = p.timing()
+		w.revise = !w.look && (p.revising || len(p.steps) > 0 || !slices.Equal(w.timing.revise(p.periods), p.periods))
+		p.revising = w.revise
 		switch {
 		case w.look:
 			if p.since == 0 {
 				p.since = p.Now
 			}
-		case !p.due(o.ArchiveEvery):
+		case !p.due(o.ArchiveEvery) && !w.revise:
 			continue
 		case p.last.Last < p.Committed:
 			wanted = append(wanted, mutlog.Wanted{GPID: p.GPID, Range: mutlog.Range{First: p.last.Last + 1, Last: p.Committed}})
@@ -90,6 +96,7 @@ func (r *Round) Run(ctx context.Context) {
 		w.ctx = while[name]
 	}
 	r.locate()
+	r.revisePeriods()
 	for _, w := range r.parts {
 		if w.err != nil {
 			continue
@@ -98,6 +105,9 @@ func (r *Round) Run(ctx context.Context) {
 			r.do(func() {
 				chain, last, err := w.at.Newest(w.ctx, w.store)
 				w.from.chain, w.from.last = chain, last
+				if err == nil {
+					w.periods, err = w.at.Periods(w.ctx, w.store)
+				}
 				w.fail(err)
 			})
 			continue
@@ -109,13 +119,40 @@ func (r *Round) Run(ctx context.Context) {
 		r.read(ctx, of)
 	}
 	for _, w := range of {
-		r.write(w, w.part.Now)
+		if len(w.timing.steps) > 0 && w.builder.Last >= w.builder.First {
+			r.write(w, 0) // only an empty segment can be withdrawn if the new time is wrong
+		} else {
+			r.write(w, w.part.Now)
+		}
 	}
 	r.writing.Wait()
 	for _, w := range of {
-		if w.from.quiet != (format.Span{}) && w.err == nil {
+		// While timestamps stand still, the new segment may have the name of the old one.
+		if w.from.quiet != (format.Span{}) && w.err == nil && !slices.Contains(w.written, w.from.quiet) {
 			r.do(func() { w.fail(w.at.RemoveSegment(w.ctx, w.store, w.from.chain, w.from.quiet)) })
 		}
+	}
+	r.writing.Wait()
+}
+
+// revisePeriods records the times that cannot be restored. It reads them from the provider, since
+// an earlier attempt may have changed some.
+func (r *Round) revisePeriods() {
+	for _, w := range r.parts {
+		if w.err != nil || w.look || !w.revise {
+			continue
+		}
+		r.do(func() {
+			recorded, err := w.at.Periods(w.ctx, w.store)
+			if quiet := w.from.quiet; err == nil && quiet.Until > w.from.last.Until { // withdrawn
+				err = w.at.RemoveSegment(w.ctx, w.store, w.from.chain, quiet)
+			}
+			if err == nil {
+				w.periods = w.timing.revise(recorded)
+				err = w.at.ReplacePeriods(w.ctx, w.store, recorded, w.periods)
+			}
+			w.fail(err)
+		})
 	}
 	r.writing.Wait()
 }
@@ -245,6 +282,7 @@ func (r *Round) End(log Log, archived func(proto.GPID, proto.Decree)) (more bool
 			w.end(log)
 			more = more || w.look && w.err == nil
 			if !p.chain.IsZero() {
+				p.restorable = w.part.restorableUntil()
 				p.Archived(p.last.Last)
 				archived(w.part.GPID, p.last.Last)
 			}
@@ -266,9 +304,12 @@ func (w *partitionRound) end(log Log) {
 	case w.err != nil:
 		p.trouble = w.err.Error()
 	case w.look:
-		p.root = w.at.Root
+		p.root, p.periods = w.at.Root, w.periods
 		p.found(log, w.from.chain, w.from.last)
 		return
+	case w.revise:
+		recorded := func(s step) bool { return slices.Contains(w.timing.steps, s) }
+		p.periods, p.revising, p.steps = w.periods, false, slices.DeleteFunc(slices.Clone(p.steps), recorded)
 	}
 	// Of several segments an earlier one may have failed.
 	slices.SortFunc(w.written, func(a, b format.Span) int { return cmp.Compare(a.First, b.First) })

@@ -153,8 +153,8 @@ type Record struct {
 	// Described is when meta described the table, in Unix milliseconds. The newest record of a
 	// table wins.
 	Described int64 `json:"described_ms,omitempty"`
-	// Timestamp is the time of the newest mutation, in microseconds, for a replica that was derived
-	// from another replica and has no log yet.
+	// Timestamp is a lower bound for the timestamps of later mutations, in microseconds. It is set
+	// by a split, at shutdown and while timestamps are in the future, since the log may be gone.
 	Timestamp int64 `json:"timestamp_us,omitempty"`
 	// Dropped means that the table was dropped when the replica was closed. Reopening the replica
 	// for a configuration rewrites the record.
