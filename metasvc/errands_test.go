@@ -37,7 +37,7 @@ func TestRemovalPrunesArchive(t *testing.T) {
 		return archive.Check(t.Context(), store, part, base, time.Time{}) == nil
 	}
 	var made []state.Backup
-	for _, ago := range []time.Duration{19 * time.Hour, 18 * time.Hour} {
+	for _, ago := range []time.Duration{19 * time.Hour, 18 * time.Hour, -1000 * time.Hour} {
 		one := state.Backup{ID: now.Add(-ago).UnixMilli(), Provider: "local_service", Root: b.Root, Tables: []state.BackedUpTable{{ID: 1, Name: "t"}}}
 		table := backup.Table{Place: backupio.PlaceOf(&one), Name: "t", ID: 1}
 		if err := backup.WriteTable(t.Context(), store, table, &proto.AppInfo{AppID: 1, AppName: "t", PartitionCount: 1}); err != nil {
@@ -47,13 +47,18 @@ func TestRemovalPrunesArchive(t *testing.T) {
 	}
 	e := backupio.Worker{Ctx: t.Context(), Backups: &b, Now: func() time.Time { return now }}
 	var left []bool
-	for i := range made {
-		if err := e.Remove(&backupctl.RemoveBackup{Backup: made[i]}); err != nil {
+	for _, r := range []backupctl.RemoveBackup{
+		{Backup: made[0]},
+		{Backup: made[1]}, // the age of the remaining backup is unknown
+		{Backup: made[2], KeepArchives: true},
+		{Backup: made[2]},
+	} {
+		if err := e.Remove(&r); err != nil {
 			t.Fatal(err)
 		}
 		left = append(left, replayable(19*time.Hour))
 	}
-	if want := []bool{true, false}; !slices.Equal(left, want) {
+	if want := []bool{true, true, true, false}; !slices.Equal(left, want) {
 		t.Errorf("the archive is whole after each removal: %v, want %v", left, want)
 	}
 	if _, last, err := part.Newest(t.Context(), store); err != nil || last.Last != 2 {
