@@ -60,6 +60,7 @@ func TestPlantedBugs(t *testing.T) {
 		findInEndings(t, seeds, name, failuresRow, integrity.Plant, integrityBugs[name])
 	}
 	findInScenarios(t, seeds)
+	findWithClocks(t, seeds)
 }
 
 // inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when one of

@@ -14,9 +14,11 @@ const Epoch = int64(1_800_000_000_000_000)
 
 // Times of the exchange of clocks, as on real servers.
 const (
-	probePeriod = 500 * millisecond // between meta servers
-	timePause   = 50 * millisecond  // between two questions for a confirmed time
-	patience    = int64(clustertime.Patience)
+	probePeriod    = 500 * millisecond // between meta servers
+	decisionPeriod = 500 * millisecond // between two counts of unchanged votes
+	decisionPause  = 10 * millisecond  // between two counts of changed votes
+	timePause      = 50 * millisecond  // between two questions for a confirmed time
+	patience       = int64(clustertime.Patience)
 )
 
 // wallClock is the wall clock of a host. A time daemon holds it at the right speed.
@@ -52,6 +54,7 @@ func (s *Sim) SetClock(server int, offset int64) {
 	c := s.clocks[server]
 	s.note("the clock of host %d is set %d ms ahead", int64(c.host), offset/millisecond)
 	c.offset, c.wasWrong = offset, c.wasWrong || offset != 0
+	s.clockCheck.stepped(c)
 }
 
 // reading pairs a server's monotonic clock, in nanoseconds, with its wall clock.
@@ -73,7 +76,9 @@ func (n *node) time() clustertime.Time { return n.keeper.Time(n.reading()) }
 
 // timestamp returns the timestamp for the replica's next mutation.
 func (r *replica) timestamp() int64 {
-	return max(r.n.time().Micros, r.machine.Timestamp()+1)
+	timestamp := max(r.n.time().Micros, r.machine.Timestamp()+1)
+	r.n.s.clockCheck.stamped(r, timestamp)
+	return timestamp
 }
 
 // vote returns the node's report for a beacon.
@@ -101,15 +106,17 @@ func (n *node) wantsTime() bool { return n.s.o.On[FaultClockStep] && !n.keeper.S
 // timekeeping is a meta's part in the cluster time, as in the meta server: every meta collects
 // votes, the leader counts them, and a follower takes the leader's time from its probes.
 type timekeeping struct {
-	m      *meta
-	keeper clustertime.Keeper
-	poll   clustertime.Poll
-	echo   int64 // for the answer to the beacon that is being served
-	leader int   // that a follower knows of; -1: none
+	m       *meta
+	keeper  clustertime.Keeper
+	poll    clustertime.Poll
+	decided int64 // on the meta's clock
+	changed bool  // a vote has changed since then
+	echo    int64 // for the answer to the beacon that is being served
+	lost    int64 // time for which the host was paused with its monotonic clock
 }
 
 func (t *timekeeping) reading() clustertime.Reading {
-	return t.m.group.s.reading(t.m.endpoint(), t.m.clock())
+	return t.m.group.s.reading(t.m.endpoint(), t.m.clock()-t.lost)
 }
 
 func (t *timekeeping) time() clustertime.Time { return t.keeper.Time(t.reading()) }
@@ -126,7 +133,12 @@ func (t *timekeeping) beacon(from *node, b *proto.NodeBeacon) {
 }
 
 func (t *timekeeping) vote(server int, r *proto.ClockReport) {
-	if t.poll.Record(t.reading(), t.m.group.s.voterName(server), r) && !t.time().Confirmed {
+	t.changed = t.poll.Record(t.reading(), t.m.group.s.voterName(server), r) || t.changed
+	t.tick()
+}
+
+func (t *timekeeping) tick() {
+	if age := t.m.clock() - t.decided; age >= decisionPeriod || t.changed && age >= decisionPause {
 		t.decide()
 	}
 }
@@ -136,6 +148,7 @@ func (t *timekeeping) decide() {
 	if m.core.Role() != core.Leading || !m.core.HasNodes() {
 		return
 	}
+	t.decided, t.changed = m.clock(), false
 	var electorate []string
 	for _, address := range m.core.ClockVoters(m.now()) {
 		if server := s.serverAt(address); server >= 0 && server != m.endpoint() {
@@ -143,6 +156,7 @@ func (t *timekeeping) decide() {
 		}
 	}
 	t.poll.Decide(t.reading(), &t.keeper, s.voterName(m.endpoint()), electorate)
+	s.clockCheck.decided(t.time())
 }
 
 // probe asks the other metas for their clocks, until this life of the meta ends.
@@ -172,7 +186,7 @@ func (t *timekeeping) probe() {
 
 func (t *timekeeping) probed(other *meta, r *proto.ClockReport) {
 	t.vote(other.endpoint(), r)
-	if t.m.core.Role() == core.Following && t.leader == other.id {
+	if t.m.core.Role() == core.Following && t.m.group.leader == other.id {
 		t.keeper.Follow(t.reading(), r)
 	}
 }

@@ -28,6 +28,14 @@
 // the default settings, which must then stay available while the fault lasts (scenarios.go). Raft, the
 // connection to the meta leader and dialling are models.
 //
+// # Clocks
+//
+// Every host has a wall clock, and servers run the Keeper and Poll of package clustertime on it
+// (clocks.go). The metas' decisions and the timestamps of mutations use that cluster time.
+// DrawClocks adds steps of a minority of the clocks to a storm (clocksteps.go). DrawClockScenario
+// plays cases that a storm lacks, such as a jump of all clocks (clockscenarios.go). The exchange of
+// votes is a model.
+//
 // # Mixed versions
 //
 // A third of the clusters run a release without history checksums. Half of those end with an
@@ -64,5 +72,6 @@
 // lost), serving (one primary per ballot, no read after the lease), prefix, content, halves, linear
 // (porcupine), live. With Options.Only a single one looks: each must find a planted bug alone, or
 // it is no checker. Scenarios add available (gaps between writes, their latency, changes of
-// membership) and probation (the meta leader's diagnosis and its limits).
+// membership) and probation (the meta leader's diagnosis and its limits). check_clock.go bounds the
+// cluster time (clock, clock-sync, timeline) and checks its uses (timestamp, dropped).
 package sim

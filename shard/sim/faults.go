@@ -90,6 +90,8 @@ var strikes = [faultCount]func(*Sim){
 	FaultBrokenLink:      during((*Sim).breakLink),
 	FaultServerFlap:      during((*Sim).flapServer),
 	FaultLeaderCut:       during((*Sim).cutFromLeader),
+
+	FaultClockStep: (*Sim).stepClocks,
 }
 
 func (s *Sim) anyNode() *node { return s.nodes[s.rng.IntN(len(s.nodes))] }
@@ -183,10 +185,14 @@ func (s *Sim) flap() {
 func (s *Sim) cutFromMeta() {
 	n := s.rng.IntN(s.o.Nodes)
 	s.note("node %d cannot talk to meta", int64(n))
-	s.block(s.duration(second, 15*second), func(f, t int) bool {
-		meta := func(e int) bool { return e >= s.o.Nodes && e < s.clientEndpoint() }
-		return f == n && meta(t) || t == n && meta(f)
-	})
+	s.separateFromMetas(s.duration(second, 15*second), s.nodes[n])
+}
+
+// separateFromMetas cuts nodes off from all metas for a time.
+func (s *Sim) separateFromMetas(d int64, nodes ...*node) {
+	isMeta := func(e int) bool { return e >= s.o.Nodes && e < s.clientEndpoint() }
+	touches := touching(nodes...)
+	s.block(d, func(from, to int) bool { return touches(from, to) && (isMeta(from) || isMeta(to)) })
 }
 
 // kill ends a process and starts it again after a while.
@@ -343,8 +349,10 @@ func (s *Sim) changeLeader() {
 	s.metas.elect()
 }
 
-func (s *Sim) crashMeta() {
-	m := s.metas.metas[s.rng.IntN(len(s.metas.metas))]
+func (s *Sim) crashMeta() { s.killMeta(s.metas.metas[s.rng.IntN(len(s.metas.metas))]) }
+
+// killMeta ends a meta and starts it again after a while.
+func (s *Sim) killMeta(m *meta) {
 	m.crash()
 	s.q.after(s.duration(100*millisecond, 5*second), m.restart)
 }

@@ -46,6 +46,8 @@ const (
 	metaGrace      = 5 * second
 	electionTime   = 300 * millisecond
 	deposedUnaware = 500 * millisecond
+	holdSeconds    = 100 // of a dropped table
+	deletionDelay  = 20 * second
 )
 
 // Defaults of a meta server that other runs replace, so that more happens in them.
@@ -84,7 +86,7 @@ func (m *meta) start() {
 	m.up, m.life, m.term, m.applied = true, m.life+1, 0, 0
 	m.conns = map[uint64]*conn{}
 	m.inflight = nil
-	m.timekeeping = timekeeping{m: m, leader: -1}
+	m.timekeeping = timekeeping{m: m}
 	opt := metaOptions(m.id, m.life, s.o)
 	opt.Duplication = s.duplication
 	m.core = core.New(opt)
@@ -97,8 +99,8 @@ func (m *meta) start() {
 func metaOptions(id, life int, o Options) core.Options {
 	opt := core.Options{
 		Self: metaAddress(id), Origin: uint64(id)<<32 | uint64(life), ClusterName: clusterName, Level: proto.LevelSteady,
-		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: 100, Grace: time.Duration(metaGrace),
-		Entropy: fmt.Append(nil, o.Seed, id, life),
+		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: holdSeconds, Grace: time.Duration(metaGrace),
+		Entropy: fmt.Append(nil, o.Seed, id, life), DeletionDelay: time.Duration(deletionDelay),
 	}
 	if sc := o.scenario(); sc != nil {
 		opt.Grace, opt.AssignDelay, opt.StaleDelay = defaultMetaGrace, defaultAssignDelay, defaultStaleDelay
@@ -127,7 +129,7 @@ func (m *meta) tick(life int) {
 			if m.term == 0 {
 				m.catchUp()
 			}
-			m.timekeeping.decide()
+			m.timekeeping.tick()
 			m.step(core.Tick{})
 			m.tick(life)
 		}
@@ -205,6 +207,7 @@ func (g *metaGroup) append(data []byte) {
 	g.journal = append(g.journal, data)
 	g.s.trace.hash = mix(g.s.trace.hash, fingerprint(int64(len(g.journal)), data))
 	g.s.registers.apply(data)
+	g.s.clockCheck.committed()
 }
 
 // depose ends the leadership: what its leader had proposed is committed, in order up to a random point, or never.
@@ -230,7 +233,7 @@ func (g *metaGroup) depose() {
 }
 
 func (m *meta) follow() {
-	m.term, m.timekeeping.leader = 0, m.group.leader
+	m.term = 0
 	e := core.Leadership{Role: core.Following}
 	if l := m.group.leader; l >= 0 {
 		e.Address = metaAddress(l)

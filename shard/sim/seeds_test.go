@@ -113,7 +113,9 @@ func TestFreshSeeds(t *testing.T) {
 	freshSteps(t, first|walk.Checksums|walk.RealLogs, whole)
 	freshClusters(t, "whole clusters", first, whole/2, wholly)
 	freshClusters(t, "storms with partial faults", first, whole/2, DrawPartial)
-	freshClusters(t, "scenarios", first, whole, anyScenario)
+	freshClusters(t, "scenarios", first, whole/2, anyScenario)
+	freshClusters(t, "storms with clock steps", first, 3*whole/8, DrawClocks)
+	freshClusters(t, "clock scenarios", first, whole/8, anyClockScenario)
 }
 
 func freshClusters(t *testing.T, name string, first uint64, spend time.Duration, options func(seed uint64) Options) {
@@ -132,7 +134,9 @@ func freshClusters(t *testing.T, name string, first uint64, spend time.Duration,
 func TestEachFaultAlone(t *testing.T) {
 	for f := Fault(0); f < faultCount; f++ {
 		o := Draw(7000 + uint64(f))
-		if f >= firstPartialFault {
+		if f == FaultClockStep {
+			o = DrawClocks(o.Seed)
+		} else if f >= firstPartialFault {
 			o = DrawPartial(o.Seed)
 		}
 		o.On = [faultCount]bool{}

@@ -23,6 +23,7 @@ type Sim struct {
 
 	clocks    []*wallClock // by endpoint
 	addresses []string     // of the servers, by endpoint
+	badClocks badClocks
 
 	storming bool // faults strike
 	quiet    bool // clients issue nothing new
@@ -47,15 +48,16 @@ type Sim struct {
 	guest       Guest // nil: the clients and the model of this package
 	duplication duplication.Options
 
-	trace     *trace
-	seen      history
-	history   *committed
-	content   content
-	halves    splitChecker
-	prefix    *prefix
-	registers *registers
-	serving   serving
-	available *availability // nil until a scenario's fault strikes
+	trace      *trace
+	seen       history
+	history    *committed
+	content    content
+	halves     splitChecker
+	prefix     *prefix
+	registers  *registers
+	serving    serving
+	clockCheck *clockChecker
+	available  *availability // nil until a scenario's fault strikes
 	// lostWrites are the replicas with writes that their groups went on without; nil before a fork.
 	lostWrites map[*media]bool
 	failure    *Failure
@@ -131,6 +133,7 @@ func newSim(o Options, q *queue, verbose func(string)) *Sim {
 	s.halves = splitChecker{s: s}
 	s.serving = serving{s: s}
 	s.clocks = newWallClocks(&o)
+	s.clockCheck = newClockChecker(s)
 	for i := range o.Nodes {
 		s.addresses = append(s.addresses, nodeAddress(i).String())
 	}
@@ -163,6 +166,7 @@ func (s *Sim) fail(kind string, part int, format string, args ...any) {
 
 // live is the life of a cluster: set up, storm, heal, rest, and the checks that need the whole history.
 func (s *Sim) live(res *Result) {
+	s.q.after(clockCheckPeriod, s.clockCheck.watch)
 	s.begin()
 	if why := s.settle(60 * second); why != "" {
 		s.fail("live", s.sick, "not set up after 60 s: %s", why)
@@ -176,6 +180,8 @@ func (s *Sim) live(res *Result) {
 	s.runFor(second)
 	if sc := s.o.scenario(); sc != nil {
 		s.endure(sc)
+	} else if sc := s.o.clockScenario(); sc != nil {
+		s.playClocks(sc)
 	} else {
 		s.weather()
 	}
@@ -211,6 +217,9 @@ func (s *Sim) weather() {
 		s.fail("live", s.sick, "not at rest 120 s after all faults ended: %s", why)
 		return
 	}
+	if s.o.On[FaultClockStep] {
+		s.awaitTime()
+	}
 	if s.awaitWrites("although the partition was healthy"); s.failure == nil {
 		s.o.Think = max(s.o.Think, 20*millisecond) // endings are long, and need little load
 		some := endings[s.o.Seed%uint64(len(endings))]
@@ -245,6 +254,9 @@ func (s *Sim) stopClients() {
 
 // begin starts metas and nodes and makes the table.
 func (s *Sim) begin() {
+	if s.o.On[FaultClockStep] && s.o.Scenario == "" {
+		s.chooseBadClocks()
+	}
 	s.net = newNetwork(s, s.o.Nodes+s.o.Metas+1)
 	s.metas = newMetaGroup(s, s.o.Metas)
 	s.metas.elect()

@@ -14,6 +14,7 @@ var (
 	onlyFlag          = flag.String("only", "", "with -seed: only these faults, by name, separated by commas")
 	splitsFlag        = flag.Bool("splits", false, "with -seed: the table is split, as TestSplitsUnderFaults has it")
 	partialFlag       = flag.Bool("partial", false, "with -seed: the storm has partial faults too")
+	clocksFlag        = flag.Bool("clocks", false, "with -seed: the storm has clock steps too")
 	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
 	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 1, "how many seeds TestScenarios runs of each scenario")
 	fromFlag          = flag.Uint64("from", 0, "first of the fresh seeds; 0: by the clock")
@@ -34,8 +35,12 @@ func TestSeed(t *testing.T) {
 		o = splitting(*seedFlag)
 	case *partialFlag:
 		o = DrawPartial(*seedFlag)
+	case *clocksFlag:
+		o = DrawClocks(*seedFlag)
 	case *scenarioFlag != "":
-		if o = DrawScenario(*scenarioFlag, *seedFlag); o.scenario() == nil {
+		if o = DrawScenario(*scenarioFlag, *seedFlag); o.clockScenario() != nil {
+			o = DrawClockScenario(*scenarioFlag, *seedFlag)
+		} else if o.scenario() == nil {
 			t.Fatalf("no scenario is called %q", *scenarioFlag)
 		}
 	}
@@ -65,6 +70,8 @@ func report(t *testing.T, r Result) {
 	}
 	if r.Options.Scenario != "" {
 		only = " -scenario=" + r.Options.Scenario
+	} else if r.Options.On[FaultClockStep] {
+		only = " -clocks" + only
 	} else if r.Options.Zones > 0 {
 		only = " -partial" + only
 	} else if o := splitting(r.Options.Seed); o.Splits == r.Options.Splits && o.Partitions == r.Options.Partitions {

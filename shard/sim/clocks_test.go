@@ -1,0 +1,28 @@
+package sim
+
+import "testing"
+
+// anyClockScenario draws the options of a seed for the clock scenario that its remainder chooses.
+func anyClockScenario(seed uint64) Options {
+	return DrawClockScenario(clockScenarios[seed%uint64(len(clockScenarios))].name, seed)
+}
+
+// TestClockScenarios runs each clock scenario.
+func TestClockScenarios(t *testing.T) {
+	t.Parallel()
+	for _, sc := range clockScenarios {
+		t.Run(sc.name, func(t *testing.T) {
+			for seed := range 4 * *scenarioSeedsFlag {
+				report(t, Run(DrawClockScenario(sc.name, *fromFlag+seed+1), nil))
+			}
+		})
+	}
+}
+
+// TestClockStepsInStorms mixes wrong clocks with all other faults.
+func TestClockStepsInStorms(t *testing.T) {
+	t.Parallel()
+	for seed := range 10 * *scenarioSeedsFlag {
+		report(t, Run(DrawClocks(*fromFlag+seed+1), nil))
+	}
+}
