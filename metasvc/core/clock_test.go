@@ -123,7 +123,8 @@ func (l *clockedLeader) createAndDrop(name string, hold int64) int32 {
 	return id
 }
 
-// wantExpiryIn checks that a table stays dropped until a minute before d, and is gone a minute after.
+// wantExpiryIn checks that a table stays dropped until a minute before d, and is gone a minute
+// after.
 func (l *clockedLeader) wantExpiryIn(id int32, d time.Duration) {
 	l.t.Helper()
 	l.pass(d - time.Minute)
@@ -245,8 +246,8 @@ func TestRecallForgetsTheEarlierDrop(t *testing.T) {
 	l.wantExpiryIn(id, week-time.Hour)
 }
 
-// addDailyPolicy adds a policy for all tables, of which there are none, and returns it. A maxAge of 0
-// is no limit.
+// addDailyPolicy adds a policy for all tables, of which there are none, and returns it. A maxAge of
+// 0 is no limit.
 func (l *clockedLeader) addDailyPolicy(at string, keep int32, maxAge time.Duration) *state.Policy {
 	l.ask(&proto.AddBackupPolicyRequest{
 		PolicyName: "p", BackupProviderType: "local", BackupIntervalSeconds: 86400, BackupHistoryCountToKeep: keep, StartTime: at,

@@ -33,8 +33,8 @@ type Options struct {
 	MaxReplicas int32
 	// HoldSeconds is how long a dropped table is remembered when the request does not say.
 	HoldSeconds int64
-	// DeletionDelay is how long backups, dropped tables and logouts from before a cold start or a jump
-	// of the cluster time are kept, whatever their age.
+	// DeletionDelay is how long backups, dropped tables and logouts from before a cold start or a
+	// jump of the cluster time are kept, whatever their age.
 	DeletionDelay time.Duration
 	// Grace is how long a node may be silent before it counts as dead. It must be longer than the leases that nodes give
 	// each other.

@@ -42,8 +42,8 @@ type Backup struct {
 	// Missing are the tables of its policy that it lacks, because they were gone when it began or
 	// were dropped before it completed.
 	Missing []BackedUpTable `thrift:"13,opt"`
-	// Order replaces ID in the order of backups if an earlier one has a higher ID, from a clock that
-	// was ahead; otherwise it is 0. It only guides leaders, so earlier releases may skip it.
+	// Order replaces ID in the order of backups if an earlier one has a higher ID, from a clock
+	// that was ahead; otherwise it is 0. It only guides leaders, so earlier releases may skip it.
 	Order int64 `thrift:"14,opt"`
 }
 

@@ -93,8 +93,8 @@ type DropApp struct {
 	Request  proto.DropAppRequest `thrift:"1"`
 	Now      int64                `thrift:"2"`
 	ExpireAt int64                `thrift:"3"`
-	// Doubtful says that the times may be too early. It only guides leaders, so earlier releases may
-	// skip it.
+	// Doubtful says that the times may be too early. It only guides leaders, so earlier releases
+	// may skip it.
 	Doubtful bool `thrift:"4,opt"`
 }
 

@@ -178,9 +178,9 @@ func (s *State) Superseded(p *Policy, now int64) (ids []int64) {
 	return ids
 }
 
-// startTimes returns when backups began, in Unix milliseconds. Their order corrects the IDs from wrong
-// clocks: a backup is no older than its predecessors, and one from the future is as old as its
-// successor.
+// startTimes returns when backups began, in Unix milliseconds. Their order corrects the IDs from
+// wrong clocks: a backup is no older than its predecessors, and one from the future is as old as
+// its successor.
 func startTimes(backups []*Backup, now int64) []int64 {
 	began, latest := make([]int64, len(backups)), int64(0)
 	for i, b := range backups {

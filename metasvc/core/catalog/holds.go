@@ -10,8 +10,8 @@ import (
 )
 
 // Holds decides when dropped tables expire. Their stored times may be from a wrong clock, so every
-// meta server also notes each drop on its monotonic clock, and the leader corrects stored times that
-// disagree. Holds outlives a leadership.
+// meta server also notes each drop on its monotonic clock, and the leader corrects stored times
+// that disagree. Holds outlives a leadership.
 type Holds struct {
 	settle  time.Duration
 	dropped map[int32]int64 // by table: the monotonic time of its drop
@@ -74,8 +74,8 @@ func (h *Holds) Corrections(now control.Now, s *state.State) iter.Seq2[*state.Ap
 	}
 }
 
-// ExpiredThrough returns the Unix time up to which expiries are carried out. It stays before that of
-// any table that has to be kept, because state.ExpireApps makes no exceptions.
+// ExpiredThrough returns the Unix time up to which expiries are carried out. It stays before that
+// of any table that has to be kept, because state.ExpireApps makes no exceptions.
 func (h *Holds) ExpiredThrough(now control.Now, s *state.State) int64 {
 	if now.Unconfirmed {
 		return 0

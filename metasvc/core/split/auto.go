@@ -51,8 +51,8 @@ func (c *Controller) AutoSplit(now control.Now, out *control.Effects) {
 	}), nil, out)
 }
 
-// splitEnded returns the Unix time of a table's last split. No compaction could follow a time in the
-// future, so the time at which this leader noticed that replaces it.
+// splitEnded returns the Unix time of a table's last split. No compaction could follow a time in
+// the future, so the time at which this leader noticed that replaces it.
 func (c *Controller) splitEnded(now control.Now, a *state.App) int64 {
 	id := a.Info.AppID
 	if !now.InFuture(a.SplitEnded * 1000) {
