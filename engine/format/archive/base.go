@@ -12,11 +12,6 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// FindSoundBase is FindBase without the cluster time.
-func FindSoundBase(ctx context.Context, s objstore.Store, root string, appID int32, until time.Time, sound func(backup.Table) error) (backup.Table, error) {
-	return FindBase(ctx, s, root, appID, until, time.UnixMicro(0), sound)
-}
-
 // FindBase finds the base backup for a point-in-time restore: the newest complete backup from
 // before until. If the archive does not cover every partition exactly from there to until, the
 // error says why. now is the cluster time. A backup that sound reports as incomplete or damaged is
