@@ -38,7 +38,7 @@ func (w *splitWriter) run(ctx context.Context) {
 		w.longest = max(w.longest, time.Since(began))
 		if err != nil {
 			if !w.crashing.Load() || !errors.Is(err, clientlib.ErrUnknownOutcome) {
-				w.errs = append(w.errs, err)
+				w.errs = append(w.errs, fmt.Errorf("the write at %s: %w", began.UTC().Format(time.StampMilli), err))
 			}
 			v = ""
 		}

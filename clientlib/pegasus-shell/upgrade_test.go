@@ -136,7 +136,7 @@ func (u *upgradeRun) roll(bin string) {
 	u.redis.awaitRound()
 }
 
-// crash kills a replica server, and waits until the others serve without it.
+// crash kills a replica server, and waits until the writers are served without it.
 func (u *upgradeRun) crash(name string) {
 	for _, w := range u.writers {
 		w.crashing.Store(true)
@@ -147,6 +147,12 @@ func (u *upgradeRun) crash(name string) {
 	testenv.Eventually(u.t, "the failover of "+name, func() bool {
 		return !slices.Contains(slices.Concat(c.Members("temp")...), c.Named(name))
 	})
+	// The failover can end within milliseconds, before a writer notices its lost connections.
+	const writesToAllPartitions = 100
+	for _, w := range u.writers {
+		from := w.writes.Load()
+		testenv.Eventually(u.t, "writes after the failover", func() bool { return w.writes.Load() > from+writesToAllPartitions })
+	}
 	u.redis.awaitRound()
 }
 
