@@ -86,6 +86,13 @@ func (n *Node) avoidPeer(node proto.NodeID) {
 	if info, ok := n.shards[0].peers.Node(node); ok && n.redis != nil {
 		n.redis.Routes.SuspectServer(info.Address.String(), failoverWatch)
 	}
+	n.avoidRelayLinks(node)
+}
+
+// avoidRelayLinks has the relays of all shards distrust their connections to a server, because
+// another connection to it has stopped delivering. Its replacement can bring the beacons back
+// before they are missed, and only a later request would then find a dead relay connection.
+func (n *Node) avoidRelayLinks(node proto.NodeID) {
 	for _, sh := range n.shards {
 		sh.call(func() { sh.relays.Avoid(node) })
 	}

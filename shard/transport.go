@@ -25,7 +25,7 @@ func (sh *Shard) newLinks() *transport.Links {
 	return transport.NewLinks(transport.Config{
 		Self: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID, Shard: sh.id, Dialer: n.peerDialer, DialTimeout: n.opts.DialTimeout,
 		BackoffMax: n.opts.BeaconInterval, MaxUnsent: n.opts.Limits.MaxOutbound / 2, MaxFrame: n.opts.Limits.MaxFrame, Logger: sh.logger,
-		Reached: n.leases.Reached, Died: n.leases.Died,
+		Reached: n.leases.Reached, Died: n.leases.Died, Undelivered: n.avoidRelayLinks,
 	})
 }
 

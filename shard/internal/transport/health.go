@@ -135,6 +135,7 @@ func (ls *Links) checkDelivery() {
 		switch timeouts := l.conn.Retransmissions(); {
 		case timeouts >= deliveryRetries:
 			l.drop(errUndelivered)
+			ls.Undelivered(l.key.node)
 		case timeouts == 0:
 			l.checks--
 		}

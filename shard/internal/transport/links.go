@@ -63,6 +63,8 @@ type Config struct {
 	// Reached and Died report on the link between the shards 0 of two servers, which carries their
 	// leases: that it is up, and that the remote process is gone.
 	Reached, Died func(node proto.NodeID)
+	// Undelivered is called when a connection is dropped because its data is not acknowledged.
+	Undelivered func(proto.NodeID)
 }
 
 type linkKey struct {

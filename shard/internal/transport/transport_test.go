@@ -46,7 +46,7 @@ func newServer(t *testing.T, id byte) *server {
 	s.leases = NewLeases(s.id, 1, consensus.DefaultTiming(), LargeCluster{}, boottime.Nanos, s)
 	s.links = NewLinks(Config{
 		Self: s.id, Incarnation: 1, Dialer: dialer, DialTimeout: time.Second, BackoffMax: 20 * time.Millisecond, MaxUnsent: 1 << 20,
-		MaxFrame: 1 << 20, Logger: zap.NewNop(), Died: s.leases.Died,
+		MaxFrame: 1 << 20, Logger: zap.NewNop(), Died: s.leases.Died, Undelivered: func(proto.NodeID) {},
 		Reached: func(n proto.NodeID) { s.reached.Add(1); s.leases.Reached(n) },
 	})
 	var err error
