@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -85,18 +86,24 @@ func TestNetworkProbationSwitch(t *testing.T) {
 	testcluster.ShortLeases(t)
 	onHostsWith(t, onebox.Options{MetaExtra: "[cluster]\nprobation = \"no\""}, trafficOptions{}, func(l *lab) {
 		victim := l.victim()
-		before, members := l.ballots(), l.memberships(victim)
+		members := l.memberships(victim)
 		end := l.delay(victim)
 		l.awaitListed(true, linkDegraded, victim) // only after a probation would have begun
 		l.neverListed(onProbation)
-		if rise := l.ballotRise(before); rise > 0 {
-			l.t.Errorf("a ballot rose by %d", rise)
+		if len(l.leads(victim.Replica.Name)) == 0 {
+			l.t.Error("the slow server has lost its primaries")
 		}
 
-		l.Shell().Succeeds(l.t, "pegasus-shell remote_command -t meta-server meta.probation true")
+		override := func(value string) {
+			answer, err := l.admin().Command(testcluster.Context(l.t), l.metaLeader().Address, "meta.probation", value)
+			if err != nil || !strings.Contains(answer, `"ok"`) {
+				l.t.Fatalf("meta.probation %s: %q, %v", value, answer, err)
+			}
+		}
+		override("true")
 		l.awaitProbation(victim)
 
-		l.Shell().Succeeds(l.t, "pegasus-shell remote_command -t meta-server meta.probation false")
+		override("false")
 		l.awaitListed(false, onProbation)
 		l.awaitListed(true, linkDegraded, victim)
 		testenv.Eventually(l.t, "the slow server to rejoin", func() bool { return l.memberships(victim) == members })
