@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
@@ -145,7 +146,9 @@ func (c *cluster) rot(r replica) { rot(c.t, filepath.Join(r.dir, "rdb")) }
 func (c *cluster) diverge(r replica, hashKey []byte) {
 	c.t.Helper()
 	c.Must(c.Kill(r.Name))
-	store, err := rocks.Open(filepath.Join(r.dir, "rdb"), rocks.Options{Shared: newShared(c.t, rocks.SharedOptions{}), MustExist: true})
+	shared := newShared(c.t, rocks.SharedOptions{})
+	shared.SetTime(time.Now().UnixMicro(), true) // rules need a time
+	store, err := rocks.Open(filepath.Join(r.dir, "rdb"), rocks.Options{Shared: shared, MustExist: true})
 	c.Must(err)
 	store.SetTableOptions(engine.TableOptions{PartitionVersion: -1, Rules: &engine.Rules{Operations: []engine.Operation{
 		{Op: engine.RuleDelete, Rules: []engine.Rule{{Kind: engine.RuleHashKey, Pattern: hashKey}}},
