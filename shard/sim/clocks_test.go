@@ -25,4 +25,7 @@ func TestClockStepsInStorms(t *testing.T) {
 	for seed := range 10 * *scenarioSeedsFlag {
 		report(t, Run(DrawClocks(*fromFlag+seed+1), nil))
 	}
+	for _, seed := range failedWithClocks {
+		report(t, Run(DrawClocks(seed), nil))
+	}
 }

@@ -25,6 +25,9 @@ var failedFresh = []uint64{
 	7024705747285010, 7024798407577557, 7024797757061391, 7024847517993300, 7025571086314342,
 }
 
+// failedWithClocks are the seeds of storms with clock steps that have failed.
+var failedWithClocks = []uint64{126, 571, 7000000389}
+
 // TestFixedSteps is the deterministic counterpart of the step-by-step part of TestFreshSeeds.
 func TestFixedSteps(t *testing.T) {
 	t.Parallel()
