@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/netcore/clustertime"
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/sim"
 )
@@ -82,6 +83,27 @@ func TestPlantedBugs(t *testing.T) {
 			t.Logf("found by seed %d in %.1f s of processor time: %v", sum.failed.Options.Seed, took.Seconds(), sum.failed.Failure)
 		})
 	}
+}
+
+// Servers that follow their own clocks stall duplication, which the check of timestamps must find.
+func TestPlantedBugsOfTheClock(t *testing.T) {
+	defer clustertime.Plant("")
+	clustertime.Plant(clustertime.TrustLocalClock)
+	began := processorTime()
+	sum := campaign(1, 1, func() bool { return processorTime()-began > searchLimit }, func(seed uint64) Options {
+		o := Draw(seed)
+		o.only()
+		o.withClockSteps(true)
+		o.Only = "future"
+		return o
+	})
+	if clustertime.Plant(""); sum.failed == nil {
+		t.Fatalf("it is not found in %d seeds", sum.runs)
+	}
+	if r := Run(sum.failed.Options); r.Failure != nil {
+		t.Errorf("seed %d fails without the bug too: %v", r.Options.Seed, r.Failure)
+	}
+	t.Logf("found by seed %d: %v", sum.failed.Options.Seed, sum.failed.Failure)
 }
 
 // provoke draws the options of a seed for a bug. Some need things together that are rare in plain
