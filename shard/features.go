@@ -37,7 +37,6 @@ func (sh *Shard) newFeatures() features {
 type featureHost struct{ sh *Shard }
 
 func (h featureHost) Now() int64                         { return h.sh.loop.Now() }
-func (h featureHost) WallMicros() int64                  { return h.sh.loop.WallMicros() }
 func (h featureHost) After(d time.Duration, fn func())   { h.sh.loop.After(d, fn) }
 func (h featureHost) Post(fn func())                     { h.sh.call(fn) }
 func (h featureHost) Session(ref loop.Ref) *loop.Session { return h.sh.loop.Session(ref) }

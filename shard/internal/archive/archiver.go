@@ -154,6 +154,9 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 		return part, false
 	}
 	p.Hold(a.Host.Log(), r.GPID(), r.Committed(), a.Host.PinBytes())
+	if !r.Primary() {
+		p.dropSteps(func(s step) bool { return a.Host.Now()-s.seen > int64(stepLife) })
+	}
 	if !r.Leased() || !r.CaughtUp() {
 		return part, false
 	}

@@ -21,6 +21,7 @@ type step struct {
 	// before. In that case wrongSince is when that one happened.
 	corrects   bool
 	wrongSince int64
+	seen       int64 // on the monotonic clock, in nanoseconds
 }
 
 // stepDetector compares the cluster time with the monotonic clock.
@@ -38,7 +39,7 @@ func (d *stepDetector) observe(wall clustertime.Time, mono int64) (s step, stepp
 	if before.offset == 0 || abs(size) <= minStep {
 		return s, false
 	}
-	s = step{from: wall.Micros - size, to: wall.Micros, corrects: !before.confirmed}
+	s = step{from: wall.Micros - size, to: wall.Micros, corrects: !before.confirmed, seen: mono}
 	if earlier := d.last.to - d.last.from; abs(size+earlier) <= max(minStep, abs(earlier)/10) {
 		s.corrects, s.wrongSince = true, d.last.from
 	}
@@ -76,7 +77,7 @@ func (t *timing) afterSteps(periods []format.Period) []format.Period {
 				}
 			}
 			periods = add(periods, format.Period{From: t.archived, To: s.to})
-		case t.archived < s.to || !slices.ContainsFunc(periods, func(d format.Period) bool { return abs(d.To-s.to) <= minStep }):
+		default:
 			periods = add(periods, format.Period{From: s.from, To: s.to})
 		}
 		if s.wrongSince != 0 && s.wrongSince < s.to {
@@ -105,11 +106,10 @@ func (t *timing) revise(periods []format.Period) []format.Period {
 	return periods
 }
 
-// add appends d unless a period covers it. Each replica of a partition sees a step a little
-// differently, and may record it as the primary.
+// add appends d unless a period covers it.
 func add(periods []format.Period, d format.Period) []format.Period {
 	covers := func(o format.Period) bool {
-		return o.Late == d.Late && o.From <= d.From+minStep/10 && o.To >= d.To-minStep/10
+		return o.Late == d.Late && o.From <= d.From && o.To >= d.To
 	}
 	if slices.ContainsFunc(periods, covers) {
 		return periods
@@ -117,8 +117,14 @@ func add(periods []format.Period, d format.Period) []format.Period {
 	return append(periods, d)
 }
 
-// maxSteps bounds the steps that a replica keeps until it can record them.
-const maxSteps = 64
+const (
+	// maxSteps bounds the steps that a replica keeps until it can record them.
+	maxSteps = 64
+	// stepLife is how long a secondary keeps a step in case that its primary fails to record it.
+	stepLife = time.Hour
+	// stepSpread is how much later one server may see a step than another.
+	stepSpread = int64(5 * time.Second / time.Microsecond)
+)
 
 // stepped notes a step for the next round of this server as the primary.
 func (p *Position) stepped(s step) {
@@ -126,6 +132,19 @@ func (p *Position) stepped(s step) {
 		p.steps = p.steps[1:]
 	}
 	p.steps = append(p.steps, s)
+}
+
+// dropSteps forgets steps. A running round may share the old slice.
+func (p *Position) dropSteps(drop func(step) bool) {
+	p.steps = slices.DeleteFunc(slices.Clone(p.steps), drop)
+}
+
+// recordedIn reports whether a former primary has recorded the step. To record it again would
+// extend periods that have ended since.
+func (s step) recordedIn(periods []format.Period) bool {
+	return slices.ContainsFunc(periods, func(d format.Period) bool {
+		return abs(d.From-min(s.from, s.to)) <= stepSpread || s.from < s.to && abs(d.To-s.to) <= stepSpread
+	})
 }
 
 // owed returns the time that later timestamps must exceed, because the archive says that it is

@@ -121,3 +121,12 @@ func TestOnlyAnEmptySegmentOfASkippedTimeIsWithdrawn(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPrimaryRecordsOnlyTheStepsThatAreMissing(t *testing.T) {
+	ahead, back := step{from: start, to: start + hour}, step{from: start + hour + 60*second, to: start + 60*second}
+	pos := Position{steps: []step{ahead, back}}
+	w := &partitionRound{part: Part{Position: &pos}, look: true, periods: []format.Period{{From: start - second, To: start + hour - second}}}
+	if w.end(fakeLog{1}); !slices.Equal(pos.steps, []step{back}) {
+		t.Errorf("%+v", pos.steps)
+	}
+}

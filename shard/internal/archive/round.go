@@ -305,11 +305,12 @@ func (w *partitionRound) end(log Log) {
 		p.trouble = w.err.Error()
 	case w.look:
 		p.root, p.periods = w.at.Root, w.periods
+		p.dropSteps(func(s step) bool { return s.recordedIn(w.periods) })
 		p.found(log, w.from.chain, w.from.last)
 		return
 	case w.revise:
-		recorded := func(s step) bool { return slices.Contains(w.timing.steps, s) }
-		p.periods, p.revising, p.steps = w.periods, false, slices.DeleteFunc(slices.Clone(p.steps), recorded)
+		p.periods, p.revising = w.periods, false
+		p.dropSteps(func(s step) bool { return slices.Contains(w.timing.steps, s) })
 	}
 	// Of several segments an earlier one may have failed.
 	slices.SortFunc(w.written, func(a, b format.Span) int { return cmp.Compare(a.First, b.First) })

@@ -105,8 +105,8 @@ func (r *Round) guard(w *work, sender proto.ClusterUUID, now int64) {
 		g.issued = max(g.issued+1, old.Mark+1, w.newest)
 		g.next.Mark, g.unsealed = g.issued, true
 		if inFuture(g.issued, now) {
-			// The clocks have gone back. The receiver may have the higher mark, so lower ones need new
-			// keys.
+			// The clocks have gone back. The receiver may have the higher mark, so lower ones need
+			// new keys.
 			g.next.Stream, g.next.Mark = (now+1)<<7|int64(r.own), max(now-int64(r.dup.HoldBack)*1000, w.newest)
 		}
 		for _, key := range g.cache.of(layoutOf(&g.next)) {
