@@ -29,7 +29,7 @@ var localClockUsers = map[string][]string{
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/problem/registry.go", "shard/maintenance.go",
 	},
 	"servers replace this default with the cluster time": {
-		"engine/mem/mem.go", "engine/rocks/shim_time.cc", "netcore/audit/audit.go", "netcore/login/authenticator.go",
+		"engine/mem/mem.go", "engine/objstore/s3clock.go", "engine/rocks/shim_time.cc", "netcore/audit/audit.go", "netcore/login/authenticator.go",
 		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go", "netcore/tlsconn/identity.go",
 	},
 	"it makes a unique name, which no rule reads as a time": {

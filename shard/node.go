@@ -128,6 +128,7 @@ func Start(opts Options) (*Node, error) {
 	opts.TLS.UseClock(n.clock.Now)
 	opts.Login.UseClock(n.clock.Now)
 	opts.Audit.UseClock(n.clock.Now)
+	opts.Backup.Providers.UseClock(n.clock.Now)
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.readiness.node = n
 	if opts.Login != nil && opts.Login.Mode() != access.Off {

@@ -25,6 +25,7 @@ import (
 // multipart or encrypted objects. Metadata precedes the content, so a file is read twice, first for
 // the checksum.
 type bucket struct {
+	clock   *s3Clock
 	client  *minio.Core
 	login   *credentials.Credentials
 	name    string
@@ -87,6 +88,7 @@ func (b *bucket) Write(ctx context.Context, name string, from io.ReadSeeker, siz
 	return info, b.retry(ctx, func() error {
 		body := &section{source: from, size: size, sending: b.traffic, ctx: ctx}
 		defer body.revoke()
+		opts.DisableContentSha256 = b.clock.skewed()
 		_, err := b.client.PutObject(ctx, b.name, b.key(name), body, size, base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", opts)
 		return b.fault(err)
 	})
@@ -117,7 +119,8 @@ func (b *bucket) sendParts(ctx context.Context, name string, from io.ReadSeeker,
 		if err := b.retry(ctx, func() error {
 			body := &section{source: from, start: at, size: size, sending: b.traffic, ctx: ctx}
 			defer body.revoke()
-			done, err := b.client.PutObjectPart(ctx, b.name, b.key(name), upload, number, body, size, minio.PutObjectPartOptions{SSE: b.toRead()})
+			opts := minio.PutObjectPartOptions{SSE: b.toRead(), DisableContentSha256: b.clock.skewed()}
+			done, err := b.client.PutObjectPart(ctx, b.name, b.key(name), upload, number, body, size, opts)
 			if err == nil {
 				sent = append(sent, minio.CompletePart{PartNumber: number, ETag: done.ETag})
 			}

@@ -57,6 +57,7 @@ func TestS3(t *testing.T) {
 	})
 	t.Run("faults", func(t *testing.T) { faultsOfS3(t, server) })
 	t.Run("refusals", func(t *testing.T) { refusalsOfS3(t, server) })
+	t.Run("dates", func(t *testing.T) { datesOfS3(t, server) })
 	t.Run("encryption", func(t *testing.T) { encryptionOfS3(t, server) })
 	t.Run("more files than a page lists", func(t *testing.T) { manyOnS3(t, server) })
 	t.Run("rates", func(t *testing.T) { ratesOfS3(t, server) })

@@ -73,15 +73,19 @@ func openS3(s S3, p retryPolicy, t *traffic) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	clock := &s3Clock{next: transport, login: login}
+	if secure {
+		transport.TLSClientConfig.Time = clock.now
+	}
 	lookup := map[string]minio.BucketLookupType{"yes": minio.BucketLookupPath, "no": minio.BucketLookupDNS}[s.PathStyle]
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: login, Secure: secure, Transport: transport,
+		Creds: login, Secure: secure, Transport: clock,
 		Region: s.Region, BucketLookup: lookup, MaxRetries: 1, // retries are done by the retry policy
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{client: client, login: login, name: s.Bucket, prefix: prefix, sse: sse, traffic: t, retryPolicy: p, anyRegion: s.Region == ""}, nil
+	return &bucket{client: client, login: login, clock: clock, name: s.Bucket, prefix: prefix, sse: sse, traffic: t, retryPolicy: p, anyRegion: s.Region == ""}, nil
 }
 
 func (s S3) encryption(secure bool) (encrypt.ServerSide, error) {

@@ -200,6 +200,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	opt.TLS.UseClock(s.Clock.Now)
 	opt.Door.UseClock(s.Clock.Now)
 	opt.Audit.UseClock(s.Clock.Now)
+	opt.Backup.Providers.UseClock(s.Clock.Now)
 	defer func() {
 		if err != nil {
 			opt.RaftListen.Close()
