@@ -64,7 +64,7 @@ func update(problems *problem.Registry, r *proto.ClockReport) {
 func logChanges(log *zap.Logger, last, r *proto.ClockReport) {
 	switch {
 	case skewed(r) && !skewed(last):
-		log.Warn(skewText(r) + ", which this server follows")
+		log.Warn(skewText(r) + "; this server uses the cluster time")
 	case !skewed(r) && skewed(last):
 		log.Info("the wall clock agrees with the cluster time again")
 	}

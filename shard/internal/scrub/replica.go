@@ -36,6 +36,7 @@ type Replica struct {
 	// Guarded by Scrubber.mu.
 	progress      Progress
 	loaded, saved bool
+	undated       bool // the replica was first seen before the cluster time was confirmed
 	primary       bool
 	damage        *proto.ReplicaDamage
 	mismatch      string
@@ -189,11 +190,11 @@ func fileReason(f engine.TableFile, err error) string { return "file " + f.Name 
 func (r *Replica) scrub() error {
 	r.load()
 	r.s.mu.Lock()
-	p, saved := r.progress, r.saved
+	p, unsaved := r.progress, !r.saved && !r.undated
 	r.s.mu.Unlock()
 	now := r.s.o.Clock.Now()
 	if !p.Due(now, r.s.o.Period) {
-		if !saved { // or a server that restarts often would never scrub
+		if unsaved { // or a server that restarts often would never scrub
 			r.update(func(*Progress) {})
 		}
 		return nil
@@ -232,20 +233,27 @@ func (r *Replica) scrub() error {
 	return nil
 }
 
-// load reads the saved state once. It blocks.
+// load reads the saved state once, and dates a new state once the time is confirmed. It blocks.
 func (r *Replica) load() {
+	at := r.s.o.Clock.Read()
+	now := time.UnixMicro(at.Micros)
 	r.loading.Do(func() {
-		p, found := loadProgress(r.dir, r.s.o.Clock.Now())
+		p, found := loadProgress(r.dir, now)
 		if p.Mismatch {
 			p.Compared = time.Time{} // the keys are not saved, since they may have to be encrypted
 		}
 		r.s.mu.Lock()
-		r.progress, r.loaded, r.saved = p, true, found
+		r.progress, r.loaded, r.saved, r.undated = p, true, found, !found && !at.Confirmed
 		r.s.mu.Unlock()
 		if p.Damaged { // a copy of another member may have replaced the store since
 			r.markDamaged("corruption was found before the store was opened", true)
 		}
 	})
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	if r.undated && !r.saved && at.Confirmed {
+		r.progress.Verified, r.progress.Compared, r.undated = now, now, false
+	}
 }
 
 // update changes the state under Scrubber.mu, and saves it. It blocks.

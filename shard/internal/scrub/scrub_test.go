@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/scrub"
 )
@@ -67,10 +68,15 @@ func (*slowStore) SuspendCompactions(bool) error   { return nil }
 // serve runs a server with one primary for a while, in virtual time, and returns its last report
 // and the names of its problems.
 func serve(dir string, store *slowStore, d time.Duration) (last *proto.IntegrityReport, problems []string) {
+	return serveBy(nil, dir, store, d)
+}
+
+// serveBy is serve with a cluster time.
+func serveBy(clock *clustertime.Clock, dir string, store *slowStore, d time.Duration) (last *proto.IntegrityReport, problems []string) {
 	var s scrub.Scrubber
 	s.Track(proto.GPID{App: 1}, dir, store).SetPrimary(true)
 	ctx, stop := context.WithCancel(context.Background())
-	s.Start(ctx, scrub.Options{Period: period, Rate: 1, Logger: zap.NewNop(), Report: func(r *proto.IntegrityReport) { last = r }})
+	s.Start(ctx, scrub.Options{Period: period, Rate: 1, Clock: clock, Logger: zap.NewNop(), Report: func(r *proto.IntegrityReport) { last = r }})
 	time.Sleep(d)
 	for _, p := range s.Problems() {
 		problems = append(problems, p.Name)
@@ -115,6 +121,21 @@ var scrubScenarios = map[string]func(dir string) error{
 		report, problems := serve(dir, store, 2*fileCount*fileTime)
 		if !slices.Equal(store.scrubbed, []uint64{1, 2, 3, 4, 5}) || len(report.Due) != 1 || len(problems) > 0 {
 			return fmt.Errorf("read %v, report %+v, problems %v", store.scrubbed, report, problems)
+		}
+		return nil
+	},
+	"a clock that is behind at the start makes no scrub overdue": func(dir string) error {
+		clock := clustertime.New()
+		follow := func(offset time.Duration, status proto.ClockStatus) {
+			clock.Update(func(now clustertime.Reading, k *clustertime.Keeper) {
+				k.Follow(now, &proto.ClockReport{Time: now.Wall + offset.Microseconds(), Status: status, Echo: now.Mono})
+			})
+		}
+		follow(-10*period, proto.ClockProvisional)
+		time.AfterFunc(time.Hour, func() { follow(0, proto.ClockConfirmed) })
+		store := &slowStore{}
+		if _, problems := serveBy(clock, dir, store, time.Hour+2*fileTime); len(store.scrubbed)+len(problems) > 0 {
+			return fmt.Errorf("read %v, problems %v", store.scrubbed, problems)
 		}
 		return nil
 	},
