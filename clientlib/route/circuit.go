@@ -60,7 +60,7 @@ type Silence struct {
 	watched bool
 }
 
-// Alarm is what a silence asks for.
+// Alarm is the reaction that a silence needs.
 type Alarm uint8
 
 // The alarms, in their order. Only AvoidIt is repeated.

@@ -51,7 +51,7 @@ func (d *stepDetector) observe(wall clustertime.Time, mono int64) (s step, stepp
 
 func abs(n int64) int64 { return max(n, -n) }
 
-// timing is what a round knows about the times of a partition.
+// timing holds a round's view of the times of a partition.
 type timing struct {
 	steps    []step // not recorded yet
 	wall     int64  // the cluster time
