@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/metalink"
@@ -105,6 +106,9 @@ func (sh *Shard) checkDrained() {
 // closeClients closes the native clients' sessions so that no write gets an unknown outcome: the
 // drained shards refuse every request that was read, and a notice names those that were not.
 func (n *Node) closeClients(ctx context.Context) {
+	if n.ClusterVersion() < clusterversion.LinkProbes {
+		return // relays of earlier releases would get the notice too
+	}
 	for _, sh := range n.shards {
 		sh.loop.StopAccepting(ctx) // a client that gets the notice must not connect again
 	}
