@@ -18,7 +18,8 @@ import (
 // serverFolders hold the code of the servers, which takes the wall time from package clustertime.
 var serverFolders = []string{"consensus", "engine", "metasvc", "netcore", "shard"}
 
-// localClockUsers lists, by reason, the files and folders that may seem to read the local wall clock.
+// localClockUsers lists, by reason, the files and folders that may seem to read the local wall
+// clock.
 var localClockUsers = map[string][]string{
 	"it compares the local clock with other clocks": {
 		"netcore/clustertime", "netcore/boottime",
@@ -56,8 +57,8 @@ var calendarMethods = []string{
 var durationFunctions = []string{"Since", "Until", "Sub", "Before", "After", "SetDeadline", "SetReadDeadline", "SetWriteDeadline", "WithDeadline"}
 
 // wallClockReads finds the uses of time.Now in a file that may read the wall clock. It follows a
-// reading through local variables and fields by name. A reading that is passed to a function counts,
-// since the callee may read its date.
+// reading through local variables and fields by name. A reading that is passed to a function
+// counts, since the callee may read its date.
 type wallClockReads struct {
 	locals, fields map[string]bool
 	found          []token.Pos

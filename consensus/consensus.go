@@ -84,7 +84,8 @@ const (
 	EventMessage
 	// EventTick: time passed. A few times per Timing.Retry is enough; it costs little when nothing is due.
 	EventTick
-	// EventAddLearner: meta proposes to the primary that Node become a secondary, or only a Standby.
+	// EventAddLearner: meta proposes to the primary that Node become a secondary, or only a
+	// Standby.
 	EventAddLearner
 	// EventHandOver: meta proposes to the primary that Node, a secondary, become primary.
 	EventHandOver

@@ -5,7 +5,8 @@
 // # The protocol in a page
 //
 // A group is one primary and its secondaries. Who they are is written in meta's register, a configuration with a ballot; it is
-// changed only by compare-and-swap on the ballot, and as a rule only a member asks. Data never passes through meta.
+// changed only by compare-and-swap on the ballot, and as a rule only a member asks. Data never
+// passes through meta.
 //
 // The primary numbers mutations with decrees and sends each as a prepare to every secondary. A mutation is committed once it is
 // durable in every member's log, in decree order. The commit point rides on later prepares. So committed(secondary) is a prefix
@@ -96,11 +97,11 @@
 // reported, so that the log is released and meta can choose another node. A checkpoint that could not
 // be made is tried again.
 //
-// A learner that meta has proposed as a standby is fed but not promoted, unless the group has too few
-// members to write. It is given up when another node has taken its place. Meta itself may exchange a
-// secondary with a primary that cannot hand over; the new primary then waits like any that has not
-// asked. A member that keeps a new primary from committing, and so from feeding a learner, is removed
-// after a grace.
+// A learner that meta has proposed as a standby is fed but not promoted, unless the group has too
+// few members to write. It is given up when another node has taken its place. Meta itself may
+// exchange a secondary with a primary that cannot hand over; the new primary then waits like any
+// that has not asked. A member that keeps a new primary from committing, and so from feeding a
+// learner, is removed after a grace.
 //
 // # Splits
 //

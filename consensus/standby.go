@@ -15,8 +15,8 @@ func (r *Replica) setStandby(p *peer, standby bool, out *Effects) {
 	}
 }
 
-// withheld reports whether a learner must not be promoted. A slow member is better than a group that
-// takes no writes.
+// withheld reports whether a learner must not be promoted. A slow member is better than a group
+// that takes no writes.
 func (r *Replica) withheld(p *peer) bool {
 	return p.standby && (1+len(r.config.Secondaries) >= r.min || bug(WithholdNeededStandby)) && !bug(PromoteStandby)
 }
@@ -41,8 +41,8 @@ func (r *Replica) tickStandby(p *peer, out *Effects) {
 	}
 }
 
-// unblockLearner removes the secondaries that keep a new primary from committing the mutations that it
-// found. Until then it takes no writes and cannot feed the learner that would replace them.
+// unblockLearner removes the secondaries that keep a new primary from committing the mutations that
+// it found. Until then it takes no writes and cannot feed the learner that would replace them.
 func (r *Replica) unblockLearner(learner *peer) {
 	if learner.standby || r.committed >= r.found || r.logged < r.found || !r.acting() ||
 		r.now-learner.addedAt < int64(r.timing.Grace) || r.now >= r.leases.Until(learner.node) || bug(LearnerWaitsForHungMember) {

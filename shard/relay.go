@@ -81,7 +81,8 @@ func (h relayHost) explain(s relay.Slow) {
 // covers a failover that needs a new meta leader first.
 const failoverWatch = 5 * time.Second
 
-// avoidPeer moves requests away from a server that has stopped answering beacons. It runs on shard 0.
+// avoidPeer moves requests away from a server that has stopped answering beacons. It runs on shard
+// 0.
 func (n *Node) avoidPeer(node proto.NodeID) {
 	if info, ok := n.shards[0].peers.Node(node); ok && n.redis != nil {
 		n.redis.Routes.SuspectServer(info.Address.String(), failoverWatch)

@@ -44,8 +44,8 @@ func (r *removal) note(a *consensus.Ask, now int64) {
 	}
 }
 
-// awaitedMember returns the member that delayed a write. It is zero if the other members account for
-// less than a quarter of the write's time.
+// awaitedMember returns the member that delayed a write. It is zero if the other members account
+// for less than a quarter of the write's time.
 func awaitedMember(p *partition, arrived int64, e *slowlog.Entry) proto.NodeID {
 	switch {
 	case e.Stages.Peers < e.Total/4:

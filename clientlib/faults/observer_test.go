@@ -26,7 +26,8 @@ type observedConfig struct {
 	proto.PartitionConfiguration
 }
 
-// observe starts an observer with its own client, whose queries do not refresh the routes of the traffic.
+// observe starts an observer with its own client, whose queries do not refresh the routes of the
+// traffic.
 func (w *world) observe(interval time.Duration) *observer {
 	o, client := &observer{}, w.Connect()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -101,7 +102,8 @@ func (o *observer) current() ([]proto.Problem, bool) {
 	return o.latest, o.reports > 0
 }
 
-// listed returns the problems of one name that `health` has ever listed, and the number of its answers.
+// listed returns the problems of one name that `health` has ever listed, and the number of its
+// answers.
 func (o *observer) listed(name string) (problems []proto.Problem, reports int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -116,7 +116,8 @@ func (w *world) newRedisClient(address string, partitions int) *redisClient {
 	}
 }
 
-// perform is the counterpart of the native perform. Every failure of a write counts as an unknown outcome.
+// perform is the counterpart of the native perform. Every failure of a write counts as an unknown
+// outcome.
 func (c *redisClient) perform(ctx context.Context, key string, o *op) (err error) {
 	p := c.pipeline(key)
 	switch o.verb {

@@ -7,11 +7,12 @@ import (
 )
 
 // A meta that does not answer for MetaPatience is passed over. Rounds in which no meta answers as leader are followed by a
-// pause that doubles from roundFirst to roundMost. It stays below roundSoon for the first keenRounds, which outlast an election.
+// pause that doubles from roundFirst to roundMost. It stays below roundSoon for the first
+// keenRounds, which outlast an election.
 const (
 	MetaPatience = time.Second
-	// OverduePatience replaces MetaPatience in queries for routes, for a meta that has been silent since it exceeded that:
-	// the others name a vanished leader until they have elected the next.
+	// OverduePatience replaces MetaPatience in queries for routes, for a meta that has been silent
+	// since it exceeded that: the others name a vanished leader until they have elected the next.
 	OverduePatience = 100 * time.Millisecond
 
 	roundFirst = 50 * time.Millisecond

@@ -55,7 +55,8 @@ uint64_t pg_shared_memtable_bytes(const pg_shared *s);
 void pg_shared_limit_memtables(pg_shared *s, uint64_t bytes);
 // How many disks had a store opened under a limit.
 uint64_t pg_shared_limited_disks(pg_shared *s);
-// The cluster time of its stores, in Unix microseconds. pg_shared_time is 0 without a confirmed one.
+// The cluster time of its stores, in Unix microseconds. pg_shared_time is 0 without a confirmed
+// one.
 void pg_shared_set_time(pg_shared *s, int64_t micros, int confirmed);
 int64_t pg_shared_time(const pg_shared *s);
 void pg_shared_free(pg_shared *s);

@@ -44,7 +44,8 @@ type Options struct {
 	// AssignDelay is how long the guardian waits for a lost member to come back before it has another node copy
 	// everything, as long as enough members remain.
 	AssignDelay time.Duration
-	// NoProbation leaves servers and links with a bad network in their groups, see package probation.
+	// NoProbation leaves servers and links with a bad network in their groups, see package
+	// probation.
 	NoProbation bool
 	// AddsPerNode is how many secondaries are added to a node at a time. Default 10.
 	AddsPerNode int

@@ -37,8 +37,8 @@ type guardian struct {
 	dropped map[proto.GPID]int64
 	// standbyAgain is when a standby may be proposed again.
 	standbyAgain map[proto.GPID]int64
-	// judged are the servers with a new verdict whose partitions are not queued yet. reliefs counts the
-	// proposals under way for verdicts.
+	// judged are the servers with a new verdict whose partitions are not queued yet. reliefs counts
+	// the proposals under way for verdicts.
 	judged  []proto.NodeID
 	reliefs int
 	// ahead are the partitions of which a node knows a configuration that the register does not.
@@ -338,7 +338,8 @@ func (c *Core) pick(now Now, app int32) *member {
 	return open[best].member
 }
 
-// takes tells whether a node may get replicas that it does not have: it answers, is in service, has room and is not on probation.
+// takes tells whether a node may get replicas that it does not have: it answers, is in service, has
+// room and is not on probation.
 func (c *Core) takes(m *member) bool {
 	n := c.st.Node(m.id)
 	return m.usable() && !m.probation && n.Mode == state.NodeInService && n.Address.IsValid() && !m.full()

@@ -686,6 +686,6 @@ func (c *Core) NodeOn(link uint64) (id proto.NodeID, ok bool) {
 	return m.id, true
 }
 
-// Lives counts how often a node came, went, died, lived again or had a probation begin or end. Until
-// it does, EachAlive says the same.
+// Lives counts how often a node came, went, died, lived again or had a probation begin or end.
+// Until it does, EachAlive says the same.
 func (c *Core) Lives() int64 { return c.lives }

@@ -205,7 +205,8 @@ func (c *Core) mayReturn(now Now, g proto.GPID, a *state.App) bool {
 
 // newcomer returns the node for another secondary: one that was a member lately and has the data still, the newest
 // first; then one that did not fail at it just now, in a zone with fewest members, with fewest replicas of the table, then
-// of all, then with most room, then lowest id. During the automatic freeze only a former member is taken.
+// of all, then with most room, then lowest id. During the automatic freeze only a former member is
+// taken.
 func (c *Core) newcomer(g proto.GPID, p *state.Partition) *member {
 	var avoid proto.NodeID
 	if as := c.asks[g]; as != nil {

@@ -51,8 +51,9 @@ func (c *Core) Level() proto.MetaFunctionLevel {
 	return level
 }
 
-// autoFrozen reports whether the level is freezed only because too few servers are alive. That stops the
-// movement of data, but no change among the servers that hold a partition: leases make those safe.
+// autoFrozen reports whether the level is freezed only because too few servers are alive. That
+// stops the movement of data, but no change among the servers that hold a partition: leases make
+// those safe.
 func (c *Core) autoFrozen() bool {
 	return c.Level() <= proto.LevelFreezed && c.WantedLevel() > proto.LevelFreezed
 }

@@ -107,7 +107,8 @@ type tally struct {
 	total int64 // weight of the electorate
 }
 
-// hostWeight is shared by the servers of a host, since they share a clock. It is divisible by 1 to 16.
+// hostWeight is shared by the servers of a host, since they share a clock. It is divisible by 1 to
+// 16.
 const hostWeight = 720720
 
 func (p *Poll) count(now Reading, self string, electorate []string) (t tally) {
@@ -142,8 +143,9 @@ func hostOf(address string) string {
 	return address[:max(0, strings.LastIndexByte(address, ':'))]
 }
 
-// majority returns the range that holds the true time if most clocks are right: a majority says that
-// it is at least lo, a majority that it is at most hi, and each majority includes a right clock.
+// majority returns the range that holds the true time if most clocks are right: a majority says
+// that it is at least lo, a majority that it is at most hi, and each majority includes a right
+// clock.
 func (t *tally) majority() (agreed span, ok bool) {
 	if 2*t.present() <= t.total {
 		return agreed, false

@@ -41,12 +41,14 @@ type Time struct {
 	Micros int64 // since 1970
 	// Confirmed is false until a majority has agreed. Nothing may be deleted by age before then.
 	Confirmed bool
-	// Since is the start of the timeline: the cluster's cold start, or the last jump of most clocks.
+	// Since is the start of the timeline: the cluster's cold start, or the last jump of most
+	// clocks.
 	Since int64
 }
 
 // MayDelete reports whether an object with this stamp may be deleted irreversibly by its age. An
-// age that spans two timelines may be wrong, so operators get the period settle to correct the clocks.
+// age that spans two timelines may be wrong, so operators get the period settle to correct the
+// clocks.
 func (t Time) MayDelete(stamp int64, settle time.Duration) bool {
 	return t.Confirmed && (stamp >= t.Since || t.Micros-t.Since >= settle.Microseconds())
 }

@@ -255,7 +255,8 @@ func (c *core) EachSession(fn func(*Session)) {
 // Now is the monotonic time in nanoseconds since the loop was started, read once at the beginning of the turn.
 func (c *core) Now() int64 { return c.now }
 
-// WallMicros is the cluster time in microseconds since 1970, read once at the beginning of the turn.
+// WallMicros is the cluster time in microseconds since 1970, read once at the beginning of the
+// turn.
 func (c *core) WallMicros() int64 { return c.wall.Micros }
 
 // Wall is WallMicros with the credibility of that reading.

@@ -141,8 +141,8 @@ func (l *Link) Unsent() int {
 	return l.session.Unsent()
 }
 
-// Retransmissions returns the number of retransmission timeouts since the peer's host last acknowledged
-// data; 0 while the link is down.
+// Retransmissions returns the number of retransmission timeouts since the peer's host last
+// acknowledged data; 0 while the link is down.
 func (l *Link) Retransmissions() int {
 	if l.session == nil {
 		return 0
@@ -211,8 +211,8 @@ func (l *Link) Hurry() {
 
 func (l *Link) dial() { l.dialBy(l.dialer.lane.Submit) }
 
-// dialAgain is the first attempt after a connection was lost or an attempt timed out. It waits for no other attempt, for
-// those may be to machines that are gone and take all their time.
+// dialAgain is the first attempt after a connection was lost or an attempt timed out. It waits for
+// no other attempt, for those may be to machines that are gone and take all their time.
 func (l *Link) dialAgain() { l.dialBy(l.dialer.apart) }
 
 func (l *Link) dialBy(submit func(job func()) error) {

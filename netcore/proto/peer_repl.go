@@ -264,7 +264,8 @@ type LeaseMessage struct {
 	// Probe pads the message to LeaseProbeLen, to find a path that loses large packets. The
 	// acknowledgement of a probe is padded too. It needs cluster version 6.
 	Probe bool
-	// Losing says that the sender's connection to the receiver loses packets, which only the sender sees.
+	// Losing says that the sender's connection to the receiver loses packets, which only the sender
+	// sees.
 	Losing bool
 	// Lease is how long a lease a beacon asks for, in milliseconds begun; 0 from nodes that do not
 	// say.

@@ -63,8 +63,8 @@ func TestPlantedBugs(t *testing.T) {
 	findWithClocks(t, seeds)
 }
 
-// inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when one of
-// two members goes on alone.
+// inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when
+// one of two members goes on alone.
 func inPairs(seed uint64) Options {
 	o := ending(intrusionsRow)(seed)
 	o.Replicas, o.MinWrite, o.Partitions = 2, 1, 3

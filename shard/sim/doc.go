@@ -23,10 +23,11 @@
 // # Partial faults
 //
 // Some faults leave every process running: a zone is cut off, a server delays or loses packets, a
-// firewall forgets its connections (partial.go). They act on packets, so servers see them as TCP shows
-// them (tcp.go). DrawPartial mixes them into a storm. DrawScenario has one strike a healthy cluster with
-// the default settings, which must then stay available while the fault lasts (scenarios.go). Raft, the
-// connection to the meta leader and dialling are models.
+// firewall forgets its connections (partial.go). They act on packets, so servers see them as TCP
+// shows them (tcp.go). DrawPartial mixes them into a storm. DrawScenario has one strike a healthy
+// cluster with the default settings, which must then stay available while the fault lasts
+// (scenarios.go).
+// Raft, the connection to the meta leader and dialling are models.
 //
 // # Clocks
 //

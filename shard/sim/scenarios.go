@@ -20,7 +20,8 @@ type scenario struct {
 	maxGap int64
 	// fastAfter is the time after which writes are as fast as without the fault; 0: never.
 	fastAfter int64
-	// maxChanges bounds the configuration changes of each partition, until the cluster is at rest again.
+	// maxChanges bounds the configuration changes of each partition, until the cluster is at rest
+	// again.
 	maxChanges int
 	diagnosis  diagnosis
 	// onlyDelays: no lease lapses, so only the meta leader has reason to remove a member.

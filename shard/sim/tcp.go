@@ -71,8 +71,8 @@ func (w *network) open(a, b int) bool {
 	return w.reachable(a, b) && !there.blocked && !back.blocked && !there.dropsLarge && !back.dropsLarge
 }
 
-// isLarge reports whether a replication message of a size needs full-size packets. The model's values
-// are tiny, so the batch of every fourth decree stands for a large one.
+// isLarge reports whether a replication message of a size needs full-size packets. The model's
+// values are tiny, so the batch of every fourth decree stands for a large one.
 func (w *network) isLarge(m *proto.ReplMessage, size int) bool {
 	return size > mtu || !w.smallWrites && len(m.Batch) > 0 && m.Decree%4 == 0
 }

@@ -221,8 +221,8 @@ func (w *watched) verify(t *testing.T) {
 	}
 }
 
-// closeInBackground does not wait, because the client that YCSB pins can deadlock in Close: it holds the
-// lock that its reader needs after delivering the last response.
+// closeInBackground does not wait, because the client that YCSB pins can deadlock in Close: it
+// holds the lock that its reader needs after delivering the last response.
 func closeInBackground(c interface{ Close() error }) {
 	go func() { _ = c.Close() }()
 }

@@ -3,9 +3,9 @@
 //
 // Raft keeps a leader for as long as small heartbeats reach a majority in time. That includes a
 // leader whose packets are delayed or lost, and one that reaches no replica server. Such a leader
-// hands over only to a member that is measurably better off. So nothing happens when all members are
-// slow, when a follower has the fault, or when replica servers are really down. A member that has
-// handed over is no successor for a time that doubles with each relapse.
+// hands over only to a member that is measurably better off. So nothing happens when all members
+// are slow, when a follower has the fault, or when replica servers are really down. A member that
+// has handed over is no successor for a time that doubles with each relapse.
 package handover
 
 import (
@@ -27,7 +27,8 @@ const (
 	badRounds = 3
 	recent    = 4
 	blip      = 6
-	// A link is clean if none of its last cleanRounds was slow, and quickRounds took less than Slow/2.
+	// A link is clean if none of its last cleanRounds was slow, and quickRounds took less than
+	// Slow/2.
 	cleanRounds = 12
 	quickRounds = 9
 	// burst is the number of probes in a round on a link with slow rounds, to confirm loss sooner.
@@ -94,7 +95,8 @@ type Judge struct {
 	// reason has held since since.
 	reason Reason
 	since  time.Duration
-	// attempt is the reason of the handover that was tried last, at attempted; empty once it is over.
+	// attempt is the reason of the handover that was tried last, at attempted; empty once it is
+	// over.
 	attempt   Reason
 	attempted time.Duration
 	// The last handover was at resigned, and is followed by rest.
@@ -203,7 +205,8 @@ func (j *Judge) judge(now time.Duration, s *Situation) (Reason, []string) {
 		if !j.peer(id).bad() {
 			usable++
 		}
-		// Probation is only a hint, so a member that rests for it is still better than a bad leader.
+		// Probation is only a hint, so a member that rests for it is still better than a bad
+		// leader.
 		r := j.reportOf(id, now)
 		if r == nil || r.Resting != "" && r.Resting != Probation || !s.majority(j.cleanLinks(id, r, now, s)) {
 			continue

@@ -47,8 +47,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 // stamp encodes the cluster time of an entry for its Extensions, which earlier releases ignore.
 func stamp(t time.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(t.UnixMilli())) }
 
-// stampOf returns the time of an entry in unix milliseconds. An entry of an earlier release only has
-// its leader's own clock.
+// stampOf returns the time of an entry in unix milliseconds. An entry of an earlier release only
+// has its leader's own clock.
 func stampOf(l *raft.Log) int64 {
 	if len(l.Extensions) != 8 {
 		return l.AppendedAt.UnixMilli()

@@ -21,8 +21,8 @@ import (
 const (
 	// probeMark in the field PrevLogTerm turns a status query into a probe.
 	probeMark = 1
-	// Round trips are counted in steps of a ticker, which drops the ticks that this process is too busy
-	// for. So the leader's own load does not look like a slow network.
+	// Round trips are counted in steps of a ticker, which drops the ticks that this process is too
+	// busy for. So the leader's own load does not look like a slow network.
 	probeStep = handover.Slow / 4
 )
 
@@ -147,8 +147,8 @@ func (w *linkWatch) beginRound() {
 		}
 		w.links[m] = l
 		l.left, l.worst = w.judge.Probes(m.ID)-1, l.waited
-		// A small probe fetches the report when large packets are lost. It also opens the connection
-		// for that beforehand, and after any trouble.
+		// A small probe fetches the report when large packets are lost. It also opens the
+		// connection for that beforehand, and after any trouble.
 		if !l.small && (l.full || l.left > 0 || !l.opened) {
 			w.probe(l, false)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // transport is Raft's network transport, with a remedy for connections that die without a reset,
-// as when a firewall loses its state. Raft would wait for each pooled connection in turn, far longer
-// than a leader's lease.
+// as when a firewall loses its state. Raft would wait for each pooled connection in turn, far
+// longer than a leader's lease.
 //
 // A request that is quick to answer and harmless to repeat is sent again on a new connection when
 // its answer is overdue. If that overtakes the first, all pooled connections to the member are
@@ -22,9 +22,9 @@ type transport struct {
 	*raft.NetworkTransport
 	// fresh makes a new connection for every request.
 	fresh *raft.NetworkTransport
-	// On a path that loses large packets, a full-size probe blocks its connection, and a TLS handshake
-	// cannot make another. So those probes have their own connections, and control keeps a connection
-	// that only carries small requests, one at a time.
+	// On a path that loses large packets, a full-size probe blocks its connection, and a TLS
+	// handshake cannot make another. So those probes have their own connections, and control keeps
+	// a connection that only carries small requests, one at a time.
 	fullSize, control *raft.NetworkTransport
 	overdue           time.Duration
 	redialed          func(member string)
@@ -37,8 +37,9 @@ func newTransport(s stream, overdue time.Duration, redialed func(member string),
 	open := func(s raft.StreamLayer, pooled int) *raft.NetworkTransport {
 		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: s, MaxPool: pooled, Timeout: dialTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
-			// No pipeline: its sender waits without a time limit for a peer that has stopped, and holds up Shutdown (v1.7.3). An
-			// entry costs a sync, and what is proposed meanwhile goes in one message anyway.
+			// No pipeline: its sender waits without a time limit for a peer that has stopped, and
+			// holds up Shutdown (v1.7.3). An entry costs a sync, and what is proposed meanwhile
+			// goes in one message anyway.
 			MaxRPCsInFlight: 1,
 		})
 	}

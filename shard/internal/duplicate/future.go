@@ -6,7 +6,8 @@ import (
 )
 
 // FutureAfter is how far a timestamp may be ahead of the cluster time before it counts as being in
-// the future. It is twice the skew that a receiver accepts, which a partition's timestamps then follow.
+// the future. It is twice the skew that a receiver accepts, which a partition's timestamps then
+// follow.
 const FutureAfter = 10 * time.Second
 
 // inFuture reports whether a timestamp is in the future at now. Both are in microseconds.

@@ -112,7 +112,8 @@ func (s *search) awaitLeadership(ctx context.Context, address string, conn net.C
 const timePause = 50 * time.Millisecond
 
 // awaitTime asks the leader until the time is settled, but no longer than clustertime.Patience: a
-// cluster without a majority of its clocks still serves. The second beacon is the first with a vote.
+// cluster without a majority of its clocks still serves. The second beacon is the first with a
+// vote.
 func (s *search) awaitTime(ctx context.Context, conn net.Conn, e *timeExchange) error {
 	if !e.unsettled || s.Cluster().IsZero() { // a new server has no data, and no vote before its Hello
 		return nil

@@ -5,8 +5,8 @@ import (
 	"pegasus/shard/internal/transport"
 )
 
-// linkFamilies names only the peers with a bad link, or the series would grow with the square of the
-// cluster.
+// linkFamilies names only the peers with a bad link, or the series would grow with the square of
+// the cluster.
 func linkFamilies(f *export.Families, h *transport.Health) {
 	f.Gauge("pegasus_peer_round_trip_seconds", "Recent round trip of a beacon on the server's median link to another replica server.",
 		h.RoundTrip.Seconds())

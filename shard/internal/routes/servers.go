@@ -95,7 +95,8 @@ func (t *Table) suspectPrimary(address string) (found bool) {
 	return found
 }
 
-// suspectSilent asks for another query while a watched server leads partitions. The caller holds mu.
+// suspectSilent asks for another query while a watched server leads partitions. The caller holds
+// mu.
 func (t *Table) suspectSilent() {
 	now := time.Since(t.routes.started)
 	maps.DeleteFunc(t.silent, func(address string, until time.Duration) bool { return now >= until || !t.suspectPrimary(address) })

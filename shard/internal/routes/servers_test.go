@@ -11,7 +11,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// oneTable is a meta server with one partition, whose primary is named "server" and has a given port.
+// oneTable is a meta server with one partition, whose primary is named "server" and has a given
+// port.
 type oneTable struct{ port, queries atomic.Int32 }
 
 func (m *oneTable) ask(context.Context, string) (*proto.QueryCfgResponse, error) {

@@ -48,8 +48,8 @@ func (c *Cluster) probation(s *node, variant int) {
 	}
 }
 
-// exchange has meta make a secondary the primary, and the primary a secondary, without an ask. Only the
-// new primary is told at once.
+// exchange has meta make a secondary the primary, and the primary a secondary, without an ask. Only
+// the new primary is told at once.
 func (c *Cluster) exchange(s *node) {
 	swap := consensus.Ask{Type: proto.CTUpgradeToPrimary, Node: nodeID(s.id)}
 	if next, ok := c.next(&envelope{from: index(c.reg.Primary), ask: &swap}); ok && s.serves() && s.replica.Ballot() == c.reg.Ballot {

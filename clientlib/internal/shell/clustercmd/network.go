@@ -13,7 +13,8 @@ import (
 // networkFaults are the entries of the problem list that name a bad server or link.
 type networkFaults []proto.Problem
 
-// readNetworkFaults returns none if the meta servers have no problem list, or the user may not read it.
+// readNetworkFaults returns none if the meta servers have no problem list, or the user may not read
+// it.
 func readNetworkFaults(ctx context.Context, a admin.Admin) networkFaults {
 	ctx, cancel := context.WithTimeout(ctx, detailTime)
 	defer cancel()
@@ -24,7 +25,8 @@ func readNetworkFaults(ctx context.Context, a admin.Admin) networkFaults {
 	return named(h.Problems, problem.ServerOnProbation, problem.LinkDegraded, problem.MetaLinkBroken)
 }
 
-// status returns a server's cell in the list of nodes. For programs, a server on probation is alive.
+// status returns a server's cell in the list of nodes. For programs, a server on probation is
+// alive.
 func (f networkFaults) status(address string, s proto.NodeStatus) report.State {
 	cell := report.State{Of: s, Script: aliveMark(s)}
 	if s == proto.NodeAlive && slices.ContainsFunc(f, func(p proto.Problem) bool {
