@@ -13,7 +13,9 @@ type ClosingNotice struct {
 	LastRead int32
 }
 
-const closingName, closingSeq = "RPC_CONNECTION_CLOSING", -1
+// The name is that of a real reply, because the Python client of Apache Pegasus raises an exception
+// on any other. A real error reply differs by having no body.
+const closingName, closingSeq = "RPC_RRDB_RRDB_GET_ACK", -1
 
 // Append appends the notice as a complete frame.
 func (n ClosingNotice) Append(dst []byte) []byte {
@@ -26,7 +28,7 @@ func (n ClosingNotice) Append(dst []byte) []byte {
 
 // ClosingNotice returns the notice, if the reply is one.
 func (r *Reply) ClosingNotice() (n ClosingNotice, ok bool) {
-	if r.Seq != closingSeq || string(r.Name) != closingName || len(r.Body) < 4 {
+	if r.Seq != closingSeq || string(r.Name) != closingName || r.Code() != ErrTimeout || len(r.Body) != 4 {
 		return n, false
 	}
 	return ClosingNotice{LastRead: int32(binary.BigEndian.Uint32(r.Body))}, true

@@ -18,9 +18,16 @@ func TestClosingNoticeIsALateReplyToOlderClients(t *testing.T) {
 	if got, ok := r.ClosingNotice(); !ok || got != want {
 		t.Errorf("got %v, %v, want %v", got, ok, want)
 	}
-	r.Name = []byte("RPC_RRDB_RRDB_PUT_ACK")
-	if _, ok := r.ClosingNotice(); ok {
-		t.Error("an ordinary reply to request -1 counts as a notice")
+	if string(r.Name) != CodeGet.String()+"_ACK" {
+		t.Errorf("the notice has the name %s, which the Python client does not know", r.Name)
+	}
+	for _, ordinary := range []Reply{
+		{Err: []byte("ERR_OK"), Name: r.Name, Seq: -1, Body: r.Body},
+		{Err: r.Err, Name: r.Name, Seq: -1},
+	} {
+		if _, ok := ordinary.ClosingNotice(); ok {
+			t.Errorf("an ordinary %s for request -1 counts as a notice", ordinary.Err)
+		}
 	}
 }
 
