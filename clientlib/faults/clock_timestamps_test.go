@@ -120,9 +120,7 @@ func (a *archived) servers() []string {
 // follows.
 func (a *archived) shiftAll(offset time.Duration) {
 	a.t.Helper()
-	for _, name := range a.servers() {
-		a.ShiftClock(name, offset)
-	}
+	a.shiftEveryClock(offset)
 	testenv.Eventually(a.t, "the cluster time to follow the clocks", func() bool {
 		seconds, _ := strconv.Atoi(regexp.MustCompile(`\d+`).FindString(a.await("-t t ttl clock s")))
 		return (time.Until(a.expires) - offset - time.Duration(seconds)*time.Second).Abs() < 10*time.Second
@@ -158,10 +156,9 @@ func TestRestoreIsExactAfterOneClockWasAhead(t *testing.T) {
 
 func TestFutureTimestampsAreReportedAndHaveARemedy(t *testing.T) {
 	withAndWithoutRestart(t, func(t *testing.T, restart bool) {
-		const year = 365 * 24 * time.Hour
 		a := startArchived(t, 1)
 		before := a.write("t", "before", 1)
-		a.shiftAll(year)
+		a.shiftAll(oneYear)
 		a.expectRefusal("t", a.write("t", "during", 1))
 		a.expectRefusal("idle", a.moment())
 		a.shiftAll(0)
@@ -170,7 +167,7 @@ func TestFutureTimestampsAreReportedAndHaveARemedy(t *testing.T) {
 		}
 		at := a.write("t", "later", 10)
 
-		a.awaitHealth("in the future until "+time.Now().Add(year).UTC().Format("2006-01"), true)
+		a.awaitHealth("in the future until "+time.Now().Add(oneYear).UTC().Format("2006-01"), true)
 		named := regexp.MustCompile(`times up to (\S+) can`).FindStringSubmatch(a.expectRefusal("t", at))
 		last, err := time.Parse(time.RFC3339Nano, named[1])
 		if a.Must(err); last.Before(before) {
@@ -201,9 +198,7 @@ func TestFutureTimestampsSurviveAStopWithWrongClocks(t *testing.T) {
 	a.write("plain", "during", 1)
 	a.write("t", "during", 1)
 	a.Must(a.Stop())
-	for _, name := range a.servers() {
-		a.ShiftClock(name, 0)
-	}
+	a.shiftEveryClock(0)
 	a.Must(a.Start(a.servers()...))
 	a.expectRefusal("t", a.write("t", "later", 1))
 	awaitListed := func(table string) {
