@@ -108,7 +108,7 @@ func (c *SetPolicy) tell(*State, *Delta) (kind, text string) {
 const startWindow = time.Hour
 
 // Next returns when the next backup of a policy begins; at or before now means that it is due. zone
-// is the meta servers' time zone. After a last backup in the future, the policy begins anew.
+// is the meta servers' time zone. After a last backup in the future, the schedule restarts.
 func (p *Policy) Next(now time.Time, zone *time.Location) time.Time {
 	added, first := time.Unix(p.Added, 0), p.LastStart == 0 || InFuture(p.LastStart, now.UnixMilli())
 	if InFuture(added.UnixMilli(), now.UnixMilli()) {

@@ -38,8 +38,8 @@ func newTransport(s stream, overdue time.Duration, redialed func(member string),
 		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: s, MaxPool: pooled, Timeout: dialTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 			// No pipeline: its sender waits without a time limit for a peer that has stopped, and
-			// holds up Shutdown (v1.7.3). An entry costs a sync, and what is proposed meanwhile
-			// goes in one message anyway.
+			// holds up Shutdown (v1.7.3). An entry costs a sync, and entries proposed meanwhile
+			// go in one message anyway.
 			MaxRPCsInFlight: 1,
 		})
 	}
