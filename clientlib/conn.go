@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/netcore/health/tcpinfo"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/tcpinfo"
 )
 
 // A conn is one TCP connection with many requests in flight. Callers append their frames to one shared buffer under the

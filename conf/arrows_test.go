@@ -26,15 +26,15 @@ var arrows = map[string][]string{
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
 	"netcore/tlsconn":                     {"netcore/internal/insecure"}, // clients have it too
-	"netcore/problem":                     {"netcore/problem", "netcore/proto", "netcore/clustertime"},
-	"netcore/statename":                   {"netcore/proto"},
+	"netcore/health/problem":              {"netcore/health/problem", "netcore/proto", "netcore/clustertime"},
+	"netcore/health/statename":            {"netcore/proto"},
 	"netcore/clusterversion":              {"netcore/proto"},
 	"netcore/clustertime":                 {"netcore/proto"},
-	"netcore/clustertime/clockhealth":     {"netcore/clustertime", "netcore/metric/export", "netcore/problem", "netcore/proto"},
-	"netcore/redact":                      {},
-	"netcore/linkhealth":                  {"netcore/proto"},
-	"netcore/tcpinfo":                     {}, // clients have it too
-	"netcore/stall":                       {},
+	"netcore/health/clockhealth":          {"netcore/clustertime", "netcore/metric/export", "netcore/health/problem", "netcore/proto"},
+	"netcore/health/redact":               {},
+	"netcore/health/linkhealth":           {"netcore/proto"},
+	"netcore/health/tcpinfo":              {}, // clients have it too
+	"netcore/health/stall":                {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
 	"netcore/access":                      {"netcore/proto"},
@@ -68,8 +68,8 @@ var arrows = map[string][]string{
 	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
-	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
-	"shard/internal/watchdog":  {"netcore/proto", "netcore/stall"},
+	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
+	"shard/internal/watchdog":  {"netcore/proto", "netcore/health/stall"},
 	"shard/internal/readiness": {},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
@@ -91,7 +91,7 @@ var arrows = map[string][]string{
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/metalink":   {"netcore/lane", "netcore/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion", "netcore/clustertime"},
+	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
@@ -124,18 +124,18 @@ var arrows = map[string][]string{
 
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
-	"shard/sim/walk": {"consensus/...", "netcore/stall", "netcore/disk", "netcore/proto"},
+	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 	},
 
 	"metasvc":                       {"metasvc/...", "netcore/..."},
-	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
-	"metasvc/internal/replicacheck": {"netcore/integrity", "netcore/proto"},
-	"netcore/integrity":             {"netcore/proto"},
-	"shard/internal/scrub":          {"engine", "netcore/clustertime", "netcore/disk", "netcore/integrity", "netcore/lane", "netcore/problem", "netcore/proto"},
-	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/loadreport", "netcore/proto"},
+	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/health/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
+	"metasvc/internal/replicacheck": {"netcore/health/integrity", "netcore/proto"},
+	"netcore/health/integrity":      {"netcore/proto"},
+	"shard/internal/scrub":          {"engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
+	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/health/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
 	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
@@ -162,7 +162,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/tcpinfo"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
@@ -171,7 +171,7 @@ var arrows = map[string][]string{
 	"engine/objstore":       {"netcore/heldport", "netcore/testenv"},
 	"engine/encryption":     {"netcore/krb5conf", "netcore/disk"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
-	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/redact"},
+	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
 	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/fromredis/rdb", "engine/redis", "netcore/resp", "engine", "netcore/proto"},
@@ -179,7 +179,7 @@ var arrows = map[string][]string{
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":        {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
-	"clientlib/internal/shell": {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/statename", "netcore/textfile"},
+	"clientlib/internal/shell": {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile"},
 	"clientlib/pegasus-shell":  {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 
 	"conf":                  {"netcore/textfile", "conf/internal/machine"},
@@ -206,7 +206,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/problem/assess", "netcore/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/stall", "netcore/linkhealth", "clientlib/route"}
+var pure = []string{"shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 
@@ -275,7 +275,7 @@ func isForTests(folder string) bool {
 func permitted(rule []string, target string) bool {
 	for _, r := range rule {
 		if tree, all := strings.CutSuffix(r, "/..."); all && within(target, tree) || r == target ||
-			r == "netcore/proto" && within(target, "netcore/problem") { // the catalogue extends the protocol
+			r == "netcore/proto" && within(target, "netcore/health/problem") { // the catalogue extends the protocol
 			return true
 		}
 	}

@@ -27,7 +27,7 @@ var localClockUsers = map[string][]string{
 	"its readings are used only for durations, by their monotonic part": {
 		"engine/objstore/progress.go", "engine/redis/script/machine.go", "engine/rocks/sweep.go",
 		"metasvc/internal/admincmd/replay.go", "netcore/internal/insecure/visitors.go", "netcore/login/attempts.go",
-		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/problem/registry.go", "shard/maintenance.go",
+		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
 	},
 	"servers replace this default with the cluster time": {
 		"engine/mem/mem.go", "engine/objstore/s3clock.go", "engine/rocks/shim_time.cc", "netcore/audit/audit.go", "netcore/login/authenticator.go",

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/metric/export"
-	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 )

@@ -15,7 +15,7 @@ import (
 	"pegasus/consensus/split"
 	"pegasus/engine"
 	"pegasus/engine/rocks"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/scrub"
 )

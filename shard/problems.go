@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"pegasus/consensus"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/recovery"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"pegasus/engine"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/monitor"

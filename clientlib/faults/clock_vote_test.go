@@ -9,7 +9,7 @@ import (
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/testenv"
 )
 

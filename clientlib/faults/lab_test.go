@@ -10,7 +10,7 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/conf/testcluster/netlab"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )

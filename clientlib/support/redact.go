@@ -9,8 +9,8 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"pegasus/clientlib/admin"
-	"pegasus/netcore/problem"
-	"pegasus/netcore/redact"
+	"pegasus/netcore/health/problem"
+	"pegasus/netcore/health/redact"
 )
 
 // sensitive matches the names of fields and settings that may hold keys of records or credentials.

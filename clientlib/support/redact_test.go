@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/admin"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -23,8 +23,8 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/netcore/health/redact"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/redact"
 )
 
 // ErrDenied is returned if the servers refuse the login, or the user lacks the permission.

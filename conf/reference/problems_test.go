@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 )
 
 func TestProblems(t *testing.T) {

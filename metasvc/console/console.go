@@ -10,8 +10,8 @@ import (
 	"io/fs"
 	"path"
 
+	"pegasus/netcore/health/statename"
 	"pegasus/netcore/httpfront"
-	"pegasus/netcore/statename"
 )
 
 //go:embed assets

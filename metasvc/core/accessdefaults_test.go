@@ -9,7 +9,7 @@ import (
 	"pegasus/metasvc/core/acl"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

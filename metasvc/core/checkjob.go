@@ -4,7 +4,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/internal/replicacheck"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

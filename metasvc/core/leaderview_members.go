@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"pegasus/metasvc/core/control"
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

@@ -10,7 +10,7 @@ import (
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/core/versiongate"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"pegasus/metasvc/internal/journal"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/heldport"
-	"pegasus/netcore/loadreport"
 	"pegasus/netcore/proto"
 )
 

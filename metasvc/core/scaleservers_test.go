@@ -6,7 +6,7 @@ import (
 
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

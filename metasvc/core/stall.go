@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

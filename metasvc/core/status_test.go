@@ -3,7 +3,7 @@ package core
 import (
 	"testing"
 
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

@@ -1,6 +1,6 @@
 package loop
 
-import "pegasus/netcore/tcpinfo"
+import "pegasus/netcore/health/tcpinfo"
 
 // Retransmissions is tcpinfo.Retransmissions for the session. It is 0 once the session is closed.
 func (s *Session) Retransmissions() int {

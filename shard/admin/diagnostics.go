@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"pegasus/netcore/diagnose"
+	"pegasus/netcore/health/diagnose"
 	"pegasus/shard/internal/session"
 )
 

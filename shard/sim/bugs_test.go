@@ -11,7 +11,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/metasvc/core"
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/shard/sim/walk"
 )
 

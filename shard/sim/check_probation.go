@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"pegasus/metasvc/core/probation"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/engine"
 	"pegasus/engine/mem"
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 )

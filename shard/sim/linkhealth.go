@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/linkhealth"
+	"pegasus/netcore/health/linkhealth"
 	"pegasus/netcore/proto"
 )
 

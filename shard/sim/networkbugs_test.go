@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"pegasus/metasvc/core"
-	"pegasus/netcore/linkhealth"
+	"pegasus/netcore/health/linkhealth"
 )
 
 // exposingScenario names the scenario in which each bug of the rules for partial faults shows.

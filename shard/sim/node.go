@@ -9,9 +9,9 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
+	"pegasus/netcore/health/stall"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/stall"
 )
 
 // Periods of a node's own timers, on its clock.

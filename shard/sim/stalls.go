@@ -5,8 +5,8 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/metasvc/core"
+	"pegasus/netcore/health/stall"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/stall"
 )
 
 const (

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"pegasus/netcore/linkhealth"
+	"pegasus/netcore/health/linkhealth"
 	"pegasus/netcore/proto"
 )
 

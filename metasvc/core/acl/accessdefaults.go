@@ -7,7 +7,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

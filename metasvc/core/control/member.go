@@ -2,7 +2,7 @@ package control
 
 import (
 	"pegasus/metasvc/state"
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/problem/assess"
+	"pegasus/netcore/health/problem/assess"
 	"pegasus/netcore/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -1,6 +1,6 @@
 package admincmd
 
-import "pegasus/netcore/diagnose"
+import "pegasus/netcore/health/diagnose"
 
 // diagnosticsCommand supplies this server's part of a support bundle.
 var diagnosticsCommand = command{diagnose.Command, changing, diagnose.Help, diagnose.Usage, (*Commands).cmdDiagnostics}

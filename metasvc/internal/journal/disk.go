@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"pegasus/netcore/disk"
-	"pegasus/netcore/stall"
+	"pegasus/netcore/health/stall"
 )
 
 const (

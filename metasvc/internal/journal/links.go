@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/metasvc/internal/handover"
+	"pegasus/netcore/health/stall"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/stall"
 )
 
 // Every member probes its links to the other voters, and a leader with a bad network hands over by

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
-	"pegasus/netcore/stall"
+	"pegasus/netcore/health/stall"
 )
 
 // Raft sends heartbeats from goroutines that never touch the disk, so a leader with a stalled disk

@@ -13,8 +13,8 @@ import (
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/internal/server"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/health/statename"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/statename"
 )
 
 // The data of the console, made of the core's state and of what nodes told of their loads.

@@ -11,10 +11,10 @@ import (
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
-	"pegasus/netcore/clustertime/clockhealth"
+	"pegasus/netcore/health/clockhealth"
+	"pegasus/netcore/health/problem"
+	"pegasus/netcore/health/problem/assess"
 	"pegasus/netcore/metric/export"
-	"pegasus/netcore/problem"
-	"pegasus/netcore/problem/assess"
 	"pegasus/netcore/proto"
 )
 

@@ -5,7 +5,7 @@ package replicacheck
 import (
 	"testing"
 
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 )
 
 func TestPlantedBugs(t *testing.T) {

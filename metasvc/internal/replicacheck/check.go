@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/proto"
 )
 

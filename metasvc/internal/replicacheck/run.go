@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/proto"
 )
 

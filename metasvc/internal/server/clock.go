@@ -7,7 +7,7 @@ import (
 
 	"pegasus/metasvc/core"
 	"pegasus/netcore/clustertime"
-	"pegasus/netcore/clustertime/clockhealth"
+	"pegasus/netcore/health/clockhealth"
 	"pegasus/netcore/proto"
 )
 

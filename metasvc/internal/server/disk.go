@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"pegasus/metasvc/internal/journal"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

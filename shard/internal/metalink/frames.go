@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

@@ -3,7 +3,7 @@ package metalink
 import (
 	"time"
 
-	"pegasus/netcore/loadreport"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
 

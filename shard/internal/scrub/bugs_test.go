@@ -5,7 +5,7 @@ package scrub_test
 import (
 	"testing"
 
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 )
 
 func TestPlantedBugs(t *testing.T) {

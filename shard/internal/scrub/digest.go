@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"pegasus/engine"
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 	"pegasus/netcore/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/disk"
-	"pegasus/netcore/integrity"
+	"pegasus/netcore/health/integrity"
 )
 
 // ProgressFile is the name of the file, in a replica's directory, that holds its Progress.

@@ -19,8 +19,8 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/lane"
-	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/linkhealth"
+	"pegasus/netcore/health/linkhealth"
 	"pegasus/netcore/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
-	"pegasus/netcore/linkhealth"
+	"pegasus/netcore/health/linkhealth"
 	"pegasus/netcore/proto"
 )
 

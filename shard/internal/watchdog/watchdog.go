@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/health/stall"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/stall"
 )
 
 // Operation is a disk operation that is under way.

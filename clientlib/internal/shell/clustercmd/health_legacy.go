@@ -9,8 +9,8 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/netcore/problem"
-	"pegasus/netcore/problem/assess"
+	"pegasus/netcore/health/problem"
+	"pegasus/netcore/health/problem/assess"
 	"pegasus/netcore/proto"
 )
 

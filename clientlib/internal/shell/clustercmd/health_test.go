@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/problem/assess"
+	"pegasus/netcore/health/problem/assess"
 	"pegasus/netcore/proto"
 )
 

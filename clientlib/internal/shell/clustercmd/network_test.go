@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/internal/shell/report"
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

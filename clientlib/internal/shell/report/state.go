@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"pegasus/netcore/statename"
+	"pegasus/netcore/health/statename"
 )
 
 // State is a value that a terminal shows with the console's word. JSON, pipes and files get Script,

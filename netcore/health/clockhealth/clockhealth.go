@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/metric/export"
-	"pegasus/netcore/problem"
 	"pegasus/netcore/proto"
 )
 

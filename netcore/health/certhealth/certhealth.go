@@ -5,8 +5,8 @@ package certhealth
 import (
 	"time"
 
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/metric/export"
-	"pegasus/netcore/problem"
 	"pegasus/netcore/tlsconn"
 )
 

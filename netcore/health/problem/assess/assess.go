@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"pegasus/netcore/redact"
+	"pegasus/netcore/health/redact"
 )
 
 const (

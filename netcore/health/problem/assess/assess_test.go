@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 

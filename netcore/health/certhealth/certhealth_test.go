@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/problem"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/tlsconn"
 )
 
