@@ -38,14 +38,15 @@ var arrows = map[string][]string{
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
 	"netcore/access":                      {"netcore/proto"},
+	"netcore/access/audit":                {"netcore/access", "netcore/proto"},
 	"netcore/login":                       {"netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/internal/insecure", "netcore/login/saslprep"}, // clients have it too
 	"netcore/login/saslprep":              {},
-	"netcore/krb5conf":                    {},
-	"netcore/replay":                      {"netcore/proto"},
+	"netcore/login/kerberos/krb5conf":     {},
+	"netcore/login/kerberos/replay":       {"netcore/proto"},
 
 	// Of the libraries for Kerberos clients have none.
-	"netcore/login/kerberos":              {"netcore/access", "netcore/krb5conf", "netcore/login", "netcore/proto", "netcore/replay"},
-	"netcore/login/kerberos/kerberostest": {"netcore/heldport", "netcore/testenv"},
+	"netcore/login/kerberos":              {"netcore/access", "netcore/login/kerberos/krb5conf", "netcore/login", "netcore/proto", "netcore/login/kerberos/replay"},
+	"netcore/login/kerberos/kerberostest": {"netcore/testenv/heldport", "netcore/testenv"},
 
 	"consensus":        {"netcore/proto", "netcore/invariant"},
 	"consensus/driver": {"consensus", "netcore/proto", "netcore/invariant"},
@@ -68,7 +69,7 @@ var arrows = map[string][]string{
 	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
-	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/timer"},
+	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
 	"shard/internal/watchdog":  {"netcore/proto", "netcore/health/stall"},
 	"shard/internal/readiness": {},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
@@ -91,7 +92,7 @@ var arrows = map[string][]string{
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/timer", "netcore/clusterversion", "netcore/clustertime"},
+	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
@@ -168,8 +169,8 @@ var arrows = map[string][]string{
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
-	"engine/objstore":       {"netcore/heldport", "netcore/testenv"},
-	"engine/encryption":     {"netcore/krb5conf", "netcore/disk"},
+	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv"},
+	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
@@ -188,7 +189,7 @@ var arrows = map[string][]string{
 	"conf/reference":        {"netcore/testenv"},
 	"conf/version":          {},
 	"conf/providers":        {"conf", "engine/objstore"},
-	"conf/authconfig":       {"conf", "netcore/access", "netcore/audit", "netcore/login/...", "netcore/tlsconn"},
+	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn"},
 	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
 	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv"},
@@ -196,14 +197,14 @@ var arrows = map[string][]string{
 
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
-	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/heldport"},
+	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/testenv/heldport"},
 	"perf/pegasus-bench":    {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 	"perf/pegasus-bulkload": {"perf", "clientlib", "clientlib/admin", "conf/onebox", "engine", "shard/bulkfiles", "engine/format/bulkload", "engine/objstore", "netcore/proto", "engine/format/recordpipe"},
 }
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
+var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
@@ -303,7 +304,7 @@ func TestImportArrows(t *testing.T) {
 				if !permitted(rule, target) {
 					t.Errorf("%s imports %s; it may import %v", folder, target, rule)
 				}
-				benchmarkPorts := folder == "perf" && target == "netcore/heldport"
+				benchmarkPorts := folder == "perf" && target == "netcore/testenv/heldport"
 				for _, f := range forTests {
 					if within(target, f) && !within(folder, f) && !isForTests(folder) && !benchmarkPorts {
 						t.Errorf("%s imports %s, which is for tests", folder, target)

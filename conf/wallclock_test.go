@@ -22,7 +22,7 @@ var serverFolders = []string{"consensus", "engine", "metasvc", "netcore", "shard
 // clock.
 var localClockUsers = map[string][]string{
 	"it compares the local clock with other clocks": {
-		"netcore/clustertime", "netcore/boottime",
+		"netcore/clustertime", "netcore/clustertime/boottime",
 	},
 	"its readings are used only for durations, by their monotonic part": {
 		"engine/objstore/progress.go", "engine/redis/script/machine.go", "engine/rocks/sweep.go",
@@ -30,7 +30,7 @@ var localClockUsers = map[string][]string{
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
 	},
 	"servers replace this default with the cluster time": {
-		"engine/mem/mem.go", "engine/objstore/s3clock.go", "engine/rocks/shim_time.cc", "netcore/audit/audit.go", "netcore/login/authenticator.go",
+		"engine/mem/mem.go", "engine/objstore/s3clock.go", "engine/rocks/shim_time.cc", "netcore/access/audit/audit.go", "netcore/login/authenticator.go",
 		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go", "netcore/tlsconn/identity.go",
 	},
 	"it makes a unique name, which no rule reads as a time": {

@@ -14,9 +14,9 @@ import (
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/backupio"
 	"pegasus/metasvc/internal/server"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // command runs a remote command and returns what it says, as JSON.

@@ -13,9 +13,9 @@ import (
 	"pegasus/metasvc/internal/monitor"
 	"pegasus/metasvc/internal/server"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // large starts a meta alone that knows so many nodes and tables of 20 partitions of three replicas.

@@ -13,8 +13,8 @@ import (
 	"pegasus/metasvc/internal/backupio"
 	"pegasus/metasvc/internal/server"
 	"pegasus/metasvc/state"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // Archived logs are deleted with the last backup that could use them.

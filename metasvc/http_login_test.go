@@ -14,7 +14,7 @@ import (
 	"pegasus/metasvc/internal/httpapi"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"

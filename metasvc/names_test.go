@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"pegasus/metasvc/internal/server"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // hosts are the names that the meta servers of a test can resolve.

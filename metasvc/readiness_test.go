@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"pegasus/metasvc/internal/server"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // TestReady: a meta server is ready while it knows the leader, and a new group names the member

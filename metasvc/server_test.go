@@ -16,10 +16,10 @@ import (
 
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/server"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden/compare"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // The event library keeps a worker pool for the life of the process.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"pegasus/netcore/heldport"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // RedisServer is a Redis of one's own, without persistence, to compare with: a server in C with one event loop that answers from

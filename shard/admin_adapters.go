@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
+	"pegasus/netcore/login/kerberos/replay"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/replay"
 	"pegasus/shard/admin"
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/hotkey"

@@ -5,7 +5,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/session"

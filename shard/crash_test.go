@@ -14,9 +14,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // childEnv holds the orders of a process that runs a node until it is killed.

@@ -11,10 +11,10 @@ import (
 	"pegasus/engine/encryption"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/session"
 )

@@ -2,7 +2,7 @@ package shard
 
 import (
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/datadir"
 )
 

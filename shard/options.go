@@ -12,7 +12,7 @@ import (
 	"pegasus/engine/objstore"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/login"
 	"pegasus/netcore/tlsconn"
 	"pegasus/shard/internal/datadir"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"pegasus/engine/redis/redistest"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/readiness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/session"

@@ -10,8 +10,8 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/timer"
 )
 
 // handleMessage takes a message of another replica of a partition that this shard owns.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"pegasus/netcore/boottime"
+	"pegasus/netcore/clustertime/boottime"
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"

@@ -14,9 +14,9 @@ import (
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // logins holds a server's authentication settings.

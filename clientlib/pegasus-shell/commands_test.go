@@ -16,8 +16,8 @@ import (
 
 	"pegasus/clientlib/internal/shell/words"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // shape describes JSON without its values: one line for each path in it.

@@ -10,7 +10,7 @@ import (
 
 	"pegasus/conf"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/login"
 	"pegasus/netcore/login/kerberos"
 	"pegasus/netcore/tlsconn"

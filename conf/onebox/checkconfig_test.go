@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"pegasus/netcore/heldport"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // --check-config opens the storage providers as a start does, without contacting them.

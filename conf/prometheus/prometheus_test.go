@@ -20,9 +20,9 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 func TestAlertRules(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/spnego"
 
-	"pegasus/netcore/krb5conf"
+	"pegasus/netcore/login/kerberos/krb5conf"
 )
 
 // Kerberos returns the KMS.Do for a service that requires SPNEGO. It authenticates as the principal

@@ -20,8 +20,8 @@ import (
 
 	"pegasus/metasvc/internal/journal"
 	"pegasus/netcore/health/loadreport"
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // TestScaleOfDaemon has a real meta server, with a third of a core, take in the servers of the

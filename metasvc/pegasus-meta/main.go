@@ -29,7 +29,7 @@ import (
 	"pegasus/netcore/health/diagnose"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
-	"pegasus/netcore/timerslack"
+	"pegasus/netcore/loop/timerslack"
 )
 
 const usage = `usage: pegasus-meta --config FILE [--check-config | --check-host | --backup FILE | --restore FILE]

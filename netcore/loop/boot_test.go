@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/heldport"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // A connection may be accepted before the loop has its own handle, that is before Start can return. What it asks for

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"pegasus/netcore/internal/spin"
-	"pegasus/netcore/timerslack"
+	"pegasus/netcore/loop/timerslack"
 	"pegasus/netcore/tlsconn"
 )
 

@@ -18,8 +18,8 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
-	"pegasus/netcore/mailbox"
-	"pegasus/netcore/timer"
+	"pegasus/netcore/loop/mailbox"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/tlsconn"
 )
 

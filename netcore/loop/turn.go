@@ -7,8 +7,8 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
-	"pegasus/netcore/mailbox"
-	"pegasus/netcore/timer"
+	"pegasus/netcore/loop/mailbox"
+	"pegasus/netcore/loop/timer"
 )
 
 // A turn is the unit of batching: input of several sessions and messages of several posters are delivered, then

@@ -13,7 +13,7 @@ import (
 
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
-	"pegasus/netcore/timer"
+	"pegasus/netcore/loop/timer"
 )
 
 // Nothing here waits: dialling blocks, so it happens in the lane of a Dialer, and its outcome comes back to the loop as

@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 func TestMain(m *testing.M) {

@@ -3,7 +3,7 @@ package admin
 import (
 	"strings"
 
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/session"

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/session"

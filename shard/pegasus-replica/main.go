@@ -25,7 +25,7 @@ import (
 	"pegasus/netcore/health/debugport"
 	"pegasus/netcore/health/diagnose"
 	"pegasus/netcore/lane"
-	"pegasus/netcore/timerslack"
+	"pegasus/netcore/loop/timerslack"
 	"pegasus/shard"
 )
 

@@ -7,7 +7,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/netcore/heldport"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // Without a running cluster, a command says so and explains how to start one.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hibiken/asynq"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // BenchmarkQueue measures jobs per second through asynq, from enqueueing to the handler, with 16

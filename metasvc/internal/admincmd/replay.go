@@ -3,8 +3,8 @@ package admincmd
 import (
 	"time"
 
+	replaycache "pegasus/netcore/login/kerberos/replay"
 	"pegasus/netcore/proto"
-	replaycache "pegasus/netcore/replay"
 )
 
 // replayCommands serve this meta server's part of the cluster's Kerberos replay cache.

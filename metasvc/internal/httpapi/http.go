@@ -11,7 +11,7 @@ import (
 	"pegasus/metasvc/internal/records"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // wipe empties the disk of a member that does not run.

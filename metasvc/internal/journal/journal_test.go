@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 
 	"go.uber.org/goleak"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // server answers reads of partitions below 3, refuses 3 and 4, and says nothing about the others; a

@@ -10,7 +10,7 @@ import (
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/proto"
 )
 

@@ -11,9 +11,9 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/metasvc/core"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/timer"
 )
 
 // A follower redirects clients to the leader where they support it: after ERR_FORWARD_TO_OTHERS a

@@ -1,7 +1,7 @@
 package server
 
 import (
-	replaycache "pegasus/netcore/replay"
+	replaycache "pegasus/netcore/login/kerberos/replay"
 )
 
 // shareReplayCache makes this server register its own Kerberos logins with the meta group.

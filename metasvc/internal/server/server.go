@@ -17,7 +17,7 @@ import (
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/health/certhealth"
 	"pegasus/netcore/health/problem"
@@ -25,12 +25,12 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/login"
+	replaycache "pegasus/netcore/login/kerberos/replay"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
-	replaycache "pegasus/netcore/replay"
-	"pegasus/netcore/timer"
 	"pegasus/netcore/tlsconn"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"pegasus/netcore/krb5conf"
 	"pegasus/netcore/login"
+	"pegasus/netcore/login/kerberos/krb5conf"
 )
 
 // Client is a server's credential for other clusters. They must have the same principal as this

@@ -28,7 +28,7 @@ import (
 
 	"pegasus/netcore/access"
 	"pegasus/netcore/login"
-	"pegasus/netcore/replay"
+	"pegasus/netcore/login/kerberos/replay"
 )
 
 // Name is the SASL name of the mechanism.

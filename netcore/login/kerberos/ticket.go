@@ -18,7 +18,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
-	"pegasus/netcore/replay"
+	"pegasus/netcore/login/kerberos/replay"
 )
 
 // accept verifies a client's AP-REQ. proof is nil unless the client asks for mutual authentication.

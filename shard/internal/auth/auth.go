@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/access"
-	"pegasus/netcore/audit"
+	"pegasus/netcore/access/audit"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"

@@ -24,8 +24,8 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/timer"
 )
 
 // Server is the replica server that the link represents. Its methods are called on the link's loop.

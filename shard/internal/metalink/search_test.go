@@ -13,9 +13,9 @@ import (
 
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/netcore/timer"
 )
 
 // fakeMeta answers Hello and beacons as a leader, or names another meta server.

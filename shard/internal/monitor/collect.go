@@ -24,7 +24,7 @@ import (
 	"pegasus/engine/rowcache"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
-	"pegasus/netcore/mailbox"
+	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/metric"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"

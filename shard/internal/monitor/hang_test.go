@@ -11,7 +11,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/loop"
-	"pegasus/netcore/mailbox"
+	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/datadir"
 )

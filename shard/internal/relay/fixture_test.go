@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/timer"
 	"pegasus/shard/internal/session"
 )
 

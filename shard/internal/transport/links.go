@@ -11,9 +11,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/timer"
 )
 
 // Loop is the event loop that links and leases belong to.

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
-	"pegasus/netcore/boottime"
+	"pegasus/netcore/clustertime/boottime"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"pegasus/netcore/heldport"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
 )
 
 // Realm is served until the test ends.
