@@ -227,28 +227,3 @@ func hex(c byte) byte {
 	}
 	return 16
 }
-
-// Size returns the length of the first of several complete replies.
-func Size(replies []byte) int {
-	at := 0
-	for left := 1; left > 0 && at < len(replies); left-- {
-		line := bytes.Index(replies[at:], []byte("\r\n"))
-		if line < 0 {
-			return len(replies)
-		}
-		kind := replies[at]
-		n, _ := ParseInt(replies[at+1 : at+line])
-		at += line + 2
-		switch kind {
-		case '$', '=':
-			if n >= 0 {
-				at += int(n) + 2
-			}
-		case '*', '~', '>':
-			left += int(max(n, 0))
-		case '%':
-			left += int(2 * max(n, 0))
-		}
-	}
-	return min(at, len(replies))
-}
