@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -71,31 +71,19 @@ func (c *redisConn) do(ctx context.Context, words ...string) (content, error) {
 	return c.reply()
 }
 
-func (c *redisConn) reply() (last content, err error) {
-	line, err := c.in.ReadString('\n')
-	if err != nil {
-		return content{}, err
+func (c *redisConn) reply() (content, error) {
+	r, err := resp.Read(c.in)
+	for len(r.Items) > 0 {
+		last := len(r.Items) - 1
+		if failed := slices.IndexFunc(r.Items, resp.Reply.IsError); failed >= 0 {
+			last = failed
+		}
+		r = r.Items[last]
 	}
-	kind, text := line[0], line[1:len(line)-2]
-	switch kind {
-	case '-':
-		return content{}, errorReply(text)
-	case '+', ':':
-		return content{true, text}, nil
+	if r.IsError() {
+		return content{}, errorReply(r.Text)
 	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
-		return content{}, err
-	}
-	if kind == '$' {
-		value := make([]byte, n+2)
-		_, err = io.ReadFull(c.in, value)
-		return content{true, string(value[:n])}, err
-	}
-	for ; n > 0 && err == nil; n-- {
-		last, err = c.reply()
-	}
-	return last, err
+	return content{r.Text != nil, string(r.Text)}, err
 }
 
 // redisClient is a client of one Redis port. It pipelines the commands of each partition on one

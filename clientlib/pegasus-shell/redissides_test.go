@@ -46,14 +46,12 @@ func (s side) knows(command string) bool {
 
 // leaves are the strings and numbers of a reply.
 func leaves(reply string) (all []string) {
-	for reply != "" {
-		head, rest, _ := strings.Cut(reply, "\r\n")
-		if n, _ := strconv.Atoi(head[1:]); head[0] == '$' && n >= 0 {
-			all, rest = append(all, rest[:n]), rest[n+2:]
-		} else if head[0] != '*' {
-			all = append(all, head[1:])
+	for r, rest, err := resp.Cut([]byte(reply)); err == nil; r, rest, err = resp.Cut(rest) {
+		if r.IsNull() {
+			all = append(all, "null")
+		} else if r.Kind != '*' {
+			all = append(all, string(r.Text))
 		}
-		reply = rest
 	}
 	return all
 }

@@ -194,8 +194,8 @@ func (f *Follower) planOthers(ctx context.Context, p plan, others []dbChange) er
 		}
 		for i, c := range some {
 			verb := strings.ToUpper(string(c.words[0]))
-			for _, key := range keys[i].list {
-				f.add(p, c.db, key.text, c.end, step{})
+			for _, key := range keys[i].Items {
+				f.add(p, c.db, key.Text, c.end, step{})
 			}
 			why := ""
 			switch w := c.words; {
@@ -212,7 +212,7 @@ func (f *Follower) planOthers(ctx context.Context, p plan, others []dbChange) er
 			case verb == "FLUSHDB" || verb == "SWAPDB": // of databases without a table
 			case verb == "EVAL" || verb == "EVALSHA":
 				why = "changes by scripts to undeclared keys (lua-replicate-commands is off)"
-			case len(keys[i].list) == 0:
+			case len(keys[i].Items) == 0:
 				why = "the effect of the command " + verb
 			}
 			if why != "" {
@@ -269,7 +269,7 @@ func run(ctx context.Context, t target, steps []step) bool {
 			}
 		}
 		replies, err := t.once(ctx, commands...)
-		if err != nil || slices.ContainsFunc(guards, func(i int) bool { return number(replies[i].text) != 1 }) {
+		if err != nil || slices.ContainsFunc(guards, func(i int) bool { return replies[i].Int() != 1 }) {
 			return false
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"pegasus/clientlib/internal/fromredis/rdb"
+	"pegasus/netcore/resp"
 )
 
 // fetcher holds the state with which a Follower reads keys as an ordinary client.
@@ -95,7 +96,7 @@ func (f *Follower) checkPermissions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		f.exact = len(known.at(0).list) > 0
+		f.exact = len(known.At(0).Items) > 0
 		for _, try := range []command{words("SELECT", 0), words("TIME"), words("TYPE", key),
 			words(f.expiry(), key), words("DUMP", key), words("COMMAND", "GETKEYS", "GET", key)} {
 			if r, err := c.do(try); err != nil && !isMoved(r) {
@@ -107,8 +108,8 @@ func (f *Follower) checkPermissions(ctx context.Context) error {
 }
 
 // isMoved reports whether a reply is a MOVED redirection of Redis Cluster.
-func isMoved(r reply) bool {
-	return r.kind == '-' && len(r.text) > 5 && string(r.text[:5]) == "MOVED"
+func isMoved(r resp.Reply) bool {
+	return r.IsError() && len(r.Text) > 5 && string(r.Text[:5]) == "MOVED"
 }
 
 func (f *fetcher) expiry() string {
@@ -119,7 +120,7 @@ func (f *fetcher) expiry() string {
 }
 
 // offsetOf returns the replication offset in a reply to INFO replication.
-func (f *Follower) offsetOf(info reply) (int64, error) {
+func (f *Follower) offsetOf(info resp.Reply) (int64, error) {
 	all := parseInfo(info)
 	if all["master_replid"] != f.id {
 		return 0, errors.New("it is no longer the server of the snapshot: it was restarted, or there was a fail-over")
@@ -140,19 +141,19 @@ func (f *Follower) currentOffset(ctx context.Context) (offset int64, err error) 
 }
 
 // pipeline returns the replies to commands, including error replies.
-func (f *Follower) pipeline(ctx context.Context, commands []command) ([]reply, error) {
-	replies := make([]reply, len(commands))
+func (f *Follower) pipeline(ctx context.Context, commands []command) ([]resp.Reply, error) {
+	replies := make([]resp.Reply, len(commands))
 	return replies, f.withConn(ctx, func(c *conn) error {
 		err := c.send(commands...)
 		for i := 0; err == nil && i < len(commands); i++ {
-			replies[i], err = readReply(c.in, 0)
+			replies[i], err = resp.Read(c.in)
 		}
 		return err
 	})
 }
 
 // keysOf returns a list of keys for each change, or an error for one without keys.
-func (f *Follower) keysOf(ctx context.Context, changes []dbChange) ([]reply, error) {
+func (f *Follower) keysOf(ctx context.Context, changes []dbChange) ([]resp.Reply, error) {
 	var commands []command
 	for _, c := range changes {
 		commands = append(commands, append(words("COMMAND", "GETKEYS"), c.words...))
@@ -194,7 +195,7 @@ func (f *Follower) fetchSome(ctx context.Context, w *writer, names []dbKey, next
 	if err != nil {
 		return err
 	}
-	dumped := func(i int) bool { return f.Tables[names[i].db] != nil && isSupportedType(types[2*i+1].text) }
+	dumped := func(i int) bool { return f.Tables[names[i].db] != nil && isSupportedType(types[2*i+1].Text) }
 	done := 0 // a retry continues after the keys that the first connection delivered
 	return f.withConn(ctx, func(c *conn) error {
 		commands = commands[:0]
@@ -230,17 +231,17 @@ func (f *Follower) fetchCommands(n dbKey, dump bool) []command {
 // must be fetched again.
 func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settled bool, err error) {
 	questions := f.fetchCommands(n, dumped)
-	var selected, before, now, expiry, kind reply
-	for i, r := range []*reply{&selected, &before, &now, &expiry, &kind} {
+	var selected, before, now, expiry, kind resp.Reply
+	for i, r := range []*resp.Reply{&selected, &before, &now, &expiry, &kind} {
 		if *r, err = c.reply(string(questions[i][0])); err != nil {
 			return false, err
 		}
 	}
 	key := rdb.Piece{DB: n.db, Key: []byte(n.key), First: true, Last: true}
-	if at := number(expiry.text); at >= 0 && f.exact {
+	if at := expiry.Int(); at >= 0 && f.exact {
 		key.Expires = at
 	} else if at >= 0 {
-		key.Expires = 1000*number(now.at(0).text) + number(now.at(1).text)/1000 + at
+		key.Expires = 1000*now.At(0).Int() + now.At(1).Int()/1000 + at
 	}
 	// The last piece is written in the background, so it is held back until no retry can follow.
 	last := &key
@@ -263,11 +264,11 @@ func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settle
 	switch {
 	case dumped:
 		err = w.add(last)
-	case f.Tables[n.db] == nil && string(kind.text) == "none":
-	case f.Tables[n.db] != nil && isSupportedType(kind.text):
+	case f.Tables[n.db] == nil && string(kind.Text) == "none":
+	case f.Tables[n.db] != nil && isSupportedType(kind.Text):
 		return false, nil
 	default:
-		key.Unread = "type " + string(kind.text)
+		key.Unread = "type " + string(kind.Text)
 		err = w.add(&key)
 	}
 	if err == nil {
@@ -279,16 +280,16 @@ func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settle
 // readDump writes a key to its table while the reply to DUMP is still arriving. It returns the last
 // piece without writing it.
 func readDump(c *conn, key rdb.Piece, w *writer) (last *rdb.Piece, err error) {
-	head, size, err := readHead(c.in)
+	head, err := resp.ReadHead(c.in)
 	switch {
 	case err != nil:
 		return nil, err
-	case head.kind != '$':
-		return nil, fmt.Errorf("DUMP is refused: %s", head.text)
-	case size < 0:
+	case head.Kind != '$':
+		return nil, fmt.Errorf("DUMP is refused: %s", head.Text)
+	case head.IsNull():
 		return &key, nil // a key without items is deleted
 	}
-	dump := io.LimitReader(c.in, size+2)
+	dump := io.LimitReader(c.in, int64(head.Len)+2)
 	key.Last = false
 	err = rdb.ReadDump(bufio.NewReader(dump), key, func(p *rdb.Piece) error {
 		if p.Last {

@@ -2,7 +2,6 @@ package fromredis
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/internal/fromredis/rdb"
+	"pegasus/netcore/resp"
 )
 
 // Follower is a replica of a live Redis server: it writes a snapshot into the tables, and then the
@@ -123,7 +123,7 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 	l = &link{spool: newSpool(), close: cancel}
 	l.in = bufio.NewReaderSize(l.spool, 64<<10)
 	c, err := f.Server.dial(ctx)
-	var r reply
+	var r resp.Reply
 	if err == nil {
 		// Valkey sends field expiries only to replicas of this version. Redis rejects the option.
 		_, _ = c.do(words("REPLCONF", "version", "9.0.0"))
@@ -153,19 +153,18 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 			}
 		}
 	})
-	return l, string(r.text), nil
+	return l, string(r.Text), nil
 }
 
 // snapshot imports the snapshot at the start of a link. Its header has its size, or a marker that
 // also follows it; neither is needed to find its end.
 func (f *Follower) snapshot(ctx context.Context, l *link) (err error) {
-	var head []byte
-	for len(head) == 0 {
-		if head, _, err = readLine(l.in); err != nil {
-			return fmt.Errorf("no snapshot received: %w", err)
-		}
+	line, _, err := resp.ReadLine(l.in)
+	if err != nil {
+		return fmt.Errorf("no snapshot received: %w", err)
 	}
-	if head[0] != '$' {
+	head := strings.TrimRight(string(line), "\r\n")
+	if !strings.HasPrefix(head, "$") {
 		return fmt.Errorf("expected a snapshot, got %.200q", head)
 	}
 	s, err := f.load(ctx, l.in, rdb.Read)
@@ -173,7 +172,7 @@ func (f *Follower) snapshot(ctx context.Context, l *link) (err error) {
 		return fmt.Errorf("the snapshot: %w", err)
 	}
 	f.db = s.StreamDB
-	if mark, marked := bytes.CutPrefix(head, []byte("$EOF:")); marked && err == nil {
+	if mark, marked := strings.CutPrefix(head, "$EOF:"); marked && err == nil {
 		_, err = l.in.Discard(len(mark))
 	}
 	return err
@@ -211,20 +210,20 @@ func (f *Follower) read(ctx context.Context, l *link, offset int64, to chan<- ba
 			if taken, filled := l.spool.positions(); len(b.changes) > 0 && taken == filled && l.in.Buffered() == 0 {
 				break
 			}
-			r, err := readReply(l.in, 0)
+			r, err := resp.Read(l.in)
 			switch {
 			case errors.Is(err, errLost):
 				l.close()
 				l, b.err = f.reopen(ctx, offset, err)
 			case err != nil:
 				b.err = err
-			case len(r.list) == 0:
-				b.err = fmt.Errorf("the stream has %c%.200s instead of a command", r.kind, r.text)
+			case len(r.Items) == 0:
+				b.err = fmt.Errorf("the stream has %c%.200s instead of a command", r.Kind, r.Text)
 			default:
-				offset += r.size
-				c := change{words: make(command, len(r.list)), end: offset}
-				for i, word := range r.list {
-					c.words[i] = word.text
+				offset += int64(r.Size)
+				c := change{words: make(command, len(r.Items)), end: offset}
+				for i, word := range r.Items {
+					c.words[i] = word.Text
 				}
 				b.changes = append(b.changes, c)
 			}

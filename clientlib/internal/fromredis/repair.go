@@ -151,7 +151,7 @@ func (r *Repair) move(ctx context.Context, s misplacedRecord, count int) error {
 		return err
 	}
 	otherType := bytes.HasPrefix([]byte(refused), []byte("WRONGTYPE"))
-	conflict := otherType || err == nil && replies[0].kind != '+' && !bytes.Equal(replies[1].text, s.value)
+	conflict := otherType || err == nil && replies[0].Kind != '+' && !bytes.Equal(replies[1].Text, s.value)
 	outcome := &r.Moved
 	switch {
 	case conflict && r.OnConflict == Drop:

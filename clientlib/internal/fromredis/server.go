@@ -88,8 +88,8 @@ func (s *Server) dial(ctx context.Context) (*conn, error) {
 	}
 	r, err := c.do(greeting)
 	switch {
-	case r.kind == '-' && (len(greeting) > 1 || strings.HasPrefix(string(r.text), "NOAUTH")):
-		err = fmt.Errorf("%w: %s", ErrLogin, r.text)
+	case r.IsError() && (len(greeting) > 1 || strings.HasPrefix(string(r.Text), "NOAUTH")):
+		err = fmt.Errorf("%w: %s", ErrLogin, r.Text)
 	case errors.Is(err, errLost) && s.TLS == nil:
 		err = fmt.Errorf("%w. If it requires TLS, use an address that begins with rediss://", err)
 	}
@@ -115,25 +115,25 @@ func (c *conn) send(commands ...command) error {
 }
 
 // reply reads the reply to a command; to is its name, for errors.
-func (c *conn) reply(to string) (reply, error) {
-	r, err := readReply(c.in, 0)
-	if err == nil && r.kind == '-' {
-		err = fmt.Errorf("%s is refused: %s", to, r.text)
+func (c *conn) reply(to string) (resp.Reply, error) {
+	r, err := resp.Read(c.in)
+	if err == nil && r.IsError() {
+		err = fmt.Errorf("%s is refused: %s", to, r.Text)
 	}
 	return r, err
 }
 
-func (c *conn) do(words command) (reply, error) {
+func (c *conn) do(words command) (resp.Reply, error) {
 	if err := c.send(words); err != nil {
-		return reply{}, err
+		return resp.Reply{}, err
 	}
 	return c.reply(string(words[0]))
 }
 
 // parseInfo parses the fields of a reply to INFO.
-func parseInfo(info reply) map[string]string {
+func parseInfo(info resp.Reply) map[string]string {
 	all := map[string]string{}
-	for line := range strings.Lines(string(info.text)) {
+	for line := range strings.Lines(string(info.Text)) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			all[name] = value
 		}

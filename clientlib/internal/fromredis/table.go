@@ -1,7 +1,6 @@
 package fromredis
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +49,7 @@ type target struct {
 
 // once runs commands as a transaction, without retries, and returns their replies. The first error
 // reply is returned as a refusal.
-func (t target) once(ctx context.Context, commands ...command) ([]reply, error) {
+func (t target) once(ctx context.Context, commands ...command) ([]resp.Reply, error) {
 	if _, err := clientlib.RawKey(nil, t.key, nil); err != nil && len(t.key) > 0 {
 		return nil, tooLong
 	}
@@ -71,19 +70,19 @@ func (t target) once(ctx context.Context, commands ...command) ([]reply, error) 
 	if result.Error != proto.StorageOK {
 		return nil, &clientlib.ServerError{Status: result.Error}
 	}
-	all, err := readReply(bytes.NewBuffer(result.Value), 0)
+	all, err := resp.Decode(result.Value)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range append(all.list, all) {
-		if r.kind == '-' {
-			return nil, refusal(strings.TrimPrefix(string(r.text), "ERR "))
+	for _, r := range append(all.Items, all) {
+		if r.IsError() {
+			return nil, refusal(strings.TrimPrefix(string(r.Text), "ERR "))
 		}
 	}
-	if len(all.list) != len(commands) {
-		return nil, fmt.Errorf("%w: %d replies to %d commands", clientlib.ErrReply, len(all.list), len(commands))
+	if len(all.Items) != len(commands) {
+		return nil, fmt.Errorf("%w: %d replies to %d commands", clientlib.ErrReply, len(all.Items), len(commands))
 	}
-	return all.list, nil
+	return all.Items, nil
 }
 
 const (
@@ -108,7 +107,7 @@ func retry(ctx context.Context, f func() error) error {
 }
 
 // do runs idempotent commands as a transaction, with retries.
-func (t target) do(ctx context.Context, commands ...command) (replies []reply, err error) {
+func (t target) do(ctx context.Context, commands ...command) (replies []resp.Reply, err error) {
 	err = retry(ctx, func() error {
 		replies, err = t.once(ctx, commands...)
 		return err

@@ -3,13 +3,13 @@ package redistest
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
 
@@ -52,9 +52,10 @@ func Start(t testing.TB) string {
 
 // Conn is a connection to any server that speaks RESP.
 type Conn struct {
-	t    testing.TB
-	conn net.Conn
-	in   *bufio.Reader
+	t        testing.TB
+	conn     net.Conn
+	in       *bufio.Reader
+	received bytes.Buffer // read from conn, and not yet returned as a reply
 }
 
 // Dial connects; an address with a slash is a socket.
@@ -78,7 +79,9 @@ func TryDial(t testing.TB, address string) (*Conn, error) {
 		return nil, err
 	}
 	t.Cleanup(func() { conn.Close() })
-	return &Conn{t: t, conn: conn, in: bufio.NewReader(conn)}, nil
+	c := &Conn{t: t, conn: conn}
+	c.in = bufio.NewReader(io.TeeReader(conn, &c.received))
+	return c, nil
 }
 
 // Send writes bytes.
@@ -110,18 +113,17 @@ func (c *Conn) Try(line string) (string, error) {
 	if _, err := c.conn.Write(resp.AppendCommand(nil, words...)); err != nil {
 		return "", err
 	}
-	reply, err := c.reply(nil)
-	return string(reply), err
+	return c.reply()
 }
 
 // Reply takes the next reply.
 func (c *Conn) Reply() string {
 	c.t.Helper()
-	reply, err := c.reply(nil)
+	reply, err := c.reply()
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return string(reply)
+	return reply
 }
 
 // Close ends the connection.
@@ -138,34 +140,8 @@ func (c *Conn) Closed() string {
 	return string(rest)
 }
 
-func (c *Conn) reply(b []byte) ([]byte, error) {
-	line, err := c.in.ReadBytes('\n')
-	if err != nil {
-		return b, err
-	}
-	b = append(b, line...)
-	if len(line) < 3 {
-		return b, errors.New("an empty line where a reply begins")
-	}
-	n, _ := strconv.Atoi(string(line[1 : len(line)-2]))
-	switch line[0] {
-	case '$', '=':
-		if n >= 0 {
-			body := make([]byte, n+2)
-			_, err = io.ReadFull(c.in, body)
-			b = append(b, body...)
-		}
-		return b, err
-	case '%', '|':
-		n *= 2
-	case '*', '~', '>':
-	default:
-		return b, nil
-	}
-	for range n {
-		if b, err = c.reply(b); err != nil {
-			break
-		}
-	}
-	return b, err
+// reply returns the next reply as it was on the wire.
+func (c *Conn) reply() (string, error) {
+	r, err := resp.Read(c.in)
+	return string(c.received.Next(r.Size)), err
 }

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"bytes"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -11,39 +10,40 @@ import (
 
 // readReply converts the first reply of a host to a Lua value.
 func (m *machine) readReply(reply []byte) (v lua.LValue, rest []byte) {
-	line, rest, _ := bytes.Cut(reply[1:], []byte("\r\n"))
-	n, _ := resp.ParseInt(line)
-	switch kind := reply[0]; {
-	case kind == ':':
-		return lua.LNumber(n), rest
-	case kind == '+':
-		return m.tagged("ok", m.stringOf(line)), rest
-	case kind == '-':
-		return m.tagged("err", m.stringOf(line)), rest
-	case kind == ',':
-		f, _ := parseNumber(string(line))
+	r, rest, err := resp.Cut(reply)
+	switch {
+	case err != nil:
+		m.stop(ErrHost)
+	case r.Kind == ':':
+		return lua.LNumber(r.Int()), rest
+	case r.Kind == '+':
+		return m.tagged("ok", m.stringOf(r.Text)), rest
+	case r.Kind == '-':
+		return m.tagged("err", m.stringOf(r.Text)), rest
+	case r.Kind == ',':
+		f, _ := parseNumber(string(r.Text))
 		return m.tagged("double", lua.LNumber(f)), rest
-	case kind == '_':
+	case r.Kind == '_':
 		return lua.LNil, rest
-	case n < 0:
+	case r.IsNull():
 		return lua.LFalse, rest
-	case kind == '$':
-		return m.stringOf(rest[:n]), rest[n+2:]
-	case kind == '=':
-		text := m.tagged("format", m.stringOf(rest[:3]))
-		m.setEntry(text, lua.LString("string"), m.stringOf(rest[4:n]))
-		return m.tagged("verbatim_string", text), rest[n+2:]
-	case kind == '*':
-		t := m.newTable(int(n))
-		for i := range int(n) {
+	case r.Kind == '$':
+		return m.stringOf(r.Text), rest
+	case r.Kind == '=':
+		text := m.tagged("format", m.stringOf(r.Text[:3]))
+		m.setEntry(text, lua.LString("string"), m.stringOf(r.Text[4:]))
+		return m.tagged("verbatim_string", text), rest
+	case r.Kind == '*':
+		t := m.newTable(r.Len)
+		for i := range r.Len {
 			v, rest = m.readReply(rest)
 			t.RawSetInt(i+1, v)
 		}
 		return t, rest
 	}
-	t, tag := m.newTable(0), "set"
-	if reply[0] == '%' {
-		tag = "map"
+	t, tag, n := m.newTable(0), "set", r.Len
+	if r.Kind == '%' {
+		tag, n = "map", r.Len/2
 	}
 	for range n {
 		var key lua.LValue

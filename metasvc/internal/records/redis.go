@@ -15,26 +15,34 @@ import (
 
 // The primary decodes Redis keys, as it does for the Redis port, which need not be enabled.
 
+// commandError is an error reply.
+type commandError string
+
+func (e commandError) Error() string { return string(e) }
+
 // evaluate runs a read command in the partition that has a hash.
-func (r *reader) evaluate(hash uint64, hashKey []byte, words ...[]byte) (reply, error) {
+func (r *reader) evaluate(hash uint64, hashKey []byte, words ...[]byte) (resp.Reply, error) {
 	req := proto.RedisRequest{HashKey: hashKey, Commands: resp.AppendCommand(nil, words...)}
 	result, err := r.call(proto.CodeRedisRead, hash, req.AppendArgs(nil))
 	if err != nil {
-		return reply{}, err
+		return resp.Reply{}, err
 	}
 	var m proto.ReadResponse
 	if err := m.DecodeResult(result); err != nil {
-		return reply{}, err
+		return resp.Reply{}, err
 	}
 	if m.Error != proto.StorageOK {
-		return reply{}, fmt.Errorf("the read failed with storage status %v", m.Error)
+		return resp.Reply{}, fmt.Errorf("the read failed with storage status %v", m.Error)
 	}
-	answer, _, err := decodeReply(m.Value)
+	answer, err := resp.Decode(m.Value)
+	if answer.IsError() {
+		return resp.Reply{}, commandError(answer.Text)
+	}
 	return answer, err
 }
 
 // command runs a read command on a key.
-func (r *reader) command(name string, key []byte, args ...string) (reply, error) {
+func (r *reader) command(name string, key []byte, args ...string) (resp.Reply, error) {
 	words := [][]byte{[]byte(name), key}
 	for _, a := range args {
 		words = append(words, []byte(a))
@@ -62,15 +70,15 @@ func (r *reader) redisKeys() error {
 			if err != nil {
 				return err
 			}
-			for i := 1; i < len(found.items); i++ {
-				key := found.items[i].text
+			for i := 1; i < len(found.Items); i++ {
+				key := found.Items[i].Text
 				kind, err := r.command("type", key)
 				if err != nil {
 					return err
 				}
-				r.add(console.Record{Key: r.linked(key, key), Label: string(kind.text)})
+				r.add(console.Record{Key: r.linked(key, key), Label: string(kind.Text)})
 			}
-			from = found.at(0).text
+			from = found.At(0).Text
 		}
 	}
 	return nil
@@ -95,29 +103,29 @@ var collections = map[string]collection{
 // redisKey shows a string, a page of elements, or one element.
 func (r *reader) redisKey() error {
 	kind, err := r.command("type", r.key)
-	if r.page.Type = string(kind.text); err != nil || r.page.Type == "none" {
+	if r.page.Type = string(kind.Text); err != nil || r.page.Type == "none" {
 		return err
 	}
 	ttl, err := r.command("pttl", r.key)
 	if err != nil {
 		return err
 	}
-	if ms := ttl.integer(); ms >= 0 {
+	if ms := ttl.Int(); ms >= 0 {
 		r.page.Expires = r.table.At + ms
 	}
 	c, isCollection := collections[r.page.Type]
 	var value []byte
 	switch {
 	case !isCollection:
-		var s reply
+		var s resp.Reply
 		s, err = r.command("get", r.key)
-		value = s.text
+		value = s.Text
 	case r.element != nil:
 		value, err = c.element(r)
 	default:
 		// A hash that native clients wrote may be too large to count, and can still be listed.
 		if length, err := r.command(c.length, r.key); err == nil {
-			r.page.Length = length.integer()
+			r.page.Length = length.Int()
 		} else if !errors.As(err, new(commandError)) {
 			return err
 		}
@@ -142,7 +150,7 @@ func invalidIfRefused(err error) error {
 func valueBy(command string) func(*reader) ([]byte, error) {
 	return func(r *reader) ([]byte, error) {
 		value, err := r.command(command, r.key, string(r.element))
-		return value.text, err
+		return value.Text, err
 	}
 }
 
@@ -150,7 +158,7 @@ func valueBy(command string) func(*reader) ([]byte, error) {
 func memberBy(command string) func(*reader) ([]byte, error) {
 	return func(r *reader) ([]byte, error) {
 		found, err := r.command(command, r.key, string(r.element))
-		if found.text == nil || r.page.Type == "set" && found.integer() == 0 {
+		if found.Text == nil || r.page.Type == "set" && found.Int() == 0 {
 			return nil, err
 		}
 		return r.element, err
@@ -158,20 +166,20 @@ func memberBy(command string) func(*reader) ([]byte, error) {
 }
 
 func (r *reader) hashFields() error {
-	return r.byName("hscan", 2, func(e []reply) console.Record {
-		return console.Record{Name: preview(e[0].text), Value: r.linked(e[1].text, e[0].text)}
+	return r.byName("hscan", 2, func(e []resp.Reply) console.Record {
+		return console.Record{Name: preview(e[0].Text), Value: r.linked(e[1].Text, e[0].Text)}
 	})
 }
 
 func (r *reader) setMembers() error {
-	return r.byName("sscan", 1, func(e []reply) console.Record {
-		return console.Record{Value: r.linked(e[0].text, e[0].text)}
+	return r.byName("sscan", 1, func(e []resp.Reply) console.Record {
+		return console.Record{Value: r.linked(e[0].Text, e[0].Text)}
 	})
 }
 
 // byName lists elements of width items each, in the order of their names. Its cursor is a position
 // of the scan. One step of a scan returns at least a page, unless the key ends.
-func (r *reader) byName(command string, width int, row func([]reply) console.Record) error {
+func (r *reader) byName(command string, width int, row func([]resp.Reply) console.Record) error {
 	cursor := redis.FirstCursor
 	if len(r.position) > 0 {
 		cursor = string(r.position)
@@ -180,10 +188,10 @@ func (r *reader) byName(command string, width int, row func([]reply) console.Rec
 	if err != nil {
 		return err
 	}
-	items, next := step.at(1).items, step.at(0).text
+	items, next := step.At(1).Items, step.At(0).Text
 	for i := 0; i+width <= len(items); i += width {
 		if r.full() {
-			next = append([]byte{redis.CursorMark}, items[i-width].text...)
+			next = append([]byte{redis.CursorMark}, items[i-width].Text...)
 			break
 		}
 		r.add(row(items[i : i+width]))
@@ -195,32 +203,32 @@ func (r *reader) byName(command string, width int, row func([]reply) console.Rec
 }
 
 func (r *reader) listElements() error {
-	return r.byRank("lrange", nil, func(rank int, e []reply) console.Record {
+	return r.byRank("lrange", nil, func(rank int, e []resp.Reply) console.Record {
 		index := strconv.Itoa(rank)
-		return console.Record{Label: index, Value: r.linked(e[0].text, []byte(index))}
+		return console.Record{Label: index, Value: r.linked(e[0].Text, []byte(index))}
 	})
 }
 
 func (r *reader) sortedMembers() error {
-	return r.byRank("zrange", []string{"withscores"}, func(_ int, e []reply) console.Record {
-		return console.Record{Label: string(e[1].text), Value: r.linked(e[0].text, e[0].text)}
+	return r.byRank("zrange", []string{"withscores"}, func(_ int, e []resp.Reply) console.Record {
+		return console.Record{Label: string(e[1].Text), Value: r.linked(e[0].Text, e[0].Text)}
 	})
 }
 
 // byRank lists elements by position; each option adds an item to them. Its cursor is a rank.
-func (r *reader) byRank(command string, options []string, row func(int, []reply) console.Record) error {
+func (r *reader) byRank(command string, options []string, row func(int, []resp.Reply) console.Record) error {
 	width := 1 + len(options)
 	for rank := r.number; ; {
 		bounds := []string{strconv.Itoa(rank), strconv.Itoa(rank + batchRows - 1)}
 		batch, err := r.command(command, r.key, append(bounds, options...)...)
-		for i := 0; i+width <= len(batch.items); i, rank = i+width, rank+1 {
+		for i := 0; i+width <= len(batch.Items); i, rank = i+width, rank+1 {
 			if r.full() {
 				r.continueAt(rank, nil)
 				return nil
 			}
-			r.add(row(rank, batch.items[i:i+width]))
+			r.add(row(rank, batch.Items[i:i+width]))
 		}
-		if err != nil || len(batch.items) < batchRows*width {
+		if err != nil || len(batch.Items) < batchRows*width {
 			return err
 		}
 	}
@@ -234,8 +242,8 @@ func (r *reader) streamEntries() error {
 	}
 	for {
 		batch, err := r.command("xrange", r.key, from, "+", "count", strconv.Itoa(batchRows))
-		for _, entry := range batch.items {
-			id, fields, first := entry.at(0).text, entry.at(1).items, 0
+		for _, entry := range batch.Items {
+			id, fields, first := entry.At(0).Text, entry.At(1).Items, 0
 			if bytes.Equal(id, r.position) {
 				first = r.number
 			}
@@ -244,12 +252,12 @@ func (r *reader) streamEntries() error {
 					r.continueAt(i, id)
 					return nil
 				}
-				value := r.linked(fields[2*i+1].text, fmt.Appendf(nil, "%s/%d", id, i))
-				r.add(console.Record{Label: string(id), Name: preview(fields[2*i].text), Value: value})
+				value := r.linked(fields[2*i+1].Text, fmt.Appendf(nil, "%s/%d", id, i))
+				r.add(console.Record{Label: string(id), Name: preview(fields[2*i].Text), Value: value})
 			}
 			from = "(" + string(id)
 		}
-		if err != nil || len(batch.items) < batchRows || from == "("+lastStreamID {
+		if err != nil || len(batch.Items) < batchRows || from == "("+lastStreamID {
 			return err
 		}
 	}
@@ -266,5 +274,5 @@ func (r *reader) streamValue() ([]byte, error) {
 		return nil, fmt.Errorf("%w: an element of a stream is ID/INDEX", ErrQuery)
 	}
 	entries, err := r.command("xrange", r.key, id, id, "count", "1")
-	return entries.at(0).at(1).at(2*int(i) + 1).text, err
+	return entries.At(0).At(1).At(2*int(i) + 1).Text, err
 }
