@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strconv"
 
-	"pegasus/engine"
 	"pegasus/netcore/resp"
 )
 
@@ -26,16 +25,6 @@ func firstOf(c *call) {
 		}
 	}
 	c.Out.NullArray()
-}
-
-// KeyOf returns the Redis key that a record belongs to, or nil if its raw key is invalid.
-func KeyOf(raw []byte) []byte {
-	hash, sort, ok := engine.SplitKey(raw)
-	if !ok {
-		return nil
-	}
-	name, _ := named(hash, sort)
-	return name
 }
 
 // Empty reports whether a reply is null or an empty array.

@@ -7,15 +7,6 @@ import (
 	"pegasus/engine"
 )
 
-// beginHash prepares a hash for new fields. One whose last field has expired counts as new, so that
-// they do not inherit its expiry.
-func (k *key) beginHash() {
-	if k.kind == aHash && !k.extended && k.expire != 0 {
-		k.exists()
-	}
-	k.become(aHash)
-}
-
 func hset(c *call) {
 	if len(c.words)%2 != 0 {
 		c.fail("ERR wrong number of arguments for '" + c.cmd.Name + "' command")
@@ -98,14 +89,6 @@ func hdel(c *call) {
 	}
 	k.endFieldChanges(n > 0)
 	c.Out.Int(n)
-}
-
-// endFieldChanges writes the head of a hash whose existing fields have changed, if any have.
-func (k *key) endFieldChanges(changed bool) {
-	if changed {
-		k.kind = aHash // native clients write fields without a head
-		k.writeHead()
-	}
 }
 
 func hlen(c *call) {
@@ -204,18 +187,6 @@ func hincrbyfloat(c *call) {
 		k.changeField(c.words[2], text, &old, exist)
 		c.Out.Bulk(text)
 	}
-}
-
-// changeField gives a field another value and keeps its expiry.
-func (k *key) changeField(name, value []byte, old *engine.Value, exist bool) {
-	at := int64(0)
-	if exist {
-		at = k.ownExpiry(name, old.Expire).at
-	} else {
-		k.beginHash()
-	}
-	k.putField(name, value, at)
-	k.endFieldChanges(true)
 }
 
 func hgetdel(c *call) {

@@ -2,10 +2,7 @@ package redis
 
 import (
 	"bytes"
-	"math"
 	"strings"
-
-	"pegasus/engine"
 )
 
 func del(c *call) {
@@ -215,40 +212,6 @@ func copyKey(c *call) {
 	c.Out.Int(1)
 }
 
-// copyTo copies a key that exists to another, replacing its contents.
-func (k *key) copyTo(to *key) {
-	if k.kind == aString {
-		to.assign(k.str, k.expiry())
-		return
-	}
-	if k.kind == aSorted && 2*k.count > maxWrites || max(k.count, k.length()) > maxWrites {
-		k.w.fail(ErrTooManyElements) // before reading it
-	}
-	to.exists() // fields without a head are replaced too
-	to.clear()
-	to.create(k.kind, k.expiry())
-	if k.extended {
-		to.extend()
-	}
-	if k.kind == aHash {
-		var fields []record
-		k.elements(func(name []byte, v engine.Value) bool {
-			fields = append(fields, record{name, v})
-			return true
-		})
-		for _, f := range fields {
-			to.putField(f.raw, f.User, k.ownExpiry(f.raw, f.Expire).at)
-		}
-	} else {
-		all, _ := k.w.collect(k.contents(), nil, true, quota{math.MaxInt, math.MaxInt})
-		for _, r := range all {
-			k.w.put(to.raw(k.sortKey(r.raw)), r.User, to.expire)
-		}
-		to.count, to.first, to.last, to.meta, to.trimmed = k.count, k.first, k.last, k.meta, k.trimmed
-	}
-	to.writeHead()
-}
-
 func objectOf(c *call) {
 	if !strings.EqualFold(string(c.words[1]), "ENCODING") || len(c.words) != 3 {
 		c.fail("ERR unknown subcommand '" + string(c.words[1]) + "'")
@@ -275,22 +238,4 @@ func memoryOf(c *call) {
 	c.Out.Int(k.storedBytes())
 }
 
-// storedBytes returns the size of a key's records. That of a large key is extrapolated.
-func (k *key) storedBytes() int64 {
-	if k.kind == aString {
-		return int64(len(k.home()) + engine.ValueHeaderLen + len(k.str))
-	}
-	size := int64(len(k.home([]byte(markHead))) + engine.ValueHeaderLen + len(k.encode()))
-	for _, r := range k.contents() {
-		some, next := k.w.collect([]keyRange{r}, nil, true, quota{largeCount, largeBytes})
-		n := int64(0)
-		for _, r := range some {
-			n += int64(len(r.raw) + engine.ValueHeaderLen + len(r.User))
-		}
-		if next != nil {
-			n = max(n, n/int64(len(some))*k.size())
-		}
-		size += n
-	}
-	return size
-}
+const expiresTooSoon = "ERR the key expires before all of its elements could be given a later expiry"

@@ -19,21 +19,6 @@ const KeyScan = "keyscan"
 // number; 0 means that the partition is empty.
 const Wipe = "wipe"
 
-// skipAfter is how many further records of a key are stepped over before the scan seeks past the
-// key.
-const skipAfter = 32
-
-// named returns the Redis key of a record, aliasing its arguments. plain means that the key has no
-// hash tag.
-func named(hash, sort []byte) (name []byte, plain bool) {
-	if tagged, ok := bytes.CutPrefix(sort, []byte(markTagged)); ok {
-		if name, _, ok := engine.SplitKey(tagged); ok {
-			return name, false
-		}
-	}
-	return hash, true
-}
-
 func keyscan(c *call) {
 	count, _ := strconv.Atoi(string(c.words[2]))
 	pattern, want := c.words[3], c.words[4]
@@ -90,27 +75,6 @@ func keyscan(c *call) {
 	}
 }
 
-// behind returns the raw key after the group of records that the current one belongs to.
-func behind(hash, sort, name []byte, plain bool) []byte {
-	switch {
-	case !plain:
-		return engine.AppendNext(nil, engine.AppendKey(engine.AppendKey(nil, hash, []byte(markTagged)), name, nil))
-	case bytes.Compare(sort, []byte(markTagged)) < 0: // keys with this hash tag follow
-		return engine.AppendKey(nil, hash, []byte(markTagged))
-	}
-	return engine.AppendNextHashKey(nil, hash)
-}
-
-// isOf reports whether a key exists and has a type; an empty type matches any.
-func (c *call) isOf(name, want []byte) bool {
-	hash := c.hash
-	c.hash = c.hashKey(name)
-	k := c.open(name)
-	is := k.exists()
-	c.hash = hash
-	return is && (len(want) == 0 || string(want) == kindNames[k.kind])
-}
-
 func wipe(c *call) {
 	n := 0
 	c.walk(part{lower: nil, upper: []byte{0xff, 0xff}, keysOnly: true}, func(raw, value []byte) bool {
@@ -128,5 +92,3 @@ func wipe(c *call) {
 	})
 	c.Out.Int(int64(n))
 }
-
-const wipeAtOnce = 10_000

@@ -5,97 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"pegasus/engine"
 )
-
-func (k *key) slot(at int64) []byte { return k.raw([]byte(markList), position(at)) }
-
-func (k *key) length() int64 { return k.last - k.first }
-
-// push adds elements at an end, one after the other.
-func (k *key) push(values [][]byte, left bool) {
-	k.become(aList)
-	for _, v := range values {
-		k.mustExtend = k.mustExtend || k.expire != 0 && int64(len(v))*k.length() > largeBytes
-		if left {
-			k.first--
-			k.w.put(k.slot(k.first), v, k.expire)
-		} else {
-			k.w.put(k.slot(k.last), v, k.expire)
-			k.last++
-		}
-	}
-	k.writeHead()
-}
-
-// pop takes an element from an end of a list that is not empty.
-func (k *key) pop(left bool) []byte {
-	at := k.last - 1
-	if left {
-		at = k.first
-		k.first++
-	} else {
-		k.last--
-	}
-	slot := k.slot(at)
-	v, _ := k.w.get(slot)
-	k.w.remove(slot)
-	return v.User
-}
-
-// visitValues visits the elements between two indexes, inclusive. It expects to visit all of them,
-// unless searching is set.
-func (k *key) visitValues(from, to int64, reverse, searching bool, visit func(value []byte) bool) {
-	if k.kind == nothing || from > to {
-		return
-	}
-	p := part{lower: k.slot(k.first + from), upper: k.slot(k.first + to + 1), reverse: reverse}
-	if !searching {
-		p.expect = int(min(to-from+1, maxRows))
-	}
-	k.w.eachOf(p, func(_ []byte, v engine.Value) bool { return visit(v.User) })
-}
-
-// values returns the elements between two indexes, inclusive.
-func (k *key) values(from, to int64) (all [][]byte) {
-	k.visitValues(from, to, false, false, func(value []byte) bool {
-		all = append(all, value)
-		return true
-	})
-	return all
-}
-
-// search visits the indexes of the elements that equal a value, from one end of the list. It
-// compares at most limit elements.
-func (k *key) search(value []byte, reverse bool, limit int64, visit func(i int64) bool) {
-	n := min(k.length(), limit)
-	from, i, step := int64(0), int64(0), int64(1)
-	if reverse {
-		from, i, step = k.length()-n, k.length()-1, -1
-	}
-	k.visitValues(from, from+n-1, reverse, true, func(v []byte) bool {
-		i += step
-		return !bytes.Equal(v, value) || visit(i-step)
-	})
-}
-
-// keep shortens a list to the positions from first up to last, which are not all gone.
-func (k *key) keep(first, last int64) {
-	was := k.head
-	k.first, k.last = first, last
-	if max(first-was.first, 0)+max(was.last-last, 0) > largeCount {
-		k.reclaimLater()
-	} else {
-		for at := was.first; at < first; at++ {
-			k.w.remove(k.slot(at))
-		}
-		for at := last; at < was.last; at++ {
-			k.w.remove(k.slot(at))
-		}
-	}
-	k.writeHead()
-}
 
 // popAll takes elements from an end of a list and answers with them.
 func (c *call) popAll(k *key, n int64, left bool) {
@@ -114,27 +24,6 @@ func (c *call) popAll(k *key, n int64, left bool) {
 
 // maxPop is the maximum number of elements that one command may pop.
 const maxPop = 100_000
-
-// splice replaces the elements from one index up to another, and shifts the shorter side.
-func (k *key) splice(from, to int64, with [][]byte) {
-	growth := int64(len(with)) - (to - from)
-	if k.length()+growth == 0 {
-		k.clear()
-		return
-	}
-	first, last, at := k.first, k.last, k.first+from
-	if from < k.length()-to {
-		first -= growth
-		at, with = first, append(k.values(0, from-1), with...)
-	} else {
-		last += growth
-		with = append(with, k.values(to, k.length()-1)...)
-	}
-	for i, value := range with {
-		k.w.put(k.slot(at+int64(i)), value, k.expire)
-	}
-	k.keep(first, last)
-}
 
 func lpush(c *call) { c.push(true) }
 func rpush(c *call) { c.push(false) }

@@ -31,19 +31,6 @@ func (c *call) intAt(i int) (v int64, ok bool) {
 // had.
 func looseInt(s []byte) (v int64, ok bool) { return resp.ParseInt(s) }
 
-// unit is the unit of a time argument.
-type unit struct {
-	perSecond int64
-	absolute  bool // since 1970
-}
-
-var (
-	seconds   = unit{1, false}
-	millis    = unit{1000, false}
-	sinceSecs = unit{1, true}
-	sinceMS   = unit{1000, true}
-)
-
 // span converts the ends of a range, where negative values count from the end, to indexes in a
 // string or list of length n. from > to means an empty range.
 func span(from, to, n int64) (int64, int64) {

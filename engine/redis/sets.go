@@ -38,35 +38,6 @@ func sadd(c *call) {
 	c.Out.Int(k.addMembers(c.words[2:]))
 }
 
-// addMembers adds members to a set and returns how many were new.
-func (k *key) addMembers(names [][]byte) (n int64) {
-	k.become(aSet)
-	for _, name := range names {
-		if _, exist := k.field(name); !exist {
-			k.w.put(k.element(name), nil, k.expire)
-			n++
-		}
-	}
-	if k.count += n; n > 0 {
-		k.writeHead()
-	}
-	return n
-}
-
-// removeMembers removes members from a set and returns how many existed.
-func (k *key) removeMembers(names [][]byte) (n int64) {
-	for _, name := range names {
-		if _, exist := k.field(name); exist {
-			k.w.remove(k.element(name))
-			n++
-		}
-	}
-	if k.count -= n; n > 0 {
-		k.writeHead()
-	}
-	return n
-}
-
 func srem(c *call) {
 	if k, ok := c.as(c.words[1], aSet); ok {
 		c.Out.Int(k.removeMembers(c.words[2:]))
@@ -85,15 +56,6 @@ func sismember(c *call) {
 	}
 }
 
-// has reports whether a set has a member.
-func (k *key) has(name []byte) bool {
-	if k.kind == nothing {
-		return false
-	}
-	_, exist := k.field(name)
-	return exist
-}
-
 func smismember(c *call) {
 	k, ok := c.as(c.words[1], aSet)
 	if !ok {
@@ -103,18 +65,6 @@ func smismember(c *call) {
 	for _, name := range c.words[2:] {
 		c.Out.Yes(k.has(name))
 	}
-}
-
-// members returns the members of a set in byte order.
-func (k *key) members() (names [][]byte) {
-	if k.kind == nothing {
-		return nil
-	}
-	k.elements(func(name []byte, _ engine.Value) bool {
-		names = append(names, name)
-		return true
-	})
-	return names
 }
 
 func (c *call) tellMembers(names [][]byte) {

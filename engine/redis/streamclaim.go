@@ -29,8 +29,6 @@ func xack(c *call) {
 	g.save()
 }
 
-func (p *pendingEntry) idle(now int64) int64 { return max(now-p.delivered, 0) }
-
 func xpending(c *call) {
 	n := len(c.words)
 	if n == 3 {

@@ -204,3 +204,44 @@ func xsetid(c *call) {
 		c.Out.Status("OK")
 	}
 }
+
+// openStream opens a key that must be a stream or absent. If ok is false, an error was replied.
+func (c *call) openStream(name []byte) (s *stream, ok bool) {
+	k, ok := c.as(name, aStream)
+	if !ok {
+		return nil, false
+	}
+	s = &stream{k: k}
+	if s.exists() {
+		s.length = k.count
+		s.code(readingCodec(k.meta))
+	}
+	return s, true
+}
+
+// replyEntry replies with an entry's ID and its fields.
+func (c *call) replyEntry(e streamEntry) {
+	c.Out.Array(2)
+	c.replyID(e.id)
+	if e.fields == nil {
+		c.Out.NullArray()
+		return
+	}
+	var field []byte
+	n := 0
+	for in := readingCodec(e.fields); len(in.b) > 0; n++ {
+		in.bytes(&field)
+	}
+	c.Out.Array(n)
+	for in := readingCodec(e.fields); len(in.b) > 0; {
+		in.bytes(&field)
+		c.Out.Bulk(field)
+	}
+}
+
+func (c *call) replyEntries(all []streamEntry) {
+	c.Out.Array(len(all))
+	for _, e := range all {
+		c.replyEntry(e)
+	}
+}

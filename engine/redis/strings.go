@@ -124,17 +124,6 @@ func set(c *call) {
 	c.Out.Null()
 }
 
-// openToReplace opens a key that is about to become a string. It reads the old string only if the
-// caller needs it, or to withdraw the notice of its expiry.
-func (w *Work) openToReplace(name []byte, needsOld bool) *key {
-	if needsOld || w.notifiesExpiry() {
-		return w.open(name)
-	}
-	k := w.at(name)
-	k.openHead()
-	return k
-}
-
 // firstRecords calls add for the records that a command on a key starts with, apart from elements.
 func (k *key) firstRecords(cmd *Command, words [][]byte, add func(raw []byte)) {
 	expiring := cmd.Name == "set" && len(words) == 5 && len(words[3]) == 2 && words[3][0]|0x20 == 'e' || cmd.Name == "setex"

@@ -240,3 +240,5 @@ func (g *streamGroup) savePendings() {
 	}
 	g.changedPendings = g.changedPendings[:0]
 }
+
+func (p *pendingEntry) idle(now int64) int64 { return max(now-p.delivered, 0) }

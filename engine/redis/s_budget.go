@@ -24,11 +24,6 @@ const (
 // ErrTooManyElements means that a command would have to visit or write too many records.
 var ErrTooManyElements = errors.New("the key has too many elements for this command")
 
-// aborted is the Err of an evaluation that replies with this error text and has no effect.
-type aborted string
-
-func (a aborted) Error() string { return string(a) }
-
 // halted is the panic that unwinds a command whose evaluation has stopped. Work.run recovers it.
 type halted struct{}
 
@@ -60,9 +55,6 @@ func (s *Stored) charge(units int) {
 		panic(halted{})
 	}
 }
-
-// abort makes the whole request reply with an error and have no effect.
-func (s *Stored) abort(text string) { s.fail(aborted(text)) }
 
 func (s *Stored) fail(err error) {
 	if s.Err == nil {

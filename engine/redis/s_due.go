@@ -9,7 +9,6 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/resp"
 )
 
 // The due index lists the keys of a partition that need a visit, in the order of time:
@@ -77,21 +76,6 @@ func (k *key) unschedule() {
 	if k.expiresAt > k.w.now()+exactSeconds {
 		k.w.remove(k.dueEntry(markDue, k.expiresAt))
 	}
-}
-
-// Reap is the internal command that does a step of the work that is due in a partition:
-//
-//	reap FROM
-//
-// It skips the entries before the time FROM. Work.NextDue says when to run it again.
-const Reap = "reap"
-
-func init() { register([]Command{{Name: Reap, Arity: 2, Write: true, run: reap}}) }
-
-// ReapArgs returns the argument of a REDIS_WRITE that runs Reap.
-func ReapArgs(from int64) []byte {
-	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(Reap), formatInt(from))}
-	return req.AppendArgs(nil)
 }
 
 // The size of a step, which fits into the budget of an event loop.

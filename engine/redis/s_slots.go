@@ -54,12 +54,6 @@ func LayoutNamed(name string) Layout {
 // singleKey is the hash key of all records of a single-layout table.
 var singleKey = []byte("db")[:2:2]
 
-// CrossSlot is the error for keys that cannot be used together.
-const CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
-
-// CrossSlotHint ends every CROSSSLOT error.
-const CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single"
-
 // HashKey returns the hash key of a Redis key. The caller must not modify it.
 func (l Layout) HashKey(key []byte) []byte {
 	switch {

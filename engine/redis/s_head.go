@@ -465,3 +465,14 @@ func (w *Work) collect(ranges []keyRange, from []byte, values bool, q quota) (so
 	}
 	return some, next
 }
+
+// openToReplace opens a key that is about to become a string. It reads the old string only if the
+// caller needs it, or to withdraw the notice of its expiry.
+func (w *Work) openToReplace(name []byte, needsOld bool) *key {
+	if needsOld || w.notifiesExpiry() {
+		return w.open(name)
+	}
+	k := w.at(name)
+	k.openHead()
+	return k
+}

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"pegasus/engine"
-	"pegasus/netcore/proto"
 )
 
 // The storage layout of a Redis key; conf/docs/internals/storage.md explains it. Its hash key is
@@ -244,37 +243,4 @@ func scoreOf(s []byte) float64 {
 // position encodes the position of a list element. Lists start in the middle and grow both ways.
 func position(at int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(at)^1<<63)
-}
-
-// preciseMark follows the key in the argument of a GET from the Redis port. It is a Thrift field
-// that other readers of the argument ignore.
-const preciseMark = "\x02\x52\x45\x01\x00"
-
-// AppendStringArg appends the argument of a GET for the string under a key. The GET may miss a
-// string that is about to expire (see Uncertain), so a miss must be confirmed by a Redis command.
-func AppendStringArg(dst, hash, name []byte) []byte {
-	var room [256]byte
-	raw := engine.AppendKey(room[:0], hash, nil)
-	if !bytes.Equal(name, hash) {
-		raw = engine.AppendKey(append(raw, markTagged...), name, nil)
-	}
-	dst = proto.AppendBlobArg(dst, raw)
-	return append(dst[:len(dst)-1], preciseMark...) // in place of the stop byte
-}
-
-// IsStringArg reports whether the argument of a GET for a raw key is from AppendStringArg.
-func IsStringArg(args, raw []byte) bool {
-	const framing = 3 + 4 // field header and length
-	return len(args) == framing+len(raw)+len(preciseMark) && string(args[framing+len(raw):]) == preciseMark
-}
-
-// StringArg decodes the hash key and the Redis key from the result of AppendStringArg.
-func StringArg(args []byte) (hash, name []byte) {
-	raw, err := proto.DecodeBlobArg(args)
-	if err != nil {
-		return nil, nil
-	}
-	hash, sort, _ := engine.SplitKey(raw)
-	name, _ = named(hash, sort)
-	return hash, name
 }

@@ -1,10 +1,6 @@
 package redis
 
-import (
-	"bytes"
-
-	"pegasus/netcore/proto"
-)
+import "bytes"
 
 // A key is large if it has more elements or bytes than this. Commands rewrite or delete the records
 // of smaller keys at once.
@@ -40,14 +36,6 @@ func (k *key) needsExtending() bool {
 	}
 	return k.mustExtend || k.kind == aSorted && k.count > rankedCount ||
 		k.expire != 0 && max(k.count, k.length()) > largeCount
-}
-
-// sampleGrowth has a plain hash measured after about every 256th new field, and sooner after large
-// ones, because its head has no count.
-func (k *key) sampleGrowth(name, value []byte) {
-	const every = 256
-	draw := (proto.KeyHash(name) ^ uint64(k.w.now())) % every
-	k.mayBeLarge = k.mayBeLarge || int(draw) <= len(value)/(largeBytes/4/every)
 }
 
 // extend gives a plain key an extended head, which the caller stores. If the key is too large to be
@@ -102,8 +90,6 @@ func (k *key) convert(q quota) {
 // convertedPerSecond is a rate of conversion that a busy partition still reaches, in elements.
 const convertedPerSecond = 10_000
 
-const expiresTooSoon = "ERR the key expires before all of its elements could be given a later expiry"
-
 // mayLastUntil reports whether a key can be given an expiry. The records of a large plain key must
 // be converted before their old expiry.
 func (k *key) mayLastUntil(e expiry) bool {
@@ -120,38 +106,4 @@ func (k *key) mayLastUntil(e expiry) bool {
 // isConverted reports whether convert has passed a record of an extended key.
 func (k *key) isConverted(raw []byte) bool {
 	return !k.converting || bytes.Compare(k.homeSortKey(raw), k.cursor) < 0
-}
-
-// busyRemovals is the number of removals after which a sorted set counts as a queue, and gets an
-// extended head with the bounds of its scores.
-const busyRemovals = 256
-
-// removalCounts estimates the removals from the busiest plain sorted sets of an event loop. A count
-// decreases when another key maps to it.
-type removalCounts [1024]struct {
-	hash uint32
-	n    int32
-}
-
-// countRemoval reports whether a key has had busyRemovals.
-func (s *keyState) countRemoval(name []byte) bool {
-	if s.removals == nil {
-		s.removals = new(removalCounts)
-	}
-	hash := proto.KeyHash(name)
-	c := &s.removals[hash%uint64(len(s.removals))]
-	switch {
-	case c.hash == uint32(hash>>32):
-		c.n++
-	case c.n > 0:
-		c.n--
-		return false
-	default:
-		c.hash, c.n = uint32(hash>>32), 1
-	}
-	if c.n < busyRemovals {
-		return false
-	}
-	c.n = 0
-	return true
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"pegasus/engine"
+	"pegasus/netcore/proto"
 )
 
 // The records of fields and members.
@@ -12,78 +13,6 @@ import (
 // A field with its own deadline has that second in its header, and its hash is extended. A
 // markDeadline record lists the field with the milliseconds. The count in the head includes every
 // listed field, also after it has expired, until the listing is removed.
-
-// listsFields reports whether dead fields are mixed with live ones, which the current generation
-// lists.
-func (k *key) listsFields() bool { return k.dropped && k.kind <= aHash }
-
-// listing returns the raw key of the record that lists a live field.
-func (k *key) listing(name []byte) []byte { return k.raw(escape(name), name) }
-
-func (k *key) isListed(name []byte) bool {
-	_, exist := k.w.get(k.listing(name))
-	return exist
-}
-
-// storedField is field without the check of the milliseconds.
-func (k *key) storedField(name []byte) (v engine.Value, exist bool) {
-	if k.expired != nil || k.listsFields() && !k.isListed(name) {
-		return v, false
-	}
-	return k.w.get(k.element(name))
-}
-
-// field returns a field of a hash, or a member of a set or sorted set.
-func (k *key) field(name []byte) (engine.Value, bool) {
-	if v, exist := k.storedField(name); exist && !k.fieldHasExpired(name, v.Expire) {
-		return v, true
-	}
-	return engine.Value{}, false
-}
-
-func (k *key) fieldHasExpired(name []byte, expire uint32) bool {
-	if expire != k.w.Env.NowEpoch+1 {
-		return false
-	}
-	at, listed := k.listedDeadline(name, expire)
-	return listed && at <= k.w.now()
-}
-
-// elements visits the fields or members in the order of their bytes.
-func (k *key) elements(visit func(name []byte, v engine.Value) bool) {
-	k.walkElements(nil, part{}, visit)
-}
-
-// elementNames visits the names from one on, without values. visit must not retain them.
-func (k *key) elementNames(from []byte, visit func(name []byte) bool) {
-	k.walkElements(from, part{keysOnly: true}, func(name []byte, _ engine.Value) bool { return visit(name) })
-}
-
-// walkElements is elements from a name on, or from one end if it is nil. It sets the bounds of p.
-func (k *key) walkElements(from []byte, p part, visit func(name []byte, v engine.Value) bool) {
-	if k.expired != nil {
-		return
-	}
-	listed := k.listsFields()
-	all, rawOf := k.generationElements(), k.listing
-	if k.elementsAtHome() && !listed {
-		all, rawOf = k.homeElements(), k.element
-	}
-	switch p.lower, p.upper = all.lower, all.upper; {
-	case from == nil:
-	case p.reverse:
-		p.upper = successor(rawOf(from))
-	default:
-		p.lower = rawOf(from)
-	}
-	k.w.eachOf(p, func(raw []byte, v engine.Value) bool {
-		name, exist := k.elementOf(raw), true
-		if listed {
-			v, exist = k.w.get(k.element(name))
-		}
-		return !exist || k.fieldHasExpired(name, v.Expire) || visit(name, v)
-	})
-}
 
 // trustedCount is the count of a hash above which its fields are not counted again. Native clients
 // add and remove fields without updating the head.
@@ -96,40 +25,6 @@ func (k *key) countedFields() (n int64, ok bool) {
 	}
 	n = k.count - k.expiredFields()
 	return n, n > trustedCount
-}
-
-// any reports whether there is a field or member.
-func (k *key) any() bool {
-	switch {
-	case k.nonEmpty || k.kind == aHash && k.count > trustedCount && !k.hasExpiredFields():
-		return true
-	case k.kind == nothing && k.extended: // the remains of a queue or a large key
-		return false
-	}
-	k.walkElements(nil, part{keysOnly: true, expect: 1}, func([]byte, engine.Value) bool {
-		k.nonEmpty = true
-		return false
-	})
-	return k.nonEmpty
-}
-
-// size returns the number of elements. Only a hash that is small or has no count is read for that.
-func (k *key) size() int64 {
-	switch k.kind {
-	case aList:
-		return k.length()
-	case aSet, aSorted, aStream:
-		return k.count
-	}
-	n, ok := k.countedFields()
-	if !ok {
-		n = 0
-		k.elementNames(nil, func([]byte) bool {
-			n++
-			return true
-		})
-	}
-	return n
 }
 
 // putField writes a field with its own deadline, or with 0, and reports whether it is new. In a
@@ -265,4 +160,41 @@ func (k *key) unlistExpiredFields(q quota) {
 	if k.soonest = 0; len(next) >= len(live) {
 		k.soonest = binary.BigEndian.Uint32(next[len(all.lower):])
 	}
+}
+
+// beginHash prepares a hash for new fields. One whose last field has expired counts as new, so that
+// they do not inherit its expiry.
+func (k *key) beginHash() {
+	if k.kind == aHash && !k.extended && k.expire != 0 {
+		k.exists()
+	}
+	k.become(aHash)
+}
+
+// endFieldChanges writes the head of a hash whose existing fields have changed, if any have.
+func (k *key) endFieldChanges(changed bool) {
+	if changed {
+		k.kind = aHash // native clients write fields without a head
+		k.writeHead()
+	}
+}
+
+// changeField gives a field another value and keeps its expiry.
+func (k *key) changeField(name, value []byte, old *engine.Value, exist bool) {
+	at := int64(0)
+	if exist {
+		at = k.ownExpiry(name, old.Expire).at
+	} else {
+		k.beginHash()
+	}
+	k.putField(name, value, at)
+	k.endFieldChanges(true)
+}
+
+// sampleGrowth has a plain hash measured after about every 256th new field, and sooner after large
+// ones, because its head has no count.
+func (k *key) sampleGrowth(name, value []byte) {
+	const every = 256
+	draw := (proto.KeyHash(name) ^ uint64(k.w.now())) % every
+	k.mayBeLarge = k.mayBeLarge || int(draw) <= len(value)/(largeBytes/4/every)
 }

@@ -43,3 +43,24 @@ func RangePrefix(lower, upper []byte) []byte {
 	}
 	return prefix
 }
+
+// named returns the Redis key of a record, aliasing its arguments. plain means that the key has no
+// hash tag.
+func named(hash, sort []byte) (name []byte, plain bool) {
+	if tagged, ok := bytes.CutPrefix(sort, []byte(markTagged)); ok {
+		if name, _, ok := engine.SplitKey(tagged); ok {
+			return name, false
+		}
+	}
+	return hash, true
+}
+
+// KeyOf returns the Redis key that a record belongs to, or nil if its raw key is invalid.
+func KeyOf(raw []byte) []byte {
+	hash, sort, ok := engine.SplitKey(raw)
+	if !ok {
+		return nil
+	}
+	name, _ := named(hash, sort)
+	return name
+}

@@ -1,0 +1,45 @@
+package redis
+
+import "bytes"
+
+// random replies with one random element, or as many as the third word says. A negative count
+// allows repeats. option names the argument with which the client also gets each element's value,
+// which tell writes.
+func (c *call) random(k *key, option string, tell func(*pair)) {
+	if len(c.words) == 2 {
+		if some := k.sample(1, false); len(some) == 0 {
+			c.Out.Null()
+		} else {
+			c.Out.Bulk(some[0])
+		}
+		return
+	}
+	n, ok := c.intAt(2)
+	with := len(c.words) == 4
+	switch {
+	case !ok:
+		return
+	case with && (tell == nil || !bytes.EqualFold(c.words[3], []byte(option))) || len(c.words) > 4:
+		c.fail(syntaxError)
+		return
+	case n < -MaxRandom:
+		c.fail("ERR value is out of range")
+		return
+	}
+	some := k.sample(max(n, -n), n < 0)
+	if with && !c.Out.V3 {
+		c.Out.Array(2 * len(some))
+	} else {
+		c.Out.Array(len(some))
+	}
+	for _, name := range some {
+		if with && c.Out.V3 {
+			c.Out.Array(2)
+		}
+		c.Out.Bulk(name)
+		if with {
+			v, _ := k.field(name)
+			tell(&pair{name, v.User})
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package redis
+
+import "pegasus/engine"
+
+// listsFields reports whether dead fields are mixed with live ones, which the current generation
+// lists.
+func (k *key) listsFields() bool { return k.dropped && k.kind <= aHash }
+
+// listing returns the raw key of the record that lists a live field.
+func (k *key) listing(name []byte) []byte { return k.raw(escape(name), name) }
+
+func (k *key) isListed(name []byte) bool {
+	_, exist := k.w.get(k.listing(name))
+	return exist
+}
+
+// storedField is field without the check of the milliseconds.
+func (k *key) storedField(name []byte) (v engine.Value, exist bool) {
+	if k.expired != nil || k.listsFields() && !k.isListed(name) {
+		return v, false
+	}
+	return k.w.get(k.element(name))
+}
+
+// field returns a field of a hash, or a member of a set or sorted set.
+func (k *key) field(name []byte) (engine.Value, bool) {
+	if v, exist := k.storedField(name); exist && !k.fieldHasExpired(name, v.Expire) {
+		return v, true
+	}
+	return engine.Value{}, false
+}
+
+func (k *key) fieldHasExpired(name []byte, expire uint32) bool {
+	if expire != k.w.Env.NowEpoch+1 {
+		return false
+	}
+	at, listed := k.listedDeadline(name, expire)
+	return listed && at <= k.w.now()
+}
+
+// elements visits the fields or members in the order of their bytes.
+func (k *key) elements(visit func(name []byte, v engine.Value) bool) {
+	k.walkElements(nil, part{}, visit)
+}
+
+// elementNames visits the names from one on, without values. visit must not retain them.
+func (k *key) elementNames(from []byte, visit func(name []byte) bool) {
+	k.walkElements(from, part{keysOnly: true}, func(name []byte, _ engine.Value) bool { return visit(name) })
+}
+
+// walkElements is elements from a name on, or from one end if it is nil. It sets the bounds of p.
+func (k *key) walkElements(from []byte, p part, visit func(name []byte, v engine.Value) bool) {
+	if k.expired != nil {
+		return
+	}
+	listed := k.listsFields()
+	all, rawOf := k.generationElements(), k.listing
+	if k.elementsAtHome() && !listed {
+		all, rawOf = k.homeElements(), k.element
+	}
+	switch p.lower, p.upper = all.lower, all.upper; {
+	case from == nil:
+	case p.reverse:
+		p.upper = successor(rawOf(from))
+	default:
+		p.lower = rawOf(from)
+	}
+	k.w.eachOf(p, func(raw []byte, v engine.Value) bool {
+		name, exist := k.elementOf(raw), true
+		if listed {
+			v, exist = k.w.get(k.element(name))
+		}
+		return !exist || k.fieldHasExpired(name, v.Expire) || visit(name, v)
+	})
+}
+
+// any reports whether there is a field or member.
+func (k *key) any() bool {
+	switch {
+	case k.nonEmpty || k.kind == aHash && k.count > trustedCount && !k.hasExpiredFields():
+		return true
+	case k.kind == nothing && k.extended: // the remains of a queue or a large key
+		return false
+	}
+	k.walkElements(nil, part{keysOnly: true, expect: 1}, func([]byte, engine.Value) bool {
+		k.nonEmpty = true
+		return false
+	})
+	return k.nonEmpty
+}
+
+// size returns the number of elements. Only a hash that is small or has no count is read for that.
+func (k *key) size() int64 {
+	switch k.kind {
+	case aList:
+		return k.length()
+	case aSet, aSorted, aStream:
+		return k.count
+	}
+	n, ok := k.countedFields()
+	if !ok {
+		n = 0
+		k.elementNames(nil, func([]byte) bool {
+			n++
+			return true
+		})
+	}
+	return n
+}
+
+// storedBytes returns the size of a key's records. That of a large key is extrapolated.
+func (k *key) storedBytes() int64 {
+	if k.kind == aString {
+		return int64(len(k.home()) + engine.ValueHeaderLen + len(k.str))
+	}
+	size := int64(len(k.home([]byte(markHead))) + engine.ValueHeaderLen + len(k.encode()))
+	for _, r := range k.contents() {
+		some, next := k.w.collect([]keyRange{r}, nil, true, quota{largeCount, largeBytes})
+		n := int64(0)
+		for _, r := range some {
+			n += int64(len(r.raw) + engine.ValueHeaderLen + len(r.User))
+		}
+		if next != nil {
+			n = max(n, n/int64(len(some))*k.size())
+		}
+		size += n
+	}
+	return size
+}

@@ -1,0 +1,276 @@
+package redis
+
+import (
+	"bytes"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/resp"
+)
+
+// Work is the evaluation of one request's commands. Writes are buffered until all commands have
+// run, and later commands see them.
+type Work struct {
+	Stored
+	Env *rrdb.Env
+	Out resp.Writer
+	// ReadOnly makes commands that write fail.
+	ReadOnly bool
+	// ScriptTimeLimit, unless 0, replaces the time limit of scripts. Tests raise it.
+	ScriptTimeLimit time.Duration
+
+	keyState
+	scriptState
+	eventState
+	randomness
+
+	hash      []byte // the hash key of all records
+	writes    []write
+	written   map[string]int // index of each key's latest write, once there are many
+	ordered   KeyIndex       // the keys of the first indexed writes, filled by range reads
+	indexed   int
+	keys      []byte // buffer for raw keys
+	keySize   int    // bytes of all raw keys
+	parser    resp.Parser
+	outermost call // saves an allocation for each command that is not nested
+	firstKey  key  // and for the first key of a request; in use if its w is set
+	rankNodes rankNodes
+	size      int  // bytes of writes
+	edits     int  // calls of put and remove
+	allowed   int  // limit for the number of writes
+	failed    bool // the current command replied with an error
+}
+
+// write is the state of a record after a buffered write.
+type write struct {
+	key, value []byte
+	expire     uint32
+	gone       bool
+}
+
+// manyWrites is the number of writes from which they are indexed by a map.
+const manyWrites = 16
+
+const (
+	// maxWrites limits the records that a request writes, beyond those that its size accounts for.
+	maxWrites = 1_000_000
+	// maxWriteBytes limits the size of those records. The log may have a lower limit.
+	maxWriteBytes = 64 << 20
+	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
+	// otherwise grow with the product of its length and the number of elements.
+	maxKeyBytes = 256 << 20
+)
+
+// Errors for requests beyond the limits.
+const (
+	// TooLarge is the error for writes that do not fit into one mutation.
+	TooLarge      = "ERR the command would write too much data at once"
+	replyTooLarge = "ERR the reply would have more than 60 MiB"
+)
+
+func (w *Work) begin(hash []byte) {
+	w.Stored.Begin()
+	w.hash, w.size, w.failed = hash, 0, false
+	w.firstKey.w, w.rankNodes.used = nil, 0
+	clear(w.writes)
+	w.writes, w.written = w.writes[:0], nil
+	w.ordered.Reset()
+	w.indexed, w.edits, w.allowed = 0, 0, maxWrites
+	w.keys, w.keySize = w.keys[:0], 0
+	w.Out.B = w.Out.B[:0]
+	w.keyState.reset()
+	w.scriptState.reset()
+	w.eventState.reset()
+}
+
+// raw returns the raw key for a sort key made of parts, valid until the next request.
+func (w *Work) raw(parts ...[]byte) []byte {
+	size := 2 + len(w.hash)
+	for _, p := range parts {
+		size += len(p)
+	}
+	if cap(w.keys)-len(w.keys) < size {
+		if w.keySize += len(w.keys); w.keySize > maxKeyBytes {
+			w.fail(ErrTooManyElements)
+		}
+		w.charge(len(w.keys) / bytesPerUnit)
+		w.keys = make([]byte, 0, max(size, 512, min(2*cap(w.keys), 64<<10)))
+	}
+	off := len(w.keys)
+	w.keys = engine.AppendKey(w.keys, w.hash, nil)
+	for _, p := range parts {
+		w.keys = append(w.keys, p...)
+	}
+	return w.keys[off:len(w.keys):len(w.keys)]
+}
+
+func (w *Work) find(key []byte) *write {
+	if w.written != nil {
+		if i, ok := w.written[string(key)]; ok {
+			return &w.writes[i]
+		}
+		return nil
+	}
+	for i := range w.writes {
+		if bytes.Equal(w.writes[i].key, key) {
+			return &w.writes[i]
+		}
+	}
+	return nil
+}
+
+// get returns the record of a raw key.
+func (w *Work) get(key []byte) (v engine.Value, exist bool) {
+	if len(w.Out.B) > MaxReply {
+		w.abort(replyTooLarge)
+	}
+	if m := w.find(key); m != nil {
+		w.charge(costRow + len(m.value)/bytesPerUnit)
+		return engine.Value{User: m.value, Expire: m.expire}, !m.gone && !engine.Expired(m.expire, w.Env.NowEpoch)
+	}
+	raw, exist := w.Get(key)
+	if !exist {
+		return engine.Value{}, false
+	}
+	return live(w.Env, raw, &w.Stored)
+}
+
+// put writes a record. key and value must stay as they are until the request ends.
+func (w *Work) put(key, value []byte, expire uint32) {
+	w.write(write{key: key, value: value, expire: expire})
+}
+
+// remove deletes a record.
+func (w *Work) remove(key []byte) { w.write(write{key: key, gone: true}) }
+
+func (w *Work) write(m write) {
+	switch {
+	case len(w.writes) >= w.allowed:
+		w.fail(ErrTooManyElements)
+	case w.size > maxWriteBytes:
+		w.abort(TooLarge)
+	}
+	w.charge(costWrite + (len(m.key)+len(m.value))/bytesPerUnit)
+	w.edits++
+	if old := w.find(m.key); old != nil {
+		w.size += len(m.value) - len(old.value)
+		*old = m
+		return
+	}
+	w.size += len(m.key) + len(m.value)
+	w.writes = append(w.writes, m)
+	switch {
+	case w.written != nil:
+		w.written[string(m.key)] = len(w.writes) - 1
+	case len(w.writes) > manyWrites:
+		w.written = make(map[string]int, 4*manyWrites)
+		for i := range w.writes {
+			w.written[string(w.writes[i].key)] = i
+		}
+	}
+}
+
+// each visits the live records in [lower, upper), in order or in reverse, until visit returns
+// false. It is unspecified whether it visits records that visit writes ahead of the current one.
+func (w *Work) each(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+	w.eachOf(part{lower: lower, upper: upper, reverse: reverse}, visit)
+}
+
+// eachKey is each without the user data of stored records. It may visit any number of bytes, so
+// visit must not retain the keys.
+func (w *Work) eachKey(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+	w.eachOf(part{lower: lower, upper: upper, reverse: reverse, keysOnly: true}, visit)
+}
+
+// eachOf is each for a part, which can say how many records the caller expects to need.
+func (w *Work) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
+	newer := w.unapplied(p)
+	showNewer := func() bool {
+		key := newer.key
+		newer.next()
+		v, exist := w.get(key)
+		return !exist || visit(key, v)
+	}
+	on := true
+	w.walk(p, func(key, value []byte) bool {
+		for newer.key != nil {
+			c := bytes.Compare(newer.key, key)
+			if p.reverse {
+				c = -c
+			}
+			if c > 0 {
+				break
+			}
+			if on = showNewer(); !on || c == 0 {
+				return on
+			}
+		}
+		v, exist := live(w.Env, value, &w.Stored)
+		on = !exist || visit(key, v)
+		return on
+	})
+	for on && newer.key != nil && !w.stopped() {
+		on = showNewer()
+	}
+}
+
+// unappliedKeys is a cursor over the keys of a range that are in flight or written by this request.
+type unappliedKeys struct {
+	part
+	own, flight *KeyIndex
+	key         []byte // nil at the end
+}
+
+func (w *Work) unapplied(p part) unappliedKeys {
+	for ; w.indexed < len(w.writes); w.indexed++ {
+		w.ordered.Add(w.writes[w.indexed].key)
+	}
+	u := unappliedKeys{part: p, own: &w.ordered}
+	if w.Flight != nil {
+		u.flight = w.Flight.Keys()
+	}
+	if p.reverse {
+		u.seek(p.upper, false)
+	} else {
+		u.seek(p.lower, true)
+	}
+	return u
+}
+
+func (u *unappliedKeys) next() { u.seek(u.key, false) }
+
+func (u *unappliedKeys) seek(from []byte, orEqual bool) {
+	u.key = nil
+	for _, index := range [...]*KeyIndex{u.own, u.flight} {
+		if u.reverse {
+			if key := index.Below(from); bytes.Compare(key, u.lower) >= 0 && bytes.Compare(key, u.key) > 0 {
+				u.key = key
+			}
+		} else if key := index.Above(from, orEqual); key != nil && bytes.Compare(key, u.upper) < 0 &&
+			(u.key == nil || bytes.Compare(key, u.key) < 0) {
+			u.key = key
+		}
+	}
+}
+
+// Idle reports whether nothing was written.
+func (w *Work) Idle() bool { return len(w.writes) == 0 }
+
+// Writes returns the number of records written.
+func (w *Work) Writes() int { return len(w.writes) }
+
+// Size estimates the size of the writes in bytes.
+func (w *Work) Size() int { return w.size + 32*len(w.writes) }
+
+// Flush appends what the commands have written to a batch.
+func (w *Work) Flush(b *engine.BatchBuilder) {
+	w.beforeFlush()
+	for i := range w.writes {
+		if m := &w.writes[i]; m.gone {
+			w.Env.Remove(b, m.key)
+		} else {
+			w.Env.Put(b, m.key, m.value, m.expire)
+		}
+	}
+}
