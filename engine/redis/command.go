@@ -2,7 +2,6 @@ package redis
 
 import (
 	"bytes"
-	"errors"
 	"strconv"
 
 	"pegasus/engine"
@@ -162,10 +161,7 @@ type call struct {
 }
 
 // fail replies with an error. The command must not have written anything.
-func (c *call) fail(text string) {
-	c.failed = true
-	c.Out.Error(text)
-}
+func (c *call) fail(text string) { c.Out.Error(text) }
 
 // Error replies that many commands share.
 const (
@@ -184,46 +180,16 @@ const (
 // MaxString is the maximum length to which commands may grow a string.
 const MaxString = 8 << 20
 
-// as opens a key that must have the given type or be absent. If ok is false, an error was replied.
-func (c *call) as(name []byte, want kind) (k *key, ok bool) {
-	if len(c.hash) == 0 && want != aString {
-		c.fail(emptyKey) // its records would be spread over partitions
-		return nil, false
-	}
-	switch k = c.openAs(name, want); {
-	case k.kind == foreign:
-		c.fail(notOurs)
-	case k.kind == want:
-		return k, true
-	case k.kind != nothing, want > aHash && c.cmd.Write && k.any(): // other programs write fields without a head
-		c.fail(wrongType)
-	default:
-		return k, true
-	}
-	return nil, false
-}
-
 // Evaluate runs the commands of a request. Their writes stay in w until Flush. Out holds the
 // replies, which are invalid if Blocked is set or the store has failed with Err.
 func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
-	w.randomness.reset()
 	w.Out.V3 = req.V3
-	w.allowed += len(req.Commands) / 2
+	w.AllowWrites(len(req.Commands) / 2)
 	if w.spend(len(req.Commands) / bytesPerUnit) {
 		w.evaluate(req)
 	}
-	if len(w.Out.B) > MaxReply {
-		w.abort(replyTooLarge)
-	}
-	if w.Err == nil || w.Blocked {
-		return
-	}
-	if text, ok := w.Err.(aborted); ok {
-		w.Refuse(string(text))
-	} else if errors.Is(w.Err, ErrTooManyElements) {
-		w.Refuse("ERR " + w.Err.Error())
-	}
+	w.end()
 }
 
 func (w *Work) evaluate(req *proto.RedisRequest) {
@@ -313,9 +279,8 @@ func (w *Work) run(words [][]byte) {
 		w.Out.Error(crossSlot)
 		return
 	}
-	w.failed = false
-	w.running++
-	defer w.endCommand()
+	w.Enter()
+	defer w.Leave()
 	c := &w.outermost
 	if w.running > 1 {
 		c = new(call)
@@ -326,16 +291,6 @@ func (w *Work) run(words [][]byte) {
 		return
 	}
 	cmd.run(c)
-}
-
-// endCommand is deferred while a command runs, and recovers the panic of charge.
-func (w *Work) endCommand() {
-	if w.running--; !w.stopped() {
-		return
-	}
-	if r := recover(); r != nil && r != (halted{}) {
-		panic(r)
-	}
 }
 
 // maxPrefetched limits the elements that Reads names for one request, and maxPrefetchBytes the size
@@ -353,8 +308,6 @@ func Reads(args, previous []byte, w *Work, add func(raw []byte)) (name []byte) {
 	if req.DecodeArgs(args) != nil || req.Together || len(req.Commands) > maxPrefetchBytes {
 		return nil
 	}
-	w.hash, w.keys, w.keySize = req.HashKey, w.keys[:0], 0 // all that raw keys need
-	w.scratch, w.firstKey.w = w.scratch[:0], nil
 	w.parser.Reset()
 	w.parser.MaxBytes = len(req.Commands)
 	if n, _, err := w.parser.Next(req.Commands); err != nil || n == 0 || len(w.parser.Words) == 0 {
@@ -365,14 +318,15 @@ func Reads(args, previous []byte, w *Work, add func(raw []byte)) (name []byte) {
 	if cmd == nil || !cmd.AcceptsArity(len(words)) || cmd.Keys.First == 0 || cmd.Keys.First >= len(words) || cmd.MovableKeys() {
 		return nil
 	}
-	k := w.at(words[cmd.Keys.First])
-	if !bytes.Equal(k.name, previous) {
-		k.firstRecords(cmd, words, add)
+	name = words[cmd.Keys.First]
+	k := w.Locate(req.HashKey, name)
+	if !bytes.Equal(name, previous) {
+		firstRecords(k, cmd, words, add)
 	}
 	if cmd.names.from > 0 {
 		for i := cmd.names.from; i < min(len(words), maxPrefetched); i += cmd.names.step {
-			add(k.element(words[i]))
+			add(k.Element(words[i]))
 		}
 	}
-	return k.name
+	return name
 }

@@ -5,7 +5,7 @@ import "testing"
 // Any write starts the conversion of a large plain key, whose records keep the old expiry until then.
 func TestOldExpiryLimitsAConvertingKey(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("k", aSet, convertedPerSecond+1, testNow+1)
+	b.plant("k", aSet, wantConvertedPerSecond+1, testNow+1)
 	b.script(`
 		sadd k new => :1
 		persist k => -` + expiresTooSoon + `
@@ -13,5 +13,5 @@ func TestOldExpiryLimitsAConvertingKey(t *testing.T) {
 		reap
 		persist k => :1
 		wait 2000
-		sismember k ` + element(convertedPerSecond) + ` => :1`)
+		sismember k ` + element(wantConvertedPerSecond) + ` => :1`)
 }

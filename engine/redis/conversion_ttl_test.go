@@ -10,7 +10,7 @@ import (
 // A compaction gives the table's default TTL to records without an expiry. The elements of an
 // extended key must not get it, or they vanish before the head that counts them.
 func TestExtendedKeyOutlastsTheDefaultTTL(t *testing.T) {
-	const size = largeCount + 1
+	const size = wantLargeCount + 1
 	for _, as := range collections {
 		b := newClockedBench(t)
 		b.store.Close()
@@ -25,7 +25,7 @@ func TestExtendedKeyOutlastsTheDefaultTTL(t *testing.T) {
 		}
 		b.script("wait 200000\nttl k => :800")
 		if left := len(b.liveRecords()); left != before || left < size {
-			t.Errorf("%s: %d of %d records are left", kindNames[as], left, before)
+			t.Errorf("%s: %d of %d records are left", as.String(), left, before)
 		}
 	}
 }

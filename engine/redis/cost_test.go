@@ -143,7 +143,7 @@ func TestCostIsLinear(t *testing.T) {
 		}
 		measure := func(width int) (units int, allocated uint64) {
 			b, req := benches[width], widen(template, width)
-			b.work = Work{Stored: Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}
+			b.work = Work{Tx: Tx{Stored: Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			b.evaluateOnly(req)
@@ -159,7 +159,7 @@ func TestCostIsLinear(t *testing.T) {
 		// The budget is charged for a batch of rows at a time.
 		w, req := &benches[10*n].work, widen(template, 10*n)
 		w.Tier, w.Budget = engine.TierCache, 100
-		if w.Evaluate(req); w.Blocked != (wideUnits > w.Budget) || w.Spent > w.Budget+2*maxRows {
+		if w.Evaluate(req); w.Blocked != (wideUnits > w.Budget) || w.Spent > w.Budget+2*wantMaxRows {
 			t.Errorf("%s: on the loop it spends %d of %d units; blocked: %v", template, w.Spent, wideUnits, w.Blocked)
 		}
 	}
@@ -171,8 +171,8 @@ func TestProductsAreBounded(t *testing.T) {
 	b.do("setrange {t}big 8000000 x")
 	key := "{t}" + strings.Repeat("k", 60_000)
 	for template, want := range map[string]string{
-		"mget [@big]":             replyTooLarge,
-		"[get @big;]":             replyTooLarge,
+		"mget [@big]":             "ERR " + ErrReplyTooLarge.Error(),
+		"[get @big;]":             "ERR " + ErrReplyTooLarge.Error(),
 		"sadd " + key + " [e#]":   TooLarge,
 		"get " + key + key + " ;": "ERR the key is longer than 65534 bytes",
 	} {

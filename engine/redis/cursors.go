@@ -40,3 +40,10 @@ func (c *call) replyCursor(position []byte) {
 	}
 	c.Out.Bulk(position)
 }
+
+// FirstCursor starts a scan. Other cursors are CursorMark followed by the name after which the scan
+// continues. Clients expect numbers, so package redisserver maps these cursors to numbers.
+const (
+	FirstCursor = "0"
+	CursorMark  = '@'
+)

@@ -70,6 +70,11 @@ func (b *bench) flush() {
 	b.t.Helper()
 	var batch engine.BatchBuilder
 	b.work.Flush(&batch)
+	b.apply(&batch)
+}
+
+func (b *bench) apply(batch *engine.BatchBuilder) {
+	b.t.Helper()
 	b.decree++
 	b.env.TimestampUS++
 	if err := b.store.Apply(b.decree, batch.Bytes()); err != nil {

@@ -29,7 +29,7 @@ const (
 type eventState struct {
 	events     []Event
 	eventBytes int
-	notified   int // number of keyState.changes that have had their notifications
+	notified   int // number of the changes that have had their notifications
 }
 
 func (s *eventState) reset() { *s = eventState{} }

@@ -29,7 +29,7 @@ func geoadd(c *call) {
 	zadd(c)
 }
 
-func (k *key) point(name []byte) (p geoindex.Point, exist bool) {
+func pointIn(k sortedView, name []byte) (p geoindex.Point, exist bool) {
 	score, exist := k.score(name)
 	return pointOf(score), exist
 }
@@ -43,13 +43,13 @@ func geohash(c *call) {
 }
 
 func (c *call) eachPoint(tell func(geoindex.Point), absent func()) {
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
 	c.Out.Array(len(c.words) - 2)
 	for _, name := range c.words[2:] {
-		if p, exist := k.point(name); exist {
+		if p, exist := pointIn(k, name); exist {
 			tell(p)
 		} else {
 			absent()
@@ -63,12 +63,12 @@ func geodist(c *call) {
 		c.fail(problem)
 		return
 	}
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
-	a, exist := k.point(c.words[2])
-	b, too := k.point(c.words[3])
+	a, exist := pointIn(k, c.words[2])
+	b, too := pointIn(k, c.words[3])
 	if exist && too {
 		ofSets.AppendDistance(&c.Out, globe.Distance(a, b)/metres)
 	} else {
@@ -81,7 +81,7 @@ func geosearch(c *call) {
 	if c.cmd.Name == "geosearchstore" {
 		source = c.words[2]
 	}
-	k, ok := c.as(source, aSorted)
+	k, ok := c.asSorted(source)
 	if !ok {
 		return
 	}
@@ -91,7 +91,7 @@ func geosearch(c *call) {
 	case q.Store != nil && !bytes.Equal(c.hashKey(q.Store), c.hash):
 		problem = crossSlot
 	case q.Member != nil && k.kind != nothing:
-		if q.Center, ok = k.point(q.Member); !ok {
+		if q.Center, ok = pointIn(k, q.Member); !ok {
 			problem = "ERR could not decode requested zset member"
 		}
 	}
@@ -99,7 +99,7 @@ func geosearch(c *call) {
 		c.fail(problem)
 		return
 	}
-	results := k.around(q)
+	results := q.around(k)
 	if q.Store == nil {
 		q.AppendReply(&c.Out, results)
 		return
@@ -114,12 +114,12 @@ func geosearch(c *call) {
 }
 
 // around returns the members that match a query.
-func (k *key) around(q *GeoQuery) (results []geoindex.Result) {
-	bound := func(score uint64) []byte { return k.raw([]byte(markScore), sortable(float64(score))) }
+func (q *GeoQuery) around(k sortedView) (results []geoindex.Result) {
+	bound := func(score uint64) Bound { return k.ScoreBound(float64(score), false) }
 	more := true
 	cells, size := scoresAround(&q.Area)
 	for i := 0; i < len(cells) && more; i++ {
-		k.inOrder(part{lower: bound(cells[i]), upper: bound(cells[i] + size)}, func(m scored) bool {
+		k.Between(bound(cells[i]), bound(cells[i]+size), func(m scored) bool {
 			p := pointOf(m.score)
 			if distance, inside := globe.Inside(&q.Area, p); inside {
 				results = append(results, geoindex.Result{Key: geoindex.Key{Hash: m.name}, Point: p, Distance: distance})

@@ -12,7 +12,7 @@ func hset(c *call) {
 		c.fail("ERR wrong number of arguments for '" + c.cmd.Name + "' command")
 		return
 	}
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -23,7 +23,7 @@ func hset(c *call) {
 			n++
 		}
 	}
-	k.writeHead()
+	k.endFieldChanges(true)
 	if c.cmd.Name == "hmset" {
 		c.Out.Status("OK")
 	} else {
@@ -32,7 +32,7 @@ func hset(c *call) {
 }
 
 func hsetnx(c *call) {
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -44,14 +44,14 @@ func hsetnx(c *call) {
 }
 
 func hget(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
+	if k, ok := c.asHash(c.words[1]); ok {
 		v, exist := k.field(c.words[2])
 		c.stringOrNull(v.User, exist)
 	}
 }
 
 func hmget(c *call) {
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -63,21 +63,21 @@ func hmget(c *call) {
 }
 
 func hexists(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
+	if k, ok := c.asHash(c.words[1]); ok {
 		_, exist := k.field(c.words[2])
 		c.Out.Yes(exist)
 	}
 }
 
 func hstrlen(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
+	if k, ok := c.asHash(c.words[1]); ok {
 		v, _ := k.field(c.words[2])
 		c.Out.Int(int64(len(v.User)))
 	}
 }
 
 func hdel(c *call) {
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -92,7 +92,7 @@ func hdel(c *call) {
 }
 
 func hlen(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
+	if k, ok := c.asHash(c.words[1]); ok {
 		c.Out.Int(k.size())
 	}
 }
@@ -100,7 +100,7 @@ func hlen(c *call) {
 // pair is a field with its value, or a member with its score.
 type pair struct{ name, value []byte }
 
-func (k *key) pairs() (all []pair) {
+func pairsOf(k hashView) (all []pair) {
 	k.elements(func(name []byte, v engine.Value) bool {
 		all = append(all, pair{name, v.User})
 		return true
@@ -109,11 +109,11 @@ func (k *key) pairs() (all []pair) {
 }
 
 func hgetall(c *call) {
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
-	all := k.pairs()
+	all := pairsOf(k)
 	c.Out.Map(len(all))
 	for _, p := range all {
 		c.Out.Bulk(p.name)
@@ -121,13 +121,16 @@ func hgetall(c *call) {
 	}
 }
 
+// nameOverhead is the memory that a name needs besides its bytes.
+const nameOverhead = 64
+
 func hkeys(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
+	if k, ok := c.asHash(c.words[1]); ok {
 		var names [][]byte
 		size := 0
-		k.elementNames(nil, func(name []byte) bool {
+		k.ElementsAfter(nil, true, func(name []byte, _ engine.Value) bool {
 			names = append(names, bytes.Clone(name))
-			size += len(name) + rowGuess
+			size += len(name) + nameOverhead
 			return size <= 2*MaxReply
 		})
 		if size > 2*MaxReply {
@@ -138,8 +141,8 @@ func hkeys(c *call) {
 }
 
 func hvals(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
-		all := k.pairs()
+	if k, ok := c.asHash(c.words[1]); ok {
+		all := pairsOf(k)
 		c.Out.Array(len(all))
 		for _, p := range all {
 			c.Out.Bulk(p.value)
@@ -152,7 +155,7 @@ func hincrby(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -178,7 +181,7 @@ func hincrbyfloat(c *call) {
 		c.fail("ERR value is NaN or Infinity")
 		return
 	}
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -194,7 +197,7 @@ func hgetdel(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aHash)
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
@@ -266,7 +269,7 @@ func (c *call) expireFields(u unit) {
 	if !ok {
 		return
 	}
-	c.eachField(names, func(k *key, name, value []byte, own expiry) int64 {
+	c.eachField(names, func(k hashView, name, value []byte, own expiry) int64 {
 		switch {
 		case !when.allow(own, e):
 			return unchanged
@@ -274,9 +277,7 @@ func (c *call) expireFields(u unit) {
 			k.removeField(name)
 			return deleted
 		}
-		k.kind = aHash
-		k.extend()
-		k.putField(name, value, e.at)
+		k.ExpireField(name, value, e.at)
 		return changed
 	})
 }
@@ -288,7 +289,7 @@ func hpexpiretime(c *call) { c.replyFieldExpiries(sinceMS) }
 
 func (c *call) replyFieldExpiries(u unit) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(_ *key, _, _ []byte, own expiry) int64 {
+		c.eachField(names, func(_ hashView, _, _ []byte, own expiry) int64 {
 			if own.at == 0 {
 				return noExpiry
 			}
@@ -299,7 +300,7 @@ func (c *call) replyFieldExpiries(u unit) {
 
 func hpersist(c *call) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(k *key, name, value []byte, own expiry) int64 {
+		c.eachField(names, func(k hashView, name, value []byte, own expiry) int64 {
 			if own.at == 0 {
 				return noExpiry
 			}
@@ -310,12 +311,12 @@ func hpersist(c *call) {
 }
 
 // eachField replies with one integer for each named field.
-func (c *call) eachField(names [][]byte, answer func(k *key, name, value []byte, own expiry) int64) {
-	k, ok := c.as(c.words[1], aHash)
+func (c *call) eachField(names [][]byte, answer func(k hashView, name, value []byte, own expiry) int64) {
+	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
 	}
-	edits := c.edits
+	edits := c.Edits()
 	c.Out.Array(len(names))
 	for _, name := range names {
 		if v, exist := k.field(name); exist {
@@ -324,104 +325,13 @@ func (c *call) eachField(names [][]byte, answer func(k *key, name, value []byte,
 			c.Out.Int(noField)
 		}
 	}
-	k.endFieldChanges(c.edits > edits)
+	k.endFieldChanges(c.Edits() > edits)
 }
 
 func hrandfield(c *call) {
-	if k, ok := c.as(c.words[1], aHash); ok {
-		c.random(k, "WITHVALUES", func(p *pair) { c.Out.Bulk(p.value) })
+	if k, ok := c.asHash(c.words[1]); ok {
+		c.random(k.key, "WITHVALUES", func(p *pair) { c.Out.Bulk(p.value) })
 	}
 }
-
-// FirstCursor starts a scan. Other cursors are CursorMark followed by the name after which the scan
-// continues. Clients expect numbers, so package redisserver maps these cursors to numbers.
-const (
-	FirstCursor = "0"
-	CursorMark  = '@'
-)
-
-// scanned answers HSCAN, SSCAN and ZSCAN.
-func (c *call) scanned(want kind, value func(v []byte) []byte) {
-	cursor := resolveCursor(c.words[2])
-	begin := string(cursor) == FirstCursor
-	if !begin && (len(cursor) == 0 || cursor[0] != CursorMark) {
-		c.fail("ERR invalid cursor")
-		return
-	}
-	pattern, count, bare := []byte(nil), int64(wholeScan), false
-	for i := 3; i < len(c.words); i++ {
-		option := strings.ToUpper(string(c.words[i]))
-		switch {
-		case option == "NOVALUES" && want == aHash:
-			bare = true
-			continue
-		case i+1 == len(c.words):
-			c.fail(syntaxError)
-			return
-		case option == "MATCH":
-			pattern = c.words[i+1]
-		case option == "COUNT":
-			n, ok := c.intAt(i + 1)
-			if !ok {
-				return
-			}
-			if n < 1 {
-				c.fail(syntaxError)
-				return
-			}
-			count = max(n, wholeScan)
-		default:
-			c.fail(syntaxError)
-			return
-		}
-		i++
-	}
-	k, ok := c.as(c.words[1], want)
-	if !ok {
-		return
-	}
-	var from, last []byte
-	if !begin {
-		from = successor(cursor[1:])
-	}
-	var all []pair
-	next, size := []byte(FirstCursor), 0
-	count = min(count, maxScanCount)
-	k.walkElements(from, part{keysOnly: bare}, func(name []byte, v engine.Value) bool {
-		if count == 0 || size >= maxScanBytes {
-			next = append([]byte{CursorMark}, last...)
-			return false
-		}
-		if bare {
-			name = bytes.Clone(name)
-		}
-		count--
-		last, size = name, size+len(k.prefix)+len(k.w.hash)+len(name)+len(v.User)
-		if pattern == nil || c.match(pattern, name) {
-			all = append(all, pair{name, value(v.User)})
-		}
-		return true
-	})
-	c.Out.Array(2)
-	c.replyCursor(next)
-	if want == aSet || bare {
-		c.Out.Array(len(all))
-	} else {
-		c.Out.Array(2 * len(all))
-	}
-	for _, p := range all {
-		c.Out.Bulk(p.name)
-		if want != aSet && !bare {
-			c.Out.Bulk(p.value)
-		}
-	}
-}
-
-// A step of a scan visits between wholeScan and maxScanCount elements, or ends after maxScanBytes.
-const (
-	wholeScan    = 1000
-	maxScanCount = 100_000
-	maxScanBytes = 4 << 20
-)
 
 func hscan(c *call) { c.scanned(aHash, func(v []byte) []byte { return v }) }

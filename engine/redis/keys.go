@@ -32,9 +32,10 @@ func exists(c *call) {
 func typeOf(c *call) {
 	k := c.open(c.words[1])
 	if !k.exists() {
-		k.kind = nothing
+		c.Out.Status(nothing.String())
+		return
 	}
-	c.Out.Status(kindNames[k.kind])
+	c.Out.Status(k.kind.String())
 }
 
 func ttl(c *call)         { c.replyExpiry(seconds) }
@@ -130,7 +131,7 @@ func (c *call) conditions(words [][]byte) (when conditions, ok bool) {
 func (when conditions) allow(old, e expiry) bool {
 	was, at := old.at, e.at
 	if old.coarse && e.coarse {
-		at = millisOf(secondOf(at))
+		at = e.RoundedUp()
 	}
 	switch {
 	case when.nx && was != 0, when.xx && was == 0, when.gt && (was == 0 || at <= was), when.lt && was != 0 && at >= was:

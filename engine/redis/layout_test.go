@@ -1,13 +1,13 @@
 package redis
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"pegasus/engine"
-	"pegasus/netcore/proto"
 )
 
 // script runs lines of the form "COMMAND => REPLY", "wait MILLISECONDS" and "reap".
@@ -27,7 +27,7 @@ func (b *bench) script(text string) {
 }
 
 // cost returns the records that the last command has visited or written.
-func (b *bench) cost() int { return b.work.walked + b.work.Writes() }
+func (b *bench) cost() int { return b.work.Visited() + b.work.Writes() }
 
 func TestLargeKeysCostLittle(t *testing.T) {
 	const size = 25_000
@@ -38,7 +38,7 @@ func TestLargeKeysCostLittle(t *testing.T) {
 		for _, line := range []string{"del k", "set k v", "expire k 9000", "persist k", "expire k -1", "watched k"} {
 			b.work.Evaluate(request(t, false, line)) // without a flush, so that the key stays as it is
 			if reply := b.work.Out.B; reply[0] == '-' || b.cost() > size/2 {
-				t.Errorf("%s, %s: %.20q after %d records", kindNames[as], line, reply, b.cost())
+				t.Errorf("%s, %s: %.20q after %d records", as.String(), line, reply, b.cost())
 			}
 		}
 	}
@@ -126,14 +126,14 @@ func TestNativeWriteSurvivesReclaiming(t *testing.T) {
 func TestNewKeyAvoidsTheTombstonesOfALargeOne(t *testing.T) {
 	b := newClockedBench(t)
 	b.env.Tombstones = true
-	b.plant("k", aSet, manyTombstones, 0)
+	b.plant("k", aSet, wantManyTombstones, 0)
 	b.script("del k => :1\nreap")
 	for _, line := range []string{"exists k", "hset k f v", "hgetall k", "del k", "sadd k m", "smembers k", "del k"} {
-		if b.do(line); b.work.walked > 8 {
-			t.Errorf("%s passes %d records", line, b.work.walked)
+		if b.do(line); b.work.Visited() > 8 {
+			t.Errorf("%s passes %d records", line, b.work.Visited())
 		}
 	}
-	b.advance((engine.TombstoneLife + sweepTime).Milliseconds())
+	b.advance((engine.TombstoneLife + wantSweepTime).Milliseconds())
 	if b.reapAll(); len(b.liveRecords()) > 0 {
 		t.Error("records are left")
 	}
@@ -147,11 +147,10 @@ func TestImportDuringReclaiming(t *testing.T) {
 	from.reap(1)
 	to.advance(5)
 	for _, r := range from.liveRecords() {
-		to.work.Env = &to.env
-		to.work.begin(nil)
-		to.work.put(r.raw, r.User, r.Expire)
-		to.flush()
-		if isDue(r.raw[2:min(len(r.raw), 2+dueHashLen)]) {
+		var batch engine.BatchBuilder
+		to.env.Put(&batch, r.raw, r.User, r.Expire)
+		to.apply(&batch)
+		if bytes.HasPrefix(r.raw[2:], []byte("\x00redis:due")) {
 			to.reapAll() // while other records are missing
 		}
 	}
@@ -180,16 +179,6 @@ func TestOnlyTheWritingClusterReaps(t *testing.T) {
 	}
 }
 
-func TestDueEntriesFollowTheirKey(t *testing.T) {
-	for i := range 100 {
-		w := Work{hash: fmt.Append(nil, "key", i)}
-		raw := w.at(w.hash).dueEntry(markDue, int64(i)<<30)
-		if hash, _ := engine.KeyHash(raw); hash != proto.KeyHash(w.hash) || dueTime(raw) != int64(i)<<30 {
-			t.Fatalf("%q has the hash %x, its key %x", raw, hash, proto.KeyHash(w.hash))
-		}
-	}
-}
-
 // With tombstones, the store shows how many dead records a read passes.
 func TestQueueSkipsItsTombstones(t *testing.T) {
 	for _, resident := range []bool{false, true} {
@@ -200,8 +189,8 @@ func TestQueueSkipsItsTombstones(t *testing.T) {
 		}
 		for i := range 2000 {
 			for _, line := range []string{fmt.Sprintf("zadd q %d job%d", i, i), "zrange q 0 0", "zrangebyscore q -inf +inf", "zpopmin q", "exists q"} {
-				if b.do(line); i > 2*busyRemovals && b.work.walked > 8 {
-					t.Fatalf("%s passes %d records", line, b.work.walked)
+				if b.do(line); i > 2*wantBusyRemovals && b.work.Visited() > 8 {
+					t.Fatalf("%s passes %d records", line, b.work.Visited())
 				}
 			}
 		}
@@ -213,7 +202,7 @@ func TestSmallKeysStayPlain(t *testing.T) {
 	b := newClockedBench(t)
 	b.advance(250)
 	for _, as := range collections {
-		name := kindNames[as]
+		name := as.String()
 		b.add(name, as, 0, 100, 0)
 		b.script("pexpire " + name + " 1500 => :1")
 		b.add(name, as, 100, 200, 0)
@@ -224,20 +213,6 @@ func TestSmallKeysStayPlain(t *testing.T) {
 	for _, r := range b.liveRecords() {
 		if r.Expire != testNow+2 {
 			t.Fatalf("%q expires at %d", r.raw, r.Expire)
-		}
-	}
-}
-
-// The extended head is a storage format.
-func TestExtendedHeadFormat(t *testing.T) {
-	const text = "\x02\x04" + "\x01\x01\x06" + "\x04\x02\xd0\x0f" + "\x05\x01\x02" + "\x06\x00" + "\x07\x00" + "\x40\x01a" + "\x41\x01b"
-	h := parseHead([]byte(text + "\x7f\x01x")) // and a hint of a later release
-	if h.kind != aSorted || h.count != 3 || h.expiresAt != 1000 || h.generation != 1 || !h.dropped || string(h.encode()) != text {
-		t.Errorf("%+v, encoded as %q", h, h.encode())
-	}
-	for _, bad := range []string{text + "\x3f\x00", text + "\x01\x05x", text + "\x01", "\x02\x01", "\x02\x09", "\x02"} {
-		if h := parseHead([]byte(bad)); h.kind != foreign {
-			t.Errorf("%q is accepted", bad)
 		}
 	}
 }

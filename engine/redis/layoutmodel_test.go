@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -23,7 +22,7 @@ func (b *bench) advance(ms int64) {
 	b.env.TimestampUS = max(b.env.TimestampUS, 1000*b.now())
 }
 
-func (b *bench) now() int64 { return millisOf(b.env.NowEpoch) + int64(b.env.NowMillis) }
+func (b *bench) now() int64 { return unixMillis(b.env.NowEpoch) + int64(b.env.NowMillis) }
 
 // newClockedBench returns a bench whose timestamps follow its clock.
 func newClockedBench(t testing.TB) *bench {
@@ -56,60 +55,6 @@ func (b *bench) reapAll() {
 	if b.reap(100_000) == 100_000 {
 		b.t.Fatal("the background work does not end")
 	}
-}
-
-// liveRecords returns the records that native clients see.
-func (b *bench) liveRecords() (all []record) {
-	w := Work{Stored: Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}
-	w.each(nil, []byte{0xff}, false, func(raw []byte, v engine.Value) bool {
-		all = append(all, record{raw, v})
-		return true
-	})
-	return all
-}
-
-// native returns the raw key under which native clients find a string or a field.
-func native(name, sort string) []byte {
-	hash := HashKey([]byte(name))
-	if string(hash) != name {
-		sort = string(engine.AppendKey([]byte("\x00{"), []byte(name), []byte(sort)))
-	}
-	return engine.AppendKey(nil, hash, []byte(sort))
-}
-
-func (b *bench) nativeGet(name, sort string) (value string, exist bool) {
-	w := Work{Stored: Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}
-	v, exist := w.get(native(name, sort))
-	return string(v.User), exist
-}
-
-// nativePut writes pairs of sort keys and values.
-func (b *bench) nativePut(name string, expire uint32, pairs ...string) {
-	b.work.Env = &b.env
-	b.work.begin(nil)
-	for i := 0; i < len(pairs); i += 2 {
-		b.work.put(native(name, pairs[i]), []byte(pairs[i+1]), expire)
-	}
-	b.flush()
-}
-
-// plant writes a key as releases without extended heads do. Its elements are element(i).
-func (b *bench) plant(name string, as kind, n int, expire uint32) {
-	head := map[kind]string{aHash: "hash", aSet: fmt.Sprint("set ", n), aSorted: fmt.Sprint("zset ", n), aList: fmt.Sprint("list 0 ", n)}
-	pairs := []string{"\x00h", head[as]}
-	for i := range n {
-		switch as {
-		case aHash:
-			pairs = append(pairs, element(i), strconv.Itoa(i))
-		case aSet:
-			pairs = append(pairs, element(i), "")
-		case aSorted:
-			pairs = append(pairs, element(i), strconv.Itoa(i), "\x00s"+string(sortable(float64(i)))+element(i), "")
-		case aList:
-			pairs = append(pairs, "\x00l"+string(position(int64(i))), element(i))
-		}
-	}
-	b.nativePut(name, expire, pairs...)
 }
 
 func element(i int) string { return "e" + strconv.Itoa(1e7+i) }
@@ -217,7 +162,7 @@ func (m *model) step(name string) {
 	case op < 6:
 		m.note("wait %d", ttl)
 		for _, name := range modelNames { // a conversion must end before the old expiry
-			for m.work.begin(HashKey([]byte(name))); m.work.open([]byte(name)).converting; m.work.begin(HashKey([]byte(name))) {
+			for m.converting(name) {
 				m.reap(1)
 			}
 		}
@@ -228,19 +173,21 @@ func (m *model) step(name string) {
 		m.create(name, aString).deadline = m.now() + ttl
 	case op == 7:
 		as, expire := collections[r.IntN(4)], []uint32{0, m.env.NowEpoch + 30}[r.IntN(2)]
-		m.note("plant %s %s %d", name, kindNames[as], expire)
+		m.note("plant %s %s %d", name, as.String(), expire)
 		m.command("del", name)
 		m.reapAll()
 		k = m.create(name, as)
 		k.add(0, 4500, 0)
-		k.deadline = recordExpiry(expire).at
+		if expire != 0 {
+			k.deadline = unixMillis(expire)
+		}
 		m.plant(name, as, 4500, expire)
 	case k == nil || op < 12 && k.kind != aString:
 		if k == nil {
 			k = m.create(name, collections[r.IntN(4)])
 		}
 		from, n, offset := r.IntN(5000), []int{1, 3, 300, 1100}[r.IntN(4)], r.IntN(3000)
-		m.note("add %s %s %d +%d", name, kindNames[k.kind], from, n)
+		m.note("add %s %s %d +%d", name, k.kind.String(), from, n)
 		m.add(name, k.kind, from, from+n, offset)
 		k.add(from, from+n, offset)
 	case op < 14:
@@ -316,7 +263,7 @@ func (m *model) check(name string) {
 		m.expect("llen "+name, m.command("llen", name), ":0")
 		return
 	}
-	m.expect("type "+name, m.command("type", name), "+"+kindNames[k.kind])
+	m.expect("type "+name, m.command("type", name), "+"+k.kind.String())
 	deadline := k.deadline
 	if deadline == 0 {
 		deadline = -1
@@ -368,7 +315,7 @@ func TestLayoutModel(t *testing.T) {
 				m.check(name)
 				m.command("del", name)
 			}
-			m.advance(1000 * (queueMemory + 1))
+			m.advance(1000 * (wantQueueMemory + 1))
 			m.reapAll()
 			if left := m.liveRecords(); len(left) > 0 {
 				t.Errorf("%d records are left, such as %q", len(left), left[0].raw)
@@ -388,7 +335,7 @@ func TestFormatsAgree(t *testing.T) {
 		if name := names[i/100%len(names)]; i%100 == 0 {
 			plain.command("del", name)
 			extended.command("del", name)
-			extended.add(name, collections[r.IntN(4)], 0, largeCount+1, 0)
+			extended.add(name, collections[r.IntN(4)], 0, wantLargeCount+1, 0)
 			extended.command("del", name)
 		} else if r.IntN(40) == 0 {
 			extended.reap(1)
@@ -402,7 +349,7 @@ func TestFormatsAgree(t *testing.T) {
 			t.Fatalf("%d, %s: got %q, want %q", i, line, got, want)
 		}
 	}
-	if !slices.ContainsFunc(extended.liveRecords(), func(r record) bool { return bytes.Contains(r.raw, []byte(markGeneration)) }) {
+	if !slices.ContainsFunc(extended.liveRecords(), func(r nativeRecord) bool { return bytes.Contains(r.raw, []byte("\x00g")) }) {
 		t.Error("no key was in a later generation")
 	}
 }

@@ -1,6 +1,9 @@
 package redis
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // expiryIn converts a time argument. past means that the time has passed. ok is false for a time
 // that overflows.
@@ -18,7 +21,7 @@ func (w *Work) expiryIn(n int64, u unit) (e expiry, past, ok bool) {
 	if e.at <= now {
 		return expiry{at: max(e.at, 1)}, true, true
 	}
-	e.coarse = w.wholeSeconds || given%1000 == 0 && (e.at-now > exactMillis || e.at-now > exactSeconds && u.perSecond == 1)
+	e.coarse = w.wholeSeconds || given%1000 == 0 && MayRound(e.at-now, u.perSecond == 1)
 	return e, false, true
 }
 
@@ -49,3 +52,36 @@ var (
 	sinceSecs = unit{1, true}
 	sinceMS   = unit{1000, true}
 )
+
+// lifetime holds the expiry options of a command.
+type lifetime struct {
+	given, keep bool
+	expiry      expiry
+	past        bool
+}
+
+var lifetimes = map[string]unit{"EX": seconds, "PX": millis, "EXAT": sinceSecs, "PXAT": sinceMS}
+
+// lifetimeAt parses an expiry option at word i. took is the number of words consumed, 0 if it is
+// not such an option.
+func (c *call) lifetimeAt(i int, l *lifetime) (took int, ok bool) {
+	u, is := lifetimes[strings.ToUpper(string(c.words[i]))]
+	if !is {
+		return 0, true
+	}
+	if l.given || l.keep || i+1 == len(c.words) {
+		c.fail(syntaxError)
+		return 0, false
+	}
+	n, ok := looseInt(c.words[i+1])
+	if !ok {
+		c.fail(notInteger)
+		return 0, false
+	}
+	l.given = true
+	if l.expiry, l.past, ok = c.expiryIn(n, u); !ok || n <= 0 {
+		c.fail("ERR invalid expire time in '" + c.cmd.Name + "' command")
+		return 0, false
+	}
+	return 2, true
+}

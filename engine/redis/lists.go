@@ -8,7 +8,7 @@ import (
 )
 
 // popAll takes elements from an end of a list and answers with them.
-func (c *call) popAll(k *key, n int64, left bool) {
+func (c *call) popAll(k listView, n int64, left bool) {
 	if n = min(n, k.length()); n > maxPop {
 		c.Stored.fail(ErrTooManyElements)
 		return
@@ -29,7 +29,7 @@ func lpush(c *call) { c.push(true) }
 func rpush(c *call) { c.push(false) }
 
 func (c *call) push(left bool) {
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}
@@ -60,7 +60,7 @@ func (c *call) pop(left bool) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	switch {
 	case !ok:
 		return
@@ -80,17 +80,17 @@ func (c *call) pop(left bool) {
 }
 
 func llen(c *call) {
-	if k, ok := c.as(c.words[1], aList); ok {
+	if k, ok := c.asList(c.words[1]); ok {
 		c.Out.Int(k.length())
 	}
 }
 
 // listAt opens a list and reads an index, which counts from its end if it is negative.
-func (c *call) listAt() (k *key, i int64, ok bool) {
+func (c *call) listAt() (k listView, i int64, ok bool) {
 	if i, ok = c.intAt(2); !ok {
-		return nil, 0, false
+		return k, 0, false
 	}
-	if k, ok = c.as(c.words[1], aList); ok && i < 0 {
+	if k, ok = c.asList(c.words[1]); ok && i < 0 {
 		i += k.length()
 	}
 	return k, i, ok
@@ -105,8 +105,7 @@ func lindex(c *call) {
 		c.Out.Null()
 		return
 	}
-	v, exist := c.get(k.slot(k.first + i))
-	c.stringOrNull(v.User, exist)
+	c.stringOrNull(k.At(i))
 }
 
 func lset(c *call) {
@@ -120,8 +119,7 @@ func lset(c *call) {
 	case i < 0 || i >= k.length():
 		c.fail("ERR index out of range")
 	default:
-		c.put(k.slot(k.first+i), c.words[3], k.expire)
-		k.writeHead()
+		k.SetAt(i, c.words[3])
 		c.Out.Status("OK")
 	}
 }
@@ -146,7 +144,7 @@ func lrange(c *call) {
 	if !ok {
 		return
 	}
-	if k, ok := c.as(c.words[1], aList); ok {
+	if k, ok := c.asList(c.words[1]); ok {
 		from, to = span(from, to, k.length())
 		c.tellList(k.values(from, to))
 	}
@@ -157,7 +155,7 @@ func ltrim(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}
@@ -170,7 +168,7 @@ func ltrim(c *call) {
 		return
 	}
 	if to-from+1 < k.length() {
-		k.keep(k.first+from, k.first+to+1)
+		k.Trim(from, to)
 	}
 }
 
@@ -179,7 +177,7 @@ func lrem(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}
@@ -201,7 +199,7 @@ func linsert(c *call) {
 		c.fail(syntaxError)
 		return
 	}
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}
@@ -241,7 +239,7 @@ func lmove(c *call) {
 }
 
 func (c *call) move(fromLeft, toLeft bool) {
-	from, ok := c.as(c.words[1], aList)
+	from, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}
@@ -251,7 +249,7 @@ func (c *call) move(fromLeft, toLeft bool) {
 	}
 	to := from
 	if !bytes.Equal(c.words[1], c.words[2]) {
-		if to, ok = c.as(c.words[2], aList); !ok {
+		if to, ok = c.asList(c.words[2]); !ok {
 			return
 		}
 	}
@@ -295,7 +293,7 @@ func lpos(c *call) {
 			return
 		}
 	}
-	k, ok := c.as(c.words[1], aList)
+	k, ok := c.asList(c.words[1])
 	if !ok {
 		return
 	}

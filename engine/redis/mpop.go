@@ -31,7 +31,7 @@ func lmpop(c *call) {
 		return
 	}
 	for _, name := range names {
-		k, ok := c.as(name, aList)
+		k, ok := c.asList(name)
 		if !ok {
 			return
 		}
@@ -52,7 +52,7 @@ func zmpop(c *call) {
 		return
 	}
 	for _, name := range names {
-		k, ok := c.as(name, aSorted)
+		k, ok := c.asSorted(name)
 		if !ok {
 			return
 		}

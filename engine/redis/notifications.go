@@ -97,7 +97,7 @@ func (c notifier) notify(class byte, event string, key []byte) {
 func (c *call) runAndNotify() { notifier{call: c}.runCommand() }
 
 func (c notifier) runCommand() {
-	c.notified = len(c.changes)
+	c.notified = len(c.Changes())
 	if c.classes().has('n') && c.cmd.Name != FirstOf && !c.cmd.Keys.Optional {
 		c.absent = map[string]bool{}
 		c.cmd.EachKey(c.words, func(i int) bool {
@@ -105,10 +105,10 @@ func (c notifier) runCommand() {
 			return true
 		})
 	}
-	edits, entries := c.edits, c.streamEntries()
+	edits, entries := c.Edits(), c.streamEntries()
 	c.cmd.run(c.call)
-	changes := c.changes[c.notified:] // without those of the commands that it has run itself
-	if c.notified = len(c.changes); c.edits == edits {
+	changes := c.Changes()[c.notified:] // without those of the commands that it has run itself
+	if c.notified = len(c.Changes()); c.Edits() == edits {
 		return
 	}
 	// A command may change a key several times. Its last change counts.
@@ -138,7 +138,7 @@ func (c notifier) streamEntries() int64 {
 	if c.cmd.Name != "xadd" {
 		return -1
 	}
-	return c.open(c.words[1]).count
+	return c.open(c.words[1]).Stream().length
 }
 
 // notifyMove adds the notifications of a command that moves data from one key to another. It
@@ -223,7 +223,7 @@ var typeClasses = map[string]byte{"string": '$', "hash": 'h', "set": 's', "zset"
 // notifyChange adds the notifications for the change of one key.
 func (c notifier) notifyChange(ch change) {
 	event := c.eventName()
-	class, typed := typeClasses[kindNames[ch.kind]]
+	class, typed := typeClasses[ch.kind.String()]
 	switch {
 	case event == "":
 		return

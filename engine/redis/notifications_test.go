@@ -25,7 +25,7 @@ func (b *bench) notifyOf(letters string) {
 
 func (b *bench) doSingle(line string) {
 	req := request(b.t, false, line)
-	req.HashKey = singleKey
+	req.HashKey = singleHashKey
 	b.run(req)
 }
 

@@ -20,11 +20,11 @@ const (
 )
 
 func ifStill(c *call) {
-	v, exist := c.get(c.at(c.words[1]).raw())
+	value, exist := c.StoredString(c.words[1])
 	switch {
 	case Find(c.words[4]) == c.cmd:
 		c.fail(syntaxError)
-	case exist != (string(c.words[2]) == "1") || exist && !bytes.Equal(v.User, c.words[3]):
+	case exist != (string(c.words[2]) == "1") || exist && !bytes.Equal(value, c.words[3]):
 		c.Out.B = append(c.Out.B, NotStill...)
 	default:
 		c.wholeSeconds = true // geo queries read the records, and must agree with GET
@@ -35,13 +35,9 @@ func ifStill(c *call) {
 // StringKey returns the record key of the string with a name, which has at most MaxHashKeyLen
 // bytes.
 func StringKey(name []byte) geoindex.Key {
-	w := Work{hash: HashKey(name)}
-	hash, sort, _ := engine.SplitKey(w.at(name).raw())
+	hash, sort, _ := engine.SplitKey(AppendStringKey(nil, HashKey(name), name))
 	return geoindex.Key{Hash: hash, Sort: sort}
 }
 
 // NameOf is the key that a record belongs to.
-func NameOf(k geoindex.Key) []byte {
-	name, _ := named(k.Hash, k.Sort)
-	return name
-}
+func NameOf(k geoindex.Key) []byte { return NameOfRecord(k.Hash, k.Sort) }

@@ -43,3 +43,10 @@ func (c *call) random(k *key, option string, tell func(*pair)) {
 		}
 	}
 }
+
+// MaxRandom is the maximum count of a random selection that allows repeats.
+const MaxRandom = 1 << 16
+
+// Repeat makes the next evaluation take the same random choices as a Blocked one. Otherwise
+// elements that are cheap to reach would be drawn too often.
+func (w *Work) Repeat(blocked *Work) { w.UseSeed(blocked.Seed()) }

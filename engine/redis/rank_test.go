@@ -58,12 +58,12 @@ func TestRankIndex(t *testing.T) {
 			if m.reap(2); round%4 == 3 {
 				m.reapAll()
 			}
-			if cost := m.checkRanks(k); round%4 == 3 && len(k.values) > largeCount && cost > 8*minFanout {
+			if cost := m.checkRanks(k); round%4 == 3 && len(k.values) > wantLargeCount && cost > 8*wantMinFanout {
 				t.Fatalf("round %d: a command visits %d of %d members", round, cost, len(k.values))
 			}
 		}
 		m.command("zpopmin", "z", 20_000)
-		m.advance(1000 * (queueMemory + 1))
+		m.advance(1000 * (wantQueueMemory + 1))
 		if left := m.liveRecords(); len(left) > 0 {
 			t.Errorf("%d records are left, such as %q", len(left), left[0].raw)
 		}
@@ -72,9 +72,9 @@ func TestRankIndex(t *testing.T) {
 
 func TestRankIndexWithLongEqualMembers(t *testing.T) {
 	b := newClockedBench(t)
-	member := func(i int) string { return strings.Repeat("x", maxRankBound) + element(i) }
+	member := func(i int) string { return strings.Repeat("x", wantMaxRankBound) + element(i) }
 	words := []any{"zadd", "z"}
-	for i := range rankedCount + 1 {
+	for i := range wantRankedCount + 1 {
 		words = append(words, 0, member(i))
 	}
 	b.command(words...)
@@ -85,9 +85,9 @@ func TestRankIndexWithLongEqualMembers(t *testing.T) {
 func TestInconsistentRankIndexIsRebuilt(t *testing.T) {
 	b := newClockedBench(t)
 	b.add("z", aSorted, 0, 5000, 0)
-	b.nativePut("z", 0, markRankCounts+"\x01", "\x01")
+	b.nativePut("z", 0, "\x00rc\x01", "\x01")
 	b.script("zrank z " + element(100) + " => :100\nzadd z -1 first => :1\nreap\nzrank z " + element(4000) + " => :4001")
-	if b.cost() > 2*minFanout {
+	if b.cost() > 2*wantMinFanout {
 		t.Errorf("zrank visits %d members", b.cost())
 	}
 }

@@ -26,9 +26,6 @@ type readState struct {
 	err     error
 }
 
-// MaxReply is the maximum size of a reply, in bytes.
-const MaxReply = 60 << 20
-
 // unitsPerRow converts the row limit of a read on an event loop to a budget.
 const unitsPerRow = 8
 
@@ -124,16 +121,14 @@ func (r *read) Close() {
 	}
 	r.readState = nil
 	w := &s.work
-	args, out, keys, parser, one, scratch := s.args, w.Out, w.keys, w.parser, w.one, w.scratch
-	if max(cap(args), cap(out.B), cap(keys), cap(parser.Words), cap(one.Arenas().Vals)) > maxKept {
+	if max(cap(s.args), cap(w.Out.B), cap(w.parser.Words)) > maxKept || !w.Release(maxKept) {
 		return
 	}
-	*s = readState{}
-	s.args, w.Out, w.keys, w.parser, w.one, w.scratch = args, out, keys[:0], parser, one, scratch
+	*s = readState{args: s.args, work: Work{Tx: w.Tx, Out: w.Out, parser: w.parser}}
 	readStates.Put(s)
 }
 
 // Work returns the key of the read and the number of records visited, for the slow log.
 func (r *read) Work() (rawKey []byte, records int) {
-	return engine.AppendKey(nil, r.request.HashKey, nil), r.work.walked
+	return engine.AppendKey(nil, r.request.HashKey, nil), r.work.Visited()
 }

@@ -19,3 +19,9 @@ func ReapArgs(from int64) []byte {
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(Reap), formatInt(from))}
 	return req.AppendArgs(nil)
 }
+
+func reap(c *call) {
+	if from, ok := c.intAt(1); ok {
+		c.Out.Int(int64(c.Tx.Reap(from)))
+	}
+}

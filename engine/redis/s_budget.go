@@ -1,14 +1,10 @@
 package redis
 
-import (
-	"errors"
-
-	"pegasus/engine"
-)
+import "pegasus/engine"
 
 // An evaluation starts on an event loop, where it may read only memory and has a budget. If it
 // misses a record or exceeds the budget it is Blocked: its results are discarded, and the request
-// is evaluated again off the loop. So an evaluation must have no effects outside its Work.
+// is evaluated again off the loop. So an evaluation must have no effects outside its Tx.
 
 // Costs of operations, in units of about a microsecond.
 const (
@@ -21,11 +17,36 @@ const (
 	bytesPerUnit = 1024
 )
 
-// ErrTooManyElements means that a command would have to visit or write too many records.
-var ErrTooManyElements = errors.New("the key has too many elements for this command")
+// LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the store.
+type LimitError string
 
-// halted is the panic that unwinds a command whose evaluation has stopped. Work.run recovers it.
+func (e LimitError) Error() string { return string(e) }
+
+// The limits of a transaction.
+const (
+	ErrTooManyElements LimitError = "the key has too many elements for this command"
+	ErrTooLarge        LimitError = "the command would write too much data at once"
+	ErrReplyTooLarge   LimitError = "the reply would have more than 60 MiB"
+)
+
+// halted is the panic that unwinds a command whose evaluation has stopped. Leave recovers it.
 type halted struct{}
+
+// Enter starts a command, which may be nested in another. The caller defers Leave.
+func (s *Stored) Enter() { s.running++ }
+
+// Leave ends a command, and recovers the panic with which Charge has stopped it.
+func (s *Stored) Leave() {
+	if s.running--; !s.stopped() {
+		return
+	}
+	if r := recover(); r != nil && r != (halted{}) {
+		panic(r)
+	}
+}
+
+// Depth returns the number of commands between Enter and Leave.
+func (s *Stored) Depth() int { return s.running }
 
 // onLoop reports whether the evaluation runs on an event loop.
 func (s *Stored) onLoop() bool { return s.Tier == engine.TierCache }
@@ -56,6 +77,7 @@ func (s *Stored) charge(units int) {
 	}
 }
 
+// Stop ends the evaluation with an error, unless it has one.
 func (s *Stored) fail(err error) {
 	if s.Err == nil {
 		s.Err = err

@@ -28,7 +28,7 @@ func (k *key) copyTo(to *key) {
 			return true
 		})
 		for _, f := range fields {
-			to.putField(f.raw, f.User, k.ownExpiry(f.raw, f.Expire).at)
+			to.Hash().putField(f.raw, f.User, k.Hash().ownExpiry(f.raw, f.Expire).at)
 		}
 	} else {
 		all, _ := k.w.collect(k.contents(), nil, true, quota{math.MaxInt, math.MaxInt})

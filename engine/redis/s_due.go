@@ -85,46 +85,44 @@ const (
 	stepBytes   = 256 << 10
 )
 
-func reap(c *call) {
-	from, ok := c.intAt(1)
-	if !ok {
-		return
-	}
-	c.Most = 0 // no number of tombstones may stop the background work for good
+// Reap does a step of the work that is due from a time on, and returns the number of keys that it
+// has visited. NextDue says when to call it again.
+func (w *Tx) Reap(from int64) (visited int) {
+	w.Most = 0 // no number of tombstones may stop the background work for good
 	var entries [][]byte
-	c.eachKey(dueFrom(max(from, 0)), dueEnd, false, func(raw []byte, _ engine.Value) bool {
-		if !isEntry(c.Env, raw) {
+	w.eachKey(dueFrom(max(from, 0)), dueEnd, false, func(raw []byte, _ engine.Value) bool {
+		if !isEntry(w.Env, raw) {
 			return true
 		}
-		if at := dueTime(raw); at > c.now() || len(entries) == stepKeys {
-			c.noteDue(at)
+		if at := dueTime(raw); at > w.now() || len(entries) == stepKeys {
+			w.noteDue(at)
 			return false
 		}
-		if c.mayVisit(raw) {
+		if w.mayVisit(raw) {
 			entries = append(entries, bytes.Clone(raw))
 		}
 		return true
 	})
-	hash, visited := c.hash, 0
+	hash := w.hash
 	for _, raw := range entries {
-		if len(c.writes) >= stepRecords || c.size >= stepBytes {
-			c.noteDue(dueTime(raw))
+		if len(w.writes) >= stepRecords || w.size >= stepBytes {
+			w.noteDue(dueTime(raw))
 			break
 		}
-		c.remove(raw)
+		w.remove(raw)
 		name, visit := bytes.CutPrefix(raw[2+dueHashLen:], []byte(markDue))
 		if !visit {
 			name = name[len(markNotice):]
 		}
-		if c.hash = c.hashKey(name); visit {
-			c.at(name).visit()
-		} else if !c.outlasts(name, dueTime(raw)) {
-			c.noteExpired(c.at(name))
+		if w.hash = w.hashKey(name); visit {
+			w.at(name).visit()
+		} else if !w.outlasts(name, dueTime(raw)) {
+			w.noteExpired(w.at(name))
 		}
 		visited++
 	}
-	c.hash = hash
-	c.Out.Int(int64(visited))
+	w.hash = hash
+	return visited
 }
 
 // isEntry reports whether a raw key in the range of the index is an entry of this partition.
@@ -136,7 +134,7 @@ func isEntry(env *rrdb.Env, raw []byte) bool {
 
 // outlasts reports whether a key was written before a time and still exists. Its notice is then out
 // of date: a native client has changed the expiry, or notices were off.
-func (w *Work) outlasts(name []byte, at int64) bool {
+func (w *Tx) outlasts(name []byte, at int64) bool {
 	k := w.open(name)
 	v, exist := w.get(k.home())
 	if k.kind != aString {
@@ -151,7 +149,7 @@ const importGrace = time.Hour
 
 // mayVisit reports whether an entry that is due is this cluster's to handle now. The cluster that
 // wrote it may have extended the deadline meanwhile, and duplicates its own deletions.
-func (w *Work) mayVisit(raw []byte) bool {
+func (w *Tx) mayVisit(raw []byte) bool {
 	v, _ := w.get(raw)
 	age := time.Duration(w.now()-max(engine.TimetagTimestamp(v.Timetag)/1000, dueTime(raw))) * time.Millisecond
 	if w.Env.Tombstones && engine.TimetagCluster(v.Timetag) != w.Env.ClusterID {
@@ -164,7 +162,7 @@ func (w *Work) mayVisit(raw []byte) bool {
 // visit does a step of a key's background work, and schedules the next visit.
 func (k *key) visit() {
 	k.openHead()
-	if k.expired != nil && k.expired.extended || k.kind == aHash && k.hasExpiredFields() && !k.exists() {
+	if k.expired != nil && k.expired.extended || k.kind == aHash && k.Hash().hasExpiredFields() && !k.exists() {
 		if k.purge(); k.reclaiming {
 			k.schedule(k.w.now())
 		}
@@ -176,10 +174,10 @@ func (k *key) visit() {
 		k.convert(q)
 		k.storeHead()
 	case k.soonest != 0 && k.soonest <= k.w.Env.NowEpoch:
-		k.unlistExpiredFields(q)
+		k.Hash().unlistExpiredFields(q)
 		k.storeHead()
 	case k.undivided != nil:
-		k.divideRanks()
+		k.Sorted().divideRanks()
 		k.storeHead()
 	case k.reclaiming:
 		k.reclaim(q)
@@ -199,7 +197,7 @@ func (k *key) visit() {
 // FirstDue returns the time of the first entry in a partition's due index from a time on, or 0 if
 // there is none. It may block.
 func FirstDue(store engine.Reader, env *rrdb.Env, from int64) (at int64, err error) {
-	w := Work{Stored: Stored{Store: store, Tier: engine.TierAll}, Env: env}
+	w := Tx{Stored: Stored{Store: store, Tier: engine.TierAll}, Env: env}
 	w.eachKey(dueFrom(from), dueEnd, false, func(raw []byte, _ engine.Value) bool {
 		if isEntry(env, raw) {
 			at = max(dueTime(raw), 1)

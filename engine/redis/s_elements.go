@@ -34,7 +34,7 @@ func (k *key) fieldHasExpired(name []byte, expire uint32) bool {
 	if expire != k.w.Env.NowEpoch+1 {
 		return false
 	}
-	at, listed := k.listedDeadline(name, expire)
+	at, listed := k.Hash().listedDeadline(name, expire)
 	return listed && at <= k.w.now()
 }
 
@@ -43,9 +43,13 @@ func (k *key) elements(visit func(name []byte, v engine.Value) bool) {
 	k.walkElements(nil, part{}, visit)
 }
 
-// elementNames visits the names from one on, without values. visit must not retain them.
-func (k *key) elementNames(from []byte, visit func(name []byte) bool) {
-	k.walkElements(from, part{keysOnly: true}, func(name []byte, _ engine.Value) bool { return visit(name) })
+// ElementsAfter visits the fields or members after a name, or all if it is nil. With namesOnly it
+// reads no values and any number of names, which visit must not retain.
+func (k *key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte, v engine.Value) bool) {
+	if name != nil {
+		name = successor(name)
+	}
+	k.walkElements(name, part{keysOnly: namesOnly}, visit)
 }
 
 // walkElements is elements from a name on, or from one end if it is nil. It sets the bounds of p.
@@ -77,7 +81,7 @@ func (k *key) walkElements(from []byte, p part, visit func(name []byte, v engine
 // any reports whether there is a field or member.
 func (k *key) any() bool {
 	switch {
-	case k.nonEmpty || k.kind == aHash && k.count > trustedCount && !k.hasExpiredFields():
+	case k.nonEmpty || k.kind == aHash && k.count > trustedCount && !k.Hash().hasExpiredFields():
 		return true
 	case k.kind == nothing && k.extended: // the remains of a queue or a large key
 		return false
@@ -89,6 +93,9 @@ func (k *key) any() bool {
 	return k.nonEmpty
 }
 
+// IsLarge reports whether Clear leaves the key's records to the background.
+func (k *key) IsLarge() bool { return max(k.count, k.length()) > largeCount }
+
 // size returns the number of elements. Only a hash that is small or has no count is read for that.
 func (k *key) size() int64 {
 	switch k.kind {
@@ -97,10 +104,10 @@ func (k *key) size() int64 {
 	case aSet, aSorted, aStream:
 		return k.count
 	}
-	n, ok := k.countedFields()
+	n, ok := k.Hash().countedFields()
 	if !ok {
 		n = 0
-		k.elementNames(nil, func([]byte) bool {
+		k.ElementsAfter(nil, true, func([]byte, engine.Value) bool {
 			n++
 			return true
 		})
@@ -127,3 +134,6 @@ func (k *key) storedBytes() int64 {
 	}
 	return size
 }
+
+// length returns the number of elements of a list, and 0 for other types.
+func (k *key) length() int64 { return k.last - k.first }

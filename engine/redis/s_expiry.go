@@ -30,8 +30,17 @@ const (
 	forever = math.MaxUint32 - 1
 )
 
+// MayRound reports whether a time in whole seconds is far enough away, in milliseconds, to be
+// coarse. inSeconds says that the client gave it in seconds.
+func MayRound(away int64, inSeconds bool) bool {
+	return away > exactMillis || away > exactSeconds && inSeconds
+}
+
+// RoundedUp returns the deadline that a coarse expiry is stored with.
+func (e expiry) RoundedUp() int64 { return millisOf(secondOf(e.at)) }
+
 // now returns the time of the evaluation in Unix milliseconds.
-func (w *Work) now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
+func (w *Tx) now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
 
 func millisOf(second uint32) int64 { return 1000 * (int64(second) + engine.EpochOffset) }
 
@@ -52,7 +61,7 @@ func recordExpiry(second uint32) expiry {
 }
 
 // lasting returns the expiry of records that stay until they are deleted.
-func (w *Work) lasting() uint32 {
+func (w *Tx) lasting() uint32 {
 	if w.Env.DefaultTTL != 0 {
 		return forever
 	}
@@ -111,7 +120,7 @@ func (k *key) setRecordExpiry(e expiry) {
 		k.w.put(k.home([]byte(markExact)), encodeMillis(e.at), k.expire)
 		k.w.noteEnd(k)
 	}
-	if e.at != 0 && k.w.notifiesExpiry() {
+	if e.at != 0 && k.w.ExpiryNotices {
 		k.addEntry(markNotice, k.deadline())
 	}
 }
@@ -121,7 +130,7 @@ func (k *key) endRecordExpiry() {
 	if k.extended || k.expire == 0 {
 		return
 	}
-	if k.w.notifiesExpiry() && k.deadline() > k.w.now() {
+	if k.w.ExpiryNotices && k.deadline() > k.w.now() {
 		k.w.remove(k.dueEntry(markNotice, k.deadline()))
 	}
 	k.removeExact()

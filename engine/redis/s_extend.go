@@ -11,7 +11,7 @@ const (
 
 // fewRecords returns all live records of a key, without the head, unless the key is large.
 func (k *key) fewRecords(values bool) (all []record, ok bool) {
-	if max(k.count, k.length()) > largeCount {
+	if k.IsLarge() {
 		return nil, false
 	}
 	all, next := k.w.collect(k.contents(), nil, values, k.smallQuota())
@@ -35,7 +35,7 @@ func (k *key) needsExtending() bool {
 		return !small
 	}
 	return k.mustExtend || k.kind == aSorted && k.count > rankedCount ||
-		k.expire != 0 && max(k.count, k.length()) > largeCount
+		k.expire != 0 && k.IsLarge()
 }
 
 // extend gives a plain key an extended head, which the caller stores. If the key is too large to be
@@ -67,11 +67,11 @@ func (k *key) convert(q quota) {
 	for _, r := range some {
 		if k.kind == aHash {
 			name := k.elementOf(r.raw)
-			if _, listed := k.listedDeadline(name, r.Expire); listed {
+			if _, listed := k.Hash().listedDeadline(name, r.Expire); listed {
 				continue // and counted
 			}
 			if k.count++; isOwnExpiry(r.Expire, k.oldExpire) {
-				k.listDeadline(name, millisOf(r.Expire))
+				k.Hash().listDeadline(name, millisOf(r.Expire))
 				continue
 			}
 		}

@@ -8,8 +8,12 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// The records of fields and members.
-//
+// hashView is a key that is a hash or absent.
+type hashView struct{ *key }
+
+// Hash returns k as a hash.
+func (k *key) Hash() hashView { return hashView{k} }
+
 // A field with its own deadline has that second in its header, and its hash is extended. A
 // markDeadline record lists the field with the milliseconds. The count in the head includes every
 // listed field, also after it has expired, until the listing is removed.
@@ -19,7 +23,7 @@ import (
 const trustedCount = 256
 
 // countedFields returns the size of a hash if its head can be trusted with it.
-func (k *key) countedFields() (n int64, ok bool) {
+func (k hashView) countedFields() (n int64, ok bool) {
 	if k.converting || k.count <= trustedCount {
 		return 0, false
 	}
@@ -29,7 +33,7 @@ func (k *key) countedFields() (n int64, ok bool) {
 
 // putField writes a field with its own deadline, or with 0, and reports whether it is new. In a
 // plain hash the deadline is a whole second before the key's. The caller writes the head.
-func (k *key) putField(name, value []byte, at int64) (added bool) {
+func (k hashView) putField(name, value []byte, at int64) (added bool) {
 	raw, expire := k.element(name), k.expire
 	added = !k.uncount(name)
 	if at != 0 {
@@ -55,7 +59,7 @@ func (k *key) putField(name, value []byte, at int64) (added bool) {
 }
 
 // removeField deletes a field and reports whether it existed. The caller writes the head.
-func (k *key) removeField(name []byte) bool {
+func (k hashView) removeField(name []byte) bool {
 	if _, exist := k.field(name); !exist {
 		return false
 	}
@@ -71,7 +75,7 @@ func (k *key) removeField(name []byte) bool {
 }
 
 // uncount removes a field from the count and the deadlines, and reports whether it was live.
-func (k *key) uncount(name []byte) bool {
+func (k hashView) uncount(name []byte) bool {
 	v, exist := k.storedField(name)
 	if !exist || !k.extended {
 		return exist
@@ -86,14 +90,14 @@ func (k *key) uncount(name []byte) bool {
 	return !listed || at > k.w.now()
 }
 
-func (k *key) deadlineRecord(second uint32, name []byte) []byte {
+func (k hashView) deadlineRecord(second uint32, name []byte) []byte {
 	var number [4]byte
 	binary.BigEndian.PutUint32(number[:], second)
 	return k.raw([]byte(markDeadline), number[:], name)
 }
 
 // listedDeadline returns the deadline of a field with an expiry in its header, if it is listed.
-func (k *key) listedDeadline(name []byte, expire uint32) (at int64, listed bool) {
+func (k hashView) listedDeadline(name []byte, expire uint32) (at int64, listed bool) {
 	if k.soonest == 0 || expire < k.soonest || expire == forever {
 		return 0, false
 	}
@@ -101,18 +105,18 @@ func (k *key) listedDeadline(name []byte, expire uint32) (at int64, listed bool)
 	return decodeMillis(v.User), listed
 }
 
-func (k *key) listDeadline(name []byte, at int64) {
+func (k hashView) listDeadline(name []byte, at int64) {
 	second := secondOf(at)
 	k.w.put(k.deadlineRecord(second, name), encodeMillis(at), k.expire)
 	if k.soonest == 0 || second < k.soonest {
 		k.soonest = second
 		k.schedule(millisOf(second))
-		k.w.noteEnd(k)
+		k.w.noteEnd(k.key)
 	}
 }
 
 // ownExpiry returns the expiry of a field apart from its key's, given the one in its header.
-func (k *key) ownExpiry(name []byte, expire uint32) expiry {
+func (k hashView) ownExpiry(name []byte, expire uint32) expiry {
 	if at, listed := k.listedDeadline(name, expire); listed {
 		return expiry{at: at}
 	}
@@ -123,10 +127,10 @@ func (k *key) ownExpiry(name []byte, expire uint32) expiry {
 }
 
 // hasExpiredFields reports whether the count of a hash may include fields that have expired.
-func (k *key) hasExpiredFields() bool { return k.soonest != 0 && k.soonest <= k.w.Env.NowEpoch+1 }
+func (k hashView) hasExpiredFields() bool { return k.soonest != 0 && k.soonest <= k.w.Env.NowEpoch+1 }
 
 // expiredFields returns their number.
-func (k *key) expiredFields() (n int64) {
+func (k hashView) expiredFields() (n int64) {
 	if !k.hasExpiredFields() {
 		return 0
 	}
@@ -145,7 +149,7 @@ func (k *key) expiredFields() (n int64) {
 }
 
 // unlistExpiredFields removes some fields from the count whose records have expired.
-func (k *key) unlistExpiredFields(q quota) {
+func (k hashView) unlistExpiredFields(q quota) {
 	all := startingWith(k.raw([]byte(markDeadline)))
 	live := k.deadlineRecord(k.w.Env.NowEpoch+1, nil)
 	some, next := k.w.collect([]keyRange{all}, k.deadlineRecord(k.soonest, nil), false, q)
@@ -164,7 +168,7 @@ func (k *key) unlistExpiredFields(q quota) {
 
 // beginHash prepares a hash for new fields. One whose last field has expired counts as new, so that
 // they do not inherit its expiry.
-func (k *key) beginHash() {
+func (k hashView) beginHash() {
 	if k.kind == aHash && !k.extended && k.expire != 0 {
 		k.exists()
 	}
@@ -172,7 +176,7 @@ func (k *key) beginHash() {
 }
 
 // endFieldChanges writes the head of a hash whose existing fields have changed, if any have.
-func (k *key) endFieldChanges(changed bool) {
+func (k hashView) endFieldChanges(changed bool) {
 	if changed {
 		k.kind = aHash // native clients write fields without a head
 		k.writeHead()
@@ -180,7 +184,7 @@ func (k *key) endFieldChanges(changed bool) {
 }
 
 // changeField gives a field another value and keeps its expiry.
-func (k *key) changeField(name, value []byte, old *engine.Value, exist bool) {
+func (k hashView) changeField(name, value []byte, old *engine.Value, exist bool) {
 	at := int64(0)
 	if exist {
 		at = k.ownExpiry(name, old.Expire).at
@@ -193,8 +197,15 @@ func (k *key) changeField(name, value []byte, old *engine.Value, exist bool) {
 
 // sampleGrowth has a plain hash measured after about every 256th new field, and sooner after large
 // ones, because its head has no count.
-func (k *key) sampleGrowth(name, value []byte) {
+func (k hashView) sampleGrowth(name, value []byte) {
 	const every = 256
 	draw := (proto.KeyHash(name) ^ uint64(k.w.now())) % every
 	k.mayBeLarge = k.mayBeLarge || int(draw) <= len(value)/(largeBytes/4/every)
+}
+
+// ExpireField gives an existing field its own deadline. The caller calls EndChanges.
+func (k hashView) ExpireField(name, value []byte, at int64) {
+	k.kind = aHash
+	k.extend()
+	k.putField(name, value, at)
 }

@@ -44,8 +44,7 @@ func RangePrefix(lower, upper []byte) []byte {
 	return prefix
 }
 
-// named returns the Redis key of a record, aliasing its arguments. plain means that the key has no
-// hash tag.
+// named is NameOfRecord. plain means that the key has no hash tag.
 func named(hash, sort []byte) (name []byte, plain bool) {
 	if tagged, ok := bytes.CutPrefix(sort, []byte(markTagged)); ok {
 		if name, _, ok := engine.SplitKey(tagged); ok {
@@ -55,12 +54,26 @@ func named(hash, sort []byte) (name []byte, plain bool) {
 	return hash, true
 }
 
+// NameOfRecord returns the Redis key of a record, aliasing its arguments.
+func NameOfRecord(hash, sort []byte) []byte {
+	name, _ := named(hash, sort)
+	return name
+}
+
 // KeyOf returns the Redis key that a record belongs to, or nil if its raw key is invalid.
 func KeyOf(raw []byte) []byte {
 	hash, sort, ok := engine.SplitKey(raw)
 	if !ok {
 		return nil
 	}
-	name, _ := named(hash, sort)
-	return name
+	return NameOfRecord(hash, sort)
+}
+
+// AppendStringKey appends the raw key of the string with a name under a hash key.
+func AppendStringKey(dst, hash, name []byte) []byte {
+	dst = engine.AppendKey(dst, hash, nil)
+	if !bytes.Equal(name, hash) {
+		dst = engine.AppendKey(append(dst, markTagged...), name, nil)
+	}
+	return dst
 }

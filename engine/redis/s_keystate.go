@@ -6,15 +6,13 @@ import (
 	"pegasus/engine"
 )
 
-// keyState is the part of a Work that follows keys rather than records.
+// keyState is the part of a Tx that follows keys rather than records.
 type keyState struct {
 	changes   []change
 	watched   []*watchCounter // incremented by beforeFlush
 	stamps    [][]byte        // values that start with the timestamp of their mutation
 	due       int64
 	converted bool // a key was extended
-	// wholeSeconds makes every expiry coarse.
-	wholeSeconds bool
 
 	removals *removalCounts // outlives the request
 }
@@ -33,7 +31,10 @@ func (s *keyState) reset() {
 	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], stamps: s.stamps[:0], removals: s.removals}
 }
 
-func (w *Work) noteChange(k *key, gone bool) {
+// Changes returns the changes of keys so far, in order.
+func (s *keyState) Changes() []change { return s.changes }
+
+func (w *Tx) noteChange(k *key, gone bool) {
 	w.changes = append(w.changes, change{name: k.name, kind: k.kind, gone: gone})
 	switch {
 	case gone:
@@ -43,12 +44,12 @@ func (w *Work) noteChange(k *key, gone bool) {
 	}
 }
 
-func (w *Work) noteExpired(k *key) {
+func (w *Tx) noteExpired(k *key) {
 	w.changes = append(w.changes, change{name: k.name, kind: k.kind, gone: true, expired: true})
 }
 
 // noteEnd records that a key is deleted or may expire soon.
-func (w *Work) noteEnd(k *key) { w.watched = append(w.watched, keyEnds.of(k)) }
+func (w *Tx) noteEnd(k *key) { w.watched = append(w.watched, keyEnds.of(k)) }
 
 func (s *keyState) noteDue(at int64) {
 	if s.due == 0 || at < s.due {
@@ -62,7 +63,7 @@ func (s *keyState) NextDue() int64 { return s.due }
 
 // putStamped writes a lasting record whose value starts with its own timestamp. A copy of the
 // record, such as an import makes, has another timestamp and can thus be recognized.
-func (w *Work) putStamped(raw, rest []byte) {
+func (w *Tx) putStamped(raw, rest []byte) {
 	value := append(make([]byte, 8, 8+len(rest)), rest...)
 	w.stamps = append(w.stamps, value)
 	w.put(raw, value, w.lasting())
@@ -78,7 +79,7 @@ func stampOf(v engine.Value) (stamp int64, rest []byte, original bool) {
 }
 
 // beforeFlush completes the writes once the timestamp of their mutation is known.
-func (w *Work) beforeFlush() {
+func (w *Tx) beforeFlush() {
 	for _, value := range w.stamps {
 		binary.BigEndian.PutUint64(value, uint64(w.Env.TimestampUS))
 	}

@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 	"encoding/binary"
-	"math"
 
 	"pegasus/engine"
 )
@@ -62,6 +61,9 @@ var kindNames = [...]string{
 	nothing: "none", aString: "string", aHash: "hash", aSet: "set", aSorted: "zset", aList: "list", aStream: "stream", foreign: "none",
 }
 
+// String returns the name of the type, as the TYPE command reports it.
+func (k kind) String() string { return kindNames[k] }
+
 // HashKey returns the hash key of a Redis key: its hash tag in braces if it has one, otherwise the
 // key.
 func HashKey(key []byte) []byte {
@@ -75,7 +77,7 @@ func HashKey(key []byte) []byte {
 
 // key is a Redis key with its type and metadata.
 type key struct {
-	w      *Work
+	w      *Tx
 	name   []byte
 	prefix []byte // of its sort keys, if it has a hash tag
 
@@ -101,7 +103,7 @@ type key struct {
 }
 
 // at returns the key with a name, without reading its records.
-func (w *Work) at(name []byte) *key {
+func (w *Tx) at(name []byte) *key {
 	k := &w.firstKey
 	if k.w != nil {
 		k = new(key)
@@ -113,6 +115,19 @@ func (w *Work) at(name []byte) *key {
 	}
 	return k
 }
+
+// Name returns the name of the key.
+func (k *key) Name() []byte { return k.name }
+
+// Kind returns the type. It is KindNone for a hash that has only native fields, until Exists has
+// found them.
+func (k *key) Kind() kind { return k.kind }
+
+// Bytes returns the value of a string, or nil.
+func (k *key) Bytes() []byte { return k.str }
+
+// PrefixLen returns the number of bytes that each record repeats to name its key.
+func (k *key) PrefixLen() int { return len(k.w.hash) + len(k.prefix) }
 
 // forget makes k an absent key whose records have not been read.
 func (k *key) forget() { *k = key{w: k.w, name: k.name, prefix: k.prefix} }
@@ -200,7 +215,7 @@ func (k *key) end() []byte { return engine.AppendNext(nil, k.raw()) }
 func (k *key) contents() []keyRange {
 	switch k.kind {
 	case aList:
-		return []keyRange{{k.slot(k.first), k.slot(k.last)}}
+		return []keyRange{{k.List().slot(k.first), k.List().slot(k.last)}}
 	case aStream:
 		all := startingWith(k.raw([]byte(markStream)))
 		if k.trimmed != nil {
@@ -208,39 +223,9 @@ func (k *key) contents() []keyRange {
 		}
 		return []keyRange{all}
 	case aSorted:
-		return []keyRange{k.scoreRange(), k.generationElements()}
+		return []keyRange{k.Sorted().scoreRange(), k.generationElements()}
 	case aSet:
 		return []keyRange{k.generationElements()}
 	}
 	return []keyRange{k.homeElements()}
-}
-
-// sortable encodes a score so that byte order equals numeric order.
-func sortable(score float64) []byte {
-	if score == 0 {
-		score = 0 // normalizes -0
-	}
-	bits := math.Float64bits(score)
-	if bits>>63 != 0 {
-		bits = ^bits
-	} else {
-		bits |= 1 << 63
-	}
-	return binary.BigEndian.AppendUint64(nil, bits)
-}
-
-// scoreOf decodes the result of sortable.
-func scoreOf(s []byte) float64 {
-	bits := binary.BigEndian.Uint64(s)
-	if bits>>63 != 0 {
-		bits &^= 1 << 63
-	} else {
-		bits = ^bits
-	}
-	return math.Float64frombits(bits)
-}
-
-// position encodes the position of a list element. Lists start in the middle and grow both ways.
-func position(at int64) []byte {
-	return binary.BigEndian.AppendUint64(nil, uint64(at)^1<<63)
 }

@@ -2,16 +2,21 @@ package redis
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"pegasus/engine"
 )
 
-func (k *key) slot(at int64) []byte { return k.raw([]byte(markList), position(at)) }
+// listView is a key that is a list or absent.
+type listView struct{ *key }
 
-func (k *key) length() int64 { return k.last - k.first }
+// List returns k as a list.
+func (k *key) List() listView { return listView{k} }
+
+func (k listView) slot(at int64) []byte { return k.raw([]byte(markList), position(at)) }
 
 // push adds elements at an end, one after the other.
-func (k *key) push(values [][]byte, left bool) {
+func (k listView) push(values [][]byte, left bool) {
 	k.become(aList)
 	for _, v := range values {
 		k.mustExtend = k.mustExtend || k.expire != 0 && int64(len(v))*k.length() > largeBytes
@@ -26,8 +31,8 @@ func (k *key) push(values [][]byte, left bool) {
 	k.writeHead()
 }
 
-// pop takes an element from an end of a list that is not empty.
-func (k *key) pop(left bool) []byte {
+// pop takes an element from an end of a list that is not empty. The caller calls Save.
+func (k listView) pop(left bool) []byte {
 	at := k.last - 1
 	if left {
 		at = k.first
@@ -41,9 +46,24 @@ func (k *key) pop(left bool) []byte {
 	return v.User
 }
 
+// At returns the element at an index within the list.
+func (k listView) At(i int64) (value []byte, exist bool) {
+	v, exist := k.w.get(k.slot(k.first + i))
+	return v.User, exist
+}
+
+// SetAt replaces the element at an index within the list.
+func (k listView) SetAt(i int64, value []byte) {
+	k.w.put(k.slot(k.first+i), value, k.expire)
+	k.writeHead()
+}
+
+// Trim keeps the elements between two indexes within the list, inclusive.
+func (k listView) Trim(from, to int64) { k.keep(k.first+from, k.first+to+1) }
+
 // visitValues visits the elements between two indexes, inclusive. It expects to visit all of them,
 // unless searching is set.
-func (k *key) visitValues(from, to int64, reverse, searching bool, visit func(value []byte) bool) {
+func (k listView) visitValues(from, to int64, reverse, searching bool, visit func(value []byte) bool) {
 	if k.kind == nothing || from > to {
 		return
 	}
@@ -55,7 +75,7 @@ func (k *key) visitValues(from, to int64, reverse, searching bool, visit func(va
 }
 
 // values returns the elements between two indexes, inclusive.
-func (k *key) values(from, to int64) (all [][]byte) {
+func (k listView) values(from, to int64) (all [][]byte) {
 	k.visitValues(from, to, false, false, func(value []byte) bool {
 		all = append(all, value)
 		return true
@@ -65,7 +85,7 @@ func (k *key) values(from, to int64) (all [][]byte) {
 
 // search visits the indexes of the elements that equal a value, from one end of the list. It
 // compares at most limit elements.
-func (k *key) search(value []byte, reverse bool, limit int64, visit func(i int64) bool) {
+func (k listView) search(value []byte, reverse bool, limit int64, visit func(i int64) bool) {
 	n := min(k.length(), limit)
 	from, i, step := int64(0), int64(0), int64(1)
 	if reverse {
@@ -78,7 +98,7 @@ func (k *key) search(value []byte, reverse bool, limit int64, visit func(i int64
 }
 
 // keep shortens a list to the positions from first up to last, which are not all gone.
-func (k *key) keep(first, last int64) {
+func (k listView) keep(first, last int64) {
 	was := k.head
 	k.first, k.last = first, last
 	if max(first-was.first, 0)+max(was.last-last, 0) > largeCount {
@@ -95,7 +115,7 @@ func (k *key) keep(first, last int64) {
 }
 
 // splice replaces the elements from one index up to another, and shifts the shorter side.
-func (k *key) splice(from, to int64, with [][]byte) {
+func (k listView) splice(from, to int64, with [][]byte) {
 	growth := int64(len(with)) - (to - from)
 	if k.length()+growth == 0 {
 		k.clear()
@@ -113,4 +133,9 @@ func (k *key) splice(from, to int64, with [][]byte) {
 		k.w.put(k.slot(at+int64(i)), value, k.expire)
 	}
 	k.keep(first, last)
+}
+
+// position encodes the position of a list element. Lists start in the middle and grow both ways.
+func position(at int64) []byte {
+	return binary.BigEndian.AppendUint64(nil, uint64(at)^1<<63)
 }

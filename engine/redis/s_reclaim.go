@@ -21,7 +21,7 @@ const maxEagerWrites = 100_000
 
 // drop deletes a key that is not a string.
 func (k *key) drop() {
-	if max(k.count, k.length()) <= largeCount && len(k.w.writes) < maxEagerWrites {
+	if !k.IsLarge() && len(k.w.writes) < maxEagerWrites {
 		if all, next := k.w.collect(k.storedRanges(), nil, false, k.smallQuota()); next == nil {
 			for _, r := range all {
 				k.w.remove(r.raw)
@@ -76,7 +76,7 @@ func (k *key) deadRanges() (dead []keyRange) {
 	switch {
 	case k.kind == aList:
 		all := startingWith(k.raw([]byte(markList)))
-		dead = append(dead, keyRange{all.lower, k.slot(k.first)}, keyRange{k.slot(k.last), all.upper})
+		dead = append(dead, keyRange{all.lower, k.List().slot(k.first)}, keyRange{k.List().slot(k.last), all.upper})
 	case k.trimmed != nil:
 		dead = append(dead, keyRange{k.raw([]byte(markStream)), k.raw(k.trimmed)})
 	}

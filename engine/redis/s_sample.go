@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// MaxRandom is the maximum count of a random selection that allows repeats.
-	MaxRandom = 1 << 16
 	// A key is sampled by rank if it has at most fewElements, and rowsPerDraw more for each draw.
 	fewElements = 2048
 	rowsPerDraw = 256
@@ -34,12 +32,14 @@ func (r *randomness) generator() *rand.Rand {
 	return r.source
 }
 
-// Repeat makes the next evaluation take the same random choices as a Blocked one. Otherwise
-// elements that are cheap to reach would be drawn too often.
-func (w *Work) Repeat(blocked *Work) { w.nextSeed = blocked.seed }
+// Seed returns the seed of the evaluation's random choices, or 0 if it has made none.
+func (r *randomness) Seed() uint64 { return r.seed }
+
+// UseSeed sets the seed of the next evaluation; 0: a random one.
+func (r *randomness) UseSeed(seed uint64) { r.nextSeed = seed }
 
 // retain copies a name from a keys-only walk, within the memory limit of the request.
-func (w *Work) retain(name []byte) []byte {
+func (w *Tx) retain(name []byte) []byte {
 	if w.bytes += len(name) + rowGuess/2; w.bytes > maxBytes {
 		w.fail(ErrTooManyElements)
 	}
@@ -61,7 +61,7 @@ func (k *key) sample(n int64, repeats bool) (names [][]byte) {
 }
 
 // drawRanks returns n random numbers below size in ascending order.
-func (w *Work) drawRanks(size, n int64, repeats bool) []int64 {
+func (w *Tx) drawRanks(size, n int64, repeats bool) []int64 {
 	if !repeats {
 		n = min(n, size)
 	}

@@ -2,8 +2,14 @@ package redis
 
 import "pegasus/engine"
 
+// setView is a key that is a set or absent.
+type setView struct{ *key }
+
+// Set returns k as a set.
+func (k *key) Set() setView { return setView{k} }
+
 // addMembers adds members to a set and returns how many were new.
-func (k *key) addMembers(names [][]byte) (n int64) {
+func (k setView) addMembers(names [][]byte) (n int64) {
 	k.become(aSet)
 	for _, name := range names {
 		if _, exist := k.field(name); !exist {
@@ -18,7 +24,7 @@ func (k *key) addMembers(names [][]byte) (n int64) {
 }
 
 // removeMembers removes members from a set and returns how many existed.
-func (k *key) removeMembers(names [][]byte) (n int64) {
+func (k setView) removeMembers(names [][]byte) (n int64) {
 	for _, name := range names {
 		if _, exist := k.field(name); exist {
 			k.w.remove(k.element(name))
@@ -32,7 +38,7 @@ func (k *key) removeMembers(names [][]byte) (n int64) {
 }
 
 // has reports whether a set has a member.
-func (k *key) has(name []byte) bool {
+func (k setView) has(name []byte) bool {
 	if k.kind == nothing {
 		return false
 	}
@@ -41,7 +47,7 @@ func (k *key) has(name []byte) bool {
 }
 
 // members returns the members of a set in byte order.
-func (k *key) members() (names [][]byte) {
+func (k setView) members() (names [][]byte) {
 	if k.kind == nothing {
 		return nil
 	}
@@ -51,3 +57,6 @@ func (k *key) members() (names [][]byte) {
 	})
 	return names
 }
+
+// Count returns the number of members.
+func (k setView) Count() int64 { return k.count }

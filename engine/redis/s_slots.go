@@ -90,6 +90,6 @@ var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
 })
 
 // hashKey returns the hash key of a Redis key in the current table.
-func (w *Work) hashKey(key []byte) []byte {
+func (w *Tx) hashKey(key []byte) []byte {
 	return Layout{BySlot: w.Env.RedisSlots, Single: w.Env.RedisSingle}.HashKey(key)
 }

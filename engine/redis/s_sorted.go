@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 
 	"pegasus/engine"
@@ -9,14 +10,23 @@ import (
 	"pegasus/netcore/resp"
 )
 
+// sortedView is a key that is a sorted set or absent.
+type sortedView struct{ *key }
+
+// Sorted returns k as a sorted set.
+func (k *key) Sorted() sortedView { return sortedView{k} }
+
 // scored is a member of a sorted set.
 type scored struct {
 	name  []byte
 	score float64
 }
 
+// Count returns the number of members.
+func (k sortedView) Count() int64 { return k.count }
+
 // score returns the score of a member.
-func (k *key) score(name []byte) (score float64, exist bool) {
+func (k sortedView) score(name []byte) (score float64, exist bool) {
 	if k.kind == nothing {
 		return 0, false
 	}
@@ -28,12 +38,12 @@ func (k *key) score(name []byte) (score float64, exist bool) {
 	return score, true
 }
 
-func (k *key) place(score float64, name []byte) []byte {
+func (k sortedView) place(score float64, name []byte) []byte {
 	return k.raw([]byte(markScore), sortable(score), name)
 }
 
 // setScore gives a member its score. It does not write the head.
-func (k *key) setScore(name []byte, score, was float64, exist bool) {
+func (k sortedView) setScore(name []byte, score, was float64, exist bool) {
 	if exist && score == was {
 		return
 	}
@@ -58,7 +68,7 @@ func (k *key) setScore(name []byte, score, was float64, exist bool) {
 	}
 }
 
-func (k *key) removePlace(score float64, name []byte) {
+func (k sortedView) removePlace(score float64, name []byte) {
 	place := k.place(score, name)
 	k.w.remove(place)
 	k.countPlace(place, -1)
@@ -72,7 +82,7 @@ func (k *key) removePlace(score float64, name []byte) {
 }
 
 // removeScored removes existing members.
-func (k *key) removeScored(all []scored) {
+func (k sortedView) removeScored(all []scored) {
 	for _, m := range all {
 		k.w.remove(k.element(m.name))
 		k.removePlace(m.score, m.name)
@@ -89,14 +99,14 @@ func (k *key) removeScored(all []scored) {
 const maxBound = 8 + 56
 
 // boundOf returns the score and the start of the member in the raw key of a markScore record.
-func (k *key) boundOf(place []byte) []byte {
+func (k sortedView) boundOf(place []byte) []byte {
 	bound := k.positionOf(place)
 	return bound[:min(len(bound), maxBound)]
 }
 
 // scoreRange returns a range with all markScore records. The bounds in an extended head keep it
 // clear of the tombstones that a queue leaves at its ends.
-func (k *key) scoreRange() keyRange {
+func (k sortedView) scoreRange() keyRange {
 	r := keyRange{k.raw([]byte(markScore), k.low), k.raw([]byte(markScore), k.high)}
 	if n := len(k.high); n > 0 && n < maxBound {
 		r.upper = successor(r.upper)
@@ -107,7 +117,7 @@ func (k *key) scoreRange() keyRange {
 }
 
 // updateScoreBounds finds the first or last member after it has been removed.
-func (k *key) updateScoreBounds() {
+func (k sortedView) updateScoreBounds() {
 	find := func(reverse bool) (bound []byte) {
 		r := k.scoreRange()
 		k.w.eachOf(part{lower: r.lower, upper: r.upper, reverse: reverse, expect: 1}, func(raw []byte, _ engine.Value) bool {
@@ -126,10 +136,12 @@ func (k *key) updateScoreBounds() {
 }
 
 // isScoreBound reports whether the bound of a range is a score rather than a name.
-func (k *key) isScoreBound(raw []byte) bool { return bytes.Compare(raw, k.raw([]byte(markName))) < 0 }
+func (k sortedView) isScoreBound(raw []byte) bool {
+	return bytes.Compare(raw, k.raw([]byte(markName))) < 0
+}
 
 // narrow limits a range of scores to the part that has members. It leaves a range of names alone.
-func (k *key) narrow(p part) part {
+func (k sortedView) narrow(p part) part {
 	if k.low == nil || !k.isScoreBound(p.lower) {
 		return p
 	}
@@ -145,7 +157,7 @@ func (k *key) narrow(p part) part {
 
 // inOrder visits the members by ascending or descending score. If the bounds are names, it visits
 // them in name order.
-func (k *key) inOrder(p part, visit func(m scored) bool) {
+func (k sortedView) inOrder(p part, visit func(m scored) bool) {
 	if k.kind == nothing {
 		return
 	}
@@ -160,7 +172,7 @@ func (k *key) inOrder(p part, visit func(m scored) bool) {
 }
 
 // countBetween returns the number of members in a range of scores or names.
-func (k *key) countBetween(lower, upper []byte) int64 {
+func (k sortedView) countBetween(lower, upper Bound) int64 {
 	if k.kind == nothing || bytes.Compare(lower, upper) >= 0 {
 		return 0
 	}
@@ -177,7 +189,7 @@ func (k *key) countBetween(lower, upper []byte) int64 {
 }
 
 // countRecords is countBetween without the index. It expects at most so many members; 0: unknown.
-func (k *key) countRecords(lower, upper []byte, expect int64) (n int64) {
+func (k sortedView) countRecords(lower, upper []byte, expect int64) (n int64) {
 	p := part{lower: lower, upper: upper, keysOnly: true, expect: int(min(expect, maxRows))}
 	k.w.eachOf(k.narrow(p), func([]byte, engine.Value) bool {
 		n++
@@ -187,7 +199,7 @@ func (k *key) countRecords(lower, upper []byte, expect int64) (n int64) {
 }
 
 // covers reports whether a range of scores or names is known to contain all members.
-func (k *key) covers(lower, upper []byte) bool {
+func (k sortedView) covers(lower, upper Bound) bool {
 	all := k.generationElements()
 	if bytes.Compare(lower, all.lower) < 0 {
 		if all = k.scoreRange(); k.low == nil {
@@ -197,13 +209,54 @@ func (k *key) covers(lower, upper []byte) bool {
 	return bytes.Compare(lower, all.lower) <= 0 && bytes.Compare(upper, all.upper) >= 0
 }
 
-func (k *key) allScores() (lower, upper []byte) {
+// Bound separates the members of a sorted set by score or by name. Both ends of a range are of the
+// same sort, and the lower one is inclusive.
+type Bound []byte
+
+// allScores returns the range of all members by score.
+func (k sortedView) allScores() (lower, upper Bound) {
 	r := startingWith(k.raw([]byte(markScore)))
 	return r.lower, r.upper
 }
 
+// AllNames returns the range of all members by name.
+func (k sortedView) AllNames() (lower, upper Bound) { return k.raw([]byte(markName)), k.end() }
+
+// ScoreBound returns the bound before or after the members with a score.
+func (k sortedView) ScoreBound(score float64, after bool) Bound {
+	raw := k.raw([]byte(markScore), sortable(score))
+	if after {
+		return engine.AppendNext(nil, raw)
+	}
+	return raw
+}
+
+// NameBound returns the bound before or after a member.
+func (k sortedView) NameBound(name []byte, after bool) Bound {
+	if after {
+		return successor(k.element(name))
+	}
+	return k.element(name)
+}
+
+// Between visits the members of a range in ascending order.
+func (k sortedView) Between(lower, upper Bound, visit func(m scored) bool) {
+	k.inOrder(part{lower: lower, upper: upper}, visit)
+}
+
+// Rank returns the number of members before a member with its score, or after it with reverse.
+func (k sortedView) Rank(name []byte, score float64, reverse bool) int64 {
+	lower, upper := k.allScores()
+	if place := k.place(score, name); reverse {
+		lower = successor(place)
+	} else {
+		upper = place
+	}
+	return k.countBetween(lower, upper)
+}
+
 // take returns at most most members of a range, after skipping the first skip.
-func (k *key) take(lower, upper []byte, reverse bool, skip, most int64) (all []scored) {
+func (k sortedView) take(lower, upper Bound, reverse bool, skip, most int64) (all []scored) {
 	if most == 0 || k.kind == nothing {
 		return nil
 	}
@@ -227,7 +280,7 @@ func (k *key) take(lower, upper []byte, reverse bool, skip, most int64) (all []s
 }
 
 // skip returns the rest of a range after its first n members.
-func (k *key) skip(p part, n int64) part {
+func (k sortedView) skip(p part, n int64) part {
 	var first []byte
 	near, step := p.lower, n
 	if p.reverse {
@@ -291,4 +344,29 @@ func (s *keyState) countRemoval(name []byte) bool {
 	}
 	c.n = 0
 	return true
+}
+
+// sortable encodes a score so that byte order equals numeric order.
+func sortable(score float64) []byte {
+	if score == 0 {
+		score = 0 // normalizes -0
+	}
+	bits := math.Float64bits(score)
+	if bits>>63 != 0 {
+		bits = ^bits
+	} else {
+		bits |= 1 << 63
+	}
+	return binary.BigEndian.AppendUint64(nil, bits)
+}
+
+// scoreOf decodes the result of sortable.
+func scoreOf(s []byte) float64 {
+	bits := binary.BigEndian.Uint64(s)
+	if bits>>63 != 0 {
+		bits &^= 1 << 63
+	} else {
+		bits = ^bits
+	}
+	return math.Float64frombits(bits)
 }

@@ -56,8 +56,8 @@ type part struct {
 	expect       int  // rows that the caller probably needs; 0: unknown
 }
 
-// Begin prepares s for an evaluation.
-func (s *Stored) Begin() {
+// reset prepares s for an evaluation.
+func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
 	s.Spent, s.running, s.walked, s.kept, s.bytes = 0, 0, 0, 0, 0
 	s.scratch = s.scratch[:0]
@@ -78,8 +78,11 @@ func (s *Stored) buffer(n int) []byte {
 	return s.scratch[used : used : used+n]
 }
 
-// Get returns a stored value, valid until the next evaluation.
-func (s *Stored) Get(key []byte) (value []byte, exist bool) {
+// Visited returns the number of records that range reads have passed.
+func (s *Stored) Visited() int { return s.walked }
+
+// fetch returns a stored value, valid until the next evaluation.
+func (s *Stored) fetch(key []byte) (value []byte, exist bool) {
 	value, exist = s.lookup(key)
 	s.charge(costGet + len(value)/bytesPerUnit)
 	return value, exist

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"encoding/binary"
+	"iter"
 
 	"pegasus/engine"
 )
@@ -79,6 +80,24 @@ type streamEntry struct {
 	fields []byte // encoded
 }
 
+// Deleted reports whether only the ID of the entry is left.
+func (e streamEntry) Deleted() bool { return e.fields == nil }
+
+// Size returns the stored size of the fields, in bytes.
+func (e streamEntry) Size() int { return len(e.fields) }
+
+// Fields returns the names and values in turn.
+func (e streamEntry) Fields() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var field []byte
+		for in := readingCodec(e.fields); len(in.b) > 0; {
+			if in.bytes(&field); !yield(field) {
+				return
+			}
+		}
+	}
+}
+
 func decodeStreamEntry(id streamID, value []byte) streamEntry {
 	e, c := streamEntry{id: id}, readingCodec(value)
 	c.ints(&e.node)
@@ -86,6 +105,20 @@ func decodeStreamEntry(id streamID, value []byte) streamEntry {
 	return e
 }
 
+// Stream returns k as a stream, which does not exist if k has another type.
+func (k *key) Stream() *stream {
+	s := &stream{k: k}
+	if s.exists() {
+		s.length = k.count
+		s.code(readingCodec(k.meta))
+	}
+	return s
+}
+
+// Nodes returns an upper bound of the number of nodes that have entries.
+func (s *stream) Nodes() int64 { return min(s.tailNumber-s.firstNode+1, s.length) }
+
+// exists reports whether the stream exists.
 func (s *stream) exists() bool { return s.k.kind == aStream }
 
 // create makes an absent key an empty stream.
@@ -123,9 +156,6 @@ func (s *stream) nodeKey(number int64) []byte {
 	return s.raw([]byte(streamMarkNode), sortableNumber(number))
 }
 
-// justAfter returns the exclusive upper bound of a range that ends with a raw key.
-func justAfter(raw []byte) []byte { return append(raw[:len(raw):len(raw)], 0) }
-
 // eachWithPrefix visits the records whose raw keys start with prefix, and passes the rest of the key.
 func (s *stream) eachWithPrefix(prefix []byte, visit func(name, value []byte)) {
 	s.k.w.each(prefix, engine.AppendNext(nil, prefix), false, func(raw []byte, v engine.Value) bool {
@@ -156,7 +186,7 @@ func (s *stream) eachEntry(from, to streamID, reverse bool, expected int64, visi
 	if s.length == 0 || to.less(from) {
 		return
 	}
-	s.scan(s.entryKey(from), justAfter(s.entryKey(to)), reverse, expected, func(raw []byte, v engine.Value) bool {
+	s.scan(s.entryKey(from), successor(s.entryKey(to)), reverse, expected, func(raw []byte, v engine.Value) bool {
 		return visit(decodeStreamEntry(streamIDOf(raw), v.User))
 	})
 }
@@ -211,6 +241,27 @@ func (s *stream) node(number int64) (n streamNode) {
 	return n
 }
 
+// Delete deletes the entries with some IDs, saves the stream, and returns how many existed.
+func (s *stream) Delete(ids []streamID) int64 {
+	before, firstGone := s.length, false
+	for _, id := range ids {
+		if e, exist := s.entry(id); exist {
+			s.remove(e)
+			firstGone = firstGone || id == s.first
+			if s.maxDeleted.less(id) {
+				s.maxDeleted = id
+			}
+		}
+	}
+	if firstGone {
+		s.findFirst(s.first)
+	}
+	if s.length < before {
+		s.save()
+	}
+	return before - s.length
+}
+
 // remove deletes an entry. The caller calls findFirst if that was the first one.
 func (s *stream) remove(e streamEntry) {
 	s.k.w.remove(s.entryKey(e.id))
@@ -231,6 +282,14 @@ func (s *stream) setNode(number int64, n streamNode) {
 	default:
 		s.k.w.remove(s.nodeKey(number))
 	}
+}
+
+// SetLast sets the highest ID that was assigned, which must not be below that of an entry.
+func (s *stream) SetLast(id streamID) {
+	if id.less(s.last) {
+		s.lowerLast()
+	}
+	s.last = id
 }
 
 // lowerLast prepares for new entries with IDs that removed entries had.

@@ -1,7 +1,5 @@
 package redis
 
-import "pegasus/engine"
-
 // unknownCount is the read counter of a group whose position in the stream is not known.
 const unknownCount = -1
 
@@ -79,11 +77,28 @@ func (s *stream) addGroup(name []byte) *streamGroup {
 }
 
 func (g *streamGroup) destroy() {
-	members := g.memberKey("", nil)
-	g.s.drop(members, engine.AppendNext(nil, members))
+	g.s.k.w.removeRange(startingWith(g.memberKey("", nil)))
 	g.s.k.w.remove(g.s.groupKey(g.name))
 	g.s.groups--
 	g.s.save()
+}
+
+// Stream returns the stream of the group.
+func (g *streamGroup) Stream() *stream { return g.s }
+
+// SetPosition sets the last ID delivered and the read counter.
+func (g *streamGroup) SetPosition(last streamID, read int64) {
+	g.last, g.read, g.dirty = last, read, true
+}
+
+// RemoveConsumer deletes a consumer and its pending entries.
+func (g *streamGroup) RemoveConsumer(m *streamConsumer) {
+	g.eachPending(m, streamID{}, func(p *pendingEntry) bool {
+		g.acknowledge(p)
+		return true
+	})
+	m.gone, g.consumerCount, g.dirty = true, g.consumerCount-1, true
+	g.changed(m)
 }
 
 func (g *streamGroup) memberKey(mark string, name []byte) []byte {

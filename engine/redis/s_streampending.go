@@ -241,4 +241,8 @@ func (g *streamGroup) savePendings() {
 	g.changedPendings = g.changedPendings[:0]
 }
 
+// Next returns the ID of the group's next pending entry, or zero.
+func (p *pendingEntry) Next() streamID { return p.next[inGroup] }
+
+// idle returns the milliseconds since the last delivery.
 func (p *pendingEntry) idle(now int64) int64 { return max(now-p.delivered, 0) }

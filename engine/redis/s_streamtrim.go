@@ -1,19 +1,14 @@
 package redis
 
-import (
-	"bytes"
+import "pegasus/engine"
 
-	"pegasus/engine"
-)
-
-// trimRule holds the trimming options of XADD and XTRIM.
+// trimRule says which entries Trim removes.
 type trimRule struct {
 	byLength, byID bool
 	maxLength      int64
 	minID          streamID
 	approximate    bool
 	limit          int64 // of the entries removed; 0: none
-	hasLimit       bool
 }
 
 // removes reports whether the rule removes count entries, up to the ID last, from the start of a
@@ -84,28 +79,16 @@ func (s *stream) trimNodes(r *trimRule) streamID {
 	if count == 0 {
 		return s.first
 	}
-	if end := justAfter(s.entryKey(last)); nodes > maxNodesDeleted {
+	if end := successor(s.entryKey(last)); nodes > maxNodesDeleted {
 		s.k.trimmed = s.k.sortKey(end)
 		s.k.reclaimLater()
 	} else {
-		s.drop(s.entryKey(s.first), end)
+		s.k.w.removeRange(keyRange{s.entryKey(s.first), end})
 	}
-	s.drop(s.nodeKey(s.firstNode), s.nodeKey(min(through+1, s.tailNumber)))
+	s.k.w.removeRange(keyRange{s.nodeKey(s.firstNode), s.nodeKey(min(through+1, s.tailNumber))})
 	if through == s.tailNumber {
 		s.tail = streamNode{}
 	}
 	s.length -= count
 	return last.next()
-}
-
-// drop deletes a range of records.
-func (s *stream) drop(lower, upper []byte) {
-	var all [][]byte
-	s.k.w.eachKey(lower, upper, false, func(raw []byte, _ engine.Value) bool {
-		all = append(all, bytes.Clone(raw))
-		return true
-	})
-	for _, raw := range all {
-		s.k.w.remove(raw)
-	}
 }

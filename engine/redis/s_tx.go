@@ -2,27 +2,23 @@ package redis
 
 import (
 	"bytes"
-	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
-	"pegasus/netcore/resp"
 )
 
-// Work is the evaluation of one request's commands. Writes are buffered until all commands have
-// run, and later commands see them.
-type Work struct {
+// Tx is the transaction of one request on the keys of a partition. Writes are buffered until Flush,
+// and later reads see them. Slices that it returns are valid until the next Begin, and slices that
+// it is given must stay unchanged until then. A Tx is reused, so that requests allocate little.
+type Tx struct {
 	Stored
 	Env *rrdb.Env
-	Out resp.Writer
-	// ReadOnly makes commands that write fail.
-	ReadOnly bool
-	// ScriptTimeLimit, unless 0, replaces the time limit of scripts. Tests raise it.
-	ScriptTimeLimit time.Duration
+	// ExpiryNotices makes Reap report the expiry of strings and small keys too.
+	ExpiryNotices bool
+	// Reply, if set, is the caller's reply so far. Reading fails once it exceeds MaxReply.
+	Reply *[]byte
 
 	keyState
-	scriptState
-	eventState
 	randomness
 
 	hash      []byte // the hash key of all records
@@ -32,14 +28,11 @@ type Work struct {
 	indexed   int
 	keys      []byte // buffer for raw keys
 	keySize   int    // bytes of all raw keys
-	parser    resp.Parser
-	outermost call // saves an allocation for each command that is not nested
-	firstKey  key  // and for the first key of a request; in use if its w is set
+	firstKey  key    // saves an allocation for the first key of a request; in use if its w is set
 	rankNodes rankNodes
-	size      int  // bytes of writes
-	edits     int  // calls of put and remove
-	allowed   int  // limit for the number of writes
-	failed    bool // the current command replied with an error
+	size      int // bytes of writes
+	edits     int // calls of put and remove
+	allowed   int // limit for the number of writes
 }
 
 // write is the state of a record after a buffered write.
@@ -60,32 +53,35 @@ const (
 	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
 	// otherwise grow with the product of its length and the number of elements.
 	maxKeyBytes = 256 << 20
+	// MaxReply is the maximum size of a reply, in bytes.
+	MaxReply = 60 << 20
 )
 
-// Errors for requests beyond the limits.
-const (
-	// TooLarge is the error for writes that do not fit into one mutation.
-	TooLarge      = "ERR the command would write too much data at once"
-	replyTooLarge = "ERR the reply would have more than 60 MiB"
-)
-
-func (w *Work) begin(hash []byte) {
-	w.Stored.Begin()
-	w.hash, w.size, w.failed = hash, 0, false
+// Begin discards the previous transaction and starts one on the keys under a hash key.
+func (w *Tx) Begin(hash []byte) {
+	w.Stored.reset()
+	w.hash, w.size = hash, 0
 	w.firstKey.w, w.rankNodes.used = nil, 0
 	clear(w.writes)
 	w.writes, w.written = w.writes[:0], nil
 	w.ordered.Reset()
 	w.indexed, w.edits, w.allowed = 0, 0, maxWrites
 	w.keys, w.keySize = w.keys[:0], 0
-	w.Out.B = w.Out.B[:0]
 	w.keyState.reset()
-	w.scriptState.reset()
-	w.eventState.reset()
+	w.randomness.reset()
 }
 
+// HashKey returns the hash key that Begin was given.
+func (w *Tx) HashKey() []byte { return w.hash }
+
+// AllowWrites raises the limit of the transaction by a number of records.
+func (w *Tx) AllowWrites(n int) { w.allowed += n }
+
+// Edits returns a number that grows with every write.
+func (w *Tx) Edits() int { return w.edits }
+
 // raw returns the raw key for a sort key made of parts, valid until the next request.
-func (w *Work) raw(parts ...[]byte) []byte {
+func (w *Tx) raw(parts ...[]byte) []byte {
 	size := 2 + len(w.hash)
 	for _, p := range parts {
 		size += len(p)
@@ -105,7 +101,7 @@ func (w *Work) raw(parts ...[]byte) []byte {
 	return w.keys[off:len(w.keys):len(w.keys)]
 }
 
-func (w *Work) find(key []byte) *write {
+func (w *Tx) find(key []byte) *write {
 	if w.written != nil {
 		if i, ok := w.written[string(key)]; ok {
 			return &w.writes[i]
@@ -121,15 +117,15 @@ func (w *Work) find(key []byte) *write {
 }
 
 // get returns the record of a raw key.
-func (w *Work) get(key []byte) (v engine.Value, exist bool) {
-	if len(w.Out.B) > MaxReply {
-		w.abort(replyTooLarge)
+func (w *Tx) get(key []byte) (v engine.Value, exist bool) {
+	if w.Reply != nil && len(*w.Reply) > MaxReply {
+		w.fail(ErrReplyTooLarge)
 	}
 	if m := w.find(key); m != nil {
 		w.charge(costRow + len(m.value)/bytesPerUnit)
 		return engine.Value{User: m.value, Expire: m.expire}, !m.gone && !engine.Expired(m.expire, w.Env.NowEpoch)
 	}
-	raw, exist := w.Get(key)
+	raw, exist := w.fetch(key)
 	if !exist {
 		return engine.Value{}, false
 	}
@@ -137,19 +133,19 @@ func (w *Work) get(key []byte) (v engine.Value, exist bool) {
 }
 
 // put writes a record. key and value must stay as they are until the request ends.
-func (w *Work) put(key, value []byte, expire uint32) {
+func (w *Tx) put(key, value []byte, expire uint32) {
 	w.write(write{key: key, value: value, expire: expire})
 }
 
 // remove deletes a record.
-func (w *Work) remove(key []byte) { w.write(write{key: key, gone: true}) }
+func (w *Tx) remove(key []byte) { w.write(write{key: key, gone: true}) }
 
-func (w *Work) write(m write) {
+func (w *Tx) write(m write) {
 	switch {
 	case len(w.writes) >= w.allowed:
 		w.fail(ErrTooManyElements)
 	case w.size > maxWriteBytes:
-		w.abort(TooLarge)
+		w.fail(ErrTooLarge)
 	}
 	w.charge(costWrite + (len(m.key)+len(m.value))/bytesPerUnit)
 	w.edits++
@@ -173,18 +169,18 @@ func (w *Work) write(m write) {
 
 // each visits the live records in [lower, upper), in order or in reverse, until visit returns
 // false. It is unspecified whether it visits records that visit writes ahead of the current one.
-func (w *Work) each(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+func (w *Tx) each(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
 	w.eachOf(part{lower: lower, upper: upper, reverse: reverse}, visit)
 }
 
 // eachKey is each without the user data of stored records. It may visit any number of bytes, so
 // visit must not retain the keys.
-func (w *Work) eachKey(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+func (w *Tx) eachKey(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
 	w.eachOf(part{lower: lower, upper: upper, reverse: reverse, keysOnly: true}, visit)
 }
 
 // eachOf is each for a part, which can say how many records the caller expects to need.
-func (w *Work) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
+func (w *Tx) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
 	newer := w.unapplied(p)
 	showNewer := func() bool {
 		key := newer.key
@@ -222,7 +218,7 @@ type unappliedKeys struct {
 	key         []byte // nil at the end
 }
 
-func (w *Work) unapplied(p part) unappliedKeys {
+func (w *Tx) unapplied(p part) unappliedKeys {
 	for ; w.indexed < len(w.writes); w.indexed++ {
 		w.ordered.Add(w.writes[w.indexed].key)
 	}
@@ -255,16 +251,16 @@ func (u *unappliedKeys) seek(from []byte, orEqual bool) {
 }
 
 // Idle reports whether nothing was written.
-func (w *Work) Idle() bool { return len(w.writes) == 0 }
+func (w *Tx) Idle() bool { return len(w.writes) == 0 }
 
 // Writes returns the number of records written.
-func (w *Work) Writes() int { return len(w.writes) }
+func (w *Tx) Writes() int { return len(w.writes) }
 
 // Size estimates the size of the writes in bytes.
-func (w *Work) Size() int { return w.size + 32*len(w.writes) }
+func (w *Tx) Size() int { return w.size + 32*len(w.writes) }
 
-// Flush appends what the commands have written to a batch.
-func (w *Work) Flush(b *engine.BatchBuilder) {
+// Flush appends the writes to a batch.
+func (w *Tx) Flush(b *engine.BatchBuilder) {
 	w.beforeFlush()
 	for i := range w.writes {
 		if m := &w.writes[i]; m.gone {
@@ -272,5 +268,64 @@ func (w *Work) Flush(b *engine.BatchBuilder) {
 		} else {
 			w.Env.Put(b, m.key, m.value, m.expire)
 		}
+	}
+}
+
+// Release resets w and keeps only its buffers. It returns false, and changes nothing, if a buffer
+// has more than most bytes.
+func (w *Tx) Release(most int) bool {
+	keys, one, scratch := w.keys, w.one, w.scratch
+	if max(cap(keys), cap(one.Arenas().Vals)) > most {
+		return false
+	}
+	*w = Tx{}
+	w.keys, w.one, w.scratch = keys[:0], one, scratch
+	return true
+}
+
+// record is a record that was read in order to be written.
+type record struct {
+	raw []byte
+	engine.Value
+}
+
+// quota limits the records that one step reads.
+type quota struct{ records, bytes int }
+
+// collect returns the first records of some ranges from a raw key on. next is the raw key of the
+// first record beyond the quota, or nil if there is none.
+func (w *Tx) collect(ranges []keyRange, from []byte, values bool, q quota) (some []record, next []byte) {
+	for _, r := range ranges {
+		if bytes.Compare(from, r.lower) > 0 {
+			r.lower = from
+		}
+		w.eachOf(part{lower: r.lower, upper: r.upper, keysOnly: !values}, func(raw []byte, v engine.Value) bool {
+			if !values {
+				raw, v.User = bytes.Clone(raw), nil
+			}
+			if len(some) == q.records || q.bytes <= 0 {
+				next = raw
+				return false
+			}
+			some = append(some, record{raw, v})
+			q.bytes -= len(raw) + len(v.User)
+			return true
+		})
+		if next != nil {
+			break
+		}
+	}
+	return some, next
+}
+
+// removeRange deletes the records of a range.
+func (w *Tx) removeRange(r keyRange) {
+	var all [][]byte
+	w.eachKey(r.lower, r.upper, false, func(raw []byte, _ engine.Value) bool {
+		all = append(all, bytes.Clone(raw))
+		return true
+	})
+	for _, raw := range all {
+		w.remove(raw)
 	}
 }

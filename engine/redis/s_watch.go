@@ -31,7 +31,7 @@ const watchedFields = largeCount
 
 // digest returns a value that changes with every change of a key. It reads a bounded part of the
 // key.
-func (w *Work) digest(name []byte) []byte {
+func (w *Tx) digest(name []byte) []byte {
 	k := w.open(name)
 	var state []byte
 	add := func(numbers ...uint64) {
@@ -59,8 +59,8 @@ func (w *Work) digest(name []byte) []byte {
 			add(processID, uint64(hashWrites.of(k).Load()))
 		}
 	}
-	if k.hasExpiredFields() {
-		add(uint64(k.expiredFields()))
+	if k.Hash().hasExpiredFields() {
+		add(uint64(k.Hash().expiredFields()))
 	}
 	sum := sha256.Sum256(append(state, byte(k.kind)))
 	return sum[:]

@@ -70,12 +70,12 @@ func TestSamplesAreUniform(t *testing.T) {
 		distinct, rows := map[string]bool{}, 0
 		req := request(t, false, "srandmember "+c.key)
 		for i := range draws {
-			b.work.nextSeed = uint64(i + 1)
+			b.work.UseSeed(uint64(i + 1))
 			b.work.Evaluate(req)
 			name := bulks(string(b.work.Out.B))[0]
 			counts[ranks[name]*bins/len(ranks)]++
 			distinct[name] = true
-			rows += b.work.walked
+			rows += b.work.Visited()
 		}
 		chiSquare := 0.0
 		for _, n := range counts {

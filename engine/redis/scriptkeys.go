@@ -1,11 +1,9 @@
 package redis
 
 import (
-	"bytes"
 	"strings"
 	"time"
 
-	"pegasus/engine"
 	"pegasus/engine/redis/script"
 )
 
@@ -48,7 +46,7 @@ func (h *scriptHost) listKeys(command string, args [][]byte) (problem string) {
 		if !w.match(pattern, name) {
 			return
 		}
-		if k := w.open(name); k.exists() && (want == "" || want == kindNames[k.kind]) {
+		if k := w.open(name); k.exists() && (want == "" || want == k.kind.String()) {
 			found = append(found, name)
 		}
 	})
@@ -67,29 +65,15 @@ func (h *scriptHost) listKeys(command string, args [][]byte) (problem string) {
 	return ""
 }
 
-// eachName visits every name that may be a key under the request's hash key, with one seek each.
+// eachName visits every name that may be a key under the request's hash key, within the time limit.
 func (h *scriptHost) eachName(visit func(name []byte)) {
 	w := h.w
-	w.running++ // as in Work.run
-	defer w.endCommand()
-	visit(w.hash)
-	from := w.raw([]byte(markTagged))
-	for end := engine.AppendNext(nil, from); ; {
-		var name []byte
-		tagged := false
-		w.eachOf(part{lower: from, upper: end, expect: 1, keysOnly: true}, func(raw []byte, _ engine.Value) bool {
-			_, sort, _ := engine.SplitKey(raw)
-			found, plain := named(w.hash, sort)
-			name, tagged = bytes.Clone(found), !plain
-			return plain
-		})
-		if time.Now().After(h.deadline) {
+	w.Enter()
+	defer w.Leave()
+	w.EachName(func(name []byte) bool {
+		if visit(name); time.Now().After(h.deadline) {
 			w.scriptStopped(script.ErrTime)
 		}
-		if !tagged || w.stopped() {
-			return
-		}
-		visit(name)
-		from = behind(w.hash, nil, name, false)
-	}
+		return true
+	})
 }

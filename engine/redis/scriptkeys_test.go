@@ -14,8 +14,8 @@ func TestLuaKeysBoundsItsMatching(t *testing.T) {
 	b.doSingle("set " + strings.Repeat("a", 20_000) + " v")
 	evaluate := func(tier engine.Tier, patternBytes string) *Work {
 		req := evalRequest("eval", `return redis.call("keys", "*" .. ("a"):rep(`+patternBytes+`) .. "b")`)
-		req.HashKey = singleKey
-		w := &Work{Env: &b.env, ScriptTimeLimit: b.work.ScriptTimeLimit}
+		req.HashKey = singleHashKey
+		w := &Work{Tx: Tx{Env: &b.env}, ScriptTimeLimit: b.work.ScriptTimeLimit}
 		w.Store, w.Tier = b.store, tier
 		w.Evaluate(req)
 		return w

@@ -124,7 +124,7 @@ func (c *call) runScript(p *script.Program) {
 	out := c.Out // the script's commands reply into c.Out
 	c.Out.B = nil
 	err := p.Run(in, &out)
-	c.Out, c.failed = out, false
+	c.Out = out
 	c.scriptStopped(err)
 }
 

@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 
-	"pegasus/engine"
 	"pegasus/engine/redis/script"
 )
 
@@ -11,8 +10,7 @@ import (
 //
 //	scriptstore SCRIPTSKEY OPERATION ARGUMENT ...
 //
-// Each script is a record under the hash key of ScriptsKey, with markScript and its SHA-1 as the
-// sort key. It belongs to no Redis key.
+// Each script is a record under the hash key of ScriptsKey.
 const (
 	ScriptStore = "scriptstore"
 	ScriptsKey  = "\x00scripts"
@@ -48,7 +46,8 @@ func init() {
 func scriptStore(c *call) {
 	switch operation, args := string(c.words[2]), c.words[3:]; {
 	case operation == ScriptFlush:
-		c.flushScripts()
+		c.RemoveScripts()
+		c.Out.Status("OK")
 	case operation == ScriptStatus:
 		c.Out.Array(len(args))
 		for _, sha := range args {
@@ -57,7 +56,7 @@ func scriptStore(c *call) {
 	case len(args) != 1:
 		c.fail(syntaxError)
 	case operation == ScriptGet:
-		if v, exist := c.storedScript(args[0]); exist {
+		if v, exist := c.Script(args[0]); exist {
 			c.Out.Bulk(v.User)
 		} else {
 			c.Out.Null()
@@ -67,12 +66,8 @@ func scriptStore(c *call) {
 	}
 }
 
-func (w *Work) storedScript(sha []byte) (v engine.Value, exist bool) {
-	return w.get(w.raw([]byte(markScript), sha))
-}
-
 func (w *Work) scriptStatus(sha []byte) int64 {
-	switch v, exist := w.storedScript(sha); {
+	switch v, exist := w.Script(sha); {
 	case !exist:
 		return ScriptAbsent
 	case v.Expire != 0 && v.Expire < w.Env.NowEpoch+keptScriptSeconds/2:
@@ -86,30 +81,17 @@ func (c *call) storeScript(operation string, source []byte) {
 	if p == nil {
 		return
 	}
-	key := c.raw([]byte(markScript), []byte(p.SHA))
-	old, exist := c.get(key)
+	sha := []byte(p.SHA)
+	old, exist := c.Script(sha)
 	loaded := exist && old.Expire == 0 && bytes.Equal(old.User, source)
 	switch {
 	case loaded:
 	case operation == ScriptLoad:
-		c.put(key, source, 0)
+		c.PutScript(sha, source, 0)
 	case operation == ScriptKeep:
-		c.put(key, source, max(old.Expire, c.Env.NowEpoch+keptScriptSeconds))
+		c.PutScript(sha, source, max(old.Expire, c.Env.NowEpoch+keptScriptSeconds))
 	}
 	c.Out.Text(p.SHA)
-}
-
-func (c *call) flushScripts() {
-	var keys [][]byte
-	first := c.raw([]byte(markScript))
-	c.eachKey(first, engine.AppendNext(nil, first), false, func(key []byte, _ engine.Value) bool {
-		keys = append(keys, bytes.Clone(key))
-		return true
-	})
-	for _, key := range keys {
-		c.remove(key)
-	}
-	c.Out.Status("OK")
 }
 
 // ScriptSHA returns the name of a script.

@@ -31,7 +31,7 @@ var setCommands = []Command{
 }
 
 func sadd(c *call) {
-	k, ok := c.as(c.words[1], aSet)
+	k, ok := c.asSet(c.words[1])
 	if !ok {
 		return
 	}
@@ -39,25 +39,25 @@ func sadd(c *call) {
 }
 
 func srem(c *call) {
-	if k, ok := c.as(c.words[1], aSet); ok {
+	if k, ok := c.asSet(c.words[1]); ok {
 		c.Out.Int(k.removeMembers(c.words[2:]))
 	}
 }
 
 func scard(c *call) {
-	if k, ok := c.as(c.words[1], aSet); ok {
-		c.Out.Int(k.count)
+	if k, ok := c.asSet(c.words[1]); ok {
+		c.Out.Int(k.Count())
 	}
 }
 
 func sismember(c *call) {
-	if k, ok := c.as(c.words[1], aSet); ok {
+	if k, ok := c.asSet(c.words[1]); ok {
 		c.Out.Yes(k.has(c.words[2]))
 	}
 }
 
 func smismember(c *call) {
-	k, ok := c.as(c.words[1], aSet)
+	k, ok := c.asSet(c.words[1])
 	if !ok {
 		return
 	}
@@ -75,14 +75,14 @@ func (c *call) tellMembers(names [][]byte) {
 }
 
 func smembers(c *call) {
-	if k, ok := c.as(c.words[1], aSet); ok {
+	if k, ok := c.asSet(c.words[1]); ok {
 		c.tellMembers(k.members())
 	}
 }
 
 func srandmember(c *call) {
-	if k, ok := c.as(c.words[1], aSet); ok {
-		c.random(k, "", nil)
+	if k, ok := c.asSet(c.words[1]); ok {
+		c.random(k.key, "", nil)
 	}
 }
 
@@ -91,7 +91,7 @@ func spop(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aSet)
+	k, ok := c.asSet(c.words[1])
 	if !ok {
 		return
 	}
@@ -108,7 +108,7 @@ func spop(c *call) {
 }
 
 func smove(c *call) {
-	from, ok := c.as(c.words[1], aSet)
+	from, ok := c.asSet(c.words[1])
 	if !ok {
 		return
 	}
@@ -116,7 +116,7 @@ func smove(c *call) {
 		c.Out.Int(0)
 		return
 	}
-	to, ok := c.as(c.words[2], aSet)
+	to, ok := c.asSet(c.words[2])
 	if !ok {
 		return
 	}
@@ -140,15 +140,15 @@ func sinterstore(c *call) { c.combineTo(intersection) }
 func sunionstore(c *call) { c.combineTo(union) }
 func sdiffstore(c *call)  { c.combineTo(difference) }
 
-func (c *call) combine(names [][]byte, how func([]*key) [][]byte) {
+func (c *call) combine(names [][]byte, how func([]setView) [][]byte) {
 	if sets, ok := c.sets(names); ok {
 		c.tellMembers(how(sets))
 	}
 }
 
-func (c *call) sets(names [][]byte) (sets []*key, ok bool) {
+func (c *call) sets(names [][]byte) (sets []setView, ok bool) {
 	for _, name := range names {
-		k, ok := c.as(name, aSet)
+		k, ok := c.asSet(name)
 		if !ok {
 			return nil, false
 		}
@@ -157,7 +157,7 @@ func (c *call) sets(names [][]byte) (sets []*key, ok bool) {
 	return sets, true
 }
 
-func (c *call) combineTo(how func([]*key) [][]byte) {
+func (c *call) combineTo(how func([]setView) [][]byte) {
 	sets, ok := c.sets(c.words[2:])
 	if !ok {
 		return
@@ -170,19 +170,19 @@ func (c *call) combineTo(how func([]*key) [][]byte) {
 	members := how(sets)
 	to.exists() // recognizes the fields of native clients, which have no head
 	to.clear()
-	c.Out.Int(to.addMembers(members))
+	c.Out.Int(to.Set().addMembers(members))
 }
 
-func intersection(sets []*key) [][]byte { return commonMembers(sets, 0) }
+func intersection(sets []setView) [][]byte { return commonMembers(sets, 0) }
 
 // commonMembers returns members that all sets have, at most limit of them unless that is 0.
-func commonMembers(sets []*key, limit int64) (members [][]byte) {
-	least := slices.MinFunc(sets, func(a, b *key) int { return cmp.Compare(a.count, b.count) })
+func commonMembers(sets []setView, limit int64) (members [][]byte) {
+	least := slices.MinFunc(sets, func(a, b setView) int { return cmp.Compare(a.Count(), b.Count()) })
 	if least.kind == nothing {
 		return nil
 	}
 	least.elements(func(name []byte, _ engine.Value) bool {
-		if !slices.ContainsFunc(sets, func(s *key) bool { return s != least && !s.has(name) }) {
+		if !slices.ContainsFunc(sets, func(s setView) bool { return s != least && !s.has(name) }) {
 			members = append(members, name)
 		}
 		return limit == 0 || int64(len(members)) < limit
@@ -190,7 +190,7 @@ func commonMembers(sets []*key, limit int64) (members [][]byte) {
 	return members
 }
 
-func union(sets []*key) (members [][]byte) {
+func union(sets []setView) (members [][]byte) {
 	seen := map[string]bool{}
 	for _, s := range sets {
 		for _, name := range s.members() {
@@ -204,11 +204,11 @@ func union(sets []*key) (members [][]byte) {
 }
 
 // difference reads each other set or looks the remaining members up in it, whichever is less work.
-func difference(sets []*key) [][]byte {
+func difference(sets []setView) [][]byte {
 	members := sets[0].members()
 	removed := map[string]bool{}
 	for _, s := range sets[1:] {
-		if s.count > int64(len(members)) {
+		if s.Count() > int64(len(members)) {
 			members = slices.DeleteFunc(members, s.has)
 			continue
 		}

@@ -192,12 +192,12 @@ func (c *call) sortInput(name []byte) (elements [][]byte, ok bool) {
 		return nil, false
 	case !k.exists():
 	case k.kind == aList:
-		elements = k.values(0, k.length()-1)
+		elements = k.List().values(0, k.length()-1)
 	case k.kind == aSet:
-		elements = k.members()
+		elements = k.Set().members()
 	case k.kind == aSorted:
-		lower, upper := k.allScores()
-		k.inOrder(part{lower: lower, upper: upper}, func(m scored) bool {
+		lower, upper := k.Sorted().allScores()
+		k.Sorted().Between(lower, upper, func(m scored) bool {
 			elements = append(elements, m.name)
 			return true
 		})
@@ -262,7 +262,7 @@ func (c *call) storeSorted(name []byte, values [][]byte) {
 		to.clear()
 	}
 	if len(values) > 0 {
-		to.push(values, false)
+		to.List().push(values, false)
 	}
 	c.Out.Int(int64(len(values)))
 }

@@ -49,7 +49,7 @@ options:
 			return
 		}
 	}
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -101,7 +101,7 @@ func zincrby(c *call) {
 		c.fail(notFloat)
 		return
 	}
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -119,7 +119,7 @@ func zincrby(c *call) {
 }
 
 func zrem(c *call) {
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -136,13 +136,13 @@ func zrem(c *call) {
 }
 
 func zcard(c *call) {
-	if k, ok := c.as(c.words[1], aSorted); ok {
-		c.Out.Int(k.count)
+	if k, ok := c.asSorted(c.words[1]); ok {
+		c.Out.Int(k.Count())
 	}
 }
 
 func zscore(c *call) {
-	if k, ok := c.as(c.words[1], aSorted); ok {
+	if k, ok := c.asSorted(c.words[1]); ok {
 		c.tellScore(k.score(c.words[2]))
 	}
 }
@@ -156,7 +156,7 @@ func (c *call) tellScore(score float64, exist bool) {
 }
 
 func zmscore(c *call) {
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -175,7 +175,7 @@ func (c *call) rank(reverse bool) {
 		c.fail(syntaxError)
 		return
 	}
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -188,13 +188,7 @@ func (c *call) rank(reverse bool) {
 		}
 		return
 	}
-	lower, upper := k.allScores()
-	if place := k.place(score, c.words[2]); reverse {
-		lower = successor(place)
-	} else {
-		upper = place
-	}
-	n := k.countBetween(lower, upper)
+	n := k.Rank(c.words[2], score, reverse)
 	if with {
 		c.Out.Array(2)
 	}
@@ -212,7 +206,7 @@ func (c *call) popScored(reverse bool) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aSorted)
+	k, ok := c.asSorted(c.words[1])
 	if !ok {
 		return
 	}
@@ -242,8 +236,8 @@ func (c *call) replyScored(all []scored, with, pairs bool) {
 }
 
 func zrandmember(c *call) {
-	if k, ok := c.as(c.words[1], aSorted); ok {
-		c.random(k, "WITHSCORES", func(p *pair) {
+	if k, ok := c.asSorted(c.words[1]); ok {
+		c.random(k.key, "WITHSCORES", func(p *pair) {
 			score, _ := resp.ParseFloat(p.value)
 			c.Out.Double(score)
 		})

@@ -157,12 +157,14 @@ func TestBusyStreamScansNoTombstones(t *testing.T) {
 		if w.Evaluate(request(t, false, fmt.Sprintf(format, args...))); w.Err != nil || w.Out.B[0] == '-' {
 			t.Fatalf("%s: %q, %v", format, w.Out.B, w.Err)
 		}
-		for _, m := range w.writes {
-			if m.gone {
-				store.deleted[string(m.key)] = true
+		var batch engine.BatchBuilder
+		w.Flush(&batch)
+		for r := engine.ReadBatch(batch.Bytes()); r.Next(); {
+			if r.Record().Delete {
+				store.deleted[string(r.Record().Key)] = true
 			}
 		}
-		b.flush()
+		b.apply(&batch)
 	}
 	do("xgroup create s g 0 mkstream")
 	for i := 1; i <= 400; i++ {

@@ -186,7 +186,7 @@ func xclaim(c *call) {
 		return
 	}
 	if g.last.less(o.last) {
-		g.last, g.dirty = o.last, true
+		g.SetPosition(o.last, g.read)
 	}
 	m := g.visit(c.words[3], now, seenResolution)
 	var claimed []streamEntry
@@ -195,7 +195,7 @@ func xclaim(c *call) {
 		if p == nil && !o.force {
 			continue
 		}
-		switch e, exist := g.s.entry(id); {
+		switch e, exist := g.Stream().entry(id); {
 		case !exist && p != nil:
 			g.acknowledge(p)
 		case exist && (p == nil || p.idle(now) >= minIdle):
@@ -264,7 +264,7 @@ func xautoclaim(c *call) {
 	attempts := count * autoclaimAttempts
 	g.eachPending(nil, from, func(p *pendingEntry) bool {
 		room := true
-		if e, exist := g.s.entry(p.id); !exist {
+		if e, exist := g.Stream().entry(p.id); !exist {
 			g.acknowledge(p)
 			deleted = append(deleted, e)
 		} else if p.idle(now) >= minIdle {
@@ -273,7 +273,7 @@ func xautoclaim(c *call) {
 			}
 			room = claimed.add(e, 0)
 		}
-		cursor, attempts = p.next[inGroup], attempts-1
+		cursor, attempts = p.Next(), attempts-1
 		return room && attempts > 0 && int64(len(claimed.entries)+len(deleted)) < count
 	})
 	g.save()

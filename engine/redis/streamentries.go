@@ -34,7 +34,7 @@ func (n newID) resolve(last streamID, now int64) streamID {
 }
 
 func xadd(c *call) {
-	var r trimRule
+	var r trimOptions
 	create, i := true, 2
 	for i < len(c.words) {
 		next, ok := c.trimOption(&r, i)
@@ -81,7 +81,7 @@ func xadd(c *call) {
 		c.fail("ERR The ID specified in XADD is equal or smaller than the target stream top item")
 	default:
 		s.add(id, fields)
-		s.trim(&r)
+		s.trim(&r.trimRule)
 		s.save()
 		c.replyID(id)
 	}
@@ -133,23 +133,7 @@ func xdel(c *call) {
 	if !ok {
 		return
 	}
-	before, firstGone := s.length, false
-	for _, id := range ids {
-		if e, exist := s.entry(id); exist {
-			s.remove(e)
-			firstGone = firstGone || id == s.first
-			if s.maxDeleted.less(id) {
-				s.maxDeleted = id
-			}
-		}
-	}
-	if firstGone {
-		s.findFirst(s.first)
-	}
-	if s.length < before {
-		s.save()
-	}
-	c.Out.Int(before - s.length)
+	c.Out.Int(s.Delete(ids))
 }
 
 func xsetid(c *call) {
@@ -190,10 +174,7 @@ func xsetid(c *call) {
 	case added >= 0 && added < s.length:
 		c.fail("ERR The entries_added specified in XSETID is smaller than the target stream length")
 	default:
-		if last.less(s.last) {
-			s.lowerLast()
-		}
-		s.last = last
+		s.SetLast(last)
 		if added >= 0 {
 			s.added = added
 		}
@@ -211,30 +192,23 @@ func (c *call) openStream(name []byte) (s *stream, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	s = &stream{k: k}
-	if s.exists() {
-		s.length = k.count
-		s.code(readingCodec(k.meta))
-	}
-	return s, true
+	return k.Stream(), true
 }
 
 // replyEntry replies with an entry's ID and its fields.
 func (c *call) replyEntry(e streamEntry) {
 	c.Out.Array(2)
 	c.replyID(e.id)
-	if e.fields == nil {
+	if e.Deleted() {
 		c.Out.NullArray()
 		return
 	}
-	var field []byte
 	n := 0
-	for in := readingCodec(e.fields); len(in.b) > 0; n++ {
-		in.bytes(&field)
+	for range e.Fields() {
+		n++
 	}
 	c.Out.Array(n)
-	for in := readingCodec(e.fields); len(in.b) > 0; {
-		in.bytes(&field)
+	for field := range e.Fields() {
 		c.Out.Bulk(field)
 	}
 }

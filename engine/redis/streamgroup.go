@@ -143,7 +143,7 @@ func xgroupCreate(c *call) {
 		return
 	}
 	g := s.addGroup(c.words[3])
-	g.last, g.read = last, read
+	g.SetPosition(last, read)
 	g.save()
 	c.Out.Status("OK")
 }
@@ -157,19 +157,20 @@ func xgroupSetID(c *call) {
 	if g == nil {
 		return
 	}
+	var last streamID
 	switch string(c.words[4]) {
 	case "$":
-		g.last = g.s.last
+		last = g.Stream().last
 	case "-", "+":
-		g.last, _ = c.boundAt(4, false)
+		last, _ = c.boundAt(4, false)
 	default:
-		if g.last, ok = c.idAt(4); !ok {
+		if last, ok = c.idAt(4); !ok {
 			return
 		}
 	}
-	g.read, g.dirty = read, true
+	g.SetPosition(last, read)
 	g.save()
-	g.s.save()
+	g.Stream().save()
 	c.Out.Status("OK")
 }
 
@@ -194,7 +195,7 @@ func xgroupCreateConsumer(c *call) {
 	if absent {
 		g.visit(c.words[4], c.now(), 0)
 		g.save()
-		g.s.save()
+		g.Stream().save()
 	}
 	c.Out.Yes(absent)
 }
@@ -210,12 +211,7 @@ func xgroupDelConsumer(c *call) {
 		return
 	}
 	c.Out.Int(m.list.count)
-	g.eachPending(m, streamID{}, func(p *pendingEntry) bool {
-		g.acknowledge(p)
-		return true
-	})
-	m.gone, g.consumerCount, g.dirty = true, g.consumerCount-1, true
-	g.changed(m)
+	g.RemoveConsumer(m)
 	g.save()
-	g.s.save()
+	g.Stream().save()
 }

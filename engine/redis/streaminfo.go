@@ -136,7 +136,7 @@ func xinfoStream(c *call) {
 
 // streamFields replies with the seven fields that both forms of XINFO STREAM start with.
 func (c *call) streamFields(s *stream) {
-	nodes := min(s.tailNumber-s.firstNode+1, s.length)
+	nodes := s.Nodes()
 	c.intField("length", s.length)
 	c.intField("radix-tree-keys", nodes)
 	c.intField("radix-tree-nodes", nodes+1)
@@ -165,7 +165,10 @@ func (c *call) replyFullGroup(g *streamGroup, count int64) {
 
 // pendingFields replies with the size and the first entries of a group's or consumer's list.
 func (c *call) pendingFields(g *streamGroup, owner *streamConsumer, count int64) {
-	list, _ := g.listOf(owner)
+	list := g.list
+	if owner != nil {
+		list = owner.list
+	}
 	c.intField("pel-count", list.count)
 	var found []*pendingEntry
 	g.eachPending(owner, streamID{}, func(p *pendingEntry) bool {

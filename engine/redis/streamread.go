@@ -139,7 +139,7 @@ func xread(c *call) {
 		switch {
 		case r.grouped:
 			if g := s.group(r.group); g != nil {
-				entries = g.serve(&r, after[i], c.now())
+				entries = r.serve(g, after[i], c.now())
 			}
 		case after[i].less(s.last):
 			entries = s.entries(after[i].next(), s.last, false, r.count)
@@ -180,12 +180,12 @@ type delivery struct {
 
 // add reports whether there is room for more, given the command's COUNT.
 func (d *delivery) add(e streamEntry, count int64) bool {
-	d.entries, d.bytes = append(d.entries, e), d.bytes+len(e.fields)
+	d.entries, d.bytes = append(d.entries, e), d.bytes+e.Size()
 	return int64(len(d.entries)) != count && len(d.entries) < maxDelivered && d.bytes < maxDeliveredBytes
 }
 
 // serve delivers new entries if after is maxStreamID, and otherwise the consumer's pending entries.
-func (g *streamGroup) serve(r *streamRead, after streamID, now int64) []streamEntry {
+func (r *streamRead) serve(g *streamGroup, after streamID, now int64) []streamEntry {
 	var d delivery
 	resolution := int64(seenResolution)
 	if r.timeout >= 0 {
@@ -195,15 +195,15 @@ func (g *streamGroup) serve(r *streamRead, after streamID, now int64) []streamEn
 	switch {
 	case after != maxStreamID:
 		g.eachPending(m, after.next(), func(p *pendingEntry) bool {
-			e, exist := g.s.entry(p.id)
+			e, exist := g.Stream().entry(p.id)
 			if exist {
 				p.delivered, p.deliveries = now, p.deliveries+1
 				g.touch(p)
 			}
 			return d.add(e, r.count)
 		})
-	case g.last.less(g.s.last):
-		g.s.eachEntry(g.last.next(), g.s.last, false, r.count, func(e streamEntry) bool { return d.add(e, r.count) })
+	case g.last.less(g.Stream().last):
+		g.Stream().eachEntry(g.last.next(), g.Stream().last, false, r.count, func(e streamEntry) bool { return d.add(e, r.count) })
 		for _, e := range d.entries {
 			if g.advance(e.id); !r.noAck {
 				g.deliver(e.id, m, now).deliveries = 1

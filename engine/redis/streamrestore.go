@@ -45,8 +45,8 @@ func xrestore(c *call) {
 		return
 	}
 	a := &restoreArgs{words: c.words[3:]}
-	apply := s.restorer(string(c.words[2]), a, c.now())
-	if apply == nil || a.invalid || len(a.words) > 0 {
+	apply := a.parse(s, string(c.words[2]))
+	if a.invalid || len(a.words) > 0 {
 		c.fail(syntaxError)
 		return
 	}
@@ -54,73 +54,38 @@ func xrestore(c *call) {
 	c.Out.Status("OK")
 }
 
-// restorer parses a form of StreamRestore, and returns the function that applies it, or nil.
-func (s *stream) restorer(form string, a *restoreArgs, now int64) func() {
-	inGroup := func(name []byte, change func(*streamGroup)) func() {
-		return func() {
-			g := s.group(name)
-			if g == nil {
-				g = s.addGroup(name)
-			}
-			change(g)
-			g.save()
-		}
-	}
+// parse parses a form of StreamRestore, and returns the function that applies it.
+func (a *restoreArgs) parse(s *stream, form string) func() {
+	var part StreamPart
 	switch form {
 	case "ENTRY":
-		id, fields := a.id(), a.words
-		if a.words = nil; len(fields) == 0 || len(fields)%2 == 1 {
-			return nil
-		}
-		return func() {
-			if s.last.less(id) {
-				s.add(id, fields)
-				s.save()
-			}
-		}
+		id := a.id()
+		a.invalid = a.invalid || len(a.words) == 0 || len(a.words)%2 == 1
+		part, a.words = EntryPart{ID: id, Fields: a.words}, nil
 	case "COUNTERS":
-		last, maxDeleted, added := a.id(), a.id(), a.int()
-		if last.less(s.last) {
-			return nil
-		}
-		return func() {
-			s.create()
-			s.last, s.maxDeleted, s.added = last, maxDeleted, added
-			s.save()
-		}
+		n := CountersPart{Last: a.id(), MaxDeleted: a.id(), Added: a.int()}
+		part, a.invalid = n, a.invalid || n.Last.less(s.last)
 	case "GROUP":
-		name, last, read := a.word(), a.id(), a.int()
-		return inGroup(name, func(g *streamGroup) { g.last, g.read, g.dirty = last, read, true })
+		part = GroupPart{Name: a.word(), Last: a.id(), Read: a.int()}
 	case "CONSUMER":
-		group, name, seen, active := a.word(), a.word(), a.int(), a.int()
-		return inGroup(group, func(g *streamGroup) {
-			m := g.visit(name, now, 0)
-			m.seen, m.active = seen, active
-			g.changed(m)
-		})
+		part = ConsumerPart{Group: a.word(), Name: a.word(), Seen: a.int(), Active: a.int()}
 	case "PENDING":
-		group, consumer, id, delivered, deliveries := a.word(), a.word(), a.id(), a.int(), a.int()
-		if id.isZero() {
-			return nil
-		}
-		return inGroup(group, func(g *streamGroup) {
-			m := g.consumer(consumer)
-			if m == nil {
-				m = g.visit(consumer, now, 0)
-			}
-			p := g.assign(id, m)
-			p.delivered, p.deliveries = delivered, deliveries
-		})
+		p := PendingPart{Group: a.word(), Consumer: a.word(), ID: a.id(), Delivered: a.int(), Deliveries: a.int()}
+		part, a.invalid = p, a.invalid || p.ID.isZero()
 	case "ADVANCE":
-		name, id := a.word(), a.id()
-		return func() {
-			if g := s.group(name); g != nil && g.last.less(id) {
-				for _, e := range s.entries(g.last.next(), id, false, 0) {
-					g.advance(e.id)
-				}
-				g.save()
-			}
-		}
+		group, id := a.word(), a.id()
+		return func() { advanceGroup(s, group, id) }
+	default:
+		a.invalid = true
 	}
-	return nil
+	return func() { s.Restore(part) }
+}
+
+func advanceGroup(s *stream, name []byte, id streamID) {
+	if g := s.group(name); g != nil && g.last.less(id) {
+		for _, e := range s.entries(g.last.next(), id, false, 0) {
+			g.advance(e.id)
+		}
+		g.save()
+	}
 }

@@ -5,11 +5,17 @@ import "strings"
 // defaultTrimLimit is the LIMIT of approximate trimming, as in Redis.
 const defaultTrimLimit = 100 * nodeEntries
 
-func (r *trimRule) given() bool { return r.byLength || r.byID }
+// trimOptions holds the trimming options of XADD and XTRIM.
+type trimOptions struct {
+	trimRule
+	hasLimit bool
+}
+
+func (r *trimOptions) given() bool { return r.byLength || r.byID }
 
 // trimOption parses the option at word i, and returns the position after it, or i for any other
 // word. If ok is false, an error was replied.
-func (c *call) trimOption(r *trimRule, i int) (next int, ok bool) {
+func (c *call) trimOption(r *trimOptions, i int) (next int, ok bool) {
 	if i+1 == len(c.words) {
 		return i, true
 	}
@@ -50,7 +56,7 @@ func (c *call) trimOption(r *trimRule, i int) (next int, ok bool) {
 }
 
 // checkTrimRule checks the combination of options and sets the default limit.
-func (c *call) checkTrimRule(r *trimRule, required bool) bool {
+func (c *call) checkTrimRule(r *trimOptions, required bool) bool {
 	switch {
 	case r.limit > 0 && !r.given():
 		c.fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
@@ -68,7 +74,7 @@ func (c *call) checkTrimRule(r *trimRule, required bool) bool {
 }
 
 func xtrim(c *call) {
-	var r trimRule
+	var r trimOptions
 	for i := 2; i < len(c.words); {
 		next, ok := c.trimOption(&r, i)
 		if ok && next == i {
@@ -86,7 +92,7 @@ func xtrim(c *call) {
 	if !ok {
 		return
 	}
-	n := s.trim(&r)
+	n := s.trim(&r.trimRule)
 	if n > 0 {
 		s.save()
 	}

@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"bytes"
-
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 )
@@ -15,11 +13,7 @@ const preciseMark = "\x02\x52\x45\x01\x00"
 // string that is about to expire (see Uncertain), so a miss must be confirmed by a Redis command.
 func AppendStringArg(dst, hash, name []byte) []byte {
 	var room [256]byte
-	raw := engine.AppendKey(room[:0], hash, nil)
-	if !bytes.Equal(name, hash) {
-		raw = engine.AppendKey(append(raw, markTagged...), name, nil)
-	}
-	dst = proto.AppendBlobArg(dst, raw)
+	dst = proto.AppendBlobArg(dst, AppendStringKey(room[:0], hash, name))
 	return append(dst[:len(dst)-1], preciseMark...) // in place of the stop byte
 }
 
@@ -36,6 +30,5 @@ func StringArg(args []byte) (hash, name []byte) {
 		return nil, nil
 	}
 	hash, sort, _ := engine.SplitKey(raw)
-	name, _ = named(hash, sort)
-	return hash, name
+	return hash, NameOfRecord(hash, sort)
 }

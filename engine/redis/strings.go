@@ -17,39 +17,6 @@ func get(c *call) {
 	}
 }
 
-// lifetime holds the expiry options of a command.
-type lifetime struct {
-	given, keep bool
-	expiry      expiry
-	past        bool
-}
-
-var lifetimes = map[string]unit{"EX": seconds, "PX": millis, "EXAT": sinceSecs, "PXAT": sinceMS}
-
-// lifetimeAt parses an expiry option at word i. took is the number of words consumed, 0 if it is
-// not such an option.
-func (c *call) lifetimeAt(i int, l *lifetime) (took int, ok bool) {
-	u, is := lifetimes[strings.ToUpper(string(c.words[i]))]
-	if !is {
-		return 0, true
-	}
-	if l.given || l.keep || i+1 == len(c.words) {
-		c.fail(syntaxError)
-		return 0, false
-	}
-	n, ok := looseInt(c.words[i+1])
-	if !ok {
-		c.fail(notInteger)
-		return 0, false
-	}
-	l.given = true
-	if l.expiry, l.past, ok = c.expiryIn(n, u); !ok || n <= 0 {
-		c.fail("ERR invalid expire time in '" + c.cmd.Name + "' command")
-		return 0, false
-	}
-	return 2, true
-}
-
 func set(c *call) {
 	var l lifetime
 	var nx, xx, old, ifEqual bool
@@ -125,14 +92,14 @@ func set(c *call) {
 }
 
 // firstRecords calls add for the records that a command on a key starts with, apart from elements.
-func (k *key) firstRecords(cmd *Command, words [][]byte, add func(raw []byte)) {
+func firstRecords(k Locator, cmd *Command, words [][]byte, add func(raw []byte)) {
 	expiring := cmd.Name == "set" && len(words) == 5 && len(words[3]) == 2 && words[3][0]|0x20 == 'e' || cmd.Name == "setex"
 	if expiring {
-		add(k.home([]byte(markExact)))
+		add(k.ExactExpiry())
 	} else if len(words) != cmd.blind {
-		add(k.home())
+		add(k.Value())
 	}
-	add(k.home([]byte(markHead)))
+	add(k.Head())
 }
 
 func setnx(c *call) {

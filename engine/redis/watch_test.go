@@ -23,13 +23,13 @@ func TestWatchNoticesEveryChange(t *testing.T) {
 				}
 				before := b.do("watched k")
 				if b.script("set other v => +OK\ndel other => :1"); b.do("watched k") != before {
-					t.Errorf("a %s has changed by itself", kindNames[as])
+					t.Errorf("a %s has changed by itself", as.String())
 				}
 				for line := range strings.SplitSeq(lines, ";") {
 					b.do(line)
 				}
 				if b.advance(10); b.do("watched k") == before {
-					t.Errorf("%s on a %s of %d elements went unnoticed", lines, kindNames[as], size)
+					t.Errorf("%s on a %s of %d elements went unnoticed", lines, as.String(), size)
 				}
 			}
 		}

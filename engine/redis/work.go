@@ -1,5 +1,70 @@
 package redis
 
+import (
+	"time"
+
+	"pegasus/netcore/resp"
+)
+
+// Work is the evaluation of one request's commands: a transaction and its reply.
+type Work struct {
+	Tx
+	Out resp.Writer
+	// ReadOnly makes commands that write fail.
+	ReadOnly bool
+	// ScriptTimeLimit, unless 0, replaces the time limit of scripts. Tests raise it.
+	ScriptTimeLimit time.Duration
+
+	scriptState
+	eventState
+
+	parser       resp.Parser
+	outermost    call // saves an allocation for each command that is not nested
+	wholeSeconds bool // every expiry is rounded up
+}
+
+// Errors for requests that cannot run in one transaction.
+const (
+	// TooLarge is the error for writes that do not fit into one mutation.
+	TooLarge = "ERR " + string(ErrTooLarge)
+	// CrossSlot is the error for keys that cannot be used together.
+	CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
+	// CrossSlotHint ends every CROSSSLOT error.
+	CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single"
+)
+
+func (w *Work) begin(hash []byte) {
+	w.Begin(hash)
+	w.Reply, w.ExpiryNotices = &w.Out.B, w.notifiesExpiry()
+	w.Out.B, w.wholeSeconds = w.Out.B[:0], false
+	w.scriptState.reset()
+	w.eventState.reset()
+}
+
+// aborted is the Err of an evaluation that replies with this error text and has no effect.
+type aborted string
+
+func (a aborted) Error() string { return string(a) }
+
+// abort makes the whole request reply with an error and have no effect.
+func (w *Work) abort(text string) { w.Stored.fail(aborted(text)) }
+
+// end replaces the reply of a request that was aborted or has exceeded a limit.
+func (w *Work) end() {
+	if len(w.Out.B) > MaxReply {
+		w.Stored.fail(ErrReplyTooLarge)
+	}
+	if w.Blocked {
+		return
+	}
+	switch err := w.Err.(type) {
+	case aborted:
+		w.Refuse(string(err))
+	case LimitError:
+		w.Refuse("ERR " + string(err))
+	}
+}
+
 // Refuse discards the evaluation and replies with an error instead.
 func (w *Work) Refuse(text string) {
 	spent := w.Spent
@@ -9,17 +74,3 @@ func (w *Work) Refuse(text string) {
 	}
 	w.Out.Error(text)
 }
-
-// CrossSlot is the error for keys that cannot be used together.
-const CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
-
-// CrossSlotHint ends every CROSSSLOT error.
-const CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single"
-
-// aborted is the Err of an evaluation that replies with this error text and has no effect.
-type aborted string
-
-func (a aborted) Error() string { return string(a) }
-
-// abort makes the whole request reply with an error and have no effect.
-func (s *Stored) abort(text string) { s.fail(aborted(text)) }

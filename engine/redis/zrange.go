@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"strings"
 
 	"pegasus/engine"
@@ -20,49 +21,37 @@ const (
 type zrange struct {
 	by            by
 	reverse       bool
-	lower, upper  []byte // raw keys, for byScore and byName
-	from, to      int64  // for byRank
+	lower, upper  Bound // for byScore and byName
+	from, to      int64 // for byRank
 	offset, count int64
 	with          bool
 }
 
-// scoreBound parses one end of a score range into the raw key that separates the lower scores from
-// the higher ones.
-func (k *key) scoreBound(s []byte, upper bool) (raw []byte, ok bool) {
-	open := len(s) > 0 && s[0] == '('
-	if open {
-		s = s[1:]
-	}
+// scoreBound parses one end of a score range.
+func scoreBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
+	s, open := bytes.CutPrefix(s, []byte("("))
 	score, ok := resp.ParseFloat(s)
 	if !ok {
 		return nil, false
 	}
-	raw = k.raw([]byte(markScore), sortable(score))
-	if open != upper {
-		raw = engine.AppendNext(nil, raw)
-	}
-	return raw, true
+	return k.ScoreBound(score, open != upper), true
 }
 
 // nameBound is like scoreBound for a range of names, ignoring scores.
-func (k *key) nameBound(s []byte, upper bool) (raw []byte, ok bool) {
+func nameBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
 	switch {
 	case string(s) == "-":
-		return k.raw([]byte(markName)), true
+		b, _ = k.AllNames()
 	case string(s) == "+":
-		return k.end(), true
-	case len(s) == 0 || s[0] != '(' && s[0] != '[':
-		return nil, false
+		_, b = k.AllNames()
+	case len(s) > 0 && (s[0] == '(' || s[0] == '['):
+		b = k.NameBound(s[1:], (s[0] == '(') != upper)
 	}
-	raw = k.element(s[1:])
-	if (s[0] == '(') != upper {
-		raw = append(raw, 0)
-	}
-	return raw, true
+	return b, b != nil
 }
 
 // bounds parses both ends of a range, the lower one first.
-func (c *call) bounds(k *key, r *zrange, low, high []byte) bool {
+func (c *call) bounds(k sortedView, r *zrange, low, high []byte) bool {
 	var ok, fine bool
 	switch r.by {
 	case byRank:
@@ -74,14 +63,14 @@ func (c *call) bounds(k *key, r *zrange, low, high []byte) bool {
 		}
 		return ok
 	case byScore:
-		r.lower, ok = k.scoreBound(low, false)
-		r.upper, fine = k.scoreBound(high, true)
+		r.lower, ok = scoreBound(k, low, false)
+		r.upper, fine = scoreBound(k, high, true)
 		if !ok || !fine {
 			c.fail("ERR min or max is not a float")
 		}
 	case byName:
-		r.lower, ok = k.nameBound(low, false)
-		r.upper, fine = k.nameBound(high, true)
+		r.lower, ok = nameBound(k, low, false)
+		r.upper, fine = nameBound(k, high, true)
 		if !ok || !fine {
 			c.fail("ERR min or max not valid string range item")
 		}
@@ -89,21 +78,21 @@ func (c *call) bounds(k *key, r *zrange, low, high []byte) bool {
 	return ok && fine
 }
 
-// in returns the members of a range.
-func (k *key) in(r *zrange) []scored {
+// members returns the members of the range.
+func (r *zrange) members(k sortedView) []scored {
 	if r.by != byRank {
 		if r.offset < 0 {
 			return nil
 		}
 		return k.take(r.lower, r.upper, r.reverse, r.offset, r.count)
 	}
-	from, to := span(r.from, r.to, k.count)
+	from, to := span(r.from, r.to, k.Count())
 	if from > to {
 		return nil
 	}
 	lower, upper := k.allScores()
-	if from > k.count/2 { // the other end is nearer
-		all := k.take(lower, upper, !r.reverse, k.count-1-to, to-from+1)
+	if from > k.Count()/2 { // the other end is nearer
+		all := k.take(lower, upper, !r.reverse, k.Count()-1-to, to-from+1)
 		for i, j := 0, len(all)-1; i < j; i, j = i+1, j-1 {
 			all[i], all[j] = all[j], all[i]
 		}
@@ -163,7 +152,7 @@ func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
 		c.fail("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
 		return
 	}
-	k, ok := c.as(name, aSorted)
+	k, ok := c.asSorted(name)
 	if !ok {
 		return
 	}
@@ -174,7 +163,7 @@ func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
 	if !c.bounds(k, &r, low, high) {
 		return
 	}
-	members := k.in(&r)
+	members := r.members(k)
 	if !store {
 		c.replyScored(members, r.with, true)
 		return
@@ -193,7 +182,7 @@ func (c *call) storeScored(name []byte, members []scored) {
 	if to.clear(); len(members) > 0 {
 		to.become(aSorted)
 		for _, m := range members {
-			to.setScore(m.name, m.score, 0, false)
+			to.Sorted().setScore(m.name, m.score, 0, false)
 		}
 		to.writeHead()
 	}
@@ -205,7 +194,7 @@ func zlexcount(c *call) { c.counted(byName) }
 
 func (c *call) counted(how by) {
 	r := zrange{by: how, count: -1}
-	if k, ok := c.as(c.words[1], aSorted); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
+	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
 		c.Out.Int(k.countBetween(r.lower, r.upper))
 	}
 }
@@ -216,17 +205,17 @@ func zremrangebylex(c *call)   { c.removeRange(byName) }
 
 func (c *call) removeRange(how by) {
 	r := zrange{by: how, count: -1}
-	if k, ok := c.as(c.words[1], aSorted); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
+	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
 		whole := how != byRank && k.covers(r.lower, r.upper)
-		if from, to := span(r.from, r.to, k.count); how == byRank {
-			whole = from == 0 && to == k.count-1
+		if from, to := span(r.from, r.to, k.Count()); how == byRank {
+			whole = from == 0 && to == k.Count()-1
 		}
-		if whole && k.count > largeCount {
-			c.Out.Int(k.count)
+		if whole && k.IsLarge() {
+			c.Out.Int(k.Count())
 			k.clear()
 			return
 		}
-		all := k.in(&r)
+		all := r.members(k)
 		k.removeScored(all)
 		c.Out.Int(int64(len(all)))
 	}
@@ -271,7 +260,7 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 			c.fail(wrongType)
 			return
 		}
-		sets[j] = k.scores()
+		sets[j] = scoresOf(k)
 		for name, score := range sets[j] {
 			sets[j][name] = sum(score*w.weights[j], 0)
 		}
@@ -322,8 +311,8 @@ func (c *call) weighing(w *aggregation, words [][]byte, store bool) bool {
 	return true
 }
 
-// scores returns the scores of all members. Members of a plain set score 1.
-func (k *key) scores() map[string]float64 {
+// scoresOf returns the scores of all members. Members of a plain set score 1.
+func scoresOf(k *key) map[string]float64 {
 	all := map[string]float64{}
 	if k.kind == nothing {
 		return all
@@ -389,7 +378,7 @@ func zintercard(c *call) {
 			c.fail(wrongType)
 			return
 		}
-		sets[j] = k.scores()
+		sets[j] = scoresOf(k)
 	}
 	all := int64(len(common(sets, &aggregation{merge: sum})))
 	if limit > 0 {
