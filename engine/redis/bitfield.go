@@ -172,14 +172,14 @@ func bitfield(c *call) {
 		c.fail("ERR BITFIELD_RO only supports the GET subcommand")
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	value := k.str
+	value := k.Bytes()
 	if size > 0 {
-		value = make([]byte, max(size, int64(len(k.str))))
-		copy(value, k.str)
+		value = make([]byte, max(size, int64(len(k.Bytes()))))
+		copy(value, k.Bytes())
 	}
 	c.Out.Array(len(ops))
 	for i := range ops {
@@ -197,7 +197,7 @@ func bitfield(c *call) {
 		}
 		c.Out.Int(reply)
 	}
-	if size > 0 && !bytes.Equal(value, k.str) {
-		k.change(value)
+	if size > 0 && !bytes.Equal(value, k.Bytes()) {
+		k.SetValue(value)
 	}
 }

@@ -38,18 +38,18 @@ func setbit(c *call) {
 		c.fail("ERR bit is not an integer or out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	value := make([]byte, max(int64(len(k.str)), at/8+1))
-	copy(value, k.str)
+	value := make([]byte, max(int64(len(k.Bytes())), at/8+1))
+	copy(value, k.Bytes())
 	mask := byte(0x80) >> (at % 8)
 	c.Out.Yes(value[at/8]&mask != 0)
 	if value[at/8] &^= mask; c.words[3][0] == '1' {
 		value[at/8] |= mask
 	}
-	k.change(value)
+	k.SetValue(value)
 }
 
 func getbit(c *call) {
@@ -57,8 +57,8 @@ func getbit(c *call) {
 	if !ok {
 		return
 	}
-	if k, ok := c.as(c.words[1], aString); ok {
-		c.Out.Yes(at/8 < int64(len(k.str)) && k.str[at/8]&(0x80>>(at%8)) != 0)
+	if k, ok := c.as(c.words[1], KindString); ok {
+		c.Out.Yes(at/8 < int64(len(k.Bytes())) && k.Bytes()[at/8]&(0x80>>(at%8)) != 0)
 	}
 }
 
@@ -102,18 +102,18 @@ func bitcount(c *call) {
 		c.fail(syntaxError)
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	from, to, ok := c.bitSpan(2, int64(len(k.str)))
+	from, to, ok := c.bitSpan(2, int64(len(k.Bytes())))
 	if !ok {
 		return
 	}
-	c.charge(int(to-from) / 2 / bytesPerUnit)
+	c.Charge(int(to-from) / 2 / BytesPerUnit)
 	n := 0
 	for at := from; at <= to; {
-		b := k.str[at/8]
+		b := k.Bytes()[at/8]
 		if at%8 == 0 && to-at >= 7 {
 			n += bits.OnesCount8(b)
 			at += 8
@@ -136,21 +136,21 @@ func bitpos(c *call) {
 		c.fail("ERR The bit argument must be 1 or 0.")
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	from, to, ok := c.bitSpan(3, int64(len(k.str)))
+	from, to, ok := c.bitSpan(3, int64(len(k.Bytes())))
 	if !ok {
 		return
 	}
-	if k.kind == nothing { // an absent key is an endless run of zeros
+	if k.Kind() == KindNone { // an absent key is an endless run of zeros
 		c.Out.Int(int64(map[string]int{"0": 0, "1": -1}[bit]))
 		return
 	}
-	c.charge(int(to-from) / 2 / bytesPerUnit)
+	c.Charge(int(to-from) / 2 / BytesPerUnit)
 	for at := from; at <= to; at++ {
-		b := k.str[at/8]
+		b := k.Bytes()[at/8]
 		if at%8 == 0 && to-at >= 7 && (bit == "1" && b == 0 || bit == "0" && b == 0xff) {
 			at += 7
 			continue
@@ -161,7 +161,7 @@ func bitpos(c *call) {
 		}
 	}
 	if bit == "0" && len(c.words) < 5 && from <= to {
-		c.Out.Int(int64(8 * len(k.str))) // as if zeros followed
+		c.Out.Int(int64(8 * len(k.Bytes()))) // as if zeros followed
 		return
 	}
 	c.Out.Int(-1)
@@ -181,43 +181,43 @@ func bitop(c *call) {
 	var out []byte // combined one source at a time, so that only two strings are in memory
 	shortest := math.MaxInt
 	for i, name := range sources {
-		k, ok := c.as(name, aString)
+		k, ok := c.as(name, KindString)
 		if !ok {
 			return
 		}
-		c.charge(len(k.str) / bytesPerUnit)
-		out = append(out, make([]byte, max(len(k.str)-len(out), 0))...)
-		shortest = min(shortest, len(k.str))
+		c.Charge(len(k.Bytes()) / BytesPerUnit)
+		out = append(out, make([]byte, max(len(k.Bytes())-len(out), 0))...)
+		shortest = min(shortest, len(k.Bytes()))
 		switch {
 		case how == "NOT":
-			for j, b := range k.str {
+			for j, b := range k.Bytes() {
 				out[j] = ^b
 			}
 		case how == "AND" && i > 0:
-			for j, b := range k.str {
+			for j, b := range k.Bytes() {
 				out[j] &= b
 			}
 		case how == "OR":
-			for j, b := range k.str {
+			for j, b := range k.Bytes() {
 				out[j] |= b
 			}
 		default:
-			subtle.XORBytes(out, out, k.str)
+			subtle.XORBytes(out, out, k.Bytes())
 		}
 	}
 	if how == "AND" {
 		clear(out[shortest:])
 	}
 	longest := len(out)
-	to := c.open(c.words[2])
+	to := c.Open(c.words[2])
 	switch {
-	case to.kind == foreign:
+	case to.Kind() == KindForeign:
 		c.fail(notOurs)
 		return
 	case longest > 0:
-		to.setString(out, c.Env.Lasting())
-	case to.kind != nothing:
-		to.clear()
+		to.SetString(out, c.Env.Lasting())
+	case to.Kind() != KindNone:
+		to.Clear()
 	}
 	c.Out.Int(int64(longest))
 }

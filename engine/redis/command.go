@@ -186,7 +186,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
 	w.Out.V3 = req.V3
 	w.AllowWrites(len(req.Commands) / 2)
-	if w.spend(len(req.Commands) / bytesPerUnit) {
+	if w.Spend(len(req.Commands) / BytesPerUnit) {
 		w.evaluate(req)
 	}
 	w.end()
@@ -215,11 +215,11 @@ func (w *Work) transaction(commands []byte) {
 			w.Out.Error("ERR the transaction cannot be read")
 			return
 		}
-		if !w.spend(costCommand) {
+		if !w.Spend(CostCommand) {
 			return
 		}
 		if words := w.parser.Words; len(words) == 3 && string(words[0]) == Watched {
-			if count--; !bytes.Equal(w.digest(words[1]), words[2]) {
+			if count--; !bytes.Equal(w.Digest(words[1]), words[2]) {
 				w.Out.NullArray()
 				return
 			}
@@ -227,7 +227,7 @@ func (w *Work) transaction(commands []byte) {
 		rest = rest[n:]
 	}
 	w.Out.Array(count)
-	for rest := commands; len(rest) > 0 && !w.stopped(); {
+	for rest := commands; len(rest) > 0 && !w.Stopped(); {
 		n, _, _ := w.parser.Next(rest) // already parsed once above
 		if words := w.parser.Words; len(words) != 3 || string(words[0]) != Watched {
 			w.run(words)
@@ -242,7 +242,7 @@ func (w *Work) transaction(commands []byte) {
 // run evaluates one command and appends its reply to Out, unless the evaluation stops. Commands may
 // call it for other commands.
 func (w *Work) run(words [][]byte) {
-	if !w.spend(costCommand + len(words)/4) {
+	if !w.Spend(CostCommand + len(words)/4) {
 		return
 	}
 	if len(words) == 0 {
@@ -265,7 +265,7 @@ func (w *Work) run(words [][]byte) {
 	alone, long := true, false
 	if ok := cmd.EachKey(words, func(i int) bool {
 		long = len(words[i]) > engine.MaxHashKeyLen
-		alone = bytes.Equal(w.hashKey(words[i]), w.hash)
+		alone = bytes.Equal(w.HashKeyOf(words[i]), w.HashKey())
 		return alone && !long
 	}); !ok {
 		w.Out.Error(BadCount(words, cmd))
@@ -282,7 +282,7 @@ func (w *Work) run(words [][]byte) {
 	w.Enter()
 	defer w.Leave()
 	c := &w.outermost
-	if w.running > 1 {
+	if w.Depth() > 1 {
 		c = new(call)
 	}
 	*c = call{Work: w, cmd: cmd, words: words}

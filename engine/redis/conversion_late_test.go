@@ -5,7 +5,7 @@ import "testing"
 // Any write starts the conversion of a large plain key, whose records keep the old expiry until then.
 func TestOldExpiryLimitsAConvertingKey(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("k", aSet, wantConvertedPerSecond+1, testNow+1)
+	b.plant("k", KindSet, wantConvertedPerSecond+1, testNow+1)
 	b.script(`
 		sadd k new => :1
 		persist k => -` + expiresTooSoon + `

@@ -32,7 +32,7 @@ func resolveCursor(word []byte) []byte {
 // replyCursor writes the cursor of HSCAN, SSCAN or ZSCAN. A plain command gets the position, which
 // its server numbers as earlier releases do. Transactions and scripts get the number.
 func (c *call) replyCursor(position []byte) {
-	nested := c.running > 1 || len(c.Out.B) > 0
+	nested := c.Depth() > 1 || len(c.Out.B) > 0
 	if string(position) != FirstCursor {
 		if id := elementCursors.Put(position); nested {
 			position = strconv.AppendUint(nil, id, 10)

@@ -21,13 +21,13 @@ func delex(c *call) {
 		c.fail("ERR Invalid condition. Use IFEQ or IFNE")
 		return
 	}
-	switch k := c.open(c.words[1]); {
-	case !k.exists():
+	switch k := c.Open(c.words[1]); {
+	case !k.Exists():
 		c.Out.Int(0)
-	case k.kind != aString:
+	case k.Kind() != KindString:
 		c.fail("ERR Key should be of string type if conditions are specified")
-	case bytes.Equal(k.str, c.words[3]) == wantEqual:
-		k.clear()
+	case bytes.Equal(k.Bytes(), c.words[3]) == wantEqual:
+		k.Clear()
 		c.Out.Int(1)
 	default:
 		c.Out.Int(0)

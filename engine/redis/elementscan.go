@@ -8,7 +8,7 @@ import (
 )
 
 // scanned answers HSCAN, SSCAN and ZSCAN.
-func (c *call) scanned(want kind, value func(v []byte) []byte) {
+func (c *call) scanned(want Kind, value func(v []byte) []byte) {
 	cursor := resolveCursor(c.words[2])
 	begin := string(cursor) == FirstCursor
 	if !begin && (len(cursor) == 0 || cursor[0] != CursorMark) {
@@ -19,7 +19,7 @@ func (c *call) scanned(want kind, value func(v []byte) []byte) {
 	for i := 3; i < len(c.words); i++ {
 		option := strings.ToUpper(string(c.words[i]))
 		switch {
-		case option == "NOVALUES" && want == aHash:
+		case option == "NOVALUES" && want == KindHash:
 			bare = true
 			continue
 		case i+1 == len(c.words):
@@ -71,14 +71,14 @@ func (c *call) scanned(want kind, value func(v []byte) []byte) {
 	})
 	c.Out.Array(2)
 	c.replyCursor(next)
-	if want == aSet || bare {
+	if want == KindSet || bare {
 		c.Out.Array(len(all))
 	} else {
 		c.Out.Array(2 * len(all))
 	}
 	for _, p := range all {
 		c.Out.Bulk(p.name)
-		if want != aSet && !bare {
+		if want != KindSet && !bare {
 			c.Out.Bulk(p.value)
 		}
 	}

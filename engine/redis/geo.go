@@ -29,8 +29,8 @@ func geoadd(c *call) {
 	zadd(c)
 }
 
-func pointIn(k sortedView, name []byte) (p geoindex.Point, exist bool) {
-	score, exist := k.score(name)
+func pointIn(k Sorted, name []byte) (p geoindex.Point, exist bool) {
+	score, exist := k.Score(name)
 	return pointOf(score), exist
 }
 
@@ -88,9 +88,9 @@ func geosearch(c *call) {
 	q, problem := ofSets.ReadGeoQuery(c.cmd, c.words)
 	switch {
 	case problem != "":
-	case q.Store != nil && !bytes.Equal(c.hashKey(q.Store), c.hash):
+	case q.Store != nil && !bytes.Equal(c.HashKeyOf(q.Store), c.HashKey()):
 		problem = crossSlot
-	case q.Member != nil && k.kind != nothing:
+	case q.Member != nil && k.Kind() != KindNone:
 		if q.Center, ok = pointIn(k, q.Member); !ok {
 			problem = "ERR could not decode requested zset member"
 		}
@@ -104,25 +104,25 @@ func geosearch(c *call) {
 		q.AppendReply(&c.Out, results)
 		return
 	}
-	members := make([]scored, len(results))
+	members := make([]Scored, len(results))
 	for i, r := range results {
-		if members[i] = (scored{r.Hash, float64(GeoScore(r.Point))}); q.storeDist {
-			members[i].score = r.Distance / q.metres
+		if members[i] = (Scored{r.Hash, float64(GeoScore(r.Point))}); q.storeDist {
+			members[i].Score = r.Distance / q.metres
 		}
 	}
 	c.storeScored(q.Store, members)
 }
 
 // around returns the members that match a query.
-func (q *GeoQuery) around(k sortedView) (results []geoindex.Result) {
+func (q *GeoQuery) around(k Sorted) (results []geoindex.Result) {
 	bound := func(score uint64) Bound { return k.ScoreBound(float64(score), false) }
 	more := true
 	cells, size := scoresAround(&q.Area)
 	for i := 0; i < len(cells) && more; i++ {
-		k.Between(bound(cells[i]), bound(cells[i]+size), func(m scored) bool {
-			p := pointOf(m.score)
+		k.Between(bound(cells[i]), bound(cells[i]+size), func(m Scored) bool {
+			p := pointOf(m.Score)
 			if distance, inside := globe.Inside(&q.Area, p); inside {
-				results = append(results, geoindex.Result{Key: geoindex.Key{Hash: m.name}, Point: p, Distance: distance})
+				results = append(results, geoindex.Result{Key: geoindex.Key{Hash: m.Name}, Point: p, Distance: distance})
 				more = !q.Any || len(results) < q.Count
 			}
 			return more

@@ -49,7 +49,7 @@ func MatchWithin(pattern, name []byte, steps *int) bool {
 
 // match is Match within the budget of an evaluation.
 func (w *Work) match(pattern, name []byte) bool {
-	w.charge(len(pattern) * len(name) / bytesPerUnit)
+	w.Charge(len(pattern) * len(name) / BytesPerUnit)
 	return Match(pattern, name)
 }
 

@@ -16,14 +16,14 @@ func hset(c *call) {
 	if !ok {
 		return
 	}
-	k.beginHash()
+	k.Create()
 	n := int64(0)
 	for i := 2; i < len(c.words); i += 2 {
-		if k.putField(c.words[i], c.words[i+1], 0) {
+		if k.PutField(c.words[i], c.words[i+1], 0) {
 			n++
 		}
 	}
-	k.endFieldChanges(true)
+	k.EndChanges(true)
 	if c.cmd.Name == "hmset" {
 		c.Out.Status("OK")
 	} else {
@@ -36,16 +36,16 @@ func hsetnx(c *call) {
 	if !ok {
 		return
 	}
-	_, exist := k.field(c.words[2])
+	_, exist := k.Field(c.words[2])
 	if !exist {
-		k.changeField(c.words[2], c.words[3], nil, false)
+		k.ChangeField(c.words[2], c.words[3], nil, false)
 	}
 	c.Out.Yes(!exist)
 }
 
 func hget(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		v, exist := k.field(c.words[2])
+		v, exist := k.Field(c.words[2])
 		c.stringOrNull(v.User, exist)
 	}
 }
@@ -57,21 +57,21 @@ func hmget(c *call) {
 	}
 	c.Out.Array(len(c.words) - 2)
 	for _, name := range c.words[2:] {
-		v, exist := k.field(name)
+		v, exist := k.Field(name)
 		c.stringOrNull(v.User, exist)
 	}
 }
 
 func hexists(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		_, exist := k.field(c.words[2])
+		_, exist := k.Field(c.words[2])
 		c.Out.Yes(exist)
 	}
 }
 
 func hstrlen(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		v, _ := k.field(c.words[2])
+		v, _ := k.Field(c.words[2])
 		c.Out.Int(int64(len(v.User)))
 	}
 }
@@ -83,25 +83,25 @@ func hdel(c *call) {
 	}
 	n := int64(0)
 	for _, name := range c.words[2:] {
-		if k.removeField(name) {
+		if k.RemoveField(name) {
 			n++
 		}
 	}
-	k.endFieldChanges(n > 0)
+	k.EndChanges(n > 0)
 	c.Out.Int(n)
 }
 
 func hlen(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		c.Out.Int(k.size())
+		c.Out.Int(k.Size())
 	}
 }
 
 // pair is a field with its value, or a member with its score.
 type pair struct{ name, value []byte }
 
-func pairsOf(k hashView) (all []pair) {
-	k.elements(func(name []byte, v engine.Value) bool {
+func pairsOf(k Hash) (all []pair) {
+	k.Elements(func(name []byte, v engine.Value) bool {
 		all = append(all, pair{name, v.User})
 		return true
 	})
@@ -134,7 +134,7 @@ func hkeys(c *call) {
 			return size <= 2*MaxReply
 		})
 		if size > 2*MaxReply {
-			c.Stored.fail(ErrTooManyElements)
+			c.Stop(ErrTooManyElements)
 		}
 		c.tellList(names)
 	}
@@ -159,7 +159,7 @@ func hincrby(c *call) {
 	if !ok {
 		return
 	}
-	old, exist := k.field(c.words[2])
+	old, exist := k.Field(c.words[2])
 	base := int64(0)
 	if exist {
 		if base, ok = strictInt(old.User); !ok {
@@ -172,7 +172,7 @@ func hincrby(c *call) {
 		c.fail("ERR increment or decrement would overflow")
 		return
 	}
-	k.changeField(c.words[2], formatInt(sum), &old, exist)
+	k.ChangeField(c.words[2], formatInt(sum), &old, exist)
 	c.Out.Int(sum)
 }
 
@@ -185,9 +185,9 @@ func hincrbyfloat(c *call) {
 	if !ok {
 		return
 	}
-	old, exist := k.field(c.words[2])
+	old, exist := k.Field(c.words[2])
 	if text := c.addFloat(old.User, c.words[3], "ERR hash value is not a float"); text != nil {
-		k.changeField(c.words[2], text, &old, exist)
+		k.ChangeField(c.words[2], text, &old, exist)
 		c.Out.Bulk(text)
 	}
 }
@@ -204,11 +204,11 @@ func hgetdel(c *call) {
 	c.Out.Array(len(names))
 	removed := false
 	for _, name := range names {
-		v, exist := k.field(name)
+		v, exist := k.Field(name)
 		c.stringOrNull(v.User, exist)
-		removed = exist && k.removeField(name) || removed
+		removed = exist && k.RemoveField(name) || removed
 	}
-	k.endFieldChanges(removed)
+	k.EndChanges(removed)
 }
 
 // fieldsAt parses the trailing arguments FIELDS, a count and that many names.
@@ -269,15 +269,15 @@ func (c *call) expireFields(u unit) {
 	if !ok {
 		return
 	}
-	c.eachField(names, func(k hashView, name, value []byte, own expiry) int64 {
+	c.eachField(names, func(k Hash, name, value []byte, own Expiry) int64 {
 		switch {
 		case !when.allow(own, e):
 			return unchanged
 		case past:
-			k.removeField(name)
+			k.RemoveField(name)
 			return deleted
 		}
-		k.ExpireField(name, value, e.at)
+		k.ExpireField(name, value, e.At)
 		return changed
 	})
 }
@@ -289,8 +289,8 @@ func hpexpiretime(c *call) { c.replyFieldExpiries(sinceMS) }
 
 func (c *call) replyFieldExpiries(u unit) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(_ hashView, _, _ []byte, own expiry) int64 {
-			if own.at == 0 {
+		c.eachField(names, func(_ Hash, _, _ []byte, own Expiry) int64 {
+			if own.At == 0 {
 				return noExpiry
 			}
 			return c.reportExpiry(own, u, 999)
@@ -300,18 +300,18 @@ func (c *call) replyFieldExpiries(u unit) {
 
 func hpersist(c *call) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(k hashView, name, value []byte, own expiry) int64 {
-			if own.at == 0 {
+		c.eachField(names, func(k Hash, name, value []byte, own Expiry) int64 {
+			if own.At == 0 {
 				return noExpiry
 			}
-			k.putField(name, value, 0)
+			k.PutField(name, value, 0)
 			return changed
 		})
 	}
 }
 
 // eachField replies with one integer for each named field.
-func (c *call) eachField(names [][]byte, answer func(k hashView, name, value []byte, own expiry) int64) {
+func (c *call) eachField(names [][]byte, answer func(k Hash, name, value []byte, own Expiry) int64) {
 	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
@@ -319,19 +319,19 @@ func (c *call) eachField(names [][]byte, answer func(k hashView, name, value []b
 	edits := c.Edits()
 	c.Out.Array(len(names))
 	for _, name := range names {
-		if v, exist := k.field(name); exist {
-			c.Out.Int(answer(k, name, v.User, k.ownExpiry(name, v.Expire)))
+		if v, exist := k.Field(name); exist {
+			c.Out.Int(answer(k, name, v.User, k.FieldExpiry(name, v.Expire)))
 		} else {
 			c.Out.Int(noField)
 		}
 	}
-	k.endFieldChanges(c.Edits() > edits)
+	k.EndChanges(c.Edits() > edits)
 }
 
 func hrandfield(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		c.random(k.key, "WITHVALUES", func(p *pair) { c.Out.Bulk(p.value) })
+		c.random(k.Key, "WITHVALUES", func(p *pair) { c.Out.Bulk(p.value) })
 	}
 }
 
-func hscan(c *call) { c.scanned(aHash, func(v []byte) []byte { return v }) }
+func hscan(c *call) { c.scanned(KindHash, func(v []byte) []byte { return v }) }

@@ -12,8 +12,8 @@ var hllCommands = []Command{
 const costSketch = 25
 
 // asHLL opens a key that must be a HyperLogLog or absent. If ok is false, an error was replied.
-func (c *call) asHLL(name []byte) (k *key, ok bool) {
-	if k, ok = c.as(name, aString); ok && k.kind != nothing && !isHLL(k.str) {
+func (c *call) asHLL(name []byte) (k *Key, ok bool) {
+	if k, ok = c.as(name, KindString); ok && k.Kind() != KindNone && !isHLL(k.Bytes()) {
 		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
 		return nil, false
 	}
@@ -21,13 +21,13 @@ func (c *call) asHLL(name []byte) (k *key, ok bool) {
 }
 
 // mergeHLLs adds the named keys to h and returns the first. If ok is false, an error was replied.
-func (c *call) mergeHLLs(h *sketch, names [][]byte) (first *key, ok bool) {
+func (c *call) mergeHLLs(h *sketch, names [][]byte) (first *Key, ok bool) {
 	for _, name := range names {
 		k, ok := c.asHLL(name)
 		if !ok {
 			return nil, false
 		}
-		if c.charge(costSketch); k.kind != nothing && !h.merge(k.str) {
+		if c.Charge(costSketch); k.Kind() != KindNone && !h.merge(k.Bytes()) {
 			c.fail("INVALIDOBJ Corrupted HLL object detected")
 			return nil, false
 		}
@@ -44,12 +44,12 @@ func pfadd(c *call) {
 	if !ok {
 		return
 	}
-	changed := k.kind == nothing
+	changed := k.Kind() == KindNone
 	for _, element := range c.words[2:] {
 		changed = h.add(element) || changed
 	}
 	if changed {
-		k.change(h.encode())
+		k.SetValue(h.encode())
 	}
 	c.Out.Yes(changed)
 }
@@ -60,8 +60,8 @@ func pfcount(c *call) {
 		if !ok {
 			return
 		}
-		if k.kind != nothing {
-			if n, ok := cachedCount(k.str); ok {
+		if k.Kind() != KindNone {
+			if n, ok := cachedCount(k.Bytes()); ok {
 				c.Out.Int(n)
 				return
 			}
@@ -76,7 +76,7 @@ func pfcount(c *call) {
 func pfmerge(c *call) {
 	var h sketch
 	if k, ok := c.mergeHLLs(&h, c.words[1:]); ok {
-		k.change(h.encode())
+		k.SetValue(h.encode())
 		c.Out.Status("OK")
 	}
 }

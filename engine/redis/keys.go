@@ -8,12 +8,12 @@ import (
 func del(c *call) {
 	n := int64(0)
 	for _, name := range c.words[1:] {
-		k := c.open(name)
-		if k.exists() {
+		k := c.Open(name)
+		if k.Exists() {
 			n++
 		}
-		if k.kind != foreign && k.kind != nothing {
-			k.clear()
+		if k.Kind() != KindForeign && k.Kind() != KindNone {
+			k.Clear()
 		}
 	}
 	c.Out.Int(n)
@@ -22,7 +22,7 @@ func del(c *call) {
 func exists(c *call) {
 	n := int64(0)
 	for _, name := range c.words[1:] {
-		if c.open(name).exists() {
+		if c.Open(name).Exists() {
 			n++
 		}
 	}
@@ -30,12 +30,12 @@ func exists(c *call) {
 }
 
 func typeOf(c *call) {
-	k := c.open(c.words[1])
-	if !k.exists() {
-		c.Out.Status(nothing.String())
+	k := c.Open(c.words[1])
+	if !k.Exists() {
+		c.Out.Status(KindNone.String())
 		return
 	}
-	c.Out.Status(k.kind.String())
+	c.Out.Status(k.Kind().String())
 }
 
 func ttl(c *call)         { c.replyExpiry(seconds) }
@@ -44,13 +44,13 @@ func expiretime(c *call)  { c.replyExpiry(sinceSecs) }
 func pexpiretime(c *call) { c.replyExpiry(sinceMS) }
 
 func (c *call) replyExpiry(u unit) {
-	switch k := c.open(c.words[1]); {
-	case !k.exists():
+	switch k := c.Open(c.words[1]); {
+	case !k.Exists():
 		c.Out.Int(-2)
-	case k.deadline() == 0:
+	case k.Deadline() == 0:
 		c.Out.Int(-1)
 	default:
-		c.Out.Int(c.reportExpiry(k.expiry(), u, 500))
+		c.Out.Int(c.reportExpiry(k.Expiry(), u, 500))
 	}
 }
 
@@ -73,18 +73,18 @@ func (c *call) expireIn(u unit) {
 		c.fail("ERR invalid expire time in '" + c.cmd.Name + "' command")
 		return
 	}
-	k := c.open(c.words[1])
+	k := c.Open(c.words[1])
 	switch {
-	case !k.exists() || !when.allow(k.expiry(), e):
+	case !k.Exists() || !when.allow(k.Expiry(), e):
 		c.Out.Int(0)
 		return
 	case past:
-		k.clear()
-	case !k.mayLastUntil(e):
+		k.Clear()
+	case !k.MayLastUntil(e):
 		c.fail(expiresTooSoon)
 		return
 	default:
-		k.expireAt(e)
+		k.ExpireAt(e)
 	}
 	c.Out.Int(1)
 }
@@ -128,9 +128,9 @@ func (c *call) conditions(words [][]byte) (when conditions, ok bool) {
 }
 
 // allow reports whether an expiry may replace another. No expiry counts as later than any time.
-func (when conditions) allow(old, e expiry) bool {
-	was, at := old.at, e.at
-	if old.coarse && e.coarse {
+func (when conditions) allow(old, e Expiry) bool {
+	was, at := old.At, e.At
+	if old.Coarse && e.Coarse {
 		at = e.RoundedUp()
 	}
 	switch {
@@ -141,36 +141,36 @@ func (when conditions) allow(old, e expiry) bool {
 }
 
 func persist(c *call) {
-	k := c.open(c.words[1])
-	if !k.exists() || k.deadline() == 0 {
+	k := c.Open(c.words[1])
+	if !k.Exists() || k.Deadline() == 0 {
 		c.Out.Int(0)
 		return
 	}
-	if !k.mayLastUntil(expiry{}) {
+	if !k.MayLastUntil(Expiry{}) {
 		c.fail(expiresTooSoon)
 		return
 	}
-	k.expireAt(expiry{})
+	k.ExpireAt(Expiry{})
 	c.Out.Int(1)
 }
 
 func rename(c *call) {
-	from := c.open(c.words[1])
-	if !from.exists() {
+	from := c.Open(c.words[1])
+	if !from.Exists() {
 		c.fail(noSuchKey)
 		return
 	}
 	never, same := c.cmd.Name == "renamenx", bytes.Equal(c.words[1], c.words[2])
-	to := c.open(c.words[2])
+	to := c.Open(c.words[2])
 	switch {
-	case to.kind == foreign:
+	case to.Kind() == KindForeign:
 		c.fail(notOurs)
-	case never && to.exists():
+	case never && to.Exists():
 		c.Out.Int(0)
 	default:
 		if !same {
-			from.copyTo(to)
-			from.clear()
+			from.CopyTo(to)
+			from.Clear()
 		}
 		if never {
 			c.Out.Int(1)
@@ -200,16 +200,16 @@ func copyKey(c *call) {
 		c.fail("ERR source and destination objects are the same")
 		return
 	}
-	from, to := c.open(c.words[1]), c.open(c.words[2])
-	if to.kind == foreign {
+	from, to := c.Open(c.words[1]), c.Open(c.words[2])
+	if to.Kind() == KindForeign {
 		c.fail(notOurs)
 		return
 	}
-	if !from.exists() || !replace && to.exists() {
+	if !from.Exists() || !replace && to.Exists() {
 		c.Out.Int(0)
 		return
 	}
-	from.copyTo(to)
+	from.CopyTo(to)
 	c.Out.Int(1)
 }
 
@@ -218,12 +218,12 @@ func objectOf(c *call) {
 		c.fail("ERR unknown subcommand '" + string(c.words[1]) + "'")
 		return
 	}
-	k := c.open(c.words[2])
-	if !k.exists() {
+	k := c.Open(c.words[2])
+	if !k.Exists() {
 		c.Out.Null()
 		return
 	}
-	c.Out.Text(map[kind]string{aString: "raw", aHash: "hashtable", aSet: "hashtable", aSorted: "skiplist", aList: "quicklist", aStream: "stream"}[k.kind])
+	c.Out.Text(map[Kind]string{KindString: "raw", KindHash: "hashtable", KindSet: "hashtable", KindSorted: "skiplist", KindList: "quicklist", KindStream: "stream"}[k.Kind()])
 }
 
 func memoryOf(c *call) {
@@ -231,12 +231,12 @@ func memoryOf(c *call) {
 		c.fail("ERR unknown subcommand '" + string(c.words[1]) + "'")
 		return
 	}
-	k := c.open(c.words[2])
-	if !k.exists() {
+	k := c.Open(c.words[2])
+	if !k.Exists() {
 		c.Out.Null()
 		return
 	}
-	c.Out.Int(k.storedBytes())
+	c.Out.Int(k.StoredBytes())
 }
 
 const expiresTooSoon = "ERR the key expires before all of its elements could be given a later expiry"

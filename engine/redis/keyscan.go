@@ -22,7 +22,7 @@ func keyscan(c *call) {
 			return false
 		}
 		kind := c.KindOf(name)
-		return kind != nothing && (len(want) == 0 || string(want) == kind.String())
+		return kind != KindNone && (len(want) == 0 || string(want) == kind.String())
 	})
 	c.Out.Array(1 + len(found))
 	keyCursors.Put(next)

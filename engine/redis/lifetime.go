@@ -7,30 +7,30 @@ import (
 
 // expiryIn converts a time argument. past means that the time has passed. ok is false for a time
 // that overflows.
-func (w *Work) expiryIn(n int64, u unit) (e expiry, past, ok bool) {
+func (w *Work) expiryIn(n int64, u unit) (e Expiry, past, ok bool) {
 	if most := math.MaxInt64 / 1000 * u.perSecond; n > most || n < -most {
 		return e, false, false
 	}
-	now, given := w.now(), n*(1000/u.perSecond)
-	if e.at = given; !u.absolute {
+	now, given := w.Now(), n*(1000/u.perSecond)
+	if e.At = given; !u.absolute {
 		if given > math.MaxInt64-now {
 			return e, false, false
 		}
-		e.at += now
+		e.At += now
 	}
-	if e.at <= now {
-		return expiry{at: max(e.at, 1)}, true, true
+	if e.At <= now {
+		return Expiry{At: max(e.At, 1)}, true, true
 	}
-	e.coarse = w.wholeSeconds || given%1000 == 0 && MayRound(e.at-now, u.perSecond == 1)
+	e.Coarse = w.wholeSeconds || given%1000 == 0 && MayRound(e.At-now, u.perSecond == 1)
 	return e, false, true
 }
 
 // reportExpiry converts an expiry that has not passed to a number in a unit. Seconds are rounded by
 // adding bias milliseconds. A TTL never exceeds the one that was set, even if it was rounded up.
-func (w *Work) reportExpiry(e expiry, u unit, bias int64) int64 {
-	n := e.at
+func (w *Work) reportExpiry(e Expiry, u unit, bias int64) int64 {
+	n := e.At
 	if !u.absolute {
-		if n -= w.now(); e.coarse {
+		if n -= w.Now(); e.Coarse {
 			n -= n % 1000
 		}
 	}
@@ -56,7 +56,7 @@ var (
 // lifetime holds the expiry options of a command.
 type lifetime struct {
 	given, keep bool
-	expiry      expiry
+	expiry      Expiry
 	past        bool
 }
 

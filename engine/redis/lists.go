@@ -9,16 +9,16 @@ import (
 
 // popAll takes elements from an end of a list and answers with them.
 func (c *call) popAll(k listView, n int64, left bool) {
-	if n = min(n, k.length()); n > maxPop {
-		c.Stored.fail(ErrTooManyElements)
+	if n = min(n, k.Length()); n > maxPop {
+		c.Stop(ErrTooManyElements)
 		return
 	}
 	c.Out.Array(int(n))
 	for range n {
-		c.Out.Bulk(k.pop(left))
+		c.Out.Bulk(k.Pop(left))
 	}
 	if n > 0 {
-		k.writeHead()
+		k.Save()
 	}
 }
 
@@ -33,10 +33,10 @@ func (c *call) push(left bool) {
 	if !ok {
 		return
 	}
-	if k.kind != nothing || !strings.HasSuffix(c.cmd.Name, "x") {
-		k.push(c.words[2:], left)
+	if k.Kind() != KindNone || !strings.HasSuffix(c.cmd.Name, "x") {
+		k.Push(c.words[2:], left)
 	}
-	c.Out.Int(k.length())
+	c.Out.Int(k.Length())
 }
 
 func lpop(c *call) { c.pop(true) }
@@ -64,10 +64,10 @@ func (c *call) pop(left bool) {
 	switch {
 	case !ok:
 		return
-	case k.kind == nothing && many:
+	case k.Kind() == KindNone && many:
 		c.Out.NullArray()
 		return
-	case k.kind == nothing:
+	case k.Kind() == KindNone:
 		c.Out.Null()
 		return
 	}
@@ -75,13 +75,13 @@ func (c *call) pop(left bool) {
 		c.popAll(k, n, left)
 		return
 	}
-	c.Out.Bulk(k.pop(left))
-	k.writeHead()
+	c.Out.Bulk(k.Pop(left))
+	k.Save()
 }
 
 func llen(c *call) {
 	if k, ok := c.asList(c.words[1]); ok {
-		c.Out.Int(k.length())
+		c.Out.Int(k.Length())
 	}
 }
 
@@ -91,7 +91,7 @@ func (c *call) listAt() (k listView, i int64, ok bool) {
 		return k, 0, false
 	}
 	if k, ok = c.asList(c.words[1]); ok && i < 0 {
-		i += k.length()
+		i += k.Length()
 	}
 	return k, i, ok
 }
@@ -101,7 +101,7 @@ func lindex(c *call) {
 	if !ok {
 		return
 	}
-	if i < 0 || i >= k.length() {
+	if i < 0 || i >= k.Length() {
 		c.Out.Null()
 		return
 	}
@@ -114,9 +114,9 @@ func lset(c *call) {
 		return
 	}
 	switch {
-	case k.kind == nothing:
+	case k.Kind() == KindNone:
 		c.fail(noSuchKey)
-	case i < 0 || i >= k.length():
+	case i < 0 || i >= k.Length():
 		c.fail("ERR index out of range")
 	default:
 		k.SetAt(i, c.words[3])
@@ -145,8 +145,8 @@ func lrange(c *call) {
 		return
 	}
 	if k, ok := c.asList(c.words[1]); ok {
-		from, to = span(from, to, k.length())
-		c.tellList(k.values(from, to))
+		from, to = span(from, to, k.Length())
+		c.tellList(k.Values(from, to))
 	}
 }
 
@@ -160,14 +160,14 @@ func ltrim(c *call) {
 		return
 	}
 	c.Out.Status("OK")
-	if k.kind == nothing {
+	if k.Kind() == KindNone {
 		return
 	}
-	if from, to = span(from, to, k.length()); from > to {
-		k.clear()
+	if from, to = span(from, to, k.Length()); from > to {
+		k.Clear()
 		return
 	}
-	if to-from+1 < k.length() {
+	if to-from+1 < k.Length() {
 		k.Trim(from, to)
 	}
 }
@@ -181,14 +181,14 @@ func lrem(c *call) {
 	if !ok {
 		return
 	}
-	gone, from, to := int64(0), k.length(), int64(0)
-	k.search(c.words[3], n < 0, math.MaxInt64, func(i int64) bool {
+	gone, from, to := int64(0), k.Length(), int64(0)
+	k.Search(c.words[3], n < 0, math.MaxInt64, func(i int64) bool {
 		gone, from, to = gone+1, min(from, i), max(to, i+1)
 		return gone != n && gone != -n
 	})
 	if gone > 0 {
-		kept := k.values(from+1, to-2)
-		k.splice(from, to, slices.DeleteFunc(kept, func(v []byte) bool { return bytes.Equal(v, c.words[3]) }))
+		kept := k.Values(from+1, to-2)
+		k.Splice(from, to, slices.DeleteFunc(kept, func(v []byte) bool { return bytes.Equal(v, c.words[3]) }))
 	}
 	c.Out.Int(gone)
 }
@@ -203,12 +203,12 @@ func linsert(c *call) {
 	if !ok {
 		return
 	}
-	if k.kind == nothing {
+	if k.Kind() == KindNone {
 		c.Out.Int(0)
 		return
 	}
 	at := int64(-1)
-	k.search(c.words[3], false, math.MaxInt64, func(i int64) bool {
+	k.Search(c.words[3], false, math.MaxInt64, func(i int64) bool {
 		at = i
 		return false
 	})
@@ -219,8 +219,8 @@ func linsert(c *call) {
 	if !before {
 		at++
 	}
-	k.splice(at, at, [][]byte{c.words[4]})
-	c.Out.Int(k.length())
+	k.Splice(at, at, [][]byte{c.words[4]})
+	c.Out.Int(k.Length())
 }
 
 func rpoplpush(c *call) { c.move(false, true) }
@@ -243,7 +243,7 @@ func (c *call) move(fromLeft, toLeft bool) {
 	if !ok {
 		return
 	}
-	if from.kind == nothing {
+	if from.Kind() == KindNone {
 		c.Out.Null()
 		return
 	}
@@ -253,11 +253,11 @@ func (c *call) move(fromLeft, toLeft bool) {
 			return
 		}
 	}
-	v := from.pop(fromLeft)
+	v := from.Pop(fromLeft)
 	if to != from {
-		from.writeHead()
+		from.Save()
 	}
-	to.push([][]byte{v}, toLeft)
+	to.Push([][]byte{v}, toLeft)
 	c.Out.Bulk(v)
 }
 
@@ -302,7 +302,7 @@ func lpos(c *call) {
 	if most == 0 {
 		most = math.MaxInt64
 	}
-	k.search(c.words[2], rank < 0, most, func(i int64) bool {
+	k.Search(c.words[2], rank < 0, most, func(i int64) bool {
 		if skip > 0 {
 			skip--
 			return true

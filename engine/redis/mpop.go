@@ -35,7 +35,7 @@ func lmpop(c *call) {
 		if !ok {
 			return
 		}
-		if k.kind == nothing {
+		if k.Kind() == KindNone {
 			continue
 		}
 		c.Out.Array(2)
@@ -56,19 +56,19 @@ func zmpop(c *call) {
 		if !ok {
 			return
 		}
-		if k.kind == nothing {
+		if k.Kind() == KindNone {
 			continue
 		}
-		lower, upper := k.allScores()
-		all := k.take(lower, upper, !low, 0, count)
-		k.removeScored(all)
+		lower, upper := k.AllScores()
+		all := k.Take(lower, upper, !low, 0, count)
+		k.Remove(all)
 		c.Out.Array(2)
 		c.Out.Bulk(name)
 		c.Out.Array(len(all))
 		for _, m := range all {
 			c.Out.Array(2)
-			c.Out.Bulk(m.name)
-			c.Out.Double(m.score)
+			c.Out.Bulk(m.Name)
+			c.Out.Double(m.Score)
 		}
 		return
 	}

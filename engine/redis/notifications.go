@@ -101,7 +101,7 @@ func (c notifier) runCommand() {
 	if c.classes().has('n') && c.cmd.Name != FirstOf && !c.cmd.Keys.Optional {
 		c.absent = map[string]bool{}
 		c.cmd.EachKey(c.words, func(i int) bool {
-			c.absent[string(c.words[i])] = !c.open(c.words[i]).exists()
+			c.absent[string(c.words[i])] = !c.Open(c.words[i]).Exists()
 			return true
 		})
 	}
@@ -112,15 +112,15 @@ func (c notifier) runCommand() {
 		return
 	}
 	// A command may change a key several times. Its last change counts.
-	var keys []change
+	var keys []Change
 	index := map[string]int{}
 	for _, ch := range changes {
-		if i, seen := index[string(ch.name)]; ch.expired {
-			c.notify('x', "expired", ch.name)
+		if i, seen := index[string(ch.Name)]; ch.Expired {
+			c.notify('x', "expired", ch.Name)
 		} else if seen {
 			keys[i] = ch
 		} else {
-			index[string(ch.name)], keys = len(keys), append(keys, ch)
+			index[string(ch.Name)], keys = len(keys), append(keys, ch)
 		}
 	}
 	if len(keys) > 0 && !c.notifyMove(keys) {
@@ -138,15 +138,15 @@ func (c notifier) streamEntries() int64 {
 	if c.cmd.Name != "xadd" {
 		return -1
 	}
-	return c.open(c.words[1]).Stream().length
+	return c.Open(c.words[1]).Stream().Length
 }
 
 // notifyMove adds the notifications of a command that moves data from one key to another. It
 // returns false for other commands.
-func (c notifier) notifyMove(keys []change) bool {
+func (c notifier) notifyMove(keys []Change) bool {
 	w := c.words
 	sourceDeleted := func() {
-		if slices.ContainsFunc(keys, func(ch change) bool { return ch.gone && bytes.Equal(ch.name, w[1]) }) {
+		if slices.ContainsFunc(keys, func(ch Change) bool { return ch.Gone && bytes.Equal(ch.Name, w[1]) }) {
 			c.notify('g', "del", w[1])
 		}
 	}
@@ -221,23 +221,23 @@ func (c notifier) eventName() string {
 var typeClasses = map[string]byte{"string": '$', "hash": 'h', "set": 's', "zset": 'z', "list": 'l', "stream": 't'}
 
 // notifyChange adds the notifications for the change of one key.
-func (c notifier) notifyChange(ch change) {
+func (c notifier) notifyChange(ch Change) {
 	event := c.eventName()
-	class, typed := typeClasses[ch.kind.String()]
+	class, typed := typeClasses[ch.Kind.String()]
 	switch {
 	case event == "":
 		return
-	case ch.gone && (event == "expire" || event == "set" || strings.HasSuffix(event, "store")), event == "del":
+	case ch.Gone && (event == "expire" || event == "set" || strings.HasSuffix(event, "store")), event == "del":
 		// The key is deleted instead of being written.
 	case event == "expire", event == "persist", !typed:
-		c.notify('g', event, ch.name)
+		c.notify('g', event, ch.Name)
 	default:
-		c.notify(class, event, ch.name)
+		c.notify(class, event, ch.Name)
 	}
-	if ch.gone {
-		c.notify('g', "del", ch.name)
+	if ch.Gone {
+		c.notify('g', "del", ch.Name)
 	} else if c.setsExpiry() {
-		c.notify('g', "expire", ch.name)
+		c.notify('g', "expire", ch.Name)
 	}
 }
 

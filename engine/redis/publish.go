@@ -38,7 +38,7 @@ func (w *Work) addEvent(e Event) (added bool) {
 	if w.eventBytes += size; w.eventBytes > maxEventBytes {
 		return false
 	}
-	w.spend(costWrite + size/bytesPerUnit)
+	w.Spend(CostWrite + size/BytesPerUnit)
 	w.events = append(w.events, e)
 	return true
 }
@@ -55,7 +55,7 @@ func publish(c *call) {
 	if c.cmd.Name == "spublish" {
 		e.Kind = ShardPublished
 	}
-	if c.running == 1 { // otherwise a script has consumed the reply
+	if c.Depth() == 1 { // otherwise a script has consumed the reply
 		e.countEnd = len(c.Out.B)
 	}
 	if !c.addEvent(e) {

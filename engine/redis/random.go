@@ -5,9 +5,9 @@ import "bytes"
 // random replies with one random element, or as many as the third word says. A negative count
 // allows repeats. option names the argument with which the client also gets each element's value,
 // which tell writes.
-func (c *call) random(k *key, option string, tell func(*pair)) {
+func (c *call) random(k *Key, option string, tell func(*pair)) {
 	if len(c.words) == 2 {
-		if some := k.sample(1, false); len(some) == 0 {
+		if some := k.Sample(1, false); len(some) == 0 {
 			c.Out.Null()
 		} else {
 			c.Out.Bulk(some[0])
@@ -26,7 +26,7 @@ func (c *call) random(k *key, option string, tell func(*pair)) {
 		c.fail("ERR value is out of range")
 		return
 	}
-	some := k.sample(max(n, -n), n < 0)
+	some := k.Sample(max(n, -n), n < 0)
 	if with && !c.Out.V3 {
 		c.Out.Array(2 * len(some))
 	} else {
@@ -38,7 +38,7 @@ func (c *call) random(k *key, option string, tell func(*pair)) {
 		}
 		c.Out.Bulk(name)
 		if with {
-			v, _ := k.field(name)
+			v, _ := k.Field(name)
 			tell(&pair{name, v.User})
 		}
 	}

@@ -67,7 +67,7 @@ func (r *read) Run(tier engine.Tier, budget engine.SliceLimit) (rrdb.State, erro
 func (r *read) evaluate(tier engine.Tier, budget engine.SliceLimit) error {
 	w := &r.work
 	w.Store, w.Tier, w.Budget = r.store, tier, unitsPerRow*budget.MaxRows
-	if w.onLoop() {
+	if w.OnLoop() {
 		w.Store, r.cached = r.cached, r.store
 	} else if s, ok := r.store.(engine.Snapshotter); ok {
 		snapshot, err := s.Snapshot()

@@ -108,18 +108,18 @@ func (b *bench) nativePut(name string, expire uint32, pairs ...string) {
 }
 
 // plant writes a key as releases without extended heads do. Its elements are element(i).
-func (b *bench) plant(name string, as kind, n int, expire uint32) {
-	head := map[kind]string{aHash: "hash", aSet: fmt.Sprint("set ", n), aSorted: fmt.Sprint("zset ", n), aList: fmt.Sprint("list 0 ", n)}
+func (b *bench) plant(name string, as Kind, n int, expire uint32) {
+	head := map[Kind]string{KindHash: "hash", KindSet: fmt.Sprint("set ", n), KindSorted: fmt.Sprint("zset ", n), KindList: fmt.Sprint("list 0 ", n)}
 	pairs := []string{"\x00h", head[as]}
 	for i := range n {
 		switch as {
-		case aHash:
+		case KindHash:
 			pairs = append(pairs, element(i), strconv.Itoa(i))
-		case aSet:
+		case KindSet:
 			pairs = append(pairs, element(i), "")
-		case aSorted:
+		case KindSorted:
 			pairs = append(pairs, element(i), strconv.Itoa(i), "\x00s"+signed(math.Float64bits(float64(i)))+element(i), "")
-		case aList:
+		case KindList:
 			pairs = append(pairs, "\x00l"+signed(uint64(i)), element(i))
 		}
 	}

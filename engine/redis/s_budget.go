@@ -8,13 +8,13 @@ import "pegasus/engine"
 
 // Costs of operations, in units of about a microsecond.
 const (
-	costCommand = 1
+	CostCommand = 1
 	costGet     = 2
 	costSeek    = 5
-	costRow     = 1
-	costWrite   = 2
-	// bytesPerUnit is the amount of data that is copied or scanned for one unit.
-	bytesPerUnit = 1024
+	CostRow     = 1
+	CostWrite   = 2
+	// BytesPerUnit is the amount of data that is copied or scanned for one unit.
+	BytesPerUnit = 1024
 )
 
 // LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the store.
@@ -37,7 +37,7 @@ func (s *Stored) Enter() { s.running++ }
 
 // Leave ends a command, and recovers the panic with which Charge has stopped it.
 func (s *Stored) Leave() {
-	if s.running--; !s.stopped() {
+	if s.running--; !s.Stopped() {
 		return
 	}
 	if r := recover(); r != nil && r != (halted{}) {
@@ -48,37 +48,37 @@ func (s *Stored) Leave() {
 // Depth returns the number of commands between Enter and Leave.
 func (s *Stored) Depth() int { return s.running }
 
-// onLoop reports whether the evaluation runs on an event loop.
-func (s *Stored) onLoop() bool { return s.Tier == engine.TierCache }
+// OnLoop reports whether the evaluation runs on an event loop.
+func (s *Stored) OnLoop() bool { return s.Tier == engine.TierCache }
 
-// leaveLoop requests that the evaluation be repeated off the event loop. It does nothing there.
-func (s *Stored) leaveLoop() {
-	if s.onLoop() {
+// LeaveLoop requests that the evaluation be repeated off the event loop. It does nothing there.
+func (s *Stored) LeaveLoop() {
+	if s.OnLoop() {
 		s.Blocked, s.Long = true, true
 	}
 }
 
-// stopped reports whether the results of the evaluation will be discarded.
-func (s *Stored) stopped() bool { return s.Blocked || s.Err != nil }
+// Stopped reports whether the results of the evaluation will be discarded.
+func (s *Stored) Stopped() bool { return s.Blocked || s.Err != nil }
 
-// spend accounts for work and reports whether the evaluation may go on.
-func (s *Stored) spend(units int) bool {
+// Spend accounts for work and reports whether the evaluation may go on.
+func (s *Stored) Spend(units int) bool {
 	if s.Spent += units; s.Budget > 0 && s.Spent > s.Budget {
-		s.leaveLoop()
+		s.LeaveLoop()
 	}
-	return !s.stopped()
+	return !s.Stopped()
 }
 
-// charge is spend that ends the running command at once if the evaluation has stopped. Every record
+// Charge is spend that ends the running command at once if the evaluation has stopped. Every record
 // access calls it, so commands need no checks in their loops.
-func (s *Stored) charge(units int) {
-	if !s.spend(units) && s.running > 0 {
+func (s *Stored) Charge(units int) {
+	if !s.Spend(units) && s.running > 0 {
 		panic(halted{})
 	}
 }
 
 // Stop ends the evaluation with an error, unless it has one.
-func (s *Stored) fail(err error) {
+func (s *Stored) Stop(err error) {
 	if s.Err == nil {
 		s.Err = err
 	}

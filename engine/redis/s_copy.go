@@ -6,29 +6,29 @@ import (
 	"pegasus/engine"
 )
 
-// copyTo copies a key that exists to another, replacing its contents.
-func (k *key) copyTo(to *key) {
-	if k.kind == aString {
-		to.assign(k.str, k.expiry())
+// CopyTo copies a key that exists to another, replacing its contents.
+func (k *Key) CopyTo(to *Key) {
+	if k.kind == KindString {
+		to.Assign(k.str, k.Expiry())
 		return
 	}
-	if k.kind == aSorted && 2*k.count > maxWrites || max(k.count, k.length()) > maxWrites {
-		k.w.fail(ErrTooManyElements) // before reading it
+	if k.kind == KindSorted && 2*k.count > maxWrites || max(k.count, k.Length()) > maxWrites {
+		k.w.Stop(ErrTooManyElements) // before reading it
 	}
-	to.exists() // fields without a head are replaced too
-	to.clear()
-	to.create(k.kind, k.expiry())
+	to.Exists() // fields without a head are replaced too
+	to.Clear()
+	to.create(k.kind, k.Expiry())
 	if k.extended {
 		to.extend()
 	}
-	if k.kind == aHash {
+	if k.kind == KindHash {
 		var fields []record
-		k.elements(func(name []byte, v engine.Value) bool {
+		k.Elements(func(name []byte, v engine.Value) bool {
 			fields = append(fields, record{name, v})
 			return true
 		})
 		for _, f := range fields {
-			to.Hash().putField(f.raw, f.User, k.Hash().ownExpiry(f.raw, f.Expire).at)
+			to.Hash().PutField(f.raw, f.User, k.Hash().FieldExpiry(f.raw, f.Expire).At)
 		}
 	} else {
 		all, _ := k.w.collect(k.contents(), nil, true, quota{math.MaxInt, math.MaxInt})
@@ -37,5 +37,5 @@ func (k *key) copyTo(to *key) {
 		}
 		to.count, to.first, to.last, to.meta, to.trimmed = k.count, k.first, k.last, k.meta, k.trimmed
 	}
-	to.writeHead()
+	to.Save()
 }

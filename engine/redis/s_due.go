@@ -41,7 +41,7 @@ var dueEnd = engine.AppendNext(nil, dueFrom(math.MaxInt64))
 // dueTime returns the time of an entry.
 func dueTime(raw []byte) int64 { return int64(binary.BigEndian.Uint64(raw[2+len(duePrefix):])) }
 
-func (k *key) dueEntry(mark string, at int64) []byte {
+func (k *Key) dueEntry(mark string, at int64) []byte {
 	raw := dueFrom(at)
 	raw = binary.LittleEndian.AppendUint64(raw, padding(raw[2:], proto.KeyHash(k.w.hash)))
 	return append(append(raw, mark...), k.name...)
@@ -63,17 +63,17 @@ func padding(prefix []byte, hash uint64) uint64 {
 }
 
 // schedule has Reap visit the key at a time. A needless visit does no harm.
-func (k *key) schedule(at int64) { k.addEntry(markDue, at) }
+func (k *Key) schedule(at int64) { k.addEntry(markDue, at) }
 
-func (k *key) addEntry(mark string, at int64) {
+func (k *Key) addEntry(mark string, at int64) {
 	k.w.putStamped(k.dueEntry(mark, at), nil)
 	k.w.noteDue(at)
 }
 
 // unschedule removes the entry for a distant deadline of a key that ends. A near one may also stand
 // for reclaiming.
-func (k *key) unschedule() {
-	if k.expiresAt > k.w.now()+exactSeconds {
+func (k *Key) unschedule() {
+	if k.expiresAt > k.w.Now()+exactSeconds {
 		k.w.remove(k.dueEntry(markDue, k.expiresAt))
 	}
 }
@@ -94,7 +94,7 @@ func (w *Tx) Reap(from int64) (visited int) {
 		if !isEntry(w.Env, raw) {
 			return true
 		}
-		if at := dueTime(raw); at > w.now() || len(entries) == stepKeys {
+		if at := dueTime(raw); at > w.Now() || len(entries) == stepKeys {
 			w.noteDue(at)
 			return false
 		}
@@ -114,7 +114,7 @@ func (w *Tx) Reap(from int64) (visited int) {
 		if !visit {
 			name = name[len(markNotice):]
 		}
-		if w.hash = w.hashKey(name); visit {
+		if w.hash = w.HashKeyOf(name); visit {
 			w.at(name).visit()
 		} else if !w.outlasts(name, dueTime(raw)) {
 			w.noteExpired(w.at(name))
@@ -135,12 +135,12 @@ func isEntry(env *rrdb.Env, raw []byte) bool {
 // outlasts reports whether a key was written before a time and still exists. Its notice is then out
 // of date: a native client has changed the expiry, or notices were off.
 func (w *Tx) outlasts(name []byte, at int64) bool {
-	k := w.open(name)
+	k := w.Open(name)
 	v, exist := w.get(k.home())
-	if k.kind != aString {
+	if k.kind != KindString {
 		v, exist = w.get(k.home([]byte(markHead)))
 	}
-	return exist && k.kind != nothing && engine.TimetagTimestamp(v.Timetag)/1000 < at
+	return exist && k.kind != KindNone && engine.TimetagTimestamp(v.Timetag)/1000 < at
 }
 
 // importGrace is how long an entry that was copied from another table is left alone, because the
@@ -151,20 +151,20 @@ const importGrace = time.Hour
 // wrote it may have extended the deadline meanwhile, and duplicates its own deletions.
 func (w *Tx) mayVisit(raw []byte) bool {
 	v, _ := w.get(raw)
-	age := time.Duration(w.now()-max(engine.TimetagTimestamp(v.Timetag)/1000, dueTime(raw))) * time.Millisecond
+	age := time.Duration(w.Now()-max(engine.TimetagTimestamp(v.Timetag)/1000, dueTime(raw))) * time.Millisecond
 	if w.Env.Tombstones && engine.TimetagCluster(v.Timetag) != w.Env.ClusterID {
 		return age >= engine.TombstoneLife
 	}
 	_, _, original := stampOf(v)
-	return original || w.now()-engine.TimetagTimestamp(v.Timetag)/1000 >= importGrace.Milliseconds()
+	return original || w.Now()-engine.TimetagTimestamp(v.Timetag)/1000 >= importGrace.Milliseconds()
 }
 
 // visit does a step of a key's background work, and schedules the next visit.
-func (k *key) visit() {
+func (k *Key) visit() {
 	k.openHead()
-	if k.expired != nil && k.expired.extended || k.kind == aHash && k.Hash().hasExpiredFields() && !k.exists() {
+	if k.expired != nil && k.expired.extended || k.kind == KindHash && k.Hash().hasExpiredFields() && !k.Exists() {
 		if k.purge(); k.reclaiming {
-			k.schedule(k.w.now())
+			k.schedule(k.w.Now())
 		}
 		return
 	}
@@ -184,13 +184,13 @@ func (k *key) visit() {
 		more = false
 	}
 	if more || k.undivided != nil {
-		k.schedule(k.w.now())
+		k.schedule(k.w.Now())
 	}
 	if k.expiresAt != 0 {
 		k.schedule(k.expiresAt)
 	}
 	if k.soonest != 0 {
-		k.schedule(max(millisOf(k.soonest), k.w.now()))
+		k.schedule(max(millisOf(k.soonest), k.w.Now()))
 	}
 }
 

@@ -4,48 +4,48 @@ import "pegasus/engine"
 
 // listsFields reports whether dead fields are mixed with live ones, which the current generation
 // lists.
-func (k *key) listsFields() bool { return k.dropped && k.kind <= aHash }
+func (k *Key) listsFields() bool { return k.dropped && k.kind <= KindHash }
 
 // listing returns the raw key of the record that lists a live field.
-func (k *key) listing(name []byte) []byte { return k.raw(escape(name), name) }
+func (k *Key) listing(name []byte) []byte { return k.raw(escape(name), name) }
 
-func (k *key) isListed(name []byte) bool {
+func (k *Key) isListed(name []byte) bool {
 	_, exist := k.w.get(k.listing(name))
 	return exist
 }
 
 // storedField is field without the check of the milliseconds.
-func (k *key) storedField(name []byte) (v engine.Value, exist bool) {
+func (k *Key) storedField(name []byte) (v engine.Value, exist bool) {
 	if k.expired != nil || k.listsFields() && !k.isListed(name) {
 		return v, false
 	}
 	return k.w.get(k.element(name))
 }
 
-// field returns a field of a hash, or a member of a set or sorted set.
-func (k *key) field(name []byte) (engine.Value, bool) {
+// Field returns a field of a hash, or a member of a set or sorted set.
+func (k *Key) Field(name []byte) (engine.Value, bool) {
 	if v, exist := k.storedField(name); exist && !k.fieldHasExpired(name, v.Expire) {
 		return v, true
 	}
 	return engine.Value{}, false
 }
 
-func (k *key) fieldHasExpired(name []byte, expire uint32) bool {
+func (k *Key) fieldHasExpired(name []byte, expire uint32) bool {
 	if expire != k.w.Env.NowEpoch+1 {
 		return false
 	}
 	at, listed := k.Hash().listedDeadline(name, expire)
-	return listed && at <= k.w.now()
+	return listed && at <= k.w.Now()
 }
 
-// elements visits the fields or members in the order of their bytes.
-func (k *key) elements(visit func(name []byte, v engine.Value) bool) {
+// Elements visits the fields or members in the order of their bytes.
+func (k *Key) Elements(visit func(name []byte, v engine.Value) bool) {
 	k.walkElements(nil, part{}, visit)
 }
 
 // ElementsAfter visits the fields or members after a name, or all if it is nil. With namesOnly it
 // reads no values and any number of names, which visit must not retain.
-func (k *key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte, v engine.Value) bool) {
+func (k *Key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte, v engine.Value) bool) {
 	if name != nil {
 		name = successor(name)
 	}
@@ -53,7 +53,7 @@ func (k *key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte,
 }
 
 // walkElements is elements from a name on, or from one end if it is nil. It sets the bounds of p.
-func (k *key) walkElements(from []byte, p part, visit func(name []byte, v engine.Value) bool) {
+func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine.Value) bool) {
 	if k.expired != nil {
 		return
 	}
@@ -78,12 +78,12 @@ func (k *key) walkElements(from []byte, p part, visit func(name []byte, v engine
 	})
 }
 
-// any reports whether there is a field or member.
-func (k *key) any() bool {
+// HasElements reports whether there is a field or member.
+func (k *Key) HasElements() bool {
 	switch {
-	case k.nonEmpty || k.kind == aHash && k.count > trustedCount && !k.Hash().hasExpiredFields():
+	case k.nonEmpty || k.kind == KindHash && k.count > trustedCount && !k.Hash().hasExpiredFields():
 		return true
-	case k.kind == nothing && k.extended: // the remains of a queue or a large key
+	case k.kind == KindNone && k.extended: // the remains of a queue or a large key
 		return false
 	}
 	k.walkElements(nil, part{keysOnly: true, expect: 1}, func([]byte, engine.Value) bool {
@@ -94,14 +94,14 @@ func (k *key) any() bool {
 }
 
 // IsLarge reports whether Clear leaves the key's records to the background.
-func (k *key) IsLarge() bool { return max(k.count, k.length()) > largeCount }
+func (k *Key) IsLarge() bool { return max(k.count, k.Length()) > largeCount }
 
-// size returns the number of elements. Only a hash that is small or has no count is read for that.
-func (k *key) size() int64 {
+// Size returns the number of elements. Only a hash that is small or has no count is read for that.
+func (k *Key) Size() int64 {
 	switch k.kind {
-	case aList:
-		return k.length()
-	case aSet, aSorted, aStream:
+	case KindList:
+		return k.Length()
+	case KindSet, KindSorted, KindStream:
 		return k.count
 	}
 	n, ok := k.Hash().countedFields()
@@ -115,9 +115,9 @@ func (k *key) size() int64 {
 	return n
 }
 
-// storedBytes returns the size of a key's records. That of a large key is extrapolated.
-func (k *key) storedBytes() int64 {
-	if k.kind == aString {
+// StoredBytes returns the size of a key's records. That of a large key is extrapolated.
+func (k *Key) StoredBytes() int64 {
+	if k.kind == KindString {
 		return int64(len(k.home()) + engine.ValueHeaderLen + len(k.str))
 	}
 	size := int64(len(k.home([]byte(markHead))) + engine.ValueHeaderLen + len(k.encode()))
@@ -128,12 +128,12 @@ func (k *key) storedBytes() int64 {
 			n += int64(len(r.raw) + engine.ValueHeaderLen + len(r.User))
 		}
 		if next != nil {
-			n = max(n, n/int64(len(some))*k.size())
+			n = max(n, n/int64(len(some))*k.Size())
 		}
 		size += n
 	}
 	return size
 }
 
-// length returns the number of elements of a list, and 0 for other types.
-func (k *key) length() int64 { return k.last - k.first }
+// Length returns the number of elements of a list, and 0 for other types.
+func (k *Key) Length() int64 { return k.last - k.first }

@@ -13,11 +13,11 @@ import (
 // and applies only while the key's does, so writers that know nothing of it cannot be misled. It is
 // read in the key's last second, and by commands that report the deadline.
 
-// expiry is the time at which a key or a field ends.
-type expiry struct {
-	at int64 // Unix milliseconds; 0: never
-	// coarse allows rounding up to a whole second, which saves the markExact record.
-	coarse bool
+// Expiry is the time at which a key or a field ends.
+type Expiry struct {
+	At int64 // Unix milliseconds; 0: never
+	// Coarse allows rounding up to a whole second, which saves the markExact record.
+	Coarse bool
 }
 
 const (
@@ -37,10 +37,10 @@ func MayRound(away int64, inSeconds bool) bool {
 }
 
 // RoundedUp returns the deadline that a coarse expiry is stored with.
-func (e expiry) RoundedUp() int64 { return millisOf(secondOf(e.at)) }
+func (e Expiry) RoundedUp() int64 { return millisOf(secondOf(e.At)) }
 
-// now returns the time of the evaluation in Unix milliseconds.
-func (w *Tx) now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
+// Now returns the time of the evaluation in Unix milliseconds.
+func (w *Tx) Now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
 
 func millisOf(second uint32) int64 { return 1000 * (int64(second) + engine.EpochOffset) }
 
@@ -53,11 +53,11 @@ func secondOf(at int64) uint32 {
 }
 
 // recordExpiry converts the expiry in a record's header.
-func recordExpiry(second uint32) expiry {
+func recordExpiry(second uint32) Expiry {
 	if second == 0 {
-		return expiry{}
+		return Expiry{}
 	}
-	return expiry{millisOf(second), true}
+	return Expiry{millisOf(second), true}
 }
 
 // lasting returns the expiry of records that stay until they are deleted.
@@ -78,13 +78,13 @@ func decodeMillis(value []byte) int64 {
 	return int64(binary.BigEndian.Uint64(value))
 }
 
-// expiry returns the key's expiry.
-func (k *key) expiry() expiry {
+// Expiry returns the key's expiry.
+func (k *Key) Expiry() Expiry {
 	switch {
 	case k.extended:
-		return expiry{k.expiresAt, k.rounded}
+		return Expiry{k.expiresAt, k.rounded}
 	case k.expire == 0:
-		return expiry{}
+		return Expiry{}
 	case k.exact == 0:
 		k.exact = -1
 		if v, exist := k.w.get(k.home([]byte(markExact))); exist && secondOf(decodeMillis(v.User)) == k.expire {
@@ -92,53 +92,53 @@ func (k *key) expiry() expiry {
 		}
 	}
 	if k.exact > 0 {
-		return expiry{at: k.exact}
+		return Expiry{At: k.exact}
 	}
 	return recordExpiry(k.expire)
 }
 
-// deadline returns the key's expiry in Unix milliseconds, or 0 if it has none.
-func (k *key) deadline() int64 { return k.expiry().at }
+// Deadline returns the key's expiry in Unix milliseconds, or 0 if it has none.
+func (k *Key) Deadline() int64 { return k.Expiry().At }
 
 // hasExpired reports whether a key with a live string or head record has expired.
-func (k *key) hasExpired() bool {
+func (k *Key) hasExpired() bool {
 	if k.extended {
 		// Unconverted records vanish at their old expiry, and a part of a key must not outlive
 		// them.
-		return k.expiresAt != 0 && k.expiresAt <= k.w.now() || k.converting && engine.Expired(k.oldExpire, k.w.Env.NowEpoch)
+		return k.expiresAt != 0 && k.expiresAt <= k.w.Now() || k.converting && engine.Expired(k.oldExpire, k.w.Env.NowEpoch)
 	}
-	return k.expire == k.w.Env.NowEpoch+1 && k.deadline() <= k.w.now()
+	return k.expire == k.w.Env.NowEpoch+1 && k.Deadline() <= k.w.Now()
 }
 
 // setRecordExpiry chooses the expiry for the next records of a string or a plain key.
-func (k *key) setRecordExpiry(e expiry) {
-	k.expire, k.exact = secondOf(e.at), 0
-	if e.at == 0 || e.coarse {
+func (k *Key) setRecordExpiry(e Expiry) {
+	k.expire, k.exact = secondOf(e.At), 0
+	if e.At == 0 || e.Coarse {
 		k.removeExact() // an earlier deadline may have fallen into the same second
 	} else {
-		k.exact = e.at
-		k.w.put(k.home([]byte(markExact)), encodeMillis(e.at), k.expire)
+		k.exact = e.At
+		k.w.put(k.home([]byte(markExact)), encodeMillis(e.At), k.expire)
 		k.w.noteEnd(k)
 	}
-	if e.at != 0 && k.w.ExpiryNotices {
-		k.addEntry(markNotice, k.deadline())
+	if e.At != 0 && k.w.ExpiryNotices {
+		k.addEntry(markNotice, k.Deadline())
 	}
 }
 
 // endRecordExpiry removes what setRecordExpiry has written. The notice of a past expiry stays.
-func (k *key) endRecordExpiry() {
+func (k *Key) endRecordExpiry() {
 	if k.extended || k.expire == 0 {
 		return
 	}
-	if k.w.ExpiryNotices && k.deadline() > k.w.now() {
-		k.w.remove(k.dueEntry(markNotice, k.deadline()))
+	if k.w.ExpiryNotices && k.Deadline() > k.w.Now() {
+		k.w.remove(k.dueEntry(markNotice, k.Deadline()))
 	}
 	k.removeExact()
 }
 
 // removeExact removes the markExact record if it applies to the key.
-func (k *key) removeExact() {
-	if k.deadline() != 0 && k.exact > 0 {
+func (k *Key) removeExact() {
+	if k.Deadline() != 0 && k.exact > 0 {
 		k.w.remove(k.home([]byte(markExact)))
 		k.exact = -1
 	}
@@ -146,18 +146,18 @@ func (k *key) removeExact() {
 
 // setExpiresAt sets the deadline in an extended head. A visit that is scheduled for an earlier
 // deadline schedules the next one, so a sliding expiry writes only the head.
-func (k *key) setExpiresAt(e expiry) {
-	if e.at != 0 && (k.expiresAt == 0 || e.at < k.expiresAt) {
-		k.schedule(e.at)
+func (k *Key) setExpiresAt(e Expiry) {
+	if e.At != 0 && (k.expiresAt == 0 || e.At < k.expiresAt) {
+		k.schedule(e.At)
 		k.w.noteEnd(k)
 	}
-	k.expiresAt, k.rounded = e.at, e.coarse
+	k.expiresAt, k.rounded = e.At, e.Coarse
 }
 
-// expireAt sets the expiry of a key that exists.
-func (k *key) expireAt(e expiry) {
-	if k.kind == aString {
-		k.assign(k.str, e)
+// ExpireAt sets the expiry of a key that exists.
+func (k *Key) ExpireAt(e Expiry) {
+	if k.kind == KindString {
+		k.Assign(k.str, e)
 		return
 	}
 	k.w.noteChange(k, false)
@@ -167,7 +167,7 @@ func (k *key) expireAt(e expiry) {
 			k.endRecordExpiry()
 			k.setRecordExpiry(e)
 			for _, r := range all {
-				if r.Expire != k.expire && !(k.kind == aHash && isOwnExpiry(r.Expire, was)) {
+				if r.Expire != k.expire && !(k.kind == KindHash && isOwnExpiry(r.Expire, was)) {
 					k.w.put(r.raw, r.User, k.expire)
 				}
 			}
@@ -176,7 +176,7 @@ func (k *key) expireAt(e expiry) {
 		}
 		k.extend()
 	}
-	k.setExpiresAt(expiry{at: e.at}) // the head needs no rounding
+	k.setExpiresAt(Expiry{At: e.At}) // the head needs no rounding
 	k.storeHead()
 }
 
@@ -187,12 +187,12 @@ func isOwnExpiry(expire, ofKey uint32) bool {
 }
 
 // rewritable returns the records of a plain key if it can stay plain with a new expiry.
-func (k *key) rewritable(e expiry) (all []record, ok bool) {
-	if all, ok = k.fewRecords(true); !ok || k.kind != aHash || e.at == 0 {
+func (k *Key) rewritable(e Expiry) (all []record, ok bool) {
+	if all, ok = k.fewRecords(true); !ok || k.kind != KindHash || e.At == 0 {
 		return all, ok
 	}
 	for _, r := range all {
-		if isOwnExpiry(r.Expire, k.expire) && r.Expire >= secondOf(e.at) {
+		if isOwnExpiry(r.Expire, k.expire) && r.Expire >= secondOf(e.At) {
 			return nil, false // the header cannot hold both
 		}
 	}

@@ -10,7 +10,7 @@ const (
 )
 
 // fewRecords returns all live records of a key, without the head, unless the key is large.
-func (k *key) fewRecords(values bool) (all []record, ok bool) {
+func (k *Key) fewRecords(values bool) (all []record, ok bool) {
 	if k.IsLarge() {
 		return nil, false
 	}
@@ -18,8 +18,8 @@ func (k *key) fewRecords(values bool) (all []record, ok bool) {
 	return all, next == nil
 }
 
-func (k *key) smallQuota() quota {
-	if k.kind == aSorted {
+func (k *Key) smallQuota() quota {
+	if k.kind == KindSorted {
 		return quota{2 * largeCount, largeBytes}
 	}
 	return quota{largeCount, largeBytes}
@@ -28,27 +28,27 @@ func (k *key) smallQuota() quota {
 // needsExtending reports whether a plain key has outgrown its format. A large hash needs a count,
 // and a large sorted set an index. Other large keys need only a deadline that can be changed
 // without rewriting them.
-func (k *key) needsExtending() bool {
+func (k *Key) needsExtending() bool {
 	if k.mayBeLarge {
 		k.mayBeLarge = false
 		_, small := k.fewRecords(true)
 		return !small
 	}
-	return k.mustExtend || k.kind == aSorted && k.count > rankedCount ||
+	return k.mustExtend || k.kind == KindSorted && k.count > rankedCount ||
 		k.expire != 0 && k.IsLarge()
 }
 
 // extend gives a plain key an extended head, which the caller stores. If the key is too large to be
 // converted at once, the background continues.
-func (k *key) extend() {
+func (k *Key) extend() {
 	if k.extended {
 		return
 	}
-	e := k.expiry()
+	e := k.Expiry()
 	k.endRecordExpiry()
 	k.extended, k.oldExpire, k.expire = true, k.expire, k.w.lasting()
 	k.setExpiresAt(e)
-	if k.converting = k.oldExpire != 0 || k.expire != 0 || k.kind == aHash; k.converting {
+	if k.converting = k.oldExpire != 0 || k.expire != 0 || k.kind == KindHash; k.converting {
 		// The command's own writes cost nothing more, unless it has converted other keys already.
 		q := quota{4 * largeCount, 2 * largeBytes}
 		if !k.w.converted {
@@ -60,12 +60,12 @@ func (k *key) extend() {
 }
 
 // convert removes the key's old expiry from some records, and counts the fields of a hash.
-func (k *key) convert(q quota) {
+func (k *Key) convert(q quota) {
 	// A compaction would give the table's default TTL to records without an expiry.
 	rewrite := k.oldExpire != 0 || k.expire != 0
 	some, next := k.w.collect(k.contents(), k.home(k.cursor), rewrite, q)
 	for _, r := range some {
-		if k.kind == aHash {
+		if k.kind == KindHash {
 			name := k.elementOf(r.raw)
 			if _, listed := k.Hash().listedDeadline(name, r.Expire); listed {
 				continue // and counted
@@ -84,26 +84,26 @@ func (k *key) convert(q quota) {
 		return
 	}
 	k.cursor = k.homeSortKey(next)
-	k.schedule(k.w.now())
+	k.schedule(k.w.Now())
 }
 
 // convertedPerSecond is a rate of conversion that a busy partition still reaches, in elements.
 const convertedPerSecond = 10_000
 
-// mayLastUntil reports whether a key can be given an expiry. The records of a large plain key must
+// MayLastUntil reports whether a key can be given an expiry. The records of a large plain key must
 // be converted before their old expiry.
-func (k *key) mayLastUntil(e expiry) bool {
+func (k *Key) MayLastUntil(e Expiry) bool {
 	old := k.expire
 	if k.extended {
 		old = k.oldExpire // 0 once it is converted
 	}
-	if old == 0 || e.at != 0 && secondOf(e.at) <= old {
+	if old == 0 || e.At != 0 && secondOf(e.At) <= old {
 		return true
 	}
-	return max(k.count, k.length()) <= convertedPerSecond*int64(old-k.w.Env.NowEpoch)
+	return max(k.count, k.Length()) <= convertedPerSecond*int64(old-k.w.Env.NowEpoch)
 }
 
 // isConverted reports whether convert has passed a record of an extended key.
-func (k *key) isConverted(raw []byte) bool {
+func (k *Key) isConverted(raw []byte) bool {
 	return !k.converting || bytes.Compare(k.homeSortKey(raw), k.cursor) < 0
 }

@@ -22,11 +22,11 @@ func TestDueEntriesFollowTheirKey(t *testing.T) {
 func TestExtendedHeadFormat(t *testing.T) {
 	const text = "\x02\x04" + "\x01\x01\x06" + "\x04\x02\xd0\x0f" + "\x05\x01\x02" + "\x06\x00" + "\x07\x00" + "\x40\x01a" + "\x41\x01b"
 	h := parseHead([]byte(text + "\x7f\x01x")) // and a hint of a later release
-	if h.kind != aSorted || h.count != 3 || h.expiresAt != 1000 || h.generation != 1 || !h.dropped || string(h.encode()) != text {
+	if h.kind != KindSorted || h.count != 3 || h.expiresAt != 1000 || h.generation != 1 || !h.dropped || string(h.encode()) != text {
 		t.Errorf("%+v, encoded as %q", h, h.encode())
 	}
 	for _, bad := range []string{text + "\x3f\x00", text + "\x01\x05x", text + "\x01", "\x02\x01", "\x02\x09", "\x02"} {
-		if h := parseHead([]byte(bad)); h.kind != foreign {
+		if h := parseHead([]byte(bad)); h.kind != KindForeign {
 			t.Errorf("%q is accepted", bad)
 		}
 	}

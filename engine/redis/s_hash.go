@@ -8,11 +8,11 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// hashView is a key that is a hash or absent.
-type hashView struct{ *key }
+// Hash is a key that is a hash or absent.
+type Hash struct{ *Key }
 
 // Hash returns k as a hash.
-func (k *key) Hash() hashView { return hashView{k} }
+func (k *Key) Hash() Hash { return Hash{k} }
 
 // A field with its own deadline has that second in its header, and its hash is extended. A
 // markDeadline record lists the field with the milliseconds. The count in the head includes every
@@ -23,7 +23,7 @@ func (k *key) Hash() hashView { return hashView{k} }
 const trustedCount = 256
 
 // countedFields returns the size of a hash if its head can be trusted with it.
-func (k hashView) countedFields() (n int64, ok bool) {
+func (k Hash) countedFields() (n int64, ok bool) {
 	if k.converting || k.count <= trustedCount {
 		return 0, false
 	}
@@ -31,9 +31,9 @@ func (k hashView) countedFields() (n int64, ok bool) {
 	return n, n > trustedCount
 }
 
-// putField writes a field with its own deadline, or with 0, and reports whether it is new. In a
+// PutField writes a field with its own deadline, or with 0, and reports whether it is new. In a
 // plain hash the deadline is a whole second before the key's. The caller writes the head.
-func (k hashView) putField(name, value []byte, at int64) (added bool) {
+func (k Hash) PutField(name, value []byte, at int64) (added bool) {
 	raw, expire := k.element(name), k.expire
 	added = !k.uncount(name)
 	if at != 0 {
@@ -58,9 +58,9 @@ func (k hashView) putField(name, value []byte, at int64) (added bool) {
 	return added
 }
 
-// removeField deletes a field and reports whether it existed. The caller writes the head.
-func (k hashView) removeField(name []byte) bool {
-	if _, exist := k.field(name); !exist {
+// RemoveField deletes a field and reports whether it existed. The caller writes the head.
+func (k Hash) RemoveField(name []byte) bool {
+	if _, exist := k.Field(name); !exist {
 		return false
 	}
 	if k.extended {
@@ -75,7 +75,7 @@ func (k hashView) removeField(name []byte) bool {
 }
 
 // uncount removes a field from the count and the deadlines, and reports whether it was live.
-func (k hashView) uncount(name []byte) bool {
+func (k Hash) uncount(name []byte) bool {
 	v, exist := k.storedField(name)
 	if !exist || !k.extended {
 		return exist
@@ -87,17 +87,17 @@ func (k hashView) uncount(name []byte) bool {
 	if listed || k.isConverted(k.element(name)) {
 		k.count--
 	}
-	return !listed || at > k.w.now()
+	return !listed || at > k.w.Now()
 }
 
-func (k hashView) deadlineRecord(second uint32, name []byte) []byte {
+func (k Hash) deadlineRecord(second uint32, name []byte) []byte {
 	var number [4]byte
 	binary.BigEndian.PutUint32(number[:], second)
 	return k.raw([]byte(markDeadline), number[:], name)
 }
 
 // listedDeadline returns the deadline of a field with an expiry in its header, if it is listed.
-func (k hashView) listedDeadline(name []byte, expire uint32) (at int64, listed bool) {
+func (k Hash) listedDeadline(name []byte, expire uint32) (at int64, listed bool) {
 	if k.soonest == 0 || expire < k.soonest || expire == forever {
 		return 0, false
 	}
@@ -105,32 +105,32 @@ func (k hashView) listedDeadline(name []byte, expire uint32) (at int64, listed b
 	return decodeMillis(v.User), listed
 }
 
-func (k hashView) listDeadline(name []byte, at int64) {
+func (k Hash) listDeadline(name []byte, at int64) {
 	second := secondOf(at)
 	k.w.put(k.deadlineRecord(second, name), encodeMillis(at), k.expire)
 	if k.soonest == 0 || second < k.soonest {
 		k.soonest = second
 		k.schedule(millisOf(second))
-		k.w.noteEnd(k.key)
+		k.w.noteEnd(k.Key)
 	}
 }
 
-// ownExpiry returns the expiry of a field apart from its key's, given the one in its header.
-func (k hashView) ownExpiry(name []byte, expire uint32) expiry {
+// FieldExpiry returns the expiry of a field apart from its key's, given the one in its header.
+func (k Hash) FieldExpiry(name []byte, expire uint32) Expiry {
 	if at, listed := k.listedDeadline(name, expire); listed {
-		return expiry{at: at}
+		return Expiry{At: at}
 	}
 	if !isOwnExpiry(expire, k.expire) || expire == k.oldExpire {
-		return expiry{}
+		return Expiry{}
 	}
 	return recordExpiry(expire)
 }
 
 // hasExpiredFields reports whether the count of a hash may include fields that have expired.
-func (k hashView) hasExpiredFields() bool { return k.soonest != 0 && k.soonest <= k.w.Env.NowEpoch+1 }
+func (k Hash) hasExpiredFields() bool { return k.soonest != 0 && k.soonest <= k.w.Env.NowEpoch+1 }
 
 // expiredFields returns their number.
-func (k hashView) expiredFields() (n int64) {
+func (k Hash) expiredFields() (n int64) {
 	if !k.hasExpiredFields() {
 		return 0
 	}
@@ -140,7 +140,7 @@ func (k hashView) expiredFields() (n int64) {
 		return true
 	})
 	k.w.each(k.deadlineRecord(now+1, nil), k.deadlineRecord(now+2, nil), false, func(_ []byte, v engine.Value) bool {
-		if decodeMillis(v.User) <= k.w.now() {
+		if decodeMillis(v.User) <= k.w.Now() {
 			n++
 		}
 		return true
@@ -149,7 +149,7 @@ func (k hashView) expiredFields() (n int64) {
 }
 
 // unlistExpiredFields removes some fields from the count whose records have expired.
-func (k hashView) unlistExpiredFields(q quota) {
+func (k Hash) unlistExpiredFields(q quota) {
 	all := startingWith(k.raw([]byte(markDeadline)))
 	live := k.deadlineRecord(k.w.Env.NowEpoch+1, nil)
 	some, next := k.w.collect([]keyRange{all}, k.deadlineRecord(k.soonest, nil), false, q)
@@ -166,46 +166,46 @@ func (k hashView) unlistExpiredFields(q quota) {
 	}
 }
 
-// beginHash prepares a hash for new fields. One whose last field has expired counts as new, so that
+// Create prepares a hash for new fields. One whose last field has expired counts as new, so that
 // they do not inherit its expiry.
-func (k hashView) beginHash() {
-	if k.kind == aHash && !k.extended && k.expire != 0 {
-		k.exists()
+func (k Hash) Create() {
+	if k.kind == KindHash && !k.extended && k.expire != 0 {
+		k.Exists()
 	}
-	k.become(aHash)
+	k.Become(KindHash)
 }
 
-// endFieldChanges writes the head of a hash whose existing fields have changed, if any have.
-func (k hashView) endFieldChanges(changed bool) {
+// EndChanges writes the head of a hash whose existing fields have changed, if any have.
+func (k Hash) EndChanges(changed bool) {
 	if changed {
-		k.kind = aHash // native clients write fields without a head
-		k.writeHead()
+		k.kind = KindHash // native clients write fields without a head
+		k.Save()
 	}
 }
 
-// changeField gives a field another value and keeps its expiry.
-func (k hashView) changeField(name, value []byte, old *engine.Value, exist bool) {
+// ChangeField gives a field another value and keeps its expiry.
+func (k Hash) ChangeField(name, value []byte, old *engine.Value, exist bool) {
 	at := int64(0)
 	if exist {
-		at = k.ownExpiry(name, old.Expire).at
+		at = k.FieldExpiry(name, old.Expire).At
 	} else {
-		k.beginHash()
+		k.Create()
 	}
-	k.putField(name, value, at)
-	k.endFieldChanges(true)
+	k.PutField(name, value, at)
+	k.EndChanges(true)
 }
 
 // sampleGrowth has a plain hash measured after about every 256th new field, and sooner after large
 // ones, because its head has no count.
-func (k hashView) sampleGrowth(name, value []byte) {
+func (k Hash) sampleGrowth(name, value []byte) {
 	const every = 256
-	draw := (proto.KeyHash(name) ^ uint64(k.w.now())) % every
+	draw := (proto.KeyHash(name) ^ uint64(k.w.Now())) % every
 	k.mayBeLarge = k.mayBeLarge || int(draw) <= len(value)/(largeBytes/4/every)
 }
 
 // ExpireField gives an existing field its own deadline. The caller calls EndChanges.
-func (k hashView) ExpireField(name, value []byte, at int64) {
-	k.kind = aHash
+func (k Hash) ExpireField(name, value []byte, at int64) {
+	k.kind = KindHash
 	k.extend()
-	k.putField(name, value, at)
+	k.PutField(name, value, at)
 }

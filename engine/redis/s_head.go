@@ -16,7 +16,7 @@ import (
 // elements; the due index (due.go) has the key removed. Releases that know only plain heads refuse
 // such a key, so a key stays plain until it needs an attribute.
 type head struct {
-	kind     kind
+	kind     Kind
 	extended bool
 	// count is the number of elements; see key.size for hashes. A list has the positions from first
 	// up to last.
@@ -77,13 +77,13 @@ const maxPositions = 1 << 62
 func parseHead(text []byte) (h head) {
 	var ok bool
 	if len(text) >= 2 && text[0] == extendedFormat {
-		h.kind, h.extended = kind(text[1]), true
-		ok = h.kind != aString && h.kind < foreign && h.parseAttributes(text[2:])
+		h.kind, h.extended = Kind(text[1]), true
+		ok = h.kind != KindString && h.kind < KindForeign && h.parseAttributes(text[2:])
 	} else {
 		ok = h.parsePlain(text)
 	}
 	if !ok || h.first > h.last || min(h.first, h.count) < -maxPositions || max(h.last, h.count) > maxPositions {
-		return head{kind: foreign}
+		return head{kind: KindForeign}
 	}
 	return h
 }
@@ -94,17 +94,17 @@ func (h *head) parsePlain(text []byte) bool {
 	var err, other error
 	switch string(word) {
 	case "hash":
-		h.kind = aHash
+		h.kind = KindHash
 		return len(rest) == 0
 	case "list":
-		h.kind = aList
+		h.kind = KindList
 		h.first, err = strconv.ParseInt(string(from), 10, 64)
 		h.last, other = strconv.ParseInt(string(to), 10, 64)
 		return err == nil && other == nil
 	case "set":
-		h.kind = aSet
+		h.kind = KindSet
 	case "zset":
-		h.kind = aSorted
+		h.kind = KindSorted
 	default:
 		return false
 	}
@@ -172,9 +172,9 @@ func (h *head) encode() []byte {
 	}
 	text := append(make([]byte, 0, 24), kindNames[h.kind]...)
 	switch h.kind {
-	case aSet, aSorted:
+	case KindSet, KindSorted:
 		text = strconv.AppendInt(append(text, ' '), h.count, 10)
-	case aList:
+	case KindList:
 		text = strconv.AppendInt(append(text, ' '), h.first, 10)
 		text = strconv.AppendInt(append(text, ' '), h.last, 10)
 	}

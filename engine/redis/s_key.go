@@ -1,14 +1,14 @@
 package redis
 
-// open reads a key's type and metadata.
-func (w *Tx) open(name []byte) *key { return w.openAs(name, nothing) }
+// Open reads a key's type and metadata.
+func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
 
-// openAs is open for a command that needs a type. It spares hash commands the check whether all
+// OpenAs is open for a command that needs a type. It spares hash commands the check whether all
 // fields of a plain hash have expired.
-func (w *Tx) openAs(name []byte, want kind) *key {
+func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 	k := w.at(name)
 	if v, exist := w.get(k.home()); exist {
-		k.kind, k.str, k.expire = aString, v.User, v.Expire
+		k.kind, k.str, k.expire = KindString, v.User, v.Expire
 		if !k.hasExpired() {
 			return k
 		}
@@ -16,13 +16,13 @@ func (w *Tx) openAs(name []byte, want kind) *key {
 		k.expiredString = true
 	}
 	k.openHead()
-	if k.kind == aHash && (k.Hash().hasExpiredFields() || !k.extended && want != aHash) {
-		k.exists()
+	if k.kind == KindHash && (k.Hash().hasExpiredFields() || !k.extended && want != KindHash) {
+		k.Exists()
 	}
 	return k
 }
 
-func (k *key) openHead() {
+func (k *Key) openHead() {
 	k.headRead = true
 	v, exist := k.w.get(k.home([]byte(markHead)))
 	if !exist {
@@ -32,20 +32,20 @@ func (k *key) openHead() {
 	if k.extended {
 		k.expire = k.w.lasting()
 	}
-	if k.kind != foreign && k.hasExpired() {
+	if k.kind != KindForeign && k.hasExpired() {
 		k.hide()
 	}
 }
 
 // hide makes a key absent whose records are still readable. The next write removes them.
-func (k *key) hide() {
+func (k *Key) hide() {
 	was := *k
 	k.forget()
 	k.expired, k.expiredString, k.headRead = &was, was.expiredString, true
 }
 
 // purge removes the records of an expired key, before they could be mistaken for new ones.
-func (k *key) purge() {
+func (k *Key) purge() {
 	if k.expiredString {
 		k.w.remove(k.home())
 	}
@@ -58,42 +58,42 @@ func (k *key) purge() {
 	k.expiredString = false
 }
 
-// exists reports whether the key exists. All its fields may have expired, and other programs write
+// Exists reports whether the key exists. All its fields may have expired, and other programs write
 // fields without a head record.
-func (k *key) exists() bool {
+func (k *Key) Exists() bool {
 	switch k.kind {
-	case nothing, aHash:
-		if k.any() {
-			k.kind = aHash
+	case KindNone, KindHash:
+		if k.HasElements() {
+			k.kind = KindHash
 			return true
 		}
-		if k.kind == aHash {
+		if k.kind == KindHash {
 			k.hide()
 		}
 		return false
-	case foreign:
+	case KindForeign:
 		return false
 	}
 	return true
 }
 
-// become gives an absent key a type.
-func (k *key) become(as kind) {
-	if k.kind == nothing {
+// Become gives an absent key a type.
+func (k *Key) Become(as Kind) {
+	if k.kind == KindNone {
 		k.create(as, recordExpiry(k.w.Env.Lasting()))
 	}
 }
 
 // create gives an absent key a type and an expiry.
-func (k *key) create(as kind, e expiry) {
-	if as != aString && !k.headRead { // a native client may have written a string over the key
-		if k.openHead(); k.kind > aString && k.kind != foreign {
+func (k *Key) create(as Kind, e Expiry) {
+	if as != KindString && !k.headRead { // a native client may have written a string over the key
+		if k.openHead(); k.kind > KindString && k.kind != KindForeign {
 			k.drop()
 		}
 	}
 	k.purge()
-	if as == aString || !k.dropped && !(k.extended && as == aSorted) {
-		k.head, k.hasHead = head{extended: as == aStream}, false
+	if as == KindString || !k.dropped && !(k.extended && as == KindSorted) {
+		k.head, k.hasHead = head{extended: as == KindStream}, false
 	}
 	k.kind = as
 	if k.extended {
@@ -105,28 +105,28 @@ func (k *key) create(as kind, e expiry) {
 }
 
 // empty reports whether a key that has a type has no elements left, and so ends.
-func (k *key) empty() bool {
+func (k *Key) empty() bool {
 	switch k.kind {
-	case aHash:
-		return !k.any()
-	case aList:
+	case KindHash:
+		return !k.HasElements()
+	case KindList:
 		return k.last == k.first
-	case aStream:
+	case KindStream:
 		return false
 	}
 	return k.count <= 0
 }
 
-// writeHead ends every change of a key that is not a string. It removes the key if no elements are
+// Save ends every change of a key that is not a string. It removes the key if no elements are
 // left.
-func (k *key) writeHead() {
+func (k *Key) Save() {
 	if k.empty() {
 		k.w.noteChange(k, true)
 		k.Sorted().removeRanks()
-		if k.extended && (k.kind == aHash || k.kind == aList && k.reclaiming) {
+		if k.extended && (k.kind == KindHash || k.kind == KindList && k.reclaiming) {
 			k.drop() // it has records besides its elements
 		} else {
-			k.vacate(k.extended && k.kind == aSorted)
+			k.vacate(k.extended && k.kind == KindSorted)
 		}
 		return
 	}
@@ -134,16 +134,16 @@ func (k *key) writeHead() {
 	if !k.extended && k.needsExtending() {
 		k.extend()
 	}
-	if k.extended && k.kind == aSorted {
+	if k.extended && k.kind == KindSorted {
 		k.Sorted().updateScoreBounds()
 		k.Sorted().updateRanks()
 	}
-	if k.extended || k.kind != aHash || !k.hasHead {
+	if k.extended || k.kind != KindHash || !k.hasHead {
 		k.storeHead()
 	}
 }
 
-func (k *key) storeHead() {
+func (k *Key) storeHead() {
 	k.w.put(k.home([]byte(markHead)), k.encode(), k.expire)
 	k.hasHead = true
 }
@@ -154,7 +154,7 @@ const queueMemory = 300
 // vacate ends a key that has no live records left. The head remains while dead records do. For a
 // queue it remains for a while, so that the next push need not look for native fields among the
 // deleted members.
-func (k *key) vacate(queue bool) {
+func (k *Key) vacate(queue bool) {
 	k.endRecordExpiry()
 	k.unschedule()
 	was, expiredString := k.head, k.expiredString
@@ -176,12 +176,12 @@ func (k *key) vacate(queue bool) {
 	}
 }
 
-// clear deletes the key. Its cost does not depend on the key's size.
-func (k *key) clear() {
+// Clear deletes the key. Its cost does not depend on the key's size.
+func (k *Key) Clear() {
 	switch k.kind {
-	case nothing:
+	case KindNone:
 		k.purge()
-	case aString:
+	case KindString:
 		k.w.noteChange(k, true)
 		k.w.remove(k.home())
 		k.endRecordExpiry()
@@ -192,36 +192,36 @@ func (k *key) clear() {
 	}
 }
 
-// setString makes the key a string with an expiry as records store it.
-func (k *key) setString(value []byte, expire uint32) { k.assign(value, recordExpiry(expire)) }
+// SetString makes the key a string with an expiry as records store it.
+func (k *Key) SetString(value []byte, expire uint32) { k.Assign(value, recordExpiry(expire)) }
 
-// assign makes the key a string.
-func (k *key) assign(value []byte, e expiry) {
-	if k.kind > aString {
+// Assign makes the key a string.
+func (k *Key) Assign(value []byte, e Expiry) {
+	if k.kind > KindString {
 		k.drop()
-	} else if k.kind == aString {
+	} else if k.kind == KindString {
 		k.endRecordExpiry()
 	}
 	k.purge()
 	k.forget()
-	k.kind = aString
+	k.kind = KindString
 	k.setRecordExpiry(e)
-	k.change(value)
+	k.SetValue(value)
 }
 
-// change gives a string another value and keeps its expiry.
-func (k *key) change(value []byte) {
-	k.become(aString)
+// SetValue gives a string another value and keeps its expiry.
+func (k *Key) SetValue(value []byte) {
+	k.Become(KindString)
 	k.str = value
 	k.w.put(k.home(), value, k.expire)
 	k.w.noteChange(k, false)
 }
 
-// openToReplace opens a key that is about to become a string. It reads the old string only if the
+// OpenToReplace opens a key that is about to become a string. It reads the old string only if the
 // caller needs it, or to withdraw the notice of its expiry.
-func (w *Tx) openToReplace(name []byte, needsOld bool) *key {
+func (w *Tx) OpenToReplace(name []byte, needsOld bool) *Key {
 	if needsOld || w.ExpiryNotices {
-		return w.open(name)
+		return w.Open(name)
 	}
 	k := w.at(name)
 	k.openHead()

@@ -8,7 +8,7 @@ import (
 
 // keyState is the part of a Tx that follows keys rather than records.
 type keyState struct {
-	changes   []change
+	changes   []Change
 	watched   []*watchCounter // incremented by beforeFlush
 	stamps    [][]byte        // values that start with the timestamp of their mutation
 	due       int64
@@ -17,12 +17,12 @@ type keyState struct {
 	removals *removalCounts // outlives the request
 }
 
-// change says that a command has changed a key.
-type change struct {
-	name    []byte
-	kind    kind // the type that was written or removed
-	gone    bool
-	expired bool
+// Change says that a command has changed a key.
+type Change struct {
+	Name    []byte
+	Kind    Kind // the type that was written or removed
+	Gone    bool
+	Expired bool
 }
 
 func (s *keyState) reset() {
@@ -32,24 +32,24 @@ func (s *keyState) reset() {
 }
 
 // Changes returns the changes of keys so far, in order.
-func (s *keyState) Changes() []change { return s.changes }
+func (s *keyState) Changes() []Change { return s.changes }
 
-func (w *Tx) noteChange(k *key, gone bool) {
-	w.changes = append(w.changes, change{name: k.name, kind: k.kind, gone: gone})
+func (w *Tx) noteChange(k *Key, gone bool) {
+	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: gone})
 	switch {
 	case gone:
 		w.noteEnd(k)
-	case k.kind == aHash && !k.extended:
+	case k.kind == KindHash && !k.extended:
 		w.watched = append(w.watched, hashWrites.of(k))
 	}
 }
 
-func (w *Tx) noteExpired(k *key) {
-	w.changes = append(w.changes, change{name: k.name, kind: k.kind, gone: true, expired: true})
+func (w *Tx) noteExpired(k *Key) {
+	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: true, Expired: true})
 }
 
 // noteEnd records that a key is deleted or may expire soon.
-func (w *Tx) noteEnd(k *key) { w.watched = append(w.watched, keyEnds.of(k)) }
+func (w *Tx) noteEnd(k *Key) { w.watched = append(w.watched, keyEnds.of(k)) }
 
 func (s *keyState) noteDue(at int64) {
 	if s.due == 0 || at < s.due {

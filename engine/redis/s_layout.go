@@ -43,26 +43,26 @@ const (
 	markScript = "\x00L"
 )
 
-// kind is the type of a Redis key. Extended heads store these numbers.
-type kind uint8
+// Kind is the type of a Redis key. Extended heads store these numbers.
+type Kind uint8
 
 const (
-	nothing kind = iota
-	aString
-	aHash
-	aSet
-	aSorted
-	aList
-	aStream
-	foreign // a head record written by another program or a later release; never stored
+	KindNone Kind = iota
+	KindString
+	KindHash
+	KindSet
+	KindSorted
+	KindList
+	KindStream
+	KindForeign // a head record written by another program or a later release; never stored
 )
 
 var kindNames = [...]string{
-	nothing: "none", aString: "string", aHash: "hash", aSet: "set", aSorted: "zset", aList: "list", aStream: "stream", foreign: "none",
+	KindNone: "none", KindString: "string", KindHash: "hash", KindSet: "set", KindSorted: "zset", KindList: "list", KindStream: "stream", KindForeign: "none",
 }
 
 // String returns the name of the type, as the TYPE command reports it.
-func (k kind) String() string { return kindNames[k] }
+func (k Kind) String() string { return kindNames[k] }
 
 // HashKey returns the hash key of a Redis key: its hash tag in braces if it has one, otherwise the
 // key.
@@ -75,8 +75,8 @@ func HashKey(key []byte) []byte {
 	return key
 }
 
-// key is a Redis key with its type and metadata.
-type key struct {
+// Key is a Redis key with its type and metadata.
+type Key struct {
 	w      *Tx
 	name   []byte
 	prefix []byte // of its sort keys, if it has a hash tag
@@ -91,7 +91,7 @@ type key struct {
 	hasHead  bool
 	nonEmpty bool // a hash is known to have a field
 	// expired is the key as it was, if it has expired but its records are still readable.
-	expired       *key
+	expired       *Key
 	expiredString bool
 
 	index *rankIndex // as far as it has been read
@@ -103,12 +103,12 @@ type key struct {
 }
 
 // at returns the key with a name, without reading its records.
-func (w *Tx) at(name []byte) *key {
+func (w *Tx) at(name []byte) *Key {
 	k := &w.firstKey
 	if k.w != nil {
-		k = new(key)
+		k = new(Key)
 	}
-	*k = key{w: w, name: name}
+	*k = Key{w: w, name: name}
 	if !bytes.Equal(name, w.hash) {
 		k.prefix = binary.BigEndian.AppendUint16(append(w.buffer(4+len(name)), markTagged...), uint16(len(name)))
 		k.prefix = append(k.prefix, name...)
@@ -117,29 +117,29 @@ func (w *Tx) at(name []byte) *key {
 }
 
 // Name returns the name of the key.
-func (k *key) Name() []byte { return k.name }
+func (k *Key) Name() []byte { return k.name }
 
 // Kind returns the type. It is KindNone for a hash that has only native fields, until Exists has
 // found them.
-func (k *key) Kind() kind { return k.kind }
+func (k *Key) Kind() Kind { return k.kind }
 
 // Bytes returns the value of a string, or nil.
-func (k *key) Bytes() []byte { return k.str }
+func (k *Key) Bytes() []byte { return k.str }
 
 // PrefixLen returns the number of bytes that each record repeats to name its key.
-func (k *key) PrefixLen() int { return len(k.w.hash) + len(k.prefix) }
+func (k *Key) PrefixLen() int { return len(k.w.hash) + len(k.prefix) }
 
 // forget makes k an absent key whose records have not been read.
-func (k *key) forget() { *k = key{w: k.w, name: k.name, prefix: k.prefix} }
+func (k *Key) forget() { *k = Key{w: k.w, name: k.name, prefix: k.prefix} }
 
 // home returns the raw key of a record that belongs to no generation.
-func (k *key) home(parts ...[]byte) []byte {
+func (k *Key) home(parts ...[]byte) []byte {
 	var room [6][]byte
 	return k.w.raw(append(append(room[:0], k.prefix), parts...)...)
 }
 
 // raw returns the raw key of a record in the current generation.
-func (k *key) raw(parts ...[]byte) []byte {
+func (k *Key) raw(parts ...[]byte) []byte {
 	if k.generation == 0 {
 		return k.home(parts...)
 	}
@@ -159,10 +159,10 @@ func escape(name []byte) []byte {
 
 // elementsAtHome reports whether the elements are outside the generations. Hash fields always are,
 // because native clients read them.
-func (k *key) elementsAtHome() bool { return k.generation == 0 || k.kind <= aHash }
+func (k *Key) elementsAtHome() bool { return k.generation == 0 || k.kind <= KindHash }
 
 // element returns the raw key of a field or member.
-func (k *key) element(name []byte) []byte {
+func (k *Key) element(name []byte) []byte {
 	if k.elementsAtHome() {
 		return k.home(escape(name), name)
 	}
@@ -170,13 +170,13 @@ func (k *key) element(name []byte) []byte {
 }
 
 // elementOf returns the field or member of a raw key.
-func (k *key) elementOf(raw []byte) []byte { return bytes.TrimPrefix(k.sortKey(raw), []byte(markName)) }
+func (k *Key) elementOf(raw []byte) []byte { return bytes.TrimPrefix(k.sortKey(raw), []byte(markName)) }
 
 // homeSortKey returns the sort key of a raw key, without the prefix of a key with a hash tag.
-func (k *key) homeSortKey(raw []byte) []byte { return raw[2+len(k.w.hash)+len(k.prefix):] }
+func (k *Key) homeSortKey(raw []byte) []byte { return raw[2+len(k.w.hash)+len(k.prefix):] }
 
 // sortKey is homeSortKey without the generation.
-func (k *key) sortKey(raw []byte) []byte {
+func (k *Key) sortKey(raw []byte) []byte {
 	sort := k.homeSortKey(raw)
 	if k.generation > 0 && bytes.HasPrefix(sort, []byte(markGeneration)) {
 		return sort[len(markGeneration)+8:]
@@ -194,37 +194,37 @@ func startingWith(prefix []byte) keyRange { return keyRange{prefix, engine.Appen
 func successor(raw []byte) []byte { return append(raw[:len(raw):len(raw)], 0) }
 
 // homeElements returns the range of the fields or members outside the generations.
-func (k *key) homeElements() keyRange {
+func (k *Key) homeElements() keyRange {
 	return keyRange{k.home([]byte(markName)), engine.AppendNext(nil, k.home())}
 }
 
 // homeContent returns the range of the other records of generation 0.
-func (k *key) homeContent() keyRange {
+func (k *Key) homeContent() keyRange {
 	return keyRange{k.home([]byte(markContent)), k.home([]byte(markTagged))}
 }
 
 // generationElements returns the range of the names in the current generation.
-func (k *key) generationElements() keyRange {
+func (k *Key) generationElements() keyRange {
 	return keyRange{k.raw([]byte(markName)), engine.AppendNext(nil, k.raw())}
 }
 
 // end returns the exclusive upper bound of the key's fields or members.
-func (k *key) end() []byte { return engine.AppendNext(nil, k.raw()) }
+func (k *Key) end() []byte { return engine.AppendNext(nil, k.raw()) }
 
 // contents returns the ranges of the key's live records in order, without the head.
-func (k *key) contents() []keyRange {
+func (k *Key) contents() []keyRange {
 	switch k.kind {
-	case aList:
+	case KindList:
 		return []keyRange{{k.List().slot(k.first), k.List().slot(k.last)}}
-	case aStream:
+	case KindStream:
 		all := startingWith(k.raw([]byte(markStream)))
 		if k.trimmed != nil {
 			all.lower = k.raw(k.trimmed)
 		}
 		return []keyRange{all}
-	case aSorted:
+	case KindSorted:
 		return []keyRange{k.Sorted().scoreRange(), k.generationElements()}
-	case aSet:
+	case KindSet:
 		return []keyRange{k.generationElements()}
 	}
 	return []keyRange{k.homeElements()}

@@ -8,18 +8,18 @@ import (
 )
 
 // listView is a key that is a list or absent.
-type listView struct{ *key }
+type listView struct{ *Key }
 
 // List returns k as a list.
-func (k *key) List() listView { return listView{k} }
+func (k *Key) List() listView { return listView{k} }
 
 func (k listView) slot(at int64) []byte { return k.raw([]byte(markList), position(at)) }
 
-// push adds elements at an end, one after the other.
-func (k listView) push(values [][]byte, left bool) {
-	k.become(aList)
+// Push adds elements at an end, one after the other.
+func (k listView) Push(values [][]byte, left bool) {
+	k.Become(KindList)
 	for _, v := range values {
-		k.mustExtend = k.mustExtend || k.expire != 0 && int64(len(v))*k.length() > largeBytes
+		k.mustExtend = k.mustExtend || k.expire != 0 && int64(len(v))*k.Length() > largeBytes
 		if left {
 			k.first--
 			k.w.put(k.slot(k.first), v, k.expire)
@@ -28,11 +28,11 @@ func (k listView) push(values [][]byte, left bool) {
 			k.last++
 		}
 	}
-	k.writeHead()
+	k.Save()
 }
 
-// pop takes an element from an end of a list that is not empty. The caller calls Save.
-func (k listView) pop(left bool) []byte {
+// Pop takes an element from an end of a list that is not empty. The caller calls Save.
+func (k listView) Pop(left bool) []byte {
 	at := k.last - 1
 	if left {
 		at = k.first
@@ -55,7 +55,7 @@ func (k listView) At(i int64) (value []byte, exist bool) {
 // SetAt replaces the element at an index within the list.
 func (k listView) SetAt(i int64, value []byte) {
 	k.w.put(k.slot(k.first+i), value, k.expire)
-	k.writeHead()
+	k.Save()
 }
 
 // Trim keeps the elements between two indexes within the list, inclusive.
@@ -64,7 +64,7 @@ func (k listView) Trim(from, to int64) { k.keep(k.first+from, k.first+to+1) }
 // visitValues visits the elements between two indexes, inclusive. It expects to visit all of them,
 // unless searching is set.
 func (k listView) visitValues(from, to int64, reverse, searching bool, visit func(value []byte) bool) {
-	if k.kind == nothing || from > to {
+	if k.kind == KindNone || from > to {
 		return
 	}
 	p := part{lower: k.slot(k.first + from), upper: k.slot(k.first + to + 1), reverse: reverse}
@@ -74,8 +74,8 @@ func (k listView) visitValues(from, to int64, reverse, searching bool, visit fun
 	k.w.eachOf(p, func(_ []byte, v engine.Value) bool { return visit(v.User) })
 }
 
-// values returns the elements between two indexes, inclusive.
-func (k listView) values(from, to int64) (all [][]byte) {
+// Values returns the elements between two indexes, inclusive.
+func (k listView) Values(from, to int64) (all [][]byte) {
 	k.visitValues(from, to, false, false, func(value []byte) bool {
 		all = append(all, value)
 		return true
@@ -83,13 +83,13 @@ func (k listView) values(from, to int64) (all [][]byte) {
 	return all
 }
 
-// search visits the indexes of the elements that equal a value, from one end of the list. It
+// Search visits the indexes of the elements that equal a value, from one end of the list. It
 // compares at most limit elements.
-func (k listView) search(value []byte, reverse bool, limit int64, visit func(i int64) bool) {
-	n := min(k.length(), limit)
+func (k listView) Search(value []byte, reverse bool, limit int64, visit func(i int64) bool) {
+	n := min(k.Length(), limit)
 	from, i, step := int64(0), int64(0), int64(1)
 	if reverse {
-		from, i, step = k.length()-n, k.length()-1, -1
+		from, i, step = k.Length()-n, k.Length()-1, -1
 	}
 	k.visitValues(from, from+n-1, reverse, true, func(v []byte) bool {
 		i += step
@@ -111,23 +111,23 @@ func (k listView) keep(first, last int64) {
 			k.w.remove(k.slot(at))
 		}
 	}
-	k.writeHead()
+	k.Save()
 }
 
-// splice replaces the elements from one index up to another, and shifts the shorter side.
-func (k listView) splice(from, to int64, with [][]byte) {
+// Splice replaces the elements from one index up to another, and shifts the shorter side.
+func (k listView) Splice(from, to int64, with [][]byte) {
 	growth := int64(len(with)) - (to - from)
-	if k.length()+growth == 0 {
-		k.clear()
+	if k.Length()+growth == 0 {
+		k.Clear()
 		return
 	}
 	first, last, at := k.first, k.last, k.first+from
-	if from < k.length()-to {
+	if from < k.Length()-to {
 		first -= growth
-		at, with = first, append(k.values(0, from-1), with...)
+		at, with = first, append(k.Values(0, from-1), with...)
 	} else {
 		last += growth
-		with = append(with, k.values(to, k.length()-1)...)
+		with = append(with, k.Values(to, k.Length()-1)...)
 	}
 	for i, value := range with {
 		k.w.put(k.slot(at+int64(i)), value, k.expire)

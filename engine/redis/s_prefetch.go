@@ -2,7 +2,7 @@ package redis
 
 // Locator builds the raw keys that commands on a key read first, so that several commands can share
 // one lookup.
-type Locator struct{ k *key }
+type Locator struct{ k *Key }
 
 // Locate returns the Locator of a key. It ends the transaction, whose buffers it uses.
 func (w *Tx) Locate(hash, name []byte) Locator {

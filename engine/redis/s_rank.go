@@ -149,13 +149,13 @@ func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rank
 
 // rankIndex holds the nodes that a command has read.
 type rankIndex struct {
-	k    sortedView
+	k    Sorted
 	root *rankNode
 }
 
 // ranks returns the rank index, or nil if there is none. Its first call must precede changes of the
 // count.
-func (k sortedView) ranks() *rankIndex {
+func (k Sorted) ranks() *rankIndex {
 	if k.rankCounts == nil {
 		return nil
 	}
@@ -173,9 +173,9 @@ func (k sortedView) ranks() *rankIndex {
 
 // forgetRanks gives up the index. If it was inconsistent, as writes to the key in two clusters
 // leave it, the next write starts a new one.
-func (k sortedView) forgetRanks() { k.index, k.rankCounts, k.undivided = nil, nil, nil }
+func (k Sorted) forgetRanks() { k.index, k.rankCounts, k.undivided = nil, nil, nil }
 
-func (k sortedView) rankRecord(mark string, id uint64) []byte {
+func (k Sorted) rankRecord(mark string, id uint64) []byte {
 	var room [binary.MaxVarintLen64]byte
 	return k.raw([]byte(mark), binary.AppendUvarint(room[:0], id))
 }
@@ -204,16 +204,16 @@ func (x *rankIndex) lowerBound(g, leaf int) []byte {
 }
 
 // visitFrom visits the raw keys of the members from a position on. visit must not retain them.
-func (k sortedView) visitFrom(position []byte, expect int64, visit func(raw []byte) bool) {
-	_, upper := k.allScores()
+func (k Sorted) visitFrom(position []byte, expect int64, visit func(raw []byte) bool) {
+	_, upper := k.AllScores()
 	p := part{lower: k.raw([]byte(markScore), position), upper: upper, keysOnly: true, expect: int(min(expect, maxRows))}
 	k.w.eachOf(k.narrow(p), func(raw []byte, _ engine.Value) bool { return visit(raw) })
 }
 
-func (k sortedView) positionOf(place []byte) []byte { return k.sortKey(place)[len(markScore):] }
+func (k Sorted) positionOf(place []byte) []byte { return k.sortKey(place)[len(markScore):] }
 
 // countPlace records that a markScore record is added or removed.
-func (k sortedView) countPlace(place []byte, delta int64) {
+func (k Sorted) countPlace(place []byte, delta int64) {
 	x := k.ranks()
 	if x == nil {
 		return
@@ -229,7 +229,7 @@ func (k sortedView) countPlace(place []byte, delta int64) {
 
 // rankOf returns the number of members below a raw key in or around the range of the scores. ok is
 // false if there is no index.
-func (k sortedView) rankOf(raw []byte) (rank int64, ok bool) {
+func (k Sorted) rankOf(raw []byte) (rank int64, ok bool) {
 	x, all := k.ranks(), k.scoreRange()
 	switch {
 	case x == nil:
@@ -251,7 +251,7 @@ func (k sortedView) rankOf(raw []byte) (rank int64, ok bool) {
 }
 
 // placeAt returns the raw key of the member with a rank, or nil if there is none or no index.
-func (k sortedView) placeAt(rank int64) (place []byte) {
+func (k Sorted) placeAt(rank int64) (place []byte) {
 	x := k.ranks()
 	if x == nil || rank < 0 || rank >= k.count {
 		return nil
@@ -272,7 +272,7 @@ func (k sortedView) placeAt(rank int64) (place []byte) {
 }
 
 // updateRanks creates, balances or removes the index after a change of an extended sorted set.
-func (k sortedView) updateRanks() {
+func (k Sorted) updateRanks() {
 	switch {
 	case k.count <= largeCount:
 		k.removeRanks()
@@ -288,7 +288,7 @@ func (k sortedView) updateRanks() {
 	}
 }
 
-func (k sortedView) removeRanks() {
+func (k Sorted) removeRanks() {
 	if k.rankCounts == nil {
 		return
 	}
@@ -307,7 +307,7 @@ func (x *rankIndex) removeGroup(id uint64) {
 }
 
 // divideRanks does a step of the dividing that commands have left to the background.
-func (k sortedView) divideRanks() {
+func (k Sorted) divideRanks() {
 	x := k.ranks()
 	if x == nil {
 		return
@@ -420,7 +420,7 @@ func (x *rankIndex) divideLeaf(g, leaf int, size int64, budget *int64) (cuts int
 		if k.undivided == nil || bytes.Compare(from, k.undivided) < 0 {
 			k.undivided = append([]byte{}, from...)
 		}
-		k.schedule(k.w.now())
+		k.schedule(k.w.Now())
 	}
 	return cuts
 }

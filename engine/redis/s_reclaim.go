@@ -20,7 +20,7 @@ import (
 const maxEagerWrites = 100_000
 
 // drop deletes a key that is not a string.
-func (k *key) drop() {
+func (k *Key) drop() {
 	if !k.IsLarge() && len(k.w.writes) < maxEagerWrites {
 		if all, next := k.w.collect(k.storedRanges(), nil, false, k.smallQuota()); next == nil {
 			for _, r := range all {
@@ -44,13 +44,13 @@ func (k *key) drop() {
 }
 
 // storedRanges returns the ranges of all records of the current generation, live or dead.
-func (k *key) storedRanges() []keyRange {
+func (k *Key) storedRanges() []keyRange {
 	switch {
-	case k.generation == 0 && k.kind == aList && !k.reclaiming:
+	case k.generation == 0 && k.kind == KindList && !k.reclaiming:
 		return append(k.contents(), k.homeElements()) // skips the tombstones of a queue
 	case k.generation == 0:
 		return []keyRange{k.homeContent(), k.homeElements()}
-	case k.kind == aHash && !k.dropped:
+	case k.kind == KindHash && !k.dropped:
 		return []keyRange{startingWith(k.raw()), k.homeElements()}
 	}
 	return []keyRange{startingWith(k.raw())}
@@ -58,7 +58,7 @@ func (k *key) storedRanges() []keyRange {
 
 // reclaimLater has the background delete the records outside a list's positions, or those of a
 // stream below trimmed. The caller writes the head.
-func (k *key) reclaimLater() {
+func (k *Key) reclaimLater() {
 	k.extend()
 	k.reclaiming = true
 	p := k.loadProgress()
@@ -66,15 +66,15 @@ func (k *key) reclaimLater() {
 }
 
 // deadRanges returns the ranges that may have dead records, in order.
-func (k *key) deadRanges() (dead []keyRange) {
+func (k *Key) deadRanges() (dead []keyRange) {
 	switch {
 	case k.dropped:
 		dead = append(dead, keyRange{k.home([]byte(markGeneration)), k.raw()}, k.homeContent(), k.homeElements())
-	case k.kind == aHash && k.generation > 0:
+	case k.kind == KindHash && k.generation > 0:
 		dead = append(dead, k.generationElements())
 	}
 	switch {
-	case k.kind == aList:
+	case k.kind == KindList:
 		all := startingWith(k.raw([]byte(markList)))
 		dead = append(dead, keyRange{all.lower, k.List().slot(k.first)}, keyRange{k.List().slot(k.last), all.upper})
 	case k.trimmed != nil:
@@ -94,16 +94,16 @@ type progress struct {
 	cursor  []byte // the sort key from which dead records remain
 }
 
-func (k *key) saveProgress(p progress) {
+func (k *Key) saveProgress(p progress) {
 	var value []byte
 	for _, n := range [...]int64{p.fence, p.deleted, p.settled} {
 		value = binary.BigEndian.AppendUint64(value, uint64(n))
 	}
 	k.w.putStamped(k.home([]byte(markProgress)), append(value, p.cursor...))
-	k.schedule(max(k.w.now(), p.settled))
+	k.schedule(max(k.w.Now(), p.settled))
 }
 
-func (k *key) loadProgress() progress {
+func (k *Key) loadProgress() progress {
 	v, _ := k.w.get(k.home([]byte(markProgress)))
 	stamp, rest, original := stampOf(v)
 	if !original || len(rest) < 24 { // the timestamps of a copy say nothing about the order of writes
@@ -125,17 +125,17 @@ const (
 )
 
 // reclaim does a step of reclaiming, and schedules the next one.
-func (k *key) reclaim(q quota) {
+func (k *Key) reclaim(q quota) {
 	p := k.loadProgress()
 	// Without a fence this request has deleted the key, and its timestamp is not known yet.
-	if p.fence == 0 || p.settled > k.w.now() {
-		k.schedule(max(k.w.now(), p.settled))
+	if p.fence == 0 || p.settled > k.w.Now() {
+		k.schedule(max(k.w.Now(), p.settled))
 		return
 	}
 	if p.settled == 0 {
 		done := k.deleteDead(&p, q)
 		if done && k.dropped && p.deleted >= manyTombstones {
-			if p.settled = k.w.now() + sweepTime.Milliseconds(); k.w.Env.Tombstones {
+			if p.settled = k.w.Now() + sweepTime.Milliseconds(); k.w.Env.Tombstones {
 				p.settled += engine.TombstoneLife.Milliseconds()
 			}
 		}
@@ -145,11 +145,11 @@ func (k *key) reclaim(q quota) {
 		}
 	}
 	switch {
-	case k.listsFields() && k.kind == aHash: // the list of its fields is dead now
+	case k.listsFields() && k.kind == KindHash: // the list of its fields is dead now
 		k.dropped = false
 		k.storeHead()
 		k.saveProgress(progress{fence: p.fence})
-	case k.kind == nothing:
+	case k.kind == KindNone:
 		k.dropped = false
 		k.vacate(false)
 	default:
@@ -160,13 +160,13 @@ func (k *key) reclaim(q quota) {
 }
 
 // deleteDead deletes some dead records, and reports whether they were the last.
-func (k *key) deleteDead(p *progress, q quota) (done bool) {
+func (k *Key) deleteDead(p *progress, q quota) (done bool) {
 	some, next := k.w.collect(k.deadRanges(), k.home(p.cursor), false, q)
 	fields := k.home([]byte(markName))
 	for _, r := range some {
 		// A live field was written after the deletion, or in the same mutation.
 		if written := engine.TimetagTimestamp(r.Timetag); bytes.Compare(r.raw, fields) >= 0 {
-			mayBeLive := k.kind == aHash && (written >= p.fence || p.fence == math.MaxInt64 || r.Timetag == 0)
+			mayBeLive := k.kind == KindHash && (written >= p.fence || p.fence == math.MaxInt64 || r.Timetag == 0)
 			if written > p.fence || mayBeLive && k.isListed(k.elementOf(r.raw)) {
 				continue
 			}

@@ -40,16 +40,16 @@ func (r *randomness) UseSeed(seed uint64) { r.nextSeed = seed }
 
 // retain copies a name from a keys-only walk, within the memory limit of the request.
 func (w *Tx) retain(name []byte) []byte {
-	if w.bytes += len(name) + rowGuess/2; w.bytes > maxBytes {
-		w.fail(ErrTooManyElements)
+	if w.bytes += len(name) + rowGuess/2; w.bytes > MaxReadBytes {
+		w.Stop(ErrTooManyElements)
 	}
 	return bytes.Clone(name)
 }
 
-// sample returns the names of n elements at random. Without repeats it returns all if there are not
+// Sample returns the names of n elements at random. Without repeats it returns all if there are not
 // so many.
-func (k *key) sample(n int64, repeats bool) (names [][]byte) {
-	size := k.size()
+func (k *Key) Sample(n int64, repeats bool) (names [][]byte) {
+	size := k.Size()
 	if n > 0 && (size-fewElements)/rowsPerDraw >= n {
 		names = k.sampleByTree(size, n, repeats)
 	}
@@ -65,10 +65,10 @@ func (w *Tx) drawRanks(size, n int64, repeats bool) []int64 {
 	if !repeats {
 		n = min(n, size)
 	}
-	if n > maxBytes/(rowGuess/2) {
-		w.fail(ErrTooManyElements)
+	if n > MaxReadBytes/(rowGuess/2) {
+		w.Stop(ErrTooManyElements)
 	}
-	w.charge(costRow * int(n))
+	w.Charge(CostRow * int(n))
 	random, ranks := w.generator(), make([]int64, 0, n)
 	drawn := map[int64]bool{}
 	for last := size - n; last < size; last++ {
@@ -89,7 +89,7 @@ func (w *Tx) drawRanks(size, n int64, repeats bool) []int64 {
 
 // namesAt returns the names at ascending ranks. If the key has fewer elements than size, as a hash
 // may whose fields expire, it returns nil and their number.
-func (k *key) namesAt(ranks []int64, size int64) (names [][]byte, passed int64) {
+func (k *Key) namesAt(ranks []int64, size int64) (names [][]byte, passed int64) {
 	p := part{keysOnly: true, reverse: len(ranks) == 1 && ranks[0] > size/2}
 	if p.reverse {
 		ranks[0] = size - 1 - ranks[0]

@@ -87,14 +87,14 @@ func (t *nameTree) release() {
 
 // treeSampler draws from one key.
 type treeSampler struct {
-	*key
+	*Key
 	tree     *nameTree
 	elements int64
 }
 
 // sampleByTree is sample for a key that is much larger than n. It returns nil if a draw gives up.
-func (k *key) sampleByTree(size, n int64, repeats bool) (names [][]byte) {
-	s := treeSampler{key: k, elements: size}
+func (k *Key) sampleByTree(size, n int64, repeats bool) (names [][]byte) {
+	s := treeSampler{Key: k, elements: size}
 	s.tree = takeTree(treeID{k.w.Env.GPID, string(k.name)}, size, k.w.Env.NowEpoch)
 	defer s.tree.release()
 	drawn := map[string]bool{}
@@ -103,7 +103,7 @@ func (k *key) sampleByTree(size, n int64, repeats bool) (names [][]byte) {
 			s.tree.root, s.tree.bytes = nameNode{}, 0
 			return nil
 		}
-		k.w.charge(costRow)
+		k.w.Charge(CostRow)
 		if name, ok := s.descend(&s.tree.root, nil, 1); ok && (repeats || !drawn[string(name)]) {
 			drawn[string(name)] = true
 			names, trials = append(names, k.w.retain(name)), 0

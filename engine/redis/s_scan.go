@@ -76,13 +76,13 @@ func (w *Tx) ScanKeys(from []byte, count int, accept func(name []byte) bool) (fo
 }
 
 // KindOf returns the type of any key of the partition, or KindNone if it does not exist.
-func (w *Tx) KindOf(name []byte) kind {
+func (w *Tx) KindOf(name []byte) Kind {
 	hash := w.hash
-	w.hash = w.hashKey(name)
-	k := w.open(name)
-	exists := k.exists()
+	w.hash = w.HashKeyOf(name)
+	k := w.Open(name)
+	exists := k.Exists()
 	if w.hash = hash; !exists {
-		return nothing
+		return KindNone
 	}
 	return k.kind
 }
@@ -92,7 +92,7 @@ func (w *Tx) KindOf(name []byte) kind {
 func (w *Tx) EachName(visit func(name []byte) bool) {
 	from := w.raw([]byte(markTagged))
 	end := engine.AppendNext(nil, from)
-	for name, tagged := w.hash, true; tagged && !w.stopped() && visit(name); {
+	for name, tagged := w.hash, true; tagged && !w.Stopped() && visit(name); {
 		tagged = false
 		w.eachOf(part{lower: from, upper: end, expect: 1, keysOnly: true}, func(raw []byte, _ engine.Value) bool {
 			_, sort, _ := engine.SplitKey(raw)

@@ -2,56 +2,56 @@ package redis
 
 import "pegasus/engine"
 
-// setView is a key that is a set or absent.
-type setView struct{ *key }
+// Set is a key that is a set or absent.
+type Set struct{ *Key }
 
 // Set returns k as a set.
-func (k *key) Set() setView { return setView{k} }
+func (k *Key) Set() Set { return Set{k} }
 
-// addMembers adds members to a set and returns how many were new.
-func (k setView) addMembers(names [][]byte) (n int64) {
-	k.become(aSet)
+// Add adds members to a set and returns how many were new.
+func (k Set) Add(names [][]byte) (n int64) {
+	k.Become(KindSet)
 	for _, name := range names {
-		if _, exist := k.field(name); !exist {
+		if _, exist := k.Field(name); !exist {
 			k.w.put(k.element(name), nil, k.expire)
 			n++
 		}
 	}
 	if k.count += n; n > 0 {
-		k.writeHead()
+		k.Save()
 	}
 	return n
 }
 
-// removeMembers removes members from a set and returns how many existed.
-func (k setView) removeMembers(names [][]byte) (n int64) {
+// Remove removes members from a set and returns how many existed.
+func (k Set) Remove(names [][]byte) (n int64) {
 	for _, name := range names {
-		if _, exist := k.field(name); exist {
+		if _, exist := k.Field(name); exist {
 			k.w.remove(k.element(name))
 			n++
 		}
 	}
 	if k.count -= n; n > 0 {
-		k.writeHead()
+		k.Save()
 	}
 	return n
 }
 
-// has reports whether a set has a member.
-func (k setView) has(name []byte) bool {
-	if k.kind == nothing {
+// Has reports whether a set has a member.
+func (k Set) Has(name []byte) bool {
+	if k.kind == KindNone {
 		return false
 	}
-	_, exist := k.field(name)
+	_, exist := k.Field(name)
 	return exist
 }
 
-// members returns the members of a set in byte order.
-func (k setView) members() (names [][]byte) {
-	if k.kind == nothing {
+// Members returns the members of a set in byte order.
+func (k Set) Members() (names [][]byte) {
+	if k.kind == KindNone {
 		return nil
 	}
-	k.elements(func(name []byte, _ engine.Value) bool {
+	k.Elements(func(name []byte, _ engine.Value) bool {
 		names = append(names, name)
 		return true
 	})
@@ -59,4 +59,4 @@ func (k setView) members() (names [][]byte) {
 }
 
 // Count returns the number of members.
-func (k setView) Count() int64 { return k.count }
+func (k Set) Count() int64 { return k.count }

@@ -89,7 +89,7 @@ var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
 	return keys
 })
 
-// hashKey returns the hash key of a Redis key in the current table.
-func (w *Tx) hashKey(key []byte) []byte {
+// HashKeyOf returns the hash key of a Redis key in the current table.
+func (w *Tx) HashKeyOf(key []byte) []byte {
 	return Layout{BySlot: w.Env.RedisSlots, Single: w.Env.RedisSingle}.HashKey(key)
 }

@@ -10,27 +10,27 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// sortedView is a key that is a sorted set or absent.
-type sortedView struct{ *key }
+// Sorted is a key that is a sorted set or absent.
+type Sorted struct{ *Key }
 
 // Sorted returns k as a sorted set.
-func (k *key) Sorted() sortedView { return sortedView{k} }
+func (k *Key) Sorted() Sorted { return Sorted{k} }
 
-// scored is a member of a sorted set.
-type scored struct {
-	name  []byte
-	score float64
+// Scored is a member of a sorted set.
+type Scored struct {
+	Name  []byte
+	Score float64
 }
 
 // Count returns the number of members.
-func (k sortedView) Count() int64 { return k.count }
+func (k Sorted) Count() int64 { return k.count }
 
-// score returns the score of a member.
-func (k sortedView) score(name []byte) (score float64, exist bool) {
-	if k.kind == nothing {
+// Score returns the score of a member.
+func (k Sorted) Score(name []byte) (score float64, exist bool) {
+	if k.kind == KindNone {
 		return 0, false
 	}
-	v, exist := k.field(name)
+	v, exist := k.Field(name)
 	if !exist {
 		return 0, false
 	}
@@ -38,12 +38,12 @@ func (k sortedView) score(name []byte) (score float64, exist bool) {
 	return score, true
 }
 
-func (k sortedView) place(score float64, name []byte) []byte {
+func (k Sorted) place(score float64, name []byte) []byte {
 	return k.raw([]byte(markScore), sortable(score), name)
 }
 
-// setScore gives a member its score. It does not write the head.
-func (k sortedView) setScore(name []byte, score, was float64, exist bool) {
+// SetScore gives a member its score. It does not write the head.
+func (k Sorted) SetScore(name []byte, score, was float64, exist bool) {
 	if exist && score == was {
 		return
 	}
@@ -68,7 +68,7 @@ func (k sortedView) setScore(name []byte, score, was float64, exist bool) {
 	}
 }
 
-func (k sortedView) removePlace(score float64, name []byte) {
+func (k Sorted) removePlace(score float64, name []byte) {
 	place := k.place(score, name)
 	k.w.remove(place)
 	k.countPlace(place, -1)
@@ -81,17 +81,17 @@ func (k sortedView) removePlace(score float64, name []byte) {
 	k.staleHigh = k.staleHigh || bytes.Equal(bound, k.high)
 }
 
-// removeScored removes existing members.
-func (k sortedView) removeScored(all []scored) {
+// Remove removes existing members.
+func (k Sorted) Remove(all []Scored) {
 	for _, m := range all {
-		k.w.remove(k.element(m.name))
-		k.removePlace(m.score, m.name)
+		k.w.remove(k.element(m.Name))
+		k.removePlace(m.Score, m.Name)
 	}
 	if k.count -= int64(len(all)); len(all) > 0 {
 		if k.count == 0 && k.mustExtend { // a queue that is often empty
 			k.extend()
 		}
-		k.writeHead()
+		k.Save()
 	}
 }
 
@@ -99,14 +99,14 @@ func (k sortedView) removeScored(all []scored) {
 const maxBound = 8 + 56
 
 // boundOf returns the score and the start of the member in the raw key of a markScore record.
-func (k sortedView) boundOf(place []byte) []byte {
+func (k Sorted) boundOf(place []byte) []byte {
 	bound := k.positionOf(place)
 	return bound[:min(len(bound), maxBound)]
 }
 
 // scoreRange returns a range with all markScore records. The bounds in an extended head keep it
 // clear of the tombstones that a queue leaves at its ends.
-func (k sortedView) scoreRange() keyRange {
+func (k Sorted) scoreRange() keyRange {
 	r := keyRange{k.raw([]byte(markScore), k.low), k.raw([]byte(markScore), k.high)}
 	if n := len(k.high); n > 0 && n < maxBound {
 		r.upper = successor(r.upper)
@@ -117,7 +117,7 @@ func (k sortedView) scoreRange() keyRange {
 }
 
 // updateScoreBounds finds the first or last member after it has been removed.
-func (k sortedView) updateScoreBounds() {
+func (k Sorted) updateScoreBounds() {
 	find := func(reverse bool) (bound []byte) {
 		r := k.scoreRange()
 		k.w.eachOf(part{lower: r.lower, upper: r.upper, reverse: reverse, expect: 1}, func(raw []byte, _ engine.Value) bool {
@@ -136,12 +136,12 @@ func (k sortedView) updateScoreBounds() {
 }
 
 // isScoreBound reports whether the bound of a range is a score rather than a name.
-func (k sortedView) isScoreBound(raw []byte) bool {
+func (k Sorted) isScoreBound(raw []byte) bool {
 	return bytes.Compare(raw, k.raw([]byte(markName))) < 0
 }
 
 // narrow limits a range of scores to the part that has members. It leaves a range of names alone.
-func (k sortedView) narrow(p part) part {
+func (k Sorted) narrow(p part) part {
 	if k.low == nil || !k.isScoreBound(p.lower) {
 		return p
 	}
@@ -157,26 +157,26 @@ func (k sortedView) narrow(p part) part {
 
 // inOrder visits the members by ascending or descending score. If the bounds are names, it visits
 // them in name order.
-func (k sortedView) inOrder(p part, visit func(m scored) bool) {
-	if k.kind == nothing {
+func (k Sorted) inOrder(p part, visit func(m Scored) bool) {
+	if k.kind == KindNone {
 		return
 	}
 	k.w.eachOf(k.narrow(p), func(raw []byte, v engine.Value) bool {
 		s, byScore := bytes.CutPrefix(k.sortKey(raw), []byte(markScore))
 		if !byScore {
 			score, _ := resp.ParseFloat(v.User)
-			return visit(scored{k.elementOf(raw), score})
+			return visit(Scored{k.elementOf(raw), score})
 		}
-		return visit(scored{s[8:], scoreOf(s)})
+		return visit(Scored{s[8:], scoreOf(s)})
 	})
 }
 
-// countBetween returns the number of members in a range of scores or names.
-func (k sortedView) countBetween(lower, upper Bound) int64 {
-	if k.kind == nothing || bytes.Compare(lower, upper) >= 0 {
+// CountBetween returns the number of members in a range of scores or names.
+func (k Sorted) CountBetween(lower, upper Bound) int64 {
+	if k.kind == KindNone || bytes.Compare(lower, upper) >= 0 {
 		return 0
 	}
-	if k.covers(lower, upper) {
+	if k.Covers(lower, upper) {
 		return k.count
 	}
 	if k.isScoreBound(lower) {
@@ -189,7 +189,7 @@ func (k sortedView) countBetween(lower, upper Bound) int64 {
 }
 
 // countRecords is countBetween without the index. It expects at most so many members; 0: unknown.
-func (k sortedView) countRecords(lower, upper []byte, expect int64) (n int64) {
+func (k Sorted) countRecords(lower, upper []byte, expect int64) (n int64) {
 	p := part{lower: lower, upper: upper, keysOnly: true, expect: int(min(expect, maxRows))}
 	k.w.eachOf(k.narrow(p), func([]byte, engine.Value) bool {
 		n++
@@ -198,8 +198,8 @@ func (k sortedView) countRecords(lower, upper []byte, expect int64) (n int64) {
 	return n
 }
 
-// covers reports whether a range of scores or names is known to contain all members.
-func (k sortedView) covers(lower, upper Bound) bool {
+// Covers reports whether a range of scores or names is known to contain all members.
+func (k Sorted) Covers(lower, upper Bound) bool {
 	all := k.generationElements()
 	if bytes.Compare(lower, all.lower) < 0 {
 		if all = k.scoreRange(); k.low == nil {
@@ -213,17 +213,17 @@ func (k sortedView) covers(lower, upper Bound) bool {
 // same sort, and the lower one is inclusive.
 type Bound []byte
 
-// allScores returns the range of all members by score.
-func (k sortedView) allScores() (lower, upper Bound) {
+// AllScores returns the range of all members by score.
+func (k Sorted) AllScores() (lower, upper Bound) {
 	r := startingWith(k.raw([]byte(markScore)))
 	return r.lower, r.upper
 }
 
 // AllNames returns the range of all members by name.
-func (k sortedView) AllNames() (lower, upper Bound) { return k.raw([]byte(markName)), k.end() }
+func (k Sorted) AllNames() (lower, upper Bound) { return k.raw([]byte(markName)), k.end() }
 
 // ScoreBound returns the bound before or after the members with a score.
-func (k sortedView) ScoreBound(score float64, after bool) Bound {
+func (k Sorted) ScoreBound(score float64, after bool) Bound {
 	raw := k.raw([]byte(markScore), sortable(score))
 	if after {
 		return engine.AppendNext(nil, raw)
@@ -232,7 +232,7 @@ func (k sortedView) ScoreBound(score float64, after bool) Bound {
 }
 
 // NameBound returns the bound before or after a member.
-func (k sortedView) NameBound(name []byte, after bool) Bound {
+func (k Sorted) NameBound(name []byte, after bool) Bound {
 	if after {
 		return successor(k.element(name))
 	}
@@ -240,24 +240,24 @@ func (k sortedView) NameBound(name []byte, after bool) Bound {
 }
 
 // Between visits the members of a range in ascending order.
-func (k sortedView) Between(lower, upper Bound, visit func(m scored) bool) {
+func (k Sorted) Between(lower, upper Bound, visit func(m Scored) bool) {
 	k.inOrder(part{lower: lower, upper: upper}, visit)
 }
 
 // Rank returns the number of members before a member with its score, or after it with reverse.
-func (k sortedView) Rank(name []byte, score float64, reverse bool) int64 {
-	lower, upper := k.allScores()
+func (k Sorted) Rank(name []byte, score float64, reverse bool) int64 {
+	lower, upper := k.AllScores()
 	if place := k.place(score, name); reverse {
 		lower = successor(place)
 	} else {
 		upper = place
 	}
-	return k.countBetween(lower, upper)
+	return k.CountBetween(lower, upper)
 }
 
-// take returns at most most members of a range, after skipping the first skip.
-func (k sortedView) take(lower, upper Bound, reverse bool, skip, most int64) (all []scored) {
-	if most == 0 || k.kind == nothing {
+// Take returns at most most members of a range, after skipping the first skip.
+func (k Sorted) Take(lower, upper Bound, reverse bool, skip, most int64) (all []Scored) {
+	if most == 0 || k.kind == KindNone {
 		return nil
 	}
 	p := part{lower: lower, upper: upper, reverse: reverse}
@@ -266,9 +266,9 @@ func (k sortedView) take(lower, upper Bound, reverse bool, skip, most int64) (al
 	}
 	if most > 0 {
 		p.expect = int(skip + min(most, maxRows))
-		all = make([]scored, 0, min(most, minFanout))
+		all = make([]Scored, 0, min(most, minFanout))
 	}
-	k.inOrder(p, func(m scored) bool {
+	k.inOrder(p, func(m Scored) bool {
 		if skip > 0 {
 			skip--
 			return true
@@ -280,7 +280,7 @@ func (k sortedView) take(lower, upper Bound, reverse bool, skip, most int64) (al
 }
 
 // skip returns the rest of a range after its first n members.
-func (k sortedView) skip(p part, n int64) part {
+func (k Sorted) skip(p part, n int64) part {
 	var first []byte
 	near, step := p.lower, n
 	if p.reverse {

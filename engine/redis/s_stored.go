@@ -84,7 +84,7 @@ func (s *Stored) Visited() int { return s.walked }
 // fetch returns a stored value, valid until the next evaluation.
 func (s *Stored) fetch(key []byte) (value []byte, exist bool) {
 	value, exist = s.lookup(key)
-	s.charge(costGet + len(value)/bytesPerUnit)
+	s.Charge(costGet + len(value)/BytesPerUnit)
 	return value, exist
 }
 
@@ -111,7 +111,7 @@ func (s *Stored) judge(b *engine.GetBatch, i int) ([]byte, bool) {
 	case engine.WouldBlock:
 		s.Blocked = true
 	case engine.Failed:
-		s.fail(b.Err(i))
+		s.Stop(b.Err(i))
 	case engine.Found:
 		return b.Value(i), true
 	}
@@ -123,8 +123,8 @@ const (
 	firstRows = 8
 	maxRows   = 2048
 	partBytes = 1 << 20
-	// maxBytes limits the records in memory for one request.
-	maxBytes = 64 << 20
+	// MaxReadBytes limits the records in memory for one request.
+	MaxReadBytes = 64 << 20
 )
 
 // walk visits the records of a range that the store has, until visit returns false. Keys and values
@@ -133,11 +133,11 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 	if bytes.Compare(p.lower, p.upper) >= 0 {
 		return
 	}
-	s.charge(costSeek)
+	s.Charge(costSeek)
 	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier})
 	if err != nil {
-		s.fail(err)
-		s.charge(0)
+		s.Stop(err)
+		s.Charge(0)
 		return
 	}
 	defer it.Close()
@@ -160,11 +160,11 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 		case outcome == engine.WouldBlock:
 			s.Blocked = true
 		case outcome == engine.Failed:
-			s.fail(err)
-		case s.Most > 0 && s.kept > s.Most || s.bytes > maxBytes:
-			s.fail(ErrTooManyElements)
+			s.Stop(err)
+		case s.Most > 0 && s.kept > s.Most || s.bytes > MaxReadBytes:
+			s.Stop(ErrTooManyElements)
 		}
-		if s.charge(costRow*rows.Len() + rows.Bytes()/bytesPerUnit); s.stopped() {
+		if s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit); s.Stopped() {
 			return
 		}
 		for c := rows.Cursor(); c.Next(); {
@@ -186,7 +186,7 @@ const (
 func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
 	v, exist, err := env.Live(engine.Found, raw)
 	if err != nil {
-		s.fail(err)
+		s.Stop(err)
 	}
 	return v, exist
 }

@@ -28,15 +28,15 @@ const (
 	streamMarkPending  = "p"
 )
 
-// stream is a key of that type with its decoded head.
-type stream struct {
-	k *key
+// Stream is a key of that type with its decoded head.
+type Stream struct {
+	k *Key
 
-	length int64
-	added  int64 // entries ever added
-	groups int64
-	// first is the ID of the first entry, and last the highest ID that was assigned.
-	first, last, maxDeleted streamID
+	Length     int64
+	Added      int64 // entries ever added
+	GroupCount int64
+	// First is the ID of the first entry, and last the highest ID that was assigned.
+	First, Last, MaxDeleted StreamID
 
 	// firstNode is the node of the first entry. New entries go into the node tailNumber, which is
 	// kept here until it is full.
@@ -48,9 +48,9 @@ type stream struct {
 	nextGroup int64
 }
 
-func (s *stream) code(c *streamCodec) {
-	c.ints(&s.added, &s.groups, &s.firstNode, &s.tailNumber, &s.epoch, &s.nextGroup)
-	c.ids(&s.first, &s.last, &s.maxDeleted)
+func (s *Stream) code(c *streamCodec) {
+	c.ints(&s.Added, &s.GroupCount, &s.firstNode, &s.tailNumber, &s.epoch, &s.nextGroup)
+	c.ids(&s.First, &s.Last, &s.MaxDeleted)
 	s.tail.code(c)
 }
 
@@ -59,12 +59,12 @@ func (s *stream) code(c *streamCodec) {
 type streamNode struct {
 	live          int64
 	added, filled int64 // entries and bytes, including deleted ones
-	last          streamID
+	last          StreamID
 }
 
 // A node is full at either size.
 const (
-	nodeEntries = 100
+	NodeEntries = 100
 	nodeBytes   = 1 << 20
 )
 
@@ -73,21 +73,21 @@ func (n *streamNode) code(c *streamCodec) {
 	c.ids(&n.last)
 }
 
-// streamEntry is an entry. fields is nil for one that was deleted.
-type streamEntry struct {
-	id     streamID
+// Entry is an entry. fields is nil for one that was deleted.
+type Entry struct {
+	ID     StreamID
 	node   int64
 	fields []byte // encoded
 }
 
 // Deleted reports whether only the ID of the entry is left.
-func (e streamEntry) Deleted() bool { return e.fields == nil }
+func (e Entry) Deleted() bool { return e.fields == nil }
 
 // Size returns the stored size of the fields, in bytes.
-func (e streamEntry) Size() int { return len(e.fields) }
+func (e Entry) Size() int { return len(e.fields) }
 
 // Fields returns the names and values in turn.
-func (e streamEntry) Fields() iter.Seq[[]byte] {
+func (e Entry) Fields() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var field []byte
 		for in := readingCodec(e.fields); len(in.b) > 0; {
@@ -98,49 +98,49 @@ func (e streamEntry) Fields() iter.Seq[[]byte] {
 	}
 }
 
-func decodeStreamEntry(id streamID, value []byte) streamEntry {
-	e, c := streamEntry{id: id}, readingCodec(value)
+func decodeStreamEntry(id StreamID, value []byte) Entry {
+	e, c := Entry{ID: id}, readingCodec(value)
 	c.ints(&e.node)
 	e.fields = c.b
 	return e
 }
 
 // Stream returns k as a stream, which does not exist if k has another type.
-func (k *key) Stream() *stream {
-	s := &stream{k: k}
-	if s.exists() {
-		s.length = k.count
+func (k *Key) Stream() *Stream {
+	s := &Stream{k: k}
+	if s.Exists() {
+		s.Length = k.count
 		s.code(readingCodec(k.meta))
 	}
 	return s
 }
 
 // Nodes returns an upper bound of the number of nodes that have entries.
-func (s *stream) Nodes() int64 { return min(s.tailNumber-s.firstNode+1, s.length) }
+func (s *Stream) Nodes() int64 { return min(s.tailNumber-s.firstNode+1, s.Length) }
 
-// exists reports whether the stream exists.
-func (s *stream) exists() bool { return s.k.kind == aStream }
+// Exists reports whether the stream exists.
+func (s *Stream) Exists() bool { return s.k.kind == KindStream }
 
 // create makes an absent key an empty stream.
-func (s *stream) create() { s.k.become(aStream) }
+func (s *Stream) create() { s.k.Become(KindStream) }
 
-// save writes the head, which also makes the key count as changed for WATCH, notifications and
+// Save writes the head, which also makes the key count as changed for WATCH, notifications and
 // blocked readers. As in Redis, deliveries and acknowledgements do not count.
-func (s *stream) save() {
-	s.k.meta, s.k.count = encodeStreamRecord(s.code), s.length
-	s.k.writeHead()
+func (s *Stream) Save() {
+	s.k.meta, s.k.count = encodeStreamRecord(s.code), s.Length
+	s.k.Save()
 }
 
-func (s *stream) raw(parts ...[]byte) []byte {
+func (s *Stream) raw(parts ...[]byte) []byte {
 	return s.k.raw(append([][]byte{[]byte(markStream)}, parts...)...)
 }
 
-func (s *stream) put(raw, value []byte) { s.k.w.put(raw, value, s.k.expire) }
+func (s *Stream) put(raw, value []byte) { s.k.w.put(raw, value, s.k.expire) }
 
 // scan visits a range of records. It reads no further ahead than expected records, if that is a
 // small number, because tombstones may follow them.
-func (s *stream) scan(lower, upper []byte, reverse bool, expected int64, visit func([]byte, engine.Value) bool) {
-	if expected > nodeEntries {
+func (s *Stream) scan(lower, upper []byte, reverse bool, expected int64, visit func([]byte, engine.Value) bool) {
+	if expected > NodeEntries {
 		expected = 0
 	}
 	s.k.w.eachOf(part{lower: lower, upper: upper, reverse: reverse, expect: int(expected)}, visit)
@@ -148,42 +148,42 @@ func (s *stream) scan(lower, upper []byte, reverse bool, expected int64, visit f
 
 func sortableNumber(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
 
-func (s *stream) entryKey(id streamID) []byte {
+func (s *Stream) entryKey(id StreamID) []byte {
 	return s.raw([]byte(streamMarkEntry), binary.BigEndian.AppendUint32(nil, uint32(s.epoch)), id.sortable())
 }
 
-func (s *stream) nodeKey(number int64) []byte {
+func (s *Stream) nodeKey(number int64) []byte {
 	return s.raw([]byte(streamMarkNode), sortableNumber(number))
 }
 
 // eachWithPrefix visits the records whose raw keys start with prefix, and passes the rest of the key.
-func (s *stream) eachWithPrefix(prefix []byte, visit func(name, value []byte)) {
+func (s *Stream) eachWithPrefix(prefix []byte, visit func(name, value []byte)) {
 	s.k.w.each(prefix, engine.AppendNext(nil, prefix), false, func(raw []byte, v engine.Value) bool {
 		visit(raw[len(prefix):], v.User)
 		return true
 	})
 }
 
-// entry looks up an entry.
-func (s *stream) entry(id streamID) (e streamEntry, exist bool) {
-	if s.length > 0 && !id.less(s.first) && !s.last.less(id) {
+// Entry looks up an entry.
+func (s *Stream) Entry(id StreamID) (e Entry, exist bool) {
+	if s.Length > 0 && !id.Less(s.First) && !s.Last.Less(id) {
 		if v, exist := s.k.w.get(s.entryKey(id)); exist {
 			return decodeStreamEntry(id, v.User), true
 		}
 	}
-	return streamEntry{id: id}, false
+	return Entry{ID: id}, false
 }
 
-// eachEntry visits the entries between two IDs, inclusive. expected is the number of entries that
+// EachEntry visits the entries between two IDs, inclusive. expected is the number of entries that
 // the caller is likely to need, or 0.
-func (s *stream) eachEntry(from, to streamID, reverse bool, expected int64, visit func(streamEntry) bool) {
-	if from.less(s.first) {
-		from = s.first
+func (s *Stream) EachEntry(from, to StreamID, reverse bool, expected int64, visit func(Entry) bool) {
+	if from.Less(s.First) {
+		from = s.First
 	}
-	if s.last.less(to) {
-		to = s.last
+	if s.Last.Less(to) {
+		to = s.Last
 	}
-	if s.length == 0 || to.less(from) {
+	if s.Length == 0 || to.Less(from) {
 		return
 	}
 	s.scan(s.entryKey(from), successor(s.entryKey(to)), reverse, expected, func(raw []byte, v engine.Value) bool {
@@ -191,27 +191,27 @@ func (s *stream) eachEntry(from, to streamID, reverse bool, expected int64, visi
 	})
 }
 
-// entries returns up to count entries between two IDs, or all of them if count is 0.
-func (s *stream) entries(from, to streamID, reverse bool, count int64) (all []streamEntry) {
-	s.eachEntry(from, to, reverse, count, func(e streamEntry) bool {
+// Entries returns up to count entries between two IDs, or all of them if count is 0.
+func (s *Stream) Entries(from, to StreamID, reverse bool, count int64) (all []Entry) {
+	s.EachEntry(from, to, reverse, count, func(e Entry) bool {
 		all = append(all, e)
 		return int64(len(all)) != count
 	})
 	return all
 }
 
-// top returns the ID of the last entry, or zero if the stream is empty.
-func (s *stream) top() streamID {
-	for _, e := range s.entries(s.first, s.last, true, 1) {
-		return e.id
+// Top returns the ID of the last entry, or zero if the stream is empty.
+func (s *Stream) Top() StreamID {
+	for _, e := range s.Entries(s.First, s.Last, true, 1) {
+		return e.ID
 	}
-	return streamID{}
+	return StreamID{}
 }
 
-// add appends an entry whose ID is above s.last.
-func (s *stream) add(id streamID, fields [][]byte) {
+// Add appends an entry whose ID is above s.last.
+func (s *Stream) Add(id StreamID, fields [][]byte) {
 	s.create()
-	if s.tail.added >= nodeEntries || s.tail.filled >= nodeBytes {
+	if s.tail.added >= NodeEntries || s.tail.filled >= nodeBytes {
 		s.put(s.nodeKey(s.tailNumber), encodeStreamRecord(s.tail.code))
 		s.tailNumber, s.tail = s.tailNumber+1, streamNode{}
 	}
@@ -226,13 +226,13 @@ func (s *stream) add(id streamID, fields [][]byte) {
 	}
 	s.put(s.entryKey(id), value.b)
 	s.tail = streamNode{live: s.tail.live + 1, added: s.tail.added + 1, filled: s.tail.filled + int64(len(value.b)), last: id}
-	if s.length == 0 {
-		s.first, s.firstNode = id, s.tailNumber
+	if s.Length == 0 {
+		s.First, s.firstNode = id, s.tailNumber
 	}
-	s.length, s.added, s.last = s.length+1, s.added+1, id
+	s.Length, s.Added, s.Last = s.Length+1, s.Added+1, id
 }
 
-func (s *stream) node(number int64) (n streamNode) {
+func (s *Stream) node(number int64) (n streamNode) {
 	if number == s.tailNumber {
 		return s.tail
 	}
@@ -242,36 +242,36 @@ func (s *stream) node(number int64) (n streamNode) {
 }
 
 // Delete deletes the entries with some IDs, saves the stream, and returns how many existed.
-func (s *stream) Delete(ids []streamID) int64 {
-	before, firstGone := s.length, false
+func (s *Stream) Delete(ids []StreamID) int64 {
+	before, firstGone := s.Length, false
 	for _, id := range ids {
-		if e, exist := s.entry(id); exist {
+		if e, exist := s.Entry(id); exist {
 			s.remove(e)
-			firstGone = firstGone || id == s.first
-			if s.maxDeleted.less(id) {
-				s.maxDeleted = id
+			firstGone = firstGone || id == s.First
+			if s.MaxDeleted.Less(id) {
+				s.MaxDeleted = id
 			}
 		}
 	}
 	if firstGone {
-		s.findFirst(s.first)
+		s.findFirst(s.First)
 	}
-	if s.length < before {
-		s.save()
+	if s.Length < before {
+		s.Save()
 	}
-	return before - s.length
+	return before - s.Length
 }
 
 // remove deletes an entry. The caller calls findFirst if that was the first one.
-func (s *stream) remove(e streamEntry) {
-	s.k.w.remove(s.entryKey(e.id))
-	s.length--
+func (s *Stream) remove(e Entry) {
+	s.k.w.remove(s.entryKey(e.ID))
+	s.Length--
 	n := s.node(e.node)
 	n.live--
 	s.setNode(e.node, n)
 }
 
-func (s *stream) setNode(number int64, n streamNode) {
+func (s *Stream) setNode(number int64, n streamNode) {
 	switch {
 	case number == s.tailNumber && n.live > 0:
 		s.tail = n
@@ -285,30 +285,30 @@ func (s *stream) setNode(number int64, n streamNode) {
 }
 
 // SetLast sets the highest ID that was assigned, which must not be below that of an entry.
-func (s *stream) SetLast(id streamID) {
-	if id.less(s.last) {
+func (s *Stream) SetLast(id StreamID) {
+	if id.Less(s.Last) {
 		s.lowerLast()
 	}
-	s.last = id
+	s.Last = id
 }
 
 // lowerLast prepares for new entries with IDs that removed entries had.
-func (s *stream) lowerLast() {
-	if s.length == 0 {
+func (s *Stream) lowerLast() {
+	if s.Length == 0 {
 		s.epoch++
 	}
-	for _, e := range s.entries(s.first, s.last, true, 1) {
+	for _, e := range s.Entries(s.First, s.Last, true, 1) {
 		n := s.node(e.node)
-		n.last = e.id
+		n.last = e.ID
 		s.setNode(e.node, n)
 	}
 }
 
 // findFirst sets the first entry, which is known not to be before from.
-func (s *stream) findFirst(from streamID) {
-	found := s.entries(from, s.last, false, 1)
-	s.first, s.firstNode = streamID{}, s.tailNumber
+func (s *Stream) findFirst(from StreamID) {
+	found := s.Entries(from, s.Last, false, 1)
+	s.First, s.firstNode = StreamID{}, s.tailNumber
 	for _, e := range found {
-		s.first, s.firstNode = e.id, e.node
+		s.First, s.firstNode = e.ID, e.node
 	}
 }

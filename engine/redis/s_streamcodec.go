@@ -37,10 +37,10 @@ func (c *streamCodec) ints(all ...*int64) {
 	}
 }
 
-func (c *streamCodec) ids(all ...*streamID) {
+func (c *streamCodec) ids(all ...*StreamID) {
 	for _, id := range all {
-		c.uint(&id.ms)
-		c.uint(&id.seq)
+		c.uint(&id.MS)
+		c.uint(&id.Seq)
 	}
 }
 

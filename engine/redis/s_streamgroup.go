@@ -1,59 +1,59 @@
 package redis
 
-// unknownCount is the read counter of a group whose position in the stream is not known.
-const unknownCount = -1
+// UnknownCount is the read counter of a group whose position in the stream is not known.
+const UnknownCount = -1
 
-// streamGroup is a consumer group. It buffers the changes of one command until save.
-type streamGroup struct {
-	s    *stream
-	name []byte
+// Group is a consumer group. It buffers the changes of one command until save.
+type Group struct {
+	s    *Stream
+	Name []byte
 
 	number        int64
-	last          streamID // the last ID delivered
-	read          int64    // the number of entries added up to last, or unknownCount
-	consumerCount int64
-	list          pendingList
+	Last          StreamID // the last ID delivered
+	Read          int64    // the number of entries added up to last, or unknownCount
+	ConsumerCount int64
+	PendingList   PendingList
 
 	dirty            bool
-	consumers        map[string]*streamConsumer
-	changedConsumers []*streamConsumer
-	pendings         map[streamID]*pendingEntry
-	changedPendings  []*pendingEntry
+	consumers        map[string]*Consumer
+	changedConsumers []*Consumer
+	pendings         map[StreamID]*Pending
+	changedPendings  []*Pending
 }
 
-func (g *streamGroup) code(c *streamCodec) {
-	c.ints(&g.number, &g.read, &g.consumerCount)
-	c.ids(&g.last)
-	g.list.code(c)
+func (g *Group) code(c *streamCodec) {
+	c.ints(&g.number, &g.Read, &g.ConsumerCount)
+	c.ids(&g.Last)
+	g.PendingList.code(c)
 }
 
-// streamConsumer is a consumer of a group.
-type streamConsumer struct {
-	name []byte
-	// seen and active are the times of the last attempt to read and of the last delivery, in Unix
+// Consumer is a consumer of a group.
+type Consumer struct {
+	Name []byte
+	// Seen and Active are the times of the last attempt to read and of the last delivery, in Unix
 	// milliseconds. active is -1 before the first delivery.
-	seen, active int64
-	list         pendingList
+	Seen, Active int64
+	PendingList  PendingList
 
 	changed, gone bool
 }
 
-func (m *streamConsumer) code(c *streamCodec) {
-	c.ints(&m.seen, &m.active)
-	m.list.code(c)
+func (m *Consumer) code(c *streamCodec) {
+	c.ints(&m.Seen, &m.Active)
+	m.PendingList.code(c)
 }
 
-func (s *stream) groupKey(name []byte) []byte { return s.raw([]byte(streamMarkGroup), name) }
+func (s *Stream) groupKey(name []byte) []byte { return s.raw([]byte(streamMarkGroup), name) }
 
-func (s *stream) decodeGroup(name, value []byte) *streamGroup {
-	g := &streamGroup{s: s, name: name, consumers: map[string]*streamConsumer{}, pendings: map[streamID]*pendingEntry{}}
+func (s *Stream) decodeGroup(name, value []byte) *Group {
+	g := &Group{s: s, Name: name, consumers: map[string]*Consumer{}, pendings: map[StreamID]*Pending{}}
 	g.code(readingCodec(value))
 	return g
 }
 
-// group returns the group with a name, or nil.
-func (s *stream) group(name []byte) *streamGroup {
-	if s.groups > 0 {
+// Group returns the group with a name, or nil.
+func (s *Stream) Group(name []byte) *Group {
+	if s.GroupCount > 0 {
 		if v, exist := s.k.w.get(s.groupKey(name)); exist {
 			return s.decodeGroup(name, v.User)
 		}
@@ -61,56 +61,56 @@ func (s *stream) group(name []byte) *streamGroup {
 	return nil
 }
 
-func (s *stream) allGroups() (all []*streamGroup) {
+func (s *Stream) AllGroups() (all []*Group) {
 	s.eachWithPrefix(s.groupKey(nil), func(name, value []byte) { all = append(all, s.decodeGroup(name, value)) })
 	return all
 }
 
-// addGroup creates a group, and the stream if it is absent.
-func (s *stream) addGroup(name []byte) *streamGroup {
+// AddGroup creates a group, and the stream if it is absent.
+func (s *Stream) AddGroup(name []byte) *Group {
 	s.create()
 	g := s.decodeGroup(name, nil)
 	g.number, g.dirty = s.nextGroup, true
-	s.nextGroup, s.groups = s.nextGroup+1, s.groups+1
-	s.save()
+	s.nextGroup, s.GroupCount = s.nextGroup+1, s.GroupCount+1
+	s.Save()
 	return g
 }
 
-func (g *streamGroup) destroy() {
+func (g *Group) Destroy() {
 	g.s.k.w.removeRange(startingWith(g.memberKey("", nil)))
-	g.s.k.w.remove(g.s.groupKey(g.name))
-	g.s.groups--
-	g.s.save()
+	g.s.k.w.remove(g.s.groupKey(g.Name))
+	g.s.GroupCount--
+	g.s.Save()
 }
 
 // Stream returns the stream of the group.
-func (g *streamGroup) Stream() *stream { return g.s }
+func (g *Group) Stream() *Stream { return g.s }
 
 // SetPosition sets the last ID delivered and the read counter.
-func (g *streamGroup) SetPosition(last streamID, read int64) {
-	g.last, g.read, g.dirty = last, read, true
+func (g *Group) SetPosition(last StreamID, read int64) {
+	g.Last, g.Read, g.dirty = last, read, true
 }
 
 // RemoveConsumer deletes a consumer and its pending entries.
-func (g *streamGroup) RemoveConsumer(m *streamConsumer) {
-	g.eachPending(m, streamID{}, func(p *pendingEntry) bool {
-		g.acknowledge(p)
+func (g *Group) RemoveConsumer(m *Consumer) {
+	g.EachPending(m, StreamID{}, func(p *Pending) bool {
+		g.Acknowledge(p)
 		return true
 	})
-	m.gone, g.consumerCount, g.dirty = true, g.consumerCount-1, true
+	m.gone, g.ConsumerCount, g.dirty = true, g.ConsumerCount-1, true
 	g.changed(m)
 }
 
-func (g *streamGroup) memberKey(mark string, name []byte) []byte {
+func (g *Group) memberKey(mark string, name []byte) []byte {
 	return g.s.raw([]byte(streamMarkMembers), sortableNumber(g.number), []byte(mark), name)
 }
 
-// consumer returns the consumer with a name, or nil.
-func (g *streamGroup) consumer(name []byte) *streamConsumer {
+// Consumer returns the consumer with a name, or nil.
+func (g *Group) Consumer(name []byte) *Consumer {
 	m := g.consumers[string(name)]
 	if m == nil {
 		if v, exist := g.s.k.w.get(g.memberKey(streamMarkConsumer, name)); exist {
-			m = &streamConsumer{name: name}
+			m = &Consumer{Name: name}
 			m.code(readingCodec(v.User))
 			g.consumers[string(name)] = m
 		}
@@ -118,33 +118,33 @@ func (g *streamGroup) consumer(name []byte) *streamConsumer {
 	return m
 }
 
-func (g *streamGroup) allConsumers() (all []*streamConsumer) {
+func (g *Group) AllConsumers() (all []*Consumer) {
 	g.s.eachWithPrefix(g.memberKey(streamMarkConsumer, nil), func(name, value []byte) {
-		m := &streamConsumer{name: name}
+		m := &Consumer{Name: name}
 		m.code(readingCodec(value))
 		all = append(all, m)
 	})
 	return all
 }
 
-// visit returns a consumer, which it creates if necessary, and records that it was seen.
-func (g *streamGroup) visit(name []byte, now, resolution int64) *streamConsumer {
-	m := g.consumer(name)
+// Visit returns a consumer, which it creates if necessary, and records that it was seen.
+func (g *Group) Visit(name []byte, now, resolution int64) *Consumer {
+	m := g.Consumer(name)
 	if m == nil {
-		m = &streamConsumer{name: name, active: -1}
+		m = &Consumer{Name: name, Active: -1}
 		g.consumers[string(name)] = m
-		g.consumerCount, g.dirty = g.consumerCount+1, true
+		g.ConsumerCount, g.dirty = g.ConsumerCount+1, true
 		g.changed(m)
 	}
-	if now-m.seen >= resolution || m.seen-now >= resolution { // the cluster time may have gone back
+	if now-m.Seen >= resolution || m.Seen-now >= resolution { // the cluster time may have gone back
 		g.changed(m)
 	}
-	m.seen = now
+	m.Seen = now
 	return m
 }
 
 // changed marks a consumer, or the group if m is nil, to be written by save.
-func (g *streamGroup) changed(m *streamConsumer) {
+func (g *Group) changed(m *Consumer) {
 	if m == nil {
 		g.dirty = true
 	} else if !m.changed {
@@ -152,72 +152,72 @@ func (g *streamGroup) changed(m *streamConsumer) {
 	}
 }
 
-// deliver makes an entry pending for a consumer as of now.
-func (g *streamGroup) deliver(id streamID, to *streamConsumer, now int64) *pendingEntry {
+// Deliver makes an entry pending for a consumer as of now.
+func (g *Group) Deliver(id StreamID, to *Consumer, now int64) *Pending {
 	p := g.assign(id, to)
-	p.delivered, to.active = now, now
+	p.Delivered, to.Active = now, now
 	g.changed(to)
 	return p
 }
 
-// save writes the changes. The group must not be used afterwards.
-func (g *streamGroup) save() {
+// Save writes the changes. The group must not be used afterwards.
+func (g *Group) Save() {
 	g.savePendings()
 	for _, m := range g.changedConsumers {
-		if raw := g.memberKey(streamMarkConsumer, m.name); m.gone {
+		if raw := g.memberKey(streamMarkConsumer, m.Name); m.gone {
 			g.s.k.w.remove(raw)
 		} else {
 			g.s.put(raw, encodeStreamRecord(m.code))
 		}
 	}
 	if g.dirty {
-		g.s.put(g.s.groupKey(g.name), encodeStreamRecord(g.code))
+		g.s.put(g.s.groupKey(g.Name), encodeStreamRecord(g.code))
 	}
 }
 
-// advance moves the group to the entry that follows its last one.
-func (g *streamGroup) advance(id streamID) {
+// Advance moves the group to the entry that follows its last one.
+func (g *Group) Advance(id StreamID) {
 	if g.counterHolds() {
-		g.read++
+		g.Read++
 	} else {
-		g.read = g.s.addedUpTo(id)
+		g.Read = g.s.addedUpTo(id)
 	}
-	g.last, g.dirty = id, true
+	g.Last, g.dirty = id, true
 }
 
 // counterHolds reports whether the read counter is known and no unread entry has been removed.
-func (g *streamGroup) counterHolds() bool {
+func (g *Group) counterHolds() bool {
 	s := g.s
-	return g.read != unknownCount && !g.last.less(s.first) && (s.maxDeleted.isZero() || s.maxDeleted.less(g.last))
+	return g.Read != UnknownCount && !g.Last.Less(s.First) && (s.MaxDeleted.IsZero() || s.MaxDeleted.Less(g.Last))
 }
 
-// lag returns the number of entries that the group has not read, or unknownCount.
-func (g *streamGroup) lag() int64 {
-	s, read := g.s, g.read
+// Lag returns the number of entries that the group has not read, or unknownCount.
+func (g *Group) Lag() int64 {
+	s, read := g.s, g.Read
 	switch {
-	case s.length == 0:
+	case s.Length == 0:
 		return 0
-	case g.last.less(s.first) && s.maxDeleted.less(s.first):
-		return s.length
+	case g.Last.Less(s.First) && s.MaxDeleted.Less(s.First):
+		return s.Length
 	case !g.counterHolds():
-		read = s.addedUpTo(g.last)
+		read = s.addedUpTo(g.Last)
 	}
-	if read == unknownCount {
-		return unknownCount
+	if read == UnknownCount {
+		return UnknownCount
 	}
-	return s.added - read
+	return s.Added - read
 }
 
 // addedUpTo returns the number of entries ever added up to an ID. That is known only at the ends of
 // the stream, and at its start only if it has no gaps.
-func (s *stream) addedUpTo(id streamID) int64 {
+func (s *Stream) addedUpTo(id StreamID) int64 {
 	switch {
-	case id == s.last:
-		return s.added
-	case !s.maxDeleted.less(s.first), s.first.less(id), !id.isZero() && id.less(s.maxDeleted):
-		return unknownCount
-	case id == s.first:
-		return s.added - s.length + 1
+	case id == s.Last:
+		return s.Added
+	case !s.MaxDeleted.Less(s.First), s.First.Less(id), !id.IsZero() && id.Less(s.MaxDeleted):
+		return UnknownCount
+	case id == s.First:
+		return s.Added - s.Length + 1
 	}
-	return s.added - s.length
+	return s.Added - s.Length
 }

@@ -6,29 +6,29 @@ package redis
 type StreamPart interface {
 	// Size returns the approximate size of the part in a command, in bytes.
 	Size() int
-	restore(*stream)
+	restore(*Stream)
 }
 
 // Restore adds a part to the stream and saves it. It creates the stream and the part's group if they
 // are absent, and is idempotent.
-func (s *stream) Restore(part StreamPart) { part.restore(s) }
+func (s *Stream) Restore(part StreamPart) { part.restore(s) }
 
 // EntryPart is an entry. Fields holds names and values in turn.
 type EntryPart struct {
-	ID     streamID
+	ID     StreamID
 	Fields [][]byte
 }
 
 // CountersPart is the state of a stream apart from its entries and groups.
 type CountersPart struct {
-	Last, MaxDeleted streamID
+	Last, MaxDeleted StreamID
 	Added            int64
 }
 
 // GroupPart is a consumer group. Read may be UnknownCount.
 type GroupPart struct {
 	Name []byte
-	Last streamID
+	Last StreamID
 	Read int64
 }
 
@@ -41,7 +41,7 @@ type ConsumerPart struct {
 // PendingPart is a pending entry. Consumer is empty if Redis has released it with XNACK.
 type PendingPart struct {
 	Group, Consumer       []byte
-	ID                    streamID
+	ID                    StreamID
 	Delivered, Deliveries int64
 }
 
@@ -61,47 +61,47 @@ func (p GroupPart) Size() int    { return len(p.Name) }
 func (p ConsumerPart) Size() int { return len(p.Group) + len(p.Name) }
 func (p PendingPart) Size() int  { return len(p.Group) + len(p.Consumer) }
 
-func (e EntryPart) restore(s *stream) {
-	if s.last.less(e.ID) {
-		s.add(e.ID, e.Fields)
-		s.save()
+func (e EntryPart) restore(s *Stream) {
+	if s.Last.Less(e.ID) {
+		s.Add(e.ID, e.Fields)
+		s.Save()
 	}
 }
 
-func (n CountersPart) restore(s *stream) {
+func (n CountersPart) restore(s *Stream) {
 	s.create()
-	s.last, s.maxDeleted, s.added = n.Last, n.MaxDeleted, n.Added
-	s.save()
+	s.Last, s.MaxDeleted, s.Added = n.Last, n.MaxDeleted, n.Added
+	s.Save()
 }
 
-func (p GroupPart) restore(s *stream) {
+func (p GroupPart) restore(s *Stream) {
 	g := s.groupToRestore(p.Name)
 	g.SetPosition(p.Last, p.Read)
-	g.save()
+	g.Save()
 }
 
-func (p ConsumerPart) restore(s *stream) {
+func (p ConsumerPart) restore(s *Stream) {
 	g := s.groupToRestore(p.Group)
-	m := g.visit(p.Name, s.k.w.now(), 0)
-	m.seen, m.active = p.Seen, p.Active
+	m := g.Visit(p.Name, s.k.w.Now(), 0)
+	m.Seen, m.Active = p.Seen, p.Active
 	g.changed(m)
-	g.save()
+	g.Save()
 }
 
-func (p PendingPart) restore(s *stream) {
+func (p PendingPart) restore(s *Stream) {
 	g := s.groupToRestore(p.Group)
-	m := g.consumer(p.Consumer)
+	m := g.Consumer(p.Consumer)
 	if m == nil {
-		m = g.visit(p.Consumer, s.k.w.now(), 0)
+		m = g.Visit(p.Consumer, s.k.w.Now(), 0)
 	}
 	e := g.assign(p.ID, m)
-	e.delivered, e.deliveries = p.Delivered, p.Deliveries
-	g.save()
+	e.Delivered, e.Deliveries = p.Delivered, p.Deliveries
+	g.Save()
 }
 
-func (s *stream) groupToRestore(name []byte) *streamGroup {
-	if g := s.group(name); g != nil {
+func (s *Stream) groupToRestore(name []byte) *Group {
+	if g := s.Group(name); g != nil {
 		return g
 	}
-	return s.addGroup(name)
+	return s.AddGroup(name)
 }

@@ -18,44 +18,44 @@ const (
 	inConsumer
 )
 
-// pendingList holds the ends of a list.
-type pendingList struct {
-	count      int64
-	head, tail streamID
+// PendingList holds the ends of a list.
+type PendingList struct {
+	Count       int64
+	First, Last StreamID
 }
 
-func (l *pendingList) code(c *streamCodec) {
-	c.ints(&l.count)
-	c.ids(&l.head, &l.tail)
+func (l *PendingList) code(c *streamCodec) {
+	c.ints(&l.Count)
+	c.ids(&l.First, &l.Last)
 }
 
-// pendingEntry is an entry that was delivered and not yet acknowledged.
-type pendingEntry struct {
-	id         streamID
-	consumer   []byte
-	delivered  int64 // Unix milliseconds
-	deliveries int64
-	prev, next [2]streamID // by pendingScope
+// Pending is an entry that was delivered and not yet acknowledged.
+type Pending struct {
+	ID         StreamID
+	Consumer   []byte
+	Delivered  int64 // Unix milliseconds
+	Deliveries int64
+	prev, next [2]StreamID // by pendingScope
 
 	changed, gone bool
 }
 
-func (p *pendingEntry) code(c *streamCodec) {
-	c.ints(&p.delivered, &p.deliveries)
+func (p *Pending) code(c *streamCodec) {
+	c.ints(&p.Delivered, &p.Deliveries)
 	c.ids(&p.prev[inGroup], &p.next[inGroup], &p.prev[inConsumer], &p.next[inConsumer])
-	c.bytes(&p.consumer)
+	c.bytes(&p.Consumer)
 }
 
-func (g *streamGroup) pendingKey(id streamID) []byte {
+func (g *Group) pendingKey(id StreamID) []byte {
 	return g.memberKey(streamMarkPending, id.sortable())
 }
 
-// pending returns the pending entry with an ID, or nil.
-func (g *streamGroup) pending(id streamID) *pendingEntry {
+// Pending returns the pending entry with an ID, or nil.
+func (g *Group) Pending(id StreamID) *Pending {
 	p, known := g.pendings[id]
-	if !known && !id.isZero() && !id.less(g.list.head) && !g.list.tail.less(id) {
+	if !known && !id.IsZero() && !id.Less(g.PendingList.First) && !g.PendingList.Last.Less(id) {
 		if v, exist := g.s.k.w.get(g.pendingKey(id)); exist {
-			p = &pendingEntry{id: id}
+			p = &Pending{ID: id}
 			p.code(readingCodec(v.User))
 			g.pendings[id] = p
 		}
@@ -66,8 +66,8 @@ func (g *streamGroup) pending(id streamID) *pendingEntry {
 	return p
 }
 
-// touch marks a pending entry to be written by save.
-func (g *streamGroup) touch(p *pendingEntry) {
+// Touch marks a pending entry to be written by save.
+func (g *Group) Touch(p *Pending) {
 	if !p.changed {
 		p.changed, g.changedPendings = true, append(g.changedPendings, p)
 	}
@@ -75,46 +75,46 @@ func (g *streamGroup) touch(p *pendingEntry) {
 
 // following and preceding return a neighbor, or nil. They check the order, so that damaged records
 // cannot form a cycle.
-func (g *streamGroup) following(p *pendingEntry, in pendingScope) *pendingEntry {
-	if !p.id.less(p.next[in]) {
+func (g *Group) following(p *Pending, in pendingScope) *Pending {
+	if !p.ID.Less(p.next[in]) {
 		return nil
 	}
-	return g.pending(p.next[in])
+	return g.Pending(p.next[in])
 }
 
-func (g *streamGroup) preceding(p *pendingEntry, in pendingScope) *pendingEntry {
-	if !p.prev[in].less(p.id) {
+func (g *Group) preceding(p *Pending, in pendingScope) *Pending {
+	if !p.prev[in].Less(p.ID) {
 		return nil
 	}
-	return g.pending(p.prev[in])
+	return g.Pending(p.prev[in])
 }
 
 // listOf returns the list of a consumer, or of the group if owner is nil.
-func (g *streamGroup) listOf(owner *streamConsumer) (*pendingList, pendingScope) {
+func (g *Group) listOf(owner *Consumer) (*PendingList, pendingScope) {
 	if owner == nil {
-		return &g.list, inGroup
+		return &g.PendingList, inGroup
 	}
-	return &owner.list, inConsumer
+	return &owner.PendingList, inConsumer
 }
 
 // lastBefore returns the last entry of a list whose ID is below id, or nil.
-func (g *streamGroup) lastBefore(owner *streamConsumer, id streamID) *pendingEntry {
+func (g *Group) lastBefore(owner *Consumer, id StreamID) *Pending {
 	list, _ := g.listOf(owner)
 	switch {
-	case list.count == 0 || !list.head.less(id):
+	case list.Count == 0 || !list.First.Less(id):
 		return nil
-	case list.tail.less(id):
-		return g.pending(list.tail)
+	case list.Last.Less(id):
+		return g.Pending(list.Last)
 	case owner == nil:
 		return g.seekBefore(id)
 	}
 	// Either walk finds it, and usually one of them is short.
-	back, forward := g.lastBefore(nil, id), g.pending(list.head)
+	back, forward := g.lastBefore(nil, id), g.Pending(list.First)
 	for back != nil && forward != nil {
-		if bytes.Equal(back.consumer, owner.name) {
+		if bytes.Equal(back.Consumer, owner.Name) {
 			return back
 		}
-		if !forward.next[inConsumer].less(id) {
+		if !forward.next[inConsumer].Less(id) {
 			break
 		}
 		back, forward = g.preceding(back, inGroup), g.following(forward, inConsumer)
@@ -124,30 +124,30 @@ func (g *streamGroup) lastBefore(owner *streamConsumer, id streamID) *pendingEnt
 
 // seekBefore is lastBefore for an ID inside the group's list. Cursors name a pending entry or the
 // ID after one, so a scan is rarely needed.
-func (g *streamGroup) seekBefore(id streamID) (found *pendingEntry) {
-	if p := g.pending(id); p != nil {
+func (g *Group) seekBefore(id StreamID) (found *Pending) {
+	if p := g.Pending(id); p != nil {
 		return g.preceding(p, inGroup)
 	}
-	if p := g.pending(id.previous()); p != nil {
+	if p := g.Pending(id.Previous()); p != nil {
 		return p
 	}
 	g.savePendings()
-	var at streamID
-	g.s.scan(g.pendingKey(g.list.head), g.pendingKey(id), true, 1, func(raw []byte, _ engine.Value) bool {
+	var at StreamID
+	g.s.scan(g.pendingKey(g.PendingList.First), g.pendingKey(id), true, 1, func(raw []byte, _ engine.Value) bool {
 		at = streamIDOf(raw)
 		return false
 	})
-	return g.pending(at)
+	return g.Pending(at)
 }
 
-// eachPending visits a list from an ID on. visit may change or remove the entry that it is given.
-func (g *streamGroup) eachPending(owner *streamConsumer, from streamID, visit func(*pendingEntry) bool) {
+// EachPending visits a list from an ID on. visit may change or remove the entry that it is given.
+func (g *Group) EachPending(owner *Consumer, from StreamID, visit func(*Pending) bool) {
 	list, in := g.listOf(owner)
-	var p *pendingEntry
+	var p *Pending
 	if before := g.lastBefore(owner, from); before != nil {
 		p = g.following(before, in)
 	} else {
-		p = g.pending(list.head)
+		p = g.Pending(list.First)
 	}
 	for p != nil && visit(p) {
 		p = g.following(p, in)
@@ -155,94 +155,94 @@ func (g *streamGroup) eachPending(owner *streamConsumer, from streamID, visit fu
 }
 
 // join makes two entries of a list neighbors. nil stands for an end of the list.
-func (g *streamGroup) join(owner *streamConsumer, left, right *pendingEntry) {
+func (g *Group) join(owner *Consumer, left, right *Pending) {
 	list, in := g.listOf(owner)
-	next, prev := &list.head, &list.tail
-	var leftID, rightID streamID
+	next, prev := &list.First, &list.Last
+	var leftID, rightID StreamID
 	if left != nil {
-		next, leftID = &left.next[in], left.id
-		g.touch(left)
+		next, leftID = &left.next[in], left.ID
+		g.Touch(left)
 	}
 	if right != nil {
-		prev, rightID = &right.prev[in], right.id
-		g.touch(right)
+		prev, rightID = &right.prev[in], right.ID
+		g.Touch(right)
 	}
 	*next, *prev = rightID, leftID
 }
 
 // link inserts an entry into a list, after left.
-func (g *streamGroup) link(owner *streamConsumer, left, p *pendingEntry) {
+func (g *Group) link(owner *Consumer, left, p *Pending) {
 	list, in := g.listOf(owner)
-	var right *pendingEntry
+	var right *Pending
 	if left != nil {
 		right = g.following(left, in)
 	} else {
-		right = g.pending(list.head)
+		right = g.Pending(list.First)
 	}
 	g.join(owner, left, p)
 	g.join(owner, p, right)
-	list.count++
+	list.Count++
 	g.changed(owner)
 }
 
 // unlink removes an entry from a list. The entry keeps its links, so a walk can continue from it.
-func (g *streamGroup) unlink(owner *streamConsumer, p *pendingEntry) {
+func (g *Group) unlink(owner *Consumer, p *Pending) {
 	list, in := g.listOf(owner)
 	g.join(owner, g.preceding(p, in), g.following(p, in))
-	list.count--
+	list.Count--
 	g.changed(owner)
 }
 
 // assign makes an entry pending for a consumer. A new pending entry counts as delivered once.
-func (g *streamGroup) assign(id streamID, to *streamConsumer) *pendingEntry {
-	p := g.pending(id)
+func (g *Group) assign(id StreamID, to *Consumer) *Pending {
+	p := g.Pending(id)
 	switch {
 	case p == nil:
 		left := g.lastBefore(nil, id)
 		if p = g.pendings[id]; p == nil {
-			p = new(pendingEntry)
+			p = new(Pending)
 		}
-		*p = pendingEntry{id: id, deliveries: 1, changed: p.changed}
+		*p = Pending{ID: id, Deliveries: 1, changed: p.changed}
 		g.pendings[id] = p
 		g.link(nil, left, p)
-	case bytes.Equal(p.consumer, to.name):
-		g.touch(p)
+	case bytes.Equal(p.Consumer, to.Name):
+		g.Touch(p)
 		return p
 	default:
 		g.disown(p)
 	}
 	g.link(to, g.lastBefore(to, id), p)
-	p.consumer = to.name
+	p.Consumer = to.Name
 	return p
 }
 
-func (g *streamGroup) disown(p *pendingEntry) {
-	if owner := g.consumer(p.consumer); owner != nil {
+func (g *Group) disown(p *Pending) {
+	if owner := g.Consumer(p.Consumer); owner != nil {
 		g.unlink(owner, p)
 	}
 }
 
-// acknowledge removes a pending entry.
-func (g *streamGroup) acknowledge(p *pendingEntry) {
+// Acknowledge removes a pending entry.
+func (g *Group) Acknowledge(p *Pending) {
 	g.disown(p)
 	g.unlink(nil, p)
 	p.gone = true
-	g.touch(p)
+	g.Touch(p)
 }
 
-func (g *streamGroup) savePendings() {
+func (g *Group) savePendings() {
 	for _, p := range g.changedPendings {
 		if p.changed = false; p.gone {
-			g.s.k.w.remove(g.pendingKey(p.id))
+			g.s.k.w.remove(g.pendingKey(p.ID))
 		} else {
-			g.s.put(g.pendingKey(p.id), encodeStreamRecord(p.code))
+			g.s.put(g.pendingKey(p.ID), encodeStreamRecord(p.code))
 		}
 	}
 	g.changedPendings = g.changedPendings[:0]
 }
 
 // Next returns the ID of the group's next pending entry, or zero.
-func (p *pendingEntry) Next() streamID { return p.next[inGroup] }
+func (p *Pending) Next() StreamID { return p.next[inGroup] }
 
-// idle returns the milliseconds since the last delivery.
-func (p *pendingEntry) idle(now int64) int64 { return max(now-p.delivered, 0) }
+// Idle returns the milliseconds since the last delivery.
+func (p *Pending) Idle(now int64) int64 { return max(now-p.Delivered, 0) }

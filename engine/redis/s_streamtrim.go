@@ -2,37 +2,37 @@ package redis
 
 import "pegasus/engine"
 
-// trimRule says which entries Trim removes.
-type trimRule struct {
-	byLength, byID bool
-	maxLength      int64
-	minID          streamID
-	approximate    bool
-	limit          int64 // of the entries removed; 0: none
+// TrimRule says which entries Trim removes.
+type TrimRule struct {
+	ByLength, ByID bool
+	MaxLength      int64
+	MinID          StreamID
+	Approximate    bool
+	Limit          int64 // of the entries removed; 0: none
 }
 
 // removes reports whether the rule removes count entries, up to the ID last, from the start of a
 // stream with that length.
-func (r *trimRule) removes(length, count int64, last streamID) bool {
-	return r.byLength && length-count >= r.maxLength || r.byID && last.less(r.minID)
+func (r *TrimRule) removes(length, count int64, last StreamID) bool {
+	return r.ByLength && length-count >= r.MaxLength || r.ByID && last.Less(r.MinID)
 }
 
-// trim removes entries from the start and returns their number.
-func (s *stream) trim(r *trimRule) int64 {
-	if s.length == 0 || !r.removes(s.length, 1, s.first) {
+// Trim removes entries from the start and returns their number.
+func (s *Stream) Trim(r *TrimRule) int64 {
+	if s.Length == 0 || !r.removes(s.Length, 1, s.First) {
 		return 0
 	}
-	before := s.length
+	before := s.Length
 	from := s.trimNodes(r)
-	if !r.approximate {
-		var gone []streamEntry
+	if !r.Approximate {
+		var gone []Entry
 		expected := int64(0)
-		if r.byLength {
-			expected = max(s.length-r.maxLength, 0) + 1
+		if r.ByLength {
+			expected = max(s.Length-r.MaxLength, 0) + 1
 		}
-		kept := streamEntry{node: s.tailNumber}
-		s.eachEntry(from, s.last, false, expected, func(e streamEntry) bool {
-			if !r.removes(s.length, int64(len(gone))+1, e.id) {
+		kept := Entry{node: s.tailNumber}
+		s.EachEntry(from, s.Last, false, expected, func(e Entry) bool {
+			if !r.removes(s.Length, int64(len(gone))+1, e.ID) {
 				kept = e
 				return false
 			}
@@ -42,11 +42,11 @@ func (s *stream) trim(r *trimRule) int64 {
 		for _, e := range gone {
 			s.remove(e)
 		}
-		s.first, s.firstNode = kept.id, kept.node
-	} else if s.length < before {
+		s.First, s.firstNode = kept.ID, kept.node
+	} else if s.Length < before {
 		s.findFirst(from)
 	}
-	return before - s.length
+	return before - s.Length
 }
 
 // maxNodesDeleted is the number of nodes whose entries a command deletes itself. More are reclaimed
@@ -54,11 +54,11 @@ func (s *stream) trim(r *trimRule) int64 {
 const maxNodesDeleted = 10
 
 // trimNodes removes whole nodes, and returns the ID from which entries remain.
-func (s *stream) trimNodes(r *trimRule) streamID {
+func (s *Stream) trimNodes(r *TrimRule) StreamID {
 	var count, nodes, through int64
-	var last streamID
+	var last StreamID
 	take := func(number int64, n streamNode) bool {
-		if !r.removes(s.length, count+n.live, n.last) || r.limit > 0 && count+n.live > r.limit {
+		if !r.removes(s.Length, count+n.live, n.last) || r.Limit > 0 && count+n.live > r.Limit {
 			return false
 		}
 		count, nodes, through, last = count+n.live, nodes+1, number, n.last
@@ -69,7 +69,7 @@ func (s *stream) trimNodes(r *trimRule) streamID {
 		s.scan(s.nodeKey(s.firstNode+1), s.nodeKey(s.tailNumber), false, 1, func(raw []byte, v engine.Value) bool {
 			var n streamNode
 			n.code(readingCodec(v.User))
-			more = take(int64(streamIDOf(raw).seq), n) // the number is in the last eight bytes
+			more = take(int64(streamIDOf(raw).Seq), n) // the number is in the last eight bytes
 			return more
 		})
 		if more && s.tail.live > 0 {
@@ -77,18 +77,18 @@ func (s *stream) trimNodes(r *trimRule) streamID {
 		}
 	}
 	if count == 0 {
-		return s.first
+		return s.First
 	}
 	if end := successor(s.entryKey(last)); nodes > maxNodesDeleted {
 		s.k.trimmed = s.k.sortKey(end)
 		s.k.reclaimLater()
 	} else {
-		s.k.w.removeRange(keyRange{s.entryKey(s.first), end})
+		s.k.w.removeRange(keyRange{s.entryKey(s.First), end})
 	}
 	s.k.w.removeRange(keyRange{s.nodeKey(s.firstNode), s.nodeKey(min(through+1, s.tailNumber))})
 	if through == s.tailNumber {
 		s.tail = streamNode{}
 	}
-	s.length -= count
-	return last.next()
+	s.Length -= count
+	return last.Next()
 }

@@ -28,7 +28,7 @@ type Tx struct {
 	indexed   int
 	keys      []byte // buffer for raw keys
 	keySize   int    // bytes of all raw keys
-	firstKey  key    // saves an allocation for the first key of a request; in use if its w is set
+	firstKey  Key    // saves an allocation for the first key of a request; in use if its w is set
 	rankNodes rankNodes
 	size      int // bytes of writes
 	edits     int // calls of put and remove
@@ -48,8 +48,8 @@ const manyWrites = 16
 const (
 	// maxWrites limits the records that a request writes, beyond those that its size accounts for.
 	maxWrites = 1_000_000
-	// maxWriteBytes limits the size of those records. The log may have a lower limit.
-	maxWriteBytes = 64 << 20
+	// MaxWriteBytes limits the size of those records. The log may have a lower limit.
+	MaxWriteBytes = 64 << 20
 	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
 	// otherwise grow with the product of its length and the number of elements.
 	maxKeyBytes = 256 << 20
@@ -88,9 +88,9 @@ func (w *Tx) raw(parts ...[]byte) []byte {
 	}
 	if cap(w.keys)-len(w.keys) < size {
 		if w.keySize += len(w.keys); w.keySize > maxKeyBytes {
-			w.fail(ErrTooManyElements)
+			w.Stop(ErrTooManyElements)
 		}
-		w.charge(len(w.keys) / bytesPerUnit)
+		w.Charge(len(w.keys) / BytesPerUnit)
 		w.keys = make([]byte, 0, max(size, 512, min(2*cap(w.keys), 64<<10)))
 	}
 	off := len(w.keys)
@@ -119,10 +119,10 @@ func (w *Tx) find(key []byte) *write {
 // get returns the record of a raw key.
 func (w *Tx) get(key []byte) (v engine.Value, exist bool) {
 	if w.Reply != nil && len(*w.Reply) > MaxReply {
-		w.fail(ErrReplyTooLarge)
+		w.Stop(ErrReplyTooLarge)
 	}
 	if m := w.find(key); m != nil {
-		w.charge(costRow + len(m.value)/bytesPerUnit)
+		w.Charge(CostRow + len(m.value)/BytesPerUnit)
 		return engine.Value{User: m.value, Expire: m.expire}, !m.gone && !engine.Expired(m.expire, w.Env.NowEpoch)
 	}
 	raw, exist := w.fetch(key)
@@ -143,11 +143,11 @@ func (w *Tx) remove(key []byte) { w.write(write{key: key, gone: true}) }
 func (w *Tx) write(m write) {
 	switch {
 	case len(w.writes) >= w.allowed:
-		w.fail(ErrTooManyElements)
-	case w.size > maxWriteBytes:
-		w.fail(ErrTooLarge)
+		w.Stop(ErrTooManyElements)
+	case w.size > MaxWriteBytes:
+		w.Stop(ErrTooLarge)
 	}
-	w.charge(costWrite + (len(m.key)+len(m.value))/bytesPerUnit)
+	w.Charge(CostWrite + (len(m.key)+len(m.value))/BytesPerUnit)
 	w.edits++
 	if old := w.find(m.key); old != nil {
 		w.size += len(m.value) - len(old.value)
@@ -206,7 +206,7 @@ func (w *Tx) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
 		on = !exist || visit(key, v)
 		return on
 	})
-	for on && newer.key != nil && !w.stopped() {
+	for on && newer.key != nil && !w.Stopped() {
 		on = showNewer()
 	}
 }

@@ -22,17 +22,17 @@ var (
 	processID  = rand.Uint64()
 )
 
-func (all *watchCounters) of(k *key) *watchCounter {
+func (all *watchCounters) of(k *Key) *watchCounter {
 	return &all[(proto.KeyHash(k.name)>>32+uint64(k.w.Env.GPID.App))%uint64(len(all))]
 }
 
 // watchedFields is the number of fields up to which WATCH notices the writes of native clients.
 const watchedFields = largeCount
 
-// digest returns a value that changes with every change of a key. It reads a bounded part of the
+// Digest returns a value that changes with every change of a key. It reads a bounded part of the
 // key.
-func (w *Tx) digest(name []byte) []byte {
-	k := w.open(name)
+func (w *Tx) Digest(name []byte) []byte {
+	k := w.Open(name)
 	var state []byte
 	add := func(numbers ...uint64) {
 		for _, n := range numbers {
@@ -40,9 +40,9 @@ func (w *Tx) digest(name []byte) []byte {
 		}
 	}
 	switch {
-	case !k.exists():
+	case !k.Exists():
 		add(processID, uint64(keyEnds.of(k).Load()))
-	case k.kind == aString:
+	case k.kind == KindString:
 		v, _ := w.get(k.home())
 		add(v.Timetag, uint64(v.Expire), uint64(len(v.User)), proto.KeyHash(v.User[:min(len(v.User), 4096)]))
 	default:
@@ -50,7 +50,7 @@ func (w *Tx) digest(name []byte) []byte {
 		add(v.Timetag, uint64(v.Expire))
 		state = append(state, v.User...)
 	}
-	if k.kind == aHash && !k.listsFields() {
+	if k.kind == KindHash && !k.listsFields() {
 		some, next := w.collect(k.contents(), nil, false, quota{watchedFields, largeBytes})
 		for _, r := range some {
 			add(r.Timetag, uint64(r.Expire), proto.KeyHash(r.raw))

@@ -46,7 +46,7 @@ func (h *scriptHost) listKeys(command string, args [][]byte) (problem string) {
 		if !w.match(pattern, name) {
 			return
 		}
-		if k := w.open(name); k.exists() && (want == "" || want == k.kind.String()) {
+		if k := w.Open(name); k.Exists() && (want == "" || want == k.Kind().String()) {
 			found = append(found, name)
 		}
 	})

@@ -74,9 +74,9 @@ func (c *call) compiled(source []byte) *script.Program {
 		return p
 	}
 	if len(source) > scriptSourceOnLoop {
-		c.leaveLoop()
+		c.LeaveLoop()
 	}
-	if !c.spend(len(source)) {
+	if !c.Spend(len(source)) {
 		return nil
 	}
 	p, err := script.Compile(source)
@@ -102,7 +102,7 @@ func evalScript(c *call) {
 	if c.scriptTime += elapsed; c.scriptTimeLeft() < 0 && p == nil {
 		c.scriptStopped(script.ErrTime)
 	}
-	c.spend(max(int(elapsed/time.Microsecond)-(c.Spent-spent), 0))
+	c.Spend(max(int(elapsed/time.Microsecond)-(c.Spent-spent), 0))
 }
 
 func (w *Work) scriptTimeLeft() time.Duration {
@@ -112,14 +112,14 @@ func (w *Work) scriptTimeLeft() time.Duration {
 func (c *call) runScript(p *script.Program) {
 	count, _ := strictInt(c.words[2]) // EachKey has checked it
 	in := script.Invocation{Keys: c.words[3 : 3+count], Args: c.words[3+count:], Time: c.scriptTimeLeft(), Memory: scriptMemoryLimit}
-	if c.onLoop() {
+	if c.OnLoop() {
 		in.Time = scriptTimeOnLoop
 	}
 	in.Host = &scriptHost{
 		w:        c.Work,
 		readOnly: p.NoWrites || !c.cmd.Write,
 		deadline: time.Now().Add(in.Time),
-		unrouted: count == 0 && bytes.Equal(c.hash, c.hashKey(nil)),
+		unrouted: count == 0 && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
 	}
 	out := c.Out // the script's commands reply into c.Out
 	c.Out.B = nil
@@ -131,9 +131,9 @@ func (c *call) runScript(p *script.Program) {
 // scriptStopped discards the evaluation if a script was stopped.
 func (w *Work) scriptStopped(why error) {
 	switch {
-	case why == nil, w.stopped():
-	case errors.Is(why, script.ErrTime) && w.onLoop():
-		w.leaveLoop()
+	case why == nil, w.Stopped():
+	case errors.Is(why, script.ErrTime) && w.OnLoop():
+		w.LeaveLoop()
 	case errors.Is(why, script.ErrTime):
 		w.abort(scriptTooSlow)
 	case errors.Is(why, script.ErrMemory):
@@ -159,7 +159,7 @@ func (h *scriptHost) Call(words [][]byte, v3 bool) (reply []byte, ok bool) {
 	if problem := h.run(words); problem != "" {
 		w.Out.Error(problem)
 	}
-	return w.Out.B, !w.stopped()
+	return w.Out.B, !w.Stopped()
 }
 
 const scriptArity = "ERR Wrong number of args calling Redis command from script"
@@ -187,7 +187,7 @@ func (h *scriptHost) run(words [][]byte) (problem string) {
 		for _, word := range words {
 			h.written += len(word) + 1
 		}
-		if h.written > maxWriteBytes {
+		if h.written > MaxWriteBytes {
 			w.abort(TooLarge)
 		}
 	}
@@ -205,7 +205,7 @@ func (h *scriptHost) checkKey(name []byte) (problem string) {
 	switch {
 	case len(name) > engine.MaxHashKeyLen:
 		return "ERR the key is longer than " + strconv.Itoa(engine.MaxHashKeyLen) + " bytes"
-	case bytes.Equal(h.w.hashKey(name), h.w.hash):
+	case bytes.Equal(h.w.HashKeyOf(name), h.w.HashKey()):
 		h.unrouted = false
 		return ""
 	case h.unrouted:
@@ -232,8 +232,8 @@ func (h *scriptHost) substitute(name string, words [][]byte) (instead [][]byte, 
 	case name == "time" && len(words) == 1:
 		// The clock of expiries, which stands still during a script.
 		w.Out.Array(2)
-		w.Out.Text(strconv.FormatInt(w.now()/1000, 10))
-		w.Out.Text(strconv.FormatInt(w.now()%1000*1000, 10))
+		w.Out.Text(strconv.FormatInt(w.Now()/1000, 10))
+		w.Out.Text(strconv.FormatInt(w.Now()%1000*1000, 10))
 	case name == "ping" && len(words) == 1:
 		w.Out.Status("PONG")
 	case (name == "ping" || name == "echo") && len(words) == 2:

@@ -35,12 +35,12 @@ func sadd(c *call) {
 	if !ok {
 		return
 	}
-	c.Out.Int(k.addMembers(c.words[2:]))
+	c.Out.Int(k.Add(c.words[2:]))
 }
 
 func srem(c *call) {
 	if k, ok := c.asSet(c.words[1]); ok {
-		c.Out.Int(k.removeMembers(c.words[2:]))
+		c.Out.Int(k.Remove(c.words[2:]))
 	}
 }
 
@@ -52,7 +52,7 @@ func scard(c *call) {
 
 func sismember(c *call) {
 	if k, ok := c.asSet(c.words[1]); ok {
-		c.Out.Yes(k.has(c.words[2]))
+		c.Out.Yes(k.Has(c.words[2]))
 	}
 }
 
@@ -63,7 +63,7 @@ func smismember(c *call) {
 	}
 	c.Out.Array(len(c.words) - 2)
 	for _, name := range c.words[2:] {
-		c.Out.Yes(k.has(name))
+		c.Out.Yes(k.Has(name))
 	}
 }
 
@@ -76,13 +76,13 @@ func (c *call) tellMembers(names [][]byte) {
 
 func smembers(c *call) {
 	if k, ok := c.asSet(c.words[1]); ok {
-		c.tellMembers(k.members())
+		c.tellMembers(k.Members())
 	}
 }
 
 func srandmember(c *call) {
 	if k, ok := c.asSet(c.words[1]); ok {
-		c.random(k.key, "", nil)
+		c.random(k.Key, "", nil)
 	}
 }
 
@@ -95,8 +95,8 @@ func spop(c *call) {
 	if !ok {
 		return
 	}
-	names := k.sample(n, false)
-	k.removeMembers(names)
+	names := k.Sample(n, false)
+	k.Remove(names)
 	switch {
 	case many:
 		c.tellMembers(names)
@@ -112,7 +112,7 @@ func smove(c *call) {
 	if !ok {
 		return
 	}
-	if from.kind == nothing {
+	if from.Kind() == KindNone {
 		c.Out.Int(0)
 		return
 	}
@@ -121,13 +121,13 @@ func smove(c *call) {
 		return
 	}
 	name := c.words[3:]
-	if !from.has(name[0]) {
+	if !from.Has(name[0]) {
 		c.Out.Int(0)
 		return
 	}
 	if !bytes.Equal(c.words[1], c.words[2]) {
-		from.removeMembers(name)
-		to.addMembers(name)
+		from.Remove(name)
+		to.Add(name)
 	}
 	c.Out.Int(1)
 }
@@ -140,13 +140,13 @@ func sinterstore(c *call) { c.combineTo(intersection) }
 func sunionstore(c *call) { c.combineTo(union) }
 func sdiffstore(c *call)  { c.combineTo(difference) }
 
-func (c *call) combine(names [][]byte, how func([]setView) [][]byte) {
+func (c *call) combine(names [][]byte, how func([]Set) [][]byte) {
 	if sets, ok := c.sets(names); ok {
 		c.tellMembers(how(sets))
 	}
 }
 
-func (c *call) sets(names [][]byte) (sets []setView, ok bool) {
+func (c *call) sets(names [][]byte) (sets []Set, ok bool) {
 	for _, name := range names {
 		k, ok := c.asSet(name)
 		if !ok {
@@ -157,32 +157,32 @@ func (c *call) sets(names [][]byte) (sets []setView, ok bool) {
 	return sets, true
 }
 
-func (c *call) combineTo(how func([]setView) [][]byte) {
+func (c *call) combineTo(how func([]Set) [][]byte) {
 	sets, ok := c.sets(c.words[2:])
 	if !ok {
 		return
 	}
-	to := c.open(c.words[1])
-	if to.kind == foreign {
+	to := c.Open(c.words[1])
+	if to.Kind() == KindForeign {
 		c.fail(notOurs)
 		return
 	}
 	members := how(sets)
-	to.exists() // recognizes the fields of native clients, which have no head
-	to.clear()
-	c.Out.Int(to.Set().addMembers(members))
+	to.Exists() // recognizes the fields of native clients, which have no head
+	to.Clear()
+	c.Out.Int(to.Set().Add(members))
 }
 
-func intersection(sets []setView) [][]byte { return commonMembers(sets, 0) }
+func intersection(sets []Set) [][]byte { return commonMembers(sets, 0) }
 
 // commonMembers returns members that all sets have, at most limit of them unless that is 0.
-func commonMembers(sets []setView, limit int64) (members [][]byte) {
-	least := slices.MinFunc(sets, func(a, b setView) int { return cmp.Compare(a.Count(), b.Count()) })
-	if least.kind == nothing {
+func commonMembers(sets []Set, limit int64) (members [][]byte) {
+	least := slices.MinFunc(sets, func(a, b Set) int { return cmp.Compare(a.Count(), b.Count()) })
+	if least.Kind() == KindNone {
 		return nil
 	}
-	least.elements(func(name []byte, _ engine.Value) bool {
-		if !slices.ContainsFunc(sets, func(s setView) bool { return s != least && !s.has(name) }) {
+	least.Elements(func(name []byte, _ engine.Value) bool {
+		if !slices.ContainsFunc(sets, func(s Set) bool { return s != least && !s.Has(name) }) {
 			members = append(members, name)
 		}
 		return limit == 0 || int64(len(members)) < limit
@@ -190,10 +190,10 @@ func commonMembers(sets []setView, limit int64) (members [][]byte) {
 	return members
 }
 
-func union(sets []setView) (members [][]byte) {
+func union(sets []Set) (members [][]byte) {
 	seen := map[string]bool{}
 	for _, s := range sets {
-		for _, name := range s.members() {
+		for _, name := range s.Members() {
 			if !seen[string(name)] {
 				seen[string(name)] = true
 				members = append(members, name)
@@ -204,15 +204,15 @@ func union(sets []setView) (members [][]byte) {
 }
 
 // difference reads each other set or looks the remaining members up in it, whichever is less work.
-func difference(sets []setView) [][]byte {
-	members := sets[0].members()
+func difference(sets []Set) [][]byte {
+	members := sets[0].Members()
 	removed := map[string]bool{}
 	for _, s := range sets[1:] {
 		if s.Count() > int64(len(members)) {
-			members = slices.DeleteFunc(members, s.has)
+			members = slices.DeleteFunc(members, s.Has)
 			continue
 		}
-		for _, name := range s.members() {
+		for _, name := range s.Members() {
 			removed[string(name)] = true
 		}
 	}
@@ -247,4 +247,4 @@ func (c *call) limitOf(words [][]byte) (limit int64, ok bool) {
 	return limit, true
 }
 
-func sscan(c *call) { c.scanned(aSet, func([]byte) []byte { return nil }) }
+func sscan(c *call) { c.scanned(KindSet, func([]byte) []byte { return nil }) }

@@ -101,7 +101,7 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 func (c *call) patternIsLocal(pattern []byte) bool {
 	prefix, _, starred := bytes.Cut(pattern, []byte("*"))
 	return !starred || c.Env.RedisSingle ||
-		len(HashKey(prefix)) < len(prefix) && bytes.Equal(c.hashKey(prefix), c.hash)
+		len(HashKey(prefix)) < len(prefix) && bytes.Equal(c.HashKeyOf(prefix), c.HashKey())
 }
 
 // lookUp returns the string or hash field that a pattern names for an element.
@@ -117,12 +117,12 @@ func (c *call) lookUp(pattern, element []byte) (value []byte, exist bool) {
 	if !starred || len(prefix)+len(element)+len(suffix) > engine.MaxHashKeyLen {
 		return nil, false
 	}
-	k := c.open(slices.Concat(prefix, element, suffix))
+	k := c.Open(slices.Concat(prefix, element, suffix))
 	switch {
 	case field == nil:
-		return k.str, k.kind == aString
-	case k.kind == aHash || k.kind == nothing: // native clients write fields without a head
-		v, exist := k.field(field)
+		return k.Bytes(), k.Kind() == KindString
+	case k.Kind() == KindHash || k.Kind() == KindNone: // native clients write fields without a head
+		v, exist := k.Field(field)
 		return v.User, exist
 	}
 	return nil, false
@@ -144,16 +144,16 @@ type sortValues struct {
 
 func (s *sortValues) lookUp(pattern, element []byte) ([]byte, bool) {
 	value, exist := s.call.lookUp(pattern, element)
-	if s.size += len(value) + 32; s.size > maxBytes {
-		s.Stored.fail(ErrTooManyElements)
+	if s.size += len(value) + 32; s.size > MaxReadBytes {
+		s.Stop(ErrTooManyElements)
 	}
-	s.charge(costRow + len(pattern)/bytesPerUnit)
+	s.Charge(CostRow + len(pattern)/BytesPerUnit)
 	return value, exist
 }
 
 // order sorts elements in place. If it returns false, an error was replied.
 func (s *sortValues) order(elements [][]byte, o *sortOptions) bool {
-	s.charge(len(elements) * bits.Len(uint(len(elements))) / 16)
+	s.Charge(len(elements) * bits.Len(uint(len(elements))) / 16)
 	items := make([]sortItem, len(elements))
 	for i, element := range elements {
 		value, exist := element, true
@@ -186,19 +186,19 @@ func (s *sortValues) order(elements [][]byte, o *sortOptions) bool {
 
 // sortInput returns the elements of a key in their own order. If ok is false, an error was replied.
 func (c *call) sortInput(name []byte) (elements [][]byte, ok bool) {
-	switch k := c.open(name); {
-	case k.kind == foreign:
+	switch k := c.Open(name); {
+	case k.Kind() == KindForeign:
 		c.fail(notOurs)
 		return nil, false
-	case !k.exists():
-	case k.kind == aList:
-		elements = k.List().values(0, k.length()-1)
-	case k.kind == aSet:
-		elements = k.Set().members()
-	case k.kind == aSorted:
-		lower, upper := k.Sorted().allScores()
-		k.Sorted().Between(lower, upper, func(m scored) bool {
-			elements = append(elements, m.name)
+	case !k.Exists():
+	case k.Kind() == KindList:
+		elements = k.List().Values(0, k.Length()-1)
+	case k.Kind() == KindSet:
+		elements = k.Set().Members()
+	case k.Kind() == KindSorted:
+		lower, upper := k.Sorted().AllScores()
+		k.Sorted().Between(lower, upper, func(m Scored) bool {
+			elements = append(elements, m.Name)
 			return true
 		})
 	default:
@@ -250,19 +250,19 @@ func sortKey(c *call) {
 
 // storeSorted replaces a key with a list.
 func (c *call) storeSorted(name []byte, values [][]byte) {
-	to := c.open(name)
+	to := c.Open(name)
 	switch {
-	case len(c.hash) == 0:
+	case len(c.HashKey()) == 0:
 		c.fail(emptyKey)
 		return
-	case to.kind == foreign:
+	case to.Kind() == KindForeign:
 		c.fail(notOurs)
 		return
-	case to.exists():
-		to.clear()
+	case to.Exists():
+		to.Clear()
 	}
 	if len(values) > 0 {
-		to.List().push(values, false)
+		to.List().Push(values, false)
 	}
 	c.Out.Int(int64(len(values)))
 }

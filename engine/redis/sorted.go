@@ -54,12 +54,12 @@ options:
 		return
 	}
 	if !when.xx {
-		k.become(aSorted)
+		k.Become(KindSorted)
 	}
 	added, altered := int64(0), int64(0)
 	for j, score := range scores {
 		name := rest[2*j+1]
-		was, exist := k.score(name)
+		was, exist := k.Score(name)
 		if sum {
 			score += was
 			if math.IsNaN(score) {
@@ -74,7 +74,7 @@ options:
 			}
 			continue
 		}
-		k.setScore(name, score, was, exist)
+		k.SetScore(name, score, was, exist)
 		if !exist {
 			added++
 		} else if score != was {
@@ -85,7 +85,7 @@ options:
 		}
 	}
 	if added+altered > 0 {
-		k.writeHead()
+		k.Save()
 	}
 	if ch {
 		added += altered
@@ -105,15 +105,15 @@ func zincrby(c *call) {
 	if !ok {
 		return
 	}
-	k.become(aSorted)
-	was, exist := k.score(c.words[3])
+	k.Become(KindSorted)
+	was, exist := k.Score(c.words[3])
 	if math.IsNaN(was + n) {
 		c.fail("ERR resulting score is not a number (NaN)")
 		return
 	}
-	k.setScore(c.words[3], was+n, was, exist)
+	k.SetScore(c.words[3], was+n, was, exist)
 	if !exist || was+n != was {
-		k.writeHead()
+		k.Save()
 	}
 	c.Out.Double(was + n)
 }
@@ -123,15 +123,15 @@ func zrem(c *call) {
 	if !ok {
 		return
 	}
-	var there []scored
+	var there []Scored
 	seen := map[string]bool{}
 	for _, name := range c.words[2:] {
-		if score, exist := k.score(name); exist && !seen[string(name)] {
+		if score, exist := k.Score(name); exist && !seen[string(name)] {
 			seen[string(name)] = true
-			there = append(there, scored{name, score})
+			there = append(there, Scored{name, score})
 		}
 	}
-	k.removeScored(there)
+	k.Remove(there)
 	c.Out.Int(int64(len(there)))
 }
 
@@ -143,7 +143,7 @@ func zcard(c *call) {
 
 func zscore(c *call) {
 	if k, ok := c.asSorted(c.words[1]); ok {
-		c.tellScore(k.score(c.words[2]))
+		c.tellScore(k.Score(c.words[2]))
 	}
 }
 
@@ -162,7 +162,7 @@ func zmscore(c *call) {
 	}
 	c.Out.Array(len(c.words) - 2)
 	for _, name := range c.words[2:] {
-		c.tellScore(k.score(name))
+		c.tellScore(k.Score(name))
 	}
 }
 
@@ -179,7 +179,7 @@ func (c *call) rank(reverse bool) {
 	if !ok {
 		return
 	}
-	score, exist := k.score(c.words[2])
+	score, exist := k.Score(c.words[2])
 	if !exist {
 		if with {
 			c.Out.NullArray()
@@ -210,14 +210,14 @@ func (c *call) popScored(reverse bool) {
 	if !ok {
 		return
 	}
-	lower, upper := k.allScores()
-	all := k.take(lower, upper, reverse, 0, n)
-	k.removeScored(all)
+	lower, upper := k.AllScores()
+	all := k.Take(lower, upper, reverse, 0, n)
+	k.Remove(all)
 	c.replyScored(all, true, many)
 }
 
 // replyScored answers with members; in RESP3 those with scores are pairs.
-func (c *call) replyScored(all []scored, with, pairs bool) {
+func (c *call) replyScored(all []Scored, with, pairs bool) {
 	pairs = pairs && with && c.Out.V3
 	if with && !pairs {
 		c.Out.Array(2 * len(all))
@@ -228,29 +228,29 @@ func (c *call) replyScored(all []scored, with, pairs bool) {
 		if pairs {
 			c.Out.Array(2)
 		}
-		c.Out.Bulk(m.name)
+		c.Out.Bulk(m.Name)
 		if with {
-			c.Out.Double(m.score)
+			c.Out.Double(m.Score)
 		}
 	}
 }
 
 func zrandmember(c *call) {
 	if k, ok := c.asSorted(c.words[1]); ok {
-		c.random(k.key, "WITHSCORES", func(p *pair) {
+		c.random(k.Key, "WITHSCORES", func(p *pair) {
 			score, _ := resp.ParseFloat(p.value)
 			c.Out.Double(score)
 		})
 	}
 }
 
-func zscan(c *call) { c.scanned(aSorted, func(v []byte) []byte { return v }) }
+func zscan(c *call) { c.scanned(KindSorted, func(v []byte) []byte { return v }) }
 
-func sortScored(all []scored) {
-	slices.SortFunc(all, func(a, b scored) int {
-		if d := cmp.Compare(a.score, b.score); d != 0 {
+func sortScored(all []Scored) {
+	slices.SortFunc(all, func(a, b Scored) int {
+		if d := cmp.Compare(a.Score, b.Score); d != 0 {
 			return d
 		}
-		return bytes.Compare(a.name, b.name)
+		return bytes.Compare(a.Name, b.Name)
 	})
 }

@@ -7,21 +7,21 @@ import (
 
 const invalidStreamID = "ERR Invalid stream ID specified as stream command argument"
 
-func (c *call) replyID(id streamID) {
+func (c *call) replyID(id StreamID) {
 	var room [41]byte
-	c.Out.Bulk(id.appendText(room[:0]))
+	c.Out.Bulk(id.AppendTo(room[:0]))
 }
 
 // idAt parses word i as an ID, or replies with an error.
-func (c *call) idAt(i int) (id streamID, ok bool) {
-	if id, ok = parseStreamID(c.words[i], 0); !ok {
+func (c *call) idAt(i int) (id StreamID, ok bool) {
+	if id, ok = ParseStreamID(c.words[i], 0); !ok {
 		c.fail(invalidStreamID)
 	}
 	return id, ok
 }
 
 // idsFrom parses all words from i on as IDs, or replies with an error.
-func (c *call) idsFrom(i int) (ids []streamID, ok bool) {
+func (c *call) idsFrom(i int) (ids []StreamID, ok bool) {
 	for ; i < len(c.words); i++ {
 		id, ok := c.idAt(i)
 		if !ok {
@@ -33,37 +33,37 @@ func (c *call) idsFrom(i int) (ids []streamID, ok bool) {
 }
 
 // boundAt parses word i as the start or the end of a range, and returns it as an inclusive bound.
-func (c *call) boundAt(i int, end bool) (id streamID, ok bool) {
+func (c *call) boundAt(i int, end bool) (id StreamID, ok bool) {
 	switch string(c.words[i]) {
 	case "-":
-		return streamID{}, true
+		return StreamID{}, true
 	case "+":
-		return maxStreamID, true
+		return MaxStreamID, true
 	}
 	word, exclusive := bytes.CutPrefix(c.words[i], []byte("("))
 	var defaultSeq uint64
 	if end {
 		defaultSeq = math.MaxUint64
 	}
-	switch id, ok = parseStreamID(word, defaultSeq); {
+	switch id, ok = ParseStreamID(word, defaultSeq); {
 	case !ok:
 		c.fail(invalidStreamID)
 	case !exclusive:
 		return id, true
-	case end && id.isZero():
+	case end && id.IsZero():
 		c.fail("ERR invalid end ID for the interval")
 	case end:
-		return id.previous(), true
-	case id == maxStreamID:
+		return id.Previous(), true
+	case id == MaxStreamID:
 		c.fail("ERR invalid start ID for the interval")
 	default:
-		return id.next(), true
+		return id.Next(), true
 	}
 	return id, false
 }
 
 // boundsAt parses the start and the end of a range.
-func (c *call) boundsAt(start, end int) (from, to streamID, ok bool) {
+func (c *call) boundsAt(start, end int) (from, to StreamID, ok bool) {
 	if from, ok = c.boundAt(start, false); ok {
 		to, ok = c.boundAt(end, true)
 	}

@@ -10,7 +10,7 @@ func xack(c *call) {
 	if !ok {
 		return
 	}
-	g := s.group(c.words[2])
+	g := s.Group(c.words[2])
 	if g == nil {
 		c.Out.Int(0)
 		return
@@ -19,14 +19,14 @@ func xack(c *call) {
 	if !ok {
 		return
 	}
-	before := g.list.count
+	before := g.PendingList.Count
 	for _, id := range ids {
-		if p := g.pending(id); p != nil {
-			g.acknowledge(p)
+		if p := g.Pending(id); p != nil {
+			g.Acknowledge(p)
 		}
 	}
-	c.Out.Int(before - g.list.count)
-	g.save()
+	c.Out.Int(before - g.PendingList.Count)
+	g.Save()
 }
 
 func xpending(c *call) {
@@ -61,29 +61,29 @@ func xpending(c *call) {
 	if g == nil {
 		return
 	}
-	var owner *streamConsumer
+	var owner *Consumer
 	if at+3 < n {
-		if owner = g.consumer(c.words[at+3]); owner == nil {
+		if owner = g.Consumer(c.words[at+3]); owner == nil {
 			count = 0
 		}
 	}
-	var found []*pendingEntry
-	now := c.now()
+	var found []*Pending
+	now := c.Now()
 	if count > 0 {
-		g.eachPending(owner, from, func(p *pendingEntry) bool {
-			if !to.less(p.id) && p.idle(now) >= minIdle {
+		g.EachPending(owner, from, func(p *Pending) bool {
+			if !to.Less(p.ID) && p.Idle(now) >= minIdle {
 				found = append(found, p)
 			}
-			return p.id.less(to) && int64(len(found)) < count
+			return p.ID.Less(to) && int64(len(found)) < count
 		})
 	}
 	c.Out.Array(len(found))
 	for _, p := range found {
 		c.Out.Array(4)
-		c.replyID(p.id)
-		c.Out.Bulk(p.consumer)
-		c.Out.Int(p.idle(now))
-		c.Out.Int(p.deliveries)
+		c.replyID(p.ID)
+		c.Out.Bulk(p.Consumer)
+		c.Out.Int(p.Idle(now))
+		c.Out.Int(p.Deliveries)
 	}
 }
 
@@ -93,26 +93,26 @@ func (c *call) pendingSummary() {
 		return
 	}
 	c.Out.Array(4)
-	c.Out.Int(g.list.count)
-	if g.list.count == 0 {
+	c.Out.Int(g.PendingList.Count)
+	if g.PendingList.Count == 0 {
 		c.Out.Null()
 		c.Out.Null()
 		c.Out.NullArray()
 		return
 	}
-	c.replyID(g.list.head)
-	c.replyID(g.list.tail)
-	var busy []*streamConsumer
-	for _, m := range g.allConsumers() {
-		if m.list.count > 0 {
+	c.replyID(g.PendingList.First)
+	c.replyID(g.PendingList.Last)
+	var busy []*Consumer
+	for _, m := range g.AllConsumers() {
+		if m.PendingList.Count > 0 {
 			busy = append(busy, m)
 		}
 	}
 	c.Out.Array(len(busy))
 	for _, m := range busy {
 		c.Out.Array(2)
-		c.Out.Bulk(m.name)
-		c.Out.Bulk(formatInt(m.list.count))
+		c.Out.Bulk(m.Name)
+		c.Out.Bulk(formatInt(m.PendingList.Count))
 	}
 }
 
@@ -129,7 +129,7 @@ type claimOptions struct {
 	delivered     int64
 	deliveries    int64 // negative: count this delivery
 	force, justID bool
-	last          streamID
+	last          StreamID
 }
 
 func (c *call) claimOptions(i int, now int64) (o claimOptions, ok bool) {
@@ -172,54 +172,54 @@ func xclaim(c *call) {
 	if !ok {
 		return
 	}
-	var ids []streamID
+	var ids []StreamID
 	for _, word := range c.words[5:] {
-		id, ok := parseStreamID(word, 0)
+		id, ok := ParseStreamID(word, 0)
 		if !ok {
 			break
 		}
 		ids = append(ids, id)
 	}
-	now := c.now()
+	now := c.Now()
 	o, ok := c.claimOptions(5+len(ids), now)
 	if !ok {
 		return
 	}
-	if g.last.less(o.last) {
-		g.SetPosition(o.last, g.read)
+	if g.Last.Less(o.last) {
+		g.SetPosition(o.last, g.Read)
 	}
-	m := g.visit(c.words[3], now, seenResolution)
-	var claimed []streamEntry
+	m := g.Visit(c.words[3], now, seenResolution)
+	var claimed []Entry
 	for _, id := range ids {
-		p := g.pending(id)
+		p := g.Pending(id)
 		if p == nil && !o.force {
 			continue
 		}
-		switch e, exist := g.Stream().entry(id); {
+		switch e, exist := g.Stream().Entry(id); {
 		case !exist && p != nil:
-			g.acknowledge(p)
-		case exist && (p == nil || p.idle(now) >= minIdle):
-			p = g.deliver(id, m, now)
-			if p.delivered = o.delivered; o.deliveries >= 0 {
-				p.deliveries = o.deliveries
+			g.Acknowledge(p)
+		case exist && (p == nil || p.Idle(now) >= minIdle):
+			p = g.Deliver(id, m, now)
+			if p.Delivered = o.delivered; o.deliveries >= 0 {
+				p.Deliveries = o.deliveries
 			} else if !o.justID {
-				p.deliveries++
+				p.Deliveries++
 			}
 			claimed = append(claimed, e)
 		}
 	}
-	g.save()
+	g.Save()
 	c.replyClaimed(claimed, o.justID)
 }
 
-func (c *call) replyClaimed(all []streamEntry, justID bool) {
+func (c *call) replyClaimed(all []Entry, justID bool) {
 	if !justID {
 		c.replyEntries(all)
 		return
 	}
 	c.Out.Array(len(all))
 	for _, e := range all {
-		c.replyID(e.id)
+		c.replyID(e.ID)
 	}
 }
 
@@ -255,28 +255,28 @@ func xautoclaim(c *call) {
 	if g == nil {
 		return
 	}
-	now := c.now()
-	m := g.visit(c.words[3], now, seenResolution)
+	now := c.Now()
+	m := g.Visit(c.words[3], now, seenResolution)
 	var claimed delivery
-	var deleted []streamEntry
-	var cursor streamID
+	var deleted []Entry
+	var cursor StreamID
 	count = min(count, maxDelivered)
 	attempts := count * autoclaimAttempts
-	g.eachPending(nil, from, func(p *pendingEntry) bool {
+	g.EachPending(nil, from, func(p *Pending) bool {
 		room := true
-		if e, exist := g.Stream().entry(p.id); !exist {
-			g.acknowledge(p)
+		if e, exist := g.Stream().Entry(p.ID); !exist {
+			g.Acknowledge(p)
 			deleted = append(deleted, e)
-		} else if p.idle(now) >= minIdle {
-			if g.deliver(p.id, m, now); !justID {
-				p.deliveries++
+		} else if p.Idle(now) >= minIdle {
+			if g.Deliver(p.ID, m, now); !justID {
+				p.Deliveries++
 			}
 			room = claimed.add(e, 0)
 		}
 		cursor, attempts = p.Next(), attempts-1
 		return room && attempts > 0 && int64(len(claimed.entries)+len(deleted)) < count
 	})
-	g.save()
+	g.Save()
 	c.Out.Array(3)
 	c.replyID(cursor)
 	c.replyClaimed(claimed.entries, justID)

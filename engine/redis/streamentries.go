@@ -8,7 +8,7 @@ import (
 
 // newID is the ID argument of XADD: "*", "MS-*" or an ID.
 type newID struct {
-	id              streamID
+	id              StreamID
 	autoMS, autoSeq bool
 }
 
@@ -17,18 +17,18 @@ func parseNewID(word []byte) (n newID, ok bool) {
 		return newID{autoMS: true, autoSeq: true}, true
 	}
 	word, n.autoSeq = bytes.CutSuffix(word, []byte("-*"))
-	n.id, ok = parseStreamID(word, 0)
+	n.id, ok = ParseStreamID(word, 0)
 	return n, ok && !(n.autoSeq && bytes.Contains(word, []byte("-")))
 }
 
 // resolve returns the ID for a stream whose last ID is below maxStreamID. The caller checks that it
 // is above last.
-func (n newID) resolve(last streamID, now int64) streamID {
+func (n newID) resolve(last StreamID, now int64) StreamID {
 	switch {
-	case n.autoMS && uint64(now) > last.ms:
-		return streamID{ms: uint64(now)}
-	case n.autoMS, n.autoSeq && n.id.ms == last.ms && last.seq < math.MaxUint64:
-		return last.next()
+	case n.autoMS && uint64(now) > last.MS:
+		return StreamID{MS: uint64(now)}
+	case n.autoMS, n.autoSeq && n.id.MS == last.MS && last.Seq < math.MaxUint64:
+		return last.Next()
 	}
 	return n.id
 }
@@ -72,24 +72,24 @@ func xadd(c *call) {
 	if !ok {
 		return
 	}
-	switch id := want.resolve(s.last, c.now()); {
-	case !s.exists() && !create:
+	switch id := want.resolve(s.Last, c.Now()); {
+	case !s.Exists() && !create:
 		c.Out.Null()
-	case s.last == maxStreamID:
+	case s.Last == MaxStreamID:
 		c.fail("ERR The stream has exhausted the last possible ID, unable to add more items")
-	case !s.last.less(id):
+	case !s.Last.Less(id):
 		c.fail("ERR The ID specified in XADD is equal or smaller than the target stream top item")
 	default:
-		s.add(id, fields)
-		s.trim(&r.trimRule)
-		s.save()
+		s.Add(id, fields)
+		s.Trim(&r.TrimRule)
+		s.Save()
 		c.replyID(id)
 	}
 }
 
 func xlen(c *call) {
 	if s, ok := c.openStream(c.words[1]); ok {
-		c.Out.Int(s.length)
+		c.Out.Int(s.Length)
 	}
 }
 
@@ -113,10 +113,10 @@ func (c *call) streamRange(start, end int) {
 	}
 	switch s, ok := c.openStream(c.words[1]); {
 	case !ok:
-	case s.exists() && count <= 0:
+	case s.Exists() && count <= 0:
 		c.Out.NullArray()
 	default:
-		c.replyEntries(s.entries(from, to, end < start, count))
+		c.replyEntries(s.Entries(from, to, end < start, count))
 	}
 }
 
@@ -125,7 +125,7 @@ func xdel(c *call) {
 	if !ok {
 		return
 	}
-	if !s.exists() {
+	if !s.Exists() {
 		c.Out.Int(0)
 		return
 	}
@@ -141,7 +141,7 @@ func xsetid(c *call) {
 	if !ok {
 		return
 	}
-	added, maxDeleted := int64(-1), streamID{}
+	added, maxDeleted := int64(-1), StreamID{}
 	for i := 3; i < len(c.words); i += 2 {
 		problem := ""
 		switch option := strings.ToUpper(string(c.words[i])); {
@@ -150,7 +150,7 @@ func xsetid(c *call) {
 				problem = "ERR entries_added must be positive"
 			}
 		case option == "MAXDELETEDID" && i+1 < len(c.words):
-			if maxDeleted, ok = c.idAt(i + 1); ok && last.less(maxDeleted) {
+			if maxDeleted, ok = c.idAt(i + 1); ok && last.Less(maxDeleted) {
 				problem = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
 			}
 		default:
@@ -165,30 +165,30 @@ func xsetid(c *call) {
 	}
 	switch s, ok := c.openStream(c.words[1]); {
 	case !ok:
-	case !s.exists():
+	case !s.Exists():
 		c.fail(noSuchKey)
-	case last.less(s.maxDeleted):
+	case last.Less(s.MaxDeleted):
 		c.fail("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
-	case last.less(s.last) && last.less(s.top()):
+	case last.Less(s.Last) && last.Less(s.Top()):
 		c.fail("ERR The ID specified in XSETID is smaller than the target stream top item")
-	case added >= 0 && added < s.length:
+	case added >= 0 && added < s.Length:
 		c.fail("ERR The entries_added specified in XSETID is smaller than the target stream length")
 	default:
 		s.SetLast(last)
 		if added >= 0 {
-			s.added = added
+			s.Added = added
 		}
-		if !maxDeleted.isZero() {
-			s.maxDeleted = maxDeleted
+		if !maxDeleted.IsZero() {
+			s.MaxDeleted = maxDeleted
 		}
-		s.save()
+		s.Save()
 		c.Out.Status("OK")
 	}
 }
 
 // openStream opens a key that must be a stream or absent. If ok is false, an error was replied.
-func (c *call) openStream(name []byte) (s *stream, ok bool) {
-	k, ok := c.as(name, aStream)
+func (c *call) openStream(name []byte) (s *Stream, ok bool) {
+	k, ok := c.as(name, KindStream)
 	if !ok {
 		return nil, false
 	}
@@ -196,9 +196,9 @@ func (c *call) openStream(name []byte) (s *stream, ok bool) {
 }
 
 // replyEntry replies with an entry's ID and its fields.
-func (c *call) replyEntry(e streamEntry) {
+func (c *call) replyEntry(e Entry) {
 	c.Out.Array(2)
-	c.replyID(e.id)
+	c.replyID(e.ID)
 	if e.Deleted() {
 		c.Out.NullArray()
 		return
@@ -213,7 +213,7 @@ func (c *call) replyEntry(e streamEntry) {
 	}
 }
 
-func (c *call) replyEntries(all []streamEntry) {
+func (c *call) replyEntries(all []Entry) {
 	c.Out.Array(len(all))
 	for _, e := range all {
 		c.replyEntry(e)

@@ -11,12 +11,12 @@ const (
 
 // openGroup opens the stream and the group that words 1 and 2 name. If g is nil, an error was
 // replied.
-func (c *call) openGroup() (g *streamGroup) {
+func (c *call) openGroup() (g *Group) {
 	s, ok := c.openStream(c.words[1])
 	if !ok {
 		return nil
 	}
-	if g = s.group(c.words[2]); g == nil {
+	if g = s.Group(c.words[2]); g == nil {
 		c.fail(noKeyOrGroup(c.words[1], c.words[2]))
 	}
 	return g
@@ -80,7 +80,7 @@ func xgroup(c *call) { c.runStreamSubcommand(xgroupSubcommands) }
 
 // groupOptions parses the options of XGROUP CREATE and SETID.
 func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
-	read = unknownCount
+	read = UnknownCount
 	for i := 5; i < len(c.words); i++ {
 		switch {
 		case creating && isWord(c.words[i], "mkstream"):
@@ -90,7 +90,7 @@ func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
 			if read, ok = c.intAt(i); !ok {
 				return 0, false, false
 			}
-			if read < unknownCount {
+			if read < UnknownCount {
 				c.fail("ERR value for ENTRIESREAD must be positive or -1")
 				return 0, false, false
 			}
@@ -103,9 +103,9 @@ func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
 }
 
 // xgroupStream opens the stream of an XGROUP subcommand. If it is nil, an error was replied.
-func (c *call) xgroupStream(mayBeAbsent bool) *stream {
+func (c *call) xgroupStream(mayBeAbsent bool) *Stream {
 	s, ok := c.openStream(c.words[2])
-	if ok && !s.exists() && !mayBeAbsent {
+	if ok && !s.Exists() && !mayBeAbsent {
 		c.fail("ERR The XGROUP subcommand requires the key to exist. " +
 			"Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")
 		return nil
@@ -114,9 +114,9 @@ func (c *call) xgroupStream(mayBeAbsent bool) *stream {
 }
 
 // xgroupGroup is like xgroupStream for a group that must exist.
-func (c *call) xgroupGroup() (g *streamGroup) {
+func (c *call) xgroupGroup() (g *Group) {
 	if s := c.xgroupStream(false); s != nil {
-		if g = s.group(c.words[3]); g == nil {
+		if g = s.Group(c.words[3]); g == nil {
 			c.fail(noGroup(c.words[2], c.words[3]))
 		}
 	}
@@ -132,19 +132,19 @@ func xgroupCreate(c *call) {
 	if s == nil {
 		return
 	}
-	last := s.last
+	last := s.Last
 	if string(c.words[4]) != "$" {
 		if last, ok = c.idAt(4); !ok {
 			return
 		}
 	}
-	if s.group(c.words[3]) != nil {
+	if s.Group(c.words[3]) != nil {
 		c.fail("BUSYGROUP Consumer Group name already exists")
 		return
 	}
-	g := s.addGroup(c.words[3])
+	g := s.AddGroup(c.words[3])
 	g.SetPosition(last, read)
-	g.save()
+	g.Save()
 	c.Out.Status("OK")
 }
 
@@ -157,10 +157,10 @@ func xgroupSetID(c *call) {
 	if g == nil {
 		return
 	}
-	var last streamID
+	var last StreamID
 	switch string(c.words[4]) {
 	case "$":
-		last = g.Stream().last
+		last = g.Stream().Last
 	case "-", "+":
 		last, _ = c.boundAt(4, false)
 	default:
@@ -169,8 +169,8 @@ func xgroupSetID(c *call) {
 		}
 	}
 	g.SetPosition(last, read)
-	g.save()
-	g.Stream().save()
+	g.Save()
+	g.Stream().Save()
 	c.Out.Status("OK")
 }
 
@@ -179,9 +179,9 @@ func xgroupDestroy(c *call) {
 	if s == nil {
 		return
 	}
-	g := s.group(c.words[3])
+	g := s.Group(c.words[3])
 	if g != nil {
-		g.destroy()
+		g.Destroy()
 	}
 	c.Out.Yes(g != nil)
 }
@@ -191,11 +191,11 @@ func xgroupCreateConsumer(c *call) {
 	if g == nil {
 		return
 	}
-	absent := g.consumer(c.words[4]) == nil
+	absent := g.Consumer(c.words[4]) == nil
 	if absent {
-		g.visit(c.words[4], c.now(), 0)
-		g.save()
-		g.Stream().save()
+		g.Visit(c.words[4], c.Now(), 0)
+		g.Save()
+		g.Stream().Save()
 	}
 	c.Out.Yes(absent)
 }
@@ -205,13 +205,13 @@ func xgroupDelConsumer(c *call) {
 	if g == nil {
 		return
 	}
-	m := g.consumer(c.words[4])
+	m := g.Consumer(c.words[4])
 	if m == nil {
 		c.Out.Int(0)
 		return
 	}
-	c.Out.Int(m.list.count)
+	c.Out.Int(m.PendingList.Count)
 	g.RemoveConsumer(m)
-	g.save()
-	g.Stream().save()
+	g.Save()
+	g.Stream().Save()
 }

@@ -9,9 +9,9 @@ var xinfoSubcommands = []streamSubcommand{
 func xinfo(c *call) { c.runStreamSubcommand(xinfoSubcommands) }
 
 // xinfoKey opens the stream of an XINFO subcommand. If it is nil, an error was replied.
-func (c *call) xinfoKey() *stream {
+func (c *call) xinfoKey() *Stream {
 	s, ok := c.openStream(c.words[2])
-	if ok && !s.exists() {
+	if ok && !s.Exists() {
 		c.fail(noSuchKey)
 		return nil
 	}
@@ -23,7 +23,7 @@ func (c *call) intField(name string, n int64) {
 	c.Out.Int(n)
 }
 
-func (c *call) idField(name string, id streamID) {
+func (c *call) idField(name string, id StreamID) {
 	c.Out.Text(name)
 	c.replyID(id)
 }
@@ -34,10 +34,10 @@ func (c *call) nameField(name []byte) {
 }
 
 // positionFields replies with the three fields that say how far a group has read.
-func (c *call) positionFields(g *streamGroup) {
-	c.idField("last-delivered-id", g.last)
-	for i, n := range []int64{g.read, g.lag()} {
-		if c.Out.Text([]string{"entries-read", "lag"}[i]); n == unknownCount {
+func (c *call) positionFields(g *Group) {
+	c.idField("last-delivered-id", g.Last)
+	for i, n := range []int64{g.Read, g.Lag()} {
+		if c.Out.Text([]string{"entries-read", "lag"}[i]); n == UnknownCount {
 			c.Out.Null()
 		} else {
 			c.Out.Int(n)
@@ -50,13 +50,13 @@ func xinfoGroups(c *call) {
 	if s == nil {
 		return
 	}
-	groups := s.allGroups()
+	groups := s.AllGroups()
 	c.Out.Array(len(groups))
 	for _, g := range groups {
 		c.Out.Map(6)
-		c.nameField(g.name)
-		c.intField("consumers", g.consumerCount)
-		c.intField("pending", g.list.count)
+		c.nameField(g.Name)
+		c.intField("consumers", g.ConsumerCount)
+		c.intField("pending", g.PendingList.Count)
 		c.positionFields(g)
 	}
 }
@@ -66,22 +66,22 @@ func xinfoConsumers(c *call) {
 	if s == nil {
 		return
 	}
-	g := s.group(c.words[3])
+	g := s.Group(c.words[3])
 	if g == nil {
 		c.fail(noGroup(c.words[2], c.words[3]))
 		return
 	}
-	consumers, now := g.allConsumers(), c.now()
+	consumers, now := g.AllConsumers(), c.Now()
 	c.Out.Array(len(consumers))
 	for _, m := range consumers {
 		c.Out.Map(4)
-		c.nameField(m.name)
-		c.intField("pending", m.list.count)
-		c.intField("idle", max(now-m.seen, 0))
-		if m.active < 0 {
+		c.nameField(m.Name)
+		c.intField("pending", m.PendingList.Count)
+		c.intField("idle", max(now-m.Seen, 0))
+		if m.Active < 0 {
 			c.intField("inactive", -1)
 		} else {
-			c.intField("inactive", max(now-m.active, 0))
+			c.intField("inactive", max(now-m.Active, 0))
 		}
 	}
 }
@@ -99,10 +99,10 @@ func xinfoStream(c *call) {
 	case len(options) == 0:
 		c.Out.Map(10)
 		c.streamFields(s)
-		c.intField("groups", s.groups)
+		c.intField("groups", s.GroupCount)
 		for i, name := range []string{"first-entry", "last-entry"} {
 			c.Out.Text(name)
-			if end := s.entries(s.first, s.last, i == 1, 1); len(end) > 0 {
+			if end := s.Entries(s.First, s.Last, i == 1, 1); len(end) > 0 {
 				c.replyEntry(end[0])
 			} else {
 				c.Out.Null()
@@ -125,8 +125,8 @@ func xinfoStream(c *call) {
 	c.Out.Map(9)
 	c.streamFields(s)
 	c.Out.Text("entries")
-	c.replyEntries(s.entries(s.first, s.last, false, count))
-	groups := s.allGroups()
+	c.replyEntries(s.Entries(s.First, s.Last, false, count))
+	groups := s.AllGroups()
 	c.Out.Text("groups")
 	c.Out.Array(len(groups))
 	for _, g := range groups {
@@ -135,43 +135,43 @@ func xinfoStream(c *call) {
 }
 
 // streamFields replies with the seven fields that both forms of XINFO STREAM start with.
-func (c *call) streamFields(s *stream) {
+func (c *call) streamFields(s *Stream) {
 	nodes := s.Nodes()
-	c.intField("length", s.length)
+	c.intField("length", s.Length)
 	c.intField("radix-tree-keys", nodes)
 	c.intField("radix-tree-nodes", nodes+1)
-	c.idField("last-generated-id", s.last)
-	c.idField("max-deleted-entry-id", s.maxDeleted)
-	c.intField("entries-added", s.added)
-	c.idField("recorded-first-entry-id", s.first)
+	c.idField("last-generated-id", s.Last)
+	c.idField("max-deleted-entry-id", s.MaxDeleted)
+	c.intField("entries-added", s.Added)
+	c.idField("recorded-first-entry-id", s.First)
 }
 
-func (c *call) replyFullGroup(g *streamGroup, count int64) {
+func (c *call) replyFullGroup(g *Group, count int64) {
 	c.Out.Map(7)
-	c.nameField(g.name)
+	c.nameField(g.Name)
 	c.positionFields(g)
 	c.pendingFields(g, nil, count)
-	consumers := g.allConsumers()
+	consumers := g.AllConsumers()
 	c.Out.Text("consumers")
 	c.Out.Array(len(consumers))
 	for _, m := range consumers {
 		c.Out.Map(5)
-		c.nameField(m.name)
-		c.intField("seen-time", m.seen)
-		c.intField("active-time", m.active)
+		c.nameField(m.Name)
+		c.intField("seen-time", m.Seen)
+		c.intField("active-time", m.Active)
 		c.pendingFields(g, m, count)
 	}
 }
 
 // pendingFields replies with the size and the first entries of a group's or consumer's list.
-func (c *call) pendingFields(g *streamGroup, owner *streamConsumer, count int64) {
-	list := g.list
+func (c *call) pendingFields(g *Group, owner *Consumer, count int64) {
+	list := g.PendingList
 	if owner != nil {
-		list = owner.list
+		list = owner.PendingList
 	}
-	c.intField("pel-count", list.count)
-	var found []*pendingEntry
-	g.eachPending(owner, streamID{}, func(p *pendingEntry) bool {
+	c.intField("pel-count", list.Count)
+	var found []*Pending
+	g.EachPending(owner, StreamID{}, func(p *Pending) bool {
 		found = append(found, p)
 		return int64(len(found)) != count
 	})
@@ -180,13 +180,13 @@ func (c *call) pendingFields(g *streamGroup, owner *streamConsumer, count int64)
 	for _, p := range found {
 		if owner == nil {
 			c.Out.Array(4)
-			c.replyID(p.id)
-			c.Out.Bulk(p.consumer)
+			c.replyID(p.ID)
+			c.Out.Bulk(p.Consumer)
 		} else {
 			c.Out.Array(3)
-			c.replyID(p.id)
+			c.replyID(p.ID)
 		}
-		c.Out.Int(p.delivered)
-		c.Out.Int(p.deliveries)
+		c.Out.Int(p.Delivered)
+		c.Out.Int(p.Deliveries)
 	}
 }

@@ -87,29 +87,29 @@ func locateStreams(words [][]byte) (positions []int, problem string) {
 
 // streamStarts checks the streams of a read and returns the IDs after which it starts. For ">" that
 // is maxStreamID.
-func (c *call) streamStarts(r *streamRead) (after []streamID, ok bool) {
+func (c *call) streamStarts(r *streamRead) (after []StreamID, ok bool) {
 	for i, name := range r.keys {
 		s, ok := c.openStream(name)
 		if !ok {
 			return nil, false
 		}
-		id, problem := s.last, ""
+		id, problem := s.Last, ""
 		switch word := string(r.ids[i]); {
-		case r.grouped && s.group(r.group) == nil:
+		case r.grouped && s.Group(r.group) == nil:
 			problem = noKeyOrGroup(name, r.group) + " in XREADGROUP with GROUP option"
 		case r.grouped && (word == "$" || word == "+"):
 			problem = "ERR The " + word + " ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for pending ones"
 		case word == "$":
 		case word == "+":
-			if s.length > 0 {
-				id = s.top().previous()
+			if s.Length > 0 {
+				id = s.Top().Previous()
 			}
 		case word == ">" && r.grouped:
-			id = maxStreamID
+			id = MaxStreamID
 		case word == ">":
 			problem = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 		default:
-			if id, ok = parseStreamID(r.ids[i], 0); !ok {
+			if id, ok = ParseStreamID(r.ids[i], 0); !ok {
 				problem = invalidStreamID
 			}
 		}
@@ -130,19 +130,19 @@ func xread(c *call) {
 		return
 	}
 	var names [][]byte
-	var found [][]streamEntry
+	var found [][]Entry
 	for i, name := range r.keys {
 		// The stream is opened again, because it may be named twice.
 		s, _ := c.openStream(name)
-		var entries []streamEntry
-		history := r.grouped && after[i] != maxStreamID
+		var entries []Entry
+		history := r.grouped && after[i] != MaxStreamID
 		switch {
 		case r.grouped:
-			if g := s.group(r.group); g != nil {
-				entries = r.serve(g, after[i], c.now())
+			if g := s.Group(r.group); g != nil {
+				entries = r.serve(g, after[i], c.Now())
 			}
-		case after[i].less(s.last):
-			entries = s.entries(after[i].next(), s.last, false, r.count)
+		case after[i].Less(s.Last):
+			entries = s.Entries(after[i].Next(), s.Last, false, r.count)
 		}
 		if history || len(entries) > 0 {
 			names, found = append(names, name), append(found, entries)
@@ -174,43 +174,43 @@ const (
 
 // delivery collects the entries that a command delivers to a consumer.
 type delivery struct {
-	entries []streamEntry
+	entries []Entry
 	bytes   int
 }
 
 // add reports whether there is room for more, given the command's COUNT.
-func (d *delivery) add(e streamEntry, count int64) bool {
+func (d *delivery) add(e Entry, count int64) bool {
 	d.entries, d.bytes = append(d.entries, e), d.bytes+e.Size()
 	return int64(len(d.entries)) != count && len(d.entries) < maxDelivered && d.bytes < maxDeliveredBytes
 }
 
 // serve delivers new entries if after is maxStreamID, and otherwise the consumer's pending entries.
-func (r *streamRead) serve(g *streamGroup, after streamID, now int64) []streamEntry {
+func (r *streamRead) serve(g *Group, after StreamID, now int64) []Entry {
 	var d delivery
 	resolution := int64(seenResolution)
 	if r.timeout >= 0 {
 		resolution = blockedSeenResolution
 	}
-	m := g.visit(r.consumer, now, resolution)
+	m := g.Visit(r.consumer, now, resolution)
 	switch {
-	case after != maxStreamID:
-		g.eachPending(m, after.next(), func(p *pendingEntry) bool {
-			e, exist := g.Stream().entry(p.id)
+	case after != MaxStreamID:
+		g.EachPending(m, after.Next(), func(p *Pending) bool {
+			e, exist := g.Stream().Entry(p.ID)
 			if exist {
-				p.delivered, p.deliveries = now, p.deliveries+1
-				g.touch(p)
+				p.Delivered, p.Deliveries = now, p.Deliveries+1
+				g.Touch(p)
 			}
 			return d.add(e, r.count)
 		})
-	case g.last.less(g.Stream().last):
-		g.Stream().eachEntry(g.last.next(), g.Stream().last, false, r.count, func(e streamEntry) bool { return d.add(e, r.count) })
+	case g.Last.Less(g.Stream().Last):
+		g.Stream().EachEntry(g.Last.Next(), g.Stream().Last, false, r.count, func(e Entry) bool { return d.add(e, r.count) })
 		for _, e := range d.entries {
-			if g.advance(e.id); !r.noAck {
-				g.deliver(e.id, m, now).deliveries = 1
+			if g.Advance(e.ID); !r.noAck {
+				g.Deliver(e.ID, m, now).Deliveries = 1
 			}
 		}
 	}
-	g.save()
+	g.Save()
 	return d.entries
 }
 

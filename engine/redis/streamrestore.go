@@ -27,8 +27,8 @@ func (a *restoreArgs) word() (w []byte) {
 	return w
 }
 
-func (a *restoreArgs) id() streamID {
-	id, ok := parseStreamID(a.word(), 0)
+func (a *restoreArgs) id() StreamID {
+	id, ok := ParseStreamID(a.word(), 0)
 	a.invalid = a.invalid || !ok
 	return id
 }
@@ -55,7 +55,7 @@ func xrestore(c *call) {
 }
 
 // parse parses a form of StreamRestore, and returns the function that applies it.
-func (a *restoreArgs) parse(s *stream, form string) func() {
+func (a *restoreArgs) parse(s *Stream, form string) func() {
 	var part StreamPart
 	switch form {
 	case "ENTRY":
@@ -64,14 +64,14 @@ func (a *restoreArgs) parse(s *stream, form string) func() {
 		part, a.words = EntryPart{ID: id, Fields: a.words}, nil
 	case "COUNTERS":
 		n := CountersPart{Last: a.id(), MaxDeleted: a.id(), Added: a.int()}
-		part, a.invalid = n, a.invalid || n.Last.less(s.last)
+		part, a.invalid = n, a.invalid || n.Last.Less(s.Last)
 	case "GROUP":
 		part = GroupPart{Name: a.word(), Last: a.id(), Read: a.int()}
 	case "CONSUMER":
 		part = ConsumerPart{Group: a.word(), Name: a.word(), Seen: a.int(), Active: a.int()}
 	case "PENDING":
 		p := PendingPart{Group: a.word(), Consumer: a.word(), ID: a.id(), Delivered: a.int(), Deliveries: a.int()}
-		part, a.invalid = p, a.invalid || p.ID.isZero()
+		part, a.invalid = p, a.invalid || p.ID.IsZero()
 	case "ADVANCE":
 		group, id := a.word(), a.id()
 		return func() { advanceGroup(s, group, id) }
@@ -81,11 +81,11 @@ func (a *restoreArgs) parse(s *stream, form string) func() {
 	return func() { s.Restore(part) }
 }
 
-func advanceGroup(s *stream, name []byte, id streamID) {
-	if g := s.group(name); g != nil && g.last.less(id) {
-		for _, e := range s.entries(g.last.next(), id, false, 0) {
-			g.advance(e.id)
+func advanceGroup(s *Stream, name []byte, id StreamID) {
+	if g := s.Group(name); g != nil && g.Last.Less(id) {
+		for _, e := range s.Entries(g.Last.Next(), id, false, 0) {
+			g.Advance(e.ID)
 		}
-		g.save()
+		g.Save()
 	}
 }

@@ -3,15 +3,15 @@ package redis
 import "strings"
 
 // defaultTrimLimit is the LIMIT of approximate trimming, as in Redis.
-const defaultTrimLimit = 100 * nodeEntries
+const defaultTrimLimit = 100 * NodeEntries
 
 // trimOptions holds the trimming options of XADD and XTRIM.
 type trimOptions struct {
-	trimRule
+	TrimRule
 	hasLimit bool
 }
 
-func (r *trimOptions) given() bool { return r.byLength || r.byID }
+func (r *trimOptions) given() bool { return r.ByLength || r.ByID }
 
 // trimOption parses the option at word i, and returns the position after it, or i for any other
 // word. If ok is false, an error was replied.
@@ -24,7 +24,7 @@ func (c *call) trimOption(r *trimOptions, i int) (next int, ok bool) {
 	case "KEEPREF": // the default of Redis 8.2
 		return i + 1, true
 	case "LIMIT":
-		if r.limit, ok = c.intAt(i + 1); ok && r.limit < 0 {
+		if r.Limit, ok = c.intAt(i + 1); ok && r.Limit < 0 {
 			c.fail("ERR The LIMIT argument must be >= 0.")
 			ok = false
 		}
@@ -40,15 +40,15 @@ func (c *call) trimOption(r *trimOptions, i int) (next int, ok bool) {
 	}
 	i++
 	if sign := string(c.words[i]); (sign == "~" || sign == "=") && i+1 < len(c.words) {
-		r.approximate = sign == "~"
+		r.Approximate = sign == "~"
 		i++
 	}
-	if r.byID = option == "MINID"; r.byID {
-		r.minID, ok = c.idAt(i)
+	if r.ByID = option == "MINID"; r.ByID {
+		r.MinID, ok = c.idAt(i)
 		return i + 1, ok
 	}
-	r.byLength = true
-	if r.maxLength, ok = c.intAt(i); ok && r.maxLength < 0 {
+	r.ByLength = true
+	if r.MaxLength, ok = c.intAt(i); ok && r.MaxLength < 0 {
 		c.fail("ERR The MAXLEN argument must be >= 0.")
 		ok = false
 	}
@@ -58,15 +58,15 @@ func (c *call) trimOption(r *trimOptions, i int) (next int, ok bool) {
 // checkTrimRule checks the combination of options and sets the default limit.
 func (c *call) checkTrimRule(r *trimOptions, required bool) bool {
 	switch {
-	case r.limit > 0 && !r.given():
+	case r.Limit > 0 && !r.given():
 		c.fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
 	case required && !r.given():
 		c.fail("ERR syntax error, XTRIM must be called with a trimming strategy")
-	case r.hasLimit && !r.approximate:
+	case r.hasLimit && !r.Approximate:
 		c.fail("ERR syntax error, LIMIT cannot be used without the special ~ option")
 	default:
-		if r.approximate && !r.hasLimit {
-			r.limit = defaultTrimLimit
+		if r.Approximate && !r.hasLimit {
+			r.Limit = defaultTrimLimit
 		}
 		return true
 	}
@@ -92,9 +92,9 @@ func xtrim(c *call) {
 	if !ok {
 		return
 	}
-	n := s.trim(&r.trimRule)
+	n := s.Trim(&r.TrimRule)
 	if n > 0 {
-		s.save()
+		s.Save()
 	}
 	c.Out.Int(n)
 }

@@ -7,13 +7,13 @@ import (
 )
 
 func get(c *call) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	switch {
 	case !ok:
-	case k.kind == nothing:
+	case k.Kind() == KindNone:
 		c.Out.Null()
 	default:
-		c.Out.Bulk(k.str)
+		c.Out.Bulk(k.Bytes())
 	}
 }
 
@@ -57,27 +57,27 @@ func set(c *call) {
 		c.fail(syntaxError)
 		return
 	}
-	k := c.openToReplace(c.words[1], nx || xx || old || l.keep || compare)
+	k := c.OpenToReplace(c.words[1], nx || xx || old || l.keep || compare)
 	switch {
-	case k.kind == foreign:
+	case k.Kind() == KindForeign:
 		c.fail(notOurs)
 		return
-	case (old || compare) && k.kind > aString:
+	case (old || compare) && k.Kind() > KindString:
 		c.fail(wrongType)
 		return
 	}
-	there := k.kind != nothing
-	was, had := k.str, k.kind == aString
+	there := k.Kind() != KindNone
+	was, had := k.Bytes(), k.Kind() == KindString
 	if !(nx && there || xx && !there || compare && ifEqual != (had && bytes.Equal(was, compared))) {
 		switch {
 		case l.past:
-			c.open(c.words[1]).clear()
+			c.Open(c.words[1]).Clear()
 		case l.keep && there:
-			k.assign(c.words[2], k.expiry())
+			k.Assign(c.words[2], k.Expiry())
 		case l.given:
-			k.assign(c.words[2], l.expiry)
+			k.Assign(c.words[2], l.expiry)
 		default:
-			k.setString(c.words[2], c.Env.Lasting())
+			k.SetString(c.words[2], c.Env.Lasting())
 		}
 		if !old {
 			c.Out.Status("OK")
@@ -103,16 +103,16 @@ func firstRecords(k Locator, cmd *Command, words [][]byte, add func(raw []byte))
 }
 
 func setnx(c *call) {
-	k := c.open(c.words[1])
-	if k.kind == foreign {
+	k := c.Open(c.words[1])
+	if k.Kind() == KindForeign {
 		c.fail(notOurs)
 		return
 	}
-	if k.kind != nothing {
+	if k.Kind() != KindNone {
 		c.Out.Int(0)
 		return
 	}
-	k.setString(c.words[2], c.Env.Lasting())
+	k.SetString(c.words[2], c.Env.Lasting())
 	c.Out.Int(1)
 }
 
@@ -131,22 +131,22 @@ func (c *call) setFor(u unit, most int64) {
 		c.fail("ERR invalid expire time in " + c.cmd.Name)
 		return
 	}
-	k := c.openToReplace(c.words[1], false)
-	if k.kind == foreign {
+	k := c.OpenToReplace(c.words[1], false)
+	if k.Kind() == KindForeign {
 		c.fail(notOurs)
 		return
 	}
-	k.assign(c.words[3], e)
+	k.Assign(c.words[3], e)
 	c.Out.Status("OK")
 }
 
 func getset(c *call) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	was, had := k.str, k.kind == aString
-	k.setString(c.words[2], c.Env.Lasting())
+	was, had := k.Bytes(), k.Kind() == KindString
+	k.SetString(c.words[2], c.Env.Lasting())
 	c.stringOrNull(was, had)
 }
 
@@ -159,13 +159,13 @@ func (c *call) stringOrNull(s []byte, exist bool) {
 }
 
 func getdel(c *call) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	c.stringOrNull(k.str, k.kind == aString)
-	if k.kind == aString {
-		k.clear()
+	c.stringOrNull(k.Bytes(), k.Kind() == KindString)
+	if k.Kind() == KindString {
+		k.Clear()
 	}
 }
 
@@ -185,17 +185,17 @@ func getex(c *call) {
 			return
 		}
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	c.stringOrNull(k.str, k.kind == aString)
+	c.stringOrNull(k.Bytes(), k.Kind() == KindString)
 	switch {
-	case k.kind == nothing || !l.given:
+	case k.Kind() == KindNone || !l.given:
 	case l.past:
-		k.clear()
-	case l.expiry != k.expiry():
-		k.expireAt(l.expiry)
+		k.Clear()
+	case l.expiry != k.Expiry():
+		k.ExpireAt(l.expiry)
 	}
 }
 
@@ -203,8 +203,8 @@ func getex(c *call) {
 func mget(c *call) {
 	c.Out.Array(len(c.words) - 1)
 	for _, name := range c.words[1:] {
-		k := c.open(name)
-		c.stringOrNull(k.str, k.kind == aString)
+		k := c.Open(name)
+		c.stringOrNull(k.Bytes(), k.Kind() == KindString)
 	}
 }
 
@@ -215,17 +215,17 @@ func mset(c *call) {
 	}
 	never := c.cmd.Name == "msetnx"
 	for i := 1; i < len(c.words); i += 2 {
-		switch k := c.open(c.words[i]); {
-		case k.kind == foreign:
+		switch k := c.Open(c.words[i]); {
+		case k.Kind() == KindForeign:
 			c.fail(notOurs)
 			return
-		case never && k.kind != nothing:
+		case never && k.Kind() != KindNone:
 			c.Out.Int(0)
 			return
 		}
 	}
 	for i := 1; i < len(c.words); i += 2 {
-		c.open(c.words[i]).setString(c.words[i+1], c.Env.Lasting())
+		c.Open(c.words[i]).SetString(c.words[i+1], c.Env.Lasting())
 	}
 	if never {
 		c.Out.Int(1)
@@ -235,21 +235,21 @@ func mset(c *call) {
 }
 
 func appendTo(c *call) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	switch {
 	case !ok:
 		return
-	case len(k.str)+len(c.words[2]) > MaxString:
+	case len(k.Bytes())+len(c.words[2]) > MaxString:
 		c.fail(tooLong)
 		return
 	}
-	k.change(append(bytes.Clone(k.str), c.words[2]...))
-	c.Out.Int(int64(len(k.str)))
+	k.SetValue(append(bytes.Clone(k.Bytes()), c.words[2]...))
+	c.Out.Int(int64(len(k.Bytes())))
 }
 
 func strlen(c *call) {
-	if k, ok := c.as(c.words[1], aString); ok {
-		c.Out.Int(int64(len(k.str)))
+	if k, ok := c.as(c.words[1], KindString); ok {
+		c.Out.Int(int64(len(k.Bytes())))
 	}
 }
 
@@ -262,15 +262,15 @@ func getrange(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	if from, to = pieceOf(from, to, int64(len(k.str)), true); from > to {
+	if from, to = pieceOf(from, to, int64(len(k.Bytes())), true); from > to {
 		c.Out.Bulk(nil)
 		return
 	}
-	c.Out.Bulk(k.str[from : to+1])
+	c.Out.Bulk(k.Bytes()[from : to+1])
 }
 
 func setrange(c *call) {
@@ -282,18 +282,18 @@ func setrange(c *call) {
 		c.fail("ERR offset is out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	switch piece := c.words[3]; {
 	case !ok:
 	case len(piece) == 0:
-		c.Out.Int(int64(len(k.str)))
+		c.Out.Int(int64(len(k.Bytes())))
 	case at > MaxString || int(at)+len(piece) > MaxString:
 		c.fail(tooLong)
 	default:
-		value := make([]byte, max(len(k.str), int(at)+len(piece)))
-		copy(value, k.str)
+		value := make([]byte, max(len(k.Bytes()), int(at)+len(piece)))
+		copy(value, k.Bytes())
 		copy(value[at:], piece)
-		k.change(value)
+		k.SetValue(value)
 		c.Out.Int(int64(len(value)))
 	}
 }
@@ -317,13 +317,13 @@ func (c *call) addWord(sign int64) {
 
 // add changes a counter like the Pegasus INCR, which works on the same records.
 func (c *call) add(n int64) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
 	var base int64
-	if len(k.str) > 0 {
-		if base, ok = looseInt(k.str); !ok {
+	if len(k.Bytes()) > 0 {
+		if base, ok = looseInt(k.Bytes()); !ok {
 			c.fail(badCounter)
 			return
 		}
@@ -332,7 +332,7 @@ func (c *call) add(n int64) {
 		c.fail(badCounter)
 		return
 	}
-	k.change(formatInt(base + n))
+	k.SetValue(formatInt(base + n))
 	c.Out.Int(base + n)
 }
 
@@ -341,12 +341,12 @@ func (c *call) add(n int64) {
 const badCounter = "ERR internal error 4"
 
 func incrbyfloat(c *call) {
-	k, ok := c.as(c.words[1], aString)
+	k, ok := c.as(c.words[1], KindString)
 	if !ok {
 		return
 	}
-	if text := c.addFloat(k.str, c.words[2], notFloat); text != nil {
-		k.change(text)
+	if text := c.addFloat(k.Bytes(), c.words[2], notFloat); text != nil {
+		k.SetValue(text)
 		c.Out.Bulk(text)
 	}
 }

@@ -4,4 +4,4 @@ package redis
 // arguments are the key and its earlier digest.
 const Watched = "watched"
 
-func watched(c *call) { c.Out.Bulk(c.digest(c.words[1])) }
+func watched(c *call) { c.Out.Bulk(c.Digest(c.words[1])) }

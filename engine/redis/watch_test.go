@@ -7,18 +7,18 @@ import (
 
 func TestWatchNoticesEveryChange(t *testing.T) {
 	first := element(0)
-	changes := map[kind][]string{
-		nothing: {"set k v;del k", "rpush k e;lpop k", "set k v px 5", "hset k f v;hpexpire k 5 fields 1 f"},
-		aHash:   {"hset k " + element(1999) + " v", "hdel k " + first, "hpexpire k 90000 fields 1 " + first, "expire k 100"},
-		aSet:    {"sadd k x;srem k x"},
-		aSorted: {"zincrby k 1 " + first, "zadd k 7 " + first},
-		aList:   {"lset k 0 x", "rpush k x;rpop k"},
+	changes := map[Kind][]string{
+		KindNone:   {"set k v;del k", "rpush k e;lpop k", "set k v px 5", "hset k f v;hpexpire k 5 fields 1 f"},
+		KindHash:   {"hset k " + element(1999) + " v", "hdel k " + first, "hpexpire k 90000 fields 1 " + first, "expire k 100"},
+		KindSet:    {"sadd k x;srem k x"},
+		KindSorted: {"zincrby k 1 " + first, "zadd k 7 " + first},
+		KindList:   {"lset k 0 x", "rpush k x;rpop k"},
 	}
 	for as, all := range changes {
 		for _, lines := range all {
 			for _, size := range []int{5, 2000} {
 				b := newClockedBench(t)
-				if as != nothing {
+				if as != KindNone {
 					b.plant("k", as, size, 0)
 				}
 				before := b.do("watched k")

@@ -47,12 +47,12 @@ type aborted string
 func (a aborted) Error() string { return string(a) }
 
 // abort makes the whole request reply with an error and have no effect.
-func (w *Work) abort(text string) { w.Stored.fail(aborted(text)) }
+func (w *Work) abort(text string) { w.Stop(aborted(text)) }
 
 // end replaces the reply of a request that was aborted or has exceeded a limit.
 func (w *Work) end() {
 	if len(w.Out.B) > MaxReply {
-		w.Stored.fail(ErrReplyTooLarge)
+		w.Stop(ErrReplyTooLarge)
 	}
 	if w.Blocked {
 		return
@@ -68,7 +68,7 @@ func (w *Work) end() {
 // Refuse discards the evaluation and replies with an error instead.
 func (w *Work) Refuse(text string) {
 	spent := w.Spent
-	w.begin(w.hash)
+	w.begin(w.HashKey())
 	if w.Spent = spent; cap(w.Out.B) > maxKept {
 		w.Out.B = nil
 	}

@@ -28,7 +28,7 @@ type zrange struct {
 }
 
 // scoreBound parses one end of a score range.
-func scoreBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
+func scoreBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
 	s, open := bytes.CutPrefix(s, []byte("("))
 	score, ok := resp.ParseFloat(s)
 	if !ok {
@@ -38,7 +38,7 @@ func scoreBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
 }
 
 // nameBound is like scoreBound for a range of names, ignoring scores.
-func nameBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
+func nameBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
 	switch {
 	case string(s) == "-":
 		b, _ = k.AllNames()
@@ -51,7 +51,7 @@ func nameBound(k sortedView, s []byte, upper bool) (b Bound, ok bool) {
 }
 
 // bounds parses both ends of a range, the lower one first.
-func (c *call) bounds(k sortedView, r *zrange, low, high []byte) bool {
+func (c *call) bounds(k Sorted, r *zrange, low, high []byte) bool {
 	var ok, fine bool
 	switch r.by {
 	case byRank:
@@ -79,26 +79,26 @@ func (c *call) bounds(k sortedView, r *zrange, low, high []byte) bool {
 }
 
 // members returns the members of the range.
-func (r *zrange) members(k sortedView) []scored {
+func (r *zrange) members(k Sorted) []Scored {
 	if r.by != byRank {
 		if r.offset < 0 {
 			return nil
 		}
-		return k.take(r.lower, r.upper, r.reverse, r.offset, r.count)
+		return k.Take(r.lower, r.upper, r.reverse, r.offset, r.count)
 	}
 	from, to := span(r.from, r.to, k.Count())
 	if from > to {
 		return nil
 	}
-	lower, upper := k.allScores()
+	lower, upper := k.AllScores()
 	if from > k.Count()/2 { // the other end is nearer
-		all := k.take(lower, upper, !r.reverse, k.Count()-1-to, to-from+1)
+		all := k.Take(lower, upper, !r.reverse, k.Count()-1-to, to-from+1)
 		for i, j := 0, len(all)-1; i < j; i, j = i+1, j-1 {
 			all[i], all[j] = all[j], all[i]
 		}
 		return all
 	}
-	return k.take(lower, upper, r.reverse, from, to-from+1)
+	return k.Take(lower, upper, r.reverse, from, to-from+1)
 }
 
 func zrangeOf(c *call) { c.ranged(zrange{count: -1}, c.words[1], 2, true, false) }
@@ -172,19 +172,19 @@ func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
 }
 
 // storeScored replaces a key with these members and replies with their number.
-func (c *call) storeScored(name []byte, members []scored) {
-	to := c.open(name)
-	if to.kind == foreign {
+func (c *call) storeScored(name []byte, members []Scored) {
+	to := c.Open(name)
+	if to.Kind() == KindForeign {
 		c.fail(notOurs)
 		return
 	}
-	to.exists() // fields without a head are replaced too
-	if to.clear(); len(members) > 0 {
-		to.become(aSorted)
+	to.Exists() // fields without a head are replaced too
+	if to.Clear(); len(members) > 0 {
+		to.Become(KindSorted)
 		for _, m := range members {
-			to.Sorted().setScore(m.name, m.score, 0, false)
+			to.Sorted().SetScore(m.Name, m.Score, 0, false)
 		}
-		to.writeHead()
+		to.Save()
 	}
 	c.Out.Int(int64(len(members)))
 }
@@ -195,7 +195,7 @@ func zlexcount(c *call) { c.counted(byName) }
 func (c *call) counted(how by) {
 	r := zrange{by: how, count: -1}
 	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
-		c.Out.Int(k.countBetween(r.lower, r.upper))
+		c.Out.Int(k.CountBetween(r.lower, r.upper))
 	}
 }
 
@@ -206,17 +206,17 @@ func zremrangebylex(c *call)   { c.removeRange(byName) }
 func (c *call) removeRange(how by) {
 	r := zrange{by: how, count: -1}
 	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
-		whole := how != byRank && k.covers(r.lower, r.upper)
+		whole := how != byRank && k.Covers(r.lower, r.upper)
 		if from, to := span(r.from, r.to, k.Count()); how == byRank {
 			whole = from == 0 && to == k.Count()-1
 		}
 		if whole && k.IsLarge() {
 			c.Out.Int(k.Count())
-			k.clear()
+			k.Clear()
 			return
 		}
 		all := r.members(k)
-		k.removeScored(all)
+		k.Remove(all)
 		c.Out.Int(int64(len(all)))
 	}
 }
@@ -255,8 +255,8 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 	}
 	sets := make([]map[string]float64, n)
 	for j, name := range names {
-		k := c.open(name)
-		if k.kind != nothing && k.kind != aSorted && k.kind != aSet {
+		k := c.Open(name)
+		if k.Kind() != KindNone && k.Kind() != KindSorted && k.Kind() != KindSet {
 			c.fail(wrongType)
 			return
 		}
@@ -265,9 +265,9 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 			sets[j][name] = sum(score*w.weights[j], 0)
 		}
 	}
-	var members []scored
+	var members []Scored
 	for name, score := range how(sets, &w) {
-		members = append(members, scored{[]byte(name), score})
+		members = append(members, Scored{[]byte(name), score})
 	}
 	sortScored(members)
 	if store {
@@ -312,14 +312,14 @@ func (c *call) weighing(w *aggregation, words [][]byte, store bool) bool {
 }
 
 // scoresOf returns the scores of all members. Members of a plain set score 1.
-func scoresOf(k *key) map[string]float64 {
+func scoresOf(k *Key) map[string]float64 {
 	all := map[string]float64{}
-	if k.kind == nothing {
+	if k.Kind() == KindNone {
 		return all
 	}
-	k.elements(func(name []byte, v engine.Value) bool {
+	k.Elements(func(name []byte, v engine.Value) bool {
 		all[string(name)] = 1
-		if k.kind == aSorted {
+		if k.Kind() == KindSorted {
 			all[string(name)], _ = resp.ParseFloat(v.User)
 		}
 		return true
@@ -373,8 +373,8 @@ func zintercard(c *call) {
 	}
 	sets := make([]map[string]float64, n)
 	for j, name := range c.words[2 : 2+n] {
-		k := c.open(name)
-		if k.kind != nothing && k.kind != aSorted && k.kind != aSet {
+		k := c.Open(name)
+		if k.Kind() != KindNone && k.Kind() != KindSorted && k.Kind() != KindSet {
 			c.fail(wrongType)
 			return
 		}
