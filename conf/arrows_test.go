@@ -62,7 +62,8 @@ var arrows = map[string][]string{
 	// its own.
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
-	"engine/redis":             {"engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis":             {"engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto"},
 	"engine/redis/script":      {"netcore/resp"},
 	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
 	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func init() { register(bitfieldCommands) }
@@ -172,7 +174,7 @@ func bitfield(c *call) {
 		c.fail("ERR BITFIELD_RO only supports the GET subcommand")
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}

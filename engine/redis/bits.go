@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/bits"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func init() { register(bitCommands) }
@@ -38,7 +40,7 @@ func setbit(c *call) {
 		c.fail("ERR bit is not an integer or out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
@@ -57,7 +59,7 @@ func getbit(c *call) {
 	if !ok {
 		return
 	}
-	if k, ok := c.as(c.words[1], KindString); ok {
+	if k, ok := c.as(c.words[1], keystore.KindString); ok {
 		c.Out.Yes(at/8 < int64(len(k.Bytes())) && k.Bytes()[at/8]&(0x80>>(at%8)) != 0)
 	}
 }
@@ -102,7 +104,7 @@ func bitcount(c *call) {
 		c.fail(syntaxError)
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
@@ -110,7 +112,7 @@ func bitcount(c *call) {
 	if !ok {
 		return
 	}
-	c.Charge(int(to-from) / 2 / BytesPerUnit)
+	c.Charge(int(to-from) / 2 / keystore.BytesPerUnit)
 	n := 0
 	for at := from; at <= to; {
 		b := k.Bytes()[at/8]
@@ -136,7 +138,7 @@ func bitpos(c *call) {
 		c.fail("ERR The bit argument must be 1 or 0.")
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
@@ -144,11 +146,11 @@ func bitpos(c *call) {
 	if !ok {
 		return
 	}
-	if k.Kind() == KindNone { // an absent key is an endless run of zeros
+	if k.Kind() == keystore.KindNone { // an absent key is an endless run of zeros
 		c.Out.Int(int64(map[string]int{"0": 0, "1": -1}[bit]))
 		return
 	}
-	c.Charge(int(to-from) / 2 / BytesPerUnit)
+	c.Charge(int(to-from) / 2 / keystore.BytesPerUnit)
 	for at := from; at <= to; at++ {
 		b := k.Bytes()[at/8]
 		if at%8 == 0 && to-at >= 7 && (bit == "1" && b == 0 || bit == "0" && b == 0xff) {
@@ -181,11 +183,11 @@ func bitop(c *call) {
 	var out []byte // combined one source at a time, so that only two strings are in memory
 	shortest := math.MaxInt
 	for i, name := range sources {
-		k, ok := c.as(name, KindString)
+		k, ok := c.as(name, keystore.KindString)
 		if !ok {
 			return
 		}
-		c.Charge(len(k.Bytes()) / BytesPerUnit)
+		c.Charge(len(k.Bytes()) / keystore.BytesPerUnit)
 		out = append(out, make([]byte, max(len(k.Bytes())-len(out), 0))...)
 		shortest = min(shortest, len(k.Bytes()))
 		switch {
@@ -211,12 +213,12 @@ func bitop(c *call) {
 	longest := len(out)
 	to := c.Open(c.words[2])
 	switch {
-	case to.Kind() == KindForeign:
+	case to.Kind() == keystore.KindForeign:
 		c.fail(notOurs)
 		return
 	case longest > 0:
 		to.SetString(out, c.Env.Lasting())
-	case to.Kind() != KindNone:
+	case to.Kind() != keystore.KindNone:
 		to.Clear()
 	}
 	c.Out.Int(int64(longest))

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -186,7 +187,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
 	w.Out.V3 = req.V3
 	w.AllowWrites(len(req.Commands) / 2)
-	if w.Spend(len(req.Commands) / BytesPerUnit) {
+	if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
 		w.evaluate(req)
 	}
 	w.end()
@@ -215,7 +216,7 @@ func (w *Work) transaction(commands []byte) {
 			w.Out.Error("ERR the transaction cannot be read")
 			return
 		}
-		if !w.Spend(CostCommand) {
+		if !w.Spend(keystore.CostCommand) {
 			return
 		}
 		if words := w.parser.Words; len(words) == 3 && string(words[0]) == Watched {
@@ -232,7 +233,7 @@ func (w *Work) transaction(commands []byte) {
 		if words := w.parser.Words; len(words) != 3 || string(words[0]) != Watched {
 			w.run(words)
 		}
-		if len(w.Out.B) > MaxReply {
+		if len(w.Out.B) > keystore.MaxReply {
 			return
 		}
 		rest = rest[n:]
@@ -242,7 +243,7 @@ func (w *Work) transaction(commands []byte) {
 // run evaluates one command and appends its reply to Out, unless the evaluation stops. Commands may
 // call it for other commands.
 func (w *Work) run(words [][]byte) {
-	if !w.Spend(CostCommand + len(words)/4) {
+	if !w.Spend(keystore.CostCommand + len(words)/4) {
 		return
 	}
 	if len(words) == 0 {

@@ -1,11 +1,15 @@
 package redis
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // Any write starts the conversion of a large plain key, whose records keep the old expiry until then.
 func TestOldExpiryLimitsAConvertingKey(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("k", KindSet, wantConvertedPerSecond+1, testNow+1)
+	b.plant("k", keystore.KindSet, wantConvertedPerSecond+1, testNow+1)
 	b.script(`
 		sadd k new => :1
 		persist k => -` + expiresTooSoon + `

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -143,7 +144,7 @@ func TestCostIsLinear(t *testing.T) {
 		}
 		measure := func(width int) (units int, allocated uint64) {
 			b, req := benches[width], widen(template, width)
-			b.work = Work{Tx: Tx{Stored: Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}}
+			b.work = Work{Tx: keystore.Tx{Stored: keystore.Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			b.evaluateOnly(req)
@@ -171,8 +172,8 @@ func TestProductsAreBounded(t *testing.T) {
 	b.do("setrange {t}big 8000000 x")
 	key := "{t}" + strings.Repeat("k", 60_000)
 	for template, want := range map[string]string{
-		"mget [@big]":             "ERR " + ErrReplyTooLarge.Error(),
-		"[get @big;]":             "ERR " + ErrReplyTooLarge.Error(),
+		"mget [@big]":             "ERR " + keystore.ErrReplyTooLarge.Error(),
+		"[get @big;]":             "ERR " + keystore.ErrReplyTooLarge.Error(),
 		"sadd " + key + " [e#]":   TooLarge,
 		"get " + key + key + " ;": "ERR the key is longer than 65534 bytes",
 	} {

@@ -1,10 +1,14 @@
 package redis
 
-import "strconv"
+import (
+	"strconv"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // Positions that the primaries of this process have produced. They are a cache, so an evaluation
 // that is discarded may add to them.
-var keyCursors, elementCursors Cursors
+var keyCursors, elementCursors keystore.Cursors
 
 // KeyScanAt is the internal command that is KeyScan with the ID of a position in place of FROM.
 const KeyScanAt = "keyscanat"

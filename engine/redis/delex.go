@@ -1,6 +1,10 @@
 package redis
 
-import "bytes"
+import (
+	"bytes"
+
+	"pegasus/engine/redis/keystore"
+)
 
 func init() {
 	register([]Command{{Name: "delex", Arity: -2, Write: true, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"}})
@@ -24,7 +28,7 @@ func delex(c *call) {
 	switch k := c.Open(c.words[1]); {
 	case !k.Exists():
 		c.Out.Int(0)
-	case k.Kind() != KindString:
+	case k.Kind() != keystore.KindString:
 		c.fail("ERR Key should be of string type if conditions are specified")
 	case bytes.Equal(k.Bytes(), c.words[3]) == wantEqual:
 		k.Clear()

@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 // scanned answers HSCAN, SSCAN and ZSCAN.
-func (c *call) scanned(want Kind, value func(v []byte) []byte) {
+func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 	cursor := resolveCursor(c.words[2])
 	begin := string(cursor) == FirstCursor
 	if !begin && (len(cursor) == 0 || cursor[0] != CursorMark) {
@@ -19,7 +20,7 @@ func (c *call) scanned(want Kind, value func(v []byte) []byte) {
 	for i := 3; i < len(c.words); i++ {
 		option := strings.ToUpper(string(c.words[i]))
 		switch {
-		case option == "NOVALUES" && want == KindHash:
+		case option == "NOVALUES" && want == keystore.KindHash:
 			bare = true
 			continue
 		case i+1 == len(c.words):
@@ -55,7 +56,7 @@ func (c *call) scanned(want Kind, value func(v []byte) []byte) {
 	next, size := []byte(FirstCursor), 0
 	count = min(count, maxScanCount)
 	k.ElementsAfter(after, bare, func(name []byte, v engine.Value) bool {
-		if count == 0 || size >= MaxScanBytes {
+		if count == 0 || size >= keystore.MaxScanBytes {
 			next = append([]byte{CursorMark}, last...)
 			return false
 		}
@@ -71,14 +72,14 @@ func (c *call) scanned(want Kind, value func(v []byte) []byte) {
 	})
 	c.Out.Array(2)
 	c.replyCursor(next)
-	if want == KindSet || bare {
+	if want == keystore.KindSet || bare {
 		c.Out.Array(len(all))
 	} else {
 		c.Out.Array(2 * len(all))
 	}
 	for _, p := range all {
 		c.Out.Bulk(p.name)
-		if want != KindSet && !bare {
+		if want != keystore.KindSet && !bare {
 			c.Out.Bulk(p.value)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/mem"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -44,7 +45,7 @@ func request(t testing.TB, together bool, lines ...string) *proto.RedisRequest {
 		}
 		if cmd := Find(words[0]); req.HashKey == nil && cmd != nil {
 			cmd.EachKey(words, func(i int) bool {
-				req.HashKey = HashKey(words[i])
+				req.HashKey = keystore.HashKey(words[i])
 				return false
 			})
 		}

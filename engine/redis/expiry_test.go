@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -107,7 +108,7 @@ func TestPlainGetDefersInTheLastSecond(t *testing.T) {
 	}
 	env := &newBench(t).env
 	for expire, want := range map[uint32]bool{0: false, testNow + 1: true, testNow + 2: false} {
-		if Uncertain(env, engine.AppendValueHeader(nil, expire, 0)) != want {
+		if keystore.Uncertain(env, engine.AppendValueHeader(nil, expire, 0)) != want {
 			t.Errorf("a string that expires at %d: want %t", expire, want)
 		}
 	}

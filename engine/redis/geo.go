@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"pegasus/engine/geoindex"
+	"pegasus/engine/redis/keystore"
 )
 
 // Geo commands on sorted sets.
@@ -29,7 +30,7 @@ func geoadd(c *call) {
 	zadd(c)
 }
 
-func pointIn(k Sorted, name []byte) (p geoindex.Point, exist bool) {
+func pointIn(k keystore.Sorted, name []byte) (p geoindex.Point, exist bool) {
 	score, exist := k.Score(name)
 	return pointOf(score), exist
 }
@@ -90,7 +91,7 @@ func geosearch(c *call) {
 	case problem != "":
 	case q.Store != nil && !bytes.Equal(c.HashKeyOf(q.Store), c.HashKey()):
 		problem = crossSlot
-	case q.Member != nil && k.Kind() != KindNone:
+	case q.Member != nil && k.Kind() != keystore.KindNone:
 		if q.Center, ok = pointIn(k, q.Member); !ok {
 			problem = "ERR could not decode requested zset member"
 		}
@@ -104,9 +105,9 @@ func geosearch(c *call) {
 		q.AppendReply(&c.Out, results)
 		return
 	}
-	members := make([]Scored, len(results))
+	members := make([]keystore.Scored, len(results))
 	for i, r := range results {
-		if members[i] = (Scored{r.Hash, float64(GeoScore(r.Point))}); q.storeDist {
+		if members[i] = (keystore.Scored{Name: r.Hash, Score: float64(GeoScore(r.Point))}); q.storeDist {
 			members[i].Score = r.Distance / q.metres
 		}
 	}
@@ -114,12 +115,12 @@ func geosearch(c *call) {
 }
 
 // around returns the members that match a query.
-func (q *GeoQuery) around(k Sorted) (results []geoindex.Result) {
-	bound := func(score uint64) Bound { return k.ScoreBound(float64(score), false) }
+func (q *GeoQuery) around(k keystore.Sorted) (results []geoindex.Result) {
+	bound := func(score uint64) keystore.Bound { return k.ScoreBound(float64(score), false) }
 	more := true
 	cells, size := scoresAround(&q.Area)
 	for i := 0; i < len(cells) && more; i++ {
-		k.Between(bound(cells[i]), bound(cells[i]+size), func(m Scored) bool {
+		k.Between(bound(cells[i]), bound(cells[i]+size), func(m keystore.Scored) bool {
 			p := pointOf(m.Score)
 			if distance, inside := globe.Inside(&q.Area, p); inside {
 				results = append(results, geoindex.Result{Key: geoindex.Key{Hash: m.Name}, Point: p, Distance: distance})

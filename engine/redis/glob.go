@@ -1,6 +1,10 @@
 package redis
 
-import "math"
+import (
+	"math"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // Match reports whether a name matches a Redis glob pattern: *, ?, [a-z], [^a-z] and \ for
 // escaping. Its time is bounded by the product of both lengths.
@@ -49,7 +53,7 @@ func MatchWithin(pattern, name []byte, steps *int) bool {
 
 // match is Match within the budget of an evaluation.
 func (w *Work) match(pattern, name []byte) bool {
-	w.Charge(len(pattern) * len(name) / BytesPerUnit)
+	w.Charge(len(pattern) * len(name) / keystore.BytesPerUnit)
 	return Match(pattern, name)
 }
 

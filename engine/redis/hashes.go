@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 func hset(c *call) {
@@ -100,7 +101,7 @@ func hlen(c *call) {
 // pair is a field with its value, or a member with its score.
 type pair struct{ name, value []byte }
 
-func pairsOf(k Hash) (all []pair) {
+func pairsOf(k keystore.Hash) (all []pair) {
 	k.Elements(func(name []byte, v engine.Value) bool {
 		all = append(all, pair{name, v.User})
 		return true
@@ -131,10 +132,10 @@ func hkeys(c *call) {
 		k.ElementsAfter(nil, true, func(name []byte, _ engine.Value) bool {
 			names = append(names, bytes.Clone(name))
 			size += len(name) + nameOverhead
-			return size <= 2*MaxReply
+			return size <= 2*keystore.MaxReply
 		})
-		if size > 2*MaxReply {
-			c.Stop(ErrTooManyElements)
+		if size > 2*keystore.MaxReply {
+			c.Stop(keystore.ErrTooManyElements)
 		}
 		c.tellList(names)
 	}
@@ -269,7 +270,7 @@ func (c *call) expireFields(u unit) {
 	if !ok {
 		return
 	}
-	c.eachField(names, func(k Hash, name, value []byte, own Expiry) int64 {
+	c.eachField(names, func(k keystore.Hash, name, value []byte, own keystore.Expiry) int64 {
 		switch {
 		case !when.allow(own, e):
 			return unchanged
@@ -289,7 +290,7 @@ func hpexpiretime(c *call) { c.replyFieldExpiries(sinceMS) }
 
 func (c *call) replyFieldExpiries(u unit) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(_ Hash, _, _ []byte, own Expiry) int64 {
+		c.eachField(names, func(_ keystore.Hash, _, _ []byte, own keystore.Expiry) int64 {
 			if own.At == 0 {
 				return noExpiry
 			}
@@ -300,7 +301,7 @@ func (c *call) replyFieldExpiries(u unit) {
 
 func hpersist(c *call) {
 	if names, ok := c.fieldsAt(2, false); ok {
-		c.eachField(names, func(k Hash, name, value []byte, own Expiry) int64 {
+		c.eachField(names, func(k keystore.Hash, name, value []byte, own keystore.Expiry) int64 {
 			if own.At == 0 {
 				return noExpiry
 			}
@@ -311,7 +312,7 @@ func hpersist(c *call) {
 }
 
 // eachField replies with one integer for each named field.
-func (c *call) eachField(names [][]byte, answer func(k Hash, name, value []byte, own Expiry) int64) {
+func (c *call) eachField(names [][]byte, answer func(k keystore.Hash, name, value []byte, own keystore.Expiry) int64) {
 	k, ok := c.asHash(c.words[1])
 	if !ok {
 		return
@@ -334,4 +335,4 @@ func hrandfield(c *call) {
 	}
 }
 
-func hscan(c *call) { c.scanned(KindHash, func(v []byte) []byte { return v }) }
+func hscan(c *call) { c.scanned(keystore.KindHash, func(v []byte) []byte { return v }) }

@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/engine/redis/keystore"
+
 func init() { register(hllCommands) }
 
 var hllCommands = []Command{
@@ -12,8 +14,8 @@ var hllCommands = []Command{
 const costSketch = 25
 
 // asHLL opens a key that must be a HyperLogLog or absent. If ok is false, an error was replied.
-func (c *call) asHLL(name []byte) (k *Key, ok bool) {
-	if k, ok = c.as(name, KindString); ok && k.Kind() != KindNone && !isHLL(k.Bytes()) {
+func (c *call) asHLL(name []byte) (k *keystore.Key, ok bool) {
+	if k, ok = c.as(name, keystore.KindString); ok && k.Kind() != keystore.KindNone && !isHLL(k.Bytes()) {
 		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
 		return nil, false
 	}
@@ -21,13 +23,13 @@ func (c *call) asHLL(name []byte) (k *Key, ok bool) {
 }
 
 // mergeHLLs adds the named keys to h and returns the first. If ok is false, an error was replied.
-func (c *call) mergeHLLs(h *sketch, names [][]byte) (first *Key, ok bool) {
+func (c *call) mergeHLLs(h *sketch, names [][]byte) (first *keystore.Key, ok bool) {
 	for _, name := range names {
 		k, ok := c.asHLL(name)
 		if !ok {
 			return nil, false
 		}
-		if c.Charge(costSketch); k.Kind() != KindNone && !h.merge(k.Bytes()) {
+		if c.Charge(costSketch); k.Kind() != keystore.KindNone && !h.merge(k.Bytes()) {
 			c.fail("INVALIDOBJ Corrupted HLL object detected")
 			return nil, false
 		}
@@ -44,7 +46,7 @@ func pfadd(c *call) {
 	if !ok {
 		return
 	}
-	changed := k.Kind() == KindNone
+	changed := k.Kind() == keystore.KindNone
 	for _, element := range c.words[2:] {
 		changed = h.add(element) || changed
 	}
@@ -60,7 +62,7 @@ func pfcount(c *call) {
 		if !ok {
 			return
 		}
-		if k.Kind() != KindNone {
+		if k.Kind() != keystore.KindNone {
 			if n, ok := cachedCount(k.Bytes()); ok {
 				c.Out.Int(n)
 				return

@@ -3,6 +3,8 @@ package redis
 import (
 	"bytes"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func del(c *call) {
@@ -12,7 +14,7 @@ func del(c *call) {
 		if k.Exists() {
 			n++
 		}
-		if k.Kind() != KindForeign && k.Kind() != KindNone {
+		if k.Kind() != keystore.KindForeign && k.Kind() != keystore.KindNone {
 			k.Clear()
 		}
 	}
@@ -32,7 +34,7 @@ func exists(c *call) {
 func typeOf(c *call) {
 	k := c.Open(c.words[1])
 	if !k.Exists() {
-		c.Out.Status(KindNone.String())
+		c.Out.Status(keystore.KindNone.String())
 		return
 	}
 	c.Out.Status(k.Kind().String())
@@ -128,7 +130,7 @@ func (c *call) conditions(words [][]byte) (when conditions, ok bool) {
 }
 
 // allow reports whether an expiry may replace another. No expiry counts as later than any time.
-func (when conditions) allow(old, e Expiry) bool {
+func (when conditions) allow(old, e keystore.Expiry) bool {
 	was, at := old.At, e.At
 	if old.Coarse && e.Coarse {
 		at = e.RoundedUp()
@@ -146,11 +148,11 @@ func persist(c *call) {
 		c.Out.Int(0)
 		return
 	}
-	if !k.MayLastUntil(Expiry{}) {
+	if !k.MayLastUntil(keystore.Expiry{}) {
 		c.fail(expiresTooSoon)
 		return
 	}
-	k.ExpireAt(Expiry{})
+	k.ExpireAt(keystore.Expiry{})
 	c.Out.Int(1)
 }
 
@@ -163,7 +165,7 @@ func rename(c *call) {
 	never, same := c.cmd.Name == "renamenx", bytes.Equal(c.words[1], c.words[2])
 	to := c.Open(c.words[2])
 	switch {
-	case to.Kind() == KindForeign:
+	case to.Kind() == keystore.KindForeign:
 		c.fail(notOurs)
 	case never && to.Exists():
 		c.Out.Int(0)
@@ -201,7 +203,7 @@ func copyKey(c *call) {
 		return
 	}
 	from, to := c.Open(c.words[1]), c.Open(c.words[2])
-	if to.Kind() == KindForeign {
+	if to.Kind() == keystore.KindForeign {
 		c.fail(notOurs)
 		return
 	}
@@ -223,7 +225,7 @@ func objectOf(c *call) {
 		c.Out.Null()
 		return
 	}
-	c.Out.Text(map[Kind]string{KindString: "raw", KindHash: "hashtable", KindSet: "hashtable", KindSorted: "skiplist", KindList: "quicklist", KindStream: "stream"}[k.Kind()])
+	c.Out.Text(map[keystore.Kind]string{keystore.KindString: "raw", keystore.KindHash: "hashtable", keystore.KindSet: "hashtable", keystore.KindSorted: "skiplist", keystore.KindList: "quicklist", keystore.KindStream: "stream"}[k.Kind()])
 }
 
 func memoryOf(c *call) {

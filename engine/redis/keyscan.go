@@ -1,6 +1,10 @@
 package redis
 
-import "strconv"
+import (
+	"strconv"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // KeyScan is the internal command that scans the keys of a partition:
 //
@@ -22,7 +26,7 @@ func keyscan(c *call) {
 			return false
 		}
 		kind := c.KindOf(name)
-		return kind != KindNone && (len(want) == 0 || string(want) == kind.String())
+		return kind != keystore.KindNone && (len(want) == 0 || string(want) == kind.String())
 	})
 	c.Out.Array(1 + len(found))
 	keyCursors.Put(next)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 // script runs lines of the form "COMMAND => REPLY", "wait MILLISECONDS" and "reap".
@@ -47,17 +48,17 @@ func TestLargeKeysCostLittle(t *testing.T) {
 func TestHugeKeyIsNotCopied(t *testing.T) {
 	b := newClockedBench(t)
 	b.nativePut("k", 0, "\x00h", "set 10000000", "m", "")
-	if b.script("rename k {k}x => -ERR " + ErrTooManyElements.Error() + "\nscard k => :10000000"); len(b.liveRecords()) != 2 {
+	if b.script("rename k {k}x => -ERR " + keystore.ErrTooManyElements.Error() + "\nscard k => :10000000"); len(b.liveRecords()) != 2 {
 		t.Error("the refused command has written")
 	}
 }
 
 func TestHashLengthIsCounted(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("old", KindHash, 9000, 0)
+	b.plant("old", keystore.KindHash, 9000, 0)
 	for i := 0; i < 3000; i += 10 {
-		b.add("new", KindHash, i, i+10, 0)
-		b.add("old", KindHash, 9000+i, 9000+i+10, 0)
+		b.add("new", keystore.KindHash, i, i+10, 0)
+		b.add("old", keystore.KindHash, 9000+i, 9000+i+10, 0)
 	}
 	b.reapAll()
 	for name, want := range map[string]string{"new": ":3000", "old": ":12000"} {
@@ -69,8 +70,8 @@ func TestHashLengthIsCounted(t *testing.T) {
 
 func TestOldExpiryIsExtendedOnlyInTime(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("k", KindSet, 25_000, testNow+2)
-	b.plant("late", KindSet, 9000, testNow+2)
+	b.plant("k", keystore.KindSet, 25_000, testNow+2)
+	b.plant("late", keystore.KindSet, 9000, testNow+2)
 	b.script(`
 		persist k => -` + expiresTooSoon + `
 		pexpire k 1500 => :1
@@ -108,7 +109,7 @@ func TestHashWithLargeValues(t *testing.T) {
 
 func TestNativeWriteSurvivesReclaiming(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("k", KindHash, 3000, 0)
+	b.plant("k", keystore.KindHash, 3000, 0)
 	got := shown(b.run(request(t, true, "hset k early 1", "del k", "hset k "+element(7)+" again", "hgetall k")))
 	if want := "*4 :1 :1 :1 *2 $9 " + element(7) + " $5 again"; got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -126,7 +127,7 @@ func TestNativeWriteSurvivesReclaiming(t *testing.T) {
 func TestNewKeyAvoidsTheTombstonesOfALargeOne(t *testing.T) {
 	b := newClockedBench(t)
 	b.env.Tombstones = true
-	b.plant("k", KindSet, wantManyTombstones, 0)
+	b.plant("k", keystore.KindSet, wantManyTombstones, 0)
 	b.script("del k => :1\nreap")
 	for _, line := range []string{"exists k", "hset k f v", "hgetall k", "del k", "sadd k m", "smembers k", "del k"} {
 		if b.do(line); b.work.Visited() > 8 {
@@ -142,7 +143,7 @@ func TestNewKeyAvoidsTheTombstonesOfALargeOne(t *testing.T) {
 // An import gives all records new timestamps. Deleted fields must not come back.
 func TestImportDuringReclaiming(t *testing.T) {
 	from, to := newClockedBench(t), newClockedBench(t)
-	from.plant("k", KindHash, 3000, 0)
+	from.plant("k", keystore.KindHash, 3000, 0)
 	from.script("del k => :1\nhset k f v => :1")
 	from.reap(1)
 	to.advance(5)
@@ -167,7 +168,7 @@ func TestImportDuringReclaiming(t *testing.T) {
 func TestOnlyTheWritingClusterReaps(t *testing.T) {
 	b := newClockedBench(t)
 	b.env.Tombstones, b.env.ClusterID = true, 1
-	b.add("k", KindSet, 0, 2000, 0)
+	b.add("k", keystore.KindSet, 0, 2000, 0)
 	b.script("expire k 10 => :1\nwait 20000")
 	b.env.ClusterID = 2
 	if b.reapAll(); len(b.liveRecords()) < 2000 {

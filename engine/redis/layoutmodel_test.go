@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -35,7 +36,7 @@ func newClockedBench(t testing.TB) *bench {
 // many it ran.
 func (b *bench) reap(steps int) (n int) {
 	b.t.Helper()
-	due, err := FirstDue(b.store, &b.env, 0)
+	due, err := keystore.FirstDue(b.store, &b.env, 0)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ func (b *bench) command(words ...any) (lines []string) {
 	for _, w := range words {
 		all = append(all, fmt.Append(nil, w))
 	}
-	reply := b.run(&proto.RedisRequest{HashKey: HashKey(all[1]), Commands: resp.AppendCommand(nil, all...)})
+	reply := b.run(&proto.RedisRequest{HashKey: keystore.HashKey(all[1]), Commands: resp.AppendCommand(nil, all...)})
 	for line := range strings.SplitSeq(strings.TrimSuffix(reply, "\r\n"), "\r\n") {
 		if !strings.HasPrefix(line, "$") && !strings.HasPrefix(line, "*") {
 			lines = append(lines, line)
@@ -77,14 +78,14 @@ func (b *bench) command(words ...any) (lines []string) {
 
 // add adds the elements from one number up to another. Their values and scores are their numbers
 // plus an offset.
-func (b *bench) add(name string, as Kind, from, to, offset int) []string {
+func (b *bench) add(name string, as keystore.Kind, from, to, offset int) []string {
 	b.t.Helper()
-	words := []any{map[Kind]string{KindHash: "hset", KindSet: "sadd", KindSorted: "zadd", KindList: "rpush"}[as], name}
+	words := []any{map[keystore.Kind]string{keystore.KindHash: "hset", keystore.KindSet: "sadd", keystore.KindSorted: "zadd", keystore.KindList: "rpush"}[as], name}
 	for i := from; i < to; i++ {
 		switch as {
-		case KindHash:
+		case keystore.KindHash:
 			words = append(words, element(i), i+offset)
-		case KindSorted:
+		case keystore.KindSorted:
 			words = append(words, i+offset, element(i))
 		default:
 			words = append(words, element(i))
@@ -93,11 +94,11 @@ func (b *bench) add(name string, as Kind, from, to, offset int) []string {
 	return b.command(words...)
 }
 
-var collections = []Kind{KindHash, KindSet, KindSorted, KindList}
+var collections = []keystore.Kind{keystore.KindHash, keystore.KindSet, keystore.KindSorted, keystore.KindList}
 
 // modelKey is what a key should be.
 type modelKey struct {
-	kind      Kind
+	kind      keystore.Kind
 	deadline  int64
 	values    map[string]int
 	deadlines map[string]int64
@@ -108,7 +109,7 @@ func (m *modelKey) size() int { return len(m.values) + len(m.list) }
 
 func (m *modelKey) add(from, to, offset int) {
 	for i := from; i < to; i++ {
-		if m.kind == KindList {
+		if m.kind == keystore.KindList {
 			m.list = append(m.list, element(i))
 		} else {
 			m.values[element(i)] = i + offset
@@ -120,7 +121,7 @@ func (m *modelKey) add(from, to, offset int) {
 // ordered returns the names in the order in which the key reports them.
 func (m *modelKey) ordered() []string {
 	names := slices.Sorted(maps.Keys(m.values))
-	if m.kind == KindSorted {
+	if m.kind == keystore.KindSorted {
 		slices.SortStableFunc(names, func(a, b string) int { return m.values[a] - m.values[b] })
 	}
 	return append(names, m.list...)
@@ -146,7 +147,7 @@ func (m *model) expect(what string, got []string, want ...string) {
 	}
 }
 
-func (m *model) create(name string, as Kind) *modelKey {
+func (m *model) create(name string, as keystore.Kind) *modelKey {
 	m.keys[name] = &modelKey{kind: as, values: map[string]int{}, deadlines: map[string]int64{}}
 	return m.keys[name]
 }
@@ -170,7 +171,7 @@ func (m *model) step(name string) {
 	case op == 6:
 		m.note("set %s", name)
 		m.command("set", name, "v", "px", ttl)
-		m.create(name, KindString).deadline = m.now() + ttl
+		m.create(name, keystore.KindString).deadline = m.now() + ttl
 	case op == 7:
 		as, expire := collections[r.IntN(4)], []uint32{0, m.env.NowEpoch + 30}[r.IntN(2)]
 		m.note("plant %s %s %d", name, as.String(), expire)
@@ -182,7 +183,7 @@ func (m *model) step(name string) {
 			k.deadline = unixMillis(expire)
 		}
 		m.plant(name, as, 4500, expire)
-	case k == nil || op < 12 && k.kind != KindString:
+	case k == nil || op < 12 && k.kind != keystore.KindString:
 		if k == nil {
 			k = m.create(name, collections[r.IntN(4)])
 		}
@@ -208,7 +209,7 @@ func (m *model) step(name string) {
 		m.expect("rename", m.command("rename", name, to), "+OK")
 		delete(m.keys, name)
 		m.keys[to] = k
-	case k.kind != KindString:
+	case k.kind != keystore.KindString:
 		m.changeElements(name, k, op, ttl)
 	}
 }
@@ -223,21 +224,21 @@ func (m *model) changeElements(name string, k *modelKey, op int, ttl int64) {
 	}
 	m.note("change %d of %s: %d +%d, ttl %d", op, name, at, n, ttl)
 	switch {
-	case k.kind == KindList:
+	case k.kind == keystore.KindList:
 		m.command("ltrim", name, at, at+n-1)
 		k.list = slices.Clone(k.list[at : at+n])
-	case k.kind == KindHash && op < 21:
+	case k.kind == keystore.KindHash && op < 21:
 		m.command(append([]any{"hpexpire", name, ttl, "fields", n}, some...)...)
 		for _, e := range all[at : at+n] {
 			k.deadlines[e] = m.now() + ttl
 		}
-	case k.kind == KindHash && op == 21:
+	case k.kind == keystore.KindHash && op == 21:
 		m.command(append([]any{"hpersist", name, "fields", n}, some...)...)
 		for _, e := range all[at : at+n] {
 			delete(k.deadlines, e)
 		}
 	default:
-		remove := map[Kind]string{KindHash: "hdel", KindSet: "srem", KindSorted: "zrem"}[k.kind]
+		remove := map[keystore.Kind]string{keystore.KindHash: "hdel", keystore.KindSet: "srem", keystore.KindSorted: "zrem"}[k.kind]
 		m.expect(remove, m.command(append([]any{remove, name}, some...)...), fmt.Sprint(":", n))
 		for _, e := range all[at : at+n] {
 			delete(k.values, e)
@@ -256,7 +257,7 @@ func (m *model) check(name string) {
 			}
 		}
 	}
-	if k == nil || k.deadline != 0 && k.deadline <= m.now() || k.kind != KindString && k.size() == 0 {
+	if k == nil || k.deadline != 0 && k.deadline <= m.now() || k.kind != keystore.KindString && k.size() == 0 {
 		delete(m.keys, name)
 		m.expect("type "+name, m.command("type", name), "+none")
 		m.expect("hgetall "+name, m.command("hgetall", name))
@@ -271,7 +272,7 @@ func (m *model) check(name string) {
 	m.expect("pexpiretime "+name, m.command("pexpiretime", name), fmt.Sprint(":", deadline))
 	all, size := k.ordered(), fmt.Sprint(":", k.size())
 	switch k.kind {
-	case KindHash:
+	case keystore.KindHash:
 		m.expect("hlen "+name, m.command("hlen", name), size)
 		m.expect("hkeys "+name, m.command("hkeys", name), all...)
 		e := all[m.r.IntN(len(all))]
@@ -282,10 +283,10 @@ func (m *model) check(name string) {
 			deadline = -1
 		}
 		m.expect("hpexpiretime", m.command("hpexpiretime", name, "fields", 1, e), fmt.Sprint(":", deadline))
-	case KindSet:
+	case keystore.KindSet:
 		m.expect("scard "+name, m.command("scard", name), size)
 		m.expect("smembers "+name, m.command("smembers", name), all...)
-	case KindSorted:
+	case keystore.KindSorted:
 		m.expect("zcard "+name, m.command("zcard", name), size)
 		m.expect("zrange "+name, m.command("zrange", name, 0, -1), all...)
 		i := m.r.IntN(len(all))
@@ -293,7 +294,7 @@ func (m *model) check(name string) {
 		m.expect("zrevrank", m.command("zrevrank", name, all[i]), fmt.Sprint(":", len(all)-1-i))
 		m.expect("zrange by rank", m.command("zrange", name, i, i), all[i])
 		m.expect("zrevrange by rank", m.command("zrevrange", name, i, i), all[len(all)-1-i])
-	case KindList:
+	case keystore.KindList:
 		m.expect("lrange "+name, m.command("lrange", name, 0, -1), all...)
 	}
 }

@@ -3,11 +3,13 @@ package redis
 import (
 	"math"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // expiryIn converts a time argument. past means that the time has passed. ok is false for a time
 // that overflows.
-func (w *Work) expiryIn(n int64, u unit) (e Expiry, past, ok bool) {
+func (w *Work) expiryIn(n int64, u unit) (e keystore.Expiry, past, ok bool) {
 	if most := math.MaxInt64 / 1000 * u.perSecond; n > most || n < -most {
 		return e, false, false
 	}
@@ -19,15 +21,15 @@ func (w *Work) expiryIn(n int64, u unit) (e Expiry, past, ok bool) {
 		e.At += now
 	}
 	if e.At <= now {
-		return Expiry{At: max(e.At, 1)}, true, true
+		return keystore.Expiry{At: max(e.At, 1)}, true, true
 	}
-	e.Coarse = w.wholeSeconds || given%1000 == 0 && MayRound(e.At-now, u.perSecond == 1)
+	e.Coarse = w.wholeSeconds || given%1000 == 0 && keystore.MayRound(e.At-now, u.perSecond == 1)
 	return e, false, true
 }
 
 // reportExpiry converts an expiry that has not passed to a number in a unit. Seconds are rounded by
 // adding bias milliseconds. A TTL never exceeds the one that was set, even if it was rounded up.
-func (w *Work) reportExpiry(e Expiry, u unit, bias int64) int64 {
+func (w *Work) reportExpiry(e keystore.Expiry, u unit, bias int64) int64 {
 	n := e.At
 	if !u.absolute {
 		if n -= w.Now(); e.Coarse {
@@ -56,7 +58,7 @@ var (
 // lifetime holds the expiry options of a command.
 type lifetime struct {
 	given, keep bool
-	expiry      Expiry
+	expiry      keystore.Expiry
 	past        bool
 }
 

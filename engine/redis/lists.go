@@ -5,12 +5,14 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // popAll takes elements from an end of a list and answers with them.
-func (c *call) popAll(k listView, n int64, left bool) {
+func (c *call) popAll(k keystore.List, n int64, left bool) {
 	if n = min(n, k.Length()); n > maxPop {
-		c.Stop(ErrTooManyElements)
+		c.Stop(keystore.ErrTooManyElements)
 		return
 	}
 	c.Out.Array(int(n))
@@ -33,7 +35,7 @@ func (c *call) push(left bool) {
 	if !ok {
 		return
 	}
-	if k.Kind() != KindNone || !strings.HasSuffix(c.cmd.Name, "x") {
+	if k.Kind() != keystore.KindNone || !strings.HasSuffix(c.cmd.Name, "x") {
 		k.Push(c.words[2:], left)
 	}
 	c.Out.Int(k.Length())
@@ -64,10 +66,10 @@ func (c *call) pop(left bool) {
 	switch {
 	case !ok:
 		return
-	case k.Kind() == KindNone && many:
+	case k.Kind() == keystore.KindNone && many:
 		c.Out.NullArray()
 		return
-	case k.Kind() == KindNone:
+	case k.Kind() == keystore.KindNone:
 		c.Out.Null()
 		return
 	}
@@ -86,7 +88,7 @@ func llen(c *call) {
 }
 
 // listAt opens a list and reads an index, which counts from its end if it is negative.
-func (c *call) listAt() (k listView, i int64, ok bool) {
+func (c *call) listAt() (k keystore.List, i int64, ok bool) {
 	if i, ok = c.intAt(2); !ok {
 		return k, 0, false
 	}
@@ -114,7 +116,7 @@ func lset(c *call) {
 		return
 	}
 	switch {
-	case k.Kind() == KindNone:
+	case k.Kind() == keystore.KindNone:
 		c.fail(noSuchKey)
 	case i < 0 || i >= k.Length():
 		c.fail("ERR index out of range")
@@ -160,7 +162,7 @@ func ltrim(c *call) {
 		return
 	}
 	c.Out.Status("OK")
-	if k.Kind() == KindNone {
+	if k.Kind() == keystore.KindNone {
 		return
 	}
 	if from, to = span(from, to, k.Length()); from > to {
@@ -203,7 +205,7 @@ func linsert(c *call) {
 	if !ok {
 		return
 	}
-	if k.Kind() == KindNone {
+	if k.Kind() == keystore.KindNone {
 		c.Out.Int(0)
 		return
 	}
@@ -243,7 +245,7 @@ func (c *call) move(fromLeft, toLeft bool) {
 	if !ok {
 		return
 	}
-	if from.Kind() == KindNone {
+	if from.Kind() == keystore.KindNone {
 		c.Out.Null()
 		return
 	}

@@ -1,6 +1,10 @@
 package redis
 
-import "strings"
+import (
+	"strings"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // manyPop parses the arguments of LMPOP and ZMPOP: the key count, the keys, one of two sides, and
 // COUNT.
@@ -35,7 +39,7 @@ func lmpop(c *call) {
 		if !ok {
 			return
 		}
-		if k.Kind() == KindNone {
+		if k.Kind() == keystore.KindNone {
 			continue
 		}
 		c.Out.Array(2)
@@ -56,7 +60,7 @@ func zmpop(c *call) {
 		if !ok {
 			return
 		}
-		if k.Kind() == KindNone {
+		if k.Kind() == keystore.KindNone {
 			continue
 		}
 		lower, upper := k.AllScores()

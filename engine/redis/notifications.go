@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // Keyspace notifications are derived from a command and the keys that it has changed, so that the
@@ -112,7 +114,7 @@ func (c notifier) runCommand() {
 		return
 	}
 	// A command may change a key several times. Its last change counts.
-	var keys []Change
+	var keys []keystore.Change
 	index := map[string]int{}
 	for _, ch := range changes {
 		if i, seen := index[string(ch.Name)]; ch.Expired {
@@ -143,10 +145,10 @@ func (c notifier) streamEntries() int64 {
 
 // notifyMove adds the notifications of a command that moves data from one key to another. It
 // returns false for other commands.
-func (c notifier) notifyMove(keys []Change) bool {
+func (c notifier) notifyMove(keys []keystore.Change) bool {
 	w := c.words
 	sourceDeleted := func() {
-		if slices.ContainsFunc(keys, func(ch Change) bool { return ch.Gone && bytes.Equal(ch.Name, w[1]) }) {
+		if slices.ContainsFunc(keys, func(ch keystore.Change) bool { return ch.Gone && bytes.Equal(ch.Name, w[1]) }) {
 			c.notify('g', "del", w[1])
 		}
 	}
@@ -221,7 +223,7 @@ func (c notifier) eventName() string {
 var typeClasses = map[string]byte{"string": '$', "hash": 'h', "set": 's', "zset": 'z', "list": 'l', "stream": 't'}
 
 // notifyChange adds the notifications for the change of one key.
-func (c notifier) notifyChange(ch Change) {
+func (c notifier) notifyChange(ch keystore.Change) {
 	event := c.eventName()
 	class, typed := typeClasses[ch.Kind.String()]
 	switch {

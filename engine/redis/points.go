@@ -5,6 +5,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/geoindex"
+	"pegasus/engine/redis/keystore"
 )
 
 // Primary-side support for geo tables, whose points are strings.
@@ -35,9 +36,9 @@ func ifStill(c *call) {
 // StringKey returns the record key of the string with a name, which has at most MaxHashKeyLen
 // bytes.
 func StringKey(name []byte) geoindex.Key {
-	hash, sort, _ := engine.SplitKey(AppendStringKey(nil, HashKey(name), name))
+	hash, sort, _ := engine.SplitKey(keystore.AppendStringKey(nil, keystore.HashKey(name), name))
 	return geoindex.Key{Hash: hash, Sort: sort}
 }
 
 // NameOf is the key that a record belongs to.
-func NameOf(k geoindex.Key) []byte { return NameOfRecord(k.Hash, k.Sort) }
+func NameOf(k geoindex.Key) []byte { return keystore.NameOfRecord(k.Hash, k.Sort) }

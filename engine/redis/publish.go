@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 func init() {
@@ -38,7 +39,7 @@ func (w *Work) addEvent(e Event) (added bool) {
 	if w.eventBytes += size; w.eventBytes > maxEventBytes {
 		return false
 	}
-	w.Spend(CostWrite + size/BytesPerUnit)
+	w.Spend(keystore.CostWrite + size/keystore.BytesPerUnit)
 	w.events = append(w.events, e)
 	return true
 }

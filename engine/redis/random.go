@@ -1,11 +1,15 @@
 package redis
 
-import "bytes"
+import (
+	"bytes"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // random replies with one random element, or as many as the third word says. A negative count
 // allows repeats. option names the argument with which the client also gets each element's value,
 // which tell writes.
-func (c *call) random(k *Key, option string, tell func(*pair)) {
+func (c *call) random(k *keystore.Key, option string, tell func(*pair)) {
 	if len(c.words) == 2 {
 		if some := k.Sample(1, false); len(some) == 0 {
 			c.Out.Null()

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // checkRanks compares the commands that use the index with the model, and returns the most records
@@ -38,15 +40,15 @@ func (m *model) checkRanks(k *modelKey) (cost int) {
 func TestRankIndex(t *testing.T) {
 	for seed := range (*modelSeeds + 1) / 2 {
 		m := &model{bench: newClockedBench(t), r: rand.New(rand.NewPCG(seed, 52)), keys: map[string]*modelKey{}}
-		k := m.create("z", KindSorted)
-		m.plant("z", KindSorted, 14_000, 0)
+		k := m.create("z", keystore.KindSorted)
+		m.plant("z", keystore.KindSorted, 14_000, 0)
 		k.add(0, 14_000, 0)
 		for round := range 24 {
 			all := k.ordered()
 			from, n := m.r.IntN(20_000), []int{1, 100, 3000}[m.r.IntN(3)]
 			if round < 12 || len(all) == 0 {
 				offset := m.r.IntN(5000) - []int{0, from}[round%2]
-				m.add("z", KindSorted, from, from+n, offset)
+				m.add("z", keystore.KindSorted, from, from+n, offset)
 				k.add(from, from+n, offset)
 			} else {
 				from, n = m.r.IntN(len(all)-len(all)/4), len(all)/4
@@ -84,7 +86,7 @@ func TestRankIndexWithLongEqualMembers(t *testing.T) {
 
 func TestInconsistentRankIndexIsRebuilt(t *testing.T) {
 	b := newClockedBench(t)
-	b.add("z", KindSorted, 0, 5000, 0)
+	b.add("z", keystore.KindSorted, 0, 5000, 0)
 	b.nativePut("z", 0, "\x00rc\x01", "\x01")
 	b.script("zrank z " + element(100) + " => :100\nzadd z -1 first => :1\nreap\nzrank z " + element(4000) + " => :4001")
 	if b.cost() > 2*wantMinFanout {

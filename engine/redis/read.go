@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 )
@@ -98,7 +99,7 @@ func (r *read) Size() int {
 	return len(r.work.Out.B)
 }
 
-func (r *read) Most() int { return MaxReply }
+func (r *read) Most() int { return keystore.MaxReply }
 
 func (r *read) Restart() {
 	r.done = false

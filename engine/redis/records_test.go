@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 // The tests of this package state the stored form and its thresholds themselves, so that they
@@ -67,7 +68,7 @@ func (b *bench) live(outcome engine.Outcome, stored []byte) (engine.Value, bool)
 
 // native returns the raw key under which native clients find a string or a field.
 func native(name, sort string) []byte {
-	hash := HashKey([]byte(name))
+	hash := keystore.HashKey([]byte(name))
 	if string(hash) != name {
 		sort = string(engine.AppendKey([]byte("\x00{"), []byte(name), []byte(sort)))
 	}
@@ -108,18 +109,18 @@ func (b *bench) nativePut(name string, expire uint32, pairs ...string) {
 }
 
 // plant writes a key as releases without extended heads do. Its elements are element(i).
-func (b *bench) plant(name string, as Kind, n int, expire uint32) {
-	head := map[Kind]string{KindHash: "hash", KindSet: fmt.Sprint("set ", n), KindSorted: fmt.Sprint("zset ", n), KindList: fmt.Sprint("list 0 ", n)}
+func (b *bench) plant(name string, as keystore.Kind, n int, expire uint32) {
+	head := map[keystore.Kind]string{keystore.KindHash: "hash", keystore.KindSet: fmt.Sprint("set ", n), keystore.KindSorted: fmt.Sprint("zset ", n), keystore.KindList: fmt.Sprint("list 0 ", n)}
 	pairs := []string{"\x00h", head[as]}
 	for i := range n {
 		switch as {
-		case KindHash:
+		case keystore.KindHash:
 			pairs = append(pairs, element(i), strconv.Itoa(i))
-		case KindSet:
+		case keystore.KindSet:
 			pairs = append(pairs, element(i), "")
-		case KindSorted:
+		case keystore.KindSorted:
 			pairs = append(pairs, element(i), strconv.Itoa(i), "\x00s"+signed(math.Float64bits(float64(i)))+element(i), "")
-		case KindList:
+		case keystore.KindList:
 			pairs = append(pairs, "\x00l"+signed(uint64(i)), element(i))
 		}
 	}

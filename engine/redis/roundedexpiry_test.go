@@ -1,11 +1,15 @@
 package redis
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // A deadline that was rounded up must not be reported as a longer TTL once the key is extended.
 func TestExtendingKeepsTheReportedTTL(t *testing.T) {
 	b := newClockedBench(t)
-	b.plant("{k}large", KindSet, wantLargeCount+1, 0)
+	b.plant("{k}large", keystore.KindSet, wantLargeCount+1, 0)
 	b.script(`
 		wait 100
 		hset k a 1 b 2 => :2

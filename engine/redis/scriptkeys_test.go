@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 // Matching cannot be interrupted, and takes the product of the lengths of the pattern and the name.
@@ -15,7 +16,7 @@ func TestLuaKeysBoundsItsMatching(t *testing.T) {
 	evaluate := func(tier engine.Tier, patternBytes string) *Work {
 		req := evalRequest("eval", `return redis.call("keys", "*" .. ("a"):rep(`+patternBytes+`) .. "b")`)
 		req.HashKey = singleHashKey
-		w := &Work{Tx: Tx{Env: &b.env}, ScriptTimeLimit: b.work.ScriptTimeLimit}
+		w := &Work{Tx: keystore.Tx{Env: &b.env}, ScriptTimeLimit: b.work.ScriptTimeLimit}
 		w.Store, w.Tier = b.store, tier
 		w.Evaluate(req)
 		return w

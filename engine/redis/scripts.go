@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/script"
 	"pegasus/netcore/resp"
 )
@@ -187,7 +188,7 @@ func (h *scriptHost) run(words [][]byte) (problem string) {
 		for _, word := range words {
 			h.written += len(word) + 1
 		}
-		if h.written > MaxWriteBytes {
+		if h.written > keystore.MaxWriteBytes {
 			w.abort(TooLarge)
 		}
 	}

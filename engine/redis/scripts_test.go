@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -108,7 +109,7 @@ func TestLuaPublishesUnlessStopped(t *testing.T) {
 func TestLuaLeavesTheLoop(t *testing.T) {
 	b := newBench(t)
 	for _, source := range []string{"while true do end", "while true do pcall(string.rep, 'x', 1e6) end", "return 1" + strings.Repeat(" ", 2000)} {
-		w := Work{Tx: Tx{Env: &b.env}}
+		w := Work{Tx: keystore.Tx{Env: &b.env}}
 		w.Store, w.Tier = b.store, engine.TierCache
 		if w.Evaluate(evalRequest("eval", source)); !w.Blocked || w.Err != nil {
 			t.Errorf("%.50s: Blocked is %v, Err is %v", source, w.Blocked, w.Err)

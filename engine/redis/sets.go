@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 )
 
 func init() { register(setCommands) }
@@ -112,7 +113,7 @@ func smove(c *call) {
 	if !ok {
 		return
 	}
-	if from.Kind() == KindNone {
+	if from.Kind() == keystore.KindNone {
 		c.Out.Int(0)
 		return
 	}
@@ -140,13 +141,13 @@ func sinterstore(c *call) { c.combineTo(intersection) }
 func sunionstore(c *call) { c.combineTo(union) }
 func sdiffstore(c *call)  { c.combineTo(difference) }
 
-func (c *call) combine(names [][]byte, how func([]Set) [][]byte) {
+func (c *call) combine(names [][]byte, how func([]keystore.Set) [][]byte) {
 	if sets, ok := c.sets(names); ok {
 		c.tellMembers(how(sets))
 	}
 }
 
-func (c *call) sets(names [][]byte) (sets []Set, ok bool) {
+func (c *call) sets(names [][]byte) (sets []keystore.Set, ok bool) {
 	for _, name := range names {
 		k, ok := c.asSet(name)
 		if !ok {
@@ -157,13 +158,13 @@ func (c *call) sets(names [][]byte) (sets []Set, ok bool) {
 	return sets, true
 }
 
-func (c *call) combineTo(how func([]Set) [][]byte) {
+func (c *call) combineTo(how func([]keystore.Set) [][]byte) {
 	sets, ok := c.sets(c.words[2:])
 	if !ok {
 		return
 	}
 	to := c.Open(c.words[1])
-	if to.Kind() == KindForeign {
+	if to.Kind() == keystore.KindForeign {
 		c.fail(notOurs)
 		return
 	}
@@ -173,16 +174,16 @@ func (c *call) combineTo(how func([]Set) [][]byte) {
 	c.Out.Int(to.Set().Add(members))
 }
 
-func intersection(sets []Set) [][]byte { return commonMembers(sets, 0) }
+func intersection(sets []keystore.Set) [][]byte { return commonMembers(sets, 0) }
 
 // commonMembers returns members that all sets have, at most limit of them unless that is 0.
-func commonMembers(sets []Set, limit int64) (members [][]byte) {
-	least := slices.MinFunc(sets, func(a, b Set) int { return cmp.Compare(a.Count(), b.Count()) })
-	if least.Kind() == KindNone {
+func commonMembers(sets []keystore.Set, limit int64) (members [][]byte) {
+	least := slices.MinFunc(sets, func(a, b keystore.Set) int { return cmp.Compare(a.Count(), b.Count()) })
+	if least.Kind() == keystore.KindNone {
 		return nil
 	}
 	least.Elements(func(name []byte, _ engine.Value) bool {
-		if !slices.ContainsFunc(sets, func(s Set) bool { return s != least && !s.Has(name) }) {
+		if !slices.ContainsFunc(sets, func(s keystore.Set) bool { return s != least && !s.Has(name) }) {
 			members = append(members, name)
 		}
 		return limit == 0 || int64(len(members)) < limit
@@ -190,7 +191,7 @@ func commonMembers(sets []Set, limit int64) (members [][]byte) {
 	return members
 }
 
-func union(sets []Set) (members [][]byte) {
+func union(sets []keystore.Set) (members [][]byte) {
 	seen := map[string]bool{}
 	for _, s := range sets {
 		for _, name := range s.Members() {
@@ -204,7 +205,7 @@ func union(sets []Set) (members [][]byte) {
 }
 
 // difference reads each other set or looks the remaining members up in it, whichever is less work.
-func difference(sets []Set) [][]byte {
+func difference(sets []keystore.Set) [][]byte {
 	members := sets[0].Members()
 	removed := map[string]bool{}
 	for _, s := range sets[1:] {
@@ -247,4 +248,4 @@ func (c *call) limitOf(words [][]byte) (limit int64, ok bool) {
 	return limit, true
 }
 
-func sscan(c *call) { c.scanned(KindSet, func([]byte) []byte { return nil }) }
+func sscan(c *call) { c.scanned(keystore.KindSet, func([]byte) []byte { return nil }) }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -101,7 +102,7 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 func (c *call) patternIsLocal(pattern []byte) bool {
 	prefix, _, starred := bytes.Cut(pattern, []byte("*"))
 	return !starred || c.Env.RedisSingle ||
-		len(HashKey(prefix)) < len(prefix) && bytes.Equal(c.HashKeyOf(prefix), c.HashKey())
+		len(keystore.HashKey(prefix)) < len(prefix) && bytes.Equal(c.HashKeyOf(prefix), c.HashKey())
 }
 
 // lookUp returns the string or hash field that a pattern names for an element.
@@ -120,8 +121,8 @@ func (c *call) lookUp(pattern, element []byte) (value []byte, exist bool) {
 	k := c.Open(slices.Concat(prefix, element, suffix))
 	switch {
 	case field == nil:
-		return k.Bytes(), k.Kind() == KindString
-	case k.Kind() == KindHash || k.Kind() == KindNone: // native clients write fields without a head
+		return k.Bytes(), k.Kind() == keystore.KindString
+	case k.Kind() == keystore.KindHash || k.Kind() == keystore.KindNone: // native clients write fields without a head
 		v, exist := k.Field(field)
 		return v.User, exist
 	}
@@ -144,10 +145,10 @@ type sortValues struct {
 
 func (s *sortValues) lookUp(pattern, element []byte) ([]byte, bool) {
 	value, exist := s.call.lookUp(pattern, element)
-	if s.size += len(value) + 32; s.size > MaxReadBytes {
-		s.Stop(ErrTooManyElements)
+	if s.size += len(value) + 32; s.size > keystore.MaxReadBytes {
+		s.Stop(keystore.ErrTooManyElements)
 	}
-	s.Charge(CostRow + len(pattern)/BytesPerUnit)
+	s.Charge(keystore.CostRow + len(pattern)/keystore.BytesPerUnit)
 	return value, exist
 }
 
@@ -187,17 +188,17 @@ func (s *sortValues) order(elements [][]byte, o *sortOptions) bool {
 // sortInput returns the elements of a key in their own order. If ok is false, an error was replied.
 func (c *call) sortInput(name []byte) (elements [][]byte, ok bool) {
 	switch k := c.Open(name); {
-	case k.Kind() == KindForeign:
+	case k.Kind() == keystore.KindForeign:
 		c.fail(notOurs)
 		return nil, false
 	case !k.Exists():
-	case k.Kind() == KindList:
+	case k.Kind() == keystore.KindList:
 		elements = k.List().Values(0, k.Length()-1)
-	case k.Kind() == KindSet:
+	case k.Kind() == keystore.KindSet:
 		elements = k.Set().Members()
-	case k.Kind() == KindSorted:
+	case k.Kind() == keystore.KindSorted:
 		lower, upper := k.Sorted().AllScores()
-		k.Sorted().Between(lower, upper, func(m Scored) bool {
+		k.Sorted().Between(lower, upper, func(m keystore.Scored) bool {
 			elements = append(elements, m.Name)
 			return true
 		})
@@ -255,7 +256,7 @@ func (c *call) storeSorted(name []byte, values [][]byte) {
 	case len(c.HashKey()) == 0:
 		c.fail(emptyKey)
 		return
-	case to.Kind() == KindForeign:
+	case to.Kind() == keystore.KindForeign:
 		c.fail(notOurs)
 		return
 	case to.Exists():

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -54,7 +55,7 @@ options:
 		return
 	}
 	if !when.xx {
-		k.Become(KindSorted)
+		k.Become(keystore.KindSorted)
 	}
 	added, altered := int64(0), int64(0)
 	for j, score := range scores {
@@ -105,7 +106,7 @@ func zincrby(c *call) {
 	if !ok {
 		return
 	}
-	k.Become(KindSorted)
+	k.Become(keystore.KindSorted)
 	was, exist := k.Score(c.words[3])
 	if math.IsNaN(was + n) {
 		c.fail("ERR resulting score is not a number (NaN)")
@@ -123,12 +124,12 @@ func zrem(c *call) {
 	if !ok {
 		return
 	}
-	var there []Scored
+	var there []keystore.Scored
 	seen := map[string]bool{}
 	for _, name := range c.words[2:] {
 		if score, exist := k.Score(name); exist && !seen[string(name)] {
 			seen[string(name)] = true
-			there = append(there, Scored{name, score})
+			there = append(there, keystore.Scored{Name: name, Score: score})
 		}
 	}
 	k.Remove(there)
@@ -217,7 +218,7 @@ func (c *call) popScored(reverse bool) {
 }
 
 // replyScored answers with members; in RESP3 those with scores are pairs.
-func (c *call) replyScored(all []Scored, with, pairs bool) {
+func (c *call) replyScored(all []keystore.Scored, with, pairs bool) {
 	pairs = pairs && with && c.Out.V3
 	if with && !pairs {
 		c.Out.Array(2 * len(all))
@@ -244,10 +245,10 @@ func zrandmember(c *call) {
 	}
 }
 
-func zscan(c *call) { c.scanned(KindSorted, func(v []byte) []byte { return v }) }
+func zscan(c *call) { c.scanned(keystore.KindSorted, func(v []byte) []byte { return v }) }
 
-func sortScored(all []Scored) {
-	slices.SortFunc(all, func(a, b Scored) int {
+func sortScored(all []keystore.Scored) {
+	slices.SortFunc(all, func(a, b keystore.Scored) int {
 		if d := cmp.Compare(a.Score, b.Score); d != 0 {
 			return d
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -112,7 +113,7 @@ xadd s 9000-1 new v
 xrange s - + => *2 *2 $6 2600-1 *2 $3 new $1 v *2 $6 9000-1 *2 $3 new $1 v
 `)
 	// The next node gets IDs below one that the first node had.
-	fillStream(b, "lowered", 1, NodeEntries-1)
+	fillStream(b, "lowered", 1, keystore.NodeEntries-1)
 	playStream(b, `
 xadd lowered 500-1 f v
 xdel lowered 500-1

@@ -3,25 +3,27 @@ package redis
 import (
 	"bytes"
 	"math"
+
+	"pegasus/engine/redis/keystore"
 )
 
 const invalidStreamID = "ERR Invalid stream ID specified as stream command argument"
 
-func (c *call) replyID(id StreamID) {
+func (c *call) replyID(id keystore.StreamID) {
 	var room [41]byte
 	c.Out.Bulk(id.AppendTo(room[:0]))
 }
 
 // idAt parses word i as an ID, or replies with an error.
-func (c *call) idAt(i int) (id StreamID, ok bool) {
-	if id, ok = ParseStreamID(c.words[i], 0); !ok {
+func (c *call) idAt(i int) (id keystore.StreamID, ok bool) {
+	if id, ok = keystore.ParseStreamID(c.words[i], 0); !ok {
 		c.fail(invalidStreamID)
 	}
 	return id, ok
 }
 
 // idsFrom parses all words from i on as IDs, or replies with an error.
-func (c *call) idsFrom(i int) (ids []StreamID, ok bool) {
+func (c *call) idsFrom(i int) (ids []keystore.StreamID, ok bool) {
 	for ; i < len(c.words); i++ {
 		id, ok := c.idAt(i)
 		if !ok {
@@ -33,19 +35,19 @@ func (c *call) idsFrom(i int) (ids []StreamID, ok bool) {
 }
 
 // boundAt parses word i as the start or the end of a range, and returns it as an inclusive bound.
-func (c *call) boundAt(i int, end bool) (id StreamID, ok bool) {
+func (c *call) boundAt(i int, end bool) (id keystore.StreamID, ok bool) {
 	switch string(c.words[i]) {
 	case "-":
-		return StreamID{}, true
+		return keystore.StreamID{}, true
 	case "+":
-		return MaxStreamID, true
+		return keystore.MaxStreamID, true
 	}
 	word, exclusive := bytes.CutPrefix(c.words[i], []byte("("))
 	var defaultSeq uint64
 	if end {
 		defaultSeq = math.MaxUint64
 	}
-	switch id, ok = ParseStreamID(word, defaultSeq); {
+	switch id, ok = keystore.ParseStreamID(word, defaultSeq); {
 	case !ok:
 		c.fail(invalidStreamID)
 	case !exclusive:
@@ -54,7 +56,7 @@ func (c *call) boundAt(i int, end bool) (id StreamID, ok bool) {
 		c.fail("ERR invalid end ID for the interval")
 	case end:
 		return id.Previous(), true
-	case id == MaxStreamID:
+	case id == keystore.MaxStreamID:
 		c.fail("ERR invalid start ID for the interval")
 	default:
 		return id.Next(), true
@@ -63,7 +65,7 @@ func (c *call) boundAt(i int, end bool) (id StreamID, ok bool) {
 }
 
 // boundsAt parses the start and the end of a range.
-func (c *call) boundsAt(start, end int) (from, to StreamID, ok bool) {
+func (c *call) boundsAt(start, end int) (from, to keystore.StreamID, ok bool) {
 	if from, ok = c.boundAt(start, false); ok {
 		to, ok = c.boundAt(end, true)
 	}

@@ -3,6 +3,8 @@ package redis
 import (
 	"math"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func xack(c *call) {
@@ -61,16 +63,16 @@ func xpending(c *call) {
 	if g == nil {
 		return
 	}
-	var owner *Consumer
+	var owner *keystore.Consumer
 	if at+3 < n {
 		if owner = g.Consumer(c.words[at+3]); owner == nil {
 			count = 0
 		}
 	}
-	var found []*Pending
+	var found []*keystore.Pending
 	now := c.Now()
 	if count > 0 {
-		g.EachPending(owner, from, func(p *Pending) bool {
+		g.EachPending(owner, from, func(p *keystore.Pending) bool {
 			if !to.Less(p.ID) && p.Idle(now) >= minIdle {
 				found = append(found, p)
 			}
@@ -102,7 +104,7 @@ func (c *call) pendingSummary() {
 	}
 	c.replyID(g.PendingList.First)
 	c.replyID(g.PendingList.Last)
-	var busy []*Consumer
+	var busy []*keystore.Consumer
 	for _, m := range g.AllConsumers() {
 		if m.PendingList.Count > 0 {
 			busy = append(busy, m)
@@ -129,7 +131,7 @@ type claimOptions struct {
 	delivered     int64
 	deliveries    int64 // negative: count this delivery
 	force, justID bool
-	last          StreamID
+	last          keystore.StreamID
 }
 
 func (c *call) claimOptions(i int, now int64) (o claimOptions, ok bool) {
@@ -172,9 +174,9 @@ func xclaim(c *call) {
 	if !ok {
 		return
 	}
-	var ids []StreamID
+	var ids []keystore.StreamID
 	for _, word := range c.words[5:] {
-		id, ok := ParseStreamID(word, 0)
+		id, ok := keystore.ParseStreamID(word, 0)
 		if !ok {
 			break
 		}
@@ -189,7 +191,7 @@ func xclaim(c *call) {
 		g.SetPosition(o.last, g.Read)
 	}
 	m := g.Visit(c.words[3], now, seenResolution)
-	var claimed []Entry
+	var claimed []keystore.Entry
 	for _, id := range ids {
 		p := g.Pending(id)
 		if p == nil && !o.force {
@@ -212,7 +214,7 @@ func xclaim(c *call) {
 	c.replyClaimed(claimed, o.justID)
 }
 
-func (c *call) replyClaimed(all []Entry, justID bool) {
+func (c *call) replyClaimed(all []keystore.Entry, justID bool) {
 	if !justID {
 		c.replyEntries(all)
 		return
@@ -258,11 +260,11 @@ func xautoclaim(c *call) {
 	now := c.Now()
 	m := g.Visit(c.words[3], now, seenResolution)
 	var claimed delivery
-	var deleted []Entry
-	var cursor StreamID
+	var deleted []keystore.Entry
+	var cursor keystore.StreamID
 	count = min(count, maxDelivered)
 	attempts := count * autoclaimAttempts
-	g.EachPending(nil, from, func(p *Pending) bool {
+	g.EachPending(nil, from, func(p *keystore.Pending) bool {
 		room := true
 		if e, exist := g.Stream().Entry(p.ID); !exist {
 			g.Acknowledge(p)

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"math"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // newID is the ID argument of XADD: "*", "MS-*" or an ID.
 type newID struct {
-	id              StreamID
+	id              keystore.StreamID
 	autoMS, autoSeq bool
 }
 
@@ -17,16 +19,16 @@ func parseNewID(word []byte) (n newID, ok bool) {
 		return newID{autoMS: true, autoSeq: true}, true
 	}
 	word, n.autoSeq = bytes.CutSuffix(word, []byte("-*"))
-	n.id, ok = ParseStreamID(word, 0)
+	n.id, ok = keystore.ParseStreamID(word, 0)
 	return n, ok && !(n.autoSeq && bytes.Contains(word, []byte("-")))
 }
 
 // resolve returns the ID for a stream whose last ID is below maxStreamID. The caller checks that it
 // is above last.
-func (n newID) resolve(last StreamID, now int64) StreamID {
+func (n newID) resolve(last keystore.StreamID, now int64) keystore.StreamID {
 	switch {
 	case n.autoMS && uint64(now) > last.MS:
-		return StreamID{MS: uint64(now)}
+		return keystore.StreamID{MS: uint64(now)}
 	case n.autoMS, n.autoSeq && n.id.MS == last.MS && last.Seq < math.MaxUint64:
 		return last.Next()
 	}
@@ -75,7 +77,7 @@ func xadd(c *call) {
 	switch id := want.resolve(s.Last, c.Now()); {
 	case !s.Exists() && !create:
 		c.Out.Null()
-	case s.Last == MaxStreamID:
+	case s.Last == keystore.MaxStreamID:
 		c.fail("ERR The stream has exhausted the last possible ID, unable to add more items")
 	case !s.Last.Less(id):
 		c.fail("ERR The ID specified in XADD is equal or smaller than the target stream top item")
@@ -141,7 +143,7 @@ func xsetid(c *call) {
 	if !ok {
 		return
 	}
-	added, maxDeleted := int64(-1), StreamID{}
+	added, maxDeleted := int64(-1), keystore.StreamID{}
 	for i := 3; i < len(c.words); i += 2 {
 		problem := ""
 		switch option := strings.ToUpper(string(c.words[i])); {
@@ -187,8 +189,8 @@ func xsetid(c *call) {
 }
 
 // openStream opens a key that must be a stream or absent. If ok is false, an error was replied.
-func (c *call) openStream(name []byte) (s *Stream, ok bool) {
-	k, ok := c.as(name, KindStream)
+func (c *call) openStream(name []byte) (s *keystore.Stream, ok bool) {
+	k, ok := c.as(name, keystore.KindStream)
 	if !ok {
 		return nil, false
 	}
@@ -196,7 +198,7 @@ func (c *call) openStream(name []byte) (s *Stream, ok bool) {
 }
 
 // replyEntry replies with an entry's ID and its fields.
-func (c *call) replyEntry(e Entry) {
+func (c *call) replyEntry(e keystore.Entry) {
 	c.Out.Array(2)
 	c.replyID(e.ID)
 	if e.Deleted() {
@@ -213,7 +215,7 @@ func (c *call) replyEntry(e Entry) {
 	}
 }
 
-func (c *call) replyEntries(all []Entry) {
+func (c *call) replyEntries(all []keystore.Entry) {
 	c.Out.Array(len(all))
 	for _, e := range all {
 		c.replyEntry(e)

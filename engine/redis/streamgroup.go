@@ -1,6 +1,10 @@
 package redis
 
-import "strings"
+import (
+	"strings"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // A consumer that finds nothing is recorded as seen only at these intervals, in milliseconds.
 // Otherwise every poll would be a replicated write, and blocked readers could wake each other.
@@ -11,7 +15,7 @@ const (
 
 // openGroup opens the stream and the group that words 1 and 2 name. If g is nil, an error was
 // replied.
-func (c *call) openGroup() (g *Group) {
+func (c *call) openGroup() (g *keystore.Group) {
 	s, ok := c.openStream(c.words[1])
 	if !ok {
 		return nil
@@ -80,7 +84,7 @@ func xgroup(c *call) { c.runStreamSubcommand(xgroupSubcommands) }
 
 // groupOptions parses the options of XGROUP CREATE and SETID.
 func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
-	read = UnknownCount
+	read = keystore.UnknownCount
 	for i := 5; i < len(c.words); i++ {
 		switch {
 		case creating && isWord(c.words[i], "mkstream"):
@@ -90,7 +94,7 @@ func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
 			if read, ok = c.intAt(i); !ok {
 				return 0, false, false
 			}
-			if read < UnknownCount {
+			if read < keystore.UnknownCount {
 				c.fail("ERR value for ENTRIESREAD must be positive or -1")
 				return 0, false, false
 			}
@@ -103,7 +107,7 @@ func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {
 }
 
 // xgroupStream opens the stream of an XGROUP subcommand. If it is nil, an error was replied.
-func (c *call) xgroupStream(mayBeAbsent bool) *Stream {
+func (c *call) xgroupStream(mayBeAbsent bool) *keystore.Stream {
 	s, ok := c.openStream(c.words[2])
 	if ok && !s.Exists() && !mayBeAbsent {
 		c.fail("ERR The XGROUP subcommand requires the key to exist. " +
@@ -114,7 +118,7 @@ func (c *call) xgroupStream(mayBeAbsent bool) *Stream {
 }
 
 // xgroupGroup is like xgroupStream for a group that must exist.
-func (c *call) xgroupGroup() (g *Group) {
+func (c *call) xgroupGroup() (g *keystore.Group) {
 	if s := c.xgroupStream(false); s != nil {
 		if g = s.Group(c.words[3]); g == nil {
 			c.fail(noGroup(c.words[2], c.words[3]))
@@ -157,7 +161,7 @@ func xgroupSetID(c *call) {
 	if g == nil {
 		return
 	}
-	var last StreamID
+	var last keystore.StreamID
 	switch string(c.words[4]) {
 	case "$":
 		last = g.Stream().Last

@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/engine/redis/keystore"
+
 var xinfoSubcommands = []streamSubcommand{
 	{"stream", -3, "<key> [FULL [COUNT <count>]]", xinfoStream},
 	{"groups", 3, "<key>", xinfoGroups},
@@ -9,7 +11,7 @@ var xinfoSubcommands = []streamSubcommand{
 func xinfo(c *call) { c.runStreamSubcommand(xinfoSubcommands) }
 
 // xinfoKey opens the stream of an XINFO subcommand. If it is nil, an error was replied.
-func (c *call) xinfoKey() *Stream {
+func (c *call) xinfoKey() *keystore.Stream {
 	s, ok := c.openStream(c.words[2])
 	if ok && !s.Exists() {
 		c.fail(noSuchKey)
@@ -23,7 +25,7 @@ func (c *call) intField(name string, n int64) {
 	c.Out.Int(n)
 }
 
-func (c *call) idField(name string, id StreamID) {
+func (c *call) idField(name string, id keystore.StreamID) {
 	c.Out.Text(name)
 	c.replyID(id)
 }
@@ -34,10 +36,10 @@ func (c *call) nameField(name []byte) {
 }
 
 // positionFields replies with the three fields that say how far a group has read.
-func (c *call) positionFields(g *Group) {
+func (c *call) positionFields(g *keystore.Group) {
 	c.idField("last-delivered-id", g.Last)
 	for i, n := range []int64{g.Read, g.Lag()} {
-		if c.Out.Text([]string{"entries-read", "lag"}[i]); n == UnknownCount {
+		if c.Out.Text([]string{"entries-read", "lag"}[i]); n == keystore.UnknownCount {
 			c.Out.Null()
 		} else {
 			c.Out.Int(n)
@@ -135,7 +137,7 @@ func xinfoStream(c *call) {
 }
 
 // streamFields replies with the seven fields that both forms of XINFO STREAM start with.
-func (c *call) streamFields(s *Stream) {
+func (c *call) streamFields(s *keystore.Stream) {
 	nodes := s.Nodes()
 	c.intField("length", s.Length)
 	c.intField("radix-tree-keys", nodes)
@@ -146,7 +148,7 @@ func (c *call) streamFields(s *Stream) {
 	c.idField("recorded-first-entry-id", s.First)
 }
 
-func (c *call) replyFullGroup(g *Group, count int64) {
+func (c *call) replyFullGroup(g *keystore.Group, count int64) {
 	c.Out.Map(7)
 	c.nameField(g.Name)
 	c.positionFields(g)
@@ -164,14 +166,14 @@ func (c *call) replyFullGroup(g *Group, count int64) {
 }
 
 // pendingFields replies with the size and the first entries of a group's or consumer's list.
-func (c *call) pendingFields(g *Group, owner *Consumer, count int64) {
+func (c *call) pendingFields(g *keystore.Group, owner *keystore.Consumer, count int64) {
 	list := g.PendingList
 	if owner != nil {
 		list = owner.PendingList
 	}
 	c.intField("pel-count", list.Count)
-	var found []*Pending
-	g.EachPending(owner, StreamID{}, func(p *Pending) bool {
+	var found []*keystore.Pending
+	g.EachPending(owner, keystore.StreamID{}, func(p *keystore.Pending) bool {
 		found = append(found, p)
 		return int64(len(found)) != count
 	})

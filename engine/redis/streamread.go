@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -87,7 +88,7 @@ func locateStreams(words [][]byte) (positions []int, problem string) {
 
 // streamStarts checks the streams of a read and returns the IDs after which it starts. For ">" that
 // is maxStreamID.
-func (c *call) streamStarts(r *streamRead) (after []StreamID, ok bool) {
+func (c *call) streamStarts(r *streamRead) (after []keystore.StreamID, ok bool) {
 	for i, name := range r.keys {
 		s, ok := c.openStream(name)
 		if !ok {
@@ -105,11 +106,11 @@ func (c *call) streamStarts(r *streamRead) (after []StreamID, ok bool) {
 				id = s.Top().Previous()
 			}
 		case word == ">" && r.grouped:
-			id = MaxStreamID
+			id = keystore.MaxStreamID
 		case word == ">":
 			problem = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 		default:
-			if id, ok = ParseStreamID(r.ids[i], 0); !ok {
+			if id, ok = keystore.ParseStreamID(r.ids[i], 0); !ok {
 				problem = invalidStreamID
 			}
 		}
@@ -130,12 +131,12 @@ func xread(c *call) {
 		return
 	}
 	var names [][]byte
-	var found [][]Entry
+	var found [][]keystore.Entry
 	for i, name := range r.keys {
 		// The stream is opened again, because it may be named twice.
 		s, _ := c.openStream(name)
-		var entries []Entry
-		history := r.grouped && after[i] != MaxStreamID
+		var entries []keystore.Entry
+		history := r.grouped && after[i] != keystore.MaxStreamID
 		switch {
 		case r.grouped:
 			if g := s.Group(r.group); g != nil {
@@ -174,18 +175,18 @@ const (
 
 // delivery collects the entries that a command delivers to a consumer.
 type delivery struct {
-	entries []Entry
+	entries []keystore.Entry
 	bytes   int
 }
 
 // add reports whether there is room for more, given the command's COUNT.
-func (d *delivery) add(e Entry, count int64) bool {
+func (d *delivery) add(e keystore.Entry, count int64) bool {
 	d.entries, d.bytes = append(d.entries, e), d.bytes+e.Size()
 	return int64(len(d.entries)) != count && len(d.entries) < maxDelivered && d.bytes < maxDeliveredBytes
 }
 
 // serve delivers new entries if after is maxStreamID, and otherwise the consumer's pending entries.
-func (r *streamRead) serve(g *Group, after StreamID, now int64) []Entry {
+func (r *streamRead) serve(g *keystore.Group, after keystore.StreamID, now int64) []keystore.Entry {
 	var d delivery
 	resolution := int64(seenResolution)
 	if r.timeout >= 0 {
@@ -193,8 +194,8 @@ func (r *streamRead) serve(g *Group, after StreamID, now int64) []Entry {
 	}
 	m := g.Visit(r.consumer, now, resolution)
 	switch {
-	case after != MaxStreamID:
-		g.EachPending(m, after.Next(), func(p *Pending) bool {
+	case after != keystore.MaxStreamID:
+		g.EachPending(m, after.Next(), func(p *keystore.Pending) bool {
 			e, exist := g.Stream().Entry(p.ID)
 			if exist {
 				p.Delivered, p.Deliveries = now, p.Deliveries+1
@@ -203,7 +204,7 @@ func (r *streamRead) serve(g *Group, after StreamID, now int64) []Entry {
 			return d.add(e, r.count)
 		})
 	case g.Last.Less(g.Stream().Last):
-		g.Stream().EachEntry(g.Last.Next(), g.Stream().Last, false, r.count, func(e Entry) bool { return d.add(e, r.count) })
+		g.Stream().EachEntry(g.Last.Next(), g.Stream().Last, false, r.count, func(e keystore.Entry) bool { return d.add(e, r.count) })
 		for _, e := range d.entries {
 			if g.Advance(e.ID); !r.noAck {
 				g.Deliver(e.ID, m, now).Deliveries = 1

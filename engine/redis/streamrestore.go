@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/engine/redis/keystore"
+
 // StreamRestore is the internal command with which redis_import rebuilds a stream. The X commands
 // cannot be repeated safely, and cannot create a pending entry whose entry is deleted. Each form
 // is idempotent, and all but ADVANCE create the stream and the group if they are absent:
@@ -27,8 +29,8 @@ func (a *restoreArgs) word() (w []byte) {
 	return w
 }
 
-func (a *restoreArgs) id() StreamID {
-	id, ok := ParseStreamID(a.word(), 0)
+func (a *restoreArgs) id() keystore.StreamID {
+	id, ok := keystore.ParseStreamID(a.word(), 0)
 	a.invalid = a.invalid || !ok
 	return id
 }
@@ -55,22 +57,22 @@ func xrestore(c *call) {
 }
 
 // parse parses a form of StreamRestore, and returns the function that applies it.
-func (a *restoreArgs) parse(s *Stream, form string) func() {
-	var part StreamPart
+func (a *restoreArgs) parse(s *keystore.Stream, form string) func() {
+	var part keystore.StreamPart
 	switch form {
 	case "ENTRY":
 		id := a.id()
 		a.invalid = a.invalid || len(a.words) == 0 || len(a.words)%2 == 1
-		part, a.words = EntryPart{ID: id, Fields: a.words}, nil
+		part, a.words = keystore.EntryPart{ID: id, Fields: a.words}, nil
 	case "COUNTERS":
-		n := CountersPart{Last: a.id(), MaxDeleted: a.id(), Added: a.int()}
+		n := keystore.CountersPart{Last: a.id(), MaxDeleted: a.id(), Added: a.int()}
 		part, a.invalid = n, a.invalid || n.Last.Less(s.Last)
 	case "GROUP":
-		part = GroupPart{Name: a.word(), Last: a.id(), Read: a.int()}
+		part = keystore.GroupPart{Name: a.word(), Last: a.id(), Read: a.int()}
 	case "CONSUMER":
-		part = ConsumerPart{Group: a.word(), Name: a.word(), Seen: a.int(), Active: a.int()}
+		part = keystore.ConsumerPart{Group: a.word(), Name: a.word(), Seen: a.int(), Active: a.int()}
 	case "PENDING":
-		p := PendingPart{Group: a.word(), Consumer: a.word(), ID: a.id(), Delivered: a.int(), Deliveries: a.int()}
+		p := keystore.PendingPart{Group: a.word(), Consumer: a.word(), ID: a.id(), Delivered: a.int(), Deliveries: a.int()}
 		part, a.invalid = p, a.invalid || p.ID.IsZero()
 	case "ADVANCE":
 		group, id := a.word(), a.id()
@@ -81,7 +83,7 @@ func (a *restoreArgs) parse(s *Stream, form string) func() {
 	return func() { s.Restore(part) }
 }
 
-func advanceGroup(s *Stream, name []byte, id StreamID) {
+func advanceGroup(s *keystore.Stream, name []byte, id keystore.StreamID) {
 	if g := s.Group(name); g != nil && g.Last.Less(id) {
 		for _, e := range s.Entries(g.Last.Next(), id, false, 0) {
 			g.Advance(e.ID)

@@ -1,13 +1,17 @@
 package redis
 
-import "strings"
+import (
+	"strings"
+
+	"pegasus/engine/redis/keystore"
+)
 
 // defaultTrimLimit is the LIMIT of approximate trimming, as in Redis.
-const defaultTrimLimit = 100 * NodeEntries
+const defaultTrimLimit = 100 * keystore.NodeEntries
 
 // trimOptions holds the trimming options of XADD and XTRIM.
 type trimOptions struct {
-	TrimRule
+	keystore.TrimRule
 	hasLimit bool
 }
 

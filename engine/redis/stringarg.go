@@ -2,6 +2,7 @@ package redis
 
 import (
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -13,7 +14,7 @@ const preciseMark = "\x02\x52\x45\x01\x00"
 // string that is about to expire (see Uncertain), so a miss must be confirmed by a Redis command.
 func AppendStringArg(dst, hash, name []byte) []byte {
 	var room [256]byte
-	dst = proto.AppendBlobArg(dst, AppendStringKey(room[:0], hash, name))
+	dst = proto.AppendBlobArg(dst, keystore.AppendStringKey(room[:0], hash, name))
 	return append(dst[:len(dst)-1], preciseMark...) // in place of the stop byte
 }
 
@@ -30,5 +31,5 @@ func StringArg(args []byte) (hash, name []byte) {
 		return nil, nil
 	}
 	hash, sort, _ := engine.SplitKey(raw)
-	return hash, NameOfRecord(hash, sort)
+	return hash, keystore.NameOfRecord(hash, sort)
 }

@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"math"
 	"strings"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func get(c *call) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	switch {
 	case !ok:
-	case k.Kind() == KindNone:
+	case k.Kind() == keystore.KindNone:
 		c.Out.Null()
 	default:
 		c.Out.Bulk(k.Bytes())
@@ -59,15 +61,15 @@ func set(c *call) {
 	}
 	k := c.OpenToReplace(c.words[1], nx || xx || old || l.keep || compare)
 	switch {
-	case k.Kind() == KindForeign:
+	case k.Kind() == keystore.KindForeign:
 		c.fail(notOurs)
 		return
-	case (old || compare) && k.Kind() > KindString:
+	case (old || compare) && k.Kind() > keystore.KindString:
 		c.fail(wrongType)
 		return
 	}
-	there := k.Kind() != KindNone
-	was, had := k.Bytes(), k.Kind() == KindString
+	there := k.Kind() != keystore.KindNone
+	was, had := k.Bytes(), k.Kind() == keystore.KindString
 	if !(nx && there || xx && !there || compare && ifEqual != (had && bytes.Equal(was, compared))) {
 		switch {
 		case l.past:
@@ -92,7 +94,7 @@ func set(c *call) {
 }
 
 // firstRecords calls add for the records that a command on a key starts with, apart from elements.
-func firstRecords(k Locator, cmd *Command, words [][]byte, add func(raw []byte)) {
+func firstRecords(k keystore.Locator, cmd *Command, words [][]byte, add func(raw []byte)) {
 	expiring := cmd.Name == "set" && len(words) == 5 && len(words[3]) == 2 && words[3][0]|0x20 == 'e' || cmd.Name == "setex"
 	if expiring {
 		add(k.ExactExpiry())
@@ -104,11 +106,11 @@ func firstRecords(k Locator, cmd *Command, words [][]byte, add func(raw []byte))
 
 func setnx(c *call) {
 	k := c.Open(c.words[1])
-	if k.Kind() == KindForeign {
+	if k.Kind() == keystore.KindForeign {
 		c.fail(notOurs)
 		return
 	}
-	if k.Kind() != KindNone {
+	if k.Kind() != keystore.KindNone {
 		c.Out.Int(0)
 		return
 	}
@@ -132,7 +134,7 @@ func (c *call) setFor(u unit, most int64) {
 		return
 	}
 	k := c.OpenToReplace(c.words[1], false)
-	if k.Kind() == KindForeign {
+	if k.Kind() == keystore.KindForeign {
 		c.fail(notOurs)
 		return
 	}
@@ -141,11 +143,11 @@ func (c *call) setFor(u unit, most int64) {
 }
 
 func getset(c *call) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
-	was, had := k.Bytes(), k.Kind() == KindString
+	was, had := k.Bytes(), k.Kind() == keystore.KindString
 	k.SetString(c.words[2], c.Env.Lasting())
 	c.stringOrNull(was, had)
 }
@@ -159,12 +161,12 @@ func (c *call) stringOrNull(s []byte, exist bool) {
 }
 
 func getdel(c *call) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
-	c.stringOrNull(k.Bytes(), k.Kind() == KindString)
-	if k.Kind() == KindString {
+	c.stringOrNull(k.Bytes(), k.Kind() == keystore.KindString)
+	if k.Kind() == keystore.KindString {
 		k.Clear()
 	}
 }
@@ -185,13 +187,13 @@ func getex(c *call) {
 			return
 		}
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
-	c.stringOrNull(k.Bytes(), k.Kind() == KindString)
+	c.stringOrNull(k.Bytes(), k.Kind() == keystore.KindString)
 	switch {
-	case k.Kind() == KindNone || !l.given:
+	case k.Kind() == keystore.KindNone || !l.given:
 	case l.past:
 		k.Clear()
 	case l.expiry != k.Expiry():
@@ -204,7 +206,7 @@ func mget(c *call) {
 	c.Out.Array(len(c.words) - 1)
 	for _, name := range c.words[1:] {
 		k := c.Open(name)
-		c.stringOrNull(k.Bytes(), k.Kind() == KindString)
+		c.stringOrNull(k.Bytes(), k.Kind() == keystore.KindString)
 	}
 }
 
@@ -216,10 +218,10 @@ func mset(c *call) {
 	never := c.cmd.Name == "msetnx"
 	for i := 1; i < len(c.words); i += 2 {
 		switch k := c.Open(c.words[i]); {
-		case k.Kind() == KindForeign:
+		case k.Kind() == keystore.KindForeign:
 			c.fail(notOurs)
 			return
-		case never && k.Kind() != KindNone:
+		case never && k.Kind() != keystore.KindNone:
 			c.Out.Int(0)
 			return
 		}
@@ -235,7 +237,7 @@ func mset(c *call) {
 }
 
 func appendTo(c *call) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	switch {
 	case !ok:
 		return
@@ -248,7 +250,7 @@ func appendTo(c *call) {
 }
 
 func strlen(c *call) {
-	if k, ok := c.as(c.words[1], KindString); ok {
+	if k, ok := c.as(c.words[1], keystore.KindString); ok {
 		c.Out.Int(int64(len(k.Bytes())))
 	}
 }
@@ -262,7 +264,7 @@ func getrange(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
@@ -282,7 +284,7 @@ func setrange(c *call) {
 		c.fail("ERR offset is out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	switch piece := c.words[3]; {
 	case !ok:
 	case len(piece) == 0:
@@ -317,7 +319,7 @@ func (c *call) addWord(sign int64) {
 
 // add changes a counter like the Pegasus INCR, which works on the same records.
 func (c *call) add(n int64) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}
@@ -341,7 +343,7 @@ func (c *call) add(n int64) {
 const badCounter = "ERR internal error 4"
 
 func incrbyfloat(c *call) {
-	k, ok := c.as(c.words[1], KindString)
+	k, ok := c.as(c.words[1], keystore.KindString)
 	if !ok {
 		return
 	}

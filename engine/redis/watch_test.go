@@ -3,22 +3,24 @@ package redis
 import (
 	"strings"
 	"testing"
+
+	"pegasus/engine/redis/keystore"
 )
 
 func TestWatchNoticesEveryChange(t *testing.T) {
 	first := element(0)
-	changes := map[Kind][]string{
-		KindNone:   {"set k v;del k", "rpush k e;lpop k", "set k v px 5", "hset k f v;hpexpire k 5 fields 1 f"},
-		KindHash:   {"hset k " + element(1999) + " v", "hdel k " + first, "hpexpire k 90000 fields 1 " + first, "expire k 100"},
-		KindSet:    {"sadd k x;srem k x"},
-		KindSorted: {"zincrby k 1 " + first, "zadd k 7 " + first},
-		KindList:   {"lset k 0 x", "rpush k x;rpop k"},
+	changes := map[keystore.Kind][]string{
+		keystore.KindNone:   {"set k v;del k", "rpush k e;lpop k", "set k v px 5", "hset k f v;hpexpire k 5 fields 1 f"},
+		keystore.KindHash:   {"hset k " + element(1999) + " v", "hdel k " + first, "hpexpire k 90000 fields 1 " + first, "expire k 100"},
+		keystore.KindSet:    {"sadd k x;srem k x"},
+		keystore.KindSorted: {"zincrby k 1 " + first, "zadd k 7 " + first},
+		keystore.KindList:   {"lset k 0 x", "rpush k x;rpop k"},
 	}
 	for as, all := range changes {
 		for _, lines := range all {
 			for _, size := range []int{5, 2000} {
 				b := newClockedBench(t)
-				if as != KindNone {
+				if as != keystore.KindNone {
 					b.plant("k", as, size, 0)
 				}
 				before := b.do("watched k")

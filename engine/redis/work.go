@@ -3,12 +3,13 @@ package redis
 import (
 	"time"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
 // Work is the evaluation of one request's commands: a transaction and its reply.
 type Work struct {
-	Tx
+	keystore.Tx
 	Out resp.Writer
 	// ReadOnly makes commands that write fail.
 	ReadOnly bool
@@ -26,7 +27,7 @@ type Work struct {
 // Errors for requests that cannot run in one transaction.
 const (
 	// TooLarge is the error for writes that do not fit into one mutation.
-	TooLarge = "ERR " + string(ErrTooLarge)
+	TooLarge = "ERR " + string(keystore.ErrTooLarge)
 	// CrossSlot is the error for keys that cannot be used together.
 	CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
 	// CrossSlotHint ends every CROSSSLOT error.
@@ -51,8 +52,8 @@ func (w *Work) abort(text string) { w.Stop(aborted(text)) }
 
 // end replaces the reply of a request that was aborted or has exceeded a limit.
 func (w *Work) end() {
-	if len(w.Out.B) > MaxReply {
-		w.Stop(ErrReplyTooLarge)
+	if len(w.Out.B) > keystore.MaxReply {
+		w.Stop(keystore.ErrReplyTooLarge)
 	}
 	if w.Blocked {
 		return
@@ -60,7 +61,7 @@ func (w *Work) end() {
 	switch err := w.Err.(type) {
 	case aborted:
 		w.Refuse(string(err))
-	case LimitError:
+	case keystore.LimitError:
 		w.Refuse("ERR " + string(err))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -21,14 +22,14 @@ const (
 type zrange struct {
 	by            by
 	reverse       bool
-	lower, upper  Bound // for byScore and byName
-	from, to      int64 // for byRank
+	lower, upper  keystore.Bound // for byScore and byName
+	from, to      int64          // for byRank
 	offset, count int64
 	with          bool
 }
 
 // scoreBound parses one end of a score range.
-func scoreBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
+func scoreBound(k keystore.Sorted, s []byte, upper bool) (b keystore.Bound, ok bool) {
 	s, open := bytes.CutPrefix(s, []byte("("))
 	score, ok := resp.ParseFloat(s)
 	if !ok {
@@ -38,7 +39,7 @@ func scoreBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
 }
 
 // nameBound is like scoreBound for a range of names, ignoring scores.
-func nameBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
+func nameBound(k keystore.Sorted, s []byte, upper bool) (b keystore.Bound, ok bool) {
 	switch {
 	case string(s) == "-":
 		b, _ = k.AllNames()
@@ -51,7 +52,7 @@ func nameBound(k Sorted, s []byte, upper bool) (b Bound, ok bool) {
 }
 
 // bounds parses both ends of a range, the lower one first.
-func (c *call) bounds(k Sorted, r *zrange, low, high []byte) bool {
+func (c *call) bounds(k keystore.Sorted, r *zrange, low, high []byte) bool {
 	var ok, fine bool
 	switch r.by {
 	case byRank:
@@ -79,7 +80,7 @@ func (c *call) bounds(k Sorted, r *zrange, low, high []byte) bool {
 }
 
 // members returns the members of the range.
-func (r *zrange) members(k Sorted) []Scored {
+func (r *zrange) members(k keystore.Sorted) []keystore.Scored {
 	if r.by != byRank {
 		if r.offset < 0 {
 			return nil
@@ -172,15 +173,15 @@ func (c *call) ranged(r zrange, name []byte, i int, all, store bool) {
 }
 
 // storeScored replaces a key with these members and replies with their number.
-func (c *call) storeScored(name []byte, members []Scored) {
+func (c *call) storeScored(name []byte, members []keystore.Scored) {
 	to := c.Open(name)
-	if to.Kind() == KindForeign {
+	if to.Kind() == keystore.KindForeign {
 		c.fail(notOurs)
 		return
 	}
 	to.Exists() // fields without a head are replaced too
 	if to.Clear(); len(members) > 0 {
-		to.Become(KindSorted)
+		to.Become(keystore.KindSorted)
 		for _, m := range members {
 			to.Sorted().SetScore(m.Name, m.Score, 0, false)
 		}
@@ -256,7 +257,7 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 	sets := make([]map[string]float64, n)
 	for j, name := range names {
 		k := c.Open(name)
-		if k.Kind() != KindNone && k.Kind() != KindSorted && k.Kind() != KindSet {
+		if k.Kind() != keystore.KindNone && k.Kind() != keystore.KindSorted && k.Kind() != keystore.KindSet {
 			c.fail(wrongType)
 			return
 		}
@@ -265,9 +266,9 @@ func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *
 			sets[j][name] = sum(score*w.weights[j], 0)
 		}
 	}
-	var members []Scored
+	var members []keystore.Scored
 	for name, score := range how(sets, &w) {
-		members = append(members, Scored{[]byte(name), score})
+		members = append(members, keystore.Scored{Name: []byte(name), Score: score})
 	}
 	sortScored(members)
 	if store {
@@ -312,14 +313,14 @@ func (c *call) weighing(w *aggregation, words [][]byte, store bool) bool {
 }
 
 // scoresOf returns the scores of all members. Members of a plain set score 1.
-func scoresOf(k *Key) map[string]float64 {
+func scoresOf(k *keystore.Key) map[string]float64 {
 	all := map[string]float64{}
-	if k.Kind() == KindNone {
+	if k.Kind() == keystore.KindNone {
 		return all
 	}
 	k.Elements(func(name []byte, v engine.Value) bool {
 		all[string(name)] = 1
-		if k.Kind() == KindSorted {
+		if k.Kind() == keystore.KindSorted {
 			all[string(name)], _ = resp.ParseFloat(v.User)
 		}
 		return true
@@ -374,7 +375,7 @@ func zintercard(c *call) {
 	sets := make([]map[string]float64, n)
 	for j, name := range c.words[2 : 2+n] {
 		k := c.Open(name)
-		if k.Kind() != KindNone && k.Kind() != KindSorted && k.Kind() != KindSet {
+		if k.Kind() != keystore.KindNone && k.Kind() != keystore.KindSorted && k.Kind() != keystore.KindSet {
 			c.fail(wrongType)
 			return
 		}

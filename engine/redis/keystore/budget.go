@@ -1,0 +1,85 @@
+package keystore
+
+import "pegasus/engine"
+
+// An evaluation starts on an event loop, where it may read only memory and has a budget. If it
+// misses a record or exceeds the budget it is Blocked: its results are discarded, and the request
+// is evaluated again off the loop. So an evaluation must have no effects outside its Tx.
+
+// Costs of operations, in units of about a microsecond.
+const (
+	CostCommand = 1
+	costGet     = 2
+	costSeek    = 5
+	CostRow     = 1
+	CostWrite   = 2
+	// BytesPerUnit is the amount of data that is copied or scanned for one unit.
+	BytesPerUnit = 1024
+)
+
+// LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the store.
+type LimitError string
+
+func (e LimitError) Error() string { return string(e) }
+
+// The limits of a transaction.
+const (
+	ErrTooManyElements LimitError = "the key has too many elements for this command"
+	ErrTooLarge        LimitError = "the command would write too much data at once"
+	ErrReplyTooLarge   LimitError = "the reply would have more than 60 MiB"
+)
+
+// halted is the panic that unwinds a command whose evaluation has stopped. Leave recovers it.
+type halted struct{}
+
+// Enter starts a command, which may be nested in another. The caller defers Leave.
+func (s *Stored) Enter() { s.running++ }
+
+// Leave ends a command, and recovers the panic with which Charge has stopped it.
+func (s *Stored) Leave() {
+	if s.running--; !s.Stopped() {
+		return
+	}
+	if r := recover(); r != nil && r != (halted{}) {
+		panic(r)
+	}
+}
+
+// Depth returns the number of commands between Enter and Leave.
+func (s *Stored) Depth() int { return s.running }
+
+// OnLoop reports whether the evaluation runs on an event loop.
+func (s *Stored) OnLoop() bool { return s.Tier == engine.TierCache }
+
+// LeaveLoop requests that the evaluation be repeated off the event loop. It does nothing there.
+func (s *Stored) LeaveLoop() {
+	if s.OnLoop() {
+		s.Blocked, s.Long = true, true
+	}
+}
+
+// Stopped reports whether the results of the evaluation will be discarded.
+func (s *Stored) Stopped() bool { return s.Blocked || s.Err != nil }
+
+// Spend accounts for work and reports whether the evaluation may go on.
+func (s *Stored) Spend(units int) bool {
+	if s.Spent += units; s.Budget > 0 && s.Spent > s.Budget {
+		s.LeaveLoop()
+	}
+	return !s.Stopped()
+}
+
+// Charge is spend that ends the running command at once if the evaluation has stopped. Every record
+// access calls it, so commands need no checks in their loops.
+func (s *Stored) Charge(units int) {
+	if !s.Spend(units) && s.running > 0 {
+		panic(halted{})
+	}
+}
+
+// Stop ends the evaluation with an error, unless it has one.
+func (s *Stored) Stop(err error) {
+	if s.Err == nil {
+		s.Err = err
+	}
+}

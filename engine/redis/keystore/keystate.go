@@ -1,0 +1,89 @@
+package keystore
+
+import (
+	"encoding/binary"
+
+	"pegasus/engine"
+)
+
+// keyState is the part of a Tx that follows keys rather than records.
+type keyState struct {
+	changes   []Change
+	watched   []*watchCounter // incremented by beforeFlush
+	stamps    [][]byte        // values that start with the timestamp of their mutation
+	due       int64
+	converted bool // a key was extended
+
+	removals *removalCounts // outlives the request
+}
+
+// Change says that a command has changed a key.
+type Change struct {
+	Name    []byte
+	Kind    Kind // the type that was written or removed
+	Gone    bool
+	Expired bool
+}
+
+func (s *keyState) reset() {
+	clear(s.changes)
+	clear(s.stamps)
+	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], stamps: s.stamps[:0], removals: s.removals}
+}
+
+// Changes returns the changes of keys so far, in order.
+func (s *keyState) Changes() []Change { return s.changes }
+
+func (w *Tx) noteChange(k *Key, gone bool) {
+	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: gone})
+	switch {
+	case gone:
+		w.noteEnd(k)
+	case k.kind == KindHash && !k.extended:
+		w.watched = append(w.watched, hashWrites.of(k))
+	}
+}
+
+func (w *Tx) noteExpired(k *Key) {
+	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: true, Expired: true})
+}
+
+// noteEnd records that a key is deleted or may expire soon.
+func (w *Tx) noteEnd(k *Key) { w.watched = append(w.watched, keyEnds.of(k)) }
+
+func (s *keyState) noteDue(at int64) {
+	if s.due == 0 || at < s.due {
+		s.due = at
+	}
+}
+
+// NextDue returns the earliest time, in Unix milliseconds, at which the evaluated request needs a
+// Reap, or 0 if it needs none.
+func (s *keyState) NextDue() int64 { return s.due }
+
+// putStamped writes a lasting record whose value starts with its own timestamp. A copy of the
+// record, such as an import makes, has another timestamp and can thus be recognized.
+func (w *Tx) putStamped(raw, rest []byte) {
+	value := append(make([]byte, 8, 8+len(rest)), rest...)
+	w.stamps = append(w.stamps, value)
+	w.put(raw, value, w.lasting())
+}
+
+// stampOf parses the value of such a record. The stamp of an unflushed one is 0.
+func stampOf(v engine.Value) (stamp int64, rest []byte, original bool) {
+	if len(v.User) < 8 {
+		return 0, nil, false
+	}
+	stamp = int64(binary.BigEndian.Uint64(v.User))
+	return stamp, v.User[8:], stamp == engine.TimetagTimestamp(v.Timetag)
+}
+
+// beforeFlush completes the writes once the timestamp of their mutation is known.
+func (w *Tx) beforeFlush() {
+	for _, value := range w.stamps {
+		binary.BigEndian.PutUint64(value, uint64(w.Env.TimestampUS))
+	}
+	for _, counter := range w.watched {
+		counter.Add(1)
+	}
+}

@@ -1,0 +1,24 @@
+package keystore
+
+// Locator builds the raw keys that commands on a key read first, so that several commands can share
+// one lookup.
+type Locator struct{ k *Key }
+
+// Locate returns the Locator of a key. It ends the transaction, whose buffers it uses.
+func (w *Tx) Locate(hash, name []byte) Locator {
+	w.hash, w.keys, w.keySize = hash, w.keys[:0], 0
+	w.scratch, w.firstKey.w = w.scratch[:0], nil
+	return Locator{w.at(name)}
+}
+
+// Value returns the raw key of a string.
+func (l Locator) Value() []byte { return l.k.home() }
+
+// Head returns the raw key of the head of any other type.
+func (l Locator) Head() []byte { return l.k.home([]byte(markHead)) }
+
+// ExactExpiry returns the raw key of the milliseconds of the key's expiry.
+func (l Locator) ExactExpiry() []byte { return l.k.home([]byte(markExact)) }
+
+// Element returns the raw key of a field or member, unless the key is in a later generation.
+func (l Locator) Element(name []byte) []byte { return l.k.element(name) }

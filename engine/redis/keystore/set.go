@@ -1,0 +1,62 @@
+package keystore
+
+import "pegasus/engine"
+
+// Set is a key that is a set or absent.
+type Set struct{ *Key }
+
+// Set returns k as a set.
+func (k *Key) Set() Set { return Set{k} }
+
+// Add adds members to a set and returns how many were new.
+func (k Set) Add(names [][]byte) (n int64) {
+	k.Become(KindSet)
+	for _, name := range names {
+		if _, exist := k.Field(name); !exist {
+			k.w.put(k.element(name), nil, k.expire)
+			n++
+		}
+	}
+	if k.count += n; n > 0 {
+		k.Save()
+	}
+	return n
+}
+
+// Remove removes members from a set and returns how many existed.
+func (k Set) Remove(names [][]byte) (n int64) {
+	for _, name := range names {
+		if _, exist := k.Field(name); exist {
+			k.w.remove(k.element(name))
+			n++
+		}
+	}
+	if k.count -= n; n > 0 {
+		k.Save()
+	}
+	return n
+}
+
+// Has reports whether a set has a member.
+func (k Set) Has(name []byte) bool {
+	if k.kind == KindNone {
+		return false
+	}
+	_, exist := k.Field(name)
+	return exist
+}
+
+// Members returns the members of a set in byte order.
+func (k Set) Members() (names [][]byte) {
+	if k.kind == KindNone {
+		return nil
+	}
+	k.Elements(func(name []byte, _ engine.Value) bool {
+		names = append(names, name)
+		return true
+	})
+	return names
+}
+
+// Count returns the number of members.
+func (k Set) Count() int64 { return k.count }

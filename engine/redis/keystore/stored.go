@@ -1,0 +1,192 @@
+package keystore
+
+import (
+	"bytes"
+
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+)
+
+// Flight gives access to a partition's in-flight writes, which its store does not have yet.
+type Flight interface {
+	// Look returns the state of a key after all in-flight writes; ok is false if none touches it.
+	Look(key []byte) (outcome engine.Outcome, value []byte, ok bool)
+	// Keys returns the keys that in-flight writes touch, or nil if there are none.
+	Keys() *KeyIndex
+}
+
+// Stored is the data that an evaluation reads: the store and the in-flight writes.
+type Stored struct {
+	Store  engine.Reader
+	Flight Flight // nil: only committed data is read
+	// Tier is TierCache on an event loop, and TierAll elsewhere.
+	Tier engine.Tier
+	// Budget limits Spent on an event loop; 0: no limit.
+	Budget int
+	// Most limits the records visited with their values; 0: any number, up to maxBytes in total.
+	Most int
+	// Looked holds records prefetched for several evaluations; those from From to To, at most
+	// maxPrefetched, belong to this one.
+	Looked   *engine.GetBatch
+	From, To int
+
+	// Spent is the work done so far, in units of about a microsecond.
+	Spent int
+	// Blocked means that the evaluation is invalid and must be repeated off the event loop.
+	Blocked bool
+	// Long means that it is Blocked by the amount of work, not by a cache miss.
+	Long bool
+	// Err: a record could not be read, or there were too many.
+	Err error
+
+	running int // nesting depth of commands
+	walked  int // rows read
+	kept    int // those of them that commands may retain
+	bytes   int // their size
+	one     engine.GetBatch
+	rows    engine.Rows
+	scratch []byte // holds the first records of an evaluation, so that a short one allocates none
+}
+
+// part is the range of a scan.
+type part struct {
+	lower, upper []byte
+	reverse      bool
+	keysOnly     bool // values end after their header, and the rows are not retained
+	expect       int  // rows that the caller probably needs; 0: unknown
+}
+
+// reset prepares s for an evaluation.
+func (s *Stored) reset() {
+	s.Blocked, s.Long, s.Err = false, false, nil
+	s.Spent, s.running, s.walked, s.kept, s.bytes = 0, 0, 0, 0, 0
+	s.scratch = s.scratch[:0]
+}
+
+const scratchBytes = 8 << 10
+
+// buffer returns an empty buffer with a capacity of n bytes, valid until the next evaluation.
+func (s *Stored) buffer(n int) []byte {
+	used := len(s.scratch)
+	if used+n > scratchBytes {
+		return make([]byte, 0, n)
+	}
+	if s.scratch == nil {
+		s.scratch = make([]byte, 0, scratchBytes)
+	}
+	s.scratch = s.scratch[:used+n]
+	return s.scratch[used : used : used+n]
+}
+
+// Visited returns the number of records that range reads have passed.
+func (s *Stored) Visited() int { return s.walked }
+
+// fetch returns a stored value, valid until the next evaluation.
+func (s *Stored) fetch(key []byte) (value []byte, exist bool) {
+	value, exist = s.lookup(key)
+	s.Charge(costGet + len(value)/BytesPerUnit)
+	return value, exist
+}
+
+func (s *Stored) lookup(key []byte) (value []byte, exist bool) {
+	if s.Flight != nil {
+		if outcome, value, ok := s.Flight.Look(key); ok {
+			return value, outcome == engine.Found
+		}
+	}
+	for i := s.From; i < s.To; i++ {
+		if bytes.Equal(s.Looked.Key(i), key) {
+			return s.judge(s.Looked, i)
+		}
+	}
+	s.one.Reset()
+	s.one.Add(key)
+	s.Store.MultiGet(&s.one, s.Tier)
+	value, exist = s.judge(&s.one, 0)
+	return append(s.buffer(len(value)), value...), exist
+}
+
+func (s *Stored) judge(b *engine.GetBatch, i int) ([]byte, bool) {
+	switch b.Outcome(i) {
+	case engine.WouldBlock:
+		s.Blocked = true
+	case engine.Failed:
+		s.Stop(b.Err(i))
+	case engine.Found:
+		return b.Value(i), true
+	}
+	return nil, false
+}
+
+const (
+	// A scan reads firstRows records first, then growing batches.
+	firstRows = 8
+	maxRows   = 2048
+	partBytes = 1 << 20
+	// MaxReadBytes limits the records in memory for one request.
+	MaxReadBytes = 64 << 20
+)
+
+// walk visits the records of a range that the store has, until visit returns false. Keys and values
+// stay valid until the next evaluation.
+func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
+	if bytes.Compare(p.lower, p.upper) >= 0 {
+		return
+	}
+	s.Charge(costSeek)
+	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier})
+	if err != nil {
+		s.Stop(err)
+		s.Charge(0)
+		return
+	}
+	defer it.Close()
+	n := firstRows
+	if p.expect > 0 {
+		n = min(p.expect, maxRows)
+	}
+	for more := true; more; n = min(4*n, maxRows) {
+		s.rows.SetArena(s.buffer(max(n*min(len(p.lower)+rowGuess, partBytes/n), min(n, firstRows)*firstRowGuess)), 0)
+		var outcome engine.Outcome
+		more, outcome, err = it.Next(&s.rows, engine.SliceLimit{MaxRows: n, MaxBytes: partBytes, KeysOnly: p.keysOnly})
+		rows := s.rows // a local variable would escape to the heap in Next
+		s.rows = engine.Rows{}
+		if !p.keysOnly {
+			s.bytes += rows.Bytes()
+			s.kept += rows.Len()
+		}
+		s.walked += rows.Len()
+		switch {
+		case outcome == engine.WouldBlock:
+			s.Blocked = true
+		case outcome == engine.Failed:
+			s.Stop(err)
+		case s.Most > 0 && s.kept > s.Most || s.bytes > MaxReadBytes:
+			s.Stop(ErrTooManyElements)
+		}
+		if s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit); s.Stopped() {
+			return
+		}
+		for c := rows.Cursor(); c.Next(); {
+			if !visit(c.Key, c.Value) {
+				return
+			}
+		}
+	}
+}
+
+// rowGuess is the expected size of a row without the key's prefix, in bytes. The first rows get more
+// room, because the store allocates a large arena when they do not fit.
+const (
+	rowGuess      = 64
+	firstRowGuess = 256
+)
+
+// live parses a stored value; exist is false when it has expired.
+func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
+	v, exist, err := env.Live(engine.Found, raw)
+	if err != nil {
+		s.Stop(err)
+	}
+	return v, exist
+}

@@ -1,0 +1,331 @@
+package keystore
+
+import (
+	"bytes"
+
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+)
+
+// Tx is the transaction of one request on the keys of a partition. Writes are buffered until Flush,
+// and later reads see them. Slices that it returns are valid until the next Begin, and slices that
+// it is given must stay unchanged until then. A Tx is reused, so that requests allocate little.
+type Tx struct {
+	Stored
+	Env *rrdb.Env
+	// ExpiryNotices makes Reap report the expiry of strings and small keys too.
+	ExpiryNotices bool
+	// Reply, if set, is the caller's reply so far. Reading fails once it exceeds MaxReply.
+	Reply *[]byte
+
+	keyState
+	randomness
+
+	hash      []byte // the hash key of all records
+	writes    []write
+	written   map[string]int // index of each key's latest write, once there are many
+	ordered   KeyIndex       // the keys of the first indexed writes, filled by range reads
+	indexed   int
+	keys      []byte // buffer for raw keys
+	keySize   int    // bytes of all raw keys
+	firstKey  Key    // saves an allocation for the first key of a request; in use if its w is set
+	rankNodes rankNodes
+	size      int // bytes of writes
+	edits     int // calls of put and remove
+	allowed   int // limit for the number of writes
+}
+
+// write is the state of a record after a buffered write.
+type write struct {
+	key, value []byte
+	expire     uint32
+	gone       bool
+}
+
+// manyWrites is the number of writes from which they are indexed by a map.
+const manyWrites = 16
+
+const (
+	// maxWrites limits the records that a request writes, beyond those that its size accounts for.
+	maxWrites = 1_000_000
+	// MaxWriteBytes limits the size of those records. The log may have a lower limit.
+	MaxWriteBytes = 64 << 20
+	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
+	// otherwise grow with the product of its length and the number of elements.
+	maxKeyBytes = 256 << 20
+	// MaxReply is the maximum size of a reply, in bytes.
+	MaxReply = 60 << 20
+)
+
+// Begin discards the previous transaction and starts one on the keys under a hash key.
+func (w *Tx) Begin(hash []byte) {
+	w.Stored.reset()
+	w.hash, w.size = hash, 0
+	w.firstKey.w, w.rankNodes.used = nil, 0
+	clear(w.writes)
+	w.writes, w.written = w.writes[:0], nil
+	w.ordered.Reset()
+	w.indexed, w.edits, w.allowed = 0, 0, maxWrites
+	w.keys, w.keySize = w.keys[:0], 0
+	w.keyState.reset()
+	w.randomness.reset()
+}
+
+// HashKey returns the hash key that Begin was given.
+func (w *Tx) HashKey() []byte { return w.hash }
+
+// AllowWrites raises the limit of the transaction by a number of records.
+func (w *Tx) AllowWrites(n int) { w.allowed += n }
+
+// Edits returns a number that grows with every write.
+func (w *Tx) Edits() int { return w.edits }
+
+// raw returns the raw key for a sort key made of parts, valid until the next request.
+func (w *Tx) raw(parts ...[]byte) []byte {
+	size := 2 + len(w.hash)
+	for _, p := range parts {
+		size += len(p)
+	}
+	if cap(w.keys)-len(w.keys) < size {
+		if w.keySize += len(w.keys); w.keySize > maxKeyBytes {
+			w.Stop(ErrTooManyElements)
+		}
+		w.Charge(len(w.keys) / BytesPerUnit)
+		w.keys = make([]byte, 0, max(size, 512, min(2*cap(w.keys), 64<<10)))
+	}
+	off := len(w.keys)
+	w.keys = engine.AppendKey(w.keys, w.hash, nil)
+	for _, p := range parts {
+		w.keys = append(w.keys, p...)
+	}
+	return w.keys[off:len(w.keys):len(w.keys)]
+}
+
+func (w *Tx) find(key []byte) *write {
+	if w.written != nil {
+		if i, ok := w.written[string(key)]; ok {
+			return &w.writes[i]
+		}
+		return nil
+	}
+	for i := range w.writes {
+		if bytes.Equal(w.writes[i].key, key) {
+			return &w.writes[i]
+		}
+	}
+	return nil
+}
+
+// get returns the record of a raw key.
+func (w *Tx) get(key []byte) (v engine.Value, exist bool) {
+	if w.Reply != nil && len(*w.Reply) > MaxReply {
+		w.Stop(ErrReplyTooLarge)
+	}
+	if m := w.find(key); m != nil {
+		w.Charge(CostRow + len(m.value)/BytesPerUnit)
+		return engine.Value{User: m.value, Expire: m.expire}, !m.gone && !engine.Expired(m.expire, w.Env.NowEpoch)
+	}
+	raw, exist := w.fetch(key)
+	if !exist {
+		return engine.Value{}, false
+	}
+	return live(w.Env, raw, &w.Stored)
+}
+
+// put writes a record. key and value must stay as they are until the request ends.
+func (w *Tx) put(key, value []byte, expire uint32) {
+	w.write(write{key: key, value: value, expire: expire})
+}
+
+// remove deletes a record.
+func (w *Tx) remove(key []byte) { w.write(write{key: key, gone: true}) }
+
+func (w *Tx) write(m write) {
+	switch {
+	case len(w.writes) >= w.allowed:
+		w.Stop(ErrTooManyElements)
+	case w.size > MaxWriteBytes:
+		w.Stop(ErrTooLarge)
+	}
+	w.Charge(CostWrite + (len(m.key)+len(m.value))/BytesPerUnit)
+	w.edits++
+	if old := w.find(m.key); old != nil {
+		w.size += len(m.value) - len(old.value)
+		*old = m
+		return
+	}
+	w.size += len(m.key) + len(m.value)
+	w.writes = append(w.writes, m)
+	switch {
+	case w.written != nil:
+		w.written[string(m.key)] = len(w.writes) - 1
+	case len(w.writes) > manyWrites:
+		w.written = make(map[string]int, 4*manyWrites)
+		for i := range w.writes {
+			w.written[string(w.writes[i].key)] = i
+		}
+	}
+}
+
+// each visits the live records in [lower, upper), in order or in reverse, until visit returns
+// false. It is unspecified whether it visits records that visit writes ahead of the current one.
+func (w *Tx) each(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+	w.eachOf(part{lower: lower, upper: upper, reverse: reverse}, visit)
+}
+
+// eachKey is each without the user data of stored records. It may visit any number of bytes, so
+// visit must not retain the keys.
+func (w *Tx) eachKey(lower, upper []byte, reverse bool, visit func(key []byte, v engine.Value) bool) {
+	w.eachOf(part{lower: lower, upper: upper, reverse: reverse, keysOnly: true}, visit)
+}
+
+// eachOf is each for a part, which can say how many records the caller expects to need.
+func (w *Tx) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
+	newer := w.unapplied(p)
+	showNewer := func() bool {
+		key := newer.key
+		newer.next()
+		v, exist := w.get(key)
+		return !exist || visit(key, v)
+	}
+	on := true
+	w.walk(p, func(key, value []byte) bool {
+		for newer.key != nil {
+			c := bytes.Compare(newer.key, key)
+			if p.reverse {
+				c = -c
+			}
+			if c > 0 {
+				break
+			}
+			if on = showNewer(); !on || c == 0 {
+				return on
+			}
+		}
+		v, exist := live(w.Env, value, &w.Stored)
+		on = !exist || visit(key, v)
+		return on
+	})
+	for on && newer.key != nil && !w.Stopped() {
+		on = showNewer()
+	}
+}
+
+// unappliedKeys is a cursor over the keys of a range that are in flight or written by this request.
+type unappliedKeys struct {
+	part
+	own, flight *KeyIndex
+	key         []byte // nil at the end
+}
+
+func (w *Tx) unapplied(p part) unappliedKeys {
+	for ; w.indexed < len(w.writes); w.indexed++ {
+		w.ordered.Add(w.writes[w.indexed].key)
+	}
+	u := unappliedKeys{part: p, own: &w.ordered}
+	if w.Flight != nil {
+		u.flight = w.Flight.Keys()
+	}
+	if p.reverse {
+		u.seek(p.upper, false)
+	} else {
+		u.seek(p.lower, true)
+	}
+	return u
+}
+
+func (u *unappliedKeys) next() { u.seek(u.key, false) }
+
+func (u *unappliedKeys) seek(from []byte, orEqual bool) {
+	u.key = nil
+	for _, index := range [...]*KeyIndex{u.own, u.flight} {
+		if u.reverse {
+			if key := index.Below(from); bytes.Compare(key, u.lower) >= 0 && bytes.Compare(key, u.key) > 0 {
+				u.key = key
+			}
+		} else if key := index.Above(from, orEqual); key != nil && bytes.Compare(key, u.upper) < 0 &&
+			(u.key == nil || bytes.Compare(key, u.key) < 0) {
+			u.key = key
+		}
+	}
+}
+
+// Idle reports whether nothing was written.
+func (w *Tx) Idle() bool { return len(w.writes) == 0 }
+
+// Writes returns the number of records written.
+func (w *Tx) Writes() int { return len(w.writes) }
+
+// Size estimates the size of the writes in bytes.
+func (w *Tx) Size() int { return w.size + 32*len(w.writes) }
+
+// Flush appends the writes to a batch.
+func (w *Tx) Flush(b *engine.BatchBuilder) {
+	w.beforeFlush()
+	for i := range w.writes {
+		if m := &w.writes[i]; m.gone {
+			w.Env.Remove(b, m.key)
+		} else {
+			w.Env.Put(b, m.key, m.value, m.expire)
+		}
+	}
+}
+
+// Release resets w and keeps only its buffers. It returns false, and changes nothing, if a buffer
+// has more than most bytes.
+func (w *Tx) Release(most int) bool {
+	keys, one, scratch := w.keys, w.one, w.scratch
+	if max(cap(keys), cap(one.Arenas().Vals)) > most {
+		return false
+	}
+	*w = Tx{}
+	w.keys, w.one, w.scratch = keys[:0], one, scratch
+	return true
+}
+
+// record is a record that was read in order to be written.
+type record struct {
+	raw []byte
+	engine.Value
+}
+
+// quota limits the records that one step reads.
+type quota struct{ records, bytes int }
+
+// collect returns the first records of some ranges from a raw key on. next is the raw key of the
+// first record beyond the quota, or nil if there is none.
+func (w *Tx) collect(ranges []keyRange, from []byte, values bool, q quota) (some []record, next []byte) {
+	for _, r := range ranges {
+		if bytes.Compare(from, r.lower) > 0 {
+			r.lower = from
+		}
+		w.eachOf(part{lower: r.lower, upper: r.upper, keysOnly: !values}, func(raw []byte, v engine.Value) bool {
+			if !values {
+				raw, v.User = bytes.Clone(raw), nil
+			}
+			if len(some) == q.records || q.bytes <= 0 {
+				next = raw
+				return false
+			}
+			some = append(some, record{raw, v})
+			q.bytes -= len(raw) + len(v.User)
+			return true
+		})
+		if next != nil {
+			break
+		}
+	}
+	return some, next
+}
+
+// removeRange deletes the records of a range.
+func (w *Tx) removeRange(r keyRange) {
+	var all [][]byte
+	w.eachKey(r.lower, r.upper, false, func(raw []byte, _ engine.Value) bool {
+		all = append(all, bytes.Clone(raw))
+		return true
+	})
+	for _, raw := range all {
+		w.remove(raw)
+	}
+}

@@ -1,0 +1,23 @@
+package keystore
+
+import (
+	"bytes"
+
+	"pegasus/engine"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
+)
+
+// RecordVersion returns the cluster version that is needed to interpret a record, given its raw key
+// and user data. It is 0 for a record that no release misreads.
+func RecordVersion(raw, value []byte) proto.ClusterVersion {
+	_, sort, _ := engine.SplitKey(raw)
+	if tagged, ok := bytes.CutPrefix(sort, []byte(markTagged)); ok {
+		_, sort, _ = engine.SplitKey(tagged)
+	}
+	extendedHead := string(sort) == markHead && len(value) >= 2 && value[0] == extendedFormat
+	if extendedHead {
+		return clusterversion.ExtendedRedisKeys
+	}
+	return 0
+}
