@@ -156,8 +156,8 @@ var arrows = map[string][]string{
 	"metasvc/internal/server":       {"engine/encryption", "engine/objstore", "metasvc/internal/probe", "metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio"},
 	"metasvc/internal/monitor":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/server"},
 	"metasvc/internal/admincmd":     {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio", "metasvc/internal/monitor", "metasvc/internal/server"},
-	"metasvc/internal/httpapi":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/admincmd", "metasvc/internal/monitor", "metasvc/internal/server", "metasvc/internal/records", "engine/redis"},
-	"metasvc/internal/records":      {"metasvc/console", "engine", "engine/redis", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
+	"metasvc/internal/httpapi":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/admincmd", "metasvc/internal/monitor", "metasvc/internal/server", "metasvc/internal/records", "engine/redis/keystore"},
+	"metasvc/internal/records":      {"metasvc/console", "engine", "engine/redis/keystore", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
 	"metasvc/state":                 {"netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"metasvc/internal/balance":      {},
 	"metasvc/internal/handover":     {},
@@ -176,7 +176,7 @@ var arrows = map[string][]string{
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
-	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/fromredis/rdb", "engine/redis", "netcore/resp", "engine", "netcore/proto"},
+	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/fromredis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
 	// Servers have it too.
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.

@@ -91,10 +91,10 @@ func (op *fieldOp) parse(words [][]byte) (errText string) {
 	}
 	digits, scaled := bytes.CutPrefix(words[1], []byte("#"))
 	op.offset, ok = strictInt(digits)
-	if ok = ok && op.offset >= 0 && op.offset < 8*MaxString; scaled {
+	if ok = ok && op.offset >= 0 && op.offset < 8*keystore.MaxString; scaled {
 		op.offset *= op.width
 	}
-	if !ok || op.offset+op.width > 8*MaxString {
+	if !ok || op.offset+op.width > 8*keystore.MaxString {
 		return badBitOffset
 	}
 	if len(words) > 2 {

@@ -24,7 +24,7 @@ const badBitOffset = "ERR bit offset is not an integer or out of range"
 // bitAt parses word i as a bit offset.
 func (c *call) bitAt(i int) (at int64, ok bool) {
 	at, ok = strictInt(c.words[i])
-	if !ok || at < 0 || at >= 8*MaxString {
+	if !ok || at < 0 || at >= 8*keystore.MaxString {
 		c.fail(badBitOffset)
 		return 0, false
 	}

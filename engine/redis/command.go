@@ -178,9 +178,6 @@ const (
 	tooLong     = "ERR string exceeds maximum allowed size (8 MiB)"
 )
 
-// MaxString is the maximum length to which commands may grow a string.
-const MaxString = 8 << 20
-
 // Evaluate runs the commands of a request. Their writes stay in w until Flush. Out holds the
 // replies, which are invalid if Blocked is set or the store has failed with Err.
 func (w *Work) Evaluate(req *proto.RedisRequest) {

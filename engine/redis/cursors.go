@@ -30,24 +30,17 @@ func resolveCursor(word []byte) []byte {
 	if position := elementCursors.Get(id); position != nil {
 		return position
 	}
-	return []byte(FirstCursor)
+	return []byte(keystore.FirstCursor)
 }
 
 // replyCursor writes the cursor of HSCAN, SSCAN or ZSCAN. A plain command gets the position, which
 // its server numbers as earlier releases do. Transactions and scripts get the number.
 func (c *call) replyCursor(position []byte) {
 	nested := c.Depth() > 1 || len(c.Out.B) > 0
-	if string(position) != FirstCursor {
+	if string(position) != keystore.FirstCursor {
 		if id := elementCursors.Put(position); nested {
 			position = strconv.AppendUint(nil, id, 10)
 		}
 	}
 	c.Out.Bulk(position)
 }
-
-// FirstCursor starts a scan. Other cursors are CursorMark followed by the name after which the scan
-// continues. Clients expect numbers, so package redisserver maps these cursors to numbers.
-const (
-	FirstCursor = "0"
-	CursorMark  = '@'
-)

@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/engine/redis/keystore"
+
 func init() { register(dataCommands) }
 
 var dataCommands = []Command{
@@ -139,6 +141,6 @@ var dataCommands = []Command{
 	{Name: FirstOf, Arity: -3, Write: true, Keys: Keys{First: 2, Last: -1, Step: 1}, run: firstOf},
 	{Name: IfStill, Arity: -5, Write: true, Keys: one, run: ifStill},
 	{Name: Watched, Arity: 2, Keys: one, run: watched},
-	{Name: KeyScan, Arity: 5, run: keyscan},
+	{Name: keystore.KeyScan, Arity: 5, run: keyscan},
 	{Name: Wipe, Arity: 1, Write: true, run: wipe},
 }

@@ -11,8 +11,8 @@ import (
 // scanned answers HSCAN, SSCAN and ZSCAN.
 func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 	cursor := resolveCursor(c.words[2])
-	begin := string(cursor) == FirstCursor
-	if !begin && (len(cursor) == 0 || cursor[0] != CursorMark) {
+	begin := string(cursor) == keystore.FirstCursor
+	if !begin && (len(cursor) == 0 || cursor[0] != keystore.CursorMark) {
 		c.fail("ERR invalid cursor")
 		return
 	}
@@ -53,11 +53,11 @@ func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 		after = cursor[1:]
 	}
 	var all []pair
-	next, size := []byte(FirstCursor), 0
+	next, size := []byte(keystore.FirstCursor), 0
 	count = min(count, maxScanCount)
 	k.ElementsAfter(after, bare, func(name []byte, v engine.Value) bool {
 		if count == 0 || size >= keystore.MaxScanBytes {
-			next = append([]byte{CursorMark}, last...)
+			next = append([]byte{keystore.CursorMark}, last...)
 			return false
 		}
 		if bare {

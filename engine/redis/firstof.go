@@ -2,7 +2,6 @@ package redis
 
 import (
 	"bytes"
-	"strconv"
 
 	"pegasus/netcore/resp"
 )
@@ -47,9 +46,8 @@ func WithKey(key, text []byte) []byte {
 		w.Bulk(key)
 		return append(w.B, text...)
 	}
-	size, rest, _ := bytes.Cut(text[1:], []byte("\r\n"))
-	n, _ := strconv.Atoi(string(size))
-	w.Array(1 + n)
+	array, rest, _ := resp.Cut(text) // a reply of this package
+	w.Array(1 + array.Count())
 	w.Bulk(key)
 	return append(w.B, rest...)
 }

@@ -6,14 +6,6 @@ import (
 	"pegasus/engine/redis/keystore"
 )
 
-// KeyScan is the internal command that scans the keys of a partition:
-//
-//	keyscan FROM COUNT PATTERN TYPE
-//
-// FROM is empty at first, then the cursor that the last reply began with; an empty cursor ends the
-// scan. The keys follow the cursor. An empty pattern or type matches any key.
-const KeyScan = "keyscan"
-
 // Wipe is the internal command that deletes a batch of a partition's records. It replies with their
 // number; 0 means that the partition is empty.
 const Wipe = "wipe"

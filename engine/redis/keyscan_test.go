@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -23,7 +24,7 @@ func TestKeyScanEnds(t *testing.T) {
 		var got []string
 		var from []byte
 		for more := true; more && len(got) <= len(want); more = len(from) > 0 {
-			step := resp.AppendCommand(nil, []byte(KeyScan), from, []byte(strconv.Itoa(count)), nil, nil)
+			step := resp.AppendCommand(nil, []byte(keystore.KeyScan), from, []byte(strconv.Itoa(count)), nil, nil)
 			p := resp.Parser{MaxBytes: 1 << 20}
 			if _, _, err := p.Next([]byte(b.run(&proto.RedisRequest{Commands: step}))); err != nil {
 				t.Fatal(err)

@@ -91,7 +91,7 @@ func TestHashWithLargeValues(t *testing.T) {
 		b.command("hset", "k", element(i), value)
 	}
 	seen := 0
-	for cursor := FirstCursor; seen == 0 || cursor != FirstCursor; {
+	for cursor := keystore.FirstCursor; seen == 0 || cursor != keystore.FirstCursor; {
 		lines := b.command("hscan", "k", cursor)
 		cursor, seen = lines[0], seen+len(lines)/2
 		if len(lines) < 3 {

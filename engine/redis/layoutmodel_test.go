@@ -67,7 +67,14 @@ func (b *bench) command(words ...any) (lines []string) {
 	for _, w := range words {
 		all = append(all, fmt.Append(nil, w))
 	}
-	reply := b.run(&proto.RedisRequest{HashKey: keystore.HashKey(all[1]), Commands: resp.AppendCommand(nil, all...)})
+	key := all[1]
+	if cmd := Find(all[0]); cmd != nil {
+		cmd.EachKey(all, func(i int) bool {
+			key = all[i]
+			return false
+		})
+	}
+	reply := b.run(&proto.RedisRequest{HashKey: keystore.HashKey(key), Commands: resp.AppendCommand(nil, all...)})
 	for line := range strings.SplitSeq(strings.TrimSuffix(reply, "\r\n"), "\r\n") {
 		if !strings.HasPrefix(line, "$") && !strings.HasPrefix(line, "*") {
 			lines = append(lines, line)

@@ -14,6 +14,8 @@ type (
 
 // Former constants.
 const (
+	KeyScan    = keystore.KeyScan
+	CursorMark = keystore.CursorMark
 	Slots      = keystore.Slots
 	MaxReply   = keystore.MaxReply
 	CursorBits = keystore.CursorBits

@@ -193,7 +193,7 @@ func (c *call) sortInput(name []byte) (elements [][]byte, ok bool) {
 		return nil, false
 	case !k.Exists():
 	case k.Kind() == keystore.KindList:
-		elements = k.List().Values(0, k.Length()-1)
+		elements = k.List().Values(0, k.Size()-1)
 	case k.Kind() == keystore.KindSet:
 		elements = k.Set().Members()
 	case k.Kind() == keystore.KindSorted:

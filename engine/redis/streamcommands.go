@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/engine/redis/keystore"
+
 func init() {
 	const group = "streams"
 	second := Keys{First: 2, Last: 2, Step: 1}
@@ -21,6 +23,6 @@ func init() {
 		{Name: "xinfo", Arity: -2, Keys: second, Group: group, run: xinfo},
 
 		{Name: streamPin, Arity: -4, locate: locateStreams, run: xreadpin},
-		{Name: StreamRestore, Arity: -5, Write: true, writeOnly: true, Keys: one, run: xrestore},
+		{Name: keystore.StreamRestore, Arity: -5, Write: true, writeOnly: true, Keys: one, run: xrestore},
 	})
 }

@@ -23,7 +23,7 @@ func parseNewID(word []byte) (n newID, ok bool) {
 	return n, ok && !(n.autoSeq && bytes.Contains(word, []byte("-")))
 }
 
-// resolve returns the ID for a stream whose last ID is below maxStreamID. The caller checks that it
+// resolve returns the ID for a stream whose last ID is below MaxStreamID. The caller checks that it
 // is above last.
 func (n newID) resolve(last keystore.StreamID, now int64) keystore.StreamID {
 	switch {

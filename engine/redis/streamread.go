@@ -87,7 +87,7 @@ func locateStreams(words [][]byte) (positions []int, problem string) {
 }
 
 // streamStarts checks the streams of a read and returns the IDs after which it starts. For ">" that
-// is maxStreamID.
+// is MaxStreamID.
 func (c *call) streamStarts(r *streamRead) (after []keystore.StreamID, ok bool) {
 	for i, name := range r.keys {
 		s, ok := c.openStream(name)
@@ -185,7 +185,7 @@ func (d *delivery) add(e keystore.Entry, count int64) bool {
 	return int64(len(d.entries)) != count && len(d.entries) < maxDelivered && d.bytes < maxDeliveredBytes
 }
 
-// serve delivers new entries if after is maxStreamID, and otherwise the consumer's pending entries.
+// serve delivers new entries if after is MaxStreamID, and otherwise the consumer's pending entries.
 func (r *streamRead) serve(g *keystore.Group, after keystore.StreamID, now int64) []keystore.Entry {
 	var d delivery
 	resolution := int64(seenResolution)

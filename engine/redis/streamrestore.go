@@ -2,18 +2,6 @@ package redis
 
 import "pegasus/engine/redis/keystore"
 
-// StreamRestore is the internal command with which redis_import rebuilds a stream. The X commands
-// cannot be repeated safely, and cannot create a pending entry whose entry is deleted. Each form
-// is idempotent, and all but ADVANCE create the stream and the group if they are absent:
-//
-//	xrestore KEY ENTRY ID FIELD VALUE ...            unless the stream's last ID is not below ID
-//	xrestore KEY COUNTERS LAST MAXDELETED ADDED
-//	xrestore KEY GROUP NAME LAST READ
-//	xrestore KEY CONSUMER GROUP NAME SEEN ACTIVE
-//	xrestore KEY PENDING GROUP CONSUMER ID DELIVERED DELIVERIES
-//	xrestore KEY ADVANCE GROUP ID                    counts the entries up to ID as read
-const StreamRestore = "xrestore"
-
 // restoreArgs parses the arguments of StreamRestore in order, and remembers whether all are valid.
 type restoreArgs struct {
 	words   [][]byte

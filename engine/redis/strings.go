@@ -241,7 +241,7 @@ func appendTo(c *call) {
 	switch {
 	case !ok:
 		return
-	case len(k.Bytes())+len(c.words[2]) > MaxString:
+	case len(k.Bytes())+len(c.words[2]) > keystore.MaxString:
 		c.fail(tooLong)
 		return
 	}
@@ -289,7 +289,7 @@ func setrange(c *call) {
 	case !ok:
 	case len(piece) == 0:
 		c.Out.Int(int64(len(k.Bytes())))
-	case at > MaxString || int(at)+len(piece) > MaxString:
+	case at > keystore.MaxString || int(at)+len(piece) > keystore.MaxString:
 		c.fail(tooLong)
 	default:
 		value := make([]byte, max(len(k.Bytes()), int(at)+len(piece)))

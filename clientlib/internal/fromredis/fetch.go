@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"pegasus/clientlib/internal/fromredis/rdb"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -163,7 +164,8 @@ func (f *Follower) keysOf(ctx context.Context, changes []dbChange) ([]resp.Reply
 
 // isSupportedType reports whether a reply to TYPE names a type that is worth a DUMP.
 func isSupportedType(kind []byte) bool {
-	return slices.Contains([]rdb.Kind{rdb.String, rdb.Hash, rdb.Set, rdb.Sorted, rdb.List, rdb.Stream, "none"}, rdb.Kind(kind))
+	_, ok := keystore.KindNamed(string(kind))
+	return ok
 }
 
 // fetch copies the current state of keys from Redis to the tables.
@@ -237,7 +239,7 @@ func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settle
 			return false, err
 		}
 	}
-	key := rdb.Piece{DB: n.db, Key: []byte(n.key), First: true, Last: true}
+	key := rdb.Piece{DB: n.db, Piece: keystore.Piece{Key: []byte(n.key), First: true, Last: true}}
 	if at := expiry.Int(); at >= 0 && f.exact {
 		key.Expires = at
 	} else if at >= 0 {

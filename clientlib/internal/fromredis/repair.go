@@ -12,7 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -110,7 +110,7 @@ func (r *Repair) scan(ctx context.Context, p, count int, found func(misplacedRec
 			r.Scanned.Add(1)
 			home := int(proto.KeyHash(key) % uint64(count))
 			// Foreign keys in any other partition are leftovers of a split.
-			misrouted, tagged := p == 0 && home != 0, home == p && !bytes.Equal(redis.HashKey(key), key)
+			misrouted, tagged := p == 0 && home != 0, home == p && !bytes.Equal(keystore.HashKey(key), key)
 			if len(sortKey) == 0 && len(key) > 0 && (misrouted || tagged) {
 				s := misplacedRecord{partition: p, key: key, value: kv.Value}
 				if kv.HasExpire && kv.Expire != 0 {

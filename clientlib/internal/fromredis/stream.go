@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"pegasus/clientlib/internal/fromredis/rdb"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 )
 
 // streamCommands returns the idempotent commands that write a piece of a stream.
@@ -13,18 +13,18 @@ func streamCommands(p *rdb.Piece) (all []command) {
 	for _, item := range p.Items {
 		var form command
 		switch s := item.Stream.(type) {
-		case rdb.StreamEntry:
+		case keystore.EntryPart:
 			form = append(words("ENTRY", s.ID), s.Fields...)
-		case rdb.StreamCounters:
+		case keystore.CountersPart:
 			form = words("COUNTERS", s.Last, s.MaxDeleted, s.Added)
-		case rdb.StreamGroup:
+		case keystore.GroupPart:
 			form = words("GROUP", s.Name, s.Last, s.Read)
-		case rdb.StreamConsumer:
+		case keystore.ConsumerPart:
 			form = words("CONSUMER", s.Group, s.Name, s.Seen, s.Active)
-		case rdb.StreamPending:
+		case keystore.PendingPart:
 			form = words("PENDING", s.Group, s.Consumer, s.ID, s.Delivered, s.Deliveries)
 		}
-		all = append(all, append(words(redis.StreamRestore, p.Key), form...))
+		all = append(all, append(words(keystore.StreamRestore, p.Key), form...))
 	}
 	return all
 }
@@ -41,7 +41,7 @@ func streamSteps(verb string, w command) (key []byte, steps []step) {
 		key = w[2]
 	case verb == "xclaim" && len(w) > 6 && strings.EqualFold(string(w[last-1]), "LASTID"):
 		// XCLAIM moves the group without counting the entries as read, which would falsify its lag.
-		all = []command{words(redis.StreamRestore, key, "ADVANCE", w[2], w[last]), w}
+		all = []command{words(keystore.StreamRestore, key, "ADVANCE", w[2], w[last]), w}
 	case verb != "xdel" && verb != "xack" && verb != "xsetid":
 		return nil, nil
 	}

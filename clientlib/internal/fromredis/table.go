@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -53,7 +53,7 @@ func (t target) once(ctx context.Context, commands ...command) ([]resp.Reply, er
 	if _, err := clientlib.RawKey(nil, t.key, nil); err != nil && len(t.key) > 0 {
 		return nil, tooLong
 	}
-	req := proto.RedisRequest{HashKey: redis.LayoutNamed(t.table.RedisLayout()).HashKey(t.key), Together: true}
+	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(t.table.RedisLayout()).HashKey(t.key), Together: true}
 	for _, c := range commands {
 		req.Commands = resp.AppendCommand(req.Commands, c...)
 	}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"pegasus/clientlib/internal/fromredis/rdb"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
 
@@ -121,7 +121,7 @@ func (w *writer) write(p *rdb.Piece, key *keyProgress) error {
 	return nil
 }
 
-var adders = map[rdb.Kind]string{rdb.Hash: "HSET", rdb.Set: "SADD", rdb.Sorted: "ZADD", rdb.List: "RPUSH"}
+var adders = map[keystore.Kind]string{keystore.KindHash: "HSET", keystore.KindSet: "SADD", keystore.KindSorted: "ZADD", keystore.KindList: "RPUSH"}
 
 // elementCommands returns the commands that add the items of a piece to a key that has a number of
 // them, and those that set the expiries of fields.
@@ -129,9 +129,9 @@ func elementCommands(p *rdb.Piece, before int) (all, fields []command) {
 	add := words(adders[p.Kind], p.Key)
 	for _, i := range p.Items {
 		switch p.Kind {
-		case rdb.Hash:
+		case keystore.KindHash:
 			add = append(add, i.Name)
-		case rdb.Sorted:
+		case keystore.KindSorted:
 			add = append(add, resp.AppendFloat(nil, i.Score))
 		}
 		add = append(add, i.Value)
@@ -140,7 +140,7 @@ func elementCommands(p *rdb.Piece, before int) (all, fields []command) {
 		}
 	}
 	all = []command{add}
-	if p.Kind == rdb.List { // removes the duplicates that a retry appends
+	if p.Kind == keystore.KindList { // removes the duplicates that a retry appends
 		all = append(all, words("LTRIM", p.Key, 0, before+len(p.Items)-1))
 	}
 	return all, fields
@@ -148,11 +148,11 @@ func elementCommands(p *rdb.Piece, before int) (all, fields []command) {
 
 // put writes a piece idempotently.
 func (w *writer) put(t target, p *rdb.Piece, key *keyProgress) error {
-	if p.Kind == rdb.String {
+	if p.Kind == keystore.KindString {
 		return w.putString(t, p, key)
 	}
 	var all, fields []command
-	if p.Kind == rdb.Stream {
+	if p.Kind == keystore.KindStream {
 		all = streamCommands(p)
 	} else {
 		all, fields = elementCommands(p, key.items)
@@ -189,7 +189,7 @@ func (w *writer) putString(t target, p *rdb.Piece, key *keyProgress) error {
 	}
 	done := len(value)
 	_, err := t.do(w.ctx, set)
-	if errors.Is(err, tooLarge) && stringPart < done && done <= redis.MaxString {
+	if errors.Is(err, tooLarge) && stringPart < done && done <= keystore.MaxString {
 		set[2], done = value[:stringPart], stringPart
 		_, err = t.do(w.ctx, set)
 	}

@@ -69,7 +69,7 @@ func (s *Stored) Spend(units int) bool {
 	return !s.Stopped()
 }
 
-// Charge is spend that ends the running command at once if the evaluation has stopped. Every record
+// Charge is Spend that ends the running command at once if the evaluation has stopped. Every record
 // access calls it, so commands need no checks in their loops.
 func (s *Stored) Charge(units int) {
 	if !s.Spend(units) && s.running > 0 {

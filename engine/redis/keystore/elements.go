@@ -14,7 +14,7 @@ func (k *Key) isListed(name []byte) bool {
 	return exist
 }
 
-// storedField is field without the check of the milliseconds.
+// storedField is Field without the check of the milliseconds.
 func (k *Key) storedField(name []byte) (v engine.Value, exist bool) {
 	if k.expired != nil || k.listsFields() && !k.isListed(name) {
 		return v, false
@@ -52,7 +52,7 @@ func (k *Key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte,
 	k.walkElements(name, part{keysOnly: namesOnly}, visit)
 }
 
-// walkElements is elements from a name on, or from one end if it is nil. It sets the bounds of p.
+// walkElements is Elements from a name on, or from one end if it is nil. It sets the bounds of p.
 func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine.Value) bool) {
 	if k.expired != nil {
 		return
@@ -94,13 +94,13 @@ func (k *Key) HasElements() bool {
 }
 
 // IsLarge reports whether Clear leaves the key's records to the background.
-func (k *Key) IsLarge() bool { return max(k.count, k.Length()) > largeCount }
+func (k *Key) IsLarge() bool { return max(k.count, k.length()) > largeCount }
 
 // Size returns the number of elements. Only a hash that is small or has no count is read for that.
 func (k *Key) Size() int64 {
 	switch k.kind {
 	case KindList:
-		return k.Length()
+		return k.length()
 	case KindSet, KindSorted, KindStream:
 		return k.count
 	}
@@ -135,5 +135,5 @@ func (k *Key) StoredBytes() int64 {
 	return size
 }
 
-// Length returns the number of elements of a list, and 0 for other types.
-func (k *Key) Length() int64 { return k.last - k.first }
+// length returns the number of elements of a list, and 0 for other types.
+func (k *Key) length() int64 { return k.last - k.first }

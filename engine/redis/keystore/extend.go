@@ -100,7 +100,7 @@ func (k *Key) MayLastUntil(e Expiry) bool {
 	if old == 0 || e.At != 0 && secondOf(e.At) <= old {
 		return true
 	}
-	return max(k.count, k.Length()) <= convertedPerSecond*int64(old-k.w.Env.NowEpoch)
+	return max(k.count, k.length()) <= convertedPerSecond*int64(old-k.w.Env.NowEpoch)
 }
 
 // isConverted reports whether convert has passed a record of an extended key.

@@ -32,7 +32,7 @@ func (k Hash) countedFields() (n int64, ok bool) {
 }
 
 // PutField writes a field with its own deadline, or with 0, and reports whether it is new. In a
-// plain hash the deadline is a whole second before the key's. The caller writes the head.
+// plain hash the deadline is a whole second before the key's. The caller calls EndChanges.
 func (k Hash) PutField(name, value []byte, at int64) (added bool) {
 	raw, expire := k.element(name), k.expire
 	added = !k.uncount(name)
@@ -58,7 +58,7 @@ func (k Hash) PutField(name, value []byte, at int64) (added bool) {
 	return added
 }
 
-// RemoveField deletes a field and reports whether it existed. The caller writes the head.
+// RemoveField deletes a field and reports whether it existed. The caller calls EndChanges.
 func (k Hash) RemoveField(name []byte) bool {
 	if _, exist := k.Field(name); !exist {
 		return false

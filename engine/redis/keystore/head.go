@@ -18,7 +18,7 @@ import (
 type head struct {
 	kind     Kind
 	extended bool
-	// count is the number of elements; see key.size for hashes. A list has the positions from first
+	// count is the number of elements; see Key.Size for hashes. A list has the positions from first
 	// up to last.
 	count       int64
 	first, last int64

@@ -1,9 +1,12 @@
 package keystore
 
+// MaxString is the maximum length to which commands may grow a string.
+const MaxString = 8 << 20
+
 // Open reads a key's type and metadata.
 func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
 
-// OpenAs is open for a command that needs a type. It spares hash commands the check whether all
+// OpenAs is Open for a command that needs a type. It spares hash commands the check whether all
 // fields of a plain hash have expired.
 func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 	k := w.at(name)

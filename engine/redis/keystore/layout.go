@@ -3,6 +3,7 @@ package keystore
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"pegasus/engine"
 )
@@ -21,7 +22,7 @@ import (
 //	0 l POSITION       an element of a list
 //	0 r ...            the rank index of a sorted set (rank.go)
 //	0 s SCORE MEMBER   a member of a sorted set in the order of scores (empty)
-//	0 u SECOND NAME    the deadline of a hash field in milliseconds (fields.go)
+//	0 u SECOND NAME    the deadline of a hash field in milliseconds (hash.go)
 //	0 x ...            a record of a stream
 //	0 g GENERATION ... a record of a later generation; the dots are any of the seven above
 //	0 { LENGTH KEY ... a record of a key that is not its hash key; the dots are any of the above
@@ -46,6 +47,7 @@ const (
 // Kind is the type of a Redis key. Extended heads store these numbers.
 type Kind uint8
 
+// The types of keys. Those above KindString have a head.
 const (
 	KindNone Kind = iota
 	KindString
@@ -63,6 +65,12 @@ var kindNames = [...]string{
 
 // String returns the name of the type, as the TYPE command reports it.
 func (k Kind) String() string { return kindNames[k] }
+
+// KindNamed is the inverse of Kind.String. ok is false for a type that cannot be stored.
+func KindNamed(name string) (k Kind, ok bool) {
+	i := slices.Index(kindNames[:], name)
+	return Kind(max(i, 0)), i >= 0
+}
 
 // HashKey returns the hash key of a Redis key: its hash tag in braces if it has one, otherwise the
 // key.
@@ -97,7 +105,7 @@ type Key struct {
 	index *rankIndex // as far as it has been read
 	added int        // members that the index has not been balanced for
 
-	// Reasons for writeHead to extend the head, or to update it.
+	// Reasons for Save to extend the head, or to update it.
 	mustExtend, mayBeLarge bool
 	staleLow, staleHigh    bool
 }
@@ -115,9 +123,6 @@ func (w *Tx) at(name []byte) *Key {
 	}
 	return k
 }
-
-// Name returns the name of the key.
-func (k *Key) Name() []byte { return k.name }
 
 // Kind returns the type. It is KindNone for a hash that has only native fields, until Exists has
 // found them.

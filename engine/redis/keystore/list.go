@@ -13,6 +13,9 @@ type List struct{ *Key }
 // List returns k as a list.
 func (k *Key) List() List { return List{k} }
 
+// Length returns the number of elements.
+func (k List) Length() int64 { return k.length() }
+
 func (k List) slot(at int64) []byte { return k.raw([]byte(markList), position(at)) }
 
 // Push adds elements at an end, one after the other.
@@ -138,4 +141,15 @@ func (k List) Splice(from, to int64, with [][]byte) {
 // position encodes the position of a list element. Lists start in the middle and grow both ways.
 func position(at int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(at)^1<<63)
+}
+
+// read adds the elements from an encoded position on, or from the start if it is nil.
+func (k List) read(from []byte, b *pieceBuilder) {
+	lower := k.slot(k.first)
+	if at := k.raw([]byte(markList), from); bytes.Compare(at, lower) > 0 {
+		lower = at
+	}
+	k.w.each(lower, k.slot(k.last), false, func(raw []byte, v engine.Value) bool {
+		return b.add(Item{Value: v.User}, k.sortKey(raw)[len(markList):])
+	})
 }

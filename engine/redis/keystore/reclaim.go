@@ -57,7 +57,7 @@ func (k *Key) storedRanges() []keyRange {
 }
 
 // reclaimLater has the background delete the records outside a list's positions, or those of a
-// stream below trimmed. The caller writes the head.
+// stream below trimmed. The caller calls Save.
 func (k *Key) reclaimLater() {
 	k.extend()
 	k.reclaiming = true

@@ -92,7 +92,7 @@ type treeSampler struct {
 	elements int64
 }
 
-// sampleByTree is sample for a key that is much larger than n. It returns nil if a draw gives up.
+// sampleByTree is Sample for a key that is much larger than n. It returns nil if a draw gives up.
 func (k *Key) sampleByTree(size, n int64, repeats bool) (names [][]byte) {
 	s := treeSampler{Key: k, elements: size}
 	s.tree = takeTree(treeID{k.w.Env.GPID, string(k.name)}, size, k.w.Env.NowEpoch)

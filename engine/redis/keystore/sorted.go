@@ -42,7 +42,7 @@ func (k Sorted) place(score float64, name []byte) []byte {
 	return k.raw([]byte(markScore), sortable(score), name)
 }
 
-// SetScore gives a member its score. It does not write the head.
+// SetScore gives a member its score. The caller calls Save.
 func (k Sorted) SetScore(name []byte, score, was float64, exist bool) {
 	if exist && score == was {
 		return
@@ -188,7 +188,7 @@ func (k Sorted) CountBetween(lower, upper Bound) int64 {
 	return k.countRecords(lower, upper, 0)
 }
 
-// countRecords is countBetween without the index. It expects at most so many members; 0: unknown.
+// countRecords is CountBetween without the index. It expects at most so many members; 0: unknown.
 func (k Sorted) countRecords(lower, upper []byte, expect int64) (n int64) {
 	p := part{lower: lower, upper: upper, keysOnly: true, expect: int(min(expect, maxRows))}
 	k.w.eachOf(k.narrow(p), func([]byte, engine.Value) bool {

@@ -12,12 +12,12 @@ import (
 //	sort key            value
 //	e EPOCH ID          an entry: the number of its node, then its fields and values
 //	n NUMBER            a full node (streamNode)
-//	g NAME              a consumer group (streamGroup)
-//	m GROUP c NAME      a consumer of the group with that number (streamConsumer)
-//	m GROUP p ID        a pending entry of that group (pendingEntry)
+//	g NAME              a consumer group (Group)
+//	m GROUP c NAME      a consumer of the group with that number (Consumer)
+//	m GROUP p ID        a pending entry of that group (Pending)
 //
 // Scans start at the first live entry, which the head names, so trimmed entries cost nothing even
-// while the store still has their tombstones. Entries sort first, so that key.trimmed covers
+// while the store still has their tombstones. Entries sort first, so that head.trimmed covers
 // nothing else.
 const (
 	streamMarkEntry    = "e"
@@ -35,7 +35,7 @@ type Stream struct {
 	Length     int64
 	Added      int64 // entries ever added
 	GroupCount int64
-	// First is the ID of the first entry, and last the highest ID that was assigned.
+	// First is the ID of the first entry, and Last the highest ID that was assigned.
 	First, Last, MaxDeleted StreamID
 
 	// firstNode is the node of the first entry. New entries go into the node tailNumber, which is
@@ -73,11 +73,11 @@ func (n *streamNode) code(c *streamCodec) {
 	c.ids(&n.last)
 }
 
-// Entry is an entry. fields is nil for one that was deleted.
+// Entry is an entry of a stream.
 type Entry struct {
 	ID     StreamID
 	node   int64
-	fields []byte // encoded
+	fields []byte // encoded; nil if the entry was deleted
 }
 
 // Deleted reports whether only the ID of the entry is left.
@@ -208,7 +208,7 @@ func (s *Stream) Top() StreamID {
 	return StreamID{}
 }
 
-// Add appends an entry whose ID is above s.last.
+// Add appends an entry whose ID is above s.Last.
 func (s *Stream) Add(id StreamID, fields [][]byte) {
 	s.create()
 	if s.tail.added >= NodeEntries || s.tail.filled >= nodeBytes {

@@ -3,14 +3,14 @@ package keystore
 // UnknownCount is the read counter of a group whose position in the stream is not known.
 const UnknownCount = -1
 
-// Group is a consumer group. It buffers the changes of one command until save.
+// Group is a consumer group. It buffers the changes of one command until Save.
 type Group struct {
 	s    *Stream
 	Name []byte
 
 	number        int64
 	Last          StreamID // the last ID delivered
-	Read          int64    // the number of entries added up to last, or unknownCount
+	Read          int64    // the number of entries added up to Last, or UnknownCount
 	ConsumerCount int64
 	PendingList   PendingList
 
@@ -31,7 +31,7 @@ func (g *Group) code(c *streamCodec) {
 type Consumer struct {
 	Name []byte
 	// Seen and Active are the times of the last attempt to read and of the last delivery, in Unix
-	// milliseconds. active is -1 before the first delivery.
+	// milliseconds. Active is -1 before the first delivery.
 	Seen, Active int64
 	PendingList  PendingList
 
@@ -61,6 +61,7 @@ func (s *Stream) Group(name []byte) *Group {
 	return nil
 }
 
+// AllGroups returns the groups in the order of their names.
 func (s *Stream) AllGroups() (all []*Group) {
 	s.eachWithPrefix(s.groupKey(nil), func(name, value []byte) { all = append(all, s.decodeGroup(name, value)) })
 	return all
@@ -76,6 +77,7 @@ func (s *Stream) AddGroup(name []byte) *Group {
 	return g
 }
 
+// Destroy deletes the group with its consumers and pending entries, and saves the stream.
 func (g *Group) Destroy() {
 	g.s.k.w.removeRange(startingWith(g.memberKey("", nil)))
 	g.s.k.w.remove(g.s.groupKey(g.Name))
@@ -118,6 +120,7 @@ func (g *Group) Consumer(name []byte) *Consumer {
 	return m
 }
 
+// AllConsumers returns the consumers in the order of their names.
 func (g *Group) AllConsumers() (all []*Consumer) {
 	g.s.eachWithPrefix(g.memberKey(streamMarkConsumer, nil), func(name, value []byte) {
 		m := &Consumer{Name: name}
@@ -143,7 +146,7 @@ func (g *Group) Visit(name []byte, now, resolution int64) *Consumer {
 	return m
 }
 
-// changed marks a consumer, or the group if m is nil, to be written by save.
+// changed marks a consumer, or the group if m is nil, to be written by Save.
 func (g *Group) changed(m *Consumer) {
 	if m == nil {
 		g.dirty = true
@@ -191,7 +194,7 @@ func (g *Group) counterHolds() bool {
 	return g.Read != UnknownCount && !g.Last.Less(s.First) && (s.MaxDeleted.IsZero() || s.MaxDeleted.Less(g.Last))
 }
 
-// Lag returns the number of entries that the group has not read, or unknownCount.
+// Lag returns the number of entries that the group has not read, or UnknownCount.
 func (g *Group) Lag() int64 {
 	s, read := g.s, g.Read
 	switch {

@@ -10,15 +10,18 @@ import (
 // StreamID is the ID of a stream entry. No entry has the zero ID, so it also stands for "none".
 type StreamID struct{ MS, Seq uint64 }
 
+// MaxStreamID is the highest ID.
 var MaxStreamID = StreamID{math.MaxUint64, math.MaxUint64}
 
+// IsZero reports whether the ID stands for "none".
 func (id StreamID) IsZero() bool { return id == StreamID{} }
 
+// Less reports whether the ID precedes another.
 func (id StreamID) Less(other StreamID) bool {
 	return id.MS < other.MS || id.MS == other.MS && id.Seq < other.Seq
 }
 
-// Next returns the following ID. It wraps around after maxStreamID.
+// Next returns the following ID. It wraps around after MaxStreamID.
 func (id StreamID) Next() StreamID {
 	if id.Seq++; id.Seq == 0 {
 		id.MS++
@@ -26,7 +29,7 @@ func (id StreamID) Next() StreamID {
 	return id
 }
 
-// Previous is the inverse of next.
+// Previous is the inverse of Next.
 func (id StreamID) Previous() StreamID {
 	if id.Seq == 0 {
 		id.MS--
@@ -49,9 +52,12 @@ func streamIDOf(raw []byte) StreamID {
 	return StreamID{binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])}
 }
 
+// AppendTo appends the ID as "MS-SEQ".
 func (id StreamID) AppendTo(dst []byte) []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(dst, id.MS, 10), '-'), id.Seq, 10)
 }
+
+func (id StreamID) String() string { return string(id.AppendTo(nil)) }
 
 // ParseStreamID parses "MS-SEQ", or "MS" with a default sequence number.
 func ParseStreamID(word []byte, defaultSeq uint64) (id StreamID, ok bool) {

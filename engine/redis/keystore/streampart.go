@@ -1,5 +1,13 @@
 package keystore
 
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"pegasus/engine"
+)
+
 // StreamPart is an item of a stream. A stream has its entries, then its CountersPart, and then
 // its groups; a group precedes its consumers, and those precede its pending entries. Times are in
 // Unix milliseconds.
@@ -104,4 +112,53 @@ func (s *Stream) groupToRestore(name []byte) *Group {
 		return g
 	}
 	return s.AddGroup(name)
+}
+
+// countersPosition lies between the sort keys of the entries and those of the groups.
+const countersPosition = "f"
+
+// read adds the parts from a sort key below markStream on, in the order of their records.
+func (s *Stream) read(from []byte, b *pieceBuilder) {
+	base := len(s.raw())
+	records := func(r keyRange, decode func(raw, value []byte) StreamPart) {
+		if at := s.raw(from); bytes.Compare(at, r.lower) > 0 {
+			r.lower = at
+		}
+		if b.Last {
+			s.k.w.each(r.lower, r.upper, false, func(raw []byte, v engine.Value) bool {
+				return b.add(Item{Stream: decode(raw, v.User)}, raw[base:])
+			})
+		}
+	}
+	if s.Length > 0 {
+		records(keyRange{s.entryKey(s.First), successor(s.entryKey(s.Last))}, func(raw, value []byte) StreamPart {
+			e := decodeStreamEntry(streamIDOf(raw), value)
+			return EntryPart{e.ID, slices.Collect(e.Fields())}
+		})
+	}
+	if b.Last && string(from) <= countersPosition {
+		b.add(Item{Stream: CountersPart{s.Last, s.MaxDeleted, s.Added}}, []byte(countersPosition))
+	}
+	groups := startingWith(s.groupKey(nil))
+	records(groups, func(raw, value []byte) StreamPart {
+		g := s.decodeGroup(raw[len(groups.lower):], value)
+		return GroupPart{g.Name, g.Last, g.Read}
+	})
+	if !b.Last {
+		return
+	}
+	byNumber := func(a, b *Group) int { return cmp.Compare(a.number, b.number) }
+	for _, g := range slices.SortedFunc(slices.Values(s.AllGroups()), byNumber) {
+		consumers := startingWith(g.memberKey(streamMarkConsumer, nil))
+		records(consumers, func(raw, value []byte) StreamPart {
+			var m Consumer
+			m.code(readingCodec(value))
+			return ConsumerPart{g.Name, raw[len(consumers.lower):], m.Seen, m.Active}
+		})
+		records(startingWith(g.memberKey(streamMarkPending, nil)), func(raw, value []byte) StreamPart {
+			var p Pending
+			p.code(readingCodec(value))
+			return PendingPart{g.Name, p.Consumer, streamIDOf(raw), p.Delivered, p.Deliveries}
+		})
+	}
 }

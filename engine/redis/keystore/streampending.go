@@ -66,7 +66,7 @@ func (g *Group) Pending(id StreamID) *Pending {
 	return p
 }
 
-// Touch marks a pending entry to be written by save.
+// Touch marks a pending entry to be written by Save.
 func (g *Group) Touch(p *Pending) {
 	if !p.changed {
 		p.changed, g.changedPendings = true, append(g.changedPendings, p)

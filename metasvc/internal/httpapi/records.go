@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strings"
 
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/internal/records"
@@ -88,7 +88,7 @@ func (s *API) routingOf(id int32) (t *records.Table, ok bool) {
 			return false
 		}
 		if from == 0 {
-			count, t.Layout = len(a.Partitions), redis.LayoutNamed(a.Info.RedisLayout())
+			count, t.Layout = len(a.Partitions), keystore.LayoutNamed(a.Info.RedisLayout())
 		}
 		for i := from; i < to; i++ {
 			p := &a.Partitions[i]

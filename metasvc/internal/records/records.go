@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/metasvc/console"
 	"pegasus/netcore/proto"
 )
@@ -35,7 +35,7 @@ var (
 // Table is the routing of a table.
 type Table struct {
 	ID         int32
-	Layout     redis.Layout
+	Layout     keystore.Layout
 	Partitions []Partition
 	At         int64 // the cluster time of this routing, in Unix milliseconds
 }
@@ -51,7 +51,7 @@ type Sender func(address string, req *proto.Request) ([]byte, error)
 
 // Browser is safe for concurrent use, and the zero value is ready.
 type Browser struct {
-	long redis.Cursors // keys that do not fit into a URL
+	long keystore.Cursors // keys that do not fit into a URL
 }
 
 // reader reads one page.

@@ -13,6 +13,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/mem"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/metasvc/console"
 	"pegasus/netcore/access"
@@ -32,7 +33,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, layout string) *fixture {
-	f := &fixture{t: t, browser: &Browser{}, table: Table{ID: 1, Layout: redis.LayoutNamed(layout)}}
+	f := &fixture{t: t, browser: &Browser{}, table: Table{ID: 1, Layout: keystore.LayoutNamed(layout)}}
 	for range 4 {
 		store := mem.New(mem.Options{})
 		t.Cleanup(func() { store.Close() })
@@ -71,7 +72,7 @@ func (f *fixture) redis(words ...string) {
 		command = append(command, []byte(w))
 	}
 	hash := f.table.Layout.HashKey(command[1])
-	store, work := f.stores[proto.KeyHash(hash)%4], &redis.Work{Env: &f.env}
+	store, work := f.stores[proto.KeyHash(hash)%4], &redis.Work{Tx: keystore.Tx{Env: &f.env}}
 	work.Store, work.Tier = store, engine.TierAll
 	work.Evaluate(&proto.RedisRequest{HashKey: hash, Commands: resp.AppendCommand(nil, command...)})
 	if work.Err != nil || work.Out.B[0] == '-' {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/metasvc/console"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -66,7 +66,7 @@ func (r *reader) redisKeys() error {
 			if len(r.match) == 0 {
 				count -= len(r.page.Rows)
 			}
-			found, err := r.evaluate(uint64(part), nil, []byte(redis.KeyScan), from, []byte(strconv.Itoa(count)), r.match, nil)
+			found, err := r.evaluate(uint64(part), nil, []byte(keystore.KeyScan), from, []byte(strconv.Itoa(count)), r.match, nil)
 			if err != nil {
 				return err
 			}
@@ -92,12 +92,12 @@ type collection struct {
 	element func(*reader) ([]byte, error)
 }
 
-var collections = map[string]collection{
-	"hash":   {"hlen", (*reader).hashFields, valueBy("hget")},
-	"list":   {"llen", (*reader).listElements, valueBy("lindex")},
-	"set":    {"scard", (*reader).setMembers, memberBy("sismember")},
-	"zset":   {"zcard", (*reader).sortedMembers, memberBy("zscore")},
-	"stream": {"xlen", (*reader).streamEntries, (*reader).streamValue},
+var collections = map[keystore.Kind]collection{
+	keystore.KindHash:   {"hlen", (*reader).hashFields, valueBy("hget")},
+	keystore.KindList:   {"llen", (*reader).listElements, valueBy("lindex")},
+	keystore.KindSet:    {"scard", (*reader).setMembers, memberBy("sismember")},
+	keystore.KindSorted: {"zcard", (*reader).sortedMembers, memberBy("zscore")},
+	keystore.KindStream: {"xlen", (*reader).streamEntries, (*reader).streamValue},
 }
 
 // redisKey shows a string, a page of elements, or one element.
@@ -113,7 +113,8 @@ func (r *reader) redisKey() error {
 	if ms := ttl.Int(); ms >= 0 {
 		r.page.Expires = r.table.At + ms
 	}
-	c, isCollection := collections[r.page.Type]
+	as, _ := keystore.KindNamed(r.page.Type)
+	c, isCollection := collections[as]
 	var value []byte
 	switch {
 	case !isCollection:
@@ -180,7 +181,7 @@ func (r *reader) setMembers() error {
 // byName lists elements of width items each, in the order of their names. Its cursor is a position
 // of the scan. One step of a scan returns at least a page, unless the key ends.
 func (r *reader) byName(command string, width int, row func([]resp.Reply) console.Record) error {
-	cursor := redis.FirstCursor
+	cursor := keystore.FirstCursor
 	if len(r.position) > 0 {
 		cursor = string(r.position)
 	}
@@ -191,12 +192,12 @@ func (r *reader) byName(command string, width int, row func([]resp.Reply) consol
 	items, next := step.At(1).Items, step.At(0).Text
 	for i := 0; i+width <= len(items); i += width {
 		if r.full() {
-			next = append([]byte{redis.CursorMark}, items[i-width].Text...)
+			next = append([]byte{keystore.CursorMark}, items[i-width].Text...)
 			break
 		}
 		r.add(row(items[i : i+width]))
 	}
-	if string(next) != redis.FirstCursor {
+	if string(next) != keystore.FirstCursor {
 		r.continueAt(0, next)
 	}
 	return nil
@@ -257,14 +258,11 @@ func (r *reader) streamEntries() error {
 			}
 			from = "(" + string(id)
 		}
-		if err != nil || len(batch.Items) < batchRows || from == "("+lastStreamID {
+		if err != nil || len(batch.Items) < batchRows || from == "("+keystore.MaxStreamID.String() { // it has no successor
 			return err
 		}
 	}
 }
-
-// lastStreamID has no successor, so a range cannot start after it.
-const lastStreamID = "18446744073709551615-18446744073709551615"
 
 // streamValue returns the value of the element ID/INDEX.
 func (r *reader) streamValue() ([]byte, error) {

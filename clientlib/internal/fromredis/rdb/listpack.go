@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+
+	"pegasus/engine/redis/keystore"
 )
 
 const (
@@ -99,7 +101,7 @@ func backLength(b []byte, size int) int {
 }
 
 // listpackItems reads a listpack in which each item takes width elements.
-func (r *reader) listpackItems(width int, item func(elements [][]byte) Item) {
+func (r *reader) listpackItems(width int, item func(elements [][]byte) keystore.Item) {
 	elements := r.listpack()
 	if len(elements)%width != 0 {
 		r.corrupt("a listpack has %d elements, which is not a multiple of %d", len(elements), width)

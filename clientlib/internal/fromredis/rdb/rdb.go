@@ -16,47 +16,18 @@ import (
 	"strconv"
 
 	"github.com/hdt3213/rdb/crc64jones"
+
+	"pegasus/engine/redis/keystore"
 )
 
-// Kind is the type of a key, as the TYPE command names it.
-type Kind string
-
-// The kinds that have items.
-const (
-	String Kind = "string"
-	Hash   Kind = "hash"
-	Set    Kind = "set"
-	Sorted Kind = "zset"
-	List   Kind = "list"
-	Stream Kind = "stream"
-)
-
-// Item is a string, an element of a list, a member, a field, or a part of a stream.
-type Item struct {
-	Name    []byte // of a field
-	Value   []byte
-	Score   float64
-	Expires int64 // of a field, in the unit of Piece.Expires
-	Stream  StreamPart
-}
-
-// Piece is a key, or some items of a large key. The receiver owns it.
+// Piece is a piece of a key in a database. The receiver owns it.
 type Piece struct {
-	DB          int
-	Key         []byte
-	Kind        Kind
-	Expires     int64 // milliseconds since 1970; 0: never
-	Items       []Item
-	Bytes       int // of the items
-	First, Last bool
+	keystore.Piece
+	DB    int
+	Bytes int // of the items
 	// Unread says why a key has no items, or lacks some. It is set in the last piece.
 	Unread string
 }
-
-const (
-	pieceItems = 1000
-	pieceBytes = 256 << 10
-)
 
 // Summary describes the contents of a snapshot other than keys.
 type Summary struct {
@@ -134,7 +105,7 @@ func Read(in *bufio.Reader, visit func(*Piece) error) (s Summary, err error) {
 			r.skipKeyMeta()
 		default:
 			r.large = false
-			r.value(op, Piece{DB: db, Key: r.text(), Expires: expires})
+			r.value(op, Piece{DB: db, Piece: keystore.Piece{Key: r.text(), Expires: expires}})
 			expires = 0
 		}
 	}

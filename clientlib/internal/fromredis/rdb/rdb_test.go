@@ -11,6 +11,8 @@ import (
 
 	"github.com/hdt3213/rdb/core"
 	"github.com/hdt3213/rdb/model"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // describe returns a line for each piece of a file.
@@ -20,10 +22,11 @@ func describe(file []byte) (lines []string, s Summary, err error) {
 		for _, i := range p.Items {
 			items = append(items, fmt.Sprintf("%s:%s:%g:%d", i.Name, i.Value, i.Score, i.Expires))
 		}
-		if p.Kind == Hash {
+		if p.Kind == keystore.KindHash {
 			slices.Sort(items)
 		}
-		lines = append(lines, fmt.Sprintf("%d %s %s%s %d %v", p.DB, p.Key, p.Kind, p.Unread, p.Expires, items))
+		kind := strings.TrimPrefix(p.Kind.String(), "none")
+		lines = append(lines, fmt.Sprintf("%d %s %s%s %d %v", p.DB, p.Key, kind, p.Unread, p.Expires, items))
 		return nil
 	})
 	return lines, s, err

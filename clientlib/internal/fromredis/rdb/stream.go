@@ -2,82 +2,29 @@ package rdb
 
 import (
 	"encoding/binary"
-	"fmt"
+
+	"pegasus/engine/redis/keystore"
 )
-
-// StreamID is the ID of a stream entry.
-type StreamID struct{ MS, Seq uint64 }
-
-func (id StreamID) String() string { return fmt.Sprintf("%d-%d", id.MS, id.Seq) }
-
-// StreamPart is an item of a stream. A stream has its entries, its StreamCounters, and then each
-// group followed by its consumers and its pending entries. Times are in Unix milliseconds.
-type StreamPart interface{ bytes() int }
-
-// StreamEntry is an entry. Fields holds names and values in turn.
-type StreamEntry struct {
-	ID     StreamID
-	Fields [][]byte
-}
-
-// StreamCounters is the state of a stream apart from its entries and groups.
-type StreamCounters struct {
-	Last, MaxDeleted StreamID
-	Added            int64
-}
-
-// StreamGroup is a consumer group. Read is -1 if it is unknown.
-type StreamGroup struct {
-	Name []byte
-	Last StreamID
-	Read int64
-}
-
-// StreamConsumer is a consumer of a group.
-type StreamConsumer struct {
-	Group, Name  []byte
-	Seen, Active int64
-}
-
-// StreamPending is a pending entry. Consumer is empty if it was released with XNACK.
-type StreamPending struct {
-	Group, Consumer       []byte
-	ID                    StreamID
-	Delivered, Deliveries int64
-}
-
-// fieldOverhead is the approximate size of a field's framing in a command.
-const fieldOverhead = 8
-
-func (e StreamEntry) bytes() (n int) {
-	for _, f := range e.Fields {
-		n += len(f) + fieldOverhead
-	}
-	return n
-}
-
-func (StreamCounters) bytes() int   { return 0 }
-func (g StreamGroup) bytes() int    { return len(g.Name) }
-func (c StreamConsumer) bytes() int { return len(c.Group) + len(c.Name) }
-func (p StreamPending) bytes() int  { return len(p.Group) + len(p.Consumer) }
 
 const rawIDSize = 16
 
-func streamIDOf(raw []byte) StreamID {
-	return StreamID{binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:])}
+func streamIDOf(raw []byte) keystore.StreamID {
+	return keystore.StreamID{MS: binary.BigEndian.Uint64(raw), Seq: binary.BigEndian.Uint64(raw[8:])}
 }
 
-func (r *reader) rawID() StreamID    { return streamIDOf(r.fixed(rawIDSize)) }
-func (r *reader) streamID() StreamID { return StreamID{r.length(), r.length()} }
+func (r *reader) rawID() keystore.StreamID { return streamIDOf(r.fixed(rawIDSize)) }
+func (r *reader) streamID() keystore.StreamID {
+	return keystore.StreamID{MS: r.length(), Seq: r.length()}
+}
 
 func (r *reader) stream(of byte) {
 	r.each(r.streamNode)
-	counters := StreamCounters{Added: int64(r.length()), Last: r.streamID()}
+	counters := keystore.CountersPart{Added: int64(r.length()), Last: r.streamID()}
 	if of >= typeStream2 {
 		r.streamID() // of the first entry
 		counters.MaxDeleted, counters.Added = r.streamID(), int64(r.length())
 	}
-	r.add(Item{Stream: counters})
+	r.add(keystore.Item{Stream: counters})
 	r.each(func() { r.streamGroup(of) })
 	if of >= typeStream4 { // the state of idempotent producers
 		r.skipLengths(2)
@@ -124,7 +71,7 @@ func (r *reader) streamNode() {
 	number() // a terminator
 	for len(rest) > 0 && r.err == nil {
 		flags := number()
-		e := StreamEntry{ID: StreamID{base.MS + uint64(number()), base.Seq + uint64(number())}}
+		e := keystore.EntryPart{ID: keystore.StreamID{MS: base.MS + uint64(number()), Seq: base.Seq + uint64(number())}}
 		if flags&sharesNames == 0 {
 			e.Fields = take(2 * number())
 		} else {
@@ -135,7 +82,7 @@ func (r *reader) streamNode() {
 		number() // of the entry's elements, for reading backwards
 		if flags&deleted == 0 {
 			live--
-			r.add(Item{Stream: e})
+			r.add(keystore.Item{Stream: e})
 		}
 	}
 	if live != 0 {
@@ -145,23 +92,23 @@ func (r *reader) streamNode() {
 
 // streamGroup holds the group's pending entries in memory, because their consumers come after them.
 func (r *reader) streamGroup(of byte) {
-	g := StreamGroup{Name: r.text(), Last: r.streamID(), Read: -1}
+	g := keystore.GroupPart{Name: r.text(), Last: r.streamID(), Read: -1}
 	if of >= typeStream2 {
 		g.Read = int64(r.length())
 	}
-	r.add(Item{Stream: g})
-	var pending []StreamPending
-	index := map[StreamID]int{}
+	r.add(keystore.Item{Stream: g})
+	var pending []keystore.PendingPart
+	index := map[keystore.StreamID]int{}
 	r.each(func() {
-		p := StreamPending{Group: g.Name, ID: r.rawID(), Delivered: r.int64(), Deliveries: int64(r.length())}
+		p := keystore.PendingPart{Group: g.Name, ID: r.rawID(), Delivered: r.int64(), Deliveries: int64(r.length())}
 		index[p.ID], pending = len(pending), append(pending, p)
 	})
 	r.each(func() {
-		c := StreamConsumer{Group: g.Name, Name: r.text(), Seen: r.int64()}
+		c := keystore.ConsumerPart{Group: g.Name, Name: r.text(), Seen: r.int64()}
 		if c.Active = c.Seen; of >= typeStream3 {
 			c.Active = r.int64()
 		}
-		r.add(Item{Stream: c})
+		r.add(keystore.Item{Stream: c})
 		r.each(func() {
 			if i, known := index[r.rawID()]; known {
 				pending[i].Consumer = c.Name
@@ -174,6 +121,6 @@ func (r *reader) streamGroup(of byte) {
 		r.each(func() { r.rawID() }) // the pending entries without a consumer
 	}
 	for _, p := range pending {
-		r.add(Item{Stream: p})
+		r.add(keystore.Item{Stream: p})
 	}
 }

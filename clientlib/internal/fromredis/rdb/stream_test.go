@@ -30,7 +30,7 @@ func TestOldestAndNewestStreamFormats(t *testing.T) {
 	)
 	var got []string
 	_, err := ReadFile(bufio.NewReader(bytes.NewReader(file)), func(p *Piece) error {
-		line := string(p.Key) + " " + string(p.Kind)
+		line := string(p.Key) + " " + p.Kind.String()
 		for _, i := range p.Items {
 			line += strings.NewReplacer("%!s(int64=", "", ")", "").Replace(fmt.Sprintf(" %s", any(i.Stream)))
 		}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hdt3213/rdb/core"
 	"github.com/hdt3213/rdb/model"
+
+	"pegasus/engine/redis/keystore"
 )
 
 // The types of values.
@@ -40,14 +42,22 @@ const (
 	typeArray          = 28
 )
 
-var kinds = map[byte]Kind{
-	typeString: String,
-	typeList:   List, typeListZiplist: List, typeQuicklist: List, typeQuicklist2: List,
-	typeSet: Set, typeIntset: Set, typeSetListpack: Set,
-	typeSortedText: Sorted, typeSorted: Sorted, typeSortedZiplist: Sorted, typeSortedListpack: Sorted,
-	typeHash: Hash, typeHashZipmap: Hash, typeHashZiplist: Hash, typeHashListpack: Hash,
-	typeHashValkey: Hash, typeHashExpiring: Hash, typeHashExpiringLP: Hash,
-	typeStream1: Stream, typeStream2: Stream, typeStream3: Stream, typeStream4: Stream, typeStream5: Stream,
+func kindOf(of byte) keystore.Kind {
+	switch of {
+	case typeString:
+		return keystore.KindString
+	case typeList, typeListZiplist, typeQuicklist, typeQuicklist2:
+		return keystore.KindList
+	case typeSet, typeIntset, typeSetListpack:
+		return keystore.KindSet
+	case typeSortedText, typeSorted, typeSortedZiplist, typeSortedListpack:
+		return keystore.KindSorted
+	case typeHash, typeHashZipmap, typeHashZiplist, typeHashListpack, typeHashValkey, typeHashExpiring, typeHashExpiringLP:
+		return keystore.KindHash
+	case typeStream1, typeStream2, typeStream3, typeStream4, typeStream5:
+		return keystore.KindStream
+	}
+	return keystore.KindNone
 }
 
 // value reads the value of a key.
@@ -56,7 +66,7 @@ func (r *reader) value(of byte, key Piece) {
 		return
 	}
 	r.piece = key
-	r.piece.Kind, r.piece.First = kinds[of], true
+	r.piece.Kind, r.piece.First = kindOf(of), true
 	before := r.key
 	r.key = key.Key
 	if !r.items(of) && !r.skipValue(of) {
@@ -78,20 +88,20 @@ func (r *reader) value(of byte, key Piece) {
 func (r *reader) items(of byte) bool {
 	switch of {
 	case typeString:
-		r.add(Item{Value: r.text()})
+		r.add(keystore.Item{Value: r.text()})
 	case typeList, typeSet:
-		r.each(func() { r.add(Item{Value: r.text()}) })
+		r.each(func() { r.add(keystore.Item{Value: r.text()}) })
 	case typeSortedText:
-		r.each(func() { r.add(Item{Value: r.text(), Score: r.scoreText()}) })
+		r.each(func() { r.add(keystore.Item{Value: r.text(), Score: r.scoreText()}) })
 	case typeSorted:
-		r.each(func() { r.add(Item{Value: r.text(), Score: math.Float64frombits(uint64(r.int64()))}) })
+		r.each(func() { r.add(keystore.Item{Value: r.text(), Score: math.Float64frombits(uint64(r.int64()))}) })
 	case typeHash:
-		r.each(func() { r.add(Item{Name: r.text(), Value: r.text()}) })
+		r.each(func() { r.add(keystore.Item{Name: r.text(), Value: r.text()}) })
 	case typeHashValkey:
 		if !r.valkey {
 			return false
 		}
-		r.each(func() { r.add(Item{Name: r.text(), Value: r.text(), Expires: max(r.int64(), 0)}) })
+		r.each(func() { r.add(keystore.Item{Name: r.text(), Value: r.text(), Expires: max(r.int64(), 0)}) })
 	case typeHashExpiring:
 		earliest := r.int64()
 		r.each(func() {
@@ -99,15 +109,17 @@ func (r *reader) items(of byte) bool {
 			if expires > 0 {
 				expires += earliest - 1
 			}
-			r.add(Item{Name: r.text(), Value: r.text(), Expires: expires})
+			r.add(keystore.Item{Name: r.text(), Value: r.text(), Expires: expires})
 		})
 	case typeHashExpiringLP:
 		r.int64() // the earliest expiry
-		r.listpackItems(3, func(e [][]byte) Item { return Item{Name: e[0], Value: e[1], Expires: r.integer(e[2])} })
+		r.listpackItems(3, func(e [][]byte) keystore.Item {
+			return keystore.Item{Name: e[0], Value: e[1], Expires: r.integer(e[2])}
+		})
 	case typeHashListpack:
-		r.listpackItems(2, func(e [][]byte) Item { return Item{Name: e[0], Value: e[1]} })
+		r.listpackItems(2, func(e [][]byte) keystore.Item { return keystore.Item{Name: e[0], Value: e[1]} })
 	case typeSortedListpack:
-		r.listpackItems(2, func(e [][]byte) Item { return Item{Value: e[0], Score: r.score(e[1])} })
+		r.listpackItems(2, func(e [][]byte) keystore.Item { return keystore.Item{Value: e[0], Score: r.score(e[1])} })
 	case typeSetListpack:
 		r.listpackItems(1, single)
 	case typeStream1, typeStream2, typeStream3, typeStream4, typeStream5:
@@ -118,13 +130,13 @@ func (r *reader) items(of byte) bool {
 		const plain = 1
 		r.each(func() {
 			if r.length() == plain {
-				r.add(Item{Value: r.text()})
+				r.add(keystore.Item{Value: r.text()})
 			} else {
 				r.listpackItems(1, single)
 			}
 		})
 	default:
-		if kinds[of] == "" {
+		if kindOf(of) == keystore.KindNone {
 			return false
 		}
 		r.packed(of)
@@ -132,7 +144,7 @@ func (r *reader) items(of byte) bool {
 	return true
 }
 
-func single(elements [][]byte) Item { return Item{Value: elements[0]} }
+func single(elements [][]byte) keystore.Item { return keystore.Item{Value: elements[0]} }
 
 func (r *reader) scoreText() float64 {
 	size := r.byte()
@@ -142,16 +154,16 @@ func (r *reader) scoreText() float64 {
 	return r.score(r.fill(make([]byte, size)))
 }
 
-func (r *reader) add(i Item) {
+func (r *reader) add(i keystore.Item) {
 	p := &r.piece
 	if r.large || p.Unread != "" {
 		return
 	}
-	size := len(i.Name) + len(i.Value)
+	size := i.Size()
 	if i.Stream != nil {
-		size = len(p.Key) + i.Stream.bytes() // each part is written with a command of its own
+		size += len(p.Key) // each part is written with a command of its own
 	}
-	if len(p.Items) == pieceItems || len(p.Items) > 0 && p.Bytes+size > pieceBytes {
+	if len(p.Items) == keystore.PieceItems || len(p.Items) > 0 && p.Bytes+size > keystore.PieceBytes {
 		r.flush()
 	}
 	p.Items, p.Bytes = append(p.Items, i), p.Bytes+size
@@ -188,15 +200,15 @@ func (r *reader) packed(of byte) {
 		values = o.Members
 	case *model.ZSetObject:
 		for _, e := range o.Entries {
-			r.add(Item{Value: []byte(e.Member), Score: e.Score})
+			r.add(keystore.Item{Value: []byte(e.Member), Score: e.Score})
 		}
 	case *model.HashObject:
 		for name, value := range o.Hash {
-			r.add(Item{Name: []byte(name), Value: value})
+			r.add(keystore.Item{Name: []byte(name), Value: value})
 		}
 	}
 	for _, value := range values {
-		r.add(Item{Value: value})
+		r.add(keystore.Item{Value: value})
 	}
 }
 

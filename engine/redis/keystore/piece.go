@@ -1,0 +1,186 @@
+package keystore
+
+import (
+	"errors"
+
+	"pegasus/engine"
+	"pegasus/netcore/resp"
+)
+
+// Piece is a whole key, or consecutive items of a large one. It is independent of the table's
+// layout and of the format of the key's head.
+type Piece struct {
+	Key     []byte
+	Kind    Kind
+	Expires int64 // Unix milliseconds; 0: never
+	Items   []Item
+	// First and Last mark the ends of the key.
+	First, Last bool
+}
+
+// Item is a string, an element of a list, a member, a field, or a part of a stream.
+type Item struct {
+	Name    []byte // of a field
+	Value   []byte
+	Score   float64
+	Expires int64 // of a field, like Piece.Expires
+	Stream  StreamPart
+}
+
+// Size returns the approximate size of the item in bytes.
+func (i *Item) Size() int {
+	if i.Stream != nil {
+		return i.Stream.Size()
+	}
+	return len(i.Name) + len(i.Value)
+}
+
+// A piece is full at either size, so that it fits into a write unless a single item does not.
+const (
+	PieceItems = 1000
+	PieceBytes = 256 << 10
+)
+
+// Errors of Read and Write. The transaction is unchanged.
+var (
+	ErrForeign  = errors.New("the key has records of another program under names that are reserved")
+	ErrEmptyKey = errors.New("the empty key holds a string only")
+	ErrChanged  = errors.New("the key has changed its type between two pieces")
+)
+
+// Position is the place in a key at which Read continues. The zero value is the start.
+type Position struct {
+	kind Kind
+	from []byte // a name, a list position, or the sort key of a stream's record
+}
+
+// pieceBuilder collects the items of a piece.
+type pieceBuilder struct {
+	Piece
+	bytes int
+	next  []byte
+}
+
+// add appends an item with its position, or ends the piece before it and returns false.
+func (b *pieceBuilder) add(item Item, at []byte) bool {
+	size := item.Size()
+	if len(b.Items) == PieceItems || len(b.Items) > 0 && b.bytes+size > PieceBytes {
+		b.Last, b.next = false, append([]byte{}, at...)
+		return false
+	}
+	b.Items, b.bytes = append(b.Items, item), b.bytes+size
+	return true
+}
+
+// Read returns the piece of a key that starts at a position, and the position of the next one
+// unless the piece is the last. An absent key is one piece of KindNone. Pieces of different
+// transactions form a state that the key really had only if its Digest has stayed the same.
+func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) {
+	k := w.Open(name)
+	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true}}
+	if k.Exists() {
+		b.Kind, b.Expires = k.kind, k.Deadline()
+	}
+	switch {
+	case k.kind == KindForeign:
+		return p, next, ErrForeign
+	case !b.First && b.Kind != at.kind:
+		return p, next, ErrChanged
+	case b.Kind == KindString:
+		b.add(Item{Value: k.str}, nil)
+	case b.Kind == KindList:
+		k.List().read(at.from, &b)
+	case b.Kind == KindStream:
+		k.Stream().read(at.from, &b)
+	case b.Kind != KindNone:
+		k.walkElements(at.from, part{}, func(name []byte, v engine.Value) bool {
+			return b.add(k.item(name, v), name)
+		})
+	}
+	if !b.Last {
+		next = Position{b.Kind, b.next}
+	}
+	return b.Piece, next, nil
+}
+
+// item converts the record of a field or member.
+func (k *Key) item(name []byte, v engine.Value) Item {
+	switch k.kind {
+	case KindHash:
+		return Item{Name: name, Value: v.User, Expires: k.Hash().FieldExpiry(name, v.Expire).At}
+	case KindSorted:
+		score, _ := resp.ParseFloat(v.User)
+		return Item{Value: name, Score: score}
+	}
+	return Item{Value: name}
+}
+
+// Write stores a piece. The first piece replaces the key, whatever its type and size, and the
+// others add to it; a list must get each piece only once. Other transactions see a part of a key
+// whose pieces are flushed separately. Expired keys and fields are left out.
+func (w *Tx) Write(p *Piece) error {
+	k := w.Open(p.Key)
+	switch exists := k.Exists(); {
+	case k.kind == KindForeign:
+		return ErrForeign
+	case len(w.hash) == 0 && p.Kind > KindString:
+		return ErrEmptyKey
+	case p.First:
+		k.Clear()
+	case exists && k.kind != p.Kind:
+		return ErrChanged
+	}
+	if len(p.Items) == 0 || p.Expires != 0 && p.Expires <= w.Now() {
+		return nil
+	}
+	e := recordExpiry(w.Env.Lasting())
+	if p.Expires != 0 {
+		e = Expiry{At: p.Expires, Coarse: p.Expires%1000 == 0 && MayRound(p.Expires-w.Now(), false)}
+	}
+	if p.Kind == KindString {
+		k.Assign(p.Items[0].Value, e)
+		return nil
+	}
+	if k.kind == KindNone {
+		k.create(p.Kind, e)
+	}
+	k.addItems(p.Items)
+	return nil
+}
+
+func (k *Key) addItems(items []Item) {
+	switch k.kind {
+	case KindHash:
+		for _, i := range items {
+			if i.Expires == 0 {
+				k.Hash().PutField(i.Name, i.Value, 0)
+			} else if i.Expires > k.w.Now() {
+				k.Hash().ExpireField(i.Name, i.Value, i.Expires)
+			}
+		}
+		k.Save()
+	case KindSorted:
+		for _, i := range items {
+			was, exist := k.Sorted().Score(i.Value)
+			k.Sorted().SetScore(i.Value, i.Score, was, exist)
+		}
+		k.Save()
+	case KindSet:
+		k.Set().Add(valuesOf(items))
+	case KindList:
+		k.List().Push(valuesOf(items), false)
+	case KindStream:
+		s := k.Stream()
+		for _, i := range items {
+			s.Restore(i.Stream)
+		}
+	}
+}
+
+func valuesOf(items []Item) [][]byte {
+	values := make([][]byte, len(items))
+	for i := range items {
+		values[i] = items[i].Value
+	}
+	return values
+}

@@ -1,0 +1,31 @@
+package keystore
+
+// A tool in another process reaches a partition's keys through its primary, with Redis commands and
+// the following ones. Package redis evaluates them.
+
+// KeyScan is the internal command for Tx.ScanKeys:
+//
+//	keyscan FROM COUNT PATTERN TYPE
+//
+// FROM is empty at first, then the cursor that the last reply began with; an empty cursor ends the
+// scan. The keys follow the cursor. An empty pattern or type matches any key.
+const KeyScan = "keyscan"
+
+// StreamRestore is the internal command for Stream.Restore. The X commands
+// cannot be repeated safely, and cannot create a pending entry whose entry is deleted. Each form
+// is idempotent, and all but ADVANCE create the stream and the group if they are absent:
+//
+//	xrestore KEY ENTRY ID FIELD VALUE ...            unless the stream's last ID is not below ID
+//	xrestore KEY COUNTERS LAST MAXDELETED ADDED
+//	xrestore KEY GROUP NAME LAST READ
+//	xrestore KEY CONSUMER GROUP NAME SEEN ACTIVE
+//	xrestore KEY PENDING GROUP CONSUMER ID DELIVERED DELIVERIES
+//	xrestore KEY ADVANCE GROUP ID                    counts the entries up to ID as read
+const StreamRestore = "xrestore"
+
+// FirstCursor starts a scan. Other cursors are CursorMark followed by the name after which the scan
+// continues. Clients expect numbers, so package redisserver maps these cursors to numbers.
+const (
+	FirstCursor = "0"
+	CursorMark  = '@'
+)
