@@ -34,6 +34,7 @@ var arrows = map[string][]string{
 	"netcore/health/redact":               {},
 	"netcore/health/linkhealth":           {"netcore/proto"},
 	"netcore/health/tcpinfo":              {}, // clients have it too
+	"netcore/disk/atomicfile":             {}, // clients have it too
 	"netcore/health/stall":                {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
@@ -164,7 +165,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
@@ -181,7 +182,7 @@ var arrows = map[string][]string{
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":        {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
-	"clientlib/internal/shell": {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile"},
+	"clientlib/internal/shell": {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/pegasus-shell":  {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 
 	"conf":                  {"netcore/textfile", "conf/internal/machine"},

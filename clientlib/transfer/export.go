@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/tabular/files"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // Part is a unit of an export, such as a partition.
@@ -132,7 +132,7 @@ func (x *Export) writeSingleFile(ctx context.Context) (err error) {
 	}
 	defer func() {
 		if err = errors.Join(err, f.Close()); err == nil {
-			err = durable.Rename(name, x.Name)
+			err = atomicfile.Rename(name, x.Name)
 		} else if x.Resume == "" {
 			err = errors.Join(err, os.Remove(name))
 		}

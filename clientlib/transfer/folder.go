@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular/files"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 var exportedName = regexp.MustCompile(`^part-[0-9]{5}\.(` + strings.Join(files.Formats, "|") + `)(\.gz|\.zst)?(` + regexp.QuoteMeta(files.Unfinished) + `)?$`)
@@ -130,5 +130,5 @@ func (x *Export) writePartFile(ctx context.Context, p *Part, name string, disk b
 	if err = errors.Join(err, f.Close()); err != nil {
 		return rows, size, errors.Join(err, os.Remove(name+files.Unfinished))
 	}
-	return rows, size, durable.Rename(name+files.Unfinished, name)
+	return rows, size, atomicfile.Rename(name+files.Unfinished, name)
 }

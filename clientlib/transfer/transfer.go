@@ -11,8 +11,8 @@ import (
 	"os"
 	"sync/atomic"
 
-	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/tabular"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // Progress holds the counters of a transfer. It may be read at any time.
@@ -49,7 +49,7 @@ func saveCheckpoint(name string, from any) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.WriteFile(name, append(text, '\n')); err != nil {
+	if err := atomicfile.WriteFile(name, append(text, '\n')); err != nil {
 		return fmt.Errorf("--resume %s: %w", name, err)
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
-	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // changeLine is a change as `changes` prints it.
@@ -68,7 +68,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if err := syncOutput(c.Opt.Out); err != nil {
 				return err
 			}
-			return durable.WriteFile(tokenFile, feed.Token())
+			return atomicfile.WriteFile(tokenFile, feed.Token())
 		}
 		if err := save(); err != nil {
 			return err

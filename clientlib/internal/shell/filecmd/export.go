@@ -15,13 +15,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
-	"pegasus/clientlib/internal/durable"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/sweep"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/tabular/files"
 	"pegasus/clientlib/transfer"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // exportFlags are the options of export beyond those of all whole-table commands.
@@ -255,7 +255,7 @@ func saveFeedToken(c *cli.Call, t *clientlib.Table, file, resume string) error {
 		return err
 	}
 	defer feed.Close()
-	return durable.WriteFile(file, feed.Token())
+	return atomicfile.WriteFile(file, feed.Token())
 }
 
 // estimateRecords estimates the number of records; 0 if unknown.

@@ -1,6 +1,6 @@
-// Package durable replaces local files so that a power loss leaves either the old or the new
+// Package atomicfile replaces local files so that a power loss leaves either the old or the new
 // content, and the new content once the call has returned.
-package durable
+package atomicfile
 
 import (
 	"errors"
