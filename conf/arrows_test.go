@@ -52,7 +52,7 @@ var arrows = map[string][]string{
 	"consensus":        {"netcore/proto", "netcore/invariant"},
 	"consensus/driver": {"consensus", "netcore/proto", "netcore/invariant"},
 	"consensus/split":  {"consensus", "netcore/proto"},
-	"consensus/mutlog": {"netcore/proto", "netcore/invariant", "netcore/disk"},
+	"consensus/mutlog": {"netcore/proto", "netcore/invariant", "netcore/disk", "netcore/disk/atomicfile"},
 
 	"engine": {"engine/...", "netcore/proto", "netcore/invariant"},
 
@@ -171,7 +171,8 @@ var arrows = map[string][]string{
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
-	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv"},
+	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},
+	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile"},
 	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
@@ -192,9 +193,9 @@ var arrows = map[string][]string{
 	"conf/version":          {},
 	"conf/providers":        {"conf", "engine/objstore"},
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn"},
-	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn"},
+	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/disk/atomicfile"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
-	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv"},
+	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/disk/atomicfile"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},

@@ -49,7 +49,7 @@ func saveCheckpoint(name string, from any) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.WriteFile(name, append(text, '\n')); err != nil {
+	if err := atomicfile.WriteFile(name, append(text, '\n'), 0o600); err != nil {
 		return fmt.Errorf("--resume %s: %w", name, err)
 	}
 	return nil

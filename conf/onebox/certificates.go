@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // RevocationList is the file that Revoke maintains in the directory of an authority.
@@ -106,10 +107,11 @@ func Revoke(dir string, files []string) (revoked int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := os.WriteFile(path+".new", pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}), 0o644); err != nil {
+	text := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
+	if err := atomicfile.WriteFile(path, text, 0o644); err != nil {
 		return 0, err
 	}
-	return len(list.RevokedCertificateEntries), os.Rename(path+".new", path)
+	return len(list.RevokedCertificateEntries), nil
 }
 
 // nextRevocationList returns the template for the successor of the list in a file.

@@ -2,6 +2,7 @@ package onebox
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"pegasus/conf"
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/textfile"
 )
 
@@ -109,17 +111,14 @@ func writeShell(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".shell-*.toml")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if _, err := conf.LoadShell(f.Name()); err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), f.Name(), path))
-	}
-	return os.Rename(f.Name(), path)
+	tmp := filepath.Join(filepath.Dir(path), ".shell-"+rand.Text()+".toml") // oneboxes share the file
+	return atomicfile.Replace(atomicfile.Local{Perm: 0o600}, path, tmp, func(f *os.File) error {
+		if _, err := f.WriteString(text); err != nil {
+			return err
+		}
+		if _, err := conf.LoadShell(tmp); err != nil {
+			return errors.New(strings.ReplaceAll(err.Error(), tmp, path))
+		}
+		return nil
+	})
 }

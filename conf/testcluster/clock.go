@@ -13,6 +13,7 @@ import (
 
 	"pegasus/conf/onebox"
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/testenv"
 )
 
@@ -30,8 +31,7 @@ func init() {
 func (c *Cluster) ShiftClock(server string, offset time.Duration) {
 	c.t.Helper()
 	file := filepath.Join(c.Named(server).Dir, shiftFile)
-	c.Must(os.WriteFile(file+".new", []byte(offset.String()), 0o644))
-	c.Must(os.Rename(file+".new", file))
+	c.Must(atomicfile.WriteFile(file, []byte(offset.String()), 0o644))
 }
 
 // clockMetrics returns a server's pegasus_clock_offset_seconds and pegasus_clock_confirmed.

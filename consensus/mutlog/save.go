@@ -2,13 +2,11 @@ package mutlog
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
-	"path"
 
 	"pegasus/netcore/disk"
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/proto"
 )
 
@@ -60,22 +58,8 @@ func (l *recordList) Next() bool {
 func (l *recordList) Record() Record { return l.now }
 func (l *recordList) Err() error     { return nil }
 
-func save(fsys disk.FS, name string, g proto.GPID, r source, spoiled string) (err error) {
-	tmp := name + ".tmp"
-	if err := fsys.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	f, err := fsys.Create(tmp)
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(writeSaved(f, g, r, spoiled), f.Close()); err != nil {
-		return errors.Join(err, fsys.Remove(tmp))
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(name))
+func save(fsys disk.FS, name string, g proto.GPID, r source, spoiled string) error {
+	return atomicfile.Replace(fsys, name, name+".tmp", func(f disk.File) error { return writeSaved(f, g, r, spoiled) })
 }
 
 func writeSaved(f disk.File, g proto.GPID, r source, spoiled string) error {
@@ -111,10 +95,8 @@ func writeSaved(f disk.File, g proto.GPID, r source, spoiled string) error {
 	if err := add(typeTable, &Record{GPID: g, Payload: append(end, spoiled...)}); err != nil {
 		return err
 	}
-	if _, err := f.WriteAt(buf, off); err != nil {
-		return err
-	}
-	return f.Sync()
+	_, err := f.WriteAt(buf, off)
+	return err
 }
 
 // Load reads what Save wrote: deliver gets every record in order, with a payload that is valid until it returns. It blocks. The

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"pegasus/engine"
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/proto"
 )
 
@@ -71,11 +72,7 @@ func save(dir string, st *state) error {
 		b = st.checksum.Append(b)
 	}
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	path := filepath.Join(dir, fileName)
-	if err := os.WriteFile(path+".tmp", b, 0o644); err != nil {
-		return fmt.Errorf("%w: %w", engine.ErrIO, err)
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
+	if err := atomicfile.WriteFile(filepath.Join(dir, fileName), b, 0o644); err != nil {
 		return fmt.Errorf("%w: %w", engine.ErrIO, err)
 	}
 	return nil

@@ -11,11 +11,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"pegasus/netcore/disk/atomicfile"
 )
 
 // local is a directory that all servers mount at the same path, in the layout of Apache Pegasus's
@@ -145,10 +146,7 @@ func (l *local) replace(ctx context.Context, path string, from io.ReadSeeker, si
 	if err := os.Rename(part.Name(), path); err != nil {
 		return sidecar{}, errors.Join(err, os.Remove(pending))
 	}
-	if err := os.Rename(pending, beside(path, sidecarEnd)); err != nil {
-		return sidecar{}, err
-	}
-	return side, syncFolder(filepath.Dir(path))
+	return side, atomicfile.Rename(pending, beside(path, sidecarEnd))
 }
 
 // writebackWriter starts the writeback of a file while it grows. Otherwise gigabytes of dirty pages would
@@ -180,21 +178,6 @@ func writeSynced(path string, text []byte) error {
 	}
 	_, err = f.Write(text)
 	return errors.Join(err, f.Sync(), f.Close())
-}
-
-func syncFolder(path string) error {
-	if runtime.GOOS == "windows" { // it cannot sync a directory
-		return nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOTSUP) { // unsupported on some network file systems
-		return err
-	}
-	return nil
 }
 
 // sweep removes the partial files that crashed servers left beside a file that was just written.

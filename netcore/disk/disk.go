@@ -13,9 +13,9 @@ package disk
 import (
 	"errors"
 	"io"
-	"path"
 	"unsafe"
 
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/invariant"
 )
 
@@ -120,26 +120,10 @@ func Fill(f File, p []byte, off int64) error {
 // WriteFile replaces the file of the given name atomically and durably: after a power loss it has the old or the new
 // content. The temporary file is name + ".tmp"; one writer per name at a time.
 func WriteFile(fsys FS, name string, content []byte) error {
-	tmp := name + ".tmp"
-	// A leftover of a crash, or nothing at all: Create tells if it could not be removed.
-	_ = fsys.Remove(tmp)
-	f, err := fsys.Create(tmp)
-	if err != nil {
+	return atomicfile.Replace(fsys, name, name+".tmp", func(f File) error {
+		_, err := f.WriteAt(content, 0)
 		return err
-	}
-	if _, err = f.WriteAt(content, 0); err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return err
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(name))
+	})
 }
 
 // ReadFile returns the whole content of a file.

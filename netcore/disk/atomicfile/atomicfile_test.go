@@ -10,7 +10,25 @@ import (
 	"testing"
 )
 
-func TestWriteFileSyncsContentBeforeRenameAndDirectoryAfter(t *testing.T) {
+// faultyFS is Local with a sync of files that the test provides.
+type faultyFS struct {
+	Local
+	sync func() error
+}
+
+type faultyFile struct {
+	*os.File
+	sync func() error
+}
+
+func (f faultyFile) Sync() error { return f.sync() }
+
+func (s faultyFS) Create(name string) (faultyFile, error) {
+	f, err := s.Local.Create(name)
+	return faultyFile{f, s.sync}, err
+}
+
+func TestReplaceSyncsContentBeforeRenameAndDirectoryAfter(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows cannot sync a directory")
 	}
@@ -41,14 +59,21 @@ func TestWriteFileSyncsContentBeforeRenameAndDirectoryAfter(t *testing.T) {
 			}
 			var syncs []string
 			fsync = func(f *os.File) error {
-				if filepath.Clean(f.Name()) == filepath.Dir(name) {
-					syncs = append(syncs, "directory "+content())
-					return c.dir
+				if f.Name() != filepath.Dir(name) {
+					t.Errorf("%s is synced", f.Name())
 				}
+				syncs = append(syncs, "directory "+content())
+				return c.dir
+			}
+			fsys := faultyFS{Local{Perm: 0o600}, func() error {
 				syncs = append(syncs, "file "+content())
 				return c.file
-			}
-			if err := WriteFile(name, []byte("new")); !errors.Is(err, c.err) {
+			}}
+			err := Replace(fsys, name, name+".tmp", func(f faultyFile) error {
+				_, err := f.WriteString("new")
+				return err
+			})
+			if !errors.Is(err, c.err) {
 				t.Errorf("error %v, want %v", err, c.err)
 			}
 			if !slices.Equal(syncs, c.syncs) || content() != c.content {
@@ -58,5 +83,36 @@ func TestWriteFileSyncsContentBeforeRenameAndDirectoryAfter(t *testing.T) {
 				t.Errorf("the directory has %v: %v", list, err)
 			}
 		})
+	}
+}
+
+func TestWriteFileRemovesLeftoverAndSetsPermissions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	err := errors.Join(os.WriteFile("token", nil, 0o644), os.WriteFile(".token.next", []byte("leftover"), 0o644),
+		WriteFile("token", []byte("new"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile("token"); err != nil || string(text) != "new" {
+		t.Errorf("content %q: %v", text, err)
+	}
+	if info, err := os.Stat("token"); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
+		t.Errorf("%v: %v", info, err)
+	}
+	if list, err := os.ReadDir("."); err != nil || len(list) != 1 {
+		t.Errorf("the directory has %v: %v", list, err)
+	}
+}
+
+func TestFailedRenameLeavesNoTemporaryFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.MkdirAll("taken/child", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if WriteFile("taken", nil, 0o600) == nil {
+		t.Error("a directory was replaced")
+	}
+	if list, err := os.ReadDir("."); err != nil || len(list) != 1 {
+		t.Errorf("the directory has %v: %v", list, err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"pegasus/engine/encryption"
 	"pegasus/netcore/access"
-	"pegasus/netcore/disk"
+	"pegasus/netcore/disk/atomicfile"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 )
@@ -87,19 +87,10 @@ func (c *ACLCache) Write() {
 
 // writeSecret replaces a file that only the server may read.
 func writeSecret(path string, content []byte) error {
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	return atomicfile.Replace(atomicfile.Local{Perm: 0o600}, path, path+".tmp", func(f *os.File) error {
+		_, err := f.Write(content)
 		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return err
-	}
-	return disk.OS().SyncDir(filepath.Dir(path))
+	})
 }
 
 // Restore installs the newest users and grants from the cache files. With encryption at rest it

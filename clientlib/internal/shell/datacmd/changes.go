@@ -68,7 +68,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if err := syncOutput(c.Opt.Out); err != nil {
 				return err
 			}
-			return atomicfile.WriteFile(tokenFile, feed.Token())
+			return atomicfile.WriteFile(tokenFile, feed.Token(), 0o600)
 		}
 		if err := save(); err != nil {
 			return err

@@ -255,7 +255,7 @@ func saveFeedToken(c *cli.Call, t *clientlib.Table, file, resume string) error {
 		return err
 	}
 	defer feed.Close()
-	return atomicfile.WriteFile(file, feed.Token())
+	return atomicfile.WriteFile(file, feed.Token(), 0o600)
 }
 
 // estimateRecords estimates the number of records; 0 if unknown.
