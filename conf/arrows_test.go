@@ -72,7 +72,7 @@ var arrows = map[string][]string{
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
 	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
-	"shard/internal/watchdog":  {"netcore/proto", "netcore/health/stall"},
+	"shard/internal/watchdog":  {"shard/internal/datadir", "netcore/proto", "netcore/health/stall"},
 	"shard/internal/readiness": {},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
@@ -114,6 +114,9 @@ var arrows = map[string][]string{
 	},
 	"shard/internal/blocking": {},
 	"shard/internal/pubsub":   {"engine/redis", "netcore/access", "netcore/proto"},
+	"shard/internal/identity": {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
+	"shard/internal/health":   {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "netcore/..."},
+	"shard/internal/encrypt":  {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},

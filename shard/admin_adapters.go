@@ -29,7 +29,11 @@ func (n *Node) newAdmin() *admin.Server {
 		Address: string(n.server), Version: Version, Commit: Commit, Build: build(), Started: n.started, Metas: n.opts.Metas,
 		Text: n.opts.ConfigText, Life: n.life, Stats: n.Stats, Collector: n.collector, Slow: n.slow, Disks: n.disks, Cleaner: n.cleaner,
 		Copies: n.transferBudget, CopyRate: n.opts.TransferRate, Pages: n.pages, Background: n.background, AddDisk: n.addDisk,
-		SlowAfter: n.setSlowAfter, Logger: n.logger, Redis: n.redisStatus, Readiness: n.readiness.state,
+		Logger: n.logger, Redis: n.redisStatus, Readiness: n.readiness.State,
+		SlowAfter: func(d time.Duration) { // for the tables that do not set their own
+			n.slowAfter.Store(int64(d))
+			n.forPartitions((*partition).setSlowAfter)
+		},
 		AskAll: func(home admin.Loop, each func(int, admin.Loop), done func()) {
 			n.askAll(home.Post, func(sh *Shard) { each(int(sh.id), adminLoop{sh}) }, done)
 		},
@@ -47,18 +51,6 @@ func (n *Node) redisStatus() redisserver.Status {
 		return redisserver.Status{Databases: []string{}, Clients: []redisserver.Client{}}
 	}
 	return n.redis.Status()
-}
-
-// setSlowAfter changes the slow-log threshold of the tables that do not set their own.
-func (n *Node) setSlowAfter(d time.Duration) {
-	n.slowAfter.Store(int64(d))
-	for _, sh := range n.shards {
-		sh.call(func() {
-			for _, p := range sh.partitions {
-				p.setSlowAfter()
-			}
-		})
-	}
 }
 
 type adminLoop struct{ *Shard }

@@ -95,7 +95,7 @@ func (r featureReplica) ArchivePart() archive.Part {
 	}
 	return archive.Part{
 		Position: &r.archived, GPID: r.gpid, Provider: r.settings.Archive, Inherited: r.committed.Inherited(), SplitAt: r.splitAt,
-		Cluster: r.shard.node.ClusterUUID(), Table: cmp.Or(r.assigned.recorded.Table, r.shard.tables[r.gpid.App].Table),
+		Cluster: r.shard.node.cluster.UUID(), Table: cmp.Or(r.assigned.recorded.Table, r.shard.tables[r.gpid.App].Table),
 		Slack: slack,
 	}
 }

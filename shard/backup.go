@@ -17,7 +17,7 @@ import (
 func (n *Node) newBackups() *backup.Server {
 	return backup.New(backup.Options{
 		Provider: n.opts.Backup.Providers.Get, Disabled: n.opts.Backup.Disabled, FilesAtATime: n.opts.Backup.FilesAtATime,
-		Host: n.advertised.Host, Port: n.advertised.Port, Dirs: n.disks, Cluster: n.ClusterUUID, Checkpoint: n.backupCheckpoint,
+		Host: n.advertised.Host, Port: n.advertised.Port, Dirs: n.disks, Cluster: n.cluster.UUID, Checkpoint: n.backupCheckpoint,
 		TellBackup:  func(s proto.BackupState) { n.tell(func(l *metalink.Link) { l.Tell(proto.PeerBackupState, &s) }) },
 		TellRestore: n.tellRestore,
 		Logger:      n.logger.Named("backup"),

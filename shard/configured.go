@@ -6,8 +6,10 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/identity"
 )
 
 // configured holds a replica's configuration from meta, and the part of it that is on disk. The
@@ -37,7 +39,7 @@ func (c *configured) adopt() {
 // release without UUIDs name none.
 func (c *configured) uuidsPending() bool {
 	sh := c.p.shard
-	return sh.node.identityPending() || c.recorded.Table.IsZero() && !sh.tables[c.p.gpid.App].Table.IsZero()
+	return sh.node.cluster.Pending() || c.recorded.Table.IsZero() && !sh.tables[c.p.gpid.App].Table.IsZero()
 }
 
 // Step passes an event to the replica, and then a proposal that was waiting for that configuration.
@@ -56,7 +58,7 @@ func (p *partition) WriteRecord(ballot proto.Ballot) {
 	c := &p.assigned
 	n, dir, record := p.shard.node, p.dir, c.record(ballot)
 	p.RunAsync(n.recording, func() func() {
-		err := n.storeIdentity()
+		err := n.cluster.Store()
 		if err == nil {
 			err = dir.WriteRecord(record)
 		}
@@ -70,7 +72,7 @@ func (c *configured) written(record datadir.Record, err error) {
 	}
 	c.Written(record.Ballot)
 	switch {
-	case datadir.Transient(err), errors.Is(err, errClusterUUID): // the replica itself is intact
+	case datadir.Transient(err), errors.Is(err, identity.ErrNotStored): // the replica itself is intact
 		c.p.shard.retryLater(datadir.RecordFile, c.p, err, c.adopt)
 	case err != nil:
 		c.p.quarantine("cannot write " + datadir.RecordFile + ": " + err.Error())
@@ -123,4 +125,11 @@ func (c *configured) askForPrimary() {
 	next.Ballot++
 	next.Primary = p.shard.node.id
 	p.shard.node.updateConfig(proto.UpdateConfig{Config: next, Type: proto.CTAssignPrimary, Node: next.Primary})
+}
+
+// applyClusterVersion lets the replica use the formats of the cluster version.
+func (p *partition) applyClusterVersion() {
+	if p.replica != nil && p.shard.node.cluster.Version() >= clusterversion.HistoryChecksums {
+		p.replica.EnableChecksums()
+	}
 }

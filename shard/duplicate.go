@@ -40,7 +40,7 @@ func (s *duplicationState) join() {
 // identity returns the UUIDs of the cluster and the table.
 func (s *duplicationState) identity() duplicate.Identity {
 	sh := s.p.shard
-	return duplicate.Identity{Cluster: sh.node.ClusterUUID(), Table: sh.tables[s.p.gpid.App].Table, Version: sh.node.ClusterVersion()}
+	return duplicate.Identity{Cluster: sh.node.cluster.UUID(), Table: sh.tables[s.p.gpid.App].Table, Version: sh.node.cluster.Version()}
 }
 
 // sends reports whether the partition's log is duplicated to other clusters.
@@ -56,7 +56,7 @@ func (s *duplicationState) lacksPreSplitWrites() bool {
 // duplicationHost implements duplicate.Host.
 type duplicationHost struct{ featureHost }
 
-func (h duplicationHost) ClusterUUID() proto.ClusterUUID { return h.sh.node.ClusterUUID() }
+func (h duplicationHost) ClusterUUID() proto.ClusterUUID { return h.sh.node.cluster.UUID() }
 func (h duplicationHost) Log() duplicate.Log             { return h.sh.log }
 
 func (h duplicationHost) Table(app int32) (proto.AppInfo, proto.TableSettings) {

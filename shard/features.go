@@ -44,6 +44,11 @@ func (h featureHost) EachSession(fn func(*loop.Session)) { h.sh.loop.EachSession
 func (h featureHost) Started() bool                      { return h.sh.started }
 func (h featureHost) Stopping() bool                     { return h.sh.draining || h.sh.stopped }
 
+// Background runs job in the background lane, and then the returned function on the loop.
+func (h featureHost) Background(job func() (done func())) {
+	h.sh.background(func() message { return onLoop(job()) })
+}
+
 // featureReplica is a partition as the features see it. The methods that only one of them uses are
 // in that feature's file.
 type featureReplica struct{ *partition }

@@ -12,7 +12,7 @@ func TestPeerIdentityIsChecked(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, disk.NewMem(1), "/log", func(o *Options) { o.Limits.MaxFrame = 1 << 20 })
 	cluster, peer := proto.ClusterUUID{1}, proto.NodeID{7}
-	s.node.identity.init(cluster, 0)
+	s.node.cluster.Init(nil, cluster, 0)
 	s.do(func() {
 		for incarnation := range int64(2) {
 			s.sh.peers.SetNodes([]proto.PeerNode{{Node: peer, Incarnation: incarnation + 1}}, false)

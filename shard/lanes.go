@@ -6,7 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/engine"
 	"pegasus/netcore/lane"
+	"pegasus/netcore/proto"
 )
 
 // Blocking work runs in a lane, and its result returns to the loop as a message.
@@ -69,4 +71,59 @@ func (n *Node) askAll(home func(done func()), each func(*Shard), done func()) {
 			}
 		})
 	}
+}
+
+// forPartitions schedules fn for every partition, on its loop.
+func (n *Node) forPartitions(fn func(*partition)) {
+	for _, sh := range n.shards {
+		sh.call(func() {
+			for _, p := range sh.partitions {
+				fn(p)
+			}
+		})
+	}
+}
+
+// borrowStore lends a replica's store to a goroutine; see encrypt.Rewriter.Borrow.
+func (n *Node) borrowStore(g proto.GPID) (engine.Upkeep, func(flushed proto.Decree)) {
+	sh, lent := n.owner(g), make(chan engine.Upkeep, 1)
+	release := func(flushed proto.Decree) {
+		sh.call(func() {
+			if p := sh.partitions[g]; p != nil {
+				p.noteFlushed(flushed)
+				p.Release()
+			}
+		})
+	}
+	sh.deliverLater(&borrowStore{g, lent})
+	select {
+	case store := <-lent:
+		return store, release
+	case <-n.life.Done():
+		// The loop may still lend the store, which must then be released.
+		go func() {
+			if <-lent != nil {
+				release(0)
+			}
+		}()
+		return nil, nil
+	}
+}
+
+// borrowStore borrows the store of a replica from its shard.
+type borrowStore struct {
+	gpid proto.GPID
+	lent chan engine.Upkeep // capacity 1; nil if the store is not open
+}
+
+func (m *borrowStore) drop() { m.lent <- nil }
+
+func (m *borrowStore) deliver(sh *Shard) {
+	p := sh.partitions[m.gpid]
+	if p == nil || sh.draining || p.settled() == nil {
+		m.lent <- nil
+		return
+	}
+	p.Hold()
+	m.lent <- p.committed.Upkeep()
 }

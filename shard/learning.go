@@ -98,5 +98,5 @@ func (sh *Shard) makeRoomForLearner(g proto.GPID, failed *partition) *partition 
 }
 
 func (n *Node) fetchOptions() transfer.Options {
-	return transfer.Options{FS: n.disks.Files(), Budget: n.transferBudget, Node: n.id, Cluster: n.ClusterUUID, Dial: n.opts.dialer()}
+	return transfer.Options{FS: n.disks.Files(), Budget: n.transferBudget, Node: n.id, Cluster: n.cluster.UUID, Dial: n.opts.dialer()}
 }

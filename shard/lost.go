@@ -2,7 +2,6 @@ package shard
 
 import (
 	"fmt"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -16,9 +15,6 @@ import (
 // or its directory was moved. It counts as failed, so the meta servers and the other members
 // continue without it where they can. Nothing of it is discarded while it may be needed: the log
 // retains its records, and the replica returns with its disk.
-
-// lookForDisks is how often a server checks whether a missing disk has been mounted.
-const lookForDisks = time.Second
 
 // lose records a lost replica. It is not among the shard's partitions, so it receives no requests.
 func (sh *Shard) lose(g proto.GPID, standIn datadir.Replica) *partition {
@@ -98,47 +94,20 @@ func (sh *Shard) settingAside(g proto.GPID) bool {
 	return sh.leaving[g] || p != nil && p.life.Doing() == driver.SetAside
 }
 
-// awaitDisks watches for the directories that were missing when the server started.
-func (n *Node) awaitDisks() {
-	for _, d := range n.disks.All() {
-		if d.Away() != "" {
-			n.watching.Go(func() { n.awaitDisk(d) })
-		}
-	}
-}
-
+// awaitDisk waits for a directory that was missing when the server started, and hands its replicas
+// to their shards.
 func (n *Node) awaitDisk(d *datadir.Dir) {
-	t := time.NewTicker(lookForDisks)
-	defer t.Stop()
-	said := ""
-	for {
-		select {
-		case <-t.C:
-		case <-n.life.Done():
-			return
-		}
-		if n.disks.ByTag(d.Tag) != d {
-			return // another one has taken its place
-		}
-		found, back, err := n.disks.Return(d)
-		if err != nil && err.Error() != said {
-			said = err.Error()
-			n.logger.Error("cannot use a data directory that is back", zap.String("tag", d.Tag), zap.String("dir", d.Path), zap.Error(err))
-		}
-		if !back {
-			continue
-		}
-		n.logger.Info("a missing data directory is back", zap.String("tag", d.Tag), zap.String("dir", d.Path), zap.Int("replicas", len(found)))
-		n.space.Look(d)
-		for g, dir := range found {
-			n.owner(g).deliverLater(&regained{gpid: g, dir: dir})
-		}
-		if len(found) > 0 {
-			n.tell((*metalink.Link).Renew)
-		}
-		n.statusChanged()
+	found, back := n.space.AwaitReturn(d, n.life.Done())
+	if !back {
 		return
 	}
+	for g, dir := range found {
+		n.owner(g).deliverLater(&regained{gpid: g, dir: dir})
+	}
+	if len(found) > 0 {
+		n.tell((*metalink.Link).Renew)
+	}
+	n.statusChanged()
 }
 
 // regained is a replica in a directory that is back.

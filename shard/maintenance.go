@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/replymem"
 )
 
 // tickInterval is how often a shard looks after what no event reminds it of: expired scans, flushed decrees, log space.
@@ -32,7 +34,7 @@ type upkeep struct {
 	leaving            map[proto.GPID]bool               // directories that are being put away
 	former             map[proto.GPID]consensus.Promises // of replicas that ended; see remember
 	postponedMoves     map[proto.GPID]postponedMove
-	replies            repliesWatch
+	replies            replymem.Watch
 }
 
 // tick does the periodic work of a shard and comes back.
@@ -41,8 +43,11 @@ func (sh *Shard) tick() {
 	sh.retry()
 	sh.publish()
 	sh.loop.EachBehind(sh.replies.Behind)
-	if sh.id == 0 {
-		sh.watchReplies(time.Now())
+	if sh.id == 0 && sh.upkeep.replies.Look(sh.opts.Limits.replies, time.Now(), sh.logger) {
+		sh.background(func() message {
+			debug.FreeOSMemory()
+			return onLoop(func() {})
+		})
 	}
 	records, rows := recordsPerTick, false
 	sh.gradually(sh.everyPartition(nil), func(p *partition) {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/metalink"
@@ -17,8 +19,8 @@ type metaServer struct{ node *Node }
 
 func (n *Node) newMetaLink() *metalink.Link {
 	return metalink.New(metalink.Config{
-		Life: n.life, Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID,
-		ClusterVersion: n.ClusterVersion, Clock: n.clock,
+		Life: n.life, Metas: n.opts.Metas, ClusterName: n.opts.ClusterName, Node: n.id, Incarnation: n.incarnation, Cluster: n.cluster.UUID,
+		ClusterVersion: n.cluster.Version, Clock: n.clock,
 		DialTimeout:    n.opts.DialTimeout,
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
@@ -69,10 +71,12 @@ func (sh *Shard) described() metalink.Tables {
 // Assign distributes assignments: tables and nodes to all shards, and each configuration to its
 // owner.
 func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
-	s.node.raiseClusterVersion(a.ClusterVersion)
-	s.node.joinCluster(a.Cluster)
-	s.node.applyACL(a.Access, complete)
-	shards := s.node.shards
+	n, shards := s.node, s.node.shards
+	if n.cluster.Raise(a.ClusterVersion) {
+		n.forPartitions((*partition).applyClusterVersion)
+	}
+	n.cluster.Join(a.Cluster, featureHost{shards[0]}.Background, n.logger)
+	s.applyACL(a.Access, complete)
 	parts := make([]assignment, len(shards))
 	for _, c := range a.Partitions {
 		i := proto.Placement(c.GPID, len(shards))
@@ -83,7 +87,21 @@ func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
 		shards[i].deliverLater(&parts[i])
 	}
 	if complete {
-		s.node.readiness.joined.Store(true)
+		n.readiness.Joined()
+	}
+}
+
+// applyACL applies the users and grants from the meta leader.
+func (s *metaServer) applyACL(text []byte, first bool) {
+	n := s.node
+	if !n.aclCache.Apply(text, first) {
+		return
+	}
+	for _, sh := range n.shards {
+		sh.call(sh.auth.CloseRevoked)
+	}
+	if err := n.background.Submit(n.aclCache.Write); err != nil {
+		n.logger.Debug("cannot schedule writing the users and grants", zap.Error(err))
 	}
 }
 
@@ -119,7 +137,7 @@ func (n *Node) reportChanged(p *partition) {
 // statusChanged schedules a status report. It may be called from any goroutine.
 func (n *Node) statusChanged() {
 	if n.complete.Load() {
-		n.identity.rescanQuarantined()
+		n.quarantined.Rescan()
 		n.tell((*metalink.Link).StatusDue)
 	}
 }

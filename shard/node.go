@@ -1,12 +1,12 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -34,6 +34,9 @@ import (
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/encrypt"
+	"pegasus/shard/internal/health"
+	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/monitor"
 	"pegasus/shard/internal/readlane"
@@ -55,38 +58,39 @@ type Node struct {
 	started     time.Time
 	clock       *clustertime.Clock
 
-	disks      *datadir.Set
-	space      *datadir.Health
-	cleaner    *datadir.Cleaner
-	logsApart  bool                        // on a disk of their own; set before the loops run
-	lost       []map[proto.GPID]*partition // by shard, which alone touches its own; see lost.go
-	invited    []map[proto.GPID]invitation // by shard, likewise; see invited.go
-	scattered  map[proto.GPID]bool         // those that only a start can bring back; see restore.Node
-	shared     *rocks.Shared
-	shards     []*Shard
-	link       *metalink.Link
-	guard      *access.Guard // who may do what; nil when nobody has to log in
-	proving    *lane.Lane    // credentials are looked at here
-	aclCache   *auth.ACLCache
-	background *lane.Lane // close, flush; bounded by the number of partitions
-	recording  *lane.Lane // ballots and UUIDs made durable
-	opening    *lane.Lane // stores made or opened
-	compacting *compaction.Server
-	dialer     *lane.Lane
-	leases     *nodeLeases
-	peerDialer *peer.Dialer
-	learning   *lane.Lane // logs read and checkpoints made for learners
-	fetching   *lane.Lane // checkpoints fetched as a learner
-	archiving  *lane.Lane // logs sent to providers of backups
-	transfers  *transfer.Server
-	backups    *backup.Server
-	loads      *bulkload.Server
-	remotes    duplicate.Remotes // other clusters
-	home       duplicate.Remotes // this one, as a client
-	redis      *redisPort        // nil without one
-	life       context.Context   // ends when the node stops
-	endLife    context.CancelFunc
-	watching   sync.WaitGroup // goroutines that end with life
+	disks       *datadir.Set
+	space       *datadir.Health
+	cleaner     *datadir.Cleaner
+	quarantined *datadir.QuarantineWatch
+	logsApart   bool                        // on a disk of their own; set before the loops run
+	lost        []map[proto.GPID]*partition // by shard, which alone touches its own; see lost.go
+	invited     []map[proto.GPID]invitation // by shard, likewise; see invited.go
+	scattered   map[proto.GPID]bool         // those that only a start can bring back; see restore.Node
+	shared      *rocks.Shared
+	shards      []*Shard
+	link        *metalink.Link
+	guard       *access.Guard // who may do what; nil when nobody has to log in
+	proving     *lane.Lane    // credentials are looked at here
+	aclCache    *auth.ACLCache
+	background  *lane.Lane // close, flush; bounded by the number of partitions
+	recording   *lane.Lane // ballots and UUIDs made durable
+	opening     *lane.Lane // stores made or opened
+	compacting  *compaction.Server
+	dialer      *lane.Lane
+	leases      *nodeLeases
+	peerDialer  *peer.Dialer
+	learning    *lane.Lane // logs read and checkpoints made for learners
+	fetching    *lane.Lane // checkpoints fetched as a learner
+	archiving   *lane.Lane // logs sent to providers of backups
+	transfers   *transfer.Server
+	backups     *backup.Server
+	loads       *bulkload.Server
+	remotes     duplicate.Remotes // other clusters
+	home        duplicate.Remotes // this one, as a client
+	redis       *redisPort        // nil without one
+	life        context.Context   // ends when the node stops
+	endLife     context.CancelFunc
+	watching    sync.WaitGroup // goroutines that end with life
 
 	transferAddress proto.HostPort
 	transferBudget  *transfer.Budget // one for all copies in both directions
@@ -99,9 +103,9 @@ type Node struct {
 
 	integrity nodeIntegrity
 	problems  problem.Registry // reported to the meta leader with each status
-	identity  identity
-	readiness readinessWatch
-	files     atomic.Pointer[files]
+	cluster   identity.Cluster
+	readiness health.Readiness
+	files     health.Files
 	complete  atomic.Bool // all loops exist; until then sessions wait, as their requests may be for any shard
 }
 
@@ -130,13 +134,13 @@ func Start(opts Options) (*Node, error) {
 	opts.Audit.UseClock(n.clock.Now)
 	opts.Backup.Providers.UseClock(n.clock.Now)
 	n.slowAfter.Store(int64(opts.SlowAfter))
-	n.readiness.node = n
 	if opts.Login != nil && opts.Login.Mode() != access.Off {
 		n.guard = opts.Login.Guard
 		opts.TLS.UseDirectory(n.serverAddresses)
 	}
 	n.remotes.Dial, n.home.Dial = opts.Login.DialRemoteCluster(opts.TLS.Dial), opts.dialer()
 	n.disks = datadir.NewSet(opts.DataDirs)
+	n.quarantined = datadir.NewQuarantineWatch(n.disks, n.statusChanged)
 	n.cleaner = datadir.NewCleaner(n.disks, datadir.Retention{Failed: opts.KeepErrors, Garbage: opts.KeepGarbage, Originals: opts.KeepErrors}, n.clock, n.logger)
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.stopLoops(), n.release())
@@ -159,9 +163,12 @@ func (n *Node) stopLoops() error {
 
 func (n *Node) start() error {
 	n.life, n.endLife = context.WithCancel(context.Background())
-	if err := n.resolveAddress(); err != nil {
+	advertise := cmp.Or(n.opts.Advertise, n.opts.Listen)
+	own, err := identity.Resolve(advertise, n.logger)
+	if err != nil {
 		return err
 	}
+	n.address, n.advertised, n.server = own.IP, own.HostPort, []byte(advertise)
 	logs := n.logs()
 	found, err := n.disks.Open(datadir.Opening{Logs: logs, Server: string(n.server), Fresh: randomNodeID, Logger: n.logger,
 		Masters: n.opts.Masters, Encrypt: n.opts.Encrypt})
@@ -169,7 +176,7 @@ func (n *Node) start() error {
 		return err
 	}
 	n.id = found.Node
-	n.identity.init(found.Cluster, found.Version)
+	n.cluster.Init(n.disks, found.Cluster, found.Version)
 	n.incarnation = n.started.UnixNano()
 	n.aclCache = &auth.ACLCache{Guard: n.guard, Dirs: n.disks, Encrypt: n.opts.Encrypt, Logger: n.logger}
 	n.aclCache.Restore()
@@ -183,6 +190,7 @@ func (n *Node) start() error {
 	}
 	n.clock.Watch(func(t clustertime.Time) { n.shared.SetTime(t.Micros, t.Confirmed) })
 	n.leases = n.newLeases()
+	n.readiness.Server = n.readinessServer()
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
 	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)
 	n.opening = lane.New("opening", openingWorkers, backgroundQueue, lane.Nice(openingNice))
@@ -230,17 +238,22 @@ func (n *Node) start() error {
 	}
 	n.leases.Use(n.shards[0].peers)
 	n.complete.Store(true)
-	n.awaitDisks()
-	n.watching.Go(n.watchStalls)
+	for _, d := range n.disks.All() {
+		if d.Away() != "" {
+			n.watching.Go(func() { n.awaitDisk(d) })
+		}
+	}
+	n.watching.Go(func() { n.leases.stalls.Run(n.life) })
 	n.integrity.start(n, n.opts.ScrubPeriod, n.opts.ScrubRate)
-	n.watching.Go(n.countFiles)
-	n.watching.Go(n.watchQuarantined)
+	n.watching.Go(func() { n.files.Run(n.life.Done()) })
+	n.watching.Go(func() { n.quarantined.Run(n.life.Done()) })
 	certhealth.Report(n.opts.TLS, &n.problems, n.collector.Export)
 	n.watching.Go(func() { clockhealth.Watch(n.life, n.clock, &n.problems, n.collector.Export, n.logger) })
 	n.watching.Go(func() { n.opts.TLS.Watch(n.life) })
 	n.watching.Go(func() { n.opts.Login.Watch(n.life) })
 	if n.opts.Encrypt {
-		n.watching.Go(n.encryptData)
+		rewriter := encrypt.Rewriter{Dirs: n.disks, Logs: logs, Borrow: n.borrowStore, Problems: &n.problems, Logger: n.logger}
+		n.watching.Go(func() { rewriter.Run(n.life, n.collector.Export) })
 	}
 	for _, sh := range n.shards {
 		sh.deliverLater(&startShard{})
@@ -275,32 +288,6 @@ func randomNodeID() proto.NodeID {
 	var id proto.NodeID
 	rand.Read(id[:])
 	return id
-}
-
-// resolveAddress turns the advertised host:port into the forms that replies carry. Apache clients need an IPv4 address.
-func (n *Node) resolveAddress() error {
-	advertise := n.opts.Advertise
-	if advertise == "" {
-		advertise = n.opts.Listen
-	}
-	host, port, err := net.SplitHostPort(advertise)
-	if err != nil {
-		return fmt.Errorf("advertised address: %w", err)
-	}
-	number, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return fmt.Errorf("advertised address %q: %w", advertise, err)
-	}
-	ips, err := waitForName(host, func() ([]netip.Addr, error) {
-		return net.DefaultResolver.LookupNetIP(context.Background(), "ip4", host)
-	}, nameRetry, n.logger)
-	if err != nil || len(ips) == 0 {
-		return fmt.Errorf("advertised address %q has no IPv4 address, which Apache clients need: %w", advertise, err)
-	}
-	n.address = proto.NewRPCAddress(netip.AddrPortFrom(ips[0].Unmap(), uint16(number)))
-	n.advertised = proto.NewHostPort(host, uint16(number))
-	n.server = []byte(advertise)
-	return nil
 }
 
 func (n *Node) newShard(id proto.ShardID) *Shard {
@@ -400,7 +387,7 @@ func (*startShard) deliver(sh *Shard) {
 	if sh.id == 0 {
 		sh.node.leases.Beat()
 		sh.node.link.Start()
-		sh.node.readiness.start()
+		sh.node.readiness.Start(sh.loop, sh.node.collector.Export)
 	}
 }
 
@@ -412,11 +399,14 @@ func (n *Node) listenTransfers() error {
 	}
 	n.transferAddress = proto.NewHostPort(n.advertised.Host, uint16(ln.Addr().(*net.TCPAddr).Port))
 	n.transferBudget = transfer.NewBudget(n.opts.TransferRate, transfer.DefaultTransfers)
-	n.transfers = transfer.NewServer(n.opts.Login.Listen(n.opts.TLS.Listen(ln), transfer.Refusal), transfer.Options{Budget: n.transferBudget, FS: n.disks.Files(), Cluster: n.ClusterUUID})
+	n.transfers = transfer.NewServer(n.opts.Login.Listen(n.opts.TLS.Listen(ln), transfer.Refusal), transfer.Options{Budget: n.transferBudget, FS: n.disks.Files(), Cluster: n.cluster.UUID})
 	return nil
 }
 
 func (n *Node) owner(g proto.GPID) *Shard { return n.shards[proto.Placement(g, len(n.shards))] }
+
+// logins reports whether authentication is on.
+func (n *Node) logins() bool { return n.guard != nil }
 
 // Addr is the address that the node listens on, with the real port.
 func (n *Node) Addr() string { return n.shards[0].loop.Addrs()[0] }

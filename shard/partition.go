@@ -12,6 +12,7 @@ import (
 	"pegasus/shard/internal/catchup"
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/meter"
@@ -88,7 +89,7 @@ type partition struct {
 	heldUntil int64 // loop time until which commands of Redis are held back; see keepRedisOrder
 
 	reaper   reaper
-	told     trafficTold
+	told     health.Replica
 	scanners rrdb.Scans
 }
 

@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/routes"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/redisserver"
@@ -44,7 +45,7 @@ func (n *Node) newRedis() *redisPort {
 	server := &redisserver.Server{
 		Routes: routes.New(n.life, ask), Tables: tables, Most: n.opts.Limits.MaxInFlight, MaxBytes: n.opts.Limits.MaxFrame,
 		Flush: n.opts.Redis.Flush, Self: redisID(n.id), Release: Version,
-		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout, Readiness: n.readiness.state,
+		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout, Readiness: n.readiness.State,
 	}
 	port := portOf(n.opts.Redis.Listen)
 	own, _ := strconv.Atoi(port)
@@ -254,4 +255,21 @@ func (r *redisClient) Nodes() []redisserver.Node {
 	}
 	slices.SortFunc(nodes, func(a, b redisserver.Node) int { return strings.Compare(a.ID, b.ID) })
 	return nodes
+}
+
+// isolatedConnectionAge is how long a Redis connection to an isolated server may stay open. It lets
+// a health check read the reply to PING.
+const isolatedConnectionAge = time.Second
+
+var errIsolated = errors.New(readiness.Isolated.String())
+
+// disconnectRedis closes a Redis connection to an isolated server, so that its client moves to
+// another one. Native clients follow the routing table instead, and closing their connections would
+// only turn refusals into unknown outcomes.
+func disconnectRedis(s *loop.Session) {
+	if st, ok := s.State.(*session.State); ok {
+		if r, ok := st.Front.(*redisClient); ok && r.conn.Age() >= isolatedConnectionAge {
+			s.Close(errIsolated)
+		}
+	}
 }

@@ -41,7 +41,7 @@ func (h relayHost) identify(address string) (proto.NodeID, bool) {
 }
 
 func (h relayHost) intermediaries() (servers []proto.PeerNode) {
-	if h.sh.node.ClusterVersion() < clusterversion.LinkProbes {
+	if h.sh.node.cluster.Version() < clusterversion.LinkProbes {
 		return nil
 	}
 	for _, id := range h.sh.peers.Nodes() {
@@ -75,19 +75,6 @@ func (h relayHost) explain(s relay.Slow) {
 		e.Result += ", " + s.Result.String()
 	}
 	h.sh.node.slow.Add(&e)
-}
-
-// failoverWatch is how long the routes to a silent peer are refreshed even without requests. It
-// covers a failover that needs a new meta leader first.
-const failoverWatch = 5 * time.Second
-
-// avoidPeer moves requests away from a server that has stopped answering beacons. It runs on shard
-// 0.
-func (n *Node) avoidPeer(node proto.NodeID) {
-	if info, ok := n.shards[0].peers.Node(node); ok && n.redis != nil {
-		n.redis.Routes.SuspectServer(info.Address.String(), failoverWatch)
-	}
-	n.avoidRelayLinks(node)
 }
 
 // avoidRelayLinks has the relays of all shards distrust their connections to a server, because

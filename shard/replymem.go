@@ -1,10 +1,7 @@
 package shard
 
 import (
-	"runtime/debug"
 	"time"
-
-	"go.uber.org/zap"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
@@ -120,43 +117,4 @@ func (j *rangeJob) wait() {
 		})
 	}
 	j.memory().Wait(r)
-}
-
-// repliesWatch is shard 0's state for monitoring reply memory.
-type repliesWatch struct {
-	seen  replymem.Stats // at the last warning
-	told  time.Time      // when that was
-	freed time.Time      // when memory was given back to the system last
-	burst bool           // much was held since
-}
-
-const (
-	warnAgain = 10 * time.Second // at the earliest
-	freeAgain = 10 * time.Second
-	// After replies have held burstBytes, the memory is worth returning to the operating system.
-	burstBytes = 64 << 20
-)
-
-// watchReplies runs every second. It logs reads that were held back, and returns memory to the
-// operating system after a burst, which the Go runtime would keep for minutes.
-func (sh *Shard) watchReplies(now time.Time) {
-	m, w := sh.opts.Limits.replies, &sh.upkeep.replies
-	if s := m.Stats(); s.Waited+s.Refused > w.seen.Waited+w.seen.Refused && now.Sub(w.told) >= warnAgain {
-		sh.logger.Warn("large reads are held back until clients have received other replies: "+
-			"limits.max_replies bounds those of all connections, half of limits.max_outbound those of one",
-			zap.Int64("held", s.Held), zap.Int64("limit", s.Limit), zap.Int("waiting", s.Waiting),
-			zap.Uint64("waited", s.Waited-w.seen.Waited), zap.Uint64("refused", s.Refused-w.seen.Refused))
-		w.seen, w.told = s, now
-	}
-	peak := m.Peak()
-	if peak >= burstBytes {
-		w.burst = true
-	}
-	if w.burst && peak < burstBytes/4 && now.Sub(w.freed) >= freeAgain {
-		w.burst, w.freed = false, now
-		sh.background(func() message {
-			debug.FreeOSMemory()
-			return onLoop(func() {})
-		})
-	}
 }

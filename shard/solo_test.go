@@ -71,6 +71,7 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.background = lane.New("background", 1, 1024)
 	n.recording = n.background
+	n.quarantined = datadir.NewQuarantineWatch(nil, nil)
 	n.space = datadir.NewHealth(fsys, 0, datadir.NewSet(nil), logDir, opts.Logger)
 	n.leases, n.loads = n.newLeases(), bulkload.New(bulkload.Options{Dirs: datadir.NewSet(nil), Logger: opts.Logger})
 	t.Cleanup(n.loads.Close)

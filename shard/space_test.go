@@ -210,7 +210,7 @@ func TestFullDiskWithoutMembers(t *testing.T) {
 		}
 		testenv.Eventually(t, fmt.Sprintf("a full disk %s counts, %v", d.Tag, d.Tag == tag), func() bool {
 			victim.node.space.MetNoSpace(d.Tag)
-			return victim.node.DiskFull() == (d.Tag == tag)
+			return victim.node.leases.DiskFull() == (d.Tag == tag)
 		})
 		victim.node.space.LookAll()
 	}

@@ -23,24 +23,7 @@ func (n *Node) Stats() Stats {
 	var sum Stats
 	for _, sh := range n.shards {
 		if s := sh.published.Load(); s != nil {
-			sum.Gets += s.Gets
-			sum.Ranges += s.Ranges
-			sum.Writes += s.Writes
-			sum.Mutations += s.Mutations
-			sum.Forwarded += s.Forwarded
-			sum.CrossLoop += s.CrossLoop
-			sum.Stalls += s.Stalls
-			sum.ColdReads += s.ColdReads
-			sum.LogWrites += s.LogWrites
-			sum.LoopLogWrites += s.LoopLogWrites
-			sum.LogSyncs += s.LogSyncs
-			sum.LogBytes += s.LogBytes
-			sum.Rows.Hits += s.Rows.Hits
-			sum.Rows.Misses += s.Rows.Misses
-			sum.Rows.Puts += s.Rows.Puts
-			sum.Rows.Rows += s.Rows.Rows
-			sum.Rows.Bytes += s.Rows.Bytes
-			sum.Rows.Limit += s.Rows.Limit
+			sum.Add(s)
 		}
 	}
 	return sum
@@ -81,12 +64,7 @@ wait:
 	for _, sh := range n.shards {
 		connections += uint64(sh.loop.Snapshot().Sessions)
 	}
-	return map[string]uint64{
-		"gets": s.Gets, "range_reads": s.Ranges, "writes": s.Writes, "mutations": s.Mutations,
-		"forwarded_frames": s.Forwarded, "cold_reads": s.ColdReads,
-		"cross_loop_messages": s.CrossLoop, "write_stalls": s.Stalls, "connections": connections,
-		"log_writes": s.LogWrites, "log_syncs": s.LogSyncs, "log_bytes": s.LogBytes, "loop_log_writes": s.LoopLogWrites,
-	}
+	return s.ByName(connections)
 }
 
 // build says what this program is made of.

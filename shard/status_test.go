@@ -147,7 +147,7 @@ func TestDiskOfTheLogs(t *testing.T) {
 			t.Skip("/dev/shm is no disk of its own here")
 		}
 		var told []string
-		for _, d := range n.diskStatus() {
+		for _, d := range n.space.Report(n.logsApart) {
 			told = append(told, d.Tag)
 		}
 		if !slices.Equal(told, want) {

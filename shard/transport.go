@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"pegasus/netcore/clustertime/boottime"
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/transport"
-	"pegasus/shard/internal/watchdog"
 )
 
 // What other replica servers say, and how their connections and leases are put together with the
@@ -23,68 +22,11 @@ func (o *Options) dialer() login.Dial { return o.Login.Dialer(o.TLS.Dial) }
 func (sh *Shard) newLinks() *transport.Links {
 	n := sh.node
 	return transport.NewLinks(transport.Config{
-		Self: n.id, Incarnation: n.incarnation, Cluster: n.ClusterUUID, Shard: sh.id, Dialer: n.peerDialer, DialTimeout: n.opts.DialTimeout,
+		Self: n.id, Incarnation: n.incarnation, Cluster: n.cluster.UUID, Shard: sh.id, Dialer: n.peerDialer, DialTimeout: n.opts.DialTimeout,
 		BackoffMax: n.opts.BeaconInterval, MaxUnsent: n.opts.Limits.MaxOutbound / 2, MaxFrame: n.opts.Limits.MaxFrame, Logger: sh.logger,
 		Reached: n.leases.Reached, Died: n.leases.Died, Undelivered: n.avoidRelayLinks,
 	})
 }
-
-// nodeLeases are the leases of the server, with the clock that they go by: nanoseconds that never
-// go back and count while the machine is suspended, the same for all shards.
-type nodeLeases struct {
-	*transport.Leases
-	base   int64
-	stalls *watchdog.Watchdog // ends them when a disk stalls
-}
-
-func (n *Node) newLeases() *nodeLeases {
-	l := &nodeLeases{base: boottime.Nanos()}
-	l.stalls = n.newWatchdog(l.now)
-	l.Leases = transport.NewLeases(n.id, n.incarnation, n.opts.Timing, n.opts.Crowd, l.now, n)
-	return l
-}
-
-func (l *nodeLeases) now() int64 { return boottime.Nanos() - l.base + 1 }
-
-// Mute reports whether the server is in no state to keep leases; see loopStuck and package
-// watchdog.
-func (n *Node) Mute(now int64) bool {
-	return n.loopStuck(now, n.opts.Timing.Beacon) || n.leases.stalls.Verdict().Withdrawn
-}
-
-// DiskFull is what other servers are told of the disks of this one.
-func (n *Node) DiskFull() bool {
-	if !n.space.Full() || n.space.LogsFull() {
-		return n.space.Full()
-	}
-	return slices.ContainsFunc(n.shards, func(sh *Shard) bool { return !sh.fullIdle.Load() })
-}
-
-// LeasesChanged has all replicas look at the leases.
-func (n *Node) LeasesChanged() {
-	for _, sh := range n.shards {
-		sh.deliverLater(&leasesChanged{})
-	}
-}
-
-// LeasesWanted has shard 0 begin with leases that replicas lack.
-func (n *Node) LeasesWanted() { n.shards[0].call(n.leases.Welcome) }
-
-// Silent has all shards redial a server that does not answer beacons.
-func (n *Node) Silent(node proto.NodeID) {
-	n.avoidPeer(node)
-	for _, sh := range n.shards {
-		sh.deliverLater(&peerSilent{node})
-	}
-}
-
-type peerSilent struct{ node proto.NodeID }
-
-func (m *peerSilent) deliver(sh *Shard) { sh.peers.Redial(m.node) }
-
-type leasesChanged struct{}
-
-func (*leasesChanged) deliver(sh *Shard) { sh.tickNow() }
 
 // receiveLease takes a lease message on the loop that it arrived on; shard 0 works on it.
 func (sh *Shard) receiveLease(from proto.NodeID, m proto.LeaseMessage) {
@@ -134,10 +76,7 @@ func (sh *Shard) handlePeerFrame(st *session.State, f *proto.PeerFrame) error {
 		if err := proto.Unmarshal(f.Body, &intro); err != nil {
 			return err
 		}
-		if intro.Node.IsZero() || intro.Node == sh.node.id {
-			return fmt.Errorf("peer calls itself %v", intro.Node)
-		}
-		if err := sh.checkPeer(&intro); err != nil {
+		if err := sh.node.cluster.CheckPeer(&intro, sh.node.id, sh.peers.Replaced(intro.Node, intro.Incarnation)); err != nil {
 			return err
 		}
 		st.Peer, st.PeerIncarnation = intro.Node, intro.Incarnation
@@ -226,3 +165,12 @@ func (s *strayMessages) deliver(sh *Shard) {
 }
 
 var _ loop.Handler[message] = (*Shard)(nil)
+
+// dropReplacedPeers closes the connections of processes that have been replaced.
+func (sh *Shard) dropReplacedPeers() {
+	sh.loop.EachSession(func(s *loop.Session) {
+		if st, ok := s.State.(*session.State); ok && sh.peers.Replaced(st.Peer, st.PeerIncarnation) {
+			s.Abort(identity.ErrReplacedPeer)
+		}
+	})
+}

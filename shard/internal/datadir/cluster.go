@@ -3,7 +3,10 @@ package datadir
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"pegasus/netcore/proto"
 )
@@ -72,4 +75,56 @@ func (s *Set) Quarantined() (paths []string) {
 		}
 	}
 	return paths
+}
+
+// QuarantineWatch keeps the list of quarantined directories current. Its methods may be called from
+// any goroutine.
+type QuarantineWatch struct {
+	set     *Set
+	changed func()
+	paths   atomic.Pointer[[]string]
+	rescan  chan struct{} // has room for one
+}
+
+// NewQuarantineWatch returns a watch that calls changed when the list has changed.
+func NewQuarantineWatch(set *Set, changed func()) *QuarantineWatch {
+	w := &QuarantineWatch{set: set, changed: changed, rescan: make(chan struct{}, 1)}
+	w.paths.Store(new([]string))
+	return w
+}
+
+// Paths returns the directories as they were last found.
+func (w *QuarantineWatch) Paths() []string { return *w.paths.Load() }
+
+// Rescan has the disks read again, because a replica may have gone.
+func (w *QuarantineWatch) Rescan() {
+	select {
+	case w.rescan <- struct{}{}:
+	default:
+	}
+}
+
+// Run reads the disks after Rescan, and regularly while there are quarantined directories, because
+// operators delete them by hand.
+func (w *QuarantineWatch) Run(stop <-chan struct{}) {
+	const pause = time.Second
+	for {
+		paths := w.set.Quarantined()
+		if old := w.paths.Swap(&paths); !slices.Equal(*old, paths) {
+			w.changed()
+		}
+		select {
+		case <-time.After(pause):
+		case <-stop:
+			return
+		}
+		if len(paths) > 0 {
+			continue
+		}
+		select {
+		case <-w.rescan:
+		case <-stop:
+			return
+		}
+	}
 }

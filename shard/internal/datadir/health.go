@@ -240,3 +240,17 @@ func (h *Health) AnyFull(nodes []proto.NodeID) bool {
 	defer h.mu.Unlock()
 	return slices.ContainsFunc(nodes, func(n proto.NodeID) bool { _, ok := h.nodes[n]; return ok })
 }
+
+// Report describes the data directories to the meta servers, and with logs also that of the logs.
+func (h *Health) Report(logs bool) (list []proto.DiskStatus) {
+	dirs := h.set.All()
+	if logs {
+		dirs = h.Dirs()
+	}
+	for _, d := range dirs {
+		list = append(list, proto.DiskStatus{
+			Tag: d.Name(), Dir: d.Path, CapacityMB: d.Capacity() >> 20, AvailableMB: d.Available() >> 20, Status: int32(d.Status()),
+		})
+	}
+	return list
+}

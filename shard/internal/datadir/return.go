@@ -6,6 +6,9 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
+
+	"go.uber.org/zap"
 
 	"pegasus/netcore/proto"
 )
@@ -83,4 +86,32 @@ func (s *Set) returned(d *Dir) (map[proto.GPID]Replica, error) {
 // uses reports whether a data directory at a path is in use.
 func (s *Set) uses(path string) bool {
 	return slices.ContainsFunc(s.All(), func(d *Dir) bool { return filepath.Clean(d.Path) == path && !d.failed.Load() })
+}
+
+// lookForDisks is how often a server checks whether a missing disk has been mounted.
+const lookForDisks = time.Second
+
+// AwaitReturn repeats Return until the directory is back, another one has taken its place, or stop
+// is closed.
+func (h *Health) AwaitReturn(d *Dir, stop <-chan struct{}) (found map[proto.GPID]Replica, back bool) {
+	t := time.NewTicker(lookForDisks)
+	defer t.Stop()
+	for said := ""; !back; {
+		select {
+		case <-t.C:
+		case <-stop:
+			return nil, false
+		}
+		if h.set.ByTag(d.Tag) != d {
+			return nil, false
+		}
+		var err error
+		if found, back, err = h.set.Return(d); err != nil && err.Error() != said {
+			said = err.Error()
+			h.logger.Error("cannot use a data directory that is back", zap.String("tag", d.Tag), zap.String("dir", d.Path), zap.Error(err))
+		}
+	}
+	h.logger.Info("a missing data directory is back", zap.String("tag", d.Tag), zap.String("dir", d.Path), zap.Int("replicas", len(found)))
+	h.Look(d)
+	return found, true
 }

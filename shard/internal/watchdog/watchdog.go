@@ -5,6 +5,7 @@ package watchdog
 
 import (
 	"context"
+	"iter"
 	"net"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"pegasus/netcore/health/stall"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/datadir"
 )
 
 // Operation is a disk operation that is under way.
@@ -148,4 +150,27 @@ func (w *Watchdog) raise(ctx context.Context, withdrawn bool) {
 			w.Logger.Error("disk is stalled", zap.String("dir", r.Disks[0].Dir), zap.Bool("leases_ended", withdrawn))
 		})
 	}
+}
+
+// AppendPending appends the probes of the directories that are under way, and the log writes.
+// logWrites yields the start of each log's current write, or 0.
+func AppendPending(list []Operation, now int64, h *datadir.Health, logWrites iter.Seq[int64]) []Operation {
+	dirs := h.Dirs()
+	// The logs come last; where they share a data directory, that names their disk.
+	logs := dirs[len(dirs)-1]
+	logs = dirs[slices.IndexFunc(dirs, func(d *datadir.Dir) bool { return d.Path == logs.Path })]
+	for _, d := range dirs {
+		if waiting := d.Waiting(); waiting > 0 && d.Status() != datadir.Failed {
+			if d.Tag == "" {
+				d = logs
+			}
+			list = append(list, Operation{Tag: d.Name(), Dir: d.Path, Since: max(now-int64(waiting), 1)})
+		}
+	}
+	for began := range logWrites {
+		if began != 0 {
+			list = append(list, Operation{Tag: logs.Name(), Dir: logs.Path, Since: began})
+		}
+	}
+	return list
 }

@@ -1,0 +1,65 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"pegasus/netcore/proto"
+)
+
+// Address is a server's advertised address in the forms that messages carry.
+type Address struct {
+	IP       proto.RPCAddress // Apache clients need an IPv4 address
+	HostPort proto.HostPort
+}
+
+// Resolve looks up an advertised host:port. It blocks.
+func Resolve(advertise string, logger *zap.Logger) (a Address, err error) {
+	host, port, err := net.SplitHostPort(advertise)
+	if err != nil {
+		return a, fmt.Errorf("advertised address: %w", err)
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
+	}
+	ips, err := waitForName(host, func() ([]netip.Addr, error) {
+		return net.DefaultResolver.LookupNetIP(context.Background(), "ip4", host)
+	}, nameRetry, logger)
+	if err != nil || len(ips) == 0 {
+		return a, fmt.Errorf("advertised address %q has no IPv4 address, which Apache clients need: %w", advertise, err)
+	}
+	a.IP = proto.NewRPCAddress(netip.AddrPortFrom(ips[0].Unmap(), uint16(number)))
+	a.HostPort = proto.NewHostPort(host, uint16(number))
+	return a, nil
+}
+
+// The node's own DNS name may be published only after the process has started, for example by a
+// Kubernetes headless service. So the lookup is retried before the start fails.
+const (
+	nameTries = 60
+	nameRetry = time.Second
+)
+
+// waitForName returns what lookUp finds, as soon as it finds anything. It blocks.
+func waitForName(host string, lookUp func() ([]netip.Addr, error), pause time.Duration, logger *zap.Logger) (ips []netip.Addr, err error) {
+	for try := range nameTries {
+		if ips, err = lookUp(); err == nil {
+			break
+		}
+		if _, notAddress := netip.ParseAddr(host); notAddress == nil {
+			break // a literal address will not be published later
+		}
+		if try == 0 {
+			logger.Warn("the server's own name cannot be looked up yet; waiting", zap.String("name", host), zap.Error(err))
+		}
+		time.Sleep(pause)
+	}
+	return ips, err
+}
