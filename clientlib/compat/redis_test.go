@@ -22,7 +22,6 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/resp"
-	"pegasus/shard/redisserver"
 )
 
 // redisStep is a line of a recording of the Apache Pegasus Redis proxy.
@@ -131,11 +130,8 @@ func redisMended(s *redisStep, words []string, want string) (reply, why string, 
 // redisOwn are commands about connections and servers.
 var redisOwn = func() map[string]bool {
 	m := map[string]bool{}
-	for _, c := range redisserver.Commands() {
-		m[c.Name] = true
-	}
 	for _, c := range redis.Commands() {
-		delete(m, c.Name)
+		m[c.Name] = c.Route != redis.ToKeys
 	}
 	return m
 }()

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/engine/redis"
 	"pegasus/shard/redisserver"
 )
 
@@ -14,7 +15,9 @@ func TestRedisCommands(t *testing.T) {
 		"transactions", "connection", "server", "cluster",
 	}
 	names := map[string][]string{}
-	var s, notes Section
+	var s, notes, refused Section
+	refused.Table("refused in a transaction", "reason")
+	var noScripts []string
 	notes.Table("command", "note")
 	for _, c := range redisserver.Commands() {
 		if !slices.Contains(groups, c.Group) {
@@ -25,11 +28,20 @@ func TestRedisCommands(t *testing.T) {
 		if c.Note != "" {
 			notes.Row(name, c.Note)
 		}
+		if c.NoMulti != "" {
+			refused.Row(name, c.NoMulti)
+		} else if c.Route == redis.ToTable {
+			refused.Row(name, "only without `redis.layout=single`: the keys are in many partitions")
+		}
+		if c.Has(redis.NoScripts) {
+			noScripts = append(noScripts, name)
+		}
 	}
 	s.Table("group", "commands")
 	for _, g := range groups {
 		s.Row(strings.Replace(g, "places", "geo", 1), strings.Join(names[g], ", "))
 	}
-	s.Printf("%s", notes.String())
+	s.Printf("%s%s", notes.String(), refused.String())
+	s.Printf("\nA script cannot call %s.\n", strings.Join(noScripts, ", "))
 	s.Check(t, "redis-commands.md")
 }

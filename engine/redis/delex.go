@@ -7,7 +7,7 @@ import (
 )
 
 func init() {
-	register([]Command{{Name: "delex", Arity: -2, Write: true, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"}})
+	register([]Command{{Name: "delex", Arity: -2, Write: true, writeOnly: true, readsIf: delexReads, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"}})
 }
 
 // delex deletes a key, with a condition only if its string is or is not the given one.

@@ -8,49 +8,31 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// writeOnly lists the commands that neither return, compare nor copy stored data. Like Redis ACLs,
-// it does not count the existence, type or length of a key, or the number of elements changed, as
-// data. Any other command needs the read permission, and so does a new one until it is listed.
-// The value is an option with which the command does return data.
-var writeOnly = map[string]string{
-	"set": "get", "setnx": "", "setex": "", "psetex": "", "mset": "", "msetnx": "", "append": "", "setrange": "",
-	"del": "", "delex": "", "unlink": "", "expire": "", "pexpire": "", "expireat": "", "pexpireat": "", "persist": "",
-	"hset": "", "hmset": "", "hsetnx": "", "hdel": "",
-	"hexpire": "", "hpexpire": "", "hexpireat": "", "hpexpireat": "", "hpersist": "",
-	"sadd": "", "srem": "",
-	"zadd": "incr", "zrem": "", "zremrangebyrank": "", "zremrangebyscore": "", "zremrangebylex": "",
-	"lpush": "", "rpush": "", "lpushx": "", "rpushx": "", "lset": "", "ltrim": "", "lrem": "", "linsert": "",
-	"geoadd": "", Wipe: "",
+// NeedsRead reports whether a command needs the read permission, apart from the write permission
+// that Command.Write asks for. A command does unless its entry says that it neither returns,
+// compares nor copies stored data. As in Redis ACLs, the existence, type or length of a key, and the
+// number of elements changed, do not count as data.
+func (c *Command) NeedsRead(words [][]byte) bool {
+	return !c.writeOnly || c.readsIf != nil && c.readsIf(words)
 }
 
-// NeedsRead reports whether a command needs the read permission, apart from the write permission
-// that Command.Write asks for.
-func (c *Command) NeedsRead(words [][]byte) bool {
-	if c.writeOnly {
-		return false
-	}
-	option, listed := writeOnly[c.Name]
-	if c.Name == "delex" {
-		return len(words) > 2 // a condition compares the value
-	}
-	if !listed || option == "" {
-		return !listed
-	}
-	var options [][]byte
-	switch {
-	case c.Name == "set" && len(words) > 3:
-		options = words[3:]
-		if slices.ContainsFunc(options, func(w []byte) bool { return wordIndex(w, "ifeq", "ifne", "ifdeq", "ifdne") >= 0 }) {
+func setReads(words [][]byte) bool {
+	return len(words) > 3 && slices.ContainsFunc(words[3:], func(w []byte) bool {
+		return isWord(w, "get") || wordIndex(w, "ifeq", "ifne", "ifdeq", "ifdne") >= 0
+	})
+}
+
+// delexReads reports whether DELEX has a condition, which compares the value.
+func delexReads(words [][]byte) bool { return len(words) > 2 }
+
+func zaddReads(words [][]byte) bool {
+	// The options end at the first score, so a member may be named like one.
+	for i := 2; i < len(words) && isZaddOption(words[i]); i++ {
+		if isWord(words[i], "incr") {
 			return true
 		}
-	case c.Name == "zadd" && len(words) > 2:
-		// The options end at the first score, so a member may be named like one.
-		end := slices.IndexFunc(words[2:], func(w []byte) bool { return !isZaddOption(w) })
-		if options = words[2:]; end >= 0 {
-			options = options[:end]
-		}
 	}
-	return hasWord(options, option)
+	return false
 }
 
 func isZaddOption(word []byte) bool {

@@ -9,16 +9,16 @@ import (
 )
 
 func TestNeedsRead(t *testing.T) {
-	for name := range writeOnly {
-		if c := Find([]byte(name)); c == nil || !c.Write {
-			t.Errorf("%s is listed as write-only and is no write command", name)
+	for _, c := range Commands() {
+		if c.writeOnly && !c.Write {
+			t.Errorf("%s is marked as write-only and is no write command", c.Name)
 		}
 	}
 	var in Inspector
 	for script, want := range map[string]bool{
 		"SET k v": false, "SET get get EX 5": false, "SET k v gEt": true, "SET k v EX 5 GET": true,
 		"ZADD k NX 1 incr": false, "ZADD k xx INCR 1 m": true, "ZADD k \u0131ncr 1 m": true,
-		"HSET k f v; DEL k; RPUSH k a": false, "DEL k; HGETALL k": true, Watched + " k digest; DEL k": true,
+		"SADD k a; SREM k a": false, "HSET k f v; DEL k; RPUSH k a": false, "DEL k; HGETALL k": true, Watched + " k digest; DEL k": true,
 		"SET k v IFEQ old": true, "SET k ifeq": false, "DELEX k": false, "DELEX k IFNE v": true, "PFADD k a": false,
 		"PFMERGE k l": true, "BITFIELD k SET u8 0 1": true, "SORT k STORE l": true,
 		"GETEX k": true, "GETDEL k": true, "GETSET k v": true, "INCRBY k 0": true, "HINCRBY k f 0": true, "SETBIT k 0 1": true,

@@ -11,8 +11,8 @@ import (
 func init() {
 	const note = "returns 0 in a script"
 	register([]Command{
-		{Name: "publish", Arity: 3, Write: true, writeOnly: true, Group: "pub/sub", run: publish, Note: note},
-		{Name: "spublish", Arity: 3, Write: true, writeOnly: true, Group: "pub/sub", run: publish, Note: note},
+		{Name: "publish", Arity: 3, Write: true, writeOnly: true, Flags: Announces, Group: "pub/sub", run: publish, Note: note},
+		{Name: "spublish", Arity: 3, Write: true, writeOnly: true, Flags: Announces, Group: "pub/sub", run: publish, Note: note},
 	})
 }
 

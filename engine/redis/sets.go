@@ -12,8 +12,8 @@ import (
 func init() { register(setCommands) }
 
 var setCommands = []Command{
-	{Name: "sadd", Arity: -3, Write: true, Keys: one, Group: "sets", run: sadd, names: names(2, 1)},
-	{Name: "srem", Arity: -3, Write: true, Keys: one, Group: "sets", run: srem, names: names(2, 1)},
+	{Name: "sadd", Arity: -3, Write: true, writeOnly: true, Keys: one, Group: "sets", run: sadd, names: names(2, 1)},
+	{Name: "srem", Arity: -3, Write: true, writeOnly: true, Keys: one, Group: "sets", run: srem, names: names(2, 1)},
 	{Name: "sismember", Arity: 3, Keys: one, Group: "sets", run: sismember, names: names(2, 1)},
 	{Name: "smismember", Arity: -3, Keys: one, Group: "sets", run: smismember, names: names(2, 1)},
 	{Name: "smembers", Arity: 2, Keys: one, Group: "sets", run: smembers},

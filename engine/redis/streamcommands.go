@@ -6,15 +6,15 @@ func init() {
 	const group = "streams"
 	second := Keys{First: 2, Last: 2, Step: 1}
 	register([]Command{
-		{Name: "xadd", Arity: -5, Write: true, writeOnly: true, Keys: one, Group: group, run: xadd},
+		{Name: "xadd", Arity: -5, Write: true, writeOnly: true, Keys: one, Flags: Announces, Group: group, run: xadd},
 		{Name: "xlen", Arity: 2, Keys: one, Group: group, run: xlen},
 		{Name: "xrange", Arity: -4, Keys: one, Group: group, run: xrange},
 		{Name: "xrevrange", Arity: -4, Keys: one, Group: group, run: xrevrange},
 		{Name: "xdel", Arity: -3, Write: true, writeOnly: true, Keys: one, Group: group, run: xdel},
 		{Name: "xtrim", Arity: -4, Write: true, writeOnly: true, Keys: one, Group: group, run: xtrim},
 		{Name: "xsetid", Arity: -3, Write: true, writeOnly: true, Keys: one, Group: group, run: xsetid},
-		{Name: "xread", Arity: -4, locate: locateStreams, Group: group, run: xread, Note: "within a hash tag"},
-		{Name: "xreadgroup", Arity: -7, Write: true, locate: locateStreams, Group: group, run: xread, Note: "within a hash tag; at most 5,000 entries per stream"},
+		{Name: "xread", Arity: -4, locate: locateStreams, Flags: Blocking, Group: group, run: xread, Note: "within a hash tag"},
+		{Name: "xreadgroup", Arity: -7, Write: true, locate: locateStreams, Flags: Blocking, Group: group, run: xread, Note: "within a hash tag; at most 5,000 entries per stream"},
 		{Name: "xgroup", Arity: -2, Write: true, writeOnly: true, Keys: second, Group: group, run: xgroup},
 		{Name: "xack", Arity: -4, Write: true, writeOnly: true, Keys: one, Group: group, run: xack},
 		{Name: "xpending", Arity: -3, Keys: one, Group: group, run: xpending},

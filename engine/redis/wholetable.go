@@ -1,79 +1,141 @@
 package redis
 
 import (
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"time"
 
 	"pegasus/engine/redis/script"
 )
 
-// maxScriptPattern bounds the time to match one name, during which a script cannot be stopped.
-const maxScriptPattern = 1 << 10
+// The commands about a whole table, as a transaction or script runs them in the single layout.
+// Unlike KeyScan and Wipe they see the request's own writes and those in flight.
 
-// listKeys answers KEYS, SCAN and DBSIZE in a script, which needs all keys in its partition. Unlike
-// KeyScan it sees the writes of the script and those in flight. SCAN returns all keys at once.
-func (h *scriptHost) listKeys(command string, args [][]byte) (problem string) {
-	w := h.w
-	pattern, want := []byte("*"), ""
-	switch {
-	case !w.Env.RedisSingle:
-		return "ERR a script can use " + strings.ToUpper(command) + " only in a table created with redis.layout=single"
-	case command == "dbsize" && len(args) != 0, command == "keys" && len(args) != 1, command == "scan" && len(args) == 0:
-		return scriptArity
-	case command == "keys":
-		pattern = args[0]
-	case command == "scan" && string(args[0]) != "0":
-		return "ERR invalid cursor"
-	case command == "scan":
-		for options := args[1:]; len(options) > 0; options = options[2:] {
-			switch {
-			case len(options) < 2:
-				return syntaxError
-			case isWord(options[0], "match"):
-				pattern = options[1]
-			case isWord(options[0], "type"):
-				want = strings.ToLower(string(options[1]))
-			case !isWord(options[0], "count"):
-				return syntaxError
-			}
-		}
+const (
+	// maxListPattern bounds the time to match one name, during which a request cannot be stopped.
+	maxListPattern = 1 << 10
+	// randomAmong is the number of first keys from which RANDOMKEY draws.
+	randomAmong = 100
+
+	listingTooSlow = "ERR the transaction went through keys for more than 3 seconds and was stopped; it had no effect"
+)
+
+func matchKeys(c *call) {
+	if found, ok := c.matching(c.words[1], ""); ok {
+		c.replyNames(found)
 	}
-	if len(pattern) > maxScriptPattern {
-		return "ERR the pattern is longer than 1 KiB"
-	}
-	var found [][]byte
-	h.eachName(func(name []byte) {
-		if !w.match(pattern, name) {
-			return
-		}
-		if k := w.Open(name); k.Exists() && (want == "" || want == k.Kind().String()) {
-			found = append(found, name)
-		}
-	})
-	switch command {
-	case "dbsize":
-		w.Out.Int(int64(len(found)))
-		return ""
-	case "scan":
-		w.Out.Array(2)
-		w.Out.Text("0")
-	}
-	w.Out.Array(len(found))
-	for _, name := range found {
-		w.Out.Bulk(name)
-	}
-	return ""
 }
 
-// eachName visits every name that may be a key under the request's hash key, within the time limit.
-func (h *scriptHost) eachName(visit func(name []byte)) {
-	w := h.w
-	w.Enter()
-	defer w.Leave()
-	w.EachName(func(name []byte) bool {
-		if visit(name); time.Now().After(h.deadline) {
-			w.scriptStopped(script.ErrTime)
+// scanAll is SCAN. It returns all keys whatever the cursor is, since a scan may repeat keys.
+func scanAll(c *call) {
+	if _, err := strconv.ParseUint(string(c.words[1]), 10, 64); err != nil {
+		c.fail("ERR invalid cursor")
+		return
+	}
+	pattern, want := []byte("*"), ""
+	for options := c.words[2:]; len(options) > 0; options = options[2:] {
+		switch {
+		case len(options) > 1 && isWord(options[0], "match"):
+			pattern = options[1]
+		case len(options) > 1 && isWord(options[0], "type"):
+			want = strings.ToLower(string(options[1]))
+		case len(options) < 2 || !isWord(options[0], "count"):
+			c.fail(syntaxError)
+			return
+		}
+	}
+	if found, ok := c.matching(pattern, want); ok {
+		c.Out.Array(2)
+		c.Out.Text("0")
+		c.replyNames(found)
+	}
+}
+
+func countKeys(c *call) {
+	n := int64(0)
+	c.eachName(func(name []byte) bool {
+		if c.Open(name).Exists() {
+			n++
 		}
 		return true
+	})
+	c.Out.Int(n)
+}
+
+func randomKey(c *call) {
+	var found [][]byte
+	c.eachName(func(name []byte) bool {
+		if c.Open(name).Exists() {
+			found = append(found, name)
+		}
+		return len(found) < randomAmong
+	})
+	if len(found) == 0 {
+		c.Out.Null()
+		return
+	}
+	c.Out.Bulk(found[rand.IntN(len(found))])
+}
+
+// flushKeys is the internal command that replaces FLUSHDB in a transaction. It deletes every key as
+// DEL does, but without notifications.
+const flushKeys = "flushkeys"
+
+func asFlushKeys([][]byte) [][]byte { return [][]byte{[]byte(flushKeys)} }
+
+func deleteAllKeys(c *call) {
+	found, _ := c.matching([]byte("*"), "")
+	at := len(c.Out.B)
+	del(&call{Work: c.Work, cmd: c.cmd, words: append(c.words[:1:1], found...)})
+	c.Out.B = c.Out.B[:at]
+	c.Out.Status("OK")
+}
+
+// matching returns the keys that match a pattern and, unless want is empty, have that type. If ok
+// is false, an error was replied.
+func (c *call) matching(pattern []byte, want string) (found [][]byte, ok bool) {
+	if len(pattern) > maxListPattern {
+		c.fail("ERR the pattern is longer than 1 KiB")
+		return nil, false
+	}
+	c.eachName(func(name []byte) bool {
+		if c.match(pattern, name) {
+			if k := c.Open(name); k.Exists() && (want == "" || want == k.Kind().String()) {
+				found = append(found, name)
+			}
+		}
+		return true
+	})
+	return found, true
+}
+
+func (c *call) replyNames(names [][]byte) {
+	c.Out.Array(len(names))
+	for _, name := range names {
+		c.Out.Bulk(name)
+	}
+}
+
+// eachName visits every name that may be a key under the request's hash key, until visit returns
+// false. Later writes wait meanwhile, so it shares the time limit of scripts.
+func (w *Work) eachName(visit func(name []byte) bool) {
+	deadline, inScript := w.scriptDeadline, !w.scriptDeadline.IsZero()
+	if !inScript {
+		start := time.Now()
+		deadline = start.Add(w.scriptTimeLeft())
+		defer func() { w.scriptTime += time.Since(start) }()
+	}
+	w.EachName(func(name []byte) bool {
+		more := visit(name)
+		switch {
+		case !time.Now().After(deadline):
+			return more
+		case inScript:
+			w.scriptStopped(script.ErrTime)
+		default:
+			w.abort(listingTooSlow)
+		}
+		return false
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
-	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/blocking"
@@ -30,7 +29,7 @@ const (
 type blocked struct {
 	blockingCommand
 	conn     *Conn
-	answer   uint64
+	answer   func(text []byte)
 	id       int64
 	started  int64
 	waited   bool // all keys were found empty once
@@ -69,36 +68,27 @@ type request struct {
 
 // block runs a blocking command, whose arguments it keeps. The connection processes no other
 // command meanwhile.
-func (c *Conn) block(command blockingCommand) bool {
-	if c.next < len(c.pending) {
-		return false
-	}
+func (c *Conn) block(command blockingCommand) verdict {
 	if len(command.keys) > maxBlockingKeys {
-		c.fail("ERR a blocking command may have " + strconv.Itoa(maxBlockingKeys) + " keys")
-		return true
+		return verdict("ERR a blocking command may have " + strconv.Itoa(maxBlockingKeys) + " keys")
 	}
 	b := &blocked{blockingCommand: command, conn: c, id: rand.Int64() | 1, started: c.host.Now()}
 	b.bySeq = map[int32]int{}
 	seen := map[string]bool{}
 	for _, key := range command.keys {
-		hash := c.layout.HashKey(key)
+		hash := c.db.layout.HashKey(key)
 		switch {
 		case len(hash) == 0:
-			c.fail("ERR the empty key holds a string only")
-			return true
-		case len(key) > engine.MaxHashKeyLen:
-			c.fail("ERR the key is longer than " + strconv.Itoa(engine.MaxHashKeyLen) + " bytes")
-			return true
+			return "ERR the empty key holds a string only"
 		case !seen[string(key)]:
 			seen[string(key)] = true
 			b.waits = append(b.waits, keyWait{key: key, hash: hash, ready: true})
 		}
 	}
-	b.answer = c.queueReply(answer{left: 1})
-	c.blocked, c.blocking = b, true
-	c.alone++
+	b.answer = c.replyLater()
+	c.blocked = b
 	b.advance()
-	return true
+	return proceed
 }
 
 // advance sends the requests that are due, or ends the command. It does nothing if b is nil.
@@ -122,8 +112,7 @@ func (b *blocked) advance() {
 	}
 	if b.reply != nil {
 		b.leave()
-		c.alone--
-		c.answered(b.answer, 0, b.reply)
+		b.answer(b.reply)
 		return
 	}
 	if b.trying.sent {
@@ -140,7 +129,7 @@ func (b *blocked) advance() {
 	if b.waited {
 		next = min(next, b.nextDue)
 	}
-	c.wakeBlockedAt(next)
+	b.wakeAt(next)
 }
 
 // due returns the keys that have changed, or all if a key's time may have come. Nothing is due
@@ -190,13 +179,12 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		if words == nil {
 			words = b.attempt(b.waits[i].key)
 		}
-		req := proto.RedisRequest{HashKey: b.waits[i].hash, V3: b.conn.v3, Waiter: b.id}
-		req.Commands = resp.AppendCommand(nil, words...)
+		hash, req := b.waits[i].hash, proto.RedisRequest{Commands: resp.AppendCommand(nil, words...), Waiter: b.id}
 		code := proto.CodeRedisRead
 		if b.tryingAt = i; b.queue != "" {
 			code = proto.CodeRedisWrite
 		}
-		if !b.send(&b.trying, code, req.HashKey, req.AppendArgs(nil)) {
+		if !b.send(&b.trying, code, hash, b.conn.encode(nil, hash, &req)) {
 			b.attemptFailed(route.Unsent, proto.ErrOK)
 		}
 	}
@@ -239,7 +227,7 @@ func (b *blocked) leave() {
 // send sends a request to the primary of a hash key. It returns false if none is known.
 func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	c := b.conn
-	view := c.table.View()
+	view := c.db.table.View()
 	if view.Gone != proto.ErrOK && b.reply == nil {
 		b.reply = errorText(proto.ErrAppNotExist)
 		c.host.Soon()
@@ -348,18 +336,19 @@ func (b *blocked) judge(r *request, write bool, outcome route.Outcome, code prot
 	if outcome == route.Late {
 		outcome = route.Lost // a read is repeated
 	}
-	v := r.attempts.Judge(write, outcome, code, math.MaxInt64, &c.rand)
+	v := r.attempts.Judge(write, outcome, code, math.MaxInt64, &c.calls.rand)
 	if v.Suspect {
-		c.table.Suspect(r.part, r.seen)
+		c.db.table.Suspect(r.part, r.seen)
 		v.Pause = min(v.Pause, maxReroutePause)
 	}
 	r.sent, r.at = false, c.host.Now()+int64(v.Pause)
 	return v.Step
 }
 
-// wakeBlockedAt makes sure that the blocked command advances at a time. Timers cannot be canceled,
+// wakeAt makes sure that the command advances at a time. Timers cannot be canceled,
 // so none is set further ahead than RequestTimeout.
-func (c *Conn) wakeBlockedAt(at int64) {
+func (b *blocked) wakeAt(at int64) {
+	c := b.conn
 	now := c.host.Now()
 	if at = min(at, now+int64(RequestTimeout)); c.wakeAt != 0 && c.wakeAt <= at {
 		return

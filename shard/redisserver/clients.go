@@ -83,7 +83,7 @@ func (l *clients) each(visit func(*clientState)) (accepted, commands uint64) {
 func (c *Conn) publish() {
 	queued := -1
 	if c.transaction != nil {
-		queued = c.transaction.count + len(c.transaction.own)
+		queued = c.transaction.count + len(c.transaction.local)
 	}
 	now, user := time.Since(processStart), c.host.User()
 	c.shown.mu.Lock()
@@ -92,7 +92,7 @@ func (c *Conn) publish() {
 	s.name, s.user, s.libName, s.libVersion = c.name, user, c.lib.name, c.lib.version
 	s.channels, s.patterns, s.shards = c.subscribed.counts()
 	s.command, s.commands, s.active = c.latest, c.commands, now
-	s.db, s.queued, s.v3, s.blocked = c.db, queued, c.v3, c.blocking && c.next < len(c.pending)
+	s.db, s.queued, s.v3, s.blocked = c.db.number, queued, c.v3, c.blocked != nil
 }
 
 func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards > 0 }

@@ -40,62 +40,34 @@ func (c *Conn) await(patience time.Duration) (waits bool) {
 		return false
 	}
 	c.host.After(againPause, func() {
-		if c.stalled && !c.closed {
-			c.stalled = false
-			c.host.Release()
+		if !c.closed {
+			c.unstall()
 		}
 	})
 	return true
 }
 
-// knowsLayout reports whether the table's routing information has arrived. If it is stale, the
-// primaries refuse keys under the wrong hash keys.
-func (c *Conn) knowsLayout() bool {
-	view := c.table.View()
-	c.layout = redis.Layout{}
-	if view.Map != nil {
-		c.layout = redis.LayoutNamed(view.Map.RedisLayout)
-	}
-	return view.Map != nil || view.Gone != proto.ErrOK
-}
-
-// standalone reports whether the connection's table presents itself as a Redis without cluster
-// support. Libraries that detect the mode then use commands across arbitrary keys.
-func (c *Conn) standalone() bool {
-	m := c.table.View().Map
-	return m != nil && m.RedisLayout == proto.LayoutSingle
-}
-
-// mode returns the server mode of HELLO and INFO.
-func (c *Conn) mode() string {
-	if c.standalone() {
-		return "standalone"
-	}
-	return "cluster"
-}
-
 // recent returns false while the current command has to wait for a newer routing table.
 func (c *Conn) recent(view *routes.View) bool {
-	return c.table.Recent(view) || !c.await(routingTimeout)
+	return c.db.table.Recent(view) || !c.await(routingTimeout)
 }
 
-// redirect replies MOVED if another server is the primary for a key's slot. told is false while the
-// command has to wait for that information. If the slot has no primary, the command waits here.
-func (c *Conn) redirect(key []byte) (elsewhere, told bool) {
-	view, slot := c.table.View(), redis.Slot(key)
+// redirect refuses a command with MOVED if another server is the primary for a key's slot. If the
+// slot has no primary, the command waits here.
+func (c *Conn) redirect(key []byte) verdict {
+	view, slot := c.db.table.View(), redis.Slot(key)
 	if view.Map == nil || view.Gone != proto.ErrOK {
-		return false, false
+		return proceed
 	}
 	owner := ownerOf(view.Map, slot)
 	if owner == "" || owner == c.server.Address {
-		return false, false
+		return proceed
 	}
 	if !c.recent(view) {
-		return true, false
+		return postpone
 	}
-	n := c.nodeAt(owner)
-	c.fail("MOVED " + strconv.Itoa(slot) + " " + n.Host + ":" + strconv.Itoa(n.Port))
-	return true, true
+	n := c.server.nodeAt(owner)
+	return verdict("MOVED " + strconv.Itoa(slot) + " " + n.Host + ":" + strconv.Itoa(n.Port))
 }
 
 func ownerOf(m *route.Map, slot int) string {
@@ -104,17 +76,17 @@ func ownerOf(m *route.Map, slot int) string {
 
 // nodeAt returns the server at an address. The routing table has only the address, so the ID is
 // derived from it.
-func (c *Conn) nodeAt(address string) Node {
+func (s *Server) nodeAt(address string) Node {
 	host, port, _ := net.SplitHostPort(address)
 	n, _ := strconv.Atoi(port)
 	id := sha256.Sum256([]byte(address))
-	return Node{ID: hex.EncodeToString(id[:20]), Host: host, Port: n + c.server.Apart}
+	return Node{ID: hex.EncodeToString(id[:20]), Host: host, Port: n + s.Apart}
 }
 
 // leads reports whether whole-table commands on this server cover a partition. Redis Cluster
 // clients ask each server for its share.
-func (c *Conn) leads(m *route.Map, part int32) bool {
-	return !m.RedisSlots || c.server.shareOf(m, part) == c.server.Address
+func (s *Server) leads(m *route.Map, part int32) bool {
+	return !m.RedisSlots || s.shareOf(m, part) == s.Address
 }
 
 // shareOf returns the server announced for a partition of a slot-layout table. Clients refuse to
@@ -136,20 +108,20 @@ type share struct {
 // nodes returns the owner, followed by its replicas.
 func (s *share) nodes() []Node { return append([]Node{s.Node}, s.replicas...) }
 
-func (c *Conn) shares() (all []share) {
-	m := c.table.View().Map
+func (d *database) shares(host Host) (all []share) {
+	m := d.table.View().Map
 	if m == nil || !m.RedisSlots {
-		nodes := c.host.Nodes()
+		nodes := host.Nodes()
 		return []share{{Node: nodes[0], runs: [][2]int{{0, redis.Slots - 1}}, replicas: nodes[1:]}}
 	}
-	all = []share{{Node: c.nodeAt(c.server.Address)}}
-	at := map[string]int{c.server.Address: 0}
+	all = []share{{Node: d.server.nodeAt(d.server.Address)}}
+	at := map[string]int{d.server.Address: 0}
 	for slot := range redis.Slots {
-		address := c.server.shareOf(m, m.Partition(redis.SlotHash(slot)))
+		address := d.server.shareOf(m, m.Partition(redis.SlotHash(slot)))
 		i, met := at[address]
 		if !met {
 			i, at[address] = len(all), len(all)
-			all = append(all, share{Node: c.nodeAt(address)})
+			all = append(all, share{Node: d.server.nodeAt(address)})
 		}
 		if runs := all[i].runs; len(runs) > 0 && runs[len(runs)-1][1] == slot-1 {
 			runs[len(runs)-1][1] = slot
@@ -161,30 +133,30 @@ func (c *Conn) shares() (all []share) {
 }
 
 // self returns this server's ID in the announced topology.
-func (c *Conn) self() string {
-	if c.layout.BySlot {
-		return c.nodeAt(c.server.Address).ID
+func (d *database) self() string {
+	if d.layout.BySlot {
+		return d.server.nodeAt(d.server.Address).ID
 	}
-	return c.server.Self
+	return d.server.Self
 }
 
 func cluster(c *Conn, words [][]byte, w *resp.Writer) {
 	switch sub := strings.ToUpper(string(words[1])); {
-	case c.standalone():
+	case c.db.standalone():
 		w.Error("ERR This instance has cluster support disabled")
 	case sub == "SLOTS":
-		tellSlots(c.shares(), w)
+		tellSlots(c.db.shares(c.host), w)
 	case sub == "SHARDS":
-		tellShards(c.shares(), w)
+		tellShards(c.db.shares(c.host), w)
 	case sub == "NODES":
-		tellNodes(c.shares(), c.self(), w)
+		tellNodes(c.db.shares(c.host), c.db.self(), w)
 	case sub == "INFO":
-		shares := c.shares()
+		shares := c.db.shares(c.host)
 		size, known := strconv.Itoa(len(shares)), strconv.Itoa(len(shares)+len(shares[0].replicas))
 		w.Verbatim("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16384\r\ncluster_slots_pfail:0\r\n" +
 			"cluster_slots_fail:0\r\ncluster_known_nodes:" + known + "\r\ncluster_size:" + size + "\r\n")
 	case sub == "MYID":
-		w.Text(c.self())
+		w.Text(c.db.self())
 	case sub == "KEYSLOT" && len(words) == 3:
 		w.Int(int64(redis.Slot(words[2])))
 	default:

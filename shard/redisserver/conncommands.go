@@ -1,6 +1,7 @@
 package redisserver
 
 import (
+	"bytes"
 	"errors"
 	"strconv"
 	"strings"
@@ -10,145 +11,17 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// connCommand is a command about the connection or the server.
-type connCommand struct {
-	name  string
-	arity int // as in redis.Command
-	group string
-	note  string
-	// keys and write describe the command to COMMAND, by which cluster clients route it.
-	keys  redis.Keys
-	write bool
-	// open allows it before authentication. control executes it at once, even inside MULTI.
-	open, control bool
-	// waits marks a blocking command. In a transaction it is tried once.
-	waits bool
-	// fresh means that it needs recent routing information for a slot-layout table.
-	fresh bool
-	// showsMode means that its reply depends on the table's layout, although it needs no table.
-	showsMode bool
-	// barrier: it waits until all earlier commands have been answered, because it reads the whole
-	// table, or changes the user or protocol with which they are sent and answered.
-	barrier bool
-	// tell answers a command that needs only its arguments, which may be part of a transaction. run
-	// handles all others and, like Conn.command, returns false if the command has to wait. With
-	// both, tell is used only in transactions.
-	tell func(c *Conn, words [][]byte, w *resp.Writer)
-	run  func(c *Conn, words [][]byte) bool
-}
-
-var (
-	connCommands []*connCommand // in the order of registration
-	connByName   = map[string]*connCommand{}
-)
-
-// register adds commands, from the init function of the file that implements them. One that has
-// the name of a data command takes its place outside transactions.
-func register(commands ...connCommand) {
-	for i := range commands {
-		o := &commands[i]
-		if connByName[o.name] != nil {
-			panic("redisserver: command registered twice: " + o.name)
-		}
-		connCommands, connByName[o.name] = append(connCommands, o), o
-	}
-}
-
-func (o *connCommand) fits(words int) bool {
-	return words == o.arity || o.arity < 0 && words >= -o.arity
-}
-
-func (o *connCommand) execute(c *Conn, words [][]byte) bool {
-	if o.barrier && c.next < len(c.pending) {
-		return false
-	}
-	if o.showsMode && !c.knowsLayout() && c.await(routingTimeout) {
-		return false
-	}
-	if o.fresh && c.layout.BySlot && !c.recent(c.table.View()) {
-		return false
-	}
-	if o.run != nil {
-		return o.run(c, words)
-	}
-	c.say(func(w *resp.Writer) { o.tell(c, words, w) })
-	return true
-}
-
-func init() {
-	register([]connCommand{
-		{name: "ping", arity: -1, group: "connection", tell: ping, note: "fails while the server is not ready"},
-		{name: "echo", arity: 2, group: "connection", tell: echo},
-		{name: "quit", arity: -1, group: "connection", open: true, control: true, run: quit},
-		{name: "reset", arity: 1, group: "connection", open: true, control: true, barrier: true, run: reset, note: "keeps the login"},
-		{name: "hello", arity: -1, showsMode: true, group: "connection", open: true, barrier: true, run: hello},
-		{name: "auth", arity: -2, group: "connection", open: true, barrier: true, run: auth, note: "a user of the cluster; without a name that of the password is `default`"},
-		{name: "select", arity: 2, group: "connection", run: selectTable, note: "a number of `redis.tables`, or the name of any table"},
-		{name: "client", arity: -2, group: "connection", tell: client, note: "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH"},
-
-		{name: "multi", arity: 1, group: "transactions", control: true, run: multi},
-		{name: "exec", arity: 1, group: "transactions", control: true, run: exec, note: "for keys of one hash tag, or any keys with `redis.layout=single`"},
-		{name: "discard", arity: 1, group: "transactions", control: true, run: discard},
-		{name: "watch", arity: -2, group: "transactions", control: true, run: watchKeys, keys: allKeys},
-		{name: "unwatch", arity: 1, group: "transactions", run: unwatch},
-
-		{name: "blpop", arity: -3, group: "lists", run: blpop, keys: keysBeforeTimeout, write: true, waits: true},
-		{name: "brpop", arity: -3, group: "lists", run: brpop, keys: keysBeforeTimeout, write: true, waits: true},
-		{name: "blmove", arity: 6, group: "lists", run: blmove, keys: twoKeys, write: true, waits: true},
-		{name: "brpoplpush", arity: 4, group: "lists", run: brpoplpush, keys: twoKeys, write: true, waits: true},
-		{name: "blmpop", arity: -5, group: "lists", run: blmpop, keys: keysAfterTimeout, write: true, waits: true},
-		{name: "bzpopmin", arity: -3, group: "sorted sets", run: bzpopmin, keys: keysBeforeTimeout, write: true, waits: true},
-		{name: "bzpopmax", arity: -3, group: "sorted sets", run: bzpopmax, keys: keysBeforeTimeout, write: true, waits: true},
-		{name: "bzmpop", arity: -5, group: "sorted sets", run: bzmpop, keys: keysAfterTimeout, write: true, waits: true},
-
-		{name: "scan", arity: -2, group: "keys", fresh: true, barrier: true, run: scan},
-		{name: "keys", arity: 2, group: "keys", fresh: true, barrier: true, run: keys, note: "goes through the whole table"},
-		{name: "randomkey", arity: 1, group: "keys", barrier: true, run: randomkey},
-		{name: "dbsize", arity: 1, group: "keys", fresh: true, barrier: true, run: dbsize, note: "goes through the whole table"},
-
-		{name: "flushdb", arity: -1, group: "keys", run: flushdb, note: "if `redis.flush` allows it"},
-		{name: "flushall", arity: -1, group: "keys", run: flushall, note: "the tables of `redis.tables`, if `redis.flush` allows it"},
-
-		{name: "info", arity: -1, showsMode: true, group: "server", run: info, tell: infoInTransaction, note: "key counts lag in large tables; `expires` is not counted"},
-		{name: "role", arity: 1, group: "server", tell: role},
-		{name: "wait", arity: 3, group: "server", barrier: true, tell: wait, note: "answers at once, because acknowledged writes are on all replicas"},
-		{name: "time", arity: 1, group: "server", tell: clock},
-		{name: "command", arity: -1, group: "server", tell: command, note: "COUNT, INFO, DOCS, LIST, GETKEYS"},
-		{name: "config", arity: -2, showsMode: true, group: "server", tell: config, run: configure, note: "GET, for what tools ask for; SET of `notify-keyspace-events`"},
-		{name: "cluster", arity: -2, group: "cluster", tell: cluster, fresh: true, note: "INFO, SLOTS, SHARDS, NODES, MYID, KEYSLOT"},
-		{name: "readonly", arity: 1, group: "cluster", tell: fine},
-		{name: "readwrite", arity: 1, group: "cluster", tell: fine},
-		{name: "asking", arity: 1, group: "cluster", tell: fine},
-	}...)
-}
-
-// Key positions that several commands share.
-var (
-	allKeys           = redis.Keys{First: 1, Last: -1, Step: 1}
-	twoKeys           = redis.Keys{First: 1, Last: 2, Step: 1}
-	keysBeforeTimeout = redis.Keys{First: 1, Last: -2, Step: 1}
-	keysAfterTimeout  = redis.Keys{First: 2, Counted: true}
-)
-
-// findConnCommand returns the command with a name, ignoring case, or nil.
-func findConnCommand(name []byte) *connCommand {
-	var room [24]byte
-	if len(name) > len(room) {
-		return nil
-	}
-	lower := room[:len(name)]
-	for i, c := range name {
-		if c >= 'A' && c <= 'Z' {
-			c |= 0x20
-		}
-		lower[i] = c
-	}
-	return connByName[string(lower)]
-}
+// The commands about the connection and the server.
 
 func fine(_ *Conn, _ [][]byte, w *resp.Writer) { w.Status("OK") }
 
 func ping(c *Conn, words [][]byte, w *resp.Writer) {
+	if c.subscribed.restricts() && len(words) <= 2 {
+		w.Array(2)
+		w.Text("pong")
+		w.Bulk(bytes.Join(words[1:], nil))
+		return
+	}
 	if why := c.server.notReady(); why != "" {
 		w.Error(why)
 		return
@@ -167,24 +40,25 @@ func echo(_ *Conn, words [][]byte, w *resp.Writer) { w.Bulk(words[1]) }
 
 var errQuit = errors.New("the client sent QUIT")
 
-func quit(c *Conn, _ [][]byte) bool {
-	c.ok()
+func quit(c *Conn, _ *command) verdict {
+	c.sayText(okReply)
 	c.end(errQuit)
-	return true
+	return proceed
 }
 
-func reset(c *Conn, _ [][]byte) bool {
+func reset(c *Conn, _ *command) verdict {
 	c.subscribed.clear()
 	c.transaction, c.watched, c.v3, c.name = nil, nil, false, ""
-	c.use(0)
+	c.db.use(0, c.server.Tables[0])
 	c.say(func(w *resp.Writer) { w.Status("RESET") })
-	return true
+	return proceed
 }
 
 // Version is the Redis version that is reported to clients.
 const Version = "7.4.0"
 
-func hello(c *Conn, words [][]byte) bool {
+func hello(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	v3, name, user, password, login := c.v3, c.name, "", "", false
 	if len(words) > 1 {
 		switch string(words[1]) {
@@ -193,8 +67,7 @@ func hello(c *Conn, words [][]byte) bool {
 		case "3":
 			v3 = true
 		default:
-			c.fail("NOPROTO unsupported protocol version")
-			return true
+			return "NOPROTO unsupported protocol version"
 		}
 	}
 	for i := 2; i < len(words); i++ {
@@ -207,8 +80,7 @@ func hello(c *Conn, words [][]byte) bool {
 			name = string(words[i+1])
 			i++
 		default:
-			c.fail("ERR Syntax error in HELLO option '" + string(words[i]) + "'")
-			return true
+			return verdict("ERR Syntax error in HELLO option '" + string(words[i]) + "'")
 		}
 	}
 	greet := func() []byte {
@@ -229,7 +101,7 @@ func hello(c *Conn, words [][]byte) bool {
 		w.Text("id")
 		w.Int(c.id)
 		w.Text("mode")
-		w.Text(c.mode())
+		w.Text(c.db.mode())
 		w.Text("role")
 		w.Text("master")
 		w.Text("modules")
@@ -238,60 +110,68 @@ func hello(c *Conn, words [][]byte) bool {
 	}
 	if login {
 		c.login(user, password, greet)
-		return true
+		return proceed
 	}
-	text := greet()
-	c.say(func(w *resp.Writer) { w.B = append(w.B, text...) })
-	return true
+	c.sayText(greet())
+	return proceed
 }
 
-func auth(c *Conn, words [][]byte) bool {
+func auth(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	if len(words) > 3 {
-		c.fail("ERR syntax error")
-		return true
+		return "ERR syntax error"
 	}
 	user := "default"
 	if len(words) == 3 {
 		user = string(words[1])
 	}
-	c.login(user, string(words[len(words)-1]), func() []byte { return []byte("+OK\r\n") })
-	return true
+	c.login(user, string(words[len(words)-1]), func() []byte { return okReply })
+	return proceed
 }
 
 // login verifies a password and replies with the result of welcome. The connection processes no
 // other command meanwhile.
 func (c *Conn) login(user, password string, welcome func() []byte) {
-	number := c.queueReply(answer{left: 1})
-	c.alone++
+	reply := c.replyLater()
 	c.host.Login(user, password, func(refused error) {
-		if c.closed {
+		if refused == nil {
+			reply(welcome())
 			return
 		}
-		w := resp.Writer{}
-		if refused != nil {
-			w.Error(refused.Error())
-		} else {
-			w.B = welcome()
-		}
-		c.alone--
-		c.publish()
-		c.answered(number, 0, w.B)
+		var w resp.Writer
+		w.Error(refused.Error())
+		reply(w.B)
 	})
 }
 
-func selectTable(c *Conn, words [][]byte) bool {
-	db, err := strconv.Atoi(string(words[1]))
-	switch {
-	case err != nil && len(words[1]) > 0 && len(words[1]) <= maxName:
-		c.useTable(0, string(words[1]))
-	case err != nil || db < 0 || db >= len(c.server.Tables):
-		c.fail("ERR DB index is out of range")
-		return true
-	default:
-		c.use(db)
+func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
+	if number, table, ok := c.server.database(words[1]); ok {
+		c.db.use(number, table)
+		w.Status("OK")
+	} else {
+		w.Error("ERR DB index is out of range")
 	}
-	c.ok()
-	return true
+}
+
+// selectStaysInTransaction refuses a SELECT that would take a transaction to another table.
+func selectStaysInTransaction(c *Conn, cmd *command) verdict {
+	if _, table, ok := c.server.database(cmd.words[1]); cmd.queued && ok && table != c.db.table.Name {
+		return verdict(redis.NotInTransaction(cmd.words[0]))
+	}
+	return proceed
+}
+
+const otherDatabase = "ERR a key cannot be copied to another database"
+
+// copyStaysInDatabase refuses a COPY to another database. Some clients always name the database.
+func copyStaysInDatabase(c *Conn, cmd *command) verdict {
+	for i := 3; i+1 < len(cmd.words); i++ {
+		db, err := strconv.Atoi(string(cmd.words[i+1]))
+		if err == nil && strings.EqualFold(string(cmd.words[i]), "DB") && db != c.db.number {
+			return otherDatabase
+		}
+	}
+	return proceed
 }
 
 // maxName bounds the names of tables and clients.
@@ -367,7 +247,7 @@ func wait(c *Conn, words [][]byte, w *resp.Writer) {
 		}
 	}
 	least := 0
-	if m := c.table.View().Map; m != nil {
+	if m := c.db.table.View().Map; m != nil {
 		for i, e := range m.Entries {
 			if i == 0 || e.Ballot >= 0 && len(e.Secondaries) < least {
 				least = len(e.Secondaries)
@@ -394,7 +274,7 @@ func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
 		return
 	}
 	clusterEnabled := "yes"
-	if c.standalone() {
+	if c.db.standalone() {
 		clusterEnabled = "no"
 	}
 	var found [][2]string

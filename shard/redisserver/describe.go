@@ -1,53 +1,20 @@
 package redisserver
 
 import (
+	"slices"
 	"strings"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
 )
 
-// Described is a command as the manual and COMMAND list it.
-type Described struct {
-	Name, Group, Note string
-	Arity             int
-	Write             bool
-	Keys              redis.Keys
-
-	blocking, open bool
-	movable        bool // the positions of its keys depend on the arguments
+// Commands returns all commands that clients may use, in the order of the manual.
+func Commands() []redis.Command {
+	return slices.DeleteFunc(slices.Clone(redis.Commands()), func(c redis.Command) bool { return c.Group == "" })
 }
 
-// Commands returns all commands that clients may use.
-func Commands() (all []Described) {
-	for _, o := range connCommands {
-		if dataCommand([]byte(o.name)) == nil {
-			all = append(all, Described{
-				Name: o.name, Group: o.group, Note: o.note, Arity: o.arity, Write: o.write, Keys: o.keys,
-				blocking: o.waits, open: o.open, movable: o.keys.Counted,
-			})
-		}
-	}
-	for _, c := range redis.Commands() {
-		if o := connByName[c.Name]; c.Group != "" {
-			all = append(all, Described{
-				Name: c.Name, Group: c.Group, Note: c.Note, Arity: c.Arity, Write: c.Write, Keys: c.Keys,
-				blocking: o != nil && o.waits, movable: c.MovableKeys(),
-			})
-		}
-	}
-	return all
-}
-
-// dataCommand returns the data command with a name that clients may use, or nil.
-func dataCommand(name []byte) *redis.Command {
-	if cmd := redis.Find(name); cmd != nil && cmd.Group != "" {
-		return cmd
-	}
-	return nil
-}
-
-func command(_ *Conn, words [][]byte, w *resp.Writer) {
+// describe answers COMMAND.
+func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 	all := Commands()
 	sub := ""
 	if len(words) > 1 {
@@ -58,8 +25,8 @@ func command(_ *Conn, words [][]byte, w *resp.Writer) {
 		if len(words) > 2 {
 			w.Array(len(words) - 2)
 			for _, name := range words[2:] {
-				if d := describedAs(all, name); d != nil {
-					d.info(w)
+				if d := redis.FindPublic(name); d != nil {
+					commandInfo(d, w)
 				} else {
 					w.Null()
 				}
@@ -68,7 +35,7 @@ func command(_ *Conn, words [][]byte, w *resp.Writer) {
 		}
 		w.Array(len(all))
 		for i := range all {
-			all[i].info(w)
+			commandInfo(&all[i], w)
 		}
 	case "COUNT":
 		w.Int(int64(len(all)))
@@ -82,7 +49,7 @@ func command(_ *Conn, words [][]byte, w *resp.Writer) {
 		if len(words) > 2 {
 			some = nil
 			for _, name := range words[2:] {
-				if d := describedAs(all, name); d != nil {
+				if d := redis.FindPublic(name); d != nil {
 					some = append(some, *d)
 				}
 			}
@@ -103,33 +70,24 @@ func command(_ *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-func describedAs(all []Described, name []byte) *Described {
-	for i := range all {
-		if strings.EqualFold(all[i].Name, string(name)) {
-			return &all[i]
-		}
-	}
-	return nil
-}
-
-// info writes the ten fields of COMMAND INFO.
-func (d *Described) info(w *resp.Writer) {
+// commandInfo writes the ten fields of COMMAND INFO.
+func commandInfo(d *redis.Command, w *resp.Writer) {
 	w.Array(10)
 	w.Text(d.Name)
 	w.Int(int64(d.Arity))
-	flags, categories := d.flags()
+	flags, categories := commandFlags(d)
 	statusSet(w, flags)
-	fixed := d.fixedKeys()
+	fixed := fixedKeys(d)
 	w.Int(int64(fixed.First))
 	w.Int(int64(fixed.Last))
 	w.Int(int64(fixed.Step))
 	statusSet(w, categories)
-	tips := strings.Fields(commandTips[d.Name])
+	tips := strings.Fields(d.Tips)
 	w.Set(len(tips))
 	for _, tip := range tips {
 		w.Text(tip)
 	}
-	d.keySpecs(w)
+	keySpecs(d, w)
 	w.Array(0) // subcommands
 }
 
@@ -140,21 +98,6 @@ func statusSet(w *resp.Writer, words []string) {
 	}
 }
 
-// commandTips say how cluster clients send a command and combine the replies.
-var commandTips = map[string]string{
-	"dbsize":   "request_policy:all_shards response_policy:agg_sum",
-	"keys":     "request_policy:all_shards",
-	"scan":     "request_policy:special response_policy:special",
-	"flushdb":  "request_policy:all_shards response_policy:all_succeeded",
-	"flushall": "request_policy:all_shards response_policy:all_succeeded",
-	"mget":     "request_policy:multi_shard",
-	"mset":     "request_policy:multi_shard response_policy:all_succeeded",
-	"del":      "request_policy:multi_shard response_policy:agg_sum",
-	"unlink":   "request_policy:multi_shard response_policy:agg_sum",
-	"exists":   "request_policy:multi_shard response_policy:agg_sum",
-	"touch":    "request_policy:multi_shard response_policy:agg_sum",
-}
-
 // groupCategories maps the groups of the manual to Redis' ACL categories.
 var groupCategories = map[string]string{
 	"strings": "@string", "keys": "@keyspace", "hashes": "@hash", "sets": "@set",
@@ -163,34 +106,34 @@ var groupCategories = map[string]string{
 	"transactions": "@transaction", "connection": "@connection",
 }
 
-// flags returns the command's flags and ACL categories.
-func (d *Described) flags() (flags, categories []string) {
+// commandFlags returns the command's flags and ACL categories.
+func commandFlags(d *redis.Command) (flags, categories []string) {
 	switch {
 	case d.Group == "pub/sub":
 		flags = []string{"pubsub"}
 	case d.Group == "transactions":
 	case d.Write:
 		flags, categories = []string{"write"}, []string{"@write"}
-	case d.Keys.First > 0 || d.movable || d.Group == "keys":
+	case d.Keys.First > 0 || d.MovableKeys() || d.Group == "keys":
 		flags, categories = []string{"readonly"}, []string{"@read"}
 	}
 	if category, ok := groupCategories[d.Group]; ok {
 		categories = append(categories, category)
 	}
-	if d.blocking {
+	if d.Has(redis.Blocking) {
 		flags, categories = append(flags, "blocking"), append(categories, "@blocking")
 	}
-	if d.open {
+	if d.Has(redis.BeforeLogin) {
 		flags = append(flags, "no_auth")
 	}
-	if d.movable {
+	if d.MovableKeys() {
 		flags = append(flags, "movablekeys")
 	}
 	return flags, categories
 }
 
 // fixedKeys returns the key positions that do not depend on the arguments.
-func (d *Described) fixedKeys() redis.Keys {
+func fixedKeys(d *redis.Command) redis.Keys {
 	switch {
 	case !d.Keys.Counted:
 		return d.Keys
@@ -201,7 +144,7 @@ func (d *Described) fixedKeys() redis.Keys {
 }
 
 // keySpecs writes the key specifications of Redis 7.
-func (d *Described) keySpecs(w *resp.Writer) {
+func keySpecs(d *redis.Command, w *resp.Writer) {
 	type search struct {
 		kind   string
 		names  []string
@@ -209,7 +152,7 @@ func (d *Described) keySpecs(w *resp.Writer) {
 	}
 	index := func(at int) search { return search{"index", []string{"index"}, []int{at}} }
 	var specs [][2]search // where the search begins, and how it finds the keys
-	if k := d.fixedKeys(); k.First > 0 {
+	if k := fixedKeys(d); k.First > 0 {
 		if k.Last > 0 {
 			k.Last -= k.First
 		}
@@ -219,7 +162,7 @@ func (d *Described) keySpecs(w *resp.Writer) {
 	if d.Keys.Counted {
 		find := search{"keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1}}
 		specs = append(specs, [2]search{index(d.Keys.First), find})
-	} else if d.movable {
+	} else if d.MovableKeys() {
 		specs = append(specs, [2]search{{kind: "unknown"}, {kind: "unknown"}})
 	}
 	access := []string{"RO", "access"}
@@ -251,10 +194,7 @@ func getkeys(words [][]byte, w *resp.Writer) {
 		w.Error("ERR wrong number of arguments for 'command|getkeys' command")
 		return
 	}
-	cmd := dataCommand(words[0])
-	if o := findConnCommand(words[0]); cmd == nil && o != nil {
-		cmd = &redis.Command{Arity: o.arity, Keys: o.keys}
-	}
+	cmd := redis.FindPublic(words[0])
 	switch {
 	case cmd == nil:
 		w.Error("ERR Invalid command specified")

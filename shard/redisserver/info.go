@@ -43,7 +43,7 @@ var infoSections = []struct {
 	}},
 	{"Cluster", func(c *Conn, text *infoText) {
 		enabled := 1
-		if c.standalone() {
+		if c.db.standalone() {
 			enabled = 0
 		}
 		text.field("cluster_enabled", enabled)
@@ -70,7 +70,7 @@ func (t *infoText) bytes(name string, n uint64) {
 func serverInfo(c *Conn, text *infoText) {
 	up := int64(time.Since(processStart).Seconds())
 	text.field("redis_version", Version)
-	text.field("redis_mode", c.mode())
+	text.field("redis_mode", c.db.mode())
 	text.field("pegasus_version", c.server.Release)
 	text.field("process_id", os.Getpid())
 	text.field("run_id", c.server.Self)
@@ -119,13 +119,14 @@ func asksFor(words [][]byte, section string) bool {
 }
 
 // info answers INFO, after counting keys if the reply includes them.
-func info(c *Conn, words [][]byte) bool {
+func info(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	if !asksFor(words, "Keyspace") {
 		c.say(func(w *resp.Writer) { c.writeInfo(words, nil, w) })
-		return true
+		return proceed
 	}
-	words = instead("info", words[1:])
-	return c.countKeys(func(keys []int, w *resp.Writer) { c.writeInfo(words, keys, w) })
+	words = cloneWords(words)
+	return countKeys(c, func(keys []int, w *resp.Writer) { c.writeInfo(words, keys, w) })
 }
 
 // infoInTransaction answers INFO without key counts, which would need further requests.

@@ -81,10 +81,10 @@ func (k *keyCount) advance(m *route.Map, keys int, next []byte) (completed bool)
 }
 
 // countKeys replies with the output of reply for the key counts of the numbered databases. A table
-// that cannot be read has the count 0. Like Conn.command, it returns false if it has to wait.
-func (c *Conn) countKeys(reply func(keys []int, w *resp.Writer)) bool {
-	if c.next < len(c.pending) {
-		return false
+// that cannot be read has the count 0.
+func countKeys(c *Conn, reply func(keys []int, w *resp.Writer)) verdict {
+	if !c.replies.idle() {
+		return postpone
 	}
 	tables, unknown := make([]*routes.Table, len(c.server.Tables)), false
 	for db, name := range c.server.Tables {
@@ -93,26 +93,24 @@ func (c *Conn) countKeys(reply func(keys []int, w *resp.Writer)) bool {
 		unknown = unknown || view.Map == nil && view.Gone == proto.ErrOK
 	}
 	if unknown && c.await(routingTimeout) {
-		return false
+		return postpone
 	}
-	number, keys, left := c.queueReply(answer{left: 1}), make([]int, len(tables)), len(tables)
-	c.alone++
+	answer, keys, left := c.replyLater(), make([]int, len(tables)), len(tables)
 	for db, table := range tables {
-		c.countTable(table, func(n int) {
+		countTable(c, table, func(n int) {
 			keys[db] = n
 			if left--; left == 0 {
 				w := resp.Writer{V3: c.v3}
 				reply(keys, &w)
-				c.alone--
-				c.answered(number, 0, w.B)
+				answer(w.B)
 			}
 		})
 	}
-	return true
+	return proceed
 }
 
 // countTable advances the count of a table and passes it to done.
-func (c *Conn) countTable(table *routes.Table, done func(keys int)) {
+func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 	view := table.View()
 	if view.Map == nil || view.Gone != proto.ErrOK {
 		done(0)
@@ -164,16 +162,15 @@ func (r *countRun) request() {
 	}
 	r.call = call
 	r.requests++
-	c.start(call)
+	c.calls.start(call)
 }
 
 // take records the reply to a request, and reports whether another request follows.
 func (r *countRun) take(text []byte) (more bool) {
-	next, _, ok := firstOfTwo(text)
+	next, _, keys, ok := cutPage(text)
 	if !ok {
 		return false
 	}
-	keys := members(text) - 1
 	r.readable, r.counted = true, r.counted+keys
 	if r.advance(r.routing, keys, next) {
 		r.partsLeft--
@@ -185,8 +182,7 @@ func (r *countRun) expire() {
 	switch {
 	case r.done == nil || r.conn.closed:
 	case r.call != nil:
-		r.conn.returned(r.call)
-		r.conn.finish(r.call, errorText(proto.ErrTimeout))
+		r.conn.calls.abandon(r.call)
 	default:
 		r.end()
 	}
@@ -204,7 +200,7 @@ func (r *countRun) end() {
 	}
 	r.conn.server.keyCounts.store(r.table.Name, r.keyCount)
 	for part, n := range r.counts {
-		if r.conn.leads(r.routing, int32(part)) {
+		if r.conn.server.leads(r.routing, int32(part)) {
 			total += n
 		}
 	}

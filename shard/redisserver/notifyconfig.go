@@ -27,7 +27,8 @@ type tableConfigurer interface {
 }
 
 // configure runs CONFIG outside a transaction.
-func configure(c *Conn, words [][]byte) bool {
+func configure(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	sub := strings.ToLower(string(words[1]))
 	sets := sub == "set" && len(words) == 4 && strings.EqualFold(string(words[2]), notifyParameter)
 	gets := sub == "get" && slices.ContainsFunc(words[2:], func(pattern []byte) bool {
@@ -36,104 +37,109 @@ func configure(c *Conn, words [][]byte) bool {
 	switch {
 	case !sets && !gets:
 		c.say(func(w *resp.Writer) { config(c, words, w) })
-	case c.next < len(c.pending):
-		return false
+	case !c.replies.idle():
+		return postpone
 	case sets:
-		c.setNotifications(string(words[3]))
+		return setNotifications(c, string(words[3]))
 	default:
-		c.getNotifications(cloneWords(words))
+		getNotifications(c, cloneWords(words))
 	}
-	return true
+	return proceed
 }
 
-func (c *Conn) getNotifications(words [][]byte) {
-	call := c.partition(c.queueReply(answer{left: 1}), 0, false, []byte(redis.NotifyFlags))
+func getNotifications(c *Conn, words [][]byte) {
+	call := c.partition(c.replies.reserve(), 0, false, []byte(redis.NotifyFlags))
 	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 		w := resp.Writer{V3: c.v3}
-		if letters, ok := bulkText(text); ok {
-			c.writeConfig(words, &w, [2]string{notifyParameter, letters})
+		if letters, _, _ := resp.Cut(text); letters.IsString() {
+			c.writeConfig(words, &w, [2]string{notifyParameter, string(letters.Text)})
 		} else {
 			c.writeConfig(words, &w) // the other parameters need neither a table nor a permission
 		}
 		return w.B, true
 	}
-	c.startAlone(call)
+	c.calls.startAlone(call)
 }
 
-// bulkText returns the content of a reply that is a string without line breaks.
-func bulkText(reply []byte) (text string, ok bool) {
-	_, rest, _ := bytes.Cut(reply, []byte("\r\n"))
-	return string(bytes.TrimSpace(rest)), reply[0] == '$'
+// settingChange is a CONFIG SET under way.
+type settingChange struct {
+	conn    *Conn
+	letters string
+	until   int64
+	reply   func([]byte)
 }
 
 // setNotifications changes the setting unless the table has that value, and replies when all
 // primaries have it, so that the client's next write is reported.
-func (c *Conn) setNotifications(letters string) {
+func setNotifications(c *Conn, letters string) verdict {
 	classes, ok := redis.ParseEventClasses(letters)
 	if !ok {
-		c.fail("ERR CONFIG SET failed (possibly related to argument '" + notifyParameter +
-			"') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+		return "ERR CONFIG SET failed (possibly related to argument '" + notifyParameter +
+			"') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+	}
+	s := &settingChange{conn: c, letters: classes.String(), reply: c.replyLater()}
+	s.ask(0, func(has bool) {
+		if s.until = c.host.Now() + int64(2*RequestTimeout); has {
+			s.await(0)
+			return
+		}
+		c.host.(tableConfigurer).Configure(c.db.table.Name, redis.EnvNotifications, s.letters, func(err error) {
+			if err == nil {
+				s.await(0)
+				return
+			}
+			var w resp.Writer
+			w.Error(err.Error())
+			s.reply(w.B)
+		})
+	})
+	return proceed
+}
+
+// await replies when the partitions from part on have the value.
+func (s *settingChange) await(part int32) {
+	c := s.conn
+	if m := c.db.table.View().Map; m != nil && int(part) >= len(m.Entries) {
+		s.reply(okReply)
 		return
 	}
-	letters = classes.String()
-	reply := c.replyLater()
-	c.askNotifications(0, func(have string, failure []byte) {
-		until := c.host.Now() + int64(2*RequestTimeout)
+	s.ask(part, func(has bool) {
 		switch {
-		case failure != nil:
-			reply(failure)
-		case have == letters:
-			c.awaitNotifications(0, letters, until, reply)
+		case has:
+			s.await(part + 1)
+		case c.host.Now() > s.until:
+			s.reply([]byte("-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"))
 		default:
-			c.host.(tableConfigurer).Configure(c.table.Name, redis.EnvNotifications, letters, func(err error) {
-				if err == nil {
-					c.awaitNotifications(0, letters, until, reply)
-					return
-				}
-				var w resp.Writer
-				w.Error(err.Error())
-				reply(w.B)
-			})
+			c.host.After(settingPause, func() { s.await(part) })
 		}
 	})
 }
 
-// awaitNotifications replies when the partitions from part on have a value of the setting.
-func (c *Conn) awaitNotifications(part int32, letters string, until int64, reply func([]byte)) {
-	if m := c.table.View().Map; m != nil && int(part) >= len(m.Entries) {
-		reply([]byte("+OK\r\n"))
-		return
-	}
-	c.askNotifications(part, func(have string, failure []byte) {
-		switch {
-		case failure != nil:
-			reply(failure)
-		case have == letters:
-			c.awaitNotifications(part+1, letters, until, reply)
-		case c.host.Now() > until:
-			reply([]byte("-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"))
-		default:
-			c.host.After(settingPause, func() { c.awaitNotifications(part, letters, until, reply) })
-		}
-	})
-}
-
-// askNotifications reads the setting of a partition. done may send further requests.
-func (c *Conn) askNotifications(part int32, done func(letters string, failure []byte)) {
+// ask finds out whether a partition has the value, or replies with an error. done may send further
+// requests.
+func (s *settingChange) ask(part int32, done func(has bool)) {
+	c := s.conn
 	if c.closed {
 		return
 	}
 	call := c.partition(0, part, false, []byte(redis.NotifyFlags))
 	call.then = func(result, failure []byte) {
 		var m proto.ReadResponse
-		letters, ok := "", false
-		if failure == nil && m.DecodeResult(result) == nil && len(m.Value) > 0 {
-			letters, ok = bulkText(m.Value)
+		var letters resp.Reply
+		if failure == nil && m.DecodeResult(result) == nil {
+			letters, _, _ = resp.Cut(m.Value)
 		}
-		if !ok && failure == nil {
+		if failure == nil && !letters.IsString() {
 			failure = errorText(proto.ErrHandlerNotFound)
 		}
-		c.host.After(0, func() { done(letters, failure) })
+		has := string(letters.Text) == s.letters
+		c.host.After(0, func() {
+			if failure != nil {
+				s.reply(failure)
+			} else {
+				done(has)
+			}
+		})
 	}
-	c.start(call)
+	c.calls.start(call)
 }

@@ -1,19 +1,33 @@
 package redisserver
 
-import "pegasus/engine/redis"
+import (
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+)
+
+// couldOvertake reports whether a command has to wait for calls in flight.
+func (c *Conn) couldOvertake(cmd *command) bool {
+	if !cmd.write {
+		return false // prepare orders a read behind the writes
+	}
+	// A read or WATCH in flight must not see this write.
+	waits := c.watching > 0
+	if cmd.at.Spread {
+		cmd.EachKey(cmd.words, func(i int) bool {
+			waits = waits || c.calls.reading(proto.KeyHash(c.db.layout.HashKey(cmd.words[i])))
+			return !waits
+		})
+		return waits
+	}
+	hash := proto.KeyHash(cmd.at.Hash)
+	return waits || cmd.at.Keys > 0 && c.calls.reading(hash) ||
+		cmd.Has(redis.Announces) && c.stores.unanswered(hash, &c.replies)
+}
 
 // Pipelined writes to different partitions run concurrently. But a producer often stores a job and
-// pushes its name in one pipeline, and the consumer must find the job. So a push waits for the
-// connection's earlier writes under other hash keys, unless those are pushes too.
-
-// announces reports whether a command makes an element available to consumers.
-func announces(cmd *redis.Command) bool {
-	switch cmd.Name {
-	case "lpush", "rpush", "lpushx", "rpushx", "xadd", "publish", "spublish":
-		return true
-	}
-	return false
-}
+// pushes its name in one pipeline, and the consumer must find the job. So a push (see
+// redis.Announces) waits for the connection's earlier writes under other hash keys, unless those are
+// pushes too.
 
 // stores holds a connection's latest write that is not a push, and the latest one with another
 // hash.
@@ -36,11 +50,11 @@ func (s *stores) addSpread(number uint64) {
 	s.add(1, number)
 }
 
-// storing reports whether a write with a hash other than the given one is unanswered.
-func (c *Conn) storing(hash uint64) bool {
-	latest := &c.stores[0]
+// unanswered reports whether a write with a hash other than the given one is unanswered.
+func (s *stores) unanswered(hash uint64, replies *replyQueue) bool {
+	latest := &s[0]
 	if latest.hash == hash {
-		latest = &c.stores[1]
+		latest = &s[1]
 	}
-	return latest.end > c.first
+	return latest.end > replies.first
 }

@@ -292,11 +292,11 @@ func (h *fakeHost) run(input []byte) {
 			}
 			input = input[n:]
 		}
-		if len(input) == 0 && h.conn.next == len(h.conn.pending) {
+		if len(input) == 0 && h.conn.replies.idle() {
 			return
 		}
 		if h.step(); steps > 200_000 {
-			h.t.Fatalf("no end: %d bytes, %d answers owed, %d calls wait", len(input), len(h.conn.pending)-h.conn.next, len(h.conn.waiting))
+			h.t.Fatalf("no end: %d bytes, %d answers owed, %d calls wait", len(input), h.conn.replies.size(), len(h.conn.calls.waiting))
 		}
 	}
 }

@@ -15,61 +15,22 @@ import (
 // argument of GEOADD and its relatives is ignored. This file has the commands that read points;
 // pointwrites.go has those that change them.
 
-// ofPoints reports whether a command behaves differently in a geo table.
-func ofPoints(cmd *redis.Command) bool {
-	_, changes := stringWrites[cmd.Name]
-	return changes || cmd.Group == "places"
+// points executes the commands of a connection on a geo table, one at a time.
+type points struct {
+	conn  *Conn
+	tasks []*task // of the current command
+	done  func()  // sends its reply
 }
 
-// proxyWords holds the minimum word count of the Apache Pegasus Redis proxy's commands, and the
-// name that its arity error uses.
-var proxyWords = map[string]struct {
-	least int
-	name  string
-}{
-	"geopos": {3, "geopos"}, "georadius": {5, "GEORADIUS"}, "georadiusbymember": {4, "GEORADIUSBYMEMBER"},
-}
-
-// points executes a command on a geo table, once all earlier commands are answered.
-func (c *Conn) points(cmd *redis.Command, words [][]byte) bool {
-	if p, ok := proxyWords[cmd.Name]; ok && len(words) < p.least {
-		c.fail("ERR wrong number of arguments for '" + p.name + "' command")
-		return true
-	} else if !ok && !cmd.AcceptsArity(len(words)) {
-		c.fail(cmd.ArityError(words[0]))
-		return true
-	}
-	if c.next < len(c.pending) {
-		return false
-	}
-	words = instead(cmd.Name, words[1:]) // copied, because they outlive the input buffer
-	switch cmd.Name {
-	case "geoadd":
-		c.addPoints(words)
-	case "geopos":
-		c.eachPoint(words[2:], redis.OfPoints.AppendPoint)
-	case "geohash":
-		c.eachPoint(words[2:], func(w *resp.Writer, p geoindex.Point) { w.Text(redis.GeoHash(p)) })
-	case "geodist":
-		c.distance(words)
-	default:
-		if cmd.Group == "places" {
-			c.searchPoints(cmd, words)
-		} else {
-			c.writeStrings(cmd, words)
-		}
-	}
-	return true
-}
-
-// readPoints replies with the output of read, or with its error.
-func (c *Conn) readPoints(read func(*geoindex.Tables, *resp.Writer) error) {
-	w := resp.Writer{V3: c.v3}
-	c.runTasks(1, c.host.Now()+int64(RequestTimeout), func(t *geoindex.Tables) {
-		if err := read(t, &w); err != nil {
+// read replies with the output of query, or with its error.
+func (p *points) read(query func(*geoindex.Tables, *resp.Writer) error) verdict {
+	w := resp.Writer{V3: p.conn.v3}
+	p.runTasks(1, p.conn.host.Now()+int64(RequestTimeout), func(t *geoindex.Tables) {
+		if err := query(t, &w); err != nil {
 			w.B = errorReply(err)
 		}
 	}, func() []byte { return w.B })
+	return proceed
 }
 
 func errorReply(err error) []byte {
@@ -96,8 +57,16 @@ func valuesOf(t *geoindex.Tables, members ...[]byte) ([][]byte, error) {
 	return t.Values(keys...)
 }
 
-func (c *Conn) eachPoint(members [][]byte, tell func(*resp.Writer, geoindex.Point)) {
-	c.readPoints(func(t *geoindex.Tables, w *resp.Writer) error {
+func (p *points) positions(_ *redis.Command, words [][]byte) verdict {
+	return p.each(words[2:], redis.OfPoints.AppendPoint)
+}
+
+func (p *points) hashes(_ *redis.Command, words [][]byte) verdict {
+	return p.each(words[2:], func(w *resp.Writer, at geoindex.Point) { w.Text(redis.GeoHash(at)) })
+}
+
+func (p *points) each(members [][]byte, tell func(*resp.Writer, geoindex.Point)) verdict {
+	return p.read(func(t *geoindex.Tables, w *resp.Writer) error {
 		w.Array(len(members))
 		for some := range slices.Chunk(members, geoindex.Batch) {
 			values, err := valuesOf(t, some...)
@@ -105,8 +74,8 @@ func (c *Conn) eachPoint(members [][]byte, tell func(*resp.Writer, geoindex.Poin
 				return err
 			}
 			for _, value := range values {
-				if p, ok := t.Position(value); ok {
-					tell(w, p)
+				if at, ok := t.Position(value); ok {
+					tell(w, at)
 				} else {
 					w.Null()
 				}
@@ -116,13 +85,12 @@ func (c *Conn) eachPoint(members [][]byte, tell func(*resp.Writer, geoindex.Poin
 	})
 }
 
-func (c *Conn) distance(words [][]byte) {
+func (p *points) distance(_ *redis.Command, words [][]byte) verdict {
 	metres, problem := redis.OfPoints.DistUnit(words)
 	if problem != "" {
-		c.fail(problem)
-		return
+		return verdict(problem)
 	}
-	c.readPoints(func(t *geoindex.Tables, w *resp.Writer) error {
+	return p.read(func(t *geoindex.Tables, w *resp.Writer) error {
 		values, err := valuesOf(t, words[2:4]...)
 		if err != nil {
 			return err
@@ -143,16 +111,15 @@ func (c *Conn) distance(words [][]byte) {
 
 var errNoMember = errors.New("not found")
 
-func (c *Conn) searchPoints(cmd *redis.Command, words [][]byte) {
+func (p *points) search(cmd *redis.Command, words [][]byte) verdict {
 	q, problem := redis.OfPoints.ReadGeoQuery(cmd, words)
 	if problem == "" && q.Store != nil {
 		problem = "ERR results cannot be stored in a table of points, see redis.geo"
 	}
 	if problem != "" {
-		c.fail(problem)
-		return
+		return verdict(problem)
 	}
-	c.readPoints(func(t *geoindex.Tables, w *resp.Writer) error {
+	return p.read(func(t *geoindex.Tables, w *resp.Writer) error {
 		results, err := search(t, q)
 		for i := range results {
 			results[i].Hash = redis.NameOf(results[i].Key)

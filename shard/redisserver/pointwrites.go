@@ -12,38 +12,13 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// The effect of a command on a string. A positive value is the position of the new value among the
-// words.
-const (
-	keeps   = 0 // only the expiry may change
-	removes = -1
-	unknown = -2 // only the primary learns the new value, too late for the index
-)
-
-// stringWrites are the commands that may move a point or prolong its life. The INCR family is not
-// among them: it neither takes nor makes a value with coordinates.
-var stringWrites = map[string]int{
-	"set": 2, "setnx": 2, "getset": 2, "mset": 2, "setex": 3, "psetex": 3,
-	"del": removes, "unlink": removes, "getdel": removes,
-	"getex": keeps, "expire": keeps, "pexpire": keeps, "expireat": keeps, "pexpireat": keeps, "persist": keeps,
-	"msetnx": unknown, "append": unknown, "setrange": unknown, "setbit": unknown, "bitop": unknown,
-	"rename": unknown, "renamenx": unknown, "copy": unknown,
-	"delex": unknown, "bitfield": unknown, "pfadd": unknown, "pfmerge": unknown, "sort": unknown, "eval": unknown, "evalsha": unknown,
-}
-
 // writers is the number of points that a command changes concurrently.
 const writers = 16
 
-// writeStrings executes one of stringWrites, key by key.
-func (c *Conn) writeStrings(cmd *redis.Command, words [][]byte) {
-	at := stringWrites[cmd.Name]
-	switch {
-	case at == unknown:
-		c.fail("ERR '" + cmd.Name + "' is not allowed on a table of points, see redis.geo: the index could not follow")
-		return
-	case cmd.Split != redis.Whole && (len(words)-1)%cmd.Keys.Step != 0:
-		c.fail(cmd.ArityError(words[0]))
-		return
+// writeStrings executes a command that may move a point or prolong its life, key by key.
+func (p *points) writeStrings(cmd *redis.Command, words [][]byte) verdict {
+	if cmd.Split != redis.Whole && (len(words)-1)%cmd.Keys.Step != 0 {
+		return verdict(cmd.ArityError(words[0]))
 	}
 	parts := [][][]byte{words}
 	if cmd.Split != redis.Whole {
@@ -53,40 +28,37 @@ func (c *Conn) writeStrings(cmd *redis.Command, words [][]byte) {
 		}
 	}
 	a := answer{split: cmd.Split, parts: make([][]byte, len(parts))}
-	c.writePoints(parts, func(t *geoindex.Tables, i int) (err error) {
-		_, a.parts[i], err = c.writeString(t, parts[i], at)
+	return p.writeAll(parts, func(t *geoindex.Tables, i int) (err error) {
+		_, a.parts[i], err = p.writeString(t, parts[i], cmd.Points)
 		return err
 	}, func() []byte {
 		if cmd.Split == redis.Whole {
 			return a.parts[0]
 		}
-		return merge(&a, c.v3)
+		return merge(&a, p.conn.v3)
 	})
 }
 
-// addPoints executes GEOADD. Without options it behaves like the Apache Pegasus Redis proxy: it
+// add executes GEOADD. Without options it behaves like the Apache Pegasus Redis proxy: it
 // skips invalid positions and counts all others.
-func (c *Conn) addPoints(words [][]byte) {
+func (p *points) add(_ *redis.Command, words [][]byte) verdict {
 	a, ok := redis.ReadGeoAdd(words)
 	plain := len(a.Places) == len(words)-2
 	switch {
 	case !ok && plain:
-		c.fail("ERR wrong number of arguments for 'geoadd' command")
-		return
+		return "ERR wrong number of arguments for 'geoadd' command"
 	case !ok:
-		c.fail("ERR syntax error")
-		return
+		return "ERR syntax error"
 	}
 	var sets [][][]byte
 	for place := range slices.Chunk(a.Places, 3) {
-		p, problem := redis.OfPoints.Point(place)
+		at, problem := redis.OfPoints.Point(place)
 		if problem != "" && !plain {
-			c.fail(problem)
-			return
+			return verdict(problem)
 		} else if problem != "" {
 			continue
 		}
-		set := [][]byte{[]byte("set"), place[2], c.server.Layout.Value(p)}
+		set := [][]byte{[]byte("set"), place[2], p.conn.server.Layout.Value(at)}
 		if a.NX {
 			set = append(set, []byte("nx"))
 		} else if a.XX {
@@ -95,8 +67,8 @@ func (c *Conn) addPoints(words [][]byte) {
 		sets = append(sets, set)
 	}
 	count := int64(0)
-	c.writePoints(sets, func(t *geoindex.Tables, i int) error {
-		old, reply, err := c.writeString(t, sets[i], 2)
+	return p.writeAll(sets, func(t *geoindex.Tables, i int) error {
+		old, reply, err := p.writeString(t, sets[i], redis.PointInWord2)
 		switch {
 		case err != nil:
 			return err
@@ -109,9 +81,9 @@ func (c *Conn) addPoints(words [][]byte) {
 	}, func() []byte { return fmt.Appendf(nil, ":%d\r\n", count) })
 }
 
-// writePoints calls write for each single-key command, in order for the same key. The first error
+// writeAll calls write for each single-key command, in order for the same key. The first error
 // stops it and replaces the reply.
-func (c *Conn) writePoints(commands [][][]byte, write func(t *geoindex.Tables, i int) error, reply func() []byte) {
+func (p *points) writeAll(commands [][][]byte, write func(t *geoindex.Tables, i int) error, reply func() []byte) verdict {
 	var failed error
 	lanes := make([][]int, min(writers, max(len(commands), 1)))
 	for i, words := range commands {
@@ -121,7 +93,7 @@ func (c *Conn) writePoints(commands [][][]byte, write func(t *geoindex.Tables, i
 		lane := proto.KeyHash(words[1]) % uint64(len(lanes))
 		lanes[lane] = append(lanes[lane], i)
 	}
-	c.runTasks(len(lanes), 0, func(t *geoindex.Tables) {
+	p.runTasks(len(lanes), 0, func(t *geoindex.Tables) {
 		mine := lanes[0]
 		lanes = lanes[1:]
 		for ; len(mine) > 0 && failed == nil; mine = mine[1:] {
@@ -135,28 +107,31 @@ func (c *Conn) writePoints(commands [][][]byte, write func(t *geoindex.Tables, i
 		}
 		return reply()
 	})
+	return proceed
 }
 
 // writeString has the key's primary execute a command after the index has been prepared for the
 // result. It returns the previous string and the reply.
-func (c *Conn) writeString(t *geoindex.Tables, words [][]byte, at int) (was, reply []byte, err error) {
+func (p *points) writeString(t *geoindex.Tables, words [][]byte, rule redis.PointRule) (was, reply []byte, err error) {
 	key := redis.StringKey(words[1])
 	next := func(old []byte) []byte {
-		switch at {
-		case keeps:
+		switch rule {
+		case redis.PointKept:
 			return old
-		case removes:
+		case redis.PointRemoved:
 			return nil
+		case redis.PointInWord3:
+			return words[3]
 		}
-		return words[at]
+		return words[2]
 	}
 	err = t.Change(key, next, func(old []byte) (done bool, err error) {
 		guard := [][]byte{[]byte(redis.IfStill), words[1], []byte("1"), old}
 		if old == nil {
 			guard[2] = []byte("0")
 		}
-		req := proto.RedisRequest{HashKey: key.Hash, V3: c.v3, Commands: resp.AppendCommand(nil, append(guard, words...)...)}
-		r := []geoindex.Request{{Code: proto.CodeRedisWrite, Hash: proto.KeyHash(key.Hash), Args: req.AppendArgs(nil)}}
+		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, append(guard, words...)...)}
+		r := []geoindex.Request{{Code: proto.CodeRedisWrite, Hash: proto.KeyHash(key.Hash), Args: p.conn.encode(nil, key.Hash, &req)}}
 		if t.Store.Do(r); r[0].Err != nil {
 			return false, r[0].Err
 		}

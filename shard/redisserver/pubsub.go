@@ -36,24 +36,6 @@ var subscriptionNames = [...]struct{ subscribe, unsubscribe, message string }{
 	pubsub.ShardChannel: {"ssubscribe", "sunsubscribe", "smessage"},
 }
 
-func init() {
-	for i, names := range subscriptionNames {
-		kind := pubsub.Kind(i)
-		var keys redis.Keys
-		if kind == pubsub.ShardChannel {
-			keys = redis.Keys{First: 1, Last: -1, Step: 1}
-		}
-		register(
-			connCommand{name: names.subscribe, arity: -2, group: "pub/sub", keys: keys, barrier: true,
-				run: func(c *Conn, words [][]byte) bool { return c.subscriber().subscribe(kind, words[1:]) }},
-			connCommand{name: names.unsubscribe, arity: -1, group: "pub/sub", keys: keys, barrier: true,
-				run: func(c *Conn, words [][]byte) bool { return c.subscriber().unsubscribe(kind, words[1:]) }},
-		)
-	}
-	register(connCommand{name: "pubsub", arity: -2, group: "pub/sub", barrier: true, run: queryPubSub,
-		note: "CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB, for the whole cluster"})
-}
-
 // maxUnsentMessages is the size of unread output at which a subscriber is disconnected.
 const maxUnsentMessages = 32 << 20
 
@@ -102,34 +84,25 @@ func (s *subscriber) clear() {
 	}
 }
 
-// intercepts answers the commands that differ while a RESP2 connection has subscriptions, and
-// reports whether it has. s may be nil.
-func (s *subscriber) intercepts(own *connCommand, words [][]byte) bool {
-	if channels, patterns, shards := s.counts(); channels+patterns+shards == 0 || s.conn.v3 {
-		return false
-	}
-	name := strings.ToLower(string(words[0]))
-	switch {
-	case name == "ping" && len(words) <= 2:
-		s.conn.say(func(w *resp.Writer) {
-			w.Array(2)
-			w.Text("pong")
-			w.Bulk(bytes.Join(words[1:], nil))
-		})
-	case name == "ping", name == "quit", name == "reset", own != nil && strings.HasSuffix(name, "subscribe"):
-		return false
-	default:
-		s.conn.fail("ERR Can't execute '" + name +
-			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	}
-	return true
+// restricts reports whether the connection is limited to the commands about subscriptions. s may be
+// nil.
+func (s *subscriber) restricts() bool {
+	channels, patterns, shards := s.counts()
+	return channels+patterns+shards > 0 && !s.conn.v3
 }
 
-func (s *subscriber) subscribe(kind pubsub.Kind, words [][]byte) bool {
-	c, names := s.conn, texts(words)
+func subscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
+	return func(c *Conn, cmd *command) verdict { return c.subscriber().subscribe(kind, texts(cmd.words[1:])) }
+}
+
+func unsubscribe(kind pubsub.Kind) func(*Conn, [][]byte, *resp.Writer) {
+	return func(c *Conn, words [][]byte, w *resp.Writer) { c.subscriber().unsubscribe(kind, texts(words[1:]), w) }
+}
+
+func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
+	c := s.conn
 	if !s.Fits(kind, names) {
-		c.fail("ERR a connection may have 64 MiB of subscriptions, among them 10000 patterns of at most 1 KiB")
-		return true
+		return "ERR a connection may have 64 MiB of subscriptions, among them 10000 patterns of at most 1 KiB"
 	}
 	c.withReadPermission(func(failure []byte, reply func([]byte)) {
 		// Each message is checked as well, so subscribing need not fail with the partition.
@@ -139,29 +112,25 @@ func (s *subscriber) subscribe(kind pubsub.Kind, words [][]byte) bool {
 		}
 		w := resp.Writer{V3: c.v3}
 		for _, name := range names {
-			s.Hub().Subscribe(&s.Subscriber, kind, name, c.table.Name)
+			s.Hub().Subscribe(&s.Subscriber, kind, name, c.db.table.Name)
 			s.confirm(&w, kind, subscriptionNames[kind].subscribe, &name)
 		}
 		reply(w.B)
 	})
-	return true
+	return proceed
 }
 
-func (s *subscriber) unsubscribe(kind pubsub.Kind, words [][]byte) bool {
-	names := texts(words)
+func (s *subscriber) unsubscribe(kind pubsub.Kind, names []string, w *resp.Writer) {
 	if len(names) == 0 {
 		names = s.Names(kind)
 	}
-	s.conn.say(func(w *resp.Writer) {
-		if len(names) == 0 {
-			s.confirm(w, kind, subscriptionNames[kind].unsubscribe, nil)
-		}
-		for _, name := range names {
-			s.Hub().Unsubscribe(&s.Subscriber, kind, name)
-			s.confirm(w, kind, subscriptionNames[kind].unsubscribe, &name)
-		}
-	})
-	return true
+	if len(names) == 0 {
+		s.confirm(w, kind, subscriptionNames[kind].unsubscribe, nil)
+	}
+	for _, name := range names {
+		s.Hub().Unsubscribe(&s.Subscriber, kind, name)
+		s.confirm(w, kind, subscriptionNames[kind].unsubscribe, &name)
+	}
 }
 
 func texts(words [][]byte) []string {
@@ -199,7 +168,7 @@ func beginPush(w *resp.Writer, n int) {
 // client's own PUBLISH, unless the connection is blocked.
 func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []byte) bool {
 	c := s.conn
-	for len(s.held) > 0 && s.held[0].answer < c.first {
+	for len(s.held) > 0 && s.held[0].answer < c.replies.first {
 		s.heldBytes, s.held = s.heldBytes-s.held[0].size, s.held[1:]
 	}
 	if c.ending == nil && s.Unsent()+s.heldBytes > maxUnsentMessages {
@@ -208,7 +177,7 @@ func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []b
 	if c.ending != nil {
 		return false
 	}
-	w, now := resp.Writer{V3: c.v3}, c.next == len(c.pending) || c.blocked != nil
+	w, now := resp.Writer{V3: c.v3}, c.replies.idle() || c.blocked != nil
 	if now {
 		w.B = c.host.Out()
 	}
@@ -224,7 +193,7 @@ func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []b
 	if w.Bulk(payload); now {
 		c.host.SetOut(w.B)
 	} else {
-		s.held = append(s.held, heldMessage{c.queueReply(answer{text: w.B}), len(w.B)})
+		s.held = append(s.held, heldMessage{c.replies.add(answer{text: w.B}), len(w.B)})
 		s.heldBytes += len(w.B)
 	}
 	return true
@@ -251,30 +220,18 @@ func (c *Conn) withReadPermission(answer func(failure []byte, reply func([]byte)
 		return
 	}
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.NotifyFlags))}
-	call := c.prepare(0, 0, false, c.layout.HashKey(nil), &req)
+	call := c.prepare(0, 0, false, c.db.layout.HashKey(nil), &req)
 	call.then = func(_, failure []byte) {
 		if !c.closed {
 			answer(failure, reply)
 		}
 	}
-	c.start(call)
+	c.calls.start(call)
 }
 
-// replyLater returns the function that answers the current command. The connection processes no
-// other command until it is called.
-func (c *Conn) replyLater() func(text []byte) {
-	number := c.queueReply(answer{left: 1})
-	c.alone++
-	return func(text []byte) {
-		if !c.closed {
-			c.alone--
-			c.answered(number, 0, text)
-			c.publish()
-		}
-	}
-}
-
-func queryPubSub(c *Conn, words [][]byte) bool {
+// queryPubSub answers PUBSUB. In a transaction it runs when it is queued.
+func queryPubSub(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	sub, args := strings.ToLower(string(words[1])), texts(words[2:])
 	q := &pubsub.Query{Pattern: "*"}
 	if strings.HasPrefix(sub, "shard") {
@@ -290,25 +247,23 @@ func queryPubSub(c *Conn, words [][]byte) bool {
 	case sub == "numpat" && len(args) == 0:
 		q.Kind, q.List = pubsub.Pattern, true
 	default:
-		c.fail("ERR unknown subcommand or wrong number of arguments for '" + string(words[1]) + "'")
-		return true
+		return verdict("ERR unknown subcommand or wrong number of arguments for '" + string(words[1]) + "'")
 	}
 	if len(q.Pattern) > pubsub.MaxPatternBytes {
-		c.fail("ERR the pattern is longer than 1 KiB")
-		return true
+		return "ERR the pattern is longer than 1 KiB"
 	}
 	c.withReadPermission(func(failure []byte, reply func([]byte)) {
 		if failure != nil {
-			reply(failure)
+			reply(c.transaction.hold(failure))
 			return
 		}
 		host, req := c.host.(broker), &pubsub.Request{Query: q}
 		if host.Restricted() {
-			req.Table = c.table.Name
+			req.Table = c.db.table.Name
 		}
-		host.Broadcast(req, func(r *pubsub.Result) { reply(queryReply(q, r)) })
+		host.Broadcast(req, func(r *pubsub.Result) { reply(c.transaction.hold(queryReply(q, r))) })
 	})
-	return true
+	return proceed
 }
 
 func queryReply(q *pubsub.Query, r *pubsub.Result) []byte {

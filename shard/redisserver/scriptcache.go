@@ -92,12 +92,5 @@ func (s *scriptCache) flush(table string) {
 	}
 }
 
-// scriptLookup is the state of the requests for which the connection's next command waits.
-type scriptLookup struct {
-	command       uint64 // hash of that command
-	active, ready bool
-	result        scriptResult
-}
-
 // scriptResult is the source of a script or the reply to SCRIPT, or else an error reply.
 type scriptResult struct{ text, failure []byte }

@@ -11,8 +11,7 @@ import (
 // followScript prepares the call of a script for two replies after which it is sent again. A user
 // without the write permission may run a script that only reads. And a script that declares no key
 // runs in the partition of the first key that it uses; no other command may be in flight then.
-func (c *Conn) followScript(call *Call, keys int) {
-	unrouted := keys == 0 && !c.layout.Single
+func followScript(c *Conn, call *Call, unrouted bool) {
 	if unrouted {
 		call.alone = true
 		c.alone++
@@ -25,13 +24,13 @@ func (c *Conn) followScript(call *Call, keys int) {
 		}
 		switch key, ok := redis.ScriptKey(reply); {
 		case ok && unrouted:
-			unrouted, req.HashKey = false, c.layout.HashKey(key)
-			c.rehash(call, req.HashKey)
+			unrouted, req.HashKey = false, c.db.layout.HashKey(key)
+			c.calls.rehash(call, req.HashKey)
 		case call.write && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
 			denial, req.Commands = bytes.Clone(reply), asReadOnly(req.Commands)
-			*c.busyWith(call)--
+			*c.calls.busyWith(call)--
 			call.Code, call.write = proto.CodeRedisRead, false
-			*c.busyWith(call)++
+			*c.calls.busyWith(call)++
 		case denial != nil && redis.ScriptNeedsWrite(reply):
 			return denial, true
 		default:

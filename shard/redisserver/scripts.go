@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"hash/maphash"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,30 +16,35 @@ import (
 // are records of the table (redis.ScriptStore), which is how every server finds them, also after a
 // fail-over. A connection accepts no further command while it looks a script up.
 
-func init() {
-	// control: they have to look up their script also inside MULTI, and then queue themselves.
-	for _, name := range []string{"eval", "eval_ro", "evalsha", "evalsha_ro"} {
-		cmd := redis.Find([]byte(name))
-		register(connCommand{name: name, arity: cmd.Arity, group: cmd.Group, control: true, run: evalCommand})
-	}
-	register(connCommand{name: "script", arity: -2, group: redis.ScriptGroup, control: true, run: scriptCommand, note: "LOAD, EXISTS, FLUSH, KILL; for the selected database"})
+// scriptFinder finds and stores the scripts of a connection.
+type scriptFinder struct {
+	conn  *Conn
+	cache *scriptCache
+	scriptLookup
 }
 
-// awaitScript runs start once for a command, and reports whether it has called done. Until then the
-// command has to return false, and is called again.
-func (c *Conn) awaitScript(words [][]byte, start func(done func(scriptResult))) (result scriptResult, ready bool) {
+// scriptLookup is the state of the requests for which the connection's next command waits.
+type scriptLookup struct {
+	command       uint64 // hash of that command
+	active, ready bool
+	result        scriptResult
+}
+
+// await runs start once for a command, and reports whether it has called done. Until then the
+// command has to be postponed.
+func (s *scriptFinder) await(words [][]byte, start func(done func(scriptResult))) (result scriptResult, ready bool) {
 	command := maphash.Bytes(keySeed, resp.AppendCommand(nil, words...))
-	if s := &c.script; !s.active || s.ready && s.command != command { // the earlier one failed meanwhile
-		*s = scriptLookup{command: command, active: true}
+	if !s.active || s.ready && s.command != command { // the earlier one failed meanwhile
+		s.scriptLookup = scriptLookup{command: command, active: true}
 		start(func(result scriptResult) {
 			s.result, s.ready = result, true
-			c.flushReplies()
+			s.conn.flushReplies()
 		})
 	}
-	if !c.script.ready || c.script.command != command {
+	if !s.ready || s.command != command {
 		return result, false
 	}
-	result, c.script = c.script.result, scriptLookup{}
+	result, s.scriptLookup = s.result, scriptLookup{}
 	return result, true
 }
 
@@ -51,13 +55,14 @@ const (
 	keepTimeout    = time.Second
 )
 
-// askScriptStore sends an operation of redis.ScriptStore. reached is false if the reply is an error
+// ask sends an operation of redis.ScriptStore. reached is false if the reply is an error
 // of the request, not of the operation.
-func (c *Conn) askScriptStore(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
+func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
+	c := s.conn
 	words := append([][]byte{[]byte(redis.ScriptStore), []byte(redis.ScriptsKey), []byte(operation)}, args...)
-	req := proto.RedisRequest{HashKey: c.layout.HashKey(words[1]), Commands: resp.AppendCommand(nil, words...)}
+	hash, req := c.db.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
 	call := c.calls.new()
-	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(req.HashKey), req.AppendArgs(call.Args)
+	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encode(call.Args, hash, &req)
 	if redis.Find(words[0]).Writes(words) {
 		call.Code, call.write = proto.CodeRedisWrite, true
 	}
@@ -79,17 +84,16 @@ func (c *Conn) askScriptStore(timeout time.Duration, then func(reply []byte, rea
 	if seq := call.Seq; timeout < RequestTimeout {
 		c.host.After(timeout, func() {
 			if !c.closed && c.calls.find(seq) == call {
-				c.returned(call)
-				c.finish(call, errorText(proto.ErrTimeout))
+				c.calls.abandon(call)
 			}
 		})
 	}
-	c.start(call)
+	c.calls.start(call)
 }
 
-// scriptID returns the cache key of a SHA-1. ok is false if it has the wrong length.
-func (c *Conn) scriptID(sha []byte) (id scriptID, ok bool) {
-	id.table = c.table.Name
+// id returns the cache key of a SHA-1. ok is false if it has the wrong length.
+func (s *scriptFinder) id(sha []byte) (id scriptID, ok bool) {
+	id.table = s.conn.db.table.Name
 	for i, b := range sha[:min(len(sha), shaLength)] {
 		if b >= 'A' && b <= 'Z' {
 			b |= 0x20
@@ -99,142 +103,122 @@ func (c *Conn) scriptID(sha []byte) (id scriptID, ok bool) {
 	return id, len(sha) == shaLength
 }
 
-// refuseScript replies with an error that also aborts a transaction.
-func (c *Conn) refuseScript(text string) bool {
-	if c.transaction != nil {
-		c.transaction.bad = true
-	}
-	c.fail(text)
-	return true
-}
-
-const noScriptsOnPoints = "ERR scripts are not allowed on a table of points, see redis.geo"
-
-// evalCommand handles EVAL and its variants.
-func evalCommand(c *Conn, words [][]byte) bool {
-	cmd, keys := redis.Find(words[0]), 0
-	switch {
-	case c.index != nil:
-		return c.refuseScript(noScriptsOnPoints)
-	case !cmd.EachKey(words, func(int) bool { keys++; return true }):
-		return c.refuseScript(redis.BadCount(words, cmd))
-	case keys == 0 && !c.layout.Single && c.transaction == nil && c.next < len(c.pending):
-		return false // it may use any key, see followScript
-	}
-	bySHA := strings.HasPrefix(cmd.Name, "evalsha")
-	found, ready := c.findScript(words, bySHA)
-	switch {
-	case !ready:
-		return false
-	case !bySHA:
-	case found.failure == nil:
-		name := "eval"
-		if !cmd.Write {
-			name = "eval_ro"
+// evalHandler returns the handler of EVAL or a variant. withSource, unless empty, is the command
+// that replaces one which names its script by a SHA-1.
+func evalHandler(withSource string) handler {
+	eval := func(c *Conn, cmd *command) verdict {
+		unrouted := cmd.at.Keys == 0 && !c.db.layout.Single
+		if unrouted && !cmd.queued && !c.replies.idle() {
+			return postpone // it may use any key, see followScript
 		}
-		words = append([][]byte{[]byte(name), found.text}, words[2:]...)
-		cmd = redis.Find(words[0])
-	case c.transaction == nil || !bytes.Equal(found.failure, noScript): // EXEC reports NOSCRIPT
-		return c.refuseScript(string(found.failure[1 : len(found.failure)-2]))
+		switch found, ready := c.scripts.find(cmd.words, withSource != ""); {
+		case !ready:
+			return postpone
+		case withSource == "":
+		case found.failure == nil:
+			cmd.words, cmd.raw = append([][]byte{[]byte(withSource), found.text}, cmd.words[2:]...), nil
+		case !cmd.queued || !bytes.Equal(found.failure, noScript): // EXEC reports NOSCRIPT
+			return verdict(found.failure[1 : len(found.failure)-2])
+		}
+		if cmd.queued {
+			return queueForPrimary(c, cmd)
+		}
+		call := c.callFor(cmd)
+		followScript(c, call, unrouted)
+		c.calls.start(call)
+		return proceed
 	}
-	raw := resp.AppendCommand(nil, words...)
-	if c.transaction != nil {
-		c.queue(words, raw)
-		return true
-	}
-	return c.data(cmd, words, raw)
+	return handler{run: eval, queue: eval}
 }
 
 var noScript = []byte("-" + redis.NoScript + "\r\n")
 
-// findScript returns the source for EVALSHA, or stores that of EVAL.
-func (c *Conn) findScript(words [][]byte, bySHA bool) (found scriptResult, ready bool) {
+// find returns the source for EVALSHA, or stores that of EVAL.
+func (s *scriptFinder) find(words [][]byte, bySHA bool) (found scriptResult, ready bool) {
 	sha := words[1]
 	if !bySHA {
 		sha = []byte(redis.ScriptSHA(words[1]))
 	}
-	id, ok := c.scriptID(sha)
+	id, ok := s.id(sha)
 	if !ok {
 		return scriptResult{failure: noScript}, true
 	}
-	entry, cached := c.server.scripts.get(id)
-	if cached && !c.script.active && c.server.scripts.now() < entry.until {
+	entry, cached := s.cache.get(id)
+	if cached && !s.active && s.cache.now() < entry.until {
 		return scriptResult{text: entry.source}, true
 	}
-	return c.awaitScript(words, func(done func(scriptResult)) {
+	return s.await(words, func(done func(scriptResult)) {
 		switch {
 		case cached:
-			c.recheckScript(id, entry, bySHA, done)
+			s.recheck(id, entry, bySHA, done)
 		case bySHA:
-			c.fetchScript(id, done)
+			s.fetch(id, done)
 		default:
-			c.keepScript(id, bytes.Clone(words[1]), done)
+			s.keep(id, bytes.Clone(words[1]), done)
 		}
 	})
 }
 
 // leaseEnd is the end of a lease that begins before its request is sent.
-func (c *Conn) leaseEnd() int64 { return c.server.scripts.now() + int64(scriptLease) }
+func (s *scriptFinder) leaseEnd() int64 { return s.cache.now() + int64(scriptLease) }
 
-func (c *Conn) fetchScript(id scriptID, done func(scriptResult)) {
-	until := c.leaseEnd()
-	c.askScriptStore(RequestTimeout, func(reply []byte, _ bool) {
-		_, source, _ := bytes.Cut(reply, []byte("\r\n"))
-		source = bytes.TrimSuffix(source, []byte("\r\n"))
+func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
+	until := s.leaseEnd()
+	s.ask(RequestTimeout, func(reply []byte, _ bool) {
+		stored, _, _ := resp.Cut(reply)
+		source := stored.Text
 		switch {
 		case reply[0] == '-':
 			done(scriptResult{failure: reply})
-		case redis.Empty(reply), redis.ScriptSHA(source) != string(id.sha[:]): // native clients can write the record
+		case !stored.IsString(), redis.ScriptSHA(source) != string(id.sha[:]): // native clients can write the record
 			done(scriptResult{failure: noScript})
 		default:
-			c.server.scripts.put(id, cachedScript{source: source, until: until})
+			s.cache.put(id, cachedScript{source: source, until: until})
 			done(scriptResult{text: source})
 		}
 	}, redis.ScriptGet, id.sha[:])
 }
 
-// keepScript stores the script of an EVAL. The script runs even if that fails.
-func (c *Conn) keepScript(id scriptID, source []byte, done func(scriptResult)) {
-	until := c.leaseEnd()
-	c.askScriptStore(keepTimeout, func(reply []byte, reached bool) {
+// keep stores the script of an EVAL. The script runs even if that fails.
+func (s *scriptFinder) keep(id scriptID, source []byte, done func(scriptResult)) {
+	until := s.leaseEnd()
+	s.ask(keepTimeout, func(reply []byte, reached bool) {
 		if !reached {
-			c.server.scripts.put(id, cachedScript{source: source, until: c.leaseEnd(), local: true})
+			s.cache.put(id, cachedScript{source: source, until: s.leaseEnd(), local: true})
 		} else if reply[0] != '-' {
-			c.server.scripts.put(id, cachedScript{source: source, until: until})
+			s.cache.put(id, cachedScript{source: source, until: until})
 		}
 		done(scriptResult{text: source})
 	}, redis.ScriptKeep, source)
 }
 
-// recheckScript renews the lease of a cached script, unless it has been flushed.
-func (c *Conn) recheckScript(id scriptID, entry cachedScript, bySHA bool, done func(scriptResult)) {
-	entry.until = c.leaseEnd()
-	c.askScriptStore(recheckTimeout, func(reply []byte, _ bool) {
+// recheck renews the lease of a cached script, unless it has been flushed.
+func (s *scriptFinder) recheck(id scriptID, entry cachedScript, bySHA bool, done func(scriptResult)) {
+	entry.until = s.leaseEnd()
+	s.ask(recheckTimeout, func(reply []byte, _ bool) {
 		switch states := scriptStates(reply); {
 		case len(states) != 1:
-			entry.until = c.leaseEnd()
+			entry.until = s.leaseEnd()
 		case states[0] == redis.ScriptStored:
 			entry.local = false
 		case states[0] == redis.ScriptAbsent && bySHA && !entry.local:
-			c.server.scripts.forget(id)
+			s.cache.forget(id)
 			done(scriptResult{failure: noScript})
 			return
 		default:
-			c.keepScript(id, entry.source, done)
+			s.keep(id, entry.source, done)
 			return
 		}
-		c.server.scripts.put(id, entry)
+		s.cache.put(id, entry)
 		done(scriptResult{text: entry.source})
 	}, redis.ScriptStatus, id.sha[:])
 }
 
 // scriptStates decodes the reply to redis.ScriptStatus. An error gives nil.
 func scriptStates(reply []byte) (states []int) {
-	if reply[0] == '*' {
-		for _, field := range bytes.Fields(reply)[1:] {
-			state, _ := strconv.Atoi(string(field[1:]))
-			states = append(states, state)
-		}
+	array, _ := resp.Decode(reply)
+	for _, state := range array.Items {
+		states = append(states, int(state.Int()))
 	}
 	return states
 }
@@ -249,24 +233,23 @@ var scriptHelp = []string{
 
 // scriptCommand handles SCRIPT. In a transaction, LOAD and EXISTS are executed when they are
 // queued, so that a later EVALSHA of the transaction finds its script.
-func scriptCommand(c *Conn, words [][]byte) bool {
+func scriptCommand(c *Conn, cmd *command) verdict {
+	words := cmd.words
 	sub, args := strings.ToLower(string(words[1])), words[2:]
 	var w resp.Writer
 	var start func(done func(scriptResult))
 	switch {
-	case c.index != nil:
-		return c.refuseScript(noScriptsOnPoints)
 	case sub == "load" && len(args) == 1:
-		start = func(done func(scriptResult)) { c.loadScript(bytes.Clone(args[0]), done) }
+		start = func(done func(scriptResult)) { c.scripts.load(bytes.Clone(args[0]), done) }
 	case sub == "exists" && len(args) > 0:
-		start = func(done func(scriptResult)) { c.scriptsExist(args, done) }
+		start = func(done func(scriptResult)) { c.scripts.exist(args, done) }
 	case sub == "flush" && (len(args) > 1 || len(args) == 1 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[0])))):
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-	case sub == "flush" && c.transaction != nil:
-		c.queueOwn(flushScriptsAfterExec)
-		return true
+	case sub == "flush" && cmd.queued:
+		c.sayText(c.transaction.addLocal(c.scripts.flushAfterExec))
+		return proceed
 	case sub == "flush":
-		start = c.flushScripts
+		start = c.scripts.flush
 	case sub == "kill" && len(args) == 0: // Redis accepts it only after 5 seconds, which no script reaches
 		w.Error("NOTBUSY No scripts in execution right now.")
 	case sub == "help" && len(args) == 0:
@@ -275,65 +258,53 @@ func scriptCommand(c *Conn, words [][]byte) bool {
 			w.Status(line)
 		}
 	case slices.Contains([]string{"load", "exists", "kill", "help"}, sub):
-		return c.refuseScript("ERR wrong number of arguments for 'script|" + sub + "' command")
+		return verdict("ERR wrong number of arguments for 'script|" + sub + "' command")
 	default:
-		return c.refuseScript("ERR unknown subcommand '" + string(words[1]) + "'. Try SCRIPT HELP.")
+		return verdict("ERR unknown subcommand '" + string(words[1]) + "'. Try SCRIPT HELP.")
 	}
 	if start != nil {
-		result, ready := c.awaitScript(words, start)
+		result, ready := c.scripts.await(words, start)
 		if !ready {
-			return false
+			return postpone
 		}
 		w.B = result.text
 	}
-	reply := func(_ *Conn, _ [][]byte, out *resp.Writer) { out.B = append(out.B, w.B...) }
-	if c.transaction != nil {
-		c.queueOwn(reply)
-	} else {
-		c.say(func(out *resp.Writer) { reply(c, nil, out) })
-	}
-	return true
+	c.sayText(c.transaction.hold(w.B))
+	return proceed
 }
 
-// queueOwn adds a reply to the transaction that tell writes after EXEC.
-func (c *Conn) queueOwn(tell func(*Conn, [][]byte, *resp.Writer)) {
-	t := c.transaction
-	t.own = append(t.own, queuedConnCommand{at: t.count, own: &connCommand{name: "script", tell: tell}})
-	c.say(func(w *resp.Writer) { w.Status("QUEUED") })
-}
-
-func (c *Conn) loadScript(source []byte, done func(scriptResult)) {
-	id, _ := c.scriptID([]byte(redis.ScriptSHA(source)))
-	entry := cachedScript{source: source, until: c.leaseEnd()}
+func (s *scriptFinder) load(source []byte, done func(scriptResult)) {
+	id, _ := s.id([]byte(redis.ScriptSHA(source)))
+	entry := cachedScript{source: source, until: s.leaseEnd()}
 	loaded := func(reply []byte, _ bool) {
 		if reply[0] != '-' {
-			c.server.scripts.put(id, entry)
+			s.cache.put(id, entry)
 		}
 		done(scriptResult{text: reply})
 	}
-	c.askScriptStore(RequestTimeout, func(reply []byte, reached bool) {
+	s.ask(RequestTimeout, func(reply []byte, reached bool) {
 		if entry.local = bytes.Equal(reply, errorText(proto.ErrACLDeny)); entry.local {
-			c.askScriptStore(RequestTimeout, loaded, redis.ScriptCheck, source)
+			s.ask(RequestTimeout, loaded, redis.ScriptCheck, source)
 		} else {
 			loaded(reply, reached)
 		}
 	}, redis.ScriptLoad, source)
 }
 
-func (c *Conn) scriptsExist(names [][]byte, done func(scriptResult)) {
+func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
 	ids, shas := make([]scriptID, len(names)), make([][]byte, len(names))
 	for i, name := range names {
-		if id, ok := c.scriptID(name); ok {
+		if id, ok := s.id(name); ok {
 			ids[i] = id
 		}
 		shas[i] = ids[i].sha[:]
 	}
-	c.askScriptStore(RequestTimeout, func(reply []byte, _ bool) {
+	s.ask(RequestTimeout, func(reply []byte, _ bool) {
 		if states := scriptStates(reply); len(states) == len(ids) {
 			var w resp.Writer
 			w.Array(len(ids))
 			for i, id := range ids {
-				entry, _ := c.server.scripts.get(id)
+				entry, _ := s.cache.get(id)
 				w.Yes(states[i] != redis.ScriptAbsent || entry.local)
 			}
 			reply = w.B
@@ -342,27 +313,29 @@ func (c *Conn) scriptsExist(names [][]byte, done func(scriptResult)) {
 	}, redis.ScriptStatus, shas...)
 }
 
-// flushScripts deletes the stored scripts, and waits until the leases of all servers have ended.
-func (c *Conn) flushScripts(done func(scriptResult)) {
-	c.askScriptStore(RequestTimeout, func(reply []byte, _ bool) {
+// flush deletes the stored scripts, and waits until the leases of all servers have ended.
+func (s *scriptFinder) flush(done func(scriptResult)) {
+	c := s.conn
+	s.ask(RequestTimeout, func(reply []byte, _ bool) {
 		if reply[0] == '-' {
 			done(scriptResult{text: reply})
 			return
 		}
 		c.host.After(scriptLease, func() {
-			if c.server.scripts.flush(c.table.Name); !c.closed {
+			if s.cache.flush(c.db.table.Name); !c.closed {
 				done(scriptResult{text: reply})
 			}
 		})
 	}, redis.ScriptFlush)
 }
 
-// flushScriptsAfterExec is SCRIPT FLUSH in a transaction. The next command waits for it.
-func flushScriptsAfterExec(c *Conn, _ [][]byte, w *resp.Writer) {
+// flushAfterExec is SCRIPT FLUSH in a transaction. The next command waits for it.
+func (s *scriptFinder) flushAfterExec(w *resp.Writer) {
+	c := s.conn
 	c.alone++
 	c.host.After(0, func() {
 		if !c.closed {
-			c.flushScripts(func(scriptResult) {
+			s.flush(func(scriptResult) {
 				c.alone--
 				c.flushReplies()
 			})

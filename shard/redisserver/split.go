@@ -10,80 +10,84 @@ import (
 // does not hold the event loop.
 const splitWindow = 1000
 
-// split executes a command key by key.
-func (c *Conn) split(cmd *redis.Command, words [][]byte) {
-	if (len(words)-1)%cmd.Keys.Step != 0 {
-		c.fail(cmd.ArityError(words[0]))
-		return
-	}
-	n := (len(words) - 1) / cmd.Keys.Step
-	number := c.queueReply(answer{left: n, write: cmd.Write, split: cmd.Split, parts: make([][]byte, n)})
-	if cmd.Write {
-		c.stores.addSpread(number)
-	}
-	if n <= splitWindow {
-		for i := range n {
-			c.startPart(cmd, words, number, i)
-		}
-		return
-	}
-	c.wide = &wideCommand{cmd: cmd, words: instead(cmd.Name, words[1:]), number: number}
-	c.alone++
-	c.startParts()
-}
+// splitCommand is a command that is executed key by key.
+type splitCommand struct {
+	conn   *Conn
+	cmd    *redis.Command
+	words  [][]byte
+	number uint64 // of its reply
 
-func (c *Conn) startPart(cmd *redis.Command, words [][]byte, number uint64, i int) {
-	if cmd.Name == "mget" {
-		c.get(number, i, words[1+i])
-		return
-	}
-	part := words[1+i*cmd.Keys.Step : 1+(i+1)*cmd.Keys.Step]
-	one := resp.AppendCommand(nil, append([][]byte{words[0]}, part...)...)
-	c.run(number, i, cmd.Write, c.layout.HashKey(part[0]), &proto.RedisRequest{Commands: one})
-}
-
-// wideCommand is a split command with parts that have yet to start. Later commands wait for those.
-type wideCommand struct {
-	cmd               *redis.Command
-	words             [][]byte
-	number            uint64
+	// These are used if it has more parts than splitWindow. Later commands then wait for the last
+	// part to start.
 	started, answered int
 	failed            bool // a part has failed, so no further one starts
 	scheduled         bool
 }
 
-// startParts fills the window of the wide command.
-func (c *Conn) startParts() {
-	w := c.wide
-	w.scheduled = false
-	n := len(c.answerOf(w.number).parts)
-	for end := w.answered + splitWindow; w.started < n && (w.started < end || w.failed); {
-		i := w.started
-		if w.started++; w.started == n {
+func split(c *Conn, cmd *command) verdict {
+	if (len(cmd.words)-1)%cmd.Keys.Step != 0 {
+		return verdict(cmd.ArityError(cmd.words[0]))
+	}
+	n := cmd.at.Keys
+	s := splitCommand{conn: c, cmd: cmd.Command, words: cmd.words}
+	s.number = c.replies.add(answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n)})
+	if cmd.write {
+		c.stores.addSpread(s.number)
+	}
+	if n <= splitWindow {
+		for i := range n {
+			s.startPart(i)
+		}
+		return proceed
+	}
+	c.wide = &splitCommand{conn: c, cmd: cmd.Command, words: cloneWords(cmd.words), number: s.number}
+	c.alone++
+	c.wide.fillWindow()
+	return proceed
+}
+
+func (s *splitCommand) startPart(i int) {
+	c, step := s.conn, s.cmd.Keys.Step
+	part := s.words[1+i*step : 1+(i+1)*step]
+	hash := c.db.layout.HashKey(part[0])
+	if s.cmd.Split == redis.List {
+		c.get(s.number, i, hash, part[0])
+		return
+	}
+	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
+	c.calls.start(c.prepare(s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
+}
+
+func (s *splitCommand) fillWindow() {
+	c := s.conn
+	s.scheduled = false
+	n := len(c.replies.at(s.number).parts)
+	for end := s.answered + splitWindow; s.started < n && (s.started < end || s.failed); {
+		i := s.started
+		if s.started++; s.started == n {
 			c.wide = nil
 			c.alone--
 		}
-		if w.failed {
-			c.answered(w.number, i, []byte(tryAgain))
+		if s.failed {
+			c.answered(s.number, i, []byte(tryAgain))
 		} else {
-			c.startPart(w.cmd, w.words, w.number, i)
+			s.startPart(i)
 		}
 	}
 }
 
-// partAnswered has further parts of the wide command start in a later turn of the loop.
-func (c *Conn) partAnswered(number uint64, text []byte) {
-	w := c.wide
-	if w == nil || w.number != number {
+// partAnswered has further parts start in a later turn of the loop. s may be nil.
+func (s *splitCommand) partAnswered(number uint64, text []byte) {
+	if s == nil || s.number != number {
 		return
 	}
-	w.answered++
-	w.failed = w.failed || text[0] == '-'
-	if !w.scheduled {
-		w.scheduled = true
+	s.answered++
+	s.failed = s.failed || text[0] == '-'
+	if c := s.conn; !s.scheduled {
+		s.scheduled = true
 		c.host.After(0, func() {
-			if c.wide == w && !c.closed {
-				c.startParts()
+			if c.wide == s && !c.closed {
+				s.fillWindow()
 			}
 		})
 	}

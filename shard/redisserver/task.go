@@ -34,54 +34,51 @@ var errGone = errors.New("the connection is closed")
 
 // runTasks runs work in n concurrent tasks and, when all have ended, replies with the result of
 // reply. No reply may be pending, and the connection processes no other command meanwhile.
-func (c *Conn) runTasks(n int, until int64, work func(*geoindex.Tables), reply func() []byte) {
-	number := c.queueReply(answer{left: 1})
-	c.alone++
-	c.tasksDone = func() {
-		c.alone--
-		c.answered(number, 0, reply())
-	}
+func (p *points) runTasks(n int, until int64, work func(*geoindex.Tables), reply func() []byte) {
+	c := p.conn
+	answer := c.replyLater()
+	p.done = func() { answer(reply()) }
 	for range n {
 		t := &task{conn: c, until: until}
 		t.next, t.stop = iter.Pull(func(yield func([]geoindex.Request) bool) {
 			t.yield = yield
 			work(&geoindex.Tables{Layout: c.server.Layout, Store: t})
 		})
-		c.tasks = append(c.tasks, t)
+		p.tasks = append(p.tasks, t)
 	}
 	c.host.Soon()
 }
 
-// resumeTasks runs each task whose replies have arrived until it needs more.
-func (c *Conn) resumeTasks() {
-	if len(c.tasks) == 0 {
+// resume runs each task whose replies have arrived until it needs more.
+func (p *points) resume() {
+	if len(p.tasks) == 0 {
 		return
 	}
-	for _, t := range slices.Clone(c.tasks) {
-		if t.waits > 0 || c.closed {
+	for _, t := range slices.Clone(p.tasks) {
+		if t.waits > 0 || p.conn.closed {
 			continue
 		}
 		requests, more := t.next()
 		if !more {
-			c.tasks = slices.DeleteFunc(c.tasks, func(other *task) bool { return other == t })
+			p.tasks = slices.DeleteFunc(p.tasks, func(other *task) bool { return other == t })
 		}
 		t.waits = len(requests)
 		for i := range requests {
 			t.send(&requests[i])
 		}
 	}
-	if len(c.tasks) == 0 && !c.closed {
-		done := c.tasksDone
-		c.tasksDone = nil
+	if len(p.tasks) == 0 && !p.conn.closed {
+		done := p.done
+		p.done = nil
 		done()
 	}
 }
 
-func (c *Conn) stopTasks() {
-	for _, t := range c.tasks {
+func (p *points) stop() {
+	for _, t := range p.tasks {
 		t.stop()
 	}
-	c.tasks = nil
+	p.tasks = nil
 }
 
 func (t *task) send(r *geoindex.Request) {
@@ -89,7 +86,7 @@ func (t *task) send(r *geoindex.Request) {
 	call := c.calls.new()
 	call.Code, call.Hash, call.Args, call.write = r.Code, r.Hash, r.Args, r.Code.IsWrite()
 	if r.Index {
-		call.table = c.index
+		call.table = c.db.index
 	}
 	call.then = func(result, failure []byte) {
 		if r.Result = bytes.Clone(result); failure != nil {
@@ -102,7 +99,7 @@ func (t *task) send(r *geoindex.Request) {
 			c.host.Soon()
 		}
 	}
-	c.start(call)
+	c.calls.start(call)
 }
 
 // noIndex is the error for a missing index table.
@@ -110,14 +107,6 @@ type noIndex string
 
 func (name noIndex) Error() string {
 	return "ERR_APP_NOT_EXIST there is no table " + string(name) + ", which redis.geo names as the index"
-}
-
-// conclude ends a call of a task.
-func (c *Conn) conclude(call *Call, result, failure []byte) {
-	*c.busyWith(call)--
-	call.then(result, failure)
-	call.then = nil
-	c.calls.end(call)
 }
 
 // Do and the following methods implement geoindex.Store.
@@ -145,7 +134,7 @@ func (t *task) Doubtful(err error) bool {
 var refusals = []proto.ErrCode{proto.ErrACLDeny, proto.ErrUnauthenticated, proto.ErrInvalidData, proto.ErrAppNotExist, proto.ErrBusy}
 
 func (t *task) Partitions() (int, error) {
-	index := t.conn.index
+	index := t.conn.db.index
 	if index.View().Map == nil { // any request waits until the table is known
 		key := []byte("\x00\x010")
 		probe := []geoindex.Request{{Index: true, Code: proto.CodeGet, Hash: proto.RawKeyHash(key), Args: proto.AppendBlobArg(nil, key)}}

@@ -2,7 +2,7 @@ package redisserver
 
 import (
 	"bytes"
-	"strconv"
+	"cmp"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
@@ -10,22 +10,25 @@ import (
 	"pegasus/shard/internal/routes"
 )
 
-// transaction holds the commands queued since MULTI.
+// transaction holds the commands queued since MULTI. Those with keys go to one primary as one
+// request, and the port answers the others when that reply arrives.
 type transaction struct {
-	commands []byte
+	commands []byte // for the primary
 	count    int
-	write    bool
-	pushes   bool   // see announces
 	hash     []byte // hash key of all keys; nil: no key yet
-	bad      bool   // a command was refused, so EXEC aborts
-	own      []queuedConnCommand
+	write    bool
+	pushes   bool // see redis.Announces
+	flushes  bool
+	bad      bool // a command was refused, so EXEC aborts
+
+	local []localCommand
+	held  int // bytes of the replies in local
 }
 
-// queuedConnCommand is a command without keys in a transaction.
-type queuedConnCommand struct {
-	at    int // number of data commands before it
-	own   *connCommand
-	words [][]byte
+// localCommand is a command of a transaction that the port answers.
+type localCommand struct {
+	at   int // number of the primary's commands before it
+	tell func(*resp.Writer)
 }
 
 // watch is a watched key with the digest of its contents.
@@ -35,197 +38,194 @@ type watch struct {
 }
 
 // maxTransaction bounds the bytes of a transaction.
-const maxTransaction = 8 << 20
+const (
+	maxTransaction     = 8 << 20
+	transactionTooLong = "ERR the transaction is longer than 8 MiB"
+)
 
-func multi(c *Conn, _ [][]byte) bool {
+func multi(c *Conn, _ *command) verdict {
 	if c.transaction != nil {
-		c.fail("ERR MULTI calls can not be nested")
-		return true
+		c.fail("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
+		return proceed
 	}
 	c.transaction = new(transaction)
-	c.ok()
-	return true
+	c.sayText(okReply)
+	return proceed
 }
 
-// queue takes a command into the transaction.
-func (c *Conn) queue(words [][]byte, raw []byte) {
-	t := c.transaction
-	refuse := func(text string) {
-		t.bad = true
-		c.fail(text)
+// place refuses a command that needs another hash key than the earlier ones.
+func (t *transaction) place(cmd *command) verdict {
+	if t.hash == nil && cmd.at.Keys > 0 {
+		t.hash = append([]byte{}, cmd.at.Hash...)
 	}
-	cmd := redis.Find(words[0])
-	if own := findConnCommand(words[0]); own != nil && own.waits && own.fits(len(words)) {
-		try, timeout := redis.NonBlocking(own.name, words)
-		if _, problem := timeoutOf(timeout); problem != "" {
-			refuse(problem)
-			return
-		}
-		cmd, words, raw = redis.Find(try[0]), try, resp.AppendCommand(nil, try...)
-	} else if cmd == nil || cmd.Group == "" {
-		if own := findConnCommand(words[0]); own != nil && own.tell != nil && own.fits(len(words)) {
-			t.own = append(t.own, queuedConnCommand{t.count, own, instead(own.name, words[1:])})
-			c.say(func(w *resp.Writer) { w.Status("QUEUED") })
-			return
-		} else if own != nil {
-			refuse("ERR '" + string(words[0]) + "' is not allowed in transactions")
-		} else {
-			refuse("ERR unknown command '" + string(words[0]) + "'")
-		}
-		return
-	}
-	if c.index != nil && ofPoints(cmd) {
-		refuse("ERR '" + cmd.Name + "' is not allowed in transactions on a table of points, see redis.geo")
-		return
-	}
-	if !cmd.AcceptsArity(len(words)) {
-		refuse(cmd.ArityError(words[0]))
-		return
-	}
-	if c.leavesDatabase(cmd, words) {
-		refuse(otherDatabase)
-		return
-	}
-	same := true
-	known := cmd.EachKey(words, func(i int) bool {
-		hash := c.layout.HashKey(words[i])
-		if t.hash == nil {
-			t.hash = append([]byte{}, hash...)
-		}
-		same = bytes.Equal(hash, t.hash)
-		return same
-	})
 	switch {
-	case !known:
-		refuse(redis.BadCount(words, cmd))
-	case !same:
-		refuse(redis.CrossSlot)
-	case len(t.commands)+len(raw) > maxTransaction:
-		refuse("ERR the transaction is longer than 8 MiB")
-	default:
-		if raw[0] == '*' {
-			t.commands = append(t.commands, raw...)
-		} else {
-			t.commands = resp.AppendCommand(t.commands, words...)
-		}
-		t.count++
-		t.write = t.write || cmd.Writes(words)
-		t.pushes = t.pushes || announces(cmd)
-		c.say(func(w *resp.Writer) { w.Status("QUEUED") })
+	case cmd.at.Within(t.hash):
+		return proceed
+	case cmd.Route == redis.ToTable:
+		return verdict(redis.NotInTransaction(cmd.words[0]))
 	}
+	return redis.CrossSlot
 }
 
-func exec(c *Conn, _ [][]byte) bool {
+// queueForPrimary adds a command to the request of the transaction.
+func queueForPrimary(c *Conn, cmd *command) verdict {
 	t := c.transaction
+	if other, words := cmd.Substitute(cmd.words); other != cmd.Command {
+		cmd.words, cmd.raw = words, nil
+	}
+	text := cmd.encoded()
+	if len(t.commands)+t.held+len(text) > maxTransaction {
+		return transactionTooLong
+	}
+	t.commands = append(t.commands, text...)
+	t.count++
+	t.write = t.write || cmd.write
+	t.pushes = t.pushes || cmd.Has(redis.Announces)
+	c.sayText(queuedReply)
+	return proceed
+}
+
+// queueLocal adds a command that handler.tell answers.
+func queueLocal(c *Conn, cmd *command) verdict {
+	tell, words := cmd.handler.tell, cloneWords(cmd.words)
+	c.sayText(c.transaction.addLocal(func(w *resp.Writer) { tell(c, words, w) }))
+	return proceed
+}
+
+// addLocal has tell write the next reply of the transaction, and returns the reply for now.
+func (t *transaction) addLocal(tell func(*resp.Writer)) []byte {
+	t.local = append(t.local, localCommand{t.count, tell})
+	return queuedReply
+}
+
+// hold keeps the reply to a command that had to run when it was queued, and returns the reply for
+// now. Outside a transaction t is nil, and that is the reply itself.
+func (t *transaction) hold(reply []byte) []byte {
 	if t == nil {
-		c.fail("ERR EXEC without MULTI")
-		return true
+		return reply
 	}
-	watched := c.watched
+	if t.held += len(reply); len(t.commands)+t.held > maxTransaction {
+		t.bad = true
+		return []byte("-" + transactionTooLong + "\r\n")
+	}
+	return t.addLocal(func(w *resp.Writer) { w.B = append(w.B, reply...) })
+}
+
+func exec(c *Conn, _ *command) verdict {
+	t, watched := c.transaction, c.watched
 	switch {
+	case t == nil:
+		return "ERR EXEC without MULTI"
 	case t.hash != nil:
 	case len(watched) > 0:
-		t.hash = c.layout.HashKey(watched[0].name)
+		t.hash = c.db.layout.HashKey(watched[0].name)
 	default:
-		t.hash = c.layout.HashKey(nil)
+		t.hash = c.db.layout.HashKey(nil)
 	}
-	if h := proto.KeyHash(t.hash); c.watching > 0 || c.busy[0][h%buckets] > 0 || t.pushes && c.storing(h) {
-		return false
+	h := proto.KeyHash(t.hash)
+	if c.watching > 0 || c.calls.reading(h) || t.pushes && c.stores.unanswered(h, &c.replies) {
+		return postpone
 	}
 	c.transaction, c.watched = nil, nil
 	switch {
 	case t.bad:
-		c.fail("EXECABORT Transaction discarded because of previous errors.")
-		return true
+		return "EXECABORT Transaction discarded because of previous errors."
 	case t.count == 0 && len(watched) == 0:
-		c.say(func(w *resp.Writer) { w.B = append(w.B, c.withOwn(t, []byte("*0\r\n"))...) })
-		return true
+		c.sayText(t.withLocal(nil, c.v3))
+		return proceed
 	}
 	req := proto.RedisRequest{Together: true}
-	for i := range watched {
-		if !bytes.Equal(c.layout.HashKey(watched[i].name), t.hash) || watched[i].table != c.table {
-			c.fail("CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint)
-			return true
+	for _, w := range watched {
+		if !bytes.Equal(c.db.layout.HashKey(w.name), t.hash) || w.table != c.db.table {
+			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
 		}
-		req.Commands = resp.AppendCommand(req.Commands, []byte(redis.Watched), watched[i].name, watched[i].digest)
+		req.Commands = resp.AppendCommand(req.Commands, []byte(redis.Watched), w.name, w.digest)
 	}
 	req.Commands = append(req.Commands, t.commands...)
-	call := c.prepare(c.queueReply(answer{left: 1}), 0, t.write, t.hash, &req)
+	call := c.prepare(c.replies.reserve(), 0, t.write, t.hash, &req)
 	if t.write {
 		c.stores.add(call.Hash, call.answer)
 	}
-	if len(t.own) == 0 {
-		c.start(call)
-		return true
+	if len(t.local) == 0 && !t.flushes {
+		c.calls.start(call)
+		return proceed
 	}
-	// These commands run when the reply arrives, and may read or change the connection's state.
-	call.turn = func(_ *Call, text []byte) ([]byte, bool) { return c.withOwn(t, text), true }
-	c.startAlone(call)
-	return true
+	if t.flushes {
+		auditFlush(c, c.db.table, "started")
+	}
+	// Local commands may read or change the connection's state, so no later command may have begun.
+	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+		head, replies, _ := resp.Cut(text)
+		outcome := cmp.Or(string(head.Text), "aborted")
+		if head.Kind == '*' && head.Len == t.count {
+			text, outcome = t.withLocal(replies, c.v3), "ok"
+		}
+		if t.flushes {
+			auditFlush(c, call.table, outcome)
+		}
+		return text, true
+	}
+	c.calls.startAlone(call)
+	return proceed
 }
 
-// withOwn inserts the replies to commands without keys into the reply of a transaction.
-func (c *Conn) withOwn(t *transaction, text []byte) []byte {
-	head, rest, _ := bytes.Cut(text, []byte("\r\n"))
-	if string(head) != "*"+strconv.Itoa(t.count) {
-		return text // it was not executed
-	}
-	w := resp.Writer{V3: c.v3}
-	w.Array(t.count + len(t.own))
-	own := t.own
+// withLocal runs the local commands, and returns the reply to EXEC for the primary's replies.
+func (t *transaction) withLocal(replies []byte, v3 bool) []byte {
+	w := resp.Writer{V3: v3}
+	w.Array(t.count + len(t.local))
+	local := t.local
 	for i := 0; i <= t.count; i++ {
-		for len(own) > 0 && own[0].at == i {
-			own[0].own.tell(c, own[0].words, &w)
-			own = own[1:]
+		for ; len(local) > 0 && local[0].at == i; local = local[1:] {
+			local[0].tell(&w)
 		}
-		n := resp.Size(rest)
-		w.B = append(w.B, rest[:n]...)
-		rest = rest[n:]
+		n := resp.Size(replies)
+		w.B = append(w.B, replies[:n]...)
+		replies = replies[n:]
 	}
 	return w.B
 }
 
-func discard(c *Conn, _ [][]byte) bool {
+func discard(c *Conn, _ *command) verdict {
 	if c.transaction == nil {
-		c.fail("ERR DISCARD without MULTI")
-		return true
+		return "ERR DISCARD without MULTI"
 	}
 	c.transaction, c.watched = nil, nil
-	c.ok()
-	return true
+	c.sayText(okReply)
+	return proceed
 }
 
-func watchKeys(c *Conn, words [][]byte) bool {
+func watchKeys(c *Conn, cmd *command) verdict {
 	if c.transaction != nil {
-		c.fail("ERR WATCH inside MULTI is not allowed")
-		return true
+		c.fail("ERR WATCH inside MULTI is not allowed") // unlike a refusal, it does not abort
+		return proceed
 	}
-	names := words[1:]
-	number := c.queueReply(answer{left: len(names), split: redis.All, parts: make([][]byte, len(names))})
+	names := cmd.words[1:]
+	number := c.replies.add(answer{left: len(names), split: redis.All, parts: make([][]byte, len(names))})
 	for i, name := range names {
-		w := &watch{name: append([]byte{}, name...), table: c.table}
+		w := &watch{name: append([]byte{}, name...), table: c.db.table}
 		c.watched = append(c.watched, w)
 		c.watching++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
-		call := c.prepare(number, i, false, c.layout.HashKey(name), &req)
+		call := c.prepare(number, i, false, c.db.layout.HashKey(name), &req)
 		call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 			c.watching--
 			if text[0] != '$' {
 				return text, true // and EXEC will find that the key has changed
 			}
-			w.digest, _, _ = firstOfTwo(append([]byte("*1\r\n"), text...))
-			return []byte("+OK\r\n"), true
+			digest, _, _ := resp.Cut(text)
+			w.digest = bytes.Clone(digest.Text)
+			return okReply, true
 		}
-		c.start(call)
+		c.calls.start(call)
 	}
-	return true
+	return proceed
 }
 
-func unwatch(c *Conn, _ [][]byte) bool {
+func unwatch(c *Conn, _ *command) verdict {
 	if c.watching > 0 {
-		return false
+		return postpone
 	}
 	c.watched = nil
-	c.ok()
-	return true
+	c.sayText(okReply)
+	return proceed
 }

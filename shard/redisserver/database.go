@@ -1,0 +1,63 @@
+package redisserver
+
+import (
+	"strconv"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/routes"
+)
+
+// database is the table that a connection has selected.
+type database struct {
+	server *Server
+	number int // 0 if the table was selected by name
+	table  *routes.Table
+	index  *routes.Table // the index of table, if it is a geo table
+	layout redis.Layout  // the layout of table for the current command
+}
+
+// database resolves the argument of SELECT.
+func (s *Server) database(word []byte) (number int, table string, ok bool) {
+	number, err := strconv.Atoi(string(word))
+	switch {
+	case err != nil:
+		return 0, string(word), len(word) > 0 && len(word) <= maxName
+	case number < 0 || number >= len(s.Tables):
+		return 0, "", false
+	}
+	return number, s.Tables[number], true
+}
+
+func (d *database) use(number int, table string) {
+	d.number, d.table, d.index = number, d.server.Routes.Table(table), nil
+	if index, ok := d.server.Indexes[table]; ok {
+		d.index = d.server.Routes.Table(index)
+	}
+}
+
+// knowsLayout reports whether the table's routing information has arrived. If it is stale, the
+// primaries refuse keys under the wrong hash keys.
+func (d *database) knowsLayout() bool {
+	view := d.table.View()
+	d.layout = redis.Layout{}
+	if view.Map != nil {
+		d.layout = redis.LayoutNamed(view.Map.RedisLayout)
+	}
+	return view.Map != nil || view.Gone != proto.ErrOK
+}
+
+// standalone reports whether the table presents itself as a Redis without cluster
+// support. Libraries that detect the mode then use commands across arbitrary keys.
+func (d *database) standalone() bool {
+	m := d.table.View().Map
+	return m != nil && m.RedisLayout == proto.LayoutSingle
+}
+
+// mode returns the server mode of HELLO and INFO.
+func (d *database) mode() string {
+	if d.standalone() {
+		return "standalone"
+	}
+	return "cluster"
+}

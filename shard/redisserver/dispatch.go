@@ -1,0 +1,246 @@
+package redisserver
+
+import (
+	"errors"
+	"hash/maphash"
+	"strings"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// This file is the path of every command: Data parses it, and serve looks it up, authorizes, admits,
+// routes and executes it. A command after MULTI takes the same steps, and is queued in the last one.
+// Its rules come from its entry in the table of package redis, whose scripts apply the same ones.
+// Requests to primaries are encoded by Conn.encode, and replies leave through replyQueue.
+
+// command is the command that a connection is serving. It and its words are valid only until serve
+// returns.
+type command struct {
+	*redis.Command // nil if it is unknown
+	handler        *handler
+	words          [][]byte
+	raw            []byte // as the client sent it; nil once words were replaced
+
+	queued   bool // it becomes part of a transaction
+	onPoints bool // it concerns the index of a table of points
+	write    bool
+	blocks   bool
+	at       redis.Placement
+}
+
+// encoded returns the command as an array.
+func (cmd *command) encoded() []byte {
+	if len(cmd.raw) > 0 && cmd.raw[0] == '*' {
+		return cmd.raw
+	}
+	return resp.AppendCommand(nil, cmd.words...)
+}
+
+// verdict is the result of a step. Any value but the two constants is the error reply that refuses
+// the command, which also aborts a transaction.
+type verdict string
+
+const (
+	proceed verdict = ""
+	// postpone stops the input. The command is parsed and served again when a reply has arrived, so
+	// it must not have had an effect.
+	postpone verdict = "postpone"
+)
+
+// maxUnauthenticatedBytes limits the size of a command from a client that has yet to authenticate.
+const maxUnauthenticatedBytes = 64 << 10
+
+// Data has the contract of loop.Sink.
+func (c *Conn) Data(in []byte) (consumed, need int, err error) {
+	defer c.publish()
+	c.parser.MaxBytes = c.server.MaxBytes
+	if c.host.NeedsLogin() {
+		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)
+	}
+	for consumed < len(in) && c.ending == nil {
+		if c.host.Full() {
+			return consumed, 0, nil
+		}
+		// The command is not even parsed: a login under way may raise the size limit.
+		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 {
+			c.stall()
+			return consumed, 0, nil
+		}
+		n, need, err := c.parser.Next(in[consumed:])
+		if err != nil {
+			c.fail("ERR " + err.Error())
+			c.end(err)
+			return len(in), 0, nil
+		}
+		if n == 0 {
+			return consumed, need, nil
+		}
+		if words := c.parser.Words; len(words) > 0 && !c.serve(words, in[consumed:consumed+n]) {
+			c.stall()
+			return consumed, 0, nil
+		}
+		consumed += n
+		c.commands++
+		c.asking = 0
+	}
+	if c.ending != nil {
+		consumed = len(in)
+	}
+	return consumed, 0, nil
+}
+
+// serve takes a command through all steps. It returns false if the command is postponed.
+func (c *Conn) serve(words [][]byte, raw []byte) bool {
+	cmd := c.lookUp(words, raw)
+	if cmd.Command == nil && isHTTP(words[0]) {
+		c.end(errWeb)
+		return true
+	}
+	v := c.authorize(cmd)
+	if v == proceed {
+		v = c.admit(cmd)
+	}
+	if v == proceed {
+		v = c.route(cmd)
+	}
+	if v == proceed {
+		v = c.execute(cmd)
+	}
+	if v != proceed && v != postpone {
+		if c.transaction != nil {
+			c.transaction.bad = true
+		}
+		c.fail(string(v))
+	}
+	return v != postpone
+}
+
+func (c *Conn) lookUp(words [][]byte, raw []byte) *command {
+	cmd := &c.current
+	*cmd = command{Command: redis.FindPublic(words[0]), words: words, raw: raw}
+	if cmd.Command != nil {
+		c.latest, cmd.handler = cmd.Name, &handlers[cmd.ID]
+		cmd.queued = c.transaction != nil && !cmd.Has(redis.Immediate)
+		cmd.onPoints = c.db.index != nil && cmd.Points != redis.PointUnaffected
+	}
+	return cmd
+}
+
+// authorize refuses a command that is unknown, malformed, or not allowed in the connection's state.
+func (c *Conn) authorize(cmd *command) verdict {
+	problem := redis.Authorize(cmd.Command, cmd.words, redis.Context{
+		Anonymous:   c.host.NeedsLogin(),
+		Subscribed:  c.subscribed.restricts(),
+		Transaction: cmd.queued,
+		Points:      cmd.onPoints,
+	})
+	if problem != "" {
+		return verdict(problem)
+	}
+	cmd.write, cmd.blocks = cmd.Writes(cmd.words), cmd.Blocks(cmd.words)
+	if cmd.handler.check != nil {
+		return cmd.handler.check(c, cmd)
+	}
+	return proceed
+}
+
+// admit postpones a command until its table is known and, if it must run alone, until all earlier
+// commands are answered.
+func (c *Conn) admit(cmd *command) verdict {
+	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
+		if c.await(RequestTimeout) {
+			return postpone
+		}
+		return verdict("ERR " + proto.ErrTimeout.String())
+	}
+	switch {
+	case cmd.queued:
+	case (cmd.Has(redis.Barrier) || cmd.blocks || cmd.onPoints) && !c.replies.idle(),
+		cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.await(routingTimeout),
+		cmd.Has(redis.FreshRoutes) && c.db.layout.BySlot && !c.recent(c.db.table.View()):
+		return postpone
+	}
+	return proceed
+}
+
+// route locates the keys of a command. It refuses keys that cannot be used together or belong to
+// another server, and postpones a command that could overtake an earlier one.
+func (c *Conn) route(cmd *command) verdict {
+	switch {
+	case cmd.Route == redis.ToKeys && c.db.index != nil && c.db.layout != redis.Layout{}:
+		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
+	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.onPoints:
+		return proceed
+	}
+	var problem string
+	switch cmd.at, problem = cmd.Place(c.db.layout, cmd.words); {
+	case problem != "":
+		return verdict(problem)
+	case cmd.queued:
+		return c.transaction.place(cmd)
+	case cmd.Route == redis.ToTable:
+		return proceed
+	case cmd.at.Spread && cmd.Split == redis.Whole:
+		return redis.CrossSlot
+	case c.couldOvertake(cmd):
+		return postpone
+	case c.db.layout.BySlot && cmd.at.Keys > 0 && !cmd.at.Spread && !cmd.blocks:
+		return c.redirect(cmd.at.First)
+	}
+	return proceed
+}
+
+// execute starts or queues a command. Unless it refuses or postpones the command, it has written
+// the reply or reserved its place.
+func (c *Conn) execute(cmd *command) verdict {
+	switch h := cmd.handler; {
+	case cmd.queued && h.queue != nil:
+		return h.queue(c, cmd)
+	case cmd.queued && h.tell != nil:
+		return queueLocal(c, cmd)
+	case cmd.queued:
+		return queueForPrimary(c, cmd)
+	case cmd.onPoints && h.points != nil:
+		return h.points(&c.points, cmd.Command, cloneWords(cmd.words))
+	case cmd.onPoints:
+		return c.points.writeStrings(cmd.Command, cloneWords(cmd.words))
+	case h.run != nil:
+		return h.run(c, cmd)
+	case h.tell != nil:
+		c.say(func(w *resp.Writer) { h.tell(c, cmd.words, w) })
+		return proceed
+	}
+	return forward(c, cmd)
+}
+
+// forward sends a command to the primaries of its keys.
+func forward(c *Conn, cmd *command) verdict {
+	if cmd.at.Spread {
+		return split(c, cmd)
+	}
+	c.calls.start(c.callFor(cmd))
+	return proceed
+}
+
+// callFor reserves the reply to a command with one hash key, and prepares its call.
+func (c *Conn) callFor(cmd *command) *Call {
+	number := c.replies.reserve()
+	call := c.prepare(number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded()})
+	if cmd.write && !cmd.Has(redis.Announces) {
+		c.stores.add(call.Hash, number)
+	}
+	if cmd.at.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {
+		call.key = maphash.Bytes(keySeed, cmd.at.First)
+	}
+	return call
+}
+
+var errWeb = errors.New("HTTP request on the Redis port, possibly a cross-protocol attack")
+
+// isHTTP reports whether a line is HTTP. A web page can make a browser send a request with embedded
+// commands, so nothing after such a line is executed.
+func isHTTP(word []byte) bool {
+	return strings.EqualFold(string(word), "host:") || string(word) == "POST"
+}

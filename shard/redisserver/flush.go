@@ -1,0 +1,88 @@
+package redisserver
+
+import (
+	"strings"
+
+	"pegasus/engine/redis"
+	"pegasus/shard/internal/routes"
+)
+
+// flushHandler returns the handler of FLUSHDB or FLUSHALL.
+func flushHandler(tables func(*Conn) []*routes.Table) handler {
+	return handler{
+		check: func(c *Conn, _ *command) verdict {
+			if c.server.Flush {
+				return proceed
+			}
+			for _, t := range tables(c) {
+				auditFlush(c, t, "refused")
+			}
+			return "ERR flushing is disabled on this server, see redis.flush in its configuration"
+		},
+		run: func(c *Conn, _ *command) verdict {
+			flush(c, tables(c))
+			return proceed
+		},
+		queue: func(c *Conn, cmd *command) verdict {
+			c.transaction.flushes = true
+			return queueForPrimary(c, cmd)
+		},
+	}
+}
+
+func selectedTable(c *Conn) []*routes.Table { return []*routes.Table{c.db.table} }
+
+func numberedTables(c *Conn) (tables []*routes.Table) {
+	for _, name := range c.server.Tables {
+		tables = append(tables, c.server.Routes.Table(name))
+	}
+	return tables
+}
+
+// auditor is a Host that keeps an audit log.
+type auditor interface {
+	Audit(command, table, outcome string)
+}
+
+func auditFlush(c *Conn, table *routes.Table, outcome string) {
+	if a, ok := c.host.(auditor); ok {
+		a.Audit("FLUSHDB", table.Name, outcome)
+	}
+}
+
+// flush deletes all records of tables, a part of a partition at a time. Commands that follow wait.
+func flush(c *Conn, tables []*routes.Table) {
+	for _, t := range tables {
+		if index, ok := c.server.Indexes[t.Name]; ok {
+			tables = append(tables, c.server.Routes.Table(index))
+		}
+	}
+	number := c.replies.add(answer{left: len(tables), split: redis.All, parts: make([][]byte, len(tables))})
+	c.alone++
+	left := len(tables)
+	for i, t := range tables {
+		call := c.partition(number, 0, true, []byte(redis.Wipe))
+		call.piece, call.table = i, t
+		auditFlush(c, t, "started") // the client may hang up before the end
+		call.turn = func(call *Call, text []byte) ([]byte, bool) {
+			part := call.part
+			if string(text) == ":0\r\n" {
+				part = nextPart(call.seen, part)
+			}
+			if text[0] == ':' && (part != 0 || string(text) != ":0\r\n") {
+				c.further(call, part, []byte(redis.Wipe))
+				return nil, false
+			}
+			if left--; left == 0 {
+				c.alone--
+			}
+			outcome := strings.TrimSpace(string(text[1:]))
+			if text[0] == ':' {
+				text, outcome = okReply, "ok"
+			}
+			auditFlush(c, t, outcome)
+			return text, true
+		}
+		c.calls.start(call)
+	}
+}

@@ -1,0 +1,68 @@
+package redisserver
+
+import (
+	"bytes"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// GET and the parts of a split MGET use the native GET, which is cheaper than a Redis command.
+
+func getString(c *Conn, cmd *command) verdict {
+	c.get(c.replies.reserve(), 0, cmd.at.Hash, cmd.words[1])
+	return proceed
+}
+
+// get reads a string. If a write to the same hash key is in flight, the read is ordered behind it
+// as a Redis command.
+func (c *Conn) get(number uint64, piece int, hash, name []byte) {
+	h := proto.KeyHash(hash)
+	if c.calls.writing(h) {
+		req, turn := getAsCommand(c.replies.at(number), name)
+		call := c.prepare(number, piece, false, hash, &req)
+		call.turn = turn
+		c.calls.start(call)
+		return
+	}
+	call := c.calls.new()
+	call.Code, call.Hash, call.answer, call.piece = proto.CodeGet, h, number, piece
+	call.Args = redis.AppendStringArg(call.Args, hash, name)
+	c.calls.start(call)
+}
+
+// gotString takes the reply to a native GET, and reports whether it has a known status.
+func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
+	switch a := c.replies.at(call.answer); {
+	case m.Error == proto.StorageOK:
+		c.calls.finish(call, c.replies.encodeString(call.answer, m.Value))
+	case m.Error == proto.StorageNotFound && a.split != redis.Whole:
+		w := resp.Writer{V3: c.v3}
+		w.Null()
+		c.calls.finish(call, w.B)
+	case m.Error == proto.StorageNotFound, m.Error == proto.StorageTryAgain:
+		// The key may have another type; for the second status see redis.Uncertain.
+		hash, name := redis.StringArg(call.Args)
+		req, turn := getAsCommand(a, name)
+		call.Code, call.Args, call.turn = proto.CodeRedisRead, c.encode(nil, hash, &req), turn
+		c.calls.sendSoon(call)
+	default:
+		return false
+	}
+	return true
+}
+
+// getAsCommand returns the Redis command that reads a string for an answer, and its Call.turn.
+func getAsCommand(a *answer, name []byte) (proto.RedisRequest, func(*Call, []byte) ([]byte, bool)) {
+	if a.split == redis.Whole {
+		return proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte("get"), name)}, nil
+	}
+	// MGET returns null for a key that is not a string.
+	return proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte("mget"), name)}, onlyElement
+}
+
+// onlyElement unwraps the reply to an MGET of one key.
+func onlyElement(_ *Call, text []byte) ([]byte, bool) {
+	return bytes.TrimPrefix(text, []byte("*1\r\n")), true
+}

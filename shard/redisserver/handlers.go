@@ -1,0 +1,107 @@
+package redisserver
+
+import (
+	"pegasus/engine/redis"
+	"pegasus/netcore/resp"
+	"pegasus/shard/internal/pubsub"
+)
+
+// handler is the port's code for an entry of the command table. It is kept here because package
+// redis knows nothing of connections. With the zero value, the command goes to the primary of its
+// keys.
+type handler struct {
+	// check refuses a command for its arguments or the server's configuration.
+	check func(*Conn, *command) verdict
+	// tell answers a command that needs no request. In a transaction it runs after the commit.
+	tell func(c *Conn, words [][]byte, w *resp.Writer)
+	// run takes the place of tell and forward outside a transaction, and queue inside one.
+	run, queue func(*Conn, *command) verdict
+	// points executes a geo command on a table of points. It may keep the words.
+	points func(*points, *redis.Command, [][]byte) verdict
+}
+
+// handlers is indexed by redis.Command.ID.
+var handlers = make([]handler, len(redis.Commands()))
+
+func init() {
+	search := handler{points: (*points).search}
+	for name, h := range map[string]handler{
+		"get":   {run: getString},
+		"copy":  {check: copyStaysInDatabase},
+		"hscan": {run: scanKey},
+		"sscan": {run: scanKey},
+		"zscan": {run: scanKey},
+
+		"scan":      {run: scan},
+		"keys":      {run: keys},
+		"randomkey": {run: randomkey},
+		"dbsize":    {run: dbsize},
+		"flushdb":   flushHandler(selectedTable),
+		"flushall":  flushHandler(numberedTables),
+
+		"blpop":      {run: blockPop(listQueue)},
+		"brpop":      {run: blockPop(listQueue)},
+		"bzpopmin":   {run: blockPop(sortedQueue)},
+		"bzpopmax":   {run: blockPop(sortedQueue)},
+		"blmpop":     {run: blockMultiPop(listQueue)},
+		"bzmpop":     {run: blockMultiPop(sortedQueue)},
+		"blmove":     {run: blockMove},
+		"brpoplpush": {run: blockMove},
+		"xread":      {run: readStreams},
+		"xreadgroup": {run: readStreams},
+
+		"geoadd":               {points: (*points).add},
+		"geopos":               {points: (*points).positions},
+		"geohash":              {points: (*points).hashes},
+		"geodist":              {points: (*points).distance},
+		"geosearch":            search,
+		"geosearchstore":       search,
+		"georadius":            search,
+		"georadius_ro":         search,
+		"georadiusbymember":    search,
+		"georadiusbymember_ro": search,
+
+		"eval":       evalHandler(""),
+		"eval_ro":    evalHandler(""),
+		"evalsha":    evalHandler("eval"),
+		"evalsha_ro": evalHandler("eval_ro"),
+		"script":     {run: scriptCommand, queue: scriptCommand},
+
+		"subscribe":    {run: subscribe(pubsub.Channel)},
+		"psubscribe":   {run: subscribe(pubsub.Pattern)},
+		"ssubscribe":   {run: subscribe(pubsub.ShardChannel)},
+		"unsubscribe":  {tell: unsubscribe(pubsub.Channel)},
+		"punsubscribe": {tell: unsubscribe(pubsub.Pattern)},
+		"sunsubscribe": {tell: unsubscribe(pubsub.ShardChannel)},
+		"pubsub":       {run: queryPubSub, queue: queryPubSub},
+
+		"multi":   {run: multi},
+		"exec":    {run: exec},
+		"discard": {run: discard},
+		"watch":   {run: watchKeys},
+		"unwatch": {run: unwatch, tell: fine}, // EXEC ends the watches anyway
+
+		"ping":   {tell: ping},
+		"echo":   {tell: echo},
+		"quit":   {run: quit},
+		"reset":  {run: reset},
+		"hello":  {run: hello},
+		"auth":   {run: auth},
+		"select": {check: selectStaysInTransaction, tell: selectTable},
+		"client": {tell: client},
+
+		"info":    {run: info, tell: infoInTransaction},
+		"role":    {tell: role},
+		"wait":    {tell: wait},
+		"time":    {tell: clock},
+		"command": {tell: describe},
+		"config":  {run: configure, tell: config},
+
+		"cluster":   {tell: cluster},
+		"readonly":  {tell: fine},
+		"readwrite": {tell: fine},
+		"asking":    {tell: fine},
+	} {
+		handlers[redis.FindPublic([]byte(name)).ID] = h
+	}
+}

@@ -1,0 +1,205 @@
+package redisserver
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// Replies that many commands share.
+var (
+	okReply     = []byte("+OK\r\n")
+	queuedReply = []byte("+QUEUED\r\n")
+)
+
+// replyQueue sends the replies of a connection in command order, however they arrive. Replies are
+// numbered from 0, apart from those that are sent at once.
+type replyQueue struct {
+	host    Host
+	pending []answer // the unsent replies, starting at next
+	next    int
+	first   uint64 // number of pending[next]
+	early   []byte // buffer for the texts of pending replies
+	bulk    []byte // buffer for encoding such a reply
+}
+
+// answer is a pending reply.
+type answer struct {
+	text  []byte
+	left  int  // calls still outstanding
+	write bool // the split command is a write
+	split redis.Split
+	parts [][]byte
+}
+
+func (q *replyQueue) size() int  { return len(q.pending) - q.next }
+func (q *replyQueue) idle() bool { return q.size() == 0 }
+
+func (q *replyQueue) at(number uint64) *answer { return &q.pending[q.next+int(number-q.first)] }
+
+// add queues a reply that cannot be sent yet, and returns its number.
+func (q *replyQueue) add(a answer) uint64 {
+	q.pending = append(q.pending, a)
+	return q.first + uint64(q.size()) - 1
+}
+
+// reserve is add for a reply that fill completes with one call.
+func (q *replyQueue) reserve() uint64 { return q.add(answer{left: 1}) }
+
+// buffer returns the buffer to which a reply is appended for addReady.
+func (q *replyQueue) buffer() []byte {
+	if q.idle() {
+		return q.host.Out()
+	}
+	return nil
+}
+
+// addReady sends or queues a complete reply.
+func (q *replyQueue) addReady(buffer []byte) {
+	if q.idle() {
+		q.host.SetOut(buffer)
+	} else {
+		q.add(answer{text: buffer})
+	}
+}
+
+// fill takes the reply to a part of a command.
+func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
+	a := q.at(number)
+	if a.split != redis.Whole {
+		a.parts[part] = q.keep(text)
+		if a.left--; a.left == 0 {
+			a.text = merge(a, v3)
+		}
+		return
+	}
+	if number == q.first { // it is next, so it is sent without a copy
+		q.host.SetOut(append(q.host.Out(), text...))
+		text = nil
+	}
+	a.left, a.text = 0, q.keep(text)
+}
+
+// encodeString returns the text with which fill gets a string. It is empty if the reply is next,
+// because the string is then written straight to the client.
+func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
+	if number == q.first && q.at(number).split == redis.Whole {
+		w := resp.Writer{B: q.host.Out()}
+		w.Bulk(value)
+		q.host.SetOut(w.B)
+		return nil
+	}
+	w := resp.Writer{B: q.bulk[:0]}
+	if w.Bulk(value); cap(w.B) <= earlyBytes {
+		q.bulk = w.B
+	}
+	return w.B
+}
+
+// flush sends the replies that are ready, in order.
+func (q *replyQueue) flush() {
+	for !q.idle() && q.pending[q.next].left == 0 {
+		q.host.SetOut(append(q.host.Out(), q.pending[q.next].text...))
+		q.pending[q.next] = answer{}
+		q.next++
+		q.first++
+	}
+	switch {
+	case q.idle():
+		q.pending, q.next, q.early = q.pending[:0], 0, q.early[:0]
+	case q.next > 1024 && q.next > len(q.pending)/2:
+		n := copy(q.pending, q.pending[q.next:])
+		clear(q.pending[n:])
+		q.pending, q.next = q.pending[:n], 0
+	}
+}
+
+// earlyBytes is the size of the buffer for replies that arrive before their turn.
+const earlyBytes = 4 << 10
+
+// keep returns a copy of a reply that is valid while any reply is pending.
+func (q *replyQueue) keep(text []byte) []byte {
+	if len(text) > earlyBytes/4 {
+		return bytes.Clone(text)
+	}
+	if len(text) > cap(q.early)-len(q.early) {
+		q.early = make([]byte, 0, earlyBytes)
+	}
+	q.early = append(q.early, text...)
+	return slices.Clip(q.early[len(q.early)-len(text):])
+}
+
+// merge combines the replies to the parts of a command.
+func merge(a *answer, v3 bool) []byte {
+	w := resp.Writer{V3: v3}
+	sum := int64(0)
+	for _, p := range a.parts {
+		if p[0] == '-' {
+			return mergeErrors(a)
+		}
+		if a.split == redis.Sum {
+			n, _ := strconv.ParseInt(string(p[1:len(p)-2]), 10, 64)
+			sum += n
+		}
+	}
+	switch a.split {
+	case redis.Sum:
+		w.Int(sum)
+	case redis.All:
+		w.Status("OK")
+	default:
+		w.Array(len(a.parts))
+		for _, p := range a.parts {
+			w.B = append(w.B, p...)
+		}
+	}
+	return w.B
+}
+
+// tryAgain promises that a command has had no effect, and clients repeat it.
+const tryAgain = "-TRYAGAIN the server of the key has changed meanwhile\r\n"
+
+// unknownOutcome is the reply to a write that was sent and may have been executed.
+const unknownOutcome = "-ERR ERR_TIMEOUT the outcome is unknown: the write may or may not have been executed\r\n"
+
+// mergeErrors picks the error of a command of which some part has failed. It must not hide that
+// another part has had an effect, or may have had one.
+func mergeErrors(a *answer) []byte {
+	var failure []byte
+	executed := false
+	for _, p := range a.parts {
+		switch {
+		case p[0] != '-':
+			executed = true
+		case failure == nil, string(failure) == tryAgain, string(p) == unknownOutcome:
+			failure = p
+		}
+	}
+	if a.write && executed && (string(failure) == tryAgain || bytes.Equal(failure, errorText(proto.ErrTimeout))) {
+		return []byte("-ERR the command was executed for some of its keys only: the server of another key has changed meanwhile\r\n")
+	}
+	return failure
+}
+
+// errorText returns the reply for an RPC error: its name, as the Apache Pegasus Redis proxy sends
+// it, or the Redis error code if there is one.
+func errorText(code proto.ErrCode) []byte {
+	w := resp.Writer{}
+	switch code {
+	case proto.ErrACLDeny:
+		w.Error("NOPERM this user has no permissions to run the command on this table")
+	case proto.ErrUnauthenticated:
+		w.Error("NOAUTH Authentication required.")
+	case proto.ErrInvalidData:
+		w.Error("ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write")
+	case proto.ErrHandlerNotFound:
+		w.Error("ERR ERR_HANDLER_NOT_FOUND the server with this key is of an earlier release")
+	default:
+		w.Error("ERR " + code.String())
+	}
+	return w.B
+}
