@@ -42,7 +42,7 @@ func TestRateLimits(t *testing.T) {
 
 // A bucket holds a second's worth; what a read costs beyond it is paid back first.
 func TestBucket(t *testing.T) {
-	b := tokenBucket{perSecond: 1000}
+	l := newRateLimits(&tableenv.Settings{ReadBytes: 1000}, 1)
 	now := int64(time.Second)
 	for i, step := range []struct {
 		after time.Duration
@@ -53,10 +53,10 @@ func TestBucket(t *testing.T) {
 		{2 * time.Millisecond, false, 0}, {time.Hour, false, 1000}, {0, true, 0},
 	} {
 		now += int64(step.after)
-		if got := b.empty(now); got != step.empty {
-			t.Errorf("step %d: empty is %v with %d tokens", i, got, b.tokens)
+		if got := l.Read(now, 0, &proto.Request{}, false).Err == proto.ErrBusy; got != step.empty {
+			t.Errorf("step %d: empty is %v with %d tokens", i, got, *l.Budget())
 		}
-		b.tokens -= step.spend
+		*l.Budget() -= step.spend
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/tokenbucket"
 )
 
 // This file enforces a table's rate limits on its replicas. A table's limit is shared
@@ -21,7 +22,7 @@ type throttleVerdict struct {
 // rateLimits holds the throttling state of one replica.
 type rateLimits struct {
 	reads, writes, writeBytes, backups rateCounter
-	readBytes                          tokenBucket
+	readBytes                          tokenbucket.Bucket // charged after each read
 }
 
 // newRateLimits returns nil when the table has no limits.
@@ -34,7 +35,8 @@ func newRateLimits(s *tableenv.Settings, partitions int32) *rateLimits {
 		writeBytes: newRateCounter(s.WriteBytes, partitions), backups: newRateCounter(s.BackupThrottle, partitions),
 	}
 	if s.ReadBytes > 0 {
-		l.readBytes.perSecond = max(s.ReadBytes/int64(max(partitions, 1)), 1)
+		share := max(s.ReadBytes/int64(max(partitions, 1)), 1)
+		l.readBytes = tokenbucket.Bucket{PerSecond: share, Burst: share}
 	}
 	return l
 }
@@ -53,8 +55,10 @@ func (l *rateLimits) Read(now, second int64, req *proto.Request, delayed bool) t
 	default:
 		v = l.reads.take(second, 1, req.TimeoutMS)
 	}
-	if v.Err == proto.ErrOK && v.After == 0 && l.readBytes.empty(now) {
-		v.Err = proto.ErrBusy
+	if v.Err == proto.ErrOK && v.After == 0 && l.readBytes.PerSecond > 0 {
+		if l.readBytes.Refill(now); l.readBytes.Tokens <= 0 {
+			v.Err = proto.ErrBusy
+		}
 	}
 	return v
 }
@@ -68,7 +72,7 @@ func (l *rateLimits) Write(second int64, req *proto.Request, bytes int) throttle
 }
 
 // Budget returns the token count for read bytes. The caller subtracts the size of each reply.
-func (l *rateLimits) Budget() *int64 { return &l.readBytes.tokens }
+func (l *rateLimits) Budget() *int64 { return &l.readBytes.Tokens }
 
 // rateCounter counts the units of the current wall second.
 type rateCounter struct {
@@ -106,27 +110,6 @@ func (c *rateCounter) take(second, units int64, timeoutMS int32) throttleVerdict
 	}
 	c.used += units
 	return throttleVerdict{}
-}
-
-// tokenBucket is a token bucket for bytes per second, with a burst of one second. A read's cost is
-// known only afterwards, so the balance may be negative.
-type tokenBucket struct {
-	perSecond int64 // 0 = no limit
-	tokens    int64
-	at        int64 // of the last refill, nanoseconds
-}
-
-func (b *tokenBucket) empty(now int64) bool {
-	if b.perSecond == 0 {
-		return false
-	}
-	if b.at == 0 {
-		b.tokens = b.perSecond
-	} else if since := min(now-b.at, int64(time.Second)); since > 0 {
-		b.tokens = min(b.tokens+int64(float64(b.perSecond)*float64(since)/1e9), b.perSecond)
-	}
-	b.at = now
-	return b.tokens <= 0
 }
 
 const (

@@ -1,6 +1,10 @@
 package readlane
 
-import "time"
+import (
+	"time"
+
+	"pegasus/shard/internal/tokenbucket"
+)
 
 // Point requests are short and many; a scan of a table is long and takes all the time that it is given. Beside each other on the
 // same processors the scan makes point requests wait: for a processor, and for the loop while that copies and sends batches.
@@ -42,11 +46,10 @@ const (
 type budget struct {
 	percent int64 // of the time, 1 to 100; 100 = no limit
 
-	short   uint64 // short requests so far
-	shortAt int64  // when their number was last seen to have grown
-	known   bool   // short is valid
-	credit  int64  // nanoseconds of work that may be done; negative = debt
-	asOf    int64
+	short   uint64             // short requests so far
+	shortAt int64              // when their number was last seen to have grown
+	known   bool               // short is valid
+	credit  tokenbucket.Bucket // nanoseconds of work that may be done; negative = debt
 }
 
 // maxCredit is what long reads may save up: a slice, so that the batch of a client that comes now and then goes at once, and what
@@ -59,7 +62,8 @@ func (b *budget) look(short uint64, now int64) {
 		b.shortAt = now
 	}
 	if !b.known {
-		b.known, b.shortAt, b.asOf, b.credit = true, now-int64(shortMemory), now, b.maxCredit()
+		b.known, b.shortAt = true, now-int64(shortMemory)
+		b.credit = tokenbucket.Bucket{PerSecond: int64(time.Second) * b.percent / 100, Burst: b.maxCredit()}
 	}
 	b.short = short
 }
@@ -79,22 +83,16 @@ func (b *budget) slice(now int64) time.Duration {
 
 // pause is how long the next slice has to wait; 0 = it may start.
 func (b *budget) pause(now int64) time.Duration {
-	b.settle(now)
-	if b.free(now) || b.credit >= 0 {
+	b.credit.Refill(now)
+	if b.free(now) || b.credit.Tokens >= 0 {
 		return 0
 	}
-	return min(time.Duration(-b.credit*100/b.percent), maxScanPause)
+	return min(time.Duration(-b.credit.Tokens*100/b.percent), maxScanPause)
 }
 
 // spent books a slice, or the reply of a read.
 func (b *budget) spent(cost time.Duration, now int64) {
-	b.settle(now)
+	b.credit.Refill(now)
 	// A debt is bounded by what the longest pause pays.
-	b.credit = max(b.credit-int64(cost), -int64(maxScanPause)*b.percent/100)
-}
-
-// settle adds what the time since the last call has brought.
-func (b *budget) settle(now int64) {
-	b.credit = min(b.credit+(now-b.asOf)*b.percent/100, b.maxCredit())
-	b.asOf = now
+	b.credit.Tokens = max(b.credit.Tokens-int64(cost), -int64(maxScanPause)*b.percent/100)
 }

@@ -3,7 +3,10 @@ package transfer
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // DefaultTransfers is how many transfers a node serves, and how many it fetches, at the same time.
@@ -42,20 +45,16 @@ type BudgetStats struct {
 	Rate     int64 // bytes per second, 0 is no limit
 	Serving  int   // transfers that run now
 	Fetching int
-	Moved    int64         // bytes permitted
-	Hashed   int64         // bytes permitted
-	Waited   time.Duration // for permission, all transfers together
 }
 
 // Stats returns the counters, which are not read at one instant.
 func (b *Budget) Stats() BudgetStats {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	s := BudgetStats{Serving: b.serving, Fetching: b.fetching}
-	b.mu.Unlock()
-	var moved, hashed time.Duration
-	s.Rate, s.Moved, moved = b.moved.stats()
-	_, s.Hashed, hashed = b.hashed.stats()
-	s.Waited = moved + hashed
+	if limiter := b.moved.limiter.Load(); limiter != nil {
+		s.Rate = int64(limiter.Limit())
+	}
 	return s
 }
 
@@ -76,87 +75,50 @@ func (b *Budget) leave(n *int) {
 	*n--
 }
 
-// bucket is a token bucket. It may be in debt: a taker books its tokens at once and waits until they would have been there,
-// which makes the order of waiting first in, first out without a queue.
+// bucket is a rate limit for blocks that may change while transfers wait for it.
 type bucket struct {
-	mu     sync.Mutex
-	rate   float64 // tokens per second; 0 is no limit
-	tokens float64
-	last   time.Time
-	taken  int64
-	waited time.Duration
+	limiter atomic.Pointer[rate.Limiter] // nil is no limit
 }
 
-// burst is a tenth of a second, and always enough for a block.
-func (b *bucket) burst() float64 { return max(b.rate/10, BlockSize) }
-
+// setRate replaces the limiter, because its debt belongs to waits that are already under way.
+// Saved tokens carry over. The burst is a tenth of a second, and always enough for a block.
 func (b *bucket) setRate(bytesPerSecond int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.refill()
-	// A debt was booked for waits that are under way already; it does not carry over to the new rate.
-	b.rate = float64(max(bytesPerSecond, 0))
-	b.tokens = min(max(b.tokens, 0), b.burst())
-}
-
-func (b *bucket) refill() {
-	now := time.Now()
-	if !b.last.IsZero() {
-		b.tokens = min(b.tokens+now.Sub(b.last).Seconds()*b.rate, b.burst())
+	if bytesPerSecond <= 0 {
+		b.limiter.Store(nil)
+		return
 	}
-	b.last = now
+	burst, saved := max(int(bytesPerSecond/10), BlockSize), 0
+	if old := b.limiter.Load(); old != nil {
+		saved = min(max(int(old.Tokens()), 0), burst)
+	}
+	next := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
+	next.AllowN(time.Now(), burst-saved) // a new limiter is full
+	b.limiter.Store(next)
 }
 
 // tryTake takes n tokens if they are there.
 func (b *bucket) tryTake(n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.rate > 0 {
-		if b.refill(); b.tokens < float64(n) {
-			return false
-		}
-		b.tokens -= float64(n)
-	}
-	b.taken += int64(n)
-	return true
+	limiter := b.limiter.Load()
+	return limiter == nil || limiter.AllowN(time.Now(), n)
 }
 
-// take waits until n tokens are there, or returns the cause of ctx's end and takes none.
+// take waits until n tokens are there, at most BlockSize, or returns the cause of ctx's end. WaitN
+// would fail before a deadline that it cannot meet, and without that cause.
 func (b *bucket) take(ctx context.Context, n int) error {
-	wait := b.book(n)
-	if wait <= 0 {
+	limiter := b.limiter.Load()
+	if limiter == nil {
 		return nil
 	}
-	t := time.NewTimer(wait)
-	defer t.Stop()
+	booked := limiter.ReserveN(time.Now(), n)
+	wait := booked.Delay()
+	if wait == 0 {
+		return nil
+	}
 	select {
-	case <-t.C:
+	case <-time.After(wait):
 		return nil
 	case <-ctx.Done():
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.tokens += float64(n)
-		b.taken -= int64(n)
+		booked.Cancel()
 		return context.Cause(ctx)
 	}
-}
-
-func (b *bucket) book(n int) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.taken += int64(n)
-	if b.rate == 0 {
-		return 0
-	}
-	b.refill()
-	b.tokens -= float64(n)
-	wait := time.Duration(-b.tokens / b.rate * float64(time.Second))
-	b.waited += max(wait, 0)
-	return wait
-}
-
-func (b *bucket) stats() (rate, taken int64, waited time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return int64(b.rate), b.taken, b.waited
 }
