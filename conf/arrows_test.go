@@ -25,7 +25,7 @@ var arrows = map[string][]string{
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
-	"netcore/tlsconn":                     {"netcore/internal/insecure"}, // clients have it too
+	"netcore/tlsconn":                     {"netcore/internal/insecure", "netcore/clustertime/timesource"}, // clients have it too
 	"netcore/health/problem":              {"netcore/health/problem", "netcore/proto", "netcore/clustertime"},
 	"netcore/health/statename":            {"netcore/proto"},
 	"netcore/clusterversion":              {"netcore/proto"},
@@ -35,12 +35,13 @@ var arrows = map[string][]string{
 	"netcore/health/linkhealth":           {"netcore/proto"},
 	"netcore/health/tcpinfo":              {}, // clients have it too
 	"netcore/disk/atomicfile":             {}, // clients have it too
+	"netcore/clustertime/timesource":      {}, // clients have it too
 	"netcore/health/stall":                {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
 	"netcore/access":                      {"netcore/proto"},
-	"netcore/access/audit":                {"netcore/access", "netcore/proto"},
-	"netcore/login":                       {"netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/internal/insecure", "netcore/login/saslprep"}, // clients have it too
+	"netcore/access/audit":                {"netcore/access", "netcore/proto", "netcore/clustertime/timesource"},
+	"netcore/login":                       {"netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/internal/insecure", "netcore/login/saslprep", "netcore/clustertime/timesource"}, // clients have it too
 	"netcore/login/saslprep":              {},
 	"netcore/login/kerberos/krb5conf":     {},
 	"netcore/login/kerberos/replay":       {"netcore/proto"},
@@ -169,14 +170,14 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},
-	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile"},
+	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},

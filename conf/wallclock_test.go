@@ -26,12 +26,13 @@ var localClockUsers = map[string][]string{
 	},
 	"its readings are used only for durations, by their monotonic part": {
 		"engine/objstore/progress.go", "engine/redis/script/machine.go", "engine/rocks/sweep.go",
+		"netcore/access/audit/audit.go", "shard/internal/transfer/budget.go",
 		"metasvc/internal/admincmd/replay.go", "netcore/internal/insecure/visitors.go", "netcore/login/attempts.go",
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
 	},
 	"servers replace this default with the cluster time": {
-		"engine/mem/mem.go", "engine/objstore/s3clock.go", "engine/rocks/shim_time.cc", "netcore/access/audit/audit.go", "netcore/login/authenticator.go",
-		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go", "netcore/tlsconn/identity.go",
+		"engine/mem/mem.go", "engine/rocks/shim_time.cc", "netcore/clustertime/timesource",
+		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go",
 	},
 	"it makes a unique name, which no rule reads as a time": {
 		"engine/objstore/hdfs.go", "shard/internal/catchup/learners.go", "shard/internal/datadir/aside.go", "shard/node.go",

@@ -3,12 +3,13 @@ package objstore
 import (
 	"net/http"
 	"regexp"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sigv4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"pegasus/netcore/clustertime/timesource"
 )
 
 // UseClock makes S3 providers date their requests and check certificates by now instead of the
@@ -16,7 +17,7 @@ import (
 func (p *Providers) UseClock(now func() time.Time) {
 	for _, name := range p.Names() {
 		if b, ok := p.all[name].store.(*bucket); ok {
-			b.clock.source.Store(&now)
+			b.clock.Use(now)
 		}
 	}
 }
@@ -27,21 +28,14 @@ const maxLocalSkew = time.Minute
 // s3Clock is the transport of a bucket. The S3 client signs by the local clock and has no setting
 // for that, so a request is signed again while that clock is wrong.
 type s3Clock struct {
-	next   http.RoundTripper
-	login  *credentials.Credentials
-	source atomic.Pointer[func() time.Time] // nil: the local clock
-}
-
-func (c *s3Clock) now() time.Time {
-	if now := c.source.Load(); now != nil {
-		return (*now)()
-	}
-	return time.Now()
+	next  http.RoundTripper
+	login *credentials.Credentials
+	timesource.Source
 }
 
 // skewed reports whether requests are signed again. Their bodies must then not be signed in chunks,
 // because each chunk's signature depends on the first.
-func (c *s3Clock) skewed() bool { return time.Until(c.now()).Abs() > maxLocalSkew }
+func (c *s3Clock) skewed() bool { return time.Until(c.Now()).Abs() > maxLocalSkew }
 
 var signatureScope = regexp.MustCompile(`^AWS4-HMAC-SHA256 Credential=.*/\d{8}/([^/]*)/([^/]+)/aws4_request,`)
 
@@ -71,5 +65,5 @@ func (c *s3Clock) sign(r *http.Request, region, service string) error {
 	}
 	signer := sigv4.NewSigner(func(o *sigv4.SignerOptions) { o.DisableURIPathEscaping = true }) // as S3 requires
 	login := aws.Credentials{AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey, SessionToken: key.SessionToken}
-	return signer.SignHTTP(r.Context(), login, r, r.Header.Get("X-Amz-Content-Sha256"), service, region, c.now())
+	return signer.SignHTTP(r.Context(), login, r, r.Header.Get("X-Amz-Content-Sha256"), service, region, c.Now())
 }

@@ -75,7 +75,7 @@ func openS3(s S3, p retryPolicy, t *traffic) (Store, error) {
 	}
 	clock := &s3Clock{next: transport, login: login}
 	if secure {
-		transport.TLSClientConfig.Time = clock.now
+		transport.TLSClientConfig.Time = clock.Now
 	}
 	lookup := map[string]minio.BucketLookupType{"yes": minio.BucketLookupPath, "no": minio.BucketLookupDNS}[s.PathStyle]
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{

@@ -2,10 +2,10 @@ package login
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/internal/insecure"
 	"pegasus/netcore/proto"
 )
@@ -38,8 +38,8 @@ type Authenticator struct {
 	known           principalCache
 	passwords       *passwords
 	expiries        expiries
-	unauthenticated *insecure.List                   // unauthenticated clients
-	clock           atomic.Pointer[func() time.Time] // see UseClock
+	unauthenticated *insecure.List    // unauthenticated clients
+	clock           timesource.Source // see UseClock
 }
 
 // NewAuthenticator returns an authenticator with these settings.
@@ -58,7 +58,6 @@ func NewAuthenticator(s Settings) (*Authenticator, error) {
 			c.log(text, host, nil)
 		}),
 	}
-	d.clock.Store(new(time.Now))
 	p, err := NewPasswords(d.find)
 	if err != nil {
 		return nil, err

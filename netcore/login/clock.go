@@ -13,7 +13,7 @@ func (d *Authenticator) UseClock(now func() time.Time) {
 	if d == nil {
 		return
 	}
-	d.clock.Store(&now)
+	d.clock.Use(now)
 	for _, m := range d.server.mechanisms {
 		if user, ok := m.(clockUser); ok {
 			user.UseClock(now)
@@ -23,5 +23,3 @@ func (d *Authenticator) UseClock(now func() time.Time) {
 		user.UseClock(now)
 	}
 }
-
-func (d *Authenticator) wallTime() time.Time { return (*d.clock.Load())() }

@@ -20,7 +20,7 @@ func (d *Authenticator) Recall(header string) (who *access.Principal, known bool
 		return nil, true
 	}
 	if token, ok := cutScheme(header, "Bearer"); ok {
-		return d.bearer(token, d.wallTime()), true
+		return d.bearer(token, d.clock.Now()), true
 	}
 	return nil, len(d.parseBasic(header)) == 0
 }
@@ -37,18 +37,18 @@ func (d *Authenticator) Token(who *access.Principal, end time.Time) string {
 	if d == nil || who == nil || who.Member || len(d.Rules().Tokens()) == 0 {
 		return ""
 	}
-	return d.signed(tokenMark, who.Name, sooner(d.wallTime().Add(tokenTime), end), end)
+	return d.signed(tokenMark, who.Name, sooner(d.clock.Now().Add(tokenTime), end), end)
 }
 
 // Renew returns a fresh token for one in the header Authorization that is good, until the login
 // ends from which it comes.
 func (d *Authenticator) Renew(header string) string {
 	token, _ := cutScheme(header, "Bearer")
-	name, times, ok := d.verified(tokenMark, token, d.wallTime())
+	name, times, ok := d.verified(tokenMark, token, d.clock.Now())
 	if !ok || len(times) != 2 {
 		return ""
 	}
-	return d.signed(tokenMark, name, sooner(d.wallTime().Add(tokenTime), times[1]), times[1])
+	return d.signed(tokenMark, name, sooner(d.clock.Now().Add(tokenTime), times[1]), times[1])
 }
 
 func sooner(a, b time.Time) time.Time {

@@ -32,7 +32,7 @@ func (d *Authenticator) Session(who *access.Principal) string {
 // VerifySession returns the principal and the expiry of a session cookie, or nil if it is not
 // valid.
 func (d *Authenticator) VerifySession(cookie string) (who *access.Principal, end time.Time) {
-	name, ends, ok := d.verified(sessionMark, cookie, d.wallTime())
+	name, ends, ok := d.verified(sessionMark, cookie, d.clock.Now())
 	if !ok {
 		return nil, time.Time{}
 	}

@@ -52,7 +52,7 @@ func (d *Authenticator) LoginsOf(cookie, header string) (logins []ConsoleLogin) 
 	}
 	token, _ := cutScheme(header, "Bearer")
 	for _, c := range [][2]string{{sessionMark, cookie}, {tokenMark, token}} {
-		if user, times, ok := d.verified(c[0], c[1], d.wallTime()); ok {
+		if user, times, ok := d.verified(c[0], c[1], d.clock.Now()); ok {
 			logins = append(logins, ConsoleLogin{user, times[len(times)-1].Unix()})
 		}
 	}
@@ -89,7 +89,7 @@ func (d *Authenticator) NewExpiry(user string) time.Time {
 	if e.used == nil || len(e.used) >= maxExpiries {
 		e.used = map[ConsoleLogin]struct{}{}
 	}
-	first := d.firstExpiry(user, d.wallTime())
+	first := d.firstExpiry(user, d.clock.Now())
 	for l := (ConsoleLogin{user, first}); ; l.Expiry++ {
 		if _, used := e.used[l]; (!used || l.Expiry >= first+maxExpiryShift) && !book.LoggedOut(user, l.Expiry) {
 			e.used[l] = struct{}{}

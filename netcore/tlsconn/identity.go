@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"pegasus/netcore/clustertime/timesource"
 )
 
 // Files are the PEM files with a program's certificate and trusted authorities. They may change
@@ -33,7 +35,7 @@ type Files struct {
 type Identity struct {
 	files    Files
 	verify   func(*certBundle, time.Time) error // further conditions for using the files; may be nil
-	clock    atomic.Pointer[func() time.Time]   // see Server.UseClock
+	clock    timesource.Source                  // see Server.UseClock
 	now      atomic.Pointer[certBundle]
 	rejected atomic.Pointer[error] // why the files are not in use; nil if they are
 
@@ -70,7 +72,6 @@ func Load(f Files) (*Identity, error) { return load(f, nil) }
 
 func load(f Files, verify func(*certBundle, time.Time) error) (*Identity, error) {
 	i := &Identity{files: f, verify: verify, lastReload: time.Now()}
-	i.clock.Store(new(time.Now))
 	c, err := f.read()
 	if err != nil {
 		return nil, err
@@ -83,9 +84,6 @@ func load(f Files, verify func(*certBundle, time.Time) error) (*Identity, error)
 	i.now.Store(p)
 	return i, nil
 }
-
-// wallTime returns the time at which certificates must be valid.
-func (i *Identity) wallTime() time.Time { return (*i.clock.Load())() }
 
 func (f *Files) read() (c contents, err error) {
 	for i, path := range []string{f.Certificate, f.Key, f.Authorities, f.RevocationList} {
@@ -100,7 +98,7 @@ func (f *Files) read() (c contents, err error) {
 }
 
 func (i *Identity) parse(c *contents) (*certBundle, error) {
-	f, p, now := &i.files, &certBundle{revoked: revokedSet{}}, i.wallTime()
+	f, p, now := &i.files, &certBundle{revoked: revokedSet{}}, i.clock.Now()
 	if f.Certificate != "" {
 		pair, err := tls.X509KeyPair(c[0], c[1])
 		if err != nil {
@@ -222,7 +220,7 @@ func (i *Identity) Server(must bool) *tls.Config {
 	// Connections are long-lived, so session tickets are not worth their bytes. A resumed session
 	// would also skip certificate verification, although the authorities may have changed.
 	base := &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, ClientAuth: auth}
-	base.Time = i.wallTime
+	base.Time = i.clock.Now
 	var last atomic.Pointer[cachedConfig]
 	base.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		p := i.now.Load()
@@ -249,7 +247,7 @@ func (i *Identity) Client(address string) *tls.Config {
 	p := i.now.Load()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, DynamicRecordSizingDisabled: true, ServerName: i.files.serverName(address),
-		Certificates: p.certificates, RootCAs: p.authorities, VerifyConnection: p.verifyConnection, Time: i.wallTime,
+		Certificates: p.certificates, RootCAs: p.authorities, VerifyConnection: p.verifyConnection, Time: i.clock.Now,
 	}
 }
 

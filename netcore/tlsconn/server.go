@@ -98,7 +98,7 @@ func Open(s Settings) (*Server, error) {
 // UseClock sets the time at which certificates must be valid. Until then it is the system's.
 func (v *Server) UseClock(now func() time.Time) {
 	if v != nil {
-		v.identity.clock.Store(&now)
+		v.identity.clock.Use(now)
 	}
 }
 

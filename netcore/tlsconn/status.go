@@ -16,7 +16,7 @@ type Status struct {
 // Status reports on the certificate in use.
 func (v *Server) Status() Status {
 	b := v.identity.now.Load()
-	s := Status{Files: v.settings.Files, At: v.identity.wallTime(), Expiry: b.leaf().NotAfter}
+	s := Status{Files: v.settings.Files, At: v.identity.clock.Now(), Expiry: b.leaf().NotAfter}
 	if b.issuer != nil {
 		s.AuthorityExpiry = b.issuer.NotAfter
 	}

@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clustertime/timesource"
 )
 
 // Record describes an action or an attempt.
@@ -72,9 +73,9 @@ const (
 type Log struct {
 	file    file
 	warn    func(error)
-	clock   atomic.Pointer[func() time.Time] // see UseClock
-	lost    atomic.Int64                     // records that were not written
-	failure atomic.Pointer[error]            // of the last write; nil if it succeeded
+	clock   timesource.Source     // see UseClock
+	lost    atomic.Int64          // records that were not written
+	failure atomic.Pointer[error] // of the last write; nil if it succeeded
 	records chan entry
 	ended   sync.WaitGroup
 
@@ -115,7 +116,6 @@ func Open(o Options) (*Log, error) {
 		file: file{path: o.Path, limit: o.Size, keep: o.Keep}, warn: o.Warn,
 		records: make(chan entry, queued), repeated: make(map[refusal]*repeats),
 	}
-	l.UseClock(time.Now)
 	if err := l.file.open(); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
@@ -126,11 +126,9 @@ func Open(o Options) (*Log, error) {
 // UseClock sets the time that records show. Until then it is the system's.
 func (l *Log) UseClock(now func() time.Time) {
 	if l != nil {
-		l.clock.Store(&now)
+		l.clock.Use(now)
 	}
 }
-
-func (l *Log) now() time.Time { return (*l.clock.Load())() }
 
 // Write queues a record. It does not block.
 func (l *Log) Write(r Record) {
@@ -141,7 +139,7 @@ func (l *Log) Write(r Record) {
 	defer l.mu.RUnlock()
 	if !l.closed {
 		select {
-		case l.records <- entry{r, l.now()}:
+		case l.records <- entry{r, l.clock.Now()}:
 			return
 		default:
 		}
@@ -271,7 +269,7 @@ func (l *Log) flushRepeats(before time.Time) {
 
 func (l *Log) reportLost() {
 	if n := l.lost.Load(); n > l.told {
-		e := entry{Record{Action: "audit", Outcome: "lost", Detail: strconv.FormatInt(n-l.told, 10) + " records could not be written"}, l.now()}
+		e := entry{Record{Action: "audit", Outcome: "lost", Detail: strconv.FormatInt(n-l.told, 10) + " records could not be written"}, l.clock.Now()}
 		if l.write(line(&e, 0)) {
 			l.told = n
 		}
