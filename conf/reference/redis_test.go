@@ -31,7 +31,7 @@ func TestRedisCommands(t *testing.T) {
 		if c.NoMulti != "" {
 			refused.Row(name, c.NoMulti)
 		} else if c.Route == redis.ToTable {
-			refused.Row(name, "only without `redis.layout=single`: the keys are in many partitions")
+			refused.Row(name, "the keys are in many partitions; allowed with `redis.layout=single`")
 		}
 		if c.Has(redis.NoScripts) {
 			noScripts = append(noScripts, name)

@@ -24,11 +24,15 @@ type loginHost struct {
 // newLoginHost serves the plain tables "t" and "u", and "points" with its index.
 func newLoginHost(t *testing.T, seed uint64) *loginHost {
 	h := &loginHost{fakeHost: newFakeHost(t, seed, "u", "points", "index")}
+	h.allowPointsAndFlush()
+	h.conn = New(h.conn.server, h, 1, seed)
+	return h
+}
+
+func (h *loginHost) allowPointsAndFlush() {
 	server := h.conn.server
 	server.Tables, server.Flush = server.Tables[:3], true
 	server.Indexes, server.Layout = map[string]string{"points": "index"}, geoindex.Default
-	h.conn = New(server, h, 1, seed)
-	return h
 }
 
 func (h *loginHost) User() string     { return h.user }

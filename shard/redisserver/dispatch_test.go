@@ -1,0 +1,337 @@
+package redisserver
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/access"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+	"pegasus/shard/internal/pubsub"
+)
+
+// The tests in this file walk the whole command table. In their commands "@" is a hash tag.
+
+const (
+	sampleScript = `"return 7"`
+	// callScript runs its arguments as a command, and returns an error unchanged.
+	callScript = `eval "return redis.pcall(unpack(ARGV))" 1 @s `
+
+	sampleData = `flushdb;script load ` + sampleScript + `;set @s 10 exat 4000000000;hset @h f 1;sadd @e m;
+		rpush @l a b;zadd @z 1 a 2 b;pfadd @p a;geoadd @g 10 20 a 11 21 b;xadd @x 1-1 f v;xadd @x 2-1 f v;
+		xgroup create @x g 0;xreadgroup group g c count 1 streams @x >`
+	readSampleData = `dbsize;get @s;expiretime @s;hgetall @h;hexpiretime @h fields 1 f;smembers @e;lrange @l 0 -1;
+		zrange @z 0 -1 withscores;pfcount @p;zcard @g;xrange @x - +;xinfo groups @x;xpending @x g;type @d`
+)
+
+// samples has a valid call of every command on sampleData.
+var samples = commandList(`
+	get @s; set @s v; setnx @d v; setex @s 100 v; psetex @s 100000 v; getset @s v; getdel @s; getex @s persist
+	mget @s @d; mset @s v @d w; msetnx @d v; append @s v; strlen @s; getrange @s 0 0; substr @s 0 0
+	setrange @s 1 v; incr @s; decr @s; incrby @s 2; decrby @s 2; incrbyfloat @s 0.5; delex @s
+	bitfield @s set u8 0 1; bitfield_ro @s get u8 0; setbit @s 0 1; getbit @s 2; bitcount @s; bitpos @s 1
+	bitop not @d @s
+
+	scan 0 match *s count 100; keys *s; randomkey; dbsize; flushdb; flushall; del @s @h; unlink @s; exists @s @d
+	touch @s; type @h; ttl @h; pttl @h; expiretime @s; pexpiretime @s; expire @s 100; pexpire @s 100000
+	expireat @s 4000000001; pexpireat @s 4000000001000; persist @s; rename @s @d; renamenx @s @d; copy @s @d
+	object encoding @s; memory usage @s; sort @l alpha store @d; sort_ro @l alpha
+
+	hset @h g 2; hmset @h g 2; hsetnx @h g 2; hget @h f; hmget @h f g; hgetall @h; hkeys @h; hvals @h; hlen @h
+	hexists @h f; hstrlen @h f; hdel @h f; hgetdel @h fields 1 f; hincrby @h f 2; hincrbyfloat @h f 0.5
+	hrandfield @h; hscan @h 0; hexpire @h 100 fields 1 f; hpexpire @h 100000 fields 1 f
+	hexpireat @h 4000000000 fields 1 f; hpexpireat @h 4000000000000 fields 1 f; hpersist @h fields 1 f
+	httl @h fields 1 f; hpttl @h fields 1 f; hexpiretime @h fields 1 f; hpexpiretime @h fields 1 f
+
+	sadd @e n; srem @e m; sismember @e m; smismember @e m n; smembers @e; scard @e; srandmember @e; spop @e
+	smove @e @d m; sinter @e @e; sunion @e @d; sdiff @e @d; sinterstore @d @e; sunionstore @d @e
+	sdiffstore @d @e; sintercard 1 @e; sscan @e 0
+
+	bzpopmin @d @z 0; bzpopmax @z 0; bzmpop 0 1 @z min; zadd @z 3 c; zincrby @z 1 a; zrem @z a; zcard @z
+	zscore @z a; zmscore @z a c; zrank @z b; zrevrank @z b; zcount @z 0 1; zlexcount @z - +; zrange @z 0 -1
+	zrevrange @z 0 -1; zrangebyscore @z 0 1; zrevrangebyscore @z 1 0; zrangebylex @z - +; zrevrangebylex @z + -
+	zrangestore @d @z 0 0; zpopmin @z; zpopmax @z; zmpop 1 @z max; zremrangebyrank @z 0 0
+	zremrangebyscore @z 0 1; zremrangebylex @z - +; zrandmember @d; zunion 1 @z; zinter 1 @z; zdiff 1 @z
+	zunionstore @d 1 @z; zinterstore @d 1 @z; zdiffstore @d 1 @z; zintercard 1 @z; zscan @z 0
+
+	blpop @d @l 0; brpop @l 0; blmove @l @d left right 0; brpoplpush @l @d 0; blmpop 0 2 @d @l left; lpush @l c
+	rpush @l c; lpushx @l c; rpushx @l c; lpop @l; rpop @l; lmpop 1 @l right; llen @l; lindex @l 0
+	lrange @l 0 -1; lset @l 0 c; ltrim @l 0 0; lrem @l 0 a; linsert @l before b c; lpos @l b
+	lmove @l @d left right; rpoplpush @l @d
+
+	xadd @x 3-1 f v; xlen @x; xrange @x - +; xrevrange @x + -; xdel @x 1-1; xtrim @x maxlen 1; xsetid @x 9-1
+	xread streams @x 0; xreadgroup group g c streams @x >; xgroup create @x h 0; xack @x g 1-1; xpending @x g
+	xclaim @x g d 0 1-1; xautoclaim @x g d 0 0; xinfo groups @x
+
+	pfadd @p b; pfcount @p; pfmerge @d @p; geoadd @g 12 22 c; geopos @g c; geohash @g a; geodist @g a b km
+	geosearch @g frommember a byradius 1 km; geosearchstore @d @g frommember a byradius 1 km
+	georadius @g 10 20 1 km; georadius_ro @g 10 20 1 km; georadiusbymember @g a 1 km
+	georadiusbymember_ro @g a 1 km
+
+	script exists SHA; eval ` + sampleScript + ` 1 @s; eval_ro ` + sampleScript + ` 0; evalsha SHA 1 @s; evalsha_ro SHA 0
+	subscribe c; unsubscribe c; psubscribe c; punsubscribe c; ssubscribe c; sunsubscribe c; pubsub numsub c
+	publish c m; spublish c m; multi; exec; discard; watch @s; unwatch
+	ping; echo m; quit; reset; hello 2; auth ann ann; select DB; client getname
+	info cluster; role; wait 0 0; time; command count; config get maxmemory
+	cluster keyslot a; readonly; readwrite; asking`)
+
+// commandList splits commands at semicolons and line ends.
+func commandList(text string) (list []string) {
+	text = strings.NewReplacer("@", "{t}", "SHA", shaOf(sampleScript)).Replace(text)
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' || r == '\n' }) {
+		list = append(list, strings.TrimSpace(line))
+	}
+	return list
+}
+
+// eachSample runs a subtest for every entry of the table.
+func eachSample(t *testing.T, db int, test func(t *testing.T, cmd *redis.Command, line string)) {
+	for _, cmd := range Commands() {
+		t.Run(cmd.Name, func(t *testing.T) {
+			i := slices.IndexFunc(samples, func(line string) bool { return strings.Fields(line)[0] == cmd.Name })
+			if i < 0 {
+				t.Fatal("samples lacks the command")
+			}
+			test(t, &cmd, strings.Replace(samples[i], "DB", fmt.Sprint(db), 1))
+		})
+	}
+}
+
+// The databases of tableHost.
+const (
+	plainDB = iota
+	singleDB
+	pointsDB
+)
+
+// tableHost supports every command.
+type tableHost struct {
+	*loginHost
+	hub pubsub.Hub
+}
+
+func newTableHost(t *testing.T) *tableHost {
+	h := &tableHost{loginHost: &loginHost{fakeHost: newFakeHost(t, 1, proto.LayoutSingle, "points", "index")}}
+	h.allowPointsAndFlush()
+	h.conn.server.scripts.clock = h.Now
+	h.session("ann", plainDB)
+	return h
+}
+
+func (h *tableHost) Hub() *pubsub.Hub          { return &h.hub }
+func (h *tableHost) Restricted() bool          { return false }
+func (h *tableHost) MayRead(access.Table) bool { return true }
+func (h *tableHost) Unsent() int               { return 0 }
+func (h *tableHost) Abort(error)               {}
+
+func (h *tableHost) Broadcast(r *pubsub.Request, done func(*pubsub.Result)) { done(h.hub.Handle(r)) }
+
+// session sends commands on a new connection to a database, and returns their replies.
+func (h *tableHost) session(user string, db int, lines ...string) []string {
+	h.conn.Closed()
+	h.timers, h.closed, h.held = nil, nil, false
+	h.conn, h.user = New(h.conn.server, h, 1, 1), user
+	h.conn.db.use(db, h.conn.server.Tables[db])
+	h.run(encode(lines...))
+	return h.replies()
+}
+
+// try sends commands on sampleData, and returns their replies and the data afterwards.
+func (h *tableHost) try(db int, lines ...string) (replies []string, data string) {
+	h.session("ann", db, commandList(sampleData)...)
+	replies = h.session("ann", db, lines...)
+	return replies, strings.Join(h.session("ann", db, commandList(readSampleData)...), "")
+}
+
+func inScript(line string) string { return commandList(callScript)[0] + " " + line }
+
+func errorLine(text string) string { return "-" + text + "\r\n" }
+
+const (
+	aborted     = "-EXECABORT Transaction discarded because of previous errors.\r\n"
+	notInScript = "-ERR This Redis command is not allowed from script"
+)
+
+// sameReply compares replies, or only their types if they differ between correct calls.
+func sameReply(cmd *redis.Command, a, b string) bool {
+	return a == b || slices.Contains([]string{"randomkey", "time", "scan"}, cmd.Name) && a[0] == b[0]
+}
+
+func TestEveryCommandActsAlikeAloneInATransactionAndInAScript(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	for _, db := range []int{plainDB, singleDB} {
+		_, before := h.try(db)
+		eachSample(t, db, func(t *testing.T, cmd *redis.Command, line string) {
+			replies, after := h.try(db, line)
+			alone, spread := replies[0], cmd.Route == redis.ToTable && db != singleDB
+			// EXEC and DISCARD need MULTI, and CLUSTER a table that is not standalone.
+			fails := cmd.Name == "exec" || cmd.Name == "discard" || cmd.Name == "cluster" && db == singleDB
+			if len(replies) != 1 || (alone[0] == '-') != fails {
+				t.Fatalf("alone: %q", replies)
+			}
+			if !cmd.Write && after != before {
+				t.Errorf("it is no write command, and changed the data to %q", after)
+			}
+
+			switch got, data := h.try(db, "multi", line, "exec"); {
+			case cmd.Has(redis.Immediate):
+				if got[1] == string(queuedReply) {
+					t.Error("it was queued")
+				}
+			case cmd.NoMulti != "" || spread:
+				if got[1] != errorLine(redis.NotInTransaction([]byte(cmd.Name))) || got[2] != aborted || data != before {
+					t.Errorf("a transaction must refuse it: %q, data %q", got, data)
+				}
+			case got[1] != string(queuedReply) || !sameReply(cmd, strings.TrimPrefix(got[2], "*1\r\n"), alone) || data != after:
+				t.Errorf("in a transaction: %q, data %q\nalone: %q, data %q", got, data, alone, after)
+			}
+
+			switch got, data := h.try(db, inScript(line)); {
+			case cmd.Has(redis.NoScripts):
+				if !strings.HasPrefix(got[0], notInScript) || data != before {
+					t.Errorf("a script must refuse it: %q, data %q", got, data)
+				}
+			case spread:
+				if !strings.Contains(got[0], "only in a table created with redis.layout=single") {
+					t.Errorf("a script must refuse it for the layout: %q", got)
+				}
+			case !sameReply(cmd, got[0], strings.ReplaceAll(alone, "*-1\r\n", "$-1\r\n")) || data != after: // Lua has one null
+				t.Errorf("in a script: %q, data %q\nalone: %q, data %q", got, data, alone, after)
+			}
+		})
+	}
+}
+
+func TestEveryCommandIsRefusedAsItsEntrySays(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	eachSample(t, plainDB, func(t *testing.T, cmd *redis.Command, line string) {
+		// expect checks whether the last reply of a session contains a text.
+		expect := func(want bool, text, user string, db int, lines ...string) {
+			t.Helper()
+			if got := h.session(user, db, lines...); strings.Contains(got[len(got)-1], text) != want {
+				t.Errorf("%q: got %q, want %q: %v", lines, got, text, want)
+			}
+		}
+		h.session("ann", plainDB, commandList(sampleData)...)
+		expect(!cmd.Has(redis.BeforeLogin), "-NOAUTH Authentication required", "", plainDB, line)
+		expect(!cmd.Has(redis.WhileSubscribed), "-ERR Can't execute", "ann", plainDB, "subscribe a", line)
+
+		if cmd.Route == redis.ToKeys {
+			const text = "on a table of points, see redis.geo"
+			expect(cmd.Points != redis.PointUnaffected, text, "ann", pointsDB, "multi", line)
+			if !cmd.Has(redis.Blocking) { // it would wait for its missing key
+				expect(cmd.Points == redis.PointRefused, text, "ann", pointsDB, line)
+			}
+		}
+		if !cmd.Has(redis.NoScripts) && cmd.Route == redis.ToKeys {
+			words, _ := resp.Split(nil, []byte(line))
+			readOnly := strings.Replace(inScript(line), "eval", "eval_ro", 1)
+			expect(cmd.Writes(words), "not allowed from read-only scripts", "ann", plainDB, readOnly)
+		}
+
+		wrong := cmd.Name + strings.Repeat(" x", max(cmd.Arity, -cmd.Arity-2, 0))
+		if cmd.Arity != -1 {
+			text := errorLine(cmd.ArityError([]byte(cmd.Name)))
+			expect(true, text, "ann", plainDB, wrong)
+			expect(true, text, "ann", plainDB, "multi", wrong)
+			expect(true, aborted, "ann", plainDB, "multi", wrong, "exec")
+			expect(true, "Wrong number of args", "ann", plainDB, inScript(wrong))
+		}
+	})
+}
+
+func TestInternalCommandsAreUnknownToClients(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	for _, cmd := range redis.Commands() {
+		got := h.session("ann", singleDB, "command info "+cmd.Name)
+		if (got[0] == "*1\r\n$-1\r\n") != (cmd.Group == "") {
+			t.Errorf("COMMAND INFO %s: %q", cmd.Name, got)
+		}
+		if cmd.Group != "" {
+			continue
+		}
+		unknown := errorLine("ERR unknown command '" + cmd.Name + "'")
+		got = h.session("ann", singleDB, cmd.Name, inScript(cmd.Name), "multi", cmd.Name)
+		if got[0] != unknown || !strings.Contains(got[1], "Unknown Redis command") || got[3] != unknown {
+			t.Errorf("%s: %q", cmd.Name, got)
+		}
+	}
+}
+
+// The real Redis may be older, so it is compared only for the commands that it knows.
+func TestEveryCommandAgreesWithRedis(t *testing.T) {
+	t.Parallel()
+	socket, h := redistest.Start(t), newTableHost(t)
+	// These replies describe the server, its clock, its cursors or its encodings.
+	ownReply := strings.Fields("scan randomkey object memory hello auth role time command info cluster readonly readwrite asking")
+	eachSample(t, singleDB, func(t *testing.T, cmd *redis.Command, line string) {
+		real := func(lines ...string) (replies []string) {
+			conn := redistest.Dial(t, socket)
+			defer conn.Close()
+			for _, line := range slices.Concat([]string{"select 1"}, commandList(sampleData), lines) {
+				replies = append(replies, conn.Do(line))
+			}
+			return replies[len(replies)-len(lines):]
+		}
+		theirs, _ := resp.Decode([]byte(real("command info " + cmd.Name)[0]))
+		if theirs = theirs.At(0); theirs.IsNull() {
+			return
+		}
+		ours, _ := resp.Decode([]byte(h.session("ann", singleDB, "command info "+cmd.Name)[0]))
+		compareInfo(t, cmd, ours.At(0), theirs)
+		if slices.Contains(ownReply, cmd.Name) {
+			return
+		}
+		forms := [][]string{{line}}
+		if cmd.NoMulti == "" && cmd.Name != "quit" {
+			forms = append(forms, []string{"multi", line, "exec"})
+		}
+		if !cmd.Has(redis.NoScripts) && !hasFlag(theirs, "noscript") {
+			forms = append(forms, []string{inScript(line)})
+		}
+		for _, lines := range forms {
+			if got, _ := h.try(singleDB, lines...); !slices.Equal(got, real(lines...)) {
+				t.Errorf("%q:\n got %q\nwant %q", lines, got, real(lines...))
+			}
+		}
+	})
+}
+
+// compareInfo compares an entry of COMMAND INFO with that of Redis.
+func compareInfo(t *testing.T, cmd *redis.Command, ours, theirs resp.Reply) {
+	t.Helper()
+	switch {
+	case theirs.At(9).Count() > 0: // Redis describes its subcommands instead
+		return
+	case cmd.Name == "zrank", cmd.Name == "zrevrank": // they have an option since Redis 7.2
+		return
+	case cmd.Name == "spublish": // every server accepts every channel
+		return
+	}
+	for i, field := range map[int]string{1: "arity", 3: "first key", 4: "last key", 5: "key step"} {
+		if got, want := ours.At(i).Int(), theirs.At(i).Int(); got != want {
+			t.Errorf("%s: %d, in Redis %d", field, got, want)
+		}
+	}
+	for _, flag := range []string{"write", "blocking", "no_auth"} {
+		// Redis does not flag a script as a write, although it may write.
+		if got := hasFlag(ours, flag); got != hasFlag(theirs, flag) && cmd.Group != redis.ScriptGroup {
+			t.Errorf("flag %s: %v, unlike in Redis", flag, got)
+		}
+	}
+	// Scripts may call blocking commands since Redis 7.2.
+	if hasFlag(theirs, "noscript") && !cmd.Has(redis.NoScripts|redis.Blocking) {
+		t.Error("Redis does not allow it in scripts")
+	}
+}
+
+func hasFlag(info resp.Reply, flag string) bool {
+	return slices.ContainsFunc(info.At(2).Items, func(r resp.Reply) bool { return string(r.Text) == flag })
+}

@@ -1,0 +1,51 @@
+package redisserver
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestTransactionSeesItsOwnWritesInTheWholeTable(t *testing.T) {
+	t.Parallel()
+	newTableHost(t).expect([][2]string{
+		{"select 1;mset a 1 db 2;multi;del a;hset h f v;dbsize;keys h*;exec", `^\*4 :1 :1 :2 \*1 \$1 h$`},
+		{"multi;scan 77 type hash;scan x;exec", `^\*2 \*2 \$1 0 \*1 \$1 h -ERR invalid cursor$`},
+		{"multi;set b 1;flushdb;randomkey;sadd h m;randomkey;exec", `^\*5 \+OK \+OK \$-1 :1 \$1 h$`},
+		{"keys *", `^\*1 \$1 h$`},
+		{"watch h;multi;flushdb;discard;dbsize", "^:1$"},
+	})
+}
+
+func TestLocalCommandsOfATransactionRunOnlyIfItCommits(t *testing.T) {
+	t.Parallel()
+	newTableHost(t).expect([][2]string{
+		{"watch a;set a 1;multi;unwatch;client setname n;exec", `^\*-1$`},
+		{"client getname", `^\$-1$`},
+		{"multi;select t;incr a;pubsub numpat;select 9;exec", `^\*4 \+OK :2 :0 -ERR DB index is out of range$`},
+		{"multi;select 1", "^-ERR 'select' is not allowed in transactions$"},
+		{"exec;get a", `^\$1 2$`},
+	})
+}
+
+// auditHost records the outcomes in the audit log.
+type auditHost struct {
+	*tableHost
+	outcomes []string
+}
+
+func (h *auditHost) Audit(_, _, outcome string) { h.outcomes = append(h.outcomes, outcome) }
+
+func TestFlushInATransactionIsGuardedAndAudited(t *testing.T) {
+	t.Parallel()
+	h := &auditHost{tableHost: newTableHost(t)}
+	h.conn = New(h.conn.server, h, 1, 1)
+	h.expect([][2]string{
+		{"select 1;multi;flushdb;exec", `^\*1 \+OK$`},
+		{"watch a;set a 1;multi;flushdb;exec", `^\*-1$`},
+	})
+	h.conn.server.Flush = false
+	h.expect([][2]string{{"multi;flushdb", "^-ERR flushing is disabled"}, {"exec;dbsize", "^:1$"}})
+	if want := []string{"started", "ok", "started", "aborted", "refused"}; !slices.Equal(h.outcomes, want) {
+		t.Errorf("the audit log has %q, want %q", h.outcomes, want)
+	}
+}
