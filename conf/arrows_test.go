@@ -82,7 +82,7 @@ var arrows = map[string][]string{
 	"shard/internal/session": {
 		"shard/internal/replymem", "shard/internal/meter", "shard/internal/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
-	"shard/internal/auth":     {"shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
+	"shard/internal/auth":     {"engine/redis", "shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
 	"shard/internal/readlane": {"netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
 	"shard/internal/lookup":   {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis", "engine/rowcache", "netcore/proto"},
 	"shard/internal/monitor":  {"shard/internal/transport", "shard/internal/replymem", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
@@ -99,7 +99,7 @@ var arrows = map[string][]string{
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
 	"shard/admin": {
-		"shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
+		"shard/internal/auth", "shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
 		"shard/internal/transfer", "shard/internal/readiness", "shard/redisserver", "netcore/...",
 	},
 
@@ -119,6 +119,8 @@ var arrows = map[string][]string{
 	"shard/internal/identity":    {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
 	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "netcore/..."},
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
+	"shard/internal/redisport":   {"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/..."},
+	"shard/internal/reaper":      {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},

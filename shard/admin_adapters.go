@@ -4,9 +4,8 @@ import (
 	"os"
 	"time"
 
-	"pegasus/netcore/access"
-	"pegasus/netcore/access/audit"
 	"pegasus/netcore/login/kerberos/replay"
+	"pegasus/netcore/loop"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
 	"pegasus/shard/admin"
@@ -66,29 +65,8 @@ func (l adminLoop) Settings(app int32) proto.TableSettings { return l.tables[app
 
 func (l adminLoop) Trace(c *session.Call, args []string) error { return l.startTrace(c, args) }
 
-func (l adminLoop) Auditor(d *session.Dest) admin.Auditor {
-	home, ref, who := l.node.shards[d.Shard], d.Ref, d.Who
-	resolve := func() admin.Auditor {
-		from := ""
-		if s := home.loop.Session(ref); s != nil {
-			from = s.RemoteAddr
-		}
-		return home.auditor(who, from)
-	}
-	if home == l.Shard {
-		return resolve()
-	}
-	// Only the loop that has the session knows its address.
-	return func(r audit.Record) { home.call(func() { resolve()(r) }) }
-}
-
-// auditor returns the function that writes audit records for a client.
-func (sh *Shard) auditor(who *access.Principal, from string) admin.Auditor {
-	return func(r audit.Record) {
-		r.Who, r.From = who, from
-		sh.opts.Audit.Write(r)
-	}
-}
+func (l adminLoop) Auditor(d *session.Dest) admin.Auditor { return l.auth.AuditorOf(d) }
+func (l adminLoop) EachSession(fn func(*loop.Session))    { l.loop.EachSession(fn) }
 
 func (l adminLoop) Each(fn func(admin.Replica)) {
 	for _, p := range l.partitions {

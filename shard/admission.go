@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/tableenv"
 )
 
@@ -19,13 +20,13 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	if p.app.Envs != nil && maps.Equal(p.app.Envs, app.Envs) && p.app.PartitionCount == app.PartitionCount &&
 		p.app.AtomicIdempotent == app.AtomicIdempotent && p.app.MaxReplicaCount == app.MaxReplicaCount {
 		p.app = *app
-		p.permits.describe(app)
+		p.permits.Describe(app)
 		p.setMembers()
 		p.shared.join()
 		return
 	}
 	p.app = *app
-	p.permits.describe(app)
+	p.permits.Describe(app)
 	p.settings = tableenv.Parse(app.Envs)
 	p.settings.ValidateHash = p.validates()
 	p.setSlowAfter()
@@ -173,4 +174,29 @@ func (p *partition) checkHash(req *proto.Request) proto.ErrCode {
 		return proto.ErrParentPartitionMisused
 	}
 	return proto.ErrOK
+}
+
+// refuses denies a request for a partition if its client lacks the permission. p is nil if the
+// replica is not on this server: then an authenticated client gets a routing error, or the server
+// that the request is relayed to decides.
+func (sh *Shard) refuses(p *partition, d session.Dest, req *proto.Request) bool {
+	g := sh.node.guard
+	if p == nil {
+		if g.Unrestricted(d.Who) || d.Who != nil {
+			return false
+		}
+	} else if p.permits.Allows(g, d.Who, req, sh.tables) {
+		return false
+	}
+	target := ""
+	if p != nil {
+		target = p.app.AppName
+	}
+	if req.Code == proto.CodeClearScanner { // there is no reply
+		sh.replies.Silence(&d)
+	} else {
+		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrACLDeny)
+	}
+	sh.auth.AuditDenial(&d, req.Code.String(), target)
+	return true
 }

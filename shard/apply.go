@@ -220,7 +220,7 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 	}
 	env := p.FreshEnv()
 	counted := p.newRun(&ops.Ops[0].Call, now)
-	events := eventBatch{p: p, decree: m.Decree}
+	events := newEvents(p, m.Decree)
 	for i := range ops.Ops {
 		op := &ops.Ops[i]
 		switch {
@@ -232,7 +232,7 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 			p.shard.replies.Silence(&op.Call.Dest)
 		default:
 			if len(op.Events) > 0 {
-				events.answer(&op.Call, &op.Reply, op.Events)
+				events.Answer(&op.Call, &op.Reply, op.Events)
 			} else {
 				buf, mark := p.shard.replies.Begin(&op.Call)
 				buf = op.Reply.Append(buf, env, m.Decree)
@@ -246,9 +246,9 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 		}
 	}
 	counted.End()
-	events.send()
+	events.Send()
 	if p.waits != nil {
-		p.waits.committed(ops)
+		p.waits.Committed(ops, p.shard.loop.Now())
 	}
 	p.shard.stats.Writes += uint64(len(ops.Ops))
 	p.shard.mutations.Put(ops)

@@ -35,8 +35,6 @@ type archiveHost struct{ featureHost }
 func (h archiveHost) Log() archive.Log { return h.sh.log }
 func (h archiveHost) PinBytes() int64  { return h.sh.pinBytes() }
 
-func (h archiveHost) Wall() clustertime.Time { return h.sh.loop.Wall() }
-
 func (h archiveHost) OnAdjustment(fn func()) {
 	h.sh.node.clock.Watch(func(clustertime.Time) { go h.sh.call(fn) }) // it may be called on this loop
 }
@@ -77,8 +75,6 @@ func (r featureReplica) Archive() *archive.Position { return &r.archived }
 func (r featureReplica) ArchiveProvider() string    { return r.settings.Archive }
 func (r featureReplica) Closing() bool              { return r.life.State() == driver.Closing }
 func (r featureReplica) Reopening() bool            { return r.life.Next() == driver.Reopen }
-func (r featureReplica) Writable() bool             { return r.mayWrite() }
-func (r featureReplica) Leased() bool               { return r.mayReadAt(false, r.shard.clock()) }
 func (r featureReplica) CompleteUntil() int64       { return r.writes.CompleteUntil() }
 func (r featureReplica) Duplicated() bool           { return r.shared.sends() }
 func (r featureReplica) Promise(until int64)        { r.writes.Promise(until) }

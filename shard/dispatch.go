@@ -84,14 +84,14 @@ func (sh *Shard) serveByName(d session.Dest, req *proto.Request) {
 	case req.Code == proto.CodeNegotiation:
 		sh.auth.Negotiate(d, req)
 	case req.Code == proto.CodeRedisPubSub:
-		sh.pubsub.serve(c, req.Args)
+		sh.pubsub.Serve(c, req.Args)
 	case req.Code == proto.CodeCLICall:
 		var cmd proto.Command
 		if err := proto.UnmarshalArgs(req.Args, &cmd); err != nil {
 			sh.replies.Fail(&c, proto.ErrInvalidParameters)
 			return
 		}
-		if sh.may(&c, admin.NeedOfCommand(cmd.Cmd), req.Code.String(), cmd.Cmd) {
+		if sh.auth.May(&c, admin.NeedOfCommand(cmd.Cmd), req.Code.String(), cmd.Cmd) {
 			sh.node.admin.Run(adminLoop{sh}, &c, &cmd)
 		}
 	default:
@@ -102,7 +102,7 @@ func (sh *Shard) serveByName(d session.Dest, req *proto.Request) {
 // administer handles an RPC of the admin plane.
 func (sh *Shard) administer(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
-	if sh.may(&c, req.Code.Need(), req.Code.String(), "") {
+	if sh.auth.May(&c, req.Code.Need(), req.Code.String(), "") {
 		sh.node.admin.Serve(adminLoop{sh}, &c, req.Args)
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"time"
 
 	"pegasus/consensus"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/archive"
 	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/bulkload"
 	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/readlane"
 )
 
 // features holds the per-loop state of the packages beside the data path. They see the shard as a
@@ -25,6 +27,7 @@ func (sh *Shard) newFeatures() features {
 	n, host := sh.node, featureHost{sh}
 	return features{
 		auth: auth.Shard{
+			ID: sh.id, Other: func(id proto.ShardID) *auth.Shard { return &n.shards[id].auth },
 			Loop: host, Replies: &sh.replies, Login: n.opts.Login, Guard: n.guard, TLS: n.opts.TLS, Audit: n.opts.Audit,
 			Checks: n.proving, Logger: sh.logger,
 		},
@@ -38,6 +41,9 @@ type featureHost struct{ sh *Shard }
 
 func (h featureHost) Now() int64                         { return h.sh.loop.Now() }
 func (h featureHost) After(d time.Duration, fn func())   { h.sh.loop.After(d, fn) }
+func (h featureHost) Recent() int64                      { return h.sh.recent() }
+func (h featureHost) Wall() clustertime.Time             { return h.sh.loop.Wall() }
+func (h featureHost) Read(j readlane.Job)                { h.sh.reads.Submit(j) }
 func (h featureHost) Post(fn func())                     { h.sh.call(fn) }
 func (h featureHost) Session(ref loop.Ref) *loop.Session { return h.sh.loop.Session(ref) }
 func (h featureHost) EachSession(fn func(*loop.Session)) { h.sh.loop.EachSession(fn) }
@@ -55,6 +61,8 @@ type featureReplica struct{ *partition }
 
 func (r featureReplica) GPID() proto.GPID        { return r.gpid }
 func (r featureReplica) Open() bool              { return r.life.Open() }
+func (r featureReplica) Writable() bool          { return r.mayWrite() }
+func (r featureReplica) Leased() bool            { return r.mayReadAt(false, r.shard.clock()) }
 func (r featureReplica) Primary() bool           { return r.replica.Role() == consensus.Primary }
 func (r featureReplica) Committed() proto.Decree { return r.replica.Committed() }
 func (r featureReplica) CaughtUp() bool          { return r.committed.CaughtUp(r.replica.Committed()) }

@@ -57,7 +57,7 @@ func (sh *Shard) tick() {
 		}
 		p.tune()
 		p.integrity.tick()
-		p.reaper.tick(p)
+		p.reaper.Tick(sh.node.redis != nil)
 		p.compact.StartIfDue(&p.settings.Compaction, wall)
 		p.hotReads.Look(now)
 		p.hotWrites.Look(now)

@@ -40,6 +40,7 @@ import (
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/monitor"
 	"pegasus/shard/internal/readlane"
+	"pegasus/shard/internal/redisport"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/slowlog"
 	"pegasus/shard/internal/transfer"
@@ -87,8 +88,9 @@ type Node struct {
 	loads       *bulkload.Server
 	remotes     duplicate.Remotes // other clusters
 	home        duplicate.Remotes // this one, as a client
-	redis       *redisPort        // nil without one
-	life        context.Context   // ends when the node stops
+	redis       *redisport.Port   // nil without one
+	brokers     redisport.Brokers
+	life        context.Context // ends when the node stops
 	endLife     context.CancelFunc
 	watching    sync.WaitGroup // goroutines that end with life
 
@@ -205,7 +207,7 @@ func (n *Node) start() error {
 	n.backups, n.loads = n.newBackups(), n.newLoads()
 	n.integrity.verifying = lane.New("verifying", verifyingWorkers, backgroundQueue)
 	n.dialer = lane.New("dialer", 1, 1)
-	n.pages = lane.New("pages", pageWorkers, pageQueue)
+	n.pages = admin.NewPageLane()
 	n.proving = auth.NewLane()
 	for i := range n.opts.Shards {
 		sh := n.newShard(proto.ShardID(i))

@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/apply"
 	"pegasus/shard/internal/archive"
+	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/catchup"
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
@@ -16,6 +17,7 @@ import (
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/meter"
+	"pegasus/shard/internal/reaper"
 	"pegasus/shard/internal/tableenv"
 	"pegasus/shard/internal/writepath"
 )
@@ -47,7 +49,7 @@ type partition struct {
 	records   lookup.Source
 	env       rrdb.Env // as of this turn; see FreshEnv
 	settings  tableenv.Settings
-	permits   partitionACL
+	permits   auth.TableACL
 
 	app     proto.AppInfo
 	tuned   engine.Tuning // what the store has
@@ -88,7 +90,7 @@ type partition struct {
 
 	heldUntil int64 // loop time until which commands of Redis are held back; see keepRedisOrder
 
-	reaper   reaper
+	reaper   reaper.Reaper
 	told     health.Replica
 	scanners rrdb.Scans
 }
@@ -111,6 +113,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.install.p, p.half.p, p.shared.p, p.assigned.p, p.backlog.p = p, p, p, p, p
 	p.assigned.Self, p.integrity.p = sh.node.id, p
 	p.records.Owner = p
+	p.reaper.Loop, p.reaper.Replica = featureHost{sh}, featureReplica{p}
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
 	p.cacheRows()
 	p.setSlowAfter()

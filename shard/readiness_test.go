@@ -10,6 +10,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/redisport"
 )
 
 func withRedisPort(t *testing.T) func(*Options) {
@@ -95,7 +96,7 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 			client.Closed()
 			opened := time.Now()
 			redistest.Dial(t, server.opts.Redis.Listen).Closed()
-			if age := time.Since(opened); age < isolatedConnectionAge {
+			if age := time.Since(opened); age < redisport.IsolatedAge {
 				t.Errorf("a new connection was closed after %v, too early for a health check", age)
 			}
 

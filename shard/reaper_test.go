@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/reaper"
 )
 
 // reaperRig is a primary whose cluster time the test sets.
@@ -44,7 +45,7 @@ func (r *reaperRig) addStream(name, milliseconds string) {
 
 // records runs a tick and returns the number of records afterwards.
 func (r *reaperRig) records() uint64 {
-	r.turn(func() { r.p.reaper.tick(r.p) })
+	r.turn(func() { r.p.reaper.Tick(false) })
 	r.finish()
 	return r.store.Stats().EstimatedKeys
 }
@@ -52,9 +53,8 @@ func (r *reaperRig) records() uint64 {
 // step runs a step of the reaper, and returns the time until its next one.
 func (r *reaperRig) step() (next time.Duration) {
 	r.turn(func() {
-		r.p.reaper.timer = 0
-		r.p.reaper.step(r.p)
-		next = time.Duration(r.p.reaper.timer - r.sh.loop.Now())
+		r.p.reaper.Step()
+		next = time.Duration(r.p.reaper.Next() - r.sh.loop.Now())
 	})
 	return next
 }
@@ -65,7 +65,7 @@ func TestReaperWaitsForAConfirmedTime(t *testing.T) {
 	r.addStream("s", "3600000")
 	written := r.records()
 	r.setTime(2*time.Hour, proto.ClockProvisional)
-	if next, left := r.step(), r.records(); written == 0 || left != written || next != reapRetry {
+	if next, left := r.step(), r.records(); written == 0 || left != written || next != reaper.Retry {
 		t.Fatalf("with a provisional time %d of %d records are left, and the next step is in %v", left, written, next)
 	}
 	r.setTime(2*time.Hour, proto.ClockConfirmed)
@@ -81,7 +81,7 @@ func TestReaperFollowsJumpsOfTheClusterTime(t *testing.T) {
 	later := r.records()
 
 	r.setTime(0, proto.ClockConfirmed)
-	if next := r.step(); later == 0 || next != maxReapWait {
+	if next := r.step(); later == 0 || next != reaper.MaxWait {
 		t.Fatalf("after a jump back, with %d records, the next step is in %v", later, next)
 	}
 	r.addStream("soon", "1")
@@ -89,8 +89,8 @@ func TestReaperFollowsJumpsOfTheClusterTime(t *testing.T) {
 
 	r.setTime(2*year, proto.ClockConfirmed)
 	r.turn(func() {
-		r.p.reaper.tick(r.p)
-		if next := time.Duration(r.p.reaper.timer - r.sh.loop.Now()); next > reapPause {
+		r.p.reaper.Tick(false)
+		if next := time.Duration(r.p.reaper.Next() - r.sh.loop.Now()); next > reaper.Pause {
 			t.Errorf("after a jump forward the next step is in %v", next)
 		}
 	})

@@ -1,23 +1,14 @@
 package shard
 
 import (
-	"context"
-	"errors"
-	"math/rand/v2"
-	"net"
-	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"time"
 
-	"pegasus/netcore/access"
-	"pegasus/netcore/access/audit"
+	"pegasus/consensus/split"
+	"pegasus/engine"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/auth"
-	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/blocking"
+	"pegasus/shard/internal/redisport"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/redisserver"
 )
@@ -25,80 +16,34 @@ import (
 // Redis clients have their own port on the loops. Their commands become ordinary requests, which go
 // to the loop or the server that owns the partition.
 
-// redisIDs numbers the connections of the process.
-var redisIDs atomic.Int64
-
-// redisPort is the port for Redis clients.
-type redisPort struct {
-	*redisserver.Server
-	port string
+func (n *Node) newRedis() *redisport.Port {
+	o, limits := &n.opts.Redis, &n.opts.Limits
+	return redisport.New(redisport.Config{
+		Life: n.life, Listen: o.Listen, Node: n.id, Advertised: n.advertised, MaxOutbound: limits.MaxOutbound, Clock: n.clock,
+		Home: &n.home, Metas: n.opts.Metas,
+	}, &redisserver.Server{
+		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
+		Most: limits.MaxInFlight, MaxBytes: limits.MaxFrame, Release: Version, Readiness: n.readiness.State,
+	})
 }
 
-func (n *Node) newRedis() *redisPort {
-	ask := func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
-		return n.home.QueryRouting(ctx, n.opts.Metas, table)
-	}
-	tables := n.opts.Redis.Tables
-	if len(tables) == 0 {
-		tables = []string{"temp"}
-	}
-	server := &redisserver.Server{
-		Routes: routes.New(n.life, ask), Tables: tables, Most: n.opts.Limits.MaxInFlight, MaxBytes: n.opts.Limits.MaxFrame,
-		Flush: n.opts.Redis.Flush, Self: redisID(n.id), Release: Version,
-		Indexes: n.opts.Redis.Indexes, Layout: n.opts.Redis.Layout, Readiness: n.readiness.State,
-	}
-	port := portOf(n.opts.Redis.Listen)
-	own, _ := strconv.Atoi(port)
-	server.Address, server.Port, server.Apart = n.address.String(), own, own-int(n.advertised.Port)
-	return &redisPort{Server: server, port: port}
+func newRedisBroker(sh *Shard) *redisport.Broker {
+	return sh.node.brokers.Add(redisport.Loop{
+		Auth: &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
+		Timer: func(d time.Duration, fn func()) (cancel func()) {
+			id := sh.loop.After(d, fn)
+			return func() { sh.loop.Cancel(id) }
+		},
+	})
 }
 
-// isRedisSession reports whether a connection arrived at the Redis port.
-func (n *Node) isRedisSession(s *loop.Session) bool {
-	return n.redis != nil && !s.Dialled && portOf(s.LocalAddr) == n.redis.port
-}
-
-func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
-
-// redisID returns a server's ID as Redis Cluster clients expect it: 40 digits.
-func redisID(id proto.NodeID) string {
-	const digits = 40
-	text := strings.ReplaceAll(id.String(), "-", "")
-	return (text + strings.Repeat("0", digits))[:digits]
-}
-
-// redisClient is the host of a redisport.Conn, and the front of its session.
+// redisClient completes the host of a redisserver.Conn with the methods of the data path.
 type redisClient struct {
+	redisport.Client
 	sh    *Shard
-	s     *loop.Session
-	st    *session.State
-	conn  *redisserver.Conn
 	frame []byte
-	known bool // the connection's certificate has been checked
 	soon  bool // listed in Shard.redis
 }
-
-func (sh *Shard) newRedisClient(s *loop.Session, st *session.State) {
-	r := &redisClient{sh: sh, s: s, st: st}
-	r.conn = redisserver.New(sh.node.redis.Server, r, redisIDs.Add(1), rand.Uint64())
-	st.Front = r
-}
-
-func (r *redisClient) data(in []byte) (consumed, need int, err error) {
-	if !r.known && r.sh.node.logins() {
-		if err := r.sh.auth.Identify(r.s, r.st); err != nil {
-			return 0, 0, err
-		}
-	}
-	r.known = true
-	return r.conn.Data(in)
-}
-
-// Reply implements session.Front.
-func (r *redisClient) Reply(frame []byte) { r.conn.Reply(frame) }
-
-func (r *redisClient) Out() []byte     { return r.s.Out() }
-func (r *redisClient) SetOut(b []byte) { r.s.SetOut(b) }
 
 // Send routes a request to this loop, another loop or another server.
 func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
@@ -107,10 +52,10 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 		Framing: proto.FramingTHFT0, Code: c.Code, GPID: g, Hash: c.Hash, Seq: uint64(uint32(c.Seq)),
 		TimeoutMS: int32(redisserver.RequestTimeout / time.Millisecond), Args: c.Args,
 	}
-	r.st.Received(&req)
-	d := session.Dest{Ref: r.s.Ref(), Shard: sh.id, At: sh.turnStart()}
+	r.State.Received(&req)
+	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}
 	if sh.node.logins() {
-		d.Who = sh.auth.PrincipalOf(r.s, r.st, &req)
+		d.Who = sh.auth.PrincipalOf(r.Session, r.State, &req)
 	}
 	if address != sh.node.redis.Address {
 		sh.relays.Ask(address, d, &req)
@@ -161,115 +106,112 @@ func (sh *Shard) resumeRedis() {
 	sh.redis = nil
 	for _, r := range list {
 		r.soon = false
-		r.conn.Resume()
+		r.Conn.Resume()
 	}
 }
 
 func (r *redisClient) After(d time.Duration, fn func()) { r.sh.loop.After(d, fn) }
 func (r *redisClient) Now() int64                       { return r.sh.loop.Now() }
-func (r *redisClient) Time() time.Time                  { return r.sh.node.clock.Now() }
-func (r *redisClient) Hold()                            { r.s.Hold() }
-func (r *redisClient) Release()                         { r.s.Release() }
-func (r *redisClient) Close(why error)                  { r.s.Close(why) }
-func (r *redisClient) Address() string                  { return r.s.RemoteAddr }
 
-func (r *redisClient) Full() bool {
-	return r.s.Congested() || r.st.Waits(r.s, r.sh.opts.Limits.MaxOutbound)
-}
-
-func (r *redisClient) NeedsLogin() bool {
-	return r.sh.node.logins() && r.st.Who == nil && r.sh.node.guard.Mode() == access.Required
-}
-
-// MayMonitor reports whether the client may see the connections of other users.
-func (r *redisClient) MayMonitor() bool {
-	return r.sh.node.guard.May(r.st.Who, proto.NeedMetrics, access.Table{})
-}
-
-func (r *redisClient) User() string {
-	if r.st.Who == nil {
-		return ""
-	}
-	return r.st.Who.Name
-}
-
-var (
-	errNoLogins          = errors.New("ERR AUTH called, but authentication is off in this cluster")
-	errPlaintextPassword = errors.New("ERR a password is accepted only over TLS, or from this machine")
-	errWrongPass         = errors.New("WRONGPASS invalid username-password pair or user is disabled")
-	errLater             = errors.New("ERR too many attempts to log in, try again later")
-)
-
-// Login checks a password.
-func (r *redisClient) Login(name, password string, done func(refused error)) {
-	sh, door := r.sh, r.sh.opts.Login
-	switch {
-	case !sh.node.logins():
-		done(errNoLogins)
-		return
-	case !auth.MaySendPassword(r.s):
-		done(errPlaintextPassword)
-		return
-	}
-	ref := r.s.Ref()
-	sh.auth.CheckPassword(r.s, door.PasswordAttempt(r.s.RemoteAddr, name, password), func(who *access.Principal, refused error) {
-		if sh.loop.Session(ref) == nil {
-			return
-		}
-		switch {
-		case errors.Is(refused, auth.ErrBusy):
-			refused = errLater
-		case refused != nil:
-			refused = errWrongPass
-		default:
-			sh.auth.UntrackAnonymous(r.s, r.st)
-			r.st.Who = who
-		}
-		done(refused)
-	})
-}
-
-// Audit records a command that changes a whole table.
-func (r *redisClient) Audit(command, table, outcome string) {
-	r.sh.opts.Audit.Write(audit.Record{
-		Who: r.st.Who, From: r.s.RemoteAddr, Action: command, Target: table, Outcome: outcome,
-	})
-}
-
-// Nodes returns the live servers. It assumes that each has its Redis port at the same offset from
-// node.listen as this one.
-func (r *redisClient) Nodes() []redisserver.Node {
-	sh := r.sh
-	at := func(id proto.NodeID, a proto.HostPort) redisserver.Node {
-		host := a.Host
-		if ip := net.ParseIP(host); host == "localhost" || ip == nil && id == sh.node.id {
-			host, _, _ = net.SplitHostPort(sh.node.redis.Address)
-		}
-		return redisserver.Node{ID: redisID(id), Host: host, Port: int(a.Port) + sh.node.redis.Apart}
-	}
-	nodes := []redisserver.Node{at(sh.node.id, sh.node.advertised)}
-	for _, id := range sh.peers.Nodes() {
-		if info, ok := sh.peers.Node(id); ok && info.Alive {
-			nodes = append(nodes, at(id, info.Address))
-		}
-	}
-	slices.SortFunc(nodes, func(a, b redisserver.Node) int { return strings.Compare(a.ID, b.ID) })
-	return nodes
-}
-
-// isolatedConnectionAge is how long a Redis connection to an isolated server may stay open. It lets
-// a health check read the reply to PING.
-const isolatedConnectionAge = time.Second
-
-var errIsolated = errors.New(readiness.Isolated.String())
-
-// disconnectRedis closes a Redis connection to an isolated server, so that its client moves to
-// another one. Native clients follow the routing table instead, and closing their connections would
-// only turn refusals into unknown outcomes.
+// disconnectRedis ends a Redis session of an isolated server. Native clients follow the routing
+// table instead, and closing their connections would only turn refusals into unknown outcomes.
 func disconnectRedis(s *loop.Session) {
 	if st, ok := s.State.(*session.State); ok {
-		if r, ok := st.Front.(*redisClient); ok && r.conn.Age() >= isolatedConnectionAge {
-			s.Close(errIsolated)
+		if r, ok := st.Front.(*redisClient); ok {
+			r.Isolated()
 		}
 	}
+}
+
+// newEvents begins to collect the events of the Redis commands at a decree.
+func newEvents(p *partition, d proto.Decree) redisport.Events {
+	return redisport.Events{Broker: p.shard.pubsub, Primary: p, Table: &p.permits.Table, Decree: d}
+}
+
+// redisWaits connects the queues of blocked Redis commands to their primary. A partition has one
+// only while commands wait, and for one reign and partition count.
+type redisWaits struct {
+	p *partition
+	redisport.Waits
+	reign      int
+	partitions int32
+}
+
+// serveRedisWait takes a REDIS_WAIT.
+func serveRedisWait(p *partition, d session.Dest, req *proto.Request) {
+	sh, c := p.shard, session.Call{Dest: d, To: req.ReplyTo()}
+	var r blocking.Request
+	code := p.checkHash(req)
+	switch {
+	case code != proto.ErrOK:
+	case !p.mayWrite():
+		code = proto.ErrInvalidState
+	case proto.UnmarshalArgs(req.Args, &r) != nil || r.Waiter == 0 || len(r.Key) > engine.MaxHashKeyLen:
+		code = proto.ErrInvalidParameters
+	case r.Queue != "" && sh.node.guard.Rights(d.Who, p.permits.Table)&proto.RightWrite == 0:
+		code = proto.ErrACLDeny // a reader must not delay the consumers
+	case !waitsOf(p).Queues.Wait(&r, c, sh.loop.Now()):
+		code = proto.ErrBusy
+	}
+	if code != proto.ErrOK {
+		sh.replies.Fail(&c, code)
+	}
+}
+
+func waitsOf(p *partition) *redisWaits {
+	if p.waits == nil || !p.waits.valid() {
+		w := &redisWaits{p: p, reign: p.reigns, partitions: p.partitions()}
+		w.Queues.Answer = func(c session.Call, r blocking.Response) { p.shard.replies.Answer(&c, &r) }
+		p.waits = w
+		p.shard.loop.After(blocking.SweepInterval, w.sweep)
+	}
+	return p.waits
+}
+
+// valid reports whether this replica still serves all keys of the queues. If not, it ends them, so
+// that their commands look for the new primary.
+func (w *redisWaits) valid() bool {
+	p := w.p
+	if p.mayWrite() && p.reigns == w.reign && p.partitions() == w.partitions {
+		return true
+	}
+	w.Queues.Clear(func(c session.Call) { p.shard.replies.Fail(&c, proto.ErrInvalidState) })
+	p.waits = nil
+	return false
+}
+
+func (w *redisWaits) sweep() {
+	if w.p.waits != w || !w.valid() {
+		return
+	}
+	loop := w.p.shard.loop
+	if w.Queues.Sweep(loop.Now()); w.Queues.Empty() {
+		w.p.waits = nil
+	} else {
+		loop.After(blocking.SweepInterval, w.sweep)
+	}
+}
+
+// These methods complete reaper.Replica.
+
+func (r featureReplica) Current() engine.Store {
+	if !r.committed.Readable() {
+		return nil
+	}
+	return r.Readable()
+}
+
+func (r featureReplica) TakesBackgroundWrites() bool {
+	splitting := r.split.under() || r.settings.ValidateHash && (r.own == split.Unknown || r.env.PartitionVersion == -1)
+	return !splitting && !r.settings.Deny.Writes && !r.lacksSpace()
+}
+
+func (r featureReplica) InFlight(proposedBy int64) bool {
+	m := r.writes.Oldest()
+	return m != nil && m != r.writes.Current && m.Proposed <= proposedBy || r.committed.Overfull()
+}
+
+func (r featureReplica) Reap(args []byte) {
+	call := session.Call{Dest: session.Dest{Shard: r.shard.id, At: r.shard.recent()}, To: proto.ReplyTo{Code: proto.CodeRedisWrite}}
+	r.writes.Write(&call, proto.CodeRedisWrite, args)
 }

@@ -93,7 +93,7 @@ func (sh *Shard) forwardDetour(st *session.State, d session.Dest, req *proto.Req
 	switch {
 	case sh.node.logins() && !sh.node.guard.May(st.Who, proto.NeedMember, access.Table{}):
 		sh.replies.Fail(&c, proto.ErrACLDeny)
-		sh.auditDenial(&d, "detour", "")
+		sh.auth.AuditDenial(&d, "detour", "")
 	case sh.draining, req.Code.IsWrite() && sh.ticks.mayBeOld(sh.clock()):
 		sh.replies.Fail(&c, proto.ErrInvalidState)
 	default:

@@ -18,8 +18,10 @@ func (sh *Shard) Opened(s *loop.Session) error {
 	st := session.New()
 	st.HTTP.Preflight = sh.node.logins()
 	s.State = st
-	if sh.node.isRedisSession(s) {
-		sh.newRedisClient(s, st)
+	if sh.node.redis.Owns(s) {
+		r := &redisClient{sh: sh}
+		r.Open(sh.node.redis, sh.pubsub, s, st, r)
+		st.Front = r
 	}
 	if !sh.node.complete.Load() {
 		s.Hold() // until startShard
@@ -32,7 +34,7 @@ func (sh *Shard) Opened(s *loop.Session) error {
 func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error) {
 	st := s.State.(*session.State)
 	if r, ok := st.Front.(*redisClient); ok {
-		return r.data(in)
+		return r.Data(in)
 	}
 	if st.Dialect == proto.DialectUnknown {
 		switch d := proto.Sniff(in); d {
@@ -56,7 +58,7 @@ func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error
 	}
 	switch st.Dialect {
 	case proto.DialectHTTP:
-		return sh.serveHTTP(s, st, in)
+		return sh.node.admin.HTTPData(&sh.auth, s, st, in)
 	case proto.DialectPeer:
 		return sh.servePeer(st, in)
 	}
@@ -132,7 +134,7 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 // no session.
 func (sh *Shard) Closed(s *loop.Session, _ error) {
 	if st, ok := s.State.(*session.State); ok && st.Front != nil {
-		st.Front.(*redisClient).conn.Closed()
+		st.Front.(*redisClient).Conn.Closed()
 	}
 	sh.replies.Closed(s)
 	sh.auth.Closed(s)

@@ -13,6 +13,7 @@ import (
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/readlane"
+	"pegasus/shard/internal/redisport"
 	"pegasus/shard/internal/relay"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/transport"
@@ -51,10 +52,9 @@ type Shard struct {
 	delayed  delayedRequests
 	warm     warmer
 	redis    []*redisClient // that have requests to make
-	pubsub   *redisBroker
+	pubsub   *redisport.Broker
 	arrived  proto.ReplMessage // the one being taken
 	denying  bool              // clients get no answers; see remote command replica.deny-client
-	refused  map[refusal]int64 // what the audit log was told lately, and when; loop time
 
 	seen        int64 // what the node's clock said when it was read last; see clock
 	clockOffset int64 // of the node's clock against the loop's

@@ -52,7 +52,7 @@ func (p *partition) Fits(bytes int) bool {
 }
 
 // Due implements writepath.Replica.
-func (p *partition) Due(at int64) { p.reaper.wake(p, at) }
+func (p *partition) Due(at int64) { p.reaper.Wake(at) }
 
 // Tell answers an operation that wrote nothing. One that has to be explained goes the usual way.
 func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) bool {
@@ -61,11 +61,14 @@ func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) 
 		return false
 	}
 	if len(events) > 0 {
-		answerWithEvents(p, c, r, p.replica.Committed(), events)
-		return true
+		batch := newEvents(p, p.replica.Committed())
+		batch.Answer(c, r, events)
+		batch.Send()
+		now = p.shard.clock()
+	} else {
+		buf, mark := p.shard.replies.Begin(c)
+		p.shard.replies.End(c, r.Append(buf, p.FreshEnv(), p.replica.Committed()), mark)
 	}
-	buf, mark := p.shard.replies.Begin(c)
-	p.shard.replies.End(c, r.Append(buf, p.FreshEnv(), p.replica.Committed()), mark)
 	counted := p.newRun(c, now)
 	counted.Add(0)
 	counted.End()
@@ -94,7 +97,9 @@ func (p *partition) Propose() {
 		p.refuse(&consensus.Reject{Tokens: m.Tokens[:], Err: logRefusal(err)})
 		return
 	}
-	wakeConsumers(p, m)
+	if p.waits != nil {
+		p.waits.Proposed(m, p.shard.loop.Now())
+	}
 	p.step(&consensus.Event{
 		Kind:      consensus.EventPropose,
 		Timestamp: m.Timestamp,

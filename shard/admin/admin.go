@@ -14,6 +14,7 @@ import (
 
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/lane"
+	"pegasus/netcore/loop"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/compaction"
@@ -46,8 +47,7 @@ type Loop interface {
 	Tables() metalink.Tables
 	Settings(app int32) proto.TableSettings
 
-	// Clients returns the loop's connections, grouped by host, user and kind.
-	Clients() []Client
+	EachSession(fn func(*loop.Session))
 	// Deny starts or stops ignoring client requests.
 	Deny(bool)
 	Denies() bool

@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"pegasus/netcore/httpfront"
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/tlsconn"
+	"pegasus/shard/internal/session"
 )
 
 // Client is a group of connections with the same host, user and kind.
@@ -29,7 +33,7 @@ const clientsTimeout = 5 * time.Second
 func (s *Server) clientsPage() httpfront.Response {
 	parts := make(chan []Client, len(s.Loops))
 	for _, l := range s.Loops {
-		l.Post(func() { parts <- l.Clients() })
+		l.Post(func() { parts <- clientsOf(l) })
 	}
 	timer := time.NewTimer(clientsTimeout)
 	defer timer.Stop()
@@ -60,4 +64,38 @@ func (s *Server) clientsPage() httpfront.Response {
 		Clients []Client `json:"clients"`
 		Left    int      `json:"left_off"`
 	}{list[:min(len(list), maxClients)], max(len(list)-maxClients, 0)})
+}
+
+// clientsOf returns the connections of a loop, grouped by host, user and kind.
+func clientsOf(l Loop) []Client {
+	all := map[Client]int{}
+	l.EachSession(func(s *loop.Session) {
+		st, ok := s.State.(*session.State)
+		if !ok || s.Dialled {
+			return
+		}
+		c := Client{Host: tlsconn.HostOf(s.RemoteAddr), TLS: s.Secure(), Protocol: protocolOf(st.Dialect)}
+		if who := cmp.Or(st.Asked, st.Who); who != nil {
+			c.User, c.How = who.Name, who.How
+		}
+		all[c]++
+	})
+	list := make([]Client, 0, len(all))
+	for c, n := range all {
+		c.Connections = n
+		list = append(list, c)
+	}
+	return list
+}
+
+func protocolOf(d proto.Dialect) string {
+	switch d {
+	case proto.DialectPeer:
+		return "server"
+	case proto.DialectHTTP:
+		return "http"
+	case proto.DialectTHFT, proto.DialectRDSN:
+		return "client"
+	}
+	return ""
 }

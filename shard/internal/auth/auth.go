@@ -1,8 +1,8 @@
 // Package auth authenticates the connections of a replica server, by certificate, by login or by
 // HTTP header, and caches the users and grants on disk. The mechanisms are those of netcore/login.
 //
-// Credentials are checked off the loop, and the connection is not read meanwhile. The package does
-// not know partitions or tables: the shard authorizes each request.
+// Credentials are checked off the loop, and the connection is not read meanwhile. The package also
+// authorizes requests and audits denials (authorize.go). It does not know where a partition is.
 package auth
 
 import (
@@ -33,6 +33,8 @@ type Loop interface {
 
 // Shard authenticates the connections of one loop. Its methods run on that loop.
 type Shard struct {
+	ID      proto.ShardID
+	Other   func(proto.ShardID) *Shard // returns that of any loop
 	Loop    Loop
 	Replies *session.Replies
 	Login   *login.Authenticator
@@ -43,6 +45,7 @@ type Shard struct {
 	Logger  *zap.Logger
 
 	anonymous uint64
+	refused   map[refusal]int64 // loop time at which each denial was last audited
 }
 
 // Anonymous returns the number of open connections that are in use without a login.

@@ -1,0 +1,244 @@
+package redisport
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"pegasus/netcore/access"
+	"pegasus/netcore/access/audit"
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/session"
+	"pegasus/shard/redisserver"
+)
+
+// connectionIDs numbers the connections of the process.
+var connectionIDs atomic.Int64
+
+// Client is the front of a Redis client's session. It implements redisserver.Host, except for the
+// methods that route requests and read the loop's clock.
+type Client struct {
+	Conn    *redisserver.Conn
+	Session *loop.Session
+	State   *session.State
+
+	port   *Port
+	broker *Broker
+	auth   *auth.Shard
+	known  bool // the connection's certificate has been checked
+}
+
+// Open starts a connection on the loop of a broker. host embeds the Client.
+func (r *Client) Open(p *Port, b *Broker, s *loop.Session, st *session.State, host redisserver.Host) {
+	*r = Client{Session: s, State: st, port: p, broker: b, auth: b.Auth}
+	r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64())
+}
+
+// Reply implements session.Front.
+func (r *Client) Reply(frame []byte) { r.Conn.Reply(frame) }
+
+// IsolatedAge is how long a connection to an isolated server may stay open. It lets a health check
+// read the reply to PING.
+const IsolatedAge = time.Second
+
+var errIsolated = errors.New(readiness.Isolated.String())
+
+// Isolated closes the connection to an isolated server, so that the client moves to another one.
+func (r *Client) Isolated() {
+	if r.Conn.Age() >= IsolatedAge {
+		r.Session.Close(errIsolated)
+	}
+}
+
+// Data passes input to the connection, after its certificate has been checked.
+func (r *Client) Data(in []byte) (consumed, need int, err error) {
+	if !r.known && r.auth.Guard != nil {
+		if err := r.auth.Identify(r.Session, r.State); err != nil {
+			return 0, 0, err
+		}
+	}
+	r.known = true
+	return r.Conn.Data(in)
+}
+
+// Out returns the output buffer.
+func (r *Client) Out() []byte { return r.Session.Out() }
+
+// SetOut replaces the output buffer.
+func (r *Client) SetOut(b []byte) { r.Session.SetOut(b) }
+
+// Time is the cluster time.
+func (r *Client) Time() time.Time { return r.port.config.Clock.Now() }
+
+// Hold pauses the input.
+func (r *Client) Hold() { r.Session.Hold() }
+
+// Release resumes the input.
+func (r *Client) Release() { r.Session.Release() }
+
+// Close ends the connection when everything has been sent.
+func (r *Client) Close(why error) { r.Session.Close(why) }
+
+// Address is the client's address.
+func (r *Client) Address() string { return r.Session.RemoteAddr }
+
+// Full reports backpressure from pending output or expected replies.
+func (r *Client) Full() bool {
+	return r.Session.Congested() || r.State.Waits(r.Session, r.port.config.MaxOutbound)
+}
+
+// NeedsLogin reports whether the client must authenticate first.
+func (r *Client) NeedsLogin() bool {
+	return r.auth.Guard != nil && r.State.Who == nil && r.auth.Guard.Mode() == access.Required
+}
+
+// MayMonitor reports whether the client may see the connections of other users.
+func (r *Client) MayMonitor() bool {
+	return r.auth.Guard.May(r.State.Who, proto.NeedMetrics, access.Table{})
+}
+
+// User returns the authenticated user, or "".
+func (r *Client) User() string {
+	if r.State.Who == nil {
+		return ""
+	}
+	return r.State.Who.Name
+}
+
+var (
+	errNoLogins          = errors.New("ERR AUTH called, but authentication is off in this cluster")
+	errPlaintextPassword = errors.New("ERR a password is accepted only over TLS, or from this machine")
+	errWrongPass         = errors.New("WRONGPASS invalid username-password pair or user is disabled")
+	errLater             = errors.New("ERR too many attempts to log in, try again later")
+)
+
+// Login checks a password.
+func (r *Client) Login(name, password string, done func(refused error)) {
+	switch {
+	case r.auth.Guard == nil:
+		done(errNoLogins)
+		return
+	case !auth.MaySendPassword(r.Session):
+		done(errPlaintextPassword)
+		return
+	}
+	ref := r.Session.Ref()
+	r.auth.CheckPassword(r.Session, r.auth.Login.PasswordAttempt(r.Session.RemoteAddr, name, password), func(who *access.Principal, refused error) {
+		if r.auth.Loop.Session(ref) == nil {
+			return
+		}
+		switch {
+		case errors.Is(refused, auth.ErrBusy):
+			refused = errLater
+		case refused != nil:
+			refused = errWrongPass
+		default:
+			r.auth.UntrackAnonymous(r.Session, r.State)
+			r.State.Who = who
+		}
+		done(refused)
+	})
+}
+
+// Audit records a command that changes a whole table.
+func (r *Client) Audit(command, table, outcome string) {
+	r.auth.Audit.Write(audit.Record{
+		Who: r.State.Who, From: r.Session.RemoteAddr, Action: command, Target: table, Outcome: outcome,
+	})
+}
+
+// Nodes returns the live servers. It assumes that each has its Redis port at the same offset from
+// node.listen as this one.
+func (r *Client) Nodes() []redisserver.Node {
+	p, peers := r.port, r.broker.Peers
+	at := func(id proto.NodeID, a proto.HostPort) redisserver.Node {
+		host := a.Host
+		if ip := net.ParseIP(host); host == "localhost" || ip == nil && id == p.config.Node {
+			host, _, _ = net.SplitHostPort(p.Address)
+		}
+		return redisserver.Node{ID: redisID(id), Host: host, Port: int(a.Port) + p.Apart}
+	}
+	nodes := []redisserver.Node{at(p.config.Node, p.config.Advertised)}
+	for _, id := range peers.Nodes() {
+		if info, ok := peers.Node(id); ok && info.Alive {
+			nodes = append(nodes, at(id, info.Address))
+		}
+	}
+	slices.SortFunc(nodes, func(a, b redisserver.Node) int { return strings.Compare(a.ID, b.ID) })
+	return nodes
+}
+
+// Hub returns the subscriptions of the connection's loop.
+func (r *Client) Hub() *pubsub.Hub { return &r.broker.hub }
+
+// Broadcast passes a request to all hubs of the cluster.
+func (r *Client) Broadcast(req *pubsub.Request, done func(*pubsub.Result)) {
+	r.broker.cluster.Broadcast(req, done)
+}
+
+// Restricted reports whether the client's permissions depend on the table.
+func (r *Client) Restricted() bool {
+	guard := r.auth.Guard
+	return !guard.Unrestricted(r.State.Who) && !guard.Rules().IsAdministrator(r.State.Who)
+}
+
+// MayRead reports whether the client may read a table.
+func (r *Client) MayRead(t access.Table) bool {
+	return r.auth.Guard.Rights(r.State.Who, t)&proto.RightRead != 0
+}
+
+// Unsent is the size of the output that the client has not read.
+func (r *Client) Unsent() int { return r.Session.Unsent() }
+
+// Abort closes the connection without sending that output.
+func (r *Client) Abort(why error) { r.Session.Abort(why) }
+
+var errConfigDenied = errors.New("NOPERM this user has no permissions to change the settings of this table")
+
+// Configure changes a table setting. The server asks the meta servers in its own name, so it checks
+// and audits the client's permission itself.
+func (r *Client) Configure(table, key, value string, done func(error)) {
+	p, who := r.port, r.State.Who
+	change := func(ctx context.Context) error {
+		client, err := p.config.Home.Client(p.config.Metas)
+		if err != nil {
+			return err
+		}
+		apps, err := client.ListTables(ctx, proto.AppAvailable)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(apps, func(app proto.AppInfo) bool { return app.AppName == table })
+		if i < 0 || !r.auth.Guard.May(who, proto.CodeCMUpdateAppEnv.Need(), access.TableOf(table, apps[i].Envs)) {
+			return errConfigDenied
+		}
+		return client.UpdateAppEnvs(ctx, table, map[string]string{key: value})
+	}
+	record := audit.Record{Who: who, From: r.Session.RemoteAddr, Action: "CONFIG SET " + key + "=" + value, Target: table}
+	go func() {
+		ctx, cancel := context.WithTimeout(p.config.Life, redisserver.RequestTimeout)
+		defer cancel()
+		err := change(ctx)
+		switch {
+		case err == nil:
+			record.Outcome = audit.Done
+		case errors.Is(err, errConfigDenied):
+			record.Outcome = audit.Refused
+		default:
+			record.Outcome, err = err.Error(), errors.New("ERR "+err.Error())
+		}
+		r.auth.Loop.Post(func() {
+			r.auth.Audit.Write(record)
+			done(err)
+		})
+	}()
+}

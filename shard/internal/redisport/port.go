@@ -1,0 +1,67 @@
+// Package redisport connects package redisserver, which knows only the protocol, to a replica
+// server: to its sessions, logins and audit log (Client), and to the Pub/Sub of its other loops and
+// of other servers (Broker). On a primary it turns mutations into messages (Events) and into
+// wake-ups of blocked commands (Waits).
+//
+// It does not know partitions, and routes no request: package shard does.
+package redisport
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"pegasus/netcore/clustertime"
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/routes"
+	"pegasus/shard/redisserver"
+)
+
+// Config describes the replica server of a Port.
+type Config struct {
+	Life        context.Context // ends when the server stops
+	Listen      string          // host:port for Redis clients
+	Node        proto.NodeID
+	Advertised  proto.HostPort // of the native port
+	MaxOutbound int            // unsent bytes per connection
+	Clock       *clustertime.Clock
+	Home        *duplicate.Remotes // this cluster, as a client
+	Metas       []string
+}
+
+// Port is a server's port for Redis clients.
+type Port struct {
+	*redisserver.Server
+	config Config
+	port   string
+}
+
+// New completes the settings of s with its routes, ID and port.
+func New(c Config, s *redisserver.Server) *Port {
+	s.Routes = routes.New(c.Life, func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
+		return c.Home.QueryRouting(ctx, c.Metas, table)
+	})
+	if len(s.Tables) == 0 {
+		s.Tables = []string{"temp"}
+	}
+	port := portOf(c.Listen)
+	own, _ := strconv.Atoi(port)
+	s.Self, s.Port, s.Apart = redisID(c.Node), own, own-int(c.Advertised.Port)
+	return &Port{Server: s, config: c, port: port}
+}
+
+// Owns reports whether a connection arrived at the port. A nil Port owns none.
+func (p *Port) Owns(s *loop.Session) bool {
+	return p != nil && !s.Dialled && portOf(s.LocalAddr) == p.port
+}
+
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
+
+// redisID returns a server's ID as Redis Cluster clients expect it: 40 digits.
+func redisID(id proto.NodeID) string {
+	const digits = 40
+	text := strings.ReplaceAll(id.String(), "-", "")
+	return (text + strings.Repeat("0", digits))[:digits]
+}
