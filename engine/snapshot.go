@@ -1,5 +1,9 @@
 package engine
 
+// AtomicKeys is the number of keys that Store.MultiGet with TierAll reads from one state of the
+// store while another goroutine writes. More keys need a Snapshot.
+const AtomicKeys = 32
+
 // Reader is the part of a Store that reads records.
 type Reader interface {
 	MultiGet(b *GetBatch, tier Tier)

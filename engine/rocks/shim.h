@@ -97,12 +97,14 @@ uint64_t pg_range_deletions(pg_store *s, pg_status *st);
 // Whether reads leave blocks in the cache; at first they do.
 void pg_store_keep_blocks(pg_store *s, int keep);
 
+typedef struct pg_snapshot pg_snapshot; // see shim_snapshot.h
+
 // Looks up n keys: keys back to back, ends[i] the end of key i. Values are appended to vals behind
 // used; a value that does not fit is PG_TOO_SMALL with its length in len. Of the flags
 // PG_CACHE_ONLY counts. With retry only keys in that state are looked up. Returns the bytes of vals
-// then in use.
-uint64_t pg_multiget(pg_store *s, const char *keys, const uint32_t *ends, int n, int flags, int retry, char *vals,
-                     uint64_t used, uint64_t cap, pg_result *results, pg_status *st);
+// then in use. The snapshot may be null, and must be with PG_CACHE_ONLY.
+uint64_t pg_multiget(pg_store *s, const pg_snapshot *snapshot, const char *keys, const uint32_t *ends, int n, int flags, int retry,
+                     char *vals, uint64_t used, uint64_t cap, pg_result *results, pg_status *st);
 
 // Looks up key i in stores[i], waiting for no more than so many reads of storage, -1 for any
 // number; the rest as pg_multiget does it. 0 leaves a result as it is. The stores are walked

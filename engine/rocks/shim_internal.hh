@@ -330,3 +330,12 @@ struct pg_store : pegasus::Counted {
     bool keeps_files = false; // since options could not be set; guarded by options_mu
     bool prefix;
 };
+
+struct pg_snapshot : pegasus::Counted {
+    explicit pg_snapshot(pg_store *s) : store(s), reader(*s->memtable), state(s->db->GetSnapshot()) {}
+    ~pg_snapshot() { store->db->ReleaseSnapshot(state); }
+
+    pg_store *const store;
+    pegasus::Reader reader; // comes first: without it the memtable overwrites versions in place
+    const rocksdb::Snapshot *const state;
+};

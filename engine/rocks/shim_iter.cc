@@ -28,16 +28,6 @@ struct pg_iter : pegasus::Counted {
     std::string from, told; // and where that was which was told of last
 };
 
-struct pg_snapshot : pegasus::Counted {
-    explicit pg_snapshot(pg_store *s) : store(s), reader(*s->memtable), state(s->db->GetSnapshot()) {}
-    ~pg_snapshot() { store->db->ReleaseSnapshot(state); }
-
-    pg_store *const store;
-    pegasus::Reader reader; // comes first: without it the memtable overwrites versions in place
-    const rocksdb::Snapshot *const state;
-    rocksdb::PinnableSlice value;
-};
-
 namespace {
 
 // How many records of all kinds an iterator that must not wait may skip in one step: some hundred
@@ -249,22 +239,6 @@ extern "C" pg_snapshot *pg_snapshot_new(pg_store *s, pg_status *st)
 }
 
 extern "C" void pg_snapshot_free(pg_snapshot *snapshot) { delete snapshot; }
-
-extern "C" pg_value pg_snapshot_get(pg_snapshot *p, const char *key, size_t len, pg_status *st)
-{
-    int found = pegasus::guarded(st, [&]() -> int {
-        rocksdb::ReadOptions ro;
-        ro.snapshot = p->state;
-        ro.fill_cache = p->store->keep_blocks;
-        p->value.Reset();
-        rocksdb::Status s = p->store->db->Get(ro, p->store->data, Slice(key, len), &p->value);
-        if (!s.ok() && !s.IsNotFound()) {
-            pegasus::set_status(st, s);
-        }
-        return s.ok();
-    });
-    return pg_value{p->value.data(), p->value.size(), found};
-}
 
 extern "C" pg_iter *pg_snapshot_iter(pg_snapshot *p, const char *lower, size_t lower_len, const char *upper, size_t upper_len,
                                      int flags, pg_status *st)

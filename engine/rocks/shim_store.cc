@@ -359,10 +359,10 @@ void pg_store_free(pg_store *s)
 // up more than that key, and 7.8 says of some that they are there and gives no value. Where
 // blocking is allowed it is the better call, for it reads neighbouring blocks at once and cached
 // ones for less.
-uint64_t pg_multiget(pg_store *s, const char *keys, const uint32_t *ends, int n, int flags, int retry, char *vals,
-                     uint64_t used, uint64_t cap, pg_result *results, pg_status *st)
+uint64_t pg_multiget(pg_store *s, const pg_snapshot *snapshot, const char *keys, const uint32_t *ends, int n, int flags, int retry,
+                     char *vals, uint64_t used, uint64_t cap, pg_result *results, pg_status *st)
 {
-    // RocksDB cuts batches to 32 keys itself.
+    // RocksDB cuts batches to 32 keys itself. engine.AtomicKeys must not be larger.
     constexpr int chunk = 32;
     auto key = [&](int i) {
         uint32_t start = i > 0 ? ends[i - 1] : 0;
@@ -376,6 +376,7 @@ uint64_t pg_multiget(pg_store *s, const char *keys, const uint32_t *ends, int n,
         }
         pegasus::Reader reader(*s->memtable);
         rocksdb::ReadOptions ro;
+        ro.snapshot = snapshot != nullptr ? snapshot->state : nullptr;
         ro.fill_cache = s->keep_blocks;
         if (n == 1) {
             PinnableSlice value;

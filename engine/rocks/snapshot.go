@@ -3,11 +3,7 @@ package rocks
 // #include "shim_snapshot.h"
 import "C"
 
-import (
-	"unsafe"
-
-	"pegasus/engine"
-)
+import "pegasus/engine"
 
 // snapshot implements engine.Snapshot for one goroutine at a time. The store counts it as an open
 // iterator.
@@ -35,22 +31,12 @@ func (s *Store) Snapshot() (engine.Snapshot, error) {
 
 // MultiGet implements engine.Reader. With TierCache every key is reported as WouldBlock.
 func (p *snapshot) MultiGet(b *engine.GetBatch, tier engine.Tier) {
+	if tier == engine.TierAll {
+		p.s.multiGet(p.c, b, tier)
+		return
+	}
 	for i := range b.Len() {
-		if tier == engine.TierCache {
-			b.SetOutcome(i, engine.WouldBlock, nil)
-			continue
-		}
-		var st C.pg_status
-		key := b.Key(i)
-		value := C.pg_snapshot_get(p.c, chars(key), C.size_t(len(key)), &st)
-		switch err := statusErr(&st); {
-		case err != nil:
-			b.SetOutcome(i, engine.Failed, err)
-		case value.found == 0:
-			b.SetOutcome(i, engine.NotFound, nil)
-		default:
-			b.SetFound(i, unsafe.Slice((*byte)(unsafe.Pointer(value.data)), value.len))
-		}
+		b.SetOutcome(i, engine.WouldBlock, nil)
 	}
 }
 

@@ -1,9 +1,12 @@
 package rocks_test
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"pegasus/engine"
@@ -105,5 +108,64 @@ func TestDeferredWrite(t *testing.T) {
 	wantVersion(t, s, 3)
 	if flushed, err := s.Flush(); flushed != 3 {
 		t.Errorf("flushed %d (%v), want 3", flushed, err)
+	}
+}
+
+// A value that does not fit into the batch costs a second call, and the store may change between
+// the two.
+func TestSmallBatchSeesAllOfAWriteOrNone(t *testing.T) {
+	s := openWith(rocks.Options{Shared: shared})(t, t.TempDir()).(*rocks.Store)
+	defer s.Close()
+	if err := s.Apply(1, versionBatch(1)); err != nil {
+		t.Fatal(err)
+	}
+	var written atomic.Bool
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() {
+		defer written.Store(true)
+		for version := 2; version <= 20000; version++ {
+			if err := s.Apply(proto.Decree(version), versionBatch(version)); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for !written.Load() {
+		var gets engine.GetBatch
+		gets.SetValues(make([]byte, 0, engine.ValueHeaderLen+5)) // room for one value
+		for _, sort := range []string{"a", "c"} {
+			gets.Add(engine.AppendKey(nil, []byte("h"), []byte(sort)))
+		}
+		s.MultiGet(&gets, engine.TierAll)
+		if a, c := gets.Value(0)[engine.ValueHeaderLen:], gets.Value(1)[engine.ValueHeaderLen:]; !bytes.Equal(a, c) {
+			t.Fatalf("one batch has the versions %s and %s", a, c)
+		}
+	}
+}
+
+func TestSnapshotLooksUpManyKeys(t *testing.T) {
+	s := openWith(rocks.Options{Shared: shared})(t, t.TempDir()).(*rocks.Store)
+	defer s.Close()
+	if err := s.Apply(1, versionBatch(1)); err != nil {
+		t.Fatal(err)
+	}
+	snapshot, err := s.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.Close()
+	if err := s.Apply(2, versionBatch(2)); err != nil {
+		t.Fatal(err)
+	}
+	var gets engine.GetBatch
+	for i := range 100 {
+		gets.Add(engine.AppendKey(nil, []byte("h"), []byte{"abc"[i%3]}))
+	}
+	snapshot.MultiGet(&gets, engine.TierAll)
+	for i := range gets.Len() {
+		if gets.Outcome(i) != engine.Found || string(gets.Value(i)[engine.ValueHeaderLen:]) != "1" {
+			t.Fatalf("key %d: outcome %v, value %q", i, gets.Outcome(i), gets.Value(i))
+		}
 	}
 }

@@ -119,7 +119,10 @@ var ErrBatchTooLarge = errors.New("rocks: batch too large")
 // MultiGet implements engine.Store. A value that finds no room in the batch costs a second call, which asks for the
 // missing ones only, after the arena has grown; the batch keeps its arena, so this ends after the first batches.
 // A buffer on the C side, copied afterwards, was rejected: it would cost every batch what this costs the first.
-func (s *Store) MultiGet(b *engine.GetBatch, tier engine.Tier) {
+func (s *Store) MultiGet(b *engine.GetBatch, tier engine.Tier) { s.multiGet(nil, b, tier) }
+
+// multiGet reads a snapshot, or with nil the present state.
+func (s *Store) multiGet(from *C.pg_snapshot, b *engine.GetBatch, tier engine.Tier) {
 	if b.Len() == 0 {
 		return
 	}
@@ -131,15 +134,19 @@ func (s *Store) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 	a := b.Arenas()
 	var st C.pg_status
 	flags := flag(tier == engine.TierCache, C.PG_CACHE_ONLY)
-	retry := C.int(0)
+	retry, start := C.int(0), len(a.Vals)
 	for {
-		used := C.pg_multiget(s.c, chars(a.Keys), (*C.uint32_t)(unsafe.SliceData(a.Ends)), C.int(len(a.Ends)), flags, retry,
+		used := C.pg_multiget(s.c, from, chars(a.Keys), (*C.uint32_t)(unsafe.SliceData(a.Ends)), C.int(len(a.Ends)), flags, retry,
 			chars(a.Vals), C.uint64_t(len(a.Vals)), C.uint64_t(cap(a.Vals)), (*C.pg_result)(unsafe.Pointer(unsafe.SliceData(a.Results))), &st)
 		a.Vals = a.Vals[:used]
 		if !growValues(b, &a) {
 			break
 		}
-		retry = 1
+		if from == nil && tier == engine.TierAll && b.Len() <= engine.AtomicKeys {
+			a.Vals = a.Vals[:start] // the store may have changed, so all keys are read again
+		} else {
+			retry = 1
+		}
 	}
 	b.SetValues(a.Vals)
 	failUnread(b, &a, &st)

@@ -10,28 +10,29 @@ import (
 
 // A run looks up keysPerRun keys at most, first keysPerCall of them and then as many at a time as
 // make about callBytes of values, going by the last ones: values may be large, and those of one
-// call are in memory together. RocksDB looks no more than keysPerCall up in one snapshot anyway.
+// call are in memory together.
 const (
 	keysPerRun  = 1024
-	keysPerCall = 32
+	keysPerCall = engine.AtomicKeys
 	callBytes   = 4 << 20
 )
 
 // keysRead is what BATCH_GET and MULTI_GET with sort keys have in common: looking up keys in the order of the request.
 type keysRead struct {
-	env     Env
-	store   engine.Store
-	request proto.List   // copied: the frame may be gone when the lookup runs in a lane
-	walk    proto.Reader // behind the keys of the last call
-	again   proto.Reader // at the first key whose record has not been taken
-	left    int          // keys behind walk
-	taken   int          // of the last call
-	perCall int          // keys
-	bytes   int
-	room    int // that the results may take; 0 = no limit
-	end     ending
-	status  proto.StorageStatus
-	err     error
+	env      Env
+	store    engine.Store
+	snapshot engine.Snapshot // nil until the read needs one; see pin
+	request  proto.List      // copied: the frame may be gone when the lookup runs in a lane
+	walk     proto.Reader    // behind the keys of the last call
+	again    proto.Reader    // at the first key whose record has not been taken
+	left     int             // keys behind walk
+	taken    int             // of the last call
+	perCall  int             // keys
+	bytes    int
+	room     int // that the results may take; 0 = no limit
+	end      ending
+	status   proto.StorageStatus
+	err      error
 
 	keysMemory
 	home *keysMemory // where that goes back to; nil when it has
@@ -58,6 +59,7 @@ func (r *keysRead) init(store engine.Store, env *Env, request proto.List) {
 
 // Restart is that of Read.
 func (r *keysRead) Restart() {
+	r.unpin()
 	r.walk, r.left = r.request.Reader(), r.request.N
 	r.gets.Trim()
 	r.taken, r.perCall = 0, keysPerCall
@@ -76,6 +78,11 @@ type keys interface {
 
 // run looks up the next keys.
 func (r *keysRead) run(k keys, tier engine.Tier) (State, error) {
+	if r.end == running && tier == engine.TierAll {
+		if err := r.pin(); err != nil {
+			return r.fail(err)
+		}
+	}
 	for looked := 0; r.end == running; {
 		if r.taken < r.gets.Len() {
 			if err := r.takeLooked(k); err != nil {
@@ -87,6 +94,8 @@ func (r *keysRead) run(k keys, tier engine.Tier) (State, error) {
 		case r.left == 0:
 			r.end = complete
 			continue
+		case tier == engine.TierCache && r.request.N > keysPerRun:
+			return WouldBlock, nil // a second run needs a snapshot, and taking one may block
 		case looked == keysPerRun:
 			return More, nil
 		}
@@ -106,7 +115,25 @@ func (r *keysRead) run(k keys, tier engine.Tier) (State, error) {
 		return Crowded, nil
 	}
 	r.gets.Trim()
+	r.unpin()
 	return Done, nil
+}
+
+// pin takes a snapshot for a read that needs several calls while the store is being written.
+// Earlier results are of another state, so it discards them.
+func (r *keysRead) pin() (err error) {
+	if s, ok := r.store.(engine.Snapshotter); ok && r.snapshot == nil && r.request.N > keysPerCall {
+		r.Restart()
+		r.snapshot, err = s.Snapshot()
+	}
+	return err
+}
+
+func (r *keysRead) unpin() {
+	if r.snapshot != nil {
+		r.snapshot.Close()
+		r.snapshot = nil
+	}
 }
 
 // look has the next n keys looked up.
@@ -117,7 +144,11 @@ func (r *keysRead) look(k keys, n int, tier engine.Tier) (engine.Outcome, error)
 		k.add(&r.walk)
 	}
 	r.left -= n
-	r.store.MultiGet(&r.gets, tier)
+	if r.snapshot != nil {
+		r.snapshot.MultiGet(&r.gets, tier)
+	} else {
+		r.store.MultiGet(&r.gets, tier)
+	}
 	for i := range n {
 		if o := r.gets.Outcome(i); o == engine.WouldBlock || o == engine.Failed {
 			return o, r.gets.Err(i)
@@ -195,6 +226,7 @@ func (r *keysRead) Close() {
 	if r.home == nil {
 		return
 	}
+	r.unpin()
 	r.results.reset()
 	r.gets.Trim()
 	if max(cap(r.asked), cap(r.results.Raw)) <= 2*keptBytes { // memory grows by doubling
