@@ -232,6 +232,7 @@ type SliceLimit struct {
 type Stats struct {
 	LiveBytes       uint64 // estimated live data on disk
 	MemtableBytes   uint64
+	UnflushedBytes  uint64 // estimated records that are in no file yet
 	EstimatedKeys   uint64
 	PendingCompact  uint64 // estimated bytes of compaction debt
 	FilesAtLevel0   int

@@ -113,7 +113,7 @@ func TestOverview(t *testing.T) {
 		n.status = &proto.NodeStatusReport{
 			Node:  n.id,
 			Disks: []proto.DiskStatus{{Tag: "ssd", Dir: "/d", CapacityMB: 100, AvailableMB: 40, Status: 1}},
-			Replicas: []proto.ReplicaLoad{{GPID: gpid, DiskTag: "ssd", Bytes: 1000, ReadsPerSec: 10, WritesPerSec: 5, ReadP50: 100, ReadP99: 900,
+			Replicas: []proto.ReplicaLoad{{GPID: gpid, DiskTag: "ssd", Bytes: 900, UnflushedBytes: 100, ReadsPerSec: 10, WritesPerSec: 5, ReadP50: 100, ReadP99: 900,
 				HotKeys: []proto.HotKey{{HashKey: "hot\xff", Write: true, PerSec: 7, Percent: 70}}}},
 		}
 		n.mu.Unlock()

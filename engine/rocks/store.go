@@ -481,7 +481,12 @@ func (s *Store) Stats() engine.Stats {
 		return v
 	}
 	level0, _ := strconv.Atoi(s.db.GetPropertyCF("rocksdb.num-files-at-level0", s.data))
+	var unflushed uint64 // an empty memtable has a size too
+	if number("rocksdb.num-entries-active-mem-table") > 0 || number("rocksdb.num-entries-imm-mem-tables") > 0 {
+		unflushed = number("rocksdb.cur-size-all-mem-tables")
+	}
 	return engine.Stats{
+		UnflushedBytes:  unflushed,
 		LiveBytes:       number("rocksdb.estimate-live-data-size"),
 		MemtableBytes:   number("rocksdb.size-all-mem-tables"),
 		EstimatedKeys:   number("rocksdb.estimate-num-keys"),

@@ -238,6 +238,9 @@ func (l *ReplicaLoad) read(r *Reader) {
 			*n = r.I64()
 		}
 	}
+	if r.nextFieldIs(TI64, 15) {
+		l.UnflushedBytes = r.I64()
+	}
 }
 
 // appendByPartition encodes a map that has a number for most partitions of a large table, which is

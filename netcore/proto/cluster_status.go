@@ -37,6 +37,8 @@ type ReplicaLoad struct {
 	WriteP99 int64 `thrift:"13,opt"`
 	// HotKeys are those that came most often in the last ten seconds, reads and writes; a few, and often none.
 	HotKeys []HotKey `thrift:"14,opt"`
+	// UnflushedBytes estimates the records that Bytes lacks because they are in no file yet.
+	UnflushedBytes int64 `thrift:"15,opt"`
 }
 
 // HotKey is a hash key that a replica is asked for often. Only a part of the requests is counted, so the figures are estimates.

@@ -13,6 +13,7 @@ import (
 	"pegasus/metasvc/core/inspect"
 	"pegasus/metasvc/internal/server"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/health/statename"
 	"pegasus/netcore/proto"
 )
@@ -187,10 +188,10 @@ func (w *Watcher) node(n *inspect.NodeLook) console.Node {
 		l := &loads[i]
 		m.Add(l)
 		out.Traffic.Add(trafficOf(l))
-		out.Bytes += l.Bytes
+		out.Bytes += loadreport.Size(l)
 		if at, ok := disks[l.DiskTag]; ok {
 			out.Disks[at].Replicas++
-			out.Disks[at].Bytes += l.Bytes
+			out.Disks[at].Bytes += loadreport.Size(l)
 		}
 	}
 	out.Latency = m.Latency()
@@ -239,7 +240,7 @@ func (w *Watcher) addPartitions(t *console.Table, all *Mean, a *state.App, from,
 		if l := w.loadOf(a, i); l != nil {
 			all.Add(l)
 			t.Traffic.Add(trafficOf(l))
-			t.Bytes += l.Bytes
+			t.Bytes += loadreport.Size(l)
 			t.Measured++
 		}
 	}
@@ -312,7 +313,7 @@ func (w *Watcher) partition(a *state.App, i int) console.Partition {
 		}
 	}
 	if l := w.loadOf(a, i); l != nil {
-		row.Bytes, row.Traffic, row.Latency, row.Measured = l.Bytes, trafficOf(l), LatencyOf(l), true
+		row.Bytes, row.Traffic, row.Latency, row.Measured = loadreport.Size(l), trafficOf(l), LatencyOf(l), true
 		row.Hot = append(row.Hot, w.hotOf(reg.Primary, l)...)
 	}
 	return row
@@ -341,7 +342,7 @@ func (w *Watcher) nodeReplicas(l *inspect.NodeLook) *console.NodeReplicas {
 			row.Table = a.Info.AppName
 		}
 		if load := loads[r.GPID]; load != nil {
-			row.Bytes, row.Traffic, row.Latency, row.Measured = load.Bytes, trafficOf(load), LatencyOf(load), true
+			row.Bytes, row.Traffic, row.Latency, row.Measured = loadreport.Size(load), trafficOf(load), LatencyOf(load), true
 		}
 		n.Replicas = append(n.Replicas, row)
 	}

@@ -52,9 +52,13 @@ func (t *DeltaEncoder) Encode(r *proto.NodeStatusReport) {
 	r.Digest = int64(t.told.digest)
 }
 
+// Size returns the size of a replica as it is shown to people. Balancing and splitting go by the
+// files alone, which do not shrink at each flush.
+func Size(l *proto.ReplicaLoad) int64 { return l.Bytes + l.UnflushedBytes }
+
 // differs reports whether a load has changed enough to be reported now.
 func differs(old, now *proto.ReplicaLoad) bool {
-	if old.DiskTag != now.DiskTag || old.ManualCompact != now.ManualCompact || old.ManualCompactEnded != now.ManualCompactEnded ||
+	if Size(old) == 0 && Size(now) > 0 || old.DiskTag != now.DiskTag || old.ManualCompact != now.ManualCompact || old.ManualCompactEnded != now.ManualCompactEnded ||
 		!slices.EqualFunc(old.HotKeys, now.HotKeys, func(a, b proto.HotKey) bool { return a.HashKey == b.HashKey && a.Write == b.Write }) {
 		return true
 	}

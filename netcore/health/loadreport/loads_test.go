@@ -130,3 +130,12 @@ func TestShort(t *testing.T) {
 		t.Errorf("%d of %d replicas were told of in a round", len(told), 10*few)
 	}
 }
+
+func TestFirstRecordsOfAReplicaAreReportedAtOnce(t *testing.T) {
+	if !differs(&proto.ReplicaLoad{}, &proto.ReplicaLoad{UnflushedBytes: 800}) {
+		t.Error("an empty replica and one with records do not differ")
+	}
+	if differs(&proto.ReplicaLoad{UnflushedBytes: 800}, &proto.ReplicaLoad{UnflushedBytes: 8000}) {
+		t.Error("a few more records are reported at once")
+	}
+}
