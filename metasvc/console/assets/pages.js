@@ -17,7 +17,7 @@ import { redis } from "./redis.js";
 import { reach } from "./session.js";
 import { states } from "./states.js";
 import { users } from "./users.js";
-import { bar, clip, dash, healthTag, link, pair, pending, spark, table, tableHealth, tag, trafficColumns, unmeasured } from "./widgets.js";
+import { bar, clip, dash, healthName, healthTag, link, pair, pending, spark, table, tableHealth, tag, trafficColumns, unmeasured } from "./widgets.js";
 
 const sum = (list, of) => list.reduce((n, x) => n + of(x), 0);
 const healths = ["healthy", "ill", "unwritable", "unreadable", "dead"];
@@ -68,7 +68,7 @@ function clusterMap(s) {
         const place = members.indexOf(at);
         if (place < 0) return;
         const role = place === 0 ? states.PS_PRIMARY : place >= t.learners[i] ? states.PS_POTENTIAL_SECONDARY : states.PS_SECONDARY;
-        out.push(el("div.sq", { key: t.id + "." + i, class: `${role} h-${healths[t.health[i]]}`, title: `${t.name}/${i}: ${role}, ${healths[t.health[i]]}` }));
+        out.push(el("div.sq", { key: t.id + "." + i, class: `${role} h-${healths[t.health[i]]}`, title: `${t.name}/${i}: ${role}, ${healthName(healths[t.health[i]])}` }));
       });
     }
     return out;
@@ -203,14 +203,14 @@ export const pages = {
     needs: (name) => "/api/v1/table?name=" + encodeURIComponent(name),
     draw: (s, name, again) => {
       if (!s.page?.list) return [el("h1", null, name), s.page?.gone ? dropped(s, name) ?? pending(s) : pending(s)];
-      const t = s.page.table, list = s.page.list.filter((p) => matches(s, p.index, p.health, p.primary, p.secondaries, p.doing));
+      const t = s.page.table, list = s.page.list.filter((p) => matches(s, p.index, healthName(p.health), p.primary, p.secondaries, p.doing));
       return [
         el("h1", null, t.name, " ", tableHealth(t)),
         el("p", null, `${plural(t.partitions, "partition")} of ${plural(t.replicas, "replica")}; a write needs ${plural(t.min_write, "member")}. Created ${date(t.created)}. `,
           Object.keys(t.envs ?? {}).length ? ["Environment: ", envList(t.envs)] : "No environment variables.", " ",
           el("a", { href: recordsLink({ name: t.name, as: defaultMode(t) }) }, "Browse records")),
         s.overview.changes ? el("div.acts", { key: "acts" }, balanceAct(s, t.name)) : null,
-        el("div.squares", { class: many(t.partitions), role: "img", "aria-label": "health of the partitions" }, s.page.list.map((p) => el("div.sq.primary", { key: p.index, class: "h-" + p.health, title: `${p.index}: ${p.health}` }))),
+        el("div.squares", { class: many(t.partitions), role: "img", "aria-label": "health of the partitions" }, s.page.list.map((p) => el("div.sq.primary", { key: p.index, class: "h-" + p.health, title: `${p.index}: ${healthName(p.health)}` }))),
         filterBox(s, again, "partitions"),
         table("partitions", "partitions of " + t.name, partitionColumns(s.page.list), list, { keyOf: (p) => p.index, again, none: "No partition matches." }),
         unmeasured(list),

@@ -77,13 +77,15 @@ export const pending = (s) => (s.page?.gone ? el("p", null, s.page.gone) : el("p
 export const clip = (text, whole = text) => el("div.clip", { title: whole }, text);
 
 const healthTags = { healthy: "good", ill: "ill", unwritable: "bad", unreadable: "bad", dead: "dead" };
-export const healthTag = (h) => el("span.tag", { class: "t-" + healthTags[h] }, h);
+// The API keeps the word of Apache Pegasus.
+export const healthName = (h) => (h === "ill" ? "under-replicated" : h);
+export const healthTag = (h) => el("span.tag", { class: "t-" + healthTags[h] }, healthName(h));
 export const tag = (kind, text) => el("span.tag", { class: "t-" + kind }, text);
 
 // tableHealth sums up the partitions of a table in one tag.
 export function tableHealth(t) {
   if (t.status !== "available") return tag("quiet", t.status);
-  for (const h of ["dead", "unreadable", "unwritable", "ill"]) if (t.health[h]) return tag(healthTags[h], `${t.health[h]} ${h}`);
+  for (const h of ["dead", "unreadable", "unwritable", "ill"]) if (t.health[h]) return tag(healthTags[h], `${t.health[h]} ${healthName(h)}`);
   return tag("good", "healthy");
 }
 
