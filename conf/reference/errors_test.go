@@ -22,7 +22,7 @@ var causes = map[proto.ErrCode]string{
 	proto.ErrDiskIOError:            "A disk has failed.",
 	proto.ErrHandlerNotFound:        "The server does not know the RPC.",
 	proto.ErrInvalidParameters:      "The request is malformed.",
-	proto.ErrInvalidData:            "The write is larger than `limits.max_write`.",
+	proto.ErrInvalidData:            "The write is larger than `limits.max_write`, or the read is malformed.",
 	proto.ErrOperationDisabled:      "The table does not allow the operation.",
 	proto.ErrNotImplemented:         "The operation is not supported.",
 	proto.ErrUnauthenticated:        "The cluster requires a login.",

@@ -26,7 +26,7 @@ var operations = map[proto.Code]operation{
 		"Deletes records of one hash key atomically. A range is deleted in batches, so not atomically."},
 	proto.CodeMultiGet: {"MultiGet MultiGetOpt MultiGetRange MultiGetRangeOpt MultiGetSortKeys", "multi_get multi_get_range multi_get_sortkeys",
 		"Reads records of one hash key, by sort keys or by range, in either direction, with an optional filter. " +
-			"The reply says whether a limit cut it short; the default is 100 records."},
+			"The reply says whether a limit cut it short; the Go client's default is 100 records."},
 	proto.CodeBatchGet:     {"", "", "Reads records of several hash keys in one partition. The Go client pipelines gets instead."},
 	proto.CodeSortkeyCount: {"SortKeyCount", "count", "Counts the records of a hash key: -1 if the time limit ended the count."},
 	proto.CodeIncr: {"Incr IncrTTL", "incr",
