@@ -117,7 +117,7 @@ var arrows = map[string][]string{
 	"shard/internal/blocking":    {},
 	"shard/internal/pubsub":      {"engine/redis", "netcore/access", "netcore/proto"},
 	"shard/internal/identity":    {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
-	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "netcore/..."},
+	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "engine", "netcore/..."},
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redisport":   {"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/..."},
 	"shard/internal/reaper":      {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},

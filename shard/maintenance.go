@@ -13,6 +13,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/replymem"
 )
 
@@ -26,7 +27,7 @@ const unregisteredTime = time.Minute
 type upkeep struct {
 	relieving, choring bool // a job of that kind is under way
 	flushed            survey[proto.Decree]
-	sizes              survey[int64]
+	sizes              survey[health.Size]
 	flushes            uint64                            // of all stores, when they were last asked for them
 	retries            []func()                          // what lacked space; see retryLater
 	retryTold          time.Time                         // when that was logged last

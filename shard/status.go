@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"pegasus/consensus"
-	"pegasus/engine"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/health"
@@ -30,8 +29,7 @@ func (s *metaServer) Status(sizes bool, done func(*proto.NodeStatusReport)) {
 		closed[sh.id] = sh.closed()
 		if sizes {
 			sh.sizes.start(sh, func(p *partition) bool { return p.life.Open() },
-				func(store engine.Upkeep) int64 { return int64(store.DiskBytes()) },
-				func(p *partition, bytes int64) { p.told.Bytes = bytes })
+				health.SizeOf, func(p *partition, size health.Size) { p.told.Size = size })
 		}
 	}, func() {
 		r := &proto.NodeStatusReport{Node: n.id, Disks: n.space.Report(n.logsApart), Replicas: slices.Concat(loads...), Closed: slices.Concat(closed...)}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"pegasus/engine"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/meter"
@@ -34,9 +35,19 @@ func (w *commitWatch) stalledFor(now int64, prepared, committed proto.Decree) ti
 	return time.Duration(now - w.since)
 }
 
+// Size is the size of a store in bytes: its files, and the records that are in no file yet.
+type Size struct{ Files, Unflushed int64 }
+
+// SizeOf measures a store. It may block.
+func SizeOf(store engine.Upkeep) Size {
+	// In this order, records that are flushed meanwhile are not missed.
+	unflushed := store.Stats().UnflushedBytes
+	return Size{Files: int64(store.DiskBytes()), Unflushed: int64(unflushed)}
+}
+
 // Replica remembers a replica's state at the last status report. It belongs to the replica's loop.
 type Replica struct {
-	Bytes   int64 // of the store on disk, as last measured
+	Size    Size // as last measured
 	traffic meter.Traffic
 	at      int64 // loop time of traffic; 0 = never
 	commits commitWatch
@@ -44,7 +55,7 @@ type Replica struct {
 
 // Load returns the load since the last call. recent may be nil.
 func (r *Replica) Load(now int64, served meter.Traffic, recent *monitor.Load) proto.ReplicaLoad {
-	l := proto.ReplicaLoad{Bytes: r.Bytes}
+	l := proto.ReplicaLoad{Bytes: r.Size.Files, UnflushedBytes: r.Size.Unflushed}
 	if since := now - r.at; r.at > 0 && since > 0 {
 		rate := func(is, was uint64) int64 { return int64(float64(is-was) * 1e9 / float64(since)) }
 		l.ReadsPerSec, l.WritesPerSec = rate(served.Reads, r.traffic.Reads), rate(served.Writes, r.traffic.Writes)
