@@ -10,8 +10,8 @@ import (
 
 // NeedsRead reports whether a command needs the read permission, apart from the write permission
 // that Command.Write asks for. A command does unless its entry says that it neither returns,
-// compares nor copies stored data. As in Redis ACLs, the existence, type or length of a key, and the
-// number of elements changed, do not count as data.
+// compares nor copies stored data. As in Redis ACLs, the existence, type or length of a key, and
+// the number of elements changed, do not count as data.
 func (c *Command) NeedsRead(words [][]byte) bool {
 	return !c.writeOnly || c.readsIf != nil && c.readsIf(words)
 }

@@ -10,10 +10,10 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// This file is the path of every command: Data parses it, and serve looks it up, authorizes, admits,
-// routes and executes it. A command after MULTI takes the same steps, and is queued in the last one.
-// Its rules come from its entry in the table of package redis, whose scripts apply the same ones.
-// Requests to primaries are encoded by Conn.encode, and replies leave through replyQueue.
+// This file is the path of every command: Data parses it, and serve looks it up, authorizes,
+// admits, routes and executes it. A command after MULTI takes the same steps, and is queued in the
+// last one. Its rules come from its entry in the table of package redis, whose scripts apply the
+// same ones. Conn.encode encodes every request to a primary, and replies leave through replyQueue.
 
 // command is the command that a connection is serving. It and its words are valid only until serve
 // returns.

@@ -26,8 +26,8 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 
 // Pipelined writes to different partitions run concurrently. But a producer often stores a job and
 // pushes its name in one pipeline, and the consumer must find the job. So a push (see
-// redis.Announces) waits for the connection's earlier writes under other hash keys, unless those are
-// pushes too.
+// redis.Announces) waits for the connection's earlier writes under other hash keys, unless those
+// are pushes too.
 
 // stores holds a connection's latest write that is not a push, and the latest one with another
 // hash.
