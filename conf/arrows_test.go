@@ -90,7 +90,7 @@ var arrows = map[string][]string{
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
-	"shard/internal/relay": {"clientlib/route", "shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
+	"shard/internal/relay": {"engine/rrdb", "clientlib/route", "shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/internal/catchup": {
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
@@ -121,6 +121,9 @@ var arrows = map[string][]string{
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redisport":   {"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/..."},
 	"shard/internal/reaper":      {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
+	"shard/internal/migration":   {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/mutlog", "engine", "engine/rocks", "netcore/disk", "netcore/proto"},
+	"shard/internal/offline":     {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/driver", "engine/rocks", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/changefeed":  {"shard/internal/duplicate", "shard/internal/session", "consensus/mutlog", "engine", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},
@@ -144,7 +147,7 @@ var arrows = map[string][]string{
 	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/health/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
 	"metasvc/internal/replicacheck": {"netcore/health/integrity", "netcore/proto"},
 	"netcore/health/integrity":      {"netcore/proto"},
-	"shard/internal/scrub":          {"engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/scrub":          {"engine/rocks", "engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/health/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},

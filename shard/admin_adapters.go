@@ -106,5 +106,5 @@ func (r adminReplica) Info() proto.ReplicaInfo {
 }
 
 func (r adminReplica) Migrate(req *proto.ReplicaDiskMigrateRequest) (proto.ErrCode, string) {
-	return r.shard.migrate(r.partition, req)
+	return migrate(r.partition, req)
 }

@@ -72,7 +72,7 @@ func disturb(p *partition, rng *rand.Rand) string {
 		return "checkpoint"
 	default:
 		to := map[string]string{"disk1": "other", "other": "disk1"}[p.dir.Tag]
-		code, _ := p.shard.migrate(p, &proto.ReplicaDiskMigrateRequest{PID: p.gpid, OriginDisk: p.dir.Tag, TargetDisk: to})
+		code, _ := migrate(p, &proto.ReplicaDiskMigrateRequest{PID: p.gpid, OriginDisk: p.dir.Tag, TargetDisk: to})
 		return "move: " + code.String()
 	}
 }

@@ -7,10 +7,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/offline"
 )
 
 // A replica leaves its place in two ways. One that failed is moved aside with its reason, so that what is damaged can be looked at
@@ -57,12 +57,14 @@ func (p *partition) putAway() {
 // Gone ends a replica. Meta may have changed its mind while it closed.
 func (p *partition) Gone(after driver.Task) {
 	sh, g := p.shard, p.gpid
-	if sh.lost()[g] == p {
-		delete(sh.lost(), g)
+	if sh.lost.all[g] == p {
+		delete(sh.lost.all, g)
 	} else if sh.partitions[g] == p {
 		delete(sh.partitions, g)
 	}
-	sh.remember(p)
+	if p.replica != nil {
+		sh.offline.KeepPromises(g, p.replica.Promises())
+	}
 	p.notifyCreated(errUnsettled)
 	sh.node.statusChanged()
 	switch {
@@ -74,21 +76,8 @@ func (p *partition) Gone(after driver.Task) {
 	case p.life.Next() == driver.Reopen:
 		sh.configure(&p.again.config, p.again.app)
 	case p.life.Next() == driver.ThrowAway:
-		sh.throwAway(p.dir, p.useless)
+		sh.offline.Discard(p.dir, p.useless)
 	}
-}
-
-// remember keeps whom a replica that ends has confirmed as primary, and its ballot: the leases of
-// this process go on, and messages to it may still come. The entry, one for a partition, stays
-// until the next replica of that partition takes it or the process ends.
-func (sh *Shard) remember(p *partition) {
-	if p.replica == nil {
-		return
-	}
-	if sh.former == nil {
-		sh.former = map[proto.GPID]consensus.Promises{}
-	}
-	sh.former[p.gpid] = p.replica.Promises()
 }
 
 // discard is meta's word that nobody needs a replica.
@@ -102,12 +91,12 @@ func (m *discard) deliver(sh *Shard) {
 	switch {
 	case p == nil:
 		if dir, ok := sh.node.disks.Find(m.GPID); ok {
-			sh.throwAway(dir, m.Discard)
+			sh.offline.Discard(dir, m.Discard)
 		}
 	case !p.assigned.Discard(&p.life, p.replica, m.Ballot):
 		sh.logger.Info("not discarding a replica that is still needed", zap.Stringer("gpid", m.GPID), zap.Int64("ballot", int64(m.Ballot)))
 	case p.life.Failed():
-		if reason := quarantineReason(&m.Discard, p.replica); reason != "" {
+		if reason := offline.QuarantineReason(&m.Discard, p.replica); reason != "" {
 			p.life.Quarantine(reason)
 		}
 		p.moveAside()
@@ -115,59 +104,6 @@ func (m *discard) deliver(sh *Shard) {
 		p.useless = m.Discard
 		p.close()
 	}
-}
-
-// throwAway moves the directory of a closed replica aside, if no newer ballot is recorded in it than meta decided by.
-func (sh *Shard) throwAway(dir datadir.Replica, d proto.Discard) {
-	g, reason := d.GPID, ""
-	if sh.leaving[g] {
-		return
-	}
-	kept := false
-	sh.putAway(g, func() error {
-		record, err := dir.ReadRecord()
-		if kept = record.Ballot > d.Ballot; kept || err != nil {
-			return err
-		}
-		if reason, err = sh.node.closedQuarantineReason(&d, dir, &record); err != nil {
-			return err
-		}
-		if reason != "" {
-			return dir.SetAside(datadir.AsQuarantined, reason)
-		}
-		return dir.SetAside(datadir.AsGarbage, "")
-	}, func(err error) {
-		switch {
-		case err != nil:
-			sh.logger.Error("cannot discard replica", zap.Stringer("gpid", g), zap.Error(err))
-		case kept:
-			sh.logger.Info("not discarding a replica of a newer ballot", zap.Stringer("gpid", g))
-		default:
-			sh.node.disks.Removed(g)
-			if reason != "" {
-				sh.logger.Error("replica quarantined", zap.Stringer("gpid", g), zap.String("reason", reason))
-			} else {
-				sh.logger.Info("replica discarded", zap.Stringer("gpid", g))
-			}
-			sh.node.statusChanged()
-		}
-	})
-}
-
-// putAway has job work in the background on a directory that nobody may open meanwhile, and done
-// take what came of it.
-func (sh *Shard) putAway(g proto.GPID, job func() error, done func(error)) {
-	if sh.leaving == nil {
-		sh.leaving = map[proto.GPID]bool{}
-	}
-	sh.leaving[g] = true
-	sh.background(func() message {
-		err := job()
-		return onLoop(func() {
-			delete(sh.leaving, g)
-			done(err)
-		})
-	})
 }
 
 // diskFailed gives up the replicas on a data directory.

@@ -3,12 +3,14 @@ package shard
 import (
 	"cmp"
 	"errors"
+	"time"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/identity"
 )
 
@@ -132,4 +134,25 @@ func (p *partition) applyClusterVersion() {
 	if p.replica != nil && p.shard.node.cluster.Version() >= clusterversion.HistoryChecksums {
 		p.replica.EnableChecksums()
 	}
+}
+
+// A partition's timestamps never go back, so they stay in the future when the cluster time goes
+// back. The log may lack the newest one after a restart, so replica.json keeps it.
+
+// recordedLead is added to a recorded future timestamp, so that the record is rewritten only once
+// in a million mutations.
+const recordedLead = time.Second
+
+// inFuture reports whether a timestamp is further ahead of the cluster time than skew explains.
+func (p *partition) inFuture(timestamp int64) bool {
+	return timestamp > p.shard.node.clock.Read().Micros+duplicate.FutureAfter.Microseconds()
+}
+
+// timestampToRecord returns the timestamp for replica.json.
+func (p *partition) timestampToRecord() int64 {
+	recorded := p.assigned.recorded.Timestamp
+	if p.replica != nil && p.replica.Timestamp() > recorded && p.inFuture(p.replica.Timestamp()) {
+		return p.replica.Timestamp() + recordedLead.Microseconds()
+	}
+	return recorded
 }

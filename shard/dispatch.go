@@ -37,7 +37,7 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 			p.read(d, req)
 		}
 	case req.Code == proto.CodeChanges:
-		p.changes(d, req)
+		sh.changes.Serve(featureReplica{p}, d, req)
 	case req.Code == proto.CodeRedisWait:
 		serveRedisWait(p, d, req)
 	case admin.OfReplica(req.Code):

@@ -168,3 +168,23 @@ func (s *duplicationState) reportReceiving() {
 	r := &proto.DuplicationReport{GPID: p.gpid, Committed: p.replica.Committed(), Receives: true}
 	p.shard.node.tell(func(l *metalink.Link) { l.Tell(proto.PeerDuplicationState, r) })
 }
+
+// These methods complete changefeed.Primary.
+
+func (r featureReplica) Identity() duplicate.Identity { return r.shared.identity() }
+func (r featureReplica) Partitions() int32            { return r.partitions() }
+func (r featureReplica) SplitAt() proto.Decree        { return r.splitAt }
+
+// LogComplete needs the lease, like a read, and no child of a running split may be serving yet.
+func (r featureReplica) LogComplete() bool {
+	v := r.splitView()
+	return v.Prepared == v.Committed && !v.Writing && r.Leased() && !(r.split.under() && r.split.Holds(false, 0))
+}
+
+func (r featureReplica) RetainLog(reader int64, got, committed proto.Decree) {
+	sh := r.shard
+	if r.shared.Reads(reader, got, sh.loop.Now()) {
+		r.shared.publish()
+	}
+	r.shared.Hold(sh.log, r.gpid, committed, sh.pinBytes())
+}

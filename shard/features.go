@@ -10,7 +10,9 @@ import (
 	"pegasus/shard/internal/archive"
 	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/bulkload"
+	"pegasus/shard/internal/changefeed"
 	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/offline"
 	"pegasus/shard/internal/readlane"
 )
 
@@ -20,6 +22,8 @@ type features struct {
 	auth         auth.Shard
 	archiver     archive.Archiver
 	duplicator   duplicate.Scheduler
+	changes      changefeed.Feed
+	offline      offline.Replicas
 	loadPressure bulkload.LogBackpressure
 }
 
@@ -30,6 +34,18 @@ func (sh *Shard) newFeatures() features {
 			ID: sh.id, Other: func(id proto.ShardID) *auth.Shard { return &n.shards[id].auth },
 			Loop: host, Replies: &sh.replies, Login: n.opts.Login, Guard: n.guard, TLS: n.opts.TLS, Audit: n.opts.Audit,
 			Checks: n.proving, Logger: sh.logger,
+		},
+		changes: changefeed.Feed{
+			Loop: host, Log: sh.log, Replies: &sh.replies,
+			Lane: func(job func() func()) { sh.lane(n.learning, func() message { return onLoop(job()) }) },
+		},
+		offline: offline.Replicas{
+			Server: offline.Server{
+				Node: n.id, Dirs: n.disks, Health: n.space, Problems: &n.problems, StoreOptions: n.recordedStoreOptions,
+				Changed: n.statusChanged, Logger: n.logger,
+			},
+			Closed:     func(g proto.GPID) bool { return n.owner(g) == sh && sh.partitions[g] == nil },
+			Background: host.Background, Logger: sh.logger,
 		},
 		archiver:   archive.Archiver{Host: archiveHost{host}, Options: &n.opts.Backup, Logger: sh.logger},
 		duplicator: duplicate.Scheduler{Host: duplicationHost{host}, Clock: n.clock, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},

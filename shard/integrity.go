@@ -1,22 +1,19 @@
 package shard
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"os"
 	"slices"
+	"sync/atomic"
 	"time"
-
-	"go.uber.org/zap"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/split"
 	"pegasus/engine"
-	"pegasus/engine/rocks"
 	"pegasus/netcore/health/problem"
+	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/scrub"
 )
 
@@ -67,36 +64,6 @@ func (ri *replicaIntegrity) tick() {
 		ri.primary = primary
 		ri.tracked.SetPrimary(primary)
 	}
-	m, postponed := p.shard.postponedMoves[p.gpid]
-	if !postponed || m.of == ri.tracked || p.status() != proto.PSSecondary {
-		return
-	}
-	delete(p.shard.postponedMoves, p.gpid)
-	if p.dir.Tag != m.to && time.Now().Before(m.until) {
-		if code, why := p.shard.migrate(p, &proto.ReplicaDiskMigrateRequest{PID: p.gpid, OriginDisk: p.dir.Tag, TargetDisk: m.to}); code != proto.ErrOK {
-			p.shard.logger.Warn("cannot move a repaired replica to another disk", zap.Stringer("gpid", p.gpid), zap.String("reason", why))
-		}
-	}
-}
-
-// postponedMove is a move to another disk that found its source corrupt. It starts again if the
-// replica is rebuilt on this server.
-type postponedMove struct {
-	of    *scrub.Replica // the corrupt store
-	to    string
-	until time.Time
-}
-
-// moveAfterRepair postpones a move that has failed, if the reason is corruption.
-func (ri *replicaIntegrity) moveAfterRepair(to string) {
-	sh := ri.p.shard
-	if ri.tracked == nil || ri.tracked.Damage() == nil {
-		return
-	}
-	if sh.postponedMoves == nil {
-		sh.postponedMoves = map[proto.GPID]postponedMove{}
-	}
-	sh.postponedMoves[ri.p.gpid] = postponedMove{of: ri.tracked, to: to, until: time.Now().Add(24 * time.Hour)}
 }
 
 // tolerates takes corruption that a read has found, and reports whether the replica stays in
@@ -182,24 +149,16 @@ func (ri *replicaIntegrity) snapshot() {
 	if !p.Settled() {
 		return // the task times out
 	}
-	store := p.settled()
-	if applied := store.AppliedDecree(); applied != decree {
-		ri.tracked.Fail(ri.round, fmt.Errorf("the store is at decree %d, not %d", applied, decree))
-		return
-	}
-	records, err := store.NewIterator(engine.IterOptions{Tier: engine.TierAll, NoFillCache: true})
+	snapshot, err := scrub.TakeSnapshot(p.settled(), decree, p.tableOptions(), p.shard.node.clock.Now())
 	if err != nil {
 		ri.tracked.Fail(ri.round, err)
 		return
 	}
 	p.Hold()
-	scan := &timestampScan{Iterator: records, version: store.DataVersion()}
-	ri.tracked.Digest(ri.round, scrub.Snapshot{
-		Records: scan, Decree: decree, Version: store.DataVersion(), Table: p.tableOptions(), Taken: p.shard.node.clock.Now(),
-	}, func() {
+	ri.tracked.Digest(ri.round, snapshot, func() {
 		go p.shard.call(func() { // Digest may call it on this loop
-			if scan.complete {
-				ri.newestRecord = scan.newest
+			if newest, ok := snapshot.NewestTimestamp(); ok {
+				ri.newestRecord = newest
 			}
 			p.Release()
 		})
@@ -208,35 +167,35 @@ func (ri *replicaIntegrity) snapshot() {
 
 // verified returns the store for a use in which its files leave this disk.
 func (ri *replicaIntegrity) verified(store engine.Store) engine.Store {
-	if ri.tracked == nil {
-		return store
-	}
-	return &verifiedStore{Store: store, tracked: ri.tracked, node: ri.p.shard.node}
+	return ri.tracked.Verified(store, ri.p.shard.node.shared)
 }
 
-// verifiedStore is a store that makes only intact checkpoints.
-type verifiedStore struct {
-	engine.Store
-	tracked *scrub.Replica
-	node    *Node
+// verifyingWorkers make and verify checkpoints. That takes as long as reading a store, so they do
+// not share a lane with short jobs.
+const verifyingWorkers = 2
+
+// nodeIntegrity is the integrity state of a server.
+type nodeIntegrity struct {
+	scrubber  scrub.Scrubber
+	verifying *lane.Lane
+	// managed is set if the last meta leader repairs damaged replicas. Earlier releases do not.
+	managed atomic.Bool
 }
 
-// Checkpoint fails with engine.ErrCorruption if a file is damaged, which starts a repair.
-func (s *verifiedStore) Checkpoint(dir string, flush bool) (proto.Decree, error) {
-	if err := s.tracked.Damage(); err != nil {
-		return 0, err
-	}
-	decree, err := s.Store.Checkpoint(dir, flush)
-	if err == nil {
-		if err = rocks.VerifyCheckpoint(s.tracked.Context(), dir, s.node.shared); err == nil {
-			return decree, nil
-		}
-		err = errors.Join(err, os.RemoveAll(dir))
-	}
-	// The fault may be in the copy rather than the source, and a missing source file is an I/O
-	// error.
-	if errors.Is(err, engine.ErrCorruption) || errors.Is(err, engine.ErrKey) || errors.Is(err, engine.ErrIO) && !errors.Is(err, engine.ErrNoSpace) {
-		err = cmp.Or(s.tracked.Verify(), err)
-	}
-	return 0, err
+func (ni *nodeIntegrity) start(n *Node, period time.Duration, rate int64) {
+	ni.scrubber.Start(n.life, scrub.Options{
+		Period: period, Rate: rate, Clock: n.clock, Logger: n.logger.Named("scrub"),
+		Report: func(r *proto.IntegrityReport) {
+			if !ni.managed.Load() {
+				return
+			}
+			n.tell(func(l *metalink.Link) {
+				if ni.managed.Load() { // the link may have changed meanwhile, on this loop
+					l.Tell(proto.PeerIntegrityReport, r)
+				}
+			})
+		},
+	})
+	n.watching.Go(ni.scrubber.Wait)
+	n.problems.Watch(ni.scrubber.Problems)
 }

@@ -44,9 +44,6 @@ func (sh *Shard) deliverLater(m message) {
 	}
 }
 
-// learnLane runs a job that serves learners; its result is delivered on this loop.
-func (sh *Shard) learnLane(job func() message) { sh.lane(sh.node.learning, job) }
-
 func (sh *Shard) lane(l *lane.Lane, job func() message) {
 	if err := l.Submit(func() { sh.deliverLater(job()) }); err != nil {
 		// The queue is longer than a node's partitions can fill, so it rejects a job only when the

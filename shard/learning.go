@@ -100,3 +100,12 @@ func (sh *Shard) makeRoomForLearner(g proto.GPID, failed *partition) *partition 
 func (n *Node) fetchOptions() transfer.Options {
 	return transfer.Options{FS: n.disks.Files(), Budget: n.transferBudget, Node: n.id, Cluster: n.cluster.UUID, Dial: n.opts.dialer()}
 }
+
+// acceptInvitation processes the invitation that was kept for a replica, if any. Like any delayed
+// message, it may be outdated.
+func (sh *Shard) acceptInvitation(g proto.GPID) {
+	if i, kept := sh.invitations[g]; kept {
+		delete(sh.invitations, g)
+		sh.handleMessage(i.From, &i.Message)
+	}
+}

@@ -49,7 +49,7 @@ func (a *assignment) deliver(sh *Shard) {
 			p.configureTable(app)
 		}
 	}
-	for g := range sh.invitations() {
+	for g := range sh.invitations {
 		if apps[g.App] != nil && sh.partitions[g] == nil {
 			sh.acceptInvitation(g)
 		}
@@ -73,7 +73,7 @@ func (a *assignment) deliver(sh *Shard) {
 func (sh *Shard) setTable(t *proto.TableSettings) {
 	old := sh.tables[t.AppID]
 	if old.Table.Conflicts(t.Table) {
-		sh.forgetOtherTable(t.AppID)
+		sh.offline.ForgetTable(t.AppID)
 	}
 	sh.tables[t.AppID] = t.After(&old)
 }
@@ -91,7 +91,7 @@ func (sh *Shard) configure(c *proto.PartitionConfig, app *proto.AppInfo) {
 			return
 		}
 		if p = sh.reopen(c.GPID); p == nil {
-			sh.assignedLost(c)
+			sh.lost.assigned(c)
 			return
 		}
 		if app != nil {
@@ -154,7 +154,7 @@ func (m *proposal) deliver(sh *Shard) {
 			return // meta proposes it again
 		}
 		if m.Config.Ballot != 0 {
-			sh.assignedLost(&m.Config)
+			sh.lost.assigned(&m.Config)
 			return
 		}
 		if p = sh.fill(g, &m.App, m.Config.Partitions); p == nil {
@@ -301,8 +301,7 @@ func (p *partition) put(store engine.Store, restored consensus.Restored) {
 	if p.shard.loop != nil { // else it is opened before the loops run
 		p.opened = p.shard.loop.Now()
 	}
-	restored.Promises = p.shard.former[p.gpid]
-	delete(p.shard.former, p.gpid)
+	restored.Promises = p.shard.offline.TakePromises(p.gpid)
 	p.replica = consensus.NewReplica(p.gpid, p.shard.node.id, p.shard.opts.Window, restored)
 	p.replica.Attach(p.shard.node.leases, p.shard.opts.Timing)
 	p.setMembers()

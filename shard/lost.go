@@ -8,6 +8,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
 )
 
@@ -16,41 +17,46 @@ import (
 // continue without it where they can. Nothing of it is discarded while it may be needed: the log
 // retains its records, and the replica returns with its disk.
 
-// lose records a lost replica. It is not among the shard's partitions, so it receives no requests.
-func (sh *Shard) lose(g proto.GPID, standIn datadir.Replica) *partition {
+// lostReplicas are the lost replicas of a shard. They are not among its partitions, so they receive
+// no requests.
+type lostReplicas struct {
+	sh  *Shard
+	all map[proto.GPID]*partition
+}
+
+// add records a lost replica.
+func (l *lostReplicas) add(g proto.GPID, standIn datadir.Replica) *partition {
+	sh := l.sh
 	p := newPartition(sh, g, standIn)
 	reason := "no data on this node"
 	if missing := sh.node.disks.Missing(); missing != "" {
 		reason += ", where this disk is missing: " + missing
 	}
 	p.life.End(reason)
-	lost := sh.lost()
-	if len(lost) == 0 {
-		sh.retries = append(sh.retries, sh.lookAfterLost)
+	if len(l.all) == 0 {
+		sh.retries = append(sh.retries, l.tick)
 	}
-	lost[g] = p
+	l.all[g] = p
 	return p
 }
 
-// lost are the lost replicas of the shard.
-func (sh *Shard) lost() map[proto.GPID]*partition { return sh.node.lost[sh.id] }
-
-// lookAfterLost runs with every tick while there are lost replicas.
-func (sh *Shard) lookAfterLost() {
-	if len(sh.lost()) > 0 {
-		sh.retries = append(sh.retries, sh.lookAfterLost)
-		sh.salvageLost()
+// tick runs with every tick while there are lost replicas.
+func (l *lostReplicas) tick() {
+	if len(l.all) > 0 {
+		l.sh.retries = append(l.sh.retries, l.tick)
+		l.salvage()
 	}
 }
 
-// salvageLost moves the log records of lost replicas to salvage files, one replica at a time,
+// salvage moves the log records of lost replicas to salvage files, one replica at a time,
 // while the log is half full: they must not block the writes of other replicas.
-func (sh *Shard) salvageLost() {
+func (l *lostReplicas) salvage() {
+	sh := l.sh
 	inUse := int64(sh.log.Stats().Segments) * sh.opts.Log.SegmentSize
 	if sh.relieving || inUse < sh.opts.Log.TotalSize/2 {
 		return
 	}
-	for g, p := range sh.lost() {
+	for g, p := range l.all {
 		if sh.log.Holds(g) {
 			sh.salvage(p)
 			return
@@ -63,17 +69,17 @@ func (sh *Shard) holder(g proto.GPID) *partition {
 	if p := sh.partitions[g]; p != nil {
 		return p
 	}
-	return sh.lost()[g]
+	return sh.lost.all[g]
 }
 
-// assignedLost handles a configuration for a replica that is not on this server: a disk was wiped
+// assigned handles a configuration for a replica that is not on this server: a disk was wiped
 // or is not mounted, or a data directory is misconfigured. Serving an empty store instead would
 // lose data silently. If the group has other members, meta lets one take over and replaces this
 // replica. A group of one waits for an operator.
-func (sh *Shard) assignedLost(c *proto.PartitionConfig) {
-	p := sh.lost()[c.GPID]
+func (l *lostReplicas) assigned(c *proto.PartitionConfig) {
+	sh, p := l.sh, l.all[c.GPID]
 	if p == nil {
-		p = sh.lose(c.GPID, sh.node.disks.StandIn(c.GPID))
+		p = l.add(c.GPID, sh.node.disks.StandIn(c.GPID))
 	}
 	switch verdict := p.assigned.Told(&p.life, nil, configOf(c)); {
 	case verdict == driver.GiveUp:
@@ -90,8 +96,8 @@ func (sh *Shard) assignedLost(c *proto.PartitionConfig) {
 // settingAside reports whether an old replica is being set aside, which would conflict with a new
 // one.
 func (sh *Shard) settingAside(g proto.GPID) bool {
-	p := sh.lost()[g]
-	return sh.leaving[g] || p != nil && p.life.Doing() == driver.SetAside
+	p := sh.lost.all[g]
+	return sh.offline.Leaving(g) || p != nil && p.life.Doing() == driver.SetAside
 }
 
 // awaitDisk waits for a directory that was missing when the server started, and hands its replicas
@@ -117,13 +123,13 @@ type regained struct {
 }
 
 func (m *regained) deliver(sh *Shard) {
-	lost := sh.lost()[m.gpid]
+	lost := sh.lost.all[m.gpid]
 	held, ours := sh.node.disks.FoundTable(m.gpid), sh.assignedTable(m.gpid.App)
 	switch _, replaced := sh.node.disks.Find(m.gpid); {
 	case sh.draining || sh.stopped || replaced:
 		return // the next start finds that there is a newer one
 	case held.Conflicts(ours):
-		sh.quarantineClosed(m.gpid, m.dir, otherTable(held, ours))
+		sh.offline.Quarantine(m.gpid, m.dir, identity.OtherTable(held, ours))
 		return
 	case lost == nil:
 		sh.node.disks.Moved(m.gpid, m.dir.Tag) // it stays closed until it is needed
@@ -135,7 +141,7 @@ func (m *regained) deliver(sh *Shard) {
 		sh.retries = append(sh.retries, func() { m.deliver(sh) })
 		return
 	}
-	delete(sh.lost(), m.gpid)
+	delete(sh.lost.all, m.gpid)
 	sh.node.disks.Moved(m.gpid, m.dir.Tag)
 	p := newPartition(sh, m.gpid, m.dir)
 	sh.partitions[m.gpid] = p

@@ -28,12 +28,10 @@ type upkeep struct {
 	relieving, choring bool // a job of that kind is under way
 	flushed            survey[proto.Decree]
 	sizes              survey[health.Size]
-	flushes            uint64                            // of all stores, when they were last asked for them
-	retries            []func()                          // what lacked space; see retryLater
-	retryTold          time.Time                         // when that was logged last
-	fullIdle           atomic.Bool                       // a disk is full, but no replica on it is a member of a group
-	leaving            map[proto.GPID]bool               // directories that are being put away
-	former             map[proto.GPID]consensus.Promises // of replicas that ended; see remember
+	flushes            uint64      // of all stores, when they were last asked for them
+	retries            []func()    // what lacked space; see retryLater
+	retryTold          time.Time   // when that was logged last
+	fullIdle           atomic.Bool // a disk is full, but no replica on it is a member of a group
 	postponedMoves     map[proto.GPID]postponedMove
 	replies            replymem.Watch
 }
@@ -58,6 +56,7 @@ func (sh *Shard) tick() {
 		}
 		p.tune()
 		p.integrity.tick()
+		resumeMove(p)
 		p.reaper.Tick(sh.node.redis != nil)
 		p.compact.StartIfDue(&p.settings.Compaction, wall)
 		p.hotReads.Look(now)

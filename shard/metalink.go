@@ -8,6 +8,7 @@ import (
 
 	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
 )
 
@@ -34,13 +35,17 @@ func (s *metaServer) Describe(done func(*proto.NodeHello)) {
 	reports, tables := make([][]proto.ReplicaReport, len(n.shards)), make([]metalink.Tables, len(n.shards))
 	held := make([]map[proto.TableIdentity]bool, len(n.shards))
 	n.askAll(n.shards[0].call, func(sh *Shard) {
-		for _, p := range sh.partitions {
+		tables[sh.id], held[sh.id] = sh.described(), map[proto.TableIdentity]bool{}
+		for g, p := range sh.partitions {
+			reports[sh.id] = append(reports[sh.id], p.report())
+			held[sh.id][sh.tableOf(g)] = true
+		}
+		for _, p := range sh.lost.all {
 			reports[sh.id] = append(reports[sh.id], p.report())
 		}
-		for _, p := range sh.lost() {
-			reports[sh.id] = append(reports[sh.id], p.report())
+		for _, g := range sh.offline.All() {
+			held[sh.id][sh.tableOf(g)] = true
 		}
-		tables[sh.id], held[sh.id] = sh.described(), sh.heldTables()
 	}, func() {
 		for _, t := range tables[1:] {
 			tables[0].AddAll(t)
@@ -139,5 +144,61 @@ func (n *Node) statusChanged() {
 	if n.complete.Load() {
 		n.quarantined.Rescan()
 		n.tell((*metalink.Link).StatusDue)
+	}
+}
+
+// assignedTable identifies a table as the metas have described it to the shard.
+func (a *assigned) assignedTable(app int32) proto.TableIdentity {
+	return proto.TableIdentity{AppID: app, UUID: a.tables[app].Table, Created: a.apps[app].CreateSecond}
+}
+
+// tableOf identifies the table of a replica on this server, open or closed.
+func (sh *Shard) tableOf(g proto.GPID) proto.TableIdentity {
+	return identity.HeldTable(sh.node.disks.FoundTable(g), sh.assignedTable(g.App))
+}
+
+// Rejected acts on the meta leader's refusal to admit the server.
+func (s *metaServer) Rejected(why *proto.HelloRefusal) {
+	for _, sh := range s.node.shards {
+		sh.deliverLater((*rejection)(why))
+	}
+}
+
+type rejection proto.HelloRefusal
+
+func (why *rejection) deliver(sh *Shard) {
+	switch {
+	case sh.draining || sh.stopped:
+	case why.Duplicate: // another process has this node ID, so all replication stops
+		if sh.peers.SetNodes(nil, true); sh.id == 0 {
+			sh.node.leases.SetNodes(nil)
+		}
+		for _, p := range sh.partitions {
+			p.close()
+		}
+	default:
+		why.quarantineOtherTables(sh)
+	}
+}
+
+// quarantineOtherTables moves aside the replicas that have the number of one of the tables but
+// belong to another. Open ones are closed first; the leader repeats its refusal until all are gone.
+func (why *rejection) quarantineOtherTables(sh *Shard) {
+	for _, ours := range why.Tables {
+		for g, p := range sh.partitions {
+			switch {
+			case g.App != ours.AppID || !sh.tableOf(g).Conflicts(ours):
+			case p.life.Failed():
+				p.life.Quarantine(identity.OtherTable(sh.tableOf(g), ours))
+				p.moveAside()
+			default:
+				p.close()
+			}
+		}
+		for _, g := range sh.offline.List() {
+			if dir, ok := sh.node.disks.Find(g); ok && g.App == ours.AppID && sh.tableOf(g).Conflicts(ours) {
+				sh.offline.Quarantine(g, dir, identity.OtherTable(sh.tableOf(g), ours))
+			}
+		}
 	}
 }

@@ -3,170 +3,105 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
-	"pegasus/consensus/mutlog"
 	"pegasus/engine"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/migration"
+	"pegasus/shard/internal/scrub"
 )
 
-const (
-	// standstillDecrees is how many decrees may be left for the last round of a move, maxRounds how
-	// many rounds are tried to get there.
-	standstillDecrees = 512
-	maxRounds         = 16
-)
-
-// move is a secondary on its way to another data directory. Its rounds run one after the other in
-// the learn lane.
+// move is a secondary on its way to another data directory. It implements migration.Replica.
 type move struct {
+	migration.Move
 	partition *partition
 	replica   *consensus.Replica
-	to        *datadir.Dir
-	copy      *diskCopy
-	pin       *mutlog.Pin
-	rounds    int
-	ready     bool // for the last round
-	err       error
 }
 
 // migrate judges a request and begins the migration; its end is only logged, as in Apache Pegasus.
-func (sh *Shard) migrate(p *partition, req *proto.ReplicaDiskMigrateRequest) (code proto.ErrCode, why string) {
+func migrate(p *partition, req *proto.ReplicaDiskMigrateRequest) (code proto.ErrCode, why string) {
 	if p.migrating != nil {
 		return proto.ErrBusy, fmt.Sprintf("Existed migrate task(%v) is running", req.PID)
 	}
 	if !p.life.Open() || p.status() != proto.PSSecondary {
 		return proto.ErrInvalidState, fmt.Sprintf("Invalid partition status(%v)", p.status())
 	}
-	if req.OriginDisk == req.TargetDisk {
-		return proto.ErrInvalidParameters, fmt.Sprintf("Invalid disk(origin=%s, target=%s)", req.OriginDisk, req.TargetDisk)
-	}
-	disks := sh.node.disks
-	from, to := disks.ByTag(req.OriginDisk), disks.ByTag(req.TargetDisk)
-	switch {
-	case to != nil && p.dir.Tag == req.TargetDisk:
-		return proto.ErrPathAlreadyExist, fmt.Sprintf("replica(%v) has existed on target disk(%s)", req.PID, req.TargetDisk)
-	case from == nil || to == nil:
-		return proto.ErrObjectNotFound, fmt.Sprintf("Invalid disk(origin=%s, target=%s), one of them doesn't exist", req.OriginDisk, req.TargetDisk)
-	case p.dir.Tag != req.OriginDisk:
-		return proto.ErrObjectNotFound, fmt.Sprintf("replica(%v) doesn't exist on disk(%s)", req.PID, req.OriginDisk)
-	case to.Status() != datadir.Normal:
-		return proto.ErrDiskInsufficient, fmt.Sprintf("disk(%s) is full or has failed", req.TargetDisk)
+	sh := p.shard
+	to, code, why := migration.Target(req, sh.node.disks, p.dir.Tag)
+	if code != proto.ErrOK {
+		return code, why
 	}
 	store := p.settled()
 	if store == nil {
 		return proto.ErrInvalidState, "Invalid partition status(" + p.status().String() + ")"
 	}
-	m := &move{partition: p, replica: p.replica, to: to, copy: newDiskCopy(p.gpid, to, sh.node.storeOptions(p))}
-	if pin, err := sh.log.Pin("migration", p.gpid, store.AppliedDecree()+1, sh.pinBytes()); err == nil {
-		m.pin = pin // or else the log holds nothing of the replica now, and it holds what comes itself unless that is flushed
-	}
+	m := &move{partition: p, replica: p.replica}
+	m.Move = migration.Move{Replica: m, GPID: p.gpid, To: to, Log: sh.log.Log, PinBytes: sh.pinBytes()}
 	p.migrating = m
-	store = p.integrity.verified(store)
-	m.round(nil, func() error { return m.copy.Begin(store) })
+	m.Start(p.integrity.verified(store), sh.node.storeOptions(p))
 	sh.logger.Info("replica migration to another disk started", zap.Stringer("gpid", p.gpid), zap.String("from", req.OriginDisk), zap.String("to", req.TargetDisk))
 	return proto.ErrOK, ""
 }
 
-// round has work done on the copy, which may read the log.
-func (m *move) round(r *mutlog.Reader, work func() error) {
-	m.partition.Hold()
-	m.partition.shard.learnLane(func() message { return &moveRound{move: m, reader: r, err: work()} })
+func (m *move) Committed() proto.Decree { return m.replica.Committed() }
+func (m *move) Pause()                  { m.partition.want(driver.Move) }
+
+func (m *move) Work(job func() error, done func(error), dropped func()) {
+	p := m.partition
+	p.Hold()
+	p.shard.lane(p.shard.node.learning, func() message {
+		err := job()
+		return &moveRound{func() { done(err); p.Release() }, dropped}
+	})
 }
 
 // moveRound is told when a round is over.
 type moveRound struct {
-	*move
-	reader *mutlog.Reader // nil when it read nothing
-	err    error
+	onLoop
+	dropped func()
 }
 
-func (m *moveRound) drop() { _ = m.copy.Close() } // it is removed or begun anew at the next attempt
+func (m *moveRound) drop() { m.dropped() }
 
-func (m *moveRound) deliver(*Shard) {
+func (m *move) Movable() bool {
 	p := m.partition
-	m.move.err = errors.Join(m.err, closeReader(m.reader))
-	switch {
-	case m.move.err != nil || !m.wanted():
-		m.giveUp()
-	case m.behind() <= standstillDecrees || m.rounds == maxRounds:
-		m.ready = true
-		p.want(driver.Move)
-	default:
-		m.rounds++
-		m.nextRound()
-	}
-	p.Release()
+	return p.available() && p.replica == m.replica && p.status() == proto.PSSecondary && p.migrating == m
 }
 
-// closeReader gives a range of the log up, which only the loop may do. There may be none.
-func closeReader(r *mutlog.Reader) error {
-	if r == nil {
-		return nil
-	}
-	return r.Close()
-}
-
-// wanted reports whether the replica is still what is to be moved.
-func (m *move) wanted() bool {
-	p := m.partition
-	return p.available() && p.replica == m.replica && p.status() == proto.PSSecondary && p.migrating == m && m.to.Status() == datadir.Normal
-}
-
-func (m *move) behind() proto.Decree { return m.replica.Committed() - m.copy.Applied() }
-
-// nextRound applies what was committed since the last one.
-func (m *move) nextRound() {
-	r, err := m.partition.shard.log.Read(m.partition.gpid, m.copy.Applied()+1, m.replica.Committed())
-	if err != nil {
-		m.err = err
-		m.giveUp()
-		return
-	}
-	m.round(r, func() error { return m.copy.CatchUp(r) })
-}
-
-// giveUp ends a migration and removes the copy.
-func (m *move) giveUp() {
+// GaveUp removes the copy, and lets the replica go on where it is.
+func (m *move) GaveUp(err error, remove func() error) {
 	p := m.partition
 	p.life.Drop(driver.Move)
 	if p.available() {
 		p.compact.Allow()
 	}
 	p.migrating = nil
-	m.release()
-	p.integrity.moveAfterRepair(m.to.Tag)
-	p.shard.logger.Warn("replica migration to another disk failed", zap.Stringer("gpid", p.gpid), zap.Error(m.err))
-	p.shard.learnLane(func() message { return &filesRemoved{err: m.copy.Remove()} })
-}
-
-func (m *move) release() {
-	if m.pin != nil {
-		m.pin.Release()
-		m.pin = nil
-	}
+	m.postponeIfCorrupt()
+	p.shard.logger.Warn("replica migration to another disk failed", zap.Stringer("gpid", p.gpid), zap.Error(err))
+	p.shard.lane(p.shard.node.learning, func() message { return &filesRemoved{err: remove()} })
 }
 
 // mayStandStill reports whether the last round can begin, now that nobody uses the store. What is
 // committed must not be left to a store that is given up, nor to none.
 func (m *move) mayStandStill() bool {
 	p := m.partition
+	var err error
 	switch {
 	case p.committed.NoSpace():
-		m.err = engine.ErrNoSpace
+		err = engine.ErrNoSpace
 	case p.committed.Blocked() || !p.backlog.empty():
 		return false // until the store is left once more
-	case m.wanted():
+	case m.Wanted():
 		if p.settle(); p.committed.Len() == 0 {
 			return true
 		}
-		m.err = errUnsettled
+		err = errUnsettled
 	}
-	m.giveUp()
+	m.GiveUp(err)
 	return false
 }
 
@@ -175,63 +110,35 @@ var errUnsettled = errors.New("the replica has something else to do")
 // place has the copy take the place of the replica, which stands still.
 func (m *move) place() {
 	p := m.partition
-	done := &moved{move: m, from: p.dir, record: p.assigned.record(p.assigned.Durable())}
-	done.record.Moved++
-	if m.behind() > 0 {
-		done.reader, m.err = p.shard.log.Read(p.gpid, m.copy.Applied()+1, p.replica.Committed())
-	}
-	done.store = p.committed.Take()
-	p.shard.background(done.switchOver)
+	last := m.LastRound(p.committed.Take(), p.dir, p.assigned.record(p.assigned.Durable()))
+	p.shard.background(func() message {
+		last.Run()
+		return &moved{last, p}
+	})
 }
 
 // moved ends a migration.
 type moved struct {
-	*move
-	reader *mutlog.Reader
-	from   datadir.Replica // the old place
-	dir    datadir.Replica // the new one
-	record datadir.Record
-	store  engine.Store // the old one, when it did not work
-	stays  bool         // it did not work
-	left   error        // the old directory may still be under its name
+	*migration.Switch
+	partition *partition
 }
 
-// switchOver brings the copy up to date and puts it in the place of the replica. It blocks. Until the store is open in the new place
-// the old one stays what it was.
-func (m *moved) switchOver() message {
-	if m.reader != nil {
-		m.err = m.copy.CatchUp(m.reader)
-	}
-	if m.err != nil {
-		m.stays, m.err = true, errors.Join(m.err, m.copy.Remove())
-		return m
-	}
-	dir, store, err := m.copy.Place(m.record)
-	if m.stays, m.err = err != nil, err; m.stays {
-		return m
-	}
-	m.left = errors.Join(m.store.Close(), m.from.SetAside(datadir.AsOriginal, ""))
-	m.dir, m.store = dir, store
-	return m
-}
-
-func (m *moved) drop() { _ = m.store.Close() } // the node has stopped
+func (m *moved) drop() { _ = m.Store.Close() } // the node has stopped
 
 func (m *moved) deliver(sh *Shard) {
 	p := m.partition
 	p.migrating = nil
-	m.release()
-	_ = closeReader(m.reader) // what it had to say was heard
-	p.committed.Put(m.store)
+	m.Finish()
+	p.committed.Put(m.Store)
 	p.updateStoreOptions() // they may have changed while it stood still
-	if m.stays {
+	if m.Err != nil {
 		p.compact.Allow()
-		sh.logger.Warn("replica migration to another disk failed", zap.Stringer("gpid", p.gpid), zap.Error(m.err))
+		sh.logger.Warn("replica migration to another disk failed", zap.Stringer("gpid", p.gpid), zap.Error(m.Err))
 	} else {
-		sh.node.disks.Moved(p.gpid, m.dir.Tag)
-		p.dir, p.assigned.recorded = m.dir, m.record
-		p.openedStore(m.store)
-		sh.logger.Info("replica migration to another disk finished", zap.Stringer("gpid", p.gpid), zap.String("disk", p.dir.Tag), zap.Error(m.left))
+		sh.node.disks.Moved(p.gpid, m.Dir.Tag)
+		p.dir, p.assigned.recorded = m.Dir, m.Record
+		p.openedStore(m.Store)
+		sh.logger.Info("replica migration to another disk finished", zap.Stringer("gpid", p.gpid), zap.String("disk", p.dir.Tag), zap.Error(m.Leftover))
 		sh.node.reportChanged(p)
 		sh.node.statusChanged()
 	}
@@ -241,8 +148,41 @@ func (m *moved) deliver(sh *Shard) {
 // abandon ends a migration whose replica ends, unless a lane works on it: then it ends when that
 // has come back.
 func (m *move) abandon() {
-	if m != nil && m.ready && m.partition.life.Doing() != driver.Move {
-		m.err = errUnsettled
-		m.giveUp()
+	if m != nil && m.Ready() && m.partition.life.Doing() != driver.Move {
+		m.GiveUp(errUnsettled)
+	}
+}
+
+// postponedMove is a move to another disk that found its source corrupt. It starts again if the
+// replica is rebuilt on this server.
+type postponedMove struct {
+	of    *scrub.Replica // the corrupt store
+	to    string
+	until time.Time
+}
+
+// postponeIfCorrupt postpones a move that has failed, if the reason is corruption.
+func (m *move) postponeIfCorrupt() {
+	sh, tracked := m.partition.shard, m.partition.integrity.tracked
+	if tracked == nil || tracked.Damage() == nil {
+		return
+	}
+	if sh.postponedMoves == nil {
+		sh.postponedMoves = map[proto.GPID]postponedMove{}
+	}
+	sh.postponedMoves[m.GPID] = postponedMove{of: tracked, to: m.To.Tag, until: time.Now().Add(24 * time.Hour)}
+}
+
+// resumeMove starts the postponed move of a replica again once the replica has been rebuilt.
+func resumeMove(p *partition) {
+	m, postponed := p.shard.postponedMoves[p.gpid]
+	if !postponed || m.of == p.integrity.tracked || p.status() != proto.PSSecondary {
+		return
+	}
+	delete(p.shard.postponedMoves, p.gpid)
+	if p.dir.Tag != m.to && time.Now().Before(m.until) {
+		if code, why := migrate(p, &proto.ReplicaDiskMigrateRequest{PID: p.gpid, OriginDisk: p.dir.Tag, TargetDisk: m.to}); code != proto.ErrOK {
+			p.shard.logger.Warn("cannot move a repaired replica to another disk", zap.Stringer("gpid", p.gpid), zap.String("reason", why))
+		}
 	}
 }

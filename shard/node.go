@@ -31,6 +31,7 @@ import (
 	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/backup"
 	"pegasus/shard/internal/bulkload"
+	"pegasus/shard/internal/catchup"
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/duplicate"
@@ -63,10 +64,8 @@ type Node struct {
 	space       *datadir.Health
 	cleaner     *datadir.Cleaner
 	quarantined *datadir.QuarantineWatch
-	logsApart   bool                        // on a disk of their own; set before the loops run
-	lost        []map[proto.GPID]*partition // by shard, which alone touches its own; see lost.go
-	invited     []map[proto.GPID]invitation // by shard, likewise; see invited.go
-	scattered   map[proto.GPID]bool         // those that only a start can bring back; see restore.Node
+	logsApart   bool                // on a disk of their own; set before the loops run
+	scattered   map[proto.GPID]bool // those that only a start can bring back; see restore.Node
 	shared      *rocks.Shared
 	shards      []*Shard
 	link        *metalink.Link
@@ -296,8 +295,8 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	limits := &n.opts.Limits
 	sh := &Shard{
 		id: id, node: n, opts: &n.opts, logger: n.logger.Named("shard" + strconv.Itoa(int(id))),
-		partitions: map[proto.GPID]*partition{},
-		assigned:   assigned{apps: map[int32]proto.AppInfo{}, tables: map[int32]proto.TableSettings{}},
+		partitions: map[proto.GPID]*partition{}, invitations: catchup.Invitations{},
+		assigned: assigned{apps: map[int32]proto.AppInfo{}, tables: map[int32]proto.TableSettings{}},
 		replies: session.NewReplies(session.Config{
 			Shard: id, Shards: n.opts.Shards, Address: n.address, MaxOutbound: limits.MaxOutbound, Clock: n.leases.now,
 		}),
@@ -316,7 +315,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	sh.peers = sh.newLinks()
 	sh.relays, sh.pubsub = sh.newRelays(), newRedisBroker(sh)
 	sh.drained = make(chan struct{})
-	n.lost, n.invited = append(n.lost, map[proto.GPID]*partition{}), append(n.invited, map[proto.GPID]invitation{})
+	sh.lost = lostReplicas{sh: sh, all: map[proto.GPID]*partition{}}
 	sh.log = sh.newLogWriter("log" + strconv.Itoa(int(id)))
 	sh.learning = sh.learningEnv()
 	sh.features = sh.newFeatures()

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/relay"
 )
 
 // A client that scans the partitions which a table had before it was split gets an error that makes
@@ -53,7 +54,7 @@ func TestScansThatMissedASplit(t *testing.T) {
 	refused := func(what string, cl *testClient) {
 		t.Helper()
 		r := scan(cl, official)
-		if r.KVs.N != 0 || r.Context <= firstRefused {
+		if r.KVs.N != 0 || r.Context <= relay.FirstRefused {
 			t.Fatalf("%s: %d records, context %d", what, r.KVs.N, r.Context)
 		}
 		next := func(context int64) proto.Reply {

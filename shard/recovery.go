@@ -4,7 +4,6 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/engine/rocks"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/recovery"
@@ -16,8 +15,7 @@ func (n *Node) recover(formerLogs []string) error {
 	o := recovery.Options{
 		Dirs: n.disks, FormerLogs: formerLogs, Log: n.opts.Log, Logger: n.logger,
 		Store: func(g proto.GPID, r *datadir.Record) rocks.Options {
-			settings := tableenv.Parse(r.Envs)
-			o := n.storeOptionsOf(g, r.Partitions(), &settings)
+			o := n.recordedStoreOptions(g, r)
 			if r.Duplicating {
 				o.Table.PartitionVersion = -1 // until the loop knows more, see storeTable
 			}
@@ -32,7 +30,7 @@ func (n *Node) recover(formerLogs []string) error {
 	if err != nil {
 		return err
 	}
-	n.warnOfFewFiles(found.Files)
+	found.Files.WarnOfSessions(n.opts.Limits.MaxSessions*n.opts.Shards, maxSessionsKey, n.logger)
 	for i, sh := range n.shards {
 		sh.log.Log = found.Logs[i]
 	}
@@ -41,19 +39,9 @@ func (n *Node) recover(formerLogs []string) error {
 	}
 	n.scattered = found.Scattered
 	for g, standIn := range found.Lost {
-		n.owner(g).lose(g, standIn)
+		n.owner(g).lost.add(g, standIn)
 	}
 	return nil
-}
-
-// warnOfFewFiles compares the connections that the configuration allows with the files that are
-// left for them.
-func (n *Node) warnOfFewFiles(f recovery.Files) {
-	allowed := f.Limit - f.Limit/8 - f.Needed
-	if most := n.opts.Limits.MaxSessions * n.opts.Shards; f.Limit > 0 && most > allowed {
-		n.logger.Warn("the open file limit allows fewer connections than "+maxSessionsKey+". "+loop.FileLimitHelp,
-			zap.Int(maxSessionsKey, most), zap.Int("allowed", allowed))
-	}
 }
 
 // install makes the partition of a restored replica. The loops do not run yet.

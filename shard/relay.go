@@ -20,6 +20,7 @@ func (sh *Shard) newRelays() *relay.Relays {
 	return relay.New(relay.Config{
 		Replies: &sh.replies, Find: sh.peers.Node, Identify: host.identify, Intermediaries: host.intermediaries,
 		Suspect: host.suspect, Explain: host.explain, SlowAfter: &sh.node.slowAfter,
+		Server: sh.node.server, EachSession: featureHost{sh}.EachSession,
 		Dial: sh.opts.dialer(), DialTimeout: sh.opts.DialTimeout,
 	})
 }
@@ -112,8 +113,8 @@ func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
 	}
 	p := sh.partitions[req.GPID]
 	leads := p != nil && p.life.Open() && p.replica.Role() == consensus.Primary
-	if ofRefusedScan(req, leads) {
-		return sh.endsScan(d, req)
+	if relay.OfRefusedScan(req, leads) {
+		return sh.relays.EndsScan(d, req)
 	}
 	if postponeScan(p, d, req) {
 		return true
@@ -138,6 +139,17 @@ func (sh *Shard) relay(d session.Dest, req *proto.Request) bool {
 		p.recordCurrentPrimary()
 	}
 	return sh.refusesScan(d, req) || sh.relays.Pass(d, req, fragile)
+}
+
+// refusesScan refuses a scan that would miss the records of a split's other half, and reports
+// whether it did.
+func (sh *Shard) refusesScan(d session.Dest, req *proto.Request) bool {
+	if req.Code != proto.CodeGetScanner {
+		return false
+	}
+	p := sh.partitions[req.GPID]
+	splitting := sh.tables[req.GPID.App].Splitting && p != nil && p.partitions() >= p.app.PartitionCount
+	return sh.relays.RefusesScan(d, req, splitting, &sh.node.shards[d.Shard].relays.Outdated, sh.clock())
 }
 
 // relayToChild forwards a request to the child of a split, for a client that does not know the

@@ -27,7 +27,7 @@ func (sh *Shard) handleMessage(from proto.NodeID, m *proto.ReplMessage) {
 			return
 		}
 		if p = sh.makeRoomForLearner(m.GPID, p); p == nil {
-			sh.keepInvitation(from, m)
+			sh.invitations.Keep(from, m)
 			return
 		}
 	}
@@ -60,7 +60,7 @@ func (sh *Shard) handleMessage(from proto.NodeID, m *proto.ReplMessage) {
 		// Opening, closing or installing: the sender repeats what is not answered. An invitation
 		// waits until the replica is open: it is what it is opened for.
 		if m.Type == proto.ReplLearnInvite {
-			sh.keepInvitation(from, m)
+			sh.invitations.Keep(from, m)
 			p.superseded(from)
 		}
 	case (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) && !p.hasLogRoom(len(m.Batch)):
@@ -85,7 +85,7 @@ func (p *partition) hasLogRoom(payload int) bool {
 		if !errors.Is(err, mutlog.ErrBusy) {
 			p.shard.startChore()
 			p.shard.relieveLog()
-			p.shard.salvageLost()
+			p.shard.lost.salvage()
 		}
 	}
 	return err == nil

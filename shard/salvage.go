@@ -1,14 +1,9 @@
 package shard
 
 import (
-	"errors"
-	"io/fs"
-	"os"
-
 	"go.uber.org/zap"
 
 	"pegasus/consensus/driver"
-	"pegasus/consensus/mutlog"
 	"pegasus/shard/internal/recovery"
 )
 
@@ -27,23 +22,11 @@ func (sh *Shard) salvage(p *partition) {
 func (p *partition) saveLog() {
 	sh, reason := p.shard, ""
 	tail, spoiled, err := sh.log.Tail(p.gpid)
-	nowhere := errors.Is(err, mutlog.ErrNotInLog) // nothing is held, or there is nothing that it could be put to
 	if spoiled {
 		reason = p.life.Reason()
 	}
 	sh.background(func() message {
-		if _, gone := os.Stat(p.dir.Path); errors.Is(gone, fs.ErrNotExist) && !p.dir.IsStandIn() {
-			nowhere = true
-		}
-		switch {
-		case nowhere:
-			err = nil
-		case err != nil:
-		case p.dir.IsStandIn():
-			err = recovery.SalvageLost(p.dir, p.gpid, tail, reason)
-		default:
-			err = recovery.Salvage(p.dir, p.gpid, tail, reason)
-		}
+		err := recovery.SaveLog(p.dir, p.gpid, tail, err, reason)
 		return onLoop(func() {
 			if tail != nil {
 				_ = tail.Close() // it was only read
@@ -65,6 +48,6 @@ func (p *partition) saveLog() {
 func (sh *Shard) salvaged(p *partition) {
 	if sh.relieving = false; !sh.log.Holds(p.gpid) {
 		sh.log.Start(sh.turnStart())
-		sh.salvageLost()
+		sh.lost.salvage()
 	}
 }

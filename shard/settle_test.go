@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/lookup"
+	"pegasus/shard/internal/migration"
 )
 
 // leased is a LeaseView in which every lease is good.
@@ -245,7 +246,7 @@ func TestSettingsDuringAMoveThatFails(t *testing.T) {
 		h.p.life.Want(driver.Move)
 		h.p.life.Begin(driver.Move)
 		h.p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: 1, PartitionCount: 8, Envs: map[string]string{"default_ttl": "100"}})
-		m := &moved{move: &move{partition: h.p}, store: store, stays: true}
+		m := &moved{Switch: &migration.Switch{Move: new(migration.Move), Store: store, Err: errUnsettled}, partition: h.p}
 		m.deliver(h.sh)
 		if !h.p.life.Open() || store.table.DefaultTTL != 100 {
 			t.Errorf("%+v, the store has %+v", h.p.life, store.table)

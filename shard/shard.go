@@ -31,15 +31,16 @@ type Shard struct {
 	phase  // from the start to the end of the server
 
 	partitions map[proto.GPID]*partition
+	lost       lostReplicas
 	assigned                // what meta has said
 	touched    []*partition // that have work to do at the end of this turn
 
-	applying        apply.Shard       // what is committed, into the stores
-	log             *logwriter.Writer // of all partitions
-	peers           *transport.Links
-	learning        catchup.Env   // what replicas serve learners with
-	relays          *relay.Relays // requests that others answer for this node
-	preSplitClients               // clients that have missed the split of a table
+	applying    apply.Shard       // what is committed, into the stores
+	log         *logwriter.Writer // of all partitions
+	peers       *transport.Links
+	learning    catchup.Env         // what replicas serve learners with
+	relays      *relay.Relays       // requests that others answer for this node
+	invitations catchup.Invitations // for replicas that are not open yet
 
 	replies  session.Replies
 	forwards session.Forwards // requests for other shards
@@ -92,7 +93,9 @@ type tally struct {
 func (sh *Shard) Message(m *message) {
 	(*m).deliver(sh)
 	if a, ok := (*m).(*assignment); ok {
-		sh.noteSplits(a)
+		for i := range a.apps {
+			sh.relays.NoteTable(&a.apps[i], sh.tables[a.apps[i].AppID].Splitting)
+		}
 	}
 }
 

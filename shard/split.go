@@ -8,6 +8,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/relay"
 )
 
 // Package consensus/split defines a partition split and makes its decisions. This file drives it on
@@ -176,7 +177,7 @@ func (m *childRefused) deliver(sh *Shard) {
 
 // holdsBack reports whether a request has to wait, or is refused.
 func (s *parentSplit) holdsBack(req *proto.Request) bool {
-	if s.refuses = ofRefusedScan(req, true); s.refuses || !s.under() {
+	if s.refuses = relay.OfRefusedScan(req, true); s.refuses || !s.under() {
 		return s.refuses
 	}
 	hash := req.Hash

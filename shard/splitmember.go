@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/offline"
 	"pegasus/shard/internal/recovery"
 )
 
@@ -127,7 +127,7 @@ func (s *memberSplit) createChild(store engine.Store, child proto.GPID, at proto
 	sh := p.shard
 	owner := sh.node.owner(child)
 	if _, taken := sh.node.disks.Find(child); taken {
-		finish(errChildRemains) // from before a restart of this server; it may have been registered
+		finish(offline.ErrChildRemains) // from before a restart of this server; it may have been registered
 		return
 	}
 	app, tag := p.app, p.dir.Tag
@@ -149,8 +149,6 @@ func (s *memberSplit) createChild(store engine.Store, child proto.GPID, at proto
 	})
 }
 
-var errChildRemains = errors.New("the child of an earlier split is being removed")
-
 // clearChild removes the leftovers of an abandoned split.
 func (sh *Shard) clearChild(child proto.GPID, then func(error)) {
 	if p := sh.partitions[child]; p != nil {
@@ -163,24 +161,10 @@ func (sh *Shard) clearChild(child proto.GPID, then func(error)) {
 		default:
 			p.close()
 		}
-		then(errChildRemains)
+		then(offline.ErrChildRemains)
 		return
 	}
-	dir, there := sh.node.disks.Find(child)
-	switch {
-	case !there:
-		then(nil)
-		return
-	case sh.leaving[child]:
-		then(errChildRemains)
-		return
-	}
-	sh.putAway(child, dir.RemoveUnregistered, func(err error) {
-		if err == nil {
-			sh.node.disks.Removed(child)
-		}
-		then(err)
-	})
+	sh.offline.RemoveChild(child, then)
 }
 
 // openChild opens a child that was just made, so that it serves as soon as it is registered.

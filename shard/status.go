@@ -26,7 +26,7 @@ func (s *metaServer) Status(sizes bool, done func(*proto.NodeStatusReport)) {
 			problems[sh.id] = appendProblems(problems[sh.id], p)
 			loads[sh.id] = append(loads[sh.id], loadOf(p))
 		}
-		closed[sh.id] = sh.closed()
+		closed[sh.id] = sh.offline.List()
 		if sizes {
 			sh.sizes.start(sh, func(p *partition) bool { return p.life.Open() },
 				health.SizeOf, func(p *partition, size health.Size) { p.told.Size = size })
@@ -43,18 +43,6 @@ func (s *metaServer) Status(sizes bool, done func(*proto.NodeStatusReport)) {
 		r.FileLimit, r.MoreReplicas = n.files.Room()
 		done(r)
 	})
-}
-
-// closed are the replicas on the node's disks that would be this shard's if they were open.
-func (sh *Shard) closed() (list []proto.GPID) {
-	for _, r := range sh.node.disks.All() {
-		for _, gpid := range sh.node.disks.In(r) {
-			if sh.node.owner(gpid) == sh && sh.partitions[gpid] == nil && !sh.leaving[gpid] {
-				list = append(list, gpid)
-			}
-		}
-	}
-	return list
 }
 
 func (p *partition) compactStatus() proto.ManualCompactionStatus {

@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-
-	"go.uber.org/zap"
 
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/recovery"
@@ -116,7 +112,7 @@ func (n *Node) closeClients(ctx context.Context) {
 	// order, so each round runs after the batches of the round before it.
 	n.awaitShards(ctx, func(sh *Shard) { sh.closing = true; sh.sendBatches() })
 	n.awaitShards(ctx, (*Shard).sendBatches)
-	n.awaitShards(ctx, func(sh *Shard) { sh.loop.EachSession(sendClosingNotice) })
+	n.awaitShards(ctx, func(sh *Shard) { sh.loop.EachSession(session.SendClosingNotice) })
 }
 
 // awaitShards runs fn on every loop, and waits for that or for the end of ctx.
@@ -126,18 +122,6 @@ func (n *Node) awaitShards(ctx context.Context, fn func(*Shard)) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-	}
-}
-
-// sendClosingNotice ends a THFT session, or a new one whose first request may be on its way.
-func sendClosingNotice(s *loop.Session) {
-	st, ok := s.State.(*session.State)
-	if !ok || st.Front != nil || s.Closing() || s.Handshaking() {
-		return
-	}
-	if st.Dialect == proto.DialectTHFT || st.Dialect == proto.DialectUnknown {
-		s.SetOut(proto.ClosingNotice{LastRead: st.LastRead}.Append(s.Out()))
-		s.CloseAcknowledged(loop.ErrStopped)
 	}
 }
 
@@ -207,36 +191,17 @@ func (n *Node) release() error {
 
 // closeStores flushes, so that the next start has nothing to replay, and closes.
 func (sh *Shard) closeStores() error {
-	var wg sync.WaitGroup
-	errs := make(chan error, len(sh.partitions))
-	slots := make(chan struct{}, recovery.Concurrency)
+	var list []recovery.Stopping
 	for _, p := range sh.partitions {
 		p.scanners.CloseAll()
-		store := p.committed.Take()
-		if store == nil {
+		r := recovery.Stopping{GPID: p.gpid, Dir: p.dir, Store: p.committed.Take(), Flush: p.life.Open()}
+		if r.Store == nil {
 			continue
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			var err error
-			if p.life.Open() {
-				if _, err = store.Flush(); err != nil {
-					sh.logger.Warn("flush at shutdown failed; the next start replays the log", zap.Stringer("gpid", p.gpid), zap.Error(err))
-				} else if err = p.recordTimestamp(); err != nil {
-					sh.logger.Warn("cannot record the newest timestamp at shutdown", zap.Stringer("gpid", p.gpid), zap.Error(err))
-				}
-			}
-			if err := store.Close(); err != nil {
-				errs <- fmt.Errorf("close %v: %w", p.gpid, err)
-			}
-		})
+		if r.Flush && p.replica.Timestamp() > p.assigned.recorded.Timestamp {
+			r.Timestamp = p.replica.Timestamp()
+		}
+		list = append(list, r)
 	}
-	wg.Wait()
-	close(errs)
-	var all []error
-	for err := range errs {
-		all = append(all, err)
-	}
-	return errors.Join(all...)
+	return recovery.Shutdown(list, sh.logger)
 }

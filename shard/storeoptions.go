@@ -5,6 +5,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/bulkload"
+	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/tableenv"
 )
 
@@ -18,7 +19,7 @@ func (n *Node) storeOptions(p *partition) rocks.Options {
 func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settings) rocks.Options {
 	o := n.opts.Store
 	o.Shared = n.shared
-	o.Table = tableOptions(s, g, partitions)
+	o.Table = s.TableOptions(g.Part, partitions)
 	o.Levels = s.Levels
 	o.LoadFiles = func(load int64) ([]string, error) { return bulkload.Staged(n.disks, g, load) }
 	if w := s.Tuning.WriteBufferBytes; w != 0 {
@@ -28,7 +29,7 @@ func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settin
 }
 
 func (p *partition) tableOptions() engine.TableOptions {
-	return tableOptions(&p.settings, p.gpid, p.partitions())
+	return p.settings.TableOptions(p.gpid.Part, p.partitions())
 }
 
 // storeTable returns the table options for the store. Compactions keep the other half's records
@@ -57,13 +58,8 @@ func (p *partition) openedStore(store engine.Upkeep) {
 	p.compact.Opened(store.CompactedAt())
 }
 
-// tableOptions derives the store's table options from the table settings.
-func tableOptions(s *tableenv.Settings, g proto.GPID, partitions int32) engine.TableOptions {
-	o := engine.TableOptions{
-		DefaultTTL: s.DefaultTTL, PartitionVersion: -1, PartitionIndex: g.Part, Rules: s.Rules, NoFillCache: s.NoBlockCache,
-	}
-	if s.ValidateHash && partitions > 0 {
-		o.PartitionVersion = partitions - 1
-	}
-	return o
+// recordedStoreOptions are the options of a store as its directory's record describes it.
+func (n *Node) recordedStoreOptions(g proto.GPID, r *datadir.Record) rocks.Options {
+	settings := tableenv.Parse(r.Envs)
+	return n.storeOptionsOf(g, r.Partitions(), &settings)
 }

@@ -85,3 +85,12 @@ func checkFiles(found map[proto.GPID]datadir.Replica, logger *zap.Logger) (f Fil
 	logger.Info("open file limit", zap.Int("files", f.Limit), zap.Int("needed_for_data", f.Needed))
 	return f, nil
 }
+
+// WarnOfSessions warns if the files that the data leaves are too few for the connections that the
+// setting with this key allows.
+func (f Files) WarnOfSessions(sessions int, key string, logger *zap.Logger) {
+	if allowed := f.Limit - f.Limit/8 - f.Needed; f.Limit > 0 && sessions > allowed {
+		logger.Warn("the open file limit allows fewer connections than "+key+". "+loop.FileLimitHelp,
+			zap.Int(key, sessions), zap.Int("allowed", allowed))
+	}
+}

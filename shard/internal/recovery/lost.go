@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -102,4 +103,19 @@ func SalvageLost(standIn datadir.Replica, g proto.GPID, tail *mutlog.Reader, dam
 		return err
 	}
 	return Salvage(standIn, g, tail, damage)
+}
+
+// SaveLog salvages the log records of a failed or lost replica. tail and tailErr are the results of
+// mutlog.Log.Tail. It does nothing if the log has no records, or the directory is gone.
+func SaveLog(dir datadir.Replica, g proto.GPID, tail *mutlog.Reader, tailErr error, damage string) error {
+	_, missing := os.Stat(dir.Path)
+	switch {
+	case errors.Is(tailErr, mutlog.ErrNotInLog), errors.Is(missing, fs.ErrNotExist) && !dir.IsStandIn():
+		return nil
+	case tailErr != nil:
+		return tailErr
+	case dir.IsStandIn():
+		return SalvageLost(dir, g, tail, damage)
+	}
+	return Salvage(dir, g, tail, damage)
 }

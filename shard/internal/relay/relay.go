@@ -42,7 +42,9 @@ const (
 
 // Config holds the parts of a shard that relays use.
 type Config struct {
-	Replies *session.Replies
+	Replies     *session.Replies
+	Server      []byte // advertised host:port, as replies carry it
+	EachSession func(func(*loop.Session))
 	// Find returns the address of a server.
 	Find func(proto.NodeID) (proto.PeerNode, bool)
 	// Identify returns the server at an address.
@@ -67,6 +69,8 @@ type Relays struct {
 	links                      map[string]*link       // by address
 	rejectedAt                 map[rejectionKey]int64 // loop time of each session's last rejection
 	successors                 map[proto.GPID]successor
+	counts                     map[int32]int32 // each table's partition count as clients see it
+	refusedScans               uint32          // so far
 	free                       []*call
 	dialer                     *peer.Dialer // nil until the first link
 	ticking, watching, stopped bool
@@ -94,6 +98,7 @@ const anyScan = -1
 // New makes the relays of a shard.
 func New(c Config) *Relays {
 	r := &Relays{Config: c, links: map[string]*link{}, rejectedAt: map[rejectionKey]int64{}, successors: map[proto.GPID]successor{}}
+	r.counts = map[int32]int32{}
 	r.newConnection, r.watchFunc = r.connect, r.watch
 	return r
 }

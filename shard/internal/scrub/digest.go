@@ -73,3 +73,48 @@ func (s *Snapshot) settings() int64 {
 	h.Write(s.Table.Rules.AppendBinary(fmt.Appendf(nil, "%d %d ", s.Table.DefaultTTL, s.Table.PartitionVersion)))
 	return int64(h.Sum64())
 }
+
+// TakeSnapshot takes a snapshot of a store, which must be at the decree.
+func TakeSnapshot(store engine.Store, decree proto.Decree, table engine.TableOptions, now time.Time) (Snapshot, error) {
+	if applied := store.AppliedDecree(); applied != decree {
+		return Snapshot{}, fmt.Errorf("the store is at decree %d, not %d", applied, decree)
+	}
+	records, err := store.NewIterator(engine.IterOptions{Tier: engine.TierAll, NoFillCache: true})
+	if err != nil {
+		return Snapshot{}, err
+	}
+	version := store.DataVersion()
+	return Snapshot{Records: &timestampScan{Iterator: records, version: version}, Decree: decree, Version: version, Table: table, Taken: now}, nil
+}
+
+// NewestTimestamp returns the latest timestamp among the records, if the snapshot is from
+// TakeSnapshot and has been read to its end.
+func (s *Snapshot) NewestTimestamp() (newest int64, ok bool) {
+	if scan, ok := s.Records.(*timestampScan); ok && scan.complete {
+		return scan.newest, true
+	}
+	return 0, false
+}
+
+// timestampScan finds the latest timestamp among the records that pass through it. Nothing else
+// knows of future timestamps in a restored table, or in one that an earlier release restarted.
+type timestampScan struct {
+	engine.Iterator
+	version  engine.DataVersion
+	newest   int64
+	complete bool
+}
+
+// Next implements engine.Iterator.
+func (s *timestampScan) Next(rows *engine.Rows, limit engine.SliceLimit) (more bool, o engine.Outcome, err error) {
+	if more, o, err = s.Iterator.Next(rows, limit); err != nil {
+		return more, o, err
+	}
+	for row := rows.Cursor(); row.Next(); {
+		if v, err := engine.ParseValue(s.version, row.Value); err == nil {
+			s.newest = max(s.newest, engine.TimetagTimestamp(v.Timetag))
+		}
+	}
+	s.complete = !more
+	return more, o, nil
+}

@@ -105,3 +105,15 @@ type Call struct {
 	Dest
 	To proto.ReplyTo
 }
+
+// SendClosingNotice ends a THFT session, or a new one whose first request may be on its way.
+func SendClosingNotice(s *loop.Session) {
+	st, ok := s.State.(*State)
+	if !ok || st.Front != nil || s.Closing() || s.Handshaking() {
+		return
+	}
+	if st.Dialect == proto.DialectTHFT || st.Dialect == proto.DialectUnknown {
+		s.SetOut(proto.ClosingNotice{LastRead: st.LastRead}.Append(s.Out()))
+		s.CloseAcknowledged(loop.ErrStopped)
+	}
+}

@@ -222,3 +222,14 @@ func (e env) compactOptions(prefix string) (o engine.CompactOptions) {
 	o.SkipBottommost = e[prefix+"bottommost_level_compaction"] != "force"
 	return o
 }
+
+// TableOptions derives the options of the store of one of so many partitions.
+func (s *Settings) TableOptions(index, partitions int32) engine.TableOptions {
+	o := engine.TableOptions{
+		DefaultTTL: s.DefaultTTL, PartitionVersion: -1, PartitionIndex: index, Rules: s.Rules, NoFillCache: s.NoBlockCache,
+	}
+	if s.ValidateHash && partitions > 0 {
+		o.PartitionVersion = partitions - 1
+	}
+	return o
+}

@@ -1,4 +1,4 @@
-package shard
+package migration
 
 import (
 	"errors"
@@ -15,16 +15,6 @@ import (
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/recovery"
 )
-
-// This file copies a replica to another data directory of its server while it remains a
-// member.
-//
-// A checkpoint is copied first. Mutations committed meanwhile are applied to the copy from the
-// shard log, in ever shorter rounds. The replica pauses for the last round, and resumes with the
-// new store.
-//
-// The new directory is complete under its final name before the old one is renamed. A crash in
-// between leaves two directories with the same ballot, and their records say which was moved last.
 
 // diskCopy is a replica's store in its new directory. Its methods, except Applied, block, and must
 // not run concurrently.

@@ -1,4 +1,4 @@
-package shard
+package migration
 
 import (
 	"os"
