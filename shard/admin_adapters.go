@@ -87,7 +87,6 @@ func (r adminReplica) App() *proto.AppInfo              { return &r.app }
 func (r adminReplica) Open() bool                       { return r.life.Open() }
 func (r adminReplica) Alone() bool                      { return len(r.assigned.Wanted().Secondaries) == 0 }
 func (r adminReplica) Compactions() *compaction.History { return &r.compact.History }
-func (r adminReplica) KeepCheckpoint() bool             { return r.keepCheckpoint() }
 func (r adminReplica) Quarantine(reason string)         { r.quarantine(reason) }
 
 func (r adminReplica) Hot(t proto.HotkeyType) *hotkey.Counter {

@@ -68,7 +68,7 @@ func disturb(p *partition, rng *rand.Rand) string {
 		p.shard.loop.After(time.Duration(rng.IntN(300))*time.Millisecond, p.Release)
 		return "hold"
 	case 2:
-		p.keepCheckpoint()
+		adminReplica{p}.KeepCheckpoint()
 		return "checkpoint"
 	default:
 		to := map[string]string{"disk1": "other", "other": "disk1"}[p.dir.Tag]

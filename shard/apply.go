@@ -275,14 +275,15 @@ func (p *partition) StoreFailed(err error) {
 // end of the turn, so that this may be called from anywhere.
 func (p *partition) quarantine(reason string) {
 	if p.life.Fail(reason) {
-		p.Failed()
+		p.tasks.Failed()
 	}
 }
 
 // Failed ends what a replica has under way that has just failed, and has others go on without it.
-func (p *partition) Failed() {
+func (tr *taskRunner) Failed() {
+	p := tr.p
 	p.shard.logger.Error("replica quarantined", zap.Stringer("gpid", p.gpid), zap.String("reason", p.life.Reason()))
-	p.abandonErrands()
+	tr.abandonErrands()
 	p.note(workCommit)
 	p.shard.node.reportChanged(p)
 	if len(p.assigned.Wanted().Secondaries) > 0 {

@@ -19,16 +19,17 @@ import (
 // the only copy of some writes is quarantined instead, and only an operator removes it.
 
 // moveAside gives up a failed replica. Whoever wants it asks again if that cannot be now.
-func (p *partition) moveAside() {
-	if p.life.Begin(driver.SetAside) {
-		p.Do(p.life.Step())
+func (tr *taskRunner) moveAside() {
+	if tr.p.life.Begin(driver.SetAside) {
+		tr.Do(tr.p.life.Step())
 	}
 }
 
 // putAway closes what is left of the store and renames the directory to
 // <name>.<unix microseconds>.err, or .quarantined, with the reason inside. On a disk that has failed
 // nothing is renamed: the directory is only forgotten, and the next start finds a newer one.
-func (p *partition) putAway() {
+func (tr *taskRunner) putAway() {
+	p := tr.p
 	sh, store, dir, reason := p.shard, p.committed.Take(), p.dir, p.life.Reason()
 	root, as := sh.node.disks.ByTag(dir.Tag), datadir.AsFailed
 	if p.life.Doing() == driver.Quarantine {
@@ -49,13 +50,14 @@ func (p *partition) putAway() {
 				sh.logger.Error("cannot move a failed replica aside", zap.Stringer("gpid", p.gpid), zap.Error(err))
 				sh.node.space.Suspect(dir.Tag)
 			}
-			p.did(err)
+			tr.did(err)
 		})
 	})
 }
 
 // Gone ends a replica. Meta may have changed its mind while it closed.
-func (p *partition) Gone(after driver.Task) {
+func (tr *taskRunner) Gone(after driver.Task) {
+	p := tr.p
 	sh, g := p.shard, p.gpid
 	if sh.lost.all[g] == p {
 		delete(sh.lost.all, g)
@@ -65,7 +67,7 @@ func (p *partition) Gone(after driver.Task) {
 	if p.replica != nil {
 		sh.offline.KeepPromises(g, p.replica.Promises())
 	}
-	p.notifyCreated(errUnsettled)
+	tr.notifyCreated(errUnsettled)
 	sh.node.statusChanged()
 	switch {
 	case after == driver.SetAside || after == driver.Quarantine:
@@ -74,9 +76,9 @@ func (p *partition) Gone(after driver.Task) {
 		sh.acceptInvitation(g)
 	case sh.draining || sh.stopped:
 	case p.life.Next() == driver.Reopen:
-		sh.configure(&p.again.config, p.again.app)
+		sh.configure(&tr.again.config, tr.again.app)
 	case p.life.Next() == driver.ThrowAway:
-		sh.offline.Discard(p.dir, p.useless)
+		sh.offline.Discard(p.dir, tr.useless)
 	}
 }
 
@@ -99,9 +101,9 @@ func (m *discard) deliver(sh *Shard) {
 		if reason := offline.QuarantineReason(&m.Discard, p.replica); reason != "" {
 			p.life.Quarantine(reason)
 		}
-		p.moveAside()
+		p.tasks.moveAside()
 	default:
-		p.useless = m.Discard
+		p.tasks.useless = m.Discard
 		p.close()
 	}
 }

@@ -145,7 +145,7 @@ func TestAssignmentEndsASupersededRestore(t *testing.T) {
 	c, config := servingAlone(t)
 	onShard(c.node, 0, func(sh *Shard) {
 		p := sh.partitions[config.GPID]
-		p.endRestore = func() {}
+		p.tasks.endRestore = func() {}
 		if listOf(false, later(config, 1, proto.NodeID{5})).deliver(sh); p.life.State() != driver.Closing {
 			t.Errorf("the replica is in state %v", p.life.State())
 		}

@@ -13,9 +13,10 @@ const (
 	defaultCheckpointTime = 30 * time.Minute
 )
 
-// keepCheckpoint makes a checkpoint in the learn lane; false: one is being made, or there is no
+// KeepCheckpoint makes a checkpoint in the learn lane; false: one is being made, or there is no
 // store.
-func (p *partition) keepCheckpoint() bool {
+func (r adminReplica) KeepCheckpoint() bool {
+	p := r.partition
 	store, dir := p.settled(), p.dir
 	if p.checkpointing || store == nil {
 		return false

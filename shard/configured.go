@@ -32,9 +32,9 @@ type configured struct {
 func (c *configured) adopt() {
 	// No event is due during a write. The write of a new ballot includes the UUIDs.
 	if c.p.life.Open() && c.Newest() == c.Durable() && c.uuidsPending() && c.Rewrite() {
-		c.p.WriteRecord(c.Durable())
+		c.p.tasks.WriteRecord(c.Durable())
 	}
-	c.Adopt(&c.p.life, c.p)
+	c.Adopt(&c.p.life, &c.p.tasks)
 }
 
 // uuidsPending reports whether the metas have named a UUID that is not durable yet. Metas of a
@@ -45,18 +45,20 @@ func (c *configured) uuidsPending() bool {
 }
 
 // Step passes an event to the replica, and then a proposal that was waiting for that configuration.
-func (p *partition) Step(ev *consensus.Event) {
+func (tr *taskRunner) Step(ev *consensus.Event) {
+	p := tr.p
 	ev.Sole = p.shard.peers.None()
 	p.step(ev)
 	if m := p.assigned.ahead; ev.Kind == consensus.EventConfigure && m != nil && p.life.Open() {
 		p.assigned.ahead = nil
-		p.handleProposal(m)
+		p.assigned.handleProposal(m)
 	}
 }
 
 // WriteRecord stores the table's description and the ballot, which makes the ballot durable. A
 // pending cluster UUID is stored first.
-func (p *partition) WriteRecord(ballot proto.Ballot) {
+func (tr *taskRunner) WriteRecord(ballot proto.Ballot) {
+	p := tr.p
 	c := &p.assigned
 	n, dir, record := p.shard.node, p.dir, c.record(ballot)
 	p.RunAsync(n.recording, func() func() {
@@ -91,7 +93,7 @@ func (c *configured) record(ballot proto.Ballot) datadir.Record {
 	r.Ballot, r.Described, r.Moved = ballot, c.described, c.recorded.Moved
 	r.Table = cmp.Or(c.recorded.Table, p.shard.tables[p.gpid.App].Table)
 	r.Lineage = c.Lineage(p.replica, c.recorded.Lineage)
-	r.Timestamp = p.timestampToRecord()
+	r.Timestamp = c.timestampToRecord()
 	if p.own != p.app.PartitionCount {
 		r.OwnPartitions = p.own
 	}
@@ -112,7 +114,7 @@ func (c *configured) refresh() (begun bool) {
 	if c.recorded.SameTable(&now) && c.recorded.Timestamp == now.Timestamp || !c.Rewrite() {
 		return false
 	}
-	c.p.WriteRecord(c.Durable())
+	c.p.tasks.WriteRecord(c.Durable())
 	return true
 }
 
@@ -144,14 +146,15 @@ func (p *partition) applyClusterVersion() {
 const recordedLead = time.Second
 
 // inFuture reports whether a timestamp is further ahead of the cluster time than skew explains.
-func (p *partition) inFuture(timestamp int64) bool {
-	return timestamp > p.shard.node.clock.Read().Micros+duplicate.FutureAfter.Microseconds()
+func (c *configured) inFuture(timestamp int64) bool {
+	return timestamp > c.p.shard.node.clock.Read().Micros+duplicate.FutureAfter.Microseconds()
 }
 
 // timestampToRecord returns the timestamp for replica.json.
-func (p *partition) timestampToRecord() int64 {
-	recorded := p.assigned.recorded.Timestamp
-	if p.replica != nil && p.replica.Timestamp() > recorded && p.inFuture(p.replica.Timestamp()) {
+func (c *configured) timestampToRecord() int64 {
+	p := c.p
+	recorded := c.recorded.Timestamp
+	if p.replica != nil && p.replica.Timestamp() > recorded && c.inFuture(p.replica.Timestamp()) {
 		return p.replica.Timestamp() + recordedLead.Microseconds()
 	}
 	return recorded

@@ -49,7 +49,7 @@ func newHotMember(t testing.TB, primary bool, frames int) *hotMember {
 		h.sh.peers.SetNodes(nodes, true)
 		h.p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: 1, PartitionCount: 8, MaxReplicaCount: 3})
 		h.sh.partitions[g] = h.p
-		h.p.open(newQuietStore(), consensus.Restored{})
+		h.p.tasks.open(newQuietStore(), consensus.Restored{})
 		config := consensus.Config{Ballot: 1, Primary: h.others[0], Secondaries: []proto.NodeID{h.node.id, h.others[1]}}
 		if primary {
 			config.Primary, config.Secondaries = h.node.id, h.others

@@ -36,7 +36,7 @@ func (i *installation) begin(in consensus.Install) {
 			p.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: in.Decree, Failed: true})
 		default:
 			i.decree = in.Decree
-			p.want(driver.Install)
+			p.tasks.want(driver.Install)
 		}
 		p.Release()
 	}
@@ -133,5 +133,5 @@ func (m *checkpointInstalled) deliver(sh *Shard) {
 	if m.err == nil {
 		sh.stats.Installs++
 	}
-	p.did(m.err)
+	p.tasks.did(m.err)
 }

@@ -38,8 +38,8 @@ func TestCloseDuringInstall(t *testing.T) {
 				h.synced()
 				h.p.dir = dir
 				h.p.install.decree = 9
-				h.p.want(driver.Install)
-				h.p.life.StartReady(h.p)
+				h.p.tasks.want(driver.Install)
+				h.p.life.StartReady(&h.p.tasks)
 				if !tc.swapped {
 					h.p.close()
 				}

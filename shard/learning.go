@@ -87,7 +87,7 @@ func (sh *Shard) makeRoomForLearner(g proto.GPID, failed *partition) *partition 
 		return nil
 	}
 	if failed != nil {
-		failed.moveAside()
+		failed.tasks.moveAside()
 		return nil
 	}
 	if p := sh.reopen(g); p != nil {

@@ -103,13 +103,13 @@ func (sh *Shard) configure(c *proto.PartitionConfig, app *proto.AppInfo) {
 	case driver.Outdated:
 		return
 	case driver.Later:
-		p.again = reassignment{config: *c, app: app}
+		p.tasks.again = reassignment{config: *c, app: app}
 		return
 	}
 	p.learnPartitions(c)
-	p.superseded(c.Primary)
+	p.tasks.superseded(c.Primary)
 	if verdict == driver.GiveUp {
-		p.moveAside() // nobody needs it, and its records would hold the shard's log for ever
+		p.tasks.moveAside() // nobody needs it, and its records would hold the shard's log for ever
 		return
 	}
 	p.assigned.adopt()
@@ -141,7 +141,7 @@ func (m *proposal) deliver(sh *Shard) {
 			}
 		case p.life.Open():
 			p.configureTable(&m.App)
-			p.handleProposal(m)
+			p.assigned.handleProposal(m)
 		}
 		return
 	}
@@ -178,12 +178,13 @@ func (sh *Shard) create(g proto.GPID, app *proto.AppInfo, partitions int32) *par
 	p.configureTable(app)
 	sh.partitions[g] = p
 	p.life.Turn(driver.Make)
-	p.Do(p.life.Step())
+	p.tasks.Do(p.life.Step())
 	return p
 }
 
 // makeDir makes the replica's directory with an empty store, off the loop.
-func (p *partition) makeDir() {
+func (tr *taskRunner) makeDir() {
+	p := tr.p
 	g, dir, record, options := p.gpid, p.dir, p.assigned.record(0), p.shard.node.storeOptions(p)
 	p.shard.lane(p.shard.node.opening, func() message {
 		r, gone, err := recovery.Create(g, dir, record, options)
@@ -202,12 +203,13 @@ func (sh *Shard) reopen(g proto.GPID) *partition {
 	}
 	p := newPartition(sh, g, dir)
 	sh.partitions[g] = p
-	p.openDir()
+	p.tasks.openDir()
 	return p
 }
 
 // openDir opens the store in the replica's directory, off the loop.
-func (p *partition) openDir() {
+func (tr *taskRunner) openDir() {
+	p := tr.p
 	dir, options := p.dir, p.shard.node.storeOptions(p)
 	p.shard.lane(p.shard.node.opening, func() message {
 		dir.MakeRoom()
@@ -242,14 +244,14 @@ func (m *replicaOpened) drop() {
 func (m *replicaOpened) deliver(sh *Shard) {
 	p := m.partition
 	if m.err != nil {
-		p.notifyCreated(m.err)
+		p.tasks.notifyCreated(m.err)
 	}
 	if datadir.Transient(m.err) && p.life.State() == driver.Opening {
 		m.again()
 		return
 	}
 	if m.err != nil {
-		p.did(m.err)
+		p.tasks.did(m.err)
 		return
 	}
 	record := m.found.Record
@@ -264,14 +266,14 @@ func (m *replicaOpened) deliver(sh *Shard) {
 	p.assigned.Restore(record.Ballot)
 	p.assigned.recorded = record
 	p.flushed = m.restored.Durable
-	m.restored.Recovered = m.restored.Recovered && !p.created
-	p.put(m.found.Store, m.restored)
+	m.restored.Recovered = m.restored.Recovered && !p.tasks.created
+	p.tasks.put(m.found.Store, m.restored)
 	if m.found.Salvaged {
 		p.life.Turn(driver.TakeBack)
-		p.takeBack(m.restored.Log)
+		p.tasks.takeBack(m.restored.Log)
 		return
 	}
-	p.did(nil)
+	p.tasks.did(nil)
 }
 
 // again gives up a replica that could not be opened or made for want of space or files. Meta or
@@ -293,7 +295,8 @@ func (m *replicaOpened) again() {
 
 // put puts a store under the partition; what consensus restored from the log is committed once meta
 // confirms the role.
-func (p *partition) put(store engine.Store, restored consensus.Restored) {
+func (tr *taskRunner) put(store engine.Store, restored consensus.Restored) {
+	p := tr.p
 	invariant.Assertf(p.committed.Upkeep() == nil, "partition %v opened twice", p.gpid)
 	p.committed.Put(store)
 	p.updateStoreOptions()
@@ -311,7 +314,7 @@ func (p *partition) put(store engine.Store, restored consensus.Restored) {
 }
 
 // open is put for a replica that lacks nothing else to serve.
-func (p *partition) open(store engine.Store, restored consensus.Restored) {
-	p.put(store, restored)
-	p.did(nil)
+func (tr *taskRunner) open(store engine.Store, restored consensus.Restored) {
+	tr.put(store, restored)
+	tr.did(nil)
 }

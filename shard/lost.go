@@ -83,7 +83,7 @@ func (l *lostReplicas) assigned(c *proto.PartitionConfig) {
 	}
 	switch verdict := p.assigned.Told(&p.life, nil, configOf(c)); {
 	case verdict == driver.GiveUp:
-		p.moveAside() // its group has gone on without it
+		p.tasks.moveAside() // its group has gone on without it
 		return
 	case verdict == driver.Outdated || !p.assigned.Named():
 		return
@@ -152,22 +152,23 @@ func (m *regained) deliver(sh *Shard) {
 	p.assigned.Succeed(*lost.assigned.Wanted())
 	sh.background(func() message {
 		salvaged, err := m.dir.Replace(lost.dir)
-		return onLoop(func() { p.regain(salvaged, err) })
+		return onLoop(func() { p.tasks.regain(salvaged, err) })
 	})
 }
 
 // regain opens a replica whose directory has returned, with its records from the log or from the
 // salvage file.
-func (p *partition) regain(salvaged bool, err error) {
+func (tr *taskRunner) regain(salvaged bool, err error) {
+	p := tr.p
 	switch {
 	case err != nil:
-		p.did(fmt.Errorf("taking back its log: %w", err))
+		tr.did(fmt.Errorf("taking back its log: %w", err))
 	case p.life.State() != driver.Opening:
-		p.life.Ended(p, "nothing was opened")
+		p.life.Ended(tr, "nothing was opened")
 	case salvaged:
 		p.life.Turn(driver.Regain)
-		p.Do(p.life.Step())
+		tr.Do(p.life.Step())
 	default:
-		p.openWithLog()
+		tr.openWithLog()
 	}
 }

@@ -190,7 +190,7 @@ func (why *rejection) quarantineOtherTables(sh *Shard) {
 			case g.App != ours.AppID || !sh.tableOf(g).Conflicts(ours):
 			case p.life.Failed():
 				p.life.Quarantine(identity.OtherTable(sh.tableOf(g), ours))
-				p.moveAside()
+				p.tasks.moveAside()
 			default:
 				p.close()
 			}

@@ -48,7 +48,7 @@ func migrate(p *partition, req *proto.ReplicaDiskMigrateRequest) (code proto.Err
 }
 
 func (m *move) Committed() proto.Decree { return m.replica.Committed() }
-func (m *move) Pause()                  { m.partition.want(driver.Move) }
+func (m *move) Pause()                  { m.partition.tasks.want(driver.Move) }
 
 func (m *move) Work(job func() error, done func(error), dropped func()) {
 	p := m.partition
@@ -142,7 +142,7 @@ func (m *moved) deliver(sh *Shard) {
 		sh.node.reportChanged(p)
 		sh.node.statusChanged()
 	}
-	p.did(nil)
+	p.tasks.did(nil)
 }
 
 // abandon ends a migration whose replica ends, unless a lane works on it: then it ends when that

@@ -17,21 +17,23 @@ import (
 // a full disk, and the replica does not respond.
 
 // openLaterWithLog schedules retries for a replica that could not be opened at the start.
-func (p *partition) openLaterWithLog(r *recovery.Replica) {
+func (tr *taskRunner) openLaterWithLog(r *recovery.Replica) {
+	p := tr.p
 	p.life.Turn(driver.Recover)
 	p.life.Suspend()
 	var left error
 	if r.Store != nil { // it opened, but had no space to replay the log
 		left, r.Store = r.Store.Close(), nil
 	}
-	p.shard.retryLater("opening the store", p, errors.Join(r.Err, left), p.tryAgain)
+	p.shard.retryLater("opening the store", p, errors.Join(r.Err, left), tr.tryAgain)
 }
 
 // openWithLog opens the store and brings it up to the end of the log, in the background.
-func (p *partition) openWithLog() {
+func (tr *taskRunner) openWithLog() {
+	p := tr.p
 	sh := p.shard
 	if d := sh.node.disks.ByTag(p.dir.Tag); d != nil && !d.CanOpenStore() && p.life.Suspend() {
-		sh.retries = append(sh.retries, p.tryAgain)
+		sh.retries = append(sh.retries, tr.tryAgain)
 		return
 	}
 	tail, spoiled, err := sh.log.Tail(p.gpid)
@@ -42,7 +44,7 @@ func (p *partition) openWithLog() {
 		err = errors.New("shard log lost records of it")
 	}
 	if err != nil {
-		p.did(err)
+		tr.did(err)
 		return
 	}
 	g, dir, options := p.gpid, p.dir, sh.node.storeOptions(p)
@@ -63,7 +65,7 @@ func (m *openedWithLog) deliver(sh *Shard) {
 		_ = m.tail.Close() // it was only read
 	}
 	if p := m.partition; datadir.Transient(m.err) && p.life.Suspend() {
-		sh.retryLater("opening the store", p, m.err, p.tryAgain)
+		sh.retryLater("opening the store", p, m.err, p.tasks.tryAgain)
 		return
 	}
 	m.partition.life.Turn(driver.Load)

@@ -57,10 +57,9 @@ type partition struct {
 	compact compaction.Replica
 	dir     datadir.Replica
 
+	tasks    taskRunner
 	assigned configured
-	flushed  proto.Decree  // the store survives without the log up to here
-	again    reassignment  // meta's newest word on a replica that is closing
-	useless  proto.Discard // meta's word that nobody needs it
+	flushed  proto.Decree // the store survives without the log up to here
 
 	integrity replicaIntegrity
 
@@ -68,24 +67,18 @@ type partition struct {
 	backlog   backlog
 
 	// As one of several members.
-	reigns     int   // how often it ceased to be primary
-	idleSince  int64 // loop time in nanoseconds; when it became inactive
-	learners   catchup.Learners
-	install    installation
-	endRestore func() // not nil while the data comes out of a backup
-	archived   archive.Position
-	shared     duplicationState
+	reigns    int   // how often it ceased to be primary
+	idleSince int64 // loop time in nanoseconds; when it became inactive
+	learners  catchup.Learners
+	install   installation
+	archived  archive.Position
+	shared    duplicationState
 	// checkpointing: one that is to be kept is being made.
 	checkpointing bool
-
-	late apply.Rest // what the store that is being closed lacks
 
 	own     int32        // see partitions
 	splitAt proto.Decree // the last mutation that it has in common with its other half
 	half    memberSplit
-	born    func(error) // of a child that is being made: told when it is open
-	// created is set if a split or a restore has just made its directory.
-	created bool
 	opened  int64 // loop time
 
 	heldUntil int64 // loop time until which commands of Redis are held back; see keepRedisOrder
@@ -111,7 +104,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.learners.Env = &sh.learning
 	p.compact.GPID, p.compact.Server, p.compact.Host = g, sh.node.compacting, p
 	p.install.p, p.half.p, p.shared.p, p.assigned.p, p.backlog.p = p, p, p, p, p
-	p.assigned.Self, p.integrity.p = sh.node.id, p
+	p.assigned.Self, p.integrity.p, p.tasks.p = sh.node.id, p, p
 	p.records.Owner = p
 	p.reaper.Loop, p.reaper.Replica = featureHost{sh}, featureReplica{p}
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
@@ -186,7 +179,7 @@ func (p *partition) Hold() {
 func (p *partition) Release() {
 	p.shard.log.Owner.Assert("partition")
 	p.life.Leave()
-	p.life.StartReady(p)
+	p.life.StartReady(&p.tasks)
 }
 
 // Pending has the end of the turn look at what is being written.

@@ -56,7 +56,7 @@ func (sh *Shard) install(g proto.GPID, r *recovery.Replica) {
 		p.assigned.described, p.assigned.recorded = r.Record.Described, r.Record
 	}
 	if datadir.Transient(r.Err) && !r.Salvaged && r.Record.AppID == g.App {
-		p.openLaterWithLog(r)
+		p.tasks.openLaterWithLog(r)
 		return
 	}
 	if r.Err != nil {
@@ -68,5 +68,5 @@ func (sh *Shard) install(g proto.GPID, r *recovery.Replica) {
 		return
 	}
 	p.flushed = r.Flushed
-	p.open(r.Store, r.State())
+	p.tasks.open(r.Store, r.State())
 }

@@ -61,7 +61,7 @@ func (sh *Shard) handleMessage(from proto.NodeID, m *proto.ReplMessage) {
 		// waits until the replica is open: it is what it is opened for.
 		if m.Type == proto.ReplLearnInvite {
 			sh.invitations.Keep(from, m)
-			p.superseded(from)
+			p.tasks.superseded(from)
 		}
 	case (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) && !p.hasLogRoom(len(m.Batch)):
 		// The sender repeats it, and does without this member when the log stays full.
@@ -200,14 +200,15 @@ func (a *askRefused) deliver(sh *Shard) {
 
 // handleProposal carries out a proposal of meta for a replica that is there: members act, meta only
 // proposes.
-func (p *partition) handleProposal(m *proposal) {
+func (c *configured) handleProposal(m *proposal) {
+	p := c.p
 	p.shard.logger.Debug("proposal", zap.Stringer("gpid", p.gpid), zap.Stringer("type", m.Type), zap.Stringer("node", m.Node),
 		zap.Int64("ballot", int64(m.Config.Ballot)))
 	switch b := p.replica.Ballot(); {
 	case m.Config.Ballot < b:
 		return // based on what is no more
 	case m.Config.Ballot > b:
-		p.assigned.ahead = m // of the configuration, which is being made durable
+		c.ahead = m // of the configuration, which is being made durable
 		return
 	}
 	switch m.Type {

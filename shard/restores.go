@@ -44,20 +44,21 @@ func (sh *Shard) fill(g proto.GPID, app *proto.AppInfo, partitions int32) *parti
 			return remotes.Pull(ctx, master, g, partitions, write)
 		}
 	}
-	p.endRestore = sh.node.backups.Restore(r, func(err error) { sh.deliverLater(&restored{partition: p, err: err}) })
+	p.tasks.endRestore = sh.node.backups.Restore(r, func(err error) { sh.deliverLater(&restored{partition: p, err: err}) })
 	return p
 }
 
 // abandonRestore cancels the replica's download; a message reports when it has ended.
-func (p *partition) abandonRestore() {
-	if p.endRestore != nil {
-		p.endRestore()
+func (tr *taskRunner) abandonRestore() {
+	if tr.endRestore != nil {
+		tr.endRestore()
 	}
 }
 
 // superseded gives up a replica that is being restored, if another one has become the primary.
-func (p *partition) superseded(primary proto.NodeID) {
-	if p.endRestore != nil && primary != p.shard.node.id && !primary.IsZero() {
+func (tr *taskRunner) superseded(primary proto.NodeID) {
+	p := tr.p
+	if tr.endRestore != nil && primary != p.shard.node.id && !primary.IsZero() {
 		p.shard.logger.Info("another server has restored the partition", zap.Stringer("gpid", p.gpid))
 		p.close()
 	}
@@ -71,16 +72,16 @@ type restored struct {
 
 func (m *restored) deliver(sh *Shard) {
 	p := m.partition
-	p.endRestore = nil
+	p.tasks.endRestore = nil
 	if m.err == nil && p.life.State() == driver.Opening {
-		p.created = true
-		p.openDir()
+		p.tasks.created = true
+		p.tasks.openDir()
 		return
 	}
 	if m.err != nil {
 		sh.node.disks.Removed(p.gpid)
 	}
 	if !p.life.Suspend() { // it does when the server stops
-		p.life.Ended(p, "nothing was opened")
+		p.life.Ended(&p.tasks, "nothing was opened")
 	}
 }

@@ -34,6 +34,6 @@ func (p *partition) rollbackEffects(e *consensus.Effects) {
 			zap.Stringer("gpid", p.gpid), zap.Int64("ballot", int64(p.replica.Ballot())))
 	}
 	if e.Quarantine != "" && p.life.Quarantine(e.Quarantine) {
-		p.Failed()
+		p.tasks.Failed()
 	}
 }

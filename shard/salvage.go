@@ -14,12 +14,13 @@ import (
 func (sh *Shard) salvage(p *partition) {
 	if p.life.Begin(driver.Salvage) {
 		sh.relieving = true
-		p.Do(p.life.Step())
+		p.tasks.Do(p.life.Step())
 	}
 }
 
 // saveLog writes the file.
-func (p *partition) saveLog() {
+func (tr *taskRunner) saveLog() {
+	p := tr.p
 	sh, reason := p.shard, ""
 	tail, spoiled, err := sh.log.Tail(p.gpid)
 	if spoiled {
@@ -37,7 +38,7 @@ func (p *partition) saveLog() {
 				sh.logger.Info("saved the log of a failed replica", zap.Stringer("gpid", p.gpid), zap.String("dir", p.dir.Path))
 			}
 			relieves := p.life.Doing() == driver.Salvage
-			if p.did(err); relieves {
+			if tr.did(err); relieves {
 				sh.salvaged(p)
 			}
 		})

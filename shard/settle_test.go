@@ -215,7 +215,7 @@ func TestInstallOverWhatCannotBeApplied(t *testing.T) {
 				t.Error("nothing was gathered")
 			}
 			h.p.life.Want(driver.Install)
-			h.p.life.StartReady(h.p)
+			h.p.life.StartReady(&h.p.tasks)
 			if h.p.life.State() != tc.want {
 				t.Errorf("%v: %+v", tc.err, h.p.life)
 			}

@@ -40,7 +40,7 @@ type snapshotAsked struct {
 
 func newSnapshotAsked() *snapshotAsked {
 	m := &snapshotAsked{}
-	m.take = func(p *partition) { p.describe(m.to) }
+	m.take = m.describe
 	m.done = func() {
 		clear(m.list)
 		m.to.Done()
@@ -57,27 +57,6 @@ func (m *snapshotAsked) deliver(sh *Shard) {
 	}
 	m.list = sh.everyPartition(m.list[:0])
 	sh.gradually(m.list, m.take, m.done)
-}
-
-// describe adds the replica to a snapshot.
-func (p *partition) describe(s *monitor.Snapshot) {
-	p.recordCurrentPrimary()
-	r := s.Replica(p.gpid)
-	if s.Last {
-		p.hotReads.EndPeriod(&r.HotReads)
-		p.hotWrites.EndPeriod(&r.HotWrites)
-	}
-	r.Table, r.Disk, r.Store = p.app.AppName, p.dir.Tag, p.committed.Upkeep()
-	r.Role, r.Compaction = p.roleName(), p.compactStatus()
-	r.Prepared, r.Committed, r.Flushed = 0, 0, p.flushed
-	if p.replica != nil {
-		r.Prepared, r.Committed = p.replica.Prepared(), p.replica.Committed()
-	}
-	r.InFlight, r.Scanners = p.writes.Len(), p.scanners.Len()
-	r.ArchiveLag = p.archiveLag()
-	r.Duplications = p.shared.States(r.Committed, p.shard.loop.Now())
-	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
-	r.Kinds.Copy(&p.meter)
 }
 
 // roleName returns the replica's role or state in one word.
@@ -101,4 +80,26 @@ func (p *partition) roleName() string {
 		return monitor.Learner
 	}
 	return monitor.Inactive
+}
+
+// describe adds a replica to the snapshot.
+func (m *snapshotAsked) describe(p *partition) {
+	s := m.to
+	p.recordCurrentPrimary()
+	r := s.Replica(p.gpid)
+	if s.Last {
+		p.hotReads.EndPeriod(&r.HotReads)
+		p.hotWrites.EndPeriod(&r.HotWrites)
+	}
+	r.Table, r.Disk, r.Store = p.app.AppName, p.dir.Tag, p.committed.Upkeep()
+	r.Role, r.Compaction = p.roleName(), p.compactStatus()
+	r.Prepared, r.Committed, r.Flushed = 0, 0, p.flushed
+	if p.replica != nil {
+		r.Prepared, r.Committed = p.replica.Prepared(), p.replica.Committed()
+	}
+	r.InFlight, r.Scanners = p.writes.Len(), p.scanners.Len()
+	r.ArchiveLag = p.archiveLag()
+	r.Duplications = p.shared.States(r.Committed, p.shard.loop.Now())
+	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
+	r.Kinds.Copy(&p.meter)
 }

@@ -150,7 +150,7 @@ func (s *solo) open(g proto.GPID, store engine.Store) *partition {
 	s.turn(func() {
 		p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: g.App, PartitionCount: 1})
 		s.sh.partitions[g] = p
-		p.open(store, consensus.Restored{Durable: store.AppliedDecree(), Committed: store.AppliedDecree()})
+		p.tasks.open(store, consensus.Restored{Durable: store.AppliedDecree(), Committed: store.AppliedDecree()})
 		p.assigned.Restore(1)
 		p.assigned.Assign(consensus.Config{Ballot: 1, Primary: s.node.id})
 		p.assigned.adopt()

@@ -39,7 +39,7 @@ func TestChildWithoutBallotWaitsForMeta(t *testing.T) {
 	p := newPartition(s.sh, proto.GPID{App: 1, Part: 1}, datadir.Replica{})
 	s.turn(func() {
 		p.configureTable(&app)
-		p.open(mem.New(mem.Options{}), consensus.Restored{})
+		p.tasks.open(mem.New(mem.Options{}), consensus.Restored{})
 		later := p.opened + int64(unregisteredTime)
 		if p.idle(later) {
 			t.Error("the child is closed before the meta servers have described its table")

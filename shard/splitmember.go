@@ -157,7 +157,7 @@ func (sh *Shard) clearChild(child proto.GPID, then func(error)) {
 			then(fmt.Errorf("%v is in use", child))
 			return
 		case p.life.Failed():
-			p.moveAside()
+			p.tasks.moveAside()
 		default:
 			p.close()
 		}
@@ -176,16 +176,16 @@ func (sh *Shard) openChild(child proto.GPID, tag string, app *proto.AppInfo, bor
 	sh.node.disks.Moved(child, tag)
 	dir, _ := sh.node.disks.Find(child)
 	p := newPartition(sh, child, dir)
-	p.own, p.born, p.created = app.PartitionCount, born, true
+	p.own, p.tasks.born, p.tasks.created = app.PartitionCount, born, true
 	p.configureTable(app)
 	sh.partitions[child] = p
-	p.openDir()
+	p.tasks.openDir()
 }
 
 // notifyCreated reports to the creator of a child replica whether it has opened.
-func (p *partition) notifyCreated(err error) {
-	if born := p.born; born != nil {
-		p.born = nil
+func (tr *taskRunner) notifyCreated(err error) {
+	if born := tr.born; born != nil {
+		tr.born = nil
 		born(err)
 	}
 }

@@ -70,7 +70,7 @@ func appendProblems(list []proto.Problem, p *partition) []proto.Problem {
 	}
 	l := p.shard.loop
 	state := health.Primary{GPID: p.gpid, Prepared: p.replica.Prepared(), Committed: p.replica.Committed(), ArchiveLag: p.archiveLag()}
-	if newest := max(p.writes.Floor(), p.integrity.newestRecord); l.Wall().Confirmed && p.inFuture(newest) {
+	if newest := max(p.writes.Floor(), p.integrity.newestRecord); l.Wall().Confirmed && p.assigned.inFuture(newest) {
 		state.FutureUntil = newest
 	}
 	if p.settings.Archive != "" {

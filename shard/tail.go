@@ -21,9 +21,10 @@ import (
 // log forgets the replica, and is back in the log before the replica takes part in anything again.
 
 // shutStore closes a store that nobody uses any more and keeps the tail, which the log has durably.
-func (p *partition) shutStore() {
-	store, dir, decided, prepared, rest := p.committed.Take(), p.dir, p.replica.Committed(), p.replica.Prepared(), p.late
-	p.late = apply.Rest{}
+func (tr *taskRunner) shutStore() {
+	p := tr.p
+	store, dir, decided, prepared, rest := p.committed.Take(), p.dir, p.replica.Committed(), p.replica.Prepared(), tr.late
+	tr.late = apply.Rest{}
 	var tail *mutlog.Reader
 	var unread error
 	if prepared > decided {
@@ -43,7 +44,7 @@ func (p *partition) shutStore() {
 			if tail != nil {
 				_ = tail.Close() // it was only read; closing frees segments, which only the loop may do
 			}
-			p.did(err)
+			tr.did(err)
 		})
 	}
 	if rest.Empty() {
@@ -55,28 +56,29 @@ func (p *partition) shutStore() {
 
 // takeBack appends the tail of a replica that is being opened to the log. While that has no room it
 // comes back with the tick.
-func (p *partition) takeBack(tail []consensus.Mutation) {
+func (tr *taskRunner) takeBack(tail []consensus.Mutation) {
+	p := tr.p
 	for i := range tail {
 		rec := recovery.LogRecord(p.gpid, &tail[i])
 		if err := p.shard.log.Append(&rec); errors.Is(err, mutlog.ErrBusy) || errors.Is(err, mutlog.ErrFull) {
-			p.shard.retries = append(p.shard.retries, func() { p.takeBack(tail[i:]) })
+			p.shard.retries = append(p.shard.retries, func() { tr.takeBack(tail[i:]) })
 			return
 		} else if err != nil {
-			p.did(err)
+			tr.did(err)
 			return
 		}
 	}
 	if len(tail) > 0 {
 		p.shard.logger.Info("restored the undecided mutations of a replica that was closed", zap.Stringer("gpid", p.gpid), zap.Int("mutations", len(tail)))
 	}
-	p.did(nil)
+	tr.did(nil)
 }
 
 // dropKept removes what was kept beside the store.
-func (p *partition) dropKept() {
-	dir := p.dir
-	p.shard.background(func() message {
+func (tr *taskRunner) dropKept() {
+	dir := tr.p.dir
+	tr.p.shard.background(func() message {
 		err := recovery.RemoveSalvage(dir)
-		return onLoop(func() { p.did(err) })
+		return onLoop(func() { tr.did(err) })
 	})
 }

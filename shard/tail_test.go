@@ -207,7 +207,7 @@ func TestTailFileOutlivesTheWrite(t *testing.T) {
 	}
 	s.turn(func() {
 		p.life.Turn(driver.TakeBack)
-		p.takeBack([]consensus.Mutation{{Ballot: 1, Decree: 1, Timestamp: 1}})
+		p.tasks.takeBack([]consensus.Mutation{{Ballot: 1, Decree: 1, Timestamp: 1}})
 	})
 	behind := make(chan struct{}) // whatever the turn has left to do in the background
 	if err := s.node.background.Submit(func() { close(behind) }); err != nil {

@@ -6,11 +6,28 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/apply"
 	"pegasus/shard/internal/datadir"
 )
 
 // Package driver decides the lifecycle of a replica and the steps of each task. This file carries
 // them out. Each step ends with a call of did, usually from a background job's message.
+
+// taskRunner opens, replaces, closes and sets aside the store of a replica, and holds the state that
+// only these tasks need. It implements driver.Host.
+type taskRunner struct {
+	p *partition
+
+	// While it opens.
+	created    bool        // a split or a restore has just made its directory
+	born       func(error) // of the child of a split: called when it is open
+	endRestore func()      // not nil while the data comes out of a backup
+
+	// While it closes.
+	late    apply.Rest    // the mutations that the store lacks
+	again   reassignment  // meta's newest configuration
+	useless proto.Discard // meta's order to discard it
+}
 
 // taskNames prefix the error of a failed task.
 var taskNames = [...]string{
@@ -29,22 +46,23 @@ func (p *partition) close() {
 	if p.settle(); !p.life.Close() {
 		return
 	}
-	p.late = p.committed.Rest()
-	p.abandonErrands()
+	p.tasks.late = p.committed.Rest()
+	p.tasks.abandonErrands()
 	p.writes.FailQueue(proto.ErrObjectNotFound)
 	p.abandonWrites()
 	p.scanners.CloseAll()
-	p.life.StartReady(p)
+	p.life.StartReady(&p.tasks)
 }
 
 // abandonErrands cancels the background work on the store, as far as it can be canceled.
-func (p *partition) abandonErrands() {
+func (tr *taskRunner) abandonErrands() {
+	p := tr.p
 	p.compact.Abort()
 	p.integrity.tracked.Untrack()
 	p.learners.ReleaseAll()
 	p.install.fetcher.Cancel()
 	p.migrating.abandon()
-	p.abandonRestore()
+	tr.abandonRestore()
 }
 
 // abandonWrites fails all writes in flight. They may be in the log, so the error says that the
@@ -61,7 +79,8 @@ func (p *partition) abandonWrites() {
 
 // want schedules a task for when the store has no users. It aborts a compaction or digest, which
 // could take hours.
-func (p *partition) want(t driver.Task) {
+func (tr *taskRunner) want(t driver.Task) {
+	p := tr.p
 	if p.life.Want(t) {
 		p.compact.Abort()
 		p.integrity.tracked.Interrupt()
@@ -69,7 +88,8 @@ func (p *partition) want(t driver.Task) {
 }
 
 // Prepare readies the store for a task that needs exclusive access.
-func (p *partition) Prepare(t driver.Task) bool {
+func (tr *taskRunner) Prepare(t driver.Task) bool {
+	p := tr.p
 	switch t {
 	case driver.Install:
 		p.settle()
@@ -84,68 +104,71 @@ func (p *partition) Prepare(t driver.Task) bool {
 }
 
 // Do carries out a step.
-func (p *partition) Do(s driver.Step) {
+func (tr *taskRunner) Do(s driver.Step) {
+	p := tr.p
 	sh := p.shard
 	switch s {
 	case driver.OpenStore:
 		switch p.life.Doing() {
 		case driver.Make:
-			p.makeDir()
+			tr.makeDir()
 		case driver.Recover:
-			p.openWithLog()
+			tr.openWithLog()
 		default:
-			p.openDir()
+			tr.openDir()
 		}
 	case driver.DropKept:
-		p.dropKept()
+		tr.dropKept()
 	case driver.Forget:
 		sh.log.Forget(p.gpid)
-		p.did(nil)
+		tr.did(nil)
 	case driver.Sync:
 		sh.log.WhenDurable(sh.turnStart(), func(err error) {
 			if err != nil {
 				err = fmt.Errorf("shard log: %w", err)
 			}
-			p.did(err)
+			tr.did(err)
 		})
 	case driver.SwapStore:
 		p.install.swap()
 	case driver.PlaceCopy:
 		p.migrating.place()
 	case driver.ShutStore:
-		p.shutStore()
+		tr.shutStore()
 	case driver.PutAway:
-		p.putAway()
+		tr.putAway()
 	case driver.SaveLog:
-		p.saveLog()
+		tr.saveLog()
 	}
 }
 
 // did ends a step and starts the next. A step that lacked disk space or file descriptors is
 // retried.
-func (p *partition) did(err error) {
+func (tr *taskRunner) did(err error) {
+	p := tr.p
 	t := p.life.Doing()
 	if datadir.Transient(err) && p.life.Suspend() {
-		p.shard.retryLater(taskNames[t], p, err, p.tryAgain)
+		p.shard.retryLater(taskNames[t], p, err, tr.tryAgain)
 		return
 	}
 	reason := ""
 	if err != nil {
 		reason = taskNames[t] + ": " + err.Error()
 	}
-	p.life.Done(p, reason)
+	p.life.Done(tr, reason)
 }
 
 // tryAgain retries a step that lacked space, unless the replica has failed meanwhile.
-func (p *partition) tryAgain() {
-	if p.life.Resume() {
-		p.Do(p.life.Step())
+func (tr *taskRunner) tryAgain() {
+	if tr.p.life.Resume() {
+		tr.Do(tr.p.life.Step())
 	}
 }
 
 // Serve puts the replica into service, and handles the configurations and invitations that arrived
 // meanwhile.
-func (p *partition) Serve(after driver.Task) {
+func (tr *taskRunner) Serve(after driver.Task) {
+	p := tr.p
 	p.unquiesce()
 	p.tune()
 	switch after {
@@ -157,5 +180,5 @@ func (p *partition) Serve(after driver.Task) {
 	p.assigned.adopt()
 	p.assigned.askForPrimary()
 	p.shard.acceptInvitation(p.gpid)
-	p.notifyCreated(nil)
+	tr.notifyCreated(nil)
 }
