@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/offline"
+	"pegasus/shard/internal/recovery"
 )
 
 // A replica leaves its place in two ways. One that failed is moved aside with its reason, so that what is damaged can be looked at
@@ -108,29 +109,48 @@ func (m *discard) deliver(sh *Shard) {
 	}
 }
 
-// diskFailed gives up the replicas on a data directory.
-func (n *Node) diskFailed(r *datadir.Dir, cause error) {
-	for _, sh := range n.shards {
-		if sh.loop != nil {
-			sh.deliverLater(&diskGone{root: r, cause: cause})
-		}
+// salvage moves what the log holds of a failed replica into its directory, so that it does not keep
+// its neighbours from writing. A member of a group is mostly moved aside and learns anew before
+// that; for a group of one it is what keeps an operator's chance to repair the store and lose
+// nothing.
+func (sh *Shard) salvage(p *partition) {
+	if p.life.Begin(driver.Salvage) {
+		sh.relieving = true
+		p.tasks.Do(p.life.Step())
 	}
 }
 
-type diskGone struct {
-	root  *datadir.Dir
-	cause error
+// saveLog writes the file.
+func (tr *taskRunner) saveLog() {
+	p := tr.p
+	sh, reason := p.shard, ""
+	tail, spoiled, err := sh.log.Tail(p.gpid)
+	if spoiled {
+		reason = p.life.Reason()
+	}
+	sh.background(func() message {
+		err := recovery.SaveLog(p.dir, p.gpid, tail, err, reason)
+		return onLoop(func() {
+			if tail != nil {
+				_ = tail.Close() // it was only read
+			}
+			if err != nil {
+				sh.logger.Error("cannot save the log of a failed replica", zap.Stringer("gpid", p.gpid), zap.Error(err))
+			} else {
+				sh.logger.Info("saved the log of a failed replica", zap.Stringer("gpid", p.gpid), zap.String("dir", p.dir.Path))
+			}
+			relieves := p.life.Doing() == driver.Salvage
+			if tr.did(err); relieves {
+				sh.salvaged(p)
+			}
+		})
+	})
 }
 
-func (m *diskGone) deliver(sh *Shard) {
-	for _, p := range sh.partitions {
-		if p.dir.Tag == m.root.Tag {
-			p.quarantine("disk " + m.root.Tag + ": " + m.cause.Error())
-		}
-	}
-	for _, g := range sh.node.disks.In(m.root) {
-		if sh.partitions[g] == nil && sh.node.owner(g) == sh {
-			sh.node.disks.Removed(g)
-		}
+// salvaged goes on with the next one, unless this one could not be saved.
+func (sh *Shard) salvaged(p *partition) {
+	if sh.relieving = false; !sh.log.Holds(p.gpid) {
+		sh.log.Start(sh.turnStart())
+		sh.lost.salvage()
 	}
 }

@@ -1,13 +1,23 @@
 package shard
 
 import (
+	"cmp"
 	"context"
+	"iter"
 	"math/rand/v2"
 	"path/filepath"
 	"strconv"
+	"time"
 
+	"go.uber.org/zap"
+
+	"pegasus/consensus"
+	"pegasus/consensus/driver"
+	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/archive"
 	"pegasus/shard/internal/backup"
+	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/metalink"
 )
 
@@ -62,4 +72,167 @@ func (m checkpointRequest) deliver(sh *Shard) {
 			(&filesRemoved{left}).deliver(sh)
 		}
 	})
+}
+
+// The first primary of a restored partition downloads its data from a backup before its store
+// opens; the other members learn from it. Until then the replica counts as opening. The table's
+// restore.* envs name the backup; see backup.SourceOf.
+
+// fill creates the replica that is to become the first primary of its partition, empty or from a
+// backup.
+func (sh *Shard) fill(g proto.GPID, app *proto.AppInfo, partitions int32) *partition {
+	source, err := backup.SourceOf(app.Envs)
+	if err != nil {
+		sh.node.tellRestore(proto.RestoreState{GPID: g, Err: proto.ErrInvalidParameters, Reason: err.Error()})
+		return nil
+	}
+	master := duplicate.MasterOf(app)
+	if source == nil && master == nil {
+		return sh.create(g, app, partitions)
+	}
+	at, ok := sh.node.backups.Place(g)
+	if !ok {
+		return nil
+	}
+	p := newPartition(sh, g, at)
+	p.configureTable(app)
+	sh.partitions[g] = p
+	r := backup.Restore{
+		GPID: g, Partitions: app.PartitionCount, Source: source, Dir: at, Record: p.assigned.record(0), Store: sh.node.storeOptions(p),
+	}
+	if source == nil {
+		remotes, partitions := &sh.node.remotes, app.PartitionCount
+		r.From = "table " + master.Table + " of another cluster"
+		r.Fill = func(ctx context.Context, write func([]byte) error) error {
+			return remotes.Pull(ctx, master, g, partitions, write)
+		}
+	}
+	p.tasks.endRestore = sh.node.backups.Restore(r, func(err error) { sh.deliverLater(&restored{partition: p, err: err}) })
+	return p
+}
+
+// abandonRestore cancels the replica's download; a message reports when it has ended.
+func (tr *taskRunner) abandonRestore() {
+	if tr.endRestore != nil {
+		tr.endRestore()
+	}
+}
+
+// superseded gives up a replica that is being restored, if another one has become the primary.
+func (tr *taskRunner) superseded(primary proto.NodeID) {
+	p := tr.p
+	if tr.endRestore != nil && primary != p.shard.node.id && !primary.IsZero() {
+		p.shard.logger.Info("another server has restored the partition", zap.Stringer("gpid", p.gpid))
+		p.close()
+	}
+}
+
+// restored reports that a replica's download is complete, or has ended and left nothing.
+type restored struct {
+	partition *partition
+	err       error
+}
+
+func (m *restored) deliver(sh *Shard) {
+	p := m.partition
+	p.tasks.endRestore = nil
+	if m.err == nil && p.life.State() == driver.Opening {
+		p.tasks.created = true
+		p.tasks.openDir()
+		return
+	}
+	if m.err != nil {
+		sh.node.disks.Removed(p.gpid)
+	}
+	if !p.life.Suspend() { // it does when the server stops
+		p.life.Ended(&p.tasks, "nothing was opened")
+	}
+}
+
+// Dropped notifies the archivers that tables were dropped.
+func (s *metaServer) Dropped(tables []int32) {
+	for _, sh := range s.node.shards {
+		sh.call(func() { sh.archiver.Dropped(tables) })
+	}
+}
+
+// archiveLag returns how far a primary's archive is behind, if its table is archived.
+func (p *partition) archiveLag() time.Duration {
+	if p.settings.Archive == "" {
+		return 0
+	}
+	return p.archived.Lag(time.UnixMicro(p.shard.loop.WallMicros()))
+}
+
+// archiveHost implements archive.Host.
+type archiveHost struct{ featureHost }
+
+func (h archiveHost) Log() archive.Log { return h.sh.log }
+func (h archiveHost) PinBytes() int64  { return h.sh.pinBytes() }
+
+func (h archiveHost) OnAdjustment(fn func()) {
+	h.sh.node.clock.Watch(func(clustertime.Time) { go h.sh.call(fn) }) // it may be called on this loop
+}
+
+func (h archiveHost) Replicas() iter.Seq[archive.Replica] {
+	return func(yield func(archive.Replica) bool) {
+		for _, p := range h.sh.partitions {
+			if !yield(featureReplica{p}) {
+				return
+			}
+		}
+	}
+}
+
+func (h archiveHost) Replica(g proto.GPID) archive.Replica {
+	if p := h.sh.partitions[g]; p != nil {
+		return featureReplica{p}
+	}
+	return nil
+}
+
+func (h archiveHost) Upload(job func(context.Context), done func()) {
+	h.sh.lane(h.sh.node.archiving, func() message {
+		job(h.sh.node.life)
+		return onLoop(done)
+	})
+}
+
+func (h archiveHost) Report(states []proto.ArchiveState) {
+	h.sh.node.tell(func(l *metalink.Link) {
+		l.Tell(proto.PeerBackupState, &proto.BackupState{Step: proto.BackupDone, Archives: states})
+	})
+}
+
+// These methods complete archive.Replica.
+
+func (r featureReplica) Archive() *archive.Position { return &r.archived }
+func (r featureReplica) ArchiveProvider() string    { return r.settings.Archive }
+func (r featureReplica) Closing() bool              { return r.life.State() == driver.Closing }
+func (r featureReplica) Reopening() bool            { return r.life.Next() == driver.Reopen }
+func (r featureReplica) CompleteUntil() int64       { return r.writes.CompleteUntil() }
+func (r featureReplica) Duplicated() bool           { return r.shared.sends() }
+func (r featureReplica) Promise(until int64)        { r.writes.Promise(until) }
+func (r featureReplica) Retract()                   { r.writes.Retract() }
+
+func (r featureReplica) Member() bool {
+	return r.role == consensus.Primary || r.role == consensus.Secondary
+}
+
+func (r featureReplica) ArchivePart() archive.Part {
+	slack := clustertime.MaxSkew
+	if r.env.Tombstones {
+		slack += maxAhead
+	}
+	return archive.Part{
+		Position: &r.archived, GPID: r.gpid, Provider: r.settings.Archive, Inherited: r.committed.Inherited(), SplitAt: r.splitAt,
+		Cluster: r.shard.node.cluster.UUID(), Table: cmp.Or(r.assigned.recorded.Table, r.shard.tables[r.gpid.App].Table),
+		Slack: slack,
+	}
+}
+
+func (r featureReplica) AnnounceArchived(d proto.Decree) {
+	for _, node := range r.assigned.Wanted().Secondaries {
+		r.shard.peers.Send(node, &proto.ReplMessage{Type: proto.ReplArchived, GPID: r.gpid, Ballot: r.replica.Ballot(), Decree: d})
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/readlane"
 )
 
 // Blocking work runs in a lane, and its result returns to the loop as a message.
@@ -124,3 +125,22 @@ func (m *borrowStore) deliver(sh *Shard) {
 	p.Hold()
 	m.lent <- p.committed.Upkeep()
 }
+
+// laneRead is a read that comes back from its lane.
+type laneRead readlane.Read
+
+func (r *laneRead) deliver(*Shard) { (*readlane.Read)(r).Back() }
+
+func (r *laneRead) drop() { (*readlane.Read)(r).Drop() }
+
+// requests counts the work that long reads must leave time for: client requests and this shard's
+// log records, including those of other primaries. The count includes the replies of long reads.
+func (sh *Shard) requests() uint64 {
+	return sh.stats.Gets + sh.stats.Writes + sh.stats.Ranges + sh.logMeter.Took.Count()
+}
+
+// oneStore implements Hold and Release of readlane.Job for a job that reads one partition's store.
+type oneStore struct{ partition *partition }
+
+func (s oneStore) Hold()    { s.partition.Hold() }
+func (s oneStore) Release() { s.partition.Release() }

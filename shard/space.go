@@ -8,6 +8,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
+	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/recovery"
 )
@@ -114,5 +115,45 @@ func (b *backlog) retry() {
 			return
 		}
 		b.append(&waiting[i])
+	}
+}
+
+// addDisk takes an empty directory in. It blocks.
+func (n *Node) addDisk(spec datadir.Spec) (proto.ErrCode, error) {
+	dir, code, err := n.disks.AddEmpty(spec, n.id)
+	if err != nil {
+		return code, err
+	}
+	n.space.Look(dir)
+	n.watching.Go(func() { n.space.Watch(dir, n.life.Done()) })
+	n.logger.Info("data directory added; add it to the configuration, too", zap.String("tag", spec.Tag), zap.String("dir", spec.Path))
+	n.statusChanged()
+	return proto.ErrOK, nil
+}
+
+// diskFailed gives up the replicas on a data directory.
+func (n *Node) diskFailed(r *datadir.Dir, cause error) {
+	for _, sh := range n.shards {
+		if sh.loop != nil {
+			sh.deliverLater(&diskGone{root: r, cause: cause})
+		}
+	}
+}
+
+type diskGone struct {
+	root  *datadir.Dir
+	cause error
+}
+
+func (m *diskGone) deliver(sh *Shard) {
+	for _, p := range sh.partitions {
+		if p.dir.Tag == m.root.Tag {
+			p.quarantine("disk " + m.root.Tag + ": " + m.cause.Error())
+		}
+	}
+	for _, g := range sh.node.disks.In(m.root) {
+		if sh.partitions[g] == nil && sh.node.owner(g) == sh {
+			sh.node.disks.Removed(g)
+		}
 	}
 }

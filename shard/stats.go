@@ -5,11 +5,11 @@ import (
 	"runtime"
 	"time"
 
+	"pegasus/consensus"
+	"pegasus/consensus/driver"
 	"pegasus/engine/rocks"
-	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-
-	"go.uber.org/zap"
+	"pegasus/netcore/lane"
+	"pegasus/shard/internal/monitor"
 )
 
 // Version and Commit are what the node calls itself in /version and in the remote command version. The build sets them.
@@ -72,15 +72,99 @@ func build() string {
 	return fmt.Sprintf("Pegasus Server %s (%s, rocksdb %s)", Version, runtime.Version(), rocks.BuildProfile())
 }
 
-// addDisk takes an empty directory in. It blocks.
-func (n *Node) addDisk(spec datadir.Spec) (proto.ErrCode, error) {
-	dir, code, err := n.disks.AddEmpty(spec, n.id)
-	if err != nil {
-		return code, err
+// Stats count a shard's work since it started. They are plain fields of the loop; a copy is
+// published once a second, see Node.Stats.
+type Stats = monitor.Stats
+
+func (n *Node) newCollector() *monitor.Collector {
+	s := monitor.Server{
+		Version: Version, Commit: Commit, Started: n.started, Shared: n.shared, Disks: n.disks, Health: n.space, Logger: n.logger,
+		Lanes: []*lane.Lane{n.background, n.recording, n.learning, n.fetching, n.dialer}, Logins: n.logins(), Unknown: n.opts.Login.UnauthenticatedPeers,
 	}
-	n.space.Look(dir)
-	n.watching.Go(func() { n.space.Watch(dir, n.life.Done()) })
-	n.logger.Info("data directory added; add it to the configuration, too", zap.String("tag", spec.Tag), zap.String("dir", spec.Path))
-	n.statusChanged()
-	return proto.ErrOK, nil
+	for _, sh := range n.shards {
+		m := newSnapshotAsked()
+		s.Shards = append(s.Shards, monitor.Shard{Loop: sh.loop, Ask: func(to *monitor.Snapshot) error {
+			m.to = to // there is one under way at a time
+			return sh.loop.PostMust(m)
+		}})
+		short, long := sh.reads.Lanes()
+		s.Lanes = append(s.Lanes, short, long, sh.log.Lane())
+	}
+	c := monitor.New(s)
+	c.ShowReplies(n.opts.Limits.replies)
+	return c
+}
+
+// snapshotAsked asks a shard to fill in a snapshot. It is reused, with its memory.
+type snapshotAsked struct {
+	to   *monitor.Snapshot
+	list []*partition
+	take func(*partition)
+	done func()
+}
+
+func newSnapshotAsked() *snapshotAsked {
+	m := &snapshotAsked{}
+	m.take = m.describe
+	m.done = func() {
+		clear(m.list)
+		m.to.Done()
+	}
+	return m
+}
+
+func (m *snapshotAsked) deliver(sh *Shard) {
+	s := m.to
+	s.At = sh.clock()
+	s.Stats, s.Failures, s.LogMeter, s.Log = sh.counters(), sh.replies.Failures, sh.logMeter, sh.log.Stats()
+	if sh.id == 0 {
+		s.Links = sh.node.leases.Health()
+	}
+	m.list = sh.everyPartition(m.list[:0])
+	sh.gradually(m.list, m.take, m.done)
+}
+
+// roleName returns the replica's role or state in one word.
+func (p *partition) roleName() string {
+	switch p.life.State() {
+	case driver.Opening:
+		return monitor.Opening
+	case driver.Closing:
+		return monitor.Closing
+	case driver.Failed:
+		return monitor.Failed
+	case driver.Replacing:
+		return monitor.Installing
+	}
+	switch p.replica.Role() {
+	case consensus.Primary:
+		return monitor.Primary
+	case consensus.Secondary:
+		return monitor.Secondary
+	case consensus.Learner:
+		return monitor.Learner
+	}
+	return monitor.Inactive
+}
+
+// describe adds a replica to the snapshot.
+func (m *snapshotAsked) describe(p *partition) {
+	s := m.to
+	p.recordCurrentPrimary()
+	r := s.Replica(p.gpid)
+	if s.Last {
+		p.hotReads.EndPeriod(&r.HotReads)
+		p.hotWrites.EndPeriod(&r.HotWrites)
+	}
+	r.Table, r.Disk, r.Store = p.app.AppName, p.dir.Tag, p.committed.Upkeep()
+	r.Role, r.Compaction = p.roleName(), p.compactStatus()
+	r.Prepared, r.Committed, r.Flushed = 0, 0, p.flushed
+	if p.replica != nil {
+		r.Prepared, r.Committed = p.replica.Prepared(), p.replica.Committed()
+	}
+	r.InFlight, r.Scanners = p.writes.Len(), p.scanners.Len()
+	r.ArchiveLag = p.archiveLag()
+	r.Duplications = p.shared.States(r.Committed, p.shard.loop.Now())
+	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
+	r.Kinds.Copy(&p.meter)
 }
