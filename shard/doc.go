@@ -11,16 +11,28 @@
 //	admission.go    the checks of the replication layer, in the order of the recordings
 //	reads.go        gets of a turn, which package lookup looks up together
 //	ranges.go       range reads and scanners, run in slices
-//	writes.go       writes of a turn become one mutation per partition; see flight/, too
+//	writes.go       writes of a turn become one mutation per partition; see package writepath
 //	apply.go        effects of consensus: shard log, store (package apply), replies
 //	replication.go  effects that concern other servers and meta
 //
-// Around it: partition.go (what the owner keeps per partition), lifecycle.go (open and close),
-// configured.go (what metas have said of a replica, and what of that is on its disk), metalink.go
-// (what metas are told, and what they say), recovery.go (what a start has found), node.go
-// (assembly). What a replica has under way keeps its own state: install.go (a checkpoint in place
-// of the store), migration.go (to another disk), split.go and splitmember.go, duplicate.go and
-// incoming.go (other clusters).
+// The other files:
+//
+//	node.go, options.go, plain.go, stop.go   assembly, settings and graceful stop of the server
+//	shard.go, lanes.go, maintenance.go       the turn, work off the loop, the tick
+//	logwriter.go, space.go, warm.go          log writes, full and failed disks, prefetching
+//	partition.go, configured.go              a replica's state, and its configuration from meta
+//	storeoptions.go, rows.go, throttle.go    table settings for the store, row cache and rate limits
+//	range_wait.go, relay.go, redis.go        requests that wait, are passed on, or come from Redis
+//	lifecycle.go, recovery.go, lost.go       replicas are assigned, found at the start, or missing
+//	tasks.go, tail.go, aside.go              taskRunner: opening, closing and setting aside
+//	learning.go, install.go, migration.go    copies for other servers, from them, and between disks
+//	split.go, splitmember.go                 a split, on the primary and on every member
+//	transport.go, leases.go, metalink.go     other replica servers, and the meta leader
+//	status.go, stats.go, slow.go             reports to meta, metrics, the slow log
+//
+// features.go gives the packages beside the data path their view of a shard and a replica. It is
+// completed by subject in admin_adapters.go, checkpoint.go, backup.go, bulkload.go, duplicate.go
+// and integrity.go.
 //
 // It refuses to know how requests are worded (rrdb, netcore/proto), how bytes get on a disk
 // (engine, consensus/mutlog) and who decides on configurations (metasvc).

@@ -47,7 +47,7 @@ type Shard struct {
 	writing                   // what becomes mutations
 	reading                   // gets, ranges and scans
 	ticks    replicaTicks
-	features // authentication, archiving, duplication
+	features // the packages beside the data path
 	upkeep   // what no event reminds it of
 	tally    // what it counts
 	delayed  delayedRequests

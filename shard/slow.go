@@ -110,7 +110,7 @@ func (p *partition) setSlowAfter() {
 
 // The remote command trace performs one data request on a replica that this node has and answers with where its time went. It is
 // the request of a client in everything but its way in and out: admission, the same turn as others, the same mutation. The key must
-// belong to the partition. How a request is written is in tracerequest.go.
+// belong to the partition. How a request is written is in package slowlog.
 
 // traceRequest carries a traced request to the shard that owns its partition.
 type traceRequest struct {

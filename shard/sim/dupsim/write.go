@@ -12,7 +12,7 @@ import (
 )
 
 // writing is the part of a partition that accepts writes from clients and from other clusters. It
-// models shard/writes.go and shard/incoming.go, with one mutation per request.
+// models shard/writes.go and shard/duplicate.go, with one mutation per request.
 type writing struct {
 	leading  bool
 	receives bool  // writes of another cluster
