@@ -119,11 +119,14 @@ var arrows = map[string][]string{
 	"shard/internal/identity":    {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
 	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "engine", "netcore/..."},
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
-	"shard/internal/redisport":   {"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/..."},
-	"shard/internal/reaper":      {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
-	"shard/internal/migration":   {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/mutlog", "engine", "engine/rocks", "netcore/disk", "netcore/proto"},
-	"shard/internal/offline":     {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/driver", "engine/rocks", "netcore/health/problem", "netcore/proto"},
-	"shard/internal/changefeed":  {"shard/internal/duplicate", "shard/internal/session", "consensus/mutlog", "engine", "netcore/proto"},
+	"shard/internal/redisport": {
+		"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness",
+		"shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/...",
+	},
+	"shard/internal/reaper":     {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
+	"shard/internal/migration":  {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/mutlog", "engine", "engine/rocks", "netcore/disk", "netcore/proto"},
+	"shard/internal/offline":    {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/driver", "engine/rocks", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/changefeed": {"shard/internal/duplicate", "shard/internal/session", "consensus/mutlog", "engine", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},

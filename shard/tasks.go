@@ -13,8 +13,8 @@ import (
 // Package driver decides the lifecycle of a replica and the steps of each task. This file carries
 // them out. Each step ends with a call of did, usually from a background job's message.
 
-// taskRunner opens, replaces, closes and sets aside the store of a replica, and holds the state that
-// only these tasks need. It implements driver.Host.
+// taskRunner opens, replaces, closes and sets aside the store of a replica, and holds the state
+// that only these tasks need. It implements driver.Host.
 type taskRunner struct {
 	p *partition
 

@@ -161,8 +161,8 @@ func (m *Move) LastRound(store engine.Store, dir datadir.Replica, record datadir
 	return s
 }
 
-// Run brings the copy up to date and puts it in the place of the replica. The old store is unchanged
-// until the new one is open. It blocks.
+// Run brings the copy up to date and puts it in the place of the replica. The old store is
+// unchanged until the new one is open. It blocks.
 func (s *Switch) Run() {
 	c := s.Move.copy
 	if s.reader != nil {

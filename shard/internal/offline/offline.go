@@ -58,8 +58,8 @@ func (r *Replicas) List() (list []proto.GPID) {
 	return list
 }
 
-// Leaving reports whether a replica's directory is being set aside or removed. It must not be opened
-// meanwhile.
+// Leaving reports whether a replica's directory is being set aside or removed. It must not be
+// opened meanwhile.
 func (r *Replicas) Leaving(g proto.GPID) bool { return r.leaving[g] }
 
 // All returns the replicas of List and those that are leaving.

@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Verified returns the replica's store such that it makes only intact checkpoints. On nil it returns
-// the store itself.
+// Verified returns the replica's store such that it makes only intact checkpoints. On nil it
+// returns the store itself.
 func (r *Replica) Verified(store engine.Store, shared *rocks.Shared) engine.Store {
 	if r == nil {
 		return store
