@@ -313,7 +313,8 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	}
 	sh.applying.Clock, sh.applying.Plain = sh.clock, n.opts.Plain.Has(PlainApply)
 	sh.peers = sh.newLinks()
-	sh.relays, sh.pubsub = sh.newRelays(), newRedisBroker(sh)
+	sh.relays = sh.newRelays()
+	sh.pubsub = newRedisBroker(sh)
 	sh.drained = make(chan struct{})
 	sh.lost = lostReplicas{sh: sh, all: map[proto.GPID]*partition{}}
 	sh.log = sh.newLogWriter("log" + strconv.Itoa(int(id)))
