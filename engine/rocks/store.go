@@ -121,7 +121,8 @@ var ErrBatchTooLarge = errors.New("rocks: batch too large")
 // A buffer on the C side, copied afterwards, was rejected: it would cost every batch what this costs the first.
 func (s *Store) MultiGet(b *engine.GetBatch, tier engine.Tier) { s.multiGet(nil, b, tier) }
 
-// multiGet reads a snapshot, or with nil the present state.
+// multiGet reads a snapshot, or with nil the present state. To keep the promise of
+// engine.AtomicKeys, its second call may ask for all keys.
 func (s *Store) multiGet(from *C.pg_snapshot, b *engine.GetBatch, tier engine.Tier) {
 	if b.Len() == 0 {
 		return

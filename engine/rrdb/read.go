@@ -21,9 +21,10 @@ const (
 // Read is a read over several records. It is run in slices until it says Done or Failed, then asked for the reply, then
 // closed. It keeps nothing of the request's bytes or of Env, so it may be parked and may move between goroutines, but it
 // is used by one at a time. What it answers is always seen in one snapshot of the store: a run that would block forgets
-// all that was collected from memory and starts over on a new snapshot. Runs with engine.TierCache are
-// for the goroutine that writes the store: a lookup of named keys relies on there being no write
-// during or between them.
+// all that was collected from memory and starts over on a new snapshot.
+//
+// Runs with engine.TierCache are for the goroutine that writes the store: a lookup of named keys
+// relies on there being no write during or between them.
 //
 // The time that counts for expiry is the one that Env had when the read was made.
 type Read interface {
