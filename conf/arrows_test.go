@@ -214,7 +214,7 @@ var arrows = map[string][]string{
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
 	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/testenv/heldport"},
-	"perf/pegasus-bench":    {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
+	"perf/scenario":         {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 	"perf/pegasus-bulkload": {"perf", "clientlib", "clientlib/admin", "conf/onebox", "engine", "shard/bulkfiles", "engine/format/bulkload", "engine/objstore", "netcore/proto", "engine/format/recordpipe"},
 }
 

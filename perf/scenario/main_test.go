@@ -1,4 +1,4 @@
-package main
+package scenario
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 // TestMain lets this program stand in for pegasus-bench when a scenario starts it once more.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "--full-scan" || os.Args[1] == "--burn") {
-		main()
+		Main()
 		return
 	}
 	os.Exit(m.Run())
