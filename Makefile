@@ -10,7 +10,7 @@ MODULES := $(INTEROP) perf/official $(BROWSER)
 # Arguments for one's own: make bench BENCH="--read 0.5 --conns 16", make onebox ONEBOX_FLAGS="--replicas 1", make test RUN=TestX,
 # make faults SECONDS=600 SECURE=yes, make stress RUN=TestX COUNT=50 LOAD=8,
 # make console-test SHOTS=/tmp/shots, make release VERSION=1.2.3.
-BENCH        ?= --conns 8 --depth 16 --read 0.5 --value-size 100
+BENCH        ?=
 SCENARIO     ?= default
 ONEBOX_FLAGS ?=
 RUN          ?=
@@ -19,7 +19,7 @@ BUSY_SECONDS := $(if $(filter file,$(origin SECONDS)),600,$(SECONDS))
 SERVERS      ?= 50
 SECURE       ?=
 TEST_TIMEOUT ?= 40m
-SIZE         ?= 1024
+SIZE         ?=
 RECORDS      ?=
 PACKAGES     ?= ./netcore/access
 MUTATE       ?=
@@ -28,7 +28,7 @@ OF           ?=
 VERSUS       ?=
 PEERS        ?=
 SHOTS        ?=
-SUITE        ?= bin/suite
+SUITE        ?=
 BASE         ?= HEAD
 PERF         ?=
 # The version that the programs of a release say; without one they say what git knows.
@@ -42,7 +42,8 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 
 # A cross-compiled RocksDB does not replace this machine's.
 ROCKSDB   := .cache/rocksdb-release$(GOARCH:%=-%)
-SCENARIOS := $(shell sed -n 's/^bench-\([a-z0-9-]*\):.*/\1/p' Makefile)
+SCENARIO_TABLE := perf/scenario/table.go
+SCENARIOS := $(shell sed -n 's/^[[:space:]]*name: "\([a-z0-9-]*\)", about: .*/\1/p' $(SCENARIO_TABLE))
 SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
 # The stages with short leases, beside which no CPU-heavy stage may run.
 FAILOVER  := failover failover-packages interop-failover then console
@@ -56,7 +57,7 @@ FAILOVER  := failover failover-packages interop-failover then console
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@printf '\nScenarios of make bench SCENARIO=NAME\n'
-	@awk -F ':.*#: ' '/^bench-[a-z0-9-]+:.*#: / {printf "  %-19s %s\n", substr($$1, 7), $$2}' $(MAKEFILE_LIST)
+	@awk -F '", about: "|name: "|",$$' '/name: ".*", about: "/ {gsub(/\\/, ""); printf "  %-19s %s\n", $$2, $$3}' $(SCENARIO_TABLE)
 
 deps: ## install what is missing to build: a C++ compiler, RocksDB, Go modules
 	@sh .ci/deps
@@ -185,9 +186,26 @@ apache-test: build ## move a table and its clients from servers of Apache Pegasu
 
 ##@ Measuring
 
-bench: ## put load on a cluster of its own (BENCH="..." for other loads), or run a SCENARIO from below
+bench: ## put load on a cluster of its own (BENCH="..." for other loads), or run a SCENARIO from below on a release build (or PROGRAMS=bin)
 	$(if $(filter $(SCENARIO),$(SCENARIOS)),,$(error unknown SCENARIO "$(SCENARIO)"; choose one of: $(SCENARIOS)))
 	@$(MAKE) --no-print-directory bench-$(SCENARIO)
+
+# The loads are in $(SCENARIO_TABLE). These lines only pass on the variables that are set.
+flags_clients = $(VERSUS)
+flags_data    = $(RECORDS:%=--data %)
+flags_learn   = $(SIZE:%=--size %)
+flags_load    = $(RECORDS:%=--records %)
+flags_loops   = $(LOOPS)
+flags_peers   = $(APACHE:%=--apache %) $(PEERS)
+flags_soak    = $(MINUTES:%=--duration %m)
+flags_suite   = $(SUITE:%=--suite %)
+bench_release = $(if $(PROGRAMS)$(filter $*,clients default rest),,yes)
+bench_bin     = bin$(if $(bench_release),/release)
+
+$(SCENARIOS:%=bench-%): bench-%:
+	@$(MAKE) --no-print-directory $(if $(bench_release),release,build $(if $(PROGRAMS),MAINS=./perf/pegasus-bench))
+	$(if $(filter $*,clients cold official peers),sh perf/official/build.sh $(bench_bin)/pegasus-official $(if $(filter peers,$*),$(APACHE)))
+	$(bench_bin)/pegasus-bench --scenario $* $(PROGRAMS:%=--bin %) $(if $(bench_release),--rocksdb $(ROCKSDB)) $(flags_$*) $(BENCH)
 
 perf: deps ## the regression gate: fails when the working tree is slower than BASE (default HEAD)
 	sh .ci/perf gate $(BASE) $(PERF)
@@ -197,66 +215,3 @@ perf-micro: deps ## micro benchmarks of the working tree beside those of BASE, b
 
 sim-scale: ## what a large cluster costs the meta leader: SCALE=servers,partitions in virtual time; OF=Jobs, Leader or Daemon for other stories
 	SCALE=$(SCALE) go test -count=1 -v -timeout 2h -run 'TestScale$(OF:%=Of%)$$' ./metasvc/core
-
-bench-clients: build #: this client against the official Go client on one cluster (VERSUS="..." for other loads, -h explains)
-	cd perf/official && go build -o $(CURDIR)/bin/versus ./versus
-	$(ONEBOX) --free-ports --shards 2 run -- sh -c 'exec bin/versus $(VERSUS)'
-
-bench-cold: release #: reads of data 4 and 20 times as large as the cache, by this client and the official one, release build
-	cd perf/official && go build -o ../../bin/release/ .
-	@flags=$$(sh engine/rocks/build-release.sh $(ROCKSDB)) && eval "$$flags" && \
-		bin/release/pegasus-bench --cold 4,20 --records 3000000 --key-size 32 --duration 2s --warmup 500ms --floor-cxxflags "$$CGO_CXXFLAGS" \
-			--floor-ldflags "$$CGO_LDFLAGS -lrocksdb -lz -lbz2 -lsnappy -llz4 -lzstd -ldl -lpthread"
-
-bench-data: release #: import, bulk load and export of RECORDS=1000000,10000000, rates and memory, beside the client library, release build; 12 minutes
-	bin/release/pegasus-bench --data $(if $(RECORDS),$(RECORDS),1000000,10000000)
-
-bench-default: build
-	$(ONEBOX) --debug run -- sh -c 'exec bin/pegasus-bench --metas "$$PEGASUS_METAS" --onebox-dir "$$PEGASUS_ONEBOX_DIR" --table temp $(BENCH)'
-
-bench-groups: release #: puts to groups of one and of three, at several depths, release build
-	bin/release/pegasus-bench --groups --conns 1 --duration 6s
-
-bench-learn: release #: what clients notice while a node whose disks are gone learns everything again (SIZE in MiB)
-	bin/release/pegasus-bench --learn --size $(SIZE) --value-size 4096 --conns 1 --depth 8
-
-bench-limit: release #: what gets and sets cost, beside what their parts cost in C and C++, release build
-	@flags=$$(sh engine/rocks/build-release.sh $(ROCKSDB)) && eval "$$flags" && \
-		bin/release/pegasus-bench --limit --conns 1 --depth 64 --records 200000 --key-size 32 --duration 3s --floor-cxxflags "$$CGO_CXXFLAGS" \
-			--floor-ldflags "$$CGO_LDFLAGS -lrocksdb -lz -lbz2 -lsnappy -llz4 -lzstd -ldl -lpthread"
-
-bench-load: release #: a bulk load of RECORDS records, and what clients notice of it, release build
-	go run ./perf/pegasus-bulkload --bin bin/release $(if $(RECORDS),--records $(RECORDS))
-
-bench-loops: release #: system calls, log syncs, wake-ups and cross-loop messages per operation with 1 to 16 event loops, release build
-	bin/release/pegasus-bench --loops 1,2,4,8,16 --depth 128 --duration 3s --warmup 1500ms $(LOOPS)
-
-bench-official: release #: get and set by 1, 16, 64 callers of Apache Pegasus' own Go client, beside the least C servers and redis-benchmark
-	cd perf/official && go build -o ../../bin/release/ .
-	bin/release/pegasus-onebox --debug run -- sh -c \
-		'exec bin/release/pegasus-official --metas "$$PEGASUS_METAS" --onebox-dir "$$PEGASUS_ONEBOX_DIR" --floor --rounds 4 --duration 3s'
-
-bench-peak: release #: gets, puts and incrs with many in flight, with one and two event loops per server, release build
-	bin/release/pegasus-bench --peak --conns 16 --depth 32 --key-size 32 --duration 3s --warmup 500ms
-
-bench-peers: release #: all kinds of requests beside a Redis that syncs, the least C servers and, with APACHE=FOLDER, Apache Pegasus; PEERS="--only put" for some
-	sh perf/official/build.sh bin/release/pegasus-official $(APACHE)
-	@flags=$$(sh engine/rocks/build-release.sh $(ROCKSDB)) && eval "$$flags" && \
-		bin/release/pegasus-official --peers bin/release --rounds 3 --duration 1200ms $(if $(APACHE),--apache $(APACHE)) --floor-cxxflags "$$CGO_CXXFLAGS" \
-			--floor-ldflags "$$CGO_LDFLAGS -lrocksdb -lz -lbz2 -lsnappy -llz4 -lzstd -ldl -lpthread" $(PEERS)
-
-bench-redis: $(if $(PROGRAMS),,release) #: redis-benchmark against the port for Redis, a Redis that syncs and Kvrocks, release build (or PROGRAMS=FOLDER)
-	$(or $(PROGRAMS),bin/release)/pegasus-bench --redis --conns 64 --depth 16 --duration 1s --warmup 300ms
-
-bench-rest: deps #: what replicas and leases cost a replica server that nobody asks anything, and RocksDB's own share
-	go test -run '^$$' -bench 'AtRest' -benchtime 30x ./shard
-	go test -run '^$$' -bench 'EmptyStores/workers=1$$|BareDatabases' -benchtime 200x ./engine/rocks
-
-bench-secure: release #: what TLS, a login and encryption at rest cost the servers per get and put, release build
-	bin/release/pegasus-bench --secure --conns 1 --depth 64 --duration 2s --warmup 500ms
-
-bench-soak: release #: MINUTES=30 at 70 % of the peak on growing data, with a chart in bin/soak.svg; up to 12 GB in TMPDIR, release build
-	bin/release/pegasus-bench --soak bin/soak.svg --duration $(or $(MINUTES),30)m --records 1000000 --depth 64
-
-bench-suite: release #: every workload, depth, rate, value size; report.html and report.json in SUITE, release build
-	bin/release/pegasus-bench --suite $(SUITE) --duration 8s

@@ -213,9 +213,8 @@ var arrows = map[string][]string{
 
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
-	"perf":                  {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/testenv/heldport"},
-	"perf/scenario":         {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
-	"perf/pegasus-bulkload": {"perf", "clientlib", "clientlib/admin", "conf/onebox", "engine", "shard/bulkfiles", "engine/format/bulkload", "engine/objstore", "netcore/proto", "engine/format/recordpipe"},
+	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/heldport"},
+	"perf/scenario": {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 }
 
 // forTests are for tests, and for their own subfolders: no program may contain them.

@@ -124,14 +124,14 @@ func TestRESP(t *testing.T) {
 		"+OK\r\n": "false <nil>", "$-1\r\n": "true <nil>", "$3\r\nabc\r\n": "false <nil>", ":5\r\n": "false <nil>",
 		"*2\r\n$-1\r\n$-1\r\n": "true <nil>", "*2\r\n$-1\r\n$1\r\na\r\n": "false <nil>", "-ERR no\r\n": "false redis: ERR no",
 	} {
-		miss, err := readRESP(bufio.NewReader(strings.NewReader(text)), 0)
+		miss, err := skipReply(bufio.NewReader(strings.NewReader(text)), 0)
 		if got := fmt.Sprint(miss, " ", err); got != want {
 			t.Errorf("%q: %s, want %s", text, got, want)
 		}
 	}
 	deep := strings.Repeat("*1\r\n", 10) + ":1\r\n"
 	for _, text := range []string{"", "+OK", "\n\n", "$x\r\n", "$-2\r\n", "$99999999999\r\n", "$5\r\nab", "?1\r\n", deep} {
-		if _, err := readRESP(bufio.NewReader(strings.NewReader(text)), 0); err == nil {
+		if _, err := skipReply(bufio.NewReader(strings.NewReader(text)), 0); err == nil {
 			t.Errorf("%q is accepted", text)
 		}
 	}

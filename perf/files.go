@@ -9,24 +9,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TableFiles calls f for every table file of the stores below a directory.
-func TableFiles(dir string, f func(path string, size int64) error) error {
+// EachFile calls f for every file below a directory whose name matches a pattern of filepath.Match.
+// Files may be deleted meanwhile.
+func EachFile(dir, pattern string, f func(path string, info fs.FileInfo) error) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // deleted meanwhile
-		}
-		if err != nil || e.IsDir() || filepath.Ext(path) != ".sst" {
-			return err
-		}
-		info, err := e.Info()
-		if err == nil {
-			err = f(path, info.Size())
+		if matches, _ := filepath.Match(pattern, filepath.Base(path)); err == nil && matches && !e.IsDir() {
+			var info fs.FileInfo
+			if info, err = e.Info(); err == nil {
+				err = f(path, info)
+			}
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
 	})
+}
+
+// TableFiles calls f for every table file of the stores below a directory.
+func TableFiles(dir string, f func(path string, size int64) error) error {
+	return EachFile(dir, "*.sst", func(path string, info fs.FileInfo) error { return f(path, info.Size()) })
 }
 
 // DropCached evicts the table files below a directory from the page cache, so that the next reads

@@ -195,26 +195,14 @@ func EchoLoad(ctx context.Context, dir string, c Config) (*Report, error) {
 }
 
 func loadEcho(ctx context.Context, program string, c Config, kind Kind) (r *Report, err error) {
-	cmd := exec.CommandContext(ctx, program)
-	stdin, err := cmd.StdinPipe()
+	echo, err := startMember(ctx, program, nil) // it starts and ends as a member does
 	if err != nil {
 		return nil, err
 	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, stdin.Close(), cmd.Wait()) }()
-	var port int
-	if _, err := fmt.Fscan(stdout, &port); err != nil {
-		return nil, fmt.Errorf("echo says no port: %w", err)
-	}
+	defer func() { err = errors.Join(err, echo.close()) }()
 	request, reply := wireSizes(&c.Work, kind)
-	c.Driver = &Echo{Address: "127.0.0.1:" + strconv.Itoa(port), Request: request, Reply: reply}
-	c.Processes, c.Progress = []Process{{PID: cmd.Process.Pid, Name: "echo"}}, io.Discard
+	c.Driver = &Echo{Address: echo.address.String(), Request: request, Reply: reply}
+	c.Processes, c.Progress = []Process{{PID: echo.cmd.Process.Pid, Name: "echo"}}, io.Discard
 	return Run(ctx, c)
 }
 

@@ -23,6 +23,9 @@ type Pegasus struct {
 	Table string
 	// Admit sets with what the clients connect and log in; nil: what the environment says.
 	Admit func(*clientlib.Options)
+	// Blocking gives each operation in flight a goroutine that calls Table.Get or Table.Set on a
+	// client with default options.
+	Blocking bool
 }
 
 func (d *Pegasus) client(o clientlib.Options) (*clientlib.Client, error) {
@@ -37,17 +40,22 @@ func (d *Pegasus) client(o clientlib.Options) (*clientlib.Client, error) {
 func (d *Pegasus) Name() string { return "pegasus" }
 
 // Supports implements Driver.
-func (d *Pegasus) Supports(Kind) bool { return true }
+func (d *Pegasus) Supports(k Kind) bool { return !d.Blocking || k == Get || k == Put }
 
 type pegasusConn struct {
 	client *clientlib.Client
 	table  *clientlib.Table
 	slots  int // made so far
+	blocks bool
 }
 
 // Dial implements Driver.
 func (d *Pegasus) Dial(ctx context.Context, depth int) (Conn, error) {
-	client, err := d.client(clientlib.Options{Pipeline: max(depth, 64)})
+	var o clientlib.Options
+	if !d.Blocking {
+		o.Pipeline = max(depth, 64)
+	}
+	client, err := d.client(o)
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +64,15 @@ func (d *Pegasus) Dial(ctx context.Context, depth int) (Conn, error) {
 		_ = client.Close()
 		return nil, fmt.Errorf("opening table %s: %w", d.Table, err)
 	}
-	return &pegasusConn{client: client, table: table}, nil
+	return &pegasusConn{client: client, table: table, blocks: d.Blocking}, nil
 }
 
 func (c *pegasusConn) Close() { _ = c.client.Close() }
 
 func (c *pegasusConn) Slot() Slot {
+	if c.blocks {
+		return blockingSlot{c.table}
+	}
 	s := &pegasusSlot{table: c.table, scan: tableScan{part: c.slots % max(1, c.table.Partitions())}}
 	c.slots++
 	s.call.OnDone = func(*clientlib.Call) { s.finish() }

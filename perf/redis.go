@@ -3,10 +3,10 @@ package perf
 import (
 	"bufio"
 	"context"
-	"fmt"
-	"net"
-	"strconv"
+	"errors"
 	"strings"
+
+	"pegasus/netcore/resp"
 )
 
 // Redis drives a Redis server (RESP2, https://redis.io/docs/latest/develop/reference/protocol-spec/). A record is the string
@@ -28,40 +28,25 @@ func (d *Redis) Servers(ctx context.Context) []Server {
 func redisVersion(ctx context.Context, address string) string {
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", address)
+	conn, err := RedisTarget{Address: address}.dial(ctx)
 	if err != nil {
 		return "unknown: " + err.Error()
 	}
-	defer func() { _ = conn.Close() }()
-	deadline, _ := ctx.Deadline()
-	if err := conn.SetDeadline(deadline); err != nil {
+	info, err := conn.do("INFO server")
+	if err != nil {
 		return "unknown: " + err.Error()
 	}
-	if _, err := conn.Write(appendBulks(nil, []byte("INFO"), []byte("server"))); err != nil {
-		return "unknown: " + err.Error()
-	}
-	lines := bufio.NewScanner(conn)
-	for range maxInfoLines {
-		if !lines.Scan() {
-			break
-		}
-		switch v, ok := strings.CutPrefix(lines.Text(), "redis_version:"); {
-		case ok:
-			return "Redis " + v
-		case strings.HasPrefix(lines.Text(), "-"):
-			return "unknown: " + lines.Text()[1:]
+	for line := range strings.Lines(string(info.Text)) {
+		if v, ok := strings.CutPrefix(line, "redis_version:"); ok {
+			return "Redis " + strings.TrimSpace(v)
 		}
 	}
 	return "unknown"
 }
 
-// maxInfoLines is how far into a server's answer its version may stand.
-const maxInfoLines = 20
-
 // Dial implements Driver.
 func (d *Redis) Dial(ctx context.Context, _ int) (Conn, error) {
-	conn, err := dialPipeline(ctx, d.Address, func(r *bufio.Reader) (bool, error) { return readRESP(r, 0) })
+	conn, err := dialPipeline(ctx, d.Address, func(r *bufio.Reader) (bool, error) { return skipReply(r, 0) })
 	if err != nil {
 		return nil, err
 	}
@@ -85,25 +70,30 @@ func (s *redisSlot) appendRequest(out []byte) []byte {
 	op := s.op
 	switch op.Kind {
 	case Get:
-		return appendBulks(out, []byte("GET"), s.keyOf(0))
+		return resp.AppendCommand(out, []byte("GET"), s.keyOf(0))
 	case Incr:
-		return appendBulks(out, []byte("INCR"), s.keyOf(0))
+		return resp.AppendCommand(out, []byte("INCR"), s.keyOf(0))
 	case CheckAndSet:
-		return appendBulks(out, []byte("SET"), s.keyOf(0), op.Value(0), []byte("XX"))
+		return resp.AppendCommand(out, []byte("SET"), s.keyOf(0), op.Value(0), []byte("XX"))
 	case MultiGet:
-		out = appendBulk(appendCount(out, 1+op.N), []byte("MGET"))
+		w := resp.Writer{B: out}
+		w.Array(1 + op.N)
+		w.Text("MGET")
 		for i := range op.N {
-			out = appendBulk(out, s.keyOf(i))
+			w.Bulk(s.keyOf(i))
 		}
-		return out
+		return w.B
 	case MultiPut:
-		out = appendBulk(appendCount(out, 1+2*op.N), []byte("MSET"))
+		w := resp.Writer{B: out}
+		w.Array(1 + 2*op.N)
+		w.Text("MSET")
 		for i := range op.N {
-			out = appendBulk(appendBulk(out, s.keyOf(i)), op.Value(i))
+			w.Bulk(s.keyOf(i))
+			w.Bulk(op.Value(i))
 		}
-		return out
+		return w.B
 	}
-	return appendBulks(out, []byte("SET"), s.keyOf(0), op.Value(0))
+	return resp.AppendCommand(out, []byte("SET"), s.keyOf(0), op.Value(0))
 }
 
 // keyOf is the key of the i-th record, until the next call.
@@ -112,65 +102,31 @@ func (s *redisSlot) keyOf(i int) []byte {
 	return s.key
 }
 
-func appendCount(out []byte, n int) []byte {
-	return append(strconv.AppendInt(append(out, '*'), int64(n), 10), "\r\n"...)
-}
+// maxNesting bounds arrays in arrays.
+const maxNesting = 4
 
-func appendBulk(out, b []byte) []byte {
-	out = append(strconv.AppendInt(append(out, '$'), int64(len(b)), 10), "\r\n"...)
-	return append(append(out, b...), "\r\n"...)
-}
-
-func appendBulks(out []byte, parts ...[]byte) []byte {
-	out = appendCount(out, len(parts))
-	for _, p := range parts {
-		out = appendBulk(out, p)
-	}
-	return out
-}
-
-// maxRESP bounds a string or array of a reply, maxNesting arrays in arrays.
-const (
-	maxRESP    = 64 << 20
-	maxNesting = 4
-)
-
-// readRESP reads one reply. miss: it is null, or an array of nothing but null.
-func readRESP(r *bufio.Reader, depth int) (miss bool, err error) {
-	line, err := r.ReadSlice('\n')
-	if err != nil {
-		return false, err
-	}
-	if len(line) < 3 || line[len(line)-2] != '\r' {
-		return false, fmt.Errorf("redis: bad reply line %q", line)
-	}
-	kind, text := line[0], line[1:len(line)-2]
-	switch kind {
-	case '+', ':':
-		return false, nil
-	case '-':
-		return false, &refusal{text: "redis: " + string(text)}
-	}
-	n, err := strconv.Atoi(string(text))
-	if err != nil || n < -1 || n > maxRESP || depth >= maxNesting {
-		return false, fmt.Errorf("redis: bad reply line %q", line)
-	}
+// skipReply consumes one reply without allocating. miss: it is null, or an array of nothing but
+// null.
+func skipReply(in *bufio.Reader, depth int) (miss bool, err error) {
+	head, err := resp.ReadHead(in)
 	switch {
-	case n == -1:
-		return true, nil
-	case kind == '$':
-		_, err = r.Discard(n + 2)
+	case err != nil:
 		return false, err
-	case kind == '*':
-		miss = true
-		for range n {
-			m, err := readRESP(r, depth+1)
-			if err != nil {
-				return false, err
-			}
-			miss = miss && m
-		}
-		return miss, nil
+	case head.IsString():
+		_, err = in.Discard(head.Len + 2)
+		return false, err
+	case head.IsError():
+		return false, &refusal{text: "redis: " + string(head.Text)}
+	case head.Count() > 0 && depth >= maxNesting:
+		return false, errors.New("redis: the reply is nested too deeply")
 	}
-	return false, fmt.Errorf("redis: bad reply line %q", line)
+	miss = head.IsNull() || head.Kind == '*'
+	for range head.Count() {
+		m, err := skipReply(in, depth+1)
+		if err != nil {
+			return false, err
+		}
+		miss = miss && m
+	}
+	return miss, nil
 }

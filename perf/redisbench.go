@@ -79,22 +79,6 @@ func (s *RedisServer) Close() error {
 	return err
 }
 
-// Fill writes records of 100 bytes.
-func (s *RedisServer) Fill(ctx context.Context, records int) error {
-	const pipeline = 64
-	_, err := s.run(ctx, "-t", "set", "-n", requestCount(2*records, pipeline), "-r", strconv.Itoa(records), "-P", strconv.Itoa(pipeline))
-	return err
-}
-
-// Get measures ops GETs of redis-benchmark, one in flight (`-c 1`), of random records out of so many.
-func (s *RedisServer) Get(ctx context.Context, records, ops int) (BenchmarkLine, error) {
-	return s.run(ctx, "-t", "get", "-c", "1", "-n", strconv.Itoa(ops), "-r", strconv.Itoa(records))
-}
-
-func (s *RedisServer) run(ctx context.Context, args ...string) (BenchmarkLine, error) {
-	return redisBenchmark(ctx, append([]string{"-p", s.port, "-d", "100"}, args...)...)
-}
-
 // requestCount rounds the argument of -n up to whole pipelines. Otherwise redis-benchmark finishes
 // more requests than it expects, and aborts if its progress timer fires after the last reply.
 func requestCount(ops, pipeline int) string {

@@ -40,10 +40,11 @@ func TestRedisServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if err := s.Fill(context.Background(), 200); err != nil {
+	get := RedisLoad{Command: RedisCommands[0], Conns: 1, Pipeline: 1, Records: 200, ValueSize: 100}
+	if err := s.Target().Fill(context.Background(), get); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.Get(context.Background(), 200, 500); err != nil || got.P50 > got.P99 {
+	if got, err := s.Target().Measure(context.Background(), get, 500); err != nil || got.P50 > got.P99 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	r, err := Run(context.Background(), Config{

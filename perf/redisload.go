@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"pegasus/netcore/resp"
 )
 
 // RedisTarget is a server that speaks the Redis protocol, with the processes that do its work.
@@ -105,27 +107,65 @@ func (t RedisTarget) forEachRecord(ctx context.Context, l RedisLoad, template st
 }
 
 // send runs a command once for each number in [from, to).
-func (t RedisTarget) send(ctx context.Context, command string, from, to int) (err error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.Address)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, conn.Close()) }()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
-	in := bufio.NewReader(conn)
-	out, pending := appendBulks(nil, []byte("SELECT"), []byte(strconv.Itoa(t.Database))), 1
+func (t RedisTarget) send(ctx context.Context, command string, from, to int) error {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	conn, err := t.dial(ctx)
+	var lines []string
 	for i := from; i < to && err == nil; i++ {
-		line := strings.ReplaceAll(command, randomNumber, fmt.Sprintf("%012d", i))
-		out = appendBulks(out, bytes.Split([]byte(line), []byte(" "))...)
-		if pending++; pending < fillPipeline && i < to-1 {
-			continue
-		}
-		_, err = conn.Write(out)
-		for out = out[:0]; pending > 0 && err == nil; pending-- {
-			_, err = readRESP(in, 0)
+		lines = append(lines, strings.ReplaceAll(command, randomNumber, fmt.Sprintf("%012d", i)))
+		if len(lines) == fillPipeline || i == to-1 {
+			_, err = conn.do(lines...)
+			lines = lines[:0]
 		}
 	}
 	return err
+}
+
+// commandConn sends commands that are given as words separated by single spaces.
+type commandConn struct {
+	conn net.Conn
+	in   *bufio.Reader
+}
+
+// dial opens a connection that is closed when ctx ends.
+func (t RedisTarget) dial(ctx context.Context) (*commandConn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.Address)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	c := &commandConn{conn, bufio.NewReader(conn)}
+	if t.Database != 0 {
+		_, err = c.do("SELECT " + strconv.Itoa(t.Database))
+	}
+	return c, err
+}
+
+func (c *commandConn) send(lines ...string) error {
+	var out []byte
+	for _, line := range lines {
+		out = resp.AppendCommand(out, bytes.Split([]byte(line), []byte(" "))...)
+	}
+	_, err := c.conn.Write(out)
+	return err
+}
+
+func (c *commandConn) receive() (resp.Reply, error) {
+	reply, err := resp.Read(c.in)
+	if reply.IsError() {
+		err = errors.New("redis: " + string(reply.Text))
+	}
+	return reply, err
+}
+
+// do sends commands as one pipeline, and returns the last reply.
+func (c *commandConn) do(lines ...string) (last resp.Reply, err error) {
+	err = c.send(lines...)
+	for i := 0; i < len(lines) && err == nil; i++ {
+		last, err = c.receive()
+	}
+	return last, err
 }
 
 // expand replaces the placeholders of a template that redis-benchmark does not replace.

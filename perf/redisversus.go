@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,18 +47,15 @@ func StartSyncingRedises(ctx context.Context, dir string) (*RedisServer, error) 
 
 // awaitReplicas returns when all replicas have received a write.
 func (s *RedisServer) awaitReplicas(ctx context.Context) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+s.port)
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	conn, err := s.Target().dial(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }()
-	if _, err := fmt.Fprintf(conn, "SET ready 1\r\nWAIT %d %d\r\n", len(s.replicas), redisStart.Milliseconds()); err != nil {
-		return err
-	}
-	var ok string
-	var have int
-	if _, err := fmt.Fscanf(bufio.NewReader(conn), "%s\n:%d", &ok, &have); err != nil || have < len(s.replicas) {
-		return errors.Join(fmt.Errorf("%d of %d replicas of Redis follow it", have, len(s.replicas)), err)
+	have, err := conn.do("SET ready 1", fmt.Sprintf("WAIT %d %d", len(s.replicas), redisStart.Milliseconds()))
+	if err != nil || int(have.Int()) < len(s.replicas) {
+		return errors.Join(fmt.Errorf("%d of %d replicas of Redis follow it", have.Int(), len(s.replicas)), err)
 	}
 	return nil
 }

@@ -1,10 +1,7 @@
 package perf
 
 import (
-	"bufio"
 	"context"
-	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -27,9 +24,9 @@ const settleTime = 5 * time.Millisecond
 func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers, count int, d time.Duration) (f WakeUpFigures, err error) {
 	ctx, closeAll := context.WithCancel(ctx)
 	defer closeAll()
-	conns := make([]*lineConn, 2+workers)
+	conns := make([]*commandConn, 2+workers)
 	for i := range conns {
-		if conns[i], err = t.dialLines(ctx); err != nil {
+		if conns[i], err = t.dial(ctx); err != nil {
 			return f, err
 		}
 	}
@@ -63,20 +60,20 @@ func (t RedisTarget) MeasureWakeUps(ctx context.Context, workers, count int, d t
 	return f, err
 }
 
-func wakeUp(producer, worker *lineConn, key string) (push, delay time.Duration, err error) {
+func wakeUp(producer, worker *commandConn, key string) (push, delay time.Duration, err error) {
 	if err := worker.send("BLPOP " + key + " 0"); err != nil {
 		return 0, 0, err
 	}
 	var popped time.Time
 	done := make(chan error, 1)
 	go func() {
-		_, err := readRESP(worker.in, 0)
+		_, err := worker.receive()
 		popped = time.Now()
 		done <- err
 	}()
 	time.Sleep(settleTime)
 	start := time.Now()
-	if err := producer.do("RPUSH " + key + " job"); err != nil {
+	if _, err := producer.do("RPUSH " + key + " job"); err != nil {
 		return 0, 0, err
 	}
 	pushed := time.Now()
@@ -94,34 +91,4 @@ func (t RedisTarget) cores(d time.Duration) (float64, error) {
 	time.Sleep(d)
 	after, err := CPUOf(t.Processes)
 	return (after - before).Seconds() / time.Since(start).Seconds(), err
-}
-
-// lineConn sends inline commands.
-type lineConn struct {
-	conn net.Conn
-	in   *bufio.Reader
-}
-
-// dialLines opens a connection that is closed when ctx ends.
-func (t RedisTarget) dialLines(ctx context.Context) (*lineConn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.Address)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	c := &lineConn{conn, bufio.NewReader(conn)}
-	return c, c.do("SELECT " + strconv.Itoa(t.Database))
-}
-
-func (c *lineConn) send(line string) error {
-	_, err := fmt.Fprintf(c.conn, "%s\r\n", line)
-	return err
-}
-
-func (c *lineConn) do(line string) error {
-	if err := c.send(line); err != nil {
-		return err
-	}
-	_, err := readRESP(c.in, 0)
-	return err
 }

@@ -3,4 +3,4 @@ package main
 
 import "pegasus/perf/scenario"
 
-func main() { scenario.Main() }
+func main() { scenario.Program{Name: "pegasus-bench"}.Main() }

@@ -2,10 +2,8 @@ package scenario
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,9 +15,10 @@ import (
 	"pegasus/perf"
 )
 
-// The gate compares two builds: that of a base commit and that of the working tree. Both serve at the same time, each in a
-// cluster of its own, and are put under the same load in turn. The load is made by this program for both; the daemons, and the
-// onebox that writes configurations which they understand, are each build's own.
+// The gate compares two builds: that of a base commit and that of the working tree. Both serve at
+// the same time, each in a cluster of its own, and are put under the same load in turn. The load is
+// made by this program for both; the daemons, and the onebox that writes configurations which they
+// understand, are each build's own.
 
 // gateCase is one load of the fixed set.
 type gateCase struct {
@@ -29,8 +28,8 @@ type gateCase struct {
 	valueLen int
 }
 
-// gateCases cover what users do most: one request at a time, where waking up costs; many, where work does; reads, writes, both,
-// and the operations that read before they write.
+// gateCases cover what users do most: one request at a time, where waking up costs; many, where
+// work does; reads, writes, both, and the operations that read before they write.
 var gateCases = []gateCase{
 	{"get, 1 in flight", "get", 1, 100},
 	{"get, 64 in flight", "get", 64, 100},
@@ -45,14 +44,23 @@ var gateCases = []gateCase{
 	{"scan of rows that are written again and again, 16 in flight", "hot-rows", 16, 100},
 }
 
+// gateCold has 100 MB of files on each server, of which clients read a third from that server.
+var gateCold = gateCase{"get of data 8 times the cache, 64 in flight", "get", 64, 1024}
+
+// gateRecords is the number of records of every load.
+var gateRecords = 100_000
+
 const (
-	gateTable   = "temp"  // every onebox has it
-	gateRecords = 100_000 // of every load
-	// cpuThreshold and wallThreshold are the slow-downs that fail the gate when noise does not explain them. Processor time per
-	// operation is steady; throughput depends on what else the machine does.
+	gateTable = "temp" // every onebox has it
+	// gateCaches are the cache sizes of each side for gateCold.
+	gateCaches = "block_cache = \"4MiB\"\nrow_cache = \"0B\"\n"
+	// Redis loads are pipelined, so that system calls do not hide the cost of a command.
+	gateRedisConns, gateRedisPipeline = 16, 16
+	// cpuThreshold and wallThreshold are the slow-downs that fail the gate when noise does not
+	// explain them. Processor time per operation is steady; throughput depends on what else the
+	// machine does.
 	cpuThreshold  = 0.05
 	wallThreshold = 0.15
-	maxGateRuns   = 1000
 	// gateStart bounds the start of a cluster.
 	gateStart = 90 * time.Second
 )
@@ -60,194 +68,153 @@ const (
 // errSlower is the verdict that fails the gate.
 var errSlower = errors.New("the working tree is slower than the base")
 
-// served is a cluster that a pegasus-onebox runs for the gate.
-type served struct {
-	name  string
-	bin   string // its programs
-	dir   string // its cluster
-	cmd   *exec.Cmd
-	stdin io.Closer
-	metas []string
-	redis []string // the Redis port of each replica server, if they have any
-	watch []perf.Process
+// gateStages gives each load clusters of its own. The contents of memtables after earlier loads
+// differ between the sides, and change the CPU time of a multi_get by up to a third.
+func gateStages(s *session) (stages []stage) {
+	add := func(l load, flags ...string) {
+		stages = append(stages, stage{loads: []load{l}, contenders: []contender{
+			func() []*target {
+				_, _ = fmt.Fprintln(s.stderr, "measuring", l.name)
+				return s.serve("base", s.gateBase, flags)
+			},
+			func() []*target { return s.serve("working tree", s.gateHead, flags) },
+		}})
+	}
+	for _, g := range append(slices.Clip(gateCases), gateCold) {
+		set := func(c *perf.Config) {
+			c.Conns, c.Depth, c.Warmup, c.Seed = 1, g.depth, c.Duration/4, uint64(s.round)
+			c.Work = perf.Workload{Records: uint64(gateRecords), KeySize: 32, ValueSize: g.valueLen, Distribution: perf.Uniform}
+			s.check(c.Work.Preset(g.preset))
+		}
+		add(load{name: g.name, set: set, preload: g != gateCold, measure: func(t *target, c perf.Config) *sample {
+			m := s.perform(c)
+			if m.Failed > 0 {
+				s.check(fmt.Errorf("%s: operations failed on the %s: %v", g.name, t.name, m.Errors))
+			}
+			return m
+		}})
+		if g == gateCold {
+			stages[len(stages)-1].before = func(t *target) { set(&t.config); s.makeCold(t) }
+		}
+	}
+	for _, command := range perf.RedisCommands {
+		l := perf.RedisLoad{Command: command, Conns: gateRedisConns, Pipeline: gateRedisPipeline, Records: gateRecords, ValueSize: 100}
+		add(load{
+			name: fmt.Sprintf("Redis %s, %d in flight", command.Name(), l.Conns*l.Pipeline), preload: true,
+			measure: func(t *target, c perf.Config) *sample { return s.meanOfPorts(t, c, l) },
+		}, "--redis")
+	}
+	return stages
 }
 
-// serve starts a cluster by the programs in a folder. It lives until close, or until this process ends.
-func serve(ctx context.Context, name, bin string, stderr io.Writer, flags ...string) (*served, error) {
+// served is a cluster that the pegasus-onebox of a build runs.
+type served struct {
+	bin, dir string
+	redis    []string // the Redis port of each replica server, if they have any
+}
+
+// serve starts a cluster with the programs in a folder. Older builds must understand every
+// argument.
+func (s *session) serve(name, bin string, flags []string) []*target {
 	const hold = `echo "$PEGASUS_METAS/$PEGASUS_REDIS $PEGASUS_ONEBOX_DIR"; exec cat >/dev/null`
-	cmd := exec.CommandContext(ctx, filepath.Join(bin, "pegasus-onebox"), append(flags, "--bin", bin, "run", "--", "sh", "-c", hold)...)
+	cmd := exec.CommandContext(s.ctx, filepath.Join(bin, "pegasus-onebox"), slices.Concat(flags, []string{"--bin", bin, "run", "--", "sh", "-c", hold})...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.Stderr = stderr
-	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, err
+	cmd.Stderr = s.stderr
+	stdin, errIn := cmd.StdinPipe()
+	stdout, errOut := cmd.StdoutPipe()
+	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
+		s.check(err)
+		return nil
 	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	s := &served{name: name, bin: bin, cmd: cmd, stdin: stdin}
-	timeout := time.AfterFunc(gateStart, func() { _ = cmd.Cancel() })
+	s.onStop(func() error { return errors.Join(stdin.Close(), cmd.Wait()) })
+	defer s.limit(gateStart, ": the cluster of the "+name+" did not start")()
 	line, err := bufio.NewReader(stdout).ReadString('\n')
-	timeout.Stop()
 	metas, dir, ok := strings.Cut(strings.TrimSpace(line), " ")
 	if err != nil || !ok {
-		return nil, errors.Join(fmt.Errorf("the cluster of the %s did not start: %q", name, line), s.close())
+		s.check(fmt.Errorf("the cluster of the %s did not start: %q", name, line))
 	}
 	metas, redis, _ := strings.Cut(metas, "/")
-	s.metas, s.redis, s.dir = strings.Split(metas, ","), strings.Split(redis, ","), dir
-	if s.watch, err = perf.ProcessesOf(dir); err != nil {
-		return nil, errors.Join(err, s.close())
-	}
-	return s, nil
+	t := &target{name: name, served: served{bin, dir, strings.Split(redis, ",")}}
+	t.config = perf.Config{Metas: strings.Split(metas, ","), Table: gateTable, Duration: s.config.Duration, Ops: s.config.Ops}
+	t.config.Processes, err = perf.ProcessesOf(dir)
+	s.check(err)
+	return []*target{t}
 }
 
-func (s *served) close() error { return errors.Join(s.stdin.Close(), s.cmd.Wait()) }
+// makeCold writes the records, compacts them, and restarts the replica servers with small caches.
+func (s *session) makeCold(t *target) {
+	s.preload(t.config)
+	s.compact(t)
+	files, err := filepath.Glob(filepath.Join(t.served.dir, "*", "replica.toml"))
+	s.check(err)
+	for _, file := range files {
+		if text, err := os.ReadFile(file); s.check(err) && s.check(os.WriteFile(file, []byte(withCaches(string(text))), 0o644)) {
+			s.check(child(s.ctx, filepath.Join(t.served.bin, "pegasus-onebox"), nil, nil,
+				"--bin", t.served.bin, "--dir", t.served.dir, "restart", filepath.Base(filepath.Dir(file))))
+		}
+	}
+	t.config.Processes, err = perf.ProcessesOf(t.served.dir)
+	s.check(err)
+}
 
-// runGate measures both builds and fails when that of the working tree is slower.
-func runGate(ctx context.Context, o *options, stdout, stderr io.Writer) (err error) {
-	slower := false
-	t := newTable(stdout)
-	defer func() { err = errors.Join(t.w.Flush(), err) }() // also what came before an error
-	t.row("load", "figure", "base", "working tree", "ratio", "+-", "")
-	for _, c := range slices.Concat(gateCases, []gateCase{gateCold}, redisGateCases()) {
-		if !strings.Contains(c.name, o.gateOnly) {
+// withCaches replaces the caches in a configuration that has a table [store], as every onebox
+// writes one.
+func withCaches(text string) string {
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, "block_cache") || strings.HasPrefix(line, "row_cache") {
 			continue
 		}
-		fmt.Fprintln(stderr, "measuring", c.name)
-		figures, err := measureAfresh(ctx, o, &c, stderr)
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
+		if out.WriteString(line); strings.TrimSpace(line) == "[store]" {
+			out.WriteString(gateCaches)
 		}
-		worse, err := judge(t, c.name, figures)
-		if err != nil {
-			return err
-		}
-		slower = slower || worse
 	}
-	if slower {
-		return errSlower
-	}
-	return nil
+	return out.String()
 }
 
-// judge adds a row per figure of a load, and says whether any is slower.
-func judge(t table, load string, figures []figure) (slower bool, err error) {
-	for _, f := range figures {
-		v, err := perf.Judge(f.base, f.head, f.threshold)
-		if err != nil {
-			return false, fmt.Errorf("%s, %s: %w", load, f.name, err)
-		}
-		word := ""
-		if v.Slower {
-			word, slower = "SLOWER", true
-		}
-		t.row(load, f.name, fmt.Sprintf("%.2f", v.Base), fmt.Sprintf("%.2f", v.Head), fmt.Sprintf("%.3f", v.Ratio), fmt.Sprintf("%.3f", v.Error), word)
+// meanOfPorts returns the mean over the Redis ports of all servers, because the two sides may have
+// the primary of a key on different servers.
+func (s *session) meanOfPorts(t *target, c perf.Config, l perf.RedisLoad) *sample {
+	redis, ports := perf.RedisTarget{Address: t.served.redis[0], Processes: c.Processes}, len(t.served.redis)
+	if c.Preload {
+		s.check(redis.Fill(s.ctx, l))
 	}
-	return slower, nil
+	ops := int(c.Ops) / ports
+	if c.Ops == 0 {
+		ops = max(int(s.calibrate(redis, l, c.Duration/16)*c.Duration.Seconds())/ports, calibrationOps)
+	}
+	mean := &sample{}
+	for _, redis.Address = range t.served.redis {
+		m := s.benchmark(redis, l, ops)
+		mean.ServerUSPerOp += m.ServerUSPerOp / float64(ports)
+		mean.PerSec += m.PerSec / float64(ports)
+	}
+	return mean
 }
 
-// figure is one measure of both sides, less being better, run by run.
-type figure struct {
-	name       string
-	threshold  float64
-	base, head []float64
-}
-
-// measureAfresh measures a load on clusters of its own. What earlier loads leave in memtables
-// differs between the sides, and decides whether the next records are read from there or from
-// files: up to a third of the processor time of a multi_get.
-func measureAfresh(ctx context.Context, o *options, c *gateCase, stderr io.Writer) (_ []figure, err error) {
-	var sides [2]*served
-	var flags []string
-	if _, ok := c.redisCommand(); ok {
-		flags = []string{"--redis"}
-	}
-	for i, side := range []struct{ name, bin string }{{"base", o.gateBase}, {"working tree", o.gateHead}} {
-		if sides[i], err = serve(ctx, side.name, side.bin, stderr, flags...); err != nil {
-			return nil, err
-		}
-		defer func() { err = errors.Join(err, sides[i].close()) }()
-		if *c == gateCold {
-			if err := sides[i].makeCold(ctx, o); err != nil {
-				return nil, err
+// printVerdicts prints two figures for each load, and fails if the working tree is slower in any.
+func (s *session) printVerdicts() {
+	lines := [][]string{{"load", "figure", "base", "working tree", "ratio", "+-", ""}}
+	var verdict error
+	for _, r := range s.results {
+		for _, f := range []struct {
+			name      string
+			of        figure
+			threshold float64
+		}{{"server cpu us/op", serverCPU, cpuThreshold}, {"wall us/op", func(m *sample) float64 { return 1e6 / m.PerSec }, wallThreshold}} {
+			if r == r.baseline {
+				continue
 			}
-		}
-	}
-	return measureCase(ctx, o, c, sides)
-}
-
-func (c *gateCase) workload(o *options) (perf.Workload, error) {
-	w := perf.Workload{Records: o.gateRecords, KeySize: 32, ValueSize: c.valueLen, Distribution: perf.Uniform}
-	err := w.Preset(c.preset)
-	return w, err
-}
-
-func measureCase(ctx context.Context, o *options, c *gateCase, sides [2]*served) ([]figure, error) {
-	figures := []figure{{name: "server cpu us/op", threshold: cpuThreshold}, {name: "wall us/op", threshold: wallThreshold}}
-	for run := range o.gateRuns {
-		for i, s := range sides {
-			cpu, perSec, err := c.measure(ctx, o, s, run)
+			v, err := perf.Judge(r.baseline.values(f.of), r.values(f.of), f.threshold)
+			word := ""
 			if err != nil {
-				return nil, err
+				s.check(fmt.Errorf("%s, %s: %w", r.load.name, f.name, err))
+			} else if v.Slower {
+				word, verdict = "SLOWER", errSlower
 			}
-			for k, value := range []float64{cpu, 1e6 / perSec} {
-				into := &figures[k].base
-				if i == 1 {
-					into = &figures[k].head
-				}
-				*into = append(*into, value)
-			}
+			lines = append(lines, []string{r.load.name, f.name, number(2, v.Base), number(2, v.Head), number(3, v.Ratio), number(3, v.Error), word})
 		}
 	}
-	return figures, nil
-}
-
-// measure returns the server CPU per operation, in microseconds, and the rate of one run.
-func (c *gateCase) measure(ctx context.Context, o *options, s *served, run int) (cpu, perSec float64, err error) {
-	if command, ok := c.redisCommand(); ok {
-		f, err := c.measureRedis(ctx, o, s, command, run == 0)
-		return f.ServerUSPerOp, f.PerSec, err
-	}
-	w, err := c.workload(o)
-	if err != nil {
-		return 0, 0, err
-	}
-	r, err := perf.Run(ctx, perf.Config{
-		Metas: s.metas, Table: gateTable, Conns: 1, Depth: c.depth, Work: w, Preload: run == 0 && *c != gateCold, Warmup: o.config.Duration / 4,
-		Duration: o.config.Duration, Ops: o.config.Ops, Processes: s.watch, Seed: uint64(run),
-	})
-	if err != nil {
-		return 0, 0, err
-	}
-	if r.Failed > 0 {
-		return 0, 0, fmt.Errorf("operations failed on the %s: %v", s.name, r.Errors)
-	}
-	return r.ServerUSPerOp, r.PerSec, nil
-}
-
-// checkGate says what is wrong with the options of the gate.
-func (o *options) checkGate() error {
-	if o.gateBase != "" && (o.gateRuns < perf.MinRuns || o.gateRuns > maxGateRuns) {
-		return fmt.Errorf("%d runs: want %d to %d", o.gateRuns, perf.MinRuns, maxGateRuns)
-	}
-	if (o.gateBase == "") != (o.gateHead == "") {
-		return errors.New("--gate-base and --gate-head belong together")
-	}
-	for _, bin := range []*string{&o.gateBase, &o.gateHead} {
-		if *bin == "" {
-			continue
-		}
-		if _, err := os.Stat(filepath.Join(*bin, "pegasus-onebox")); err != nil {
-			return err
-		}
-		var err error
-		if *bin, err = filepath.Abs(*bin); err != nil { // programs are started in folders of their own
-			return err
-		}
-	}
-	return nil
+	s.printTable(lines)
+	s.check(verdict)
 }

@@ -3,8 +3,7 @@ package scenario
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,10 +13,12 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
+	"pegasus/perf"
 )
 
-// Two clusters of the same build are started, measured in turn and stopped; the verdict says nothing at this length.
-// The clusters have short leases: with long ones, the restarts of makeCold take minutes.
+// Two clusters of the same build are started, measured in turn and stopped; the verdict says
+// nothing at this length. The clusters have short leases: with long ones, the restarts of makeCold
+// take minutes.
 func TestGateMeasuresBothSides(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
@@ -27,94 +28,76 @@ func TestGateMeasuresBothSides(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var err error
-	ctx := t.Context()
-	var sides [2]*served
-	for i, name := range []string{"base", "head"} {
-		var stderr bytes.Buffer
-		if sides[i], err = serve(ctx, name, bin, &stderr, "--redis"); err != nil {
-			t.Fatalf("%v\n%s", err, &stderr)
-		}
-		defer func() {
-			if err := sides[i].close(); err != nil {
-				t.Errorf("%v\n%s", err, &stderr)
-			}
-		}()
-	}
-	o := options{gateRuns: 2, gateRecords: 500}
-	o.config.Ops = testOps
-	figures, err := measureCase(ctx, &o, &gateCase{"set", "put", 8, 100}, sides)
-	if err != nil {
-		t.Fatal(err)
-	}
+	gateRecords = 500
+	s := testSession(t, &options{row: &scenario{}, rounds: 2, gateBase: bin, gateHead: bin, config: perf.Config{Ops: testOps}})
+	stages := gateStages(s)
+	set, cold, redis := stages[3], stages[len(gateCases)], stages[len(gateCases)+2]
+	// One pair of clusters, with Redis ports, serves all three.
+	set.contenders = redis.contenders
 	t.Run("redis", func(t *testing.T) {
 		testenv.Program(t, "redis-benchmark")
-		more, err := measureCase(ctx, &o, &redisGateCases()[1], sides)
-		if err != nil {
-			t.Fatal(err)
-		}
-		figures = append(figures, more...)
+		set.loads = append(set.loads, redis.loads...)
 	})
-	for _, f := range figures {
-		if len(f.base) != 2 || len(f.head) != 2 {
-			t.Errorf("%s: %v and %v", f.name, f.base, f.head)
-		}
-		for _, v := range append(f.base, f.head...) {
-			if v <= 0 {
-				t.Errorf("%s: %v", f.name, v)
+	set.script = func(side *target) {
+		before := side.config.Processes
+		cold.before(side)
+		for _, p := range side.config.Processes {
+			text, err := os.ReadFile(filepath.Join(side.served.dir, p.Name, "replica.toml"))
+			if strings.HasPrefix(p.Name, "replica") && (err != nil || !strings.Contains(string(text), gateCaches) || slices.Contains(before, p)) {
+				t.Errorf("%s runs as before (%v)", p.Name, err)
 			}
 		}
 	}
-	before := sides[0].watch
-	if err := sides[0].makeCold(ctx, &o); err != nil {
-		t.Fatal(err)
+	if s.runStage(set); !s.ok() || len(s.results) != 2*len(set.loads) {
+		t.Fatalf("%d results: %v\n%s", len(s.results), context.Cause(s.ctx), s.stderr)
 	}
-	for _, p := range sides[0].watch {
-		text, err := os.ReadFile(filepath.Join(sides[0].dir, p.Name, "replica.toml"))
-		if strings.HasPrefix(p.Name, "replica") && (err != nil || !strings.Contains(string(text), gateCaches) || slices.Contains(before, p)) {
-			t.Errorf("%s runs as before (%v)", p.Name, err)
+	for _, r := range s.results {
+		if cpu, rates := r.values(serverCPU), r.values(perSec); len(cpu) != 2 || slices.Min(cpu) <= 0 || slices.Min(rates) <= 0 {
+			t.Errorf("%s, %s: %v and %v", r.load.name, r.target.name, cpu, rates)
 		}
 	}
 }
 
-// Processor time that is 8 % worse in every pair fails the gate, however busy the machine was from pair to pair; time that is 8 % worse
-// does not, nor does processor time that is worse by what pairs differ.
+// Processor time that is 8 % worse in every pair fails the gate, however busy the machine was from
+// pair to pair; time that is 8 % worse does not, nor does processor time that is worse by what
+// pairs differ.
 func TestGateJudges(t *testing.T) {
 	busy := []float64{1, 1.3, 2, 1.1, 1.6, 1, 1.2}
-	side := func(factor float64, noise ...float64) (out []float64) {
+	side := func(cpu, wall float64, noise ...float64) *result {
+		r := &result{load: &load{name: "get"}}
 		for i, b := range busy {
-			v := 10 * b * factor
+			m := &sample{Report: perf.Report{ServerUSPerOp: 10 * b * cpu, PerSec: 1e5 / b / wall}}
 			if len(noise) > 0 {
-				v *= noise[i%len(noise)]
+				m.ServerUSPerOp *= noise[i%len(noise)]
 			}
-			out = append(out, v)
+			r.rounds = append(r.rounds, m)
 		}
-		return out
+		return r
+	}
+	judge := func(base, head *result) (string, error) {
+		s := testSession(t, &options{})
+		base.baseline, head.baseline, s.results = base, base, []*result{base, head}
+		s.printVerdicts()
+		return fmt.Sprint(s.stdout), context.Cause(s.ctx)
 	}
 	for _, c := range []struct {
-		name       string
-		threshold  float64
-		base, head []float64
-		slower     bool
+		name string
+		head *result
+		want error
 	}{
-		{"cpu, the same", cpuThreshold, side(1), side(1), false},
-		{"cpu, worse", cpuThreshold, side(1), side(1.08), true},
-		{"cpu, better", cpuThreshold, side(1), side(0.9), false},
-		{"cpu, noise", cpuThreshold, side(1), side(1.06, 0.7, 1.4, 1, 1.3), false},
-		{"wall, little worse", wallThreshold, side(1), side(1.08), false},
-		{"wall, worse", wallThreshold, side(1), side(1.2), true},
+		{"the same", side(1, 1), nil},
+		{"cpu, worse", side(1.08, 1), errSlower},
+		{"cpu, better", side(0.9, 1), nil},
+		{"cpu, noise", side(1.06, 1, 0.7, 1.4, 1, 1.3), nil},
+		{"wall, little worse", side(1, 1.08), nil},
+		{"wall, worse", side(1, 1.2), errSlower},
 	} {
-		var out bytes.Buffer
-		rows := newTable(&out)
-		slower, err := judge(rows, "get", []figure{{name: c.name, threshold: c.threshold, base: c.base, head: c.head}})
-		if err := errors.Join(err, rows.w.Flush()); err != nil {
-			t.Fatal(err)
-		}
-		if slower != c.slower || strings.Contains(out.String(), "SLOWER") != c.slower {
-			t.Errorf("%s: slower %v, want %v: %s", c.name, slower, c.slower, &out)
+		if out, err := judge(side(1, 1), c.head); err != c.want || strings.Contains(out, "SLOWER") != (err != nil) {
+			t.Errorf("%s: %v, want %v: %s", c.name, err, c.want, out)
 		}
 	}
-	if _, err := judge(newTable(io.Discard), "get", []figure{{name: "few runs", base: busy[:3], head: busy[:3]}}); err == nil {
+	busy = busy[:3]
+	if _, err := judge(side(1, 1), side(1, 1)); err == nil {
 		t.Error("a verdict from three runs")
 	}
 }

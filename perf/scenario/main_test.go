@@ -16,10 +16,15 @@ import (
 	"pegasus/perf"
 )
 
+var (
+	bench = Program{Name: "pegasus-bench"}
+	run   = bench.run
+)
+
 // TestMain lets this program stand in for pegasus-bench when a scenario starts it once more.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == "--full-scan" || os.Args[1] == "--burn") {
-		Main()
+		bench.Main()
 		return
 	}
 	os.Exit(m.Run())

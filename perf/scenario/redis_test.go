@@ -14,13 +14,12 @@ import (
 func TestRedisScenario(t *testing.T) {
 	testenv.Program(t, "redis-benchmark")
 	t.Parallel()
-	redisRounds = 1
 	servers := 5
 	if _, err := exec.LookPath("kvrocks"); err == nil {
 		servers++
 	}
 	out := runScenario(t, runs{testOps: 2 * len(perf.RedisCommands) * servers},
-		"--redis", "--conns", "32", "--depth", "4", "--records", "1000")
+		"--redis", "--conns", "32", "--depth", "4", "--records", "1000", "--rounds", "1")
 	if !regexp.MustCompile(`(?m)^ *Pegasus, 3 synced copies( +-?[0-9.]+){4} *$`).MatchString(out) {
 		t.Errorf("no wake-up figures in\n%s", out)
 	}

@@ -7,133 +7,111 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
-	"os/exec"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"pegasus/clientlib"
-	"pegasus/conf/onebox"
 	"pegasus/perf"
 )
 
-// The scenario of scans asks what a full scan of a table does to the latency of gets beside it. Three phases take turns: gets
-// alone; gets beside a scan; gets beside a process that only uses the processor as the client of that scan does, for on a
-// machine that has clients and servers some of the harm is the client's. The clients are processes of their own: within this
-// one they would get in the way of its measuring.
+// The scans scenario measures the effect of a full scan on the latency of gets. Three phases take
+// turns: gets alone, beside a scan, and beside a process that only uses the CPU as the scan's
+// client does, because on a shared machine some of the harm is the client's. Both are child
+// processes, so that they do not disturb this one.
 
-// A round during which other processes used more than quietShare percent of the processors does not count, and another one is
-// made, up to maxScanRounds in all: tail latencies show everything that a machine does besides.
+// quietShare is the percentage of the processors that other processes may use in a round that
+// counts. Tail latencies show everything else that a machine does.
 var quietShare = 5.0
 
 const (
 	scanRounds    = 7
 	maxScanRounds = 40
-	// scanPeakShare is where the search for the rate of gets begins, as a share of the throughput without a rate. It is halved until
-	// gets leave scanFree of the processors, for what is measured is how gets and scan share a server, not what happens
-	// beyond the limits of a machine.
+	// The search for the rate of gets begins at scanPeakShare of the peak, and halves it until
+	// scanFree of the processors are idle: the subject is not the limit of the machine.
 	scanPeakShare = 0.2
 	scanFree      = 0.5
 	minScanRate   = 500.0
 )
 
-// runScans measures and prints every phase, then medians.
-func runScans(ctx context.Context, o *options, cluster *onebox.Cluster, stdout io.Writer) error {
-	c, err := o.onBenchTable(ctx, cluster)
-	if err != nil {
-		return err
-	}
-	c.Preload = true
-	c.Work.Mix = perf.Mix{perf.Get: 1}
-	if err := chooseRate(ctx, &c); err != nil {
-		return err
-	}
-	t := newTable(stdout)
-	t.row("gets", "ops/s", "p50 us", "p99 us", "p99.9 us", "processors %", "others %", "servers us/op", "rows scanned/s", "scan's client %")
-	idle, err := scanProcess(ctx, &c, io.Discard, "--duration", c.Duration.String(), "--ops", fmt.Sprint(c.Ops))
-	if err != nil {
-		return err
-	}
-	t.row("none", 0, "", "", "", "", "", "", fmt.Sprintf("%.0f", idle.perSecond()), fmt.Sprintf("%.1f", idle.load()))
-	p99 := make([][]float64, len(scanPhases))
-	var scan scanReport
-	for round := 0; round < maxScanRounds && len(p99[0]) < scanRounds; round++ {
-		var tails [len(scanPhases)]float64
-		quiet := true
-		for i, phase := range scanPhases {
-			m := startMeter()
-			r, err := beside(ctx, &c, i, &scan)
-			if err != nil {
-				return err
-			}
-			ours, others := m.shares(r)
-			quiet = quiet && others <= quietShare
-			row := []any{phase, fmt.Sprintf("%.0f", r.PerSec), us(r.All.P50), us(r.All.P99), us(r.All.P999),
-				fmt.Sprintf("%.0f", ours), fmt.Sprintf("%.0f", others), fmt.Sprintf("%.1f", r.ServerUSPerOp)}
-			if i == 1 {
-				row = append(row, fmt.Sprintf("%.0f", scan.perSecond()), fmt.Sprintf("%.1f", scan.load()))
-			}
-			t.row(row...)
-			tails[i] = float64(r.All.P99)
-		}
-		if quiet {
-			for i := range tails {
-				p99[i] = append(p99[i], tails[i])
-			}
-		}
-	}
-	if err := t.w.Flush(); err != nil {
-		return err
-	}
-	if len(p99[0]) < scanRounds {
-		_, err := fmt.Fprintf(stdout, "no conclusion: only %d of %d rounds were quiet\n", len(p99[0]), maxScanRounds)
-		return err
-	}
-	for i, phase := range scanPhases[1:] {
-		v, err := perf.Judge(p99[0], p99[i+1], 0.25)
-		if err != nil {
-			return err
-		}
-		_, _ = fmt.Fprintf(stdout, "p99 %s: %.0f us, alone: %.0f us; the median of the pairs' ratios is %.2f, +-%.2f\n",
-			phase, v.Head/1e3, v.Base/1e3, v.Ratio, v.Error)
-	}
-	return nil
-}
-
 var scanPhases = [...]string{"alone", "beside a scan", "beside its client"}
 
-// beside measures gets in one of the phases. The other process begins before and ends afterwards: starting a program disturbs
-// more than anything that is measured here. A scan leaves what it did in scan, which its successor of the next phase imitates.
-func beside(ctx context.Context, c *perf.Config, phase int, scan *scanReport) (*perf.Report, error) {
-	if phase == 0 {
-		return perf.Run(ctx, *c)
+func (s *session) scans(t *target) {
+	s.chooseRate(&t.config)
+	var scan scanReport
+	s.check(scan.run(s.ctx, t.config, io.Discard, "--duration", s.config.Duration.String(), "--ops", fmt.Sprint(s.config.Ops)))
+	s.record(t, "none", &sample{extra: scan.values()})
+	others := [len(scanPhases)]func(context.Context, io.Writer) error{
+		1: func(ctx context.Context, out io.Writer) error {
+			return scan.run(ctx, t.config, out, "--duration", "1h")
+		},
+		2: func(ctx context.Context, out io.Writer) error {
+			return child(ctx, self(), out, nil, "--burn", scan.bursts().String(), "--duration", "1h")
+		},
 	}
-	other, end := context.WithCancel(ctx)
-	defer end()
-	ended, working := make(chan error, 1), make(outputSignal, 1)
-	go func() {
-		if phase == 1 {
-			var err error
-			*scan, err = scanProcess(other, c, working, "--duration", "1h")
-			ended <- err
+	var tails [len(scanPhases)][]float64
+	for round := 0; round < maxScanRounds && len(tails[0]) < scanRounds; round++ {
+		with, quiet := tails, true
+		for i, phase := range scanPhases {
+			m := s.measure(t, load{name: phase, measure: func(_ *target, c perf.Config) *sample {
+				m := metered(func() *sample { return s.performBeside(c, others[i]) })
+				if i == 1 {
+					maps.Copy(m.extra, scan.values())
+				}
+				return m
+			}})
+			with[i], quiet = append(with[i], p99(m)), quiet && m.extra[othersShare] <= quietShare
+		}
+		if quiet {
+			tails = with
+		}
+	}
+	for i, phase := range scanPhases[1:] {
+		v, err := perf.Judge(tails[0], tails[i+1], 0.25)
+		if err != nil {
+			s.printf("no conclusion: only %d of %d rounds were quiet", len(tails[0]), maxScanRounds)
 			return
 		}
-		ended <- child(other, working, "--burn", scan.bursts().String(), "--duration", "1h")
-	}()
-	// A process that is ended while it starts up has disturbed nothing and reports nothing.
+		s.printf("p99 %s: %.0f us, alone: %.0f us; the median of the pairs' ratios is %.2f, +-%.2f", phase, v.Head, v.Base, v.Ratio, v.Error)
+	}
+}
+
+// chooseRate writes the records and finds the rate of gets, unless it is given.
+func (s *session) chooseRate(c *perf.Config) {
+	c.Work.Mix = perf.Mix{perf.Get: 1}
+	closed := *c
+	closed.Preload, closed.Rate = true, 0
+	peak := s.perform(closed)
+	if c.Warmup = min(c.Warmup, time.Second); c.Rate > 0 {
+		return
+	}
+	c.Rate = scanPeakShare * peak.PerSec
+	for c.Rate > minScanRate && busy(s.perform(*c)) > 100*(1-scanFree) {
+		c.Rate /= 2
+	}
+}
+
+// performBeside measures c while another process runs, unless other is nil. That process begins
+// earlier and ends later, because starting a program disturbs more than anything measured here.
+func (s *session) performBeside(c perf.Config, other func(context.Context, io.Writer) error) *sample {
+	if other == nil {
+		return s.perform(c)
+	}
+	ctx, end := context.WithCancel(s.ctx)
+	ended, working := make(chan error, 1), make(outputSignal, 1)
+	go func() { ended <- other(ctx, working) }()
 	select {
 	case <-working:
+		defer func() { s.check(<-ended) }()
 	case err := <-ended:
-		return nil, errors.Join(errors.New("the other process ended before the measurement"), err)
+		s.check(errors.Join(errors.New("the other process ended before the measurement"), err))
 	}
-	// The warm-up of the run is for the other process too. Should it fail, the run is over when that is noticed.
-	r, err := perf.Run(ctx, *c)
-	end()
-	return r, errors.Join(err, <-ended)
+	defer end()
+	return s.perform(c)
 }
 
 // outputSignal receives a value when a child process writes. A child prints an empty line once it
@@ -148,37 +126,33 @@ func (s outputSignal) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func us(d time.Duration) string { return fmt.Sprintf("%.0f", float64(d)/float64(time.Microsecond)) }
+// The columns that metered fills, in percent of all processors.
+const (
+	ourShare    = "processors %"
+	othersShare = "others %"
+)
 
-// machineMeter tells who used the processors during a phase.
-type machineMeter struct {
-	began    time.Time
-	busy     time.Duration // of all processors since the machine started
-	children time.Duration // of processes that this one waited for
+// metered adds to a measurement the CPU use of this program, its servers and its children, and that
+// of all other processes. The warm-up is assumed to use as much as the measured phase.
+func metered(measure func() *sample) *sample {
+	began, machine, children := time.Now(), machineBusy(), usedBy(unix.RUSAGE_CHILDREN)
+	m := measure()
+	percent := time.Since(began).Seconds() * float64(runtime.NumCPU()) / 100
+	m.extra[ourShare] = busy(m) + (usedBy(unix.RUSAGE_CHILDREN)-children).Seconds()/percent
+	m.extra[othersShare] = max(0, (machineBusy()-machine).Seconds()/percent-m.extra[ourShare])
+	return m
 }
 
-func startMeter() machineMeter {
-	return machineMeter{began: time.Now(), busy: machineBusy(), children: usedBy(unix.RUSAGE_CHILDREN)}
-}
-
-// shares are what this program, its servers and its children used, and what others did, in percent of all processors. The
-// servers' part is of the measured time only, so that of the others is a little too large.
-func (m machineMeter) shares(r *perf.Report) (ours, others float64) {
-	all := time.Since(m.began).Seconds() * float64(runtime.NumCPU()) / 100
-	own := (usedBy(unix.RUSAGE_CHILDREN) - m.children).Seconds()
-	used := r.Client.CPU.Total()
-	for i := range r.Processes {
-		used += r.Processes[i].CPU.Total()
-	}
-	// What is used while a phase warms up is like what is used while it is measured.
-	own += used.Seconds() / r.Elapsed.Seconds() * time.Since(m.began).Seconds()
-	return own / all, max(0, (machineBusy()-m.busy).Seconds()-own) / all
+// busy is the percentage of all processors that the servers and the measuring client used.
+func busy(m *sample) float64 {
+	return 100 * (cores(serverCPU)(m) + cores(clientCPU)(m)) / float64(runtime.NumCPU())
 }
 
 // userHZ is the unit of /proc/stat on every Linux that Go runs on.
 const userHZ = 100
 
-// machineBusy is what all processors have worked since the machine started; 0 where that cannot be told.
+// machineBusy is what all processors have worked since the machine started; 0 where that cannot be
+// told.
 func machineBusy() time.Duration {
 	raw, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -191,39 +165,6 @@ func machineBusy() time.Duration {
 	return time.Duration(user+nice+system+irq+softirq) * time.Second / userHZ
 }
 
-// busy is the share of this machine's processors, in percent, that servers and the client that measures used.
-func busy(r *perf.Report) float64 {
-	total := r.Client.CPU.Total()
-	for i := range r.Processes {
-		total += r.Processes[i].CPU.Total()
-	}
-	return 100 * total.Seconds() / r.Elapsed.Seconds() / float64(runtime.NumCPU())
-}
-
-// chooseRate loads the records and finds the rate of gets, unless it is given.
-func chooseRate(ctx context.Context, c *perf.Config) error {
-	given := c.Rate
-	c.Rate = 0
-	peak, err := perf.Run(ctx, *c)
-	if err != nil {
-		return err
-	}
-	c.Preload, c.Warmup = false, min(c.Warmup, time.Second)
-	if c.Rate = given; given > 0 {
-		return nil
-	}
-	for c.Rate = scanPeakShare * peak.PerSec; c.Rate > minScanRate; c.Rate /= 2 {
-		r, err := perf.Run(ctx, *c)
-		if err != nil {
-			return err
-		}
-		if busy(r) <= 100*(1-scanFree) {
-			break
-		}
-	}
-	return nil
-}
-
 // scanReport is what the process of a scan prints.
 type scanReport struct {
 	Rows    int64         `json:"rows"`
@@ -232,86 +173,58 @@ type scanReport struct {
 	CPU     time.Duration `json:"cpu_ns"` // of the client
 }
 
-func (r scanReport) perSecond() float64 { return float64(r.Rows) / r.Took.Seconds() }
-
-// load is the client's share of a processor in percent.
-func (r scanReport) load() float64 { return 100 * r.CPU.Seconds() / r.Took.Seconds() }
+func (r *scanReport) values() values {
+	return values{"rows scanned/s": float64(r.Rows) / r.Took.Seconds(), "scan's client %": 100 * r.CPU.Seconds() / r.Took.Seconds()}
+}
 
 // bursts uses as much of a processor as the client did: one burst per batch.
-func (r scanReport) bursts() *bursts {
+func (r *scanReport) bursts() *bursts {
 	return &bursts{
 		perSecond: max(1, int(float64(r.Batches)/r.Took.Seconds())),
 		each:      time.Duration(max(1, r.CPU.Microseconds()/max(1, r.Batches))) * time.Microsecond,
 	}
 }
 
-// scanProcess scans the table in a process of its own, until the flags in bound or ctx end it.
-// Its output is also written to watcher.
-func scanProcess(ctx context.Context, c *perf.Config, watcher io.Writer, bound ...string) (r scanReport, err error) {
+// run scans the table in a child process, until the flags in bound or ctx end it. The output is
+// also written to watcher.
+func (r *scanReport) run(ctx context.Context, c perf.Config, watcher io.Writer, bound ...string) error {
 	args := append([]string{"--full-scan", "--metas", strings.Join(c.Metas, ","), "--table", c.Table}, bound...)
 	var out bytes.Buffer
-	if err := child(ctx, io.MultiWriter(&out, watcher), args...); err != nil {
-		return r, err
-	}
-	return r, json.Unmarshal(out.Bytes(), &r)
-}
-
-// child runs this program once more, until ctx ends at the latest.
-func child(ctx context.Context, stdout io.Writer, args ...string) error {
-	self, err := os.Executable()
-	if err != nil {
+	if err := child(ctx, self(), io.MultiWriter(&out, watcher), nil, args...); err != nil {
 		return err
 	}
-	return childOf(ctx, self, stdout, args...)
+	return json.Unmarshal(out.Bytes(), r)
 }
 
-// childOf runs a program likewise.
-func childOf(ctx context.Context, program string, stdout io.Writer, args ...string) error {
-	var failure bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdout, cmd.Stderr = stdout, &failure
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	ended := false
-	cmd.Cancel = func() error { ended = true; return cmd.Process.Signal(syscall.SIGTERM) }
-	// The parent of a process is a thread, as far as the signal at its death is concerned.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	if err := cmd.Run(); err != nil && !(ended && errors.Is(err, context.Canceled)) {
-		return fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, &failure)
-	}
-	return nil
-}
-
-// scanForDuration is what the process of a scan does.
-func scanForDuration(ctx context.Context, o *options, stdout io.Writer) error {
-	client, err := clientlib.Dial(clientlib.Options{Metas: o.config.Metas})
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	t, err := client.OpenTable(ctx, o.config.Table)
-	if err != nil {
-		return err
-	}
-	var r scanReport
-	before, begin := usedBy(unix.RUSAGE_SELF), time.Now()
-	if o.config.Ops == 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.config.Duration)
-		defer cancel()
-	}
-	for pass := 0; ctx.Err() == nil && (o.config.Ops == 0 || r.Batches < o.config.Ops); pass++ {
-		if pass == 1 {
-			_, _ = fmt.Fprintln(stdout) // see outputSignal
+// scanRepeatedly is the child process of a scan.
+func (s *session) scanRepeatedly() {
+	s.withTable(&target{config: s.config}, func(t *clientlib.Table) error {
+		var r scanReport
+		ctx, before, begin := s.ctx, usedBy(unix.RUSAGE_SELF), time.Now()
+		if s.config.Ops == 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, s.config.Duration)
+			defer cancel()
 		}
-		rows, batches, err := perf.FullScan(ctx, t)
-		r.Rows, r.Batches = r.Rows+rows, r.Batches+batches
-		if err != nil && ctx.Err() == nil {
-			return err
+		for pass := 0; ctx.Err() == nil && (s.config.Ops == 0 || r.Batches < s.config.Ops); pass++ {
+			if pass == 1 {
+				s.printf("") // see outputSignal
+			}
+			rows, batches, err := perf.FullScan(ctx, t)
+			r.Rows, r.Batches = r.Rows+rows, r.Batches+batches
+			if err != nil && ctx.Err() == nil {
+				return err
+			}
 		}
-	}
-	r.Took, r.CPU = time.Since(begin), usedBy(unix.RUSAGE_SELF)-before
-	return json.NewEncoder(stdout).Encode(r)
+		r.Took, r.CPU = time.Since(begin), usedBy(unix.RUSAGE_SELF)-before
+		return json.NewEncoder(s.stdout).Encode(r)
+	})
+}
+
+// burnCPU is the child process that imitates the client of a scan.
+func (s *session) burnCPU() {
+	s.printf("") // see outputSignal
+	s.burn.run(s.ctx, s.config.Duration)
 }
 
 // usedBy is the processor time of this process or of its children.
@@ -344,7 +257,8 @@ func (b *bursts) Set(text string) error {
 
 // run makes the bursts for so long, or until ctx ends.
 func (b *bursts) run(ctx context.Context, d time.Duration) {
-	// Timers of the runtime are late by up to a millisecond; a thread that sleeps in the kernel is not.
+	// Timers of the runtime are late by up to a millisecond; a thread that sleeps in the kernel is
+	// not.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	period := time.Second / time.Duration(b.perSecond)

@@ -54,6 +54,14 @@ func scenarioOutput(t *testing.T, args ...string) (out, progress string) {
 	return stdout.String(), stderr.String()
 }
 
+// wantRows checks how many whole lines of the output match a pattern.
+func wantRows(t *testing.T, out, pattern string, want int) {
+	t.Helper()
+	if n := len(regexp.MustCompile(`(?m)^ *`+pattern+` *$`).FindAllString(out, -1)); n != want {
+		t.Errorf("%d rows like %s, want %d", n, pattern, want)
+	}
+}
+
 type outcome struct{ succeeded, failed int }
 
 // outcomes returns the counts that each measurement printed as progress.
@@ -67,8 +75,8 @@ func outcomes(progress string) (all []outcome) {
 	return all
 }
 
-// The scenario is small, but what it measures happens: a node is wiped and gets everything again, and no operation fails once it
-// is there. It needs a fail-over, so its cluster has short leases.
+// The scenario is small, but what it measures happens: a node is wiped and gets everything again,
+// and no operation fails once it is there. It needs a fail-over, so its cluster has short leases.
 func TestLearnScenario(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
@@ -107,7 +115,7 @@ func TestScenarioArguments(t *testing.T) {
 		{"--learn", "--groups"}, {"--learn", "--size", "0"}, {"--size", "x"}, {"--size", "5"}, {"--scale", "8,x"}, {"--scale", "0"}, {"--scans", "--json"},
 		{"--tails", "--profile", "x"}, {"--tails", "--block-cache", "1KiB"}, {"--tails", "--block-cache", "8"}, {"--block-cache", "8MiB"}, {"--peak", "--shards", "2"},
 		{"--shards", "2"}, {"--suite", "x", "--workload", "get"}, {"--suite", "x", "--rate", "5"}, {"--gate-runs", "7"}, {"--peak", "--store", "redis"},
-		{"--steady"}, {"--learn", "--steady"},
+		{"--cold", "4,0"}, {"--steady"}, {"--learn", "--steady"},
 	} {
 		var out bytes.Buffer
 		if err := run(context.Background(), args, &out, &out); err == nil {
@@ -116,15 +124,15 @@ func TestScenarioArguments(t *testing.T) {
 	}
 }
 
-// Every workload runs against real servers without a failure and finds what it asks for, the report is written, and a scan sees
-// the whole table.
+// Every workload runs against real servers without a failure and finds what it asks for, the report
+// is written, and a scan sees the whole table.
 func TestSuiteScenario(t *testing.T) {
 	t.Parallel()
-	suiteDepths, suiteLoads, suiteSizes, suitePartitions = []int{1, suiteDepth}, []float64{0.5}, []int{16, 65536}, []int32{2, 4}
+	suiteDepths, suiteLoads, suiteSizes, suitePartitions = []int{1, suiteDepth}, []float64{0.5}, []int{16, 65536}, []int{2, 4}
 	dir := t.TempDir()
-	const partitionReports, partitionRounds = 2 * 2, 3
+	const partitionReports = 2 * 2
 	others := 2*3 + 2*3 + len(suiteMixes) + 1
-	runScenario(t, runs{testOps: others + partitionReports*partitionRounds},
+	runScenario(t, runs{testOps: others + partitionReports*suitePartitionRounds},
 		"--suite", dir, "--records", "200", "--conns", "1", "--block-cache", "1MiB")
 	raw, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {
@@ -172,9 +180,7 @@ func TestTailsScenario(t *testing.T) {
 	tailPutCount = 400 // the rounds together overflow every memtable
 	out := runScenario(t, runs{testOps: 1 + tailRounds, 400: 1 + tailRounds},
 		"--tails", "--records", "3000", "--value-size", "5000", "--block-cache", "1MiB", "--depth", "8")
-	if n := len(regexp.MustCompile(`(?m)^ *open( +[0-9.]+){13}$`).FindAllString(out, -1)); n != tailRounds {
-		t.Errorf("%d rounds, want %d", n, tailRounds)
-	}
+	wantRows(t, out, `open( +[0-9.]+){13}`, tailRounds)
 	m := regexp.MustCompile(`(?m)^ *open( +[0-9.]+){8} +([1-9]\d*) `).FindString(out)
 	if m == "" || !strings.Contains(out, "p99.9 is ") {
 		t.Errorf("nothing was flushed, or no conclusion")
@@ -194,68 +200,64 @@ func TestColdScenario(t *testing.T) {
 	want := runs{testOps: 7 + len(storageDepths) + 2*hotRounds, records / coldSortKeys: 1, records / coldBatch: 1}
 	out := runScenario(t, want, "--cold", "2", "--records", strconv.Itoa(records))
 	for row, want := range map[string]int{
-		`(?m)^ +cached +2 +get +64( +[0-9.]+){5}$`:                       1,
-		`(?m)^ +compacted +2 +(get|multi_get of 10|incr) +64( +[0-9.]+)`: 3,
-		`(?m)^ +compacted +2 +full scan, per record +1( +[0-9.]+){5}$`:   1,
-		`(?m)^ +compacted +2 +the same by a thread in C\+\+ +1 +[0-9.]+`: 1,
-		`(?m)^ +on storage +2 +get +\d+( +[0-9.]+){4} +[1-9]\d*$`:        len(storageDepths),
-		`(?m)^ +on storage +2 +the same by threads in C\+\+`:             len(storageDepths),
-		`times that, medians of \d+ rounds`:                              1,
-		`(?m)^ +in use +2 +get +64( +[0-9.]+){5}$`:                       1,
-		`(?m)^ +\d+( +[0-9.]+){3}$`:                                      2,
+		`cached +2 +get +64( +[0-9.]+){5} +-`:                           1,
+		`compacted +2 +(get|multi_get of 10|incr) +64( +[0-9.]+){5} +-`: 3,
+		`compacted +2 +full scan, per record +1( +[0-9.]+){5} +-`:       1,
+		`compacted +2 +the same by a thread in C\+\+ +1 +[0-9.]+ .*`:    1,
+		`on storage +2 +get +\d+( +[0-9.]+){4} +[1-9]\d* +-`:            len(storageDepths),
+		`on storage +2 +the same by threads in C\+\+ .* [0-9.]+`:        len(storageDepths),
+		`.* times that, medians of \d+ rounds`:                          1,
+		`in use +2 +get +64( +[0-9.]+){5} +-`:                           1,
+		`\d+( +[0-9.]+){3}`:                                             2,
 	} {
-		if n := len(regexp.MustCompile(row).FindAllString(out, -1)); n != want {
-			t.Errorf("%d rows like %s, want %d", n, row, want)
-		}
-	}
-	if _, err := parseCold("4,0"); err == nil {
-		t.Error("data of no size")
+		wantRows(t, out, row, want)
 	}
 }
 
 func TestScaleScenario(t *testing.T) {
 	t.Parallel()
-	out := runScenario(t, runs{testOps: 2 * len(scaleKinds) * turnRounds}, "--scale", "4,16", "--records", "500")
+	out := runScenario(t, runs{testOps: 2 * 2 * 5}, "--scale", "4,16", "--records", "500")
 	if n := strings.Count(out, "\n"); n != 8 {
 		t.Errorf("%d lines, want 8", n)
 	}
-	if n := len(regexp.MustCompile(`(?m)^server CPU per (get|put) at 16 partitions against 4: [+-]\d+ %$`).FindAllString(out, -1)); n != 2 {
-		t.Errorf("%d conclusions, want 2", n)
-	}
+	wantRows(t, out, `server CPU per (get|put) at 16 partitions against 4: [+-]\d+ %`, 2)
 }
 
 func TestPeakScenario(t *testing.T) {
 	t.Parallel()
-	out := runScenario(t, runs{testOps: len(peakLoops) * len(peakKinds) * turnRounds}, "--peak", "--records", "500", "--depth", "8")
-	if n := len(regexp.MustCompile(`(?m)^ *[12] +(get|put|incr) +[1-9].* 0$`).FindAllString(out, -1)); n != 2*len(peakKinds) {
-		t.Errorf("%d rows, want %d", n, 2*len(peakKinds))
-	}
-	if n := len(regexp.MustCompile(`(?m)^(\d loops: a put|get: 2 loops|put: 2 loops|incr: 2 loops) .*\d\.\d\d times`).FindAllString(out, -1)); n != 5 {
-		t.Errorf("%d conclusions, want 5", n)
-	}
+	out := runScenario(t, runs{testOps: 2 * 3 * 5}, "--peak", "--records", "500", "--depth", "8")
+	wantRows(t, out, `[12] +(get|put|incr) +[1-9].* 0`, 2*3)
+	wantRows(t, out, `[12] loops: a put .* \d\.\d\d times .* \d\.\d\d times .*`, 2)
+	wantRows(t, out, `2 +(get|put|incr) +\d+ +\d+\.\d\d .*`, 3)
 }
 
 // Each protection is measured on a cluster that has it, and lets the client in.
 func TestSecureScenario(t *testing.T) {
 	t.Parallel()
-	out := runScenario(t, runs{testOps: len(protections) * len(secureKinds) * secureRounds},
-		"--secure", "--records", "500", "--depth", "8")
-	for _, p := range protections {
-		if n := len(regexp.MustCompile(`(?m)^ *`+p.name+` +(get|put)( +[0-9.]+){5} +0$`).FindAllString(out, -1)); n != len(secureKinds) {
-			t.Errorf("%d rows of %s, want %d", n, p.name, len(secureKinds))
-		}
+	protections := []string{"none", "TLS", "login", "encryption at rest", "all three"}
+	out := runScenario(t, runs{testOps: len(protections) * 2 * perf.MinRuns}, "--secure", "--records", "500", "--depth", "8")
+	for _, name := range protections {
+		wantRows(t, out, name+` +(get|put)( +[0-9.]+){5} +0`, 2)
 	}
+}
+
+func needShell(t *testing.T) {
+	t.Setenv("PATH", filepath.Dir(onebox.Program(t, "clientlib/pegasus-shell"))+":"+os.Getenv("PATH"))
+}
+
+// A small load is measured, and no client request fails meanwhile.
+func TestLoadScenario(t *testing.T) {
+	needShell(t)
+	out := runScenario(t, runs{1: 1, testOps: 2}, "--scenario", "load", "--records", "20000", "--others", "500", "--depth", "4")
+	wantRows(t, out, `(before|files are fetched|records are written|after) .* 0 +[1-9]\d*`, 4)
+	wantRows(t, out, `loaded 20000 records in .*`, 1)
 }
 
 // Every step is measured, in processes whose memory is known.
 func TestDataScenario(t *testing.T) {
-	servers := onebox.Daemons(t)
-	bin := filepath.Dir(onebox.Program(t, "clientlib/pegasus-shell"))
-	t.Setenv("PATH", bin+":"+servers+":"+os.Getenv("PATH"))
+	needShell(t)
 	out := runScenario(t, runs{}, "--data", "1000", "--servers", "1")
-	if n := len(regexp.MustCompile(`(?m)^ *1000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+$`).FindAllString(out, -1)); n != 5 {
-		t.Errorf("%d rows, want 5", n)
-	}
+	wantRows(t, out, `1000 +(import|export|bulk load) (CSV|Parquet)( +[0-9.]+){4} +[1-9]\d+`, 5)
 }
 
 // Every daemon leaves every view, as a profile and as text.

@@ -1,14 +1,14 @@
 //go:build !apache
 
-package main
+package client
 
 import (
 	"github.com/XiaoMi/pegasus-go-client/pegalog"
 	"github.com/XiaoMi/pegasus-go-client/pegasus"
 )
 
-// apacheClient reports whether the client comes from the source of Apache Pegasus; see build.sh.
-const apacheClient = false
+// Apache reports whether the client comes from the source of Apache Pegasus; see build.sh.
+const Apache = false
 
 type (
 	officialClient  = pegasus.Client

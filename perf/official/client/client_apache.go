@@ -1,6 +1,6 @@
 //go:build apache
 
-package main
+package client
 
 import (
 	"github.com/apache/incubator-pegasus/go-client/config"
@@ -8,8 +8,8 @@ import (
 	"github.com/apache/incubator-pegasus/go-client/pegasus"
 )
 
-// apacheClient reports whether the client comes from the source of Apache Pegasus; see build.sh.
-const apacheClient = true
+// Apache reports whether the client comes from the source of Apache Pegasus; see build.sh.
+const Apache = true
 
 type (
 	officialClient  = pegasus.Client
