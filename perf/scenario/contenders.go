@@ -64,7 +64,7 @@ func (s *session) givenCluster() contender {
 		}
 		targets := s.cluster("cluster", func(c *onebox.Options) { c.Tables = onebox.DefaultTables })()
 		for _, t := range targets {
-			t.config.Table = s.config.Table
+			t.config.Table, t.config.Processes = s.config.Table, append(t.config.Processes, s.config.Processes...)
 		}
 		return targets
 	}
