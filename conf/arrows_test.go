@@ -111,7 +111,7 @@ var arrows = map[string][]string{
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
 		"engine/redis", "netcore/resp", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
-		"shard/internal/readiness", "clientlib/route", "engine", "netcore/access", "netcore/proto",
+		"shard/internal/readiness", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/tokenbucket": {},
 	"shard/internal/blocking":    {},

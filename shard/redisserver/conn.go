@@ -80,6 +80,8 @@ type Server struct {
 	Release string
 	// Readiness returns the state that PING reports; nil means always ready.
 	Readiness func() readiness.State
+	// ClusterVersion returns the cluster version; nil means the latest.
+	ClusterVersion func() proto.ClusterVersion
 
 	keyCursors, elementCursors redis.Cursors
 	keyCounts                  keyCounts

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"pegasus/engine/redis"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
@@ -70,6 +71,12 @@ func (t *transaction) place(cmd *command) verdict {
 // queueForPrimary adds a command to the request of the transaction.
 func queueForPrimary(c *Conn, cmd *command) verdict {
 	t := c.transaction
+	if version := c.server.ClusterVersion; cmd.Route == redis.ToTable && version != nil {
+		// An older primary would fail this command alone, and commit the others.
+		if err := clusterversion.Require(version(), clusterversion.LinkProbes, "'"+cmd.Name+"' in a transaction"); err != nil {
+			return verdict("ERR " + err.Error())
+		}
+	}
 	if other, words := cmd.Substitute(cmd.words); other != cmd.Command {
 		cmd.words, cmd.raw = words, nil
 	}

@@ -3,6 +3,9 @@ package redisserver
 import (
 	"slices"
 	"testing"
+
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
 )
 
 func TestTransactionSeesItsOwnWritesInTheWholeTable(t *testing.T) {
@@ -47,5 +50,18 @@ func TestFlushInATransactionIsGuardedAndAudited(t *testing.T) {
 	h.expect([][2]string{{"multi;flushdb", "^-ERR flushing is disabled"}, {"exec;dbsize", "^:1$"}})
 	if want := []string{"started", "ok", "started", "aborted", "refused"}; !slices.Equal(h.outcomes, want) {
 		t.Errorf("the audit log has %q, want %q", h.outcomes, want)
+	}
+}
+
+func TestWholeTableCommandsInATransactionNeedTheClusterVersion(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
+	for _, line := range []string{"dbsize", "keys *", "scan 0", "randomkey", "flushdb"} {
+		h.expect([][2]string{
+			{"select 1;multi;set a 1;" + line, "^-ERR '[a-z]+' in a transaction needs cluster version 6, .* finalize_upgrade$"},
+			{"exec", "^-EXECABORT"},
+			{"dbsize", "^:0$"},
+		})
 	}
 }
