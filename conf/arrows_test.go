@@ -84,7 +84,7 @@ var arrows = map[string][]string{
 	},
 	"shard/internal/auth":     {"engine/redis", "shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
 	"shard/internal/readlane": {"netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
-	"shard/internal/lookup":   {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis", "engine/rowcache", "netcore/proto"},
+	"shard/internal/lookup":   {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/monitor":  {"shard/internal/transport", "shard/internal/replymem", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/recovery": {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
@@ -94,7 +94,7 @@ var arrows = map[string][]string{
 	"shard/internal/catchup": {
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
-	"shard/internal/writepath":  {"engine/redis", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
+	"shard/internal/writepath":  {"engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
@@ -110,7 +110,7 @@ var arrows = map[string][]string{
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
-		"engine/redis", "netcore/resp", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
+		"engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
 		"shard/internal/readiness", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/tokenbucket": {},
@@ -129,7 +129,7 @@ var arrows = map[string][]string{
 	"shard/internal/changefeed": {"shard/internal/duplicate", "shard/internal/session", "consensus/mutlog", "engine", "netcore/proto"},
 
 	// shard/internal/duplicate makes a replica server a client of other clusters.
-	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis"},
+	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis/keystore"},
 
 	// shard/internal/bulkload makes it a client of its own cluster.
 	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/rocks", "netcore/..."},

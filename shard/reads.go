@@ -5,6 +5,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rowcache"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
@@ -137,7 +138,7 @@ func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome,
 	switch {
 	case g.ttl:
 		buf = rrdb.AppendTTLReply(buf, env, outcome, value)
-	case g.precise && outcome == engine.Found && redis.Uncertain(env, value):
+	case g.precise && outcome == engine.Found && keystore.Uncertain(env, value):
 		// The Redis port repeats the read as a REDIS_READ, which knows the exact expiry.
 		buf = (&proto.ReadResponse{Error: proto.StorageTryAgain, GPID: env.GPID, Server: env.Server}).AppendResult(buf)
 	default:

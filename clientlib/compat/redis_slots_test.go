@@ -14,7 +14,7 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -27,7 +27,7 @@ type slotClient struct {
 }
 
 // owners returns the owner of each slot, according to one server.
-func (c *slotClient) owners(address string) (owners [redis.Slots]string) {
+func (c *slotClient) owners(address string) (owners [keystore.Slots]string) {
 	for line := range strings.Lines(c.conns[address].Do("cluster nodes")) {
 		words := strings.Fields(line)
 		for _, run := range words[min(8, len(words)):] {
@@ -107,7 +107,7 @@ func TestRedisTableOfSlots(t *testing.T) {
 	owners := c.owners(ports[0])
 	for i := range keys {
 		key := "k" + strconv.Itoa(i)
-		slot := redis.Slot([]byte(key))
+		slot := keystore.Slot([]byte(key))
 		for port, conn := range c.conns {
 			want := fmt.Sprintf("-MOVED %d %s\r\n", slot, owners[slot])
 			if port == owners[slot] {
@@ -120,7 +120,7 @@ func TestRedisTableOfSlots(t *testing.T) {
 	}
 	table, err := client.OpenTable(ctx, "s")
 	must(err)
-	if got, err := table.Get(ctx, redis.Layout{BySlot: true}.HashKey([]byte("k7")), []byte("\x00{\x00\x02k7")); err != nil || string(got) != "vk7" {
+	if got, err := table.Get(ctx, keystore.Layout{BySlot: true}.HashKey([]byte("k7")), []byte("\x00{\x00\x02k7")); err != nil || string(got) != "vk7" {
 		t.Errorf("a client of Pegasus reads %q, %v", got, err)
 	}
 	// These two have one slot and no tag.

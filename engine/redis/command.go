@@ -26,8 +26,8 @@ const (
 	crossSlot   = CrossSlot
 	readOnly    = "ERR Write commands are not allowed in a read-only request"
 	noSuchKey   = "ERR no such key"
-	notOurs     = "ERR the key has records of another program under names that are reserved"
-	emptyKey    = "ERR the empty key holds a string only"
+	notOurs     = "ERR " + string(keystore.ErrForeign)
+	emptyKey    = "ERR " + string(keystore.ErrEmptyKey)
 	tooLong     = "ERR string exceeds maximum allowed size (8 MiB)"
 )
 

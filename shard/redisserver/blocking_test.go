@@ -12,6 +12,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/blocking"
@@ -181,7 +182,7 @@ func (w *world) serve(c sentCall) {
 		p.apply(w.t, p.store, batch)
 		var keys [][]byte
 		for r := engine.ReadBatch(batch); r.Next(); {
-			keys = append(keys, redis.KeyOf(r.Record().Key))
+			keys = append(keys, keystore.KeyOf(r.Record().Key))
 			w.queues.Served(keys[len(keys)-1], req.Waiter, now)
 		}
 		for _, key := range slices.CompactFunc(keys, bytes.Equal) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
@@ -55,7 +55,7 @@ func (c *Conn) recent(view *routes.View) bool {
 // redirect refuses a command with MOVED if another server is the primary for a key's slot. If the
 // slot has no primary, the command waits here.
 func (c *Conn) redirect(key []byte) verdict {
-	view, slot := c.db.table.View(), redis.Slot(key)
+	view, slot := c.db.table.View(), keystore.Slot(key)
 	if view.Map == nil || view.Gone != proto.ErrOK {
 		return proceed
 	}
@@ -71,7 +71,7 @@ func (c *Conn) redirect(key []byte) verdict {
 }
 
 func ownerOf(m *route.Map, slot int) string {
-	return m.Entries[m.Partition(redis.SlotHash(slot))].Primary
+	return m.Entries[m.Partition(keystore.SlotHash(slot))].Primary
 }
 
 // nodeAt returns the server at an address. The routing table has only the address, so the ID is
@@ -112,12 +112,12 @@ func (d *database) shares(host Host) (all []share) {
 	m := d.table.View().Map
 	if m == nil || !m.RedisSlots {
 		nodes := host.Nodes()
-		return []share{{Node: nodes[0], runs: [][2]int{{0, redis.Slots - 1}}, replicas: nodes[1:]}}
+		return []share{{Node: nodes[0], runs: [][2]int{{0, keystore.Slots - 1}}, replicas: nodes[1:]}}
 	}
 	all = []share{{Node: d.server.nodeAt(d.server.Address)}}
 	at := map[string]int{d.server.Address: 0}
-	for slot := range redis.Slots {
-		address := d.server.shareOf(m, m.Partition(redis.SlotHash(slot)))
+	for slot := range keystore.Slots {
+		address := d.server.shareOf(m, m.Partition(keystore.SlotHash(slot)))
 		i, met := at[address]
 		if !met {
 			i, at[address] = len(all), len(all)
@@ -158,7 +158,7 @@ func cluster(c *Conn, words [][]byte, w *resp.Writer) {
 	case sub == "MYID":
 		w.Text(c.db.self())
 	case sub == "KEYSLOT" && len(words) == 3:
-		w.Int(int64(redis.Slot(words[2])))
+		w.Int(int64(keystore.Slot(words[2])))
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
 	}

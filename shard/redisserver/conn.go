@@ -12,7 +12,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/engine/geoindex"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/readiness"
@@ -83,7 +83,7 @@ type Server struct {
 	// ClusterVersion returns the cluster version; nil means the latest.
 	ClusterVersion func() proto.ClusterVersion
 
-	keyCursors, elementCursors redis.Cursors
+	keyCursors, elementCursors keystore.Cursors
 	keyCounts                  keyCounts
 	clients                    clients
 	scripts                    scriptCache

@@ -3,7 +3,7 @@ package redisserver
 import (
 	"strconv"
 
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/routes"
 )
@@ -13,8 +13,8 @@ type database struct {
 	server *Server
 	number int // 0 if the table was selected by name
 	table  *routes.Table
-	index  *routes.Table // the index of table, if it is a geo table
-	layout redis.Layout  // the layout of table for the current command
+	index  *routes.Table   // the index of table, if it is a geo table
+	layout keystore.Layout // the layout of table for the current command
 }
 
 // database resolves the argument of SELECT.
@@ -40,9 +40,9 @@ func (d *database) use(number int, table string) {
 // primaries refuse keys under the wrong hash keys.
 func (d *database) knowsLayout() bool {
 	view := d.table.View()
-	d.layout = redis.Layout{}
+	d.layout = keystore.Layout{}
 	if view.Map != nil {
-		d.layout = redis.LayoutNamed(view.Map.RedisLayout)
+		d.layout = keystore.LayoutNamed(view.Map.RedisLayout)
 	}
 	return view.Map != nil || view.Gone != proto.ErrOK
 }

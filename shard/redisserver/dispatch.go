@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -169,7 +170,7 @@ func (c *Conn) admit(cmd *command) verdict {
 // another server, and postpones a command that could overtake an earlier one.
 func (c *Conn) route(cmd *command) verdict {
 	switch {
-	case cmd.Route == redis.ToKeys && c.db.index != nil && c.db.layout != redis.Layout{}:
+	case cmd.Route == redis.ToKeys && c.db.index != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
 	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.onPoints:
 		return proceed

@@ -42,7 +42,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 		w.Null()
 		c.calls.finish(call, w.B)
 	case m.Error == proto.StorageNotFound, m.Error == proto.StorageTryAgain:
-		// The key may have another type; for the second status see redis.Uncertain.
+		// The key may have another type; for the second status see keystore.Uncertain.
 		hash, name := redis.StringArg(call.Args)
 		req, turn := getAsCommand(a, name)
 		call.Code, call.Args, call.turn = proto.CodeRedisRead, c.encode(nil, hash, &req), turn

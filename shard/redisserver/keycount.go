@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
@@ -145,7 +145,7 @@ type countRun struct {
 func (r *countRun) request() {
 	c := r.conn
 	count := strconv.AppendInt(nil, int64(r.budget-r.counted), 10)
-	call := c.partition(0, r.part, false, []byte(redis.KeyScan), r.from, count, nil, nil)
+	call := c.partition(0, r.part, false, []byte(keystore.KeyScan), r.from, count, nil, nil)
 	call.table = r.table
 	call.then = func(result, _ []byte) {
 		var m proto.ReadResponse

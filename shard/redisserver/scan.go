@@ -9,11 +9,12 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
 
-// A cursor is the ID of a position (see redis.CursorID), in SCAN with the partition index above it.
+// A cursor is the ID of a position (see keystore.CursorID), in SCAN with the partition index above it.
 // A server remembers the positions that it has passed on, and leaves other IDs to the primary.
 
 const invalidCursor = "ERR invalid cursor"
@@ -31,7 +32,7 @@ func scanKey(c *Conn, cmd *command) verdict {
 	call := c.prepare(c.replies.reserve(), 0, false, cmd.at.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 		next, rest, _, ok := cutPage(text)
-		if !ok || len(next) == 0 || next[0] != redis.CursorMark {
+		if !ok || len(next) == 0 || next[0] != keystore.CursorMark {
 			return text, true
 		}
 		w := resp.Writer{}
@@ -114,7 +115,7 @@ func scan(c *Conn, cmd *command) verdict {
 	if err != nil {
 		return invalidCursor
 	}
-	part, id, m := int32(cursor>>redis.CursorBits), cursor%(1<<redis.CursorBits), c.db.table.View().Map
+	part, id, m := int32(cursor>>keystore.CursorBits), cursor%(1<<keystore.CursorBits), c.db.table.View().Map
 	// A started partition is finished even if it has moved.
 	if id == 0 || m != nil && int(part) >= len(m.Entries) {
 		var ok bool
@@ -123,7 +124,7 @@ func scan(c *Conn, cmd *command) verdict {
 			return proceed
 		}
 	}
-	name, from := redis.KeyScan, c.server.keyCursors.Get(id)
+	name, from := keystore.KeyScan, c.server.keyCursors.Get(id)
 	if from == nil && id != 0 {
 		name, from = redis.KeyScanAt, strconv.AppendUint(nil, id, 10)
 	}
@@ -139,7 +140,7 @@ func scan(c *Conn, cmd *command) verdict {
 		}
 		w := resp.Writer{}
 		w.Array(2)
-		w.Text(strconv.FormatUint(uint64(part)<<redis.CursorBits|c.server.keyCursors.Put(next), 10))
+		w.Text(strconv.FormatUint(uint64(part)<<keystore.CursorBits|c.server.keyCursors.Put(next), 10))
 		w.Array(n)
 		return append(w.B, rest...), true
 	}
@@ -157,7 +158,7 @@ func keys(c *Conn, cmd *command) verdict {
 		found = append(found, rest...)
 		n += more
 	}, func(w *resp.Writer) {
-		if len(found) > redis.MaxReply {
+		if len(found) > keystore.MaxReply {
 			w.Error("ERR there are more keys than a reply may have; use SCAN")
 			return
 		}
@@ -175,7 +176,7 @@ func randomkey(c *Conn, _ *command) verdict {
 		part = int32(rand.IntN(len(view.Map.Entries)))
 	}
 	count := strconv.AppendInt(nil, 100, 10)
-	call := c.partition(c.replies.reserve(), part, false, []byte(redis.KeyScan), nil, count, nil, nil)
+	call := c.partition(c.replies.reserve(), part, false, []byte(keystore.KeyScan), nil, count, nil, nil)
 	first := part
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		_, rest, n, ok := cutPage(text)
@@ -194,7 +195,7 @@ func randomkey(c *Conn, _ *command) verdict {
 			w.Null()
 			return w.B, true
 		}
-		c.further(call, next, []byte(redis.KeyScan), nil, count, nil, nil)
+		c.further(call, next, []byte(keystore.KeyScan), nil, count, nil, nil)
 		return nil, false
 	}
 	c.calls.startAlone(call)
@@ -216,7 +217,7 @@ func (c *Conn) wholeTable(pattern []byte, take func(names []byte, n int), reply 
 		c.say(reply)
 		return
 	}
-	call := c.partition(c.replies.reserve(), first, false, []byte(redis.KeyScan), nil, count, pattern, nil)
+	call := c.partition(c.replies.reserve(), first, false, []byte(keystore.KeyScan), nil, count, pattern, nil)
 	size := 0
 	call.turn = func(call *Call, text []byte) ([]byte, bool) {
 		next, rest, n, ok := cutPage(text)
@@ -229,12 +230,12 @@ func (c *Conn) wholeTable(pattern []byte, take func(names []byte, n int), reply 
 		if len(next) == 0 {
 			part, _ = c.server.nextOwn(call.seen, part+1)
 		}
-		if len(next) == 0 && part == 0 || size > redis.MaxReply && pattern != nil {
+		if len(next) == 0 && part == 0 || size > keystore.MaxReply && pattern != nil {
 			w := resp.Writer{V3: c.v3}
 			reply(&w)
 			return w.B, true
 		}
-		c.further(call, part, []byte(redis.KeyScan), bytes.Clone(next), count, pattern, nil)
+		c.further(call, part, []byte(keystore.KeyScan), bytes.Clone(next), count, pattern, nil)
 		return nil, false
 	}
 	c.calls.startAlone(call)

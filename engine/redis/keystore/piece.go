@@ -1,8 +1,6 @@
 package keystore
 
 import (
-	"errors"
-
 	"pegasus/engine"
 	"pegasus/netcore/resp"
 )
@@ -41,11 +39,16 @@ const (
 	PieceBytes = 256 << 10
 )
 
-// Errors of Read and Write. The transaction is unchanged.
-var (
-	ErrForeign  = errors.New("the key has records of another program under names that are reserved")
-	ErrEmptyKey = errors.New("the empty key holds a string only")
-	ErrChanged  = errors.New("the key has changed its type between two pieces")
+// KeyError is the reason why a key cannot be read or written. The transaction is unchanged.
+type KeyError string
+
+func (e KeyError) Error() string { return string(e) }
+
+// The errors of Read and Write.
+const (
+	ErrForeign  KeyError = "the key has records of another program under names that are reserved"
+	ErrEmptyKey KeyError = "the empty key holds a string only"
+	ErrChanged  KeyError = "the key has changed its type between two pieces"
 )
 
 // Position is the place in a key at which Read continues. The zero value is the start.

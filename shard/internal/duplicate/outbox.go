@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -92,7 +92,7 @@ func (o *outbox) add(key []byte, v *engine.Value, own uint8) {
 	if engine.TimetagDeleted(v.Timetag) {
 		e.Code, o.args = proto.CodeRemove, proto.AppendBlobArg(o.args[:0], key)
 	} else {
-		o.needs = max(o.needs, redis.RecordVersion(key, v.User))
+		o.needs = max(o.needs, keystore.RecordVersion(key, v.User))
 		put := proto.PutRequest{Key: key, Value: v.User, Expire: int32(v.Expire)}
 		e.Code, o.args = proto.CodePut, put.AppendArgs(o.args[:0])
 	}

@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 )
 
 // rangeIterator caches the first slices of a range within one Redis key, because an iterator of the
 // store costs several times as much as the rest of a short command.
 //
-// The cache has a version for each such key, under its redis.KeyPrefix. A write drops the version,
+// The cache has a version for each such key, under its keystore.KeyPrefix. A write drops the version,
 // and the next read assigns a new one. Slices are cached under the version, so outdated ones are
 // never found again.
 type rangeIterator struct {
@@ -33,7 +33,7 @@ const sliceHeader = 1 + 4
 
 // NewIterator implements engine.Reader.
 func (r *reader) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
-	prefix := redis.RangePrefix(o.Lower, o.Upper)
+	prefix := keystore.RangePrefix(o.Lower, o.Upper)
 	if prefix == nil || o.NoFillCache || len(o.Lower)+len(o.Upper) > maxCachedRange {
 		return r.source.store.NewIterator(o)
 	}

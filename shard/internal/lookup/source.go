@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rowcache"
 )
 
@@ -98,7 +98,7 @@ func (s *Source) Changing(rows *rowcache.Cache, batches [][]byte) {
 			if rows.Drop(s.tenant, key); s.ranges == 0 {
 				continue
 			}
-			if prefix := redis.KeyPrefix(key); !bytes.Equal(prefix, last) {
+			if prefix := keystore.KeyPrefix(key); !bytes.Equal(prefix, last) {
 				rows.Drop(s.ranges, prefix)
 				last = prefix
 			}

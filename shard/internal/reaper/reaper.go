@@ -1,7 +1,7 @@
 // Package reaper has a primary run redis.Reap whenever its partition's due index says so. It learns
 // the times from the commands that the primary evaluates, and from the index after a failover.
 //
-// It decides only when. Package engine/redis knows the index and the keys.
+// It decides only when. Package keystore knows the index and the keys.
 package reaper
 
 import (
@@ -9,6 +9,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
@@ -167,7 +168,7 @@ func (j *dueProbe) Hold() { j.reaper.Replica.Hold() }
 func (j *dueProbe) Release() { j.reaper.Replica.Release() }
 
 func (j *dueProbe) Run(time.Duration) bool {
-	j.at, _ = redis.FirstDue(j.store, &j.env, j.from) // a client's read or the scrub reports damage
+	j.at, _ = keystore.FirstDue(j.store, &j.env, j.from) // a client's read or the scrub reports damage
 	return true
 }
 

@@ -2,7 +2,7 @@ package redisport
 
 import (
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/shard/internal/blocking"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/writepath"
@@ -47,7 +47,7 @@ func (w *Waits) wake(m *writepath.Mutation, now int64, changed func(key []byte, 
 func eachRedisKey(records engine.BatchReader, visit func(key []byte)) {
 	var last []byte
 	for records.Next() {
-		if key := redis.KeyOf(records.Record().Key); len(key) > 0 && string(key) != string(last) {
+		if key := keystore.KeyOf(records.Record().Key); len(key) > 0 && string(key) != string(last) {
 			visit(key)
 			last = key
 		}

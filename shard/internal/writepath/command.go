@@ -6,6 +6,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 )
@@ -16,7 +17,7 @@ import (
 // store does not change.
 
 const (
-	// commandBudget limits one command on the loop, in the microsecond units of redis.Stored.
+	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
 	commandBudget = 4000
 	// turnBudget is the work after which a partition's queue lets the loop do other things.
 	turnBudget = 8000
@@ -27,8 +28,8 @@ const (
 	mostTracked = 2000
 )
 
-// Keys implements redis.Flight.
-func (w *Window) Keys() *redis.KeyIndex {
+// Keys implements keystore.Flight.
+func (w *Window) Keys() *keystore.KeyIndex {
 	if w.overlay == nil {
 		return nil
 	}

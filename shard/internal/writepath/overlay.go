@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/invariant"
 )
 
@@ -29,7 +29,7 @@ type overlay struct {
 
 	// ordered has the key of the newest entry of each record while sorted is set, which lasts from
 	// a range read until the overlay is empty, or until all entries from before the last range read have left.
-	ordered redis.KeyIndex
+	ordered keystore.KeyIndex
 	sorted  bool
 	readAt  int64 // absolute index of the first entry after the last range read
 }
@@ -37,7 +37,7 @@ type overlay struct {
 var keySeed = maphash.MakeSeed()
 
 // keys returns the keys in flight in order, or nil if there are none.
-func (o *overlay) keys() *redis.KeyIndex {
+func (o *overlay) keys() *keystore.KeyIndex {
 	if len(o.entries) == o.gone {
 		return nil
 	}

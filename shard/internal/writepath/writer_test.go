@@ -10,6 +10,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/mem"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -203,7 +204,7 @@ func TestOperationsSeeWhatIsInFlight(t *testing.T) {
 // list returns the elements of a list of Redis.
 func (r *replica) list(key string) (all []string) {
 	m := proto.RedisRequest{HashKey: []byte(key), Commands: resp.AppendCommand(nil, []byte("lrange"), []byte(key), []byte("0"), []byte("-1"))}
-	w := redis.Work{Tx: redis.Tx{Stored: redis.Stored{Store: r.store, Tier: engine.TierAll}, Env: &r.env}}
+	w := redis.Work{Tx: keystore.Tx{Stored: keystore.Stored{Store: r.store, Tier: engine.TierAll}, Env: &r.env}}
 	w.Evaluate(&m)
 	lines := strings.Split(strings.TrimSuffix(string(w.Out.B), "\r\n"), "\r\n")
 	for i := 2; i < len(lines); i += 2 {
