@@ -63,7 +63,7 @@ func dataStages(s *session) (stages []stage) {
 	for _, n := range s.counts {
 		records := randomRecords(n, s.config.Work.ValueSize)
 		own := func(name string, write func(context.Context, *clientlib.Table, generator) error) load {
-			return s.dataStep(name, n, func(t *target) (cpu time.Duration, _ values) {
+			return dataStep(s, name, n, func(t *target) (cpu time.Duration, _ values) {
 				s.withTable(t, func(table *clientlib.Table) error {
 					defer func(before time.Duration) { cpu = usedBy(unix.RUSAGE_SELF) - before }(usedBy(unix.RUSAGE_SELF))
 					return write(s.ctx, table, records)
@@ -72,11 +72,11 @@ func dataStages(s *session) (stages []stage) {
 			})
 		}
 		shell := func(name string, args ...string) load {
-			return s.dataStep(name, n, func(t *target) (time.Duration, values) { return s.shell(t, args...) })
+			return dataStep(s, name, n, func(t *target) (time.Duration, values) { return runShell(s, t, args...) })
 		}
 		// The sort memory is less than a million records need, so that all sizes are sorted on
 		// disk.
-		bulk := s.dataStep("bulk load CSV", n, func(t *target) (time.Duration, values) { return s.bulkFiles(t, csv, "--load", "--memory", "128MiB") })
+		bulk := dataStep(s, "bulk load CSV", n, func(t *target) (time.Duration, values) { return bulkFiles(s, t, csv, "--load", "--memory", "128MiB") })
 		stages = append(stages, stage{script: func(*target) {
 			s.check(errors.Join(os.RemoveAll(out+".csv"), os.RemoveAll(out+".parquet"), writeCSV(csv, records)))
 		}})
@@ -94,7 +94,7 @@ func dataStages(s *session) (stages []stage) {
 }
 
 // dataStep is a load that moves n records. work returns the CPU time of the client.
-func (s *session) dataStep(name string, n int, work func(*target) (time.Duration, values)) load {
+func dataStep(s *session, name string, n int, work func(*target) (time.Duration, values)) load {
 	return load{name: name, once: true, measure: func(t *target, c perf.Config) *sample {
 		before, err := perf.CPUOf(c.Processes)
 		began := time.Now()
@@ -160,9 +160,9 @@ func writeCSV(path string, each generator) error {
 	return errors.Join(err, w.Flush(), f.Close())
 }
 
-// shell runs pegasus-shell on the target's table, and returns its CPU time and peak memory,
+// runShell runs pegasus-shell on the target's table, and returns its CPU time and peak memory,
 // including those of its child processes.
-func (s *session) shell(t *target, args ...string) (time.Duration, values) {
+func runShell(s *session, t *target, args ...string) (time.Duration, values) {
 	program := "pegasus-shell"
 	for _, dir := range []string{filepath.Dir(self()), s.bin} { // the last one that has it
 		if path, err := exec.LookPath(filepath.Join(dir, "pegasus-shell")); err == nil {
@@ -183,7 +183,7 @@ func (s *session) shell(t *target, args ...string) (time.Duration, values) {
 const bulkRoot = "loads"
 
 // bulkFiles converts a CSV file into the files of a bulk load.
-func (s *session) bulkFiles(t *target, csv string, flags ...string) (time.Duration, values) {
+func bulkFiles(s *session, t *target, csv string, flags ...string) (time.Duration, values) {
 	config := filepath.Join(t.cluster.Dir, "replica1", "replica.toml")
-	return s.shell(t, append([]string{"bulk_files", csv, "-p", "local", "-r", bulkRoot, "--config", config, "--temp", filepath.Dir(csv)}, flags...)...)
+	return runShell(s, t, append([]string{"bulk_files", csv, "-p", "local", "-r", bulkRoot, "--config", config, "--temp", filepath.Dir(csv)}, flags...)...)
 }

@@ -22,7 +22,7 @@ import (
 
 // phase measures the target's load. With an event, it lasts as long as that function runs, and
 // phase returns that time.
-func (s *session) phase(t *target, name string, event func()) (took time.Duration) {
+func phase(s *session, t *target, name string, event func()) (took time.Duration) {
 	s.measure(t, load{name: name, measure: func(_ *target, c perf.Config) *sample {
 		ended := make(chan struct{})
 		if event != nil {
@@ -38,14 +38,14 @@ func (s *session) phase(t *target, name string, event func()) (took time.Duratio
 		if !s.check(err) {
 			return &sample{}
 		}
-		return &sample{Report: *r, extra: values{peakMemory: s.peakMemory(c.Processes)}}
+		return &sample{Report: *r, extra: values{peakMemory: highestMemory(s, c.Processes)}}
 	}})
 	return took
 }
 
 const peakMemory = "most memory of a server, MB"
 
-func (s *session) peakMemory(processes []perf.Process) (most float64) {
+func highestMemory(s *session, processes []perf.Process) (most float64) {
 	for _, p := range processes {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID))
 		_, rest, _ := strings.Cut(string(text), "VmHWM:")
@@ -58,24 +58,24 @@ func (s *session) peakMemory(processes []perf.Process) (most float64) {
 }
 
 // learn fills a table, wipes one server's disks and waits until it has copied everything again.
-func (s *session) learn(t *target) {
+func learn(s *session, t *target) {
 	const victim = "replica3"
 	w := &t.config.Work
 	w.Records, w.ReadShare = max(1, uint64(s.sizeMiB)<<20/uint64(max(1, w.ValueSize))), 0.5
 	t.config.Processes = nil // one of them will end
 	s.preload(t.config)
-	s.phase(t, "before", nil)
+	phase(s, t, "before", nil)
 	s.check(errors.Join(t.cluster.Kill(victim), t.cluster.WipeData(victim)))
-	s.phase(t, "without the node", nil)
+	phase(s, t, "without the node", nil)
 	s.check(t.cluster.Start(victim))
-	took := s.phase(t, "while it learns", func() { s.awaitHealthy(t, benchTable, 3) }).Seconds()
-	s.phase(t, "after", nil)
+	took := phase(s, t, "while it learns", func() { s.awaitHealthy(t, benchTable, 3) }).Seconds()
+	phase(s, t, "after", nil)
 	mb := float64(w.Records) * float64(w.KeySize+w.ValueSize) / 1e6 // the server is a member of every partition
 	s.printf("learned %.0f MB of records in %.1f s: %.1f MB/s", mb, took, mb/took)
 }
 
 // bulkLoad loads --records records while clients use --others records of the same table.
-func (s *session) bulkLoad(t *target) {
+func bulkLoad(s *session, t *target) {
 	watchReplicasOnly(t)
 	records, value := s.config.Work.Records, bytes.Repeat([]byte("v"), s.config.Work.ValueSize)
 	hashKey := func(i uint64) []byte { return fmt.Appendf(nil, "load%08x", i) } // ascending, and unlike those of perf.Run
@@ -87,12 +87,12 @@ func (s *session) bulkLoad(t *target) {
 		}
 		return err
 	}))
-	s.bulkFiles(t, csv, "--memory", "256MiB")
+	bulkFiles(s, t, csv, "--memory", "256MiB")
 	s.check(os.Remove(csv))
 
 	t.config.Work.Records, t.config.Work.ReadShare = s.others, 0.5
 	s.preload(t.config)
-	s.phase(t, "before", nil)
+	phase(s, t, "before", nil)
 	var fetching, writing time.Duration
 	s.withClient(t, func(ctx context.Context, client *clientlib.Client) error {
 		a := admin.New(client)
@@ -109,11 +109,11 @@ func (s *session) bulkLoad(t *target) {
 		}
 		began := time.Now()
 		s.check(a.StartBulkLoad(ctx, &proto.StartBulkLoadRequest{AppName: benchTable, FileProviderType: "local", RemoteRootPath: bulkRoot}))
-		s.phase(t, "files are fetched", func() { await(proto.BulkLoadIngesting, proto.BulkLoadSucceed); fetching = time.Since(began) })
-		s.phase(t, "records are written", func() { await(proto.BulkLoadSucceed); writing = time.Since(began) - fetching })
+		phase(s, t, "files are fetched", func() { await(proto.BulkLoadIngesting, proto.BulkLoadSucceed); fetching = time.Since(began) })
+		phase(s, t, "records are written", func() { await(proto.BulkLoadSucceed); writing = time.Since(began) - fetching })
 		return nil
 	})
-	s.phase(t, "after", nil)
+	phase(s, t, "after", nil)
 	s.withTable(t, func(table *clientlib.Table) error {
 		for i := uint64(0); i < records; i += max(1, records/1000) {
 			if got, err := table.Get(s.ctx, hashKey(i), nil); err != nil || !bytes.Equal(got, value) {

@@ -75,9 +75,9 @@ func gateStages(s *session) (stages []stage) {
 		stages = append(stages, stage{loads: []load{l}, contenders: []contender{
 			func() []*target {
 				_, _ = fmt.Fprintln(s.stderr, "measuring", l.name)
-				return s.serve("base", s.gateBase, flags)
+				return serve(s, "base", s.gateBase, flags)
 			},
-			func() []*target { return s.serve("working tree", s.gateHead, flags) },
+			func() []*target { return serve(s, "working tree", s.gateHead, flags) },
 		}})
 	}
 	for _, g := range append(slices.Clip(gateCases), gateCold) {
@@ -94,14 +94,14 @@ func gateStages(s *session) (stages []stage) {
 			return m
 		}})
 		if g == gateCold {
-			stages[len(stages)-1].before = func(t *target) { set(&t.config); s.makeCold(t) }
+			stages[len(stages)-1].before = func(t *target) { set(&t.config); makeCold(s, t) }
 		}
 	}
 	for _, command := range perf.RedisCommands {
 		l := perf.RedisLoad{Command: command, Conns: gateRedisConns, Pipeline: gateRedisPipeline, Records: gateRecords, ValueSize: 100}
 		add(load{
 			name: fmt.Sprintf("Redis %s, %d in flight", command.Name(), l.Conns*l.Pipeline), preload: true,
-			measure: func(t *target, c perf.Config) *sample { return s.meanOfPorts(t, c, l) },
+			measure: func(t *target, c perf.Config) *sample { return meanOfPorts(s, t, c, l) },
 		}, "--redis")
 	}
 	return stages
@@ -115,7 +115,7 @@ type served struct {
 
 // serve starts a cluster with the programs in a folder. Older builds must understand every
 // argument.
-func (s *session) serve(name, bin string, flags []string) []*target {
+func serve(s *session, name, bin string, flags []string) []*target {
 	const hold = `echo "$PEGASUS_METAS/$PEGASUS_REDIS $PEGASUS_ONEBOX_DIR"; exec cat >/dev/null`
 	cmd := exec.CommandContext(s.ctx, filepath.Join(bin, "pegasus-onebox"), slices.Concat(flags, []string{"--bin", bin, "run", "--", "sh", "-c", hold})...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
@@ -142,7 +142,7 @@ func (s *session) serve(name, bin string, flags []string) []*target {
 }
 
 // makeCold writes the records, compacts them, and restarts the replica servers with small caches.
-func (s *session) makeCold(t *target) {
+func makeCold(s *session, t *target) {
 	s.preload(t.config)
 	s.compact(t)
 	files, err := filepath.Glob(filepath.Join(t.served.dir, "*", "replica.toml"))
@@ -174,18 +174,18 @@ func withCaches(text string) string {
 
 // meanOfPorts returns the mean over the Redis ports of all servers, because the two sides may have
 // the primary of a key on different servers.
-func (s *session) meanOfPorts(t *target, c perf.Config, l perf.RedisLoad) *sample {
+func meanOfPorts(s *session, t *target, c perf.Config, l perf.RedisLoad) *sample {
 	redis, ports := perf.RedisTarget{Address: t.served.redis[0], Processes: c.Processes}, len(t.served.redis)
 	if c.Preload {
 		s.check(redis.Fill(s.ctx, l))
 	}
 	ops := int(c.Ops) / ports
 	if c.Ops == 0 {
-		ops = max(int(s.calibrate(redis, l, c.Duration/16)*c.Duration.Seconds())/ports, calibrationOps)
+		ops = max(int(calibrate(s, redis, l, c.Duration/16)*c.Duration.Seconds())/ports, calibrationOps)
 	}
 	mean := &sample{}
 	for _, redis.Address = range t.served.redis {
-		m := s.benchmark(redis, l, ops)
+		m := redisBenchmark(s, redis, l, ops)
 		mean.ServerUSPerOp += m.ServerUSPerOp / float64(ports)
 		mean.PerSec += m.PerSec / float64(ports)
 	}
@@ -193,7 +193,7 @@ func (s *session) meanOfPorts(t *target, c perf.Config, l perf.RedisLoad) *sampl
 }
 
 // printVerdicts prints two figures for each load, and fails if the working tree is slower in any.
-func (s *session) printVerdicts() {
+func printVerdicts(s *session) {
 	lines := [][]string{{"load", "figure", "base", "working tree", "ratio", "+-", ""}}
 	var verdict error
 	for _, r := range s.results {

@@ -77,7 +77,7 @@ func TestGateJudges(t *testing.T) {
 	judge := func(base, head *result) (string, error) {
 		s := testSession(t, &options{})
 		base.baseline, head.baseline, s.results = base, base, []*result{base, head}
-		s.printVerdicts()
+		printVerdicts(s)
 		return fmt.Sprint(s.stdout), context.Cause(s.ctx)
 	}
 	for _, c := range []struct {

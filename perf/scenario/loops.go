@@ -49,21 +49,21 @@ func loopsStages(s *session) (stages []stage) {
 		} {
 			for _, kind := range []perf.Kind{perf.Get, perf.Put} {
 				st.loads = append(st.loads, load{
-					name: fmt.Sprint(l.name, ", ", kind), preload: l.preload && kind == perf.Get, measure: s.countEvents,
+					name: fmt.Sprint(l.name, ", ", kind), preload: l.preload && kind == perf.Get, measure: s.bind(countEvents),
 					set: func(c *perf.Config) {
 						c.Table, c.Conns, c.Depth, c.Work.Mix = l.table, l.conns, l.depth, perf.Mix{kind: 1}
 					},
 				})
 			}
 		}
-		st.loads = append(st.loads, load{name: "idle", measure: s.observeIdle, columns: idleColumns})
+		st.loads = append(st.loads, load{name: "idle", measure: s.bind(observeIdle), columns: idleColumns})
 		stages = append(stages, st)
 	}
 	return stages
 }
 
 // countEvents measures a load with the kernel events that can be counted.
-func (s *session) countEvents(_ *target, c perf.Config) *sample {
+func countEvents(s *session, _ *target, c perf.Config) *sample {
 	counters, counts := map[string]*perf.KernelCounter{}, values{}
 	for _, event := range kernelEvents {
 		if counter, err := event.open(c.Processes); err != nil {
@@ -94,7 +94,7 @@ func (s *session) countEvents(_ *target, c perf.Config) *sample {
 }
 
 // observeIdle measures a cluster without clients. The warm-up lets the last writes settle.
-func (s *session) observeIdle(_ *target, c perf.Config) *sample {
+func observeIdle(s *session, _ *target, c perf.Config) *sample {
 	s.sleep(c.Warmup)
 	r, err := perf.Observe(c.Processes, func() error { s.sleep(c.Duration); return nil })
 	s.check(err)

@@ -9,7 +9,7 @@ import (
 )
 
 // callerLoads returns a load for each operation of --ops and each number of --callers.
-func (s *session) callerLoads(measure func(*target, perf.Config) *sample) (loads []load) {
+func callerLoads(s *session, measure func(*target, perf.Config) *sample) (loads []load) {
 	for _, kind := range s.kinds {
 		for _, callers := range s.callers {
 			loads = append(loads, load{name: kind.String(), measure: measure, set: func(c *perf.Config) {
@@ -32,7 +32,7 @@ func clientsStages(s *session) []stage {
 		}
 		return targets
 	}
-	return []stage{{contenders: []contender{both}, loads: s.callerLoads(func(t *target, c perf.Config) *sample {
+	return []stage{{contenders: []contender{both}, loads: callerLoads(s, func(t *target, c perf.Config) *sample {
 		profile := ""
 		for kind := range c.Work.Mix {
 			if s.profile != "" {
@@ -45,7 +45,7 @@ func clientsStages(s *session) []stage {
 
 // officialStages measures a cluster and the floor with the official client.
 func officialStages(s *session) []stage {
-	st := stage{loads: s.callerLoads(nil), before: func(t *target) {
+	st := stage{loads: callerLoads(s, nil), before: func(t *target) {
 		c := &t.config
 		if t.name == floorName {
 			c.Driver = s.program.Official(floorName, c.Metas, c.Table)
@@ -61,17 +61,17 @@ func officialStages(s *session) []stage {
 	if s.metas != "" {
 		st.contenders = append(st.contenders, s.givenCluster())
 		if s.withRedis && !s.json {
-			st.script = s.compareWithRedis
+			st.script = func(t *target) { compareWithRedis(s, t) }
 		}
 	}
 	if s.withFloor {
-		st.contenders = append(st.contenders, s.floorContender(floorName, nil))
+		st.contenders = append(st.contenders, floorContender(s, floorName, nil))
 	}
 	return []stage{st}
 }
 
 // compareWithRedis measures, in turn, gets by one caller and those of redis-benchmark -c 1.
-func (s *session) compareWithRedis(t *target) {
+func compareWithRedis(s *session, t *target) {
 	const rounds, ops = 5, 30_000
 	redis, err := s.redisServer("Redis", perf.StartRedis)
 	if errors.Is(err, exec.ErrNotFound) {
@@ -86,7 +86,7 @@ func (s *session) compareWithRedis(t *target) {
 	c.Preload, c.Duration = false, c.Duration/2
 	var ours, theirs result
 	for range rounds {
-		ours.rounds, theirs.rounds = append(ours.rounds, s.perform(c)), append(theirs.rounds, s.benchmark(redis.redis, get, ops))
+		ours.rounds, theirs.rounds = append(ours.rounds, s.perform(c)), append(theirs.rounds, redisBenchmark(s, redis.redis, get, ops))
 	}
 	s.footnote(fmt.Sprintf("get by 1 caller: p50 %.0f us; redis-benchmark -c 1 GET in the same run: p50 %.0f us; the median of the ratios of %d rounds is %.2f",
 		perf.MedianOf(ours.values(p50)), perf.MedianOf(theirs.values(p50)), rounds, ours.ratio(&theirs, p50)))

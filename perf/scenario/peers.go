@@ -70,8 +70,8 @@ var datasets = []dataset{
 func peersStages(s *session) (stages []stage) {
 	s.config.Warmup, s.config.Progress = s.config.Duration/4, nil
 	for _, d := range datasets {
-		st := stage{before: func(t *target) { s.fillPeer(t, d) }}
-		for _, start := range s.peers(d) {
+		st := stage{before: func(t *target) { fillPeer(s, t, d) }}
+		for _, start := range peerStores(s, d) {
 			st.contenders = append(st.contenders, func() []*target {
 				defer s.limit(peersStep, "")()
 				return start()
@@ -95,8 +95,8 @@ func peersStages(s *session) (stages []stage) {
 	return stages
 }
 
-// peers returns the stores for a data set.
-func (s *session) peers(d dataset) (list []contender) {
+// peerStores returns the stores for a data set.
+func peerStores(s *session, d dataset) (list []contender) {
 	rocks := &perf.FloorRows{
 		CXXFlags: strings.Fields(s.floorCXX), LDFlags: strings.Fields(s.floorLD), CacheMiB: 256,
 		Records: d.records, SortKeys: d.sortKeys, Times: d.times, Compacted: d.cold,
@@ -112,7 +112,7 @@ func (s *session) peers(d dataset) (list []contender) {
 		})
 	}
 	if s.apache != "" {
-		list = append(list, func() []*target { return s.apachePegasus(d.table, apacheCache) })
+		list = append(list, func() []*target { return apachePegasus(s, d.table, apacheCache) })
 	}
 	if d.flat {
 		list = append(list, func() []*target {
@@ -124,14 +124,14 @@ func (s *session) peers(d dataset) (list []contender) {
 			return nil
 		})
 	}
-	list = append(list, s.floorContender(floorName, nil), s.floorContender(rocksFloorName, rocks))
+	list = append(list, floorContender(s, floorName, nil), floorContender(s, rocksFloorName, rocks))
 	if s.otherBin != "" {
 		list = append(list, build("other build", s.otherBin))
 	}
 	return append(list, build("ours", s.bin))
 }
 
-func (s *session) floorContender(name string, rows *perf.FloorRows) contender {
+func floorContender(s *session, name string, rows *perf.FloorRows) contender {
 	return func() []*target {
 		t, err := s.floor(name, perf.FloorGroupOptions{Rows: rows})
 		s.check(err)
@@ -140,7 +140,7 @@ func (s *session) floorContender(name string, rows *perf.FloorRows) contender {
 }
 
 // apachePegasus is a cluster of Apache Pegasus with one table. A cache of 0 means the default.
-func (s *session) apachePegasus(table string, cache int) []*target {
+func apachePegasus(s *session, table string, cache int) []*target {
 	cluster, err := apache.Start(s.ctx, apache.Options{Folder: s.apache, Dir: s.tempDir(), BlockCache: int64(cache)})
 	if err != nil {
 		s.check(err)
@@ -166,7 +166,7 @@ func (s *session) apachePegasus(table string, cache int) []*target {
 }
 
 // fillPeer writes a data set into a store. The floors have made their own.
-func (s *session) fillPeer(t *target, d dataset) {
+func fillPeer(s *session, t *target, d dataset) {
 	defer s.limit(peersStep, "")()
 	t.config.Table = d.table
 	t.config.Work = perf.Workload{Records: d.records, SortKeys: d.sortKeys, Batch: d.sortKeys, KeySize: 32, ValueSize: 100, Distribution: perf.Uniform}

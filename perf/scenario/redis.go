@@ -46,9 +46,9 @@ func redisStages(s *session) []stage {
 		rival("Redis, appendfsync always", perf.StartSyncingRedis, false),
 		rival("the same with 2 replicas", perf.StartSyncingRedises, false),
 		rival("Kvrocks, synced", perf.StartSyncingKvrocks, true),
-		s.redisLayouts,
+		func() []*target { return redisLayouts(s) },
 	}}
-	st.loads = []load{{name: "BLPOP", once: true, measure: s.wakeUps, columns: []column{
+	st.loads = []load{{name: "BLPOP", once: true, measure: s.bind(measureWakeUps), columns: []column{
 		contenderName("BLPOP"), extra("RPUSH ms", 2), extra("then p50 ms", 2), extra("then p99 ms", 2), extra(idleHead, 1),
 	}}}
 	c := &s.config
@@ -62,9 +62,9 @@ func redisStages(s *session) []stage {
 					s.check(t.redis.Fill(s.ctx, l))
 				}
 				if s.round == 0 && (c.Ops == 0 || c.Warmup > 0) { // calibration is also the warm-up
-					rates[t] = s.calibrate(t.redis, l, c.Warmup)
+					rates[t] = calibrate(s, t.redis, l, c.Warmup)
 				}
-				m := s.benchmark(t.redis, l, cmp.Or(int(c.Ops), max(int(rates[t]*c.Duration.Seconds()), calibrationOps)))
+				m := redisBenchmark(s, t.redis, l, cmp.Or(int(c.Ops), max(int(rates[t]*c.Duration.Seconds()), calibrationOps)))
 				if rates[t] = m.PerSec; c.Ops > 0 { // redis-benchmark fails at the first error reply
 					_, _ = fmt.Fprintf(c.Progress, "%d operations succeeded, 0 failed\n", m.Ops)
 				}
@@ -76,7 +76,7 @@ func redisStages(s *session) []stage {
 }
 
 // redisLayouts is a cluster with a table, and so a target, for each layout.
-func (s *session) redisLayouts() (targets []*target) {
+func redisLayouts(s *session) (targets []*target) {
 	started := s.cluster("", func(c *onebox.Options) {
 		c.Redis = true
 		for _, name := range []string{plainTable, singleTable} {
@@ -119,7 +119,7 @@ func (s *session) redisLayouts() (targets []*target) {
 	return targets
 }
 
-func (s *session) wakeUps(t *target, c perf.Config) *sample {
+func measureWakeUps(s *session, t *target, c perf.Config) *sample {
 	if t.redis.Servers > 0 { // the measuring client does not follow MOVED
 		return nil
 	}
@@ -131,8 +131,8 @@ func (s *session) wakeUps(t *target, c perf.Config) *sample {
 	}}
 }
 
-// benchmark runs redis-benchmark once.
-func (s *session) benchmark(t perf.RedisTarget, l perf.RedisLoad, ops int) *sample {
+// redisBenchmark runs redis-benchmark once.
+func redisBenchmark(s *session, t perf.RedisTarget, l perf.RedisLoad, ops int) *sample {
 	f, err := t.Measure(s.ctx, l, ops)
 	s.check(err)
 	return &sample{Report: perf.Report{
@@ -146,9 +146,9 @@ const calibrationOps = 1024
 
 // calibrate returns a server's rate, from growing runs until one lasts at least so long. Short runs
 // are useless with --cluster, where redis-benchmark counts time in steps of 250 ms.
-func (s *session) calibrate(t perf.RedisTarget, l perf.RedisLoad, least time.Duration) float64 {
+func calibrate(s *session, t perf.RedisTarget, l perf.RedisLoad, least time.Duration) float64 {
 	for ops := calibrationOps; ; ops *= 4 {
-		if m := s.benchmark(t, l, ops); !s.ok() || float64(ops) >= m.PerSec*least.Seconds() {
+		if m := redisBenchmark(s, t, l, ops); !s.ok() || float64(ops) >= m.PerSec*least.Seconds() {
 			return m.PerSec
 		}
 	}

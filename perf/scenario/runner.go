@@ -209,6 +209,11 @@ func (s *session) measure(t *target, l load) *sample {
 	return m
 }
 
+// bind turns a function of the session into a load.measure.
+func (s *session) bind(measure func(*session, *target, perf.Config) *sample) func(*target, perf.Config) *sample {
+	return func(t *target, c perf.Config) *sample { return measure(s, t, c) }
+}
+
 // record prints the row of a sample that a script has measured itself.
 func (s *session) record(t *target, name string, m *sample) *sample {
 	return s.measure(t, load{name: name, measure: func(*target, perf.Config) *sample { return m }})

@@ -40,8 +40,8 @@ const (
 
 var scanPhases = [...]string{"alone", "beside a scan", "beside its client"}
 
-func (s *session) scans(t *target) {
-	s.chooseRate(&t.config)
+func scans(s *session, t *target) {
+	chooseRate(s, &t.config)
 	var scan scanReport
 	s.check(scan.run(s.ctx, t.config, io.Discard, "--duration", s.config.Duration.String(), "--ops", fmt.Sprint(s.config.Ops)))
 	s.record(t, "none", &sample{extra: scan.values()})
@@ -58,7 +58,7 @@ func (s *session) scans(t *target) {
 		with, quiet := tails, true
 		for i, phase := range scanPhases {
 			m := s.measure(t, load{name: phase, measure: func(_ *target, c perf.Config) *sample {
-				m := metered(func() *sample { return s.performBeside(c, others[i]) })
+				m := metered(func() *sample { return performBeside(s, c, others[i]) })
 				if i == 1 {
 					maps.Copy(m.extra, scan.values())
 				}
@@ -81,7 +81,7 @@ func (s *session) scans(t *target) {
 }
 
 // chooseRate writes the records and finds the rate of gets, unless it is given.
-func (s *session) chooseRate(c *perf.Config) {
+func chooseRate(s *session, c *perf.Config) {
 	c.Work.Mix = perf.Mix{perf.Get: 1}
 	closed := *c
 	closed.Preload, closed.Rate = true, 0
@@ -97,7 +97,7 @@ func (s *session) chooseRate(c *perf.Config) {
 
 // performBeside measures c while another process runs, unless other is nil. That process begins
 // earlier and ends later, because starting a program disturbs more than anything measured here.
-func (s *session) performBeside(c perf.Config, other func(context.Context, io.Writer) error) *sample {
+func performBeside(s *session, c perf.Config, other func(context.Context, io.Writer) error) *sample {
 	if other == nil {
 		return s.perform(c)
 	}
@@ -197,7 +197,7 @@ func (r *scanReport) run(ctx context.Context, c perf.Config, watcher io.Writer, 
 }
 
 // scanRepeatedly is the child process of a scan.
-func (s *session) scanRepeatedly() {
+func scanRepeatedly(s *session) {
 	s.withTable(&target{config: s.config}, func(t *clientlib.Table) error {
 		var r scanReport
 		ctx, before, begin := s.ctx, usedBy(unix.RUSAGE_SELF), time.Now()
@@ -222,7 +222,7 @@ func (s *session) scanRepeatedly() {
 }
 
 // burnCPU is the child process that imitates the client of a scan.
-func (s *session) burnCPU() {
+func burnCPU(s *session) {
 	s.printf("") // see outputSignal
 	s.burn.run(s.ctx, s.config.Duration)
 }

@@ -14,7 +14,7 @@ import (
 const minProfile = 2 * time.Second
 
 // singleLoad runs the load of the command line and prints its whole report.
-func (s *session) singleLoad(t *target) {
+func singleLoad(s *session, t *target) {
 	c := t.config
 	if s.profile != "" {
 		planned := c.Duration

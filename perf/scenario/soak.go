@@ -36,19 +36,19 @@ func soakMix(w *perf.Workload, operations float64) perf.Mix {
 }
 
 func soakStages(s *session) []stage {
-	s.writeSoakChart(nil) // a wrong path fails before the run
-	return scripted((*session).soak, func(s *session) string {
+	writeSoakChart(s, nil) // a wrong path fails before the run
+	return scripted(soak, func(s *session) string {
 		// A pass is due after half of the period.
 		period := max(2*s.config.Duration/soakScrubs, time.Second).Round(time.Second)
 		return fmt.Sprintf("\n[scrub]\nperiod = %q\n", period) + store("16MiB", "256MiB") + caches(soakCache)
 	})(s)
 }
 
-func (s *session) writeSoakChart(intervals []perf.SoakInterval) {
+func writeSoakChart(s *session, intervals []perf.SoakInterval) {
 	s.writeFile(s.output, func(w io.Writer) error { return perf.WriteSoakChart(w, intervals) })
 }
 
-func (s *session) soak(t *target) {
+func soak(s *session, t *target) {
 	watchReplicasOnly(t)
 	c := t.config
 	c.Work.Distribution, c.Work.Mix = perf.Growing, perf.Mix{perf.Get: 0.5, perf.Put: 0.5}
@@ -62,13 +62,13 @@ func (s *session) soak(t *target) {
 	var intervals []perf.SoakInterval
 	var end time.Duration
 	verified := map[string]time.Time{}
-	s.survey(t, verified)
+	survey(s, t, verified)
 	s.check(perf.RunIntervals(s.ctx, c, soakIntervals, func(r *perf.Report) error {
-		disk, scrubbed := s.survey(t, verified)
+		disk, scrubbed := survey(s, t, verified)
 		end += r.Elapsed
 		in := perf.SoakInterval{Report: r, End: end, DiskBytes: disk}
 		intervals = append(intervals, in)
-		s.writeSoakChart(intervals) // every time, so that an interrupted run leaves one
+		writeSoakChart(s, intervals) // every time, so that an interrupted run leaves one
 		s.record(t, fmt.Sprintf("%.2f", end.Minutes()), &sample{Report: *r, extra: values{
 			"stalls": float64(in.Stalls()), "disk MB": float64(disk) / 1e6, "write amplification": in.WriteAmplification(), "replicas scrubbed": scrubbed,
 		}})
@@ -77,13 +77,13 @@ func (s *session) soak(t *target) {
 		}
 		return nil
 	}))
-	flushes, compactions := s.backgroundWork(t)
+	flushes, compactions := backgroundWork(s, t)
 	s.printf("%d flushes and %d compactions; the chart is in %s", flushes, compactions, s.output)
 }
 
 // survey returns the allocated bytes of a cluster, and how many replicas finished a scrub since the
 // last call. verified holds the start of the last complete scrub, by the replica's scrub.json.
-func (s *session) survey(t *target, verified map[string]time.Time) (bytes int64, scrubbed float64) {
+func survey(s *session, t *target, verified map[string]time.Time) (bytes int64, scrubbed float64) {
 	s.check(perf.EachFile(t.cluster.Dir, "*", func(path string, info fs.FileInfo) error {
 		if bytes += info.Sys().(*syscall.Stat_t).Blocks * 512; info.Name() != "scrub.json" {
 			return nil

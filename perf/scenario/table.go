@@ -73,7 +73,7 @@ var table = []*scenario{
 		name: "default", about: "one load, which BENCH=\"...\" describes",
 		defaults: "conns=8 depth=16 read=0.5 value-size=100", wholeDefaults: true, takes: singleLoadFlags, endless: true,
 		stages: func(s *session) []stage {
-			return []stage{{contenders: []contender{s.givenCluster()}, script: s.singleLoad}}
+			return []stage{{contenders: []contender{s.givenCluster()}, script: func(t *target) { singleLoad(s, t) }}}
 		},
 	},
 	{
@@ -100,7 +100,7 @@ var table = []*scenario{
 	{
 		name: "learn", about: "the effect on clients while a server that lost its disks copies everything again (SIZE in MiB)",
 		flag: "learn", defaults: "value-size=4096 conns=1 depth=8", takes: "size", ignores: "steady",
-		stages: scripted((*session).learn, nil), live: true,
+		stages: scripted(learn, nil), live: true,
 		columns: []column{
 			loadName("phase").wide(16), seconds, opsPerSecond, millis("get p50 ms", readP50), millis("get p99 ms", readP99),
 			millis("put p50 ms", writeP50), millis("put p99 ms", writeP99), failed,
@@ -118,7 +118,7 @@ var table = []*scenario{
 	{
 		name: "load", about: "a bulk load of RECORDS records, and its effect on clients",
 		defaults: "records=10000000 depth=8 warmup=0s", takes: "others",
-		stages: scripted((*session).bulkLoad, nil), live: true,
+		stages: scripted(bulkLoad, nil), live: true,
 		columns: []column{
 			loadName("phase").wide(19), seconds, opsPerSecond, millis("get p50 ms", readP50), millis("get p99 ms", readP99),
 			millis("put p99 ms", writeP99), millis("put max ms", writeMax), failed, extra(peakMemory, 0),
@@ -213,7 +213,7 @@ var table = []*scenario{
 	{
 		name: "scans", about: "gets at --rate (default: one that leaves half of the processors free), alone and beside full scans",
 		flag: "scans", takes: "servers rate",
-		stages: scripted((*session).scans, nil), live: true,
+		stages: scripted(scans, nil), live: true,
 		columns: []column{
 			loadName("gets").wide(17), opsPerSecond, p50us, p99us, p999us, extra(ourShare, 0), extra(othersShare, 0),
 			median("servers us/op", 1, serverCPU), extra("rows scanned/s", 0), extra("scan's client %", 1),
@@ -256,7 +256,7 @@ var table = []*scenario{
 	{
 		name: "tails", about: "tail latency of gets at 70 % of the peak, beside puts that make stores flush and compact",
 		flag: "tails", defaults: "value-size=1000", takes: "servers block-cache",
-		stages: scripted((*session).tails, func(s *session) string { return smallMemtables(s.cacheOr(tailCache)) }), live: true,
+		stages: scripted(tails, func(s *session) string { return smallMemtables(s.cacheOr(tailCache)) }), live: true,
 		columns: []column{
 			loadName("gets"), opsPerSecond, p50us, p99us, p999us, median("max us", 0, slowest), median("p99.9/p50", 1, tailRatio),
 			extra(ourShare, 0), extra(othersShare, 0), extra("flushes", 0), extra("compactions", 0), median("GC %", 1, gcShare),
@@ -266,11 +266,11 @@ var table = []*scenario{
 
 	{
 		flag: "gate-base", takes: "gate-head gate-runs gate-only only", ignores: clusterFlags,
-		stages: gateStages, rounds: perf.MinRuns, print: (*session).printVerdicts,
+		stages: gateStages, rounds: perf.MinRuns, print: printVerdicts,
 	},
 	// The child processes of scans.
-	{flag: "full-scan", ignores: clusterFlags, endless: true, child: true, stages: alone((*session).scanRepeatedly)},
-	{flag: "burn", ignores: clusterFlags, endless: true, child: true, stages: alone((*session).burnCPU)},
+	{flag: "full-scan", ignores: clusterFlags, endless: true, child: true, stages: alone(scanRepeatedly)},
+	{flag: "burn", ignores: clusterFlags, endless: true, child: true, stages: alone(burnCPU)},
 }
 
 // scripted returns one stage that runs a script on a cluster. config, unless nil, returns additions

@@ -34,7 +34,7 @@ var tailPutCount int64
 // throughput, because it does not wait when a server does.
 func openDepth(closed int) int { return min(8*closed, perf.MaxDepth) }
 
-func (s *session) tails(t *target) {
+func tails(s *session, t *target) {
 	c := &t.config
 	c.Work.Mix = perf.Mix{perf.Get: 1}
 	puts := *c
@@ -56,9 +56,9 @@ func (s *session) tails(t *target) {
 	var ratios []float64
 	for range tailRounds {
 		ratios = append(ratios, tailRatio(s.measure(t, load{name: "open", measure: func(t *target, c perf.Config) *sample {
-			flushes, compactions := s.backgroundWork(t)
+			flushes, compactions := backgroundWork(s, t)
 			m := metered(func() *sample { return s.perform(c) })
-			flushesAfter, compactionsAfter := s.backgroundWork(t)
+			flushesAfter, compactionsAfter := backgroundWork(s, t)
 			m.extra["flushes"], m.extra["compactions"] = float64(flushesAfter-flushes), float64(compactionsAfter-compactions)
 			return m
 		}})))
@@ -75,7 +75,7 @@ func (s *session) tails(t *target) {
 }
 
 // backgroundWork counts the events in the logs that RocksDB keeps beside the data of each replica.
-func (s *session) backgroundWork(t *target) (flushes, compactions int) {
+func backgroundWork(s *session, t *target) (flushes, compactions int) {
 	s.check(perf.EachFile(t.cluster.Dir, "LOG*", func(path string, _ fs.FileInfo) error {
 		text, err := os.ReadFile(path)
 		flushes += bytes.Count(text, []byte(`"event": "flush_finished"`))
