@@ -43,7 +43,7 @@ func (r *Relays) RefusesScan(d session.Dest, req *proto.Request, splitting bool,
 	}
 	if g := req.GPID; !splitting {
 		// Go and Python clients that do not send this field know nothing of splits. The Python
-		// clients reconnect after a refrer. The Go clients never refresh, and until October 2025
+		// clients reconnect after a refresh. The Go clients never refresh, and until October 2025
 		// they rejected a fourfold partition count.
 		stubborn := func(knows, count int32) bool { return old && (m.ValidateHash == proto.BoolUnset || count/4 >= knows) }
 		if !home.RejectsScan(g.App, g.Part, d.Ref, now, stubborn) {
