@@ -20,7 +20,8 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 		return waits
 	}
 	hash := proto.KeyHash(cmd.at.Hash)
-	return waits || cmd.at.Keys > 0 && c.calls.reading(hash) ||
+	mayWriteKeys := cmd.at.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys
+	return waits || mayWriteKeys && c.calls.reading(hash) ||
 		cmd.Has(redis.Announces) && c.stores.unanswered(hash, &c.replies)
 }
 

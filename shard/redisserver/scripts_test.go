@@ -131,3 +131,12 @@ func TestScriptsInASingleTable(t *testing.T) {
 	h.check("*3 :3 *1 $3 new *2 $1 0 *1 $3 old", `eval "redis.call('rename', 'gone', 'new') `+
 		`return {redis.call('dbsize'), redis.call('keys', 'n*'), redis.call('scan', 0, 'type', 'hash', 'count', 1)}" 0`)
 }
+
+func TestScriptWithoutKeysDoesNotOvertakeARead(t *testing.T) {
+	const set = `eval "return redis.call('set', ARGV[1], 2)" 0 `
+	h := newScriptHost(t, 1)
+	h.check("+OK +OK", "select 1", set+"first")
+	for i := range 20 {
+		h.check("$-1 +OK", fmt.Sprint("get k", i), fmt.Sprint(set, "k", i))
+	}
+}
