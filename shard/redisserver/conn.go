@@ -45,7 +45,7 @@ type Host interface {
 
 	// Login verifies a password and calls done on the loop.
 	Login(name, password string, done func(refused error))
-	// User returns the authenticated user, or "". Stranger reports whether the client must
+	// User returns the authenticated user, or "". NeedsLogin reports whether the client must
 	// authenticate first.
 	User() string
 	NeedsLogin() bool

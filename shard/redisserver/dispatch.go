@@ -113,6 +113,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		if c.transaction != nil {
 			c.transaction.bad = true
 		}
+		c.scripts.abandon()
 		c.fail(string(v))
 	}
 	return v != postpone

@@ -48,6 +48,10 @@ func (s *scriptFinder) await(words [][]byte, start func(done func(scriptResult))
 	return result, true
 }
 
+// abandon discards the result of a lookup whose command was refused meanwhile, as after a move of
+// its slot. A later command with the same words must not get it.
+func (s *scriptFinder) abandon() { s.command = 0 }
+
 // Scripts whose source is known do not wait long for the partition that stores them, which may be
 // failing over while theirs is available.
 const (

@@ -1,12 +1,15 @@
 package redisserver
 
 import (
+	"bytes"
 	"fmt"
+	"hash/maphash"
 	"strings"
 	"testing"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 )
 
 // scriptHost is a fakeHost whose leases follow its clock, and whose user may lack the write
@@ -139,4 +142,15 @@ func TestScriptWithoutKeysDoesNotOvertakeARead(t *testing.T) {
 	for i := range 20 {
 		h.check("$-1 +OK", fmt.Sprint("get k", i), fmt.Sprint(set, "k", i))
 	}
+}
+
+func TestRefusedCommandLeavesNoScriptLookup(t *testing.T) {
+	h := newScriptHost(t, 1)
+	h.check("$40 "+shaOf(incrScript), "script load "+incrScript)
+	line := "evalsha " + shaOf(incrScript) + " 1 a"
+	h.conn.scripts.scriptLookup = scriptLookup{
+		command: maphash.Bytes(keySeed, resp.AppendCommand(nil, bytes.Fields([]byte(line))...)),
+		active:  true, ready: true, result: scriptResult{failure: noScript},
+	}
+	h.check("-ERR unknown command 'refused' :1", "refused", line)
 }
