@@ -40,7 +40,14 @@ func scanAll(c *call) {
 			pattern = options[1]
 		case len(options) > 1 && isWord(options[0], "type"):
 			want = strings.ToLower(string(options[1]))
-		case len(options) < 2 || !isWord(options[0], "count"):
+		case len(options) > 1 && isWord(options[0], "count"):
+			if n, ok := c.intAt(len(c.words) - len(options) + 1); !ok {
+				return
+			} else if n > 0 {
+				continue
+			}
+			fallthrough
+		default:
 			c.fail(syntaxError)
 			return
 		}

@@ -170,8 +170,9 @@ func (c *Conn) admit(cmd *command) verdict {
 // route locates the keys of a command. It refuses keys that cannot be used together or belong to
 // another server, and postpones a command that could overtake an earlier one.
 func (c *Conn) route(cmd *command) verdict {
+	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.queued
 	switch {
-	case cmd.Route == redis.ToKeys && c.db.index != nil && c.db.layout != keystore.Layout{}:
+	case onPrimary && c.db.index != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
 	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.onPoints:
 		return proceed

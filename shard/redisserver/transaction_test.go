@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"pegasus/netcore/clusterversion"
@@ -64,4 +65,16 @@ func TestWholeTableCommandsInATransactionNeedTheClusterVersion(t *testing.T) {
 			{"dbsize", "^:0$"},
 		})
 	}
+}
+
+func TestTransactionChecksItsCommandsLikeSingleOnes(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	h.expect([][2]string{
+		{"select 1;multi;scan 0 count x;scan 0 count 0;scan 0 count 1;exec", `^\*3 -ERR value is not an integer .* -ERR syntax error \*2 \$1 0 \*0$`},
+		{"multi;set a 1;get " + strings.Repeat("k", 1<<16), "^-ERR the key is longer than"},
+		{"exec", "^-EXECABORT"},
+	})
+	h.conn.server.Indexes[proto.LayoutSingle] = "index"
+	h.expect([][2]string{{"select 0;select 1;multi;flushdb", "^-ERR a table of points"}})
 }
