@@ -171,9 +171,23 @@ func TestWholeKeyRefusals(t *testing.T) {
 		})
 		return err
 	}
-	got := []error{read("foreign", keystore.Position{}), write("foreign", true), read("k", second), write("k", false), write("", true)}
-	want := []error{keystore.ErrForeign, keystore.ErrForeign, keystore.ErrChanged, keystore.ErrChanged, keystore.ErrEmptyKey}
+	got := []error{
+		read("foreign", keystore.Position{}), write("foreign", true), read("k", second), write("k", false), write("", true),
+		write("absent", false),
+	}
+	want := []error{
+		keystore.ErrForeign, keystore.ErrForeign, keystore.ErrChanged, keystore.ErrChanged, keystore.ErrEmptyKey,
+		keystore.ErrChanged,
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestPiecesOfALongNameFitIntoAWrite(t *testing.T) {
+	from, to, name := newClockedBench(t), newClockedBench(t), strings.Repeat("k", 60_000)
+	from.add(name, keystore.KindSorted, 0, 20, 0)
+	if pieces := from.copyKeyTo(to, name); pieces != 5 || to.describe(name) != from.describe(name) {
+		t.Errorf("%d pieces, or the copy differs", pieces)
 	}
 }

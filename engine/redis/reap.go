@@ -9,7 +9,7 @@ import (
 //
 //	reap FROM
 //
-// It skips the entries before the time FROM. Work.NextDue says when to run it again.
+// It skips the entries before the time FROM. keystore.Tx.NextDue says when to run it again.
 const Reap = "reap"
 
 func init() { register([]Command{{Name: Reap, Arity: 2, Write: true, run: reap}}) }

@@ -48,7 +48,7 @@ func (e KeyError) Error() string { return string(e) }
 const (
 	ErrForeign  KeyError = "the key has records of another program under names that are reserved"
 	ErrEmptyKey KeyError = "the empty key holds a string only"
-	ErrChanged  KeyError = "the key has changed its type between two pieces"
+	ErrChanged  KeyError = "the key was deleted or has changed its type between two pieces"
 )
 
 // Position is the place in a key at which Read continues. The zero value is the start.
@@ -66,7 +66,7 @@ type pieceBuilder struct {
 
 // add appends an item with its position, or ends the piece before it and returns false.
 func (b *pieceBuilder) add(item Item, at []byte) bool {
-	size := item.Size()
+	size := len(b.Key) + item.Size() // every record repeats the name
 	if len(b.Items) == PieceItems || len(b.Items) > 0 && b.bytes+size > PieceBytes {
 		b.Last, b.next = false, append([]byte{}, at...)
 		return false
@@ -76,8 +76,8 @@ func (b *pieceBuilder) add(item Item, at []byte) bool {
 }
 
 // Read returns the piece of a key that starts at a position, and the position of the next one
-// unless the piece is the last. An absent key is one piece of KindNone. Pieces of different
-// transactions form a state that the key really had only if its Digest has stayed the same.
+// unless the piece is the last. An absent key is one piece of KindNone. The pieces form a state that
+// the key really had if all are read from one engine.Snapshot.
 func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) {
 	k := w.Open(name)
 	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true}}
@@ -135,6 +135,9 @@ func (w *Tx) Write(p *Piece) error {
 	}
 	if len(p.Items) == 0 || p.Expires != 0 && p.Expires <= w.Now() {
 		return nil
+	}
+	if !p.First && k.kind == KindNone && p.Kind != KindHash { // the earlier fields may have expired
+		return ErrChanged
 	}
 	e := recordExpiry(w.Env.Lasting())
 	if p.Expires != 0 {

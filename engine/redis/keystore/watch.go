@@ -29,8 +29,8 @@ func (all *watchCounters) of(k *Key) *watchCounter {
 // watchedFields is the number of fields up to which WATCH notices the writes of native clients.
 const watchedFields = largeCount
 
-// Digest returns a value that changes with every change of a key. It reads a bounded part of the
-// key.
+// Digest returns a value that changes with every change of a key that WATCH must notice, which
+// excludes deliveries and acknowledgements in streams. It reads a bounded part of the key.
 func (w *Tx) Digest(name []byte) []byte {
 	k := w.Open(name)
 	var state []byte
