@@ -171,7 +171,8 @@ func (j *rangeJob) discard() {
 	}
 }
 
-// answerNoScanner makes the client open its scan again, behind the last record that it has received.
+// answerNoScanner makes the client open its scan again, behind the last record that it has
+// received.
 func answerNoScanner(p *partition, c *session.Call) {
 	buf, mark := p.shard.replies.Begin(c)
 	p.shard.replies.End(c, rrdb.AppendNoScannerReply(buf, p.FreshEnv()), mark)

@@ -106,7 +106,7 @@ const (
 	ToConnection
 )
 
-// PointRule says what a command does in a table of points, where strings hold coordinates and an
+// PointRule is the effect of a command in a table of points, where strings hold coordinates and an
 // index has to follow their changes.
 type PointRule uint8
 

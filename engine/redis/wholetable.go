@@ -27,7 +27,7 @@ func matchKeys(c *call) {
 	}
 }
 
-// scanAll is SCAN. It returns all keys whatever the cursor is, since a scan may repeat keys.
+// scanAll is SCAN. It returns all keys for any cursor, since a scan may repeat keys.
 func scanAll(c *call) {
 	if _, err := strconv.ParseUint(string(c.words[1]), 10, 64); err != nil {
 		c.fail("ERR invalid cursor")

@@ -14,7 +14,8 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// A cursor is the ID of a position (see keystore.CursorID), in SCAN with the partition index above it.
+// A cursor is the ID of a position (see keystore.CursorID), in SCAN with the partition index above
+// it.
 // A server remembers the positions that it has passed on, and leaves other IDs to the primary.
 
 const invalidCursor = "ERR invalid cursor"

@@ -17,7 +17,8 @@ const (
 	BytesPerUnit = 1024
 )
 
-// LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the store.
+// LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the
+// store.
 type LimitError string
 
 func (e LimitError) Error() string { return string(e) }

@@ -76,8 +76,8 @@ func (b *pieceBuilder) add(item Item, at []byte) bool {
 }
 
 // Read returns the piece of a key that starts at a position, and the position of the next one
-// unless the piece is the last. An absent key is one piece of KindNone. The pieces form a state that
-// the key really had if all are read from one engine.Snapshot.
+// unless the piece is the last. An absent key is one piece of KindNone. The pieces form a state
+// that the key really had if all are read from one engine.Snapshot.
 func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) {
 	k := w.Open(name)
 	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true}}
@@ -118,7 +118,7 @@ func (k *Key) item(name []byte, v engine.Value) Item {
 	return Item{Value: name}
 }
 
-// Write stores a piece. The first piece replaces the key, whatever its type and size, and the
+// Write stores a piece. The first piece replaces a key of any type and size, and the
 // others add to it; a list must get each piece only once. Other transactions see a part of a key
 // whose pieces are flushed separately. Expired keys and fields are left out.
 func (w *Tx) Write(p *Piece) error {

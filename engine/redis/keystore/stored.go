@@ -23,9 +23,11 @@ type Stored struct {
 	Tier engine.Tier
 	// Budget limits Spent on an event loop; 0: no limit.
 	Budget int
-	// Most limits the records visited with their values; 0: any number, up to MaxReadBytes in total.
+	// Most limits the records visited with their values; 0: any number, up to MaxReadBytes in
+	// total.
 	Most int
-	// Looked holds records prefetched for several evaluations. From and To select those of this one.
+	// Looked holds records prefetched for several evaluations. From and To select those of this
+	// one.
 	Looked   *engine.GetBatch
 	From, To int
 

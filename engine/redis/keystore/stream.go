@@ -156,7 +156,8 @@ func (s *Stream) nodeKey(number int64) []byte {
 	return s.raw([]byte(streamMarkNode), sortableNumber(number))
 }
 
-// eachWithPrefix visits the records whose raw keys start with prefix, and passes the rest of the key.
+// eachWithPrefix visits the records whose raw keys start with prefix, and passes the rest of the
+// key.
 func (s *Stream) eachWithPrefix(prefix []byte, visit func(name, value []byte)) {
 	s.k.w.each(prefix, engine.AppendNext(nil, prefix), false, func(raw []byte, v engine.Value) bool {
 		visit(raw[len(prefix):], v.User)

@@ -17,8 +17,8 @@ type StreamPart interface {
 	restore(*Stream)
 }
 
-// Restore adds a part to the stream and saves it. It creates the stream and the part's group if they
-// are absent, and is idempotent.
+// Restore adds a part to the stream and saves it. It creates the stream and the part's group if
+// they are absent, and is idempotent.
 func (s *Stream) Restore(part StreamPart) { part.restore(s) }
 
 // EntryPart is an entry. Fields holds names and values in turn.

@@ -47,7 +47,7 @@ const (
 	nameRetry = time.Second
 )
 
-// waitForName returns what lookUp finds, as soon as it finds anything. It blocks.
+// waitForName returns the first result of lookUp that is not empty. It blocks.
 func waitForName(host string, lookUp func() ([]netip.Addr, error), pause time.Duration, logger *zap.Logger) (ips []netip.Addr, err error) {
 	for try := range nameTries {
 		if ips, err = lookUp(); err == nil {

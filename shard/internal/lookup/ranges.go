@@ -11,9 +11,9 @@ import (
 // rangeIterator caches the first slices of a range within one Redis key, because an iterator of the
 // store costs several times as much as the rest of a short command.
 //
-// The cache has a version for each such key, under its keystore.KeyPrefix. A write drops the version,
-// and the next read assigns a new one. Slices are cached under the version, so outdated ones are
-// never found again.
+// The cache has a version for each such key, under its keystore.KeyPrefix. A write drops the
+// version, and the next read assigns a new one. Slices are cached under the version, so outdated
+// ones are never found again.
 type rangeIterator struct {
 	reader  *reader
 	rest    engine.IterOptions // the range after the slices so far, as long as they are cached

@@ -1,5 +1,5 @@
-// Package tokenbucket limits the rate of work on an event loop. It does not know what a token
-// stands for, and reads no clock.
+// Package tokenbucket limits the rate of work on an event loop. It does not know the unit of a
+// token, and reads no clock.
 //
 // All other code uses golang.org/x/time/rate, which does not fit here. The cost of a read is known
 // only afterwards and may exceed the burst, and a rate.Limiter refuses such a charge. It also takes
