@@ -258,7 +258,11 @@ func (p Program) parse(args []string, stdout, stderr io.Writer) (*options, error
 	if err != nil {
 		return nil, fmt.Errorf("%w (%s -h explains all flags)", err, p.Name)
 	}
-	o.ownCluster = name != "" && !given["metas"] && !given["meta"] && !given["store"]
+	o.ownCluster = name != "" && !given["metas"] && !given["meta"] && o.store == "pegasus"
+	if p.Defaults != "" && !given["deadline"] {
+		o.deadline = 0 // the programs that stand for one row run as long as their flags say
+	}
+	o.json = o.json && has(o.row.takes, "json")
 	if o.config.Ops != 0 && (!given["duration"] || p.Defaults != "") {
 		o.config.Duration = 0
 	}

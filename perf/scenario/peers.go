@@ -68,6 +68,7 @@ var datasets = []dataset{
 }
 
 func peersStages(s *session) (stages []stage) {
+	s.config.Preload = false // fillPeer writes the records
 	s.config.Warmup, s.config.Progress = s.config.Duration/4, nil
 	for _, d := range datasets {
 		st := stage{before: func(t *target) { fillPeer(s, t, d) }}
@@ -134,7 +135,9 @@ func peerStores(s *session, d dataset) (list []contender) {
 func floorContender(s *session, name string, rows *perf.FloorRows) contender {
 	return func() []*target {
 		t, err := s.floor(name, perf.FloorGroupOptions{Rows: rows})
-		s.check(err)
+		if !s.check(err) {
+			return nil
+		}
 		return []*target{t}
 	}
 }

@@ -92,7 +92,7 @@ func (o *options) run(ctx context.Context, stdout, stderr io.Writer) error {
 	s := &session{options: o, stdout: stdout, stderr: stderr, live: o.row.live}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	defer s.fail(nil)
-	if !o.row.endless {
+	if !o.row.endless && o.deadline > 0 {
 		// Each measurement has its own deadlines; this one also ends external programs that hang.
 		defer s.limit(o.deadline, " (--deadline changes it)")()
 	}
@@ -294,10 +294,11 @@ func (s *session) cleanUp(keep int) {
 // tempDir returns a folder that is removed as onStop describes.
 func (s *session) tempDir() string {
 	dir, err := os.MkdirTemp("", "pegasus-bench-")
-	if err == nil {
-		s.onStop(func() error { return os.RemoveAll(dir) })
+	if err != nil {
+		s.fail(err)
+		return os.DevNull // no file can be made in it, whereas "" is the working directory
 	}
-	s.check(err)
+	s.onStop(func() error { return os.RemoveAll(dir) })
 	return dir
 }
 

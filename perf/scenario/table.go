@@ -204,7 +204,7 @@ var table = []*scenario{
 		conclude: func(s *session) {
 			first, last := strconv.Itoa(s.counts[0]), strconv.Itoa(s.counts[len(s.counts)-1])
 			for _, r := range s.results {
-				if r.target.name == last && r != r.baseline {
+				if r.target.name == last && r.baseline != nil && r != r.baseline {
 					s.printf("server CPU per %s at %s partitions against %s: %+.0f %%", r.load.name, last, first, 100*(r.ratio(r.baseline, serverCPU)-1))
 				}
 			}

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -199,5 +202,37 @@ func TestFootnotesAppearOnceBelowTheTable(t *testing.T) {
 	_, out, err := runFake(t, scenario{}, func(s *session, _ *sample) { s.footnote("instructions are not counted") })
 	if err != nil || !strings.HasSuffix(out, "3.00 - instructions are not counted") {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestFloorThatCannotStartIsAnErrorAndLeavesNoFiles(t *testing.T) {
+	work := t.TempDir()
+	t.Chdir(work)
+	t.Setenv("TMPDIR", filepath.Join(work, "missing"))
+	o := options{rounds: 1, row: &scenario{stages: func(s *session) []stage {
+		return []stage{{contenders: []contender{floorContender(s, floorName, nil)}, loads: ofKinds(perf.Get)}}
+	}}}
+	if err := o.run(t.Context(), io.Discard, io.Discard); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("error %v", err)
+	}
+	if left, _ := os.ReadDir(work); len(left) > 0 {
+		t.Errorf("%s is left", left[0].Name())
+	}
+}
+
+func TestFlagsOfEarlierProgramsKeepTheirMeaning(t *testing.T) {
+	parse := func(p Program, args string) *options {
+		o, err := p.parse(strings.Fields(args), io.Discard, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return o
+	}
+	if !parse(bench, "--scenario default --store pegasus").ownCluster {
+		t.Error("make bench would load the cluster at the default addresses")
+	}
+	official := Program{Scenario: "official", Defaults: "floor=false"}
+	if o := parse(official, "--peers bin --json"); o.json || o.deadline != 0 {
+		t.Errorf("json %v, deadline %v; want a table and no deadline", o.json, o.deadline)
 	}
 }
