@@ -50,8 +50,11 @@ const usage = `pegasus-bench [flags] generates load on a running store and repor
 
 or compares two builds: --gate-base DIR --gate-head DIR (make perf does both builds),
 
-or starts clusters of its own from the daemons beside it. --scenario NAME uses the defaults below;
-a flag such as --peak or --suite DIR runs the same scenario without them.
+or starts clusters of its own from the daemons beside it. These flags run a scenario with the general defaults:
+  --suite DIR, --peak, --secure, --redis, --scans, --tails, --scale N,..., --cold N,..., --data N,..., --groups, --learn, --limit,
+  --loops N,..., --soak CHART.svg, --peers FOLDER
+
+--scenario NAME runs it with its own defaults:
 
 `
 
