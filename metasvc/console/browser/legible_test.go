@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"pegasus/netcore/testenv"
 )
 
 // hover moves the pointer onto the element that a selector finds.
@@ -17,9 +20,17 @@ func (p *tab) hover(selector string) {
 	p.t.Helper()
 	element := fmt.Sprintf("document.querySelector(%q)", selector)
 	p.wait("there is "+selector, element)
-	at := eval[[2]float64](p, "((e) => { e.scrollIntoView(); const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; })("+element+")")
-	p.do(chromedp.MouseEvent(input.MouseMoved, at[0], at[1]))
-	p.wait("the pointer is on "+selector, element+".matches(':hover')")
+	// A live update may move the element, so each attempt aims again.
+	err := testenv.Poll(testenv.Timeout, func() error {
+		at := eval[[2]float64](p, "((e) => { e.scrollIntoView(); const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; })("+element+")")
+		if p.do(chromedp.MouseEvent(input.MouseMoved, at[0], at[1])); !eval[bool](p, element+".matches(':hover')") {
+			return errors.New("the pointer is not on " + selector)
+		}
+		return nil
+	})
+	if err != nil {
+		p.t.Fatal(err)
+	}
 }
 
 func TestButtonsAreLegibleUnderThePointer(t *testing.T) {
@@ -36,7 +47,8 @@ func TestButtonsAreLegibleUnderThePointer(t *testing.T) {
 		p.goTo("node/" + o.Nodes[0].Address)
 		judge("danger", "main button.danger:enabled")
 		judge("plain", "main button.act:enabled:not(.danger)")
-		p.do(chromedp.Click("main button.act:enabled:not(.danger)", chromedp.ByQuery))
+		// chromedp.Click looks the node up first, and a live update may replace it meanwhile.
+		p.do(chromedp.Evaluate(`document.querySelector("main button.act:enabled:not(.danger)").click()`, nil))
 		judge("confirm", "dialog button.main")
 		p.press(kb.Escape)
 	}
