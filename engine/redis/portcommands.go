@@ -47,7 +47,7 @@ var portCommands = []Command{
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},
 	{Name: "time", Arity: 1, Route: ToConnection, Group: "server", run: scriptClock},
 	{Name: "command", Arity: -1, Route: ToConnection, Group: "server", Note: "COUNT, INFO, DOCS, LIST, GETKEYS"},
-	{Name: "config", Arity: -2, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "GET, for what tools ask for; SET of `notify-keyspace-events`"},
+	{Name: "config", Arity: -2, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "GET of the settings that tools query; SET of `notify-keyspace-events`"},
 
 	{Name: "cluster", Arity: -2, Route: ToPort, Flags: FreshRoutes, Group: "cluster", Note: "INFO, SLOTS, SHARDS, NODES, MYID, KEYSLOT"},
 	{Name: "readonly", Arity: 1, Route: ToPort, Group: "cluster"},

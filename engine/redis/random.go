@@ -8,8 +8,8 @@ import (
 
 // random replies with one random element, or as many as the third word says. A negative count
 // allows repeats. option names the argument with which the client also gets each element's value,
-// which tell writes.
-func (c *call) random(k *keystore.Key, option string, tell func(*pair)) {
+// which writeValue writes.
+func (c *call) random(k *keystore.Key, option string, writeValue func(*pair)) {
 	if len(c.words) == 2 {
 		if some := k.Sample(1, false); len(some) == 0 {
 			c.Out.Null()
@@ -23,7 +23,7 @@ func (c *call) random(k *keystore.Key, option string, tell func(*pair)) {
 	switch {
 	case !ok:
 		return
-	case with && (tell == nil || !bytes.EqualFold(c.words[3], []byte(option))) || len(c.words) > 4:
+	case with && (writeValue == nil || !bytes.EqualFold(c.words[3], []byte(option))) || len(c.words) > 4:
 		c.fail(syntaxError)
 		return
 	case n < -MaxRandom:
@@ -43,7 +43,7 @@ func (c *call) random(k *keystore.Key, option string, tell func(*pair)) {
 		c.Out.Bulk(name)
 		if with {
 			v, _ := k.Field(name)
-			tell(&pair{name, v.User})
+			writeValue(&pair{name, v.User})
 		}
 	}
 }

@@ -201,7 +201,7 @@ func (c *Conn) execute(cmd *command) verdict {
 	switch h := cmd.handler; {
 	case cmd.queued && h.queue != nil:
 		return h.queue(c, cmd)
-	case cmd.queued && h.tell != nil:
+	case cmd.queued && h.respond != nil:
 		return queueLocal(c, cmd)
 	case cmd.queued:
 		return queueForPrimary(c, cmd)
@@ -211,8 +211,8 @@ func (c *Conn) execute(cmd *command) verdict {
 		return c.points.writeStrings(cmd.Command, cloneWords(cmd.words))
 	case h.run != nil:
 		return h.run(c, cmd)
-	case h.tell != nil:
-		c.say(func(w *resp.Writer) { h.tell(c, cmd.words, w) })
+	case h.respond != nil:
+		c.say(func(w *resp.Writer) { h.respond(c, cmd.words, w) })
 		return proceed
 	}
 	return forward(c, cmd)

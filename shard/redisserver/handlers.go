@@ -12,9 +12,9 @@ import (
 type handler struct {
 	// check refuses a command for its arguments or the server's configuration.
 	check func(*Conn, *command) verdict
-	// tell answers a command that needs no request. In a transaction it runs after the commit.
-	tell func(c *Conn, words [][]byte, w *resp.Writer)
-	// run takes the place of tell and forward outside a transaction, and queue inside one.
+	// respond answers a command that needs no request. In a transaction it runs after the commit.
+	respond func(c *Conn, words [][]byte, w *resp.Writer)
+	// run takes the place of respond and forward outside a transaction, and queue inside one.
 	run, queue func(*Conn, *command) verdict
 	// points executes a geo command on a table of points. It may keep the words.
 	points func(*points, *redis.Command, [][]byte) verdict
@@ -70,37 +70,37 @@ func init() {
 		"subscribe":    {run: subscribe(pubsub.Channel)},
 		"psubscribe":   {run: subscribe(pubsub.Pattern)},
 		"ssubscribe":   {run: subscribe(pubsub.ShardChannel)},
-		"unsubscribe":  {tell: unsubscribe(pubsub.Channel)},
-		"punsubscribe": {tell: unsubscribe(pubsub.Pattern)},
-		"sunsubscribe": {tell: unsubscribe(pubsub.ShardChannel)},
+		"unsubscribe":  {respond: unsubscribe(pubsub.Channel)},
+		"punsubscribe": {respond: unsubscribe(pubsub.Pattern)},
+		"sunsubscribe": {respond: unsubscribe(pubsub.ShardChannel)},
 		"pubsub":       {run: queryPubSub, queue: queryPubSub},
 
 		"multi":   {run: multi},
 		"exec":    {run: exec},
 		"discard": {run: discard},
 		"watch":   {run: watchKeys},
-		"unwatch": {run: unwatch, tell: fine}, // EXEC ends the watches anyway
+		"unwatch": {run: unwatch, respond: fine}, // EXEC ends the watches anyway
 
-		"ping":   {tell: ping},
-		"echo":   {tell: echo},
+		"ping":   {respond: ping},
+		"echo":   {respond: echo},
 		"quit":   {run: quit},
 		"reset":  {run: reset},
 		"hello":  {run: hello},
 		"auth":   {run: auth},
-		"select": {check: selectStaysInTransaction, tell: selectTable},
-		"client": {tell: client},
+		"select": {check: selectStaysInTransaction, respond: selectTable},
+		"client": {respond: client},
 
-		"info":    {run: info, tell: infoInTransaction},
-		"role":    {tell: role},
-		"wait":    {tell: wait},
-		"time":    {tell: clock},
-		"command": {tell: describe},
-		"config":  {run: configure, tell: config},
+		"info":    {run: info, respond: infoInTransaction},
+		"role":    {respond: role},
+		"wait":    {respond: wait},
+		"time":    {respond: clock},
+		"command": {respond: describe},
+		"config":  {run: configure, respond: config},
 
-		"cluster":   {tell: cluster},
-		"readonly":  {tell: fine},
-		"readwrite": {tell: fine},
-		"asking":    {tell: fine},
+		"cluster":   {respond: cluster},
+		"readonly":  {respond: fine},
+		"readwrite": {respond: fine},
+		"asking":    {respond: fine},
 	} {
 		handlers[redis.FindPublic([]byte(name)).ID] = h
 	}

@@ -28,8 +28,8 @@ type transaction struct {
 
 // localCommand is a command of a transaction that the port answers.
 type localCommand struct {
-	at   int // number of the primary's commands before it
-	tell func(*resp.Writer)
+	at      int // number of the primary's commands before it
+	respond func(*resp.Writer)
 }
 
 // watch is a watched key with the digest of its contents.
@@ -92,16 +92,16 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	return proceed
 }
 
-// queueLocal adds a command that handler.tell answers.
+// queueLocal adds a command that handler.respond answers.
 func queueLocal(c *Conn, cmd *command) verdict {
-	tell, words := cmd.handler.tell, cloneWords(cmd.words)
-	c.sayText(c.transaction.addLocal(func(w *resp.Writer) { tell(c, words, w) }))
+	respond, words := cmd.handler.respond, cloneWords(cmd.words)
+	c.sayText(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
 	return proceed
 }
 
-// addLocal has tell write the next reply of the transaction, and returns the reply for now.
-func (t *transaction) addLocal(tell func(*resp.Writer)) []byte {
-	t.local = append(t.local, localCommand{t.count, tell})
+// addLocal queues a function that writes the next reply of EXEC, and returns QUEUED.
+func (t *transaction) addLocal(respond func(*resp.Writer)) []byte {
+	t.local = append(t.local, localCommand{t.count, respond})
 	return queuedReply
 }
 
@@ -183,7 +183,7 @@ func (t *transaction) withLocal(replies []byte, v3 bool) []byte {
 	local := t.local
 	for i := 0; i <= t.count; i++ {
 		for ; len(local) > 0 && local[0].at == i; local = local[1:] {
-			local[0].tell(&w)
+			local[0].respond(&w)
 		}
 		n := resp.Size(replies)
 		w.B = append(w.B, replies[:n]...)
