@@ -149,7 +149,7 @@ func (sh *Shard) refusesScan(d session.Dest, req *proto.Request) bool {
 	}
 	p := sh.partitions[req.GPID]
 	splitting := sh.tables[req.GPID.App].Splitting && p != nil && p.partitions() >= p.app.PartitionCount
-	return sh.relays.RefusesScan(d, req, splitting, &sh.node.shards[d.Shard].relays.Outdated, sh.clock())
+	return sh.relays.RefusesScan(d, req, splitting, &sh.node.shards[d.Shard].relays.Outdated, sh.clock)
 }
 
 // relayToChild forwards a request to the child of a split, for a client that does not know the

@@ -29,7 +29,7 @@ const FirstRefused = math.MaxInt32 << 32
 // RefusesScan refuses a GET_SCANNER of a whole partition if the client may assume too few
 // partitions, and reports whether it did. splitting says that the replica has been split while
 // meta still reports the old count. home belongs to the loop of the session.
-func (r *Relays) RefusesScan(d session.Dest, req *proto.Request, splitting bool, home *StaleSessions, now int64) bool {
+func (r *Relays) RefusesScan(d session.Dest, req *proto.Request, splitting bool, home *StaleSessions, now func() int64) bool {
 	if req.Relayed || d.Trace != 0 {
 		return false
 	}
@@ -46,7 +46,7 @@ func (r *Relays) RefusesScan(d session.Dest, req *proto.Request, splitting bool,
 		// clients reconnect after a refresh. The Go clients never refresh, and until October 2025
 		// they rejected a fourfold partition count.
 		stubborn := func(knows, count int32) bool { return old && (m.ValidateHash == proto.BoolUnset || count/4 >= knows) }
-		if !home.RejectsScan(g.App, g.Part, d.Ref, now, stubborn) {
+		if !home.RejectsScan(g.App, g.Part, d.Ref, now(), stubborn) {
 			return false
 		}
 	}
