@@ -201,7 +201,7 @@ func (p *partition) Reign() int { return p.reigns }
 func (p *partition) FreshEnv() *rrdb.Env {
 	now := p.shard.loop.Wall()
 	p.env.NowEpoch, p.env.NowMillis = engine.EpochSeconds(now.Micros), uint16(now.Micros/1e3%1e3)
-	p.env.Unconfirmed = !now.Confirmed
+	p.env.Unconfirmed, p.env.Version = !now.Confirmed, p.shard.node.cluster.Version()
 	return &p.env
 }
 

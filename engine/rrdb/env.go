@@ -29,6 +29,11 @@ type Env struct {
 	RedisSlots       bool   // the keys of Redis lie by slot
 	RedisSingle      bool   // all keys of Redis share one hash key
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
+	// RedisHeads is false if the partition has no Redis keys other than strings.
+	RedisHeads bool
+	// CopiedUntilUS is the timestamp at which a copy of another table into this one was complete.
+	CopiedUntilUS int64
+	Version       proto.ClusterVersion
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
 }
