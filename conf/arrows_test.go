@@ -65,8 +65,9 @@ var arrows = map[string][]string{
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
 	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":             {"engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto"},
+	"engine/redis":             {"engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto"},
 	"engine/redis/script":      {"netcore/resp"},
+	"engine/redis/rdb":         {"engine/redis/keystore"},
 	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
 	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
 	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
@@ -191,13 +192,14 @@ var arrows = map[string][]string{
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
-	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/fromredis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
+	"clientlib/internal/fromredis": {"clientlib", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
 	// Servers have it too.
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
-	"clientlib/tabular":        {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
-	"clientlib/internal/shell": {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
-	"clientlib/pegasus-shell":  {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
+	"clientlib/tabular":                 {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
+	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
+	"clientlib/internal/shell/rediscmd": {"engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
+	"clientlib/pegasus-shell":           {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 
 	"conf":                  {"netcore/textfile", "conf/internal/machine"},
 	"netcore/textfile":      {},

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
-	"pegasus/clientlib/internal/fromredis/rdb"
 	"pegasus/engine/redis/keystore"
+	"pegasus/engine/redis/rdb"
 	"pegasus/netcore/resp"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"pegasus/clientlib/internal/fromredis/rdb"
+	"pegasus/engine/redis/rdb"
 	"pegasus/netcore/resp"
 )
 

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"pegasus/clientlib"
-	"pegasus/clientlib/internal/fromredis/rdb"
+	"pegasus/engine/redis/rdb"
 )
 
 // Import is one import run. Its counters may be read at any time.

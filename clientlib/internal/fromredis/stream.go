@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"pegasus/clientlib/internal/fromredis/rdb"
 	"pegasus/engine/redis/keystore"
+	"pegasus/engine/redis/rdb"
 )
 
 // streamCommands returns the idempotent commands that write a piece of a stream.

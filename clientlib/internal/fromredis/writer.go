@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"pegasus/clientlib/internal/fromredis/rdb"
 	"pegasus/engine/redis/keystore"
+	"pegasus/engine/redis/rdb"
 	"pegasus/netcore/resp"
 )
 

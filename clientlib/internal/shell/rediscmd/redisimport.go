@@ -16,12 +16,12 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/fromredis"
-	"pegasus/clientlib/internal/fromredis/rdb"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/filecmd"
 	"pegasus/clientlib/internal/shell/progress"
 	"pegasus/clientlib/tabular/files"
+	"pegasus/engine/redis/rdb"
 )
 
 // redisFlags are the options of redis_import.
