@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"pegasus/clientlib/internal/wholekey"
 )
 
 // A change reaches a table in one of two ways. Common single-key commands are replayed there. For
@@ -159,7 +161,7 @@ func setStep(w command) step {
 		case option == "KEEPTTL":
 			s.guard, s.words = words("EXISTS", w[1]), append(s.words, w[i])
 		case option == "PXAT" && i+1 < len(w):
-			s.words = append(s.words, words(w[i], stringExpiry(number(w[i+1])))...)
+			s.words = append(s.words, words(w[i], wholekey.StringExpiry(number(w[i+1])))...)
 			i++
 		default: // such as a relative TTL, which would start late
 			return step{}
@@ -231,7 +233,7 @@ func (f *Follower) execute(ctx context.Context, p plan) error {
 	for n, w := range p {
 		if !w.fetch {
 			group.Go(func() error {
-				w.fetch = !run(ctx, target{f.Tables[n.db], []byte(n.key)}, w.steps)
+				w.fetch = !run(ctx, wholekey.Remote{Table: f.Tables[n.db], Key: []byte(n.key)}, w.steps)
 				return nil
 			})
 		}
@@ -255,7 +257,7 @@ const (
 )
 
 // run replays steps and reports whether they had the same effect as in Redis.
-func run(ctx context.Context, t target, steps []step) bool {
+func run(ctx context.Context, t wholekey.Remote, steps []step) bool {
 	for len(steps) > 0 {
 		var commands []command
 		var guards []int
@@ -268,7 +270,7 @@ func run(ctx context.Context, t target, steps []step) bool {
 				size += len(word)
 			}
 		}
-		replies, err := t.once(ctx, commands...)
+		replies, err := t.Once(ctx, commands...)
 		if err != nil || slices.ContainsFunc(guards, func(i int) bool { return replies[i].Int() != 1 }) {
 			return false
 		}

@@ -2,8 +2,8 @@
 // changes it then follows. Repair moves records that the Redis proxy of Apache Pegasus wrote to
 // where the Redis port looks for them.
 //
-// It writes Redis commands with the RPC that the Redis port uses, so it does not know how a key is
-// laid out in a table, and the servers need no Redis port.
+// It writes through package wholekey, so it does not know how a key is laid out in a table, and the
+// servers need no Redis port.
 package fromredis
 
 import (
@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/wholekey"
 	"pegasus/engine/redis/rdb"
 )
 
@@ -37,6 +38,7 @@ type Import struct {
 	Changes                            atomic.Int64 // commands that were replicated
 
 	limiter *rate.Limiter
+	targets map[*clientlib.Table]*wholekey.Target
 	// expiringFields is set once any hash field has had its own expiry.
 	expiringFields atomic.Bool
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/wholekey"
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
@@ -145,8 +146,8 @@ func (r *Repair) move(ctx context.Context, s misplacedRecord, count int) error {
 		set = append(set, words("PXAT", s.expires)...)
 	}
 	// The same value counts as moved: an earlier run may have ended between copy and deletion.
-	replies, err := target{r.Table, s.key}.do(ctx, set, words("GET", s.key))
-	var refused refusal
+	replies, err := wholekey.Remote{Table: r.Table, Key: s.key}.Do(ctx, set, words("GET", s.key))
+	var refused wholekey.Refusal
 	if err != nil && !errors.As(err, &refused) {
 		return err
 	}
@@ -179,7 +180,7 @@ func (r *Repair) remove(ctx context.Context, s misplacedRecord, count int) error
 	req.Mutations.AddMutation(proto.Mutation{Op: proto.MutateDelete})
 	// With hash 0, the server would route by the key.
 	hash, args := uint64(count+s.partition), req.AppendArgs(nil)
-	return retry(ctx, func() error {
+	return wholekey.Retry(ctx, func() error {
 		body, err := r.Table.Exec(ctx, proto.CodeCheckAndMutate, hash, args)
 		var result proto.CheckResponse
 		if err == nil {

@@ -5,29 +5,7 @@ import (
 	"strings"
 
 	"pegasus/engine/redis/keystore"
-	"pegasus/engine/redis/rdb"
 )
-
-// streamCommands returns the idempotent commands that write a piece of a stream.
-func streamCommands(p *rdb.Piece) (all []command) {
-	for _, item := range p.Items {
-		var form command
-		switch s := item.Stream.(type) {
-		case keystore.EntryPart:
-			form = append(words("ENTRY", s.ID), s.Fields...)
-		case keystore.CountersPart:
-			form = words("COUNTERS", s.Last, s.MaxDeleted, s.Added)
-		case keystore.GroupPart:
-			form = words("GROUP", s.Name, s.Last, s.Read)
-		case keystore.ConsumerPart:
-			form = words("CONSUMER", s.Group, s.Name, s.Seen, s.Active)
-		case keystore.PendingPart:
-			form = words("PENDING", s.Group, s.Consumer, s.ID, s.Delivered, s.Deliveries)
-		}
-		all = append(all, append(words(keystore.StreamRestore, p.Key), form...))
-	}
-	return all
-}
 
 // streamSteps returns the key that a stream command changes and the steps that replay it, or no
 // steps for any other command. Redis replicates these commands with explicit IDs, times and exact

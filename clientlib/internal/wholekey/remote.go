@@ -1,0 +1,134 @@
+package wholekey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"pegasus/clientlib"
+	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// Command is a Redis command with its arguments.
+type Command [][]byte
+
+// Words builds a command from strings, byte slices and numbers.
+func Words(all ...any) Command {
+	c := make(Command, len(all))
+	for i, w := range all {
+		if b, ok := w.([]byte); ok {
+			c[i] = b
+		} else {
+			c[i] = fmt.Append(nil, w)
+		}
+	}
+	return c
+}
+
+// Refusal is the reason why a table rejects one key. Other keys are not affected.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// The refusals that the client words itself.
+const (
+	TooLarge Refusal = "larger than a write may be (limits.max_write)"
+	TooLong  Refusal = "a key of more than 65,534 bytes"
+)
+
+// refusalOf converts an error reply, and returns nil for any other.
+func refusalOf(r resp.Reply) error {
+	if !r.IsError() {
+		return nil
+	}
+	text := strings.TrimPrefix(string(r.Text), "ERR ")
+	if text == string(keystore.ErrTooLarge) {
+		return TooLarge
+	}
+	return Refusal(text)
+}
+
+// Remote is a key in a table. Its commands use the RPC of the Redis port, so the servers need no
+// such port.
+type Remote struct {
+	Table *clientlib.Table
+	Key   []byte
+}
+
+// transact runs commands as a transaction, without retries. Their replies may be errors.
+func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply, error) {
+	if len(k.Key) > engine.MaxHashKeyLen {
+		return nil, TooLong
+	}
+	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(k.Table.RedisLayout()).HashKey(k.Key), Together: true}
+	for _, c := range commands {
+		req.Commands = resp.AppendCommand(req.Commands, c...)
+	}
+	body, err := k.Table.Exec(ctx, proto.CodeRedisWrite, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
+	if errors.Is(err, clientlib.ErrWriteTooLarge) {
+		return nil, TooLarge
+	} else if err != nil {
+		return nil, err
+	}
+	var result proto.ReadResponse
+	if err := result.DecodeResult(body); err != nil {
+		return nil, err
+	}
+	if result.Error != proto.StorageOK {
+		return nil, &clientlib.ServerError{Status: result.Error}
+	}
+	all, err := resp.Decode(result.Value)
+	if err == nil {
+		err = refusalOf(all)
+	}
+	if err == nil && len(all.Items) != len(commands) {
+		err = fmt.Errorf("%w: %d replies to %d commands", clientlib.ErrReply, len(all.Items), len(commands))
+	}
+	return all.Items, err
+}
+
+// Once runs commands as a transaction, without retries, and returns their replies. The first error
+// reply is returned as a Refusal.
+func (k Remote) Once(ctx context.Context, commands ...Command) ([]resp.Reply, error) {
+	replies, err := k.transact(ctx, commands)
+	if i := slices.IndexFunc(replies, resp.Reply.IsError); err == nil && i >= 0 {
+		return nil, refusalOf(replies[i])
+	}
+	return replies, err
+}
+
+// Do is Once with retries, for idempotent commands.
+func (k Remote) Do(ctx context.Context, commands ...Command) (replies []resp.Reply, err error) {
+	err = Retry(ctx, func() error {
+		replies, err = k.Once(ctx, commands...)
+		return err
+	})
+	return replies, err
+}
+
+const (
+	// writeRetryTimeout is how long a write is retried, since servers may be restarting.
+	writeRetryTimeout = 2 * time.Minute
+	pause             = 100 * time.Millisecond
+)
+
+// Retry calls f until its outcome is known. f must be idempotent.
+func Retry(ctx context.Context, f func() error) error {
+	for end := time.Now().Add(writeRetryTimeout); ; {
+		err := f()
+		if !errors.Is(err, clientlib.ErrUnknownOutcome) && !errors.Is(err, clientlib.ErrRetriable) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
