@@ -8,6 +8,8 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 )
 
 // transact runs f in a transaction on a key, and flushes it.
@@ -22,6 +24,13 @@ func (b *bench) transact(name string, f func(tx *keystore.Tx)) {
 	b.flush()
 }
 
+// keywrite writes a piece as a tool does.
+func (b *bench) keywrite(p keystore.Piece) string {
+	b.t.Helper()
+	hash := keystore.Layout{BySlot: b.env.RedisSlots, Single: b.env.RedisSingle}.HashKey(p.Key)
+	return shown(b.run(&proto.RedisRequest{HashKey: hash, Commands: resp.AppendCommand(nil, []byte(keystore.KeyWrite), p.Key, p.AppendTo(nil))}))
+}
+
 // copyKeyTo copies a key to another store, with one transaction for each piece on both sides.
 func (b *bench) copyKeyTo(to *bench, name string) (pieces int) {
 	b.t.Helper()
@@ -33,11 +42,9 @@ func (b *bench) copyKeyTo(to *bench, name string) (pieces int) {
 				b.t.Fatalf("piece %d: %d items, first %v, error %v", pieces, len(p.Items), p.First, err)
 			}
 			at, last = next, p.Last
-			to.transact(name, func(target *keystore.Tx) {
-				if err := target.Write(&p); err != nil {
-					b.t.Fatal(err)
-				}
-			})
+			if got := to.keywrite(p); got != ":1" {
+				b.t.Fatalf("piece %d: %s", pieces, got)
+			}
 		})
 	}
 	return pieces
@@ -124,6 +131,7 @@ func TestWholeKeyReplacesAnyKeyInAnyLayout(t *testing.T) {
 				}
 			}
 			newClockedBench(t).copyKeyTo(to, name) // an absent key
+			to.reapAll()
 			to.advance(2 * 86_400_000)
 			if to.reapAll(); len(to.liveRecords()) > 0 {
 				t.Errorf("%v of %d: %q is left", as, n, to.liveRecords()[0].raw)
@@ -176,8 +184,8 @@ func TestWholeKeyRefusals(t *testing.T) {
 		write("absent", false),
 	}
 	want := []error{
-		keystore.ErrForeign, keystore.ErrForeign, keystore.ErrChanged, keystore.ErrChanged, keystore.ErrEmptyKey,
-		keystore.ErrChanged,
+		keystore.ErrForeign, keystore.ErrForeign, keystore.ErrChanged, keystore.ErrInterrupted, keystore.ErrEmptyKey,
+		keystore.ErrInterrupted,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

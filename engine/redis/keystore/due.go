@@ -152,15 +152,24 @@ const importGrace = time.Hour
 func (w *Tx) mayVisit(raw []byte) bool {
 	v, _ := w.get(raw)
 	age := time.Duration(w.Now()-max(engine.TimetagTimestamp(v.Timetag)/1000, dueTime(raw))) * time.Millisecond
-	if w.Env.Tombstones && engine.TimetagCluster(v.Timetag) != w.Env.ClusterID {
+	if !w.isOwn(v.Timetag) {
 		return age >= engine.TombstoneLife
 	}
 	_, _, original := stampOf(v)
-	return original || w.Now()-engine.TimetagTimestamp(v.Timetag)/1000 >= importGrace.Milliseconds()
+	written := engine.TimetagTimestamp(v.Timetag)
+	return original || written <= w.Env.CopiedUntilUS || w.Now()-written/1000 >= importGrace.Milliseconds()
+}
+
+// isOwn reports whether this cluster is responsible for a record. A record that is older than the
+// cluster's ID has none.
+func (w *Tx) isOwn(timetag uint64) bool {
+	cluster := engine.TimetagCluster(timetag)
+	return !w.Env.Tombstones || cluster == 0 || cluster == w.Env.ClusterID
 }
 
 // visit does a step of a key's background work, and schedules the next visit.
 func (k *Key) visit() {
+	k.visitStage(quota{stepRecords, stepBytes})
 	k.openHead()
 	if k.expired != nil && k.expired.extended || k.kind == KindHash && k.Hash().hasExpiredFields() && !k.Exists() {
 		if k.purge(); k.reclaiming {

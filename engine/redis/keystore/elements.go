@@ -16,8 +16,17 @@ func (k *Key) isListed(name []byte) bool {
 
 // storedField is Field without the check of the milliseconds.
 func (k *Key) storedField(name []byte) (v engine.Value, exist bool) {
-	if k.expired != nil || k.listsFields() && !k.isListed(name) {
+	if k.expired != nil {
 		return v, false
+	}
+	if k.listsFields() {
+		if v, exist = k.w.get(k.listing(name)); !exist {
+			return engine.Value{}, false
+		}
+		if k.staged && len(v.User) > 0 {
+			v.User = v.User[len(stagedValue):]
+			return v, true
+		}
 	}
 	return k.w.get(k.element(name))
 }
@@ -71,7 +80,9 @@ func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine
 	}
 	k.w.eachOf(p, func(raw []byte, v engine.Value) bool {
 		name, exist := k.elementOf(raw), true
-		if listed {
+		if listed && k.staged {
+			v, exist = k.storedField(name)
+		} else if listed {
 			v, exist = k.w.get(k.element(name))
 		}
 		return !exist || k.fieldHasExpired(name, v.Expire) || visit(name, v)

@@ -50,11 +50,15 @@ func (k Hash) PutField(name, value []byte, at int64) (added bool) {
 	case k.isConverted(raw):
 		k.count++
 	}
+	k.nonEmpty = true
+	if k.staging {
+		k.w.put(k.listing(name), append([]byte(stagedValue), value...), expire)
+		return added
+	}
 	if k.listsFields() {
 		k.w.put(k.listing(name), nil, expire)
 	}
 	k.w.put(raw, value, expire)
-	k.nonEmpty = true
 	return added
 }
 

@@ -29,6 +29,8 @@ type head struct {
 	// reclaiming says that the key has dead records. With dropped they include the earlier
 	// generations and the hash fields that the current one does not list.
 	reclaiming, dropped bool
+	// staged says that the listings of a hash may hold the values, until those have been moved home.
+	staged bool
 	// converting says that the records from the sort key cursor on are still those of a plain key
 	// whose expiry was oldExpire.
 	converting bool
@@ -62,6 +64,7 @@ const (
 	tagSoonest    = 10
 	tagMeta       = 11
 	tagTrimmed    = 12
+	tagStaged     = 13
 
 	firstHint     = 64
 	tagLow        = 64
@@ -137,6 +140,8 @@ func (h *head) parseAttributes(rest []byte) bool {
 			h.reclaiming = true
 		case tagDropped:
 			h.dropped = true
+		case tagStaged:
+			h.staged = true
 		case tagConverting:
 			h.converting, h.cursor = true, value
 		case tagOldExpire:
@@ -199,6 +204,7 @@ func (h *head) encodeExtended() []byte {
 	number(tagGeneration, int64(h.generation))
 	add(tagReclaiming, h.reclaiming, nil)
 	add(tagDropped, h.dropped, nil)
+	add(tagStaged, h.staged, nil)
 	add(tagConverting, h.converting, h.cursor)
 	number(tagOldExpire, int64(h.oldExpire))
 	number(tagSoonest, int64(h.soonest))

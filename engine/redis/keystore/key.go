@@ -31,7 +31,7 @@ func (k *Key) openHead() {
 	if !exist {
 		return
 	}
-	k.head, k.expire, k.hasHead = parseHead(v.User), v.Expire, true
+	k.head, k.expire, k.timetag, k.hasHead = parseHead(v.User), v.Expire, v.Timetag, true
 	if k.extended {
 		k.expire = k.w.lasting()
 	}
@@ -123,6 +123,10 @@ func (k *Key) empty() bool {
 // Save ends every change of a key that is not a string. It removes the key if no elements are
 // left.
 func (k *Key) Save() {
+	if k.staging {
+		k.updateIndexes() // the stage record holds the head
+		return
+	}
 	if k.empty() {
 		k.w.noteChange(k, true)
 		k.Sorted().removeRanks()
@@ -137,10 +141,7 @@ func (k *Key) Save() {
 	if !k.extended && k.needsExtending() {
 		k.extend()
 	}
-	if k.extended && k.kind == KindSorted {
-		k.Sorted().updateScoreBounds()
-		k.Sorted().updateRanks()
-	}
+	k.updateIndexes()
 	if k.extended || k.kind != KindHash || !k.hasHead {
 		k.storeHead()
 	}

@@ -15,6 +15,7 @@ import (
 //	sort key           value
 //	(empty)            a string
 //	0 h                the head of any other type, plain or extended (head.go)
+//	0 d                the state of a key that is being written in pieces (stage.go)
 //	0 e                the deadline of a string or a plain head in milliseconds (expiry.go)
 //	0 f                the progress of reclaiming (reclaim.go)
 //	NAME               a field of a hash, a member of a set (empty) or of a sorted set (its score)
@@ -29,6 +30,7 @@ import (
 //
 // Sort keys that start with 0 and an upper-case letter, such as those of scripts, belong to no key.
 const (
+	markStage      = "\x00d"
 	markExact      = "\x00e"
 	markProgress   = "\x00f"
 	markGeneration = "\x00g"
@@ -95,6 +97,8 @@ type Key struct {
 	expire uint32
 	exact  int64 // the deadline of the markExact record; 0: not read, -1: there is none
 
+	timetag  uint64 // of the head record
+	staging  bool   // it is the invisible successor of the key with its name
 	headRead bool
 	hasHead  bool
 	nonEmpty bool // a hash is known to have a field

@@ -1,6 +1,9 @@
 package keystore
 
 import (
+	"math"
+	"slices"
+
 	"pegasus/engine"
 	"pegasus/netcore/resp"
 )
@@ -14,9 +17,15 @@ type Piece struct {
 	Items   []Item
 	// First and Last mark the ends of the key.
 	First, Last bool
+	// Number counts the pieces of a key from 0. ID tells them from those of another attempt to
+	// write the key; a writer that may repeat a piece chooses a random one.
+	Number int64
+	ID     uint64
+	// Keep makes Write leave a key alone that exists.
+	Keep bool
 }
 
-// Item is a string, an element of a list, a member, a field, or a part of a stream.
+// Item is a string or a part of it, an element of a list, a member, a field, or a part of a stream.
 type Item struct {
 	Name    []byte // of a field
 	Value   []byte
@@ -39,7 +48,7 @@ const (
 	PieceBytes = 256 << 10
 )
 
-// KeyError is the reason why a key cannot be read or written. The transaction is unchanged.
+// KeyError is the reason why a key cannot be read or written. The key is unchanged.
 type KeyError string
 
 func (e KeyError) Error() string { return string(e) }
@@ -49,12 +58,18 @@ const (
 	ErrForeign  KeyError = "the key has records of another program under names that are reserved"
 	ErrEmptyKey KeyError = "the empty key holds a string only"
 	ErrChanged  KeyError = "the key was deleted or has changed its type between two pieces"
+	// ErrExists means that a piece with Keep has found a key. Later pieces need not be written.
+	ErrExists KeyError = "the key exists"
+	// ErrInterrupted means that the key has to be written again from its first piece.
+	ErrInterrupted KeyError = "the earlier pieces of the key are gone, or another writer has begun the key"
+	ErrBadPiece    KeyError = "the piece is malformed"
 )
 
 // Position is the place in a key at which Read continues. The zero value is the start.
 type Position struct {
-	kind Kind
-	from []byte // a name, a list position, or the sort key of a stream's record
+	kind   Kind
+	number int64
+	from   []byte // a name, a list position, or the sort key of a stream's record
 }
 
 // pieceBuilder collects the items of a piece.
@@ -80,7 +95,7 @@ func (b *pieceBuilder) add(item Item, at []byte) bool {
 // that the key really had if all are read from one engine.Snapshot.
 func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) {
 	k := w.Open(name)
-	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true}}
+	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true, Number: at.number}}
 	if k.Exists() {
 		b.Kind, b.Expires = k.kind, k.Deadline()
 	}
@@ -101,7 +116,7 @@ func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) 
 		})
 	}
 	if !b.Last {
-		next = Position{b.Kind, b.next}
+		next = Position{b.Kind, at.number + 1, b.next}
 	}
 	return b.Piece, next, nil
 }
@@ -118,40 +133,55 @@ func (k *Key) item(name []byte, v engine.Value) Item {
 	return Item{Value: name}
 }
 
-// Write stores a piece. The first piece replaces a key of any type and size, and the
-// others add to it; a list must get each piece only once. Other transactions see a part of a key
-// whose pieces are flushed separately. Expired keys and fields are left out.
+// Write stores a piece. The last piece of a key replaces a key of any type and size at once; the
+// earlier ones are invisible until then (stage.go). Expired keys and fields are left out.
 func (w *Tx) Write(p *Piece) error {
 	k := w.Open(p.Key)
 	switch exists := k.Exists(); {
+	case !p.isValid():
+		return ErrBadPiece
 	case k.kind == KindForeign:
 		return ErrForeign
 	case len(w.hash) == 0 && p.Kind > KindString:
 		return ErrEmptyKey
-	case p.First:
-		k.Clear()
-	case exists && k.kind != p.Kind:
-		return ErrChanged
+	case !p.First || !p.Last:
+		return k.stagePiece(p, exists)
+	case p.Keep && exists:
+		return ErrExists
 	}
-	if len(p.Items) == 0 || p.Expires != 0 && p.Expires <= w.Now() {
+	if k.Clear(); len(p.Items) == 0 || w.hasPassed(p.Expires) {
 		return nil
-	}
-	if !p.First && k.kind == KindNone && p.Kind != KindHash { // the earlier fields may have expired
-		return ErrChanged
-	}
-	e := recordExpiry(w.Env.Lasting())
-	if p.Expires != 0 {
-		e = Expiry{At: p.Expires, Coarse: p.Expires%1000 == 0 && MayRound(p.Expires-w.Now(), false)}
 	}
 	if p.Kind == KindString {
-		k.Assign(p.Items[0].Value, e)
+		k.Assign(p.Items[0].Value, w.expiryOf(p))
 		return nil
 	}
-	if k.kind == KindNone {
-		k.create(p.Kind, e)
-	}
+	k.create(p.Kind, w.expiryOf(p))
 	k.addItems(p.Items)
 	return nil
+}
+
+func (w *Tx) hasPassed(deadline int64) bool { return deadline != 0 && deadline <= w.Now() }
+
+func (w *Tx) expiryOf(p *Piece) Expiry {
+	if p.Expires == 0 {
+		return recordExpiry(w.Env.Lasting())
+	}
+	return Expiry{At: p.Expires, Coarse: p.Expires%1000 == 0 && MayRound(p.Expires-w.Now(), false)}
+}
+
+// isValid reports whether the items fit the type.
+func (p *Piece) isValid() bool {
+	switch {
+	case p.Kind >= KindForeign, p.Kind == KindString && len(p.Items) > 1:
+		return false
+	case p.Kind == KindNone:
+		return len(p.Items) == 0 && p.First && p.Last
+	}
+	return !slices.ContainsFunc(p.Items, func(i Item) bool {
+		e, isEntry := i.Stream.(EntryPart)
+		return (i.Stream != nil) != (p.Kind == KindStream) || math.IsNaN(i.Score) || isEntry && len(e.Fields)%2 != 0
+	})
 }
 
 func (k *Key) addItems(items []Item) {
@@ -160,7 +190,7 @@ func (k *Key) addItems(items []Item) {
 		for _, i := range items {
 			if i.Expires == 0 {
 				k.Hash().PutField(i.Name, i.Value, 0)
-			} else if i.Expires > k.w.Now() {
+			} else if !k.w.hasPassed(i.Expires) {
 				k.Hash().ExpireField(i.Name, i.Value, i.Expires)
 			}
 		}

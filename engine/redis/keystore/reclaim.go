@@ -132,6 +132,11 @@ func (k *Key) reclaim(q quota) {
 		k.schedule(max(k.w.Now(), p.settled))
 		return
 	}
+	if k.staged {
+		k.moveFieldsHome(&p, q)
+		k.saveProgress(p)
+		return
+	}
 	if p.settled == 0 {
 		done := k.deleteDead(&p, q)
 		if done && k.dropped && p.deleted >= manyTombstones {

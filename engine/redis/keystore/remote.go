@@ -11,6 +11,27 @@ package keystore
 // scan. The keys follow the cursor. An empty pattern or type matches any key.
 const KeyScan = "keyscan"
 
+// KeyWrite is the internal command for Tx.Write. It needs clusterversion.LinkProbes.
+//
+//	keywrite KEY PIECE
+//
+// PIECE is the result of Piece.AppendTo. The reply is 1, 0 for ErrExists, or "ERR " and another
+// KeyError. A piece with an ID may be repeated.
+const KeyWrite = "keywrite"
+
+// KeyCheck is the internal command that runs Tx.Check on the keys of a partition:
+//
+//	keycheck FROM COUNT
+//
+// FROM is as in KeyScan. The reply has the cursor, the number of keys examined, and then the name
+// and the problems of each malformed key.
+const KeyCheck = "keycheck"
+
+// KeyRepair is the internal command for Tx.Repair, which replies with the RepairOutcome:
+//
+//	keyrepair KEY
+const KeyRepair = "keyrepair"
+
 // StreamRestore is the internal command for Stream.Restore. The X commands
 // cannot be repeated safely, and cannot create a pending entry whose entry is deleted. Each form
 // is idempotent, and all but ADVANCE create the stream and the group if they are absent:

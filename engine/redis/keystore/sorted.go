@@ -135,6 +135,14 @@ func (k Sorted) updateScoreBounds() {
 	k.staleLow, k.staleHigh = false, false
 }
 
+// updateIndexes completes the changes of an extended sorted set.
+func (k *Key) updateIndexes() {
+	if k.extended && k.kind == KindSorted {
+		k.Sorted().updateScoreBounds()
+		k.Sorted().updateRanks()
+	}
+}
+
 // isScoreBound reports whether the bound of a range is a score rather than a name.
 func (k Sorted) isScoreBound(raw []byte) bool {
 	return bytes.Compare(raw, k.raw([]byte(markName))) < 0

@@ -78,7 +78,10 @@ func (e EntryPart) restore(s *Stream) {
 
 func (n CountersPart) restore(s *Stream) {
 	s.create()
-	s.Last, s.MaxDeleted, s.Added = n.Last, n.MaxDeleted, n.Added
+	if !n.Last.Less(s.Top()) {
+		s.Last = n.Last
+	}
+	s.MaxDeleted, s.Added = n.MaxDeleted, max(n.Added, s.Length)
 	s.Save()
 }
 

@@ -16,7 +16,10 @@ func RecordVersion(raw, value []byte) proto.ClusterVersion {
 		_, sort, _ = engine.SplitKey(tagged)
 	}
 	extendedHead := string(sort) == markHead && len(value) >= 2 && value[0] == extendedFormat
-	if extendedHead {
+	switch {
+	case extendedHead && parseHead(value).staged:
+		return clusterversion.LinkProbes
+	case extendedHead:
 		return clusterversion.ExtendedRedisKeys
 	}
 	return 0

@@ -1,0 +1,203 @@
+package keystore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"pegasus/engine"
+)
+
+// A key of several pieces is built in a generation above that of its head, where no command looks.
+// Its future head waits in the markStage record. The last piece stores that head, which makes all
+// earlier generations dead, so readers see either the old key or the new key.
+//
+// The fields of a hash cannot wait under their names, where the old fields are. Their listings hold
+// the values instead, and the background moves them home. A string waits as a list of its parts.
+
+// stagedValue starts the value of a listing that holds the value of its field.
+const stagedValue = "v"
+
+const (
+	// stageLife is how long a stage waits for its next piece, and remembers its outcome.
+	stageLife = 10 * time.Minute
+	// generationGap exceeds the number of times that a key can be deleted while it is staged.
+	generationGap = 1 << 24
+)
+
+type stageOutcome = int64
+
+const (
+	stageOpen stageOutcome = iota
+	stageWritten
+	stageSkipped
+	stageAbandoned
+)
+
+// stage is the content of a markStage record.
+type stage struct {
+	id      uint64
+	next    int64 // the number of the next piece
+	touched int64 // Unix milliseconds of the last piece
+	outcome stageOutcome
+	head    []byte // empty once no staged records remain
+	cursor  []byte // the sort key from which the records of a closed stage remain
+
+	timetag uint64 // of the record
+}
+
+func (s *stage) code(c *streamCodec) {
+	c.uint(&s.id)
+	c.ints(&s.next, &s.touched, &s.outcome)
+	c.bytes(&s.head)
+	c.bytes(&s.cursor)
+}
+
+func (k *Key) loadStage() (s stage, exist bool) {
+	v, exist := k.w.get(k.home([]byte(markStage)))
+	s.code(readingCodec(v.User))
+	s.timetag = v.Timetag
+	return s, exist
+}
+
+func (k *Key) storeStage(s *stage) {
+	expire := k.w.lasting()
+	if len(s.head) == 0 {
+		expire = secondOf(k.w.Now() + stageLife.Milliseconds())
+	}
+	k.w.put(k.home([]byte(markStage)), encodeStreamRecord(s.code), expire)
+}
+
+// storedGeneration returns the generation in the head record, even if the key has expired or a
+// string hides it.
+func (k *Key) storedGeneration() uint64 {
+	v, _ := k.w.get(k.home([]byte(markHead)))
+	return parseHead(v.User).generation
+}
+
+// stagePiece is Write for a key of several pieces.
+func (k *Key) stagePiece(p *Piece, exists bool) error {
+	s, staged := k.loadStage()
+	same := staged && s.id == p.ID && (p.ID != 0 || !p.First)
+	switch {
+	case same && s.outcome == stageSkipped:
+		return ErrExists
+	case same && s.outcome != stageAbandoned && p.Number < s.next:
+		return nil // repeated
+	case p.First && p.Keep && exists:
+		return ErrExists
+	case p.First:
+		s = k.newStage(p, &s)
+	case !same || s.outcome != stageOpen || p.Number != s.next:
+		return ErrInterrupted
+	}
+	next := &Key{w: k.w, name: k.name, prefix: k.prefix, head: parseHead(s.head), expire: k.w.lasting(), staging: true}
+	if next.kind != stagedKind(p.Kind) || next.generation <= k.storedGeneration() {
+		return ErrInterrupted
+	}
+	next.addItems(p.Items)
+	s.head, s.next, s.touched = next.encode(), p.Number+1, k.w.Now()
+	var err error
+	switch {
+	case !p.Last:
+	case p.Keep && exists:
+		s.outcome, err = stageSkipped, ErrExists
+	default:
+		if s.outcome = stageWritten; k.replaceWith(next, p) {
+			s.head = nil
+		}
+	}
+	if k.storeStage(&s); p.Last {
+		k.schedule(k.w.Now())
+	}
+	return err
+}
+
+func stagedKind(k Kind) Kind {
+	if k == KindString {
+		return KindList
+	}
+	return k
+}
+
+// newStage supersedes an earlier stage, whose records are then removed with those of this stage or
+// of the old key. The generation follows the time, so that two clusters do not choose the same.
+func (k *Key) newStage(p *Piece, earlier *stage) stage {
+	used := max(k.storedGeneration(), parseHead(earlier.head).generation)
+	h := head{
+		kind: stagedKind(p.Kind), extended: true, reclaiming: true, dropped: true, staged: p.Kind == KindHash,
+		generation: max(used+generationGap, uint64(k.w.Now())<<16|uint64(k.w.Env.ClusterID)<<8),
+	}
+	k.schedule(k.w.Now() + stageLife.Milliseconds())
+	return stage{id: p.ID, head: h.encode()}
+}
+
+// replaceWith replaces the key with a complete stage, and reports whether it uses the stage's records.
+func (k *Key) replaceWith(next *Key, p *Piece) (used bool) {
+	k.Clear()
+	switch {
+	case k.w.hasPassed(p.Expires) || next.empty():
+		return false
+	case p.Kind == KindString:
+		k.Assign(bytes.Join(next.List().Values(0, next.length()-1), nil), k.w.expiryOf(p))
+		return false
+	}
+	next.staging = false
+	next.setExpiresAt(k.w.expiryOf(p))
+	next.saveProgress(progress{})
+	next.Save()
+	return true
+}
+
+// visitStage abandons a stage whose writer is gone, and removes the records of a closed stage.
+func (k *Key) visitStage(q quota) {
+	s, _ := k.loadStage()
+	if len(s.head) == 0 {
+		return
+	}
+	if s.outcome == stageOpen {
+		end := s.touched + stageLife.Milliseconds()
+		if !k.w.isOwn(s.timetag) {
+			end = s.touched + engine.TombstoneLife.Milliseconds()
+		}
+		if end > k.w.Now() {
+			k.schedule(end)
+			return
+		}
+		s.outcome = stageAbandoned
+	}
+	some, next := k.w.collect([]keyRange{k.generationsAbove(k.storedGeneration())}, k.home(s.cursor), false, q)
+	for _, r := range some {
+		k.w.remove(r.raw)
+	}
+	if next == nil {
+		s.head, s.cursor = nil, nil
+	} else {
+		s.cursor = k.homeSortKey(next)
+		k.schedule(k.w.Now())
+	}
+	k.storeStage(&s)
+}
+
+// generationsAbove returns the range of the records of all later generations.
+func (k *Key) generationsAbove(generation uint64) keyRange {
+	all := startingWith(k.home([]byte(markGeneration)))
+	all.lower = k.home([]byte(markGeneration), binary.BigEndian.AppendUint64(nil, generation+1))
+	return all
+}
+
+// moveFieldsHome copies some values of a staged hash from its listings to the names of the fields.
+func (k *Key) moveFieldsHome(p *progress, q quota) {
+	some, next := k.w.collect([]keyRange{k.generationElements()}, k.home(p.cursor), true, q)
+	for _, r := range some {
+		if len(r.User) > 0 {
+			k.w.put(k.element(k.elementOf(r.raw)), r.User[len(stagedValue):], r.Expire)
+		}
+	}
+	if next != nil {
+		p.cursor = k.homeSortKey(next)
+		return
+	}
+	k.staged, p.cursor = false, nil
+	k.storeHead()
+}
