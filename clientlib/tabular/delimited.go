@@ -27,14 +27,15 @@ type delimited struct {
 	crlfKnown bool
 	started   bool  // a row was returned
 	used      []int // columns that are stored; nil: all
+	skipped   Skipped
 
 	parser, other parser
 	row           Row
 }
 
 // NewDelimited reads a file of delimited fields. It detects the rules that the options leave open,
-// and skips the rows above the header. Where the file allows several readings, NewDelimited or Next
-// fails with an *AmbiguityError.
+// and skips titles above the header; data there is an error. Where the file allows several
+// readings, NewDelimited or Next fails with an *AmbiguityError.
 func NewDelimited(r io.Reader, o *TextOptions) (Rows, error) {
 	if o.Dialect != "" && !slices.Contains(Dialects, o.Dialect) {
 		return nil, Formf("dialect %q: want one of %s", o.Dialect, strings.Join(Dialects, ", "))
@@ -63,6 +64,12 @@ func NewDelimited(r io.Reader, o *TextOptions) (Rows, error) {
 	if m := sepLine.FindSubmatch(in.rest()); m != nil && (comma == 0 || comma == m[1][0]) {
 		comma = m[1][0]
 		in.pos, in.line = in.pos+len(m[0]), in.line+1
+	}
+	if o.SkipLines > 0 {
+		d.o.SkipLines -= int(in.line) // the line that declares the delimiter is one of them
+		if err := d.skipLines(); err != nil {
+			return nil, err
+		}
 	}
 	if err := d.begin(det, comma); err != nil {
 		return nil, err
@@ -110,6 +117,9 @@ func (d *delimited) begin(det *detector, comma byte) (err error) {
 	d.section.comma = first.Comma
 	d.layout.keepCR, d.crlfKnown = d.o.LineEnd == LineEndLF, d.o.LineEnd != LineEndUnknown
 	if first.header >= 0 {
+		if err := d.skipTitles(first, det); err != nil {
+			return err
+		}
 		d.takeHeader(first, det.sample)
 	}
 	return nil
@@ -245,6 +255,7 @@ func (d *delimited) check() (skip bool, err error) {
 	case p.blank():
 		return false, nil
 	case isFooter(r, p):
+		d.skipped.Footers++
 		return true, nil
 	case d.o.RepeatedHeader != RepeatKeep && d.isHeader(p.fields):
 		if d.o.RepeatedHeader == RepeatRefuse {
@@ -256,6 +267,7 @@ func (d *delimited) check() (skip bool, err error) {
 				return false, errors.New("this header has its columns in another order: import the parts of the file separately")
 			}
 		}
+		d.skipped.Headers++
 		return true, nil
 	case r.width == 0:
 		r.width = n

@@ -145,7 +145,8 @@ func rowWidth(names []string, widths, filled []int) int {
 }
 
 // findHeader finds the first row that has all wanted names. Where columns are numbers, it is the
-// first row that is no title: a title has a single text, or far fewer fields than the table.
+// first row that is no title: a title has a single text, or is prose with fewer fields than the
+// table.
 func (d *detector) findHeader(s *survey) int {
 	for n, row := range s.first {
 		filled := 0
@@ -158,7 +159,7 @@ func (d *detector) findHeader(s *survey) int {
 		case d.fixed:
 			return 0
 		case filled == 0, filled == 1 && s.width > 2:
-		case d.numbers && (len(row.texts) < s.width-1 || len(row.texts) == 1 && s.width > 1):
+		case d.numbers && (len(row.texts) < s.width-1 && row.isProse(false) || len(row.texts) == 1 && s.width > 1):
 		case d.numbers, !slices.ContainsFunc(d.o.Want, func(w string) bool { return indexOf(row.texts, w) < 0 }):
 			return n
 		}

@@ -282,7 +282,7 @@ func (p *parser) closeQuoted(multiline bool) {
 
 // blank reports whether the row has no data.
 func (p *parser) blank() bool {
-	return p.err == nil && (isEmpty(p.fields) || len(p.fields) == 1 && len(bytes.TrimSpace(p.fields[0])) == 0)
+	return p.err == nil && (isEmpty(p.fields) || len(p.fields) == 1 && len(bytes.TrimSpace(p.data[p.start:p.size])) == 0)
 }
 
 // isEmpty reports whether all fields are empty.

@@ -52,9 +52,10 @@ type Records struct {
 	m       *Mapping
 	columns *binding
 	check   func(*Record) error
-	source  string // the path whose partitions apply
-	started bool   // a row of the file or section was read
-	bytes   bool   // fields need not be UTF-8
+	source  string  // the path whose partitions apply
+	started bool    // a row of the file or section was read
+	bytes   bool    // fields need not be UTF-8
+	skipped Skipped // without those that the current rows count
 
 	row     *Row
 	first   []byte   // a copy of its first field, for EndsInTotal
@@ -172,6 +173,7 @@ func (r *Records) Next() (*Record, error) {
 		if end, ok := err.(*sectionEnd); ok {
 			var rows Rows
 			if rows, err = openSection(end.in, end.o); err == nil {
+				r.skipped = r.Skipped()
 				err = r.begin(rows)
 			}
 			if err == nil {
@@ -181,9 +183,13 @@ func (r *Records) Next() (*Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r.isBlank(row) {
+		_, text := r.rows.(*delimited)
+		empty := r.isEmpty(row, text)
+		if empty && text {
+			r.skipped.Empty++
 			continue
 		}
+		last := r.row
 		r.row, r.first = row, r.first[:0]
 		if len(row.Fields) > 2 && len(row.Fields[0]) < 64 {
 			r.first = append(r.first, row.Fields[0]...)
@@ -192,16 +198,30 @@ func (r *Records) Next() (*Record, error) {
 			return nil, err
 		}
 		if err := r.convert(); err != nil {
-			r.records = r.records[:0]
-			return nil, row.refuse(err)
+			if r.records = r.records[:0]; !empty {
+				return nil, row.refuse(err)
+			}
+			// In Parquet and JSON an empty row is a record if its key comes from elsewhere.
+			r.row = last
+			r.skipped.Empty++
 		}
 	}
 	r.next++
 	return &r.records[r.next-1], nil
 }
 
-func (r *Records) isBlank(row *Row) bool {
-	if len(row.Fields) == 1 && len(bytes.TrimSpace(row.Fields[0])) == 0 {
+// Skipped counts the rows so far that were neither converted nor refused.
+func (r *Records) Skipped() Skipped {
+	s := r.skipped
+	if d, ok := r.rows.(*delimited); ok {
+		s.Add(d.skipped)
+	}
+	return s
+}
+
+// isEmpty reports whether a row has no content. Blanks are content, except as a whole line of text.
+func (r *Records) isEmpty(row *Row, text bool) bool {
+	if text && len(row.Fields) == 1 && (len(row.Fields[0]) == 0 || len(bytes.TrimSpace(row.raw)) == 0) {
 		return true
 	}
 	for f := range row.all {

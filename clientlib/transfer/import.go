@@ -78,6 +78,13 @@ func (m *Import) open(ctx context.Context, in *files.Input, checked bool) (*file
 // Dialects describes each way in which files have been read.
 func (m *Import) Dialects() []string { return m.seen.dialects() }
 
+// Skipped counts the rows without a record that the last Run, Look or Gather has passed. Together
+// with the Result they account for all rows.
+func (m *Import) Skipped() tabular.Skipped { return m.seen.skipped }
+
+// WouldReject returns the number of invalid rows that the last Look has found.
+func (m *Import) WouldReject() int64 { return m.seen.rejected }
+
 // Result counts the records of an import, with those that were written before an interruption.
 type Result struct {
 	Written  int64 `json:"written"`
@@ -104,6 +111,8 @@ type importCheckpoint struct {
 	RejectsSize int64 `json:"rejects_size"`
 	// RejectsHeader is the header of the last section of the rejects file.
 	RejectsHeader []byte `json:"rejects_header,omitempty"`
+	// Skipped counts the rows without a record in the files before File.
+	Skipped tabular.Skipped `json:"skipped,omitzero"`
 	Result
 }
 
@@ -295,6 +304,7 @@ func (m *Import) checkOne(ctx context.Context, in *files.Input, refuse func(*tab
 		case errors.Is(err, io.EOF):
 			read(in.Size)
 			m.seen.note(r)
+			m.seen.noteSkipped(r)
 			m.seen.noteColumns(in.Title, r)
 			m.noteFile(in.Title, r)
 			return rows, nil
@@ -342,7 +352,8 @@ func (m *Import) write(ctx context.Context, p *importCheckpoint) (Result, error)
 		return p.Result, err
 	}
 	err = w.writeAll(ctx)
-	if err = errors.Join(err, w.close(ctx, err == nil)); err != nil {
+	err = errors.Join(err, w.close(ctx, err == nil))
+	if m.seen.skipped = w.place.Skipped; err != nil {
 		return w.place.Result, err
 	}
 	return w.place.Result, removeCheckpoint(m.Resume)
@@ -382,5 +393,6 @@ func (m *Import) Look(ctx context.Context, show func(*tabular.Record) error) (ro
 	if bad.Count > int64(bad.Limit) {
 		return 0, bad
 	}
+	m.seen.rejected = bad.Count
 	return rows - bad.Count, nil
 }

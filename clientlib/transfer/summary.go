@@ -17,7 +17,9 @@ type summary struct {
 	names []string // its first columns
 	// missing are the wanted columns that no file has had. A JSON file may lack a column, as Spark
 	// omits null members, but a column that all files lack is a mistake.
-	missing []string
+	missing  []string
+	skipped  tabular.Skipped
+	rejected int64 // by Look
 }
 
 func (s *summary) note(r *files.Reader) {
@@ -26,6 +28,12 @@ func (s *summary) note(r *files.Reader) {
 	if d := r.Dialect(); r.Row() != nil && !slices.Contains(s.read, d) {
 		s.read = append(s.read, d)
 	}
+}
+
+func (s *summary) noteSkipped(r *files.Reader) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.skipped.Add(r.Skipped())
 }
 
 func (s *summary) dialects() []string {

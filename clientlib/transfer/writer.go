@@ -91,6 +91,7 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		rec, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			w.m.seen.note(r)
+			w.next.Skipped.Add(r.Skipped())
 			return nil
 		}
 		w.m.Progress.Rows.Add(1)

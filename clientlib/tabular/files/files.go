@@ -143,6 +143,9 @@ func (r *Reader) open(in io.Reader, o *Options) error {
 	if r.Format = formatOf(r.name, begin, o.Format); r.Format == TSV && options.LikelyComma == 0 {
 		options.LikelyComma = '\t'
 	}
+	if options.SkipLines > 0 && (r.Format == Parquet || r.Format == JSON) {
+		return tabular.Formf("--skip_lines is for CSV and TSV, and this file is %s", r.Format)
+	}
 	var rows tabular.Rows
 	if r.Format == Parquet {
 		records.Bytes = true // Parquet strings are UTF-8, so other bytes are intentional

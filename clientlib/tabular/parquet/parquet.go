@@ -130,6 +130,8 @@ func (r *rows) Next() (_ *tabular.Row, err error) {
 			refused = fmt.Errorf("column %s: %w", r.names[i], err)
 		case err != nil && !errors.Is(err, errBinary):
 			return nil, tabular.Formf("the Parquet file is corrupt: row %d, column %s: %v", r.row.Line, r.names[i], err)
+		case err != nil:
+			field = []byte("?") // the row must not look empty
 		}
 		r.row.Fields = append(r.row.Fields, field)
 	}

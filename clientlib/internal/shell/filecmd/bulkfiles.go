@@ -127,7 +127,9 @@ func bulkFiles(c *cli.Call, m *transfer.Import, t *clientlib.Table, k *bulkFlags
 			text += ", " + fmt.Sprintf(more.text, more.n)
 		}
 	}
-	if err := c.Out.Object(text+readAs(m), "records", made.Records, "files", made.Files, "bytes", made.Bytes, "replaced", made.Replaced,
+	sum := tallyOf(m, transfer.Result{Written: made.Records, Expired: made.Expired, Rejected: r.Rejected})
+	sum.replaced = made.Replaced
+	if err := c.Out.Object(text+"\n"+sum.String()+readAs(m), "read", sum.read(), "written", sum.Written, "skipped", sum.skipped(), "records", made.Records, "files", made.Files, "bytes", made.Bytes, "replaced", made.Replaced,
 		"expired", made.Expired, "rejected", r.Rejected, "seconds", bar.Elapsed().Seconds(), "dialect", strings.Join(m.Dialects(), "; ")); err != nil {
 		return err
 	}

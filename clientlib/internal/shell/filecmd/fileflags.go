@@ -29,6 +29,7 @@ type fileFlags struct {
 	dates, decimal, null                           string
 	dialect, quote, lineEnd, repeatedHeader, never string
 	raggedRows, emptyKeyColumns                    bool
+	skipLines                                      int
 }
 
 func (w *fileFlags) add(cmd *cobra.Command) {
@@ -45,6 +46,7 @@ func (w *fileFlags) add(cmd *cobra.Command) {
 	f.StringVar(&w.never, "never", "", "expiries that mean no expiry, separated by commas, such as 9999-12-31")
 	f.StringVar(&w.escape, "escape", "", `what a backslash means: none, quotes (\" and \\ inside quotes, as in Spark), all (\t \n \\ \N, as in MySQL and PostgreSQL)`)
 	f.StringVar(&w.header, "header", "", "yes or no: whether a row has the names of the columns")
+	f.IntVar(&w.skipLines, "skip_lines", 0, "lines to leave out at the start of each CSV or TSV file, even if they look like data")
 	f.StringVar(&w.hashKey, "hash_key", "", "column of the hash key, or a template such as 'user-${id}'")
 	f.StringVar(&w.sortKey, "sort_key", "", "column or template of the sort key; by default empty")
 	f.StringVar(&w.value, "value", "", "column or template of the value")
@@ -122,8 +124,11 @@ func (w *fileFlags) dialectOptions(o *tabular.TextOptions) error {
 	for _, name := range tabular.Dialects {
 		dialects[name] = name
 	}
+	if w.skipLines < 0 {
+		return cli.Usagef("--skip_lines %d: want 0 or more", w.skipLines)
+	}
 	var errs [4]error
-	o.RaggedRows = w.raggedRows
+	o.RaggedRows, o.SkipLines = w.raggedRows, w.skipLines
 	o.Dialect, errs[0] = OneOf("dialect", w.dialect, dialects)
 	o.LineEnd, errs[1] = OneOf("line_end", w.lineEnd, map[string]tabular.LineEnd{"lf": tabular.LineEndLF, "crlf": tabular.LineEndCRLF})
 	o.RepeatedHeader, errs[2] = OneOf("repeated_header", w.repeatedHeader, map[string]tabular.Repeat{"skip": tabular.RepeatSkip, "keep": tabular.RepeatKeep})

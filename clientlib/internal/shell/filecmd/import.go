@@ -192,7 +192,8 @@ func runImport(c *cli.Call, m *transfer.Import) error {
 	if err == nil && r.Rejected > 0 {
 		err = cli.QuietError{Err: cli.ErrRejected}
 	}
-	return errors.Join(c.Out.Object(text+readAs(m), "written", r.Written, "existed", r.Existed, "expired", r.Expired, "rejected", r.Rejected, "deleted", r.Deleted,
+	sum := tallyOf(m, r)
+	return errors.Join(c.Out.Object(text+"\n"+sum.String()+readAs(m), "read", sum.read(), "skipped", sum.skipped(), "written", r.Written, "existed", r.Existed, "expired", r.Expired, "rejected", r.Rejected, "deleted", r.Deleted,
 		"complete", err == nil || r.Rejected > 0 && errors.Is(err, cli.ErrRejected), "seconds", bar.Elapsed().Seconds(),
 		"dialect", strings.Join(m.Dialects(), "; ")), err)
 }
@@ -242,11 +243,13 @@ func dryRun(c *cli.Call, m *transfer.Import) error {
 	if flushed := out.Flush(); flushed != nil || err != nil {
 		return errors.Join(flushed, AsUsage(err))
 	}
+	sum := tallyOf(m, transfer.Result{Written: rows, Rejected: m.WouldReject()})
 	if c.Out.JSON { // the output has only records
+		m.Note(sum.String())
 		for _, d := range m.Dialects() {
 			m.Note("read as " + d)
 		}
 		return nil
 	}
-	return c.Out.Object(fmt.Sprintf("%s\n%s would be written", readAs(m), cli.Counted(int(rows))))
+	return c.Out.Object(fmt.Sprintf("%s\n%s\n%s would be written", readAs(m), sum, cli.Counted(int(rows))))
 }
