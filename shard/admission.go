@@ -120,7 +120,8 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	if p.settings.Deny.Writes && !loads {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}
-	if limit := p.shard.opts.Limits.MaxWrite; limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) {
+	if limit := p.shard.opts.Limits.MaxWrite; limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) &&
+		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit {
 		return throttleVerdict{Err: proto.ErrInvalidData}
 	}
 	if v := p.checkHash(req); v != proto.ErrOK {

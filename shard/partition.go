@@ -110,7 +110,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
 	p.cacheRows()
 	p.setSlowAfter()
-	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads}
+	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.MaxWrite}
 	return p
 }
 

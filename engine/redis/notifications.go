@@ -143,8 +143,8 @@ func (c notifier) streamEntries() int64 {
 	return c.Open(c.words[1]).Stream().Length
 }
 
-// notifyMove adds the notifications of a command that moves data from one key to another. It
-// returns false for other commands.
+// notifyMove adds the notifications of a command that moves data to a key from another one or
+// from a payload. It returns false for other commands.
 func (c notifier) notifyMove(keys []keystore.Change) bool {
 	w := c.words
 	sourceDeleted := func() {
@@ -160,6 +160,14 @@ func (c notifier) notifyMove(keys []keystore.Change) bool {
 		c.notify('g', "rename_to", w[2])
 	case "copy":
 		c.notify('g', "copy_to", w[2])
+	case "restore":
+		if keys[0].Gone { // its expiry has passed
+			c.notify('g', "del", w[1])
+			break
+		}
+		delete(c.absent, string(w[1]))
+		c.notify('n', "new", w[1])
+		c.notify('g', "restore", w[1])
 	case "smove":
 		c.notify('s', "srem", w[1])
 		if sourceDeleted(); len(keys) > 1 {

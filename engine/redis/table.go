@@ -119,6 +119,7 @@ const (
 	PointRemoved
 	PointInWord2 // words[2] is the new value
 	PointInWord3
+	PointInPayload // see RestoredString
 )
 
 // defaultPointRule refuses every command that may write a string, so that a new one cannot bypass

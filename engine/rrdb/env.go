@@ -34,6 +34,8 @@ type Env struct {
 	// CopiedUntilUS is the timestamp at which a copy of another table into this one was complete.
 	CopiedUntilUS int64
 	Version       proto.ClusterVersion
+	// MaxWrite is limits.max_write in bytes; 0: no limit.
+	MaxWrite int
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
 }

@@ -40,6 +40,7 @@ var samples = commandList(`
 	touch @s; type @h; ttl @h; pttl @h; expiretime @s; pexpiretime @s; expire @s 100; pexpire @s 100000
 	expireat @s 4000000001; pexpireat @s 4000000001000; persist @s; rename @s @d; renamenx @s @d; copy @s @d
 	object encoding @s; memory usage @s; sort @l alpha store @d; sort_ro @l alpha
+	dump @z; restore @d 0 "\x00\x01v\x06\x00\x07\xe5\xa6\x32\xec\x6d\xb6\x5d"
 
 	hset @h g 2; hmset @h g 2; hsetnx @h g 2; hget @h f; hmget @h f g; hgetall @h; hkeys @h; hvals @h; hlen @h
 	hexists @h f; hstrlen @h f; hdel @h f; hgetdel @h fields 1 f; hincrby @h f 2; hincrbyfloat @h f 0.5
@@ -270,7 +271,7 @@ func TestEveryCommandAgreesWithRedis(t *testing.T) {
 	t.Parallel()
 	socket, h := redistest.Start(t), newTableHost(t)
 	// These replies describe the server, its clock, its cursors or its encodings.
-	ownReply := strings.Fields("scan randomkey object memory hello auth role time command info cluster readonly readwrite asking")
+	ownReply := strings.Fields("scan randomkey dump object memory hello auth role time command info cluster readonly readwrite asking")
 	eachSample(t, singleDB, func(t *testing.T, cmd *redis.Command, line string) {
 		real := func(lines ...string) (replies []string) {
 			conn := redistest.Dial(t, socket)

@@ -32,6 +32,9 @@ func init() {
 		"sscan": {run: scanKey},
 		"zscan": {run: scanKey},
 
+		"dump":    {check: primariesKnowCommand},
+		"restore": {check: primariesKnowCommand},
+
 		"scan":      {run: scan},
 		"keys":      {run: keys},
 		"randomkey": {run: randomkey},

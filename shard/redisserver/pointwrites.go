@@ -122,6 +122,8 @@ func (p *points) writeString(t *geoindex.Tables, words [][]byte, rule redis.Poin
 			return nil
 		case redis.PointInWord3:
 			return words[3]
+		case redis.PointInPayload:
+			return redis.RestoredString(words)
 		}
 		return words[2]
 	}

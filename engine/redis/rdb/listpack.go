@@ -32,6 +32,9 @@ func (r *reader) listpack() (elements [][]byte) {
 			r.corrupt("element %d of a listpack is invalid", len(elements))
 			return nil
 		}
+		if !r.reserve(elementMemory) {
+			return nil
+		}
 		elements, rest = append(elements, element), rest[size+back:]
 	}
 	// The highest count means that the elements were not counted.

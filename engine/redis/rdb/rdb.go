@@ -1,4 +1,5 @@
-// Package rdb reads Redis snapshots and DUMP payloads in pieces of bounded size.
+// Package rdb reads and writes Redis snapshots and DUMP payloads, as sequences of keystore.Piece.
+// It knows nothing of tables, commands or connections.
 //
 // The old packed encodings, LZF and the checksum are left to github.com/hdt3213/rdb. The rest is
 // parsed here, because that library's parser holds whole keys in memory, trusts lengths, does not
@@ -62,9 +63,7 @@ const (
 
 const (
 	firstWithChecksum = 5
-	// newest is the RDB version of Redis 8.8. Later versions are read unless they use something
-	// new.
-	newest = 14
+	headerSize        = 9
 )
 
 // Read calls visit for each piece of a snapshot, and consumes nothing after the snapshot. The
@@ -117,26 +116,29 @@ func Read(in *bufio.Reader, visit func(*Piece) error) (s Summary, err error) {
 func ReadDump(in *bufio.Reader, of Piece, visit func(*Piece) error) error {
 	// The type that Valkey and Redis disagree on was used by no release of Redis.
 	r := &reader{in: in, sum: crc64jones.New(), visit: visit, valkey: true}
+	r.payload(of)
+	return r.err
+}
+
+func (r *reader) payload(of Piece) {
 	kind := r.byte()
 	if kind == opKeyMeta {
 		r.skipKeyMeta()
 		kind = r.byte()
 	}
 	r.value(kind, of)
-	return r.err
 }
 
 func (r *reader) header() {
-	const size = 9
-	head, err := r.in.Peek(size)
+	head, err := r.in.Peek(headerSize)
 	digits, redis := bytes.CutPrefix(head, []byte("REDIS"))
 	if !redis {
 		digits, r.valkey = bytes.CutPrefix(head, []byte("VALKEY"))
 	}
 	version, notNumber := strconv.Atoi(string(digits))
 	switch {
-	case err != nil && !errors.Is(err, io.EOF), redis && len(head) < size:
-		r.fixed(size) // sets the error
+	case err != nil && !errors.Is(err, io.EOF), redis && len(head) < headerSize:
+		r.fixed(headerSize) // sets the error
 	case len(head) == 0:
 		r.err = Error("it is empty")
 	case head[0] == '*':
@@ -145,7 +147,7 @@ func (r *reader) header() {
 		r.err = Error(fmt.Sprintf("it is not an RDB file: it begins with %q, not with REDIS and a version", head))
 	default:
 		r.version = version
-		r.fixed(size)
+		r.fixed(headerSize)
 	}
 }
 

@@ -24,12 +24,37 @@ type reader struct {
 	version int
 	valkey  bool
 	scratch [16]byte
+	limit   *limit // nil if the caller does not keep the pieces
 
 	visit func(*Piece) error
 	piece Piece
 	large bool   // a string of this key was skipped for its size
 	key   []byte // the key that was started last
 }
+
+// limit holds the bounds for an input that is decoded whole, in bytes.
+type limit struct{ input, memory uint64 }
+
+// The approximate memory of an item and of an element of a packed string, apart from their text.
+const (
+	itemMemory    = 96
+	elementMemory = 32
+)
+
+// reserve accounts for memory before it is allocated, and reports whether the reader may go on.
+func (r *reader) reserve(size uint64) bool {
+	switch {
+	case r.limit == nil || r.err != nil:
+	case size > r.limit.memory:
+		r.err = ErrTooLarge
+	default:
+		r.limit.memory -= size
+	}
+	return r.err == nil
+}
+
+// maxInflation bounds the compression ratio of LZF, in which three bytes stand for at most 264.
+const maxInflation = 88
 
 // where describes the current position, for error messages.
 func (r *reader) where() string {
@@ -150,9 +175,15 @@ func (r *reader) textUpTo(most uint64) (text []byte, read bool) {
 		}
 		n, size = r.length(), r.length()
 	}
+	if r.limit != nil && n > r.limit.input-uint64(r.at) || size/maxInflation > n {
+		r.corrupt("a string has an impossible length")
+	}
 	if max(n, size) > most {
 		r.skip(n)
 		return nil, false
+	}
+	if !r.reserve(size) {
+		return nil, true
 	}
 	if text = r.fill(make([]byte, n)); form && r.err == nil {
 		return r.inflate(text, int(size)), true

@@ -8,6 +8,12 @@ import (
 
 const rawIDSize = 16
 
+// The flags of an entry.
+const (
+	entryDeleted     = 1
+	entrySharesNames = 2
+)
+
 func streamIDOf(raw []byte) keystore.StreamID {
 	return keystore.StreamID{MS: binary.BigEndian.Uint64(raw), Seq: binary.BigEndian.Uint64(raw[8:])}
 }
@@ -18,8 +24,12 @@ func (r *reader) streamID() keystore.StreamID {
 }
 
 func (r *reader) stream(of byte) {
-	r.each(r.streamNode)
+	length := int64(0)
+	r.each(func() { length += r.streamNode() })
 	counters := keystore.CountersPart{Added: int64(r.length()), Last: r.streamID()}
+	if counters.Added != length && !r.large {
+		r.corrupt("a stream has %d entries instead of %d", length, counters.Added)
+	}
 	if of >= typeStream2 {
 		r.streamID() // of the first entry
 		counters.MaxDeleted, counters.Added = r.streamID(), int64(r.length())
@@ -40,16 +50,16 @@ func (r *reader) stream(of byte) {
 }
 
 // streamNode reads a listpack of entries. It starts with the numbers of live and deleted entries
-// and with field names that entries may share. IDs are relative to the node's key.
-func (r *reader) streamNode() {
-	const deleted, sharesNames = 1, 2 // flags
+// and with field names that entries may share. IDs are relative to the node's key. It returns the
+// number of live entries.
+func (r *reader) streamNode() (entries int64) {
 	key, rest := r.text(), r.listpack()
 	if r.err != nil || r.large {
-		return
+		return 0
 	}
 	if len(key) != rawIDSize {
 		r.corrupt("a stream node has a key of %d bytes", len(key))
-		return
+		return 0
 	}
 	take := func(n int64) (some [][]byte) {
 		if n < 0 || n > int64(len(rest)) {
@@ -72,7 +82,7 @@ func (r *reader) streamNode() {
 	for len(rest) > 0 && r.err == nil {
 		flags := number()
 		e := keystore.EntryPart{ID: keystore.StreamID{MS: base.MS + uint64(number()), Seq: base.Seq + uint64(number())}}
-		if flags&sharesNames == 0 {
+		if flags&entrySharesNames == 0 {
 			e.Fields = take(2 * number())
 		} else {
 			for i, value := range take(int64(len(names))) {
@@ -80,14 +90,15 @@ func (r *reader) streamNode() {
 			}
 		}
 		number() // of the entry's elements, for reading backwards
-		if flags&deleted == 0 {
-			live--
+		if flags&entryDeleted == 0 {
+			entries++
 			r.add(keystore.Item{Stream: e})
 		}
 	}
-	if live != 0 {
+	if live != entries {
 		r.corrupt("a stream node has the wrong number of entries")
 	}
+	return entries
 }
 
 // streamGroup holds the group's pending entries in memory, because their consumers come after them.
@@ -98,10 +109,13 @@ func (r *reader) streamGroup(of byte) {
 	}
 	r.add(keystore.Item{Stream: g})
 	var pending []keystore.PendingPart
-	index := map[keystore.StreamID]int{}
+	index := map[keystore.StreamID]int{} // of the entries that have no consumer yet
 	r.each(func() {
 		p := keystore.PendingPart{Group: g.Name, ID: r.rawID(), Delivered: r.int64(), Deliveries: int64(r.length())}
-		index[p.ID], pending = len(pending), append(pending, p)
+		if index[p.ID], pending = len(pending), append(pending, p); len(index) < len(pending) {
+			r.corrupt("a group has a pending entry twice")
+		}
+		r.reserve(itemMemory)
 	})
 	r.each(func() {
 		c := keystore.ConsumerPart{Group: g.Name, Name: r.text(), Seen: r.int64()}
@@ -110,15 +124,19 @@ func (r *reader) streamGroup(of byte) {
 		}
 		r.add(keystore.Item{Stream: c})
 		r.each(func() {
-			if i, known := index[r.rawID()]; known {
+			id := r.rawID()
+			if i, known := index[id]; known {
 				pending[i].Consumer = c.Name
+				delete(index, id)
 			} else {
-				r.corrupt("a consumer has a pending entry that its group lacks")
+				r.corrupt("a consumer has a pending entry that its group lacks or has given to another")
 			}
 		})
 	})
 	if of >= typeStream5 {
 		r.each(func() { r.rawID() }) // the pending entries without a consumer
+	} else if len(index) > 0 {
+		r.corrupt("a pending entry has no consumer")
 	}
 	for _, p := range pending {
 		r.add(keystore.Item{Stream: p})

@@ -71,9 +71,9 @@ func (r *reader) value(of byte, key Piece) {
 	r.key = key.Key
 	if !r.items(of) && !r.skipValue(of) {
 		r.key = before
-		if r.version > newest {
+		if r.version > int(Newest) {
 			r.err = Error(fmt.Sprintf("it has the unknown type %d %s: its version is %d, and this program knows those up to %d",
-				of, r.where(), r.version, newest))
+				of, r.where(), r.version, Newest))
 		}
 		r.corrupt("invalid value type %d", of)
 	}
@@ -127,12 +127,15 @@ func (r *reader) items(of byte) bool {
 	case typeQuicklist:
 		r.each(func() { r.packed(typeListZiplist) })
 	case typeQuicklist2:
-		const plain = 1
+		const plain, packed = 1, 2
 		r.each(func() {
-			if r.length() == plain {
+			switch container := r.length(); container {
+			case plain:
 				r.add(keystore.Item{Value: r.text()})
-			} else {
+			case packed:
 				r.listpackItems(1, single)
+			default:
+				r.corrupt("invalid list node type %d", container)
 			}
 		})
 	default:
@@ -146,10 +149,13 @@ func (r *reader) items(of byte) bool {
 
 func single(elements [][]byte) keystore.Item { return keystore.Item{Value: elements[0]} }
 
+// scoreNaN stands for NaN in place of a score's length. The next two are the infinities.
+const scoreNaN = 253
+
 func (r *reader) scoreText() float64 {
 	size := r.byte()
-	if size >= 253 {
-		return []float64{math.NaN(), math.Inf(1), math.Inf(-1)}[size-253]
+	if size >= scoreNaN {
+		return []float64{math.NaN(), math.Inf(1), math.Inf(-1)}[size-scoreNaN]
 	}
 	return r.score(r.fill(make([]byte, size)))
 }
@@ -160,6 +166,9 @@ func (r *reader) add(i keystore.Item) {
 		return
 	}
 	size := i.Size()
+	if !r.reserve(itemMemory) || i.Stream != nil && !r.reserve(uint64(size)) { // entries share names
+		return
+	}
 	if i.Stream != nil {
 		size += len(p.Key) // each part is written with a command of its own
 	}
@@ -216,13 +225,13 @@ func (r *reader) packed(of byte) {
 func (r *reader) hasValidCount(of byte, blob []byte) bool {
 	switch of {
 	case typeHashZipmap:
-		return true
+		return r.reserve(elementMemory * uint64(len(blob)))
 	case typeIntset:
 		le := binary.LittleEndian
 		if len(blob) < 8 || le.Uint32(blob) == 0 || uint64(le.Uint32(blob))*uint64(le.Uint32(blob[4:])) != uint64(len(blob)-8) {
 			r.corrupt("intset length does not match its header")
 		}
-		return r.err == nil
+		return r.err == nil && r.reserve(elementMemory*uint64(le.Uint32(blob[4:])))
 	}
 	const countAt = 8 // in a ziplist
 	switch {

@@ -23,6 +23,12 @@ const patience = testenv.Timeout
 // Start runs a Redis for the test and returns the path of its socket.
 func Start(t testing.TB) string {
 	t.Helper()
+	return StartWith(t)
+}
+
+// StartWith is Start with more options of redis-server.
+func StartWith(t testing.TB, options ...string) string {
+	t.Helper()
 	program := testenv.Program(t, "redis-server")
 	dir, err := os.MkdirTemp("", "redis") // socket paths have a short length limit
 	if err != nil {
@@ -30,6 +36,7 @@ func Start(t testing.TB) string {
 	}
 	socket := filepath.Join(dir, "s")
 	cmd := exec.Command(program, "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--appendonly", "no")
+	cmd.Args = append(cmd.Args, options...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
