@@ -193,7 +193,8 @@ var arrows = map[string][]string{
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
 	"clientlib/internal/wholekey":  {"clientlib", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
-	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
+	"clientlib/internal/redisconn": {"clientlib", "clientlib/internal/wholekey", "netcore/resp"},
+	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
 	// Servers have it too.
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"pegasus/clientlib/internal/redisconn"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/rdb"
 	"pegasus/netcore/resp"
@@ -16,7 +17,7 @@ import (
 
 // fetcher holds the state with which a Follower reads keys as an ordinary client.
 type fetcher struct {
-	client *conn
+	client *redisconn.Conn
 	// exact is set if the server reports absolute expiry times, not just the remaining TTL.
 	exact bool
 	// ahead maps a key to the offsets between which it was fetched.
@@ -70,19 +71,19 @@ func (f *fetcher) fetched(n dbKey, at window) {
 
 // withConn calls do with the connection, and retries once if the connection was lost, as happens to idle
 // ones.
-func (f *Follower) withConn(ctx context.Context, do func(c *conn) error) (err error) {
+func (f *Follower) withConn(ctx context.Context, do func(c *redisconn.Conn) error) (err error) {
 	for range 2 {
 		if f.client == nil {
-			if f.client, err = f.Server.dial(ctx); err != nil {
+			if f.client, err = f.Server.Dial(ctx); err != nil {
 				return err
 			}
 			// Replicas of Redis Cluster need it, and other servers refuse it.
-			_, _ = f.client.do(words("READONLY"))
+			_, _ = f.client.Do(words("READONLY"))
 		}
-		if err = do(f.client); !errors.Is(err, errLost) {
+		if err = do(f.client); !errors.Is(err, redisconn.ErrLost) {
 			return err
 		}
-		f.client.close()
+		f.client.Close()
 		f.client = nil
 	}
 	return err
@@ -92,15 +93,15 @@ func (f *Follower) withConn(ctx context.Context, do func(c *conn) error) (err er
 // it.
 func (f *Follower) checkPermissions(ctx context.Context) error {
 	const key = "pegasus"
-	return f.withConn(ctx, func(c *conn) error {
-		known, err := c.do(words("COMMAND", "INFO", "pexpiretime"))
+	return f.withConn(ctx, func(c *redisconn.Conn) error {
+		known, err := c.Do(words("COMMAND", "INFO", "pexpiretime"))
 		if err != nil {
 			return err
 		}
 		f.exact = len(known.At(0).Items) > 0
 		for _, try := range []command{words("SELECT", 0), words("TIME"), words("TYPE", key),
 			words(f.expiry(), key), words("DUMP", key), words("COMMAND", "GETKEYS", "GET", key)} {
-			if r, err := c.do(try); err != nil && !isMoved(r) {
+			if r, err := c.Do(try); err != nil && !isMoved(r) {
 				return err
 			}
 		}
@@ -122,7 +123,7 @@ func (f *fetcher) expiry() string {
 
 // offsetOf returns the replication offset in a reply to INFO replication.
 func (f *Follower) offsetOf(info resp.Reply) (int64, error) {
-	all := parseInfo(info)
+	all := redisconn.ParseInfo(info)
 	if all["master_replid"] != f.id {
 		return 0, errors.New("it is no longer the server of the snapshot: it was restarted, or there was a fail-over")
 	}
@@ -131,8 +132,8 @@ func (f *Follower) offsetOf(info resp.Reply) (int64, error) {
 
 // currentOffset returns the server's current replication offset.
 func (f *Follower) currentOffset(ctx context.Context) (offset int64, err error) {
-	err = f.withConn(ctx, func(c *conn) error {
-		info, err := c.do(words("INFO", "replication"))
+	err = f.withConn(ctx, func(c *redisconn.Conn) error {
+		info, err := c.Do(words("INFO", "replication"))
 		if err == nil {
 			offset, err = f.offsetOf(info)
 		}
@@ -144,10 +145,10 @@ func (f *Follower) currentOffset(ctx context.Context) (offset int64, err error) 
 // pipeline returns the replies to commands, including error replies.
 func (f *Follower) pipeline(ctx context.Context, commands []command) ([]resp.Reply, error) {
 	replies := make([]resp.Reply, len(commands))
-	return replies, f.withConn(ctx, func(c *conn) error {
-		err := c.send(commands...)
+	return replies, f.withConn(ctx, func(c *redisconn.Conn) error {
+		err := c.Send(commands...)
 		for i := 0; err == nil && i < len(commands); i++ {
-			replies[i], err = resp.Read(c.in)
+			replies[i], err = resp.Read(c.In)
 		}
 		return err
 	})
@@ -199,12 +200,12 @@ func (f *Follower) fetchSome(ctx context.Context, w *writer, names []dbKey, next
 	}
 	dumped := func(i int) bool { return f.Tables[names[i].db] != nil && isSupportedType(types[2*i+1].Text) }
 	done := 0 // a retry continues after the keys that the first connection delivered
-	return f.withConn(ctx, func(c *conn) error {
+	return f.withConn(ctx, func(c *redisconn.Conn) error {
 		commands = commands[:0]
 		for i := done; i < len(names); i++ {
 			commands = append(commands, f.fetchCommands(names[i], dumped(i))...)
 		}
-		if err := c.send(commands...); err != nil {
+		if err := c.Send(commands...); err != nil {
 			return err
 		}
 		for ; done < len(names); done++ {
@@ -231,11 +232,11 @@ func (f *Follower) fetchCommands(n dbKey, dump bool) []command {
 
 // readFetched reads the replies to fetchCommands and passes the key to w. It reports false if the key
 // must be fetched again.
-func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settled bool, err error) {
+func (f *Follower) readFetched(c *redisconn.Conn, w *writer, n dbKey, dumped bool) (settled bool, err error) {
 	questions := f.fetchCommands(n, dumped)
 	var selected, before, now, expiry, kind resp.Reply
 	for i, r := range []*resp.Reply{&selected, &before, &now, &expiry, &kind} {
-		if *r, err = c.reply(string(questions[i][0])); err != nil {
+		if *r, err = c.Reply(string(questions[i][0])); err != nil {
 			return false, err
 		}
 	}
@@ -252,7 +253,7 @@ func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settle
 			return false, err
 		}
 	}
-	after, err := c.reply("INFO")
+	after, err := c.Reply("INFO")
 	if err != nil {
 		return false, err
 	}
@@ -281,8 +282,8 @@ func (f *Follower) readFetched(c *conn, w *writer, n dbKey, dumped bool) (settle
 
 // readDump writes a key to its table while the reply to DUMP is still arriving. It returns the last
 // piece without writing it.
-func readDump(c *conn, key rdb.Piece, w *writer) (last *rdb.Piece, err error) {
-	head, err := resp.ReadHead(c.in)
+func readDump(c *redisconn.Conn, key rdb.Piece, w *writer) (last *rdb.Piece, err error) {
+	head, err := resp.ReadHead(c.In)
 	switch {
 	case err != nil:
 		return nil, err
@@ -291,7 +292,7 @@ func readDump(c *conn, key rdb.Piece, w *writer) (last *rdb.Piece, err error) {
 	case head.IsNull():
 		return &key, nil // a key without items is deleted
 	}
-	dump := io.LimitReader(c.in, int64(head.Len)+2)
+	dump := io.LimitReader(c.In, int64(head.Len)+2)
 	key.Last = false
 	err = rdb.ReadDump(bufio.NewReader(dump), key, func(p *rdb.Piece) error {
 		if p.Last {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"pegasus/clientlib/internal/redisconn"
 	"pegasus/engine/redis/rdb"
 	"pegasus/netcore/resp"
 )
@@ -18,7 +19,7 @@ import (
 // changes that follow. Positions in the change stream are Redis replication offsets.
 type Follower struct {
 	*Import
-	Server *Server
+	Server *redisconn.Server
 
 	id        string // the replication ID to which offsets refer
 	applied   atomic.Int64
@@ -122,15 +123,15 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 	ctx, cancel := context.WithCancel(ctx)
 	l = &link{spool: newSpool(), close: cancel}
 	l.in = bufio.NewReaderSize(l.spool, 64<<10)
-	c, err := f.Server.dial(ctx)
+	c, err := f.Server.Dial(ctx)
 	var r resp.Reply
 	if err == nil {
 		// Valkey sends field expiries only to replicas of this version. Redis rejects the option.
-		_, _ = c.do(words("REPLCONF", "version", "9.0.0"))
-		if _, err = c.do(words("REPLCONF", "capa", "eof")); err == nil {
-			r, err = c.do(words("PSYNC", id, offset))
+		_, _ = c.Do(words("REPLCONF", "version", "9.0.0"))
+		if _, err = c.Do(words("REPLCONF", "capa", "eof")); err == nil {
+			r, err = c.Do(words("PSYNC", id, offset))
 		}
-		if err != nil && !errors.Is(err, errLost) {
+		if err != nil && !errors.Is(err, redisconn.ErrLost) {
 			err = fmt.Errorf("%w. If this server does not accept replicas, import its RDB file", err)
 		}
 	}
@@ -138,7 +139,7 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 		cancel()
 		return nil, "", err
 	}
-	f.workers.Go(func() { l.spool.fill(c.in) })
+	f.workers.Go(func() { l.spool.fill(c.In) })
 	f.workers.Go(func() {
 		defer l.spool.close()
 		tick := time.NewTicker(ackEvery)
@@ -149,7 +150,7 @@ func (f *Follower) open(ctx context.Context, id string, offset int64) (l *link, 
 				return
 			case <-tick.C:
 				f.Lag()                                                // releases old arrival times
-				_ = c.send(words("REPLCONF", "ACK", f.applied.Load())) // the reader detects a lost connection
+				_ = c.Send(words("REPLCONF", "ACK", f.applied.Load())) // the reader detects a lost connection
 			}
 		}
 	})
@@ -168,7 +169,7 @@ func (f *Follower) snapshot(ctx context.Context, l *link) (err error) {
 		return fmt.Errorf("expected a snapshot, got %.200q", head)
 	}
 	s, err := f.load(ctx, l.in, rdb.Read)
-	if errors.As(err, new(rdb.Error)) || errors.Is(err, errLost) {
+	if errors.As(err, new(rdb.Error)) || errors.Is(err, redisconn.ErrLost) {
 		return fmt.Errorf("the snapshot: %w", err)
 	}
 	f.db = s.StreamDB
@@ -212,7 +213,7 @@ func (f *Follower) read(ctx context.Context, l *link, offset int64, to chan<- ba
 			}
 			r, err := resp.Read(l.in)
 			switch {
-			case errors.Is(err, errLost):
+			case errors.Is(err, redisconn.ErrLost):
 				l.close()
 				l, b.err = f.reopen(ctx, offset, err)
 			case err != nil:

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/internal/fromredis"
+	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/netcore/textfile"
 )
@@ -30,7 +31,7 @@ var (
 )
 
 // server parses arguments that name a live Redis server. It returns nil if they name files.
-func (k *redisFlags) server(args []string) (*fromredis.Server, error) {
+func (k *redisFlags) server(args []string) (*redisconn.Server, error) {
 	for _, a := range args {
 		if serverURL.MatchString(a) && len(args) > 1 {
 			return nil, cli.Usagef("a server must be the only source: run one command for each")
@@ -49,7 +50,7 @@ func (k *redisFlags) server(args []string) (*fromredis.Server, error) {
 	if err != nil { // its text would show a password
 		return nil, cli.Usagef("the address cannot be read: want redis://[USER@]HOST[:PORT]")
 	}
-	s := &fromredis.Server{Network: "tcp", Address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), User: u.User.Username()}
+	s := &redisconn.Server{Network: "tcp", Address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), User: u.User.Username()}
 	switch _, password := u.User.Password(); {
 	case password:
 		return nil, cli.Usagef("a password in the address is visible to every user of the machine: use --redis_password_file or $%s", envRedisPassword)
@@ -87,10 +88,10 @@ func (k *redisFlags) server(args []string) (*fromredis.Server, error) {
 	return s, nil
 }
 
-func (m *redisImporter) fromServer(server *fromredis.Server) error {
+func (m *redisImporter) fromServer(server *redisconn.Server) error {
 	begun, title := time.Now(), "Redis at "+server.Address
-	survey, err := server.Survey(m.Ctx)
-	if errors.Is(err, fromredis.ErrLogin) && server.Password == "" {
+	survey, err := fromredis.SurveyOf(m.Ctx, server)
+	if errors.Is(err, redisconn.ErrLogin) && server.Password == "" {
 		err = fmt.Errorf("%w Give the password in --redis_password_file or $%s", err, envRedisPassword)
 	}
 	if err != nil {

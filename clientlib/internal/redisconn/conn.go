@@ -1,4 +1,6 @@
-package fromredis
+// Package redisconn connects the shell to a Redis server, with TLS and authentication. It knows
+// nothing of tables, or of the meaning of commands.
+package redisconn
 
 import (
 	"bufio"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/wholekey"
 	"pegasus/netcore/resp"
 )
 
@@ -29,13 +32,13 @@ const (
 	ioTimeout = time.Minute
 )
 
-// errLost means that a connection to Redis has failed.
-var errLost = fmt.Errorf("%w", clientlib.ErrSessionReset)
+// ErrLost means that a connection to Redis has failed.
+var ErrLost = fmt.Errorf("%w", clientlib.ErrSessionReset)
 
 // ErrLogin means that the server rejects the user or the password.
 var ErrLogin = errors.New("the login is refused")
 
-// socket applies the I/O timeout, and marks its errors as errLost.
+// socket applies the I/O timeout, and marks its errors as ErrLost.
 type socket struct{ net.Conn }
 
 func (s socket) Read(b []byte) (int, error) {
@@ -55,20 +58,21 @@ func lost(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w: Redis has closed it", errLost)
+		return fmt.Errorf("%w: Redis has closed it", ErrLost)
 	}
-	return fmt.Errorf("%w: %v", errLost, err) // not wrapped, so that it is not mistaken for EOF
+	return fmt.Errorf("%w: %v", ErrLost, err) // not wrapped, so that it is not mistaken for EOF
 }
 
-// conn is an authenticated connection.
-type conn struct {
+// Conn is an authenticated connection.
+type Conn struct {
 	socket
-	in      *bufio.Reader
+	// In delivers the replies.
+	In      *bufio.Reader
 	release func() bool
 }
 
-// dial connects. The connection is closed when ctx ends.
-func (s *Server) dial(ctx context.Context) (*conn, error) {
+// Dial connects. The connection is closed when ctx ends.
+func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	plain := &net.Dialer{Timeout: dialTimeout}
 	dial := plain.DialContext
 	if s.TLS != nil {
@@ -78,34 +82,36 @@ func (s *Server) dial(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{socket: socket{raw}, release: context.AfterFunc(ctx, func() { _ = raw.Close() })}
-	c.in = bufio.NewReaderSize(c.socket, 64<<10)
-	greeting := words("PING")
+	c := &Conn{socket: socket{raw}, release: context.AfterFunc(ctx, func() { _ = raw.Close() })}
+	c.In = bufio.NewReaderSize(c.socket, 64<<10)
+	greeting := wholekey.Words("PING")
 	if s.User != "" {
-		greeting = words("AUTH", s.User, s.Password)
+		greeting = wholekey.Words("AUTH", s.User, s.Password)
 	} else if s.Password != "" {
-		greeting = words("AUTH", s.Password)
+		greeting = wholekey.Words("AUTH", s.Password)
 	}
-	r, err := c.do(greeting)
+	r, err := c.Do(greeting)
 	switch {
 	case r.IsError() && (len(greeting) > 1 || strings.HasPrefix(string(r.Text), "NOAUTH")):
 		err = fmt.Errorf("%w: %s", ErrLogin, r.Text)
-	case errors.Is(err, errLost) && s.TLS == nil:
+	case errors.Is(err, ErrLost) && s.TLS == nil:
 		err = fmt.Errorf("%w. If it requires TLS, use an address that begins with rediss://", err)
 	}
 	if err != nil {
-		c.close()
+		c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *conn) close() {
+// Close ends the connection.
+func (c *Conn) Close() {
 	c.release()
-	_ = c.Close() // no pending write matters
+	_ = c.socket.Close() // no pending write matters
 }
 
-func (c *conn) send(commands ...command) error {
+// Send sends commands without reading their replies.
+func (c *Conn) Send(commands ...wholekey.Command) error {
 	var out []byte
 	for _, words := range commands {
 		out = resp.AppendCommand(out, words...)
@@ -114,24 +120,25 @@ func (c *conn) send(commands ...command) error {
 	return err
 }
 
-// reply reads the reply to a command; to is its name, for errors.
-func (c *conn) reply(to string) (resp.Reply, error) {
-	r, err := resp.Read(c.in)
+// Reply reads the reply to a command; to is its name. An error reply is also returned as an error.
+func (c *Conn) Reply(to string) (resp.Reply, error) {
+	r, err := resp.Read(c.In)
 	if err == nil && r.IsError() {
 		err = fmt.Errorf("%s is refused: %s", to, r.Text)
 	}
 	return r, err
 }
 
-func (c *conn) do(words command) (resp.Reply, error) {
-	if err := c.send(words); err != nil {
+// Do sends a command and reads its reply.
+func (c *Conn) Do(words wholekey.Command) (resp.Reply, error) {
+	if err := c.Send(words); err != nil {
 		return resp.Reply{}, err
 	}
-	return c.reply(string(words[0]))
+	return c.Reply(string(words[0]))
 }
 
-// parseInfo parses the fields of a reply to INFO.
-func parseInfo(info resp.Reply) map[string]string {
+// ParseInfo parses the fields of a reply to INFO.
+func ParseInfo(info resp.Reply) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(string(info.Text)) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
@@ -141,31 +148,25 @@ func parseInfo(info resp.Reply) map[string]string {
 	return all
 }
 
-// Survey is the server's description of itself.
-type Survey struct {
-	Keys    map[int]int64 // by database
-	Cluster bool          // it is a Redis Cluster node, which has only some of the keys
-}
-
-// Survey queries the server with INFO.
-func (s *Server) Survey(ctx context.Context) (Survey, error) {
-	c, err := s.dial(ctx)
-	if err != nil {
-		return Survey{}, err
-	}
-	defer c.close()
-	info, err := c.do(words("INFO"))
-	all := parseInfo(info)
-	survey := Survey{Keys: map[int]int64{}, Cluster: all["cluster_enabled"] == "1"}
-	for name, value := range all {
+// Keyspace returns the number of keys in each database that has any, given the fields of INFO.
+func Keyspace(info map[string]string) map[int]int64 {
+	all := map[int]int64{}
+	for name, value := range info {
 		var keys int64
 		if db, notNumber := strconv.Atoi(strings.TrimPrefix(name, "db")); notNumber == nil {
 			_, _ = fmt.Sscanf(value, "keys=%d", &keys) // without the number the database still counts
-			survey.Keys[db] = keys
+			all[db] = keys
 		}
 	}
-	if err == nil && all["master_repl_offset"] == "" {
-		err = errors.New("it does not accept replicas: INFO has no master_repl_offset. Name a Redis that has the keys, not a sentinel or a proxy")
+	return all
+}
+
+// Setting returns the value of a configuration parameter. It is "" if the server refuses, as
+// hosted services do.
+func (c *Conn) Setting(name string) (value string, err error) {
+	r, err := c.Do(wholekey.Words("CONFIG", "GET", name))
+	if r.IsError() {
+		return "", nil
 	}
-	return survey, err
+	return string(r.At(1).Text), err
 }
