@@ -156,6 +156,8 @@ func (s *Stream) nodeKey(number int64) []byte {
 	return s.raw([]byte(streamMarkNode), sortableNumber(number))
 }
 
+func nodeNumberOf(raw []byte) int64 { return int64(binary.BigEndian.Uint64(raw[len(raw)-8:])) }
+
 // eachWithPrefix visits the records whose raw keys start with prefix, and passes the rest of the
 // key.
 func (s *Stream) eachWithPrefix(prefix []byte, visit func(name, value []byte)) {

@@ -69,7 +69,7 @@ func (s *Stream) trimNodes(r *TrimRule) StreamID {
 		s.scan(s.nodeKey(s.firstNode+1), s.nodeKey(s.tailNumber), false, 1, func(raw []byte, v engine.Value) bool {
 			var n streamNode
 			n.code(readingCodec(v.User))
-			more = take(int64(streamIDOf(raw).Seq), n) // the number is in the last eight bytes
+			more = take(nodeNumberOf(raw), n)
 			return more
 		})
 		if more && s.tail.live > 0 {
