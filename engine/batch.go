@@ -77,5 +77,13 @@ func (b *BatchBuilder) Tombstone(key []byte, timetag uint64) {
 	b.Put(key, tombstoneExpire, timetag|1, nil)
 }
 
+// WeakTombstone appends a tombstone that no client has asked for, and whose timetag may be earlier
+// than the timestamp at which it is written. Its value is that timestamp.
+func (b *BatchBuilder) WeakTombstone(key []byte, timetag uint64, written int64) {
+	var value [weakTombstoneLen]byte
+	binary.BigEndian.PutUint64(value[:], uint64(written))
+	b.Put(key, tombstoneExpire, timetag|1, value[:])
+}
+
 // Delete appends a record that removes a raw key.
 func (b *BatchBuilder) Delete(key []byte) { b.begin(tagDelete, key) }

@@ -83,6 +83,13 @@ const TombstoneLife = 7 * 24 * time.Hour
 // tombstoneExpire is the expiry of tombstones, the first second after 2015.
 const tombstoneExpire = 1
 
+// weakTombstoneLen is the length of the value of a weak tombstone.
+const weakTombstoneLen = 8
+
+// Weak reports whether a record is a weak tombstone; see BatchBuilder.WeakTombstone. It ignores the
+// timetag, because duplication sends such a tombstone as a record that has expired.
+func (v *Value) Weak() bool { return v.Expire == tombstoneExpire && len(v.User) == weakTombstoneLen }
+
 // liveTombstone tells whether a stored value is a tombstone that is still needed.
 func liveTombstone(v DataVersion, value []byte, expire, now uint32) bool {
 	if v == DataV0 || expire != tombstoneExpire {

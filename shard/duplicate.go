@@ -37,6 +37,7 @@ func (s *duplicationState) join() {
 	now, before := p.shard.node.clock.Read(), p.env.Tombstones
 	lingers := t.TombstonesUntil != 0 && (!now.Confirmed || now.Micros/1e6 < t.TombstonesUntil)
 	p.env.Tombstones = s.receives || t.Shared || t.Loading || len(t.Duplications) > 0 || lingers
+	p.env.Sends = len(t.Duplications) > 0
 	if p.env.Tombstones && !before && p.role == consensus.Primary {
 		p.writes.Restore(now.Micros) // no log may tell how late the stored records are
 	}

@@ -23,6 +23,7 @@ type bench struct {
 	work   Work
 	decree proto.Decree
 	v3     bool
+	logged func(*engine.BatchBuilder) // if set, gets every mutation
 }
 
 const testNow = 300_000_000
@@ -79,6 +80,9 @@ func (b *bench) apply(batch *engine.BatchBuilder) {
 	b.t.Helper()
 	b.decree++
 	b.env.TimestampUS++
+	if b.logged != nil {
+		b.logged(batch)
+	}
 	if err := b.store.Apply(b.decree, batch.Bytes()); err != nil {
 		b.t.Fatal(err)
 	}

@@ -255,6 +255,7 @@ func (m *model) changeElements(name string, k *modelKey, op int, ttl int64) {
 }
 
 func (m *model) check(name string) {
+	m.expect("problems of "+name, m.problems(name))
 	k := m.keys[name]
 	if k != nil {
 		for e, at := range k.deadlines {

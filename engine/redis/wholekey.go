@@ -2,16 +2,19 @@ package redis
 
 import (
 	"errors"
+	"strings"
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clusterversion"
 )
 
-// The internal commands with which tools write whole keys; see keystore/remote.go.
+// The internal commands with which tools write, check and repair whole keys; see keystore/remote.go.
 
 func init() {
 	register([]Command{
 		{Name: keystore.KeyWrite, Arity: 3, Write: true, writeOnly: true, Keys: one, run: keywrite},
+		{Name: keystore.KeyCheck, Arity: 3, run: keycheck},
+		{Name: keystore.KeyRepair, Arity: 2, Write: true, writeOnly: true, Keys: one, run: keyrepair},
 	})
 }
 
@@ -32,4 +35,36 @@ func keywrite(c *call) {
 	default:
 		c.fail("ERR " + err.Error())
 	}
+}
+
+func keycheck(c *call) {
+	count, ok := c.intAt(2)
+	if !ok {
+		return
+	}
+	var examined int64
+	var problems []string
+	found, next := c.ScanKeys(c.words[1], int(max(count, 1)), func(name []byte) bool {
+		examined++
+		all := c.Check(name)
+		if len(all) > 0 {
+			problems = append(problems, strings.Join(all, "; "))
+		}
+		return len(all) > 0
+	})
+	c.Out.Array(2 + 2*len(found))
+	c.Out.Bulk(next)
+	c.Out.Int(examined)
+	for i, name := range found {
+		c.Out.Bulk(name)
+		c.Out.Text(problems[i])
+	}
+}
+
+func keyrepair(c *call) { c.Out.Int(int64(c.Repair(c.words[1]))) }
+
+// Receive evaluates a DUPLICATE for a partition that has Redis keys; see keystore.Tx.Receive.
+func (w *Work) Receive(args []byte, newest int64) (stored []uint64) {
+	w.begin(nil)
+	return w.Tx.Receive(args, newest)
 }

@@ -20,6 +20,11 @@ type Incoming struct {
 	Timetag uint64 // with the mark of a deletion
 }
 
+// Weak reports whether the record is a weak tombstone.
+func (r *Incoming) Weak() bool {
+	return (&engine.Value{Expire: uint32(r.Expire), User: r.Value}).Weak()
+}
+
 // Incomings walks the records of a DUPLICATE or a BULK_LOAD. Use it like an engine.BatchReader.
 // What Record returns is valid until the next call of Next.
 type Incomings struct {
@@ -99,6 +104,9 @@ func (r *Incomings) begin(e *proto.DuplicateEntry) (single bool) {
 		if m.Type == updateMutatePut && len(m.Value) == 0 { // recorded: a deletion inside of CHECK_AND_MUTATE
 			r.rec.Timetag |= 1
 		}
+		if r.rec.Weak() {
+			r.rec.Timetag |= 1
+		}
 		return true
 	case proto.CodeRemove:
 		r.rec.Key, r.err = proto.DecodeBlobArg(e.Args)
@@ -171,7 +179,7 @@ func Merge(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (repl
 			continue
 		}
 		expire := env.expiry(rec.Expire)
-		if engine.TimetagDeleted(rec.Timetag) || env.discards(expire) {
+		if !rec.Weak() && (engine.TimetagDeleted(rec.Timetag) || env.discards(expire)) {
 			b.Tombstone(rec.Key, rec.Timetag)
 		} else {
 			b.Put(rec.Key, expire, rec.Timetag, rec.Value)

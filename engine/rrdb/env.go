@@ -18,6 +18,7 @@ type Env struct {
 	TimestampUS int64  // of the mutation that a write goes into, microseconds since 1970
 	ClusterID   uint8  // own id for timetags, 0..127
 	Tombstones  bool   // other clusters have the table too: a deletion leaves a trace
+	Sends       bool   // this cluster duplicates the table to another
 	DefaultTTL  uint32 // seconds, for writes without an expiry; 0 = none
 	// PartitionVersion is partition_count-1 when the split check is on: scans then leave out what belongs to another
 	// partition. -1 when it is off.

@@ -16,14 +16,16 @@ import (
 //	hash key                  sort key
 //	duePrefix TIME PADDING    markDue KEY       an extended key has expired or has work left
 //	duePrefix TIME PADDING    markNotice KEY    another key expires, and that is to be published
+//	duePrefix TIME PADDING    markConflict KEY  two clusters have written the key (conflict.go)
 //
 // TIME is in Unix milliseconds. The 8 bytes of PADDING give the hash key the same partition hash as
 // that of KEY, so the entry follows the key through splits, duplication, backups and exports.
 const (
-	duePrefix  = "\x00redis:due"
-	dueHashLen = len(duePrefix) + 8 + 8
-	markDue    = "\x00d"
-	markNotice = "\x00n"
+	duePrefix    = "\x00redis:due"
+	dueHashLen   = len(duePrefix) + 8 + 8
+	markDue      = "\x00d"
+	markNotice   = "\x00n"
+	markConflict = "\x00c"
 )
 
 func isDue(hash []byte) bool {
@@ -105,19 +107,21 @@ func (w *Tx) Reap(from int64) (visited int) {
 	})
 	hash := w.hash
 	for _, raw := range entries {
-		if len(w.writes) >= stepRecords || w.size >= stepBytes {
+		if len(w.writes) >= stepRecords || w.size >= stepBytes || w.walked >= manyInspected {
 			w.noteDue(dueTime(raw))
 			break
 		}
+		entry, _ := w.get(raw)
 		w.remove(raw)
-		name, visit := bytes.CutPrefix(raw[2+dueHashLen:], []byte(markDue))
-		if !visit {
-			name = name[len(markNotice):]
-		}
-		if w.hash = w.HashKeyOf(name); visit {
-			w.at(name).visit()
-		} else if !w.outlasts(name, dueTime(raw)) {
-			w.noteExpired(w.at(name))
+		mark, name := raw[2+dueHashLen:][:len(markDue)], raw[2+dueHashLen+len(markDue):]
+		w.hash = w.HashKeyOf(name)
+		switch k := w.at(name); {
+		case string(mark) == markDue:
+			k.inBackground(k.visit)
+		case string(mark) == markConflict:
+			k.resolveConflict(loserOf(entry))
+		case !w.outlasts(name, dueTime(raw)):
+			w.noteExpired(k)
 		}
 		visited++
 	}
@@ -128,7 +132,8 @@ func (w *Tx) Reap(from int64) (visited int) {
 // isEntry reports whether a raw key in the range of the index is an entry of this partition.
 func isEntry(env *rrdb.Env, raw []byte) bool {
 	_, sort, ok := engine.SplitKey(raw)
-	known := bytes.HasPrefix(sort, []byte(markDue)) || bytes.HasPrefix(sort, []byte(markNotice))
+	mark := string(sort[:min(len(sort), len(markDue))])
+	known := mark == markDue || mark == markNotice || mark == markConflict
 	return ok && known && len(sort) <= len(markDue)+engine.MaxHashKeyLen && env.Owns(raw)
 }
 
@@ -160,17 +165,12 @@ func (w *Tx) mayVisit(raw []byte) bool {
 	return original || written <= w.Env.CopiedUntilUS || w.Now()-written/1000 >= importGrace.Milliseconds()
 }
 
-// isOwn reports whether this cluster is responsible for a record. A record that is older than the
-// cluster's ID has none.
-func (w *Tx) isOwn(timetag uint64) bool {
-	cluster := engine.TimetagCluster(timetag)
-	return !w.Env.Tombstones || cluster == 0 || cluster == w.Env.ClusterID
-}
-
 // visit does a step of a key's background work, and schedules the next visit.
 func (k *Key) visit() {
 	k.visitStage(quota{stepRecords, stepBytes})
-	k.openHead()
+	if k.openHead(); k.leaveToOwner() {
+		return
+	}
 	if k.expired != nil && k.expired.extended || k.kind == KindHash && k.Hash().hasExpiredFields() && !k.Exists() {
 		if k.purge(); k.reclaiming {
 			k.schedule(k.w.Now())

@@ -10,9 +10,12 @@ import (
 type keyState struct {
 	changes   []Change
 	watched   []*watchCounter // incremented by beforeFlush
-	stamps    [][]byte        // values that start with the timestamp of their mutation
 	due       int64
 	converted bool // a key was extended
+	// background is the timestamp after which writes are dated, and backdated their number; see
+	// backdate.go.
+	background int64
+	backdated  int
 
 	removals *removalCounts // outlives the request
 }
@@ -27,8 +30,7 @@ type Change struct {
 
 func (s *keyState) reset() {
 	clear(s.changes)
-	clear(s.stamps)
-	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], stamps: s.stamps[:0], removals: s.removals}
+	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], removals: s.removals}
 }
 
 // Changes returns the changes of keys so far, in order.
@@ -36,6 +38,9 @@ func (s *keyState) Changes() []Change { return s.changes }
 
 func (w *Tx) noteChange(k *Key, gone bool) {
 	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: gone})
+	if k.extended && !w.isOwn(k.timetag) {
+		k.takeOver()
+	}
 	switch {
 	case gone:
 		w.noteEnd(k)
@@ -64,9 +69,7 @@ func (s *keyState) NextDue() int64 { return s.due }
 // putStamped writes a lasting record whose value starts with its own timestamp. A copy of the
 // record, such as an import makes, has another timestamp and can thus be recognized.
 func (w *Tx) putStamped(raw, rest []byte) {
-	value := append(make([]byte, 8, 8+len(rest)), rest...)
-	w.stamps = append(w.stamps, value)
-	w.put(raw, value, w.lasting())
+	w.write(write{key: raw, value: append(make([]byte, 8, 8+len(rest)), rest...), expire: w.lasting(), stamped: true})
 }
 
 // stampOf parses the value of such a record. The stamp of an unflushed one is 0.
@@ -78,11 +81,8 @@ func stampOf(v engine.Value) (stamp int64, rest []byte, original bool) {
 	return stamp, v.User[8:], stamp == engine.TimetagTimestamp(v.Timetag)
 }
 
-// beforeFlush completes the writes once the timestamp of their mutation is known.
+// beforeFlush has WATCH notice the writes, now that they are certain.
 func (w *Tx) beforeFlush() {
-	for _, value := range w.stamps {
-		binary.BigEndian.PutUint64(value, uint64(w.Env.TimestampUS))
-	}
 	for _, counter := range w.watched {
 		counter.Add(1)
 	}

@@ -15,6 +15,7 @@ import (
 //	sort key           value
 //	(empty)            a string
 //	0 h                the head of any other type, plain or extended (head.go)
+//	0 a                a tombstone with the time of the last backdated write (backdate.go)
 //	0 d                the state of a key that is being written in pieces (stage.go)
 //	0 e                the deadline of a string or a plain head in milliseconds (expiry.go)
 //	0 f                the progress of reclaiming (reclaim.go)
@@ -30,6 +31,7 @@ import (
 //
 // Sort keys that start with 0 and an upper-case letter, such as those of scripts, belong to no key.
 const (
+	markAmended    = "\x00a"
 	markStage      = "\x00d"
 	markExact      = "\x00e"
 	markProgress   = "\x00f"

@@ -180,7 +180,8 @@ func (p *Piece) isValid() bool {
 	}
 	return !slices.ContainsFunc(p.Items, func(i Item) bool {
 		e, isEntry := i.Stream.(EntryPart)
-		return (i.Stream != nil) != (p.Kind == KindStream) || math.IsNaN(i.Score) || isEntry && len(e.Fields)%2 != 0
+		pending, isPending := i.Stream.(PendingPart)
+		return isPending && pending.ID.IsZero() || (i.Stream != nil) != (p.Kind == KindStream) || math.IsNaN(i.Score) || isEntry && len(e.Fields)%2 != 0
 	})
 }
 

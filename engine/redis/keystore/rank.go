@@ -23,8 +23,9 @@ import (
 // The counts of the groups are in the head, so a new member costs one more small record. A new
 // index has a single leaf, which is correct at once, and the background divides it.
 const (
-	markRankBounds = "\x00rb"
-	markRankCounts = "\x00rc"
+	markRanks      = "\x00r"
+	markRankBounds = markRanks + "b"
+	markRankCounts = markRanks + "c"
 	rootID         = 0
 
 	// A sorted set gets an index above rankedCount members, and loses it at largeCount.
@@ -171,8 +172,7 @@ func (k Sorted) ranks() *rankIndex {
 	return k.index
 }
 
-// forgetRanks gives up the index. If it was inconsistent, as writes to the key in two clusters
-// leave it, the next write starts a new one.
+// forgetRanks gives up the index. If it was inconsistent, the next write starts a new one.
 func (k Sorted) forgetRanks() { k.index, k.rankCounts, k.undivided = nil, nil, nil }
 
 func (k Sorted) rankRecord(mark string, id uint64) []byte {

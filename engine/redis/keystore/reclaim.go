@@ -37,6 +37,9 @@ func (k *Key) drop() {
 	if k.dropped {
 		p.deleted = k.loadProgress().deleted
 	}
+	if k.w.background != 0 { // the progress record will be older than the deletion
+		p.fence = max(1000*k.w.Now()-1, k.w.background+1)
+	}
 	k.generation++
 	k.dropped = true
 	k.vacate(false)

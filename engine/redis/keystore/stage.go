@@ -15,6 +15,9 @@ import (
 // The fields of a hash cannot wait under their names, where the old fields are. Their listings hold
 // the values instead, and the background moves them home. A string waits as a list of its parts.
 
+// stageSuffix ends a markStage record, and tells it from a native record with that sort key.
+const stageSuffix = "stage"
+
 // stagedValue starts the value of a listing that holds the value of its field.
 const stagedValue = "v"
 
@@ -53,10 +56,14 @@ func (s *stage) code(c *streamCodec) {
 	c.bytes(&s.cursor)
 }
 
-func (k *Key) loadStage() (s stage, exist bool) {
+// loadStage returns the zero stage if there is none. foreign means that the record is not a stage.
+func (k *Key) loadStage() (s stage, foreign bool) {
 	v, exist := k.w.get(k.home([]byte(markStage)))
-	s.code(readingCodec(v.User))
-	s.timetag = v.Timetag
+	if value, ok := bytes.CutSuffix(v.User, []byte(stageSuffix)); exist && ok {
+		s.code(readingCodec(value))
+		s.timetag = v.Timetag
+		return s, false
+	}
 	return s, exist
 }
 
@@ -65,7 +72,7 @@ func (k *Key) storeStage(s *stage) {
 	if len(s.head) == 0 {
 		expire = secondOf(k.w.Now() + stageLife.Milliseconds())
 	}
-	k.w.put(k.home([]byte(markStage)), encodeStreamRecord(s.code), expire)
+	k.w.put(k.home([]byte(markStage)), append(encodeStreamRecord(s.code), stageSuffix...), expire)
 }
 
 // storedGeneration returns the generation in the head record, even if the key has expired or a
@@ -77,9 +84,11 @@ func (k *Key) storedGeneration() uint64 {
 
 // stagePiece is Write for a key of several pieces.
 func (k *Key) stagePiece(p *Piece, exists bool) error {
-	s, staged := k.loadStage()
-	same := staged && s.id == p.ID && (p.ID != 0 || !p.First)
+	s, foreign := k.loadStage()
+	same := s.next > 0 && s.id == p.ID && (p.ID != 0 || !p.First)
 	switch {
+	case foreign:
+		return ErrForeign
 	case same && s.outcome == stageSkipped:
 		return ErrExists
 	case same && s.outcome != stageAbandoned && p.Number < s.next:
@@ -191,7 +200,8 @@ func (k *Key) moveFieldsHome(p *progress, q quota) {
 	some, next := k.w.collect([]keyRange{k.generationElements()}, k.home(p.cursor), true, q)
 	for _, r := range some {
 		if len(r.User) > 0 {
-			k.w.put(k.element(k.elementOf(r.raw)), r.User[len(stagedValue):], r.Expire)
+			raw := k.element(k.elementOf(r.raw))
+			k.w.write(write{key: raw, value: r.User[len(stagedValue):], expire: r.Expire, at: k.w.dateAfter(raw, p.fence)})
 		}
 	}
 	if next != nil {

@@ -54,6 +54,7 @@ type part struct {
 	lower, upper []byte
 	reverse      bool
 	keysOnly     bool // values end after their header, and the rows are not retained
+	passing      bool // the rows are not retained, so the limits of a request do not apply
 	expect       int  // rows that the caller probably needs; 0: unknown
 }
 
@@ -152,7 +153,7 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 		more, outcome, err = it.Next(&s.rows, engine.SliceLimit{MaxRows: n, MaxBytes: partBytes, KeysOnly: p.keysOnly})
 		rows := s.rows // a local variable would escape to the heap in Next
 		s.rows = engine.Rows{}
-		if !p.keysOnly {
+		if !p.keysOnly && !p.passing {
 			s.bytes += rows.Bytes()
 			s.kept += rows.Len()
 		}

@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
@@ -40,6 +41,8 @@ type write struct {
 	key, value []byte
 	expire     uint32
 	gone       bool
+	stamped    bool  // the value starts with the record's timestamp; see putStamped
+	at         int64 // the timestamp of a backdated record; 0: that of the mutation
 }
 
 // manyWrites is the number of writes from which they are indexed by a map.
@@ -149,6 +152,9 @@ func (w *Tx) write(m write) {
 	}
 	w.Charge(CostWrite + (len(m.key)+len(m.value))/BytesPerUnit)
 	w.edits++
+	if w.background != 0 {
+		w.backdate(&m)
+	}
 	if old := w.find(m.key); old != nil {
 		w.size += len(m.value) - len(old.value)
 		*old = m
@@ -263,10 +269,20 @@ func (w *Tx) Size() int { return w.size + 32*len(w.writes) }
 func (w *Tx) Flush(b *engine.BatchBuilder) {
 	w.beforeFlush()
 	for i := range w.writes {
-		if m := &w.writes[i]; m.gone {
+		m, at := &w.writes[i], w.Env.TimestampUS
+		if m.at != 0 {
+			at = min(at, m.at)
+		}
+		if m.stamped {
+			binary.BigEndian.PutUint64(m.value, uint64(at))
+		}
+		switch timetag := engine.Timetag(at, w.Env.ClusterID, false); {
+		case !m.gone:
+			b.Put(m.key, m.expire, timetag, m.value)
+		case m.at != 0:
+			b.WeakTombstone(m.key, timetag, w.Env.TimestampUS)
+		default:
 			w.Env.Remove(b, m.key)
-		} else {
-			w.Env.Put(b, m.key, m.value, m.expire)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (o *outbox) add(key []byte, v *engine.Value, own uint8) {
 	if e.ClusterID == 0 {
 		e.ClusterID = own
 	}
-	if engine.TimetagDeleted(v.Timetag) {
+	if engine.TimetagDeleted(v.Timetag) && !v.Weak() {
 		e.Code, o.args = proto.CodeRemove, proto.AppendBlobArg(o.args[:0], key)
 	} else {
 		o.needs = max(o.needs, keystore.RecordVersion(key, v.User))

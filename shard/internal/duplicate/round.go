@@ -9,6 +9,7 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
 )
@@ -227,6 +228,10 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 	if err != nil {
 		return err
 	}
+	amended, err := keystore.NewAmendments(w.part.Store, w.cursor, w.course.since)
+	if err != nil {
+		return err
+	}
 	epoch := uint32(now.Micros/1e6 - engine.EpochOffset)
 	w.theirs = &receiverRecords{}
 	w.theirs.out.begin(len(w.out.targets), r.dup.HoldBack > 0)
@@ -252,7 +257,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 			// little older, so that it spares this record itself, which may have another TTL there.
 			v.Timetag = engine.Timetag(at-1, origin, true)
 		}
-		if w.course.since > 0 && (at <= w.course.since || !ours) {
+		if backdated := amended.Selects(key, v.Timetag); w.course.since > 0 && (at <= w.course.since && !backdated || !ours) {
 			return true // already delivered, or its origin cluster sends it
 		}
 		if !ours && origin == uint8(r.dup.ClusterID) {
