@@ -44,18 +44,22 @@ type Assembler struct {
 
 // group collects the records of one key.
 type group struct {
-	name []byte
+	groupState
 	// str is the string, until other records show whether the group is native.
 	str     *clientlib.Record
 	records store
+}
+
+type groupState struct {
+	name []byte
 	// decided is set once the position of the head has passed.
-	decided                     bool
-	hasHead, hasString, isExact bool
+	decided                               bool
+	hasHead, hasString, isExact, isStaged bool
 }
 
 func (g *group) reset() {
 	g.records.reset()
-	g.name, g.str, g.decided, g.hasHead, g.hasString, g.isExact = nil, nil, false, false, false, false
+	g.str, g.groupState = nil, groupState{}
 }
 
 func (g *group) add(r *clientlib.Record) error {
@@ -138,6 +142,8 @@ func (a *Assembler) addOwn(r *clientlib.Record, role keystore.Role) error {
 		return nil
 	case role == keystore.RoleExact && keystore.IsExact(r.Value, storedExpiry(r.Expires)):
 		g.isExact = true
+	case role == keystore.RoleStage && keystore.IsStage(r.Value):
+		g.isStaged = true
 	case role == keystore.RoleHead:
 		g.hasHead = keystore.IsHead(r.Value)
 	case !g.decided || g.hasHead:
@@ -174,10 +180,12 @@ func (a *Assembler) decide() error {
 		switch role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); {
 		case role == keystore.RoleString && (g.isExact || a.Native == nil), role == keystore.RoleExact && g.isExact:
 			kept = append(kept, r)
-			return nil
+		case g.isStaged && (role == keystore.RoleStage || role == keystore.RoleBeforeHead):
+			a.Dropped++
 		default:
 			return pass(r)
 		}
+		return nil
 	})
 	g.records.reset()
 	for _, r := range kept {

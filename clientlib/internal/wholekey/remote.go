@@ -47,12 +47,10 @@ func refusalOf(r resp.Reply) error {
 	if !r.IsError() {
 		return nil
 	}
-	text := strings.TrimPrefix(string(r.Text), "ERR ")
-	if text == string(keystore.ErrTooLarge) {
-		return TooLarge
-	}
-	return Refusal(text)
+	return Refusal(strings.TrimPrefix(string(r.Text), "ERR "))
 }
+
+var errLayoutChanged = fmt.Errorf("%w: the layout of the table has changed", clientlib.ErrRetriable)
 
 // Remote is a key in a table. Its commands use the RPC of the Redis port, so the servers need no
 // such port.
@@ -66,7 +64,8 @@ func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply,
 	if len(k.Key) > engine.MaxHashKeyLen {
 		return nil, TooLong
 	}
-	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(k.Table.RedisLayout()).HashKey(k.Key), Together: true}
+	layout := k.Table.RedisLayout()
+	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(layout).HashKey(k.Key), Together: true}
 	for _, c := range commands {
 		req.Commands = resp.AppendCommand(req.Commands, c...)
 	}
@@ -84,6 +83,9 @@ func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply,
 		return nil, &clientlib.ServerError{Status: result.Error}
 	}
 	all, err := resp.Decode(result.Value)
+	if k.Table.RedisLayout() != layout && (all.IsError() || slices.ContainsFunc(all.Items, resp.Reply.IsError)) {
+		return nil, errLayoutChanged
+	}
 	if err == nil {
 		err = refusalOf(all)
 	}

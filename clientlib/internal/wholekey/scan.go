@@ -93,24 +93,28 @@ func (s *Scan) Partition(ctx context.Context, part int, a *Assembler) error {
 	}
 }
 
-// FindCollection returns the name of a Redis key of several records, from a scanner that has the
-// options of CollectionOptions. It closes the scanner.
-func FindCollection(ctx context.Context, heads clientlib.Scanner) (name []byte, found bool, err error) {
+// CollectionOf returns the name of a Redis key of several records, if r is its head.
+func CollectionOf(r *clientlib.Record) (name []byte, ok bool) {
+	role, name, _ := keystore.RoleOf(r.HashKey, r.SortKey)
+	return name, role == keystore.RoleHead && keystore.IsHead(r.Value)
+}
+
+// FindCollection returns the name of a Redis key of several records under a hash key.
+func FindCollection(ctx context.Context, t *clientlib.Table, hashKey []byte) (name []byte, found bool, err error) {
+	o := clientlib.NewScanOptions()
+	o.SortKeyFilter = clientlib.Filter{Type: clientlib.FilterTypeMatchPostfix, Pattern: []byte(keystore.HeadSuffix)}
+	heads, err := t.GetScanner(ctx, hashKey, []byte(keystore.HeadSuffix), []byte{1}, o)
+	if err != nil {
+		return nil, false, err
+	}
 	defer func() { _ = heads.Close() }() // always nil
 	for r, err := range heads.All(ctx) {
 		if err != nil {
 			return nil, false, err
 		}
-		if role, name, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleHead && keystore.IsHead(r.Value) {
+		if name, ok := CollectionOf(r); ok {
 			return name, true, nil
 		}
 	}
 	return nil, false, nil
-}
-
-// CollectionOptions returns options with which the servers send little but the heads of keys.
-func CollectionOptions() *clientlib.ScannerOptions {
-	o := clientlib.NewScanOptions()
-	o.SortKeyFilter = clientlib.Filter{Type: clientlib.FilterTypeMatchPostfix, Pattern: []byte(keystore.HeadSuffix)}
-	return o
 }

@@ -1,6 +1,7 @@
 package wholekey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -58,12 +59,20 @@ func (t *Target) Method(ctx context.Context) (Method, error) {
 	return m, err
 }
 
+// probe sends a malformed piece, which changes nothing. Unlike a request to the meta servers, it
+// needs no other right than the writes do.
 func (t *Target) probe(ctx context.Context) (Method, error) {
-	_, err := Remote{t.Table, []byte(keystore.ScriptsKey)}.Do(ctx, Words("EXISTS", keystore.ScriptsKey))
-	if answer := new(clientlib.ServerError); errors.As(err, &answer) && answer.Code == proto.ErrHandlerNotFound {
+	_, err := Remote{t.Table, []byte(keystore.ScriptsKey)}.Do(ctx, Words(keystore.KeyWrite, keystore.ScriptsKey, ""))
+	var answer *clientlib.ServerError
+	switch {
+	case errors.Is(err, Refusal(keystore.ErrBadPiece)):
+		return Atomic, nil
+	case errors.As(err, new(Refusal)):
+		return Commands, nil
+	case errors.As(err, &answer) && answer.Code == proto.ErrHandlerNotFound:
 		return NoRedis, nil
 	}
-	return Commands, err
+	return 0, cmp.Or(err, clientlib.ErrReply)
 }
 
 // writeBytes returns the size, by sizeOf, up to which a write is expected to be accepted.
@@ -117,7 +126,10 @@ type upload struct {
 	result Result
 }
 
-func (t *Target) newUpload(name []byte, _ Method, keep bool) *upload {
+func (t *Target) newUpload(name []byte, method Method, keep bool) *upload {
+	if method == Atomic {
+		return &upload{target: t, pieceWriter: &stagedWriter{Remote: Remote{t.Table, name}, keep: keep}}
+	}
 	return &upload{target: t, pieceWriter: &commandWriter{Remote: Remote{t.Table, name}, keep: keep}}
 }
 
@@ -134,7 +146,7 @@ func (u *upload) add(ctx context.Context, p *keystore.Piece) error {
 			u.target.noteTooLarge(size)
 		}
 	}
-	if errors.Is(err, TooLarge) && divisible {
+	if divisible && (errors.Is(err, TooLarge) || errors.Is(err, Refusal(keystore.ErrTooLarge))) {
 		if err := u.add(ctx, &head); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 )
 
@@ -90,6 +91,10 @@ func (w *Writer) Add(p *keystore.Piece, done func(Result) error) error {
 	case err != nil:
 	case method == NoRedis:
 		err = ErrNoRedis
+	case len(p.Key) > engine.MaxHashKeyLen:
+		if p.Last {
+			err = done(Result{Refusal: TooLong})
+		}
 	case p.First && p.Last:
 		w.enqueue(smallKey{p, done}, method)
 	default:
@@ -175,13 +180,22 @@ func (w *Writer) work(method Method) {
 	w.workers--
 }
 
-func (w *Writer) write(b *batch, method Method) error {
-	for _, k := range b.keys {
-		u := w.target.newUpload(k.piece.Key, method, w.options.Keep)
-		if err := u.add(w.ctx, k.piece); err != nil {
+func (w *Writer) write(b *batch, method Method) (err error) {
+	var results []Result
+	if len(b.keys) > 1 {
+		if results, err = w.target.writeTogether(w.ctx, b, w.options.Keep); err != nil {
 			return err
 		}
-		if err := k.done(u.result); err != nil {
+	}
+	for i, k := range b.keys {
+		if i == len(results) {
+			u := w.target.newUpload(k.piece.Key, method, w.options.Keep)
+			if err := u.add(w.ctx, k.piece); err != nil {
+				return err
+			}
+			results = append(results, u.result)
+		}
+		if err := k.done(results[i]); err != nil {
 			return err
 		}
 	}

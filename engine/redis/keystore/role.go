@@ -13,6 +13,7 @@ type Role uint8
 const (
 	RoleOther      Role = iota // no Redis key has such a record
 	RoleString                 // the empty sort key
+	RoleStage                  // the state of a key that is written in pieces
 	RoleExact                  // the milliseconds of an expiry
 	RoleBeforeHead             // an internal record that precedes the head, such as of a generation
 	RoleHead                   // the head
@@ -57,6 +58,8 @@ func roleInKey(sort []byte) Role {
 		return RoleString
 	case sort[0] != 0:
 		return RoleElement
+	case string(sort) == markStage:
+		return RoleStage
 	case string(sort) == markExact:
 		return RoleExact
 	case string(sort) == markHead:
@@ -76,6 +79,13 @@ func FollowsHead(sort []byte) bool { return string(sort) > markHead }
 
 // IsHead reports whether the value of a record with RoleHead is a head that this release can read.
 func IsHead(value []byte) bool { return parseHead(value).kind != KindForeign }
+
+// IsStage reports whether the value of a record with RoleStage is that of a stage.
+func IsStage(value []byte) bool {
+	var s stage
+	s.code(readingCodec(value))
+	return s.touched > millisOf(0) && bytes.Equal(value, encodeStreamRecord(s.code))
+}
 
 // IsExact reports whether a record with RoleExact, given its value and the expiry in its header,
 // holds the milliseconds of that expiry.
