@@ -81,11 +81,7 @@ func FollowsHead(sort []byte) bool { return string(sort) > markHead }
 func IsHead(value []byte) bool { return parseHead(value).kind != KindForeign }
 
 // IsStage reports whether the value of a record with RoleStage is that of a stage.
-func IsStage(value []byte) bool {
-	var s stage
-	s.code(readingCodec(value))
-	return s.touched > millisOf(0) && bytes.Equal(value, encodeStreamRecord(s.code))
-}
+func IsStage(value []byte) bool { return bytes.HasSuffix(value, []byte(stageSuffix)) }
 
 // IsExact reports whether a record with RoleExact, given its value and the expiry in its header,
 // holds the milliseconds of that expiry.
