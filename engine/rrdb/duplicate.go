@@ -164,11 +164,15 @@ func (env *Env) Survey(args []byte, belongs func(hash uint64) bool) (s IncomingS
 // ErrForeignKey means that a record belongs to another partition.
 var ErrForeignKey = errors.New("a key belongs to another partition")
 
+// backdatingRoom, in microseconds, keeps the writes of a cluster whose clock is behind later than
+// the other cluster's background work on Redis keys, which is dated just after the last write.
+const backdatingRoom = 100
+
 // Merge appends the records of a DUPLICATE that win against the stored records. stored has the
 // current timetag of each record's key, or 0 if there is none; nil means that all stored records
 // are older. Writes to the same key arrive in order.
 //
-// latest is the highest timestamp of the DUPLICATE.
+// Later writes of this cluster must have timestamps after latest.
 func Merge(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (reply Reply, latest int64, err error) {
 	r := ReadIncomings(args)
 	length, count, i := b.Len(), b.Count(), 0
@@ -188,6 +192,9 @@ func Merge(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (repl
 	if r.err != nil {
 		b.Truncate(length, count)
 		return Reply{}, 0, r.err
+	}
+	if env.RedisHeads {
+		latest += backdatingRoom
 	}
 	return Reply{code: proto.CodeDuplicate, number: int64(i), exist: r.asks}, latest, nil
 }

@@ -20,11 +20,12 @@ const (
 	KeepStream               // watermarks that were found behind stay behind while everything is sent again
 
 	// Bugs of the receiver, as package dupsim models it.
-	PlainDeletes   // a deletion leaves a tombstone
-	ClockStands    // local writes get later timestamps than duplicated ones
-	LastComesWins  // an incoming write that is older than the stored record is dropped
-	NewestOfBefore // a new primary does not know the timestamp of the newest record
-	LoserAtOnce    // a write that loses to one in flight is answered when that one commits
+	PlainDeletes    // a deletion leaves a tombstone
+	ClockStands     // local writes get later timestamps than duplicated ones
+	LastComesWins   // an incoming write that is older than the stored record is dropped
+	NewestOfBefore  // a new primary does not know the timestamp of the newest record
+	LoserAtOnce     // a write that loses to one in flight is answered when that one commits
+	IgnoreConflicts // a receiver defends Redis keys against weak tombstones, and lists conflicts
 
 	NumBugs
 )
@@ -47,6 +48,7 @@ var bugNames = [NumBugs]string{
 	"last-comes-wins",
 	"newest-of-before",
 	"loser-at-once",
+	"ignore-conflicts",
 }
 
 // String is the bug's name on command lines.

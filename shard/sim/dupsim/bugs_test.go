@@ -50,6 +50,7 @@ var eyes = map[duplicate.Bug]string{
 	duplicate.LastComesWins:        "winner",
 	duplicate.NewestOfBefore:       "acked",
 	duplicate.LoserAtOnce:          "acked",
+	duplicate.IgnoreConflicts:      "keys",
 }
 
 // TestPlantedBugs proves that the simulator detects faults: each bug that duplication can be built
@@ -115,7 +116,10 @@ func provoke(b duplicate.Bug, seed uint64) Options {
 		o.Clusters[i].Storm = 8 * second
 	}
 	o.Restore = 0 // everything is sent again after it, which repairs the effects of other bugs
+	o.Redis = false
 	switch b {
+	case duplicate.IgnoreConflicts:
+		o.withRedis()
 	case duplicate.IgnoreWatermark, duplicate.ForgetReceipt, duplicate.KeepStream: // primaries change around a restore
 		o.Restore, o.Clusters[1].Splits, o.Round, o.Segments = 5*second, 0, 1<<10, 40
 		o.only(sim.FaultHandOver)

@@ -12,4 +12,7 @@
 // Clients write the same few keys in all clusters. When all faults have ended and nothing is left
 // to send, the checkers run, each in a file of its own: equal, winner, acked, live. Each finds a
 // planted bug with the others turned off. During a run, no timestamp may be in the future.
+//
+// In every fifth seed, clients also write the same Redis keys in all clusters (redis.go), and the
+// servers' own reapers run (reaper.go). The checker of keys then follows the others.
 package dupsim

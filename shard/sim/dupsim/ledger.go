@@ -82,7 +82,7 @@ func hashOf(key []byte) uint64 {
 func (l *ledger) committed(cluster uint8, m *consensus.Mutation) {
 	for r := engine.ReadBatch(m.Batch); r.Next(); {
 		w := inBatch(m.Timestamp, cluster, r.Record())
-		if duplicate.IsWatermark(r.Record().Key) || w.timetag == erased {
+		if duplicate.IsWatermark(r.Record().Key) || w.timetag == erased || isRedis(r.Record().Key) {
 			continue
 		}
 		key := string(r.Record().Key)

@@ -31,6 +31,8 @@ type Options struct {
 	Restore  int64 // when in the storm the second cluster loses the writes of the others; 0: never
 	// ClockSteps sets the clocks of single servers wrong; see withClockSteps.
 	ClockSteps bool
+	// Redis adds Redis clients and reapers; see withRedis.
+	Redis bool
 	// Unguarded makes senders omit guards, like earlier releases and Apache Pegasus.
 	Unguarded bool
 	// Round and Request bound what is sent at a time, in bytes.
@@ -60,15 +62,27 @@ func Draw(seed uint64) Options {
 		o.Clusters[1].Splits = 0 // goBack needs all partitions at rest
 	}
 	o.withClockSteps(seed%4 == 3) // draws nothing, so the other seeds keep their runs
+	if seed%5 == 4 {
+		o.withRedis()
+	}
 	return o
+}
+
+// withRedis adds Redis keys. The model of the reaper knows no splits, and that of a restore removes
+// parts of keys, which no snapshot does.
+func (o *Options) withRedis() {
+	o.Redis, o.Restore = true, 0
+	for i := range o.Clusters {
+		o.Clusters[i].Splits = 0
+	}
 }
 
 // String says in a few lines what was drawn.
 func (o Options) String() string {
 	text := fmt.Sprintf("seed %d: %d keys with values of %d bytes, a write every %d ms; clocks differ by %d ms; %d ms to another cluster, loss %d‰, "+
-		"a fault every %d s, cut for %d s; %d segments are kept; rounds of %d bytes, requests of %d; early %v; restore after %d ms; clock steps %v",
+		"a fault every %d s, cut for %d s; %d segments are kept; rounds of %d bytes, requests of %d; early %v; restore after %d ms; clock steps %v; Redis %v",
 		o.Seed, o.Keys, o.Value, o.Think/millisecond, o.Skew/millisecond, o.Way/millisecond, o.Loss,
-		o.Gap/second, o.Cut/second, o.Segments, o.Round, o.Request, o.Early, o.Restore/millisecond, o.ClockSteps)
+		o.Gap/second, o.Cut/second, o.Segments, o.Round, o.Request, o.Early, o.Restore/millisecond, o.ClockSteps, o.Redis)
 	for _, c := range o.Clusters {
 		text += "\n" + c.String()
 	}

@@ -86,7 +86,7 @@ func (s *site) contents() map[string]record {
 				return
 			}
 			sim.EachRow(r.Store(), func(key, value []byte) {
-				if home := s.sim.Home(hashOf(key)); home == g && !duplicate.IsWatermark(key) && stored(value).timetag != erased { // a split leaves more behind
+				if home := s.sim.Home(hashOf(key)); home == g && !isRedis(key) && !duplicate.IsWatermark(key) && stored(value).timetag != erased { // a split leaves more behind
 					all[string(key)] = stored(value)
 				}
 			})

@@ -21,11 +21,13 @@ type run struct {
 	quiet    bool  // clients write nothing new
 	keys     []int // hash keys in use
 	ledger   ledger
+	kept     keptStreams
 	failure  error
 
 	acked       int // writes of clients
 	copies      int // rounds of a partition that sent records of its store
 	merged      int // requests of other clusters
+	reaped      int // steps of reapers
 	falseAlarms int // watermarks that were found behind in a cluster that has not gone back
 }
 
@@ -39,7 +41,9 @@ type Result struct {
 	// Acked counts writes of clients, Merged requests of other clusters, and Copies rounds in which
 	// a partition sent records of its store.
 	Acked, Merged, Copies int
-	Restored              bool // a cluster has gone back
+	// Reaped counts the steps of reapers, and Kept the streams that clients saved from them.
+	Reaped, Kept int
+	Restored     bool // a cluster has gone back
 }
 
 // Violation is what a checker has found.
@@ -55,6 +59,7 @@ func (v *Violation) Error() string { return v.Kind + ": " + v.What }
 func Run(o Options) (res Result) {
 	r := &run{o: o, world: new(sim.World), rng: rand.New(rand.NewPCG(o.Seed, 0xd1)), keys: make([]int, o.Keys)}
 	r.ledger.init()
+	r.kept.entries = map[string]int64{}
 	names := make(map[string]duplication.RemoteCluster, len(o.Clusters))
 	for i := range o.Clusters {
 		names[clusterName(i)] = duplication.RemoteCluster{ID: int32(i + 1), Metas: []string{clusterName(i)}}
@@ -70,6 +75,7 @@ func Run(o Options) (res Result) {
 	}
 	r.guarded(r.live)
 	res = Result{Options: o, Failure: r.failure, Events: r.world.Events(), Virtual: r.world.Now(), Acked: r.acked, Merged: r.merged, Copies: r.copies}
+	res.Reaped, res.Kept = r.reaped, len(r.kept.entries)
 	for _, s := range r.sites {
 		res.Hash = res.Hash*0x9fb21c651e98df25 + s.sim.Hash()
 		res.Restored = res.Restored || s.restores > 0
@@ -135,6 +141,9 @@ func (r *run) live() {
 		if i > 0 || !r.o.Early {
 			s.write()
 		}
+		if r.o.Redis {
+			s.useRedis()
+		}
 	}
 	r.storming = true
 	r.world.After(r.rng.Int64N(r.o.Gap), r.troubleWays)
@@ -155,10 +164,13 @@ func (r *run) live() {
 		return
 	}
 	r.quiet = true
-	if r.arrive() && r.each(func(s *site) { s.sim.Rest() }) {
+	if r.arrive() && (!r.o.Redis || r.settleKeys()) && r.each(func(s *site) { s.sim.Rest() }) {
 		r.checkAcked()
 		r.checkEqual()
 		r.checkWinner()
+		if r.o.Redis {
+			r.checkKeys()
+		}
 		if r.falseAlarms > 0 {
 			r.fail("alarm", "%d watermarks were found behind in a cluster that has not gone back", r.falseAlarms)
 		}

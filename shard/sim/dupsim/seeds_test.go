@@ -2,6 +2,7 @@ package dupsim
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"runtime"
 	"strconv"
@@ -60,6 +61,20 @@ func TestFixedSeeds(t *testing.T) {
 	}
 	if copies == 0 {
 		t.Error("the log was never too short")
+	}
+}
+
+var redisSeeds = flag.Uint64("redis-seeds", 3, "seeds of TestRedisKeys")
+
+func TestRedisKeys(t *testing.T) {
+	reaped, kept := 0, 0
+	for i := range *redisSeeds {
+		r := Run(Draw(5*i + 4))
+		report(t, r)
+		reaped, kept = reaped+r.Reaped, kept+r.Kept
+	}
+	if reaped == 0 || kept == 0 {
+		t.Errorf("%d steps of reapers, %d streams saved from them", reaped, kept)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/reaper"
 	"pegasus/shard/sim"
 )
 
@@ -26,6 +27,7 @@ type partition struct {
 	sim.Replica
 	server     *server
 	duplicated duplicate.Position
+	reaper     reaper.Reaper
 	writing
 }
 
@@ -74,6 +76,7 @@ func (sv *server) partition(r sim.Replica) *partition {
 			p.duplicated.Forget()
 		}
 		p = &partition{Replica: r, server: sv}
+		p.reaper = reaper.Reaper{Loop: reaperLoop{sv}, Replica: p}
 		sv.parts[r.GPID()] = p
 	}
 	return p

@@ -33,6 +33,9 @@ func (s *site) Start(n sim.Node) sim.Process {
 	s.servers[n.ID()] = sv
 	sv.look()
 	sv.report()
+	if s.run.o.Redis {
+		sv.tickReapers()
+	}
 	return sv
 }
 

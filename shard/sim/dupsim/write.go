@@ -2,10 +2,13 @@ package dupsim
 
 import (
 	"errors"
+	"slices"
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/duplicate"
@@ -14,16 +17,25 @@ import (
 // writing is the part of a partition that accepts writes from clients and from other clusters. It
 // models shard/writes.go and shard/duplicate.go, with one mutation per request.
 type writing struct {
-	leading  bool
-	receives bool  // writes of another cluster
-	last     int64 // timestamp of the newest mutation
-	newest   int64 // no record has a later timestamp
-	flight   map[string]pending
+	leading   bool
+	receives  bool  // writes of another cluster
+	last      int64 // timestamp of the newest mutation
+	newest    int64 // no record has a later timestamp
+	flight    map[string]pending
+	reigns    int
+	proposals []proposal // the latest
 }
 
-// pending is the timetag that a key has once decree is committed.
+// proposal is a mutation with the time of the server's clock at which it was proposed.
+type proposal struct {
+	decree proto.Decree
+	at     int64
+}
+
+// pending is the record that a key has once decree is committed.
 type pending struct {
 	timetag uint64
+	value   []byte
 	decree  proto.Decree
 }
 
@@ -39,7 +51,8 @@ func (p *partition) lead(primary bool) {
 		}
 	}
 	if !primary {
-		p.flight = nil
+		p.flight, p.proposals = nil, nil
+		p.reigns++
 	}
 	p.leading = primary
 }
@@ -74,7 +87,8 @@ func (p *partition) env(at int64) *rrdb.Env {
 	return &rrdb.Env{
 		GPID: p.GPID(), ClusterID: uint8(t.ClusterID), DataVersion: engine.DataV1, TimestampUS: at, NowEpoch: uint32(at/1e6 - engine.EpochOffset),
 		Tombstones:       (p.receives || t.Shared || len(t.Duplications) > 0) && !duplicate.Planted(duplicate.PlainDeletes),
-		PartitionVersion: -1, Limits: rrdb.DefaultLimits,
+		PartitionVersion: -1, Limits: rrdb.DefaultLimits, NowMillis: uint16(at / 1e3 % 1e3),
+		Sends: len(t.Duplications) > 0, RedisHeads: p.server.site.run.o.Redis, Version: clusterversion.Latest,
 	}
 }
 
@@ -171,11 +185,16 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	}
 	p.receives = true
 	var stored []uint64
-	if span.First <= p.newest {
-		if !p.Machine().MayRead(sv.node.Clock()) {
-			answer(proto.ErrInvalidState) // the store is not up to date for the comparison
-			return
-		}
+	var keys *redis.Work
+	switch hasKeys := sv.site.run.o.Redis; {
+	case span.First > p.newest && !hasKeys:
+	case !p.Machine().MayRead(sv.node.Clock()):
+		answer(proto.ErrInvalidState) // the store is not up to date for the comparison
+		return
+	case hasKeys:
+		keys = p.work()
+		stored = keys.Receive(args, p.newest)
+	default:
 		for r := rrdb.ReadIncomings(args); r.Next(); {
 			stored = append(stored, p.timetag(r.Record().Key))
 		}
@@ -186,6 +205,9 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 	sv.site.run.merged++
 	at := p.timestamp()
 	var b engine.BatchBuilder
+	if keys != nil && !duplicate.Planted(duplicate.IgnoreConflicts) {
+		p.flush(keys, at, &b)
+	}
 	_, latest, err := rrdb.Merge(&b, p.env(at), args, stored)
 	if err != nil {
 		invariant.Assertf(false, "a request of another cluster: %v", err)
@@ -225,6 +247,8 @@ func (p *partition) propose(at int64, b *engine.BatchBuilder, answer func(proto.
 		p.flight = map[string]pending{}
 	}
 	for r := engine.ReadBatch(b.Bytes()); r.Next(); {
-		p.flight[string(r.Record().Key)] = pending{inBatch(at, p.server.site.id, r.Record()).timetag, decree}
+		p.flight[string(r.Record().Key)] = pending{inBatch(at, p.server.site.id, r.Record()).timetag, r.Record().Value, decree}
 	}
+	committed := func(m proposal) bool { return m.decree <= p.Machine().Committed() }
+	p.proposals = append(slices.DeleteFunc(p.proposals, committed), proposal{decree, p.server.node.Clock()})
 }

@@ -1,0 +1,72 @@
+package dupsim
+
+import (
+	"slices"
+	"time"
+
+	"pegasus/consensus"
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/clustertime"
+	"pegasus/netcore/invariant"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/readlane"
+)
+
+// tickReapers gives the servers' own reapers their tick, and schedules itself again.
+func (sv *server) tickReapers() {
+	sv.node.After(second, func() {
+		for r := range sv.node.Replicas {
+			sv.partition(r).reaper.Tick(true)
+		}
+		sv.tickReapers()
+	})
+}
+
+// reaperLoop is a server as a reaper sees it.
+type reaperLoop struct{ *server }
+
+// Now and the following methods implement reaper.Loop.
+func (l reaperLoop) Now() int64 { return l.node.Clock() }
+
+func (l reaperLoop) Recent() int64 { return l.node.Clock() }
+
+func (l reaperLoop) Wall() clustertime.Time { return l.time() }
+
+func (l reaperLoop) After(d time.Duration, fn func()) { l.node.After(int64(d), fn) }
+
+func (l reaperLoop) Read(job readlane.Job) {
+	job.Run(0)
+	l.node.After(l.node.DiskTime(), func() { job.Finish() })
+}
+
+// Writable and the following methods implement reaper.Replica.
+func (p *partition) Writable() bool { return p.Alive() && p.Machine().Role() == consensus.Primary }
+
+func (p *partition) Reign() int { return p.reigns }
+
+func (p *partition) Current() engine.Store {
+	if !p.Writable() || !p.Machine().MayRead(p.server.node.Clock()) {
+		return nil
+	}
+	return p.Store()
+}
+
+func (p *partition) Hold() {}
+
+func (p *partition) Release() {}
+
+func (p *partition) FreshEnv() *rrdb.Env { return p.env(p.server.time().Micros) }
+
+func (p *partition) TakesBackgroundWrites() bool { return p.Current() != nil }
+
+func (p *partition) InFlight(proposedBy int64) bool {
+	return slices.ContainsFunc(p.proposals, func(m proposal) bool { return m.decree > p.Machine().Committed() && m.at <= proposedBy })
+}
+
+func (p *partition) Reap(args []byte) {
+	var req proto.RedisRequest
+	err := req.DecodeArgs(args)
+	invariant.Assertf(err == nil, "a step of the reaper: %v", err)
+	p.command(&req, func([]byte) { p.server.site.run.reaped++ })
+}
