@@ -224,5 +224,9 @@ func statusError(c *Call, s proto.StorageStatus) error {
 	case c.Code.IsWrite():
 		class = ErrUnknownOutcome
 	}
-	return c.failure(class, &ServerError{Status: s})
+	cause := &ServerError{Status: s}
+	if s == proto.StorageNotSupported && c.Code.IsWrite() {
+		cause.Hint = "the write conflicts with a Redis key of another type; delete that key first"
+	}
+	return c.failure(class, cause)
 }

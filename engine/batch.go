@@ -17,14 +17,18 @@ const MaxBatchLen = 256 << 20
 // little-endian u32 count, then the records. The same bytes are log record, prepare payload and what Store.Apply takes.
 // The zero value is ready to use.
 type BatchBuilder struct {
-	buf []byte
+	buf   []byte
+	redis bool
 }
 
 // BatchHeaderLen is the length of the count before the records.
 const BatchHeaderLen = 4
 
 // Reset empties the builder and keeps its memory.
-func (b *BatchBuilder) Reset() { b.buf = b.buf[:0] }
+func (b *BatchBuilder) Reset() { b.buf, b.redis = b.buf[:0], false }
+
+// HasRedisKeys reports whether Put has been given a record that AnchorsRedisKey accepts.
+func (b *BatchBuilder) HasRedisKeys() bool { return b.redis }
 
 // Count is the number of records.
 func (b *BatchBuilder) Count() uint32 {
@@ -65,6 +69,9 @@ func (b *BatchBuilder) begin(tag byte, key []byte) {
 
 // Put appends a record that stores user data under a raw key in value layout v1.
 func (b *BatchBuilder) Put(key []byte, expire uint32, timetag uint64, user []byte) {
+	if MayAnchorRedisKey(key) && !b.redis {
+		b.redis = AnchorsRedisKey(key, user)
+	}
 	b.begin(tagPut, key)
 	b.buf = binary.AppendUvarint(b.buf, uint64(ValueHeaderLen+len(user)))
 	b.buf = AppendValueHeader(b.buf, expire, timetag)

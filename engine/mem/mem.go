@@ -52,6 +52,7 @@ type state struct {
 	checksum proto.HistoryChecksum
 	rows     int
 	bytes    int
+	redis    bool // see Store.HasRedisKeys
 }
 
 // Store implements engine.Store.
@@ -181,6 +182,7 @@ func (st *state) apply(batch []byte) error {
 
 func (st *state) insert(key, value []byte) {
 	st.root = st.root.put(key, value)
+	st.redis = st.redis || len(value) >= engine.ValueHeaderLen && engine.AnchorsRedisKey(key, value[engine.ValueHeaderLen:])
 	st.rows++
 	st.bytes += len(key) + len(value)
 }
@@ -304,7 +306,13 @@ func (s *Store) Compact(engine.CompactOptions) error {
 	s.applyMu.Lock()
 	next := *s.now.Load()
 	o, now := *s.table.Load(), s.o.Now()
+	var find func(key []byte) []byte
+	if next.redis {
+		find = s.now.Load().userData
+	}
 	next.root.walk(func(n *node) bool {
+		v, _ := engine.ParseValue(engine.DataV1, n.value) // Filter keeps a malformed record
+		o := o.Sparing(n.key, engine.Expired(v.Expire, now), find)
 		switch verdict, expire := engine.Filter(o, engine.DataV1, now, n.key, n.value); verdict {
 		case engine.Drop:
 			next.drop(n.key)
@@ -325,6 +333,16 @@ func (s *Store) Compact(engine.CompactOptions) error {
 	}
 	return nil
 }
+
+// userData returns nil for a record that is absent or malformed.
+func (st *state) userData(key []byte) []byte {
+	raw, _ := st.root.get(key)
+	v, _ := engine.ParseValue(engine.DataV1, raw)
+	return v.User
+}
+
+// HasRedisKeys implements engine.Store.
+func (s *Store) HasRedisKeys() bool { return s.now.Load().redis }
 
 // AbortCompact implements engine.Store.
 func (s *Store) AbortCompact() { s.aborted.Store(true) }

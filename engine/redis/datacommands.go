@@ -170,5 +170,5 @@ var dataCommands = []Command{
 	{Name: Watched, Arity: 2, Keys: one, run: watched},
 	{Name: keystore.KeyScan, Arity: 5, run: keyscan},
 	{Name: flushKeys, Arity: 1, Write: true, writeOnly: true, Route: ToTable, run: deleteAllKeys},
-	{Name: Wipe, Arity: 1, Write: true, writeOnly: true, run: wipe},
+	{Name: Wipe, Arity: -1, Write: true, writeOnly: true, run: wipe},
 }

@@ -6,8 +6,12 @@ import (
 	"pegasus/engine/redis/keystore"
 )
 
-// Wipe is the internal command that deletes a batch of a partition's records. It replies with their
-// number; 0 means that the partition is empty.
+// Wipe is the internal command for keystore.Tx.Wipe:
+//
+//	wipe CURSOR
+//
+// It replies with the next cursor. Earlier releases send and know only the form without a cursor.
+// That deletes the first keys and replies with a number, which is 0 if there were none.
 const Wipe = "wipe"
 
 func keyscan(c *call) {
@@ -28,4 +32,13 @@ func keyscan(c *call) {
 	}
 }
 
-func wipe(c *call) { c.Out.Int(int64(c.Tx.Wipe())) }
+func wipe(c *call) {
+	if len(c.words) > 1 {
+		c.Out.Bulk(c.Tx.Wipe(c.words[1]))
+		return
+	}
+	for cursor := c.Tx.Wipe(nil); cursor != nil && c.Idle(); {
+		cursor = c.Tx.Wipe(cursor)
+	}
+	c.Out.Int(int64(c.Writes()))
+}

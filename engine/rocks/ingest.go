@@ -88,6 +88,7 @@ func (s *Store) awaitIngestion() error {
 	if err != nil {
 		return fmt.Errorf("%w, and the files of load %d are not here: %v", engine.ErrIngestion, load, err)
 	}
+	s.searchFiles(files)
 	if err := s.ingest(files); err != nil {
 		return fmt.Errorf("bulk load %d: %w", load, err)
 	}

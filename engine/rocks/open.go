@@ -66,6 +66,9 @@ func Open(dir string, o Options) (*Store, error) {
 	if err == nil {
 		err = s.applyRangeDeletions()
 	}
+	if err == nil {
+		err = s.loadRedis(s.AppliedDecree())
+	}
 	if err != nil {
 		s.Close()
 		return nil, err
@@ -178,6 +181,7 @@ func openDB(dir string, o Options, fresh bool) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{dir: dir, o: o, state: state, gate: newGate()}
+	s.redis.stop = make(chan struct{})
 	s.tuning.Store(&engine.Tuning{Scenario: ScenarioNormal, WriteBufferBytes: o.WriteBufferBytes})
 	s.SetTableOptions(o.Table)
 	s.warnAt(o.L0Slowdown)

@@ -66,6 +66,9 @@ void pg_state_free(pg_state *s);
 void pg_state_set_table(pg_state *s, uint32_t default_ttl, int32_t partition_version, int32_t partition_index);
 // Rules in the encoding of engine.Rules; a length of 0 means none. What does not parse counts as none.
 void pg_state_set_rules(pg_state *s, const char *rules, size_t len);
+// Whether the store has Redis collections; see rediskeys.go.
+enum { PG_REDIS_UNKNOWN, PG_REDIS_NONE, PG_REDIS_FOUND };
+void pg_state_set_redis(pg_state *s, int redis);
 void pg_state_set_data_version(pg_state *s, uint32_t data_version);
 // 0 = writes run freely, 1 = they are delayed or stopped, or soon may be: as many memtables wait, or files are at level 0, as was set.
 uint32_t pg_state_stalled(const pg_state *s);

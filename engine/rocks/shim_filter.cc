@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "shim_internal.hh"
+#include "shim_watch.hh"
 
 namespace pegasus {
 namespace {
@@ -77,11 +78,100 @@ bool matches(const Operation &op, uint32_t now, uint32_t expire, const rocksdb::
     return !op.rules.empty();
 }
 
+// The following functions repeat engine/rediskeys.go.
+using namespace std::string_view_literals;
+constexpr auto redis_head = "\0h"sv, redis_stage = "\0d"sv, redis_generation = "\0g"sv;
+
+bool starts_with(std::string_view text, std::string_view prefix) { return text.substr(0, prefix.size()) == prefix; }
+
+bool consists_of(std::string_view text, const char *bytes) { return text.find_first_not_of(bytes) == std::string_view::npos; }
+
+bool is_redis_head(std::string_view user)
+{
+    if (user.size() >= 2 && user[0] == 2) {
+        for (size_t at = 2; at < user.size();) {
+            uint64_t size = 0;
+            at++; // the tag
+            for (int shift = 0;; shift += 7) {
+                if (at == user.size() || shift > 56) {
+                    return false;
+                }
+                size |= uint64_t(user[at] & 0x7f) << shift;
+                if ((user[at++] & 0x80) == 0) {
+                    break;
+                }
+            }
+            if (size > user.size() - at) {
+                return false;
+            }
+            at += size;
+        }
+        return uint8_t(user[1]) <= 6;
+    }
+    for (std::string_view word : {"set "sv, "zset "sv, "list "sv}) {
+        if (starts_with(user, word)) {
+            return user.size() > word.size() && consists_of(user.substr(word.size()), "-0123456789 ");
+        }
+    }
+    return user == "hash"sv;
+}
+
+bool is_redis_stage(std::string_view user)
+{
+    constexpr auto suffix = "stage"sv;
+    return user.size() >= suffix.size() && user.substr(user.size() - suffix.size()) == suffix;
+}
+
+bool is_redis_upkeep(std::string_view hash_key, std::string_view sort_key)
+{
+    constexpr auto due = "\0redis:due"sv;
+    if (sort_key.size() == 42 && starts_with(sort_key, "\0L"sv)) {
+        return consists_of(sort_key.substr(2), "0123456789abcdef");
+    }
+    return hash_key.size() == due.size() + 16 && starts_with(hash_key, due);
+}
+
+// Looks up the heads or the stage records of Redis keys, and remembers the last result.
+class Anchors
+{
+public:
+    Anchors(std::string_view mark, bool (*valid)(std::string_view)) : _mark(mark), _valid(valid) {}
+
+    // A record that cannot be read counts as present, so that a later compaction decides.
+    bool has(const State &state, std::string_view prefix, size_t header)
+    {
+        if (_key.size() == prefix.size() + _mark.size() && starts_with(_key, prefix)) {
+            return _present;
+        }
+        _key.assign(prefix).append(_mark);
+        std::shared_lock<std::shared_mutex> lock(state.store_mu);
+        if (state.store == nullptr) {
+            return _present = true;
+        }
+        Reader reader(*state.memtable);
+        rocksdb::ReadOptions ro;
+        ro.fill_cache = false;
+        rocksdb::PinnableSlice value;
+        rocksdb::Status status = state.store->db->Get(ro, state.store->data, _key, &value);
+        if (!status.ok()) {
+            return _present = !status.IsNotFound();
+        }
+        return _present = value.size() >= header && _valid({value.data() + header, value.size() - header});
+    }
+
+private:
+    const std::string_view _mark;
+    bool (*const _valid)(std::string_view);
+    std::string _key;
+    bool _present = false;
+};
+
 class RecordFilter : public rocksdb::CompactionFilter
 {
 public:
     RecordFilter(const State &s, std::shared_ptr<const Rules> rules)
-        : _rules(std::move(rules)),
+        : _state(s),
+          _rules(std::move(rules)),
           _time(s.time),
           _version(s.data_version.load()),
           _default_ttl(s.default_ttl.load()),
@@ -115,14 +205,16 @@ public:
         if (live_tombstone(value, expire)) {
             return stale(key);
         }
+        const bool was_expired = expired(expire, _now);
         bool set = expire == 0 && _default_ttl != 0;
         if (set) {
             expire = _now + _default_ttl;
         }
-        if (_rules != nullptr && apply_rules(key, &expire, &set)) {
-            return true;
+        const bool deleted = _rules != nullptr && apply_rules(key, &expire, &set);
+        if ((set || deleted) && spared(key, was_expired)) {
+            return was_expired || stale(key);
         }
-        if (expired(expire, _now) || stale(key)) {
+        if (deleted || expired(expire, _now) || stale(key)) {
             return true;
         }
         if (set) {
@@ -147,6 +239,32 @@ private:
             timestamp = timestamp << 8 | p[i];
         }
         return timestamp / 1000000 + tombstone_life > uint64_t(_now) + epoch_offset;
+    }
+
+    // Tells whether the default TTL and the rules leave a record alone; see TableOptions.Sparing.
+    bool spared(const rocksdb::Slice &key, bool was_expired) const
+    {
+        const std::string_view raw(key.data(), key.size());
+        size_t part = hash_key_part(key);
+        if (part == 0) {
+            return false;
+        }
+        if (is_redis_upkeep(raw.substr(2, part - 2), raw.substr(part))) {
+            return true;
+        }
+        if (_state.watch->redis.load() == PG_REDIS_NONE) {
+            return false;
+        }
+        if (starts_with(raw.substr(part), "\0{"sv)) {
+            size_t name = hash_key_part(rocksdb::Slice(key.data() + part + 2, key.size() - part - 2));
+            part += name > 0 ? 2 + name : 0;
+        }
+        const std::string_view prefix = raw.substr(0, part), rest = raw.substr(part);
+        if (was_expired || rest.empty()) {
+            return was_expired;
+        }
+        const bool staged = rest == redis_stage || starts_with(rest, redis_generation);
+        return _heads.has(_state, prefix, _header) || (staged && _stages.has(_state, prefix, _header));
     }
 
     // Runs the operations on a record; true: one of them deletes it.
@@ -197,6 +315,7 @@ private:
         return (hash & uint64_t(_partition_version)) != uint64_t(_partition_index);
     }
 
+    const State &_state; // kept by the factory, which outlives its compactions
     const std::shared_ptr<const Rules> _rules;
     const std::shared_ptr<const ClusterTime> _time;
     const uint32_t _version;
@@ -209,6 +328,7 @@ private:
     // One filter serves one thread of one compaction.
     mutable uint32_t _records = 0;
     mutable uint32_t _now = 0;
+    mutable Anchors _heads{redis_head, is_redis_head}, _stages{redis_stage, is_redis_stage};
 };
 
 // A factory, because a compaction must see the settings of its own start, and its threads must not share a filter.

@@ -15,6 +15,7 @@
 #include <memory>
 #include <mutex>
 #include <new>
+#include <shared_mutex>
 #include <string>
 #include <vector>
 
@@ -206,6 +207,10 @@ struct State {
     // Replaced whole, under rules_mu; a compaction keeps those that it started with. nullptr: none.
     std::mutex rules_mu;
     std::shared_ptr<const Rules> rules;
+
+    // Where the filter looks up the heads of Redis keys; nullptr while the store is opened or closed.
+    mutable std::shared_mutex store_mu;
+    pg_store *store = nullptr;
 
     const std::shared_ptr<ActiveList> memtable = std::make_shared<ActiveList>();
 

@@ -266,6 +266,8 @@ void pg_state_set_rules(pg_state *s, const char *rules, size_t len)
     });
 }
 
+void pg_state_set_redis(pg_state *s, int redis) { s->s->watch->redis = redis; }
+
 void pg_state_set_data_version(pg_state *s, uint32_t data_version) { s->s->data_version = data_version; }
 
 uint32_t pg_state_stalled(const pg_state *s) { return s->s->watch->stalled.load() != 0; }
@@ -329,6 +331,8 @@ pg_store *pg_store_new(void *db, void *data, void *meta, pg_state *state, pg_sta
         s->memtable = state->s->memtable;
         s->prefix = s->db->GetOptions(s->data).prefix_extractor != nullptr;
         s->state->watch->open(s->db, s->data, s->meta);
+        std::lock_guard<std::shared_mutex> lock(s->state->store_mu);
+        s->state->store = s.get();
         return s.release();
     });
 }
@@ -351,6 +355,10 @@ void pg_store_keep_blocks(pg_store *s, int keep) { s->keep_blocks = keep != 0; }
 
 void pg_store_free(pg_store *s)
 {
+    {
+        std::lock_guard<std::shared_mutex> lock(s->state->store_mu);
+        s->state->store = nullptr;
+    }
     s->state->watch->close();
     delete s;
 }

@@ -29,6 +29,7 @@ namespace {
 
 const char decree_key[] = "pegasus_last_flushed_decree";
 const char checksum_key[] = "pegasus_history_checksum"; // see checksum.go
+const char redis_key[] = "pegasus_redis_keys";          // see rediskeys.go
 
 std::atomic<uint64_t> follows{0}; // of all stores of the process
 
@@ -125,6 +126,9 @@ Status Watch::note()
     Status s = batch.Put(_meta.handle, decree_key, decree);
     if (s.ok() && at.ballot != 0) {
         s = batch.Put(_meta.handle, checksum_key, decree + " " + std::to_string(at.ballot) + " " + std::to_string(at.sum));
+    }
+    if (const int known = redis.load(); s.ok() && known != PG_REDIS_UNKNOWN) {
+        s = batch.Put(_meta.handle, redis_key, known == PG_REDIS_FOUND ? "found" : decree);
     }
     if (s.ok()) {
         s = write_meta(batch);

@@ -85,6 +85,9 @@ public:
     // The size of the last batch that was refused because writes were delayed or stopped.
     std::atomic<size_t> refused{0};
 
+    // Whether the store has Redis collections. It is set before their records are written.
+    std::atomic<int> redis{PG_REDIS_UNKNOWN};
+
 private:
     friend class Listener;
 

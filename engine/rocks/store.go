@@ -69,12 +69,13 @@ import (
 // allows: shim, column families, database, options.
 type Store struct {
 	// What lookups and applies need, in one cache line.
-	c        *C.pg_store
-	gate     gate
-	applied  atomic.Int64
-	broken   atomic.Bool // an Apply failed
-	version  engine.DataVersion
-	deferred atomic.Pointer[deferredWrite]
+	c                     *C.pg_store
+	gate                  gate
+	applied               atomic.Int64
+	broken                atomic.Bool // an Apply failed
+	version               engine.DataVersion
+	redisKeys, redisFound atomic.Bool // see changeRedis
+	deferred              atomic.Pointer[deferredWrite]
 
 	staged   engine.StagedChecksum
 	checksum proto.HistoryChecksum // of applied
@@ -99,6 +100,7 @@ type Store struct {
 	batch     []byte              // the representation of the batch being applied, reused
 	deleted   *deletions          // by the batches, nil before the first
 
+	redis      redisSearch
 	ingestions ingestions
 	placing    sync.Mutex // held while an ingestion or moveToLevel assigns files to levels
 }
@@ -278,6 +280,8 @@ func (s *Store) compose(batches [][]byte) error {
 		for r.Next() {
 			if record := r.Record(); record.Delete {
 				s.noteDeletion(record.Key)
+			} else if engine.MayAnchorRedisKey(record.Key) && !s.redisFound.Load() && s.anchors(record.Key, record.Value) {
+				s.changeRedis(true, 0)
 			}
 		}
 		if err := r.Err(); err != nil {
@@ -514,6 +518,7 @@ func (s *Store) DiskBytes() uint64 {
 // Close implements engine.Store. It waits for calls that are inside; a manual compaction is cut short. A second call
 // does nothing.
 func (s *Store) Close() error {
+	s.redis.endSearches()
 	invariant.Assertf(s.iters.Load() == 0, "store %s closed with %d open iterators", s.dir, s.iters.Load())
 	stop := func() {
 		if s.c != nil {

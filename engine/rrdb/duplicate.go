@@ -148,6 +148,7 @@ func (env *Env) Survey(args []byte, belongs func(hash uint64) bool) (s IncomingS
 		if origin := engine.TimetagCluster(r.rec.Timetag); origin == env.ClusterID && origin != 0 {
 			return s, fmt.Errorf("they come from a cluster with the ID of this one, %d", origin)
 		}
+		env.noteRedis(&r.rec)
 		at := engine.TimetagTimestamp(r.rec.Timetag)
 		if s.Records == 0 || at < s.First {
 			s.First = at
@@ -182,7 +183,7 @@ func Merge(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (repl
 		if stored != nil && rec.Timetag>>1 < stored[i]>>1 {
 			continue
 		}
-		expire := env.expiry(rec.Expire)
+		expire := env.copiedExpiry(rec)
 		if !rec.Weak() && (engine.TimetagDeleted(rec.Timetag) || env.discards(expire)) {
 			b.Tombstone(rec.Key, rec.Timetag)
 		} else {

@@ -32,6 +32,9 @@ type Env struct {
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
 	// RedisHeads is false if the partition has no Redis keys other than strings.
 	RedisHeads bool
+	// RawCopy says that a table is being copied into this one record by record. Native writes are
+	// then not checked against Redis collections.
+	RawCopy bool
 	// CopiedUntilUS is the timestamp at which a copy of another table into this one was complete.
 	CopiedUntilUS int64
 	Version       proto.ClusterVersion
@@ -39,6 +42,8 @@ type Env struct {
 	MaxWrite int
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
+
+	redisWritten bool // see NoteRedisHead
 }
 
 // discards reports whether an arriving record has expired, and need not be stored. A provisional

@@ -70,7 +70,8 @@ func Load(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (Reply
 		if stored != nil && stored[i] != 0 && (since == 0 || engine.TimetagTimestamp(stored[i]) > since) {
 			continue
 		}
-		if expire := env.expiry(r.rec.Expire); !env.discards(expire) {
+		env.noteRedis(&r.rec) // the records are sorted, so a head precedes its elements
+		if expire := env.copiedExpiry(&r.rec); !env.discards(expire) {
 			b.Put(r.rec.Key, expire, env.timetag(), r.rec.Value)
 		} else if stored == nil || stored[i] != 0 {
 			env.remove(b, r.rec.Key) // the replaced record must not reappear

@@ -1,6 +1,7 @@
 package redisserver
 
 import (
+	"bytes"
 	"strings"
 
 	"pegasus/engine/redis"
@@ -50,7 +51,35 @@ func auditFlush(c *Conn, table *routes.Table, outcome string) {
 	}
 }
 
-// flush deletes all records of tables, a part of a partition at a time. Commands that follow wait.
+// wiper steps through the partitions of a table with redis.Wipe.
+type wiper struct {
+	conn *Conn
+	// cursorless is set for a partition whose primary is of a release that knows no cursor.
+	cursorless bool
+}
+
+// advance takes the reply to a step. It prepares the next request, or returns the final reply.
+func (w *wiper) advance(call *Call, text []byte) (final []byte) {
+	switch header, rest, _ := bytes.Cut(text, []byte("\r\n")); {
+	case string(header) == "$0", string(header) == ":0":
+		part := nextPart(call.seen, call.part)
+		if part == 0 {
+			return okReply
+		}
+		w.cursorless = false
+		w.conn.further(call, part, []byte(redis.Wipe), nil)
+	case text[0] == '$':
+		w.conn.further(call, call.part, []byte(redis.Wipe), bytes.TrimSuffix(rest, []byte("\r\n")))
+	case text[0] == ':', !w.cursorless && bytes.HasPrefix(text, []byte("-ERR wrong number of arguments")):
+		w.cursorless = true
+		w.conn.further(call, call.part, []byte(redis.Wipe))
+	default:
+		return text
+	}
+	return nil
+}
+
+// flush deletes all keys of tables, a part of a partition at a time. Commands that follow wait.
 func flush(c *Conn, tables []*routes.Table) {
 	for _, t := range tables {
 		if index, ok := c.server.Indexes[t.Name]; ok {
@@ -61,24 +90,20 @@ func flush(c *Conn, tables []*routes.Table) {
 	c.alone++
 	left := len(tables)
 	for i, t := range tables {
-		call := c.partition(number, 0, true, []byte(redis.Wipe))
+		call := c.partition(number, 0, true, []byte(redis.Wipe), nil)
+		w := wiper{conn: c}
 		call.piece, call.table = i, t
 		auditFlush(c, t, "started") // the client may hang up before the end
 		call.turn = func(call *Call, text []byte) ([]byte, bool) {
-			part := call.part
-			if string(text) == ":0\r\n" {
-				part = nextPart(call.seen, part)
-			}
-			if text[0] == ':' && (part != 0 || string(text) != ":0\r\n") {
-				c.further(call, part, []byte(redis.Wipe))
+			if text = w.advance(call, text); text == nil {
 				return nil, false
 			}
 			if left--; left == 0 {
 				c.alone--
 			}
 			outcome := strings.TrimSpace(string(text[1:]))
-			if text[0] == ':' {
-				text, outcome = okReply, "ok"
+			if text[0] == '+' {
+				outcome = "ok"
 			}
 			auditFlush(c, t, outcome)
 			return text, true

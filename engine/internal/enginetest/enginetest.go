@@ -41,6 +41,8 @@ func Run(t *testing.T, open Opener) {
 		{"BinaryKeys", testBinaryKeys},
 		{"Filter", testFilter},
 		{"Rules", testRules},
+		{"RedisRecords", testRedisRecords},
+		{"HasRedisKeys", testHasRedisKeys},
 		{"Tune", testTune},
 		{"Closed", testClosed},
 	} {

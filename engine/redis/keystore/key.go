@@ -1,5 +1,7 @@
 package keystore
 
+import "pegasus/engine"
+
 // MaxString is the maximum length to which commands may grow a string.
 const MaxString = 8 << 20
 
@@ -25,12 +27,19 @@ func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 	return k
 }
 
+// headMark saves the allocation of a conversion, which would escape in Key.home.
+var headMark = []byte(markHead)
+
 func (k *Key) openHead() {
 	k.headRead = true
-	v, exist := k.w.get(k.home([]byte(markHead)))
-	if !exist {
-		return
+	if v, exist := k.w.get(k.home(headMark)); exist {
+		k.setHead(v)
 	}
+}
+
+// setHead takes over the key's head record.
+func (k *Key) setHead(v engine.Value) {
+	k.headRead = true
 	k.head, k.expire, k.timetag, k.hasHead = parseHead(v.User), v.Expire, v.Timetag, true
 	if k.extended {
 		k.expire = k.w.lasting()

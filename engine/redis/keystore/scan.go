@@ -103,24 +103,3 @@ func (w *Tx) EachName(visit func(name []byte) bool) {
 		from = behind(w.hash, nil, name, false)
 	}
 }
-
-// Wipe deletes a batch of the partition's records, except scripts, and returns their number; 0
-// means that none is left.
-func (w *Tx) Wipe() (n int) {
-	w.walk(part{lower: nil, upper: []byte{0xff, 0xff}, keysOnly: true}, func(raw, value []byte) bool {
-		if w.Env.Tombstones { // deleting a tombstone would only write it again
-			if _, exist := live(w.Env, value, &w.Stored); !exist {
-				return true
-			}
-		}
-		// Empty writes use the empty raw key. Scripts survive, as in Redis.
-		if _, sort, _ := engine.SplitKey(raw); len(raw) > 0 && !bytes.HasPrefix(sort, []byte(markScript)) {
-			w.remove(bytes.Clone(raw))
-			n++
-		}
-		return n < wipeAtOnce && w.size < MaxScanBytes
-	})
-	return n
-}
-
-const wipeAtOnce = 10_000

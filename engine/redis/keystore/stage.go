@@ -16,7 +16,7 @@ import (
 // the values instead, and the background moves them home. A string waits as a list of its parts.
 
 // stageSuffix ends a markStage record, and tells it from a native record with that sort key.
-const stageSuffix = "stage"
+const stageSuffix = engine.RedisStageSuffix
 
 // stagedValue starts the value of a listing that holds the value of its field.
 const stagedValue = "v"

@@ -48,30 +48,37 @@ func (w *Writer) prefetchCommand(q *Queued, gets *engine.GetBatch) int {
 // evaluateCommand runs a REDIS_WRITE on the loop. done is false if it must be evaluated in a lane,
 // or if a read failed with err.
 func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
-	if q.command != nil {
-		return nil, false
-	}
 	var req proto.RedisRequest
 	if req.DecodeArgs(w.Queue.Args(q)) != nil {
 		w.Shard.Replies.Silence(&q.Call.Dest)
 		return nil, true
 	}
+	work := w.workOnLoop()
+	work.Looked, work.From, work.To = gets, at, q.until
+	work.Evaluate(&req)
+	if err, done = w.endOnLoop(q, work); done {
+		w.addCommand(q, work, req.Waiter)
+	}
+	return err, done
+}
+
+// workOnLoop prepares the loop's Work for an evaluation.
+func (w *Writer) workOnLoop() *redis.Work {
 	work := &w.Shard.work
 	work.Env, work.Store, work.Flight = w.Replica.FreshEnv(), w.Replica.Cached(w.Replica.Store()), &w.Window
 	work.Tier, work.Budget = engine.TierCache, commandBudget
-	work.Looked, work.From, work.To = gets, at, q.until
-	work.Evaluate(&req)
+	return work
+}
+
+// endOnLoop reports whether that evaluation has a result, and creates its job if it was blocked.
+func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
 	w.Shard.spent += work.Spent
-	switch {
-	case work.Blocked:
-		q.command = &commandJob{writer: w, heavy: work.Long}
+	if work.Blocked {
+		q.command = &commandJob{writer: w, heavy: work.Long, code: q.Code}
 		q.command.work.Repeat(work)
 		return nil, false
-	case work.Err != nil:
-		return work.Err, false
 	}
-	w.addCommand(q, work, req.Waiter)
-	return nil, true
+	return work.Err, work.Err == nil
 }
 
 // addCommand appends the results of an evaluation to the mutation of this turn.
@@ -117,7 +124,11 @@ func reply(b []byte) []byte {
 type commandJob struct {
 	writer    *Writer
 	heavy     bool
-	request   proto.RedisRequest
+	code      proto.Code
+	args      []byte
+	request   proto.RedisRequest // of a REDIS_WRITE
+	native    redis.NativeWrite  // of any other write
+	copies    keystore.RawCopies
 	env       rrdb.Env
 	work      redis.Work
 	reign     int
@@ -133,7 +144,9 @@ func (w *Writer) evaluateOffLoop() {
 	}
 	q := w.Queue.At(0)
 	j := q.command
-	_ = j.request.DecodeArgs(bytes.Clone(w.Queue.Args(q))) // evaluateCommand has decoded them
+	if j.args, j.copies = bytes.Clone(w.Queue.Args(q)), w.copies; j.code == proto.CodeRedisWrite {
+		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
+	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
 	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
@@ -163,7 +176,11 @@ func (w *Writer) finishCommand() (stop bool) {
 	if large && w.Tracked() {
 		w.Untrack()
 	}
-	w.addCommand(q, &j.work, j.request.Waiter)
+	if j.code == proto.CodeRedisWrite {
+		w.addCommand(q, &j.work, j.request.Waiter)
+	} else {
+		w.addNative(q, &j.work, &j.native)
+	}
 	w.Queue.Drop(1)
 	w.Queue.Calm = large && !w.Empty()
 	return w.Queue.Calm || w.Queue.Len() == 0
@@ -180,7 +197,11 @@ func (j *commandJob) Release() { j.writer.Replica.Release() }
 
 // Run evaluates in the lane.
 func (j *commandJob) Run(time.Duration) bool {
-	j.work.Evaluate(&j.request)
+	if j.code == proto.CodeRedisWrite {
+		j.work.Evaluate(&j.request)
+	} else {
+		j.native.Evaluate(&j.work, j.code, j.args, &j.copies)
+	}
 	return true
 }
 

@@ -54,7 +54,7 @@ func (w *Writer) Evaluate() {
 			}
 			// Evaluated writes leave the queue first: the rest may be rejected at once.
 			w.Queue.Drop(at + k)
-			if err == nil && w.Queue.At(0).Code == proto.CodeRedisWrite {
+			if err == nil && w.Queue.At(0).command != nil {
 				w.evaluateOffLoop()
 			} else if err == nil {
 				w.readForQueue(index[k:])
@@ -133,6 +133,12 @@ func needsStorage(gets *engine.GetBatch, at int) bool { return gets.Outcome(at) 
 // evaluateQueued runs one queued write. done is false if its record must first be read from
 // storage, or if the read failed with err.
 func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
+	if q.command != nil {
+		return nil, false
+	}
+	if w.meetsRedisKeys(q.Code) {
+		return w.evaluateNative(q, gets, at)
+	}
 	args := w.Queue.Args(q)
 	switch at {
 	case keyPlain:

@@ -29,7 +29,7 @@ type Queued struct {
 	Timetags []uint64
 	Err      error
 
-	command *commandJob // of a REDIS_WRITE that cannot be evaluated on the loop
+	command *commandJob // of a write that needs Redis keys and cannot be evaluated on the loop
 
 	off, end int // of its arguments
 	until    int // end of its range of prefetched records; see prefetchCommand

@@ -3,6 +3,7 @@ package writepath
 import (
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/readlane"
@@ -57,6 +58,7 @@ type Shard struct {
 	key      []byte
 	timetags []uint64 // stored timetags for a multi-record write
 	work     redis.Work
+	native   redis.NativeWrite
 	lastKey  []byte // of the Redis commands that are being prefetched
 	spent    int    // by the Redis commands of the current Evaluate
 }
@@ -74,6 +76,8 @@ type Writer struct {
 	promised int64 // later mutations have later timestamps; see Promise
 	newest   int64 // upper bound of all records' timestamps
 	others   int64 // likewise, without the records of bulk loads
+
+	copies keystore.RawCopies
 }
 
 // WarmSelf prefetches every cache line of the writer itself.
@@ -132,7 +136,7 @@ func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
 
 // Write takes a write. Its arguments are copied.
 func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
-	if code.IsAtomic() || w.Queue.Len() > 0 {
+	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) {
 		w.enqueue(c, code, args)
 		return
 	}
@@ -175,6 +179,7 @@ func (w *Writer) encode(c *session.Call, code proto.Code, args []byte) {
 	m, env := w.begin(len(args))
 	off := m.Builder.Len()
 	reply, err := rrdb.Encode(&m.Builder, env, code, args)
+	w.noteRawCopy(m)
 	w.add(m, c, off, reply, err)
 }
 
@@ -183,6 +188,7 @@ func (w *Writer) evaluate(c *session.Call, code proto.Code, args []byte, outcome
 	m, env := w.begin(len(args))
 	off := m.Builder.Len()
 	reply, err := rrdb.Eval(&m.Builder, env, code, args, outcome, value)
+	w.noteRawCopy(m)
 	w.add(m, c, off, reply, err)
 }
 
@@ -202,5 +208,8 @@ func (w *Writer) add(m *Mutation, c *session.Call, off int, reply rrdb.Reply, er
 		return
 	}
 	m.Ops = append(m.Ops, Op{Call: *c, Reply: reply, Off: int32(off), End: int32(m.Builder.Len())})
+	if m.Builder.HasRedisKeys() {
+		w.Replica.FreshEnv().NoteRedisHead()
+	}
 	w.Written()
 }

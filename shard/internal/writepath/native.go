@@ -1,0 +1,49 @@
+package writepath
+
+import (
+	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+)
+
+// In a partition with Redis collections a native write depends on the heads of its keys. It is then
+// queued and evaluated like a Redis command.
+
+// meetsRedisKeys reports whether a write is evaluated that way.
+func (w *Writer) meetsRedisKeys(code proto.Code) bool {
+	env := w.Replica.FreshEnv()
+	return env.RedisHeads && !env.RawCopy && code != proto.CodeRedisWrite && !rrdb.HasSeveral(code)
+}
+
+// evaluateNative is evaluateCommand for a native write.
+func (w *Writer) evaluateNative(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
+	work, native := w.workOnLoop(), &w.Shard.native
+	if work.Looked, work.From, work.To = gets, 0, 0; at >= 0 {
+		work.From, work.To = at, at+1
+	}
+	native.Evaluate(work, q.Code, w.Queue.Args(q), &w.copies)
+	if err, done = w.endOnLoop(q, work); done {
+		w.addNative(q, work, native)
+	}
+	return err, done
+}
+
+// addNative is addCommand for a native write.
+func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrite) {
+	if at := work.NextDue(); at != 0 {
+		w.Replica.Due(at)
+	}
+	m, env := w.begin(native.Size(work))
+	work.Env = env
+	off := m.Builder.Len()
+	native.Flush(work, &m.Builder, &w.copies)
+	w.add(m, &q.Call, off, native.Reply, native.Malformed)
+}
+
+// noteRawCopy follows a native write that was not checked, and may have stored the first head.
+func (w *Writer) noteRawCopy(m *Mutation) {
+	if m.Builder.HasRedisKeys() {
+		w.copies.NoteHead(m.Timestamp)
+	}
+}
