@@ -61,9 +61,13 @@ func (s *site) collect(batch *engine.BatchBuilder) {
 func (s *site) receive(args []byte) {
 	w := &s.work
 	w.Env, w.Store, w.Tier = &s.env, s.store, engine.TierAll
-	stored := w.Receive(args, s.env.TimestampUS)
+	stored, ready := w.Receive(args, s.env.TimestampUS)
 	var batch engine.BatchBuilder
-	w.Flush(&batch)
+	if w.Flush(&batch); !ready {
+		s.apply(&batch)
+		s.receive(args)
+		return
+	}
 	_, latest, err := rrdb.Merge(&batch, &s.env, args, stored)
 	if err != nil || w.Stopped() {
 		s.t.Fatal(err, w.Err)
@@ -153,6 +157,26 @@ func TestFormerClusterSparesKeysThatLiveOn(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLargeValuesAreDefendedInSeveralWrites(t *testing.T) {
+	all := newSites(t)
+	for range 20 {
+		all[0].command("xadd", "k", "*", "f", strings.Repeat("v", 500_000))
+	}
+	all[0].command("expire", "k", 10)
+	all.settle()
+	all[1].command("persist", "k")
+	all.advance(10_000)
+	all[0].reapAll()
+	all[1].logged = func(b *engine.BatchBuilder) {
+		if all[1].collect(b); b.Len() > 3<<20 {
+			t.Errorf("a mutation has %d bytes", b.Len())
+		}
+	}
+	all.settle()
+	all.requireEqual("", "k")
+	all[0].script("xlen k => :20")
 }
 
 func TestOnlyTheLastWriterCountsExpiredFields(t *testing.T) {

@@ -64,7 +64,7 @@ func keycheck(c *call) {
 func keyrepair(c *call) { c.Out.Int(int64(c.Repair(c.words[1]))) }
 
 // Receive evaluates a DUPLICATE for a partition that has Redis keys; see keystore.Tx.Receive.
-func (w *Work) Receive(args []byte, newest int64) (stored []uint64) {
+func (w *Work) Receive(args []byte, newest int64) (stored []uint64, ready bool) {
 	w.begin(nil)
 	return w.Tx.Receive(args, newest)
 }

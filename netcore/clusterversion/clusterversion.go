@@ -64,7 +64,7 @@ var table = [Latest + 1]Entry{
 	},
 	LinkProbes: {
 		Release: "1.5.0", LastCommand: 37,
-		Formats:  "none",
+		Formats:  "staged Redis keys, conflicts in the due index",
 		Messages: "link probes, standby learners, detours of relayed requests, closing notices, whole-table commands in Redis transactions, DUMP and RESTORE",
 	},
 }

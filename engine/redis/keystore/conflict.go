@@ -24,7 +24,10 @@ const (
 
 // Receive prepares the merge of a DUPLICATE. It returns the timetags for rrdb.Merge, whose writes
 // must follow those of the transaction. No stored record is later than newest.
-func (w *Tx) Receive(args []byte, newest int64) (stored []uint64) {
+//
+// If ready is false, the transaction is full. The caller stores only its writes, and has the request
+// repeated.
+func (w *Tx) Receive(args []byte, newest int64) (stored []uint64, ready bool) {
 	w.Enter()
 	defer w.Leave()
 	var key arrival
@@ -37,6 +40,9 @@ func (w *Tx) Receive(args []byte, newest int64) (stored []uint64) {
 		if prefix := KeyPrefix(rec.Key); !bytes.Equal(prefix, key.prefix) {
 			w.hash = bytes.Clone(hash)
 			key = w.arrivalFor(bytes.Clone(prefix), bytes.Clone(NameOfRecord(hash, sort)))
+		}
+		if w.size >= repairBytes {
+			return nil, false
 		}
 		if key.prefix != nil {
 			key.take(rec)
@@ -51,7 +57,7 @@ func (w *Tx) Receive(args []byte, newest int64) (stored []uint64) {
 		}
 		stored = append(stored, timetag)
 	}
-	return stored
+	return stored, true
 }
 
 // arrival is a key for which records of another cluster arrive.

@@ -127,6 +127,7 @@ type commandJob struct {
 	code      proto.Code
 	args      []byte
 	request   proto.RedisRequest // of a REDIS_WRITE
+	reception reception          // of a DUPLICATE
 	native    redis.NativeWrite  // of any other write
 	copies    keystore.RawCopies
 	env       rrdb.Env
@@ -148,6 +149,7 @@ func (w *Writer) evaluateOffLoop() {
 		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
+	j.reception.newest = w.newest
 	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
 	w.Queue.Reading = true
@@ -176,9 +178,12 @@ func (w *Writer) finishCommand() (stop bool) {
 	if large && w.Tracked() {
 		w.Untrack()
 	}
-	if j.code == proto.CodeRedisWrite {
+	switch j.code {
+	case proto.CodeRedisWrite:
 		w.addCommand(q, &j.work, j.request.Waiter)
-	} else {
+	case proto.CodeDuplicate:
+		w.addReception(q, &j.work, &j.reception)
+	default:
 		w.addNative(q, &j.work, &j.native)
 	}
 	w.Queue.Drop(1)
@@ -197,9 +202,12 @@ func (j *commandJob) Release() { j.writer.Replica.Release() }
 
 // Run evaluates in the lane.
 func (j *commandJob) Run(time.Duration) bool {
-	if j.code == proto.CodeRedisWrite {
+	switch j.code {
+	case proto.CodeRedisWrite:
 		j.work.Evaluate(&j.request)
-	} else {
+	case proto.CodeDuplicate:
+		j.reception.evaluate(&j.work, j.args)
+	default:
 		j.native.Evaluate(&j.work, j.code, j.args, &j.copies)
 	}
 	return true

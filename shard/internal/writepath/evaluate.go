@@ -105,7 +105,7 @@ func (w *Writer) atomicKey(q *Queued) ([]byte, error) {
 // constants.
 func (w *Writer) prefetch(q *Queued, gets *engine.GetBatch) int {
 	switch {
-	case !q.Code.IsAtomic() && !rrdb.HasSeveral(q.Code):
+	case !q.Code.IsAtomic() && !rrdb.HasSeveral(q.Code), w.receivesKeys(q.Code):
 		return keyPlain
 	case q.Resolved:
 		return keyResolved
@@ -135,6 +135,9 @@ func needsStorage(gets *engine.GetBatch, at int) bool { return gets.Outcome(at) 
 func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
 	if q.command != nil {
 		return nil, false
+	}
+	if w.receivesKeys(q.Code) {
+		return w.evaluateReception(q)
 	}
 	if w.meetsRedisKeys(q.Code) {
 		return w.evaluateNative(q, gets, at)

@@ -193,7 +193,9 @@ func (sv *server) merge(g proto.GPID, args []byte, answer func(proto.ErrCode)) {
 		return
 	case hasKeys:
 		keys = p.work()
-		stored = keys.Receive(args, p.newest)
+		var ready bool
+		stored, ready = keys.Receive(args, p.newest)
+		invariant.Assertf(ready, "the small keys of a request fill a transaction")
 	default:
 		for r := rrdb.ReadIncomings(args); r.Next(); {
 			stored = append(stored, p.timetag(r.Record().Key))
