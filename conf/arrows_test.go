@@ -192,9 +192,11 @@ var arrows = map[string][]string{
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
-	"clientlib/internal/wholekey":  {"clientlib", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
-	"clientlib/internal/redisconn": {"clientlib", "clientlib/internal/wholekey", "netcore/resp"},
-	"clientlib/internal/fromredis": {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
+	"clientlib/internal/wholekey":   {"clientlib", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
+	"clientlib/internal/redisconn":  {"clientlib", "clientlib/internal/wholekey", "netcore/resp"},
+	"clientlib/internal/toredis":    {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
+	"clientlib/internal/redischeck": {"clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine", "engine/redis", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
+	"clientlib/internal/fromredis":  {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
 	// Servers have it too.
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.

@@ -81,6 +81,8 @@ var elsewhere = []struct{ begins, reason string }{
 	{"add_dup TABLE new", "make apache-test"},
 	{"pegasus-shell export backup.csv", "TestApacheBackup"},
 	{"pegasus-shell -t temp redis_import", "TestMovingFromRedis"},
+	{"pegasus-shell -t temp redis_export", "TestMovingFromRedis"},
+	{"pegasus-shell redis_import --check", "TestMovingFromRedis"},
 	{"pegasus-shell -t temp changes", "does not end by itself; TestChanges"},
 	{"pegasus-shell  ", "TestSession"},
 }

@@ -44,6 +44,8 @@ func TestMovingFromRedis(t *testing.T) {
 	}{
 		{"proxy", (*move).repair}, {"files", (*move).files}, {"bad files", (*move).badFiles}, {"left out", (*move).leftOut},
 		{"single layout", (*move).singleLayout}, {"full source", (*move).fullSource}, {"login", (*move).login}, {"ends", (*move).ends}, {"live", (*move).live}, {"large keys", (*move).largeKeys},
+		{"way back", (*move).wayBack}, {"export refusals", (*move).exportRefusals}, {"dump and restore", (*move).dumpAndRestore},
+		{"check", (*move).compatibilityCheck},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := &move{world: w, t: t, port: dialSide(t, ports[0])}

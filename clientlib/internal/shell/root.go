@@ -184,5 +184,5 @@ func asksForJSON(line []string) bool {
 // wholeCommands go through whole tables, several partitions at a time.
 func wholeCommands(s *cli.Shell) []*cobra.Command {
 	return []*cobra.Command{datacmd.ChangesCommand(s), datacmd.FullScanCommand(s), datacmd.CountDataCommand(s), datacmd.CopyDataCommand(s), datacmd.ClearDataCommand(s), filecmd.ImportCommand(s), filecmd.ExportCommand(s),
-		rediscmd.RedisImportCommand(s), rediscmd.RedisRepairCommand(s)}
+		rediscmd.RedisExportCommand(s), rediscmd.RedisImportCommand(s), rediscmd.RedisRepairCommand(s)}
 }

@@ -1,2 +1,2 @@
-// Package rediscmd has the shell commands for migrating data from Redis.
+// Package rediscmd has the shell commands for migrating data from and to Redis.
 package rediscmd

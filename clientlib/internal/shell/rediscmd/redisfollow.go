@@ -1,33 +1,16 @@
 package rediscmd
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"net"
-	"net/url"
 	"os"
 	"os/signal"
-	"regexp"
-	"strings"
 	"syscall"
 	"time"
 
 	"pegasus/clientlib/internal/fromredis"
 	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/netcore/textfile"
-)
-
-// envRedisPassword is the variable that redis-cli also reads.
-const envRedisPassword = "REDISCLI_AUTH"
-
-var (
-	serverURL       = regexp.MustCompile(`^(rediss?|unix)://`)
-	looksLikeServer = regexp.MustCompile(`^[^/]+:\d+$`)
 )
 
 // server parses arguments that name a live Redis server. It returns nil if they name files.
@@ -46,56 +29,14 @@ func (k *redisFlags) server(args []string) (*redisconn.Server, error) {
 	if k.dryRun || k.noCheck {
 		return nil, cli.Usagef("--dry_run and --no_check are for files; `redis-cli --rdb FILE` makes one of a server")
 	}
-	u, err := url.Parse(args[0])
-	if err != nil { // its text would show a password
-		return nil, cli.Usagef("the address cannot be read: want redis://[USER@]HOST[:PORT]")
-	}
-	s := &redisconn.Server{Network: "tcp", Address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), User: u.User.Username()}
-	switch _, password := u.User.Password(); {
-	case password:
-		return nil, cli.Usagef("a password in the address is visible to every user of the machine: use --redis_password_file or $%s", envRedisPassword)
-	case u.Scheme == "unix" && u.Host == "" && u.Path != "":
-		s.Network, s.Address = "unix", u.Path
-	case u.Scheme == "unix" || u.Hostname() == "":
-		return nil, cli.Usagef("%s: want redis://HOST[:PORT] or unix:///PATH", args[0])
-	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "":
-		return nil, cli.Usagef("%s: the address ends with the port; databases are chosen by --db and --skip_db", u.Host)
-	}
-	s.Password = os.Getenv(envRedisPassword)
-	if k.passwordFile != "" {
-		text, err := os.ReadFile(k.passwordFile)
-		if err != nil {
-			return nil, cli.UsageError{Err: err}
-		}
-		s.Password = strings.TrimRight(string(textfile.Text(text)), "\r\n")
-	}
-	if u.Scheme == "rediss" {
-		s.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-	}
-	if k.authorities == "" {
-		return s, nil
-	}
-	if s.TLS == nil {
-		return nil, cli.Usagef("--redis_authorities is for an address that begins with rediss://")
-	}
-	text, err := os.ReadFile(k.authorities)
-	if err != nil {
-		return nil, cli.UsageError{Err: err}
-	}
-	if s.TLS.RootCAs = x509.NewCertPool(); !s.TLS.RootCAs.AppendCertsFromPEM(textfile.Text(text)) {
-		return nil, cli.Usagef("%s has no certificate in PEM", k.authorities)
-	}
-	return s, nil
+	return k.parseServer(args[0])
 }
 
 func (m *redisImporter) fromServer(server *redisconn.Server) error {
-	begun, title := time.Now(), "Redis at "+server.Address
+	begun, title := time.Now(), serverTitle(server)
 	survey, err := fromredis.SurveyOf(m.Ctx, server)
-	if errors.Is(err, redisconn.ErrLogin) && server.Password == "" {
-		err = fmt.Errorf("%w Give the password in --redis_password_file or $%s", err, envRedisPassword)
-	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", title, err)
+		return serverError(server, err)
 	}
 	if err := m.checkDatabasesMapped(title, survey.Keys); err != nil {
 		return err

@@ -5,19 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"pegasus/clientlib"
 	"pegasus/clientlib/internal/fromredis"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/filecmd"
 	"pegasus/clientlib/internal/shell/progress"
 	"pegasus/clientlib/tabular/files"
@@ -26,12 +22,8 @@ import (
 
 // redisFlags are the options of redis_import.
 type redisFlags struct {
-	dbs                       []string
-	skipped                   []int
-	rejects                   string
-	passwordFile, authorities string
-	rate                      int
-	dryRun, noCheck, noFollow bool
+	sharedFlags
+	check, dryRun, noCheck, noFollow bool
 }
 
 const longRedisImport = `Write the keys of a Redis into the current table: strings, hashes, sets, sorted sets and lists, with their expiries.
@@ -40,20 +32,21 @@ The source is RDB files, named as for import, or one live server: redis://[USER@
 unix://[USER@]/PATH. A live server is followed, and the lag is shown. When the application has stopped writing to it,
 Ctrl-C or SIGTERM ends the command as soon as the tables have everything; a second one ends it at once.
 
-Existing keys are replaced. What cannot be taken, such as a module type, is named, and the exit code is 5.`
+Existing keys are replaced. What cannot be taken, such as a module type, is named, and the exit code is 5.
+
+--check only reads a live server: its command statistics, databases, keys and settings. It lists the uses that would
+not work in the tables, or without -t in a table of the default layout. The exit code is 5 for a problem or a warning.`
 
 func RedisImportCommand(s *cli.Shell) *cobra.Command {
 	var k redisFlags
 	cmd := s.Command(cli.GroupWhole, "redis_import <file|server> [file...]", "write the keys of an RDB file or a live Redis into tables, and follow its changes",
 		func(c *cli.Call, args []string) error { return redisImport(c, &k, args) })
 	cmd.Long = longRedisImport
+	k.add(cmd)
 	f := cmd.Flags()
-	f.StringSliceVar(&k.dbs, "db", nil, "table of a database, such as 1=sessions; by default database 0 goes into the current table")
 	f.IntSliceVar(&k.skipped, "skip_db", nil, "databases that are not wanted, such as 2,3")
-	f.StringVar(&k.rejects, "rejects", "", "file that lists the skipped keys, instead of standard error")
-	f.StringVar(&k.passwordFile, "redis_password_file", "", "file with the password of the server as its only line (default $"+envRedisPassword+")")
-	f.StringVar(&k.authorities, "redis_authorities", "", "PEM file of the authorities that a rediss:// server is checked with (default those of the system)")
 	f.IntVar(&k.rate, "rate", 0, "keys and elements of the snapshot per second, 0 for no limit")
+	f.BoolVar(&k.check, "check", false, "import nothing: name the commands, keys and settings of a server that would not work here")
 	f.BoolVar(&k.dryRun, "dry_run", false, "write nothing: check the files, count their keys and name what would be left out")
 	f.BoolVar(&k.noCheck, "no_check", false, "start writing without checking all files first")
 	f.BoolVar(&k.noFollow, "no_follow", false, "end when the tables have what the server had at the end of the snapshot")
@@ -66,13 +59,15 @@ type redisImporter struct {
 	*redisFlags
 	fromredis.Import
 	tables map[int]string // by database; "" for one that is skipped
-	list   *os.File       // of --rejects
 }
 
 func redisImport(c *cli.Call, k *redisFlags, args []string) (err error) {
 	m := &redisImporter{Call: c, redisFlags: k}
 	if k.rate < 0 {
 		return cli.Usagef("--rate %d: want 0 or more", k.rate)
+	}
+	if k.check {
+		return redisCheck(c, k, args)
 	}
 	if m.tables, err = k.databases(c.Table); err != nil {
 		return err
@@ -87,65 +82,21 @@ func redisImport(c *cli.Call, k *redisFlags, args []string) (err error) {
 			return err
 		}
 	}
-	m.Rate, m.Omit, m.Note = k.rate, m.omit, func(text string) { printNotice(c, "note: %s", text) }
-	m.Tables = map[int]*clientlib.Table{}
-	for db, name := range m.tables {
-		if m.Tables[db] = nil; name == "" {
-			continue
-		}
-		t, done, err := datacmd.OpenNamed(c, name, max(c.Timeout, filecmd.TransferTimeout).Milliseconds())
-		if err != nil {
-			return err
-		}
-		defer done()
-		m.Tables[db] = t
+	var done func()
+	if m.Tables, done, err = openTables(c, m.tables); err != nil {
+		return err
 	}
-	if k.rejects != "" {
-		if m.list, err = os.Create(k.rejects); err != nil {
-			return cli.UsageError{Err: err}
-		}
-		defer func() {
-			if failed := m.list.Close(); failed != nil {
-				err = failed
-			}
-		}()
+	defer done()
+	list, err := openRejects(c, k.rejects)
+	if err != nil {
+		return err
 	}
+	defer list.close(&err)
+	m.Rate, m.Omit, m.Note = k.rate, list.add, func(text string) { printNotice(c, "note: %s", text) }
 	if server != nil {
 		return m.fromServer(server)
 	}
 	return m.fromFiles(inputs)
-}
-
-// databases reads --db and --skip_db.
-func (k *redisFlags) databases(current string) (map[int]string, error) {
-	tables := map[int]string{}
-	taken := func(table string) bool { return slices.Contains(slices.Collect(maps.Values(tables)), table) }
-	for _, word := range k.dbs {
-		number, table, _ := strings.Cut(word, "=")
-		db, err := strconv.Atoi(number)
-		switch {
-		case err != nil || db < 0 || table == "":
-			return nil, cli.Usagef("--db %s: want the number of a database and a table, such as 1=sessions", word)
-		case tables[db] != "":
-			return nil, cli.Usagef("--db %s: database %d is named twice", word, db)
-		case taken(table):
-			return nil, cli.Usagef("--db %s: two databases cannot share a table, as their keys would replace each other", word)
-		}
-		tables[db] = table
-	}
-	for _, db := range k.skipped {
-		if tables[db] != "" {
-			return nil, cli.Usagef("--skip_db %d: --db names a table for it", db)
-		}
-		tables[db] = ""
-	}
-	if _, named := tables[0]; !named && current != "" && !taken(current) {
-		tables[0] = current
-	}
-	if current == "" && len(k.dbs) == 0 {
-		return nil, cli.UsageError{Err: cli.ErrNoTable}
-	}
-	return tables, nil
 }
 
 // checkDatabasesMapped returns an error if a database with keys is neither mapped to a table nor skipped.
@@ -173,19 +124,6 @@ func printNotice(c *cli.Call, format string, args ...any) {
 		format = "\r\x1b[K" + format
 	}
 	fmt.Fprintf(c.Opt.Err, format+"\n", args...)
-}
-
-func (m *redisImporter) omit(o fromredis.Omission) error {
-	text := o.Why
-	if o.Key != nil {
-		text = fmt.Sprintf("database %d, key %.1000q: %s", o.DB, o.Key, o.Why)
-	}
-	if m.list == nil {
-		printNotice(m.Call, "left out: %s", text)
-		return nil
-	}
-	_, err := fmt.Fprintln(m.list, text)
-	return err
 }
 
 func (m *redisImporter) rdbFiles(args []string) ([]files.Input, error) {
@@ -257,11 +195,7 @@ func (m *redisImporter) report(begun time.Time, more string, err error) error {
 	if m.dryRun {
 		text = countedKeys(m.Written.Load()) + " would be written"
 	}
-	omitted := "%d left out"
-	if m.rejects != "" {
-		omitted += " (see " + strings.ReplaceAll(m.rejects, "%", "%%") + ")"
-	}
-	text += nonZero("%d had expired", m.Expired.Load()) + nonZero("%d in skipped databases", m.Skipped.Load()) + nonZero(omitted, m.Omitted.Load()) + more
+	text += nonZero("%d had expired", m.Expired.Load()) + nonZero("%d in skipped databases", m.Skipped.Load()) + m.leftOut(m.Omitted.Load()) + more
 	complete := err == nil
 	if errors.Is(err, context.Canceled) {
 		err = fmt.Errorf("%w: the tables may lack keys and changes", filecmd.ErrInterrupted)
