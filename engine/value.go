@@ -96,7 +96,11 @@ func liveTombstone(v DataVersion, value []byte, expire, now uint32) bool {
 		return false
 	}
 	tag := binary.BigEndian.Uint64(value[v.HeaderLen()-8:])
-	return TimetagDeleted(tag) && TimetagTimestamp(tag)/1e6+int64(TombstoneLife/time.Second) > int64(now)+EpochOffset
+	written := TimetagTimestamp(tag)
+	if user := value[v.HeaderLen():]; len(user) == weakTombstoneLen {
+		written = int64(binary.BigEndian.Uint64(user))
+	}
+	return TimetagDeleted(tag) && written/1e6+int64(TombstoneLife/time.Second) > int64(now)+EpochOffset
 }
 
 // AppendValueHeader appends the header of layout v1.

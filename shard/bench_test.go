@@ -86,6 +86,19 @@ func BenchmarkServePut(b *testing.B) {
 	benchmarkServe(b, proto.CodePut, putArgs("hash", "sort", string(make([]byte, 100))), true)
 }
 
+// In a partition with Redis collections a put is queued and looks up the head of its key.
+func BenchmarkServePutBesideRedisKeys(b *testing.B) {
+	const perTurn = 64
+	h := newHot(b, proto.CodePut, putArgs("hash", "sort", string(make([]byte, 100))), perTurn)
+	h.do(func() { h.sh.partitions[proto.GPID{App: 1}].env.NoteRedisHead() })
+	b.ReportAllocs()
+	b.ResetTimer()
+	h.rounds(b, perTurn, func() bool {
+		h.serve()
+		return h.commit(b)
+	})
+}
+
 func BenchmarkServeIncr(b *testing.B) {
 	benchmarkServe(b, proto.CodeIncr, incrArgs("hash", "sort", 1), true)
 }

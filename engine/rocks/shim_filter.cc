@@ -235,7 +235,8 @@ private:
         }
         auto p = reinterpret_cast<const unsigned char *>(value.data()) + _header - 8;
         uint64_t timestamp = 0; // microseconds since 1970, the first 56 bits
-        for (int i = 0; i < 7; i++) {
+        const bool weak = value.size() == _header + 8; // its value has the time of the write
+        for (int i = weak ? 8 : 0; i < (weak ? 16 : 7); i++) {
             timestamp = timestamp << 8 | p[i];
         }
         return timestamp / 1000000 + tombstone_life > uint64_t(_now) + epoch_offset;

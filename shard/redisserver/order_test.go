@@ -32,7 +32,7 @@ type partition struct {
 
 func newPartition(t testing.TB) *partition {
 	p := &partition{store: mem.New(mem.Options{}), committed: mem.New(mem.Options{}), decree: 1}
-	p.env = rrdb.Env{NowEpoch: 300_000_000, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: p.store.DataVersion()}
+	p.env = rrdb.Env{NowEpoch: 300_000_000, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: p.store.DataVersion(), RedisHeads: true}
 	p.work.ScriptTimeLimit = time.Minute
 	t.Cleanup(func() { p.store.Close(); p.committed.Close() })
 	return p

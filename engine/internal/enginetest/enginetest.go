@@ -42,6 +42,7 @@ func Run(t *testing.T, open Opener) {
 		{"Filter", testFilter},
 		{"Rules", testRules},
 		{"RedisRecords", testRedisRecords},
+		{"WeakTombstones", testWeakTombstones},
 		{"HasRedisKeys", testHasRedisKeys},
 		{"Tune", testTune},
 		{"Closed", testClosed},

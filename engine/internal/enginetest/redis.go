@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 )
@@ -70,6 +71,22 @@ func testRedisRecords(t *testing.T, open Opener) {
 		}
 		wantGone(t, s, key("expired", "member"))
 	}
+}
+
+func testWeakTombstones(t *testing.T, open Opener) {
+	s := fresh(t, open)
+	long := time.Now().Add(-engine.TombstoneLife - time.Hour).UnixMicro()
+	var b engine.BatchBuilder
+	b.WeakTombstone(key("k", "new"), engine.Timetag(long, 5, false), time.Now().UnixMicro())
+	b.WeakTombstone(key("k", "old"), engine.Timetag(long, 5, false), long)
+	apply(t, s, 1, b.Bytes())
+	if err := s.Compact(engine.CompactOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, kept := get(t, s, key("k", "new")); !kept {
+		t.Error("a weak tombstone's life is counted from its timetag")
+	}
+	wantGone(t, s, key("k", "old"))
 }
 
 func testHasRedisKeys(t *testing.T, open Opener) {
