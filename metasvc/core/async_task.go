@@ -5,6 +5,7 @@ import (
 	"pegasus/metasvc/core/bulkload"
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/rebalance"
+	"pegasus/metasvc/internal/replicacheck"
 )
 
 // TaskDone is the result of an asynchronous task.
@@ -41,6 +42,8 @@ func (c *Core) taskDone(now Now, e TaskDone, out *Effects) {
 		c.jobsAt = now.Mono // a job that waits for the plan continues at once
 		c.runJobs(now, out)
 		c.guard(now, looksPerEvent, out)
+	case *replicacheck.KeyStep:
+		c.checks.keys.Finish(now.Mono, do)
 	case *backup.DescribeTables:
 		c.carryOut(c.backups.Described(now, do, control.TaskResult(e), er.w.args), er.w, out)
 	case *backup.CompleteBackup:

@@ -4,6 +4,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/internal/replicacheck"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
@@ -38,15 +39,67 @@ func checkReplicas(c *Core, _ Now, j *state.Job, _ *Effects) control.StepState {
 				st.Waiting = c.st.PartitionName(g) + ": " + waiting
 			}
 		}
-	}), func(Now, *Effects) control.StepState {
-		if st.Left > 0 {
-			return st
+	}), func(Now, *Effects) control.StepState { return concluded(st, run.check.Summary) })
+}
+
+// startKeyCheck completes the request for a job check_keys.
+func startKeyCheck(st *state.State, job state.Job, r *StartRequest) (state.Body, state.Result) {
+	if err := clusterversion.Require(st.ClusterVersion(), clusterversion.LinkProbes, "check_keys"); err != nil {
+		return control.Refuse(proto.ErrInvalidState, "%v", err)
+	}
+	switch a := st.AppByName(r.Table); {
+	case a != nil:
+		job.App = a.Info.AppID
+	case r.Table != "":
+		return control.Refuse(proto.ErrAppNotExist, "%s", control.NoSuchApp(r.Table))
+	case r.Repair: // the binary sort keys of a native table may look like parts of Redis keys
+		return control.Refuse(proto.ErrInvalidParameters, "a repair needs the name of a table")
+	}
+	job.Repair = r.Repair
+	return &state.StartJob{Job: job}, state.Result{}
+}
+
+// checkKeys is the only step of the job check_keys.
+func checkKeys(c *Core, _ Now, j *state.Job, _ *Effects) control.StepState {
+	tables := c.sweeper.TablesThat(func(a *state.App) bool { return j.App == 0 || j.App == a.Info.AppID })
+	if j.App != 0 && len(tables) == 0 {
+		return control.StepState{Failed: "the table was dropped"}
+	}
+	run := c.runs[j.ID]
+	if run.keys == nil {
+		run.keys = replicacheck.NewKeyJob(j.Repair)
+	}
+	round := c.checks.keys.Round(run.keys)
+	sweep := c.sweeper.OverTables(tables, func(now Now, a *state.App, i int32, _ *Effects) {
+		p := replicacheck.KeyPartition{
+			GPID: proto.GPID{App: a.Info.AppID, Part: i}, Table: a.Info.AppName, Layout: a.Info.RedisLayout(),
+			Count: len(a.Partitions), Splitting: a.Splitting,
 		}
-		if text, failed := run.check.Summary(); failed {
-			st.Failed = text
-		} else {
-			st.Remark = text
+		if m := c.byID[a.Partitions[i].Primary]; m != nil && m.usable() {
+			p.Primary = c.name(m.id)
 		}
-		return st
+		round.Visit(now.Mono, p)
 	})
+	if j.App != 0 {
+		sweep.While(control.Intact(tables[0]))
+	}
+	return control.After(sweep, func(now Now, out *Effects) control.StepState {
+		for _, step := range round.Start(now.Mono) {
+			c.runAsync(step, waiter{}, out)
+		}
+		return concluded(control.StepState{All: round.All, Left: round.Left, Waiting: round.Waiting}, run.keys.Summary)
+	})
+}
+
+// concluded adds the findings to the state of a check that has ended.
+func concluded(st control.StepState, summary func() (text string, failed bool)) control.StepState {
+	if st.Left > 0 {
+		return st
+	}
+	if text, failed := summary(); failed {
+		st.Failed = text
+	} else {
+		st.Remark = text
+	}
+	return st
 }

@@ -9,6 +9,7 @@ import (
 // replicaChecks connects package replicacheck to the leader. The zero value is ready.
 type replicaChecks struct {
 	controller replicacheck.Controller
+	keys       replicacheck.KeyScheduler
 	// links holds the connection on which each node last reported. Only there it takes orders:
 	// after a new Hello it may run an earlier release.
 	links map[proto.NodeID]uint64

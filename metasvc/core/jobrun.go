@@ -30,12 +30,13 @@ var looks = map[state.JobKind][]look{
 		steppedBy(maintenanceOf, (*maintenance.Controller).DrainPrimaries),
 		steppedBy(maintenanceOf, (*maintenance.Controller).DecommissionReplicas),
 	},
-	state.JobBalance: {steppedBy((*Core).Balancer, (*rebalance.Controller).BalanceMoves)},
-	state.JobCompact: {steppedBy(catalogOf, (*catalog.Controller).CompactProgress)},
-	state.JobBackup:  {steppedBy((*Core).Backups, (*backup.Controller).BackUpPartitions), steppedBy((*Core).Backups, (*backup.Controller).CompleteBackup)},
-	state.JobRestore: {steppedBy((*Core).Backups, (*backup.Controller).RestorePartitions)},
-	state.JobLoad:    {steppedBy((*Core).BulkLoads, (*bulkload.Controller).FetchFiles), steppedBy((*Core).BulkLoads, (*bulkload.Controller).WriteRecords)},
-	state.JobCheck:   {checkReplicas},
+	state.JobBalance:   {steppedBy((*Core).Balancer, (*rebalance.Controller).BalanceMoves)},
+	state.JobCompact:   {steppedBy(catalogOf, (*catalog.Controller).CompactProgress)},
+	state.JobBackup:    {steppedBy((*Core).Backups, (*backup.Controller).BackUpPartitions), steppedBy((*Core).Backups, (*backup.Controller).CompleteBackup)},
+	state.JobRestore:   {steppedBy((*Core).Backups, (*backup.Controller).RestorePartitions)},
+	state.JobLoad:      {steppedBy((*Core).BulkLoads, (*bulkload.Controller).FetchFiles), steppedBy((*Core).BulkLoads, (*bulkload.Controller).WriteRecords)},
+	state.JobCheck:     {checkReplicas},
+	state.JobCheckKeys: {checkKeys},
 	state.JobUpgrade: {
 		steppedBy(maintenanceOf, (*maintenance.Controller).AwaitHealth),
 		steppedBy(maintenanceOf, (*maintenance.Controller).DrainForUpgrade),
@@ -51,7 +52,8 @@ type jobRun struct {
 	total  int64  // most that was ever left in this step, and what was done since
 	moving uint64 // the proposal of a MoveJob that is under way; 0: none
 	pace   control.Pace
-	check  *replicacheck.Job // of check_replicas
+	check  *replicacheck.Job    // of check_replicas
+	keys   *replicacheck.KeyJob // of check_keys
 }
 
 // jobPeriod is how often jobs are looked at, in monotonic nanoseconds.
@@ -206,6 +208,8 @@ type StartRequest struct {
 	Table string
 	// Version is what an upgrade brings; empty: it restarts each server once.
 	Version string
+	// Repair makes a check of keys repair the malformed ones.
+	Repair bool
 }
 
 // ReturnRequest puts a node back into service. Its answer is *AdminResponse.
@@ -221,7 +225,7 @@ type NodesRequest struct{}
 func (c *Core) ViewJob(j *state.Job) proto.Job {
 	v := proto.Job{
 		ID: j.ID, Kind: j.Kind.String(), Status: j.Status.String(), Done: j.Done, Total: j.Total, Reason: j.Reason, Auto: j.Auto,
-		Started: j.Started, Changed: j.Changed, Ended: j.Ended, Steps: []string{},
+		Started: j.Started, Changed: j.Changed, Ended: j.Ended, Steps: []string{}, Repair: j.Repair,
 	}
 	if n := c.st.Node(j.Node); n != nil {
 		v.Node = n.Address.String()
@@ -290,13 +294,16 @@ func (c *Core) controlJob(now Now, r *JobRequest) (state.Body, state.Result) {
 // startJob begins a job on an operator's word.
 func (c *Core) startJob(now Now, r *StartRequest) (state.Body, state.Result) {
 	job := state.Job{Started: now.Unix, Changed: now.Unix}
-	for _, k := range []state.JobKind{state.JobDrain, state.JobDecommission, state.JobUpgrade, state.JobBalance, state.JobCheck} {
+	for _, k := range []state.JobKind{state.JobDrain, state.JobDecommission, state.JobUpgrade, state.JobBalance, state.JobCheck, state.JobCheckKeys} {
 		if k.String() == r.Kind {
 			job.Kind = k
 		}
 	}
 	if job.Kind == 0 {
-		return control.Refuse(proto.ErrInvalidParameters, "unknown kind of job %q: want drain, decommission, upgrade, balance or check_replicas", r.Kind)
+		return control.Refuse(proto.ErrInvalidParameters, "unknown kind of job %q: want drain, decommission, upgrade, balance, check_replicas or check_keys", r.Kind)
+	}
+	if job.Kind == state.JobCheckKeys {
+		return startKeyCheck(c.st, job, r)
 	}
 	if job.Kind == state.JobDrain || job.Kind == state.JobDecommission {
 		m, ok := c.memberAt(r.Node)

@@ -9,6 +9,7 @@ import (
 
 	loadctl "pegasus/metasvc/core/bulkload"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -121,6 +122,9 @@ func (s *scaleSim) work(name string) {
 	})
 
 	s.job("a check of the replicas", a, &StartRequest{Kind: "check_replicas", Table: name}, state.JobCanceled, s.canceling)
+	raise := state.Command{Body: &state.RaiseVersion{To: clusterversion.StampOf(clusterversion.Latest)}}
+	s.step(Committed{Data: state.AppendCommand(nil, &raise)})
+	s.job("a check of the keys", a, &StartRequest{Kind: "check_keys", Table: name}, state.JobCanceled, s.canceling)
 	s.job("a compaction", a, &proto.StartAppManualCompactRequest{AppName: name}, state.JobDone, func(*state.Job) {
 		for _, x := range s.servers {
 			for i := range x.status.Replicas {

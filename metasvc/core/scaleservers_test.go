@@ -6,6 +6,7 @@ import (
 
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/health/loadreport"
 	"pegasus/netcore/proto"
 )
@@ -83,7 +84,7 @@ func (s *scaleSim) hellos() map[proto.NodeID]*proto.NodeHello {
 		n := simNode(i)
 		m := &proto.NodeHello{
 			Node: x.id, Address: n.Address, IP: n.IP, Shards: n.Shards, ShardPort: n.ShardPort, Incarnation: 1, Zone: n.Zone, Version: n.Version,
-			Loads: true, Sparse: true,
+			Loads: true, Sparse: true, MaxClusterVersion: clusterversion.Latest,
 		}
 		m.Transfer, _ = proto.ParseHostPort(n.Transfer)
 		all[x.id] = m

@@ -26,6 +26,7 @@ const (
 	JobUpgrade      JobKind = 7
 	JobLoad         JobKind = 8
 	JobCheck        JobKind = 9
+	JobCheckKeys    JobKind = 10
 )
 
 // JobStep is a step of a job as people know it, and what it counts.
@@ -43,6 +44,7 @@ var jobKinds = map[JobKind]struct {
 	JobRestore:      {"restore", []JobStep{{"partitions", "partitions"}}},
 	JobLoad:         {"bulk_load", []JobStep{{"files", "replicas"}, {"records", "partitions"}}},
 	JobCheck:        {"check_replicas", []JobStep{{"partitions", "partitions"}}},
+	JobCheckKeys:    {"check_keys", []JobStep{{"partitions", "partitions"}}},
 	JobUpgrade:      {"upgrade", []JobStep{{"health", "servers"}, {"drain", "servers"}, {"restart", "servers"}, {"primaries", "servers"}}},
 }
 
@@ -100,6 +102,9 @@ type Job struct {
 	// HomesInTurn: those of a server are added when its turn comes, for all at once would take too
 	// long. Of a partition that is named twice the first counts.
 	HomesInTurn bool `thrift:"19,opt"`
+
+	// Repair makes a check of keys repair the malformed ones.
+	Repair bool `thrift:"20,opt"`
 }
 
 // Active tells whether the job has not ended.

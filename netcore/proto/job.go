@@ -20,6 +20,7 @@ type Job struct {
 	Changed int64    `json:"changed"`
 	Ended   int64    `json:"ended"`             // 0 while it has not ended
 	Version string   `json:"version,omitempty"` // of an upgrade
+	Repair  bool     `json:"repair,omitempty"`  // of a check of keys
 }
 
 // IsEnded reports whether the job has reached its final status.

@@ -78,6 +78,7 @@ var examples = map[string]string{
 	"server_config": "server_config replica requests.slow_threshold set 250ms -n 10.0.0.1:34801",
 
 	"cancel_job":            "cancel_job 4 -j",
+	"check_keys":            "check_keys t1 --wait",
 	"check_replicas":        "check_replicas t1",
 	"decommission":          "decommission 10.0.0.4:34801 --yes",
 	"finalize_upgrade":      "finalize_upgrade --yes",

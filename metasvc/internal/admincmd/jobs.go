@@ -26,6 +26,19 @@ var jobCommands = []command{
 		withOption(func(table string) any { return &core.StartRequest{Kind: "balance", Table: table} }), OneJob),
 	asking("check_replicas", changing, "Verify the files of a table, compare its replicas, and rebuild damaged ones", "<table>",
 		withOne("the table", func(table string) any { return &core.StartRequest{Kind: "check_replicas", Table: table} }), OneJob),
+	asking("check_keys", changing, "Find Redis keys whose heads, elements and indexes disagree, and optionally repair them", "[table [repair]]",
+		keyCheck, OneJob),
+}
+
+func keyCheck(_ *Commands, args []string) (any, error) {
+	r := &core.StartRequest{Kind: "check_keys", Repair: len(args) == 2 && args[1] == "repair"}
+	if len(args) > 1 && !r.Repair {
+		return nil, fmt.Errorf("%w: want a table, which repair may follow", errArguments)
+	}
+	if len(args) > 0 {
+		r.Table = args[0]
+	}
+	return r, nil
 }
 
 func control(action, help string) command {

@@ -31,11 +31,14 @@ var Changes = map[string]struct {
 	do   func(s *API, body []byte, reply func(string)) error
 }{
 	"job/start": {server.ToChange, func(s *API, body []byte, reply func(string)) error {
-		var b struct{ Kind, Node, Table, Version string }
+		var b struct {
+			Kind, Node, Table, Version string
+			Repair                     bool
+		}
 		if err := json.Unmarshal(body, &b); err != nil {
 			return err
 		}
-		s.Ask(&core.StartRequest{Kind: b.Kind, Node: b.Node, Table: b.Table, Version: b.Version}, reply, admincmd.OneJob)
+		s.Ask(&core.StartRequest{Kind: b.Kind, Node: b.Node, Table: b.Table, Version: b.Version, Repair: b.Repair}, reply, admincmd.OneJob)
 		return nil
 	}},
 	"job/control": {server.ToChange, func(s *API, body []byte, reply func(string)) error {

@@ -1,6 +1,7 @@
 // Package records reads the pages of the console's record browser. It sends ordinary read requests
 // to the primaries in the name of the viewer, so each primary checks the viewer's permissions and
-// applies the table's limits. It knows neither HTTP nor the cluster state.
+// applies the table's limits. It also sends the requests of the job check_keys, in the name of the
+// meta server. It knows neither HTTP nor the cluster state.
 package records
 
 import (

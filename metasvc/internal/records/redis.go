@@ -27,12 +27,17 @@ func (r *reader) evaluate(hash uint64, hashKey []byte, words ...[]byte) (resp.Re
 	if err != nil {
 		return resp.Reply{}, err
 	}
+	return decodeReply(result)
+}
+
+// decodeReply returns the reply to a Redis command. An error reply is a commandError.
+func decodeReply(result []byte) (resp.Reply, error) {
 	var m proto.ReadResponse
 	if err := m.DecodeResult(result); err != nil {
 		return resp.Reply{}, err
 	}
 	if m.Error != proto.StorageOK {
-		return resp.Reply{}, fmt.Errorf("the read failed with storage status %v", m.Error)
+		return resp.Reply{}, fmt.Errorf("the command failed with storage status %v", m.Error)
 	}
 	answer, err := resp.Decode(m.Value)
 	if answer.IsError() {

@@ -31,6 +31,11 @@ func Relay(ctx context.Context, dial login.Dial, viewer *access.Principal) Sende
 	default:
 		user = viewer.RelayName()
 	}
+	return relay(ctx, dial, user, Timeout)
+}
+
+// relay returns a Sender for a user. ctx must end after timeout.
+func relay(ctx context.Context, dial login.Dial, user string, timeout time.Duration) Sender {
 	conns := map[string]net.Conn{}
 	return func(address string, req *proto.Request) (result []byte, err error) {
 		conn := conns[address]
@@ -41,13 +46,13 @@ func Relay(ctx context.Context, dial login.Dial, viewer *access.Principal) Sende
 			conns[address] = conn
 			context.AfterFunc(ctx, func() { _ = conn.Close() })
 		}
-		frame, mark := proto.AppendRequest(nil, req.Code, req.GPID, 1, int32(Timeout.Milliseconds()), req.Hash)
+		frame, mark := proto.AppendRequest(nil, req.Code, req.GPID, 1, int32(timeout.Milliseconds()), req.Hash)
 		_, err = conn.Write(proto.FinishRelayed(append(frame, req.Args...), mark, user))
 		if err == nil && req.Code != proto.CodeClearScanner {
 			result, err = receive(conn)
 		}
 		if err != nil && ctx.Err() != nil {
-			err = fmt.Errorf("no answer within %v", Timeout)
+			err = fmt.Errorf("no answer within %v", timeout)
 		}
 		return result, err
 	}

@@ -1,5 +1,6 @@
 // Package replicacheck is the part of the meta leader that repairs damaged replicas and compares
-// the members of partitions. It is pure, and applies the rules of package integrity.
+// the members of partitions. It is pure, and applies the rules of package integrity. It also
+// schedules the checks of Redis keys (keys.go), without knowing how a key is stored.
 //
 // Nothing here is stored. Servers repeat which replicas are damaged and which checks are due, and a
 // new leader runs the checks of a job again.

@@ -12,11 +12,13 @@ import (
 	backupctl "pegasus/metasvc/core/backup"
 	"pegasus/metasvc/core/rebalance"
 	"pegasus/metasvc/internal/backupio"
+	"pegasus/metasvc/internal/records"
+	"pegasus/metasvc/internal/replicacheck"
 	"pegasus/netcore/lane"
 )
 
-// asyncTasks runs the leader's requests to backup providers, and its balance planning, on their own
-// goroutines. It belongs to the loop; the methods of a running task do not.
+// asyncTasks runs the leader's requests to backup providers, its checks of keys and its balance
+// planning on their own goroutines. It belongs to the loop; the methods of a running task do not.
 type asyncTasks struct {
 	s      *Server
 	lane   *lane.Lane
@@ -60,6 +62,9 @@ func (e *asyncTasks) start(do core.AsyncTask) {
 		return
 	case *rebalance.PlanMoves:
 		e.plan(do.ID, d)
+		return
+	case *replicacheck.KeyStep:
+		go e.checkKeys(e.leads, do.ID, d) // the core bounds their number
 		return
 	}
 	ctx, end := context.WithCancel(e.leads)
@@ -140,6 +145,18 @@ func (e *asyncTasks) plan(id uint64, do *rebalance.PlanMoves) {
 			}
 		})
 	}
+}
+
+// checkKeys runs a step of check_keys. It logs every malformed key, because the job names only the
+// first few.
+func (e *asyncTasks) checkKeys(leads context.Context, id uint64, step *replicacheck.KeyStep) {
+	records.CheckKeys(leads, e.s.Options.Dialer(), step)
+	for _, w := range step.Walks {
+		for _, k := range w.Settled {
+			e.s.Log.Warn("malformed Redis key", zap.Stringer("key", k), zap.Bool("repaired", k.Repaired))
+		}
+	}
+	e.deliver(leads, core.TaskDone{ID: id})
 }
 
 func (e *asyncTasks) close() {

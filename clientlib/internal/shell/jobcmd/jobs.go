@@ -320,5 +320,8 @@ func printJob(c *cli.Call, j *admin.Job) error {
 	if j.Version != "" {
 		f.Set("version", j.Version)
 	}
+	if j.Repair {
+		f.Set("repair", true)
+	}
 	return c.Print(&d)
 }
