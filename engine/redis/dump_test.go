@@ -139,6 +139,16 @@ func TestRestoreRepliesAsRedisDoes(t *testing.T) {
 	}
 }
 
+func TestRestoreOfExpiredFieldsLeavesNoKey(t *testing.T) {
+	b := newClockedBench(t)
+	b.script("set k old => +OK")
+	expired := unchecked("\x18\x01" + strings.Repeat("\x00", 7) + "\x01\x01\x01f\x01v")
+	b.script("restore k 0 " + quoted(expired) + " replace => +OK")
+	if b.reapAll(); len(b.liveRecords()) > 0 {
+		t.Errorf("%q is left", b.liveRecords()[0].raw)
+	}
+}
+
 func TestRestoreNotifies(t *testing.T) {
 	b, payload := newClockedBench(t), quoted(unchecked("\x01\x01\x01a"))
 	b.notifyOf("EAn")
@@ -184,6 +194,7 @@ func TestImpossibleValuesAreNotRestored(t *testing.T) {
 		"repeated owner":   edit("\x01d", "\x01c"),
 		"two owners":       edit(id(2), id(1)),
 		"no owner":         edit("\x01"+id(2), "\x00"),
+		"pending order":    strings.ReplaceAll(stream, id(2), id(0)),
 		"unlisted pending": edit(id(2), id(3)),
 	} {
 		if got := b.do("restore k 0 " + quoted(unchecked(value)) + " replace"); got != "-ERR Bad data format" || b.describe("k") != before {
@@ -257,6 +268,11 @@ func TestMutatedPayloadsGiveAnErrorOrASoundKey(t *testing.T) {
 
 // mustBeSound checks that the key k, if it exists, has consistent records and a valid payload.
 func (b *bench) mustBeSound(t *testing.T, from []byte) {
+	b.transact("k", func(tx *keystore.Tx) {
+		if problems := tx.Check([]byte("k")); len(problems) > 0 {
+			t.Fatalf("%q: %q", from, problems)
+		}
+	})
 	if b.do("exists k") == ":0" { // all its fields had expired
 		return
 	}

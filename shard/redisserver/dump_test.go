@@ -1,11 +1,27 @@
 package redisserver
 
 import (
+	"strings"
 	"testing"
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
+
+func TestRestoredPointIsIndexedAndExpiresInWholeSeconds(t *testing.T) {
+	t.Parallel()
+	h := newTableHost(t)
+	const (
+		footer = `\x06\x00\x00\x00\x00\x00\x00\x00\x00\x00"`
+		point  = `"\x00\x09||||10|20` + footer
+		list   = `"\x01\x01\x01a` + footer
+	)
+	got := h.session("ann", pointsDB, "restore l 0 "+list, "select index", "dbsize",
+		"select points", "restore p 4000000000001 "+point+" absttl", "pexpiretime p", "select index", "dbsize")
+	if want := "+OK +OK :0 +OK +OK :4000000001000 +OK :1"; strings.Join(strings.Fields(strings.Join(got, "")), " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
 
 func TestDumpAndRestoreNeedTheClusterVersion(t *testing.T) {
 	t.Parallel()

@@ -68,7 +68,9 @@ func DecodePayload(payload []byte) (*keystore.Piece, error) {
 			return nil
 		},
 	}
-	if r.payload(Piece{}); r.err != nil {
+	if r.payload(Piece{}); r.large {
+		return nil, ErrTooLarge
+	} else if r.err != nil {
 		return nil, r.err
 	}
 	if problem := inconsistency(whole); problem != "" {
@@ -142,7 +144,7 @@ func (s nameSet) add(name []byte) bool {
 // streamInconsistency relies on the reader for the order of the parts, and for the agreement of
 // consumers and pending entries.
 func streamInconsistency(items []keystore.Item) string {
-	var top keystore.StreamID
+	var top, pending keystore.StreamID
 	groups, consumers := nameSet{}, nameSet{}
 	for i := range items {
 		switch p := items[i].Stream.(type) {
@@ -156,17 +158,18 @@ func streamInconsistency(items []keystore.Item) string {
 				return "counters that contradict its entries"
 			}
 		case keystore.GroupPart:
-			if consumers = (nameSet{}); !groups.add(p.Name) || p.Read < keystore.UnknownCount {
+			if consumers, pending = (nameSet{}), (keystore.StreamID{}); !groups.add(p.Name) || p.Read < keystore.UnknownCount {
 				return "a group that is repeated or has a negative counter"
 			}
 		case keystore.ConsumerPart:
 			if !consumers.add(p.Name) {
 				return "a consumer twice"
 			}
-		case keystore.PendingPart:
-			if p.ID.IsZero() || p.Deliveries < 0 {
-				return "an invalid pending entry"
+		case keystore.PendingPart: // another order would take quadratic time to store
+			if !pending.Less(p.ID) || p.Deliveries < 0 {
+				return "a pending entry that is out of order or has a negative counter"
 			}
+			pending = p.ID
 		}
 	}
 	return ""

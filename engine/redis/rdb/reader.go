@@ -177,6 +177,7 @@ func (r *reader) textUpTo(most uint64) (text []byte, read bool) {
 	}
 	if r.limit != nil && n > r.limit.input-uint64(r.at) || size/maxInflation > n {
 		r.corrupt("a string has an impossible length")
+		return nil, true
 	}
 	if max(n, size) > most {
 		r.skip(n)
