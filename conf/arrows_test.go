@@ -133,7 +133,7 @@ var arrows = map[string][]string{
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis/keystore"},
 
 	// shard/internal/bulkload makes it a client of its own cluster.
-	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/rocks", "netcore/..."},
+	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/redis/keystore", "engine/rocks", "netcore/..."},
 
 	// shard/bulkfiles makes the files that shard/internal/bulkload fetches; it is a tool, and knows no
 	// server.
@@ -197,11 +197,13 @@ var arrows = map[string][]string{
 	"clientlib/internal/toredis":    {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/redischeck": {"clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine", "engine/redis", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/fromredis":  {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},
+	"clientlib/transfer":            {"clientlib", "clientlib/...", "engine/redis/keystore", "netcore/proto", "netcore/disk/atomicfile"},
 	// Servers have it too.
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":                 {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
 	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
+	"clientlib/internal/shell/filecmd":  {"engine/redis/keystore", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/rediscmd": {"engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/pegasus-shell":           {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 

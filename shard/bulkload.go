@@ -6,6 +6,7 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/bulkload"
@@ -79,6 +80,25 @@ func (r featureReplica) hasLogReaders() bool {
 
 // loadedReplicas is a server's replicas, as package bulkload uses them.
 type loadedReplicas Node
+
+// Redis implements bulkload.Replicas.
+func (r *loadedReplicas) Redis(ctx context.Context, g proto.GPID) (bulkload.RedisFacts, error) {
+	sh, found := r.shards[proto.Placement(g, len(r.shards))], make(chan bulkload.RedisFacts, 1)
+	sh.call(func() {
+		var facts bulkload.RedisFacts
+		if p := sh.partitions[g]; p != nil && p.life.Open() {
+			env := p.FreshEnv()
+			facts = bulkload.RedisFacts{Layout: keystore.Layout{BySlot: env.RedisSlots, Single: env.RedisSingle}, Heads: env.RedisHeads}
+		}
+		found <- facts
+	})
+	select {
+	case facts := <-found:
+		return facts, nil
+	case <-ctx.Done():
+		return bulkload.RedisFacts{}, ctx.Err()
+	}
+}
 
 // Flush implements bulkload.Replicas.
 func (r *loadedReplicas) Flush(ctx context.Context, g proto.GPID, ingested int64) error {

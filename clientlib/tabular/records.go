@@ -57,6 +57,9 @@ type Records struct {
 	bytes   bool    // fields need not be UTF-8
 	skipped Skipped // without those that the current rows count
 
+	// unconverted is the error of the last row whose fields were read but made no record.
+	unconverted *RowError
+
 	row     *Row
 	first   []byte   // a copy of its first field, for EndsInTotal
 	slots   [][]byte // fields of the row, see binding
@@ -157,6 +160,28 @@ func (r *Records) EndsInTotal() bool {
 	return len(r.first) > 0 && !r.columns.isOwn() && total.Match(r.first)
 }
 
+// IsChanges reports whether the file is the output of the shell's `changes`.
+func (r *Records) IsChanges() bool { return r.columns.isChanges() }
+
+// KeysOf returns the keys of the first record of the row that Next has just refused, or nil if they
+// cannot be read. certain is false if the row's fields may be shifted or missing.
+func (r *Records) KeysOf(e *RowError) (keys *Record, certain bool) {
+	if len(r.m.Parts) == 0 {
+		return nil, false
+	}
+	r.slots = r.columns.gather(r.slots, e.Fields)
+	r.slots[slotValue], r.how = nil, [3]*notation.Notation{r.o.HashKey, r.o.SortKey, nil}
+	if r.columns.isOwn() && r.decode(r.columns.isChanges()) != nil {
+		return nil, false
+	}
+	hash, err := r.decodePart(0, r.m.HashKey)
+	sort, err2 := r.decodePart(1, r.m.Parts[0].SortKey)
+	if err != nil || err2 != nil || len(hash) == 0 || len(hash) > MaxHashKey {
+		return nil, false
+	}
+	return &Record{HashKey: hash, SortKey: sort}, e == r.unconverted
+}
+
 // Row is the row of the last record.
 func (r *Records) Row() *Row { return r.row }
 
@@ -199,7 +224,8 @@ func (r *Records) Next() (*Record, error) {
 		}
 		if err := r.convert(); err != nil {
 			if r.records = r.records[:0]; !empty {
-				return nil, row.refuse(err)
+				r.unconverted = row.refuse(err)
+				return nil, r.unconverted
 			}
 			// In Parquet and JSON an empty row is a record if its key comes from elsewhere.
 			r.row = last

@@ -138,6 +138,17 @@ func (e *RowError) Rejected(names []string) (header, line []byte) {
 	return endLine(header), endLine(append(line, raw...))
 }
 
+// RefuseRecord returns an error about a record whose row is no longer known. Its fields are those
+// of an export; see Columns.
+func RefuseRecord(r *Record, cause error) *RowError {
+	texts, how := new(Form).Show(r)
+	e := &RowError{Cause: cause}
+	for _, text := range []string{texts[0], texts[1], texts[2], expiry(r.Expires), how} {
+		e.Fields = append(e.Fields, []byte(text))
+	}
+	return e
+}
+
 // endLine makes sure that a line ends with a line feed.
 func endLine(line []byte) []byte {
 	if bytes.HasSuffix(line, []byte("\n")) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Skipped counts the rows that hold no record. The header is not counted.
@@ -14,15 +15,19 @@ type Skipped struct {
 	Empty   int64 `json:"empty,omitempty"`
 	Headers int64 `json:"headers,omitempty"` // repeated ones, with RepeatSkip
 	Footers int64 `json:"footers,omitempty"` // the end marker of COPY, or psql's row count
+	// Internal counts records of an export that belong to no Redis key, such as the remains of a
+	// deleted one. Only package transfer sets it.
+	Internal int64 `json:"internal,omitempty"`
 }
 
 // Add adds the counts of another file.
 func (s *Skipped) Add(o Skipped) {
 	s.Titles, s.Empty, s.Headers, s.Footers = s.Titles+o.Titles, s.Empty+o.Empty, s.Headers+o.Headers, s.Footers+o.Footers
+	s.Internal += o.Internal
 }
 
 // Sum returns the number of all skipped rows.
-func (s Skipped) Sum() int64 { return s.Titles + s.Empty + s.Headers + s.Footers }
+func (s Skipped) Sum() int64 { return s.Titles + s.Empty + s.Headers + s.Footers + s.Internal }
 
 // remark matches the first field of a comment, or the label of a line such as "Exported,2027-01-31".
 var remark = regexp.MustCompile(`(?i)^(#+|//|--)(\s|$)|:$|^(report|title|source|period|(exported|generated|created|printed)( (at|on|by))?)$`)
@@ -66,6 +71,22 @@ func (r *surveyedRow) resembles(below []surveyedRow) bool {
 	return marked
 }
 
+// namesGroups reports whether a row is the upper half of a header, as merged cells leave it: it has
+// gaps and capitalized words, and a word stands above a column of numbers.
+func (r *surveyedRow) namesGroups(header *surveyedRow, below []surveyedRow) bool {
+	aboveNumbers := false
+	for i, text := range r.texts {
+		if text == "" {
+			continue
+		}
+		if first, _ := utf8.DecodeRuneInString(text); !unicode.IsUpper(first) || strings.ContainsAny(shape(text), "0@") {
+			return false
+		}
+		aboveNumbers = aboveNumbers || len(below) > 0 && i < len(below[0].texts) && strings.HasPrefix(shape(below[0].texts[i]), "0")
+	}
+	return aboveNumbers && len(r.texts) == len(header.texts) && len(r.filled()) < len(r.texts)
+}
+
 // mostBareTitles is the number of titles without a blank above which they are a column of values.
 const mostBareTitles = 3
 
@@ -88,7 +109,8 @@ func (s *survey) dataAboveHeader(sample []byte, numbers bool) int {
 		// The header of an earlier part of the file may have another delimiter.
 		words := strings.FieldsFunc(filled[0], func(c rune) bool { return strings.ContainsRune(commas, c) })
 		earlierHeader := len(words) > 0 && slices.Contains(header.texts, words[0]) && i+1 < s.header && len(s.first[i+1].filled()) > 0
-		if !row.isProse(header.spaced) || row.resembles(below) || earlierHeader || bare > mostBareTitles {
+		groups := i+1 == s.header && row.namesGroups(header, below)
+		if !row.isProse(header.spaced) && !groups || row.resembles(below) || earlierHeader || bare > mostBareTitles {
 			return i
 		}
 	}

@@ -39,6 +39,7 @@ func TestSkippedRowsAreCounted(t *testing.T) {
 		"Users,,\n,,\n" + table:                                  {Titles: 1, Empty: 1},
 		"Users as of May 5, 2027\nExported,2027-05-05\n" + table: {Titles: 2},
 		"# id, value\nDepartment:,Sales\n" + table:               {Titles: 2},
+		"Person,,Amounts\nid,v,w\nk1,a,5\n":                      {Titles: 1},
 		table + "\n,,\n  \nid,v,w\n(1 row)\n":                    {Empty: 3, Headers: 1, Footers: 1},
 		`{"id":"k1","v":"a"}` + "\n{}\n" + `{"id":null}`:         {Empty: 2},
 		`{"id":" ","v":" "}`:                                     {},

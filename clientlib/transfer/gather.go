@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"pegasus/clientlib/tabular"
+	"pegasus/clientlib/tabular/files"
 )
 
 // longExpired is the earliest expiry that servers can store: one second after their epoch.
@@ -19,7 +20,8 @@ var longExpired = time.Date(2016, 1, 1, 0, 0, 1, 0, time.UTC)
 // which receives its records in order and is closed after the last one. Only the rejects file is
 // written. After an error, the sinks have received some of the records. An expired row reaches its
 // sink without a value and with an expiry in 2016, since it must replace the older values of its
-// key.
+// key. Records get the keys that the layout of Table requires, if that is not nil; a Redis key of
+// several records is an error.
 func (m *Import) Gather(ctx context.Context, sink func(file int) tabular.Sink) (Result, error) {
 	began := time.Now()
 	m.start(began.Truncate(time.Second), false)
@@ -34,8 +36,15 @@ func (m *Import) Gather(ctx context.Context, sink func(file int) tabular.Sink) (
 		g.Go(func() error {
 			f := &gathered[i]
 			f.most = m.limit()
-			to := sink(i)
-			_, err := m.checkOne(ctx, &m.Inputs[i], f.refuse, func(r *tabular.Record) error {
+			to, placer := sink(i), m.newPlacer()
+			_, err := m.checkOne(ctx, &m.Inputs[i], f.refuse, func(in *files.Reader, r *tabular.Record) (err error) {
+				if !m.Raw {
+					r, err = placer.place(in, m.Inputs[i].Title, r)
+				}
+				if r == nil {
+					f.internal++
+					return err
+				}
 				if !r.Expires.IsZero() && !r.Expires.After(began) {
 					f.Expired++
 					return to.Write(&tabular.Record{HashKey: r.HashKey, SortKey: r.SortKey, Expires: longExpired})
@@ -64,13 +73,14 @@ type gathered struct {
 	bad      Problems
 	most     int // the number of rejected rows to keep
 	rejected []rejectedRow
+	internal int64
 }
 
-func (f *gathered) refuse(e *tabular.RowError, names []string) error {
+func (f *gathered) refuse(in *files.Reader, e *tabular.RowError) error {
 	if len(f.rejected) < f.most {
-		f.rejected = append(f.rejected, rejectedRowOf(e, names))
+		f.rejected = append(f.rejected, rejectedRowOf(e, in.Names()))
 	}
-	return f.bad.add(e, names)
+	return f.bad.add(e)
 }
 
 // sumResults sums the results, as if the files had been read one after another.
@@ -78,6 +88,7 @@ func (m *Import) sumResults(all []gathered) (r Result, err error) {
 	bad := &Problems{Limit: m.limit()}
 	for i := range all {
 		f := &all[i]
+		m.seen.skipped.Internal += f.internal
 		r.Written, r.Expired, r.Rejected = r.Written+f.Written, r.Expired+f.Expired, r.Rejected+f.bad.Count
 		bad.Count, bad.Lost = bad.Count+f.bad.Count, bad.Lost || f.bad.Lost
 		if room := shownProblems - len(bad.First); room > 0 || f.bad.Lost {

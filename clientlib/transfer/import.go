@@ -20,6 +20,9 @@ import (
 
 // Import writes the records of files into a table. If a key occurs several times, the last record
 // wins.
+//
+// Redis keys in an export are replaced or skipped as wholes, whatever the layouts of the source and
+// the table. In a table with a Redis layout, other records become strings and hash fields.
 type Import struct {
 	Table  *clientlib.Table
 	Inputs []files.Input
@@ -37,6 +40,8 @@ type Import struct {
 	Settings string
 	// NoOverwrite leaves existing records unchanged.
 	NoOverwrite bool
+	// Raw writes all records as they are, without regard to Redis keys and the table's layout.
+	Raw bool
 	// Rate limits the records written per second; 0 means no limit.
 	Rate int
 	// Progress may be nil.
@@ -107,11 +112,15 @@ type importCheckpoint struct {
 	Began time.Time `json:"began"`
 	File  int       `json:"file"`
 	// Step is the number of records and rejected rows of File that have been processed.
-	Step        int64 `json:"step"`
+	Step int64 `json:"step"`
+	// Actions is the number of completed keyActions for the sorted rows that begin at Step.
+	Actions int64 `json:"actions,omitempty"`
+	// Keyed lists the files in which the check has found Redis keys.
+	Keyed       []int `json:"keyed,omitempty"`
 	RejectsSize int64 `json:"rejects_size"`
 	// RejectsHeader is the header of the last section of the rejects file.
 	RejectsHeader []byte `json:"rejects_header,omitempty"`
-	// Skipped counts the rows without a record in the files before File.
+	// Skipped counts the rows without a record in the files before File, and in Actions.
 	Skipped tabular.Skipped `json:"skipped,omitzero"`
 	Result
 }
@@ -181,7 +190,7 @@ func (m *Import) Run(ctx context.Context) (Result, error) {
 		}
 	}
 	if !p.Checked && !m.Unchecked {
-		if p.Rows, err = m.check(ctx); err != nil {
+		if p.Rows, p.Keyed, err = m.check(ctx); err != nil {
 			return Result{}, err
 		}
 		p.Checked = true
@@ -226,9 +235,9 @@ func (p *Problems) Is(target error) bool {
 // shownProblems is how many invalid rows an error lists.
 const shownProblems = 10
 
-// check validates all files that can be read twice, and returns their number of rows. Other files
-// are opened only when they are imported.
-func (m *Import) check(ctx context.Context) (rows int64, err error) {
+// check validates all files that can be read twice, and returns their number of rows and the
+// indexes of those with Redis keys. Other files are opened only when they are imported.
+func (m *Import) check(ctx context.Context) (rows int64, keyed []int, err error) {
 	m.Progress.Checking.Store(true)
 	defer m.Progress.Checking.Store(false)
 	bad := &Problems{Limit: m.limit()}
@@ -238,24 +247,44 @@ func (m *Import) check(ctx context.Context) (rows int64, err error) {
 			unknown = true
 			continue
 		}
-		n, err := m.checkOne(ctx, &m.Inputs[i], bad.add, func(*tabular.Record) error { return nil })
+		n, hasKeys, err := m.checkWhole(ctx, &m.Inputs[i], bad, func(*tabular.Record) error { return nil })
 		if err != nil {
-			return 0, err
+			return 0, nil, err
 		}
-		rows += n
+		if rows += n; hasKeys {
+			keyed = append(keyed, i)
+		}
 	}
 	if err := m.seen.missingColumn(); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	if bad.Count > int64(bad.Limit) {
-		return 0, bad
+		return 0, nil, bad
 	}
 	if unknown {
 		rows = 0
 	}
 	m.Progress.Rows.Store(0)
 	m.Progress.Bytes.Store(0)
-	return rows, nil
+	return rows, keyed, nil
+}
+
+// checkWhole is checkOne followed by the check of the file's Redis keys, if it has any.
+func (m *Import) checkWhole(ctx context.Context, in *files.Input, bad *Problems, each func(*tabular.Record) error) (rows int64, hasKeys bool, err error) {
+	hasKeys = m.hasLayout()
+	before := *bad
+	rows, err = m.checkOne(ctx, in, func(r *files.Reader, e *tabular.RowError) error {
+		hasKeys = hasKeys || evidenceOfRow(r, nil, e) == provesRedis
+		return bad.add(e)
+	}, func(r *files.Reader, rec *tabular.Record) error {
+		hasKeys = hasKeys || evidenceOf(r, rec, true) == provesRedis
+		return each(rec)
+	})
+	if hasKeys = hasKeys && !m.Raw; err == nil && hasKeys && !in.Once() {
+		*bad = before // other limits apply to Redis keys
+		err = m.checkKeys(ctx, in, bad)
+	}
+	return rows, hasKeys, err
 }
 
 func (m *Import) limit() int {
@@ -266,7 +295,7 @@ func (m *Import) limit() int {
 }
 
 // add counts an invalid row. It fails if the start of the next row is unknown.
-func (p *Problems) add(e *tabular.RowError, _ []string) error {
+func (p *Problems) add(e *tabular.RowError) error {
 	p.Count++
 	if len(p.First) < shownProblems || e.Lost {
 		p.First = append(p.First, &tabular.RowError{File: e.File, Line: e.Line, Cause: e.Cause, Lost: e.Lost})
@@ -279,8 +308,9 @@ func (p *Problems) add(e *tabular.RowError, _ []string) error {
 }
 
 // checkOne reads all records of a file, and returns the number of records and invalid rows. refuse
-// receives the invalid rows with the column names.
-func (m *Import) checkOne(ctx context.Context, in *files.Input, refuse func(*tabular.RowError, []string) error, each func(*tabular.Record) error) (rows int64, err error) {
+// receives the invalid rows.
+func (m *Import) checkOne(ctx context.Context, in *files.Input, refuse func(*files.Reader, *tabular.RowError) error,
+	each func(*files.Reader, *tabular.Record) error) (rows int64, err error) {
 	r, err := m.open(ctx, in, true)
 	if err != nil {
 		return 0, err
@@ -309,13 +339,13 @@ func (m *Import) checkOne(ctx context.Context, in *files.Input, refuse func(*tab
 			m.noteFile(in.Title, r)
 			return rows, nil
 		case errors.As(err, &one):
-			if err := refuse(one, r.Names()); err != nil {
+			if err := refuse(r, one); err != nil {
 				return rows, err
 			}
 		case err != nil:
 			return rows, err
 		default:
-			if err := each(rec); err != nil {
+			if err := each(r, rec); err != nil {
 				return rows, err
 			}
 		}
@@ -347,16 +377,34 @@ func (m *Import) write(ctx context.Context, p *importCheckpoint) (Result, error)
 	if err := saveCheckpoint(m.Resume, p); err != nil {
 		return Result{}, err
 	}
-	w, err := m.newWriter(p)
-	if err != nil {
+	layout := m.Table.RedisLayout()
+	err := m.writeFrom(ctx, p, false)
+	// A batch does not say which of its records conflicts with a Redis key, so they go one by one.
+	if isConflict(err) && !slices.ContainsFunc(m.Inputs[p.File:], func(in files.Input) bool { return in.Once() }) {
+		m.Progress.Rows.Store(0)
+		m.Progress.Bytes.Store(0)
+		err = m.writeFrom(ctx, p, true)
+	}
+	if err == nil && m.Table.RedisLayout() != layout {
+		err = errors.New("the table's layout has changed during the import, so Redis clients may not see all records: import the files again")
+	}
+	if m.seen.skipped = p.Skipped; err != nil {
 		return p.Result, err
 	}
+	return p.Result, removeCheckpoint(m.Resume)
+}
+
+// writeFrom advances the checkpoint as far as it can. singly sends each record in its own request.
+func (m *Import) writeFrom(ctx context.Context, p *importCheckpoint, singly bool) error {
+	w, err := m.newWriter(p)
+	if err != nil {
+		return err
+	}
+	w.singly = singly
 	err = w.writeAll(ctx)
 	err = errors.Join(err, w.close(ctx, err == nil))
-	if m.seen.skipped = w.place.Skipped; err != nil {
-		return w.place.Result, err
-	}
-	return w.place.Result, removeCheckpoint(m.Resume)
+	*p = w.place
+	return err
 }
 
 func (m *Import) limiter() *rate.Limiter {
@@ -372,7 +420,7 @@ func (m *Import) Look(ctx context.Context, show func(*tabular.Record) error) (ro
 	m.start(time.Now().Truncate(time.Second), true)
 	bad := &Problems{Limit: m.limit()}
 	for i := range m.Inputs {
-		n, err := m.checkOne(ctx, &m.Inputs[i], bad.add, func(r *tabular.Record) error {
+		n, _, err := m.checkWhole(ctx, &m.Inputs[i], bad, func(r *tabular.Record) error {
 			if show == nil {
 				return nil
 			}
@@ -394,5 +442,5 @@ func (m *Import) Look(ctx context.Context, show func(*tabular.Record) error) (ro
 		return 0, bad
 	}
 	m.seen.rejected = bad.Count
-	return rows - bad.Count, nil
+	return rows - bad.Count - m.seen.skipped.Internal, nil
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"pegasus/clientlib/tabular"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -32,6 +33,15 @@ func (m *Import) writeLimit() int {
 		return math.MaxInt
 	}
 	return m.maxWrite()
+}
+
+// checkKeySize is checkSize for rows that are sorted by Redis key. Commands can grow a string beyond
+// one write, so it is written in pieces.
+func (m *Import) checkKeySize(r *tabular.Record) error {
+	if role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleString && len(r.Value) <= keystore.MaxString {
+		return nil
+	}
+	return m.checkSize(r)
 }
 
 // checkSize refuses a record whose request the servers would refuse.

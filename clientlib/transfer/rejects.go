@@ -76,10 +76,10 @@ func cutRejects(f *os.File, size int64) error {
 
 // rejectedRow is a row as the file will have it. It does not refer to the reader's buffers.
 type rejectedRow struct {
-	header, text []byte
-	charset      string
-	file         string
-	line         int64
+	Header, Text []byte
+	Charset      string
+	File         string
+	Line         int64
 }
 
 func rejectedRowOf(e *tabular.RowError, names []string) rejectedRow {
@@ -88,18 +88,18 @@ func rejectedRowOf(e *tabular.RowError, names []string) rejectedRow {
 }
 
 func (r *rejects) add(row rejectedRow) error {
-	header, text := row.header, row.text
+	header, text := row.Header, row.Text
 	if !bytes.Equal(header, r.header) {
 		r.header, text = header, append(bytes.Clone(header), text...)
 	}
 	if r.empty { // the first row decides the character set
-		if r.empty, r.charset = false, row.charset; row.charset == "" && r.options.NeedsMark() {
+		if r.empty, r.charset = false, row.Charset; row.Charset == "" && r.options.NeedsMark() {
 			text = append([]byte(markUTF8), text...)
 		}
 	}
 	text, err := files.Encode(text, r.charset)
 	if err != nil {
-		return fmt.Errorf("--rejects: %s:%d: %w; import files with different character sets separately", row.file, row.line, err)
+		return fmt.Errorf("--rejects: %s:%d: %w; import files with different character sets separately", row.File, row.Line, err)
 	}
 	_, err = r.w.Write(text)
 	return err

@@ -1,6 +1,9 @@
 // Package transfer moves records between tables and files: Import writes files into a table, and
 // Export writes a table into files. Both can resume after an interruption. File formats are the
 // concern of package tabular and its subpackages.
+//
+// Import streams native records. A file with Redis keys, and any file for a table with a Redis
+// layout, is sorted by key first (keyrows.go); a keyPlan then decides about each key as a whole.
 package transfer
 
 import (

@@ -1,18 +1,22 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/wholekey"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/tabular/files"
+	"pegasus/netcore/proto"
 )
 
 const (
@@ -34,10 +38,14 @@ type writer struct {
 	next   importCheckpoint // reached when all requests in flight succeed
 	bulk   *clientlib.BulkWriter
 	rej    *rejects
-	large  int // see largeRecord
+	large  int  // see largeRecord
+	singly bool // all records are treated as large
 	limit  *rate.Limiter
 	since  time.Time
 	window *window
+	target *wholekey.Target
+	keys   *keyWriter // not nil while sorted rows are being written
+	warned bool       // of a cluster that cannot write keys atomically
 
 	slots  chan struct{}
 	flying sync.WaitGroup
@@ -54,7 +62,7 @@ func (m *Import) newWriter(p *importCheckpoint) (*writer, error) {
 	// A request of the bulk writer has less than a batch and one record, which must fit together.
 	large := min(largeRecord, m.writeLimit()/4)
 	return &writer{
-		large: large, m: m, place: *p, next: *p, rej: rej, limit: m.limiter(), since: time.Now(), window: newWindow(),
+		large: large, m: m, place: *p, next: *p, rej: rej, limit: m.limiter(), since: time.Now(), window: newWindow(), target: &wholekey.Target{Table: m.Table},
 		// No other client is expected to write these records, so writes with an unknown outcome are
 		// retried.
 		bulk: m.Table.NewBulkWriter(&clientlib.BulkOptions{RepeatDoubtful: true, BatchBytes: large}), slots: make(chan struct{}, maxSingleWrites),
@@ -81,6 +89,13 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 	defer func() { err = errors.Join(err, r.Close()) }()
 	before := w.m.Progress.Bytes.Load()
 	skip := w.next.Step
+	sorted := &sortedRun{w: w, in: r, file: in.Title, certain: w.m.hasLayout() || slices.Contains(w.next.Keyed, w.next.File)}
+	defer sorted.close()
+	if sorted.certain {
+		r.SetCheck(w.m.checkKeySize)
+	}
+	mayHaveKeys := !w.m.Raw && (sorted.certain || w.m.Unchecked || in.Once() || skip > 0)
+	row := func() (*tabular.RowError, []string) { return r.Refused(nil), r.Names() }
 	for step := int64(0); ; step++ {
 		if step%256 == 0 {
 			w.m.Progress.Bytes.Store(before + r.BytesRead())
@@ -91,8 +106,10 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		rec, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			w.m.seen.note(r)
-			w.next.Skipped.Add(r.Skipped())
-			return nil
+			if err = sorted.write(ctx); err == nil {
+				w.next.Skipped.Add(r.Skipped())
+			}
+			return err
 		}
 		w.m.Progress.Rows.Add(1)
 		var one *tabular.RowError
@@ -102,39 +119,61 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		if step < skip {
 			continue
 		}
+		if mayHaveKeys {
+			if taken, err := sorted.offer(ctx, rec, one); err != nil {
+				return err
+			} else if taken {
+				continue
+			}
+		}
 		if one != nil {
 			err = w.refuse(one, r.Names())
 		} else {
-			err = w.write(ctx, r, rec)
+			err = w.write(ctx, rec, row)
 		}
 		if err != nil {
 			return err
 		}
 		w.next.Step++
-		if w.window.full() || w.m.Resume != "" && time.Since(w.since) > windowTime {
-			if err := w.flush(ctx); err != nil {
-				return err
-			}
+		if err := w.flushIfDue(ctx); err != nil {
+			return err
 		}
 	}
 }
 
+func (w *writer) flushIfDue(ctx context.Context) error {
+	if w.window.full() || w.m.Resume != "" && time.Since(w.since) > windowTime {
+		return w.flush(ctx)
+	}
+	return nil
+}
+
 // refuse writes a row to the rejects file.
 func (w *writer) refuse(e *tabular.RowError, names []string) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	if e.Lost || w.m.Rejects == "" {
 		return e
 	}
+	return w.reject(rejectedRowOf(e, names), e)
+}
+
+// reject is refuse for a row that has been formatted.
+func (w *writer) reject(row rejectedRow, cause error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.next.Rejected >= int64(w.m.MaxRejects) {
-		return fmt.Errorf("%w. These are more than --max_rejects %d", e, w.m.MaxRejects)
+		return w.tooManyRejects(cause)
 	}
 	w.next.Rejected++
-	return w.rej.add(rejectedRowOf(e, names))
+	return w.rej.add(row)
+}
+
+func (w *writer) tooManyRejects(last error) error {
+	return fmt.Errorf("%w. These are more than --max_rejects %d", last, w.m.MaxRejects)
 }
 
 // write starts to write a record, or holds it back until an earlier record of its key is written.
-func (w *writer) write(ctx context.Context, r *files.Reader, rec *tabular.Record) error {
+// row returns the record's row and the names of its columns.
+func (w *writer) write(ctx context.Context, rec *tabular.Record, row func() (*tabular.RowError, []string)) error {
 	expired := !rec.Deleted && !rec.Expires.IsZero() && !rec.Expires.After(time.Now())
 	if expired {
 		if w.m.NoOverwrite {
@@ -150,7 +189,7 @@ func (w *writer) write(ctx context.Context, r *files.Reader, rec *tabular.Record
 		}
 	}
 	key := w.window.key(rec)
-	large := recordSize(rec) > w.large
+	large := w.singly || recordSize(rec) > w.large
 	stored, repeated := w.window.sent[key]
 	switch {
 	case repeated && w.m.NoOverwrite && stored && !rec.Deleted:
@@ -177,7 +216,8 @@ func (w *writer) write(ctx context.Context, r *files.Reader, rec *tabular.Record
 	}
 	w.window.sent[key] = !rec.Deleted && !large
 	if large {
-		return w.writeAlone(ctx, rec, r.Refused(nil), r.Names())
+		refused, names := row()
+		return w.writeAlone(ctx, rec, refused, names)
 	}
 	return w.send(ctx, rec)
 }
@@ -196,16 +236,11 @@ func (w *writer) send(ctx context.Context, rec *tabular.Record) error {
 // rejected if the server refuses the record; nil for other records.
 func (w *writer) writeAlone(ctx context.Context, rec *tabular.Record, row *tabular.RowError, names []string) error {
 	own := cloneRecord(rec)
-	select {
-	case w.slots <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	w.flying.Add(1)
-	go func() {
-		defer w.flying.Done()
-		defer func() { <-w.slots }()
+	return w.inBackground(ctx, func() error {
 		written, err := w.writeRecord(ctx, &own)
+		if isConflict(err) {
+			written, err = w.resolveConflict(ctx, &own, err)
+		}
 		refused := row != nil && !own.Deleted && errors.Is(err, clientlib.ErrRefused)
 		if refused {
 			row.Cause = err
@@ -214,8 +249,6 @@ func (w *writer) writeAlone(ctx context.Context, rec *tabular.Record, row *tabul
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		switch {
-		case err != nil && w.err == nil:
-			w.err = err
 		case err != nil || refused:
 		case own.Deleted, row == nil && !w.m.NoOverwrite: // write has counted it
 		case written:
@@ -223,7 +256,25 @@ func (w *writer) writeAlone(ctx context.Context, rec *tabular.Record, row *tabul
 		default:
 			w.alone.Existed++
 		}
-	}()
+		return err
+	})
+}
+
+// inBackground starts a request when there is room for it. It returns the first error of any.
+func (w *writer) inBackground(ctx context.Context, request func() error) error {
+	select {
+	case w.slots <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	w.flying.Go(func() {
+		defer func() { <-w.slots }()
+		if err := request(); err != nil {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.err = cmp.Or(w.err, err)
+		}
+	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.err
@@ -257,13 +308,39 @@ func (w *writer) writeRecord(ctx context.Context, rec *tabular.Record) (written 
 	}
 }
 
+// isConflict reports whether servers have refused a record because of a Redis key of another type.
+func isConflict(err error) bool {
+	var refusal *clientlib.ServerError
+	return errors.As(err, &refusal) && refusal.Status == proto.StorageNotSupported
+}
+
+// resolveConflict lets a string replace the Redis key, as SET does. An export that has only strings
+// cannot be told from native records.
+func (w *writer) resolveConflict(ctx context.Context, rec *tabular.Record, conflict error) (written bool, err error) {
+	switch {
+	case w.m.NoOverwrite:
+		return false, nil
+	case w.m.Raw || len(rec.SortKey) > 0:
+		return false, conflict
+	}
+	set := wholekey.Words("SET", rec.HashKey, rec.Value)
+	if !rec.Expires.IsZero() {
+		set = append(set, wholekey.Words("PXAT", rec.Expires.UnixMilli())...)
+	}
+	_, err = wholekey.Remote{Table: w.m.Table, Key: rec.HashKey}.Do(ctx, set)
+	return true, err
+}
+
 // drain waits for the requests in flight.
 func (w *writer) drain(ctx context.Context) error {
 	err := w.bulk.Flush(ctx)
+	if err == nil && w.keys != nil {
+		err = w.keys.drain()
+	}
 	w.flying.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return errors.Join(err, w.err)
+	return errors.Join(err, distinct(w.err, err))
 }
 
 // flush writes the records of the window, and saves the position.
@@ -288,6 +365,8 @@ func (w *writer) flush(ctx context.Context) error {
 	}
 	w.next.Written += w.alone.Written
 	w.next.Existed += w.alone.Existed
+	w.next.Expired += w.alone.Expired
+	w.next.Deleted += w.alone.Deleted
 	w.alone = Result{}
 	w.window.reset()
 	w.since = time.Now()
@@ -298,7 +377,7 @@ func (w *writer) flush(ctx context.Context) error {
 // close releases the writer. If the import was interrupted, requests in flight may still be
 // applied.
 func (w *writer) close(ctx context.Context, whole bool) error {
-	if !whole && ctx.Err() == nil {
+	if !whole && ctx.Err() == nil && w.keys == nil {
 		_ = w.flush(ctx) // the caller already has the error that ends the import
 	}
 	err := w.bulk.Close(ctx)

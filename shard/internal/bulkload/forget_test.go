@@ -17,6 +17,8 @@ import (
 // unflushable are replicas on a disk that takes nothing.
 type unflushable struct{}
 
+func (unflushable) Redis(context.Context, proto.GPID) (RedisFacts, error) { return RedisFacts{}, nil }
+
 func (unflushable) Flush(context.Context, proto.GPID, int64) error { return engine.ErrNoSpace }
 
 // TestFullDiskForgetsALoad: the files may be what fills it, and the next load waits for this one.

@@ -24,6 +24,8 @@ type Replicas interface {
 	// replica is in service. If ingested is not 0, only a store that has ingested that load is
 	// flushed.
 	Flush(ctx context.Context, g proto.GPID, ingested int64) error
+	// Redis describes the Redis keys of a replica, as far as this server knows them.
+	Redis(ctx context.Context, g proto.GPID) (RedisFacts, error)
 }
 
 const (

@@ -101,6 +101,12 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		if err := m.fetch(ctx); err != nil {
 			return 0, err
 		}
+		if m.order.Task != proto.LoadWrite { // later it is too late to refuse
+			if err := m.checkRedisKeys(ctx); err != nil {
+				m.found = nil
+				return 0, err
+			}
+		}
 	}
 	if m.order.Task != proto.LoadWrite {
 		return proto.LoadReady, nil
@@ -114,7 +120,8 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 	return proto.LoadDone, err
 }
 
-// damage is the error of a file that was downloaded correctly but is invalid.
+// damage is the error of a file that was downloaded correctly but is invalid, or of a Redis key that
+// must not be loaded.
 type damage struct {
 	file string
 	err  error

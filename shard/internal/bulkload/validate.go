@@ -140,6 +140,9 @@ func (l *validator) validateRecord(key, value []byte) error {
 	if err != nil || engine.TimetagTimestamp(v.Timetag) > latest {
 		return errors.New("its value does not have the layout of data version 1: the file was made for tables of before Apache Pegasus 2.0")
 	}
+	if isHead(key, v.User) {
+		return errHead
+	}
 	l.last = append(l.last[:0], key...)
 	l.newest = max(l.newest, engine.TimetagTimestamp(v.Timetag))
 	l.records++

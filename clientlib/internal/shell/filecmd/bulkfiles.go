@@ -60,6 +60,7 @@ func bulkFilesCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
+		m.Table = t
 		return bulkFiles(c, m, t, &k)
 	})
 	cmd.Long = longBulkFiles

@@ -30,7 +30,7 @@ type exportFlags struct {
 	backup, config, provider             string
 	only                                 exportRange
 	rate                                 int
-	overwrite, spreadsheet               bool
+	overwrite, spreadsheet, raw          bool
 }
 
 // exportRange is a part of a table: one hash key or a range of them, and a range of sort keys.
@@ -68,7 +68,7 @@ func ExportCommand(s *cli.Shell) *cobra.Command {
 			return err
 		}
 		r.WithTTL, r.OneState = true, true
-		if x.Parts, err = partsOf(c, t, r, parts, &k.only); err != nil {
+		if x.Parts, err = partsOf(c, t, r, parts, &k); err != nil {
 			return err
 		}
 		if err := saveFeedToken(c, t, k.tokenFile, k.resume); err != nil {
@@ -94,6 +94,7 @@ func ExportCommand(s *cli.Shell) *cobra.Command {
 	f.StringVar(&k.config, "config", "", "configuration file of a server that has the provider of the backup; default: `providers` in the shell's configuration")
 	f.StringVar(&k.provider, "provider", "", "provider in that file; by default the backup is a directory on this machine")
 	f.BoolVar(&k.overwrite, "overwrite", false, "replace the file if it exists, or an export in the folder")
+	f.BoolVar(&k.raw, "raw", false, "let filters on sort keys and values select parts of Redis keys")
 	f.IntVar(&k.rate, "rate", 0, "records per second, 0 for no limit")
 	w.Add(cmd)
 	return cmd
@@ -184,45 +185,37 @@ func hashKeys(c *cli.Call, only *exportRange) (func(key []byte) bool, error) {
 }
 
 // partsOf builds the reader for each part of the export.
-func partsOf(c *cli.Call, t *clientlib.Table, r sweep.Request, parts []int, only *exportRange) ([]transfer.Part, error) {
+func partsOf(c *cli.Call, t *clientlib.Table, r sweep.Request, parts []int, k *exportFlags) ([]transfer.Part, error) {
+	only := &k.only
 	inRange, err := hashKeys(c, only)
 	if err != nil {
 		return nil, err
 	}
-	read := func(ctx context.Context, s clientlib.Scanner, take func(*tabular.Record) error) error {
-		return sweep.Scan(ctx, s, &r, func(rows []*clientlib.Record) error {
-			for _, row := range rows {
-				if !inRange(row.HashKey) {
-					continue
-				}
-				if err := take(&tabular.Record{HashKey: row.HashKey, SortKey: row.SortKey, Value: row.Value, Expires: row.Expires}); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	selected := &selection{sortKey: r.SortKey, value: r.Value, raw: k.raw}
+	part := func(index int, open openScan) transfer.Part {
+		return transfer.Part{Index: index, Read: func(ctx context.Context, take func(*tabular.Record) error) error {
+			return selected.scan(ctx, open, r, inRange, take)
+		}}
 	}
 	if only.hashKey == "" {
 		if only.from != "" || only.to != "" {
 			return nil, cli.Usagef("--from and --to are a range of the sort keys of one --hash_key")
 		}
-		list := make([]transfer.Part, len(parts))
-		first, err := t.GetUnorderedScanners(c.Ctx, t.Partitions(), r.Options())
-		if err != nil {
-			return nil, err
-		}
+		list, id, count := make([]transfer.Part, len(parts)), t.ID(), t.Partitions()
 		for i, p := range parts {
-			list[i] = transfer.Part{Index: p, Read: func(ctx context.Context, take func(*tabular.Record) error) error {
-				s := first[p]
-				if first[p] = nil; s == nil { // it is read again
-					anew, err := t.GetUnorderedScanners(ctx, t.Partitions(), r.Options())
-					if err != nil {
-						return err
-					}
-					s = anew[p]
+			list[i] = part(p, func(ctx context.Context, o *clientlib.ScannerOptions, _, _ []byte) (clientlib.Scanner, error) {
+				all, err := t.GetUnorderedScanners(ctx, t.Partitions(), o)
+				if err != nil {
+					return nil, err
 				}
-				return read(ctx, s, take)
-			}}
+				if t.ID() != id {
+					return nil, clientlib.ErrTableReplaced
+				}
+				if len(all) != count {
+					return nil, clientlib.ErrPartitionsChanged
+				}
+				return all[p], nil
+			})
 		}
 		return list, nil
 	}
@@ -233,13 +226,10 @@ func partsOf(c *cli.Call, t *clientlib.Table, r sweep.Request, parts []int, only
 	if err != nil {
 		return nil, err
 	}
-	return []transfer.Part{{Read: func(ctx context.Context, take func(*tabular.Record) error) error {
-		s, err := t.GetScanner(ctx, b[0], b[1], b[2], r.Options())
-		if err != nil {
-			return err
-		}
-		return read(ctx, s, take)
-	}}}, nil
+	selected.from, selected.to = b[1], b[2]
+	return []transfer.Part{part(0, func(ctx context.Context, o *clientlib.ScannerOptions, from, to []byte) (clientlib.Scanner, error) {
+		return t.GetScanner(ctx, b[0], from, to, o)
+	})}, nil
 }
 
 // saveFeedToken saves the change feed's position before the first record is read.

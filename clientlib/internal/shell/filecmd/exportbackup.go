@@ -52,7 +52,7 @@ func exportBackup(c *cli.Call, x *transfer.Export, w *datacmd.WholeFlags, k *exp
 	if w.Partition >= about.Partitions {
 		return cli.Usagef("partition %d: table %s has %d", w.Partition, about.Table, about.Partitions)
 	}
-	keeps, err := recordFilter(c, w, &k.only)
+	keeps, selected, err := recordFilter(c, w, k)
 	if err != nil {
 		return err
 	}
@@ -62,8 +62,9 @@ func exportBackup(c *cli.Call, x *transfer.Export, w *datacmd.WholeFlags, k *exp
 		}
 		line := append(args[:len(args):len(args)], fmt.Sprintf("--partition=%d", i), "--", k.backup)
 		x.Parts = append(x.Parts, transfer.Part{Index: i, Read: func(ctx context.Context, take func(*tabular.Record) error) error {
+			take = selected.apply(take)
 			return readBackup(c, ctx, line, func(r *tabular.Record) error {
-				if !keeps(r) {
+				if !keeps(r.HashKey) {
 					return nil
 				}
 				return take(r)
@@ -78,15 +79,14 @@ func exportBackup(c *cli.Call, x *transfer.Export, w *datacmd.WholeFlags, k *exp
 	return runExport(c, x, func() int64 { return 0 })
 }
 
-// recordFilter returns a filter for the records that the options select.
-func recordFilter(c *cli.Call, w *datacmd.WholeFlags, only *exportRange) (func(r *tabular.Record) bool, error) {
+// recordFilter returns the filters of the options: for hash keys, and for the rest of a record.
+func recordFilter(c *cli.Call, w *datacmd.WholeFlags, k *exportFlags) (func(hashKey []byte) bool, *selection, error) {
 	h, err := w.Hash.Filter(c)
 	s, err2 := w.Sort.Filter(c)
 	v, err3 := w.Value.Filter(c)
-	inRange, err4 := hashKeys(c, only)
-	return func(r *tabular.Record) bool {
-		return h.Keeps(r.HashKey) && s.Keeps(r.SortKey) && v.Keeps(r.Value) && inRange(r.HashKey)
-	}, errors.Join(err, err2, err3, err4)
+	inRange, err4 := hashKeys(c, &k.only)
+	keeps := func(hashKey []byte) bool { return h.Keeps(hashKey) && inRange(hashKey) }
+	return keeps, &selection{sortKey: s, value: v, raw: k.raw}, errors.Join(err, err2, err3, err4)
 }
 
 // readBackup consumes the records that pegasus-replica prints.

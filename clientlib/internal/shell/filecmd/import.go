@@ -25,10 +25,10 @@ import (
 // importFlags are the options of import beyond those about the files.
 type importFlags struct {
 	fileFlags
-	rejects, resume, maxWrite  string
-	limitUnknown               error // why the servers' limits.max_write could not be read
-	maxRejects, rate           int
-	noCheck, noOverwrite, look bool
+	rejects, resume, maxWrite       string
+	limitUnknown                    error // why the servers' limits.max_write could not be read
+	maxRejects, rate                int
+	noCheck, noOverwrite, look, raw bool
 }
 
 const longImport = `Write the records of files into the current table.
@@ -38,7 +38,10 @@ stands for all files in it, and PROVIDER:PATH for what lies at a provider of the
 ` + "`export`" + ` writes, unless --hash_key, --sort_key, --value or --mapping name others.
 
 All files are read before anything is written, so that a mistake in them changes nothing. A file that can be read in
-several ways is refused, with the option that decides. Existing records are replaced.`
+several ways is refused, with the option that decides. Existing records are replaced.
+
+Redis keys in an export are replaced as wholes. In a table with a Redis layout the hash key is the Redis key, an empty
+sort key makes a string, and any other a hash field.`
 
 func ImportCommand(s *cli.Shell) *cobra.Command {
 	var k importFlags
@@ -64,7 +67,8 @@ func ImportCommand(s *cli.Shell) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&k.resume, "resume", "", "file that stores the progress, so that the same command resumes there")
 	f.BoolVar(&k.noCheck, "no_check", false, "start writing without checking all files first")
-	f.BoolVarP(&k.noOverwrite, "no_overwrite", "n", false, "skip records that already exist")
+	f.BoolVarP(&k.noOverwrite, "no_overwrite", "n", false, "skip records and Redis keys that already exist")
+	f.BoolVar(&k.raw, "raw", false, "write the records as they are, without regard to Redis keys and the table's layout")
 	f.IntVar(&k.rate, "rate", 0, "records per second, 0 for no limit")
 	return cmd
 }
@@ -122,7 +126,7 @@ func importOf(c *cli.Call, k *importFlags, args []string) (*transfer.Import, err
 	}
 	return &transfer.Import{
 		Inputs: inputs, Files: o, Unchecked: k.noCheck, Rejects: k.rejects, MaxRejects: k.maxRejects, Resume: k.resume,
-		Settings: resumeSettings(c), NoOverwrite: k.noOverwrite, Rate: k.rate, MaxWrite: maxWrite,
+		Settings: resumeSettings(c), NoOverwrite: k.noOverwrite, Raw: k.raw, Rate: k.rate, MaxWrite: maxWrite,
 		Note: func(text string) { fmt.Fprintln(c.Opt.Err, "note:", text) },
 	}, nil
 }

@@ -33,7 +33,7 @@ func (t tally) String() string {
 		cause string
 	}{
 		{t.Existed, "existing"}, {t.Expired, "expired"}, {t.replaced, "replaced"}, {t.rows.Titles, "titles"},
-		{t.rows.Empty, "empty"}, {t.rows.Headers, "repeated headers"}, {t.rows.Footers, "footers"},
+		{t.rows.Empty, "empty"}, {t.rows.Headers, "repeated headers"}, {t.rows.Footers, "footers"}, {t.rows.Internal, "internal"},
 	} {
 		if c.n > 0 {
 			causes = append(causes, fmt.Sprintf("%s: %d", c.cause, c.n))
