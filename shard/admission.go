@@ -33,6 +33,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	p.setSlowAfter()
 	p.throttles = newRateLimits(&p.settings, max(p.partitions(), 1))
 	p.env.DefaultTTL = p.settings.DefaultTTL
+	p.env.RawCopy, p.env.CopiedUntilUS = p.settings.RawCopy, p.settings.CopiedUntilUS
 	p.env.RedisSlots, p.env.RedisSingle = app.RedisSlots(), app.RedisLayout() == proto.LayoutSingle
 	events, _ := redis.ParseEventClasses(app.Envs[redis.EnvNotifications]) // none if invalid
 	p.env.RedisEvents = uint16(events)
@@ -117,11 +118,12 @@ func (p *partition) admitRead(req *proto.Request, delayed bool) throttleVerdict 
 // admitWrite makes the checks of a write in the order of spec rrdb 6.
 func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict {
 	loads := req.Code == proto.CodeBulkLoad // on the word of an operator, who limits clients with what follows
-	if p.settings.Deny.Writes && !loads {
+	if p.settings.Deny.Writes && (!loads || p.settings.Block.Lease != 0) {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}
+	// A copy takes any record, because Redis commands can grow a string beyond the limit.
 	if limit := p.shard.opts.Limits.MaxWrite; limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) &&
-		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit {
+		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit && !p.settings.RawCopy {
 		return throttleVerdict{Err: proto.ErrInvalidData}
 	}
 	if v := p.checkHash(req); v != proto.ErrOK {

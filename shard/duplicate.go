@@ -183,6 +183,7 @@ func (s *duplicationState) reportReceiving() {
 
 func (r featureReplica) Identity() duplicate.Identity { return r.shared.identity() }
 func (r featureReplica) Partitions() int32            { return r.partitions() }
+func (r featureReplica) Block() proto.ClientBlock     { return r.settings.Block }
 func (r featureReplica) SplitAt() proto.Decree        { return r.splitAt }
 
 // LogComplete needs the lease, like a read, and no child of a running split may be serving yet.

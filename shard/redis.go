@@ -204,7 +204,7 @@ func (r featureReplica) Current() engine.Store {
 
 func (r featureReplica) TakesBackgroundWrites() bool {
 	splitting := r.split.under() || r.settings.ValidateHash && (r.own == split.Unknown || r.env.PartitionVersion == -1)
-	return !splitting && !r.settings.Deny.Writes && !r.lacksSpace()
+	return !splitting && !r.settings.Deny.Writes && !r.settings.RawCopy && !r.lacksSpace()
 }
 
 func (r featureReplica) InFlight(proposedBy int64) bool {

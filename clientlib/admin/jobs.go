@@ -39,6 +39,7 @@ type leaderAnswer struct {
 	Problem   string             `json:"problem"` // of policies
 
 	ClusterVersion VersionStatus `json:"cluster_version"`
+	Lease          int64         `json:"lease"`
 }
 
 // failure is an error of a class whose text says enough.

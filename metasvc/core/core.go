@@ -292,6 +292,7 @@ func (c *Core) committed(now Now, e Committed, out *Effects) error {
 	if b, ok := cmd.Body.(*state.ExpireApps); ok && b.Now > 0 {
 		c.expiring = false
 	}
+	c.catalog.Replacements.Committed(now, cmd.Body)
 	g, moved := changes(cmd.Body)
 	if !moved {
 		c.open = candidateCache{}
@@ -405,6 +406,7 @@ func (c *Core) tick(now Now, out *Effects) {
 	if now.Mono >= c.housekeeping {
 		c.housekeeping = now.Mono + int64(housekeepingPeriod)
 		c.expire(now, out)
+		c.catalog.Replacements.EndLapsedLeases(now, out)
 		c.acl.EnsureTokenKey(out)
 		c.identities.AssignMissingUUIDs(now, out)
 		c.identities.ForgetRefused(now)

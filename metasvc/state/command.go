@@ -64,6 +64,7 @@ var bodies = [...]Body{
 	35: (*LeaveLoad)(nil),
 	36: (*ReserveTables)(nil),
 	37: (*RaiseVersion)(nil),
+	38: (*ReplaceApp)(nil),
 }
 
 // numberOf is where bodies has the type of b.

@@ -78,6 +78,7 @@ func TestLaterFormats(t *testing.T) {
 		s.ApplyAt(1, &c, d)
 	}
 	sampled := map[byte]bool{numberOf(&Recover{}): true, numberOf(&RaiseVersion{}): true} // see TestRecoverFormat, TestVersionFormat
+	sampled[numberOf(&ReplaceApp{})] = true                                               // see TestExchangeHandsOverNameSettingsAndPolicy
 	for _, c := range slices.Concat(sampleCommands(), laterCommands()) {
 		sampled[numberOf(c.Body)] = true
 	}

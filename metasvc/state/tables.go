@@ -54,6 +54,7 @@ func (c *RecallApp) apply(s *State, d *Delta) Result {
 	s.revision++
 	a.Revision = s.revision
 	a.Info.Status, a.Info.AppName = proto.AppAvailable, c.name(a)
+	a.putBlock(proto.ClientBlock{})
 	s.names[a.Info.AppName] = a
 	s.tablesChanged()
 	d.Parts = slices.Grow(d.Parts, len(a.Partitions))

@@ -63,9 +63,9 @@ var table = [Latest + 1]Entry{
 		Messages: "history checksums in replication",
 	},
 	LinkProbes: {
-		Release: "1.5.0", LastCommand: 37,
+		Release: "1.5.0", LastCommand: 38,
 		Formats:  "staged Redis keys, conflicts in the due index",
-		Messages: "link probes, standby learners, detours of relayed requests, closing notices, whole-table commands in Redis transactions, DUMP and RESTORE",
+		Messages: "link probes, standby learners, detours of relayed requests, closing notices, blocks on clients, whole-table commands in Redis transactions, DUMP and RESTORE",
 	},
 }
 

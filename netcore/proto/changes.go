@@ -17,6 +17,8 @@ type ChangesRequest struct {
 	// Cluster and Table identify the table that Next refers to; zero if the reader does not know.
 	Cluster ClusterUUID `thrift:"6,opt"`
 	Table   TableUUID   `thrift:"7,opt"`
+	// AskBlock asks only for ChangesResponse.Block. The request names its partition in Follow.
+	AskBlock bool `thrift:"8,opt"`
 }
 
 // ChangesResponse answers a ChangesRequest.
@@ -34,6 +36,8 @@ type ChangesResponse struct {
 	// Err is ErrObjectNotFound.
 	Cluster ClusterUUID `thrift:"6,opt"`
 	Table   TableUUID   `thrift:"7,opt"`
+	// Block answers AskBlock with the block that the primary enforces.
+	Block *ClientBlock `thrift:"8,opt"`
 }
 
 // RecordChange is a record that was written or deleted.

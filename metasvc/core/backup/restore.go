@@ -122,7 +122,8 @@ func restoreEnvs(r *proto.RestoreRequest, more *proto.RestoreMore, e control.Tas
 	if more.KeepEnvs {
 		envs = maps.Clone(e.App.Envs)
 		maps.DeleteFunc(envs, func(k, _ string) bool {
-			return strings.HasPrefix(k, state.EnvRestore) || strings.HasPrefix(k, "manual_compact.once.") || strings.HasPrefix(k, state.EnvDuplication)
+			return strings.HasPrefix(k, state.EnvRestore) || strings.HasPrefix(k, "manual_compact.once.") || strings.HasPrefix(k, state.EnvDuplication) ||
+				strings.HasPrefix(k, proto.EnvReplacement)
 		})
 	}
 	if envs == nil {

@@ -24,11 +24,15 @@ type Options struct {
 type Controller struct {
 	Leader
 	control.Sweeper
+	Replacements Replacements
+
 	opt   Options
 	rooms map[proto.NodeID]fileHeadroom
 }
 
 // New returns a controller.
 func New(l Leader, opt Options) *Controller {
-	return &Controller{l, control.NewSweeper(l), opt, map[proto.NodeID]fileHeadroom{}}
+	c := &Controller{Leader: l, Sweeper: control.NewSweeper(l), opt: opt, rooms: map[proto.NodeID]fileHeadroom{}}
+	c.Replacements = Replacements{c, map[int64]int64{}, map[int32]int64{}}
+	return c
 }

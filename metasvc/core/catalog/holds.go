@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"pegasus/metasvc/core/control"
@@ -24,6 +25,9 @@ const marginSeconds = int64(state.ClockMargin / time.Second)
 
 // Committed follows a command that changed the tables apps.
 func (h *Holds) Committed(now control.Now, cmd state.Body, apps []int32) {
+	if c, ok := cmd.(*state.ReplaceApp); ok && slices.Contains(apps, c.Dropped()) {
+		cmd, apps = &c.Drop, []int32{c.Dropped()}
+	}
 	for _, id := range apps {
 		switch c := cmd.(type) {
 		case *state.DropApp:

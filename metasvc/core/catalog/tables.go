@@ -89,15 +89,25 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 }
 
 func (c *Controller) DropTable(now control.Now, r *proto.DropAppRequest) (state.Body, state.Result) {
-	hold := c.opt.HoldSeconds
-	if s := r.Options.ReserveSeconds; s != nil && *s > 0 {
+	var hold int64
+	if s := r.Options.ReserveSeconds; s != nil {
 		hold = *s
+	}
+	cmd := c.drop(now, hold)
+	cmd.Request = *r
+	return &cmd, state.Result{}
+}
+
+// drop returns the times of a drop. Unless hold is positive, the configured hold applies.
+func (c *Controller) drop(now control.Now, hold int64) state.DropApp {
+	if hold <= 0 {
+		hold = c.opt.HoldSeconds
 	}
 	expire := int64(math.MaxInt64)
 	if hold < expire-now.Unix {
 		expire = now.Unix + hold
 	}
-	return &state.DropApp{Request: *r, Now: now.Unix, ExpireAt: expire, Doubtful: now.Unconfirmed}, state.Result{}
+	return state.DropApp{Now: now.Unix, ExpireAt: expire, Doubtful: now.Unconfirmed}
 }
 
 func (c *Controller) ListApps(r *proto.ListAppsRequest) *proto.ListAppsResponse {

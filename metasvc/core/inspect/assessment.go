@@ -163,7 +163,7 @@ func (a *Assessment) fullMember(p *state.Partition) proto.NodeID {
 // deniesReads reports whether an operator has made a table refuse reads.
 func deniesReads(app *state.App) bool {
 	deny := app.Info.Envs["replica.deny_client_request"]
-	return deny != "" && !strings.HasSuffix(deny, "write")
+	return deny != "" && !strings.HasSuffix(deny, "write") || app.Block().Reads
 }
 
 func (c *Controller) assessDuplications(t *assess.Table, app *state.App, part int32) {

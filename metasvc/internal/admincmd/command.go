@@ -24,7 +24,7 @@ type command struct {
 	Need  needs
 	help  string // what it does
 	usage string // its arguments
-	// Without it, it is whoami, the only one that is about who asks.
+	// Run is nil for whoami and replaceCommand, which need the caller.
 	Run func(s *Commands, args []string, reply func(string))
 }
 
@@ -67,7 +67,7 @@ func init() {
 		command{"server-info", seeing, "Query server information", "", (*Commands).cmdInfo},
 		command{"version", seeing, "Show the version of the server", "", (*Commands).cmdVersion},
 	)
-	register(diagnosticsCommand)
+	register(diagnosticsCommand, replaceCommand)
 	register(optionCommands...)
 	register(clusterCommands...)
 	register(jobCommands...)
@@ -108,6 +108,10 @@ func (s *Commands) HandleCommand(by *server.Caller, c *proto.Command, reply func
 	}
 	if limited != nil {
 		limited(reply)
+		return
+	}
+	if name == replaceCommand.name {
+		s.replaceTable(by, c.Arguments, reply)
 		return
 	}
 	if cmd.Run == nil {

@@ -22,6 +22,9 @@ const (
 	pollPause = 10 * time.Millisecond
 	// maxWait bounds how long a request may wait for changes.
 	maxWait = 10 * time.Second
+	// blockedWait replaces the wait while writes are blocked, because clients then wait for a
+	// reader to reach the end of the log.
+	blockedWait = 50 * time.Millisecond
 )
 
 // Loop is the event loop of a Feed.
@@ -52,6 +55,8 @@ type Primary interface {
 	SplitAt() proto.Decree
 	// LogComplete reports whether the committed log has every write that was admitted so far.
 	LogComplete() bool
+	// Block returns the block on the table's clients.
+	Block() proto.ClientBlock
 	// RetainLog has all members retain the log after the decree that a reader has got.
 	RetainLog(reader int64, got, committed proto.Decree)
 }
@@ -62,6 +67,7 @@ type call struct {
 	proto.ChangesRequest
 	feed    *Feed
 	primary Primary
+	began   int64 // loop time
 	until   int64 // loop time at which it gets an empty answer
 }
 
@@ -72,8 +78,26 @@ func (f *Feed) Serve(p Primary, d session.Dest, req *proto.Request) {
 		f.Replies.Fail(&c.Call, proto.ErrInvalidParameters)
 		return
 	}
-	c.until = f.Loop.Now() + int64(min(time.Duration(c.WaitMS)*time.Millisecond, maxWait))
+	if c.AskBlock {
+		c.answerBlock()
+		return
+	}
+	c.began = f.Loop.Now()
+	c.until = c.began + int64(min(time.Duration(c.WaitMS)*time.Millisecond, maxWait))
 	c.look()
+}
+
+// answerBlock needs the lease, like a read: later primaries then know the block too.
+func (c *call) answerBlock() {
+	switch p := c.primary; {
+	case !p.Writable() || !p.Leased():
+		c.feed.Replies.Fail(&c.Call, proto.ErrInvalidState)
+	case (c.Follow-1)%max(p.Partitions(), 1) != p.GPID().Part:
+		c.feed.Replies.Fail(&c.Call, proto.ErrParentPartitionMisused)
+	default:
+		block := p.Block()
+		c.answer(&proto.ChangesResponse{Changes: []proto.RecordChange{}, Block: &block})
+	}
 }
 
 // look answers the request if there are changes or its deadline has passed.
@@ -122,7 +146,8 @@ func (c *call) look() {
 	switch {
 	case c.Next <= committed:
 		c.read(committed)
-	case now >= c.until && (position || p.LogComplete()):
+	case now >= c.until && (position || p.LogComplete()),
+		p.Block().Lease != 0 && now >= c.began+int64(blockedWait) && p.LogComplete():
 		c.answer(&proto.ChangesResponse{Next: c.Next, Changes: []proto.RecordChange{}})
 	default:
 		c.wait(now)

@@ -169,6 +169,7 @@ func remoteSettings(envs map[string]string) map[string]string {
 		for _, own := range []string{
 			"duplication.", "restore.", "backup.", "manual_compact.", "default_ttl", "replica.deny_client_request", "replica.write_throttling",
 			"replica.read_throttling", "replica.backup_request_throttling", "replica_access_controller.", "user_specified_compaction",
+			proto.EnvReplacement,
 		} {
 			if strings.HasPrefix(key, own) {
 				return true

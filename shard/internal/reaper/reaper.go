@@ -84,6 +84,9 @@ func (r *Reaper) Tick(probe bool) {
 	if !probe || !r.Replica.Writable() || !mayReap(now) {
 		return
 	}
+	if !r.Replica.TakesBackgroundWrites() {
+		return // so the first probe of a copy comes when it is complete
+	}
 	if reign := r.Replica.Reign(); r.reign != reign || r.timeline != now.Since {
 		r.reign, r.timeline, r.probeAt, r.probes = reign, now.Since, 0, 0
 	}

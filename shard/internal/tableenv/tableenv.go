@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
 
@@ -38,6 +39,13 @@ type Settings struct {
 	Compaction Compaction
 
 	Archive string // provider that gets the log of the table; empty: none
+
+	// Block is included in Deny.
+	Block proto.ClientBlock
+	// RawCopy marks a table that is being filled with the records of another. They arrive in any
+	// order, so nothing may interpret or change them.
+	RawCopy       bool
+	CopiedUntilUS int64 // see rrdb.Env
 }
 
 // Denial is replica.deny_client_request: which requests are refused, and whether by silence.
@@ -113,6 +121,13 @@ func Parse(envs map[string]string) Settings {
 	s.Deny = e.denial("replica.deny_client_request")
 	s.Compaction = e.compaction()
 	s.Archive = envs["backup.archive"]
+	s.CopiedUntilUS, _ = e.number(proto.EnvCopiedUntil, 0, math.MaxInt64)
+	if s.RawCopy = envs[proto.EnvCopyOf] != ""; s.RawCopy {
+		s.DefaultTTL, s.Rules = 0, nil
+	}
+	if s.Block = proto.ClientBlockOf(envs); s.Block.Lease != 0 {
+		s.Deny = Denial{Writes: true, Reads: s.Deny.Reads || s.Block.Reads}
+	}
 	return s
 }
 
