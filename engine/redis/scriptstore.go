@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/script"
 )
 
@@ -13,7 +14,7 @@ import (
 // Each script is a record under the hash key of ScriptsKey.
 const (
 	ScriptStore = "scriptstore"
-	ScriptsKey  = "\x00scripts"
+	ScriptsKey  = keystore.ScriptsKey
 )
 
 // The operations of ScriptStore. The first three compile a source and reply with its SHA-1.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/blocking"
@@ -30,6 +31,7 @@ type blocked struct {
 	blockingCommand
 	conn     *Conn
 	answer   func(text []byte)
+	layout   keystore.Layout // of the hash keys in waits
 	id       int64
 	started  int64
 	waited   bool // all keys were found empty once
@@ -72,7 +74,7 @@ func (c *Conn) block(command blockingCommand) verdict {
 	if len(command.keys) > maxBlockingKeys {
 		return verdict("ERR a blocking command may have " + strconv.Itoa(maxBlockingKeys) + " keys")
 	}
-	b := &blocked{blockingCommand: command, conn: c, id: rand.Int64() | 1, started: c.host.Now()}
+	b := &blocked{blockingCommand: command, conn: c, layout: c.db.layout, id: rand.Int64() | 1, started: c.host.Now()}
 	b.bySeq = map[int32]int{}
 	seen := map[string]bool{}
 	for _, key := range command.keys {
@@ -234,6 +236,10 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	}
 	if r.seen = view.Map; view.Map == nil || view.Gone != proto.ErrOK {
 		return false
+	}
+	if layout := keystore.LayoutNamed(view.Map.RedisLayout); layout != b.layout {
+		b.followLayout(layout)
+		return false // the request was built for the former layout
 	}
 	r.part = view.Map.Partition(proto.KeyHash(hash))
 	address := view.Map.Entries[r.part].Primary

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/routes"
 )
@@ -19,8 +20,9 @@ type Call struct {
 	Args []byte
 
 	table    *routes.Table
-	seen     *route.Map // the routing table used for sending
-	part     int32      // -1: determined by Hash
+	seen     *route.Map      // the routing table used for sending
+	layout   keystore.Layout // for which Hash and Args were built
+	part     int32           // -1: determined by Hash
 	answer   uint64
 	piece    int // index among the parts of the answer
 	write    bool
@@ -28,6 +30,7 @@ type Call struct {
 	key      uint64 // hash of its single key; 0: it may touch any key of its hash key
 	passed   bool   // a later write to its key was executed
 	alone    bool   // the connection processes no other command until it ends
+	followUp bool   // the request depends on the reply to an earlier one
 	attempts route.Attempts
 	until    int64
 	// turn converts a reply for the client; nil passes it on unchanged. If done is false, the call
@@ -47,6 +50,8 @@ const RequestTimeout = 5 * time.Second
 type calls struct {
 	conn *Conn
 	rand route.Rand
+	// layout is the layout for which the latest command was routed.
+	layout keystore.Layout
 
 	list []*Call // the calls in flight, by sequence number
 	next int     // index of the oldest call in flight
@@ -122,6 +127,7 @@ func (l *calls) start(call *Call) {
 	if call.table == nil {
 		call.table = l.conn.db.table
 	}
+	call.layout = l.conn.db.layout
 	call.until = l.conn.host.Now() + int64(RequestTimeout)
 	*l.busyWith(call)++
 	if !l.timed {
@@ -140,7 +146,7 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
-	view := call.table.View()
+	view, before := call.table.View(), call.seen
 	call.seen = view.Map
 	switch {
 	case view.Gone != proto.ErrOK:
@@ -148,6 +154,11 @@ func (l *calls) send(call *Call) {
 		return
 	case view.Map == nil:
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
+		return
+	case call.part >= 0 && call.followUp && before != nil && before.App != view.Map.App:
+		l.finish(call, []byte(tableReplaced)) // its position means nothing in the new table
+		return
+	case call.part < 0 && !l.followLayout(call, keystore.LayoutNamed(view.Map.RedisLayout)):
 		return
 	}
 	part := call.part
@@ -177,7 +188,10 @@ func (l *calls) overtake(call *Call) {
 		if earlier == call {
 			return
 		}
-		if earlier != nil && earlier.Hash == call.Hash && earlier.table == call.table && (earlier.key == call.key || earlier.key == 0 || call.key == 0) {
+		if earlier == nil || earlier.table != call.table {
+			continue
+		}
+		if (earlier.Hash == call.Hash || earlier.layout != call.layout) && (earlier.key == call.key || earlier.key == 0 || call.key == 0) {
 			earlier.passed = true
 		}
 	}
@@ -240,6 +254,7 @@ func (l *calls) abandon(call *Call) {
 
 // sendNext sends the next request of a call.
 func (l *calls) sendNext(call *Call) {
+	call.followUp = true
 	call.passed, call.until = false, l.conn.host.Now()+int64(RequestTimeout)
 	l.sendSoon(call)
 }

@@ -157,6 +157,12 @@ func (c *Conn) admit(cmd *command) verdict {
 		}
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
+	if c.db.layout != c.calls.layout { // commands are ordered by their hash keys
+		if !c.replies.idle() {
+			return postpone
+		}
+		c.calls.layout = c.db.layout
+	}
 	switch {
 	case cmd.queued:
 	case (cmd.Has(redis.Barrier) || cmd.blocks || cmd.onPoints) && !c.replies.idle(),
@@ -182,7 +188,7 @@ func (c *Conn) route(cmd *command) verdict {
 	case problem != "":
 		return verdict(problem)
 	case cmd.queued:
-		return c.transaction.place(cmd)
+		return c.transaction.place(cmd, c.db.layout)
 	case cmd.Route == redis.ToTable:
 		return proceed
 	case cmd.at.Spread && cmd.Split == redis.Whole:

@@ -17,14 +17,15 @@ func followScript(c *Conn, call *Call, unrouted bool) {
 		c.alone++
 	}
 	var denial []byte
+	layout := c.db.layout
 	call.turn = func(call *Call, reply []byte) ([]byte, bool) {
 		var req proto.RedisRequest
 		if reply[0] != '-' || req.DecodeArgs(call.Args) != nil {
 			return reply, true
 		}
 		switch key, ok := redis.ScriptKey(reply); {
-		case ok && unrouted:
-			unrouted, req.HashKey = false, c.db.layout.HashKey(key)
+		case ok && (unrouted || call.layout != layout):
+			unrouted, layout, req.HashKey = false, call.layout, call.layout.HashKey(key)
 			c.calls.rehash(call, req.HashKey)
 		case call.write && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
 			denial, req.Commands = bytes.Clone(reply), asReadOnly(req.Commands)

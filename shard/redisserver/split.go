@@ -28,9 +28,15 @@ func split(c *Conn, cmd *command) verdict {
 	if (len(cmd.words)-1)%cmd.Keys.Step != 0 {
 		return verdict(cmd.ArityError(cmd.words[0]))
 	}
+	startParts(c, cmd, c.replies.reserve())
+	return proceed
+}
+
+// startParts executes a command key by key, for a reply that is reserved.
+func startParts(c *Conn, cmd *command, number uint64) {
 	n := cmd.at.Keys
-	s := splitCommand{conn: c, cmd: cmd.Command, words: cmd.words}
-	s.number = c.replies.add(answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n)})
+	s := splitCommand{conn: c, cmd: cmd.Command, words: cmd.words, number: number}
+	*c.replies.at(number) = answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n)}
 	if cmd.write {
 		c.stores.addSpread(s.number)
 	}
@@ -38,12 +44,11 @@ func split(c *Conn, cmd *command) verdict {
 		for i := range n {
 			s.startPart(i)
 		}
-		return proceed
+		return
 	}
 	c.wide = &splitCommand{conn: c, cmd: cmd.Command, words: cloneWords(cmd.words), number: s.number}
 	c.alone++
 	c.wide.fillWindow()
-	return proceed
 }
 
 func (s *splitCommand) startPart(i int) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -16,7 +17,8 @@ import (
 type transaction struct {
 	commands []byte // for the primary
 	count    int
-	hash     []byte // hash key of all keys; nil: no key yet
+	hash     []byte          // hash key of all keys; nil: no key yet
+	layout   keystore.Layout // of hash
 	write    bool
 	pushes   bool // see redis.Announces
 	flushes  bool
@@ -55,7 +57,8 @@ func multi(c *Conn, _ *command) verdict {
 }
 
 // place refuses a command that needs another hash key than the earlier ones.
-func (t *transaction) place(cmd *command) verdict {
+func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
+	t.followLayout(layout)
 	if t.hash == nil && cmd.at.Keys > 0 {
 		t.hash = append([]byte{}, cmd.at.Hash...)
 	}
@@ -120,9 +123,10 @@ func (t *transaction) hold(reply []byte) []byte {
 
 func exec(c *Conn, _ *command) verdict {
 	t, watched := c.transaction, c.watched
-	switch {
-	case t == nil:
+	if t == nil {
 		return "ERR EXEC without MULTI"
+	}
+	switch t.followLayout(c.db.layout); {
 	case t.hash != nil:
 	case len(watched) > 0:
 		t.hash = c.db.layout.HashKey(watched[0].name)

@@ -81,7 +81,7 @@ var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
 		var room [20]byte
 		text := strconv.AppendInt(room[:0], n, 10)
 		hash := proto.KeyHash(text)
-		if k := &keys[bits.Reverse16(uint16(hash))>>(16-slotBits)]; k.text == nil {
+		if k := &keys[slotOfHash(hash)]; k.text == nil {
 			k.text, k.hash = append(make([]byte, 0, len(text)), text...), hash
 			left--
 		}
@@ -93,3 +93,6 @@ var slotKeys = sync.OnceValue(func() *[Slots]slotKey {
 func (w *Tx) HashKeyOf(key []byte) []byte {
 	return Layout{BySlot: w.Env.RedisSlots, Single: w.Env.RedisSingle}.HashKey(key)
 }
+
+// slotOfHash is the inverse of SlotHash.
+func slotOfHash(hash uint64) uint16 { return bits.Reverse16(uint16(hash)) >> (16 - slotBits) }

@@ -1,0 +1,103 @@
+package redisserver
+
+import (
+	"bytes"
+
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// The shell's set_layout replaces a table by one with other hash keys. A request that was built
+// before then is built again, or refused, before it is sent to the new table.
+
+const tableReplaced = "-TRYAGAIN the table was replaced while the command ran\r\n"
+
+// placeAll locates the keys of encoded commands that the connection has accepted before. It also
+// returns the last command.
+func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, last command) {
+	all.Hash = layout.HashKey(nil)
+	parser := resp.Parser{MaxBytes: len(commands)}
+	for len(commands) > 0 {
+		n, _, err := parser.Next(commands)
+		if err != nil || n == 0 || len(parser.Words) == 0 {
+			break
+		}
+		commands, last = commands[n:], command{Command: redis.Find(parser.Words[0]), words: parser.Words}
+		if last.Command == nil {
+			continue
+		}
+		last.at, _ = last.Place(layout, last.words)
+		if all.Keys == 0 && last.at.Keys > 0 {
+			all.Hash = bytes.Clone(last.at.Hash)
+		}
+		all.Keys += last.at.Keys
+		all.Spread = all.Spread || !last.at.Within(all.Hash)
+	}
+	return all, last
+}
+
+// followLayout adapts a call to the layout of its table. It returns false if the call has ended
+// instead.
+func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
+	c := l.conn
+	if call.layout == layout || c.db.index != nil { // geo tables have no layout
+		return true
+	}
+	call.layout = layout
+	if call.Code == proto.CodeGet {
+		_, name := redis.StringArg(call.Args)
+		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
+		l.rehash(call, layout.HashKey(name))
+		return true
+	}
+	var req proto.RedisRequest
+	if err := req.DecodeArgs(call.Args); err != nil {
+		l.finish(call, errorText(proto.ErrInvalidData))
+		return false
+	}
+	switch at, cmd := placeAll(layout, req.Commands); {
+	case !at.Spread:
+		req.HashKey = at.Hash
+		l.rehash(call, at.Hash)
+		call.Args = req.AppendArgs(nil)
+		return true
+	case req.Together || cmd.Split == redis.Whole:
+		l.finish(call, []byte("-"+redis.CrossSlot+"\r\n"))
+	case c.replies.size() > 1 || (len(cmd.words)-1)%cmd.Keys.Step != 0:
+		l.finish(call, []byte(tableReplaced)) // its parts could overtake other commands
+	default:
+		number := call.answer
+		cmd.words, cmd.write = cloneWords(cmd.words), cmd.Write
+		*l.busyWith(call)--
+		l.end(call)
+		c.db.layout = layout
+		startParts(c, &cmd, number)
+	}
+	return false
+}
+
+// followLayout adapts the queued commands to the layout of their table. The transaction aborts if
+// their keys can no longer be used together.
+func (t *transaction) followLayout(layout keystore.Layout) {
+	if t.layout == layout {
+		return
+	}
+	at, _ := placeAll(layout, t.commands)
+	t.layout, t.hash, t.bad = layout, nil, t.bad || at.Spread
+	if at.Keys > 0 {
+		t.hash = append([]byte{}, at.Hash...)
+	}
+}
+
+// followLayout adapts the keys of a blocked command to the layout of their table.
+func (b *blocked) followLayout(layout keystore.Layout) {
+	b.layout = layout
+	for i := range b.waits {
+		w := &b.waits[i]
+		if w.hash = layout.HashKey(w.key); !b.joint && !bytes.Equal(w.hash, b.waits[0].hash) {
+			b.opening = nil // the keys are tried one by one
+		}
+	}
+}
