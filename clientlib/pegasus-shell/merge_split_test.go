@@ -65,16 +65,15 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name       string
-		code       proto.Code // of the request that is held
-		skip       int        // requests with that code that pass first
+		step       proto.ReplaceStep // that is held; none: the second query of the table
 		split      string
 		writable   bool // at that step
 		partitions int  // in the end
 	}{
-		{"during the copy", proto.CodeCMQueryPartitionConfigByIndex, 1, "--wait", true, 1},
-		{"before writes are blocked", proto.CodeCMUpdateAppEnv, 0, "--wait", true, 1},
-		{"still running at the rename", proto.CodeCMRenameApp, 0, "", false, 1},
-		{"twice", proto.CodeCMUpdateAppEnv, 0, "--to 8 --wait", true, 8},
+		{"during the copy", "", "--wait", true, 1},
+		{"before writes are blocked", proto.ReplaceBlock, "--wait", true, 1},
+		{"still running at the exchange", proto.ReplaceExchange, "", false, 1},
+		{"twice", proto.ReplaceBlock, "--to 8 --wait", true, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -89,11 +88,15 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 				}
 			}
 			write(0, "before")
+			queries := 0
 			proxy, held, release := holdRequest(t, w.cluster.Metas()[0], func(request []byte) bool {
-				if bytes.Contains(request, []byte(c.code.String())) && !bytes.Contains(request, []byte("temp_merging")) {
-					c.skip--
+				if c.step != "" {
+					return isStep(request, c.step)
 				}
-				return c.skip < 0
+				if bytes.Contains(request, []byte(proto.CodeCMQueryPartitionConfigByIndex.String())) && bytes.Contains(request, []byte("\x04temp")) {
+					queries++
+				}
+				return queries == 2
 			})
 			var out string
 			var err error
@@ -122,7 +125,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			if n := openTemp(t, w, testcluster.Timeout).Partitions(); n != c.partitions {
 				t.Errorf("%d partitions, want %d", n, c.partitions)
 			}
-			if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merg") || strings.Contains(out, "deny") {
+			if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merg") || strings.Contains(out, proto.EnvBlock) {
 				t.Errorf("left behind:\n%s", out)
 			}
 		})

@@ -294,7 +294,7 @@ func TestMerge(t *testing.T) {
 	if err := cmd.Wait(); err == nil {
 		t.Error("an interrupted merge succeeded")
 	}
-	if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merging") || strings.Contains(out, "deny") {
+	if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merging") || strings.Contains(out, "replacement.") {
 		t.Errorf("left behind:\n%s", out)
 	}
 	table := openTemp(t, w, 2*time.Second)

@@ -159,7 +159,7 @@ func interpretations(cmd *cobra.Command, typed []string) []interpretation {
 	}
 	own := false
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		own = own || !slices.Contains([]string{"help", "json", "output", cli.FlagTable, datacmd.FlagRaw, datacmd.FlagStdin, datacmd.FlagTTL}, f.Name)
+		own = own || !slices.Contains([]string{"help", "json", "output", cli.FlagTable, datacmd.FlagRaw, datacmd.FlagRedis, datacmd.FlagStdin, datacmd.FlagTTL}, f.Name)
 	})
 	if own { // a typo could turn one of the command's own options into a key
 		return append(list, interpretation{letters: true})

@@ -50,6 +50,7 @@ var examples = map[string]string{
 	"get_atomic_idempotent":     "get_atomic_idempotent t1",
 	"get_replica_count":         "get_replica_count t1",
 	"ls":                        "ls",
+	"set_layout":                "set_layout orders slots --yes",
 	"merge":                     "merge orders --to 2 --yes",
 	"pause_split":               "pause_split stat",
 	"query_manual_compact":      "query_manual_compact t1",

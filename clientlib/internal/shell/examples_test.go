@@ -15,6 +15,7 @@ import (
 var refusedExamples = map[string]string{
 	"balance":               "ERR_APP_NOT_EXIST", // where a primary is differs from run to run
 	"disk_migrate":          "replica(9.0) not found",
+	"set_layout":            `there is no table "orders"`,
 	"merge":                 `there is no table "orders"`, // a merge takes seconds
 	"meta_add":              "start the new member first",
 	"meta_remove":           "is not a member",

@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/clientlib/rediskey"
 	"pegasus/netcore/disk/atomicfile"
 )
 
@@ -26,6 +27,7 @@ type changeLine struct {
 	Value     *string    `json:"value,omitempty"`
 	Deleted   bool       `json:"deleted,omitempty"`
 	Expires   *time.Time `json:"expires,omitempty"`
+	redisFields
 }
 
 func ChangesCommand(s *cli.Shell) *cobra.Command {
@@ -53,6 +55,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
+		view := changeViewOf(c, t, &part)
 		feed, err := t.ChangesOpt(c.Ctx, token, &part)
 		if errors.Is(err, clientlib.ErrArgument) {
 			return cli.UsageError{Err: err}
@@ -74,7 +77,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			return err
 		}
 		saved := time.Now()
-		for n := 0; count == 0 || n < count; n++ {
+		for n := 0; count == 0 || n < count; {
 			change, err := feed.Next(c.Ctx)
 			if c.Ctx.Err() != nil {
 				return save() // an interrupt is the normal way to stop
@@ -82,8 +85,11 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if err != nil {
 				return errors.Join(explainLostToken(err, tokenFile), save())
 			}
-			if err := printChange(c, change); err != nil {
-				return err
+			if key, shown := view.ofChange(change); shown {
+				if err := printChange(c, change, key); err != nil {
+					return err
+				}
+				n++
 			}
 			if time.Since(saved) > time.Second {
 				if err := save(); err != nil {
@@ -100,6 +106,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 	cmd.Flags().StringVar(&prefix, "hash_key_prefix", "", "only the changes of hash keys with this prefix")
 	cmd.Flags().IntVar(&part.Consumers, "consumers", 1, "divide the partitions among this many consumers")
 	cmd.Flags().IntVar(&part.Consumer, "consumer", 0, "read the partitions of this consumer, counted from 0")
+	redisFlag(cmd, "leave out internal records, and match --hash_key and --hash_key_prefix against Redis keys")
 	return cli.Note(cmd, cli.NotePlain)
 }
 
@@ -125,10 +132,10 @@ func explainLostToken(err error, tokenFile string) error {
 	return err
 }
 
-func printChange(c *cli.Call, change *clientlib.Change) error {
+func printChange(c *cli.Call, change *clientlib.Change, key rediskey.Record) error {
 	line := changeLine{
 		Time: change.Time, Partition: change.Partition, Decree: change.Decree, HashKey: c.Shown(cli.HashKey, change.HashKey),
-		SortKey: c.Shown(cli.SortKey, change.SortKey), Deleted: change.Deleted,
+		SortKey: c.Shown(cli.SortKey, change.SortKey), Deleted: change.Deleted, redisFields: redisFieldsOf(c, key),
 	}
 	if !change.Deleted {
 		v := c.Shown(cli.Value, change.Value)

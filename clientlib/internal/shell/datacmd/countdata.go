@@ -31,7 +31,7 @@ func CountDataCommand(s *cli.Shell) *cobra.Command {
 	var k countFlags
 	cmd := s.Command(cli.GroupWhole, "count_data", "count the records of a table; an estimate unless --precise is given",
 		func(c *cli.Call, _ []string) error {
-			needsRows := k.distinct || k.sizes || k.top > 0
+			needsRows := k.distinct || k.sizes || k.top > 0 || wantsRedis(c)
 			filtered := w.Hash.kind != "" || w.Sort.kind != "" || w.Value.kind != ""
 			if !k.precise && !needsRows && !filtered {
 				return estimate(c, w.Partition)
@@ -44,6 +44,7 @@ func CountDataCommand(s *cli.Shell) *cobra.Command {
 	f.BoolVarP(&k.sizes, "stat_size", "a", false, "show the sizes of keys and values")
 	f.IntVarP(&k.top, "top_count", "n", 0, "show this many of the largest records")
 	f.Int64VarP(&k.runSeconds, "run_seconds", "r", 0, "stop after this many seconds, 0 for no limit")
+	redisFlag(cmd, "count Redis keys too")
 	w.batchFlag(cmd)
 	w.Add(cmd)
 	return cmd
@@ -125,6 +126,7 @@ type tallyRows struct {
 	hash, sort     sizeStat
 	value, row     sizeStat
 	top            []large
+	redis          keyCounter
 }
 
 // sizeStat are the sizes of one part of records.
@@ -172,7 +174,7 @@ func countData(c *cli.Call, w *WholeFlags, k *countFlags, needsRows bool) error 
 		return err
 	}
 	defer release()
-	r.NoValue = !k.sizes && k.top == 0
+	r.NoValue = !k.sizes && k.top == 0 && !wantsRedis(c)
 	ctx := c.Ctx
 	if k.runSeconds > 0 {
 		var cancel context.CancelFunc
@@ -197,6 +199,9 @@ func countData(c *cli.Call, w *WholeFlags, k *countFlags, needsRows bool) error 
 	} else {
 		err = sweep.Table(ctx, t, r, parts, w.Parallel, func(part int, rows []*clientlib.Record) error {
 			found[part].take(c, rows, k)
+			if wantsRedis(c) {
+				found[part].redis.take(t.RedisLayout(), rows)
+			}
 			found[part].rows += int64(len(rows))
 			bar.Items(len(rows))
 			return nil
@@ -229,6 +234,7 @@ func printCount(c *cli.Call, parts []int, found []tallyRows, complete []bool, k 
 		whole = whole && complete[p]
 		sum.rows += f.rows
 		sum.hashKeys += f.hashKeys
+		sum.redis.keys += f.redis.keys
 		sum.hash.merge(f.hash)
 		sum.sort.merge(f.sort)
 		sum.value.merge(f.value)
@@ -238,6 +244,9 @@ func printCount(c *cli.Call, parts []int, found []tallyRows, complete []bool, k 
 	s := d.Fields("summary").Set("count", sum.rows)
 	if k.distinct {
 		s.Set("hash_key_count", sum.hashKeys)
+	}
+	if wantsRedis(c) {
+		s.Set("redis_key_count", sum.redis.keys)
 	}
 	s.Set("complete", whole).Set("seconds", took.Seconds())
 	if k.sizes {

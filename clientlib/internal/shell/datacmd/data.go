@@ -35,6 +35,10 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 	for _, cmd := range []*cobra.Command{set, multiSet} {
 		cmd.Flags().String(FlagTTL, "", "time to live, in seconds or with a unit such as 30m")
 	}
+	del := s.Command(cli.GroupData, "del <hash_key> <sort_key>", "delete a record", del)
+	for _, cmd := range []*cobra.Command{get, set, del} {
+		redisFlag(cmd, "take a Redis key and a hash field, or \"\" for the key itself")
+	}
 	usual := set.Args
 	set.Args = func(cmd *cobra.Command, args []string) error {
 		if piped, _ := cmd.Flags().GetBool(FlagStdin); piped { // false for a flag that is not there
@@ -44,7 +48,7 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 	}
 	return []*cobra.Command{
 		cli.Note(get, cli.NoteNoDash), cli.Note(set, cli.NoteNoDash, cli.NoteWrites),
-		cli.Note(s.Command(cli.GroupData, "del <hash_key> <sort_key>", "delete a record", del), cli.NoteNoDash, cli.NoteWrites),
+		cli.Note(del, cli.NoteNoDash, cli.NoteWrites),
 		cli.Note(s.Command(cli.GroupData, "exist <hash_key> <sort_key>", "check whether a record exists; exit code 3 if not", exist), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "ttl <hash_key> <sort_key>", "show the remaining time to live of a record", ttl), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "expire <hash_key> <sort_key> <ttl>", "give a record a new time to live, in seconds or such as 30m; 0 removes it", expire), cli.NoteNoDash, cli.NoteWrites),
@@ -72,7 +76,7 @@ func get(c *cli.Call, args []string) error {
 		return err
 	}
 	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		v, err := t.Get(ctx, h, k)
+		v, err := getValue(ctx, c, t, h, k)
 		if err != nil {
 			return err
 		}
@@ -122,7 +126,12 @@ func set(c *cli.Call, args []string) error {
 		}
 	}
 	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		if err := t.SetTTL(ctx, b[0], b[1], b[2], ttl); err != nil {
+		if wantsRedis(c) {
+			err = setRedis(ctx, t, b[0], b[1], b[2], ttl)
+		} else if err = t.SetTTL(ctx, b[0], b[1], b[2], ttl); err == nil {
+			noteRawWrite(c, t, b[0], b[1])
+		}
+		if err != nil {
 			return err
 		}
 		return c.Done("OK")
@@ -177,7 +186,12 @@ func del(c *cli.Call, args []string) error {
 		return err
 	}
 	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		if err := t.Del(ctx, h, k); err != nil {
+		if wantsRedis(c) {
+			err = onRedisKey(ctx, t, "DEL", "HDEL", h, k)
+		} else if err = t.Del(ctx, h, k); err == nil {
+			noteRawWrite(c, t, h, k)
+		}
+		if err != nil {
 			return err
 		}
 		return c.Done("OK")

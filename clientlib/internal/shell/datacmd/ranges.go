@@ -247,7 +247,8 @@ func hashScanCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			defer done()
-			p := rows(c, &show)
+			p := rows(c, &show, viewOf(c, t, &req.Request))
+			p.view.narrow(c, &req)
 			return errors.Join(req.run(c.Ctx, t, p.print), p.end())
 		})
 	r.flags(cmd)
@@ -271,6 +272,7 @@ func (r *rowFlags) flags(cmd *cobra.Command) {
 	f.Int64VarP(&r.timeoutMS, "timeout_ms", "t", 0, "timeout of one request, 0 for that of the session")
 	f.BoolVarP(&r.detailed, "detailed", "d", false, "show partition, TTL and sizes too")
 	f.BoolVarP(&r.noValue, "no_value", "i", false, "keys only")
+	viewFlags(cmd)
 }
 
 func (r *rowFlags) request(req *sweep.Request) {
@@ -284,13 +286,14 @@ func (r *rowFlags) request(req *sweep.Request) {
 type rowPrinter struct {
 	c     *cli.Call
 	show  *rowFlags
+	view  *redisView
 	out   *bufio.Writer
 	lines report.Printer
 	n     int
 }
 
-func rows(c *cli.Call, show *rowFlags) *rowPrinter {
-	p := &rowPrinter{c: c, show: show, out: bufio.NewWriter(c.Out.W)}
+func rows(c *cli.Call, show *rowFlags, view *redisView) *rowPrinter {
+	p := &rowPrinter{c: c, show: show, view: view, out: bufio.NewWriter(c.Out.W)}
 	p.lines = report.Printer{W: p.out, JSON: c.Out.JSON}
 	return p
 }
@@ -300,6 +303,9 @@ func (p *rowPrinter) print(rows []*clientlib.Record) error {
 	for i := range rows {
 		if p.show.max > 0 && p.n >= p.show.max {
 			return sweep.ErrStop
+		}
+		if !p.view.shows(rows[i]) {
+			continue
 		}
 		p.n++
 		if err := p.one(rows[i]); err != nil {
@@ -317,6 +323,10 @@ func (p *rowPrinter) one(r *clientlib.Record) error {
 		text += " => " + c.Quoted(cli.Value, r.Value)
 		fields = append(fields, "value", c.Shown(cli.Value, r.Value))
 	}
+	var redisFields []any
+	if p.view.annotates {
+		text, redisFields = p.view.describe(c, r, p.show.noValue)
+	}
 	if p.show.detailed {
 		var left any
 		about := "no ttl"
@@ -326,7 +336,7 @@ func (p *rowPrinter) one(r *clientlib.Record) error {
 		text += fmt.Sprintf("  (%s, %d + %d + %d bytes)", about, len(r.HashKey), len(r.SortKey), len(r.Value))
 		fields = append(fields, "ttl_seconds", left)
 	}
-	return p.lines.Object(text, fields...)
+	return p.lines.Object(text, append(fields, redisFields...)...)
 }
 
 // end says how many records there were.

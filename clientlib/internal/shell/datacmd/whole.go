@@ -140,9 +140,9 @@ func FullScanCommand(s *cli.Shell) *cobra.Command {
 		}
 		defer done()
 		show.request(&r)
+		p := rows(c, &show, viewOf(c, t, &r))
 		bar := Bar(c, "scanning", parts, &r, true)
 		defer bar.Stop()
-		p := rows(c, &show)
 		var mu sync.Mutex
 		err = sweep.Table(c.Ctx, t, r, parts, w.Parallel, func(_ int, rows []*clientlib.Record) error {
 			bar.Items(len(rows))

@@ -1,2 +1,3 @@
-// Package tablecmd has the shell commands for tables: creation, settings, splits and merges.
+// Package tablecmd has the shell commands for tables: creation, settings, splits, merges and
+// layout changes.
 package tablecmd

@@ -27,7 +27,7 @@ func TestMergeProbeChangesNoRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = client.Close() }()
-	m := merge{Call: &cli.Call{Ctx: t.Context()}}
+	m := stepwiseMerge{replacement: &replacement{copier: copier{Call: &cli.Call{Ctx: t.Context()}}}}
 	if m.from, err = client.OpenTable(m.Ctx, cluster.Table); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func SplitCommands(s *cli.Shell) []*cobra.Command {
 		splitCommand(s), splitStatusCommand(s),
 		controlSplitCommand(s, "pause_split", "pause the split of a table, or of one partition", "paused", proto.SplitControlPause),
 		controlSplitCommand(s, "restart_split", "resume a paused split", "restarted", proto.SplitControlRestart),
-		cancelSplitCommand(s), mergeCommand(s),
+		cancelSplitCommand(s), mergeCommand(s), setLayoutCommand(s),
 	}
 }
 

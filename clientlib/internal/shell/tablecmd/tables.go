@@ -94,7 +94,8 @@ func list(c *cli.Call, ctx context.Context, a admin.Admin, tables []proto.AppInf
 	}
 	sum := clustercmd.Health{}
 	if detailed {
-		t := d.Table("healthy_info", "app_id", "app_name", "partition_count", "fully_healthy", "unhealthy", "write_unhealthy", "read_unhealthy")
+		t := d.Table("healthy_info", "app_id", "app_name", "partition_count", "fully_healthy", "unhealthy", "write_unhealthy", "read_unhealthy",
+			"redis_layout")
 		for i := range tables {
 			k := &tables[i]
 			if k.Status != proto.AppAvailable {
@@ -106,7 +107,7 @@ func list(c *cli.Call, ctx context.Context, a admin.Admin, tables []proto.AppInf
 			}
 			h := clustercmd.HealthOf(cfg)
 			sum.Add(h)
-			t.Row(k.AppID, k.AppName, k.PartitionCount, h.Full, h.Unhealthy, h.Write, h.Read)
+			t.Row(k.AppID, k.AppName, k.PartitionCount, h.Full, h.Unhealthy, h.Write, h.Read, cmp.Or(k.RedisLayout(), noLayout))
 		}
 	}
 	f := d.Fields("summary").Set("total_app_count", len(tables)).Set("available_app_count", available)
@@ -143,7 +144,7 @@ func app(c *cli.Call, ctx context.Context, table string, cfg *proto.QueryCfgResp
 	}
 	var d report.Doc
 	d.Fields("general").Set("app_name", table).Set("app_id", cfg.AppID).Set("partition_count", cfg.PartitionCount).
-		Set("max_replica_count", replicas)
+		Set("max_replica_count", replicas).Set("redis_layout", cmp.Or(cfg.RedisLayout(), noLayout))
 	if detailed {
 		t := d.Table("replicas", "pidx", "ballot", "replica_count", "primary", "secondaries")
 		for i := range cfg.Partitions {
