@@ -23,22 +23,22 @@ func init() {
 
 func dump(c *call) {
 	e := rdb.Encoder{Body: new(bytes.Buffer), Newest: rdb.Newest}
-	for at, last := (keystore.Position{}), false; !last; {
-		p, next, err := c.Read(c.words[1], at)
-		switch {
-		case err != nil:
-			c.fail("ERR " + err.Error())
-			return
-		case p.Kind == keystore.KindNone:
-			c.Out.Null()
-			return
-		}
-		_ = e.Add(&p) // a bytes.Buffer does not fail
-		if e.Size() > keystore.MaxReply {
-			c.Stop(keystore.ErrReplyTooLarge)
-			return
-		}
-		at, last = next, p.Last
+	exists := false
+	err := c.ReadAll(c.words[1], func(p *keystore.Piece) bool {
+		_ = e.Add(p) // a bytes.Buffer does not fail
+		exists = p.Kind != keystore.KindNone
+		return e.Size() <= keystore.MaxReply
+	})
+	switch {
+	case err != nil:
+		c.fail("ERR " + err.Error())
+		return
+	case !exists:
+		c.Out.Null()
+		return
+	case e.Size() > keystore.MaxReply:
+		c.Stop(keystore.ErrReplyTooLarge)
+		return
 	}
 	v, err := e.Value()
 	if err != nil {

@@ -66,6 +66,17 @@ func TestRestoreReproducesADumpedKey(t *testing.T) {
 	}
 }
 
+func TestDumpIsNotLimitedByItsReadAhead(t *testing.T) {
+	b, element := newClockedBench(t), strings.Repeat("v", keystore.PieceBytes/2)
+	const count = 200
+	for range count {
+		b.command("rpush", "k", element)
+	}
+	if size := len(b.dump(t, "k")); size < count*len(element) {
+		t.Errorf("%d bytes", size)
+	}
+}
+
 func TestDumpHasTheOldestVersionThatHoldsTheValue(t *testing.T) {
 	b := newClockedBench(t)
 	for _, step := range []struct {
