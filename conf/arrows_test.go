@@ -145,6 +145,7 @@ var arrows = map[string][]string{
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
+		"engine/redis", "engine/redis/keystore", "shard/internal/reaper", "shard/internal/readlane", "netcore/clusterversion", "netcore/resp",
 	},
 
 	"metasvc":                       {"metasvc/...", "netcore/..."},
