@@ -58,7 +58,7 @@ func leaves(reply string) (all []string) {
 
 // contents describes all keys of a database. Expiries are in whole seconds, as tables store them,
 // if the Redis version reports them.
-func (s side) contents(db int, moments, fields bool) map[string]string {
+func (s side) contents(db any, moments, fields bool) map[string]string {
 	s.t.Helper()
 	s.must("SELECT", db)
 	seconds := func(reply string) string {

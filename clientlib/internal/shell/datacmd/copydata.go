@@ -2,16 +2,14 @@ package datacmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/shell/cli"
-	"pegasus/clientlib/internal/shell/sweep"
+	"pegasus/clientlib/internal/wholekey"
 )
 
 // CopyFlags are the options of copy_data beyond those of all whole-table commands.
@@ -20,12 +18,15 @@ type CopyFlags struct {
 	concurrency                              int
 	batch                                    int
 	noTTL, noOverwrite, noValue, useMultiSet bool
+	raw                                      bool
+	// onConflict, if set, handles a record that the target refuses because of a Redis key.
+	onConflict func(*clientlib.Record) error
 }
 
 func CopyDataCommand(s *cli.Shell) *cobra.Command {
 	var w WholeFlags
 	var k CopyFlags
-	cmd := s.Command(cli.GroupWhole, "copy_data", "copy the records of the current table to another table, in this or another cluster",
+	cmd := s.Command(cli.GroupWhole, "copy_data", "copy the records and Redis keys of the current table to another table, in this or another cluster",
 		func(c *cli.Call, _ []string) error {
 			if k.useMultiSet && k.noOverwrite {
 				return cli.Usagef("--no_overwrite and --use_multi_set cannot be combined")
@@ -41,9 +42,10 @@ func CopyDataCommand(s *cli.Shell) *cobra.Command {
 	f.IntVarP(&k.concurrency, "max_multi_set_concurrency", "m", Writers, "concurrent writes per partition")
 	f.IntVarP(&k.batch, "scan_option_batch_size", "o", 500, "records per request")
 	f.BoolVarP(&k.noTTL, "no_ttl", "e", false, "drop the TTL of the copies")
-	f.BoolVarP(&k.noOverwrite, "no_overwrite", "n", false, "skip records that already exist in the target")
+	f.BoolVarP(&k.noOverwrite, "no_overwrite", "n", false, "skip records and Redis keys that already exist in the target")
 	f.BoolVarP(&k.noValue, "no_value", "i", false, "copy keys only, with empty values")
 	f.BoolVarP(&k.useMultiSet, "use_multi_set", "u", false, "write records of the same hash key together")
+	f.BoolVar(&k.raw, "raw", false, "copy record by record, even if that tears or hides Redis keys")
 	w.batchFlag(cmd)
 	w.Add(cmd)
 	cli.Needs(cmd, "target_app_name")
@@ -84,27 +86,22 @@ func copyData(c *cli.Call, w *WholeFlags, k *CopyFlags) error {
 	if c.Cmd.Flags().Changed("scan_option_batch_size") {
 		r.Batch = k.batch
 	}
-	var copied, skipped atomic.Int64
+	source := keySource{from, r, parts, w.Parallel}
+	if !k.raw && (k.noValue || source.splitsKeys()) {
+		if err := source.refuseCollections(c, "--no_value and filters on sort keys or values"); err != nil {
+			return err
+		}
+	}
 	into := to.ID()
-	bar := Bar(c, "copying", parts, &r, false)
-	err = sweep.Table(c.Ctx, from, r, parts, w.Parallel, func(_ int, rows []*clientlib.Record) error {
-		err := InFlight(c, k.concurrency, func(start func(func(context.Context) error) error) error {
-			return CopyRows(to, k, rows, &copied, &skipped, start)
-		})
-		bar.Items(len(rows))
-		return err
-	}, func(int) { bar.Part() })
-	bar.Stop()
+	job := &tableCopy{call: c, flags: *k, source: source, target: wholekey.Target{Table: to}, bar: Bar(c, "copying", parts, &r, false)}
+	err = job.run()
+	job.bar.Stop()
 	if err == nil {
 		if to, err = client.OpenTable(c.Ctx, k.Table); err == nil && to.ID() != into {
 			err = fmt.Errorf("some records are in another table than table %d, which had the name %s at first: %w", into, k.Table, clientlib.ErrTableReplaced)
 		}
 	}
-	text := fmt.Sprintf("copied %d records in %v", copied.Load(), bar.Elapsed().Round(time.Millisecond))
-	if k.noOverwrite {
-		text += fmt.Sprintf(", %d already existed", skipped.Load())
-	}
-	return errors.Join(c.Out.Object(text, "copied", copied.Load(), "existed", skipped.Load(), "seconds", bar.Elapsed().Seconds()), err)
+	return job.report(err)
 }
 
 // CopyRows starts the writes of a batch. The copies get the same absolute expiry. Records that had
@@ -124,18 +121,36 @@ func CopyRows(to *clientlib.Table, k *CopyFlags, rows []*clientlib.Record, copie
 					n++
 				}
 				if k.noTTL || run[0].TTL != 0 {
-					done, err := copyRun(ctx, to, k, run[:n])
-					if err != nil {
+					if err := copyCounted(ctx, to, k, run[:n], copied, skipped); err != nil {
 						return err
 					}
-					copied.Add(int64(done))
-					skipped.Add(int64(n - done))
 				}
 				run = run[n:]
 			}
 			return nil
 		})
 	})
+}
+
+// copyCounted is copyRun, with the counters and with onConflict.
+func copyCounted(ctx context.Context, to *clientlib.Table, k *CopyFlags, run []*clientlib.Record, copied, skipped *atomic.Int64) error {
+	done, err := copyRun(ctx, to, k, run)
+	switch {
+	case err == nil:
+		copied.Add(int64(done))
+		skipped.Add(int64(len(run) - done))
+		return nil
+	case k.onConflict == nil || !isRedisConflict(err):
+		return err
+	case len(run) == 1:
+		return k.onConflict(run[0])
+	}
+	for i := range run {
+		if err := copyCounted(ctx, to, k, run[i:i+1], copied, skipped); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyRun writes records with one expiry, and returns how many.

@@ -160,7 +160,7 @@ const deleteBatch = 100
 func rangeDelCommand(s *cli.Shell) *cobra.Command {
 	var r span
 	var log string
-	var silent bool
+	var silent, raw bool
 	cmd := s.Command(cli.GroupData, "multi_del_range <hash_key> <start_sort_key> <stop_sort_key>", "delete a range of records of a hash key",
 		func(c *cli.Call, args []string) (failed error) {
 			req, err := runHashScan(c, args, &r)
@@ -168,6 +168,12 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			req.NoValue = true
+			remove := deleteRange
+			if !raw {
+				if remove, err = rangeDeletion(c, &req); err != nil {
+					return err
+				}
+			}
 			if err := c.Confirm(fmt.Sprintf("Records of hash key %s will be deleted.", args[0])); err != nil {
 				return err
 			}
@@ -180,7 +186,7 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 				defer func() { failed = errors.Join(failed, file.Close()) }()
 				out = bufio.NewWriter(file)
 			}
-			n, err := deleteRange(c, req, func(removed []byte) error {
+			n, err := remove(c, req, func(removed []byte) error {
 				if silent || c.Out.JSON && log == "" {
 					return nil
 				}
@@ -196,6 +202,7 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 	r.sort.add(cmd, "sort_key", "s", "y", true)
 	f := cmd.Flags()
 	f.StringVarP(&log, "output", "o", "", "write the deleted sort keys to this file")
+	f.BoolVar(&raw, "raw", false, rawDeletion)
 	f.BoolVarP(&silent, "silent", "i", false, "do not print the deleted sort keys")
 	f.Bool("yes", false, "do not ask for confirmation")
 	return cli.Note(cmd, cli.NoteDanger, cli.NoteLog, cli.NoteNoDash)

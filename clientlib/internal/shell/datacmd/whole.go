@@ -159,7 +159,7 @@ func FullScanCommand(s *cli.Shell) *cobra.Command {
 
 func ClearDataCommand(s *cli.Shell) *cobra.Command {
 	var w WholeFlags
-	var force bool
+	var force, raw bool
 	cmd := s.Command(cli.GroupWhole, "clear_data", "delete the records of a table", func(c *cli.Call, _ []string) error {
 		t, r, parts, done, err := w.begin(c)
 		if err != nil {
@@ -172,21 +172,32 @@ func ClearDataCommand(s *cli.Shell) *cobra.Command {
 		if !r.Unfiltered() {
 			what = "All matching records"
 		}
+		source, byKey := keySource{t, r, parts, w.Parallel}, false
+		if !raw {
+			if byKey, err = source.needsDeletionByKey(c); err != nil {
+				return err
+			}
+		}
 		if err := c.Confirm(fmt.Sprintf("%s in %d partitions of table %s of cluster %s will be deleted.", what, len(parts), t.Name(), c.ClusterName())); err != nil {
 			return err
 		}
 		bar := Bar(c, "clearing", parts, &r, false)
-		err = sweep.Table(c.Ctx, t, r, parts, w.Parallel, func(_ int, rows []*clientlib.Record) error {
-			if err := removeAll(c, t, rows); err != nil {
-				return err
-			}
-			bar.Items(len(rows))
-			return nil
-		}, func(int) { bar.Part() })
+		if byKey {
+			err = source.deleteKeys(c, bar)
+		} else {
+			err = sweep.Table(c.Ctx, t, r, parts, w.Parallel, func(_ int, rows []*clientlib.Record) error {
+				if err := removeAll(c, t, rows); err != nil {
+					return err
+				}
+				bar.Items(len(rows))
+				return nil
+			}, func(int) { bar.Part() })
+		}
 		bar.Stop()
 		return errors.Join(c.Out.Object(fmt.Sprintf("deleted %d records in %v", bar.Count(), bar.Elapsed().Round(time.Millisecond)),
 			"removed", bar.Count(), "seconds", bar.Elapsed().Seconds()), err)
 	})
+	cmd.Flags().BoolVar(&raw, "raw", false, rawDeletion)
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
 	cmd.Flags().Bool("yes", false, "do not ask for confirmation")
 	w.batchFlag(cmd)

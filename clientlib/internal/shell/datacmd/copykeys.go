@@ -1,0 +1,247 @@
+package datacmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"pegasus/clientlib"
+	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/clientlib/internal/shell/progress"
+	"pegasus/clientlib/internal/shell/sweep"
+	"pegasus/clientlib/internal/wholekey"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+)
+
+// tableCopy is one run of copy_data.
+type tableCopy struct {
+	call   *cli.Call
+	flags  CopyFlags
+	source keySource
+	target wholekey.Target
+	bar    *progress.Bar
+
+	records, keys, scripts atomic.Int64 // written
+	existed, leftOut       atomic.Int64 // records and keys
+
+	noted sync.Once
+	mu    sync.Mutex // of the error output
+}
+
+func (j *tableCopy) run() error {
+	s := &j.source
+	if j.flags.raw {
+		return sweep.Table(j.call.Ctx, s.table, s.request, s.parts, s.parallel, func(_ int, rows []*clientlib.Record) error {
+			return j.copyRecords(&j.flags, rows)
+		}, func(int) { j.bar.Part() })
+	}
+	scan, err := s.scan(j.call.Ctx)
+	if err != nil {
+		return err
+	}
+	return s.eachPartition(j.call.Ctx, func(ctx context.Context, part int) error {
+		p := partitionCopy{tableCopy: j, ctx: ctx}
+		err := p.run(scan, part)
+		if err == nil {
+			j.bar.Part()
+		}
+		return err
+	})
+}
+
+func (j *tableCopy) copyRecords(flags *CopyFlags, rows []*clientlib.Record) error {
+	defer j.bar.Items(len(rows))
+	for i := 0; flags.noTTL && i < len(rows); i++ {
+		rows[i].Expires = time.Time{}
+	}
+	return InFlight(j.call, flags.concurrency, func(start func(func(context.Context) error) error) error {
+		return CopyRows(j.target.Table, flags, rows, &j.records, &j.existed, start)
+	})
+}
+
+func (j *tableCopy) notice(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.call.Opt.ErrTerminal {
+		format = "\r\x1b[K" + format
+	}
+	fmt.Fprintf(j.call.Opt.Err, format+"\n", args...)
+}
+
+// maxNamed is the number of records and keys that are named when they are left out.
+const maxNamed = 100
+
+func (j *tableCopy) leaveOut(subject, why string) error {
+	if j.leftOut.Add(1) <= maxNamed {
+		j.notice("left out: %s: %s", subject, why)
+	}
+	return nil
+}
+
+func (j *tableCopy) leaveOutRecord(r *clientlib.Record, why string) error {
+	return j.leaveOut(fmt.Sprintf("record %.200q : %.200q", r.HashKey, r.SortKey), why)
+}
+
+func (j *tableCopy) leaveOutKey(name []byte, why string) error {
+	return j.leaveOut(fmt.Sprintf("key %.200q", name), why)
+}
+
+// method returns the target's method, and tells the user once if it is not atomic.
+func (j *tableCopy) method(ctx context.Context) (wholekey.Method, error) {
+	m, err := j.target.Method(ctx)
+	if err == nil && m != wholekey.Atomic {
+		j.noted.Do(func() {
+			if m == wholekey.Commands {
+				j.notice("note: %s", wholekey.NotAtomic)
+			} else {
+				j.notice("note: %v, so they are copied record by record, and merge with existing ones", wholekey.ErrNoRedis)
+			}
+		})
+	}
+	return m, err
+}
+
+// report prints the summary. A Redis key counts once, however many records it has.
+func (j *tableCopy) report(err error) error {
+	records, keys, scripts, leftOut := j.records.Load(), j.keys.Load(), j.scripts.Load(), j.leftOut.Load()
+	text := fmt.Sprintf("%d records", records)
+	fields := []any{"copied", records + keys, "existed", j.existed.Load(), "seconds", j.bar.Elapsed().Seconds()}
+	if keys+scripts > 0 {
+		text = fmt.Sprintf("%d Redis keys, %d scripts and %s", keys, scripts, text)
+		fields = append(fields, "keys", keys, "scripts", scripts)
+	}
+	text = fmt.Sprintf("copied %s in %v", text, j.bar.Elapsed().Round(time.Millisecond))
+	if j.flags.noOverwrite {
+		text += fmt.Sprintf(", %d already existed", j.existed.Load())
+	}
+	if leftOut > 0 {
+		text, fields = text+fmt.Sprintf(", %d left out", leftOut), append(fields, "rejected", leftOut)
+		err = cmp.Or(err, error(cli.QuietError{Err: cli.ErrRejected}))
+	}
+	return errors.Join(j.call.Out.Object(text, fields...), err)
+}
+
+// partitionCopy copies one partition.
+type partitionCopy struct {
+	*tableCopy
+	ctx     context.Context
+	writer  *wholekey.Writer
+	native  recordBatch
+	loading errgroup.Group // scripts, of which EVAL may have stored many
+}
+
+func (p *partitionCopy) run(scan *wholekey.Scan, part int) error {
+	p.writer = p.target.NewWriter(p.ctx, wholekey.WriterOptions{Keep: p.flags.noOverwrite, InFlight: p.flags.concurrency})
+	p.native = recordBatch{size: p.source.request.Options().BatchSize, write: p.copyNative}
+	p.loading.SetLimit(p.flags.concurrency)
+	a := &wholekey.Assembler{Key: p.copyKey, Script: p.copyScript, Stray: p.leaveOutRecord}
+	if p.target.Table.RedisLayout() == "" {
+		a.Native = p.native.add
+	}
+	err := scan.Partition(p.ctx, part, a)
+	if err == nil {
+		err = p.native.flush()
+	}
+	return cmp.Or(err, p.writer.Close(), p.loading.Wait())
+}
+
+// isRedisConflict reports whether a table has refused a native write because of a Redis key.
+func isRedisConflict(err error) bool {
+	var answer *clientlib.ServerError
+	return errors.As(err, &answer) && answer.Status == proto.StorageNotSupported
+}
+
+// copyNative copies records. A Redis string looks like any record with the empty sort key, so it
+// is written as a key only if the target has a collection of that name.
+func (p *partitionCopy) copyNative(rows []*clientlib.Record) error {
+	conflicts := make(chan *clientlib.Record, len(rows))
+	flags := p.flags
+	flags.onConflict = func(r *clientlib.Record) error {
+		conflicts <- r
+		return nil
+	}
+	err := p.copyRecords(&flags, rows)
+	for err == nil && len(conflicts) > 0 {
+		switch r := <-conflicts; {
+		case flags.noOverwrite:
+			p.existed.Add(1)
+		case len(r.SortKey) > 0 || !bytes.Equal(keystore.HashKey(r.HashKey), r.HashKey):
+			err = p.leaveOutRecord(r, "the target has a Redis key of another type under this hash key")
+		default:
+			err = p.write(stringPiece(r))
+		}
+	}
+	return err
+}
+
+func stringPiece(r *clientlib.Record) *keystore.Piece {
+	p := &keystore.Piece{Key: r.HashKey, Kind: keystore.KindString, Items: []keystore.Item{{Value: r.Value}}, First: true, Last: true}
+	if !r.Expires.IsZero() {
+		p.Expires = r.Expires.UnixMilli()
+	}
+	return p
+}
+
+func (p *partitionCopy) copyKey(k *wholekey.Key) error {
+	method, err := p.method(p.ctx)
+	switch from := p.source.table; {
+	case err != nil:
+		return err
+	case method == wholekey.NoRedis:
+		return k.EachRecord(p.native.add)
+	case isVisible(from, k):
+	// A hidden key could replace the visible one of its name. Records under their own hash key are
+	// ordinary data if either table has no layout.
+	case !bytes.Equal(k.Name, k.HashKey) || from.RedisLayout() != "" && p.target.Table.RedisLayout() != "":
+		return p.leaveOutKey(k.Name, fmt.Sprintf("Redis clients do not see it under hash key %.200q of the source; --raw copies its records", k.HashKey))
+	}
+	defer p.bar.Items(k.Records)
+	return k.Pieces(p.write)
+}
+
+func (p *partitionCopy) write(piece *keystore.Piece) error {
+	if p.flags.noTTL {
+		piece.Expires = 0
+		for i := range piece.Items {
+			piece.Items[i].Expires = 0
+		}
+	}
+	return p.writer.Add(piece, func(r wholekey.Result) error {
+		switch {
+		case r.Refusal != "":
+			return p.leaveOutKey(piece.Key, string(r.Refusal))
+		case r.Kept:
+			p.existed.Add(1)
+		default:
+			p.keys.Add(1)
+		}
+		return nil
+	})
+}
+
+func (p *partitionCopy) copyScript(r *clientlib.Record) error {
+	method, err := p.target.Method(p.ctx)
+	if err != nil {
+		return err
+	} else if method == wholekey.NoRedis {
+		return p.native.add(r)
+	}
+	p.loading.Go(func() error {
+		err := p.target.LoadScript(p.ctx, r)
+		if err == nil {
+			p.scripts.Add(1)
+		} else if errors.As(err, new(wholekey.Refusal)) {
+			return p.leaveOutRecord(r, err.Error())
+		}
+		return err
+	})
+	return p.ctx.Err()
+}

@@ -1,0 +1,124 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+
+	"pegasus/clientlib"
+	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/clientlib/internal/shell/progress"
+	"pegasus/clientlib/internal/shell/sweep"
+	"pegasus/clientlib/internal/wholekey"
+	"pegasus/engine/redis/keystore"
+)
+
+const rawDeletion = "delete record by record, even if that tears Redis keys"
+
+// deleteWhole deletes the Redis keys and native records that feed gives to an Assembler. It calls
+// each with their records, before they are gone. The servers remove the remains of large keys and
+// their due entries.
+func deleteWhole(ctx context.Context, c *cli.Call, target *wholekey.Target, each func(*clientlib.Record) error,
+	feed func(*wholekey.Assembler) error) error {
+	writer := target.NewWriter(ctx, wholekey.WriterOptions{InFlight: Writers})
+	batch := recordBatch{size: 500, write: func(rows []*clientlib.Record) error { return removeAll(c, target.Table, rows) }}
+	native := func(r *clientlib.Record) error { return cmp.Or(each(r), batch.add(r)) }
+	err := feed(&wholekey.Assembler{Native: native, Script: native, Key: func(k *wholekey.Key) error {
+		if method, err := target.Method(ctx); err != nil {
+			return err
+		} else if method == wholekey.NoRedis || !isVisible(target.Table, k) {
+			return k.EachRecord(native)
+		}
+		if err := k.EachRecord(each); err != nil {
+			return err
+		}
+		return writer.Add(&keystore.Piece{Key: k.Name, First: true, Last: true}, func(r wholekey.Result) error {
+			if r.Refusal != "" {
+				return r.Refusal
+			}
+			return nil
+		})
+	}})
+	if err == nil {
+		err = batch.flush()
+	}
+	return cmp.Or(err, writer.Close())
+}
+
+// needsDeletionByKey reports whether deleting the selection record by record would tear Redis keys.
+// It fails if the filters would.
+func (s *keySource) needsDeletionByKey(c *cli.Call) (bool, error) {
+	if s.splitsKeys() {
+		return false, s.refuseCollections(c, "filters on sort keys or values")
+	}
+	content, err := s.redisContent(c)
+	return content != "", err
+}
+
+// deleteKeys deletes the selection, each Redis key at once.
+func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
+	s.request.NoValue = false // heads are recognized by their values
+	scan, err := s.scan(c.Ctx)
+	if err != nil {
+		return err
+	}
+	target := &wholekey.Target{Table: s.table}
+	count := func(*clientlib.Record) error {
+		bar.Items(1)
+		return nil
+	}
+	return s.eachPartition(c.Ctx, func(ctx context.Context, part int) error {
+		err := deleteWhole(ctx, c, target, count, func(a *wholekey.Assembler) error { return scan.Partition(ctx, part, a) })
+		if err == nil {
+			bar.Part()
+		}
+		return err
+	})
+}
+
+// rangeDeletion returns a function like deleteRange that tears no Redis key, or fails if the range
+// would.
+func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]byte) error) (int, error), error) {
+	// Later sort keys are fields and members, which the servers remove from their keys.
+	if len(h.start) > 0 && h.start[0] != 0 {
+		return deleteRange, nil
+	}
+	t, err := c.Open(c.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	name, found, err := wholekey.FindCollection(c.Ctx, t, h.hashKey)
+	switch {
+	case err != nil || !found:
+		return deleteRange, err
+	case len(h.start) > 0 || len(h.stop) > 0 || h.SortKey.Match != sweep.Any:
+		return nil, cli.Usagef("the hash key has Redis keys of several records, such as %.100q, which a range or a filter would tear: "+
+			"use Redis commands, or pass --raw to act on records", name)
+	}
+	return deleteHashKey, nil
+}
+
+// deleteHashKey is deleteRange for all records of a hash key, each Redis key at once.
+func deleteHashKey(c *cli.Call, h hashScan, each func(sortKey []byte) error) (removed int, err error) {
+	t, err := c.Open(c.Ctx)
+	if err != nil {
+		return 0, err
+	}
+	h.NoValue, h.WithTTL, h.OneState = false, true, true
+	err = deleteWhole(c.Ctx, c, &wholekey.Target{Table: t}, func(r *clientlib.Record) error {
+		removed++
+		return each(r.SortKey)
+	}, func(a *wholekey.Assembler) error {
+		defer a.Close()
+		err := h.run(c.Ctx, t, func(rows []*clientlib.Record) (err error) {
+			for i := 0; i < len(rows) && err == nil; i++ {
+				err = a.Add(rows[i])
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return a.Flush()
+	})
+	return removed, err
+}
