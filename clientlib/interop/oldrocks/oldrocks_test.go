@@ -201,6 +201,7 @@ func read(t *testing.T, jar string, folders []string) map[string]string {
 	want := map[string]int{
 		"pegasus_data_version": len(folders), "pegasus_last_flushed_decree": len(folders),
 		"pegasus_last_manual_compact_finish_time": len(folders), "pegasus_history_checksum": len(folders),
+		"pegasus_redis_keys": len(folders),
 	}
 	if !maps.Equal(metas, want) {
 		t.Errorf("the partitions have the meta keys %v, want %v", metas, want)
