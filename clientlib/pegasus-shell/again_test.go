@@ -93,6 +93,9 @@ for name in one two; do
 	{ echo hash_key,value; seq -f "$name%g,a value that is secret" 5000; } | $shell bulk_files - -p local -r $name --config replica1/replica.toml --load
 done
 ! grep -rl "that is secret" replica1`, "")
+	// The servers read a table with a layout before they load it.
+	run(`pegasus-shell create keys -r 1 -e redis.layout=single
+printf 'hash_key,value\nk,v\n' | pegasus-shell -t keys bulk_files - -p local -r keys --config replica1/replica.toml --load`, "done")
 	run("pegasus-shell backup t local --wait; $shell export all.csv --backup backups/onebox/1*", "10000 records")
 	run(`$shell export slow.csv --backup backups/onebox/1* --rate 1 &
 until ! kill -0 $! || [ -n "$(find tmp -name '*.sst')" ]; do sleep 0.02; done; kill -9 $!`, "")

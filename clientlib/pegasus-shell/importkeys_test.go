@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -107,8 +108,9 @@ func (f *keyFiles) fill(table string) {
 }
 
 func (f *keyFiles) state(table string) string {
-	return f.redis(table, "DBSIZE", "MGET text", "GET {a}:exact", "PEXPIRETIME {a}:exact", "HGETALL a", "SMEMBERS {a}:set", "ZRANGE board 0 -1 WITHSCORES",
-		"ZCARD board", "LRANGE list 0 -1", "PEXPIRETIME list", "XRANGE stream - +", "XINFO GROUPS stream", "ZRANGE large 0 -1", "PEXPIRETIME large")
+	return f.redis(table, "DBSIZE", "MGET text", "GET {a}:exact", "PEXPIRETIME {a}:exact", "HGETALL a", "ZRANGE board 0 -1 WITHSCORES",
+		"ZCARD board", "LRANGE list 0 -1", "PEXPIRETIME list", "XRANGE stream - +", "XINFO GROUPS stream", "ZRANGE large 0 -1", "PEXPIRETIME large") +
+		fmt.Sprint(f.port.Do("SMEMBERS {a}:set")) // an error while it has another type
 }
 
 func (f *keyFiles) sameState(table, want string) {
@@ -180,7 +182,8 @@ func (f *keyFiles) rows() {
 func (f *keyFiles) damaged() {
 	f.redis("plain", "HSET h f one g two", "SADD s x y z", "SET text a")
 	f.shell("plain", "export @x.jsonl", "", 0)
-	lines := f.read("x.jsonl")
+	own := regexp.MustCompile(`"hash_key":"(h|s|text)"`) // earlier cases leave internal records
+	lines := slices.DeleteFunc(f.read("x.jsonl"), func(line string) bool { return !own.MatchString(line) })
 	edited := func(old, with string) {
 		all := slices.Clone(lines)
 		i := slices.IndexFunc(all, func(line string) bool { return strings.Contains(line, old) })

@@ -29,7 +29,7 @@ func (s *Skipped) Add(o Skipped) {
 // Sum returns the number of all skipped rows.
 func (s Skipped) Sum() int64 { return s.Titles + s.Empty + s.Headers + s.Footers + s.Internal }
 
-// remark matches the first field of a comment, or the label of a line such as "Exported,2027-01-31".
+// remark matches the first field of a comment, or the label in "Exported,2027-01-31".
 var remark = regexp.MustCompile(`(?i)^(#+|//|--)(\s|$)|:$|^(report|title|source|period|(exported|generated|created|printed)( (at|on|by))?)$`)
 
 // filled returns the fields of the row that are not empty.

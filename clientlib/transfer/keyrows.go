@@ -108,8 +108,8 @@ func (r *keyRow) sameKey(o *keyRow) bool {
 	return bytes.Equal(r.HashKey, o.HashKey) && bytes.Equal(r.tag, o.tag)
 }
 
-// keyRows sorts the rows of a file by Redis key, because other programs reorder exports, and because
-// a key must be known to be complete before it is written.
+// keyRows sorts the rows of a file by Redis key, because other programs reorder exports, and
+// because a key must be known to be complete before it is written.
 type keyRows struct {
 	sorter   wholekey.Sorter
 	count    uint64

@@ -9,8 +9,8 @@ import (
 	"pegasus/clientlib/tabular/files"
 )
 
-// sortedRun takes those rows of a file that must be sorted by Redis key. If the file was not checked
-// beforehand, the run begins with the first evidence of such a key.
+// sortedRun takes those rows of a file that must be sorted by Redis key. If the file was not
+// checked beforehand, the run begins with the first evidence of such a key.
 type sortedRun struct {
 	w    *writer
 	in   *files.Reader

@@ -35,8 +35,8 @@ func (m *Import) writeLimit() int {
 	return m.maxWrite()
 }
 
-// checkKeySize is checkSize for rows that are sorted by Redis key. Commands can grow a string beyond
-// one write, so it is written in pieces.
+// checkKeySize is checkSize for rows that are sorted by Redis key. Commands can grow a string
+// beyond one write, so it is written in pieces.
 func (m *Import) checkKeySize(r *tabular.Record) error {
 	if role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleString && len(r.Value) <= keystore.MaxString {
 		return nil

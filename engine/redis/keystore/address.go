@@ -68,8 +68,8 @@ func ExactExpiry(value []byte, expires int64) int64 {
 // Outline is the part of a head that shows whether the records of its key are complete.
 type Outline struct {
 	Kind Kind
-	// Count is the number of elements, or of a stream's entries; -1 for a hash, whose fields come and
-	// go without its head.
+	// Count is the number of elements, or of a stream's entries; -1 for a hash, whose fields come
+	// and go without its head.
 	Count int64
 	// Extended says that the key's expiry is ExpiresAt, in Unix milliseconds, and not that of the
 	// records.
