@@ -90,7 +90,7 @@ func redisExport(c *cli.Call, k *exportFlags, target string) (err error) {
 	}
 	bar := watchShare(c, "exporting", &x.Written, func() float64 { return float64(x.Partitions.Load()) / float64(partitions) })
 	if x.server != nil {
-		err = serverError(x.server, x.ToServer(c.Ctx, x.server, k.keep))
+		err = serverError("exporting to", x.server, x.ToServer(c.Ctx, x.server, k.keep))
 	} else {
 		err = x.writeFile(target)
 	}

@@ -36,7 +36,7 @@ func (m *redisImporter) fromServer(server *redisconn.Server) error {
 	begun, title := time.Now(), serverTitle(server)
 	survey, err := fromredis.SurveyOf(m.Ctx, server)
 	if err != nil {
-		return serverError(server, err)
+		return serverError("importing from", server, err)
 	}
 	if err := m.checkDatabasesMapped(title, survey.Keys); err != nil {
 		return err
@@ -76,9 +76,7 @@ func (m *redisImporter) fromServer(server *redisconn.Server) error {
 			if m.Opt.ErrTerminal {
 				fmt.Fprint(m.Opt.Err, "\r\x1b[K")
 			}
-			if err != nil {
-				err = fmt.Errorf("importing from %s: %w", title, err)
-			}
+			err = serverError("importing from", server, err)
 			more := fmt.Sprintf(", %d changes followed", f.Changes.Load())
 			if last := f.LastChange(); !last.IsZero() {
 				more += fmt.Sprintf(", the last one %v before the end", time.Since(last).Round(100*time.Millisecond))

@@ -152,15 +152,15 @@ func (k *sharedFlags) parseServer(address string) (*redisconn.Server, error) {
 
 func serverTitle(s *redisconn.Server) string { return "Redis at " + s.Address }
 
-// serverError adds the server's address to an error, and a hint if a password is missing.
-func serverError(s *redisconn.Server, err error) error {
+// serverError adds the activity and the address to an error, and a hint if a password is missing.
+func serverError(doing string, s *redisconn.Server, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, redisconn.ErrLogin) && s.Password == "":
 		err = fmt.Errorf("%w Give the password in --redis_password_file or $%s", err, envRedisPassword)
 	}
-	return fmt.Errorf("%s: %w", serverTitle(s), err)
+	return fmt.Errorf("%s %s: %w", doing, serverTitle(s), err)
 }
 
 // rejectList names the keys that are left out, in the file of --rejects or on standard error.
