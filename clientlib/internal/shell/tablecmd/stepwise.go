@@ -82,7 +82,7 @@ func (m *stepwiseMerge) move() error {
 	if err := m.deny("reconfig*write"); err != nil {
 		return err
 	}
-	// The client may have missed a split. The children of a later split refuse writes from the start.
+	// The client may have missed a split. Children of a later split refuse writes from the start.
 	partitions, err := partitionCount(m.Call, m.table)
 	if err != nil {
 		return err
