@@ -206,9 +206,8 @@ var arrows = map[string][]string{
 	"clientlib/tabular":                 {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
 	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/filecmd":  {"engine/redis/keystore", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
-	"clientlib/internal/shell/datacmd":  {"engine/redis/keystore", "clientlib/...", "netcore/proto"},
+	"clientlib/internal/shell/datacmd":  {"engine/redis/keystore", "clientlib/...", "netcore/proto", "netcore/resp", "netcore/invariant", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/rediscmd": {"engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
-	"clientlib/internal/shell/datacmd":  {"clientlib/...", "engine/redis/keystore", "netcore/resp", "netcore/proto", "netcore/invariant", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/tablecmd": {"clientlib/...", "engine", "engine/redis/keystore", "netcore/proto"},
 	"clientlib/pegasus-shell":           {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 
