@@ -208,7 +208,7 @@ struct State {
     std::mutex rules_mu;
     std::shared_ptr<const Rules> rules;
 
-    // Where the filter looks up the heads of Redis keys; nullptr while the store is opened or closed.
+    // Where the filter looks up the heads of Redis keys; nullptr during opening and closing.
     mutable std::shared_mutex store_mu;
     pg_store *store = nullptr;
 

@@ -42,8 +42,9 @@ func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrit
 }
 
 // noteRawCopy follows a native write that was not checked, and may have stored the first head.
+// The keys of a table with Env.RawCopy need no grace: they are complete when that is cleared.
 func (w *Writer) noteRawCopy(m *Mutation) {
-	if m.Builder.HasRedisKeys() {
+	if m.Builder.HasRedisKeys() && !w.Replica.FreshEnv().RawCopy {
 		w.copies.NoteHead(m.Timestamp)
 	}
 }
