@@ -161,7 +161,7 @@ mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that n
 faults: deps ## every fault scenario on real clusters, random faults for SECONDS, fail-over times
 	@sh .ci/deps faults
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 4200))s \
-		$(if $(value RUN),-run '$(value RUN)') ./clientlib/faults
+		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/faults ./clientlib/keymoves
 
 faults-large: ## SERVERS=50 real servers in three zones: lose a zone, bring it back, restart each server
 	@PEGASUS_FAULTS_SERVERS=$(SERVERS) $(MAKE) --no-print-directory faults RUN=TestManyServers
