@@ -65,7 +65,7 @@ var arrows = map[string][]string{
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
 	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":             {"engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto"},
+	"engine/redis":             {"engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":      {"netcore/resp"},
 	"engine/redis/rdb":         {"engine/redis/keystore"},
 	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
