@@ -68,7 +68,7 @@ var arrows = map[string][]string{
 	"engine/redis":             {"engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":      {"netcore/resp"},
 	"engine/redis/rdb":         {"engine/redis/keystore"},
-	"shard/internal/tableenv":  {"netcore/resp", "engine/rrdb", "engine"},
+	"shard/internal/tableenv":  {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
 	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
 	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
 	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
