@@ -90,6 +90,9 @@ const weakTombstoneLen = 8
 // timetag, because duplication sends such a tombstone as a record that has expired.
 func (v *Value) Weak() bool { return v.Expire == tombstoneExpire && len(v.User) == weakTombstoneLen }
 
+// WeakWritten returns the timestamp at which a weak tombstone was written.
+func (v *Value) WeakWritten() int64 { return int64(binary.BigEndian.Uint64(v.User)) }
+
 // liveTombstone tells whether a stored value is a tombstone that is still needed.
 func liveTombstone(v DataVersion, value []byte, expire, now uint32) bool {
 	if v == DataV0 || expire != tombstoneExpire {

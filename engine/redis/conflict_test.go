@@ -212,6 +212,8 @@ del k | sadd k a | hset k f v | hgetall k => *2 $1 f $1 v
 del k | hset k f v | sadd k a | smembers k => *1 $1 a
 del k | set k v | rpush k a | lrange k 0 -1 => *1 $1 a
 del k | zadd k 1 a | set k v | get k => $1 v
+del k | set k v | hset k f v | hgetall k => *2 $1 f $1 v
+hset k a 1 | hset k b 2 | del k | hgetall k => *2 $1 b $1 2
 sadd k a | sadd k b | expire k 10 | scard k => :2`)) {
 		for first := range 2 {
 			all, steps := newSites(t), strings.Split(strings.TrimSpace(line), " | ")
@@ -236,6 +238,81 @@ func TestTargetOfOneWayDuplicationRepairsItsOwnCopy(t *testing.T) {
 	all[0].do("sadd k c")
 	all.settle()
 	all[1].script("scard k => :3")
+}
+
+// copyTo delivers the cluster's records in the order of its store, as a full copy does. The other
+// cluster's background runs while the link pauses.
+func (s *site) copyTo(other *site, all sites) {
+	var batch engine.BatchBuilder
+	records := s.liveRecords()
+	s.outbox = nil
+	for i, r := range records {
+		if batch.Put(r.raw, r.Expire, r.Timetag, r.User); i%400 == 0 || i == len(records)-1 || bytes.HasSuffix(r.raw, []byte("\x00h")) {
+			s.collect(&batch)
+			batch.Reset()
+			s.sendTo(other)
+			all.advance(3000)
+			other.reapAll()
+		}
+	}
+}
+
+func TestRepairSparesAKeyThatIsStillArriving(t *testing.T) {
+	for kind := keystore.KindHash; kind <= keystore.KindStream; kind++ {
+		for variant := range 4 {
+			all, source := newSites(t), newClockedBench(t)
+			all[0].env.Sends = variant%2 == 0
+			all[0].do("sadd k m") // leaves this cluster's tombstone in place of the head
+			all[0].do("del k")
+			all[0].sendTo(all[1])
+			all.advance(5)
+			source.fillKey("k", kind, []int{900, 2500}[variant/2])
+			source.command("hpersist", "k", "fields", 1, element(0))
+			source.copyKeyTo(all[1].bench, "k")
+			all[1].reapAll()
+			want := all[1].describe("k")
+			all[1].copyTo(all[0], all)
+			all.settle()
+			for i, s := range all {
+				if got := s.describe("k"); got != want {
+					t.Fatalf("%v, variant %d, cluster %d:\n got %.300q\nwant %.300q", kind, variant, i+1, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestNativeValueBesideAHashIsNoConflict(t *testing.T) {
+	all := newSites(t)
+	all[0].do("hset k f v")
+	all[0].nativePut("k", 0, "", "first")
+	all.settle()
+	all[1].nativePut("k", 0, "", "second", "\x00other", "")
+	all.settle()
+	for _, s := range all {
+		value, _ := s.nativeGet("k", "")
+		if field, _ := s.nativeGet("k", "f"); value != "second" || field != "v" {
+			t.Errorf("value %q, field %q", value, field)
+		}
+	}
+}
+
+func TestReapPassesAnyNumberOfTombstones(t *testing.T) {
+	b := newSites(t)[0]
+	b.logged = nil
+	b.script("xadd k 1 f v => $3 1-0\npexpire k 5 => :1\nwait 10")
+	var batch engine.BatchBuilder
+	for _, r := range b.liveRecords() {
+		if bytes.Contains(r.raw, []byte("redis:due")) {
+			for i := range 110_000 {
+				b.env.Remove(&batch, fmt.Append(slices.Clone(r.raw), i))
+			}
+		}
+	}
+	b.apply(&batch)
+	if b.reap(3); len(b.liveRecords()) > 0 {
+		t.Error("the expired stream is left")
+	}
 }
 
 var conflictSeeds = flag.Uint64("conflict-seeds", 150, "seeds of TestClustersConvergeOnWellFormedKeys")

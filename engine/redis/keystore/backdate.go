@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"pegasus/engine"
+	"pegasus/netcore/clusterversion"
 )
 
 // Clusters that duplicate a table merge it record by record, and the latest timestamp wins. A
@@ -48,7 +49,7 @@ func (w *Tx) stored(raw []byte) (v engine.Value, found bool) {
 func (k *Key) inBackground(work func()) {
 	w := k.w
 	before := w.backdated
-	if w.Env.Tombstones {
+	if w.Env.Tombstones && w.Env.Version >= clusterversion.LinkProbes {
 		head, _ := w.stored(k.home([]byte(markHead)))
 		w.background = engine.TimetagTimestamp(head.Timetag)
 	}

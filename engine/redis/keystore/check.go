@@ -61,9 +61,10 @@ type inspection struct {
 	fix bool
 	// conflict means that two clusters have written the key. loser is as in arrival.list, and
 	// removedAt the timestamp at which the background has removed the head.
-	conflict  bool
-	loser     uint64
-	removedAt int64
+	conflict    bool
+	headTimetag uint64 // or that of its tombstone
+	loser       uint64
+	removedAt   int64
 
 	problems   []string
 	unfinished bool // a correction did not fit into the step
@@ -132,6 +133,9 @@ func (in *inspection) run() {
 		}
 		return
 	}
+	if in.conflict && !k.w.isOwn(k.timetag) && in.lacksElements() {
+		return // they may still be on their way
+	}
 	if !k.hasHead && !in.conflict {
 		in.adoptSortedSet()
 	}
@@ -169,8 +173,7 @@ func (in *inspection) run() {
 func (in *inspection) checkString() (isString bool) {
 	k := in.k
 	v, exist := k.w.get(k.home())
-	bothClusters := in.conflict && engine.TimetagCluster(v.Timetag) != engine.TimetagCluster(k.timetag)
-	if !exist || k.kind == KindNone || k.kind == KindHash && !bothClusters {
+	if !exist || k.kind == KindNone || k.kind == KindHash && in.loser == 0 {
 		return false
 	}
 	problem := "a string hides a " + k.kind.String()
@@ -235,10 +238,31 @@ func (in *inspection) checkStrays() {
 			if k.kind <= KindHash && !hasContentShape(k.homeSortKey(raw), v.User) {
 				return true
 			}
+			if in.precedesItsHead(raw, v) {
+				return true
+			}
 			in.discard(raw, "records of another type or an earlier key remain")
 			return in.fix && !in.unfinished
 		})
 	}
+}
+
+// precedesItsHead reports whether a record may belong to a new key whose head has yet to arrive. A
+// copy of another cluster's store sends the generations first.
+func (in *inspection) precedesItsHead(raw []byte, v engine.Value) bool {
+	k := in.k
+	return in.conflict && !k.w.isOwn(v.Timetag) && v.Timetag > in.headTimetag && bytes.HasPrefix(k.homeSortKey(raw), []byte(markGeneration))
+}
+
+// lacksElements reports whether a key that cannot be empty has no element at all.
+func (in *inspection) lacksElements() bool {
+	k := in.k
+	if k.kind == KindNone || k.kind == KindStream {
+		return false
+	}
+	all := k.contents()
+	some, _ := k.w.collect(all[len(all)-1:], nil, false, quota{1, 1})
+	return len(some) == 0 && !k.staged
 }
 
 // hasContentShape tells the records of a key from native records whose sort keys start alike, as

@@ -98,8 +98,12 @@ func (a *arrival) take(rec *rrdb.Incoming) {
 	case a.timetag == 0 || !k.w.isOwn(a.timetag):
 		if other.kind != KindNone && k.kind == KindNone {
 			if v, exist := k.w.get(k.home()); exist && k.w.isOwn(v.Timetag) {
-				a.list(0)
+				a.list(stringAndHead)
 			}
+		}
+	case sort == "" && !deleted && k.kind != KindNone:
+		if _, existed := k.w.get(k.home()); !existed {
+			a.list(stringAndHead)
 		}
 	case sort == markHead && later && k.kind.hasMembers() && other.kind <= KindHash:
 		a.list(a.timetag)
@@ -116,8 +120,11 @@ func (a *arrival) take(rec *rrdb.Incoming) {
 // hasMembers reports whether the type has records that look like the fields of a hash.
 func (k Kind) hasMembers() bool { return k == KindSet || k == KindSorted }
 
-// list adds the key to the due index. loser, unless 0, is the timetag of a head with members that
-// has lost against a hash or a deletion.
+// stringAndHead is the loser of a key that one cluster has made a string and another a collection.
+const stringAndHead = 1
+
+// list adds the key to the due index. loser is 0, stringAndHead, or the timetag of a head with
+// members that has lost against a hash or a deletion.
 func (a *arrival) list(loser uint64) {
 	if a.listed && loser == 0 || a.k.w.Env.Version < clusterversion.LinkProbes {
 		return
@@ -183,7 +190,7 @@ func (r keyRange) contains(raw []byte) bool {
 // resolveConflict repairs a key that was listed, or asks its owner to.
 func (k *Key) resolveConflict(loser uint64) {
 	head, _ := k.w.stored(k.home([]byte(markHead)))
-	in := inspection{k: k, fix: true, conflict: true, loser: loser}
+	in := inspection{k: k, fix: true, conflict: true, headTimetag: head.Timetag, loser: loser}
 	if head.Weak() {
 		in.removedAt = engine.TimetagTimestamp(head.Timetag)
 	}

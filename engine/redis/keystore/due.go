@@ -105,9 +105,9 @@ func (w *Tx) Reap(from int64) (visited int) {
 		}
 		return true
 	})
-	hash := w.hash
+	hash, skipped := w.hash, w.walked
 	for _, raw := range entries {
-		if len(w.writes) >= stepRecords || w.size >= stepBytes || w.walked >= manyInspected {
+		if len(w.writes) >= stepRecords || w.size >= stepBytes || w.walked-skipped >= manyInspected {
 			w.noteDue(dueTime(raw))
 			break
 		}

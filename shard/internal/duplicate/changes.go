@@ -34,6 +34,8 @@ func ReadChanges(reader *mutlog.MultiReader, size int, resp *proto.ChangesRespon
 				c.Timestamp, c.Cluster = engine.TimetagTimestamp(v.Timetag), int32(engine.TimetagCluster(v.Timetag))
 				if c.Deleted = engine.TimetagDeleted(v.Timetag); !c.Deleted {
 					c.Value, c.Expire = append([]byte(nil), v.User...), int32(v.Expire)
+				} else if v.Weak() {
+					c.Timestamp = v.WeakWritten()
 				}
 			}
 			resp.Changes = append(resp.Changes, c)

@@ -36,6 +36,7 @@ func (t *receiverRecords) add(key []byte, v *engine.Value, own uint8) {
 	if at > n.at {
 		n.at, n.key, n.value = at, append(n.key[:0], key...), append(n.value[:0], v.User...)
 	}
+	t.deleted.value = nil // that of a weak tombstone is not returned to readers
 	older := *v
 	older.Timetag = engine.Timetag(max(at-1, 0), own, deleted)
 	t.out.next()
