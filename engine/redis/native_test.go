@@ -151,3 +151,33 @@ func TestRawCopyOfKeysIsExact(t *testing.T) {
 		}
 	}
 }
+
+func TestNativeFieldDoesNotOutliveItsHash(t *testing.T) {
+	for _, defaultTTL := range []uint32{0, 1000} {
+		c := newNativeClient(t)
+		c.env.DefaultTTL = defaultTTL
+		c.script("hset s a 1 => :1\nexpire s 100 => :1\nhset emptied a 1 => :1\nexpire emptied 100 => :1")
+		c.put(native("s", "a"), "2", 0)
+		c.put(native("s", "later"), "2", c.env.NowEpoch+500)
+		c.put(native("s", "sooner"), "2", c.env.NowEpoch+5)
+		c.incr(native("s", "counter"))
+		c.remove(native("emptied", "a"))
+		c.put(native("emptied", "b"), "2", 0)
+		c.script("hlen s => :4\nwait 6000\nhlen s => :3\nhget s a => $1 2\nwait 100000\nexists s => :0\nhgetall emptied => *2 $1 b $1 2")
+	}
+}
+
+func TestWritesCannotKeepARawCopyOpen(t *testing.T) {
+	from, to := newClockedBench(t), newNativeClient(t)
+	from.fillKey("k", keystore.KindSet, 3)
+	to.advance(from.now() - to.now())
+	for _, r := range from.liveRecords() {
+		to.put(r.raw, string(r.User), r.Expire)
+	}
+	for minute := 1; minute < 70; minute += 4 {
+		if status := to.put(native("k", "member"), "", 0); (status == proto.StorageOK) != (minute <= 61) {
+			t.Errorf("minute %d: status %d", minute, status)
+		}
+		to.advance(4*60_000 - 1000)
+	}
+}

@@ -19,8 +19,13 @@ type RawCopies struct {
 	active      int64 // timestamp of the latest record of any of their keys
 }
 
-// rawCopyPause is the time without a record after which a raw copy is over.
-const rawCopyPause = 5 * time.Minute
+const (
+	// rawCopyPause is the time without a record after which a raw copy is over.
+	rawCopyPause = 5 * time.Minute
+	// rawCopyLimit is the time that one key may take. Later writes under its head are checked, and
+	// do not prolong the copy, so that an application's writes cannot keep it open.
+	rawCopyLimit = time.Hour
+)
 
 // NoteHead records that a native write with a timestamp has stored a head.
 func (c *RawCopies) NoteHead(timestamp int64) {
@@ -35,7 +40,8 @@ func (c *RawCopies) NoteElement(timestamp int64) { c.active = timestamp }
 
 func (c *RawCopies) include(head engine.Value, nowMillis int64) bool {
 	written := engine.TimetagTimestamp(head.Timetag)
-	return c.first <= written && written <= c.last && nowMillis-c.active/1000 <= rawCopyPause.Milliseconds()
+	return c.first <= written && written <= c.last && nowMillis-c.active/1000 <= rawCopyPause.Milliseconds() &&
+		nowMillis-written/1000 <= rawCopyLimit.Milliseconds()
 }
 
 // NativeVerdict says what becomes of the records of a native write.
@@ -125,7 +131,7 @@ func (w *Tx) WriteNative(batch []byte, copies *RawCopies) NativeVerdict {
 		switch managed, copied := k.openNative(copies); {
 		case copied:
 			verdict = NativeCopied
-		case managed && role == roleField && k.kind == KindHash && !k.extended:
+		case managed && role == roleField && k.isPlainHash() && k.expire == 0:
 			w.watched = append(w.watched, hashWrites.of(k))
 		case managed:
 			verdict = NativeAdopted
@@ -147,7 +153,11 @@ func (w *Tx) adoptNative(r engine.Record, copies *RawCopies) bool {
 	v, _ := engine.ParseValue(engine.DataV1, r.Value) // a deletion has none
 	gone := r.Delete || engine.Expired(v.Expire, w.Env.NowEpoch)
 	if k, role := w.nativeKey(r.Key); role != roleInternal {
-		switch managed, _ := k.openNative(copies); {
+		managed, _ := k.openNative(copies)
+		if managed && k.isPlainHash() {
+			w.watched = append(w.watched, hashWrites.of(k))
+		}
+		switch {
 		case !managed:
 		case gone && role == roleField:
 			k.removeNative(k.elementOf(r.Key))
@@ -162,6 +172,10 @@ func (w *Tx) adoptNative(r engine.Record, copies *RawCopies) bool {
 			if stored || !ok {
 				return ok
 			}
+			// Each field of a plain hash carries the key's expiry, or would outlive the key.
+			if k.isPlainHash() && k.expire != 0 && (v.Expire == 0 || v.Expire > k.expire) {
+				v.Expire = k.expire
+			}
 		}
 	}
 	if r.Delete || engine.TimetagDeleted(v.Timetag) {
@@ -171,6 +185,8 @@ func (w *Tx) adoptNative(r engine.Record, copies *RawCopies) bool {
 	}
 	return true
 }
+
+func (k *Key) isPlainHash() bool { return k.kind == KindHash && !k.extended }
 
 func (k *Key) hasString() bool {
 	_, exist := k.w.get(k.home())
@@ -187,8 +203,8 @@ func (k *Key) purgeForNative() {
 
 // putNative prepares a key for a native field. stored means that it has written the field too.
 func (k *Key) putNative(name []byte, v engine.Value) (stored, ok bool) {
-	if k.kind == KindHash && k.Hash().hasExpiredFields() {
-		k.Exists()
+	if k.kind == KindHash && k.Hash().hasExpiredFields() || k.isPlainHash() && k.expire != 0 {
+		k.Exists() // the field must not inherit the expiry of a hash without fields
 	}
 	switch k.purgeForNative(); {
 	case k.kind > KindHash:
