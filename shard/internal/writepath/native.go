@@ -4,16 +4,19 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
 // In a partition with Redis collections a native write depends on the heads of its keys. It is then
 // queued and evaluated like a Redis command.
 
-// meetsRedisKeys reports whether a write is evaluated that way.
+// meetsRedisKeys reports whether a write is evaluated that way. Below cluster version 6 none is,
+// because a merge there copies keys record by record into a table without Env.RawCopy.
 func (w *Writer) meetsRedisKeys(code proto.Code) bool {
 	env := w.Replica.FreshEnv()
-	return env.RedisHeads && !env.RawCopy && code != proto.CodeRedisWrite && !rrdb.HasSeveral(code)
+	return env.RedisHeads && env.Version >= clusterversion.LinkProbes && !env.RawCopy &&
+		code != proto.CodeRedisWrite && !rrdb.HasSeveral(code)
 }
 
 // evaluateNative is evaluateCommand for a native write.

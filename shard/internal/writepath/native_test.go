@@ -7,6 +7,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/session"
@@ -26,6 +27,7 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 	for seed := range uint64(8) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		r := newReplica(t, rng)
+		r.env.Version = clusterversion.Latest
 		var c session.Call
 		fields := map[string]bool{}
 		hset := []string{"hset", "hash"}
@@ -75,6 +77,17 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 			if read.Evaluate(redisRequest(words...)); string(read.Out.B) != want {
 				t.Errorf("seed %d: %s: %q, want %q", seed, words, read.Out.B, want)
 			}
+		}
+	}
+}
+
+func TestNativeWritesAreCheckedFromVersion6(t *testing.T) {
+	for version, want := range map[proto.ClusterVersion]int{clusterversion.LinkProbes - 1: 0, clusterversion.LinkProbes: 1} {
+		r := newReplica(t, rand.New(rand.NewPCG(1, 4)))
+		r.env.Version, r.env.RedisHeads = version, true
+		r.w.Write(new(session.Call), proto.CodePut, (&proto.PutRequest{Key: engine.AppendKey(nil, []byte("set"), []byte("m"))}).AppendArgs(nil))
+		if got := r.w.Queue.Len(); got != want {
+			t.Errorf("version %d: %d writes wait for a check, want %d", version, got, want)
 		}
 	}
 }
