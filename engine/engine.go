@@ -152,8 +152,9 @@ type Upkeep interface {
 	// expired (see TableOptions.Rewrites). It goes by the last look and does not block; with look set it looks, which may take a moment.
 	Steady(look bool) bool
 
-	// HasRedisKeys is false if the store has never had a record that AnchorsRedisKey accepts. It is
-	// also true while that is not known. It does not block.
+	// HasRedisKeys reports whether the store is known to have had a record that AnchorsRedisKey
+	// accepts. Ingested files and the data of an earlier release are searched in the background,
+	// which may take hours. It does not block.
 	HasRedisKeys() bool
 
 	// Stats returns sizes and counters for metrics and admission.

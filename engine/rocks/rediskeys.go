@@ -36,7 +36,7 @@ var searchTurn = make(chan struct{}, 1)
 const searchSliceBytes = 1 << 20
 
 // HasRedisKeys implements engine.Store.
-func (s *Store) HasRedisKeys() bool { return s.redisKeys.Load() }
+func (s *Store) HasRedisKeys() bool { return s.redisFound.Load() }
 
 // changeRedis updates the state, and passes it on to the compaction filter and to Watch::note. The
 // caller keeps the store from being freed.
@@ -52,7 +52,6 @@ func (s *Store) changeRedis(found bool, searches int) (none bool) {
 		state = C.PG_REDIS_UNKNOWN
 	}
 	C.pg_state_set_redis(s.state, state)
-	s.redisKeys.Store(state != C.PG_REDIS_NONE)
 	s.redisFound.Store(r.found)
 	return state == C.PG_REDIS_NONE
 }
@@ -111,7 +110,7 @@ func (s *Store) searchFiles(names []string) {
 }
 
 // searchRedis looks for a Redis collection in the background, among the records that next reads.
-// Until it has ended without an error, the store counts as having one.
+// Until it has ended without an error, the compaction filter assumes that there is one.
 func (s *Store) searchRedis(next func(*engine.Rows) (more bool, err error), release func()) {
 	r := &s.redis
 	s.changeRedis(false, 1)

@@ -48,8 +48,8 @@ func TestStoreOfAnEarlierReleaseIsSearchedForRedisKeys(t *testing.T) {
 		}
 		searchTurn <- struct{}{}
 		s = openForSearch(t, dir, Options{})
-		if !s.HasRedisKeys() {
-			t.Error("the store claims to have no Redis keys before it is searched")
+		if s.HasRedisKeys() || s.changeRedis(false, 0) {
+			t.Error("before the search, only the compaction filter must assume Redis keys")
 		}
 		if err := s.Close(); err != nil { // it must not wait for its turn
 			t.Error(err)

@@ -69,13 +69,13 @@ import (
 // allows: shim, column families, database, options.
 type Store struct {
 	// What lookups and applies need, in one cache line.
-	c                     *C.pg_store
-	gate                  gate
-	applied               atomic.Int64
-	broken                atomic.Bool // an Apply failed
-	version               engine.DataVersion
-	redisKeys, redisFound atomic.Bool // see changeRedis
-	deferred              atomic.Pointer[deferredWrite]
+	c          *C.pg_store
+	gate       gate
+	applied    atomic.Int64
+	broken     atomic.Bool // an Apply failed
+	version    engine.DataVersion
+	redisFound atomic.Bool // see changeRedis
+	deferred   atomic.Pointer[deferredWrite]
 
 	staged   engine.StagedChecksum
 	checksum proto.HistoryChecksum // of applied

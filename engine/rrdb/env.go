@@ -30,7 +30,7 @@ type Env struct {
 	RedisSlots       bool   // the keys of Redis lie by slot
 	RedisSingle      bool   // all keys of Redis share one hash key
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
-	// RedisHeads is false if the partition has no Redis keys other than strings.
+	// RedisHeads is false if the partition has no known Redis keys other than strings.
 	RedisHeads bool
 	// RawCopy says that a table is being copied into this one record by record. Native writes are
 	// then not checked against Redis collections.

@@ -128,7 +128,8 @@ func (s *wipeStep) begin(raw []byte, v engine.Value) {
 		k.endRecordExpiry()
 		k.forget()
 	}
-	if !w.Env.RedisHeads {
+	// A store may have heads that its search has not found yet. Their records precede the fields.
+	if !w.Env.RedisHeads && (role == roleString || role == roleField) {
 		return
 	}
 	stage := k.home([]byte(markStage))
