@@ -81,3 +81,17 @@ func TestSharedTableKeepsItsLayout(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCopyLosesItsMarkBeforeItGetsAnotherUse(t *testing.T) {
+	s := replacing(t)
+	rename := &RenameApp{proto.RenameAppRequest{OldAppName: proto.CopyName("t"), NewAppName: "u"}}
+	if res, _ := s.Check(rename); res.Err != proto.ErrInvalidState {
+		t.Errorf("renaming the copy: %+v", res)
+	}
+	seal(t, s)
+	runStep(s, proto.ReplaceAbandon, 0)
+	s.Apply(&Command{Body: &RecallApp{Request: proto.RecallAppRequest{AppID: 2}}}, new(Delta))
+	if a := s.App(2); !a.Available() || !maps.Equal(a.Info.Envs, map[string]string{proto.EnvRedisLayout: proto.LayoutSlots}) {
+		t.Errorf("the recalled copy: %+v", a.Info)
+	}
+}

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"pegasus/netcore/proto"
@@ -55,6 +56,10 @@ func (c *RecallApp) apply(s *State, d *Delta) Result {
 	a.Revision = s.revision
 	a.Info.Status, a.Info.AppName = proto.AppAvailable, c.name(a)
 	a.putBlock(proto.ClientBlock{})
+	if a.IsCopy() { // it becomes an ordinary table
+		a.Info.Envs = maps.Clone(a.Info.Envs)
+		delete(a.Info.Envs, proto.EnvCopyOf)
+	}
 	s.names[a.Info.AppName] = a
 	s.tablesChanged()
 	d.Parts = slices.Grow(d.Parts, len(a.Partitions))
@@ -82,6 +87,8 @@ func (c *RenameApp) check(s *State) (res Result, done bool) {
 		return Result{Err: proto.ErrAppNotExist, Hint: fmt.Sprintf("ERROR: app(%s) not exist!", r.OldAppName)}, true
 	case !a.Available():
 		return Result{Err: a.Busy()}, true
+	case a.IsCopy():
+		return Result{Err: proto.ErrInvalidState, Hint: fmt.Sprintf("table %s is an unfinished copy of another table", r.OldAppName)}, true
 	case s.names[r.NewAppName] != nil:
 		return Result{Err: proto.ErrInvalidParameters, Hint: fmt.Sprintf("ERROR: app(%s) already exist!", r.NewAppName)}, true
 	case len(r.NewAppName) > MaxNameLen:

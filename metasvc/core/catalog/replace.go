@@ -1,6 +1,11 @@
 package catalog
 
 import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"pegasus/metasvc/core/control"
@@ -75,6 +80,22 @@ func (p *Replacements) prepare(now control.Now, cmd *state.ReplaceApp) (state.Bo
 	}
 	cmd.Step, cmd.Copy = string(proto.ReplaceAbandon), left.Info.AppID
 	return cmd, state.Result{}
+}
+
+// replacementHint says why a new table cannot have its replacement settings, if it has any. Only
+// the copy of an existing table may have one, its mark, which suspends limits and expiry.
+func replacementHint(s *state.State, name string, envs map[string]string) string {
+	for _, key := range slices.Sorted(maps.Keys(envs)) {
+		if !strings.HasPrefix(key, proto.EnvReplacement) {
+			continue
+		}
+		original := s.AppByName(strings.TrimSuffix(name, proto.CopyName("")))
+		if key != proto.EnvCopyOf || s.ClusterVersion() < clusterversion.LinkProbes || original == nil ||
+			name != proto.CopyName(original.Info.AppName) || envs[key] != strconv.Itoa(int(original.Info.AppID)) {
+			return fmt.Sprintf("app_env '%s' is reserved for merge and set_layout", key)
+		}
+	}
+	return ""
 }
 
 // lapsed reports whether a term has passed since a renewal. The first call counts as one.

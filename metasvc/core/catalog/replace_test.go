@@ -67,3 +67,26 @@ func TestLeasesAndCopiesLastWhileTheyAreRenewed(t *testing.T) {
 	pass(LeaseTerm, false)
 	step(proto.ReplacePrepare, proto.ErrAppExist)
 }
+
+func TestOnlyACopyIsCreatedWithAReplacementSetting(t *testing.T) {
+	l := applyingLeader{st: state.New()}
+	l.Propose(&state.CreateApp{Request: proto.CreateAppRequest{AppName: "t", Options: proto.CreateAppOptions{PartitionCount: 1}}}, nil)
+	accepts := func(name, key, value string) bool {
+		return replacementHint(l.st, name, map[string]string{key: value, "default_ttl": "5"}) == ""
+	}
+	if accepts("t_merging", proto.EnvCopyOf, "1") {
+		t.Error("a copy is accepted below cluster version 6")
+	}
+	l.Propose(&state.RaiseVersion{To: clusterversion.StampOf(clusterversion.LinkProbes)}, nil)
+	if !accepts("t_merging", proto.EnvCopyOf, "1") || !accepts("u", "label", "1") {
+		t.Error("a valid table is refused")
+	}
+	for _, c := range [][3]string{
+		{"u", proto.EnvCopyOf, "1"}, {"u_merging", proto.EnvCopyOf, "1"}, {"t_merging", proto.EnvCopyOf, "2"},
+		{"t_merging", proto.EnvBlock, "1"}, {"u", proto.EnvReplacement + "other", ""},
+	} {
+		if accepts(c[0], c[1], c[2]) {
+			t.Errorf("%q is accepted", c)
+		}
+	}
+}

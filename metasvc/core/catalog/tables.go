@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"math"
 
 	"pegasus/metasvc/core/backup"
@@ -56,6 +57,10 @@ func (c *Controller) IdempotentOf(r *proto.GetAtomicIdempotentRequest) *proto.Ge
 // CreateTable judges RPC_CM_CREATE_APP in the recorded order.
 func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (state.Body, state.Result) {
 	o, cmd := &r.Options, &state.CreateApp{Request: *r, Now: now.Unix}
+	if _, inherited := o.Envs[proto.EnvCopiedUntil]; inherited { // a released shell's merge copies it
+		cmd.Request.Options.Envs = maps.Clone(o.Envs)
+		delete(cmd.Request.Options.Envs, proto.EnvCopiedUntil)
+	}
 	switch {
 	case c.Level() <= proto.LevelFreezed:
 		return control.Refuse(proto.ErrStateFreezed, "")
@@ -78,6 +83,9 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 		if hint := createEnvsHint(o.Envs); hint != "" {
 			return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 		}
+	}
+	if hint := replacementHint(c.State(), r.AppName, cmd.Request.Options.Envs); hint != "" {
+		return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 	}
 	if hint := c.CheckArchiveProvider(o.Envs[backup.EnvArchive]); hint != "" {
 		return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
