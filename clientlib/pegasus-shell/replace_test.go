@@ -305,3 +305,12 @@ func TestViewByRedisKey(t *testing.T) {
 		t.Errorf("left behind:\n%s", out)
 	}
 }
+
+func TestSetLayoutRefusesGeoTables(t *testing.T) {
+	t.Parallel()
+	w := smallWorld(t, 1)
+	for _, table := range []string{"places", "places_geo"} {
+		w.script(t, "create", "pegasus-shell create "+table+" -p 1 -r 1")
+		w.Fails(t, "pegasus-shell set_layout "+table+" slots --yes", "belongs to a geo table")
+	}
+}

@@ -18,6 +18,10 @@ import (
 const (
 	// maxLag is the maximum lag of the copy when writes are blocked.
 	maxLag = time.Second
+	// idleTime is how long a feed must deliver nothing to count as idle. A reply may be slow.
+	idleTime = 500 * time.Millisecond
+	// stallTime is how long a lag may fail to shrink before writes are blocked regardless.
+	stallTime = 10 * time.Second
 	// retainInterval is a tenth of the time for which servers keep the log for an idle reader.
 	retainInterval = time.Minute
 	// A batch of changes is written when it has so many records or bytes, or is so old. Only the
@@ -145,11 +149,31 @@ func (c *copier) drain(ctx context.Context) error {
 	return c.follow(ctx, true)
 }
 
-// follow applies the feed's changes until its end, or until it has nearly caught up: the available
-// changes fill no batch, or are recent.
+// catchUp decides when a copy has come as close to its original as it can while clients write.
+type catchUp struct {
+	busy   time.Time     // when the last change was written, or the start
+	least  time.Duration // the smallest lag so far; 0: none
+	shrunk time.Time     // when that was measured
+}
+
+// done takes the time of the oldest change in a batch that has been written, or zero if it had
+// none. The newest change may come from another partition than a backlog.
+func (u *catchUp) done(now, oldest time.Time) bool {
+	if oldest.IsZero() {
+		return now.Sub(u.busy) >= idleTime
+	}
+	lag := now.Sub(oldest)
+	if u.busy = now; u.least == 0 || lag < u.least {
+		u.least, u.shrunk = lag, now
+	}
+	return lag < maxLag || now.Sub(u.shrunk) >= stallTime
+}
+
+// follow applies the feed's changes until its end, or until it has nearly caught up.
 func (c *copier) follow(ctx context.Context, toEnd bool) error {
+	progress := catchUp{busy: time.Now()}
 	for {
-		full, last, err := c.gather(ctx, toEnd)
+		oldest, err := c.gather(ctx, toEnd)
 		if err != nil {
 			return err
 		}
@@ -165,14 +189,14 @@ func (c *copier) follow(ctx context.Context, toEnd bool) error {
 			return err
 		}
 		clear(c.pending)
-		if c.feed.AtEnd() || !toEnd && (!full || time.Since(last) < maxLag) {
+		if c.feed.AtEnd() || !toEnd && progress.done(time.Now(), oldest) {
 			return nil
 		}
 	}
 }
 
-// gather reads a batch of changes into pending, and returns the time of the last one.
-func (c *copier) gather(ctx context.Context, hurry bool) (full bool, last time.Time, err error) {
+// gather reads a batch of changes into pending, and returns the time of the oldest one.
+func (c *copier) gather(ctx context.Context, hurry bool) (oldest time.Time, err error) {
 	wait := batchTime
 	if hurry {
 		wait /= 10
@@ -185,12 +209,15 @@ func (c *copier) gather(ctx context.Context, hurry bool) (full bool, last time.T
 			if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 				err = nil
 			}
-			return false, last, err
+			return oldest, err
 		}
 		c.pending[fmt.Sprintf("%d %s%s", len(change.HashKey), change.HashKey, change.SortKey)] = change
-		last, size = change.Time, size+len(change.Value)
+		size += len(change.Value)
+		if oldest.IsZero() || change.Time.Before(oldest) {
+			oldest = change.Time
+		}
 	}
-	return true, last, nil
+	return oldest, nil
 }
 
 // apply writes a change to the copy. It names the copy by its ID: while this shell was stopped,

@@ -69,6 +69,11 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 		if r.layout, r.partitions = layout, cmp.Or(partitions, max(r.info.PartitionCount, spreadPartitions)); layout == proto.LayoutSingle {
 			r.partitions = 1
 		}
+		if layout != "" {
+			if err := r.refuseGeoTable(); err != nil {
+				return err
+			}
+		}
 		if err := c.Permit("The records of table %s will get other hash keys, which native clients notice. Writes will wait for a moment at the end.", r.table); err != nil {
 			return err
 		}
