@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -350,6 +351,10 @@ func (w *tenants) commands(t *testing.T) {
 		w.Metas()[0]: slices.Collect(maps.Keys(metasvc.NeedsOfCommands())), w.Replicas()[0]: slices.Collect(maps.Keys(replicaadmin.Commands())),
 	} {
 		for _, name := range names {
+			if name == "table.replace" {
+				w.replaceSteps(t, name)
+				continue
+			}
 			for _, args := range [][]string{nil, {"secret"}, {"local", "secret"}} {
 				text, err := w.owner.Command(t.Context(), address, name, args...)
 				denied := errors.Is(err, proto.ErrACLDeny) || strings.Contains(text, proto.ErrACLDeny.String())
@@ -357,6 +362,25 @@ func (w *tenants) commands(t *testing.T) {
 					t.Errorf("%s %v at %s is not denied and not classified: %s %v", name, args, address, text, err)
 				}
 			}
+		}
+	}
+}
+
+// replaceSteps checks the command of merge and set_layout, which names two tables by their IDs.
+func (w *tenants) replaceSteps(t *testing.T, name string) {
+	denied := func(step proto.ReplaceStep, table, replacement int32) bool {
+		text, err := w.owner.Command(t.Context(), w.Metas()[0], name, string(step), strconv.Itoa(int(table)), strconv.Itoa(int(replacement)), "0")
+		check(t, err)
+		return strings.Contains(text, proto.ErrACLDeny.String())
+	}
+	if denied(proto.ReplacePrepare, w.mineID, 0) || !denied(proto.ReplacePrepare, w.secretID, 0) {
+		t.Errorf("%s does not prepare exactly the owner's tables", name)
+	}
+	for _, step := range []proto.ReplaceStep{
+		proto.ReplaceRenew, proto.ReplaceBlock, proto.ReplaceSeal, proto.ReplaceExchange, proto.ReplaceRelease, proto.ReplaceAbandon,
+	} {
+		if denied(step, w.mineID, w.mineID) || !denied(step, w.secretID, w.mineID) || !denied(step, w.mineID, w.secretID) {
+			t.Errorf("%s %s is not limited to exactly the owner's tables", name, step)
 		}
 	}
 }
