@@ -13,7 +13,7 @@ var kinds = []string{"string", "hash", "set", "zset", "list", "stream"}
 // class is a size or history that gives a key a storage form of its own.
 type class struct {
 	name string
-	size int    // elements; a string has 300 bytes for each
+	size int    // elements; a string has stringBytes for each
 	only string // the only type of this class, if any
 	// finish returns the commands that follow the creation.
 	finish func(k *key) []command
@@ -24,6 +24,8 @@ type class struct {
 const (
 	small = 6
 	large = 1100 // above the 1,024 elements of a plain head
+	// stringBytes lets a string of ten times the large size exceed limits.max_write.
+	stringBytes = 100
 )
 
 // distant is an expiry in Unix seconds that no test reaches.
@@ -102,7 +104,7 @@ func generateKeys(random *rand.Rand, n, scale int) (keys []*key) {
 				name: fmt.Sprintf("%s:%s:%d", kind, c.name, n), kind: kind, class: c, size: c.size + random.IntN(small),
 				random: rand.New(rand.NewPCG(random.Uint64(), 0)),
 			}
-			if c.size >= large {
+			if c.size == large {
 				k.size *= scale
 			}
 			if c.keyName != nil {
@@ -162,7 +164,11 @@ func (k *key) add(n int) (commands []command) {
 	first := k.added
 	k.added += n
 	if k.kind == "string" {
-		return []command{cmd("APPEND", k.name, strings.Repeat(k.value()+"\x00\n", 300*n)[:300*n])}
+		text := strings.Repeat(k.value()+"\x00\n", 40*n)[:stringBytes*n]
+		for part := range slices.Chunk([]byte(text), 900<<10) { // below limits.max_write
+			commands = append(commands, cmd("APPEND", k.name, string(part)))
+		}
+		return commands
 	}
 	verb := map[string]string{"hash": "HSET", "set": "SADD", "zset": "ZADD", "list": "RPUSH", "stream": "XADD"}[k.kind]
 	for i := first; i < k.added; i++ {
