@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -56,4 +58,26 @@ func TestRedisKeysSurviveASwitchOver(t *testing.T) {
 		w.AwaitSuccess(t, "pegasus-shell check_keys temp --wait")
 	}
 	former.AwaitSuccess(t, "pegasus-shell verify_duplication temp there --settle 1s")
+}
+
+// A split leaves each record in both halves, and only its owner deletes it.
+func TestDuplicationAfterASplitRevivesNothing(t *testing.T) {
+	t.Parallel()
+	here, there := pair(t, 1)
+	table, want := openTemp(t, here, testcluster.Timeout), map[string]string{}
+	for i := range 40 {
+		here.cluster.Must(table.Set(t.Context(), fmt.Append(nil, i), nil, []byte("v")))
+	}
+	here.script(t, "a split", "pegasus-shell split temp --to 8 --wait")
+	for i := range 40 {
+		if i%4 == 0 {
+			want[fmt.Sprint(i, "/")] = "v"
+		} else {
+			here.cluster.Must(table.Del(t.Context(), fmt.Append(nil, i), nil))
+		}
+	}
+	here.script(t, "a duplication", "pegasus-shell add_dup temp there --wait")
+	if got := contents(t, there, "temp"); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

@@ -31,6 +31,8 @@ type Duplication struct {
 	Newest map[int32]int64 `thrift:"11,opt"`
 	// Receipts holds the last reported receipt of each partition.
 	Receipts map[int32]proto.DuplicationReceipt `thrift:"12,opt"`
+	// Partitions is the partition count when the duplication was added; 0: unknown.
+	Partitions int32 `thrift:"13,opt"`
 }
 
 // SetDuplication adds a duplication or changes its status and fail mode. DupRemoved ends it.

@@ -42,6 +42,8 @@ type TableDuplication struct {
 	Some   map[int32]DuplicationProgress `thrift:"16,opt"`
 	// Receipts is, per partition, the last reported receipt.
 	Receipts map[int32]DuplicationReceipt `thrift:"17,opt"`
+	// Partitions is the partition count when the duplication was added; 0: unknown.
+	Partitions int32 `thrift:"18,opt"`
 }
 
 // DuplicationProgress is the part of a TableDuplication for one partition.
@@ -141,4 +143,10 @@ type DuplicationReceipt struct {
 	Source  int32 `thrift:"5"`
 	Sources int32 `thrift:"6"`
 	Targets int32 `thrift:"7"`
+}
+
+// IsLeftover reports whether a key in a partition's store went to another partition in a split
+// before the duplication. That partition may have deleted it without a tombstone.
+func (d *TableDuplication) IsLeftover(part int32, hash uint64) bool {
+	return d.Partitions > 0 && hash%uint64(d.Partitions) != uint64(part%d.Partitions)
 }

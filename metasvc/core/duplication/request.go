@@ -45,6 +45,9 @@ func (c *Controller) AddDuplication(now control.Now, r *proto.DuplicationAddRequ
 		ID: int32(now.Unix), Status: proto.DupLog, Remote: r.RemoteClusterName, Created: now.UnixMilli(),
 		Table: r.AppName, Replicas: a.Info.MaxReplicaCount, Copy: r.IsDuplicatingCheckpoint == nil || *r.IsDuplicatingCheckpoint,
 	}
+	if d.Partitions = int32(len(a.Partitions)); a.Splitting {
+		d.Partitions = a.Parents()
+	}
 	if d.Copy {
 		d.Status = proto.DupPrepare
 	}
@@ -270,7 +273,7 @@ func (c *Controller) DuplicationsOf(a *state.App) (list []proto.TableDuplication
 			ID: d.ID, Cluster: d.Remote, ClusterID: remote.ID, Metas: remote.Metas, Table: d.Table, Replicas: d.Replicas, Copy: d.Copy,
 			Paused: d.Status == proto.DupPause, Confirmed: d.Confirmed,
 			HoldBack: int32(remote.HoldBack.Milliseconds()), Rate: remote.Rate, FailMode: d.FailMode, There: d.There, Newest: d.Newest,
-			Receipts: d.Receipts,
+			Receipts: d.Receipts, Partitions: d.Partitions,
 		})
 	}
 	return list

@@ -241,7 +241,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 		if v, err = engine.ParseValue(w.part.Store.DataVersion(), value); err != nil {
 			return false
 		}
-		if IsWatermark(key) {
+		if hash, _ := engine.KeyHash(key); IsWatermark(key) || r.dup.IsLeftover(w.part.GPID.Part, hash) {
 			return true
 		}
 		if Planted(CopyWithoutDeletions) && engine.TimetagDeleted(v.Timetag) {
