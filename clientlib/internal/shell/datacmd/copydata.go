@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -21,6 +22,8 @@ type CopyFlags struct {
 	raw                                      bool
 	// onConflict, if set, handles a record that the target refuses because of a Redis key.
 	onConflict func(*clientlib.Record) error
+	// onTooLarge, if set, reports whether it has taken over a record that exceeds one write.
+	onTooLarge func(*clientlib.Record) (bool, error)
 }
 
 func CopyDataCommand(s *cli.Shell) *cobra.Command {
@@ -140,6 +143,11 @@ func copyCounted(ctx context.Context, to *clientlib.Table, k *CopyFlags, run []*
 		copied.Add(int64(done))
 		skipped.Add(int64(len(run) - done))
 		return nil
+	case k.onTooLarge != nil && errors.Is(err, clientlib.ErrWriteTooLarge) && len(run) == 1:
+		if taken, failure := k.onTooLarge(run[0]); taken || failure != nil {
+			return failure
+		}
+		return err
 	case k.onConflict == nil || !isRedisConflict(err):
 		return err
 	case len(run) == 1:

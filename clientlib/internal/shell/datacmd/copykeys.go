@@ -160,7 +160,7 @@ func isRedisConflict(err error) bool {
 }
 
 // copyNative copies records. A Redis string looks like any record with the empty sort key, so it
-// is written as a key only if the target has a collection of that name.
+// is written as a key only if the target has a collection of that name, or it exceeds one write.
 func (p *partitionCopy) copyNative(rows []*clientlib.Record) error {
 	conflicts := make(chan *clientlib.Record, len(rows))
 	flags := p.flags
@@ -168,18 +168,55 @@ func (p *partitionCopy) copyNative(rows []*clientlib.Record) error {
 		conflicts <- r
 		return nil
 	}
+	large := make(chan *clientlib.Record, len(rows))
+	flags.onTooLarge = func(r *clientlib.Record) (bool, error) {
+		ok, err := p.mayWriteAsString(r)
+		if ok {
+			large <- r
+		}
+		return ok, err
+	}
 	err := p.copyRecords(&flags, rows)
+	for err == nil && len(large) > 0 {
+		err = p.write(stringPiece(<-large))
+	}
 	for err == nil && len(conflicts) > 0 {
 		switch r := <-conflicts; {
 		case flags.noOverwrite:
 			p.existed.Add(1)
-		case len(r.SortKey) > 0 || !bytes.Equal(keystore.HashKey(r.HashKey), r.HashKey):
+		case !isString(r):
 			err = p.leaveOutRecord(r, "the target has a Redis key of another type under this hash key")
 		default:
 			err = p.write(stringPiece(r))
 		}
 	}
 	return err
+}
+
+func isString(r *clientlib.Record) bool {
+	return len(r.SortKey) == 0 && bytes.Equal(keystore.HashKey(r.HashKey), r.HashKey)
+}
+
+// mayWriteAsString reports whether a record can be written as a Redis key, which would delete the
+// target's native records under the same hash key.
+func (p *partitionCopy) mayWriteAsString(r *clientlib.Record) (bool, error) {
+	if method, err := p.target.Method(p.ctx); err != nil || method != wholekey.Atomic || !isString(r) || len(r.HashKey) == 0 {
+		return false, err
+	}
+	scan, err := p.target.Table.GetScanner(p.ctx, r.HashKey, nil, nil, &clientlib.ScannerOptions{NoValue: true})
+	if err != nil {
+		return false, err
+	}
+	defer scan.Close()
+	for {
+		done, hash, sort, _, err := scan.Next(p.ctx)
+		if done || err != nil {
+			return err == nil, err
+		}
+		if role, _, tagged := keystore.RoleOf(hash, sort); !tagged && (role == keystore.RoleHead || role == keystore.RoleElement) {
+			return role == keystore.RoleHead, nil // a head precedes the elements
+		}
+	}
 }
 
 func stringPiece(r *clientlib.Record) *keystore.Piece {
