@@ -78,6 +78,8 @@ func TestKeysStayWhole(t *testing.T) {
 			}
 		}
 	}
+	// A split leaves stale records in both halves, which a later duplication must not send.
+	scenario("split-duplication", "none", 1, move{"split", split}, move{"split", split}, move{"duplication", switchOver})
 	eachMove("", 1)
 	if os.Getenv("PEGASUS_FAULTS_SECONDS") == "" {
 		return
