@@ -133,7 +133,7 @@ var arrows = map[string][]string{
 	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis/keystore"},
 
 	// shard/internal/bulkload makes it a client of its own cluster.
-	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/redis/keystore", "engine/rocks", "netcore/..."},
+	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/redis/keystore", "engine/rocks", "engine/rrdb", "netcore/..."},
 
 	// shard/bulkfiles makes the files that shard/internal/bulkload fetches; it is a tool, and knows no
 	// server.

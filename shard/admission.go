@@ -117,7 +117,8 @@ func (p *partition) admitRead(req *proto.Request, delayed bool) throttleVerdict 
 
 // admitWrite makes the checks of a write in the order of spec rrdb 6.
 func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict {
-	loads := req.Code == proto.CodeBulkLoad // on the word of an operator, who limits clients with what follows
+	// A bulk load runs on the word of an operator, who limits clients with what follows.
+	loads := req.Code == proto.CodeBulkLoad && !rrdb.IsCopy(req.Args)
 	if p.settings.Deny.Writes && (!loads || p.settings.Block.Lease != 0) {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}

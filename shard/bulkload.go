@@ -6,7 +6,6 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/engine"
-	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/bulkload"
@@ -81,22 +80,34 @@ func (r featureReplica) hasLogReaders() bool {
 // loadedReplicas is a server's replicas, as package bulkload uses them.
 type loadedReplicas Node
 
-// Redis implements bulkload.Replicas.
-func (r *loadedReplicas) Redis(ctx context.Context, g proto.GPID) (bulkload.RedisFacts, error) {
-	sh, found := r.shards[proto.Placement(g, len(r.shards))], make(chan bulkload.RedisFacts, 1)
-	sh.call(func() {
-		var facts bulkload.RedisFacts
-		if p := sh.partitions[g]; p != nil && p.life.Open() {
-			env := p.FreshEnv()
-			facts = bulkload.RedisFacts{Layout: keystore.Layout{BySlot: env.RedisSlots, Single: env.RedisSingle}, Heads: env.RedisHeads}
+// Read implements bulkload.Replicas.
+func (r *loadedReplicas) Read(ctx context.Context, g proto.GPID, f func(*bulkload.Replica) error) error {
+	const lookEvery = 5 * time.Millisecond
+	sh, done := r.shards[proto.Placement(g, len(r.shards))], make(chan error, 1)
+	var look func()
+	look = func() {
+		p := sh.partitions[g]
+		if ctx.Err() != nil || p == nil || !p.life.Open() {
+			done <- ctx.Err()
+			return
 		}
-		found <- facts
-	})
+		store := p.settled()
+		if store == nil {
+			sh.loop.After(lookEvery, look)
+			return
+		}
+		replica := &bulkload.Replica{Store: store, Env: *p.FreshEnv(), RawLoads: p.settings.RawLoads}
+		p.RunAsync(r.learning, func() func() {
+			err := f(replica)
+			return func() { done <- err }
+		})
+	}
+	sh.call(look)
 	select {
-	case facts := <-found:
-		return facts, nil
+	case err := <-done:
+		return err
 	case <-ctx.Done():
-		return bulkload.RedisFacts{}, ctx.Err()
+		return ctx.Err()
 	}
 }
 

@@ -24,7 +24,25 @@ type keyFiles struct {
 
 var layoutTables = []string{"plain", "slots", "single"}
 
+type keyFilesCase struct {
+	name string
+	run  func(*keyFiles)
+}
+
 func TestImportOfRedisKeys(t *testing.T) {
+	runKeyFiles(t, []keyFilesCase{
+		{"between layouts", (*keyFiles).betweenLayouts}, {"rows", (*keyFiles).rows}, {"damaged", (*keyFiles).damaged},
+		{"strings", (*keyFiles).onlyStrings}, {"resume", (*keyFiles).resume}, {"filters", (*keyFiles).filters}, {"bulk load", (*keyFiles).bulkLoad},
+		{"native rows", (*keyFiles).nativeRows}, {"follow", (*keyFiles).follow}, {"stream", (*keyFiles).stream},
+	})
+}
+
+// A cluster pauses between two loads, so these cases have their own.
+func TestBulkLoadOfRedisKeys(t *testing.T) {
+	runKeyFiles(t, []keyFilesCase{{"leftovers", (*keyFiles).leftovers}, {"collections", (*keyFiles).loadCollections}})
+}
+
+func runKeyFiles(t *testing.T, cases []keyFilesCase) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "plain", Partitions: 2, Replicas: 1}}})
 	ports, err := w.cluster.Redis()
@@ -32,13 +50,7 @@ func TestImportOfRedisKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.script(t, "tables", "pegasus-shell create slots -r 1 -p 2 -e redis.layout=slots\npegasus-shell create single -r 1 -e redis.layout=single")
-	for _, c := range []struct {
-		name string
-		run  func(*keyFiles)
-	}{
-		{"between layouts", (*keyFiles).betweenLayouts}, {"rows", (*keyFiles).rows}, {"damaged", (*keyFiles).damaged},
-		{"strings", (*keyFiles).onlyStrings}, {"resume", (*keyFiles).resume}, {"filters", (*keyFiles).filters}, {"bulk load", (*keyFiles).bulkLoad},
-	} {
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			f := &keyFiles{world: w, t: t, port: dialSide(t, ports[0]), dir: t.TempDir()}
 			for _, table := range layoutTables {
@@ -262,7 +274,7 @@ func (f *keyFiles) filters() {
 }
 
 func (f *keyFiles) bulkLoad() {
-	load := " -p local -r loads -c onebox --overwrite --config " + filepath.Join(f.cluster.Dir, "replica1", "replica.toml")
+	load := f.loadOptions()
 	f.write("rows.csv", "hash_key,sort_key,value", "s,,text", "h,f,1")
 	f.redis("slots", "HSET h e 0")
 	f.shell("slots", "bulk_files @rows.csv --load"+load, "", 0, "2 read = 2 written")
@@ -271,6 +283,7 @@ func (f *keyFiles) bulkLoad() {
 	f.redis("plain", "SADD h member")
 	f.shell("plain", "export @x.csv", "", 0)
 	f.shell("single", "bulk_files @x.csv"+load, "", 2, "use `import`")
+	f.shell("plain", "bulk_files @x.csv"+load, "", 2, "use `import`")
 	f.shell("plain", "bulk_files @rows.csv --load"+load, "", 1, `Redis key "h"`, "set")
 	f.want("plain", "*1 $6 member :1", "SMEMBERS h", "DBSIZE")
 }

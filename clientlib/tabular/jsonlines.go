@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"unicode/utf16"
@@ -45,16 +46,21 @@ var jsonSection = &section{comma: ',', json: true}
 
 const jsonSpace = " \t\r\n"
 
+// changeStart matches the output of the shell's `changes`.
+var changeStart = regexp.MustCompile(`^\{"time":"[^"]*","partition":\d+,"decree":\d+,"hash_key":`)
+
 // NewJSON reads JSON Lines, and other sequences of objects and of arrays of objects.
 func NewJSON(r io.Reader) (Rows, error) {
 	j := &jsonRows{in: &input{r: r}, index: map[string]int{}}
-	if err := j.in.fill(sampleSize); err != nil {
-		return nil, err
-	}
 	for !j.in.ended && len(j.in.rest()) < lookahead && bytes.IndexByte(bytes.TrimLeft(j.in.rest(), jsonSpace), '\n') < 0 {
 		if err := j.in.more(); err != nil {
 			return nil, err
 		}
+	}
+	if changeStart.Match(j.in.rest()) { // its columns are known, and the next change may take long
+		j.names, j.index["value"] = []string{"value"}, 0
+	} else if err := j.in.fill(sampleSize); err != nil {
+		return nil, err
 	}
 	start := bytes.TrimLeft(j.in.rest(), jsonSpace)
 	first, rest, _ := bytes.Cut(start, []byte("\n"))

@@ -21,11 +21,12 @@ var longExpired = time.Date(2016, 1, 1, 0, 0, 1, 0, time.UTC)
 // written. After an error, the sinks have received some of the records. An expired row reaches its
 // sink without a value and with an expiry in 2016, since it must replace the older values of its
 // key. Records get the keys that the layout of Table requires, if that is not nil; a Redis key of
-// several records is an error.
+// several records is an error, unless the table is empty and has the layout of the source.
 func (m *Import) Gather(ctx context.Context, sink func(file int) tabular.Sink) (Result, error) {
 	began := time.Now()
 	m.start(began.Truncate(time.Second), false)
 	m.serializeNotes()
+	m.wasEmpty = m.Table != nil && !m.Raw && isEmpty(ctx, m.Table)
 	gathered := make([]gathered, len(m.Inputs))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
@@ -37,9 +38,12 @@ func (m *Import) Gather(ctx context.Context, sink func(file int) tabular.Sink) (
 			f := &gathered[i]
 			f.most = m.limit()
 			to, placer := sink(i), m.newPlacer()
+			placer.collections = m.wasEmpty
 			_, err := m.checkOne(ctx, &m.Inputs[i], f.refuse, func(in *files.Reader, r *tabular.Record) (err error) {
-				if !m.Raw {
-					r, err = placer.place(in, m.Inputs[i].Title, r)
+				if isMark(r) {
+					r = nil
+				} else if !m.Raw {
+					r, err = placer.place(r, m.Inputs[i].Title, in.Row().Line)
 				}
 				if r == nil {
 					f.internal++
@@ -54,6 +58,9 @@ func (m *Import) Gather(ctx context.Context, sink func(file int) tabular.Sink) (
 			})
 			if errors.Is(err, &f.bad) {
 				err = nil // other files may have problems, too
+			}
+			if err == nil && placer.hasHeads && f.bad.Count > 0 && m.Rejects != "" {
+				err = tabular.Formf("%v; a bulk load cannot leave out rows of a file with Redis collections: use `import`", f.bad.First[0])
 			}
 			return errors.Join(err, to.Close())
 		})

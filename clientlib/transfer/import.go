@@ -22,7 +22,8 @@ import (
 // wins.
 //
 // Redis keys in an export are replaced or skipped as wholes, whatever the layouts of the source and
-// the table. In a table with a Redis layout, other records become strings and hash fields.
+// the table. In a table with a Redis layout, other records become strings and hash fields. See
+// exact.go for the change feed.
 type Import struct {
 	Table  *clientlib.Table
 	Inputs []files.Input
@@ -55,6 +56,8 @@ type Import struct {
 
 	seen     summary
 	maxWrite func() int // MaxWrite, called once
+	// wasEmpty says that the table had no records when the import began.
+	wasEmpty bool
 }
 
 // start prepares a run. now is when TTLs begin.
@@ -115,6 +118,8 @@ type importCheckpoint struct {
 	Step int64 `json:"step"`
 	// Actions is the number of completed keyActions for the sorted rows that begin at Step.
 	Actions int64 `json:"actions,omitempty"`
+	// Empty is Import.wasEmpty.
+	Empty bool `json:"empty,omitempty"`
 	// Keyed lists the files in which the check has found Redis keys.
 	Keyed       []int `json:"keyed,omitempty"`
 	RejectsSize int64 `json:"rejects_size"`
@@ -136,7 +141,7 @@ func (m *Import) marks() []string {
 }
 
 // begin loads the checkpoint, or returns that of a new import.
-func (m *Import) begin() (*importCheckpoint, error) {
+func (m *Import) begin(ctx context.Context) (*importCheckpoint, error) {
 	p := &importCheckpoint{}
 	found, err := loadCheckpoint(m.Resume, p)
 	if err != nil {
@@ -144,6 +149,7 @@ func (m *Import) begin() (*importCheckpoint, error) {
 	}
 	fresh := &importCheckpoint{Version: checkpointVersion, Table: m.Table.ID(), Inputs: m.marks(), Settings: m.Settings, Began: time.Now().Truncate(time.Second)}
 	if !found {
+		fresh.Empty = !m.Raw && !m.NoOverwrite && isEmpty(ctx, m.Table)
 		return fresh, nil
 	}
 	switch {
@@ -170,11 +176,12 @@ func (m *Import) Run(ctx context.Context) (Result, error) {
 		}
 		m.Progress.AllSize.Add(in.Size)
 	}
-	p, err := m.begin()
+	p, err := m.begin(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	m.start(p.Began, true)
+	m.wasEmpty = p.Empty
 	if m.Unchecked { // find errors that affect a whole file before the first write
 		for i := range m.Inputs {
 			if m.Inputs[i].Once() {
@@ -272,15 +279,21 @@ func (m *Import) check(ctx context.Context) (rows int64, keyed []int, err error)
 // checkWhole is checkOne followed by the check of the file's Redis keys, if it has any.
 func (m *Import) checkWhole(ctx context.Context, in *files.Input, bad *Problems, each func(*tabular.Record) error) (rows int64, hasKeys bool, err error) {
 	hasKeys = m.hasLayout()
-	before := *bad
+	before, exact := *bad, m.newExactRows()
 	rows, err = m.checkOne(ctx, in, func(r *files.Reader, e *tabular.RowError) error {
+		exact.note(r, nil, e)
 		hasKeys = hasKeys || evidenceOfRow(r, nil, e) == provesRedis
 		return bad.add(e)
 	}, func(r *files.Reader, rec *tabular.Record) error {
-		hasKeys = hasKeys || evidenceOf(r, rec, true) == provesRedis
+		if exact.note(r, rec, nil); exact.active {
+			if _, _, err := exact.place(r, in.Title, rec); err != nil {
+				return err
+			}
+		}
+		hasKeys = hasKeys || evidenceOf(rec, true) == provesRedis
 		return each(rec)
 	})
-	if hasKeys = hasKeys && !m.Raw; err == nil && hasKeys && !in.Once() {
+	if hasKeys = hasKeys && !m.Raw && !exact.active; err == nil && hasKeys && !in.Once() {
 		*bad = before // other limits apply to Redis keys
 		err = m.checkKeys(ctx, in, bad)
 	}
@@ -389,7 +402,7 @@ func (m *Import) write(ctx context.Context, p *importCheckpoint) (Result, error)
 		err = errors.New("the table's layout has changed during the import, so Redis clients may not see all records: import the files again")
 	}
 	if m.seen.skipped = p.Skipped; err != nil {
-		return p.Result, err
+		return p.Result, explainRewritten(err)
 	}
 	return p.Result, removeCheckpoint(m.Resume)
 }

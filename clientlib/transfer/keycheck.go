@@ -15,7 +15,7 @@ import (
 func (m *Import) hasLayout() bool { return !m.Raw && m.Table != nil && m.Table.RedisLayout() != "" }
 
 func (m *Import) newKeyPlan(do keyActions) *keyPlan {
-	return &keyPlan{do: do, layout: m.hasLayout(), firstWins: m.NoOverwrite}
+	return &keyPlan{do: do, layout: m.hasLayout(), firstWins: m.NoOverwrite, checkSize: m.checkSize}
 }
 
 // checkKeys reads a file with Redis keys again, and adds its invalid rows and those of

@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/wholekey"
+	"pegasus/clientlib/tabular"
 	"pegasus/engine/redis/keystore"
 )
 
@@ -36,6 +37,8 @@ type keyPlan struct {
 	do        keyActions
 	layout    bool // the table has one, so all records are Redis data
 	firstWins bool
+	// checkSize fails for a record that only Redis commands can have grown.
+	checkSize func(*tabular.Record) error
 
 	key       keyState
 	pending   *keyRow // a record that the next one may supersede
@@ -54,9 +57,8 @@ type keyState struct {
 }
 
 var (
-	errPartial = errors.New("the change feed has only a part of this Redis key: say --raw if the table is a raw copy of the source")
-	errHidden  = errors.New("this Redis key also has a row with an empty sort key, and is either a string or a hash: give all its rows a sort key, or say --raw")
-	errNoHead  = errors.New("this record belongs inside a Redis key whose head is not in the file: import the whole key, or say --raw")
+	errHidden = errors.New("this Redis key also has a row with an empty sort key, and is either a string or a hash: give all its rows a sort key, or say --raw")
+	errNoHead = errors.New("this record belongs inside a Redis key whose head is not in the file: import the whole key, or say --raw")
 )
 
 // run passes all rows to the actions.
@@ -82,8 +84,6 @@ func (p *keyPlan) add(r *keyRow) error {
 			k.damage = fmt.Errorf("this Redis key begins in line %d and again in line %d: import the exports as separate files", k.head.line, r.line)
 		}
 		k.head = r
-	case kindPartial:
-		k.damage = errPartial
 	case kindNeighbour:
 		k.doubt = fmt.Errorf("the invalid line %d may belong to this Redis key", r.line)
 	case kindInvalid:
@@ -151,8 +151,8 @@ func (p *keyPlan) record(r *keyRow) error {
 		r.role == keystore.RoleExact && len(k.held) == 1 && keystore.ExactExpiry(r.Value, k.held[0].Expires.Unix()) != 0:
 		k.held = append(k.held, r)
 		return nil
-	case r.role == keystore.RoleExact && (r.tag != nil || keystore.ExactExpiry(r.Value, r.Expires.Unix()) != 0):
-		return p.do.internal() // of an earlier expiry
+	case r.isExact(p.isRedis() && len(k.held) > 0):
+		return p.do.internal() // of another expiry
 	}
 	if err := p.releaseString(false); err != nil {
 		return err
@@ -175,11 +175,11 @@ func (p *keyPlan) releaseString(alone bool) error {
 	if k.held = nil; held == nil {
 		return nil
 	}
-	name := k.first.HashKey
 	switch {
 	case p.isRedis() && !alone && held[0].Deleted: // it must not delete the fields that follow
 		return p.do.superseded()
-	case p.isRedis(), alone && len(name) > 0 && bytes.Equal(keystore.HashKey(name), name):
+	// Any other row may be native, and replacing its key would delete the table's records beside it.
+	case p.isRedis(), alone && (len(held) > 1 || p.checkSize(&held[0].Record) != nil):
 		k.isString = true
 		return p.do.str(held)
 	}
@@ -230,6 +230,15 @@ func (c *collection) expired() bool {
 	return c.outline.Kind != keystore.KindNone && (!isLive(c.head) || at != 0 && at <= time.Now().UnixMilli())
 }
 
+// leader returns the row that stands for the key in the counts. The head of a deleted collection
+// may have expired beside a live string.
+func (c *collection) leader() *keyRow {
+	if c.outline.Kind == keystore.KindNone {
+		return &keyRow{}
+	}
+	return c.head
+}
+
 // incompleteError says that the elements of a key contradict its head.
 type incompleteError struct {
 	outline keystore.Outline
@@ -252,7 +261,7 @@ func (c *collection) pieces(f func(*keystore.Piece) error) error {
 			return incompleteError{c.outline, found}
 		}
 		// An extended head has no expiry of its own unless the import's options have set one.
-		if at := c.head.Expires; c.outline.Extended && !at.IsZero() && at.Year() < lastingYear {
+		if at := c.head.Expires; p.Kind == c.outline.Kind && c.outline.Extended && !at.IsZero() && at.Year() < lastingYear {
 			p.Expires = at.UnixMilli()
 		}
 		return f(p)

@@ -26,7 +26,7 @@ const (
 )
 
 // evidenceOf judges a record of a file. valid is false if only its keys could be read.
-func evidenceOf(in *files.Reader, r *tabular.Record, valid bool) evidence {
+func evidenceOf(r *tabular.Record, valid bool) evidence {
 	if len(r.SortKey) == 0 || r.SortKey[0] != 0 {
 		return noEvidence
 	}
@@ -34,8 +34,7 @@ func evidenceOf(in *files.Reader, r *tabular.Record, valid bool) evidence {
 	switch {
 	case tagged, role == keystore.RoleDue, role == keystore.RoleScript, role == keystore.RoleStage && keystore.IsStage(r.Value),
 		role == keystore.RoleHead && (!valid || keystore.IsHead(r.Value)),
-		role == keystore.RoleExact && keystore.ExactExpiry(r.Value, r.Expires.Unix()) != 0,
-		in.IsChanges() && keystore.IsPositional(r.SortKey):
+		role == keystore.RoleExact && keystore.ExactExpiry(r.Value, r.Expires.Unix()) != 0:
 		return provesRedis
 	case keystore.InGeneration(r.SortKey):
 		return mayPrecedeHead
@@ -46,10 +45,10 @@ func evidenceOf(in *files.Reader, r *tabular.Record, valid bool) evidence {
 // evidenceOfRow is evidenceOf for the result of Reader.Next. rec is nil for an invalid row.
 func evidenceOfRow(in *files.Reader, rec *tabular.Record, invalid *tabular.RowError) evidence {
 	if rec != nil {
-		return evidenceOf(in, rec, true)
+		return evidenceOf(rec, true)
 	}
 	if keys, _ := in.KeysOf(invalid); keys != nil {
-		return evidenceOf(in, keys, false)
+		return evidenceOf(keys, false)
 	}
 	if _, text := invalid.Rejected(nil); garbledHead.Match(text) {
 		return provesRedis
@@ -67,7 +66,6 @@ type rowKind byte
 
 const (
 	kindHead      rowKind = iota // a copy of the head
-	kindPartial                  // the change feed has a record that needs the rest of the key
 	kindNeighbour                // an adjacent invalid row, whose key is uncertain, may be of this key
 	kindInvalid                  // an invalid row
 	kindRecord
@@ -87,7 +85,9 @@ type keyRow struct {
 func keyRowOf(r *tabular.Record, line int64) keyRow {
 	role, name, tagged := keystore.RoleOf(r.HashKey, r.SortKey)
 	row := keyRow{Record: *r, kind: kindRecord, role: role, line: line}
-	if tagged {
+	if isMark(r) {
+		row.role = keystore.RoleDue // which is skipped, too
+	} else if tagged {
 		row.HashKey, row.SortKey, row.tag = name, keystore.LocalSortKey(r.SortKey, name, true), r.HashKey
 	}
 	return row
@@ -103,6 +103,19 @@ func (r *keyRow) original() *tabular.Record {
 }
 
 func (r *keyRow) isStage() bool { return r.role == keystore.RoleStage && keystore.IsStage(r.Value) }
+
+// isExact reports whether the row has the milliseconds of an expiry. The import's options may have
+// changed that expiry, so beside the string of a Redis key its form is enough.
+func (r *keyRow) isExact(besideString bool) bool {
+	const size = 8
+	return r.role == keystore.RoleExact &&
+		(r.tag != nil || besideString && (r.Deleted || len(r.Value) == size) || keystore.ExactExpiry(r.Value, r.Expires.Unix()) != 0)
+}
+
+// needsItsKey reports whether the row means nothing without the other records of its key.
+func (r *keyRow) needsItsKey() bool {
+	return r.role == keystore.RoleHead && (r.Deleted || keystore.IsHead(r.Value)) || r.isStage() || keystore.IsPositional(r.SortKey)
+}
 
 func (r *keyRow) sameKey(o *keyRow) bool {
 	return bytes.Equal(r.HashKey, o.HashKey) && bytes.Equal(r.tag, o.tag)
@@ -163,10 +176,7 @@ func (s *keyRows) putFact(about *keyRow, kind rowKind, line int64) error {
 // add adds the record that a reader has just returned.
 func (s *keyRows) add(in *files.Reader, rec *tabular.Record) (err error) {
 	r := keyRowOf(rec, in.Row().Line)
-	switch isHead := r.role == keystore.RoleHead; {
-	case in.IsChanges() && (isHead || keystore.IsPositional(r.SortKey)):
-		err = s.putFact(&r, kindPartial, r.line)
-	case isHead && keystore.IsHead(r.Value):
+	if r.role == keystore.RoleHead && keystore.IsHead(r.Value) {
 		err = s.putFact(&r, kindHead, r.line)
 	}
 	if err == nil && s.uncertain != 0 {

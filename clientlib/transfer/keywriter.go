@@ -85,6 +85,9 @@ func (k *keyWriter) pace(records int) error {
 
 func (k *keyWriter) native(r *keyRow) error {
 	return k.act(func() error {
+		// A string may have to replace a collection, and a batch does not say which record conflicts.
+		defer func(was bool) { k.w.singly = was }(k.w.singly)
+		k.w.singly = k.w.singly || r.role == keystore.RoleString
 		return k.w.write(k.ctx, &r.Record, func() (*tabular.RowError, []string) {
 			return r.refused(k.file, clientlib.ErrRefused), tabular.Columns
 		})
@@ -223,7 +226,7 @@ func (k *keyWriter) writeCollection(c *collection) error {
 		}
 		refuse = func(cause error) error { return k.refuse(cause, rows...) }
 	}
-	head, records := c.head, c.records
+	head, records := c.leader(), c.records
 	err := c.pieces(func(p *keystore.Piece) error {
 		if err := k.pace(len(p.Items)); err != nil {
 			return err

@@ -44,8 +44,10 @@ type writer struct {
 	since  time.Time
 	window *window
 	target *wholekey.Target
-	keys   *keyWriter // not nil while sorted rows are being written
-	warned bool       // of a cluster that cannot write keys atomically
+	keys   *keyWriter       // not nil while sorted rows are being written
+	marked bool             // the user knows that the change feed does not fit
+	copier *wholekey.Copier // not nil while records are being copied exactly
+	warned bool             // of a cluster that cannot write keys atomically
 
 	slots  chan struct{}
 	flying sync.WaitGroup
@@ -96,6 +98,8 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 	}
 	mayHaveKeys := !w.m.Raw && (sorted.certain || w.m.Unchecked || in.Once() || skip > 0)
 	row := func() (*tabular.RowError, []string) { return r.Refused(nil), r.Names() }
+	exact := w.m.newExactRows()
+	w.copier = nil
 	for step := int64(0); ; step++ {
 		if step%256 == 0 {
 			w.m.Progress.Bytes.Store(before + r.BytesRead())
@@ -106,7 +110,10 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		rec, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			w.m.seen.note(r)
-			if err = sorted.write(ctx); err == nil {
+			if err = sorted.write(ctx); err == nil && w.copier != nil {
+				err = w.flush(ctx) // the next file may be written by other means
+			}
+			if err == nil {
 				w.next.Skipped.Add(r.Skipped())
 			}
 			return err
@@ -116,19 +123,27 @@ func (w *writer) file(ctx context.Context, in *files.Input) (err error) {
 		if err != nil && !errors.As(err, &one) {
 			return err
 		}
-		if step < skip {
+		if exact.note(r, rec, one); step < skip {
 			continue
 		}
-		if mayHaveKeys {
+		if rec != nil && isMark(rec) && !exact.active {
+			w.warnOfFeed()
+		}
+		if mayHaveKeys && !exact.active {
 			if taken, err := sorted.offer(ctx, rec, one); err != nil {
 				return err
 			} else if taken {
 				continue
 			}
 		}
-		if one != nil {
+		switch {
+		case one != nil:
 			err = w.refuse(one, r.Names())
-		} else {
+		case isMark(rec):
+			w.next.Skipped.Internal++
+		case exact.active:
+			err = w.writeExactly(ctx, exact, r, in.Title, rec, row)
+		default:
 			err = w.write(ctx, rec, row)
 		}
 		if err != nil {
@@ -337,6 +352,9 @@ func (w *writer) drain(ctx context.Context) error {
 	if err == nil && w.keys != nil {
 		err = w.keys.drain()
 	}
+	if err == nil && w.copier != nil {
+		err = w.copier.Flush()
+	}
 	w.flying.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -381,6 +399,9 @@ func (w *writer) close(ctx context.Context, whole bool) error {
 		_ = w.flush(ctx) // the caller already has the error that ends the import
 	}
 	err := w.bulk.Close(ctx)
+	if w.copier != nil {
+		err = errors.Join(err, w.copier.Flush())
+	}
 	w.flying.Wait()
 	if !whole {
 		err = nil

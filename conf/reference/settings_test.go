@@ -17,6 +17,8 @@ var settings = map[string]string{
 		"[point-in-time restore](../operate/backup.md).",
 	"redis.notify_keyspace_events": "The [keyspace notifications](../develop/redis-pubsub.md) to publish, " +
 		"in the letters of Redis's `notify-keyspace-events`. Unset: none.",
+	"redis.raw_loads": "Lets [bulk loads](../operate/bulk-load.md#redis-keys) write any record, " +
+		"without regard to Redis keys and the layout.",
 	"replica.deny_client_request": "Refuses reads, writes or both. `timeout` sends no reply, " +
 		"`reconfig` answers `ERR_INVALID_STATE`.",
 	"replica.write_throttling":          "Limits writes per second; see [Throttling](#throttling).",

@@ -57,12 +57,21 @@ func LoadedSince(args []byte) (since int64, err error) {
 	return m.Since, err
 }
 
+// IsCopy reports whether a BULK_LOAD is a client's; see proto.LoadNow.
+func IsCopy(args []byte) bool {
+	since, _ := LoadedSince(args) // 0 if they are malformed
+	return since == proto.LoadNow
+}
+
 // Load appends the records of a BULK_LOAD that are new or replace an older record. stored is as in
 // Merge.
 func Load(b *engine.BatchBuilder, env *Env, args []byte, stored []uint64) (Reply, error) {
 	since, err := LoadedSince(args)
 	if err != nil {
 		return Reply{}, err
+	}
+	if since == proto.LoadNow {
+		stored = nil // a copy may delete a record that it has just written
 	}
 	r := ReadSeveral(proto.CodeBulkLoad, args)
 	length, count := b.Len(), b.Count()

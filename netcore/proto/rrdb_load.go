@@ -1,5 +1,7 @@
 package proto
 
+import "math"
+
 // LoadRequest carries records of a bulk load. It is this system's own argument of
 // RPC_RRDB_RRDB_BULK_LOAD; in Apache Pegasus the argument names files that every member has.
 type LoadRequest struct {
@@ -13,6 +15,10 @@ type LoadRequest struct {
 	Ingest int64
 	Ballot Ballot
 }
+
+// LoadNow, as Since, marks records that a client copies from another table. They replace all stored
+// records, and the table's limits on clients apply. It needs cluster version 6.
+const LoadNow = math.MaxInt64
 
 // DecodeArgs decodes the argument of a request as views into args. A request of Apache Pegasus has
 // no Records.

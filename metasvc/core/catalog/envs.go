@@ -56,6 +56,7 @@ var envRules = func() map[string]envRule {
 		"default_ttl":                       {width: 32, inside: atLeast(0), limit: ">= 0"},
 		"business.info":                     text,
 		"redis.notify_keyspace_events":      {check: eventClasses},
+		"redis.raw_loads":                   flag,
 		"backup.archive":                    text,
 		"replica.deny_client_request":       {check: denyClient},
 		"replica.write_throttling":          throttle,

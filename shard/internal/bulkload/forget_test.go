@@ -17,7 +17,7 @@ import (
 // unflushable are replicas on a disk that takes nothing.
 type unflushable struct{}
 
-func (unflushable) Redis(context.Context, proto.GPID) (RedisFacts, error) { return RedisFacts{}, nil }
+func (unflushable) Read(context.Context, proto.GPID, func(*Replica) error) error { return nil }
 
 func (unflushable) Flush(context.Context, proto.GPID, int64) error { return engine.ErrNoSpace }
 

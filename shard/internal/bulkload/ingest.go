@@ -24,8 +24,9 @@ type Replicas interface {
 	// replica is in service. If ingested is not 0, only a store that has ingested that load is
 	// flushed.
 	Flush(ctx context.Context, g proto.GPID, ingested int64) error
-	// Redis describes the Redis keys of a replica, as far as this server knows them.
-	Redis(ctx context.Context, g proto.GPID) (RedisFacts, error)
+	// Read calls f in the background with a replica's store, and waits for it. f is not called if
+	// no replica is in service.
+	Read(ctx context.Context, g proto.GPID, f func(*Replica) error) error
 }
 
 const (

@@ -101,7 +101,7 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		if err := m.fetch(ctx); err != nil {
 			return 0, err
 		}
-		if m.order.Task != proto.LoadWrite { // later it is too late to refuse
+		if !m.isWriting() {
 			if err := m.checkRedisKeys(ctx); err != nil {
 				m.found = nil
 				return 0, err
@@ -118,6 +118,11 @@ func (m *member) attempt(ctx context.Context) (proto.LoadStep, error) {
 		err = errors.Join(err, m.server.remove(m.order.GPID))
 	}
 	return proto.LoadDone, err
+}
+
+// isWriting reports whether the load may have written records, so that it is too late to refuse.
+func (m *member) isWriting() bool {
+	return m.order.Task == proto.LoadWrite || m.order.Since != 0 || m.order.Whole != 0
 }
 
 // damage is the error of a file that was downloaded correctly but is invalid, or of a Redis key that

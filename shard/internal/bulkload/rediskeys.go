@@ -5,24 +5,47 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
-	"pegasus/clientlib"
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 )
 
-// A load works record by record, so it may add only strings and hash fields to a table with Redis
-// keys. Anything else fails the load before it writes.
+// A load works record by record, so it may add only strings and hash fields to a partition with
+// records. Anything else fails the load before it writes. The check reads the local store, because
+// a table may deny or throttle reads during a load.
 
-// RedisFacts describes the Redis keys of a replica.
-type RedisFacts struct {
-	Layout keystore.Layout
-	// Heads is false if the replica certainly has no key with a head.
-	Heads bool
+// Replica is a replica as the check of Redis keys sees it.
+type Replica struct {
+	Store engine.Store
+	Env   rrdb.Env
+	// RawLoads switches the check off.
+	RawLoads bool
 }
 
-var errHead = errors.New("it is the head of a Redis key, which a bulk load cannot replace as a whole; use `import`")
+// isEmpty reports whether the replica has no live record.
+func (r *Replica) isEmpty() (bool, error) {
+	it, err := r.Store.NewIterator(engine.IterOptions{Tier: engine.TierAll, NoFillCache: true})
+	if err != nil {
+		return false, err
+	}
+	defer it.Close()
+	var rows engine.Rows
+	for more := true; more; {
+		if more, _, err = it.Next(&rows, engine.SliceLimit{MaxRows: checkedKeys, KeysOnly: true}); err != nil {
+			return false, err
+		}
+		for c := rows.Cursor(); c.Next(); {
+			v, err := engine.ParseValue(r.Store.DataVersion(), c.Value)
+			if err != nil || !engine.Expired(v.Expire, r.Env.NowEpoch) && r.Env.Owns(c.Key) {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
 
 // isHead reports whether a record is the head of a Redis key.
 func isHead(key, user []byte) bool {
@@ -41,13 +64,14 @@ const checkedKeys = 512
 type loadedKey struct {
 	hash, name []byte
 	// The kinds of its records. A record that has expired deletes, and is not live.
-	str, liveString, liveFields bool
+	str, liveString, fields, liveFields, head bool
 }
 
 // keyChecker compares the records of a load with the table's layout and keys.
 type keyChecker struct {
 	layout keystore.Layout
 	now    uint32 // epoch seconds
+	empty  bool   // the partition has no records
 	keys   []loadedKey
 }
 
@@ -55,7 +79,7 @@ func (c *keyChecker) hasLayout() bool { return c.layout != keystore.Layout{} }
 
 // conflict returns the permanent error about a key.
 func conflict(name []byte, cause string) error {
-	return &damage{fmt.Sprintf("Redis key %q", short(name)), errors.New(cause)}
+	return &damage{fmt.Sprintf("Redis key %q", short(name)), errors.New(cause + ". The table setting redis.raw_loads allows any record")}
 }
 
 // add takes the records in order.
@@ -66,6 +90,8 @@ func (c *keyChecker) add(key []byte, v engine.Value) error {
 	switch {
 	case role == keystore.RoleDue, role == keystore.RoleScript:
 		return nil
+	case !c.empty && isHead(key, v.User):
+		return conflict(name, "a bulk load cannot replace a collection as a whole, and the table is not empty; use `import`")
 	case live && c.hasLayout() && (role == keystore.RoleOther || !bytes.Equal(hash, c.layout.HashKey(name))):
 		return conflict(name, "its record is not where the table's redis.layout requires it, so Redis clients would not see it; make the files with `bulk_files`, or use `import`")
 	case role == keystore.RoleOther, len(hash) == 0:
@@ -77,67 +103,81 @@ func (c *keyChecker) add(key []byte, v engine.Value) error {
 	k := &c.keys[len(c.keys)-1]
 	switch role {
 	case keystore.RoleElement:
-		k.liveFields = k.liveFields || live
+		k.fields, k.liveFields = true, k.liveFields || live
 	case keystore.RoleString:
 		k.str, k.liveString = true, live
 	default:
 		k.str = true // like a string, it has no place in a hash
+		k.head = k.head || isHead(key, v.User)
 	}
-	if c.hasLayout() && k.liveString && k.liveFields {
+	if c.hasLayout() && k.liveString && k.liveFields && !k.head {
 		return conflict(name, "the files have both a string and hash fields for it; give all its rows a sort key")
 	}
 	return nil
 }
 
-// lookUp compares the first n keys with the table, and forgets them.
-func (c *keyChecker) lookUp(ctx context.Context, t *clientlib.Table, n int) error {
-	var wanted []clientlib.CompositeKey
-	var of []*loadedKey
-	for i := range c.keys[:n] {
-		k := &c.keys[i]
-		wanted, of = append(wanted, clientlib.CompositeKey{HashKey: k.hash, SortKey: keystore.HeadSortKey(k.hash, k.name)}), append(of, k)
-		if c.hasLayout() && k.liveFields && !k.str {
-			wanted, of = append(wanted, clientlib.CompositeKey{HashKey: k.hash, SortKey: keystore.AppendSortKey(nil, k.hash, k.name, nil)}), append(of, k)
-		}
+// compare fails if the loaded records of a key would damage the stored key.
+func (c *keyChecker) compare(tx *keystore.Tx, k *loadedKey) error {
+	tx.Begin(k.hash)
+	stored := tx.Occupant(k.name)
+	switch plain := !c.hasLayout(); { // then records without a head may be native
+	case tx.Err != nil:
+		return tx.Err
+	case stored.Kind == keystore.KindNone && stored.Fixed && k.fields:
+		return conflict(k.name, "the table still has the remains of a collection of that name, which would hide the loaded fields; try later, or use `import`")
+	case stored.Kind == keystore.KindNone, plain && !stored.HasHead:
+		return nil
+	case stored.Kind == keystore.KindString && k.liveFields && (!k.str || k.liveString || stored.Fixed):
+		return conflict(k.name, "the table has it as a string, which would hide the loaded fields; delete it first")
+	case stored.Kind == keystore.KindString, stored.Kind == keystore.KindHash && !stored.Fixed && !k.liveString && !(k.str && stored.HasHead):
+		return nil
 	}
-	values, err := t.BatchGet(ctx, wanted)
-	for i := 0; i < len(values) && err == nil; i++ {
-		switch k := of[i]; {
-		case values[i] == nil:
-		case i > 0 && of[i-1] == k:
-			err = conflict(k.name, "the table has it as a string, which would hide the loaded fields; delete it first")
-		case keystore.IsHead(values[i]):
-			err = checkHead(ctx, t, k, keystore.OutlineOf(values[i]))
-		}
-	}
-	c.keys = append(c.keys[:0], c.keys[n:]...)
-	return err
+	return conflict(k.name, fmt.Sprintf("the table has it with the type %s, and the loaded records would damage it; delete it first, or use `import`", stored.Kind))
 }
 
-// checkHead accepts only fields for a hash whose head holds neither a count nor an expiry.
-func checkHead(ctx context.Context, t *clientlib.Table, k *loadedKey, head keystore.Outline) error {
-	if head.Kind == keystore.KindHash && !head.Extended && !k.str {
-		if ttl, err := t.TTL(ctx, k.hash, keystore.HeadSortKey(k.hash, k.name)); err != nil || ttl < 0 {
-			return err
-		}
+// lookUp compares the first n keys with the replica, and forgets them.
+func (m *member) lookUp(ctx context.Context, c *keyChecker, n int) error {
+	keys := c.keys[:n]
+	if c.keys = slices.Clone(c.keys[n:]); c.empty {
+		return nil
 	}
-	return conflict(k.name, fmt.Sprintf("the table has it with the type %s, and the loaded records would damage it; delete it first, or use `import`", head.Kind))
+	return m.server.o.Replicas.Read(ctx, m.order.GPID, func(r *Replica) error {
+		tx := keystore.Tx{Stored: keystore.Stored{Store: r.Store, Tier: engine.TierAll}, Env: &r.Env}
+		for i := range keys {
+			if err := c.compare(&tx, &keys[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// newKeyChecker returns nil if the load needs no check.
+func (m *member) newKeyChecker(ctx context.Context) (*keyChecker, error) {
+	heads := slices.ContainsFunc(m.found.sources, func(s source) bool { return s.heads })
+	var c *keyChecker
+	err := m.server.o.Replicas.Read(ctx, m.order.GPID, func(r *Replica) (err error) {
+		layout := keystore.Layout{BySlot: r.Env.RedisSlots, Single: r.Env.RedisSingle}
+		if !r.RawLoads && (heads || r.Env.RedisHeads || layout != keystore.Layout{}) {
+			c = &keyChecker{layout: layout, now: r.Env.NowEpoch}
+			c.empty, err = r.isEmpty()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // checkRedisKeys fails if the validated files would damage Redis keys or be invisible to Redis
 // clients. It costs nothing for a partition with neither a layout nor such keys.
 func (m *member) checkRedisKeys(ctx context.Context) error {
-	s := m.server
-	facts, err := s.o.Replicas.Redis(ctx, m.order.GPID)
-	if err != nil || facts == (RedisFacts{}) {
+	c, err := m.newKeyChecker(ctx)
+	if c == nil {
 		return err
 	}
-	t, err := s.o.Home.OpenTable(ctx, s.o.Metas, m.order.AppName)
-	if err != nil {
-		return err
-	}
-	c := keyChecker{layout: facts.Layout, now: engine.EpochSeconds(s.o.Clock.Read().Micros)}
-	from := merge(m.found.sources, s.o.Shared)
+	from := merge(m.found.sources, m.server.o.Shared)
 	defer from.Close()
 	for {
 		more, err := from.Next()
@@ -145,7 +185,7 @@ func (m *member) checkRedisKeys(ctx context.Context) error {
 			return err
 		}
 		if !more {
-			return c.lookUp(ctx, t, len(c.keys))
+			return m.lookUp(ctx, c, len(c.keys))
 		}
 		if proto.RawKeyHash(from.Key)%uint64(m.order.Partitions) != uint64(m.order.GPID.Part) {
 			continue
@@ -155,7 +195,7 @@ func (m *member) checkRedisKeys(ctx context.Context) error {
 			err = c.add(from.Key, v)
 		}
 		if err == nil && len(c.keys) > checkedKeys { // the last key may have more records
-			err = c.lookUp(ctx, t, checkedKeys)
+			err = m.lookUp(ctx, c, checkedKeys)
 		}
 		if err != nil {
 			return err

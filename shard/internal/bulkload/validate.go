@@ -31,6 +31,7 @@ type source struct {
 	path        string
 	first, last []byte // keys; nil: it has none
 	newest      int64  // timestamp of its records
+	heads       bool   // it has the head of a Redis key
 }
 
 // readBytes is how much of a file is read at a time.
@@ -74,6 +75,7 @@ type validator struct {
 	last         []byte
 	records, own int64
 	newest       int64
+	heads        bool
 }
 
 func (l *validator) validateFile(ctx context.Context, path string, shared *rocks.Shared) (s source, err error) {
@@ -116,7 +118,7 @@ func (l *validator) validateFile(ctx context.Context, path string, shared *rocks
 			}
 		}
 	}
-	s.last, s.newest = l.last, l.newest
+	s.last, s.newest, s.heads = l.last, l.newest, l.heads
 	return s, nil
 }
 
@@ -140,9 +142,7 @@ func (l *validator) validateRecord(key, value []byte) error {
 	if err != nil || engine.TimetagTimestamp(v.Timetag) > latest {
 		return errors.New("its value does not have the layout of data version 1: the file was made for tables of before Apache Pegasus 2.0")
 	}
-	if isHead(key, v.User) {
-		return errHead
-	}
+	l.heads = l.heads || isHead(key, v.User)
 	l.last = append(l.last[:0], key...)
 	l.newest = max(l.newest, engine.TimetagTimestamp(v.Timetag))
 	l.records++

@@ -46,6 +46,8 @@ type Settings struct {
 	// order, so nothing may interpret or change them.
 	RawCopy       bool
 	CopiedUntilUS int64 // see rrdb.Env
+	// RawLoads lets bulk loads write any record, without regard to Redis keys.
+	RawLoads bool
 }
 
 // Denial is replica.deny_client_request: which requests are refused, and whether by silence.
@@ -85,6 +87,7 @@ func Parse(envs map[string]string) Settings {
 		ReadBytes:      e.readBytes("replica.read_throttling_by_size"),
 		ValidateHash:   e.flag("replica.split.validate_partition_hash", false),
 		NoBlockCache:   !e.flag("replica.rocksdb_block_cache_enabled", true),
+		RawLoads:       e.flag("redis.raw_loads", false),
 		Rules:          ParseRules(envs["user_specified_compaction"]),
 		CheckpointTime: -1,
 	}

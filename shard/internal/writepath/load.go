@@ -23,7 +23,9 @@ func (w *Writer) Load(c *session.Call, args []byte, since int64) {
 func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
 	others := w.others
 	m, env := w.begin(len(args))
-	w.others = others
+	if !rrdb.IsCopy(args) {
+		w.others = others
+	}
 	off := m.Builder.Len()
 	reply, err := rrdb.Load(&m.Builder, env, args, stored)
 	w.add(m, c, off, reply, err)

@@ -71,6 +71,7 @@ func bulkFilesCommand(s *cli.Shell) *cobra.Command {
 	f.StringVar(&k.memory, "memory", "1GiB", "memory for records that are being sorted")
 	f.StringVar(&k.temp, "temp", "", "folder with room for all records; by default $TMPDIR")
 	f.BoolVar(&k.overwrite, "overwrite", false, "replace existing bulk load files")
+	f.BoolVar(&k.raw, "raw", false, "keep the records as they are, without regard to Redis keys; the table needs the env redis.raw_loads")
 	f.BoolVarP(&k.load, "load", "l", false, "load the files and wait for the load to finish")
 	return cmd
 }

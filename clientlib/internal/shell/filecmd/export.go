@@ -74,6 +74,9 @@ func ExportCommand(s *cli.Shell) *cobra.Command {
 		if err := saveFeedToken(c, t, k.tokenFile, k.resume); err != nil {
 			return err
 		}
+		for i := 0; k.tokenFile != "" && i < len(x.Parts); i++ {
+			x.Parts[i] = x.Parts[i].ForFeed(t.RedisLayout())
+		}
 		x.Parallel = w.Parallel
 		x.Settings = fmt.Sprintf("%s of table %d with %d partitions %s", args[0], t.ID(), t.Partitions(), resumeSettings(c))
 		return runExport(c, x, func() int64 { return estimateRecords(c, &r, parts, &k.only) })
