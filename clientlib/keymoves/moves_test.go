@@ -283,6 +283,13 @@ func switchOver(w *world) {
 		}
 	})
 	caughtUp(old)
+	for _, k := range w.keys {
+		if k.fleeting { // it is also absent before its writes arrive, so a string marks their end
+			w.must(failure(active.do(cmd("SET", k.name, "end"))))
+			testenv.Eventually(w, "the writes to "+k.name, func() bool { return render(old.do(cmd("TYPE", k.name))) == render(active.do(cmd("TYPE", k.name))) })
+			w.must(failure(active.do(cmd("DEL", k.name))))
+		}
+	}
 	w.verify(old)
 	for _, tb := range []*table{old, active} {
 		dups, err := admin.New(tb.client).Duplications(w.Context(), tb.name)

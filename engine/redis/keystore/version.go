@@ -24,3 +24,16 @@ func RecordVersion(raw, value []byte) proto.ClusterVersion {
 	}
 	return 0
 }
+
+// ChangesCollection reports whether a record, which may be a tombstone, shows that a key of several
+// records is changing. Other records of the key are then in the same mutation or those around it.
+func ChangesCollection(raw []byte, v *engine.Value) bool {
+	sort := raw[len(KeyPrefix(raw)):]
+	switch {
+	case string(sort) == markHead && engine.TimetagDeleted(v.Timetag), v.Weak():
+		return true
+	case bytes.HasPrefix(sort, []byte(markStream)): // deliveries leave the head alone
+		return hasContentShape(sort, v.User)
+	}
+	return engine.AnchorsRedisKey(raw, v.User)
+}

@@ -11,6 +11,8 @@ import (
 const (
 	// requestBytes is the size at which a request is sent.
 	requestBytes = 256 << 10
+	// serialFactor makes requests larger that are sent one at a time to a cluster like this one.
+	serialFactor = 4
 	// orderedBytes is the maximum size of a request including its last record. Apache Pegasus
 	// refuses requests of 1 MiB, framing included, which would block all later writes forever.
 	orderedBytes = 1<<20 - 1<<10
@@ -21,7 +23,8 @@ const (
 // outbox holds the requests that a partition sends in a round, by remote partition. The newest
 // write wins there, so requests may be reordered. But a mutation may write a key twice with one
 // timestamp, so its records for one partition stay in one request. Apache Pegasus applies requests
-// in order of arrival, so it gets them one at a time.
+// in order of arrival, so it gets them one at a time. So does a partition that gets Redis
+// collections: they must be whole there whenever this cluster is lost.
 type outbox struct {
 	targets   []target
 	table     int32 // ID of the remote table; 0: whichever has the name
@@ -39,7 +42,8 @@ type outbox struct {
 
 type target struct {
 	requests []request
-	mutation int // the mutation that added the last record
+	mutation int  // the mutation that added the last record
+	serial   bool // the requests change Redis collections
 }
 
 type request struct {
@@ -98,7 +102,8 @@ func (o *outbox) add(key []byte, v *engine.Value, own uint8) {
 	}
 	e.Args = o.args
 	to := &o.targets[hash%uint64(len(o.targets))]
-	if n := len(to.requests); n == 0 || o.full(len(to.requests[n-1].list.Raw), to.mutation) {
+	to.serial = to.serial || keystore.ChangesCollection(key, v)
+	if len(to.requests) == 0 || o.full(to) {
 		to.requests = append(to.requests, request{hash: hash})
 	}
 	to.mutation = o.mutation
@@ -109,19 +114,23 @@ func (o *outbox) add(key []byte, v *engine.Value, own uint8) {
 	o.records++
 }
 
-// full reports whether the next record, encoded in o.args, needs a new request. bytes is the size
-// of the last request, and mutation the one that its last record belongs to.
-func (o *outbox) full(bytes, mutation int) bool {
+// full reports whether the next record, encoded in o.args, needs a new request.
+func (o *outbox) full(to *target) bool {
+	bytes, most := len(to.requests[len(to.requests)-1].list.Raw), o.most
 	if o.ordered {
-		return bytes >= o.most || bytes+len(o.args)+entryBytes > orderedBytes
+		return bytes >= most || bytes+len(o.args)+entryBytes > orderedBytes
 	}
-	return bytes >= o.most && mutation != o.mutation
+	if to.serial && most == requestBytes { // not if Limit has set it
+		most *= serialFactor
+	}
+	return bytes >= most && to.mutation != o.mutation
 }
 
 // join adds everything of another outbox for the same table.
 func (o *outbox) join(other *outbox) {
 	for i := range o.targets {
 		o.targets[i].requests = append(o.targets[i].requests, other.targets[i].requests...)
+		o.targets[i].serial = o.targets[i].serial || other.targets[i].serial
 	}
 	o.needs = max(o.needs, other.needs)
 	o.records += other.records

@@ -105,7 +105,7 @@ func (o *outbox) send(ctx context.Context, to *clientlib.Table) error {
 		}
 	}
 	for _, t := range o.targets {
-		if o.ordered {
+		if o.ordered || t.serial {
 			sending.Go(func() {
 				for i := range t.requests {
 					if ctx.Err() == nil {
