@@ -67,7 +67,7 @@ func (c *conn) pipeline(commands ...command) []resp.Reply {
 
 // do runs a command, and repeats it while the server says that it was not executed.
 func (c *conn) do(words command) (reply resp.Reply) {
-	_ = testenv.Poll(testenv.Timeout, func() error { // the last reply tells the failure
+	_ = testenv.Poll(testenv.Timeout, func() error { // the last reply shows the failure
 		if reply = c.pipeline(words)[0]; errorCode(reply) == "TRYAGAIN" {
 			return failure(reply)
 		}

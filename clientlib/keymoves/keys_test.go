@@ -128,7 +128,7 @@ func (k *key) decoy() *key {
 	return d
 }
 
-// create returns the commands that give the key its initial content, whatever it has.
+// create returns the commands that give the key its initial content from any state.
 func (k *key) create() []command {
 	k.added, k.loose = 0, false
 	return k.fill()

@@ -1,4 +1,4 @@
-// Package rediskey tells which Redis key, and which part of it, a record of a change feed or scan
+// Package rediskey reports which Redis key, and which part of it, a record of a change feed or scan
 // holds. It looks at one record at a time, and knows nothing of servers or of the key's other
 // records.
 package rediskey

@@ -78,7 +78,7 @@ type TextOptions struct {
 	RaggedRows bool
 	// RepeatedHeader says how to treat a row that equals the header. By default it is an error.
 	RepeatedHeader Repeat
-	// SkipLines is the number of lines to leave out at the start, whatever they contain.
+	// SkipLines is the number of lines to leave out at the start, regardless of content.
 	SkipLines int
 }
 

@@ -21,7 +21,7 @@ const (
 	redisFound = "found"
 )
 
-// redisSearch is what a store knows about its Redis collections.
+// redisSearch is a store's knowledge of its Redis collections.
 type redisSearch struct {
 	mu      sync.Mutex
 	found   bool

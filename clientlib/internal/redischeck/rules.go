@@ -22,7 +22,7 @@ type Level string
 // The levels.
 const (
 	Problem Level = "problem" // it will fail
-	Warning Level = "warning" // it may fail; the facts cannot tell
+	Warning Level = "warning" // it may fail; the statistics are inconclusive
 	Note    Level = "note"    // it concerns operators, not applications
 )
 

@@ -39,7 +39,7 @@ const (
 // ErrNoRedis is the error of a Writer with method NoRedis.
 var ErrNoRedis = errors.New("the servers of the target cannot store Redis keys")
 
-// NotAtomic tells the user the consequences of method Commands.
+// NotAtomic explains the consequences of method Commands.
 const NotAtomic = "the target cluster is below version 6, so clients can see a part of a Redis key of more than 1,000 elements or 256 KiB while it is written"
 
 // Method returns the method of the cluster. The first call asks it.

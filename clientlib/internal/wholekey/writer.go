@@ -13,7 +13,7 @@ import (
 
 // WriterOptions are the options of a Writer.
 type WriterOptions struct {
-	// Keep leaves the keys that exist alone. Otherwise they are replaced, whatever their type.
+	// Keep leaves the keys that exist alone. Otherwise keys of any type are replaced.
 	Keep bool
 	// InFlight is the number of concurrent requests; 0: 64.
 	InFlight int

@@ -265,7 +265,7 @@ func (in *inspection) lacksElements() bool {
 	return len(some) == 0 && !k.staged
 }
 
-// hasContentShape tells the records of a key from native records whose sort keys start alike, as
+// hasContentShape distinguishes the records of a key from native records whose sort keys start alike, as
 // small numbers and texts with their length do.
 func hasContentShape(sort, value []byte) bool {
 	if string(sort) == markProgress {

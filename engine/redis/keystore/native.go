@@ -44,7 +44,7 @@ func (c *RawCopies) include(head engine.Value, nowMillis int64) bool {
 		nowMillis-written/1000 <= rawCopyLimit.Milliseconds()
 }
 
-// NativeVerdict says what becomes of the records of a native write.
+// NativeVerdict is the outcome for the records of a native write.
 type NativeVerdict uint8
 
 // The verdicts.

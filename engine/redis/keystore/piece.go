@@ -17,8 +17,8 @@ type Piece struct {
 	Items   []Item
 	// First and Last mark the ends of the key.
 	First, Last bool
-	// Number counts the pieces of a key from 0. ID tells them from those of another attempt to
-	// write the key; a writer that may repeat a piece chooses a random one.
+	// Number counts the pieces of a key from 0. ID distinguishes them from those of another attempt
+	// to write the key; a writer that may repeat a piece chooses a random one.
 	Number int64
 	ID     uint64
 	// Keep makes Write leave a key alone that exists.

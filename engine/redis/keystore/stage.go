@@ -15,7 +15,7 @@ import (
 // The fields of a hash cannot wait under their names, where the old fields are. Their listings hold
 // the values instead, and the background moves them home. A string waits as a list of its parts.
 
-// stageSuffix ends a markStage record, and tells it from a native record with that sort key.
+// stageSuffix ends a markStage record, unlike a native record with that sort key.
 const stageSuffix = engine.RedisStageSuffix
 
 // stagedValue starts the value of a listing that holds the value of its field.

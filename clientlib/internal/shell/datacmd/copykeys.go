@@ -94,7 +94,7 @@ func (j *tableCopy) leaveOutKey(name []byte, why string) error {
 	return j.leaveOut(fmt.Sprintf("key %.200q", name), why)
 }
 
-// method returns the target's method, and tells the user once if it is not atomic.
+// method returns the target's method, and warns once if it is not atomic.
 func (j *tableCopy) method(ctx context.Context) (wholekey.Method, error) {
 	m, err := j.target.Method(ctx)
 	if err == nil && m != wholekey.Atomic {
