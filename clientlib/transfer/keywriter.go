@@ -85,7 +85,7 @@ func (k *keyWriter) pace(records int) error {
 
 func (k *keyWriter) native(r *keyRow) error {
 	return k.act(func() error {
-		// A string may have to replace a collection, and a batch does not say which record conflicts.
+		// A string may have to replace a collection, and a batch hides which record conflicts.
 		defer func(was bool) { k.w.singly = was }(k.w.singly)
 		k.w.singly = k.w.singly || r.role == keystore.RoleString
 		return k.w.write(k.ctx, &r.Record, func() (*tabular.RowError, []string) {
