@@ -161,3 +161,12 @@ func TestDamagedPiecesAreRefusedOrWellFormed(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyOfAListKeepsItsPositions(t *testing.T) {
+	from, to := newClockedBench(t), newClockedBench(t)
+	from.script("lpush k a b c => :3\nrpop k => $1 a")
+	from.copyKeyTo(to, "k")
+	if head, _ := to.nativeGet("k", "\x00h"); head != "list -3 -1" {
+		t.Errorf("the head is %q", head)
+	}
+}

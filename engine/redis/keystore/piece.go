@@ -15,6 +15,9 @@ type Piece struct {
 	Kind    Kind
 	Expires int64 // Unix milliseconds; 0: never
 	Items   []Item
+	// Origin is the position of a list's first element. A copy keeps it, so that the change feed of
+	// the source applies to the copy.
+	Origin int64
 	// First and Last mark the ends of the key.
 	First, Last bool
 	// Number counts the pieces of a key from 0. ID distinguishes them from those of another attempt
@@ -97,7 +100,7 @@ func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) 
 	k := w.Open(name)
 	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true, Number: at.number}}
 	if k.Exists() {
-		b.Kind, b.Expires = k.kind, k.Deadline()
+		b.Kind, b.Expires, b.Origin = k.kind, k.Deadline(), k.first
 	}
 	switch {
 	case k.kind == KindForeign:
@@ -157,8 +160,16 @@ func (w *Tx) Write(p *Piece) error {
 		return nil
 	}
 	k.create(p.Kind, w.expiryOf(p))
+	k.first, k.last = p.origin(), p.origin()
 	k.addItems(p.Items)
 	return nil
+}
+
+func (p *Piece) origin() int64 {
+	if p.Kind != KindList {
+		return 0
+	}
+	return p.Origin
 }
 
 func (w *Tx) hasPassed(deadline int64) bool { return deadline != 0 && deadline <= w.Now() }
@@ -174,6 +185,8 @@ func (w *Tx) expiryOf(p *Piece) Expiry {
 func (p *Piece) isValid() bool {
 	switch {
 	case p.Kind >= KindForeign, p.Kind == KindString && len(p.Items) > 1:
+		return false
+	case p.Origin < -maxPositions/2, p.Origin > maxPositions/2:
 		return false
 	case p.Kind == KindNone:
 		return len(p.Items) == 0 && p.First && p.Last

@@ -51,7 +51,7 @@ func (p *Piece) codeHeader(c *streamCodec) {
 	c.uint(&kind)
 	p.Kind = Kind(min(kind, uint64(KindForeign)))
 	c.uint(&p.ID)
-	c.ints(&p.Number, &p.Expires)
+	c.ints(&p.Number, &p.Expires, &p.Origin)
 	for _, flag := range [...]*bool{&p.First, &p.Last, &p.Keep} {
 		var n uint64
 		if *flag {

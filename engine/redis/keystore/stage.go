@@ -135,13 +135,15 @@ func (k *Key) newStage(p *Piece, earlier *stage) stage {
 	used := max(k.storedGeneration(), parseHead(earlier.head).generation)
 	h := head{
 		kind: stagedKind(p.Kind), extended: true, reclaiming: true, dropped: true, staged: p.Kind == KindHash,
+		first: p.origin(), last: p.origin(),
 		generation: max(used+generationGap, uint64(k.w.Now())<<16|uint64(k.w.Env.ClusterID)<<8),
 	}
 	k.schedule(k.w.Now() + stageLife.Milliseconds())
 	return stage{id: p.ID, head: h.encode()}
 }
 
-// replaceWith replaces the key with a complete stage, and reports whether it uses the stage's records.
+// replaceWith replaces the key with a complete stage, and reports whether it uses the stage's
+// records.
 func (k *Key) replaceWith(next *Key, p *Piece) (used bool) {
 	k.Clear()
 	switch {
