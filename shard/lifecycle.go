@@ -94,8 +94,8 @@ func (sh *Shard) configure(c *proto.PartitionConfig, app *proto.AppInfo) {
 			sh.lost.assigned(c)
 			return
 		}
-		// Meta describes a table only when it has changed, which may have been while the replica was
-		// closed. The description on its disk is then out of date.
+		// Meta describes a table only when it has changed, which may have been while the replica
+		// was closed. The description on its disk is then out of date.
 		if known, ok := sh.apps[c.GPID.App]; app == nil && ok {
 			app = &known
 		}

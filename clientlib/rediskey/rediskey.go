@@ -42,7 +42,8 @@ type Record struct {
 	// Element is a field or member, a stream ID, or a list position in decimal. Positions ascend
 	// with the indexes, but do not start at 0.
 	Element []byte
-	// Type is set for String and Head, as the command TYPE reports it: "none" if the key is deleted.
+	// Type is set for String and Head, as the command TYPE reports it: "none" if the key is
+	// deleted.
 	Type string
 	// Fields are the fields and values of a StreamEntry that has a value.
 	Fields [][]byte

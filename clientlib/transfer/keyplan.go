@@ -178,7 +178,8 @@ func (p *keyPlan) releaseString(alone bool) error {
 	switch {
 	case p.isRedis() && !alone && held[0].Deleted: // it must not delete the fields that follow
 		return p.do.superseded()
-	// Any other row may be native, and replacing its key would delete the table's records beside it.
+	// Any other row may be native, and replacing its key would delete the table's records beside
+	// it.
 	case p.isRedis(), alone && (len(held) > 1 || p.checkSize(&held[0].Record) != nil):
 		k.isString = true
 		return p.do.str(held)

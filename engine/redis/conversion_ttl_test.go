@@ -8,7 +8,8 @@ import (
 	"pegasus/engine/redis/keystore"
 )
 
-// Package engine recognizes the records of keys without package keystore, so this test ties the two.
+// Package engine recognizes the records of keys without package keystore, so this test ties the
+// two.
 func TestCompactionsLeaveCollectionsAlone(t *testing.T) {
 	deleteAll := &engine.Rules{Operations: []engine.Operation{{Op: engine.RuleDelete, Rules: []engine.Rule{{Kind: engine.RuleTTL}}}}}
 	for _, o := range []engine.TableOptions{{DefaultTTL: 1, PartitionVersion: -1}, {Rules: deleteAll, PartitionVersion: -1}} {

@@ -8,7 +8,8 @@ import (
 	"pegasus/netcore/clusterversion"
 )
 
-// The internal commands with which tools write, check and repair whole keys; see keystore/remote.go.
+// The internal commands with which tools write, check and repair whole keys; see
+// keystore/remote.go.
 
 func init() {
 	register([]Command{

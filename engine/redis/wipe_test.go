@@ -105,7 +105,8 @@ func TestWipeLeavesAStagedKeyToItsWriter(t *testing.T) {
 	b.script("smembers k => *2 $1 a $1 b")
 }
 
-// The FLUSHDB of earlier releases repeats Wipe until it replies with 0. In a duplicated table a deletion leaves a record.
+// The FLUSHDB of earlier releases repeats Wipe until it replies with 0. In a duplicated table a
+// deletion leaves a record.
 func TestWipeEndsDespiteTombstones(t *testing.T) {
 	b := newClockedBench(t)
 	b.env.Tombstones = true

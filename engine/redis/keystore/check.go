@@ -265,8 +265,8 @@ func (in *inspection) lacksElements() bool {
 	return len(some) == 0 && !k.staged
 }
 
-// hasContentShape distinguishes the records of a key from native records whose sort keys start alike, as
-// small numbers and texts with their length do.
+// hasContentShape distinguishes the records of a key from native records whose sort keys start
+// alike, as small numbers and texts with their length do.
 func hasContentShape(sort, value []byte) bool {
 	if string(sort) == markProgress {
 		return len(value) >= 32 && value[0] == 0 // starts with a timestamp

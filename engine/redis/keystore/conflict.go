@@ -11,9 +11,9 @@ import (
 )
 
 // When two clusters write a key without knowing of each other, the merged records may disagree with
-// the head. A cluster notices that when records arrive for a head that it wrote itself. It lists the
-// key in the due index, and the owner (backdate.go) then repairs the key. The repair is duplicated,
-// so all clusters end with the same records.
+// the head. A cluster notices that when records arrive for a head that it wrote itself. It lists
+// the key in the due index, and the owner (backdate.go) then repairs the key. The repair is
+// duplicated, so all clusters end with the same records.
 
 const (
 	// conflictDelay, in milliseconds, lets related records arrive, and limits the rate of repairs.
@@ -25,8 +25,8 @@ const (
 // Receive prepares the merge of a DUPLICATE. It returns the timetags for rrdb.Merge, whose writes
 // must follow those of the transaction. No stored record is later than newest.
 //
-// If ready is false, the transaction is full. The caller stores only its writes, and has the request
-// repeated.
+// If ready is false, the transaction is full. The caller stores only its writes, and has the
+// request repeated.
 func (w *Tx) Receive(args []byte, newest int64) (stored []uint64, ready bool) {
 	w.Enter()
 	defer w.Leave()

@@ -29,7 +29,8 @@ type head struct {
 	// reclaiming says that the key has dead records. With dropped they include the earlier
 	// generations and the hash fields that the current one does not list.
 	reclaiming, dropped bool
-	// staged says that the listings of a hash may hold the values, until those have been moved home.
+	// staged says that the listings of a hash may hold the values, until those have been moved
+	// home.
 	staged bool
 	// converting says that the records from the sort key cursor on are still those of a plain key
 	// whose expiry was oldExpire.

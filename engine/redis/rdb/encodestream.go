@@ -199,8 +199,8 @@ func appendRawID(b []byte, id keystore.StreamID) []byte {
 type listpackBuilder struct {
 	b     []byte
 	count int
-	// Releases disagree on the back-lengths of a few sizes, see backLength. padded selects the older
-	// form, and disputed is set once an element has such a size.
+	// Releases disagree on the back-lengths of a few sizes, see backLength. padded selects the
+	// older form, and disputed is set once an element has such a size.
 	padded, disputed bool
 }
 

@@ -125,8 +125,8 @@ func (m *member) isWriting() bool {
 	return m.order.Task == proto.LoadWrite || m.order.Since != 0 || m.order.Whole != 0
 }
 
-// damage is the error of a file that was downloaded correctly but is invalid, or of a Redis key that
-// must not be loaded.
+// damage is the error of a file that was downloaded correctly but is invalid, or of a Redis key
+// that must not be loaded.
 type damage struct {
 	file string
 	err  error

@@ -94,7 +94,8 @@ func (s *site) writeInPieces(name string) {
 	s.request(&req, nil)
 }
 
-// transact runs command lines on a key. done, unless nil, gets the replies if they are acknowledged.
+// transact runs command lines on a key. done, unless nil, gets the replies if they are
+// acknowledged.
 func (s *site) transact(name string, lines []string, done func([]resp.Reply)) {
 	req := proto.RedisRequest{HashKey: []byte(name), Together: true}
 	for _, line := range lines {
