@@ -28,8 +28,8 @@ func (s *selection) keeps(r *tabular.Record) bool {
 }
 
 // apply returns a function that takes the records of a partition in order, and passes the selected
-// ones to take. It fails if they are a part of a Redis key, which an import could not tell from a
-// whole one.
+// ones to take. It fails if they are a part of a Redis key, which an import could not distinguish
+// from a whole key.
 func (s *selection) apply(take func(*tabular.Record) error) func(*tabular.Record) error {
 	if !s.onServer() && s.value.Match == sweep.Any {
 		return take
@@ -64,7 +64,10 @@ func (k *selectedKey) isDivided(r *tabular.Record, role keystore.Role, name []by
 	if !bytes.Equal(name, k.name) || !bytes.Equal(r.HashKey, k.hashKey) {
 		*k = selectedKey{hashKey: append(k.hashKey[:0], r.HashKey...), name: append(k.name[:0], name...)}
 	}
-	k.hasHead = k.hasHead || role == keystore.RoleHead && keystore.IsHead(r.Value)
+	if role == keystore.RoleHead && keystore.IsHead(r.Value) {
+		// Fields without their head are ordinary records, which an import adds to a hash.
+		k.hasHead = keeps || keystore.OutlineOf(r.Value).Kind != keystore.KindHash
+	}
 	k.kept, k.dropped = k.kept || keeps, k.dropped || !keeps
 	return k.hasHead && k.kept && k.dropped
 }
