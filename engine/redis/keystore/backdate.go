@@ -141,20 +141,23 @@ func NewAmendments(store engine.Store, from []byte, since int64) (Amendments, er
 			return a, marks.Err(i)
 		}
 		if v, err := engine.ParseValue(store.DataVersion(), marks.Value(i)); marks.Outcome(i) == engine.Found && err == nil {
-			a.Selects(marks.Key(i), v.Timetag)
+			a.Selects(marks.Key(i), &v)
 		}
 	}
 	return a, nil
 }
 
 // Selects takes each record of the scan in order, and reports whether it may be backdated.
-func (a *Amendments) Selects(raw []byte, timetag uint64) bool {
+func (a *Amendments) Selects(raw []byte, v *engine.Value) bool {
+	if v.Weak() { // that of a string precedes the mark
+		return v.WeakWritten() > a.since
+	}
 	prefix, tagged := cutKeyPrefix(raw)
 	last := &a.plain
 	if tagged {
 		last = &a.tagged
 	}
-	if string(raw[len(prefix):]) == markAmended && engine.TimetagDeleted(timetag) && engine.TimetagTimestamp(timetag) > a.since {
+	if string(raw[len(prefix):]) == markAmended && engine.TimetagDeleted(v.Timetag) && engine.TimetagTimestamp(v.Timetag) > a.since {
 		*last = bytes.Clone(prefix)
 	}
 	return prefix != nil && bytes.Equal(prefix, *last)

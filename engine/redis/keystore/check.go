@@ -66,10 +66,11 @@ type inspection struct {
 	loser       uint64
 	removedAt   int64
 
-	problems   []string
-	unfinished bool // a correction did not fit into the step
-	partial    bool // background work is under way, whose records were not examined
-	reclaiming bool // dead records remain
+	problems    []string
+	unfinished  bool // a correction did not fit into the step
+	partial     bool // background work is under way, whose records were not examined
+	headFollows bool // see precedesItsHead
+	reclaiming  bool // dead records remain
 }
 
 // found notes a problem, and reports whether the caller is to correct a record now.
@@ -248,10 +249,16 @@ func (in *inspection) checkStrays() {
 }
 
 // precedesItsHead reports whether a record may belong to a new key whose head has yet to arrive. A
-// copy of another cluster's store sends the generations first.
+// copy of another cluster's store sends the generations first. The records of a stream's groups
+// change without the head, so they announce none.
 func (in *inspection) precedesItsHead(raw []byte, v engine.Value) bool {
-	k := in.k
-	return in.conflict && !k.w.isOwn(v.Timetag) && v.Timetag > in.headTimetag && bytes.HasPrefix(k.homeSortKey(raw), []byte(markGeneration))
+	rest, inGeneration := bytes.CutPrefix(in.k.homeSortKey(raw), []byte(markGeneration))
+	if !in.conflict || !inGeneration || len(rest) < 8 || in.k.w.isOwn(v.Timetag) || v.Timetag <= in.headTimetag {
+		return false
+	}
+	inStream, isStream := bytes.CutPrefix(rest[8:], []byte(markStream))
+	in.headFollows = in.headFollows || !isStream || bytes.HasPrefix(inStream, []byte(streamMarkEntry))
+	return in.headFollows
 }
 
 // lacksElements reports whether a key that cannot be empty has no element at all.

@@ -104,6 +104,8 @@ func (a *arrival) take(rec *rrdb.Incoming) {
 	case sort == "" && !deleted && k.kind != KindNone:
 		if _, existed := k.w.get(k.home()); !existed {
 			a.list(stringAndHead)
+		} else {
+			a.list(0)
 		}
 	case sort == markHead && later && k.kind.hasMembers() && other.kind <= KindHash:
 		a.list(a.timetag)

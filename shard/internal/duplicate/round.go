@@ -257,7 +257,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 			// little older, so that it spares this record itself, which may have another TTL there.
 			v.Timetag = engine.Timetag(at-1, origin, true)
 		}
-		if backdated := amended.Selects(key, v.Timetag); w.course.since > 0 && (at <= w.course.since && !backdated || !ours) {
+		if backdated := amended.Selects(key, &v); w.course.since > 0 && (at <= w.course.since && !backdated || !ours) {
 			return true // already delivered, or its origin cluster sends it
 		}
 		if !ours && origin == uint8(r.dup.ClusterID) {

@@ -68,8 +68,12 @@ var redisSeeds = flag.Uint64("redis-seeds", 3, "seeds of TestRedisKeys")
 
 func TestRedisKeys(t *testing.T) {
 	reaped, kept := 0, 0
+	seeds := []uint64{239} // a copy of recent changes must include the weak tombstone of a string
 	for i := range *redisSeeds {
-		r := Run(Draw(5*i + 4))
+		seeds = append(seeds, 5*i+4)
+	}
+	for _, seed := range seeds {
+		r := Run(Draw(seed))
 		report(t, r)
 		reaped, kept = reaped+r.Reaped, kept+r.Kept
 	}
