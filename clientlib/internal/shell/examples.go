@@ -152,7 +152,7 @@ var examples = map[string]string{
 	"import":                 "-t temp import /srv/people.csv -n",
 	"pause_bulk_load":        "pause_bulk_load stat",
 	"query_bulk_load_status": "query_bulk_load_status stat",
-	"redis_export":           "-t temp redis_export /srv/dump.rdb",
+	"redis_export":           "-t t1 redis_export /srv/t1.rdb",
 	"redis_import":           "-t temp redis_import /srv/dump.rdb",
 	"redis_repair":           "-t temp redis_repair --dry_run",
 	"restart_bulk_load":      "restart_bulk_load -a stat",
