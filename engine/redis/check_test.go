@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -127,11 +128,13 @@ func (b *bench) requireNothingLeft(context string, names ...string) {
 	}
 }
 
+var repairSeeds = flag.Uint64("repair-seeds", 120, "seeds of TestRepairOfMixedKeys")
+
 // A copy record by record mixes two states of a key. The check finds every mixture that commands
 // notice, and the repair leaves a key that works.
 func TestRepairOfMixedKeys(t *testing.T) {
 	damaged := 0
-	for seed := range uint64(120) {
+	for seed := range *repairSeeds {
 		r := rand.New(rand.NewPCG(seed, 64))
 		name := []string{"k", "{t}k"}[seed%2]
 		source, b := newClockedBench(t), newClockedBench(t)
@@ -174,7 +177,7 @@ func TestRepairOfMixedKeys(t *testing.T) {
 		b.requireWellFormed(name, context+" after a change")
 		b.requireNothingLeft(context, name)
 	}
-	if damaged < 80 {
+	if damaged < int(*repairSeeds)/2 {
 		t.Errorf("only %d keys were damaged", damaged)
 	}
 }

@@ -52,6 +52,10 @@ func (in *inspection) checkEntries(s *Stream) {
 		if n++; n == 1 {
 			first, numbers = e.ID, append(numbers, e.node)
 		}
+		if e.node > s.tailNumber {
+			in.found(wrongNodes)
+			s.tailNumber, s.tail = e.node, streamNode{}
+		}
 		switch current := numbers[len(numbers)-1]; {
 		case e.node > current:
 			in.checkNode(s, current, node, e.ID)
@@ -72,10 +76,6 @@ func (in *inspection) checkEntries(s *Stream) {
 	firstNode := s.tailNumber
 	if n > 0 {
 		firstNode = numbers[0]
-		if last := numbers[len(numbers)-1]; last > s.tailNumber {
-			in.found(wrongNodes)
-			s.tailNumber, s.tail = last, streamNode{}
-		}
 		in.checkNode(s, numbers[len(numbers)-1], node, s.Last.Next())
 	}
 	if (n == 0 || numbers[len(numbers)-1] < s.tailNumber) && s.tail.live != 0 {
