@@ -134,7 +134,7 @@ func (w *writer) writeExactly(ctx context.Context, x *exactRows, in *files.Reade
 	return w.copier.Set(rec.HashKey, rec.SortKey, rec.Value, rec.Expires)
 }
 
-// warnOfFeed tells the user once that an export with a mark is not copied exactly.
+// warnOfFeed warns once that an export with a mark is not copied exactly.
 func (w *writer) warnOfFeed() {
 	if !w.marked && w.m.Note != nil {
 		w.m.Note("Redis keys are written as wholes, so the change feed of the source must not be imported afterwards: " +

@@ -21,7 +21,7 @@ import (
 // Import writes the records of files into a table. If a key occurs several times, the last record
 // wins.
 //
-// Redis keys in an export are replaced or skipped as wholes, whatever the layouts of the source and
+// Redis keys in an export are replaced or skipped as wholes, for any layouts of the source and
 // the table. In a table with a Redis layout, other records become strings and hash fields. See
 // exact.go for the change feed.
 type Import struct {

@@ -32,7 +32,7 @@ type keyActions interface {
 	reject(r *keyRow, cause error) error
 }
 
-// keyPlan decides what becomes of the sorted rows of a file.
+// keyPlan decides how the sorted rows of a file are written.
 type keyPlan struct {
 	do        keyActions
 	layout    bool // the table has one, so all records are Redis data

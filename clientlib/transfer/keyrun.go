@@ -79,7 +79,7 @@ func (s *sortedRun) close() {
 	}
 }
 
-// takesKeys reports whether the servers store Redis keys, and tells the user once of their limits.
+// takesKeys reports whether the servers store Redis keys, and reports their limits once.
 func (w *writer) takesKeys(ctx context.Context) (bool, error) {
 	method, err := w.target.Method(ctx)
 	if err != nil {

@@ -330,7 +330,7 @@ func isConflict(err error) bool {
 }
 
 // resolveConflict lets a string replace the Redis key, as SET does. An export that has only strings
-// cannot be told from native records.
+// cannot be distinguished from native records.
 func (w *writer) resolveConflict(ctx context.Context, rec *tabular.Record, conflict error) (written bool, err error) {
 	switch {
 	case w.m.NoOverwrite:
