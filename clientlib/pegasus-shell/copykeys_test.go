@@ -210,7 +210,7 @@ var (
 // TestCopyMemory reports the peak memory of copy_data; see conf/docs/internals/measuring.md.
 func TestCopyMemory(t *testing.T) {
 	if *copyKeys+*copyElements == 0 {
-		t.Skip("needs -copy.keys or -copy.elements")
+		t.Skip("a measurement that takes minutes: -copy.keys or -copy.elements sets its size")
 	}
 	w := newKeyWorld(t, "")
 	w.create("from", "single")
