@@ -177,7 +177,7 @@ func TestRepairOfMixedKeys(t *testing.T) {
 		b.requireWellFormed(name, context+" after a change")
 		b.requireNothingLeft(context, name)
 	}
-	if damaged < int(*repairSeeds)/2 {
+	if damaged < 2*int(*repairSeeds)/3 {
 		t.Errorf("only %d keys were damaged", damaged)
 	}
 }
