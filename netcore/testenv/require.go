@@ -11,8 +11,25 @@ import (
 
 // Root returns the top folder of the checkout, joined with elements.
 func Root(elements ...string) string {
+	return filepath.Join(append([]string{root}, elements...)...)
+}
+
+var root = findRoot()
+
+// findRoot searches from the working directory if -trimpath has removed the path of this file.
+func findRoot() string {
 	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(append([]string{filepath.Dir(file), "..", ".."}, elements...)...)
+	if filepath.IsAbs(file) {
+		return filepath.Join(filepath.Dir(file), "..", "..")
+	}
+	dir, _ := os.Getwd() // without it, the caller's error names a relative path
+	for dir != filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+		dir = filepath.Dir(dir)
+	}
+	return dir
 }
 
 // Tests and the processes they start find the programs that .ci/deps has unpacked, also under a
