@@ -79,14 +79,14 @@ var arrows = map[string][]string{
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
 	"shard/internal/slowlog":   {"netcore/resp", "shard/internal/meter", "shard/internal/datadir", "engine", "netcore/proto"},
-	"shard/internal/replymem":  {"netcore/loop", "netcore/proto"},
+	"shard/internal/membudget": {"netcore/loop", "netcore/proto"},
 	"shard/internal/session": {
-		"shard/internal/replymem", "shard/internal/meter", "shard/internal/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
+		"shard/internal/membudget", "shard/internal/meter", "shard/internal/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
 	"shard/internal/auth":     {"engine/redis", "shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
 	"shard/internal/readlane": {"netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
 	"shard/internal/lookup":   {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
-	"shard/internal/monitor":  {"shard/internal/transport", "shard/internal/replymem", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/monitor":  {"shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/recovery": {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},

@@ -14,7 +14,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/health"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 )
 
 // tickInterval is how often a shard looks after what no event reminds it of: expired scans, flushed decrees, log space.
@@ -33,7 +33,7 @@ type upkeep struct {
 	retryTold          time.Time   // when that was logged last
 	fullIdle           atomic.Bool // a disk is full, but no replica on it is a member of a group
 	postponedMoves     map[proto.GPID]postponedMove
-	replies            replymem.Watch
+	replies            membudget.Watch
 }
 
 // tick does the periodic work of a shard and comes back.

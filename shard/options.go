@@ -16,7 +16,7 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/tlsconn"
 	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/transport"
 )
 
@@ -108,7 +108,7 @@ type Limits struct {
 	ReadQueue       int           // reads per shard that wait for them. Default 8192
 	ScanShare       int           // percent of a shard's time that long reads may take beside short requests, 1 to 100. Default 10
 
-	replies *replymem.Memory // what MaxReplies bounds; all shards share it
+	replies *membudget.Budget // what MaxReplies bounds; all shards share it
 }
 
 func (l *Limits) fillDefaults() {
@@ -129,7 +129,7 @@ func (l *Limits) fillDefaults() {
 	if l.MaxOutbound > 0 { // a connection whose client reads is not to be taken for a slow one
 		each = min(each, l.MaxOutbound/2)
 	}
-	l.replies = replymem.New(int64(l.MaxReplies), int64(each))
+	l.replies = membudget.New(int64(l.MaxReplies), int64(each))
 	if l.ScannerExpiry == 0 {
 		l.ScannerExpiry = 5 * time.Minute
 	}

@@ -7,15 +7,15 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/session"
 )
 
-// A read with large results must reserve reply memory before it finishes; see package replymem. A
+// A read with large results must reserve reply memory before it finishes; see package membudget. A
 // scan that gets none ends its batch early. Other reads discard their results and wait for their
 // turn.
 
-// firstRoom is a read's first reservation beyond replymem.Free. Most reads need no more; the others
+// firstRoom is a read's first reservation beyond membudget.Free. Most reads need no more; the others
 // then reserve the maximum size of their reply.
 const firstRoom = 1 << 20
 
@@ -42,7 +42,7 @@ func (j *rangeJob) slice(tier engine.Tier, budget engine.SliceLimit) {
 	}
 }
 
-func (j *rangeJob) memory() *replymem.Memory { return j.partition.shard.opts.Limits.replies }
+func (j *rangeJob) memory() *membudget.Budget { return j.partition.shard.opts.Limits.replies }
 
 // wants returns the size of the read's next reservation.
 func (j *rangeJob) wants() int {
@@ -94,7 +94,7 @@ func (j *rangeJob) wait() {
 		return
 	}
 	store := p.committed.Upkeep()
-	r := &replymem.Request{Conn: j.call.Conn(), Bytes: want}
+	r := &membudget.Request{Conn: j.call.Conn(), Bytes: want}
 	timer := sh.loop.After(left, func() {
 		if j.memory().GiveUp(r) {
 			j.Refuse(proto.ErrCapacityExceeded)

@@ -9,8 +9,8 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readlane"
-	"pegasus/shard/internal/replymem"
 	"pegasus/shard/internal/session"
 )
 
@@ -69,7 +69,7 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 		oneStore: oneStore{p}, call: *c, backup: req.Backup, read: read, limit: p.env.Limits.IterationTime,
 		timeout: time.Duration(req.TimeoutMS) * time.Millisecond,
 	}
-	read.Allow(replymem.Free)
+	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
 	if p.hotReads.Sample(0, 1) == 0 {
 		if k, ok := read.(interface{ Work() ([]byte, int) }); ok {
@@ -153,8 +153,8 @@ func (j *rangeJob) answer() (bytes int) {
 	}
 	size := j.read.Size()
 	buf, mark := sh.replies.BeginFor(&j.call, size)
-	if size > replymem.Free {
-		buf = slices.Grow(buf, size+replymem.Free)
+	if size > membudget.Free {
+		buf = slices.Grow(buf, size+membudget.Free)
 	}
 	header := len(buf)
 	buf = j.read.AppendReply(buf)

@@ -9,7 +9,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 )
 
 // fillRange writes records of a hash key and returns the arguments of a multi_get for all of them.
@@ -101,7 +101,7 @@ func TestReadsWithoutRoom(t *testing.T) {
 	cl := c.dial()
 	all := fillRange(cl, "big", 60, 10<<10)
 	g, h := partOf(1, 2, "big")
-	memory, nobody := c.node.opts.Limits.replies, replymem.Conn{Shard: 99}
+	memory, nobody := c.node.opts.Limits.replies, membudget.Conn{Shard: 99}
 	memory.Hold(nobody, 8<<20)
 
 	m := proto.GetScannerRequest{Start: rawKey("big", ""), StartInclusive: true, Stop: rawKey("bih", "")}

@@ -8,7 +8,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 )
 
 // The metrics of a node under the names and in the units of Prometheus. Those that live as long as
@@ -24,7 +24,7 @@ type series struct {
 	blockCache, memtables export.Gauge
 	unknown               export.Gauge // with logins
 
-	replies                       *replymem.Memory
+	replies                       *membudget.Budget
 	repliesHeld, repliesWaiting   export.Gauge
 	repliesWaited, repliesRefused *export.Counter
 }
@@ -134,7 +134,7 @@ func newSeries(c *Collector) *series {
 }
 
 // ShowReplies has the memory of replies shown, too. It is called before Run.
-func (c *Collector) ShowReplies(m *replymem.Memory) {
+func (c *Collector) ShowReplies(m *membudget.Budget) {
 	e, s := c.Export, c.series
 	s.replies = m
 	e.Gauge("pegasus_replies_limit_bytes", "Bytes that large replies may hold together, limits.max_replies.").Set(float64(m.Stats().Limit))

@@ -5,13 +5,13 @@ import (
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/replymem"
+	"pegasus/shard/internal/membudget"
 )
 
 // Large accounts for a loop's large replies until their clients have read them.
 type Large struct {
 	// Memory is shared by all loops; nil: nothing is counted.
-	Memory *replymem.Memory
+	Memory *membudget.Budget
 	// After is a timer of the loop.
 	After func(time.Duration, func())
 
@@ -29,10 +29,10 @@ const (
 )
 
 // Conn names the connection that a reply goes to.
-func (d *Dest) Conn() replymem.Conn { return replymem.Conn{Ref: d.Ref, Shard: d.Shard} }
+func (d *Dest) Conn() membudget.Conn { return membudget.Conn{Ref: d.Ref, Shard: d.Shard} }
 
-func (r *Replies) connOf(s *loop.Session) replymem.Conn {
-	return replymem.Conn{Ref: s.Ref(), Shard: r.Shard}
+func (r *Replies) connOf(s *loop.Session) membudget.Conn {
+	return membudget.Conn{Ref: s.Ref(), Shard: r.Shard}
 }
 
 // owe records bytes that a session has yet to read. They are counted already.
@@ -112,11 +112,11 @@ func (r *Replies) deliverLarge(ref loop.Ref, s *loop.Session, bytes int) {
 			return
 		}
 	}
-	r.Memory.Return(replymem.Conn{Ref: ref, Shard: r.Shard}, bytes)
+	r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, bytes)
 }
 
 // large reports whether a reply is counted.
-func (r *Replies) large(bytes int) bool { return bytes > replymem.Free && r.Memory != nil }
+func (r *Replies) large(bytes int) bool { return bytes > membudget.Free && r.Memory != nil }
 
 // Room reports whether a single record of so many bytes may be sent. When it may not, the request
 // is refused: the client has to try again.

@@ -1,4 +1,4 @@
-package replymem
+package membudget
 
 import (
 	"math/rand/v2"

@@ -1,4 +1,4 @@
-package replymem
+package membudget
 
 import (
 	"time"
@@ -13,7 +13,7 @@ const (
 	burstBytes = 64 << 20
 )
 
-// Watch monitors a Memory. The zero value is ready. It belongs to one goroutine.
+// Watch monitors a Budget. The zero value is ready. It belongs to one goroutine.
 type Watch struct {
 	seen  Stats     // at the last warning
 	told  time.Time // when that was
@@ -23,7 +23,7 @@ type Watch struct {
 
 // Look is called every second, and logs reads that were held back. After a burst it reports that
 // memory should be returned to the operating system: the Go runtime would keep it for minutes.
-func (w *Watch) Look(m *Memory, now time.Time, logger *zap.Logger) (free bool) {
+func (w *Watch) Look(m *Budget, now time.Time, logger *zap.Logger) (free bool) {
 	if s := m.Stats(); s.Waited+s.Refused > w.seen.Waited+w.seen.Refused && now.Sub(w.told) >= warnAgain {
 		logger.Warn("large reads are held back until clients have received other replies: "+
 			"limits.max_replies bounds those of all connections, half of limits.max_outbound those of one",
