@@ -111,7 +111,7 @@ var arrows = map[string][]string{
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
-		"engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
+		"engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/membudget", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
 		"shard/internal/readiness", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/tokenbucket": {},

@@ -42,7 +42,7 @@ func (sh *Shard) tick() {
 	sh.retry()
 	sh.publish()
 	sh.loop.EachBehind(sh.replies.Behind)
-	if sh.id == 0 && sh.upkeep.replies.Look(sh.opts.Limits.replies, time.Now(), sh.logger) {
+	if sh.id == 0 && sh.upkeep.replies.Look(sh.opts.Limits.memory, time.Now(), sh.logger) {
 		sh.background(func() message {
 			debug.FreeOSMemory()
 			return onLoop(func() {})

@@ -98,6 +98,7 @@ type Limits struct {
 	MaxInbound      int           // unparsed bytes per session, at least MaxFrame
 	MaxOutbound     int           // unsent bytes per session; a slower reader is closed
 	MaxReplies      int           // bytes that all replies of the server together may hold; large reads wait for room. Default 1 GiB
+	MaxMemory       int           // bytes that the server may hold for its clients, including MaxReplies. Default 4 times MaxReplies, at least 256 MiB
 	MaxInFlight     int           // unanswered requests per session; more get ERR_BUSY. Default 16384
 	MaxMutation     int           // bytes of one mutation; a larger turn makes several. Default 1 MiB
 	MaxQueuedWrites int           // writes per partition that wait behind an atomic operation's read. Default 4096
@@ -108,7 +109,7 @@ type Limits struct {
 	ReadQueue       int           // reads per shard that wait for them. Default 8192
 	ScanShare       int           // percent of a shard's time that long reads may take beside short requests, 1 to 100. Default 10
 
-	replies *membudget.Budget // what MaxReplies bounds; all shards share it
+	memory *membudget.Budget // of MaxMemory and MaxReplies; all shards share it
 }
 
 func (l *Limits) fillDefaults() {
@@ -129,7 +130,8 @@ func (l *Limits) fillDefaults() {
 	if l.MaxOutbound > 0 { // a connection whose client reads is not to be taken for a slow one
 		each = min(each, l.MaxOutbound/2)
 	}
-	l.replies = membudget.New(int64(l.MaxReplies), int64(each))
+	fill(&l.MaxMemory, max(4*l.MaxReplies, 256<<20))
+	l.memory = membudget.New(membudget.Limits{Total: int64(l.MaxMemory), Replies: int64(l.MaxReplies), RepliesEach: int64(each)})
 	if l.ScannerExpiry == 0 {
 		l.ScannerExpiry = 5 * time.Minute
 	}

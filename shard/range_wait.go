@@ -42,7 +42,7 @@ func (j *rangeJob) slice(tier engine.Tier, budget engine.SliceLimit) {
 	}
 }
 
-func (j *rangeJob) memory() *membudget.Budget { return j.partition.shard.opts.Limits.replies }
+func (j *rangeJob) memory() *membudget.Budget { return j.partition.shard.opts.Limits.memory }
 
 // wants returns the size of the read's next reservation.
 func (j *rangeJob) wants() int {

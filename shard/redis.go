@@ -24,7 +24,7 @@ func (n *Node) newRedis() *redisport.Port {
 	}, &redisserver.Server{
 		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
 		Most: limits.MaxInFlight, MaxBytes: limits.MaxFrame, Release: Version, Readiness: n.readiness.State,
-		ClusterVersion: n.cluster.Version,
+		ClusterVersion: n.cluster.Version, Memory: limits.memory,
 	})
 }
 

@@ -91,7 +91,7 @@ func (n *Node) newCollector() *monitor.Collector {
 		s.Lanes = append(s.Lanes, short, long, sh.log.Lane())
 	}
 	c := monitor.New(s)
-	c.ShowReplies(n.opts.Limits.replies)
+	c.ShowReplies(n.opts.Limits.memory)
 	return c
 }
 

@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/routes"
 )
@@ -69,6 +70,8 @@ type Server struct {
 	Most int
 	// MaxBytes bounds a command.
 	MaxBytes int
+	// Memory is the server's budget; nil means no limit.
+	Memory *membudget.Budget
 	// Self is the ID of this server.
 	Self string
 	// Address is this server's address in routing tables.

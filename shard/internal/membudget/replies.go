@@ -1,16 +1,3 @@
-// Package membudget limits the total memory that the replies of a server hold.
-//
-// A reply holds memory from its first collected record until the client has read its last byte, so
-// the client controls the duration. A limit per connection does not bound the sum. So a read whose
-// results grow beyond Free reserves memory, and finishes only once it has the reservation. This
-// package counts those reservations and the unsent output of connections.
-//
-// Reads that get no memory wait. Connections take turns, one read at a time, so a greedy connection
-// starves nobody; the read at the head waits for its full reservation, and is not overtaken. A
-// connection that holds a large share must first read some of its replies. A waiting read holds no
-// memory, because reads that each held half of their results would deadlock.
-//
-// Small reads are not counted and take no lock.
 package membudget
 
 import (
@@ -39,8 +26,20 @@ type Conn struct {
 	Shard proto.ShardID
 }
 
-// Budget accounts for the reply memory of a server. Its methods may be called from any goroutine.
-type Budget struct {
+// A reply holds memory from its first collected record until the client has read its last byte, so
+// the client controls the duration. A limit per connection does not bound the sum. So a read whose
+// results grow beyond Free reserves memory, and finishes only once it has the reservation. This
+// package counts those reservations and the unsent output of connections.
+//
+// Reads that get no memory wait. Connections take turns, one read at a time, so a greedy connection
+// starves nobody; the read at the head waits for its full reservation, and is not overtaken. A
+// connection that holds a large share must first read some of its replies. A waiting read holds no
+// memory, because reads that each held half of their results would deadlock.
+//
+// Small reads are not counted and take no lock.
+
+// replyShare is the part of a Budget for replies.
+type replyShare struct {
 	limit int64 // reads of several records have three quarters of it, the rest is for single ones
 	each  int64 // of a connection
 
@@ -78,13 +77,8 @@ type Request struct {
 	Done func(granted bool)
 }
 
-// New makes the memory of a server, with a limit in bytes and one for each connection.
-func New(limit, each int64) *Budget {
-	return &Budget{limit: limit, each: each, conns: map[Conn]*account{}, gone: map[Conn]struct{}{}}
-}
-
 // Take reserves more memory for a multi-record read, if it is available and no read is waiting.
-func (m *Budget) Take(c Conn, bytes int) bool {
+func (m *replyShare) Take(c Conn, bytes int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, gone := m.gone[c]; gone || m.full {
@@ -101,7 +95,7 @@ func (m *Budget) Take(c Conn, bytes int) bool {
 
 // RoomForOne reports whether there is memory for a single record, for which a share is set aside.
 // The reply is counted with Hold. A read that gets no memory is rejected.
-func (m *Budget) RoomForOne(bytes int) bool {
+func (m *replyShare) RoomForOne(bytes int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.stats.Held > 0 && m.stats.Held+int64(bytes) > m.limit {
@@ -112,7 +106,7 @@ func (m *Budget) RoomForOne(bytes int) bool {
 }
 
 // Wait queues a read for memory.
-func (m *Budget) Wait(r *Request) {
+func (m *replyShare) Wait(r *Request) {
 	m.mu.Lock()
 	if _, gone := m.gone[r.Conn]; gone {
 		m.mu.Unlock()
@@ -129,7 +123,7 @@ func (m *Budget) Wait(r *Request) {
 }
 
 // GiveUp cancels a wait. It returns false if Done has been or is being called.
-func (m *Budget) GiveUp(r *Request) bool {
+func (m *replyShare) GiveUp(r *Request) bool {
 	m.mu.Lock()
 	a := m.conns[r.Conn]
 	if a == nil {
@@ -153,14 +147,14 @@ func (m *Budget) GiveUp(r *Request) bool {
 }
 
 // Hold counts memory that a connection holds without a reservation.
-func (m *Budget) Hold(c Conn, bytes int) {
+func (m *replyShare) Hold(c Conn, bytes int) {
 	m.mu.Lock()
 	m.add(m.account(c), int64(bytes))
 	m.mu.Unlock()
 }
 
 // Return releases the memory that a connection held.
-func (m *Budget) Return(c Conn, bytes int) {
+func (m *replyShare) Return(c Conn, bytes int) {
 	if bytes == 0 {
 		return
 	}
@@ -172,7 +166,7 @@ func (m *Budget) Return(c Conn, bytes int) {
 }
 
 // Gone records that a connection is closed. Its waiting reads never run.
-func (m *Budget) Gone(c Conn) {
+func (m *replyShare) Gone(c Conn) {
 	m.mu.Lock()
 	if len(m.ended) < mostGone {
 		m.ended = append(m.ended, c)
@@ -199,14 +193,14 @@ func (m *Budget) Gone(c Conn) {
 }
 
 // UnderPressure reports whether a read is waiting for memory that other connections hold.
-func (m *Budget) UnderPressure() bool {
+func (m *replyShare) UnderPressure() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.full || m.stats.Held > m.limit
 }
 
 // Stats returns the current figures.
-func (m *Budget) Stats() Stats {
+func (m *replyShare) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.stats
@@ -215,7 +209,7 @@ func (m *Budget) Stats() Stats {
 }
 
 // Peak returns the maximum memory held since the last call.
-func (m *Budget) Peak() int64 {
+func (m *replyShare) Peak() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peak
@@ -223,7 +217,7 @@ func (m *Budget) Peak() int64 {
 	return p
 }
 
-func (m *Budget) account(c Conn) *account {
+func (m *replyShare) account(c Conn) *account {
 	a := m.conns[c]
 	if a == nil {
 		a = &account{conn: c}
@@ -233,13 +227,13 @@ func (m *Budget) account(c Conn) *account {
 }
 
 // forget drops an idle account.
-func (m *Budget) forget(a *account) {
+func (m *replyShare) forget(a *account) {
 	if a.held == 0 && len(a.waiting) == 0 {
 		delete(m.conns, a.conn)
 	}
 }
 
-func (m *Budget) add(a *account, bytes int64) {
+func (m *replyShare) add(a *account, bytes int64) {
 	a.held += bytes
 	m.stats.Held += bytes
 	m.peak = max(m.peak, m.stats.Held)
@@ -247,19 +241,19 @@ func (m *Budget) add(a *account, bytes int64) {
 
 // fits reports whether a reservation can be granted. A reservation above the limit fits when
 // nothing else is held.
-func (m *Budget) fits(a *account, bytes int64) bool {
+func (m *replyShare) fits(a *account, bytes int64) bool {
 	return m.due(a, bytes) && m.stats.Held+min(bytes, m.forReads()) <= m.forReads()
 }
 
-func (m *Budget) forReads() int64 { return m.limit - m.limit/4 }
+func (m *replyShare) forReads() int64 { return m.limit - m.limit/4 }
 
 // due reports whether a connection holds little enough for another read.
-func (m *Budget) due(a *account, bytes int64) bool {
+func (m *replyShare) due(a *account, bytes int64) bool {
 	return a.held <= m.each/littlePart || a.held+bytes <= m.each
 }
 
 // serve grants memory to waiting reads in turn, and unlocks mu, which must be held.
-func (m *Budget) serve() {
+func (m *replyShare) serve() {
 	var granted []*Request
 	m.full = false
 	for i := 0; i < len(m.turns); {

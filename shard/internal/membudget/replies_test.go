@@ -13,7 +13,7 @@ func conn(i int) Conn { return Conn{Ref: loop.Ref{Slot: uint32(i), Gen: 1}} }
 // A greedy connection starves no other: the others get their turn between two of its reads.
 func TestConnectionsTakeTurns(t *testing.T) {
 	const size = 100
-	m := New(12*size, 3*size) // nine reads at once, three of one connection
+	m := New(Limits{Replies: 12*size, RepliesEach: 3*size}) // nine reads at once, three of one connection
 	var order []int
 	ask := func(c int) {
 		m.Wait(&Request{Conn: conn(c), Bytes: size, Done: func(ok bool) {
@@ -52,7 +52,7 @@ func TestConnectionsTakeTurns(t *testing.T) {
 // A large read waits for all the room that it needs, and small ones do not overtake it. One that is
 // larger than the limit gets everything.
 func TestLargeReadsAreNotOvertaken(t *testing.T) {
-	m := New(1000, 250)
+	m := New(Limits{Replies: 1000, RepliesEach: 250})
 	if !m.Take(conn(1), 200) || !m.Take(conn(2), 200) {
 		t.Fatal("no room in an empty memory")
 	}
@@ -79,7 +79,7 @@ func TestLargeReadsAreNotOvertaken(t *testing.T) {
 
 // Reads of a connection that has ended get nothing, whether they wait or ask later.
 func TestGone(t *testing.T) {
-	m := New(1000, 250)
+	m := New(Limits{Replies: 1000, RepliesEach: 250})
 	m.Hold(conn(1), 800)
 	granted, refused := 0, 0
 	done := func(ok bool) {
@@ -109,9 +109,9 @@ func TestGone(t *testing.T) {
 // held in the end.
 func TestAnyOrder(t *testing.T) {
 	for seed := range uint64(200) {
-		rng := rand.New(rand.NewPCG(seed, 1))
+		rng := rand.New(Limits{Replies: rand.NewPCG(seed, RepliesEach: 1}))
 		const limit = 1000
-		m := New(limit, limit/4)
+		m := New(Limits{Replies: limit, RepliesEach: limit/4})
 		type holder struct{ conn, bytes int }
 		var held []holder
 		var open []*Request
