@@ -3,11 +3,15 @@ package shard
 import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/admin"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/session"
 )
 
 // serve handles a request for a partition of this shard. The request's views die when serve returns.
-func (sh *Shard) serve(d session.Dest, req *proto.Request) { sh.admit(d, req, false) }
+func (sh *Shard) serve(d session.Dest, req *proto.Request) {
+	d.Until = fairshare.Deadline(d.At, req.TimeoutMS)
+	sh.admit(d, req, false)
+}
 
 // admit checks a request and serves it. A request that was delayed by a throttle comes here again, and is not counted again.
 func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {

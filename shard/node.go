@@ -36,6 +36,7 @@ import (
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/encrypt"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
@@ -108,6 +109,8 @@ type Node struct {
 	readiness health.Readiness
 	files     health.Files
 	complete  atomic.Bool // all loops exist; until then sessions wait, as their requests may be for any shard
+
+	activity fairshare.Activity
 }
 
 // Start opens what is on the data directories, replays the shard logs, and serves. It returns when the ports are open; the
@@ -300,7 +303,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		replies: session.NewReplies(session.Config{
 			Shard: id, Shards: n.opts.Shards, Address: n.address, MaxOutbound: limits.MaxOutbound, Clock: n.leases.now,
 		}),
-		forwards: session.NewForwards(id, n.opts.Shards),
+		forwards: session.NewForwards(id, n.opts.Shards), ledger: fairshare.NewLedger(&n.activity),
 	}
 	sh.reads = readlane.New(readlane.Config{
 		Name: strconv.Itoa(int(id)), Workers: limits.ReadWorkers, Queue: limits.ReadQueue, Share: limits.ScanShare,

@@ -13,6 +13,7 @@ import (
 	"pegasus/shard/internal/catchup"
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/lookup"
@@ -30,6 +31,7 @@ type partition struct {
 	gpid      proto.GPID
 	shard     *Shard
 	replica   *consensus.Replica
+	account   *fairshare.Account
 	throttles *rateLimits  // nil when the table has none
 	split     *parentSplit // nil unless one is under way
 	waits     *redisWaits  // nil unless Redis commands are blocked on its keys
@@ -100,6 +102,8 @@ const (
 
 func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p := &partition{gpid: g, shard: sh, dir: dir, life: driver.New()}
+	p.account = sh.ledger.Account(g.App)
+	p.writes.Flow = &p.account.Writes
 	p.committed.Shard = &sh.applying
 	p.learners.Env = &sh.learning
 	p.compact.GPID, p.compact.Server, p.compact.Host = g, sh.node.compacting, p

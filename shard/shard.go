@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/apply"
 	"pegasus/shard/internal/catchup"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/logwriter"
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/meter"
@@ -51,6 +52,7 @@ type Shard struct {
 	upkeep   // what no event reminds it of
 	tally    // what it counts
 	delayed  delayedRequests
+	ledger   *fairshare.Ledger
 	warm     warmer
 	redis    []*redisClient // that have requests to make
 	pubsub   *redisport.Broker

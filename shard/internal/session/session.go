@@ -97,6 +97,7 @@ type Dest struct {
 	Known bool   // the session has had a reply that only a primary gives; see package relay
 	Trace uint32 // ID in Replies if the request is traced; usually 0
 	At    int64  // when it came, on the server's clock: the beginning of the turn that read it
+	Until int64  // when it is no longer worth starting; 0: no deadline
 	Who   *access.Principal
 }
 

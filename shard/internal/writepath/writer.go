@@ -6,6 +6,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/session"
 )
@@ -71,6 +72,7 @@ type Writer struct {
 	Queue   Queue
 	Shard   *Shard
 	Replica Replica
+	Flow    *fairshare.Flow // of the table's writes
 
 	last     int64 // timestamp of the newest mutation, microseconds
 	promised int64 // later mutations have later timestamps; see Promise
