@@ -109,7 +109,7 @@ func TestGone(t *testing.T) {
 // held in the end.
 func TestAnyOrder(t *testing.T) {
 	for seed := range uint64(200) {
-		rng := rand.New(Limits{Replies: rand.NewPCG(seed, RepliesEach: 1}))
+		rng := rand.New(rand.NewPCG(seed, 1))
 		const limit = 1000
 		m := New(Limits{Replies: limit, RepliesEach: limit/4})
 		type holder struct{ conn, bytes int }
