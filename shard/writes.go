@@ -80,6 +80,7 @@ func (p *partition) Propose() {
 	if p.writes.Current == nil || !p.life.Open() {
 		return // a replica that just failed ends what it was building when the turn ends
 	}
+	p.writes.Seal(p.shard.node.clock.Read().Micros)
 	m, launched := p.writes.Launch()
 	if !launched {
 		p.shard.mutations.Put(m)

@@ -14,6 +14,7 @@ func ReadChanges(reader *mutlog.MultiReader, size int, resp *proto.ChangesRespon
 		if engine.Ingestion(m.Payload) != 0 {
 			return engine.ErrIngestion
 		}
+		deletions := deletionTimes{mutation: &m}
 		for records := engine.ReadBatch(m.Payload); ; {
 			if !records.Next() {
 				if records.Err() != nil {
@@ -25,8 +26,10 @@ func ReadChanges(reader *mutlog.MultiReader, size int, resp *proto.ChangesRespon
 			if IsWatermark(rec.Key) {
 				continue
 			}
-			c := proto.RecordChange{Decree: m.Decree, Timestamp: m.Timestamp, Key: append([]byte(nil), rec.Key...), Deleted: rec.Delete}
-			if !rec.Delete {
+			c := proto.RecordChange{Decree: m.Decree, Key: append([]byte(nil), rec.Key...), Deleted: rec.Delete}
+			if rec.Delete {
+				c.Timestamp = deletions.of(rec.Key)
+			} else {
 				v, err := engine.ParseValue(engine.DataV1, rec.Value)
 				if err != nil {
 					return err

@@ -199,11 +199,13 @@ func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 		return errGap
 	}
 	w.out.next()
-	records := engine.ReadBatch(m.Payload)
+	records, deletions := engine.ReadBatch(m.Payload), deletionTimes{mutation: m}
 	for records.Next() {
 		rec := records.Record()
-		v := engine.Value{Timetag: engine.Timetag(m.Timestamp, 0, true)}
-		if !rec.Delete {
+		var v engine.Value
+		if rec.Delete {
+			v.Timetag = engine.Timetag(deletions.of(rec.Key), 0, true)
+		} else {
 			var err error
 			if v, err = engine.ParseValue(engine.DataV1, rec.Value); err != nil {
 				return err

@@ -19,7 +19,7 @@ type Mutation struct {
 	Ops       []Op
 	Tokens    [1]uint64 // names this mutation to consensus; see Pool.Token
 	Timestamp int64     // microseconds; no record of this cluster in it has a later timetag
-	Earliest  int64     // lower bound of those timetags; a merge raises Timestamp
+	Earliest  int64     // lower bound of those timetags; a merge and Seal raise Timestamp
 
 	// The times of the proposal and of the local log sync, on the node's clock. Decree identifies
 	// the mutation when the log reports the sync.
