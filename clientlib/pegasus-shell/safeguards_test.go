@@ -106,7 +106,8 @@ func (w *nasWorld) misplacedRecords(t *testing.T) {
 	out := w.script(t, "a load with the files of partition 0 in both partitions", fmt.Sprintf(`cd %s/loads/onebox/two
 		rm -r 1
 		cp -r 0 1
-		pegasus-shell start_bulk_load two -p nas -r loads -c onebox --wait`, w.nas))
+		pegasus-shell start_bulk_load two -p nas -r loads -c onebox --wait
+		pegasus-shell clear_bulk_load two`, w.nas))
 	if n := w.countRecords(t, "two"); n < 2 || !strings.Contains(out, fmt.Sprintf(" %d records were left out", n)) {
 		t.Errorf("%d records were misplaced:\n%s", n, out)
 	}
@@ -154,6 +155,7 @@ func (w *nasWorld) replacedFiles(t *testing.T) {
 	w.script(t, "loading again", `pegasus-shell -t one set k "" sunday
 		pegasus-shell start_manual_compact one --target_level 3
 		pegasus-shell start_bulk_load one -p nas -r loads -c onebox --wait`)
+	w.Succeeds(t, "pegasus-shell query_bulk_load_status one -j", `"is_bulk_loading":false`)
 	w.Succeeds(t, `pegasus-shell -t one get k ""`, "tuesday")
 }
 

@@ -113,8 +113,7 @@ func refuseDuringLoad(c *cli.Call, table string) error {
 		if resp == nil || len(resp.PartitionsStatus) == 0 { // otherwise an error is that of the last load
 			return err
 		}
-		switch resp.AppStatus {
-		case proto.BulkLoadInvalid, proto.BulkLoadSucceed, proto.BulkLoadFailed, proto.BulkLoadCanceled:
+		if resp.AppStatus == proto.BulkLoadInvalid || hasEnded(resp.AppStatus) {
 			return nil
 		}
 		return fmt.Errorf("--overwrite: table %s is being loaded (%v); wait for the load to end, or run `cancel_bulk_load %[1]s`", table, resp.AppStatus)
@@ -129,7 +128,7 @@ func addLoadLocationFlags(cmd *cobra.Command, r *proto.StartBulkLoadRequest) {
 	f.StringVarP(&r.RemoteRootPath, "root_path", "r", "", "folder at the provider")
 }
 
-// followBulkLoad waits for the end of the job that loads a table.
+// followBulkLoad waits for the end of the job that loads a table, and for the cleanup after it.
 func followBulkLoad(c *cli.Call, table string) error {
 	var job admin.Job
 	err := c.Ask(func(ctx context.Context, a admin.Admin) error {
@@ -142,7 +141,39 @@ func followBulkLoad(c *cli.Call, table string) error {
 	if err != nil {
 		return err
 	}
-	return jobcmd.Follow(c, &job, true)
+	if err = jobcmd.Follow(c, &job, true); !job.IsEnded() {
+		return err
+	}
+	return errors.Join(err, awaitCleanup(c, table))
+}
+
+// awaitCleanup waits until the servers have removed the files of a table's finished load. Until
+// then the table cannot be split, merged or loaded, and the load cannot be cleared.
+func awaitCleanup(c *cli.Call, table string) error {
+	for began := time.Now(); time.Since(began) < endedLoadPatience; {
+		cleaning := false
+		err := c.Ask(func(ctx context.Context, a admin.Admin) error {
+			resp, err := a.BulkLoadStatus(ctx, table)
+			if resp == nil {
+				return err
+			}
+			// An error in the response is that of the load, or says that the table is gone.
+			cleaning = resp.IsBulkLoading != nil && *resp.IsBulkLoading && hasEnded(resp.AppStatus)
+			return nil
+		})
+		if err != nil || !cleaning {
+			return err
+		}
+		if err := c.Sleep(endedLoadLook); err != nil {
+			return err
+		}
+	}
+	c.Say(fmt.Errorf("servers are still removing the files of the load; `query_bulk_load_status %s` shows when they are done", table))
+	return nil
+}
+
+func hasEnded(load proto.BulkLoadStatus) bool {
+	return load == proto.BulkLoadSucceed || load == proto.BulkLoadFailed || load == proto.BulkLoadCanceled
 }
 
 func bulkLoadStatusCommand(s *cli.Shell) *cobra.Command {
