@@ -23,7 +23,7 @@ type Etcd struct{ Address string }
 func (d *Etcd) Name() string { return "etcd" }
 
 // Supports implements Driver: etcd has no counters, and a scan that goes on where the last request ended is not one of its own.
-func (d *Etcd) Supports(k Kind) bool { return k != Incr && k != TableScan }
+func (d *Etcd) Supports(k Kind) bool { return k != Incr && k != TableScan && k != Count }
 
 // Servers implements Driver.
 func (d *Etcd) Servers(ctx context.Context) []Server {

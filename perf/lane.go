@@ -95,6 +95,8 @@ type source struct {
 	load   bool
 	loaded atomic.Uint64
 	values []byte
+
+	timeout time.Duration // Config.Timeout
 }
 
 // valueBytes is the pool that values are cut from: incompressible, and different from one write to the next.
@@ -210,6 +212,9 @@ func (l *lane) done(miss bool, err error) {
 		return
 	}
 	took := time.Since(l.begun)
+	if err == nil && l.src.timeout > 0 && took > l.src.timeout {
+		err = errLate
+	}
 	if l.kind == Insert {
 		l.src.added.end(l.op.record)
 	}

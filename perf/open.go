@@ -61,6 +61,11 @@ func (o *openConn) idle(l *lane) {
 
 // begin starts an operation that was due at a time.
 func (l *lane) begin(at time.Time) {
+	if l.src.timeout > 0 && time.Since(at) > l.src.timeout {
+		l.m.failed(errOverload)
+		go l.open.idle(l)
+		return
+	}
 	l.src.draw(&l.op, l.rng)
 	if l.slot.Blocks() {
 		go l.start(at)

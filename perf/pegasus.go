@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"pegasus/clientlib"
@@ -26,6 +27,10 @@ type Pegasus struct {
 	// Blocking gives each operation in flight a goroutine that calls Table.Get or Table.Set on a
 	// client with default options.
 	Blocking bool
+	// Timeout bounds an operation with its retries; 0 means the default of the client.
+	Timeout time.Duration
+	// Repeat sends the same values in all multi_puts of a range, so that it is encoded only once.
+	Repeat bool
 }
 
 func (d *Pegasus) client(o clientlib.Options) (*clientlib.Client, error) {
@@ -47,13 +52,14 @@ type pegasusConn struct {
 	table  *clientlib.Table
 	slots  int // made so far
 	blocks bool
+	puts   *encodedPuts // nil unless Pegasus.Repeat is set
 }
 
 // Dial implements Driver.
 func (d *Pegasus) Dial(ctx context.Context, depth int) (Conn, error) {
 	var o clientlib.Options
 	if !d.Blocking {
-		o.Pipeline = max(depth, 64)
+		o.Pipeline, o.Timeout = max(depth, 64), d.Timeout
 	}
 	client, err := d.client(o)
 	if err != nil {
@@ -64,7 +70,11 @@ func (d *Pegasus) Dial(ctx context.Context, depth int) (Conn, error) {
 		_ = client.Close()
 		return nil, fmt.Errorf("opening table %s: %w", d.Table, err)
 	}
-	return &pegasusConn{client: client, table: table, blocks: d.Blocking}, nil
+	c := &pegasusConn{client: client, table: table, blocks: d.Blocking}
+	if d.Repeat {
+		c.puts = &encodedPuts{args: map[string][]byte{}}
+	}
+	return c, nil
 }
 
 func (c *pegasusConn) Close() { _ = c.client.Close() }
@@ -73,7 +83,7 @@ func (c *pegasusConn) Slot() Slot {
 	if c.blocks {
 		return blockingSlot{c.table}
 	}
-	s := &pegasusSlot{table: c.table, scan: tableScan{part: c.slots % max(1, c.table.Partitions())}}
+	s := &pegasusSlot{table: c.table, puts: c.puts, scan: tableScan{part: c.slots % max(1, c.table.Partitions())}}
 	c.slots++
 	s.call.OnDone = func(*clientlib.Call) { s.finish() }
 	return s
@@ -81,14 +91,43 @@ func (c *pegasusConn) Slot() Slot {
 
 // pegasusSlot keeps what its requests are made of, so that a steady load allocates nothing.
 type pegasusSlot struct {
-	table *clientlib.Table
-	call  clientlib.Call
-	op    *Op
-	raw   []byte // raw key
-	stop  []byte // raw key
-	sort  []byte
-	list  proto.List
-	scan  tableScan
+	table  *clientlib.Table
+	call   clientlib.Call
+	op     *Op
+	raw    []byte // raw key
+	stop   []byte // raw key
+	sort   []byte
+	list   proto.List
+	scan   tableScan
+	puts   *encodedPuts
+	shared bool // call.Args belongs to puts
+}
+
+// encodedPuts holds the arguments of multi_puts by the raw key of their first record.
+type encodedPuts struct {
+	mu   sync.Mutex
+	args map[string][]byte
+}
+
+func (p *encodedPuts) argsFor(s *pegasusSlot) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	args, ok := p.args[string(s.raw)]
+	if !ok {
+		args = s.appendMultiPut(nil)
+		p.args[string(s.raw)] = args
+	}
+	return args
+}
+
+func (s *pegasusSlot) appendMultiPut(args []byte) []byte {
+	s.list.Reset()
+	for i := range s.op.N {
+		s.sort = s.op.sortKey(s.sort[:0], i)
+		s.list.AddKeyValue(proto.KeyValue{Key: s.sort, Value: s.op.Value(i)})
+	}
+	put := proto.MultiPutRequest{HashKey: s.op.HashKey, KVs: s.list}
+	return put.AppendArgs(args)
 }
 
 func (s *pegasusSlot) Blocks() bool { return false }
@@ -99,6 +138,9 @@ func (s *pegasusSlot) Start(op *Op) {
 	call := &s.call
 	call.Hash = proto.KeyHash(op.HashKey)
 	args := call.Args[:0]
+	if s.shared {
+		args, call.Args, s.shared = nil, nil, false
+	}
 	switch op.Kind {
 	case Get:
 		call.Code = proto.CodeGet
@@ -115,13 +157,11 @@ func (s *pegasusSlot) Start(op *Op) {
 		get := proto.MultiGetRequest{HashKey: op.HashKey, SortKeys: s.list, StartInclusive: true}
 		call.Code, call.Args = proto.CodeMultiGet, get.AppendArgs(args)
 	case MultiPut:
-		s.list.Reset()
-		for i := range op.N {
-			s.sort = op.sortKey(s.sort[:0], i)
-			s.list.AddKeyValue(proto.KeyValue{Key: s.sort, Value: op.Value(i)})
+		if call.Code = proto.CodeMultiPut; s.puts != nil {
+			call.Args, s.shared = s.puts.argsFor(s), true
+		} else {
+			call.Args = s.appendMultiPut(args)
 		}
-		put := proto.MultiPutRequest{HashKey: op.HashKey, KVs: s.list}
-		call.Code, call.Args = proto.CodeMultiPut, put.AppendArgs(args)
 	case Scan:
 		// To the exact end: a scanner that has more to give would have to be closed by another request.
 		s.sort = op.sortKey(s.sort[:0], op.N-1)
@@ -132,6 +172,8 @@ func (s *pegasusSlot) Start(op *Op) {
 		call.Code, call.Args = proto.CodeGetScanner, scan.AppendArgs(args)
 	case TableScan:
 		s.scan.request(call, op.N)
+	case Count:
+		call.Code, call.Args = proto.CodeSortkeyCount, proto.AppendBlobArg(args, op.HashKey)
 	case Incr:
 		incr := proto.IncrRequest{Key: s.raw, Increment: 1}
 		call.Code, call.Args = proto.CodeIncr, incr.AppendArgs(args)
@@ -183,6 +225,10 @@ func (s *pegasusSlot) outcome(result []byte) (miss bool, err error) {
 			s.scan.answer(&r, s.table.Partitions())
 		}
 		status = r.Error
+	case Count:
+		var r proto.CountResponse
+		err = r.DecodeResult(result)
+		status, rows = r.Error, int(r.Count)
 	case Incr:
 		var r proto.IncrResponse
 		err = r.DecodeResult(result)

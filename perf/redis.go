@@ -17,7 +17,7 @@ type Redis struct{ Address string }
 func (d *Redis) Name() string { return "redis" }
 
 // Supports implements Driver: strings have no order, so there are no scans.
-func (d *Redis) Supports(k Kind) bool { return k != Scan && k != TableScan }
+func (d *Redis) Supports(k Kind) bool { return k != Scan && k != TableScan && k != Count }
 
 // Servers implements Driver.
 func (d *Redis) Servers(ctx context.Context) []Server {

@@ -31,6 +31,9 @@ type Config struct {
 	// Rate, if not 0, makes the load an open one of so many operations per second; else it is closed.
 	// An open load raises GOMAXPROCS of the process to at least 8, for good; see startOpen.
 	Rate float64
+	// Timeout, if not 0, is how long the clients wait. An operation that takes longer counts as
+	// failed, and one that has been due for longer is not sent. The driver has its own timeout.
+	Timeout time.Duration
 	// Duration bounds the measured phase by time, Ops by operations, Until by being closed. Exactly one of them is set.
 	Duration time.Duration
 	Ops      int64
@@ -157,6 +160,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 // dial makes the connections of a measurement and their lanes.
 func dial(ctx context.Context, c *Config) (*bench, error) {
 	b := &bench{config: c, src: newSource(&c.Work, c.Seed)}
+	b.src.timeout = c.Timeout
 	for i := range c.Conns {
 		conn, err := within(ctx, c.stepTimeout(), "connecting to "+c.Driver.Name(), func(ctx context.Context) (Conn, error) {
 			return c.Driver.Dial(ctx, c.Depth)

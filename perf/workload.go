@@ -27,16 +27,19 @@ const (
 	Insert      // put a record that is not there yet
 	Modify      // get a record, then put it: two requests, one operation
 	TableScan   // the next Batch records at most of a scan of the whole table, which each slot makes for itself, again and again
+	Count       // the records of one hash key
 	kinds
 )
 
-var kindNames = [kinds]string{"get", "put", "multi_get", "multi_put", "scan", "incr", "check_and_set", "insert", "modify", "full_scan"}
+var kindNames = [kinds]string{"get", "put", "multi_get", "multi_put", "scan", "incr", "check_and_set", "insert", "modify", "full_scan", "sortkey_count"}
 
 // String is the name in reports.
 func (k Kind) String() string { return kindNames[k] }
 
 // read tells whether the kind counts among the reads of a report.
-func (k Kind) read() bool { return k == Get || k == MultiGet || k == Scan || k == TableScan }
+func (k Kind) read() bool {
+	return k == Get || k == MultiGet || k == Scan || k == TableScan || k == Count
+}
 
 // Mix gives the kinds of a workload their shares. They are relative to their sum.
 type Mix map[Kind]float64

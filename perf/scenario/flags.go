@@ -27,12 +27,12 @@ type options struct {
 	config     perf.Config
 	ownCluster bool // a scenario was named, and --metas was not given
 
-	counts, callers []int // counts: the argument of --cold, --data, --loops or --scale
-	kinds           []perf.Kind
-	deadline        time.Duration
-	blockCache      conf.Size
-	burn            bursts
-	others          uint64
+	counts, callers   []int // counts: the argument of --cold, --data, --factors, --loops or --scale
+	kinds             []perf.Kind
+	deadline, timeout time.Duration
+	blockCache        conf.Size
+	burn              bursts
+	others            uint64
 
 	repeat, rounds, shards, servers, sizeMiB                    int
 	json, steady, noShardPorts, withFloor, withRedis            bool
@@ -117,8 +117,8 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.StringVar(&o.replicaExtra, "replica-extra", "", "TOML text that is added to the configuration of the scenarios' replica servers")
 	f.IntVar(&o.shards, "shards", 1, "event loops per server of the scenarios' cluster")
 	f.BoolVar(&o.steady, "steady", false, "give the scenarios' clusters leases of about a minute, so that a busy machine causes no fail-over")
-	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak or --data: 3, or 1 for a server by itself")
-	f.StringVar(&o.only, "only", "", "peers, gate: measure only the loads whose names contain this, such as scan")
+	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak, --data or overload: 3, or 1 for a server by itself")
+	f.StringVar(&o.only, "only", "", "overload, peers, gate: measure only the loads whose names contain this, such as scan")
 	f.StringVar(&o.rocksDB, "rocksdb", "", "cold, limit, peers: folder of the release build of RocksDB, for the C++ programs; default: the system's library")
 	f.StringVar(&o.floorCXX, "floor-cxxflags", "", "flags that find the headers of RocksDB, in place of --rocksdb")
 	f.StringVar(&o.floorLD, "floor-ldflags", "", "flags that link RocksDB, in place of --rocksdb (default -lrocksdb)")
@@ -131,6 +131,8 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	})
 	f.IntVar(&o.sizeMiB, "size", 1024, "MiB of values that --learn fills in")
 	f.Uint64Var(&o.others, "others", 100_000, "load: number of records that clients get and put meanwhile")
+	f.Func("factors", "overload: offered rates as multiples of the capacity, such as 2,5", setList(&o.counts, 100))
+	f.DurationVar(&o.timeout, "timeout", time.Second, "overload: how long clients wait for a reply")
 	f.BoolVar(&o.noShardPorts, "no-shard-ports", false, "with --loops: clients and peers use only the node port, as without node.shard_port_base")
 	f.Func("callers", "clients, official: numbers of callers, separated by commas", setList(&o.callers, perf.MaxDepth))
 	f.BoolVar(&o.withFloor, "floor", false, "official: also measure three C programs that only carry, log, sync and acknowledge")
@@ -371,6 +373,8 @@ func (o *options) complete(given map[string]bool) (err error) {
 		return fmt.Errorf("%d rounds: want 1 to %d", o.rounds, maxRepeat)
 	case (o.gateBase == "") != (o.gateHead == ""):
 		return errors.New("--gate-base and --gate-head belong together")
+	case o.timeout <= 0:
+		return fmt.Errorf("timeout %v: want more than 0", o.timeout)
 	case o.sizeMiB < 1 || o.sizeMiB > math.MaxInt32:
 		return fmt.Errorf("size %d: want at least 1", o.sizeMiB)
 	case o.row.name == "official" && o.metas == "" && !o.withFloor:

@@ -47,6 +47,9 @@ func (p Program) run(ctx context.Context, args []string, stdout, stderr io.Write
 	if len(args) == 2 && args[0] == jobFlag {
 		return p.runJob(ctx, args[1], stdout)
 	}
+	if len(args) == 2 && args[0] == floodFlag {
+		return runFlood(ctx, args[1], stdout)
+	}
 	o, err := p.parse(args, stdout, stderr)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ var (
 
 // TestMain lets this program stand in for pegasus-bench when a scenario starts it once more.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "--full-scan" || os.Args[1] == "--burn") {
+	if len(os.Args) > 1 && (os.Args[1] == "--full-scan" || os.Args[1] == "--burn" || os.Args[1] == floodFlag) {
 		bench.Main()
 		return
 	}

@@ -79,6 +79,7 @@ type session struct {
 	cleanups  []func() error
 	round     int
 	results   []*result
+	findings  []finding // of the overload scenario
 	footnotes []string
 	live      bool     // measurements are printed when they end
 	printed   []column // of the last live row

@@ -146,6 +146,11 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "overload", about: "2 and 5 times the capacity, and a quiet table beside a flooded one, on servers of 1 GiB; a verdict for each aim",
+		defaults: "factors=2,5 duration=5s", takes: "factors timeout only servers", ignores: "apart ops",
+		stages: overloadStages, columns: []column{loadName("situation")}, print: printFindings,
+	},
+	{
 		name: "peak", about: "gets, puts and incrs with many in flight, with one and two event loops per server",
 		flag: "peak", defaults: "conns=16 depth=32 key-size=32 duration=3s warmup=500ms", takes: "servers", ignores: "shards",
 		stages: func(s *session) []stage {

@@ -1,0 +1,127 @@
+package perf
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"pegasus/netcore/resp"
+)
+
+// RedisPool sends one command as the connection pool of an application does: each operation in
+// flight has a connection of its own, which is closed when the operation times out.
+type RedisPool struct {
+	Addresses []string // connections go to each in turn
+	Database  string   // the argument of SELECT
+	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words.
+	Command []string
+	Timeout time.Duration
+	// Pipeline, if above 1, is how often an operation sends the command before it reads.
+	Pipeline int
+	// Pause precedes the reading of each reply, to imitate a slow reader.
+	Pause time.Duration
+}
+
+// RedisKey is the placeholder for the key in RedisPool.Command.
+const RedisKey = "__key__"
+
+// Name implements Driver.
+func (d *RedisPool) Name() string { return "redis" }
+
+// Supports implements Driver.
+func (d *RedisPool) Supports(Kind) bool { return true }
+
+// Servers implements Driver. It does not ask the servers, which may be too busy to answer.
+func (d *RedisPool) Servers(context.Context) []Server { return nil }
+
+// Dial implements Driver. Connections are opened when they are first needed.
+func (d *RedisPool) Dial(context.Context, int) (Conn, error) { return &redisPoolConn{pool: d}, nil }
+
+type redisPoolConn struct {
+	pool  *RedisPool
+	slots []*redisPoolSlot
+}
+
+func (c *redisPoolConn) Slot() Slot {
+	s := &redisPoolSlot{RedisPool: c.pool, address: c.pool.Addresses[len(c.slots)%len(c.pool.Addresses)]}
+	c.slots = append(c.slots, s)
+	return s
+}
+
+func (c *redisPoolConn) Close() {
+	for _, s := range c.slots {
+		s.hangUp()
+	}
+}
+
+type redisPoolSlot struct {
+	*RedisPool
+	address string
+	conn    net.Conn // nil until it is needed, and after a failure
+	in      *bufio.Reader
+	out     []byte
+}
+
+func (s *redisPoolSlot) Blocks() bool { return true }
+
+func (s *redisPoolSlot) Start(op *Op) {
+	miss, err := s.call(op.HashKey)
+	var failure *net.OpError
+	if errors.As(err, &failure) {
+		err = failure.Err // without the port, so that equal failures are counted together
+	}
+	op.Done(miss, err)
+}
+
+func (s *redisPoolSlot) call(key []byte) (miss bool, err error) {
+	deadline, selects := time.Now().Add(s.Timeout), s.conn == nil
+	s.out = s.out[:0]
+	if selects {
+		if s.conn, err = (&net.Dialer{Deadline: deadline}).Dial("tcp", s.address); err != nil {
+			return false, fmt.Errorf("%w: %v", errNoConnection, err)
+		}
+		if s.in == nil {
+			s.in = bufio.NewReaderSize(nil, 16<<10)
+		}
+		s.in.Reset(s.conn)
+		s.out = resp.AppendCommand(s.out, []byte("SELECT"), []byte(s.Database))
+	}
+	words := make([][]byte, len(s.Command))
+	for i, word := range s.Command {
+		words[i] = bytes.ReplaceAll([]byte(word), []byte(RedisKey), key)
+	}
+	commands := max(1, s.Pipeline)
+	for range commands {
+		s.out = resp.AppendCommand(s.out, words...)
+	}
+	if err = s.conn.SetDeadline(deadline); err == nil {
+		_, err = s.conn.Write(s.out)
+	}
+	if err == nil && selects {
+		_, err = skipReply(s.in, 0)
+	}
+	var refused error
+	for ; commands > 0 && err == nil; commands-- {
+		time.Sleep(s.Pause)
+		var reply *refusal
+		if miss, err = skipReply(s.in, 0); errors.As(err, &reply) {
+			refused, err = err, nil
+		}
+	}
+	if err != nil {
+		s.hangUp()
+		return false, err
+	}
+	return miss, refused
+}
+
+func (s *redisPoolSlot) hangUp() {
+	if s.conn != nil {
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}
