@@ -85,8 +85,9 @@ var arrows = map[string][]string{
 	},
 	"shard/internal/auth":      {"engine/redis", "shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
 	"shard/internal/fairshare": {},
-	"shard/internal/readlane":  {"shard/internal/fairshare", "netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
-	"shard/internal/lookup":    {"shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
+	"shard/internal/turnqueue": {"shard/internal/fairshare", "shard/internal/membudget", "shard/internal/session", "netcore/proto"},
+	"shard/internal/readlane":  {"shard/internal/membudget", "shard/internal/fairshare", "netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
+	"shard/internal/lookup":    {"shard/internal/fairshare", "shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/monitor":   {"shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/recovery":  {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 

@@ -12,7 +12,6 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/testenv"
 )
 
 // model is what one operation after the other does to one hash key.
@@ -285,20 +284,14 @@ func TestAtomicOperationsRandomly(t *testing.T) {
 	}
 }
 
-// A lane that is full refuses what waits for it, and nothing that was evaluated before.
-func TestFullReadLaneRefusesTheQueueOnce(t *testing.T) {
+// A lane that takes no job refuses what waits for it, and nothing that was evaluated before.
+func TestClosedReadLaneRefusesTheQueueOnce(t *testing.T) {
 	t.Parallel()
-	s := newSolo(t, disk.NewMem(1), "/log", func(o *Options) { o.Limits.ReadWorkers, o.Limits.ReadQueue = 1, 1 })
+	s := newSolo(t, disk.NewMem(1), "/log")
 	g := proto.GPID{App: 1}
-	store := newColdStore(func(k []byte) bool { return k[len(k)-1] == 'z' }, true)
-	p := s.open(g, store)
-	// One get runs in the lane, one waits; both stand before the gate.
-	s.turn(func() { s.request(proto.CodeGet, g, keyArgs("h", "z")) })
-	testenv.Eventually(t, "the worker is busy", func() bool {
-		short, _ := s.sh.reads.Lanes()
-		return short.Stats().Running == 1
-	})
-	s.turn(func() { s.request(proto.CodeGet, g, keyArgs("h", "z")) })
+	p := s.open(g, newColdStore(func(k []byte) bool { return k[len(k)-1] == 'z' }, true))
+	short, _ := s.sh.reads.Lanes()
+	short.Close()
 	var seqs []int32
 	s.turn(func() {
 		for _, k := range []string{"a", "b", "z", "a"} {
@@ -316,11 +309,6 @@ func TestFullReadLaneRefusesTheQueueOnce(t *testing.T) {
 			t.Errorf("%d queued, reading %v", p.writes.Queue.Len(), p.writes.Queue.Reading)
 		}
 	})
-	close(store.reads)
-	for range 2 {
-		m := next[*laneRead](s)
-		s.turn(func() { m.deliver(s.sh) })
-	}
 	s.finish()
 }
 

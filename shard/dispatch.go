@@ -37,7 +37,7 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 			p.write(d, req)
 		}
 	case req.Code.IsRead():
-		if p.admitted(d, req, p.admitRead(req, delayed)) {
+		if p.admitted(d, req, p.admitRead(req, delayed)) && sh.queues.Admit(&p.account.Reads, &d, req) {
 			p.read(d, req)
 		}
 	case req.Code == proto.CodeChanges:

@@ -305,13 +305,16 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		}),
 		forwards: session.NewForwards(id, n.opts.Shards), ledger: fairshare.NewLedger(&n.activity),
 	}
+	sh.queues = newTurnQueues(sh)
 	sh.reads = readlane.New(readlane.Config{
+		Ledger: sh.ledger, Memory: limits.memory,
 		Name: strconv.Itoa(int(id)), Workers: limits.ReadWorkers, Queue: limits.ReadQueue, Share: limits.ScanShare,
 		Clock: n.leases.now, Back: func(r *readlane.Read) { sh.deliverLater((*laneRead)(r)) },
 		After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Requests: sh.requests,
 	})
 	sh.mutations = writepath.Shard{
 		Replies: &sh.replies, Wall: func() int64 { return sh.loop.WallMicros() }, Lane: func(j readlane.Job) { sh.reads.Submit(j) },
+		Yield:       func(w *writepath.Writer, served bool) { sh.queues.Yield(w.Flow, w, served) },
 		MaxMutation: limits.MaxMutation, MaxQueued: limits.MaxQueuedWrites,
 	}
 	sh.applying.Clock, sh.applying.Plain = sh.clock, n.opts.Plain.Has(PlainApply)

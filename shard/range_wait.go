@@ -7,6 +7,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/session"
 )
@@ -18,9 +19,6 @@ import (
 // firstRoom is a read's first reservation beyond membudget.Free. Most reads need no more; the others
 // then reserve the maximum size of their reply.
 const firstRoom = 1 << 20
-
-// unknownTimeout is assumed for a client that does not send its timeout.
-const unknownTimeout = 10 * time.Second
 
 // slice runs the read for one time slice, reserving memory while it is available. It may be called
 // in a lane.
@@ -68,7 +66,7 @@ func (j *rangeJob) late(part time.Duration) bool { return j.left(part) <= 0 }
 func (j *rangeJob) left(part time.Duration) time.Duration {
 	timeout := j.timeout
 	if timeout <= 0 {
-		timeout = unknownTimeout
+		timeout = fairshare.UnknownTimeout
 	}
 	return timeout/part - time.Duration(j.partition.shard.node.leases.now()-j.call.At)
 }

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/session"
@@ -33,6 +34,9 @@ type rangeJob struct {
 	state     rrdb.State
 	err       error
 	room      int // bytes that were taken for the results
+	argBytes  int
+	shed      bool // a script was cancelled
+	shedFor   fairshare.Reason
 
 	opening *proto.Request // of a scan's first batch; see discard
 }
@@ -45,6 +49,7 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 			return
 		}
 	}
+	began := p.shard.clock()
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	var read rrdb.Read
 	var err error
@@ -61,13 +66,14 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	default:
 		p.run(&c, req, read)
 	}
+	p.account.Reads.Charge(time.Duration(p.shard.recent()-began) + getTime)
 }
 
 // run gives a read its first slice on the loop and sends it to the lane when that was not enough.
 func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 	job := rangeJob{
 		oneStore: oneStore{p}, call: *c, backup: req.Backup, read: read, limit: p.env.Limits.IterationTime,
-		timeout: time.Duration(req.TimeoutMS) * time.Millisecond,
+		timeout: time.Duration(req.TimeoutMS) * time.Millisecond, argBytes: len(req.Args),
 	}
 	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
@@ -81,7 +87,7 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 	long := scanner != nil && scanner.Long()
 	// While the store is written off the loop, only a snapshot is consistent.
 	if job.state = rrdb.WouldBlock; (!long || p.shard.reads.Alone()) && !p.committed.Ingests() {
-		job.slice(engine.TierCache, loopBudget)
+		job.slice(engine.TierCache, firstSlice(p))
 	}
 	if job.state == rrdb.Done || job.state == rrdb.Failed {
 		if bytes := job.answer(); long {
@@ -90,6 +96,9 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 		return
 	}
 	cold := job
+	if r, ok := read.(redis.Cancellable); ok {
+		r.CancelIf(cold.cancelled)
+	}
 	if req.Code == proto.CodeGetScanner {
 		cold.opening = keep(req)
 	}
@@ -129,6 +138,11 @@ func (j *rangeJob) Run(limit time.Duration) (finished bool) {
 
 // Finish goes on with a read that has been in the lane.
 func (j *rangeJob) Finish() (bytes int) {
+	if j.shed {
+		j.CountShed(j.shedFor)
+		j.Refuse(proto.ErrBusy)
+		return readlane.Unanswered
+	}
 	if j.state == rrdb.Crowded {
 		j.wait()
 		return readlane.Unanswered
@@ -160,6 +174,7 @@ func (j *rangeJob) answer() (bytes int) {
 	buf = j.read.AppendReply(buf)
 	bytes = len(buf) - header
 	sh.replies.End(&j.call, buf, mark)
+	p.account.Reads.Charge(fairshare.TransferTime(bytes))
 	sh.stats.Ranges++
 	counted := p.newRun(&j.call, now)
 	counted.Add(bytes)

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/rowcache"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/readlane"
@@ -33,6 +34,7 @@ func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
 	}
 	return lookup.Gets[getCall]{Config: lookup.Config[getCall]{
 		Rows: rows, Clock: sh.node.leases.now, Lane: func(j readlane.Job) { sh.reads.Submit(j) }, Answer: sh.answerGets,
+		Flow: flowOfGet, Obsolete: obsoleteGet, Congested: func() bool { return sh.reads.ShortCongested() },
 		Refuse: func(g *getCall, code proto.ErrCode) { sh.replies.Fail(&g.call, code) },
 	}}
 }
@@ -50,6 +52,8 @@ func (p *partition) get(d session.Dest, req *proto.Request) {
 		p.shard.replies.End(&c, rrdb.AppendInvalidKeyReply(buf, p.FreshEnv(), req.Code), mark)
 		return
 	}
+	flow := &p.account.Reads
+	flow.Charge(getTime + flow.Estimate)
 	gets := &p.shard.gets
 	if gets.Full() {
 		p.shard.runGets()
@@ -93,6 +97,7 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		case !p.answerGet(g, answers.env, outcome, value, b.Err(i)):
 			continue
 		}
+		p.account.Reads.Estimate = fairshare.TransferTime(len(value))
 		answers.counted.Next(g.call.To.Code, g.call.At)
 		answers.counted.Add(len(key) + len(value))
 		bytes += len(value)

@@ -18,6 +18,7 @@ import (
 	"pegasus/shard/internal/relay"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/transport"
+	"pegasus/shard/internal/turnqueue"
 )
 
 // Shard is one event loop of a node and the sole owner of the partitions that Placement gives it.
@@ -53,6 +54,7 @@ type Shard struct {
 	tally    // what it counts
 	delayed  delayedRequests
 	ledger   *fairshare.Ledger
+	queues   turnqueue.Queues // work that waits for its table's share of the loop
 	warm     warmer
 	redis    []*redisClient // that have requests to make
 	pubsub   *redisport.Broker
@@ -117,6 +119,7 @@ func (sh *Shard) Turn() {
 	sh.log.Start(sh.turnStart())
 	sh.peers.Flush()
 	sh.sendBatches()
+	sh.queues.EndTurn(sh.recent())
 	if sh.draining {
 		sh.checkDrained()
 	}
@@ -142,7 +145,7 @@ func (p *partition) turn() {
 	} else {
 		p.finish()
 	}
-	p.writes.Evaluate()
+	evaluateWrites(p)
 	if p.writes.Current != nil && p.shard.log.ShouldHold() && !p.shard.opts.Plain.Has(PlainHold) {
 		p.shard.held = append(p.shard.held, p)
 	} else {

@@ -96,6 +96,7 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	n.complete.Store(true)
 	s.node, s.sh = n, n.shards[0]
 	s.sh.applying.ExtraTime = int64(slowEnough)
+	s.sh.ledger.ExtraTime = time.Hour
 	s.sh.log.Log, _, err = mutlog.Open(fsys, logDir, mutlog.Options{
 		Sync: mutlog.SyncOS, SegmentSize: 4 << 20, MaxPending: 2 << 20, MaxRecord: 1 << 20, MaxPartitions: 256,
 	}, func(mutlog.Record) error { return nil })

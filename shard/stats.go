@@ -88,7 +88,8 @@ func (n *Node) newCollector() *monitor.Collector {
 			return sh.loop.PostMust(m)
 		}})
 		short, long := sh.reads.Lanes()
-		s.Lanes = append(s.Lanes, short, long, sh.log.Lane())
+		heavy, restricted := sh.reads.HeavyLanes()
+		s.Lanes = append(s.Lanes, short, long, heavy, restricted, sh.log.Lane())
 	}
 	c := monitor.New(s)
 	c.ShowReplies(n.opts.Limits.memory)

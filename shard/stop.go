@@ -49,6 +49,7 @@ type drain struct{}
 
 func (*drain) deliver(sh *Shard) {
 	sh.draining, sh.reads.Hurry = true, true
+	sh.queues.Flush()
 	for _, p := range sh.partitions {
 		p.scanners.CloseAll()
 		p.compact.Abort()

@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/writepath"
 )
@@ -24,6 +25,8 @@ type writing struct {
 // write takes a client write that was admitted.
 func (p *partition) write(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
+	p.account.Request()
+	p.account.Count(writeTime + fairshare.TransferTime(len(req.Args)))
 	switch {
 	case p.committed.Overfull():
 		p.shard.replies.Fail(&c, proto.ErrBusy)

@@ -86,6 +86,14 @@ func (r *read) evaluate(tier engine.Tier, budget engine.SliceLimit) error {
 	return w.Err
 }
 
+// Cancellable is implemented by the reads of NewRead.
+type Cancellable interface {
+	// CancelIf sets a function that running scripts poll. The reply is void once it returns true.
+	CancelIf(func() bool)
+}
+
+func (r *read) CancelIf(cancelled func() bool) { r.work.cancelled = cancelled }
+
 // Heavy reports whether the read has left the event loop because of the amount of its work.
 func (r *read) Heavy() bool { return r.work.Long }
 

@@ -115,7 +115,11 @@ func (c *call) runScript(p *script.Program) {
 	in := script.Invocation{Keys: c.words[3 : 3+count], Args: c.words[3+count:], Time: c.scriptTimeLeft(), Memory: scriptMemoryLimit}
 	if c.OnLoop() {
 		in.Time = scriptTimeOnLoop
+		if c.Budget > 0 {
+			in.Time = min(in.Time, time.Duration(c.Budget)*time.Microsecond)
+		}
 	}
+	in.Cancelled = c.cancelled
 	in.Host = &scriptHost{
 		w:        c.Work,
 		readOnly: p.NoWrites || !c.cmd.Write,

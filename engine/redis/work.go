@@ -19,6 +19,7 @@ type Work struct {
 	scriptState
 	eventState
 
+	cancelled    func() bool // see Cancellable
 	parser       resp.Parser
 	outermost    call // saves an allocation for each command that is not nested
 	wholeSeconds bool // every expiry is rounded up

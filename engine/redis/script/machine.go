@@ -27,7 +27,8 @@ type run struct {
 	Invocation
 	memory
 	deadline time.Time
-	fuel     int   // work until the next poll
+	fuel     int // work until the next poll
+	polls    int
 	stepCost int   // fuel per instruction
 	stopped  error // why the script is being stopped
 	broken   bool  // the machine must not be reused
@@ -46,6 +47,8 @@ type run struct {
 const (
 	// pollInterval is the work between two readings of the clock. A unit is roughly an instruction.
 	pollInterval = 2000
+	// pollsPerCancel spaces the calls of Invocation.Cancelled, which may take a lock.
+	pollsPerCancel = 32
 	// bytesPerUnit is the number of bytes that are copied or compared in a unit of work.
 	bytesPerUnit = 32
 
@@ -130,6 +133,9 @@ func (m *machine) work(units int) {
 
 func (m *machine) poll() {
 	m.expect(0)
+	if m.polls++; m.polls%pollsPerCancel == 0 && m.Cancelled != nil && m.Cancelled() {
+		m.stop(ErrHost)
+	}
 	if m.used <= m.threshold { // otherwise the next instruction has to collect
 		m.fuel = pollInterval
 	}

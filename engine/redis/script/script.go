@@ -31,6 +31,8 @@ type Invocation struct {
 	Keys, Args [][]byte
 	Host       Host
 	Time       time.Duration
+	// Cancelled, unless nil, is polled while the script runs, and stops it with ErrHost.
+	Cancelled func() bool
 	// Memory limits the bytes of reachable values. Garbage does not count.
 	Memory int
 }

@@ -85,6 +85,13 @@ func (a *Account) list() {
 	}
 }
 
+// Count counts time on the loop for work that cannot be postponed.
+func (a *Account) Count(d time.Duration) {
+	a.stats.LoopTime += d
+	a.used += d
+	a.list()
+}
+
 // Shed counts a request that is refused.
 func (a *Account) Shed(why Reason) { a.stats.Shed[why]++ }
 
@@ -140,6 +147,8 @@ type Flow struct {
 	*Account
 	// Waiting is the length of the flow's queue for the loop, which its user maintains.
 	Waiting int
+	// Estimate is its user's prediction for a request whose cost is known only later.
+	Estimate time.Duration
 
 	credit time.Duration
 	turn   int64 // for which credit was computed
@@ -156,15 +165,13 @@ func (f *Flow) Credit() time.Duration {
 		turns := min(l.turn-f.turn, int64(maxDebt/ShortQuantum)+2)
 		f.credit, f.turn = min(f.credit+time.Duration(turns)*l.quantum, l.quantum), l.turn
 	}
-	return f.credit
+	return f.credit + f.ledger.ExtraTime
 }
 
-// Charge counts time on the loop.
+// Charge counts time on the loop against the credit.
 func (f *Flow) Charge(d time.Duration) {
-	f.credit = max(f.Credit()-d, -maxDebt)
-	f.stats.LoopTime += d
-	f.used += d
-	f.list()
+	f.credit = max(f.Credit()-f.ledger.ExtraTime-d, -maxDebt)
+	f.Count(d)
 }
 
 // TransferTime estimates the time that a loop needs to copy and send data.

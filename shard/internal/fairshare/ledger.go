@@ -26,6 +26,10 @@ const (
 	ShortQuantum = 300 * time.Microsecond
 )
 
+// RestrictedStep bounds a command of a restricted table on the loop. A longer command goes to a
+// lane.
+const RestrictedStep = 500 * time.Microsecond
+
 const (
 	// period is how often the tables are classified.
 	period = 20 * time.Millisecond
@@ -39,6 +43,9 @@ const (
 
 // Ledger holds the accounts of one loop. Only that loop may use it.
 type Ledger struct {
+	// ExtraTime is added to every quantum. Tests that drive a loop by hand set it.
+	ExtraTime time.Duration
+
 	server *Activity
 	// accounts are kept alive by the replicas and the queued work of their tables.
 	accounts map[int32]weak.Pointer[Account]

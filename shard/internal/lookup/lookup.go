@@ -19,6 +19,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rowcache"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/slowlog"
 )
@@ -41,7 +42,7 @@ type Gets[T any] struct {
 	Limit int
 
 	turn Batch[T] // what came in this turn
-	cold *Batch[T]
+	cold []*Batch[T]
 	free []*Batch[T]
 
 	reader reader
@@ -57,6 +58,12 @@ type Config[T any] struct {
 	Answer func(*Batch[T]) (bytes int)
 	// Refuse answers a get that no lane took.
 	Refuse func(*T, proto.ErrCode)
+	// Flow returns the flow of a get's table. Obsolete is as in readlane.Sheddable.
+	Flow     func(*T) *fairshare.Flow
+	Obsolete func(call *T, now int64) (fairshare.Reason, bool)
+	// Congested reports whether jobs wait for the lane. Each table then gets a job of its own, which
+	// waits in that table's queue.
+	Congested func() bool
 }
 
 // Batch is a set of gets that are looked up together. Keys and outcomes have the same index as
@@ -104,10 +111,12 @@ func (g *Gets[T]) Run(now int64) int {
 	perKey := len(b.Arenas().Vals)/n + 1
 	g.Limit = min(max(2*g.Limit, MinGets), getBytes/perKey, MaxGets)
 	b.reset()
-	if job := g.cold; job != nil {
-		g.cold, job.submitted = nil, g.Clock()
+	for _, job := range g.cold {
+		job.submitted = g.Clock()
 		g.Lane(job)
 	}
+	clear(g.cold)
+	g.cold = g.cold[:0]
 	return n
 }
 
@@ -121,15 +130,23 @@ func (b *Batch[T]) reset() {
 
 // Defer hands get i of the batch that is being answered to the lane.
 func (b *Batch[T]) Defer(g *Gets[T], i int) {
-	if g.cold == nil {
-		if n := len(g.free); n > 0 {
-			g.cold, g.free = g.free[n-1], g.free[:n-1]
-		} else {
-			g.cold = &Batch[T]{gets: g}
+	job := g.jobFor(&b.Calls[i])
+	job.add(b.from[i], b.Key(i), b.Calls[i])
+	job.stores = append(job.stores, b.from[i].Owner.Readable())
+}
+
+func (g *Gets[T]) jobFor(call *T) *Batch[T] {
+	for _, job := range g.cold {
+		if !g.Congested() || job.Flow() == g.Flow(call) {
+			return job
 		}
 	}
-	g.cold.add(b.from[i], b.Key(i), b.Calls[i])
-	g.cold.stores = append(g.cold.stores, b.from[i].Owner.Readable())
+	if len(g.free) == 0 {
+		g.free = append(g.free, &Batch[T]{gets: g})
+	}
+	job := g.free[len(g.free)-1]
+	g.free, g.cold = g.free[:len(g.free)-1], append(g.cold, job)
+	return job
 }
 
 // Stages returns the latency breakdown of a get that arrived at came and is answered now.
@@ -178,3 +195,29 @@ func (b *Batch[T]) Release() {
 
 // Drop has nothing to release.
 func (b *Batch[T]) Drop() {}
+
+// Flow implements readlane.Owned.
+func (b *Batch[T]) Flow() *fairshare.Flow { return b.gets.Flow(&b.Calls[0]) }
+
+// callBytes estimates the memory of a get besides its key.
+const callBytes = 256
+
+// Bytes and the following methods implement readlane.Sheddable.
+func (b *Batch[T]) Bytes() int { return len(b.Calls)*callBytes + cap(b.Arenas().Keys) }
+
+// Obsolete reports whether all gets are obsolete.
+func (b *Batch[T]) Obsolete(now int64) (why fairshare.Reason, all bool) {
+	for i := range b.Calls {
+		if why, all = b.gets.Obsolete(&b.Calls[i], now); !all {
+			break
+		}
+	}
+	return why, all
+}
+
+// CountShed counts every get.
+func (b *Batch[T]) CountShed(why fairshare.Reason) {
+	for i := range b.Calls {
+		b.gets.Flow(&b.Calls[i]).Shed(why)
+	}
+}

@@ -69,7 +69,8 @@ func newDesk(t testing.TB, cached bool) *desk {
 	}
 	d.Config = Config[string]{
 		Rows: d.rows, Clock: func() int64 { d.now++; return d.now },
-		Lane: func(j readlane.Job) { d.lane = append(d.lane, j) },
+		Congested: func() bool { return false },
+		Lane:      func(j readlane.Job) { d.lane = append(d.lane, j) },
 		Answer: func(b *Batch[string]) (bytes int) {
 			for i, name := range b.Calls {
 				switch b.Outcome(i) {

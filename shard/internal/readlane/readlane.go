@@ -3,7 +3,11 @@
 // A short read runs on the next free worker. A read that is unfinished after one time slice, or is
 // known to be long, takes turns with other long reads in a separate lane, so that short reads never
 // wait behind it. While there are short requests, long reads get only a share of the time; see
-// budget.
+// budget. Jobs that compute for long without slices have lanes of their own.
+//
+// Jobs wait on the loop, not in the lanes, so that tables take turns (queue.go) and obsolete jobs
+// are shed (shed.go). A running job cannot be preempted, so a flow without a worker gets a spare
+// worker: its first job never waits for the jobs of another table.
 package readlane
 
 import (
@@ -11,6 +15,8 @@ import (
 
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/membudget"
 )
 
 // Job is a read that may block on storage. Run is called off the loop, each time for about limit,
@@ -42,22 +48,43 @@ type Reads struct {
 	// Hurry is set during shutdown, and lifts the time limits.
 	Hurry bool
 
-	short, long *lane.Lane
-	heavy       *lane.Lane
-	budget      budget
-	queue       []*Read // long ones that wait for their next slice, in order; at most Config.Queue
-	running     int     // slices in the long lane
-	paused      bool    // a timer will start the next one
-	resume      func()  // what the timer calls, bound once
-	replies     uint64  // of long reads, so far
+	short, long, heavy, restricted    workers
+	shortQueue, longQueue, heavyQueue queue
+
+	background    *fairshare.Flow // of jobs that are not Owned
+	budget        budget
+	paused        bool   // a timer will start the next slice of a long read
+	sweeping      bool   // a timer will call sweep
+	resume, sweep func() // for the timers, bound once
+	replies       uint64 // of long reads, so far
+}
+
+// workers is a lane and the number of jobs that were handed to it.
+type workers struct {
+	*lane.Lane
+	size, running int
+	computes      bool // its jobs keep a processor busy
+}
+
+func newWorkers(name string, size int, computes bool, opts ...lane.Option) workers {
+	return workers{Lane: lane.New(name, size, size, opts...), size: size, computes: computes}
+}
+
+// takes reports whether a flow may have another worker, if the flows share so many and the others
+// are spare.
+func (w *workers) takes(f *flowQueue, shared int) bool {
+	return w.running < shared || f.running == 0 && w.running < w.size
 }
 
 // Config of the reads of a loop.
 type Config struct {
 	Name    string // of the loop; appended to "read" and "scan"
-	Workers int    // of each lane
-	Queue   int    // reads of each kind that may wait
+	Workers int    // that one table may have for short reads, and for long reads
+	Queue   int    // reads of each kind that one table may have waiting
 	Share   int    // percent of the time that long reads get beside short requests
+
+	Ledger *fairshare.Ledger
+	Memory *membudget.Budget // nil: no limit
 
 	Clock func() int64 // nanoseconds; from any goroutine
 	// Back hands a read to the loop, which calls Back of it. It is called by the workers.
@@ -75,40 +102,83 @@ const longNice = 10
 // firstSlice is the time that a read gets in the short lane. If it needs more, it is a long read.
 const firstSlice = time.Millisecond
 
+// restrictedNice is the priority of the heavy jobs of restricted tables. It is above that of long
+// reads, because a script's time limit also runs while it waits for a processor.
+const restrictedNice = 5
+
 // New starts the lanes.
 func New(c Config) *Reads {
 	r := &Reads{
-		Config: c, budget: budget{percent: int64(c.Share)},
-		short: lane.New("read"+c.Name, c.Workers, c.Queue, lane.Threads()),
-		long:  lane.New("scan"+c.Name, c.Workers, c.Workers, lane.Nice(longNice), lane.Threads()),
-		heavy: lane.New("eval"+c.Name, c.Workers, c.Queue),
+		Config: c, budget: budget{percent: int64(c.Share)}, background: &c.Ledger.Account(0).Reads,
+		short:      newWorkers("read"+c.Name, 2*c.Workers, false, lane.Threads()),
+		long:       newWorkers("scan"+c.Name, c.Workers, true, lane.Nice(longNice), lane.Threads()),
+		heavy:      newWorkers("eval"+c.Name, 8*c.Workers, true),
+		restricted: newWorkers("restricted"+c.Name, 2*c.Workers, true, lane.Nice(restrictedNice), lane.Threads()),
 	}
+	r.sweep = r.sweepNow
 	r.resume = func() {
 		r.paused = false
-		r.start()
+		r.startLong()
 	}
 	return r
 }
 
-// Lanes returns the two lanes, for metrics.
-func (r *Reads) Lanes() (short, long *lane.Lane) { return r.short, r.long }
+// Lanes returns the lanes of short and long reads, for metrics.
+func (r *Reads) Lanes() (short, long *lane.Lane) { return r.short.Lane, r.long.Lane }
+
+// HeavyLanes returns the lanes of Heavy jobs, for metrics.
+func (r *Reads) HeavyLanes() (ordinary, restricted *lane.Lane) {
+	return r.heavy.Lane, r.restricted.Lane
+}
+
+func (r *Reads) queues() [3]*queue { return [...]*queue{&r.shortQueue, &r.longQueue, &r.heavyQueue} }
 
 // Close stops the workers after the loop has ended, and drops the waiting reads.
 func (r *Reads) Close() {
-	r.short.Close()
-	r.long.Close()
-	r.heavy.Close()
-	for _, read := range r.queue {
-		read.job.Drop()
+	for _, w := range []*workers{&r.short, &r.long, &r.heavy, &r.restricted} {
+		w.Close()
 	}
-	r.queue = nil
+	for _, q := range r.queues() {
+		for q.waiting > 0 {
+			q.pop(anyFlow).Drop()
+		}
+	}
 }
+
+func anyFlow(*flowQueue) bool { return true }
+
+// Congested reports whether more jobs of a flow wait for a lane than the workers can start at once.
+func (r *Reads) Congested(flow *fairshare.Flow) bool {
+	for _, q := range r.queues() {
+		if q.waiting > r.Workers {
+			if f := q.find(flow); f != nil && f.reads.Len() > r.Workers {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ShortCongested reports whether short reads wait for a worker.
+func (r *Reads) ShortCongested() bool { return r.shortQueue.waiting > 0 }
 
 // Read carries a Job through a lane and back.
 type Read struct {
-	reads    *Reads
-	job      Job
-	long     bool
+	reads     *Reads
+	job       Job
+	sheddable Sheddable // the job, or nil
+	flow      *fairshare.Flow
+
+	queue *queue
+	from  *flowQueue
+	lane  *workers // of the last slice; nil before the first
+	waits bool     // it is in its queue
+	since int64    // when its wait began, if that is counted
+	bytes int      // reserved while it waits
+
+	doomed bool // it is obsolete
+	why    fairshare.Reason
+
 	limit    time.Duration
 	took     time.Duration // of the last slice
 	finished bool
@@ -116,21 +186,24 @@ type Read struct {
 
 // Submit hands over a read that is probably short, or a Heavy job.
 func (r *Reads) Submit(job Job) {
-	read := &Read{reads: r, job: job, limit: firstSlice}
-	job.Hold()
-	l := r.short
+	q := &r.shortQueue
 	if h, ok := job.(Heavy); ok && h.Heavy() {
-		l = r.heavy
+		q = &r.heavyQueue
 	}
-	if err := l.Submit(read.slice); err != nil {
-		read.refuse(proto.ErrBusy)
-	}
+	r.wait(r.newRead(job), q)
 }
 
 // SubmitLong hands over a read that is long from the start.
-func (r *Reads) SubmitLong(job Job) {
+func (r *Reads) SubmitLong(job Job) { r.wait(r.newRead(job), &r.longQueue) }
+
+func (r *Reads) newRead(job Job) *Read {
+	read := &Read{reads: r, job: job, flow: r.background, limit: firstSlice}
+	if owned, ok := job.(Owned); ok {
+		read.flow = owned.Flow()
+	}
+	read.sheddable, _ = job.(Sheddable)
 	job.Hold()
-	r.wait(&Read{reads: r, job: job})
+	return read
 }
 
 // slice runs one slice of the job, in a lane.
@@ -143,18 +216,25 @@ func (r *Read) slice() {
 
 // Back continues a read on the loop after a slice.
 func (r *Read) Back() {
-	reads := r.reads
-	if r.long {
-		reads.running--
-		reads.budget.spent(r.took+sliceCost, reads.Clock())
-		defer reads.start()
+	reads, q, from, now := r.reads, r.queue, r.from, r.reads.Clock()
+	long := q == &reads.longQueue
+	r.lane.running--
+	r.flow.Ended(r.lane.computes, now)
+	from.running--
+	from.used += r.took + sliceCost
+	if long {
+		reads.budget.spent(r.took+sliceCost, now)
 	}
+	if !long || r.finished {
+		q.leaveIfIdle(from)
+	}
+	defer reads.start(q)
 	if !r.finished {
-		reads.wait(r)
+		reads.wait(r, &reads.longQueue)
 		return
 	}
 	bytes := r.job.Finish()
-	if r.long && bytes != Unanswered {
+	if long && bytes != Unanswered {
 		reads.AnsweredLong(bytes)
 	}
 	r.job.Release()
@@ -168,24 +248,89 @@ func (r *Read) refuse(code proto.ErrCode) {
 	r.job.Release()
 }
 
-// wait lets a read wait for its next slice.
-func (r *Reads) wait(read *Read) {
-	if len(r.queue) >= r.Queue {
-		read.refuse(proto.ErrBusy)
+// wait lets a job wait for its next slice. Jobs that cannot be shed need no limit, because a
+// partition has only one of each kind.
+func (r *Reads) wait(read *Read, q *queue) {
+	f, first := q.join(read.flow, r.Memory), read.lane == nil
+	if read.sheddable != nil {
+		read.bytes = read.sheddable.Bytes()
+		switch {
+		case !first: // the work that it has done is not thrown away
+			f.memory.Force(read.bytes)
+		case f.reads.Len() >= r.Queue:
+			read.shed(fairshare.QueueFull)
+			return
+		case !f.memory.Reserve(read.bytes):
+			q.leaveIfIdle(f)
+			read.shed(fairshare.NoMemory)
+			return
+		}
+	}
+	read.queue, read.waits = q, true
+	q.push(f, read)
+	if r.start(q); !read.waits {
 		return
 	}
-	read.long = true
-	r.queue = append(r.queue, read)
-	r.start()
+	if first {
+		read.since = r.Clock()
+		read.flow.Enqueued()
+	}
+	if read.sheddable != nil {
+		r.sweepLater()
+	}
 }
 
-// start starts the slices that may run now: one at a time beside short requests, else as many as
-// there are workers.
-func (r *Reads) start() {
-	for len(r.queue) > 0 && !r.paused {
+// start starts the jobs of a queue that may run now.
+func (r *Reads) start(q *queue) {
+	switch {
+	case q.waiting == 0:
+	case q == &r.longQueue:
+		r.startLong()
+	case q == &r.shortQueue:
+		r.startShort()
+	default:
+		r.startHeavy()
+	}
+}
+
+func (r *Reads) startShort() {
+	for now := r.Clock(); ; {
+		read := r.shortQueue.next(now, func(f *flowQueue) bool { return r.short.takes(f, r.Workers) })
+		if read == nil {
+			return
+		}
+		read.run(&r.short, now)
+	}
+}
+
+// startHeavy shares fewer workers than the other lanes, because each keeps one of the Go runtime's
+// processors from the loops. A restricted flow gets only one, at a lower priority.
+func (r *Reads) startHeavy() {
+	eligible := func(f *flowQueue) bool {
+		if f.flow.Restricted() {
+			return r.restricted.takes(f, 0)
+		}
+		return r.heavy.takes(f, max(r.Workers/2, 1))
+	}
+	for now := r.Clock(); ; {
+		switch read := r.heavyQueue.next(now, eligible); {
+		case read == nil:
+			return
+		case read.flow.Restricted():
+			read.run(&r.restricted, now)
+		default:
+			read.run(&r.heavy, now)
+		}
+	}
+}
+
+// startLong starts the slices that may run now: one at a time beside short requests, else as many
+// as there are workers.
+func (r *Reads) startLong() {
+	for r.longQueue.waiting > 0 && !r.paused {
 		now := r.Clock()
 		free := r.alone(now) || r.Hurry
-		if r.running > 0 && !free || r.running >= r.Workers {
+		if r.long.running > 0 && !free || r.long.running >= r.Workers {
 			return // the end of a slice comes back here
 		}
 		if pause := r.budget.pause(now); pause > 0 && !free {
@@ -193,16 +338,24 @@ func (r *Reads) start() {
 			r.After(pause, r.resume)
 			return
 		}
-		read := r.queue[0]
-		r.queue[0] = nil
-		r.queue = r.queue[1:]
-		read.limit = r.budget.slice(now)
-		if err := r.long.Submit(read.slice); err != nil {
-			read.refuse(proto.ErrBusy)
-			continue
+		if read := r.longQueue.next(now, anyFlow); read != nil {
+			read.limit = r.budget.slice(now)
+			read.run(&r.long, now)
 		}
-		r.running++
 	}
+}
+
+// run hands a job to a lane that has a free worker.
+func (r *Read) run(w *workers, now int64) {
+	r.lane = w
+	if err := w.Submit(r.slice); err != nil {
+		r.queue.leaveIfIdle(r.from)
+		r.refuse(proto.ErrBusy)
+		return
+	}
+	w.running++
+	r.from.running++
+	r.flow.Started(w.computes, now)
 }
 
 // Alone reports whether the loop serves only long reads. Their cached parts are then answered

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 )
 
 // bench is a loop that the test drives by hand: what comes back from a lane waits in back.
@@ -21,7 +22,7 @@ func newBench(t *testing.T, change ...func(*Config)) *bench {
 	b := &bench{back: make(chan *Read, 100)}
 	start := time.Now()
 	c := Config{
-		Name: "0", Workers: 2, Queue: 100, Share: 10,
+		Name: "0", Workers: 2, Queue: 100, Share: 10, Ledger: fairshare.NewLedger(new(fairshare.Activity)),
 		Clock: func() int64 { return int64(time.Hour + time.Since(start)) },
 		Back:  func(r *Read) { b.back <- r }, After: func(time.Duration, func()) { t.Error("a pause") },
 		Requests: func() uint64 { return b.short + b.replies },
@@ -72,8 +73,8 @@ func TestLongReadsTakeTurns(t *testing.T) {
 	}
 	for slice := range 5 + 3 + 1 {
 		r := <-b.back
-		if b.running != 1 {
-			t.Errorf("slice %d: %d run", slice, b.running)
+		if b.long.running != 1 {
+			t.Errorf("slice %d: %d run", slice, b.long.running)
 		}
 		b.short++
 		r.Back()
@@ -81,8 +82,8 @@ func TestLongReadsTakeTurns(t *testing.T) {
 	if want := []string{"short", "long", "longest"}; !slices.Equal(b.ended, want) {
 		t.Errorf("ended in the order %q, want %q", b.ended, want)
 	}
-	if b.held != 0 || b.running != 0 || len(b.queue) != 0 {
-		t.Errorf("%d uses of stores, %d running, %d waiting", b.held, b.running, len(b.queue))
+	if b.held != 0 || b.long.running != 0 || b.longQueue.waiting != 0 {
+		t.Errorf("%d uses of stores, %d running, %d waiting", b.held, b.long.running, b.longQueue.waiting)
 	}
 	for _, limit := range jobs[0].limits {
 		if limit != sharedSlice {
@@ -97,8 +98,8 @@ func TestLongReadsUseAllWorkers(t *testing.T) {
 	for range b.Workers + 2 {
 		b.SubmitLong(&job{bench: b, name: "x", left: 1})
 	}
-	if b.running != b.Workers || len(b.queue) != 2 {
-		t.Errorf("%d run, %d wait", b.running, len(b.queue))
+	if b.long.running != b.Workers || b.longQueue.waiting != 2 {
+		t.Errorf("%d run, %d wait", b.long.running, b.longQueue.waiting)
 	}
 	for range b.Workers + 2 {
 		(<-b.back).Back()
@@ -116,8 +117,8 @@ func TestShortReadsMayTurnOutLong(t *testing.T) {
 		b.Submit(j)
 		(<-b.back).Back()
 	}
-	if !slices.Equal(b.ended, []string{"short"}) || b.running != 1 || b.held != 1 {
-		t.Errorf("%q ended, %d run, %d uses of stores", b.ended, b.running, b.held)
+	if !slices.Equal(b.ended, []string{"short"}) || b.long.running != 1 || b.held != 1 {
+		t.Errorf("%q ended, %d run, %d uses of stores", b.ended, b.long.running, b.held)
 	}
 	(<-b.back).Back()
 	if !slices.Equal(b.ended, []string{"short", "long"}) || b.replies != 1 || b.held != 0 {
@@ -126,12 +127,12 @@ func TestShortReadsMayTurnOutLong(t *testing.T) {
 }
 
 func TestLongReadsAreBounded(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.Queue = 2 })
+	b := newBench(t, func(c *Config) { c.Queue, c.After = 2, func(time.Duration, func()) {} })
 	b.paused = true
 	var jobs []*job
 	for _, name := range []string{"a", "b", "c"} {
 		jobs = append(jobs, &job{bench: b, name: name, left: 1})
-		b.SubmitLong(jobs[len(jobs)-1])
+		b.SubmitLong(&clientJob{job: jobs[len(jobs)-1], account: b.background.Account})
 	}
 	if want := []string{"c ERR_BUSY"}; !slices.Equal(b.ended, want) {
 		t.Errorf("%q, want %q", b.ended, want)

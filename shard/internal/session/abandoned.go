@@ -1,4 +1,7 @@
 package session
 
+// Expired reports whether the deadline of a request has passed.
+func (d *Dest) Expired(now int64) bool { return d.Until != 0 && now > d.Until }
+
 // Abandoned reports whether the client of a request has disconnected. Any goroutine may call it.
 func (r *Replies) Abandoned(d *Dest) bool { return r.Memory != nil && r.Memory.IsGone(d.Conn()) }

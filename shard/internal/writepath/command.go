@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 )
 
 // A Redis command may read any number of records, and their keys may depend on other records. It is
@@ -19,8 +20,6 @@ import (
 const (
 	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
 	commandBudget = 4000
-	// turnBudget is the work after which a partition's queue lets the loop do other things.
-	turnBudget = 8000
 	// mostRecords limits the records that a write command may visit, because later writes wait.
 	mostRecords = 1_000_000
 	// mostTracked is the number of records above which a command's writes are not indexed in the
@@ -67,6 +66,9 @@ func (w *Writer) workOnLoop() *redis.Work {
 	work := &w.Shard.work
 	work.Env, work.Store, work.Flight = w.Replica.FreshEnv(), w.Replica.Cached(w.Replica.Store()), &w.Window
 	work.Tier, work.Budget = engine.TierCache, commandBudget
+	if w.Flow.Restricted() {
+		work.Budget = int(fairshare.RestrictedStep / time.Microsecond)
+	}
 	return work
 }
 
@@ -191,6 +193,9 @@ func (w *Writer) finishCommand() (stop bool) {
 	return w.Queue.Calm || w.Queue.Len() == 0
 }
 
+// Flow implements readlane.Owned.
+func (j *commandJob) Flow() *fairshare.Flow { return j.writer.Flow }
+
 // Heavy implements readlane.Heavy.
 func (j *commandJob) Heavy() bool { return j.heavy }
 
@@ -230,15 +235,16 @@ func (j *commandJob) Refuse(code proto.ErrCode) {
 // Drop has nothing to release.
 func (j *commandJob) Drop() {}
 
-// pause is a job that does nothing, and so resumes a queue in a later turn.
-type pause struct{ commandJob }
-
-// Run implements readlane.Job.
-func (*pause) Run(time.Duration) bool { return true }
-
-// yield suspends the queue, so that the loop serves its connections and timers.
-func (w *Writer) yield() {
-	w.Queue.Unresolve()
+// yield suspends the queue until its table has time on the loop again.
+func (w *Writer) yield(served bool) {
 	w.Queue.Reading = true
-	w.Shard.Lane(&pause{commandJob{writer: w}})
+	w.Replica.Hold()
+	w.Shard.Yield(w, served)
+}
+
+// Resume ends the suspension of the queue.
+func (w *Writer) Resume() {
+	w.Queue.Reading = false
+	w.Replica.Pending()
+	w.Replica.Release()
 }

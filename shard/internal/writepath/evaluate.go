@@ -2,6 +2,7 @@ package writepath
 
 import (
 	"errors"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
@@ -37,15 +38,21 @@ func (w *Writer) Evaluate() {
 	if w.finishCommand() {
 		return
 	}
+	credit := w.Flow.Credit()
+	if credit <= 0 {
+		w.yield(false)
+		return
+	}
 	w.Track()
 	gets := &w.Shard.gets
 	w.Shard.spent = 0
 	for at := 0; at < w.Queue.Len(); {
 		index := w.prefetchFrom(at, gets)
 		for k, slot := range index {
-			if w.Shard.spent > turnBudget {
+			if time.Duration(w.Shard.spent)*time.Microsecond > credit {
 				w.Queue.Drop(at + k)
-				w.yield()
+				w.Queue.Unresolve()
+				w.yield(true)
 				return
 			}
 			err, done := w.evaluateQueued(w.Queue.At(at+k), gets, slot)
@@ -74,8 +81,11 @@ func (w *Writer) Evaluate() {
 // returns the result of prefetch for each write.
 func (w *Writer) prefetchFrom(at int, gets *engine.GetBatch) []int {
 	gets.Reset()
-	index := w.Shard.index[:0]
-	for i := at; i < w.Queue.Len() && len(index) < maxPrefetch; i++ {
+	index, most := w.Shard.index[:0], maxPrefetch
+	if w.Flow.Restricted() { // few of its writes fit into a turn
+		most /= 16
+	}
+	for i := at; i < w.Queue.Len() && len(index) < most; i++ {
 		index = append(index, w.prefetch(w.Queue.At(i), gets))
 	}
 	w.Shard.index, w.Shard.lastKey = index, nil

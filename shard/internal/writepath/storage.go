@@ -6,6 +6,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
 )
 
 // queueRead reads the records that the head of a queue waits for from storage.
@@ -79,6 +80,9 @@ func (j *queueRead) wantIncoming(write, slot int, gets *engine.GetBatch) {
 	}
 	q.Resolved = true
 }
+
+// Flow implements readlane.Owned.
+func (j *queueRead) Flow() *fairshare.Flow { return j.writer.Flow }
 
 // Hold and the following methods implement readlane.Job.
 func (j *queueRead) Hold() { j.writer.Replica.Hold() }

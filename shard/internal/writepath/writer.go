@@ -48,6 +48,8 @@ type Shard struct {
 	Replies *session.Replies
 	Wall    func() int64 // microseconds
 	Lane    func(readlane.Job)
+	// Yield has Writer.Resume called in a later turn. served says that writes were evaluated.
+	Yield func(w *Writer, served bool)
 
 	MaxMutation int // bytes per mutation; a larger turn makes several
 	MaxQueued   int // waiting writes per partition

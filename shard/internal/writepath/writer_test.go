@@ -68,7 +68,8 @@ func newReplica(t *testing.T, rng *rand.Rand) *replica {
 	r.env = rrdb.Env{GPID: proto.GPID{App: 1}, DataVersion: engine.DataV1, PartitionVersion: -1, Limits: rrdb.DefaultLimits, NowEpoch: 1}
 	now := int64(1e15)
 	r.w = Writer{Replica: r, Flow: &fairshare.NewLedger(new(fairshare.Activity)).Account(1).Writes, Shard: &Shard{
-		Wall: func() int64 { now++; return now }, Lane: func(j readlane.Job) { r.lane = append(r.lane, j) }, MaxMutation: 200, MaxQueued: 1000,
+		Yield: func(w *Writer, _ bool) { w.Resume() },
+		Wall:  func() int64 { now++; return now }, Lane: func(j readlane.Job) { r.lane = append(r.lane, j) }, MaxMutation: 200, MaxQueued: 1000,
 	}}
 	return r
 }
