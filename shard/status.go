@@ -69,7 +69,14 @@ func appendProblems(list []proto.Problem, p *partition) []proto.Problem {
 		return list
 	}
 	l := p.shard.loop
-	state := health.Primary{GPID: p.gpid, Prepared: p.replica.Prepared(), Committed: p.replica.Committed(), ArchiveLag: p.archiveLag()}
+	state := health.Primary{
+		GPID: p.gpid, Ballot: p.replica.Ballot(), Prepared: p.replica.Prepared(), Committed: p.replica.Committed(), ArchiveLag: p.archiveLag(),
+	}
+	if state.Prepared > state.Committed {
+		if member, ok := p.shard.peers.Node(p.replica.Laggard()); ok {
+			state.Awaited = member.Address.String()
+		}
+	}
 	if newest := max(p.writes.Floor(), p.integrity.newestRecord); l.Wall().Confirmed && p.assigned.inFuture(newest) {
 		state.FutureUntil = newest
 	}

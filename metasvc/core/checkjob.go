@@ -12,7 +12,10 @@ import (
 func init() {
 	reportsProblems(func(c *Core, _ Now) (list []proto.Problem) {
 		c.checks.controller.EachLost(func(g proto.GPID, detail string) {
-			list = append(list, problem.DataLost.OfPartition(g, detail))
+			// The finding rests on the members' reports, which an absent server does not renew.
+			if p := c.st.Partition(g); p != nil && c.well(p.Primary, g) {
+				list = append(list, problem.DataLost.OfPartition(g, detail))
+			}
 		})
 		return list
 	})

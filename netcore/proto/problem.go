@@ -24,6 +24,9 @@ type Problem struct {
 	Detail string `thrift:"7,opt" json:"detail"`
 	Since  int64  `thrift:"8,opt" json:"since"` // first observed, in Unix seconds; 0 if unknown
 	Remedy string `thrift:"9,opt" json:"remedy"`
+	// Ballot is that of the configuration in which a primary has observed the problem; 0 if the
+	// problem outlasts configurations, or the server's release does not say.
+	Ballot Ballot `thrift:"10,opt" json:"-"`
 }
 
 // Health is the answer to the remote command meta.problems.

@@ -8,6 +8,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/health/problem/assess"
 	"pegasus/netcore/proto"
 )
@@ -75,11 +76,35 @@ func (c *Controller) assessServers(now control.Now, a *Assessment) (more bool) {
 		}
 		if m.Alive() {
 			s.Fault, s.Disks, s.Problems = fault(now, m), m.Disks(), a.Reports(id)
-			a.full[id] = slices.ContainsFunc(m.Disks(), func(d proto.DiskStatus) bool { return d.Status == assess.DiskFull })
+			s.Outdated, s.Roles = m.StatusAt() < m.Welcomed(), c.roles(id, s.Problems)
+			a.full[id] = s.BlocksWrites()
 		}
 		a.Servers = append(a.Servers, s)
 	}
 	return len(a.servers) > 0
+}
+
+// roles returns the current role of a server in each partition that its problems name.
+func (c *Controller) roles(id proto.NodeID, problems []proto.Problem) map[string]assess.Role {
+	if len(problems) == 0 {
+		return nil
+	}
+	c.Visit(len(problems))
+	roles := map[string]assess.Role{}
+	for i := range problems {
+		g, ok := problem.PartitionOf(&problems[i])
+		if !ok {
+			continue
+		}
+		if p := c.State().Partition(g); p != nil && p.IsMember(id) {
+			role := assess.Role{Role: problem.Member, Ballot: p.Ballot}
+			if p.Primary == id {
+				role.Role = problem.Primary
+			}
+			roles[problems[i].Subject] = role
+		}
+	}
+	return roles
 }
 
 // fault says why a server that still counts as alive is unresponsive, or returns "".

@@ -32,7 +32,7 @@ var (
 	ReadsFailing = define(Kind{Name: "reads_failing", Severity: critical,
 		Meaning: "The partition has a primary, but repeated test reads by the meta leader got no answer.",
 		Remedy:  "Check the load, disks and network of the primary. Restart it if it hangs."})
-	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical,
+	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical, Reporter: Primary,
 		Meaning: "The primary has pending writes and has committed none for 15 seconds.",
 		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs."})
 )
@@ -98,13 +98,13 @@ var (
 
 // Data integrity.
 var (
-	Corruption = define(Kind{Name: "corruption", Severity: critical,
+	Corruption = define(Kind{Name: "corruption", Severity: critical, Reporter: Member,
 		Meaning: "A file of a replica fails its checksum and has not been repaired yet.",
 		Remedy:  "The replica is rebuilt from an intact member. If the entry stays, bring the other members back."})
 	CorruptionRepaired = define(Kind{Name: "corruption_repaired", Severity: info, Expiry: 24 * time.Hour,
 		Meaning: "A corrupt or divergent replica was rebuilt within the last day.",
 		Remedy:  "Check the disk and the memory of the server."})
-	ReplicaMismatch = define(Kind{Name: "replica_mismatch", Severity: critical,
+	ReplicaMismatch = define(Kind{Name: "replica_mismatch", Severity: critical, Reporter: Primary,
 		Meaning: "The members of a partition hold different records at the same decree.",
 		Remedy:  "A minority is rebuilt automatically. Otherwise rewrite the named keys and run `check_replicas`."})
 	DataLost = define(Kind{Name: "data_lost", Severity: critical,
@@ -152,10 +152,10 @@ var (
 	BackupTableMissing = define(Kind{Name: "backup_table_missing", Severity: info,
 		Meaning: "A backup policy names a table that no longer exists.",
 		Remedy:  "Recall or restore the table, or remove it with `modify_backup_policy`."})
-	ArchiveFailing = define(Kind{Name: "archive_failing", Severity: warning, Grace: 30 * time.Second,
+	ArchiveFailing = define(Kind{Name: "archive_failing", Severity: warning, Grace: 30 * time.Second, Reporter: Primary,
 		Meaning: "Writes to a partition are not being archived, so it cannot be restored to the present.",
 		Remedy:  "Check the backup provider and the logs of the replica servers. A new `backup` closes a gap."})
-	FutureTimestamps = define(Kind{Name: "future_timestamps", Severity: warning,
+	FutureTimestamps = define(Kind{Name: "future_timestamps", Severity: warning, Reporter: Primary,
 		Meaning: "Writes to a partition get timestamps in the future, because clocks were wrong. " +
 			"Until that time they are not duplicated, and no later moment can be restored.",
 		Remedy: "If `health` shows that the clocks are right, wait until the time that the entry names, or copy the table: " +

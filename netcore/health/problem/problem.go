@@ -9,6 +9,7 @@ package problem
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,7 +27,19 @@ type Kind struct {
 	// Expiry, if set, marks an event: it is cleared automatically this long after it was last
 	// raised.
 	Expiry time.Duration
+	// Reporter is the role that a replica server must have in a partition for its report to count.
+	Reporter Role
 }
+
+// Role is the part of a server in a partition. Each role includes those before it.
+type Role uint8
+
+// The roles.
+const (
+	AnyServer Role = iota
+	Member
+	Primary
+)
 
 var catalogue []*Kind
 
@@ -64,6 +77,13 @@ func (k *Kind) OfPartition(g proto.GPID, detail string) proto.Problem {
 	return p
 }
 
+// PartitionOf returns the partition of a problem that OfPartition has made.
+func PartitionOf(p *proto.Problem) (g proto.GPID, ok bool) {
+	_, index, _ := strings.Cut(p.Subject, ".")
+	part, err := strconv.ParseUint(index, 10, 31)
+	return proto.GPID{App: p.AppID, Part: int32(part)}, p.AppID != 0 && err == nil
+}
+
 func clip(s string) string {
 	if len(s) > maxText {
 		s = s[:maxText] + "..."
@@ -77,6 +97,9 @@ type Key struct{ Name, Server, Table, Subject string }
 // KeyOf returns the key of a problem.
 func KeyOf(p *proto.Problem) Key { return Key{p.Name, p.Server, p.Table, p.Subject} }
 
+// Omitted is the subject of the entry with which Truncate counts the rest.
+const Omitted = "..."
+
 // Truncate shortens each run of problems with the same name to limit entries, and one that counts
 // the rest.
 func Truncate(list []proto.Problem, limit int) (out []proto.Problem) {
@@ -89,7 +112,7 @@ func Truncate(list []proto.Problem, limit int) (out []proto.Problem) {
 		if n > limit {
 			p := &list[limit]
 			out = append(out, proto.Problem{
-				Name: p.Name, Severity: p.Severity, Subject: "...", Detail: fmt.Sprintf("%d more", n-limit), Since: p.Since, Remedy: p.Remedy,
+				Name: p.Name, Severity: p.Severity, Subject: Omitted, Detail: fmt.Sprintf("%d more", n-limit), Since: p.Since, Remedy: p.Remedy,
 			})
 		}
 		list = list[n:]

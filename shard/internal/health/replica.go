@@ -72,8 +72,10 @@ func (r *Replica) Load(now int64, served meter.Traffic, recent *monitor.Load) pr
 // Primary is the state of a primary that may be a problem.
 type Primary struct {
 	GPID                proto.GPID
+	Ballot              proto.Ballot
 	Prepared, Committed proto.Decree
-	FutureUntil         int64 // the newest timestamp if it is in the future, otherwise 0
+	Awaited             string // address of the member that is furthest behind, if any
+	FutureUntil         int64  // the newest timestamp if it is in the future, otherwise 0
 	ArchiveLag          time.Duration
 	ArchiveError        string
 }
@@ -83,8 +85,13 @@ func (r *Replica) NotPrimary() { r.commits = commitWatch{} }
 
 // AppendProblems appends the problems of a primary at a loop time and a wall time.
 func (r *Replica) AppendProblems(list []proto.Problem, now int64, wall time.Time, p Primary) []proto.Problem {
+	first := len(list)
 	if stalled := r.commits.stalledFor(now, p.Prepared, p.Committed); stalled >= commitTime {
-		entry := problem.WritesStalled.OfPartition(p.GPID, fmt.Sprintf("%d mutations wait behind decree %d", p.Prepared-p.Committed, p.Committed))
+		detail := fmt.Sprintf("%d mutations wait behind decree %d", p.Prepared-p.Committed, p.Committed)
+		if p.Awaited != "" {
+			detail += "; the slowest secondary is " + p.Awaited
+		}
+		entry := problem.WritesStalled.OfPartition(p.GPID, detail)
 		entry.Since = wall.Add(-stalled).Unix()
 		list = append(list, entry)
 	}
@@ -95,6 +102,9 @@ func (r *Replica) AppendProblems(list []proto.Problem, now int64, wall time.Time
 	if p.ArchiveLag > archiveTime || p.ArchiveError != "" {
 		why := cmp.Or(p.ArchiveError, fmt.Sprintf("%v behind", p.ArchiveLag.Truncate(time.Second)))
 		list = append(list, problem.ArchiveFailing.OfPartition(p.GPID, why))
+	}
+	for i := first; i < len(list); i++ {
+		list[i].Ballot = p.Ballot
 	}
 	return list
 }

@@ -64,7 +64,7 @@ func (a *Assessor) Assess(now time.Time, c *Cluster) *proto.Health {
 	r.metas(c)
 	r.reported("", c.Reported, tables)
 	for i := range c.Servers {
-		r.reported(c.Servers[i].Address, c.Servers[i].Problems, tables)
+		r.reported(c.Servers[i].Address, c.Servers[i].credible(), tables)
 	}
 	explained := map[string]bool{}
 	for i := range r.list {

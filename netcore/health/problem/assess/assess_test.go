@@ -56,6 +56,7 @@ func TestConditions(t *testing.T) {
 		}, 0,
 			"reads_failing t; partition_under_replicated t", "unavailable"},
 		{"problems of partitions, one of a dropped table", func(c *Cluster) {
+			c.Servers[1].Roles = map[string]Role{"2.1": {Role: problem.Primary}, "9.0": {Role: problem.Primary}}
 			c.Servers[1].Problems = []proto.Problem{
 				problem.WritesStalled.OfPartition(proto.GPID{App: 2, Part: 1}, ""), problem.Corruption.OfPartition(proto.GPID{App: 9}, ""),
 			}

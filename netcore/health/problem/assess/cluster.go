@@ -3,6 +3,7 @@ package assess
 import (
 	"time"
 
+	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 )
 
@@ -38,6 +39,16 @@ type Server struct {
 	Disks   []proto.DiskStatus
 	// Problems are those of its last status report.
 	Problems []proto.Problem
+	// Outdated is set if the server has sent no status report since it last connected.
+	Outdated bool
+	// Roles has its current role in each partition that Problems name, by their subject.
+	Roles map[string]Role
+}
+
+// Role is the part of a server in the current configuration of a partition.
+type Role struct {
+	Role   problem.Role
+	Ballot proto.Ballot
 }
 
 // The values of proto.DiskStatus.Status other than 0.
