@@ -277,7 +277,7 @@ FILE:12: log.sync: "never": want "group" or "os"
 FILE:13: log.segment_size: 64: want a size such as "64MiB" (units B, KiB, MiB, GiB, TiB)
 FILE:14: log.max_total_size: 8MiB: want at least four segments of log.segment_size 64MiB
 FILE:17: limits.max_frame: "900 GiB": want 1MiB to 1GiB
-FILE:18: limits.max_sesions: unknown key; valid keys here: max_frame, max_inbound, max_outbound, max_replies, max_scan_contexts, max_sessions, max_write, min_free_disk, prepare_window_bytes, prepare_window_count
+FILE:18: limits.max_sesions: unknown key; valid keys here: max_frame, max_inbound, max_memory, max_outbound, max_replies, max_scan_contexts, max_sessions, max_write, min_free_disk, prepare_window_bytes, prepare_window_count
 FILE:21: requests.iteration_time: "soon": want a duration such as "500ms", "3s" or "5m"
 FILE:23: nodes: unknown key; valid keys here: backup, cluster_name, debug, encryption, limits, log, logging, login, meta_link, metas, node, redis, replication, requests, scrub, security, store
 FILE:27: logging.level: "loud": want "debug" or "info" or "warn" or "error"`, "FILE", path)
@@ -350,6 +350,7 @@ func TestRelations(t *testing.T) {
 		"limits.max_inbound":                    "[limits]\nmax_inbound = \"2MiB\"",
 		"limits.max_frame":                      "[limits]\nmax_frame = \"1MiB\"",
 		"limits.max_outbound":                   "[limits]\nmax_outbound = \"8MiB\"",
+		"limits.max_memory":                     "[limits]\nmax_memory = \"64MiB\"",
 		"limits.max_replies":                    "[limits]\nmax_replies = \"16MiB\"",
 		"limits.prepare_window_bytes":           "[limits]\nprepare_window_bytes = \"1MiB\"\nmax_write = \"2MiB\"",
 		"store.write_buffer_total":              "[store]\nwrite_buffer = \"2MiB\"\nwrite_buffer_total = \"1MiB\"",

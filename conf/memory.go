@@ -15,10 +15,14 @@ const (
 	memtablesPart   = 4
 	writeBufferPart = 16
 	repliesPart     = 32
+	othersPart      = 8  // the client memory besides replies
+	marginPart      = 12 // the program, threads, socket buffers, and the indexes and compactions of stores
+	leastHeapPart   = 4
 
 	mostMemtables   = 1 * GiB
 	mostWriteBuffer = 64 * MiB
 	leastReplies    = 64 * MiB
+	leastOthers     = 16 * MiB
 )
 
 // unknownMemory is assumed if the amount of memory cannot be determined.
@@ -61,10 +65,24 @@ func (s *Store) fit(memory Size) {
 	}
 }
 
-// fit resolves the total memory for replies if it is Auto. The result is at least twice the largest
-// reply.
+// fit resolves the budgets for clients that are Auto. That of replies is at least twice the largest
+// reply, and otherwise at most half of an explicit total.
 func (l *Limits) fit(memory, largest Size) {
 	if l.MaxReplies == Auto {
-		l.MaxReplies = max(part(memory, repliesPart), leastReplies, 2*largest)
+		l.MaxReplies = max(part(memory, repliesPart), leastReplies)
+		if l.MaxMemory != Auto {
+			l.MaxReplies = min(l.MaxReplies, l.MaxMemory/2)
+		}
+		l.MaxReplies = max(l.MaxReplies, 2*largest)
 	}
+	if l.MaxMemory == Auto {
+		l.MaxMemory = l.MaxReplies + max(part(memory, othersPart), leastOthers)
+	}
+}
+
+// HeapLimit returns the part of a server's memory that is left for the Go runtime beside the caches
+// and write buffers, which lie outside its heap.
+func (c *Replica) HeapLimit(memory Size) Size {
+	outside := c.Store.BlockCache + c.Store.RowCache + c.Store.WriteBufferTotal + part(memory, marginPart)
+	return max(memory-min(outside, memory), part(memory, leastHeapPart), c.Limits.MaxMemory)
 }

@@ -71,6 +71,7 @@ type Limits struct {
 	MaxSessions        int  `toml:"max_sessions" allow:"16..1000000"`
 	MaxInbound         Size `toml:"max_inbound" allow:"1MiB..2GiB"`
 	MaxOutbound        Size `toml:"max_outbound" allow:"1MiB..2GiB"`
+	MaxMemory          Size `toml:"max_memory" allow:"auto|32MiB..2TiB"`
 	MaxReplies         Size `toml:"max_replies" allow:"auto|16MiB..1TiB"`
 	PrepareWindowCount int  `toml:"prepare_window_count" allow:"1..65536"`
 	PrepareWindowBytes Size `toml:"prepare_window_bytes" allow:"1MiB..1GiB"`
@@ -148,6 +149,7 @@ func DefaultReplica() *Replica {
 			MaxSessions:        20000,
 			MaxInbound:         96 * MiB,
 			MaxOutbound:        128 * MiB,
+			MaxMemory:          Auto,
 			MaxReplies:         Auto,
 			PrepareWindowCount: 1024,
 			PrepareWindowBytes: 16 * MiB,
@@ -323,6 +325,9 @@ func (c *Replica) resolve(folder string, report reporter) {
 	checkListeners(report, c.listeners()...) // only now is the number of event loops known
 	c.Store.fit(Memory())
 	c.Limits.fit(Memory(), c.Requests.MultiGetMaxIterationSize)
+	if c.Limits.MaxMemory < c.Limits.MaxReplies+leastOthers {
+		report("limits.max_memory", "%v: want at least %v more than limits.max_replies %v", c.Limits.MaxMemory, leastOthers, c.Limits.MaxReplies)
+	}
 	c.Backup.resolve(folder, c.ClusterName, report)
 	c.Security.resolve(folder, report)
 	c.Login.resolve(folder, report)

@@ -58,9 +58,33 @@ func TestMaxReplies(t *testing.T) {
 		{Auto, 512 * MiB, 100 * MiB, 200 * MiB},
 		{80 * MiB, 24 * GiB, 30 * MiB, 80 * MiB},
 	} {
-		l := Limits{MaxReplies: c.given}
+		l := Limits{MaxMemory: Auto, MaxReplies: c.given}
 		if l.fit(c.memory, c.largest); l.MaxReplies != c.want {
 			t.Errorf("%v of %v with replies of %v: %v, want %v", c.given, c.memory, c.largest, l.MaxReplies, c.want)
 		}
+	}
+}
+
+// With automatic sizes, the memory outside the Go heap and the heap's limit fit into the memory of
+// the server, and the heap has room for twice the budget of clients.
+func TestAutomaticSizesAddUp(t *testing.T) {
+	for _, memory := range []Size{GiB, 2 * GiB, 16 * GiB, 512 * GiB} {
+		c := DefaultReplica()
+		c.Store.fit(memory)
+		c.Limits.fit(memory, c.Requests.MultiGetMaxIterationSize)
+		heap := c.HeapLimit(memory)
+		if sum := c.Store.BlockCache + c.Store.RowCache + c.Store.WriteBufferTotal + heap; sum > memory-memory/16 {
+			t.Errorf("%v of %v are given away", sum, memory)
+		}
+		if heap < 2*c.Limits.MaxMemory {
+			t.Errorf("of %v the heap has %v for a budget of %v", memory, heap, c.Limits.MaxMemory)
+		}
+	}
+}
+
+func TestExplicitMaxMemoryLimitsReplies(t *testing.T) {
+	l := Limits{MaxMemory: 256 * MiB, MaxReplies: Auto}
+	if l.fit(64*GiB, 30*MiB); l.MaxReplies != 128*MiB || l.MaxMemory != 256*MiB {
+		t.Errorf("replies have %v of %v", l.MaxReplies, l.MaxMemory)
 	}
 }

@@ -31,6 +31,7 @@ func (b *replyBatch) deliver(sh *Shard) { sh.replies.Deliver((*session.Batch)(b)
 // sendBatches posts the requests and replies that this turn collected for other shards: one message
 // per shard and kind.
 func (sh *Shard) sendBatches() {
+	sh.replies.EndTurn()
 	for i, other := range sh.node.shards {
 		if b := sh.forwards.Take(i); b != nil {
 			sh.stats.CrossLoop++

@@ -34,6 +34,7 @@ type upkeep struct {
 	fullIdle           atomic.Bool // a disk is full, but no replica on it is a member of a group
 	postponedMoves     map[proto.GPID]postponedMove
 	replies            membudget.Watch
+	compiled           membudget.Account // the cache of compiled scripts; on the first shard
 }
 
 // tick does the periodic work of a shard and comes back.
@@ -41,7 +42,9 @@ func (sh *Shard) tick() {
 	now, wall := sh.loop.Now(), sh.loop.Wall()
 	sh.retry()
 	sh.publish()
-	sh.loop.EachBehind(sh.replies.Behind)
+	if sh.id == 0 {
+		sh.upkeep.countCompiledScripts(sh.opts.Limits.memory)
+	}
 	if sh.id == 0 && sh.upkeep.replies.Look(sh.opts.Limits.memory, time.Now(), sh.logger) {
 		sh.background(func() message {
 			debug.FreeOSMemory()

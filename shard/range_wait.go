@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/fairshare"
@@ -16,8 +17,8 @@ import (
 // scan that gets none ends its batch early. Other reads discard their results and wait for their
 // turn.
 
-// firstRoom is a read's first reservation beyond membudget.Free. Most reads need no more; the others
-// then reserve the maximum size of their reply.
+// firstRoom is a read's first reservation beyond membudget.Free. Most reads need no more; the
+// others then reserve the maximum size of their reply.
 const firstRoom = 1 << 20
 
 // slice runs the read for one time slice, reserving memory while it is available. It may be called
@@ -29,7 +30,7 @@ func (j *rangeJob) slice(tier engine.Tier, budget engine.SliceLimit) {
 			return
 		}
 		want := j.wants()
-		if !j.late(1) && j.memory().Take(j.call.Conn(), want-j.room) {
+		if j.take(want) {
 			j.allow(want)
 			continue
 		}
@@ -38,6 +39,28 @@ func (j *rangeJob) slice(tier engine.Tier, budget engine.SliceLimit) {
 		}
 		return
 	}
+}
+
+// take reports whether the reservation could be raised to a size.
+func (j *rangeJob) take(room int) bool {
+	m, c, more := j.memory(), j.call.Conn(), room-j.room
+	return !j.late(1) && (m.Take(c, more) || m.TakeSpare(c, more))
+}
+
+// growInLane lets a read that cannot pause reserve memory while it runs.
+func (j *rangeJob) growInLane() {
+	if r, ok := j.read.(interface{ GrowIn(rrdb.Room) }); ok {
+		r.GrowIn(j)
+	}
+}
+
+// Grow implements rrdb.Room.
+func (j *rangeJob) Grow(bytes int) (granted int) {
+	if want := min(bytes+bytes/2, keystore.MaxReadBytes); bytes > max(j.room, membudget.Free) && j.take(want) {
+		j.room = want
+		j.read.Allow(want)
+	}
+	return max(j.room, membudget.Free)
 }
 
 func (j *rangeJob) memory() *membudget.Budget { return j.partition.shard.opts.Limits.memory }

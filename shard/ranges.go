@@ -131,6 +131,7 @@ func (j *rangeJob) Run(limit time.Duration) (finished bool) {
 	if j.limit > 0 && now-j.submitted > int64(j.limit) {
 		j.read.TimeUp()
 	}
+	j.growInLane()
 	j.slice(engine.TierAll, engine.SliceLimit{MaxTime: limit})
 	j.ended = leases.now()
 	return j.state == rrdb.Done || j.state == rrdb.Failed || j.state == rrdb.Crowded
@@ -160,6 +161,10 @@ func (j *rangeJob) answer() (bytes int) {
 		return 0
 	}
 	scanner, _ := j.read.(*rrdb.Scanner)
+	if scanner == nil && j.room == 0 && j.state == rrdb.Done && !sh.replies.Room(&j.call, j.read.Size()) {
+		j.read.Close()
+		return 0
+	}
 	// With a traced scan nobody goes on.
 	keep := scanner != nil && j.state == rrdb.Done && scanner.Unfinished() && j.call.Trace == 0
 	if keep {

@@ -29,9 +29,7 @@ type getCall struct {
 
 // newGets makes the gets of a shard, and has its replies counted with those of the others.
 func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
-	sh.replies.Large = session.Large{
-		Memory: sh.opts.Limits.memory, After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) },
-	}
+	sh.replies.Large = session.NewLarge(sh.opts.Limits.memory, func(d time.Duration, fn func()) { sh.loop.After(d, fn) })
 	return lookup.Gets[getCall]{Config: lookup.Config[getCall]{
 		Rows: rows, Clock: sh.node.leases.now, Lane: func(j readlane.Job) { sh.reads.Submit(j) }, Answer: sh.answerGets,
 		Flow: flowOfGet, Obsolete: obsoleteGet, Congested: func() bool { return sh.reads.ShortCongested() },

@@ -19,7 +19,7 @@ import (
 func (n *Node) newRedis() *redisport.Port {
 	o, limits := &n.opts.Redis, &n.opts.Limits
 	return redisport.New(redisport.Config{
-		Life: n.life, Listen: o.Listen, Node: n.id, Advertised: n.advertised, MaxOutbound: limits.MaxOutbound, Clock: n.clock,
+		Life: n.life, Listen: o.Listen, Node: n.id, Advertised: n.advertised, Clock: n.clock,
 		Home: &n.home, Metas: n.opts.Metas,
 	}, &redisserver.Server{
 		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,

@@ -20,7 +20,7 @@ func (sh *Shard) Opened(s *loop.Session) error {
 	s.State = st
 	if sh.node.redis.Owns(s) {
 		r := &redisClient{sh: sh}
-		r.Open(sh.node.redis, sh.pubsub, s, st, r)
+		r.Open(sh.node.redis, sh.pubsub, &sh.replies, s, r)
 		st.Front = r
 	}
 	if !sh.node.complete.Load() {
@@ -50,6 +50,9 @@ func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error
 		default:
 			st.Dialect = d
 		}
+		if st.Dialect == proto.DialectPeer || st.Dialect == proto.DialectHTTP {
+			s.Essential()
+		}
 		if sh.node.logins() {
 			if err := sh.auth.Identify(s, st); err != nil {
 				return 0, 0, err
@@ -72,7 +75,7 @@ func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error
 		warmed = 0
 	}
 	for consumed < len(in) && !s.Congested() && !st.Proving && st.Dialect != proto.DialectUnknown {
-		if st.Waits(s, sh.opts.Limits.MaxOutbound) {
+		if sh.replies.Waits(s, st) {
 			break
 		}
 		var n int
@@ -101,6 +104,10 @@ func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error
 func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request, frame []byte, native bool) {
 	if req.Ignore {
 		return
+	}
+	if req.Relayed && !st.Relays {
+		st.Relays = true
+		s.Essential()
 	}
 	sh.noteRead(req)
 	d := session.Dest{Ref: s.Ref(), Shard: sh.id, Known: st.Received(req), At: sh.turnStart()}

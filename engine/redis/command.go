@@ -36,6 +36,10 @@ const (
 func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
 	w.Out.V3 = req.V3
+	if w.memory.newClaim = w.Env.NewClaim; w.Env.NewClaim != nil && !w.ReadOnly && !w.OnLoop() {
+		w.Room = &w.memory
+	}
+	defer w.memory.release()
 	w.AllowWrites(len(req.Commands) / 2)
 	if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
 		w.evaluate(req)

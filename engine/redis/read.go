@@ -23,6 +23,7 @@ type readState struct {
 	cached  engine.Reader
 	work    Work
 	room    int
+	lacked  int // the footprint at which the latest evaluation stopped for lack of room
 	done    bool
 	err     error
 }
@@ -48,9 +49,14 @@ func NewRead(store engine.Store, cached engine.Reader, env *rrdb.Env, args []byt
 // Run evaluates the command. On an event loop it does so only if that is quick.
 func (r *read) Run(tier engine.Tier, budget engine.SliceLimit) (rrdb.State, error) {
 	if !r.done {
+		r.lacked = 0
 		r.err = r.evaluate(tier, budget)
 		if r.err == nil && r.work.Blocked {
 			return rrdb.WouldBlock, nil
+		}
+		if r.err == keystore.ErrNoRoom {
+			r.err, r.lacked = nil, r.work.Footprint()
+			return rrdb.Crowded, nil
 		}
 		r.done = true
 	}
@@ -107,10 +113,23 @@ func (r *read) Size() int {
 	return len(r.work.Out.B)
 }
 
-func (r *read) Most() int { return keystore.MaxReply }
+// Most returns the size of a complete reply, or an estimate for an evaluation that lacked room.
+func (r *read) Most() int {
+	switch {
+	case r.done:
+		return len(r.work.Out.B)
+	case r.lacked > 0:
+		return min(4*r.lacked, keystore.MaxReadBytes)
+	}
+	return keystore.MaxReadBytes
+}
+
+// GrowIn makes the evaluation ask for memory while it runs, since it cannot pause for that.
+func (r *read) GrowIn(room rrdb.Room) { r.work.Room = room }
 
 func (r *read) Restart() {
-	r.done = false
+	r.done, r.lacked = false, 0
+	r.work.Begin(nil) // releases the records
 	r.work.Out.B = nil
 }
 

@@ -19,6 +19,8 @@ const (
 	// A script that needs longer, or is longer and not yet compiled, leaves the event loop.
 	scriptTimeOnLoop   = 2 * time.Millisecond
 	scriptSourceOnLoop = 1 << 10
+	// compileBytes is the memory that the compiler needs for a byte of dense source.
+	compileBytes = 100
 )
 
 // Errors of scripts.
@@ -80,7 +82,12 @@ func (c *call) compiled(source []byte) *script.Program {
 	if !c.Spend(len(source)) {
 		return nil
 	}
+	if !c.memory.reserveScript(compileBytes * min(len(source), script.MaxSource)) {
+		c.abort(NoMemory)
+		return nil
+	}
 	p, err := script.Compile(source)
+	c.memory.reserveScript(0)
 	if err != nil {
 		c.fail("ERR " + err.Error())
 	}
@@ -120,6 +127,7 @@ func (c *call) runScript(p *script.Program) {
 		}
 	}
 	in.Cancelled = c.cancelled
+	in.Reserve = c.memory.reserveScript
 	in.Host = &scriptHost{
 		w:        c.Work,
 		readOnly: p.NoWrites || !c.cmd.Write,
@@ -144,6 +152,8 @@ func (w *Work) scriptStopped(why error) {
 		w.abort(scriptTooSlow)
 	case errors.Is(why, script.ErrMemory):
 		w.abort(scriptTooLarge)
+	case errors.Is(why, script.ErrReserve):
+		w.abort(NoMemory)
 	default:
 		w.abort("ERR " + why.Error())
 	}

@@ -20,6 +20,7 @@ type Work struct {
 	eventState
 
 	cancelled    func() bool // see Cancellable
+	memory       workMemory
 	parser       resp.Parser
 	outermost    call // saves an allocation for each command that is not nested
 	wholeSeconds bool // every expiry is rounded up
@@ -58,6 +59,9 @@ func (w *Work) end() {
 	}
 	if w.Blocked {
 		return
+	}
+	if w.Err == keystore.ErrNoRoom && !w.ReadOnly { // a read waits for memory instead
+		w.Err = aborted(NoMemory)
 	}
 	switch err := w.Err.(type) {
 	case aborted:

@@ -40,6 +40,8 @@ type Env struct {
 	Version       proto.ClusterVersion
 	// MaxWrite is limits.max_write in bytes; 0: no limit.
 	MaxWrite int
+	// NewClaim reserves the memory of scripts and large write commands; nil: no limit.
+	NewClaim func() Claim
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
 

@@ -266,6 +266,7 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 		_ = unix.SetsockoptInt(conn.Fd(), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(c.cfg.KeepAlive.Milliseconds()/3))
 	}
 	s := &Session{loop: c, sink: c.sink, State: a.state, Dialled: !a.accepted, spare: spare, lastActive: c.now}
+	s.fd = conn.Fd()
 	s.RemoteAddr, s.LocalAddr = addrString(conn.RemoteAddr()), addrString(conn.LocalAddr())
 	if own, ok := a.state.(Sink); ok {
 		s.sink = own
@@ -397,6 +398,9 @@ func (c *core) forget(s *Session) {
 		}
 	}
 	s.dropInput()
+	if s.claim != nil {
+		s.claim.Force(0)
+	}
 	c.pool.Put(s.out)
 	s.out = nil
 	if s.cover != nil {

@@ -27,6 +27,7 @@ import (
 var (
 	ErrStopped      = errors.New("loop: stopped")
 	ErrSlowReader   = errors.New("loop: peer reads too slowly")
+	ErrSlowWriter   = errors.New("loop: peer does not complete its request")
 	ErrInboundLimit = errors.New("loop: too many unparsed bytes")
 	ErrIdle         = errors.New("loop: session idle for too long")
 	ErrTooMany      = errors.New("loop: too many sessions")
@@ -95,6 +96,14 @@ type Config struct {
 	// MaxInbound bounds the unparsed bytes of one session, and so the largest frame; beyond, it is closed with
 	// ErrInboundLimit. Default 32 MiB.
 	MaxInbound int
+
+	// InputMemory makes the claim with which a session reserves memory for its unparsed bytes; see
+	// input.go. Default: only MaxInbound bounds them.
+	InputMemory func() InputClaim
+
+	// OnBehind is called at the end of a turn for a session whose new output the system has not
+	// taken completely. It must not write to or close any session.
+	OnBehind func(*Session)
 
 	// MaxOutbound bounds the unsent bytes of one session at the end of a turn; beyond, it is closed with
 	// ErrSlowReader. Default 64 MiB.

@@ -317,7 +317,7 @@ func (c *core) take(n int) (library bool) {
 			continue
 		}
 		s := c.byFD[fd]
-		n, err := unix.Read(fd, c.buf)
+		n, err := unix.Read(fd, c.readBuffer(s))
 		switch {
 		case n > 0:
 			c.traffic(s, c.buf[:n])

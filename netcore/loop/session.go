@@ -49,12 +49,13 @@ type Session struct {
 	off  int
 	need int
 
+	intake
+
 	cover *tlsTransport // nil: no TLS
 	bare  bool          // it came without TLS though that is known here
 
 	dirty   bool // listed in loop.dirty
 	watched bool // listed in loop.watched
-	behind  bool // listed in loop.behind
 	paused  bool // input waits until the output has drained
 	held    bool // input waits for Release
 	queued  bool // listed in loop.resumable
@@ -89,9 +90,10 @@ func (s *Session) Out() []byte {
 
 // OutFor is Out with room for n bytes more, out of the loop's pool: what append takes when replies
 // of some kilobytes come in varying numbers is garbage that costs them a tenth of their time.
-// Where the output would pass half of bufpool.MaxKept it makes no room, and append has to.
+// Between half of bufpool.MaxKept and all of it no room is made, so that append leaves a buffer
+// which the pool keeps. Larger output doubles, since append would copy it many times.
 func (s *Session) OutFor(n int) []byte {
-	if out := s.Out(); cap(out)-len(out) < n && len(out)+n <= bufpool.MaxKept/2 {
+	if out := s.Out(); cap(out)-len(out) < n && (len(out)+n <= bufpool.MaxKept/2 || len(out)+n > bufpool.MaxKept) {
 		s.out = s.loop.pool.Grow(out, n)
 	}
 	return s.out
@@ -172,6 +174,9 @@ func (s *Session) store(b []byte) {
 	p := s.loop.pool
 	if s.in == nil {
 		want := max(len(b), min(s.need, max(2*len(b), 64<<10)))
+		if s.loop.inputs.scarce {
+			want = len(b)
+		}
 		s.in, s.off = append(p.Get(want), b...), 0
 		return
 	}
@@ -179,7 +184,11 @@ func (s *Session) store(b []byte) {
 		s.in = s.in[:copy(s.in, s.in[s.off:])]
 		s.off = 0
 	}
-	s.in = append(p.Grow(s.in, len(b)), b...)
+	if old := s.in; cap(old)-len(old) < len(b) {
+		s.in = append(p.Get(max(len(old)+len(b), s.grownInput())), old...)
+		p.Put(old)
+	}
+	s.in = append(s.in, b...)
 }
 
 func (s *Session) dropInput() {

@@ -68,6 +68,9 @@ func (l *longest) pass(now int64) {
 func (l *longest) value() time.Duration { return time.Duration(max(l.now, l.before)) }
 
 func (c *core) publishTick() {
+	if c.cfg.InputMemory != nil {
+		c.closeStuck()
+	}
 	c.longest.pass(c.now)
 	c.publish()
 	c.AtMultiple(publishInterval, c.publishTick)
@@ -79,7 +82,7 @@ func (c *core) countClose(cause error) {
 	switch cause {
 	case ErrSlowReader:
 		c.stats.SlowReader++
-	case ErrInboundLimit:
+	case ErrInboundLimit, ErrSlowWriter:
 		c.stats.InboundLimit++
 	case ErrIdle:
 		c.stats.Idle++

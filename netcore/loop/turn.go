@@ -93,7 +93,7 @@ type core struct {
 	closers   []*Session
 	resumable []*Session
 	watched   []*Session
-	behind    []*Session // whose output the system did not take at once
+	inputs    inputs
 	watching  bool
 	lagging   bool // the library may have output to send
 
@@ -151,9 +151,10 @@ func (c *core) traffic(s *Session, fresh []byte) {
 	s.lastActive = c.now
 	if s.cover != nil {
 		c.deliverTLS(s, fresh)
-		return
+	} else {
+		c.input(s, fresh)
 	}
-	c.input(s, fresh)
+	c.regulate(s, true)
 }
 
 func (c *core) input(s *Session, fresh []byte) {
@@ -207,8 +208,12 @@ func (c *core) feed(s *Session, fresh []byte) {
 		s.need = need
 	case fresh != nil:
 		s.store(rest)
-	default:
+	case consumed > 0:
 		s.off += consumed
+		s.shrinkInput()
+	}
+	if consumed > 0 && s.in != nil {
+		s.noteProgress()
 	}
 	if s.Congested() {
 		s.paused = true
@@ -234,6 +239,7 @@ func (c *core) resume() {
 		if s.t != nil && !s.closing && !s.stalled() && s.buffered() > 0 && s.buffered() >= s.need {
 			c.busy = true
 			c.feed(s, nil)
+			c.regulate(s, false)
 		}
 	}
 }
@@ -299,12 +305,8 @@ func (c *core) checkOutput(s *Session) {
 	}
 	n := s.t.unsent()
 	c.lagging = c.lagging || n > 0
-	if n > 0 && !s.behind {
-		if len(c.behind) == cap(c.behind) {
-			c.dropCaughtUp()
-		}
-		s.behind = true
-		c.behind = append(c.behind, s)
+	if n > 0 && c.cfg.OnBehind != nil {
+		c.cfg.OnBehind(s)
 	}
 	switch {
 	case n > c.cfg.MaxOutbound:
@@ -321,26 +323,6 @@ func (c *core) checkOutput(s *Session) {
 			c.queueResume(s)
 		}
 	}
-}
-
-// EachBehind calls fn for the sessions that have output which the system has not taken.
-func (c *core) EachBehind(fn func(*Session)) {
-	c.dropCaughtUp()
-	for _, s := range c.behind {
-		fn(s)
-	}
-}
-
-// dropCaughtUp takes those out of behind that are not.
-func (c *core) dropCaughtUp() {
-	keep := c.behind[:0]
-	for _, s := range c.behind {
-		if s.behind = s.t != nil && s.t.unsent() > 0; s.behind {
-			keep = append(keep, s)
-		}
-	}
-	clear(c.behind[len(keep):])
-	c.behind = keep
 }
 
 // reap closes what asked to be closed.

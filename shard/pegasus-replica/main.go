@@ -27,6 +27,7 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop/timerslack"
 	"pegasus/shard"
+	"pegasus/shard/internal/membudget"
 )
 
 // stopTimeout bounds a clean stop; what it cuts short is replayed from the log at the next start.
@@ -138,10 +139,14 @@ func run(config string, check bool, plain shard.Plain) error {
 	logger.Info("starting", zap.String("version", version.Number()), zap.String("commit", version.Commit()))
 	logger.Info("effective configuration", zap.String("file", config), zap.String("toml", c.String()))
 	logger.Info("memory", zap.Stringer("may_use", conf.Memory()), zap.Stringer("block_cache", c.Store.BlockCache),
-		zap.Stringer("row_cache", c.Store.RowCache), zap.Stringer("write_buffer_total", c.Store.WriteBufferTotal))
+		zap.Stringer("row_cache", c.Store.RowCache), zap.Stringer("write_buffer_total", c.Store.WriteBufferTotal),
+		zap.Stringer("max_memory", c.Limits.MaxMemory), zap.Stringer("heap_limit", c.HeapLimit(conf.Memory())))
 
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
+	if os.Getenv("GOMEMLIMIT") == "" {
+		go membudget.LimitHeap(ctx, int64(c.HeapLimit(conf.Memory())))
+	}
 	fatal := make(chan error, 1)
 	opts, err := options(c)
 	if err != nil {

@@ -100,6 +100,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 			MaxSessions:   max(1, c.Limits.MaxSessions/shards),
 			MaxInbound:    int(c.Limits.MaxInbound),
 			MaxOutbound:   int(c.Limits.MaxOutbound),
+			MaxMemory:     int(c.Limits.MaxMemory),
 			MaxReplies:    int(c.Limits.MaxReplies),
 			MaxScanners:   c.Limits.MaxScanContexts,
 			ScannerExpiry: time.Duration(c.Requests.ScanContextExpiry),

@@ -22,6 +22,7 @@ import (
 
 // Host is the interface that a connection needs from its event loop.
 type Host interface {
+	ReplyMemory
 	// Out returns the output buffer, to be appended to and passed to SetOut.
 	Out() []byte
 	SetOut([]byte)
@@ -117,11 +118,12 @@ type Conn struct {
 
 	transaction *transaction
 	watched     []*watch
-	watching    int           // WATCH requests in flight
-	wide        *splitCommand // the split command with parts that have yet to start, if any
-	blocked     *blocked      // the command that waits for a key, if any
-	wakeAt      int64         // when the timer for blocked fires; 0: none is set
-	subscribed  *subscriber   // nil before the first subscription command
+	txMemory    membudget.Claim // of transaction and watched
+	watching    int             // WATCH requests in flight
+	wide        *splitCommand   // the split command with parts that have yet to start, if any
+	blocked     *blocked        // the command that waits for a key, if any
+	wakeAt      int64           // when the timer for blocked fires; 0: none is set
+	subscribed  *subscriber     // nil before the first subscription command
 	scripts     scriptFinder
 	points      points
 
@@ -135,6 +137,8 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c := &Conn{server: s, host: h, id: id, db: database{server: s}, replies: replyQueue{host: h}}
 	c.calls = calls{conn: c, rand: route.Rand(seed)}
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts}, points{conn: c}
+	c.txMemory = s.Memory.Claim(membudget.Transactions)
+	s.scripts.use(s.Memory)
 	c.db.use(0, s.Tables[0])
 	now := time.Since(processStart)
 	c.shown.state = clientState{id: id, address: h.Address(), opened: now, active: now, queued: -1}
@@ -147,6 +151,7 @@ func (c *Conn) Closed() {
 	c.closed = true
 	c.points.stop()
 	c.blocked.leave()
+	c.txMemory.Clear()
 	c.subscribed.clear()
 	c.server.clients.remove(&c.shown, c.commands)
 }

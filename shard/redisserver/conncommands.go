@@ -48,7 +48,8 @@ func quit(c *Conn, _ *command) verdict {
 
 func reset(c *Conn, _ *command) verdict {
 	c.subscribed.clear()
-	c.transaction, c.watched, c.v3, c.name = nil, nil, false, ""
+	c.endTransaction()
+	c.v3, c.name = false, ""
 	c.db.use(0, c.server.Tables[0])
 	c.say(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed

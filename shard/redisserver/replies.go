@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/membudget"
 )
 
 // Replies that many commands share.
@@ -34,6 +35,11 @@ type answer struct {
 	write bool // the split command is a write
 	split redis.Split
 	parts [][]byte
+	bytes int // of text and parts, as reported to Host.Queued
+
+	failed    bool // a part is an error
+	streaming bool // its beginning has been sent
+	streamed  int  // parts that have been sent
 }
 
 func (q *replyQueue) size() int  { return len(q.pending) - q.next }
@@ -63,7 +69,7 @@ func (q *replyQueue) addReady(buffer []byte) {
 	if q.idle() {
 		q.host.SetOut(buffer)
 	} else {
-		q.add(answer{text: buffer})
+		q.count(q.at(q.add(answer{text: buffer})), len(buffer))
 	}
 }
 
@@ -71,24 +77,78 @@ func (q *replyQueue) addReady(buffer []byte) {
 func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 	a := q.at(number)
 	if a.split != redis.Whole {
-		a.parts[part] = q.keep(text)
-		if a.left--; a.left == 0 {
-			a.text = merge(a, v3)
-		}
+		q.fillPart(a, part, text, v3)
 		return
 	}
-	if number == q.first { // it is next, so it is sent without a copy
-		q.host.SetOut(append(q.host.Out(), text...))
-		text = nil
+	if a.left = 0; number == q.first { // it is next, so it is sent without a copy
+		q.send(text)
+		return
 	}
-	a.left, a.text = 0, q.keep(text)
+	a.text = q.keep(text)
+	q.count(a, len(text))
 }
+
+// A list of parts is sent as the parts arrive, once it holds streamBytes or lacks memory. It can
+// then no longer fail as a whole, so errors become its elements.
+const streamBytes = 1 << 20
+
+func (q *replyQueue) fillPart(a *answer, part int, text []byte, v3 bool) {
+	switch list := a.split == redis.List; {
+	case text[0] == '-':
+		a.failed = true
+	case list && a.failed && !a.streaming:
+		text = okReply // the reply is the error, so no value is kept
+	}
+	a.parts[part] = q.keep(text)
+	a.left--
+	q.count(a, len(text))
+	if a.split == redis.List && a == &q.pending[q.next] && !a.streaming && !a.failed && a.left > 0 &&
+		a.bytes > membudget.Guaranteed && (a.bytes > streamBytes || !q.host.MayKeep(0, false)) {
+		w := resp.Writer{B: q.host.Out()}
+		w.Array(len(a.parts))
+		q.host.SetOut(w.B)
+		a.streaming = true
+	}
+	switch {
+	case a.streaming:
+		for ; a.streamed < len(a.parts) && a.parts[a.streamed] != nil; a.streamed++ {
+			q.count(a, -len(a.parts[a.streamed]))
+			q.send(a.parts[a.streamed])
+			a.parts[a.streamed] = nil
+		}
+	case a.left == 0:
+		a.text, a.parts = merge(a, v3), nil
+	}
+}
+
+// count records that an answer holds more or fewer bytes.
+func (q *replyQueue) count(a *answer, bytes int) {
+	if bytes != 0 {
+		a.bytes += bytes
+		q.host.Queued(bytes)
+	}
+}
+
+// out returns the output buffer for some more bytes. Large output doubles, since append would copy
+// it many times.
+func (q *replyQueue) out(bytes int) []byte {
+	out := q.host.Out()
+	if len(out) > streamBytes && cap(out)-len(out) < bytes {
+		return slices.Grow(out, max(bytes, len(out)))
+	}
+	return out
+}
+
+func (q *replyQueue) send(text []byte) { q.host.SetOut(append(q.out(len(text)), text...)) }
+
+// bulkFraming is more than the bytes around the value of a string.
+const bulkFraming = 32
 
 // encodeString returns the text with which fill gets a string. It is empty if the reply is next,
 // because the string is then written straight to the client.
 func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
 	if number == q.first && q.at(number).split == redis.Whole {
-		w := resp.Writer{B: q.host.Out()}
+		w := resp.Writer{B: q.out(len(value) + bulkFraming)}
 		w.Bulk(value)
 		q.host.SetOut(w.B)
 		return nil
@@ -103,8 +163,10 @@ func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
 // flush sends the replies that are ready, in order.
 func (q *replyQueue) flush() {
 	for !q.idle() && q.pending[q.next].left == 0 {
-		q.host.SetOut(append(q.host.Out(), q.pending[q.next].text...))
-		q.pending[q.next] = answer{}
+		a := &q.pending[q.next]
+		q.count(a, -a.bytes)
+		q.send(a.text)
+		*a = answer{}
 		q.next++
 		q.first++
 	}
@@ -152,6 +214,7 @@ func merge(a *answer, v3 bool) []byte {
 	case redis.All:
 		w.Status("OK")
 	default:
+		w.B = make([]byte, 0, a.bytes+bulkFraming)
 		w.Array(len(a.parts))
 		for _, p := range a.parts {
 			w.B = append(w.B, p...)

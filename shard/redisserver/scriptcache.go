@@ -3,6 +3,8 @@ package redisserver
 import (
 	"sync"
 	"time"
+
+	"pegasus/shard/internal/membudget"
 )
 
 // scriptCache holds the sources of the scripts that this server has seen. The table's records are
@@ -10,7 +12,9 @@ import (
 type scriptCache struct {
 	mu      sync.RWMutex
 	entries map[scriptID]cachedScript
-	bytes   int
+	memory  membudget.Account
+	limit   int // of memory
+	once    sync.Once
 	clock   func() int64 // replaces now in tests
 }
 
@@ -51,6 +55,16 @@ func (s *scriptCache) get(id scriptID) (entry cachedScript, ok bool) {
 	return entry, ok
 }
 
+// use gives the cache its share of a budget, which may be nil. Only the first call has an effect.
+func (s *scriptCache) use(b *membudget.Budget) {
+	s.once.Do(func() {
+		s.memory, s.limit = b.Account(membudget.Scripts), maxCachedScriptBytes
+		if b != nil {
+			s.limit = min(s.limit, b.ScriptCacheLimit())
+		}
+	})
+}
+
 func (s *scriptCache) put(id scriptID, entry cachedScript) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,9 +72,9 @@ func (s *scriptCache) put(id scriptID, entry cachedScript) {
 		s.entries = map[scriptID]cachedScript{}
 	}
 	s.remove(id)
-	s.bytes += scriptEntryBytes + len(entry.source)
+	s.memory.Force(scriptEntryBytes + len(entry.source))
 	for other := range s.entries { // in random order
-		if s.bytes <= maxCachedScriptBytes {
+		if s.memory.Held() <= s.limit {
 			break
 		}
 		s.remove(other)
@@ -77,7 +91,7 @@ func (s *scriptCache) forget(id scriptID) {
 // remove requires the lock.
 func (s *scriptCache) remove(id scriptID) {
 	if entry, ok := s.entries[id]; ok {
-		s.bytes -= scriptEntryBytes + len(entry.source)
+		s.memory.Release(scriptEntryBytes + len(entry.source))
 		delete(s.entries, id)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/routes"
 )
 
@@ -25,7 +26,9 @@ type transaction struct {
 	bad      bool // a command was refused, so EXEC aborts
 
 	local []localCommand
-	held  int // bytes of the replies in local
+	held  int // bytes of the commands and replies in local
+
+	memory *membudget.Claim // of the connection
 }
 
 // localCommand is a command of a transaction that the port answers.
@@ -46,12 +49,42 @@ const (
 	transactionTooLong = "ERR the transaction is longer than 8 MiB"
 )
 
+// maxWatched bounds the memory of a connection's watched keys.
+const (
+	maxWatched     = 32 << 20
+	tooManyWatched = "ERR the watched keys would need more than 32 MiB"
+)
+
+// Estimated bytes besides the names and arguments.
+const (
+	localCommandBytes = 128
+	wordBytes         = 24
+	watchBytes        = 256
+)
+
+// makeRoom refuses more bytes unless they fit into the transaction and the server's memory.
+func (t *transaction) makeRoom(bytes int) verdict {
+	switch {
+	case len(t.commands)+t.held+bytes > maxTransaction:
+		return transactionTooLong
+	case !t.memory.Resize(t.memory.Held() + bytes):
+		return redis.NoMemory
+	}
+	return proceed
+}
+
+// endTransaction forgets the transaction and the watched keys.
+func (c *Conn) endTransaction() {
+	c.transaction, c.watched = nil, nil
+	c.txMemory.Clear()
+}
+
 func multi(c *Conn, _ *command) verdict {
 	if c.transaction != nil {
 		c.fail("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
 		return proceed
 	}
-	c.transaction = new(transaction)
+	c.transaction = &transaction{memory: &c.txMemory}
 	c.sayText(okReply)
 	return proceed
 }
@@ -84,8 +117,8 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 		cmd.words, cmd.raw = words, nil
 	}
 	text := cmd.encoded()
-	if len(t.commands)+t.held+len(text) > maxTransaction {
-		return transactionTooLong
+	if v := t.makeRoom(len(text)); v != proceed {
+		return v
 	}
 	t.commands = append(t.commands, text...)
 	t.count++
@@ -97,6 +130,14 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 
 // queueLocal adds a command that handler.respond answers.
 func queueLocal(c *Conn, cmd *command) verdict {
+	size := localCommandBytes
+	for _, word := range cmd.words {
+		size += wordBytes + len(word)
+	}
+	if v := c.transaction.makeRoom(size); v != proceed {
+		return v
+	}
+	c.transaction.held += size
 	respond, words := cmd.handler.respond, cloneWords(cmd.words)
 	c.sayText(c.transaction.addLocal(func(w *resp.Writer) { respond(c, words, w) }))
 	return proceed
@@ -114,10 +155,11 @@ func (t *transaction) hold(reply []byte) []byte {
 	if t == nil {
 		return reply
 	}
-	if t.held += len(reply); len(t.commands)+t.held > maxTransaction {
+	if v := t.makeRoom(localCommandBytes + len(reply)); v != proceed {
 		t.bad = true
-		return []byte("-" + transactionTooLong + "\r\n")
+		return []byte("-" + v + "\r\n")
 	}
+	t.held += localCommandBytes + len(reply)
 	return t.addLocal(func(w *resp.Writer) { w.B = append(w.B, reply...) })
 }
 
@@ -137,7 +179,7 @@ func exec(c *Conn, _ *command) verdict {
 	if c.watching > 0 || c.calls.reading(h) || t.pushes && c.stores.unanswered(h, &c.replies) {
 		return postpone
 	}
-	c.transaction, c.watched = nil, nil
+	c.endTransaction()
 	switch {
 	case t.bad:
 		return "EXECABORT Transaction discarded because of previous errors."
@@ -200,7 +242,7 @@ func discard(c *Conn, _ *command) verdict {
 	if c.transaction == nil {
 		return "ERR DISCARD without MULTI"
 	}
-	c.transaction, c.watched = nil, nil
+	c.endTransaction()
 	c.sayText(okReply)
 	return proceed
 }
@@ -210,7 +252,16 @@ func watchKeys(c *Conn, cmd *command) verdict {
 		c.fail("ERR WATCH inside MULTI is not allowed") // unlike a refusal, it does not abort
 		return proceed
 	}
-	names := cmd.words[1:]
+	names, size := cmd.words[1:], c.txMemory.Held()
+	for _, name := range names {
+		size += watchBytes + len(name)
+	}
+	switch {
+	case size > maxWatched:
+		return tooManyWatched
+	case !c.txMemory.Resize(size):
+		return redis.NoMemory
+	}
 	number := c.replies.add(answer{left: len(names), split: redis.All, parts: make([][]byte, len(names))})
 	for i, name := range names {
 		w := &watch{name: append([]byte{}, name...), table: c.db.table}
@@ -236,7 +287,7 @@ func unwatch(c *Conn, _ *command) verdict {
 	if c.watching > 0 {
 		return postpone
 	}
-	c.watched = nil
+	c.endTransaction() // within MULTI it is only queued
 	c.sayText(okReply)
 	return proceed
 }

@@ -1,6 +1,10 @@
 package keystore
 
-import "pegasus/engine"
+import (
+	"errors"
+
+	"pegasus/engine"
+)
 
 // An evaluation starts on an event loop, where it may read only memory and has a budget. If it
 // misses a record or exceeds the budget it is Blocked: its results are discarded, and the request
@@ -29,6 +33,9 @@ const (
 	ErrTooLarge        LimitError = "the command would write too much data at once"
 	ErrReplyTooLarge   LimitError = "the reply would have more than 60 MiB"
 )
+
+// ErrNoRoom stops an evaluation for which Stored.Room has no memory.
+var ErrNoRoom = errors.New("no memory for the results")
 
 // halted is the panic that unwinds a command whose evaluation has stopped. Leave recovers it.
 type halted struct{}
@@ -73,8 +80,28 @@ func (s *Stored) Spend(units int) bool {
 // Charge is Spend that ends the running command at once if the evaluation has stopped. Every record
 // access calls it, so commands need no checks in their loops.
 func (s *Stored) Charge(units int) {
+	if s.Room != nil {
+		s.askForRoom()
+	}
 	if !s.Spend(units) && s.running > 0 {
 		panic(halted{})
+	}
+}
+
+// Footprint returns the size of the reply or of the retained records, whichever is larger.
+func (s *Stored) Footprint() int {
+	if s.Reply == nil {
+		return s.bytes
+	}
+	return max(s.bytes, len(*s.Reply))
+}
+
+func (s *Stored) askForRoom() {
+	// Beyond MaxReadBytes the limits of a request stop it.
+	if n := s.Footprint(); n > s.granted && n <= MaxReadBytes && !s.Stopped() {
+		if s.granted = s.Room.Grow(n); s.granted < n {
+			s.Stop(ErrNoRoom)
+		}
 	}
 }
 

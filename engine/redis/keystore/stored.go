@@ -30,6 +30,11 @@ type Stored struct {
 	// one.
 	Looked   *engine.GetBatch
 	From, To int
+	// Reply, if set, is the caller's reply so far. Reading fails once it exceeds MaxReply.
+	Reply *[]byte
+	// Room, if set, is asked for memory as the reply or the retained records grow. If it has none,
+	// the evaluation stops with ErrNoRoom.
+	Room rrdb.Room
 
 	// Spent is the work done so far, in units of about a microsecond.
 	Spent int
@@ -44,6 +49,7 @@ type Stored struct {
 	walked  int // rows read
 	kept    int // those of them that commands may retain
 	bytes   int // their size
+	granted int // by Room
 	one     engine.GetBatch
 	rows    engine.Rows
 	scratch []byte // holds the first records of an evaluation, so that a short one allocates none
@@ -61,7 +67,7 @@ type part struct {
 // reset prepares s for an evaluation.
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
-	s.Spent, s.running, s.walked, s.kept, s.bytes = 0, 0, 0, 0, 0
+	s.Spent, s.running, s.walked, s.kept, s.bytes, s.granted = 0, 0, 0, 0, 0, 0
 	s.scratch = s.scratch[:0]
 }
 

@@ -16,8 +16,6 @@ type Tx struct {
 	Env *rrdb.Env
 	// ExpiryNotices makes Reap report the expiry of strings and small keys too.
 	ExpiryNotices bool
-	// Reply, if set, is the caller's reply so far. Reading fails once it exceeds MaxReply.
-	Reply *[]byte
 
 	keyState
 	randomness

@@ -37,11 +37,19 @@ func SHA(source []byte) string {
 // programs caches compiled scripts by source, which is cheaper to hash than with SHA-1.
 var programs = struct {
 	sync.RWMutex
-	bySource map[string]*Program
-	size     int
-}{bySource: map[string]*Program{}}
+	bySource    map[string]*Program
+	size, limit int
+}{bySource: map[string]*Program{}, limit: maxCachedBytes}
 
 const maxCachedBytes = 64 << 20
+
+// LimitCache lowers the limit of the process's cache of compiled scripts, and returns its size.
+func LimitCache(bytes int) (size int) {
+	programs.Lock()
+	defer programs.Unlock()
+	programs.limit = min(bytes, maxCachedBytes)
+	return programs.size
+}
 
 // Cached returns the program for a source if it is already compiled, or nil.
 func Cached(source []byte) *Program {
@@ -68,7 +76,7 @@ func Compile(source []byte) (*Program, error) {
 	}
 	programs.size += p.size
 	for other, evicted := range programs.bySource { // in random order
-		if programs.size <= maxCachedBytes {
+		if programs.size <= programs.limit {
 			break
 		}
 		programs.size -= evicted.size

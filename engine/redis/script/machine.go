@@ -71,7 +71,7 @@ func acquire(in Invocation) *machine {
 		m.openLibraries()
 	}
 	m.run = run{Invocation: in, deadline: time.Now().Add(in.Time), fuel: pollInterval, stepCost: 1, json: defaultJSON}
-	m.threshold = in.Memory
+	m.threshold, m.reserved = min(in.Memory, firstThreshold), unreserved
 	return m
 }
 

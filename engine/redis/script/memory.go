@@ -9,10 +9,11 @@ import (
 )
 
 // memory enforces Invocation.Memory. Every allocation is charged before it is made. When the
-// charges pass the limit, the reachable values are measured, so that garbage does not count.
+// charges pass a threshold, the reachable values are measured, so that garbage does not count.
 type memory struct {
 	used      int // reachable at the last measurement, plus the charges since
 	threshold int // of used, for the next measurement
+	reserved  int // see Invocation.Reserve
 	pinned    int // bytes that library functions hold while they call Lua code
 	compiled  int // bytes of the code from loadstring, which measure does not see
 }
@@ -29,6 +30,12 @@ const (
 	sharedStrings = 64 // strings from this length are counted once, however often they are stored
 )
 
+// A script is first measured at firstThreshold, so that garbage alone never needs a reservation.
+const (
+	firstThreshold = 2 << 20
+	unreserved     = 2 * firstThreshold
+)
+
 // largeAllocation is the size from which the time to fill an allocation is checked in advance.
 const largeAllocation = 256 << 10
 
@@ -39,6 +46,7 @@ func (m *machine) charge(bytes int) {
 	if bytes > m.Memory || m.used+bytes > m.threshold+m.Memory {
 		m.stop(ErrMemory)
 	}
+	m.cover(m.used + bytes)
 	if bytes > largeAllocation {
 		m.expect(time.Duration(bytes) * time.Nanosecond)
 	}
@@ -57,6 +65,17 @@ func (m *machine) chargeString(length int) {
 func (m *machine) reserve(length int) {
 	if length > m.Memory-m.pinned {
 		m.stop(ErrMemory)
+	}
+	m.cover(m.used + length)
+}
+
+// cover stops the script unless the host has so many bytes for it.
+func (m *machine) cover(bytes int) {
+	if bytes <= m.reserved {
+		return
+	}
+	if m.reserved = bytes + bytes/8; m.Reserve != nil && !m.Reserve(m.reserved) {
+		m.stop(ErrReserve)
 	}
 }
 
@@ -98,7 +117,11 @@ func (m *machine) collect() {
 	if m.used = m.pinned + m.compiled + m.measure(); m.used > m.Memory {
 		m.stop(ErrMemory)
 	}
-	m.threshold = max(m.Memory, m.used+m.Memory/4) // so that measuring takes linear time in all
+	// The distance grows with the values, so that measuring takes linear time in all.
+	m.threshold = min(max(2*m.used, firstThreshold), max(m.Memory, m.used+m.Memory/4))
+	if keep := max(m.threshold, unreserved); m.reserved > 2*keep && m.Reserve != nil && m.Reserve(keep) {
+		m.reserved = keep
+	}
 }
 
 func (m *machine) measure() (bytes int) {

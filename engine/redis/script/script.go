@@ -35,13 +35,17 @@ type Invocation struct {
 	Cancelled func() bool
 	// Memory limits the bytes of reachable values. Garbage does not count.
 	Memory int
+	// Reserve, unless nil, changes the bytes that are set aside for the script, and reports whether
+	// they were available. It is not called for a script that needs little.
+	Reserve func(bytes int) bool
 }
 
 // The reasons for which a script is stopped. The script cannot catch them.
 var (
-	ErrTime   = errors.New("the script exceeded its time limit")
-	ErrMemory = errors.New("the script exceeded its memory limit")
-	ErrHost   = errors.New("the host stopped the script")
+	ErrTime    = errors.New("the script exceeded its time limit")
+	ErrMemory  = errors.New("the script exceeded its memory limit")
+	ErrReserve = errors.New("the host has no memory for the script")
+	ErrHost    = errors.New("the host stopped the script")
 )
 
 // Run executes the program and appends its reply to out. An error in the script is a reply. If Run

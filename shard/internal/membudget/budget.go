@@ -5,7 +5,7 @@
 // Replies have a share of their own (replies.go), because queued requests can only finish by
 // becoming replies. The other kinds share the rest, and each may take half of it. The last quarter
 // of both limits is kept for accounts that hold little, so greedy clients are refused first.
-// Replication and the admin plane reserve nothing, so they never wait.
+// Replication and the admin plane never wait for memory.
 package membudget
 
 import "sync/atomic"
@@ -19,7 +19,7 @@ const (
 	Input                    // received bytes that are not parsed yet
 	Requests                 // parsed requests that wait or run
 	Transactions             // commands after MULTI, and watched keys
-	Scripts                  // cached and running scripts
+	Scripts                  // cached and running scripts, and the records that large write commands read
 	Subscribers              // subscriptions and unsent messages
 	Kinds                    // the number of kinds
 )
@@ -47,8 +47,10 @@ type Budget struct {
 	shared int64 // limit of all kinds but Replies together
 	used   atomic.Int64
 	kinds  [Kinds]struct {
-		held    atomic.Int64
-		refused atomic.Uint64
+		held      atomic.Int64
+		refused   atomic.Uint64
+		overdraft atomic.Int64 // see Claim
+		waiting   atomic.Int64 // claims
 	}
 }
 
@@ -63,6 +65,10 @@ func New(l Limits) *Budget {
 // Limit returns the size of the whole budget in bytes.
 func (b *Budget) Limit() int64 { return b.total }
 
+// ScriptCacheLimit returns the size in bytes of each of the two caches of scripts, for sources and
+// for compiled code. It leaves most of the memory of that kind to running scripts.
+func (b *Budget) ScriptCacheLimit() int { return int(b.shared / 2 / 6) }
+
 // Usage reports on one kind of memory.
 type Usage struct {
 	Held, Limit int64  // bytes
@@ -75,7 +81,8 @@ func (b *Budget) Usage(k Kind) Usage {
 		s := b.Stats()
 		return Usage{Held: s.Held, Limit: s.Limit, Refused: s.Refused}
 	}
-	return Usage{Held: b.kinds[k].held.Load(), Limit: b.shared / 2, Refused: b.kinds[k].refused.Load()}
+	kind := &b.kinds[k]
+	return Usage{Held: kind.held.Load() + kind.overdraft.Load(), Limit: b.shared / 2, Refused: kind.refused.Load()}
 }
 
 // Account is the memory of one kind that one holder has reserved, such as a connection or the queue

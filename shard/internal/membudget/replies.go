@@ -3,14 +3,22 @@ package membudget
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 )
 
 const (
-	// Free is the size in bytes up to which a reply is not counted.
+	// Free is the size in bytes up to which a reply needs no reservation while memory is plentiful.
 	Free = 64 << 10
+	// Tiny is the size up to which it never needs one.
+	Tiny = 256
+	// Guaranteed is how much a connection may hold even when the memory is exhausted.
+	Guaranteed = 16 << 10
+
+	// spareEach is the most that a connection's reads of several records get of the last quarter.
+	spareEach = 2 << 20
 
 	// A connection that holds less than 1/littlePart of its limit may start one read of any size.
 	littlePart = 4
@@ -27,31 +35,38 @@ type Conn struct {
 }
 
 // A reply holds memory from its first collected record until the client has read its last byte, so
-// the client controls the duration. A limit per connection does not bound the sum. So a read whose
-// results grow beyond Free reserves memory, and finishes only once it has the reservation. This
-// package counts those reservations and the unsent output of connections.
+// the client controls the duration. Two rules bound the sum. A connection starts no request while
+// its replies, including the expected ones, exceed the memory that is left (Window). And since an
+// expectation may be wrong, a reply is produced only if there is room for it: a read whose results
+// grow beyond Free reserves memory, and finishes only once it has the reservation.
 //
 // Reads that get no memory wait. Connections take turns, one read at a time, so a greedy connection
 // starves nobody; the read at the head waits for its full reservation, and is not overtaken. A
 // connection that holds a large share must first read some of its replies. A waiting read holds no
 // memory, because reads that each held half of their results would deadlock.
 //
-// Small reads are not counted and take no lock.
+// The last quarter is for connections that hold little, and they do not queue for it. Small replies
+// take no lock while memory is plentiful; see Tally.
 
 // replyShare is the part of a Budget for replies.
 type replyShare struct {
-	limit int64 // reads of several records have three quarters of it, the rest is for single ones
+	limit int64
 	each  int64 // of a connection
 
-	mu    sync.Mutex
-	stats Stats
-	peak  int64
-	conns map[Conn]*account // connections that hold memory or wait for it
-	turns []*account        // waiting connections, in order
-	full  bool              // the next connection waits for memory that others hold
-	gone  map[Conn]struct{}
-	ended []Conn // the same; when there are mostGone, ended[old] is forgotten next
-	old   int
+	held     atomic.Int64 // a copy of stats.Held
+	expected atomic.Int64 // see ExpectedTally
+
+	mu     sync.Mutex
+	excess int64 // by how much single connections exceed forReads; it does not use up the last quarter
+	needed int64 // size of the last reply that was refused to a connection which held nothing
+	stats  Stats
+	peak   int64
+	conns  map[Conn]*account // connections that hold memory or wait for it
+	turns  []*account        // waiting connections, in order
+	full   bool              // the next connection waits for memory that others hold
+	gone   map[Conn]struct{}
+	ended  []Conn // the same; when there are mostGone, ended[old] is forgotten next
+	old    int
 }
 
 // Stats report the memory in use and the effects of the limit.
@@ -93,16 +108,60 @@ func (m *replyShare) Take(c Conn, bytes int) bool {
 	return true
 }
 
-// RoomForOne reports whether there is memory for a single record, for which a share is set aside.
-// The reply is counted with Hold. A read that gets no memory is rejected.
-func (m *replyShare) RoomForOne(bytes int) bool {
+// TakeSpare is Take for a connection that holds little. It overtakes the reads that wait.
+func (m *replyShare) TakeSpare(c Conn, bytes int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stats.Held > 0 && m.stats.Held+int64(bytes) > m.limit {
-		m.stats.Refused++
+	a := m.account(c)
+	if want := a.held + int64(bytes); len(a.waiting) > 0 || want > min(spareEach, m.spare()) {
+		m.forget(a)
 		return false
 	}
+	m.add(a, int64(bytes))
 	return true
+}
+
+// spare returns how much a connection may hold of the last quarter. It is a part of the free
+// memory, so smaller replies still fit when larger ones no longer do.
+func (m *replyShare) spare() int64 { return (m.limit - m.stats.Held + m.excess) / 4 }
+
+// Scarce reports whether memory is so low that even small replies must be counted by connection.
+func (m *replyShare) Scarce() bool { return m.held.Load() > m.limit/2 }
+
+// Window returns how many bytes of replies a connection may hold and expect. It shrinks as the
+// memory fills, so n greedy connections get 1/(n+1) of it each.
+func (m *replyShare) Window() int {
+	return int(max(m.forReads()-m.held.Load()-m.expected.Load(), Guaranteed))
+}
+
+// MayKeep reports whether a connection may hold so many bytes of replies that have arrived.
+func (m *replyShare) MayKeep(bytes int) bool {
+	return int64(bytes) <= max(min(m.forReads()-m.held.Load(), m.each), Guaranteed)
+}
+
+// RoomForOne reports whether there is memory for a reply that is complete. The reply is counted
+// with Hold. A request that gets no memory is rejected.
+func (m *replyShare) RoomForOne(c Conn, bytes int) bool {
+	if bytes <= Free && !m.Scarce() {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var held int64
+	if a := m.conns[c]; a != nil {
+		held = a.held
+	}
+	if m.roomForOne(held, int64(bytes)) {
+		return true
+	}
+	if m.stats.Refused++; held == 0 {
+		m.needed = int64(bytes)
+	}
+	return false
+}
+
+func (m *replyShare) roomForOne(held, bytes int64) bool {
+	return m.hasRoom(bytes) || held+bytes <= max(m.spare(), Guaranteed)
 }
 
 // Wait queues a read for memory.
@@ -192,11 +251,14 @@ func (m *replyShare) Gone(c Conn) {
 	}
 }
 
-// UnderPressure reports whether a read is waiting for memory that other connections hold.
+// UnderPressure reports whether a request lacks memory that other connections hold.
 func (m *replyShare) UnderPressure() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.full || m.stats.Held > m.limit
+	if m.needed > 0 && m.roomForOne(0, m.needed) {
+		m.needed = 0
+	}
+	return m.full || m.needed > 0 || m.stats.Held-m.excess > m.limit
 }
 
 // Stats returns the current figures.
@@ -234,15 +296,23 @@ func (m *replyShare) forget(a *account) {
 }
 
 func (m *replyShare) add(a *account, bytes int64) {
+	m.excess += max(a.held+bytes, m.forReads()) - max(a.held, m.forReads())
 	a.held += bytes
+	m.addToTotal(bytes)
+}
+
+func (m *replyShare) addToTotal(bytes int64) {
 	m.stats.Held += bytes
+	m.held.Store(m.stats.Held)
 	m.peak = max(m.peak, m.stats.Held)
 }
 
-// fits reports whether a reservation can be granted. A reservation above the limit fits when
-// nothing else is held.
-func (m *replyShare) fits(a *account, bytes int64) bool {
-	return m.due(a, bytes) && m.stats.Held+min(bytes, m.forReads()) <= m.forReads()
+// fits reports whether a reservation can be granted.
+func (m *replyShare) fits(a *account, bytes int64) bool { return m.due(a, bytes) && m.hasRoom(bytes) }
+
+// hasRoom reports whether bytes fit without the last quarter. Any size fits while little is held.
+func (m *replyShare) hasRoom(bytes int64) bool {
+	return m.stats.Held+bytes <= m.forReads() || m.stats.Held <= m.limit/8
 }
 
 func (m *replyShare) forReads() int64 { return m.limit - m.limit/4 }

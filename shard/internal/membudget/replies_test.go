@@ -13,7 +13,7 @@ func conn(i int) Conn { return Conn{Ref: loop.Ref{Slot: uint32(i), Gen: 1}} }
 // A greedy connection starves no other: the others get their turn between two of its reads.
 func TestConnectionsTakeTurns(t *testing.T) {
 	const size = 100
-	m := New(Limits{Replies: 12*size, RepliesEach: 3*size}) // nine reads at once, three of one connection
+	m := New(Limits{Replies: 12 * size, RepliesEach: 3 * size}) // nine reads at once, three of one connection
 	var order []int
 	ask := func(c int) {
 		m.Wait(&Request{Conn: conn(c), Bytes: size, Done: func(ok bool) {
@@ -61,7 +61,7 @@ func TestLargeReadsAreNotOvertaken(t *testing.T) {
 	if m.Take(conn(4), 1) || !m.UnderPressure() {
 		t.Error("a small read overtakes the one whose turn it is")
 	}
-	if !m.RoomForOne(500) || m.RoomForOne(601) {
+	if !m.RoomForOne(conn(4), 500) || m.RoomForOne(conn(4), 2*Free) {
 		t.Error("single records have the rest")
 	}
 	m.Return(conn(1), 200)
@@ -111,7 +111,7 @@ func TestAnyOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		const limit = 1000
-		m := New(Limits{Replies: limit, RepliesEach: limit/4})
+		m := New(Limits{Replies: limit, RepliesEach: limit / 4})
 		type holder struct{ conn, bytes int }
 		var held []holder
 		var open []*Request

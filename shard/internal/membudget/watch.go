@@ -25,7 +25,7 @@ type Watch struct {
 // memory should be returned to the operating system: the Go runtime would keep it for minutes.
 func (w *Watch) Look(m *Budget, now time.Time, logger *zap.Logger) (free bool) {
 	if s := m.Stats(); s.Waited+s.Refused > w.seen.Waited+w.seen.Refused && now.Sub(w.told) >= warnAgain {
-		logger.Warn("large reads are held back until clients have received other replies: "+
+		logger.Warn("requests are held back until clients have received other replies: "+
 			"limits.max_replies bounds those of all connections, half of limits.max_outbound those of one",
 			zap.Int64("held", s.Held), zap.Int64("limit", s.Limit), zap.Int("waiting", s.Waiting),
 			zap.Uint64("waited", s.Waited-w.seen.Waited), zap.Uint64("refused", s.Refused-w.seen.Refused))

@@ -31,15 +31,16 @@ type Client struct {
 	Session *loop.Session
 	State   *session.State
 
-	port   *Port
-	broker *Broker
-	auth   *auth.Shard
-	known  bool // the connection's certificate has been checked
+	port    *Port
+	replies *session.Replies
+	broker  *Broker
+	auth    *auth.Shard
+	known   bool // the connection's certificate has been checked
 }
 
 // Open starts a connection on the loop of a broker. host embeds the Client.
-func (r *Client) Open(p *Port, b *Broker, s *loop.Session, st *session.State, host redisserver.Host) {
-	*r = Client{Session: s, State: st, port: p, broker: b, auth: b.Auth}
+func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Session, host redisserver.Host) {
+	*r = Client{Session: s, State: s.State.(*session.State), port: p, replies: replies, broker: b, auth: b.Auth}
 	r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64())
 }
 
@@ -93,7 +94,20 @@ func (r *Client) Address() string { return r.Session.RemoteAddr }
 
 // Full reports backpressure from pending output or expected replies.
 func (r *Client) Full() bool {
-	return r.Session.Congested() || r.State.Waits(r.Session, r.port.config.MaxOutbound)
+	return r.Session.Congested() || r.replies.Waits(r.Session, r.State)
+}
+
+// Crowded is Full without pausing the input.
+func (r *Client) Crowded() bool {
+	return r.Session.Congested() || r.replies.Crowded(r.Session, r.State)
+}
+
+// Queued counts more or fewer bytes of replies that wait for their turn.
+func (r *Client) Queued(bytes int) { r.replies.Queued(r.State, bytes) }
+
+// MayKeep reports whether there is memory for a reply that has arrived.
+func (r *Client) MayKeep(bytes int, next bool) bool {
+	return r.replies.MayKeep(r.Session, r.State, bytes, next)
 }
 
 // NeedsLogin reports whether the client must authenticate first.

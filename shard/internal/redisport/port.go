@@ -21,14 +21,13 @@ import (
 
 // Config describes the replica server of a Port.
 type Config struct {
-	Life        context.Context // ends when the server stops
-	Listen      string          // host:port for Redis clients
-	Node        proto.NodeID
-	Advertised  proto.HostPort // of the native port
-	MaxOutbound int            // unsent bytes per connection
-	Clock       *clustertime.Clock
-	Home        *duplicate.Remotes // this cluster, as a client
-	Metas       []string
+	Life       context.Context // ends when the server stops
+	Listen     string          // host:port for Redis clients
+	Node       proto.NodeID
+	Advertised proto.HostPort // of the native port
+	Clock      *clustertime.Clock
+	Home       *duplicate.Remotes // this cluster, as a client
+	Metas      []string
 }
 
 // Port is a server's port for Redis clients.

@@ -38,15 +38,17 @@ type frame struct {
 type Batch struct {
 	buf     []byte
 	replies []reply
+	loose   int // bytes of the replies that are not counted by connection
 
 	next, start int
 }
 
 type reply struct {
-	ref    loop.Ref
-	end    int
-	served bool // it is a result
-	parked bool // see parks
+	ref     loop.Ref
+	end     int
+	served  bool // it is a result
+	parked  bool // see parks
+	counted bool // in the account of its connection
 }
 
 // maxPooled bounds the buffers that are kept, so that one large value does not stay for ever.

@@ -8,15 +8,24 @@ import (
 	"pegasus/shard/internal/membudget"
 )
 
-// Large accounts for a loop's large replies until their clients have read them.
+// Large accounts for a loop's replies until their clients have read them.
 type Large struct {
 	// Memory is shared by all loops; nil: nothing is counted.
 	Memory *membudget.Budget
 	// After is a timer of the loop.
 	After func(time.Duration, func())
 
-	owing   []loop.Ref // sessions with State.owed
+	fresh    membudget.Tally // replies of this turn that are not counted by connection
+	queued   membudget.Tally // sum of State.queued
+	expected membudget.Tally // sum of flow.promised
+
+	owing   []loop.Ref // sessions with State.polled
 	looking bool       // a timer is set
+}
+
+// NewLarge makes the accounting of a loop.
+func NewLarge(m *membudget.Budget, after func(time.Duration, func())) Large {
+	return Large{Memory: m, After: after, fresh: m.HeldTally(), queued: m.HeldTally(), expected: m.ExpectedTally()}
 }
 
 const (
@@ -35,21 +44,45 @@ func (r *Replies) connOf(s *loop.Session) membudget.Conn {
 	return membudget.Conn{Ref: s.Ref(), Shard: r.Shard}
 }
 
-// owe records bytes that a session has yet to read. They are counted already.
+// countOutput counts bytes that were just added to a session's output.
+func (r *Replies) countOutput(s *loop.Session, st *State, bytes int) {
+	if bytes > membudget.Tiny {
+		if more := st.unsent(s) - st.owed; r.large(more) {
+			r.fresh.Add(-min(max(more-bytes, 0), r.fresh.Value()))
+			r.owe(s, st, more)
+			return
+		}
+	}
+	r.fresh.Add(bytes)
+}
+
+// EndTurn is called before the output of a turn is sent. Behind counts what then remains.
+func (r *Replies) EndTurn() { r.fresh.Add(-r.fresh.Value()) }
+
+// owe counts bytes that a session has yet to read.
 func (r *Replies) owe(s *loop.Session, st *State, bytes int) {
+	r.Memory.Hold(r.connOf(s), bytes)
 	if st.owed == 0 {
-		r.owing = append(r.owing, s.Ref())
 		st.took = r.Clock()
 	}
 	st.owed += bytes
+	r.poll(s, st)
+}
+
+// poll has a session checked until it neither holds memory nor waits for it.
+func (r *Replies) poll(s *loop.Session, st *State) {
+	if !st.polled {
+		st.polled = true
+		r.owing = append(r.owing, s.Ref())
+	}
 	if !r.looking {
 		r.looking = true
 		r.After(lookAgain, r.look)
 	}
 }
 
-// look releases the memory of sent replies, and closes sessions that read nothing while others
-// wait.
+// look releases the memory of sent replies, resumes sessions that have room again, and closes
+// sessions that read nothing while others wait.
 func (r *Replies) look() {
 	now := r.Clock()
 	pressed := r.Memory.UnderPressure()
@@ -60,15 +93,16 @@ func (r *Replies) look() {
 			continue // Closed has given it back
 		}
 		st := s.State.(*State)
-		if left := s.Unsent(); left < st.owed {
+		if left := st.unsent(s); left < st.owed {
 			r.Memory.Return(r.connOf(s), st.owed-left)
 			st.owed, st.took = left, now
 		}
-		if st.owed == 0 {
+		r.resume(s, st)
+		if st.polled = st.owed > 0 || st.flow.held; !st.polled {
 			continue
 		}
 		keep = append(keep, ref)
-		if pressed && now-st.took > int64(stallTime) {
+		if pressed && st.owed > 0 && now-st.took > int64(stallTime) {
 			s.Abort(loop.ErrSlowReader)
 		}
 	}
@@ -78,23 +112,41 @@ func (r *Replies) look() {
 	}
 }
 
-// Behind counts a session's unsent small replies. It is called periodically for sessions with
-// unsent output: each holds little, but there may be very many.
+// Behind counts the output that the system has not taken from a session.
 func (r *Replies) Behind(s *loop.Session) {
-	st, ok := s.State.(*State)
-	if !ok || r.Memory == nil {
-		return
+	if st, ok := s.State.(*State); ok && r.Memory != nil {
+		if more := st.unsent(s) - st.owed; more > 0 {
+			r.owe(s, st, more)
+		}
 	}
-	if more := s.Unsent() - st.owed; more > 0 {
-		r.Memory.Hold(r.connOf(s), more)
-		r.owe(s, st, more)
+}
+
+// Queued counts more or fewer bytes of replies that a front holds until their turn. They are not
+// part of the connection's account, which would keep the reply that they wait for from being made.
+func (r *Replies) Queued(st *State, bytes int) {
+	st.queued += bytes
+	r.queued.Add(bytes)
+}
+
+// MayKeep reports whether a front may keep a reply that it could request again. next says that it
+// waits for no earlier reply.
+func (r *Replies) MayKeep(s *loop.Session, st *State, bytes int, next bool) bool {
+	held := st.unsent(s)
+	if !next {
+		held += st.queued
 	}
+	return r.Memory == nil || next && held <= membudget.Tiny || r.Memory.MayKeep(held+bytes)
 }
 
 // Closed releases the memory of a closed session, and cancels its waiting reads.
 func (r *Replies) Closed(s *loop.Session) {
 	st, ok := s.State.(*State)
-	if !ok || r.Memory == nil || st.owed == 0 && st.InFlight == 0 {
+	if !ok {
+		return
+	}
+	r.Queued(st, -st.queued)
+	r.promise(st, 0)
+	if r.Memory == nil || st.owed == 0 && st.InFlight == 0 {
 		return
 	}
 	c := r.connOf(s)
@@ -103,27 +155,38 @@ func (r *Replies) Closed(s *loop.Session) {
 	st.owed = 0
 }
 
-// deliverLarge takes over a large reply from another loop, which has counted it. s is nil if the
-// session is gone.
-func (r *Replies) deliverLarge(ref loop.Ref, s *loop.Session, bytes int) {
-	if s != nil {
-		if st, ok := s.State.(*State); ok {
-			r.owe(s, st, bytes)
-			return
-		}
-	}
-	r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, bytes)
+// large reports whether bytes are counted by connection.
+func (r *Replies) large(bytes int) bool {
+	return bytes > membudget.Tiny && r.Memory != nil && (bytes > membudget.Free || r.Memory.Scarce())
 }
 
-// large reports whether a reply is counted.
-func (r *Replies) large(bytes int) bool { return bytes > membudget.Free && r.Memory != nil }
-
-// Room reports whether a single record of so many bytes may be sent. When it may not, the request
-// is refused: the client has to try again.
+// Room reports whether a reply of so many bytes may be sent. When it may not, the request is
+// refused: the client has to try again.
 func (r *Replies) Room(c *Call, bytes int) bool {
-	if !r.large(bytes) || r.Memory.RoomForOne(bytes) {
+	if !r.large(bytes) || r.Memory.RoomForOne(c.Conn(), bytes) {
 		return true
 	}
 	r.Fail(c, proto.ErrCapacityExceeded)
 	return false
+}
+
+// Reserve is Room for a reply that is sent later. Its memory is counted until c is answered.
+func (r *Replies) Reserve(c *Call, bytes int) bool {
+	const uncounted = 4 << 10
+	if !r.Room(c, bytes) {
+		return false
+	}
+	if r.large(bytes) || bytes > uncounted && r.Memory != nil {
+		r.Memory.Hold(c.Conn(), bytes)
+		c.reserved += int32(bytes)
+	}
+	return true
+}
+
+// unreserve ends what Reserve began.
+func (r *Replies) unreserve(d *Dest) {
+	if d.reserved > 0 {
+		r.Memory.Return(d.Conn(), int(d.reserved))
+		d.reserved = 0
+	}
 }

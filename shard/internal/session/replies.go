@@ -1,8 +1,11 @@
 package session
 
 import (
+	"slices"
+
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/meter"
 )
 
@@ -72,6 +75,7 @@ func (r *Replies) Fail(c *Call, code proto.ErrCode) {
 
 // Silence ends a request that gets no reply.
 func (r *Replies) Silence(d *Dest) {
+	r.unreserve(d)
 	if d.Trace != 0 {
 		r.EndTrace(d.Trace, "not answered")
 	}
@@ -100,46 +104,50 @@ func (r *Replies) buffer(d *Dest, records int) []byte {
 		b = batches.Get().(*Batch)
 		r.batches[d.Shard] = b
 	}
+	if n := records + framing; cap(b.buf)-len(b.buf) < n {
+		b.buf = slices.Grow(b.buf, max(n, len(b.buf))) // append would grow a large batch in small steps
+	}
 	return b.buf
 }
 
 // send takes back the buffer with a complete reply. served means that it is a result, not an error.
 func (r *Replies) send(c *Call, buf []byte, served bool) {
 	d, parked := &c.Dest, parks(c.To.Code)
-	if d.Shard == r.Shard {
-		s := r.Sessions.Session(d.Ref)
-		if s == nil {
-			r.keepSink(buf)
-			return
+	if d.Shard != r.Shard {
+		b := r.batches[d.Shard]
+		size := len(buf) - len(b.buf)
+		counted := r.large(size)
+		if counted {
+			r.Memory.Hold(d.Conn(), size)
+		} else {
+			b.loose += size
+			r.fresh.Add(size)
 		}
-		st, ok := s.State.(*State)
-		fronted := ok && st.Front != nil
-		if ok {
-			size := len(buf)
-			if !fronted {
-				size -= len(s.Out())
-			}
-			st.flow.arrived(size)
-			if r.large(size) {
-				r.Memory.Hold(d.Conn(), size)
-				r.owe(s, st, size)
-			}
-		}
-		if fronted {
-			st.Front.Reply(buf)
+		b.buf = buf
+		b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked, counted: counted})
+	} else if s := r.Sessions.Session(d.Ref); s == nil {
+		r.keepSink(buf)
+	} else {
+		before, size := s.Unsent(), len(buf)
+		if front := frontOf(s); front != nil {
+			front.Reply(buf)
 			r.keepSink(buf)
 		} else {
+			size -= len(s.Out())
 			s.SetOut(buf)
 		}
+		r.arrived(s, size, s.Unsent()-before)
 		r.answered(s, served, parked)
-		return
 	}
-	b := r.batches[d.Shard]
-	if size := len(buf) - len(b.buf); r.large(size) {
-		r.Memory.Hold(d.Conn(), size)
+	r.unreserve(d)
+}
+
+// arrived accounts for a reply of some size, by which the output of its session has grown.
+func (r *Replies) arrived(s *loop.Session, size, grown int) {
+	if st, ok := s.State.(*State); ok {
+		st.flow.arrived(size)
+		r.countOutput(s, st, grown)
 	}
-	b.buf = buf
-	b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked})
 }
 
 func (r *Replies) keepSink(buf []byte) {
@@ -163,15 +171,22 @@ func (r *Replies) answered(s *loop.Session, served, parked bool) {
 		}
 		st.parked = min(st.parked, st.InFlight) // Silence does not know the kind of request
 		st.served = st.served || served
-		st.flow.resume(s, st.Load(), r.MaxOutbound)
+		r.promise(st, st.Load())
+		r.resume(s, st)
 	}
 }
+
+// inTransit is the account of the small replies in large batches.
+var inTransit membudget.Conn
 
 // Take returns the replies of this turn to sessions of another shard; nil: there are none.
 func (r *Replies) Take(shard int) *Batch {
 	b := r.batches[shard]
 	if b != nil {
 		r.batches[shard] = nil
+		if b.loose > membudget.Free && r.Memory != nil {
+			r.Memory.Hold(inTransit, b.loose)
+		}
 	}
 	return b
 }
@@ -179,27 +194,28 @@ func (r *Replies) Take(shard int) *Batch {
 // Deliver writes replies of another shard to the sessions of this shard. Replies for closed
 // sessions are dropped.
 func (r *Replies) Deliver(b *Batch) {
+	if b.loose > membudget.Free && r.Memory != nil {
+		r.Memory.Return(inTransit, b.loose)
+	}
 	for {
 		ref, reply, served, ok := b.Next()
 		if !ok {
 			break
 		}
-		s := r.Sessions.Session(ref)
-		if r.large(len(reply)) {
-			r.deliverLarge(ref, s, len(reply))
+		about := &b.replies[b.next-1]
+		if s := r.Sessions.Session(ref); s != nil {
+			before := s.Unsent()
+			if front := frontOf(s); front == nil {
+				s.SetOut(append(s.OutFor(len(reply)), reply...))
+			} else if len(reply) > 0 {
+				front.Reply(reply)
+			}
+			r.arrived(s, len(reply), s.Unsent()-before)
+			r.answered(s, served, about.parked)
 		}
-		if s == nil {
-			continue
+		if about.counted {
+			r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, len(reply))
 		}
-		if front := frontOf(s); front == nil {
-			s.SetOut(append(s.Out(), reply...))
-		} else if len(reply) > 0 {
-			front.Reply(reply)
-		}
-		if st, ok := s.State.(*State); ok {
-			st.flow.arrived(len(reply))
-		}
-		r.answered(s, served, b.replies[b.next-1].parked)
 	}
 	b.Release()
 }

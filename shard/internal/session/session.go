@@ -28,12 +28,19 @@ type State struct {
 
 	// Front takes the replies, if the client does not speak the protocol that they are in.
 	Front Front
+	// Pushed is the part of the unsent output that is counted as the memory of a subscriber.
+	Pushed int
+	// Relays marks the connection of a server that relays for its clients. It gets no window of
+	// memory, because each of those clients has one there.
+	Relays bool
 
 	parked  int  // requests in InFlight that wait for an event
 	served  bool // a request was answered with a result
 	backups bool // has asked secondaries
 	flow    flow
 	owed    int   // counted bytes of replies that the client has not read
+	queued  int   // bytes of replies that the front holds
+	polled  bool  // listed in Large.owing
 	took    int64 // when the client last read some of them
 }
 
@@ -79,16 +86,8 @@ func parks(code proto.Code) bool { return code == proto.CodeRedisWait }
 // Load returns the number of unanswered requests that the server is working on.
 func (st *State) Load() int { return max(st.InFlight-st.parked, 0) }
 
-// Waits reports whether the session must wait for replies before its next request. It is then
-// paused until enough replies have arrived.
-func (st *State) Waits(s *loop.Session, maxOutbound int) bool {
-	if !st.flow.full(st.Load(), maxOutbound) {
-		return false
-	}
-	st.flow.held = true
-	s.Hold()
-	return true
-}
+// unsent returns the bytes of replies in a session's output.
+func (st *State) unsent(s *loop.Session) int { return max(s.Unsent()-st.Pushed, 0) }
 
 // Dest is where a reply goes: a session of the shard that accepted the request.
 type Dest struct {
@@ -99,6 +98,8 @@ type Dest struct {
 	At    int64  // when it came, on the server's clock: the beginning of the turn that read it
 	Until int64  // when it is no longer worth starting; 0: no deadline
 	Who   *access.Principal
+
+	reserved int32 // bytes; see Replies.Reserve
 }
 
 // Call is one unanswered request. It holds no view into a frame.

@@ -88,6 +88,9 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
 		work.Refuse(redis.TooLarge)
 	}
+	if !w.Shard.Replies.Reserve(&q.Call, len(work.Out.B)) {
+		return // the evaluation has had no effect yet
+	}
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}

@@ -1,0 +1,84 @@
+package membudget
+
+import "pegasus/netcore/loop"
+
+// Claim is an account for a holder that needs all of its memory in order to finish, such as a
+// request that is being received. Holders that each had a part could wait for each other for ever,
+// so one claim of each kind at a time may overdraw the budget. Its size has a limit of its own.
+//
+// A Claim belongs to one goroutine at a time. The zero Claim has no limit.
+type Claim struct {
+	account   Account
+	overdraft int64 // the whole size while the claim is outside the budget
+	waiting   bool  // the last Resize failed
+}
+
+// Claim returns an empty claim for any kind but Replies. b may be nil.
+func (b *Budget) Claim(k Kind) Claim { return Claim{account: b.Account(k)} }
+
+// InputClaim returns a claim for the input of a connection.
+func (b *Budget) InputClaim() loop.InputClaim { return &Claim{account: b.Account(Input)} }
+
+// Held returns the reserved bytes.
+func (c *Claim) Held() int { return c.account.Held() + int(c.overdraft) }
+
+// Resize changes the size. It reports false, and keeps the size, if the memory is not available.
+func (c *Claim) Resize(bytes int) bool {
+	a := &c.account
+	if bytes <= a.Held() || a.budget == nil || c.fits(int64(bytes)) {
+		c.Force(bytes)
+		return true
+	}
+	kind := &a.budget.kinds[a.kind]
+	if !kind.overdraft.CompareAndSwap(c.overdraft, int64(bytes)) {
+		c.setWaiting(true)
+		return false
+	}
+	c.overdraft = int64(bytes)
+	a.Clear()
+	c.setWaiting(false)
+	return true
+}
+
+// fits reports whether the budget has room for a size. In the last quarter a claim gets an eighth
+// of the free memory, so smaller claims still succeed when larger ones no longer do.
+func (c *Claim) fits(bytes int64) bool {
+	a, b := &c.account, c.account.budget
+	ofKind, used := b.kinds[a.kind].held.Load()+bytes-a.held, b.used.Load()+bytes-a.held
+	free := min(b.shared/2-ofKind, b.shared-used)
+	ample := b.shared - b.shared/4
+	return ofKind <= ample/2 && used <= ample || free >= 0 && bytes <= max(Little, free/8)
+}
+
+// Force changes the size even beyond the limit.
+func (c *Claim) Force(bytes int) {
+	a := &c.account
+	a.Force(bytes - a.Held())
+	if c.overdraft > 0 {
+		c.overdraft = 0
+		a.budget.kinds[a.kind].overdraft.Store(0)
+	}
+	c.setWaiting(false)
+}
+
+// Clear releases everything. The claim remains usable.
+func (c *Claim) Clear() { c.Force(0) }
+
+// Contended reports whether the last Resize of any claim of this kind has failed.
+func (c *Claim) Contended() bool {
+	b := c.account.budget
+	return b != nil && b.kinds[c.account.kind].waiting.Load() > 0
+}
+
+func (c *Claim) setWaiting(waiting bool) {
+	if waiting == c.waiting {
+		return
+	}
+	kind := &c.account.budget.kinds[c.account.kind]
+	if c.waiting = waiting; waiting {
+		kind.waiting.Add(1)
+		kind.refused.Add(1)
+	} else {
+		kind.waiting.Add(-1)
+	}
+}

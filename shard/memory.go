@@ -1,0 +1,20 @@
+package shard
+
+import (
+	"pegasus/engine/redis/script"
+	"pegasus/engine/rrdb"
+	"pegasus/shard/internal/membudget"
+)
+
+// newScriptClaim is rrdb.Env.NewClaim.
+func (l *Limits) newScriptClaim() rrdb.Claim {
+	c := l.memory.Claim(membudget.Scripts)
+	return &c
+}
+
+// countCompiledScripts keeps the cache of compiled scripts within its share of a budget.
+func (u *upkeep) countCompiledScripts(b *membudget.Budget) {
+	u.compiled.Clear()
+	u.compiled = b.Account(membudget.Scripts)
+	u.compiled.Force(script.LimitCache(b.ScriptCacheLimit()))
+}
