@@ -84,20 +84,16 @@ func TestSlowGetIsTheStores(t *testing.T) {
 func TestSlowGetIsTheLanes(t *testing.T) {
 	t.Parallel()
 	s := slowSolo(t)
-	store := newColdStore(always, true)
 	g := proto.GPID{App: 1}
-	s.open(g, store)
-	// All workers of the lane are busy, so one more read has to wait for the first of them.
-	workers := s.sh.opts.Limits.ReadWorkers
-	for range workers {
-		s.turn(func() { s.request(proto.CodeGet, g, keyArgs("hash", "sort")) })
-		store.begun(t)
-	}
+	s.open(g, newColdStore(always, false))
+	// The read waits in the lane itself. In its table's queue it would be shed after so long.
+	short, _ := s.sh.reads.Lanes()
+	release := occupy(t, short, short.Stats().Workers)
 	s.turn(func() { s.request(proto.CodeGet, g, keyArgs("waits", "")) })
 	s.pass(slowEnough)
-	for range workers + 1 {
-		store.reads <- struct{}{}
-	}
+	release()
+	m := next[*laneRead](s)
+	s.turn(func() { m.deliver(s.sh) })
 	s.finish()
 	entries, _ := s.node.slow.Newest(10)
 	for i := range entries {

@@ -115,3 +115,44 @@ func TestFIFOKeepsOrderWhileItGrows(t *testing.T) {
 		popped++
 	}
 }
+
+// goodput simulates a queue whose requests take 5 ms, and whose clients give up after a timeout. It
+// returns the share of the capacity that is answered in time.
+func goodput(load float64, timeout time.Duration, limited bool) float64 {
+	const service, duration = int64(5 * time.Millisecond), int64(30 * time.Second)
+	var limit WaitLimit
+	now, answered := int64(0), 0
+	for arrived := int64(1); now < duration; arrived += int64(float64(service) / load) {
+		now = max(now, arrived)
+		late := now-arrived > int64(timeout)
+		if limit.Observe(arrived, now, late); late || limited && limit.Exceeded(arrived, now) {
+			continue
+		}
+		if now += service; now-arrived <= int64(timeout) {
+			answered++
+		}
+	}
+	return float64(answered) / float64(duration/service)
+}
+
+func TestWaitLimitKeepsGoodput(t *testing.T) {
+	for _, load := range []float64{1, 2, 5, 20} {
+		if got := goodput(load, time.Second, true); got < 0.95 {
+			t.Errorf("at %v times the capacity, %.2f of it is answered in time", load, got)
+		}
+	}
+	if got := goodput(5, time.Second, false); got > 0.1 {
+		t.Errorf("the model does not collapse without the limit: %.2f", got)
+	}
+}
+
+func TestWaitLimitIgnoresLongQueuesAndSingleClients(t *testing.T) {
+	var limit WaitLimit
+	for i := range int64(10_000) {
+		now := int64(time.Hour) + i*int64(time.Millisecond)
+		since := now - int64(3*time.Second)
+		if limit.Observe(since, now, i%100 == 0); limit.Exceeded(since, now) {
+			t.Fatalf("request %d is shed", i)
+		}
+	}
+}

@@ -20,6 +20,7 @@ type flowQueue struct {
 	flow    *fairshare.Flow
 	reads   fairshare.FIFO[*Read]
 	memory  membudget.Account
+	limit   fairshare.WaitLimit
 	running int
 	used    time.Duration
 }
@@ -44,7 +45,7 @@ func (q *queue) join(flow *fairshare.Flow, memory *membudget.Budget) *flowQueue 
 	}
 	f := q.free[len(q.free)-1]
 	q.free = q.free[:len(q.free)-1]
-	f.flow, f.used = flow, 0
+	f.flow, f.used, f.limit = flow, 0, fairshare.WaitLimit{}
 	for i, other := range q.flows {
 		if i == 0 || other.used < f.used {
 			f.used = other.used

@@ -31,7 +31,7 @@ const sweepInterval = 100 * time.Millisecond
 func (r *Read) obsolete(now int64) (fairshare.Reason, bool) {
 	if r.sheddable != nil && !r.doomed {
 		r.why, r.doomed = r.sheddable.Obsolete(now)
-		if !r.doomed && r.since != 0 && now-r.since > int64(fairshare.MaxWait) {
+		if !r.doomed && r.since != 0 && (now-r.since > int64(fairshare.MaxWait) || r.from.limit.Exceeded(r.since, now)) {
 			r.why, r.doomed = fairshare.Expired, true
 		}
 	}
@@ -54,6 +54,7 @@ func (q *queue) next(now int64, eligible func(*flowQueue) bool) *Read {
 		why, obsolete := read.obsolete(now)
 		if read.since != 0 {
 			read.flow.Dequeued(read.since, now)
+			read.from.limit.Observe(read.since, now, obsolete)
 		}
 		if read.since, read.waits = 0, false; !obsolete {
 			return read

@@ -46,6 +46,7 @@ type readQueue struct {
 	flow   *fairshare.Flow
 	reads  fairshare.FIFO[read]
 	memory membudget.Account
+	limit  fairshare.WaitLimit
 }
 
 type read struct {
@@ -115,7 +116,7 @@ func (q *Queues) readQueueOf(flow *fairshare.Flow) *readQueue {
 	if q.spare = nil; queue == nil {
 		queue = &readQueue{memory: q.Memory.Account(membudget.Requests)}
 	}
-	queue.flow = flow
+	queue.flow, queue.limit = flow, fairshare.WaitLimit{}
 	q.readers = append(q.readers, queue)
 	return queue
 }
@@ -154,13 +155,15 @@ func (q *Queues) serveReads(all bool) {
 func (q *Queues) serveOldest(queue *readQueue, now int64) {
 	flow, r := queue.flow, queue.reads.Front()
 	flow.Dequeued(r.since, now)
-	switch {
-	case r.dest.Expired(now) || now-r.since > int64(fairshare.MaxWait):
-		flow.Charge(shedCost)
-		q.shed(flow, fairshare.Expired, &r.dest, &r.req)
-	case q.Abandoned(&r.dest):
+	gone := q.Abandoned(&r.dest)
+	late := gone || r.dest.Expired(now) || now-r.since > int64(fairshare.MaxWait)
+	switch queue.limit.Observe(r.since, now, late); {
+	case gone:
 		flow.Charge(shedCost)
 		q.shed(flow, fairshare.Abandoned, &r.dest, &r.req)
+	case late || queue.limit.Exceeded(r.since, now):
+		flow.Charge(shedCost)
+		q.shed(flow, fairshare.Expired, &r.dest, &r.req)
 	default:
 		q.serving = &r.req
 		q.Serve(r.dest, &r.req)
