@@ -88,7 +88,7 @@ var arrows = map[string][]string{
 	"shard/internal/turnqueue": {"shard/internal/fairshare", "shard/internal/membudget", "shard/internal/session", "netcore/proto"},
 	"shard/internal/readlane":  {"shard/internal/membudget", "shard/internal/fairshare", "netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
 	"shard/internal/lookup":    {"shard/internal/fairshare", "shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
-	"shard/internal/monitor":   {"shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/monitor":   {"shard/internal/fairshare", "shard/internal/overload", "shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/recovery":  {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
@@ -121,6 +121,7 @@ var arrows = map[string][]string{
 	"shard/internal/pubsub":      {"engine/redis", "netcore/access", "netcore/proto"},
 	"shard/internal/identity":    {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
 	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "engine", "netcore/..."},
+	"shard/internal/overload":    {"netcore/health/problem", "netcore/proto"},
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redisport": {
 		"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/pubsub", "shard/internal/readiness",
@@ -236,7 +237,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
+var pure = []string{"shard/internal/overload", "shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

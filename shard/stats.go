@@ -80,6 +80,7 @@ func (n *Node) newCollector() *monitor.Collector {
 	s := monitor.Server{
 		Version: Version, Commit: Commit, Started: n.started, Shared: n.shared, Disks: n.disks, Health: n.space, Logger: n.logger,
 		Lanes: []*lane.Lane{n.background, n.recording, n.learning, n.fetching, n.dialer}, Logins: n.logins(), Unknown: n.opts.Login.UnauthenticatedPeers,
+		Memory: n.opts.Limits.memory, ProblemsChanged: n.statusChanged,
 	}
 	for _, sh := range n.shards {
 		m := newSnapshotAsked()
@@ -92,7 +93,7 @@ func (n *Node) newCollector() *monitor.Collector {
 		s.Lanes = append(s.Lanes, short, long, heavy, restricted, sh.log.Lane())
 	}
 	c := monitor.New(s)
-	c.ShowReplies(n.opts.Limits.memory)
+	n.problems.Watch(c.Pressure.Problems)
 	return c
 }
 
@@ -168,4 +169,7 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.Duplications = p.shared.States(r.Committed, p.shard.loop.Now())
 	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
 	r.Kinds.Copy(&p.meter)
+	if _, known := s.Accounts[p.gpid.App]; !known {
+		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
+	}
 }

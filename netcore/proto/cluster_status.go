@@ -71,6 +71,17 @@ type NodeStatusReport struct {
 	Quarantined []string `thrift:"10,opt"`
 	// Problems are all problems that the node has at present.
 	Problems []Problem `thrift:"11,opt"`
+	// Queues are those of the tables that use noticeable time, wait or have requests shed.
+	Queues []TableQueue `thrift:"12,opt"`
+}
+
+// TableQueue describes the requests of a table on a node in the last five seconds.
+type TableQueue struct {
+	AppID       int32 `thrift:"1"`
+	Delay       int64 `thrift:"2"` // the mean on the worst event loop, in microseconds
+	Queued      int64 `thrift:"3"`
+	ShedPerSec  int64 `thrift:"4"` // rounded up
+	BusyPercent int64 `thrift:"5"` // time used; 100 is one thread
 }
 
 // Discard tells a node that meta has no use for a replica that is no member. The node moves it aside (as Apache Pegasus'

@@ -83,6 +83,18 @@ var (
 		Remedy:  "Start it if it is down; otherwise check its log, disk and network."})
 )
 
+// Load of replica servers.
+var (
+	Overloaded = define(Kind{Name: "overloaded", Severity: warning,
+		Meaning: "For several seconds, requests on a replica server have waited long or been shed. The entry names the table that causes it.",
+		Remedy: "Find the costly requests with `slow_log`, and hot keys with `detect_hotkey`. Limit the table with `set_app_envs` " +
+			"(`replica.read_throttling`, `replica.write_throttling`), or spread its load: `split` it, or add servers and `rebalance`."})
+	MemoryExhausted = define(Kind{Name: "memory_exhausted", Severity: warning,
+		Meaning: "For several seconds, requests on a replica server have waited or been refused because a part of its memory budget is used up.",
+		Remedy: "Look for clients that read replies slowly or send large requests, on the server's page `/clients`. " +
+			"Otherwise raise `limits.max_memory` (for replies, `limits.max_replies`), or add servers and `rebalance`."})
+)
+
 // Disks of replica servers and meta servers.
 var (
 	DiskStalled = define(Kind{Name: "disk_stalled", Severity: critical,

@@ -11,6 +11,7 @@
 package monitor
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/hotkey"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/transport"
 )
@@ -74,6 +76,7 @@ type Snapshot struct {
 	Log      mutlog.Stats
 	Links    transport.Health // of shard 0
 	Replicas map[proto.GPID]*Replica
+	Accounts map[int32]Account // by the ID of the table
 	// Last marks the end of a period, which resets the hot key counters.
 	Last bool
 
@@ -168,17 +171,22 @@ type Server struct {
 	Shared          *rocks.Shared
 	Disks           *datadir.Set
 	Health          *datadir.Health
+	Memory          *membudget.Budget
 	Logger          *zap.Logger
+	// ProblemsChanged is called when a problem of Pressure has begun or ended.
+	ProblemsChanged func()
 }
 
 // Collector polls the shards and holds their latest snapshots.
 type Collector struct {
 	Server
-	Export *export.Exporter
+	Export   *export.Exporter
+	Pressure Pressure
 
-	arrived chan *Snapshot
-	series  *series
-	pulses  []pulse // by shard
+	arrived  chan *Snapshot
+	series   *series
+	pulses   []pulse // by shard
+	assessed bool    // the current round has been passed to Pressure
 
 	mu      sync.Mutex  // guards the following fields against readers
 	newest  []*Snapshot // by shard; nil before the first
@@ -223,11 +231,14 @@ func New(s Server) *Collector {
 
 // NewSnapshot returns a snapshot for a shard. Done sends it to back.
 func NewSnapshot(shard int, back chan *Snapshot) *Snapshot {
-	return &Snapshot{shard: shard, back: back, Replicas: map[proto.GPID]*Replica{}}
+	return &Snapshot{shard: shard, back: back, Replicas: map[proto.GPID]*Replica{}, Accounts: map[int32]Account{}}
 }
 
 // Renew prepares the snapshot to be filled in once more.
-func (s *Snapshot) Renew(last bool) { s.round, s.Last = s.round+1, last }
+func (s *Snapshot) Renew(last bool) {
+	s.round, s.Last = s.round+1, last
+	clear(s.Accounts)
+}
 
 // Recent is the load of a replica in its last period; nil before that is known. It must not be
 // changed. It never blocks.
@@ -249,6 +260,9 @@ func (c *Collector) Run(stop <-chan struct{}) {
 		select {
 		case a := <-c.arrived:
 			c.absorb(a)
+			if !slices.Contains(c.spare, nil) {
+				c.assess()
+			}
 		case <-early.C:
 			if round > earlyRounds {
 				early.Stop()
@@ -258,6 +272,8 @@ func (c *Collector) Run(stop <-chan struct{}) {
 			c.ask(1)
 		case <-tick.C:
 			c.feelPulses()
+			c.assess()
+			c.assessed = false
 			c.ask(round)
 			c.series.update()
 			if round%sizesEveryRounds == 1 {
@@ -268,6 +284,14 @@ func (c *Collector) Run(stop <-chan struct{}) {
 			return
 		}
 	}
+}
+
+// assess passes a round to Pressure once: when all loops have answered, or else at its end.
+func (c *Collector) assess() {
+	if !c.assessed && c.Pressure.observe(c.newest, c.Memory, c.Logger) {
+		c.ProblemsChanged()
+	}
+	c.assessed = true
 }
 
 // ask sends each shard its spare snapshot, unless that is still in flight.

@@ -26,6 +26,11 @@ func (c *Collector) Entities(wanted func(string) bool) []export.Entity {
 	if wanted("replica") {
 		c.each(func(r *Replica) { out = append(out, c.replicaEntity(r)) })
 	}
+	if wanted("queue") {
+		for id, a := range sumAccounts(c.newest, func(id int32, _ string) int32 { return id }) {
+			out = append(out, a.entity(id))
+		}
+	}
 	if wanted("disk") {
 		for _, r := range c.Disks.All() {
 			out = append(out, export.Entity{

@@ -24,7 +24,6 @@ type series struct {
 	blockCache, memtables export.Gauge
 	unknown               export.Gauge // with logins
 
-	replies                       *membudget.Budget
 	repliesHeld, repliesWaiting   export.Gauge
 	repliesWaited, repliesRefused *export.Counter
 }
@@ -130,13 +129,12 @@ func newSeries(c *Collector) *series {
 			running: e.Gauge("pegasus_lane_jobs_running", "Jobs running.", "lane", name),
 		})
 	}
+	s.addReplies(e, c.Memory)
 	return s
 }
 
-// ShowReplies has the memory of replies shown, too. It is called before Run.
-func (c *Collector) ShowReplies(m *membudget.Budget) {
-	e, s := c.Export, c.series
-	s.replies = m
+// addReplies adds the series of the memory of replies.
+func (s *series) addReplies(e *export.Exporter, m *membudget.Budget) {
 	e.Gauge("pegasus_replies_limit_bytes", "Bytes that large replies may hold together, limits.max_replies.").Set(float64(m.Stats().Limit))
 	s.repliesHeld = e.Gauge("pegasus_replies_held_bytes", "Bytes that large replies hold until clients have received them.")
 	s.repliesWaiting = e.Gauge("pegasus_replies_reads_waiting", "Large reads waiting until clients have received other replies.")
@@ -152,13 +150,11 @@ func (s *series) update() {
 	if s.c.Logins {
 		s.unknown.Set(float64(s.c.Unknown()))
 	}
-	if s.replies != nil {
-		r := s.replies.Stats()
-		s.repliesHeld.Set(float64(r.Held))
-		s.repliesWaiting.Set(float64(r.Waiting))
-		s.repliesWaited.Set(r.Waited)
-		s.repliesRefused.Set(r.Refused)
-	}
+	r := s.c.Memory.Stats()
+	s.repliesHeld.Set(float64(r.Held))
+	s.repliesWaiting.Set(float64(r.Waiting))
+	s.repliesWaited.Set(r.Waited)
+	s.repliesRefused.Set(r.Refused)
 	for i := range s.lanes {
 		l, st := &s.lanes[i], s.lanes[i].lane.Stats()
 		l.done.Set(st.Done)
@@ -244,8 +240,12 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 			float64(r.Available()), "disk", tag)
 		f.Gauge("pegasus_disk_status", "0 is normal, 1 full, 2 failed.", float64(r.Status()), "disk", tag)
 	}
+	memoryFamilies(f, c.Memory)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for name, a := range sumAccounts(c.newest, func(_ int32, table string) string { return label(table) }) {
+		a.families(f, name)
+	}
 	for _, a := range c.newest {
 		if a != nil {
 			c.shardFamilies(f, a)

@@ -1,0 +1,45 @@
+package overload
+
+import (
+	"fmt"
+
+	"pegasus/netcore/health/problem"
+	"pegasus/netcore/proto"
+)
+
+// Usage is the state of one kind of memory.
+type Usage struct {
+	Kind        string
+	Held, Limit int64  // bytes
+	Waiting     int    // requests that wait for this memory now
+	Refused     uint64 // reservations so far
+}
+
+// Memory watches the memory budget of a server. The zero value is ready for use.
+type Memory struct{ kinds []memoryKind }
+
+type memoryKind struct {
+	alarm   alarm
+	refused [window]uint64 // Usage.Refused in the last rounds, the oldest first
+}
+
+// Observe ends a round, and returns a problem for each exhausted kind. The kinds must be in the
+// same order in every round.
+func (w *Memory) Observe(usage []Usage) (list []proto.Problem) {
+	if w.kinds == nil {
+		w.kinds = make([]memoryKind, len(usage))
+	}
+	for i, u := range usage {
+		k := &w.kinds[i]
+		// With little memory in use, requests only wait for the share of their own connection.
+		short := u.Refused > k.refused[window-1] || u.Waiting > 0 && u.Held >= u.Limit/2
+		recent := u.Refused - k.refused[0]
+		copy(k.refused[:], k.refused[1:])
+		k.refused[window-1] = u.Refused
+		if k.alarm.note(short) {
+			list = append(list, problem.MemoryExhausted.New(u.Kind, fmt.Sprintf(
+				"%d of %d MiB in use, %d requests waiting, %.1f refused per second", u.Held>>20, u.Limit>>20, u.Waiting, float64(recent)/window)))
+		}
+	}
+	return list
+}
