@@ -107,6 +107,7 @@ type Node struct {
 	Bytes     int64   `json:"bytes"`
 	Traffic   Traffic `json:"traffic"`
 	Latency   Latency `json:"latency"`
+	Queue     Queue   `json:"queue"`
 	Disks     []Disk  `json:"disks"`
 	// Met is false when the present leader has never heard of the node: then it has been silent for
 	// longer than SilentMS.
@@ -138,6 +139,7 @@ type Table struct {
 	Bytes      int64             `json:"bytes"` // of the primaries
 	Traffic    Traffic           `json:"traffic"`
 	Latency    Latency           `json:"latency"`
+	Queue      Queue             `json:"queue"`
 	Envs       map[string]string `json:"envs"`
 	Created    int64             `json:"created"`
 	Dropped    int64             `json:"dropped"` // seconds, as the others; 0 unless it is
@@ -172,6 +174,8 @@ type Partitions struct {
 	Partitions []Partition `json:"list"`
 	// Duplications are the copies of the table in other clusters.
 	Duplications []Duplication `json:"duplications"`
+	// Queues are those of the table by node.
+	Queues []TableQueue `json:"queues"`
 }
 
 // Duplication hands the writes of a table on to another cluster.
@@ -205,6 +209,8 @@ type Partition struct {
 type NodeReplicas struct {
 	Node     Node      `json:"node"`
 	Replicas []Replica `json:"list"`
+	// Queues are those of the node by table.
+	Queues []TableQueue `json:"queues"`
 }
 
 // Replica is one on a node.

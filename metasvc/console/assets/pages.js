@@ -12,6 +12,7 @@ import { hunt, huntBox } from "./hunt.js";
 import { metas } from "./metas.js";
 import { shortName, shortText } from "./names.js";
 import { faults, networkFault, problemList } from "./problems.js";
+import { overload, queueColumns, queueList } from "./queues.js";
 import { defaultMode, records, recordsLink } from "./records.js";
 import { redis } from "./redis.js";
 import { reach } from "./session.js";
@@ -51,6 +52,7 @@ function nodeState(o, n) {
   const fault = networkFault(o, n.address);
   if (fault) return tag("ill", fault);
   if (!n.connected) return tag("ill", "not connected");
+  if (overload(o, n.address)) return tag("ill", "overloaded");
   return tag("good", states.NS_ALIVE);
 }
 
@@ -190,6 +192,7 @@ export const pages = {
           { name: "Table", named: true, value: (t) => t.name, cell: (t) => link("table", t.name) },
           { name: "Health", value: (t) => (t.health.dead ?? 0) * 1e6 + t.partitions - (t.health.healthy ?? 0), cell: tableHealth },
           { name: "Partitions", num: true, value: (t) => t.partitions, cell: (t) => `${t.partitions} × ${t.replicas}` },
+          ...queueColumns,
           { name: "Traffic", cell: (t) => spark(s.history.get("t" + t.name)) },
           ...trafficColumns,
         ], live, { keyOf: (t) => t.id, again, none: s.filter ? "No table matches." : "There are no tables. Create one in the shell: create NAME." }),
@@ -214,6 +217,7 @@ export const pages = {
         filterBox(s, again, "partitions"),
         table("partitions", "partitions of " + t.name, partitionColumns(s.page.list), list, { keyOf: (p) => p.index, again, none: "No partition matches." }),
         unmeasured(list),
+        queueList(s.page.queues, "node", again),
         duplicationsOfTable(s.page.duplications ?? [], again),
         hot(s.page.list.flatMap((p) => p.hot), again),
       ];
@@ -235,6 +239,7 @@ export const pages = {
           !sameVersion && { name: "Version", named: true, value: (n) => n.version, cell: (n) => n.version || "–" },
           { name: "Primaries", num: true, value: (n) => n.primaries },
           { name: "Replicas", num: true, value: (n) => n.replicas, cell: (n) => [n.replicas, n.learning ? ` +${n.learning}` : "", n.failed ? el("span.t-bad", null, ` ${n.failed} failed`) : ""] },
+          ...queueColumns,
           ...trafficColumns,
           { name: "Disks", value: (n) => Math.min(1, ...n.disks.map((d) => d.available_mb / Math.max(1, d.capacity_mb))), cell: (n) => n.disks.map((d) => diskBar(d)) },
         ], nodes, { keyOf: (n) => n.address, again, none: s.filter ? "No node matches." : "No node has registered. Replica servers register when they start: check metas in their configuration." }),
@@ -253,6 +258,7 @@ export const pages = {
         el("p", null, `${plural(n.primaries, "primary", "primaries")}, ${plural(n.replicas - n.primaries, "secondary", "secondaries")}, ${plural(n.shards, "shard")}. `,
           el("a", { href: `${site(n.address)}/metrics` }, "metrics"), " · ", el("a", { href: `${site(n.address)}/slow` }, "slow requests"), el("span.quiet", null, ` · id ${n.id}`)),
         nodeActs(s, n),
+        queueList(s.page.queues, "table", again),
         el("h2", null, "Disks"),
         table("disks", "disks of " + n.address, diskColumns, n.disks, { keyOf: (d) => d.tag, again, none: n.alive ? "The node has not reported its disks yet." : "Disks of a dead node are unknown." }),
         el("h2", null, "Replicas"), filterBox(s, again, "replicas"),

@@ -40,6 +40,9 @@ const (
 	rude = `<b>bold</b><img src=x onerror="window.hurt=1"> "quoted" & 'so' שלום עולם ` + "\u202ereversed"
 )
 
+// flooded is the queue of the first table on the first node.
+var flooded = console.Queue{Delay: 3_200_000, Queued: 58, Shed: 1200, BusyPercent: 197}
+
 func newFake(t *testing.T, z size) *fake {
 	f := &fake{tables: map[string]console.Partitions{}}
 	f.Server = httptest.NewServer(http.HandlerFunc(f.serve))
@@ -95,6 +98,9 @@ func newFake(t *testing.T, z size) *fake {
 			p.Partitions = append(p.Partitions, row)
 			replicas += 3
 		}
+		if i == 0 {
+			p.Table.Queue, p.Queues = flooded, []console.TableQueue{{Table: p.Table.Name, Node: host(0), Queue: flooded}}
+		}
 		o.Tables = append(o.Tables, p.Table)
 		f.tables[p.Table.Name] = p
 	}
@@ -118,7 +124,7 @@ func newFake(t *testing.T, z size) *fake {
 		}
 		o.Nodes = append(o.Nodes, n)
 	}
-	o.Nodes[0].Zone = rude
+	o.Nodes[0].Zone, o.Nodes[0].Queue = rude, flooded
 	o.Hot = append(o.Hot, console.Hot{Table: o.Tables[0].Name, GPID: "1.0", Node: host(0), HashKey: rude, PerSec: 4321, Percent: 44})
 	o.Jobs = append(o.Jobs, proto.Job{ID: 7, Kind: "drain", Node: host(1), Status: "failed", Unit: "replicas", Reason: rude, Started: now.Unix(), Ended: now.Unix()})
 	f.backups = console.Backups{Backups: []console.Backup{{ID: now.UnixMilli(), Status: "failed", Tables: []string{o.Tables[0].Name}, Provider: "s3", Reason: rude}}, Policies: []console.BackupPolicy{
@@ -205,7 +211,7 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	case "/api/v1/node":
 		for _, n := range f.over.Nodes {
 			if n.Address == r.URL.Query().Get("address") {
-				say(console.NodeReplicas{Node: n, Replicas: f.replicasOf(n.Address)})
+				say(console.NodeReplicas{Node: n, Replicas: f.replicasOf(n.Address), Queues: f.queuesOf(n.Address)})
 				return
 			}
 		}
@@ -213,6 +219,17 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	default:
 		http.NotFound(w, r)
 	}
+}
+
+func (f *fake) queuesOf(address string) (list []console.TableQueue) {
+	for _, t := range f.tables {
+		for _, q := range t.Queues {
+			if q.Node == address {
+				list = append(list, q)
+			}
+		}
+	}
+	return list
 }
 
 func (f *fake) replicasOf(address string) (list []console.Replica) {

@@ -95,3 +95,20 @@ func TestNetworkFaultsMarkTheirNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuesAreShownByTableAndNode(t *testing.T) {
+	f := newFake(t, size{nodes: 3, tables: 2, partitions: 4, host: "127.0.0.%d", table: "t%d"})
+	node := f.over.Nodes[0].Address
+	f.over.Problems = []proto.Problem{{Name: "overloaded", Severity: proto.SeverityWarning, Server: node, Table: "t1"}}
+	p := open(t, desktop, f.URL+"/console/")
+	p.text("live, from")
+	for _, c := range []struct{ page, row, column, want string }{
+		{"tables", "t1", "Queue delay", "3.2 s"}, {"tables", "t1", "Shed/s", "1200"}, {"tables", "t2", "Shed/s", "0"},
+		{"nodes", node, "Queue delay", "3.2 s"}, {"nodes", node, "State", "overloaded"},
+		{"table/t1", node, "Queued", "58"}, {"node/" + node, "t1", "Time used", "197 %"},
+	} {
+		p.goTo(c.page)
+		p.wait(fmt.Sprint(c), fmt.Sprintf("[...document.querySelectorAll('td[data-name=%q]')].some((td) => td.parentNode.innerText.startsWith(%q) && td.innerText === %q)",
+			c.column, c.row, c.want))
+	}
+}

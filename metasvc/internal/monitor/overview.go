@@ -48,7 +48,9 @@ func (w *Watcher) Look(by *server.Survey) (v *console.Overview, ok bool) {
 	if h := w.Assessor.recent(); h != nil {
 		v.Problems = append(v.Problems, h.Problems...)
 	}
+	queues := map[int32]console.Queue{}
 	if !by.Nodes(func(n *inspect.NodeLook) {
+		w.addQueues(queues, n.ID)
 		v.Nodes = append(v.Nodes, w.node(n))
 		w.eachLoad(n.ID, func(l *proto.ReplicaLoad) { v.Hot = append(v.Hot, w.hotOf(n.ID, l)...) })
 	}) {
@@ -62,6 +64,7 @@ func (w *Watcher) Look(by *server.Survey) (v *console.Overview, ok bool) {
 	return v, by.Tables(inspect.PartitionIterator{}, func(a *state.App, from, to int) bool {
 		if from == 0 {
 			v.Tables, all = append(v.Tables, w.table(a)), Mean{}
+			v.Tables[len(v.Tables)-1].Queue = queues[a.Info.AppID]
 		}
 		w.addPartitions(&v.Tables[len(v.Tables)-1], &all, a, from, to, func(i int32, h inspect.Health) {
 			if len(v.Concerns) >= concernsShown {
@@ -195,6 +198,9 @@ func (w *Watcher) node(n *inspect.NodeLook) console.Node {
 		}
 	}
 	out.Latency = m.Latency()
+	for i := range s.Queues {
+		out.Queue = out.Queue.Plus(queueOf(&s.Queues[i]))
+	}
 	return out
 }
 
@@ -273,6 +279,10 @@ func (w *Watcher) Partitions(by *server.Survey, name string) (p *console.Partiti
 		if a := w.s.Core.State().AppByName(name); a != nil {
 			id = a.Info.AppID
 			p = &console.Partitions{Table: w.table(a), Partitions: make([]console.Partition, 0, len(a.Partitions))}
+			p.Queues = w.queuesOfTable(&p.Table)
+			for _, q := range p.Queues {
+				p.Table.Queue = p.Table.Queue.Plus(q.Queue)
+			}
 		}
 	}) || p == nil {
 		return nil, !by.Over
@@ -332,7 +342,7 @@ func (w *Watcher) Replicas(by *server.Survey, address string) (n *console.NodeRe
 func (w *Watcher) nodeReplicas(l *inspect.NodeLook) *console.NodeReplicas {
 	st, loads := w.s.Core.State(), map[proto.GPID]*proto.ReplicaLoad{}
 	w.eachLoad(l.ID, func(r *proto.ReplicaLoad) { loads[r.GPID] = r })
-	n := &console.NodeReplicas{Node: w.node(l), Replicas: []console.Replica{}}
+	n := &console.NodeReplicas{Node: w.node(l), Replicas: []console.Replica{}, Queues: w.queuesOf(l.ID)}
 	for _, r := range w.s.Core.Inspect().LookAtReplicas(l.ID) {
 		row := console.Replica{
 			GPID: r.GPID.String(), Role: roleOf(st.Partition(r.GPID), l.ID, r.Role), Ballot: int64(r.Ballot), Disk: r.DiskTag,

@@ -23,7 +23,7 @@ type Watcher struct {
 	alive     map[proto.NodeID]bool
 	probation map[proto.NodeID]bool
 	lives     int64                                    // core.Core.Lives at the last look at them
-	status    map[proto.NodeID]*proto.NodeStatusReport // newest of each connected node, for its disks and problems
+	status    map[proto.NodeID]*proto.NodeStatusReport // newest of each connected node, for its disks, problems and queues
 	Cache     answerCache
 	logged    int64 // Seq of the newest note that is in this server's log, or was not its to log
 
@@ -213,7 +213,7 @@ func (w *Watcher) lookAtGroup(metas []string) {
 // StatusReported takes what a node says of its disks and loads.
 func (w *Watcher) StatusReported(link uint64, m *proto.NodeStatusReport) {
 	if id, ok := w.s.Core.NodeOn(link); ok && id == m.Node {
-		w.status[id] = &proto.NodeStatusReport{Disks: m.Disks, Problems: m.Problems} // the core keeps the rest
+		w.status[id] = &proto.NodeStatusReport{Disks: m.Disks, Problems: m.Problems, Queues: m.Queues} // the core keeps the rest
 	}
 }
 

@@ -54,6 +54,7 @@ type column struct {
 	metrics []string
 	rate    bool
 	scale   float64 // 0 means 1
+	per     string  // a counter by whose rate the rate is divided, which gives a mean
 }
 
 func rateOf(name string, metrics ...string) column {
@@ -87,6 +88,9 @@ func metricsOf(columns []column) (names []string, rates bool) {
 			if !slices.Contains(names, m) {
 				names = append(names, m)
 			}
+		}
+		if k.per != "" {
+			names = append(names, k.per)
 		}
 		rates = rates || k.rate
 	}
@@ -206,6 +210,9 @@ func (s sums) figure(key string, k column, seconds float64) any {
 	}
 	if !found {
 		return nil
+	}
+	if count, ok := s[key][k.per]; ok {
+		value *= seconds / max(count[1]-count[0], 1)
 	}
 	if k.scale != 0 {
 		value *= k.scale

@@ -13,6 +13,14 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 )
 
+func TestMeanIsTheRatioOfTwoCounters(t *testing.T) {
+	s := sums{"busy": {"us": {1000, 9000}, "waits": {10, 14}}, "idle": {"us": {1000, 1000}, "waits": {10, 10}}}
+	mean := column{metrics: []string{"us"}, rate: true, per: "waits", scale: 1e-3}
+	if busy, idle := s.figure("busy", mean, 2), s.figure("idle", mean, 2); busy != 2.0 || idle != 0.0 {
+		t.Errorf("busy %v, idle %v", busy, idle)
+	}
+}
+
 // Rates are the difference of two readings, by the servers' own clock.
 func TestRates(t *testing.T) {
 	reading := 0

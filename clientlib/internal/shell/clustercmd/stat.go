@@ -140,11 +140,12 @@ func RunRemote(c *cli.Call, t *Targets, name string, args []string) error {
 
 // serverColumns are what server_stat shows of replica servers and of metas.
 var (
-	serverColumns = append(append([]column{}, trafficColumns...),
-		column{name: "replicas", metrics: []string{"total_replicas"}},
-		column{name: "primaries", metrics: []string{"primary_replicas"}},
-		column{name: "sessions", metrics: []string{"network_server_sessions"}},
-		column{name: "memused_res_mb", metrics: []string{"resident_mem_usage_mb"}})
+	serverColumns = slices.Concat(trafficColumns, []column{
+		{name: "replicas", metrics: []string{"total_replicas"}},
+		{name: "primaries", metrics: []string{"primary_replicas"}},
+		{name: "sessions", metrics: []string{"network_server_sessions"}},
+		{name: "memused_res_mb", metrics: []string{"resident_mem_usage_mb"}},
+	}, queueColumns)
 	metaColumns = []column{
 		{name: "alive_nodes", metrics: []string{"alive_replica_servers"}},
 		{name: "unalive_nodes", metrics: []string{"unalive_replica_servers"}},
@@ -212,6 +213,13 @@ var trafficExtra = []column{
 	rateOf("rejected", "throttling_rejected_read_requests", "throttling_rejected_write_requests"),
 }
 
+// queueColumns are measured by table and server, not by partition.
+var queueColumns = []column{
+	{name: "busy_pct", metrics: []string{"request_time_us"}, rate: true, scale: 1e-4},
+	{name: "queue_ms", metrics: []string{"queue_delay_us"}, rate: true, per: "dequeued_requests", scale: 1e-3},
+	rateOf("shed", "shed_requests"),
+}
+
 func appStatCommand(s *cli.Shell) *cobra.Command {
 	var table string
 	var only, usage bool
@@ -229,7 +237,11 @@ func appStatCommand(s *cli.Shell) *cobra.Command {
 			if only {
 				storage = nil
 			}
-			return appStat(c, table, traffic, storage, interval)
+			var queues []column
+			if table == "" && !only && !usage {
+				queues = queueColumns
+			}
+			return appStat(c, table, traffic, storage, queues, interval)
 		})
 	f := cmd.Flags()
 	f.StringVarP(&table, "app_name", "a", "", "show the partitions of this table")
@@ -249,7 +261,7 @@ func TableOf(e *Entity) (app, part string, ok bool) {
 	return app, part, app != "" && part != ""
 }
 
-func appStat(c *cli.Call, table string, traffic, storage []column, interval int64) error {
+func appStat(c *cli.Call, table string, traffic, storage, queues []column, interval int64) error {
 	var all map[string]*proto.QueryCfgResponse
 	err := c.Ask(func(ctx context.Context, a admin.Admin) (err error) {
 		if table == "" {
@@ -272,7 +284,7 @@ func appStat(c *cli.Call, table string, traffic, storage []column, interval int6
 			primary[p.PID.String()] = PrimaryOf(p)
 		}
 	}
-	names, rates := metricsOf(slices.Concat(traffic, storage))
+	names, rates := metricsOf(slices.Concat(traffic, storage, queues))
 	r, err := ReadTwice(c, cli.SortedKeys(seen), names, rates, interval)
 	if err != nil {
 		return err
@@ -290,11 +302,12 @@ func appStat(c *cli.Call, table string, traffic, storage []column, interval int6
 		}
 	}
 	requests, sizes := r.Sum(keyOf(false)), r.Sum(keyOf(true))
+	byTable := r.Sum(func(_ string, e *Entity) string { return e.Attributes["table_id"] })
 	heads := []string{"app_name", "app_id", "pcount"}
 	if table != "" {
 		heads = []string{"pidx", "primary"}
 	}
-	for _, k := range slices.Concat(traffic, storage) {
+	for _, k := range slices.Concat(traffic, storage, queues) {
 		heads = append(heads, k.name)
 	}
 	row := func(key string, first ...any) []any {
@@ -303,6 +316,9 @@ func appStat(c *cli.Call, table string, traffic, storage []column, interval int6
 		}
 		for _, k := range storage {
 			first = append(first, sizes.figure(key, k, r.seconds()))
+		}
+		for _, k := range queues {
+			first = append(first, byTable.figure(key, k, r.seconds()))
 		}
 		return first
 	}
