@@ -22,7 +22,7 @@ groups:
       - alert: PegasusProblemWarning
         expr: |
           count by (cluster, namespace, name, server, table) (
-            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated|server_on_probation|link_degraded|meta_link_broken|clock_skew|clock_jumped"}
+            pegasus_problem_start_time_seconds{severity="warning", name!~"server_dead|partition_under_replicated|server_on_probation|link_degraded|meta_link_broken|clock_skew|clock_jumped|overloaded|memory_exhausted"}
           )
         for: 5m
         labels: {severity: warning}
@@ -304,6 +304,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | humanize }} requests per second with {{ $labels.error }}"
           description: "ERR_BUSY and ERR_CAPACITY_EXCEEDED: overload. ERR_DISK_INSUFFICIENT: a full disk. ERR_LOCAL_APP_FAILURE: the store failed."
+
+      # The two rules below look back, so that an overload that comes and goes alerts too.
+      - alert: PegasusOverloaded
+        expr: count by (cluster, namespace, server, table) (last_over_time(pegasus_problem_start_time_seconds{name="overloaded"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "table {{ $labels.table }} overloads {{ $labels.server }}"
+          description: "Requests wait long or are shed. `pegasus-shell health` shows the delay and the other affected tables. Throttle or split the table, or add servers."
+
+      - alert: PegasusMemoryExhausted
+        expr: count by (cluster, namespace, server, subject) (last_over_time(pegasus_problem_start_time_seconds{name="memory_exhausted"}[2m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.server }} has no memory left for {{ $labels.subject }}"
+          description: "Requests wait or are refused. Look for clients that read slowly or send large requests, or raise limits.max_memory."
+
+      - alert: PegasusRequestsShed
+        expr: sum by (cluster, namespace, table) (rate(pegasus_table_requests_shed_total{reason=~"expired|queue_full"}[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} requests per second to {{ $labels.table }} are shed"
+          description: "They expired in a queue, or found it full. The panel Time used by table shows which table causes it."
 
       - alert: PegasusCompactionsBehind
         expr: sum by (instance, table) (pegasus_table_store_pending_compaction_bytes) > 64 * 2 ^ 30

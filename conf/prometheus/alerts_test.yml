@@ -561,3 +561,36 @@ tests:
             exp_annotations:
               summary: "n3 does not reach the meta leader"
               description: "It still serves, but gets no changes of tables or rights. Check the path between the two: firewalls and the MTU."
+
+  # An overload names its table and alerts only once. That of n2 is short, and requests of clients that have gone do not count.
+  - interval: 30s
+    input_series:
+      - series: 'pegasus_problem_start_time_seconds{name="overloaded",severity="warning",server="n1",table="noisy"}'
+        values: '1000x5 stale _ 1240x30'
+      - {series: 'pegasus_problem_start_time_seconds{name="overloaded",severity="warning",server="n2",table="noisy"}', values: '_x28 1000 1000 stale'}
+      - {series: 'pegasus_problem_start_time_seconds{name="memory_exhausted",severity="warning",server="n3",subject="replies"}', values: '1000x40'}
+      - {series: 'pegasus_table_requests_shed_total{instance="n1",table="noisy",reason="expired"}', values: '0+150x40'}
+      - {series: 'pegasus_table_requests_shed_total{instance="n1",table="quiet",reason="abandoned"}', values: '0+150x40'}
+    alert_rule_test:
+      - {eval_time: 16m, alertname: PegasusProblemWarning}
+      - eval_time: 16m
+        alertname: PegasusOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n1, table: noisy}
+            exp_annotations:
+              summary: "table noisy overloads n1"
+              description: "Requests wait long or are shed. `pegasus-shell health` shows the delay and the other affected tables. Throttle or split the table, or add servers."
+      - eval_time: 16m
+        alertname: PegasusMemoryExhausted
+        exp_alerts:
+          - exp_labels: {severity: warning, server: n3, subject: replies}
+            exp_annotations:
+              summary: "n3 has no memory left for replies"
+              description: "Requests wait or are refused. Look for clients that read slowly or send large requests, or raise limits.max_memory."
+      - eval_time: 16m
+        alertname: PegasusRequestsShed
+        exp_alerts:
+          - exp_labels: {severity: warning, table: noisy}
+            exp_annotations:
+              summary: "5 requests per second to noisy are shed"
+              description: "They expired in a queue, or found it full. The panel Time used by table shows which table causes it."
