@@ -316,6 +316,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		Replies: &sh.replies, Wall: func() int64 { return sh.loop.WallMicros() }, Lane: func(j readlane.Job) { sh.reads.Submit(j) },
 		Yield:       func(w *writepath.Writer, served bool) { sh.queues.Yield(w.Flow, w, served) },
 		MaxMutation: limits.MaxMutation, MaxQueued: limits.MaxQueuedWrites,
+		Now: sh.recent, After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Memory: limits.memory,
 	}
 	sh.applying.Clock, sh.applying.Plain = sh.clock, n.opts.Plain.Has(PlainApply)
 	sh.peers = sh.newLinks()

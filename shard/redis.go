@@ -51,7 +51,7 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	sh := r.sh
 	req := proto.Request{
 		Framing: proto.FramingTHFT0, Code: c.Code, GPID: g, Hash: c.Hash, Seq: uint64(uint32(c.Seq)),
-		TimeoutMS: int32(redisserver.RequestTimeout / time.Millisecond), Args: c.Args,
+		TimeoutMS: c.TimeoutMS(), Args: c.Args,
 	}
 	r.State.Received(&req)
 	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}

@@ -11,6 +11,9 @@ type RedisRequest struct {
 	V3 bool
 	// Waiter identifies the blocked command that this request is an attempt of; see REDIS_WAIT.
 	Waiter int64
+	// Connection identifies the client of a write among those of the sending server. When a write is
+	// shed, the client's later writes must be shed too.
+	Connection int64
 }
 
 // DecodeArgs decodes the argument of a request as views into args.
@@ -29,6 +32,8 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 			m.V3 = r.I32() != 0
 		case 5<<8 | tagI64:
 			m.Waiter = r.I64()
+		case 6<<8 | tagI64:
+			m.Connection = r.I64()
 		default:
 			r.skipTag(tag)
 		}
@@ -49,6 +54,9 @@ func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 	}
 	if m.Waiter != 0 {
 		dst = appendI64Field(dst, 5, m.Waiter)
+	}
+	if m.Connection != 0 {
+		dst = appendI64Field(dst, 6, m.Connection)
 	}
 	return endStruct(dst)
 }

@@ -324,6 +324,8 @@ func (b *blocked) attemptFailed(outcome route.Outcome, code proto.ErrCode) {
 	case step == route.Again, b.reply != nil:
 	case step == route.Doubtful:
 		b.reply = []byte(unknownOutcome)
+	case code == proto.ErrBusy:
+		b.reply = []byte(overloaded)
 	default:
 		b.reply = errorText(code)
 	}

@@ -1,14 +1,15 @@
 package redisserver
 
 import (
+	"cmp"
 	"hash/maphash"
-	"slices"
 	"strconv"
 	"time"
 
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/routes"
 )
 
@@ -32,7 +33,17 @@ type Call struct {
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
 	attempts route.Attempts
-	until    int64
+
+	flight    flight
+	began     int64         // when its current request was first attempted
+	left      time.Duration // of its time limit, when it was sent
+	attempted bool          // began is set
+	waits     bool          // listed in calls.waiting
+	number    uint64        // see outage
+	refusal   proto.ErrCode // of the latest attempt
+	reserved  int           // bytes in calls.memory
+	overdrawn bool          // the budget had no room for them
+
 	// turn converts a reply for the client; nil passes it on unchanged. If done is false, the call
 	// continues with another request.
 	turn func(c *Call, text []byte) (reply []byte, done bool)
@@ -40,9 +51,22 @@ type Call struct {
 	then func(result, failure []byte)
 }
 
+// TimeoutMS returns the timeout of the request.
+func (c *Call) TimeoutMS() int32 {
+	return int32(max(cmp.Or(c.left, RequestTimeout)/time.Millisecond, 1))
+}
+
+// partition returns the partition that the call was last routed to.
+func (c *Call) partition() partitionOf {
+	if c.part < 0 && c.seen != nil {
+		return partitionOf{c.table, c.seen.Partition(c.Hash)}
+	}
+	return partitionOf{c.table, max(c.part, 0)}
+}
+
 var keySeed = maphash.MakeSeed()
 
-// RequestTimeout is the timeout of a request, including retries.
+// RequestTimeout is the timeout of a request, including retries; see calls.deadline.
 const RequestTimeout = 5 * time.Second
 
 // calls sends the requests of a connection to the primaries, retries them in command order, and
@@ -59,10 +83,15 @@ type calls struct {
 	free []*Call
 
 	busy    [2][buckets]uint16 // reads and writes in flight, by hash key bucket
-	sent    int                // calls that were sent and not yet answered
-	waiting []*Call            // calls to retry, in order
+	waiting []*Call            // calls to retry or for which the window has no room, in order
+	paused  bool               // again will send them
 	resumed []*Call            // calls to continue
 	timed   bool               // the expiry timer is set
+
+	window   window
+	outage   outage
+	progress int64 // when a request was last executed
+	memory   membudget.Account
 }
 
 // buckets is the number of hash key buckets used to detect commands that must not overtake each
@@ -71,6 +100,10 @@ const buckets = 64
 
 // maxFreeArgs is the largest argument buffer that is reused.
 const maxFreeArgs = 16 << 10
+
+// smallArgs is the size up to which arguments are not reserved from the budget, so that ordinary
+// commands touch no memory that the loops share.
+const smallArgs = 512
 
 func (l *calls) new() *Call {
 	if l.next == len(l.list) {
@@ -106,7 +139,10 @@ func (l *calls) end(c *Call) {
 		clear(l.list[n:])
 		l.list, l.next = l.list[:n], 0
 	}
-	if len(l.free) < 64 && cap(c.Args) <= maxFreeArgs {
+	if c.reserved > 0 && !l.conn.closed {
+		l.memory.Release(c.reserved)
+	}
+	if len(l.free) < 64 && !c.waits && cap(c.Args) <= maxFreeArgs {
 		l.free = append(l.free, c)
 	}
 }
@@ -128,13 +164,38 @@ func (l *calls) start(call *Call) {
 		call.table = l.conn.db.table
 	}
 	call.layout = l.conn.db.layout
-	call.until = l.conn.host.Now() + int64(RequestTimeout)
+	now := l.conn.host.Now()
+	call.number = l.outage.number(now)
 	*l.busyWith(call)++
+	if size := len(call.Args); size > smallArgs && !l.conn.closed {
+		if call.reserved, call.overdrawn = size, !l.memory.Reserve(size); call.overdrawn {
+			l.memory.Force(size)
+		}
+	}
 	if !l.timed {
 		l.timed = true
 		l.conn.host.After(RequestTimeout, l.expire)
 	}
-	l.send(call)
+	if len(l.waiting) > 0 || !l.admits(call, now) {
+		l.wait(call)
+	} else {
+		l.send(call)
+	}
+}
+
+// admits reports whether a call may be sent now. While the server is short of memory, a connection
+// has one large call in flight.
+func (l *calls) admits(call *Call, now int64) bool {
+	oldest := now
+	if first := l.list[l.next]; first.sent {
+		oldest = first.flight.sentAt
+	}
+	f := call.describe()
+	return l.window.admits(&f, oldest, now) && (!call.overdrawn || l.window.requests == 0)
+}
+
+func (c *Call) describe() flight {
+	return flight{bytes: len(c.Args), bucket: uint8(c.Hash % buckets), write: c.write}
 }
 
 // startAlone starts a call that later commands must neither overtake nor influence.
@@ -146,6 +207,10 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
+	now := l.conn.host.Now()
+	if !call.attempted {
+		call.attempted, call.began = true, now
+	}
 	view, before := call.table.View(), call.seen
 	call.seen = view.Map
 	switch {
@@ -168,13 +233,19 @@ func (l *calls) send(call *Call) {
 		l.finish(call, errorText(proto.ErrObjectNotFound))
 		return
 	}
+	if l.outage.overdue(call) {
+		if reply := l.outage.failed[call.partition()]; reply != nil {
+			l.finish(call, reply)
+			return
+		}
+	}
 	address := view.Map.Entries[part].Primary
 	if address == "" {
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
 		return
 	}
-	call.sent = true
-	l.sent++
+	call.sent, call.left, call.flight = true, time.Duration(l.deadline(call)-now), call.describe()
+	l.window.enter(&call.flight, now)
 	l.conn.host.Send(call, proto.GPID{App: view.Map.App, Part: part}, address)
 }
 
@@ -201,11 +272,13 @@ func (l *calls) overtake(call *Call) {
 func (l *calls) returned(call *Call) {
 	if call.sent {
 		call.sent = false
-		l.sent--
+		if l.window.leave(&call.flight); len(l.waiting) > 0 {
+			l.conn.host.Soon()
+		}
 	}
 }
 
-// resume sends the calls that sendSoon has listed.
+// resume sends the calls that sendSoon has listed, and those for which the window has room again.
 func (l *calls) resume() {
 	list := l.resumed
 	l.resumed = nil
@@ -213,6 +286,9 @@ func (l *calls) resume() {
 		if !l.conn.closed && l.find(call.Seq) == call {
 			l.send(call)
 		}
+	}
+	if !l.conn.closed {
+		l.sendWaiting()
 	}
 }
 
@@ -255,7 +331,7 @@ func (l *calls) abandon(call *Call) {
 // sendNext sends the next request of a call.
 func (l *calls) sendNext(call *Call) {
 	call.followUp = true
-	call.passed, call.until = false, l.conn.host.Now()+int64(RequestTimeout)
+	call.passed, call.began = false, l.conn.host.Now()
 	l.sendSoon(call)
 }
 
@@ -272,113 +348,6 @@ func (l *calls) rehash(call *Call, hash []byte) {
 	*l.busyWith(call)++
 }
 
-// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh of
-// the routes does not wake it.
-const maxReroutePause = 100 * time.Millisecond
-
-// retryOrFail decides whether a failed call is retried.
-func (l *calls) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCode) {
-	left := time.Duration(call.until - l.conn.host.Now())
-	v := call.attempts.Judge(call.write, outcome, code, left, &l.rand)
-	if v.Suspect {
-		part := max(call.part, 0)
-		if call.part < 0 && call.seen != nil {
-			part = call.seen.Partition(call.Hash)
-		}
-		call.table.Suspect(part, call.seen)
-	}
-	if v.Step == route.Again {
-		if v.Suspect {
-			v.Pause = min(v.Pause, maxReroutePause)
-		}
-		l.later(call, v.Pause)
-		return
-	}
-	if v.Step == route.Doubtful {
-		l.giveUp(call)
-		return
-	}
-	if v.Late || code == proto.ErrOK {
-		code = proto.ErrTimeout
-	}
-	l.finish(call, errorText(code))
-}
-
-// giveUp ends a write that may have been executed.
-func (l *calls) giveUp(call *Call) {
-	l.overtake(call)
-	l.finish(call, []byte(unknownOutcome))
-}
-
-// later schedules a retry. No further commands are accepted until then, and all later calls must
-// have returned first, so that calls are sent in command order again.
-func (l *calls) later(call *Call, pause time.Duration) {
-	at := len(l.waiting)
-	for at > 0 && l.waiting[at-1].Seq-call.Seq > 0 {
-		at--
-	}
-	l.waiting = slices.Insert(l.waiting, at, call)
-	if len(l.waiting) == 1 {
-		l.conn.host.After(pause, l.again)
-	}
-}
-
-// again resends the waiting calls. A call that was overtaken by a later write to the same key
-// fails, because it would undo that write.
-func (l *calls) again() {
-	if l.conn.closed || len(l.waiting) == 0 {
-		return
-	}
-	if l.sent > 0 {
-		l.conn.host.After(againPause, l.again)
-		return
-	}
-	list := l.waiting
-	l.waiting = nil
-	for _, call := range list {
-		switch {
-		case l.find(call.Seq) != call: // it has expired
-		case call.write && call.passed:
-			l.finish(call, []byte(tryAgain))
-		default:
-			l.send(call)
-		}
-	}
-	if len(l.waiting) == 0 {
-		l.conn.unstall()
-	}
-}
-
-// againPause is how often waiting calls check whether the others have returned.
-const againPause = 4 * time.Millisecond
-
-// expire ends the calls that have timed out.
-func (l *calls) expire() {
-	l.timed = false
-	if l.conn.closed {
-		return
-	}
-	now := l.conn.host.Now()
-	var late []*Call
-	for _, call := range l.list[l.next:] {
-		if call != nil && call.until <= now {
-			late = append(late, call)
-		}
-	}
-	for _, call := range late {
-		if call.sent && call.write {
-			l.returned(call)
-			l.giveUp(call)
-		} else {
-			l.abandon(call)
-		}
-	}
-	if l.next < len(l.list) {
-		l.timed = true
-		l.conn.host.After(RequestTimeout/4, l.expire)
-	}
-}
-
 // prepare returns a call for commands of one hash key. A read goes through the write path while a
 // write to the same hash key is in flight, to keep their order.
 func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *proto.RedisRequest) *Call {
@@ -387,7 +356,7 @@ func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *p
 	call.write = write || c.calls.writing(call.Hash)
 	call.Code = proto.CodeRedisRead
 	if call.write {
-		call.Code = proto.CodeRedisWrite
+		call.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
 	call.Args = c.encode(call.Args, hash, req)
 	return call
@@ -415,6 +384,8 @@ func (c *Conn) Reply(frame []byte) {
 		c.calls.retryOrFail(call, route.Replied, code)
 		return
 	}
+	call.refusal, c.calls.progress = proto.ErrOK, c.host.Now()
+	c.calls.window.executed(&call.flight, c.calls.progress)
 	if call.then != nil {
 		c.calls.conclude(call, r.Body, nil)
 		return

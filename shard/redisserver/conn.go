@@ -107,6 +107,7 @@ type Conn struct {
 	current command
 	alone   int   // running commands that exclude all others
 	stalled bool  // the next command waits for earlier ones
+	backlog bool  // Data has left commands in the input
 	asking  int64 // since when the next command waits for routing information; 0: not waiting
 	ending  error
 	closed  bool
@@ -135,7 +136,8 @@ type Conn struct {
 // New makes a connection. id is unique among those of the server.
 func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c := &Conn{server: s, host: h, id: id, db: database{server: s}, replies: replyQueue{host: h}}
-	c.calls = calls{conn: c, rand: route.Rand(seed)}
+	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
+	c.calls.memory = s.Memory.Account(membudget.Requests)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts}, points{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions)
 	s.scripts.use(s.Memory)
@@ -150,6 +152,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 func (c *Conn) Closed() {
 	c.closed = true
 	c.points.stop()
+	c.calls.memory.Clear()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()

@@ -60,6 +60,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.host.NeedsLogin() {
 		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)
 	}
+	c.backlog = true
 	for consumed < len(in) && c.ending == nil {
 		if c.host.Full() {
 			return consumed, 0, nil
@@ -76,6 +77,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return len(in), 0, nil
 		}
 		if n == 0 {
+			c.backlog = false
 			return consumed, need, nil
 		}
 		if words := c.parser.Words; len(words) > 0 && !c.serve(words, in[consumed:consumed+n]) {
@@ -89,6 +91,8 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.ending != nil {
 		consumed = len(in)
 	}
+	c.backlog = false
+	c.calls.outage.end()
 	return consumed, 0, nil
 }
 
@@ -152,8 +156,11 @@ func (c *Conn) authorize(cmd *command) verdict {
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
 	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
-		if c.await(RequestTimeout) {
-			return postpone
+		if now := c.host.Now(); !c.calls.outage.lasts(now) {
+			if c.await(RequestTimeout) {
+				return postpone
+			}
+			c.calls.outage.begin(now)
 		}
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}

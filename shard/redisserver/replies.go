@@ -242,6 +242,9 @@ func mergeErrors(a *answer) []byte {
 			failure = p
 		}
 	}
+	if a.write && executed && string(failure) == overloaded {
+		return []byte("-ERR the command was executed for some of its keys only: the server of another key is overloaded\r\n")
+	}
 	if a.write && executed && (string(failure) == tryAgain || bytes.Equal(failure, errorText(proto.ErrTimeout))) {
 		return []byte("-ERR the command was executed for some of its keys only: the server of another key has changed meanwhile\r\n")
 	}
@@ -257,6 +260,8 @@ func errorText(code proto.ErrCode) []byte {
 		w.Error("NOPERM this user has no permissions to run the command on this table")
 	case proto.ErrUnauthenticated:
 		w.Error("NOAUTH Authentication required.")
+	case proto.ErrBusy:
+		w.Error("ERR ERR_BUSY the server is overloaded or the table is throttled")
 	case proto.ErrInvalidData:
 		w.Error("ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write")
 	case proto.ErrHandlerNotFound:

@@ -33,12 +33,13 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 	t.Parallel()
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
-	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != splitWindow {
-		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), splitWindow, err)
+	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != firstWindow {
+		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), firstWindow, err)
 	}
 	h.answer(h.sent[0], proto.ErrTimeout, nil)
-	for _, e := range h.sent[1:] {
-		h.answer(e, proto.ErrOK, valueResult([]byte(":1\r\n")))
+	for i := 1; i < len(h.sent); i++ {
+		h.answer(h.sent[i], proto.ErrOK, valueResult([]byte(":1\r\n")))
+		h.conn.Resume()
 	}
 	h.run(encode("ping"))
 	if got := string(h.out); got != unknownOutcome+"+PONG\r\n" || len(h.sent) != splitWindow {

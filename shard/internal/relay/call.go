@@ -1,6 +1,8 @@
 package relay
 
 import (
+	"time"
+
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/session"
 )
@@ -35,6 +37,15 @@ func (r *Relays) newCall(d session.Dest, req *proto.Request) *call {
 	r.free = r.free[:len(r.free)-1]
 	*c = call{Call: session.Call{Dest: d, To: req.ReplyTo()}, background: req.Code == proto.CodeRedisWait || req.Code == proto.CodeUnknown}
 	return c
+}
+
+// timeLeft returns the rest of a call's timeout, so that its server does not start it too late.
+func (r *Relays) timeLeft(c *call, timeoutMS int32) int32 {
+	if timeoutMS <= 0 || c.At == 0 {
+		return timeoutMS
+	}
+	passed := time.Duration(r.Replies.Clock() - c.At)
+	return int32(max(int64(timeoutMS)-passed.Milliseconds(), 1))
 }
 
 // answer ends a call with the reply of its server.

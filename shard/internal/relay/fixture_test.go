@@ -150,9 +150,9 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	replies := session.NewReplies(session.Config{Shards: 2, MaxOutbound: 1 << 20})
-	replies.Sessions = noSessions{}
 	f := &fixture{t: t, host: &host{now: 1}}
+	replies := session.NewReplies(session.Config{Shards: 2, MaxOutbound: 1 << 20, Clock: f.host.Now})
+	replies.Sessions = noSessions{}
 	newServer := func(id proto.NodeID, name string) *server {
 		return &server{PeerNode: proto.PeerNode{Node: id, Address: proto.NewHostPort(name, 1)}, accepts: true, answers: true}
 	}

@@ -124,7 +124,8 @@ func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
 // send writes a request to the connection, which is up.
 func (l *link) send(c *call, req *proto.Request) {
 	l.seq++
-	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, timeoutMS: req.TimeoutMS, hash: req.Hash, args: req.Args, user: userOf(c.Who)}
+	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, hash: req.Hash, args: req.Args, user: userOf(c.Who)}
+	f.timeoutMS = l.relays.timeLeft(c, req.TimeoutMS)
 	if c.target != l {
 		f.target = &c.target.detour.node
 	}
@@ -138,6 +139,9 @@ func (l *link) send(c *call, req *proto.Request) {
 		return
 	}
 	l.calls[l.seq] = c
+	if req.Code == proto.CodeRedisRead || req.Code == proto.CodeRedisWrite {
+		c.until += int64(pipelineGrace)
+	}
 	if c.target != l {
 		c.via, l.used = l, c.began
 	}

@@ -35,9 +35,12 @@ const (
 	rejectInterval = 10 * time.Second
 	// maxReplyWait is the longest wait for a reply, and the default if the client sends no timeout.
 	maxReplyWait = 30 * time.Second
-	idle         = time.Minute // after which a connection is closed
-	successorTTL = 10 * time.Minute
-	maxWaiting   = 10000 // pending requests per server; further ones are rejected
+	// pipelineGrace is the further wait for the reply to a Redis command. Its time limit starts again
+	// whenever another command of its connection is executed.
+	pipelineGrace = 5 * time.Second
+	idle          = time.Minute // after which a connection is closed
+	successorTTL  = 10 * time.Minute
+	maxWaiting    = 10000 // pending requests per server; further ones are rejected
 )
 
 // Config holds the parts of a shard that relays use.

@@ -25,6 +25,7 @@ func ReadFailure(err error) proto.ErrCode {
 
 // Evaluate evaluates queued writes in order until one of them needs a record that is not in memory.
 func (w *Writer) Evaluate() {
+	w.shedExpired()
 	if w.Queue.Reading || w.Queue.Len() == 0 || w.Queue.Calm && !w.Empty() {
 		return
 	}

@@ -3,6 +3,8 @@ package writepath
 import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/session"
 )
 
@@ -14,6 +16,14 @@ type Queue struct {
 
 	list []Queued
 	args []byte // copies of the arguments of all writes
+
+	memory   membudget.Account // has the size of args
+	account  *fairshare.Account
+	clock    func() int64
+	earliest int64  // no write has an earlier deadline; 0: none has any
+	shed     int    // writes that are marked as shed
+	review   func() // Writer.review, which would be allocated for each timer
+	watched  bool   // its timer is set
 }
 
 // Queued is a write that waits.
@@ -31,6 +41,9 @@ type Queued struct {
 
 	command *commandJob // of a write that needs Redis keys and cannot be evaluated on the loop
 
+	waits bool // it is counted as waiting in the table's account
+	shed  bool // it has been refused, but stays listed while a lane refers to the list
+
 	off, end int // of its arguments
 	until    int // end of its range of prefetched records; see prefetchCommand
 }
@@ -38,15 +51,37 @@ type Queued struct {
 // maxQueueBytes bounds the arguments of a queue.
 const maxQueueBytes = 64 << 20
 
-// Add queues a write. It returns false if the queue already has most writes or too many bytes.
+// maxKeptBytes is the largest buffer that an empty queue keeps.
+const maxKeptBytes = 256 << 10
+
+// full reports whether the queue already has most writes, or no room for so many bytes.
+func (q *Queue) full(bytes, most int) bool {
+	return len(q.list) >= most || len(q.args)+bytes > maxQueueBytes
+}
+
+// Add queues a write. It returns false if the queue is full or the server is short of memory.
 func (q *Queue) Add(c *session.Call, code proto.Code, args []byte, most int) bool {
-	if len(q.list) >= most || len(q.args)+len(args) > maxQueueBytes {
+	if q.full(len(args), most) || !q.reserve(len(q.args)+len(args)) {
 		return false
 	}
+	q.expireBy(c.Until)
 	off := len(q.args)
 	q.args = append(q.args, args...)
 	q.list = append(q.list, Queued{Call: *c, Code: code, off: off, end: len(q.args)})
 	return true
+}
+
+// reservedStep is the unit of reservations, so that few writes touch the counters of the server.
+const reservedStep = 16 << 10
+
+func (q *Queue) reserve(bytes int) bool {
+	return q.memory.Resize((bytes + reservedStep - 1) / reservedStep * reservedStep)
+}
+
+func (q *Queue) expireBy(until int64) {
+	if until != 0 && (q.earliest == 0 || until < q.earliest) {
+		q.earliest = until
+	}
 }
 
 // Len is the number of writes that wait.
@@ -64,11 +99,17 @@ func (q *Queue) Args(w *Queued) []byte { return q.args[w.off:w.end] }
 // Drop removes the first n writes. It compacts the arguments once most of them are unused, so that
 // a queue that never empties does not grow without bound.
 func (q *Queue) Drop(n int) {
+	for i := range q.list[:n] {
+		q.endWait(&q.list[i])
+	}
 	rest := copy(q.list, q.list[n:])
 	clear(q.list[rest:])
 	q.list = q.list[:rest]
 	if rest == 0 {
-		q.args = q.args[:0]
+		if q.args, q.earliest, q.shed = q.args[:0], 0, 0; cap(q.args) > maxKeptBytes {
+			q.args = nil
+		}
+		q.memory.Clear()
 		return
 	}
 	cut := q.list[0].off
@@ -76,9 +117,18 @@ func (q *Queue) Drop(n int) {
 		return
 	}
 	q.args = q.args[:copy(q.args, q.args[cut:])]
+	q.reserve(len(q.args))
 	for i := range q.list {
 		q.list[i].off -= cut
 		q.list[i].end -= cut
+	}
+}
+
+// endWait counts the delay of a write that leaves the queue.
+func (q *Queue) endWait(w *Queued) {
+	if w.waits {
+		w.waits = false
+		q.account.Dequeued(w.Call.At, q.clock())
 	}
 }
 

@@ -1,12 +1,15 @@
 package writepath
 
 import (
+	"time"
+
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/session"
 )
@@ -49,7 +52,10 @@ type Shard struct {
 	Wall    func() int64 // microseconds
 	Lane    func(readlane.Job)
 	// Yield has Writer.Resume called in a later turn. served says that writes were evaluated.
-	Yield func(w *Writer, served bool)
+	Yield  func(w *Writer, served bool)
+	Now    func() int64 // the clock of session.Dest
+	After  func(time.Duration, func())
+	Memory *membudget.Budget
 
 	MaxMutation int // bytes per mutation; a larger turn makes several
 	MaxQueued   int // waiting writes per partition
@@ -145,22 +151,6 @@ func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
 		return
 	}
 	w.encode(c, code, args)
-}
-
-func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
-	if !w.Queue.Add(c, code, args, w.Shard.MaxQueued) {
-		w.Shard.Replies.Fail(c, proto.ErrBusy)
-		return
-	}
-	w.Replica.Pending()
-}
-
-// FailQueue rejects all waiting writes.
-func (w *Writer) FailQueue(code proto.ErrCode) {
-	for i := range w.Queue.Len() {
-		w.Shard.Replies.Fail(&w.Queue.At(i).Call, code)
-	}
-	w.Queue.Drop(w.Queue.Len())
 }
 
 // mutation returns the mutation that this turn builds, a new one when there is none or when it has

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/mem"
@@ -28,6 +29,8 @@ type replica struct {
 	refs     int
 	lane     []readlane.Job
 	proposed []*Mutation
+	now      int64
+	timer    func()
 }
 
 // coldStore has some of its records on storage.
@@ -70,6 +73,7 @@ func newReplica(t *testing.T, rng *rand.Rand) *replica {
 	r.w = Writer{Replica: r, Flow: &fairshare.NewLedger(new(fairshare.Activity)).Account(1).Writes, Shard: &Shard{
 		Yield: func(w *Writer, _ bool) { w.Resume() },
 		Wall:  func() int64 { now++; return now }, Lane: func(j readlane.Job) { r.lane = append(r.lane, j) }, MaxMutation: 200, MaxQueued: 1000,
+		Now: func() int64 { return r.now }, After: func(_ time.Duration, fn func()) { r.timer = fn },
 	}}
 	return r
 }
