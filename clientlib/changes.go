@@ -41,10 +41,11 @@ type Changes struct {
 	counts  []int32 // per partition, the table's partition count at that decree
 	answers chan changesAnswer
 	asked   []bool
-	atEnd   []bool   // by partition: its latest reply reported the end of its log
-	ready   []Change // fetched changes of one partition
-	from    int      // partition of ready
-	then    int64    // the decree that follows ready
+	atEnd   []bool // by partition: its latest reply reported the end of its log
+	partial partialMutations
+	ready   []rankedChange // fetched changes of one partition
+	from    int            // partition of ready
+	then    int64          // the decree that follows ready
 	end     context.CancelFunc
 	ctx     context.Context
 }
@@ -84,7 +85,7 @@ func (t *Table) Changes(ctx context.Context, token []byte) (*Changes, error) {
 // ChangesOpt is Changes for a part of the feed. The token is that of a whole feed, or of one with
 // the same HashKey, Consumer and Consumers.
 func (t *Table) ChangesOpt(ctx context.Context, token []byte, o *ChangesOptions) (*Changes, error) {
-	c := &Changes{t: t, app: t.ID()}
+	c := &Changes{t: t, app: t.ID(), partial: partialMutations{}}
 	if token == nil {
 		c.reader = newReader(c.app)
 		c.grow(t.Partitions())
@@ -185,16 +186,19 @@ func (c *Changes) grow(count int) {
 
 // Token versions. Version 2 is for a feed that is passing a split, and stores a partition count per
 // partition. Version 3 holds the cluster and table UUIDs, followed by a token of version 1 or 2.
-// Version 4 holds a feedShare, followed by a token of an earlier version.
+// Version 4 holds a feedShare, followed by a token of an earlier version. Version 5 holds a
+// partition's mutationPlace, followed by a token of any version.
 const (
-	changesToken      = 1
-	changesSplitToken = 2
-	changesUUIDToken  = 3
-	changesShareToken = 4
+	changesToken        = 1
+	changesSplitToken   = 2
+	changesUUIDToken    = 3
+	changesShareToken   = 4
+	changesPartialToken = 5
 )
 
 // parseToken restores the feed's position from a token.
 func (c *Changes) parseToken(token []byte) error {
+	c.partial, token = cutPartial(token)
 	c.share, token = cutShare(token)
 	if len(token) > 1+len(c.source.cluster)+len(c.source.table) && token[0] == changesUUIDToken {
 		token = token[1:]
@@ -219,11 +223,16 @@ func (c *Changes) parseToken(token []byte) error {
 			return errFeedToken{}
 		}
 	}
+	for part := range c.partial {
+		if part < 0 || part >= count {
+			return errFeedToken{}
+		}
+	}
 	return nil
 }
 
-// Token returns the position after the last change that was returned. Another process may resume
-// from it.
+// Token returns the position after the last write whose changes have all been returned. Another
+// process may resume from it.
 func (c *Changes) Token() []byte {
 	version := byte(changesToken)
 	if slices.Contains(c.next, notYet) || slices.Min(c.counts) != int32(len(c.next)) {
@@ -286,8 +295,10 @@ func (c *Changes) Next(ctx context.Context) (*Change, error) {
 		c.next[c.from] = c.then
 	case c.ready[0].Decree != change.Decree:
 		c.next[c.from] = c.ready[0].Decree
+	default:
+		c.partial[c.from] = mutationPlace{change.Decree, change.rank}
 	}
-	return &change, nil
+	return &change.Change, nil
 }
 
 // AtEnd reports whether the latest reply of every partition reported the end of its log. The feed
@@ -346,13 +357,17 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 	// An empty reply that moves the position is not the end: it has skipped log entries without
 	// records, such as the mark of a split, or comes from a new primary that is still behind.
 	c.atEnd[a.part] = len(a.resp.Changes) == 0 && c.then == c.next[a.part]
+	rank := int32(0)
 	for i := range a.resp.Changes {
 		r := &a.resp.Changes[i]
+		if rank++; i > 0 && r.Decree != a.resp.Changes[i-1].Decree {
+			rank = 1
+		}
 		hash, sort, err := SplitKey(r.Key)
 		if err != nil {
 			continue // no client wrote it
 		}
-		if !c.filter.selects(hash) {
+		if !c.filter.selects(hash) || c.partial.returned(a.part, int64(r.Decree), rank) {
 			continue
 		}
 		change := Change{
@@ -364,7 +379,7 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 			var err error
 			if change.Value, err = original(c.t.client.opt.Compressor, r.Value); err != nil {
 				// The feed stops before this mutation, and fails when it is the next one.
-				c.ready = slices.DeleteFunc(c.ready, func(r Change) bool { return r.Decree == change.Decree })
+				c.ready = slices.DeleteFunc(c.ready, func(r rankedChange) bool { return r.Decree == change.Decree })
 				if c.then = change.Decree; len(c.ready) > 0 {
 					return nil
 				}
@@ -374,7 +389,7 @@ func (c *Changes) handleReply(ctx context.Context, a *changesAnswer) error {
 		if r.Expire != 0 {
 			change.Expires = time.Unix(int64(uint32(r.Expire))+expireEpoch, 0)
 		}
-		c.ready = append(c.ready, change)
+		c.ready = append(c.ready, rankedChange{change, rank})
 	}
 	if len(c.ready) == 0 {
 		c.next[a.part] = c.then

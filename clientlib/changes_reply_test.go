@@ -2,6 +2,8 @@ package clientlib
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
 
 	"pegasus/netcore/proto"
@@ -9,7 +11,7 @@ import (
 
 // feedAt returns a feed without a cluster whose partitions are all at one decree.
 func feedAt(partitions int, decree int64, o Options) *Changes {
-	c := &Changes{t: &Table{client: &Client{opt: o}}}
+	c := &Changes{partial: partialMutations{}, t: &Table{client: &Client{opt: o}}}
 	c.grow(partitions)
 	for part := range c.next {
 		c.next[part] = decree
@@ -76,5 +78,41 @@ func TestFeedDoesNotPassAValueThatItCannotDecompress(t *testing.T) {
 	err := feed.handleReply(t.Context(), &changesAnswer{resp: proto.ChangesResponse{Next: 13, Changes: changes[1:]}})
 	if !errors.Is(err, ErrReply) || len(feed.ready) != 0 || feed.next[0] != 11 {
 		t.Errorf("the feed is at decree %d with %d changes queued, want 11 and none: %v", feed.next[0], len(feed.ready), err)
+	}
+}
+
+func TestExactTokenResumesWithinAMutation(t *testing.T) {
+	t.Parallel()
+	var logs [2][]proto.RecordChange
+	var want []string
+	for part := range logs {
+		for i, decree := range []proto.Decree{10, 10, 10, 11, 12, 12} {
+			want = append(want, fmt.Sprint(part, i))
+			logs[part] = append(logs[part], proto.RecordChange{Decree: decree, Key: []byte("\x00\x01k"), Value: fmt.Append(nil, part, i)})
+		}
+	}
+	token := feedAt(len(logs), 10, Options{}).Token()
+	var got []string
+	for run := range want { // each run reads one change, from the partitions in turn
+		feed, part := feedAt(len(logs), 0, Options{}), run%len(logs)
+		if err := feed.parseToken(token); err != nil {
+			t.Fatal(err)
+		}
+		rest := slices.DeleteFunc(slices.Clone(logs[part]), func(c proto.RecordChange) bool { return int64(c.Decree) < feed.next[part] })
+		err := feed.handleReply(t.Context(), &changesAnswer{part: part, resp: proto.ChangesResponse{Next: 13, Changes: rest}})
+		if err != nil || len(feed.ready) == 0 {
+			t.Fatalf("no change follows %q: %v", got, err)
+		}
+		change, err := feed.Next(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, token = append(got, string(change.Value)), feed.ExactToken()
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("the runs have returned %q, want %q", got, want)
+	}
+	if token[0] != changesToken {
+		t.Errorf("a token between mutations has version %d", token[0])
 	}
 }

@@ -31,6 +31,12 @@ func TestChangesOfAnotherTable(t *testing.T) {
 	if out, err := w.Try(t, "cd $DIR; echo rubbish > bad; pegasus-shell -t temp changes --token_file bad"); err == nil || !strings.Contains(out, "bad token") {
 		t.Errorf("%v:\n%s", err, out)
 	}
+	if out := w.script(t, "one record of a write in each run", `
+		cd $DIR
+		pegasus-shell -t temp multi_set user1 a first b second
+		for run in 1 2; do pegasus-shell -t temp changes --token_file token --count 1; done`); strings.Count(out, "first") != 1 || strings.Count(out, "second") != 1 {
+		t.Errorf("want each record once:\n%s", out)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
 	table := openTemp(t, w, testcluster.Timeout)

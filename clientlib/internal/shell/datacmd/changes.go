@@ -64,6 +64,10 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			return explainLostToken(err, tokenFile)
 		}
 		defer feed.Close()
+		position := feed.Token // which earlier releases can read
+		if count > 0 {
+			position = feed.ExactToken
+		}
 		save := func() error {
 			if tokenFile == "" {
 				return nil
@@ -71,7 +75,7 @@ func ChangesCommand(s *cli.Shell) *cobra.Command {
 			if err := syncOutput(c.Opt.Out); err != nil {
 				return err
 			}
-			return atomicfile.WriteFile(tokenFile, feed.Token(), 0o600)
+			return atomicfile.WriteFile(tokenFile, position(), 0o600)
 		}
 		if err := save(); err != nil {
 			return err
