@@ -82,6 +82,21 @@ func (w *world) outage() (all []string) {
 	return all
 }
 
+// longGrace keeps a server in its groups while it is paused for a snapshot, or stalls on a busy
+// machine.
+const longGrace = "[replication]\ngrace = \"1m\""
+
+// shortenGrace gives the replica servers the default grace from their next start on.
+func (w *world) shortenGrace() {
+	w.t.Helper()
+	for _, name := range w.Names(onebox.Replica) {
+		file := w.Named(name).Config()
+		text, err := os.ReadFile(file)
+		w.Must(err)
+		w.Must(os.WriteFile(file, []byte(strings.Replace(string(text), longGrace, "", 1)), 0o644))
+	}
+}
+
 func (w *world) quarantined(name string) []string {
 	w.t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(w.dataOf(name), "*", "*.quarantined"))
@@ -95,7 +110,7 @@ func TestRolledBackServerLosesNothing(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	// The long grace lets all servers start before any gives another up, also on a busy machine.
-	w := open(t, onebox.Options{Metas: 1, ReplicaExtra: "[replication]\ngrace = \"1m\""})
+	w := open(t, onebox.Options{Metas: 1, ReplicaExtra: longGrace})
 	w.fill("a")
 	for _, loss := range []string{"snapshot", "log files"} {
 		victim := w.busiest()
@@ -138,7 +153,7 @@ func resumeAlone(t *testing.T, lose func(*world)) (w *world, intact []string) {
 	w = start(t, onebox.Options{
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: replicas}},
 		// By default the metas change no group while most servers are down.
-		MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1",
+		MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1", ReplicaExtra: longGrace,
 	})
 	w.Settle()
 	w.fill("a")
@@ -147,6 +162,7 @@ func resumeAlone(t *testing.T, lose func(*world)) (w *world, intact []string) {
 	lose(w)
 	intact = slices.DeleteFunc(w.outage(), func(name string) bool { return name == restored })
 	restore()
+	w.shortenGrace()
 	w.Must(w.Start(restored))
 	w.has("a")
 	return w, intact
@@ -178,7 +194,7 @@ func replaceIntact(t *testing.T, lose func(*world)) (w *world, intact string) {
 	t.Helper()
 	w = start(t, onebox.Options{
 		Metas: 1, Tables: []onebox.Table{{Name: table, Partitions: 1, Replicas: 2}},
-		MetaExtra: "[cluster]\nreplica_assign_delay = \"0s\"\nstale_replica_delay = \"0s\"",
+		MetaExtra: "[cluster]\nreplica_assign_delay = \"0s\"\nstale_replica_delay = \"0s\"", ReplicaExtra: longGrace,
 	})
 	w.Must(w.client.WaitHealthy(testcluster.Context(t), table, 2))
 	w.fill("a")
@@ -199,6 +215,7 @@ func replaceIntact(t *testing.T, lose func(*world)) (w *world, intact string) {
 	})].Name
 	others := slices.DeleteFunc(w.outage(), func(name string) bool { return name == intact })
 	restore()
+	w.shortenGrace()
 	w.Must(w.Start(others...))
 	w.fill("b")
 	w.Must(w.client.WaitHealthy(testcluster.Context(t), table, 2))
