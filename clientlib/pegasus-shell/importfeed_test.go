@@ -143,15 +143,45 @@ func (f *keyFiles) follow() {
 
 		// A key that was written in pieces has other records than its source.
 		f.shell(layout, "import @unmarked.csv", "", 0)
-		only := func(key string) string {
-			lines := slices.DeleteFunc(strings.SplitAfter(feed, "\n"), func(line string) bool { return !strings.Contains(line, key) })
-			return strings.Join(lines, "")
-		}
-		f.shell(layout, "import -", only("board"), 0)
+		f.shell(layout, "import -", linesWith(feed, "board"), 0)
 		f.want(layout, ":1 *2 $1 a $1 3", "ZCARD board", "ZRANGE board 0 -1 WITHSCORES")
-		f.shell(layout, "import -", only("large"), 1, `key "large"`, "--token_file")
+		f.shell(layout, "import -", linesWith(feed, "large"), 1, `key "large"`, "--token_file")
 		f.want(layout, ":1100 :1", "SCARD large", "SISMEMBER large m7")
 	}
+}
+
+// The feed is refused for each key whose records are not those of its source.
+func (f *keyFiles) followRewritten() {
+	keys := []struct{ name, change, read, want string }{
+		{"events", "XADD events 3-0 f c", "XLEN events", ":1"},
+		{"wide", "HDEL wide f7", "HEXISTS wide f7", ":1"},
+		{"shrunk", "SADD shrunk b", "SMEMBERS shrunk", "*1 $1 a"},
+	}
+	for _, layout := range []string{"plain", "slots"} {
+		source, first := f.create("whole_source_"+layout, layout), f.create("whole_first_"+layout, layout)
+		f.redis(first, "XADD events 1-0 f a", "XADD events 2-0 f b", "XDEL events 1-0", numbered("HSET wide", "f%d v", 1001),
+			numbered("SADD shrunk", "m%d", 1100), "MULTI", "DEL shrunk", "SADD shrunk a", "EXEC")
+		f.shell(first, "copy_data -a "+source, "", 0) // so that the source itself has rewritten keys
+		f.shell(source, "export @x.csv --overwrite --token_file @token", "", 0)
+		whole, exact := f.create("whole_copy_"+layout, layout), f.create("whole_exact_"+layout, layout)
+		f.shell(source, "copy_data -a "+whole, "", 0)
+		f.shell(exact, "import @x.csv", "", 0)
+		for _, k := range keys {
+			f.redis(source, k.change)
+		}
+		feed := f.changes(source)
+		for _, k := range keys {
+			f.shell(whole, "import -", linesWith(feed, k.name), 1, fmt.Sprintf("key %q", k.name), "--token_file")
+			f.want(whole, k.want, k.read)
+		}
+		f.shell(exact, "import -", feed, 0)
+		f.want(exact, ":2 :0 :2", "XLEN events", "HEXISTS wide f7", "SCARD shrunk")
+	}
+}
+
+func linesWith(text, part string) string {
+	lines := slices.DeleteFunc(strings.SplitAfter(text, "\n"), func(line string) bool { return !strings.Contains(line, part) })
+	return strings.Join(lines, "")
 }
 
 func (f *keyFiles) loadCollections() {

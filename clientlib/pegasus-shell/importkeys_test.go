@@ -34,6 +34,7 @@ func TestImportOfRedisKeys(t *testing.T) {
 		{"between layouts", (*keyFiles).betweenLayouts}, {"rows", (*keyFiles).rows}, {"damaged", (*keyFiles).damaged},
 		{"strings", (*keyFiles).onlyStrings}, {"resume", (*keyFiles).resume}, {"filters", (*keyFiles).filters}, {"bulk load", (*keyFiles).bulkLoad},
 		{"native rows", (*keyFiles).nativeRows}, {"follow", (*keyFiles).follow}, {"stream", (*keyFiles).stream},
+		{"follow rewritten keys", (*keyFiles).followRewritten},
 	})
 }
 

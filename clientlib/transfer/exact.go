@@ -15,8 +15,8 @@ import (
 )
 
 // The change feed has records, not keys, so it fits only a table that has the very records of the
-// source. A key that is written as a whole may get others: its list positions and its generation
-// start anew. An export that a feed will follow therefore has a mark, and is copied exactly.
+// source. A key that is written as a whole may get others: its generation, indexes and stream
+// nodes start anew. An export that a feed will follow therefore has a mark, and is copied exactly.
 
 // markHashKey is the hash key of the mark, whose value is the layout of the source. The mark has
 // expired, so earlier releases store nothing for it.
@@ -149,7 +149,7 @@ func explainRewritten(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w, so the change feed would damage it: import the output of `export --token_file` into an empty table, "+
-		"or say --raw if this table was filled that way", err)
+		"or say --raw if this table is an exact copy, such as a restored backup", err)
 }
 
 // isInPlace reports whether a record is where the table's Redis clients look for it. Without a

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -168,5 +169,32 @@ func TestCopyOfAListKeepsItsPositions(t *testing.T) {
 	from.copyKeyTo(to, "k")
 	if head, _ := to.nativeGet("k", "\x00h"); head != "list -3 -1" {
 		t.Errorf("the head is %q", head)
+	}
+}
+
+// A copy either has the records of its source, or its head says that it may not.
+func TestCopyWithOtherRecordsIsMarked(t *testing.T) {
+	same := func(a, b nativeRecord) bool {
+		return bytes.Equal(a.raw, b.raw) && bytes.Equal(a.User, b.User) && a.Expire == b.Expire
+	}
+	for kind := keystore.KindHash; kind <= keystore.KindStream; kind++ {
+		for _, c := range []struct{ before, size int }{{0, 5}, {0, 1010}, {1100, 5}} {
+			from, to := newClockedBench(t), newClockedBench(t)
+			if c.before > 0 {
+				from.fillKey("k", kind, c.before)
+				from.do("DEL k")
+			}
+			from.fillKey("k", kind, c.size)
+			from.copyKeyTo(to, "k")
+			to.reapAll()
+			to.requireWellFormed("k", "")
+			head, _ := to.nativeGet("k", keystore.HeadSuffix)
+			if !keystore.IsRewritten([]byte(head)) && !slices.EqualFunc(from.liveRecords(), to.liveRecords(), same) {
+				t.Errorf("%v of %d elements after %d: the copy has other records and no mark", kind, c.size, c.before)
+			}
+			if keystore.IsRewritten(keystore.WithoutRewritten([]byte(head))) {
+				t.Errorf("%v of %d elements after %d: the mark cannot be removed", kind, c.size, c.before)
+			}
+		}
 	}
 }

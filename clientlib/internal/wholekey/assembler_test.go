@@ -116,7 +116,7 @@ func sample(name string, kind keystore.Kind, size int, expires int64) keystore.P
 }
 
 func describe(p keystore.Piece) string {
-	p.Key, p.First, p.Last, p.Number = nil, false, false, 0
+	p.Key, p.First, p.Last, p.Number, p.Extended = nil, false, false, 0, false
 	return string(p.AppendTo(nil))
 }
 

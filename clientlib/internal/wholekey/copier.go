@@ -1,11 +1,14 @@
 package wholekey
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"pegasus/clientlib"
@@ -19,13 +22,15 @@ import (
 // written in order, and none waits for later ones. It needs method Atomic, and is for one
 // goroutine.
 type Copier struct {
-	// CheckHeads fails with ErrRewritten if the table has a large key in a later generation than
-	// its new head, as it has after the key was written in pieces.
+	// CheckHeads fails with ErrRewritten before a record is written whose key the table has in
+	// other records than the source may have.
 	CheckHeads bool
 
 	ctx   context.Context
 	table *clientlib.Table
 	id    int32
+	// mayNotRead is set after the first denial, so that the audit log does not fill with more.
+	mayNotRead atomic.Bool
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -33,14 +38,14 @@ type Copier struct {
 	err     error
 }
 
-// ErrRewritten says that the records of a key are not those of its source.
-var ErrRewritten = errors.New("the table stores it in other records than the source")
+// ErrRewritten says that the records of a key may not be those of its source.
+var ErrRewritten = errors.New("it was written as a whole and may have other records than its source")
 
 // copyBatch is the next request of a hash key.
 type copyBatch struct {
 	records engine.BatchBuilder
 	hash    uint64
-	heads   map[string]keystore.Outline // the first of each key, by sort key; see CheckHeads
+	heads   map[string]bool // the sort keys of the heads to check
 }
 
 const (
@@ -85,10 +90,15 @@ func (c *Copier) Set(hashKey, sortKey, value []byte, expires time.Time) error {
 		go c.send(group)
 	}
 	b.hash = proto.RawKeyHash(key)
-	b.records.Put(key, storedExpiry(expires), 0, value)
-	if role, _, _ := keystore.RoleOf(hashKey, sortKey); c.CheckHeads && role == keystore.RoleHead {
-		b.noteHead(sortKey, value)
+	if head := keystore.HeadOf(hashKey, sortKey); head != nil {
+		if bytes.Equal(head, sortKey) {
+			value = keystore.WithoutRewritten(value)
+		}
+		if c.CheckHeads {
+			b.noteHead(head)
+		}
 	}
+	b.records.Put(key, storedExpiry(expires), 0, value)
 	return nil
 }
 
@@ -99,14 +109,11 @@ func (c *Copier) hasRoom(group string) bool {
 	return len(c.waiting) < copyRequests
 }
 
-func (b *copyBatch) noteHead(sortKey, value []byte) {
-	if _, seen := b.heads[string(sortKey)]; seen {
-		return
-	}
+func (b *copyBatch) noteHead(sortKey []byte) {
 	if b.heads == nil {
-		b.heads = map[string]keystore.Outline{}
+		b.heads = map[string]bool{}
 	}
-	b.heads[string(sortKey)] = keystore.OutlineOf(value)
+	b.heads[string(sortKey)] = true
 }
 
 // send writes the batches of a hash key until none is left.
@@ -126,22 +133,41 @@ func (c *Copier) send(group string) {
 }
 
 func (c *Copier) write(hashKey []byte, b *copyBatch) error {
-	for sortKey, next := range b.heads {
-		if next.Count < keystore.PieceItems {
-			continue
-		}
-		// The check is optional, because the user may lack the right to read.
-		stored, err := c.table.Get(c.ctx, hashKey, []byte(sortKey))
-		if head := keystore.OutlineOf(stored); err == nil && head.Count >= keystore.PieceItems && head.Generation > next.Generation {
-			_, name, _ := keystore.RoleOf(hashKey, []byte(sortKey))
-			return fmt.Errorf("key %.60q: %w", name, ErrRewritten)
-		}
+	if err := c.checkHeads(hashKey, b); err != nil {
+		return err
 	}
 	args := (&proto.LoadRequest{Since: proto.LoadNow, Records: b.records.Bytes()}).AppendArgs(nil)
 	return Retry(c.ctx, func() error {
 		_, err := c.table.ExecOn(c.ctx, c.id, proto.CodeBulkLoad, b.hash, args)
 		return err
 	})
+}
+
+// checkHeads implements CheckHeads, unless the user lacks the right to read.
+func (c *Copier) checkHeads(hashKey []byte, b *copyBatch) error {
+	if c.mayNotRead.Load() {
+		return nil
+	}
+	keys := make([]clientlib.CompositeKey, 0, len(b.heads))
+	for sortKey := range b.heads {
+		keys = append(keys, clientlib.CompositeKey{HashKey: hashKey, SortKey: []byte(sortKey)})
+	}
+	var heads [][]byte
+	err := Retry(c.ctx, func() (err error) {
+		heads, err = c.table.BatchGet(c.ctx, keys)
+		return err
+	})
+	if errors.Is(err, proto.ErrACLDeny) {
+		c.mayNotRead.Store(true)
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("reading the heads of Redis keys: %w", err)
+	}
+	if at := slices.IndexFunc(heads, keystore.IsRewritten); at >= 0 {
+		_, name, _ := keystore.RoleOf(hashKey, keys[at].SortKey)
+		return fmt.Errorf("key %.60q: %w", name, ErrRewritten)
+	}
+	return nil
 }
 
 // Flush waits until all records are written.

@@ -75,14 +75,12 @@ type Outline struct {
 	// records.
 	Extended  bool
 	ExpiresAt int64
-	// Generation is part of the sort keys of the elements, unless it is 0.
-	Generation uint64
 }
 
 // OutlineOf reads the value of a record with RoleHead.
 func OutlineOf(value []byte) Outline {
 	h := parseHead(value)
-	o := Outline{Kind: h.kind, Count: h.count, Extended: h.extended, ExpiresAt: h.expiresAt, Generation: uint64(h.generation)}
+	o := Outline{Kind: h.kind, Count: h.count, Extended: h.extended, ExpiresAt: h.expiresAt}
 	switch h.kind {
 	case KindList:
 		o.Count = h.last - h.first

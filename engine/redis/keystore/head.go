@@ -46,6 +46,8 @@ type head struct {
 	rankCounts, undivided []byte
 	// meta is the state of a stream. Its records below the sort key trimmed are dead.
 	meta, trimmed []byte
+	// rewritten says that the records may differ from those of the key's source; see rewritten.go.
+	rewritten bool
 }
 
 const extendedFormat = 2
@@ -73,6 +75,7 @@ const (
 	tagRankCounts = 66
 	tagUndivided  = 67
 	tagRounded    = 68
+	tagRewritten  = 69
 )
 
 // maxPositions bounds list positions and element counts.
@@ -163,6 +166,8 @@ func (h *head) parseAttributes(rest []byte) bool {
 			h.undivided = value
 		case tagRounded:
 			h.rounded = true
+		case tagRewritten:
+			h.rewritten = true
 		default:
 			if tag < firstHint {
 				return false
@@ -216,5 +221,6 @@ func (h *head) encodeExtended() []byte {
 	add(tagRankCounts, h.rankCounts != nil, h.rankCounts)
 	add(tagUndivided, h.undivided != nil, h.undivided)
 	add(tagRounded, h.rounded, nil)
+	add(tagRewritten, h.rewritten, nil)
 	return text
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Piece is a whole key, or consecutive items of a large one. It is independent of the table's
-// layout and of the format of the key's head.
+// layout.
 type Piece struct {
 	Key     []byte
 	Kind    Kind
@@ -18,6 +18,9 @@ type Piece struct {
 	// Origin is the position of a list's first element. A copy keeps it, so that the change feed of
 	// the source applies to the copy.
 	Origin int64
+	// Extended says that the source has an extended head. The copy then gets one too, because a
+	// plain head cannot be marked as rewritten.
+	Extended bool
 	// First and Last mark the ends of the key.
 	First, Last bool
 	// Number counts the pieces of a key from 0. ID distinguishes them from those of another attempt
@@ -101,6 +104,7 @@ func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) 
 	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true, Number: at.number}}
 	if k.Exists() {
 		b.Kind, b.Expires, b.Origin = k.kind, k.Deadline(), k.first
+		b.Extended = k.extended && k.kind != KindString
 	}
 	switch {
 	case k.kind == KindForeign:
@@ -160,6 +164,9 @@ func (w *Tx) Write(p *Piece) error {
 		return nil
 	}
 	k.create(p.Kind, w.expiryOf(p))
+	if k.rewritten = true; p.Extended {
+		k.extend()
+	}
 	k.first, k.last = p.origin(), p.origin()
 	k.addItems(p.Items)
 	return nil

@@ -52,7 +52,7 @@ func (p *Piece) codeHeader(c *streamCodec) {
 	p.Kind = Kind(min(kind, uint64(KindForeign)))
 	c.uint(&p.ID)
 	c.ints(&p.Number, &p.Expires, &p.Origin)
-	for _, flag := range [...]*bool{&p.First, &p.Last, &p.Keep} {
+	for _, flag := range [...]*bool{&p.First, &p.Last, &p.Keep, &p.Extended} {
 		var n uint64
 		if *flag {
 			n = 1

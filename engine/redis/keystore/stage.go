@@ -135,7 +135,7 @@ func (k *Key) newStage(p *Piece, earlier *stage) stage {
 	used := max(k.storedGeneration(), parseHead(earlier.head).generation)
 	h := head{
 		kind: stagedKind(p.Kind), extended: true, reclaiming: true, dropped: true, staged: p.Kind == KindHash,
-		first: p.origin(), last: p.origin(),
+		first: p.origin(), last: p.origin(), rewritten: true,
 		generation: max(used+generationGap, uint64(k.w.Now())<<16|uint64(k.w.Env.ClusterID)<<8),
 	}
 	k.schedule(k.w.Now() + stageLife.Milliseconds())
