@@ -38,6 +38,7 @@ type partScan struct {
 	batch   []Record
 	raws    [][]byte // of batch, in step
 	over    bool     // nothing comes after batch
+	damage  damageSkipper
 }
 
 const noContext = proto.ScanNone
@@ -86,7 +87,7 @@ func (s *partScan) fill(ctx context.Context) error {
 		if err == nil {
 			err = s.take(ctx, p)
 		}
-		lost := err != nil && p.Code == proto.CodeScan && ctx.Err() == nil && !errors.Is(err, ErrRefused)
+		lost := err != nil && p.Code == proto.CodeScan && ctx.Err() == nil && !errors.Is(err, ErrRefused) && !isCorruption(err)
 		full := err != nil && p.full()
 		if full {
 			p.conn.Load().waitRoom(ctx)
@@ -101,10 +102,14 @@ func (s *partScan) fill(ctx context.Context) error {
 		if lost && s.opt.OneState {
 			return s.t.unscanned(ErrStateLost)
 		}
+		if isCorruption(err) && s.opt.OnUnreadable != nil {
+			err = s.damage.avoid(ctx, s)
+		}
 		if err != nil && !lost && !full {
 			return err
 		}
 	}
+	s.damage.report(s)
 	return nil
 }
 

@@ -19,7 +19,7 @@ type CopyFlags struct {
 	concurrency                              int
 	batch                                    int
 	noTTL, noOverwrite, noValue, useMultiSet bool
-	raw                                      bool
+	raw, skipUnreadable                      bool
 	// onConflict, if set, handles a record that the target refuses because of a Redis key.
 	onConflict func(*clientlib.Record) error
 	// onTooLarge, if set, reports whether it has taken over a record that exceeds one write.
@@ -49,6 +49,7 @@ func CopyDataCommand(s *cli.Shell) *cobra.Command {
 	f.BoolVarP(&k.noValue, "no_value", "i", false, "copy keys only, with empty values")
 	f.BoolVarP(&k.useMultiSet, "use_multi_set", "u", false, "write records of the same hash key together")
 	f.BoolVar(&k.raw, "raw", false, "copy record by record, even if that tears or hides Redis keys")
+	f.BoolVar(&k.skipUnreadable, "skip_unreadable", false, "leave out the records in damaged files of the source, and name their key ranges")
 	w.batchFlag(cmd)
 	w.Add(cmd)
 	cli.Needs(cmd, "target_app_name")
@@ -97,6 +98,9 @@ func copyData(c *cli.Call, w *WholeFlags, k *CopyFlags) error {
 	}
 	into := to.ID()
 	job := &tableCopy{call: c, flags: *k, source: source, target: wholekey.Target{Table: to}, bar: Bar(c, "copying", parts, &r, false)}
+	if k.skipUnreadable {
+		job.source.request.OnUnreadable = job.leaveOutGap
+	}
 	err = job.run()
 	job.bar.Stop()
 	if err == nil {

@@ -94,6 +94,16 @@ func (j *tableCopy) leaveOutKey(name []byte, why string) error {
 	return j.leaveOut(fmt.Sprintf("key %.200q", name), why)
 }
 
+func (j *tableCopy) leaveOutGap(g clientlib.Gap) {
+	name := func(r *clientlib.Record, otherwise string) string {
+		if r == nil {
+			return otherwise + " of a partition"
+		}
+		return fmt.Sprintf("%.200q : %.200q", r.HashKey, r.SortKey)
+	}
+	_ = j.leaveOut("the records between "+name(g.After, "the start")+" and "+name(g.Before, "the end"), "they are unreadable") // always nil
+}
+
 // method returns the target's method, and warns once if it is not atomic.
 func (j *tableCopy) method(ctx context.Context) (wholekey.Method, error) {
 	m, err := j.target.Method(ctx)

@@ -78,6 +78,8 @@ type Request struct {
 	WithTTL bool // fill in Record.TTL
 	// OneState reads each partition as it was at one moment, see clientlib.ScannerOptions.
 	OneState bool
+	// OnUnreadable skips damaged records, see clientlib.ScannerOptions.
+	OnUnreadable func(clientlib.Gap)
 }
 
 // Options are the request as the client's scanners take it.
@@ -88,6 +90,7 @@ func (r *Request) Options() *clientlib.ScannerOptions {
 	}
 	o.HashKeyFilter, o.SortKeyFilter = r.HashKey.Server(), r.SortKey.Server()
 	o.NoValue, o.ReturnTTL, o.OneState = r.NoValue && r.Value.Match == Any, r.WithTTL, r.OneState
+	o.OnUnreadable = r.OnUnreadable
 	return o
 }
 
