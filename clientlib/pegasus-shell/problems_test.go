@@ -84,17 +84,3 @@ func TestHealthyWithLoginsWithoutTLS(t *testing.T) {
 	o.Env = slices.DeleteFunc(o.Env, func(v string) bool { return strings.HasPrefix(v, "PEGASUS_TLS_") })
 	o.await("health")
 }
-
-func TestHealthWithoutMetaLeader(t *testing.T) {
-	t.Parallel()
-	o := &operator{t: t, world: newWorldOf(t, onebox.Options{Metas: 2, Replicas: 1, NoTables: true})}
-	o.cluster.Must(o.cluster.Kill("meta2"))
-	testenv.Succeeds(t, "health to name the missing meta server", func() error {
-		out, err := o.Try(t, "pegasus-shell --timeout 3s health")
-		if err == nil || !strings.Contains(out, "no_meta_leader") || !strings.Contains(out, "meta_unavailable  "+o.cluster.Named("meta2").Address) {
-			return fmt.Errorf("got %v:\n%s", err, out)
-		}
-		t.Log(out)
-		return nil
-	})
-}

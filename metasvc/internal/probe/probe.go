@@ -41,7 +41,7 @@ type Outcome uint8
 // The outcomes.
 const (
 	Failed   Outcome = iota // no answer, or an error
-	Declined                // by a limit or a right that an operator has set
+	Declined                // because of overload, or of a limit or a right that an operator has set
 	Answered
 )
 
@@ -49,7 +49,7 @@ func outcomeOf(code proto.ErrCode) Outcome {
 	switch code {
 	case proto.ErrOK:
 		return Answered
-	case proto.ErrBusy, proto.ErrACLDeny:
+	case proto.ErrBusy, proto.ErrCapacityExceeded, proto.ErrACLDeny:
 		return Declined
 	}
 	return Failed

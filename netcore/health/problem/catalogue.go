@@ -22,7 +22,7 @@ var (
 		Remedy:  "Wait. If the entry stays, check that enough servers are alive, and see `jobs`."})
 	PartitionUnreadable = define(Kind{Name: "partition_unreadable", Severity: critical,
 		Meaning: "The partition has no working primary.",
-		Remedy:  "A secondary takes over within seconds. If none does, check `get_meta_level` and the meta servers."})
+		Remedy:  "A secondary takes over within seconds. If none does and `get_meta_level` shows freezed or lower, run `set_meta_level steady`."})
 	PartitionUnwritable = define(Kind{Name: "partition_unwritable", Severity: critical,
 		Meaning: "The partition has too few working members to commit a write, or one has a full disk.",
 		Remedy:  "Resolve the server and disk problems in this list, or add servers."})
@@ -31,7 +31,7 @@ var (
 		Remedy:  "Resolve the server and disk problems in this list, or wait until the replicas are copied."})
 	ReadsFailing = define(Kind{Name: "reads_failing", Severity: critical,
 		Meaning: "The partition has a primary, but repeated test reads by the meta leader got no answer.",
-		Remedy:  "Check the load, disks and network of the primary. Restart it if it hangs."})
+		Remedy:  "Check the disks and the network of the primary. Restart it if it hangs."})
 	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical, Reporter: Primary,
 		Meaning: "The primary has pending writes and has committed none for 15 seconds.",
 		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs."})
@@ -105,14 +105,15 @@ var (
 		Remedy:  "Free space on the disk, or add disks or servers."})
 	DiskFailed = define(Kind{Name: "disk_failed", Severity: critical,
 		Meaning: "The disk returns I/O errors or is missing.",
-		Remedy:  "Replace or remount the disk and restart the server."})
+		Remedy: "Remount or replace the disk, and restart the server. A replica server with a new disk also needs `add_disk` with the old tag, " +
+			"or, if the lost disk held its log, `pegasus-replica --disk-gone DIR` before the start."})
 )
 
 // Data integrity.
 var (
 	Corruption = define(Kind{Name: "corruption", Severity: critical, Reporter: Member,
 		Meaning: "A file of a replica fails its checksum and has not been repaired yet.",
-		Remedy:  "The replica is rebuilt from an intact member. If the entry stays, bring the other members back."})
+		Remedy:  "The replica is rebuilt from an intact member. If the entry stays, bring the other members back, or see data_lost if that is listed."})
 	CorruptionRepaired = define(Kind{Name: "corruption_repaired", Severity: info, Expiry: 24 * time.Hour,
 		Meaning: "A corrupt or divergent replica was rebuilt within the last day.",
 		Remedy:  "Check the disk and the memory of the server."})
@@ -121,7 +122,9 @@ var (
 		Remedy:  "A minority is rebuilt automatically. Otherwise rewrite the named keys and run `check_replicas`."})
 	DataLost = define(Kind{Name: "data_lost", Severity: critical,
 		Meaning: "A key range is unreadable on every member of a partition.",
-		Remedy:  "`restore` a backup into a new table and copy the named key range from it."})
+		Remedy: "Replace the table: stop its writers, `create` a new one, and run `copy_data --skip_unreadable`. " +
+			"If there is a backup, `restore` it and add the lost keys with `copy_data --no_overwrite`. " +
+			"Then `drop` the damaged table and `rename` the new one."})
 	ScrubOverdue = define(Kind{Name: "scrub_overdue", Severity: warning,
 		Meaning: "A replica has not been scrubbed within the configured period.",
 		Remedy:  "Raise the scrub rate or lengthen the scrub period."})

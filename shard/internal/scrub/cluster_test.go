@@ -3,18 +3,15 @@ package scrub_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/engine"
-	"pegasus/engine/rocks"
+	"pegasus/engine/rocks/rockstest"
 	"pegasus/netcore/testenv"
 )
 
@@ -101,60 +98,13 @@ func (c *cluster) members(table string) (list []replica) {
 	return list
 }
 
-// largestFile returns the largest table file in a directory.
-func largestFile(t testing.TB, dir string) (path string, size int64) {
-	t.Helper()
-	paths, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
-	for _, p := range paths {
-		if info, err := os.Stat(p); err == nil && info.Size() > size {
-			path, size = p, info.Size()
-		}
-	}
-	if path == "" {
-		t.Fatalf("no table file in %s", dir)
-	}
-	return path, size
-}
-
-// flip inverts a byte of a file; a second call restores it.
-func flip(t testing.TB, path string, offset int64) {
-	t.Helper()
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	var b [1]byte
-	if _, err = f.ReadAt(b[:], offset); err == nil {
-		_, err = f.WriteAt([]byte{^b[0]}, offset)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// rot damages one block, a third of the way into the records of a store.
-func rot(t testing.TB, store string) {
-	t.Helper()
-	path, size := largestFile(t, store)
-	flip(t, path, size/3)
-}
-
-func (c *cluster) rot(r replica) { rot(c.t, filepath.Join(r.dir, "rdb")) }
+func (c *cluster) rot(r replica) { rockstest.Rot(c.t, filepath.Join(r.dir, "rdb")) }
 
 // diverge removes a record from one replica and leaves its checksums and its decree valid.
 func (c *cluster) diverge(r replica, hashKey []byte) {
 	c.t.Helper()
 	c.Must(c.Kill(r.Name))
-	shared := newShared(c.t, rocks.SharedOptions{})
-	shared.SetTime(time.Now().UnixMicro(), true) // rules need a time
-	store, err := rocks.Open(filepath.Join(r.dir, "rdb"), rocks.Options{Shared: shared, MustExist: true})
-	c.Must(err)
-	store.SetTableOptions(engine.TableOptions{PartitionVersion: -1, Rules: &engine.Rules{Operations: []engine.Operation{
-		{Op: engine.RuleDelete, Rules: []engine.Rule{{Kind: engine.RuleHashKey, Pattern: hashKey}}},
-	}}})
-	c.Must(store.Compact(engine.CompactOptions{}))
-	c.Must(store.Close())
+	rockstest.Remove(c.t, filepath.Join(r.dir, "rdb"), hashKey)
 	c.Must(c.Start(r.Name))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
+	"pegasus/engine/rocks/rockstest"
 	"pegasus/netcore/testenv"
 )
 
@@ -72,17 +73,17 @@ func TestEveryBlockIsVerified(t *testing.T) {
 		shared := newShared(t, o)
 		store, dir := openStore(t, rocks.Options{Shared: shared}, 200)
 		f, cached := dataFile(t, store), shared.BlockCacheUsage()
-		path, size := largestFile(t, dir)
+		path, size := rockstest.LargestFile(t, dir)
 		if err := store.VerifyFile(t.Context(), f, engine.ScrubOptions{Direct: true}); err != nil {
 			t.Fatalf("intact file: %v", err)
 		}
 		const header, footer = 4096, 53 // both have padding
 		for at := int64(header); at < size-footer; at += min(2000, 50+(size-at)/50) {
-			flip(t, path, at)
+			rockstest.Flip(t, path, at)
 			if err := store.VerifyFile(t.Context(), f, engine.ScrubOptions{}); !errors.Is(err, engine.ErrCorruption) {
 				t.Errorf("encrypted %v, byte %d of %d: %v", o.Encrypt, at, size, err)
 			}
-			flip(t, path, at)
+			rockstest.Flip(t, path, at)
 		}
 		if now := shared.BlockCacheUsage(); now != cached {
 			t.Errorf("the block cache went from %d to %d bytes", cached, now)
@@ -103,7 +104,7 @@ func TestCorruptManifest(t *testing.T) {
 	}
 	manifests, _ := filepath.Glob(filepath.Join(dir, "MANIFEST-*"))
 	for _, m := range manifests {
-		flip(t, m, 20)
+		rockstest.Flip(t, m, 20)
 	}
 	if err := store.VerifyManifest(); !errors.Is(err, engine.ErrCorruption) {
 		t.Errorf("got %v", err)
@@ -113,7 +114,7 @@ func TestCorruptManifest(t *testing.T) {
 func TestVerificationIsPacedAndStops(t *testing.T) {
 	t.Parallel()
 	store, dir := openStore(t, rocks.Options{Shared: newShared(t, rocks.SharedOptions{})}, records)
-	_, size := largestFile(t, dir)
+	_, size := rockstest.LargestFile(t, dir)
 	began := time.Now()
 	if err := store.VerifyFile(t.Context(), dataFile(t, store), engine.ScrubOptions{BytesPerSecond: 10 * size}); err != nil || time.Since(began) < 90*time.Millisecond {
 		t.Errorf("a tenth of a second's worth took %v: %v", time.Since(began), err)
@@ -128,7 +129,7 @@ func TestVerificationIsPacedAndStops(t *testing.T) {
 func TestStoreStaysWritableAfterFailedCompaction(t *testing.T) {
 	t.Parallel()
 	store, dir := openStore(t, rocks.Options{Shared: newShared(t, rocks.SharedOptions{})}, records)
-	rot(t, dir)
+	rockstest.Rot(t, dir)
 	for range 5 {
 		write(t, store, 10)
 	}

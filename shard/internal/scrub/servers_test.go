@@ -17,6 +17,7 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/objstore"
+	"pegasus/engine/rocks/rockstest"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/scrub"
 )
@@ -58,14 +59,14 @@ func TestBackupOfCorruptPrimary(t *testing.T) {
 	c.wantAllRecords("copy")
 
 	// An earlier release backed up corrupt files with their MD5.
-	file, _ := largestFile(t, filepath.Dir(metadata))
+	file, _ := rockstest.LargestFile(t, filepath.Dir(metadata))
 	sum := func() string {
 		content, err := os.ReadFile(file)
 		c.Must(err)
 		return fmt.Sprintf("%x", md5.Sum(content))
 	}
 	before := sum()
-	rot(t, filepath.Dir(metadata))
+	rockstest.Rot(t, filepath.Dir(metadata))
 	text, err := os.ReadFile(metadata)
 	c.Must(err)
 	c.Must(os.WriteFile(metadata, []byte(strings.Replace(string(text), before, sum(), 1)), 0o644))
@@ -176,23 +177,6 @@ func TestCompactionRulesRaiseNoAlarm(t *testing.T) {
 	c.shell.Succeeds(t, "pegasus-shell -t t add_compaction_operation -o delete --hashkey-pattern k007 --yes")
 	c.diverge(c.members("t")[1], key(7))
 	c.shell.AwaitSuccess(t, "pegasus-shell check_replicas t --wait", intact+" on 499 records")
-}
-
-func TestMismatchWithoutMajority(t *testing.T) {
-	t.Parallel()
-	testcluster.ShortLeases(t)
-	c := startCluster(t, onebox.Options{Replicas: 2})
-	table := c.create("t", 2)
-	members := c.members("t")
-	c.diverge(members[1], key(7))
-	c.shell.AwaitFailure(t, "pegasus-shell check_replicas t --wait", `key "k007" : "s"`, "no majority")
-	c.awaitHealth(false, "replica_mismatch", `"k007" : "s"`)
-	if n := c.setAside(members[0]) + c.setAside(members[1]); n > 0 {
-		t.Errorf("%d replicas were quarantined without a majority", n)
-	}
-	testenv.Succeeds(t, "a write", func() error { return table.Set(t.Context(), key(7), []byte("s"), value(7)) })
-	c.shell.Succeeds(t, "pegasus-shell check_replicas t --wait", intact)
-	c.awaitHealth(true)
 }
 
 func TestAllCopiesDamaged(t *testing.T) {

@@ -73,7 +73,13 @@ func (s *Shell) advise(err error) string {
 		}
 		return suggestTable(names, name) + listTables
 	}
+	if p, expired := ExpiredCertificate(err); expired {
+		return p.Remedy
+	}
 	if errors.As(err, &server) && server.Hint == "" {
+		if server.Status == proto.StorageCorruption {
+			return "a file of the table is damaged: `health` says whether it is being repaired, and what to do otherwise"
+		}
 		return advice[server.Code]
 	}
 	return ""

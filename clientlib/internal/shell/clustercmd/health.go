@@ -23,6 +23,11 @@ func healthCommand(s *cli.Shell) *cobra.Command {
 	return cli.Note(s.Command(cli.GroupCluster, "health", "check nodes, disks and partitions; exit code 1 if anything is wrong",
 		func(c *cli.Call, _ []string) error {
 			err := c.Ask(func(ctx context.Context, a admin.Admin) error { return health(c, ctx, a) })
+			if p, expired := cli.ExpiredCertificate(err); expired {
+				var d report.Doc
+				showProblems(&d, []proto.Problem{p}, c.Out.JSON)
+				return errors.Join(err, c.Print(&d))
+			}
 			if errors.Is(err, clientlib.ErrNoLeader) {
 				return errors.Join(err, c.Ask(func(ctx context.Context, a admin.Admin) error { return leaderlessHealth(c, ctx, a) }))
 			}
