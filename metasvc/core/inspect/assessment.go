@@ -169,6 +169,10 @@ func (c *Controller) assessPartition(now control.Now, a *Assessment, t *assess.T
 	}
 	if ballot, failed := a.NotAnswering[g]; failed && ballot == p.Ballot && !deniesReads(app) {
 		count(assess.NotAnswering, func() string { return "no answer from " + c.ServerName(p.Primary) })
+		if t.Silent == nil {
+			t.Silent = map[string]bool{}
+		}
+		t.Silent[c.ServerName(p.Primary)] = true
 	}
 }
 

@@ -31,7 +31,7 @@ var (
 		Remedy:  "Resolve the server and disk problems in this list, or wait until the replicas are copied."})
 	ReadsFailing = define(Kind{Name: "reads_failing", Severity: critical,
 		Meaning: "The partition has a primary, but repeated test reads by the meta leader got no answer.",
-		Remedy:  "Check the disks and the network of the primary. Restart it if it hangs."})
+		Remedy:  "Unless the primary is listed as overloaded, check its disks and its network. Restart it if it hangs."})
 	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical, Reporter: Primary,
 		Meaning: "The primary has pending writes and has committed none for 15 seconds.",
 		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs."})

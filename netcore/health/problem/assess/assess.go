@@ -57,9 +57,15 @@ func (a *Assessor) Assess(now time.Time, c *Cluster) *proto.Health {
 	r := round{now: now, last: *a, next: Assessor{map[problem.Key]observation{}, map[int64]reason{}}}
 	h := &proto.Health{Servers: len(c.Servers), Tables: []proto.TableHealth{}}
 	tables := make(map[int32]string, len(c.Tables))
+	overloaded := map[string]bool{}
+	for i := range c.Servers {
+		if s := &c.Servers[i]; s.overloaded() {
+			overloaded[s.Address] = true
+		}
+	}
 	for i := range c.Tables {
 		tables[c.Tables[i].ID] = c.Tables[i].Name
-		r.table(&c.Tables[i])
+		r.table(&c.Tables[i], overloaded)
 	}
 	r.metas(c)
 	r.reported("", c.Reported, tables)
@@ -210,7 +216,22 @@ var partitionKinds = [conditions]struct {
 	NotAnswering:    {problem.ReadsFailing, ""},
 }
 
-func (r *round) table(t *Table) {
+// blameOverload corrects the advice for failing reads if all their primaries report overload. A
+// restart would only move the load to fewer servers.
+func blameOverload(p *proto.Problem, silent, overloaded map[string]bool) {
+	for address := range silent {
+		if !overloaded[address] {
+			return
+		}
+	}
+	if len(silent) > 0 {
+		p.Detail += ", which is overloaded"
+		p.Remedy = "The primary is running, but has too much work. Follow the remedy of its entry " +
+			problem.Overloaded.Name + " or " + problem.MemoryExhausted.Name + "."
+	}
+}
+
+func (r *round) table(t *Table, overloaded map[string]bool) {
 	for c, g := range t.Groups {
 		if g.Count == 0 {
 			continue
@@ -219,7 +240,11 @@ func (r *round) table(t *Table) {
 		if g.Example != "" {
 			detail += "; " + g.Example
 		}
-		r.add(onTable(t, partitionKinds[c].kind.New(partitionKinds[c].subject, detail)))
+		p := partitionKinds[c].kind.New(partitionKinds[c].subject, detail)
+		if Condition(c) == NotAnswering {
+			blameOverload(&p, t.Silent, overloaded)
+		}
+		r.add(onTable(t, p))
 	}
 	for _, d := range t.Duplications {
 		subject := fmt.Sprintf("duplication %d to %s", d.ID, d.Remote)

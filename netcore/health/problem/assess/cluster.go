@@ -85,7 +85,8 @@ type Table struct {
 	Name         string
 	Partitions   int
 	Groups       [conditions]Group
-	Duplications []Duplication // that are not paused
+	Silent       map[string]bool // addresses of the primaries of the group NotAnswering
+	Duplications []Duplication   // that are not paused
 }
 
 // Duplication sums up the partitions of a duplication.

@@ -20,6 +20,12 @@ func (s *Server) BlocksWrites() bool {
 	return s.current() && slices.ContainsFunc(s.Disks, func(d proto.DiskStatus) bool { return d.Status == DiskFull })
 }
 
+func (s *Server) overloaded() bool {
+	return s.current() && slices.ContainsFunc(s.Problems, func(p proto.Problem) bool {
+		return p.Name == problem.Overloaded.Name || p.Name == problem.MemoryExhausted.Name
+	})
+}
+
 // credible returns the problems of the server, except those of partitions for which it cannot speak.
 func (s *Server) credible() (list []proto.Problem) {
 	for _, p := range s.Problems {

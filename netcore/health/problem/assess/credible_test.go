@@ -1,6 +1,7 @@
 package assess
 
 import (
+	"strings"
 	"testing"
 
 	"pegasus/netcore/health/problem"
@@ -82,6 +83,27 @@ func TestOnlyCurrentReportOfFullDiskBlocksWrites(t *testing.T) {
 	} {
 		if got := c.server.BlocksWrites(); got != c.want {
 			t.Errorf("%+v: got %t", c.server, got)
+		}
+	}
+}
+
+func TestFailingReadsOfOverloadedServerAreNotBlamedOnDisks(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*Cluster)
+		disks  bool
+	}{
+		{"overloaded primary", func(*Cluster) {}, false},
+		{"one of the primaries is not overloaded", func(c *Cluster) { c.Tables[0].Silent["b:1"] = true }, true},
+		{"the primary has hung since its report", func(c *Cluster) { c.Servers[0].Fault = "hangs" }, true},
+	} {
+		cluster := sound()
+		cluster.Servers[0].Problems = []proto.Problem{problem.Overloaded.New("", "")}
+		cluster.Tables[0].Groups[NotAnswering].Count, cluster.Tables[0].Silent = 2, map[string]bool{"a:1": true}
+		c.change(cluster)
+		p := new(Assessor).Assess(start, cluster).Problems[0]
+		if p.Name != problem.ReadsFailing.Name || strings.Contains(p.Remedy, "disks") != c.disks || strings.Contains(p.Detail, "overloaded") == c.disks {
+			t.Errorf("%s: %+v", c.name, p)
 		}
 	}
 }
