@@ -31,6 +31,7 @@ func (n *Node) newRedis() *redisport.Port {
 func newRedisBroker(sh *Shard) *redisport.Broker {
 	return sh.node.brokers.Add(redisport.Loop{
 		Auth: &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
+		Ledger: sh.ledger, Memory: sh.opts.Limits.memory, Clock: func() int64 { return sh.loop.Now() },
 		Timer: func(d time.Duration, fn func()) (cancel func()) {
 			id := sh.loop.After(d, fn)
 			return func() { sh.loop.Cancel(id) }
@@ -126,7 +127,7 @@ func disconnectRedis(s *loop.Session) {
 
 // newEvents begins to collect the events of the Redis commands at a decree.
 func newEvents(p *partition, d proto.Decree) redisport.Events {
-	return redisport.Events{Broker: p.shard.pubsub, Primary: p, Table: &p.permits.Table, Decree: d}
+	return redisport.Events{Broker: p.shard.pubsub, Primary: p, Table: &p.permits.Table, App: p.gpid.App, Decree: d}
 }
 
 // redisWaits connects the queues of blocked Redis commands to their primary. A partition has one

@@ -46,6 +46,9 @@ func (p *partition) Evaluable() (bool, proto.ErrCode) {
 	if !p.mayWrite() || p.settled() == nil {
 		return false, proto.ErrInvalidState
 	}
+	if p.shard.pubsub.Congested(p.app.AppName) { // the queue tries again by itself
+		return false, proto.ErrOK
+	}
 	return p.committed.CaughtUp(p.replica.Committed()) && p.committed.Readable() && !p.writes.Ingests(), proto.ErrOK
 }
 

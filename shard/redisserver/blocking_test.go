@@ -54,7 +54,7 @@ type worldClient struct {
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, base: newFakeHost(t, seed), primary: newPartition(t), rand: rand.New(rand.NewPCG(seed, 3))}
-	w.base.now = 1
+	w.base.now, w.hub.Loop = 1, hubLoop{w.base}
 	w.queues.Answer = func(c sentCall, r blocking.Response) { w.reply(c, proto.ErrOK, proto.AppendResult(nil, &r)) }
 	return w
 }
@@ -89,10 +89,11 @@ func (c *worldClient) Hub() *pubsub.Hub                 { return &c.world.hub }
 func (c *worldClient) Restricted() bool                 { return c.denied }
 func (c *worldClient) MayRead(access.Table) bool        { return !c.denied }
 func (c *worldClient) Unsent() int                      { return len(c.out) }
+func (c *worldClient) Pushed(int)                       {}
 func (c *worldClient) Abort(why error)                  { c.aborted = why }
 
 func (c *worldClient) Broadcast(r *pubsub.Request, done func(*pubsub.Result)) {
-	done(c.world.hub.Handle(r))
+	c.world.hub.Handle(r, done)
 }
 
 func (c *worldClient) Configure(_, _, value string, done func(error)) {
@@ -190,8 +191,9 @@ func (w *world) serve(c sentCall) {
 			w.queues.Committed(key, now)
 		}
 		events := p.work.TakeEvents()
-		result := w.hub.Handle(&pubsub.Request{Table: "t", Events: events})
-		w.reply(c, proto.ErrOK, valueResult(redis.WithReceivers(text, events, result.Count)))
+		w.hub.Handle(&pubsub.Request{Table: "t", Events: events}, func(result *pubsub.Result) {
+			w.reply(c, proto.ErrOK, valueResult(redis.WithReceivers(text, events, result.Count)))
+		})
 	default:
 		w.t.Fatalf("a malformed %v", c.Code)
 	}

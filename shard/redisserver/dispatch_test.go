@@ -52,7 +52,7 @@ type tableHost struct {
 func newTableHost(t *testing.T) *tableHost {
 	h := &tableHost{loginHost: &loginHost{fakeHost: newFakeHost(t, 1, proto.LayoutSingle, "points", "index")}}
 	h.allowPointsAndFlush()
-	h.conn.server.scripts.clock = h.Now
+	h.conn.server.scripts.clock, h.hub.Loop = h.Now, hubLoop{h.fakeHost}
 	h.session("ann", plainDB)
 	return h
 }
@@ -61,9 +61,10 @@ func (h *tableHost) Hub() *pubsub.Hub          { return &h.hub }
 func (h *tableHost) Restricted() bool          { return false }
 func (h *tableHost) MayRead(access.Table) bool { return true }
 func (h *tableHost) Unsent() int               { return 0 }
+func (h *tableHost) Pushed(int)                {}
 func (h *tableHost) Abort(error)               {}
 
-func (h *tableHost) Broadcast(r *pubsub.Request, done func(*pubsub.Result)) { done(h.hub.Handle(r)) }
+func (h *tableHost) Broadcast(r *pubsub.Request, done func(*pubsub.Result)) { h.hub.Handle(r, done) }
 
 // session sends commands on a new connection to a database, and returns their replies.
 func (h *tableHost) session(user string, db int, lines ...string) []string {

@@ -32,6 +32,9 @@ func init() {
 		"sscan": {run: scanKey},
 		"zscan": {run: scanKey},
 
+		"publish":  {check: checkChannel},
+		"spublish": {check: checkChannel},
+
 		"dump":    {check: primariesKnowCommand},
 		"restore": {check: primariesKnowCommand},
 

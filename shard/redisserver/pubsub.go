@@ -10,6 +10,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/pubsub"
 )
 
@@ -25,6 +26,8 @@ type broker interface {
 	MayRead(access.Table) bool
 	// Unsent is the size of the output that the client has not read.
 	Unsent() int
+	// Pushed says how much of that output is counted as the memory of a subscriber.
+	Pushed(bytes int)
 	// Abort closes the connection without sending that output.
 	Abort(why error)
 }
@@ -36,34 +39,21 @@ var subscriptionNames = [...]struct{ subscribe, unsubscribe, message string }{
 	pubsub.ShardChannel: {"ssubscribe", "sunsubscribe", "smessage"},
 }
 
-// maxUnsentMessages is the size of unread output at which a subscriber is disconnected.
-const maxUnsentMessages = 32 << 20
-
-var (
-	errSlowSubscriber = errors.New("the subscriber has not read 32 MiB of messages")
-	errCostlyPatterns = errors.New("the subscriber's patterns take too long to match")
-	errRevoked        = errors.New("the subscriber may no longer read its table")
-)
+var errRevoked = errors.New("the subscriber may no longer read its table")
 
 // subscriber holds the subscriptions of a connection. It implements pubsub.Client.
 type subscriber struct {
 	pubsub.Subscriber
 	broker
 	conn *Conn
-
-	held      []heldMessage // queued behind replies, oldest first
-	heldBytes int
-}
-
-type heldMessage struct {
-	answer uint64
-	size   int
+	outbox
 }
 
 func (c *Conn) subscriber() *subscriber {
 	if c.subscribed == nil {
 		s := &subscriber{conn: c, broker: c.host.(broker)}
 		s.Client, s.Hub().Databases = s, c.server.Tables
+		s.Memory, s.memory = c.server.Memory.Account(membudget.Subscribers), c.server.Memory.Account(membudget.Subscribers)
 		c.subscribed = s
 	}
 	return c.subscribed
@@ -81,6 +71,7 @@ func (s *subscriber) counts() (channels, patterns, shards int) {
 func (s *subscriber) clear() {
 	if s != nil {
 		s.Hub().Remove(&s.Subscriber)
+		s.reserve(0)
 	}
 }
 
@@ -110,6 +101,11 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 			reply(failure)
 			return
 		}
+		if !s.Reserve(kind, names) {
+			reply([]byte("-" + redis.NoMemory + "\r\n"))
+			return
+		}
+		defer s.Settle()
 		w := resp.Writer{V3: c.v3}
 		for _, name := range names {
 			s.Hub().Subscribe(&s.Subscriber, kind, name, c.db.table.Name)
@@ -168,13 +164,7 @@ func beginPush(w *resp.Writer, n int) {
 // client's own PUBLISH, unless the connection is blocked.
 func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []byte) bool {
 	c := s.conn
-	for len(s.held) > 0 && s.held[0].answer < c.replies.first {
-		s.heldBytes, s.held = s.heldBytes-s.held[0].size, s.held[1:]
-	}
-	if c.ending == nil && s.Unsent()+s.heldBytes > maxUnsentMessages {
-		s.disconnect(errSlowSubscriber)
-	}
-	if c.ending != nil {
+	if !s.takes(len(name) + len(channel) + len(payload)) {
 		return false
 	}
 	w, now := resp.Writer{V3: c.v3}, c.replies.idle() || c.blocked != nil
@@ -202,12 +192,18 @@ func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []b
 // Revoked implements pubsub.Client. The client would otherwise wait for messages in vain.
 func (s *subscriber) Revoked() { s.disconnect(errRevoked) }
 
-// OverBudget implements pubsub.Client.
-func (s *subscriber) OverBudget() { s.disconnect(errCostlyPatterns) }
-
 func (s *subscriber) disconnect(why error) {
 	s.conn.ending = why
 	s.Abort(why)
+}
+
+// checkChannel refuses a message that would pass for a notification of another table. The hubs drop
+// such a message anyway, but could not tell the publisher why.
+func checkChannel(c *Conn, cmd *command) verdict {
+	if pubsub.Databases(c.server.Tables).Forged(cmd.words[1], c.db.table.Name) {
+		return "NOPERM this channel is reserved for the keyspace notifications of another table"
+	}
+	return proceed
 }
 
 // withReadPermission calls answer with nil if the client may read its table, and otherwise with an
@@ -270,6 +266,8 @@ func queryReply(q *pubsub.Query, r *pubsub.Result) []byte {
 	var w resp.Writer
 	names := slices.Compact(slices.Sorted(slices.Values(r.Names)))
 	switch {
+	case r.Incomplete && r.Behind:
+		return []byte(overloaded)
 	case r.Incomplete:
 		w.Error("ERR matching the channels against this pattern takes too long")
 	case q.Kind == pubsub.Pattern:

@@ -6,8 +6,24 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/pubsub"
 )
+
+// hubLoop implements pubsub.Loop.
+type hubLoop struct{ *fakeHost }
+
+func (l hubLoop) After(d time.Duration, fn func()) func() {
+	l.fakeHost.After(d, fn)
+	return nil
+}
+
+func (hubLoop) Account(table int32) *fairshare.Account {
+	return fairshare.NewLedger(new(fairshare.Activity)).Account(table)
+}
 
 func TestSubscriberMode(t *testing.T) {
 	t.Parallel()
@@ -73,19 +89,77 @@ func TestSubscriberLimits(t *testing.T) {
 	}
 	s.send("subscribe a")
 	s.out = make([]byte, maxUnsentMessages+1)
-	if w.client("publish a x").got(":0"); !errors.Is(s.aborted, errSlowSubscriber) {
+	p := w.client("publish a x")
+	w.pass(2 * pubsub.MaxLag)
+	if p.got(":0"); !errors.Is(s.aborted, errSlowSubscriber) {
 		t.Errorf("the slow subscriber was closed with %v", s.aborted)
 	}
 }
 
-func TestCostlyPatternsDisconnect(t *testing.T) {
+func TestLongChannelDisconnectsNoSubscriber(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	costly, modest := w.client("psubscribe *"+strings.Repeat("a", 1000)+"b"), w.client("psubscribe a*")
-	w.client("publish " + strings.Repeat("a", 30_000) + " x").got(":1")
-	if !errors.Is(costly.aborted, errCostlyPatterns) || modest.aborted != nil {
+	p := w.client("publish " + strings.Repeat("a", 30_000) + " x")
+	w.pass(time.Second)
+	if p.got(":1"); costly.aborted != nil || modest.aborted != nil {
 		t.Errorf("the costly subscriber was closed with %v, the other with %v", costly.aborted, modest.aborted)
 	}
+}
+
+func TestPublisherWaitsForASubscriberToCatchUp(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	s := w.client("subscribe a")
+	s.out = make([]byte, lagBytes)
+	p := w.client("publish a x")
+	w.pass(pubsub.MaxLag / 2)
+	p.got("")
+	s.out = nil
+	w.pass(pubsub.MaxLag / 10)
+	p.got(":1")
+	s.got("*3 $7 message $1 a $1 x")
+}
+
+func TestSubscribersReserveTheirMemory(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	budget := membudget.New(membudget.Limits{Total: 1 << 20})
+	w.base.conn.server.Memory = budget
+	stuck, reader := w.client("subscribe a"), w.client("subscribe b")
+	w.client("subscribe " + strings.Repeat("c", 500<<10)).got("-" + redis.NoMemory)
+
+	message := strings.Repeat("m", 300<<10)
+	w.client("publish a " + message).got(":1")
+	p := w.client("publish b " + message)
+	p.got("")
+	if w.pass(2 * pubsub.MaxLag); !errors.Is(stuck.aborted, errOutboxMemory) {
+		t.Fatalf("the subscriber that does not read was closed with %v", stuck.aborted)
+	}
+	stuck.conn.Closed()
+	w.pass(pubsub.MaxLag / 10)
+	p.got(":1")
+	reader.out = nil
+	reader.send("unsubscribe")
+	if w.pass(time.Second); reader.aborted != nil || budget.Usage(membudget.Subscribers).Held != 0 {
+		t.Errorf("the reader was closed with %v; usage: %+v", reader.aborted, budget.Usage(membudget.Subscribers))
+	}
+}
+
+func TestNotificationsOfAnotherTableCannotBeForged(t *testing.T) {
+	t.Parallel()
+	const refusal = "-NOPERM this channel is reserved for the keyspace notifications of another table"
+	w := newWorld(t, 1)
+	s := w.client("psubscribe *;ssubscribe __keyspace@1__:k")
+	s.out = nil
+	p := w.client("publish __keyspace@1__:k del;spublish __keyspace@1__:k del;multi;publish __keyevent@u__:del k;exec")
+	p.got(refusal + " " + refusal + " +OK " + refusal + " -EXECABORT Transaction discarded because of previous errors.")
+	p.send(`eval "redis.call('publish', ARGV[1], 'del') return redis.call('spublish', ARGV[1], 'del')" 1 k __keyspace@1__:k`)
+	w.pass(time.Second)
+	p.got(":0")
+	s.got("")
+	p.send("publish __keyspace@0__:k del")
+	p.got(":1")
 }
 
 func TestConfiguringNotifications(t *testing.T) {

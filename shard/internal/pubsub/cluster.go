@@ -24,20 +24,55 @@ type Host interface {
 	// Local passes a request to all hubs of this server.
 	Local(r *Request, done func(*Result))
 	After(d time.Duration, fn func()) (cancel func())
+	Now() int64
 }
 
 // Cluster broadcasts the requests of an event loop. The zero value is ready once Host is set.
 type Cluster struct {
 	Host Host
 
-	silent map[string]bool // servers that have not answered since they exceeded Patience
+	silent map[string]bool   // servers that have not answered since they exceeded Patience
+	behind map[tableAt]int64 // until when a report of Result.Behind counts
+}
+
+// tableAt is the queue of a table on a server; "" is this one.
+type tableAt struct{ table, address string }
+
+// behindFor is how long a report of Result.Behind counts, unless a later result withdraws it.
+const behindFor = time.Second
+
+// Congested reports whether a server is behind with the messages of a table. The table's writes
+// then wait, because those that only cause notifications do not wait for their broadcast.
+func (c *Cluster) Congested(table string) bool {
+	if len(c.behind) == 0 {
+		return false
+	}
+	for at, until := range c.behind {
+		if until <= c.Host.Now() {
+			delete(c.behind, at)
+		} else if at.table == table {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Cluster) report(at tableAt, behind bool) {
+	if !behind {
+		delete(c.behind, at)
+		return
+	}
+	if c.behind == nil {
+		c.behind = map[tableAt]int64{}
+	}
+	c.behind[at] = c.Host.Now() + int64(behindFor)
 }
 
 // Broadcast passes a request to all hubs of the cluster, and calls done, unless it is nil, with the
 // sum of their results. Servers that are dead or silent get the request too, because they may be
 // back already, but their results are not awaited. The request must not be modified afterwards.
 func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
-	b := &broadcast{cluster: c, done: done, awaited: map[string]bool{"": true}}
+	b := &broadcast{cluster: c, table: r.Table, done: done, awaited: map[string]bool{"": true}}
 	var args []byte
 	for _, server := range c.Host.Servers() {
 		if args == nil {
@@ -51,7 +86,7 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 			if encoded != nil {
 				delete(c.silent, server.Address)
 			}
-			if encoded == nil || b.done == nil || proto.UnmarshalArgs(encoded, result) != nil {
+			if encoded == nil || proto.UnmarshalArgs(encoded, result) != nil {
 				result = new(Result)
 			}
 			b.answered(server.Address, result)
@@ -66,6 +101,7 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 // broadcast collects the results of a request.
 type broadcast struct {
 	cluster *Cluster
+	table   string
 	done    func(*Result)   // nil once called
 	awaited map[string]bool // by address; "" is this server
 	sum     Result
@@ -73,7 +109,7 @@ type broadcast struct {
 }
 
 func (b *broadcast) answered(address string, r *Result) {
-	if b.done == nil {
+	if b.cluster.report(tableAt{b.table, address}, r.Behind); b.done == nil {
 		return
 	}
 	b.sum.Add(r)

@@ -4,17 +4,17 @@
 // and outlives any fail-over. Messages come from the primary that executed the PUBLISH or the
 // write, which has checked the publisher's permission. It sends them to every server (Cluster), on
 // connections that keep their order, and never repeats them. A subscriber gets a message only if it
-// may read the table that the message comes from.
+// may read the table that the message comes from. A hub does its work in slices (scheduler.go).
 package pubsub
 
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
+	"pegasus/shard/internal/membudget"
 )
 
 // Kind is the kind of a subscription.
@@ -37,6 +37,23 @@ type Request struct {
 	Allowed []string      `thrift:"2,opt"`
 	Events  []redis.Event `thrift:"3,opt"`
 	Query   *Query        `thrift:"4,opt"`
+	// App is the ID of the table, which is charged for the time; 0 if it is unknown.
+	App int32 `thrift:"5,opt"`
+}
+
+// size estimates the memory of a request.
+func (r *Request) size() int {
+	const overhead, each = 512, 96
+	bytes := overhead
+	for i := range r.Events {
+		bytes += each + len(r.Events[i].Name) + len(r.Events[i].Text)
+	}
+	if r.Query != nil {
+		for _, name := range r.Query.Names {
+			bytes += each + len(name)
+		}
+	}
+	return bytes
 }
 
 // Query asks for the number of subscribers of each of Names, or with List for the subscribed names
@@ -55,8 +72,10 @@ type Result struct {
 	Counts []int64 `thrift:"1,opt"`
 	// Names may contain duplicates.
 	Names []string `thrift:"2,opt"`
-	// Incomplete reports that a query exceeded maxSteps.
+	// Incomplete reports that a query exceeded maxSteps, or that the request was dropped.
 	Incomplete bool `thrift:"3,opt"`
+	// Behind reports that many further requests of the table wait; see Cluster.Congested.
+	Behind bool `thrift:"4,opt"`
 }
 
 // Add merges the result of another hub or server.
@@ -69,6 +88,7 @@ func (r *Result) Add(other *Result) {
 	}
 	r.Names = append(r.Names, other.Names...)
 	r.Incomplete = r.Incomplete || other.Incomplete
+	r.Behind = r.Behind || other.Behind
 }
 
 // Count returns entry i of Counts.
@@ -82,19 +102,20 @@ func (r *Result) Count(i int) int64 {
 // Client is the connection of a subscriber. Its methods must not call the Hub.
 type Client interface {
 	MayRead(access.Table) bool
+	// Ready reports whether a message of a size should be sent now, and not after a short wait.
+	Ready(size int) bool
 	// Deliver sends a message and reports whether the client took it. name is the subscription.
 	Deliver(kind Kind, name string, channel, payload []byte) bool
 	// Revoked is called when the client may no longer read the table in which it subscribed.
 	Revoked()
-	// OverBudget is called when its patterns took too long to match. Its subscriptions have ended.
-	OverBudget()
 }
 
 // Subscriber holds the subscriptions of a connection.
 type Subscriber struct {
 	Client Client
+	Memory membudget.Account
 
-	names [kinds]map[string]struct{}
+	names [kinds]map[string]string // with the table in which each was subscribed to
 	bytes int
 }
 
@@ -116,31 +137,74 @@ func (s *Subscriber) Names(kind Kind) []string { return slices.Sorted(maps.Keys(
 
 // Fits reports whether the limits allow subscribing to all names.
 func (s *Subscriber) Fits(kind Kind, names []string) bool {
-	bytes, count := s.bytes, s.Count(kind)
+	if kind == Pattern && slices.ContainsFunc(names, func(name string) bool { return len(name) > MaxPatternBytes }) {
+		return false
+	}
+	bytes, count := s.with(kind, names)
+	return bytes <= MaxBytes && (kind != Pattern || count <= MaxPatterns)
+}
+
+// with returns the size of all subscriptions, and the number of a kind, after subscribing to names.
+func (s *Subscriber) with(kind Kind, names []string) (bytes, count int) {
+	bytes, count = s.bytes, s.Count(kind)
 	for _, name := range names {
-		if kind == Pattern && len(name) > MaxPatternBytes {
-			return false
-		}
 		if _, has := s.names[kind][name]; !has {
 			bytes, count = bytes+entryBytes+len(name), count+1
 		}
 	}
-	return bytes <= MaxBytes && (kind != Pattern || count <= MaxPatterns)
+	return bytes, count
 }
 
-// Hub holds the subscriptions of an event loop. The zero value is ready.
-type Hub struct {
-	// Databases are the numbered tables, for the channels of keyspace notifications.
-	Databases []string
+// Reserve reserves the memory for subscribing to all names, and reports whether it was available.
+// Settle must follow.
+func (s *Subscriber) Reserve(kind Kind, names []string) bool {
+	bytes, _ := s.with(kind, names)
+	return s.Memory.Resize(bytes)
+}
 
-	// subscribers maps each name to its subscribers and the tables in which they subscribed.
-	subscribers [kinds]map[string]map[*Subscriber]string
+// Settle releases the memory that the subscriptions do not use.
+func (s *Subscriber) Settle() { s.Memory.Resize(s.bytes) }
+
+// subscribers are those of one name.
+type subscribers struct {
+	set    map[*Subscriber]struct{}
+	listed []*Subscriber // nil after a change
+}
+
+// list returns the subscribers in a slice that is never modified. s may be nil.
+func (s *subscribers) list() []*Subscriber {
+	if s == nil {
+		return nil
+	}
+	if s.listed == nil {
+		s.listed = slices.Collect(maps.Keys(s.set))
+	}
+	return s.listed
+}
+
+// Hub holds the subscriptions of an event loop. The zero value is ready once Loop is set.
+type Hub struct {
+	Loop      Loop
+	Memory    *membudget.Budget // nil means no limit
+	Databases Databases
+
+	subscribers [kinds]map[string]*subscribers
+	patterns    []string // nil after a change
 	count       atomic.Int64
-	found       []string // reused by the matchers
+	scheduler
 }
 
 // Idle reports whether the hub has no subscriptions. It may be called from any goroutine.
 func (h *Hub) Idle() bool { return h.count.Load() == 0 }
+
+// patternList returns all patterns in a slice that is never modified.
+func (h *Hub) patternList(steps *int) []string {
+	if h.patterns == nil && len(h.subscribers[Pattern]) > 0 {
+		h.patterns = slices.Collect(maps.Keys(h.subscribers[Pattern]))
+		*steps -= visitSteps * len(h.patterns)
+	}
+	return h.patterns
+}
 
 // Subscribe adds a subscription that is made while table is selected.
 func (h *Hub) Subscribe(s *Subscriber, kind Kind, name, table string) {
@@ -148,15 +212,19 @@ func (h *Hub) Subscribe(s *Subscriber, kind Kind, name, table string) {
 		return
 	}
 	if s.names[kind] == nil {
-		s.names[kind] = map[string]struct{}{}
+		s.names[kind] = map[string]string{}
 	}
 	if h.subscribers[kind] == nil {
-		h.subscribers[kind] = map[string]map[*Subscriber]string{}
+		h.subscribers[kind] = map[string]*subscribers{}
 	}
-	if h.subscribers[kind][name] == nil {
-		h.subscribers[kind][name] = map[*Subscriber]string{}
+	of := h.subscribers[kind][name]
+	if of == nil {
+		of = &subscribers{set: map[*Subscriber]struct{}{}}
+		if h.subscribers[kind][name] = of; kind == Pattern {
+			h.patterns = nil
+		}
 	}
-	s.names[kind][name], h.subscribers[kind][name][s] = struct{}{}, table
+	s.names[kind][name], of.set[s], of.listed = table, struct{}{}, nil
 	s.bytes += entryBytes + len(name)
 	h.count.Add(1)
 }
@@ -167,10 +235,15 @@ func (h *Hub) Unsubscribe(s *Subscriber, kind Kind, name string) {
 		return
 	}
 	delete(s.names[kind], name)
-	if delete(h.subscribers[kind][name], s); len(h.subscribers[kind][name]) == 0 {
-		delete(h.subscribers[kind], name)
+	of := h.subscribers[kind][name]
+	of.listed = nil
+	if delete(of.set, s); len(of.set) == 0 {
+		if delete(h.subscribers[kind], name); kind == Pattern {
+			h.patterns = nil
+		}
 	}
 	s.bytes -= entryBytes + len(name)
+	s.Settle()
 	h.count.Add(-1)
 }
 
@@ -181,76 +254,4 @@ func (h *Hub) Remove(s *Subscriber) {
 			h.Unsubscribe(s, kind, name)
 		}
 	}
-}
-
-// Handle delivers the events of a request, or answers its query. It does not modify the request.
-func (h *Hub) Handle(r *Request) *Result {
-	if r.Query != nil {
-		return h.query(r.Query, r.Table)
-	}
-	table := access.Table{Name: r.Table, Allowed: r.Allowed}
-	db := r.Table
-	if i := slices.Index(h.Databases, r.Table); i >= 0 {
-		db = strconv.Itoa(i)
-	}
-	result := &Result{Counts: make([]int64, len(r.Events))}
-	patterns := matcher{hub: h, table: table, free: freeSteps, found: h.found}
-	for i := range r.Events {
-		e := &r.Events[i]
-		channel, payload := e.Message(db)
-		if e.Kind == redis.ShardPublished {
-			result.Counts[i] = h.deliver(ShardChannel, string(channel), table, channel, payload)
-			continue
-		}
-		result.Counts[i] = h.deliver(Channel, string(channel), table, channel, payload)
-		for _, pattern := range patterns.matching(channel) {
-			result.Counts[i] += h.deliver(Pattern, pattern, table, channel, payload)
-		}
-	}
-	h.found = patterns.found
-	return result
-}
-
-func (h *Hub) deliver(kind Kind, name string, from access.Table, channel, payload []byte) (receivers int64) {
-	for s, table := range h.subscribers[kind][name] {
-		switch {
-		case !s.Client.MayRead(from):
-			if table == from.Name {
-				s.Client.Revoked()
-			}
-		case s.Client.Deliver(kind, name, channel, payload):
-			receivers++
-		}
-	}
-	return receivers
-}
-
-func (h *Hub) query(q *Query, table string) *Result {
-	result := new(Result)
-	if q.Kind < 0 || q.Kind >= kinds {
-		return result
-	}
-	count := func(name string) (n int64) {
-		for _, in := range h.subscribers[q.Kind][name] {
-			if table == "" || in == table {
-				n++
-			}
-		}
-		return n
-	}
-	for _, name := range q.Names {
-		result.Counts = append(result.Counts, count(name))
-	}
-	if q.List {
-		pattern, steps := []byte(q.Pattern), maxSteps
-		for name := range h.subscribers[q.Kind] {
-			if count(name) > 0 && (q.Pattern == "*" || redis.MatchWithin(pattern, []byte(name), &steps)) {
-				result.Names = append(result.Names, name)
-			}
-			if steps < 0 {
-				return &Result{Incomplete: true}
-			}
-		}
-	}
-	return result
 }

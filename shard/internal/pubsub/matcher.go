@@ -1,97 +1,116 @@
 package pubsub
 
 import (
+	"maps"
+	"slices"
+
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
 )
 
-// Budgets of pattern matching on an event loop, in the steps of redis.MatchWithin.
+// Limits of pattern matching, in the steps of redis.MatchWithin. Matching costs the product of the
+// lengths of pattern and channel, which could be minutes for one message.
 const (
-	// maxSteps bounds a query, and the patterns of one subscriber against the events of one request.
+	// patternSteps bounds one pattern against one channel, which cannot be interrupted.
+	patternSteps = 1 << 20
+	// maxSteps bounds a query, and the patterns of one subscriber against one message.
 	maxSteps = 16 << 20
-	// freeSteps are not charged to subscribers, so that ordinary requests need no accounting.
+	// freeSteps are not charged to subscribers, so that ordinary messages need no accounting.
 	freeSteps = 1 << 20
 	// visitSteps is the cost of a pattern that fails at its first byte.
 	visitSteps = 8
 )
 
-// matcher finds the patterns that match the events of one request. That costs the product of their
-// numbers and lengths, so it disconnects a subscriber that exceeds maxSteps.
+// match reports whether a name matches a pattern, and the cost. It gives up beyond patternSteps.
+func match(pattern string, name []byte) (matches bool, cost int) {
+	left := patternSteps
+	matches = redis.MatchWithin([]byte(pattern), name, &left) && left >= 0
+	return matches, visitSteps + patternSteps - left
+}
+
+// matcher finds the patterns that match one message. A pattern that exceeds a limit does not match.
+// Its subscriber stays connected, because the publisher has chosen the channel.
 type matcher struct {
-	hub   *Hub
-	table access.Table
-	free  int
-	found []string
-
-	// Set when the free steps are used up. Subscribers that the table does not concern are left out,
-	// so that a publisher cannot have other tenants disconnected.
-	patterns map[string][]*Subscriber
-	spent    map[*Subscriber]int
+	patterns []string // those that have yet to be tried
+	used     int
+	spent    map[*Subscriber]int // beyond freeSteps
 }
 
-// matching returns the patterns that match a channel. The result is valid until the next call.
-func (m *matcher) matching(channel []byte) []string {
-	if m.patterns == nil {
-		if m.matchFree(channel) {
-			return m.found
+// next tries the next pattern.
+func (m *matcher) next(h *Hub, table access.Table, channel []byte, steps *int) (pattern string, matches bool) {
+	pattern, m.patterns = m.patterns[0], m.patterns[1:]
+	var payers []*Subscriber
+	if m.used > freeSteps {
+		subscribers := h.subscribers[Pattern][pattern].list()
+		*steps -= visitSteps * (1 + len(subscribers))
+		// Patterns of other tenants must not slow a table down.
+		hasBudget := func(s *Subscriber) bool { return m.spent[s] < maxSteps && s.Client.MayRead(table) }
+		if payers = subscribers; !slices.ContainsFunc(subscribers, hasBudget) {
+			return pattern, false
 		}
-		m.startAccounting()
-	}
-	m.found = m.found[:0]
-	for pattern, subscribers := range m.patterns {
-		budget := -1 // the largest that one of its subscribers has left
-		for _, s := range subscribers {
-			budget = max(budget, maxSteps-m.spent[s])
-		}
-		if budget < 0 {
-			delete(m.patterns, pattern)
-			continue
-		}
-		left := budget
-		m.try(pattern, channel, &left)
-		for _, s := range subscribers {
-			m.charge(s, budget-left)
+		if m.spent == nil {
+			m.spent = map[*Subscriber]int{}
 		}
 	}
-	return m.found
+	matches, cost := match(pattern, channel)
+	m.used, *steps = m.used+cost, *steps-cost
+	for _, s := range payers {
+		m.spent[s] += cost
+	}
+	return pattern, matches
 }
 
-// matchFree tries all patterns, and reports whether the free steps were enough.
-func (m *matcher) matchFree(channel []byte) bool {
-	m.found = m.found[:0]
-	for pattern := range m.hub.subscribers[Pattern] {
-		if m.try(pattern, channel, &m.free); m.free < 0 {
-			return false
+// search answers a query.
+type search struct {
+	query *Query
+	table string
+
+	begun bool
+	names []string // those that have yet to be looked at
+	used  int
+}
+
+func (s *search) advance(h *Hub, result *Result, steps *int) progress {
+	q := s.query
+	if q.Kind < 0 || q.Kind >= kinds {
+		return finished
+	}
+	if !s.begun && *steps > 0 {
+		if s.begun, s.names = true, q.Names; q.List {
+			s.names = slices.Collect(maps.Keys(h.subscribers[q.Kind]))
+			*steps -= visitSteps * len(s.names)
 		}
 	}
-	return true
-}
-
-func (m *matcher) try(pattern string, channel []byte, steps *int) {
-	if *steps -= visitSteps; redis.MatchWithin([]byte(pattern), channel, steps) {
-		m.found = append(m.found, pattern)
-	}
-}
-
-func (m *matcher) startAccounting() {
-	m.patterns, m.spent = map[string][]*Subscriber{}, map[*Subscriber]int{}
-	for pattern, subscribers := range m.hub.subscribers[Pattern] {
-		for s, table := range subscribers {
-			if table == m.table.Name || s.Client.MayRead(m.table) {
-				m.patterns[pattern] = append(m.patterns[pattern], s)
+	for ; len(s.names) > 0 && *steps > 0; s.names = s.names[1:] {
+		name := s.names[0]
+		count := s.count(h, name, steps)
+		if !q.List {
+			result.Counts = append(result.Counts, count)
+		} else if count > 0 {
+			matches, cost := match(q.Pattern, []byte(name))
+			if s.used, *steps = s.used+cost-visitSteps, *steps-cost; cost > patternSteps || s.used > maxSteps {
+				*result = Result{Incomplete: true}
+				return finished
+			}
+			if matches || q.Pattern == "*" { // the name may be empty
+				result.Names = append(result.Names, name)
 			}
 		}
 	}
+	if !s.begun || len(s.names) > 0 {
+		return unfinished
+	}
+	return finished
 }
 
-func (m *matcher) withinBudget(s *Subscriber) bool { return m.spent[s] <= maxSteps }
-
-func (m *matcher) charge(s *Subscriber, steps int) {
-	if !m.withinBudget(s) {
-		return
+// count returns the number of subscribers of a name that the query may see.
+func (s *search) count(h *Hub, name string, steps *int) (n int64) {
+	subscribers := h.subscribers[s.query.Kind][name].list()
+	*steps -= visitSteps*(1+len(subscribers)) + len(name)/bytesPerStep
+	for _, subscriber := range subscribers {
+		if s.table == "" || subscriber.names[s.query.Kind][name] == s.table {
+			n++
+		}
 	}
-	if m.spent[s] += steps; !m.withinBudget(s) {
-		m.hub.Remove(s)
-		s.Client.OverBudget()
-	}
+	return n
 }

@@ -15,13 +15,11 @@ type reader struct {
 	table   string
 	got     []string
 	revoked bool
-
-	overBudget bool
 }
 
 func (r *reader) MayRead(t access.Table) bool { return t.Name == r.table }
 func (r *reader) Revoked()                    { r.revoked = true }
-func (r *reader) OverBudget()                 { r.overBudget = true }
+func (r *reader) Ready(int) bool              { return true }
 
 func (r *reader) Deliver(_ Kind, _ string, channel, payload []byte) bool {
 	r.got = append(r.got, string(channel)+" "+string(payload))
@@ -29,7 +27,7 @@ func (r *reader) Deliver(_ Kind, _ string, channel, payload []byte) bool {
 }
 
 func TestTablesSeparateTenants(t *testing.T) {
-	hub := Hub{Databases: []string{"first", "second"}}
+	hub := newTestHub("first", "second")
 	readers := map[string]*reader{}
 	for _, table := range []string{"second", "unlisted"} {
 		readers[table] = &reader{table: table}
@@ -42,12 +40,12 @@ func TestTablesSeparateTenants(t *testing.T) {
 		{Kind: redis.Keyevent, Name: []byte("k"), Text: []byte("set")},
 	}
 	for table, db := range map[string]string{"second": "1", "unlisted": "unlisted"} {
-		result := hub.Handle(&Request{Table: table, Events: events})
+		result := hub.handle(&Request{Table: table, Events: events})
 		want := []string{"__keyspace@" + db + "__:k set", "__keyevent@" + db + "__:set k"}
 		if r := readers[table]; !slices.Equal(r.got, want) || r.revoked || !slices.Equal(result.Counts, []int64{1, 1}) {
 			t.Errorf("%s: %+v, counted %v", table, r, result.Counts)
 		}
-		names := hub.Handle(&Request{Table: table, Query: &Query{List: true, Pattern: "*"}}).Names
+		names := hub.handle(&Request{Table: table, Query: &Query{List: true, Pattern: "*"}}).Names
 		if !slices.Equal(names, []string{"of " + table}) {
 			t.Errorf("%s sees the channels %q", table, names)
 		}
@@ -59,8 +57,10 @@ type fakeHost struct {
 	servers []Server
 	calls   map[string][]func([]byte)
 	timer   func()
+	now     int64
 }
 
+func (h *fakeHost) Now() int64                           { return h.now }
 func (h *fakeHost) Servers() []Server                    { return h.servers }
 func (h *fakeHost) Local(_ *Request, done func(*Result)) { done(&Result{Counts: []int64{1}}) }
 
@@ -104,5 +104,41 @@ func TestBroadcastWaitsOnlyForResponsiveServers(t *testing.T) {
 	h.answer("b", 100)
 	if !slices.Equal(counts, []int64{11, 21, 31, 141}) || h.timer != nil || len(h.calls["dead"]) != 4 {
 		t.Errorf("counts %v, %d messages for the dead server", counts, len(h.calls["dead"]))
+	}
+}
+
+func TestTableIsCongestedWhileAServerIsBehind(t *testing.T) {
+	h := &fakeHost{servers: []Server{{"a", true}}, calls: map[string][]func([]byte){}}
+	c := Cluster{Host: h}
+	for i, step := range []struct {
+		behind, congested bool
+		later             time.Duration
+	}{{true, true, 0}, {false, false, 0}, {true, false, behindFor}} {
+		c.Broadcast(&Request{Table: "t"}, nil)
+		h.calls["a"][i](proto.AppendResult(nil, &Result{Behind: step.behind}))
+		if h.now += int64(step.later); c.Congested("t") != step.congested || c.Congested("other") {
+			t.Errorf("step %d: congested: %v, another table: %v", i, c.Congested("t"), c.Congested("other"))
+		}
+	}
+}
+
+func TestForgedChannels(t *testing.T) {
+	d := Databases{"first", "second"}
+	for _, c := range []struct {
+		channel, table string
+		forged         bool
+	}{
+		{"news", "first", false},
+		{"__keyspace@0__:k", "first", false},
+		{"__keyevent@own__:del", "own", false},
+		{"__keyspace@1__:k", "first", true},
+		{"__keyevent@1__", "first", true},
+		{"__keyevent@unlisted__:del", "first", true},
+		{"__keyspace@0__:k", "0", true},
+		{"__keyspace@0__:x__:k", "0__:x", true},
+	} {
+		if got := d.Forged([]byte(c.channel), c.table); got != c.forged {
+			t.Errorf("%s from table %s: forged: %v", c.channel, c.table, got)
+		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/relay"
 	"pegasus/shard/internal/session"
@@ -17,6 +19,9 @@ type Loop struct {
 	Auth    *auth.Shard
 	Peers   *transport.Links
 	Relays  *relay.Relays
+	Ledger  *fairshare.Ledger
+	Memory  *membudget.Budget
+	Clock   func() int64 // the time of the loop's turn
 	Stopped func() bool
 	Timer   func(d time.Duration, fn func()) (cancel func())
 }
@@ -27,12 +32,13 @@ type Brokers struct{ all []*Broker }
 // Add returns the broker of another loop. It must be called before any loop runs.
 func (bs *Brokers) Add(l Loop) *Broker {
 	b := &Broker{Loop: l, server: bs}
-	b.cluster.Host = b
+	b.cluster.Host, b.hub.Loop, b.hub.Memory = b, b, l.Memory
 	bs.all = append(bs.all, b)
 	return b
 }
 
-// Broker connects the Pub/Sub of a loop to the other loops and servers. It implements pubsub.Host.
+// Broker connects the Pub/Sub of a loop to the other loops and servers. It implements pubsub.Host
+// and pubsub.Loop.
 type Broker struct {
 	Loop
 	server  *Brokers
@@ -42,6 +48,18 @@ type Broker struct {
 
 // After starts a timer on the loop.
 func (b *Broker) After(d time.Duration, fn func()) (cancel func()) { return b.Timer(d, fn) }
+
+// Now is the time of the loop's turn.
+func (b *Broker) Now() int64 { return b.Clock() }
+
+// Account returns the account of a table on the loop.
+func (b *Broker) Account(table int32) *fairshare.Account { return b.Ledger.Account(table) }
+
+// Congested reports whether the writes of a table must wait for the delivery of its messages.
+func (b *Broker) Congested(table string) bool { return b.cluster.Congested(table) }
+
+// Pushed says how much of a client's unsent output is counted as the memory of a subscriber.
+func (r *Client) Pushed(bytes int) { r.State.Pushed = bytes }
 
 // Servers returns the other replica servers.
 func (b *Broker) Servers() (servers []pubsub.Server) {
@@ -73,12 +91,11 @@ func (b *Broker) Local(r *pubsub.Request, done func(*pubsub.Result)) {
 		if hub := &other.hub; other != b && !hub.Idle() {
 			left++
 			other.Auth.Loop.Post(func() {
-				result := hub.Handle(r)
-				b.Auth.Loop.Post(func() { add(result) })
+				hub.Handle(r, func(result *pubsub.Result) { b.Auth.Loop.Post(func() { add(result) }) })
 			})
 		}
 	}
-	add(b.hub.Handle(r))
+	b.hub.Handle(r, add)
 }
 
 // Serve handles a REDIS_PUBSUB of another server.

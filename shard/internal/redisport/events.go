@@ -19,6 +19,7 @@ type Events struct {
 	Broker  *Broker
 	Primary Primary
 	Table   *access.Table
+	App     int32
 	Decree  proto.Decree
 
 	events []redis.Event
@@ -67,12 +68,12 @@ func (b *Events) Send() {
 		return
 	}
 	sent := *b
-	*b = Events{Broker: b.Broker, Primary: b.Primary, Table: b.Table, Decree: b.Decree}
+	*b = Events{Broker: b.Broker, Primary: b.Primary, Table: b.Table, App: b.App, Decree: b.Decree}
 	var done func(*pubsub.Result)
 	if len(sent.held) > 0 {
 		done = sent.release
 	}
-	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, Allowed: b.Table.Allowed, Events: sent.events}, done)
+	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, App: b.App, Allowed: b.Table.Allowed, Events: sent.events}, done)
 }
 
 func (b Events) release(result *pubsub.Result) {

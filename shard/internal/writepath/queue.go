@@ -17,7 +17,12 @@ type Queue struct {
 	list []Queued
 	args []byte // copies of the arguments of all writes
 
-	memory   membudget.Account // has the size of args
+	memory membudget.Account // has the size of args
+	limit  fairshare.WaitLimit
+	// interrupted has the Redis connections with a refused write, and until when that counts.
+	interrupted map[redisClient]int64
+
+	replies  *session.Replies
 	account  *fairshare.Account
 	clock    func() int64
 	earliest int64  // no write has an earlier deadline; 0: none has any
@@ -128,7 +133,9 @@ func (q *Queue) Drop(n int) {
 func (q *Queue) endWait(w *Queued) {
 	if w.waits {
 		w.waits = false
-		q.account.Dequeued(w.Call.At, q.clock())
+		now := q.clock()
+		q.account.Dequeued(w.Call.At, now)
+		q.limit.Observe(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest))
 	}
 }
 

@@ -1,6 +1,7 @@
 package writepath
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +13,12 @@ import (
 )
 
 // A queued write is shed, that is, refused with ERR_BUSY before it is evaluated, when its deadline
-// has passed. A write whose client has disconnected still runs: clients rely on that.
+// has passed or the queue is too long for its clients (fairshare.WaitLimit). A write whose client
+// has disconnected still runs until its deadline: clients rely on that.
+//
+// The later writes of the same Redis connection are shed with it, and its port repeats them all in
+// order. So a command that has only waited for its own pipeline does not fail, and other clients
+// get their turn.
 
 // reviewInterval is how often a queue that is not empty is checked for expired writes. A write
 // counts as waiting from its first review on.
@@ -21,20 +27,17 @@ const reviewInterval = 20 * time.Millisecond
 func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	q := &w.Queue
 	if q.review == nil {
-		q.account, q.clock, q.review = w.Flow.Account, w.Shard.Now, w.review
+		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
 		q.memory = w.Shard.Memory.Account(membudget.Requests)
 	}
-	if !q.Add(c, code, args, w.Shard.MaxQueued) {
-		why := fairshare.NoMemory
-		if q.full(len(args), w.Shard.MaxQueued) {
-			why = fairshare.QueueFull
-		}
-		w.Flow.Shed(why)
-		w.Shard.Replies.Fail(c, proto.ErrBusy)
-		return
+	switch w.watch(); {
+	case q.follows(c, code, args), q.full(len(args), w.Shard.MaxQueued):
+		q.refuse(c, code, args, fairshare.QueueFull)
+	case !q.Add(c, code, args, w.Shard.MaxQueued):
+		q.refuse(c, code, args, fairshare.NoMemory)
+	default:
+		w.Replica.Pending()
 	}
-	w.watch()
-	w.Replica.Pending()
 }
 
 func (w *Writer) watch() {
@@ -47,7 +50,12 @@ func (w *Writer) watch() {
 // review sheds writes while the head of the queue is stuck, and has the queue evaluated again.
 func (w *Writer) review() {
 	q := &w.Queue
-	if q.watched = false; q.Len() == 0 {
+	now := q.clock()
+	maps.DeleteFunc(q.interrupted, func(_ redisClient, until int64) bool { return until <= now })
+	if q.watched = false; len(q.interrupted) > 0 {
+		w.watch()
+	}
+	if q.Len() == 0 {
 		return
 	}
 	for i := q.Len() - 1; i >= 0 && !q.At(i).waits; i-- {
@@ -55,6 +63,9 @@ func (w *Writer) review() {
 			write.waits = true
 			q.account.Enqueued()
 		}
+	}
+	if q.limit.Exceeded(q.At(0).Call.At, now) {
+		q.markExpired(now)
 	}
 	w.shedExpired()
 	w.watch()
@@ -78,17 +89,38 @@ type redisClient struct {
 	connection int64
 }
 
-func (q *Queue) clientOf(write *Queued) redisClient {
+func clientOf(c *session.Call, args []byte) redisClient {
 	var req proto.RedisRequest
-	_ = req.DecodeArgs(q.Args(write)) // invalid arguments belong to connection 0
-	return redisClient{write.Call.Ref, write.Call.Shard, req.Connection}
+	_ = req.DecodeArgs(args) // invalid arguments belong to connection 0
+	return redisClient{c.Ref, c.Shard, req.Connection}
+}
+
+// interruption is how long a refusal extends to the writes of its connection that are still on their
+// way. A port pauses for longer before it repeats them.
+const interruption = 25 * time.Millisecond
+
+// follows reports whether a write follows a refused write of its Redis connection.
+func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) bool {
+	return len(q.interrupted) > 0 && code == proto.CodeRedisWrite && q.interrupted[clientOf(c, args)] > q.clock()
+}
+
+// refuse sheds a write.
+func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairshare.Reason) {
+	if code == proto.CodeRedisWrite && c.Until != 0 && !q.follows(c, code, args) {
+		if q.interrupted == nil {
+			q.interrupted = map[redisClient]int64{}
+		}
+		q.interrupted[clientOf(c, args)] = q.clock() + int64(interruption)
+	}
+	q.account.Shed(why)
+	q.replies.Fail(c, proto.ErrBusy)
 }
 
 // shedExpired refuses the expired writes, and removes them unless a lane refers to the queue.
 func (w *Writer) shedExpired() {
 	q := &w.Queue
 	if q.earliest != 0 && q.earliest < q.clock() {
-		w.markExpired(q.clock())
+		q.markExpired(q.clock())
 	}
 	if q.shed > 0 && !q.Reading {
 		q.list, q.shed = slices.DeleteFunc(q.list, func(write Queued) bool { return write.shed }), 0
@@ -96,31 +128,24 @@ func (w *Writer) shedExpired() {
 	}
 }
 
-// markExpired refuses the expired writes. With a Redis command it also refuses the later commands
-// of its connection, whose port then repeats them all in order. So a command that has only waited
-// for its own pipeline does not fail, and other clients get their turn.
-func (w *Writer) markExpired(now int64) {
-	q := &w.Queue
+// markExpired refuses the writes that have waited too long, and those that follow them.
+func (q *Queue) markExpired(now int64) {
 	q.earliest = 0
-	var interrupted map[redisClient]bool
+	refused := map[redisClient]bool{}
 	for i := range q.list {
 		write := q.At(i)
 		if j := write.command; write.shed || j != nil && (q.Reading || j.evaluated) {
 			continue
 		}
-		expired := write.Call.Expired(now)
-		if write.Code == proto.CodeRedisWrite && write.Call.Until != 0 && (expired || interrupted != nil) {
-			if interrupted == nil {
-				interrupted = map[redisClient]bool{}
-			}
-			client := q.clientOf(write)
-			if expired = expired || interrupted[client]; expired {
-				interrupted[client] = true
-			}
-		}
-		if !expired {
-			q.expireBy(write.Call.Until)
+		c, args := &write.Call, q.Args(write)
+		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest)
+		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(c, args)]
+		if !c.Expired(now) && !tooLong && !follows {
+			q.expireBy(c.Until)
 			continue
+		}
+		if write.Code == proto.CodeRedisWrite {
+			refused[clientOf(c, args)] = true
 		}
 		if !write.waits {
 			write.waits = true
@@ -129,7 +154,6 @@ func (w *Writer) markExpired(now int64) {
 		q.endWait(write)
 		write.shed = true
 		q.shed++
-		q.account.Shed(fairshare.Expired)
-		w.Shard.Replies.Fail(&write.Call, proto.ErrBusy)
+		q.refuse(c, write.Code, args, fairshare.Expired)
 	}
 }

@@ -1,9 +1,11 @@
 package writepath
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
@@ -118,4 +120,30 @@ func TestQueueReservesItsMemory(t *testing.T) {
 	if held, s := budget.Usage(membudget.Requests).Held, r.w.Flow.Stats(0); held != 0 || s.Shed[fairshare.NoMemory] != 1 {
 		t.Errorf("%d bytes are held; account: %+v", held, s)
 	}
+}
+
+func TestRefusalExtendsToWritesOnTheirWay(t *testing.T) {
+	r := newSheddingReplica(t)
+	r.w.Shard.MaxQueued = 1
+	r.set(1, 7, math.MaxInt64, nil)
+	r.set(1, 7, math.MaxInt64, nil)
+	r.drain()
+	r.set(1, 7, math.MaxInt64, nil)
+	r.expectBusy(2, 3)
+	r.now += int64(interruption)
+	r.set(1, 7, math.MaxInt64, nil)
+	if r.timer(); len(r.w.Queue.interrupted) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
+		t.Error("the repeated write was not executed")
+	}
+}
+
+func TestQueueIsShortenedAfterWritesHaveExpired(t *testing.T) {
+	r := newSheddingReplica(t)
+	for connection := range int64(10) {
+		r.set(1, connection, int64(time.Second), nil)
+	}
+	r.set(2, 1, math.MaxInt64, nil)
+	r.now = int64(2 * time.Second)
+	r.timer()
+	r.expectBusy(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 }

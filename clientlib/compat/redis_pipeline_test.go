@@ -1,0 +1,39 @@
+package compat
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/testenv"
+)
+
+// Two of the three servers relay the commands. The client sends each pipeline before it reads.
+func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
+	t.Parallel()
+	cluster := testcluster.Start(t, onebox.Options{
+		Metas: 1, Shards: 2, Sync: "os", Redis: true,
+		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}},
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	cluster.Must(cluster.Connect().UpdateAppEnvs(ctx, "r", map[string]string{"replica.write_throttling": "100*delay*50"}))
+	ports, err := cluster.Redis()
+	cluster.Must(err)
+	for i, port := range ports {
+		conn, key := redistest.Dial(t, port), "k"+strconv.Itoa(i)
+		testenv.Eventually(t, "the table is writable", func() bool { return conn.Do("set "+key+" 0") == "+OK\r\n" })
+		const commands = 3000
+		conn.Send([]byte(strings.Repeat("incr "+key+"\r\n", commands)))
+		for n := 1; n <= commands; n++ {
+			if reply := conn.Reply(); reply != ":"+strconv.Itoa(n)+"\r\n" {
+				t.Fatalf("server %d: reply %d is %q", i, n, reply)
+			}
+		}
+	}
+}

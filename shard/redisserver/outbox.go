@@ -1,0 +1,129 @@
+package redisserver
+
+import (
+	"errors"
+	"time"
+
+	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/pubsub"
+)
+
+// A subscriber that falls behind makes the publishers wait until it has caught up, so that a burst
+// does not disconnect it. One that takes longer than pubsub.MaxLag is not waited for again until it
+// has caught up, and is disconnected at maxUnsentMessages.
+
+const (
+	// lagBytes is the size of unread output at which a subscriber has fallen behind.
+	lagBytes = 4 << 20
+	// maxUnsentMessages is the size of unread output at which a subscriber is disconnected.
+	maxUnsentMessages = 32 << 20
+	// outboxStep is the unit of reservations. Less output counts as caught up.
+	outboxStep = 16 << 10
+	// outboxInterval is how often a reservation is adjusted to what the client has read.
+	outboxInterval = 20 * time.Millisecond
+)
+
+var (
+	errSlowSubscriber = errors.New("the subscriber has not read 32 MiB of messages")
+	errOutboxMemory   = errors.New("the subscriber does not read its messages, and the server is short of memory")
+)
+
+// outbox accounts for the messages that a subscriber has not read.
+type outbox struct {
+	held      []heldMessage // queued behind replies, oldest first
+	heldBytes int
+
+	memory   membudget.Account
+	watched  bool  // the timer of watchOutbox is set
+	readAt   int64 // when the reservation began or last shrank
+	lagging  bool
+	laggedAt int64
+}
+
+type heldMessage struct {
+	answer uint64
+	size   int
+}
+
+// unread returns the size of the output that the client has yet to read.
+func (s *subscriber) unread() int {
+	for len(s.held) > 0 && s.held[0].answer < s.conn.replies.first {
+		s.heldBytes, s.held = s.heldBytes-s.held[0].size, s.held[1:]
+	}
+	bytes := s.Unsent() + s.heldBytes
+	s.lagging = s.lagging && bytes >= outboxStep
+	return bytes
+}
+
+// reserve adjusts the reservation to so many unread bytes, and reports whether it could.
+func (s *subscriber) reserve(bytes int) bool {
+	before := s.memory.Held()
+	if bytes -= bytes % outboxStep; bytes == before {
+		return true
+	}
+	if !s.memory.Resize(bytes) {
+		return false
+	}
+	if s.Pushed(bytes); bytes < before || before == 0 {
+		s.readAt = s.conn.host.Now()
+	}
+	s.watchOutbox()
+	return true
+}
+
+func (s *subscriber) watchOutbox() {
+	if s.watched || s.memory.Held() == 0 {
+		return
+	}
+	s.watched = true
+	s.conn.host.After(outboxInterval, func() {
+		if s.watched = false; s.conn.closed || s.conn.ending != nil {
+			return
+		}
+		if s.reserve(s.unread()); s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.scarce() {
+			s.disconnect(errOutboxMemory)
+		}
+		s.watchOutbox()
+	})
+}
+
+// scarce reports whether subscribers hold most of the memory that they may.
+func (s *subscriber) scarce() bool {
+	budget := s.conn.server.Memory
+	if budget == nil {
+		return false
+	}
+	usage := budget.Usage(membudget.Subscribers)
+	return usage.Held > usage.Limit/2
+}
+
+// Ready implements pubsub.Client.
+func (s *subscriber) Ready(size int) bool {
+	if s.conn.ending != nil {
+		return true
+	}
+	unread, now := s.unread(), s.conn.host.Now()
+	if !s.lagging && unread >= lagBytes {
+		s.lagging, s.laggedAt = true, now
+	}
+	// Held messages may follow the reply to the client's own PUBLISH, which waits for this one.
+	if s.lagging {
+		return now-s.laggedAt >= int64(pubsub.MaxLag) || s.heldBytes > 0
+	}
+	return s.reserve(unread + size)
+}
+
+// takes reports whether a message may be added to the output. A subscriber that is too slow for it
+// is disconnected.
+func (s *subscriber) takes(size int) bool {
+	switch unread := s.unread(); {
+	case s.conn.ending != nil:
+	case unread > maxUnsentMessages:
+		s.disconnect(errSlowSubscriber)
+	case s.reserve(unread + size):
+		return true
+	case unread >= outboxStep:
+		s.disconnect(errOutboxMemory)
+	}
+	return false
+}
