@@ -12,7 +12,7 @@ import { hunt, huntBox } from "./hunt.js";
 import { metas } from "./metas.js";
 import { shortName, shortText } from "./names.js";
 import { faults, networkFault, problemList } from "./problems.js";
-import { overload, queueColumns, queueList } from "./queues.js";
+import { hasQueue, overload, queueColumns, queueList } from "./queues.js";
 import { defaultMode, records, recordsLink } from "./records.js";
 import { redis } from "./redis.js";
 import { reach } from "./session.js";
@@ -239,11 +239,11 @@ export const pages = {
           !sameVersion && { name: "Version", named: true, value: (n) => n.version, cell: (n) => n.version || "–" },
           { name: "Primaries", num: true, value: (n) => n.primaries },
           { name: "Replicas", num: true, value: (n) => n.replicas, cell: (n) => [n.replicas, n.learning ? ` +${n.learning}` : "", n.failed ? el("span.t-bad", null, ` ${n.failed} failed`) : ""] },
-          ...queueColumns,
           ...trafficColumns,
           { name: "Disks", value: (n) => Math.min(1, ...n.disks.map((d) => d.available_mb / Math.max(1, d.capacity_mb))), cell: (n) => n.disks.map((d) => diskBar(d)) },
         ], nodes, { keyOf: (n) => n.address, again, none: s.filter ? "No node matches." : "No node has registered. Replica servers register when they start: check metas in their configuration." }),
         unmeasured(nodes),
+        queueList(nodes.filter(hasQueue).map((n) => ({ node: n.address, queue: n.queue })), "node", again),
       ];
     },
   },

@@ -2,7 +2,7 @@
 
 import { el } from "./dom.js";
 import { count, micros } from "./format.js";
-import { link, table } from "./widgets.js";
+import { figure, link, table } from "./widgets.js";
 
 // A meta leader of an earlier release sends no queues.
 const of = (row, name) => row.queue?.[name] ?? 0;
@@ -12,12 +12,14 @@ const delay = { name: "Queue delay", num: true, value: (r) => of(r, "delay"), ce
 const shed = { name: "Shed/s", num: true, value: (r) => of(r, "shed"), cell: (r) => (of(r, "shed") ? el("span.t-bad", null, count(of(r, "shed"))) : "0"),
   note: "requests refused or dropped without being executed" };
 
-export const queueColumns = [delay, shed];
+export const queueColumns = [delay, shed].map((c) => ({ ...c, cell: figure(c.cell) }));
+
+export const hasQueue = (row) => Object.values(row.queue ?? {}).some(Boolean);
 
 // The overloaded entry of a node, or undefined.
 export const overload = (o, address) => o?.problems?.find((p) => p.name === "overloaded" && p.server === address);
 
-// queueList shows the queues of a node by "table", or those of a table by "node".
+// queueList shows queues by "table" or by "node".
 export function queueList(list, by, again) {
   if (!list?.length) return null;
   return [el("h2", { key: "queues" }, "Queues"), table("queues-by-" + by, "queues by " + by, [

@@ -105,7 +105,7 @@ const idle = "fewer than one request a second, too few to tell a latency";
 
 // Old metas do not say what was measured.
 const heard = (r) => r.measured == null || r.measured > 0;
-const figure = (of) => (r) => (heard(r) ? of(r) : dash(unheard));
+export const figure = (of) => (r) => (heard(r) ? of(r) : dash(unheard));
 const latency = (name) => figure((r) => (r.latency[name] ? micros(r.latency[name]) : dash(idle)));
 
 // The columns that show a load.
