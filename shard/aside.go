@@ -36,6 +36,7 @@ func (tr *taskRunner) putAway() {
 	if p.life.Doing() == driver.Quarantine {
 		as = datadir.AsQuarantined
 	}
+	keepCopy := tr.resort.keepCopy()
 	sh.background(func() message {
 		var err error
 		if store != nil {
@@ -44,7 +45,11 @@ func (tr *taskRunner) putAway() {
 		if root != nil && root.Status() == datadir.Failed {
 			err = nil
 		} else if _, gone := os.Stat(dir.Path); !errors.Is(gone, fs.ErrNotExist) {
-			err = errors.Join(err, dir.SetAside(as, reason))
+			moved := keepCopy()
+			if moved == nil {
+				moved = dir.SetAside(as, reason)
+			}
+			err = errors.Join(err, moved)
 		}
 		return onLoop(func() {
 			if err != nil {
@@ -128,8 +133,12 @@ func (tr *taskRunner) saveLog() {
 	if spoiled {
 		reason = p.life.Reason()
 	}
+	save := func() error { return recovery.SaveLog(p.dir, p.gpid, tail, err, reason) }
+	if tr.resort != nil {
+		save = tr.resort.damage.Save
+	}
 	sh.background(func() message {
-		err := recovery.SaveLog(p.dir, p.gpid, tail, err, reason)
+		err := save()
 		return onLoop(func() {
 			if tail != nil {
 				_ = tail.Close() // it was only read
@@ -142,6 +151,9 @@ func (tr *taskRunner) saveLog() {
 			relieves := p.life.Doing() == driver.Salvage
 			if tr.did(err); relieves {
 				sh.salvaged(p)
+			}
+			if err == nil {
+				tr.resort.saved()
 			}
 		})
 	})

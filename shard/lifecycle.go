@@ -136,6 +136,10 @@ func (m *proposal) deliver(sh *Shard) {
 	sh.apps[m.App.AppID] = m.App
 	m.Settings.AppID = m.App.AppID
 	sh.setTable(&m.Settings)
+	if m.CutLogAfter != nil {
+		sh.orderLastResort(&m.Proposal)
+		return
+	}
 	g := m.Config.GPID
 	p := sh.partitions[g]
 	if m.Type != proto.CTAssignPrimary {

@@ -231,6 +231,9 @@ func (p *partition) report() proto.ReplicaReport {
 		r = p.replica.Report()
 	}
 	r.DiskTag, r.Failure, r.Durable, r.Partitions = p.dir.Tag, p.life.Reason(), p.flushed, max(p.partitions(), 0)
+	if r.Failure != "" {
+		r.Damage = p.tasks.resort.offer()
+	}
 	return r
 }
 

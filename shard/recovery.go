@@ -66,6 +66,9 @@ func (sh *Shard) install(g proto.GPID, r *recovery.Replica) {
 	if r.Err != nil {
 		sh.logger.Error("cannot open replica", zap.Stringer("gpid", g), zap.String("dir", r.Dir.Path), zap.Error(r.Err))
 		p.life.End(r.Err.Error())
+		if r.Damage != nil {
+			p.tasks.resort = &lastResort{p: p, damage: r.Damage}
+		}
 		if r.Store != nil {
 			p.committed.Put(r.Store)
 		}

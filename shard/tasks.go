@@ -23,6 +23,8 @@ type taskRunner struct {
 	born       func(error) // of the child of a split: called when it is open
 	endRestore func()      // not nil while the data comes out of a backup
 
+	resort *lastResort // not nil while its log is damaged
+
 	// While it closes.
 	late    apply.Rest    // the mutations that the store lacks
 	again   reassignment  // meta's newest configuration
@@ -111,6 +113,10 @@ func (tr *taskRunner) Do(s driver.Step) {
 	case driver.OpenStore:
 		switch p.life.Doing() {
 		case driver.Make:
+			if tr.resort != nil {
+				tr.resort.open()
+				return
+			}
 			tr.makeDir()
 		case driver.Recover:
 			tr.openWithLog()

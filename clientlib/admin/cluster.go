@@ -53,6 +53,19 @@ func (a Admin) Balance(ctx context.Context, gpid proto.GPID, actions []proto.Pro
 	return err
 }
 
+// ReviveDamaged is the last resort for a dead partition: it continues from the last sound record
+// of a replica that Diagnose has listed with Damage, and loses the later writes. The error is
+// proto.ErrInvalidVersion if the server would now keep other decrees than node says.
+func (a Admin) ReviveDamaged(ctx context.Context, gpid proto.GPID, node *proto.DDDNodeInfo) error {
+	if node.Damage == nil {
+		return proto.ErrInvalidParameters
+	}
+	act := proto.ProposalAction{Type: proto.CTAssignPrimary, Target: node.Node, Node: node.Node, HPTarget: node.HPNode, HPNode: node.HPNode}
+	req := proto.BalancerRequest{GPID: gpid, ActionList: []proto.ProposalAction{act}, Force: new(true), CutLogAfter: &node.Damage.Kept}
+	_, err := meta[proto.BalancerResponse](ctx, a, proto.CodeCMProposeBalancer, &req, once)
+	return err
+}
+
 // Recover builds the tables of an empty meta group anew from what the named nodes hold.
 func (a Admin) Recover(ctx context.Context, nodes []proto.RPCAddress, skipBadNodes, skipLostPartitions bool) (hint string, err error) {
 	req := proto.RecoveryRequest{RecoveryNodes: nodes, SkipBadNodes: skipBadNodes, SkipLostPartitions: skipLostPartitions}

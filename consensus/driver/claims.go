@@ -86,6 +86,9 @@ func (c *Claims) Adopt(l *Life, h Host) {
 	}
 }
 
+// Heard returns the highest ballot that the register or an inviting primary has named.
+func (c *Claims) Heard() proto.Ballot { return max(c.Newest(), c.heard, c.missed) }
+
 // Named reports whether the newest configuration has this server in it.
 func (c *Claims) Named() bool { return c.Wanted().Has(c.Self) }
 

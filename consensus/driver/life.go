@@ -247,6 +247,16 @@ func (l *Life) Quarantine(reason string) bool {
 	return l.Fail(reason)
 }
 
+// Remake starts Make for a failed replica that has no store open, to continue without the records
+// that the log has forgotten. It reports false while a task runs.
+func (l *Life) Remake() bool {
+	if l.state != Failed || l.store || l.Busy() {
+		return false
+	}
+	*l = Life{task: Make}
+	return true
+}
+
 func (l *Life) stopResting() {
 	if l.resting {
 		l.task, l.at, l.resting = None, 0, false

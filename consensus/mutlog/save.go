@@ -28,7 +28,12 @@ func Save(fsys disk.FS, name string, r *Reader, spoiled string) error {
 
 // SaveRecords is Save for records that are at hand: those of one partition, in the order of their decrees.
 func SaveRecords(fsys disk.FS, name string, g proto.GPID, records []Record) error {
-	return save(fsys, name, g, &recordList{left: records}, "")
+	return SaveSpoiled(fsys, name, g, records, "")
+}
+
+// SaveSpoiled is SaveRecords with the reason why the partition lost later records.
+func SaveSpoiled(fsys disk.FS, name string, g proto.GPID, records []Record, spoiled string) error {
+	return save(fsys, name, g, &recordList{left: records}, spoiled)
 }
 
 // SavedName is the name under which Dump finds a saved log in a directory.

@@ -98,7 +98,7 @@ func (c *Core) proposeBalancer(now Now, r *proto.BalancerRequest, w waiter, out 
 			return
 		}
 		if len(steps) == 1 && steps[0].Type == proto.CTAssignPrimary && (!p.Fresh() || !c.keeper(r.GPID).IsZero()) {
-			c.appointByHand(now, r.GPID, steps[0].Node, w, out)
+			c.appointByHand(now, r.GPID, steps[0].Node, r.CutLogAfter, w, out)
 			return
 		}
 		for _, step := range steps {

@@ -63,6 +63,8 @@ type action struct {
 
 	standby bool // see proto.Proposal
 	relief  bool // it counts in guardian.reliefs
+
+	cutAfter *proto.Decree // see proto.Proposal
 }
 
 // ask is an action under way while to is set, and else the memory of failed ones.
@@ -385,6 +387,6 @@ func (c *Core) sendProposal(now Now, g proto.GPID, act action, out *Effects) {
 	}
 	out.Send = append(out.Send, Send{Link: act.to.link, Kind: proto.PeerProposal, Msg: &proto.Proposal{
 		App: a.Info, Config: a.Config(g.Part), Type: act.typ, Node: act.node, Settings: c.settingsFor(act.to, a, g),
-		Standby: act.standby,
+		Standby: act.standby, CutLogAfter: act.cutAfter,
 	}})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"pegasus/metasvc/core/control"
+	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/proto"
 )
@@ -62,6 +63,9 @@ func (c *Core) need(now Now, g proto.GPID, a *state.App, out *Effects) (act acti
 	}
 	if !primary.usable() {
 		return action{}, true
+	}
+	if p.CutLog && recovery.CutDue(p, primary.reports.of(g)) {
+		return action{typ: proto.CTAssignPrimary, node: primary.id, to: primary, cutAfter: new(p.Kept)}, false
 	}
 	if since, ok := c.appointed[g]; ok {
 		if primary.reports.of(g).Ballot < p.Ballot && now.Mono-since < int64(assignTimeout) {

@@ -119,14 +119,17 @@ func (c *Core) reconcile(now Now, g proto.GPID, p *state.Partition, out *Effects
 }
 
 // appointByHand is an operator's word about a dead partition: a forced ASSIGN_PRIMARY.
-func (c *Core) appointByHand(now Now, g proto.GPID, id proto.NodeID, w waiter, out *Effects) {
+// cutAfter is nil unless it is the last resort for a damaged log.
+func (c *Core) appointByHand(now Now, g proto.GPID, id proto.NodeID, cutAfter *proto.Decree, w waiter, out *Effects) {
 	answer := func(err proto.ErrCode) { c.answerResult(w, state.Result{Err: err}, out) }
 	p, m := c.st.Partition(g), c.byID[id]
 	switch {
 	case c.Level() <= proto.LevelFreezed:
 		answer(proto.ErrStateFreezed)
-	case m == nil || !m.usable() || !c.holds(now, m, g):
+	case m == nil || !m.usable() || cutAfter == nil && !c.holds(now, m, g):
 		answer(proto.ErrObjectNotFound)
+	case cutAfter != nil && !recovery.Offers(m.reports.of(g), *cutAfter):
+		answer(proto.ErrInvalidVersion) // the operator has accepted another loss
 	case c.deadReason(g, p) == "":
 		answer(proto.ErrInvalidState) // somebody serves it, or is about to
 	case c.changing[g] != 0:
@@ -140,7 +143,17 @@ func (c *Core) appointByHand(now Now, g proto.GPID, id proto.NodeID, w waiter, o
 				next = max(next, recovery.SkipBallots(p.Ballot, now))
 			}
 		}
-		c.appoint(&state.Appoint{GPID: g, Ballot: p.Ballot, Next: next + 1, Node: id, Rupture: true, Kept: m.reports.of(g).Committed}, w, out)
+		a := &state.Appoint{GPID: g, Ballot: p.Ballot, Next: next + 1, Node: id, Rupture: true, Kept: m.reports.of(g).Committed}
+		if cutAfter != nil {
+			a.Damage, a.Kept = m.reports.of(g).Damage, *cutAfter
+		}
+		for _, o := range c.holders.of(g) {
+			// The gap tells servers with a damaged log to keep their copy of it.
+			if d := o.reports.of(g).Damage; d != nil {
+				a.Next = max(a.Next, recovery.SkipBallots(max(next, d.Ballot), now))
+			}
+		}
+		c.appoint(a, w, out)
 	}
 }
 
@@ -152,7 +165,7 @@ func (c *Core) deadReason(g proto.GPID, p *state.Partition) string {
 		case m == nil || !m.alive:
 			return "not alive"
 		case m.failure(g) != "":
-			return m.failure(g)
+			return recovery.Failure(m.reports.of(g))
 		}
 		return ""
 	}

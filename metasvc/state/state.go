@@ -81,6 +81,10 @@ type Partition struct {
 
 	Split   proto.SplitStatus `thrift:"9,opt"`  // of a parent whose child is not registered
 	SplitAt proto.Decree      `thrift:"10,opt"` // what it has in common with its other half, 0: it was never split
+
+	// CutLog says that the Rupture was an operator's last resort: the appointed node gives up its
+	// damaged log after Kept.
+	CutLog bool `thrift:"11,opt" json:",omitempty"`
 }
 
 // Node is a replica server that has ever registered.

@@ -151,6 +151,8 @@ type Appoint struct {
 	// it certainly agrees with all former members.
 	Rupture bool         `thrift:"5"`
 	Kept    proto.Decree `thrift:"6"`
+	// Damage is that of the node's log, if an operator has accepted its loss.
+	Damage *proto.LogDamage `thrift:"7,opt" json:",omitempty"`
 }
 
 func (c *Appoint) apply(s *State, d *Delta) Result {
@@ -174,7 +176,7 @@ func (c *Appoint) apply(s *State, d *Delta) Result {
 	}
 	p.Primary, p.Secondaries, p.Ballot = c.Node, nil, c.Next
 	if c.Rupture {
-		p.Rupture, p.Kept = c.Next, c.Kept
+		p.Rupture, p.Kept, p.CutLog = c.Next, c.Kept, c.Damage != nil
 	}
 	p.LastDrops = slices.DeleteFunc(p.LastDrops, p.IsMember)
 	p.Revision = s.revision
@@ -182,7 +184,11 @@ func (c *Appoint) apply(s *State, d *Delta) Result {
 }
 
 func (c *Appoint) tell(s *State, _ *Delta) (kind, text string) {
-	return "partition", fmt.Sprintf("%s: revived with %s as its only member", s.PartitionName(c.GPID), s.NodeName(c.Node))
+	text = fmt.Sprintf("%s: revived with %s as its only member", s.PartitionName(c.GPID), s.NodeName(c.Node))
+	if c.Damage != nil {
+		text += fmt.Sprintf(", from a damaged log: it %s; the copy is in %s", c.Damage.Outcome(), c.Damage.Copy)
+	}
+	return "partition", text
 }
 
 // SetReplicas sets max_replica_count of a table and all its partitions. Apache Pegasus changes them

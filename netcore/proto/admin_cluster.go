@@ -57,6 +57,9 @@ type BalancerRequest struct {
 	ActionList  []ProposalAction     `thrift:"2"`
 	Force       *bool                `thrift:"3,opt"`
 	BalanceType *BalancerRequestType `thrift:"4,opt"`
+	// CutLogAfter, with a forced CTAssignPrimary, accepts the loss of the node's LogDamage. It is
+	// the Kept that the operator has seen. Apache Pegasus lacks it.
+	CutLogAfter *Decree `thrift:"100,opt" json:",omitempty"`
 }
 
 // BalancerResponse answers RPC_CM_PROPOSE_BALANCER.
@@ -79,6 +82,8 @@ type DDDNodeInfo struct {
 	LastCommittedDecree Decree     `thrift:"6"`
 	LastPreparedDecree  Decree     `thrift:"7"`
 	HPNode              HostPort   `thrift:"8,opt"`
+	// Damage is set if only the last resort can use the replica. Apache Pegasus lacks it.
+	Damage *LogDamage `thrift:"100,opt" json:",omitempty"`
 }
 
 // DDDPartitionInfo is a partition without a living member.

@@ -39,6 +39,8 @@ type ReplicaReport struct {
 	Resumed string `thrift:"11,opt"`
 	// Standby lists the Learners that are not to be promoted, see Proposal.
 	Standby []NodeID `thrift:"12,opt"`
+	// Damage is set if the Failure concerns only the log.
+	Damage *LogDamage `thrift:"13,opt" json:",omitempty"`
 }
 
 // PartitionConfig is a configuration of a partition as meta's register holds it.
@@ -212,6 +214,9 @@ type Proposal struct {
 	// Standby, with CTAddSecondary, keeps Node a learner until a proposal without it, or until the
 	// group has too few members to write.
 	Standby bool `thrift:"6,opt"`
+	// CutLogAfter, with CTAssignPrimary, orders the last resort for the LogDamage that keeps this
+	// decree. Only a server that has reported such damage gets it.
+	CutLogAfter *Decree `thrift:"7,opt" json:",omitempty"`
 }
 
 // UpdateConfig asks meta to change the configuration with ballot Config.Ballot-1. Type and Node are what is asked; meta

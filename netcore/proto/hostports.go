@@ -64,7 +64,7 @@ func (r *DDDDiagnoseResponse) appendOpen(dst []byte) []byte {
 		p := &r.Partitions[i]
 		q := DDDPartitionInfo{Config: p.Config.withoutHostPorts(), Dropped: make([]DDDNodeInfo, len(p.Dropped)), Reason: p.Reason}
 		for j, n := range p.Dropped {
-			n.HPNode = HostPort{}
+			n.HPNode, n.Damage = HostPort{}, nil
 			q.Dropped[j] = n
 		}
 		plain.Partitions[i] = q

@@ -87,7 +87,7 @@ func TestHostPortAnswers(t *testing.T) {
 				cfg.Partitions, oldCfg.Partitions = append(cfg.Partitions, p), append(oldCfg.Partitions, old)
 				nodes.Infos = append(nodes.Infos, NodeInfo{NodeAlive, addresses[i], hosts[i]})
 				oldNodes.Infos = append(oldNodes.Infos, releasedNode{NodeAlive, addresses[i]})
-				dead.Partitions = append(dead.Partitions, DDDPartitionInfo{p, []DDDNodeInfo{{addresses[i], 1, true, true, 2, 3, 4, hosts[i]}}, "why"})
+				dead.Partitions = append(dead.Partitions, DDDPartitionInfo{p, []DDDNodeInfo{{addresses[i], 1, true, true, 2, 3, 4, hosts[i], nil}}, "why"})
 				oldDead.Partitions = append(oldDead.Partitions, releasedDead{old, []releasedDropped{{addresses[i], 1, true, true, 2, 3, 4}}, "why"})
 			}
 			oldLoad := releasedLoad{PartitionsStatus: load.PartitionsStatus, BulkLoadStates: load.BulkLoadStates}

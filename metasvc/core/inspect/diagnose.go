@@ -52,6 +52,9 @@ func (c *Controller) dddNode(g proto.GPID, id proto.NodeID) proto.DDDNodeInfo {
 		if m.Usable() {
 			info.LastCommittedDecree, info.LastPreparedDecree = r.Committed, r.Prepared
 		}
+		if d := r.Damage; d != nil && m.Usable() {
+			info.Damage, info.Ballot, info.LastCommittedDecree, info.LastPreparedDecree = d, d.Ballot, -1, d.Kept
+		}
 	}
 	return info
 }

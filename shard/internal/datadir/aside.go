@@ -35,6 +35,8 @@ const (
 	AsQuarantined Aside = ".quarantined"
 	// AsUndecided marks log records that a replica had to give up, see Replica.Undecided.
 	AsUndecided Aside = ".undecided"
+	// AsDamagedLog marks the copy of a damaged log, see Replica.KeepLogCopy.
+	AsDamagedLog Aside = ".damaged-log"
 )
 
 // suffixMoving marks a copy that is being made for a move to another disk.
@@ -76,10 +78,12 @@ func (r Replica) Undecided(first proto.Decree, timestamp int64, reason string) (
 	return path, errors.Join(writeReason(path, reason), disk.OS().SyncDir(filepath.Dir(path)))
 }
 
-// IsAside reports whether name is that of a failed, discarded, quarantined or undecided directory.
+// IsAside reports whether name is that of a failed, discarded, quarantined or undecided directory,
+// or of the copy of a damaged log.
 func IsAside(name string) bool {
 	return strings.HasSuffix(name, string(AsFailed)) || strings.HasSuffix(name, string(AsGarbage)) ||
-		strings.HasSuffix(name, string(AsQuarantined)) || strings.HasSuffix(name, string(AsUndecided))
+		strings.HasSuffix(name, string(AsQuarantined)) || strings.HasSuffix(name, string(AsUndecided)) ||
+		strings.HasSuffix(name, string(AsDamagedLog))
 }
 
 // setAsideAs reports whether name is one that SetAside gives for that reason.

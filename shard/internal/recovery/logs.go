@@ -18,8 +18,8 @@ import (
 func (n *Node) owner(g proto.GPID) proto.ShardID { return proto.Placement(g, len(n.LogDirs)) }
 
 // replay opens the log of every shard, also reads the logs of shards that no longer exist, and
-// distributes the records to the replicas.
-func (n *Node) replay() error {
+// distributes the records to the replicas. It returns the directories of all those logs.
+func (n *Node) replay() (dirs []string, err error) {
 	options := n.Log
 	options.Flushed = func(g proto.GPID) proto.Decree {
 		if r := n.Replicas[g]; r != nil && r.Store != nil {
@@ -34,21 +34,21 @@ func (n *Node) replay() error {
 		return 0
 	}
 	take := func(rec mutlog.Record) error {
-		if r := n.Replicas[rec.GPID]; r != nil && r.Err == nil {
+		if r := n.Replicas[rec.GPID]; r != nil && (r.Err == nil || errors.As(r.Err, &damagedLog{})) {
 			r.take(&rec)
 		}
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(n.LogDirs[0]), 0o755); err != nil {
-		return err
+		return nil, err
 	}
 	others, err := n.formerLogs()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	logs, foreign, report, err := mutlog.OpenAll(n.Dirs.Files(), n.LogDirs, others, options, take)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n.Logger.Info("shard logs replayed", zap.Int("records", report.Records), zap.Int64("bytes", report.Bytes),
 		zap.Int("damages", report.Damages), zap.Int("replicas", len(n.Replicas)))
@@ -59,14 +59,15 @@ func (n *Node) replay() error {
 		switch {
 		case r.Err != nil:
 		case spoiled:
-			r.Err = fmt.Errorf("shard log: %s", reason)
+			r.Err = damagedLog{fmt.Errorf("shard log: %s", reason)}
 		case report.Suspect && !listed:
-			r.Err = errors.New("shard log lost records, and they may have been of this replica")
+			r.Err = damagedLog{fmt.Errorf("shard log lost records, and they may have been of this replica: %s", filepath.Dir(n.LogDirs[0]))}
+			r.suspect = true
 		case r.Salvaged:
 			r.Err = r.joinSalvage()
 		}
 	}
-	return n.keepLost(report.Partitions)
+	return slices.Concat(n.LogDirs, others), n.keepLost(report.Partitions)
 }
 
 // formerLogs returns the logs left by a run with more shards, and those in former log directories.
@@ -101,31 +102,40 @@ func (n *Node) forget(g proto.GPID) {
 // to the log of its shard. So the order in which the logs forget does not matter: a crash at any
 // point leaves the saved file and some part of the rest.
 func (n *Node) rehome(r *Replica) error {
-	g, owner := r.gpid, int(n.owner(r.gpid))
-	elsewhere := slices.ContainsFunc(n.foreign, func(f *mutlog.Foreign) bool { return f.Holds(g) })
-	for i, l := range n.Logs {
-		elsewhere = elsewhere || i != owner && l.Holds(g)
-	}
-	if !elsewhere || r.Err != nil {
+	g := r.gpid
+	if !n.heldElsewhere(g) || r.Err != nil {
 		return nil
 	}
 	if r.Flushed, r.Err = r.Store.Flush(); r.Err != nil {
 		return nil
 	}
 	if len(r.tail) > 0 {
-		records := make([]mutlog.Record, 0, len(r.tail))
-		for i := range r.tail {
-			records = append(records, LogRecord(g, &r.tail[i]))
-		}
-		if r.Err = mutlog.SaveRecords(r.Dir.Files(), r.Dir.Salvage(), g, records); r.Err != nil {
+		if r.Err = mutlog.SaveRecords(r.Dir.Files(), r.Dir.Salvage(), g, logRecords(g, r.tail)); r.Err != nil {
 			return nil
 		}
 		r.Salvaged, r.logged = true, 0
 	}
+	if err := n.forgetDurably(g); err != nil {
+		return fmt.Errorf("moving %v to the log of shard %d: %w", g, n.owner(g), err)
+	}
+	return nil
+}
+
+// heldElsewhere reports whether a partition has records outside the log of its shard.
+func (n *Node) heldElsewhere(g proto.GPID) bool {
+	elsewhere := slices.ContainsFunc(n.foreign, func(f *mutlog.Foreign) bool { return f.Holds(g) })
+	for i, l := range n.Logs {
+		elsewhere = elsewhere || i != int(n.owner(g)) && l.Holds(g)
+	}
+	return elsewhere
+}
+
+// forgetDurably has all logs forget a partition. For a foreign log that lasts once it is retired.
+func (n *Node) forgetDurably(g proto.GPID) error {
 	for _, l := range n.Logs {
 		l.Forget(g)
 		if err := l.Drain(nil); err != nil {
-			return fmt.Errorf("moving %v to the log of shard %d: %w", g, owner, err)
+			return err
 		}
 	}
 	for _, f := range n.foreign {

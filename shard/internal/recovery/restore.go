@@ -44,6 +44,8 @@ type Replica struct {
 	// Salvaged is set if a file with log records was found next to the store; see Salvage. After
 	// Start they are back in the shard log and the file is gone, unless Err is set.
 	Salvaged bool
+	// Damage is set if Err concerns only the log. Store is nil then.
+	Damage *Damage
 
 	gpid   proto.GPID
 	tail   []consensus.Mutation // from the logs, after Flushed
@@ -55,6 +57,8 @@ type Replica struct {
 	ballot proto.Ballot
 	// created is set if the directory is new.
 	created bool
+	// marked is set if the salvage file records a loss, and suspect if no log will report it again.
+	marked, suspect bool
 }
 
 // State returns the initial state for consensus.
@@ -83,13 +87,22 @@ func LogRecord(g proto.GPID, m *consensus.Mutation) mutlog.Record {
 	return mutlog.Record{GPID: g, Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum, Payload: m.Batch}
 }
 
+func logRecords(g proto.GPID, mutations []consensus.Mutation) []mutlog.Record {
+	records := make([]mutlog.Record, len(mutations))
+	for i := range mutations {
+		records[i] = LogRecord(g, &mutations[i])
+	}
+	return records
+}
+
 // applyKnownCommitted applies the part of the tail that later records say was committed. The rest
 // is for consensus to decide.
 func (r *Replica) applyKnownCommitted() {
 	if r.Err != nil {
 		return
 	}
-	if r.Err = driver.CheckHistory(r.Store.AppliedChecksum(), r.tail); r.Err != nil {
+	if err := driver.CheckHistory(r.Store.AppliedChecksum(), r.tail); err != nil {
+		r.Err = damagedLog{err}
 		return
 	}
 	n := driver.Decided(r.tail)
@@ -191,14 +204,21 @@ func Start(o Options) (n *Node, err error) {
 			return nil, tooFewFiles("%v", r.Err)
 		}
 	}
-	if err := n.replay(); err != nil {
+	logs, err := n.replay()
+	if err != nil {
 		return nil, err
 	}
 	n.each(func(r *Replica, _ storeOptions) {
 		r.applyKnownCommitted()
 		r.keepBallot()
 	}, nil)
+	if err := n.assessDamage(logs); err != nil {
+		return nil, err
+	}
 	for _, r := range n.Replicas {
+		if r.Err == nil { // a crash has interrupted the end of the last resort, or the log was repaired
+			_, r.Err = releaseCopy(r.Dir)
+		}
 		if err := n.rehome(r); err != nil {
 			return nil, err
 		}
@@ -236,15 +256,14 @@ func (r *Replica) open(options storeOptions) {
 		r.Err = fmt.Errorf("%s says that it is replica %d.%d", r.Dir.Path, r.Record.AppID, r.Record.Partition)
 		return
 	}
-	if r.Record.LogLost != "" {
-		r.Err = fmt.Errorf("its log was in %s, which was given up: it may lack acknowledged writes", r.Record.LogLost)
-		return
-	}
 	o := options(r.gpid, &r.Record)
 	o.MustExist = true
 	if r.Store, r.Err = rocks.Open(r.Dir.Store(), o); r.Err == nil {
 		r.Flushed = r.Store.FlushedDecree()
 		r.Err = r.loadSalvage()
+	}
+	if r.Err == nil && r.Record.LogLost != "" {
+		r.Err = damagedLog{fmt.Errorf("its log was in %s, which was given up: it may lack acknowledged writes", r.Record.LogLost)}
 	}
 }
 

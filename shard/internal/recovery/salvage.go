@@ -51,10 +51,13 @@ func (r *Replica) loadSalvage() error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
+	case errors.Is(err, mutlog.ErrDamaged):
+		return damagedLog{err}
 	case err != nil:
 		return err
 	case damage != "":
-		return errors.New(damage)
+		r.marked = true
+		return damagedLog{errors.New(damage)}
 	}
 	r.Salvaged = true
 	return nil
@@ -67,6 +70,8 @@ func (r *Replica) joinSalvage() (err error) {
 		r.newest, r.ballot = max(r.newest, m.Timestamp), max(r.ballot, m.Ballot)
 	}
 	r.tail, r.logged, err = driver.Join(r.Flushed, r.saved, r.tail)
-	r.saved = nil
-	return err
+	if r.saved = nil; err != nil {
+		return damagedLog{err}
+	}
+	return nil
 }

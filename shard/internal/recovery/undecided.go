@@ -21,9 +21,5 @@ func SaveUndecided(dir datadir.Replica, g proto.GPID, tail []consensus.Mutation)
 	if path, err = dir.Undecided(first.Decree, last.Timestamp, fmt.Sprintf(undecidedReason, first.Decree, last.Decree, g)); err != nil {
 		return path, err
 	}
-	records := make([]mutlog.Record, len(tail))
-	for i := range tail {
-		records[i] = LogRecord(g, &tail[i])
-	}
-	return path, mutlog.SaveRecords(dir.Files(), filepath.Join(path, mutlog.SavedName()), g, records)
+	return path, mutlog.SaveRecords(dir.Files(), filepath.Join(path, mutlog.SavedName()), g, logRecords(g, tail))
 }

@@ -298,6 +298,7 @@ func diagnoseCommand(s *cli.Shell) *cobra.Command {
 						t.Row(p.Config.PID.String(), p.Reason, nil, nil, nil, nil, nil, nil)
 					}
 				}
+				showDamagedLogs(&d, parts)
 				d.Fields("summary").Set("dead_partition_count", len(parts))
 				if err := c.Print(&d); err != nil || !diagnose && !auto {
 					return err
@@ -308,8 +309,8 @@ func diagnoseCommand(s *cli.Shell) *cobra.Command {
 		})
 	f := cmd.Flags()
 	f.StringVarP(&gpid, "gpid", "g", "", "only this table or partition: APP_ID or APP_ID.INDEX")
-	f.BoolVarP(&diagnose, "diagnose", "d", false, "offer to revive each partition from its most up-to-date replica")
-	f.BoolVarP(&auto, "auto_diagnose", "a", false, "revive all without asking")
+	f.BoolVarP(&diagnose, "diagnose", "d", false, "offer to revive each partition from its most up-to-date replica, also from one with a damaged log")
+	f.BoolVarP(&auto, "auto_diagnose", "a", false, "revive all without asking, which accepts the loss of newer writes")
 	f.BoolVarP(&skip, "skip_prompt", "s", false, "do not ask for confirmation")
 	return cli.Note(cmd, cli.NoteDanger)
 }
@@ -327,26 +328,25 @@ func wildcard(s string) (proto.GPID, error) {
 	return parseGPID(s)
 }
 
-// revive proposes the living member with the highest ballot and the most decrees as the primary of each partition.
+// revive proposes the best surviving replica as the primary of each partition.
 func revive(c *cli.Call, parts []proto.DDDPartitionInfo) error {
 	failed := false
 	for i := range parts {
 		p := &parts[i]
-		var best *proto.DDDNodeInfo
-		for j := range p.Dropped {
-			n := &p.Dropped[j]
-			if n.IsAlive && n.IsCollected && (best == nil || n.Ballot > best.Ballot ||
-				n.Ballot == best.Ballot && n.LastPreparedDecree > best.LastPreparedDecree) {
-				best = n
-			}
-		}
+		best := chooseSurvivor(p)
 		if best == nil {
 			failed = true
-			fmt.Fprintf(c.Opt.Err, "%v: no live node has a replica\n", p.Config.PID)
+			fmt.Fprintf(c.Opt.Err, "%v: no live node has a usable replica\n", p.Config.PID)
 			continue
 		}
 		where := cli.Either(best.Node, best.HPNode)
 		fmt.Fprint(c.Opt.Err, laggingWarning(p, best))
+		if best.Damage != nil {
+			if err := reviveDamaged(c, p, best); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := c.Confirm(fmt.Sprintf("%v will be revived with %s as its primary, up to decree %d; newer writes are lost.",
 			p.Config.PID, where, best.LastPreparedDecree)); err != nil {
 			return err
