@@ -53,6 +53,9 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 
 // admitted carries out a verdict and reports whether to go on.
 func (p *partition) admitted(d session.Dest, req *proto.Request, v throttleVerdict) bool {
+	if v.Err == proto.ErrBusy {
+		p.writes.Throttled(d, req, v.After)
+	}
 	switch {
 	case v.After > 0:
 		p.shard.delay(d, req, v)

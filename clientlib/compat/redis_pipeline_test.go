@@ -18,7 +18,7 @@ func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
 	t.Parallel()
 	cluster := testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true,
-		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}},
+		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 1}},
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()

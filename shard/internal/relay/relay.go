@@ -35,8 +35,8 @@ const (
 	rejectInterval = 10 * time.Second
 	// maxReplyWait is the longest wait for a reply, and the default if the client sends no timeout.
 	maxReplyWait = 30 * time.Second
-	// pipelineGrace is the further wait for the reply to a Redis command. Its time limit starts again
-	// whenever another command of its connection is executed.
+	// pipelineGrace is the further wait for the reply to a Redis command. Its time limit starts
+	// again whenever another command of its connection is executed.
 	pipelineGrace = 5 * time.Second
 	idle          = time.Minute // after which a connection is closed
 	successorTTL  = 10 * time.Minute

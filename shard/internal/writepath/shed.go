@@ -26,10 +26,6 @@ const reviewInterval = 20 * time.Millisecond
 
 func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	q := &w.Queue
-	if q.review == nil {
-		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
-		q.memory = w.Shard.Memory.Account(membudget.Requests)
-	}
 	switch w.watch(); {
 	case q.follows(c, code, args), q.full(len(args), w.Shard.MaxQueued):
 		q.refuse(c, code, args, fairshare.QueueFull)
@@ -40,8 +36,14 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	}
 }
 
+// watch sets the timer of review. The first call connects the queue to its loop.
 func (w *Writer) watch() {
-	if q := &w.Queue; !q.watched {
+	q := &w.Queue
+	if q.review == nil {
+		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
+		q.memory = w.Shard.Memory.Account(membudget.Requests)
+	}
+	if !q.watched {
 		q.watched = true
 		w.Shard.After(reviewInterval, q.review)
 	}
@@ -89,28 +91,41 @@ type redisClient struct {
 	connection int64
 }
 
-func clientOf(c *session.Call, args []byte) redisClient {
+func clientOf(d *session.Dest, args []byte) redisClient {
 	var req proto.RedisRequest
 	_ = req.DecodeArgs(args) // invalid arguments belong to connection 0
-	return redisClient{c.Ref, c.Shard, req.Connection}
+	return redisClient{d.Ref, d.Shard, req.Connection}
 }
 
-// interruption is how long a refusal extends to the writes of its connection that are still on their
-// way. A port pauses for longer before it repeats them.
+// interruption is how long a refusal extends to the writes of its connection that are still on
+// their way. A port pauses for longer before it repeats them.
 const interruption = 25 * time.Millisecond
 
 // follows reports whether a write follows a refused write of its Redis connection.
 func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) bool {
-	return len(q.interrupted) > 0 && code == proto.CodeRedisWrite && q.interrupted[clientOf(c, args)] > q.clock()
+	return len(q.interrupted) > 0 && code == proto.CodeRedisWrite && q.interrupted[clientOf(&c.Dest, args)] > q.clock()
+}
+
+func (q *Queue) interrupt(client redisClient, after time.Duration) {
+	if q.interrupted == nil {
+		q.interrupted = map[redisClient]int64{}
+	}
+	q.interrupted[client] = max(q.interrupted[client], q.clock()+int64(after+interruption))
+}
+
+// Throttled reports a request that a throttle rejects after a delay. A throttle by size would admit
+// a smaller write that follows it.
+func (w *Writer) Throttled(d session.Dest, req *proto.Request, after time.Duration) {
+	if req.Code == proto.CodeRedisWrite {
+		w.watch()
+		w.Queue.interrupt(clientOf(&d, req.Args), after)
+	}
 }
 
 // refuse sheds a write.
 func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairshare.Reason) {
 	if code == proto.CodeRedisWrite && c.Until != 0 && !q.follows(c, code, args) {
-		if q.interrupted == nil {
-			q.interrupted = map[redisClient]int64{}
-		}
-		q.interrupted[clientOf(c, args)] = q.clock() + int64(interruption)
+		q.interrupt(clientOf(&c.Dest, args), 0)
 	}
 	q.account.Shed(why)
 	q.replies.Fail(c, proto.ErrBusy)
@@ -139,13 +154,13 @@ func (q *Queue) markExpired(now int64) {
 		}
 		c, args := &write.Call, q.Args(write)
 		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest)
-		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(c, args)]
+		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(&c.Dest, args)]
 		if !c.Expired(now) && !tooLong && !follows {
 			q.expireBy(c.Until)
 			continue
 		}
 		if write.Code == proto.CodeRedisWrite {
-			refused[clientOf(c, args)] = true
+			refused[clientOf(&c.Dest, args)] = true
 		}
 		if !write.waits {
 			write.waits = true

@@ -147,3 +147,13 @@ func TestQueueIsShortenedAfterWritesHaveExpired(t *testing.T) {
 	r.timer()
 	r.expectBusy(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 }
+
+func TestThrottledWriteIsNotOvertaken(t *testing.T) {
+	r := newSheddingReplica(t)
+	large := proto.Request{Code: proto.CodeRedisWrite, Args: (&proto.RedisRequest{Connection: 7}).AppendArgs(nil)}
+	r.w.Throttled(session.Dest{Ref: loop.Ref{Slot: 1}, Shard: 1}, &large, time.Second)
+	r.now = int64(time.Second)
+	r.set(1, 7, math.MaxInt64, nil)
+	r.set(1, 8, math.MaxInt64, nil)
+	r.expectBusy(1)
+}
