@@ -68,7 +68,8 @@ func (e exhausted) wait(t *testing.T, c admissionCase, from loop.Ref, age time.D
 		e.sh.serve(session.Dest{Ref: from, Shard: 1, At: e.sh.turnStart() - int64(age)}, &req)
 	})
 	e.do(func() {
-		if waiting := e.p.account.Reads.Waiting + e.p.writes.Queue.Len(); waiting != 1 || e.ended == int(e.seq) {
+		mustWait := age == 0 || !c.code.IsWrite() // an expired write is shed without any time on the loop
+		if waiting := e.p.account.Reads.Waiting + e.p.writes.Queue.Len(); mustWait && (waiting != 1 || e.ended == int(e.seq)) {
 			t.Errorf("%s does not wait for its table's share of the loop", c.name)
 		}
 		e.sh.ledger.ExtraTime = time.Hour

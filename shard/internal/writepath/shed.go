@@ -107,6 +107,9 @@ func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) bool {
 }
 
 func (q *Queue) interrupt(client redisClient, after time.Duration) {
+	if client.connection == 0 { // a server of an earlier release does not tell its clients apart
+		return
+	}
 	if q.interrupted == nil {
 		q.interrupted = map[redisClient]int64{}
 	}
