@@ -153,7 +153,7 @@ func (p *Pressure) observe(snapshots []*Snapshot, budget *membudget.Budget, logg
 		u := budget.Usage(k)
 		usage[k] = overload.Usage{Kind: k.String(), Held: u.Held, Limit: u.Limit, Refused: u.Refused}
 	}
-	usage[membudget.Replies].Waiting = budget.Stats().Waiting
+	usage[membudget.Replies].Waiting, usage[membudget.Replies].Backpressure = budget.Stats().Waiting, true
 	problems = append(problems, p.memory.Observe(usage[:])...)
 
 	before := p.Problems()

@@ -13,6 +13,15 @@ type Usage struct {
 	Held, Limit int64  // bytes
 	Waiting     int    // requests that wait for this memory now
 	Refused     uint64 // reservations so far
+	// Backpressure is set if clients are slowed down as the memory fills, so that it can be
+	// exhausted without a refusal.
+	Backpressure bool
+}
+
+// short reports whether clients are held up. With little memory in use, requests only wait for the
+// share of their own connection.
+func (u *Usage) short() bool {
+	return u.Waiting > 0 && u.Held >= u.Limit/2 || u.Backpressure && u.Held >= u.Limit/3*2
 }
 
 // Memory watches the memory budget of a server. The zero value is ready for use.
@@ -31,8 +40,7 @@ func (w *Memory) Observe(usage []Usage) (list []proto.Problem) {
 	}
 	for i, u := range usage {
 		k := &w.kinds[i]
-		// With little memory in use, requests only wait for the share of their own connection.
-		short := u.Refused > k.refused[window-1] || u.Waiting > 0 && u.Held >= u.Limit/2
+		short := u.Refused > k.refused[window-1] || u.short()
 		recent := u.Refused - k.refused[0]
 		copy(k.refused[:], k.refused[1:])
 		k.refused[window-1] = u.Refused

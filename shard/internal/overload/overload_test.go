@@ -202,6 +202,8 @@ func TestWhichUsageExhaustsMemory(t *testing.T) {
 		"refusals":                          {Usage{Held: 60 << 20, Refused: 5}, 4, "..!!!!!!.."},
 		"reads that wait for the budget":    {Usage{Held: 60 << 20, Waiting: 9}, 4, "..!!!!!!.."},
 		"reads that wait for their client":  {Usage{Held: 8 << 20, Waiting: 9}, 10, ".........."},
+		"slow readers":                      {Usage{Held: 48 << 20, Backpressure: true}, 4, "..!!!!!!.."},
+		"fast readers":                      {Usage{Held: 20 << 20, Backpressure: true}, 10, ".........."},
 		"a short burst":                     {Usage{Held: 60 << 20, Refused: 500}, 2, ".........."},
 		"a full budget that refuses nobody": {Usage{Held: 64 << 20}, 10, ".........."},
 	} {
