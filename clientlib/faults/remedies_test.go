@@ -26,14 +26,13 @@ func scenarioOf(name string, run func(*operator), kinds ...*problem.Kind) remedy
 	return remedyScenario{name, kinds, run}
 }
 
-// The longest come first.
 var remedyScenarios = []remedyScenario{
-	scenarioOf("lost servers", remedyLostServers, problem.PartitionUnreadable, problem.PartitionUnwritable, problem.PartitionDead),
-	scenarioOf("hung disk", remedyHungDisk, problem.DiskStalled, problem.WritesStalled, problem.DiskFull),
-	scenarioOf("failed disks", remedyFailedDisks, problem.DiskFailed),
-	scenarioOf("damaged files", remedyDamagedFiles, problem.Corruption, problem.DataLost),
 	scenarioOf("expired certificate", remedyExpiredCertificate, problem.CertificateExpired),
-	scenarioOf("hung primary", remedyHungPrimary, problem.ReadsFailing),
+	scenarioOf("hung member", remedyHungMember, problem.WritesStalled, problem.ReadsFailing),
+	scenarioOf("hung and full disk", remedyHungAndFullDisk, problem.DiskStalled, problem.DiskFull),
+	scenarioOf("damaged files", remedyDamagedFiles, problem.Corruption, problem.DataLost),
+	scenarioOf("lost servers", remedyLostServers, problem.PartitionUnreadable, problem.PartitionUnwritable, problem.PartitionDead),
+	scenarioOf("failed disks", remedyFailedDisks, problem.DiskFailed),
 	scenarioOf("divergent replicas", remedyDivergentReplicas, problem.ReplicaMismatch),
 	scenarioOf("lost meta majority", remedyLostMetaMajority, problem.NoMetaLeader),
 }

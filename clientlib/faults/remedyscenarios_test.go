@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"pegasus/clientlib/admin"
@@ -84,26 +85,14 @@ func remedyLostServers(o *operator) {
 	o.Must(o.Start(first.Name, rest[1].Name))
 }
 
-// With a single server, the primary cannot fail over.
-func remedyHungDisk(o *operator) {
+func remedyHungAndFullDisk(o *operator) {
 	dir := o.t.TempDir()
 	disk := mountFreezable(o.t, dir, "replica1")
 	o.start(onebox.Options{Dir: dir, Replicas: 1, SmallLog: true})
 	server := o.Named("replica1").Address
-	o.reconfigure("replica1", "sync", "\"group\"\nwriter = \"lane\"") // a blocked event loop would send no reports
-	o.write(0)
-	tb, err := o.client.OpenTable(testcluster.Context(o.t), table)
-	o.Must(err)
-
 	thaw := disk.freeze()
-	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
-	defer cancel()
-	written := make(chan error, 1)
-	go func() { written <- tb.Set(ctx, remedyKey(0), sortKey, remedyValue(0)) }()
 	o.sees(problem.DiskStalled, server)
-	o.sees(problem.WritesStalled, server, table)
 	thaw()
-	<-written // it may have timed out
 	o.awaitHealthy()
 
 	ballast := filepath.Join(disk.path, "ballast")
@@ -219,15 +208,33 @@ func remedyExpiredCertificate(o *operator) {
 	install(365 * 24 * time.Hour)
 }
 
-// The meta leader's records show nothing wrong with a hung server until its grace period ends.
-func remedyHungPrimary(o *operator) {
-	o.start(onebox.Options{Replicas: 1, MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n"})
-	o.reconfigure("meta1", "grace", `"10m"`)
-	o.shell.AwaitSuccess(o.t, "pegasus-shell health")
-	o.Must(o.Pause("replica1"))
-	o.sees(problem.ReadsFailing, "no answer from "+o.Named("replica1").Address)
-	o.Must(o.Kill("replica1"))
-	o.Must(o.Start("replica1"))
+// Without failover, the primary waits for a hung secondary and then loses its lease.
+func remedyHungMember(o *operator) {
+	o.start(onebox.Options{Replicas: 2, MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n"})
+	o.Settle()
+	o.shell.Succeeds(o.t, "pegasus-shell set_meta_level freezed")
+	members := o.members(2)
+	tb, err := o.client.OpenTable(testcluster.Context(o.t), table)
+	o.Must(err)
+	ctx, stop := context.WithCancel(o.t.Context())
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop()
+	for i := range 2 {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				_ = tb.Set(ctx, remedyKey(i), sortKey, remedyValue(i)) // fails during the fault
+			}
+		})
+	}
+	o.write(0)
+	o.Must(o.Pause(members[1].Name))
+	o.sees(problem.WritesStalled, table, "the slowest secondary is "+members[1].Address)
+	o.sees(problem.ReadsFailing, "no answer from "+members[0].Address)
+	o.Must(o.Kill(members[1].Name))
+	o.Must(o.Start(members[1].Name))
+	o.shell.Succeeds(o.t, o.command("get_meta_level"), "freezed")
+	o.runs("set_meta_level steady")
 }
 
 func remedyDivergentReplicas(o *operator) {

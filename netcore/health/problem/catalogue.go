@@ -12,6 +12,9 @@ const (
 	info     = proto.SeverityInfo
 )
 
+// resumeFailover ends the remedies of the problems that a failover would resolve.
+const resumeFailover = "If `get_meta_level` shows freezed or lower, run `set_meta_level steady`."
+
 // Partitions.
 var (
 	PartitionDead = define(Kind{Name: "partition_dead", Severity: critical,
@@ -22,7 +25,7 @@ var (
 		Remedy:  "Wait. If the entry stays, check that enough servers are alive, and see `jobs`."})
 	PartitionUnreadable = define(Kind{Name: "partition_unreadable", Severity: critical,
 		Meaning: "The partition has no working primary.",
-		Remedy:  "A secondary takes over within seconds. If none does and `get_meta_level` shows freezed or lower, run `set_meta_level steady`."})
+		Remedy:  "A secondary takes over within seconds. " + resumeFailover})
 	PartitionUnwritable = define(Kind{Name: "partition_unwritable", Severity: critical,
 		Meaning: "The partition has too few working members to commit a write, or one has a full disk.",
 		Remedy:  "Resolve the server and disk problems in this list, or add servers."})
@@ -31,10 +34,10 @@ var (
 		Remedy:  "Resolve the server and disk problems in this list, or wait until the replicas are copied."})
 	ReadsFailing = define(Kind{Name: "reads_failing", Severity: critical,
 		Meaning: "The partition has a primary, but repeated test reads by the meta leader got no answer.",
-		Remedy:  "Unless the primary is listed as overloaded, check its disks and its network. Restart it if it hangs."})
+		Remedy:  "Unless the primary is listed as overloaded, check its disks and its network. Restart it if it hangs. " + resumeFailover})
 	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical, Reporter: Primary,
 		Meaning: "The primary has pending writes and has committed none for 15 seconds.",
-		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs."})
+		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs. " + resumeFailover})
 )
 
 // Servers.
