@@ -101,7 +101,7 @@ func padded(key []byte) []byte {
 	return slices.Concat(key, make([]byte, max(missing, 0)))
 }
 
-// maxGapDigits bounds the search for the end of a gap. A longer common prefix is skipped as a whole.
+// maxGapDigits bounds the search for the end of a gap. A longer common prefix is skipped whole.
 const maxGapDigits = 1024
 
 // firstReadable returns the first position behind an unreadable one at which readable holds, or nil

@@ -26,7 +26,7 @@ func (s *Server) overloaded() bool {
 	})
 }
 
-// credible returns the problems of the server, except those of partitions for which it cannot speak.
+// credible returns the problems of the server, except those of partitions that it cannot speak for.
 func (s *Server) credible() (list []proto.Problem) {
 	for _, p := range s.Problems {
 		if p.Subject == problem.Omitted {
