@@ -5,6 +5,10 @@ import "unsafe"
 // GetBatch collects point lookups so that a loop pays one call into the store for all of a turn. Keys and values live in
 // two arenas; after the first uses a batch allocates nothing. It has one owner at a time.
 type GetBatch struct {
+	// ValueLimit, unless 0, lets Gather and Fetch end further keys with WouldBlock once the values
+	// have that many bytes.
+	ValueLimit int
+
 	keys    []byte
 	ends    []uint32 // end offset of key i in keys
 	vals    []byte
@@ -63,6 +67,9 @@ func (b *GetBatch) Add(key []byte) int {
 	b.results = append(b.results, GetResult{})
 	return len(b.ends) - 1
 }
+
+// Full reports whether the values have reached ValueLimit.
+func (b *GetBatch) Full() bool { return b.ValueLimit > 0 && len(b.vals) >= b.ValueLimit }
 
 // Len is the number of keys added.
 func (b *GetBatch) Len() int { return len(b.ends) }

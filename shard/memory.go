@@ -6,6 +6,10 @@ import (
 	"pegasus/shard/internal/membudget"
 )
 
+// maxKernelUnsent limits the socket memory of a slow reader, which the budget does not see and a
+// control group counts.
+const maxKernelUnsent = 256 << 10
+
 // newScriptClaim is rrdb.Env.NewClaim.
 func (l *Limits) newScriptClaim() rrdb.Claim {
 	c := l.memory.Claim(membudget.Scripts)

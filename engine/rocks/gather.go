@@ -23,7 +23,7 @@ const fetchRounds = 16
 // the others: all take as long as one.
 func (s *Store) Fetch(b *engine.GetBatch, stores []engine.Store) bool {
 	return withHandles(b, stores, func(handles []unsafe.Pointer) {
-		for round, left := 0, true; left; round++ {
+		for round, left := 0, true; left && !b.Full(); round++ {
 			waits := 1
 			if round == fetchRounds {
 				waits = -1

@@ -250,3 +250,22 @@ func BenchmarkGather(b *testing.B) {
 		})
 	}
 }
+
+func TestBatchWithValueLimitLeavesKeysUnread(t *testing.T) {
+	const size, limit = 3000, 10_000
+	stores := gatherStores(t, 20, size)
+	for _, look := range []func(*engine.GetBatch, []engine.Store){(*engine.GetBatch).Gather, (*engine.GetBatch).Fetch} {
+		b := engine.GetBatch{ValueLimit: limit}
+		for range stores {
+			b.Add(gatherKey)
+		}
+		look(&b, stores)
+		outcomes := map[engine.Outcome]int{}
+		for i := range stores {
+			outcomes[b.Outcome(i)]++
+		}
+		if held := cap(b.Arenas().Vals); outcomes[engine.Found] != 4 || outcomes[engine.WouldBlock] != 16 || held > limit+2*size {
+			t.Errorf("outcomes %v with %d bytes", outcomes, held)
+		}
+	}
+}

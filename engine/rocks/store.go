@@ -157,17 +157,26 @@ func (s *Store) multiGet(from *C.pg_snapshot, b *engine.GetBatch, tier engine.Ti
 
 // growValues makes room for the values that found none, if there are such, and tells whether they are to be asked for once more.
 func growValues(b *engine.GetBatch, a *engine.GetArenas) bool {
-	missing := uint64(0)
+	var missing, largest uint64
 	for i := range a.Results {
 		if a.Results[i].Outcome == C.PG_TOO_SMALL {
 			missing += uint64(a.Results[i].Len)
+			largest = max(largest, uint64(a.Results[i].Len))
 		}
 	}
 	if missing == 0 {
 		return false
 	}
+	if b.SetValues(a.Vals); b.Full() {
+		endMissing(b, a.Results, engine.WouldBlock, nil)
+		return false
+	}
+	if limit := uint64(b.ValueLimit); limit > 0 && uint64(len(a.Vals))+missing > limit {
+		a.Vals = append(make([]byte, 0, limit+largest), a.Vals...) // the batch is full if more is missing
+		return true
+	}
 	if uint64(len(a.Vals))+missing > maxGetBytes {
-		refuseMissing(b, a.Results)
+		endMissing(b, a.Results, engine.Failed, ErrBatchTooLarge)
 		return false
 	}
 	// Twice as much, for values that grow under our hands and for the next batch.
@@ -192,10 +201,10 @@ func failAll(b *engine.GetBatch, err error) {
 	}
 }
 
-func refuseMissing(b *engine.GetBatch, results []engine.GetResult) {
+func endMissing(b *engine.GetBatch, results []engine.GetResult, outcome engine.Outcome, err error) {
 	for i := range results {
 		if results[i].Outcome == C.PG_TOO_SMALL {
-			b.SetOutcome(i, engine.Failed, ErrBatchTooLarge)
+			b.SetOutcome(i, outcome, err)
 		}
 	}
 }

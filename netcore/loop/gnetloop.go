@@ -265,6 +265,9 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 		// connection would stay silent for about as long again. A new one is there at once.
 		_ = unix.SetsockoptInt(conn.Fd(), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(c.cfg.KeepAlive.Milliseconds()/3))
 	}
+	if c.cfg.MaxKernelUnsent > 0 && a.accepted {
+		_ = unix.SetsockoptInt(conn.Fd(), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, c.cfg.MaxKernelUnsent) // it works without
+	}
 	s := &Session{loop: c, sink: c.sink, State: a.state, Dialled: !a.accepted, spare: spare, lastActive: c.now}
 	s.fd = conn.Fd()
 	s.RemoteAddr, s.LocalAddr = addrString(conn.RemoteAddr()), addrString(conn.LocalAddr())

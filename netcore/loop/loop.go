@@ -109,6 +109,10 @@ type Config struct {
 	// ErrSlowReader. Default 64 MiB.
 	MaxOutbound int
 
+	// MaxKernelUnsent bounds the output that waits in the kernel for the receive window of an
+	// accepted connection. Default: the size of the socket's buffer, which grows to megabytes.
+	MaxKernelUnsent int
+
 	// OutboundPause is the number of unsent bytes above which the input of a session is not parsed until half of them
 	// are gone. Default 1 MiB.
 	OutboundPause int

@@ -286,7 +286,7 @@ func (c *core) flush() {
 		s.out = nil
 		if s.t != nil && !s.abort && len(out) > 0 {
 			c.stats.BytesOut += uint64(len(out))
-			s.outHint = max(len(out), s.outHint-s.outHint>>3)
+			s.outHint = min(max(len(out), s.outHint-s.outHint>>3), bufpool.MaxKept)
 			for rest := out; len(rest) > 0 && s.t != nil; { // it is nil once a write has failed
 				n := min(len(rest), writeBytes)
 				s.t.write(rest[:n])

@@ -78,6 +78,19 @@ func (p *Parser) Next(in []byte) (n, need int, err error) {
 // Reset discards an incomplete command. Words is unchanged.
 func (p *Parser) Reset() { p.at, p.left, p.spans = 0, 0, p.spans[:0] }
 
+// Release drops Words, which would keep the input in memory, and the buffers of a long command. An
+// incomplete command can still be continued.
+func (p *Parser) Release() {
+	const keptWords = 256
+	if cap(p.Words) > keptWords {
+		p.Words = nil
+	}
+	if p.Words = p.Words[:0]; len(p.spans) == 0 && cap(p.spans) > keptWords {
+		p.spans = nil
+	}
+	clear(p.Words[:cap(p.Words)])
+}
+
 // word parses the next word.
 func (p *Parser) word(in []byte) (need int, err error) {
 	if p.at >= len(in) {

@@ -173,12 +173,18 @@ func (q *replyQueue) flush() {
 	switch {
 	case q.idle():
 		q.pending, q.next, q.early = q.pending[:0], 0, q.early[:0]
+		if cap(q.pending) > keptAnswers {
+			q.pending = nil
+		}
 	case q.next > 1024 && q.next > len(q.pending)/2:
 		n := copy(q.pending, q.pending[q.next:])
 		clear(q.pending[n:])
 		q.pending, q.next = q.pending[:n], 0
 	}
 }
+
+// keptAnswers is the longest queue whose buffer an idle connection keeps.
+const keptAnswers = 4096
 
 // earlyBytes is the size of the buffer for replies that arrive before their turn.
 const earlyBytes = 4 << 10

@@ -54,7 +54,7 @@ type Config[T any] struct {
 	Clock func() int64    // of the server; any goroutine may call it
 	Lane  func(readlane.Job)
 	// Answer replies with the results of a batch and returns their size in bytes. It defers gets
-	// that would wait for storage, unless the batch was read from storage.
+	// that would wait for storage, or for which the batch had no room.
 	Answer func(*Batch[T]) (bytes int)
 	// Refuse answers a get that no lane took.
 	Refuse func(*T, proto.ErrCode)
@@ -105,19 +105,27 @@ func (g *Gets[T]) Run(now int64) int {
 	for _, s := range b.from {
 		b.stores = append(b.stores, s.Owner.Readable())
 	}
-	b.began = now
+	b.began, b.ValueLimit = now, maxValueBytes
 	g.look(b)
 	g.Answer(b)
 	perKey := len(b.Arenas().Vals)/n + 1
 	g.Limit = min(max(2*g.Limit, MinGets), getBytes/perKey, MaxGets)
 	b.reset()
+	g.submitCold()
+	return n
+}
+
+// maxValueBytes bounds the memory of a batch whose values are much larger than those before it. The
+// remaining gets are deferred.
+const maxValueBytes = 16 << 20
+
+func (g *Gets[T]) submitCold() {
 	for _, job := range g.cold {
-		job.submitted = g.Clock()
+		job.submitted, job.ValueLimit = g.Clock(), maxValueBytes
 		g.Lane(job)
 	}
 	clear(g.cold)
 	g.cold = g.cold[:0]
-	return n
 }
 
 func (b *Batch[T]) reset() {
@@ -173,7 +181,10 @@ func (b *Batch[T]) Run(time.Duration) bool {
 }
 
 // Finish answers on the loop.
-func (b *Batch[T]) Finish() (bytes int) { return b.gets.Answer(b) }
+func (b *Batch[T]) Finish() (bytes int) {
+	defer b.gets.submitCold()
+	return b.gets.Answer(b)
+}
 
 // Refuse answers gets that no lane took.
 func (b *Batch[T]) Refuse(code proto.ErrCode) {
