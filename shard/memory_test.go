@@ -129,6 +129,39 @@ func TestSlowRedisReadersStayWithinTheReplyBudget(t *testing.T) {
 	b.quiet()
 }
 
+// The replies are much larger than the small ones before them suggest, and than the budget.
+func TestReadingRedisClientGetsAllLargeReplies(t *testing.T) {
+	t.Parallel()
+	const rounds = 25
+	b := newBudgeted(t)
+	value := b.storeLarge(100_000)
+	bulk := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+	warmUp := func() {
+		b.client.Send(bytes.Repeat(redisCommands("get small"), 300))
+		for range 300 {
+			b.client.Reply()
+		}
+		b.memory.Peak()
+	}
+	warmUp()
+	b.client.Send(bytes.Repeat(redisCommands("get k0", "get k1", "get k2", "get k3"), rounds))
+	for i := range 4 * rounds {
+		if got := b.client.Reply(); got != bulk {
+			t.Fatalf("reply %d is %.100q", i, got)
+		}
+	}
+	warmUp()
+	b.expect("mget"+strings.Repeat(" k0 k1 none k2 k3", rounds),
+		fmt.Sprintf("*%d\r\n", 5*rounds)+strings.Repeat(bulk+bulk+"$-1\r\n"+bulk+bulk, rounds))
+	if peak := b.memory.Peak(); peak > testReplies+testReplies/4 {
+		t.Errorf("MGET held %d bytes of %d", peak, testReplies)
+	}
+	// A single reply may exceed the budget.
+	b.expect("eval_ro return(string.rep('z',5e6)) 1 k0", "$5000000\r\n")
+	b.expect("eval return(string.rep('z',5e6)) 1 k0", "$5000000\r\n")
+	b.awaitReleased(membudget.Replies, 0)
+}
+
 func TestWriteWithoutRoomForItsReplyHasNoEffect(t *testing.T) {
 	t.Parallel()
 	b := newBudgeted(t)

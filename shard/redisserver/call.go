@@ -82,11 +82,12 @@ type calls struct {
 	seq  int32
 	free []*Call
 
-	busy    [2][buckets]uint16 // reads and writes in flight, by hash key bucket
-	waiting []*Call            // calls to retry or for which the window has no room, in order
-	paused  bool               // again will send them
-	resumed []*Call            // calls to continue
-	timed   bool               // the expiry timer is set
+	busy       [2][buckets]uint16 // reads and writes in flight, by hash key bucket
+	waiting    []*Call            // calls to retry or for which the window has no room, in order
+	paused     bool               // again will send them
+	resumed    []*Call            // calls to continue
+	awaitsRoom bool               // the timer of hasRoom is set
+	timed      bool               // the expiry timer is set
 
 	window   window
 	outage   outage
@@ -191,7 +192,7 @@ func (l *calls) admits(call *Call, now int64) bool {
 		oldest = first.flight.sentAt
 	}
 	f := call.describe()
-	return l.window.admits(&f, oldest, now) && (!call.overdrawn || l.window.requests == 0)
+	return l.window.admits(&f, oldest, now) && (!call.overdrawn || l.window.requests == 0) && l.hasRoom(call)
 }
 
 func (c *Call) describe() flight {
@@ -382,6 +383,10 @@ func (c *Conn) Reply(frame []byte) {
 	c.calls.returned(call)
 	if code := r.Code(); code != proto.ErrOK {
 		c.calls.retryOrFail(call, route.Replied, code)
+		return
+	}
+	if c.calls.mustDrop(call, len(r.Body)) {
+		c.calls.retryOrFail(call, route.Replied, proto.ErrCapacityExceeded)
 		return
 	}
 	call.refusal, c.calls.progress = proto.ErrOK, c.host.Now()

@@ -56,6 +56,7 @@ const maxUnauthenticatedBytes = 64 << 10
 // Data has the contract of loop.Sink.
 func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	defer c.publish()
+	defer c.releaseInput()
 	c.parser.MaxBytes = c.server.MaxBytes
 	if c.host.NeedsLogin() {
 		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)

@@ -66,7 +66,7 @@ func TestWindowShrinksAsRepliesAreHeldOrExpected(t *testing.T) {
 		t.Errorf("without memory the window is %d bytes", b.Window())
 	}
 	held.Add(-held.Value())
-	if expected.Add(-expected.Value()); b.Window() != 48*mib || b.Stats().Held != 0 {
+	if expected.Add(-expected.Value()); b.Window() != 16*mib || b.Stats().Held != 0 {
 		t.Errorf("the window is %d bytes with %+v", b.Window(), b.Stats())
 	}
 }

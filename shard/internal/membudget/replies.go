@@ -131,12 +131,13 @@ func (m *replyShare) Scarce() bool { return m.held.Load() > m.limit/2 }
 // Window returns how many bytes of replies a connection may hold and expect. It shrinks as the
 // memory fills, so n greedy connections get 1/(n+1) of it each.
 func (m *replyShare) Window() int {
-	return int(max(m.forReads()-m.held.Load()-m.expected.Load(), Guaranteed))
+	return int(max(min(m.forReads()-m.held.Load()-m.expected.Load(), m.each), Guaranteed))
 }
 
-// MayKeep reports whether a connection may hold so many bytes of replies that have arrived.
+// MayKeep reports whether a connection may hold so many bytes of replies that have arrived. That
+// is more than its window, which the last request may exceed.
 func (m *replyShare) MayKeep(bytes int) bool {
-	return int64(bytes) <= max(min(m.forReads()-m.held.Load(), m.each), Guaranteed)
+	return int64(bytes) <= max(min(m.forReads()-m.held.Load(), m.each+m.each/2), Guaranteed)
 }
 
 // RoomForOne reports whether there is memory for a reply that is complete. The reply is counted

@@ -53,7 +53,7 @@ func (r *Replies) crowded(s *loop.Session, st *State, times int) bool {
 	if r.Memory == nil || st.Relays {
 		return false
 	}
-	active := st.flow.promised + st.unsent(s)
+	active := load*st.flow.expected + st.unsent(s)
 	bytes := times * (active + st.queued)
 	return active > 0 && bytes > membudget.Guaranteed && bytes > r.Memory.Window()
 }
