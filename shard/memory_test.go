@@ -157,8 +157,8 @@ func TestReadingRedisClientGetsAllLargeReplies(t *testing.T) {
 		t.Errorf("MGET held %d bytes of %d", peak, testReplies)
 	}
 	// A single reply may exceed the budget.
-	b.expect("eval_ro return(string.rep('z',5e6)) 1 k0", "$5000000\r\n")
-	b.expect("eval return(string.rep('z',5e6)) 1 k0", "$5000000\r\n")
+	b.expect(`eval_ro "return string.rep('z',5e6)" 1 k0`, "$5000000\r\n")
+	b.expect(`eval "return string.rep('z',5e6)" 1 k0`, "$5000000\r\n")
 	b.awaitReleased(membudget.Replies, 0)
 }
 
