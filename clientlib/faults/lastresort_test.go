@@ -115,9 +115,11 @@ func TestLastResortRevivesTheOnlyCopy(t *testing.T) {
 	w.lacks("b0")
 	w.lacks("c29")
 	w.keptCopy(name)
-	sh.Succeeds(t, "pegasus-shell events", "from a damaged log", "and loses decrees")
-	if log, err := os.ReadFile(w.Named(name).Log()); err != nil || !bytes.Contains(log, []byte("last resort: ")) {
-		t.Errorf("the server's log lacks the loss: %v", err)
+	for server, text := range map[string]string{name: "last resort: ", "meta1": "from a damaged log: it keeps decrees up to"} {
+		testenv.Eventually(t, server+" has logged the loss", func() bool { // a meta server logs every event
+			log, err := os.ReadFile(w.Named(server).Log())
+			return err == nil && bytes.Contains(log, []byte(text))
+		})
 	}
 
 	w.fill("d")
