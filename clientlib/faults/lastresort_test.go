@@ -185,3 +185,24 @@ func TestMembersThatReturnAfterTheLastResortAreQuarantined(t *testing.T) {
 	w.lacks("c29")
 	sh.Succeeds(t, "pegasus-shell check_replicas "+table)
 }
+
+// The other cluster has confirmed more decrees than the partition keeps and then writes.
+func TestDuplicationContinuesAfterTheLastResort(t *testing.T) {
+	long(t)
+	t.Parallel()
+	testcluster.ShortLeases(t)
+	if secured() {
+		t.Skip("the two clusters would need credentials for each other")
+	}
+	w := onePartition(t, onebox.Options{Replicas: 1})
+	other, sh := start(t, onebox.Options{Metas: 1, Replicas: 1, SmallLog: true, NoTables: true}), w.Shell()
+	sh.Succeeds(t, "pegasus-shell add_cluster other 2 "+other.Metas()[0]+" --own_id 1 && pegasus-shell add_dup "+table+" other --wait")
+	name := w.outage()[0]
+	w.damageLog(name, "b0")
+	w.Must(w.Start(name))
+	sh.AwaitSuccess(t, "pegasus-shell ddd_diagnose -d --yes", "proposed")
+	w.fill("d")
+	other.Shell().AwaitSuccess(t, "pegasus-shell -t "+table+" get d29 ''", `"d29"`)
+	other.has("d")
+	other.has("c")
+}
