@@ -167,3 +167,13 @@ func TestPushWaitsForEarlierWrites(t *testing.T) {
 		}
 	}
 }
+
+// WATCH may be shed and repeated, and must still cover the value that the client reads after it.
+func TestReadWaitsForEarlierWatch(t *testing.T) {
+	t.Parallel()
+	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
+	h.conn = New(h.conn.server, h, 1, 1)
+	if _, _, err := h.conn.Data(encode("watch a", "get a")); err != nil || len(h.sent) != 1 {
+		t.Errorf("%d requests before any reply (%v)", len(h.sent), err)
+	}
+}
