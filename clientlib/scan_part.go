@@ -87,7 +87,8 @@ func (s *partScan) fill(ctx context.Context) error {
 		if err == nil {
 			err = s.take(ctx, p)
 		}
-		lost := err != nil && p.Code == proto.CodeScan && ctx.Err() == nil && !errors.Is(err, ErrRefused) && !isCorruption(err)
+		lost := err != nil && p.Code == proto.CodeScan && ctx.Err() == nil && !errors.Is(err, ErrRefused) &&
+			(s.opt.OnUnreadable == nil || !isCorruption(err))
 		full := err != nil && p.full()
 		if full {
 			p.conn.Load().waitRoom(ctx)
