@@ -37,7 +37,8 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 			p.write(d, req)
 		}
 	case req.Code.IsRead():
-		if p.admitted(d, req, p.admitRead(req, delayed)) && sh.queues.Admit(&p.account.Reads, &d, req) {
+		// Closing a scanner frees resources and has no reply, so it is never shed.
+		if p.admitted(d, req, p.admitRead(req, delayed)) && (req.Code == proto.CodeClearScanner || sh.queues.Admit(&p.account.Reads, &d, req)) {
 			p.read(d, req)
 		}
 	case req.Code == proto.CodeChanges:

@@ -72,11 +72,14 @@ const readStateBytes = 12 << 10
 // Bytes and the following methods implement readlane.Sheddable.
 func (j *rangeJob) Bytes() int { return readStateBytes + j.argBytes }
 
+// Continues protects a scan, which loses its position if a batch is shed.
+func (j *rangeJob) Continues() bool { return j.call.To.Code == proto.CodeScan }
+
 // Obsolete lets a read that has started use all of its client's timeout. It may be called in a
 // lane.
 func (j *rangeJob) Obsolete(now int64) (fairshare.Reason, bool) {
 	d := j.call.Dest
-	if j.ran != 0 {
+	if j.ran != 0 || j.Continues() {
 		if d.Until = 0; j.timeout > 0 {
 			d.Until = d.At + int64(j.timeout)
 		}

@@ -25,7 +25,7 @@ type admissionCase struct {
 // request that is shed is never decoded, so the operations need no arguments.
 func admissionCases(t *testing.T) (cases []admissionCase) {
 	for code := proto.CodePut; code.IsData(); code++ {
-		if code.IsRead() || code.IsAtomic() && code != proto.CodeDuplicate && code != proto.CodeBulkLoad {
+		if code.IsRead() && code != proto.CodeClearScanner || code.IsAtomic() && code != proto.CodeDuplicate && code != proto.CodeBulkLoad {
 			cases = append(cases, admissionCase{code.String(), code, noArgs})
 		}
 	}

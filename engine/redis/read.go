@@ -24,6 +24,7 @@ type readState struct {
 	work    Work
 	room    int
 	lacked  int // the footprint at which the latest evaluation stopped for lack of room
+	heavy   bool
 	done    bool
 	err     error
 }
@@ -85,8 +86,9 @@ func (r *read) evaluate(tier engine.Tier, budget engine.SliceLimit) error {
 		w.Store = snapshot
 	}
 	w.Repeat(w)
+	w.Trial = !w.OnLoop() && budget.MaxTime > 0 && !r.heavy
 	w.Evaluate(&r.request)
-	if w.Blocked {
+	if r.heavy = r.heavy || w.Long; w.Blocked {
 		return nil
 	}
 	return w.Err
@@ -101,7 +103,7 @@ type Cancellable interface {
 func (r *read) CancelIf(cancelled func() bool) { r.work.cancelled = cancelled }
 
 // Heavy reports whether the read has left the event loop because of the amount of its work.
-func (r *read) Heavy() bool { return r.work.Long }
+func (r *read) Heavy() bool { return r.heavy }
 
 // Allow and the following methods implement rrdb.Read.
 func (r *read) Allow(bytes int) { r.room = bytes }

@@ -3,6 +3,7 @@ package redis
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/mem"
@@ -45,5 +46,24 @@ func TestReadSeesOneSnapshot(t *testing.T) {
 			t.Errorf("%s: %s (%v), want %s", lines, got, err, want)
 		}
 		r.Close()
+	}
+}
+
+// A script that left the loop for a cold record must not keep a worker for short reads.
+func TestLongScriptOutgrowsItsTrial(t *testing.T) {
+	b := newBench(t)
+	r, err := NewRead(b.store, b.store, &b.env, request(t, false, `eval_ro "while true do end" 1 k`).AppendArgs(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	slice := engine.SliceLimit{MaxTime: time.Millisecond}
+	if state, err := r.Run(engine.TierAll, slice); state != rrdb.WouldBlock || !r.(*read).Heavy() {
+		t.Fatalf("after the trial: state %v, %v, heavy=%v", state, err, r.(*read).Heavy())
+	}
+	polls := 0
+	r.(Cancellable).CancelIf(func() bool { polls++; return true })
+	if state, err := r.Run(engine.TierAll, slice); state != rrdb.Done || polls != 1 {
+		t.Errorf("a cancelled script: state %v, %v, %d polls", state, err, polls)
 	}
 }

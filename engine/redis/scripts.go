@@ -17,7 +17,9 @@ const (
 	scriptTimeLimit   = 3 * time.Second
 	scriptMemoryLimit = 64 << 20
 	// A script that needs longer, or is longer and not yet compiled, leaves the event loop.
-	scriptTimeOnLoop   = 2 * time.Millisecond
+	scriptTimeOnLoop = 2 * time.Millisecond
+	// scriptTrialTime allows for some reads from storage; see Work.Trial.
+	scriptTrialTime    = 10 * time.Millisecond
 	scriptSourceOnLoop = 1 << 10
 	// compileBytes is the memory that the compiler needs for a byte of dense source.
 	compileBytes = 100
@@ -125,6 +127,8 @@ func (c *call) runScript(p *script.Program) {
 		if c.Budget > 0 {
 			in.Time = min(in.Time, time.Duration(c.Budget)*time.Microsecond)
 		}
+	} else if c.Trial {
+		in.Time = scriptTrialTime - c.scriptTime
 	}
 	in.Cancelled = c.cancelled
 	in.Reserve = c.memory.reserveScript
@@ -148,6 +152,8 @@ func (w *Work) scriptStopped(why error) {
 	case why == nil, w.Stopped():
 	case errors.Is(why, script.ErrTime) && w.OnLoop():
 		w.LeaveLoop()
+	case errors.Is(why, script.ErrTime) && w.Trial:
+		w.Blocked, w.Long = true, true
 	case errors.Is(why, script.ErrTime):
 		w.abort(scriptTooSlow)
 	case errors.Is(why, script.ErrMemory):

@@ -13,6 +13,9 @@ type Work struct {
 	Out resp.Writer
 	// ReadOnly makes commands that write fail.
 	ReadOnly bool
+	// Trial is set off the loop for a worker that must soon be free again. A script that computes
+	// for long is then Blocked and Long, as on the loop.
+	Trial bool
 	// ScriptTimeLimit, unless 0, replaces the time limit of scripts. Tests raise it.
 	ScriptTimeLimit time.Duration
 

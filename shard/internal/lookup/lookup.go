@@ -61,7 +61,7 @@ type Config[T any] struct {
 	// Flow returns the flow of a get's table. Obsolete is as in readlane.Sheddable.
 	Flow     func(*T) *fairshare.Flow
 	Obsolete func(call *T, now int64) (fairshare.Reason, bool)
-	// Congested reports whether jobs wait for the lane. Each table then gets a job of its own, which
+	// Congested reports whether a job may wait for the lane. Each table then gets a job of its own, which
 	// waits in that table's queue.
 	Congested func() bool
 }
@@ -215,6 +215,9 @@ const callBytes = 256
 
 // Bytes and the following methods implement readlane.Sheddable.
 func (b *Batch[T]) Bytes() int { return len(b.Calls)*callBytes + cap(b.Arenas().Keys) }
+
+// Continues is false, because a get has a single step.
+func (b *Batch[T]) Continues() bool { return false }
 
 // Obsolete reports whether all gets are obsolete.
 func (b *Batch[T]) Obsolete(now int64) (why fairshare.Reason, all bool) {

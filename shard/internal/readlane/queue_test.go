@@ -15,12 +15,14 @@ type clientJob struct {
 	*job
 	account     *fairshare.Account
 	heavy, gone bool
+	continues   bool
 	until       int64
 }
 
 const clientJobBytes = 1 << 20
 
 func (j *clientJob) Flow() *fairshare.Flow          { return &j.account.Reads }
+func (j *clientJob) Continues() bool                { return j.continues }
 func (j *clientJob) Heavy() bool                    { return j.heavy }
 func (j *clientJob) Bytes() int                     { return clientJobBytes }
 func (j *clientJob) CountShed(why fairshare.Reason) { j.account.Shed(why) }
@@ -160,4 +162,27 @@ func TestWaitingJobsReserveMemory(t *testing.T) {
 	if b.finish(); budget.Usage(membudget.Requests).Held != 0 {
 		t.Errorf("%+v after the last job", budget.Usage(membudget.Requests))
 	}
+}
+
+func TestContinuedWorkOutlastsTheLimitsOfAQueue(t *testing.T) {
+	b := newTables(t, func(c *Config) { c.Queue = 1 })
+	b.submit(b.noisy, "running", true)
+	b.submit(b.noisy, "waiting", true)
+	b.Submit(&clientJob{job: &job{bench: b.bench, name: "scan", left: 1}, account: b.noisy, heavy: true, continues: true})
+	b.pass(2 * fairshare.MaxWait)
+	if b.finish(); !slices.Equal(b.ended, []string{"waiting ERR_BUSY", "running", "scan"}) {
+		t.Errorf("%q", b.ended)
+	}
+}
+
+func TestJobThatTurnsOutHeavyLeavesTheSlicedLanes(t *testing.T) {
+	b := newTables(t)
+	j := &clientJob{job: &job{bench: b.bench, left: 2}, account: b.noisy}
+	b.SubmitLong(j)
+	read := <-b.back
+	j.heavy = true
+	if read.Back(); b.heavy.running != 1 || b.long.running != 0 || len(b.longQueue.flows) != 0 {
+		t.Errorf("%d heavy and %d long jobs run", b.heavy.running, b.long.running)
+	}
+	b.finish()
 }

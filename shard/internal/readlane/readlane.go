@@ -159,8 +159,8 @@ func (r *Reads) Congested(flow *fairshare.Flow) bool {
 	return false
 }
 
-// ShortCongested reports whether short reads wait for a worker.
-func (r *Reads) ShortCongested() bool { return r.shortQueue.waiting > 0 }
+// ShortCongested reports whether the shared workers for short reads are all busy.
+func (r *Reads) ShortCongested() bool { return r.short.running >= r.Workers }
 
 // Read carries a Job through a lane and back.
 type Read struct {
@@ -185,15 +185,9 @@ type Read struct {
 }
 
 // Submit hands over a read that is probably short, or a Heavy job.
-func (r *Reads) Submit(job Job) {
-	q := &r.shortQueue
-	if h, ok := job.(Heavy); ok && h.Heavy() {
-		q = &r.heavyQueue
-	}
-	r.wait(r.newRead(job), q)
-}
+func (r *Reads) Submit(job Job) { r.wait(r.newRead(job), &r.shortQueue) }
 
-// SubmitLong hands over a read that is long from the start.
+// SubmitLong hands over a read that is long from the start, or a Heavy job.
 func (r *Reads) SubmitLong(job Job) { r.wait(r.newRead(job), &r.longQueue) }
 
 func (r *Reads) newRead(job Job) *Read {
@@ -225,7 +219,7 @@ func (r *Read) Back() {
 	if long {
 		reads.budget.spent(r.took+sliceCost, now)
 	}
-	if !long || r.finished {
+	if !long || r.finished || r.heavy() {
 		q.leaveIfIdle(from)
 	}
 	defer reads.start(q)
@@ -240,6 +234,11 @@ func (r *Read) Back() {
 	r.job.Release()
 }
 
+func (r *Read) heavy() bool {
+	h, ok := r.job.(Heavy)
+	return ok && h.Heavy()
+}
+
 // Drop is called when the loop has ended meanwhile.
 func (r *Read) Drop() { r.job.Drop() }
 
@@ -248,14 +247,17 @@ func (r *Read) refuse(code proto.ErrCode) {
 	r.job.Release()
 }
 
-// wait lets a job wait for its next slice. Jobs that cannot be shed need no limit, because a
-// partition has only one of each kind.
+// wait lets a job wait for its next slice. Work that has begun is not refused for the length of the
+// queue. Jobs that cannot be shed need no limit, because a partition has only one of each kind.
 func (r *Reads) wait(read *Read, q *queue) {
+	if read.heavy() {
+		q = &r.heavyQueue
+	}
 	f, first := q.join(read.flow, r.Memory), read.lane == nil
 	if read.sheddable != nil {
 		read.bytes = read.sheddable.Bytes()
 		switch {
-		case !first: // the work that it has done is not thrown away
+		case !first || read.sheddable.Continues():
 			f.memory.Force(read.bytes)
 		case f.reads.Len() >= r.Queue:
 			read.shed(fairshare.QueueFull)
@@ -271,7 +273,7 @@ func (r *Reads) wait(read *Read, q *queue) {
 	if r.start(q); !read.waits {
 		return
 	}
-	if first {
+	if first && (read.sheddable == nil || !read.sheddable.Continues()) {
 		read.since = r.Clock()
 		read.flow.Enqueued()
 	}

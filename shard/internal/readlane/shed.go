@@ -12,9 +12,11 @@ type Owned interface {
 	Flow() *fairshare.Flow
 }
 
-// Sheddable is implemented by a Job that answers clients and has no effect, so that it may be
-// refused instead of run.
+// Sheddable is implemented by a Job that may be refused instead of run.
 type Sheddable interface {
+	// Continues reports whether the job is a step of work that has passed a queue already. It is
+	// then shed only if it is Obsolete.
+	Continues() bool
 	// Bytes estimates the memory that the job holds while it waits.
 	Bytes() int
 	// Obsolete reports whether its clients no longer wait for the result, and why.

@@ -139,6 +139,8 @@ type commandJob struct {
 	work      redis.Work
 	reign     int
 	evaluated bool
+	withdrawn bool
+	until     int64 // deadline of its write
 }
 
 // evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.
@@ -154,7 +156,7 @@ func (w *Writer) evaluateOffLoop() {
 		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
-	j.reception.newest = w.newest
+	j.reception.newest, j.until = w.newest, q.Call.Until
 	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
 	w.Queue.Reading = true
@@ -209,10 +211,15 @@ func (j *commandJob) Hold() { j.writer.Replica.Hold() }
 func (j *commandJob) Release() { j.writer.Replica.Release() }
 
 // Run evaluates in the lane.
-func (j *commandJob) Run(time.Duration) bool {
+func (j *commandJob) Run(limit time.Duration) bool {
 	switch j.code {
 	case proto.CodeRedisWrite:
-		j.work.Evaluate(&j.request)
+		j.work.Trial = limit > 0 && !j.heavy
+		if j.work.Evaluate(&j.request); j.work.Trial && j.work.Blocked {
+			j.heavy = true
+			j.work.Repeat(&j.work)
+			return false
+		}
 	case proto.CodeDuplicate:
 		j.reception.evaluate(&j.work, j.args)
 	default:
@@ -229,10 +236,30 @@ func (j *commandJob) Finish() (bytes int) {
 	return 0
 }
 
-// Refuse fails the queue.
+// Bytes and the following methods implement readlane.Sheddable. The queue has reserved the memory
+// of the write, and also counts it if it is shed.
+func (j *commandJob) Bytes() int { return 0 }
+
+// Continues is true, because the write has waited in its partition's queue.
+func (j *commandJob) Continues() bool { return true }
+
+// Obsolete reports whether the write has expired.
+func (j *commandJob) Obsolete(now int64) (fairshare.Reason, bool) {
+	return fairshare.Expired, j.until != 0 && now > j.until
+}
+
+// CountShed returns the write to its queue, which sheds it in order with the later writes.
+func (j *commandJob) CountShed(fairshare.Reason) { j.withdrawn = true }
+
+// Refuse fails the queue, unless only its head has expired.
 func (j *commandJob) Refuse(code proto.ErrCode) {
-	j.writer.Queue.Reading = false
-	j.writer.FailQueue(code)
+	w := j.writer
+	if w.Queue.Reading = false; !j.withdrawn {
+		w.FailQueue(code)
+		return
+	}
+	w.Queue.expireBy(j.until)
+	w.Replica.Pending()
 }
 
 // Drop has nothing to release.

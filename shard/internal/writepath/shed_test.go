@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/session"
 )
 
@@ -155,5 +156,30 @@ func TestThrottledWriteIsNotOvertaken(t *testing.T) {
 	r.now = int64(time.Second)
 	r.set(1, 7, math.MaxInt64, nil)
 	r.set(1, 8, math.MaxInt64, nil)
+	r.expectBusy(1)
+}
+
+func TestWriteExpiresWhileItsJobWaitsForAWorker(t *testing.T) {
+	r := newSheddingReplica(t)
+	r.now = 1
+	r.set(1, 1, 100, make([]byte, 2*commandBudget<<10))
+	r.set(2, 2, 0, []byte("v"))
+	r.w.Evaluate()
+	job := r.lane[0].(readlane.Sheddable)
+	if _, obsolete := job.Obsolete(r.now); obsolete {
+		t.Fatal("the job is obsolete before its deadline")
+	}
+	r.now = 101
+	r.w.Evaluate()
+	why, obsolete := job.Obsolete(r.now)
+	if !obsolete {
+		t.Fatal("the job outlasts its deadline")
+	}
+	job.CountShed(why)
+	r.lane[0].Refuse(proto.ErrBusy)
+	r.lane = nil
+	if executed := r.drain(); !slices.Equal(executed, []uint64{2}) {
+		t.Errorf("writes %v were executed", executed)
+	}
 	r.expectBusy(1)
 }
