@@ -31,8 +31,12 @@ type Host interface {
 type Cluster struct {
 	Host Host
 
-	silent map[string]bool   // servers that have not answered since they exceeded Patience
+	// silent has the tables for which a server has exceeded Patience since its latest answer.
+	silent map[string]map[string]bool
 	behind map[tableAt]int64 // until when a report of Result.Behind counts
+	// unawaited counts the unanswered calls that no command waits for.
+	unawaited map[tableAt]int
+	overrun   int // entries of unawaited that have reached maxUnawaited
 }
 
 // tableAt is the queue of a table on a server; "" is this one.
@@ -41,9 +45,20 @@ type tableAt struct{ table, address string }
 // behindFor is how long a report of Result.Behind counts, unless a later result withdraws it.
 const behindFor = time.Second
 
+// maxUnawaited is the number of unanswered calls from which a server counts as behind without a
+// report. It is a fifth of the requests that a link holds for all tables.
+const maxUnawaited = 2000
+
 // Congested reports whether a server is behind with the messages of a table. The table's writes
 // then wait, because those that only cause notifications do not wait for their broadcast.
 func (c *Cluster) Congested(table string) bool {
+	if c.overrun > 0 {
+		for _, server := range c.Host.Servers() {
+			if server.Alive && c.unawaited[tableAt{table, server.Address}] >= maxUnawaited {
+				return true
+			}
+		}
+	}
 	if len(c.behind) == 0 {
 		return false
 	}
@@ -68,6 +83,20 @@ func (c *Cluster) report(at tableAt, behind bool) {
 	c.behind[at] = c.Host.Now() + int64(behindFor)
 }
 
+// count adds 1 or -1 to the unawaited calls of a table to a server.
+func (c *Cluster) count(at tableAt, calls int) {
+	if c.unawaited == nil {
+		c.unawaited = map[tableAt]int{}
+	}
+	before := c.unawaited[at]
+	if c.unawaited[at] = before + calls; before+calls == 0 {
+		delete(c.unawaited, at)
+	}
+	if max(before, before+calls) == maxUnawaited {
+		c.overrun += calls
+	}
+}
+
 // Broadcast passes a request to all hubs of the cluster, and calls done, unless it is nil, with the
 // sum of their results. Servers that are dead or silent get the request too, because they may be
 // back already, but their results are not awaited. The request must not be modified afterwards.
@@ -78,21 +107,33 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 		if args == nil {
 			args = proto.AppendArgs(nil, r, 1)
 		}
-		if done != nil && server.Alive && !c.silent[server.Address] {
+		at := tableAt{r.Table, server.Address}
+		awaited := done != nil && server.Alive && !c.silent[server.Address][r.Table]
+		if awaited {
 			b.awaited[server.Address] = true
+		} else {
+			c.count(at, 1)
 		}
 		c.Host.Call(server, args, func(encoded []byte) {
+			if !awaited {
+				c.count(at, -1)
+			}
 			result := new(Result)
 			if encoded != nil {
 				delete(c.silent, server.Address)
 			}
 			if encoded == nil || proto.UnmarshalArgs(encoded, result) != nil {
 				result = new(Result)
+			} else {
+				c.report(at, result.Behind)
 			}
 			b.answered(server.Address, result)
 		})
 	}
-	c.Host.Local(r, func(result *Result) { b.answered("", result) })
+	c.Host.Local(r, func(result *Result) {
+		c.report(tableAt{r.Table, ""}, result.Behind)
+		b.answered("", result)
+	})
 	if b.done != nil {
 		b.cancel = c.Host.After(Patience, b.giveUp)
 	}
@@ -109,7 +150,7 @@ type broadcast struct {
 }
 
 func (b *broadcast) answered(address string, r *Result) {
-	if b.cluster.report(tableAt{b.table, address}, r.Behind); b.done == nil {
+	if b.done == nil {
 		return
 	}
 	b.sum.Add(r)
@@ -122,11 +163,15 @@ func (b *broadcast) answered(address string, r *Result) {
 }
 
 func (b *broadcast) giveUp() {
-	if b.cluster.silent == nil {
-		b.cluster.silent = map[string]bool{}
+	c := b.cluster
+	if c.silent == nil {
+		c.silent = map[string]map[string]bool{}
 	}
 	for address := range b.awaited {
-		b.cluster.silent[address] = true
+		if c.silent[address] == nil {
+			c.silent[address] = map[string]bool{}
+		}
+		c.silent[address][b.table] = true
 	}
 	b.finish()
 }

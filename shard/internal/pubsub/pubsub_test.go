@@ -122,6 +122,43 @@ func TestTableIsCongestedWhileAServerIsBehind(t *testing.T) {
 	}
 }
 
+func TestBacklogOfATableDoesNotHideAServerFromOthers(t *testing.T) {
+	h := &fakeHost{servers: []Server{{"a", true}}, calls: map[string][]func([]byte){}}
+	c := Cluster{Host: h}
+	c.Broadcast(&Request{Table: "noisy"}, func(*Result) {})
+	h.timer()
+	var count int64
+	c.Broadcast(&Request{Table: "quiet"}, func(r *Result) { count = r.Count(0) })
+	if h.calls["a"][1](proto.AppendResult(nil, &Result{Counts: []int64{10}})); count != 11 {
+		t.Errorf("%d receivers, want 11", count)
+	}
+}
+
+func TestFailedCallDoesNotEndCongestion(t *testing.T) {
+	h := &fakeHost{servers: []Server{{"a", true}}, calls: map[string][]func([]byte){}}
+	c := Cluster{Host: h}
+	c.Broadcast(&Request{Table: "t"}, nil)
+	c.Broadcast(&Request{Table: "t"}, nil)
+	h.calls["a"][0](proto.AppendResult(nil, &Result{Behind: true}))
+	if h.calls["a"][1](nil); !c.Congested("t") {
+		t.Error("the table is not congested")
+	}
+}
+
+func TestManyUnansweredBroadcastsAreCongestion(t *testing.T) {
+	h := &fakeHost{servers: []Server{{"a", true}, {"dead", false}}, calls: map[string][]func([]byte){}}
+	c := Cluster{Host: h}
+	for range maxUnawaited + 1 {
+		c.Broadcast(&Request{Table: "t"}, nil)
+	}
+	for i, want := range []bool{true, true, false} {
+		if c.Congested("t") != want || c.Congested("other") {
+			t.Errorf("after %d answers: congested: %v, another table: %v", i, c.Congested("t"), c.Congested("other"))
+		}
+		h.answer("a", 1)
+	}
+}
+
 func TestForgedChannels(t *testing.T) {
 	d := Databases{"first", "second"}
 	for _, c := range []struct {
