@@ -137,6 +137,13 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	}
 }
 
+// Drain implements loop.Drainer for Redis clients, which may disconnect right after a pipeline.
+func (sh *Shard) Drain(s *loop.Session) {
+	if st, ok := s.State.(*session.State); ok && st.Front != nil {
+		st.Front.(*redisClient).Drain()
+	}
+}
+
 // Closed is told when a session ended. Its requests go on, but for large reads; their replies find
 // no session.
 func (sh *Shard) Closed(s *loop.Session, _ error) {

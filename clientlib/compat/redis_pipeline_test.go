@@ -37,3 +37,27 @@ func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestRedisWritesSurviveADisconnect(t *testing.T) {
+	t.Parallel()
+	cluster := testcluster.Start(t, onebox.Options{
+		Metas: 1, Shards: 2, Sync: "os", Redis: true,
+		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 1}},
+	})
+	ports, err := cluster.Redis()
+	cluster.Must(err)
+	for i, port := range ports {
+		var mset, sets, keys strings.Builder
+		for n := range 100 {
+			key := strconv.Itoa(i) + "-" + strconv.Itoa(n)
+			mset.WriteString(" m" + key + " v")
+			sets.WriteString("set s" + key + " v\r\n")
+			keys.WriteString(" m" + key + " s" + key)
+		}
+		reader, writer := redistest.Dial(t, port), redistest.Dial(t, port)
+		testenv.Eventually(t, "the table is writable", func() bool { return writer.Do("set k v") == "+OK\r\n" })
+		writer.Send([]byte("mset" + mset.String() + "\r\n" + sets.String()))
+		writer.Close()
+		testenv.Eventually(t, "all keys are written", func() bool { return reader.Do("exists"+keys.String()) == ":200\r\n" })
+	}
+}

@@ -368,6 +368,7 @@ func (h *gnetHandler) OnClose(conn gnet.Conn, err error) gnet.Action {
 
 // closed tells the sink that the connection of s is gone.
 func (c *core) closed(s *Session, err error) {
+	c.drain(s)
 	if !s.closing {
 		switch {
 		case errors.Is(err, io.EOF):

@@ -63,6 +63,8 @@ type Session struct {
 	closing bool // no more input; closed at the end of a turn
 	abort   bool // closing without sending what is left
 
+	peerEnded bool // closing because TLS has announced the end of the input
+
 	cause      error
 	broken     error // why reading failed
 	lastActive int64
@@ -157,8 +159,9 @@ func (s *Session) shut(cause error, abort bool) {
 	if !s.closing {
 		s.closing, s.cause = true, cause
 	}
-	s.abort = abort
-	s.dropInput()
+	if s.abort = abort; !s.peerEnded {
+		s.dropInput()
+	}
 	s.loop.closers = append(s.loop.closers, s)
 	s.loop.ensureTurn()
 }

@@ -3,6 +3,7 @@ package loop
 import (
 	"crypto/x509"
 	"errors"
+	"io"
 	"net"
 
 	"go.uber.org/zap"
@@ -128,6 +129,7 @@ func (c *core) records(s *Session, v *tlsTransport, fresh []byte) {
 			c.input(s, c.opened[:n])
 		}
 		if err != nil {
+			s.peerEnded = s.peerEnded || !s.closing && errors.Is(err, io.EOF)
 			s.Close(err)
 		}
 	}

@@ -91,7 +91,7 @@ type calls struct {
 
 	window   window
 	outage   outage
-	progress int64 // when a request was last executed
+	progress progress
 	memory   membudget.Account
 }
 
@@ -177,7 +177,7 @@ func (l *calls) start(call *Call) {
 		l.timed = true
 		l.conn.host.After(RequestTimeout, l.expire)
 	}
-	if len(l.waiting) > 0 || !l.admits(call, now) {
+	if !l.conn.draining && (len(l.waiting) > 0 || !l.admits(call, now)) {
 		l.wait(call)
 	} else {
 		l.send(call)
@@ -208,6 +208,9 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
+	if l.conn.draining && !call.write {
+		return
+	}
 	now := l.conn.host.Now()
 	if !call.attempted {
 		call.attempted, call.began = true, now
@@ -235,8 +238,9 @@ func (l *calls) send(call *Call) {
 		return
 	}
 	if l.outage.overdue(call) {
-		if reply := l.outage.failed[call.partition()]; reply != nil {
-			l.finish(call, reply)
+		if refusal, failed := l.outage.failure(call.partition(), now); failed {
+			call.refusal = refusal
+			l.finish(call, call.unexecuted())
 			return
 		}
 	}
@@ -276,6 +280,17 @@ func (l *calls) returned(call *Call) {
 		if l.window.leave(&call.flight); len(l.waiting) > 0 {
 			l.conn.host.Soon()
 		}
+	}
+}
+
+// executed records that a primary has executed the request of a call.
+func (l *calls) executed(call *Call) {
+	now := l.conn.host.Now()
+	call.refusal = proto.ErrOK
+	l.window.executed(&call.flight, now)
+	l.progress.executed(call.Seq, l.list[l.next].Seq, now)
+	if len(l.outage.failed) > 0 {
+		delete(l.outage.failed, call.partition())
 	}
 }
 
@@ -389,8 +404,7 @@ func (c *Conn) Reply(frame []byte) {
 		c.calls.retryOrFail(call, route.Replied, proto.ErrCapacityExceeded)
 		return
 	}
-	call.refusal, c.calls.progress = proto.ErrOK, c.host.Now()
-	c.calls.window.executed(&call.flight, c.calls.progress)
+	c.calls.executed(call)
 	if call.then != nil {
 		c.calls.conclude(call, r.Body, nil)
 		return

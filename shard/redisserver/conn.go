@@ -112,6 +112,8 @@ type Conn struct {
 	ending  error
 	closed  bool
 
+	draining bool // see Drain
+
 	replies replyQueue
 	writer  resp.Writer // saves an allocation in say
 	calls   calls

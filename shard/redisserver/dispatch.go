@@ -63,7 +63,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	}
 	c.backlog = true
 	for consumed < len(in) && c.ending == nil {
-		if c.host.Full() {
+		if c.full() {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
@@ -105,6 +105,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		return true
 	}
 	v := c.authorize(cmd)
+	if v == proceed && c.draining && cmd.needsReader() {
+		return !cmd.blocks // later commands may depend on its effect
+	}
 	if v == proceed {
 		v = c.admit(cmd)
 	}

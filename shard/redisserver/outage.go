@@ -3,6 +3,7 @@ package redisserver
 import (
 	"time"
 
+	"pegasus/netcore/proto"
 	"pegasus/shard/internal/routes"
 )
 
@@ -11,9 +12,8 @@ import (
 // attempt, and none at a partition that has just failed. Otherwise a pipeline would take the time
 // limit once for each window of commands.
 type outage struct {
-	until    int64 // the commands in the input are overdue before this time
-	failed   map[partitionOf][]byte
-	failedAt int64
+	until  int64 // the commands in the input are overdue before this time
+	failed map[partitionOf]partitionFailure
 
 	calls       uint64 // started so far
 	lastOverdue uint64
@@ -23,6 +23,16 @@ type partitionOf struct {
 	table *routes.Table
 	index int32
 }
+
+// partitionFailure is a timeout at a partition that has executed no request since.
+type partitionFailure struct {
+	refusal proto.ErrCode
+	at      int64
+}
+
+// failureMemory is how long a partitionFailure counts. It outlasts the next timeout, so that two
+// silent partitions do not take turns in delaying a pipeline.
+const failureMemory = RequestTimeout + outageMemory
 
 // outageMemory bounds the time for which input is overdue, since a stream of commands never ends.
 const outageMemory = time.Second
@@ -45,10 +55,16 @@ func (o *outage) number(now int64) uint64 {
 
 func (o *outage) overdue(call *Call) bool { return call.number <= o.lastOverdue && !call.followUp }
 
-// fail makes the started calls overdue, and records the reply for those of a partition.
-func (o *outage) fail(p partitionOf, reply []byte, now int64) {
-	if o.failed == nil || now-o.failedAt > int64(2*RequestTimeout) {
-		o.failed = map[partitionOf][]byte{}
+// fail makes the started calls overdue, and records the refusal for those of a partition.
+func (o *outage) fail(p partitionOf, refusal proto.ErrCode, now int64) {
+	if o.failed == nil {
+		o.failed = map[partitionOf]partitionFailure{}
 	}
-	o.failed[p], o.failedAt, o.lastOverdue = reply, now, o.calls
+	o.failed[p], o.lastOverdue = partitionFailure{refusal, now}, o.calls
+}
+
+// failure reports whether a partition has just failed, and with which refusal.
+func (o *outage) failure(p partitionOf, now int64) (refusal proto.ErrCode, failed bool) {
+	f, ok := o.failed[p]
+	return f.refusal, ok && now-f.at < int64(failureMemory)
 }

@@ -26,6 +26,9 @@ type replyQueue struct {
 	first   uint64 // number of pending[next]
 	early   []byte // buffer for the texts of pending replies
 	bulk    []byte // buffer for encoding such a reply
+
+	discards  bool // the client is gone, so addReady only counts
+	discarded int  // bytes
 }
 
 // answer is a pending reply.
@@ -58,7 +61,7 @@ func (q *replyQueue) reserve() uint64 { return q.add(answer{left: 1}) }
 
 // buffer returns the buffer to which a reply is appended for addReady.
 func (q *replyQueue) buffer() []byte {
-	if q.idle() {
+	if q.idle() && !q.discards {
 		return q.host.Out()
 	}
 	return nil
@@ -66,9 +69,12 @@ func (q *replyQueue) buffer() []byte {
 
 // addReady sends or queues a complete reply.
 func (q *replyQueue) addReady(buffer []byte) {
-	if q.idle() {
+	switch {
+	case q.discards:
+		q.discarded += len(buffer)
+	case q.idle():
 		q.host.SetOut(buffer)
-	} else {
+	default:
 		q.count(q.at(q.add(answer{text: buffer})), len(buffer))
 	}
 }

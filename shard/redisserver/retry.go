@@ -25,17 +25,17 @@ const (
 	againPause = 4 * time.Millisecond
 )
 
-// deadline returns when a call times out. Time in which the connection's other commands are
-// executed does not count. They cannot defer it for long, because the window admits no new ones.
+// deadline returns when a call times out. Time in which the connection's earlier commands are
+// executed does not count.
 func (l *calls) deadline(call *Call) int64 {
-	return max(call.began, l.progress) + int64(RequestTimeout)
+	return max(call.began, l.progress.before(call.Seq)) + int64(RequestTimeout)
 }
 
 // awaitReader stops the clock while the client has unread replies, whose memory the waiting calls
 // may need.
 func (l *calls) awaitReader(call *Call) {
 	if h, ok := l.conn.host.(interface{ Unsent() int }); ok && call.refusal == proto.ErrCapacityExceeded && h.Unsent() > 0 {
-		l.progress = l.conn.host.Now()
+		l.progress.readerAt = l.conn.host.Now()
 	}
 }
 
@@ -173,7 +173,7 @@ func (c *Call) unexecuted() []byte {
 // timeOut ends a call that has reached its time limit, and makes the commands behind it overdue.
 func (l *calls) timeOut(call *Call) {
 	now, reply := l.conn.host.Now(), call.unexecuted()
-	if l.outage.fail(call.partition(), reply, now); l.conn.backlog {
+	if l.outage.fail(call.partition(), call.refusal, now); l.conn.backlog {
 		l.outage.begin(now)
 	}
 	unknown := call.sent && call.write

@@ -67,7 +67,11 @@ func (s *splitCommand) fillWindow() {
 	c := s.conn
 	s.scheduled = false
 	n := len(c.replies.at(s.number).parts)
-	for end := s.answered + splitWindow; s.started < n && (s.started < end || s.failed); {
+	end := s.answered + splitWindow
+	if c.draining {
+		end = s.answered + max(splitWindow, c.server.Most)
+	}
+	for s.started < n && (s.started < end || s.failed) {
 		i := s.started
 		if s.started++; s.started == n {
 			c.wide = nil

@@ -226,3 +226,76 @@ func TestPipelineSlowsDownWhenMemoryIsShort(t *testing.T) {
 		t.Errorf("%d commands were in flight, and %d bytes are still held", h.longest, held)
 	}
 }
+
+// keyIn returns a key of a partition.
+func keyIn(part uint64) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("k", i); proto.KeyHash([]byte(key))%fakeParts == part {
+			return key
+		}
+	}
+}
+
+// refuse makes some partitions refuse all requests.
+func (h *queueHost) refuse(code proto.ErrCode, parts ...int32) {
+	h.refusal = func(g proto.GPID) proto.ErrCode {
+		if slices.Contains(parts, g.Part) {
+			return code
+		}
+		return proto.ErrOK
+	}
+}
+
+// remoteHost delays the refusals, as the network does.
+type remoteHost struct{ *queueHost }
+
+func (h remoteHost) Send(c *Call, g proto.GPID, to string) {
+	h.After(2*time.Millisecond, func() { h.queueHost.Send(c, g, to) })
+}
+
+func TestLaterCommandsDoNotDeferATimeout(t *testing.T) {
+	t.Parallel()
+	h := newQueueHost(t, 0)
+	h.conn = New(h.conn.server, remoteHost{h}, 1, 1)
+	h.refuse(proto.ErrNotEnoughMember, 0)
+	for next := encode("incr " + keyIn(0)); len(h.out) == 0; h.step() {
+		if h.now > int64(RequestTimeout*5/4) {
+			t.Fatalf("no reply within the time limit; %d later commands were executed", h.executed)
+		}
+		if !h.held {
+			if n, _, _ := h.conn.Data(next); n > 0 {
+				next = encode("incr " + keyIn(1))
+			}
+		}
+	}
+	if h.out[0] != '-' || h.executed == 0 {
+		t.Errorf("replies %.40q, %d commands executed", h.out, h.executed)
+	}
+}
+
+func TestOverdueFlushIsNotReportedAsUnexecuted(t *testing.T) {
+	t.Parallel()
+	h := &queueHost{fakeHost: newFakeHost(t, 1, "u")}
+	h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrBusy }
+	h.conn.server.Flush = true
+	h.conn = New(h.conn.server, h, 1, 1)
+	h.expect([][2]string{{"set " + keyIn(0) + " v;flushall", "ERR_BUSY .* throttled$"}})
+}
+
+func TestRecoveredPartitionIsTriedWhileAnotherIsDown(t *testing.T) {
+	t.Parallel()
+	down, recovered := "incr "+keyIn(0), "incr "+keyIn(1)
+	for name, recovery := range map[string]func(*queueHost){
+		"success": func(h *queueHost) { h.expect([][2]string{{recovered, "^:"}}) },
+		"time":    func(h *queueHost) { h.pass(2 * outageMemory) },
+	} {
+		h := newQueueHost(t, 0)
+		h.refuse(proto.ErrInvalidState, 0, 1)
+		h.expect([][2]string{{recovered, "^-"}})
+		h.refuse(proto.ErrInvalidState, 0)
+		recovery(h)
+		if got := h.last(down + ";" + recovered); got[0] != ':' {
+			t.Errorf("after %s: %q", name, got)
+		}
+	}
+}

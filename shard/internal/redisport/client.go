@@ -71,6 +71,13 @@ func (r *Client) Data(in []byte) (consumed, need int, err error) {
 	return r.Conn.Data(in)
 }
 
+// Drain starts the writes that a client has sent before it disconnected.
+func (r *Client) Drain() {
+	if r.known {
+		r.Conn.Drain(r.Session.Unconsumed())
+	}
+}
+
 // Out returns the output buffer.
 func (r *Client) Out() []byte { return r.Session.Out() }
 

@@ -1,0 +1,48 @@
+package redisserver
+
+import "pegasus/engine/redis"
+
+// A client may send writes and disconnect without reading the replies. No reply arrives after that,
+// so the window would never admit the writes that it holds back. They are sent at once instead,
+// without retries, up to the first command that depends on a reply. Server.Most bounds them.
+
+// maxDiscarded bounds the bytes of replies, and thus the time, that Drain spends on commands that
+// the connection answers itself.
+const maxDiscarded = 1 << 20
+
+// Drain is called before Closed if the client has disconnected. in is the input that Data has not
+// consumed.
+func (c *Conn) Drain(in []byte) {
+	c.draining, c.replies.discards = true, true
+	c.calls.drain()
+	if c.wide != nil {
+		c.wide.fillWindow()
+	}
+	_, _, _ = c.Data(in) // the rest is lost
+}
+
+// drain sends the waiting calls, except for retries that could undo a later write.
+func (l *calls) drain() {
+	list, ordered := l.waiting, l.window.requests == 0
+	l.waiting = nil
+	for _, call := range list {
+		if l.find(call.Seq) == call && (!call.attempted || ordered && !call.passed) {
+			call.waits = false
+			l.send(call)
+		}
+	}
+}
+
+// full reports whether the input has to pause because of the replies.
+func (c *Conn) full() bool {
+	if c.draining {
+		return c.replies.discarded > maxDiscarded
+	}
+	return c.host.Full()
+}
+
+// needsReader reports whether a command is useless without its reply. A blocking command would even
+// lose an element.
+func (cmd *command) needsReader() bool {
+	return !cmd.queued && (cmd.blocks || !cmd.write && cmd.Route == redis.ToKeys)
+}
