@@ -76,7 +76,6 @@ func (m *logCut) deliver(sh *Shard) {
 			zap.String("kept", d.Keeps()), zap.String("lost", d.Loses()), zap.String("copy", d.Copy), zap.Int64("decree", int64(m.found.Flushed)))
 	}
 	m.replicaOpened.deliver(sh)
-	p.shared.join() // the duplicator stops while no replica is open
 	sh.node.reportChanged(p)
 }
 

@@ -177,6 +177,7 @@ func (tr *taskRunner) Serve(after driver.Task) {
 	p := tr.p
 	p.unquiesce()
 	p.tune()
+	p.shared.join() // the duplicator stops while no duplicated replica is open
 	switch after {
 	case driver.Install:
 		p.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: p.install.decree, Checksum: p.committed.Upkeep().AppliedChecksum()})
