@@ -356,7 +356,7 @@ func (n *Node) listen() error {
 			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common], Clock: n.clock,
 			MaxSessions: n.opts.Limits.MaxSessions, MaxSessionsKey: maxSessionsKey, Vital: proto.Vital, TLS: n.opts.TLS.Gate(), MaxInbound: n.opts.Limits.MaxInbound,
 			MaxOutbound: n.opts.Limits.MaxOutbound, IdleTimeout: n.opts.Limits.IdleTimeout,
-			InputMemory: n.opts.Limits.memory.InputClaim, OnBehind: sh.replies.Behind, MaxKernelUnsent: maxKernelUnsent,
+			InputMemory: n.opts.Limits.memory.InputClaim, OnBehind: sh.replies.Behind, MaxKernelUnsent: maxKernelUnsent, Blocked: isBlocked,
 			NormalPolicy: n.opts.NormalPolicy, LibraryWaits: n.opts.Plain.Has(PlainWait), OnFatal: n.opts.OnFatal, Logger: sh.logger,
 		}
 		if n.opts.ShardPort > 0 {

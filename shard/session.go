@@ -105,7 +105,7 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	if req.Ignore {
 		return
 	}
-	if req.Relayed && !st.Relays {
+	if req.Relayed && !st.Relays && sh.auth.MayBeMember(s, st) {
 		st.Relays = true
 		s.Essential()
 	}
@@ -152,4 +152,10 @@ func (sh *Shard) Closed(s *loop.Session, _ error) {
 	}
 	sh.replies.Closed(s)
 	sh.auth.Closed(s)
+}
+
+// isBlocked reports whether a session waits in a blocking Redis command.
+func isBlocked(s *loop.Session) bool {
+	st, ok := s.State.(*session.State)
+	return ok && st.Front != nil && st.Front.(*redisClient).Conn.Blocked()
 }

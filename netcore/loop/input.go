@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"io"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +15,7 @@ import (
 //
 // The event library cannot stop reading a socket, so the loop changes the socket's events in the
 // library's epoll instance. The library restores them whenever its output buffer fills or empties;
-// the next input then suspends the socket again. With Config.LibraryWaits nothing is suspended.
+// the socket is then suspended again. With Config.LibraryWaits nothing is suspended.
 
 // InputClaim is the memory that one session has reserved for its input.
 type InputClaim interface {
@@ -25,6 +26,10 @@ type InputClaim interface {
 	Force(bytes int)
 	// Contended reports whether any claim is waiting for memory.
 	Contended() bool
+	// Advance records that the session makes progress.
+	Advance()
+	// Advances counts those calls for the claims that were let through to prevent a deadlock.
+	Advances() uint64
 }
 
 const (
@@ -38,6 +43,10 @@ const (
 	// output for stuckAfter.
 	progressBytes = 64 << 10
 	stuckAfter    = 3 * time.Second
+	// While others wait for memory, a handler may leave a session's input unconsumed for maxHeld, or
+	// for maxBlocked if the session is blocked; see Config.Blocked.
+	maxHeld    = time.Minute
+	maxBlocked = 10 * time.Second
 )
 
 // intake is a session's state of input flow control.
@@ -51,13 +60,16 @@ type intake struct {
 	polled    bool // listed in inputs.suspended
 
 	progressAt            int64
-	markInput, markOutput int // buffered and unsent bytes at progressAt
+	markInput, markOutput int    // buffered and unsent bytes at progressAt
+	usedAt                int64  // when the handler last accepted input, or the client last read output
+	advances              uint64 // of the claim, at the last check
 }
 
 // inputs is a loop's state of input flow control.
 type inputs struct {
 	suspended []*Session
-	scarce    bool // a session of this loop waits for memory
+	scarce    bool  // a session of this loop waits for memory
+	checkedAt int64 // by closeStuck
 }
 
 // Essential exempts a session from waiting for input memory. Dialled sessions always are exempt.
@@ -111,11 +123,18 @@ func (c *core) regulate(s *Session, read bool) {
 	if s.claim == nil {
 		s.claim = c.cfg.InputMemory()
 	}
+	if s.reserved <= smallInput || !s.held {
+		s.usedAt = c.now
+	}
 	if s.reserved == 0 || s.buffered() >= s.markInput+progressBytes {
 		s.noteProgress()
 	}
 	exempt := s.essential || s.Dialled
-	switch want := s.inputWanted(); {
+	want := cap(s.in) // a length that an exempt session only declares must not displace others
+	if !exempt {
+		want = s.inputWanted()
+	}
+	switch {
 	case want == s.reserved && !s.starved:
 	case exempt || want <= smallInput:
 		s.claim.Force(want)
@@ -136,6 +155,32 @@ func (c *core) regulate(s *Session, read bool) {
 
 func (s *Session) noteProgress() {
 	s.progressAt, s.markInput, s.markOutput = s.loop.now, s.buffered(), s.t.unsent()
+	if s.claim != nil {
+		s.claim.Advance()
+	}
+}
+
+// blocked reports whether a session is held until an event that may never come.
+func (s *Session) blocked() bool {
+	return s.held && s.loop.cfg.Blocked != nil && s.loop.cfg.Blocked(s)
+}
+
+// hungUp reports whether the peer has ended its input, even if some of it is unread.
+func (s *Session) hungUp() bool {
+	fds := [1]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLRDHUP}}
+	n, err := unix.Poll(fds[:], 0)
+	return err == nil && n > 0
+}
+
+// takeSuspended handles an event of a suspended socket. The library would restore the socket's
+// events after sending its output, and then read it.
+func (c *core) takeSuspended(s *Session, events uint32) {
+	if socket, ok := s.socket(); ok && events&unix.EPOLLOUT != 0 {
+		_ = socket.conn.Flush() // a failure has closed the connection
+	}
+	if s.t != nil {
+		c.suspend(s, true)
+	}
 }
 
 // suspend stops or resumes the reading of a socket.
@@ -162,12 +207,17 @@ func (c *core) suspend(s *Session, on bool) {
 	}
 }
 
-// retrySuspended lets the suspended sessions ask for memory again, the oldest first.
+// retrySuspended lets the suspended sessions ask for memory again, the oldest first. It
+// closes a blocked session whose client has left. Any other session finds the end of its input by
+// reading, so that its requests are executed.
 func (c *core) retrySuspended() {
 	in := &c.inputs
 	keep := in.suspended[:0]
 	in.scarce = false
 	for _, s := range in.suspended {
+		if !s.closing && s.blocked() && s.hungUp() {
+			s.Abort(io.EOF)
+		}
 		c.regulate(s, false)
 		if s.polled = s.suspended && s.t != nil; s.polled {
 			keep = append(keep, s)
@@ -201,22 +251,50 @@ func (s *Session) shrinkInput() {
 	}
 }
 
-// closeStuck closes the sessions whose clients make no progress, if others wait for their memory or
-// if they neither read nor can write.
+// closeStuck closes the sessions that make no progress, if others wait for their memory or if their
+// clients neither read nor can write.
 func (c *core) closeStuck() {
+	elapsed := c.now - c.inputs.checkedAt
+	c.inputs.checkedAt = c.now
 	c.table.each(func(s *Session) {
 		if s.reserved <= smallInput || s.essential || s.Dialled || s.t == nil {
 			return
 		}
-		unsent := s.t.unsent()
-		switch {
-		case unsent == 0 && (s.stalled() || s.suspended), unsent != s.markOutput:
-			s.noteProgress() // the server is the cause of the delay, or the client reads
-		case c.now-s.progressAt < int64(stuckAfter):
-		case unsent > 0 && (s.suspended || s.claim.Contended()):
-			s.Abort(ErrSlowReader)
-		case s.claim.Contended():
-			s.Abort(ErrSlowWriter)
+		if cause := s.stuck(elapsed); cause != nil {
+			s.Abort(cause)
 		}
 	})
+}
+
+// stuck returns the reason to close a session, or nil. elapsed is the time since the last check.
+func (s *Session) stuck(elapsed int64) error {
+	now, unsent, advances := s.loop.now, s.t.unsent(), s.claim.Advances()
+	if s.starved && advances != s.advances { // its turn will come, so the clock stands still
+		s.progressAt = min(s.progressAt+elapsed, now)
+	}
+	s.advances = advances
+	switch {
+	case unsent != s.markOutput: // the client reads
+		s.usedAt = now
+		s.noteProgress()
+	case unsent == 0 && s.held && s.claim.Contended() && now-s.usedAt >= int64(s.holdLimit()):
+		return ErrHeldInput
+	case unsent == 0 && s.blocked():
+		s.progressAt = now // the client is not late, but no memory is about to be released
+	case unsent == 0 && (s.stalled() || s.suspended): // the server is the cause of the delay
+		s.noteProgress()
+	case now-s.progressAt < int64(stuckAfter):
+	case unsent > 0 && (s.suspended || s.claim.Contended()):
+		return ErrSlowReader
+	case s.claim.Contended():
+		return ErrSlowWriter
+	}
+	return nil
+}
+
+func (s *Session) holdLimit() time.Duration {
+	if s.blocked() {
+		return maxBlocked
+	}
+	return maxHeld
 }

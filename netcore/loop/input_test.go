@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
 	"sync/atomic"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 type fixedClaim struct {
 	limit, held atomic.Int64
 	contended   atomic.Bool
+	advances    atomic.Uint64
 }
 
 func (c *fixedClaim) Resize(bytes int) bool {
@@ -26,6 +28,8 @@ func (c *fixedClaim) Resize(bytes int) bool {
 
 func (c *fixedClaim) Force(bytes int)  { c.held.Store(int64(bytes)) }
 func (c *fixedClaim) Contended() bool  { return c.contended.Load() }
+func (c *fixedClaim) Advance()         {}
+func (c *fixedClaim) Advances() uint64 { return c.advances.Load() }
 func (c *fixedClaim) open() InputClaim { return c }
 
 // sendInBackground sends a request, and reports whether the same bytes came back.
@@ -113,5 +117,141 @@ func TestIncompleteRequestIsClosedOnlyIfOthersWait(t *testing.T) {
 	testenv.Eventually(t, "the session is closed", func() bool { return len(h.closedWith()) == 1 })
 	if cause := h.closedWith()[0]; !errors.Is(cause, ErrSlowWriter) || claim.held.Load() != 0 {
 		t.Errorf("closed with %v, holding %d bytes", cause, claim.held.Load())
+	}
+}
+
+// suspendedSession is a held session whose socket was suspended for lack of memory.
+type suspendedSession struct {
+	*Session
+	l       *Loop[msg]
+	h       *echo
+	conn    net.Conn
+	memory  *fixedClaim
+	request []byte
+}
+
+func newSuspendedSession(t *testing.T, blocked bool) *suspendedSession {
+	f := &suspendedSession{h: newEcho(), memory: new(fixedClaim), request: frame(make([]byte, 2*smallInput))}
+	opened := make(chan *Session, 1)
+	f.h.onOpened = func(s *Session) error {
+		s.Hold()
+		opened <- s
+		return nil
+	}
+	f.l = startLoop(t, Config{InputMemory: f.memory.open, Blocked: func(*Session) bool { return blocked }}, f.h)
+	f.conn = dial(t, f.l)
+	send(t, f.conn, f.request)
+	f.Session = wait(t, opened)
+	testenv.Eventually(t, "the socket is suspended", func() (suspended bool) {
+		onLoop(t, f.l, func() { suspended = f.suspended })
+		return suspended
+	})
+	return f
+}
+
+func TestHeldSessionGivesWayToOthers(t *testing.T) {
+	for _, blocked := range []bool{true, false} {
+		f := newSuspendedSession(t, blocked)
+		onLoop(t, f.l, func() {
+			f.usedAt = f.l.now - int64(maxHeld)
+			if err := f.stuck(0); err != nil {
+				t.Errorf("closed although no session waits: %v", err)
+			}
+			f.memory.contended.Store(true)
+			f.usedAt = f.l.now - int64(maxBlocked)
+			if err := f.stuck(0); (err != nil) != blocked {
+				t.Errorf("blocked: %v, closed with %v", blocked, err)
+			}
+			f.usedAt = f.l.now - int64(maxHeld)
+			f.l.closeStuck()
+		})
+		testenv.Eventually(t, "the session is closed", func() bool { return len(f.h.closedWith()) == 1 })
+		if cause := f.h.closedWith()[0]; !errors.Is(cause, ErrHeldInput) || f.memory.held.Load() != 0 {
+			t.Errorf("closed with %v, holding %d bytes", cause, f.memory.held.Load())
+		}
+	}
+}
+
+func TestBlockedSessionNoticesThatItsClientHasLeft(t *testing.T) {
+	f := newSuspendedSession(t, true)
+	send(t, f.conn, f.request)
+	f.conn.Close()
+	testenv.Eventually(t, "the session is closed", func() bool { return len(f.h.closedWith()) == 1 })
+	if cause := f.h.closedWith()[0]; !errors.Is(cause, io.EOF) {
+		t.Errorf("closed with %v", cause)
+	}
+}
+
+func TestSuspendedSessionDeliversTheInputOfAClientThatHasLeft(t *testing.T) {
+	f := newSuspendedSession(t, false)
+	send(t, f.conn, f.request)
+	f.conn.Close()
+	testenv.Eventually(t, "the end of the input has arrived", f.hungUp)
+	var delivered atomic.Int64
+	onLoop(t, f.l, func() {
+		f.h.onData = func(_ *Session, in []byte) (int, int, error) {
+			delivered.Add(int64(len(in)))
+			return len(in), 0, nil
+		}
+		f.l.retrySuspended()
+		f.Release()
+	})
+	testenv.Eventually(t, "the session is closed", func() bool { return len(f.h.closedWith()) == 1 })
+	if got := delivered.Load(); got != int64(2*len(f.request)) {
+		t.Errorf("%d of %d bytes were delivered", got, 2*len(f.request))
+	}
+}
+
+func TestOutputDoesNotResumeASuspendedSocket(t *testing.T) {
+	const rounds = 10
+	f := newSuspendedSession(t, false)
+	go func() { _, _ = f.conn.Write(make([]byte, 4<<20)) }() // it ends with the connection
+	output := make([]byte, 8<<20)                            // more than the system takes at once
+	for range rounds {
+		f.memory.advances.Add(1)
+		onLoop(t, f.l, func() { f.SetOut(append(f.Out(), output...)) })
+		if _, err := io.ReadFull(f.conn, output); err != nil {
+			t.Fatal(err)
+		}
+	}
+	onLoop(t, f.l, func() {
+		// The library may still read if it happens to wait for the sockets itself.
+		if f.buffered() > rounds/2*f.l.cfg.ReadBufferCap {
+			t.Errorf("%d bytes were read", f.buffered())
+		}
+	})
+}
+
+func TestStarvedClientNeedNotReadWhileTheQueueAdvances(t *testing.T) {
+	f := newSuspendedSession(t, false)
+	onLoop(t, f.l, func() {
+		socket := f.t
+		defer func() { f.t = socket }()
+		f.t = unreadOutput{socket}
+		f.noteProgress()
+		f.progressAt -= int64(stuckAfter)
+		f.memory.advances.Add(1)
+		if err := f.stuck(int64(stuckAfter)); err != nil {
+			t.Errorf("closed while the queue advances: %v", err)
+		}
+		f.progressAt -= int64(stuckAfter)
+		if err := f.stuck(int64(stuckAfter)); !errors.Is(err, ErrSlowReader) {
+			t.Errorf("while the queue stands still: %v", err)
+		}
+	})
+}
+
+// unreadOutput is a connection whose client reads nothing.
+type unreadOutput struct{ transport }
+
+func (unreadOutput) unsent() int { return 1 }
+
+func TestEssentialSessionReservesOnlyItsBuffer(t *testing.T) {
+	h, claim := newEcho(), new(fixedClaim)
+	h.onOpened = func(s *Session) error { s.Essential(); return nil }
+	send(t, dial(t, startLoop(t, Config{InputMemory: claim.open}, h)), frame(make([]byte, 4<<20))[:100])
+	testenv.Eventually(t, "the input is counted", func() bool { return claim.held.Load() > 0 })
+	if held := claim.held.Load(); held > 128<<10 {
+		t.Errorf("100 bytes reserve %d", held)
 	}
 }

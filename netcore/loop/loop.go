@@ -28,6 +28,7 @@ var (
 	ErrStopped      = errors.New("loop: stopped")
 	ErrSlowReader   = errors.New("loop: peer reads too slowly")
 	ErrSlowWriter   = errors.New("loop: peer does not complete its request")
+	ErrHeldInput    = errors.New("loop: waiting requests hold memory that other sessions need")
 	ErrInboundLimit = errors.New("loop: too many unparsed bytes")
 	ErrIdle         = errors.New("loop: session idle for too long")
 	ErrTooMany      = errors.New("loop: too many sessions")
@@ -100,6 +101,10 @@ type Config struct {
 	// InputMemory makes the claim with which a session reserves memory for its unparsed bytes; see
 	// input.go. Default: only MaxInbound bounds them.
 	InputMemory func() InputClaim
+
+	// Blocked reports whether a held session waits for an event that may never come. Such a session
+	// is closed when its client leaves, although input is unread, or when others need its memory.
+	Blocked func(*Session) bool
 
 	// OnBehind is called at the end of a turn for a session whose new output the system has not
 	// taken completely. It must not write to or close any session.

@@ -312,11 +312,18 @@ func (c *core) take(n int) (library bool) {
 			}
 			continue
 		}
-		if fd >= len(c.byFD) || c.byFD[fd] == nil || e.Events != unix.EPOLLIN {
+		var s *Session
+		if fd < len(c.byFD) {
+			s = c.byFD[fd]
+		}
+		if s != nil && s.suspended && e.Events&^(unix.EPOLLIN|unix.EPOLLOUT) == 0 {
+			c.takeSuspended(s, e.Events)
+			continue
+		}
+		if s == nil || e.Events != unix.EPOLLIN {
 			library = true
 			continue
 		}
-		s := c.byFD[fd]
 		n, err := unix.Read(fd, c.readBuffer(s))
 		switch {
 		case n > 0:

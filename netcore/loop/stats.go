@@ -82,7 +82,7 @@ func (c *core) countClose(cause error) {
 	switch cause {
 	case ErrSlowReader:
 		c.stats.SlowReader++
-	case ErrInboundLimit, ErrSlowWriter:
+	case ErrInboundLimit, ErrSlowWriter, ErrHeldInput:
 		c.stats.InboundLimit++
 	case ErrIdle:
 		c.stats.Idle++

@@ -213,6 +213,7 @@ func (c *core) feed(s *Session, fresh []byte) {
 		s.shrinkInput()
 	}
 	if consumed > 0 && s.in != nil {
+		s.usedAt = c.now
 		s.noteProgress()
 	}
 	if s.Congested() {
@@ -305,6 +306,9 @@ func (c *core) checkOutput(s *Session) {
 	}
 	n := s.t.unsent()
 	c.lagging = c.lagging || n > 0
+	if n > 0 && s.suspended {
+		c.suspend(s, true) // the library may have restored the socket's events
+	}
 	if n > 0 && c.cfg.OnBehind != nil {
 		c.cfg.OnBehind(s)
 	}

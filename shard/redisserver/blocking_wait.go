@@ -93,6 +93,12 @@ func (c *Conn) block(command blockingCommand) verdict {
 	return proceed
 }
 
+// Blocked reports whether a blocking command has found its keys empty and waits for a change.
+func (c *Conn) Blocked() bool {
+	b := c.blocked
+	return b != nil && b.waited && !b.trying.sent && b.reply == nil
+}
+
 // advance sends the requests that are due, or ends the command. It does nothing if b is nil.
 func (b *blocked) advance() {
 	if b == nil {

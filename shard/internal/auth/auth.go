@@ -64,6 +64,11 @@ func (a *Shard) Identify(s *loop.Session, st *session.State) (err error) {
 	return err
 }
 
+// MayBeMember reports whether a connection passes the checks that logins and TLS apply to servers.
+func (a *Shard) MayBeMember(s *loop.Session, st *session.State) bool {
+	return a.TLS.Member(s.Certified()) && (st.Who != nil && st.Who.Member || a.Guard.May(st.Who, proto.NeedMember, access.Table{}))
+}
+
 // MaxPreLoginFrame is the frame limit in bytes before a required login. An incomplete frame holds
 // memory.
 const MaxPreLoginFrame = 64 << 10

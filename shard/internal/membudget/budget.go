@@ -49,8 +49,9 @@ type Budget struct {
 	kinds  [Kinds]struct {
 		held      atomic.Int64
 		refused   atomic.Uint64
-		overdraft atomic.Int64 // see Claim
-		waiting   atomic.Int64 // claims
+		overdraft atomic.Int64  // see Claim
+		waiting   atomic.Int64  // claims
+		advances  atomic.Uint64 // see Claim.Advance
 	}
 }
 

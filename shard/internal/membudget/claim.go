@@ -24,11 +24,10 @@ func (c *Claim) Held() int { return c.account.Held() + int(c.overdraft) }
 
 // Resize changes the size. It reports false, and keeps the size, if the memory is not available.
 func (c *Claim) Resize(bytes int) bool {
-	a := &c.account
-	if bytes <= a.Held() || a.budget == nil || c.fits(int64(bytes)) {
-		c.Force(bytes)
+	if c.ResizeWithin(bytes) {
 		return true
 	}
+	a := &c.account
 	kind := &a.budget.kinds[a.kind]
 	if !kind.overdraft.CompareAndSwap(c.overdraft, int64(bytes)) {
 		c.setWaiting(true)
@@ -37,6 +36,15 @@ func (c *Claim) Resize(bytes int) bool {
 	c.overdraft = int64(bytes)
 	a.Clear()
 	c.setWaiting(false)
+	return true
+}
+
+// ResizeWithin is Resize that never overdraws the budget.
+func (c *Claim) ResizeWithin(bytes int) bool {
+	if a := &c.account; bytes > a.Held() && a.budget != nil && !c.fits(int64(bytes)) {
+		return false
+	}
+	c.Force(bytes)
 	return true
 }
 
@@ -68,6 +76,21 @@ func (c *Claim) Clear() { c.Force(0) }
 func (c *Claim) Contended() bool {
 	b := c.account.budget
 	return b != nil && b.kinds[c.account.kind].waiting.Load() > 0
+}
+
+// Advance records that the holder makes progress.
+func (c *Claim) Advance() {
+	if c.overdraft > 0 {
+		c.account.budget.kinds[c.account.kind].advances.Add(1)
+	}
+}
+
+// Advances counts the calls of Advance by the claims of this kind while they overdrew the budget.
+func (c *Claim) Advances() uint64 {
+	if b := c.account.budget; b != nil {
+		return b.kinds[c.account.kind].advances.Load()
+	}
+	return 0
 }
 
 func (c *Claim) setWaiting(waiting bool) {
