@@ -10,10 +10,13 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/access"
+	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/session"
 )
 
 const (
@@ -267,4 +270,62 @@ func TestScriptsShareOneBudget(t *testing.T) {
 	running.Clear()
 	b.expect("get n", "$1\r\n1")
 	b.awaitReleased(membudget.Scripts, 2*int64(b.memory.ScriptCacheLimit()))
+}
+
+func TestReadingClientsTakeTurnsForVeryLargeReplies(t *testing.T) {
+	t.Parallel()
+	b := newBudgeted(t)
+	value := b.storeLarge(testReplies / 14)
+	want := "*4\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 4)
+	var clients sync.WaitGroup
+	for range 4 {
+		c := redistest.Dial(t, b.opts.Redis.Listen)
+		clients.Go(func() {
+			c.Send(bytes.Repeat(redisCommands("lrange l 0 -1"), 3))
+			for range 3 {
+				if got := c.Reply(); got != want {
+					t.Errorf("got %.100q", got)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	b.awaitReleased(membudget.Replies, 0)
+}
+
+func TestBlockedClientWithUnreadInputLeavesNoWaiter(t *testing.T) {
+	t.Parallel()
+	b := newBudgeted(t)
+	// Without input memory, the socket is suspended after the first read.
+	others, overdraft := b.memory.Account(membudget.Input), b.memory.Claim(membudget.Input)
+	others.Force(testKind)
+	overdraft.Resize(testKind)
+	stop := b.flood(b.opts.Redis.Listen, redisCommands("blpop q 0", "echo "+strings.Repeat("x", 20_000)))
+	testenv.Eventually(t, "the connection waits for memory", func() bool { return b.memory.Usage(membudget.Input).Refused > 0 })
+	stop()
+	b.awaitReleased(membudget.Input, 2*testKind)
+	b.expect("rpush q job", ":1")
+	b.expect("lpop q", "$3\r\njob")
+}
+
+func TestOnlyServersAreExemptAsRelays(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, guarded(t, access.Required))
+	cl, sh := c.dial(), c.node.shards[0]
+	frame, mark := proto.AppendRequest(nil, proto.CodeGet, part0, 1, 10_000, 0)
+	cl.out = proto.FinishRelayed(keyArgs("h", "s")(frame), mark, "")
+	cl.flush()
+	cl.recv()
+	relays := make(chan bool, 1)
+	sh.call(func() {
+		found := false
+		sh.loop.EachSession(func(s *loop.Session) {
+			st, ok := s.State.(*session.State)
+			found = found || ok && st.Relays
+		})
+		relays <- found
+	})
+	if <-relays {
+		t.Error("a client without a login counts as a relaying server")
+	}
 }

@@ -44,7 +44,7 @@ func (j *rangeJob) slice(tier engine.Tier, budget engine.SliceLimit) {
 // take reports whether the reservation could be raised to a size.
 func (j *rangeJob) take(room int) bool {
 	m, c, more := j.memory(), j.call.Conn(), room-j.room
-	return !j.late(1) && (m.Take(c, more) || m.TakeSpare(c, more))
+	return !j.late(1) && (j.hadTurn && m.Extend(c, j.room, more) || m.Take(c, more) || m.TakeSpare(c, more))
 }
 
 // growInLane lets a read that cannot pause reserve memory while it runs.
@@ -115,7 +115,7 @@ func (j *rangeJob) wait() {
 		return
 	}
 	store := p.committed.Upkeep()
-	r := &membudget.Request{Conn: j.call.Conn(), Bytes: want}
+	r := &membudget.Request{Conn: j.call.Conn(), Bytes: want, Order: j.call.To.Seq}
 	timer := sh.loop.After(left, func() {
 		if j.memory().GiveUp(r) {
 			j.Refuse(proto.ErrCapacityExceeded)
@@ -135,6 +135,7 @@ func (j *rangeJob) wait() {
 				return
 			}
 			j.allow(want)
+			j.hadTurn = true
 			j.submitted, j.ran = sh.clock(), 0
 			sh.reads.SubmitLong(j)
 		})

@@ -33,7 +33,8 @@ type rangeJob struct {
 	timeout   time.Duration // of the client; 0 = unknown
 	state     rrdb.State
 	err       error
-	room      int // bytes that were taken for the results
+	room      int  // bytes that were taken for the results
+	hadTurn   bool // it has waited for them
 	argBytes  int
 	shed      bool // a script was cancelled
 	shedFor   fairshare.Reason

@@ -93,6 +93,7 @@ type calls struct {
 	outage   outage
 	progress progress
 	memory   membudget.Account
+	readers  drainWatch
 }
 
 // buckets is the number of hash key buckets used to detect commands that must not overtake each
@@ -168,7 +169,7 @@ func (l *calls) start(call *Call) {
 	now := l.conn.host.Now()
 	call.number = l.outage.number(now)
 	*l.busyWith(call)++
-	if size := len(call.Args); size > smallArgs && !l.conn.closed {
+	if size := len(call.Args); size > smallArgs && !l.conn.closed && !l.conn.large.starting {
 		if call.reserved, call.overdrawn = size, !l.memory.Reserve(size); call.overdrawn {
 			l.memory.Force(size)
 		}

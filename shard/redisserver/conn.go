@@ -118,6 +118,7 @@ type Conn struct {
 	writer  resp.Writer // saves an allocation in say
 	calls   calls
 	stores  stores
+	large   largeCommands
 
 	transaction *transaction
 	watched     []*watch
@@ -142,6 +143,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c.calls.memory = s.Memory.Account(membudget.Requests)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts}, points{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions)
+	c.large = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests)}
 	s.scripts.use(s.Memory)
 	c.db.use(0, s.Tables[0])
 	now := time.Since(processStart)
@@ -155,6 +157,7 @@ func (c *Conn) Closed() {
 	c.closed = true
 	c.points.stop()
 	c.calls.memory.Clear()
+	c.large.clear()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()
@@ -227,5 +230,6 @@ func (c *Conn) flushReplies() {
 	if c.replies.flush(); c.ending != nil && c.replies.idle() {
 		c.host.Close(c.ending)
 	}
+	c.large.release()
 	c.unstall()
 }

@@ -67,7 +67,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 {
+		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 || c.large.waits() {
 			c.stall()
 			return consumed, 0, nil
 		}
@@ -88,6 +88,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 		consumed += n
 		c.commands++
 		c.asking = 0
+		c.large.consumed()
 	}
 	if c.ending != nil {
 		consumed = len(in)
@@ -115,7 +116,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		v = c.route(cmd)
 	}
 	if v == proceed {
-		v = c.execute(cmd)
+		v = c.large.execute(cmd)
 	}
 	if v != proceed && v != postpone {
 		if c.transaction != nil {

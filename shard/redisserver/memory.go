@@ -39,6 +39,31 @@ func (l *calls) hasRoom(call *Call) bool {
 	return false
 }
 
+// maxRoomWait limits the time for which a call waits for the replies of other connections.
+const maxRoomWait = 2 * time.Minute
+
+// drainWatch observes whether the clients of the server read their large replies.
+type drainWatch struct {
+	count uint64
+	until int64 // they count as reading before this time
+}
+
+// expectsRoom reports whether a call that has found no memory for its reply can expect some: its
+// client has replies to read, or other clients are reading theirs.
+func (l *calls) expectsRoom(call *Call) bool {
+	if h, ok := l.conn.host.(interface{ Unsent() int }); ok && h.Unsent() > 0 {
+		return true
+	}
+	budget, now := l.conn.server.Memory, l.conn.host.Now()
+	if budget == nil {
+		return false
+	}
+	if count := budget.Drains(); count != l.readers.count {
+		l.readers = drainWatch{count: count, until: now + int64(RequestTimeout)}
+	}
+	return now < l.readers.until && now-call.began < int64(maxRoomWait)
+}
+
 // mustDrop reports whether the reply to a read has no room, so that the read has to be repeated.
 // That happens if replies are much larger than expected.
 func (l *calls) mustDrop(call *Call, bytes int) bool {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
 	"pegasus/shard/internal/membudget"
 )
 
@@ -65,5 +67,78 @@ func TestScriptCacheStaysWithinItsShare(t *testing.T) {
 	}
 	if cache.flush("t"); budget.Usage(membudget.Scripts).Held != 0 {
 		t.Error("an empty cache holds memory")
+	}
+}
+
+// budgetedHost returns a connection whose requests stay unanswered.
+func budgetedHost(t *testing.T, budget *membudget.Budget) *scriptedHost {
+	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
+	h.conn.server.Memory = budget
+	h.conn = New(h.conn.server, h, 1, 1)
+	return h
+}
+
+func TestLargeCommandWaitsInTheInputForMemory(t *testing.T) {
+	t.Parallel()
+	budget := membudget.New(membudget.Limits{Total: 1 << 20})
+	held := func() int64 { return budget.Usage(membudget.Requests).Held }
+	offer := func(h *scriptedHost, input []byte) int {
+		n, _, err := h.conn.Data(input)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	set := encode("set k " + strings.Repeat("v", 300_000))
+	mget := encode("mget" + strings.Repeat(" a b c d e", 2000))
+	first, second, third := budgetedHost(t, budget), budgetedHost(t, budget), budgetedHost(t, budget)
+	if offer(first, append(set, set...)) != len(set) || offer(second, mget) != 0 || len(second.sent) > 0 {
+		t.Fatalf("more than one command overdraws the budget: %d bytes", held())
+	}
+	first.answer(first.sent[0], proto.ErrOK, valueResult(okReply))
+	if held() != 0 {
+		t.Fatalf("an answered command holds %d bytes", held())
+	}
+	second.now += int64(roomPause)
+	if second.step(); second.held || offer(second, mget) != len(mget) || held() < 10_000*largeWordBytes {
+		t.Fatalf("the waiting command has not started: %d bytes", held())
+	}
+
+	offer(third, set)
+	third.now += int64(maxCommandWait)
+	third.step()
+	offer(third, append(set, encode("blpop"+strings.Repeat(" k", 5000)+" 0")...))
+	if want := strings.Repeat("-"+redis.NoMemory+"\r\n", 2); string(third.out) != want || len(third.sent) > 0 {
+		t.Errorf("without memory: %.100q", third.out)
+	}
+	if second.conn.Closed(); held() != 0 {
+		t.Errorf("a closed connection holds %d bytes", held())
+	}
+}
+
+func TestReadWaitsForMemoryWhileOtherRepliesDrain(t *testing.T) {
+	t.Parallel()
+	budget := membudget.New(membudget.Limits{Total: 1 << 20})
+	h := budgetedHost(t, budget)
+	if _, _, err := h.conn.Data(encode("lrange l 0 -1")); err != nil {
+		t.Fatal(err)
+	}
+	refuseFor := func(d time.Duration, draining bool) {
+		for end := h.now + int64(d); h.now < end; h.step() {
+			if draining {
+				budget.Drained()
+			}
+			if len(h.sent) > 0 {
+				e := h.sent[0]
+				h.sent = nil
+				h.answer(e, proto.ErrCapacityExceeded, nil)
+			}
+		}
+	}
+	if refuseFor(3*RequestTimeout, true); len(h.out) > 0 {
+		t.Fatalf("while replies drain: %q", h.out)
+	}
+	if refuseFor(3*RequestTimeout, false); string(h.out) != "-ERR ERR_TIMEOUT\r\n" {
+		t.Errorf("while nothing drains: %q", h.out)
 	}
 }

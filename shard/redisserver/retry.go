@@ -31,10 +31,10 @@ func (l *calls) deadline(call *Call) int64 {
 	return max(call.began, l.progress.before(call.Seq)) + int64(RequestTimeout)
 }
 
-// awaitReader stops the clock while the client has unread replies, whose memory the waiting calls
+// awaitReader stops the clock while clients have yet to read replies whose memory the waiting calls
 // may need.
 func (l *calls) awaitReader(call *Call) {
-	if h, ok := l.conn.host.(interface{ Unsent() int }); ok && call.refusal == proto.ErrCapacityExceeded && h.Unsent() > 0 {
+	if call.refusal == proto.ErrCapacityExceeded && l.expectsRoom(call) {
 		l.progress.readerAt = l.conn.host.Now()
 	}
 }

@@ -11,10 +11,15 @@ type Claim struct {
 	account   Account
 	overdraft int64 // the whole size while the claim is outside the budget
 	waiting   bool  // the last Resize failed
+	modest    bool  // see ModestClaim
 }
 
 // Claim returns an empty claim for any kind but Replies. b may be nil.
 func (b *Budget) Claim(k Kind) Claim { return Claim{account: b.Account(k)} }
+
+// ModestClaim is Claim for a holder that needs further memory of the same kind in order to finish.
+// Such claims fit only while the kind uses less than half of what accounts of any size may take.
+func (b *Budget) ModestClaim(k Kind) Claim { return Claim{account: b.Account(k), modest: true} }
 
 // InputClaim returns a claim for the input of a connection.
 func (b *Budget) InputClaim() loop.InputClaim { return &Claim{account: b.Account(Input)} }
@@ -55,6 +60,9 @@ func (c *Claim) fits(bytes int64) bool {
 	ofKind, used := b.kinds[a.kind].held.Load()+bytes-a.held, b.used.Load()+bytes-a.held
 	free := min(b.shared/2-ofKind, b.shared-used)
 	ample := b.shared - b.shared/4
+	if c.modest {
+		return ofKind <= ample/4 && used <= ample
+	}
 	return ofKind <= ample/2 && used <= ample || free >= 0 && bytes <= max(Little, free/8)
 }
 

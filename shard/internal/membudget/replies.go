@@ -53,11 +53,13 @@ type replyShare struct {
 	limit int64
 	each  int64 // of a connection
 
-	held     atomic.Int64 // a copy of stats.Held
-	expected atomic.Int64 // see ExpectedTally
+	held     atomic.Int64  // a copy of stats.Held
+	expected atomic.Int64  // see ExpectedTally
+	drains   atomic.Uint64 // see Drained
 
 	mu     sync.Mutex
 	excess int64 // by how much single connections exceed forReads; it does not use up the last quarter
+	queued int64 // see QueuedTally
 	needed int64 // size of the last reply that was refused to a connection which held nothing
 	stats  Stats
 	peak   int64
@@ -87,6 +89,8 @@ type account struct {
 type Request struct {
 	Conn  Conn
 	Bytes int
+	// Order sorts the reads of a connection, whose later replies may have to wait for earlier ones.
+	Order uint64
 	// Done is called once, from any goroutine, when the memory is granted or the connection is
 	// closed, unless GiveUp comes first.
 	Done func(granted bool)
@@ -106,6 +110,23 @@ func (m *replyShare) Take(c Conn, bytes int) bool {
 	}
 	m.add(a, int64(bytes))
 	return true
+}
+
+// Extend is Take for a read that has waited for its turn and already holds own bytes. It overtakes
+// the reads that wait, because its work would otherwise be repeated.
+func (m *replyShare) Extend(c Conn, own, bytes int) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, gone := m.gone[c]; gone {
+		return false
+	}
+	a := m.account(c)
+	m.add(a, -int64(own))
+	fits := m.fits(a, int64(own+bytes))
+	if m.add(a, int64(own)); fits {
+		m.add(a, int64(bytes))
+	}
+	return fits
 }
 
 // TakeSpare is Take for a connection that holds little. It overtakes the reads that wait.
@@ -174,7 +195,11 @@ func (m *replyShare) Wait(r *Request) {
 		return
 	}
 	a := m.account(r.Conn)
-	if a.waiting = append(a.waiting, r); len(a.waiting) == 1 {
+	at := len(a.waiting)
+	for at > 0 && a.waiting[at-1].Order > r.Order {
+		at--
+	}
+	if a.waiting = slices.Insert(a.waiting, at, r); len(a.waiting) == 1 {
 		m.turns = append(m.turns, a)
 	}
 	m.stats.Waiting++
@@ -224,6 +249,12 @@ func (m *replyShare) Return(c Conn, bytes int) {
 	m.forget(a)
 	m.serve()
 }
+
+// Drained records that a client has read some of the replies that its connection holds.
+func (m *replyShare) Drained() { m.drains.Add(1) }
+
+// Drains counts the calls of Drained.
+func (m *replyShare) Drains() uint64 { return m.drains.Load() }
 
 // Gone records that a connection is closed. Its waiting reads never run.
 func (m *replyShare) Gone(c Conn) {
@@ -308,8 +339,11 @@ func (m *replyShare) addToTotal(bytes int64) {
 	m.peak = max(m.peak, m.stats.Held)
 }
 
-// fits reports whether a reservation can be granted.
-func (m *replyShare) fits(a *account, bytes int64) bool { return m.due(a, bytes) && m.hasRoom(bytes) }
+// fits reports whether a reservation can be granted. Queued replies cannot keep every read from
+// running, because they may be waiting for it.
+func (m *replyShare) fits(a *account, bytes int64) bool {
+	return m.due(a, bytes) && (m.hasRoom(bytes) || m.stats.Held-m.queued <= m.limit/8)
+}
 
 // hasRoom reports whether bytes fit without the last quarter. Any size fits while little is held.
 func (m *replyShare) hasRoom(bytes int64) bool {

@@ -166,3 +166,31 @@ func TestAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+// Replies that wait for an earlier one must not keep it from being made.
+func TestQueuedRepliesDoNotBlockTheEarliestRead(t *testing.T) {
+	m := New(Limits{Replies: 100 * Free, RepliesEach: 50 * Free})
+	m.Hold(conn(9), 30*Free)
+	queued := m.QueuedTally()
+	queued.Add(60 * Free)
+	var granted []uint64
+	for _, order := range []uint64{2, 1} {
+		m.Wait(&Request{Conn: conn(1), Bytes: 30 * Free, Order: order, Done: func(bool) { granted = append(granted, order) }})
+	}
+	if m.Return(conn(9), 30*Free); !slices.Equal(granted, []uint64{1}) {
+		t.Errorf("the reads %v run", granted)
+	}
+}
+
+func TestReadKeepsItsTurnWhileItGrows(t *testing.T) {
+	m := New(Limits{Replies: 1000, RepliesEach: 250})
+	m.Hold(conn(1), 200)
+	m.Wait(&Request{Conn: conn(2), Bytes: 700, Done: func(bool) { t.Error("both reads run") }})
+	if !m.Extend(conn(1), 200, 700) || m.Stats().Held != 900 {
+		t.Errorf("the only running read cannot grow: %+v", m.Stats())
+	}
+	m.Hold(conn(3), 200)
+	if m.Extend(conn(1), 900, 1) || m.Stats().Held != 1100 {
+		t.Errorf("it grows beyond the limit beside another reply: %+v", m.Stats())
+	}
+}

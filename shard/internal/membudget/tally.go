@@ -16,6 +16,16 @@ func (m *replyShare) HeldTally() Tally {
 	}}
 }
 
+// QueuedTally is HeldTally for replies that cannot be sent before earlier ones are made.
+func (m *replyShare) QueuedTally() Tally {
+	return Tally{publish: func(change int64) {
+		m.mu.Lock()
+		m.queued += change
+		m.addToTotal(change)
+		m.serve()
+	}}
+}
+
 // ExpectedTally returns a tally of the expected size of the replies to requests in flight.
 func (m *replyShare) ExpectedTally() Tally {
 	return Tally{publish: func(change int64) { m.expected.Add(change) }}

@@ -25,7 +25,7 @@ type Large struct {
 
 // NewLarge makes the accounting of a loop.
 func NewLarge(m *membudget.Budget, after func(time.Duration, func())) Large {
-	return Large{Memory: m, After: after, fresh: m.HeldTally(), queued: m.HeldTally(), expected: m.ExpectedTally()}
+	return Large{Memory: m, After: after, fresh: m.HeldTally(), queued: m.QueuedTally(), expected: m.ExpectedTally()}
 }
 
 const (
@@ -95,6 +95,7 @@ func (r *Replies) look() {
 		st := s.State.(*State)
 		if left := st.unsent(s); left < st.owed {
 			r.Memory.Return(r.connOf(s), st.owed-left)
+			r.Memory.Drained()
 			st.owed, st.took = left, now
 		}
 		r.resume(s, st)

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/membudget"
 )
 
 // gone is a loop whose sessions have all ended.
@@ -107,6 +108,26 @@ func TestTraces(t *testing.T) {
 		_, bytes, _, _ := told.Next()
 		if !strings.Contains(string(bytes), want) {
 			t.Errorf("told %q, want %q", bytes, want)
+		}
+	}
+}
+
+func TestEveryEndOfAWriteReleasesItsReservation(t *testing.T) {
+	for name, end := range map[string]func(*Replies, *Call){
+		"answered": func(r *Replies, c *Call) { r.Answer(c, new(string)) },
+		"failed":   func(r *Replies, c *Call) { r.Fail(c, proto.ErrTimeout) },
+		"silenced": func(r *Replies, c *Call) { r.Silence(&c.Dest) },
+	} {
+		for from := range proto.ShardID(2) {
+			r, queued := newReplies(0), Call{Dest: Dest{Shard: from}}
+			r.Memory = membudget.New(membudget.Limits{Replies: 64 << 20})
+			if !r.Reserve(&queued, 1<<20) || r.Memory.Stats().Held != 1<<20 {
+				t.Fatalf("nothing is reserved: %+v", r.Memory.Stats())
+			}
+			inMutation := queued
+			if end(r, &inMutation); r.Memory.Stats().Held != 0 {
+				t.Errorf("%s for shard %d: %+v", name, from, r.Memory.Stats())
+			}
 		}
 	}
 }
