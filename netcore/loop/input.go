@@ -43,8 +43,8 @@ const (
 	// output for stuckAfter.
 	progressBytes = 64 << 10
 	stuckAfter    = 3 * time.Second
-	// While others wait for memory, a handler may leave a session's input unconsumed for maxHeld, or
-	// for maxBlocked if the session is blocked; see Config.Blocked.
+	// While others wait for memory, a handler may leave a session's input unconsumed for maxHeld,
+	// or for maxBlocked if the session is blocked; see Config.Blocked.
 	maxHeld    = time.Minute
 	maxBlocked = 10 * time.Second
 )
