@@ -1,8 +1,12 @@
 package mutlog
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io/fs"
+	"math"
 	"path"
 
 	"pegasus/netcore/disk"
@@ -36,8 +40,9 @@ type Excerpt struct {
 }
 
 // Extract writes the excerpts of several partitions in one pass over the logs in dirs. It blocks.
-// Segments that cannot be read are skipped; a log never deletes those.
-func Extract(fsys disk.FS, dirs []string, excerpts map[proto.GPID]*Excerpt) error {
+// Segments that cannot be read are skipped; a log never deletes those. Damaged bytes of unknown
+// partitions beyond smallDamage are kept once, in the directory shared, which is made if needed.
+func Extract(fsys disk.FS, dirs []string, excerpts map[proto.GPID]*Excerpt, shared string) error {
 	var buf []byte
 	for _, dir := range dirs {
 		names, err := fsys.List(dir)
@@ -52,15 +57,21 @@ func Extract(fsys disk.FS, dirs []string, excerpts map[proto.GPID]*Excerpt) erro
 			if buf, err = readSegment(fsys, path.Join(dir, name), buf, &Options{}); err != nil {
 				continue
 			}
-			if err := extractSegment(buf, seq, excerpts); err != nil {
+			rest, err := extractSegment(buf, seq, excerpts, smallDamage)
+			if err != nil {
 				return err
+			}
+			if err := keepShared(fsys, shared, seq, rest); err != nil {
+				for _, e := range excerpts {
+					e.Err = cmp.Or(e.Err, err)
+				}
 			}
 		}
 	}
 	for g, e := range excerpts {
 		saved, err := disk.ReadFile(e.FS, e.Saved)
 		if err == nil {
-			err = extractSegment(saved, savedSeq, map[proto.GPID]*Excerpt{g: e})
+			_, err = extractSegment(saved, savedSeq, map[proto.GPID]*Excerpt{g: e}, math.MaxInt)
 		}
 		if e.Err == nil && !errors.Is(err, fs.ErrNotExist) {
 			e.Err = err
@@ -69,20 +80,35 @@ func Extract(fsys disk.FS, dirs []string, excerpts map[proto.GPID]*Excerpt) erro
 	return nil
 }
 
-// smallDamage is the size up to which damaged bytes of an unknown partition go into every excerpt.
-// Larger ranges go only into those with earlier records in the segment, since a server may have
-// thousands of idle partitions that are all suspect.
+// smallDamage limits the damaged bytes of unknown partitions that go from one segment into every
+// excerpt, since a server may have thousands of partitions that are all suspect.
 const smallDamage = 64 << 10
 
-func extractSegment(b []byte, seq uint64, excerpts map[proto.GPID]*Excerpt) error {
-	err := scanSegment(b, seq, func(it *item) error {
+// keepShared writes damaged bytes of a segment, if there are any. The checksum in the name tells
+// the logs apart, and lets a later start replace the file instead of adding another.
+func keepShared(fsys disk.FS, dir string, seq uint64, raw []byte) error {
+	if len(raw) == 0 {
+		return nil
+	}
+	if err := fsys.MkdirAll(dir); err != nil {
+		return err
+	}
+	name := path.Join(dir, fmt.Sprintf("%016x.%08x.bytes", seq, crc32.ChecksumIEEE(raw)))
+	return errors.Join(replaceFile(fsys, name, raw), fsys.SyncDir(path.Dir(dir)))
+}
+
+// extractSegment adds a segment to the excerpts. Each gets up to room damaged bytes of unknown
+// partitions; the ranges that do not fit are returned.
+func extractSegment(b []byte, seq uint64, excerpts map[proto.GPID]*Excerpt, room int) (rest []byte, err error) {
+	err = scanSegment(b, seq, func(it *item) error {
 		switch raw := b[it.off:it.end]; {
+		case it.damaged && !it.known && len(raw) > room:
+			rest = append(rest, raw...)
 		case it.damaged && !it.known:
+			room -= len(raw)
 			for _, e := range excerpts {
-				if len(raw) <= smallDamage || e.buf != nil {
-					e.begin(seq)
-					e.buf = append(e.buf, raw...)
-				}
+				e.begin(seq)
+				e.buf = append(e.buf, raw...)
 			}
 		case it.damaged:
 			if e := excerpts[it.gpid]; e != nil && it.decree > e.Stored {
@@ -107,7 +133,7 @@ func extractSegment(b []byte, seq uint64, excerpts map[proto.GPID]*Excerpt) erro
 	for _, e := range excerpts {
 		e.flush()
 	}
-	return err
+	return rest, err
 }
 
 func (e *Excerpt) note(r *Record) {
@@ -148,11 +174,14 @@ func (e *Excerpt) begin(seq uint64) {
 
 func (e *Excerpt) flush() {
 	if e.buf != nil && e.Err == nil {
-		name := path.Join(e.Dir, segmentName(e.seq))
-		e.Err = atomicfile.Replace(e.FS, name, name+".tmp", func(f disk.File) error {
-			_, err := f.WriteAt(e.buf, 0)
-			return err
-		})
+		e.Err = replaceFile(e.FS, path.Join(e.Dir, segmentName(e.seq)), e.buf)
 	}
 	e.buf = nil
+}
+
+func replaceFile(fsys disk.FS, name string, content []byte) error {
+	return atomicfile.Replace(fsys, name, name+".tmp", func(f disk.File) error {
+		_, err := f.WriteAt(content, 0)
+		return err
+	})
 }

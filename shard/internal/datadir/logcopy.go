@@ -15,6 +15,12 @@ import (
 // LogCopy is the directory with the replica's part of a damaged log, while the replica is failed.
 func (r Replica) LogCopy() string { return filepath.Join(r.Path, "damaged-log") }
 
+// SharedLogCopy is the directory beside the replica for damaged bytes that may belong to any
+// replica of the server. Only an operator deletes it.
+func (r Replica) SharedLogCopy() string {
+	return filepath.Join(filepath.Dir(r.Path), "shared"+string(AsDamagedLog))
+}
+
 // KeptLogCopy is the place beside the replica to which KeepLogCopy moves that directory. Like the
 // name from Undecided, it lacks ".pegasus".
 func (r Replica) KeptLogCopy(ballot proto.Ballot, kept proto.Decree) string {

@@ -159,8 +159,8 @@ type Record struct {
 	// Dropped means that the table was dropped when the replica was closed. Reopening the replica
 	// for a configuration rewrites the record.
 	Dropped bool `json:"dropped,omitempty"`
-	// LogLost is the path of a log that an operator has declared lost: the replica may lack
-	// acknowledged writes.
+	// LogLost is the path of a log that an operator has declared lost, or that has lost records of
+	// unknown replicas: the replica may lack acknowledged writes.
 	LogLost string `json:"log_lost,omitempty"`
 	// Lineage lets the replica recognize a fork of its partition's history.
 	Lineage proto.Lineage `json:"lineage,omitzero"`

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -60,7 +62,8 @@ func (n *Node) assessDamage(logs []string) error {
 		}
 	}
 	if len(excerpts) > 0 {
-		if err := mutlog.Extract(n.Dirs.Files(), logs, excerpts); err != nil {
+		first := n.Replicas[slices.MinFunc(slices.Collect(maps.Keys(excerpts)), proto.GPID.Compare)]
+		if err := mutlog.Extract(n.Dirs.Files(), logs, excerpts, first.Dir.SharedLogCopy()); err != nil {
 			return fmt.Errorf("copying a damaged log: %w", err)
 		}
 	}
@@ -134,10 +137,10 @@ func (r *Replica) describeDamage(e *mutlog.Excerpt) (d *Damage, err error) {
 	return d, disk.OS().SyncDir(r.Dir.Path)
 }
 
-// isolate does step 2 at once where it cannot wait: if the logs will not report the damage again,
-// or have the replica's records outside its own shard's log, the only one available at run time.
+// isolate does step 2 at once where it cannot wait: if the replica has records outside its own
+// shard's log, the only one available at run time.
 func (n *Node) isolate(r *Replica, d *Damage) error {
-	if !r.suspect && !n.heldElsewhere(r.gpid) {
+	if !n.heldElsewhere(r.gpid) {
 		return nil
 	}
 	if err := d.Save(); err != nil {

@@ -301,3 +301,121 @@ func TestCopyOutlivesItsReplicaOnlyAfterARevival(t *testing.T) {
 		t.Errorf("after a revival: %q, %v", path, err)
 	}
 }
+
+// suspectLog returns a crashed server whose log has lost every trace of two replicas, and their
+// directories.
+func suspectLog(t *testing.T) (s *server, dirs []datadir.Replica) {
+	s = newServer(t)
+	n := s.start(1)
+	for _, g := range []proto.GPID{victim, neighbour, {App: 3}} {
+		r := s.create(g)
+		if err := r.Store.Close(); err != nil {
+			t.Fatal(err)
+		}
+		dirs = append(dirs, r.Dir)
+		s.log(n.Logs[0], g, 5, 5)
+	}
+	s.stop(n)
+	name, from := s.find(1)
+	var to int64
+	err := mutlog.Dump(disk.OS(), filepath.Dir(name), func(e *mutlog.Entry) error {
+		if e.Record.GPID == neighbour {
+			to = e.End
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.overwrite(name, from.Offset, to)
+	return s, dirs[:2]
+}
+
+// block makes the creation of a file or directory fail, until the result is called.
+func block(t *testing.T, name string) (unblock func()) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Join(name, "obstacle"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := os.RemoveAll(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSuspicionOutlivesAFailedStart(t *testing.T) {
+	for name, obstruct := range map[string]func(*testing.T, datadir.Replica) (undo func()){
+		"no copy":         func(t *testing.T, dir datadir.Replica) func() { return dangle(t, dir.LogCopy()) },
+		"no salvage file": func(t *testing.T, dir datadir.Replica) func() { return block(t, dir.Salvage()+".tmp") },
+		"no store": func(t *testing.T, dir datadir.Replica) func() {
+			current := filepath.Join(dir.Store(), "CURRENT")
+			if err := os.Rename(current, current+".away"); err != nil {
+				t.Fatal(err)
+			}
+			return func() {
+				if err := os.Rename(current+".away", current); err != nil {
+					t.Fatal(err)
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, dirs := suspectLog(t)
+			undo := obstruct(t, dirs[0])
+			n := s.start(1)
+			s.log(n.Logs[0], proto.GPID{App: 4}, 1, 0) // puts a table behind the damage
+			s.stop(n)
+			undo()
+			if r, err := ReopenWithLog(victim, dirs[0], s.options(), nil); err == nil {
+				t.Error("the replica opens late, without its lost writes", r.Store.Close())
+			}
+			s.wantSuspects()
+		})
+	}
+}
+
+func TestServerDoesNotStartWithAnUnmarkedSuspect(t *testing.T) {
+	s, dirs := suspectLog(t)
+	unblock := block(t, filepath.Join(dirs[0].Path, datadir.RecordFile+".tmp"))
+	if n, err := Start(s.settings(1)); err == nil {
+		s.stop(n)
+		t.Fatal("the server has started")
+	}
+	unblock()
+	s.wantSuspects()
+}
+
+// dangle makes the renaming of a directory to name fail, until the result is called.
+func dangle(t *testing.T, name string) (undo func()) {
+	t.Helper()
+	if err := os.Symlink("nowhere", name); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// wantSuspects checks that both replicas of suspectLog fail, and that the last resort ends that.
+func (s *server) wantSuspects() {
+	s.t.Helper()
+	n := s.start(1)
+	for _, g := range []proto.GPID{victim, neighbour} {
+		if r := n.Replicas[g]; r.Err == nil || r.Damage == nil {
+			s.stop(n)
+			s.t.Fatalf("%v has error %v and damage %v", g, r.Err, r.Damage)
+		}
+	}
+	s.cut(n, n.Replicas[victim].Damage)
+	s.log(n.Logs[0], proto.GPID{App: 5}, 1, 0) // the log reports the loss until it is written to
+	s.stop(n)
+	n = s.start(1)
+	defer s.stop(n)
+	if err := n.Replicas[victim].Err; err != nil {
+		s.t.Errorf("after the last resort: %v", err)
+	}
+}

@@ -53,6 +53,9 @@ func (n *Node) replay() (dirs []string, err error) {
 	n.Logger.Info("shard logs replayed", zap.Int("records", report.Records), zap.Int64("bytes", report.Bytes),
 		zap.Int("damages", report.Damages), zap.Int("replicas", len(n.Replicas)))
 	n.Logs, n.foreign = logs, foreign
+	if err := n.markSuspects(&report); err != nil {
+		return nil, err
+	}
 	for g, r := range n.Replicas {
 		reason, spoiled := report.Spoiled[g]
 		_, listed := report.Partitions[g]
@@ -62,12 +65,31 @@ func (n *Node) replay() (dirs []string, err error) {
 			r.Err = damagedLog{fmt.Errorf("shard log: %s", reason)}
 		case report.Suspect && !listed:
 			r.Err = damagedLog{fmt.Errorf("shard log lost records, and they may have been of this replica: %s", filepath.Dir(n.LogDirs[0]))}
-			r.suspect = true
 		case r.Salvaged:
 			r.Err = r.joinSalvage()
 		}
 	}
 	return slices.Concat(n.LogDirs, others), n.keepLost(report.Partitions)
+}
+
+// markSuspects records the loss in every replica whose records a log may have lost without a trace,
+// even if its store did not open. The logs report that only until their next write, so this
+// precedes any write, and the server does not start without the marks.
+func (n *Node) markSuspects(report *mutlog.Report) error {
+	if !report.Suspect {
+		return nil
+	}
+	for g, r := range n.Replicas {
+		if _, listed := report.Partitions[g]; listed || r.marked || r.Record.LogLost != "" || !r.Record.Of(g) {
+			continue
+		}
+		r.Record.LogLost = filepath.Dir(n.LogDirs[0])
+		if err := r.Dir.WriteRecord(r.Record); err != nil {
+			return fmt.Errorf("the log in %s may have lost writes of replica %v, and the server cannot start until it can record that: %w",
+				r.Record.LogLost, g, err)
+		}
+	}
+	return nil
 }
 
 // formerLogs returns the logs left by a run with more shards, and those in former log directories.

@@ -57,8 +57,8 @@ type Replica struct {
 	ballot proto.Ballot
 	// created is set if the directory is new.
 	created bool
-	// marked is set if the salvage file records a loss, and suspect if no log will report it again.
-	marked, suspect bool
+	// marked is set if the salvage file records a loss.
+	marked bool
 }
 
 // State returns the initial state for consensus.
@@ -262,9 +262,17 @@ func (r *Replica) open(options storeOptions) {
 		r.Flushed = r.Store.FlushedDecree()
 		r.Err = r.loadSalvage()
 	}
-	if r.Err == nil && r.Record.LogLost != "" {
-		r.Err = damagedLog{fmt.Errorf("its log was in %s, which was given up: it may lack acknowledged writes", r.Record.LogLost)}
+	if r.Err == nil {
+		r.Err = r.lostLog()
 	}
+}
+
+// lostLog returns the error of a replica whose record says that its log is lost.
+func (r *Replica) lostLog() error {
+	if r.Record.LogLost == "" {
+		return nil
+	}
+	return damagedLog{fmt.Errorf("its log was in %s, which was given up or lost records: it may lack acknowledged writes", r.Record.LogLost)}
 }
 
 // abandon closes everything after a start that failed. Nothing was written that the logs lack.

@@ -97,6 +97,9 @@ func ReopenWithLog(g proto.GPID, dir datadir.Replica, options rocks.Options, tai
 		r.Err = tail.Err()
 	}
 	if r.Err == nil {
+		r.Err = r.lostLog()
+	}
+	if r.Err == nil {
 		r.Err = r.joinSalvage()
 	}
 	r.applyKnownCommitted()
