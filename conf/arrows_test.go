@@ -166,7 +166,7 @@ var arrows = map[string][]string{
 	"metasvc/core/rebalance":        {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/internal/balance"},
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
 	"metasvc/core/routing":          {"metasvc/core/control", "metasvc/state", "netcore/proto"},
-	"metasvc/core/inspect":          {"metasvc/core/...", "metasvc/state", "netcore/proto"},
+	"metasvc/core/inspect":          {"metasvc/core/...", "metasvc/state", "netcore/clusterversion", "netcore/proto"},
 	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/bulkload":         {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/duplication":      {"metasvc/core/control", "metasvc/state", "netcore/proto"},

@@ -55,7 +55,8 @@ func (a Admin) Balance(ctx context.Context, gpid proto.GPID, actions []proto.Pro
 
 // ReviveDamaged is the last resort for a dead partition: it continues from the last sound record
 // of a replica that Diagnose has listed with Damage, and loses the later writes. The error is
-// proto.ErrInvalidVersion if the server would now keep other decrees than node says.
+// proto.ErrInvalidVersion if the server would now keep other decrees than node says, and
+// proto.ErrNotImplemented below cluster version 6.
 func (a Admin) ReviveDamaged(ctx context.Context, gpid proto.GPID, node *proto.DDDNodeInfo) error {
 	if node.Damage == nil {
 		return proto.ErrInvalidParameters

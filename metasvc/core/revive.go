@@ -7,6 +7,7 @@ import (
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/core/recovery"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -126,6 +127,8 @@ func (c *Core) appointByHand(now Now, g proto.GPID, id proto.NodeID, cutAfter *p
 	switch {
 	case c.Level() <= proto.LevelFreezed:
 		answer(proto.ErrStateFreezed)
+	case cutAfter != nil && c.st.ClusterVersion() < clusterversion.LinkProbes:
+		answer(proto.ErrNotImplemented) // an older meta server would apply Appoint without its Damage
 	case m == nil || !m.usable() || cutAfter == nil && !c.holds(now, m, g):
 		answer(proto.ErrObjectNotFound)
 	case cutAfter != nil && !recovery.Offers(m.reports.of(g), *cutAfter):

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -30,14 +31,55 @@ func (c *Controller) Diagnose(r *proto.DDDDiagnoseRequest) (*proto.DDDDiagnoseRe
 		if !p.Primary.IsZero() {
 			who = append(who, p.Primary)
 		}
+		present := slices.ContainsFunc(who, func(n proto.NodeID) bool { return c.hasPresentHistory(g, p, n) })
+		var tooOld error
 		for _, n := range slices.Backward(who) {
-			info.Dropped = append(info.Dropped, c.dddNode(g, n))
+			d := c.usableReport(g, n).Damage
+			switch {
+			case d == nil:
+			case c.State().ClusterVersion() < clusterversion.LinkProbes:
+				d, tooOld = nil, clusterversion.Require(c.State().ClusterVersion(), clusterversion.LinkProbes, "the last resort")
+			case present && abandoned(p, n, d):
+				d = nil
+			}
+			info.Dropped = append(info.Dropped, c.dddNode(g, n, d))
+		}
+		if tooOld != nil {
+			info.Reason += "; " + tooOld.Error()
 		}
 		resp.Partitions = append(resp.Partitions, info)
 	})
 }
 
-func (c *Controller) dddNode(g proto.GPID, id proto.NodeID) proto.DDDNodeInfo {
+// abandoned reports whether a damaged replica keeps decrees that its partition gave up when it was
+// revived. They cannot be compared with those of the present history. The appointed primary is a
+// member, and may still have its ballot from before.
+func abandoned(p *state.Partition, id proto.NodeID, d *proto.LogDamage) bool {
+	return !p.IsMember(id) && d.Ballot < p.Rupture && d.Kept > p.Kept
+}
+
+// hasPresentHistory reports whether a server could revive a partition with the history that it has
+// had since its last revival.
+func (c *Controller) hasPresentHistory(g proto.GPID, p *state.Partition, id proto.NodeID) bool {
+	r := c.usableReport(g, id)
+	if r.Damage != nil {
+		return p.IsMember(id) || r.Damage.Ballot >= p.Rupture
+	}
+	return r.GPID == g && r.Failure == "" && (p.IsMember(id) || r.Ballot >= p.Rupture)
+}
+
+// usableReport returns a server's report of a replica; zero if it has none or is not usable.
+func (c *Controller) usableReport(g proto.GPID, id proto.NodeID) proto.ReplicaReport {
+	if m := c.Member(id); m != nil && m.Usable() {
+		if r, ok := m.Reports()[g]; ok {
+			return *r
+		}
+	}
+	return proto.ReplicaReport{}
+}
+
+// dddNode describes a server's replica. d is the damage to offer for the last resort, or nil.
+func (c *Controller) dddNode(g proto.GPID, id proto.NodeID, d *proto.LogDamage) proto.DDDNodeInfo {
 	info := proto.DDDNodeInfo{Ballot: proto.InvalidBallot, LastCommittedDecree: -1, LastPreparedDecree: -1}
 	info.Node, info.HPNode = c.Routes.Address(id)
 	m := c.Member(id)
@@ -52,7 +94,7 @@ func (c *Controller) dddNode(g proto.GPID, id proto.NodeID) proto.DDDNodeInfo {
 		if m.Usable() {
 			info.LastCommittedDecree, info.LastPreparedDecree = r.Committed, r.Prepared
 		}
-		if d := r.Damage; d != nil && m.Usable() {
+		if d != nil {
 			info.Damage, info.Ballot, info.LastCommittedDecree, info.LastPreparedDecree = d, d.Ballot, -1, d.Kept
 		}
 	}
