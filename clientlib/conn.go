@@ -2,6 +2,7 @@ package clientlib
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type conn struct {
 	mu       sync.Mutex
 	slots    []slot // ring by seqid, a power of two
 	inflight int
+	window   sendWindow
 	waiters  int           // callers in waitRoom
 	seq      int32         // last one given out, > 0
 	out      []byte        // frames that nobody has taken to write
@@ -55,9 +57,10 @@ type conn struct {
 
 // slot holds one request in flight; call is nil when it is free.
 type slot struct {
-	call *Call
-	seq  int32
-	at   time.Duration // when it was sent
+	call    *Call
+	seq     int32
+	reached int32         // of the window, when it was sent
+	at      time.Duration // when it was sent
 }
 
 // maxQueuedBytes bounds what may wait for the writer.
@@ -112,6 +115,7 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 		}
 	}
 	s.call, s.seq, s.at, call.seq = call, c.seq, now, c.seq
+	s.reached = c.window.reached
 	if c.inflight == 0 || call.deadline < c.earliest {
 		c.earliest = call.deadline
 	}
@@ -169,7 +173,9 @@ func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, 
 }
 
 // room tells whether start would accept a call. REQUIRES: mu is held.
-func (c *conn) room() bool { return c.inflight < len(c.slots) && len(c.out) <= maxQueuedBytes }
+func (c *conn) room() bool {
+	return c.inflight < len(c.slots) && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq, c.inflight)
+}
 
 // offerRoom wakes one waiter if there is room; the waiter that starts a call passes it on. REQUIRES: mu is held.
 func (c *conn) offerRoom() {
@@ -208,9 +214,13 @@ func pulse(ch chan struct{}) {
 
 // take removes the call with a seqid from the ring. It returns nil for a seqid that is not in flight. REQUIRES: mu is held.
 func (c *conn) take(seq int32) *Call {
+	c.window.replied(seq, c.seq)
 	s := &c.slots[int(seq)&(len(c.slots)-1)]
 	if s.call == nil || s.seq != seq {
 		return nil
+	}
+	if c.window.size > 0 {
+		c.window.answered(c.node.client.now()-s.at, s.call.deadline-s.at, len(c.slots))
 	}
 	return c.release(s)
 }
@@ -255,6 +265,9 @@ func (c *conn) cancel(call *Call, cause error) bool {
 	s := &c.slots[int(call.seq)&(len(c.slots)-1)]
 	mine := s.call == call
 	if mine {
+		if errors.Is(cause, context.DeadlineExceeded) {
+			c.window.expired(s.seq, s.reached)
+		}
 		c.release(s)
 		c.abandoned = c.arrived.Load() + 1
 	}
@@ -275,6 +288,7 @@ func (c *conn) expire(now time.Duration) {
 			switch s := &c.slots[i]; {
 			case s.call == nil:
 			case s.call.deadline < now:
+				c.window.expired(s.seq, s.reached)
 				late = append(late, c.release(s))
 				c.abandoned = c.arrived.Load() + 1
 			default:
