@@ -93,6 +93,10 @@ func (sh *Shard) serveByName(d session.Dest, req *proto.Request) {
 		sh.auth.Negotiate(d, req)
 	case req.Code == proto.CodeRedisPubSub:
 		sh.pubsub.Serve(c, req.Args)
+	case req.Code == proto.CodeCancel:
+		if sh.auth.May(&c, req.Code.Need(), req.Code.String(), "") {
+			sh.replies.Cancel(&c)
+		}
 	case req.Code == proto.CodeCLICall:
 		var cmd proto.Command
 		if err := proto.UnmarshalArgs(req.Args, &cmd); err != nil {

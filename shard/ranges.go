@@ -46,6 +46,9 @@ type rangeJob struct {
 func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	var store engine.Store // a scan that goes on reads what was there when it began
 	if req.Code != proto.CodeScan {
+		if shedsAtOnce(p, d, req) {
+			return
+		}
 		if store = p.settledFor(d, req); store == nil {
 			return
 		}
@@ -90,7 +93,8 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 	if job.state = rrdb.WouldBlock; (!long || p.shard.reads.Alone()) && !p.committed.Ingests() {
 		job.slice(engine.TierCache, firstSlice(p))
 	}
-	if job.state == rrdb.Done || job.state == rrdb.Failed {
+	done := job.state == rrdb.Done || job.state == rrdb.Failed
+	if p.account.Reads.Began(!done); done {
 		if bytes := job.answer(); long {
 			p.shard.reads.AnsweredLong(bytes)
 		}

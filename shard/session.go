@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/tlsconn"
@@ -151,6 +152,9 @@ func (sh *Shard) Closed(s *loop.Session, _ error) {
 		st.Front.(*redisClient).Conn.Closed()
 	}
 	sh.replies.Closed(s)
+	if st, ok := s.State.(*session.State); ok && st.InFlight > 0 && sh.node.cluster.Version() >= clusterversion.LinkProbes {
+		sh.relays.Cancel()
+	}
 	sh.auth.Closed(s)
 }
 

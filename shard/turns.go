@@ -55,12 +55,25 @@ func firstSlice(p *partition) engine.SliceLimit {
 	return budget
 }
 
+// shedsAtOnce refuses a read that would probably be shed in a lane's queue, and reports whether it
+// did. The first slices of such reads would otherwise take most of the processor.
+func shedsAtOnce(p *partition, d session.Dest, req *proto.Request) bool {
+	flow := &p.account.Reads
+	if !flow.MostlyOffLoop() || !p.shard.reads.Overloaded(flow, p.shard.recent()) {
+		return false
+	}
+	flow.Shed(fairshare.QueueFull)
+	flow.Charge(getTime)
+	p.shard.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
+	return true
+}
+
 // obsolete reports whether nobody waits for the reply to a read that has not started.
-func obsolete(sh *Shard, d *session.Dest, now int64) (fairshare.Reason, bool) {
-	if sh.replies.Abandoned(d) {
+func obsolete(sh *Shard, c *session.Call, now int64) (fairshare.Reason, bool) {
+	if sh.replies.Abandoned(&c.Dest, c.To.Seq) {
 		return fairshare.Abandoned, true
 	}
-	return fairshare.Expired, d.Expired(now)
+	return fairshare.Expired, c.Expired(now)
 }
 
 // Flow implements readlane.Owned.
@@ -78,13 +91,13 @@ func (j *rangeJob) Continues() bool { return j.call.To.Code == proto.CodeScan }
 // Obsolete lets a read that has started use all of its client's timeout. It may be called in a
 // lane.
 func (j *rangeJob) Obsolete(now int64) (fairshare.Reason, bool) {
-	d := j.call.Dest
+	c := j.call
 	if j.ran != 0 || j.Continues() {
-		if d.Until = 0; j.timeout > 0 {
-			d.Until = d.At + int64(j.timeout)
+		if c.Until = 0; j.timeout > 0 {
+			c.Until = c.At + int64(j.timeout)
 		}
 	}
-	return obsolete(j.partition.shard, &d, now)
+	return obsolete(j.partition.shard, &c, now)
 }
 
 func (j *rangeJob) CountShed(why fairshare.Reason) { j.partition.account.Shed(why) }
@@ -98,5 +111,5 @@ func (j *rangeJob) cancelled() bool {
 func flowOfGet(g *getCall) *fairshare.Flow { return &g.p.account.Reads }
 
 func obsoleteGet(g *getCall, now int64) (fairshare.Reason, bool) {
-	return obsolete(g.p.shard, &g.call.Dest, now)
+	return obsolete(g.p.shard, &g.call, now)
 }

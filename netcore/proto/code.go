@@ -109,6 +109,9 @@ const (
 	CodeChanges
 	CodeRedisWait
 	CodeRedisPubSub
+	// CodeCancel says that nobody waits for the earlier request of the connection with the same
+	// sequence number. It has no reply.
+	CodeCancel
 
 	codeCount
 )
@@ -214,6 +217,7 @@ var codes = [codeCount]struct {
 	CodeChanges:                        {"RPC_PEGASUS_CHANGES", OnTable(RightRead)},
 	CodeRedisWait:                      {"RPC_PEGASUS_REDIS_WAIT", OnTable(RightRead)},
 	CodeRedisPubSub:                    {"RPC_PEGASUS_REDIS_PUBSUB", NeedMember},
+	CodeCancel:                         {"RPC_PEGASUS_CANCEL", NeedMember},
 }
 
 // String returns the registered name, or "" for CodeUnknown.

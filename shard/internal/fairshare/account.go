@@ -1,6 +1,9 @@
 package fairshare
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // Reason says why a request was shed, that is, refused without being executed.
 type Reason uint8
@@ -150,8 +153,9 @@ type Flow struct {
 	// Estimate is its user's prediction for a request whose cost is known only later.
 	Estimate time.Duration
 
-	credit time.Duration
-	turn   int64 // for which credit was computed
+	offLoop uint16 // a bit for each of the latest requests: it needed a lane
+	credit  time.Duration
+	turn    int64 // for which credit was computed
 }
 
 // maxDebt exceeds the longest step on a loop. Any more time has passed while the thread was
@@ -173,6 +177,16 @@ func (f *Flow) Charge(d time.Duration) {
 	f.credit = max(f.Credit()-f.ledger.ExtraTime-d, -maxDebt)
 	f.Count(d)
 }
+
+// Began records whether a request that has begun on the loop needs a lane.
+func (f *Flow) Began(needsLane bool) {
+	if f.offLoop <<= 1; needsLane {
+		f.offLoop |= 1
+	}
+}
+
+// MostlyOffLoop reports whether three quarters of the latest requests needed a lane.
+func (f *Flow) MostlyOffLoop() bool { return bits.OnesCount16(f.offLoop) >= 12 }
 
 // TransferTime estimates the time that a loop needs to copy and send data.
 func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Microsecond >> 10 }

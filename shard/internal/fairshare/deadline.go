@@ -46,12 +46,18 @@ const (
 	// and is set again if the overload goes on.
 	patiencePart = 4
 	minLimit     = 100 * time.Millisecond
-	limitTime    = 2 * time.Second
+	limitTime    = 5 * time.Second
 )
 
 // Exceeded reports whether a request that has waited since a time must be shed.
 func (w *WaitLimit) Exceeded(since, now int64) bool {
 	return now < w.limitedUntil && now-since > int64(w.limit)
+}
+
+// Full reports whether a request that is expected to wait so long should not join the queue. Half
+// of the limit is left for the error of that estimate.
+func (w *WaitLimit) Full(expected time.Duration, now int64) bool {
+	return now < w.limitedUntil && expected > w.limit/2
 }
 
 // Observe records a request that leaves the queue. late says that its deadline has passed or its

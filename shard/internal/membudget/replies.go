@@ -57,18 +57,19 @@ type replyShare struct {
 	expected atomic.Int64  // see ExpectedTally
 	drains   atomic.Uint64 // see Drained
 
-	mu     sync.Mutex
-	excess int64 // by how much single connections exceed forReads; it does not use up the last quarter
-	queued int64 // see QueuedTally
-	needed int64 // size of the last reply that was refused to a connection which held nothing
-	stats  Stats
-	peak   int64
-	conns  map[Conn]*account // connections that hold memory or wait for it
-	turns  []*account        // waiting connections, in order
-	full   bool              // the next connection waits for memory that others hold
-	gone   map[Conn]struct{}
-	ended  []Conn // the same; when there are mostGone, ended[old] is forgotten next
-	old    int
+	mu        sync.Mutex
+	excess    int64 // by how much single connections exceed forReads; it does not use up the last quarter
+	queued    int64 // see QueuedTally
+	needed    int64 // size of the last reply that was refused to a connection which held nothing
+	stats     Stats
+	peak      int64
+	conns     map[Conn]*account // connections that hold memory or wait for it
+	turns     []*account        // waiting connections, in order
+	full      bool              // the next connection waits for memory that others hold
+	cancelled cancellations
+	gone      map[Conn]struct{}
+	ended     []Conn // the same; when there are mostGone, ended[old] is forgotten next
+	old       int
 }
 
 // Stats report the memory in use and the effects of the limit.

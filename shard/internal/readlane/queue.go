@@ -23,6 +23,7 @@ type flowQueue struct {
 	limit   fairshare.WaitLimit
 	running int
 	used    time.Duration
+	typical time.Duration // moving average of a job's time
 }
 
 // find returns the queue of a flow, or nil if the flow has no jobs.
@@ -45,7 +46,7 @@ func (q *queue) join(flow *fairshare.Flow, memory *membudget.Budget) *flowQueue 
 	}
 	f := q.free[len(q.free)-1]
 	q.free = q.free[:len(q.free)-1]
-	f.flow, f.used, f.limit = flow, 0, fairshare.WaitLimit{}
+	f.flow, f.used, f.typical, f.limit = flow, 0, 0, fairshare.WaitLimit{}
 	for i, other := range q.flows {
 		if i == 0 || other.used < f.used {
 			f.used = other.used

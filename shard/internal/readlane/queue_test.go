@@ -186,3 +186,23 @@ func TestJobThatTurnsOutHeavyLeavesTheSlicedLanes(t *testing.T) {
 	}
 	b.finish()
 }
+
+func TestOnlyAQueueThatLosesRequestsIsOverloaded(t *testing.T) {
+	b := newTables(t)
+	var jobs []*clientJob
+	for range 100 {
+		jobs = append(jobs, b.submit(b.noisy, "noisy", true))
+	}
+	read := <-b.back
+	read.took = time.Second
+	if read.Back(); b.Overloaded(&b.noisy.Reads, b.now.Load()) {
+		t.Error("a long queue counts as overloaded")
+	}
+	for _, j := range jobs[:20] {
+		j.gone = true
+	}
+	if b.pass(sweepInterval); !b.Overloaded(&b.noisy.Reads, b.now.Load()) || b.Overloaded(&b.quiet.Reads, b.now.Load()) {
+		t.Error("only the noisy table must be overloaded")
+	}
+	b.finish()
+}

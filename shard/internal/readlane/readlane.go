@@ -102,6 +102,10 @@ const longNice = 10
 // firstSlice is the time that a read gets in the short lane. If it needs more, it is a long read.
 const firstSlice = time.Millisecond
 
+// congestedSlice replaces it while reads wait. Workers then compete for processors, and a read that
+// waited in a second queue would often expire with most of its work done.
+const congestedSlice = 10 * time.Millisecond
+
 // restrictedNice is the priority of the heavy jobs of restricted tables. It is above that of long
 // reads, because a script's time limit also runs while it waits for a processor.
 const restrictedNice = 5
@@ -154,6 +158,20 @@ func (r *Reads) Congested(flow *fairshare.Flow) bool {
 			if f := q.find(flow); f != nil && f.reads.Len() > r.Workers {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// Overloaded reports whether another job of a flow would probably be shed.
+func (r *Reads) Overloaded(flow *fairshare.Flow, now int64) bool {
+	for _, q := range r.queues() {
+		if q.waiting == 0 {
+			continue
+		}
+		if f := q.find(flow); f != nil && f.reads.Len() > r.Workers &&
+			f.limit.Full(time.Duration(f.reads.Len())*f.typical/time.Duration(max(f.running, 1)), now) {
+			return true
 		}
 	}
 	return false
@@ -216,6 +234,7 @@ func (r *Read) Back() {
 	r.flow.Ended(r.lane.computes, now)
 	from.running--
 	from.used += r.took + sliceCost
+	from.typical += (r.took + sliceCost - from.typical) / 8
 	if long {
 		reads.budget.spent(r.took+sliceCost, now)
 	}
@@ -300,6 +319,9 @@ func (r *Reads) startShort() {
 		read := r.shortQueue.next(now, func(f *flowQueue) bool { return r.short.takes(f, r.Workers) })
 		if read == nil {
 			return
+		}
+		if r.shortQueue.waiting > 0 {
+			read.limit = congestedSlice
 		}
 		read.run(&r.short, now)
 	}

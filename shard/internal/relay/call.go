@@ -20,6 +20,7 @@ type call struct {
 	background bool
 	// forwarded marks the detour of another server, which takes no further detour.
 	forwarded bool
+	cancelled bool // its server has been notified that the client is gone
 	// done, unless nil, takes the result instead of a client. Such a call is never repeated, so it
 	// waits for a path where other calls are rejected.
 	done func(result []byte, code proto.ErrCode)

@@ -39,6 +39,7 @@ const (
 	// again whenever another command of its connection is executed.
 	pipelineGrace = 5 * time.Second
 	idle          = time.Minute // after which a connection is closed
+	cancelDelay   = 10 * time.Millisecond
 	successorTTL  = 10 * time.Minute
 	maxWaiting    = 10000 // pending requests per server; further ones are rejected
 )
@@ -67,6 +68,7 @@ type Config struct {
 // Relays holds the relayed requests of a shard.
 type Relays struct {
 	Config
+	cancelling                 bool // a timer will call sendCancellations
 	Outdated                   StaleSessions
 	loop                       peer.Host              // nil until Start
 	links                      map[string]*link       // by address

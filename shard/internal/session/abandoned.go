@@ -4,4 +4,14 @@ package session
 func (d *Dest) Expired(now int64) bool { return d.Until != 0 && now > d.Until }
 
 // Abandoned reports whether the client of a request has disconnected. Any goroutine may call it.
-func (r *Replies) Abandoned(d *Dest) bool { return r.Memory != nil && r.Memory.IsGone(d.Conn()) }
+func (r *Replies) Abandoned(d *Dest, seq uint64) bool {
+	return r.Memory != nil && r.Memory.IsGone(d.Conn(), seq)
+}
+
+// Cancel takes a proto.CodeCancel.
+func (r *Replies) Cancel(c *Call) {
+	if r.Memory != nil {
+		r.Memory.Cancel(c.Conn(), c.To.Seq)
+	}
+	r.Silence(&c.Dest)
+}

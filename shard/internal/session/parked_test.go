@@ -20,3 +20,12 @@ func TestWaitingRequestsAreNoLoad(t *testing.T) {
 		t.Errorf("the load is %d of %d requests", st.Load(), st.InFlight)
 	}
 }
+
+// A closing notice with an earlier number would declare executed writes unread.
+func TestCancellationLeavesTheLastReadRequest(t *testing.T) {
+	st := New()
+	st.Received(&proto.Request{Code: proto.CodePut, Seq: 9})
+	if st.Received(&proto.Request{Code: proto.CodeCancel, Seq: 3}); st.LastRead != 9 {
+		t.Errorf("the last request that was read is %d", st.LastRead)
+	}
+}

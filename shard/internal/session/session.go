@@ -69,7 +69,8 @@ func New() *State { return &State{flow: flow{expected: firstReply}} }
 // gives.
 func (st *State) Received(req *proto.Request) (known bool) {
 	st.InFlight++
-	if req.Code != proto.CodeNegotiation { // a login has sequence numbers of its own
+	// A login has sequence numbers of its own, and a cancellation repeats an earlier number.
+	if req.Code != proto.CodeNegotiation && req.Code != proto.CodeCancel {
 		st.LastRead = int32(req.Seq)
 	}
 	if parks(req.Code) {

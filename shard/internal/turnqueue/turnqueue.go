@@ -23,7 +23,7 @@ type Config struct {
 	// Serve executes a read that has waited, and Refuse answers a read that is shed.
 	Serve     func(session.Dest, *proto.Request)
 	Refuse    func(*session.Call, proto.ErrCode)
-	Abandoned func(*session.Dest) bool
+	Abandoned func(d *session.Dest, seq uint64) bool
 	// Wake has ServeReads called in the next turn, which must come at once.
 	Wake func()
 }
@@ -155,7 +155,7 @@ func (q *Queues) serveReads(all bool) {
 func (q *Queues) serveOldest(queue *readQueue, now int64) {
 	flow, r := queue.flow, queue.reads.Front()
 	flow.Dequeued(r.since, now)
-	gone := q.Abandoned(&r.dest)
+	gone := q.Abandoned(&r.dest, r.req.Seq)
 	late := gone || r.dest.Expired(now) || now-r.since > int64(fairshare.MaxWait)
 	switch queue.limit.Observe(r.since, now, late); {
 	case gone:

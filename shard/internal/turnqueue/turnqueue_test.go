@@ -30,7 +30,7 @@ func newHost() *host {
 	h.Config = Config{
 		Ledger: ledger, Memory: membudget.New(membudget.Limits{Total: 1 << 20}), Clock: func() int64 { return h.now },
 		Serve: h.serve, Refuse: func(_ *session.Call, code proto.ErrCode) { h.log = append(h.log, code.String()) },
-		Abandoned: func(d *session.Dest) bool { return d.Ref == closed }, Wake: func() { h.pending = true },
+		Abandoned: func(d *session.Dest, _ uint64) bool { return d.Ref == closed }, Wake: func() { h.pending = true },
 	}
 	return h
 }

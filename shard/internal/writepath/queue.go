@@ -135,7 +135,7 @@ func (q *Queue) endWait(w *Queued) {
 		w.waits = false
 		now := q.clock()
 		q.account.Dequeued(w.Call.At, now)
-		q.limit.Observe(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest))
+		q.limit.Observe(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest, w.Call.To.Seq))
 	}
 }
 

@@ -156,7 +156,7 @@ func (q *Queue) markExpired(now int64) {
 			continue
 		}
 		c, args := &write.Call, q.Args(write)
-		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest)
+		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest, c.To.Seq)
 		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(&c.Dest, args)]
 		if !c.Expired(now) && !tooLong && !follows {
 			q.expireBy(c.Until)
