@@ -36,7 +36,7 @@ func (w *Writer) Evaluate() {
 		}
 		return
 	}
-	if w.finishCommand() {
+	if w.finishCommand() || w.saturated() {
 		return
 	}
 	credit := w.Flow.Credit()
@@ -44,7 +44,6 @@ func (w *Writer) Evaluate() {
 		w.yield(false)
 		return
 	}
-	w.Track()
 	gets := &w.Shard.gets
 	w.Shard.spent = 0
 	for at := 0; at < w.Queue.Len(); {
@@ -56,7 +55,16 @@ func (w *Writer) Evaluate() {
 				w.yield(true)
 				return
 			}
-			err, done := w.evaluateQueued(w.Queue.At(at+k), gets, slot)
+			if w.saturated() {
+				w.Queue.Drop(at + k)
+				w.Queue.Unresolve()
+				return
+			}
+			q := w.Queue.At(at + k)
+			if slot != keyPlain || w.receivesKeys(q.Code) || w.meetsRedisKeys(q.Code) {
+				w.Track()
+			}
+			err, done := w.evaluateQueued(q, gets, slot)
 			if done {
 				continue
 			}

@@ -28,6 +28,7 @@ type Mutation struct {
 
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
+	bytes         int // of Builder when it was proposed
 }
 
 // Op is one client write inside a mutation.

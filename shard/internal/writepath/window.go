@@ -13,6 +13,7 @@ type Window struct {
 	Current  *Mutation   // that this turn is building
 	proposed []*Mutation // and not yet answered, oldest first
 	overlay  *overlay    // nil where no atomic operation has come yet
+	pace     pace
 }
 
 // Len returns the number of proposed mutations.
@@ -46,7 +47,8 @@ func (w *Window) Launch() (m *Mutation, launched bool) {
 		w.overlay.drop(m)
 		return m, false
 	}
-	w.proposed = append(w.proposed, m)
+	w.proposed, m.bytes = append(w.proposed, m), m.Builder.Len()
+	w.pace.inFlight += m.bytes
 	return m, true
 }
 
@@ -57,6 +59,8 @@ func (w *Window) Land(token uint64) (m *Mutation, ok bool) {
 	}
 	m = w.proposed[0]
 	w.proposed = append(w.proposed[:0], w.proposed[1:]...)
+	w.pace.inFlight -= m.bytes
+	w.pace.landed += m.bytes
 	w.overlay.drop(m)
 	return m, true
 }
@@ -74,6 +78,7 @@ func (w *Window) Refuse(token uint64) *Mutation {
 	invariant.Assertf(at >= 0, "token %d is refused, which is not in flight", token)
 	m := w.proposed[at]
 	w.proposed = append(w.proposed[:at], w.proposed[at+1:]...)
+	w.pace.inFlight -= m.bytes
 	if at > 0 && at < len(w.proposed) {
 		w.rebuild()
 	} else {
@@ -92,7 +97,7 @@ func (w *Window) Abandon() []*Mutation {
 	for _, m := range all {
 		w.overlay.drop(m)
 	}
-	w.proposed = w.proposed[:0]
+	w.proposed, w.pace.inFlight = w.proposed[:0], 0
 	return all
 }
 

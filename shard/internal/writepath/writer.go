@@ -146,7 +146,7 @@ func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
 
 // Write takes a write. Its arguments are copied.
 func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
-	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) {
+	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.saturated() {
 		w.enqueue(c, code, args)
 		return
 	}

@@ -1,0 +1,43 @@
+package writepath
+
+import "time"
+
+// pace limits the bytes that a partition has in flight to those that it commits in paceTime. A
+// primary proposes writes much faster than its group applies them. Without the limit an overload
+// would pile up in the replication links, where nothing can be shed, where it delays other tables,
+// and where it makes sound secondaries look slow. Further writes wait in the Queue instead.
+type pace struct {
+	inFlight int // bytes of the proposed mutations
+	landed   int // since sampledAt
+	rate     int // bytes per paceTime before that
+
+	sampledAt int64
+}
+
+const (
+	// paceTime exceeds the round trip of any link within a cluster, so that the limit can grow.
+	paceTime = 200 * time.Millisecond
+	// minInFlight is always allowed.
+	minInFlight = 256 << 10
+)
+
+// exceeded reports whether so many bytes in flight are above the limit.
+func (p *pace) exceeded(bytes int, now int64) bool {
+	if passed := now - p.sampledAt; passed >= int64(paceTime) {
+		p.rate = int(float64(p.landed) * float64(paceTime) / float64(passed))
+		p.landed, p.sampledAt = 0, now
+	}
+	return bytes > max(p.rate, p.landed)
+}
+
+// saturated reports whether the next write must wait for a commit.
+func (w *Writer) saturated() bool {
+	bytes := w.pace.inFlight
+	if bytes == 0 {
+		return false // no commit would end the wait
+	}
+	if w.Current != nil {
+		bytes += w.Current.Builder.Len()
+	}
+	return bytes > minInFlight && w.pace.exceeded(bytes, w.Shard.Now())
+}
