@@ -40,7 +40,7 @@ type Lane struct {
 	name    string
 	workers int
 	nice    int
-	jobs    chan func()
+	jobs    queue
 	bell    *semaphore // for workers with threads of their own; nil: they wait for the queue itself
 	wg      sync.WaitGroup
 
@@ -68,7 +68,7 @@ func Nice(n int) Option { return func(l *Lane) { l.nice = n } }
 // one worker jobs run in the order of Submit, with more they start in that order.
 func New(name string, workers, limit int, opts ...Option) *Lane {
 	invariant.Assertf(workers > 0 && limit > 0, "lane %s: %d workers, limit %d", name, workers, limit)
-	l := &Lane{name: name, workers: workers, jobs: make(chan func(), limit)}
+	l := &Lane{name: name, workers: workers, jobs: queue{tokens: make(chan struct{}, limit)}}
 	for _, o := range opts {
 		o(l)
 	}
@@ -90,14 +90,12 @@ func (l *Lane) Submit(job func()) error {
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	}
 	defer l.open.Leave()
-	select {
-	case l.jobs <- job:
-		l.ring(1)
-		return nil
-	default:
+	if !l.jobs.put(job) {
 		l.full.Add(1)
 		return ErrFull
 	}
+	l.ring(1)
+	return nil
 }
 
 func (l *Lane) work() {
@@ -110,8 +108,8 @@ func (l *Lane) work() {
 		if l.bell != nil {
 			l.bell.wait()
 		}
-		job, open := <-l.jobs
-		if !open {
+		job := l.jobs.take()
+		if job == nil {
 			return
 		}
 		l.running.Add(1)
@@ -135,7 +133,7 @@ func (l *Lane) ring(n int) {
 func (l *Lane) Close() {
 	l.closeOnce.Do(func() {
 		l.open.Shut()
-		close(l.jobs)
+		close(l.jobs.tokens)
 		l.ring(l.workers) // each job has been rung for already
 		l.wg.Wait()
 	})
@@ -155,6 +153,6 @@ type Stats struct {
 
 // Stats returns the counters, which are not read at one instant.
 func (l *Lane) Stats() Stats {
-	return Stats{Name: l.name, Workers: l.workers, Limit: cap(l.jobs), Depth: len(l.jobs),
+	return Stats{Name: l.name, Workers: l.workers, Limit: cap(l.jobs.tokens), Depth: len(l.jobs.tokens),
 		Running: int(l.running.Load()), Done: l.done.Load(), Full: l.full.Load(), Busy: time.Duration(l.busy.Load())}
 }
