@@ -36,9 +36,13 @@ func (w *sendWindow) expired(seq, reachedThen int32) {
 	}
 }
 
-// answered widens the window after a prompt reply, and lifts the limit when it exceeds most.
+// answered widens the window after a prompt reply, and narrows it after a slow one. The limit is
+// lifted when it exceeds most.
 func (w *sendWindow) answered(took, timeout time.Duration, most int) {
-	if took < timeout/4 {
+	switch {
+	case took > timeout/2:
+		w.size = max(w.size-1, minSendWindow)
+	case took < timeout/4:
 		if w.size++; int(w.size) > most {
 			w.size = 0
 		}
