@@ -177,7 +177,7 @@ func (j *rangeJob) answer() (bytes int) {
 	}
 	size := j.read.Size()
 	buf, mark := sh.replies.BeginFor(&j.call, size)
-	if size > membudget.Free {
+	if size > membudget.Free && cap(buf)-len(buf) < size { // a buffer that BeginFor has not sized
 		buf = slices.Grow(buf, size+membudget.Free)
 	}
 	header := len(buf)

@@ -180,7 +180,12 @@ func growValues(b *engine.GetBatch, a *engine.GetArenas) bool {
 		return false
 	}
 	// Twice as much, for values that grow under our hands and for the next batch.
-	a.Vals = append(make([]byte, 0, 2*(uint64(len(a.Vals))+missing)), a.Vals...)
+	need := uint64(len(a.Vals)) + missing
+	room := 2 * need
+	if kept := uint64(engine.MaxKept - engine.MaxKept/16); need <= kept { // Trim would discard a larger buffer
+		room = min(room, kept)
+	}
+	a.Vals = append(make([]byte, 0, room), a.Vals...)
 	return true
 }
 

@@ -6,8 +6,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// results collects the encoded records of a reply. Beyond pieceBytes it grows by whole pieces,
-// because repeated doubling and copying would cost a large reply several times its size.
+// results collects the encoded records of a reply. A large reply grows by whole, pooled pieces,
+// because repeated copying would cost it several times its size.
 type results struct {
 	proto.List
 	full int // bytes of List.Before
@@ -39,25 +39,26 @@ func (r *results) size() int { return r.full + len(r.Raw) }
 
 // makeRoom makes room for a record of so many bytes.
 func (r *results) makeRoom(n int) {
-	if len(r.Raw)+n <= pieceBytes || len(r.Raw) == 0 {
-		return
+	switch need := len(r.Raw) + n; {
+	case need > pieceBytes && len(r.Raw) > 0:
+		r.Before, r.full = append(r.Before, r.Raw), r.full+len(r.Raw)
+		r.Raw = *pieces.Get().(*[]byte)
+	case need > max(cap(r.Raw), 2*keptBytes) && need <= pieceBytes:
+		r.Raw = append(*pieces.Get().(*[]byte), r.Raw...)
 	}
-	r.Before, r.full = append(r.Before, r.Raw), r.full+len(r.Raw)
-	r.Raw = *pieces.Get().(*[]byte)
 }
 
-// reset empties the results and keeps the memory of one piece.
+// reset empties the results. It returns pieces to their pool, and keeps a smaller buffer.
 func (r *results) reset() {
-	if len(r.Before) == 0 {
+	if len(r.Before) == 0 && cap(r.Raw) < pieceBytes {
 		r.List.Reset()
 		return
 	}
-	first := r.Before[0]
-	for _, b := range append(r.Before[1:], r.Raw) {
+	for _, b := range append(r.Before, r.Raw) {
 		if cap(b) == pieceBytes {
 			b = b[:0]
 			pieces.Put(&b)
 		}
 	}
-	*r = results{List: proto.List{Raw: first[:0]}}
+	*r = results{}
 }

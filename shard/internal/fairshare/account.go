@@ -189,4 +189,4 @@ func (f *Flow) Began(needsLane bool) {
 func (f *Flow) MostlyOffLoop() bool { return bits.OnesCount16(f.offLoop) >= 12 }
 
 // TransferTime estimates the time that a loop needs to copy and send data.
-func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Microsecond >> 10 }
+func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Microsecond >> 9 }
