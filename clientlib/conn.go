@@ -217,6 +217,7 @@ func (c *conn) take(seq int32) *Call {
 	c.window.replied(seq, c.seq)
 	s := &c.slots[int(seq)&(len(c.slots)-1)]
 	if s.call == nil || s.seq != seq {
+		c.offerRoom() // the window may have moved
 		return nil
 	}
 	if c.window.size > 0 {

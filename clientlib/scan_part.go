@@ -83,16 +83,17 @@ func (s *partScan) fill(ctx context.Context) error {
 		p := s.asked
 		p.wait(ctx, s.t.client)
 		s.asked = nil
+		if p.full() { // it was not sent, so the scan keeps its context
+			p.conn.Load().waitRoom(ctx)
+			p.release()
+			continue
+		}
 		err := p.Err
 		if err == nil {
 			err = s.take(ctx, p)
 		}
 		lost := err != nil && p.Code == proto.CodeScan && ctx.Err() == nil && !errors.Is(err, ErrRefused) &&
 			(s.opt.OnUnreadable == nil || !isCorruption(err))
-		full := err != nil && p.full()
-		if full {
-			p.conn.Load().waitRoom(ctx)
-		}
 		if err != nil {
 			s.context = noContext
 		}
@@ -106,7 +107,7 @@ func (s *partScan) fill(ctx context.Context) error {
 		if isCorruption(err) && s.opt.OnUnreadable != nil {
 			err = s.damage.avoid(ctx, s)
 		}
-		if err != nil && !lost && !full {
+		if err != nil && !lost {
 			return err
 		}
 	}

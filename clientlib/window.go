@@ -8,6 +8,9 @@ import "time"
 type sendWindow struct {
 	reached int32 // the highest sequence number with a reply; the server reads in order
 	size    int32 // requests that may be sent beyond it; 0: any number
+
+	// unread counts the requests that have expired unread since the server last caught up.
+	unread int
 }
 
 // minSendWindow is the number of calls that may always be in flight.
@@ -24,15 +27,24 @@ func (w *sendWindow) replied(seq, last int32) {
 	if seq <= last && (seq > w.reached || w.reached > last) {
 		w.reached = seq
 	}
+	if seq == last {
+		w.unread = 0
+	}
 }
 
 // expired records the timeout of a request. reachedThen is the value of reached when it was sent.
 func (w *sendWindow) expired(seq, reachedThen int32) {
-	// A server that answered little or nothing meanwhile has failed, or has slow requests.
-	if served := w.reached - reachedThen; seq > w.reached && served >= minSendWindow {
-		if size := max(served/4, minSendWindow); w.size == 0 || size < w.size {
-			w.size = size
-		}
+	// A server that answered little or nothing meanwhile has failed, or has slow requests. A few
+	// timeouts may be those of one partition.
+	served := w.reached - reachedThen
+	if seq <= w.reached || served < minSendWindow {
+		return
+	}
+	if w.unread++; w.unread < minSendWindow {
+		return
+	}
+	if size := max(served/4, minSendWindow); w.size == 0 || size < w.size {
+		w.size = size
 	}
 }
 

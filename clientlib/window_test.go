@@ -57,8 +57,12 @@ func TestSendWindowKeepsGoodput(t *testing.T) {
 
 func TestSendWindowIgnoresOtherTimeouts(t *testing.T) {
 	w := sendWindow{reached: 100}
-	w.expired(150, 100) // the server is silent
-	w.expired(50, 10)   // it has read the request
+	for range 100 {
+		w.expired(w.reached+50, w.reached)    // the server is silent
+		w.expired(w.reached-50, w.reached-90) // it has read the request
+		w.expired(w.reached+1, w.reached-90)  // the last request of a burst is slow
+		w.replied(w.reached+100, w.reached+100)
+	}
 	if w.size != 0 {
 		t.Errorf("the window is %d", w.size)
 	}
