@@ -24,6 +24,7 @@ func TestWritesAreSentWhenTheClientDisconnects(t *testing.T) {
 		{"del" + repeat(" k%d", 3*splitWindow), 3 * splitWindow},
 		{repeat("set k%d v;", 1000) + "ping", 1000},
 		{repeat("set k%d v;", 5000) + "ping", 4000},
+		{"get k0;" + sets + "ping", 101},
 		{sets + "get k99;scard s;ping;sadd s x", 101},
 		{sets + "multi;incr a;incr a;exec", 101},
 		{sets + "watch k99;multi;incr k99;exec", 101}, // the last one is WATCH
