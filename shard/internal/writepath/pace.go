@@ -19,6 +19,9 @@ const (
 	paceTime = 200 * time.Millisecond
 	// minInFlight is always allowed.
 	minInFlight = 256 << 10
+	// pacedFactor enlarges the queue for plain writes, so that it takes the longest pipeline of a
+	// connection.
+	pacedFactor = 4
 )
 
 // exceeded reports whether so many bytes in flight are above the limit.

@@ -25,11 +25,14 @@ import (
 const reviewInterval = 20 * time.Millisecond
 
 func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
-	q := &w.Queue
+	q, most := &w.Queue, w.Shard.MaxQueued
+	if !code.IsAtomic() && w.saturated() {
+		most *= pacedFactor
+	}
 	switch w.watch(); {
-	case q.follows(c, code, args), q.full(len(args), w.Shard.MaxQueued):
+	case q.follows(c, code, args), q.full(len(args), most):
 		q.refuse(c, code, args, fairshare.QueueFull)
-	case !q.Add(c, code, args, w.Shard.MaxQueued):
+	case !q.Add(c, code, args, most):
 		q.refuse(c, code, args, fairshare.NoMemory)
 	default:
 		w.Replica.Pending()
