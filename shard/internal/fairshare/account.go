@@ -76,8 +76,13 @@ func (a *Account) Restricted() bool { return a.heavy && a.ledger.contended }
 
 // Request counts a request of a client.
 func (a *Account) Request() {
-	a.requests++
+	a.Probe()
 	a.fresh = true
+}
+
+// Probe counts a request that does not show that the table is in use.
+func (a *Account) Probe() {
+	a.requests++
 	a.list()
 }
 

@@ -76,7 +76,11 @@ const (
 // Admit reports whether a read may be executed now. Otherwise it is queued or shed.
 func (q *Queues) Admit(flow *fairshare.Flow, d *session.Dest, req *proto.Request) bool {
 	if req == q.serving || flow.Waiting == 0 && flow.Credit() > 0 {
-		flow.Request()
+		if req.Code == proto.CodeTTL { // the meta leader tests every partition with it, even in idle tables
+			flow.Probe()
+		} else {
+			flow.Request()
+		}
 		return true
 	}
 	q.postpone(flow, d, req)

@@ -145,3 +145,15 @@ func TestPartitionsOfATableTakeTurns(t *testing.T) {
 	h.turn()
 	h.expect(t, "second", "third", "served")
 }
+
+func TestProbeOfAnIdleTableRestrictsNoOtherTable(t *testing.T) {
+	for code, want := range map[proto.Code]bool{proto.CodeTTL: false, proto.CodeGet: true} {
+		h := newHost()
+		h.read(1, session.Dest{}, "expensive")
+		h.flows[1].Count(time.Second)
+		h.Admit(h.flows[2], &session.Dest{}, &proto.Request{Code: code})
+		if h.EndTurn(int64(time.Second)); h.flows[1].Restricted() != want {
+			t.Errorf("beside %v: restricted=%v", code, !want)
+		}
+	}
+}
