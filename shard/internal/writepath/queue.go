@@ -19,8 +19,8 @@ type Queue struct {
 
 	memory membudget.Account // has the size of args
 	limit  fairshare.WaitLimit
-	// interrupted has the Redis connections with a refused write, and until when that counts.
-	interrupted map[redisClient]int64
+	// interrupted has the Redis connections with a refused write.
+	interrupted map[redisClient]refusal
 
 	replies  *session.Replies
 	account  *fairshare.Account

@@ -29,8 +29,11 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	if !code.IsAtomic() && w.saturated() {
 		most *= pacedFactor
 	}
-	switch w.watch(); {
-	case q.follows(c, code, args), q.full(len(args), most):
+	w.watch()
+	switch earlier, follows := q.follows(c, code, args); {
+	case follows && earlier.throttled: // a throttle is no overload, so the write is not counted
+		q.replies.Fail(c, proto.ErrBusy)
+	case follows, q.full(len(args), most):
 		q.refuse(c, code, args, fairshare.QueueFull)
 	case !q.Add(c, code, args, most):
 		q.refuse(c, code, args, fairshare.NoMemory)
@@ -56,7 +59,7 @@ func (w *Writer) watch() {
 func (w *Writer) review() {
 	q := &w.Queue
 	now := q.clock()
-	maps.DeleteFunc(q.interrupted, func(_ redisClient, until int64) bool { return until <= now })
+	maps.DeleteFunc(q.interrupted, func(_ redisClient, r refusal) bool { return r.until <= now })
 	if q.watched = false; len(q.interrupted) > 0 {
 		w.watch()
 	}
@@ -104,19 +107,31 @@ func clientOf(d *session.Dest, args []byte) redisClient {
 // their way. A port pauses for longer before it repeats them.
 const interruption = 25 * time.Millisecond
 
-// follows reports whether a write follows a refused write of its Redis connection.
-func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) bool {
-	return len(q.interrupted) > 0 && code == proto.CodeRedisWrite && q.interrupted[clientOf(&c.Dest, args)] > q.clock()
+// refusal describes the last refused write of a Redis connection.
+type refusal struct {
+	until     int64 // the connection's writes are refused before this time
+	throttled bool  // the write was rejected by a throttle, not shed
 }
 
-func (q *Queue) interrupt(client redisClient, after time.Duration) {
+// follows reports whether a write follows a refused write of its Redis connection.
+func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) (refusal, bool) {
+	if len(q.interrupted) == 0 || code != proto.CodeRedisWrite {
+		return refusal{}, false
+	}
+	r := q.interrupted[clientOf(&c.Dest, args)]
+	return r, r.until > q.clock()
+}
+
+func (q *Queue) interrupt(client redisClient, after time.Duration, throttled bool) {
 	if client.connection == 0 { // a server of an earlier release does not tell its clients apart
 		return
 	}
 	if q.interrupted == nil {
-		q.interrupted = map[redisClient]int64{}
+		q.interrupted = map[redisClient]refusal{}
 	}
-	q.interrupted[client] = max(q.interrupted[client], q.clock()+int64(after+interruption))
+	if until := q.clock() + int64(after+interruption); until > q.interrupted[client].until {
+		q.interrupted[client] = refusal{until, throttled}
+	}
 }
 
 // Throttled reports a request that a throttle rejects after a delay. A throttle by size would admit
@@ -124,14 +139,14 @@ func (q *Queue) interrupt(client redisClient, after time.Duration) {
 func (w *Writer) Throttled(d session.Dest, req *proto.Request, after time.Duration) {
 	if req.Code == proto.CodeRedisWrite {
 		w.watch()
-		w.Queue.interrupt(clientOf(&d, req.Args), after)
+		w.Queue.interrupt(clientOf(&d, req.Args), after, true)
 	}
 }
 
 // refuse sheds a write.
 func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairshare.Reason) {
-	if code == proto.CodeRedisWrite && c.Until != 0 && !q.follows(c, code, args) {
-		q.interrupt(clientOf(&c.Dest, args), 0)
+	if _, follows := q.follows(c, code, args); code == proto.CodeRedisWrite && c.Until != 0 && !follows {
+		q.interrupt(clientOf(&c.Dest, args), 0, false)
 	}
 	q.account.Shed(why)
 	q.replies.Fail(c, proto.ErrBusy)

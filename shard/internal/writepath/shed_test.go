@@ -131,6 +131,9 @@ func TestRefusalExtendsToWritesOnTheirWay(t *testing.T) {
 	r.drain()
 	r.set(1, 7, math.MaxInt64, nil)
 	r.expectBusy(2, 3)
+	if shed := r.w.Flow.Stats(r.now).Shed; shed[fairshare.QueueFull] != 2 {
+		t.Errorf("shed: %v", shed)
+	}
 	r.now += int64(interruption)
 	r.set(1, 7, math.MaxInt64, nil)
 	if r.timer(); len(r.w.Queue.interrupted) > 0 || !slices.Equal(r.drain(), []uint64{4}) {
@@ -157,6 +160,9 @@ func TestThrottledWriteIsNotOvertaken(t *testing.T) {
 	r.set(1, 7, math.MaxInt64, nil)
 	r.set(1, 8, math.MaxInt64, nil)
 	r.expectBusy(1)
+	if shed := r.w.Flow.Stats(r.now).Shed; shed != [fairshare.Reasons]uint64{} {
+		t.Errorf("throttled writes count as shed: %v", shed)
+	}
 }
 
 func TestWriteExpiresWhileItsJobWaitsForAWorker(t *testing.T) {
