@@ -73,6 +73,14 @@ func (b *budgeted) awaitReleased(kind membudget.Kind, upTo int64) {
 	testenv.Eventually(b.t, kind.String()+" are released", func() bool { return b.memory.Usage(kind).Held <= upTo })
 }
 
+// expectRepliesWithinBudget checks the most memory that replies have held since the server started.
+func (b *budgeted) expectRepliesWithinBudget(phase string) {
+	b.t.Helper()
+	if highest := b.memory.Stats().Highest; highest > testReplies+testReplies/4 {
+		b.t.Fatalf("%s: replies held %d bytes of %d", phase, highest, testReplies)
+	}
+}
+
 func redisCommands(lines ...string) (input []byte) {
 	for _, line := range lines {
 		input = resp.AppendCommand(input, bytes.Fields([]byte(line))...)
@@ -106,24 +114,16 @@ func TestSlowRedisReadersStayWithinTheReplyBudget(t *testing.T) {
 		"script replies": {"eval return(redis.call('get',KEYS[1])) 1 k2"},
 	} {
 		input := bytes.Repeat(redisCommands(lines...), 300)
-		b.memory.Peak()
 		var stops []func()
 		for range 12 {
 			stops = append(stops, b.flood(b.opts.Redis.Listen, input))
 		}
-		peak := int64(0)
-		testenv.Eventually(t, name+" fills the budget", func() bool {
-			peak = max(peak, b.memory.Peak())
-			return b.memory.Stats().Held > testReplies/3
-		})
+		testenv.Eventually(t, name+" fills the budget", func() bool { return b.memory.Stats().Held > testReplies/3 })
 		for range 20 {
 			b.expect("get small", "$1\r\nv")
 			b.expect("getrange k0 0 9999", "$10000\r\n")
-			peak = max(peak, b.memory.Peak())
 		}
-		if peak > testReplies+testReplies/4 {
-			t.Errorf("%s: replies held %d bytes of %d", name, peak, testReplies)
-		}
+		b.expectRepliesWithinBudget(name)
 		for _, stop := range stops {
 			stop()
 		}
@@ -144,7 +144,6 @@ func TestReadingRedisClientGetsAllLargeReplies(t *testing.T) {
 		for range 300 {
 			b.client.Reply()
 		}
-		b.memory.Peak()
 	}
 	warmUp()
 	b.client.Send(bytes.Repeat(redisCommands("get k0", "get k1", "get k2", "get k3"), rounds))
@@ -153,12 +152,11 @@ func TestReadingRedisClientGetsAllLargeReplies(t *testing.T) {
 			t.Fatalf("reply %d is %.100q", i, got)
 		}
 	}
+	b.expectRepliesWithinBudget("GET")
 	warmUp()
 	b.expect("mget"+strings.Repeat(" k0 k1 none k2 k3", rounds),
 		fmt.Sprintf("*%d\r\n", 5*rounds)+strings.Repeat(bulk+bulk+"$-1\r\n"+bulk+bulk, rounds))
-	if peak := b.memory.Peak(); peak > testReplies+testReplies/4 {
-		t.Errorf("MGET held %d bytes of %d", peak, testReplies)
-	}
+	b.expectRepliesWithinBudget("MGET")
 	// A single reply may exceed the budget.
 	b.expect(`eval_ro "return string.rep('z',5e6)" 1 k0`, "$5000000\r\n")
 	b.expect(`eval "return string.rep('z',5e6)" 1 k0`, "$5000000\r\n")

@@ -16,9 +16,10 @@ import (
 
 // admissionCase is a request that the admission rule must cover.
 type admissionCase struct {
-	name string
-	code proto.Code
-	args func([]byte) []byte
+	name  string
+	code  proto.Code
+	args  func([]byte) []byte
+	valid bool // the arguments can be executed
 }
 
 // admissionCases has every data operation and every Redis command that a primary evaluates. A
@@ -26,7 +27,7 @@ type admissionCase struct {
 func admissionCases(t *testing.T) (cases []admissionCase) {
 	for code := proto.CodePut; code.IsData(); code++ {
 		if code.IsRead() && code != proto.CodeClearScanner || code.IsAtomic() && code != proto.CodeDuplicate && code != proto.CodeBulkLoad {
-			cases = append(cases, admissionCase{code.String(), code, noArgs})
+			cases = append(cases, admissionCase{code.String(), code, noArgs, false})
 		}
 	}
 	for _, cmd := range redis.Commands() {
@@ -38,7 +39,7 @@ func admissionCases(t *testing.T) (cases []admissionCase) {
 		if cmd.Writes(words) {
 			code = proto.CodeRedisWrite
 		}
-		cases = append(cases, admissionCase{cmd.Name, code, req.AppendArgs})
+		cases = append(cases, admissionCase{cmd.Name, code, req.AppendArgs, true})
 	}
 	return cases
 }
@@ -112,7 +113,10 @@ func TestOnlyReadsOfClosedConnectionsAreShed(t *testing.T) {
 	e := newExhausted(t)
 	e.sh.replies.Memory.Gone((&session.Dest{Ref: closedConn, Shard: 1}).Conn())
 	for _, c := range admissionCases(t) {
-		_, shed := e.wait(t, c, closedConn, 0)
+		code, shed := e.wait(t, c, closedConn, 0)
+		if c.valid && c.code.IsWrite() && code != proto.ErrOK {
+			t.Errorf("%s: %v", c.name, code)
+		}
 		var want [fairshare.Reasons]uint64
 		if c.code.IsRead() {
 			want[fairshare.Abandoned] = 1

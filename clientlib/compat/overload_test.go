@@ -2,18 +2,59 @@ package compat
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/redistest"
-	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
 )
 
-// The scripts would keep the workers of the only loop busy for minutes, so any command that waited
-// behind them would time out.
+// queuedRequests returns how many requests of a table wait on the first replica server.
+func queuedRequests(c *testcluster.Cluster, table string) int {
+	response, err := (&http.Client{Timeout: testenv.Timeout}).Get("http://" + c.Replicas()[0] + "/metrics")
+	c.Must(err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	c.Must(err)
+	_, rest, _ := strings.Cut(string(page), `pegasus_table_requests_queued{table="`+table+`"} `)
+	value, _, _ := strings.Cut(rest, "\n")
+	queued, _ := strconv.Atoi(value) // the series is absent at first
+	return queued
+}
+
+// floodWithScripts repeats an endless script on each of 64 connections until the test ends.
+func floodWithScripts(t *testing.T, port string, database int) {
+	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait) // it runs after the connections are closed
+	for i := range 64 {
+		conn, command := redistest.Dial(t, port), "eval_ro"
+		if i%8 == 0 {
+			command = "eval"
+		}
+		if reply := conn.Do(fmt.Sprint("select ", database)); reply != "+OK\r\n" {
+			t.Fatal(reply)
+		}
+		clients.Go(func() {
+			for t.Context().Err() == nil {
+				reply, err := conn.Try(fmt.Sprintf(`%s "while true do end" 1 k%d`, command, i))
+				if t.Context().Err() == nil && (err != nil || reply[0] != '-') {
+					t.Errorf("an endless script returned %q, %v", reply, err)
+					return
+				}
+			}
+		})
+	}
+}
+
+// The flood occupies the workers of the only loop throughout, so a command that shared a queue with
+// its scripts would be shed or time out.
 func TestEveryCommandWorksBesideAFloodedTable(t *testing.T) {
 	c := testcluster.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{
 		{Name: "quiet", Partitions: 1, Replicas: 1},
@@ -36,22 +77,13 @@ func TestEveryCommandWorksBesideAFloodedTable(t *testing.T) {
 	}
 	succeed("hset wide" + fields.String())
 
-	flood := make([]*redistest.Conn, 64)
-	for i := range flood {
-		flood[i] = redistest.Dial(t, ports[0])
-		if reply := flood[i].Do("select 1"); reply != "+OK\r\n" {
-			t.Fatal(reply)
-		}
-	}
-	for i, conn := range flood {
-		command := "eval_ro"
-		if i%8 == 0 {
-			command = "eval"
-		}
-		words, _ := resp.Split(nil, fmt.Appendf(nil, `%s "while true do end" 1 k%d`, command, i))
-		conn.Send(resp.AppendCommand(nil, words...))
+	floodWithScripts(t, ports[0], 1)
+	awaitFlood := func() {
+		t.Helper()
+		testenv.Eventually(t, "the scripts wait for workers", func() bool { return queuedRequests(c, "noisy") >= 4 })
 	}
 
+	awaitFlood()
 	for _, cmd := range redis.Commands() {
 		if cmd.Group == "" || cmd.Route != redis.ToKeys {
 			continue
@@ -64,14 +96,10 @@ func TestEveryCommandWorksBesideAFloodedTable(t *testing.T) {
 			succeed("unwatch")
 		}
 	}
+	awaitFlood()
 	for _, heavy := range []string{"hgetall wide", `eval "return #redis.call('hgetall', KEYS[1])" 1 wide`} {
 		if reply := succeed(heavy); !strings.HasPrefix(reply[1:], "10000\r\n") {
 			t.Errorf("%s: %.20q", heavy, reply)
-		}
-	}
-	for _, conn := range flood {
-		if reply := conn.Reply(); reply[0] != '-' {
-			t.Errorf("an endless script returned %q", reply)
 		}
 	}
 }

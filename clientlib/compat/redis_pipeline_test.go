@@ -22,9 +22,19 @@ func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	cluster.Must(cluster.Connect().UpdateAppEnvs(ctx, "r", map[string]string{"replica.write_throttling": "100*delay*50"}))
+	// The primary applies both settings together, and a client can observe the second.
+	settings := map[string]string{"replica.write_throttling": "100*delay*50", "default_ttl": "86400"}
+	cluster.Must(cluster.Connect().UpdateAppEnvs(ctx, "r", settings))
 	ports, err := cluster.Redis()
 	cluster.Must(err)
+	probe := redistest.Dial(t, ports[0])
+	testenv.Eventually(t, "the throttle is in force", func() bool {
+		if probe.Do("set probe v") != "+OK\r\n" {
+			return false
+		}
+		ttl, err := strconv.Atoi(strings.Trim(probe.Do("ttl probe"), ":\r\n"))
+		return err == nil && ttl > 0
+	})
 	for i, port := range ports {
 		conn, key := redistest.Dial(t, port), "k"+strconv.Itoa(i)
 		testenv.Eventually(t, "the table is writable", func() bool { return conn.Do("set "+key+" 0") == "+OK\r\n" })

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"pegasus/netcore/testenv"
 )
 
@@ -202,22 +204,34 @@ func TestSuspendedSessionDeliversTheInputOfAClientThatHasLeft(t *testing.T) {
 	}
 }
 
+// The test polls the sockets within one turn, so the library gets no chance to wait for them.
 func TestOutputDoesNotResumeASuspendedSocket(t *testing.T) {
-	const rounds = 10
+	const size = 16 << 20 // more than the system takes at once
 	f := newSuspendedSession(t, false)
-	go func() { _, _ = f.conn.Write(make([]byte, 4<<20)) }() // it ends with the connection
-	output := make([]byte, 8<<20)                            // more than the system takes at once
-	for range rounds {
-		f.memory.advances.Add(1)
-		onLoop(t, f.l, func() { f.SetOut(append(f.Out(), output...)) })
-		if _, err := io.ReadFull(f.conn, output); err != nil {
-			t.Fatal(err)
-		}
-	}
+	send(t, f.conn, f.request[:100])
+	testenv.Eventually(t, "input is waiting", func() bool {
+		unread, err := unix.IoctlGetInt(f.fd, unix.SIOCINQ)
+		return err == nil && unread > 0
+	})
 	onLoop(t, f.l, func() {
-		// The library may still read if it happens to wait for the sockets itself.
-		if f.buffered() > rounds/2*f.l.cfg.ReadBufferCap {
-			t.Errorf("%d bytes were read", f.buffered())
+		f.SetOut(append(f.Out(), make([]byte, size)...))
+		if f.l.flush(); f.t.unsent() == 0 {
+			t.Error("the output did not fill the socket")
+		}
+		go func() { _, _ = io.CopyN(io.Discard, f.conn, size) }()
+		for sent := false; !sent; {
+			sent = f.t.unsent() == 0
+			n := max(f.l.poll(1), 0)
+			for _, e := range f.l.events[:n] {
+				if int(e.Fd) == f.fd && e.Events&unix.EPOLLIN != 0 {
+					t.Errorf("the socket is polled for input with %d bytes unsent", f.t.unsent())
+					return
+				}
+			}
+			if f.l.take(n) {
+				t.Error("the output is left to the library, which would resume the socket")
+				return
+			}
 		}
 	})
 }

@@ -89,7 +89,7 @@ func (p *partition) records() (all []*clientlib.Record) {
 const farAway = 4_000_000_000_000
 
 func sample(name string, kind keystore.Kind, size int, expires int64) keystore.Piece {
-	p := keystore.Piece{Key: []byte(name), Kind: kind, Expires: expires}
+	p := keystore.Piece{Key: []byte(name), Kind: kind, Expires: expires, Extended: size > 1000 || kind == keystore.KindStream}
 	for i := range size {
 		text := fmt.Appendf(nil, "%06d%s", i, strings.Repeat("x", 100))
 		if i == 0 {
@@ -116,7 +116,7 @@ func sample(name string, kind keystore.Kind, size int, expires int64) keystore.P
 }
 
 func describe(p keystore.Piece) string {
-	p.Key, p.First, p.Last, p.Number, p.Extended = nil, false, false, 0, false
+	p.Key, p.First, p.Last, p.Number = nil, false, false, 0
 	return string(p.AppendTo(nil))
 }
 
@@ -179,6 +179,9 @@ func TestKeysOfEveryLayoutAreAssembled(t *testing.T) {
 		if layout == "" {
 			add(sample("spilled", keystore.KindHash, 8000, 0))
 		}
+		shrunk := sample("shrunk", keystore.KindSet, 2, farAway)
+		shrunk.Extended = true
+		add(shrunk)
 		add(sample("db", keystore.KindSet, 2, 0))
 		add(sample("", keystore.KindString, 1, farAway+3))
 		p.write(sample("db", keystore.KindList, 2500, 0), 1)

@@ -41,7 +41,7 @@ type Conn struct {
 // grow beyond Free reserves memory, and finishes only once it has the reservation.
 //
 // Reads that get no memory wait. Connections take turns, one read at a time, so a greedy connection
-// starves nobody; the read at the head waits for its full reservation, and is not overtaken. A
+// starves no other; the read at the head waits for its full reservation, and is not overtaken. A
 // connection that holds a large share must first read some of its replies. A waiting read holds no
 // memory, because reads that each held half of their results would deadlock.
 //
@@ -75,6 +75,7 @@ type replyShare struct {
 // Stats report the memory in use and the effects of the limit.
 type Stats struct {
 	Limit, Held int64  // bytes
+	Highest     int64  // the maximum of Held so far; unlike Peak, it is never reset
 	Waiting     int    // reads
 	Waited      uint64 // reads that had to wait so far
 	Refused     uint64 // reads that waited for too long, or could not wait
@@ -338,6 +339,7 @@ func (m *replyShare) addToTotal(bytes int64) {
 	m.stats.Held += bytes
 	m.held.Store(m.stats.Held)
 	m.peak = max(m.peak, m.stats.Held)
+	m.stats.Highest = max(m.stats.Highest, m.stats.Held)
 }
 
 // fits reports whether a reservation can be granted. Queued replies cannot keep every read from

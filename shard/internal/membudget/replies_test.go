@@ -61,9 +61,11 @@ func TestLargeReadsAreNotOvertaken(t *testing.T) {
 	if m.Take(conn(4), 1) || !m.UnderPressure() {
 		t.Error("a small read overtakes the one whose turn it is")
 	}
-	if !m.RoomForOne(conn(4), 500) || m.RoomForOne(conn(4), 2*Free) {
-		t.Error("single records have the rest")
+	m.Hold(conn(5), 200) // memory is scarce from here on, so even small replies are checked
+	if !m.RoomForOne(conn(4), Guaranteed) || m.RoomForOne(conn(4), Guaranteed+1) {
+		t.Error("a single record does not get exactly the guaranteed size")
 	}
+	m.Return(conn(5), 200)
 	m.Return(conn(1), 200)
 	if got {
 		t.Error("room that is not there")
