@@ -16,12 +16,12 @@ type sendWindow struct {
 // minSendWindow is the number of calls that may always be in flight.
 const minSendWindow = 16
 
-// admits reports whether a request may follow the last one.
+// admits reports whether a request may follow the request with the sequence number last.
 func (w *sendWindow) admits(last int32, inFlight int) bool {
 	return w.size == 0 || inFlight < minSendWindow || last-w.reached < w.size
 }
 
-// replied records a reply, also one that comes too late for its call. Sequence numbers start over
+// replied records a reply, even if it comes too late for its call. Sequence numbers start over
 // at 1.
 func (w *sendWindow) replied(seq, last int32) {
 	if seq <= last && (seq > w.reached || w.reached > last) {

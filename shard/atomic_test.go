@@ -284,7 +284,7 @@ func TestAtomicOperationsRandomly(t *testing.T) {
 	}
 }
 
-// A lane that takes no job refuses what waits for it, and nothing that was evaluated before.
+// A closed lane refuses the waiting writes, but no write that was evaluated before.
 func TestClosedReadLaneRefusesTheQueueOnce(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, disk.NewMem(1), "/log")

@@ -68,7 +68,7 @@ func shedsAtOnce(p *partition, d session.Dest, req *proto.Request) bool {
 	return true
 }
 
-// obsolete reports whether nobody waits for the reply to a read that has not started.
+// obsolete reports whether no client waits for the reply to a read that has not started.
 func obsolete(sh *Shard, c *session.Call, now int64) (fairshare.Reason, bool) {
 	if sh.replies.Abandoned(&c.Dest, c.To.Seq) {
 		return fairshare.Abandoned, true

@@ -109,7 +109,7 @@ const (
 	CodeChanges
 	CodeRedisWait
 	CodeRedisPubSub
-	// CodeCancel says that nobody waits for the earlier request of the connection with the same
+	// CodeCancel says that no client waits for the earlier request of the connection with the same
 	// sequence number. It has no reply.
 	CodeCancel
 

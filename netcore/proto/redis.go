@@ -11,8 +11,8 @@ type RedisRequest struct {
 	V3 bool
 	// Waiter identifies the blocked command that this request is an attempt of; see REDIS_WAIT.
 	Waiter int64
-	// Connection identifies the client of a write among those of the sending server. When a write is
-	// shed, the client's later writes must be shed too.
+	// Connection identifies the client of a write among those of the sending server. When a write
+	// is shed, the client's later writes must be shed too.
 	Connection int64
 }
 

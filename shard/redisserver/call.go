@@ -158,7 +158,7 @@ func (l *calls) busyWith(call *Call) *uint16 {
 }
 
 // reading and writing report whether such a call may be in flight for a partition hash.
-// After a disconnection nobody sees the result of a read, so it holds back no write.
+// After a disconnection no client sees the result of a read, so it holds back no write.
 func (l *calls) reading(hash uint64) bool { return l.busy[0][hash%buckets] > 0 && !l.conn.draining }
 func (l *calls) writing(hash uint64) bool { return l.busy[1][hash%buckets] > 0 }
 

@@ -8,8 +8,8 @@ import (
 // couldOvertake reports whether a command has to wait for calls in flight.
 func (c *Conn) couldOvertake(cmd *command) bool {
 	if !cmd.write {
-		// A value that is read before WATCH takes effect may change unnoticed. prepare orders a read
-		// behind the writes.
+		// A value that is read before WATCH takes effect may change unnoticed. prepare orders a
+		// read behind the writes.
 		return c.watching > 0
 	}
 	// A read or WATCH in flight must not see this write.

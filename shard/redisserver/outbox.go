@@ -9,8 +9,8 @@ import (
 )
 
 // A subscriber that falls behind makes the publishers wait until it has caught up, so that a burst
-// does not disconnect it. One that takes longer than pubsub.MaxLag is not waited for again until it
-// has caught up, and is disconnected at maxUnsentMessages.
+// does not disconnect it. A subscriber that takes longer than pubsub.MaxLag is not waited for again
+// until it has caught up, and is disconnected at maxUnsentMessages.
 
 const (
 	// lagBytes is the size of unread output at which a subscriber has fallen behind.
@@ -19,7 +19,7 @@ const (
 	maxUnsentMessages = 32 << 20
 	// outboxStep is the unit of reservations. Less output counts as caught up.
 	outboxStep = 16 << 10
-	// outboxInterval is how often a reservation is adjusted to what the client has read.
+	// outboxInterval is how often a reservation is adjusted to the unread output.
 	outboxInterval = 20 * time.Millisecond
 )
 

@@ -15,11 +15,11 @@ import (
 const overloaded = "-ERR ERR_BUSY the server is overloaded or the table is throttled: the command was not executed\r\n"
 
 const (
-	// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh of
-	// the routes does not wake it.
+	// maxReroutePause bounds the pause of a request that waits for a new route, because a refresh
+	// of the routes does not wake it.
 	maxReroutePause = 100 * time.Millisecond
-	// minBusyRetry is the time that a retry at a busy server must have. With less, a write could end
-	// with an unknown outcome.
+	// minBusyRetry is the time that a retry at a busy server must have. With less, a write could
+	// end with an unknown outcome.
 	minBusyRetry = time.Second
 	// againPause is how often waiting calls check whether the others have returned.
 	againPause = 4 * time.Millisecond

@@ -18,8 +18,8 @@ type window struct {
 const (
 	// windowTime is the time within which the requests in flight should be answered.
 	windowTime = 500 * time.Millisecond
-	// stuckAfter is the age of the oldest request at which no further one is sent. A primary sheds a
-	// write much later, so no later write of the connection is on its way then.
+	// stuckAfter is the age of the oldest request at which no further request is sent. A primary
+	// sheds a write much later, so no later write of the connection is on its way then.
 	stuckAfter = time.Second
 
 	minWindow   = 4

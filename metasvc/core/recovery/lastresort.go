@@ -19,7 +19,7 @@ func CutDue(p *state.Partition, primary *proto.ReplicaReport) bool {
 	return p.CutLog && p.Ballot == p.Rupture && Offers(primary, p.Kept)
 }
 
-// Failure returns why a replica cannot serve, and what the last resort would do for it.
+// Failure returns why a replica cannot serve, and the effect that the last resort would have.
 func Failure(r *proto.ReplicaReport) string {
 	if r.Damage == nil {
 		return r.Failure

@@ -125,9 +125,9 @@ var (
 		Remedy:  "A minority is rebuilt automatically. Otherwise rewrite the named keys and run `check_replicas`."})
 	DataLost = define(Kind{Name: "data_lost", Severity: critical,
 		Meaning: "A key range is unreadable on every member of a partition.",
-		Remedy: "Replace the table: stop its writers, `create` a new one, and run `copy_data --skip_unreadable`. " +
+		Remedy: "Replace the table: stop its writers, `create` a new table, and run `copy_data --skip_unreadable`. " +
 			"If there is a backup, `restore` it and add the lost keys with `copy_data --no_overwrite`. " +
-			"Then `drop` the damaged table and `rename` the new one."})
+			"Then `drop` the damaged table and `rename` the new table."})
 	ScrubOverdue = define(Kind{Name: "scrub_overdue", Severity: warning,
 		Meaning: "A replica has not been scrubbed within the configured period.",
 		Remedy:  "Raise the scrub rate or lengthen the scrub period."})

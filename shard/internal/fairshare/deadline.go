@@ -5,8 +5,8 @@ import "time"
 // UnknownTimeout is assumed for a client that does not send its timeout.
 const UnknownTimeout = 10 * time.Second
 
-// MaxWait bounds the time that a read spends in one queue, whatever its timeout, so that the queues
-// are empty soon after an overload.
+// MaxWait bounds the time that a read spends in one queue, regardless of its timeout, so that the
+// queues are empty soon after an overload.
 const MaxWait = 4 * time.Second
 
 // Deadline returns the time after which a request that arrived at a time is no longer started. A

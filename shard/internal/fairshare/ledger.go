@@ -1,5 +1,5 @@
-// Package fairshare divides the time of a loop and its lanes among tables, and counts what each
-// table uses, waits and loses.
+// Package fairshare divides the time of a loop and its lanes among tables, and counts each
+// table's time, queue delays and shed requests.
 //
 // Shares are equal and measured in time, because requests differ in cost by a factor of a million.
 // No capacity is left idle: a table that is alone gets all of it. When a table sends expensive

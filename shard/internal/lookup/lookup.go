@@ -61,8 +61,8 @@ type Config[T any] struct {
 	// Flow returns the flow of a get's table. Obsolete is as in readlane.Sheddable.
 	Flow     func(*T) *fairshare.Flow
 	Obsolete func(call *T, now int64) (fairshare.Reason, bool)
-	// Congested reports whether a job may wait for the lane. Each table then gets a job of its own, which
-	// waits in that table's queue.
+	// Congested reports whether a job may wait for the lane. Each table then gets a job of its
+	// own, which waits in that table's queue.
 	Congested func() bool
 }
 

@@ -18,7 +18,7 @@ type Claim struct {
 func (b *Budget) Claim(k Kind) Claim { return Claim{account: b.Account(k)} }
 
 // ModestClaim is Claim for a holder that needs further memory of the same kind in order to finish.
-// Such claims fit only while the kind uses less than half of what accounts of any size may take.
+// Such claims fit only while the kind uses less than half of the limit for large accounts.
 func (b *Budget) ModestClaim(k Kind) Claim { return Claim{account: b.Account(k), modest: true} }
 
 // InputClaim returns a claim for the input of a connection.

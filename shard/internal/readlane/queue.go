@@ -76,8 +76,7 @@ func (q *queue) push(f *flowQueue, read *Read) {
 	q.waiting++
 }
 
-// pop removes the oldest job of the flow whose turn it is, among the flows that are eligible. It
-// returns nil if there is none.
+// pop removes the oldest job of the next eligible flow in turn. It returns nil if there is none.
 func (q *queue) pop(eligible func(*flowQueue) bool) *Read {
 	var next *flowQueue
 	for _, f := range q.flows {

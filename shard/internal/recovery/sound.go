@@ -27,7 +27,7 @@ const decreeGap = 1_000_000_000
 
 // resumeDecree returns the decree at which a partition continues. Lost decrees are never used
 // again: duplications, archives, readers of changes and other replicas may be positioned among
-// them, and would take new writes for those that they have. This way they all find a gap.
+// them, and would take new writes for writes that they already have. Instead they find a gap.
 func resumeDecree(d *proto.LogDamage) proto.Decree {
 	return (max(d.Kept, d.Last)/decreeGap + 2) * decreeGap
 }

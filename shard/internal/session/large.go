@@ -56,7 +56,7 @@ func (r *Replies) countOutput(s *loop.Session, st *State, bytes int) {
 	r.fresh.Add(bytes)
 }
 
-// EndTurn is called before the output of a turn is sent. Behind counts what then remains.
+// EndTurn is called before the output of a turn is sent. Behind counts the unsent rest.
 func (r *Replies) EndTurn() { r.fresh.Add(-r.fresh.Value()) }
 
 // owe counts bytes that a session has yet to read.
@@ -184,7 +184,7 @@ func (r *Replies) Reserve(c *Call, bytes int) bool {
 	return true
 }
 
-// unreserve ends what Reserve began.
+// unreserve releases the memory that Reserve took.
 func (r *Replies) unreserve(d *Dest) {
 	if d.reserved > 0 {
 		r.Memory.Return(d.Conn(), int(d.reserved))

@@ -2,7 +2,7 @@
 // the turn; see package fairshare. Reads wait here as requests. Writes wait in their partition's
 // queue, which keeps their order, so only the partition is listed here.
 //
-// The package does not know what a request does.
+// The package does not interpret requests.
 package turnqueue
 
 import (

@@ -78,7 +78,7 @@ func (s *Shell) advise(err error) string {
 	}
 	if errors.As(err, &server) && server.Hint == "" {
 		if server.Status == proto.StorageCorruption {
-			return "a file of the table is damaged: `health` says whether it is being repaired, and what to do otherwise"
+			return "a file of the table is damaged: `health` says whether it is being repaired, and gives the remedy otherwise"
 		}
 		return advice[server.Code]
 	}

@@ -12,8 +12,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// chooseSurvivor returns the live replica from which a dead partition is revived, or nil. Of intact
-// replicas that is the one with the highest ballot and the most decrees. A replica with a damaged
+// chooseSurvivor returns the live replica from which a dead partition is revived, or nil. It
+// prefers the intact replica with the highest ballot and the most decrees. A replica with a damaged
 // log is chosen only if it keeps more.
 func chooseSurvivor(p *proto.DDDPartitionInfo) *proto.DDDNodeInfo {
 	var intact, damaged *proto.DDDNodeInfo
