@@ -91,6 +91,15 @@ func (w *world) keptCopy(name string) {
 	}
 }
 
+// replicasAgree checks that all members have the same records, without a repair.
+func (w *world) replicasAgree() {
+	w.t.Helper()
+	w.Settle()
+	if out := w.Shell().Succeeds(w.t, "pegasus-shell check_replicas --wait "+table, "the replicas agree"); strings.Contains(out, "rebuilt") {
+		w.t.Errorf("the replicas differed:\n%s", out)
+	}
+}
+
 func TestLastResortRevivesTheOnlyCopy(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
@@ -140,9 +149,9 @@ func TestLastResortChoosesTheMemberWithTheMostData(t *testing.T) {
 	long(t)
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	// The long grace keeps all three in the group, also on a busy machine.
-	w := onePartition(t, onebox.Options{Replicas: 3, ReplicaExtra: "[replication]\ngrace = \"1m\""})
+	w := onePartition(t, onebox.Options{Replicas: 3, ReplicaExtra: longGrace})
 	all, sh := w.outage(), w.Shell()
+	w.shortenGrace()
 	for i, key := range []string{"a5", "c0", "b5"} {
 		w.damageLog(all[i], key)
 	}
@@ -162,7 +171,7 @@ func TestLastResortChoosesTheMemberWithTheMostData(t *testing.T) {
 	for _, name := range all {
 		w.keptCopy(name)
 	}
-	sh.Succeeds(t, "pegasus-shell check_replicas "+table)
+	w.replicasAgree()
 }
 
 func TestMembersThatReturnAfterTheLastResortAreQuarantined(t *testing.T) {
@@ -170,8 +179,11 @@ func TestMembersThatReturnAfterTheLastResortAreQuarantined(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	// By default the metas revive nothing while most servers are down.
-	w := onePartition(t, onebox.Options{Replicas: 3, MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1"})
+	w := onePartition(t, onebox.Options{
+		Replicas: 3, MetaExtra: "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1", ReplicaExtra: longGrace,
+	})
 	all, sh := w.outage(), w.Shell()
+	w.shortenGrace()
 	w.damageLog(all[0], "b0")
 	w.Must(w.Start(all[0]))
 	sh.AwaitSuccess(t, "pegasus-shell ddd_diagnose -d --yes", "proposed", w.Named(all[1]).Address+" is down and may have the lost writes")
@@ -183,7 +195,7 @@ func TestMembersThatReturnAfterTheLastResortAreQuarantined(t *testing.T) {
 	}
 	w.Settle()
 	w.lacks("c29")
-	sh.Succeeds(t, "pegasus-shell check_replicas "+table)
+	w.replicasAgree()
 }
 
 // The other cluster has confirmed more decrees than the partition keeps and then writes.

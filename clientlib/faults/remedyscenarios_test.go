@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -137,7 +138,13 @@ func remedyDamagedFiles(o *operator) {
 	o.awaitMembers(absent.Name, false)
 	damaged := o.members(2)[0]
 	rockstest.Rot(o.t, o.store(damaged))
-	_, _ = o.shell.Try(o.t, "pegasus-shell -t "+table+" count_data -c") // the scan meets the damage
+	testenv.Succeeds(o.t, "a scan to meet the damage", func() error {
+		scan, err := o.shell.Try(o.t, "pegasus-shell -t "+table+" count_data -c")
+		if _, entries := o.health(problem.Corruption); len(entries) == 0 {
+			return errors.Join(fmt.Errorf("health lists no corruption after this scan:\n%s", scan), err)
+		}
+		return nil
+	})
 	o.sees(problem.Corruption, damaged.Address)
 	o.Must(o.Start(absent.Name))
 	o.seesNo(problem.Corruption)
