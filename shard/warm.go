@@ -70,7 +70,8 @@ func (w *warmer) add(p *partition) {
 // warm reads one field of each of the partition's lines; TestWarmFields keeps the list complete.
 func (p *partition) warm() uint64 {
 	sum := uint64(p.life.State()) + p.writes.WarmSelf() + p.committed.Warm() + uint64(p.slowAfter) + p.hotReads.Warm() +
-		p.hotWrites.Warm() + p.records.Warm() + uint64(p.env.NowEpoch) + uint64(p.env.Limits.ScanMaxIter) + uint64(p.settings.DefaultTTL)
+		p.hotWrites.Warm() + p.records.Warm() + uint64(p.env.NowEpoch) + uint64(p.env.Limits.ScanMaxIter) + uint64(p.settings.DefaultTTL) +
+		uint64(p.env.Version)
 	if p.settings.Rules != nil {
 		sum++
 	}

@@ -31,6 +31,7 @@ func TestWarmFields(t *testing.T) {
 		unsafe.Offsetof(p.meter) + uintptr(meter.Put)*unsafe.Sizeof(p.meter[0]), unsafe.Offsetof(p.records), unsafe.Offsetof(p.records) + unsafe.Sizeof(p.records) - 1,
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.NowEpoch),
 		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.Limits) + unsafe.Offsetof(p.env.Limits.ScanMaxIter),
+		unsafe.Offsetof(p.env) + unsafe.Offsetof(p.env.Version),
 		unsafe.Offsetof(p.settings) + unsafe.Offsetof(p.settings.DefaultTTL),
 		unsafe.Offsetof(p.settings) + unsafe.Offsetof(p.settings.Rules),
 	} {

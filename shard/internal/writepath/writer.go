@@ -92,8 +92,8 @@ type Writer struct {
 
 // WarmSelf prefetches every cache line of the writer itself.
 func (w *Writer) WarmSelf() uint64 {
-	sum := uint64(w.newest)
-	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Shard != nil} {
+	sum := uint64(w.newest + w.pace.sampledAt + w.Queue.earliest)
+	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Queue.args != nil, w.Shard != nil} {
 		if there {
 			sum++
 		}
