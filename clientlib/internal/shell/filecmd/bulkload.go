@@ -128,7 +128,8 @@ func addLoadLocationFlags(cmd *cobra.Command, r *proto.StartBulkLoadRequest) {
 	f.StringVarP(&r.RemoteRootPath, "root_path", "r", "", "folder at the provider")
 }
 
-// followBulkLoad waits for the end of the job that loads a table, and for the cleanup after it.
+// followBulkLoad waits for the end of the job that loads a table, and for the cleanup after a
+// success. A failure is reported at once.
 func followBulkLoad(c *cli.Call, table string) error {
 	var job admin.Job
 	err := c.Ask(func(ctx context.Context, a admin.Admin) error {
@@ -141,10 +142,10 @@ func followBulkLoad(c *cli.Call, table string) error {
 	if err != nil {
 		return err
 	}
-	if err = jobcmd.Follow(c, &job, true); !job.IsEnded() {
+	if err = jobcmd.Follow(c, &job, true); err != nil || !job.IsEnded() {
 		return err
 	}
-	return errors.Join(err, awaitCleanup(c, table))
+	return awaitCleanup(c, table)
 }
 
 // awaitCleanup waits until the servers have removed the files of a table's finished load. Until
