@@ -52,6 +52,9 @@ func (p *partition) Evaluable() (bool, proto.ErrCode) {
 	return p.committed.CaughtUp(p.replica.Committed()) && p.committed.Readable() && !p.writes.Ingests(), proto.ErrOK
 }
 
+// Stalled implements writepath.Replica.
+func (p *partition) Stalled() bool { return p.committed.Stalled() }
+
 // Fits implements writepath.Replica.
 func (p *partition) Fits(bytes int) bool {
 	return !errors.Is(p.shard.log.Check(p.gpid, bytes), mutlog.ErrTooLarge)

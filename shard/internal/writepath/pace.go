@@ -42,5 +42,6 @@ func (w *Writer) saturated() bool {
 	if w.Current != nil {
 		bytes += w.Current.Builder.Len()
 	}
-	return bytes > minInFlight && w.pace.exceeded(bytes, w.Shard.Now())
+	// The backlog of a stalled store has a limit of its own.
+	return bytes > minInFlight && !w.Replica.Stalled() && w.pace.exceeded(bytes, w.Shard.Now())
 }

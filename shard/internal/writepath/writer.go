@@ -23,6 +23,8 @@ type Replica interface {
 	// Evaluable reports whether all committed writes are visible in the store, so that operations
 	// can be evaluated. If not, waiting writes are retried later, or rejected with an error.
 	Evaluable() (bool, proto.ErrCode)
+	// Stalled reports whether the store takes no committed writes at present.
+	Stalled() bool
 	Store() engine.Store
 	// Cached returns a reader of the store with the caches of the loop, for one evaluation there.
 	Cached(engine.Store) engine.Reader
