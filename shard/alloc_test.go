@@ -61,7 +61,7 @@ func newHot(t testing.TB, code proto.Code, args func([]byte) []byte, n int) *hot
 	g := proto.GPID{App: 1}
 	h.open(g, newQuietStore())
 	for i := range n {
-		frame, mark := proto.AppendRequest(nil, code, g, int32(i), 1000, 0)
+		frame, mark := proto.AppendRequest(nil, code, g, int32(i), noTimeout, 0)
 		h.frames = append(h.frames, proto.FinishRequest(args(frame), mark))
 	}
 	// The log makes its first segment before anything is counted.

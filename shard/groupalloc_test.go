@@ -36,7 +36,7 @@ func newHotMember(t testing.TB, primary bool, frames int) *hotMember {
 		g.Part++ // messages of others go to the shard that owns the partition
 	}
 	for i := range frames {
-		frame, mark := proto.AppendRequest(nil, proto.CodePut, g, int32(i), 1000, 0)
+		frame, mark := proto.AppendRequest(nil, proto.CodePut, g, int32(i), noTimeout, 0)
 		h.frames = append(h.frames, proto.FinishRequest(putArgs("h", "k", "some value")(frame), mark))
 	}
 	h.repeats = true

@@ -190,11 +190,14 @@ func next[T message](s *solo) (m T) {
 	}
 }
 
+// noTimeout, in milliseconds, keeps a pause of the test process from making queued requests expire.
+const noTimeout = 1 << 30
+
 // request serves one request as part of the current turn and returns its sequence number. Only inside do.
 func (s *solo) request(code proto.Code, g proto.GPID, args func([]byte) []byte) int32 {
 	s.seq++
 	var mark int
-	s.frame, mark = proto.AppendRequest(s.frame[:0], code, g, s.seq, 1000, 0)
+	s.frame, mark = proto.AppendRequest(s.frame[:0], code, g, s.seq, noTimeout, 0)
 	s.frame = proto.FinishRequest(args(s.frame), mark)
 	var req proto.Request
 	if n, _, err := proto.ParseTHFT(s.frame, len(s.frame), &req); err != nil || n != len(s.frame) {

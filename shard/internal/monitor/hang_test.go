@@ -14,6 +14,7 @@ import (
 	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/membudget"
 )
 
 func TestPulse(t *testing.T) {
@@ -53,6 +54,7 @@ func TestHungLoopIsNoticed(t *testing.T) {
 	hangs := false
 	c := New(Server{
 		Shared: shared, Disks: dirs, Health: datadir.NewHealth(disk.NewMem(1), 0, dirs, "/", zap.NewNop()), Logger: zap.New(core),
+		Memory: membudget.New(membudget.Limits{Total: 2 << 20, Replies: 1 << 20}),
 		Shards: []Shard{
 			{Loop: idle{}, Ask: func(s *Snapshot) error { s.Done(); return nil }},
 			{Loop: idle{}, Ask: func(s *Snapshot) error {
