@@ -64,8 +64,8 @@ func TestCluster(t *testing.T) {
 	p.wait("a filled one for every primary", fmt.Sprintf("document.querySelectorAll('.node .sq.primary').length === %d", primaries))
 	p.goTo("tables")
 	p.do(chromedp.Evaluate("window.mark = 1", nil))
-	p.wait("the load shows", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /\\d/.test(r.cells[4].innerText) && r.cells[4].innerText !== '0')")
-	p.wait("latencies show", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /s$/.test(r.cells[7].innerText.trim()))")
+	p.wait("the load shows", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /[1-9]/.test(r.querySelector('td[data-name=\"Reads/s\"]').innerText))")
+	p.wait("latencies show", "[...document.querySelectorAll('tr')].some((r) => r.innerText.startsWith('temp') && /s$/.test(r.querySelector('td[data-name=\"Read p99\"]').innerText.trim()))")
 	p.goTo("hot")
 	// The load asks for one key above all others, by reads and writes; what it asks for, and where that lies, is shown.
 	p.wait("the hot key of the load shows", "['reads', 'writes'].every((kind) => [...document.querySelectorAll('tbody tr')].some((r) => r.cells[0].innerText === '0000000000000000' && r.cells[1].innerText.startsWith('temp/') && r.cells[2].innerText === kind && parseInt(r.cells[4].innerText) > 50))")

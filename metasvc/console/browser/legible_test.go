@@ -67,7 +67,7 @@ func TestUnderReplicatedPartitionsAreCalledSo(t *testing.T) {
 	}
 	p.goTo("table/t1")
 	p.do(chromedp.SendKeys("main input", "under-rep", chromedp.ByQuery))
-	p.wait("the filter leaves that partition", "document.querySelectorAll('tbody tr').length === 1 && "+rowWith("under-replicated"))
+	p.wait("the filter leaves that partition", `document.querySelectorAll('td[data-name="Partition"]').length === 1 && `+rowWith("under-replicated"))
 }
 
 func TestTableWithOneRecordHasASize(t *testing.T) {
