@@ -126,7 +126,8 @@ var (
 	DataLost = define(Kind{Name: "data_lost", Severity: critical,
 		Meaning: "A key range is unreadable on every member of a partition.",
 		Remedy: "Replace the table: stop its writers, `create` a new table, and run `copy_data --skip_unreadable`. " +
-			"If there is a backup, `restore` it and add the lost keys with `copy_data --no_overwrite`. " +
+			"If there is a backup, `restore` it and add the lost keys with `copy_data --no_overwrite`; " +
+			"records that were deleted since the backup return too, unless you filter the copy. " +
 			"Then `drop` the damaged table and `rename` the new table."})
 	ScrubOverdue = define(Kind{Name: "scrub_overdue", Severity: warning,
 		Meaning: "A replica has not been scrubbed within the configured period.",

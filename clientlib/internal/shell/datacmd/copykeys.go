@@ -101,7 +101,9 @@ func (j *tableCopy) leaveOutGap(g clientlib.Gap) {
 		}
 		return fmt.Sprintf("%.200q : %.200q", r.HashKey, r.SortKey)
 	}
-	_ = j.leaveOut("the records between "+name(g.After, "the start")+" and "+name(g.Before, "the end"), "they are unreadable") // always nil
+	// Every range is named, because the operator is about to drop the source.
+	j.leftOut.Add(1)
+	j.notice("left out: the records between %s and %s: they are unreadable", name(g.After, "the start"), name(g.Before, "the end"))
 }
 
 // method returns the target's method, and warns once if it is not atomic.
