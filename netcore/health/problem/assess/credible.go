@@ -20,10 +20,12 @@ func (s *Server) BlocksWrites() bool {
 	return s.current() && slices.ContainsFunc(s.Disks, func(d proto.DiskStatus) bool { return d.Status == DiskFull })
 }
 
+// overloaded reports whether load explains failing requests. Requests also queue up behind a stall.
 func (s *Server) overloaded() bool {
-	return s.current() && slices.ContainsFunc(s.Problems, func(p proto.Problem) bool {
-		return p.Name == problem.Overloaded.Name || p.Name == problem.MemoryExhausted.Name
-	})
+	lists := func(a, b *problem.Kind) bool {
+		return slices.ContainsFunc(s.Problems, func(p proto.Problem) bool { return p.Name == a.Name || p.Name == b.Name })
+	}
+	return s.current() && lists(problem.Overloaded, problem.MemoryExhausted) && !lists(problem.DiskStalled, problem.WritesStalled)
 }
 
 // credible returns the problems of the server, except those of partitions that it cannot speak for.

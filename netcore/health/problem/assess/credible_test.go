@@ -107,3 +107,14 @@ func TestFailingReadsOfOverloadedServerAreNotBlamedOnDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuesBehindAStallAreNoOverload(t *testing.T) {
+	server := &sound().Servers[0]
+	server.Problems = []proto.Problem{problem.Overloaded.New("", "")}
+	if !server.overloaded() {
+		t.Fatal("the entry is ignored")
+	}
+	if server.Problems = append(server.Problems, problem.DiskStalled.New("", "")); server.overloaded() {
+		t.Error("a stalled disk counts as overload")
+	}
+}
