@@ -41,3 +41,19 @@ func TestBytesInFlightFollowTheCommitRate(t *testing.T) {
 		t.Errorf("%d bytes count as in flight", r.w.pace.inFlight)
 	}
 }
+
+func TestPacedQueueKeepsItsLimitAcrossACommit(t *testing.T) {
+	r := newSheddingReplica(t)
+	put := func(size int) {
+		r.w.Write(&session.Call{Dest: session.Dest{Shard: 1}}, proto.CodePut, (&proto.PutRequest{Key: []byte{0, 1, 'k'}, Value: make([]byte, size)}).AppendArgs(nil))
+	}
+	put(2 * minInFlight)
+	r.Propose()
+	for range r.w.Shard.MaxQueued {
+		put(1)
+	}
+	r.commit()
+	if put(1); r.w.Queue.Len() != r.w.Shard.MaxQueued+1 {
+		t.Errorf("%d writes wait", r.w.Queue.Len())
+	}
+}

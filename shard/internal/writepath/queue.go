@@ -14,6 +14,8 @@ type Queue struct {
 	Reading bool // its head waits for a lane, usually for records from storage
 	Calm    bool // its head waits until nothing is in flight
 
+	paced bool // it has held back a plain write for the pace since it was empty
+
 	list []Queued
 	args []byte // copies of the arguments of all writes
 
@@ -114,6 +116,7 @@ func (q *Queue) Drop(n int) {
 		if q.args, q.earliest, q.shed = q.args[:0], 0, 0; cap(q.args) > maxKeptBytes {
 			q.args = nil
 		}
+		q.paced = false
 		q.memory.Clear()
 		return
 	}

@@ -26,7 +26,9 @@ const reviewInterval = 20 * time.Millisecond
 
 func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	q, most := &w.Queue, w.Shard.MaxQueued
-	if !code.IsAtomic() && w.saturated() {
+	// A long queue keeps the larger limit between a commit and the next evaluation.
+	if !code.IsAtomic() && (q.paced || w.saturated()) {
+		q.paced = true
 		most *= pacedFactor
 	}
 	w.watch()
