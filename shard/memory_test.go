@@ -251,11 +251,11 @@ func TestTransactionsStayWithinTheBudget(t *testing.T) {
 	b.awaitReleased(membudget.Transactions, 0)
 }
 
+// It is not parallel: the scripts have three seconds, and would pay for other tests' garbage.
 func TestScriptsShareOneBudget(t *testing.T) {
-	t.Parallel()
 	const (
-		large   = `eval "redis.call('incr',KEYS[1]) local t={} for i=1,120 do t[i]=string.rep('x',1e5)..i end return #t" 1 n`
-		garbage = `eval "for i=1,120 do local s=string.rep('x',1e5)..i end return 1" 1 n`
+		large   = `eval "redis.call('incr',KEYS[1]) local t,x={},string.rep('x',1e5) for i=1,120 do t[i]=x..i end return #t" 1 n`
+		garbage = `eval "local x=string.rep('x',1e5) for i=1,120 do local s=x..i end return 1" 1 n`
 	)
 	b := newBudgeted(t)
 	b.expect(large, ":120") // alone, it may exceed the budget
