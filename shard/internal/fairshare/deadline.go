@@ -6,7 +6,8 @@ import "time"
 const UnknownTimeout = 10 * time.Second
 
 // MaxWait bounds the time that a read spends in one queue, regardless of its timeout, so that the
-// queues are empty soon after an overload.
+// queues are empty soon after an overload. It does not apply to writes, or in a lane to a read or
+// scan that has begun; those wait until their timeout.
 const MaxWait = 4 * time.Second
 
 // Deadline returns the time after which a request that arrived at a time is no longer started. A
