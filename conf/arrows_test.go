@@ -62,6 +62,7 @@ var arrows = map[string][]string{
 
 	// The rooms of a replica server. shard puts them together; none imports shard or a row below
 	// its own.
+	"engine/receipt":           {"engine", "netcore/proto"},
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
 	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
@@ -97,7 +98,7 @@ var arrows = map[string][]string{
 	"shard/internal/catchup": {
 		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
-	"shard/internal/writepath":  {"shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
+	"shard/internal/writepath":  {"engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 
@@ -238,7 +239,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"shard/internal/overload", "shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/overload", "shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

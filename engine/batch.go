@@ -35,7 +35,7 @@ func (b *BatchBuilder) Count() uint32 {
 	if len(b.buf) == 0 {
 		return 0
 	}
-	return binary.LittleEndian.Uint32(b.buf)
+	return binary.LittleEndian.Uint32(b.buf) &^ receiptsFlag
 }
 
 // Len is the number of bytes built so far, the count included; 0 for an empty builder.

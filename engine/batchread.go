@@ -31,6 +31,8 @@ type BatchReader struct {
 	left uint32
 	rec  Record
 	err  error
+	// partial is set if receipts may follow the records in rest.
+	partial bool
 }
 
 // ReadBatch starts at the first record.
@@ -39,12 +41,13 @@ func ReadBatch(batch []byte) BatchReader {
 	if len(batch) == 0 {
 		return r
 	}
-	if len(batch) < BatchHeaderLen {
+	records, _, ok := splitBatch(batch)
+	if !ok {
 		r.err = fmt.Errorf("%w: %d bytes", ErrBadBatch, len(batch))
 		return r
 	}
-	r.left = binary.LittleEndian.Uint32(batch)
-	r.rest = batch[BatchHeaderLen:]
+	r.left = binary.LittleEndian.Uint32(batch) &^ receiptsFlag
+	r.rest = records
 	return r
 }
 
@@ -57,7 +60,7 @@ func (r *BatchReader) Next() bool {
 		return false
 	}
 	if r.left == 0 {
-		if len(r.rest) != 0 {
+		if len(r.rest) != 0 && !r.partial {
 			r.err = fmt.Errorf("%w: %d bytes after the last record", ErrBadBatch, len(r.rest))
 		}
 		return false
@@ -120,5 +123,5 @@ func ReadRecords(batch []byte, offset int, n uint32) BatchReader {
 	if len(batch) == 0 {
 		return BatchReader{}
 	}
-	return BatchReader{rest: batch[max(offset, BatchHeaderLen):], left: n}
+	return BatchReader{rest: batch[max(offset, BatchHeaderLen):], left: n, partial: true}
 }

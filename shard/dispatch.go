@@ -32,6 +32,7 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 		return
 	}
 	switch {
+	case req.ID.Repeat && p.mayWrite() && p.writes.AnswerRepeat(&session.Call{Dest: d, To: req.ReplyTo()}, &req.ID):
 	case req.Code.IsWrite():
 		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) {
 			p.write(d, req)

@@ -127,6 +127,7 @@ func (m *checkpointInstalled) deliver(sh *Shard) {
 		p.committed.Put(m.store)
 		p.updateStoreOptions()
 		p.openedStore(m.store)
+		openReceipts(p, m.store, p.replica.Timestamp())
 		p.env.DataVersion = m.store.DataVersion()
 		p.flushed = d
 	}

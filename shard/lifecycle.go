@@ -320,6 +320,7 @@ func (tr *taskRunner) put(store engine.Store, restored consensus.Restored) {
 	p.applyClusterVersion()
 	p.writes.Restore(restored.Timestamp)
 	p.openedStore(store)
+	openReceipts(p, store, restored.Timestamp)
 }
 
 // open is put for a replica that lacks nothing else to serve.

@@ -41,6 +41,7 @@ type upkeep struct {
 func (sh *Shard) tick() {
 	now, wall := sh.loop.Now(), sh.loop.Wall()
 	sh.retry()
+	sh.mutations.Budget.Sweep(now)
 	sh.publish()
 	if sh.id == 0 {
 		sh.upkeep.countCompiledScripts(sh.opts.Limits.memory)

@@ -112,6 +112,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.records.Owner = p
 	p.reaper.Loop, p.reaper.Replica = featureHost{sh}, featureReplica{p}
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
+	p.writes.Receipts.Budget = &sh.mutations.Budget
 	p.cacheRows()
 	p.setSlowAfter()
 	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.MaxWrite}

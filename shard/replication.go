@@ -149,6 +149,7 @@ func (p *partition) roleChanged() {
 	if p.replica.Role() == consensus.Primary {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
+			p.writes.Receipts.Lead(p.replica.Committed(), p.replica.Prepared())
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.
@@ -160,6 +161,7 @@ func (p *partition) roleChanged() {
 		p.reigns++
 		p.archived.Resign()
 		p.shared.Resign()
+		p.writes.Receipts.Resign()
 		p.Propose()       // what is held is refused, and not left to a later reign
 		p.note(workWrite) // so is what waits for this primary
 	}

@@ -8,6 +8,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/session"
@@ -34,8 +35,10 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
 		p.load(&c, req.Args)
+	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.LinkProbes:
+		p.shard.replies.Fail(&c, proto.ErrExpired)
 	default:
-		p.writes.Write(&c, req.Code, req.Args)
+		p.writes.WriteOnce(&c, req.Code, &req.ID, req.Args)
 	}
 }
 
@@ -54,6 +57,12 @@ func (p *partition) Evaluable() (bool, proto.ErrCode) {
 
 // Stalled implements writepath.Replica.
 func (p *partition) Stalled() bool { return p.committed.Stalled() }
+
+// Applied implements writepath.Replica.
+func (p *partition) Applied(d proto.Decree) bool {
+	store := p.settled()
+	return store != nil && store.AppliedDecree() >= d
+}
 
 // Fits implements writepath.Replica.
 func (p *partition) Fits(bytes int) bool {
@@ -134,7 +143,7 @@ func (p *partition) countWrites(m *writepath.Mutation) {
 func (p *partition) refuse(r *consensus.Reject) {
 	for _, token := range r.Tokens {
 		// Not given back: consensus may keep the bytes of a mutation whose outcome is open.
-		p.failWrites(p.writes.Refuse(token), r.Err)
+		p.failWrites(p.writes.Reject(token), r.Err)
 	}
 }
 

@@ -96,12 +96,60 @@ const (
 const SuspectAfter = 500 * time.Millisecond
 
 // Attempts counts what a request went through. The zero value is that of a new request.
-type Attempts struct{ tries, busy uint8 }
+type Attempts struct {
+	tries, busy       uint8
+	identified, doubt bool
+}
+
+// Identify says that the request is a write with a proto.WriteID, which makes it safe to repeat.
+func (a *Attempts) Identify() { a.identified = true }
+
+// Identified reports whether the next attempt carries the ID. It does not once a replica has
+// rejected the ID of a write that was certainly not executed.
+func (a *Attempts) Identified() bool { return a.identified }
+
+// InDoubt reports whether an attempt with the ID may have been executed, or may still be. Later
+// attempts then set WriteID.Repeat, and any end without a result is an unknown outcome.
+func (a *Attempts) InDoubt() bool { return a.doubt }
 
 // Judge decides what becomes of a request after an attempt. write tells whether executing it twice, or out of turn, can do
-// harm; left is the time to its deadline; code counts when the outcome is Replied. A write is never sent again unless it was
+// harm; left is the time to its deadline; code counts when the outcome is Replied. A write without an ID is never sent again unless it was
 // certainly not executed: even a put could undo what others wrote since.
 func (a *Attempts) Judge(write bool, outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) Verdict {
+	if a.identified {
+		return a.judgeIdentified(outcome, code, left, rnd)
+	}
+	return a.judge(write, outcome, code, left, rnd)
+}
+
+func (a *Attempts) judgeIdentified(outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) (v Verdict) {
+	switch replied := outcome == Replied; {
+	case replied && code == proto.ErrTryAgain:
+		v = Verdict{Step: Again, Pause: a.pause(rnd)}
+	case replied && code == proto.ErrExpired && a.doubt:
+		return Verdict{Step: Doubtful}
+	case replied && code == proto.ErrExpired:
+		a.identified = false
+		v = Verdict{Step: Again}
+	case outcome == Lost, replied && code == proto.ErrTimeout:
+		a.doubt = true
+		v = Verdict{Step: Again, Suspect: true, Pause: a.pause(rnd)}
+	default:
+		if a.doubt {
+			a.busy = min(a.busy, busyTries-2) // the outcome is worth waiting for until the deadline
+		}
+		v = a.judge(true, outcome, code, left, rnd)
+	}
+	if v.Step == Again && v.Pause >= left {
+		v.Step, v.Late = Exhausted, true
+	}
+	if a.doubt = a.doubt || v.Step == Doubtful; a.doubt && (v.Step == Refused || v.Step == Exhausted) {
+		v.Step = Doubtful
+	}
+	return v
+}
+
+func (a *Attempts) judge(write bool, outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) Verdict {
 	var v Verdict
 	switch outcome {
 	case Replied:

@@ -303,7 +303,7 @@ func (s *Store) compose(batches [][]byte) error {
 		}
 		if n > 0 {
 			count += n
-			rep = append(rep, b[engine.BatchHeaderLen:]...)
+			rep = append(rep, engine.RecordBytes(b)...)
 		}
 	}
 	if count == 0 {

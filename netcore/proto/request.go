@@ -33,6 +33,8 @@ type Request struct {
 	// Args is the argument as sent: field header, value, stop byte. Undecodable arguments are found by the decoder of
 	// the message, not by the frame parser.
 	Args []byte
+	// ID is that of a write which is to be executed at most once. It is not part of Args.
+	ID WriteID
 	// Ignore is set for a native frame that is no request: it is consumed and not answered.
 	Ignore bool
 	// Reject, when not ErrOK, is what must be answered (AppendErrorReply) without looking at Args: they are in a

@@ -147,6 +147,7 @@ func (req *Request) parseMessage(body []byte) error {
 	req.Seq = uint64(int64(seq))
 	req.Args = args
 	req.setName(name)
+	req.cutID()
 	return nil
 }
 

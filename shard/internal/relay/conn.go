@@ -23,6 +23,7 @@ type frame struct {
 	seq       int32
 	timeoutMS int32
 	hash      uint64
+	id        proto.WriteID
 	args      []byte
 	user      string
 	target    *proto.NodeID // nil unless it is a detour
@@ -30,7 +31,7 @@ type frame struct {
 
 func (f *frame) appendTo(dst []byte) []byte {
 	dst, mark := proto.AppendRequest(dst, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
-	dst = append(dst, f.args...)
+	dst = append(f.id.Append(dst), f.args...)
 	if f.target != nil {
 		return proto.FinishDetour(dst, mark, f.user, *f.target)
 	}

@@ -59,7 +59,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	case path == nil && l.avoided && c.done == nil:
 		l.relays.fail(c, proto.ErrInvalidState)
 	default:
-		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, Args: bytes.Clone(req.Args)}
+		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, ID: req.ID, Args: bytes.Clone(req.Args)}
 		l.queue = append(l.queue, c)
 		l.unsent += len(req.Args)
 		if c.background {
@@ -124,7 +124,7 @@ func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
 // send writes a request to the connection, which is up.
 func (l *link) send(c *call, req *proto.Request) {
 	l.seq++
-	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, hash: req.Hash, args: req.Args, user: userOf(c.Who)}
+	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, hash: req.Hash, id: req.ID, args: req.Args, user: userOf(c.Who)}
 	f.timeoutMS = l.relays.timeLeft(c, req.TimeoutMS)
 	if c.target != l {
 		f.target = &c.target.detour.node

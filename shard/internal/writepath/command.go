@@ -95,18 +95,23 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 		w.Replica.Due(at)
 	}
 	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
-	if work.Idle() && w.Empty() {
+	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
+	needsReceipt := q.ID.Repeat || !q.ID.IsZero() && len(events) > 0
+	if work.Idle() && w.Empty() && !needsReceipt {
 		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
+			if !q.ID.IsZero() {
+				w.Receipts.NoteLocal(userOf(&q.Call), &q.ID, w.receiptReply(&answer))
+			}
 			return
 		}
 	}
-	m, env := w.begin(work.Size())
+	m, env := w.begin(work.Size() + answer.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
 	work.Flush(&m.Builder)
-	w.add(m, &q.Call, off, answer, nil)
-	op := &m.Ops[len(m.Ops)-1]
-	op.Events, op.Waiter = events, waiter
+	if op := w.add(m, &q.Call, &q.ID, off, answer, nil); op != nil {
+		op.Events, op.Waiter = events, waiter
+	}
 }
 
 // replies interns the most frequent replies, so that they need no allocation.

@@ -152,6 +152,9 @@ func needsStorage(gets *engine.GetBatch, at int) bool { return gets.Outcome(at) 
 // evaluateQueued runs one queued write. done is false if its record must first be read from
 // storage, or if the read failed with err.
 func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
+	if !w.admits(q) {
+		return nil, true
+	}
 	if q.command != nil {
 		return nil, false
 	}
@@ -164,13 +167,13 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 	args := w.Queue.Args(q)
 	switch at {
 	case keyPlain:
-		w.encode(&q.Call, q.Code, args)
+		w.encode(&q.Call, q.Code, &q.ID, args)
 		return nil, true
 	case keyInvalid:
 		w.Shard.Replies.Silence(&q.Call.Dest)
 		return nil, true
 	case keyNone:
-		w.evaluate(&q.Call, q.Code, args, engine.NotFound, nil)
+		w.evaluate(q, args, engine.NotFound, nil)
 		return nil, true
 	}
 	if q.Code == proto.CodeRedisWrite {
@@ -190,7 +193,7 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 	key, err := w.atomicKey(q)
 	invariant.Assertf(err == nil, "a key that was decoded before no longer decodes: %v", err)
 	if outcome, value, ok := w.Look(key); ok {
-		w.evaluate(&q.Call, q.Code, args, outcome, value)
+		w.evaluate(q, args, outcome, value)
 		return nil, true
 	}
 	outcome, value, err := q.Outcome, q.Value, q.Err
@@ -203,7 +206,7 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 	case engine.Failed:
 		return err, false
 	default:
-		w.evaluate(&q.Call, q.Code, args, outcome, value)
+		w.evaluate(q, args, outcome, value)
 		return nil, true
 	}
 }

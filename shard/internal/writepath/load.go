@@ -16,7 +16,7 @@ func (w *Writer) Load(c *session.Call, args []byte, since int64) {
 		w.load(c, args, nil)
 		return
 	}
-	w.enqueue(c, proto.CodeBulkLoad, args)
+	w.enqueue(c, proto.CodeBulkLoad, &noID, args)
 }
 
 // load appends the changes of a BULK_LOAD to the mutation of this turn.
@@ -28,7 +28,7 @@ func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
 	}
 	off := m.Builder.Len()
 	reply, err := rrdb.Load(&m.Builder, env, args, stored)
-	w.add(m, c, off, reply, err)
+	w.add(m, c, &noID, off, reply, err)
 }
 
 // Ingest proposes the ingestion of a load, in a mutation of its own. The queue must be empty:

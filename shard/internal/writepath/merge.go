@@ -15,7 +15,7 @@ func (w *Writer) Merge(c *session.Call, args []byte, earliest int64) {
 		w.merge(c, args, nil)
 		return
 	}
-	w.enqueue(c, proto.CodeDuplicate, args)
+	w.enqueue(c, proto.CodeDuplicate, &noID, args)
 }
 
 // merge appends the winning writes of a DUPLICATE to the mutation of this turn. The mutation's
@@ -32,7 +32,7 @@ func (w *Writer) mergeInto(m *Mutation, c *session.Call, args []byte, stored []u
 	w.others = w.newest
 	m.Timestamp = max(m.Timestamp, latest+1)
 	w.last = max(w.last, m.Timestamp)
-	w.add(m, c, off, reply, err)
+	w.add(m, c, &noID, off, reply, err)
 }
 
 // resolveTimetags finds the stored timetags of the records of a queued multi-record write. Their
@@ -103,7 +103,7 @@ func (w *Writer) addReception(q *Queued, work *redis.Work, r *reception) {
 		off := m.Builder.Len()
 		work.Flush(&m.Builder)
 		noClient := session.Call{Dest: session.Dest{Shard: q.Call.Dest.Shard, At: q.Call.Dest.At}, To: proto.ReplyTo{Code: proto.CodeRedisWrite}}
-		w.add(m, &noClient, off, rrdb.CommandReply(nil), nil)
+		w.add(m, &noClient, &noID, off, rrdb.CommandReply(nil), nil)
 	}
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)

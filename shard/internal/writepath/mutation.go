@@ -16,6 +16,7 @@ import (
 // when it has been answered.
 type Mutation struct {
 	Builder   engine.BatchBuilder
+	Receipts  []byte // of its writes; Launch attaches them to the batch
 	Ops       []Op
 	Tokens    [1]uint64 // names this mutation to consensus; see Pool.Token
 	Timestamp int64     // microseconds; no record of this cluster in it has a later timetag
@@ -30,6 +31,9 @@ type Mutation struct {
 	overlaidBytes int // offset in the batch at which those records end
 	bytes         int // of Builder when it was proposed
 }
+
+// Size returns the bytes of a mutation that is still being built.
+func (m *Mutation) Size() int { return m.Builder.Len() + len(m.Receipts) }
 
 // Op is one client write inside a mutation.
 type Op struct {
@@ -72,7 +76,7 @@ func (l *Pool) Put(m *Mutation) {
 	}
 	m.Builder.Reset()
 	clear(m.Ops)
-	m.Ops = m.Ops[:0]
+	m.Ops, m.Receipts = m.Ops[:0], m.Receipts[:0]
 	l.free = append(l.free, m)
 }
 

@@ -37,11 +37,11 @@ func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrit
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
-	m, env := w.begin(native.Size(work))
+	m, env := w.begin(native.Size(work) + native.Reply.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
 	native.Flush(work, &m.Builder, &w.copies)
-	w.add(m, &q.Call, off, native.Reply, native.Malformed)
+	w.add(m, &q.Call, &q.ID, off, native.Reply, native.Malformed)
 }
 
 // noteRawCopy follows a native write that was not checked, and may have stored the first head.

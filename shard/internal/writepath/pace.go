@@ -40,7 +40,7 @@ func (w *Writer) saturated() bool {
 		return false // no commit would end the wait
 	}
 	if w.Current != nil {
-		bytes += w.Current.Builder.Len()
+		bytes += w.Current.Size()
 	}
 	// The backlog of a stalled store has a limit of its own.
 	return bytes > minInFlight && !w.Replica.Stalled() && w.pace.exceeded(bytes, w.Shard.Now())

@@ -37,6 +37,7 @@ type Queue struct {
 type Queued struct {
 	Call session.Call
 	Code proto.Code
+	ID   proto.WriteID
 
 	// The stored state of its record, once that has been read. For a DUPLICATE, which has several
 	// records, these are their timetags.

@@ -24,7 +24,7 @@ import (
 // counts as waiting from its first review on.
 const reviewInterval = 20 * time.Millisecond
 
-func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
+func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
 	q, most := &w.Queue, w.Shard.MaxQueued
 	// A long queue keeps the larger limit between a commit and the next evaluation.
 	if !code.IsAtomic() && (q.paced || w.saturated()) {
@@ -40,6 +40,7 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, args []byte) {
 	case !q.Add(c, code, args, most):
 		q.refuse(c, code, args, fairshare.NoMemory)
 	default:
+		q.At(q.Len() - 1).ID = *id
 		w.Replica.Pending()
 	}
 }

@@ -47,6 +47,7 @@ func (w *Window) Launch() (m *Mutation, launched bool) {
 		w.overlay.drop(m)
 		return m, false
 	}
+	m.Builder.AttachReceipts(m.Receipts)
 	w.proposed, m.bytes = append(w.proposed, m), m.Builder.Len()
 	w.pace.inFlight += m.bytes
 	return m, true

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/receipt"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
@@ -25,6 +26,8 @@ type Replica interface {
 	Evaluable() (bool, proto.ErrCode)
 	// Stalled reports whether the store takes no committed writes at present.
 	Stalled() bool
+	// Applied reports whether every later read sees a committed decree.
+	Applied(proto.Decree) bool
 	Store() engine.Store
 	// Cached returns a reader of the store with the caches of the loop, for one evaluation there.
 	Cached(engine.Store) engine.Reader
@@ -63,6 +66,8 @@ type Shard struct {
 	MaxQueued   int // waiting writes per partition
 
 	ColdReads uint64 // how often records were read from storage
+	Repeats   Repeats
+	Budget    receipt.Budget // of the receipts of all partitions
 
 	gets     engine.GetBatch
 	index    []int
@@ -71,6 +76,7 @@ type Shard struct {
 	work     redis.Work
 	native   redis.NativeWrite
 	lastKey  []byte // of the Redis commands that are being prefetched
+	receipt  []byte // see receiptReply
 	spent    int    // by the Redis commands of the current Evaluate
 }
 
@@ -90,11 +96,16 @@ type Writer struct {
 	others   int64 // likewise, without the records of bulk loads
 
 	copies keystore.RawCopies
+
+	Receipts receipt.Table
+	// orphaned is set if the write that is being added was evaluated after a mutation that has been
+	// rejected since.
+	orphaned bool
 }
 
 // WarmSelf prefetches every cache line of the writer itself.
 func (w *Writer) WarmSelf() uint64 {
-	sum := uint64(w.newest + w.pace.sampledAt + w.Queue.earliest)
+	sum := uint64(w.newest + w.pace.sampledAt + w.Queue.earliest + w.Receipts.Horizon())
 	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Queue.args != nil, w.Shard != nil} {
 		if there {
 			sum++
@@ -146,19 +157,39 @@ func (w *Writer) Floor() int64 { return max(w.last, w.promised, w.Replica.Timest
 // Quiet reports whether nothing waits and nothing is in flight.
 func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
 
-// Write takes a write. Its arguments are copied.
+// Write takes a write without an ID.
 func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
+	w.WriteOnce(c, code, &noID, args)
+}
+
+// WriteOnce takes a write, whose ID may be zero. Its arguments are copied.
+func (w *Writer) WriteOnce(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
 	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.saturated() {
-		w.enqueue(c, code, args)
+		w.enqueue(c, code, id, args)
 		return
 	}
-	w.encode(c, code, args)
+	switch w.check(c, id) {
+	case receipt.Execute:
+		w.encode(c, code, id, args)
+	case receipt.Behind:
+		w.enqueue(c, code, id, args)
+	default: // answered
+	}
+}
+
+// Reject removes a mutation that consensus has rejected, with its receipts; see Window.Refuse.
+func (w *Writer) Reject(token uint64) *Mutation {
+	m := w.Refuse(token)
+	w.Receipts.Withdraw(m.Receipts)
+	w.orphaned = true
+	return m
 }
 
 // mutation returns the mutation that this turn builds, a new one when there is none or when it has
 // no room for about size bytes more. A write that is too large for the log is thus refused alone.
 func (w *Writer) mutation(size int) *Mutation {
-	if m := w.Current; m != nil && m.Builder.Len() > 0 && m.Builder.Len()+size > w.Shard.MaxMutation {
+	w.orphaned = false
+	if m := w.Current; m != nil && m.Size() > 0 && m.Size()+size > w.Shard.MaxMutation {
 		w.Replica.Propose()
 	}
 	if w.Current == nil {
@@ -171,21 +202,21 @@ func (w *Writer) mutation(size int) *Mutation {
 }
 
 // encode appends a plain write to the mutation of this turn.
-func (w *Writer) encode(c *session.Call, code proto.Code, args []byte) {
+func (w *Writer) encode(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
 	m, env := w.begin(len(args))
 	off := m.Builder.Len()
 	reply, err := rrdb.Encode(&m.Builder, env, code, args)
 	w.noteRawCopy(m)
-	w.add(m, c, off, reply, err)
+	w.add(m, c, id, off, reply, err)
 }
 
 // evaluate runs an atomic operation on the record that it was given and appends its effects.
-func (w *Writer) evaluate(c *session.Call, code proto.Code, args []byte, outcome engine.Outcome, value []byte) {
+func (w *Writer) evaluate(q *Queued, args []byte, outcome engine.Outcome, value []byte) {
 	m, env := w.begin(len(args))
 	off := m.Builder.Len()
-	reply, err := rrdb.Eval(&m.Builder, env, code, args, outcome, value)
+	reply, err := rrdb.Eval(&m.Builder, env, q.Code, args, outcome, value)
 	w.noteRawCopy(m)
-	w.add(m, c, off, reply, err)
+	w.add(m, &q.Call, &q.ID, off, reply, err)
 }
 
 func (w *Writer) begin(size int) (*Mutation, *rrdb.Env) {
@@ -196,16 +227,26 @@ func (w *Writer) begin(size int) (*Mutation, *rrdb.Env) {
 	return m, env
 }
 
-func (w *Writer) add(m *Mutation, c *session.Call, off int, reply rrdb.Reply, err error) {
+// add completes a write whose records begin at off. It returns nil if the write was dropped.
+func (w *Writer) add(m *Mutation, c *session.Call, id *proto.WriteID, off int, reply rrdb.Reply, err error) *Op {
 	if err != nil {
 		// Undecodable arguments of a write: nothing is written and, as recorded, nothing is
 		// answered.
 		w.Shard.Replies.Silence(&c.Dest)
-		return
+		return nil
+	}
+	if w.orphaned && c.To.Code.TakesID() && (w.Tracked() || id.After != 0) {
+		m.Builder.Reset() // the mutation was begun for this write
+		w.Shard.Replies.Fail(c, proto.ErrBusy)
+		return nil
+	}
+	if !id.IsZero() {
+		w.addReceipt(m, c, id, &reply)
 	}
 	m.Ops = append(m.Ops, Op{Call: *c, Reply: reply, Off: int32(off), End: int32(m.Builder.Len())})
 	if m.Builder.HasRedisKeys() {
 		w.Replica.FreshEnv().NoteRedisHead()
 	}
 	w.Written()
+	return &m.Ops[len(m.Ops)-1]
 }

@@ -92,6 +92,7 @@ func (r *replica) Propose() {
 
 func (r *replica) Pending()                                             {}
 func (r *replica) Evaluable() (bool, proto.ErrCode)                     { return true, proto.ErrOK }
+func (r *replica) Applied(proto.Decree) bool                            { return true }
 func (r *replica) Stalled() bool                                        { return false }
 func (r *replica) Store() engine.Store                                  { return r.store }
 func (r *replica) Cached(s engine.Store) engine.Reader                  { return s }

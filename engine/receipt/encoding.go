@@ -1,0 +1,162 @@
+package receipt
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"pegasus/netcore/proto"
+)
+
+// A receipt is encoded as the client ID (u64, little-endian), then unsigned varints: the length of
+// the user's name and the name, the sequence number, its distance from the acknowledged number, the
+// issue time, and the length of the reply plus 1 and the reply, or 0 if the reply is omitted.
+
+// entry is a receipt without its client.
+type entry struct {
+	seq     uint64
+	issued  int64
+	decree  proto.Decree
+	reply   []byte
+	omitted bool
+}
+
+// smallReply is the size up to which a reply takes no room.
+const smallReply = 32
+
+// fit omits a reply that exceeds room, and returns the room that is left.
+func (e *entry) fit(room int) int {
+	switch {
+	case len(e.reply) <= smallReply:
+	case len(e.reply) <= room:
+		room -= len(e.reply)
+	default:
+		e.reply, e.omitted = nil, true
+	}
+	return room
+}
+
+func (e *entry) append(dst []byte, c *client) []byte {
+	dst = appendKey(dst, c.key)
+	dst = binary.AppendUvarint(dst, e.seq)
+	dst = binary.AppendUvarint(dst, e.seq-c.acked)
+	return e.appendResult(dst)
+}
+
+func appendKey(dst []byte, key clientKey) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, key.id)
+	return append(binary.AppendUvarint(dst, uint64(len(key.user))), key.user...)
+}
+
+func (e *entry) appendResult(dst []byte) []byte {
+	if dst = binary.AppendUvarint(dst, uint64(e.issued)); e.omitted {
+		return append(dst, 0)
+	}
+	return append(binary.AppendUvarint(dst, uint64(len(e.reply))+1), e.reply...)
+}
+
+// decoder reads receipts as views.
+type decoder struct {
+	rest   []byte
+	failed bool
+
+	client, acked uint64
+	user          []byte
+	entry
+}
+
+func (d *decoder) next() bool {
+	if len(d.rest) == 0 {
+		return false
+	}
+	d.readKey()
+	d.seq = d.number()
+	d.acked = d.seq - d.number()
+	d.readResult()
+	return !d.failed
+}
+
+func (d *decoder) readKey() {
+	if b := d.take(8); !d.failed {
+		d.client = binary.LittleEndian.Uint64(b)
+	}
+	d.user = d.take(d.number())
+}
+
+func (d *decoder) readResult() {
+	d.issued = int64(d.number())
+	n := d.number()
+	d.omitted, d.reply = n == 0, d.take(max(n, 1)-1)
+}
+
+func (d *decoder) number() uint64 {
+	n, size := binary.Uvarint(d.rest)
+	if size <= 0 {
+		d.rest, d.failed = nil, true
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return n
+}
+
+func (d *decoder) take(n uint64) []byte {
+	if n > uint64(len(d.rest)) {
+		d.rest, d.failed = nil, true
+		return nil
+	}
+	b := d.rest[:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+// Each visits encoded receipts, for tools and checkers. The IDs have no attempt fields but Acked.
+func Each(receipts []byte, visit func(user string, id proto.WriteID, reply []byte)) {
+	for d := (decoder{rest: receipts}); d.next(); {
+		visit(string(d.user), proto.WriteID{Client: d.client, Seq: d.seq, Issued: d.issued, Acked: d.acked}, d.reply)
+	}
+}
+
+// AppendSnapshot appends the horizon and the committed receipts. It has no checksum.
+func (t *Table) AppendSnapshot(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(t.horizon))
+	dst = binary.AppendUvarint(dst, uint64(len(t.clients)))
+	for _, c := range t.sorted() {
+		dst = appendKey(dst, c.key)
+		for _, n := range [...]uint64{c.acked, uint64(c.newest), uint64(c.horizon)} {
+			dst = binary.AppendUvarint(dst, n)
+		}
+		for i := range c.live() {
+			if r := &c.live()[i]; r.state == committed {
+				e := r.entry()
+				dst = e.appendResult(binary.AppendUvarint(binary.AppendUvarint(dst, e.seq), uint64(e.decree)))
+			}
+		}
+		dst = append(dst, 0) // no write has this number
+	}
+	return dst
+}
+
+// ErrBadSnapshot is returned for bytes that AppendSnapshot has not produced.
+var ErrBadSnapshot = errors.New("receipt: malformed snapshot")
+
+// Restore replaces the content of the table. After an error the table is empty and needs Forget.
+func (t *Table) Restore(snapshot []byte) error {
+	t.Reset()
+	d := decoder{rest: snapshot}
+	t.Forget(int64(d.number()))
+	for n := d.number(); n > 0 && !d.failed; n-- {
+		d.readKey()
+		c := t.useDecoded(d.client, d.user)
+		c.acked, c.newest, c.horizon = d.number(), int64(d.number()), int64(d.number())
+		for d.seq = d.number(); d.seq != 0; d.seq = d.number() {
+			d.decree = proto.Decree(d.number())
+			d.readResult()
+			c.put(&d.entry, committed)
+		}
+		t.Budget.enforce(c)
+	}
+	if d.failed || len(d.rest) > 0 {
+		t.Reset()
+		return ErrBadSnapshot
+	}
+	return nil
+}

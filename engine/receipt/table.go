@@ -1,0 +1,227 @@
+package receipt
+
+import (
+	"slices"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/netcore/proto"
+)
+
+const (
+	// MaxLead is how far the time in an ID may be ahead of the primary's cluster time. So the
+	// timestamp of a mutation bounds the IDs in it and before it.
+	MaxLead = 5 * time.Second
+	// MaxReply is the size of the largest reply that a receipt keeps. The repeat of a write with a
+	// larger reply is Expired.
+	MaxReply = 2 << 20
+)
+
+// Verdict is the result of Check.
+type Verdict uint8
+
+const (
+	// Execute means that the write has not been executed, and may be now.
+	Execute Verdict = iota
+	// Repeated means that the write is committed, and gets the reply in its receipt.
+	Repeated
+	// Early means that an earlier attempt is in flight, or that the write's predecessor is missing.
+	// The answer is proto.ErrTryAgain.
+	Early
+	// Expired means that an earlier attempt may have been executed. The answer is proto.ErrExpired.
+	Expired
+	// Behind means that the primary has yet to commit the mutations that it has inherited.
+	Behind
+)
+
+// Receipt is the result of a committed write. Reply is valid until the next call of a method of any
+// table of the budget.
+type Receipt struct {
+	Decree proto.Decree
+	Reply  []byte
+}
+
+// Table holds the receipts of a replica. The zero value is ready once Budget is set. A table must
+// not be copied after its first use.
+type Table struct {
+	Budget *Budget
+
+	clients map[clientKey]*client
+	recent  *client // saves the lookup for a run of writes
+	horizon int64
+
+	committed, inherited proto.Decree
+}
+
+// Horizon returns the time up to which writes may lack their receipts.
+func (t *Table) Horizon() int64 { return t.horizon }
+
+// Len returns the number of clients.
+func (t *Table) Len() int { return len(t.clients) }
+
+// Reset empties the table and clears its horizon.
+func (t *Table) Reset() {
+	for _, c := range t.clients {
+		t.drop(c)
+	}
+	*t = Table{Budget: t.Budget}
+}
+
+// Forget records that writes issued up to a cluster time, in microseconds, may lack their receipts.
+func (t *Table) Forget(until int64) { t.horizon = max(t.horizon, until) }
+
+// Lead takes the decrees of a replica that has become the primary.
+func (t *Table) Lead(committed, prepared proto.Decree) {
+	t.committed, t.inherited = committed, prepared
+}
+
+// Resign drops the receipts that are not committed. If their mutations are committed later, Commit
+// brings them back.
+func (t *Table) Resign() {
+	for _, c := range t.clients {
+		c.removeUncommitted()
+		t.Budget.recount(c)
+	}
+}
+
+// Check decides about an attempt. now is the cluster time in microseconds.
+func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Receipt) {
+	if t.committed < t.inherited {
+		return Behind, Receipt{}
+	}
+	c := t.find(clientKey{id.Client, user})
+	switch r := c.find(id.Seq); {
+	case r == nil || r.state == local:
+	case r.state == proposed:
+		return Early, Receipt{}
+	case r.omitted:
+		return Expired, Receipt{}
+	default:
+		return Repeated, Receipt{Decree: r.decree, Reply: r.reply()}
+	}
+	switch {
+	case id.Issued <= t.horizon, id.Issued > now+MaxLead.Microseconds():
+		return Expired, Receipt{}
+	case c != nil && (id.Seq <= c.acked || id.Issued <= c.horizon):
+		return Expired, Receipt{}
+	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil):
+		return Early, Receipt{}
+	}
+	return Execute, Receipt{}
+}
+
+// Propose records a write that has been evaluated, and appends its receipt to those of its
+// mutation. room is the number of bytes that replies may take, at most MaxReply.
+func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply []byte, room int) []byte {
+	c := t.use(clientKey{id.Client, user})
+	c.acknowledge(id.Acked)
+	e := entry{seq: id.Seq, issued: id.Issued, reply: reply}
+	room = e.fit(min(room, MaxReply))
+	c.put(&e, proposed)
+	receipts = e.append(receipts, c)
+	if id.After != 0 && c.mayHaveLocal {
+		receipts = c.proposeLocal(receipts, room)
+	}
+	t.Budget.enforce(c)
+	return receipts
+}
+
+// NoteLocal records a write that had no effect and was answered without a mutation, while nothing
+// was in flight. That is allowed unless id.Repeat is set.
+func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
+	c := t.use(clientKey{id.Client, user})
+	c.acknowledge(id.Acked)
+	e := entry{seq: id.Seq, issued: id.Issued, reply: reply}
+	e.fit(MaxReply)
+	c.put(&e, local)
+	c.mayHaveLocal = true
+	t.Budget.enforce(c)
+}
+
+// Withdraw drops the receipts of a mutation that consensus has rejected.
+func (t *Table) Withdraw(receipts []byte) {
+	for d := (decoder{rest: receipts}); d.next(); {
+		c := t.find(clientKey{d.client, string(d.user)})
+		if r := c.find(d.seq); r != nil && r.state == proposed {
+			c.remove(d.seq)
+			t.Budget.recount(c)
+		}
+	}
+}
+
+// Commit takes the receipts of a committed mutation. A second call for it changes nothing.
+func (t *Table) Commit(decree proto.Decree, batch []byte) {
+	t.committed = max(t.committed, decree)
+	d := decoder{rest: engine.Receipts(batch)}
+	for d.next() {
+		c := t.useDecoded(d.client, d.user)
+		c.acknowledge(d.acked)
+		d.decree = decree
+		c.put(&d.entry, committed)
+		t.Budget.enforce(c)
+	}
+	if d.failed { // checksums cover mutations, so only a defect can cause this
+		t.Forget(1<<63 - 1)
+	}
+}
+
+func (t *Table) find(key clientKey) *client {
+	if c := t.recent; c != nil && c.key == key {
+		return c
+	}
+	c := t.clients[key]
+	if c != nil {
+		t.recent = c
+	}
+	return c
+}
+
+// use returns a client that is about to change, and creates it if necessary.
+func (t *Table) use(key clientKey) *client {
+	c := t.find(key)
+	if c == nil {
+		if t.clients == nil {
+			t.clients = map[clientKey]*client{}
+		}
+		c = &client{table: t, key: key}
+		t.clients[key], t.recent = c, c
+		t.Budget.add(c)
+	}
+	t.Budget.touch(c)
+	return c
+}
+
+// useDecoded is use without an allocation for the name of a known user.
+func (t *Table) useDecoded(id uint64, user []byte) *client {
+	c := t.recent
+	if c == nil || c.key.id != id || c.key.user != string(user) {
+		if c = t.clients[clientKey{id, string(user)}]; c == nil {
+			return t.use(clientKey{id, string(user)})
+		}
+		t.recent = c
+	}
+	t.Budget.touch(c)
+	return c
+}
+
+// drop removes a client, and raises the horizon over its writes.
+func (t *Table) drop(c *client) {
+	t.Forget(c.newest)
+	if delete(t.clients, c.key); len(t.clients) == 0 {
+		t.clients = nil // a map does not shrink
+	}
+	if t.recent == c {
+		t.recent = nil
+	}
+	t.Budget.remove(c)
+}
+
+// sorted returns the clients in a reproducible order.
+func (t *Table) sorted() []*client {
+	list := make([]*client, 0, len(t.clients))
+	for _, c := range t.clients {
+		list = append(list, c)
+	}
+	slices.SortFunc(list, compareAge)
+	return list
+}
