@@ -345,7 +345,9 @@ func TestBlockedCommandOutlivesItsPrimary(t *testing.T) {
 	w.mute = true
 	idle.send("blpop k 0")
 	w.pass(RequestTimeout)
-	idle.got(strings.TrimSpace(unknownOutcome))
+	if got := idle.ending(); len(got) != 1 || got[0] != hangUp {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestBlockedCommandPollsAnEarlierRelease(t *testing.T) {

@@ -210,7 +210,7 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
-	if l.conn.draining && !call.write {
+	if l.conn.draining && !call.write || l.conn.replies.drops(call.answer) {
 		return
 	}
 	now := l.conn.host.Now()

@@ -114,6 +114,9 @@ type Conn struct {
 
 	draining bool // see Drain
 
+	undecided bool // the next reply waits for the rest of its pipeline
+	deciding  bool // the timer that ends this wait is set
+
 	replies replyQueue
 	writer  resp.Writer // saves an allocation in say
 	calls   calls
@@ -200,9 +203,21 @@ func (c *Conn) say(with func(*resp.Writer)) {
 	w.B = nil
 }
 
-func (c *Conn) sayText(text []byte) { c.replies.addReady(append(c.replies.buffer(), text...)) }
+func (c *Conn) sayText(text []byte) {
+	if string(text) != timedOut && string(text) != unknownOutcome {
+		c.replies.addReady(append(c.replies.buffer(), text...))
+		return
+	}
+	c.answered(c.replies.reserve(), 0, text) // the queue turns it into a signal
+}
 
-func (c *Conn) fail(text string) { c.say(func(w *resp.Writer) { w.Error(text) }) }
+func (c *Conn) fail(text string) {
+	if text == timedOut[1:len(timedOut)-2] {
+		c.sayText([]byte(timedOut))
+		return
+	}
+	c.say(func(w *resp.Writer) { w.Error(text) })
+}
 
 // replyLater returns the function that answers the current command. The connection processes no
 // other command until it is called.
@@ -221,15 +236,30 @@ func (c *Conn) replyLater() func(text []byte) {
 // answered takes the reply to a part of a command.
 func (c *Conn) answered(number uint64, part int, text []byte) {
 	c.wide.partAnswered(number, text)
-	c.replies.fill(number, part, text, c.v3)
+	if c.replies.fill(number, part, text, c.v3); c.replies.cut {
+		c.ending = ErrUnknownOutcome
+	}
 	c.flushReplies()
 }
 
 // flushReplies sends the replies that are ready, and has a postponed command served again.
 func (c *Conn) flushReplies() {
-	if c.replies.flush(); c.ending != nil && c.replies.idle() {
+	c.replies.pipeline.bySlot = c.db.layout.BySlot
+	if c.undecided = c.replies.flush(); c.undecided && !c.deciding {
+		c.deciding = true
+		c.host.After(pipelinePatience, c.decide)
+	}
+	if c.ending != nil && c.replies.exhausted() {
 		c.host.Close(c.ending)
 	}
 	c.large.release()
 	c.unstall()
+}
+
+// decide ends the wait of a timeout for the rest of its pipeline.
+func (c *Conn) decide() {
+	if c.deciding = false; c.undecided && !c.closed {
+		c.replies.pipeline.overdue = true
+		c.flushReplies()
+	}
 }

@@ -39,6 +39,19 @@ func (cmd *command) encoded() []byte {
 	return resp.AppendCommand(nil, cmd.words...)
 }
 
+// effect returns how the command changes data. t is the open transaction, or nil.
+func (cmd *command) effect(t *transaction) effect {
+	switch {
+	case cmd.queued:
+		return noEffect
+	case cmd.write && (cmd.onPoints || cmd.Route == redis.ToTable):
+		return stepwiseEffect
+	case cmd.write, t != nil && t.write: // EXEC
+		return atomicEffect
+	}
+	return noEffect
+}
+
 // verdict is the result of a step. Any value but the two constants is the error reply that refuses
 // the command, which also aborts a transaction.
 type verdict string
@@ -61,7 +74,11 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.host.NeedsLogin() {
 		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)
 	}
-	c.backlog = true
+	pipe := &c.replies.pipeline
+	if c.replies.idle() && !pipe.unread {
+		*pipe = pipeline{}
+	}
+	c.backlog, pipe.unread = true, true
 	for consumed < len(in) && c.ending == nil {
 		if c.full() {
 			return consumed, 0, nil
@@ -81,7 +98,9 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			c.backlog = false
 			return consumed, need, nil
 		}
-		if words := c.parser.Words; len(words) > 0 && !c.serve(words, in[consumed:consumed+n]) {
+		pipe.unread = consumed+n < len(in)
+		served := len(c.parser.Words) == 0 || c.serve(c.parser.Words, in[consumed:consumed+n])
+		if pipe.unread = true; !served {
 			c.stall()
 			return consumed, 0, nil
 		}
@@ -93,8 +112,10 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.ending != nil {
 		consumed = len(in)
 	}
-	c.backlog = false
-	c.calls.outage.end()
+	c.backlog, pipe.unread = false, false
+	if c.calls.outage.end(); c.undecided {
+		c.flushReplies()
+	}
 	return consumed, 0, nil
 }
 
@@ -116,7 +137,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		v = c.route(cmd)
 	}
 	if v == proceed {
+		c.replies.effect = cmd.effect(c.transaction)
 		v = c.large.execute(cmd)
+		c.replies.effect = noEffect
 	}
 	if v != proceed && v != postpone {
 		if c.transaction != nil {

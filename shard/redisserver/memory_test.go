@@ -138,7 +138,7 @@ func TestReadWaitsForMemoryWhileOtherRepliesDrain(t *testing.T) {
 	if refuseFor(3*RequestTimeout, true); len(h.out) > 0 {
 		t.Fatalf("while replies drain: %q", h.out)
 	}
-	if refuseFor(3*RequestTimeout, false); string(h.out) != "-ERR ERR_TIMEOUT\r\n" {
+	if refuseFor(3*RequestTimeout, false); string(h.out) != unavailable {
 		t.Errorf("while nothing drains: %q", h.out)
 	}
 }

@@ -292,7 +292,7 @@ func (h *fakeHost) run(input []byte) {
 			}
 			input = input[n:]
 		}
-		if len(input) == 0 && h.conn.replies.idle() {
+		if len(input) == 0 && h.conn.replies.idle() || h.closed != nil {
 			return
 		}
 		if h.step(); steps > 200_000 {

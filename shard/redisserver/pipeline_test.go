@@ -219,12 +219,12 @@ func TestUnknownOutcomeIsNeverRetried(t *testing.T) {
 		codes    []proto.ErrCode // answers to the requests of the pipeline
 		want     []string        // beginnings of the replies
 	}{
-		{"single write", "incr a", []proto.ErrCode{unknown}, []string{unknownOutcome}},
-		{"transaction", "multi;incr a;exec", []proto.ErrCode{unknown}, []string{"+OK", "+QUEUED", unknownOutcome}},
-		{"blocking pop", "blpop a 1", []proto.ErrCode{unknown}, []string{unknownOutcome}},
-		{"refused before an unknown outcome", "set a 1;set a 2", []proto.ErrCode{refused, unknown}, []string{"-TRYAGAIN", unknownOutcome}},
-		{"one key refused, one unknown", "del a b;del a", []proto.ErrCode{refused, unknown, done}, []string{unknownOutcome, ":1"}},
-		{"one key on a full disk, one unknown", "del a b", []proto.ErrCode{proto.ErrDiskInsufficient, unknown}, []string{unknownOutcome}},
+		{"single write", "incr a", []proto.ErrCode{unknown}, []string{hangUp}},
+		{"transaction", "multi;incr a;exec", []proto.ErrCode{unknown}, []string{"+OK", "+QUEUED", hangUp}},
+		{"blocking pop", "blpop a 1", []proto.ErrCode{unknown}, []string{hangUp}},
+		{"refused before an unknown outcome", "set a 1;set a 2", []proto.ErrCode{refused, unknown}, []string{"-TRYAGAIN", hangUp}},
+		{"one key refused, one unknown", "del a b;del a", []proto.ErrCode{refused, unknown, done}, []string{hangUp}},
+		{"one key on a full disk, one unknown", "del a b", []proto.ErrCode{proto.ErrDiskInsufficient, unknown}, []string{hangUp}},
 		{"one key refused, one written", "del a b;del a", []proto.ErrCode{refused, done, done}, []string{"-ERR the command was", ":1"}},
 		{"all keys refused", "del a b;del a;del b", []proto.ErrCode{refused, refused, done, done}, []string{"-TRYAGAIN", ":1", ":1"}},
 	} {
@@ -245,7 +245,7 @@ func TestUnknownOutcomeIsNeverRetried(t *testing.T) {
 			if len(h.sent) > len(tc.codes) {
 				t.Errorf("%d requests were sent again", len(h.sent)-len(tc.codes))
 			}
-			got := h.replies()
+			got := h.ending()
 			for i, want := range tc.want {
 				if i >= len(got) || !strings.HasPrefix(got[i], want) {
 					t.Fatalf("got %q, want %q", got, tc.want)

@@ -6,8 +6,8 @@ import (
 	"pegasus/shard/internal/readiness"
 )
 
-// notReady returns the error with which PING reports that the server is not ready, or "". The codes
-// are those of a Redis that is starting, and of a Redis replica that has lost its master.
+// notReady returns the error with which PING reports that the server is not ready, or "". The code
+// is always LOADING, because Celery's workers send PING when they reconnect and exit on MASTERDOWN.
 func (s *Server) notReady() string {
 	if s.Readiness == nil {
 		return ""
@@ -18,7 +18,7 @@ func (s *Server) notReady() string {
 	case readiness.Joining:
 		return "LOADING " + state.String()
 	default:
-		return "MASTERDOWN " + state.String()
+		return "LOADING MASTERDOWN " + state.String()
 	}
 }
 

@@ -29,13 +29,19 @@ type replyQueue struct {
 
 	discards  bool // the client is gone, so addReady only counts
 	discarded int  // bytes
+
+	pipeline pipeline
+	effect   effect // of the command that is being started
+	cut      bool   // the connection closes in place of the reply cutAt
+	cutAt    uint64
 }
 
 // answer is a pending reply.
 type answer struct {
 	text  []byte
-	left  int  // calls still outstanding
-	write bool // the split command is a write
+	left  int // calls still outstanding
+	write bool
+	steps bool // see stepwiseEffect
 	split redis.Split
 	parts [][]byte
 	bytes int // of text and parts, as reported to Host.Queued
@@ -48,10 +54,20 @@ type answer struct {
 func (q *replyQueue) size() int  { return len(q.pending) - q.next }
 func (q *replyQueue) idle() bool { return q.size() == 0 }
 
+// drops reports whether a reply will not be sent, because the connection closes before it.
+func (q *replyQueue) drops(number uint64) bool { return q.cut && number >= q.cutAt }
+
+// exhausted reports whether no pending reply is left to send.
+func (q *replyQueue) exhausted() bool { return q.idle() || q.drops(q.first) }
+
 func (q *replyQueue) at(number uint64) *answer { return &q.pending[q.next+int(number-q.first)] }
 
 // add queues a reply that cannot be sent yet, and returns its number.
 func (q *replyQueue) add(a answer) uint64 {
+	if q.effect != noEffect && a.left > 0 {
+		a.write, a.steps, q.effect = true, q.effect == stepwiseEffect, noEffect
+		q.pipeline.writes++
+	}
 	q.pending = append(q.pending, a)
 	return q.first + uint64(q.size()) - 1
 }
@@ -81,12 +97,24 @@ func (q *replyQueue) addReady(buffer []byte) {
 
 // fill takes the reply to a part of a command.
 func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
-	a := q.at(number)
-	if a.split != redis.Whole {
-		q.fillPart(a, part, text, v3)
+	if q.drops(number) {
 		return
 	}
-	if a.left = 0; number == q.first { // it is next, so it is sent without a copy
+	a := q.at(number)
+	if closes(text, a.steps) {
+		q.cut, q.cutAt, q.pipeline.executed = true, number, true
+		return
+	}
+	if a.split != redis.Whole {
+		if q.fillPart(a, part, text, v3); a.write && a.left == 0 {
+			q.pipeline.answered(a.text)
+		}
+		return
+	}
+	if a.write {
+		q.pipeline.answered(text)
+	}
+	if a.left = 0; number == q.first && string(text) != timedOut { // it is sent without a copy
 		q.send(text)
 		return
 	}
@@ -166,10 +194,18 @@ func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
 	return w.B
 }
 
-// flush sends the replies that are ready, in order.
-func (q *replyQueue) flush() {
+// flush sends the replies that are ready, in order. It reports whether the next one is a timeout
+// that waits for the rest of its pipeline.
+func (q *replyQueue) flush() (undecided bool) {
 	for !q.idle() && q.pending[q.next].left == 0 {
 		a := &q.pending[q.next]
+		if string(a.text) == timedOut {
+			reply := q.pipeline.timeoutReply()
+			if undecided = reply == ""; undecided {
+				break
+			}
+			a.text = []byte(reply)
+		}
 		q.count(a, -a.bytes)
 		q.send(a.text)
 		*a = answer{}
@@ -187,6 +223,7 @@ func (q *replyQueue) flush() {
 		clear(q.pending[n:])
 		q.pending, q.next = q.pending[:n], 0
 	}
+	return undecided
 }
 
 // keptAnswers is the longest queue whose buffer an idle connection keeps.
@@ -238,11 +275,11 @@ func merge(a *answer, v3 bool) []byte {
 // tryAgain promises that a command has had no effect, and clients repeat it.
 const tryAgain = "-TRYAGAIN the server of the key has changed meanwhile\r\n"
 
-// unknownOutcome is the reply to a write that was sent and may have been executed.
+// unknownOutcome ends a write that was sent and may have been executed; see closes.
 const unknownOutcome = "-ERR ERR_TIMEOUT the outcome is unknown: the write may or may not have been executed\r\n"
 
 // mergeErrors picks the error of a command of which some part has failed. It must not hide that
-// another part has had an effect, or may have had one.
+// another part has had an effect.
 func mergeErrors(a *answer) []byte {
 	var failure []byte
 	executed := false
@@ -250,14 +287,14 @@ func mergeErrors(a *answer) []byte {
 		switch {
 		case p[0] != '-':
 			executed = true
-		case failure == nil, string(failure) == tryAgain, string(p) == unknownOutcome:
+		case failure == nil, string(failure) == tryAgain:
 			failure = p
 		}
 	}
 	if a.write && executed && string(failure) == overloaded {
 		return []byte("-ERR the command was executed for some of its keys only: the server of another key is overloaded\r\n")
 	}
-	if a.write && executed && (string(failure) == tryAgain || bytes.Equal(failure, errorText(proto.ErrTimeout))) {
+	if a.write && executed && (string(failure) == tryAgain || string(failure) == timedOut) {
 		return []byte("-ERR the command was executed for some of its keys only: the server of another key has changed meanwhile\r\n")
 	}
 	return failure

@@ -141,11 +141,14 @@ func TestWriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
 	h.conn = New(h.conn.server, h, 1, 1)
-	h.expect([][2]string{{"incr a", "outcome is unknown"}, {"get a", "^-ERR ERR_TIMEOUT$"}})
+	h.expect([][2]string{{"get a", "^-LOADING "}})
+	if h.run(encode("incr a")); h.closed != ErrUnknownOutcome || len(h.out) > 0 {
+		t.Errorf("got %q, and the connection ended with %v", h.out, h.closed)
+	}
 
 	refusing := newFakeHost(t, 1)
 	refusing.refuses = 100
-	refusing.expect([][2]string{{"incr a", "^-ERR ERR_TIMEOUT$"}})
+	refusing.expect([][2]string{{"incr a", "^-LOADING .*not executed$"}})
 }
 
 // A consumer that pops a job's name must find the job that the same pipeline stored before.

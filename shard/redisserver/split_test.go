@@ -36,13 +36,13 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 	if _, _, err := h.conn.Data(encode(wide("del", "k%d"))); err != nil || len(h.sent) != firstWindow {
 		t.Fatalf("%d requests before any reply, want %d (%v)", len(h.sent), firstWindow, err)
 	}
-	h.answer(h.sent[0], proto.ErrTimeout, nil)
+	h.answer(h.sent[0], proto.ErrDiskInsufficient, nil)
 	for i := 1; i < len(h.sent); i++ {
 		h.answer(h.sent[i], proto.ErrOK, valueResult([]byte(":1\r\n")))
 		h.conn.Resume()
 	}
 	h.run(encode("ping"))
-	if got := string(h.out); got != unknownOutcome+"+PONG\r\n" || len(h.sent) != splitWindow {
+	if got := string(h.out); got != "-ERR ERR_DISK_INSUFFICIENT\r\n+PONG\r\n" || len(h.sent) != splitWindow {
 		t.Errorf("got %q after %d requests", got, len(h.sent))
 	}
 }

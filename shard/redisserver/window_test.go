@@ -189,6 +189,9 @@ func TestOutageFailsAPipelineWithinOneTimeLimit(t *testing.T) {
 			if i := slices.IndexFunc(replies, func(r string) bool { return r[0] != '-' }); i >= 0 || h.now > int64(RequestTimeout*5/4) {
 				t.Errorf("%s, refusal %d: the pipeline took %v of the fake clock; success at %d", command, refusal, time.Duration(h.now), i)
 			}
+			if h.closed != nil { // after an unknown outcome
+				h.conn, h.closed, h.held = New(h.conn.server, h, 2, 1), nil, false
+			}
 			h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrOK }
 			h.expectInOrder(command, 100)
 		}
@@ -197,7 +200,7 @@ func TestOutageFailsAPipelineWithinOneTimeLimit(t *testing.T) {
 
 func TestOutageOfOnePartitionSparesTheOthers(t *testing.T) {
 	t.Parallel()
-	for _, refusal := range []proto.ErrCode{proto.ErrInvalidState, silence} {
+	for refusal, command := range map[proto.ErrCode]string{proto.ErrInvalidState: "incr k#", silence: "scard k#"} {
 		h := newQueueHost(t, 0)
 		h.refusal = func(g proto.GPID) proto.ErrCode {
 			if g.Part == 0 {
@@ -205,7 +208,7 @@ func TestOutageOfOnePartitionSparesTheOthers(t *testing.T) {
 			}
 			return proto.ErrOK
 		}
-		for i, reply := range h.pipeline("incr k#", 1000) {
+		for i, reply := range h.pipeline(command, 1000) {
 			if down := proto.KeyHash(fmt.Append(nil, "k", i))%fakeParts == 0; down != (reply[0] == '-') {
 				t.Fatalf("refusal %d: reply %d is %q", refusal, i, reply)
 			}

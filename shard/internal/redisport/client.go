@@ -94,7 +94,13 @@ func (r *Client) Hold() { r.Session.Hold() }
 func (r *Client) Release() { r.Session.Release() }
 
 // Close ends the connection when everything has been sent.
-func (r *Client) Close(why error) { r.Session.Close(why) }
+func (r *Client) Close(why error) {
+	if errors.Is(why, redisserver.ErrUnknownOutcome) { // the client may still be sending
+		r.Session.CloseAcknowledged(why)
+		return
+	}
+	r.Session.Close(why)
+}
 
 // Address is the client's address.
 func (r *Client) Address() string { return r.Session.RemoteAddr }

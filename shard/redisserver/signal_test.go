@@ -1,0 +1,127 @@
+package redisserver
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/netcore/proto"
+)
+
+// hangUp stands for a connection that is closed in place of a reply.
+const hangUp = "hang-up"
+
+// ending returns the replies of a connection, followed by hangUp after an unknown outcome.
+func (h *fakeHost) ending() []string {
+	if errors.Is(h.closed, ErrUnknownOutcome) {
+		return append(h.replies(), hangUp)
+	}
+	return h.replies()
+}
+
+func TestTimeoutInvitesOnlyAHarmlessResend(t *testing.T) {
+	if got := string(errorText(proto.ErrTimeout)); got != timedOut {
+		t.Fatalf("a timeout is reported as %q", got)
+	}
+	for p, want := range map[pipeline]string{
+		{}:                            unavailable,
+		{overdue: true}:               unavailable,
+		{bySlot: true}:                slotUnavailable,
+		{writes: 1}:                   "",
+		{unread: true}:                "",
+		{writes: 1, overdue: true}:    timedOut,
+		{unread: true, overdue: true}: timedOut,
+		{executed: true}:              timedOut,
+		{executed: true, writes: 1}:   timedOut,
+	} {
+		if got := p.timeoutReply(); got != want {
+			t.Errorf("%+v: got %q, want %q", p, got, want)
+		}
+	}
+}
+
+func TestOutageSignals(t *testing.T) {
+	t.Parallel()
+	const refused, lost = proto.ErrInvalidState, proto.ErrTimeout
+	// Keys: D is in the failed partition, and U in another.
+	keys := strings.NewReplacer("D", keyIn(0), "U", keyIn(1))
+	for _, tc := range []struct {
+		failure  proto.ErrCode
+		pipeline string
+		want     []string // beginnings of the replies
+	}{
+		{refused, "incr D", []string{unavailable}},
+		{silence, "get D", []string{unavailable}},
+		{refused, "mget D U", []string{unavailable}},
+		{refused, "incr D;incr D;get D;ping", []string{unavailable, unavailable, unavailable, "+PONG"}},
+		{refused, "scard U;incr D;scard U", []string{":", unavailable, ":"}},
+		{refused, "multi;incr D;exec", []string{"+OK", "+QUEUED", unavailable}},
+		{refused, "incr D;quit", []string{unavailable, "+OK"}},
+
+		{refused, "incr U;incr D", []string{":", timedOut}},
+		{refused, "incr D;incr U", []string{timedOut, ":"}},
+		{refused, "scard D;multi;incr U;exec", []string{timedOut, "+OK", "+QUEUED", ":"}},
+		{refused, "del U {U}a;incr D", []string{":", timedOut}},
+		{refused, "del D U", []string{"-ERR the command was executed for some"}},
+
+		{lost, "incr D", []string{hangUp}},
+		{silence, "incr U;incr D;incr U", []string{":", hangUp}},
+		{lost, "del U D", []string{hangUp}},
+		{refused, "flushdb", []string{hangUp}},
+	} {
+		h := newQueueHost(t, 0)
+		h.conn.server.Flush = true
+		h.refuse(tc.failure, 0)
+		h.run(encode(strings.Split(keys.Replace(tc.pipeline), ";")...))
+		if got := h.ending(); !slices.EqualFunc(got, tc.want, strings.HasPrefix) {
+			t.Errorf("%s, failure %d: got %q, want %q", tc.pipeline, tc.failure, got, tc.want)
+		}
+	}
+}
+
+func TestEarlierPipelineDoesNotChangeTheSignal(t *testing.T) {
+	t.Parallel()
+	h := newQueueHost(t, 0)
+	h.refuse(proto.ErrInvalidState, 0)
+	h.expect([][2]string{{"incr " + keyIn(1), "^:"}, {"incr " + keyIn(0), "^-LOADING "}})
+}
+
+func TestScriptCommandsSignalAnOutage(t *testing.T) {
+	t.Parallel()
+	sha := strings.Repeat("0", shaLength)
+	for pipeline, want := range map[string][]string{
+		"script load return":                 {unavailable},
+		"evalsha " + sha + " 0":              {unavailable},
+		"multi;evalsha " + sha + " 1 k;exec": {"+OK", unavailable, "-EXECABORT"},
+	} {
+		h := newQueueHost(t, 0)
+		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrInvalidState }
+		h.run(encode(strings.Split(pipeline, ";")...))
+		if got := h.ending(); !slices.EqualFunc(got, want, strings.HasPrefix) {
+			t.Errorf("%s: got %q, want %q", pipeline, got, want)
+		}
+	}
+}
+
+func TestNoCommandStartsAfterAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
+	h.conn = New(h.conn.server, h, 1, 1)
+	var input []byte
+	for i := range 2 * firstWindow {
+		input = append(input, encode("incr "+strings.Repeat("k", i+1))...)
+	}
+	n, _, _ := h.conn.Data(input)
+	sent := len(h.sent)
+	h.answer(h.sent[1], proto.ErrTimeout, nil)
+	if h.closed != nil {
+		t.Fatal("the connection was closed before the first reply")
+	}
+	_, _, _ = h.conn.Data(input[n:])
+	h.answer(h.sent[0], proto.ErrOK, valueResult([]byte(":1\r\n")))
+	h.conn.Resume()
+	if got := h.ending(); !slices.Equal(got, []string{":1\r\n", hangUp}) || len(h.sent) != sent {
+		t.Errorf("got %q, and %d further requests", got, len(h.sent)-sent)
+	}
+}
