@@ -123,10 +123,13 @@ func (a *Attempts) Judge(write bool, outcome Outcome, code proto.ErrCode, left t
 }
 
 func (a *Attempts) judgeIdentified(outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) (v Verdict) {
+	if planted(ForgetDoubt) {
+		a.doubt = false
+	}
 	switch replied := outcome == Replied; {
 	case replied && code == proto.ErrTryAgain:
 		v = Verdict{Step: Again, Pause: a.pause(rnd)}
-	case replied && code == proto.ErrExpired && a.doubt:
+	case replied && code == proto.ErrExpired && a.doubt && !planted(DropIDInDoubt):
 		return Verdict{Step: Doubtful}
 	case replied && code == proto.ErrExpired:
 		a.identified = false

@@ -34,7 +34,7 @@ func (s *Sequencer) End(seq uint64) {
 		return
 	}
 	*s.slot(seq) = true
-	for s.acked < s.last && *s.slot(s.acked + 1) {
+	for s.acked < s.last && (*s.slot(s.acked + 1) || s.acked < seq && planted(AckAcrossGap)) {
 		s.acked++
 		*s.slot(s.acked) = false
 	}

@@ -177,7 +177,9 @@ func (c *client) dropOldest() {
 	live := c.live()
 	n := (len(live) + 1) / 2
 	for i := range n {
-		c.horizon = max(c.horizon, live[i].issued)
+		if !Planted(TrimKeepsHorizon) {
+			c.horizon = max(c.horizon, live[i].issued)
+		}
 		c.omit(&live[i])
 	}
 	c.first += n

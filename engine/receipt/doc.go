@@ -12,9 +12,9 @@
 // # Writes without effect
 //
 // A first attempt that changes nothing may be answered without a mutation (NoteLocal). Its receipt
-// is replicated only if a write depends on it, because a repeat would then see that later write. A
-// repeat always needs a mutation, or a delayed earlier attempt could still take effect. This relies
-// on the transport not to duplicate a request.
+// is replicated only if a write depends on it, because a repeat would then follow that later write,
+// which therefore needs a mutation. So does a repeat, or a delayed earlier attempt could still take
+// effect (NeedsMutation). This relies on the transport not to duplicate a request.
 //
 // # The driver's duties
 //

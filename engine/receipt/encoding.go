@@ -142,7 +142,9 @@ var ErrBadSnapshot = errors.New("receipt: malformed snapshot")
 func (t *Table) Restore(snapshot []byte) error {
 	t.Reset()
 	d := decoder{rest: snapshot}
-	t.Forget(int64(d.number()))
+	if horizon := int64(d.number()); !Planted(RestoreWithoutHorizon) {
+		t.Forget(horizon)
+	}
 	for n := d.number(); n > 0 && !d.failed; n-- {
 		d.readKey()
 		c := t.useDecoded(d.client, d.user)

@@ -86,12 +86,12 @@ func (t *Table) Resign() {
 
 // Check decides about an attempt. now is the cluster time in microseconds.
 func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Receipt) {
-	if t.committed < t.inherited {
+	if t.committed < t.inherited && !Planted(CheckBeforeInherited) {
 		return Behind, Receipt{}
 	}
 	c := t.find(clientKey{id.Client, user})
 	switch r := c.find(id.Seq); {
-	case r == nil || r.state == local:
+	case r == nil || r.state == local, r.state == proposed && Planted(IgnoreAttemptInFlight):
 	case r.state == proposed:
 		return Early, Receipt{}
 	case r.omitted:
@@ -100,11 +100,11 @@ func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Recei
 		return Repeated, Receipt{Decree: r.decree, Reply: r.reply()}
 	}
 	switch {
-	case id.Issued <= t.horizon, id.Issued > now+MaxLead.Microseconds():
+	case id.Issued <= t.horizon, id.Issued > now+MaxLead.Microseconds() && !Planted(AcceptFutureID):
 		return Expired, Receipt{}
-	case c != nil && (id.Seq <= c.acked || id.Issued <= c.horizon):
+	case c != nil && (id.Seq <= c.acked && !Planted(AckDoesNotFence) || id.Issued <= c.horizon):
 		return Expired, Receipt{}
-	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil):
+	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil) && !Planted(IgnoreOrder):
 		return Early, Receipt{}
 	}
 	return Execute, Receipt{}
@@ -119,15 +119,26 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 	room = e.fit(min(room, MaxReply))
 	c.put(&e, proposed)
 	receipts = e.append(receipts, c)
-	if id.After != 0 && c.mayHaveLocal {
+	if id.After != 0 && c.mayHaveLocal && !Planted(KeepPredecessorLocal) {
 		receipts = c.proposeLocal(receipts, room)
 	}
 	t.Budget.enforce(c)
 	return receipts
 }
 
+// NeedsMutation reports whether a write needs a replicated receipt even if it has no effect.
+func (t *Table) NeedsMutation(user string, id *proto.WriteID) bool {
+	if id.After > id.Acked && !Planted(ChainLocalAnswers) {
+		// A repeat of the predecessor would be evaluated again, and so after this write.
+		if r := t.find(clientKey{id.Client, user}).find(id.After); r != nil && r.state == local {
+			return true
+		}
+	}
+	return id.Repeat && !Planted(RepeatWithoutReceipt)
+}
+
 // NoteLocal records a write that had no effect and was answered without a mutation, while nothing
-// was in flight. That is allowed unless id.Repeat is set.
+// was in flight. That is allowed unless NeedsMutation is true.
 func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 	c := t.use(clientKey{id.Client, user})
 	c.acknowledge(id.Acked)
@@ -142,7 +153,7 @@ func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 func (t *Table) Withdraw(receipts []byte) {
 	for d := (decoder{rest: receipts}); d.next(); {
 		c := t.find(clientKey{d.client, string(d.user)})
-		if r := c.find(d.seq); r != nil && r.state == proposed {
+		if r := c.find(d.seq); r != nil && r.state == proposed && !Planted(KeepRejectedReceipts) {
 			c.remove(d.seq)
 			t.Budget.recount(c)
 		}
@@ -155,6 +166,9 @@ func (t *Table) Commit(decree proto.Decree, batch []byte) {
 	d := decoder{rest: engine.Receipts(batch)}
 	for d.next() {
 		c := t.useDecoded(d.client, d.user)
+		if Planted(SecondaryIgnoresReceipts) && c.find(d.seq) == nil {
+			continue
+		}
 		c.acknowledge(d.acked)
 		d.decree = decree
 		c.put(&d.entry, committed)
@@ -166,6 +180,9 @@ func (t *Table) Commit(decree proto.Decree, batch []byte) {
 }
 
 func (t *Table) find(key clientKey) *client {
+	if Planted(IgnoreUser) {
+		key.user = ""
+	}
 	if c := t.recent; c != nil && c.key == key {
 		return c
 	}
@@ -178,6 +195,9 @@ func (t *Table) find(key clientKey) *client {
 
 // use returns a client that is about to change, and creates it if necessary.
 func (t *Table) use(key clientKey) *client {
+	if Planted(IgnoreUser) {
+		key.user = ""
+	}
 	c := t.find(key)
 	if c == nil {
 		if t.clients == nil {
@@ -206,7 +226,9 @@ func (t *Table) useDecoded(id uint64, user []byte) *client {
 
 // drop removes a client, and raises the horizon over its writes.
 func (t *Table) drop(c *client) {
-	t.Forget(c.newest)
+	if !Planted(EvictionKeepsHorizon) {
+		t.Forget(c.newest)
+	}
 	if delete(t.clients, c.key); len(t.clients) == 0 {
 		t.clients = nil // a map does not shrink
 	}

@@ -96,7 +96,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 	}
 	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
-	needsReceipt := q.ID.Repeat || !q.ID.IsZero() && len(events) > 0
+	needsReceipt := !q.ID.IsZero() && (len(events) > 0 || w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
 	if work.Idle() && w.Empty() && !needsReceipt {
 		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
 			if !q.ID.IsZero() {

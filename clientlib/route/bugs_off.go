@@ -1,0 +1,5 @@
+//go:build !pacbugs
+
+package route
+
+func planted(Bug) bool { return false }
