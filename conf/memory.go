@@ -15,6 +15,7 @@ const (
 	memtablesPart   = 4
 	writeBufferPart = 16
 	repliesPart     = 32
+	receiptsPart    = 64
 	othersPart      = 8  // the client memory besides replies
 	marginPart      = 12 // the program, threads, socket buffers, and the indexes and compactions of stores
 	leastHeapPart   = 4
@@ -23,6 +24,7 @@ const (
 	mostWriteBuffer = 64 * MiB
 	leastReplies    = 64 * MiB
 	leastOthers     = 16 * MiB
+	leastReceipts   = 16 * MiB
 )
 
 // unknownMemory is assumed if the amount of memory cannot be determined.
@@ -74,6 +76,9 @@ func (l *Limits) fit(memory, largest Size) {
 			l.MaxReplies = min(l.MaxReplies, l.MaxMemory/2)
 		}
 		l.MaxReplies = max(l.MaxReplies, 2*largest)
+	}
+	if l.MaxReceipts == Auto {
+		l.MaxReceipts = max(part(memory, receiptsPart), leastReceipts)
 	}
 	if l.MaxMemory == Auto {
 		l.MaxMemory = l.MaxReplies + max(part(memory, othersPart), leastOthers)

@@ -73,6 +73,7 @@ type Limits struct {
 	MaxOutbound        Size `toml:"max_outbound" allow:"1MiB..2GiB"`
 	MaxMemory          Size `toml:"max_memory" allow:"auto|32MiB..2TiB"`
 	MaxReplies         Size `toml:"max_replies" allow:"auto|16MiB..1TiB"`
+	MaxReceipts        Size `toml:"max_receipts" allow:"auto|1MiB..1TiB"`
 	PrepareWindowCount int  `toml:"prepare_window_count" allow:"1..65536"`
 	PrepareWindowBytes Size `toml:"prepare_window_bytes" allow:"1MiB..1GiB"`
 	MaxScanContexts    int  `toml:"max_scan_contexts" allow:"1..1000000"`
@@ -151,6 +152,7 @@ func DefaultReplica() *Replica {
 			MaxOutbound:        128 * MiB,
 			MaxMemory:          Auto,
 			MaxReplies:         Auto,
+			MaxReceipts:        Auto,
 			PrepareWindowCount: 1024,
 			PrepareWindowBytes: 16 * MiB,
 			MaxScanContexts:    1000,

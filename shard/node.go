@@ -318,6 +318,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		MaxMutation: limits.MaxMutation, MaxQueued: limits.MaxQueuedWrites,
 		Now: sh.recent, After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Memory: limits.memory,
 	}
+	sh.mutations.Budget.Limit = limits.MaxReceipts / n.opts.Shards
 	sh.applying.Clock, sh.applying.Plain = sh.clock, n.opts.Plain.Has(PlainApply)
 	sh.peers = sh.newLinks()
 	sh.relays = sh.newRelays()

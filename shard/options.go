@@ -99,6 +99,7 @@ type Limits struct {
 	MaxOutbound     int           // unsent bytes per session; a slower reader is closed
 	MaxReplies      int           // bytes that all replies of the server together may hold; large reads wait for room. Default 1 GiB
 	MaxMemory       int           // bytes that the server may hold for its clients, including MaxReplies. Default 4 times MaxReplies, at least 256 MiB
+	MaxReceipts     int           // bytes of the receipts of writes, divided among the shards. Default receipt.DefaultLimit for each
 	MaxInFlight     int           // unanswered requests per session; more get ERR_BUSY. Default 16384
 	MaxMutation     int           // bytes of one mutation; a larger turn makes several. Default 1 MiB
 	MaxQueuedWrites int           // writes per partition that wait behind an atomic operation's read. Default 4096

@@ -101,6 +101,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 			MaxInbound:    int(c.Limits.MaxInbound),
 			MaxOutbound:   int(c.Limits.MaxOutbound),
 			MaxMemory:     int(c.Limits.MaxMemory),
+			MaxReceipts:   int(c.Limits.MaxReceipts),
 			MaxReplies:    int(c.Limits.MaxReplies),
 			MaxScanners:   c.Limits.MaxScanContexts,
 			ScannerExpiry: time.Duration(c.Requests.ScanContextExpiry),
