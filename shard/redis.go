@@ -5,6 +5,7 @@ import (
 
 	"pegasus/consensus/split"
 	"pegasus/engine"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/blocking"
@@ -52,7 +53,7 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	sh := r.sh
 	req := proto.Request{
 		Framing: proto.FramingTHFT0, Code: c.Code, GPID: g, Hash: c.Hash, Seq: uint64(uint32(c.Seq)),
-		TimeoutMS: c.TimeoutMS(), Args: c.Args,
+		TimeoutMS: c.TimeoutMS(), ID: c.ID, Args: c.Args,
 	}
 	r.State.Received(&req)
 	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}
@@ -70,12 +71,20 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 		return
 	}
 	frame, mark := proto.AppendRequest(r.frame[:0], c.Code, g, c.Seq, req.TimeoutMS, c.Hash)
-	r.frame = proto.FinishRequest(append(frame, c.Args...), mark)
+	r.frame = proto.FinishRequest(append(c.ID.Append(frame), c.Args...), mark)
 	sh.stats.Forwarded++
 	sh.forwards.Add(owner, &d, false, r.frame)
 	if cap(r.frame) > maxKeptFrame {
 		r.frame = nil
 	}
+}
+
+// WriteIDs implements redisserver.Host.
+func (r *redisClient) WriteIDs() *redisserver.WriteIDs {
+	if r.sh.node.cluster.Version() < clusterversion.LinkProbes {
+		return nil
+	}
+	return &r.sh.writeIDs
 }
 
 // maxKeptFrame bounds the memory that a connection keeps.

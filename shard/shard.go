@@ -19,6 +19,7 @@ import (
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/transport"
 	"pegasus/shard/internal/turnqueue"
+	"pegasus/shard/redisserver"
 )
 
 // Shard is one event loop of a node and the sole owner of the partitions that Placement gives it.
@@ -57,6 +58,7 @@ type Shard struct {
 	queues   turnqueue.Queues // work that waits for its table's share of the loop
 	warm     warmer
 	redis    []*redisClient // that have requests to make
+	writeIDs redisserver.WriteIDs
 	pubsub   *redisport.Broker
 	arrived  proto.ReplMessage // the one being taken
 	denying  bool              // clients get no answers; see remote command replica.deny-client

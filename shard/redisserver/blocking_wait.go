@@ -38,6 +38,7 @@ type blocked struct {
 	waits    []keyWait
 	trying   request
 	tryingAt int    // index of the key of trying
+	triedAt  int64  // when trying was last sent without being in doubt
 	reply    []byte // not nil once the command has its result
 
 	// These keep the work for a reply independent of the number of keys.
@@ -62,7 +63,7 @@ type request struct {
 	seq      int32
 	sent     bool
 	at       int64 // the deadline for the reply if sent, otherwise the earliest time to send
-	attempts route.Attempts
+	attempts retryState
 	seen     *route.Map
 	part     int32
 	index    int // of a wait: the index of its key
@@ -96,7 +97,7 @@ func (c *Conn) block(command blockingCommand) verdict {
 // Blocked reports whether a blocking command has found its keys empty and waits for a change.
 func (c *Conn) Blocked() bool {
 	b := c.blocked
-	return b != nil && b.waited && !b.trying.sent && b.reply == nil
+	return b != nil && b.waited && !b.trying.sent && !b.trying.attempts.InDoubt() && b.reply == nil
 }
 
 // advance sends the requests that are due, or ends the command. It does nothing if b is nil.
@@ -115,10 +116,17 @@ func (b *blocked) advance() {
 			w.polls, w.ready, b.firstReady = false, true, min(b.firstReady, i)
 		}
 	}
-	if b.reply == nil && !b.trying.sent {
+	switch {
+	case b.reply != nil || b.trying.sent:
+	case b.trying.attempts.InDoubt():
+		next = b.resolveDoubt(now)
+	default:
 		next = b.attemptOrTimeOut(now)
 	}
 	if b.reply != nil {
+		if b.trying.attempts.InDoubt() {
+			b.reply = []byte(unknownOutcome)
+		}
 		b.leave()
 		b.answer(b.reply)
 		return
@@ -155,8 +163,19 @@ func (b *blocked) due(now int64) []int {
 	return b.changed
 }
 
-// attemptOrTimeOut is called while no attempt is in flight, so a timeout cannot lose an element. It
-// returns when it must be called again.
+// resolveDoubt repeats an attempt that may have taken an element, for as long as the command may
+// block and at least for FailoverTimeout. It returns when it must be called again.
+func (b *blocked) resolveDoubt(now int64) (next int64) {
+	if b.timeout > 0 && now-b.started >= int64(b.timeout) && now-b.triedAt >= int64(FailoverTimeout) {
+		b.reply = []byte(unknownOutcome)
+	} else if now >= b.trying.at {
+		b.try(b.tryingAt)
+	}
+	return b.trying.at
+}
+
+// attemptOrTimeOut is called while no attempt is in flight or in doubt, so a timeout cannot lose an
+// element. It returns when it must be called again.
 func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 	for b.firstReady < len(b.waits) && !b.waits[b.firstReady].ready {
 		b.firstReady++
@@ -183,20 +202,41 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		return next
 	}
 	if now >= b.trying.at {
-		words := b.opening
-		if words == nil {
-			words = b.attempt(b.waits[i].key)
+		if a := &b.trying.attempts; i != b.tryingAt || now-a.at > int64(FailoverTimeout) {
+			a.release() // the ID is that of another key, or so old that it could expire
 		}
-		hash, req := b.waits[i].hash, proto.RedisRequest{Commands: resp.AppendCommand(nil, words...), Waiter: b.id}
-		code := proto.CodeRedisRead
-		if b.tryingAt = i; b.queue != "" {
-			code = proto.CodeRedisWrite
-		}
-		if !b.send(&b.trying, code, hash, b.conn.encode(nil, hash, &req)) {
-			b.attemptFailed(route.Unsent, proto.ErrOK)
-		}
+		b.triedAt = now
+		b.try(i)
 	}
 	return min(next, b.trying.at)
+}
+
+// try sends the attempt for a key.
+func (b *blocked) try(i int) {
+	words := b.opening
+	if words == nil {
+		words = b.attempt(b.waits[i].key)
+	}
+	hash, req := b.waits[i].hash, proto.RedisRequest{Commands: resp.AppendCommand(nil, words...), Waiter: b.id}
+	code := proto.CodeRedisRead
+	if b.tryingAt = i; b.queue != "" {
+		code = proto.CodeRedisWrite
+	}
+	if !b.send(&b.trying, code, hash, b.conn.encode(nil, hash, &req)) {
+		b.attemptFailed(route.Unsent, proto.ErrOK)
+	}
+}
+
+// startOver makes the next attempt a new write, for another table or with other arguments. It
+// returns false if it has ended the command instead, because an attempt may have taken an element.
+func (b *blocked) startOver() bool {
+	a := &b.trying.attempts
+	if a.InDoubt() && b.reply == nil {
+		b.reply = []byte(unknownOutcome)
+		b.conn.host.Soon()
+	}
+	a.release()
+	return b.reply == nil
 }
 
 // wait sends the REDIS_WAIT for a key if it is due.
@@ -221,6 +261,7 @@ func (b *blocked) leave() {
 		return
 	}
 	b.conn.blocked = nil
+	b.trying.attempts.release()
 	for i := range b.waits {
 		if w := &b.waits[i]; w.queued {
 			req := blocking.Request{Waiter: b.id, Key: w.key, Queue: b.queue, Leave: true}
@@ -243,7 +284,13 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	if r.seen = view.Map; view.Map == nil || view.Gone != proto.ErrOK {
 		return false
 	}
-	if layout := keystore.LayoutNamed(view.Map.RedisLayout); layout != b.layout {
+	layout := keystore.LayoutNamed(view.Map.RedisLayout)
+	if t := &b.trying; layout != b.layout || t.attempts.otherTable(view.Map.App) {
+		if t.sent && t.attempts.Identified() || !b.startOver() { // the reply to an attempt comes first
+			return false
+		}
+	}
+	if layout != b.layout {
 		b.followLayout(layout)
 		return false // the request was built for the former layout
 	}
@@ -253,14 +300,19 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 		return false
 	}
 	// The sequence number is that of an ended call, so Conn.Reply passes the reply to take.
-	unused := c.calls.new()
-	call := Call{Code: code, Seq: unused.Seq, Hash: proto.KeyHash(hash), Args: args}
-	c.calls.end(unused)
+	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args}
+	g := proto.GPID{App: view.Map.App, Part: r.part}
+	if code.TakesID() {
+		r.attempts.identify(c.host, g, c.host.Now())
+	}
+	if call.ID = r.attempts.nextID(0); r.attempts.Identified() {
+		c.calls.watch()
+	}
 	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(RequestTimeout)
 	if r != &b.trying {
 		b.bySeq[r.seq] = r.index
 	}
-	c.host.Send(&call, proto.GPID{App: view.Map.App, Part: r.part}, address)
+	c.host.Send(&call, g, address)
 	return true
 }
 
@@ -296,6 +348,7 @@ func (b *blocked) attempted(r *proto.Reply) {
 		b.attemptFailed(route.Replied, r.Code())
 		return
 	}
+	b.trying.attempts.release()
 	b.trying = request{}
 	var m proto.ReadResponse
 	if m.DecodeResult(r.Body) != nil || m.Error != proto.StorageOK {
@@ -348,9 +401,9 @@ func (b *blocked) waitFailed(w *keyWait, outcome route.Outcome, code proto.ErrCo
 func (b *blocked) judge(r *request, write bool, outcome route.Outcome, code proto.ErrCode) route.Step {
 	c := b.conn
 	if outcome == route.Late {
-		outcome = route.Lost // a read is repeated
+		outcome = route.Lost // a read is repeated, and so is a write with an ID
 	}
-	v := r.attempts.Judge(write, outcome, code, math.MaxInt64, &c.calls.rand)
+	v := r.attempts.judge(&c.calls, write, outcome, code, math.MaxInt64)
 	if v.Suspect {
 		c.db.table.Suspect(r.part, r.seen)
 		v.Pause = min(v.Pause, maxReroutePause)

@@ -16,10 +16,12 @@ import (
 // Call is a request to a partition.
 type Call struct {
 	Code proto.Code
-	Seq  int32
+	Seq  int32 // identifies the reply to the current attempt
 	Hash uint64
 	Args []byte
+	ID   proto.WriteID // of the current attempt
 
+	place    int32 // its first sequence number, which orders the calls
 	table    *routes.Table
 	seen     *route.Map      // the routing table used for sending
 	layout   keystore.Layout // for which Hash and Args were built
@@ -32,13 +34,15 @@ type Call struct {
 	passed   bool   // a later write to its key was executed
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
-	attempts route.Attempts
+	attempts retryState
 
 	flight    flight
 	began     int64         // when its current request was first attempted
 	left      time.Duration // of its time limit, when it was sent
 	attempted bool          // began is set
 	waits     bool          // listed in calls.waiting
+	held      bool          // it waits for its predecessor, see calls.chain
+	patient   bool          // it has the time limit of a fail-over
 	number    uint64        // see outage
 	refusal   proto.ErrCode // of the latest attempt
 	reserved  int           // bytes in calls.memory
@@ -69,6 +73,10 @@ var keySeed = maphash.MakeSeed()
 // RequestTimeout is the timeout of a request, including retries; see calls.deadline.
 const RequestTimeout = 5 * time.Second
 
+// FailoverTimeout replaces RequestTimeout for a request that may be waiting for a new primary, if
+// the cluster has write IDs. It covers the loss of the meta leader together with the primary.
+const FailoverTimeout = 10 * time.Second
+
 // calls sends the requests of a connection to the primaries, retries them in command order, and
 // ends them with a reply or a timeout.
 type calls struct {
@@ -81,6 +89,8 @@ type calls struct {
 	next int     // index of the oldest call in flight
 	seq  int32
 	free []*Call
+	// renumbered has the calls whose Seq is not their place, by Seq.
+	renumbered map[int32]*Call
 
 	busy       [2][buckets]uint16 // reads and writes in flight, by hash key bucket
 	waiting    []*Call            // calls to retry or for which the window has no room, in order
@@ -88,6 +98,8 @@ type calls struct {
 	resumed    []*Call            // calls to continue
 	awaitsRoom bool               // the timer of hasRoom is set
 	timed      bool               // the expiry timer is set
+	identifies bool               // a write has had an ID
+	watched    bool               // listed in the loop's routeWatch
 
 	window   window
 	outage   outage
@@ -117,22 +129,55 @@ func (l *calls) new() *Call {
 	c := l.free[len(l.free)-1]
 	l.free = l.free[:len(l.free)-1]
 	l.seq++
-	*c = Call{Seq: l.seq, Args: c.Args[:0], part: -1}
+	*c = Call{Seq: l.seq, place: l.seq, Args: c.Args[:0], part: -1}
 	l.list = append(l.list, c)
 	return c
 }
 
-// find returns the call with a sequence number, or nil if it has ended.
-func (l *calls) find(seq int32) *Call {
-	i := len(l.list) - 1 - int(l.seq-seq)
+// unusedSeq returns a sequence number that is the place of no call.
+func (l *calls) unusedSeq() int32 {
+	unused := l.new()
+	l.end(unused)
+	return unused.Seq
+}
+
+func (l *calls) indexOf(place int32) int { return len(l.list) - 1 - int(l.seq-place) }
+
+// find returns the call at a place, or nil if it has ended.
+func (l *calls) find(place int32) *Call {
+	i := l.indexOf(place)
 	if i < l.next || i >= len(l.list) {
 		return nil
 	}
 	return l.list[i]
 }
 
+// awaiting returns the call whose current attempt has a sequence number, or nil.
+func (l *calls) awaiting(seq int32) *Call {
+	if call := l.find(seq); call != nil && call.Seq == seq {
+		return call
+	}
+	return l.renumbered[seq]
+}
+
+// renumber makes the connection ignore the reply to a call's current attempt.
+func (l *calls) renumber(call *Call) {
+	if l.renumbered == nil {
+		l.renumbered = map[int32]*Call{}
+	}
+	delete(l.renumbered, call.Seq)
+	call.Seq = l.unusedSeq()
+	l.renumbered[call.Seq] = call
+}
+
 func (l *calls) end(c *Call) {
-	l.list[len(l.list)-1-int(l.seq-c.Seq)] = nil
+	l.list[l.indexOf(c.place)] = nil
+	if c.attempts.release(); c.Seq != c.place {
+		delete(l.renumbered, c.Seq)
+	}
+	if c.write && l.identifies && len(l.waiting) > 0 { // its successor may be among them
+		l.conn.host.Soon()
+	}
 	for l.next < len(l.list) && l.list[l.next] == nil {
 		l.next++
 	}
@@ -229,6 +274,8 @@ func (l *calls) send(call *Call) {
 	case call.part >= 0 && call.followUp && before != nil && before.App != view.Map.App:
 		l.finish(call, []byte(tableReplaced)) // its position means nothing in the new table
 		return
+	case call.attempts.otherTable(view.Map.App) && !l.startOver(call):
+		return
 	case call.part < 0 && !l.followLayout(call, keystore.LayoutNamed(view.Map.RedisLayout)):
 		return
 	}
@@ -240,7 +287,7 @@ func (l *calls) send(call *Call) {
 		return
 	}
 	if l.outage.overdue(call) {
-		if refusal, failed := l.outage.failure(call.partition(), now); failed {
+		if refusal, failed := l.outage.failure(call.partition(), now, l.longestWait()); failed {
 			call.refusal = refusal
 			l.finish(call, call.unexecuted())
 			return
@@ -251,13 +298,21 @@ func (l *calls) send(call *Call) {
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
 		return
 	}
-	call.sent, call.left, call.flight = true, time.Duration(l.deadline(call)-now), call.describe()
+	g := proto.GPID{App: view.Map.App, Part: part}
+	if call.ID = (proto.WriteID{}); call.write && !l.chain(call, g, now) {
+		return
+	}
+	if call.attempts.Identified() {
+		l.watch()
+	}
+	call.left = min(time.Duration(l.deadline(call)-now), RequestTimeout)
+	call.sent, call.flight = true, call.describe()
 	l.window.enter(&call.flight, now)
-	l.conn.host.Send(call, proto.GPID{App: view.Map.App, Part: part}, address)
+	l.conn.host.Send(call, g, address)
 }
 
 // overtake records that a write was, or may have been, executed before earlier writes to its key
-// were answered.
+// were answered. A write with an ID is never overtaken; see chain.
 func (l *calls) overtake(call *Call) {
 	if *l.busyWith(call) == 1 {
 		return
@@ -266,7 +321,7 @@ func (l *calls) overtake(call *Call) {
 		if earlier == call {
 			return
 		}
-		if earlier == nil || earlier.table != call.table {
+		if earlier == nil || earlier.table != call.table || earlier.attempts.Identified() {
 			continue
 		}
 		if (earlier.Hash == call.Hash || earlier.layout != call.layout) && (earlier.key == call.key || earlier.key == 0 || call.key == 0) {
@@ -289,8 +344,9 @@ func (l *calls) returned(call *Call) {
 func (l *calls) executed(call *Call) {
 	now := l.conn.host.Now()
 	call.refusal = proto.ErrOK
+	call.attempts.release()
 	l.window.executed(&call.flight, now)
-	l.progress.executed(call.Seq, l.list[l.next].Seq, now)
+	l.progress.executed(call.place, l.list[l.next].place, now)
 	if len(l.outage.failed) > 0 {
 		delete(l.outage.failed, call.partition())
 	}
@@ -301,7 +357,7 @@ func (l *calls) resume() {
 	list := l.resumed
 	l.resumed = nil
 	for _, call := range list {
-		if !l.conn.closed && l.find(call.Seq) == call {
+		if !l.conn.closed && l.find(call.place) == call {
 			l.send(call)
 		}
 	}
@@ -310,8 +366,13 @@ func (l *calls) resume() {
 	}
 }
 
-// finish ends a call with its reply.
+// finish ends a call with its reply. No refusal is true of a write that is in doubt.
 func (l *calls) finish(call *Call, text []byte) {
+	if call.attempts.InDoubt() {
+		l.giveUp(call)
+		return
+	}
+	call.attempts.release() // a further request is another write
 	if call.then != nil {
 		l.conclude(call, nil, text)
 		return
@@ -343,13 +404,14 @@ func (l *calls) conclude(call *Call, result, failure []byte) {
 // abandon ends a call with a timeout.
 func (l *calls) abandon(call *Call) {
 	l.returned(call)
+	call.attempts.release()
 	l.finish(call, errorText(proto.ErrTimeout))
 }
 
 // sendNext sends the next request of a call.
 func (l *calls) sendNext(call *Call) {
 	call.followUp = true
-	call.passed, call.began = false, l.conn.host.Now()
+	call.passed, call.patient, call.began = false, false, l.conn.host.Now()
 	l.sendSoon(call)
 }
 
@@ -392,7 +454,7 @@ func (c *Conn) Reply(frame []byte) {
 	if n, _, err := proto.ParseReply(frame, len(frame), &r); err != nil || n != len(frame) {
 		return // servers never send such a frame
 	}
-	call := c.calls.find(r.Seq)
+	call := c.calls.awaiting(r.Seq)
 	if call == nil {
 		c.blocked.take(&r) // or it came too late
 		return

@@ -29,6 +29,8 @@ type Host interface {
 	// Send sends a request for a partition to the server at an address. The reply is passed to
 	// Conn.Reply, possibly before Send returns, or is lost.
 	Send(c *Call, g proto.GPID, address string)
+	// WriteIDs returns the write IDs of the loop, or nil while the cluster version has none.
+	WriteIDs() *WriteIDs
 	// Soon schedules a call of Resume outside the delivery of a reply.
 	Soon()
 	After(time.Duration, func())
@@ -160,6 +162,7 @@ func (c *Conn) Closed() {
 	c.closed = true
 	c.points.stop()
 	c.calls.memory.Clear()
+	c.calls.releaseLater()
 	c.large.clear()
 	c.blocked.leave()
 	c.txMemory.Clear()

@@ -4,7 +4,8 @@ import "pegasus/engine/redis"
 
 // A client may send writes and disconnect without reading the replies. No reply arrives after that,
 // so the window would never admit the writes that it holds back. They are sent at once instead,
-// without retries, up to the first command that depends on a reply. Server.Most bounds them.
+// without retries or write IDs, up to the first command that depends on a reply. Server.Most bounds
+// them.
 
 // maxDiscarded bounds the bytes of replies, and thus the time, that Drain spends on commands that
 // the connection answers itself.
@@ -26,7 +27,7 @@ func (l *calls) drain() {
 	list, ordered := l.waiting, l.window.requests == 0
 	l.waiting = nil
 	for _, call := range list {
-		if l.find(call.Seq) == call && (!call.attempted || ordered && !call.passed) {
+		if l.find(call.place) == call && (!call.attempted || call.held || ordered && !call.passed) {
 			call.waits = false
 			l.send(call)
 		}

@@ -92,6 +92,7 @@ type fakeHost struct {
 	closed  error
 	lookups atomic.Int32 // of routes at the metas
 	refuses int          // percentage of requests refused
+	ids     *WriteIDs    // nil: the cluster version has none
 }
 
 type timer struct {
@@ -146,9 +147,10 @@ func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 	return h
 }
 
-func (h *fakeHost) Out() []byte     { return h.out }
-func (h *fakeHost) SetOut(b []byte) { h.out = b }
-func (h *fakeHost) Soon()           { h.soon = true }
+func (h *fakeHost) Out() []byte         { return h.out }
+func (h *fakeHost) SetOut(b []byte)     { h.out = b }
+func (h *fakeHost) WriteIDs() *WriteIDs { return h.ids }
+func (h *fakeHost) Soon()               { h.soon = true }
 func (h *fakeHost) After(d time.Duration, fn func()) {
 	h.timers = append(h.timers, timer{h.now + int64(d), fn})
 }

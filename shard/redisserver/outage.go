@@ -17,6 +17,7 @@ type outage struct {
 
 	calls       uint64 // started so far
 	lastOverdue uint64
+	failedAt    int64
 }
 
 type partitionOf struct {
@@ -29,10 +30,6 @@ type partitionFailure struct {
 	refusal proto.ErrCode
 	at      int64
 }
-
-// failureMemory is how long a partitionFailure counts. It outlasts the next timeout, so that two
-// silent partitions do not take turns in delaying a pipeline.
-const failureMemory = RequestTimeout + outageMemory
 
 // outageMemory bounds the time for which input is overdue, since a stream of commands never ends.
 const outageMemory = time.Second
@@ -53,18 +50,23 @@ func (o *outage) number(now int64) uint64 {
 	return o.calls
 }
 
-func (o *outage) overdue(call *Call) bool { return call.number <= o.lastOverdue && !call.followUp }
+// overdue reports whether a call gets a single attempt. A write in doubt keeps the time limit that
+// was running at the latest failure.
+func (o *outage) overdue(call *Call) bool {
+	return call.number <= o.lastOverdue && !call.followUp && (!call.attempts.InDoubt() || call.began >= o.failedAt)
+}
 
 // fail makes the started calls overdue, and records the refusal for those of a partition.
 func (o *outage) fail(p partitionOf, refusal proto.ErrCode, now int64) {
 	if o.failed == nil {
 		o.failed = map[partitionOf]partitionFailure{}
 	}
-	o.failed[p], o.lastOverdue = partitionFailure{refusal, now}, o.calls
+	o.failed[p], o.lastOverdue, o.failedAt = partitionFailure{refusal, now}, o.calls, now
 }
 
-// failure reports whether a partition has just failed, and with which refusal.
-func (o *outage) failure(p partitionOf, now int64) (refusal proto.ErrCode, failed bool) {
+// failure reports whether a partition has just failed, and with which refusal. A failure outlasts
+// the next timeout, so that two silent partitions do not take turns in delaying a pipeline.
+func (o *outage) failure(p partitionOf, now int64, timeout time.Duration) (refusal proto.ErrCode, failed bool) {
 	f, ok := o.failed[p]
-	return f.refusal, ok && now-f.at < int64(failureMemory)
+	return f.refusal, ok && now-f.at < int64(timeout+outageMemory)
 }

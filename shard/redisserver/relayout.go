@@ -45,6 +45,9 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.layout == layout || c.db.index != nil { // geo tables have no layout
 		return true
 	}
+	if !l.startOver(call) {
+		return false
+	}
 	call.layout = layout
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)

@@ -28,7 +28,28 @@ const (
 // deadline returns when a call times out. Time in which the connection's earlier commands are
 // executed does not count.
 func (l *calls) deadline(call *Call) int64 {
-	return max(call.began, l.progress.before(call.Seq)) + int64(RequestTimeout)
+	limit := RequestTimeout
+	if call.patient || call.sent && call.attempts.Identified() { // an overloaded primary would refuse it
+		limit = FailoverTimeout
+	}
+	return max(call.began, l.progress.before(call.place)) + int64(limit)
+}
+
+// longestWait returns the longest time limit of a call.
+func (l *calls) longestWait() time.Duration {
+	if l.conn.host.WriteIDs() == nil {
+		return RequestTimeout
+	}
+	return FailoverTimeout
+}
+
+// noteRefusal records why a call is not executed yet. Any reason but overload may be a fail-over.
+func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
+	call.refusal = code
+	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded {
+		call.patient = l.longestWait() == FailoverTimeout
+	}
+	l.awaitReader(call)
 }
 
 // awaitReader stops the clock while clients have yet to read replies whose memory the waiting calls
@@ -41,31 +62,45 @@ func (l *calls) awaitReader(call *Call) {
 
 // retryOrFail decides whether a failed call is retried.
 func (l *calls) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCode) {
-	call.refusal = code
-	l.awaitReader(call)
+	if code == proto.ErrTryAgain && call.attempts.Identified() && l.retryBehindPredecessor(call) {
+		return
+	}
+	l.noteRefusal(call, code)
 	now := l.conn.host.Now()
 	left := time.Duration(l.deadline(call) - now)
 	if code == proto.ErrBusy {
 		l.retryBusy(call, left, now)
 		return
 	}
-	v := call.attempts.Judge(call.write, outcome, code, left, &l.rand)
+	v := call.attempts.judge(l, call.write, outcome, code, left)
 	if v.Suspect {
 		call.table.Suspect(call.partition().index, call.seen)
 		v.Pause = min(v.Pause, maxReroutePause)
 	}
 	switch {
-	case v.Step == route.Doubtful:
-		l.giveUp(call)
 	case v.Late:
 		l.timeOut(call)
+	case v.Step == route.Doubtful:
+		l.giveUp(call)
 	case v.Step != route.Again:
 		l.finish(call, errorText(code))
-	case l.outage.overdue(call) && code != proto.ErrCapacityExceeded:
+	case l.outage.overdue(call) && code != proto.ErrCapacityExceeded && code != proto.ErrExpired:
 		l.finish(call, errorText(proto.ErrTimeout))
 	default:
 		l.later(call, v.Pause)
 	}
+}
+
+// retryBehindPredecessor retries a write that was refused because the one before it is not
+// executed, and lets it share that write's fate. It returns false if there is none any more.
+func (l *calls) retryBehindPredecessor(call *Call) bool {
+	before := l.predecessor(call, call.partition().index)
+	if before == nil {
+		return false
+	}
+	l.noteRefusal(call, before.refusal)
+	l.later(call, againPause)
+	return true
 }
 
 // retryBusy retries a call that was shed or throttled. The whole connection pauses, for longer each
@@ -89,6 +124,7 @@ func (l *calls) retryBusy(call *Call, left time.Duration, now int64) {
 // giveUp ends a write that may have been executed.
 func (l *calls) giveUp(call *Call) {
 	l.overtake(call)
+	call.attempts.release()
 	l.finish(call, []byte(unknownOutcome))
 }
 
@@ -105,7 +141,7 @@ func (l *calls) later(call *Call, pause time.Duration) {
 // wait lists a call for sendWaiting.
 func (l *calls) wait(call *Call) {
 	at := len(l.waiting)
-	for at > 0 && l.waiting[at-1].Seq-call.Seq > 0 {
+	for at > 0 && l.waiting[at-1].place-call.place > 0 {
 		at--
 	}
 	call.waits = true
@@ -134,7 +170,7 @@ func (l *calls) sendWaiting() {
 	l.waiting = nil
 	for ; len(list) > 0; list = list[1:] {
 		call := list[0]
-		if l.find(call.Seq) != call { // it has expired
+		if l.find(call.place) != call { // it has expired
 			continue
 		}
 		if !l.admits(call, now) || l.paused && l.window.cautious(now) {

@@ -62,7 +62,7 @@ func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte)
 // further continues a call with another request.
 func (c *Conn) further(call *Call, part int32, words ...[]byte) {
 	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
-	call.part, call.Args, call.attempts = part, c.encode(nil, nil, &req), route.Attempts{}
+	call.part, call.Args, call.attempts = part, c.encode(nil, nil, &req), retryState{}
 }
 
 // nextPart is the partition that comes after one in a scan of the whole table, 0 after the last.

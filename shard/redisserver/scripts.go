@@ -85,9 +85,9 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 			}
 		})
 	}
-	if seq := call.Seq; timeout < RequestTimeout {
+	if place := call.place; timeout < RequestTimeout {
 		c.host.After(timeout, func() {
-			if !c.closed && c.calls.find(seq) == call {
+			if !c.closed && c.calls.find(place) == call {
 				c.calls.abandon(call)
 			}
 		})

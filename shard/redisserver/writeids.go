@@ -1,0 +1,182 @@
+package redisserver
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"pegasus/clientlib/route"
+	"pegasus/netcore/proto"
+)
+
+// Every write gets an ID, with which a primary recognizes a repeated attempt. So a write whose
+// reply is lost is sent again, and a fail-over is a pause for the client. The ID also names the
+// connection's previous write to the partition, which keeps their order through any retries.
+
+const (
+	// maxSequencers bounds the sequencers of a loop, because tables come and go.
+	maxSequencers = 1 << 16
+	// expiredPause is how long writes get no ID after their partition has rejected one.
+	expiredPause = time.Second
+)
+
+// WriteIDs issues the write IDs of a loop. Its connections share them, so that a short connection
+// leaves no record on the replicas. The zero value is ready for use.
+type WriteIDs struct {
+	sequencers map[proto.GPID]*sequencer
+	readAt     int64 // loop time at which issued was read
+	issued     int64 // cluster time in microseconds
+	watch      routeWatch
+}
+
+// sequencer numbers the writes to one partition.
+type sequencer struct {
+	numbers     *route.Sequencer
+	app         int32
+	pausedUntil int64 // loop time
+}
+
+// ticket is the ID of a write. The zero value is that of a write without an ID.
+type ticket struct {
+	from *sequencer
+	id   proto.WriteID
+	at   int64 // loop time of its issue
+}
+
+// issue returns the ticket for a new write, which is empty while the partition rejects IDs.
+func (w *WriteIDs) issue(g proto.GPID, host Host, now int64) ticket {
+	s := w.sequencers[g]
+	if s == nil {
+		if w.sequencers == nil || len(w.sequencers) >= maxSequencers {
+			w.sequencers = map[proto.GPID]*sequencer{}
+		}
+		s = &sequencer{numbers: route.NewSequencer(rand.Uint64() | 1), app: g.App}
+		w.sequencers[g] = s
+	}
+	if now < s.pausedUntil {
+		return ticket{}
+	}
+	if now != w.readAt || w.issued == 0 {
+		w.readAt, w.issued = now, host.Time().UnixMicro()
+	}
+	return ticket{s, s.numbers.Begin(w.issued), now}
+}
+
+// retryState is the history of a request's attempts, with its ID if it is a write.
+type retryState struct {
+	route.Attempts
+	ticket
+}
+
+// identify gives a write an ID, if it has had none and the cluster accepts one.
+func (r *retryState) identify(host Host, g proto.GPID, now int64) {
+	if r.from != nil {
+		return
+	}
+	if ids := host.WriteIDs(); ids != nil {
+		if r.ticket = ids.issue(g, host, now); r.from != nil {
+			r.Identify()
+		}
+	}
+}
+
+// nextID returns the ID for an attempt that follows the write with the number after.
+func (r *retryState) nextID(after uint64) proto.WriteID {
+	if !r.Identified() {
+		return proto.WriteID{}
+	}
+	id := r.id
+	id.Acked, id.After, id.Repeat = r.from.numbers.Acked(), after, r.InDoubt()
+	return id
+}
+
+// judge is Attempts.Judge, and pauses the IDs of a partition that has rejected one. The write keeps
+// its number even then, because an acknowledgement would let its successors pass it.
+func (r *retryState) judge(l *calls, write bool, outcome route.Outcome, code proto.ErrCode, left time.Duration) route.Verdict {
+	identified := r.Identified()
+	v := r.Judge(write, outcome, code, left, &l.rand)
+	if identified && !r.Identified() {
+		r.from.pausedUntil = l.conn.host.Now() + int64(expiredPause)
+	}
+	return v
+}
+
+// release ends a write that has an ID. Its acknowledgement frees the receipt, and prevents the
+// execution of an attempt that is still on its way.
+func (r *retryState) release() {
+	if r.from != nil {
+		r.from.numbers.End(r.id.Seq)
+		*r = retryState{}
+	}
+}
+
+// chain sets the ID for the next attempt of a write. It returns false if the write has to wait for
+// its predecessor instead.
+func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
+	a := &call.attempts
+	if !l.conn.draining && !l.conn.closed && !call.passed && call.Code.TakesID() {
+		a.identify(l.conn.host, g, now)
+	}
+	l.identifies = l.identifies || a.from != nil
+	var after uint64
+	switch before := l.predecessor(call, g.Part); {
+	case before == nil:
+	case a.Identified() && before.sent && before.attempts.Identified() &&
+		before.attempts.from == a.from && before.attempts.id.Seq < a.id.Seq:
+		after = before.attempts.id.Seq
+	case l.conn.draining: // no reply would end the wait
+	case a.Identified() || before.attempts.Identified() || before.held:
+		call.held = true
+		l.noteRefusal(call, before.refusal)
+		l.wait(call)
+		return false
+	}
+	call.ID, call.held = a.nextID(after), false
+	return true
+}
+
+// predecessor returns the connection's latest unfinished write before a call that belongs to the
+// same partition, by the call's routes. It returns nil if the connection has never used an ID.
+func (l *calls) predecessor(call *Call, part int32) *Call {
+	if !l.identifies {
+		return nil
+	}
+	for i := l.indexOf(call.place) - 1; i >= l.next; i-- {
+		earlier := l.list[i]
+		if earlier == nil || !earlier.write || earlier.table != call.table {
+			continue
+		}
+		if earlier.part == part || earlier.part < 0 && call.seen.Partition(earlier.Hash) == part {
+			return earlier
+		}
+	}
+	return nil
+}
+
+// otherTable reports whether the ID was issued for another table.
+func (t *ticket) otherTable(app int32) bool { return t.from != nil && t.from.app != app }
+
+// startOver makes a call a new write, for another table or with other arguments. It returns false
+// if the call has ended instead, because an earlier attempt may have been executed.
+func (l *calls) startOver(call *Call) bool {
+	if call.attempts.InDoubt() {
+		l.giveUp(call)
+		return false
+	}
+	call.attempts.release()
+	return true
+}
+
+// releaseLater ends the writes of a closed connection when no primary would start them any more. An
+// earlier acknowledgement could cancel them.
+func (l *calls) releaseLater() {
+	if !l.identifies || l.next == len(l.list) {
+		return
+	}
+	l.conn.host.After(RequestTimeout, func() {
+		for _, call := range l.list[l.next:] {
+			if call != nil {
+				call.attempts.release()
+			}
+		}
+	})
+}
