@@ -7,6 +7,7 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
+	"pegasus/engine/receipt"
 	"pegasus/netcore/proto"
 )
 
@@ -23,6 +24,18 @@ type logEntry struct {
 	Timestamp int64          `json:"timestamp_us,omitempty"`
 	Records   []loggedRecord `json:"records,omitempty"`
 	Count     uint32         `json:"record_count,omitempty"`
+
+	Receipts     []loggedReceipt `json:"receipts,omitempty"`
+	ReceiptCount int             `json:"receipt_count,omitempty"`
+}
+
+// loggedReceipt describes the receipt of a write, without its reply.
+type loggedReceipt struct {
+	User       string `json:"user,omitempty"`
+	Client     string `json:"client"`
+	Seq        uint64 `json:"seq"`
+	Issued     int64  `json:"issued_us"`
+	ReplyBytes int    `json:"reply_bytes"`
 }
 
 type loggedRecord struct {
@@ -59,7 +72,7 @@ func mlogDump(t *tool, args []string) error {
 			if err != nil {
 				return err
 			}
-			text += more
+			text += more + logReceipts(e, &out)
 		}
 		return t.object(out, text)
 	})
@@ -93,6 +106,10 @@ func (t *tool) logEntry(e *mutlog.Entry) (logEntry, string) {
 		out.Count = batch.Count()
 		text += fmt.Sprintf(" ballot %d decree %d committed %d, %d records, %d bytes, %s", r.Ballot, r.Decree, r.Committed, out.Count,
 			len(r.Payload), time.UnixMicro(r.Timestamp).UTC().Format(time.RFC3339Nano))
+		receipt.Each(engine.Receipts(r.Payload), func(string, proto.WriteID, []byte) { out.ReceiptCount++ })
+		if out.ReceiptCount > 0 {
+			text += fmt.Sprintf(", %d receipts", out.ReceiptCount)
+		}
 	}
 	return out, text
 }
@@ -121,4 +138,15 @@ func (t *tool) logRecords(e *mutlog.Entry, out *logEntry) (string, error) {
 		text.WriteString("\n    " + err.Error())
 	}
 	return text.String(), nil
+}
+
+// logReceipts lists the receipts of a mutation.
+func logReceipts(e *mutlog.Entry, out *logEntry) string {
+	var text strings.Builder
+	receipt.Each(engine.Receipts(e.Record.Payload), func(user string, id proto.WriteID, reply []byte) {
+		r := loggedReceipt{User: user, Client: fmt.Sprintf("%016x", id.Client), Seq: id.Seq, Issued: id.Issued, ReplyBytes: len(reply)}
+		out.Receipts = append(out.Receipts, r)
+		fmt.Fprintf(&text, "\n    receipt of write %d of client %s, user %q, reply of %d bytes", r.Seq, r.Client, r.User, r.ReplyBytes)
+	})
+	return text.String()
 }

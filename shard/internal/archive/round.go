@@ -189,9 +189,21 @@ func (w *partitionRound) begin(behind format.Span) {
 	w.builder.Begin(behind.Last+1, behind.Time)
 }
 
+// withoutReceipts returns the records of a batch, in b if they have to be copied. Receipts hold the
+// names and replies of users, and earlier releases could not read them.
+func withoutReceipts(b *engine.BatchBuilder, batch []byte) ([]byte, error) {
+	if engine.Receipts(batch) == nil {
+		return batch, nil
+	}
+	b.Reset()
+	err := b.Copy(batch, func([]byte) bool { return true })
+	return b.Bytes(), err
+}
+
 // read distributes the log to the partitions' segments, and uploads those that are large enough.
 func (r *Round) read(ctx context.Context, of map[proto.GPID]*partitionRound) {
 	held := 0
+	var records engine.BatchBuilder
 	for ctx.Err() == nil && r.reader.Next() {
 		rec := r.reader.Record()
 		w := of[rec.GPID]
@@ -204,7 +216,13 @@ func (r *Round) read(ctx context.Context, of map[proto.GPID]*partitionRound) {
 			delete(of, rec.GPID)
 			continue
 		}
-		w.builder.Add(&format.Mutation{Ballot: rec.Ballot, Decree: rec.Decree, Timestamp: rec.Timestamp, Batch: rec.Payload})
+		batch, err := withoutReceipts(&records, rec.Payload)
+		if err != nil {
+			w.fail(err)
+			delete(of, rec.GPID)
+			continue
+		}
+		w.builder.Add(&format.Mutation{Ballot: rec.Ballot, Decree: rec.Decree, Timestamp: rec.Timestamp, Batch: batch})
 		held += w.builder.Len()
 		if w.builder.Len() < format.SegmentSize {
 			if held < memory {
