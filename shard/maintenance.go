@@ -86,6 +86,7 @@ func (sh *Shard) tick() {
 func (sh *Shard) counters() Stats {
 	s := sh.stats
 	s.ColdReads += sh.mutations.ColdReads
+	s.Receipts, s.RepeatsAnswered, s.WritesExpired = sh.mutations.Budget.Stats(), sh.mutations.Repeats.Answered, sh.mutations.Repeats.Expired
 	s.Unnamed = sh.auth.Anonymous()
 	s.Rows, s.PeerDrops = sh.gets.Rows.Stats(), sh.peers.Drops
 	return s

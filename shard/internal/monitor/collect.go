@@ -21,6 +21,7 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
+	"pegasus/engine/receipt"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rowcache"
 	"pegasus/netcore/lane"
@@ -64,6 +65,10 @@ type Stats struct {
 	LogBytes             uint64
 	Rows                 rowcache.Stats
 	Unnamed              uint64 // open sessions of clients that have not logged in
+
+	Receipts        receipt.Stats
+	RepeatsAnswered uint64 // with the reply in a receipt
+	WritesExpired   uint64 // refused because a receipt may be missing
 }
 
 // Snapshot is a shard's counters at one moment. The shard fills in the exported fields and calls

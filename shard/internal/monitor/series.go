@@ -46,6 +46,9 @@ type shardSeries struct {
 
 	logRecords, logBytes, logFailures, logRefusals, stalls *export.Counter
 	logSize, logPending, logSegments                       export.Gauge
+
+	receiptBytes, receiptClients       export.Gauge
+	repeats, expired, receiptEvictions *export.Counter
 }
 
 type tlsSeries struct {
@@ -104,6 +107,12 @@ func newSeries(c *Collector) *series {
 			logSize:     gauge("pegasus_log_size_bytes", "Size of the files of the shard log."),
 			logPending:  gauge("pegasus_log_pending_bytes", "Bytes waiting for the next write of the shard log."),
 			logSegments: gauge("pegasus_log_segments", "Segments of the shard log in use."),
+
+			receiptBytes:     gauge("pegasus_receipts_bytes", "Memory that holds the receipts of recent writes."),
+			receiptClients:   gauge("pegasus_receipts_clients", "Clients with recent writes, counted once for each replica."),
+			receiptEvictions: counter("pegasus_receipts_evictions_total", "Times that receipts or their replies were dropped for lack of memory."),
+			repeats:          counter("pegasus_writes_repeats_answered_total", "Repeated writes that got their original reply and were not executed again."),
+			expired:          counter("pegasus_writes_expired_total", "Attempts of writes that were refused because a receipt may be missing. A first attempt is sent again without an ID."),
 		})
 		if c.Logins {
 			s.shards[i].logins = true
@@ -191,6 +200,11 @@ func (s *shardSeries) update(a *Snapshot) {
 	s.peerDrops.Set(a.Stats.PeerDrops)
 	s.logRefusals.Set(a.Stats.LogRefusals)
 	s.stalls.Set(a.Stats.Stalls)
+	s.receiptBytes.Set(float64(a.Stats.Receipts.Bytes))
+	s.receiptClients.Set(float64(a.Stats.Receipts.Clients))
+	s.receiptEvictions.Set(a.Stats.Receipts.Evictions)
+	s.repeats.Set(a.Stats.RepeatsAnswered)
+	s.expired.Set(a.Stats.WritesExpired)
 	s.logRecords.Set(a.Log.Records)
 	s.logBytes.Set(a.Log.Bytes)
 	s.logFailures.Set(a.Log.Failures)
