@@ -90,13 +90,16 @@ var arrows = map[string][]string{
 	"shard/internal/readlane":  {"shard/internal/membudget", "shard/internal/fairshare", "netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
 	"shard/internal/lookup":    {"shard/internal/fairshare", "shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/monitor":   {"shard/internal/fairshare", "shard/internal/overload", "shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
-	"shard/internal/recovery":  {"shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
+
+	"shard/internal/receiptstore": {"shard/internal/datadir", "consensus", "engine", "engine/receipt", "netcore/disk", "netcore/proto"},
+
+	"shard/internal/recovery": {"shard/internal/receiptstore", "shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
 	"shard/internal/relay": {"engine/rrdb", "clientlib/route", "shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/internal/catchup": {
-		"shard/internal/datadir", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
+		"shard/internal/datadir", "shard/internal/receiptstore", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/writepath":  {"engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
@@ -104,7 +107,7 @@ var arrows = map[string][]string{
 
 	"shard/admin": {
 		"shard/internal/auth", "shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
-		"shard/internal/transfer", "shard/internal/readiness", "shard/redisserver", "netcore/...",
+		"shard/internal/transfer", "shard/internal/readiness", "shard/internal/receiptstore", "shard/redisserver", "netcore/...",
 	},
 
 	// shard/internal/backup sends checkpoints away and brings them back; shard/internal/archive does so with logs.

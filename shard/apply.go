@@ -35,9 +35,7 @@ func (p *partition) step(ev *consensus.Event) {
 	}
 	if len(e.Commit) > 0 {
 		list := e.Commit
-		for i := range list {
-			p.writes.Receipts.Commit(list[i].Decree, list[i].Batch)
-		}
+		p.receipts.Commit(list)
 		if p.pinning {
 			list = p.integrity.commitUpToPin(list, ev.Now)
 		}

@@ -73,6 +73,7 @@ func (tr *taskRunner) Gone(after driver.Task) {
 	if p.replica != nil {
 		sh.offline.KeepPromises(g, p.replica.Promises())
 	}
+	p.receipts.Table.Reset()
 	tr.notifyCreated(errUnsettled)
 	sh.node.statusChanged()
 	switch {

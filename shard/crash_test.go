@@ -50,6 +50,30 @@ func runChild() {
 	select {}
 }
 
+// startChild runs a node in another process, and waits until it has said hello.
+func startChild(t *testing.T, meta *fakeMeta, dir string, shards int) (addr string, kill func()) {
+	t.Helper()
+	o := childOrders{Dir: dir, Meta: meta.addr(), Shards: shards, Port: heldport.Take(t, shards+1)}
+	orders, err := json.Marshal(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hellos := get(meta, func() int { return meta.hellos })
+	child := exec.Command(os.Args[0])
+	child.Env = append(os.Environ(), childEnv+"="+string(orders))
+	child.Stderr = os.Stderr
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	kill = sync.OnceFunc(func() {
+		child.Process.Kill()
+		child.Wait()
+	})
+	t.Cleanup(kill)
+	testenv.Eventually(t, "the child says hello", func() bool { return get(meta, func() int { return meta.hellos }) > hellos })
+	return "127.0.0.1:" + strconv.Itoa(o.Port), kill
+}
+
 // writer puts rising numbers into keys of its own and remembers the last one acknowledged for each.
 type writer struct {
 	id    int
@@ -135,33 +159,11 @@ func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 	}
 	made := false
 	for round, n := range shards {
-		o := childOrders{Dir: dir, Meta: meta.addr(), Shards: n, Port: heldport.Take(t, n+1)}
-		orders, err := json.Marshal(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		hellos := get(meta, func() int { return meta.hellos })
-		child := exec.Command(os.Args[0])
-		child.Env = append(os.Environ(), childEnv+"="+string(orders))
-		child.Stderr = os.Stderr
-		if err := child.Start(); err != nil {
-			t.Fatal(err)
-		}
-		killed := false
-		kill := func() {
-			if !killed {
-				killed = true
-				child.Process.Kill()
-				child.Wait()
-			}
-		}
-		defer kill()
-		testenv.Eventually(t, "the child says hello", func() bool { return get(meta, func() int { return meta.hellos }) > hellos })
+		addr, kill := startChild(t, meta, dir, n)
 		if !made {
 			made = true
 			meta.table(1, partitions, nil)
 		}
-		addr := "127.0.0.1:" + strconv.Itoa(o.Port)
 		waitServed(t, addr, partitions)
 		verifyAcked(t, addr, partitions, writers, fmt.Sprintf("round %d", round))
 		var wg sync.WaitGroup

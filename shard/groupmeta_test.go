@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
 )
 
@@ -54,6 +55,9 @@ func (m *fakeMeta) joined(s *metaSession, h *proto.NodeHello) {
 // reconfigure is the register: it computes the next configuration and tells everybody.
 func (m *fakeMeta) reconfigure(u *proto.UpdateConfig) proto.UpdateConfigAck {
 	m.group.asks[u.Type]++
+	if u.Type == proto.CTRegisterChild {
+		return m.registerChild(u)
+	}
 	now := m.parts[u.Config.GPID]
 	next := now
 	next.Ballot++
@@ -85,6 +89,22 @@ func (m *fakeMeta) reconfigure(u *proto.UpdateConfig) proto.UpdateConfigAck {
 		s.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Partitions: []proto.PartitionConfig{next}})
 	}
 	return proto.UpdateConfigAck{Config: next}
+}
+
+// registerChild completes the split of a partition.
+func (m *fakeMeta) registerChild(u *proto.UpdateConfig) proto.UpdateConfigAck {
+	g, _ := split.ParentOf(u.Config.GPID)
+	parent, child := m.parts[g], u.Config
+	if child.Ballot != parent.Ballot+1 {
+		return proto.UpdateConfigAck{Err: proto.ErrInvalidVersion, Config: parent}
+	}
+	parent.Ballot, parent.Partitions, parent.SplitAt = child.Ballot, m.apps[g.App].PartitionCount, u.Decree
+	child.Partitions, child.SplitAt = parent.Partitions, parent.SplitAt
+	m.parts[g], m.parts[child.GPID] = parent, child
+	for s := range m.greetedSessions {
+		s.send(proto.PeerAssign, &proto.Assignments{Revision: 1, Partitions: []proto.PartitionConfig{parent, child}})
+	}
+	return proto.UpdateConfigAck{Config: child}
 }
 
 // guard proposes what is missing. It is called with every beacon, so it need not remember.

@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/catchup"
+	"pegasus/shard/internal/receiptstore"
 )
 
 // installation replaces a learner's store with a checkpoint from another server: fetch it next to
@@ -75,6 +76,9 @@ func (i *installation) swap() {
 		if m.err == nil {
 			m.store, m.err = rocks.Open(dir.Store(), options)
 		}
+		if m.err == nil {
+			m.receipts = receiptstore.Gather(dir.Files(), dir.Store(), p.gpid, m.store)
+		}
 		return m
 	})
 }
@@ -102,6 +106,7 @@ func (m *filesRemoved) deliver(sh *Shard) {
 type checkpointInstalled struct {
 	partition *partition
 	store     *rocks.Store
+	receipts  receiptstore.Sources
 	err       error
 }
 
@@ -127,7 +132,7 @@ func (m *checkpointInstalled) deliver(sh *Shard) {
 		p.committed.Put(m.store)
 		p.updateStoreOptions()
 		p.openedStore(m.store)
-		openReceipts(p, m.store, p.replica.Timestamp())
+		p.receipts.open(&m.receipts)
 		p.env.DataVersion = m.store.DataVersion()
 		p.flushed = d
 	}

@@ -64,7 +64,8 @@ func (p *partition) sendCheckpoint(learner proto.NodeID) {
 	}
 	p.Hold()
 	p.shard.stats.Checkpoints++
-	p.learners.SendCheckpoint(learner, p.gpid, p.integrity.verified(store), p.dir, func(c catchup.Checkpoint) {
+	source := catchup.Source{GPID: p.gpid, Store: p.integrity.verified(store), Dir: p.dir, Receipts: p.receipts.snapshot}
+	p.learners.SendCheckpoint(learner, source, func(c catchup.Checkpoint) {
 		if c.Err != nil {
 			p.shard.logger.Warn("cannot make a checkpoint for a learner", zap.Stringer("gpid", p.gpid), zap.Error(c.Err))
 		}

@@ -9,6 +9,7 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 	"pegasus/shard/internal/recovery"
 )
 
@@ -276,7 +277,7 @@ func (m *replicaOpened) deliver(sh *Shard) {
 	p.assigned.recorded = record
 	p.flushed = m.restored.Durable
 	m.restored.Recovered = m.restored.Recovered && !p.tasks.created
-	p.tasks.put(m.found.Store, m.restored)
+	p.tasks.put(m.found.Store, m.restored, &m.found.Receipts)
 	if m.found.Salvaged {
 		p.life.Turn(driver.TakeBack)
 		p.tasks.takeBack(m.restored.Log)
@@ -304,7 +305,7 @@ func (m *replicaOpened) again() {
 
 // put puts a store under the partition; what consensus restored from the log is committed once meta
 // confirms the role.
-func (tr *taskRunner) put(store engine.Store, restored consensus.Restored) {
+func (tr *taskRunner) put(store engine.Store, restored consensus.Restored, receipts *receiptstore.Sources) {
 	p := tr.p
 	invariant.Assertf(p.committed.Upkeep() == nil, "partition %v opened twice", p.gpid)
 	p.committed.Put(store)
@@ -320,11 +321,5 @@ func (tr *taskRunner) put(store engine.Store, restored consensus.Restored) {
 	p.applyClusterVersion()
 	p.writes.Restore(restored.Timestamp)
 	p.openedStore(store)
-	openReceipts(p, store, restored.Timestamp)
-}
-
-// open is put for a replica that lacks nothing else to serve.
-func (tr *taskRunner) open(store engine.Store, restored consensus.Restored) {
-	tr.put(store, restored)
-	tr.did(nil)
+	p.receipts.open(receipts)
 }

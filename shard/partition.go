@@ -64,6 +64,7 @@ type partition struct {
 	flushed  proto.Decree // the store survives without the log up to here
 
 	integrity replicaIntegrity
+	receipts  replicaReceipts
 
 	migrating *move // to another data directory
 	backlog   backlog
@@ -113,6 +114,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.reaper.Loop, p.reaper.Replica = featureHost{sh}, featureReplica{p}
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
 	p.writes.Receipts.Budget = &sh.mutations.Budget
+	p.receipts.p, p.receipts.Table = p, &p.writes.Receipts
 	p.cacheRows()
 	p.setSlowAfter()
 	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.MaxWrite}

@@ -75,7 +75,8 @@ func (sh *Shard) install(g proto.GPID, r *recovery.Replica) {
 		return
 	}
 	p.flushed = r.Flushed
-	p.tasks.open(r.Store, r.State())
+	p.tasks.put(r.Store, r.State(), &r.Receipts)
+	p.tasks.did(nil)
 }
 
 // A store that finds no disk space at the start, not even from the reserve (datadir.ReserveFile),

@@ -149,7 +149,7 @@ func (p *partition) roleChanged() {
 	if p.replica.Role() == consensus.Primary {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
-			p.writes.Receipts.Lead(p.replica.Committed(), p.replica.Prepared())
+			p.receipts.lead()
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.

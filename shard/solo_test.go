@@ -19,6 +19,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/bulkload"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/slowlog"
 )
@@ -143,6 +144,12 @@ func (s *solo) do(fn func()) {
 func (s *solo) turn(fn func()) {
 	s.do(func() { fn(); s.sh.Turn() })
 	s.do(func() {}) // the replies of the turn are in the mailbox now, and are delivered before this
+}
+
+// open puts a store without saved receipts into service.
+func (tr *taskRunner) open(store engine.Store, restored consensus.Restored) {
+	tr.put(store, restored, &receiptstore.Sources{Stored: receiptstore.Position{Decree: restored.Committed}})
+	tr.did(nil)
 }
 
 // open puts a partition on store into service as primary.

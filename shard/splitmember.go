@@ -135,8 +135,12 @@ func (s *memberSplit) createChild(store engine.Store, child proto.GPID, at proto
 	record := datadir.NewRecord(child, &app)
 	record.Described, record.Timestamp = p.assigned.described, p.replica.Timestamp()
 	record.Table = p.assigned.recorded.Table
+	receipts := p.receipts.snapshot()
 	sh.background(func() message {
 		err := recovery.CreateChild(store, dir, record, at)
+		if err == nil {
+			receipts.Save(dir.Files(), dir.Store(), child, sh.logger)
+		}
 		return onLoop(func() {
 			if err != nil {
 				finish(err)

@@ -202,6 +202,9 @@ func (sh *Shard) closeStores() error {
 		if r.Flush && p.replica.Timestamp() > p.assigned.recorded.Timestamp {
 			r.Timestamp = p.replica.Timestamp()
 		}
+		if r.Flush {
+			r.Receipts = p.receipts.snapshotUnlessEmpty()
+		}
 		list = append(list, r)
 	}
 	return recovery.Shutdown(list, sh.logger)

@@ -18,6 +18,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 	"pegasus/shard/internal/transfer"
 )
 
@@ -55,45 +56,63 @@ type Checkpoint struct {
 // Holds reports whether resources are held for a learner.
 func (ls *Learners) Holds(learner proto.NodeID) bool { return ls.held[learner] != nil }
 
+// Source is the replica that a checkpoint is made of.
+type Source struct {
+	GPID  proto.GPID
+	Store engine.Store
+	Dir   datadir.Replica
+	// Receipts is called on the loop once the checkpoint exists, so that the snapshot is at least as
+	// new. It may return nil.
+	Receipts func() *receiptstore.Snapshot
+}
+
 // SendCheckpoint creates a checkpoint for a learner and offers its files; done is called on the
 // loop. The log is pinned first, after the store's applied decree, so that the mutations after the
 // checkpoint still exist when the learner has installed it. Without a pin they may be gone, and the
 // learner gets another checkpoint.
-func (ls *Learners) SendCheckpoint(learner proto.NodeID, g proto.GPID, store engine.Store, dir datadir.Replica, done func(Checkpoint)) {
+func (ls *Learners) SendCheckpoint(learner proto.NodeID, src Source, done func(Checkpoint)) {
 	ls.Release(learner)
-	h := &learnerResources{making: true, dir: filepath.Join(dir.Checkpoints(), fmt.Sprintf("%v-%d", learner, time.Now().UnixNano()))}
-	if pin, err := ls.Env.Pin("learner "+learner.String(), g, store.AppliedDecree()+1); err == nil {
+	h := &learnerResources{making: true, dir: filepath.Join(src.Dir.Checkpoints(), fmt.Sprintf("%v-%d", learner, time.Now().UnixNano()))}
+	if pin, err := ls.Env.Pin("learner "+learner.String(), src.GPID, src.Store.AppliedDecree()+1); err == nil {
 		h.pin = pin
 	}
 	if ls.held == nil {
 		ls.held = map[proto.NodeID]*learnerResources{}
 	}
 	ls.held[learner] = h
+	finish := func(made Checkpoint, offer uint64) {
+		h.making, h.offer = false, offer
+		if made.Released = ls.held[learner] != h; made.Released {
+			ls.drop(h)
+		}
+		done(made)
+	}
 	ls.Env.Lane(func() func() {
-		made, offer := ls.Env.offer(learner, g, store, h.dir)
+		made := makeCheckpoint(src.Store, h.dir)
 		return func() {
-			h.making, h.offer = false, offer
-			if made.Released = ls.held[learner] != h; made.Released {
-				ls.drop(h)
+			if made.Err != nil || ls.held[learner] != h {
+				finish(made, 0)
+				return
 			}
-			done(made)
+			receipts := src.Receipts()
+			ls.Env.Lane(func() func() {
+				receipts.Save(src.Dir.Files(), h.dir, src.GPID, ls.Env.Logger)
+				id := offerID(src.GPID, made.Decree, learner)
+				if made.Err = ls.Env.Server.Offer(id, src.GPID, made.Decree, h.dir); made.Err != nil {
+					id = 0
+				}
+				return func() { finish(made, id) }
+			})
 		}
 	})
 }
 
-// offer makes a checkpoint and offers it. It blocks.
-func (e *Env) offer(learner proto.NodeID, g proto.GPID, store engine.Store, dir string) (c Checkpoint, id uint64) {
-	if c.Err = os.MkdirAll(filepath.Dir(dir), 0o755); c.Err != nil {
-		return c, 0
+// makeCheckpoint writes a checkpoint of a store to dir. It blocks.
+func makeCheckpoint(store engine.Store, dir string) (c Checkpoint) {
+	if c.Err = os.MkdirAll(filepath.Dir(dir), 0o755); c.Err == nil {
+		c.Decree, c.Err = store.Checkpoint(dir, true)
 	}
-	if c.Decree, c.Err = store.Checkpoint(dir, true); c.Err != nil {
-		return c, 0
-	}
-	id = offerID(g, c.Decree, learner)
-	if c.Err = e.Server.Offer(id, g, c.Decree, dir); c.Err != nil {
-		return c, 0
-	}
-	return c, id
+	return c
 }
 
 // offerID derives the ID of an offer, on both sides, from partition, decree and learner.

@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 	"pegasus/shard/internal/transfer"
 )
 
@@ -88,9 +89,10 @@ func TestCheckpointForALearner(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got Checkpoint
+	source := Source{GPID: part, Store: p.store, Dir: p.dir, Receipts: func() *receiptstore.Snapshot { return nil }}
 	send := func() {
 		got = Checkpoint{}
-		p.learners.SendCheckpoint(learner, part, p.store, p.dir, func(c Checkpoint) { got = c })
+		p.learners.SendCheckpoint(learner, source, func(c Checkpoint) { got = c })
 	}
 	send()
 	p.run()

@@ -69,11 +69,12 @@ func eachPlain(dir string, found func(path string, size int64)) error {
 	})
 }
 
-// hasRecords reports whether a file is a table file, a log or a manifest, which contains keys.
+// hasRecords reports whether a file is a table file, a log, a manifest, which contains keys, or a
+// receipt snapshot, which contains replies.
 func hasRecords(name string) bool {
 	switch filepath.Ext(name) {
 	case ".sst", ".log", ".mutlog":
 		return true
 	}
-	return strings.HasPrefix(name, "MANIFEST-")
+	return strings.HasPrefix(name, "MANIFEST-") || name == ReceiptsFile
 }

@@ -22,6 +22,7 @@ const (
 	LogsDir       = "slog" // beside reps, one folder for each shard in it
 	RecordFile    = "replica.json"
 	SalvageFile   = "salvage.mutlog"
+	ReceiptsFile  = "RECEIPTS" // in the store's directory, see package receiptstore
 	replicaSuffix = ".pegasus"
 
 	storeDir       = "rdb"

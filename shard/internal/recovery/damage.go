@@ -18,6 +18,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 )
 
 // A replica whose log has lost records fails, and is normally rebuilt from another member. If there
@@ -167,6 +168,8 @@ func (d *Damage) Cut(ballot proto.Ballot, options rocks.Options) (*Replica, erro
 	if r.Err == nil {
 		_, r.Err = releaseCopy(d.dir)
 	}
+	r.Receipts = receiptstore.Gather(d.dir.Files(), d.dir.Store(), d.gpid, r.Store)
+	r.Receipts.Snapshot = nil // it may have receipts of the lost writes
 	return r, r.closeFailed()
 }
 

@@ -27,6 +27,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/apply"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 )
 
 // Concurrency is how many stores open or flush at once: RocksDB mostly waits for the disk
@@ -46,6 +47,8 @@ type Replica struct {
 	Salvaged bool
 	// Damage is set if Err concerns only the log. Store is nil then.
 	Damage *Damage
+	// Receipts has the sources from which the receipt table is rebuilt.
+	Receipts receiptstore.Sources
 
 	gpid   proto.GPID
 	tail   []consensus.Mutation // from the logs, after Flushed
@@ -106,6 +109,8 @@ func (r *Replica) applyKnownCommitted() {
 		return
 	}
 	n := driver.Decided(r.tail)
+	r.Receipts = receiptstore.Gather(r.Dir.Files(), r.Dir.Store(), r.gpid, r.Store)
+	r.Receipts.Log, r.Receipts.Applied = r.tail, n
 	if r.Err = Apply(r.Store, r.gpid, r.tail[:n]); r.Err == nil {
 		r.tail = r.tail[n:]
 	}

@@ -10,6 +10,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/receiptstore"
 )
 
 // Stopping is a replica of a server that stops.
@@ -21,6 +22,7 @@ type Stopping struct {
 	// Timestamp is the newest one if the record lacks it, otherwise 0. The next start may find that
 	// the clocks were ahead.
 	Timestamp int64
+	Receipts  *receiptstore.Snapshot // may be nil
 }
 
 // Shutdown flushes the stores, so that the next start has nothing to replay, and closes them.
@@ -39,6 +41,7 @@ func Shutdown(replicas []Stopping, logger *zap.Logger) error {
 					logger.Warn("cannot record the newest timestamp at shutdown", zap.Stringer("gpid", r.GPID), zap.Error(err))
 				}
 			}
+			r.Receipts.Save(r.Dir.Files(), r.Dir.Store(), r.GPID, logger)
 			if err := r.Store.Close(); err != nil {
 				errs[i] = fmt.Errorf("close %v: %w", r.GPID, err)
 			}

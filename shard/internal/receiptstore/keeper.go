@@ -1,0 +1,111 @@
+// Package receiptstore carries the receipt table of a replica (see package receipt) across the
+// events that end its life in memory: a copy to another server, a split, a close and a restart. It
+// does not know what receipts mean, or when those events happen.
+//
+// A snapshot of the table is written into the directory of the store or checkpoint, so it is copied,
+// replaced and deleted with that. RocksDB leaves it out of its own checkpoints, and so out of
+// backups. Opening the store consumes the file. It counts only if it reaches the store's decree on
+// the same history. Otherwise the table has only the receipts in the replayed log, and a horizon
+// that covers all earlier writes.
+package receiptstore
+
+import (
+	"errors"
+	"io/fs"
+
+	"pegasus/consensus"
+	"pegasus/engine"
+	"pegasus/engine/receipt"
+	"pegasus/netcore/disk"
+	"pegasus/netcore/proto"
+)
+
+// Sources is what a table is rebuilt from. The zero value describes an empty store.
+type Sources struct {
+	Stored   Position  // of the store, before any replay
+	Snapshot *Snapshot // may be nil
+	// Unreadable is why a snapshot file was discarded.
+	Unreadable error
+	// Log has the mutations after Stored, of which the first Applied are known to be committed.
+	Log     []consensus.Mutation
+	Applied int
+}
+
+// Gather returns the sources of a store that has just been opened in dir, without the log. It
+// removes the snapshot file, and blocks.
+func Gather(files disk.FS, dir string, g proto.GPID, store engine.Upkeep) Sources {
+	s := Sources{Stored: Position{store.AppliedDecree(), store.AppliedChecksum()}}
+	if s.Snapshot, s.Unreadable = take(files, dir, g); errors.Is(s.Unreadable, fs.ErrNotExist) {
+		s.Unreadable = nil
+	}
+	return s
+}
+
+// Keeper fills a table, and raises its horizon wherever receipts may be missing. It belongs to the
+// goroutine of the table.
+type Keeper struct {
+	Table *receipt.Table
+	// seen is the last mutation whose receipts the table has. After Open it may be ahead of the
+	// replica, because a snapshot is taken after its checkpoint.
+	seen Position
+}
+
+// Open rebuilds the table. now is a cluster time, in microseconds, after all mutations in the store.
+func (k *Keeper) Open(s *Sources, now int64) {
+	k.Table.Reset()
+	k.seen = s.Stored
+	switch {
+	case s.Snapshot.reaches(s.Stored) && k.Table.Restore(s.Snapshot.encoded[headerLen:]) == nil:
+		k.seen = s.Snapshot.Position
+	case s.Stored.Decree == 0:
+	case len(s.Log) > 0:
+		k.forget(s.Log[0].Timestamp)
+	default:
+		k.forget(now)
+	}
+	k.Commit(s.Log[:s.Applied])
+}
+
+// reaches reports whether the snapshot has seen the mutation at p. If it is further, its history is
+// checked when the replica gets there. s may be nil.
+func (s *Snapshot) reaches(p Position) bool {
+	return s != nil && (s.Position == p || s.Decree > p.Decree)
+}
+
+// forget raises the horizon over the writes in all mutations up to a timestamp.
+func (k *Keeper) forget(timestamp int64) { k.Table.Forget(timestamp + receipt.MaxLead.Microseconds()) }
+
+// Commit passes committed mutations to the table.
+func (k *Keeper) Commit(list []consensus.Mutation) {
+	for i := range list {
+		m := &list[i]
+		at := Position{m.Decree, m.Checksum}
+		switch {
+		case at.Decree < k.seen.Decree, at == k.seen:
+			continue
+		case at.Decree == k.seen.Decree: // the partition has lost the history of the snapshot
+			k.Table.Reset()
+			k.forget(m.Timestamp)
+		case at.Decree > k.seen.Decree+1:
+			k.forget(m.Timestamp)
+		}
+		k.Table.Commit(m.Decree, m.Batch)
+		k.seen = at
+	}
+}
+
+// Lead is Table.Lead. It discards a table that is still ahead of the replica, since the mutations
+// in between may be lost. now is a cluster time after all committed mutations.
+func (k *Keeper) Lead(committed, prepared proto.Decree, now int64) {
+	if k.seen.Decree > committed {
+		k.Table.Reset()
+		k.forget(now)
+		k.seen = Position{Decree: committed}
+	}
+	k.Table.Lead(committed, prepared)
+}
+
+// Snapshot encodes the table.
+func (k *Keeper) Snapshot() *Snapshot {
+	return &Snapshot{Position: k.seen, encoded: k.Table.AppendSnapshot(make([]byte, headerLen))}
+}

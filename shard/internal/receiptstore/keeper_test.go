@@ -1,0 +1,139 @@
+package receiptstore
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"go.uber.org/zap"
+
+	"pegasus/consensus"
+	"pegasus/engine"
+	"pegasus/engine/receipt"
+	"pegasus/netcore/disk"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/datadir"
+)
+
+const (
+	minute = 60_000_000
+	now    = 100 * minute
+)
+
+var part = proto.GPID{App: 1, Part: 2}
+
+func newKeeper() *Keeper { return &Keeper{Table: &receipt.Table{Budget: new(receipt.Budget)}} }
+
+// idOf returns the ID of the write at a decree, which is as far ahead of its mutation as allowed.
+func idOf(branch uint64, d proto.Decree) *proto.WriteID {
+	return &proto.WriteID{Client: branch<<32 | uint64(d), Seq: 1, Issued: int64(d)*minute + receipt.MaxLead.Microseconds()}
+}
+
+// history returns the mutations of decrees 1 to 4 in a branch of history, one minute apart.
+func history(branch uint64) (log []consensus.Mutation) {
+	for d := proto.Decree(1); d <= 4; d++ {
+		var b engine.BatchBuilder
+		b.AttachReceipts(newKeeper().Table.Propose(nil, "u", idOf(branch, d), []byte("reply"), receipt.MaxReply))
+		log = append(log, consensus.Mutation{
+			Decree: d, Timestamp: int64(d) * minute, Batch: b.Bytes(), Checksum: proto.HistoryChecksum{Ballot: 1, Sum: branch<<32 | uint64(d)},
+		})
+	}
+	return log
+}
+
+func snapshotOf(log []consensus.Mutation) *Snapshot {
+	k := newKeeper()
+	k.Commit(log)
+	return k.Snapshot()
+}
+
+// verdicts returns the verdicts on the writes of a branch.
+func verdicts(k *Keeper, branch uint64) (all []receipt.Verdict) {
+	for d := proto.Decree(1); d <= 4; d++ {
+		v, _ := k.Table.Check("u", idOf(branch, d), now)
+		all = append(all, v)
+	}
+	return all
+}
+
+func TestOnlyWritesThatAreNotInTheStoreMayBeExecuted(t *testing.T) {
+	const run, known, expired = receipt.Execute, receipt.Repeated, receipt.Expired
+	log, lost := history(1), history(2)
+	second := Position{2, log[1].Checksum}
+	for name, tc := range map[string]struct {
+		sources Sources
+		later   []consensus.Mutation
+		want    []receipt.Verdict
+	}{
+		"empty store":               {Sources{Log: log, Applied: 2}, nil, []receipt.Verdict{known, known, run, run}},
+		"no snapshot and no log":    {Sources{Stored: second}, nil, []receipt.Verdict{expired, expired, expired, expired}},
+		"only the log":              {Sources{Stored: second, Log: log[2:], Applied: 1}, nil, []receipt.Verdict{expired, expired, known, run}},
+		"exact snapshot":            {Sources{Stored: second, Snapshot: snapshotOf(log[:2])}, log[2:3], []receipt.Verdict{known, known, known, run}},
+		"snapshot ahead":            {Sources{Stored: second, Snapshot: snapshotOf(log[:3])}, log[2:], []receipt.Verdict{known, known, known, known}},
+		"snapshot behind":           {Sources{Stored: second, Snapshot: snapshotOf(log[:1]), Log: log[2:]}, nil, []receipt.Verdict{expired, expired, expired, run}},
+		"another history":           {Sources{Stored: second, Snapshot: snapshotOf(lost[:2]), Log: log[2:]}, nil, []receipt.Verdict{expired, expired, expired, run}},
+		"ahead, on another history": {Sources{Stored: second, Snapshot: snapshotOf(lost)}, log[2:], []receipt.Verdict{expired, expired, expired, known}},
+		"skipped decrees":           {Sources{}, log[2:3], []receipt.Verdict{expired, expired, known, run}},
+	} {
+		k := newKeeper()
+		k.Commit(lost) // of the store that is being replaced
+		k.Open(&tc.sources, now)
+		k.Commit(tc.later)
+		if got := verdicts(k, 1); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: verdicts %v, want %v", name, got, tc.want)
+		}
+		if slices.Contains(verdicts(k, 2), known) {
+			t.Errorf("%s: a lost write has a receipt", name)
+		}
+	}
+}
+
+func TestPrimaryDiscardsATableThatIsAheadOfIt(t *testing.T) {
+	log := history(1)
+	k := newKeeper()
+	k.Open(&Sources{Stored: Position{2, log[1].Checksum}, Snapshot: snapshotOf(history(2))}, now)
+	k.Lead(2, 2, 2*minute)
+	k.Commit(log[2:3])
+	want := []receipt.Verdict{receipt.Expired, receipt.Expired, receipt.Repeated, receipt.Execute}
+	if got := verdicts(k, 1); !slices.Equal(got, want) || slices.Contains(verdicts(k, 2), receipt.Repeated) {
+		t.Errorf("verdicts %v, want %v; for the lost writes %v", got, want, verdicts(k, 2))
+	}
+}
+
+func TestFileIsReadOnceAndOnlyIfIntact(t *testing.T) {
+	dir, saved := t.TempDir(), snapshotOf(history(1))
+	name := filepath.Join(dir, datadir.ReceiptsFile)
+	snapshotOf(nil).Save(disk.OS(), dir, part, zap.NewNop())
+	saved.Save(disk.OS(), dir, part, zap.NewNop())
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := take(disk.OS(), dir, part)
+	if err != nil || got.Position != saved.Position || !slices.Equal(got.encoded[headerLen:], saved.encoded[headerLen:]) {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	if _, err := take(disk.OS(), dir, part); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the second read: %v", err)
+	}
+	refused := func(b []byte, g proto.GPID) bool {
+		if err := os.WriteFile(name, b, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		_, err := take(disk.OS(), dir, g)
+		return errors.Is(err, errDamaged)
+	}
+	if !refused(content, proto.GPID{App: 2, Part: 2}) {
+		t.Error("another table accepts the file")
+	}
+	for i := range content {
+		changed := slices.Clone(content)
+		changed[i] ^= 1
+		if !refused(changed, part) || !refused(content[:i], part) {
+			t.Fatalf("a file that is changed or cut at byte %d is accepted", i)
+		}
+	}
+}
