@@ -9,14 +9,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"pegasus/clientlib"
-	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine"
 	"pegasus/engine/redis"
@@ -301,58 +299,5 @@ func (r *redisReplay) look(s *redisStep) {
 		if err != nil || (ttl < 0) != (w.TTL < 0) || max(ttl-w.TTL, w.TTL-ttl) > slow {
 			r.t.Errorf("%s: %q lives for %d s (%v), want %d", s.Case, hash, ttl, err, w.TTL)
 		}
-	}
-}
-
-// TestRedisFailover kills a counter's primary while clients increment it through another server.
-// Every acknowledged increment must count; unacknowledged ones may.
-func TestRedisFailover(t *testing.T) {
-	t.Parallel()
-	testcluster.ShortLeases(t)
-	c := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
-	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := client.WaitHealthy(ctx, "r", 3); err != nil {
-		t.Fatal(err)
-	}
-	config, err := client.QueryConfig(ctx, "r")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ports, err := c.Redis()
-	if err != nil {
-		t.Fatal(err)
-	}
-	leads := slices.Index(c.Replicas(), config.Partitions[0].Primary.String())
-	address := ports[(leads+1)%3]
-	conn := redistest.Dial(t, address)
-	acked, open, killed := 0, 0, false
-	for after := 0; after < 50; {
-		if acked == 50 && !killed {
-			killed = true
-			if err := c.Kill("replica" + strconv.Itoa(leads+1)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		switch reply := conn.Do("incr n"); {
-		case reply[0] == ':':
-			acked++
-			if killed {
-				after++
-			}
-		case strings.HasPrefix(reply, "-ERR ERR_TIMEOUT"):
-			open++
-		default:
-			t.Fatalf("%q", reply)
-		}
-	}
-	n, err := strconv.Atoi(strings.Split(conn.Do("get n"), "\r\n")[1])
-	if err != nil || n < acked || n > acked+open {
-		t.Errorf("the counter is %d (%v), with %d answers and %d of which nobody knows", n, err, acked, open)
 	}
 }

@@ -435,3 +435,56 @@ func TestSlowPipelineWithWriteIDsIsNotFailed(t *testing.T) {
 		h.expectInOrder("incr k", min(100, int(time.Minute/cost)))
 	}
 }
+
+// echoHost answers every write when the test asks for it, without allocating.
+type echoHost struct {
+	*fakeHost
+	unanswered    []int32
+	result, frame []byte
+}
+
+func (h *echoHost) Send(c *Call, _ proto.GPID, _ string) { h.unanswered = append(h.unanswered, c.Seq) }
+
+// setter returns a function that runs a pipeline of SET commands.
+func setter(t testing.TB, ids *WriteIDs, commands int) func() {
+	h := &echoHost{fakeHost: newFakeHost(t, 1), result: valueResult(okReply)}
+	h.ids, h.conn = ids, New(h.conn.server, h, 1, 1)
+	var input []byte
+	for i := range commands {
+		input = append(input, encode(fmt.Sprint("set k", i, " v"))...)
+	}
+	return func() {
+		h.now++
+		if n, _, err := h.conn.Data(input); err != nil || n != len(input) || len(h.unanswered) != commands {
+			t.Fatalf("%d requests for %d commands: %v", len(h.unanswered), commands, err)
+		}
+		for _, seq := range h.unanswered {
+			buf, mark := proto.AppendReply(h.frame[:0], &proto.ReplyTo{Code: proto.CodeRedisWrite, Seq: uint64(uint32(seq))}, proto.ErrOK, 0)
+			h.frame = proto.FinishReply(append(buf, h.result...), mark)
+			h.conn.Reply(h.frame)
+		}
+		h.unanswered, h.out = h.unanswered[:0], h.out[:0]
+	}
+}
+
+func TestWriteIDsAllocateNothing(t *testing.T) {
+	for _, commands := range []int{1, 16} {
+		without := testing.AllocsPerRun(100, setter(t, nil, commands))
+		if with := testing.AllocsPerRun(100, setter(t, new(WriteIDs), commands)); with > without {
+			t.Errorf("%d commands: %v allocations with IDs, %v without", commands, with, without)
+		}
+	}
+}
+
+func BenchmarkSet(b *testing.B) {
+	for _, commands := range []int{1, 16} {
+		for _, ids := range []*WriteIDs{nil, {}} {
+			b.Run(fmt.Sprintf("pipeline=%d/ids=%v", commands, ids != nil), func(b *testing.B) {
+				run := setter(b, ids, commands)
+				for b.ReportAllocs(); b.Loop(); {
+					run()
+				}
+			})
+		}
+	}
+}
