@@ -49,6 +49,7 @@ type Call struct {
 	canceled atomic.Pointer[error]
 	conn     atomic.Pointer[conn] // where it is, or was last, in flight
 	parked   parking
+	write    writeState
 }
 
 // target is where the ends of attempts go: a table, or whoever asked one server.
@@ -124,7 +125,7 @@ func (c *Call) prepare(to target, client *Client) (now time.Duration) {
 	now = client.now()
 	c.target, c.table, c.Err, c.cause = to, nil, nil, nil
 	c.attempts, c.begun, c.deadline, c.part, c.version, c.heard = route.Attempts{}, now, now+timeout, -1, 0, 0
-	c.hedged = false
+	c.hedged, c.write = false, writeState{}
 	if c.canceled.Load() != nil {
 		c.canceled.Store(nil)
 	}

@@ -47,8 +47,15 @@ const (
 
 // park keeps the call until a time, or until news for key come. The call must be in nobody's hands.
 func (k *clerk) park(call *Call, due time.Duration, key any) {
+	if no := k.tryPark(call, due, key); no != nil {
+		call.stop(no)
+	}
+}
+
+// tryPark is park for a caller that holds a lock: if it returns an error, the caller ends the call.
+func (k *clerk) tryPark(call *Call, due time.Duration, key any) (no error) {
 	k.mu.Lock()
-	var no error
+	defer k.mu.Unlock()
 	switch {
 	case k.closed:
 		no = ErrClosed
@@ -64,9 +71,17 @@ func (k *clerk) park(call *Call, due time.Duration, key any) {
 			pulse(k.wake)
 		}
 	}
-	k.mu.Unlock()
-	if no != nil {
-		call.stop(no)
+	return no
+}
+
+// release makes the call due if it is parked.
+func (k *clerk) release(call *Call) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if call.parked.at > 0 {
+		call.parked.due = 0
+		k.up(call.parked.at - 1)
+		pulse(k.wake)
 	}
 }
 

@@ -85,6 +85,7 @@ const (
 	startEnded         // the connection has ended
 	startNoRoom
 	startCanceled
+	startHeld // an earlier write must be sent first
 )
 
 // start puts the call in flight. Unless it returns startOK the call was certainly not sent and still belongs to the
@@ -101,6 +102,8 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 		no = startEnded
 	case !c.room():
 		no = startNoRoom
+	case call.write.stream != nil && !call.write.stream.admit(call, c):
+		no = startHeld
 	}
 	if no != startOK {
 		c.mu.Unlock()
@@ -121,7 +124,7 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 	}
 	c.inflight++
 	alone := c.inflight == 1
-	c.frame(call.Code, g, timeout, call.Hash, call.Args, backup)
+	c.frame(call.Code, g, timeout, call.Hash, &call.write.id, call.Args, backup)
 	c.offerRoom()
 	c.send()
 	if alone {
@@ -147,7 +150,7 @@ func (c *conn) post(code proto.Code, g proto.GPID, hash uint64, args []byte) {
 			return
 		}
 	}
-	c.frame(code, g, 1000, hash, args, false)
+	c.frame(code, g, 1000, hash, &proto.WriteID{}, args, false)
 	c.send()
 }
 
@@ -159,7 +162,7 @@ func (c *conn) next() {
 }
 
 // frame appends a request with the current seqid to out. REQUIRES: mu is held.
-func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, args []byte, backup bool) {
+func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, id *proto.WriteID, args []byte, backup bool) {
 	var mark int
 	if backup {
 		c.out, mark = proto.AppendBackupRequest(c.out, code, g, c.seq, timeout, hash)
@@ -168,7 +171,7 @@ func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, 
 		return
 	}
 	c.out, mark = proto.AppendRequest(c.out, code, g, c.seq, timeout, hash)
-	c.out = append(c.out, args...)
+	c.out = append(id.Append(c.out), args...)
 	c.out = proto.FinishRequest(c.out, mark)
 }
 
@@ -247,12 +250,12 @@ func (c *conn) steal(call *Call, seq int32) bool {
 	return true
 }
 
-// takeReads takes the reads of a table out of flight whose partitions have moved.
-func (c *conn) takeReads(t *Table, moved func(part int32) bool) (calls []*Call) {
+// takeMoved takes the calls of a table out of flight that are to be sent to another server.
+func (c *conn) takeMoved(t *Table, moved func(*Call) bool) (calls []*Call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.slots {
-		if s := &c.slots[i]; s.call != nil && s.call.table == t && !s.call.harmful() && moved(s.call.part) {
+		if s := &c.slots[i]; s.call != nil && s.call.table == t && moved(s.call) {
 			calls = append(calls, c.release(s))
 			c.abandoned = c.arrived.Load() + 1
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -79,7 +80,9 @@ func TestOperationAllocatesItsResult(t *testing.T) {
 	if _, err := m.Answer(0, resp); err != nil {
 		t.Fatal(err)
 	}
-	table.routing.Store(&routing{m: m.Map(), nodes: []*node{c.node}})
+	r := &routing{m: m.Map(), nodes: []*node{c.node}}
+	r.ids.update(&proto.ClusterState{Version: clusterversion.Latest}, r.m, 0)
+	table.routing.Store(r)
 	key, value := []byte("key"), make([]byte, 100)
 	operation := func(code proto.Code, result func([]byte) []byte, encode func(*pending) error, decode func(*pending) error) float64 {
 		frame, mark := proto.AppendReply(nil, &proto.ReplyTo{Code: code}, proto.ErrOK, 0)

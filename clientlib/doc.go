@@ -28,12 +28,14 @@
 //
 //   - ErrRefused: not executed, and would be refused again (bad argument, no such table, access denied);
 //   - ErrRetriable: not executed, or only read; try again later (deadline passed before it could be sent, server busy);
-//   - ErrUnknownOutcome: a write that was sent, and whose answer was lost.
+//   - ErrUnknownOutcome: a write that was sent, and whose answer could not be recovered in time.
 //
 // The cause is wrapped beside the class: ErrTimeout, a *ServerError with its proto.ErrCode, context.Canceled, ... OpError has
-// the details. Requests that were certainly not executed are sent again until their deadline, reads always; a write whose
-// answer was lost never is, not even a Set: a second attempt could undo what others wrote in between. A server that answers
-// ERR_BUSY is left alone for growing pauses and given up after five refusals. Package route has the rules.
+// the details. Requests are sent again until their deadline. A write carries an ID, so the servers
+// answer a repeat with the original result and do not execute it twice. Apache Pegasus and clusters
+// below version 6 take no IDs: there a write whose answer was lost is never sent again. A server
+// that answers ERR_BUSY is left alone for growing pauses and given up after five refusals. Package
+// route has the rules.
 //
 // # Without a cluster, or without a meta leader
 //

@@ -43,7 +43,7 @@ func oneClass(t *testing.T, what string, err, want error) {
 	}
 }
 
-// A server dies under a thousand callers, and its partitions get another primary only after a while: all go on, reads without
+// A server dies under a thousand callers, and its partitions get another primary only after a while: all go on without
 // an error, and the metas hardly notice.
 func TestServerKilled(t *testing.T) {
 	c := clienttest.New(t, 3, 3, 4)
@@ -51,7 +51,6 @@ func TestServerKilled(t *testing.T) {
 	ctx := context.Background()
 	want := fill(t, table, 50, 1)
 	var wg sync.WaitGroup
-	var doubtful atomic.Int32
 	var over atomic.Bool
 	before := asked(c)
 	for w := range 1000 {
@@ -59,10 +58,8 @@ func TestServerKilled(t *testing.T) {
 			for i := w; !over.Load(); i++ {
 				h, s, _ := strings.Cut(want[i%len(want)], "/")
 				if w%10 == 0 {
-					err := table.Set(ctx, b(h), b(s), b(h+"/"+s))
-					if err != nil {
-						doubtful.Add(1)
-						oneClass(t, "set", err, clientlib.ErrUnknownOutcome)
+					if err := table.Set(ctx, b(h), b(s), b(h+"/"+s)); err != nil {
+						t.Errorf("set: %v", err)
 					}
 					continue
 				}
@@ -91,9 +88,6 @@ func TestServerKilled(t *testing.T) {
 	took := time.Since(start)
 	if n, most := asked(c)-before, 12+3*int(took/time.Second); n > most {
 		t.Errorf("the metas were asked %d times in %v", n, took)
-	}
-	if doubtful.Load() > 100 {
-		t.Errorf("%d writes are in doubt, of 100 writers", doubtful.Load())
 	}
 }
 
@@ -194,7 +188,7 @@ func TestServerMovesAddress(t *testing.T) {
 	testenv.Eventually(t, "a query of the metas", func() bool { return asked(c) > before })
 	c.Restart(t, 0)
 	for range 2 {
-		if err := <-got; err != nil && !errors.Is(err, clientlib.ErrUnknownOutcome) {
+		if err := <-got; err != nil {
 			t.Error(err)
 		}
 	}
@@ -264,11 +258,12 @@ func TestHalfOpenConnection(t *testing.T) {
 		}
 	})
 	wg.Go(func() {
-		_, err := table.Incr(ctx, b("n"), nil, 1)
-		oneClass(t, "incr", err, clientlib.ErrUnknownOutcome)
+		if n, err := table.Incr(ctx, b("n"), nil, 1); err != nil || n != 1 {
+			t.Errorf("incr: %d, %v", n, err)
+		}
 	})
 	wg.Wait()
-	if n, err := table.Incr(ctx, b("n"), nil, 1); err != nil || n != 1 {
+	if n, err := table.Incr(ctx, b("n"), nil, 1); err != nil || n != 2 {
 		t.Errorf("incr on the new connection: %d, %v", n, err)
 	}
 }

@@ -116,7 +116,7 @@ func (t *Table) Exist(ctx context.Context, hashKey, sortKey []byte) (bool, error
 }
 
 // Incr adds to a record that holds a decimal number, or to 0 if there is none, and returns the sum. The record keeps its
-// expiry. It is never repeated when its answer is lost: that is ErrUnknownOutcome.
+// expiry. Like every write, it is executed at most once.
 func (t *Table) Incr(ctx context.Context, hashKey, sortKey []byte, increment int64) (int64, error) {
 	return t.IncrTTL(ctx, hashKey, sortKey, increment, 0)
 }

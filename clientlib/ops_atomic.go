@@ -49,7 +49,7 @@ type CheckAndSetResult struct {
 }
 
 // CheckAndSet writes setSortKey if the record of checkSortKey, which may be the same, meets a condition, atomically. A check
-// that fails is no error. It is never repeated when its answer is lost: that is ErrUnknownOutcome. With a Compressor the
+// that fails is no error. Like every write, it is executed at most once. With a Compressor the
 // server compares the compressed bytes, so only the checks for existence, and for equality with what Compress gives, make sense.
 func (t *Table) CheckAndSet(ctx context.Context, hashKey, checkSortKey []byte, checkType CheckType, checkOperand, setSortKey,
 	setValue []byte, o *CheckAndSetOptions) (*CheckAndSetResult, error) {

@@ -213,6 +213,12 @@ func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
 		}
 		if next.m != nil {
 			next.nodes = c.nodesOf(next.m)
+			if old != nil {
+				next.ids = old.ids
+			}
+			if resp.Err == proto.ErrOK && resp.AppID == next.m.App {
+				next.ids.update(resp.Cluster, next.m, now)
+			}
 		}
 		t.routing.Store(next)
 	}
@@ -231,12 +237,21 @@ func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
 	c.observe(Event{Kind: EventRouted, Table: t.name, Err: err})
 }
 
-// reroute sends reads again that wait for a server which no longer has their partition: it may stand still for long. Writes
-// wait on, for nobody knows whether they were executed.
+// reroute sends reads and identified writes again that wait for a server which no longer has their
+// partition: it may stand still for long. Other writes wait on, since they may have been executed.
 func (t *Table) reroute(old, next *routing, now time.Duration) {
 	moved := func(part int32) bool {
 		i := int(part)
 		return len(old.nodes) != len(next.nodes) || old.m.App != next.m.App || i < len(next.nodes) && old.nodes[i] != next.nodes[i]
+	}
+	follows := func(call *Call) bool {
+		if call.write.id.IsZero() {
+			return !call.harmful() && moved(call.part)
+		}
+		// After a split or a replacement of the table, the same server still gives the best answer.
+		i := int(call.part)
+		return next.ids.accepts(call.write.stream) && call.version < next.m.Version &&
+			i < min(len(old.nodes), len(next.nodes)) && old.nodes[i] != next.nodes[i]
 	}
 	seen := map[*node]bool{}
 	for i, n := range old.nodes {
@@ -250,8 +265,12 @@ func (t *Table) reroute(old, next *routing, now time.Duration) {
 			}
 			t.client.clerk.releaseAll(at) // calls that wait for a connection
 			if cn := at.conn.Load(); cn != nil {
-				for _, call := range cn.takeReads(t, moved) {
-					t.try(call, now, false)
+				for _, call := range cn.takeMoved(t, follows) {
+					if call.harmful() {
+						t.judge(call, now, route.Lost, proto.ErrOK, errPrimaryChanged)
+					} else {
+						t.try(call, now, false)
+					}
 				}
 			}
 		}
@@ -275,11 +294,11 @@ func (c *Client) nodesOf(m *route.Map) []*node {
 }
 
 // queryConfig asks for the configurations of some partitions of a table, all if none is named. Errors of the meta leader
-// about the table are in the answer. With short it has nothing but where they are served. With
-// anyAge a meta server may answer while nobody leads.
+// about the table are in the answer. With short it has nothing but where they are served, and the
+// cluster's version and time. With anyAge a meta server may answer while nobody leads.
 func (c *Client) queryConfig(ctx context.Context, table string, parts []int32, short, anyAge bool) (*proto.QueryCfgResponse, error) {
 	want := true
-	req := proto.QueryCfgRequest{AppName: table, PartitionIndices: parts, WantShards: &want, Short: short && len(parts) == 0}
+	req := proto.QueryCfgRequest{AppName: table, PartitionIndices: parts, WantShards: &want, Short: short && len(parts) == 0, WantCluster: short}
 	var resp proto.QueryCfgResponse
 	q := question{
 		code: proto.CodeCMQueryPartitionConfigByIndex, table: table, request: &req, response: &resp, repeats: true,

@@ -121,13 +121,14 @@ func TestWriteWaitsForNewPrimaryOfVanishedHost(t *testing.T) {
 	before := asked(c)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_, err := table.Incr(patient(t), b("n"), nil, 1)
-		oneClass(t, "the write that was sent", err, clientlib.ErrUnknownOutcome)
+		if n, err := table.Incr(patient(t), b("n"), nil, 1); err != nil || n != 1 {
+			t.Errorf("the write that was sent: %d, %v", n, err)
+		}
 	})
 	testenv.Eventually(t, "repeated queries of the meta", func() bool { return asked(c) >= before+3 })
 	before = asked(c)
 	wg.Go(func() {
-		if n, err := table.Incr(patient(t), b("n"), nil, 1); err != nil || n != 1 {
+		if n, err := table.Incr(patient(t), b("n"), nil, 1); err != nil || n != 2 {
 			t.Errorf("the later write: %d, %v", n, err)
 		}
 	})

@@ -41,6 +41,7 @@ type routing struct {
 	lookAt  time.Duration // from then on a request has meta asked whose the name is; 0: none does
 	answers uint64        // of meta, so far
 	nodes   []*node       // by partition: where its primary wants requests; nil when there is none
+	ids     writeIDs
 }
 
 // OpenTable finds the table that has a name now, and returns a handle, the same for the same name.
@@ -157,6 +158,12 @@ func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 		return false
 	}
 	part := r.m.Partition(call.Hash)
+	if call.Code.TakesID() {
+		if err := r.ids.assign(call, part, now); err != nil {
+			call.end(call.failure(ErrUnknownOutcome, err))
+			return false
+		}
+	}
 	n := r.nodes[part]
 	call.part, call.version, call.node = part, r.m.Version, n
 	if n == nil {
@@ -198,6 +205,8 @@ func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 		t.client.clerk.park(call, now+roomPause, nil)
 	case startCanceled:
 		call.stop(call.stopped())
+	case startHeld:
+		call.write.stream.hold(call, cn)
 	}
 	return false
 }
@@ -243,6 +252,12 @@ func (t *Table) judge(call *Call, now time.Duration, how route.Outcome, code pro
 	if v.Suspect && !newer {
 		t.kick()
 	}
+	if !call.write.id.IsZero() {
+		call.write.stream.attemptFailed(call, now, cause)
+		if code == proto.ErrExpired && t.looking.CompareAndSwap(false, true) {
+			t.wantLook() // the estimate of the cluster time may be wrong
+		}
+	}
 	if v.Late && how != route.Late {
 		cause = joined{ErrTimeout, cause}
 	}
@@ -274,6 +289,10 @@ func (t *Table) judge(call *Call, now time.Duration, how route.Outcome, code pro
 
 // finish ends the call and tells the observer.
 func (t *Table) finish(call *Call, err error) {
+	if !call.write.id.IsZero() {
+		err = call.write.outcome(err)
+		call.write.stream.release(call)
+	}
 	if t.client.opt.Observer != nil {
 		t.client.observe(Event{Kind: EventEnded, Table: t.name, Op: call.Code, Err: err, Took: t.client.now() - call.begun, Context: call.ctx})
 	}

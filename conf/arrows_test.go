@@ -188,10 +188,10 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
-	"clientlib/clienttest":  {"engine", "engine/mem", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
+	"clientlib/clienttest":  {"engine", "engine/mem", "engine/receipt", "netcore/clusterversion", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},

@@ -16,6 +16,14 @@ type connAuth struct {
 	who    *access.Principal
 }
 
+// user returns the authenticated name, or "".
+func (v *connAuth) user() string {
+	if v.who == nil {
+		return ""
+	}
+	return v.who.Name
+}
+
 // authorize returns the reply to an authentication step or to a denied request, and nil for any other
 // request.
 func (v *connAuth) authorize(req *proto.Request, table string) ([]byte, Action) {

@@ -6,6 +6,10 @@
 // A test can advance time (Advance) and inject faults (SetRule, Kill, Stall, Move, Split). There is
 // no replication, durability or Redis port. Of the administrative requests it serves those that
 // create, drop and list tables and list servers, and of the table settings only default_ttl.
+//
+// Writes are executed exactly once, as on real servers: after LoseReply, WithholdReply, Kill or
+// CloseConns the client repeats a write and gets its result. A write that meets Ignore, Close, Stall
+// or a rule's proto.ErrTimeout cannot be recovered, so a test can provoke an unknown outcome.
 package clienttest
 
 import (
@@ -15,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"pegasus/engine/receipt"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/login"
 	"pegasus/netcore/proto"
@@ -31,6 +36,9 @@ const (
 	Ignore               // never answer
 	Close                // close the connection without an answer
 	Hold                 // answer after the next request of the connection that is served: out of order
+
+	LoseReply     // execute the request, then close the connection without an answer
+	WithholdReply // execute the request, and never answer
 )
 
 // TB is what New needs of *testing.T and *testing.B.
@@ -58,6 +66,11 @@ type Cluster struct {
 	rule     func(node int, req *proto.Request) (Action, proto.ErrCode)
 	frames   func(frame []byte)
 
+	receipts receipt.Budget
+	lost     map[writeKey]bool // writes whose repeats are answered with proto.ErrExpired
+	noIDs    bool
+	started  time.Time
+
 	door atomic.Pointer[login.Authenticator]
 
 	shardPort int32 // that replica servers announce for their only shard, 0 for none
@@ -71,7 +84,7 @@ func New(t TB, metas, replicas, partitions int) *Cluster {
 	t.Helper()
 	c := &Cluster{
 		Table: "temp", Partitions: partitions, metas: metas, apps: 1, maxWrite: defaultMaxWrite,
-		tables: map[int32]*table{}, requests: map[proto.Code]int{},
+		tables: map[int32]*table{}, requests: map[proto.Code]int{}, lost: map[writeKey]bool{}, started: time.Now(),
 		rule: func(int, *proto.Request) (Action, proto.ErrCode) { return Serve, proto.ErrOK },
 	}
 	for i := range partitions {
@@ -128,8 +141,15 @@ func (c *Cluster) Restart(t TB, replica int) {
 }
 
 // Stall makes a server, metas counted first, accept connections and read requests, but answer nothing, like a process that is
-// stopped; with false it goes on, and the requests that came meanwhile stay without an answer.
-func (c *Cluster) Stall(server int, on bool) { c.servers[server].stalled.Store(on) }
+// stopped; with false it goes on, and the requests that came meanwhile stay without an answer. Writes among them end
+// with an unknown outcome; WithholdReply simulates a silent server whose writes are recovered.
+func (c *Cluster) Stall(server int, on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.servers[server]
+	s.stalled.Store(on)
+	s.swallowed = s.swallowed && on
+}
 
 // DropTable makes the table unknown and its data go.
 func (c *Cluster) DropTable() {
@@ -221,11 +241,14 @@ func (c *Cluster) Requests() map[proto.Code]int {
 func (c *Cluster) CloseConns(replica int) { c.servers[c.metas+replica].closeConns() }
 
 // handle answers one request. It returns the frame to send, nil for none.
-func (c *Cluster) handle(index int, req *proto.Request, frame []byte) ([]byte, Action) {
+func (c *Cluster) handle(index int, user string, req *proto.Request, frame []byte) ([]byte, Action) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if req.GPID.App == 0 && req.Code.IsData() { // a sign of life
 		return proto.AppendErrorReply(nil, req, proto.ErrHandlerNotFound, 0), Serve
+	}
+	if req.ID.Repeat && c.lost[keyOf(req)] { // the test has seen this write and decided its fate
+		return proto.AppendErrorReply(nil, req, proto.ErrExpired, 0), Serve
 	}
 	c.requests[req.Code]++
 	to := proto.ReplyTo{Framing: req.Framing, Code: req.Code, Seq: req.Seq}
@@ -252,7 +275,11 @@ func (c *Cluster) handle(index int, req *proto.Request, frame []byte) ([]byte, A
 	}
 	node := index - c.metas
 	action, code := c.rule(node, req)
-	if action != Serve && action != Hold {
+	dropped := action == Ignore || action == Close
+	if dropped || code == proto.ErrTimeout {
+		c.lose(req)
+	}
+	if dropped {
 		return nil, action
 	}
 	if code == proto.ErrOK {
@@ -264,7 +291,13 @@ func (c *Cluster) handle(index int, req *proto.Request, frame []byte) ([]byte, A
 	}
 	var result []byte
 	if code == proto.ErrOK {
-		result, code = c.serve(req)
+		result, code = c.serveOnce(user, req)
+	}
+	switch action {
+	case LoseReply:
+		return nil, Close
+	case WithholdReply:
+		return nil, Ignore
 	}
 	return reply(code, func(b []byte) []byte { return append(b, result...) }), action
 }

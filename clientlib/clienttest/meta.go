@@ -135,6 +135,9 @@ func (c *Cluster) config(ask *proto.QueryCfgRequest) *proto.QueryCfgResponse {
 		return &proto.QueryCfgResponse{Err: proto.ErrObjectNotFound}
 	}
 	resp := &proto.QueryCfgResponse{AppID: t.id, PartitionCount: int32(len(t.parts)), IsStateful: true}
+	if ask.WantCluster {
+		resp.Cluster = c.state()
+	}
 	for i := range resp.PartitionCount {
 		if len(ask.PartitionIndices) > 0 && !slices.Contains(ask.PartitionIndices, i) {
 			continue

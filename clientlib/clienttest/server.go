@@ -17,6 +17,8 @@ type server struct {
 	wg      sync.WaitGroup
 	stalled atomic.Bool
 	at      atomic.Uint64 // proto.RPCAddress, also when it has stopped
+	// swallowed says that a write has arrived during the present stall. The cluster's lock guards it.
+	swallowed bool
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -80,12 +82,13 @@ func (s *server) talk(nc net.Conn) {
 				break
 			}
 			if s.stalled.Load() {
+				s.swallow(&req)
 				in = in[used:]
 				continue
 			}
 			reply, action := visitor.authorize(&req, s.cluster.Table)
 			if reply == nil && !s.holdChanges(nc, closed, &req, in[:used]) {
-				reply, action = s.cluster.handle(s.index, &req, in[:used])
+				reply, action = s.cluster.handle(s.index, visitor.user(), &req, in[:used])
 			}
 			in = in[used:]
 			switch action {

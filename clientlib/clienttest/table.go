@@ -6,6 +6,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/mem"
+	"pegasus/engine/receipt"
 	"pegasus/netcore/proto"
 )
 
@@ -25,17 +26,19 @@ type partition struct {
 	splitAt proto.Decree // the last decree before the latest split, or 0
 	log     []proto.RecordChange
 	changed chan struct{} // closed and replaced at every write
+
+	receipts receipt.Table
 }
 
-func newPartition() *partition {
-	return &partition{store: mem.New(mem.Options{}), changed: make(chan struct{})}
+func newPartition(budget *receipt.Budget) *partition {
+	return &partition{store: mem.New(mem.Options{}), changed: make(chan struct{}), receipts: receipt.Table{Budget: budget}}
 }
 
 func (c *Cluster) create(partitions int) *table {
 	c.apps++
 	t := &table{id: c.apps, replicas: 1, envs: map[string]string{}}
 	for range partitions {
-		t.parts = append(t.parts, newPartition())
+		t.parts = append(t.parts, newPartition(&c.receipts))
 	}
 	c.tables[t.id] = t
 	return t
@@ -117,7 +120,8 @@ func (t *table) split() {
 				removed.Delete(key)
 			}
 		})
-		child := newPartition()
+		child := newPartition(parent.receipts.Budget)
+		must(child.receipts.Restore(parent.receipts.AppendSnapshot(nil)))
 		child.decree = parent.decree
 		parent.apply(&removed)
 		child.apply(&moved)

@@ -125,6 +125,7 @@ type replica struct {
 
 func newReplica(t *testing.T, partitions int32) *replica {
 	c := clienttest.New(t, 1, 1, int(partitions))
+	c.DisableWriteIDs() // the recorded requests went to Apache Pegasus
 	r := &replica{c: c, seen: make(chan []byte, 1)}
 	c.SetFrames(func(frame []byte) {
 		var req proto.Request

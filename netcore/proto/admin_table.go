@@ -19,6 +19,15 @@ type QueryCfgRequest struct {
 	// Short asks for ShortPartitions in place of Partitions, if all are asked for. Meta servers
 	// that do not know it send Partitions.
 	Short bool `thrift:"103,opt"`
+	// WantCluster asks for Cluster in the answer.
+	WantCluster bool `thrift:"104,opt"`
+}
+
+// ClusterState holds the facts about a cluster that a client needs for write IDs.
+type ClusterState struct {
+	UUID    ClusterUUID    `thrift:"1"`
+	Version ClusterVersion `thrift:"2"`
+	Micros  int64          `thrift:"3"` // the cluster time when the answer was built
 }
 
 // PartitionConfiguration is a partition as clients see it. The address fields and the host_port fields mirror each other.
@@ -54,6 +63,8 @@ type QueryCfgResponse struct {
 	RedisSlots bool `thrift:"104,opt"`
 	// RedisSingle marks a table with LayoutSingle. Only sent to those who ask for Shards.
 	RedisSingle bool `thrift:"105,opt" json:",omitempty"`
+	// Cluster is only sent on request. Apache Pegasus and older releases never send it.
+	Cluster *ClusterState `thrift:"106,opt" json:",omitempty"`
 }
 
 // RedisLayout returns the table's layout, like AppInfo.RedisLayout.

@@ -195,6 +195,9 @@ func (s *Server) reply(r *core.Reply) {
 		c.Render(r)
 		return
 	}
+	if table, ok := r.Body.(*proto.QueryCfgResponse); ok && table.Err == proto.ErrOK {
+		table.Cluster = s.clusterStateFor(c.args.(*proto.QueryCfgRequest))
+	}
 	switch {
 	case s.Loop.Session(c.session) == nil:
 		return

@@ -76,6 +76,7 @@ func (s *Server) answerLeaderless(c *Call) bool {
 		return false
 	}
 	setAnswerAge(known, q, age)
+	known.Cluster = s.clusterStateFor(q)
 	s.answer(c, proto.ErrOK, known)
 	return true
 }

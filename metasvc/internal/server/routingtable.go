@@ -40,6 +40,15 @@ const (
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
+// clusterStateFor returns the cluster's version and time if the query asks for them.
+func (s *Server) clusterStateFor(q *proto.QueryCfgRequest) *proto.ClusterState {
+	if !q.WantCluster {
+		return nil
+	}
+	st := s.Core.State()
+	return &proto.ClusterState{UUID: st.ClusterUUID(), Version: st.ClusterVersion(), Micros: s.Clock.Read().Micros}
+}
+
 // pass hands a request to core, or has its answer built in pieces.
 func (s *Server) pass(token uint64, args any) {
 	q, ok := args.(*proto.QueryCfgRequest)
@@ -53,7 +62,7 @@ func (s *Server) pass(token uint64, args any) {
 // awaitRoutingTable queues a request for the next matching answer.
 func (s *Server) awaitRoutingTable(token uint64, q *proto.QueryCfgRequest, leaderless bool) {
 	key := routingCacheKey{table: q.AppName, shards: isTrue(q.WantShards), served: isTrue(q.Served), leaderless: leaderless}
-	if len(q.PartitionIndices) > 0 || leaderless && takesAnyAge(q) {
+	if len(q.PartitionIndices) > 0 || q.WantCluster || leaderless && takesAnyAge(q) {
 		key.alone = token
 	}
 	o := s.openings[key]
@@ -108,6 +117,7 @@ func (s *Server) buildRoutingAnswer(key routingCacheKey, o *routingCacheEntry, q
 func (v *Survey) routingTable(q *proto.QueryCfgRequest, leaderless bool) (encodedBody, int64) {
 	var p *routing.Table
 	var age time.Duration
+	var cluster *proto.ClusterState
 	for more, entitled := true, false; more; {
 		if !v.Turn(func() {
 			if entitled = v.Leads; leaderless {
@@ -117,11 +127,13 @@ func (v *Survey) routingTable(q *proto.QueryCfgRequest, leaderless bool) (encode
 				p = v.Server.Core.Routing().RoutingTable(q)
 			}
 			more = v.Server.Core.Routing().ExtendRoutingTable(p)
+			cluster = v.Server.clusterStateFor(q)
 		}) || !entitled {
 			return nil, 0
 		}
 	}
 	answer := p.Answer()
+	answer.Cluster = cluster
 	if leaderless {
 		if answer.Err != proto.ErrOK {
 			return nil, 0 // only a leader can report a table missing
