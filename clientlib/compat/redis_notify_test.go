@@ -24,6 +24,7 @@ type notifyCluster struct {
 	ctx    context.Context
 	client *clientlib.Client
 	ports  []string
+	users  map[*redistest.Conn]string
 }
 
 const notifyPassword = "a-long-password"
@@ -33,11 +34,19 @@ var readerGrant = admin.Grant{To: "reader", On: "n", Rights: []string{"read"}}
 // until repeats a command until its reply has a prefix, because grants and failovers take a moment.
 func (c *notifyCluster) until(conn *redistest.Conn, line, prefix string) {
 	c.t.Helper()
-	testenv.Eventually(c.t, line+" replies "+prefix, func() bool { return strings.HasPrefix(conn.Do(line), prefix) })
+	testenv.Eventually(c.t, line+" replies "+prefix, func() bool {
+		reply, err := conn.Try(line)
+		if err != nil { // the outcome is unknown
+			conn.Redial()
+			conn.Do("auth " + c.users[conn] + " " + notifyPassword)
+		}
+		return strings.HasPrefix(reply, prefix)
+	})
 }
 
 func (c *notifyCluster) dial(server int, user string) *redistest.Conn {
 	conn := redistest.Dial(c.t, c.ports[server%len(c.ports)])
+	c.users[conn] = user
 	c.until(conn, "auth "+user+" "+notifyPassword, "+OK")
 	c.until(conn, "exists k", ":")
 	return conn
@@ -58,7 +67,7 @@ func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) {
 	c := &notifyCluster{t: t, ctx: ctx, Cluster: testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true, Logins: true, Tables: []onebox.Table{{Name: "n", Partitions: 2, Replicas: 3}},
 	})}
-	c.client = c.Connect()
+	c.client, c.users = c.Connect(), map[*redistest.Conn]string{}
 	var err error
 	c.ports, err = c.Redis()
 	c.Must(err)

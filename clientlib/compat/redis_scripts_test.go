@@ -47,8 +47,12 @@ func TestRedisScriptsAcrossFailover(t *testing.T) {
 		t.Helper()
 		var reply string
 		testenv.Eventually(t, "a definite reply to "+command, func() bool {
-			reply = conn.Do(command)
-			return !strings.HasPrefix(reply, "-ERR ERR_") && !strings.HasPrefix(reply, "-TRYAGAIN")
+			var err error
+			if reply, err = conn.Try(command); err != nil { // the outcome is unknown
+				conn.Redial()
+				return false
+			}
+			return !strings.Contains(reply, "ERR ERR_") && !strings.HasPrefix(reply, "-TRYAGAIN")
 		})
 		if !strings.HasPrefix(reply, want) {
 			t.Fatalf("%s: got %q, want %q", command, reply, want)

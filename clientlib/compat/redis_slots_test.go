@@ -51,7 +51,7 @@ func (c *slotClient) owners(address string) (owners [keystore.Slots]string) {
 func (c *slotClient) follow(address, line string) string {
 	for at, end := address, time.Now().Add(time.Minute); time.Now().Before(end); {
 		reply := c.conns[at].Do(line)
-		if strings.HasPrefix(line, "get ") && strings.HasPrefix(reply, "-ERR ERR_TIMEOUT") {
+		if strings.HasPrefix(line, "get ") && strings.HasPrefix(reply, "-CLUSTERDOWN ") {
 			continue
 		}
 		if !strings.HasPrefix(reply, "-MOVED ") {
@@ -101,7 +101,7 @@ func TestRedisTableOfSlots(t *testing.T) {
 	for _, port := range ports {
 		c.conns[port] = redistest.Dial(t, port)
 		testenv.Eventually(t, port+" knows the table", func() bool {
-			return c.conns[port].Do("select s") == "+OK\r\n" && !strings.HasPrefix(c.conns[port].Do("get k0"), "-ERR")
+			return c.conns[port].Do("select s") == "+OK\r\n" && !strings.Contains(c.conns[port].Do("get k0"), "ERR ")
 		})
 	}
 	owners := c.owners(ports[0])

@@ -2,8 +2,10 @@ package keymoves
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +31,8 @@ func (c command) String() string { return fmt.Sprintf("%.40q", []string(c[:min(l
 type conn struct {
 	net.Conn
 	in    *bufio.Reader
-	redis bool // a real one, which listens on a Unix socket
+	redis bool   // a real one, which listens on a Unix socket
+	table string // the selected one, if any
 }
 
 func dial(t testing.TB, network, address string) *conn {
@@ -38,8 +41,24 @@ func dial(t testing.TB, network, address string) *conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
-	return &conn{c, bufio.NewReader(c), network == "unix"}
+	client := &conn{Conn: c, in: bufio.NewReader(c), redis: network == "unix"}
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+// redial replaces a connection that the server has closed because of an unknown outcome, and
+// reports whether it could.
+func (c *conn) redial() bool {
+	fresh, err := net.Dial("tcp", c.RemoteAddr().String())
+	if err != nil {
+		return false
+	}
+	c.Close()
+	c.Conn, c.in = fresh, bufio.NewReader(fresh)
+	table := c.table
+	c.table = "" // a second failure is final
+	defer func() { c.table = table }()
+	return !c.pipeline(cmd("SELECT", table))[0].IsError()
 }
 
 func (c *conn) pipeline(commands ...command) []resp.Reply {
@@ -54,12 +73,19 @@ func (c *conn) pipeline(commands ...command) []resp.Reply {
 	_ = c.SetDeadline(time.Now().Add(testenv.Timeout))
 	_, err := c.Write(out)
 	replies := make([]resp.Reply, len(commands))
-	for i := range replies {
-		if err == nil {
-			replies[i], err = resp.Read(c.in)
+	read := 0
+	for err == nil && read < len(replies) {
+		if replies[read], err = resp.Read(c.in); err == nil {
+			read++
 		}
-		if err != nil {
-			replies[i] = resp.Reply{Kind: '-', Text: []byte("BROKEN " + err.Error())}
+	}
+	if err != nil {
+		code := "BROKEN "
+		if c.table != "" && !errors.Is(err, os.ErrDeadlineExceeded) && c.redial() {
+			code = "UNKNOWN "
+		}
+		for i := read; i < len(replies); i++ {
+			replies[i] = resp.Reply{Kind: '-', Text: []byte(code + err.Error())}
 		}
 	}
 	return replies
@@ -103,9 +129,9 @@ func errorCode(r resp.Reply) string {
 	return code
 }
 
-// timedOut reports the reply of a starved server, which leaves the outcome of a write unknown.
+// timedOut reports the reply of a starved server, which may leave the outcome of a write unknown.
 func timedOut(r resp.Reply) bool {
-	return r.IsError() && strings.HasPrefix(string(r.Text), "ERR ERR_TIMEOUT")
+	return errorCode(r) == "UNKNOWN" || r.IsError() && strings.Contains(string(r.Text), "ERR ERR_TIMEOUT")
 }
 
 // render returns a reply as text. Of an error only the code counts, because the texts may differ.

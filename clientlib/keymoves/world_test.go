@@ -62,6 +62,7 @@ func (s *site) open(t *testing.T, name, layout string) *table {
 	t.Helper()
 	c := dial(t, "tcp", s.redis)
 	testenv.Succeeds(t, "table "+name+" at the Redis port", func() error { return failure(c.do(cmd("SELECT", name))) })
+	c.table = name
 	return &table{s, c, name, layout}
 }
 

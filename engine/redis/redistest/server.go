@@ -91,6 +91,15 @@ func TryDial(t testing.TB, address string) (*Conn, error) {
 	return c, nil
 }
 
+// Redial replaces a connection that the server has closed. The new one has none of its state.
+func (c *Conn) Redial() {
+	c.t.Helper()
+	c.conn.Close()
+	c.conn = Dial(c.t, c.conn.RemoteAddr().String()).conn
+	c.received.Reset()
+	c.in.Reset(io.TeeReader(c.conn, &c.received))
+}
+
 // Send writes bytes.
 func (c *Conn) Send(b []byte) {
 	c.t.Helper()
