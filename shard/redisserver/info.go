@@ -20,8 +20,8 @@ var infoSections = []struct {
 	{"Server", serverInfo},
 	{"Clients", clientsInfo},
 	{"Memory", memoryInfo},
-	{"Persistence", func(_ *Conn, text *infoText) {
-		text.field("loading", 0)
+	{"Persistence", func(c *Conn, text *infoText) {
+		text.field("loading", c.server.loading())
 		text.field("rdb_bgsave_in_progress", 0)
 		text.field("aof_enabled", 1)
 		text.field("aof_rewrite_in_progress", 0)

@@ -17,6 +17,8 @@ const (
 	notifyParameter = "notify-keyspace-events"
 	// settingPause is how often CONFIG SET asks a partition that lacks the new value.
 	settingPause = 10 * time.Millisecond
+
+	settingDelayed = "-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"
 )
 
 // tableConfigurer is a Host that can change the settings of tables.
@@ -65,7 +67,7 @@ func getNotifications(c *Conn, words [][]byte) {
 type settingChange struct {
 	conn    *Conn
 	letters string
-	until   int64
+	until   int64 // 0 until the first partition has answered
 	reply   func([]byte)
 }
 
@@ -108,7 +110,7 @@ func (s *settingChange) await(part int32) {
 		case has:
 			s.await(part + 1)
 		case c.host.Now() > s.until:
-			s.reply([]byte("-ERR ERR_TIMEOUT the setting is stored, but has not reached all partitions yet\r\n"))
+			s.reply([]byte(settingDelayed))
 		default:
 			c.host.After(settingPause, func() { s.await(part) })
 		}
@@ -131,6 +133,9 @@ func (s *settingChange) ask(part int32, done func(has bool)) {
 		}
 		if failure == nil && !letters.IsString() {
 			failure = errorText(proto.ErrHandlerNotFound)
+		}
+		if s.until != 0 && string(failure) == timedOut { // which would mean "not executed"
+			failure = []byte(settingDelayed)
 		}
 		has := string(letters.Text) == s.letters
 		c.host.After(0, func() {

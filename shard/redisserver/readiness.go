@@ -22,5 +22,14 @@ func (s *Server) notReady() string {
 	}
 }
 
+// loading returns the field of INFO that is 1 while the server starts. ioredis holds its commands
+// back until it is 0, whereas it would pass a LOADING reply on to the application.
+func (s *Server) loading() int {
+	if s.Readiness != nil && s.Readiness() == readiness.Joining {
+		return 1
+	}
+	return 0
+}
+
 // Age returns how long the connection has been open.
 func (c *Conn) Age() time.Duration { return time.Since(processStart) - c.shown.state.opened }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/readiness"
 )
 
 // hangUp stands for a connection that is closed in place of a reply.
@@ -102,6 +103,29 @@ func TestScriptCommandsSignalAnOutage(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", pipeline, got, want)
 		}
 	}
+}
+
+func TestServerThatIsNotReadyAcceptsHandshakes(t *testing.T) {
+	t.Parallel()
+	h := newFakeHost(t, 1)
+	for state, loading := range map[readiness.State]string{
+		readiness.Joining: "1", readiness.Isolated: "0", readiness.DiskStalled: "0", readiness.Stopping: "0",
+	} {
+		h.conn.server.Readiness = func() readiness.State { return state }
+		h.expect([][2]string{
+			{"ping", "^-LOADING .*" + state.String()}, {"info persistence", "loading:" + loading},
+			{"hello 2", "redis"}, {"select 0", "OK"}, {"client setname a", "OK"},
+		})
+	}
+}
+
+func TestStoredSettingIsNotReportedAsUnexecuted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	c := w.client("config set notify-keyspace-events Ex")
+	w.down = true
+	w.pass(2 * RequestTimeout)
+	c.got(strings.TrimSpace(settingDelayed))
 }
 
 func TestNoCommandStartsAfterAnUnknownOutcome(t *testing.T) {
