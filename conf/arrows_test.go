@@ -91,7 +91,7 @@ var arrows = map[string][]string{
 	"shard/internal/lookup":    {"shard/internal/fairshare", "shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/monitor":   {"shard/internal/fairshare", "shard/internal/overload", "shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 
-	"shard/internal/receiptstore": {"shard/internal/datadir", "consensus", "engine", "engine/receipt", "netcore/disk", "netcore/proto"},
+	"shard/internal/receiptstore": {"shard/internal/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
 
 	"shard/internal/recovery": {"shard/internal/receiptstore", "shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 

@@ -60,6 +60,7 @@ func (sh *Shard) tick() {
 		}
 		p.tune()
 		p.integrity.tick()
+		p.receipts.tick()
 		resumeMove(p)
 		p.reaper.Tick(sh.node.redis != nil)
 		p.compact.StartIfDue(&p.settings.Compaction, wall)

@@ -3,6 +3,7 @@ package shard
 import (
 	"go.uber.org/zap"
 
+	"pegasus/engine/receipt"
 	"pegasus/netcore/clusterversion"
 	"pegasus/shard/internal/receiptstore"
 )
@@ -11,6 +12,8 @@ import (
 type replicaReceipts struct {
 	receiptstore.Keeper
 	p *partition
+	// fileTicks is how many more ticks the snapshot that the store was opened with stays on the disk.
+	fileTicks int
 }
 
 // open rebuilds the table for a store that was opened or replaced.
@@ -20,6 +23,24 @@ func (r *replicaReceipts) open(s *receiptstore.Sources) {
 			zap.Stringer("gpid", r.p.gpid), zap.Error(s.Unreadable))
 	}
 	r.Open(s, r.now())
+	if r.fileTicks = 0; s.Snapshot != nil {
+		r.fileTicks = int(receipt.DefaultMaxAge / tickInterval)
+	}
+}
+
+// tick removes the snapshot once its receipts are too old to matter, because it holds replies.
+func (r *replicaReceipts) tick() {
+	p := r.p
+	if r.fileTicks == 0 || !p.available() {
+		return
+	}
+	if r.fileTicks--; r.fileTicks == 0 {
+		dir := p.dir
+		p.RunAsync(p.shard.node.background, func() func() {
+			receiptstore.Remove(dir.Files(), dir.Store())
+			return func() {}
+		})
+	}
 }
 
 // lead is called when the replica has become the primary.

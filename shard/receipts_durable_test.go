@@ -147,9 +147,9 @@ func TestReceiptsSurviveACopyByCheckpoint(t *testing.T) {
 	g.handOver(part0, learner)
 	w.repeat(t, call, 1, proto.ErrOK)
 	newIncrement(t, call, 2, "later") // the horizon has not been raised
-	if left := receiptFiles(t, learner.dir); len(left) > 0 {
-		t.Errorf("%q remain", left)
-	}
+
+	onPartition(learner.node, part0, func(p *partition) any { p.receipts.fileTicks = min(p.receipts.fileTicks, 1); return nil })
+	testenv.Eventually(t, "the snapshot is removed", func() bool { return len(receiptFiles(t, learner.dir)) == 0 })
 }
 
 func TestReceiptsSurviveASplitOnEveryMember(t *testing.T) {
@@ -272,13 +272,17 @@ func TestRepeatExpiresWithoutAValidSnapshot(t *testing.T) {
 
 func TestReceiptsSurviveACrashAsFarAsTheLogReaches(t *testing.T) {
 	t.Parallel()
-	meta, dir := newFakeMeta(t), t.TempDir()
+	c := newCluster(t, 1)
+	c.table(1, 1, nil)
+	saved := newIncrement(t, c.dial().call, 1, "in the snapshot")
+	c.stop()
+
+	meta, dir := c.meta, c.dir
 	addr, kill := startChild(t, meta, dir, 1)
-	meta.table(1, 1, nil)
 	waitServed(t, addr, 1)
 	cl := dialNode(t, addr)
 	// The log shows that the first write was committed; consensus has to decide the last one.
-	writes := []*increment{newIncrement(t, cl.call, 1, "first"), newIncrement(t, cl.call, 2, "last")}
+	writes := []*increment{saved, newIncrement(t, cl.call, 2, "first"), newIncrement(t, cl.call, 3, "last")}
 	kill()
 
 	addr, kill = startChild(t, meta, dir, 1)
@@ -289,14 +293,12 @@ func TestReceiptsSurviveACrashAsFarAsTheLogReaches(t *testing.T) {
 	kill()
 
 	// Another number of shards makes the start flush the store and drop the log.
-	for range 2 {
-		addr, kill = startChild(t, meta, dir, 2)
-		waitServed(t, addr, 1)
-		kill()
-	}
+	addr, kill = startChild(t, meta, dir, 2)
+	waitServed(t, addr, 1)
+	kill()
 	addr, _ = startChild(t, meta, dir, 2)
 	waitServed(t, addr, 1)
-	writes[0].repeat(t, dialNode(t, addr).call, 1, proto.ErrExpired)
+	writes[1].repeat(t, dialNode(t, addr).call, 1, proto.ErrExpired)
 }
 
 func TestSavedReceiptsAreEncryptedAndTiedToTheUser(t *testing.T) {

@@ -67,26 +67,28 @@ func (s *Snapshot) write(files disk.FS, dir string, g proto.GPID) error {
 	b = s.Checksum.Append(b)[:len(s.encoded)]
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 
-	name := filepath.Join(dir, datadir.ReceiptsFile)
-	_ = files.Remove(name) // if a file remains, Create fails
-	f, err := files.Create(name)
+	Remove(files, dir)
+	f, err := files.Create(fileIn(dir))
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteAt(b, 0)
 	if err = errors.Join(err, f.Close()); err != nil {
-		_ = files.Remove(name) // a remainder fails its checksum
+		Remove(files, dir)
 	}
 	return err
 }
 
-// take reads the snapshot of partition g from the directory of a store, and removes the file, which
-// would otherwise keep replies long after their receipts are released. It blocks. The error matches
-// fs.ErrNotExist if there is no file.
-func take(files disk.FS, dir string, g proto.GPID) (*Snapshot, error) {
-	name := filepath.Join(dir, datadir.ReceiptsFile)
-	b, err := disk.ReadFile(files, name)
-	_ = files.Remove(name) // a file that remains is checked against the store's history again
+// Remove deletes the snapshot in a directory, if there is one. It blocks. A failure is harmless:
+// every file is checked against the history of its store.
+func Remove(files disk.FS, dir string) { _ = files.Remove(fileIn(dir)) }
+
+func fileIn(dir string) string { return filepath.Join(dir, datadir.ReceiptsFile) }
+
+// read returns the snapshot of partition g in a directory. The error matches fs.ErrNotExist if
+// there is none.
+func read(files disk.FS, dir string, g proto.GPID) (*Snapshot, error) {
+	b, err := disk.ReadFile(files, fileIn(dir))
 	if err != nil {
 		return nil, err
 	}

@@ -4,9 +4,8 @@
 //
 // A snapshot of the table is written into the directory of the store or checkpoint, so it is copied,
 // replaced and deleted with that. RocksDB leaves it out of its own checkpoints, and so out of
-// backups. Opening the store consumes the file. It counts only if it reaches the store's decree on
-// the same history. Otherwise the table has only the receipts in the replayed log, and a horizon
-// that covers all earlier writes.
+// backups. The file counts only if it reaches the store's decree on the same history. Otherwise the
+// table has only the receipts in the replayed log, and a horizon that covers all earlier writes.
 package receiptstore
 
 import (
@@ -15,6 +14,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/encryption"
 	"pegasus/engine/receipt"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
@@ -32,13 +32,24 @@ type Sources struct {
 }
 
 // Gather returns the sources of a store that has just been opened in dir, without the log. It
-// removes the snapshot file, and blocks.
+// blocks. A usable snapshot stays on the disk for the case of a crash, until the caller removes it.
 func Gather(files disk.FS, dir string, g proto.GPID, store engine.Upkeep) Sources {
 	s := Sources{Stored: Position{store.AppliedDecree(), store.AppliedChecksum()}}
-	if s.Snapshot, s.Unreadable = take(files, dir, g); errors.Is(s.Unreadable, fs.ErrNotExist) {
+	if s.Snapshot, s.Unreadable = read(files, dir, g); errors.Is(s.Unreadable, fs.ErrNotExist) {
 		s.Unreadable = nil
+	} else if !s.Snapshot.reaches(s.Stored) || predatesEncryption(files, dir) {
+		Remove(files, dir)
 	}
 	return s
+}
+
+// predatesEncryption reports whether the file is plain on a server that has a key.
+func predatesEncryption(files disk.FS, dir string) bool {
+	if !disk.Seals(files) {
+		return false
+	}
+	plain, err := encryption.IsPlain(disk.OS(), fileIn(dir))
+	return plain || err != nil
 }
 
 // Keeper fills a table, and raises its horizon wherever receipts may be missing. It belongs to the

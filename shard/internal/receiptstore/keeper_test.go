@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -12,10 +11,11 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/encryption"
+	"pegasus/engine/mem"
 	"pegasus/engine/receipt"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
 )
 
 const (
@@ -32,16 +32,17 @@ func idOf(branch uint64, d proto.Decree) *proto.WriteID {
 	return &proto.WriteID{Client: branch<<32 | uint64(d), Seq: 1, Issued: int64(d)*minute + receipt.MaxLead.Microseconds()}
 }
 
-// history returns the mutations of decrees 1 to 4 in a branch of history, one minute apart.
-func history(branch uint64) (log []consensus.Mutation) {
-	for d := proto.Decree(1); d <= 4; d++ {
-		var b engine.BatchBuilder
-		b.AttachReceipts(newKeeper().Table.Propose(nil, "u", idOf(branch, d), []byte("reply"), receipt.MaxReply))
-		log = append(log, consensus.Mutation{
-			Decree: d, Timestamp: int64(d) * minute, Batch: b.Bytes(), Checksum: proto.HistoryChecksum{Ballot: 1, Sum: branch<<32 | uint64(d)},
-		})
+// mutation returns a mutation in a branch of history. Decrees are one minute apart.
+func mutation(branch uint64, d proto.Decree) consensus.Mutation {
+	var b engine.BatchBuilder
+	b.AttachReceipts(newKeeper().Table.Propose(nil, "u", idOf(branch, d), []byte("reply"), receipt.MaxReply))
+	return consensus.Mutation{
+		Decree: d, Timestamp: int64(d) * minute, Batch: b.Bytes(), Checksum: proto.HistoryChecksum{Ballot: 1, Sum: branch<<32 | uint64(d)},
 	}
-	return log
+}
+
+func history(branch uint64) []consensus.Mutation {
+	return []consensus.Mutation{mutation(branch, 1), mutation(branch, 2), mutation(branch, 3), mutation(branch, 4)}
 }
 
 func snapshotOf(log []consensus.Mutation) *Snapshot {
@@ -103,27 +104,24 @@ func TestPrimaryDiscardsATableThatIsAheadOfIt(t *testing.T) {
 	}
 }
 
-func TestFileIsReadOnceAndOnlyIfIntact(t *testing.T) {
+func TestOnlyAnIntactFileIsRead(t *testing.T) {
 	dir, saved := t.TempDir(), snapshotOf(history(1))
-	name := filepath.Join(dir, datadir.ReceiptsFile)
+	name := fileIn(dir)
 	snapshotOf(nil).Save(disk.OS(), dir, part, zap.NewNop())
 	saved.Save(disk.OS(), dir, part, zap.NewNop())
 	content, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := take(disk.OS(), dir, part)
+	got, err := read(disk.OS(), dir, part)
 	if err != nil || got.Position != saved.Position || !slices.Equal(got.encoded[headerLen:], saved.encoded[headerLen:]) {
 		t.Fatalf("%+v, %v", got, err)
-	}
-	if _, err := take(disk.OS(), dir, part); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the second read: %v", err)
 	}
 	refused := func(b []byte, g proto.GPID) bool {
 		if err := os.WriteFile(name, b, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		_, err := take(disk.OS(), dir, g)
+		_, err := read(disk.OS(), dir, g)
 		return errors.Is(err, errDamaged)
 	}
 	if !refused(content, proto.GPID{App: 2, Part: 2}) {
@@ -136,4 +134,48 @@ func TestFileIsReadOnceAndOnlyIfIntact(t *testing.T) {
 			t.Fatalf("a file that is changed or cut at byte %d is accepted", i)
 		}
 	}
+}
+
+func TestOutdatedAndUnencryptedFilesAreRemoved(t *testing.T) {
+	store := mem.New(mem.Options{})
+	if err := store.Apply(2); err != nil {
+		t.Fatal(err)
+	}
+	plain, encrypted := disk.OS(), encryption.Files(disk.OS(), &encryption.Key{1}, true)
+	for name, tc := range map[string]struct {
+		mutations      int
+		writer, reader disk.FS
+		stays          bool
+	}{
+		"usable":               {3, plain, plain, true},
+		"usable and encrypted": {3, encrypted, encrypted, true},
+		"outdated":             {1, plain, plain, false},
+		"before encryption":    {3, plain, encrypted, false},
+	} {
+		dir := t.TempDir()
+		snapshotOf(history(1)[:tc.mutations]).Save(tc.writer, dir, part, zap.NewNop())
+		s := Gather(tc.reader, dir, part, store)
+		if _, err := os.Stat(fileIn(dir)); s.Snapshot == nil || errors.Is(err, fs.ErrNotExist) == tc.stays {
+			t.Errorf("%s: %+v, %v", name, s, err)
+		}
+	}
+}
+
+// BenchmarkFullTable measures how long a table at its default limit holds the loop.
+func BenchmarkFullTable(b *testing.B) {
+	k := newKeeper()
+	for d := proto.Decree(1); k.Table.Budget.Stats().Evictions == 0; d++ {
+		k.Commit([]consensus.Mutation{mutation(1, d)})
+	}
+	sources := Sources{Snapshot: k.Snapshot()}
+	b.Run("snapshot", func(b *testing.B) {
+		for b.Loop() {
+			k.Snapshot()
+		}
+	})
+	b.Run("open", func(b *testing.B) {
+		for b.Loop() {
+			k.Open(&sources, now)
+		}
+	})
 }

@@ -168,8 +168,8 @@ func (d *Damage) Cut(ballot proto.Ballot, options rocks.Options) (*Replica, erro
 	if r.Err == nil {
 		_, r.Err = releaseCopy(d.dir)
 	}
-	r.Receipts = receiptstore.Gather(d.dir.Files(), d.dir.Store(), d.gpid, r.Store)
-	r.Receipts.Snapshot = nil // it may have receipts of the lost writes
+	receiptstore.Remove(d.dir.Files(), d.dir.Store()) // it may have receipts of the lost writes
+	r.Receipts.Stored = receiptstore.Position{Decree: r.Store.AppliedDecree(), Checksum: r.Store.AppliedChecksum()}
 	return r, r.closeFailed()
 }
 
