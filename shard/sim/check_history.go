@@ -57,6 +57,7 @@ func (c *committed) match(n *node, part int, d proto.Decree, print uint64) {
 	case at == len(ch.prints):
 		ch.prints = append(ch.prints, print)
 		c.s.prefix.look(part)
+		c.s.once.decided(part, print)
 	default:
 		c.s.fail("history", part, "node %d commits decree %d, the history ends at %d", n.id, d, len(ch.prints))
 	}

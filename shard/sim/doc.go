@@ -49,6 +49,16 @@
 // of its parent up to the mark, so every checker goes on with it as with any other partition;
 // check_halves.go sees to it that each key has one partition.
 //
+// # Writes with IDs
+//
+// DrawOnce adds pipelines to a storm: clients that repeat their writes under an ID and keep them in
+// order, with the Sequencer and the Attempts of package route (pipeline.go). Their attempts are
+// lost or arrive seconds late, their clocks may be wrong, and two users share each client ID. Every
+// replica drives a table of package receipt (receipts.go), in some seeds with a tiny budget or age,
+// and its store is flushed, copied and split with or without a snapshot. DrawFailOvers has only
+// single fail-overs and a split, through which every write must succeed. Other runs draw no random
+// number for any of this. The files that hold snapshots are a model.
+//
 // # What the faults leave possible
 //
 // PacificA promises nothing when every copy of a partition is gone. So media damage (a wiped disk, rotten bits) strikes only a
@@ -74,5 +84,6 @@
 // (porcupine), live. With Options.Only a single one looks: each must find a planted bug alone, or
 // it is no checker. Scenarios add available (gaps between writes, their latency, changes of
 // membership) and probation (the meta leader's diagnosis and its limits). check_clock.go bounds the
-// cluster time (clock, clock-sync, timeline) and checks its uses (timestamp, dropped).
+// cluster time (clock, clock-sync, timeline) and checks its uses (timestamp, dropped). Runs with
+// pipelines add once (at most one execution, the same reply, truthful refusals, order).
 package sim

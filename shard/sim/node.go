@@ -7,6 +7,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/engine/mem"
+	"pegasus/engine/receipt"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/health/stall"
@@ -32,6 +33,7 @@ type media struct {
 	timestamp  int64                // of the newest mutation, of one that has no log yet
 	kept       []consensus.Mutation // beside the store; nil: nothing is
 	damaged    bool                 // some of that is lost
+	receipts   savedReceipts
 	damage
 }
 
@@ -77,6 +79,8 @@ type node struct {
 	standing   uint64 // of leases, at the last tick
 	parts      []*replica
 	former     map[int]consensus.Promises // of the replicas that the process had before
+	receipts   *receipt.Budget
+	evictions  uint64 // of receipts, at the last tick
 	guest      Process
 	link       metaLink
 	dropped    bool // the table is, as far as the node knows
@@ -189,6 +193,7 @@ func (n *node) start() {
 	n.watchdog = watchdog{detector: stall.NewDetector[proto.NodeID](stall.Half), probed: n.clock()}
 	n.monitor = newLinkMonitor(n)
 	n.link = metaLink{n: n}
+	n.receipts, n.evictions = &receipt.Budget{Limit: n.s.o.Once.Budget, MaxAge: n.s.o.Once.MaxAge}, 0
 	n.s.noteNode(n, "starts, life %d", int64(n.life))
 	if n.s.guest != nil {
 		n.guest = n.s.guest.Start(Node{n})
@@ -227,6 +232,7 @@ func (n *node) tick() {
 		n.watchDisk()
 		n.beacon()
 		n.monitor.tick()
+		n.sweepReceipts()
 		standing := n.leases.Standing(now)
 		for _, r := range n.parts {
 			if r != nil && n.up {

@@ -122,6 +122,7 @@ type Options struct {
 	On                  [faultCount]bool
 	// Scenario, if not empty, names the partial fault that takes the place of the storm.
 	Scenario string
+	Once     OnceOptions
 	// Only, if not empty, is the one kind of checker that looks. Runs end without it when a core breaks down or nothing moves.
 	Only string
 }
@@ -195,8 +196,8 @@ func (o Options) String() string {
 		return fmt.Sprintf("seed %d: %s with %d nodes in %d zones, %d partitions", o.Seed, o.Scenario, o.Nodes, o.Zones, o.Partitions)
 	}
 	return fmt.Sprintf("seed %d: %d nodes, %d metas, %d partitions, split %d times, of %d replicas (min %d), %d clients every %d ms, storm %d s with a fault every %d ms, "+
-		"loss %d‰ dup %d‰ reorder %d‰, flush every %d ms, segments of %d KiB, window %d; faults: %s",
+		"loss %d‰ dup %d‰ reorder %d‰, flush every %d ms, segments of %d KiB, window %d; faults: %s%v",
 		o.Seed, o.Nodes, o.Metas, o.Partitions, o.Splits, o.Replicas, o.MinWrite, o.Clients, o.Think/millisecond, o.Storm/second,
 		o.Gap/millisecond, o.Loss, o.Duplicate, o.Reorder, o.FlushEvery/millisecond, o.SegmentSize>>10, o.Window,
-		o.Names())
+		o.Names(), o.Once)
 }

@@ -40,6 +40,8 @@ type replica struct {
 	flushing  bool
 	nextFlush int64 // true time
 
+	receipts receiptKeeper
+
 	requests
 	transfers
 	splitState
@@ -104,6 +106,7 @@ func (n *node) newReplica(part int, m *media) *replica {
 	r.assigned.Restore(m.ballot)
 	r.requests.init(r)
 	r.transfers.init()
+	r.receipts.r, r.receipts.table.Budget = r, n.receipts
 	r.machine = consensus.NewReplica(gpid(part), n.name, consensus.Limits{}, consensus.Restored{Promises: n.former[part], Ballot: m.ballot})
 	n.parts[part] = r
 	return r
@@ -142,9 +145,11 @@ func (r *replica) open(log []consensus.Mutation) {
 	r.assigned.Restore(m.ballot)
 	r.appended = mark{m.ballot, m.store.FlushedDecree()}
 	known := driver.Decided(tail)
+	r.receipts.open()
 	for i := range tail[:known] {
 		n.s.history.match(n, r.part, tail[i].Decree, fingerprint(tail[i].Timestamp, tail[i].Batch))
 		apply(m.store, &tail[i])
+		r.receipts.commit(&tail[i])
 		n.s.committed(r.part, &tail[i])
 	}
 	if m.kept != nil {
@@ -164,6 +169,7 @@ func (r *replica) open(log []consensus.Mutation) {
 	n.s.content.look(n, r.part, m.store)
 	r.begin(restored)
 	if m.kept != nil {
+		r.receipts.save()
 		r.life.Turn(driver.TakeBack)
 		r.Do(r.life.Step())
 		return
@@ -280,6 +286,7 @@ func (r *replica) step(ev *consensus.Event) {
 		r.ask(&e.Asks[i])
 	}
 	r.serveLearners(e)
+	r.receipts.roleChanged(role)
 	if r.machine.Role() != role || r.machine.Ballot() != ballot {
 		after := r.machine.State()
 		s.notePart(r.part, n, "is %d (1 primary, 2 secondary, 3 learner) of ballot %d, committed %d, prepared %d",
@@ -333,6 +340,7 @@ func (r *replica) commit(m *consensus.Mutation) {
 		return
 	}
 	apply(r.media.store, m)
+	r.receipts.commit(m)
 	s.committed(r.part, m)
 	s.serving.acts(r)
 	delete(r.prints, m.Decree)
@@ -606,6 +614,7 @@ func (r *replica) flush(done func()) {
 }
 
 func (r *replica) noteFlushed(d proto.Decree) {
+	r.receipts.save()
 	r.n.log.FlushedUpTo(gpid(r.part), d)
 	r.step(&consensus.Event{Kind: consensus.EventFlushed, Decree: d})
 }

@@ -24,10 +24,11 @@ type requests struct {
 
 // request is an operation of a client at a server.
 type request struct {
-	op     *op
-	hash   uint64
-	result cell
-	answer func(err proto.ErrCode, result cell)
+	op      *op
+	hash    uint64
+	result  cell
+	attempt *attempt // nil unless a pipeline has sent it
+	answer  func(err proto.ErrCode, result cell)
 }
 
 // overlaid is the value that a key will have once decree is committed.
@@ -140,7 +141,7 @@ func (r *replica) propose() {
 		}
 		return
 	}
-	if n.log.Check(gpid(r.part), 64*len(queue)) != nil {
+	if n.log.Check(gpid(r.part), n.s.o.requestBytes()*len(queue)) != nil {
 		for _, req := range queue {
 			req.answer(proto.ErrBusy, cell{})
 		}
@@ -155,9 +156,22 @@ func (r *replica) propose() {
 		old overlaid
 	}
 	var undo []change
+	var batch proposedBatch
+	join := func(req *request) {
+		r.receipts.add(&batch, req)
+		n.s.tokens++
+		tokens = append(tokens, n.s.tokens)
+		r.flight[n.s.tokens] = req
+	}
 	for _, req := range queue {
-		after, write := r.evaluate(req)
-		if !write {
+		if !r.receipts.admits(req) {
+			continue
+		}
+		after, effect := r.evaluate(req, len(tokens) == 0 && r.machine.Committed() == r.machine.Prepared())
+		if effect != answered {
+			join(req)
+		}
+		if effect != changesKey {
 			continue
 		}
 		undo = append(undo, change{req.op.key, r.overlay[req.op.key]})
@@ -167,13 +181,11 @@ func (r *replica) propose() {
 			b.Delete(rawKey(req.op.key))
 		}
 		r.overlay[req.op.key] = overlaid{after, decree}
-		n.s.tokens++
-		tokens = append(tokens, n.s.tokens)
-		r.flight[n.s.tokens] = req
 	}
 	if len(tokens) == 0 {
 		return
 	}
+	r.receipts.seal(&batch, &b, timestamp)
 	r.step(&consensus.Event{Kind: consensus.EventPropose, Batch: b.Bytes(), Timestamp: timestamp, Tokens: tokens})
 	if !r.alive() || r.machine.Prepared() >= decree {
 		return
@@ -190,32 +202,45 @@ func (r *replica) propose() {
 	r.checks = slices.DeleteFunc(r.checks, func(c waitingCheck) bool { return c.decree >= decree })
 }
 
-// evaluate computes what a write leaves behind; write is false when it was or will be answered without one.
-func (r *replica) evaluate(req *request) (after cell, write bool) {
+// effect says how a write takes part in the mutation of its turn.
+type effect uint8
+
+const (
+	answered effect = iota // now or later, without the mutation
+	onlyReceipt
+	changesKey
+)
+
+// evaluate computes what a write leaves behind. idle says that no write is in flight.
+func (r *replica) evaluate(req *request, idle bool) (after cell, _ effect) {
 	o := req.op
 	switch o.kind {
 	case opSet:
-		return cell{true, o.arg}, true
+		return cell{true, o.arg}, changesKey
 	case opDel:
-		return cell{}, true
+		return cell{}, changesKey
 	}
 	if !r.machine.MayRead(r.n.clock()) {
 		// What was found at take-over is not committed yet, so the store is not what the operation must be applied to.
 		req.answer(proto.ErrInvalidState, cell{})
-		return cell{}, false
+		return cell{}, answered
 	}
 	current, until := r.current(o.key)
 	if o.kind == opIncr {
 		req.result = cell{true, current.value + o.arg}
-		return req.result, true
+		return req.result, changesKey
 	}
 	req.result = current
 	if current == o.expect {
-		return cell{true, o.arg}, true
+		return cell{true, o.arg}, changesKey
 	}
+	if r.receipts.needsMutation(req, idle) {
+		return cell{}, onlyReceipt
+	}
+	r.receipts.noteLocal(req)
 	r.checks = append(r.checks, waitingCheck{until, r.n.s.history.parts[r.part].acked, req})
 	r.answerChecks()
-	return cell{}, false
+	return cell{}, answered
 }
 
 // current is the value of a key with everything in flight applied, and the decree that must be committed for it to be true.
@@ -271,6 +296,7 @@ func (r *replica) refuse(tokens []uint64, err proto.ErrCode) {
 			invariant.Assertf(false, "token %d is refused, which is not in flight", t)
 		}
 		delete(r.flight, t)
+		r.receipts.withdraw(req)
 		req.answer(err, cell{})
 	}
 	if r.machine.Role() != consensus.Primary {

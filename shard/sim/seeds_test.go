@@ -109,13 +109,15 @@ func TestFreshSeeds(t *testing.T) {
 	freshSteps(t, first, whole/2)
 	freshSteps(t, first|walk.Rollbacks, whole/2)
 	freshSteps(t, first|walk.Checksums, spend-11*whole/2)
-	freshSteps(t, first|walk.Checksums|walk.Rollbacks, 3*whole/2)
+	freshSteps(t, first|walk.Checksums|walk.Rollbacks, whole)
 	freshSteps(t, first|walk.Checksums|walk.RealLogs, whole)
 	freshClusters(t, "whole clusters", first, whole/2, wholly)
 	freshClusters(t, "storms with partial faults", first, whole/2, DrawPartial)
 	freshClusters(t, "scenarios", first, whole/2, anyScenario)
 	freshClusters(t, "storms with clock steps", first, 3*whole/8, DrawClocks)
 	freshClusters(t, "clock scenarios", first, whole/8, anyClockScenario)
+	freshClusters(t, "storms with write IDs", first, 3*whole/8, DrawOnce)
+	freshClusters(t, "clean fail-overs", first, whole/8, DrawFailOvers)
 }
 
 func freshClusters(t *testing.T, name string, first uint64, spend time.Duration, options func(seed uint64) Options) {

@@ -28,6 +28,7 @@ type Sim struct {
 	storming bool // faults strike
 	quiet    bool // clients issue nothing new
 
+	pipelines []*pipeline
 	hot       [][]int
 	hashes    []uint64 // by key
 	lastSeen  []cell
@@ -53,6 +54,7 @@ type Sim struct {
 	history    *committed
 	content    content
 	halves     splitChecker
+	once       *onceChecker
 	prefix     *prefix
 	registers  *registers
 	serving    serving
@@ -97,6 +99,7 @@ type Result struct {
 	JobsDone, JobsEnded int
 	Born                int     // partitions that were split off
 	Figures             Figures // of a scenario
+	Once                OnceCounts
 }
 
 // traceWords is how many events a failure tells.
@@ -112,7 +115,7 @@ func Run(o Options, verbose func(string)) Result {
 	if s.available != nil {
 		res.Figures = s.available.figures
 	}
-	res.LostInChange = s.lostInChange
+	res.LostInChange, res.Once = s.lostInChange, s.once.counts
 	res.JobsDone, res.JobsEnded = s.metas.jobs()
 	for part := range s.partitions {
 		if part >= o.Partitions {
@@ -130,7 +133,7 @@ func newSim(o Options, q *queue, verbose func(string)) *Sim {
 	s.trace.verbose = verbose
 	s.history, s.content = newCommitted(s, o.most()), content{s}
 	s.prefix, s.registers = newPrefix(s, o.most()), newRegisters(s, o.most())
-	s.halves = splitChecker{s: s}
+	s.halves, s.once = splitChecker{s: s}, newOnceChecker(s)
 	s.serving = serving{s: s}
 	s.clocks = newWallClocks(&o)
 	s.clockCheck = newClockChecker(s)
@@ -177,11 +180,14 @@ func (s *Sim) live(res *Result) {
 		clients[i] = newClient(s, i)
 		clients[i].next(s.rng.Int64N(s.o.Think))
 	}
+	s.startPipelines()
 	s.runFor(second)
 	if sc := s.o.scenario(); sc != nil {
 		s.endure(sc)
 	} else if sc := s.o.clockScenario(); sc != nil {
 		s.playClocks(sc)
+	} else if s.o.Once.CleanFailOvers {
+		s.failOverRepeatedly()
 	} else {
 		s.weather()
 	}
@@ -191,6 +197,7 @@ func (s *Sim) live(res *Result) {
 	if s.stopClients(); s.failure != nil {
 		return
 	}
+	s.once.checkOrder()
 	s.readAll()
 	s.equalAtRest()
 	s.halves.atRest()
@@ -225,6 +232,8 @@ func (s *Sim) weather() {
 		some := endings[s.o.Seed%uint64(len(endings))]
 		if s.o.Upgrade {
 			some = []func(*Sim){(*Sim).upgrade}
+		} else if s.o.Once.Pipelines > 0 {
+			some = []func(*Sim){(*Sim).outage, (*Sim).rollBack}
 		}
 		some[s.rng.IntN(len(some))](s)
 	}
@@ -246,6 +255,7 @@ const (
 // stopClients ends the load and demands that the cluster comes to rest.
 func (s *Sim) stopClients() {
 	s.quiet = true
+	s.once.awaitEnds()
 	s.runFor(2 * clientTimeout)
 	if why := s.settle(60 * second); why != "" {
 		s.fail("live", s.sick, "not at rest without load: %s", why)

@@ -15,6 +15,8 @@ var (
 	splitsFlag        = flag.Bool("splits", false, "with -seed: the table is split, as TestSplitsUnderFaults has it")
 	partialFlag       = flag.Bool("partial", false, "with -seed: the storm has partial faults too")
 	clocksFlag        = flag.Bool("clocks", false, "with -seed: the storm has clock steps too")
+	onceFlag          = flag.Bool("once", false, "with -seed: the storm strikes writes with IDs")
+	failOversFlag     = flag.Bool("fail-overs", false, "with -seed: clean fail-overs strike writes with IDs")
 	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
 	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 1, "how many seeds TestScenarios runs of each scenario")
 	fromFlag          = flag.Uint64("from", 0, "first of the fresh seeds; 0: by the clock")
@@ -37,6 +39,10 @@ func TestSeed(t *testing.T) {
 		o = DrawPartial(*seedFlag)
 	case *clocksFlag:
 		o = DrawClocks(*seedFlag)
+	case *onceFlag:
+		o = DrawOnce(*seedFlag)
+	case *failOversFlag:
+		o = DrawFailOvers(*seedFlag)
 	case *scenarioFlag != "":
 		if o = DrawScenario(*scenarioFlag, *seedFlag); o.clockScenario() != nil {
 			o = DrawClockScenario(*scenarioFlag, *seedFlag)
@@ -70,6 +76,10 @@ func report(t *testing.T, r Result) {
 	}
 	if r.Options.Scenario != "" {
 		only = " -scenario=" + r.Options.Scenario
+	} else if r.Options.Once.CleanFailOvers {
+		only = " -fail-overs"
+	} else if r.Options.Once.Pipelines > 0 {
+		only = " -once -only=" + r.Options.Names()
 	} else if r.Options.On[FaultClockStep] {
 		only = " -clocks" + only
 	} else if r.Options.Zones > 0 {

@@ -20,8 +20,7 @@ func (s *Sim) splitTable() {
 	part := int32(s.rng.IntN(s.o.most())) - 1
 	switch a := s.table(); {
 	case !a.Splitting && len(a.Partitions) < s.o.most():
-		s.note("an operator wants %d partitions", 2*int64(len(a.Partitions)))
-		s.metas.ask(&proto.StartPartitionSplitRequest{AppName: TableName, NewPartitionCount: int32(2 * len(a.Partitions))}, func(core.Reply) {})
+		s.startSplit()
 	case a.Splitting && s.rng.IntN(3) == 0:
 		s.controlSplit(proto.SplitControlPause, part)
 		s.later(s.duration(0, 2*second), func() { s.controlSplit(proto.SplitControlRestart, part) })
@@ -29,6 +28,12 @@ func (s *Sim) splitTable() {
 		s.controlSplit(proto.SplitControlCancel, -1)
 	}
 	s.later(s.duration(100*millisecond, 5*second), s.splitTable)
+}
+
+func (s *Sim) startSplit() {
+	count := 2 * len(s.table().Partitions)
+	s.note("an operator wants %d partitions", int64(count))
+	s.metas.ask(&proto.StartPartitionSplitRequest{AppName: TableName, NewPartitionCount: int32(count)}, func(core.Reply) {})
 }
 
 func (s *Sim) controlSplit(what proto.SplitControlType, part int32) {

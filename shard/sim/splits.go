@@ -63,6 +63,7 @@ func (r *replica) beginSplit(p *proto.Proposal) {
 	r.split = split.Begin(r.splitView(), gpid(r.part), r.n.name, r.machine.State().Config.Secondaries, r.own, p.App.PartitionCount, &out)
 	if s := r.split; s != nil {
 		r.n.s.notePart(r.part, r.n, "begins to split off partition %d", int64(s.Child().Part))
+		r.n.s.loseReplies()
 		r.carryOut(s, &out)
 		r.watchSplit(s)
 	}
@@ -218,7 +219,7 @@ func (r *replica) makeChild(child int, at proto.Decree, finish func(bool)) {
 			finish(false)
 			return
 		}
-		m := &media{store: copyStore(store), partitions: 2 * r.own, timestamp: newest}
+		m := &media{store: copyStore(store), partitions: 2 * r.own, timestamp: newest, receipts: r.receipts.forChild()}
 		n.media[child] = m
 		n.after(n.diskTime(), func() {
 			if n.media[child] != m || n.parts[child] != nil {

@@ -64,7 +64,8 @@ func (r *replica) do(s driver.Step) {
 		m.kept = nil
 	case driver.SwapStore:
 		m.store, m.damage, r.onDisk = r.install.store, damage{}, r.install.decree
-		r.appended = mark{m.ballot, r.onDisk}
+		r.appended, m.receipts = mark{m.ballot, r.onDisk}, r.install.receipts
+		r.receipts.open()
 		n.s.content.look(n, r.part, m.store)
 		if r.life.State() == driver.Closing { // what it had prepared went with the old store
 			r.machine = consensus.NewReplica(gpid(r.part), n.name, consensus.Limits{}, consensus.Restored{
@@ -79,6 +80,7 @@ func (r *replica) do(s driver.Step) {
 		}
 	case driver.ShutStore:
 		flush(m.store)
+		r.receipts.save()
 		m.kept = nil
 		if c := r.machine.Committed(); r.machine.Prepared() > c {
 			m.kept = n.read(r.part, c+1, r.machine.Prepared())
@@ -158,6 +160,7 @@ func (r *replica) Serve(after driver.Task) {
 func (r *replica) Gone(after driver.Task) {
 	n := r.n
 	n.parts[r.part], n.former[r.part] = nil, r.machine.Promises()
+	r.receipts.table.Reset()
 	n.s.notePart(r.part, n, "has no replica any more: task %d, then %d", int64(after), int64(r.life.Next()))
 	if r.life.Next() == driver.Reopen {
 		n.configure(&r.again)

@@ -18,16 +18,18 @@ type transfers struct {
 
 // offer is a checkpoint that waits for its learner, with the log behind it pinned.
 type offer struct {
-	store   *mem.Store
-	decree  proto.Decree
-	pin     *mutlog.Pin
-	corrupt bool
+	store    *mem.Store
+	decree   proto.Decree
+	pin      *mutlog.Pin
+	corrupt  bool
+	receipts savedReceipts
 }
 
 // install is a checkpoint on its way into this replica.
 type install struct {
-	decree proto.Decree
-	store  *mem.Store
+	decree   proto.Decree
+	store    *mem.Store
+	receipts savedReceipts
 }
 
 func (t *transfers) init() { t.offers = map[proto.NodeID]*offer{} }
@@ -106,6 +108,7 @@ func (r *replica) makeCheckpoint(learner proto.NodeID) {
 			return
 		}
 		o := &offer{store: copyStore(r.media.store), decree: r.media.store.AppliedDecree(), corrupt: r.media.corruptAt != 0}
+		o.receipts = r.receipts.saved()
 		var err error
 		if o.pin, err = n.log.Pin("learner", gpid(r.part), o.decree+1, 4*n.s.o.SegmentSize); err != nil {
 			// Without a pin the log behind the checkpoint may go: then the learner will ask for the next one.
@@ -145,7 +148,7 @@ func (r *replica) fetch(in consensus.Install) {
 			s.fail("corruption", r.part, "node %d gets a corrupt checkpoint from node %d", n.id, source.id)
 		}
 		if r.life.Want(driver.Install) {
-			r.install = install{decree: in.Decree, store: copyStore(o.store)}
+			r.install = install{decree: in.Decree, store: copyStore(o.store), receipts: o.receipts}
 		}
 	})
 }
