@@ -17,6 +17,7 @@ RUN          ?=
 SECONDS      ?= 120
 BUSY_SECONDS := $(if $(filter file,$(origin SECONDS)),600,$(SECONDS))
 SERVERS      ?= 50
+FAILOVERS    ?= 100
 SECURE       ?=
 TEST_TIMEOUT ?= 40m
 SIZE         ?=
@@ -158,9 +159,10 @@ planted-fresh: ## the same search with seeds that nobody has run before
 mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that no test notices (MUTATE="-n 60 -seed 2")
 	go run ./.ci/mutate $(MUTATE) $(PACKAGES)
 
-faults: deps ## every fault scenario on real clusters, random faults for SECONDS, fail-over times
+faults: deps ## every fault scenario on real clusters, random faults for SECONDS, FAILOVERS=100 under load, fail-over times
 	@sh .ci/deps faults
-	PEGASUS_FAULTS_SECONDS=$(SECONDS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) go test -count=1 -v -timeout $$(($(SECONDS) + 4200))s \
+	PEGASUS_FAULTS_SECONDS=$(SECONDS) PEGASUS_FAULTS_FAILOVERS=$(FAILOVERS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) \
+		go test -count=1 -v -timeout $$(($(SECONDS) + 15 * $(FAILOVERS) + 4200))s \
 		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/faults ./clientlib/keymoves
 
 faults-large: ## SERVERS=50 real servers in three zones: lose a zone, bring it back, restart each server

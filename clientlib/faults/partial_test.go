@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -285,15 +286,25 @@ func TestNetworkIsolatedServer(t *testing.T) {
 }
 
 func (l *lab) readiness(h *netlab.Host) (status int, err error) {
+	status, _, err = l.httpGet(h, "/ready")
+	return status, err
+}
+
+// httpGet returns a page of a host's replica server, or no page and an error.
+func (w *world) httpGet(h *netlab.Host, path string) (status int, page []byte, err error) {
 	client := http.Client{Timeout: opTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return l.client.Connect(ctx, address) },
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return w.client.Connect(ctx, address) },
 	}}
-	response, err := client.Get("http://" + h.Replica.Address + "/ready")
+	response, err := client.Get("http://" + h.Replica.Address + path)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
-	return response.StatusCode, response.Body.Close()
+	defer response.Body.Close()
+	if page, err = io.ReadAll(response.Body); err != nil {
+		return 0, nil, err
+	}
+	return response.StatusCode, page, nil
 }
 
 func (l *lab) awaitReadiness(h *netlab.Host, want int) {

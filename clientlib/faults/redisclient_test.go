@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/textfile"
@@ -55,12 +56,46 @@ func (c *redisConn) send(ctx context.Context, words ...string) error {
 	if err := c.SetDeadline(deadline); err != nil {
 		return err
 	}
+	_, err := c.Write(appendCommand(nil, words))
+	return err
+}
+
+func appendCommand(dst []byte, words []string) []byte {
 	command := make([][]byte, len(words))
 	for i, word := range words {
 		command[i] = []byte(word)
 	}
-	_, err := c.Write(resp.AppendCommand(nil, command...))
-	return err
+	return resp.AppendCommand(dst, command...)
+}
+
+// pipeline sends commands at once, and returns the replies before the first error. After an error,
+// further replies may be unread.
+func (c *redisConn) pipeline(commands ...[]string) (replies []resp.Reply, err error) {
+	var out []byte
+	for _, words := range commands {
+		out = appendCommand(out, words)
+	}
+	if err = c.SetDeadline(time.Now().Add(testcluster.Timeout)); err == nil {
+		_, err = c.Write(out)
+	}
+	for err == nil && len(replies) < len(commands) {
+		var r resp.Reply
+		if r, err = resp.Read(c.in); r.IsError() {
+			err = errorReply(r.Text)
+		} else if err == nil {
+			replies = append(replies, r)
+		}
+	}
+	return replies, err
+}
+
+// last runs a pipeline, and returns its last reply.
+func (c *redisConn) last(commands ...[]string) (resp.Reply, error) {
+	replies, err := c.pipeline(commands...)
+	if err != nil {
+		return resp.Reply{}, err
+	}
+	return replies[len(replies)-1], nil
 }
 
 // do runs a command. Of an array it returns the last element.
