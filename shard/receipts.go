@@ -12,7 +12,7 @@ import (
 type replicaReceipts struct {
 	receiptstore.Keeper
 	p *partition
-	// fileTicks is how many more ticks the snapshot that the store was opened with stays on the disk.
+	// fileTicks counts down to the removal of the snapshot that the store was opened with.
 	fileTicks int
 }
 

@@ -2,7 +2,7 @@
 // events that end its life in memory: a copy to another server, a split, a close and a restart. It
 // does not know what receipts mean, or when those events happen.
 //
-// A snapshot of the table is written into the directory of the store or checkpoint, so it is copied,
+// A snapshot of the table is a file in the directory of the store or checkpoint, so it is copied,
 // replaced and deleted with that. RocksDB leaves it out of its own checkpoints, and so out of
 // backups. The file counts only if it reaches the store's decree on the same history. Otherwise the
 // table has only the receipts in the replayed log, and a horizon that covers all earlier writes.
@@ -61,7 +61,7 @@ type Keeper struct {
 	seen Position
 }
 
-// Open rebuilds the table. now is a cluster time, in microseconds, after all mutations in the store.
+// Open rebuilds the table. now is a cluster time in microseconds, after all stored mutations.
 func (k *Keeper) Open(s *Sources, now int64) {
 	k.Table.Reset()
 	k.seen = s.Stored
