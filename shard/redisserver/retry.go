@@ -231,6 +231,7 @@ func (l *calls) expire() {
 	for _, call := range l.waiting {
 		l.awaitReader(call)
 	}
+	l.releaseStuck(now)
 	var late []*Call
 	for _, call := range l.list[l.next:] {
 		switch {

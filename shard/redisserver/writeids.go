@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"pegasus/clientlib/route"
@@ -17,6 +18,8 @@ const (
 	maxSequencers = 1 << 16
 	// expiredPause is how long writes get no ID after their partition has rejected one.
 	expiredPause = time.Second
+	// maxIDAge is how long a write may keep its ID while its connection makes no progress.
+	maxIDAge = 2 * FailoverTimeout
 )
 
 // WriteIDs issues the write IDs of a loop. Its connections share them, so that a short connection
@@ -164,6 +167,19 @@ func (l *calls) startOver(call *Call) bool {
 	}
 	call.attempts.release()
 	return true
+}
+
+// releaseStuck takes the IDs from writes that have waited for long, as for a client that does not
+// read. They hold back the acknowledgements of all connections of the loop.
+func (l *calls) releaseStuck(now int64) {
+	if l.window.requests > 0 { // a successor in flight could pass them
+		return
+	}
+	for _, call := range slices.Clone(l.waiting) {
+		if a := &call.attempts; a.from != nil && now-a.at > int64(maxIDAge) {
+			l.startOver(call)
+		}
+	}
 }
 
 // releaseLater ends the writes of a closed connection when no primary would start them any more. An

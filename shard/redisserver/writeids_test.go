@@ -80,8 +80,7 @@ func (h *failoverHost) reroute(change func()) {
 	table := h.conn.server.Routes.Table("t")
 	testenv.Eventually(h.t, "the routes are current", func() bool {
 		m := table.View().Map
-		if m != nil && m.App == h.app && len(m.Entries) == int(h.partitions) && m.Entries[0].Primary == h.address() &&
-			m.Entries[len(m.Entries)-1].Primary == h.address() && m.Entries[1].Primary == h.address() && m.Entries[2].Primary == h.address() {
+		if m != nil && m.App == h.app && len(m.Entries) == int(h.partitions) && m.Entries[0].Primary == h.address() {
 			return true
 		}
 		table.Recent(&routes.View{})
@@ -400,6 +399,30 @@ func TestWritesOfAClosedConnectionAreNotCancelled(t *testing.T) {
 	if h.expectReleased(); len(h.ids.sequencers) != 1 {
 		t.Errorf("%d sequencers for one partition", len(h.ids.sequencers))
 	}
+}
+
+// unreadHost has a client that may stop reading.
+type unreadHost struct {
+	*failoverHost
+	unread int
+}
+
+func (h *unreadHost) Crowded() bool { return h.unread > 0 }
+func (h *unreadHost) Unsent() int   { return h.unread }
+
+func TestClientThatDoesNotReadHoldsBackNoAcknowledgement(t *testing.T) {
+	t.Parallel()
+	h := &unreadHost{failoverHost: newFailoverHost(t, 1)}
+	h.conn = New(h.conn.server, h, 1, 1)
+	h.submit("incr k;incr k")
+	h.unread = 1
+	h.answer(&take(&h.arrived, 1)[0].event, proto.ErrCapacityExceeded, nil)
+	h.execute(1)
+	h.reply(1)
+	h.pass(maxIDAge + RequestTimeout)
+	h.expectReleased()
+	h.unread = 0
+	h.expectReplies(":1 :2")
 }
 
 func TestTimeLimitsWithWriteIDs(t *testing.T) {
