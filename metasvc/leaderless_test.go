@@ -38,7 +38,7 @@ func askAsOurs(t *testing.T, address, table string, anyAge bool) (q proto.QueryC
 	t.Helper()
 	shards := true
 	if err := ask(t, address, proto.CodeCMQueryPartitionConfigByIndex,
-		&proto.QueryCfgRequest{AppName: table, WantShards: &shards, AnyAge: &anyAge}, &q); err != proto.ErrOK {
+		&proto.QueryCfgRequest{AppName: table, WantShards: &shards, AnyAge: &anyAge, WantCluster: true}, &q); err != proto.ErrOK {
 		t.Fatal(err)
 	}
 	return q
@@ -82,6 +82,9 @@ func TestLeaderless(t *testing.T) {
 		testenv.Eventually(t, who+" learns where partitions are", func() bool { q = query("t"); return q.Err == proto.ErrOK })
 		if q.AppID != app || len(q.Partitions) != 4 || !q.Partitions[3].Primary.IsValid() || (q.Age != nil) != (who == "our client") {
 			t.Errorf("%s: %+v", who, q)
+		}
+		if (q.Cluster != nil) != (who == "our client") {
+			t.Errorf("%s: cluster state %+v", who, q.Cluster)
 		}
 	}
 	if q := askAsJava(t, address, "new"); q.Err != proto.ErrForwardToOthers {

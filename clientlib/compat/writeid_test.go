@@ -30,6 +30,7 @@ type idWire struct {
 	edit func(id []byte)
 	mute atomic.Bool  // the next write with an ID makes its connection discard all replies
 	ids  atomic.Int32 // that were sent
+	bare atomic.Int32 // increments without an ID
 	last atomic.Pointer[idConn]
 }
 
@@ -59,6 +60,8 @@ func (c *idConn) Write(frame []byte) (int, error) {
 			c.muted.Store(true)
 			c.wire.last.Store(c)
 		}
+	} else if bytes.Contains(frame, []byte(proto.CodeIncr.String())) {
+		c.wire.bare.Add(1)
 	}
 	return c.Conn.Write(frame)
 }
@@ -89,18 +92,15 @@ func wantIncr(t *testing.T, table *clientlib.Table, key string, want int64) {
 	}
 }
 
-// awaitWriteIDs waits until the replica accepts IDs: it may learn the cluster version late, and
-// refuses the IDs from before its start.
+// awaitWriteIDs waits until the replica accepts IDs: it may learn the cluster version late.
 func awaitWriteIDs(t *testing.T, table *clientlib.Table, wire *idWire) {
 	t.Helper()
-	testenv.Eventually(t, "two writes in a row with IDs", func() bool {
-		before := wire.ids.Load()
-		for range 2 {
-			if err := table.Set(testcluster.Context(t), []byte("warm"), nil, nil); err != nil {
-				t.Fatal(err)
-			}
+	testenv.Eventually(t, "a write keeps its ID", func() bool {
+		before := wire.bare.Load()
+		if _, err := table.Incr(testcluster.Context(t), []byte("warm"), nil, 1); err != nil {
+			t.Fatal(err)
 		}
-		return wire.ids.Load() >= before+2
+		return wire.bare.Load() == before
 	})
 }
 
@@ -167,8 +167,8 @@ func TestReceiptsOnSecuredCluster(t *testing.T) {
 			binary.BigEndian.PutUint64(issued, binary.BigEndian.Uint64(issued)+uint64(time.Hour.Microseconds()))
 		}}
 		wantIncr(t, connect("ann", ahead), "m", 1)
-		if n := ahead.ids.Load(); n != 1 {
-			t.Errorf("%d attempts had an ID", n)
+		if ahead.ids.Load() == 0 || ahead.bare.Load() == 0 {
+			t.Errorf("%d attempts had an ID, %d had none", ahead.ids.Load(), ahead.bare.Load())
 		}
 	})
 }
