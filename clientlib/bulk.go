@@ -15,8 +15,9 @@ type BulkOptions struct {
 	MaxBytes int
 	// BatchBytes is how much is gathered for a partition before it is sent. Default 64 KiB.
 	BatchBytes int
-	// RepeatDoubtful sends records again whose outcome is unknown. It is right when nobody else writes them meanwhile, as in a
-	// load; otherwise such a record ends the stream with ErrUnknownOutcome.
+	// RepeatDoubtful sends records again whose outcome is unknown. It is right when nobody else
+	// writes them meanwhile, as in a load; otherwise such a record ends the stream with
+	// ErrUnknownOutcome.
 	RepeatDoubtful bool
 	// Progress, if not nil, is called about every ProgressEvery (default 1 s) and at the end, on the goroutine that calls
 	// Set, Flush or Close.

@@ -15,8 +15,8 @@ var (
 	ErrRefused = errors.New("refused")
 	// ErrRetriable: certainly not executed (or only read), for a reason that may pass. Trying again does no harm.
 	ErrRetriable = errors.New("not executed")
-	// ErrUnknownOutcome: a write whose answer was lost and could not be recovered. It may or may not have
-	// been, or yet become, effective.
+	// ErrUnknownOutcome: a write whose answer was lost and could not be recovered. It may or may
+	// not have been, or yet become, effective.
 	ErrUnknownOutcome = errors.New("outcome of the write is unknown")
 )
 

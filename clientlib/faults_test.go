@@ -43,8 +43,8 @@ func oneClass(t *testing.T, what string, err, want error) {
 	}
 }
 
-// A server dies under a thousand callers, and its partitions get another primary only after a while: all go on without
-// an error, and the metas hardly notice.
+// A server dies under a thousand callers, and its partitions get another primary only after a
+// while: all go on without an error, and the metas hardly notice.
 func TestServerKilled(t *testing.T) {
 	c := clienttest.New(t, 3, 3, 4)
 	_, table := dial(t, c, clientlib.Options{Timeout: 20 * time.Second})

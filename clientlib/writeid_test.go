@@ -262,8 +262,8 @@ func TestWriteWithoutIDIsNotRepeated(t *testing.T) {
 	}
 }
 
-// The connection breaks before any of the pipelined writes is executed. The new primary then refuses
-// some repeats, as a primary does that is not ready yet.
+// The connection breaks before any of the pipelined writes is executed. The new primary then
+// refuses some repeats, as a primary does that is not ready yet.
 func TestRepeatsKeepTheOrderOfAKey(t *testing.T) {
 	const writes = 200
 	c := clienttest.New(t, 1, 2, 1)

@@ -8,8 +8,8 @@
 // create, drop and list tables and list servers, and of the table settings only default_ttl.
 //
 // Writes are executed exactly once, as on real servers: after LoseReply, WithholdReply, Kill or
-// CloseConns the client repeats a write and gets its result. A write that meets Ignore, Close, Stall
-// or a rule's proto.ErrTimeout cannot be recovered, so a test can provoke an unknown outcome.
+// CloseConns the client repeats a write and gets its result. A write that meets Ignore, Close,
+// Stall or a rule's proto.ErrTimeout cannot be recovered, so a test can provoke an unknown outcome.
 package clienttest
 
 import (
@@ -141,8 +141,9 @@ func (c *Cluster) Restart(t TB, replica int) {
 }
 
 // Stall makes a server, metas counted first, accept connections and read requests, but answer nothing, like a process that is
-// stopped; with false it goes on, and the requests that came meanwhile stay without an answer. Writes among them end
-// with an unknown outcome; WithholdReply simulates a silent server whose writes are recovered.
+// stopped; with false it goes on, and the requests that came meanwhile stay without an answer.
+// Writes among them end with an unknown outcome; WithholdReply simulates a silent server whose
+// writes are recovered.
 func (c *Cluster) Stall(server int, on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

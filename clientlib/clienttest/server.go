@@ -17,7 +17,7 @@ type server struct {
 	wg      sync.WaitGroup
 	stalled atomic.Bool
 	at      atomic.Uint64 // proto.RPCAddress, also when it has stopped
-	// swallowed says that a write has arrived during the present stall. The cluster's lock guards it.
+	// swallowed says that a write has arrived during this stall. The cluster's lock guards it.
 	swallowed bool
 
 	mu       sync.Mutex
