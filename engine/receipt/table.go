@@ -49,6 +49,7 @@ type Table struct {
 	clients map[clientKey]*client
 	recent  *client // saves the lookup for a run of writes
 	horizon int64
+	users   map[string]int // the number of clients of each
 
 	committed, inherited proto.Decree
 }
@@ -104,10 +105,25 @@ func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Recei
 		return Expired, Receipt{}
 	case c != nil && (id.Seq <= c.acked && !Planted(AckDoesNotFence) || id.Issued <= c.horizon):
 		return Expired, Receipt{}
+	case id.Repeat && t.executedForAnotherUser(user, id):
+		return Expired, Receipt{}
 	case id.After > id.Acked && (c == nil || id.After > c.acked && c.find(id.After) == nil) && !Planted(IgnoreOrder):
 		return Early, Receipt{}
 	}
 	return Execute, Receipt{}
+}
+
+// executedForAnotherUser reports whether an earlier attempt may have run under another name. The
+// user of a client changes with its certificate, or when logins are turned on.
+func (t *Table) executedForAnotherUser(user string, id *proto.WriteID) bool {
+	for other := range t.users {
+		if c := t.clients[clientKey{id.Client, other}]; c != nil && other != user {
+			if r := c.find(id.Seq); r != nil && r.issued == id.Issued || id.Issued <= c.horizon {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Propose records a write that has been evaluated, and appends its receipt to those of its
@@ -201,10 +217,11 @@ func (t *Table) use(key clientKey) *client {
 	c := t.find(key)
 	if c == nil {
 		if t.clients == nil {
-			t.clients = map[clientKey]*client{}
+			t.clients, t.users = map[clientKey]*client{}, map[string]int{}
 		}
 		c = &client{table: t, key: key}
 		t.clients[key], t.recent = c, c
+		t.users[key.user]++
 		t.Budget.add(c)
 	}
 	t.Budget.touch(c)
@@ -228,6 +245,9 @@ func (t *Table) useDecoded(id uint64, user []byte) *client {
 func (t *Table) drop(c *client) {
 	if !Planted(EvictionKeepsHorizon) {
 		t.Forget(c.newest)
+	}
+	if t.users[c.key.user]--; t.users[c.key.user] == 0 {
+		delete(t.users, c.key.user)
 	}
 	if delete(t.clients, c.key); len(t.clients) == 0 {
 		t.clients = nil // a map does not shrink

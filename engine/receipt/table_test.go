@@ -65,6 +65,15 @@ func TestRepeatGetsTheOriginalReply(t *testing.T) {
 	}
 }
 
+func TestRepeatUnderAnotherNameIsNotExecuted(t *testing.T) {
+	g, repeat := newGroup(0), id(7, 1)
+	g.write("", id(7, 1), []byte("one"))
+	repeat.Repeat = true
+	expect(t, &g.secondary, "ann", repeat, Expired, "")
+	repeat.Seq++
+	expect(t, &g.secondary, "ann", repeat, Execute, "")
+}
+
 func TestAcknowledgementReleasesAndFences(t *testing.T) {
 	g := newGroup(0)
 	g.write("", id(7, 1), make([]byte, 1<<20))
@@ -99,6 +108,9 @@ func TestSuccessorReplicatesALocalReceipt(t *testing.T) {
 	g.primary.NoteLocal("", id(7, 1), []byte("nil"))
 	expect(t, &g.primary, "", id(7, 1), Execute, "")
 	expect(t, &g.primary, "", second, Execute, "")
+	if g.primary.NeedsMutation("", id(7, 3)) || !g.primary.NeedsMutation("", second) {
+		t.Error("only the successor of a local receipt needs a mutation")
+	}
 	g.write("", second, nil)
 	expect(t, &g.secondary, "", id(7, 1), Repeated, "nil")
 }
