@@ -77,6 +77,7 @@ var arrows = map[string][]string{
 	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
 	"shard/internal/watchdog":  {"shard/internal/datadir", "netcore/proto", "netcore/health/stall"},
 	"shard/internal/readiness": {},
+	"shard/internal/sentinel":  {"shard/internal/readiness", "netcore/proto", "netcore/resp"},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
 	"shard/internal/slowlog":   {"netcore/resp", "shard/internal/meter", "shard/internal/datadir", "engine", "netcore/proto"},
@@ -118,7 +119,7 @@ var arrows = map[string][]string{
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
 		"engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/membudget", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
-		"shard/internal/readiness", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
+		"shard/internal/readiness", "shard/internal/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/tokenbucket": {},
 	"shard/internal/blocking":    {},
@@ -129,7 +130,7 @@ var arrows = map[string][]string{
 	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redisport": {
 		"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/fairshare", "shard/internal/membudget",
-		"shard/internal/pubsub", "shard/internal/readiness",
+		"shard/internal/health", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/sentinel",
 		"shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/...",
 	},
 	"shard/internal/reaper":     {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
@@ -242,7 +243,7 @@ var arrows = map[string][]string{
 var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/overload", "shard/internal/readiness", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/overload", "shard/internal/readiness", "shard/internal/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

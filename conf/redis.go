@@ -11,6 +11,8 @@ type Redis struct {
 	Tables []string `toml:"tables" allow:"text?"`
 	Flush  string   `toml:"flush" allow:"no|yes"`
 
+	SentinelNames []string `toml:"sentinel_names" allow:"text?"`
+
 	Geo          []string `toml:"geo" allow:"text?"`
 	GeoLevel     int      `toml:"geo_level" allow:"1..29"`
 	GeoLatitude  int      `toml:"geo_latitude_field" allow:"0..1000"`
@@ -52,6 +54,11 @@ func (r *Redis) check(node *ReplicaNode, report reporter) {
 		return
 	}
 	r.checkGeo(report)
+	for _, name := range r.SentinelNames {
+		if name == "" || strings.Contains(name, " ") { // spaces separate the fields of an event
+			report("redis.sentinel_names", `%q: want a name without spaces, such as "mymaster"`, name)
+		}
+	}
 	if len(r.Tables) == 0 || slices.Contains(r.Tables, "") {
 		report("redis.tables", "%q: want the names of the tables that clients of redis.listen use, at least one", r.Tables)
 	}

@@ -178,7 +178,7 @@ func DefaultReplica() *Replica {
 			Grace:          Duration(2500 * time.Millisecond),
 			TransferRate:   100 * MiB,
 		},
-		Redis:    Redis{Tables: []string{}, Flush: "no", Geo: []string{}, GeoLevel: 12, GeoLatitude: 5, GeoLongitude: 4},
+		Redis:    Redis{Tables: []string{}, Flush: "no", SentinelNames: []string{"mymaster"}, Geo: []string{}, GeoLevel: 12, GeoLatitude: 5, GeoLongitude: 4},
 		Backup:   defaultBackup(),
 		Security: defaultSecurity(),
 		Login:    defaultLogin(),

@@ -26,6 +26,7 @@ func (n *Node) newMetaLink() *metalink.Link {
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
 		Integrity: integrityLink{n}, Links: func() *proto.LinkReport { return n.leases.LinkReport() },
+		Redis: n.sentinel.Offer,
 	}, &metaServer{n}, n.shards[0].loop, n.dialer)
 }
 
@@ -94,6 +95,7 @@ func (s *metaServer) Assign(a *proto.Assignments, complete bool) {
 	if complete {
 		n.readiness.Joined()
 	}
+	n.sentinel.SetNodes(a.Nodes, complete)
 }
 
 // applyACL applies the users and grants from the meta leader.

@@ -90,6 +90,7 @@ type Node struct {
 	home        duplicate.Remotes // this one, as a client
 	redis       *redisport.Port   // nil without one
 	brokers     redisport.Brokers
+	sentinel    redisport.Sentinel
 	life        context.Context // ends when the node stops
 	endLife     context.CancelFunc
 	watching    sync.WaitGroup // goroutines that end with life
@@ -346,6 +347,8 @@ func (n *Node) listen() error {
 	common := 1 // addresses that all loops listen on
 	if n.opts.Redis.Listen != "" {
 		n.redis = n.newRedis()
+		n.redis.Sentinel.Names = n.opts.Redis.SentinelNames
+		n.sentinel = redisport.NewSentinel(n.redis, &n.brokers, n.leases.Leases, n.leases.now, n.opts.Timing.Lease)
 		addrs = slices.Insert(addrs, 1, n.opts.Redis.Listen)
 		common++
 	}
@@ -399,6 +402,7 @@ func (*startShard) deliver(sh *Shard) {
 		sh.node.leases.Beat()
 		sh.node.link.Start()
 		sh.node.readiness.Start(sh.loop, sh.node.collector.Export)
+		sh.node.sentinel.Start(sh.loop)
 	}
 }
 

@@ -86,6 +86,8 @@ type Redis struct {
 	Tables []string // the numbered databases
 	Flush  bool     // clients may empty them
 
+	SentinelNames []string // of the master
+
 	Indexes map[string]string // of the tables of points
 	Layout  geoindex.Layout
 }

@@ -44,6 +44,7 @@ var portCommands = []Command{
 
 	{Name: "info", Arity: -1, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "key counts lag in large tables; `expires` is not counted"},
 	{Name: "role", Arity: 1, Route: ToConnection, Group: "server"},
+	{Name: "sentinel", Arity: -2, Route: ToConnection, Group: "server", Note: "GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, REPLICAS, SLAVES, SENTINELS, CKQUORUM, MYID, HELP"},
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},
 	{Name: "time", Arity: 1, Route: ToConnection, Group: "server", run: scriptClock},
 	{Name: "command", Arity: -1, Route: ToConnection, Group: "server", Note: "COUNT, INFO, DOCS, LIST, GETKEYS"},

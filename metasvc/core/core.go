@@ -131,6 +131,7 @@ type Core struct {
 
 	guardian
 	news         []proto.NodeID // nodes that the others must be told of
+	offers       []proto.NodeID // nodes with a new redisOffer, which become news with the next tick
 	expiring     bool           // an ExpireApps is proposed and not committed
 	runs         map[int64]*jobRun
 	jobsAt       int64 // monotonic time of the next look at jobs
@@ -253,7 +254,7 @@ func (c *Core) lead(now Now, e Leadership, out *Effects) {
 			c.answerErr(c.answering[token].waiter, err, out) // the next leader is asked
 		}
 		c.waiting, c.members, c.byID, c.byLink = nil, nil, nil, nil
-		c.guardian, c.news, c.runs, c.errands = guardian{}, nil, nil, nil
+		c.guardian, c.news, c.offers, c.runs, c.errands = guardian{}, nil, nil, nil, nil
 		c.partitionIndex, c.incrementalTasks = partitionIndex{}, incrementalTasks{}
 		c.checks = replicaChecks{}
 		c.resetControllers()
@@ -402,6 +403,8 @@ func (c *Core) tick(now Now, out *Effects) {
 		}
 	}
 	c.network.judge(now, out)
+	// A new leader gets an offer from every node, and a push for each would be quadratic.
+	c.news, c.offers = append(c.news, c.offers...), c.offers[:0]
 	c.expireAsks(now)
 	if now.Mono >= c.housekeeping {
 		c.housekeeping = now.Mono + int64(housekeepingPeriod)

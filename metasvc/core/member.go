@@ -56,6 +56,8 @@ type member struct {
 
 	maxVersion proto.ClusterVersion // the newest that it supports
 
+	redis redisOffer
+
 	stall   proto.DiskStall // its last report of stalled disks, see stall.go
 	stallAt int64           // monotonic time of that report; 0: none
 
@@ -295,6 +297,9 @@ func (c *Core) beacon(now Now, e Beacon, out *Effects) {
 		c.network.setCutOff(m, false)
 		c.network.report(now, m, e.Msg.Links)
 		c.expireStall(now, m)
+		if m.redis.update(e.Msg.Incarnation, e.Msg.Redis) {
+			c.offers, c.directory = append(c.offers, m.id), nil
+		}
 		ack.WholeStatus = m.unsure
 	}
 	out.Send = append(out.Send, Send{Link: e.Link, Kind: proto.PeerBeaconAck, Seq: e.Seq, Msg: ack})
@@ -534,7 +539,7 @@ func (c *Core) peer(id proto.NodeID) proto.PeerNode {
 		return proto.PeerNode{Node: id}
 	}
 	p := proto.PeerNode{Node: id, Address: n.Address, Shards: n.Shards, ShardPort: n.ShardPort, Alive: c.byID[id].alive,
-		Incarnation: n.Incarnation}
+		Incarnation: n.Incarnation, Draining: n.Mode != state.NodeInService, Redis: c.byID[id].redis.of(n.Incarnation)}
 	p.Transfer, _ = proto.ParseHostPort(n.Transfer)
 	return p
 }

@@ -104,6 +104,17 @@ type PeerNode struct {
 	Alive     bool     `thrift:"6"` // by meta's failure detector; members judge by their own leases
 	// Incarnation is that of the process that the metas have admitted under this node ID.
 	Incarnation int64 `thrift:"7,opt"`
+	// Draining says that an operator is taking the node out of service, or has done so.
+	Draining bool `thrift:"8,opt"`
+	// Redis is the latest report of that process to this leader; nil if there is none.
+	Redis *RedisOffer `thrift:"9,opt"`
+}
+
+// RedisOffer describes a node's Redis port to the other nodes, which send Sentinel clients there.
+type RedisOffer struct {
+	Port int32 `thrift:"1"`
+	// Since orders the nodes by the start of their uninterrupted availability; 0: not ready.
+	Since int64 `thrift:"2"`
 }
 
 // TableSettings is what a node must know of a table beyond AppInfo, whose fields belong to the Apache protocol.
@@ -167,6 +178,8 @@ type NodeBeacon struct {
 	Links *LinkReport `thrift:"5,opt"`
 	// Clock is the node's vote on the time; nil from earlier releases.
 	Clock *ClockReport `thrift:"6,opt"`
+	// Redis is nil from a node without a Redis port, and from earlier releases.
+	Redis *RedisOffer `thrift:"7,opt"`
 }
 
 // NodeBeaconAck answers NodeBeacon. Any Err but ErrOK tells the node to say Hello again, at Leader if that is valid.

@@ -82,6 +82,13 @@ func (n *PeerNode) append(dst []byte) []byte {
 	if n.Incarnation != 0 {
 		dst = AppendI64(AppendField(dst, TI64, 7), n.Incarnation)
 	}
+	if n.Draining {
+		dst = AppendBool(AppendField(dst, TBool, 8), true)
+	}
+	if n.Redis != nil {
+		dst = AppendI32(AppendField(AppendField(dst, TStruct, 9), TI32, 1), n.Redis.Port)
+		dst = append(AppendI64(AppendField(dst, TI64, 2), n.Redis.Since), TStop)
+	}
 	return append(dst, TStop)
 }
 

@@ -144,7 +144,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 }
 
 func redisOptions(r *conf.Redis) shard.Redis {
-	o := shard.Redis{Listen: r.Listen, Tables: r.Tables, Flush: r.Flush == "yes", Indexes: r.Indexes()}
+	o := shard.Redis{Listen: r.Listen, Tables: r.Tables, Flush: r.Flush == "yes", Indexes: r.Indexes(), SentinelNames: r.SentinelNames}
 	o.Layout.Level, o.Layout.LatField, o.Layout.LngField = r.GeoLevel, r.GeoLatitude, r.GeoLongitude
 	return o
 }

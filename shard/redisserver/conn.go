@@ -18,6 +18,7 @@ import (
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/sentinel"
 )
 
 // Host is the interface that a connection needs from its event loop.
@@ -88,6 +89,7 @@ type Server struct {
 	Readiness func() readiness.State
 	// ClusterVersion returns the cluster version; nil means the latest.
 	ClusterVersion func() proto.ClusterVersion
+	Sentinel       Sentinel
 
 	keyCursors, elementCursors keystore.Cursors
 	keyCounts                  keyCounts
@@ -135,6 +137,8 @@ type Conn struct {
 	subscribed  *subscriber     // nil before the first subscription command
 	scripts     scriptFinder
 	points      points
+
+	askedSentinel *sentinel.View // the view behind the latest reply to SENTINEL, if any
 
 	shown    published
 	commands uint64 // executed so far

@@ -59,6 +59,10 @@ func reset(c *Conn, _ *command) verdict {
 const Version = "7.4.0"
 
 func hello(c *Conn, cmd *command) verdict {
+	if c.server.refusesHandshake() {
+		c.end(errIsolatedSentinel)
+		return proceed
+	}
 	words := cmd.words
 	v3, name, user, password, login := c.v3, c.name, "", "", false
 	if len(words) > 1 {

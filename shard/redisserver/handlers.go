@@ -103,6 +103,8 @@ func init() {
 		"command": {respond: describe},
 		"config":  {run: configure, respond: config},
 
+		"sentinel": {respond: sentinelCommand},
+
 		"cluster":   {respond: cluster},
 		"readonly":  {respond: fine},
 		"readwrite": {respond: fine},

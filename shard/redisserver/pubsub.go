@@ -95,7 +95,7 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 	if !s.Fits(kind, names) {
 		return "ERR a connection may have 64 MiB of subscriptions, among them 10000 patterns of at most 1 KiB"
 	}
-	c.withReadPermission(func(failure []byte, reply func([]byte)) {
+	answer := func(failure []byte, reply func([]byte)) {
 		// Each message is checked as well, so subscribing need not fail with the partition.
 		if bytes.HasPrefix(failure, []byte("-NO")) { // NOPERM or NOAUTH
 			reply(failure)
@@ -112,7 +112,13 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 			s.confirm(&w, kind, subscriptionNames[kind].subscribe, &name)
 		}
 		reply(w.B)
-	})
+		c.announceMissedSwitch()
+	}
+	if c.server.Sentinel.covers(kind, names) {
+		answer(nil, c.replyLater())
+	} else {
+		c.withReadPermission(answer)
+	}
 	return proceed
 }
 
@@ -160,9 +166,14 @@ func beginPush(w *resp.Writer, n int) {
 	}
 }
 
-// Deliver implements pubsub.Client. A message follows the replies to earlier commands, such as the
-// client's own PUBLISH, unless the connection is blocked.
+// Deliver implements pubsub.Client.
 func (s *subscriber) Deliver(kind pubsub.Kind, name string, channel, payload []byte) bool {
+	return !s.conn.server.Sentinel.reserves(channel) && s.push(kind, name, channel, payload)
+}
+
+// push sends a message and reports whether the client took it. The message follows the replies to
+// earlier commands, such as the client's own PUBLISH, unless the connection is blocked.
+func (s *subscriber) push(kind pubsub.Kind, name string, channel, payload []byte) bool {
 	c := s.conn
 	if !s.takes(len(name) + len(channel) + len(payload)) {
 		return false
@@ -197,9 +208,12 @@ func (s *subscriber) disconnect(why error) {
 	s.Abort(why)
 }
 
-// checkChannel refuses a message that would pass for a notification of another table. The hubs drop
-// such a message anyway, but could not tell the publisher why.
+// checkChannel refuses a message that would pass for a Sentinel event or a notification of another
+// table. Such a message is dropped anyway, but then the publisher cannot be told why.
 func checkChannel(c *Conn, cmd *command) verdict {
+	if c.server.Sentinel.reserves(cmd.words[1]) {
+		return "NOPERM this channel is reserved for Sentinel events"
+	}
 	if pubsub.Databases(c.server.Tables).Forged(cmd.words[1], c.db.table.Name) {
 		return "NOPERM this channel is reserved for the keyspace notifications of another table"
 	}

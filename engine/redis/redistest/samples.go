@@ -66,7 +66,7 @@ const samples = `
 	subscribe c; unsubscribe c; psubscribe c; punsubscribe c; ssubscribe c; sunsubscribe c; pubsub numsub c
 	publish c m; spublish c m; multi; exec; discard; watch @s; unwatch
 	ping; echo m; quit; reset; hello 2; auth ann ann; select DB; client getname
-	info cluster; role; wait 0 0; time; command count; config get maxmemory
+	info cluster; role; sentinel masters; wait 0 0; time; command count; config get maxmemory
 	cluster keyslot a; readonly; readwrite; asking`
 
 // CommandList splits commands at semicolons and line ends, and inserts a hash tag.

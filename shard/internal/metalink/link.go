@@ -95,6 +95,8 @@ type Config struct {
 	Integrity Integrity // may be nil
 	// Links returns the report that each beacon carries. It may be nil.
 	Links func() *proto.LinkReport
+	// Redis returns the offer that each beacon carries. It may be nil.
+	Redis func() *proto.RedisOffer
 	// Clock votes in the beacons and follows their answers. It may be nil.
 	Clock *clustertime.Clock
 }
@@ -347,6 +349,9 @@ func (l *Link) sendBeacon() {
 	beacon := proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision, Clock: l.time.vote()}
 	if l.Links != nil {
 		beacon.Links = l.Links()
+	}
+	if l.Redis != nil {
+		beacon.Redis = l.Redis()
 	}
 	l.send(proto.PeerBeacon, &beacon)
 	l.expectAnswer()

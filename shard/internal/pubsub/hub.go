@@ -132,6 +132,12 @@ const (
 // Count returns the number of subscriptions of a kind.
 func (s *Subscriber) Count(kind Kind) int { return len(s.names[kind]) }
 
+// Has reports whether a subscription exists.
+func (s *Subscriber) Has(kind Kind, name string) bool {
+	_, has := s.names[kind][name]
+	return has
+}
+
 // Names returns the subscriptions of a kind, sorted.
 func (s *Subscriber) Names(kind Kind) []string { return slices.Sorted(maps.Keys(s.names[kind])) }
 

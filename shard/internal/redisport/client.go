@@ -17,6 +17,7 @@ import (
 	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/sentinel"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/redisserver"
 )
@@ -192,7 +193,7 @@ func (r *Client) Nodes() []redisserver.Node {
 		if ip := net.ParseIP(host); host == "localhost" || ip == nil && id == p.config.Node {
 			host, _, _ = net.SplitHostPort(p.Address)
 		}
-		return redisserver.Node{ID: redisID(id), Host: host, Port: int(a.Port) + p.Apart}
+		return redisserver.Node{ID: sentinel.RunID(id), Host: host, Port: int(a.Port) + p.Apart}
 	}
 	nodes := []redisserver.Node{at(p.config.Node, p.config.Advertised)}
 	for _, id := range peers.Nodes() {

@@ -1,7 +1,7 @@
 // Package redisport connects package redisserver, which knows only the protocol, to a replica
 // server: to its sessions, logins and audit log (Client), and to the Pub/Sub of its other loops and
 // of other servers (Broker). On a primary it turns mutations into messages (Events) and into
-// wake-ups of blocked commands (Waits).
+// wake-ups of blocked commands (Waits). It also keeps the choice of a master up to date (Sentinel).
 //
 // It does not know partitions, and routes no request: package shard does.
 package redisport
@@ -16,6 +16,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/sentinel"
 	"pegasus/shard/redisserver"
 )
 
@@ -47,7 +48,7 @@ func New(c Config, s *redisserver.Server) *Port {
 	}
 	port := portOf(c.Listen)
 	own, _ := strconv.Atoi(port)
-	s.Self, s.Port, s.Apart = redisID(c.Node), own, own-int(c.Advertised.Port)
+	s.Self, s.Port, s.Apart = sentinel.RunID(c.Node), own, own-int(c.Advertised.Port)
 	return &Port{Server: s, config: c, port: port}
 }
 
@@ -57,10 +58,3 @@ func (p *Port) Owns(s *loop.Session) bool {
 }
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
-
-// redisID returns a server's ID as Redis Cluster clients expect it: 40 digits.
-func redisID(id proto.NodeID) string {
-	const digits = 40
-	text := strings.ReplaceAll(id.String(), "-", "")
-	return (text + strings.Repeat("0", digits))[:digits]
-}

@@ -1,0 +1,221 @@
+// Package sentinel lets a replica server answer as a Redis Sentinel. Every server serves every key,
+// so the "master" is merely the server to which clients are sent. It is pure: the server passes in
+// observations and the time, and it knows neither connections nor tables.
+//
+// The master is the server that has been available for longest. Each server reports the start of
+// its availability to the meta leader, which passes it on, so all servers agree without an
+// election, and a server that returns does not get the clients back. Servers may disagree for a
+// while without harm, so each also acts on its own leases, which need no meta leader.
+package sentinel
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/readiness"
+)
+
+const (
+	// distrust is how long a server is the second choice after it was silent, unless it reports the
+	// interruption itself. It bounds the switches that a flapping link causes.
+	distrust = time.Minute
+	// maxListed bounds the replicas and sentinels of a reply, because clients connect to all of them.
+	maxListed = 8
+)
+
+// Server is a replica server with its Redis address.
+type Server struct {
+	Node proto.NodeID
+	Host string
+	Port int
+}
+
+// View is the result of an observation. It is never modified.
+type View struct {
+	Self proto.NodeID
+	// Servers are the master and then its successors. It is empty if no master can be named.
+	Servers []Server
+}
+
+// Master returns the server to which clients are sent. v may be nil.
+func (v *View) Master() (Server, bool) {
+	if v == nil || len(v.Servers) == 0 {
+		return Server{}, false
+	}
+	return v.Servers[0], true
+}
+
+// Contact is the state of the lease with another server.
+type Contact uint8
+
+// The states of a lease.
+const (
+	Unknown   Contact = iota // the server is not watched, or its answer is not overdue yet
+	Answering                // it grants a lease
+	Silent                   // it has not answered for a grace period, or its process is gone
+)
+
+// Observation is a server's knowledge at one moment.
+type Observation struct {
+	Now     int64 // monotonic, in nanoseconds
+	Time    int64 // the cluster time in microseconds
+	State   readiness.State
+	Contact func(proto.NodeID) Contact
+}
+
+// candidate is a server that offers a Redis port.
+type candidate struct {
+	proto.PeerNode
+	distrustedUntil int64
+}
+
+// Chooser chooses the master for one server. It is not safe for concurrent use.
+type Chooser struct {
+	lease    time.Duration
+	self     *candidate
+	all      map[proto.NodeID]*candidate // including self
+	ranked   []*candidate                // by seniority; nil after a change
+	observed int64
+	cutOff   bool // several live servers were silent, and none answered
+	view     *View
+	scratch  []Server
+}
+
+// NewChooser returns the chooser of a server with an advertised address and a Redis port.
+func NewChooser(self proto.NodeID, address proto.HostPort, port int, lease time.Duration) *Chooser {
+	own := &candidate{PeerNode: proto.PeerNode{Node: self, Address: address, Alive: true}}
+	own.Redis = &proto.RedisOffer{Port: int32(port)}
+	return &Chooser{lease: lease, self: own, all: map[proto.NodeID]*candidate{self: own}, view: &View{Self: self}}
+}
+
+// Offer returns the server's report to the meta leader.
+func (c *Chooser) Offer() proto.RedisOffer { return *c.self.Redis }
+
+// SetNodes applies the meta leader's list of servers. With complete, unlisted servers are removed.
+func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
+	if len(nodes) == 0 {
+		return
+	}
+	before := c.all
+	if c.ranked = nil; complete {
+		c.all = map[proto.NodeID]*candidate{c.self.Node: c.self}
+	}
+	for _, n := range nodes {
+		old := before[n.Node]
+		if old == c.self {
+			if n.Draining && !old.Draining {
+				old.Redis.Since = 0 // so that a drain that is called off moves no client again
+			}
+			old.Draining = n.Draining
+			continue
+		}
+		next := &candidate{PeerNode: n}
+		if old != nil && old.Incarnation == n.Incarnation {
+			next.Redis = cmp.Or(n.Redis, old.Redis) // a new leader has yet to get the report
+			if *next.Redis == *old.Redis {
+				next.distrustedUntil = old.distrustedUntil
+			}
+		}
+		if c.all[n.Node] = next; next.Redis == nil || !n.Address.IsValid() {
+			delete(c.all, n.Node)
+		}
+	}
+}
+
+// Observe chooses the master. It is to be called every readiness.Period and after SetNodes. It
+// returns the same pointer for as long as nothing changes.
+func (c *Chooser) Observe(o Observation) *View {
+	answering, silent := 0, 0
+	for _, s := range c.all {
+		switch contact := o.Contact(s.Node); {
+		case contact == Answering:
+			answering++
+		case contact == Silent && s.Alive:
+			silent++
+		}
+	}
+	c.updateOffer(o, answering == 0 && silent > 1)
+	c.scratch = c.scratch[:0]
+	if o.State != readiness.Joining && o.State != readiness.Isolated {
+		// If no server answers, the fault may be this server's own.
+		c.list(o, answering > 0)
+	}
+	if !slices.Equal(c.scratch, c.view.Servers) {
+		c.view = &View{Self: c.self.Node, Servers: slices.Clone(c.scratch)}
+	}
+	return c.view
+}
+
+// updateOffer makes this server the most junior after any interruption for which the others may
+// have replaced it.
+func (c *Chooser) updateOffer(o Observation, cutOff bool) {
+	interrupted := time.Duration(o.Now-c.observed) > readiness.Period+c.lease || c.cutOff && !cutOff
+	c.observed, c.cutOff = o.Now, cutOff
+	switch own := c.self.Redis; {
+	case o.State != readiness.Ready:
+		own.Since = 0
+	case own.Since == 0 || interrupted:
+		since := o.Time
+		for _, s := range c.all {
+			since = max(since, s.Redis.Since+1) // whatever the clock says
+		}
+		own.Since, c.ranked = since, nil
+	}
+}
+
+// list fills scratch with the most senior servers of the best grade that any server has.
+func (c *Chooser) list(o Observation, witnessed bool) {
+	if c.ranked == nil {
+		c.ranked = slices.SortedFunc(maps.Values(c.all), func(a, b *candidate) int {
+			return cmp.Or(cmp.Compare(a.Redis.Since, b.Redis.Since), slices.Compare(a.Node[:], b.Node[:]))
+		})
+	}
+	best := draining
+	for _, s := range c.ranked {
+		contact := o.Contact(s.Node)
+		if contact == Silent && witnessed {
+			s.distrustedUntil = o.Now + int64(distrust)
+		}
+		g := s.grade(o.Now, contact, witnessed)
+		if g < best {
+			best, c.scratch = g, c.scratch[:0]
+		}
+		if g == best && len(c.scratch) <= maxListed {
+			c.scratch = append(c.scratch, s.server())
+		}
+	}
+}
+
+// grade says how well a server is suited as the master; lower is better.
+type grade uint8
+
+const (
+	available grade = iota
+	distrusted
+	draining
+	unavailable
+)
+
+func (s *candidate) grade(now int64, contact Contact, witnessed bool) grade {
+	switch {
+	// A server that has lost only the meta leader still serves.
+	case s.Redis.Since == 0, contact == Silent && witnessed, !s.Alive && contact != Answering:
+		return unavailable
+	case s.Draining:
+		return draining
+	case now < s.distrustedUntil:
+		return distrusted
+	}
+	return available
+}
+
+func (s *candidate) server() Server {
+	host := s.Address.Host
+	if host == "localhost" { // clients may resolve it to ::1
+		host = "127.0.0.1"
+	}
+	return Server{Node: s.Node, Host: host, Port: int(s.Redis.Port)}
+}

@@ -1,0 +1,93 @@
+package redisserver
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"pegasus/netcore/resp"
+	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/sentinel"
+)
+
+// The port also answers as a Sentinel; see package sentinel. Its events bypass the hubs, so they
+// reach only this server's clients, and no message of a table can pass for one.
+
+// Sentinel is the state of a server's Sentinel.
+type Sentinel struct {
+	// Names are the names of the master. Without any, no channel is reserved.
+	Names []string
+	// View is the latest choice.
+	View atomic.Pointer[sentinel.View]
+}
+
+// reserves reports whether a channel is closed to the messages of tables.
+func (s *Sentinel) reserves(channel []byte) bool {
+	return len(s.Names) > 0 && string(channel) == sentinel.SwitchChannel
+}
+
+// covers reports whether a subscription is only for Sentinel events, which need no permission.
+func (s *Sentinel) covers(kind pubsub.Kind, names []string) bool {
+	other := func(name string) bool { return !sentinel.IsChannel(name) }
+	return len(s.Names) > 0 && kind == pubsub.Channel && !slices.ContainsFunc(names, other)
+}
+
+// sentinelView returns the latest choice, unless that is this server and it is not ready. The loop
+// that chooses may be waiting for a stalled disk.
+func (s *Server) sentinelView() *sentinel.View {
+	v := cmp.Or(s.Sentinel.View.Load(), new(sentinel.View))
+	if master, ok := v.Master(); ok && master.Node == v.Self && s.notReady() != "" {
+		return &sentinel.View{Self: v.Self, Servers: v.Servers[1:]}
+	}
+	return v
+}
+
+func sentinelCommand(c *Conn, words [][]byte, w *resp.Writer) {
+	c.askedSentinel = c.server.sentinelView()
+	c.askedSentinel.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
+}
+
+var errIsolatedSentinel = errors.New(readiness.Isolated.String())
+
+// refusesHandshake reports whether HELLO ends the connection. Lettuce asks only the first Sentinel
+// that completes its handshake, so an isolated server would hide all others.
+func (s *Server) refusesHandshake() bool {
+	return len(s.Sentinel.Names) > 0 && s.Readiness != nil && s.Readiness() == readiness.Isolated
+}
+
+// AnnounceMaster sends +switch-master, if the connection has subscribed to it.
+func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
+	s := c.subscribed
+	if s == nil || c.closed {
+		return
+	}
+	// Lettuce subscribes to "*" on a connection that sends no SENTINEL. Other subscribers to that
+	// pattern expect only their application's messages.
+	wide := c.askedSentinel != nil || strings.HasPrefix(c.lib.name, "Lettuce")
+	for _, name := range c.server.Sentinel.Names {
+		channel, message := []byte(sentinel.SwitchChannel), []byte(sentinel.SwitchMessage(name, from, to))
+		if s.Has(pubsub.Channel, sentinel.SwitchChannel) {
+			s.push(pubsub.Channel, sentinel.SwitchChannel, channel, message)
+		}
+		if wide && s.Has(pubsub.Pattern, "*") {
+			s.push(pubsub.Pattern, "*", channel, message)
+		}
+	}
+}
+
+// announceMissedSwitch follows a subscription. Jedis asks for the master, subscribes, and never
+// asks again, so it would miss a switch between the two commands.
+func (c *Conn) announceMissedSwitch() {
+	told, ok := c.askedSentinel.Master()
+	if !ok {
+		return
+	}
+	v := c.server.sentinelView()
+	if master, ok := v.Master(); ok && master != told {
+		c.askedSentinel = v
+		c.AnnounceMaster(told, master)
+	}
+}
