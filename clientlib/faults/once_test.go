@@ -184,7 +184,7 @@ func (l *failoverLab) round(f hostFault, duringSplit bool) (hit bool) {
 func (l *failoverLab) makePrimary(table string, part int, n *onebox.Node) {
 	l.t.Helper()
 	ctx, move := testcluster.Context(l.t), proto.BalanceMovePrimary
-	asked := proto.PartitionConfiguration{}
+	var asked time.Time // the meta leader drops a move to a server that it still considers dead
 	testenv.Succeeds(l.t, "the move of a primary to "+n.Name, func() error {
 		config, err := l.client.QueryConfig(ctx, table)
 		if err != nil {
@@ -195,13 +195,12 @@ func (l *failoverLab) makePrimary(table string, part int, n *onebox.Node) {
 			return nil
 		}
 		i := slices.IndexFunc(p.Secondaries, func(a proto.RPCAddress) bool { return a.String() == n.Address })
-		if i >= 0 && p.Primary.IsValid() && p.Ballot != asked.Ballot {
-			if err = l.admin().Balance(ctx, p.PID, []proto.ProposalAction{
+		if i >= 0 && p.Primary.IsValid() && time.Since(asked) > time.Second {
+			asked = time.Now()
+			err = l.admin().Balance(ctx, p.PID, []proto.ProposalAction{
 				{Target: p.Primary, Node: p.Primary, Type: proto.CTDowngradeToSecondary},
 				{Target: p.Secondaries[i], Node: p.Secondaries[i], Type: proto.CTUpgradeToPrimary},
-			}, false, &move); err == nil {
-				asked = p
-			}
+			}, false, &move)
 		}
 		return cmp.Or(err, fmt.Errorf("the primary is %v", p.Primary))
 	})
