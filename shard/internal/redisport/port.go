@@ -1,7 +1,7 @@
 // Package redisport connects package redisserver, which knows only the protocol, to a replica
 // server: to its sessions, logins and audit log (Client), and to the Pub/Sub of its other loops and
 // of other servers (Broker). On a primary it turns mutations into messages (Events) and into
-// wake-ups of blocked commands (Waits). It also keeps the choice of a master up to date (Sentinel).
+// wake-ups of blocked commands (Waits). It also keeps the choice of a master current (Sentinel).
 //
 // It does not know partitions, and routes no request: package shard does.
 package redisport

@@ -22,7 +22,7 @@ const (
 	// distrust is how long a server is the second choice after it was silent, unless it reports the
 	// interruption itself. It bounds the switches that a flapping link causes.
 	distrust = time.Minute
-	// maxListed bounds the replicas and sentinels of a reply, because clients connect to all of them.
+	// maxListed bounds the other servers in a reply, because clients connect to all of them.
 	maxListed = 8
 )
 
