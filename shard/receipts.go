@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
 	"pegasus/engine/receipt"
@@ -14,6 +16,8 @@ type replicaReceipts struct {
 	p *partition
 	// fileTicks counts down to the removal of the snapshot that the store was opened with.
 	fileTicks int
+	// The monotonic time and the newest known timestamp when the store was opened.
+	openedAt, timestamp int64
 }
 
 // open rebuilds the table for a store that was opened or replaced.
@@ -22,7 +26,8 @@ func (r *replicaReceipts) open(s *receiptstore.Sources) {
 		r.p.shard.logger.Warn("cannot read the saved receipts; repeats of earlier writes will have an unknown outcome",
 			zap.Stringer("gpid", r.p.gpid), zap.Error(s.Unreadable))
 	}
-	r.Open(s, r.now())
+	r.Open(s)
+	r.openedAt, r.timestamp = r.p.shard.node.leases.now(), r.p.replica.Timestamp()
 	if r.fileTicks = 0; s.Snapshot != nil {
 		r.fileTicks = int(receipt.DefaultMaxAge / tickInterval)
 	}
@@ -44,26 +49,26 @@ func (r *replicaReceipts) tick() {
 }
 
 // lead is called when the replica has become the primary.
-func (r *replicaReceipts) lead() { r.Lead(r.p.replica.Committed(), r.p.replica.Prepared(), r.now()) }
-
-// now returns a cluster time that no mutation of the replica is later than.
-func (r *replicaReceipts) now() int64 {
-	return max(r.p.replica.Timestamp(), r.p.shard.node.clock.Read().Micros)
+func (r *replicaReceipts) lead() {
+	replica, now := r.p.replica, r.p.shard.node.clock.Read().Micros
+	r.date()
+	r.Lead(replica.Committed(), replica.Prepared(), max(replica.Timestamp(), now))
 }
 
-// snapshot returns the table for a copy of the store, or nil if the cluster version is too low.
+// date tells the keeper when the store was opened, by the present cluster time.
+func (r *replicaReceipts) date() {
+	n := r.p.shard.node
+	passed := time.Duration(n.leases.now() - r.openedAt)
+	r.Date(max(r.timestamp, n.clock.Read().Micros-passed.Microseconds()))
+}
+
+// snapshot returns the table for a copy of the store or for its next opening. It is nil if the
+// cluster version is too low, or if the horizon would come from an unconfirmed clock.
 func (r *replicaReceipts) snapshot() *receiptstore.Snapshot {
-	if r.p.shard.node.cluster.Version() < clusterversion.LinkProbes {
+	n := r.p.shard.node
+	if n.cluster.Version() < clusterversion.LinkProbes || r.Undated() && !n.clock.Read().Confirmed {
 		return nil
 	}
+	r.date()
 	return r.Snapshot()
-}
-
-// snapshotUnlessEmpty is snapshot for a store that closes. Thousands may close at once, and an
-// empty table is worth no file.
-func (r *replicaReceipts) snapshotUnlessEmpty() *receiptstore.Snapshot {
-	if r.Table.Len() == 0 {
-		return nil
-	}
-	return r.snapshot()
 }

@@ -208,8 +208,8 @@ func TestReceiptsSurviveRestartsAndReopening(t *testing.T) {
 	w := newIncrement(t, c.dial().call, 1, "n")
 	for shards := 2; shards <= 3; shards++ {
 		c.stop()
-		if files := receiptFiles(t, c.dir); len(files) != 1 {
-			t.Errorf("snapshots %q; want one, because table 2 has no receipts", files)
+		if files := receiptFiles(t, c.dir); len(files) != 2 {
+			t.Errorf("snapshots %q; want one also for table 2, whose horizon would rise without it", files)
 		}
 		c.startAgain(shards)
 		w.repeat(t, c.dial().call, 1, proto.ErrOK)

@@ -203,7 +203,7 @@ func (sh *Shard) closeStores() error {
 			r.Timestamp = p.replica.Timestamp()
 		}
 		if r.Flush {
-			r.Receipts = p.receipts.snapshotUnlessEmpty()
+			r.Receipts = p.receipts.snapshot()
 		}
 		list = append(list, r)
 	}

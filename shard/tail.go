@@ -33,7 +33,7 @@ func (tr *taskRunner) shutStore() {
 		}
 	}
 	dropped := p.app.Status == proto.AppDropped && p.life.Next() == driver.Stay
-	receipts := p.receipts.snapshotUnlessEmpty()
+	receipts := p.receipts.snapshot()
 	job := func() message {
 		receipts.Save(dir.Files(), dir.Store(), p.gpid, p.shard.logger)
 		err := errors.Join(unread, rest.Apply(store), recovery.Close(store, dir, decided, tail))

@@ -22,8 +22,8 @@ type client struct {
 	newest  int64 // the latest issue time of all its writes
 	horizon int64 // like that of the table, for records that exceeded the client's share
 
-	large        int // bytes of the replies outside the records
-	mayHaveLocal bool
+	large      int    // bytes of the replies outside the records
+	firstLocal uint64 // no local record has a lower number; 0: there is none
 
 	table      *Table
 	counted    int    // bytes in the budget
@@ -208,18 +208,18 @@ func (c *client) removeUncommitted() {
 		}
 		return r.state != committed
 	})
-	c.records, c.mayHaveLocal = c.records[:c.first+len(kept)], false
+	c.records, c.firstLocal = c.records[:c.first+len(kept)], 0
 }
 
 // proposeLocal appends the receipts of the writes that were answered without a mutation.
 func (c *client) proposeLocal(receipts []byte, room int) []byte {
-	for i := range c.live() {
+	for i, _ := c.search(c.firstLocal); i < len(c.live()); i++ {
 		if r := &c.live()[i]; r.state == local {
 			e := r.entry()
 			room = e.fit(room)
 			receipts, r.state = e.append(receipts, c), proposed
 		}
 	}
-	c.mayHaveLocal = false
+	c.firstLocal = 0
 	return receipts
 }

@@ -1,6 +1,7 @@
 package receipt
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 const (
 	// MaxLead is how far the time in an ID may be ahead of the primary's cluster time. So the
 	// timestamp of a mutation bounds the IDs in it and before it.
-	MaxLead = 5 * time.Second
+	MaxLead = 2 * time.Second
 	// MaxReply is the size of the largest reply that a receipt keeps. The repeat of a write with a
 	// larger reply is Expired.
 	MaxReply = 2 << 20
@@ -135,7 +136,7 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 	room = e.fit(min(room, MaxReply))
 	c.put(&e, proposed)
 	receipts = e.append(receipts, c)
-	if id.After != 0 && c.mayHaveLocal && !Planted(KeepPredecessorLocal) {
+	if id.After != 0 && c.firstLocal != 0 && !Planted(KeepPredecessorLocal) {
 		receipts = c.proposeLocal(receipts, room)
 	}
 	t.Budget.enforce(c)
@@ -161,7 +162,7 @@ func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 	e := entry{seq: id.Seq, issued: id.Issued, reply: reply}
 	e.fit(MaxReply)
 	c.put(&e, local)
-	c.mayHaveLocal = true
+	c.firstLocal = min(cmp.Or(c.firstLocal, id.Seq), id.Seq)
 	t.Budget.enforce(c)
 }
 

@@ -59,12 +59,14 @@ type Keeper struct {
 	// seen is the last mutation whose receipts the table has. After Open it may be ahead of the
 	// replica, because a snapshot is taken after its checkpoint.
 	seen Position
+	// undated is set while the horizon lacks the time at which the store was opened.
+	undated bool
 }
 
-// Open rebuilds the table. now is a cluster time in microseconds, after all stored mutations.
-func (k *Keeper) Open(s *Sources, now int64) {
+// Open rebuilds the table. Date must follow before Lead or Snapshot.
+func (k *Keeper) Open(s *Sources) {
 	k.Table.Reset()
-	k.seen = s.Stored
+	k.seen, k.undated = s.Stored, false
 	switch {
 	case s.Snapshot.reaches(s.Stored) && k.Table.Restore(s.Snapshot.encoded[headerLen:]) == nil:
 		k.seen = s.Snapshot.Position
@@ -72,9 +74,21 @@ func (k *Keeper) Open(s *Sources, now int64) {
 	case len(s.Log) > 0:
 		k.forget(s.Log[0].Timestamp)
 	default:
-		k.forget(now)
+		k.undated = true
 	}
 	k.Commit(s.Log[:s.Applied])
+}
+
+// Undated reports whether the horizon depends on a call of Date.
+func (k *Keeper) Undated() bool { return k.undated }
+
+// Date gives the cluster time of Open, in microseconds. It comes later, because a server opens its
+// stores before it has learned that time, and its own clock may be wrong.
+func (k *Keeper) Date(opened int64) {
+	if k.undated {
+		k.undated = false
+		k.forget(opened)
+	}
 }
 
 // reaches reports whether the snapshot has seen the mutation at p. If it is further, its history is

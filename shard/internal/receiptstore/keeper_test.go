@@ -81,8 +81,9 @@ func TestOnlyWritesThatAreNotInTheStoreMayBeExecuted(t *testing.T) {
 	} {
 		k := newKeeper()
 		k.Commit(lost) // of the store that is being replaced
-		k.Open(&tc.sources, now)
+		k.Open(&tc.sources)
 		k.Commit(tc.later)
+		k.Date(now)
 		if got := verdicts(k, 1); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: verdicts %v, want %v", name, got, tc.want)
 		}
@@ -92,10 +93,24 @@ func TestOnlyWritesThatAreNotInTheStoreMayBeExecuted(t *testing.T) {
 	}
 }
 
+func TestHorizonComesFromTheLaterKnownTimeOfOpening(t *testing.T) {
+	k := newKeeper()
+	k.Open(&Sources{Stored: Position{Decree: 2}})
+	if !k.Undated() {
+		t.Error("a table without sources needs no date")
+	}
+	k.Date(2 * minute)
+	k.Date(now) // at a later change of primary
+	want := []receipt.Verdict{receipt.Expired, receipt.Expired, receipt.Execute, receipt.Execute}
+	if got := verdicts(k, 1); !slices.Equal(got, want) {
+		t.Errorf("verdicts %v, want %v", got, want)
+	}
+}
+
 func TestPrimaryDiscardsATableThatIsAheadOfIt(t *testing.T) {
 	log := history(1)
 	k := newKeeper()
-	k.Open(&Sources{Stored: Position{2, log[1].Checksum}, Snapshot: snapshotOf(history(2))}, now)
+	k.Open(&Sources{Stored: Position{2, log[1].Checksum}, Snapshot: snapshotOf(history(2))})
 	k.Lead(2, 2, 2*minute)
 	k.Commit(log[2:3])
 	want := []receipt.Verdict{receipt.Expired, receipt.Expired, receipt.Repeated, receipt.Execute}
@@ -175,7 +190,7 @@ func BenchmarkFullTable(b *testing.B) {
 	})
 	b.Run("open", func(b *testing.B) {
 		for b.Loop() {
-			k.Open(&sources, now)
+			k.Open(&sources)
 		}
 	})
 }

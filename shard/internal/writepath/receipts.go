@@ -74,8 +74,12 @@ func (w *Writer) answerDuplicate(c *session.Call, v receipt.Verdict, r receipt.R
 	}
 }
 
-// receiptReply encodes a reply, valid until the next call on this loop.
+// receiptReply encodes a reply, valid until the next call on this loop. One that is too large to
+// keep is left empty, which answerDuplicate treats like a missing receipt.
 func (w *Writer) receiptReply(r *rrdb.Reply) []byte {
+	if r.ValueLen() > receipt.MaxReply {
+		return nil
+	}
 	b := r.AppendReceipt(w.Shard.receipt[:0])
 	if cap(b) <= maxKeptBytes {
 		w.Shard.receipt = b
