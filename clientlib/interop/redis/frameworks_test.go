@@ -63,9 +63,7 @@ var frameworks = []struct {
 	{"Redisson", everyLayout, false, java("redisson")},
 	{"Spring Session", everyLayout, false, java("session")},
 	{"Sidekiq", []string{single}, false, func(t *testing.T, at target) {
-		ruby := source(t, "ruby.sh")
-		dir := installFrom(t, "ruby.sh", []string{"sh", ruby, "--install"})
-		runProgram(t, at, dir, "sh", ruby, source(t, "sidekiq_jobs.rb"))
+		runProgram(t, at, installSidekiq(t), "sh", source(t, "ruby.sh"), source(t, "sidekiq_jobs.rb"))
 	}},
 }
 
@@ -154,10 +152,18 @@ func installFrom(t *testing.T, file string, commands ...[]string) string {
 
 func python(file string, args ...string) func(*testing.T, target) {
 	return func(t *testing.T, at target) {
-		dir := installFrom(t, "requirements.txt", []string{"python3", "-m", "venv", "."},
-			[]string{"bin/python", "-m", "pip", "install", "--disable-pip-version-check", "-r", "requirements.txt"})
+		dir := installPythonFrom(t, "requirements.txt")
 		runProgram(t, at, dir, append([]string{filepath.Join(dir, "bin/python"), source(t, file)}, args...)...)
 	}
+}
+
+func installPythonFrom(t *testing.T, requirements string) string {
+	return installFrom(t, requirements, []string{"python3", "-m", "venv", "."},
+		[]string{"bin/python", "-m", "pip", "install", "--disable-pip-version-check", "-r", requirements})
+}
+
+func installSidekiq(t *testing.T) string {
+	return installFrom(t, "ruby.sh", []string{"sh", source(t, "ruby.sh"), "--install"})
 }
 
 func installBullMQ(t *testing.T) string {
@@ -182,11 +188,16 @@ func runProgram(t *testing.T, at target, dir string, command ...string) {
 
 // program runs a command in an installation. A timeout also ends the workers that it has started.
 func program(ctx context.Context, at target, dir string, command ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, programTimeout)
+	defer cancel()
+	return programUntil(ctx, at, dir, command...)
+}
+
+// programUntil is program without a timeout of its own.
+func programUntil(ctx context.Context, at target, dir string, command ...string) ([]byte, error) {
 	if _, err := netip.ParseAddrPort(at.address); err != nil {
 		return nil, err // libraries would fall back to their default address
 	}
-	ctx, cancel := context.WithTimeout(ctx, programTimeout)
-	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), "REDIS_ADDRESS="+at.address, "REDIS_LAYOUT="+at.layout,
 		"NODE_PATH="+filepath.Join(dir, "node_modules"), "PYTHONPYCACHEPREFIX="+filepath.Join(dir, "pycache"))

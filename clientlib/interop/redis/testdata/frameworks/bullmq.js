@@ -1,5 +1,6 @@
-// BullMQ: bullmq.js jobs|failover. frameworks_test.go describes the server in the environment.
+// BullMQ: bullmq.js jobs|failover|work|add FILE. frameworks_test.go describes the server in the environment.
 const assert = require("node:assert/strict");
+const fs = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { FlowProducer, Queue, QueueEvents, Worker } = require("bullmq");
 const Redis = require("ioredis");
@@ -60,7 +61,23 @@ async function failover() {
   console.log(added, "jobs completed");
 }
 
-({ jobs, failover })[process.argv[2]]().then(() => process.exit(0), (error) => {
+// A worker for workers_test.go.
+async function work() {
+  const queue = new Queue("again", options());
+  const worker = new Worker("again", async (job) => {
+    fs.writeFileSync(job.data.mark, "");
+    await sleep(20);
+    await queue.add("again", job.data);
+  }, { ...options(), concurrency: 2, autorun: false });
+  worker.on("error", (error) => console.log("worker:", error.message));
+  await worker.run();
+}
+
+async function add(mark) {
+  await new Queue("again", options()).addBulk(Array(10).fill({ name: "again", data: { mark } }));
+}
+
+({ jobs, failover, work, add })[process.argv[2]](process.argv[3]).then(() => process.exit(0), (error) => {
   console.error(error);
   process.exit(1);
 });

@@ -1,0 +1,137 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
+	"pegasus/netcore/testenv"
+)
+
+// outageLength is far longer than the time for which the Redis port holds a command.
+const outageLength = 30 * time.Second
+
+// jobSystem is a framework with a program that takes the arguments `work` and `add FILE`. The jobs
+// that it adds create the file and add themselves again, so the worker is always busy.
+type jobSystem struct {
+	name, dir string
+	command   []string
+
+	marks  string        // the folder of those files
+	rounds int           // calls of expectProgress
+	exited chan struct{} // closed when the worker has ended
+	log    []byte        // the worker's output, once it has ended
+}
+
+func (s *jobSystem) run(ctx context.Context, at target, args ...string) ([]byte, error) {
+	return programUntil(ctx, at, s.dir, slices.Concat(s.command, args)...)
+}
+
+// startWorker starts a worker that runs until the test ends.
+func (s *jobSystem) startWorker(t *testing.T, at target) {
+	s.marks, s.exited = t.TempDir(), make(chan struct{})
+	go func() {
+		defer close(s.exited)
+		s.log, _ = s.run(t.Context(), at, "work") // any exit before the end is a failure
+	}()
+	t.Cleanup(func() {
+		if <-s.exited; t.Failed() {
+			t.Logf("the output of %s ends with:\n%s", s.name, s.log[max(0, len(s.log)-4000):])
+		}
+	})
+}
+
+// expectProgress checks that the worker is still running and processes new jobs.
+func (s *jobSystem) expectProgress(t *testing.T, at target) {
+	s.rounds++
+	mark := filepath.Join(s.marks, fmt.Sprint(s.rounds))
+	testenv.Succeeds(t, "adding jobs for "+s.name, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)
+		defer cancel()
+		if out, err := s.run(ctx, at, "add", mark); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	})
+	testenv.Eventually(t, s.name+" processes a new job", func() bool {
+		select {
+		case <-s.exited:
+			t.Fatalf("the worker of %s has exited", s.name)
+		default:
+		}
+		_, err := os.Stat(mark)
+		return err == nil
+	})
+}
+
+// TestWorkersOutliveOutages has busy workers with default settings go through one fault after
+// another. They are connected to a server that is not the primary at first.
+func TestWorkersOutliveOutages(t *testing.T) {
+	testcluster.ShortLeases(t)
+	if !allFrameworks() {
+		t.Skip("runs with " + envFrameworks + "=all")
+	}
+	python := installPythonFrom(t, "celery_worker.txt")
+	systems := []*jobSystem{
+		{name: "Celery", dir: python, command: []string{filepath.Join(python, "bin/python"), source(t, "celery_worker.py")}},
+		{name: "Sidekiq", dir: installSidekiq(t), command: []string{"sh", source(t, "ruby.sh"), source(t, "sidekiq_worker.rb")}},
+		{name: "BullMQ", dir: installBullMQ(t), command: []string{"node", source(t, "bullmq.js")}},
+	}
+	c := startCluster(t, single, 3)
+	for _, s := range systems {
+		s.startWorker(t, c.target)
+	}
+	expectProgress := func() {
+		for _, s := range systems {
+			s.expectProgress(t, c.target)
+		}
+	}
+	expectProgress()
+
+	t.Log("the primary falls silent")
+	must(t, c.Pause(c.primary.Name))
+	client := connect(t, c.target)
+	testenv.Succeeds(t, "the table has a new primary", func() error { return client.Set(t.Context(), "k", 1, 0).Err() })
+	expectProgress()
+	must(t, c.Kill(c.primary.Name))
+	must(t, c.Start(c.primary.Name))
+
+	addresses, err := c.Redis()
+	must(t, err)
+	own := c.At(c.Replicas()[slices.Index(addresses, c.address)]).Name
+	metas := c.Names(onebox.Meta)
+	others := slices.DeleteFunc(c.Names(onebox.Replica), func(name string) bool { return name == own })
+	for _, outage := range []struct {
+		name     string
+		killed   []string
+		restarts bool // the workers' server is restarted during the outage
+	}{
+		{"all servers are down", slices.Concat(metas, others, []string{own}), false},
+		{"the workers' server is isolated", slices.Concat(metas, others), false},
+		{"the workers' server has restarted alone", slices.Concat(metas, others), true},
+		{"the table has too few replicas", others, false},
+	} {
+		c.Settle()
+		t.Log(outage.name)
+		must(t, c.Kill(outage.killed...))
+		var restart sync.WaitGroup
+		var restartErr error
+		if outage.restarts {
+			must(t, c.Kill(own))
+			restart.Go(func() { restartErr = c.Start(own) }) // it returns once the meta server is back
+		}
+		time.Sleep(outageLength)
+		err := c.Start(outage.killed...)
+		restart.Wait()
+		must(t, errors.Join(err, restartErr))
+		expectProgress()
+	}
+}
