@@ -27,6 +27,8 @@ var causes = map[proto.ErrCode]string{
 	proto.ErrNotImplemented:         "The operation is not supported.",
 	proto.ErrUnauthenticated:        "The cluster requires a login.",
 	proto.ErrACLDeny:                "The user lacks a permission.",
+	proto.ErrTryAgain:               "An earlier attempt of the write is still in flight, or the write that must precede it is not executed yet.",
+	proto.ErrExpired:                "The replica cannot tell whether an earlier attempt of the write was executed.",
 }
 
 // TestErrors takes the client's reaction to each code from the client's own rules.
@@ -41,12 +43,23 @@ func TestErrors(t *testing.T) {
 	s.Table("code", "cause", "read", "write")
 	for i := 1; i < 256; i++ {
 		c := proto.ErrCode(i)
-		judge := func(write bool) route.Step {
-			return new(route.Attempts).Judge(write, route.Replied, c, time.Hour, new(route.Rand)).Step
+		var read, write route.Attempts
+		write.Identify()
+		onRead := reactions[read.Judge(false, route.Replied, c, time.Hour, new(route.Rand)).Step]
+		step := write.Judge(true, route.Replied, c, time.Hour, new(route.Rand)).Step
+		onWrite := reactions[step]
+		switch {
+		case step == route.Again && write.InDoubt():
+			onWrite = "retries; then " + reactions[route.Doubtful]
+		case !write.Identified():
+			onWrite = "is sent again without its ID"
+		}
+		if c == proto.ErrTryAgain || c == proto.ErrExpired {
+			onRead = "does not occur"
 		}
 		if causes[c] != "" {
-			s.Row(Code(c.String()), causes[c], reactions[judge(false)], reactions[judge(true)])
-		} else if judge(true) != route.Doubtful {
+			s.Row(Code(c.String()), causes[c], onRead, onWrite)
+		} else if step != route.Doubtful {
 			t.Errorf("the client has a rule for %v, which errors_test.go does not describe", c)
 		}
 	}
