@@ -95,7 +95,7 @@ func (n *node) feed() {
 func (c *conn) full() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.err == nil && !c.room()
+	return c.err == nil && !c.room(c.held)
 }
 
 // wait blocks until the operation has been started. If ctx ends first, the operation fails unsent

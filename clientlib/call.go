@@ -50,6 +50,7 @@ type Call struct {
 	conn     atomic.Pointer[conn] // where it is, or was last, in flight
 	parked   parking
 	write    writeState
+	heldAt   *conn // counts the write in conn.held
 }
 
 // target is where the ends of attempts go: a table, or whoever asked one server.

@@ -28,6 +28,7 @@ type conn struct {
 	mu       sync.Mutex
 	slots    []slot // ring by seqid, a power of two
 	inflight int
+	held     int // writes that wait for a predecessor; new calls leave room for them
 	window   sendWindow
 	waiters  int           // callers in waitRoom
 	seq      int32         // last one given out, > 0
@@ -92,22 +93,38 @@ const (
 // caller. now is the time from which the server's share of the deadline is counted.
 func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) started {
 	timeout := int32(min(max((call.deadline-now).Milliseconds(), 1), 1<<30))
+	if call.heldAt != c {
+		call.unhold()
+	}
 	c.mu.Lock()
 	call.conn.Store(c)
+	reserved := c.held
+	if call.write.linked { // held writes may be waiting for this one
+		reserved = 0
+	}
 	var no started
 	switch {
 	case call.canceled.Load() != nil: // after the Store: either cancel finds this conn, or start sees the flag
 		no = startCanceled
 	case c.err != nil || c.broken:
 		no = startEnded
-	case !c.room():
+	case !c.room(reserved):
 		no = startNoRoom
 	case call.write.stream != nil && !call.write.stream.admit(call, c):
 		no = startHeld
+		if call.heldAt == nil {
+			call.heldAt = c
+			c.held++
+		}
+		c.offerRoom()
 	}
 	if no != startOK {
 		c.mu.Unlock()
 		return no
+	}
+	if call.heldAt != nil {
+		call.heldAt = nil
+		c.held--
 	}
 	// A slow request keeps its slot while the ring goes round; seqids of occupied slots are passed over.
 	var s *slot
@@ -175,14 +192,26 @@ func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, 
 	c.out = proto.FinishRequest(c.out, mark)
 }
 
-// room tells whether start would accept a call. REQUIRES: mu is held.
-func (c *conn) room() bool {
-	return c.inflight < len(c.slots) && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq, c.inflight)
+// room tells whether start would accept a call after a number of others. REQUIRES: mu is held.
+func (c *conn) room(others int) bool {
+	n := c.inflight + others
+	return n < len(c.slots) && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq+int32(others), n)
+}
+
+// unhold frees the room that a connection has reserved for a held write.
+func (c *Call) unhold() {
+	if cn := c.heldAt; cn != nil {
+		c.heldAt = nil
+		cn.mu.Lock()
+		defer cn.mu.Unlock()
+		cn.held--
+		cn.offerRoom()
+	}
 }
 
 // offerRoom wakes one waiter if there is room; the waiter that starts a call passes it on. REQUIRES: mu is held.
 func (c *conn) offerRoom() {
-	if c.waiters > 0 && c.room() {
+	if c.waiters > 0 && c.room(c.held) {
 		pulse(c.freed)
 	}
 }
@@ -190,7 +219,7 @@ func (c *conn) offerRoom() {
 // waitRoom returns when there may be room, the connection has ended, or ctx has.
 func (c *conn) waitRoom(ctx context.Context) {
 	c.mu.Lock()
-	if c.room() || c.err != nil {
+	if c.room(c.held) || c.err != nil {
 		c.mu.Unlock()
 		return
 	}
@@ -340,6 +369,13 @@ func (c *conn) listen(now time.Duration) (busy bool) {
 		c.fail(errSilent)
 	}
 	return busy
+}
+
+// silent reports whether requests have had no reply at all for route.SuspectAfter.
+func (c *conn) silent() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.silence.Duration() >= route.SuspectAfter
 }
 
 // checkIdle pings the server unless a reply is awaited anyway.

@@ -244,13 +244,11 @@ func (t *Table) reroute(old, next *routing, now time.Duration) {
 		i := int(part)
 		return len(old.nodes) != len(next.nodes) || old.m.App != next.m.App || i < len(next.nodes) && old.nodes[i] != next.nodes[i]
 	}
-	follows := func(call *Call) bool {
-		if call.write.id.IsZero() {
-			return !call.harmful() && moved(call.part)
-		}
+	movedRead := func(call *Call) bool { return !call.harmful() && moved(call.part) }
+	movedWrite := func(call *Call) bool {
 		// After a split or a replacement of the table, the same server still gives the best answer.
 		i := int(call.part)
-		return next.ids.accepts(call.write.stream) && call.version < next.m.Version &&
+		return !call.write.id.IsZero() && next.ids.accepts(call.write.stream) && call.version < next.m.Version &&
 			i < min(len(old.nodes), len(next.nodes)) && old.nodes[i] != next.nodes[i]
 	}
 	seen := map[*node]bool{}
@@ -265,16 +263,28 @@ func (t *Table) reroute(old, next *routing, now time.Duration) {
 			}
 			t.client.clerk.releaseAll(at) // calls that wait for a connection
 			if cn := at.conn.Load(); cn != nil {
-				for _, call := range cn.takeMoved(t, follows) {
-					if call.harmful() {
-						t.judge(call, now, route.Lost, proto.ErrOK, errPrimaryChanged)
-					} else {
-						t.try(call, now, false)
-					}
+				for _, call := range cn.takeMoved(t, movedRead) {
+					t.try(call, now, false)
 				}
+				t.repeatMoved(cn, movedWrite)
 			}
 		}
 	}
+}
+
+// repeatMoved repeats the writes that a former primary leaves unanswered. After a planned move it
+// is about to answer, and a repeat would put them in doubt for nothing. So unless it is silent
+// already, it gets route.SuspectAfter to do so.
+func (t *Table) repeatMoved(cn *conn, moved func(*Call) bool) {
+	c := t.client
+	c.spawn(func() {
+		if !cn.silent() && c.pause(c.ctx, route.SuspectAfter) != nil {
+			return
+		}
+		for _, call := range cn.takeMoved(t, moved) {
+			t.judge(call, c.now(), route.Lost, proto.ErrOK, errPrimaryChanged)
+		}
+	})
 }
 
 // nodesOf finds the servers of a map.

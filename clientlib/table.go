@@ -244,6 +244,7 @@ func (t *Table) ended(call *Call, how route.Outcome, code proto.ErrCode, cause e
 
 // judge carries out the verdict on an attempt.
 func (t *Table) judge(call *Call, now time.Duration, how route.Outcome, code proto.ErrCode, cause error) {
+	call.unhold()
 	t.mu.Lock()
 	v := call.attempts.Judge(call.harmful(), how, code, call.deadline-now, &t.rnd)
 	v.Suspect = v.Suspect && call.canceled.Load() == nil // who gives up says nothing about the server
@@ -289,7 +290,8 @@ func (t *Table) judge(call *Call, now time.Duration, how route.Outcome, code pro
 
 // finish ends the call and tells the observer.
 func (t *Table) finish(call *Call, err error) {
-	if !call.write.id.IsZero() {
+	call.unhold()
+	if call.write.linked {
 		err = call.write.outcome(err)
 		call.write.stream.release(call)
 	}

@@ -19,13 +19,15 @@ import (
 // repeat must not undo a later write of its key. So each write is linked to the previous unfinished
 // write with a similar hash. While writes are in doubt, it is sent only after that predecessor, on
 // the same connection, and names it in WriteID.After in case the server refuses the predecessor.
+// A write without an ID cannot name it, so it waits until it is first in its chain, and leaves the
+// chain when it is sent.
 //
 // The locks are taken in the order conn, writeStream, clerk.
 
 var (
 	errPrimaryChanged = errors.New("the primary changed before it answered")
-	errNoWriteIDs     = errors.New("the cluster does not accept repeated writes")
-	errHeldBack       = errors.New("an earlier write has not been repeated yet")
+	errNoWriteIDs     = errors.New("the cluster no longer accepts the ID of the write")
+	errHeldBack       = errors.New("an earlier write has not been sent again yet")
 )
 
 const (
@@ -75,11 +77,11 @@ func (w *writeIDs) accepts(s *writeStream) bool { return w.enabled && s.origin =
 // doubt and must not be repeated.
 func (w *writeIDs) assign(call *Call, part int32, now time.Duration) error {
 	state := &call.write
-	if !state.id.IsZero() {
+	if state.linked {
 		switch {
 		case w.accepts(state.stream):
 			return nil
-		case state.doubt != nil && w.enabled:
+		case state.doubt != nil && state.stream.origin.app != w.origin.app:
 			return ErrTableReplaced
 		case state.doubt != nil:
 			return errNoWriteIDs
@@ -88,7 +90,7 @@ func (w *writeIDs) assign(call *Call, part int32, now time.Duration) error {
 		call.attempts = route.Attempts{}
 	}
 	state.stream = nil
-	if !w.enabled || state.expired {
+	if !w.enabled {
 		return nil
 	}
 	s := w.streams[part].Load()
@@ -98,19 +100,18 @@ func (w *writeIDs) assign(call *Call, part int32, now time.Duration) error {
 			s = w.streams[part].Load()
 		}
 	}
-	if int64(now) >= s.pausedUntil.Load() {
-		state.stream, state.issued = s, w.epoch+now.Microseconds()
-	}
+	state.stream, state.issued, state.plain = s, w.epoch+now.Microseconds(), int64(now) < s.pausedUntil.Load()
 	return nil
 }
 
 // writeState is the part of a call that concerns its write ID.
 type writeState struct {
-	stream  *writeStream  // nil if the attempt carries no ID
-	id      proto.WriteID // zero until the write is first ready to be sent
-	issued  int64
-	expired bool  // a server has refused the ID, so the write goes without one
-	doubt   error // why the first attempt that may have been executed had no result
+	stream *writeStream  // nil if the cluster accepts no IDs
+	id     proto.WriteID // zero until the write is first ready to be sent, and if it is plain
+	issued int64
+	plain  bool  // the write goes without an ID, because a server has refused one
+	linked bool  // it is in a chain
+	doubt  error // why the first attempt that may have been executed had no result
 
 	// The stream's lock guards the rest.
 	link
@@ -121,7 +122,7 @@ type link struct {
 	prev, next *Call
 	seq        uint64
 	chain      uint8
-	held       bool  // it is parked until prev is sent or ends
+	held       bool  // it is sent as soon as prev allows; later writes wait for it
 	part       int32 // of the attempt in flight
 	sentOn     *conn // nil between attempts
 }
@@ -158,11 +159,15 @@ func (s *writeStream) admit(call *Call, cn *conn) bool {
 	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.id.IsZero() {
+	if !w.linked {
 		s.begin(call)
 	}
 	if w.held = s.mustWait(w, cn); w.held {
 		return false
+	}
+	if w.plain {
+		s.unlink(w)
+		return true
 	}
 	w.sentOn, w.part = cn, call.part
 	w.id.Acked, w.id.Repeat, w.id.After = s.numbers.Acked(), w.doubt != nil, 0
@@ -173,13 +178,15 @@ func (s *writeStream) admit(call *Call, cn *conn) bool {
 	return true
 }
 
-// begin numbers a write and appends it to its chain. It requires the lock.
+// begin appends a write to its chain, and numbers it unless it is plain. It requires the lock.
 func (s *writeStream) begin(call *Call) {
 	const golden = 0x9e3779b97f4a7c15 // the hashes of a partition share their low bits
 	w := &call.write
-	call.attempts.Identify()
-	w.id = s.numbers.Begin(w.issued)
-	w.seq, w.chain = w.id.Seq, uint8(call.Hash*golden>>(64-chainBits))
+	if !w.plain {
+		call.attempts.Identify()
+		w.id = s.numbers.Begin(w.issued)
+	}
+	w.linked, w.seq, w.chain = true, w.id.Seq, uint8(call.Hash*golden>>(64-chainBits))
 	if w.prev = s.tails[w.chain]; w.prev != nil {
 		w.prev.write.next = call
 	}
@@ -193,7 +200,7 @@ func (s *writeStream) mustWait(w *writeState, cn *conn) bool {
 		return false
 	}
 	prev := &w.prev.write.link
-	return prev.sentOn != cn && (s.doubts > 0 || prev.sentOn != nil || prev.held)
+	return w.plain || prev.sentOn != cn && (s.doubts > 0 || prev.sentOn != nil || prev.held)
 }
 
 // hold parks a write that admit has refused.
@@ -223,15 +230,14 @@ func (s *writeStream) wake(call *Call) {
 // attemptFailed records the judgement of an attempt that had no result.
 func (s *writeStream) attemptFailed(call *Call, now time.Duration, cause error) {
 	w := &call.write
-	if !call.attempts.Identified() {
-		s.pausedUntil.Store(int64(now + expiredPause))
-		s.release(call)
-		w.expired = true
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w.sentOn = nil
+	if !call.attempts.Identified() {
+		s.pausedUntil.Store(int64(now + expiredPause))
+		s.numbers.End(w.seq)
+		w.id, w.plain, w.held = proto.WriteID{}, true, true // it keeps its place in the chain
+	}
 	if w.doubt == nil && call.attempts.InDoubt() {
 		w.doubt = cause
 		s.doubts++
@@ -243,10 +249,15 @@ func (s *writeStream) release(call *Call) {
 	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.numbers.End(w.seq)
+	s.numbers.End(w.id.Seq)
 	if w.doubt != nil {
 		s.doubts--
 	}
+	s.unlink(w)
+}
+
+// unlink takes a write out of its chain and clears its state. It requires the lock.
+func (s *writeStream) unlink(w *writeState) {
 	if w.prev != nil {
 		w.prev.write.next = w.next
 	}

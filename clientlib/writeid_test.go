@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
+	"pegasus/clientlib/route"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -129,6 +130,7 @@ func TestWriteFollowsPartitionFromSilentPrimary(t *testing.T) {
 			client, table := dial(t, c, patientOptions)
 			log := logAttempts(c, onFirst(clienttest.WithholdReply, proto.ErrOK))
 			key := keyOf(1, 2)
+			begun := time.Now()
 			f := table.Async().Incr(key, nil, 1)
 			log.await(t, 1)
 			c.Move(0, 1)
@@ -140,6 +142,9 @@ func TestWriteFollowsPartitionFromSilentPrimary(t *testing.T) {
 			}
 			if n, err := f.Wait(patient(t)); err != nil || n != 1 || value(t, table, string(key)) != "1" {
 				t.Errorf("incr: %d, %v", n, err)
+			}
+			if took := time.Since(begun); took < route.SuspectAfter {
+				t.Errorf("the old primary had only %v to answer", took)
 			}
 		})
 	}
@@ -321,5 +326,173 @@ func TestCountersStayExactWhileConnectionsBreak(t *testing.T) {
 		if got := value(t, table, strconv.Itoa(key)); got != strconv.Itoa(writers*each/4) {
 			t.Errorf("counter %d is %s", key, got)
 		}
+	}
+}
+
+// Writes that wait for a repeat must fill the pipeline, or a producer would never be slowed down.
+func TestHeldWritesFillThePipeline(t *testing.T) {
+	const pipeline = 8
+	c := clienttest.New(t, 1, 1, 1)
+	lost, repeat := make(chan struct{}), make(chan struct{})
+	delayRepeat := sync.OnceFunc(func() { close(lost); <-repeat })
+	_, table := dial(t, c, clientlib.Options{Timeout: time.Minute, Pipeline: pipeline, Observer: observer(func(e clientlib.Event) {
+		if e.Kind == clientlib.EventRetry && e.Op == proto.CodeIncr {
+			delayRepeat()
+		}
+	})})
+	logAttempts(c, onFirst(clienttest.LoseReply, proto.ErrOK))
+	incr := proto.IncrRequest{Key: b("\x00\x01n"), Increment: 1}
+	ended := make(chan error, 4*pipeline)
+	// fill starts twice as many writes as fit, and returns how many have not ended.
+	fill := func() int {
+		for range 2 * pipeline {
+			table.Do(&clientlib.Call{Code: proto.CodeIncr, Hash: proto.KeyHash(b("n")), Args: incr.AppendArgs(nil),
+				OnDone: func(c *clientlib.Call) { ended <- c.Err }})
+		}
+		refused := len(ended)
+		for range refused {
+			if err := <-ended; !errors.Is(err, clientlib.ErrPipelineFull) {
+				t.Errorf("a write ended with %v", err)
+			}
+		}
+		return 2*pipeline - refused
+	}
+	first := table.Async().Incr(b("n"), nil, 1)
+	<-lost
+	value(t, table, "n") // connects again
+	held := fill()
+	close(repeat)
+	if n, err := first.Wait(patient(t)); err != nil || n != 1 || held != pipeline {
+		t.Fatalf("incr: %d, %v, with %d writes held", n, err, held)
+	}
+	for range held {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	}
+	c.SetRule(func(int, *proto.Request) (clienttest.Action, proto.ErrCode) { return clienttest.Ignore, proto.ErrOK })
+	if n := fill(); n != pipeline {
+		t.Errorf("after the recovery there is room for %d writes", n)
+	}
+}
+
+// A reopened replica refuses all IDs. New writes start while the refused ones are sent again.
+func TestExpiredIDsKeepTheOrderOfAKey(t *testing.T) {
+	const writes = 100
+	c := clienttest.New(t, 1, 1, 1)
+	retried := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(retried) })
+	o := patientOptions
+	o.Observer = observer(func(e clientlib.Event) {
+		if e.Kind == clientlib.EventRetry {
+			signal()
+		}
+	})
+	_, table := dial(t, c, o)
+	set(t, table, "n", "0")
+	log := logAttempts(c, func(n int, id proto.WriteID) (clienttest.Action, proto.ErrCode) {
+		switch {
+		case id.IsZero():
+			return clienttest.Serve, proto.ErrOK
+		case n < writes-1:
+			return clienttest.Hold, proto.ErrExpired
+		}
+		return clienttest.Serve, proto.ErrExpired // this refusal overtakes the others
+	})
+	var futures []*clientlib.Future[int64]
+	for range writes {
+		futures = append(futures, table.Async().Incr(b("n"), nil, 1))
+	}
+	<-retried
+	for range writes {
+		futures = append(futures, table.Async().Incr(b("n"), nil, 1))
+	}
+	for i, f := range futures {
+		if n, err := f.Wait(patient(t)); err != nil || n != int64(i+1) {
+			t.Fatalf("increment %d returned %d, %v, after %d attempts", i+1, n, err, len(log.all()))
+		}
+	}
+}
+
+func TestWriteWithoutIDWaitsForWriteInDoubt(t *testing.T) {
+	c := clienttest.New(t, 1, 1, 1)
+	_, table := dial(t, c, patientOptions)
+	var recovered atomic.Bool
+	log := logAttempts(c, func(n int, id proto.WriteID) (clienttest.Action, proto.ErrCode) {
+		switch {
+		case n == 0:
+			return clienttest.LoseReply, proto.ErrInvalidState
+		case id.Seq == 1 && !recovered.Load():
+			return clienttest.Serve, proto.ErrNotEnoughMember
+		case id.Seq == 2:
+			return clienttest.Serve, proto.ErrExpired
+		}
+		return clienttest.Serve, proto.ErrOK
+	})
+	first := table.Async().Incr(b("n"), nil, 1)
+	log.await(t, 2)
+	set(t, table, "other", "v") // its refusal turns IDs off
+	second := table.Async().Incr(b("n"), nil, 1)
+	recovered.Store(true)
+	for i, f := range []*clientlib.Future[int64]{first, second} {
+		if n, err := f.Wait(patient(t)); err != nil || n != int64(i+1) {
+			t.Errorf("increment %d returned %d, %v", i+1, n, err)
+		}
+	}
+}
+
+func TestUnrecoverableWritesOfTheFakeCluster(t *testing.T) {
+	t.Parallel()
+	failOver := func(c *clienttest.Cluster) { c.Kill(0); c.Move(0, 1) }
+	for _, tc := range []struct {
+		name   string
+		action clienttest.Action
+		stall  bool // from within the rule
+		then   func(*clienttest.Cluster)
+		cause  error
+	}{
+		{"Hold and Kill", clienttest.Hold, true, failOver, clientlib.ErrSessionReset},
+		{"Ignore and Move", clienttest.Ignore, false, func(c *clienttest.Cluster) { c.Move(0, 1) }, clientlib.ErrTimeout},
+		{"Ignore and Kill", clienttest.Ignore, true, failOver, clientlib.ErrSessionReset},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			c := clienttest.New(t, 1, 2, 1)
+			var retries atomic.Int32
+			o := patientOptions
+			o.Observer = observer(func(e clientlib.Event) {
+				if e.Kind == clientlib.EventRetry && errors.Is(e.Err, proto.ErrTryAgain) && tc.cause == clientlib.ErrTimeout {
+					retries.Add(1)
+				}
+			})
+			_, table := dial(t, c, o)
+			log := logAttempts(c, func(n int, _ proto.WriteID) (clienttest.Action, proto.ErrCode) {
+				if n == 0 {
+					c.Stall(1, tc.stall)
+					return tc.action, proto.ErrOK
+				}
+				return clienttest.Serve, proto.ErrOK
+			})
+			f := table.Async().Incr(b("n"), nil, 1)
+			log.await(t, 1)
+			if tc.stall && tc.action == clienttest.Ignore { // the stalled server reads this write
+				g := table.Async().Incr(b("m"), nil, 1)
+				before := asked(c)
+				testenv.Eventually(t, "a query about the silent server", func() bool { return asked(c) > before })
+				defer func() { _, _ = g.Wait(patient(t)) }()
+			}
+			tc.then(c)
+			var ended atomic.Bool
+			_, err := f.Wait(dueWhen(patient(t), func() bool { return retries.Load() > 0 || ended.Load() }))
+			ended.Store(true)
+			oneClass(t, "incr", err, clientlib.ErrUnknownOutcome)
+			if !errors.Is(err, tc.cause) {
+				t.Errorf("%v, want the cause %v", err, tc.cause)
+			}
+			set(t, table, "k", "v")
+			if ids := log.all(); ids[len(ids)-1].IsZero() {
+				t.Errorf("the next write has no ID: %+v", ids)
+			}
+		})
 	}
 }

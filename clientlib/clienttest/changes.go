@@ -81,7 +81,7 @@ func (s *server) holdChanges(nc net.Conn, closed <-chan struct{}, req *proto.Req
 		if _, _, err := proto.ParseTHFT(frame, maxFrame, &req); err != nil || s.stalled.Load() {
 			return
 		}
-		reply, action := s.cluster.handle(s.index, "", &req, frame)
+		reply, action := s.cluster.handle(s.index, "", closed, &req, frame)
 		if _, err := nc.Write(reply); err != nil || action == Close {
 			_ = nc.Close() // the connection's reader reports it
 		}

@@ -9,7 +9,8 @@
 //
 // Writes are executed exactly once, as on real servers: after LoseReply, WithholdReply, Kill or
 // CloseConns the client repeats a write and gets its result. A write that meets Ignore, Close,
-// Stall or a rule's proto.ErrTimeout cannot be recovered, so a test can provoke an unknown outcome.
+// Hold, Stall or a rule's proto.ErrTimeout cannot be recovered, so a test can provoke an unknown
+// outcome.
 package clienttest
 
 import (
@@ -66,10 +67,11 @@ type Cluster struct {
 	rule     func(node int, req *proto.Request) (Action, proto.ErrCode)
 	frames   func(frame []byte)
 
-	receipts receipt.Budget
-	lost     map[writeKey]bool // writes whose repeats are answered with proto.ErrExpired
-	noIDs    bool
-	started  time.Time
+	receipts  receipt.Budget
+	lost      map[writeKey]<-chan struct{} // see lose
+	swallowed uint64                       // writes that stalled servers have read
+	noIDs     bool
+	started   time.Time
 
 	door atomic.Pointer[login.Authenticator]
 
@@ -84,7 +86,8 @@ func New(t TB, metas, replicas, partitions int) *Cluster {
 	t.Helper()
 	c := &Cluster{
 		Table: "temp", Partitions: partitions, metas: metas, apps: 1, maxWrite: defaultMaxWrite,
-		tables: map[int32]*table{}, requests: map[proto.Code]int{}, lost: map[writeKey]bool{}, started: time.Now(),
+		tables: map[int32]*table{}, requests: map[proto.Code]int{}, started: time.Now(),
+		lost: map[writeKey]<-chan struct{}{},
 		rule: func(int, *proto.Request) (Action, proto.ErrCode) { return Serve, proto.ErrOK },
 	}
 	for i := range partitions {
@@ -144,13 +147,7 @@ func (c *Cluster) Restart(t TB, replica int) {
 // stopped; with false it goes on, and the requests that came meanwhile stay without an answer.
 // Writes among them end with an unknown outcome; WithholdReply simulates a silent server whose
 // writes are recovered.
-func (c *Cluster) Stall(server int, on bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := c.servers[server]
-	s.stalled.Store(on)
-	s.swallowed = s.swallowed && on
-}
+func (c *Cluster) Stall(server int, on bool) { c.servers[server].stalled.Store(on) }
 
 // DropTable makes the table unknown and its data go.
 func (c *Cluster) DropTable() {
@@ -241,15 +238,16 @@ func (c *Cluster) Requests() map[proto.Code]int {
 // CloseConns closes all connections to a replica server.
 func (c *Cluster) CloseConns(replica int) { c.servers[c.metas+replica].closeConns() }
 
-// handle answers one request. It returns the frame to send, nil for none.
-func (c *Cluster) handle(index int, user string, req *proto.Request, frame []byte) ([]byte, Action) {
+// handle answers one request. It returns the frame to send, nil for none. closed signals the end of
+// the connection.
+func (c *Cluster) handle(index int, user string, closed <-chan struct{}, req *proto.Request, frame []byte) ([]byte, Action) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if req.GPID.App == 0 && req.Code.IsData() { // a sign of life
 		return proto.AppendErrorReply(nil, req, proto.ErrHandlerNotFound, 0), Serve
 	}
-	if req.ID.Repeat && c.lost[keyOf(req)] { // the test has seen this write and decided its fate
-		return proto.AppendErrorReply(nil, req, proto.ErrExpired, 0), Serve
+	if code := c.refuseLost(req); code != proto.ErrOK { // the test has decided the fate of this write
+		return proto.AppendErrorReply(nil, req, code, 0), Serve
 	}
 	c.requests[req.Code]++
 	to := proto.ReplyTo{Framing: req.Framing, Code: req.Code, Seq: req.Seq}
@@ -277,8 +275,10 @@ func (c *Cluster) handle(index int, user string, req *proto.Request, frame []byt
 	node := index - c.metas
 	action, code := c.rule(node, req)
 	dropped := action == Ignore || action == Close
-	if dropped || code == proto.ErrTimeout {
-		c.lose(req)
+	if dropped || action == Hold {
+		c.lose(req, closed)
+	} else if code == proto.ErrTimeout {
+		c.lose(req, nil)
 	}
 	if dropped {
 		return nil, action

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -24,31 +25,55 @@ func (c *Cluster) DisableWriteIDs() {
 }
 
 // state returns the version and time for a routing answer, or nil to turn write IDs off. A stalled
-// server cannot refuse the repeat of a write, so the meta servers must keep the client from trying.
-// It requires the lock.
+// server cannot refuse the repeat of a write, so the cluster's UUID changes with each write that it
+// reads: clients then give up their writes in doubt, and still identify new ones. It requires the
+// lock.
 func (c *Cluster) state() *proto.ClusterState {
-	if c.noIDs || slices.ContainsFunc(c.servers, func(s *server) bool { return s.swallowed }) {
+	if c.noIDs {
 		return nil
 	}
-	return &proto.ClusterState{Version: clusterversion.Latest, Micros: c.micros()}
+	state := &proto.ClusterState{Version: clusterversion.Latest, Micros: c.micros()}
+	binary.BigEndian.PutUint64(state.UUID[:], c.swallowed)
+	return state
 }
 
 // micros returns the cluster time.
 func (c *Cluster) micros() int64 { return c.started.UnixMicro() + time.Since(c.started).Microseconds() }
 
-// lose makes the outcome of a write unknown for good. It requires the lock.
-func (c *Cluster) lose(req *proto.Request) {
+// lose makes every repeat of a write fail. closed signals the end of the connection on which the
+// write is unanswered, and is nil if it was answered. It requires the lock.
+func (c *Cluster) lose(req *proto.Request, closed <-chan struct{}) {
 	if !req.ID.IsZero() {
-		c.lost[keyOf(req)] = true
+		c.lost[keyOf(req)] = closed
+	}
+}
+
+// refuseLost returns the answer to the repeat of a lost write, and proto.ErrOK for other requests.
+// The write ends as if it had no ID: at its deadline, or with its connection. It requires the lock.
+func (c *Cluster) refuseLost(req *proto.Request) proto.ErrCode {
+	closed, lost := c.lost[keyOf(req)]
+	switch {
+	case !lost || !req.ID.Repeat:
+		return proto.ErrOK
+	case closed == nil:
+		return proto.ErrExpired
+	}
+	select {
+	case <-closed:
+		return proto.ErrExpired
+	default:
+		return proto.ErrTryAgain
 	}
 }
 
 // swallow records a request that a stalled server has read.
-func (s *server) swallow(req *proto.Request) {
-	s.cluster.mu.Lock()
-	defer s.cluster.mu.Unlock()
-	s.cluster.lose(req)
-	s.swallowed = s.stalled.Load() && (s.swallowed || !req.ID.IsZero())
+func (c *Cluster) swallow(req *proto.Request, closed <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !req.ID.IsZero() {
+		c.lose(req, closed)
+		c.swallowed++
+	}
 }
 
 // serveOnce is serve with the servers' handling of write IDs. It requires the lock.

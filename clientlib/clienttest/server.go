@@ -17,8 +17,6 @@ type server struct {
 	wg      sync.WaitGroup
 	stalled atomic.Bool
 	at      atomic.Uint64 // proto.RPCAddress, also when it has stopped
-	// swallowed says that a write has arrived during this stall. The cluster's lock guards it.
-	swallowed bool
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -82,13 +80,13 @@ func (s *server) talk(nc net.Conn) {
 				break
 			}
 			if s.stalled.Load() {
-				s.swallow(&req)
+				s.cluster.swallow(&req, closed)
 				in = in[used:]
 				continue
 			}
 			reply, action := visitor.authorize(&req, s.cluster.Table)
 			if reply == nil && !s.holdChanges(nc, closed, &req, in[:used]) {
-				reply, action = s.cluster.handle(s.index, visitor.user(), &req, in[:used])
+				reply, action = s.cluster.handle(s.index, visitor.user(), closed, &req, in[:used])
 			}
 			in = in[used:]
 			switch action {
