@@ -57,7 +57,9 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	}
 	r.State.Received(&req)
 	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}
-	if sh.node.logins() {
+	if r.Session.Closing() { // PrincipalOf would count a closed session as anonymous for ever
+		d.Who = r.State.Who
+	} else if sh.node.logins() {
 		d.Who = sh.auth.PrincipalOf(r.Session, r.State, &req)
 	}
 	if address != sh.node.redis.Address {

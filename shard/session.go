@@ -146,10 +146,10 @@ func (sh *Shard) Drain(s *loop.Session) {
 }
 
 // Closed is told when a session ended. Its requests go on, but for large reads; their replies find
-// no session.
+// no session, but see redisport.Client.Closed.
 func (sh *Shard) Closed(s *loop.Session, _ error) {
 	if st, ok := s.State.(*session.State); ok && st.Front != nil {
-		st.Front.(*redisClient).Conn.Closed()
+		st.Front.(*redisClient).Closed()
 	}
 	sh.replies.Closed(s)
 	if st, ok := s.State.(*session.State); ok && st.InFlight > 0 && sh.node.cluster.Version() >= clusterversion.LinkProbes {

@@ -10,6 +10,7 @@ import (
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 )
 
@@ -69,5 +70,13 @@ func TestRedisWritesSurviveADisconnect(t *testing.T) {
 		writer.Send([]byte("mset" + mset.String() + "\r\n" + sets.String()))
 		writer.Close()
 		testenv.Eventually(t, "all keys are written", func() bool { return reader.Do("exists"+keys.String()) == ":200\r\n" })
+
+		// The primary refuses the first write as too large, and so at first the next ones too.
+		key := "after" + strconv.Itoa(i)
+		writer = redistest.Dial(t, port)
+		large := strings.Repeat("v", 1<<20+1)
+		writer.Send(append(resp.AppendCommand(nil, []byte("set"), []byte("large"), []byte(large)), strings.Repeat("incr "+key+"\r\n", 50)...))
+		writer.Close()
+		testenv.Eventually(t, "the writes after a refused one are executed", func() bool { return reader.Do("get "+key) == "$2\r\n50\r\n" })
 	}
 }

@@ -35,6 +35,7 @@ type Call struct {
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
 	attempts retryState
+	behind   *uint16 // its count in calls.behind, if it is a read in the write path
 
 	flight    flight
 	began     int64         // when its current request was first attempted
@@ -93,6 +94,7 @@ type calls struct {
 	renumbered map[int32]*Call
 
 	busy       [2][buckets]uint16 // reads and writes in flight, by hash key bucket
+	behind     [buckets]uint16    // the reads among those writes; see Conn.prepare
 	waiting    []*Call            // calls to retry or for which the window has no room, in order
 	paused     bool               // again will send them
 	resumed    []*Call            // calls to continue
@@ -106,6 +108,8 @@ type calls struct {
 	progress progress
 	memory   membudget.Account
 	readers  drainWatch
+	linger   linger
+	index    writeIndex
 }
 
 // buckets is the number of hash key buckets used to detect commands that must not overtake each
@@ -186,8 +190,15 @@ func (l *calls) end(c *Call) {
 		clear(l.list[n:])
 		l.list, l.next = l.list[:n], 0
 	}
-	if c.reserved > 0 && !l.conn.closed {
+	if c.reserved > 0 {
 		l.memory.Release(c.reserved)
+	}
+	if c.behind != nil {
+		*c.behind--
+		l.conn.unstall()
+	}
+	if l.conn.closed && l.next == len(l.list) {
+		l.endLinger()
 	}
 	if len(l.free) < 64 && !c.waits && cap(c.Args) <= maxFreeArgs {
 		l.free = append(l.free, c)
@@ -206,6 +217,16 @@ func (l *calls) busyWith(call *Call) *uint16 {
 // After a disconnection no client sees the result of a read, so it holds back no write.
 func (l *calls) reading(hash uint64) bool { return l.busy[0][hash%buckets] > 0 && !l.conn.draining }
 func (l *calls) writing(hash uint64) bool { return l.busy[1][hash%buckets] > 0 }
+
+// readsPerWrite is how many reads may follow each write in flight through the write path.
+const readsPerWrite = 4
+
+// readWaits reports whether a read has to wait until it can be sent as a read. In the write path
+// its reply would be replicated in a receipt, and it would draw the next reads there too.
+func (l *calls) readWaits(hash uint64) bool {
+	reads := int(l.behind[hash%buckets])
+	return reads > 0 && l.identifies && reads >= readsPerWrite*(int(l.busy[1][hash%buckets])-reads)
+}
 
 func (l *calls) start(call *Call) {
 	if call.table == nil {
@@ -255,6 +276,10 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
+	if l.conn.closed && !l.stillSends(call) {
+		l.forget(call)
+		return
+	}
 	if l.conn.draining && !call.write || l.conn.replies.drops(call.answer) {
 		return
 	}
@@ -357,19 +382,21 @@ func (l *calls) resume() {
 	list := l.resumed
 	l.resumed = nil
 	for _, call := range list {
-		if !l.conn.closed && l.find(call.place) == call {
+		if l.find(call.place) == call {
 			l.send(call)
 		}
 	}
-	if !l.conn.closed {
-		l.sendWaiting()
-	}
+	l.sendWaiting()
 }
 
 // finish ends a call with its reply. No refusal is true of a write that is in doubt.
 func (l *calls) finish(call *Call, text []byte) {
 	if call.attempts.InDoubt() {
 		l.giveUp(call)
+		return
+	}
+	if l.conn.closed {
+		l.forget(call)
 		return
 	}
 	call.attempts.release() // a further request is another write
@@ -410,7 +437,7 @@ func (l *calls) abandon(call *Call) {
 
 // sendNext sends the next request of a call.
 func (l *calls) sendNext(call *Call) {
-	call.followUp = true
+	call.followUp, l.index.routes = true, nil // it may have another partition now
 	call.passed, call.patient, call.began = false, false, l.conn.host.Now()
 	l.sendSoon(call)
 }
@@ -424,7 +451,7 @@ func (l *calls) sendSoon(call *Call) {
 // rehash moves a call to another hash key.
 func (l *calls) rehash(call *Call, hash []byte) {
 	*l.busyWith(call)--
-	call.Hash = proto.KeyHash(hash)
+	call.Hash, l.index.routes = proto.KeyHash(hash), nil
 	*l.busyWith(call)++
 }
 
@@ -435,6 +462,10 @@ func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *p
 	call.Hash, call.answer, call.piece = proto.KeyHash(hash), number, piece
 	call.write = write || c.calls.writing(call.Hash)
 	call.Code = proto.CodeRedisRead
+	if call.write && !write {
+		call.behind = &c.calls.behind[call.Hash%buckets]
+		*call.behind++
+	}
 	if call.write {
 		call.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
@@ -456,7 +487,9 @@ func (c *Conn) Reply(frame []byte) {
 	}
 	call := c.calls.awaiting(r.Seq)
 	if call == nil {
-		c.blocked.take(&r) // or it came too late
+		if !c.closed {
+			c.blocked.take(&r) // or it came too late
+		}
 		return
 	}
 	c.calls.returned(call)
@@ -469,7 +502,7 @@ func (c *Conn) Reply(frame []byte) {
 		return
 	}
 	c.calls.executed(call)
-	if call.then != nil {
+	if call.then != nil && !c.closed {
 		c.calls.conclude(call, r.Body, nil)
 		return
 	}

@@ -163,11 +163,9 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 
 // Closed is called when the client has disconnected.
 func (c *Conn) Closed() {
-	c.closed = true
+	c.closed, c.stalled = true, false
 	c.points.stop()
-	c.calls.memory.Clear()
-	c.calls.releaseLater()
-	c.large.clear()
+	c.calls.beginLinger()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()

@@ -76,7 +76,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	}
 	pipe := &c.replies.pipeline
 	if c.replies.idle() && !pipe.unread {
-		*pipe = pipeline{}
+		pipe.restart(c.host.Now())
 	}
 	c.backlog, pipe.unread = true, true
 	for consumed < len(in) && c.ending == nil {
@@ -84,7 +84,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 || c.large.waits() {
+		if c.alone > 0 || c.replies.size() >= c.server.Most || c.calls.holdsInput() || c.large.waits() {
 			c.stall()
 			return consumed, 0, nil
 		}
@@ -105,6 +105,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		consumed += n
+		pipe.piece += n
 		c.commands++
 		c.asking = 0
 		c.large.consumed()
@@ -112,7 +113,8 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.ending != nil {
 		consumed = len(in)
 	}
-	c.backlog, pipe.unread = false, false
+	c.backlog = false
+	pipe.inputEnded(c.host.Now())
 	if c.calls.outage.end(); c.undecided {
 		c.flushReplies()
 	}

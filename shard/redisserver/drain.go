@@ -2,10 +2,9 @@ package redisserver
 
 import "pegasus/engine/redis"
 
-// A client may send writes and disconnect without reading the replies. No reply arrives after that,
-// so the window would never admit the writes that it holds back. They are sent at once instead,
-// without retries or write IDs, up to the first command that depends on a reply. Server.Most bounds
-// them.
+// A client may send writes and disconnect without reading the replies. The writes that the window
+// holds back are then sent at once, up to the first command that depends on a reply. Server.Most
+// bounds them. They are retried only if the cluster has write IDs; see linger.
 
 // maxDiscarded bounds the bytes of replies, and thus the time, that Drain spends on commands that
 // the connection answers itself.
@@ -27,12 +26,19 @@ func (l *calls) drain() {
 	list, ordered := l.waiting, l.window.requests == 0
 	l.waiting = nil
 	for _, call := range list {
-		if l.find(call.place) == call && (!call.attempted || call.held || ordered && !call.passed) {
+		switch {
+		case l.find(call.place) != call:
+		case !call.attempted || call.held || ordered && !call.passed:
 			call.waits = false
 			l.send(call)
+		case l.identifies:
+			l.wait(call)
 		}
 	}
 }
+
+// holdsInput reports whether waiting calls stop the input. Drain has no second chance to read it.
+func (l *calls) holdsInput() bool { return len(l.waiting) > 0 && (!l.conn.draining || !l.identifies) }
 
 // full reports whether the input has to pause because of the replies.
 func (c *Conn) full() bool {

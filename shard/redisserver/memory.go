@@ -25,15 +25,14 @@ const roomPause = 2 * time.Millisecond
 // hasRoom reports whether there is memory for the reply to a call. If not, the call waits.
 func (l *calls) hasRoom(call *Call) bool {
 	// The time limit of other retries does not stop for a slow client.
-	if call.attempted && call.refusal != proto.ErrCapacityExceeded || !l.conn.host.Crowded() {
+	if call.attempted && call.refusal != proto.ErrCapacityExceeded || l.conn.closed || !l.conn.host.Crowded() {
 		return true
 	}
 	if l.window.requests == 0 && !l.awaitsRoom {
 		l.awaitsRoom = true
 		l.conn.host.After(roomPause, func() {
-			if l.awaitsRoom = false; !l.conn.closed {
-				l.sendWaiting()
-			}
+			l.awaitsRoom = false
+			l.sendWaiting()
 		})
 	}
 	return false

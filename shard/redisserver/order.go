@@ -7,19 +7,19 @@ import (
 
 // couldOvertake reports whether a command has to wait for calls in flight.
 func (c *Conn) couldOvertake(cmd *command) bool {
-	if !cmd.write {
-		// A value that is read before WATCH takes effect may change unnoticed. prepare orders a
-		// read behind the writes.
-		return c.watching > 0
-	}
-	// A read or WATCH in flight must not see this write.
+	// A value that is read before WATCH takes effect may change unnoticed, and a read or WATCH in
+	// flight must not see a later write.
 	waits := c.watching > 0
 	if cmd.at.Spread {
 		cmd.EachKey(cmd.words, func(i int) bool {
-			waits = waits || c.calls.reading(proto.KeyHash(c.db.layout.HashKey(cmd.words[i])))
+			hash := proto.KeyHash(c.db.layout.HashKey(cmd.words[i]))
+			waits = waits || cmd.write && c.calls.reading(hash) || !cmd.write && c.calls.readWaits(hash)
 			return !waits
 		})
 		return waits
+	}
+	if !cmd.write {
+		return waits || c.calls.identifies && c.calls.readWaits(proto.KeyHash(cmd.at.Hash))
 	}
 	hash := proto.KeyHash(cmd.at.Hash)
 	mayWriteKeys := cmd.at.Keys > 0 || cmd.Keys.Optional // a script need not declare its keys

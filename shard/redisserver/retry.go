@@ -55,7 +55,7 @@ func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 // awaitReader stops the clock while clients have yet to read replies whose memory the waiting calls
 // may need.
 func (l *calls) awaitReader(call *Call) {
-	if call.refusal == proto.ErrCapacityExceeded && l.expectsRoom(call) {
+	if call.refusal == proto.ErrCapacityExceeded && !l.conn.closed && l.expectsRoom(call) {
 		l.progress.readerAt = l.conn.host.Now()
 	}
 }
@@ -150,14 +150,12 @@ func (l *calls) wait(call *Call) {
 
 // again ends the pause before a retry.
 func (l *calls) again() {
-	switch {
-	case l.conn.closed:
-	case l.window.requests > 0:
+	if l.window.requests > 0 {
 		l.conn.host.After(againPause, l.again)
-	default:
-		l.paused = false
-		l.sendWaiting()
+		return
 	}
+	l.paused = false
+	l.sendWaiting()
 }
 
 // sendWaiting sends the waiting calls that the window admits. A call that was overtaken by a later
@@ -223,10 +221,10 @@ func (l *calls) timeOut(call *Call) {
 // expire ends the calls that have timed out.
 func (l *calls) expire() {
 	l.timed = false
-	if l.conn.closed {
-		return
-	}
 	now := l.conn.host.Now()
+	if l.conn.closed && now >= l.linger.until {
+		l.forgetAll(func(*Call) bool { return true })
+	}
 	next := now + int64(RequestTimeout)
 	for _, call := range l.waiting {
 		l.awaitReader(call)

@@ -54,6 +54,31 @@ type pipeline struct {
 	unread   bool // more commands are in the input
 	overdue  bool // pipelinePatience has passed
 	bySlot   bool // the table has the slot layout
+
+	piece     int   // bytes of commands since the input last ended
+	continues int64 // input before this time may be the next piece
+}
+
+// redis-py sends a pipeline in pieces of about 6 kB that end with a command. A piece may be
+// answered before the next one arrives.
+const (
+	minPiece    = 4 << 10
+	maxPieceGap = 200 * time.Millisecond
+)
+
+// inputEnded is called when all commands of the input have started.
+func (p *pipeline) inputEnded(now int64) {
+	if p.piece >= minPiece {
+		p.continues = now + int64(maxPieceGap)
+	} else if p.piece > 0 {
+		p.continues = 0
+	}
+	p.piece, p.unread = 0, false
+}
+
+// restart is called for input that arrives while no reply is pending.
+func (p *pipeline) restart(now int64) {
+	*p = pipeline{executed: p.executed && now < p.continues, continues: p.continues}
 }
 
 // answered takes the reply to a write.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/readiness"
@@ -86,6 +87,17 @@ func TestEarlierPipelineDoesNotChangeTheSignal(t *testing.T) {
 	h := newQueueHost(t, 0)
 	h.refuse(proto.ErrInvalidState, 0)
 	h.expect([][2]string{{"incr " + keyIn(1), "^:"}, {"incr " + keyIn(0), "^-LOADING "}})
+}
+
+func TestPipelineInPiecesIsNotResent(t *testing.T) {
+	t.Parallel()
+	for gap, want := range map[time.Duration]string{0: "^-ERR ERR_TIMEOUT", maxPieceGap: "^-LOADING "} {
+		h := newQueueHost(t, 0)
+		h.refuse(proto.ErrInvalidState, 0)
+		h.expect([][2]string{{strings.Repeat("incr "+keyIn(1)+";", 2) + "echo " + strings.Repeat("x", 6000), "x$"}})
+		h.now += int64(gap)
+		h.expect([][2]string{{"incr " + keyIn(0), want}})
+	}
 }
 
 func TestScriptCommandsSignalAnOutage(t *testing.T) {

@@ -176,7 +176,8 @@ func exec(c *Conn, _ *command) verdict {
 		t.hash = c.db.layout.HashKey(nil)
 	}
 	h := proto.KeyHash(t.hash)
-	if c.watching > 0 || c.calls.reading(h) || t.pushes && c.stores.unanswered(h, &c.replies) {
+	if c.watching > 0 || c.calls.reading(h) || !t.write && c.calls.readWaits(h) ||
+		t.pushes && c.stores.unanswered(h, &c.replies) {
 		return postpone
 	}
 	c.endTransaction()

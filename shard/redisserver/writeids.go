@@ -7,6 +7,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/routes"
 )
 
 // Every write gets an ID, with which a primary recognizes a repeated attempt. So a write whose
@@ -29,6 +30,7 @@ type WriteIDs struct {
 	readAt     int64 // loop time at which issued was read
 	issued     int64 // cluster time in microseconds
 	watch      routeWatch
+	lingering  int // calls of closed connections that may be retried
 }
 
 // sequencer numbers the writes to one partition.
@@ -116,7 +118,7 @@ func (r *retryState) release() {
 // its predecessor instead.
 func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 	a := &call.attempts
-	if !l.conn.draining && !l.conn.closed && !call.passed && call.Code.TakesID() {
+	if !call.passed && call.Code.TakesID() {
 		a.identify(l.conn.host, g, now)
 	}
 	l.identifies = l.identifies || a.from != nil
@@ -126,7 +128,6 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 	case a.Identified() && before.sent && before.attempts.Identified() &&
 		before.attempts.from == a.from && before.attempts.id.Seq < a.id.Seq:
 		after = before.attempts.id.Seq
-	case l.conn.draining: // no reply would end the wait
 	case a.Identified() || before.attempts.Identified() || before.held:
 		call.held = true
 		l.noteRefusal(call, before.refusal)
@@ -143,16 +144,56 @@ func (l *calls) predecessor(call *Call, part int32) *Call {
 	if !l.identifies {
 		return nil
 	}
-	for i := l.indexOf(call.place) - 1; i >= l.next; i-- {
-		earlier := l.list[i]
-		if earlier == nil || !earlier.write || earlier.table != call.table {
-			continue
-		}
-		if earlier.part == part || earlier.part < 0 && call.seen.Partition(earlier.Hash) == part {
+	for i := l.searchFrom(call, part); i >= l.next; i-- {
+		if earlier := l.list[i]; earlier.writesTo(call.table, call.seen) == part {
 			return earlier
 		}
 	}
 	return nil
+}
+
+// writesTo returns the partition of a write to a table, or -1 for any other call and for nil.
+func (c *Call) writesTo(table *routes.Table, m *route.Map) int32 {
+	switch {
+	case c == nil || !c.write || c.table != table:
+		return -1
+	case c.part >= 0:
+		return c.part
+	}
+	return m.Partition(c.Hash)
+}
+
+// shortSearch is the number of earlier calls that predecessor searches without a writeIndex.
+const shortSearch = 16
+
+// writeIndex saves a long pipeline a search of about one step per partition for each write.
+type writeIndex struct {
+	routes *route.Map // nil: the index has to be rebuilt
+	end    int32      // the calls before this place are indexed
+	latest []int32    // by partition, a place after which no indexed write belongs to it
+}
+
+// searchFrom returns the index in list at which the search for a predecessor begins.
+func (l *calls) searchFrom(call *Call, part int32) int {
+	x, own := &l.index, l.indexOf(call.place)
+	if own-l.next <= shortSearch || call.seen == nil || int(part) >= len(call.seen.Entries) {
+		return own - 1
+	}
+	from := max(l.next, l.indexOf(x.end))
+	if n := len(call.seen.Entries); x.routes != call.seen {
+		if from = l.next; len(x.latest) < n {
+			x.latest = make([]int32, n)
+		}
+	} else if from > own { // a retry
+		return own - 1
+	}
+	for _, earlier := range l.list[from:own] {
+		if p := earlier.writesTo(call.table, call.seen); p >= 0 && int(p) < len(x.latest) {
+			x.latest[p] = earlier.place
+		}
+	}
+	x.routes, x.end = call.seen, call.place
+	return min(l.indexOf(x.latest[part]), own-1)
 }
 
 // otherTable reports whether the ID was issued for another table.
@@ -180,19 +221,4 @@ func (l *calls) releaseStuck(now int64) {
 			l.startOver(call)
 		}
 	}
-}
-
-// releaseLater ends the writes of a closed connection when no primary would start them any more. An
-// earlier acknowledgement could cancel them.
-func (l *calls) releaseLater() {
-	if !l.identifies || l.next == len(l.list) {
-		return
-	}
-	l.conn.host.After(RequestTimeout, func() {
-		for _, call := range l.list[l.next:] {
-			if call != nil {
-				call.attempts.release()
-			}
-		}
-	})
 }

@@ -40,7 +40,7 @@ type attempt struct {
 	code    proto.ErrCode
 }
 
-func newFailoverHost(t *testing.T, seed uint64) *failoverHost {
+func newFailoverHost(t testing.TB, seed uint64) *failoverHost {
 	h := &failoverHost{fakeHost: newFakeHost(t, seed), app: 1, partitions: fakeParts, primary: 1}
 	h.ids, h.now = new(WriteIDs), 1
 	budget := new(receipt.Budget)
@@ -386,18 +386,116 @@ func TestWritesOfAClosedConnectionAreNotCancelled(t *testing.T) {
 	h.submit("incr k;incr k")
 	h.conn.Drain(encode("incr k"))
 	h.conn.Closed()
-	delayed := take(&h.arrived, 3)
+	closed, delayed := h.conn, take(&h.arrived, 3)
 	h.conn = New(h.conn.server, h, 2, 1)
 	h.submit("incr k")
 	h.expectReplies(":1")
 	h.arrived = delayed
 	h.execute(3)
-	h.executed = nil
-	h.pass(RequestTimeout)
+	h.conn, closed = closed, h.conn
+	h.reply(3)
+	h.expectReleased()
+	h.conn = closed
 	h.submit("incr k")
 	h.expectReplies(":5")
 	if h.expectReleased(); len(h.ids.sequencers) != 1 {
 		t.Errorf("%d sequencers for one partition", len(h.ids.sequencers))
+	}
+}
+
+func TestWritesOfAClosedConnectionAreRetried(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*failoverHost){
+		"rejected IDs": func(h *failoverHost) {
+			for _, receipts := range h.receipts {
+				receipts.Forget(h.Time().Add(time.Hour).UnixMicro())
+			}
+		},
+		"refused predecessor": func(h *failoverHost) { h.answer(&take(&h.arrived, 1)[0].event, proto.ErrInvalidData, nil) },
+		"lost replies":        func(h *failoverHost) { h.execute(5); h.disconnect() },
+		"silent primary":      func(h *failoverHost) { h.execute(5); h.executed, h.arrived = nil, nil; h.failOver() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newFailoverHost(t, 1)
+			input, want := encode("del k"), ""
+			for i := range 2 * firstWindow {
+				input, want = append(input, encode(fmt.Sprint("append k ", i))...), fmt.Sprint(want, i)
+			}
+			n, _, _ := h.conn.Data(input)
+			h.conn.Drain(input[n:])
+			h.conn.Closed()
+			lingers := h.conn.Linger(func() { h.conn = New(h.conn.server, h, 2, 1) })
+			for fault(h); h.conn.closed && h.now < int64(time.Minute); h.step() {
+				h.execute(len(h.arrived))
+				h.reply(len(h.executed))
+			}
+			if h.expectReleased(); !lingers || h.conn.closed || h.ids.lingering != 0 {
+				t.Fatalf("lingered: %v; %d calls are left", lingers, h.ids.lingering)
+			}
+			h.held = false
+			h.submit("getrange k 0 -1")
+			h.expectReplies(fmt.Sprint("$", len(want), " ", want))
+		})
+	}
+}
+
+func TestClosedConnectionLingersWithinLimits(t *testing.T) {
+	t.Parallel()
+	for _, others := range []int{0, maxLingering} {
+		h := newFailoverHost(t, 1)
+		h.ids.lingering = others
+		h.submit("incr k;incr k")
+		h.conn.Drain(nil)
+		h.conn.Closed()
+		ended := false
+		h.conn.Linger(func() { ended = true })
+		h.disconnect()
+		h.pass(FailoverTimeout + RequestTimeout)
+		if h.expectReleased(); !ended || h.ids.lingering != others || (len(h.sent) > 2) != (others == 0) {
+			t.Errorf("%d other calls: ended: %v, %d requests, %d calls linger", others, ended, len(h.sent), h.ids.lingering)
+		}
+	}
+}
+
+func TestFewReadsFollowAWriteThroughTheWritePath(t *testing.T) {
+	t.Parallel()
+	for _, read := range []string{"strlen k", "exists k other", "multi;strlen k;exec"} {
+		h := newFailoverHost(t, 1)
+		input := encode(strings.Split("set k v"+strings.Repeat(";"+read, 100), ";")...)
+		for ; len(input) > 0 && h.now < int64(time.Minute); h.step() {
+			n, _, _ := h.conn.Data(input)
+			input = input[n:]
+			h.execute(min(len(h.arrived), 1))
+			h.reply(len(h.executed))
+		}
+		writes := slices.DeleteFunc(h.sent, func(a attempt) bool { return !a.call.write })
+		if len(input) > 0 || len(writes) != 1+readsPerWrite {
+			t.Errorf("%s: %d requests in the write path, %d bytes are left", read, len(writes), len(input))
+		}
+	}
+	newFailoverHost(t, 1).submit(strings.Repeat("set k v;strlen k;", 10) + "ping") // without a pause
+}
+
+func TestWritesNameTheirPredecessorInALongPipeline(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.conn.calls.window.limit = maxWindow
+	for _, partitions := range []int32{64, 256} {
+		h.reroute(func() { h.partitions = partitions })
+		for range 2 {
+			h.sent = nil
+			for range 500 {
+				h.submit(fmt.Sprint("set k", h.r.IntN(300), " v"))
+			}
+			latest := map[proto.GPID]uint64{}
+			for i, a := range h.sent {
+				if a.call.ID.After != latest[a.gpid] {
+					t.Fatalf("write %d follows %d, want %d", i, a.call.ID.After, latest[a.gpid])
+				}
+				latest[a.gpid] = a.call.ID.Seq
+			}
+			h.expectReplies(strings.Repeat("+OK ", 500))
+		}
 	}
 }
 
@@ -470,8 +568,13 @@ func (h *echoHost) Send(c *Call, _ proto.GPID, _ string) { h.unanswered = append
 
 // setter returns a function that runs a pipeline of SET commands.
 func setter(t testing.TB, ids *WriteIDs, commands int) func() {
-	h := &echoHost{fakeHost: newFakeHost(t, 1), result: valueResult(okReply)}
+	return pipelineOf(t, newFakeHost(t, 1), ids, commands)
+}
+
+func pipelineOf(t testing.TB, fake *fakeHost, ids *WriteIDs, commands int) func() {
+	h := &echoHost{fakeHost: fake, result: valueResult(okReply)}
 	h.ids, h.conn = ids, New(h.conn.server, h, 1, 1)
+	h.conn.calls.window.limit = maxWindow
 	var input []byte
 	for i := range commands {
 		input = append(input, encode(fmt.Sprint("set k", i, " v"))...)
@@ -496,6 +599,19 @@ func TestWriteIDsAllocateNothing(t *testing.T) {
 		if with := testing.AllocsPerRun(100, setter(t, new(WriteIDs), commands)); with > without {
 			t.Errorf("%d commands: %v allocations with IDs, %v without", commands, with, without)
 		}
+	}
+}
+
+func BenchmarkLongPipeline(b *testing.B) {
+	for _, partitions := range []int32{fakeParts, 256} {
+		b.Run(fmt.Sprint("partitions=", partitions), func(b *testing.B) {
+			f := newFailoverHost(b, 1)
+			f.reroute(func() { f.partitions = partitions })
+			run := pipelineOf(b, f.fakeHost, f.ids, 1000)
+			for b.Loop() {
+				run()
+			}
+		})
 	}
 }
 

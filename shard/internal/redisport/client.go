@@ -79,6 +79,14 @@ func (r *Client) Drain() {
 	}
 }
 
+// Closed ends the connection. Its unfinished writes may still need their replies.
+func (r *Client) Closed() {
+	ref := r.Session.Ref()
+	if r.Conn.Closed(); r.Conn.Linger(func() { r.replies.EndLinger(ref) }) {
+		r.replies.Linger(ref, r)
+	}
+}
+
 // Out returns the output buffer.
 func (r *Client) Out() []byte { return r.Session.Out() }
 
