@@ -100,7 +100,7 @@ type calls struct {
 	resumed    []*Call            // calls to continue
 	awaitsRoom bool               // the timer of hasRoom is set
 	timed      bool               // the expiry timer is set
-	identifies bool               // a write has had an ID
+	identifies bool               // a write has had an ID, or is about to
 	watched    bool               // listed in the loop's routeWatch
 
 	window   window

@@ -185,7 +185,7 @@ func (c *Conn) authorize(cmd *command) verdict {
 // admit postpones a command until its table is known and, if it must run alone, until all earlier
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
-	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
+	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() && !c.startsUnrouted(cmd) {
 		if now := c.host.Now(); !c.calls.outage.lasts(now) {
 			if c.await(RequestTimeout) {
 				return postpone

@@ -40,6 +40,19 @@ func (l *calls) drain() {
 // holdsInput reports whether waiting calls stop the input. Drain has no second chance to read it.
 func (l *calls) holdsInput() bool { return len(l.waiting) > 0 && (!l.conn.draining || !l.identifies) }
 
+// startsUnrouted reports whether a write starts although the routes of its table are unknown, as on
+// a new server. Drain cannot wait for them, but a call can, and then follows the table's layout.
+func (c *Conn) startsUnrouted(cmd *command) bool {
+	if !c.draining || cmd.Route != redis.ToKeys || cmd.queued || cmd.onPoints || c.host.WriteIDs() == nil {
+		return false
+	}
+	if at, problem := cmd.Place(c.db.layout, cmd.words); problem != "" || at.Spread {
+		return false // the layout decides whether it is atomic
+	}
+	c.calls.identifies = true
+	return true
+}
+
 // full reports whether the input has to pause because of the replies.
 func (c *Conn) full() bool {
 	if c.draining {

@@ -439,6 +439,21 @@ func TestWritesOfAClosedConnectionAreRetried(t *testing.T) {
 	}
 }
 
+func TestWritesOfAClosedConnectionWaitForTheFirstRoutes(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.mu.Lock() // the meta server does not answer
+	h.conn.db.use(0, "new")
+	h.conn.Drain(encode("set k 1", "incr k"))
+	h.conn.Closed()
+	h.mu.Unlock()
+	testenv.Eventually(t, "the routes are known", h.conn.db.knowsLayout)
+	h.pass(time.Second)
+	if h.execute(len(h.arrived)); len(h.executed) != 2 || !bytes.Equal(h.executed[1].reply, valueResult([]byte(":2\r\n"))) {
+		t.Errorf("executed: %+v", h.executed)
+	}
+}
+
 func TestClosedConnectionLingersWithinLimits(t *testing.T) {
 	t.Parallel()
 	for _, others := range []int{0, maxLingering} {
