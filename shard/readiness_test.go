@@ -60,7 +60,7 @@ func TestServerIsNotReadyBeforeItJoinsOrWhileItStops(t *testing.T) {
 	meta.with(func() { meta.cluster = o.ClusterName })
 	awaitState(t, &o, readiness.Ready, "+PONG")
 	n.endLife() // the first step of Stop
-	awaitState(t, &o, readiness.Stopping, "-LOADING MASTERDOWN ")
+	awaitState(t, &o, readiness.Stopping, "-MASTERDOWN ")
 }
 
 func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
@@ -92,7 +92,7 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 			thaw1, thaw2 := g.nodes[1].freeze(), g.nodes[2].freeze()
 			defer thaw1()
 			defer thaw2()
-			awaitState(t, &server.opts, readiness.Isolated, "-LOADING MASTERDOWN ")
+			awaitState(t, &server.opts, readiness.Isolated, "-MASTERDOWN ")
 			client.Closed()
 			opened := time.Now()
 			redistest.Dial(t, server.opts.Redis.Listen).Closed()

@@ -116,7 +116,8 @@ type Conn struct {
 	ending  error
 	closed  bool
 
-	draining bool // see Drain
+	draining    bool // see Drain
+	application bool // it has sent HELLO, CLIENT SETINFO or a data command
 
 	undecided bool // the next reply waits for the rest of its pipeline
 	deciding  bool // the timer that ends this wait is set

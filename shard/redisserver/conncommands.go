@@ -22,7 +22,7 @@ func ping(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Bulk(bytes.Join(words[1:], nil))
 		return
 	}
-	if why := c.server.notReady(); why != "" {
+	if why := c.notReady(); why != "" {
 		w.Error(why)
 		return
 	}
@@ -89,7 +89,7 @@ func hello(c *Conn, cmd *command) verdict {
 		}
 	}
 	greet := func() []byte {
-		c.v3, c.name = v3, name
+		c.v3, c.name, c.application = v3, name, true
 		w := resp.Writer{V3: v3}
 		if !login && c.host.NeedsLogin() {
 			w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option " +
@@ -224,6 +224,7 @@ func printable(word []byte) bool {
 }
 
 func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
+	c.application = true
 	field := map[string]*string{"lib-name": &c.lib.name, "lib-ver": &c.lib.version}[what]
 	switch {
 	case field == nil:

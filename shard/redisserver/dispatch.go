@@ -139,6 +139,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		v = c.route(cmd)
 	}
 	if v == proceed {
+		c.application = c.application || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
 		c.replies.effect = cmd.effect(c.transaction)
 		v = c.large.execute(cmd)
 		c.replies.effect = noEffect

@@ -6,26 +6,34 @@ import (
 	"pegasus/shard/internal/readiness"
 )
 
-// notReady returns the error with which PING reports that the server is not ready, or "". The code
-// is always LOADING, because Celery's workers send PING when they reconnect and exit on MASTERDOWN.
-func (s *Server) notReady() string {
+// state returns the readiness of the server.
+func (s *Server) state() readiness.State {
 	if s.Readiness == nil {
-		return ""
+		return readiness.Ready
 	}
-	switch state := s.Readiness(); state {
-	case readiness.Ready:
+	return s.Readiness()
+}
+
+// notReady returns the error with which PING reports that the server is not ready, or "". Health
+// checks expect MASTERDOWN. Applications get LOADING, because Celery's workers send PING when they
+// reconnect and exit on MASTERDOWN. redis-py ignores the error of a PING before CLIENT SETINFO.
+func (c *Conn) notReady() string {
+	switch state := c.server.state(); {
+	case state == readiness.Ready:
 		return ""
-	case readiness.Joining:
+	case state == readiness.Joining:
 		return "LOADING " + state.String()
-	default:
+	case c.application:
 		return "LOADING MASTERDOWN " + state.String()
+	default:
+		return "MASTERDOWN " + state.String()
 	}
 }
 
 // loading returns the field of INFO that is 1 while the server starts. ioredis holds its commands
 // back until it is 0, whereas it would pass a LOADING reply on to the application.
 func (s *Server) loading() int {
-	if s.Readiness != nil && s.Readiness() == readiness.Joining {
+	if s.state() == readiness.Joining {
 		return 1
 	}
 	return 0

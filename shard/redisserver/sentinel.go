@@ -22,6 +22,8 @@ type Sentinel struct {
 	Names []string
 	// View is the latest choice.
 	View atomic.Pointer[sentinel.View]
+	// Asked says that a client has sent SENTINEL.
+	Asked atomic.Bool
 }
 
 // reserves reports whether a channel is closed to the messages of tables.
@@ -39,13 +41,14 @@ func (s *Sentinel) covers(kind pubsub.Kind, names []string) bool {
 // that chooses may be waiting for a stalled disk.
 func (s *Server) sentinelView() *sentinel.View {
 	v := cmp.Or(s.Sentinel.View.Load(), new(sentinel.View))
-	if master, ok := v.Master(); ok && master.Node == v.Self && s.notReady() != "" {
+	if master, ok := v.Master(); ok && master.Node == v.Self && s.state() != readiness.Ready {
 		return &sentinel.View{Self: v.Self, Servers: v.Servers[1:]}
 	}
 	return v
 }
 
 func sentinelCommand(c *Conn, words [][]byte, w *resp.Writer) {
+	c.server.Sentinel.Asked.Store(true)
 	c.askedSentinel = c.server.sentinelView()
 	c.askedSentinel.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
 }

@@ -105,3 +105,13 @@ func TestApplicationCannotPublishASwitch(t *testing.T) {
 	w.client("publish +switch-master x").got("-NOPERM this channel is reserved for Sentinel events")
 	s.got("")
 }
+
+func TestSentinelNotesThatItIsInUse(t *testing.T) {
+	t.Parallel()
+	h := newFakeHost(t, 1)
+	asked := &h.conn.server.Sentinel.Asked
+	before := asked.Load()
+	if h.expect([][2]string{{"sentinel masters", `^\*0$`}}); before || !asked.Load() {
+		t.Errorf("Asked went from %v to %v", before, asked.Load())
+	}
+}

@@ -125,9 +125,25 @@ func TestServerThatIsNotReadyAcceptsHandshakes(t *testing.T) {
 	} {
 		h.conn.server.Readiness = func() readiness.State { return state }
 		h.expect([][2]string{
-			{"ping", "^-LOADING .*" + state.String()}, {"info persistence", "loading:" + loading},
 			{"hello 2", "redis"}, {"select 0", "OK"}, {"client setname a", "OK"},
+			{"ping", "^-LOADING .*" + state.String()}, {"info persistence", "loading:" + loading},
 		})
+	}
+}
+
+func TestOnlyApplicationsGetLoadingForMasterDown(t *testing.T) {
+	t.Parallel()
+	const check, application = "^-MASTERDOWN the server is stopping$", "^-LOADING MASTERDOWN the server is stopping$"
+	for commands, want := range map[string]string{
+		"ping;ping;ping":                         check,
+		"select 0;info server;role;ping":         check,
+		"ping;client setinfo lib-ver 6.4.0;ping": application, // as Celery connects
+		"hello 3;ping":                           application,
+		"get a;ping":                             application,
+	} {
+		h := newFakeHost(t, 1)
+		h.conn.server.Readiness = func() readiness.State { return readiness.Stopping }
+		h.expect([][2]string{{commands, want}})
 	}
 }
 

@@ -1,8 +1,7 @@
 package redisport
 
 import (
-	"time"
-
+	"pegasus/consensus"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/health"
@@ -24,9 +23,9 @@ type Sentinel struct {
 }
 
 // NewSentinel returns the Sentinel of a port. clock is that of the leases.
-func NewSentinel(p *Port, brokers *Brokers, leases *transport.Leases, clock func() int64, lease time.Duration) Sentinel {
+func NewSentinel(p *Port, brokers *Brokers, leases *transport.Leases, clock func() int64, timing consensus.Timing) Sentinel {
 	p.Sentinel.View.Store(&sentinel.View{Self: p.config.Node})
-	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.Port, lease)
+	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.Port, timing.Grace, timing.Beacon)
 	return Sentinel{port: p, leases: leases, clock: clock, brokers: brokers, chooser: chooser}
 }
 
@@ -66,17 +65,24 @@ func (s *Sentinel) observe() {
 	view := s.chooser.Observe(sentinel.Observation{
 		Now: now, Time: s.port.config.Clock.Now().UnixMicro(), State: s.port.Readiness(),
 		Contact: func(node proto.NodeID) sentinel.Contact {
-			switch answering, lost := s.leases.ContactWith(node, now); {
+			switch watched, answering, lost := s.leases.ContactWith(node, now); {
 			case lost:
 				return sentinel.Silent
 			case answering:
 				return sentinel.Answering
+			case watched:
+				return sentinel.Overdue
 			}
 			return sentinel.Unknown
 		},
 	})
 	s.port.Sentinel.View.Store(view)
-	if master, ok := view.Master(); ok && master != s.master {
+	master, ok := view.Master()
+	if ok && master.Node != view.Self && s.port.Sentinel.Asked.Load() {
+		// In a large cluster only these servers watch the master, which spares it many beacons.
+		s.leases.Want(master.Node)
+	}
+	if ok && master != s.master {
 		if s.master.Port != 0 {
 			s.announce(s.master, master)
 		}

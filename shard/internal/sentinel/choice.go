@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// distrust is how long a server is the second choice after it was silent, unless it reports the
-	// interruption itself. It bounds the switches that a flapping link causes.
+	// distrust is how long a server is the second choice after it was missing, unless it reports
+	// the interruption itself. It bounds the switches that a flapping link causes.
 	distrust = time.Minute
 	// maxListed bounds the other servers in a reply, because clients connect to all of them.
 	maxListed = 8
@@ -53,8 +53,9 @@ type Contact uint8
 
 // The states of a lease.
 const (
-	Unknown   Contact = iota // the server is not watched, or its answer is not overdue yet
+	Unknown   Contact = iota // the server is not watched
 	Answering                // it grants a lease
+	Overdue                  // it grants no lease, but is not Silent yet
 	Silent                   // it has not answered for a grace period, or its process is gone
 )
 
@@ -72,23 +73,36 @@ type candidate struct {
 	distrustedUntil int64
 }
 
+// tally counts the other servers by contact. Servers that the meta leader has reported dead count
+// only if they answer.
+type tally struct{ answering, overdue, silent int }
+
+// outnumbered reports whether servers are missing and this server is not with a majority.
+func (t tally) outnumbered() bool { return t.overdue+t.silent > t.answering }
+
+// cutOff reports whether the silent servers may be enough to replace this one.
+func (t tally) cutOff() bool { return t.silent > max(t.answering, 1) }
+
 // Chooser chooses the master for one server. It is not safe for concurrent use.
 type Chooser struct {
-	lease    time.Duration
-	self     *candidate
-	all      map[proto.NodeID]*candidate // including self
-	ranked   []*candidate                // by seniority; nil after a change
-	observed int64
-	cutOff   bool // several live servers were silent, and none answered
-	view     *View
-	scratch  []Server
+	grace, beacon time.Duration
+	self          *candidate
+	all           map[proto.NodeID]*candidate // including self
+	ranked        []*candidate                // by seniority; nil after a change
+	observed      int64
+	contacts      tally // of the previous observation
+	// witnessFrom is the time from which this server may blame the servers that are silent.
+	witnessFrom int64
+	view        *View
+	scratch     []Server
 }
 
-// NewChooser returns the chooser of a server with an advertised address and a Redis port.
-func NewChooser(self proto.NodeID, address proto.HostPort, port int, lease time.Duration) *Chooser {
+// NewChooser returns the chooser of a server with an advertised address and a Redis port. grace
+// and beacon are those of the leases.
+func NewChooser(self proto.NodeID, address proto.HostPort, port int, grace, beacon time.Duration) *Chooser {
 	own := &candidate{PeerNode: proto.PeerNode{Node: self, Address: address, Alive: true}}
 	own.Redis = &proto.RedisOffer{Port: int32(port)}
-	return &Chooser{lease: lease, self: own, all: map[proto.NodeID]*candidate{self: own}, view: &View{Self: self}}
+	return &Chooser{grace: grace, beacon: beacon, self: own, all: map[proto.NodeID]*candidate{self: own}, view: &View{Self: self}}
 }
 
 // Offer returns the server's report to the meta leader.
@@ -128,20 +142,25 @@ func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
 // Observe chooses the master. It is to be called every readiness.Period and after SetNodes. It
 // returns the same pointer for as long as nothing changes.
 func (c *Chooser) Observe(o Observation) *View {
-	answering, silent := 0, 0
+	var contacts tally
 	for _, s := range c.all {
 		switch contact := o.Contact(s.Node); {
 		case contact == Answering:
-			answering++
+			contacts.answering++
+		case contact == Overdue && s.Alive:
+			contacts.overdue++
 		case contact == Silent && s.Alive:
-			silent++
+			contacts.silent++
 		}
 	}
-	c.updateOffer(o, answering == 0 && silent > 1)
+	if contacts.outnumbered() {
+		// The fault may be this server's own, and its links will return one at a time.
+		c.witnessFrom = o.Now + int64(c.grace)
+	}
+	c.updateOffer(o, contacts)
 	c.scratch = c.scratch[:0]
 	if o.State != readiness.Joining && o.State != readiness.Isolated {
-		// If no server answers, the fault may be this server's own.
-		c.list(o, answering > 0)
+		c.list(o, contacts.answering > 0 && o.Now >= c.witnessFrom)
 	}
 	if !slices.Equal(c.scratch, c.view.Servers) {
 		c.view = &View{Self: c.self.Node, Servers: slices.Clone(c.scratch)}
@@ -151,13 +170,16 @@ func (c *Chooser) Observe(o Observation) *View {
 
 // updateOffer makes this server the most junior after any interruption for which the others may
 // have replaced it.
-func (c *Chooser) updateOffer(o Observation, cutOff bool) {
-	interrupted := time.Duration(o.Now-c.observed) > readiness.Period+c.lease || c.cutOff && !cutOff
-	c.observed, c.cutOff = o.Now, cutOff
+func (c *Chooser) updateOffer(o Observation, contacts tally) {
+	// The others count the grace from the last answer, which may precede a pause by a beacon.
+	paused := time.Duration(o.Now-c.observed) > max(c.grace-c.beacon, 2*readiness.Period)
+	// If the silent servers were reported dead instead, this server was on the surviving side.
+	rejoined := c.contacts.cutOff() && contacts.answering > c.contacts.answering
+	c.observed, c.contacts = o.Now, contacts
 	switch own := c.self.Redis; {
 	case o.State != readiness.Ready:
 		own.Since = 0
-	case own.Since == 0 || interrupted:
+	case own.Since == 0 || paused || rejoined:
 		since := o.Time
 		for _, s := range c.all {
 			since = max(since, s.Redis.Since+1) // whatever the clock says
@@ -176,7 +198,7 @@ func (c *Chooser) list(o Observation, witnessed bool) {
 	best := draining
 	for _, s := range c.ranked {
 		contact := o.Contact(s.Node)
-		if contact == Silent && witnessed {
+		if s.missing(contact, witnessed) {
 			s.distrustedUntil = o.Now + int64(distrust)
 		}
 		g := s.grade(o.Now, contact, witnessed)
@@ -199,10 +221,15 @@ const (
 	unavailable
 )
 
+// missing reports whether this server or the meta leader takes a server for dead. A server that
+// has lost only the meta leader still serves.
+func (s *candidate) missing(contact Contact, witnessed bool) bool {
+	return contact == Silent && witnessed || !s.Alive && contact != Answering
+}
+
 func (s *candidate) grade(now int64, contact Contact, witnessed bool) grade {
 	switch {
-	// A server that has lost only the meta leader still serves.
-	case s.Redis.Since == 0, contact == Silent && witnessed, !s.Alive && contact != Answering:
+	case s.Redis.Since == 0, s.missing(contact, witnessed):
 		return unavailable
 	case s.Draining:
 		return draining

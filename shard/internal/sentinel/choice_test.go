@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	lease = 1500 * time.Millisecond
-	none  = -1
+	grace  = 2500 * time.Millisecond
+	beacon = 300 * time.Millisecond
+	none   = -1
 )
 
 // member is a server of a cluster. Its Redis port is its index.
@@ -45,7 +46,7 @@ func newCluster(t *testing.T, size int) *cluster {
 
 func (c *cluster) start(i int) {
 	m := c.members[i]
-	m.Chooser, m.state, m.paused = NewChooser(m.listed.Node, m.listed.Address, i, lease), readiness.Ready, false
+	m.Chooser, m.state, m.paused = NewChooser(m.listed.Node, m.listed.Address, i, grace, beacon), readiness.Ready, false
 	m.listed.Incarnation++
 	m.listed.Alive, m.listed.Draining, m.listed.Redis, m.contacts = true, false, nil, map[int]Contact{}
 	c.seen(i, Answering)
@@ -56,6 +57,15 @@ func (c *cluster) start(i int) {
 func (c *cluster) seen(i int, contact Contact) {
 	for _, m := range c.members {
 		m.contacts[i] = contact
+	}
+}
+
+// split sets the contact between the first n servers and the rest.
+func (c *cluster) split(n int, contact Contact) {
+	for i := range n {
+		for j := n; j < len(c.members); j++ {
+			c.members[i].contacts[j], c.members[j].contacts[i] = contact, contact
+		}
 	}
 }
 
@@ -215,5 +225,79 @@ func TestViewIsBoundedAndKept(t *testing.T) {
 	c.run(time.Second)
 	if after := c.members[0].view; after != before || len(after.Servers) != 1+maxListed {
 		t.Errorf("the view went from %v to %v", before, after)
+	}
+}
+
+func TestMinorityKeepsTheMaster(t *testing.T) {
+	c := newCluster(t, 5)
+	c.split(3, Overdue)
+	c.members[3].contacts[0] = Silent // grace periods do not end together
+	c.names(time.Second, 0, 0, 0, 0, 0)
+	c.split(3, Silent)
+	c.names(5*time.Second, 0, 0, 0, 0, 0)
+	c.split(3, Answering)
+	c.names(2*distrust, 0, 0, 0, 0, 0)
+}
+
+func TestMasterInAMinorityStepsDown(t *testing.T) {
+	c := newCluster(t, 5)
+	c.split(2, Silent)
+	c.names(5*time.Second, 0, 0, 2, 2, 2)
+	c.split(2, Answering)
+	c.run(readiness.Period)
+	c.names(2*distrust, 2, 2, 2, 2, 2)
+}
+
+func TestMetaLeaderDecidesAnEvenSplit(t *testing.T) {
+	for _, size := range []int{2, 4} {
+		c := newCluster(t, size)
+		c.split(size/2, Silent)
+		c.names(5*time.Second, slices.Repeat([]int{0}, size)...)
+		for _, m := range c.members[:size/2] {
+			m.paused, m.listed.Alive = true, false
+		}
+		c.names(5*time.Second, slices.Repeat([]int{size / 2}, size/2)...)
+	}
+}
+
+func TestMasterOnTheSurvivingSideStays(t *testing.T) {
+	c := newCluster(t, 4)
+	c.split(2, Silent)
+	c.run(time.Second)
+	for _, m := range c.members[2:] {
+		m.paused, m.listed.Alive = true, false
+	}
+	c.names(5*time.Second, 0, 0)
+}
+
+func TestReturningServerDoesNotBlameTheMaster(t *testing.T) {
+	c := newCluster(t, 3)
+	c.split(2, Silent)
+	c.names(5*time.Second, 0, 0, 0)
+	c.members[2].contacts[1] = Answering
+	c.names(2*time.Second, 0, 0, 0)
+	c.split(2, Answering)
+	c.names(2*distrust, 0, 0, 0)
+}
+
+func TestUnwatchedMasterWithAFlappingMetaLinkCausesOneSwitch(t *testing.T) {
+	c := newCluster(t, 3)
+	c.members[2].contacts[0] = Unknown
+	for range 20 {
+		c.members[0].listed.Alive = false
+		c.names(time.Second, 0, 0, 1)
+		c.members[0].listed.Alive = true
+		c.names(10*time.Second, 0, 0, 1)
+	}
+}
+
+func TestMasterStepsDownOnlyAfterAPauseThatOthersNotice(t *testing.T) {
+	for pause, master := range map[time.Duration]int{2 * time.Second: 0, grace: 1} {
+		c := newCluster(t, 3)
+		c.members[0].paused = true
+		c.run(pause - readiness.Period)
+		c.members[0].paused = false
+		c.run(readiness.Period)
+		c.names(time.Second, master, master, master)
 	}
 }

@@ -33,8 +33,8 @@ func (l *Leases) Unwatched(limit int) []proto.NodeID {
 // Want has a server watched as if a replica needed its lease.
 func (l *Leases) Want(node proto.NodeID) { l.of(node) }
 
-// ContactWith reports whether this server holds a lease from another, and whether that one has
-// stopped answering. Unlike Until and Lost, it does not cause the server to be watched.
-func (l *Leases) ContactWith(node proto.NodeID, now int64) (answering, lost bool) {
-	return l.keeper.Until(node) > now, l.keeper.Lost(node, now)
+// ContactWith reports whether another server is watched, grants a lease, or has stopped answering.
+// Unlike Until and Lost, it does not cause the server to be watched.
+func (l *Leases) ContactWith(node proto.NodeID, now int64) (watched, answering, lost bool) {
+	return l.notice(node) != nil, l.keeper.Until(node) > now, l.keeper.Lost(node, now)
 }
