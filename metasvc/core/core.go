@@ -403,8 +403,10 @@ func (c *Core) tick(now Now, out *Effects) {
 		}
 	}
 	c.network.judge(now, out)
-	// A new leader gets an offer from every node, and a push for each would be quadratic.
-	c.news, c.offers = append(c.news, c.offers...), c.offers[:0]
+	if len(c.offers) > 0 {
+		// A new leader gets an offer from every node: too many for a push and a directory each.
+		c.news, c.offers, c.directory = append(c.news, c.offers...), c.offers[:0], nil
+	}
 	c.expireAsks(now)
 	if now.Mono >= c.housekeeping {
 		c.housekeeping = now.Mono + int64(housekeepingPeriod)

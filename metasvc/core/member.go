@@ -298,7 +298,7 @@ func (c *Core) beacon(now Now, e Beacon, out *Effects) {
 		c.network.report(now, m, e.Msg.Links)
 		c.expireStall(now, m)
 		if m.redis.update(e.Msg.Incarnation, e.Msg.Redis) {
-			c.offers, c.directory = append(c.offers, m.id), nil
+			c.offers = append(c.offers, m.id)
 		}
 		ack.WholeStatus = m.unsure
 	}

@@ -25,3 +25,10 @@ func (o *redisOffer) update(incarnation int64, report *proto.RedisOffer) bool {
 	o.report, o.incarnation = &kept, incarnation
 	return true
 }
+
+func (m *member) RedisSince() int64 {
+	if offer := m.redis.of(m.incarnation); offer != nil {
+		return offer.Since
+	}
+	return 0
+}

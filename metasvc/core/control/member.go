@@ -21,6 +21,8 @@ type Member interface {
 	StatusAt() int64 // time of its last status report
 
 	MaxClusterVersion() proto.ClusterVersion // the newest that it supports, by its Hello
+	// RedisSince is its latest proto.RedisOffer.Since; 0 if it offers no Redis port.
+	RedisSince() int64
 
 	Disks() []proto.DiskStatus
 	Full() bool    // no disk has room for another replica

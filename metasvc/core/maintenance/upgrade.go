@@ -1,7 +1,9 @@
 package maintenance
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,13 +18,14 @@ import (
 const upgradeSilenceLimit = 15 * time.Second
 
 // ToUpgrade lists the servers that do not run a version yet, or all servers if version is empty.
-// Unresponsive servers come first: restarting them costs nothing.
+// Unresponsive servers come first: restarting them costs nothing. Sentinel clients use the server
+// that has been available for longest, so that server comes last and they move only once.
 func (c *Controller) ToUpgrade(version string) (left []string) {
 	members := c.ListedMembers()
 	slices.SortStableFunc(members, func(a, b control.Member) int {
 		switch {
 		case a.Usable() == b.Usable():
-			return 0
+			return cmp.Compare(cmp.Or(b.RedisSince(), math.MaxInt64), cmp.Or(a.RedisSince(), math.MaxInt64))
 		case b.Usable():
 			return -1
 		}
