@@ -348,7 +348,7 @@ func (n *Node) listen() error {
 	if n.opts.Redis.Listen != "" {
 		n.redis = n.newRedis()
 		n.redis.Sentinel.Names = n.opts.Redis.SentinelNames
-		n.sentinel = redisport.NewSentinel(n.redis, &n.brokers, n.leases.Leases, n.leases.now, n.opts.Timing)
+		n.sentinel = redisport.NewSentinel(n.redis, &n.brokers, n.leases.Leases, n.leases.now, n.opts.Timing.Grace, n.opts.Timing.Beacon)
 		addrs = slices.Insert(addrs, 1, n.opts.Redis.Listen)
 		common++
 	}

@@ -1,7 +1,8 @@
 package redisport
 
 import (
-	"pegasus/consensus"
+	"time"
+
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/health"
@@ -22,10 +23,10 @@ type Sentinel struct {
 	master  sentinel.Server // the last that was named
 }
 
-// NewSentinel returns the Sentinel of a port. clock is that of the leases.
-func NewSentinel(p *Port, brokers *Brokers, leases *transport.Leases, clock func() int64, timing consensus.Timing) Sentinel {
+// NewSentinel returns the Sentinel of a port. clock, grace and beacon are those of the leases.
+func NewSentinel(p *Port, brokers *Brokers, leases *transport.Leases, clock func() int64, grace, beacon time.Duration) Sentinel {
 	p.Sentinel.View.Store(&sentinel.View{Self: p.config.Node})
-	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.Port, timing.Grace, timing.Beacon)
+	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.Port, grace, beacon)
 	return Sentinel{port: p, leases: leases, clock: clock, brokers: brokers, chooser: chooser}
 }
 
