@@ -113,8 +113,11 @@ func startFailoverLab(t *testing.T) *failoverLab {
 
 func (l *failoverLab) create(spec clientlib.TableSpec) {
 	l.t.Helper()
-	_, err := l.client.CreateTable(testcluster.Context(l.t), spec)
-	l.Must(err)
+	spec.IfMissing = true
+	// The meta leader may still consider the last victim dead.
+	testenv.Succeeds(l.t, "the creation of "+spec.Name, func() error {
+		return last(l.client.CreateTable(testcluster.Context(l.t), spec))
+	})
 	l.Settle()
 }
 
@@ -128,7 +131,8 @@ func (l *failoverLab) round(f hostFault, duringSplit bool) (hit bool) {
 	if duringSplit {
 		name, ordinary = name+" during a split", fmt.Sprint("split", l.rounds)
 		l.create(clientlib.TableSpec{Name: ordinary, Partitions: splitPartitions})
-		defer func() { l.Must(l.client.DropTable(testcluster.Context(l.t), ordinary)) }()
+		const keptSeconds = 1 // a server that starts also opens the replicas of dropped tables
+		defer func() { l.Must(l.admin().DropTable(testcluster.Context(l.t), ordinary, keptSeconds)) }()
 	}
 	if f.name == "unplugged" && victim.Meta == l.metaLeader() {
 		name += " with the meta leader"
