@@ -63,6 +63,9 @@ func (c *counters) increment(i int) {
 		c.acked[i].Add(1)
 		c.good.Add(1)
 	case errors.Is(err, clientlib.ErrUnknownOutcome):
+		if unknownBeforeDeadline(err) {
+			c.t.Errorf("increment: %v", err)
+		}
 		c.doubt[i].Add(1)
 	case !errors.Is(err, clientlib.ErrRetriable):
 		c.t.Errorf("increment: %v", err)

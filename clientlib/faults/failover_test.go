@@ -330,7 +330,7 @@ func TestHandOver(t *testing.T) {
 			w.Must(l.progress(part))
 		}
 	}
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 func TestOutageOf(t *testing.T) {

@@ -48,6 +48,7 @@ type load struct {
 	mu     sync.Mutex
 	errors map[string]int // operations without success, by reason
 	late   int            // those of them whose second was over
+	unsure []error        // unknown outcomes before the deadline
 }
 
 // partLoad is the share of one partition.
@@ -269,6 +270,15 @@ func (l *load) failed(v verb, err error) {
 	if errors.Is(err, clientlib.ErrTimeout) {
 		l.late++
 	}
+	if unknownBeforeDeadline(err) {
+		l.unsure = append(l.unsure, err)
+	}
+}
+
+// unknownBeforeDeadline reports a write that the client gave up although it had time to repeat it.
+// That is allowed only if the primary may lack the write's receipt.
+func unknownBeforeDeadline(err error) bool {
+	return errors.Is(err, clientlib.ErrUnknownOutcome) && !errors.Is(err, clientlib.ErrTimeout)
 }
 
 // failures returns how many operations had no success so far.

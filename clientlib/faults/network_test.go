@@ -76,7 +76,7 @@ func cutOff(t *testing.T, from ...onebox.Kind) {
 	w.Settle()
 	w.Must(l.progress(everything()...))
 	stop()
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 // Packets get through in one direction only: a server is not heard, or does not hear.
@@ -104,7 +104,7 @@ func oneWay(t *testing.T, cut func(w *world, victim, peer *onebox.Node) error) {
 	hold(outage)
 	w.Must(l.progress(everything()...))
 	w.Must(w.Mend())
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 // Without the metas nothing is reconfigured, and nothing needs to be.

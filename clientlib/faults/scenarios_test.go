@@ -33,6 +33,16 @@ func (w *world) settled(l *load) {
 	l.check()
 }
 
+// settledWithReceipts is settled for faults that lose no receipts: only its deadline may leave the
+// outcome of a write unknown.
+func (w *world) settledWithReceipts(l *load) {
+	w.t.Helper()
+	w.settled(l)
+	if len(l.unsure) > 0 {
+		w.t.Errorf("%d writes had an unknown outcome before their deadline, the first: %v", len(l.unsure), l.unsure[0])
+	}
+}
+
 // hold lets a fault last: nothing is waited for, time itself is the fault.
 func hold(d time.Duration) { <-time.After(d) }
 
@@ -47,7 +57,7 @@ func TestKillEachServer(t *testing.T) {
 		w.Settle()
 		w.Must(l.progress(everything()...))
 	}
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 func TestKillAllServersAtOnce(t *testing.T) {
@@ -73,7 +83,7 @@ func TestRestartEachServer(t *testing.T) {
 		w.Settle()
 		w.Must(l.progress(everything()...))
 	}
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 func TestPausedPrimary(t *testing.T) {
@@ -91,7 +101,7 @@ func TestPausedPrimary(t *testing.T) {
 	w.Settle()
 	w.Must(l.progress(everything()...))
 	stop()
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 // A short pause is over before anybody is replaced: leases lapse and are had again.
@@ -107,7 +117,7 @@ func TestHiccups(t *testing.T) {
 			w.Must(l.progress(everything()...))
 		}
 	}
-	w.settled(l)
+	w.settledWithReceipts(l)
 }
 
 func TestWipedServer(t *testing.T) {

@@ -152,6 +152,9 @@ func (tr *traffic) record(c *trafficClient, key string, o *op) error {
 func (tr *traffic) check() {
 	tr.t.Helper()
 	tr.stop()
+	if i := slices.IndexFunc(tr.samples, func(s sample) bool { return s.client.host == nil && unknownBeforeDeadline(s.err) }); i >= 0 {
+		tr.t.Errorf("%v: an unknown outcome before the deadline: %v", tr.samples[i].stream, tr.samples[i].err)
+	}
 	keys := slices.Sorted(maps.Keys(tr.rec.keys))
 	var readers errgroup.Group
 	readers.SetLimit(16)
