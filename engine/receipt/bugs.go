@@ -34,6 +34,10 @@ const (
 	ChainLocalAnswers Bug = "chain-local-answers"
 	// KeepPredecessorLocal breaks the rule that a local receipt is replicated with its successor.
 	KeepPredecessorLocal Bug = "keep-predecessor-local"
+	// KeepSupersededLocal breaks the rule that a second evaluation drops the later local receipts.
+	KeepSupersededLocal Bug = "keep-superseded-local"
+	// AcceptEarlyReply breaks the duty of a client that sets WriteID.InOrder.
+	AcceptEarlyReply Bug = "client-accepts-early-reply"
 
 	// CopyKeepsHorizon breaks the driver's duty to call Forget for a store without a snapshot.
 	CopyKeepsHorizon Bug = "copy-keeps-horizon"
@@ -47,5 +51,5 @@ const (
 var Bugs = []Bug{
 	SecondaryIgnoresReceipts, CheckBeforeInherited, IgnoreAttemptInFlight, IgnoreUser, IgnoreOrder, AckDoesNotFence, AcceptFutureID,
 	EvictionKeepsHorizon, TrimKeepsHorizon, RestoreWithoutHorizon, KeepRejectedReceipts, RepeatWithoutReceipt, ChainLocalAnswers,
-	KeepPredecessorLocal, CopyKeepsHorizon, ChildStartsEmpty, RestoreOldSnapshot,
+	KeepPredecessorLocal, KeepSupersededLocal, AcceptEarlyReply, CopyKeepsHorizon, ChildStartsEmpty, RestoreOldSnapshot,
 }

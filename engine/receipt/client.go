@@ -35,7 +35,7 @@ type client struct {
 type state uint8
 
 const (
-	local    state = iota // answered without a mutation
+	local    state = iota // without effect, and known only to this primary
 	proposed              // its mutation is in flight at this primary
 	committed
 )
@@ -176,13 +176,16 @@ func (c *client) shrink() { c.records, c.first = append([]record(nil), c.live().
 func (c *client) dropOldest() {
 	live := c.live()
 	n := (len(live) + 1) / 2
+	breaksChain := slices.ContainsFunc(live[:n], func(r record) bool { return r.state == local })
 	for i := range n {
 		if !Planted(TrimKeepsHorizon) {
 			c.horizon = max(c.horizon, live[i].issued)
 		}
 		c.omit(&live[i])
 	}
-	c.first += n
+	if c.first += n; breaksChain {
+		c.removeLocal(0)
+	}
 	c.shrink()
 }
 
@@ -211,15 +214,49 @@ func (c *client) removeUncommitted() {
 	c.records, c.firstLocal = c.records[:c.first+len(kept)], 0
 }
 
-// proposeLocal appends the receipts of the writes that were answered without a mutation.
-func (c *client) proposeLocal(receipts []byte, room int) []byte {
-	for i, _ := c.search(c.firstLocal); i < len(c.live()); i++ {
+// isLocal reports whether a write has a local receipt. The client may be nil.
+func (c *client) isLocal(seq uint64) bool {
+	if c == nil || c.firstLocal == 0 || seq < c.firstLocal {
+		return false
+	}
+	r := c.find(seq)
+	return r != nil && r.state == local
+}
+
+// supersede is called when a write has been evaluated. If that was not the first time, the local
+// receipts of its successors are out of order.
+func (c *client) supersede(seq uint64) {
+	if c.isLocal(seq) && !Planted(KeepSupersededLocal) {
+		c.removeLocal(seq)
+	}
+}
+
+// removeLocal removes the local records from a number on.
+func (c *client) removeLocal(from uint64) {
+	if c.firstLocal == 0 {
+		return
+	}
+	i, _ := c.search(max(from, c.firstLocal))
+	kept := slices.DeleteFunc(c.live()[i:], func(r record) bool {
+		if r.state == local {
+			c.large -= len(r.large)
+		}
+		return r.state == local
+	})
+	if c.records = c.records[:c.first+i+len(kept)]; from <= c.firstLocal {
+		c.firstLocal = 0
+	}
+}
+
+// proposeLocal appends the local receipts up to a number.
+func (c *client) proposeLocal(receipts []byte, last uint64, room int) []byte {
+	for i, _ := c.search(c.firstLocal); i < len(c.live()) && c.live()[i].seq <= last; i++ {
 		if r := &c.live()[i]; r.state == local {
 			e := r.entry()
 			room = e.fit(room)
 			receipts, r.state = e.append(receipts, c), proposed
 		}
 	}
-	c.firstLocal = 0
+	c.firstLocal = last + 1
 	return receipts
 }

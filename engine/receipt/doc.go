@@ -11,10 +11,18 @@
 //
 // # Writes without effect
 //
-// A first attempt that changes nothing may be answered without a mutation (NoteLocal). Its receipt
-// is replicated only if a write depends on it, because a repeat would then follow that later write,
-// which therefore needs a mutation. So does a repeat, or a delayed earlier attempt could still take
-// effect (NeedsMutation). This relies on the transport not to duplicate a request.
+// A first attempt that changes nothing gets a local receipt, which is not replicated (NoteLocal).
+// This relies on the transport not to duplicate a request. A repeat needs a replicated receipt, or
+// a delayed earlier attempt could still take effect (NeedsMutation).
+//
+// The repeat of a write with a local receipt is evaluated again, which must not happen after its
+// successor. So a replicated successor takes the local receipts up to its predecessor with it. A
+// successor without effect is replicated for that purpose, unless its client sets WriteID.InOrder.
+// Such a client uses the reply only after all predecessors have ended without a further attempt,
+// and otherwise repeats the write as in doubt.
+//
+// Local receipts thus form chains, which must have no gap. If a local receipt is replaced, evicted
+// or withdrawn, the later local receipts are dropped too.
 //
 // # The driver's duties
 //
@@ -24,7 +32,7 @@
 //  3. Call Lead when the replica becomes the primary, and Resign when that ends.
 //  4. Call Check immediately before a write is evaluated, and then Propose or NoteLocal. Attach the
 //     result of Propose to the write's mutation, even if that has no records.
-//  5. Call Withdraw for a mutation that consensus rejects.
+//  5. Call Withdraw for a mutation that consensus rejects, even if that has no receipts.
 //  6. Answer a repeat only when a read would see the write.
 //
 // The tables of a Budget belong to one goroutine.

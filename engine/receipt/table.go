@@ -51,6 +51,7 @@ type Table struct {
 	recent  *client // saves the lookup for a run of writes
 	horizon int64
 	users   map[string]int // the number of clients of each
+	noted   bool           // a client may have local receipts
 
 	committed, inherited proto.Decree
 }
@@ -134,10 +135,11 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 	c.acknowledge(id.Acked)
 	e := entry{seq: id.Seq, issued: id.Issued, reply: reply}
 	room = e.fit(min(room, MaxReply))
+	c.supersede(id.Seq)
 	c.put(&e, proposed)
 	receipts = e.append(receipts, c)
-	if id.After != 0 && c.firstLocal != 0 && !Planted(KeepPredecessorLocal) {
-		receipts = c.proposeLocal(receipts, room)
+	if c.isLocal(id.After) && !Planted(KeepPredecessorLocal) {
+		receipts = c.proposeLocal(receipts, id.After, room)
 	}
 	t.Budget.enforce(c)
 	return receipts
@@ -145,29 +147,39 @@ func (t *Table) Propose(receipts []byte, user string, id *proto.WriteID, reply [
 
 // NeedsMutation reports whether a write needs a replicated receipt even if it has no effect.
 func (t *Table) NeedsMutation(user string, id *proto.WriteID) bool {
-	if id.After > id.Acked && !Planted(ChainLocalAnswers) {
+	if id.After > id.Acked && !id.InOrder && !Planted(ChainLocalAnswers) {
 		// A repeat of the predecessor would be evaluated again, and so after this write.
-		if r := t.find(clientKey{id.Client, user}).find(id.After); r != nil && r.state == local {
+		if t.find(clientKey{id.Client, user}).isLocal(id.After) {
 			return true
 		}
 	}
 	return id.Repeat && !Planted(RepeatWithoutReceipt)
 }
 
-// NoteLocal records a write that had no effect and was answered without a mutation, while nothing
-// was in flight. That is allowed unless NeedsMutation is true.
+// NoteLocal records a write that had no effect, without replicating its receipt. That is allowed
+// unless NeedsMutation is true. The reply has to wait for the mutations in flight.
 func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 	c := t.use(clientKey{id.Client, user})
 	c.acknowledge(id.Acked)
 	e := entry{seq: id.Seq, issued: id.Issued, reply: reply}
 	e.fit(MaxReply)
+	c.supersede(id.Seq)
 	c.put(&e, local)
+	t.noted = true
 	c.firstLocal = min(cmp.Or(c.firstLocal, id.Seq), id.Seq)
 	t.Budget.enforce(c)
 }
 
-// Withdraw drops the receipts of a mutation that consensus has rejected.
+// Withdraw drops the receipts of a mutation that consensus has rejected, and all local receipts,
+// whose writes may have seen or followed it.
 func (t *Table) Withdraw(receipts []byte) {
+	if t.noted {
+		for _, c := range t.clients {
+			c.removeLocal(0)
+			t.Budget.recount(c)
+		}
+		t.noted = false
+	}
 	for d := (decoder{rest: receipts}); d.next(); {
 		c := t.find(clientKey{d.client, string(d.user)})
 		if r := c.find(d.seq); r != nil && r.state == proposed && !Planted(KeepRejectedReceipts) {

@@ -115,6 +115,48 @@ func TestSuccessorReplicatesALocalReceipt(t *testing.T) {
 	expect(t, &g.secondary, "", id(7, 1), Repeated, "nil")
 }
 
+// localChain returns a group whose primary has local receipts for the writes 1 to 3.
+func localChain(t *testing.T, limit int) *group {
+	g := newGroup(limit)
+	for seq := range uint64(3) {
+		if g.primary.NeedsMutation("", successor(seq)) {
+			t.Errorf("write %d needs a mutation", seq+1)
+		}
+		g.primary.NoteLocal("", successor(seq), bytes.Repeat([]byte("x"), 1000))
+	}
+	return g
+}
+
+func successor(after uint64) *proto.WriteID {
+	w := id(7, after+1)
+	w.After, w.InOrder = after, true
+	return w
+}
+
+func TestOnlyNeededLocalReceiptsAreReplicated(t *testing.T) {
+	g := localChain(t, 0)
+	g.write("", id(7, 4), nil)
+	g.write("", successor(4), nil)
+	expect(t, &g.secondary, "", id(7, 1), Execute, "")
+	sixth := successor(5)
+	sixth.After = 2
+	g.write("", sixth, nil)
+	expect(t, &g.secondary, "", id(7, 1), Repeated, string(bytes.Repeat([]byte("x"), 1000)))
+	expect(t, &g.secondary, "", id(7, 3), Execute, "")
+}
+
+func TestChainOfLocalReceiptsHasNoGap(t *testing.T) {
+	expect(t, &localChain(t, 0).primary, "", successor(3), Execute, "")
+	repeated, rejected, evicted := localChain(t, 0), localChain(t, 0), localChain(t, 6000)
+	repeated.write("", id(7, 1), nil)
+	rejected.primary.Withdraw(nil)
+	for _, g := range []*group{repeated, rejected, evicted} {
+		if expect(t, &g.primary, "", successor(3), Early, ""); g.primary.Budget.Stats().Bytes > 1000 {
+			t.Errorf("stats %+v", g.primary.Budget.Stats())
+		}
+	}
+}
+
 func TestLimits(t *testing.T) {
 	g := newGroup(0)
 	ahead := id(7, 1)

@@ -25,6 +25,9 @@ type WriteID struct {
 	After uint64
 	// Repeat says that an earlier attempt may have been executed, or may still be.
 	Repeat bool
+	// InOrder says that After has had a single attempt, and that the client discards the reply to
+	// this attempt if After, or a write that it follows, needs another. See package receipt.
+	InOrder bool
 }
 
 // IsZero reports whether there is no ID.
@@ -37,6 +40,9 @@ func (c Code) TakesID() bool { return c.IsWrite() && c != CodeDuplicate && c != 
 const (
 	writeIDHead = "\x0b\x7f\x57\x00\x00\x00\x29"
 	writeIDLen  = len(writeIDHead) + 5*8 + 1
+
+	flagRepeat  = 1
+	flagInOrder = 2
 )
 
 // Append appends the ID, if there is one. It belongs between AppendRequest and the argument.
@@ -48,10 +54,14 @@ func (id *WriteID) Append(dst []byte) []byte {
 	for _, n := range [...]uint64{id.Client, id.Seq, uint64(id.Issued), id.Acked, id.After} {
 		dst = binary.BigEndian.AppendUint64(dst, n)
 	}
+	var flags byte
 	if id.Repeat {
-		return append(dst, 1)
+		flags |= flagRepeat
 	}
-	return append(dst, 0)
+	if id.InOrder {
+		flags |= flagInOrder
+	}
+	return append(dst, flags)
 }
 
 // cutID moves an ID from the start of Args to ID.
@@ -63,7 +73,8 @@ func (req *Request) cutID() {
 	req.Args = req.Args[writeIDLen:]
 	id := WriteID{
 		Client: be.Uint64(b), Seq: be.Uint64(b[8:]), Issued: int64(be.Uint64(b[16:])),
-		Acked: be.Uint64(b[24:]), After: be.Uint64(b[32:]), Repeat: b[40]&1 != 0,
+		Acked: be.Uint64(b[24:]), After: be.Uint64(b[32:]),
+		Repeat: b[40]&flagRepeat != 0, InOrder: b[40]&flagInOrder != 0,
 	}
 	if id.IsZero() || id.Acked >= id.Seq || id.After >= id.Seq || id.Issued <= 0 {
 		req.Reject = ErrInvalidParameters

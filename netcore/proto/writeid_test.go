@@ -14,6 +14,7 @@ func TestWriteID(t *testing.T) {
 	}{
 		{WriteID{}, ErrOK},
 		{valid, ErrOK},
+		{WriteID{Client: 1, Seq: 2, Issued: 1, After: 1, InOrder: true}, ErrOK},
 		{WriteID{Client: 1, Seq: 1, Issued: 1, Acked: 1}, ErrInvalidParameters},
 		{WriteID{Client: 1, Seq: 1, Issued: 1, After: 1}, ErrInvalidParameters},
 		{WriteID{Client: 1, Seq: 1}, ErrInvalidParameters},

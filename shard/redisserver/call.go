@@ -35,6 +35,7 @@ type Call struct {
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
 	attempts retryState
+	early    []byte  // a result that waits for the call's predecessors, see calls.keepEarly
 	behind   *uint16 // its count in calls.behind, if it is a read in the write path
 
 	flight    flight
@@ -102,6 +103,8 @@ type calls struct {
 	timed      bool               // the expiry timer is set
 	identifies bool               // a write has had an ID, or is about to
 	watched    bool               // listed in the loop's routeWatch
+
+	earlyBytes int // in Call.early
 
 	window   window
 	outage   outage
@@ -359,7 +362,8 @@ func (l *calls) overtake(call *Call) {
 func (l *calls) returned(call *Call) {
 	if call.sent {
 		call.sent = false
-		if l.window.leave(&call.flight); len(l.waiting) > 0 {
+		l.dropEarly(call)
+		if l.window.leave(&call.flight); len(l.waiting) > 0 || l.earlyBytes > 0 {
 			l.conn.host.Soon()
 		}
 	}
@@ -379,6 +383,7 @@ func (l *calls) executed(call *Call) {
 
 // resume sends the calls that sendSoon has listed, and those for which the window has room again.
 func (l *calls) resume() {
+	l.settleEarly()
 	list := l.resumed
 	l.resumed = nil
 	for _, call := range list {
@@ -492,22 +497,31 @@ func (c *Conn) Reply(frame []byte) {
 		}
 		return
 	}
-	c.calls.returned(call)
-	if code := r.Code(); code != proto.ErrOK {
+	code := r.Code()
+	if code == proto.ErrOK && len(r.Body) > 0 && c.calls.unfinishedBefore(call) != nil {
+		c.calls.keepEarly(call, r.Body)
+		return
+	}
+	if c.calls.returned(call); code != proto.ErrOK {
 		c.calls.retryOrFail(call, route.Replied, code)
 		return
 	}
-	if c.calls.mustDrop(call, len(r.Body)) {
+	c.accept(call, r.Body)
+}
+
+// accept takes the result of a call that has returned.
+func (c *Conn) accept(call *Call, result []byte) {
+	if c.calls.mustDrop(call, len(result)) {
 		c.calls.retryOrFail(call, route.Replied, proto.ErrCapacityExceeded)
 		return
 	}
 	c.calls.executed(call)
 	if call.then != nil && !c.closed {
-		c.calls.conclude(call, r.Body, nil)
+		c.calls.conclude(call, result, nil)
 		return
 	}
 	var m proto.ReadResponse
-	switch err := m.DecodeResult(r.Body); {
+	switch err := m.DecodeResult(result); {
 	case err != nil:
 		c.calls.finish(call, errorText(proto.ErrInvalidData))
 	case call.Code == proto.CodeGet && c.gotString(call, &m):

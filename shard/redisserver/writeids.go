@@ -45,6 +45,7 @@ type ticket struct {
 	from *sequencer
 	id   proto.WriteID
 	at   int64 // loop time of its issue
+	uses int   // attempts
 }
 
 // issue returns the ticket for a new write, which is empty while the partition rejects IDs.
@@ -63,7 +64,7 @@ func (w *WriteIDs) issue(g proto.GPID, host Host, now int64) ticket {
 	if now != w.readAt || w.issued == 0 {
 		w.readAt, w.issued = now, host.Time().UnixMicro()
 	}
-	return ticket{s, s.numbers.Begin(w.issued), now}
+	return ticket{from: s, id: s.numbers.Begin(w.issued), at: now}
 }
 
 // retryState is the history of a request's attempts, with its ID if it is a write.
@@ -89,6 +90,7 @@ func (r *retryState) nextID(after uint64) proto.WriteID {
 	if !r.Identified() {
 		return proto.WriteID{}
 	}
+	r.uses++
 	id := r.id
 	id.Acked, id.After, id.Repeat = r.from.numbers.Acked(), after, r.InDoubt()
 	return id
@@ -123,11 +125,12 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 	}
 	l.identifies = l.identifies || a.from != nil
 	var after uint64
+	var inOrder bool
 	switch before := l.predecessor(call, g.Part); {
 	case before == nil:
 	case a.Identified() && before.sent && before.attempts.Identified() &&
 		before.attempts.from == a.from && before.attempts.id.Seq < a.id.Seq:
-		after = before.attempts.id.Seq
+		after, inOrder = before.attempts.id.Seq, before.attempts.uses == 1 && !a.InDoubt()
 	case a.Identified() || before.attempts.Identified() || before.held:
 		call.held = true
 		l.noteRefusal(call, before.refusal)
@@ -135,6 +138,7 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 		return false
 	}
 	call.ID, call.held = a.nextID(after), false
+	call.ID.InOrder = inOrder
 	return true
 }
 

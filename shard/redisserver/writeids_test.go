@@ -88,7 +88,12 @@ func (h *failoverHost) reroute(change func()) {
 	})
 }
 
-func (h *failoverHost) failOver() { h.reroute(func() { h.primary++ }) }
+func (h *failoverHost) failOver() {
+	h.reroute(func() { h.primary++ })
+	for _, receipts := range h.receipts {
+		receipts.Resign()
+	}
+}
 
 func (h *failoverHost) Send(c *Call, g proto.GPID, address string) {
 	if c.Code == proto.CodeRedisWait {
@@ -132,7 +137,9 @@ func (h *failoverHost) executeOnce(part int32, id *proto.WriteID, req *proto.Red
 	}
 	reply, batch := p.evaluate(h.t, p.store, req)
 	p.apply(h.t, p.store, batch)
-	if !id.IsZero() {
+	if !id.IsZero() && len(batch) == 0 && !receipts.NeedsMutation("", id) {
+		receipts.NoteLocal("", id, reply)
+	} else if !id.IsZero() {
 		var b engine.BatchBuilder
 		b.AttachReceipts(receipts.Propose(nil, "", id, reply, receipt.MaxReply))
 		receipts.Commit(p.decree, b.Bytes())
@@ -266,7 +273,33 @@ func (h *failoverHost) runWithFaults(input []byte) {
 		case fault == 10 && len(late) > 0:
 			a := take(&late, 1)[0]
 			h.answer(&a.event, a.code, a.reply)
+		case fault < 20 && len(h.executed) > 1: // a reply waits for a broadcast
+			h.executed = append(h.executed[1:], h.executed[0])
 		}
+	}
+}
+
+func TestEarlyReplyCountsOnlyIfItsPredecessorIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []bool{false, true} {
+		h := newFailoverHost(t, 1)
+		h.submit("set k v")
+		h.expectReplies("+OK")
+		h.submit("setnx k abc;setnx k d;strlen k")
+		h.execute(3)
+		first := take(&h.executed, 1)[0]
+		h.reply(2)
+		h.pass(time.Second)
+		h.parts[first.gpid.Part].one(t, "del k") // by another client
+		want, requests := ":0 :0 :1", 4
+		if lost {
+			first.code, first.reply, want, requests = proto.ErrTimeout, nil, ":1 :0 :3", 7
+		}
+		h.answer(&first.event, first.code, first.reply)
+		if h.expectReplies(want); len(h.sent) != requests || h.conn.calls.earlyBytes != 0 {
+			t.Errorf("lost: %v; %d requests, %d bytes are kept", lost, len(h.sent), h.conn.calls.earlyBytes)
+		}
+		h.expectReleased()
 	}
 }
 

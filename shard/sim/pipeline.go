@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/engine/receipt"
 	"pegasus/netcore/proto"
 )
 
@@ -21,6 +22,7 @@ type pipeline struct {
 	offset     int64              // of its clock, in microseconds
 	plainUntil int64              // until then new writes get no ID
 	deafUntil  int64              // until then its replies are lost
+	inOrder    bool               // it sets WriteID.InOrder, like the Redis port
 }
 
 // write is an operation of a pipeline.
@@ -32,6 +34,7 @@ type write struct {
 	attempts  route.Attempts
 	deadline  int64
 	turn      int // of attempts: only the current one counts
+	sent      int // attempts
 	fate          // for the checker
 }
 
@@ -55,7 +58,7 @@ const (
 func (s *Sim) startPipelines() {
 	for i := range s.o.Once.Pipelines {
 		id := s.o.Clients + 1 + i
-		p := &pipeline{s: s, id: id, user: []string{"", "bob"}[i%2], routes: newClient(s, id)}
+		p := &pipeline{s: s, id: id, user: []string{"", "bob"}[i%2], routes: newClient(s, id), inOrder: i%3 != 1}
 		for part := range s.o.most() {
 			p.sequencers = append(p.sequencers, route.NewSequencer(uint64(1+i/2*s.o.most()+part)))
 		}
@@ -157,10 +160,21 @@ func (p *pipeline) try(w *write) {
 	}
 	w.turn++
 	turn := w.turn
-	end := func(how route.Outcome, err proto.ErrCode, reply []byte) {
-		if w.turn == turn {
-			p.judge(w, how, err, reply, suspect)
+	var followed func() (ended, retried bool)
+	var end func(route.Outcome, proto.ErrCode, []byte)
+	end = func(how route.Outcome, err proto.ErrCode, reply []byte) {
+		if w.turn != turn {
+			return
 		}
+		if a.id.InOrder && how == route.Replied && err == proto.ErrOK && !receipt.Planted(receipt.AcceptEarlyReply) {
+			if ended, retried := followed(); retried {
+				how = route.Lost
+			} else if !ended {
+				p.s.q.after(5*millisecond, func() { end(how, err, reply) })
+				return
+			}
+		}
+		p.judge(w, how, err, reply, suspect)
 	}
 	switch {
 	case m == nil || m.Entries[part].Primary == "":
@@ -175,15 +189,33 @@ func (p *pipeline) try(w *write) {
 		a.id = w.id
 		a.id.Acked, a.id.Repeat = w.sequencer.Acked(), w.attempts.InDoubt()
 		if chained {
-			a.id.After = a.after.id.Seq
+			a.id.After, a.id.InOrder = a.after.id.Seq, p.inOrder && a.after.sent == 1 && !a.id.Repeat
+			followed = p.follow(w)
 		}
 	}
+	w.sent++
 	address, _ := proto.ParseHostPort(m.Entries[part].Primary)
 	p.send(a, p.s.nodes[address.Port-nodeAddress(0).Port], part, end)
 	if left := w.deadline - p.s.q.now; left <= attemptPatience {
 		p.s.q.after(left, func() { end(route.Late, proto.ErrOK, nil) })
 	} else {
 		p.s.q.after(attemptPatience, func() { end(route.Lost, proto.ErrOK, nil) })
+	}
+}
+
+// follow returns a function that reports whether the present predecessors of a write have all
+// ended, and whether one of them has had another attempt meanwhile.
+func (p *pipeline) follow(w *write) func() (ended, retried bool) {
+	sent := map[*write]int{}
+	for earlier := p.predecessor(w); earlier != nil; earlier = p.predecessor(earlier) {
+		sent[earlier] = earlier.sent
+	}
+	return func() (ended, retried bool) {
+		ended = true
+		for earlier, n := range sent {
+			ended, retried = ended && earlier.ended, retried || earlier.sent != n
+		}
+		return ended, retried
 	}
 }
 

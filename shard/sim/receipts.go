@@ -113,14 +113,14 @@ func (k *receiptKeeper) admits(req *request) bool {
 	return false
 }
 
-// needsMutation reports whether a failed check must join a mutation. idle says that nothing is in
-// flight.
-func (k *receiptKeeper) needsMutation(req *request, idle bool) bool {
-	a := req.attempt
-	return a != nil && !a.id.IsZero() && (!idle || k.table.NeedsMutation(a.write.from.user, &a.id))
+// needsMutation reports whether a failed check needs a replicated receipt.
+func (k *receiptKeeper) needsMutation(req *request) bool {
+	return req.identified() && k.table.NeedsMutation(req.attempt.write.from.user, &req.attempt.id)
 }
 
-// noteLocal takes a failed check that is answered without a mutation.
+func (req *request) identified() bool { return req.attempt != nil && !req.attempt.id.IsZero() }
+
+// noteLocal takes a failed check that needs none.
 func (k *receiptKeeper) noteLocal(req *request) {
 	if a := req.attempt; a != nil {
 		k.r.n.s.once.answeredLocally(k.evaluated(req))
@@ -150,11 +150,12 @@ func (k *receiptKeeper) seal(b *proposedBatch, builder *engine.BatchBuilder, tim
 
 // withdraw takes a request whose mutation was rejected.
 func (k *receiptKeeper) withdraw(req *request) {
-	if a := req.attempt; a != nil && a.batch.receipts != nil {
-		k.table.Withdraw(a.batch.receipts)
-		a.batch.receipts = nil
+	var receipts []byte
+	if a := req.attempt; a != nil && a.batch != nil && a.batch.receipts != nil {
+		receipts, a.batch.receipts = a.batch.receipts, nil
 		k.r.n.s.once.counts.Withdrawn++
 	}
+	k.table.Withdraw(receipts)
 }
 
 // evaluated makes the reply of a request. It starts with the number of the evaluation, so that no

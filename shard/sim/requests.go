@@ -158,7 +158,6 @@ func (r *replica) propose() {
 	var undo []change
 	var batch proposedBatch
 	join := func(req *request) {
-		r.receipts.add(&batch, req)
 		n.s.tokens++
 		tokens = append(tokens, n.s.tokens)
 		r.flight[n.s.tokens] = req
@@ -168,6 +167,9 @@ func (r *replica) propose() {
 			continue
 		}
 		after, effect := r.evaluate(req, len(tokens) == 0 && r.machine.Committed() == r.machine.Prepared())
+		if effect >= onlyReceipt {
+			r.receipts.add(&batch, req)
+		}
 		if effect != answered {
 			join(req)
 		}
@@ -206,7 +208,8 @@ func (r *replica) propose() {
 type effect uint8
 
 const (
-	answered effect = iota // now or later, without the mutation
+	answered  effect = iota // now or later, without the mutation
+	onlyWaits               // for its commit, with a local receipt
 	onlyReceipt
 	changesKey
 )
@@ -234,10 +237,12 @@ func (r *replica) evaluate(req *request, idle bool) (after cell, _ effect) {
 	if current == o.expect {
 		return cell{true, o.arg}, changesKey
 	}
-	if r.receipts.needsMutation(req, idle) {
+	if r.receipts.needsMutation(req) {
 		return cell{}, onlyReceipt
 	}
-	r.receipts.noteLocal(req)
+	if r.receipts.noteLocal(req); !idle && req.identified() {
+		return cell{}, onlyWaits
+	}
 	r.checks = append(r.checks, waitingCheck{until, r.n.s.history.parts[r.part].acked, req})
 	r.answerChecks()
 	return cell{}, answered

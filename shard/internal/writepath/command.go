@@ -96,12 +96,10 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 	}
 	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
-	needsReceipt := !q.ID.IsZero() && (len(events) > 0 || w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
-	if work.Idle() && w.Empty() && !needsReceipt {
+	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
+	if local && w.Empty() {
 		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
-			if !q.ID.IsZero() {
-				w.Receipts.NoteLocal(userOf(&q.Call), &q.ID, w.receiptReply(&answer))
-			}
+			w.noteLocal(q, &answer)
 			return
 		}
 	}
@@ -109,7 +107,12 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 	work.Env = env
 	off := m.Builder.Len()
 	work.Flush(&m.Builder)
-	if op := w.add(m, &q.Call, &q.ID, off, answer, nil); op != nil {
+	id := &q.ID
+	if local && !w.orphaned { // add decides about an orphan by its ID
+		id = &noID
+		w.noteLocal(q, &answer)
+	}
+	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
 		op.Events, op.Waiter = events, waiter
 	}
 }

@@ -87,6 +87,13 @@ func (w *Writer) receiptReply(r *rrdb.Reply) []byte {
 	return b
 }
 
+// noteLocal records a write without effect, if it has an ID.
+func (w *Writer) noteLocal(q *Queued, r *rrdb.Reply) {
+	if !q.ID.IsZero() {
+		w.Receipts.NoteLocal(userOf(&q.Call), &q.ID, w.receiptReply(r))
+	}
+}
+
 // addReceipt adds the receipt of a write to its mutation.
 func (w *Writer) addReceipt(m *Mutation, c *session.Call, id *proto.WriteID, r *rrdb.Reply) {
 	const overhead = 1 << 10 // of a receipt, with a long user name

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 	"pegasus/shard/internal/session"
 )
 
@@ -97,6 +98,30 @@ func TestWriteFollowsItsPredecessor(t *testing.T) {
 	r.put(1, 0, 1)
 	r.put(2, 1, 1)
 	r.expect([]uint64{1, 2}, "2: ERR_TRY_AGAIN")
+}
+
+func (r *identifiedReplica) strlen(seq uint64) {
+	req := proto.RedisRequest{HashKey: []byte("k"), Commands: resp.AppendCommand(nil, []byte("strlen"), []byte("k"))}
+	call := session.Call{Dest: session.Dest{Shard: 1}, To: proto.ReplyTo{Code: proto.CodeRedisWrite, Seq: seq}}
+	r.w.WriteOnce(&call, call.To.Code, &proto.WriteID{Client: 7, Seq: seq, Issued: 1e15, After: seq - 1, InOrder: true}, req.AppendArgs(nil))
+	for r.w.Queue.Len() > 0 {
+		r.w.Evaluate()
+		r.work()
+	}
+}
+
+func TestWaitingWriteWithoutEffectHasOnlyALocalReceipt(t *testing.T) {
+	r := newIdentifiedReplica(t)
+	r.strlen(1)
+	r.expect([]uint64{1})
+	r.strlen(2)
+	if m := r.w.Current; m == nil || len(m.Ops) != 1 || m.Size() != 0 {
+		t.Fatalf("the mutation is %+v", m)
+	}
+	r.rejectNext = true
+	r.Propose()
+	r.put(3, 2, 1)
+	r.expect(nil, "3: ERR_TRY_AGAIN")
 }
 
 // A write that does not fit into the mutation of its turn is evaluated before that is proposed.
