@@ -25,10 +25,15 @@ func (c *Conn) Linger(done func()) bool {
 // beginLinger ends the calls that a closed connection has no use for. The others keep their memory
 // reserved, unless there is too little of it for retries.
 func (l *calls) beginLinger() {
-	l.linger.until = l.conn.host.Now() + int64(FailoverTimeout)
+	now := l.conn.host.Now()
+	l.linger.until = now + int64(FailoverTimeout)
+	// A client that leaves after a long wait has timed out. It may send its writes again, or newer
+	// ones, which a retry would repeat or undo.
+	preventsRetries := func(call *Call) bool {
+		return call != nil && (call.overdrawn || call.attempted && now-call.began >= int64(stuckAfter))
+	}
 	open, ids := l.list[l.next:], l.conn.host.WriteIDs()
-	if l.conn.draining && ids != nil && ids.lingering+len(open) <= maxLingering &&
-		!slices.ContainsFunc(open, func(call *Call) bool { return call != nil && call.overdrawn }) {
+	if l.conn.draining && ids != nil && ids.lingering+len(open) <= maxLingering && !slices.ContainsFunc(open, preventsRetries) {
 		l.linger.ids, l.linger.counted = ids, len(open)
 		ids.lingering += len(open)
 	}

@@ -505,6 +505,21 @@ func TestClosedConnectionLingersWithinLimits(t *testing.T) {
 	}
 }
 
+func TestWritesOfAClientThatTimedOutAreNotRetried(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.submit("incr k")
+	h.pass(stuckAfter)
+	h.conn.Drain(nil)
+	h.conn.Closed()
+	h.conn.Linger(func() {})
+	h.failOver()
+	h.pass(FailoverTimeout + RequestTimeout)
+	if h.expectReleased(); len(h.sent) != 1 {
+		t.Errorf("%d requests", len(h.sent))
+	}
+}
+
 func TestFewReadsFollowAWriteThroughTheWritePath(t *testing.T) {
 	t.Parallel()
 	for _, read := range []string{"strlen k", "exists k other", "multi;strlen k;exec"} {
