@@ -101,7 +101,7 @@ type calls struct {
 	resumed    []*Call            // calls to continue
 	awaitsRoom bool               // the timer of hasRoom is set
 	timed      bool               // the expiry timer is set
-	identifies bool               // a write has had an ID, or is about to
+	identifies bool               // it has had a write while the cluster has write IDs, or is about to
 	watched    bool               // listed in the loop's routeWatch
 
 	earlyBytes int // in Call.early
@@ -290,6 +290,7 @@ func (l *calls) send(call *Call) {
 	if !call.attempted {
 		call.attempted, call.began = true, now
 	}
+	l.identifies = l.identifies || call.write && l.conn.host.WriteIDs() != nil
 	view, before := call.table.View(), call.seen
 	call.seen = view.Map
 	switch {

@@ -196,7 +196,7 @@ func (c *Conn) admit(cmd *command) verdict {
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
 	if c.db.layout != c.calls.layout { // commands are ordered by their hash keys
-		if !c.replies.idle() {
+		if !c.replies.idle() && (!c.draining || c.calls.unrouted() == nil) {
 			return postpone
 		}
 		c.calls.layout = c.db.layout

@@ -46,6 +46,9 @@ func (c *Conn) startsUnrouted(cmd *command) bool {
 	if !c.draining || cmd.Route != redis.ToKeys || cmd.queued || cmd.onPoints || c.host.WriteIDs() == nil {
 		return false
 	}
+	if c.asking != 0 && c.host.Now()-c.asking >= int64(stuckAfter) {
+		return false // the client has timed out; see beginLinger
+	}
 	if at, problem := cmd.Place(c.db.layout, cmd.words); problem != "" || at.Spread {
 		return false // the layout decides whether it is atomic
 	}

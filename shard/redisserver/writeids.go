@@ -123,7 +123,6 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 	if !call.passed && call.Code.TakesID() {
 		a.identify(l.conn.host, g, now)
 	}
-	l.identifies = l.identifies || a.from != nil
 	var after uint64
 	var inOrder bool
 	switch before := l.predecessor(call, g.Part); {
@@ -143,14 +142,28 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
 }
 
 // predecessor returns the connection's latest unfinished write before a call that belongs to the
-// same partition, by the call's routes. It returns nil if the connection has never used an ID.
+// same partition, by the call's routes. It returns nil in a cluster without write IDs.
 func (l *calls) predecessor(call *Call, part int32) *Call {
 	if !l.identifies {
 		return nil
 	}
+	if first := l.unrouted(); first != nil && first.table == call.table {
+		return first // its partition is not known yet
+	}
 	for i := l.searchFrom(call, part); i >= l.next; i-- {
 		if earlier := l.list[i]; earlier.writesTo(call.table, call.seen) == part {
 			return earlier
+		}
+	}
+	return nil
+}
+
+// unrouted returns the oldest call if it is a write whose attempt has found no routes. They arrive
+// from another goroutine, so the next call may find them.
+func (l *calls) unrouted() *Call {
+	if l.next < len(l.list) {
+		if first := l.list[l.next]; first.write && first.attempted && first.seen == nil {
+			return first
 		}
 	}
 	return nil

@@ -487,6 +487,23 @@ func TestWritesOfAClosedConnectionWaitForTheFirstRoutes(t *testing.T) {
 	}
 }
 
+func TestWritesThatWaitedForRoutesEndWithTheirClient(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.mu.Lock() // the meta server does not answer
+	h.conn.db.use(0, "new")
+	input := encode("incr k")
+	n, _, _ := h.conn.Data(input)
+	h.now += int64(2 * stuckAfter)
+	h.conn.Drain(input[n:])
+	h.conn.Closed()
+	h.mu.Unlock()
+	testenv.Eventually(t, "the routes are known", h.conn.db.knowsLayout)
+	if h.pass(time.Second); len(h.sent) != 0 {
+		t.Errorf("%d requests for a client that has timed out", len(h.sent))
+	}
+}
+
 func TestClosedConnectionLingersWithinLimits(t *testing.T) {
 	t.Parallel()
 	for _, others := range []int{0, maxLingering} {
