@@ -113,8 +113,8 @@ func (a *Attempts) Identified() bool { return a.identified }
 func (a *Attempts) InDoubt() bool { return a.doubt }
 
 // Judge decides what becomes of a request after an attempt. write tells whether executing it twice, or out of turn, can do
-// harm; left is the time to its deadline; code counts when the outcome is Replied. A write without an ID is never sent again unless it was
-// certainly not executed: even a put could undo what others wrote since.
+// harm; left is the time to its deadline; code counts when the outcome is Replied. A write without an ID is never
+// sent again unless it was certainly not executed: even a put could undo what others wrote since.
 func (a *Attempts) Judge(write bool, outcome Outcome, code proto.ErrCode, left time.Duration, rnd *Rand) Verdict {
 	if a.identified {
 		return a.judgeIdentified(outcome, code, left, rnd)

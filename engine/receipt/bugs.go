@@ -8,7 +8,7 @@ type Bug string
 const (
 	// SecondaryIgnoresReceipts breaks the rule that every replica keeps the committed receipts.
 	SecondaryIgnoresReceipts Bug = "secondary-ignores-receipts"
-	// CheckBeforeInherited breaks the rule that a new primary first commits what it has inherited.
+	// CheckBeforeInherited breaks the rule that a new primary first commits its inherited mutations.
 	CheckBeforeInherited Bug = "check-before-inherited"
 	// IgnoreAttemptInFlight breaks the rule that a repeat waits for an attempt that is in flight.
 	IgnoreAttemptInFlight Bug = "ignore-attempt-in-flight"

@@ -1,7 +1,7 @@
 // Package receipt makes writes that carry a proto.WriteID execute at most once. A receipt holds the
-// ID, the user and the reply of a write. It is replicated in the write's mutation, and every replica
-// keeps it in a Table until the client acknowledges the write, or until a Budget drops it. The
-// package knows nothing of the network, of consensus, or of the content of replies.
+// ID, the user and the reply of a write. It is replicated in the write's mutation, and every
+// replica keeps it in a Table until the client acknowledges the write, or until a Budget drops it.
+// The package knows nothing of the network, of consensus, or of the content of replies.
 //
 // # Missing receipts
 //

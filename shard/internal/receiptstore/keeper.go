@@ -1,6 +1,6 @@
 // Package receiptstore carries the receipt table of a replica (see package receipt) across the
 // events that end its life in memory: a copy to another server, a split, a close and a restart. It
-// does not know what receipts mean, or when those events happen.
+// knows neither the meaning of receipts nor when those events happen.
 //
 // A snapshot of the table is a file in the directory of the store or checkpoint, so it is copied,
 // replaced and deleted with that. RocksDB leaves it out of its own checkpoints, and so out of
@@ -20,7 +20,7 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Sources is what a table is rebuilt from. The zero value describes an empty store.
+// Sources holds the input for rebuilding a table. The zero value describes an empty store.
 type Sources struct {
 	Stored   Position  // of the store, before any replay
 	Snapshot *Snapshot // may be nil

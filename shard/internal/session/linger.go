@@ -10,7 +10,7 @@ func (r *Replies) Linger(ref loop.Ref, front Front) {
 	r.lingering[ref] = front
 }
 
-// EndLinger ends what Linger began.
+// EndLinger stops passing the replies for a closed session.
 func (r *Replies) EndLinger(ref loop.Ref) { delete(r.lingering, ref) }
 
 func (r *Replies) replyToClosed(ref loop.Ref, frame []byte) {
