@@ -98,6 +98,12 @@ func (b *Budget) recount(c *client) {
 
 // enforce counts a client that has changed, and restores the limits. The client may be dropped.
 func (b *Budget) enforce(changed *client) {
+	if changed.bytes() != changed.counted { // rare, because a client reuses its list
+		b.shrink(changed)
+	}
+}
+
+func (b *Budget) shrink(changed *client) {
 	limit := cmp.Or(b.Limit, DefaultLimit)
 	for changed.bytes() > limit/2 && cap(changed.records) > 0 {
 		b.stats.Evictions++

@@ -118,17 +118,20 @@ func (c *client) put(e *entry, s state) {
 	i, found := c.search(e.seq)
 	if !found {
 		c.makeRoom()
-		c.records = append(c.records, record{})
-		live := c.live()
-		copy(live[i+1:], live[i:])
-		live[i] = record{seq: e.seq}
+		if c.records = append(c.records, record{seq: e.seq}); i < len(c.live())-1 {
+			live := c.live()
+			copy(live[i+1:], live[i:])
+			live[i] = record{seq: e.seq}
+		}
 	}
 	r := &c.live()[i]
 	r.issued, r.decree, r.state = e.issued, e.decree, s
-	if found && !r.omitted && !e.omitted && bytes.Equal(r.reply(), e.reply) {
-		return
+	if found {
+		if !r.omitted && !e.omitted && bytes.Equal(r.reply(), e.reply) {
+			return
+		}
+		c.omit(r)
 	}
-	c.omit(r)
 	if r.omitted = e.omitted; len(e.reply) <= len(r.small) {
 		r.smallLen = uint8(copy(r.small[:], e.reply))
 	} else {
@@ -155,6 +158,9 @@ func (c *client) omit(r *record) {
 func (c *client) acknowledge(acked uint64) {
 	if acked <= c.acked {
 		return
+	}
+	if live, n := c.live(), acked-c.acked; c.large == 0 && n <= uint64(len(live)) && live[n-1].seq == acked {
+		c.first += int(n) // saves reading the released records, which have left the caches
 	}
 	c.acked = acked
 	for ; c.first < len(c.records) && c.records[c.first].seq <= acked; c.first++ {

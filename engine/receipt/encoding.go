@@ -3,6 +3,7 @@ package receipt
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 
 	"pegasus/netcore/proto"
 )
@@ -88,7 +89,19 @@ func (d *decoder) readResult() {
 	d.omitted, d.reply = n == 0, d.take(max(n, 1)-1)
 }
 
+// number reads a varint. Every replica decodes five for each write, so those of up to 8 bytes are
+// read without a loop.
 func (d *decoder) number() uint64 {
+	if len(d.rest) >= 8 {
+		word := binary.LittleEndian.Uint64(d.rest)
+		if ends := ^word & 0x8080808080808080; ends != 0 {
+			d.rest = d.rest[bits.TrailingZeros64(ends)/8+1:]
+			word &= (ends ^ (ends - 1)) & 0x7f7f7f7f7f7f7f7f
+			word = word&0x007f007f007f007f | word&0x7f007f007f007f00>>1
+			word = word&0x00003fff00003fff | word&0x3fff00003fff0000>>2
+			return word&0x0fffffff | word>>32<<28
+		}
+	}
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
 		d.rest, d.failed = nil, true
