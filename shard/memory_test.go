@@ -270,8 +270,8 @@ func TestScriptsShareOneBudget(t *testing.T) {
 	b.awaitReleased(membudget.Scripts, 2*int64(b.memory.ScriptCacheLimit()))
 }
 
+// It is not parallel: each read has five seconds, and would share them with other tests.
 func TestReadingClientsTakeTurnsForVeryLargeReplies(t *testing.T) {
-	t.Parallel()
 	b := newBudgeted(t)
 	value := b.storeLarge(testReplies / 14)
 	want := "*4\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 4)

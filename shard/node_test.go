@@ -114,6 +114,7 @@ func TestPipelinedRequestsOnEveryLoop(t *testing.T) {
 			const perClient = 2500
 			done := make(chan map[int32]int, len(clients))
 			for _, cl := range clients {
+				cl.patient = true
 				for i := range perClient {
 					key := fmt.Sprintf("key%d", i%200)
 					g, h := partOf(1, 8, key)

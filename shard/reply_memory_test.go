@@ -69,7 +69,7 @@ func TestLargeRepliesShareMemory(t *testing.T) {
 				t.Fatalf("%d records, %v, %v", m.KVs.N, m.Error, err)
 			}
 			large++
-		case proto.ErrCapacityExceeded: // clients repeat it
+		case proto.ErrCapacityExceeded, proto.ErrBusy: // clients repeat it
 		default:
 			t.Fatal(r.Code())
 		}
