@@ -120,7 +120,9 @@ func (p *pipeline) issue() {
 	}
 	if s.q.now >= p.plainUntil {
 		w.sequencer = p.sequencers[p.partition(w)]
-		w.id = w.sequencer.Begin(s.trueTime() + p.offset)
+		// The users of a pair differ in the lowest bit. Equal client, number and time would denote
+		// one write whose client has changed its user.
+		w.id = w.sequencer.Begin((s.trueTime()+p.offset)&^1 | int64(p.id&1))
 		w.attempts.Identify()
 	}
 	p.open = append(p.open, w)
