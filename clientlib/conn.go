@@ -192,7 +192,7 @@ func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, 
 	c.out = proto.FinishRequest(c.out, mark)
 }
 
-// room tells whether start would accept a call after a number of others. REQUIRES: mu is held.
+// room reports whether start would accept a call after a number of others. REQUIRES: mu is held.
 func (c *conn) room(others int) bool {
 	n := c.inflight + others
 	return n < len(c.slots) && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq+int32(others), n)

@@ -55,7 +55,7 @@ func (r *replicaReceipts) lead() {
 	r.Lead(replica.Committed(), replica.Prepared(), max(replica.Timestamp(), now))
 }
 
-// date tells the keeper when the store was opened, by the present cluster time.
+// date gives the keeper the opening time of the store, by the present cluster time.
 func (r *replicaReceipts) date() {
 	n := r.p.shard.node
 	passed := time.Duration(n.leases.now() - r.openedAt)

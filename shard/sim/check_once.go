@@ -9,7 +9,7 @@ import (
 )
 
 // onceChecker follows the writes of pipelines through the committed history. It does not read
-// receipts: primaries tell it which evaluations a mutation holds. It checks that
+// receipts: primaries report the evaluations of each mutation. It checks that
 //
 //   - a write is executed at most once, in a parent and its children together;
 //   - its client gets the reply of that execution, or of a local answer if there is none;

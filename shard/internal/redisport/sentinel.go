@@ -91,9 +91,9 @@ func (s *Sentinel) observe() {
 	}
 }
 
-// announce tells the subscribers of all loops. Switches are too rare to keep a list of them.
+// announce notifies the subscribers of all loops. Switches are too rare to keep a list of them.
 func (s *Sentinel) announce(from, to sentinel.Server) {
-	tell := func(conn *loop.Session) {
+	notify := func(conn *loop.Session) {
 		if state, ok := conn.State.(*session.State); ok {
 			if front, ok := state.Front.(interface{ client() *Client }); ok {
 				front.client().Conn.AnnounceMaster(from, to)
@@ -101,7 +101,7 @@ func (s *Sentinel) announce(from, to sentinel.Server) {
 		}
 	}
 	for _, b := range s.brokers.all {
-		b.Auth.Loop.Post(func() { b.Auth.Loop.EachSession(tell) })
+		b.Auth.Loop.Post(func() { b.Auth.Loop.EachSession(notify) })
 	}
 }
 
