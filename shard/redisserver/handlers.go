@@ -23,9 +23,16 @@ type handler struct {
 // handlers is indexed by redis.Command.ID.
 var handlers = make([]handler, len(redis.Commands()))
 
+// handle sets the handlers of the named commands. It is for init functions.
+func handle(byName map[string]handler) {
+	for name, h := range byName {
+		handlers[redis.FindPublic([]byte(name)).ID] = h
+	}
+}
+
 func init() {
 	search := handler{points: (*points).search}
-	for name, h := range map[string]handler{
+	handle(map[string]handler{
 		"get":   {run: getString},
 		"copy":  {check: copyStaysInDatabase},
 		"hscan": {run: scanKey},
@@ -109,7 +116,5 @@ func init() {
 		"readonly":  {respond: fine},
 		"readwrite": {respond: fine},
 		"asking":    {respond: fine},
-	} {
-		handlers[redis.FindPublic([]byte(name)).ID] = h
-	}
+	})
 }

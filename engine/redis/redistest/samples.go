@@ -23,7 +23,7 @@ const samples = `
 	mget @s @d; mset @s v @d w; msetnx @d v; append @s v; strlen @s; getrange @s 0 0; substr @s 0 0
 	setrange @s 1 v; incr @s; decr @s; incrby @s 2; decrby @s 2; incrbyfloat @s 0.5; delex @s
 	bitfield @s set u8 0 1; bitfield_ro @s get u8 0; setbit @s 0 1; getbit @s 2; bitcount @s; bitpos @s 1
-	bitop not @d @s
+	bitop not @d @s; msetex 2 @s v @d w ex 100; delifeq @s 10; lcs @s @d
 
 	scan 0 match *s count 100; keys *s; randomkey; dbsize; flushdb; flushall; del @s @h; unlink @s; exists @s @d
 	touch @s; type @h; ttl @h; pttl @h; expiretime @s; pexpiretime @s; expire @s 100; pexpire @s 100000
@@ -36,6 +36,7 @@ const samples = `
 	hrandfield @h; hscan @h 0; hexpire @h 100 fields 1 f; hpexpire @h 100000 fields 1 f
 	hexpireat @h 4000000000 fields 1 f; hpexpireat @h 4000000000000 fields 1 f; hpersist @h fields 1 f
 	httl @h fields 1 f; hpttl @h fields 1 f; hexpiretime @h fields 1 f; hpexpiretime @h fields 1 f
+	hgetex @h ex 100 fields 1 f; hsetex @h ex 100 fields 1 g 2
 
 	sadd @e n; srem @e m; sismember @e m; smismember @e m n; smembers @e; scard @e; srandmember @e; spop @e
 	smove @e @d m; sinter @e @e; sunion @e @d; sdiff @e @d; sinterstore @d @e; sunionstore @d @e
@@ -55,7 +56,7 @@ const samples = `
 
 	xadd @x 3-1 f v; xlen @x; xrange @x - +; xrevrange @x + -; xdel @x 1-1; xtrim @x maxlen 1; xsetid @x 9-1
 	xread streams @x 0; xreadgroup group g c streams @x >; xgroup create @x h 0; xack @x g 1-1; xpending @x g
-	xclaim @x g d 0 1-1; xautoclaim @x g d 0 0; xinfo groups @x
+	xclaim @x g d 0 1-1; xautoclaim @x g d 0 0; xinfo groups @x; xackdel @x g ids 1 1-1; xdelex @x ids 1 1-1
 
 	pfadd @p b; pfcount @p; pfmerge @d @p; geoadd @g 12 22 c; geopos @g c; geohash @g a; geodist @g a b km
 	geosearch @g frommember a byradius 1 km; geosearchstore @d @g frommember a byradius 1 km
@@ -67,6 +68,7 @@ const samples = `
 	publish c m; spublish c m; multi; exec; discard; watch @s; unwatch
 	ping; echo m; quit; reset; hello 2; auth ann ann; select DB; client getname
 	info cluster; role; sentinel masters; wait 0 0; time; command count; config get maxmemory
+	waitaof 0 0 0; slowlog len; monitor; acl whoami; module list
 	cluster keyslot a; readonly; readwrite; asking`
 
 // CommandList splits commands at semicolons and line ends, and inserts a hash tag.
