@@ -29,7 +29,24 @@ func Start(t testing.TB) string {
 // StartWith is Start with more options of redis-server.
 func StartWith(t testing.TB, options ...string) string {
 	t.Helper()
-	program := testenv.Program(t, "redis-server")
+	return start(t, "redis-server", options)
+}
+
+// StartNewest is StartWith for Redis 8, which has commands that Debian's release lacks.
+func StartNewest(t testing.TB, options ...string) string {
+	t.Helper()
+	return start(t, "redis8-server", options)
+}
+
+// StartValkey is StartWith for Valkey 9.
+func StartValkey(t testing.TB, options ...string) string {
+	t.Helper()
+	return start(t, "valkey9-server", options)
+}
+
+func start(t testing.TB, name string, options []string) string {
+	t.Helper()
+	program := testenv.Program(t, name)
 	dir, err := os.MkdirTemp("", "redis") // socket paths have a short length limit
 	if err != nil {
 		t.Fatal(err)
