@@ -155,7 +155,7 @@ func (m *move) compatibilityCheck() {
 	for _, command := range [][]any{
 		{"LCS", "a", "b"}, {"RENAME", "b", "c"}, {"SLOWLOG", "GET"}, {"OBJECT", "REFCOUNT", "a"}, {"HSET", "", "f", "v"},
 		{"RPUSH", "list", large}, {"XADD", "stream", "*", "f", large}, {"HSET", "hash", "f", large}, {"SADD", "set", large},
-		{"ZADD", "zset", 1, large}, {"SET", "string", large}, {"SETRANGE", "huge", 8 << 20, "v"}, {"SET", strings.Repeat("k", 70_000), "v"},
+		{"ZADD", "zset", 1, large}, {"SET", "string", large}, {"SETRANGE", "huge", 64 << 20, "v"}, {"SET", strings.Repeat("k", 70_000), "v"},
 		{"RPUSH", "fits", large[:600_000], large[:600_000]}, {"CONFIG", "SET", "maxmemory", "9gb", "maxmemory-policy", "allkeys-lru"},
 		{"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"}, {"SELECT", 3}, {"SET", "other", 1},
 	} {

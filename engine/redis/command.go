@@ -28,7 +28,7 @@ const (
 	noSuchKey   = "ERR no such key"
 	notOurs     = "ERR " + string(keystore.ErrForeign)
 	emptyKey    = "ERR " + string(keystore.ErrEmptyKey)
-	tooLong     = "ERR string exceeds maximum allowed size (8 MiB)"
+	tooLong     = "ERR string exceeds maximum allowed size (64 MiB)"
 )
 
 // Evaluate runs the commands of a request. Their writes stay in w until Flush. Out holds the

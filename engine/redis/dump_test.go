@@ -223,7 +223,7 @@ func TestRestoreLimits(t *testing.T) {
 	bomb := binary.BigEndian.AppendUint32([]byte("\xc3\x80"), 2+3*runs)
 	bomb = append(binary.BigEndian.AppendUint32(append(bomb, 0x80), 1+264*runs), "\x00v"+strings.Repeat("\xe0\xff\x00", runs)...)
 	for value, want := range map[string]string{
-		"\x00" + long: "+OK", "\x01\x01" + long: "limits.max_write", "\x00" + string(bomb): tooLong,
+		"\x00" + long: "+OK", "\x01\x01" + long: "limits.max_write", "\x00" + string(bomb): "+OK",
 		"\x01\x3f" + strings.Repeat(string(bomb), 63): TooLarge,
 	} {
 		words := [][]byte{[]byte("restore"), []byte("k"), []byte("0"), []byte(unchecked(value)), []byte("replace")}

@@ -3,7 +3,7 @@ package keystore
 import "pegasus/engine"
 
 // MaxString is the maximum length to which commands may grow a string.
-const MaxString = 8 << 20
+const MaxString = 64 << 20
 
 // Open reads a key's type and metadata.
 func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
