@@ -33,6 +33,9 @@ hmget @h [e#]
 hdel @h [e#]
 hgetdel @h fields N [e#]
 hexpire @h 100 fields N [e#]
+hgetex @h ex 100 fields N [e#]
+hsetex @h ex 100 fields N [new# v]
+msetex N [@k# v] ex 100
 httl @h fields N [e#]
 hpersist @h fields N [e#]
 hgetall @h

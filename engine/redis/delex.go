@@ -7,8 +7,14 @@ import (
 )
 
 func init() {
-	register([]Command{{Name: "delex", Arity: -2, Write: true, writeOnly: true, readsIf: delexReads, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"}})
+	register([]Command{
+		{Name: "delex", Arity: -2, Write: true, writeOnly: true, readsIf: delexReads, Keys: one, Group: "strings", run: delex, Note: "IFEQ and IFNE only"},
+		{Name: "delifeq", Arity: 3, Write: true, Keys: one, Group: "strings", run: delifeq},
+	})
 }
+
+// delifeq is Valkey's form of DELEX with IFEQ.
+func delifeq(c *call) { c.deleteIf(c.words[2], true, wrongType) }
 
 // delex deletes a key, with a condition only if its string is or is not the given one.
 func delex(c *call) {
@@ -25,12 +31,16 @@ func delex(c *call) {
 		c.fail("ERR Invalid condition. Use IFEQ or IFNE")
 		return
 	}
+	c.deleteIf(c.words[3], wantEqual, "ERR Key should be of string type if conditions are specified")
+}
+
+func (c *call) deleteIf(value []byte, wantEqual bool, notString string) {
 	switch k := c.Open(c.words[1]); {
 	case !k.Exists():
 		c.Out.Int(0)
 	case k.Kind() != keystore.KindString:
-		c.fail("ERR Key should be of string type if conditions are specified")
-	case bytes.Equal(k.Bytes(), c.words[3]) == wantEqual:
+		c.fail(notString)
+	case bytes.Equal(k.Bytes(), value) == wantEqual:
 		k.Clear()
 		c.Out.Int(1)
 	default:

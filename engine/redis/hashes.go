@@ -230,10 +230,7 @@ func (c *call) fieldsAt(i int, more bool) (names [][]byte, ok bool) {
 	return nil, false
 }
 
-func hexpire(c *call)    { c.expireFields(seconds) }
-func hpexpire(c *call)   { c.expireFields(millis) }
-func hexpireat(c *call)  { c.expireFields(sinceSecs) }
-func hpexpireat(c *call) { c.expireFields(sinceMS) }
+var fieldExpiryUnits = map[string]unit{"hexpire": seconds, "hpexpire": millis, "hexpireat": sinceSecs, "hpexpireat": sinceMS}
 
 // Reply codes of the field expiry commands.
 const (
@@ -244,12 +241,12 @@ const (
 	deleted   = 2
 )
 
-func (c *call) expireFields(u unit) {
+func hexpire(c *call) {
 	n, ok := c.intAt(2)
 	if !ok {
 		return
 	}
-	e, past, ok := c.expiryIn(n, u)
+	e, past, ok := c.expiryIn(n, fieldExpiryUnits[c.cmd.Name])
 	if !ok || n < 0 {
 		c.fail("ERR invalid expire time, must be >= 0")
 		return

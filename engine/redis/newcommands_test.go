@@ -12,9 +12,13 @@ import (
 // compareRandomly runs random commands here and on a real Redis. Besides the placeholders of fill,
 // a word "a|b" stands for one of its alternatives.
 func compareRandomly(t *testing.T, templates ...string) {
-	original := redistest.Dial(t, redistest.Start(t))
+	compareWith(t, redistest.Start(t), newBench(t), templates...)
+}
+
+// compareWith is compareRandomly with a given server and store.
+func compareWith(t *testing.T, socket string, b *bench, templates ...string) {
+	original := redistest.Dial(t, socket)
 	r := rand.New(rand.NewPCG(1, 7))
-	b := newBench(t)
 	var history []string
 	for range 3000 {
 		words := strings.Fields(templates[r.IntN(len(templates))])

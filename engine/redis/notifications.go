@@ -192,12 +192,12 @@ func sideLetter(side []byte) string { return strings.ToLower(string(side[:1])) }
 
 // eventNames lists the commands whose notification does not have the name of the command.
 var eventNames = map[string]string{
-	"setnx": "set", "setex": "set", "psetex": "set", "getset": "set", "mset": "set", "msetnx": "set",
+	"setnx": "set", "setex": "set", "psetex": "set", "getset": "set", "mset": "set", "msetnx": "set", "msetex": "set",
 	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitop": "set", "bitfield": "setbit", "pfmerge": "pfadd",
-	"unlink": "del", "getdel": "del", "delex": "del",
+	"unlink": "del", "getdel": "del", "delex": "del", "delifeq": "del",
 	"pexpire": "expire", "expireat": "expire", "pexpireat": "expire", "getex": "expire",
-	"hmset": "hset", "hsetnx": "hset", "hgetdel": "hdel",
-	"hpexpire": "hexpire", "hexpireat": "hexpire", "hpexpireat": "hexpire",
+	"hmset": "hset", "hsetnx": "hset", "hsetex": "hset", "hgetdel": "hdel",
+	"hexpire": "hexpire", "hpexpire": "hexpire", "hexpireat": "hexpire", "hpexpireat": "hexpire",
 	"lpushx": "lpush", "rpushx": "rpush", "sort": "sortstore",
 	"zincrby": "zincr", "geoadd": "zadd", "georadius": "georadiusstore", "georadiusbymember": "georadiusstore",
 }
@@ -210,6 +210,10 @@ func (c notifier) eventName() string {
 		return ""
 	case name == "xgroup":
 		return "xgroup-" + strings.ToLower(string(w[1]))
+	case eventNames[name] == "hexpire" && c.expiresFieldsAtOnce():
+		return "hdel"
+	case name == "hgetex":
+		return c.fieldEvent()
 	case name == "getex" && hasWord(w[2:], "persist"):
 		return "persist"
 	case name == "zadd" && c.cmd.NeedsRead(w): // only INCR makes it reveal a score
@@ -227,6 +231,13 @@ func (c notifier) eventName() string {
 	}
 }
 
+// expiresFieldsAtOnce reports whether the time of a command such as HEXPIRE has passed.
+func (c notifier) expiresFieldsAtOnce() bool {
+	n, _ := strictInt(c.words[2])
+	_, past, _ := c.expiryIn(n, fieldExpiryUnits[c.cmd.Name])
+	return past
+}
+
 // typeClasses gives the class of the notifications of each type.
 var typeClasses = map[string]byte{"string": '$', "hash": 'h', "set": 's', "zset": 'z', "list": 'l', "stream": 't'}
 
@@ -241,8 +252,15 @@ func (c notifier) notifyChange(ch keystore.Change) {
 		// The key is deleted instead of being written.
 	case event == "expire", event == "persist", !typed:
 		c.notify('g', event, ch.Name)
+	case c.cmd.Name == "msetex" && c.setsExpiry(): // the reverse order of SET
+		c.notify('g', "expire", ch.Name)
+		c.notify(class, event, ch.Name)
+		return
 	default:
 		c.notify(class, event, ch.Name)
+	}
+	if c.cmd.Name == "hsetex" && c.fieldEvent() != "" {
+		c.notify('h', c.fieldEvent(), ch.Name)
 	}
 	if ch.Gone {
 		c.notify('g', "del", ch.Name)
@@ -251,10 +269,16 @@ func (c notifier) notifyChange(ch keystore.Change) {
 	}
 }
 
-// setsExpiry reports whether the command is a SET with an expiry.
+// setsExpiry reports whether the command sets strings with an expiry.
 func (c notifier) setsExpiry() bool {
-	if c.cmd.Name != "set" {
-		return c.cmd.Name == "setex" || c.cmd.Name == "psetex"
+	var options [][]byte
+	switch c.cmd.Name {
+	case "setex", "psetex":
+		return true
+	case "set":
+		options = c.words[3:]
+	case "msetex":
+		options = c.words[pairsEnd(c.words):]
 	}
-	return slices.ContainsFunc([]string{"ex", "px", "exat", "pxat"}, func(o string) bool { return hasWord(c.words[3:], o) })
+	return slices.ContainsFunc([]string{"ex", "px", "exat", "pxat"}, func(o string) bool { return hasWord(options, o) })
 }

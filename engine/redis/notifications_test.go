@@ -43,7 +43,10 @@ xack e g 2-1;xgroup setid e g 0;xgroup delconsumer e g c;xgroup destroy e g;xdel
 
 func TestNotificationsAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	socket := redistest.Start(t)
+	compareNotifications(t, redistest.Start(t), notifiedCommands)
+}
+
+func compareNotifications(t *testing.T, socket, commands string) {
 	client, subscriber := redistest.Dial(t, socket), redistest.Dial(t, socket)
 	subscriber.Do("psubscribe __keyevent@0__:*")
 	for _, letters := range []string{"EAn", "E$lz", "Eghst"} {
@@ -51,7 +54,7 @@ func TestNotificationsAreThoseOfRedis(t *testing.T) {
 		b.notifyOf(letters)
 		client.Do("flushall")
 		client.Do("config set notify-keyspace-events " + letters)
-		for line := range strings.SplitSeq(strings.ReplaceAll(notifiedCommands, "\n", ";"), ";") {
+		for line := range strings.SplitSeq(strings.ReplaceAll(commands, "\n", ";"), ";") {
 			client.Do(line)
 			client.Do("publish __keyevent@0__:end end")
 			var want []string

@@ -160,7 +160,7 @@ func keySpecs(d *redis.Command, w *resp.Writer) {
 		specs = append(specs, [2]search{index(k.First), find})
 	}
 	if d.Keys.Counted {
-		find := search{"keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1}}
+		find := search{"keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, max(d.Keys.Step, 1)}}
 		specs = append(specs, [2]search{index(d.Keys.First), find})
 	} else if d.MovableKeys() {
 		specs = append(specs, [2]search{{kind: "unknown"}, {kind: "unknown"}})

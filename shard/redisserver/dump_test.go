@@ -23,12 +23,17 @@ func TestRestoredPointIsIndexedAndExpiresInWholeSeconds(t *testing.T) {
 	}
 }
 
-func TestDumpAndRestoreNeedTheClusterVersion(t *testing.T) {
+func TestNewCommandsNeedTheClusterVersion(t *testing.T) {
 	t.Parallel()
 	h := newTableHost(t)
 	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
 	h.expect([][2]string{
 		{"dump a", "^-ERR 'dump' needs cluster version 6"},
+		{"hgetex a fields 1 f", "^-ERR 'hgetex' needs cluster version 6"},
+		{"hsetex a fields 1 f v", "^-ERR 'hsetex' needs cluster version 6"},
+		{"msetex 1 a v", "^-ERR 'msetex' needs cluster version 6"},
+		{"delifeq a v", "^-ERR 'delifeq' needs cluster version 6"},
+		{"lcs a a", "^-ERR 'lcs' needs cluster version 6"},
 		{"multi;set a 1;restore a 0 payload", "^-ERR 'restore' needs cluster version 6"},
 		{"exec", "^-EXECABORT"},
 	})

@@ -44,6 +44,11 @@ func init() {
 
 		"dump":    {check: primariesKnowCommand},
 		"restore": {check: primariesKnowCommand},
+		"hgetex":  {check: primariesKnowCommand},
+		"hsetex":  {check: primariesKnowCommand},
+		"msetex":  {check: primariesKnowCommand},
+		"delifeq": {check: primariesKnowCommand},
+		"lcs":     {check: primariesKnowCommand},
 
 		"scan":      {run: scan},
 		"keys":      {run: keys},
