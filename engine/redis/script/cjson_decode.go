@@ -17,6 +17,8 @@ type jsonDecoder struct {
 	at    int
 	depth int
 
+	records recordBuilder
+
 	// The current token:
 	kind  string // cjson's name for it, or the description of a lexical error
 	start int
@@ -72,13 +74,17 @@ func (d *jsonDecoder) parse() lua.LValue {
 	if d.depth++; d.depth > d.m.json.decodeDepth {
 		d.m.fail("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 	}
-	t := d.m.newTable(1)
+	var t *lua.LTable
+	if end == tokenArrayEnd {
+		t = d.m.newTable(1)
+	}
+	first := d.records.begin()
 	d.scan()
 	for i := 1; i > 1 || d.kind != end; i++ {
 		if end == tokenArrayEnd {
 			d.m.setElement(t, i, d.parse())
 		} else {
-			d.parseMember(t)
+			d.parseMember()
 		}
 		if d.scan(); d.kind == end {
 			break
@@ -86,17 +92,20 @@ func (d *jsonDecoder) parse() lua.LValue {
 		d.expect(tokenComma, separator)
 		d.scan()
 	}
-	d.depth--
+	if d.depth--; end == tokenObjectEnd {
+		return d.records.end(d.m, first)
+	}
 	return t
 }
 
-func (d *jsonDecoder) parseMember(t *lua.LTable) {
+func (d *jsonDecoder) parseMember() {
 	d.expect(tokenString, "object key string")
 	key := d.value
 	d.scan()
 	d.expect(tokenColon, "colon")
 	d.scan()
-	d.m.setEntry(t, key, d.parse())
+	value := d.parse()
+	d.records.add(d.m, key, value)
 }
 
 // scan reads the next token.

@@ -157,6 +157,7 @@ func (p *Program) compile(source, name string) (err error) {
 	} else if err != nil {
 		return err
 	}
+	r.checkLoops(p.proto)
 	p.proto.IsVarArg &^= lua.VarArgNeedsArg // saves a table per run that the script cannot see
 	linkOperators(p.proto)
 	p.size, p.longest = 4*len(source)+(1+r.functions)*functionBytes, r.longest

@@ -8,8 +8,8 @@ import (
 
 // coroutine holds the state of a thread that coroutine.create made.
 type coroutine struct {
-	body   *lua.LFunction
-	active bool // running, or resuming another coroutine
+	body   lua.LValue // nil once it has started
+	active bool       // running, or resuming another coroutine
 }
 
 func coroutineLibrary() library {
@@ -30,26 +30,33 @@ func coroutineLibrary() library {
 	}
 }
 
-// yieldFunction returns coroutine.yield. gopher-lua does not pad the values of a resume to the
-// number that the caller expects, so they pass through a second call, which does.
-func yieldFunction() lua.LValue {
-	const source = "local yield, values = ... return function(...) return values(yield(...)) end"
-	yield := function(func(m *machine) int {
-		if m.Parent == nil {
-			m.fail("attempt to yield across metamethod/C-call boundary")
-		}
-		return -1
-	})
+// gopher-lua turns an empty list of values from a coroutine into one nil, so each list gets a first
+// value that resume removes. It also does not pad the values of a resume to the number that the
+// caller of yield expects, so they pass through a second call, which does.
+var (
+	startCoroutine = luaFunction("return function(body, ...) return true, body(...) end")
+	yieldFunction  = luaFunction("local yield, values = ... return function(...) return values(yield(true, ...)) end",
+		function(yield), operators["values"])
+)
+
+func yield(m *machine) int {
+	if m.Parent == nil {
+		m.fail("attempt to yield across metamethod/C-call boundary")
+	}
+	return -1
+}
+
+// luaFunction returns the result of a chunk, which is compiled without rewriting.
+func luaFunction(source string, args ...lua.LValue) *lua.LFunction {
 	scratch := lua.NewState(lua.Options{SkipOpenLibs: true})
-	chunk, err := scratch.Load(strings.NewReader(source), "yield")
+	chunk, err := scratch.Load(strings.NewReader(source), "coroutine")
+	if err == nil {
+		err = scratch.CallByParam(lua.P{Fn: chunk, NRet: 1}, args...)
+	}
 	if err != nil {
 		panic(err)
 	}
-	scratch.Push(chunk)
-	scratch.Push(yield)
-	scratch.Push(operators["values"])
-	scratch.Call(2, 1)
-	return scratch.Get(-1)
+	return scratch.Get(-1).(*lua.LFunction)
 }
 
 func (m *machine) newCoroutine() *lua.LState {
@@ -85,13 +92,16 @@ func (m *machine) resume(thread *lua.LState, first int) (ok bool, values []lua.L
 		return false, []lua.LValue{lua.LString("cannot resume running coroutine")}
 	}
 	var args []lua.LValue
+	if co.body != nil {
+		args = append(args, co.body)
+	}
 	for i := first; i <= m.GetTop(); i++ {
 		args = append(args, m.Get(i))
 	}
 	caller, depth, pinned := m.LState, m.depth, m.pinned
 	m.nest()
-	m.LState, co.active = thread, true
-	_, err, values := caller.Resume(thread, co.body, args...)
+	m.LState, co.active, co.body = thread, true, nil
+	_, err, values := caller.Resume(thread, startCoroutine, args...)
 	m.LState, m.depth, m.pinned, co.active = caller, depth, pinned, false
 	if m.stopped != nil {
 		m.stop(m.stopped)
@@ -102,7 +112,7 @@ func (m *machine) resume(thread *lua.LState, first int) (ok bool, values []lua.L
 	if err != nil {
 		return false, []lua.LValue{err.(*lua.ApiError).Object}
 	}
-	return true, values
+	return true, values[1:]
 }
 
 func wrapCoroutine(m *machine) int {

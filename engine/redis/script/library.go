@@ -49,7 +49,7 @@ var sharedEnvironment = sync.OnceValue(func() *environment {
 			"string":    strings,
 			"table":     tableLibrary().table(nil),
 			"math":      mathLibrary().table(map[string]lua.LValue{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}),
-			"coroutine": coroutineLibrary().table(map[string]lua.LValue{"yield": yieldFunction()}),
+			"coroutine": coroutineLibrary().table(map[string]lua.LValue{"yield": yieldFunction}),
 			"bit":       bitLibrary().table(nil),
 			"struct":    structLibrary().table(nil),
 			"cjson":     jsonLibrary().table(map[string]lua.LValue{"null": jsonNull}),

@@ -32,7 +32,7 @@ func mathLibrary() library {
 		},
 	}
 	for name, fn := range map[string]func(float64) float64{
-		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "sqrt": math.Sqrt, "exp": math.Exp, "log": math.Log, "log10": log10,
+		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "sqrt": math.Sqrt, "exp": exp, "log": log, "log10": log10,
 		"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "asin": math.Asin, "acos": math.Acos, "atan": math.Atan,
 		"sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
 		"deg": func(n float64) float64 { return n / (math.Pi / 180) },
@@ -40,19 +40,10 @@ func mathLibrary() library {
 	} {
 		l[name] = func(m *machine) int { return m.result(lua.LNumber(fn(m.checkNumber(1)))) }
 	}
-	for name, fn := range map[string]func(a, b float64) float64{"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": math.Pow} {
+	for name, fn := range map[string]func(a, b float64) float64{"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": pow} {
 		l[name] = func(m *machine) int { return m.result(lua.LNumber(fn(m.checkNumber(1), m.checkNumber(2)))) }
 	}
 	return l
-}
-
-// log10 is exact for powers of ten, as in C. Go's gives 2.9999999999999996 for 1000.
-func log10(n float64) float64 {
-	result := math.Log10(n)
-	if whole := math.Round(result); math.Abs(whole) < 300 && math.Pow10(int(whole)) == n {
-		return whole
-	}
-	return result
 }
 
 func extremum(better func(n, best float64) bool) func(*machine) int {

@@ -24,6 +24,8 @@ const (
 	entryBytes    = 128
 	tableBytes    = 160
 	hashBytes     = 600 // the empty maps of a table
+	shapedBytes   = 272 // replaces hashBytes in a table with a shape
+	fieldBytes    = 64  // replaces entryBytes in such a table
 	closureBytes  = 80
 	upvalueBytes  = 56
 	stringBytes   = 16
@@ -198,7 +200,9 @@ func shallowSize(v lua.LValue) int {
 		return stringBytes + len(v)
 	case *lua.LTable:
 		size := tableBytes + len(arrayPart(v))*slotBytes
-		if keys := len(hashKeys(v)); keys > 0 {
+		if keys := len(hashKeys(v)); hasShape(v) {
+			size += shapedBytes + keys*fieldBytes
+		} else if keys > 0 {
 			size += hashBytes + keys*entryBytes
 		}
 		return size
@@ -210,13 +214,14 @@ func shallowSize(v lua.LValue) int {
 	return 0
 }
 
-// gopher-lua has no API for the memory of a thread or table, so four of its fields are read
+// gopher-lua has no API for the memory of a thread or table, so five of its fields are used
 // directly. A version with other fields fails when the package is initialized.
 var (
 	registryField  = privateField(reflect.TypeFor[lua.LState](), "reg", nil)
 	registersField = privateField(registryField.Type.Elem(), "array", reflect.TypeFor[[]lua.LValue]())
 	arrayField     = privateField(reflect.TypeFor[lua.LTable](), "array", reflect.TypeFor[[]lua.LValue]())
 	keysField      = privateField(reflect.TypeFor[lua.LTable](), "keys", reflect.TypeFor[[]lua.LValue]())
+	positionsField = privateField(reflect.TypeFor[lua.LTable](), "k2i", reflect.TypeFor[map[lua.LValue]int]())
 )
 
 func privateField(of reflect.Type, name string, want reflect.Type) reflect.StructField {
@@ -241,4 +246,10 @@ func arrayPart(t *lua.LTable) []lua.LValue {
 // hashKeys returns all other keys that a table has ever had.
 func hashKeys(t *lua.LTable) []lua.LValue {
 	return *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), keysField.Offset))
+}
+
+// setHashKeys replaces the keys of a table, and the map from each to its position among them.
+func setHashKeys(t *lua.LTable, keys []lua.LValue, positions map[lua.LValue]int) {
+	*(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), keysField.Offset)) = keys
+	*(*map[lua.LValue]int)(unsafe.Add(unsafe.Pointer(t), positionsField.Offset)) = positions
 }

@@ -42,6 +42,25 @@ func formatNumber(n float64) string {
 	return strconv.FormatFloat(n, 'g', 14, 64)
 }
 
+// appendArgument formats a number as Redis passes it to a command: with all its digits, unlike
+// tostring, and with an exponent only if that saves several zeros.
+func appendArgument(dst []byte, n float64) []byte {
+	if whole := truncate(n); float64(whole) == n && math.Abs(n) <= 1<<62 {
+		return strconv.AppendInt(dst, whole, 10)
+	}
+	if text, ok := nonFinite(n); ok {
+		return append(dst, text...)
+	}
+	mantissa, power, _ := strings.Cut(strconv.FormatFloat(n, 'e', -1, 64), "e")
+	exponent, _ := strconv.Atoi(power)
+	_, fraction, _ := strings.Cut(mantissa, ".")
+	zeros := exponent - len(fraction) // after the digits; negative: the number of decimals
+	if zeros > -7 && zeros < 8 || exponent > -4 && exponent < 4 {
+		return strconv.AppendFloat(dst, n, 'f', -1, 64)
+	}
+	return fmt.Appendf(dst, "%se%+d", mantissa, exponent)
+}
+
 // nonFinite returns C's spelling of an infinity or NaN.
 func nonFinite(n float64) (text string, ok bool) {
 	switch {

@@ -20,9 +20,11 @@ var operators = map[string]*lua.LFunction{
 	"newtable":  function(func(m *machine) int { return m.result(m.newTable(4)) }),
 	"track":     function(func(m *machine) int { m.charge(shallowSize(m.Get(1))); return 1 }),
 	"values":    function(func(m *machine) int { return m.GetTop() }),
-	"setlist":   function(setList),
-	"setpairs":  function(setPairs),
+	"setfields": function(setFields),
 	"fornumber": function(forNumber),
+	"length":    function(length),
+	"%":         function(operation("__mod", modulo)),
+	"^":         function(operation("__pow", pow)),
 }
 
 // linkOperators puts the operators into the constants of compiled code, where a script can neither
@@ -40,21 +42,32 @@ func linkOperators(p *lua.FunctionProto) {
 	}
 }
 
-// setList stores its further arguments in a table, after the index that is its second argument.
-func setList(m *machine) int {
-	t, after := m.checkTable(1), m.checkInt(2)
-	m.charge(m.GetTop() * slotBytes)
-	for i := 3; i <= m.GetTop(); i++ {
-		t.RawSetInt(after+i-2, m.Get(i))
-	}
-	return m.result(t)
-}
+// The letters in the layout of setFields.
+const (
+	keyedField = 'k'
+	listItem   = 'i'
+)
 
-// setPairs stores its further arguments in a table, as keys and values.
-func setPairs(m *machine) int {
-	t := m.checkTable(1)
-	for i := 2; i < m.GetTop(); i += 2 {
-		m.rawSet(t, m.Get(i), m.Get(i+1))
+// setFields continues a table constructor. Its arguments are the table, the index of the next list
+// item, a letter for each field, and the keys and values. Any further ones are list items. As in
+// Lua, an item takes precedence over a field with its index.
+func setFields(m *machine) int {
+	t, next, layout := m.checkTable(1), m.checkInt(2), m.checkString(3)
+	for arg, field := 4, 0; arg <= m.GetTop(); arg, field = arg+1, field+1 {
+		v := m.Get(arg)
+		if field < len(layout) && layout[field] == keyedField {
+			arg++
+			if i, ok := arrayIndex(v); !ok || i >= next {
+				m.rawSet(t, v, m.Get(arg))
+			}
+			continue
+		}
+		m.setElement(t, next, v)
+		if len(arrayPart(t)) < next { // a nil item keeps the later ones in the array part
+			m.charge(slotBytes)
+			t.RawSetInt(next, v)
+		}
+		next++
 	}
 	return m.result(t)
 }
@@ -93,10 +106,7 @@ func (m *machine) concatObjects() lua.LValue {
 			right = lua.LString(a + b)
 			continue
 		}
-		handler := metamethod(left, "__concat")
-		if handler == lua.LNil {
-			handler = metamethod(right, "__concat")
-		}
+		handler := binaryMetamethod(left, right, "__concat")
 		if handler == lua.LNil {
 			if leftOK {
 				left = right
@@ -118,34 +128,54 @@ func metamethod(v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
+func length(m *machine) int {
+	switch v := m.Get(1).(type) {
+	case lua.LString:
+		return m.result(lua.LNumber(len(v)))
+	case *lua.LTable:
+		return m.result(lua.LNumber(v.Len()))
+	}
+	return m.fail("attempt to get length of a %s value", m.Get(1).Type())
+}
+
+// modulo is the definition in Lua 5.1, with its rounding errors. The conversion prevents a fused
+// multiplication.
+func modulo(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }
+
 // arithmetic returns the metamethods for arithmetic on values that are not numbers. They take
 // precedence over gopher-lua's conversion of strings, which reads "010" as 8.
 func arithmetic() library {
-	events := library{}
-	for event, op := range map[string]func(a, b float64) float64{
-		"__add": func(a, b float64) float64 { return a + b },
-		"__sub": func(a, b float64) float64 { return a - b },
-		"__mul": func(a, b float64) float64 { return a * b },
-		"__div": func(a, b float64) float64 { return a / b },
-		"__mod": func(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) },
-		"__pow": math.Pow,
-		"__unm": func(a, _ float64) float64 { return -a },
-	} {
-		events[event] = func(m *machine) int {
-			left, right := m.Get(1), m.Get(m.GetTop())
-			a, leftOK := asNumber(left)
-			b, rightOK := asNumber(right)
-			if leftOK && rightOK {
-				return m.result(lua.LNumber(op(a, b)))
-			}
-			if handler := metamethod(right, event); handler != lua.LNil {
-				return m.result(m.call(handler, left, right))
-			}
-			if leftOK {
-				left = right
-			}
-			return m.fail("attempt to perform arithmetic on a %s value", left.Type())
-		}
+	return library{
+		"__add": operation("__add", func(a, b float64) float64 { return a + b }),
+		"__sub": operation("__sub", func(a, b float64) float64 { return a - b }),
+		"__mul": operation("__mul", func(a, b float64) float64 { return a * b }),
+		"__div": operation("__div", func(a, b float64) float64 { return a / b }),
+		"__unm": operation("__unm", func(a, _ float64) float64 { return -a }),
 	}
-	return events
+}
+
+// operation returns an arithmetic operator for numbers, strings and tables with a metamethod.
+func operation(event string, op func(a, b float64) float64) func(*machine) int {
+	return func(m *machine) int {
+		left, right := m.Get(1), m.Get(m.GetTop())
+		a, leftOK := asNumber(left)
+		b, rightOK := asNumber(right)
+		if leftOK && rightOK {
+			return m.result(lua.LNumber(op(a, b)))
+		}
+		if handler := binaryMetamethod(left, right, event); handler != lua.LNil {
+			return m.result(m.call(handler, left, right))
+		}
+		if leftOK {
+			left = right
+		}
+		return m.fail("attempt to perform arithmetic on a %s value", left.Type())
+	}
+}
+
+func binaryMetamethod(left, right lua.LValue, event string) lua.LValue {
+	if handler := metamethod(left, event); handler != lua.LNil {
+		return handler
+	}
+	return metamethod(right, event)
 }

@@ -1,12 +1,9 @@
 package script
 
 import (
-	"strconv"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
-
-	"pegasus/netcore/resp"
 )
 
 func redisLibrary() library {
@@ -78,7 +75,7 @@ func (m *machine) command(raises bool) int {
 
 // commandWords copies the arguments into one new buffer.
 func (m *machine) commandWords() (words [][]byte, problem string) {
-	const numberLength = 24
+	const numberLength = 26
 	size := 0
 	for i := 1; i <= m.GetTop(); i++ {
 		switch v := m.Get(i).(type) {
@@ -100,14 +97,8 @@ func (m *machine) commandWords() (words [][]byte, problem string) {
 		switch v := m.Get(i + 1).(type) {
 		case lua.LString:
 			buf = append(buf, v...)
-		case lua.LNumber: // with all its digits, unlike tostring
-			if whole := truncate(float64(v)); lua.LNumber(whole) == v {
-				buf = strconv.AppendInt(buf, whole, 10)
-			} else if text, ok := nonFinite(float64(v)); ok {
-				buf = append(buf, text...)
-			} else {
-				buf = resp.AppendFloat(buf, float64(v))
-			}
+		case lua.LNumber:
+			buf = appendArgument(buf, float64(v))
 		}
 		words[i] = buf[start:len(buf):len(buf)]
 	}

@@ -12,6 +12,7 @@ import (
 // (operators.go). It also avoids the constructs that gopher-lua 1.1.2 compiles incorrectly; each is
 // noted below and has a test. It panics with a syntaxError.
 type rewriter struct {
+	jumps
 	depth     int
 	functions int
 	longest   int
@@ -37,6 +38,7 @@ const (
 )
 
 func (r *rewriter) enter(node ast.PositionHolder) {
+	r.nodes++
 	if r.depth++; r.depth > maxSyntaxDepth {
 		panic(syntaxError{node.Line(), "chunk has too many syntax levels"})
 	}
@@ -136,17 +138,22 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	case *ast.StringConcatOpExpr:
 		return r.concat(e)
 	case *ast.LogicalOpExpr:
+		r.branch(e)
 		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
 	case *ast.RelationalOpExpr:
+		r.branch(e)
 		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
 	case *ast.ArithmeticOpExpr:
+		if e.Operator == "%" || e.Operator == "^" { // gopher-lua computes other results than C
+			return operate(e, e.Operator, r.single(e.Lhs), r.single(e.Rhs))
+		}
 		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
 	case *ast.UnaryMinusOpExpr:
 		e.Expr = r.expr(e.Expr)
 	case *ast.UnaryNotOpExpr:
 		e.Expr = r.expr(e.Expr)
-	case *ast.UnaryLenOpExpr:
-		e.Expr = r.expr(e.Expr)
+	case *ast.UnaryLenOpExpr: // gopher-lua applies __len to tables, as Lua 5.2 does
+		return operate(e, "length", r.single(e.Expr))
 	case *ast.FunctionExpr:
 		return r.function(e)
 	}
@@ -170,7 +177,8 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	}
 }
 
-// table leaves pure lists and pure records to the compiler, which mishandles some mixtures.
+// table leaves pure records and the leading items of a list to the compiler, which mishandles some
+// mixtures.
 func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	if len(e.Fields) == 0 {
 		return operate(e, "newtable")
@@ -182,30 +190,38 @@ func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 		_, named := f.Key.(*ast.StringExpr)
 		return !named
 	})
-	var kept []*ast.Field
-	var pairs []ast.Expr
-	var tail ast.Expr
-	for i, f := range e.Fields {
-		switch {
-		case record:
-			kept = append(kept, &ast.Field{Key: r.single(at(e, f.Key)), Value: r.single(f.Value)})
-		case f.Key != nil:
-			pairs = append(pairs, r.single(at(e, f.Key)), r.single(f.Value))
-		case i < len(e.Fields)-1 || !multiple(f.Value):
-			kept = append(kept, &ast.Field{Value: r.single(f.Value)})
-		case len(kept) > 0 && len(kept)%lua.FieldsPerFlush == 0: // it would overwrite the last items
-			tail = r.expr(f.Value)
-		default:
-			kept = append(kept, &ast.Field{Value: r.expr(f.Value)})
+	fields, kept := e.Fields, 0
+	for _, f := range fields {
+		open := kept == len(fields)-1 && multiple(f.Value)
+		if record {
+			f.Key, f.Value = r.single(at(e, f.Key)), r.single(f.Value)
+		} else if f.Key != nil || open && kept > 0 && kept%lua.FieldsPerFlush == 0 {
+			break // in the second case the compiler would overwrite the last items
+		} else if open {
+			f.Value = r.expr(f.Value)
+		} else {
+			f.Value = r.single(f.Value)
 		}
+		kept++
 	}
-	e.Fields = kept
-	result := operate(e, "track", e)
-	if tail != nil {
-		result = operate(e, "setlist", result, number(e, len(kept)), tail)
-	}
-	for part := range slices.Chunk(pairs, maxOperands) {
-		result = operate(e, "setpairs", append([]ast.Expr{result}, part...)...)
+	e.Fields = fields[:kept]
+	result, items := operate(e, "track", e), kept
+	for part := range slices.Chunk(fields[kept:], maxOperands/2) {
+		layout := at(e, &ast.StringExpr{})
+		result = operate(e, "setfields", result, number(e, items+1), layout)
+		for _, f := range part {
+			switch {
+			case f.Key != nil:
+				layout.Value += string(keyedField)
+				result.Args = append(result.Args, r.single(at(e, f.Key)), r.single(f.Value))
+			case f == fields[len(fields)-1]:
+				result.Args = append(result.Args, r.expr(f.Value))
+			default:
+				layout.Value += string(listItem)
+				result.Args = append(result.Args, r.single(f.Value))
+				items++
+			}
+		}
 	}
 	return result
 }
@@ -214,9 +230,10 @@ func (r *rewriter) function(e *ast.FunctionExpr) ast.Expr {
 	if r.functions++; r.functions > maxFunctions {
 		panic(syntaxError{e.Line(), "too many functions"})
 	}
-	outer := r.usesArg
-	r.usesArg = false
+	outer, branches := r.usesArg, r.branches
+	r.usesArg, r.branches = false, 0
 	e.Stmts = r.block(e.Stmts)
+	r.branches = branches
 	if r.usesArg && e.ParList.HasVargs {
 		e.Stmts = slices.Insert(e.Stmts, 0, statementOf(operate(e, "track", at(e, &ast.IdentExpr{Value: "arg"}))))
 	}
@@ -241,8 +258,13 @@ func (r *rewriter) block(stmts []ast.Stmt) []ast.Stmt {
 // loopBody rewrites the body of a loop. The compiler's "break" closes upvalues only if a variable
 // of the loop's own block is captured, so a body with closures gets such a variable.
 func (r *rewriter) loopBody(loop ast.Stmt, stmts []ast.Stmt) []ast.Stmt {
-	before := r.functions
-	if stmts = r.block(stmts); r.functions == before {
+	r.branch(loop)
+	before, nodes := r.functions, r.nodes
+	stmts = r.block(stmts)
+	if r.nodes-nodes > safeLoopNodes {
+		r.longLoop = loop.Line()
+	}
+	if r.functions == before {
 		return stmts
 	}
 	const name = "(loop)"
@@ -267,10 +289,12 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 	case *ast.DoBlockStmt:
 		s.Stmts = r.block(s.Stmts)
 	case *ast.WhileStmt:
-		s.Condition, s.Stmts = r.expr(s.Condition), r.loopBody(s, s.Stmts)
+		s.Condition = at(s, &ast.LogicalOpExpr{Operator: "and", Lhs: landing(s), Rhs: r.expr(s.Condition)})
+		s.Stmts = r.loopBody(s, s.Stmts)
 	case *ast.RepeatStmt:
-		s.Stmts, s.Condition = r.loopBody(s, s.Stmts), r.expr(s.Condition)
+		s.Stmts, s.Condition = withLanding(s, r.loopBody(s, s.Stmts)), r.expr(s.Condition)
 	case *ast.IfStmt:
+		r.branch(s)
 		s.Condition, s.Then, s.Else = r.expr(s.Condition), r.block(s.Then), r.block(s.Else)
 	case *ast.NumberForStmt:
 		s.Init, s.Limit, s.Step = r.forValue(s.Init, "initial value"), r.forValue(s.Limit, "limit"), r.forValue(s.Step, "step")
@@ -281,7 +305,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 			all.AdjustRet = false
 			s.Exprs = []ast.Expr{all}
 		}
-		s.Stmts = r.loopBody(s, s.Stmts)
+		s.Stmts = withLanding(s, r.loopBody(s, s.Stmts))
 	case *ast.FuncDefStmt:
 		target := s.Name.Func
 		if target == nil {

@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -131,13 +132,15 @@ func TestRecursionIsAnError(t *testing.T) {
 
 func TestCompilerLimits(t *testing.T) {
 	for source, want := range map[string]string{
-		"return " + strings.Repeat("not ", 100_000) + "1":         "too many syntax levels",
-		strings.Repeat("f(function() end) ", 3000):                "too many functions",
-		"return {" + strings.Repeat("1,", 30_000) + "}":           "too many items",
-		strings.Repeat(" ", MaxSource+1):                          "longer than 1 MiB",
-		"\x1bLuaQ":                                                "user_script:1:",
-		"return 1\nreturn (":                                      "user_script:2:",
-		"local function f() return function() return ... end end": "cannot use '...'",
+		"return " + strings.Repeat("not ", 100_000) + "1":                 "too many syntax levels",
+		strings.Repeat("f(function() end) ", 3000):                        "too many functions",
+		"return {" + strings.Repeat("1,", 30_000) + "}":                   "too many items",
+		strings.Repeat(" ", MaxSource+1):                                  "longer than 1 MiB",
+		"\x1bLuaQ":                                                        "user_script:1:",
+		strings.Repeat("if a then end ", 30_000):                          "control structure too long",
+		"for i = 1, 2 do " + strings.Repeat("a = a + a ", 40_000) + "end": "control structure too long",
+		"return 1\nreturn (":                                              "user_script:2:",
+		"local function f() return function() return ... end end":         "cannot use '...'",
 	} {
 		if _, err := Compile([]byte(source)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", source, err, want)
@@ -208,5 +211,34 @@ func BenchmarkRun(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// The smallest objects take the most memory for a byte of JSON.
+func BenchmarkDecodeLargeJSON(b *testing.B) {
+	for _, element := range []string{`{"a":1}`, `{"id":12345,"name":"mail","args":[1,2,3]}`} {
+		b.Run(element, func(b *testing.B) {
+			in := Invocation{Time: time.Minute, Memory: 512 << 20, Args: [][]byte{jsonArray(element, 6_400_000)}}
+			b.ReportAllocs()
+			for b.Loop() {
+				if reply, err := execute(b, "return #cjson.decode(ARGV[1])", in); err != nil {
+					b.Fatal(reply, err)
+				}
+			}
+		})
+	}
+}
+
+func jsonArray(element string, bytes int) []byte {
+	return []byte("[" + strings.Repeat(element+",", bytes/(len(element)+1)) + element + "]")
+}
+
+func TestSmallJSONObjectsFitInto80TimesTheirText(t *testing.T) {
+	const size = 200_000
+	for _, element := range []string{`{"a":1}`, `{"a":1,"b":2}`, `{"a":{"b":1}}`, `[]`, `{}`, `1`} {
+		in := Invocation{Time: time.Minute, Memory: 80 * size, Args: [][]byte{jsonArray(element, size)}}
+		if reply, err := execute(t, "local t = cjson.decode(ARGV[1]) return #t", in); reply != fmt.Sprintf(":%d\r\n", size/(len(element)+1)+1) {
+			t.Errorf("%s: got %q, %v", element, reply, err)
+		}
 	}
 }

@@ -146,10 +146,15 @@ func (m *machine) formatArgument(d directive, arg int) string {
 	case 'c':
 		return d.pad(string([]byte{byte(m.checkInt(arg))}))
 	case 'd', 'i':
-		return d.printf('d', truncate(m.checkNumber(arg)))
-	case 'u':
-		return d.printf('d', truncateUnsigned(m.checkNumber(arg)))
-	case 'o', 'x', 'X':
+		n := truncate(m.checkNumber(arg))
+		if n == 0 && d.precision == 0 { // no digit, but fmt would omit the sign too
+			return d.pad(strings.TrimSuffix(directive{flags: d.flags, precision: 1}.printf('d', n), "0"))
+		}
+		return d.printf('d', n)
+	case 'u', 'o', 'x', 'X':
+		if d.flags = withoutSigns.Replace(d.flags); d.verb == 'u' {
+			d.verb = 'd'
+		}
 		return d.printf(d.verb, truncateUnsigned(m.checkNumber(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
 		n := m.checkNumber(arg)
@@ -174,6 +179,9 @@ func (m *machine) formatArgument(d directive, arg int) string {
 	m.fail("invalid option '%%%c' to 'format'", d.verb)
 	return ""
 }
+
+// withoutSigns removes the flags that C ignores for unsigned numbers.
+var withoutSigns = strings.NewReplacer("+", "", " ", "")
 
 var quoter = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", "\\\n", "\r", `\r`, "\x00", `\000`)
 

@@ -69,6 +69,9 @@ func (m *machine) rawSet(t *lua.LTable, key, v lua.LValue) {
 // setEntry writes to the hash part.
 func (m *machine) setEntry(t *lua.LTable, key, v lua.LValue) {
 	before := len(hashKeys(t))
+	if hasShape(t) && t.RawGetH(key) == lua.LNil {
+		m.leaveShape(t)
+	}
 	if v == lua.LNil || v == removed {
 		if t.RawGetH(key) == lua.LNil {
 			return
