@@ -23,8 +23,6 @@ type blockingCommand struct {
 	// result converts the reply to an attempt, or returns nil if it found nothing. key is nil for
 	// the opening. With again, all keys are tried again at once.
 	result func(key, text []byte, waited bool) (reply []byte, again bool)
-	// bulk makes the reply to a timeout a null string instead of a null array.
-	bulk bool
 }
 
 // The queues of blocking pops.
@@ -53,7 +51,7 @@ func blockPop(queue string) func(*Conn, *command) verdict {
 
 func blockMove(c *Conn, cmd *command) verdict {
 	b, move := singleAttempt(cmd, listQueue)
-	b.keys, b.bulk = move[1:2], true
+	b.keys = move[1:2]
 	b.attempt = func([]byte) [][]byte { return move }
 	b.result = unlessEmpty // WRONGTYPE may concern the destination
 	return c.block(b)

@@ -303,7 +303,7 @@ func TestNoElementGoesToAClientThatHasLeft(t *testing.T) {
 	late.got("")
 	w.pass(10 * time.Millisecond)
 	late.got("*-1")
-	mover.got("$-1")
+	mover.got("*-1")
 	next := w.client("blpop k 0")
 	gone.conn.Closed()
 	pusher := w.client("rpush k x y")

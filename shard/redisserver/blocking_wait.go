@@ -190,11 +190,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 	}
 	if now >= next {
 		w := resp.Writer{V3: b.conn.v3}
-		if b.bulk {
-			w.Null()
-		} else {
-			w.NullArray()
-		}
+		w.NullArray()
 		b.reply = w.B
 		return next
 	}
