@@ -180,7 +180,7 @@ func TestProductsAreBounded(t *testing.T) {
 		"sadd " + key + " [e#]":   TooLarge,
 		"get " + key + key + " ;": "ERR the key is longer than 65534 bytes",
 	} {
-		if got := b.run(widen(template, 2000)); !strings.HasSuffix(got, "-"+want+"\r\n") || !b.work.Idle() {
+		if got := b.run(widen(template, 5000)); !strings.HasSuffix(got, "-"+want+"\r\n") || !b.work.Idle() {
 			t.Errorf("%.20s: %.100q, want %s", template, got, want)
 		}
 	}

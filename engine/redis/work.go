@@ -42,7 +42,7 @@ const (
 func (w *Work) begin(hash []byte) {
 	w.Begin(hash)
 	w.Reply, w.ExpiryNotices = &w.Out.B, w.notifiesExpiry()
-	w.Out.B, w.wholeSeconds = w.Out.B[:0], false
+	w.Out.B, w.wholeSeconds, w.Writing = w.Out.B[:0], false, !w.ReadOnly
 	w.scriptState.reset()
 	w.eventState.reset()
 }

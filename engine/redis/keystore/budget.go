@@ -31,7 +31,7 @@ func (e LimitError) Error() string { return string(e) }
 const (
 	ErrTooManyElements LimitError = "the key has too many elements for this command"
 	ErrTooLarge        LimitError = "the command would write too much data at once"
-	ErrReplyTooLarge   LimitError = "the reply would have more than 60 MiB"
+	ErrReplyTooLarge   LimitError = "the reply would have more than 65 MiB"
 )
 
 // ErrNoRoom stops an evaluation for which Stored.Room has no memory.
@@ -88,8 +88,11 @@ func (s *Stored) Charge(units int) {
 	}
 }
 
-// Footprint returns the size of the reply or of the retained records, whichever is larger.
-func (s *Stored) Footprint() int {
+// Footprint returns the size of the reply or of the retained records, whichever is larger, plus
+// the memory of the writes.
+func (s *Stored) Footprint() int { return s.retained() + s.buffered }
+
+func (s *Stored) retained() int {
 	if s.Reply == nil {
 		return s.bytes
 	}
@@ -97,8 +100,8 @@ func (s *Stored) Footprint() int {
 }
 
 func (s *Stored) askForRoom() {
-	// Beyond MaxReadBytes the limits of a request stop it.
-	if n := s.Footprint(); n > s.granted && n <= MaxReadBytes && !s.Stopped() {
+	// Beyond ReadLimit the limits of a request stop it.
+	if n := s.Footprint(); n > s.granted && s.retained() <= s.ReadLimit() && !s.Stopped() {
 		if s.granted = s.Room.Grow(n); s.granted < n {
 			s.Stop(ErrNoRoom)
 		}

@@ -12,7 +12,7 @@ func (k *Key) CopyTo(to *Key) {
 		to.Assign(k.str, k.Expiry())
 		return
 	}
-	if k.kind == KindSorted && 2*k.count > maxWrites || max(k.count, k.length()) > maxWrites {
+	if k.kind == KindSorted && 2*k.count > MaxRecords || max(k.count, k.length()) > MaxRecords {
 		k.w.Stop(ErrTooManyElements) // before reading it
 	}
 	to.Exists() // fields without a head are replaced too

@@ -40,7 +40,7 @@ func (r *randomness) UseSeed(seed uint64) { r.nextSeed = seed }
 
 // retain copies a name from a keys-only walk, within the memory limit of the request.
 func (w *Tx) retain(name []byte) []byte {
-	if w.bytes += len(name) + rowGuess/2; w.bytes > MaxReadBytes {
+	if w.bytes += len(name) + rowGuess/2; w.bytes > w.ReadLimit() {
 		w.Stop(ErrTooManyElements)
 	}
 	return bytes.Clone(name)
@@ -65,7 +65,7 @@ func (w *Tx) drawRanks(size, n int64, repeats bool) []int64 {
 	if !repeats {
 		n = min(n, size)
 	}
-	if n > MaxReadBytes/(rowGuess/2) {
+	if n > int64(w.ReadLimit()/(rowGuess/2)) {
 		w.Stop(ErrTooManyElements)
 	}
 	w.Charge(CostRow * int(n))

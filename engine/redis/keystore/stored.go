@@ -23,9 +23,11 @@ type Stored struct {
 	Tier engine.Tier
 	// Budget limits Spent on an event loop; 0: no limit.
 	Budget int
-	// Most limits the records visited with their values; 0: any number, up to MaxReadBytes in
-	// total.
+	// Most limits the records that are retained with their values; 0: any number, up to ReadLimit
+	// in total.
 	Most int
+	// Writing says that the request may write.
+	Writing bool
 	// Looked holds records prefetched for several evaluations. From and To select those of this
 	// one.
 	Looked   *engine.GetBatch
@@ -45,14 +47,15 @@ type Stored struct {
 	// Err: a record could not be read, or there were too many.
 	Err error
 
-	running int // nesting depth of commands
-	walked  int // rows read
-	kept    int // those of them that commands may retain
-	bytes   int // their size
-	granted int // by Room
-	one     engine.GetBatch
-	rows    engine.Rows
-	scratch []byte // holds the first records of an evaluation, so that a short one allocates none
+	running  int // nesting depth of commands
+	walked   int // rows read
+	kept     int // those of them that commands may retain
+	bytes    int // their size
+	buffered int // the memory of the writes
+	granted  int // by Room
+	one      engine.GetBatch
+	rows     engine.Rows
+	scratch  []byte // holds the first records of an evaluation, so that a short one allocates none
 }
 
 // part is the range of a scan.
@@ -61,13 +64,14 @@ type part struct {
 	reverse      bool
 	keysOnly     bool // values end after their header, and the rows are not retained
 	passing      bool // the rows are not retained, so the limits of a request do not apply
+	recycled     bool // passing, and a row is valid only while it is visited
 	expect       int  // rows that the caller probably needs; 0: unknown
 }
 
 // reset prepares s for an evaluation.
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
-	s.Spent, s.running, s.walked, s.kept, s.bytes, s.granted = 0, 0, 0, 0, 0, 0
+	s.Spent, s.running, s.walked, s.kept, s.bytes, s.buffered, s.granted = 0, 0, 0, 0, 0, 0, 0
 	s.scratch = s.scratch[:0]
 }
 
@@ -131,9 +135,18 @@ const (
 	firstRows = 8
 	maxRows   = 2048
 	partBytes = 1 << 20
-	// MaxReadBytes limits the records in memory for one request.
-	MaxReadBytes = 64 << 20
+	// MaxReadBytes limits the records in memory for a request that only reads.
+	MaxReadBytes = MaxReply + 1<<20
 )
+
+// ReadLimit returns the limit of the records in memory, in bytes. A write may read as much as it
+// may write.
+func (s *Stored) ReadLimit() int {
+	if s.Writing {
+		return MaxWriteBytes
+	}
+	return MaxReadBytes
+}
 
 // walk visits the records of a range that the store has, until visit returns false. Keys and values
 // stay valid until the next evaluation.
@@ -153,13 +166,17 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 	if p.expect > 0 {
 		n = min(p.expect, maxRows)
 	}
+	var arena []byte
 	for more := true; more; n = min(4*n, maxRows) {
-		s.rows.SetArena(s.buffer(max(n*min(len(p.lower)+rowGuess, partBytes/n), min(n, firstRows)*firstRowGuess)), 0)
+		if size := max(n*min(len(p.lower)+rowGuess, partBytes/n), min(n, firstRows)*firstRowGuess); !p.recycled || cap(arena) < size {
+			arena = s.buffer(size)
+		}
+		s.rows.SetArena(arena[:0], 0)
 		var outcome engine.Outcome
 		more, outcome, err = it.Next(&s.rows, engine.SliceLimit{MaxRows: n, MaxBytes: partBytes, KeysOnly: p.keysOnly})
 		rows := s.rows // a local variable would escape to the heap in Next
-		s.rows = engine.Rows{}
-		if !p.keysOnly && !p.passing {
+		s.rows, arena = engine.Rows{}, rows.Arena()
+		if !p.keysOnly && !p.passing && !p.recycled {
 			s.bytes += rows.Bytes()
 			s.kept += rows.Len()
 		}
@@ -169,7 +186,7 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 			s.Blocked = true
 		case outcome == engine.Failed:
 			s.Stop(err)
-		case s.Most > 0 && s.kept > s.Most || s.bytes > MaxReadBytes:
+		case s.Most > 0 && s.kept > s.Most || s.bytes > s.ReadLimit():
 			s.Stop(ErrTooManyElements)
 		}
 		if s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit); s.Stopped() {

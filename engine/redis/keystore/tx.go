@@ -22,8 +22,8 @@ type Tx struct {
 
 	hash      []byte // the hash key of all records
 	writes    []write
-	written   map[string]int // index of each key's latest write, once there are many
-	ordered   KeyIndex       // the keys of the first indexed writes, filled by range reads
+	written   writeIndex // once there are many
+	ordered   KeyIndex   // the keys of the first indexed writes, filled by range reads
 	indexed   int
 	keys      []byte // buffer for raw keys
 	keySize   int    // bytes of all raw keys
@@ -43,19 +43,22 @@ type write struct {
 	at         int64 // the timestamp of a backdated record; 0: that of the mutation
 }
 
-// manyWrites is the number of writes from which they are indexed by a map.
+// manyWrites is the number of writes from which they are indexed by their hashes.
 const manyWrites = 16
 
 const (
-	// maxWrites limits the records that a request writes, beyond those that its size accounts for.
-	maxWrites = 1_000_000
+	// MaxRecords limits the records that a request writes, beyond those that its size accounts for.
+	// A member of a sorted set has two.
+	MaxRecords = 4_000_000
 	// MaxWriteBytes limits the size of those records. The log may have a lower limit.
-	MaxWriteBytes = 64 << 20
+	MaxWriteBytes = 256 << 20
 	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
 	// otherwise grow with the product of its length and the number of elements.
-	maxKeyBytes = 256 << 20
-	// MaxReply is the maximum size of a reply, in bytes.
-	MaxReply = 60 << 20
+	maxKeyBytes = 2 * MaxWriteBytes
+	// MaxReply is the maximum size of a reply, in bytes. It holds a string of MaxString bytes.
+	MaxReply = 65 << 20
+	// writeOverhead is the memory of a buffered write and its index entries, in bytes.
+	writeOverhead = 88
 )
 
 // Begin discards the previous transaction and starts one on the keys under a hash key.
@@ -66,7 +69,7 @@ func (w *Tx) Begin(hash []byte) {
 	clear(w.writes)
 	w.writes, w.written = w.writes[:0], nil
 	w.ordered.Reset()
-	w.indexed, w.edits, w.allowed = 0, 0, maxWrites
+	w.indexed, w.edits, w.allowed = 0, 0, MaxRecords
 	w.keys, w.keySize = w.keys[:0], 0
 	w.keyState.reset()
 	w.randomness.reset()
@@ -88,11 +91,7 @@ func (w *Tx) raw(parts ...[]byte) []byte {
 		size += len(p)
 	}
 	if cap(w.keys)-len(w.keys) < size {
-		if w.keySize += len(w.keys); w.keySize > maxKeyBytes {
-			w.Stop(ErrTooManyElements)
-		}
-		w.Charge(len(w.keys) / BytesPerUnit)
-		w.keys = make([]byte, 0, max(size, 512, min(2*cap(w.keys), 64<<10)))
+		w.renewKeys(size)
 	}
 	off := len(w.keys)
 	w.keys = engine.AppendKey(w.keys, w.hash, nil)
@@ -102,10 +101,22 @@ func (w *Tx) raw(parts ...[]byte) []byte {
 	return w.keys[off:len(w.keys):len(w.keys)]
 }
 
+// renewKeys replaces the buffer for raw keys by one with room for size bytes.
+func (w *Tx) renewKeys(size int) {
+	if w.keySize += len(w.keys); w.keySize > maxKeyBytes {
+		w.Stop(ErrTooManyElements)
+	}
+	w.Charge(len(w.keys) / BytesPerUnit)
+	w.keys = make([]byte, 0, max(size, 512, min(2*cap(w.keys), 64<<10)))
+}
+
+// copyKey returns a copy of a raw key, valid until the next request.
+func (w *Tx) copyKey(raw []byte) []byte { return w.raw(raw[2+len(w.hash):]) }
+
 func (w *Tx) find(key []byte) *write {
 	if w.written != nil {
-		if i, ok := w.written[string(key)]; ok {
-			return &w.writes[i]
+		if s := w.written.slot(w.writes, key); s.number != 0 {
+			return &w.writes[s.number-1]
 		}
 		return nil
 	}
@@ -159,14 +170,14 @@ func (w *Tx) write(m write) {
 		return
 	}
 	w.size += len(m.key) + len(m.value)
+	w.buffered += len(m.key) + writeOverhead // the value is part of the request or of a record read
 	w.writes = append(w.writes, m)
 	switch {
 	case w.written != nil:
-		w.written[string(m.key)] = len(w.writes) - 1
+		w.written.add(w.writes, len(w.writes)-1)
 	case len(w.writes) > manyWrites:
-		w.written = make(map[string]int, 4*manyWrites)
 		for i := range w.writes {
-			w.written[string(w.writes[i].key)] = i
+			w.written.add(w.writes, i)
 		}
 	}
 }
@@ -334,12 +345,8 @@ func (w *Tx) collect(ranges []keyRange, from []byte, values bool, q quota) (some
 
 // removeRange deletes the records of a range.
 func (w *Tx) removeRange(r keyRange) {
-	var all [][]byte
 	w.eachKey(r.lower, r.upper, false, func(raw []byte, _ engine.Value) bool {
-		all = append(all, bytes.Clone(raw))
+		w.remove(w.copyKey(raw))
 		return true
 	})
-	for _, raw := range all {
-		w.remove(raw)
-	}
 }

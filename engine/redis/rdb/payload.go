@@ -46,8 +46,8 @@ const (
 )
 
 // payloadMemory limits the memory that DecodePayload allocates, which compression and short
-// elements could make a thousand times the payload's size. No write can hold a larger value.
-const payloadMemory = 2 * keystore.MaxWriteBytes
+// elements could make a thousand times the payload's size.
+const payloadMemory = 128 << 20
 
 // DecodePayload returns the value of an untrusted payload as one piece without a key. It refuses
 // every value that commands cannot produce. All errors are of type Error.

@@ -21,7 +21,7 @@ const (
 	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
 	commandBudget = 4000
 	// mostRecords limits the records that a write command may visit, because later writes wait.
-	mostRecords = 1_000_000
+	mostRecords = keystore.MaxRecords
 	// mostTracked is the number of records above which a command's writes are not indexed in the
 	// overlay, which would hold the loop. Later commands wait for their commit instead.
 	mostTracked = 2000
