@@ -186,6 +186,9 @@ func (j *rangeJob) answer() (bytes int) {
 	sh.replies.End(&j.call, buf, mark)
 	p.account.Reads.Charge(fairshare.TransferTime(bytes))
 	sh.stats.Ranges++
+	if r, ok := j.read.(redis.Inspected); ok {
+		sh.mutations.Keyspace.Add(r.Lookups())
+	}
 	counted := p.newRun(&j.call, now)
 	counted.Add(bytes)
 	counted.End()

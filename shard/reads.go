@@ -104,7 +104,7 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			if outcome == engine.NotFound {
 				result = "not found"
 			}
-			p.explain(&g.call, key, b.Stages(g.call.At, now), now, len(value), result)
+			p.explain(&g.call, key, g.command(key), b.Stages(g.call.At, now), now, len(value), result)
 		}
 	}
 	answers.counted.End()

@@ -3,12 +3,14 @@ package shard
 import (
 	"time"
 
+	"pegasus/consensus/mutlog"
 	"pegasus/consensus/split"
 	"pegasus/engine"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/blocking"
+	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/redisport"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/redisserver"
@@ -30,8 +32,15 @@ func (n *Node) newRedis() *redisport.Port {
 }
 
 func newRedisBroker(sh *Shard) *redisport.Broker {
-	return sh.node.brokers.Add(redisport.Loop{
-		Auth: &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
+	n := sh.node
+	if n.brokers.Inspection == nil {
+		n.brokers.Inspection = &inspect.Server{
+			Address: n.address.String(), Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Slow: n.slow, Memory: sh.opts.Limits.memory,
+		}
+	}
+	return n.brokers.Add(redisport.Loop{
+		Keyspace: &sh.mutations.Keyspace,
+		Auth:     &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
 		Ledger: sh.ledger, Memory: sh.opts.Limits.memory, Clock: func() int64 { return sh.loop.Now() },
 		Timer: func(d time.Duration, fn func()) (cancel func()) {
 			id := sh.loop.After(d, fn)
@@ -125,6 +134,7 @@ func (sh *Shard) resumeRedis() {
 
 func (r *redisClient) After(d time.Duration, fn func()) { r.sh.loop.After(d, fn) }
 func (r *redisClient) Now() int64                       { return r.sh.loop.Now() }
+func (r *redisClient) Recent() int64                    { return r.sh.recent() }
 
 // disconnectRedis ends a Redis session of an isolated server. Native clients follow the routing
 // table instead, and closing their connections would only turn refusals into unknown outcomes.

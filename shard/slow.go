@@ -7,7 +7,10 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/slowlog"
@@ -15,10 +18,11 @@ import (
 )
 
 // explain makes the entry of a request that was slow, or traced, and gives it to whom it concerns.
-func (p *partition) explain(c *session.Call, rawKey []byte, s slowlog.Stages, now int64, bytes int, result string) {
+func (p *partition) explain(c *session.Call, rawKey []byte, command []string, s slowlog.Stages, now int64, bytes int, result string) {
 	r := slowlog.Entry{
 		At: p.shard.node.clock.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.At, Stages: s,
 		Members: 1 + len(p.assigned.Wanted().Secondaries), Traced: c.Trace != 0, Result: result,
+		Command: command, Allowed: p.permits.Table.Allowed,
 	}
 	r.SetKey(rawKey)
 	if c.To.Code.IsWrite() {
@@ -74,7 +78,19 @@ func (j *rangeJob) explain(now int64, bytes int) {
 		key, looked = k.Work()
 		result = strconv.Itoa(looked) + " records looked at"
 	}
-	j.partition.explain(&j.call, key, s, now, bytes, result)
+	var command []string
+	if r, ok := j.read.(redis.Inspected); ok {
+		command = r.Excerpt()
+	}
+	j.partition.explain(&j.call, key, command, s, now, bytes, result)
+}
+
+// command returns the Redis command behind a get, or nil.
+func (g *getCall) command(rawKey []byte) []string {
+	if !g.precise {
+		return nil
+	}
+	return redis.Excerpt(resp.AppendCommand(nil, []byte("get"), keystore.KeyOf(rawKey)), false)
 }
 
 func (p *partition) explainWrite(m *writepath.Mutation, w *writepath.Op, now int64) {
@@ -93,7 +109,7 @@ func (p *partition) explainWrite(m *writepath.Mutation, w *writepath.Op, now int
 			key = r.Record().Key
 		}
 	}
-	p.explain(&w.Call, key, s, now, int(w.End-w.Off), result)
+	p.explain(&w.Call, key, m.Excerpt(w), s, now, int(w.End-w.Off), result)
 }
 
 // setSlowAfter takes the threshold of the table, or that of the node when the table has none.

@@ -133,6 +133,7 @@ func (w *Work) layout() keystore.Layout {
 func (w *Work) execute(cmd *Command, words [][]byte) {
 	w.Enter()
 	defer w.Leave()
+	defer w.CountLookups(w.CountLookups(cmd.countsLookups(words)))
 	c := &w.outermost
 	if w.Depth() > 1 {
 		c = new(call)

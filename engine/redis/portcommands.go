@@ -12,6 +12,7 @@ const (
 	oneTable     = "a transaction runs in one table"
 	oneRequest   = "a transaction is one request, with one user and one protocol version"
 	subscription = "the reply to `EXEC` has no place for a confirmation per channel, or for messages"
+	endless      = "its replies never end"
 )
 
 const subscribing = WhileSubscribed | Barrier
@@ -24,7 +25,7 @@ var portCommands = []Command{
 	{Name: "hello", Arity: -1, Route: ToConnection, Flags: BeforeLogin | Barrier | ShowsMode, NoMulti: oneRequest, Group: "connection"},
 	{Name: "auth", Arity: -2, Route: ToConnection, Flags: BeforeLogin | Barrier, NoMulti: oneRequest, Group: "connection", Note: "a user of the cluster; without a name that of the password is `default`"},
 	{Name: "select", Arity: 2, Route: ToConnection, Group: "connection", Note: "a number of `redis.tables`, or the name of any table; in a transaction, only the selected table"},
-	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH"},
+	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, KILL, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH"},
 
 	{Name: "multi", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
 	{Name: "exec", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions", Note: "for keys of one hash tag, or any keys with `redis.layout=single`"},
@@ -46,9 +47,14 @@ var portCommands = []Command{
 	{Name: "role", Arity: 1, Route: ToConnection, Group: "server"},
 	{Name: "sentinel", Arity: -2, Route: ToConnection, Group: "server", Note: "GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, REPLICAS, SLAVES, SENTINELS, CKQUORUM, MYID, HELP"},
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},
+	{Name: "waitaof", Arity: 4, Route: ToPort, Flags: Barrier, Group: "server", Note: "answers at once, with the replicas whose servers have `log.sync = \"group\"`"},
+	{Name: "slowlog", Arity: -2, Route: ToConnection, Group: "server", Note: "GET, LEN, RESET, HELP; for the tables that the user may read"},
+	{Name: "monitor", Arity: 1, Route: ToConnection, NoMulti: endless, Group: "server", Note: "for the tables that the user may read; without the commands of scripts"},
+	{Name: "acl", Arity: -2, Route: ToConnection, Group: "server", Note: "WHOAMI, HELP"},
+	{Name: "module", Arity: -2, Route: ToConnection, Group: "server", Note: "LIST, which is empty, and HELP"},
 	{Name: "time", Arity: 1, Route: ToConnection, Group: "server", run: scriptClock},
 	{Name: "command", Arity: -1, Route: ToConnection, Group: "server", Note: "COUNT, INFO, DOCS, LIST, GETKEYS"},
-	{Name: "config", Arity: -2, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "GET of the settings that tools query; SET of `notify-keyspace-events`"},
+	{Name: "config", Arity: -2, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "GET of the settings that tools query; SET of `notify-keyspace-events`; RESETSTAT"},
 
 	{Name: "cluster", Arity: -2, Route: ToPort, Flags: FreshRoutes, Group: "cluster", Note: "INFO, SLOTS, SHARDS, NODES, MYID, KEYSLOT"},
 	{Name: "readonly", Arity: 1, Route: ToPort, Group: "cluster"},

@@ -11,15 +11,17 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/inspect"
 )
 
-// Connections belong to different event loops, so each publishes a copy of its state for CLIENT
-// LIST and INFO.
+// Connections belong to different event loops, so each publishes a copy of its state for the other
+// goroutines of the server.
 
 // clientState is a connection as other connections see it.
 type clientState struct {
 	id                         int64
-	address, name, user        string
+	address, local             string
+	name, user                 string
 	libName, libVersion        string
 	command                    string // the latest one
 	opened, active             time.Duration
@@ -27,7 +29,7 @@ type clientState struct {
 	db                         int
 	queued                     int // commands since MULTI; -1 outside a transaction
 	channels, patterns, shards int // subscriptions
-	v3, blocked                bool
+	v3, blocked, monitor       bool
 }
 
 // published is the latest state of a connection.
@@ -93,6 +95,7 @@ func (c *Conn) publish() {
 	s.channels, s.patterns, s.shards = c.subscribed.counts()
 	s.command, s.commands, s.active = c.latest, c.commands, now
 	s.db, s.queued, s.v3, s.blocked = c.db.number, queued, c.v3, c.blocked != nil
+	s.monitor = c.monitor != nil
 }
 
 func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards > 0 }
@@ -101,6 +104,8 @@ func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards 
 func (s *clientState) describe(text *strings.Builder, now time.Duration) {
 	flags, version := "N", 2
 	switch {
+	case s.monitor:
+		flags = "O"
 	case s.blocked:
 		flags = "b"
 	case s.subscribed():
@@ -111,62 +116,115 @@ func (s *clientState) describe(text *strings.Builder, now time.Duration) {
 	if s.v3 {
 		version = 3
 	}
-	fmt.Fprintf(text, "id=%d addr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
+	fmt.Fprintf(text, "id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 cmd=%s user=%s resp=%d "+
 		"lib-name=%s lib-ver=%s\n",
-		s.id, s.address, s.name, (now-s.opened)/time.Second, max(now-s.active, 0)/time.Second, flags,
+		s.id, s.address, s.local, s.name, (now-s.opened)/time.Second, max(now-s.active, 0)/time.Second, flags,
 		s.db, s.channels, s.patterns, s.shards, s.queued, cmp.Or(s.command, "NULL"),
-		cmp.Or(s.user, "default"), version, s.libName, s.libVersion)
+		cmp.Or(s.user, defaultUser), version, s.libName, s.libVersion)
 }
 
-// monitor is a Host that can check the permission to see other users' connections.
-type monitor interface {
-	MayMonitor() bool
+// defaultUser is the name that Redis clients know for a connection without a login.
+const defaultUser = "default"
+
+func (c *Conn) userName() string { return cmp.Or(c.host.User(), defaultUser) }
+
+// inspected implements inspect.Client. It runs on the loop that writes the published state, and so
+// needs no lock.
+type inspected struct{ conn *Conn }
+
+func (i inspected) State() inspect.ClientState {
+	s := &i.conn.shown.state
+	return inspect.ClientState{
+		Address: s.address, LocalAddress: s.local, User: s.user, Opened: processStart.Add(s.opened),
+		Subscribed: s.subscribed(), Blocked: s.blocked,
+	}
+}
+
+func (i inspected) Describe() string {
+	var text strings.Builder
+	i.conn.shown.state.describe(&text, time.Since(processStart))
+	return text.String()
+}
+
+func (i inspected) Kill() { i.conn.subscriber().disconnect(errKilled) }
+
+// startClient runs or queues CLIENT.
+func startClient(c *Conn, cmd *command) verdict {
+	switch {
+	case isSubcommand(cmd.words, "list"):
+		return listClients(c, cmd)
+	case isSubcommand(cmd.words, "kill"):
+		return killClients(c, cmd)
+	}
+	return respondNow(c, cmd)
 }
 
 // listClients answers CLIENT LIST with the connections that match and that the caller may see.
-func (c *Conn) listClients(w *resp.Writer, match func(*clientState) bool) {
-	c.publish()
-	m, ok := c.host.(monitor)
-	all, user := ok && m.MayMonitor(), c.host.User()
-	var found []clientState
-	c.server.clients.each(func(s *clientState) {
-		if (all || s.user == user) && match(s) {
-			found = append(found, *s)
-		}
-	})
-	slices.SortFunc(found, func(a, b clientState) int { return cmp.Compare(a.id, b.id) })
-	var text strings.Builder
-	now := time.Since(processStart)
-	for i := range found {
-		found[i].describe(&text, now)
+func listClients(c *Conn, cmd *command) verdict {
+	filter, problem := clientFilter(cmd.words[2:])
+	if problem != proceed {
+		var w resp.Writer // as in Redis, it does not abort a transaction
+		w.Error(string(problem))
+		c.sayText(c.transaction.hold(w.B))
+		return proceed
 	}
-	w.Verbatim(text.String())
+	if c.inquiryWaits(cmd) {
+		return postpone
+	}
+	if user := c.host.User(); !c.host.MayMonitor() {
+		filter.User = &user
+	}
+	in := c.newInquiry(c.seesAllServers())
+	in.ask(&inspect.Query{Clients: &filter}, func(reports []inspect.Report) {
+		var text strings.Builder
+		for _, client := range listed(reports) {
+			text.WriteString(client.Line)
+		}
+		in.reply(func(w *resp.Writer) { w.Verbatim(text.String()) })
+	})
+	return proceed
 }
 
-// clientFilter parses the options of CLIENT LIST, or returns an error reply.
-func clientFilter(options [][]byte) (match func(*clientState) bool, problem string) {
+// listed returns the clients of reports, ordered by ID.
+func listed(reports []inspect.Report) (all []inspect.ListedClient) {
+	for i := range reports {
+		all = append(all, reports[i].Clients...)
+	}
+	slices.SortFunc(all, func(a, b inspect.ListedClient) int { return cmp.Compare(a.ID, b.ID) })
+	return all
+}
+
+// clientFilter parses the options of CLIENT LIST.
+func clientFilter(options [][]byte) (f inspect.ClientFilter, problem verdict) {
 	switch {
 	case len(options) == 0:
-		return func(*clientState) bool { return true }, ""
 	case len(options) == 2 && strings.EqualFold(string(options[0]), "type"):
-		switch kind := strings.ToLower(string(options[1])); kind {
-		case "normal", "pubsub":
-			return func(s *clientState) bool { return s.subscribed() == (kind == "pubsub") }, ""
-		case "master", "replica", "slave":
-			return func(*clientState) bool { return false }, ""
-		}
-		return nil, "ERR Unknown client type '" + string(options[1]) + "'"
+		f.Type, problem = clientType(string(options[1]))
+	case len(options) > 1+maxListedIDs:
+		problem = verdict("ERR CLIENT LIST takes at most " + strconv.Itoa(maxListedIDs) + " IDs")
 	case len(options) >= 2 && strings.EqualFold(string(options[0]), "id"):
-		ids := map[int64]bool{}
 		for _, word := range options[1:] {
 			id, err := strconv.ParseInt(string(word), 10, 64)
 			if err != nil {
-				return nil, "ERR Invalid client ID"
+				return f, "ERR Invalid client ID"
 			}
-			ids[id] = true
+			f.IDs = append(f.IDs, id)
 		}
-		return func(s *clientState) bool { return ids[s.id] }, ""
+		slices.Sort(f.IDs)
+		f.IDs = slices.Compact(f.IDs)
+	default:
+		problem = "ERR syntax error"
 	}
-	return nil, "ERR syntax error"
+	return f, problem
+}
+
+// maxListedIDs bounds the work that CLIENT LIST causes on every loop.
+const maxListedIDs = 100_000
+
+func clientType(word string) (string, verdict) {
+	if kind := strings.ToLower(word); slices.Contains([]string{"normal", "pubsub", "master", "replica", "slave"}, kind) {
+		return kind, proceed
+	}
+	return "", verdict("ERR Unknown client type '" + word + "'")
 }

@@ -24,6 +24,7 @@ import (
 // Host is the interface that a connection needs from its event loop.
 type Host interface {
 	ReplyMemory
+	Inspector
 	// Out returns the output buffer, to be appended to and passed to SetOut.
 	Out() []byte
 	SetOut([]byte)
@@ -95,6 +96,7 @@ type Server struct {
 	keyCounts                  keyCounts
 	clients                    clients
 	scripts                    scriptCache
+	syncModes                  syncModes
 }
 
 // Conn is a connection.
@@ -136,19 +138,22 @@ type Conn struct {
 	blocked     *blocked        // the command that waits for a key, if any
 	wakeAt      int64           // when the timer for blocked fires; 0: none is set
 	subscribed  *subscriber     // nil before the first subscription command
+	monitor     *monitor        // nil unless it has sent MONITOR
 	scripts     scriptFinder
 	points      points
 
 	askedSentinel *sentinel.View // the view behind the latest reply to SENTINEL, if any
 
+	tally    tally
 	shown    published
 	commands uint64 // executed so far
 	latest   string // name of the latest command
 }
 
-// New makes a connection. id is unique among those of the server.
+// New makes a connection. id is unique in the cluster.
 func New(s *Server, h Host, id int64, seed uint64) *Conn {
-	c := &Conn{server: s, host: h, id: id, db: database{server: s}, replies: replyQueue{host: h}}
+	c := &Conn{server: s, host: h, id: id, db: database{server: s}, tally: tally{Loop: h.Inspection()}}
+	c.replies = replyQueue{host: h, tally: &c.tally}
 	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts}, points{conn: c}
@@ -157,8 +162,9 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	s.scripts.use(s.Memory)
 	c.db.use(0, s.Tables[0])
 	now := time.Since(processStart)
-	c.shown.state = clientState{id: id, address: h.Address(), opened: now, active: now, queued: -1}
+	c.shown.state = clientState{id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1}
 	s.clients.add(&c.shown)
+	c.tally.Open(id, inspected{c})
 	return c
 }
 
@@ -171,6 +177,7 @@ func (c *Conn) Closed() {
 	c.txMemory.Clear()
 	c.subscribed.clear()
 	c.server.clients.remove(&c.shown, c.commands)
+	c.tally.Close(c.id)
 }
 
 // Resume continues the commands that need another request.
@@ -204,17 +211,27 @@ func (c *Conn) end(why error) {
 func (c *Conn) say(with func(*resp.Writer)) {
 	w := &c.writer
 	w.B, w.V3 = c.replies.buffer(), c.v3
+	start := len(w.B)
 	with(w)
-	c.replies.addReady(w.B)
+	c.addReady(w.B, start)
 	w.B = nil
 }
 
 func (c *Conn) sayText(text []byte) {
 	if string(text) != timedOut && string(text) != unknownOutcome {
-		c.replies.addReady(append(c.replies.buffer(), text...))
+		buffer := c.replies.buffer()
+		c.addReady(append(buffer, text...), len(buffer))
 		return
 	}
 	c.answered(c.replies.reserve(), 0, text) // the queue turns it into a signal
+}
+
+// addReady sends or queues the reply that begins at an offset of replyQueue.buffer.
+func (c *Conn) addReady(buffer []byte, start int) {
+	if c.replies.idle() {
+		c.tally.sent(c.replies.first, buffer[start:])
+	}
+	c.replies.addReady(buffer)
 }
 
 func (c *Conn) fail(text string) {
@@ -255,6 +272,7 @@ func (c *Conn) flushReplies() {
 		c.deciding = true
 		c.host.After(pipelinePatience, c.decide)
 	}
+	c.tally.flushed(&c.replies)
 	if c.ending != nil && c.replies.exhausted() {
 		c.host.Close(c.ending)
 	}

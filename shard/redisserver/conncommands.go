@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"time"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
@@ -49,7 +48,7 @@ func quit(c *Conn, _ *command) verdict {
 func reset(c *Conn, _ *command) verdict {
 	c.subscribed.clear()
 	c.endTransaction()
-	c.v3, c.name = false, ""
+	c.v3, c.name, c.monitor = false, "", nil
 	c.db.use(0, c.server.Tables[0])
 	c.say(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed
@@ -126,7 +125,7 @@ func auth(c *Conn, cmd *command) verdict {
 	if len(words) > 3 {
 		return "ERR syntax error"
 	}
-	user := "default"
+	user := defaultUser
 	if len(words) == 3 {
 		user = string(words[1])
 	}
@@ -204,15 +203,7 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Status("OK")
 	case sub == "INFO":
 		c.publish()
-		var text strings.Builder
-		c.shown.state.describe(&text, time.Since(processStart))
-		w.Verbatim(text.String())
-	case sub == "LIST":
-		if match, problem := clientFilter(words[2:]); problem != "" {
-			w.Error(problem)
-		} else {
-			c.listClients(w, match)
-		}
+		w.Verbatim(inspected{c}.Describe())
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
 	}
@@ -235,6 +226,29 @@ func (c *Conn) setInfo(what string, value []byte, w *resp.Writer) {
 		*field = string(value)
 		w.Status("OK")
 	}
+}
+
+func init() {
+	handle(map[string]handler{
+		"acl":    {check: subcommands{"whoami": {}, "help": {}}.check, respond: acl},
+		"module": {check: subcommands{"list": {}, "help": {}}.check, respond: module},
+	})
+}
+
+func acl(c *Conn, words [][]byte, w *resp.Writer) {
+	if isSubcommand(words, "whoami") {
+		w.Text(c.userName())
+		return
+	}
+	writeHelp(w, "Users and permissions are managed with pegasus-shell. Subcommands:", "WHOAMI", "    The user of this connection.")
+}
+
+func module(_ *Conn, words [][]byte, w *resp.Writer) {
+	if isSubcommand(words, "list") {
+		w.Array(0)
+		return
+	}
+	writeHelp(w, "This server loads no modules. Subcommands:", "LIST", "    An empty list.")
 }
 
 func role(_ *Conn, _ [][]byte, w *resp.Writer) {
@@ -283,9 +297,10 @@ func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
 	if c.db.standalone() {
 		clusterEnabled = "no"
 	}
+	syncs := map[bool]string{true: "always", false: "no"}[c.tally.Server.Syncs]
 	var found [][2]string
 	for _, s := range append([][2]string{
-		{"appendonly", "yes"}, {"bind", ""}, {"cluster-enabled", clusterEnabled}, {"databases", strconv.Itoa(len(c.server.Tables))}, {"maxmemory", "0"},
+		{"appendfsync", syncs}, {"appendonly", "yes"}, {"bind", ""}, {"cluster-enabled", clusterEnabled}, {"databases", strconv.Itoa(len(c.server.Tables))}, {"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"}, {"proto-max-bulk-len", strconv.Itoa(c.server.MaxBytes)}, {"save", ""}, {"timeout", "0"},
 	}, more...) {
 		for _, pattern := range words[2:] {

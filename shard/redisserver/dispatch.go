@@ -74,9 +74,9 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	if c.host.NeedsLogin() {
 		c.parser.MaxBytes = min(maxUnauthenticatedBytes, c.server.MaxBytes)
 	}
-	pipe := &c.replies.pipeline
+	pipe, now := &c.replies.pipeline, c.host.Now()
 	if c.replies.idle() && !pipe.unread {
-		pipe.restart(c.host.Now())
+		pipe.restart(now)
 	}
 	c.backlog, pipe.unread = true, true
 	for consumed < len(in) && c.ending == nil {
@@ -107,6 +107,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 		consumed += n
 		pipe.piece += n
 		c.commands++
+		c.tally.received(n, now)
 		c.asking = 0
 		c.large.consumed()
 	}
@@ -114,7 +115,7 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 		consumed = len(in)
 	}
 	c.backlog = false
-	pipe.inputEnded(c.host.Now())
+	pipe.inputEnded(now)
 	if c.calls.outage.end(); c.undecided {
 		c.flushReplies()
 	}
@@ -141,8 +142,14 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	if v == proceed {
 		c.application = c.application || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
 		c.replies.effect = cmd.effect(c.transaction)
-		v = c.large.execute(cmd)
+		entry := cmd.Command // a handler may replace it
+		v = c.tally.execute(c, cmd)
 		c.replies.effect = noEffect
+		if c.tally.Watched() && v == proceed {
+			c.record(entry, words)
+		}
+	} else if v != postpone && cmd.Command != nil {
+		c.tally.Commands[cmd.ID].Rejected++
 	}
 	if v != proceed && v != postpone {
 		if c.transaction != nil {
@@ -175,6 +182,9 @@ func (c *Conn) authorize(cmd *command) verdict {
 	})
 	if problem != "" {
 		return verdict(problem)
+	}
+	if c.monitor != nil && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable) {
+		return monitorUsesKeys
 	}
 	cmd.write, cmd.blocks = cmd.Writes(cmd.words), cmd.Blocks(cmd.words)
 	if cmd.handler.check != nil {

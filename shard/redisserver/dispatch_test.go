@@ -206,7 +206,7 @@ func TestEveryCommandAgreesWithRedis(t *testing.T) {
 	t.Parallel()
 	socket, h := redistest.Start(t), newTableHost(t)
 	// These replies describe the server, its clock, its cursors or its encodings.
-	ownReply := strings.Fields("scan randomkey dump object memory hello auth role time command info cluster readonly readwrite asking")
+	ownReply := strings.Fields("scan randomkey dump object memory hello auth acl waitaof role time command info cluster readonly readwrite asking")
 	eachSample(t, singleDB, func(t *testing.T, cmd *redis.Command, line string) {
 		real := func(lines ...string) (replies []string) {
 			conn := redistest.Dial(t, socket)

@@ -36,8 +36,10 @@ func (c *Conn) get(number uint64, piece int, hash, name []byte) {
 func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 	switch a := c.replies.at(call.answer); {
 	case m.Error == proto.StorageOK:
+		c.tally.Keyspace.Hits++
 		c.calls.finish(call, c.replies.encodeString(call.answer, m.Value))
 	case m.Error == proto.StorageNotFound && a.split != redis.Whole:
+		c.tally.Keyspace.Misses++
 		w := resp.Writer{V3: c.v3}
 		w.Null()
 		c.calls.finish(call, w.B)

@@ -106,14 +106,14 @@ func init() {
 		"hello":  {run: hello},
 		"auth":   {run: auth},
 		"select": {check: selectStaysInTransaction, respond: selectTable},
-		"client": {respond: client},
+		"client": {run: startClient, queue: startClient, respond: client},
 
-		"info":    {run: info, respond: infoInTransaction},
+		"info":    {run: info, queue: info},
 		"role":    {respond: role},
 		"wait":    {respond: wait},
 		"time":    {respond: clock},
 		"command": {respond: describe},
-		"config":  {run: configure, respond: config},
+		"config":  {run: configure, queue: configure, respond: config},
 
 		"sentinel": {respond: sentinelCommand},
 

@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime/metrics"
 	"slices"
@@ -10,9 +11,10 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/inspect"
 )
 
-// infoSections are the sections of INFO in their order, apart from Keyspace, which comes last.
+// infoSections are the sections of INFO in their order.
 var infoSections = []struct {
 	name  string
 	write func(c *Conn, text *infoText)
@@ -26,12 +28,7 @@ var infoSections = []struct {
 		text.field("aof_enabled", 1)
 		text.field("aof_rewrite_in_progress", 0)
 	}},
-	{"Stats", func(c *Conn, text *infoText) {
-		accepted, commands := c.server.clients.each(func(*clientState) {})
-		text.field("total_connections_received", accepted)
-		text.field("total_commands_processed", commands)
-		text.field("evicted_keys", 0)
-	}},
+	{"Stats", statsInfo},
 	{"Replication", func(_ *Conn, text *infoText) {
 		text.field("role", "master")
 		text.field("connected_slaves", 0)
@@ -41,6 +38,8 @@ var infoSections = []struct {
 		text.field("used_cpu_sys", fmt.Sprintf("%d.%06d", usage.Stime.Sec, usage.Stime.Usec))
 		text.field("used_cpu_user", fmt.Sprintf("%d.%06d", usage.Utime.Sec, usage.Utime.Usec))
 	}},
+	{"Commandstats", commandsInfo},
+	{"Errorstats", errorsInfo},
 	{"Cluster", func(c *Conn, text *infoText) {
 		enabled := 1
 		if c.db.standalone() {
@@ -48,10 +47,21 @@ var infoSections = []struct {
 		}
 		text.field("cluster_enabled", enabled)
 	}},
+	{"Keyspace", func(_ *Conn, text *infoText) {
+		for db, n := range text.keys {
+			if n > 0 {
+				fmt.Fprintf(text, "db%d:keys=%d,expires=0,avg_ttl=0\r\n", db, n)
+			}
+		}
+	}},
 }
 
-// infoText is the reply of INFO.
-type infoText struct{ strings.Builder }
+// infoText is the reply of INFO, with the facts that have to be collected for it.
+type infoText struct {
+	strings.Builder
+	stats inspect.Stats
+	keys  []int // of each database
+}
 
 func (t *infoText) section(name string) {
 	if t.Len() > 0 {
@@ -79,20 +89,47 @@ func serverInfo(c *Conn, text *infoText) {
 	text.field("uptime_in_days", up/(24*60*60))
 }
 
-func clientsInfo(c *Conn, text *infoText) {
-	var connected, blocked, subscribed int
-	c.server.clients.each(func(s *clientState) {
-		connected++
-		if s.blocked {
-			blocked++
-		}
-		if s.subscribed() {
-			subscribed++
-		}
-	})
-	text.field("connected_clients", connected)
-	text.field("blocked_clients", blocked)
-	text.field("pubsub_clients", subscribed)
+func clientsInfo(_ *Conn, text *infoText) {
+	text.field("connected_clients", text.stats.Clients)
+	text.field("blocked_clients", text.stats.Blocked)
+	text.field("pubsub_clients", text.stats.Subscribed)
+}
+
+func statsInfo(_ *Conn, text *infoText) {
+	t := &text.stats.Totals
+	var commands, errors int64
+	for _, command := range t.Commands {
+		commands += command.Calls
+	}
+	for _, n := range t.Errors {
+		errors += n
+	}
+	text.field("total_connections_received", t.Connections)
+	text.field("total_commands_processed", commands)
+	text.field("instantaneous_ops_per_sec", text.stats.Rate)
+	text.field("total_net_input_bytes", t.InputBytes)
+	text.field("total_net_output_bytes", t.OutputBytes)
+	text.field("expired_keys", t.Expired)
+	text.field("evicted_keys", 0)
+	text.field("keyspace_hits", t.Hits)
+	text.field("keyspace_misses", t.Misses)
+	text.field("total_error_replies", errors)
+}
+
+func commandsInfo(_ *Conn, text *infoText) {
+	commands := text.stats.Totals.Commands
+	for _, name := range slices.Sorted(maps.Keys(commands)) {
+		s := commands[name]
+		text.field("cmdstat_"+name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+			s.Calls, s.Nanos/1000, float64(s.Nanos)/1000/float64(max(s.Calls, 1)), s.Rejected, s.Failed))
+	}
+}
+
+func errorsInfo(_ *Conn, text *infoText) {
+	counts := text.stats.Totals.Errors
+	for _, code := range slices.Sorted(maps.Keys(counts)) {
+		text.field("errorstat_"+code, fmt.Sprint("count=", counts[code]))
+	}
 }
 
 func memoryInfo(_ *Conn, text *infoText) {
@@ -100,9 +137,21 @@ func memoryInfo(_ *Conn, text *infoText) {
 	metrics.Read(sample)
 	used := sample[0].Value.Uint64()
 	text.bytes("used_memory", used)
+	if resident, ok := residentBytes(); ok {
+		text.bytes("used_memory_rss", resident)
+	}
 	text.bytes("used_memory_peak", max(used, uint64(resourceUsage().Maxrss)<<10))
 	text.field("maxmemory", 0)
 	text.field("maxmemory_policy", "noeviction")
+}
+
+func residentBytes() (bytes uint64, ok bool) {
+	var size, pages uint64
+	text, err := os.ReadFile("/proc/self/statm")
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &size, &pages)
+	}
+	return pages * uint64(os.Getpagesize()), err == nil
 }
 
 func resourceUsage() (usage syscall.Rusage) {
@@ -112,43 +161,78 @@ func resourceUsage() (usage syscall.Rusage) {
 
 // asksFor reports whether the arguments of INFO select a section.
 func asksFor(words [][]byte, section string) bool {
-	return len(words) == 1 || slices.ContainsFunc(words[1:], func(word []byte) bool {
+	byDefault := section != "Commandstats"
+	return len(words) == 1 && byDefault || slices.ContainsFunc(words[1:], func(word []byte) bool {
 		name := strings.ToLower(string(word))
-		return strings.EqualFold(name, section) || name == "all" || name == "default" || name == "everything"
+		return strings.EqualFold(name, section) || name == "all" || name == "everything" || name == "default" && byDefault
 	})
 }
 
-// info answers INFO, after counting keys if the reply includes them.
+// info answers INFO, after collecting the statistics and key counts that the reply includes. In a
+// transaction it has no key counts, which would lack the queued writes.
 func info(c *Conn, cmd *command) verdict {
-	words := cmd.words
-	if !asksFor(words, "Keyspace") {
-		c.say(func(w *resp.Writer) { c.writeInfo(words, nil, w) })
-		return proceed
+	if c.inquiryWaits(cmd) {
+		return postpone
 	}
-	words = cloneWords(words)
-	return countKeys(c, func(keys []int, w *resp.Writer) { c.writeInfo(words, keys, w) })
+	r := &infoRequest{words: cloneWords(cmd.words), missing: 2}
+	begin := func() (counted func(keys []int)) {
+		r.inquiry = c.newInquiry(c.seesAllServers())
+		r.collectStats()
+		return func(keys []int) {
+			r.text.keys = keys
+			r.collected()
+		}
+	}
+	if asksFor(r.words, "Keyspace") && !cmd.queued {
+		return countKeys(c, begin)
+	}
+	begin()(nil)
+	return proceed
 }
 
-// infoInTransaction answers INFO without key counts, which would need further requests.
-func infoInTransaction(c *Conn, words [][]byte, w *resp.Writer) { c.writeInfo(words, nil, w) }
+// infoRequest is an INFO under way.
+type infoRequest struct {
+	*inquiry
+	words   [][]byte
+	text    infoText
+	missing int // of the statistics and the key counts
+}
 
-// writeInfo writes the selected sections. keys has the key count of each database.
-func (c *Conn) writeInfo(words [][]byte, keys []int, w *resp.Writer) {
-	var text infoText
-	c.publish()
+func (r *infoRequest) collectStats() {
+	counted := []string{"Clients", "Stats", "Commandstats", "Errorstats"}
+	if !slices.ContainsFunc(counted, func(section string) bool { return asksFor(r.words, section) }) {
+		r.collected()
+		return
+	}
+	r.ask(&inspect.Query{Stats: true}, func(reports []inspect.Report) {
+		if r.everywhere {
+			r.text.stats = r.conn.tally.Server.ClusterSum(reports)
+		} else {
+			r.text.stats = inspect.Sum(reports)
+		}
+		r.collected()
+	})
+}
+
+func (r *infoRequest) collected() {
+	if r.missing--; r.missing > 0 {
+		return
+	}
 	for _, s := range infoSections {
-		if asksFor(words, s.name) {
-			text.section(s.name)
-			s.write(c, &text)
+		if asksFor(r.words, s.name) {
+			r.text.section(s.name)
+			s.write(r.conn, &r.text)
 		}
 	}
-	if asksFor(words, "Keyspace") {
-		text.section("Keyspace")
+	r.reply(func(w *resp.Writer) { w.Verbatim(r.text.String()) })
+}
+
+// resetStats runs CONFIG RESETSTAT. The statistics are those of all users.
+func resetStats(c *Conn, cmd *command) verdict {
+	if c.host.(broker).Restricted() {
+		return "NOPERM only an administrator may reset the statistics"
 	}
-	for db, n := range keys {
-		if n > 0 {
-			fmt.Fprintf(&text, "db%d:keys=%d,expires=0,avg_ttl=0\r\n", db, n)
-		}
-	}
-	w.Verbatim(text.String())
+	return c.inquire(cmd, "config resetstat", (*database).standalone, func(in *inquiry) {
+		in.change(&inspect.Query{ResetStats: true}, okReply, nil)
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
 )
 
@@ -80,9 +79,9 @@ func (k *keyCount) advance(m *route.Map, keys int, next []byte) (completed bool)
 	return true
 }
 
-// countKeys replies with the output of reply for the key counts of the numbered databases. A table
-// that cannot be read has the count 0.
-func countKeys(c *Conn, reply func(keys []int, w *resp.Writer)) verdict {
+// countKeys counts the keys of the numbered databases. A table that cannot be read has the count 0.
+// Unless the command is postponed, it calls begin for the function that takes the counts.
+func countKeys(c *Conn, begin func() (done func(keys []int))) verdict {
 	if !c.replies.idle() {
 		return postpone
 	}
@@ -95,14 +94,12 @@ func countKeys(c *Conn, reply func(keys []int, w *resp.Writer)) verdict {
 	if unknown && c.await(routingTimeout) {
 		return postpone
 	}
-	answer, keys, left := c.replyLater(), make([]int, len(tables)), len(tables)
+	done, keys, left := begin(), make([]int, len(tables)), len(tables)
 	for db, table := range tables {
 		countTable(c, table, func(n int) {
 			keys[db] = n
 			if left--; left == 0 {
-				w := resp.Writer{V3: c.v3}
-				reply(keys, &w)
-				answer(w.B)
+				done(keys)
 			}
 		})
 	}

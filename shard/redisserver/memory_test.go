@@ -38,7 +38,7 @@ func TestLongListIsSentAsItsPartsArrive(t *testing.T) {
 		"late error":  {6, "*8\r\n" + strings.Repeat(value, 6) + failure + value},
 	} {
 		h := &countingHost{fakeHost: new(fakeHost)}
-		q := replyQueue{host: h}
+		q := replyQueue{host: h, tally: &tally{Loop: h.Inspection()}}
 		number := q.add(answer{left: 8, split: redis.List, parts: make([][]byte, 8)})
 		q.addReady([]byte("+PONG\r\n"))
 		for _, part := range []int{1, 0, 3, 2, 5, 4, 7, 6} {

@@ -28,7 +28,7 @@ type tableConfigurer interface {
 	Configure(table, key, value string, done func(error))
 }
 
-// configure runs CONFIG outside a transaction.
+// configure runs or queues CONFIG.
 func configure(c *Conn, cmd *command) verdict {
 	words := cmd.words
 	sub := strings.ToLower(string(words[1]))
@@ -37,8 +37,10 @@ func configure(c *Conn, cmd *command) verdict {
 		return redis.Match(bytes.ToLower(pattern), []byte(notifyParameter))
 	})
 	switch {
-	case !sets && !gets:
-		c.say(func(w *resp.Writer) { config(c, words, w) })
+	case sub == "resetstat" && len(words) == 2:
+		return resetStats(c, cmd)
+	case !sets && !gets, cmd.queued:
+		return respondNow(c, cmd)
 	case !c.replies.idle():
 		return postpone
 	case sets:

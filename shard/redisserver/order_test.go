@@ -18,6 +18,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/routes"
 )
 
@@ -93,6 +94,7 @@ type fakeHost struct {
 	lookups atomic.Int32 // of routes at the metas
 	refuses int          // percentage of requests refused
 	ids     *WriteIDs    // nil: the cluster version has none
+	loop    *inspect.Loop
 }
 
 type timer struct {

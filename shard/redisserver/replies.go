@@ -21,6 +21,7 @@ var (
 // numbered from 0, apart from those that are sent at once.
 type replyQueue struct {
 	host    Host
+	tally   *tally
 	pending []answer // the unsent replies, starting at next
 	next    int
 	first   uint64 // number of pending[next]
@@ -173,7 +174,10 @@ func (q *replyQueue) out(bytes int) []byte {
 	return out
 }
 
-func (q *replyQueue) send(text []byte) { q.host.SetOut(append(q.out(len(text)), text...)) }
+func (q *replyQueue) send(text []byte) {
+	q.tally.sent(q.first, text)
+	q.host.SetOut(append(q.out(len(text)), text...))
+}
 
 // bulkFraming is more than the bytes around the value of a string.
 const bulkFraming = 32

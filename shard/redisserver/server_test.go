@@ -119,7 +119,7 @@ func TestClientListShowsOtherConnections(t *testing.T) {
 	h := newLoginHost(t, 1)
 	server := h.conn.server
 	connect := func(id int64, pipeline string) *loginHost {
-		other := &loginHost{fakeHost: &fakeHost{t: t, r: h.r, parts: h.parts, queues: h.queues}}
+		other := &loginHost{fakeHost: &fakeHost{t: t, r: h.r, parts: h.parts, queues: h.queues, loop: h.loop}}
 		other.conn = New(server, other, id, 1)
 		other.last(pipeline)
 		return other

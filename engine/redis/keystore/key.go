@@ -11,14 +11,21 @@ func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
 // OpenAs is Open for a command that needs a type. It spares hash commands the check whether all
 // fields of a plain hash have expired.
 func (w *Tx) OpenAs(name []byte, want Kind) *Key {
+	if w.counting {
+		return w.openCounted(name, want)
+	}
 	k := w.at(name)
-	if v, exist := w.get(k.home()); exist {
+	v, exist := w.get(k.home())
+	if exist {
 		k.kind, k.str, k.expire = KindString, v.User, v.Expire
 		if !k.hasExpired() {
 			return k
 		}
 		k.forget()
 		k.expiredString = true
+	}
+	if v.Expire != 0 {
+		k.foundExpired(v, v.Expire)
 	}
 	k.openHead()
 	if k.kind == KindHash && (k.Hash().hasExpiredFields() || !k.extended && want != KindHash) {
@@ -34,6 +41,8 @@ func (k *Key) openHead() {
 	k.headRead = true
 	if v, exist := k.w.get(k.home(headMark)); exist {
 		k.setHead(v)
+	} else if v.Expire != 0 && parseHead(v.User).kind != KindNone {
+		k.foundExpired(v, v.Expire)
 	}
 }
 
@@ -45,6 +54,9 @@ func (k *Key) setHead(v engine.Value) {
 		k.expire = k.w.lasting()
 	}
 	if k.kind != KindForeign && k.hasExpired() {
+		if k.kind != KindNone {
+			k.foundExpired(v, secondOf(k.Deadline()))
+		}
 		k.hide()
 	}
 }

@@ -18,6 +18,7 @@ type keyState struct {
 	backdated  int
 
 	removals *removalCounts // outlives the request
+	lookupState
 }
 
 // Change says that a command has changed a key.
@@ -30,7 +31,9 @@ type Change struct {
 
 func (s *keyState) reset() {
 	clear(s.changes)
+	expired := s.lookups.expired[:0]
 	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], removals: s.removals}
+	s.lookups.expired = expired
 }
 
 // Changes returns the changes of keys so far, in order.

@@ -17,6 +17,8 @@ type Flight interface {
 
 // Stored is the data that an evaluation reads: the store and the in-flight writes.
 type Stored struct {
+	liveRecords int // grows with every record that is read and has not expired
+
 	Store  engine.Reader
 	Flight Flight // nil: only committed data is read
 	// Tier is TierCache on an event loop, and TierAll elsewhere.
@@ -212,6 +214,9 @@ func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
 	v, exist, err := env.Live(engine.Found, raw)
 	if err != nil {
 		s.Stop(err)
+	}
+	if exist {
+		s.liveRecords++
 	}
 	return v, exist
 }

@@ -10,6 +10,12 @@ import (
 // server that hangs does not fail the commands that publish.
 const Patience = 2 * time.Second
 
+// InquiryPatience replaces Patience for an inquiry, because clients send INFO when they connect.
+const InquiryPatience = time.Second
+
+// Inquiries is the Request.Table of inquiries, so that their shorter wait affects no table.
+const Inquiries = "\x00inquiries"
+
 // Server is another replica server.
 type Server struct {
 	Address string
@@ -135,7 +141,11 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 		b.answered("", result)
 	})
 	if b.done != nil {
-		b.cancel = c.Host.After(Patience, b.giveUp)
+		patience := Patience
+		if r.Inquiry != nil {
+			patience = InquiryPatience
+		}
+		b.cancel = c.Host.After(patience, b.giveUp)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/access"
+	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/membudget"
 )
 
@@ -28,7 +29,7 @@ const (
 	kinds
 )
 
-// Request is the argument of REDIS_PUBSUB: events to deliver, or a query.
+// Request is the argument of REDIS_PUBSUB: events to deliver, a query, or an inquiry.
 type Request struct {
 	// Table is the table of the events. A query counts only the subscriptions made in this table,
 	// or all if it is empty.
@@ -39,6 +40,9 @@ type Request struct {
 	Query   *Query        `thrift:"4,opt"`
 	// App is the ID of the table, which is charged for the time; 0 if it is unknown.
 	App int32 `thrift:"5,opt"`
+	// Inquiry asks the loops about other matters than subscriptions, so no hub gets it. Its Table
+	// is Inquiries.
+	Inquiry *inspect.Query `thrift:"21,opt"`
 }
 
 // size estimates the memory of a request.
@@ -76,6 +80,8 @@ type Result struct {
 	Incomplete bool `thrift:"3,opt"`
 	// Behind reports that many further requests of the table wait; see Cluster.Congested.
 	Behind bool `thrift:"4,opt"`
+	// Reports answer an inquiry.
+	Reports []inspect.Report `thrift:"20,opt"`
 }
 
 // Add merges the result of another hub or server.
@@ -87,6 +93,7 @@ func (r *Result) Add(other *Result) {
 		r.Counts[i] += n
 	}
 	r.Names = append(r.Names, other.Names...)
+	r.Reports = append(r.Reports, other.Reports...)
 	r.Incomplete = r.Incomplete || other.Incomplete
 	r.Behind = r.Behind || other.Behind
 }

@@ -3,9 +3,11 @@ package redisport
 import (
 	"time"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/auth"
 	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/relay"
@@ -16,6 +18,8 @@ import (
 
 // Loop holds the parts of an event loop that its Broker and clients use.
 type Loop struct {
+	Keyspace *keystore.Tally // of its primaries
+
 	Auth    *auth.Shard
 	Peers   *transport.Links
 	Relays  *relay.Relays
@@ -27,12 +31,16 @@ type Loop struct {
 }
 
 // Brokers are the brokers of all loops of a server.
-type Brokers struct{ all []*Broker }
+type Brokers struct {
+	Inspection *inspect.Server
+	all        []*Broker
+}
 
 // Add returns the broker of another loop. It must be called before any loop runs.
 func (bs *Brokers) Add(l Loop) *Broker {
 	b := &Broker{Loop: l, server: bs}
 	b.cluster.Host, b.hub.Loop, b.hub.Memory = b, b, l.Memory
+	b.inspection, b.ownServer.Host = bs.Inspection.NewLoop(b, l.Keyspace), withoutPeers{b}
 	bs.all = append(bs.all, b)
 	return b
 }
@@ -44,7 +52,15 @@ type Broker struct {
 	server  *Brokers
 	hub     pubsub.Hub
 	cluster pubsub.Cluster
+
+	inspection *inspect.Loop
+	ownServer  pubsub.Cluster
 }
+
+// withoutPeers is the host of broadcasts that stay on this server.
+type withoutPeers struct{ *Broker }
+
+func (withoutPeers) Servers() []pubsub.Server { return nil }
 
 // After starts a timer on the loop.
 func (b *Broker) After(d time.Duration, fn func()) (cancel func()) { return b.Timer(d, fn) }
@@ -78,7 +94,7 @@ func (b *Broker) Call(to pubsub.Server, args []byte, done func(result []byte)) {
 	b.Relays.Call(to.Address, to.Alive, &proto.Request{Code: proto.CodeRedisPubSub, TimeoutMS: timeout, Args: args}, done)
 }
 
-// Local passes a request to the hubs of all loops.
+// Local passes a request to all loops.
 func (b *Broker) Local(r *pubsub.Request, done func(*pubsub.Result)) {
 	sum, left := new(pubsub.Result), 1
 	add := func(result *pubsub.Result) {
@@ -88,14 +104,22 @@ func (b *Broker) Local(r *pubsub.Request, done func(*pubsub.Result)) {
 		}
 	}
 	for _, other := range b.server.all {
-		if hub := &other.hub; other != b && !hub.Idle() {
+		if other != b && (r.Inquiry != nil || !other.hub.Idle()) {
 			left++
 			other.Auth.Loop.Post(func() {
-				hub.Handle(r, func(result *pubsub.Result) { b.Auth.Loop.Post(func() { add(result) }) })
+				other.handle(r, func(result *pubsub.Result) { b.Auth.Loop.Post(func() { add(result) }) })
 			})
 		}
 	}
-	b.hub.Handle(r, add)
+	b.handle(r, add)
+}
+
+func (b *Broker) handle(r *pubsub.Request, done func(*pubsub.Result)) {
+	if r.Inquiry != nil {
+		done(&pubsub.Result{Reports: []inspect.Report{b.inspection.Answer(r.Inquiry)}})
+		return
+	}
+	b.hub.Handle(r, done)
 }
 
 // Serve handles a REDIS_PUBSUB of another server.

@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/sentinel"
@@ -22,8 +23,11 @@ import (
 	"pegasus/shard/redisserver"
 )
 
-// connectionIDs numbers the connections of the process.
+// connectionIDs numbers the connections of the process from a random start, so that the IDs differ
+// between servers and after a restart. They stay exact as floating-point numbers, for JavaScript.
 var connectionIDs atomic.Int64
+
+func init() { connectionIDs.Store(rand.Int64N(1 << 52)) }
 
 // Client is the front of a Redis client's session. It implements redisserver.Host, except for the
 // methods that route requests and read the loop's clock.
@@ -91,7 +95,10 @@ func (r *Client) Closed() {
 func (r *Client) Out() []byte { return r.Session.Out() }
 
 // SetOut replaces the output buffer.
-func (r *Client) SetOut(b []byte) { r.Session.SetOut(b) }
+func (r *Client) SetOut(b []byte) {
+	r.broker.inspection.OutputBytes += int64(len(b) - len(r.Session.Out()))
+	r.Session.SetOut(b)
+}
 
 // Time is the cluster time.
 func (r *Client) Time() time.Time { return r.port.config.Clock.Now() }
@@ -113,6 +120,12 @@ func (r *Client) Close(why error) {
 
 // Address is the client's address.
 func (r *Client) Address() string { return r.Session.RemoteAddr }
+
+// LocalAddress is the advertised address of the Redis port. That of the listener may be the same
+// on all servers.
+func (r *Client) LocalAddress() string {
+	return net.JoinHostPort(r.port.config.Advertised.Host, r.port.port)
+}
 
 // Full reports backpressure from pending output or expected replies.
 func (r *Client) Full() bool {
@@ -221,16 +234,29 @@ func (r *Client) Broadcast(req *pubsub.Request, done func(*pubsub.Result)) {
 	r.broker.cluster.Broadcast(req, done)
 }
 
+// Inspection returns the clients and counters of the connection's loop.
+func (r *Client) Inspection() *inspect.Loop { return r.broker.inspection }
+
+// Inquire passes a query to all loops of this server, or of the cluster.
+func (r *Client) Inquire(q *inspect.Query, everywhere bool, done func([]inspect.Report)) {
+	to := &r.broker.ownServer
+	if everywhere {
+		to = &r.broker.cluster
+	}
+	to.Broadcast(&pubsub.Request{Table: pubsub.Inquiries, Inquiry: q}, func(sum *pubsub.Result) { done(sum.Reports) })
+}
+
 // Restricted reports whether the client's permissions depend on the table.
 func (r *Client) Restricted() bool {
 	guard := r.auth.Guard
 	return !guard.Unrestricted(r.State.Who) && !guard.Rules().IsAdministrator(r.State.Who)
 }
 
+// Rights returns the client's permissions on a table.
+func (r *Client) Rights(t access.Table) proto.Right { return r.auth.Guard.Rights(r.State.Who, t) }
+
 // MayRead reports whether the client may read a table.
-func (r *Client) MayRead(t access.Table) bool {
-	return r.auth.Guard.Rights(r.State.Who, t)&proto.RightRead != 0
-}
+func (r *Client) MayRead(t access.Table) bool { return r.Rights(t)&proto.RightRead != 0 }
 
 // Unsent is the size of the output that the client has not read.
 func (r *Client) Unsent() int { return r.Session.Unsent() }

@@ -9,6 +9,7 @@ package slowlog
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,6 +55,12 @@ type Entry struct {
 	Total     int64
 	Stages    Stages
 	Traced    bool // requested by an operator, and not necessarily slow
+
+	// These are for SLOWLOG. Command has the first words of a Redis command, and is never logged.
+	// Allowed is the table's access.Table.Allowed. ID is At in microseconds, made unique.
+	Command []string
+	Allowed []string
+	ID      int64
 }
 
 const (
@@ -75,6 +82,7 @@ type Log struct {
 	mu      sync.Mutex
 	ring    [Kept]Entry
 	total   uint64
+	lastID  int64
 	second  int64
 	lines   int
 	omitted int
@@ -98,7 +106,8 @@ func (l *Log) Add(r *Entry) {
 func (l *Log) keep(r *Entry) (line bool, omitted int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r.Seq = l.total
+	l.lastID = max(l.lastID+1, r.At.UnixMicro())
+	r.Seq, r.ID = l.total, l.lastID
 	l.ring[l.total%Kept] = *r
 	l.total++
 	if r.Traced {
@@ -125,6 +134,18 @@ func (l *Log) Newest(n int) ([]Entry, uint64) {
 		out = append(out, l.ring[(l.total-1-uint64(i))%Kept])
 	}
 	return out, l.total
+}
+
+// ForgetCommands removes the Redis commands from the entries of some tables. Operators still see
+// the entries.
+func (l *Log) ForgetCommands(tables []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.ring {
+		if slices.Contains(tables, l.ring[i].Table) {
+			l.ring[i].Command = nil
+		}
+	}
 }
 
 // String describes the request and its latency by stage in one line.

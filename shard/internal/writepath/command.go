@@ -56,7 +56,7 @@ func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err 
 	work.Looked, work.From, work.To = gets, at, q.until
 	work.Evaluate(&req)
 	if err, done = w.endOnLoop(q, work); done {
-		w.addCommand(q, work, req.Waiter)
+		w.addCommand(q, work, &req)
 	}
 	return err, done
 }
@@ -84,13 +84,14 @@ func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
 }
 
 // addCommand appends the results of an evaluation to the mutation of this turn.
-func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
+func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest) {
 	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
 		work.Refuse(redis.TooLarge)
 	}
 	if !w.Shard.Replies.Reserve(&q.Call, len(work.Out.B)) {
 		return // the evaluation has had no effect yet
 	}
+	w.Shard.Keyspace.Add(work.Lookups())
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
@@ -113,7 +114,8 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, waiter int64) {
 		w.noteLocal(q, &answer)
 	}
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
-		op.Events, op.Waiter = events, waiter
+		op.Events, op.Waiter = events, req.Waiter
+		m.keepExcerpt(op, req)
 	}
 }
 
@@ -195,7 +197,7 @@ func (w *Writer) finishCommand() (stop bool) {
 	}
 	switch j.code {
 	case proto.CodeRedisWrite:
-		w.addCommand(q, &j.work, j.request.Waiter)
+		w.addCommand(q, &j.work, &j.request)
 	case proto.CodeDuplicate:
 		w.addReception(q, &j.work, &j.reception)
 	default:

@@ -27,6 +27,8 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
+	excerpts []byte // the beginnings of its Redis commands
+
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
 	bytes         int // of Builder when it was proposed
@@ -44,6 +46,22 @@ type Op struct {
 	// Events are those of a REDIS_WRITE, to be delivered when it has committed.
 	Events []redis.Event
 	Waiter int64 // see proto.RedisRequest
+
+	excerptAt   int32 // in Mutation.excerpts
+	excerptLen  int16
+	transaction bool
+}
+
+// keepExcerpt copies the beginning of a REDIS_WRITE, which may turn out to be slow.
+func (m *Mutation) keepExcerpt(op *Op, req *proto.RedisRequest) {
+	n := min(len(req.Commands), redis.ExcerptBytes)
+	op.excerptAt, op.excerptLen, op.transaction = int32(len(m.excerpts)), int16(n), req.Together
+	m.excerpts = append(m.excerpts, req.Commands[:n]...)
+}
+
+// Excerpt returns the first words of a REDIS_WRITE, and nil for another write.
+func (m *Mutation) Excerpt(op *Op) []string {
+	return redis.Excerpt(m.excerpts[op.excerptAt:][:op.excerptLen], op.transaction)
 }
 
 // Pool is the free list of a shard, so that the steady state allocates nothing. The zero value is
@@ -71,12 +89,12 @@ func (l *Pool) Get() *Mutation {
 
 // Put returns an unreferenced mutation to the pool.
 func (l *Pool) Put(m *Mutation) {
-	if len(l.free) >= maxFree || m.Builder.Len() > maxFreeBytes {
+	if len(l.free) >= maxFree || max(m.Builder.Len(), len(m.excerpts)) > maxFreeBytes {
 		return
 	}
 	m.Builder.Reset()
 	clear(m.Ops)
-	m.Ops, m.Receipts = m.Ops[:0], m.Receipts[:0]
+	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)
 }
 

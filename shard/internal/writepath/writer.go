@@ -66,6 +66,7 @@ type Shard struct {
 	MaxQueued   int // waiting writes per partition
 
 	ColdReads uint64 // how often records were read from storage
+	Keyspace  keystore.Tally
 	Repeats   Repeats
 	Budget    receipt.Budget // of the receipts of all partitions
 
