@@ -11,6 +11,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -242,6 +243,7 @@ scard s => :3`)
 func TestRepairOfALongListTakesSteps(t *testing.T) {
 	const n = 50_000
 	b := newClockedBench(t)
+	b.env.Version = clusterversion.LinkProbes - 1 // later the list keeps its gaps
 	b.plant("k", keystore.KindList, n, 0)
 	var batch engine.BatchBuilder
 	var want []string

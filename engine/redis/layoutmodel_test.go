@@ -231,6 +231,12 @@ func (m *model) changeElements(name string, k *modelKey, op int, ttl int64) {
 	}
 	m.note("change %d of %s: %d +%d, ttl %d", op, name, at, n, ttl)
 	switch {
+	case k.kind == keystore.KindList && op < 21:
+		i := slices.Index(k.list, all[at])
+		m.command("linsert", name, "after", all[at], "inserted")
+		m.command("lrem", name, 1, all[at])
+		k.list = slices.Clone(k.list)
+		k.list[i] = "inserted"
 	case k.kind == keystore.KindList:
 		m.command("ltrim", name, at, at+n-1)
 		k.list = slices.Clone(k.list[at : at+n])

@@ -11,21 +11,38 @@ import (
 
 // popAll takes elements from an end of a list and answers with them.
 func (c *call) popAll(k keystore.List, n int64, left bool) {
-	if n = min(n, k.Length()); n > maxPop {
-		c.Stop(keystore.ErrTooManyElements)
-		return
-	}
-	c.Out.Array(int(n))
-	for range n {
-		c.Out.Bulk(k.Pop(left))
-	}
-	if n > 0 {
+	length := k.Length()
+	switch n = min(n, length); {
+	case n == 0:
+		c.Out.Array(0)
+	case n <= fewPops:
+		c.Out.Array(int(n))
+		for range n {
+			c.Out.Bulk(k.Pop(left))
+		}
 		k.Save()
+	case left:
+		c.tellList(k.Values(0, n-1))
+		keepBetween(k, n, length-1)
+	default:
+		all := k.Values(length-n, length-1)
+		slices.Reverse(all)
+		c.tellList(all)
+		keepBetween(k, 0, length-n-1)
 	}
 }
 
-// maxPop is the maximum number of elements that one command may pop.
-const maxPop = 100_000
+// fewPops is the number of elements up to which lookups are faster than a scan.
+const fewPops = 8
+
+// keepBetween shortens a list to the elements between two indexes, inclusive.
+func keepBetween(k keystore.List, from, to int64) {
+	if from > to {
+		k.Clear()
+	} else if to-from+1 < k.Length() {
+		k.Trim(from, to)
+	}
+}
 
 func lpush(c *call) { c.push(true) }
 func rpush(c *call) { c.push(false) }
@@ -165,13 +182,8 @@ func ltrim(c *call) {
 	if k.Kind() == keystore.KindNone {
 		return
 	}
-	if from, to = span(from, to, k.Length()); from > to {
-		k.Clear()
-		return
-	}
-	if to-from+1 < k.Length() {
-		k.Trim(from, to)
-	}
+	from, to = span(from, to, k.Length())
+	keepBetween(k, from, to)
 }
 
 func lrem(c *call) {
@@ -183,16 +195,18 @@ func lrem(c *call) {
 	if !ok {
 		return
 	}
-	gone, from, to := int64(0), k.Length(), int64(0)
+	var found []int64
 	k.Search(c.words[3], n < 0, math.MaxInt64, func(i int64) bool {
-		gone, from, to = gone+1, min(from, i), max(to, i+1)
-		return gone != n && gone != -n
+		found = append(found, i)
+		return int64(len(found)) != max(n, -n)
 	})
-	if gone > 0 {
-		kept := k.Values(from+1, to-2)
-		k.Splice(from, to, slices.DeleteFunc(kept, func(v []byte) bool { return bytes.Equal(v, c.words[3]) }))
+	if n < 0 {
+		slices.Reverse(found)
 	}
-	c.Out.Int(gone)
+	if len(found) > 0 {
+		k.Remove(found, c.words[3])
+	}
+	c.Out.Int(int64(len(found)))
 }
 
 func linsert(c *call) {
@@ -221,7 +235,7 @@ func linsert(c *call) {
 	if !before {
 		at++
 	}
-	k.Splice(at, at, [][]byte{c.words[4]})
+	k.Insert(at, c.words[4])
 	c.Out.Int(k.Length())
 }
 

@@ -285,7 +285,7 @@ func hasContentShape(sort, value []byte) bool {
 	case markGeneration:
 		return len(rest) > 8 && rest[0] < ' '
 	case markList:
-		return len(rest) == 8 && (rest[0] == 0x7f || rest[0] == 0x80)
+		return (len(rest) == 8 || len(rest) == 16) && (rest[0] == 0x7f || rest[0] == 0x80)
 	case markRanks:
 		return len(rest) > 1 && len(rest) < 6 && (rest[0] == 'b' || rest[0] == 'c')
 	case markScore:

@@ -3,7 +3,6 @@ package keystore
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"hash/maphash"
 	"math"
 	"slices"
@@ -78,60 +77,6 @@ func (in *inspection) checkDeadlines() (n int64) {
 		}
 	})
 	return n
-}
-
-func (in *inspection) checkList() {
-	k := in.k.List()
-	all := startingWith(k.raw([]byte(markList)))
-	if in.reclaiming {
-		all = keyRange{k.slot(k.first), k.slot(k.last)}
-	}
-	positionOf := func(raw []byte) int64 { return int64(binary.BigEndian.Uint64(raw[len(raw)-8:]) ^ 1<<63) }
-	type span struct{ first, last int64 }
-	var whole, run, longest span
-	n, size := int64(0), len(k.slot(0))
-	in.each(all, func(raw []byte, v engine.Value) {
-		if len(raw) != size || max(positionOf(raw), -positionOf(raw)) >= maxPositions || positionOf(raw) == math.MinInt64 {
-			in.discard(raw, "a record has no valid position")
-			return
-		}
-		at := positionOf(raw)
-		if n++; n == 1 {
-			whole.first = at
-		}
-		if n == 1 || at != run.last {
-			run.first = at
-		}
-		if run.last, whole.last = at+1, at+1; run.last-run.first > longest.last-longest.first {
-			longest = run
-		}
-		in.checkExpiry(raw, v)
-	})
-	if n > 0 && longest == whole && whole == (span{k.first, k.last}) {
-		return
-	}
-	fixable := in.found(fmt.Sprintf("the head has the positions %d to %d, and there are %d elements from %d to %d",
-		k.first, k.last-1, n, whole.first, whole.last-1))
-	if !fixable {
-		return
-	}
-	// The other elements move towards the longest run, the nearest first.
-	moveTo := func(at *int64, step int64) func([]byte, engine.Value) bool {
-		return func(raw []byte, v engine.Value) bool {
-			if in.mayWrite() {
-				k.w.remove(bytes.Clone(raw))
-				in.put(k.slot(*at+min(step, 0)), v.User)
-				*at += step
-			}
-			return !in.unfinished
-		}
-	}
-	in.walk(part{lower: k.slot(whole.first), upper: k.slot(longest.first), reverse: true}, moveTo(&longest.first, -1))
-	in.walk(part{lower: k.slot(longest.last), upper: k.slot(whole.last)}, moveTo(&longest.last, 1))
-	if in.unfinished {
-		longest = whole
-	}
-	k.first, k.last = longest.first, longest.last
 }
 
 var positionSeed = maphash.MakeSeed()

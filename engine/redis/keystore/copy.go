@@ -1,10 +1,6 @@
 package keystore
 
-import (
-	"math"
-
-	"pegasus/engine"
-)
+import "pegasus/engine"
 
 // CopyTo copies a key that exists to another, replacing its contents.
 func (k *Key) CopyTo(to *Key) {
@@ -22,20 +18,32 @@ func (k *Key) CopyTo(to *Key) {
 		to.extend()
 	}
 	if k.kind == KindHash {
-		var fields []record
 		k.Elements(func(name []byte, v engine.Value) bool {
-			fields = append(fields, record{name, v})
+			to.Hash().PutField(name, v.User, k.Hash().FieldExpiry(name, v.Expire).At)
 			return true
 		})
-		for _, f := range fields {
-			to.Hash().PutField(f.raw, f.User, k.Hash().FieldExpiry(f.raw, f.Expire).At)
-		}
 	} else {
-		all, _ := k.w.collect(k.contents(), nil, true, quota{math.MaxInt, math.MaxInt})
-		for _, r := range all {
-			k.w.put(to.raw(k.sortKey(r.raw)), r.User, to.expire)
-		}
-		to.count, to.first, to.last, to.meta, to.trimmed = k.count, k.first, k.last, k.meta, k.trimmed
+		k.copyRecords(to)
 	}
 	to.Save()
+}
+
+// copyRecords copies the records and attributes of a key that is not a hash, with its indexes.
+func (k *Key) copyRecords(to *Key) {
+	ranges := k.contents()
+	if k.kind == KindSorted && k.Sorted().ranks() != nil {
+		ranges = append(ranges, startingWith(k.raw([]byte(markRanks))))
+		if to.rankCounts, to.undivided = k.rankCounts, k.undivided; to.undivided != nil {
+			to.schedule(k.w.Now())
+		}
+	}
+	for _, r := range ranges {
+		k.w.eachOf(part{lower: r.lower, upper: r.upper, recycled: true}, func(raw []byte, v engine.Value) bool {
+			k.w.buffered += len(v.User)
+			k.w.put(to.raw(k.sortKey(raw)), append([]byte(nil), v.User...), to.expire)
+			return true
+		})
+	}
+	to.count, to.first, to.last, to.runs, to.meta, to.trimmed = k.count, k.first, k.last, k.runs, k.meta, k.trimmed
+	to.low, to.high = k.low, k.high
 }

@@ -147,4 +147,9 @@ func (k *Key) StoredBytes() int64 {
 }
 
 // length returns the number of elements of a list, and 0 for other types.
-func (k *Key) length() int64 { return k.last - k.first }
+func (k *Key) length() int64 {
+	if k.runs != nil {
+		return k.count
+	}
+	return k.last - k.first
+}

@@ -46,6 +46,8 @@ type head struct {
 	rankCounts, undivided []byte
 	// meta is the state of a stream. Its records below the sort key trimmed are dead.
 	meta, trimmed []byte
+	// runs describes a list whose positions are not consecutive (listruns.go). It has a count.
+	runs []byte
 	// rewritten says that the records may differ from those of the key's source; see rewritten.go.
 	rewritten bool
 }
@@ -68,6 +70,7 @@ const (
 	tagMeta       = 11
 	tagTrimmed    = 12
 	tagStaged     = 13
+	tagRuns       = 20
 
 	firstHint     = 64
 	tagLow        = 64
@@ -154,6 +157,8 @@ func (h *head) parseAttributes(rest []byte) bool {
 			h.soonest = uint32(number)
 		case tagMeta:
 			h.meta = value
+		case tagRuns:
+			h.runs = value
 		case tagTrimmed:
 			h.trimmed = value
 		case tagLow:
@@ -216,6 +221,7 @@ func (h *head) encodeExtended() []byte {
 	number(tagSoonest, int64(h.soonest))
 	add(tagMeta, h.meta != nil, h.meta)
 	add(tagTrimmed, h.trimmed != nil, h.trimmed)
+	add(tagRuns, h.runs != nil, h.runs)
 	add(tagLow, h.low != nil, h.low)
 	add(tagHigh, h.high != nil, h.high)
 	add(tagRankCounts, h.rankCounts != nil, h.rankCounts)

@@ -21,7 +21,7 @@ import (
 //	0 f                the progress of reclaiming (reclaim.go)
 //	NAME               a field of a hash, a member of a set (empty) or of a sorted set (its score)
 //	0 ~ NAME           the same for a NAME that is empty or begins with a zero byte
-//	0 l POSITION       an element of a list
+//	0 l POSITION       an element of a list; 8 more bytes place it between two (listruns.go)
 //	0 r ...            the rank index of a sorted set (rank.go)
 //	0 s SCORE MEMBER   a member of a sorted set in the order of scores (empty)
 //	0 u SECOND NAME    the deadline of a hash field in milliseconds (hash.go)

@@ -21,6 +21,10 @@ func (k List) slot(at int64) []byte { return k.raw([]byte(markList), position(at
 // Push adds elements at an end, one after the other.
 func (k List) Push(values [][]byte, left bool) {
 	k.Become(KindList)
+	var runs listRuns
+	if k.runs != nil {
+		runs = k.allRuns()
+	}
 	for _, v := range values {
 		k.mustExtend = k.mustExtend || k.expire != 0 && int64(len(v))*k.Length() > largeBytes
 		if left {
@@ -31,19 +35,37 @@ func (k List) Push(values [][]byte, left bool) {
 			k.last++
 		}
 	}
+	switch n := int64(len(values)); {
+	case runs == nil:
+	case left:
+		joined := listRuns{{listPlace{k.first, 0}, n}}
+		for _, r := range runs {
+			joined = joined.with(r)
+		}
+		k.setRuns(joined)
+	default:
+		k.setRuns(runs.with(listRun{listPlace{k.last - n, 0}, n}))
+	}
 	k.Save()
 }
 
 // Pop takes an element from an end of a list that is not empty. The caller calls Save.
 func (k List) Pop(left bool) []byte {
-	at := k.last - 1
+	i := k.Length() - 1
 	if left {
-		at = k.first
+		i = 0
+	}
+	slot := k.slotOf(k.placeOf(i))
+	switch {
+	case k.runs != nil && left:
+		k.setRuns(k.allRuns().between(1, k.Length()))
+	case k.runs != nil:
+		k.setRuns(k.allRuns().between(0, i))
+	case left:
 		k.first++
-	} else {
+	default:
 		k.last--
 	}
-	slot := k.slot(at)
 	v, _ := k.w.get(slot)
 	k.w.remove(slot)
 	return v.User
@@ -51,26 +73,45 @@ func (k List) Pop(left bool) []byte {
 
 // At returns the element at an index within the list.
 func (k List) At(i int64) (value []byte, exist bool) {
-	v, exist := k.w.get(k.slot(k.first + i))
+	v, exist := k.w.get(k.slotOf(k.placeOf(i)))
 	return v.User, exist
 }
 
 // SetAt replaces the element at an index within the list.
 func (k List) SetAt(i int64, value []byte) {
-	k.w.put(k.slot(k.first+i), value, k.expire)
+	k.w.put(k.slotOf(k.placeOf(i)), value, k.expire)
 	k.Save()
 }
 
 // Trim keeps the elements between two indexes within the list, inclusive.
-func (k List) Trim(from, to int64) { k.keep(k.first+from, k.first+to+1) }
+func (k List) Trim(from, to int64) {
+	was, n := k.allRuns(), k.Length()
+	k.setRuns(was.between(from, to+1))
+	later := n-k.Length() > largeCount
+	for _, r := range append(was.between(0, from), was.between(to+1, n)...) {
+		// A push overwrites a dead record at a whole position, but would pass one between two.
+		if !later || r.start.sub != 0 {
+			k.removeRun(r)
+		} else if last := r.lastPlace(); last.position == k.first {
+			k.removeRun(listRun{last, 1})
+		}
+	}
+	if later {
+		k.reclaimLater()
+	}
+	k.Save()
+}
 
 // visitValues visits the elements between two indexes, inclusive. It expects to visit all of them,
-// unless searching is set.
+// unless searching is set; visit must then not retain them.
 func (k List) visitValues(from, to int64, reverse, searching bool, visit func(value []byte) bool) {
 	if k.kind == KindNone || from > to {
 		return
 	}
-	p := part{lower: k.slot(k.first + from), upper: k.slot(k.first + to + 1), reverse: reverse}
+	p := part{lower: k.slotOf(k.placeOf(from)), upper: k.slotOf(k.placeOf(to).plus(1)), reverse: reverse, recycled: searching}
+	if k.runs != nil {
+		p.upper = successor(k.slotOf(k.placeOf(to)))
+	}
 	if !searching {
 		p.expect = int(min(to-from+1, maxRows))
 	}
@@ -96,46 +137,8 @@ func (k List) Search(value []byte, reverse bool, limit int64, visit func(i int64
 	}
 	k.visitValues(from, from+n-1, reverse, true, func(v []byte) bool {
 		i += step
-		return !bytes.Equal(v, value) || visit(i-step)
+		return k.w.search(len(v)) && (!bytes.Equal(v, value) || visit(i-step))
 	})
-}
-
-// keep shortens a list to the positions from first up to last, which are not all gone.
-func (k List) keep(first, last int64) {
-	was := k.head
-	k.first, k.last = first, last
-	if max(first-was.first, 0)+max(was.last-last, 0) > largeCount {
-		k.reclaimLater()
-	} else {
-		for at := was.first; at < first; at++ {
-			k.w.remove(k.slot(at))
-		}
-		for at := last; at < was.last; at++ {
-			k.w.remove(k.slot(at))
-		}
-	}
-	k.Save()
-}
-
-// Splice replaces the elements from one index up to another, and shifts the shorter side.
-func (k List) Splice(from, to int64, with [][]byte) {
-	growth := int64(len(with)) - (to - from)
-	if k.Length()+growth == 0 {
-		k.Clear()
-		return
-	}
-	first, last, at := k.first, k.last, k.first+from
-	if from < k.Length()-to {
-		first -= growth
-		at, with = first, append(k.Values(0, from-1), with...)
-	} else {
-		last += growth
-		with = append(with, k.Values(to, k.Length()-1)...)
-	}
-	for i, value := range with {
-		k.w.put(k.slot(at+int64(i)), value, k.expire)
-	}
-	k.keep(first, last)
 }
 
 // position encodes the position of a list element. Lists start in the middle and grow both ways.

@@ -49,12 +49,13 @@ type Stored struct {
 	// Err: a record could not be read, or there were too many.
 	Err error
 
-	running  int // nesting depth of commands
-	walked   int // rows read
-	kept     int // those of them that commands may retain
-	bytes    int // their size
-	buffered int // the memory of the writes
-	granted  int // by Room
+	running  int   // nesting depth of commands
+	walked   int   // rows read
+	kept     int   // those of them that commands may retain
+	bytes    int   // their size
+	buffered int   // the memory of the writes
+	searched int64 // see maxSearched
+	granted  int   // by Room
 	one      engine.GetBatch
 	rows     engine.Rows
 	scratch  []byte // holds the first records of an evaluation, so that a short one allocates none
@@ -74,7 +75,7 @@ type part struct {
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
 	s.Spent, s.running, s.walked, s.kept, s.bytes, s.buffered, s.granted = 0, 0, 0, 0, 0, 0, 0
-	s.scratch = s.scratch[:0]
+	s.scratch, s.searched = s.scratch[:0], 0
 }
 
 const scratchBytes = 8 << 10
@@ -199,6 +200,25 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 				return
 			}
 		}
+	}
+}
+
+// maxSearched limits the bytes that a request passes in search of elements, with BytesPerUnit more
+// for each record. That takes some seconds, during which later writes wait.
+const maxSearched = 8 << 30
+
+// search accounts for a record that is not retained, and reports whether the search may go on.
+func (s *Stored) search(size int) bool {
+	if s.searched += int64(CostRow*BytesPerUnit + size); s.searched > maxSearched {
+		s.Stop(ErrTooManyElements)
+	}
+	s.checkReply()
+	return !s.Stopped()
+}
+
+func (s *Stored) checkReply() {
+	if s.Reply != nil && len(*s.Reply) > MaxReply {
+		s.Stop(ErrReplyTooLarge)
 	}
 }
 

@@ -130,9 +130,7 @@ func (w *Tx) find(key []byte) *write {
 
 // get returns the record of a raw key.
 func (w *Tx) get(key []byte) (v engine.Value, exist bool) {
-	if w.Reply != nil && len(*w.Reply) > MaxReply {
-		w.Stop(ErrReplyTooLarge)
-	}
+	w.checkReply()
 	if m := w.find(key); m != nil {
 		w.Charge(CostRow + len(m.value)/BytesPerUnit)
 		return engine.Value{User: m.value, Expire: m.expire}, !m.gone && !engine.Expired(m.expire, w.Env.NowEpoch)

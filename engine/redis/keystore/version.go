@@ -19,6 +19,8 @@ func RecordVersion(raw, value []byte) proto.ClusterVersion {
 	switch {
 	case extendedHead && parseHead(value).staged:
 		return clusterversion.LinkProbes
+	case extendedHead && parseHead(value).runs != nil:
+		return clusterversion.LinkProbes
 	case extendedHead:
 		return clusterversion.ExtendedRedisKeys
 	}

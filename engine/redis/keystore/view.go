@@ -55,6 +55,9 @@ func (l Layout) View(hash, sort []byte) (v View, ok bool) {
 			v.Content, v.Element = ContentElement, bytes.TrimPrefix(home, []byte(markName))
 		case isItem && len(position) == numberLen:
 			v.Content, v.Element = ContentListItem, strconv.AppendInt(nil, int64(binary.BigEndian.Uint64(position)^1<<63), 10)
+		case isItem && len(position) == 2*numberLen:
+			place, _ := parseListPlace(position)
+			v.Content, v.Element = ContentListItem, place.appendTo(nil)
 		case bytes.HasPrefix(home, []byte(markStream+streamMarkEntry)) && len(home) > idLen:
 			v.Content, v.Element = ContentStreamEntry, streamIDOf(home).AppendTo(nil)
 		}
