@@ -63,9 +63,7 @@ func zmpop(c *call) {
 		if k.Kind() == keystore.KindNone {
 			continue
 		}
-		lower, upper := k.AllScores()
-		all := k.Take(lower, upper, !low, 0, count)
-		k.Remove(all)
+		all := k.Pop(count, !low)
 		c.Out.Array(2)
 		c.Out.Bulk(name)
 		c.Out.Array(len(all))

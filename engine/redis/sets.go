@@ -96,8 +96,7 @@ func spop(c *call) {
 	if !ok {
 		return
 	}
-	names := k.Sample(n, false)
-	k.Remove(names)
+	names := k.Pop(n)
 	switch {
 	case many:
 		c.tellMembers(names)
@@ -171,7 +170,8 @@ func (c *call) combineTo(how func([]keystore.Set) [][]byte) {
 	members := how(sets)
 	to.Exists() // recognizes the fields of native clients, which have no head
 	to.Clear()
-	c.Out.Int(to.Set().Add(members))
+	to.Set().Fill(members)
+	c.Out.Int(int64(len(members)))
 }
 
 func intersection(sets []keystore.Set) [][]byte { return commonMembers(sets, 0) }
@@ -182,13 +182,46 @@ func commonMembers(sets []keystore.Set, limit int64) (members [][]byte) {
 	if least.Kind() == keystore.KindNone {
 		return nil
 	}
+	if limit == 0 || limit >= least.Count() {
+		members = least.Members()
+		for _, s := range sets {
+			if s != least {
+				members = filterMembers(members, s, true)
+			}
+		}
+		return members
+	}
 	least.Elements(func(name []byte, _ engine.Value) bool {
 		if !slices.ContainsFunc(sets, func(s keystore.Set) bool { return s != least && !s.Has(name) }) {
 			members = append(members, name)
 		}
-		return limit == 0 || int64(len(members)) < limit
+		return int64(len(members)) < limit
 	})
 	return members
+}
+
+// rowsPerLookup is the number of members that a scan passes in the time of one lookup.
+const rowsPerLookup = 8
+
+// filterMembers keeps those of ascending names that a set has, or those that it lacks. It reads the
+// set or looks the names up, whichever is less work.
+func filterMembers(names [][]byte, s keystore.Set, has bool) [][]byte {
+	if s.Kind() == keystore.KindNone || s.Count() > rowsPerLookup*int64(len(names)) {
+		return slices.DeleteFunc(names, func(name []byte) bool { return s.Has(name) != has })
+	}
+	kept := names[:0]
+	s.ElementsAfter(nil, true, func(member []byte, _ engine.Value) bool {
+		for ; len(names) > 0 && bytes.Compare(names[0], member) <= 0; names = names[1:] {
+			if bytes.Equal(names[0], member) == has {
+				kept = append(kept, names[0])
+			}
+		}
+		return len(names) > 0
+	})
+	if !has {
+		kept = append(kept, names...)
+	}
+	return kept
 }
 
 func union(sets []keystore.Set) (members [][]byte) {
@@ -204,13 +237,14 @@ func union(sets []keystore.Set) (members [][]byte) {
 	return members
 }
 
-// difference reads each other set or looks the remaining members up in it, whichever is less work.
+// difference collects the members of small sets first, so that its cost is not their number times
+// the size of the first set.
 func difference(sets []keystore.Set) [][]byte {
 	members := sets[0].Members()
 	removed := map[string]bool{}
 	for _, s := range sets[1:] {
-		if s.Count() > int64(len(members)) {
-			members = slices.DeleteFunc(members, s.Has)
+		if rowsPerLookup*s.Count() > int64(len(members)) {
+			members = filterMembers(members, s, false)
 			continue
 		}
 		for _, name := range s.Members() {

@@ -211,10 +211,7 @@ func (c *call) popScored(reverse bool) {
 	if !ok {
 		return
 	}
-	lower, upper := k.AllScores()
-	all := k.Take(lower, upper, reverse, 0, n)
-	k.Remove(all)
-	c.replyScored(all, true, many)
+	c.replyScored(k.Pop(n, reverse), true, many)
 }
 
 // replyScored answers with members; in RESP3 those with scores are pairs.

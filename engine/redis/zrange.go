@@ -88,18 +88,7 @@ func (r *zrange) members(k keystore.Sorted) []keystore.Scored {
 		return k.Take(r.lower, r.upper, r.reverse, r.offset, r.count)
 	}
 	from, to := span(r.from, r.to, k.Count())
-	if from > to {
-		return nil
-	}
-	lower, upper := k.AllScores()
-	if from > k.Count()/2 { // the other end is nearer
-		all := k.Take(lower, upper, !r.reverse, k.Count()-1-to, to-from+1)
-		for i, j := 0, len(all)-1; i < j; i, j = i+1, j-1 {
-			all[i], all[j] = all[j], all[i]
-		}
-		return all
-	}
-	return k.Take(lower, upper, r.reverse, from, to-from+1)
+	return k.AtRanks(from, to, r.reverse)
 }
 
 func zrangeOf(c *call) { c.ranged(zrange{count: -1}, c.words[1], 2, true, false) }
@@ -205,21 +194,20 @@ func zremrangebyscore(c *call) { c.removeRange(byScore) }
 func zremrangebylex(c *call)   { c.removeRange(byName) }
 
 func (c *call) removeRange(how by) {
-	r := zrange{by: how, count: -1}
-	if k, ok := c.asSorted(c.words[1]); ok && c.bounds(k, &r, c.words[2], c.words[3]) {
-		whole := how != byRank && k.Covers(r.lower, r.upper)
-		if from, to := span(r.from, r.to, k.Count()); how == byRank {
-			whole = from == 0 && to == k.Count()-1
-		}
-		if whole && k.IsLarge() {
-			c.Out.Int(k.Count())
-			k.Clear()
-			return
-		}
-		all := r.members(k)
-		k.Remove(all)
-		c.Out.Int(int64(len(all)))
+	r := zrange{by: how}
+	k, ok := c.asSorted(c.words[1])
+	if !ok || !c.bounds(k, &r, c.words[2], c.words[3]) {
+		return
 	}
+	if how != byRank {
+		c.Out.Int(k.RemoveBetween(r.lower, r.upper))
+		return
+	}
+	from, to := span(r.from, r.to, k.Count())
+	if from <= to {
+		k.RemoveRanks(from, to)
+	}
+	c.Out.Int(max(to-from+1, 0))
 }
 
 // aggregation says how the scores of several sets are combined.

@@ -37,6 +37,36 @@ func (k Set) Remove(names [][]byte) (n int64) {
 	return n
 }
 
+// Fill makes an absent key a set of distinct members, unless there are none.
+func (k Set) Fill(names [][]byte) {
+	if len(names) == 0 {
+		return
+	}
+	k.Become(KindSet)
+	for _, name := range names {
+		k.w.put(k.element(name), nil, k.expire)
+	}
+	k.count = int64(len(names))
+	k.Save()
+}
+
+// Pop removes and returns up to n members at random.
+func (k Set) Pop(n int64) [][]byte {
+	if n >= k.count && k.mayRebuild(k.count) {
+		names := k.Members()
+		k.Clear()
+		return names
+	}
+	names := k.Sample(n, false)
+	for _, name := range names {
+		k.w.remove(k.element(name))
+	}
+	if k.count -= int64(len(names)); len(names) > 0 {
+		k.Save()
+	}
+	return names
+}
+
 // Has reports whether a set has a member.
 func (k Set) Has(name []byte) bool {
 	if k.kind == KindNone {

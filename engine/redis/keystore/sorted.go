@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"pegasus/engine"
 	"pegasus/netcore/proto"
@@ -284,6 +285,20 @@ func (k Sorted) Take(lower, upper Bound, reverse bool, skip, most int64) (all []
 		all = append(all, m)
 		return most < 0 || int64(len(all)) < most
 	})
+	return all
+}
+
+// AtRanks returns the members between two ranks within the set, inclusive.
+func (k Sorted) AtRanks(from, to int64, reverse bool) []Scored {
+	if from > to {
+		return nil
+	}
+	lower, upper := k.AllScores()
+	if from <= k.count/2 {
+		return k.Take(lower, upper, reverse, from, to-from+1)
+	}
+	all := k.Take(lower, upper, !reverse, k.count-1-to, to-from+1) // the other end is nearer
+	slices.Reverse(all)
 	return all
 }
 
