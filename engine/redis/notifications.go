@@ -198,7 +198,7 @@ var eventNames = map[string]string{
 	"pexpire": "expire", "expireat": "expire", "pexpireat": "expire", "getex": "expire",
 	"hmset": "hset", "hsetnx": "hset", "hsetex": "hset", "hgetdel": "hdel",
 	"hexpire": "hexpire", "hpexpire": "hexpire", "hexpireat": "hexpire", "hpexpireat": "hexpire",
-	"lpushx": "lpush", "rpushx": "rpush", "sort": "sortstore",
+	"lpushx": "lpush", "rpushx": "rpush", "sort": "sortstore", "xdelex": "xdel", "xackdel": "xdel",
 	"zincrby": "zincr", "geoadd": "zadd", "georadius": "georadiusstore", "georadiusbymember": "georadiusstore",
 }
 

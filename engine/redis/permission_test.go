@@ -21,6 +21,7 @@ func TestNeedsRead(t *testing.T) {
 		"SADD k a; SREM k a": false, "HSET k f v; DEL k; RPUSH k a": false, "DEL k; HGETALL k": true, Watched + " k digest; DEL k": true,
 		"SET k v IFEQ old": true, "SET k ifeq": false, "DELEX k": false, "DELEX k IFNE v": true, "PFADD k a": false,
 		"HSETEX k FNX FIELDS 1 f v": false, "HGETEX k FIELDS 1 f": true, "MSETEX 1 k v NX": false, "DELIFEQ k v": true,
+		"XDELEX k ACKED IDS 1 1": false, "XACKDEL k g IDS 1 1": false,
 		"PFMERGE k l": true, "BITFIELD k SET u8 0 1": true, "SORT k STORE l": true,
 		"GETEX k": true, "GETDEL k": true, "GETSET k v": true, "INCRBY k 0": true, "HINCRBY k f 0": true, "SETBIT k 0 1": true,
 		"LPOP k": true, "SPOP k": true, "ZPOPMIN k": true, "COPY k l": true, "RENAME k l": true, "SUNIONSTORE k l": true,

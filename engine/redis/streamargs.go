@@ -22,14 +22,14 @@ func (c *call) idAt(i int) (id keystore.StreamID, ok bool) {
 	return id, ok
 }
 
-// idsFrom parses all words from i on as IDs, or replies with an error.
-func (c *call) idsFrom(i int) (ids []keystore.StreamID, ok bool) {
-	for ; i < len(c.words); i++ {
-		id, ok := c.idAt(i)
-		if !ok {
+// parseIDs parses words as IDs, or replies with an error.
+func (c *call) parseIDs(words [][]byte) (ids []keystore.StreamID, ok bool) {
+	ids = make([]keystore.StreamID, len(words))
+	for i, word := range words {
+		if ids[i], ok = keystore.ParseStreamID(word, 0); !ok {
+			c.fail(invalidStreamID)
 			return nil, false
 		}
-		ids = append(ids, id)
 	}
 	return ids, true
 }

@@ -2,9 +2,11 @@ package redis
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/resp"
 )
 
 func xack(c *call) {
@@ -17,7 +19,7 @@ func xack(c *call) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := c.idsFrom(3)
+	ids, ok := c.parseIDs(c.words[3:])
 	if !ok {
 		return
 	}
@@ -69,24 +71,30 @@ func xpending(c *call) {
 			count = 0
 		}
 	}
-	var found []*keystore.Pending
-	now := c.Now()
-	if count > 0 {
-		g.EachPending(owner, from, func(p *keystore.Pending) bool {
-			if !to.Less(p.ID) && p.Idle(now) >= minIdle {
-				found = append(found, p)
-			}
-			return p.ID.Less(to) && int64(len(found)) < count
-		})
+	if count <= 0 {
+		c.Out.Array(0)
+		return
 	}
-	c.Out.Array(len(found))
-	for _, p := range found {
-		c.Out.Array(4)
-		c.replyID(p.ID)
-		c.Out.Bulk(p.Consumer)
-		c.Out.Int(p.Idle(now))
-		c.Out.Int(p.Deliveries)
-	}
+	now, start, found := c.Now(), len(c.Out.B), 0
+	g.EachPending(owner, from, func(p *keystore.Pending) bool {
+		if !to.Less(p.ID) && p.Idle(now) >= minIdle {
+			found++
+			c.Out.Array(4)
+			c.replyID(p.ID)
+			c.Out.Bulk(p.Consumer)
+			c.Out.Int(p.Idle(now))
+			c.Out.Int(p.Deliveries)
+		}
+		return p.ID.Less(to) && int64(found) < count
+	})
+	c.wrapInArray(start, found)
+}
+
+// wrapInArray makes an array of the n replies from an offset of the output on.
+func (c *call) wrapInArray(start, n int) {
+	var header resp.Writer
+	header.Array(n)
+	c.Out.B = slices.Insert(c.Out.B, start, header.B...)
 }
 
 func (c *call) pendingSummary() {

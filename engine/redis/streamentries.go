@@ -131,11 +131,15 @@ func xdel(c *call) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := c.idsFrom(2)
+	ids, ok := c.parseIDs(c.words[2:])
 	if !ok {
 		return
 	}
-	c.Out.Int(s.Delete(ids))
+	d := s.NewDeletion(keystore.KeepReferences, nil)
+	for _, id := range ids {
+		d.Delete(id)
+	}
+	c.Out.Int(d.Save())
 }
 
 func xsetid(c *call) {

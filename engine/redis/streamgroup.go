@@ -147,7 +147,7 @@ func xgroupCreate(c *call) {
 		return
 	}
 	g := s.AddGroup(c.words[3])
-	g.SetPosition(last, read)
+	g.SetPosition(last, min(read, s.Added))
 	g.Save()
 	c.Out.Status("OK")
 }
@@ -172,7 +172,7 @@ func xgroupSetID(c *call) {
 			return
 		}
 	}
-	g.SetPosition(last, read)
+	g.SetPosition(last, min(read, g.Stream().Added))
 	g.Save()
 	g.Stream().Save()
 	c.Out.Status("OK")

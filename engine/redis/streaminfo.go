@@ -172,14 +172,9 @@ func (c *call) pendingFields(g *keystore.Group, owner *keystore.Consumer, count 
 		list = owner.PendingList
 	}
 	c.intField("pel-count", list.Count)
-	var found []*keystore.Pending
-	g.EachPending(owner, keystore.StreamID{}, func(p *keystore.Pending) bool {
-		found = append(found, p)
-		return int64(len(found)) != count
-	})
 	c.Out.Text("pending")
-	c.Out.Array(len(found))
-	for _, p := range found {
+	start, found := len(c.Out.B), 0
+	g.EachPending(owner, keystore.StreamID{}, func(p *keystore.Pending) bool {
 		if owner == nil {
 			c.Out.Array(4)
 			c.replyID(p.ID)
@@ -190,5 +185,8 @@ func (c *call) pendingFields(g *keystore.Group, owner *keystore.Consumer, count 
 		}
 		c.Out.Int(p.Delivered)
 		c.Out.Int(p.Deliveries)
-	}
+		found++
+		return int64(found) != count
+	})
+	c.wrapInArray(start, found)
 }

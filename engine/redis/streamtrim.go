@@ -12,7 +12,7 @@ const defaultTrimLimit = 100 * keystore.NodeEntries
 // trimOptions holds the trimming options of XADD and XTRIM.
 type trimOptions struct {
 	keystore.TrimRule
-	hasLimit bool
+	hasLimit, hasReferences bool
 }
 
 func (r *trimOptions) given() bool { return r.ByLength || r.ByID }
@@ -20,13 +20,15 @@ func (r *trimOptions) given() bool { return r.ByLength || r.ByID }
 // trimOption parses the option at word i, and returns the position after it, or i for any other
 // word. If ok is false, an error was replied.
 func (c *call) trimOption(r *trimOptions, i int) (next int, ok bool) {
+	option := strings.ToUpper(string(c.words[i]))
+	if references, is := referenceOptions[option]; is && !r.hasReferences {
+		r.References, r.hasReferences = references, true
+		return i + 1, true
+	}
 	if i+1 == len(c.words) {
 		return i, true
 	}
-	option := strings.ToUpper(string(c.words[i]))
 	switch option {
-	case "KEEPREF": // the default of Redis 8.2
-		return i + 1, true
 	case "LIMIT":
 		if r.Limit, ok = c.intAt(i + 1); ok && r.Limit < 0 {
 			c.fail("ERR The LIMIT argument must be >= 0.")

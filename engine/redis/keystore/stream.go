@@ -244,27 +244,6 @@ func (s *Stream) node(number int64) (n streamNode) {
 	return n
 }
 
-// Delete deletes the entries with some IDs, saves the stream, and returns how many existed.
-func (s *Stream) Delete(ids []StreamID) int64 {
-	before, firstGone := s.Length, false
-	for _, id := range ids {
-		if e, exist := s.Entry(id); exist {
-			s.remove(e)
-			firstGone = firstGone || id == s.First
-			if s.MaxDeleted.Less(id) {
-				s.MaxDeleted = id
-			}
-		}
-	}
-	if firstGone {
-		s.findFirst(s.First)
-	}
-	if s.Length < before {
-		s.Save()
-	}
-	return before - s.Length
-}
-
 // remove deletes an entry. The caller calls findFirst if that was the first one.
 func (s *Stream) remove(e Entry) {
 	s.k.w.remove(s.entryKey(e.ID))

@@ -140,18 +140,83 @@ func (g *Group) seekBefore(id StreamID) (found *Pending) {
 	return g.Pending(at)
 }
 
-// EachPending visits a list from an ID on. visit may change or remove the entry that it is given.
+// EachPending visits a list from an ID on. visit may change or remove the entry that it is given,
+// but no entry from an earlier call.
 func (g *Group) EachPending(owner *Consumer, from StreamID, visit func(*Pending) bool) {
+	for c := g.cursor(owner, from); c.at != nil && visit(c.at); {
+		c.next()
+	}
+}
+
+// pendingCursor walks a list of any length with bounded memory.
+type pendingCursor struct {
+	g      *Group
+	owner  *Consumer
+	at     *Pending // nil at the end
+	passed int
+	ahead  StreamID // the last ID that was read ahead
+}
+
+const (
+	// longWalk is the number of entries from which a walk scans instead of following links.
+	longWalk = 1024
+	// rowsPerLink is the number of records that a scan passes in the time of following one link.
+	rowsPerLink = 16
+)
+
+func (g *Group) cursor(owner *Consumer, from StreamID) pendingCursor {
 	list, in := g.listOf(owner)
-	var p *Pending
 	if before := g.lastBefore(owner, from); before != nil {
-		p = g.following(before, in)
-	} else {
-		p = g.Pending(list.First)
+		return pendingCursor{g: g, owner: owner, at: g.following(before, in)}
 	}
-	for p != nil && visit(p) {
-		p = g.following(p, in)
+	return pendingCursor{g: g, owner: owner, at: g.Pending(list.First)}
+}
+
+func (c *pendingCursor) next() {
+	g := c.g
+	list, in := g.listOf(c.owner)
+	if c.passed++; c.passed >= longWalk && c.ahead.Less(c.at.next[in]) {
+		if len(g.pendings) >= maxRows {
+			g.savePendings()
+			clear(g.pendings)
+		}
+		if rowsPerLink*list.Count >= g.PendingList.Count {
+			c.ahead = g.readAhead(c.at.next[in], list.Last)
+		}
 	}
+	if c.at = g.following(c.at, in); !g.s.k.w.search(0) {
+		c.at = nil
+	}
+}
+
+// seek advances to an ID, and returns its entry if it is pending.
+func (c *pendingCursor) seek(id StreamID) *Pending {
+	for c.at != nil && c.at.ID.Less(id) {
+		c.next()
+	}
+	if c.at == nil || c.at.ID != id {
+		return nil
+	}
+	return c.at
+}
+
+// readAhead loads the first pending entries between two IDs, and returns the ID of the last.
+func (g *Group) readAhead(from, to StreamID) (last StreamID) {
+	loaded := make([]Pending, 0, maxRows)
+	var consumer []byte
+	r := part{lower: g.pendingKey(from), upper: successor(g.pendingKey(to)), recycled: true, expect: maxRows}
+	g.s.k.w.eachOf(r, func(raw []byte, v engine.Value) bool {
+		last = streamIDOf(raw)
+		loaded = append(loaded, Pending{ID: last})
+		if p := &loaded[len(loaded)-1]; g.pendings[last] == nil {
+			if p.code(readingCodec(v.User)); !bytes.Equal(p.Consumer, consumer) {
+				consumer = bytes.Clone(p.Consumer)
+			}
+			p.Consumer, g.pendings[last] = consumer, p
+		}
+		return len(loaded) < maxRows
+	})
+	return last
 }
 
 // join makes two entries of a list neighbors. nil stands for an end of the list.

@@ -9,11 +9,27 @@ type TrimRule struct {
 	MinID          StreamID
 	Approximate    bool
 	Limit          int64 // of the entries removed; 0: none
+	References     References
+
+	// Whatever the rule says, least entries stay, and with bounded so do those after lastRemovable.
+	least         int64
+	bounded       bool
+	lastRemovable StreamID
+}
+
+// keepAfter spares the entries after an ID.
+func (r *TrimRule) keepAfter(id StreamID) {
+	if !r.bounded || id.Less(r.lastRemovable) {
+		r.bounded, r.lastRemovable = true, id
+	}
 }
 
 // removes reports whether the rule removes count entries, up to the ID last, from the start of a
 // stream with that length.
 func (r *TrimRule) removes(length, count int64, last StreamID) bool {
+	if length-count < r.least || r.bounded && r.lastRemovable.Less(last) {
+		return false
+	}
 	return r.ByLength && length-count >= r.MaxLength || r.ByID && last.Less(r.MinID)
 }
 
@@ -23,11 +39,22 @@ func (s *Stream) Trim(r *TrimRule) int64 {
 		return 0
 	}
 	before := s.Length
+	if r.References == KeepReferences {
+		s.trimStart(r)
+	} else {
+		s.trimWithReferences(*r)
+	}
+	return before - s.Length
+}
+
+// trimStart is Trim of a stream with entries, regardless of its groups.
+func (s *Stream) trimStart(r *TrimRule) {
+	before := s.Length
 	from := s.trimNodes(r)
 	if !r.Approximate {
 		var gone []Entry
 		expected := int64(0)
-		if r.ByLength {
+		if r.ByLength && !r.bounded && r.least == 0 {
 			expected = max(s.Length-r.MaxLength, 0) + 1
 		}
 		kept := Entry{node: s.tailNumber}
@@ -46,7 +73,6 @@ func (s *Stream) Trim(r *TrimRule) int64 {
 	} else if s.Length < before {
 		s.findFirst(from)
 	}
-	return before - s.Length
 }
 
 // maxNodesDeleted is the number of nodes whose entries a command deletes itself. More are reclaimed

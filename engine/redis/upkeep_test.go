@@ -1,0 +1,150 @@
+package redis
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/redis/redistest"
+)
+
+// lookupCounter counts the point reads of a store, each of which costs as much as ten rows.
+type lookupCounter struct {
+	engine.Reader
+	lookups int
+}
+
+func (c *lookupCounter) MultiGet(b *engine.GetBatch, tier engine.Tier) {
+	c.lookups += b.Len()
+	c.Reader.MultiGet(b, tier)
+}
+
+// upkeepKeys creates keys of n elements. Two consumers take turns in the pending entries.
+func upkeepKeys(n int) []string {
+	lines := []string{"rpush @l [e#]", "sadd @s [e#]", "sadd @s2 [e1#]", "zadd @z [# e#]", "zadd @lex [0 e#]", "[xadd @x # f v;]", "xgroup create @x g 0"}
+	for i := range n / 500 {
+		lines = append(lines, fmt.Sprintf("xreadgroup group g c%d count 500 streams @x >", i%2))
+	}
+	return lines
+}
+
+func TestUpkeepScansAndWritesLittle(t *testing.T) {
+	t.Parallel()
+	const n, few = 10_000, 20
+	b := newClockedBench(t)
+	for _, template := range upkeepKeys(n) {
+		b.run(widen(template, n))
+	}
+	b.reapAll()
+	for line, mostWrites := range map[string]int{
+		"lpos @l absent": 0, "lrem @l 1 e5000": 2, "linsert @l after e5000 new": 2, "ltrim @l 4000 4001": few, "rpop @l 9000": few,
+		"zremrangebyscore @z 0 9900": 200 + few, "zremrangebyrank @z 50 -51": 200 + few, "zremrangebylex @lex - (e99": 222 + few,
+		"zremrangebyscore @z 0 4500": 9000 + few, "zpopmax @z 9900": 200 + few, "zmpop 1 @z min count N": few,
+		"spop @s N": few, "spop @s 5000": 5000 + few, "sinterstore @to @s @s2": n, "sdiffstore @to @s @s2": n, "sunionstore @to @s @s2": 2 * n,
+		"rename @l @to": n + few, "rename @z @to": 2*n + few, "copy @s @to": n + few, "rename @x @to": 2*n + n/100 + few,
+		"xpending @x g idle 99999 - + 10": 0, "xpending @x g idle 99999 - + 10 c1": 0, "xinfo stream @x full count 0": 0,
+		"xgroup delconsumer @x g c0": n/2 + 2*few, "xgroup destroy @x g": n + few,
+		"xtrim @x maxlen 10": 200 + few, "xtrim @x maxlen 10 delref": n + 200 + few, "xtrim @x maxlen 10 acked": 0,
+	} {
+		store := &lookupCounter{Reader: b.store}
+		b.work.Store = store
+		b.evaluateOnly(widen(line, n))
+		mostLookups := 100
+		if line[0] == 'x' { // a walk of pending entries follows links at first
+			mostLookups = 3500
+		}
+		if b.work.Writes() > mostWrites || store.lookups > mostLookups || b.work.Visited() > 4*n {
+			t.Errorf("%s: %d writes, %d lookups, %d rows", line, b.work.Writes(), store.lookups, b.work.Visited())
+		}
+	}
+}
+
+func TestListSearchRetainsNothing(t *testing.T) {
+	const n, size = 20_000, 800
+	b := newBench(t)
+	b.run(widen("rpush @l ["+strings.Repeat("j", size)+"#]", n))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	b.evaluateOnly(widen("lrem @l 0 "+strings.Repeat("j", size)+"10000", 1))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > n*size*3/4 || b.work.Footprint() > 1000 {
+		t.Errorf("%d bytes allocated, %d retained", allocated, b.work.Footprint())
+	}
+}
+
+// The keys are large enough for new generations, merging scans and reading ahead.
+func TestUpkeepLikeRedis(t *testing.T) {
+	t.Parallel()
+	const n = 6000
+	original := redistest.Dial(t, redistest.StartNewest(t))
+	b := newClockedBench(t)
+	both := func(template string) {
+		t.Helper()
+		req := widen(template, n)
+		if req.Together {
+			original.Send(slices.Concat([]byte("multi\r\n"), req.Commands, []byte("exec\r\n")))
+			for range n + 1 {
+				original.Reply()
+			}
+		} else {
+			original.Send(req.Commands)
+		}
+		want := shown(original.Reply())
+		if got := shown(b.run(req)); got != want && maskStreamReply(got) != maskStreamReply(want) {
+			t.Fatalf("%s\n got %.300s\nwant %.300s", template, got, want)
+		}
+	}
+	for _, template := range append(upkeepKeys(n), "pexpireat @z 4000000000123", "xgroup create @x late 3000",
+		"xreadgroup group late c0 count 2500 streams @x >", "xack @x g [1#]", "xdel @x 77 4000") {
+		both(template)
+	}
+	const (
+		sorted = ",zrange @k 0 -1 withscores,zrank @k e5999,zcount @k 10 5990,pexpiretime @k,zadd @k 7 new,zrange @k 0 9"
+		set    = ",sort @k alpha"
+		stream = ",xlen @k,xrange @k - + count 1200,xpending @k g,xpending @k g - + 9000,xpending @k g - + 9000 c1,xpending @k late"
+	)
+	for _, commands := range []string{
+		"@z,zremrangebyscore @k 20 (5900" + sorted, "@z,zremrangebyscore @k -inf 4097" + sorted, "@z,zremrangebyscore @k 0 4095" + sorted,
+		"@z,zremrangebyrank @k 3 -9" + sorted, "@z,zpopmin @k 5000" + sorted, "@z,zmpop 1 @k max count 5000" + sorted, "@z,zpopmax @k N" + sorted,
+		"@lex,zremrangebylex @k (e11 (e95" + sorted, "@lex,zremrangebylex @k - (e95" + sorted,
+		"@s,sinterstore @k @k @s2" + set, "@s,sdiffstore @k @k @s2" + set, "@s2,sdiffstore @k @k @s" + set, "@s,sintercard 2 @k @s2",
+		"@l,lpop @k 2000,rpop @k 2000,lmpop 1 @k right count N,exists @k",
+		"@x,xgroup delconsumer @k g c0" + stream, "@x,xtrim @k delref minid 5000" + stream, "@x,xtrim @k acked maxlen 10" + stream,
+		"@x,xgroup destroy @k g,xadd @k acked maxlen 10 7000 f v,xrange @k - + count 9", "@x,xinfo stream @k full count 0",
+	} {
+		source, rest, _ := strings.Cut(commands, ",")
+		both("copy " + source + " @k replace")
+		for template := range strings.SplitSeq(rest, ",") {
+			both(template)
+		}
+		b.requireWellFormed("{t}k", commands)
+		b.reapAll()
+		b.requireWellFormed("{t}k", commands)
+	}
+}
+
+func TestRemovalOfMostMembersKeepsThoseOfAnotherCluster(t *testing.T) {
+	all := newSites(t)
+	all[0].add("k", keystore.KindSorted, 0, 4200, 0)
+	all.settle()
+	all[1].command("zadd", "k", 9999, "other")
+	all.advance(1)
+	all[0].command("zremrangebyscore", "k", 0, 4198)
+	all.settle()
+	all.requireEqual("", "k")
+	if got := all[0].command("zrange", "k", 0, -1); !slices.Equal(got, []string{element(4199), "other"}) {
+		t.Errorf("the members are %q", got)
+	}
+}
+
+func TestBufferedWritesNeedMemory(t *testing.T) {
+	b := newBench(t)
+	b.run(widen("sadd @s [e#]", 5000))
+	if b.evaluateOnly(widen("copy @s @to", 1)); b.work.Footprint() < 5000*64 {
+		t.Errorf("5,000 writes count as %d bytes", b.work.Footprint())
+	}
+}
