@@ -222,6 +222,9 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 	env := p.FreshEnv()
 	counted := p.newRun(&ops.Ops[0].Call, now)
 	events := newEvents(p, m.Decree)
+	if c := p.caches; c != nil {
+		c.Committed(ops, c.nowMillis())
+	}
 	for i := range ops.Ops {
 		op := &ops.Ops[i]
 		switch {
@@ -232,8 +235,8 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 		case op.Reply.Silent():
 			p.shard.replies.Silence(&op.Call.Dest)
 		default:
-			if len(op.Events) > 0 {
-				events.Answer(&op.Call, &op.Reply, op.Events)
+			if len(op.Events) > 0 || op.Access != nil {
+				events.Answer(&op.Call, &op.Reply, op.Events, p.caches.gate(op.Access))
 			} else {
 				buf, mark := p.shard.replies.Begin(&op.Call)
 				buf = op.Reply.Append(buf, env, m.Decree)

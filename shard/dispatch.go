@@ -46,6 +46,8 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 		sh.changes.Serve(featureReplica{p}, d, req)
 	case req.Code == proto.CodeRedisWait:
 		serveRedisWait(p, d, req)
+	case req.Code == proto.CodeRedisTrack:
+		serveRedisTrack(p, d, req)
 	case admin.OfReplica(req.Code):
 		sh.administer(d, req)
 	default:

@@ -14,6 +14,7 @@ import (
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/offline"
 	"pegasus/shard/internal/readlane"
+	"pegasus/shard/internal/tracking"
 )
 
 // features holds the per-loop state of the packages beside the data path. They see the shard as a
@@ -24,6 +25,7 @@ type features struct {
 	duplicator   duplicate.Scheduler
 	changes      changefeed.Feed
 	offline      offline.Replicas
+	tracking     tracking.Hub
 	loadPressure bulkload.LogBackpressure
 }
 
@@ -47,6 +49,7 @@ func (sh *Shard) newFeatures() features {
 			Closed:     func(g proto.GPID) bool { return n.owner(g) == sh && sh.partitions[g] == nil },
 			Background: host.Background, Logger: sh.logger,
 		},
+		tracking:   tracking.Hub{Loop: trackingLoop{host}},
 		archiver:   archive.Archiver{Host: archiveHost{host}, Options: &n.opts.Backup, Logger: sh.logger},
 		duplicator: duplicate.Scheduler{Host: duplicationHost{host}, Clock: n.clock, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},
 	}

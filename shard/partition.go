@@ -32,9 +32,10 @@ type partition struct {
 	shard     *Shard
 	replica   *consensus.Replica
 	account   *fairshare.Account
-	throttles *rateLimits  // nil when the table has none
-	split     *parentSplit // nil unless one is under way
-	waits     *redisWaits  // nil unless Redis commands are blocked on its keys
+	throttles *rateLimits   // nil when the table has none
+	split     *parentSplit  // nil unless one is under way
+	waits     *redisWaits   // nil unless Redis commands are blocked on its keys
+	caches    *clientCaches // nil unless Redis clients track its keys
 	life      driver.Life
 	pending   pendingWork
 	role      consensus.Role // at the last change

@@ -38,6 +38,7 @@ type rangeJob struct {
 	argBytes  int
 	shed      bool // a script was cancelled
 	shedFor   fairshare.Reason
+	changes   uint64 // see clientCaches.answered
 
 	opening *proto.Request // of a scan's first batch; see discard
 }
@@ -77,7 +78,7 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 	job := rangeJob{
 		oneStore: oneStore{p}, call: *c, backup: req.Backup, read: read, limit: p.env.Limits.IterationTime,
-		timeout: time.Duration(req.TimeoutMS) * time.Millisecond, argBytes: len(req.Args),
+		timeout: time.Duration(req.TimeoutMS) * time.Millisecond, argBytes: len(req.Args), changes: p.caches.changes(),
 	}
 	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
@@ -174,6 +175,9 @@ func (j *rangeJob) answer() (bytes int) {
 	keep := scanner != nil && j.state == rrdb.Done && scanner.Unfinished() && j.call.Trace == 0
 	if keep {
 		scanner.SetHandle(p.scanners.Put(scanner, sh.loop.Now()+int64(sh.opts.Limits.ScannerExpiry), sh.opts.Limits.MaxScanners))
+	}
+	if p.caches != nil {
+		p.caches.answered(j.read, j.changes)
 	}
 	size := j.read.Size()
 	buf, mark := sh.replies.BeginFor(&j.call, size)

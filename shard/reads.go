@@ -95,6 +95,9 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		case !p.answerGet(g, answers.env, outcome, value, b.Err(i)):
 			continue
 		}
+		if p.caches != nil && g.precise && outcome == engine.Found {
+			p.caches.got(key, value, answers.env)
+		}
 		p.account.Reads.Estimate = fairshare.TransferTime(len(value))
 		answers.counted.Next(g.call.To.Code, g.call.At)
 		answers.counted.Add(len(key) + len(value))

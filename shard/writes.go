@@ -80,7 +80,7 @@ func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) 
 	}
 	if len(events) > 0 {
 		batch := newEvents(p, p.replica.Committed())
-		batch.Answer(c, r, events)
+		batch.Answer(c, r, events, nil)
 		batch.Send()
 		now = p.shard.clock()
 	} else {

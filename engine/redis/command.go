@@ -35,6 +35,7 @@ const (
 // replies, which are invalid if Blocked is set or the store has failed with Err.
 func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
+	w.beginAccess(req.Tracker)
 	w.Out.V3 = req.V3
 	if w.memory.newClaim = w.Env.NewClaim; w.Env.NewClaim != nil && !w.ReadOnly && !w.OnLoop() {
 		w.Room = &w.memory
@@ -139,6 +140,10 @@ func (w *Work) execute(cmd *Command, words [][]byte) {
 		c = new(call)
 	}
 	*c = call{Work: w, cmd: cmd, words: words}
+	if w.tracksReads && !cmd.Write {
+		c.runAndTrack()
+		return
+	}
 	if w.Env.RedisEvents != 0 && cmd.Write {
 		c.runAndNotify()
 		return

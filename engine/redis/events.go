@@ -1,5 +1,7 @@
 package redis
 
+import "pegasus/netcore/proto"
+
 // Event is a message for subscribers. It is delivered after the request that caused it has
 // committed.
 type Event struct {
@@ -25,11 +27,16 @@ const (
 	Keyevent
 )
 
-// eventState collects the events of one evaluation.
+// eventState collects the events and the tracked reads of one evaluation.
 type eventState struct {
 	events     []Event
 	eventBytes int
 	notified   int // number of the changes that have had their notifications
+
+	tracker      proto.Tracker
+	tracksReads  bool
+	reads        []KeyRead
+	tooManyReads bool
 }
 
 func (s *eventState) reset() { *s = eventState{} }

@@ -30,6 +30,8 @@ type Env struct {
 	RedisSlots       bool   // the keys of Redis lie by slot
 	RedisSingle      bool   // all keys of Redis share one hash key
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
+	// TracksExpiry says that clients track prefixes, and so need the expiry of every key that is read.
+	TracksExpiry bool
 	// RedisHeads is false if the partition has no known Redis keys other than strings.
 	RedisHeads bool
 	// RawCopy says that a table is being copied into this one record by record. Native writes are

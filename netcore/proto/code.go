@@ -112,6 +112,7 @@ const (
 	// CodeCancel says that no client waits for the earlier request of the connection with the same
 	// sequence number. It has no reply.
 	CodeCancel
+	CodeRedisTrack
 
 	codeCount
 )
@@ -217,6 +218,7 @@ var codes = [codeCount]struct {
 	CodeChanges:                        {"RPC_PEGASUS_CHANGES", OnTable(RightRead)},
 	CodeRedisWait:                      {"RPC_PEGASUS_REDIS_WAIT", OnTable(RightRead)},
 	CodeRedisPubSub:                    {"RPC_PEGASUS_REDIS_PUBSUB", NeedMember},
+	CodeRedisTrack:                     {"RPC_PEGASUS_REDIS_TRACK", NeedMember},
 	CodeCancel:                         {"RPC_PEGASUS_CANCEL", NeedMember},
 }
 

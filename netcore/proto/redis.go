@@ -14,6 +14,15 @@ type RedisRequest struct {
 	// Connection identifies the client of a write among those of the sending server. When a write
 	// is shed, the client's later writes must be shed too.
 	Connection int64
+	Tracker    Tracker
+}
+
+// Tracker identifies a connection with CLIENT TRACKING to a primary; see REDIS_TRACK. It is the
+// zero value for other connections.
+type Tracker struct {
+	Subscription, Client int64
+	// Reads asks for an invalidation when a key that the request reads changes.
+	Reads bool
 }
 
 // DecodeArgs decodes the argument of a request as views into args.
@@ -34,6 +43,12 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 			m.Waiter = r.I64()
 		case 6<<8 | tagI64:
 			m.Connection = r.I64()
+		case 7<<8 | tagI64:
+			m.Tracker.Subscription = r.I64()
+		case 8<<8 | tagI64:
+			m.Tracker.Client = r.I64()
+		case 9<<8 | tagI32:
+			m.Tracker.Reads = r.I32() != 0
 		default:
 			r.skipTag(tag)
 		}
@@ -57,6 +72,12 @@ func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 	}
 	if m.Connection != 0 {
 		dst = appendI64Field(dst, 6, m.Connection)
+	}
+	if t := &m.Tracker; t.Subscription != 0 {
+		dst = appendI64Field(appendI64Field(dst, 7, t.Subscription), 8, t.Client)
+		if t.Reads {
+			dst = appendI32Field(dst, 9, 1)
+		}
 	}
 	return endStruct(dst)
 }

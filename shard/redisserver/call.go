@@ -481,7 +481,7 @@ func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *p
 
 // encode completes a request with the state of the connection, and appends it to args.
 func (c *Conn) encode(args, hash []byte, req *proto.RedisRequest) []byte {
-	req.HashKey, req.V3 = hash, c.v3
+	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity()
 	return req.AppendArgs(args)
 }
 

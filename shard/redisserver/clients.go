@@ -19,6 +19,7 @@ import (
 
 // clientState is a connection as other connections see it.
 type clientState struct {
+	conn                       *Conn // only its own loop may use it
 	id                         int64
 	address, local             string
 	name, user                 string
@@ -30,6 +31,8 @@ type clientState struct {
 	queued                     int // commands since MULTI; -1 outside a transaction
 	channels, patterns, shards int // subscriptions
 	v3, blocked, monitor       bool
+	tracking                   string // flags
+	redirection                int64  // see CLIENT GETREDIR
 }
 
 // published is the latest state of a connection.
@@ -96,6 +99,7 @@ func (c *Conn) publish() {
 	s.command, s.commands, s.active = c.latest, c.commands, now
 	s.db, s.queued, s.v3, s.blocked = c.db.number, queued, c.v3, c.blocked != nil
 	s.monitor = c.monitor != nil
+	s.tracking, s.redirection = c.cache.flags(), c.cache.redirectionID()
 }
 
 func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards > 0 }
@@ -113,15 +117,18 @@ func (s *clientState) describe(text *strings.Builder, now time.Duration) {
 	case s.queued >= 0:
 		flags = "x"
 	}
+	if s.tracking != "" {
+		flags = strings.TrimPrefix(flags, "N") + s.tracking
+	}
 	if s.v3 {
 		version = 3
 	}
 	fmt.Fprintf(text, "id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
-		"multi=%d qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 cmd=%s user=%s resp=%d "+
+		"multi=%d qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 cmd=%s user=%s redir=%d resp=%d "+
 		"lib-name=%s lib-ver=%s\n",
 		s.id, s.address, s.local, s.name, (now-s.opened)/time.Second, max(now-s.active, 0)/time.Second, flags,
 		s.db, s.channels, s.patterns, s.shards, s.queued, cmp.Or(s.command, "NULL"),
-		cmp.Or(s.user, defaultUser), version, s.libName, s.libVersion)
+		cmp.Or(s.user, defaultUser), s.redirection, version, s.libName, s.libVersion)
 }
 
 // defaultUser is the name that Redis clients know for a connection without a login.
@@ -156,6 +163,8 @@ func startClient(c *Conn, cmd *command) verdict {
 		return listClients(c, cmd)
 	case isSubcommand(cmd.words, "kill"):
 		return killClients(c, cmd)
+	case aboutTracking(cmd.words) && !cmd.queued:
+		return runTracking(c, cmd)
 	}
 	return respondNow(c, cmd)
 }

@@ -139,6 +139,7 @@ type Conn struct {
 	wakeAt      int64           // when the timer for blocked fires; 0: none is set
 	subscribed  *subscriber     // nil before the first subscription command
 	monitor     *monitor        // nil unless it has sent MONITOR
+	cache       *cache          // nil until CLIENT TRACKING concerns the connection
 	scripts     scriptFinder
 	points      points
 
@@ -162,7 +163,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	s.scripts.use(s.Memory)
 	c.db.use(0, s.Tables[0])
 	now := time.Since(processStart)
-	c.shown.state = clientState{id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1}
+	c.shown.state = clientState{conn: c, id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1, redirection: -1}
 	s.clients.add(&c.shown)
 	c.tally.Open(id, inspected{c})
 	return c
@@ -176,6 +177,7 @@ func (c *Conn) Closed() {
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()
+	c.cache.close()
 	c.server.clients.remove(&c.shown, c.commands)
 	c.tally.Close(c.id)
 }
@@ -273,6 +275,9 @@ func (c *Conn) flushReplies() {
 		c.host.After(pipelinePatience, c.decide)
 	}
 	c.tally.flushed(&c.replies)
+	if c.cache != nil {
+		c.cache.release()
+	}
 	if c.ending != nil && c.replies.exhausted() {
 		c.host.Close(c.ending)
 	}

@@ -47,6 +47,7 @@ func quit(c *Conn, _ *command) verdict {
 
 func reset(c *Conn, _ *command) verdict {
 	c.subscribed.clear()
+	c.cache.stop()
 	c.endTransaction()
 	c.v3, c.name, c.monitor = false, "", nil
 	c.db.use(0, c.server.Tables[0])
@@ -199,6 +200,8 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 		w.Status("OK")
 	case sub == "SETINFO" && len(words) == 4:
 		c.setInfo(strings.ToLower(string(words[2])), words[3], w)
+	case aboutTracking(words):
+		trackingInTransaction(c, words, w)
 	case sub == "NO-EVICT", sub == "NO-TOUCH":
 		w.Status("OK")
 	case sub == "INFO":

@@ -139,6 +139,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	if v == proceed {
 		v = c.route(cmd)
 	}
+	if v == proceed && c.cache != nil {
+		v = c.cache.admit(cmd)
+	}
 	if v == proceed {
 		c.application = c.application || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
 		c.replies.effect = cmd.effect(c.transaction)
@@ -157,6 +160,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		}
 		c.scripts.abandon()
 		c.fail(string(v))
+	}
+	if v != postpone && c.cache != nil {
+		c.cache.served(cmd)
 	}
 	return v != postpone
 }

@@ -16,10 +16,10 @@ func getString(c *Conn, cmd *command) verdict {
 }
 
 // get reads a string. If a write to the same hash key is in flight, the read is ordered behind it
-// as a Redis command.
+// as a Redis command. Only such a command can be tracked.
 func (c *Conn) get(number uint64, piece int, hash, name []byte) {
 	h := proto.KeyHash(hash)
-	if c.calls.writing(h) {
+	if c.calls.writing(h) || c.cache.tracksReads() {
 		req, turn := getAsCommand(c.replies.at(number), name)
 		call := c.prepare(number, piece, false, hash, &req)
 		call.turn = turn

@@ -49,6 +49,8 @@ type Stored struct {
 	// Err: a record could not be read, or there were too many.
 	Err error
 
+	soonestExpire uint32 // see noteExpiry
+
 	running  int   // nesting depth of commands
 	walked   int   // rows read
 	kept     int   // those of them that commands may retain
@@ -237,6 +239,9 @@ func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
 	}
 	if exist {
 		s.liveRecords++
+	}
+	if v.Expire != 0 && exist {
+		s.noteExpiry(v.Expire)
 	}
 	return v, exist
 }

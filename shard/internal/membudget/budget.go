@@ -21,12 +21,13 @@ const (
 	Transactions             // commands after MULTI, and watched keys
 	Scripts                  // cached and running scripts, and the records that large write commands read
 	Subscribers              // subscriptions and unsent messages
+	Tracking                 // keys that clients cache, and unsent invalidations
 	Kinds                    // the number of kinds
 )
 
 // String returns the name of a kind in metrics.
 func (k Kind) String() string {
-	return [Kinds]string{"replies", "input", "requests", "transactions", "scripts", "subscribers"}[k]
+	return [Kinds]string{"replies", "input", "requests", "transactions", "scripts", "subscribers", "tracking"}[k]
 }
 
 // Little is the size in bytes up to which an account may use the last quarter of a limit.

@@ -33,13 +33,18 @@ type heldReply struct {
 	call     session.Call
 	text     []byte
 	from, to int // its range of the batch's events
+	gate     Gate
 }
 
 // maxEventBatch is the size in bytes from which a batch is sent before the end of its mutation.
 const maxEventBatch = 1 << 20
 
-// Answer takes the events of a request, and replies to it now or after the broadcast.
-func (b *Events) Answer(c *session.Call, r *rrdb.Reply, events []redis.Event) {
+// Gate calls reply when a reply may be sent.
+type Gate func(reply func())
+
+// Answer takes the events of a request, and replies to it now or after the broadcast. gate, unless
+// nil, delays the reply further.
+func (b *Events) Answer(c *session.Call, r *rrdb.Reply, events []redis.Event, gate Gate) {
 	from, publishes := len(b.events), false
 	b.events = append(b.events, events...)
 	for i := range events {
@@ -48,18 +53,27 @@ func (b *Events) Answer(c *session.Call, r *rrdb.Reply, events []redis.Event) {
 	}
 	var m proto.ReadResponse
 	if publishes && m.DecodeResult(r.Append(nil, b.Primary.FreshEnv(), b.Decree)) == nil {
-		b.held = append(b.held, heldReply{call: *c, text: m.Value, from: from, to: len(b.events)})
+		b.held = append(b.held, heldReply{call: *c, text: m.Value, from: from, to: len(b.events), gate: gate})
 	} else {
-		b.reply(c, r)
+		b.reply(c, r, gate)
 	}
 	if b.bytes >= maxEventBatch {
 		b.Send()
 	}
 }
 
-func (b *Events) reply(c *session.Call, r *rrdb.Reply) {
-	buf, mark := b.Broker.Auth.Replies.Begin(c)
-	b.Broker.Auth.Replies.End(c, r.Append(buf, b.Primary.FreshEnv(), b.Decree), mark)
+func (b *Events) reply(c *session.Call, r *rrdb.Reply, gate Gate) {
+	replies := b.Broker.Auth.Replies
+	if gate == nil {
+		buf, mark := replies.Begin(c)
+		replies.End(c, r.Append(buf, b.Primary.FreshEnv(), b.Decree), mark)
+		return
+	}
+	call, result := *c, r.Append(nil, b.Primary.FreshEnv(), b.Decree)
+	gate(func() {
+		buf, mark := replies.Begin(&call)
+		replies.End(&call, append(buf, result...), mark)
+	})
 }
 
 // Send broadcasts the events and empties the batch.
@@ -81,6 +95,6 @@ func (b Events) release(result *pubsub.Result) {
 		h := &b.held[i]
 		text := redis.WithReceivers(h.text, b.events[h.from:h.to], func(i int) int64 { return result.Count(h.from + i) })
 		reply := rrdb.CommandReply(text)
-		b.reply(&h.call, &reply)
+		b.reply(&h.call, &reply, h.gate)
 	}
 }

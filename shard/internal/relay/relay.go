@@ -201,7 +201,7 @@ func (r *Relays) Call(address string, alive bool, req *proto.Request, done func(
 		done(nil)
 		return
 	}
-	c := &call{done: func(result []byte, _ proto.ErrCode) { done(result) }, background: !alive}
+	c := &call{done: func(result []byte, _ proto.ErrCode) { done(result) }, background: !alive || req.Code == proto.CodeRedisTrack}
 	c.Who = member
 	l.submit(c, req)
 	if alive {

@@ -82,7 +82,7 @@ func (st *State) Received(req *proto.Request) (known bool) {
 
 // parks reports whether a request stays unanswered until an event. One connection from another
 // server carries those of thousands of clients, so they must not count as load.
-func parks(code proto.Code) bool { return code == proto.CodeRedisWait }
+func parks(code proto.Code) bool { return code == proto.CodeRedisWait || code == proto.CodeRedisTrack }
 
 // Load returns the number of unanswered requests that the server is working on.
 func (st *State) Load() int { return max(st.InFlight-st.parked, 0) }

@@ -96,10 +96,14 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 		w.Replica.Due(at)
 	}
 	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
+	access := work.TakeAccess()
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
 	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
 	if local && w.Empty() {
 		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
+			if access != nil {
+				w.Replica.TrackReads(access)
+			}
 			w.noteLocal(q, &answer)
 			return
 		}
@@ -114,7 +118,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 		w.noteLocal(q, &answer)
 	}
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
-		op.Events, op.Waiter = events, req.Waiter
+		op.Events, op.Waiter, op.Access = events, req.Waiter, access
 		m.keepExcerpt(op, req)
 	}
 }

@@ -45,7 +45,8 @@ type Op struct {
 	End   int32
 	// Events are those of a REDIS_WRITE, to be delivered when it has committed.
 	Events []redis.Event
-	Waiter int64 // see proto.RedisRequest
+	Access *redis.Access // nil unless clients track keys
+	Waiter int64         // see proto.RedisRequest
 
 	excerptAt   int32 // in Mutation.excerpts
 	excerptLen  int16

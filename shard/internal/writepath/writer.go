@@ -43,6 +43,8 @@ type Replica interface {
 	// Tell answers, like a read, an operation that wrote nothing while nothing was in flight. It
 	// returns false if reads may not be answered now.
 	Tell(*session.Call, *rrdb.Reply, ...redis.Event) bool
+	// TrackReads takes the reads of an operation that Tell has answered.
+	TrackReads(*redis.Access)
 	// Due says that redis.Reap has work from a time on, in Unix milliseconds.
 	Due(at int64)
 	Hold()

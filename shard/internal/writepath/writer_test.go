@@ -101,6 +101,7 @@ func (r *replica) Timestamp() int64                                     { return
 func (r *replica) Reign() int                                           { return 0 }
 func (r *replica) StoreFailed(err error)                                { r.t.Error(err) }
 func (r *replica) Tell(*session.Call, *rrdb.Reply, ...redis.Event) bool { return false }
+func (r *replica) TrackReads(*redis.Access)                             {}
 func (r *replica) Fits(bytes int) bool                                  { return bytes <= 16<<20 }
 func (r *replica) Due(int64)                                            {}
 func (r *replica) Hold()                                                { r.refs++ }

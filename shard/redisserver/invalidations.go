@@ -1,0 +1,134 @@
+package redisserver
+
+import (
+	"time"
+
+	"pegasus/netcore/resp"
+	"pegasus/shard/internal/membudget"
+)
+
+// An invalidation must not overtake the reply to the read that it concerns, or the client would
+// keep that reply. So it waits for the replies to all commands that had begun when it arrived. A
+// flush replaces the invalidations of a client that does not read them.
+
+const (
+	// maxUnsentInvalidations is the size of unread output from which invalidations wait.
+	maxUnsentInvalidations = 256 << 10
+	// maxHeldInvalidations bounds those that wait, in bytes.
+	maxHeldInvalidations = 4 << 20
+	// invalidationBytes estimates the memory of a key besides its name.
+	invalidationBytes = 64
+	// invalidationPause is the time between attempts to send them.
+	invalidationPause = 10 * time.Millisecond
+)
+
+// invalidateChannel is the channel of invalidations in RESP2.
+const invalidateChannel = "__redis__:invalidate"
+
+// invalidation is a message about keys, or about all keys if there are none.
+type invalidation struct {
+	keys  []string
+	after uint64 // the number of the first reply that it may precede
+	bytes int
+	// lostTarget, unless 0, makes it the notice that the connection with this ID has closed.
+	lostTarget int64
+}
+
+// invalidations is the queue of a connection.
+type invalidations struct {
+	conn   *Conn
+	held   []invalidation
+	memory membudget.Account
+	timed  bool
+	// forward, unless nil, takes the invalidations that are due in place of the client.
+	forward func([]invalidation)
+}
+
+// add queues an invalidation. The caller calls release, or leaves that to the timer.
+func (q *invalidations) add(v invalidation) {
+	c := q.conn
+	if c.closed {
+		return
+	}
+	v.after, v.bytes = c.replies.first+uint64(c.replies.size()), invalidationBytes
+	for _, key := range v.keys {
+		v.bytes += invalidationBytes + len(key)
+	}
+	if q.memory.Held()+v.bytes > maxHeldInvalidations || !q.memory.Reserve(v.bytes) {
+		q.clear()
+		v = invalidation{after: v.after}
+	}
+	q.held = append(q.held, v)
+}
+
+func (q *invalidations) clear() {
+	q.held = nil
+	q.memory.Clear()
+}
+
+// release sends the invalidations that are due. It must not be called while a reply is written.
+func (q *invalidations) release() {
+	c, n := q.conn, 0
+	for ; n < len(q.held) && (q.held[n].after <= c.replies.first || c.Blocked()); n++ {
+		if q.forward == nil && !q.write(&q.held[n]) {
+			break
+		}
+		q.memory.Release(q.held[n].bytes)
+	}
+	if q.forward != nil && n > 0 {
+		q.forward(q.held[:n:n])
+	}
+	if q.held = q.held[n:]; len(q.held) == 0 {
+		q.held = nil
+	}
+	q.releaseLater()
+}
+
+// releaseLater sets the timer for the invalidations that wait.
+func (q *invalidations) releaseLater() {
+	if q.timed || len(q.held) == 0 {
+		return
+	}
+	q.timed = true
+	q.conn.host.After(invalidationPause, func() {
+		q.timed = false
+		q.release()
+	})
+}
+
+// write adds an invalidation to the output, and reports whether the output was ready for it. RESP2
+// has a place for it only on a connection with subscriptions, and otherwise drops it as Redis does.
+func (q *invalidations) write(v *invalidation) bool {
+	c := q.conn
+	if !c.replies.idle() && c.replies.at(c.replies.first).streaming || c.host.(broker).Unsent() >= maxUnsentInvalidations {
+		return false
+	}
+	w := resp.Writer{B: c.host.Out(), V3: c.v3}
+	switch {
+	case c.v3 && v.lostTarget != 0:
+		beginPush(&w, 2)
+		w.Text("tracking-redir-broken")
+		w.Int(v.lostTarget)
+		c.host.SetOut(w.B)
+		return true
+	case c.v3:
+		beginPush(&w, 2)
+		w.Text("invalidate")
+	case c.subscribed.restricts() && v.lostTarget == 0:
+		beginPush(&w, 3)
+		w.Text("message")
+		w.Text(invalidateChannel)
+	default:
+		return true
+	}
+	if v.keys == nil {
+		w.Null()
+	} else {
+		w.Array(len(v.keys))
+	}
+	for _, key := range v.keys {
+		w.Text(key)
+	}
+	c.host.SetOut(w.B)
+	return true
+}
