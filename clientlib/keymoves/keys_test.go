@@ -52,6 +52,9 @@ var classes = []class{
 	{name: "large-fleeting", size: large, finish: expireSoon},
 	{name: "recreated", size: large, finish: recreate},
 	{name: "ranked", size: 4200, only: "zset"},
+	{name: "gaps", size: large, only: "list", finish: func(k *key) []command {
+		return []command{cmd("LREM", k.name, 1, k.element(300)), cmd("LINSERT", k.name, "AFTER", k.element(600), "inserted")}
+	}},
 	{name: "field-expiry", size: small, only: "hash", finish: func(k *key) []command {
 		return []command{k.setExpiringField(0), k.setExpiringField(1)}
 	}},
@@ -223,6 +226,8 @@ func (k *key) change() command {
 	switch k.class.name {
 	case "field-expiry":
 		choices = append(choices, k.setExpiringField(i%2))
+	case "gaps":
+		choices = append(choices, cmd("LREM", k.name, 1, old), cmd("LINSERT", k.name, "BEFORE", old, k.value()))
 	case "groups":
 		choices = append(choices, cmd("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "STREAMS", k.name, ">"), cmd("XACK", k.name, "g", k.id(i)))
 	}

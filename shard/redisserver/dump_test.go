@@ -33,6 +33,8 @@ func TestNewCommandsNeedTheClusterVersion(t *testing.T) {
 		{"hsetex a fields 1 f v", "^-ERR 'hsetex' needs cluster version 6"},
 		{"msetex 1 a v", "^-ERR 'msetex' needs cluster version 6"},
 		{"delifeq a v", "^-ERR 'delifeq' needs cluster version 6"},
+		{"xdelex a ids 1 1", "^-ERR 'xdelex' needs cluster version 6"},
+		{"xackdel a g ids 1 1", "^-ERR 'xackdel' needs cluster version 6"},
 		{"lcs a a", "^-ERR 'lcs' needs cluster version 6"},
 		{"multi;set a 1;restore a 0 payload", "^-ERR 'restore' needs cluster version 6"},
 		{"exec", "^-EXECABORT"},
