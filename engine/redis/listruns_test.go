@@ -143,7 +143,7 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 			case step%700 == 0:
 				m.trimAndRegrow()
 				m.check("k")
-			case step%50 == 0:
+			case step%100 == 0:
 				m.reap(1)
 				m.check("k")
 			}

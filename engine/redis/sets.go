@@ -186,7 +186,9 @@ func commonMembers(sets []keystore.Set, limit int64) (members [][]byte) {
 		members = least.Members()
 		for _, s := range sets {
 			if s != least {
-				members = filterMembers(members, s, true)
+				kept := members[:0]
+				s.Match(len(members), func(i int) []byte { return members[i] }, func(i int, _ []byte) { kept = append(kept, members[i]) })
+				members = kept
 			}
 		}
 		return members
@@ -198,30 +200,6 @@ func commonMembers(sets []keystore.Set, limit int64) (members [][]byte) {
 		return int64(len(members)) < limit
 	})
 	return members
-}
-
-// rowsPerLookup is the number of members that a scan passes in the time of one lookup.
-const rowsPerLookup = 8
-
-// filterMembers keeps those of ascending names that a set has, or those that it lacks. It reads the
-// set or looks the names up, whichever is less work.
-func filterMembers(names [][]byte, s keystore.Set, has bool) [][]byte {
-	if s.Kind() == keystore.KindNone || s.Count() > rowsPerLookup*int64(len(names)) {
-		return slices.DeleteFunc(names, func(name []byte) bool { return s.Has(name) != has })
-	}
-	kept := names[:0]
-	s.ElementsAfter(nil, true, func(member []byte, _ engine.Value) bool {
-		for ; len(names) > 0 && bytes.Compare(names[0], member) <= 0; names = names[1:] {
-			if bytes.Equal(names[0], member) == has {
-				kept = append(kept, names[0])
-			}
-		}
-		return len(names) > 0
-	})
-	if !has {
-		kept = append(kept, names...)
-	}
-	return kept
 }
 
 func union(sets []keystore.Set) (members [][]byte) {
@@ -237,21 +215,24 @@ func union(sets []keystore.Set) (members [][]byte) {
 	return members
 }
 
-// difference collects the members of small sets first, so that its cost is not their number times
-// the size of the first set.
 func difference(sets []keystore.Set) [][]byte {
 	members := sets[0].Members()
-	removed := map[string]bool{}
+	removed := make([]bool, len(members))
 	for _, s := range sets[1:] {
-		if rowsPerLookup*s.Count() > int64(len(members)) {
-			members = filterMembers(members, s, false)
-			continue
-		}
-		for _, name := range s.Members() {
-			removed[string(name)] = true
+		s.Match(len(members), func(i int) []byte { return members[i] }, func(i int, _ []byte) { removed[i] = true })
+	}
+	return except(members, removed)
+}
+
+// except deletes the marked items of a slice.
+func except[T any](all []T, marked []bool) []T {
+	kept := all[:0]
+	for i, item := range all {
+		if !marked[i] {
+			kept = append(kept, item)
 		}
 	}
-	return slices.DeleteFunc(members, func(name []byte) bool { return removed[string(name)] })
+	return kept
 }
 
 func sintercard(c *call) {

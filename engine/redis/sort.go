@@ -145,7 +145,7 @@ type sortValues struct {
 
 func (s *sortValues) lookUp(pattern, element []byte) ([]byte, bool) {
 	value, exist := s.call.lookUp(pattern, element)
-	if s.size += len(value) + 32; s.size > keystore.MaxReadBytes {
+	if s.size += len(value) + 32; s.size > s.ReadLimit() {
 		s.Stop(keystore.ErrTooManyElements)
 	}
 	s.Charge(keystore.CostRow + len(pattern)/keystore.BytesPerUnit)

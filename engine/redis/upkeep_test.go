@@ -45,6 +45,7 @@ func TestUpkeepScansAndWritesLittle(t *testing.T) {
 		"zremrangebyscore @z 0 9900": 200 + few, "zremrangebyrank @z 50 -51": 200 + few, "zremrangebylex @lex - (e99": 222 + few,
 		"zremrangebyscore @z 0 4500": 9000 + few, "zpopmax @z 9900": 200 + few, "zmpop 1 @z min count N": few,
 		"spop @s N": few, "spop @s 5000": 5000 + few, "sinterstore @to @s @s2": n, "sdiffstore @to @s @s2": n, "sunionstore @to @s @s2": 2 * n,
+		"zinterstore @to 2 @z @s2": n, "zdiffstore @to 2 @z @s2": 2 * n,
 		"rename @l @to": n + few, "rename @z @to": 2*n + few, "copy @s @to": n + few, "rename @x @to": 2*n + n/100 + few,
 		"xpending @x g idle 99999 - + 10": 0, "xpending @x g idle 99999 - + 10 c1": 0, "xinfo stream @x full count 0": 0,
 		"xgroup delconsumer @x g c0": n/2 + 2*few, "xgroup destroy @x g": n + few,
@@ -61,6 +62,23 @@ func TestUpkeepScansAndWritesLittle(t *testing.T) {
 			t.Errorf("%s: %d writes, %d lookups, %d rows", line, b.work.Writes(), store.lookups, b.work.Visited())
 		}
 	}
+}
+
+func TestClaimOfDescendingIDsIsLinear(t *testing.T) {
+	const n = 1500
+	b := newBench(t)
+	fillStream(b, "s", 1, 2*n)
+	b.do("xgroup create s g 0")
+	b.do(fmt.Sprint("xreadgroup group g ann count ", n, " streams s >"))
+	b.do("xreadgroup group g bob streams s >")
+	words := []any{"xclaim", "s", "g", "ann", 0}
+	for i := 2 * n; i > n; i-- {
+		words = append(words, fmt.Sprint(i, "-1"))
+	}
+	if got := b.command(append(words, "justid")...); len(got) != n || b.work.Spent > 30*n {
+		t.Errorf("%d entries claimed with %d units of work", len(got), b.work.Spent)
+	}
+	b.requireWellFormed("s", "")
 }
 
 func TestListSearchRetainsNothing(t *testing.T) {
@@ -94,7 +112,11 @@ func TestUpkeepLikeRedis(t *testing.T) {
 			original.Send(req.Commands)
 		}
 		want := shown(original.Reply())
-		if got := shown(b.run(req)); got != want && maskStreamReply(got) != maskStreamReply(want) {
+		got := shown(b.run(req))
+		if template[0] == 'x' {
+			got, want = maskStreamReply(got), maskStreamReply(want)
+		}
+		if got != want {
 			t.Fatalf("%s\n got %.300s\nwant %.300s", template, got, want)
 		}
 	}
@@ -105,25 +127,30 @@ func TestUpkeepLikeRedis(t *testing.T) {
 	const (
 		sorted = ",zrange @k 0 -1 withscores,zrank @k e5999,zcount @k 10 5990,pexpiretime @k,zadd @k 7 new,zrange @k 0 9"
 		set    = ",sort @k alpha"
-		stream = ",xlen @k,xrange @k - + count 1200,xpending @k g,xpending @k g - + 9000,xpending @k g - + 9000 c1,xpending @k late"
+		stream = ",xlen @k,xrange @k - + count 9,xpending @k g,xpending @k g - + 9000,xpending @k g - + 1100 c1,xpending @k late"
 	)
 	for _, commands := range []string{
 		"@z,zremrangebyscore @k 20 (5900" + sorted, "@z,zremrangebyscore @k -inf 4097" + sorted, "@z,zremrangebyscore @k 0 4095" + sorted,
 		"@z,zremrangebyrank @k 3 -9" + sorted, "@z,zpopmin @k 5000" + sorted, "@z,zmpop 1 @k max count 5000" + sorted, "@z,zpopmax @k N" + sorted,
 		"@lex,zremrangebylex @k (e11 (e95" + sorted, "@lex,zremrangebylex @k - (e95" + sorted,
 		"@s,sinterstore @k @k @s2" + set, "@s,sdiffstore @k @k @s2" + set, "@s2,sdiffstore @k @k @s" + set, "@s,sintercard 2 @k @s2",
+		"@z,zinterstore @k 3 @k @s2 @lex weights 2 3 4" + sorted, "@z,zdiffstore @k 2 @k @s2" + sorted,
+		"@z,zunionstore @k 3 @s2 @k @lex aggregate min" + sorted, "@z,zremrangebyrank @k 20 -1,zinter 2 @z @k withscores,zdiff 2 @k @s2",
 		"@l,lpop @k 2000,rpop @k 2000,lmpop 1 @k right count N,exists @k",
 		"@x,xgroup delconsumer @k g c0" + stream, "@x,xtrim @k delref minid 5000" + stream, "@x,xtrim @k acked maxlen 10" + stream,
-		"@x,xgroup destroy @k g,xadd @k acked maxlen 10 7000 f v,xrange @k - + count 9", "@x,xinfo stream @k full count 0",
+		"@x,xgroup destroy @k g,xadd @k acked maxlen 10 7000 f v,xrange @k - + count 9", "@x,xinfo stream @k full count 1100",
 	} {
 		source, rest, _ := strings.Cut(commands, ",")
 		both("copy " + source + " @k replace")
 		for template := range strings.SplitSeq(rest, ",") {
 			both(template)
 		}
-		b.requireWellFormed("{t}k", commands)
-		b.reapAll()
-		b.requireWellFormed("{t}k", commands)
+		for range 2 {
+			if problems := b.problems("{t}k"); len(problems) > 0 {
+				t.Fatalf("%s: %q", commands, problems)
+			}
+			b.reapAll()
+		}
 	}
 }
 

@@ -2,6 +2,8 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 	"strings"
 
 	"pegasus/engine"
@@ -217,6 +219,20 @@ type aggregation struct {
 	with    bool
 }
 
+func newAggregation(sets int64) aggregation {
+	return aggregation{merge: sum, weights: slices.Repeat([]float64{1}, int(sets))}
+}
+
+// score returns the weighted score of a member of set j, given its stored value. Members of a plain
+// set score 1.
+func (w *aggregation) score(j int, value []byte) float64 {
+	score := 1.0
+	if len(value) > 0 {
+		score, _ = resp.ParseFloat(value)
+	}
+	return sum(score*w.weights[j], 0)
+}
+
 func zunion(c *call)      { c.merged(1, false, joined) }
 func zinter(c *call)      { c.merged(1, false, common) }
 func zdiff(c *call)       { c.merged(1, false, without) }
@@ -232,32 +248,18 @@ func sum(a, b float64) float64 {
 }
 
 // merged answers the commands on several sets; word i is their count.
-func (c *call) merged(i int, store bool, how func(sets []map[string]float64, w *aggregation) map[string]float64) {
+func (c *call) merged(i int, store bool, how func(sets []*keystore.Key, w *aggregation) []keystore.Scored) {
 	n, _ := strictInt(c.words[i]) // EachKey has read it
 	names, rest := c.words[i+1:i+1+int(n)], c.words[i+1+int(n):]
-	w := aggregation{merge: sum, weights: make([]float64, n)}
-	for j := range w.weights {
-		w.weights[j] = 1
-	}
+	w := newAggregation(n)
 	if !c.weighing(&w, rest, store) {
 		return
 	}
-	sets := make([]map[string]float64, n)
-	for j, name := range names {
-		k := c.Open(name)
-		if k.Kind() != keystore.KindNone && k.Kind() != keystore.KindSorted && k.Kind() != keystore.KindSet {
-			c.fail(wrongType)
-			return
-		}
-		sets[j] = scoresOf(k)
-		for name, score := range sets[j] {
-			sets[j][name] = sum(score*w.weights[j], 0)
-		}
+	sets, ok := c.scoredSets(names)
+	if !ok {
+		return
 	}
-	var members []keystore.Scored
-	for name, score := range how(sets, &w) {
-		members = append(members, keystore.Scored{Name: []byte(name), Score: score})
-	}
+	members := how(sets, &w)
 	sortScored(members)
 	if store {
 		c.storeScored(c.words[1], members)
@@ -300,58 +302,75 @@ func (c *call) weighing(w *aggregation, words [][]byte, store bool) bool {
 	return true
 }
 
-// scoresOf returns the scores of all members. Members of a plain set score 1.
-func scoresOf(k *keystore.Key) map[string]float64 {
-	all := map[string]float64{}
-	if k.Kind() == keystore.KindNone {
-		return all
-	}
-	k.Elements(func(name []byte, v engine.Value) bool {
-		all[string(name)] = 1
-		if k.Kind() == keystore.KindSorted {
-			all[string(name)], _ = resp.ParseFloat(v.User)
+// scoredSets opens keys that must be sets, sorted sets or absent.
+func (c *call) scoredSets(names [][]byte) (sets []*keystore.Key, ok bool) {
+	for _, name := range names {
+		k := c.Open(name)
+		if k.Kind() != keystore.KindNone && k.Kind() != keystore.KindSorted && k.Kind() != keystore.KindSet {
+			c.fail(wrongType)
+			return nil, false
 		}
+		sets = append(sets, k)
+	}
+	return sets, true
+}
+
+// members returns the members of set j in the order of their names.
+func (w *aggregation) members(sets []*keystore.Key, j int) (all []keystore.Scored) {
+	if sets[j].Kind() == keystore.KindNone {
+		return nil
+	}
+	sets[j].Elements(func(name []byte, v engine.Value) bool {
+		all = append(all, keystore.Scored{Name: name, Score: w.score(j, v.User)})
 		return true
 	})
 	return all
 }
 
-func joined(sets []map[string]float64, w *aggregation) map[string]float64 {
-	all := map[string]float64{}
-	for _, set := range sets {
-		for name, score := range set {
-			if was, ok := all[name]; ok {
-				score = w.merge(was, score)
+func joined(sets []*keystore.Key, w *aggregation) (all []keystore.Scored) {
+	index := map[string]int{}
+	for j := range sets {
+		for _, m := range w.members(sets, j) {
+			if i, seen := index[string(m.Name)]; seen {
+				all[i].Score = w.merge(all[i].Score, m.Score)
+				continue
 			}
-			all[name] = score
+			if all = append(all, m); j < len(sets)-1 {
+				index[string(m.Name)] = len(all) - 1
+			}
 		}
 	}
 	return all
 }
 
-func common(sets []map[string]float64, w *aggregation) map[string]float64 {
-	all := map[string]float64{}
-next:
-	for name, score := range sets[0] {
-		for _, set := range sets[1:] {
-			other, ok := set[name]
-			if !ok {
-				continue next
-			}
-			score = w.merge(score, other)
+// common keeps only the smallest set in memory.
+func common(sets []*keystore.Key, w *aggregation) []keystore.Scored {
+	least := slices.MinFunc(sets, func(a, b *keystore.Key) int { return cmp.Compare(a.Set().Count(), b.Set().Count()) })
+	all := w.members(sets, slices.Index(sets, least))
+	for j, set := range sets {
+		if j == 0 && set == least {
+			continue
 		}
-		all[name] = score
+		kept := all[:0]
+		set.Match(len(all), func(i int) []byte { return all[i].Name }, func(i int, value []byte) {
+			score := w.score(j, value)
+			if j > 0 {
+				score = w.merge(all[i].Score, score)
+			}
+			kept = append(kept, keystore.Scored{Name: all[i].Name, Score: score})
+		})
+		all = kept
 	}
 	return all
 }
 
-func without(sets []map[string]float64, _ *aggregation) map[string]float64 {
+func without(sets []*keystore.Key, w *aggregation) []keystore.Scored {
+	all := w.members(sets, 0)
+	removed := make([]bool, len(all))
 	for _, set := range sets[1:] {
-		for name := range set {
-			delete(sets[0], name)
-		}
+		set.Match(len(all), func(i int) []byte { return all[i].Name }, func(i int, _ []byte) { removed[i] = true })
 	}
-	return sets[0]
+	return except(all, removed)
 }
 
 func zintercard(c *call) {
@@ -360,16 +379,12 @@ func zintercard(c *call) {
 	if !ok {
 		return
 	}
-	sets := make([]map[string]float64, n)
-	for j, name := range c.words[2 : 2+n] {
-		k := c.Open(name)
-		if k.Kind() != keystore.KindNone && k.Kind() != keystore.KindSorted && k.Kind() != keystore.KindSet {
-			c.fail(wrongType)
-			return
-		}
-		sets[j] = scoresOf(k)
+	sets, ok := c.scoredSets(c.words[2 : 2+n])
+	if !ok {
+		return
 	}
-	all := int64(len(common(sets, &aggregation{merge: sum})))
+	w := newAggregation(n)
+	all := int64(len(common(sets, &w)))
 	if limit > 0 {
 		all = min(all, limit)
 	}

@@ -19,6 +19,7 @@ type Group struct {
 	changedConsumers []*Consumer
 	pendings         map[StreamID]*Pending
 	changedPendings  []*Pending
+	lastAssigned     StreamID
 }
 
 func (g *Group) code(c *streamCodec) {

@@ -108,9 +108,14 @@ func (g *Group) lastBefore(owner *Consumer, id StreamID) *Pending {
 	case owner == nil:
 		return g.seekBefore(id)
 	}
+	// XCLAIM with descending IDs would otherwise repeat a long walk for each.
+	if p := g.Pending(g.lastAssigned); p != nil && bytes.Equal(p.Consumer, owner.Name) && p.prev[inConsumer].Less(id) && id.Less(p.ID) {
+		return g.preceding(p, inConsumer)
+	}
 	// Either walk finds it, and usually one of them is short.
 	back, forward := g.lastBefore(nil, id), g.Pending(list.First)
 	for back != nil && forward != nil {
+		g.s.k.w.Charge(CostRow)
 		if bytes.Equal(back.Consumer, owner.Name) {
 			return back
 		}
@@ -277,7 +282,7 @@ func (g *Group) assign(id StreamID, to *Consumer) *Pending {
 		g.disown(p)
 	}
 	g.link(to, g.lastBefore(to, id), p)
-	p.Consumer = to.Name
+	p.Consumer, g.lastAssigned = to.Name, id
 	return p
 }
 

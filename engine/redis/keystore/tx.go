@@ -3,6 +3,7 @@ package keystore
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
@@ -58,7 +59,7 @@ const (
 	// MaxReply is the maximum size of a reply, in bytes. It holds a string of MaxString bytes.
 	MaxReply = 65 << 20
 	// writeOverhead is the memory of a buffered write and its index entries, in bytes.
-	writeOverhead = 88
+	writeOverhead = 100
 )
 
 // Begin discards the previous transaction and starts one on the keys under a hash key.
@@ -169,6 +170,9 @@ func (w *Tx) write(m write) {
 	}
 	w.size += len(m.key) + len(m.value)
 	w.buffered += len(m.key) + writeOverhead // the value is part of the request or of a record read
+	if len(w.writes) == cap(w.writes) {      // append would grow a large slice by only a quarter
+		w.writes = slices.Grow(w.writes, len(w.writes))
+	}
 	w.writes = append(w.writes, m)
 	switch {
 	case w.written != nil:
