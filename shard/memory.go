@@ -16,6 +16,14 @@ func (l *Limits) newScriptClaim() rrdb.Claim {
 	return &c
 }
 
+// maxMemory is rrdb.Env.MaxMemory.
+func (l *Limits) maxMemory() int {
+	if l.memory == nil {
+		return 0
+	}
+	return int(l.memory.Limit())
+}
+
 // countCompiledScripts keeps the cache of compiled scripts within its share of a budget.
 func (u *upkeep) countCompiledScripts(b *membudget.Budget) {
 	u.compiled.Clear()

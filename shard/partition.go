@@ -119,7 +119,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.cacheRows()
 	p.setSlowAfter()
 	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.MaxWrite}
-	p.env.NewClaim = sh.opts.Limits.newScriptClaim
+	p.env.NewClaim, p.env.MaxMemory = sh.opts.Limits.newScriptClaim, sh.opts.Limits.maxMemory()
 	return p
 }
 

@@ -16,8 +16,8 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// TestRedisScriptsAcrossFailover loads a script through the primary, stops an endless script there,
-// kills that server, and runs the loaded script through a server that has never seen it.
+// TestRedisScriptsAcrossFailover loads a script and a library through the primary, stops an endless
+// script there, kills that server, and runs both through a server that has never seen them.
 func TestRedisScriptsAcrossFailover(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
@@ -61,6 +61,7 @@ func TestRedisScriptsAcrossFailover(t *testing.T) {
 	const source = `redis.call('set', KEYS[1] .. ARGV[1], ARGV[1]) return redis.call('mget', '{t}a', '{t}b', '{t}c')`
 	sha := redis.ScriptSHA([]byte(source))
 	expect(`script load "`+source+`"`, "$40\r\n"+sha)
+	expect(`function load replace "#!lua name=l\nredis.register_function('f', function(k) return redis.call('get', k[1]) end)"`, "$1\r\nl")
 	expect("evalsha "+sha+" 1 {t} a", "*3\r\n$1\r\na\r\n$-1\r\n$-1\r\n")
 	expect(`eval "redis.call('set', KEYS[1], 'c') while true do end" 1 {t}c`, "-ERR the script ran for more than")
 	if err := client.WaitHealthy(ctx, "r", 3); err != nil { // the victim must not be the last member
@@ -71,4 +72,5 @@ func TestRedisScriptsAcrossFailover(t *testing.T) {
 	}
 	conn = redistest.Dial(t, ports[(primary+1)%len(ports)])
 	expect("evalsha "+sha+" 1 {t} b", "*3\r\n$1\r\na\r\n$1\r\nb\r\n$-1\r\n")
+	expect("fcall f 1 {t}b", "$1\r\nb")
 }

@@ -176,7 +176,7 @@ func (m *move) compatibilityCheck() {
 	m.check("the check", got, 0, 0, []string{
 		"{problem LCS}", "{problem RENAME}", "{warning EVAL}", "{note SLOWLOG GET}", "{problem OBJECT REFCOUNT}", `{problem ""}`,
 		`{problem "list"}`, `{problem "stream"}`, `{problem "hash"}`, `{problem "set"}`, `{problem "zset"}`, `{warning "string"}`, `{problem "huge"}`,
-		`{problem "kkk`, "{warning maxmemory-policy allkeys-lru}", "{problem libraries}", "{problem 1}", "{problem 3}",
+		`{problem "kkk`, "{warning maxmemory-policy allkeys-lru}", "{note libraries}", "{problem 1}", "{problem 3}",
 	})
 	if strings.Contains(got, "fits") || strings.Contains(got, "MSET") || source.must("DEBUG", "DIGEST") != before {
 		m.t.Errorf("a false finding, or Redis has changed: %s", got)

@@ -152,7 +152,7 @@ func (k *keyWriter) script(r *keyRow) error {
 			return nil
 		}
 		if isLive(r) {
-			if err := k.w.target.LoadScript(k.ctx, &clientlib.Record{Value: r.Value, Expires: r.Expires}); err != nil {
+			if err := k.w.target.CopyScript(k.ctx, &clientlib.Record{SortKey: r.SortKey, Value: r.Value, Expires: r.Expires}, k.w.m.NoOverwrite); err != nil {
 				return err
 			}
 		}

@@ -49,6 +49,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 }
 
 func (w *Work) evaluate(req *proto.RedisRequest) {
+	w.answers = req.Answers
 	w.parser.Reset()
 	w.parser.MaxBytes = len(req.Commands)
 	if !req.Together {

@@ -41,9 +41,9 @@ var portCommands = []Command{
 	{Name: "punsubscribe", Arity: -1, Route: ToPort, Flags: subscribing, NoMulti: subscription, Group: "pub/sub"},
 	{Name: "ssubscribe", Arity: -2, Route: ToPort, Keys: allKeys, Flags: subscribing, NoMulti: subscription, Group: "pub/sub"},
 	{Name: "sunsubscribe", Arity: -1, Route: ToPort, Keys: allKeys, Flags: subscribing, NoMulti: subscription, Group: "pub/sub"},
-	{Name: "pubsub", Arity: -2, Route: ToPort, Flags: Barrier, Group: "pub/sub", Note: "CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB, for the whole cluster"},
+	{Name: "pubsub", Arity: -2, Route: ToPort, Flags: Barrier, Group: "pub/sub", run: askPort, Note: "CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB, for the whole cluster"},
 
-	{Name: "info", Arity: -1, Route: ToConnection, Flags: ShowsMode, Group: "server", Note: "key counts lag in large tables; `expires` is not counted"},
+	{Name: "info", Arity: -1, Route: ToConnection, Flags: ShowsMode, Group: "server", run: askPort, Note: "key counts lag in large tables; `expires` is not counted"},
 	{Name: "role", Arity: 1, Route: ToConnection, Group: "server"},
 	{Name: "sentinel", Arity: -2, Route: ToConnection, Group: "server", Note: "GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, REPLICAS, SLAVES, SENTINELS, CKQUORUM, MYID, HELP"},
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},

@@ -4,18 +4,21 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/script"
+	"pegasus/netcore/resp"
 )
 
 // The limits of scripts. The scripts of a transaction share the time.
 const (
 	scriptTimeLimit   = 3 * time.Second
-	scriptMemoryLimit = 64 << 20
+	leastScriptMemory = 64 << 20
+	mostScriptMemory  = 512 << 20
 	// A script that needs longer, or is longer and not yet compiled, leaves the event loop.
 	scriptTimeOnLoop = 2 * time.Millisecond
 	// scriptTrialTime allows for some reads from storage; see Work.Trial.
@@ -30,7 +33,7 @@ const (
 	// NoScript is the reply to EVALSHA for an unknown script.
 	NoScript        = "NOSCRIPT No matching script. Please use EVAL."
 	scriptTooSlow   = "ERR the script ran for more than 3 seconds and was stopped; it had no effect"
-	scriptTooLarge  = "ERR the script needed more than 64 MiB of memory and was stopped; it had no effect"
+	scriptTooLarge  = "ERR the script needed more than %d MiB of memory (limits.max_memory, at most 512 MiB) and was stopped; it had no effect"
 	scriptWrites    = "ERR Write commands are not allowed from read-only scripts."
 	scriptMayWrite  = "ERR Can not execute a script with write flag using *_ro command."
 	scriptArity     = "ERR Wrong number of args calling Redis command from script"
@@ -67,15 +70,15 @@ func ScriptKey(reply []byte) (key []byte, ok bool) {
 	return []byte(text), err == nil
 }
 
-// ScriptNeedsWrite reports whether a reply to EVAL_RO says that the script writes.
+// ScriptNeedsWrite reports whether a reply to EVAL_RO or FCALL_RO says that the script writes.
 func ScriptNeedsWrite(reply []byte) bool {
 	return reply[0] == '-' && (bytes.Contains(reply, []byte(scriptWrites)) || bytes.Contains(reply, []byte(scriptMayWrite)))
 }
 
 // compiled returns the program of a script. If it is nil, an error was replied or the evaluation
 // has stopped.
-func (c *call) compiled(source []byte) *script.Program {
-	if p := script.Cached(source); p != nil {
+func (c *call) compiled(source []byte, kind script.Kind) *script.Program {
+	if p := script.Cached(source, kind); p != nil {
 		return p
 	}
 	if len(source) > scriptSourceOnLoop {
@@ -88,7 +91,7 @@ func (c *call) compiled(source []byte) *script.Program {
 		c.abort(NoMemory)
 		return nil
 	}
-	p, err := script.Compile(source)
+	p, err := script.Compile(source, kind)
 	c.memory.reserveScript(0)
 	if err != nil {
 		c.fail("ERR " + err.Error())
@@ -96,51 +99,70 @@ func (c *call) compiled(source []byte) *script.Program {
 	return p
 }
 
-func evalScript(c *call) {
+// withProgram compiles a source and, if that succeeds, passes the program to use. Both count
+// towards the time limit.
+func (c *call) withProgram(source []byte, kind script.Kind, use func(*script.Program)) {
 	start, spent := time.Now(), c.Spent
-	p := c.compiled(c.words[1])
-	switch {
-	case p == nil:
-	case p.Shebang && !p.NoWrites && !c.cmd.Write:
-		c.fail(scriptMayWrite)
-	case p.NoCluster && !c.Env.RedisSingle:
-		c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.")
-	default:
-		c.runScript(p)
+	p := c.compiled(source, kind)
+	if p != nil {
+		use(p)
 	}
 	elapsed := time.Since(start)
-	if c.scriptTime += elapsed; c.scriptTimeLeft() < 0 && p == nil {
+	if c.scriptTime += elapsed; c.scriptTimeLeft() < 0 && (p == nil || kind == script.Library) {
 		c.scriptStopped(script.ErrTime)
 	}
 	c.Spend(max(int(elapsed/time.Microsecond)-(c.Spent-spent), 0))
+}
+
+func evalScript(c *call) {
+	c.withProgram(c.words[1], script.Script, func(p *script.Program) {
+		c.runScript(func(host *scriptHost, in script.Invocation, out *resp.Writer) error {
+			if problem := host.admitFlags(p.Flags, p.Shebang); problem != "" {
+				out.Error(problem)
+				return nil
+			}
+			return p.Run(in, out)
+		})
+	})
 }
 
 func (w *Work) scriptTimeLeft() time.Duration {
 	return cmp.Or(w.ScriptTimeLimit, scriptTimeLimit) - w.scriptTime
 }
 
-func (c *call) runScript(p *script.Program) {
-	count, _ := strictInt(c.words[2]) // EachKey has checked it
-	in := script.Invocation{Keys: c.words[3 : 3+count], Args: c.words[3+count:], Time: c.scriptTimeLeft(), Memory: scriptMemoryLimit}
-	if c.OnLoop() {
+// scriptMemoryLimit follows the server's budget, because one script at a time may overdraw that.
+func (w *Work) scriptMemoryLimit() int {
+	return min(max(cmp.Or(w.Env.MaxMemory, mostScriptMemory), leastScriptMemory), mostScriptMemory)
+}
+
+// invocation returns the limits for a script that starts now.
+func (w *Work) invocation() script.Invocation {
+	in := script.Invocation{Time: w.scriptTimeLeft(), Memory: w.scriptMemoryLimit(), Cancelled: w.cancelled, Reserve: w.memory.reserveScript}
+	if w.OnLoop() {
 		in.Time = scriptTimeOnLoop
-		if c.Budget > 0 {
-			in.Time = min(in.Time, time.Duration(c.Budget)*time.Microsecond)
+		if w.Budget > 0 {
+			in.Time = min(in.Time, time.Duration(w.Budget)*time.Microsecond)
 		}
-	} else if c.Trial {
-		in.Time = scriptTrialTime - c.scriptTime
+	} else if w.Trial {
+		in.Time = scriptTrialTime - w.scriptTime
 	}
-	in.Cancelled = c.cancelled
-	in.Reserve = c.memory.reserveScript
-	in.Host = &scriptHost{
+	return in
+}
+
+// runScript calls run with the keys and arguments of EVAL or FCALL.
+func (c *call) runScript(run func(*scriptHost, script.Invocation, *resp.Writer) error) {
+	count, _ := strictInt(c.words[2]) // EachKey has checked it
+	host := &scriptHost{
 		w:        c.Work,
-		readOnly: p.NoWrites || !c.cmd.Write,
+		readOnly: !c.cmd.Write,
 		unrouted: count == 0 && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
 	}
+	in := c.invocation()
+	in.Keys, in.Args, in.Host = c.words[3:3+count], c.words[3+count:], host
 	out := c.Out // the script's commands reply into c.Out
 	c.Out.B = nil
 	c.scriptDeadline = time.Now().Add(in.Time)
-	err := p.Run(in, &out)
+	err := run(host, in, &out)
 	c.scriptDeadline = time.Time{}
 	c.Out = out
 	c.scriptStopped(err)
@@ -157,7 +179,7 @@ func (w *Work) scriptStopped(why error) {
 	case errors.Is(why, script.ErrTime):
 		w.abort(scriptTooSlow)
 	case errors.Is(why, script.ErrMemory):
-		w.abort(scriptTooLarge)
+		w.abort(fmt.Sprintf(scriptTooLarge, w.scriptMemoryLimit()>>20))
 	case errors.Is(why, script.ErrReserve):
 		w.abort(NoMemory)
 	default:
@@ -171,6 +193,21 @@ type scriptHost struct {
 	readOnly bool
 	unrouted bool // the script declared no key, and has not used one
 	written  int  // bytes of its write commands, which the evaluation may keep
+}
+
+// admitFlags applies the flags of a script or function, or returns the reason why it cannot run.
+// One that declares its flags writes unless they say otherwise.
+func (h *scriptHost) admitFlags(flags script.Flags, declared bool) (problem string) {
+	switch {
+	case flags&script.NoWrites != 0:
+		h.readOnly = true
+	case declared && h.readOnly:
+		return scriptMayWrite
+	}
+	if flags&script.NoCluster != 0 && !h.w.Env.RedisSingle {
+		return "ERR Can not run script on cluster, 'no-cluster' flag is set."
+	}
+	return ""
 }
 
 // Call implements script.Host.

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +12,8 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
+
+var tooLarge = fmt.Sprintf("-"+scriptTooLarge, 512)
 
 func evalCommand(name, source string, rest ...string) []byte {
 	words := [][]byte{[]byte(name), []byte(source)}
@@ -66,8 +69,8 @@ func TestLuaEffects(t *testing.T) {
 		{"eval", set + `return redis.call("get", KEYS[1])`, "$3 new", "new"},
 		{"eval", set + `error("late")`, "-ERR user_script:1: late", "new"},
 		{"eval", set + `return redis.call("get", "other")`, "-" + scriptStrayKey, "new"},
-		{"eval", set + `pcall(string.rep, "x", 1e9)`, "-" + scriptTooLarge, "old"},
-		{"eval", set + `local s = ("x"):rep(1e6) for i = 1, 100 do redis.call("set", KEYS[1], s) end`, "-" + TooLarge, "old"},
+		{"eval", set + `pcall(string.rep, "x", 1e9)`, tooLarge, "old"},
+		{"eval", set + `local s = ("x"):rep(1e6) for i = 1, 300 do redis.call("set", KEYS[1], s) end`, "-" + TooLarge, "old"},
 		{"eval", set + `return redis.call("get", "{t}" .. ("k"):rep(70000))`, "-ERR the key is longer", "new"},
 		{"eval", `return redis.call("time")`, "*2 $10 1751606400 $1 0", "old"},
 		{"eval", "#!lua flags=no-cluster\n" + set, "-ERR Can not run script on cluster", "old"},
@@ -90,7 +93,7 @@ func TestLuaEffects(t *testing.T) {
 func TestLuaStopUndoesItsTransaction(t *testing.T) {
 	b := newBench(t)
 	reply := b.run(request(t, true, "set {t}a 1", `eval "string.rep('x', 1e9)" 0`, "set {t}b 1"))
-	if got := b.do("exists {t}a {t}b"); shown(reply) != "-"+scriptTooLarge || got != ":0" {
+	if got := b.do("exists {t}a {t}b"); shown(reply) != tooLarge || got != ":0" {
 		t.Errorf("EXEC replied %q, and EXISTS %q", reply, got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"pegasus/engine/redis/script"
 )
 
-// ScriptStore is the internal command for the loaded scripts of a table:
+// ScriptStore is the internal command for the loaded scripts and libraries of a table:
 //
 //	scriptstore SCRIPTSKEY OPERATION ARGUMENT ...
 //
@@ -25,6 +25,11 @@ const (
 	ScriptGet    = "get"    // replies with the source of a SHA-1, or null
 	ScriptStatus = "status" // replies with an array of the states of SHA-1s
 	ScriptFlush  = "flush"
+
+	ScriptFunction = "function" // takes the arguments of FUNCTION
+	// ScriptLibrary takes a function and a SHA-1. It replies with the source of the function's
+	// library, with OK if that has the SHA-1, or with null.
+	ScriptLibrary = "library"
 )
 
 // The states in the reply to ScriptStatus.
@@ -40,7 +45,12 @@ const keptScriptSeconds = 24 * 60 * 60
 
 func init() {
 	register([]Command{{Name: ScriptStore, Arity: -3, Write: true, Keys: one, run: scriptStore, writesIf: func(words [][]byte) bool {
-		return len(words) > 2 && (string(words[2]) == ScriptLoad || string(words[2]) == ScriptKeep || string(words[2]) == ScriptFlush)
+		if len(words) < 3 {
+			return false
+		}
+		operation := string(words[2])
+		return operation == ScriptLoad || operation == ScriptKeep || operation == ScriptFlush ||
+			operation == ScriptFunction && changesLibraries(words[3:])
 	}}})
 }
 
@@ -53,6 +63,16 @@ func scriptStore(c *call) {
 		c.Out.Array(len(args))
 		for _, sha := range args {
 			c.Out.Int(c.scriptStatus(sha))
+		}
+	case operation == ScriptFunction && len(args) > 0:
+		manageLibraries(c, args)
+	case operation == ScriptLibrary && len(args) == 2:
+		if source := c.libraryOf(args[0]); len(source) == 0 {
+			c.Out.Null()
+		} else if script.SHA(source) == string(args[1]) {
+			c.Out.Status("OK")
+		} else {
+			c.Out.Bulk(source)
 		}
 	case len(args) != 1:
 		c.fail(syntaxError)
@@ -78,11 +98,11 @@ func (w *Work) scriptStatus(sha []byte) int64 {
 }
 
 func (c *call) storeScript(operation string, source []byte) {
-	p := c.compiled(source)
+	p := c.compiled(source, script.Script)
 	if p == nil {
 		return
 	}
-	sha := []byte(p.SHA)
+	sha := []byte(p.Name)
 	old, exist := c.Script(sha)
 	loaded := exist && old.Expire == 0 && bytes.Equal(old.User, source)
 	switch {
@@ -92,7 +112,7 @@ func (c *call) storeScript(operation string, source []byte) {
 	case operation == ScriptKeep:
 		c.PutScript(sha, source, max(old.Expire, c.Env.NowEpoch+keptScriptSeconds))
 	}
-	c.Out.Text(p.SHA)
+	c.Out.Text(p.Name)
 }
 
 // ScriptSHA returns the name of a script.

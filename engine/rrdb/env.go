@@ -44,6 +44,8 @@ type Env struct {
 	MaxWrite int
 	// NewClaim reserves the memory of scripts and large write commands; nil: no limit.
 	NewClaim func() Claim
+	// MaxMemory is limits.max_memory in bytes; 0: no limit.
+	MaxMemory int
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
 

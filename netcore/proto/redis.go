@@ -5,6 +5,8 @@ package proto
 type RedisRequest struct {
 	HashKey  []byte
 	Commands []byte // concatenated, as Redis clients send them
+	// Answers holds the data that scripts need from the sending server; see redis.Question.
+	Answers []byte
 	// Together marks a transaction, whose replies are those of EXEC.
 	Together bool
 	// V3 asks for replies in RESP3.
@@ -35,6 +37,8 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 			m.HashKey = r.Blob()
 		case 2<<8 | tagBlob:
 			m.Commands = r.Blob()
+		case 12<<8 | tagBlob:
+			m.Answers = r.Blob()
 		case 3<<8 | tagI32:
 			m.Together = r.I32() != 0
 		case 4<<8 | tagI32:
@@ -61,6 +65,9 @@ func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 	dst = beginArgs(dst)
 	dst = appendBlobField(dst, 1, m.HashKey)
 	dst = appendBlobField(dst, 2, m.Commands)
+	if len(m.Answers) > 0 {
+		dst = appendBlobField(dst, 12, m.Answers)
+	}
 	if m.Together {
 		dst = appendI32Field(dst, 3, 1)
 	}

@@ -34,6 +34,7 @@ type Call struct {
 	passed   bool   // a later write to its key was executed
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
+	deferred bool   // its turn continues it later; see dialogue.suspend
 	attempts retryState
 	early    []byte  // a result that waits for the call's predecessors, see calls.keepEarly
 	behind   *uint16 // its count in calls.behind, if it is a read in the write path
@@ -413,7 +414,9 @@ func (l *calls) finish(call *Call, text []byte) {
 	if call.turn != nil {
 		var done bool
 		if text, done = call.turn(call, text); !done {
-			l.sendNext(call)
+			if !call.deferred {
+				l.sendNext(call)
+			}
 			return
 		}
 	}

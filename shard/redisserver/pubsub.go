@@ -241,7 +241,21 @@ func (c *Conn) withReadPermission(answer func(failure []byte, reply func([]byte)
 
 // queryPubSub answers PUBSUB. In a transaction it runs when it is queued.
 func queryPubSub(c *Conn, cmd *command) verdict {
-	words := cmd.words
+	q, problem := parsePubSub(cmd.words)
+	if problem != proceed {
+		return problem
+	}
+	c.withReadPermission(func(failure []byte, reply func([]byte)) {
+		if failure != nil {
+			reply(c.transaction.hold(failure))
+			return
+		}
+		c.broadcastQuery(q, func(text []byte) { reply(c.transaction.hold(text)) })
+	})
+	return proceed
+}
+
+func parsePubSub(words [][]byte) (*pubsub.Query, verdict) {
 	sub, args := strings.ToLower(string(words[1])), texts(words[2:])
 	q := &pubsub.Query{Pattern: "*"}
 	if strings.HasPrefix(sub, "shard") {
@@ -257,23 +271,21 @@ func queryPubSub(c *Conn, cmd *command) verdict {
 	case sub == "numpat" && len(args) == 0:
 		q.Kind, q.List = pubsub.Pattern, true
 	default:
-		return verdict("ERR unknown subcommand or wrong number of arguments for '" + string(words[1]) + "'")
+		return nil, verdict("ERR unknown subcommand or wrong number of arguments for '" + string(words[1]) + "'")
 	}
 	if len(q.Pattern) > pubsub.MaxPatternBytes {
-		return "ERR the pattern is longer than 1 KiB"
+		return nil, "ERR the pattern is longer than 1 KiB"
 	}
-	c.withReadPermission(func(failure []byte, reply func([]byte)) {
-		if failure != nil {
-			reply(c.transaction.hold(failure))
-			return
-		}
-		host, req := c.host.(broker), &pubsub.Request{Query: q}
-		if host.Restricted() {
-			req.Table = c.db.table.Name
-		}
-		host.Broadcast(req, func(r *pubsub.Result) { reply(c.transaction.hold(queryReply(q, r))) })
-	})
-	return proceed
+	return q, proceed
+}
+
+// broadcastQuery asks all servers, for a client that may read its table.
+func (c *Conn) broadcastQuery(q *pubsub.Query, reply func([]byte)) {
+	host, req := c.host.(broker), &pubsub.Request{Query: q}
+	if host.Restricted() {
+		req.Table = c.db.table.Name
+	}
+	host.Broadcast(req, func(r *pubsub.Result) { reply(queryReply(q, r)) })
 }
 
 func queryReply(q *pubsub.Query, r *pubsub.Result) []byte {

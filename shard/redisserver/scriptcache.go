@@ -7,7 +7,7 @@ import (
 	"pegasus/shard/internal/membudget"
 )
 
-// scriptCache holds the sources of the scripts that this server has seen. The table's records are
+// scriptCache holds the scripts and libraries that this server has seen. The table's records are
 // authoritative: an entry is valid for a lease, after which the table is asked again.
 type scriptCache struct {
 	mu      sync.RWMutex
@@ -28,7 +28,15 @@ type cachedScript struct {
 	until  int64 // end of the lease, see scriptCache.now
 	// local marks a script that could not be stored, usually because its user may only read.
 	local bool
+	asks  bool   // see mayAsk
+	sha   string // of the source, if it is a library
 }
+
+func newCachedScript(source []byte, until int64) cachedScript {
+	return cachedScript{source: source, until: until, asks: mayAsk.Match(source)}
+}
+
+func (e cachedScript) result() scriptResult { return scriptResult{text: e.source, asks: e.asks} }
 
 const (
 	shaLength = 40
@@ -107,4 +115,7 @@ func (s *scriptCache) flush(table string) {
 }
 
 // scriptResult is the source of a script or the reply to SCRIPT, or else an error reply.
-type scriptResult struct{ text, failure []byte }
+type scriptResult struct {
+	text, failure []byte
+	asks          bool // see mayAsk
+}

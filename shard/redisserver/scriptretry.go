@@ -2,20 +2,31 @@ package redisserver
 
 import (
 	"bytes"
+	"strings"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
 
+// unroutedScript reports whether a script may use any key; see followScript.
+func (c *Conn) unroutedScript(cmd *command) bool { return cmd.at.Keys == 0 && !c.db.layout.Single }
+
+func (c *Conn) waitsToRunScript(cmd *command) bool {
+	return c.unroutedScript(cmd) && !cmd.queued && !c.replies.idle()
+}
+
+// startScript sends EVAL or FCALL.
+func (c *Conn) startScript(cmd *command, use scriptUse) {
+	call, unrouted := c.callFor(cmd), c.unroutedScript(cmd)
+	followScript(c, call, unrouted)
+	use.start(c, call, unrouted)
+}
+
 // followScript prepares the call of a script for two replies after which it is sent again. A user
 // without the write permission may run a script that only reads. And a script that declares no key
 // runs in the partition of the first key that it uses; no other command may be in flight then.
 func followScript(c *Conn, call *Call, unrouted bool) {
-	if unrouted {
-		call.alone = true
-		c.alone++
-	}
 	var denial []byte
 	layout := c.db.layout
 	call.turn = func(call *Call, reply []byte) ([]byte, bool) {
@@ -42,10 +53,10 @@ func followScript(c *Conn, call *Call, unrouted bool) {
 	}
 }
 
-// asReadOnly turns an encoded EVAL into EVAL_RO.
+// asReadOnly turns an encoded EVAL or FCALL into EVAL_RO or FCALL_RO.
 func asReadOnly(command []byte) []byte {
 	parser := resp.Parser{MaxBytes: len(command)}
 	_, _, _ = parser.Next(command) // the connection has parsed it before
-	parser.Words[0] = []byte("eval_ro")
+	parser.Words[0] = []byte(strings.TrimSuffix(redis.Find(parser.Words[0]).Name, "_ro") + "_ro")
 	return resp.AppendCommand(nil, parser.Words...)
 }

@@ -59,11 +59,15 @@ const (
 	keepTimeout    = time.Second
 )
 
+func storeCommand(operation string, args [][]byte) [][]byte {
+	return append([][]byte{[]byte(redis.ScriptStore), []byte(redis.ScriptsKey), []byte(operation)}, args...)
+}
+
 // ask sends an operation of redis.ScriptStore. reached is false if the reply is an error
 // of the request, not of the operation.
 func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
 	c := s.conn
-	words := append([][]byte{[]byte(redis.ScriptStore), []byte(redis.ScriptsKey), []byte(operation)}, args...)
+	words := storeCommand(operation, args)
 	hash, req := c.db.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
 	call := c.calls.new()
 	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encode(call.Args, hash, &req)
@@ -111,11 +115,11 @@ func (s *scriptFinder) id(sha []byte) (id scriptID, ok bool) {
 // that replaces one which names its script by a SHA-1.
 func evalHandler(withSource string) handler {
 	eval := func(c *Conn, cmd *command) verdict {
-		unrouted := cmd.at.Keys == 0 && !c.db.layout.Single
-		if unrouted && !cmd.queued && !c.replies.idle() {
-			return postpone // it may use any key, see followScript
+		if c.waitsToRunScript(cmd) {
+			return postpone
 		}
-		switch found, ready := c.scripts.find(cmd.words, withSource != ""); {
+		found, ready := c.scripts.find(cmd.words, withSource != "")
+		switch {
 		case !ready:
 			return postpone
 		case withSource == "":
@@ -124,12 +128,11 @@ func evalHandler(withSource string) handler {
 		case !cmd.queued || !bytes.Equal(found.failure, noScript): // EXEC reports NOSCRIPT
 			return verdict(found.failure[1 : len(found.failure)-2])
 		}
-		if cmd.queued {
+		if t := c.transaction; cmd.queued {
+			t.scripts.runs, t.scripts.asks = true, t.scripts.asks || found.asks
 			return queueForPrimary(c, cmd)
 		}
-		call := c.callFor(cmd)
-		followScript(c, call, unrouted)
-		c.calls.start(call)
+		c.startScript(cmd, scriptUse{runs: true, asks: found.asks})
 		return proceed
 	}
 	return handler{run: eval, queue: eval}
@@ -149,7 +152,7 @@ func (s *scriptFinder) find(words [][]byte, bySHA bool) (found scriptResult, rea
 	}
 	entry, cached := s.cache.get(id)
 	if cached && !s.active && s.cache.now() < entry.until {
-		return scriptResult{text: entry.source}, true
+		return entry.result(), true
 	}
 	return s.await(words, func(done func(scriptResult)) {
 		switch {
@@ -177,22 +180,24 @@ func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
 		case !stored.IsString(), redis.ScriptSHA(source) != string(id.sha[:]): // native clients can write the record
 			done(scriptResult{failure: noScript})
 		default:
-			s.cache.put(id, cachedScript{source: source, until: until})
-			done(scriptResult{text: source})
+			entry := newCachedScript(source, until)
+			s.cache.put(id, entry)
+			done(entry.result())
 		}
 	}, redis.ScriptGet, id.sha[:])
 }
 
 // keep stores the script of an EVAL. The script runs even if that fails.
 func (s *scriptFinder) keep(id scriptID, source []byte, done func(scriptResult)) {
-	until := s.leaseEnd()
+	entry := newCachedScript(source, s.leaseEnd())
 	s.ask(keepTimeout, func(reply []byte, reached bool) {
 		if !reached {
-			s.cache.put(id, cachedScript{source: source, until: s.leaseEnd(), local: true})
-		} else if reply[0] != '-' {
-			s.cache.put(id, cachedScript{source: source, until: until})
+			entry.until, entry.local = s.leaseEnd(), true
 		}
-		done(scriptResult{text: source})
+		if !reached || reply[0] != '-' {
+			s.cache.put(id, entry)
+		}
+		done(entry.result())
 	}, redis.ScriptKeep, source)
 }
 
@@ -214,7 +219,7 @@ func (s *scriptFinder) recheck(id scriptID, entry cachedScript, bySHA bool, done
 			return
 		}
 		s.cache.put(id, entry)
-		done(scriptResult{text: entry.source})
+		done(entry.result())
 	}, redis.ScriptStatus, id.sha[:])
 }
 
@@ -254,8 +259,8 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 		return proceed
 	case sub == "flush":
 		start = c.scripts.flush
-	case sub == "kill" && len(args) == 0: // Redis accepts it only after 5 seconds, which no script reaches
-		w.Error("NOTBUSY No scripts in execution right now.")
+	case sub == "kill" && len(args) == 0:
+		w.Error(redis.NotBusy)
 	case sub == "help" && len(args) == 0:
 		w.Array(len(scriptHelp))
 		for _, line := range scriptHelp {
@@ -279,7 +284,7 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 
 func (s *scriptFinder) load(source []byte, done func(scriptResult)) {
 	id, _ := s.id([]byte(redis.ScriptSHA(source)))
-	entry := cachedScript{source: source, until: s.leaseEnd()}
+	entry := newCachedScript(source, s.leaseEnd())
 	loaded := func(reply []byte, _ bool) {
 		if reply[0] != '-' {
 			s.cache.put(id, entry)

@@ -24,6 +24,7 @@ type transaction struct {
 	pushes   bool // see redis.Announces
 	flushes  bool
 	bad      bool // a command was refused, so EXEC aborts
+	scripts  scriptUse
 
 	local []localCommand
 	held  int // bytes of the commands and replies in local
@@ -201,7 +202,7 @@ func exec(c *Conn, _ *command) verdict {
 		c.stores.add(call.Hash, call.answer)
 	}
 	if len(t.local) == 0 && !t.flushes {
-		c.calls.start(call)
+		t.scripts.start(c, call, false)
 		return proceed
 	}
 	if t.flushes {
@@ -219,7 +220,7 @@ func exec(c *Conn, _ *command) verdict {
 		}
 		return text, true
 	}
-	c.calls.startAlone(call)
+	t.scripts.start(c, call, true)
 	return proceed
 }
 

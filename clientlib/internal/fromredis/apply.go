@@ -72,7 +72,11 @@ func (f *Follower) apply(ctx context.Context, changes []change) error {
 			break
 		}
 		count++
-		if !f.planKnown(p, verb, c) {
+		if verb == "function" {
+			if err := f.followFunction(ctx, c.words); err != nil {
+				return err
+			}
+		} else if !f.planKnown(p, verb, c) {
 			others = append(others, dbChange{c, f.db})
 		}
 	}
@@ -209,8 +213,6 @@ func (f *Follower) planOthers(ctx context.Context, p plan, others []dbChange) er
 						f.add(p, int(number(w[i+1])), w[2], c.end, step{})
 					}
 				}
-			case verb == "FUNCTION":
-				why, c.db = functions, 0
 			case verb == "FLUSHDB" || verb == "SWAPDB": // of databases without a table
 			case verb == "EVAL" || verb == "EVALSHA":
 				why = "changes by scripts to undeclared keys (lua-replicate-commands is off)"

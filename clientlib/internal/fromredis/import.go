@@ -101,7 +101,7 @@ func (m *Import) Check(ctx context.Context, in io.Reader, tell bool) (keys map[i
 		return ctx.Err()
 	})
 	if err == nil && tell {
-		err = m.reportNonKeyData(s)
+		m.reportModules(s)
 	}
 	return keys, err
 }
@@ -121,19 +121,18 @@ func (m *Import) load(ctx context.Context, in *bufio.Reader, read func(*bufio.Re
 	if err = w.wait(err); err != nil {
 		return s, err
 	}
-	return s, m.reportNonKeyData(s)
+	m.reportModules(s)
+	for _, source := range s.Libraries {
+		if err := m.function(ctx, "load", "replace", source); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
 }
 
-const functions = "libraries of functions"
-
-// reportNonKeyData reports the contents of a snapshot that are not keys.
-func (m *Import) reportNonKeyData(s rdb.Summary) error {
+func (m *Import) reportModules(s rdb.Summary) {
 	// Modules write such data merely by being loaded, so it does not count as an omission.
 	for _, name := range s.Modules {
 		m.Note("the data that the module " + name + " keeps beside its keys is not imported")
 	}
-	if s.Functions > 0 {
-		return m.omit(Omission{Why: functions})
-	}
-	return nil
 }

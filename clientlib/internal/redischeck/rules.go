@@ -160,8 +160,8 @@ func (all *findings) keys(f *Facts) {
 }
 
 func (all *findings) server(f *Facts) {
-	if f.Libraries > 0 && redis.FindPublic([]byte("function")) == nil {
-		all.add(Problem, "function", "libraries", "functions are not supported, scripts are; libraries: %d", f.Libraries)
+	if f.Libraries > 0 {
+		all.add(Note, "function", "libraries", "each table gets its own copy, so later changes must be made in each; libraries: %d", f.Libraries)
 	}
 	for _, name := range f.Modules {
 		all.add(Note, "module", name, "modules are not supported; its commands and keys are listed if they are in use")

@@ -65,23 +65,24 @@ func (x *Export) ToFile(ctx context.Context, f rdb.File, newest rdb.Version) (rd
 	err = x.run(ctx, &rdb.Encoder{Newest: newest}, func(k *key) error {
 		x.Written.Add(1)
 		return w.Write(k.db, k.name, k.expires, k.value)
-	})
+	}, func(_ int, source []byte) error { return w.WriteLibrary(source) })
 	if err == nil {
 		err = w.Close()
 	}
 	return w.Version(), err
 }
 
-// run calls write for each key, in the order of the databases.
-func (x *Export) run(ctx context.Context, e *rdb.Encoder, write func(*key) error) error {
+// run calls write for each key and writeLibrary for each library, in the order of the databases.
+func (x *Export) run(ctx context.Context, e *rdb.Encoder, write func(*key) error, writeLibrary func(db int, source []byte) error) error {
 	if x.Rate > 0 {
 		x.limiter = rate.NewLimiter(rate.Limit(x.Rate), max(x.Rate/10, 1))
 	}
 	body := &spillBuffer{}
 	defer body.Reset()
 	e.Body = body
+	all := &libraries{Export: x, version: e.Newest, write: writeLibrary, exported: map[string][]byte{}}
 	for _, db := range slices.Sorted(maps.Keys(x.Tables)) {
-		r := tableReader{Export: x, db: db, encoder: e, write: write}
+		r := tableReader{Export: x, db: db, encoder: e, write: write, libraries: all}
 		if err := r.read(ctx, x.Tables[db]); err != nil {
 			return err
 		}
@@ -92,9 +93,10 @@ func (x *Export) run(ctx context.Context, e *rdb.Encoder, write func(*key) error
 // tableReader exports one table.
 type tableReader struct {
 	*Export
-	db      int
-	encoder *rdb.Encoder
-	write   func(*key) error
+	db        int
+	encoder   *rdb.Encoder
+	write     func(*key) error
+	libraries *libraries
 }
 
 // unreachable is the reason to omit records that have another hash key or partition than their name
@@ -116,6 +118,7 @@ func (r *tableReader) read(ctx context.Context, t *clientlib.Table) error {
 				}
 				return r.export(ctx, k)
 			},
+			Script: r.libraries.add,
 			Stray: func(record *clientlib.Record, why string) error {
 				return r.omit(r.db, record.HashKey, fmt.Sprintf("the record with the sort key %.1000q: %s", record.SortKey, why))
 			},
@@ -128,7 +131,7 @@ func (r *tableReader) read(ctx context.Context, t *clientlib.Table) error {
 		}
 		r.Partitions.Add(1)
 	}
-	return nil
+	return r.libraries.endTable(r.db)
 }
 
 func (r *tableReader) export(ctx context.Context, source *wholekey.Key) error {

@@ -49,7 +49,7 @@ func (x *Export) ToServer(ctx context.Context, s *redisconn.Server, keep bool) e
 	w := &serverWriter{Export: x, conn: c, out: bufio.NewWriterSize(c, 64<<10), keep: keep}
 	e, err := w.prepare()
 	if err == nil {
-		err = x.run(ctx, e, w.write)
+		err = x.run(ctx, e, w.write, w.writeLibrary)
 	}
 	if err == nil {
 		err = w.drain()

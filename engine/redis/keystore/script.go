@@ -14,5 +14,7 @@ func (w *Tx) PutScript(sha, source []byte, expire uint32) {
 	w.put(w.raw([]byte(markScript), sha), source, expire)
 }
 
-// RemoveScripts deletes all scripts.
-func (w *Tx) RemoveScripts() { w.removeRange(startingWith(w.raw([]byte(markScript)))) }
+// RemoveScripts deletes all scripts, but no library.
+func (w *Tx) RemoveScripts() {
+	w.removeRange(keyRange{w.raw([]byte(markScript)), w.raw([]byte(markLibraries))})
+}

@@ -34,9 +34,9 @@ type Piece struct {
 type Summary struct {
 	// StreamDB is the database that is selected when the changes after the snapshot begin.
 	StreamDB int
-	// Functions counts function libraries. Modules names the modules that have data outside of
-	// keys.
-	Functions int
+	// Libraries holds the sources of the libraries of functions. Modules names the modules that have
+	// data outside of keys.
+	Libraries [][]byte
 	Modules   []string
 }
 
@@ -96,8 +96,7 @@ func Read(in *bufio.Reader, visit func(*Piece) error) (s Summary, err error) {
 		case opFrequency:
 			r.byte()
 		case opFunction:
-			r.skipText()
-			s.Functions++
+			s.Libraries = append(s.Libraries, r.text())
 		case opModuleAux:
 			s.Modules = append(s.Modules, r.skipModule())
 		case opKeyMeta:

@@ -95,7 +95,7 @@ func TestWhatIsPassedOver(t *testing.T) {
 		"0 json type ReJSON-RL 0 []", "0 array type array 0 []",
 		"0 many listmore than 65,534 entries in one ziplist 0 []", "0 last string 0 [:v:0:0]",
 	}
-	if err != nil || !slices.Equal(got, want) || s.StreamDB != 2 || s.Functions != 1 || !slices.Equal(s.Modules, []string{"ReJSON-RL"}) {
+	if err != nil || !slices.Equal(got, want) || s.StreamDB != 2 || len(s.Libraries) != 1 || !slices.Equal(s.Modules, []string{"ReJSON-RL"}) {
 		t.Errorf("%q, %+v, %v", got, s, err)
 	}
 }

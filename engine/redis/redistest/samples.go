@@ -10,10 +10,14 @@ import (
 // These samples serve the tests that walk the whole command table. In their commands "@" is a hash
 // tag.
 
-const sampleScript = `"return 7"`
+const (
+	sampleScript  = `"return 7"`
+	sampleLibrary = `"#!lua name=l\nredis.register_function{function_name='f',callback=function()return(7)end,flags={'no-writes'}}"`
+)
 
-// SampleData are the commands that create the keys and the script which the samples use.
-const SampleData = `script load ` + sampleScript + `;set @s 10 exat 4000000000;hset @h f 1;sadd @e m;
+// SampleData are the commands that create the keys, script and library which the samples use.
+const SampleData = `script load ` + sampleScript + `;function load replace ` + sampleLibrary + `
+		set @s 10 exat 4000000000;hset @h f 1;sadd @e m;
 		rpush @l a b;zadd @z 1 a 2 b;pfadd @p a;geoadd @g 10 20 a 11 21 b;xadd @x 1-1 f v;xadd @x 2-1 f v;
 		xgroup create @x g 0;xreadgroup group g c count 1 streams @x >`
 
@@ -64,6 +68,7 @@ const samples = `
 	georadiusbymember_ro @g a 1 km
 
 	script exists SHA; eval ` + sampleScript + ` 1 @s; eval_ro ` + sampleScript + ` 0; evalsha SHA 1 @s; evalsha_ro SHA 0
+	function list withcode; fcall f 1 @s; fcall_ro f 0
 	subscribe c; unsubscribe c; psubscribe c; punsubscribe c; ssubscribe c; sunsubscribe c; pubsub numsub c
 	publish c m; spublish c m; multi; exec; discard; watch @s; unwatch
 	ping; echo m; quit; reset; hello 2; auth ann ann; select DB; client getname

@@ -12,13 +12,13 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Program is a compiled script. It is immutable and may run on several goroutines at once.
+// Program is a compiled script or library. It is immutable and may run on several goroutines at once.
 type Program struct {
-	SHA string
+	// Name is the SHA-1 of a script, or the name of a library.
+	Name string
 	// Shebang reports whether the script declares its flags in a "#!lua" line.
 	Shebang bool
-	// NoWrites and NoCluster are the flags no-writes and no-cluster.
-	NoWrites, NoCluster bool
+	Flags   Flags
 
 	proto   *lua.FunctionProto
 	size    int // estimated bytes in memory
@@ -34,12 +34,26 @@ func SHA(source []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// Kind says whether a source is a script or a library of functions.
+type Kind uint8
+
+// The kinds of sources.
+const (
+	Script Kind = iota
+	Library
+)
+
+type programKey struct {
+	source string
+	kind   Kind
+}
+
 // programs caches compiled scripts by source, which is cheaper to hash than with SHA-1.
 var programs = struct {
 	sync.RWMutex
-	bySource    map[string]*Program
+	bySource    map[programKey]*Program
 	size, limit int
-}{bySource: map[string]*Program{}, limit: maxCachedBytes}
+}{bySource: map[programKey]*Program{}, limit: maxCachedBytes}
 
 const maxCachedBytes = 64 << 20
 
@@ -52,26 +66,26 @@ func LimitCache(bytes int) (size int) {
 }
 
 // Cached returns the program for a source if it is already compiled, or nil.
-func Cached(source []byte) *Program {
+func Cached(source []byte, kind Kind) *Program {
 	programs.RLock()
 	defer programs.RUnlock()
-	return programs.bySource[string(source)]
+	return programs.bySource[programKey{string(source), kind}]
 }
 
-// Compile compiles a script and caches the result. The error's text is that of Redis, without the
+// Compile compiles a source and caches the result. The error's text is that of Redis, without the
 // error code.
-func Compile(source []byte) (*Program, error) {
-	p, text := &Program{SHA: SHA(source)}, string(source)
-	body, err := p.readShebang(text)
-	if err != nil {
-		return nil, err
+func Compile(source []byte, kind Kind) (*Program, error) {
+	p, key := new(Program), programKey{string(source), kind}
+	compile := p.compileScript
+	if kind == Library {
+		compile = p.compileLibrary
 	}
-	if err := p.compile(body, "user_script"); err != nil {
-		return nil, fmt.Errorf("%s: %w", "Error compiling script (new function)", err)
+	if err := compile(key.source); err != nil {
+		return nil, err
 	}
 	programs.Lock()
 	defer programs.Unlock()
-	if known := programs.bySource[text]; known != nil {
+	if known := programs.bySource[key]; known != nil {
 		return known, nil
 	}
 	programs.size += p.size
@@ -82,8 +96,30 @@ func Compile(source []byte) (*Program, error) {
 		programs.size -= evicted.size
 		delete(programs.bySource, other)
 	}
-	programs.bySource[text] = p
+	programs.bySource[key] = p
 	return p, nil
+}
+
+func (p *Program) compileScript(source string) error {
+	body, err := p.readShebang(source)
+	if err != nil {
+		return err
+	}
+	if err := p.compile(body, "user_script"); err != nil {
+		return fmt.Errorf("%s: %w", "Error compiling script (new function)", err)
+	}
+	p.Name = SHA([]byte(source))
+	return nil
+}
+
+func (p *Program) compileLibrary(source string) (err error) {
+	if p.Name, err = LibraryName(source); err != nil {
+		return err
+	}
+	if err := p.compile(source[strings.IndexByte(source, '\n'):], "user_function"); err != nil {
+		return fmt.Errorf("%s: %w", "Error compiling function", err)
+	}
+	return nil
 }
 
 // replyError is an error whose text is that of a Redis reply.
@@ -111,13 +147,7 @@ func (p *Program) readShebang(source string) (body string, err error) {
 			return "", replyError("Unknown lua shebang option: " + option)
 		}
 		for flag := range strings.SplitSeq(flags, ",") {
-			switch flag {
-			case "no-writes":
-				p.NoWrites = true
-			case "no-cluster":
-				p.NoCluster = true
-			case "", "allow-oom", "allow-stale", "allow-cross-slot-keys":
-			default:
+			if p.Flags |= flagNamed(flag); flag != "" && flagNamed(flag) == 0 {
 				return "", replyError("Unexpected flag in script shebang: " + flag)
 			}
 		}

@@ -21,6 +21,9 @@ func function(fn func(*machine) int) *lua.LFunction {
 // readOnly is the metatable that marks the tables which all machines share.
 var readOnly lua.LValue = &lua.LTable{Metatable: lua.LNil}
 
+// strictReadOnly is readOnly for tables whose absent fields are errors; see libraryGlobals.
+var strictReadOnly = &lua.LTable{Metatable: readOnly}
+
 // table returns a read-only table with the functions and further values.
 func (l library) table(values map[string]lua.LValue) *lua.LTable {
 	t := &lua.LTable{Metatable: readOnly}
@@ -56,15 +59,15 @@ var sharedEnvironment = sync.OnceValue(func() *environment {
 			"cmsgpack":  msgpackLibrary().table(nil),
 			"redis":     redisLibrary().table(redisConstants()),
 		}),
-		globalsMeta: library{
-			"__index": func(m *machine) int {
-				return m.fail("Script attempted to access nonexistent global variable '%s'", plainString(m.Get(2)))
-			},
-		}.table(nil),
-		stringMeta: arithmetic().table(map[string]lua.LValue{"__index": strings}),
-		scalarMeta: scalar.table(nil),
+		globalsMeta: library{"__index": missingGlobal}.table(nil),
+		stringMeta:  arithmetic().table(map[string]lua.LValue{"__index": strings}),
+		scalarMeta:  scalar.table(nil),
 	}
 })
+
+func missingGlobal(m *machine) int {
+	return m.fail("Script attempted to access nonexistent global variable '%s'", plainString(m.Get(2)))
+}
 
 // openLibraries sets up the globals. The virtual machine itself assigns to global variables and
 // calls __newindex only for absent keys, so the environment is an empty table that inherits from

@@ -39,6 +39,8 @@ type run struct {
 	coroutines map[*lua.LState]*coroutine
 	removals   int // keys removed from tables
 
+	registry registry
+
 	v3     bool // set by redis.setresp
 	random rand48
 	json   jsonSettings

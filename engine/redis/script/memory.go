@@ -15,7 +15,7 @@ type memory struct {
 	threshold int // of used, for the next measurement
 	reserved  int // see Invocation.Reserve
 	pinned    int // bytes that library functions hold while they call Lua code
-	compiled  int // bytes of the code from loadstring, which measure does not see
+	compiled  int // bytes of loadstring and of registered functions, which measure does not see
 }
 
 // Estimated sizes in gopher-lua, in bytes.
@@ -155,6 +155,9 @@ func (m *machine) measure() (bytes int) {
 	visit(m.globals.RawGetString("KEYS"))
 	visit(m.globals.RawGetString("ARGV"))
 	visit(m.main)
+	for i := range m.registry.functions {
+		visit(m.registry.functions[i].callback)
+	}
 	for _, thread := range m.protected {
 		visit(thread)
 	}

@@ -1,6 +1,6 @@
-// Package script runs Lua scripts as Redis does: Lua 5.1 with the libraries redis, cjson, cmsgpack,
-// struct and bit, and Redis' conversions between Lua values and replies. It knows nothing of
-// records or commands; a Host executes redis.call.
+// Package script runs Lua scripts and functions as Redis does: Lua 5.1 with the libraries redis,
+// cjson, cmsgpack, struct and bit, and Redis' conversions between Lua values and replies. It knows
+// nothing of records or commands; a Host executes redis.call.
 //
 // The parser, compiler and virtual machine are those of gopher-lua. Its standard library is not
 // used, because that library cannot be interrupted, does not count memory, and differs from Lua 5.1
@@ -51,23 +51,26 @@ var (
 // Run executes the program and appends its reply to out. An error in the script is a reply. If Run
 // returns an error, the script was stopped and out is unchanged.
 func (p *Program) Run(in Invocation, out *resp.Writer) error {
-	m := acquire(in)
-	defer m.release()
-	start := len(out.B)
-	thrown := m.protect(m.main, func() {
+	return reply(in, p.Name, out, func(m *machine) lua.LValue {
 		m.globals.RawSetString("KEYS", m.stringArray(in.Keys))
 		m.globals.RawSetString("ARGV", m.stringArray(in.Args))
 		m.noteLength(p.longest)
-		m.Push(&lua.LFunction{Proto: p.proto, Env: m.env})
-		m.Call(0, 1)
-		m.writeReply(out, m.Get(-1), start, 0)
+		return m.call(&lua.LFunction{Proto: p.proto, Env: m.env})
 	})
+}
+
+// reply appends the result or the error of the script or function with a name to out.
+func reply(in Invocation, name string, out *resp.Writer, result func(*machine) lua.LValue) error {
+	m := acquire(in)
+	defer m.release()
+	start := len(out.B)
+	thrown := m.protect(m.main, func() { m.writeReply(out, result(m), start, 0) })
 	if thrown == nil && m.stopped == nil {
 		return nil
 	}
 	out.B = out.B[:start]
 	if m.stopped == nil {
-		out.Error(m.errorReply(thrown, p.SHA))
+		out.Error(m.errorReply(thrown, name))
 	}
 	return m.stopped
 }
@@ -81,15 +84,20 @@ func (m *machine) stringArray(words [][]byte) *lua.LTable {
 }
 
 // errorReply returns the reply to an error that the script did not catch.
-func (m *machine) errorReply(thrown lua.LValue, sha string) string {
-	text := "ERR unknown error"
-	if t, ok := thrown.(*lua.LTable); !ok {
-		text = "ERR " + plainString(thrown)
-	} else if s, ok := asString(t.RawGetString("err")); ok {
-		text = s
-	}
+func (m *machine) errorReply(thrown lua.LValue, name string) string {
 	if m.thrownAt == "" {
+		return errorText(thrown)
+	}
+	return errorText(thrown) + " script: " + name + ", on @" + m.thrownAt + "."
+}
+
+func errorText(thrown lua.LValue) string {
+	t, ok := thrown.(*lua.LTable)
+	if !ok {
+		return "ERR " + plainString(thrown)
+	}
+	if text, ok := asString(t.RawGetString("err")); ok {
 		return text
 	}
-	return text + " script: " + sha + ", on @" + m.thrownAt + "."
+	return "ERR unknown error"
 }

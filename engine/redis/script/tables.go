@@ -47,7 +47,7 @@ func element(t *lua.LTable, i int) lua.LValue {
 }
 
 func (m *machine) checkWritable(t *lua.LTable) {
-	if t.Metatable == readOnly || t == m.globals {
+	if t.Metatable == readOnly || t.Metatable == strictReadOnly || t == m.globals {
 		m.fail("Attempt to modify a readonly table")
 	}
 }

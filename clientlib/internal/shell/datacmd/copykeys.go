@@ -284,8 +284,8 @@ func (p *partitionCopy) copyScript(r *clientlib.Record) error {
 		return p.native.add(r)
 	}
 	p.loading.Go(func() error {
-		err := p.target.LoadScript(p.ctx, r)
-		if err == nil {
+		err := p.target.CopyScript(p.ctx, r, p.flags.noOverwrite)
+		if err == nil && !keystore.IsFunction(r.SortKey) {
 			p.scripts.Add(1)
 		} else if errors.As(err, new(wholekey.Refusal)) {
 			return p.leaveOutRecord(r, err.Error())

@@ -1,0 +1,168 @@
+package redisserver
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// A primary may reply to a script with a redis.Question. The request is then sent again with the
+// answer, so no later command of the connection may have begun.
+
+// scriptUse describes the scripts and functions of a command or transaction.
+type scriptUse struct {
+	runs      bool                // it runs a script or function
+	asks      bool                // a question is expected
+	changes   bool                // it may change libraries
+	functions map[scriptID][]byte // the names of those that it calls, if answers lacks them
+	answers   []byte
+}
+
+// mayAsk matches a source that probably calls INFO or PUBSUB.
+var mayAsk = regexp.MustCompile(`\(\s*["'](?i:info|pubsub)["']`)
+
+const (
+	// maxQuestions limits how often a request runs again.
+	maxQuestions     = 100
+	tooManyQuestions = "-ERR the scripts of a request may use 100 different functions and calls of INFO and PUBSUB; it had no effect\r\n"
+	questionTooLate  = "-TRYAGAIN the script needs a reply from this server, but later commands have begun; it had no effect\r\n"
+)
+
+// start starts the call of a command or transaction. With alone, later commands wait for it.
+func (u scriptUse) start(c *Conn, call *Call, alone bool) {
+	for _, name := range u.functions {
+		found, leased := c.scripts.leasedLibrary(name)
+		if u.asks = u.asks || found.asks || !leased; leased && !c.db.layout.Single {
+			u.answers = redis.FunctionQuestion(name).AppendAnswer(u.answers, found.text)
+		}
+	}
+	if u.runs || u.changes {
+		d := &dialogue{conn: c, call: call, place: call.place, changes: u.changes, next: call.turn}
+		if call.turn = d.turn; len(u.answers) > 0 {
+			d.setAnswers(u.answers)
+		}
+	}
+	if alone || u.asks || u.changes {
+		c.calls.startAlone(call)
+	} else {
+		c.calls.start(call)
+	}
+}
+
+// dialogue takes the replies to a call with scripts before its other conversions do.
+type dialogue struct {
+	conn      *Conn
+	call      *Call
+	place     int32
+	next      func(*Call, []byte) ([]byte, bool) // see Call.turn
+	answers   []byte
+	questions int
+	changes   bool
+}
+
+func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
+	c := d.conn
+	switch q, asked := redis.QuestionIn(reply); {
+	case asked && d.questions == maxQuestions:
+		reply = []byte(tooManyQuestions)
+	case asked && !call.alone && call.answer != c.replies.first+uint64(c.replies.size())-1:
+		reply = []byte(questionTooLate)
+	case asked:
+		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
+			d.answer(q)
+			return nil, false
+		}
+	case d.changes && reply[0] != '-' && !call.layout.Single:
+		d.changes, reply = false, bytes.Clone(reply)
+		d.suspend()
+		c.host.After(scriptLease+scriptLease/100, func() { // clocks run at slightly different rates
+			d.resume(func() { c.calls.finish(call, reply) })
+		})
+		return nil, false
+	}
+	if d.next == nil {
+		return reply, true
+	}
+	return d.next(call, reply)
+}
+
+// suspend keeps the call from being sent or timing out until resume.
+func (d *dialogue) suspend() {
+	if !d.call.alone {
+		d.call.alone = true
+		d.conn.alone++
+	}
+	d.call.deferred, d.call.attempted = true, false
+}
+
+// resume continues unless the call has ended with its connection.
+func (d *dialogue) resume(then func()) {
+	if d.conn.calls.find(d.place) == d.call {
+		d.call.deferred = false
+		then()
+	}
+}
+
+func (d *dialogue) setAnswers(answers []byte) {
+	var req proto.RedisRequest
+	_ = req.DecodeArgs(d.call.Args) // the connection has encoded it
+	d.answers, req.Answers = answers, answers
+	d.call.Args = req.AppendArgs(nil)
+}
+
+// answer sends the request again with the answer to a question.
+func (d *dialogue) answer(q redis.Question) {
+	c := d.conn
+	d.questions++
+	d.suspend()
+	c.host.After(0, func() { // it may send, which it must not during the delivery of a reply
+		c.answerQuestion(q, func(r scriptResult) {
+			d.resume(func() {
+				if r.failure != nil {
+					c.calls.finish(d.call, r.failure)
+					return
+				}
+				d.setAnswers(q.AppendAnswer(d.answers, r.text))
+				c.calls.sendNext(d.call)
+			})
+		})
+	})
+}
+
+// answerQuestion needs no check of permissions, because the primary has let the user read the table.
+func (c *Conn) answerQuestion(q redis.Question, done func(scriptResult)) {
+	w := resp.Writer{V3: q.V3}
+	switch name := strings.ToLower(string(q.Words[0])); {
+	case c.closed:
+	case name == "fcall" && len(q.Words) == 2:
+		c.scripts.fetchLibrary(q.Words[1], done)
+		return
+	case name == "pubsub" && len(q.Words) > 1:
+		query, problem := parsePubSub(q.Words)
+		if problem == proceed {
+			c.broadcastQuery(query, func(reply []byte) { done(scriptResult{text: reply}) })
+			return
+		}
+		w.Error(string(problem))
+	case name == "info":
+		c.infoForScript(q, done)
+		return
+	}
+	done(scriptResult{text: w.B})
+}
+
+// infoForScript answers INFO as in a transaction, in the protocol version of the script.
+func (c *Conn) infoForScript(q redis.Question, done func(scriptResult)) {
+	c.publish()
+	r := &infoRequest{words: q.Words, missing: 1}
+	r.inquiry = &inquiry{conn: c, everywhere: c.seesAllServers(), answer: func([]byte) {
+		w := resp.Writer{V3: q.V3}
+		w.Verbatim(r.text.String())
+		done(scriptResult{text: w.B})
+	}}
+	r.collectStats()
+}
