@@ -63,6 +63,9 @@ func (s *partScan) begin(ctx context.Context) {
 		if o.ReturnTTL {
 			req.ReturnExpire = proto.BoolTrue
 		}
+		if o.Stored {
+			req.Stored = proto.BoolTrue
+		}
 		if s.full {
 			req.FullScan = proto.BoolTrue
 			s.t.Narrow(&req, int(s.hash))

@@ -26,6 +26,9 @@ type ScannerOptions struct {
 	// server loses that state, the scan ends with ErrStateLost; otherwise it goes on with a later
 	// one.
 	OneState bool
+	// Stored returns the head and the chunks of a large Redis string, as a change feed does.
+	// Otherwise such a string is one record, if it has at most 64 MiB.
+	Stored bool
 	// OnUnreadable, if set, makes the scan pass over records in damaged files instead of failing,
 	// and is called for each gap. The records behind a gap may be of a later state.
 	OnUnreadable func(Gap)

@@ -15,6 +15,15 @@ const rowHeader = 8
 // Reset empties rows and keeps the memory. Views returned before become invalid.
 func (r *Rows) Reset() { r.buf, r.n = r.buf[:0], 0 }
 
+// Truncate keeps the first n rows.
+func (r *Rows) Truncate(n int) {
+	c := r.Cursor()
+	for range n {
+		c.Next()
+	}
+	r.buf, r.n = r.buf[:len(r.buf)-len(c.rest)], n
+}
+
 // Len is the number of rows.
 func (r *Rows) Len() int { return r.n }
 

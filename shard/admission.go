@@ -36,7 +36,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	p.env.RawCopy, p.env.CopiedUntilUS = p.settings.RawCopy, p.settings.CopiedUntilUS
 	p.env.RedisSlots, p.env.RedisSingle = app.RedisSlots(), app.RedisLayout() == proto.LayoutSingle
 	events, _ := redis.ParseEventClasses(app.Envs[redis.EnvNotifications]) // none if invalid
-	p.env.RedisEvents = uint16(events)
+	p.env.RedisEvents, p.env.RedisChunkAbove = uint16(events), p.settings.ChunkAbove
 	p.env.Limits.IterationTime = p.shard.opts.Reads.IterationTime
 	if p.settings.HasIteration {
 		p.env.Limits.IterationTime = p.settings.IterationTime

@@ -61,7 +61,8 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	if req.Code == proto.CodeRedisRead {
 		read, err = redis.NewRead(store, p.Cached(store), p.FreshEnv(), req.Args)
 	} else {
-		read, err = p.scanners.Read(store, p.FreshEnv(), req.Code, req.Args)
+		env := p.FreshEnv()
+		read, err = p.scanners.Read(nativeView(store, env, req), env, req.Code, req.Args)
 	}
 	switch {
 	case errors.Is(err, rrdb.ErrNoScanner):
@@ -202,7 +203,7 @@ func (j *rangeJob) answer() (bytes int) {
 	if !keep {
 		j.read.Close()
 	}
-	if j.state == rrdb.Failed {
+	if j.state == rrdb.Failed && !errors.Is(j.err, rrdb.ErrTooLong) {
 		p.StoreFailed(j.err)
 	}
 	return bytes

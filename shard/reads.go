@@ -92,6 +92,8 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			b.Defer(&sh.gets, i)
 			sh.stats.ColdReads++
 			continue
+		case answers.env.RedisHeads && keystore.MissesString(answers.env, &b.GetBatch, i) && answerFromChunks(g, answers.env, key):
+			continue
 		case !p.answerGet(g, answers.env, outcome, value, b.Err(i)):
 			continue
 		}
@@ -146,7 +148,7 @@ func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome,
 		buf = rrdb.AppendTTLReply(buf, env, outcome, value)
 	case g.precise && outcome == engine.Found && keystore.Uncertain(env, value):
 		// The Redis port repeats the read as a REDIS_READ, which knows the exact expiry.
-		buf = (&proto.ReadResponse{Error: proto.StorageTryAgain, GPID: env.GPID, Server: env.Server}).AppendResult(buf)
+		buf = appendTryAgain(buf, env)
 	default:
 		buf = rrdb.AppendGetReply(buf, env, outcome, value)
 	}

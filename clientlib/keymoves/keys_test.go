@@ -51,6 +51,9 @@ var classes = []class{
 	{name: "large-expiry", size: large, finish: expireLater},
 	{name: "large-fleeting", size: large, finish: expireSoon},
 	{name: "recreated", size: large, finish: recreate},
+	{name: "sparse", size: small, only: "string", finish: func(k *key) []command {
+		return []command{cmd("SETBIT", k.name, 800_000+k.random.IntN(100_000), 1), cmd("SETBIT", k.name, 1_000_000, 0)}
+	}},
 	{name: "ranked", size: 4200, only: "zset"},
 	{name: "gaps", size: large, only: "list", finish: func(k *key) []command {
 		return []command{cmd("LREM", k.name, 1, k.element(300)), cmd("LINSERT", k.name, "AFTER", k.element(600), "inserted")}

@@ -15,7 +15,11 @@ type Kind string
 const (
 	// String is a whole string.
 	String Kind = "string"
-	// Head holds the type of any other key. A large key is deleted by a write to its head.
+	// StringChunk is a part of a large string that is changed in place. It replaces the bytes from
+	// its offset on, as many as the ChunkSize of the head; those that it lacks are zero.
+	StringChunk Kind = "string_chunk"
+	// Head holds the type of any other key, or the length of such a string. A large key is deleted
+	// by a write to its head.
 	Head Kind = "head"
 	// Element is a hash field with its value, a set member, or a sorted set member with its score.
 	Element Kind = "element"
@@ -32,6 +36,7 @@ const (
 var kinds = [...]Kind{
 	keystore.ContentInternal: Internal, keystore.ContentString: String, keystore.ContentHead: Head,
 	keystore.ContentElement: Element, keystore.ContentListItem: ListItem, keystore.ContentStreamEntry: StreamEntry,
+	keystore.ContentChunk: StringChunk,
 }
 
 // Record is a record as a part of a Redis key. Its slices may alias those of the record.
@@ -39,14 +44,16 @@ type Record struct {
 	Kind Kind
 	// Key is nil for Native, and for Internal records that belong to no key.
 	Key []byte
-	// Element is a field or member, a stream ID, or a list position in decimal. Positions ascend
-	// with the indexes, but do not start at 0.
+	// Element is a field or member, a stream ID, or the offset of a chunk or a list position in
+	// decimal. Positions ascend with the indexes, but do not start at 0.
 	Element []byte
 	// Type is set for String and Head, as the command TYPE reports it: "none" if the key is
 	// deleted.
 	Type string
 	// Fields are the fields and values of a StreamEntry that has a value.
 	Fields [][]byte
+	// Length and ChunkSize are set for the Head of a string, in bytes.
+	Length, ChunkSize int64
 }
 
 // Of interprets a record of a table whose Table.RedisLayout is layout. value is nil for a deletion.
@@ -61,6 +68,7 @@ func Of(layout string, hashKey, sortKey, value []byte) Record {
 		r.Type = keystore.KindString.String()
 	case r.Kind == String, r.Kind == Head:
 		r.Type = keystore.HeadKind(value).String()
+		r.Length, r.ChunkSize = keystore.HeadChunks(value)
 	case r.Kind == StreamEntry:
 		r.Fields = keystore.EntryFields(value)
 	}

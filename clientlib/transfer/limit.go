@@ -38,7 +38,7 @@ func (m *Import) writeLimit() int {
 // checkKeySize is checkSize for rows that are sorted by Redis key. Commands can grow a string
 // beyond one write, so it is written in pieces.
 func (m *Import) checkKeySize(r *tabular.Record) error {
-	if role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleString && len(r.Value) <= keystore.MaxString {
+	if role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleString && len(r.Value) <= keystore.MaxChunked {
 		return nil
 	}
 	return m.checkSize(r)

@@ -91,10 +91,10 @@ func (op *fieldOp) parse(words [][]byte) (errText string) {
 	}
 	digits, scaled := bytes.CutPrefix(words[1], []byte("#"))
 	op.offset, ok = strictInt(digits)
-	if ok = ok && op.offset >= 0 && op.offset < 8*keystore.MaxString; scaled {
+	if ok = ok && op.offset >= 0 && op.offset < 8*keystore.MaxChunked; scaled {
 		op.offset *= op.width
 	}
-	if !ok || op.offset+op.width > 8*keystore.MaxString {
+	if !ok || op.offset >= 8*keystore.MaxChunked {
 		return badBitOffset
 	}
 	if len(words) > 2 {
@@ -114,18 +114,19 @@ func (op *fieldOp) truncate(v int64) int64 {
 	return int64(uint64(v) << unused >> unused)
 }
 
-// load reads the field; bits beyond the end of the string are zero.
+// span returns the number of bytes that the field touches.
+func (op *fieldOp) span() int64 { return (op.offset%8 + op.width + 7) / 8 }
+
+// load reads the field from the bytes that it touches.
 func (op *fieldOp) load(s []byte) (v int64) {
-	for at := op.offset; at < op.offset+op.width; at++ {
-		if v <<= 1; at/8 < int64(len(s)) {
-			v |= int64(s[at/8] >> (7 - at%8) & 1)
-		}
+	for at := op.offset % 8; at < op.offset%8+op.width; at++ {
+		v = v<<1 | int64(s[at/8]>>(7-at%8)&1)
 	}
 	return op.truncate(v)
 }
 
 func (op *fieldOp) store(s []byte, v int64) {
-	for at := op.offset + op.width - 1; at >= op.offset; at-- {
+	for at := op.offset%8 + op.width - 1; at >= op.offset%8; at-- {
 		s[at/8] = s[at/8]&^(0x80>>(at%8)) | byte(v&1)<<(7-at%8)
 		v >>= 1
 	}
@@ -174,32 +175,41 @@ func bitfield(c *call) {
 		c.fail("ERR BITFIELD_RO only supports the GET subcommand")
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
+	s, ok := c.asString(c.words[1])
 	if !ok {
 		return
 	}
-	value := k.Bytes()
-	if size > 0 {
-		value = make([]byte, max(size, int64(len(k.Bytes()))))
-		copy(value, k.Bytes())
+	changed := size > s.Len()
+	if changed && !c.prepare(s, size) {
+		return
 	}
 	c.Out.Array(len(ops))
 	for i := range ops {
 		op := &ops[i]
-		reply := op.load(value)
-		if op.action != fieldGet {
-			v, ok := op.next(reply)
-			if !ok {
-				c.Out.Null()
-				continue
-			}
-			if op.store(value, v); op.action == fieldIncrBy {
-				reply = v
-			}
+		field := make([]byte, op.span())
+		s.ReadAt(field, op.offset/8)
+		old := op.load(field)
+		if op.action == fieldGet {
+			c.Out.Int(old)
+			continue
 		}
-		c.Out.Int(reply)
+		v, ok := op.next(old)
+		switch {
+		case !ok:
+			c.Out.Null()
+			continue
+		case op.action == fieldIncrBy:
+			c.Out.Int(v)
+		default:
+			c.Out.Int(old)
+		}
+		if v != old {
+			changed = changed || s.Prepare(size) // cannot fail within the string
+			op.store(field, v)
+			s.WriteAt(field, op.offset/8)
+		}
 	}
-	if size > 0 && !bytes.Equal(value, k.Bytes()) {
-		k.SetValue(value)
+	if changed {
+		s.Save()
 	}
 }

@@ -1,8 +1,7 @@
 package redis
 
 import (
-	"crypto/subtle"
-	"math"
+	"encoding/binary"
 	"math/bits"
 	"strings"
 
@@ -24,7 +23,7 @@ const badBitOffset = "ERR bit offset is not an integer or out of range"
 // bitAt parses word i as a bit offset.
 func (c *call) bitAt(i int) (at int64, ok bool) {
 	at, ok = strictInt(c.words[i])
-	if !ok || at < 0 || at >= 8*keystore.MaxString {
+	if !ok || at < 0 || at >= 8*keystore.MaxChunked {
 		c.fail(badBitOffset)
 		return 0, false
 	}
@@ -40,18 +39,19 @@ func setbit(c *call) {
 		c.fail("ERR bit is not an integer or out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
-	if !ok {
+	s, ok := c.asString(c.words[1])
+	if !ok || !c.prepare(s, at/8+1) {
 		return
 	}
-	value := make([]byte, max(int64(len(k.Bytes())), at/8+1))
-	copy(value, k.Bytes())
+	var b [1]byte
+	s.ReadAt(b[:], at/8)
 	mask := byte(0x80) >> (at % 8)
-	c.Out.Yes(value[at/8]&mask != 0)
-	if value[at/8] &^= mask; c.words[3][0] == '1' {
-		value[at/8] |= mask
+	c.Out.Yes(b[0]&mask != 0)
+	if b[0] &^= mask; c.words[3][0] == '1' {
+		b[0] |= mask
 	}
-	k.SetValue(value)
+	s.WriteAt([]byte{b[0]}, at/8)
+	s.Save()
 }
 
 func getbit(c *call) {
@@ -59,8 +59,10 @@ func getbit(c *call) {
 	if !ok {
 		return
 	}
-	if k, ok := c.as(c.words[1], keystore.KindString); ok {
-		c.Out.Yes(at/8 < int64(len(k.Bytes())) && k.Bytes()[at/8]&(0x80>>(at%8)) != 0)
+	if s, ok := c.asString(c.words[1]); ok {
+		var b [1]byte
+		s.ReadAt(b[:], at/8)
+		c.Out.Yes(b[0]&(0x80>>(at%8)) != 0)
 	}
 }
 
@@ -99,34 +101,51 @@ func (c *call) bitSpan(i int, n int64) (from, to int64, ok bool) {
 	return from * unit, to*unit + unit - 1, true
 }
 
+// maskAt returns the bits of the byte at an offset that lie between two bit offsets, both inclusive.
+func maskAt(at, from, to int64) byte {
+	mask := byte(0xff)
+	if at == from/8 {
+		mask >>= from % 8
+	}
+	if at == to/8 {
+		mask &= 0xff << (7 - to%8)
+	}
+	return mask
+}
+
 func bitcount(c *call) {
 	if len(c.words) == 3 {
 		c.fail(syntaxError)
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
+	s, ok := c.asString(c.words[1])
 	if !ok {
 		return
 	}
-	from, to, ok := c.bitSpan(2, int64(len(k.Bytes())))
+	from, to, ok := c.bitSpan(2, s.Len())
 	if !ok {
 		return
 	}
-	c.Charge(int(to-from) / 2 / keystore.BytesPerUnit)
 	n := 0
-	for at := from; at <= to; {
-		b := k.Bytes()[at/8]
-		if at%8 == 0 && to-at >= 7 {
-			n += bits.OnesCount8(b)
-			at += 8
-			continue
+	s.Parts(from/8, (to+8)/8, func(at int64, part []byte) bool {
+		c.Charge(len(part) / keystore.BytesPerUnit)
+		last := len(part) - 1
+		if n += bits.OnesCount8(part[0] & maskAt(at, from, to)); last > 0 {
+			n += countOnes(part[1:last]) + bits.OnesCount8(part[last]&maskAt(at+int64(last), from, to))
 		}
-		if b&(0x80>>(at%8)) != 0 {
-			n++
-		}
-		at++
-	}
+		return true
+	})
 	c.Out.Int(int64(n))
+}
+
+func countOnes(b []byte) (n int) {
+	for ; len(b) >= 8; b = b[8:] {
+		n += bits.OnesCount64(binary.LittleEndian.Uint64(b))
+	}
+	for _, x := range b {
+		n += bits.OnesCount8(x)
+	}
+	return n
 }
 
 func bitpos(c *call) {
@@ -138,88 +157,51 @@ func bitpos(c *call) {
 		c.fail("ERR The bit argument must be 1 or 0.")
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
+	s, ok := c.asString(c.words[1])
 	if !ok {
 		return
 	}
-	from, to, ok := c.bitSpan(3, int64(len(k.Bytes())))
+	from, to, ok := c.bitSpan(3, s.Len())
 	if !ok {
 		return
 	}
-	if k.Kind() == keystore.KindNone { // an absent key is an endless run of zeros
+	if s.Kind() == keystore.KindNone { // an absent key is an endless run of zeros
 		c.Out.Int(int64(map[string]int{"0": 0, "1": -1}[bit]))
 		return
 	}
-	c.Charge(int(to-from) / 2 / keystore.BytesPerUnit)
-	for at := from; at <= to; at++ {
-		b := k.Bytes()[at/8]
-		if at%8 == 0 && to-at >= 7 && (bit == "1" && b == 0 || bit == "0" && b == 0xff) {
-			at += 7
-			continue
-		}
-		if (b&(0x80>>(at%8)) != 0) == (bit == "1") {
-			c.Out.Int(at)
-			return
-		}
+	found := c.findBit(s, bit == "1", from, to)
+	if found < 0 && bit == "0" && len(c.words) < 5 && from <= to {
+		found = 8 * s.Len() // as if zeros followed
 	}
-	if bit == "0" && len(c.words) < 5 && from <= to {
-		c.Out.Int(int64(8 * len(k.Bytes()))) // as if zeros followed
-		return
-	}
-	c.Out.Int(-1)
+	c.Out.Int(found)
 }
 
-func bitop(c *call) {
-	how := strings.ToUpper(string(c.words[1]))
-	sources := c.words[3:]
-	if how != "AND" && how != "OR" && how != "XOR" && how != "NOT" {
-		c.fail(syntaxError)
-		return
+// findBit returns the first offset of a bit between two bit offsets, both inclusive, or -1.
+func (c *call) findBit(s keystore.Str, set bool, from, to int64) int64 {
+	other := byte(0xff) // a byte without the bit
+	if set {
+		other = 0
 	}
-	if how == "NOT" && len(sources) != 1 {
-		c.fail("ERR BITOP NOT must be called with a single source key.")
-		return
-	}
-	var out []byte // combined one source at a time, so that only two strings are in memory
-	shortest := math.MaxInt
-	for i, name := range sources {
-		k, ok := c.as(name, keystore.KindString)
-		if !ok {
-			return
+	found, next := int64(-1), from/8 // next is the first byte that has not been examined
+	s.Parts(from/8, (to+8)/8, func(at int64, part []byte) bool {
+		if !set && at > next {
+			return false
 		}
-		c.Charge(len(k.Bytes()) / keystore.BytesPerUnit)
-		out = append(out, make([]byte, max(len(k.Bytes())-len(out), 0))...)
-		shortest = min(shortest, len(k.Bytes()))
-		switch {
-		case how == "NOT":
-			for j, b := range k.Bytes() {
-				out[j] = ^b
+		c.Charge(len(part) / keystore.BytesPerUnit)
+		for i, b := range part {
+			if b == other {
+				continue
 			}
-		case how == "AND" && i > 0:
-			for j, b := range k.Bytes() {
-				out[j] &= b
+			if b = (b ^ other) & maskAt(at+int64(i), from, to); b != 0 {
+				found = 8*(at+int64(i)) + int64(bits.LeadingZeros8(b))
+				return false
 			}
-		case how == "OR":
-			for j, b := range k.Bytes() {
-				out[j] |= b
-			}
-		default:
-			subtle.XORBytes(out, out, k.Bytes())
 		}
+		next = at + int64(len(part))
+		return true
+	})
+	if first := max(8*next, from); found < 0 && !set && first <= to { // zeros that are not stored
+		return first
 	}
-	if how == "AND" {
-		clear(out[shortest:])
-	}
-	longest := len(out)
-	to := c.Open(c.words[2])
-	switch {
-	case to.Kind() == keystore.KindForeign:
-		c.fail(notOurs)
-		return
-	case longest > 0:
-		to.SetString(out, c.Env.Lasting())
-	case to.Kind() != keystore.KindNone:
-		to.Clear()
-	}
-	c.Out.Int(int64(longest))
+	return found
 }

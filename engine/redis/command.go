@@ -28,7 +28,6 @@ const (
 	noSuchKey   = "ERR no such key"
 	notOurs     = "ERR " + string(keystore.ErrForeign)
 	emptyKey    = "ERR " + string(keystore.ErrEmptyKey)
-	tooLong     = "ERR string exceeds maximum allowed size (64 MiB)"
 )
 
 // Evaluate runs the commands of a request. Their writes stay in w until Flush. Out holds the
@@ -111,7 +110,7 @@ func (w *Work) run(words [][]byte) {
 	if cmd != nil && cmd.run == nil {
 		cmd = nil
 	}
-	if problem := Authorize(cmd, words, Context{ReadOnly: w.ReadOnly}); problem != "" {
+	if problem := Authorize(cmd, words, Context{ReadOnly: w.ReadOnly, Layout: !w.followsProxy()}); problem != "" {
 		w.Out.Error(problem)
 		return
 	}

@@ -1,10 +1,6 @@
 package redis
 
-import (
-	"bytes"
-
-	"pegasus/engine/redis/keystore"
-)
+import "pegasus/engine/redis/keystore"
 
 func init() {
 	register([]Command{
@@ -40,7 +36,7 @@ func (c *call) deleteIf(value []byte, wantEqual bool, notString string) {
 		c.Out.Int(0)
 	case k.Kind() != keystore.KindString:
 		c.fail(notString)
-	case bytes.Equal(k.Bytes(), value) == wantEqual:
+	case k.Str().Equals(value) == wantEqual:
 		k.Clear()
 		c.Out.Int(1)
 	default:

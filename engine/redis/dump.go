@@ -23,8 +23,15 @@ func init() {
 
 func dump(c *call) {
 	e := rdb.Encoder{Body: new(bytes.Buffer), Newest: rdb.Newest}
+	if c.Open(c.words[1]).Str().Len() > keystore.MaxReply { // before its zeros are spelled out
+		c.Stop(keystore.ErrReplyTooLarge)
+		return
+	}
 	exists := false
 	err := c.ReadAll(c.words[1], func(p *keystore.Piece) bool {
+		if p.Kind == keystore.KindString && p.Extended {
+			c.Charge(int(p.StringLength()) / keystore.BytesPerUnit)
+		}
 		_ = e.Add(p) // a bytes.Buffer does not fail
 		exists = p.Kind != keystore.KindNone
 		return e.Size() <= keystore.MaxReply
@@ -85,8 +92,6 @@ func restore(c *call) {
 		c.fail(TooLarge)
 	case err != nil:
 		c.fail("ERR Bad data format")
-	case p.Kind == keystore.KindString && !c.couldWrite(p):
-		c.fail(tooLong)
 	case !c.couldWrite(p):
 		c.fail("ERR an element is larger than a write may be, see limits.max_write")
 	default:

@@ -15,7 +15,7 @@ const costSketch = 25
 
 // asHLL opens a key that must be a HyperLogLog or absent. If ok is false, an error was replied.
 func (c *call) asHLL(name []byte) (k *keystore.Key, ok bool) {
-	if k, ok = c.as(name, keystore.KindString); ok && k.Kind() != keystore.KindNone && !isHLL(k.Bytes()) {
+	if k, ok = c.as(name, keystore.KindString); ok && k.Kind() != keystore.KindNone && (k.Str().Len() > keystore.MaxString || !isHLL(k.Bytes())) {
 		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
 		return nil, false
 	}

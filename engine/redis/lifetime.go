@@ -75,7 +75,7 @@ func (c *call) lifetimeAt(i int, l *lifetime) (took int, ok bool) {
 		c.fail(syntaxError)
 		return 0, false
 	}
-	n, ok := looseInt(c.words[i+1])
+	n, ok := c.proxyInt(c.words[i+1])
 	if !ok {
 		c.fail(notInteger)
 		return 0, false

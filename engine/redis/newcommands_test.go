@@ -121,7 +121,7 @@ pfadd h b => :1
 ttl h => :100
 append h x => :25
 pfcount h => -INVALIDOBJ Corrupted HLL object detected
-bitfield big set u8 536870908 1 => -ERR bit offset is not an integer or out of range
+bitfield big set u8 4294967296 1 => -ERR bit offset is not an integer or out of range
 incrbyfloat f 1e-400000000 => -ERR value is not a valid float
 `), "\n") {
 		line, want, _ := strings.Cut(step, " => ")

@@ -21,6 +21,11 @@ func (c *call) as(name []byte, want keystore.Kind) (k *keystore.Key, ok bool) {
 	return nil, false
 }
 
+func (c *call) asString(name []byte) (keystore.Str, bool) {
+	k, ok := c.as(name, keystore.KindString)
+	return k.Str(), ok
+}
+
 func (c *call) asHash(name []byte) (keystore.Hash, bool) {
 	k, ok := c.as(name, keystore.KindHash)
 	return k.Hash(), ok

@@ -22,6 +22,7 @@ type Context struct {
 	Transaction bool // the connection has sent MULTI
 	Script      bool
 	Points      bool // the table is a table of points
+	Layout      bool // the table has a layout; needed only for a command with Plain
 	ReadOnly    bool
 }
 
@@ -47,6 +48,8 @@ func Authorize(c *Command, words [][]byte, in Context) (problem string) {
 	switch fits := arity.AcceptsArity(len(words)); {
 	case !fits && in.Script:
 		return scriptArity
+	case !fits && in.Layout:
+		return (&Command{Name: c.Name}).ArityError(nil)
 	case !fits:
 		return arity.ArityError(words[0])
 	case in.Script && c.Has(NoScripts):

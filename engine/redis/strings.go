@@ -1,11 +1,11 @@
 package redis
 
 import (
-	"bytes"
 	"math"
 	"strings"
 
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 )
 
 func get(c *call) {
@@ -69,8 +69,12 @@ func set(c *call) {
 		return
 	}
 	there := k.Kind() != keystore.KindNone
-	was, had := k.Bytes(), k.Kind() == keystore.KindString
-	if !(nx && there || xx && !there || compare && ifEqual != (had && bytes.Equal(was, compared))) {
+	var was []byte
+	had := k.Kind() == keystore.KindString
+	if old {
+		was = k.Bytes()
+	}
+	if !(nx && there || xx && !there || compare && ifEqual != k.Str().Equals(compared)) {
 		switch {
 		case l.past:
 			c.Open(c.words[1]).Clear()
@@ -123,14 +127,14 @@ func setex(c *call) { c.setFor(seconds, math.MaxInt32) }
 func psetex(c *call) { c.setFor(millis, math.MaxInt64) }
 
 func (c *call) setFor(u unit, most int64) {
-	n, ok := looseInt(c.words[2])
-	if !ok || n > most || n < -most-1 {
+	n, ok := c.proxyInt(c.words[2])
+	if !ok || c.followsProxy() && (n > most || n < -most-1) {
 		c.fail(notInteger)
 		return
 	}
 	e, _, ok := c.expiryIn(n, u)
 	if !ok || n <= 0 {
-		c.fail("ERR invalid expire time in " + c.cmd.Name)
+		c.failEither("ERR invalid expire time in "+c.cmd.Name, "ERR invalid expire time in '"+c.cmd.Name+"' command")
 		return
 	}
 	k := c.OpenToReplace(c.words[1], false)
@@ -236,22 +240,46 @@ func mset(c *call) {
 	}
 }
 
-func appendTo(c *call) {
-	k, ok := c.as(c.words[1], keystore.KindString)
-	switch {
-	case !ok:
-		return
-	case len(k.Bytes())+len(c.words[2]) > keystore.MaxString:
-		c.fail(tooLong)
-		return
+// prepare is keystore.Str.Prepare. If it returns false, an error was replied.
+func (c *call) prepare(s keystore.Str, length int64) bool {
+	ok := s.Prepare(length)
+	if !ok {
+		c.failTooLong(length)
 	}
-	k.SetValue(append(bytes.Clone(k.Bytes()), c.words[2]...))
-	c.Out.Int(int64(len(k.Bytes())))
+	return ok
+}
+
+// failTooLong explains why a string cannot have a length.
+func (c *call) failTooLong(length int64) {
+	const tooLong = "ERR string exceeds maximum allowed size "
+	switch err := clusterversion.Require(c.Env.Version, clusterversion.LinkProbes, "a longer string"); {
+	case length > keystore.MaxChunked:
+		c.fail(tooLong + "(512 MiB)")
+	case err != nil:
+		c.fail(tooLong + "(64 MiB): " + err.Error())
+	default:
+		c.fail(tooLong + "(64 MiB) of the empty key, and of a key with other sort keys of native clients")
+	}
+}
+
+// writeAt changes a string in place, and replies with its length.
+func (c *call) writeAt(s keystore.Str, data []byte, at int64) {
+	if c.prepare(s, min(at, keystore.MaxChunked)+int64(len(data))) {
+		s.WriteAt(data, at)
+		s.Save()
+		c.Out.Int(s.Len())
+	}
+}
+
+func appendTo(c *call) {
+	if s, ok := c.asString(c.words[1]); ok {
+		c.writeAt(s, c.words[2], s.Len())
+	}
 }
 
 func strlen(c *call) {
-	if k, ok := c.as(c.words[1], keystore.KindString); ok {
-		c.Out.Int(int64(len(k.Bytes())))
+	if s, ok := c.asString(c.words[1]); ok {
+		c.Out.Int(s.Len())
 	}
 }
 
@@ -264,15 +292,15 @@ func getrange(c *call) {
 	if !ok {
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
+	s, ok := c.asString(c.words[1])
 	if !ok {
 		return
 	}
-	if from, to = pieceOf(from, to, int64(len(k.Bytes())), true); from > to {
+	if from, to = pieceOf(from, to, s.Len(), true); from > to {
 		c.Out.Bulk(nil)
 		return
 	}
-	c.Out.Bulk(k.Bytes()[from : to+1])
+	c.Out.Bulk(s.Slice(from, to+1))
 }
 
 func setrange(c *call) {
@@ -284,71 +312,11 @@ func setrange(c *call) {
 		c.fail("ERR offset is out of range")
 		return
 	}
-	k, ok := c.as(c.words[1], keystore.KindString)
-	switch piece := c.words[3]; {
+	switch s, ok := c.asString(c.words[1]); {
 	case !ok:
-	case len(piece) == 0:
-		c.Out.Int(int64(len(k.Bytes())))
-	case at > keystore.MaxString || int(at)+len(piece) > keystore.MaxString:
-		c.fail(tooLong)
+	case len(c.words[3]) == 0:
+		c.Out.Int(s.Len())
 	default:
-		value := make([]byte, max(len(k.Bytes()), int(at)+len(piece)))
-		copy(value, k.Bytes())
-		copy(value[at:], piece)
-		k.SetValue(value)
-		c.Out.Int(int64(len(value)))
-	}
-}
-
-func incr(c *call)   { c.add(1) }
-func decr(c *call)   { c.add(-1) }
-func incrby(c *call) { c.addWord(1) }
-func decrby(c *call) { c.addWord(-1) }
-
-func (c *call) addWord(sign int64) {
-	n, ok := looseInt(c.words[2])
-	switch {
-	case !ok:
-		c.fail("ERR wrong type of argument 'increment 'for '" + string(c.words[0]) + "'")
-	case n == math.MinInt64 && sign < 0:
-		c.fail("ERR decrement would overflow")
-	default:
-		c.add(sign * n)
-	}
-}
-
-// add changes a counter like the Pegasus INCR, which works on the same records.
-func (c *call) add(n int64) {
-	k, ok := c.as(c.words[1], keystore.KindString)
-	if !ok {
-		return
-	}
-	var base int64
-	if len(k.Bytes()) > 0 {
-		if base, ok = looseInt(k.Bytes()); !ok {
-			c.fail(badCounter)
-			return
-		}
-	}
-	if n > 0 && base > math.MaxInt64-n || n < 0 && base < math.MinInt64-n {
-		c.fail(badCounter)
-		return
-	}
-	k.SetValue(formatInt(base + n))
-	c.Out.Int(base + n)
-}
-
-// badCounter is the error of the Apache Pegasus Redis proxy for a non-numeric value or an overflow:
-// storage status 4.
-const badCounter = "ERR internal error 4"
-
-func incrbyfloat(c *call) {
-	k, ok := c.as(c.words[1], keystore.KindString)
-	if !ok {
-		return
-	}
-	if text := c.addFloat(k.Bytes(), c.words[2], notFloat); text != nil {
-		k.SetValue(text)
-		c.Out.Bulk(text)
+		c.writeAt(s, c.words[3], at)
 	}
 }

@@ -32,7 +32,10 @@ type Env struct {
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
 	// TracksExpiry says that clients track prefixes, and so need the expiry of every key that is read.
 	TracksExpiry bool
-	// RedisHeads is false if the partition has no known Redis keys other than strings.
+	// RedisChunkAbove is the length above which a string that is changed in place is stored in
+	// chunks; 0: keystore.ChunkAbove.
+	RedisChunkAbove int
+	// RedisHeads is false if the partition has no known Redis keys other than strings of one record.
 	RedisHeads bool
 	// RawCopy says that a table is being copied into this one record by record. Native writes are
 	// then not checked against Redis collections.
@@ -117,10 +120,16 @@ func (env *Env) Live(outcome engine.Outcome, raw []byte) (v engine.Value, exist 
 	return v, err == nil && !engine.Expired(v.Expire, env.NowEpoch), err
 }
 
+// ErrTooLong fails the lookup of a Redis string that is too long for one reply. The store is sound.
+var ErrTooLong = errors.New("rrdb: the value is too long to be read whole")
+
 // storageStatus is what a client is told of an error of the store.
 func storageStatus(err error) proto.StorageStatus {
 	if errors.Is(err, engine.ErrCorruption) {
 		return proto.StorageCorruption
+	}
+	if errors.Is(err, ErrTooLong) {
+		return proto.StorageNotSupported
 	}
 	return proto.StorageIOError
 }

@@ -31,6 +31,8 @@ type GetScannerRequest struct {
 	// Partitions, if not 0, asks for records of partition Partition of so many alone: while a table
 	// is split a server may have those of two.
 	Partitions, Partition int32
+	// Stored asks for the head and the chunks of a Redis string, instead of one record.
+	Stored OptBool
 }
 
 // DecodeArgs decodes the argument of a request as views into args.
@@ -75,6 +77,8 @@ func (m *GetScannerRequest) DecodeArgs(args []byte) error {
 			m.Partitions = r.I32()
 		case 103<<8 | tagI32:
 			m.Partition = r.I32()
+		case 104<<8 | tagBool:
+			m.Stored = optBool(r.Bool())
 		default:
 			r.skipTag(tag)
 		}
@@ -107,6 +111,7 @@ func (m *GetScannerRequest) AppendArgs(dst []byte) []byte {
 		dst = appendI32Field(dst, 102, m.Partitions)
 		dst = appendI32Field(dst, 103, m.Partition)
 	}
+	dst = appendOptBool(dst, 104, m.Stored)
 	return endStruct(dst)
 }
 

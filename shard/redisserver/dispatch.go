@@ -185,6 +185,7 @@ func (c *Conn) authorize(cmd *command) verdict {
 		Subscribed:  c.subscribed.restricts(),
 		Transaction: cmd.queued,
 		Points:      cmd.onPoints,
+		Layout:      cmd.Command != nil && cmd.Plain && c.db.knowsLayout() && c.db.layout != keystore.Layout{},
 	})
 	if problem != "" {
 		return verdict(problem)

@@ -287,7 +287,7 @@ func (k *Key) read(at keystore.Position) error {
 		return fmt.Errorf("key %q: %w", k.Name, k.tx.Err)
 	}
 	k.piece, k.next = &p, next
-	if p.Kind == keystore.KindString {
+	if p.Kind == keystore.KindString && !p.Extended {
 		p.Items[0].Value = bytes.Clone(p.Items[0].Value)
 	} else { // the piece takes the buffers with it
 		*k.tx = keystore.Tx{Env: k.tx.Env, Stored: keystore.Stored{Store: k.records, Tier: engine.TierAll}}

@@ -56,19 +56,31 @@ func (w *commandWriter) put(ctx context.Context, p *keystore.Piece) (kept bool, 
 }
 
 func (w *commandWriter) putString(ctx context.Context, p *keystore.Piece) error {
-	value := p.Items[0].Value
-	all := []Command{Words("SETRANGE", w.Key, w.items, value)}
+	var all []Command
+	var start []byte // the value of the SET that begins the string
+	end := w.items
+	for _, i := range p.Items {
+		switch at := end + int(i.Gap); {
+		case at == 0:
+			start = i.Value
+		case len(i.Value) == 0: // trailing zeros
+			all = append(all, Words("SETRANGE", w.Key, at-1, []byte{0}))
+		default:
+			all = append(all, Words("SETRANGE", w.Key, at, i.Value))
+		}
+		end += int(i.Gap) + len(i.Value)
+	}
 	switch {
 	case p.First && p.Expires != 0:
-		all[0] = Words("SET", w.Key, value, "PXAT", p.Expires)
+		all = slices.Insert(all, 0, Words("SET", w.Key, start, "PXAT", p.Expires))
 	case p.First:
-		all[0] = Words("SET", w.Key, value)
+		all = slices.Insert(all, 0, Words("SET", w.Key, start))
 	case p.Expires != 0:
 		all = append(all, Words("PEXPIREAT", w.Key, p.Expires, "NX"))
 	}
 	_, err := w.Do(ctx, all...)
 	if err == nil {
-		w.started, w.items = true, w.items+len(value)
+		w.started, w.items = true, end
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func NewScan(ctx context.Context, t *clientlib.Table, o *clientlib.ScannerOption
 		o = clientlib.NewScanOptions()
 	}
 	s = &Scan{table: t, options: *o}
-	s.options.OneState, s.options.ReturnTTL = true, true
+	s.options.OneState, s.options.ReturnTTL, s.options.Stored = true, true, true
 	s.scanners, err = t.GetUnorderedScanners(ctx, t.Partitions(), &s.options)
 	return s, err
 }

@@ -161,6 +161,10 @@ func (u *upload) add(ctx context.Context, p *keystore.Piece) error {
 // minStringPart keeps a string whose name is too large from being cut into single bytes.
 const minStringPart = 128
 
+// maxJoined is the length up to which the last piece of a string makes it one record. A longer one
+// is stored in chunks, which needs no large write.
+const maxJoined = 8 << 20
+
 // halve divides a piece, if it has several items or is a string that commands could have grown.
 func halve(p *keystore.Piece) (head, tail keystore.Piece, ok bool) {
 	head, tail = *p, *p
@@ -170,9 +174,12 @@ func halve(p *keystore.Piece) (head, tail keystore.Piece, ok bool) {
 		return head, tail, n > 1
 	}
 	value := p.Items[0].Value
-	if p.Kind != keystore.KindString || len(value) < 2*minStringPart || len(value) > keystore.MaxString {
+	if p.Kind != keystore.KindString || len(value) < 2*minStringPart || len(value) > keystore.MaxChunked {
 		return head, tail, false
 	}
-	head.Items, tail.Items = []keystore.Item{{Value: value[:len(value)/2]}}, []keystore.Item{{Value: value[len(value)/2:]}}
+	if len(value) > maxJoined {
+		head.Extended, tail.Extended = true, true
+	}
+	head.Items, tail.Items = []keystore.Item{{Gap: p.Items[0].Gap, Value: value[:len(value)/2]}}, []keystore.Item{{Value: value[len(value)/2:]}}
 	return head, tail, true
 }

@@ -46,14 +46,15 @@ func InGeneration(local []byte) bool {
 	return len(local) > len(markGeneration)+8 && bytes.HasPrefix(local, []byte(markGeneration))
 }
 
-// IsPositional reports whether a local sort key has the form of a list's element, a score or a
-// stream's entry. Such a record means nothing without the rest of its key.
+// IsPositional reports whether a local sort key has the form of a chunk, a list's element, a score
+// or a stream's entry. Such a record means nothing without the rest of its key.
 func IsPositional(local []byte) bool {
 	if len(local) < 2+8 {
 		return false
 	}
 	mark := string(local[:2])
-	return mark == markScore || mark == markStream || mark == markList && len(local) == 2+8 || InGeneration(local)
+	_, isChunk := chunkOffset(local)
+	return isChunk || mark == markScore || mark == markStream || mark == markList && len(local) == 2+8 || InGeneration(local)
 }
 
 // ExactExpiry returns the Unix milliseconds in a record of RoleExact, or 0 if they do not belong to
@@ -69,7 +70,7 @@ func ExactExpiry(value []byte, expires int64) int64 {
 type Outline struct {
 	Kind Kind
 	// Count is the number of elements, or of a stream's entries; -1 for a hash, whose fields come
-	// and go without its head.
+	// and go without its head, and for a string, whose chunks are not counted.
 	Count int64
 	// Extended says that the key's expiry is ExpiresAt, in Unix milliseconds, and not that of the
 	// records.
@@ -84,7 +85,7 @@ func OutlineOf(value []byte) Outline {
 	switch h.kind {
 	case KindList:
 		o.Count = h.last - h.first
-	case KindHash:
+	case KindString, KindHash:
 		o.Count = -1
 	}
 	return o

@@ -147,6 +147,8 @@ func (in *inspection) run() {
 	switch k.kind {
 	case KindNone:
 		in.checkLostMembers()
+	case KindString:
+		in.checkChunks()
 	case KindHash:
 		in.checkLostMembers()
 		in.checkHash()
@@ -205,7 +207,10 @@ func (in *inspection) adoptSortedSet() {
 var contentMarks = [...]struct {
 	mark string
 	kind Kind
-}{{markList, KindList}, {markRanks, KindSorted}, {markScore, KindSorted}, {markDeadline, KindHash}, {markStream, KindStream}}
+}{
+	{markChunk, KindString}, {markList, KindList}, {markRanks, KindSorted}, {markScore, KindSorted}, {markDeadline, KindHash},
+	{markStream, KindStream},
+}
 
 // checkStrays finds records of other types and generations. No command sees them, but they would
 // become part of a later key.
@@ -264,7 +269,7 @@ func (in *inspection) precedesItsHead(raw []byte, v engine.Value) bool {
 // lacksElements reports whether a key that cannot be empty has no element at all.
 func (in *inspection) lacksElements() bool {
 	k := in.k
-	if k.kind == KindNone || k.kind == KindStream {
+	if k.kind <= KindString || k.kind == KindStream {
 		return false
 	}
 	all := k.contents()
@@ -284,6 +289,9 @@ func hasContentShape(sort, value []byte) bool {
 	switch rest := sort[len(markList):]; string(sort[:len(markList)]) {
 	case markGeneration:
 		return len(rest) > 8 && rest[0] < ' '
+	case markChunk:
+		_, ok := chunkOffset(sort)
+		return ok
 	case markList:
 		return (len(rest) == 8 || len(rest) == 16) && (rest[0] == 0x7f || rest[0] == 0x80)
 	case markRanks:

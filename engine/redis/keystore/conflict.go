@@ -138,7 +138,7 @@ func (a *arrival) list(loser uint64) {
 // afterDelay returns a time that the conflicts of about one delay share, and that no other cluster
 // chooses.
 func (k *Key) afterDelay() int64 {
-	delay := conflictDelay * (1 + max(k.count, k.length())/(conflictDelay*elementsPerMilli))
+	delay := conflictDelay * (1 + max(k.count, k.length(), k.size/usualChunk)/(conflictDelay*elementsPerMilli))
 	return (k.w.Now()/delay+2)*delay + int64(k.w.Env.ClusterID)
 }
 

@@ -5,7 +5,7 @@ import "pegasus/engine"
 // CopyTo copies a key that exists to another, replacing its contents.
 func (k *Key) CopyTo(to *Key) {
 	if k.kind == KindString {
-		to.Assign(k.str, k.Expiry())
+		k.Str().copyTo(to)
 		return
 	}
 	if k.kind == KindSorted && 2*k.count > MaxRecords || max(k.count, k.length()) > MaxRecords {

@@ -142,7 +142,7 @@ func isEntry(env *rrdb.Env, raw []byte) bool {
 func (w *Tx) outlasts(name []byte, at int64) bool {
 	k := w.Open(name)
 	v, exist := w.get(k.home())
-	if k.kind != KindString {
+	if !k.isPlainString() {
 		v, exist = w.get(k.home([]byte(markHead)))
 	}
 	return exist && k.kind != KindNone && engine.TimetagTimestamp(v.Timetag)/1000 < at

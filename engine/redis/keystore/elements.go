@@ -4,7 +4,7 @@ import "pegasus/engine"
 
 // listsFields reports whether dead fields are mixed with live ones, which the current generation
 // lists.
-func (k *Key) listsFields() bool { return k.dropped && k.kind <= KindHash }
+func (k *Key) listsFields() bool { return k.dropped && (k.kind == KindNone || k.kind == KindHash) }
 
 // listing returns the raw key of the record that lists a live field.
 func (k *Key) listing(name []byte) []byte { return k.raw(escape(name), name) }
@@ -128,7 +128,7 @@ func (k *Key) Size() int64 {
 
 // StoredBytes returns the size of a key's records. That of a large key is extrapolated.
 func (k *Key) StoredBytes() int64 {
-	if k.kind == KindString {
+	if k.isPlainString() {
 		return int64(len(k.home()) + engine.ValueHeaderLen + len(k.str))
 	}
 	size := int64(len(k.home([]byte(markHead))) + engine.ValueHeaderLen + len(k.encode()))
@@ -138,7 +138,10 @@ func (k *Key) StoredBytes() int64 {
 		for _, r := range some {
 			n += int64(len(r.raw) + engine.ValueHeaderLen + len(r.User))
 		}
-		if next != nil {
+		if next != nil && k.kind == KindString { // the rest is assumed to be as sparse
+			reached, _ := chunkOffset(k.sortKey(next))
+			n = max(n, n*k.size/max(reached, 1))
+		} else if next != nil {
 			n = max(n, n/int64(len(some))*k.Size())
 		}
 		size += n

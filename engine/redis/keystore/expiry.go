@@ -60,6 +60,9 @@ func recordExpiry(second uint32) Expiry {
 	return Expiry{millisOf(second), true}
 }
 
+// DefaultExpiry returns the expiry of a key that is created without one.
+func (w *Tx) DefaultExpiry() Expiry { return recordExpiry(w.Env.Lasting()) }
+
 // lasting returns the expiry of records that stay until they are deleted.
 func (w *Tx) lasting() uint32 {
 	if w.Env.DefaultTTL != 0 {
@@ -156,7 +159,7 @@ func (k *Key) setExpiresAt(e Expiry) {
 
 // ExpireAt sets the expiry of a key that exists.
 func (k *Key) ExpireAt(e Expiry) {
-	if k.kind == KindString {
+	if k.isPlainString() {
 		k.Assign(k.str, e)
 		return
 	}

@@ -22,6 +22,8 @@ type head struct {
 	// up to last.
 	count       int64
 	first, last int64
+	// size is the length of a string, and chunk that of its chunks.
+	size, chunk int64
 
 	expiresAt  int64 // Unix milliseconds; 0: never
 	rounded    bool  // expiresAt is a coarse expiry that a plain key has rounded up
@@ -71,6 +73,8 @@ const (
 	tagTrimmed    = 12
 	tagStaged     = 13
 	tagRuns       = 20
+	tagSize       = 32
+	tagChunk      = 33
 
 	firstHint     = 64
 	tagLow        = 64
@@ -88,7 +92,7 @@ func parseHead(text []byte) (h head) {
 	var ok bool
 	if len(text) >= 2 && text[0] == extendedFormat {
 		h.kind, h.extended = Kind(text[1]), true
-		ok = h.kind != KindString && h.kind < KindForeign && h.parseAttributes(text[2:])
+		ok = h.kind < KindForeign && h.parseAttributes(text[2:]) && (h.kind != KindString || h.hasValidChunks())
 	} else {
 		ok = h.parsePlain(text)
 	}
@@ -139,6 +143,10 @@ func (h *head) parseAttributes(rest []byte) bool {
 			h.first = number
 		case tagLast:
 			h.last = number
+		case tagSize:
+			h.size = number
+		case tagChunk:
+			h.chunk = number
 		case tagExpiresAt:
 			h.expiresAt = number
 		case tagGeneration:
@@ -211,6 +219,8 @@ func (h *head) encodeExtended() []byte {
 	number(tagCount, h.count)
 	number(tagFirst, h.first)
 	number(tagLast, h.last)
+	number(tagSize, h.size)
+	number(tagChunk, h.chunk)
 	number(tagExpiresAt, h.expiresAt)
 	number(tagGeneration, int64(h.generation))
 	add(tagReclaiming, h.reclaiming, nil)

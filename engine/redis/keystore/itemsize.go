@@ -4,7 +4,7 @@ package keystore
 // accept writes of maxWrite bytes. Only a string can grow over several writes.
 func MaxItem(of Kind, maxWrite int) int {
 	if of == KindString {
-		return max(MaxString, maxWrite)
+		return max(MaxChunked, maxWrite)
 	}
 	return maxWrite
 }

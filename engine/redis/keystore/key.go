@@ -2,9 +2,6 @@ package keystore
 
 import "pegasus/engine"
 
-// MaxString is the maximum length to which commands may grow a string.
-const MaxString = 64 << 20
-
 // Open reads a key's type and metadata.
 func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
 
@@ -51,7 +48,7 @@ func (k *Key) setHead(v engine.Value) {
 	k.headRead = true
 	k.head, k.expire, k.timetag, k.hasHead = parseHead(v.User), v.Expire, v.Timetag, true
 	if k.extended {
-		k.expire = k.w.lasting()
+		k.expire, k.unwritten = k.w.lasting(), k.size
 	}
 	if k.kind != KindForeign && k.hasExpired() {
 		if k.kind != KindNone {
@@ -104,14 +101,14 @@ func (k *Key) Exists() bool {
 // Become gives an absent key a type.
 func (k *Key) Become(as Kind) {
 	if k.kind == KindNone {
-		k.create(as, recordExpiry(k.w.Env.Lasting()))
+		k.create(as, k.w.DefaultExpiry())
 	}
 }
 
 // create gives an absent key a type and an expiry.
 func (k *Key) create(as Kind, e Expiry) {
 	if as != KindString && !k.headRead { // a native client may have written a string over the key
-		if k.openHead(); k.kind > KindString && k.kind != KindForeign {
+		if k.openHead(); k.kind != KindNone && k.kind != KindForeign {
 			k.drop()
 		}
 	}
@@ -135,13 +132,13 @@ func (k *Key) empty() bool {
 		return !k.HasElements()
 	case KindList:
 		return k.last == k.first
-	case KindStream:
+	case KindString, KindStream:
 		return false
 	}
 	return k.count <= 0
 }
 
-// Save ends every change of a key that is not a string. It removes the key if no elements are
+// Save ends every change of a key with a head. It removes the key if no elements are
 // left.
 func (k *Key) Save() {
 	if k.staging {
@@ -169,7 +166,7 @@ func (k *Key) Save() {
 }
 
 func (k *Key) storeHead() {
-	k.w.put(k.home([]byte(markHead)), k.encode(), k.expire)
+	k.w.put(k.home(headMark), k.encode(), k.expire)
 	k.hasHead = true
 }
 
@@ -201,12 +198,14 @@ func (k *Key) vacate(queue bool) {
 	}
 }
 
+func (k *Key) isPlainString() bool { return k.kind == KindString && !k.extended }
+
 // Clear deletes the key. Its cost does not depend on the key's size.
 func (k *Key) Clear() {
-	switch k.kind {
-	case KindNone:
+	switch {
+	case k.kind == KindNone:
 		k.purge()
-	case KindString:
+	case k.isPlainString():
 		k.w.noteChange(k, true)
 		k.w.remove(k.home())
 		k.endRecordExpiry()
@@ -220,12 +219,12 @@ func (k *Key) Clear() {
 // SetString makes the key a string with an expiry as records store it.
 func (k *Key) SetString(value []byte, expire uint32) { k.Assign(value, recordExpiry(expire)) }
 
-// Assign makes the key a string.
+// Assign makes the key a string of one record.
 func (k *Key) Assign(value []byte, e Expiry) {
-	if k.kind > KindString {
-		k.drop()
-	} else if k.kind == KindString {
+	if k.isPlainString() {
 		k.endRecordExpiry()
+	} else if k.kind != KindNone {
+		k.drop()
 	}
 	k.purge()
 	k.forget()
@@ -236,6 +235,10 @@ func (k *Key) Assign(value []byte, e Expiry) {
 
 // SetValue gives a string another value and keeps its expiry.
 func (k *Key) SetValue(value []byte) {
+	if k.IsChunked() {
+		k.Assign(value, k.Expiry())
+		return
+	}
 	k.Become(KindString)
 	k.str = value
 	k.w.put(k.home(), value, k.expire)
@@ -256,6 +259,10 @@ func (w *Tx) OpenToReplace(name []byte, needsOld bool) *Key {
 // StoredString returns the string under a name as native clients read it, without the milliseconds
 // of its expiry.
 func (w *Tx) StoredString(name []byte) (value []byte, exist bool) {
-	v, exist := w.get(w.at(name).home())
-	return v.User, exist
+	k := w.at(name)
+	if v, exist := w.get(k.home()); exist {
+		return v.User, true
+	}
+	k.openHead()
+	return k.Bytes(), k.IsChunked()
 }

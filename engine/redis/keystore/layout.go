@@ -14,19 +14,20 @@ import (
 //
 //	sort key           value
 //	(empty)            a string
-//	0 h                the head of any other type, plain or extended (head.go)
+//	0 h                the head of any other type, or of a string in chunks (head.go)
 //	0 a                a tombstone with the time of the last backdated write (backdate.go)
 //	0 d                the state of a key that is being written in pieces (stage.go)
 //	0 e                the deadline of a string or a plain head in milliseconds (expiry.go)
 //	0 f                the progress of reclaiming (reclaim.go)
 //	NAME               a field of a hash, a member of a set (empty) or of a sorted set (its score)
 //	0 ~ NAME           the same for a NAME that is empty or begins with a zero byte
+//	0 k OFFSET         a chunk of a string (chunks.go)
 //	0 l POSITION       an element of a list; 8 more bytes place it between two (listruns.go)
 //	0 r ...            the rank index of a sorted set (rank.go)
 //	0 s SCORE MEMBER   a member of a sorted set in the order of scores (empty)
 //	0 u SECOND NAME    the deadline of a hash field in milliseconds (hash.go)
 //	0 x ...            a record of a stream
-//	0 g GENERATION ... a record of a later generation; the dots are any of the seven above
+//	0 g GENERATION ... a record of a later generation; the dots are any of the eight above
 //	0 { LENGTH KEY ... a record of a key that is not its hash key; the dots are any of the above
 //
 // Sort keys that start with 0 and an upper-case letter, such as those of scripts, belong to no key.
@@ -38,6 +39,7 @@ const (
 	markGeneration = "\x00g"
 	markHead       = "\x00h"
 	markContent    = "\x00i" // the lower bound of the following marks
+	markChunk      = "\x00k"
 	markList       = "\x00l"
 	markScore      = "\x00s"
 	markDeadline   = "\x00u"
@@ -51,7 +53,7 @@ const (
 // Kind is the type of a Redis key. Extended heads store these numbers.
 type Kind uint8
 
-// The types of keys. Those above KindString have a head.
+// The types of keys. Those above KindString always have a head.
 const (
 	KindNone Kind = iota
 	KindString
@@ -94,7 +96,9 @@ type Key struct {
 	prefix []byte // of its sort keys, if it has a hash tag
 
 	head
-	str []byte // the string
+	str []byte // the string; for one in chunks, nil until Bytes has read it
+	// unwritten is the offset from which a string has no chunks.
+	unwritten int64
 	// expire is the expiry in the headers of the key's records. It is not the key's deadline.
 	expire uint32
 	exact  int64 // the deadline of the markExact record; 0: not read, -1: there is none
@@ -133,9 +137,6 @@ func (w *Tx) at(name []byte) *Key {
 // Kind returns the type. It is KindNone for a hash that has only native fields, until Exists has
 // found them.
 func (k *Key) Kind() Kind { return k.kind }
-
-// Bytes returns the value of a string, or nil.
-func (k *Key) Bytes() []byte { return k.str }
 
 // PrefixLen returns the number of bytes that each record repeats to name its key.
 func (k *Key) PrefixLen() int { return len(k.w.hash) + len(k.prefix) }
@@ -225,6 +226,8 @@ func (k *Key) end() []byte { return engine.AppendNext(nil, k.raw()) }
 // contents returns the ranges of the key's live records in order, without the head.
 func (k *Key) contents() []keyRange {
 	switch k.kind {
+	case KindString:
+		return []keyRange{k.chunkRange()}
 	case KindList:
 		return []keyRange{{k.List().slot(k.first), k.List().slot(k.last)}}
 	case KindStream:

@@ -102,14 +102,20 @@ func (k *Key) openNative(copies *RawCopies) (managed, copied bool) {
 // NativeRecord returns the stored value that an atomic operation of a native client works on. The
 // remains of an expired or deleted key count as absent.
 func (w *Tx) NativeRecord(raw []byte, copies *RawCopies) (stored []byte, exist bool) {
-	if k, role := w.nativeKey(raw); role == roleField {
-		if managed, _ := k.openNative(copies); managed && k.kind <= KindHash {
+	k, role := w.nativeKey(raw)
+	if role == roleField {
+		if managed, _ := k.openNative(copies); managed && (k.kind == KindNone || k.kind == KindHash) {
 			v, exist := k.Field(k.elementOf(raw))
 			stored = engine.AppendValueHeader(w.buffer(engine.ValueHeaderLen+len(v.User)), v.Expire, v.Timetag)
 			return append(stored, v.User...), exist
 		}
 	}
-	return w.fetch(raw)
+	if stored, exist = w.fetch(raw); role == roleString && !isLive(w.Env, stored) {
+		if k.openHead(); k.IsChunked() {
+			return k.assembled(true), true
+		}
+	}
+	return stored, exist
 }
 
 // WriteNative examines the records of a native write, which must stay unchanged until Flush.
@@ -154,6 +160,11 @@ func (w *Tx) adoptNative(r engine.Record, copies *RawCopies) bool {
 	gone := r.Delete || engine.Expired(v.Expire, w.Env.NowEpoch)
 	if k, role := w.nativeKey(r.Key); role != roleInternal {
 		managed, _ := k.openNative(copies)
+		if managed && k.IsChunked() && (role == roleString || !gone) {
+			k.undivide(role == roleField && !k.hasString())
+			k.forget()
+			managed, _ = k.openNative(copies)
+		}
 		if managed && k.isPlainHash() {
 			w.watched = append(w.watched, hashWrites.of(k))
 		}

@@ -9,6 +9,8 @@ type Occupant struct {
 	// Fixed says that the head does not allow for more fields: it has a count, an expiry or records
 	// to reclaim.
 	Fixed bool
+	// Chunked says that the head is that of a string, which no loaded record can replace.
+	Chunked bool
 }
 
 // Occupant reads a key without changing it.
@@ -16,7 +18,7 @@ func (w *Tx) Occupant(name []byte) Occupant {
 	var o Occupant
 	if v, exist := w.get(w.at(name).home(headMark)); exist && IsHead(v.User) {
 		h := parseHead(v.User)
-		o = Occupant{Kind: h.kind, HasHead: true, Fixed: h.extended || v.Expire != 0 && v.Expire != w.lasting()}
+		o = Occupant{Kind: h.kind, HasHead: true, Chunked: h.IsChunked(), Fixed: h.extended || v.Expire != 0 && v.Expire != w.lasting()}
 	}
 	if o.Kind == KindNone {
 		if k := w.Open(name); k.Exists() {

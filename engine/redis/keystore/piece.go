@@ -19,7 +19,7 @@ type Piece struct {
 	// the source applies to the copy.
 	Origin int64
 	// Extended says that the source has an extended head. The copy then gets one too, because a
-	// plain head cannot be marked as rewritten.
+	// plain head cannot be marked as rewritten. For a string that means chunks.
 	Extended bool
 	// First and Last mark the ends of the key.
 	First, Last bool
@@ -35,6 +35,7 @@ type Piece struct {
 type Item struct {
 	Name    []byte // of a field
 	Value   []byte
+	Gap     int64 // the zero bytes before Value in an Extended string
 	Score   float64
 	Expires int64 // of a field, like Piece.Expires
 	Stream  StreamPart
@@ -104,12 +105,16 @@ func (w *Tx) Read(name []byte, at Position) (p Piece, next Position, err error) 
 	b := pieceBuilder{Piece: Piece{Key: name, First: at.kind == KindNone, Last: true, Number: at.number}}
 	if k.Exists() {
 		b.Kind, b.Expires, b.Origin = k.kind, k.Deadline(), k.first
-		b.Extended = k.extended && k.kind != KindString
+		b.Extended = k.extended
 	}
 	switch {
 	case k.kind == KindForeign:
 		return p, next, ErrForeign
 	case !b.First && b.Kind != at.kind:
+		return p, next, ErrChanged
+	case k.IsChunked():
+		k.readChunks(at.from, &b)
+	case b.Kind == KindString && !b.First:
 		return p, next, ErrChanged
 	case b.Kind == KindString:
 		b.add(Item{Value: k.str}, nil)
@@ -144,7 +149,11 @@ func (k *Key) item(name []byte, v engine.Value) Item {
 // earlier ones are invisible until then (stage.go). Expired keys and fields are left out.
 func (w *Tx) Write(p *Piece) error {
 	k := w.Open(p.Key)
-	switch exists := k.Exists(); {
+	exists := k.Exists()
+	if native := k.kind == KindHash && !k.hasHead && !w.Env.RedisSlots && !w.Env.RedisSingle; native && p.Kind == KindString && p.Extended {
+		k.forget() // the records stay, as they do when a string of one record is copied by a put
+	}
+	switch {
 	case !p.isValid():
 		return ErrBadPiece
 	case k.kind == KindForeign:
@@ -160,7 +169,7 @@ func (w *Tx) Write(p *Piece) error {
 		return nil
 	}
 	if p.Kind == KindString {
-		k.Assign(p.Items[0].Value, w.expiryOf(p))
+		k.writeString(p)
 		return nil
 	}
 	k.create(p.Kind, w.expiryOf(p))
@@ -170,6 +179,35 @@ func (w *Tx) Write(p *Piece) error {
 	k.first, k.last = p.origin(), p.origin()
 	k.addItems(p.Items)
 	return nil
+}
+
+// writeString stores a string of one piece under an absent key.
+func (k *Key) writeString(p *Piece) {
+	if !p.Extended && len(p.Items[0].Value) <= MaxString {
+		k.Assign(p.Items[0].Value, k.w.expiryOf(p))
+		return
+	}
+	k.Str().assignCopy(p.StringLength(), k.w.expiryOf(p), func(yield func(int64, []byte) bool) {
+		at := int64(0)
+		for _, i := range p.Items {
+			if at += i.Gap; !yield(at, i.Value) {
+				return
+			}
+			at += int64(len(i.Value))
+		}
+	})
+	if k.IsChunked() {
+		k.rewritten = true
+		k.storeHead()
+	}
+}
+
+// StringLength returns the number of bytes of a string that the piece covers.
+func (p *Piece) StringLength() (n int64) {
+	for i := range p.Items {
+		n += p.Items[i].Gap + int64(len(p.Items[i].Value))
+	}
+	return n
 }
 
 func (p *Piece) origin() int64 {
@@ -183,7 +221,7 @@ func (w *Tx) hasPassed(deadline int64) bool { return deadline != 0 && deadline <
 
 func (w *Tx) expiryOf(p *Piece) Expiry {
 	if p.Expires == 0 {
-		return recordExpiry(w.Env.Lasting())
+		return w.DefaultExpiry()
 	}
 	return Expiry{At: p.Expires, Coarse: p.Expires%1000 == 0 && MayRound(p.Expires-w.Now(), false)}
 }
@@ -191,7 +229,7 @@ func (w *Tx) expiryOf(p *Piece) Expiry {
 // isValid reports whether the items fit the type.
 func (p *Piece) isValid() bool {
 	switch {
-	case p.Kind >= KindForeign, p.Kind == KindString && len(p.Items) > 1:
+	case p.Kind >= KindForeign, p.Kind == KindString && !p.Extended && len(p.Items) > 1:
 		return false
 	case p.Origin < -maxPositions/2, p.Origin > maxPositions/2:
 		return false
@@ -201,12 +239,15 @@ func (p *Piece) isValid() bool {
 	return !slices.ContainsFunc(p.Items, func(i Item) bool {
 		e, isEntry := i.Stream.(EntryPart)
 		pending, isPending := i.Stream.(PendingPart)
-		return isPending && pending.ID.IsZero() || (i.Stream != nil) != (p.Kind == KindStream) || math.IsNaN(i.Score) || isEntry && len(e.Fields)%2 != 0
+		badGap := i.Gap < 0 || i.Gap > MaxChunked || i.Gap > 0 && !p.Extended
+		return badGap || isPending && pending.ID.IsZero() || (i.Stream != nil) != (p.Kind == KindStream) || math.IsNaN(i.Score) || isEntry && len(e.Fields)%2 != 0
 	})
 }
 
 func (k *Key) addItems(items []Item) {
 	switch k.kind {
+	case KindString:
+		k.appendItems(items)
 	case KindHash:
 		for _, i := range items {
 			if i.Expires == 0 {

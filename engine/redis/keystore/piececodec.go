@@ -67,6 +67,8 @@ func (i *Item) code(c *streamCodec, kind Kind) {
 	case KindStream:
 		i.Stream = codeStreamPart(c, i.Stream)
 		return
+	case KindString:
+		c.ints(&i.Gap)
 	case KindHash:
 		c.bytes(&i.Name)
 		c.ints(&i.Expires)

@@ -19,9 +19,12 @@ import (
 // maxEagerWrites is the size of a request from which even small keys are left to the background.
 const maxEagerWrites = 100_000
 
-// drop deletes a key that is not a string.
+// drop deletes a key with a head.
 func (k *Key) drop() {
-	if !k.IsLarge() && len(k.w.writes) < maxEagerWrites {
+	// Another cluster may change the string later, and can defend its chunks only against the
+	// background (conflict.go).
+	defensible := k.kind == KindString && k.w.Env.Tombstones
+	if !k.IsLarge() && !defensible && len(k.w.writes) < maxEagerWrites {
 		if all, next := k.w.collect(k.storedRanges(), nil, false, k.smallQuota()); next == nil {
 			for _, r := range all {
 				k.w.remove(r.raw)
@@ -49,6 +52,8 @@ func (k *Key) drop() {
 // storedRanges returns the ranges of all records of the current generation, live or dead.
 func (k *Key) storedRanges() []keyRange {
 	switch {
+	case k.kind == KindString:
+		return k.contents()
 	case k.generation == 0 && k.kind == KindList && !k.reclaiming:
 		return append(k.contents(), k.homeElements()) // skips the tombstones of a queue
 	case k.generation == 0:

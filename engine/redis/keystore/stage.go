@@ -13,7 +13,8 @@ import (
 // earlier generations dead, so readers see either the old key or the new key.
 //
 // The fields of a hash cannot wait under their names, where the old fields are. Their listings hold
-// the values instead, and the background moves them home. A string waits as a list of its parts.
+// the values instead, and the background moves them home. A string that is to be one record waits
+// as a list of its parts.
 
 // stageSuffix ends a markStage record, unlike a native record with that sort key.
 const stageSuffix = engine.RedisStageSuffix
@@ -101,7 +102,7 @@ func (k *Key) stagePiece(p *Piece, exists bool) error {
 		return ErrInterrupted
 	}
 	next := &Key{w: k.w, name: k.name, prefix: k.prefix, head: parseHead(s.head), expire: k.w.lasting(), staging: true}
-	if next.kind != stagedKind(p.Kind) || next.generation <= k.storedGeneration() {
+	if next.unwritten = next.size; next.kind != stagedKind(p) || next.generation <= k.storedGeneration() {
 		return ErrInterrupted
 	}
 	next.addItems(p.Items)
@@ -122,11 +123,11 @@ func (k *Key) stagePiece(p *Piece, exists bool) error {
 	return err
 }
 
-func stagedKind(k Kind) Kind {
-	if k == KindString {
+func stagedKind(p *Piece) Kind {
+	if p.Kind == KindString && !p.Extended {
 		return KindList
 	}
-	return k
+	return p.Kind
 }
 
 // newStage supersedes an earlier stage, whose records are then removed with those of this stage or
@@ -134,9 +135,12 @@ func stagedKind(k Kind) Kind {
 func (k *Key) newStage(p *Piece, earlier *stage) stage {
 	used := max(k.storedGeneration(), parseHead(earlier.head).generation)
 	h := head{
-		kind: stagedKind(p.Kind), extended: true, reclaiming: true, dropped: true, staged: p.Kind == KindHash,
+		kind: stagedKind(p), extended: true, reclaiming: true, dropped: true, staged: p.Kind == KindHash,
 		first: p.origin(), last: p.origin(), rewritten: true,
 		generation: max(used+generationGap, uint64(k.w.Now())<<16|uint64(k.w.Env.ClusterID)<<8),
+	}
+	if h.kind == KindString {
+		h.chunk = k.chunkSize()
 	}
 	k.schedule(k.w.Now() + stageLife.Milliseconds())
 	return stage{id: p.ID, head: h.encode()}
@@ -149,8 +153,11 @@ func (k *Key) replaceWith(next *Key, p *Piece) (used bool) {
 	switch {
 	case k.w.hasPassed(p.Expires) || next.empty():
 		return false
-	case p.Kind == KindString:
+	case p.Kind == KindString && !p.Extended:
 		k.Assign(bytes.Join(next.List().Values(0, next.length()-1), nil), k.w.expiryOf(p))
+		return false
+	case p.Kind == KindString && (next.size <= k.w.chunkAbove() || !k.mayDivide()):
+		k.Str().assignCopy(next.size, k.w.expiryOf(p), next.Str().all)
 		return false
 	}
 	next.staging = false

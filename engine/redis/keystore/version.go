@@ -16,8 +16,9 @@ func RecordVersion(raw, value []byte) proto.ClusterVersion {
 		_, sort, _ = engine.SplitKey(tagged)
 	}
 	extendedHead := string(sort) == markHead && len(value) >= 2 && value[0] == extendedFormat
+	_, isChunk := chunkOffset(withoutGeneration(sort))
 	switch {
-	case extendedHead && parseHead(value).staged:
+	case isChunk, extendedHead && (Kind(value[1]) == KindString || parseHead(value).staged):
 		return clusterversion.LinkProbes
 	case extendedHead && parseHead(value).runs != nil:
 		return clusterversion.LinkProbes

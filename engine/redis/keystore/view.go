@@ -21,13 +21,14 @@ const (
 	ContentElement // a field or member
 	ContentListItem
 	ContentStreamEntry
+	ContentChunk // a part of a string
 )
 
 // View is a record as a tool shows it. Its slices may alias the record.
 type View struct {
 	Key     []byte // nil for a script or an entry of the due index
 	Content Content
-	// Element is a field, a member, or the text of a list position or stream ID.
+	// Element is a field, a member, or the text of a list position, a stream ID or a chunk's offset.
 	Element []byte
 }
 
@@ -50,7 +51,10 @@ func (l Layout) View(hash, sort []byte) (v View, ok bool) {
 		fallthrough
 	default:
 		position, isItem := bytes.CutPrefix(home, []byte(markList))
+		offset, isChunk := chunkOffset(home)
 		switch {
+		case isChunk:
+			v.Content, v.Element = ContentChunk, strconv.AppendInt(nil, offset, 10)
 		case roleInKey(home) == RoleElement:
 			v.Content, v.Element = ContentElement, bytes.TrimPrefix(home, []byte(markName))
 		case isItem && len(position) == numberLen:
@@ -67,6 +71,12 @@ func (l Layout) View(hash, sort []byte) (v View, ok bool) {
 
 // HeadKind returns the type in the value of a head. It is KindNone for a deleted key.
 func HeadKind(value []byte) Kind { return parseHead(value).kind }
+
+// HeadChunks returns the lengths of a string and of its chunks, given the value of its head.
+func HeadChunks(value []byte) (length, chunk int64) {
+	h := parseHead(value)
+	return h.size, h.chunk
+}
 
 // EntryFields returns the fields and values in the value of a stream entry.
 func EntryFields(value []byte) [][]byte {

@@ -42,7 +42,7 @@ func (w *Tx) Digest(name []byte) []byte {
 	switch {
 	case !k.Exists():
 		add(processID, uint64(keyEnds.of(k).Load()))
-	case k.kind == KindString:
+	case k.isPlainString():
 		v, _ := w.get(k.home())
 		add(v.Timetag, uint64(v.Expire), uint64(len(v.User)), proto.KeyHash(v.User[:min(len(v.User), 4096)]))
 	default:

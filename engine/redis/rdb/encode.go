@@ -88,11 +88,24 @@ func (e *Encoder) Add(p *keystore.Piece) error {
 	}
 	b := e.scratch[:0]
 	for i := range p.Items {
+		for gap := p.Items[i].Gap; gap > 0; gap -= keystore.PieceBytes {
+			if b = append(b, make([]byte, min(gap, keystore.PieceBytes))...); len(b) >= keystore.PieceBytes {
+				if err := e.write(b); err != nil {
+					return err
+				}
+				b = b[:0]
+			}
+		}
 		b = e.appendItem(b, &p.Items[i])
 	}
 	if p.Last {
 		b = e.stream.appendNode(b)
 	}
+	return e.write(b)
+}
+
+// write passes the scratch buffer to the Body.
+func (e *Encoder) write(b []byte) error {
 	e.scratch, e.size = b, e.size+int64(len(b))
 	_, err := e.Body.Write(b)
 	return err
@@ -101,7 +114,7 @@ func (e *Encoder) Add(p *keystore.Piece) error {
 func (e *Encoder) appendItem(b []byte, i *keystore.Item) []byte {
 	switch e.kind {
 	case keystore.KindString:
-		e.count += uint64(len(i.Value))
+		e.count += uint64(i.Gap) + uint64(len(i.Value))
 		return append(b, i.Value...)
 	case keystore.KindStream:
 		return e.stream.add(b, i.Stream)

@@ -56,6 +56,7 @@ var envRules = func() map[string]envRule {
 		"default_ttl":                       {width: 32, inside: atLeast(0), limit: ">= 0"},
 		"business.info":                     text,
 		"redis.notify_keyspace_events":      {check: eventClasses},
+		"redis.chunk_above":                 {width: 32, inside: within(4<<10, 64<<20), limit: "in [4096, 67108864]"},
 		"redis.raw_loads":                   flag,
 		"backup.archive":                    text,
 		"replica.deny_client_request":       {check: denyClient},

@@ -17,6 +17,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/metasvc/console"
 	"pegasus/netcore/access"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -262,6 +263,21 @@ func TestLargeKeysAndValues(t *testing.T) {
 	f.table.ID++
 	if _, err := f.read("key", row.Key.Ref); !errors.Is(err, ErrQuery) {
 		t.Errorf("a remembered key of another table: %v", err)
+	}
+}
+
+func TestLongStringIsReadInPages(t *testing.T) {
+	f := newFixture(t, "")
+	f.env.Version = clusterversion.Latest
+	value := strings.Repeat("€uro", 10_000)
+	f.redis("append", "k", value)
+	if _, got := f.pages("as", "redis", "key", "k"); string(got) != value {
+		t.Errorf("the string has %d of %d bytes", len(got), len(value))
+	}
+	f.redis("setbit", "k", "4294967295", "1")
+	page, err := f.read("as", "redis", "key", "k")
+	if f.check(err); page.Value.Size != 512<<20 || !strings.HasPrefix(page.Value.Text, "€uro") {
+		t.Errorf("%d bytes: %.20q", page.Value.Size, page.Value.Text)
 	}
 }
 

@@ -123,9 +123,7 @@ func (r *reader) redisKey() error {
 	var value []byte
 	switch {
 	case !isCollection:
-		var s resp.Reply
-		s, err = r.command("get", r.key)
-		value = s.Text
+		return invalidIfRefused(r.redisString())
 	case r.element != nil:
 		value, err = c.element(r)
 	default:
@@ -143,6 +141,24 @@ func (r *reader) redisKey() error {
 		r.showValue(value)
 	}
 	return invalidIfRefused(err)
+}
+
+// redisString shows the part of a string that starts at the cursor. It reads no more, because a
+// string may be larger than a reply.
+func (r *reader) redisString() error {
+	length, err := r.command("strlen", r.key)
+	if err != nil {
+		return err
+	}
+	from := min(r.number, int(length.Int()))
+	part, err := r.command("getrange", r.key, strconv.Itoa(from), strconv.Itoa(from+chunkBytes))
+	if err != nil {
+		return err
+	}
+	shown := excerpt(part.Text, 0, chunkBytes)
+	shown.From, shown.To, shown.Size = from, from+shown.To, int(length.Int())
+	r.showExcerpt(shown)
+	return nil
 }
 
 // invalidIfRefused marks an error reply, which a malformed element or cursor causes, as permanent.

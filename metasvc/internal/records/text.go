@@ -46,10 +46,11 @@ func (r *reader) linked(b, target []byte) *console.Bytes {
 }
 
 // showValue makes the page the part of a value that starts at the cursor.
-func (r *reader) showValue(value []byte) {
-	r.page.Value = excerpt(value, r.number, chunkBytes)
-	if to := r.page.Value.To; to < len(value) {
-		r.continueAt(to, nil)
+func (r *reader) showValue(value []byte) { r.showExcerpt(excerpt(value, r.number, chunkBytes)) }
+
+func (r *reader) showExcerpt(part *console.Bytes) {
+	if r.page.Value = part; part.To < part.Size {
+		r.continueAt(part.To, nil)
 	}
 }
 

@@ -127,6 +127,7 @@ func (c *keyChecker) compare(tx *keystore.Tx, k *loadedKey) error {
 		return conflict(k.name, "the table still has the remains of a collection of that name, which would hide the loaded fields; try later, or use `import`")
 	case stored.Kind == keystore.KindNone, plain && !stored.HasHead:
 		return nil
+	case stored.Chunked:
 	case stored.Kind == keystore.KindString && k.liveFields && (!k.str || k.liveString || stored.Fixed):
 		return conflict(k.name, "the table has it as a string, which would hide the loaded fields; delete it first")
 	case stored.Kind == keystore.KindString, stored.Kind == keystore.KindHash && !stored.Fixed && !k.liveString && !(k.str && stored.HasHead):

@@ -51,6 +51,7 @@ func (r *Remotes) Pull(ctx context.Context, m *Master, g proto.GPID, partitions 
 		if context == proto.ScanNone {
 			req := proto.GetScannerRequest{
 				Start: last, StartInclusive: first, Stop: []byte{0xff, 0xff}, BatchSize: scanBatch, ReturnExpire: proto.BoolTrue, FullScan: proto.BoolTrue,
+				Stored: proto.BoolTrue,
 			}
 			code, args = proto.CodeGetScanner, req.AppendArgs(nil)
 		}

@@ -48,6 +48,8 @@ type Settings struct {
 	CopiedUntilUS int64 // see rrdb.Env
 	// RawLoads lets bulk loads write any record, without regard to Redis keys.
 	RawLoads bool
+	// ChunkAbove is rrdb.Env.RedisChunkAbove.
+	ChunkAbove int
 }
 
 // Denial is replica.deny_client_request: which requests are refused, and whether by silence.
@@ -93,6 +95,9 @@ func Parse(envs map[string]string) Settings {
 	}
 	if n, ok := e.number("default_ttl", 0, math.MaxInt32); ok {
 		s.DefaultTTL = uint32(n)
+	}
+	if n, ok := e.number("redis.chunk_above", 4<<10, 64<<20); ok {
+		s.ChunkAbove = int(n)
 	}
 	if n, ok := e.number("replica.slow_query_threshold", 1, math.MaxInt64); ok {
 		s.SlowQuery = math.MaxInt64

@@ -238,7 +238,7 @@ func (c *contents) read(ctx context.Context, t *clientlib.Table, group, groups i
 func readPartition(ctx context.Context, t *clientlib.Table, part uint64, buckets proto.BucketSet) (*contents, error) {
 	req := proto.GetScannerRequest{
 		Start: []byte{0, 0}, StartInclusive: true, Stop: []byte{0xff, 0xff}, BatchSize: 1000, ReturnExpire: proto.BoolTrue, FullScan: proto.BoolTrue,
-		Digest: proto.BoolTrue, Buckets: buckets,
+		Digest: proto.BoolTrue, Buckets: buckets, Stored: proto.BoolTrue,
 	}
 	t.Narrow(&req, int(part))
 	code, args := proto.CodeGetScanner, req.AppendArgs(nil)

@@ -55,7 +55,9 @@ func copyRecord(ctx context.Context, winner, loser *clientlib.Table, k Key, entr
 		return err
 	}
 	// Only a scan returns the value together with its exact expiry.
-	scan := proto.GetScannerRequest{Start: raw, Stop: raw, StartInclusive: true, StopInclusive: true, BatchSize: 2, ReturnExpire: proto.BoolTrue}
+	scan := proto.GetScannerRequest{
+		Start: raw, Stop: raw, StartInclusive: true, StopInclusive: true, BatchSize: 2, ReturnExpire: proto.BoolTrue, Stored: proto.BoolTrue,
+	}
 	result, err := winner.Exec(ctx, proto.CodeGetScanner, proto.RawKeyHash(raw), scan.AppendArgs(nil))
 	if err != nil {
 		return err

@@ -174,7 +174,7 @@ func countData(c *cli.Call, w *WholeFlags, k *countFlags, needsRows bool) error 
 		return err
 	}
 	defer release()
-	r.NoValue = !k.sizes && k.top == 0 && !wantsRedis(c)
+	r.NoValue, r.WholeStrings = !k.sizes && k.top == 0 && !wantsRedis(c), true
 	ctx := c.Ctx
 	if k.runSeconds > 0 {
 		var cancel context.CancelFunc

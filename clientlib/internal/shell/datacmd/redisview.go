@@ -51,6 +51,7 @@ func viewFlags(cmd *cobra.Command) {
 func viewOf(c *cli.Call, t *clientlib.Table, r *sweep.Request) *redisView {
 	raw, _ := c.Cmd.Flags().GetBool(FlagRaw)
 	v := &redisView{layout: t.RedisLayout()}
+	r.WholeStrings = !raw
 	v.annotates = wantsRedis(c) || v.layout != "" && !raw
 	if v.byKey = wantsRedis(c) || v.annotates && !c.Out.JSON; v.byKey {
 		v.filters.HashKey, v.filters.SortKey = r.HashKey, r.SortKey

@@ -78,6 +78,8 @@ type Request struct {
 	WithTTL bool // fill in Record.TTL
 	// OneState reads each partition as it was at one moment, see clientlib.ScannerOptions.
 	OneState bool
+	// WholeStrings returns a Redis string in chunks as one record, not as it is stored.
+	WholeStrings bool
 	// OnUnreadable skips damaged records, see clientlib.ScannerOptions.
 	OnUnreadable func(clientlib.Gap)
 }
@@ -90,7 +92,7 @@ func (r *Request) Options() *clientlib.ScannerOptions {
 	}
 	o.HashKeyFilter, o.SortKeyFilter = r.HashKey.Server(), r.SortKey.Server()
 	o.NoValue, o.ReturnTTL, o.OneState = r.NoValue && r.Value.Match == Any, r.WithTTL, r.OneState
-	o.OnUnreadable = r.OnUnreadable
+	o.OnUnreadable, o.Stored = r.OnUnreadable, !r.WholeStrings
 	return o
 }
 
