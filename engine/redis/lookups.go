@@ -24,5 +24,5 @@ func (c *Command) countsLookups(words [][]byte) bool {
 	if c.Writes(words) {
 		return slices.Contains(readingWrites, c.Name)
 	}
-	return c.Route == ToKeys && c.Group != "" && c.Group != ScriptGroup
+	return c.Route == ToKeys && c.Group != "" && c.Group != ScriptGroup && c.Name != "memory"
 }

@@ -144,7 +144,7 @@ func (i inspected) State() inspect.ClientState {
 	s := &i.conn.shown.state
 	return inspect.ClientState{
 		Address: s.address, LocalAddress: s.local, User: s.user, Opened: processStart.Add(s.opened),
-		Subscribed: s.subscribed(), Blocked: s.blocked,
+		Subscribed: s.subscribed(), Blocked: s.blocked, Tracking: i.conn.cache.on(),
 	}
 }
 

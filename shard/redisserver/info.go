@@ -92,6 +92,7 @@ func serverInfo(c *Conn, text *infoText) {
 func clientsInfo(_ *Conn, text *infoText) {
 	text.field("connected_clients", text.stats.Clients)
 	text.field("blocked_clients", text.stats.Blocked)
+	text.field("tracking_clients", text.stats.Tracking)
 	text.field("pubsub_clients", text.stats.Subscribed)
 }
 

@@ -27,6 +27,8 @@ type Inspector interface {
 	// MayMonitor reports whether the client may see the connections of other users.
 	MayMonitor() bool
 	Rights(access.Table) proto.Right
+	// AuditKill records a CLIENT KILL.
+	AuditKill(filter, outcome, detail string)
 }
 
 // refusalToInquire returns the refusal of a command that has to ask other servers, if some may not

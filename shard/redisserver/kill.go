@@ -81,7 +81,7 @@ func killClients(c *Conn, cmd *command) verdict {
 		return problem
 	}
 	if k.user != "" && k.user != c.userName() && c.host.(broker).Restricted() {
-		k.audit(c, "refused")
+		c.host.AuditKill(k.text, "refused", "")
 		return "NOPERM only an administrator may kill the connections of another user"
 	}
 	if user := c.host.User(); c.host.(broker).Restricted() {
@@ -113,7 +113,7 @@ func (k *killRequest) kill(in *inquiry, victims []inspect.ListedClient) {
 		for i := range reports {
 			killed += reports[i].Killed
 		}
-		k.audit(c, strings.TrimSpace(fmt.Sprintf("killed %d %s", killed, strings.Join(named, " "))))
+		c.host.AuditKill(k.text, "ok", strings.TrimSpace(fmt.Sprintf("killed %d %s", killed, strings.Join(named, " "))))
 		if self > 0 && !c.closed {
 			c.end(errKilled)
 		}
@@ -135,10 +135,4 @@ func (k *killRequest) reply(killed int64) []byte {
 		w.Status("OK")
 	}
 	return w.B
-}
-
-func (k *killRequest) audit(c *Conn, outcome string) {
-	if a, ok := c.host.(auditor); ok {
-		a.Audit("CLIENT KILL", k.text, outcome)
-	}
 }

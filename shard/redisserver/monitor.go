@@ -169,7 +169,7 @@ func (m *monitor) show(reports []inspect.Report) (pause time.Duration) {
 	slices.SortStableFunc(lines, func(a, b inspect.Line) int { return cmp.Compare(a.At, b.At) })
 	for _, line := range lines {
 		if !out.takes(len(line.Text)) {
-			overrun = true
+			overrun = c.ending == nil
 			break
 		}
 		c.host.SetOut(append(c.host.Out(), line.Text...))

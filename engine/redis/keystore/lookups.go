@@ -20,6 +20,7 @@ type expiryMark uint64
 type lookupState struct {
 	lookups  Lookups
 	counting bool
+	latest   *byte // the argument that was counted last, which its command may open again
 
 	// A hash that native clients have written has no head, so only its fields show that it exists.
 	// missed is the latest key that counts as a miss.
@@ -36,19 +37,25 @@ func (w *Tx) CountLookups(counting bool) (was bool) {
 	if w.missed != nil {
 		w.reviseMiss()
 	}
-	was, w.counting = w.counting, counting
+	was, w.counting, w.latest = w.counting, counting, nil
 	return was
 }
 
 func (w *Tx) openCounted(name []byte, want Kind) *Key {
+	again := len(name) > 0 && w.latest == &name[0]
 	w.CountLookups(false)
 	k := w.OpenAs(name, want)
-	if w.counting = true; k.kind != KindNone {
-		w.lookups.hits++
-		return k
+	if w.counting = true; len(name) > 0 {
+		w.latest = &name[0]
 	}
-	w.lookups.misses++
-	w.missed, w.asHash, w.liveBefore = k, want == KindHash, w.liveRecords
+	switch {
+	case again:
+	case k.kind != KindNone:
+		w.lookups.hits++
+	default:
+		w.lookups.misses++
+		w.missed, w.asHash, w.liveBefore = k, want == KindHash, w.liveRecords
+	}
 	return k
 }
 

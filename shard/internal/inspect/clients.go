@@ -16,10 +16,10 @@ type Client interface {
 
 // ClientState has the properties by which clients are selected and counted.
 type ClientState struct {
-	Address, LocalAddress string
-	User                  string // "" without a login
-	Opened                time.Time
-	Subscribed, Blocked   bool
+	Address, LocalAddress         string
+	User                          string // "" without a login
+	Opened                        time.Time
+	Subscribed, Blocked, Tracking bool
 }
 
 // ClientFilter selects the clients that meet all of its conditions. The zero value selects all.

@@ -74,6 +74,7 @@ type Stats struct {
 	Clients    int64 `thrift:"2"`
 	Blocked    int64 `thrift:"3"`
 	Subscribed int64 `thrift:"4"`
+	Tracking   int64 `thrift:"6"`
 	// Rate is the number of commands in the latest complete second.
 	Rate int64 `thrift:"5"`
 }
@@ -130,6 +131,9 @@ func (l *Loop) stats() *Stats {
 		if state.Subscribed {
 			s.Subscribed++
 		}
+		if state.Tracking {
+			s.Tracking++
+		}
 	}
 	return s
 }
@@ -154,6 +158,7 @@ func Sum(reports []Report) (sum Stats) {
 			sum.Clients += s.Clients
 			sum.Blocked += s.Blocked
 			sum.Subscribed += s.Subscribed
+			sum.Tracking += s.Tracking
 			sum.Rate += s.Rate
 		}
 	}

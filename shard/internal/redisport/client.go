@@ -205,6 +205,13 @@ func (r *Client) Audit(command, table, outcome string) {
 	})
 }
 
+// AuditKill records a CLIENT KILL.
+func (r *Client) AuditKill(filter, outcome, detail string) {
+	r.auth.Audit.Write(audit.Record{
+		Who: r.State.Who, From: r.Session.RemoteAddr, Action: "CLIENT KILL", Target: filter, Outcome: outcome, Detail: detail,
+	})
+}
+
 // Nodes returns the live servers. It assumes that each has its Redis port at the same offset from
 // node.listen as this one.
 func (r *Client) Nodes() []redisserver.Node {

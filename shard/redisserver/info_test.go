@@ -1,0 +1,144 @@
+package redisserver
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+func TestCommandAndErrorStatisticsAgreeWithRedis(t *testing.T) {
+	t.Parallel()
+	const lines = "config resetstat;set a 1;get a;get;lpush a x;incr a;nonsense;select 99;ping 1 2 3;mget a b;" +
+		"multi;set b 1;exec;exec;blpop l 0.001;evalsha 0000000000000000000000000000000000000000 0"
+	real, c := redistest.Dial(t, redistest.Start(t)), newFleet(t).connect(0, "admin")
+	for line := range strings.SplitSeq(lines, ";") {
+		real.Do(line)
+	}
+	counts := func(info string) []string {
+		info = regexp.MustCompile(`usec\w*=[\d.]+,|cmdstat_config\S*`).ReplaceAllString(info, "")
+		return slices.Sorted(slices.Values(regexp.MustCompile(`(cmdstat|errorstat|total_error)_\S+`).FindAllString(info, -1)))
+	}
+	got, want := counts(c.last(lines+";info everything")), counts(real.Do("info everything"))
+	if !slices.Equal(got, want) || len(got) < 10 {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
+	c.expect([][2]string{{"info commandstats", `cmdstat_set:calls=2,usec=[1-9]`}, {"info commandstats", `cmdstat_blpop:calls=1,usec=0,`}})
+	if text := c.last("info"); strings.Contains(text, "cmdstat") || !strings.Contains(text, "errorstat") {
+		t.Errorf("the default sections: %q", text)
+	}
+}
+
+func TestStatisticsCoverAllServersAndDoNotFall(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	admin, ann := f.connect(0, "admin"), f.connect(1, "ann")
+	ann.last("set a 1;ping")
+	ann.last("get a")
+	want := fmt.Sprintf("total_net_input_bytes:%d .*keyspace_hits:1 ", len(encode("set a 1", "ping", "get a")))
+	admin.expect([][2]string{{"info stats", want}})
+	f.silent[1] = true
+	admin.expect([][2]string{{"info", "connected_clients:1 .*keyspace_hits:1 "}})
+	f.silent[1], f.loops[1] = false, newInspection("server:2", hubLoop{f.fakeHost})
+	ann = f.connect(1, "ann")
+	ann.expect([][2]string{{"get a", "1"}, {"config resetstat", "^-NOPERM"}})
+	admin.expect([][2]string{
+		{"info stats", "total_connections_received:3 .*keyspace_hits:2 "},
+		{"config resetstat;info stats", "total_connections_received:0 .*keyspace_hits:0 "},
+	})
+}
+
+// tallied is a partition with the single layout, and the tally of its loop.
+type tallied struct {
+	*partition
+	keystore.Tally
+	t *testing.T
+}
+
+func newTallied(t *testing.T) *tallied {
+	p := &tallied{partition: newPartition(t), t: t}
+	p.env.RedisSingle = true
+	return p
+}
+
+func (p *tallied) do(lines ...string) {
+	for _, line := range lines {
+		req := proto.RedisRequest{HashKey: keystore.Layout{Single: true}.HashKey(nil), Commands: encode(line)}
+		_, batch := p.evaluate(p.t, p.store, &req)
+		p.Add(p.work.Lookups())
+		p.apply(p.t, p.store, batch)
+	}
+}
+
+func TestHitsAndMissesOfEveryReadAgreeWithRedis(t *testing.T) {
+	t.Parallel()
+	real, stats := redistest.Dial(t, redistest.StartNewest(t)), regexp.MustCompile(`keyspace_hits:\d+\s+keyspace_misses:\d+`)
+	for _, cmd := range Commands() {
+		line := redistest.Sample(t, cmd.Name, "t")
+		words, _ := resp.Split(nil, []byte(line))
+		if cmd.Route != redis.ToKeys || cmd.Writes(words) && !strings.HasPrefix(cmd.Name, "get") && cmd.Name != "set" {
+			continue
+		}
+		if cmd.Name == "xread" { // Redis counts each of its keys twice
+			continue
+		}
+		for _, data := range [][]string{nil, commandList(redistest.SampleData)} {
+			p := newTallied(t)
+			p.do(data...)
+			p.Tally = keystore.Tally{}
+			p.do(line)
+			for _, line := range slices.Concat([]string{"flushall"}, data, []string{"config resetstat", line}) {
+				real.Do(line)
+			}
+			got := fmt.Sprintf("keyspace_hits:%d\r\nkeyspace_misses:%d", p.Hits, p.Misses)
+			if want := stats.FindString(real.Do("info stats")); got != want {
+				t.Errorf("%s, with data %v: got %q, want %q", line, data != nil, got, want)
+			}
+		}
+	}
+}
+
+func TestLookupsOfScriptsAndOfNativeHashesAreCounted(t *testing.T) {
+	t.Parallel()
+	p := newTallied(t)
+	p.do("hset h f v", `eval "redis.call('set', 'a', 1) redis.call('get', 'a') redis.call('get', 'b')" 0`)
+	if p.Hits != 1 || p.Misses != 1 {
+		t.Errorf("a script: %d hits and %d misses", p.Hits, p.Misses)
+	}
+	var b engine.BatchBuilder
+	b.Delete(p.work.Locate(keystore.Layout{Single: true}.HashKey(nil), []byte("h")).Head())
+	p.apply(t, p.store, b.Bytes())
+	if p.do("hget h f", "hgetall h", "exists h"); p.Hits != 4 || p.Misses != 1 {
+		t.Errorf("a hash without a head: %d hits and %d misses", p.Hits, p.Misses)
+	}
+}
+
+func TestExpiredKeyIsCountedOnce(t *testing.T) {
+	t.Parallel()
+	p := newTallied(t)
+	p.do("set a 1 px 1500", "set b 1 ex 1", "sadd s x", "expire s 1", "xadd x * f v", "expire x 1",
+		"set replaced 1 ex 1", "set replaced 2", "set deleted 1 ex 1", "del deleted", "zadd emptied 1 x", "zpopmin emptied")
+	const read = "exists a b s x replaced deleted emptied"
+	for _, step := range []struct {
+		seconds, millis int
+		want            int64
+	}{{0, 0, 0}, {1, 0, 3}, {1, 600, 4}, {1000, 0, 4}} {
+		p.env.NowEpoch, p.env.NowMillis = 300_000_000+uint32(step.seconds), uint16(step.millis)
+		if p.do(read, read); p.Expired != step.want {
+			t.Errorf("after %d.%03d s: %d expired keys, want %d", step.seconds, step.millis, p.Expired, step.want)
+		}
+	}
+	p.do("sadd s y", "xadd x * f v", "set a 1 ex 1")
+	p.env.NowEpoch += 2
+	if p.do(read); p.Expired != 5 {
+		t.Errorf("%d expired keys after one has expired again", p.Expired)
+	}
+}

@@ -1,0 +1,143 @@
+package redisserver
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/membudget"
+)
+
+var monitorTime = regexp.MustCompile(`(?m)^\+\d{10}\.\d{6} `)
+
+// shows checks the lines that a monitor gets next, without their times.
+func (c *fleetClient) shows(want ...string) {
+	c.t.Helper()
+	c.fleet.pass(2 * idlePoll)
+	got := strings.Split(monitorTime.ReplaceAllString(string(c.out), ""), "\r\n")
+	if c.out = nil; !slices.Equal(got[:len(got)-1], want) {
+		c.t.Errorf("%s sees\n%q, want\n%q", c.user, got, want)
+	}
+}
+
+func (f *fleet) monitor(server int, user string) *fleetClient {
+	c := f.connect(server, user)
+	c.expect([][2]string{{"monitor", `^\+OK$`}})
+	return c
+}
+
+func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.rights[[2]string{"ann", "t"}] = 0
+	admin, ann, bob := f.monitor(0, "admin"), f.monitor(1, "ann"), f.connect(2, "bob")
+	bob.last("set shared 1;echo private;select 0;set secret 2;publish secret 3;nonsense;get")
+	admin.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:3] "echo" "private"`, `[0 client:3] "select" "0"`,
+		`[0 client:3] "set" "secret" "2"`, `[0 client:3] "publish" "secret" "3"`)
+	f.connect(2, "ann").last("ping")
+	ann.shows(`[1 client:3] "set" "shared" "1"`, `[1 client:4] "ping"`)
+
+	f.rights[[2]string{"ann", proto.LayoutSingle}] = 0
+	if f.pass(rightsInterval + idlePoll); ann.closed != errMonitorRevoked {
+		t.Errorf("the monitor without permissions was closed with %v", ann.closed)
+	}
+	f.connect(0, "ann").expect([][2]string{{"monitor", "^-NOPERM"}, {"client info", "flags=N"}})
+	admin.last("auth ann ann")
+	if f.pass(2 * idlePoll); admin.closed != errMonitorRevoked {
+		t.Errorf("the monitor with another login was closed with %v", admin.closed)
+	}
+}
+
+func TestMonitorShowsNoPasswords(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	m := f.monitor(0, "admin")
+	f.connect(1, "ann").last("auth pw;AUTH ann pw;hello 2 setname auth auth ann pw;hello 9 auth ann pw;" +
+		"config set requirepass pw;acl setuser ann >pw;sentinel set m auth-pass pw;migrate h 1 k 0 0 auth pw;get auth")
+	const hidden = ` "(redacted)"`
+	m.shows(`[1 client:2] "auth"`+hidden, `[1 client:2] "AUTH"`+hidden+hidden,
+		`[1 client:2] "hello" "2" "setname" "auth"`+hidden+hidden+hidden, `[1 client:2] "get" "auth"`)
+}
+
+func TestMonitorQuotesAsRedisDoes(t *testing.T) {
+	t.Parallel()
+	var line strings.Builder
+	line.WriteString(`echo "`)
+	for b := range 256 {
+		line.WriteString(`\x` + "0123456789abcdef"[b>>4:][:1] + "0123456789abcdef"[b&15:][:1])
+	}
+	line.WriteString(`"`)
+	socket := redistest.Start(t)
+	real := redistest.Dial(t, socket)
+	real.Do("monitor")
+	redistest.Dial(t, socket).Do(line.String())
+	_, want, _ := strings.Cut(strings.TrimSpace(real.Reply()), "] ")
+
+	f := newFleet(t)
+	m, c := f.monitor(0, "admin"), f.connect(1, "ann")
+	c.last(line.String())
+	m.shows("[1 client:2] " + want)
+	c.last("set k " + strings.Repeat("v", maxMonitoredWord+7))
+	m.shows(`[1 client:2] "set" "k" "` + strings.Repeat("v", maxMonitoredWord) + `... (7 more bytes)"`)
+	c.last("del" + strings.Repeat(" k", maxMonitoredLine))
+	if f.pass(2 * idlePoll); len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
+		t.Errorf("a line of %d bytes", len(m.out))
+	}
+}
+
+func TestMonitorCatchesUpWithASilentServerAndEndsWithReset(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	m, c := f.monitor(0, "admin"), f.connect(1, "ann")
+	c.last("get a")
+	m.shows(`[1 client:2] "get" "a"`)
+	f.silent[1] = true
+	c.last("get b")
+	m.shows()
+	f.silent[1] = false
+	m.shows(`[1 client:2] "get" "b"`)
+
+	m.expect([][2]string{{"get a", monitorUsesKeys}, {"client info", "flags=O"}, {"reset", "RESET"}, {"get a", `^\$-1$`}})
+	c.last("get c")
+	m.shows()
+	if f.pass(inspect.WatchLease); slices.ContainsFunc(f.loops, (*inspect.Loop).Watched) {
+		t.Error("a loop still records commands")
+	}
+}
+
+func TestSlowMonitorIsDisconnectedAndKeepsNoMemory(t *testing.T) {
+	t.Parallel()
+	f, budget := newFleet(t), membudget.New(membudget.Limits{Total: 1 << 30})
+	f.conn.server.Memory, f.loops[1].Server.Memory = budget, budget
+	stuck, c := f.monitor(0, "admin"), f.connect(1, "ann")
+	stuck.out = make([]byte, maxUnsentMessages+1)
+	c.last("ping")
+	if f.pass(2 * idlePoll); stuck.closed != errSlowSubscriber {
+		t.Errorf("the monitor that does not read was closed with %v", stuck.closed)
+	}
+	stuck.conn.Closed()
+
+	behind := f.monitor(0, "admin")
+	c.last(strings.Repeat("echo "+strings.Repeat("x", maxMonitoredWord)+";", 2100) + "ping")
+	if f.pass(2 * idlePoll); behind.closed != errSlowMonitor {
+		t.Errorf("the monitor that has missed commands was closed with %v", behind.closed)
+	}
+	behind.conn.Closed()
+	if f.pass(inspect.WatchLease); budget.Usage(membudget.Subscribers).Held != 0 {
+		t.Errorf("usage: %+v", budget.Usage(membudget.Subscribers))
+	}
+}
+
+func TestMonitorsOfAUserAreLimited(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	for range maxMonitors {
+		f.monitor(0, "ann")
+	}
+	f.connect(0, "ann").expect([][2]string{{"monitor", "^-ERR a user may have 16 monitors"}})
+	f.monitor(0, "bob")
+}
