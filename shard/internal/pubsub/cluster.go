@@ -13,6 +13,10 @@ const Patience = 2 * time.Second
 // InquiryPatience replaces Patience for an inquiry, because clients send INFO when they connect.
 const InquiryPatience = time.Second
 
+// inquirySilence is how long inquiries do not wait for a silent server. They are rare, so no answer
+// may show that it is back.
+const inquirySilence = 5 * time.Second
+
 // Inquiries is the Request.Table of inquiries, so that their shorter wait affects no table.
 const Inquiries = "\x00inquiries"
 
@@ -182,6 +186,9 @@ func (b *broadcast) giveUp() {
 			c.silent[address] = map[string]bool{}
 		}
 		c.silent[address][b.table] = true
+		if b.table == Inquiries {
+			c.Host.After(inquirySilence, func() { delete(c.silent[address], Inquiries) })
+		}
 	}
 	b.finish()
 }
