@@ -84,7 +84,7 @@ func parse(path string, text []byte, c file) (*Violations, reporter) {
 	d.lines = indexLines(text)
 	d.file(tree, c)
 	if r, ok := c.(*Replica); ok {
-		r.fitMaxPending(tree)
+		r.fitDefaults(tree)
 	}
 	c.relations(report)
 	return v, report

@@ -67,7 +67,8 @@ type Store struct {
 // Limits bound memory: past each of them a request is refused or a session is closed.
 type Limits struct {
 	MaxFrame           Size `toml:"max_frame" allow:"1MiB..1GiB"`
-	MaxWrite           Size `toml:"max_write" allow:"1KiB..256MiB"`
+	MaxWrite           Size `toml:"max_write" allow:"auto|1KiB..256MiB"`
+	MaxRedisWrite      Size `toml:"max_redis_write" allow:"auto|1KiB..256MiB"`
 	MaxSessions        int  `toml:"max_sessions" allow:"16..1000000"`
 	MaxInbound         Size `toml:"max_inbound" allow:"1MiB..2GiB"`
 	MaxOutbound        Size `toml:"max_outbound" allow:"1MiB..2GiB"`
@@ -145,8 +146,9 @@ func DefaultReplica() *Replica {
 			CompactionRateLimit: 500 * MiB,
 		},
 		Limits: Limits{
-			MaxFrame:           64 * MiB,
-			MaxWrite:           1 * MiB,
+			MaxFrame:           65 * MiB,
+			MaxWrite:           Auto,
+			MaxRedisWrite:      Auto,
 			MaxSessions:        20000,
 			MaxInbound:         96 * MiB,
 			MaxOutbound:        128 * MiB,
@@ -223,8 +225,33 @@ func (c *Replica) AdvertiseAddress() string {
 	return c.Node.Listen
 }
 
-// fitMaxPending lowers the default of log.max_pending to suit small segments.
-func (c *Replica) fitMaxPending(tree map[string]any) {
+// The sizes of writes for Auto.
+const (
+	autoWrite      = 1 * MiB
+	autoRedisWrite = 64 * MiB
+)
+
+// writes returns the limits of native and of Redis writes. Unless it is set, the second follows an
+// explicit limits.max_write, and leaves room in a frame.
+func (l *Limits) writes() (native, redis Size) {
+	if native, redis = l.MaxWrite, l.MaxRedisWrite; native != Auto && redis == Auto {
+		return native, native
+	}
+	if native == Auto {
+		native = autoWrite
+	}
+	if redis == Auto {
+		redis = max(min(autoRedisWrite, l.MaxFrame-MiB), native)
+	}
+	return native, redis
+}
+
+// fitDefaults lowers the defaults of log.max_pending and limits.max_frame to suit small segments and
+// input buffers.
+func (c *Replica) fitDefaults(tree map[string]any) {
+	if limits, _ := tree["limits"].(map[string]any); limits["max_frame"] == nil {
+		c.Limits.MaxFrame = min(c.Limits.MaxFrame, max(c.Limits.MaxInbound, autoRedisWrite))
+	}
 	if log, _ := tree["log"].(map[string]any); log["max_pending"] == nil {
 		c.Log.MaxPending = min(c.Log.MaxPending, c.Log.SegmentSize/2)
 	}
@@ -264,11 +291,14 @@ func (c *Replica) relations(report reporter) {
 	if c.Log.MaxTotalSize < 4*c.Log.SegmentSize {
 		report("log.max_total_size", "%v: want at least four segments of log.segment_size %v", c.Log.MaxTotalSize, c.Log.SegmentSize)
 	}
-	if c.Log.MaxPending < 2*c.Limits.MaxWrite || c.Log.MaxPending > c.Log.SegmentSize/2 {
-		report("log.max_pending", "%v: want at least twice limits.max_write %v and at most half of log.segment_size %v", c.Log.MaxPending, c.Limits.MaxWrite, c.Log.SegmentSize)
+	write, redisWrite := c.Limits.writes()
+	if c.Log.MaxPending < 2*write || c.Log.MaxPending > c.Log.SegmentSize/2 {
+		report("log.max_pending", "%v: want at least twice limits.max_write %v and at most half of log.segment_size %v", c.Log.MaxPending, write, c.Log.SegmentSize)
 	}
-	if c.Limits.MaxFrame <= c.Limits.MaxWrite {
-		report("limits.max_frame", "%v: want more than limits.max_write %v", c.Limits.MaxFrame, c.Limits.MaxWrite)
+	if c.Limits.MaxFrame <= write {
+		report("limits.max_frame", "%v: want more than limits.max_write %v", c.Limits.MaxFrame, write)
+	} else if c.Limits.MaxFrame <= redisWrite {
+		report("limits.max_frame", "%v: want more than limits.max_redis_write %v", c.Limits.MaxFrame, redisWrite)
 	}
 	if c.Limits.MaxInbound < c.Limits.MaxFrame {
 		report("limits.max_inbound", "%v: want at least limits.max_frame %v", c.Limits.MaxInbound, c.Limits.MaxFrame)
@@ -279,8 +309,8 @@ func (c *Replica) relations(report reporter) {
 	if c.Limits.MaxReplies != Auto && c.Limits.MaxReplies < 2*c.Requests.MultiGetMaxIterationSize {
 		report("limits.max_replies", "%v: want at least twice requests.multi_get_max_iteration_size %v", c.Limits.MaxReplies, c.Requests.MultiGetMaxIterationSize)
 	}
-	if c.Limits.PrepareWindowBytes < c.Limits.MaxWrite {
-		report("limits.prepare_window_bytes", "%v: want at least limits.max_write %v", c.Limits.PrepareWindowBytes, c.Limits.MaxWrite)
+	if c.Limits.PrepareWindowBytes < write {
+		report("limits.prepare_window_bytes", "%v: want at least limits.max_write %v", c.Limits.PrepareWindowBytes, write)
 	}
 	if c.Store.WriteBufferTotal != Auto && c.Store.WriteBufferTotal < c.Store.WriteBuffer {
 		report("store.write_buffer_total", "%v: want at least store.write_buffer %v", c.Store.WriteBufferTotal, c.Store.WriteBuffer)
@@ -326,6 +356,7 @@ func (c *Replica) resolve(folder string, report reporter) {
 	}
 	checkListeners(report, c.listeners()...) // only now is the number of event loops known
 	c.Store.fit(Memory())
+	c.Limits.MaxWrite, c.Limits.MaxRedisWrite = c.Limits.writes()
 	c.Limits.fit(Memory(), c.Requests.MultiGetMaxIterationSize)
 	if c.Limits.MaxMemory < c.Limits.MaxReplies+leastOthers {
 		report("limits.max_memory", "%v: want at least %v more than limits.max_replies %v", c.Limits.MaxMemory, leastOthers, c.Limits.MaxReplies)

@@ -12,9 +12,11 @@ import (
 type Limits struct {
 	// Mutations is the highest number of uncommitted mutations; a further proposal gets ErrCapacityExceeded. Default 4096.
 	Mutations int
-	// Bytes is the highest sum of their batch lengths; a further proposal gets ErrBusy. A single batch above it can never
-	// be accepted and gets ErrInvalidData. Default 64 MiB.
+	// Bytes is the highest sum of their batch lengths; a further proposal gets ErrBusy. Default 64 MiB.
 	Bytes int
+	// Largest is the length of the longest batch; a longer one gets ErrInvalidData. The window takes
+	// one batch above Bytes at a time, and nothing after it until it is committed. At least Bytes.
+	Largest int
 	// History is the highest sum of batch lengths of committed mutations held for learners. Default 16 MiB; nothing is held
 	// while nobody learns.
 	History int
@@ -32,6 +34,7 @@ func (l Limits) withDefaults() Limits {
 	}
 	set(&l.Mutations, 4096)
 	set(&l.Bytes, 64<<20)
+	l.Largest = max(l.Largest, l.Bytes)
 	set(&l.History, 16<<20)
 	set(&l.InFlight, 4<<20)
 	return l

@@ -77,11 +77,11 @@ func (r *Replica) admit(batch int) proto.ErrCode {
 		return proto.ErrInvalidState
 	case 1+len(r.config.Secondaries) < r.min && !bug(WriteWithTooFew):
 		return proto.ErrNotEnoughMember
-	case batch > r.limits.Bytes:
+	case batch > r.limits.Largest:
 		return proto.ErrInvalidData
 	case r.window.count >= r.limits.Mutations:
 		return proto.ErrCapacityExceeded
-	case r.window.bytes+batch > r.limits.Bytes:
+	case r.window.bytes > r.limits.Bytes, batch <= r.limits.Bytes && r.window.bytes+batch > r.limits.Bytes:
 		return proto.ErrBusy
 	}
 	return proto.ErrOK

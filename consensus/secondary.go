@@ -194,7 +194,11 @@ func (own *Mutation) repeats(m *proto.ReplMessage) bool {
 
 // hasRoom bounds the window of a follower. The primary's limits keep it far below, so what does not fit was not sent in earnest.
 func (r *Replica) hasRoom(batch int) bool {
-	return r.window.count < 2*r.limits.Mutations && (r.window.count == 0 || r.window.bytes+batch <= 2*r.limits.Bytes)
+	most := r.limits.Bytes // of the primary's window
+	if r.limits.Largest > most {
+		most += r.limits.Largest
+	}
+	return r.window.count < 2*r.limits.Mutations && (r.window.count == 0 || r.window.bytes+batch <= 2*most)
 }
 
 // advance takes a commit point. What is committed is in the log of every member, and no member ever replaces it: it was

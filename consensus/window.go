@@ -86,6 +86,10 @@ type history struct {
 
 // keep copies m, which follows the last one held, and then drops what limit does not allow.
 func (h *history) keep(m *Mutation, limit int) {
+	if len(m.Batch) > limit { // it would displace everything, itself included
+		h.clear()
+		return
+	}
 	c := Mutation{Ballot: m.Ballot, Decree: m.Decree, Committed: m.Committed, Timestamp: m.Timestamp, Checksum: m.Checksum}
 	c.Batch = append([]byte(nil), m.Batch...)
 	h.held = append(h.held, c)

@@ -1,6 +1,9 @@
 package engine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // Record tags of RocksDB's write-batch representation (db/dbformat.h of RocksDB: kTypeDeletion, kTypeValue). Only these two
 // appear in a mutation; the store adds the decree's own record when it applies.
@@ -9,9 +12,12 @@ const (
 	tagPut    byte = 0x1
 )
 
-// MaxBatchLen bounds the batches of one Apply together: larger ones are refused. A mutation is at most about 1 MiB of
-// user data, so this leaves room for a turn's worth of them and keeps offsets within 32 bits.
-const MaxBatchLen = 256 << 20
+// MaxBatchLen bounds the batches of one Apply together: larger ones are refused. It leaves room for the largest
+// mutation beside many ordinary ones, and keeps offsets within 32 bits.
+const MaxBatchLen = 512 << 20
+
+// MaxMutationLen bounds the batch of one mutation.
+const MaxMutationLen = 384 << 20
 
 // BatchBuilder builds the records of one mutation in RocksDB's write-batch representation without its 12-byte header: a
 // little-endian u32 count, then the records. The same bytes are log record, prepare payload and what Store.Apply takes.
@@ -48,6 +54,9 @@ func (b *BatchBuilder) Bytes() []byte {
 	}
 	return b.buf
 }
+
+// Grow makes room for n more bytes.
+func (b *BatchBuilder) Grow(n int) { b.buf = slices.Grow(b.buf, n) }
 
 // Truncate drops everything built after a mark taken with Len and Count together.
 func (b *BatchBuilder) Truncate(length int, count uint32) {

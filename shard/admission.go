@@ -122,9 +122,7 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	if p.settings.Deny.Writes && (!loads || p.settings.Block.Lease != 0) {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}
-	// A copy takes any record, because Redis commands can grow a string beyond the limit.
-	if limit := p.shard.opts.Limits.MaxWrite; limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) &&
-		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit && !p.settings.RawCopy {
+	if p.exceedsWriteLimit(req) {
 		return throttleVerdict{Err: proto.ErrInvalidData}
 	}
 	if v := p.checkHash(req); v != proto.ErrOK {

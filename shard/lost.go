@@ -52,8 +52,7 @@ func (l *lostReplicas) tick() {
 // while the log is half full: they must not block the writes of other replicas.
 func (l *lostReplicas) salvage() {
 	sh := l.sh
-	inUse := int64(sh.log.Stats().Segments) * sh.opts.Log.SegmentSize
-	if sh.relieving || inUse < sh.opts.Log.TotalSize/2 {
+	if sh.relieving || sh.log.UsedBytes() < sh.opts.Log.TotalSize/2 {
 		return
 	}
 	for g, p := range l.all {

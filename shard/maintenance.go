@@ -190,7 +190,7 @@ func (sh *Shard) relieveLog() {
 	if sh.relieving {
 		return
 	}
-	if inUse := int64(sh.log.Stats().Segments) * sh.opts.Log.SegmentSize; inUse < sh.opts.Log.TotalSize/2 {
+	if sh.log.UsedBytes() < sh.opts.Log.TotalSize/2 {
 		return
 	}
 	g, _, ok := sh.log.OldestHolder(func(g proto.GPID, upTo proto.Decree) bool {

@@ -316,7 +316,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	sh.mutations = writepath.Shard{
 		Replies: &sh.replies, Wall: func() int64 { return sh.loop.WallMicros() }, Lane: func(j readlane.Job) { sh.reads.Submit(j) },
 		Yield:       func(w *writepath.Writer, served bool) { sh.queues.Yield(w.Flow, w, served) },
-		MaxMutation: limits.MaxMutation, MaxQueued: limits.MaxQueuedWrites,
+		MaxMutation: limits.MaxMutation, MaxWindow: n.opts.Window.Bytes, MaxQueued: limits.MaxQueuedWrites,
 		Now: sh.recent, After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Memory: limits.memory,
 	}
 	sh.mutations.Budget.Limit = limits.MaxReceipts / n.opts.Shards

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"time"
 
 	"go.uber.org/zap"
@@ -96,6 +97,7 @@ type Redis struct {
 type Limits struct {
 	MaxFrame        int           // bytes of one request frame; a longer one closes the session
 	MaxWrite        int           // bytes of a write request's body, 0 = off; a longer one gets ERR_INVALID_DATA
+	MaxRedisWrite   int           // MaxWrite for Redis commands, without their framing; 0 = MaxWrite
 	MaxSessions     int           // per shard
 	MaxInbound      int           // unparsed bytes per session, at least MaxFrame
 	MaxOutbound     int           // unsent bytes per session; a slower reader is closed
@@ -139,3 +141,6 @@ func (l *Limits) fillDefaults() {
 		l.ScannerExpiry = 5 * time.Minute
 	}
 }
+
+// redisWrite is the limit of a Redis value.
+func (l *Limits) redisWrite() int { return cmp.Or(l.MaxRedisWrite, l.MaxWrite) }

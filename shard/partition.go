@@ -118,7 +118,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.receipts.p, p.receipts.Table = p, &p.writes.Receipts
 	p.cacheRows()
 	p.setSlowAfter()
-	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.MaxWrite}
+	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.redisWrite()}
 	p.env.NewClaim, p.env.MaxMemory = sh.opts.Limits.newScriptClaim, sh.opts.Limits.maxMemory()
 	return p
 }

@@ -26,7 +26,8 @@ func (n *Node) newRedis() *redisport.Port {
 		Home: &n.home, Metas: n.opts.Metas,
 	}, &redisserver.Server{
 		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
-		Most: limits.MaxInFlight, MaxBytes: limits.MaxFrame, Release: Version, Readiness: n.readiness.State,
+		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
+		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
 		ClusterVersion: n.cluster.Version, Memory: limits.memory,
 	})
 }

@@ -17,8 +17,16 @@ import (
 
 // handleMessage takes a message of another replica of a partition that this shard owns.
 func (sh *Shard) handleMessage(from proto.NodeID, m *proto.ReplMessage) {
+	sh.takeMessage(from, m, false)
+}
+
+// takeMessage is handleMessage. The batch is copied unless it is owned.
+func (sh *Shard) takeMessage(from proto.NodeID, m *proto.ReplMessage, owned bool) {
 	if sh.silent {
 		return
+	}
+	if m.Type == proto.ReplPrepareAck || m.Type == proto.ReplLearnAck {
+		sh.peers.Acknowledged(from, m)
 	}
 	p := sh.holder(m.GPID)
 	if m.Type == proto.ReplLearnInvite && (p == nil || p.life.Failed()) {
@@ -67,7 +75,7 @@ func (sh *Shard) handleMessage(from proto.NodeID, m *proto.ReplMessage) {
 	case (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) && !p.hasLogRoom(len(m.Batch)):
 		// The sender repeats it, and does without this member when the log stays full.
 	default:
-		if len(m.Batch) > 0 {
+		if len(m.Batch) > 0 && !owned {
 			m.Batch = append(sh.applying.Get(len(m.Batch)), m.Batch...)
 		}
 		p.step(&consensus.Event{Kind: consensus.EventMessage, Node: from, Message: m})

@@ -26,6 +26,7 @@ func (sh *Shard) newLinks() *transport.Links {
 		Self: n.id, Incarnation: n.incarnation, Cluster: n.cluster.UUID, Shard: sh.id, Dialer: n.peerDialer, DialTimeout: n.opts.DialTimeout,
 		BackoffMax: n.opts.BeaconInterval, MaxUnsent: n.opts.Limits.MaxOutbound / 2, MaxFrame: n.opts.Limits.MaxFrame, Logger: sh.logger,
 		Reached: n.leases.Reached, Died: n.leases.Died, Undelivered: n.avoidRelayLinks,
+		Pieces: n.takesLargeWrites, Transferring: n.leases.Excuse,
 	})
 }
 
@@ -92,6 +93,8 @@ func (sh *Shard) handlePeerFrame(st *session.State, f *proto.PeerFrame) error {
 	switch f.Kind {
 	case proto.PeerRepl:
 		return sh.handleReplFrame(st.Peer, f.Body)
+	case proto.PeerReplPiece:
+		return sh.handleReplPiece(st, f.Body)
 	case proto.PeerLease:
 		var m proto.LeaseMessage
 		if err := proto.ParseLeaseMessage(f.Body, &m); err != nil {

@@ -66,7 +66,7 @@ func (p *partition) Applied(d proto.Decree) bool {
 
 // Fits implements writepath.Replica.
 func (p *partition) Fits(bytes int) bool {
-	return !errors.Is(p.shard.log.Check(p.gpid, bytes), mutlog.ErrTooLarge)
+	return !errors.Is(p.checkLog(bytes), mutlog.ErrTooLarge)
 }
 
 // Due implements writepath.Replica.
@@ -108,7 +108,7 @@ func (p *partition) Propose() {
 	m.Tokens[0] = p.shard.mutations.Token()
 	m.Decree, m.Proposed, m.Logged = 0, p.shard.recent(), 0
 	p.shard.stats.Mutations++
-	err := p.shard.log.Check(p.gpid, m.Builder.Len())
+	err := p.checkLog(m.Builder.Len())
 	if !p.backlog.empty() {
 		err = mutlog.ErrFull
 	}

@@ -9,10 +9,14 @@ func (l *Log) Check(g proto.GPID, payload int) error { return l.check(l.find(g),
 // check is Check for what find returned.
 func (l *Log) check(p *part, payload int) error {
 	size := maxRecordSize(payload)
+	copied := size
+	if payload > l.o.MaxRecord {
+		copied = maxRecordSize(recordAlign)
+	}
 	switch {
-	case payload > l.o.MaxRecord:
+	case payload > l.o.MaxLarge:
 		return ErrTooLarge
-	case len(l.pending.buf)+size > l.o.MaxPending:
+	case len(l.pending.buf)+copied > l.o.MaxPending, payload > l.o.MaxRecord && !l.takesLarge(payload):
 		return ErrBusy
 	case l.stalled || !l.roomFor(size):
 		return ErrFull

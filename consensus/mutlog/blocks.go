@@ -25,8 +25,8 @@ const writeSize = 256 << 10
 func (b *blocks) begin(header []byte) { b.have = copy(b.head[:], header) }
 
 // write writes parts at off, where the last one ended that was accepted; until then it may be called again with the same. through: past
-// the page cache. Nothing is synced here.
-func (b *blocks) write(f disk.File, off int64, through bool, parts ...[]byte) error {
+// the page cache. Nothing is synced here. wrote, if not nil, is called after each piece but the last.
+func (b *blocks) write(f disk.File, off int64, through bool, wrote func(bytes int) error, parts ...[]byte) error {
 	if int(off&(disk.BlockSize-1)) != b.have { // tested here: the arguments of Assertf would be allocated
 		invariant.Assertf(false, "write at %d, the last one ended %d bytes into a block", off, b.have)
 	}
@@ -43,7 +43,11 @@ func (b *blocks) write(f disk.File, off int64, through bool, parts ...[]byte) er
 			k := copy(b.buf[n:], p)
 			p, n = p[k:], n+k
 			if n == len(b.buf) {
-				if err := put(n, n); err != nil {
+				err := put(n, n)
+				if err == nil && wrote != nil {
+					err = wrote(n)
+				}
+				if err != nil {
 					return err
 				}
 				n = 0

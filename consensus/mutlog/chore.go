@@ -67,7 +67,7 @@ func (l *Log) mayGrow() bool { return int64(l.fileCount()+1)*l.o.SegmentSize <= 
 // fills the log, so then there is one segment more. Nothing else is appended until others are
 // freed.
 func (l *Log) mustForget() bool {
-	return (l.active == nil || l.active.room(l.o.SegmentSize) < l.tableSize()+len(l.pending.buf)) &&
+	return (l.active == nil || l.active.room(l.o.SegmentSize) < l.tableSize()+l.pending.size()) &&
 		slices.ContainsFunc(l.pending.recs, func(q queued) bool { return q.typ == typeForget })
 }
 

@@ -22,6 +22,8 @@
 // gets another key, and no byte of it is ever written with two contents under one key: what fills
 // up the last block of a write is given out as padding, and so are the zeros.
 //
+// A write with a large record may extend its segment beyond that size; see large.go.
+//
 // Segments leave when nobody needs them, the oldest first. In a log that is half full they leave from the middle too, because a
 // partition that cannot commit may hold the oldest one for long; the table behind such a gap says that nothing is missing.
 //

@@ -75,7 +75,12 @@ const noBelow proto.Decree = math.MaxInt64
 type batch struct {
 	buf  []byte
 	recs []queued
+	// borrowed is the number of bytes in the records' large payloads, which are not in buf.
+	borrowed int
 }
+
+// size is the number of bytes that the records take in a segment.
+func (b *batch) size() int { return len(b.buf) + b.borrowed }
 
 // queued is a record in a batch; its bytes start at off.
 type queued struct {
@@ -84,6 +89,7 @@ type queued struct {
 	typ    recordType
 	decree proto.Decree
 	ballot proto.Ballot
+	large  *largePayload // nil if buf has the whole record
 }
 
 // keepBuffer is the capacity above which a batch buffer is given back to the heap after use.
@@ -91,7 +97,7 @@ const keepBuffer = 4 << 20
 
 func (b *batch) reset() {
 	clear(b.recs)
-	b.buf, b.recs = b.buf[:0], b.recs[:0]
+	b.buf, b.recs, b.borrowed = b.buf[:0], b.recs[:0], 0
 	if cap(b.buf) > keepBuffer {
 		b.buf = nil
 	}
@@ -119,6 +125,7 @@ type Durable struct {
 }
 
 // Append copies r, payload included, into the next write. No I/O; nothing is allocated once the buffers have grown.
+// A payload above Options.MaxRecord is not copied, and must not change until it is written.
 //
 // Decrees of a partition rise by one. A record whose decree was appended before replaces it and everything after it; it must
 // have a higher ballot. The first record of a partition may have any decree.
@@ -147,7 +154,11 @@ func (l *Log) Append(r *Record) error {
 		p.durable = min(p.durable, p.below)
 	}
 	p.last, p.ballot = r.Decree, r.Ballot
-	l.pending.add(p, typeMutation, r)
+	if len(r.Payload) > l.o.MaxRecord {
+		l.pending.addLarge(p, r)
+	} else {
+		l.pending.add(p, typeMutation, r)
+	}
 	return nil
 }
 
@@ -161,7 +172,7 @@ func (l *Log) roomFor(size int) bool {
 	if l.spare != nil || coming {
 		return true
 	}
-	return l.active != nil && l.active.room(l.o.SegmentSize) >= l.tableSize()+len(l.pending.buf)+size
+	return l.active != nil && l.active.room(l.o.SegmentSize) >= l.tableSize()+l.pending.size()+size
 }
 
 // Forget drops a partition: its records no longer hold segments, are never replayed again, and a quarantine ends. On disk it
@@ -202,7 +213,7 @@ func (l *Log) NextWrite() *Write {
 		l.inflight = true
 		return w
 	}
-	if l.active == nil || l.active.room(l.o.SegmentSize) < l.tableSize()+len(l.pending.buf) {
+	if l.active == nil || l.active.room(l.o.SegmentSize) < l.tableSize()+l.pending.size() {
 		if l.spare == nil {
 			return nil
 		}
@@ -260,9 +271,11 @@ func (l *Log) place(w *Write) {
 		s.prevOffset, s.prevGPID, s.prevDecree = uint32(s.end), proto.GPID{}, 0
 		s.end += int64(len(w.table))
 	}
+	borrowed := 0
 	for i := range w.batch.recs {
 		q := &w.batch.recs[i]
-		p, off := q.part, s.end+int64(q.off)
+		p, off := q.part, s.end+int64(q.off+borrowed)
+		borrowed += q.large.size()
 		s.prevOffset, s.prevGPID, s.prevDecree = uint32(off), p.gpid, q.decree
 		if q.typ != typeMutation {
 			continue
@@ -277,7 +290,8 @@ func (l *Log) place(w *Write) {
 		}
 		p.member.last = max(p.member.last, q.decree)
 	}
-	s.end += int64(len(w.batch.buf))
+	s.end += int64(w.batch.size())
+	s.excess = max(s.end-l.o.SegmentSize, 0)
 }
 
 // Complete takes back a write after Do. The list names each partition whose durable decree moved; it is valid until the next
@@ -306,7 +320,7 @@ func (l *Log) Complete(w *Write) ([]Durable, error) {
 	} else {
 		l.stats.writes++
 		l.stats.records += uint64(len(w.batch.recs))
-		l.stats.bytes += uint64(len(w.table) + len(w.batch.buf))
+		l.stats.bytes += uint64(len(w.table) + w.batch.size())
 		if w.sync {
 			l.stats.syncs++
 			w.segment.synced = w.segment.end
@@ -393,6 +407,7 @@ func (l *Log) requeue(w *Write) {
 				q.off = len(keep.buf)
 				keep.recs = append(keep.recs, q)
 				keep.buf = append(keep.buf, b.buf[from:to]...)
+				keep.borrowed += q.large.size()
 			}
 		}
 	}

@@ -16,7 +16,7 @@ var (
 	ErrFull = errors.New("log: no room")
 	// ErrNoSpace: a write met a full disk and waits for space; see Complete.
 	ErrNoSpace = errors.New("log: the disk is full")
-	// ErrTooLarge: the record is above Options.MaxRecord, or the partition above Options.MaxPartitions.
+	// ErrTooLarge: the record is above Options.MaxLarge, or the partition above Options.MaxPartitions.
 	ErrTooLarge = errors.New("log: limit exceeded")
 	// ErrQuarantined: records of this partition were lost. Nothing is accepted for it before Forget.
 	ErrQuarantined = errors.New("log: partition is quarantined")
@@ -67,8 +67,10 @@ type Options struct {
 	// TotalSize bounds all files of the log in bytes: segments in use, spare and recycled ones. Default 8 GiB.
 	// A full log gets one segment more when that takes it to forget a partition.
 	TotalSize int64
-	// MaxRecord is the largest payload in bytes. Default 16 MiB.
+	// MaxRecord is the largest payload in bytes that is copied and fits into a segment. Default 16 MiB.
 	MaxRecord int
+	// MaxLarge is the largest payload in bytes; see large.go for those above MaxRecord. Default MaxRecord.
+	MaxLarge int
 	// MaxPending bounds the bytes appended and not yet handed to a write. Default 32 MiB. The memory of a log is twice this
 	// at most, and settles at what the load needs.
 	MaxPending int
@@ -99,6 +101,7 @@ func (o Options) withDefaults() Options {
 	if o.MaxRecord == 0 {
 		o.MaxRecord = 16 << 20
 	}
+	o.MaxLarge = max(o.MaxLarge, o.MaxRecord)
 	if o.MaxPending == 0 {
 		o.MaxPending = 32 << 20
 	}
@@ -133,6 +136,9 @@ func (o Options) validate() error {
 	need := segmentHeaderLen + int64(recordSize(tableLen(o.MaxPartitions))) + int64(o.MaxPending) + int64(o.MaxPartitions)*recordHeaderLen
 	if o.SegmentSize < need || o.SegmentSize > 1<<30 {
 		bad("segment size %d: want %d to %d for these limits", o.SegmentSize, need, int64(1<<30))
+	}
+	if o.MaxLarge > o.MaxRecord && need+int64(o.MaxLarge) > maxSegmentSize {
+		bad("max large %d: with these limits a segment could grow beyond %d", o.MaxLarge, maxSegmentSize)
 	}
 	if o.TotalSize < 3*o.SegmentSize {
 		bad("total size %d: want at least three segments of %d", o.TotalSize, o.SegmentSize)

@@ -100,6 +100,11 @@ func (h *header) record(body []byte) Record {
 
 // appendRecord encodes a record up to the fields that depend on its place, which stamp fills in.
 func appendRecord(dst []byte, typ recordType, r *Record) []byte {
+	return appendRecordFrom(dst, typ, r, 0)
+}
+
+// appendRecordFrom leaves out the first bytes of the payload, a multiple of recordAlign.
+func appendRecordFrom(dst []byte, typ recordType, r *Record, from int) []byte {
 	le := binary.LittleEndian
 	var h [recordHeaderLen]byte
 	le.PutUint16(h[8:], recordMagic)
@@ -119,7 +124,7 @@ func appendRecord(dst []byte, typ recordType, r *Record) []byte {
 	if !r.Checksum.IsZero() {
 		dst = r.Checksum.Append(dst)
 	}
-	dst = append(dst, r.Payload...)
+	dst = append(dst, r.Payload[from:]...)
 	var zeros [recordAlign]byte
 	return append(dst, zeros[:recordSize(length)-recordHeaderLen-length]...)
 }
@@ -135,9 +140,14 @@ type place struct {
 
 // stamp completes the encoded record at the start of b and returns its size.
 func stamp(b []byte, at place) int {
+	length := int(binary.LittleEndian.Uint32(b[12:]))
+	stampHeader(b, at, crc32.Checksum(b[recordHeaderLen:recordHeaderLen+length], castagnoli))
+	return recordSize(length)
+}
+
+func stampHeader(b []byte, at place, payloadCRC uint32) {
 	le := binary.LittleEndian
-	length := int(le.Uint32(b[12:]))
-	le.PutUint32(b[4:], crc32.Checksum(b[recordHeaderLen:recordHeaderLen+length], castagnoli))
+	le.PutUint32(b[4:], payloadCRC)
 	le.PutUint64(b[16:], at.seq)
 	le.PutUint32(b[24:], at.synced)
 	le.PutUint32(b[28:], at.prevOffset)
@@ -145,7 +155,6 @@ func stamp(b []byte, at place) int {
 	le.PutUint32(b[76:], uint32(at.prevGPID.Part))
 	le.PutUint64(b[80:], uint64(at.prevDecree))
 	le.PutUint32(b[0:], crc32.Checksum(b[4:recordHeaderLen], castagnoli))
-	return recordSize(length)
 }
 
 // parseHeader decodes the record header at the start of b; ok is false for bytes that are no header of this segment.

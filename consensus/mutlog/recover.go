@@ -48,6 +48,7 @@ type segmentImage struct {
 	last map[proto.GPID]proto.Decree // highest decree per partition
 	// synced is up to where the records themselves say that the segment was durable; end is behind the last one.
 	synced, end int64
+	size        int64 // of the file
 }
 
 // Open opens the log in dir, which is made if it does not exist, and replays it: replay gets every record that counts, per
@@ -131,6 +132,7 @@ func readImage(fsys disk.FS, dir string, o *Options, rep *Report) (*image, error
 			im.keep(nil, seq)
 			continue
 		}
+		s.size = int64(len(buf))
 		found, err := im.scan(s, buf, rep)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -240,11 +242,14 @@ func newLog(fsys disk.FS, o Options, im *image, m *merged) *Log {
 		}
 	}
 	for _, si := range im.segments {
+		excess := max(si.size-o.SegmentSize, 0) &^ (disk.BlockSize - 1) // files have whole blocks
 		if si.seq < im.history.floor {
-			l.free = append(l.free, segmentName(si.seq))
+			if l.free = append(l.free, segmentName(si.seq)); excess > 0 {
+				l.trimFree(0)
+			}
 			continue
 		}
-		s := &segment{seq: si.seq, end: o.SegmentSize, synced: o.SegmentSize, bad: disk.Seals(fsys)}
+		s := &segment{seq: si.seq, end: o.SegmentSize, synced: o.SegmentSize, excess: excess, bad: disk.Seals(fsys)}
 		// Sorted, because what OldestHolder says depends on the order.
 		for _, g := range slices.SortedFunc(maps.Keys(si.last), proto.GPID.Compare) {
 			if p := l.parts[g]; p != nil {

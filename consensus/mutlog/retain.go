@@ -55,7 +55,7 @@ func (l *Log) freeSegments() {
 		n++
 	}
 	l.segments = slices.Delete(l.segments, 0, n)
-	if l.sweep && 2*int64(len(l.segments))*l.o.SegmentSize > l.o.TotalSize {
+	if l.sweep && 2*l.UsedBytes() > l.o.TotalSize {
 		l.segments = slices.DeleteFunc(l.segments, l.release)
 	}
 	l.sweep = false
@@ -75,7 +75,7 @@ func (l *Log) release(s *segment) bool {
 	// The oldest file leaves first, see Chore.Do.
 	l.free = append(l.free, segmentName(s.seq))
 	keep := max(0, l.o.Recycle)
-	if s.bad {
+	if s.bad || s.excess > 0 {
 		keep = 0
 	}
 	l.trimFree(keep)
@@ -195,7 +195,7 @@ func (l *Log) pinned(seq uint64) bool {
 // Crowded tells whether much more at once would do harm: pins hold more than half of what they may,
 // or the log has filled three quarters of its total size.
 func (l *Log) Crowded() bool {
-	if 4*int64(len(l.segments))*l.o.SegmentSize > 3*l.o.TotalSize {
+	if 4*l.UsedBytes() > 3*l.o.TotalSize {
 		return true
 	}
 	newest := l.newestSeq()
@@ -211,13 +211,14 @@ func (l *Log) dropGreedyPins() {
 		if p.lost {
 			continue
 		}
-		held := int64(0)
+		held, excess := int64(0), int64(0)
 		for _, s := range l.segments {
 			if s.seq >= p.seq && s != l.active {
 				held += l.o.SegmentSize
+				excess += s.excess
 			}
 		}
-		if held > p.max {
+		if held+max(excess-int64(l.o.MaxLarge), 0) > p.max { // one large record must not cost a reader its place
 			p.lost, dropped = true, true
 		}
 	}

@@ -14,6 +14,7 @@ type segment struct {
 	seq    uint64
 	end    int64 // where the next record goes
 	synced int64 // durable up to here
+	excess int64 // bytes by which large records have extended the file
 	// file is open while the segment is spare or active.
 	file disk.File
 	// members are the partitions with records here, in order of their first.

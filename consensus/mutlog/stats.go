@@ -22,7 +22,7 @@ type Stats struct {
 func (l *Log) Stats() Stats {
 	s := Stats{
 		Partitions: len(l.parts), Segments: len(l.segments), FreeFiles: len(l.free),
-		SizeBytes: int64(l.fileCount()) * l.o.SegmentSize, PendingBytes: len(l.pending.buf), Pins: len(l.pins),
+		SizeBytes: int64(l.fileCount()-len(l.segments))*l.o.SegmentSize + l.UsedBytes(), PendingBytes: l.pending.size(), Pins: len(l.pins),
 		Writes: l.stats.writes, Syncs: l.stats.syncs, Records: l.stats.records, Bytes: l.stats.bytes, Failures: l.stats.failures,
 	}
 	for _, p := range l.parts {
@@ -34,4 +34,4 @@ func (l *Log) Stats() Stats {
 }
 
 // PendingBytes is Stats().PendingBytes without the walk over all partitions, for every turn.
-func (l *Log) PendingBytes() int { return len(l.pending.buf) }
+func (l *Log) PendingBytes() int { return l.pending.size() }

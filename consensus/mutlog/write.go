@@ -10,6 +10,9 @@ import (
 // Write is one group commit: one write call and, in SyncGroup, one fdatasync. It belongs to whoever does it between NextWrite
 // and Complete.
 type Write struct {
+	// Progress, if not nil, is called by Do whenever the disk has taken a part of a large record.
+	Progress func()
+
 	segment *segment
 	file    disk.File
 	off     int64
@@ -31,7 +34,7 @@ type Write struct {
 
 // Size tells how many records the write has and how many bytes; the owner asks before Complete.
 func (w *Write) Size() (records, bytes int) {
-	return len(w.batch.recs), len(w.table) + len(w.batch.buf)
+	return len(w.batch.recs), len(w.table) + w.batch.size()
 }
 
 // Switches tells whether it is the first write of its segment, which closes the one before, and may sync that for long.
@@ -69,13 +72,23 @@ func (w *Write) do() error {
 	}
 	for i := range w.batch.recs {
 		q := &w.batch.recs[i]
-		stamp(w.batch.buf[q.off:], at)
+		if q.large == nil {
+			stamp(w.batch.buf[q.off:], at)
+		} else {
+			q.large.stamp(w.batch.buf[q.off:], at)
+		}
 		at.prevOffset, at.prevGPID, at.prevDecree = off+uint32(q.off), q.part.gpid, q.decree
+		off += uint32(q.large.size())
 	}
 	if w.off == segmentHeaderLen {
 		w.blocks.begin(segmentHeader(w.segment.seq))
 	}
-	err := w.blocks.write(w.file, w.off, w.sync, w.table, w.batch.buf)
+	var err error
+	if w.batch.borrowed == 0 {
+		err = w.blocks.write(w.file, w.off, w.sync, nil, w.table, w.batch.buf)
+	} else {
+		err = w.writeLarge()
+	}
 	if err == nil && w.sync {
 		err = w.file.Datasync()
 	}

@@ -141,6 +141,14 @@ func (l *Link) Unsent() int {
 	return l.session.Unsent()
 }
 
+// Outstanding is the number of bytes that the peer's host has not acknowledged, sent or not.
+func (l *Link) Outstanding() int {
+	if l.session == nil {
+		return 0
+	}
+	return l.session.Outstanding()
+}
+
 // Retransmissions returns the number of retransmission timeouts since the peer's host last
 // acknowledged data; 0 while the link is down.
 func (l *Link) Retransmissions() int {

@@ -159,6 +159,11 @@ func ReplMessageLen(m *ReplMessage) int {
 
 // AppendReplMessage appends m. Secondaries above MaxSecondaries are a bug of the caller and make the message unreadable.
 func AppendReplMessage(dst []byte, m *ReplMessage) []byte {
+	return append(appendReplHeader(dst, m), m.Batch...)
+}
+
+// appendReplHeader appends m up to its batch.
+func appendReplHeader(dst []byte, m *ReplMessage) []byte {
 	flags, secondaries := byte(0), m.Secondaries
 	if m.Learner {
 		flags |= replLearner
@@ -193,7 +198,7 @@ func AppendReplMessage(dst []byte, m *ReplMessage) []byte {
 			dst = append(dst, secondaries[i][:]...)
 		}
 	}
-	return append(dst, m.Batch...)
+	return dst
 }
 
 // ParseReplMessage reads the first message of in, which is the body of a PeerRepl frame behind its version byte, or the

@@ -5,11 +5,12 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"slices"
 )
 
 const (
-	// MaxWords is how many words a command may have.
-	MaxWords = 1 << 20
+	// MaxWords is how many words a command may have: 64 MiB of words with two bytes each.
+	MaxWords = 1 << 23
 	// maxLine bounds a command that is sent as a line of text, and the line with a length.
 	maxLine = 64 << 10
 	// leastWord is the shortest word on the wire: $0, CR LF, CR LF.
@@ -25,7 +26,7 @@ func (e Error) Error() string { return "Protocol error: " + string(e) }
 // Parser parses the commands of a connection. It keeps its position in an incomplete command, so a
 // long command is parsed only once. The zero value, with MaxBytes set, is ready.
 type Parser struct {
-	// MaxBytes bounds a command.
+	// MaxBytes bounds a command. It is below 2 GiB.
 	MaxBytes int
 	// Words of the last command, as views into what Next was given.
 	Words [][]byte
@@ -33,9 +34,12 @@ type Parser struct {
 	left  int    // words that are still to come
 	at    int    // where they begin
 	spans []span // those that came
+
+	overlong bool // Next has failed because of MaxBytes
+	skipping bool // see Skip; at is then the number of bytes before the next word
 }
 
-type span struct{ off, end int }
+type span struct{ off, end int32 }
 
 // Next parses a command at the start of in. n is its length, or 0 if it is incomplete; the next
 // call must then pass the same bytes, extended to at least need. A command without words gets no
@@ -43,6 +47,9 @@ type span struct{ off, end int }
 func (p *Parser) Next(in []byte) (n, need int, err error) {
 	if len(in) == 0 {
 		return 0, 1, nil
+	}
+	if p.skipping {
+		return p.skip(in)
 	}
 	if in[0] != '*' {
 		return p.line(in)
@@ -66,7 +73,7 @@ func (p *Parser) Next(in []byte) (n, need int, err error) {
 		}
 		p.left--
 	}
-	p.Words = p.Words[:0]
+	p.Words = slices.Grow(p.Words[:0], len(p.spans))
 	for _, s := range p.spans {
 		p.Words = append(p.Words, in[s.off:s.end:s.end])
 	}
@@ -76,7 +83,7 @@ func (p *Parser) Next(in []byte) (n, need int, err error) {
 }
 
 // Reset discards an incomplete command. Words is unchanged.
-func (p *Parser) Reset() { p.at, p.left, p.spans = 0, 0, p.spans[:0] }
+func (p *Parser) Reset() { p.at, p.left, p.spans, p.overlong = 0, 0, p.spans[:0], false }
 
 // Release drops Words, which would keep the input in memory, and the buffers of a long command. An
 // incomplete command can still be continued.
@@ -104,11 +111,12 @@ func (p *Parser) word(in []byte) (need int, err error) {
 	case err != nil || off == 0:
 		return len(in) + 1, err
 	case size < -1 || size > int64(p.MaxBytes):
+		p.overlong = size > 0 && size <= maxSkippedWord
 		return 0, Error("invalid bulk length")
 	}
 	end := off + int(size)
 	if size == -1 { // as in Apache Pegasus' proxy: an empty word, without a line ending
-		p.spans = append(p.spans, span{off, off})
+		p.spans = append(p.spans, span{int32(off), int32(off)})
 		p.at = off
 		return 0, nil
 	}
@@ -121,13 +129,13 @@ func (p *Parser) word(in []byte) (need int, err error) {
 	if in[end] != '\r' || in[end+1] != '\n' {
 		return 0, Error("expected CR LF behind a word")
 	}
-	p.spans = append(p.spans, span{off, end})
+	p.spans = append(p.spans, span{int32(off), int32(end)})
 	p.at = end + 2
 	return 0, nil
 }
 
 func (p *Parser) tooLong(bytes int) error {
-	if bytes > p.MaxBytes {
+	if p.overlong = bytes > p.MaxBytes; p.overlong {
 		return Error(fmt.Sprintf("the command is longer than %d bytes", p.MaxBytes))
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"pegasus/conf"
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
+	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
 	"pegasus/shard"
@@ -15,7 +16,7 @@ import (
 )
 
 func windowOf(c *conf.Replica) consensus.Limits {
-	return consensus.Limits{Mutations: c.Limits.PrepareWindowCount, Bytes: int(c.Limits.PrepareWindowBytes)}
+	return consensus.Limits{Mutations: c.Limits.PrepareWindowCount, Bytes: int(c.Limits.PrepareWindowBytes), Largest: engine.MaxMutationLen}
 }
 
 // logOptions also checks what the log alone knows about its sizes.
@@ -30,6 +31,7 @@ func logOptions(c *conf.Replica) (mutlog.Options, error) {
 		TotalSize:   max(int64(c.Log.MaxTotalSize)/int64(c.Node.Shards), 3*int64(c.Log.SegmentSize)),
 		MaxPending:  int(c.Log.MaxPending),
 		MaxRecord:   min(windowOf(c).Bytes, int(c.Log.MaxPending)/2),
+		MaxLarge:    engine.MaxMutationLen,
 	}
 	// Every segment reserves room for a list of the partitions, so small segments hold fewer.
 	o.MaxPartitions = 1 << 16
@@ -97,6 +99,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 		Limits: shard.Limits{
 			MaxFrame:      int(c.Limits.MaxFrame),
 			MaxWrite:      int(c.Limits.MaxWrite),
+			MaxRedisWrite: int(c.Limits.MaxRedisWrite),
 			MaxSessions:   max(1, c.Limits.MaxSessions/shards),
 			MaxInbound:    int(c.Limits.MaxInbound),
 			MaxOutbound:   int(c.Limits.MaxOutbound),

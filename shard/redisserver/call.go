@@ -335,7 +335,7 @@ func (l *calls) send(call *Call) {
 	if call.attempts.Identified() {
 		l.watch()
 	}
-	call.left = min(time.Duration(l.deadline(call)-now), RequestTimeout)
+	call.left = min(time.Duration(l.deadline(call)-now), RequestTimeout+call.transferTime())
 	call.sent, call.flight = true, call.describe()
 	l.window.enter(&call.flight, now)
 	l.conn.host.Send(call, g, address)

@@ -73,8 +73,8 @@ type Server struct {
 	Flush bool
 	// Most limits the pending commands of a connection.
 	Most int
-	// MaxBytes bounds a command.
-	MaxBytes int
+	// MaxBytes bounds a command or a transaction, and MaxValue a word of a write; 0: only MaxBytes.
+	MaxBytes, MaxValue int
 	// Memory is the server's budget; nil means no limit.
 	Memory *membudget.Budget
 	// Self is the ID of this server.

@@ -89,6 +89,10 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 			return consumed, 0, nil
 		}
 		n, need, err := c.parser.Next(in[consumed:])
+		if c.skipsTooLarge(err) {
+			consumed += n
+			continue
+		}
 		if err != nil {
 			c.fail("ERR " + err.Error())
 			c.end(err)

@@ -36,6 +36,9 @@ type largeCommand struct {
 // execute is Conn.execute for a command that may need a reservation.
 func (l *largeCommands) execute(cmd *command) verdict {
 	c, bytes := l.conn, len(cmd.raw)+largeWordBytes*len(cmd.words)
+	if bytes > membudget.Little && c.hasTooLargeValue(cmd) {
+		return tooLarge
+	}
 	// Transactions have memory of their own. The input of a closed connection cannot wait.
 	if bytes <= membudget.Little || cmd.queued || c.draining || cmd.handler.respond != nil && !cmd.onPoints {
 		return c.execute(cmd)

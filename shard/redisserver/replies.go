@@ -316,7 +316,7 @@ func errorText(code proto.ErrCode) []byte {
 	case proto.ErrBusy:
 		w.Error("ERR ERR_BUSY the server is overloaded or the table is throttled")
 	case proto.ErrInvalidData:
-		w.Error("ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write")
+		w.Error(tooLarge)
 	case proto.ErrHandlerNotFound:
 		w.Error("ERR ERR_HANDLER_NOT_FOUND the server with this key is of an earlier release")
 	default:

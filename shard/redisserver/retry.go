@@ -32,7 +32,7 @@ func (l *calls) deadline(call *Call) int64 {
 	if call.patient || call.sent && call.attempts.Identified() { // an overloaded primary would refuse it
 		limit = FailoverTimeout
 	}
-	return max(call.began, l.progress.before(call.place)) + int64(limit)
+	return max(call.began, l.progress.before(call.place)) + int64(limit+call.transferTime())
 }
 
 // longestWait returns the longest time limit of a call.

@@ -28,6 +28,7 @@ type transaction struct {
 
 	local []localCommand
 	held  int // bytes of the commands and replies in local
+	most  int // limit of held and commands together
 
 	memory *membudget.Claim // of the connection
 }
@@ -44,11 +45,7 @@ type watch struct {
 	table        *routes.Table
 }
 
-// maxTransaction bounds the bytes of a transaction.
-const (
-	maxTransaction     = 8 << 20
-	transactionTooLong = "ERR the transaction is longer than 8 MiB"
-)
+const transactionTooLong = "ERR the transaction is larger than the server takes, see limits.max_write and limits.max_redis_write"
 
 // maxWatched bounds the memory of a connection's watched keys.
 const (
@@ -66,7 +63,7 @@ const (
 // makeRoom refuses more bytes unless they fit into the transaction and the server's memory.
 func (t *transaction) makeRoom(bytes int) verdict {
 	switch {
-	case len(t.commands)+t.held+bytes > maxTransaction:
+	case len(t.commands)+t.held+bytes > t.most:
 		return transactionTooLong
 	case !t.memory.Resize(t.memory.Held() + bytes):
 		return redis.NoMemory
@@ -85,7 +82,7 @@ func multi(c *Conn, _ *command) verdict {
 		c.fail("ERR MULTI calls can not be nested") // unlike a refusal, it does not abort
 		return proceed
 	}
-	c.transaction = &transaction{memory: &c.txMemory}
+	c.transaction = &transaction{memory: &c.txMemory, most: c.server.MaxBytes}
 	c.sayText(okReply)
 	return proceed
 }
@@ -196,7 +193,14 @@ func exec(c *Conn, _ *command) verdict {
 		}
 		req.Commands = resp.AppendCommand(req.Commands, []byte(redis.Watched), w.name, w.digest)
 	}
-	req.Commands = append(req.Commands, t.commands...)
+	if len(req.Commands)+len(t.commands) > t.most {
+		return transactionTooLong
+	}
+	if len(watched) == 0 {
+		req.Commands = t.commands
+	} else {
+		req.Commands = append(req.Commands, t.commands...)
+	}
 	call := c.prepare(c.replies.reserve(), 0, t.write, t.hash, &req)
 	if t.write {
 		c.stores.add(call.Hash, call.answer)

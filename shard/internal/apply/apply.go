@@ -77,9 +77,12 @@ type Mutation struct {
 	large bool // the store writes it off the loop
 }
 
-// largeRecords is the number of records from which writing a mutation would hold the loop for more
-// than about 10 ms.
-const largeRecords = 16 << 10
+// From largeRecords records or largeBytes on, writing a mutation would hold the loop for more than
+// about 10 ms.
+const (
+	largeRecords = 16 << 10
+	largeBytes   = 8 << 20
+)
 
 // deferrer is a store that can write a mutation off the loop. It is stalled meanwhile.
 type deferrer interface {
@@ -224,7 +227,7 @@ func (q *Queue) Commit(list []consensus.Mutation, now int64) {
 		if len(m.Batch) > largeRecords {
 			_, can := q.store.(deferrer)
 			r := engine.ReadBatch(m.Batch)
-			m.large = can && r.Count() >= largeRecords
+			m.large = can && (r.Count() >= largeRecords || len(m.Batch) >= largeBytes)
 		}
 		if m.alone() {
 			q.ingestions++
@@ -463,9 +466,17 @@ func (q *Queue) Surprised() bool { return q.surprised }
 // NoSpace reports whether the queue waits for space on the disk.
 func (q *Queue) NoSpace() bool { return q.state == noSpace }
 
-// Overfull reports whether the backlog of a stalled store has reached a limit.
+// Overfull reports whether the backlog of a stalled store has reached a limit. A large mutation that
+// the store is writing is no backlog.
 func (q *Queue) Overfull() bool {
-	return q.state == stalled && (len(q.list) >= MaxKept || q.bytes >= MaxKeptBytes || q.Shard.keptBytes >= maxKeptShardBytes)
+	if q.state != stalled {
+		return false
+	}
+	writing := 0
+	if len(q.list) > 0 && q.list[0].large {
+		writing = len(q.list[0].Batch)
+	}
+	return len(q.list) >= MaxKept || q.bytes-writing >= MaxKeptBytes || q.Shard.keptBytes-writing >= maxKeptShardBytes
 }
 
 // Blocked reports whether nothing more may be committed here now.

@@ -72,6 +72,7 @@ type Writer struct {
 
 	lane *lane.Lane // with one worker; nil when Config has another place for writes
 	run  func()     // do, bound once
+	beat func()     // restarts the clock of Began
 
 	write   *mutlog.Write // in flight, or waiting for space
 	noSpace bool          // write met a full disk
@@ -106,7 +107,7 @@ type Config struct {
 // New makes a writer, which gets its log before the loop runs.
 func New(c Config) *Writer {
 	w := &Writer{Config: c, looked: true, laneUntil: c.Clock() + LaneTime}
-	w.run = w.do
+	w.run, w.beat = w.do, func() { w.began.Store(w.Clock()) }
 	if c.Submit == nil {
 		w.lane = lane.New(c.Name, 1, 1, lane.Threads())
 		w.Config.Submit = w.lane.Submit
@@ -180,7 +181,7 @@ func (w *Writer) Stuck(now int64, patience time.Duration) bool {
 	return since != 0 && now-since > int64(patience)
 }
 
-// Began returns when the write under way began, or 0. Any goroutine may call it.
+// Began returns when the write under way began or last made progress, or 0. Any goroutine may call it.
 func (w *Writer) Began() int64 { return cmp.Or(w.since.Load(), w.began.Load()) }
 
 // next turns the appended records into the write in flight. It returns false if there is nothing to
@@ -209,7 +210,8 @@ func (w *Writer) submit() {
 // do carries the write out. It blocks.
 func (w *Writer) do() {
 	began := time.Now()
-	w.began.Store(w.Clock())
+	w.beat()
+	w.write.Progress = w.beat
 	// Complete returns the error, together with the partitions that it concerns.
 	_ = w.write.Do()
 	w.began.Store(0)

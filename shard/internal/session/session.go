@@ -24,6 +24,8 @@ type State struct {
 	Peer     proto.NodeID // the other replica server, on a connection between servers
 	// PeerIncarnation identifies the process of Peer.
 	PeerIncarnation int64
+	// Pieces is the beginning of a message of Peer; see proto.JoinReplPiece.
+	Pieces []byte
 	Identity
 
 	// Front takes the replies, if the client does not speak the protocol that they are in.

@@ -185,6 +185,14 @@ func (l *Leases) Receive(from proto.NodeID, m proto.LeaseMessage) {
 	}
 }
 
+// Excuse keeps a server that is receiving a large mutation from being removed as a slow member.
+// It may be called on any loop.
+func (l *Leases) Excuse(node proto.NodeID) {
+	l.dropMu.Lock()
+	defer l.dropMu.Unlock()
+	l.mayDropAt[node] = max(l.mayDropAt[node], l.clock()+int64(l.timing.Slow))
+}
+
 // MayDrop rate-limits the removals of slow members across all shards.
 func (l *Leases) MayDrop(node proto.NodeID, now int64) bool {
 	l.dropMu.Lock()

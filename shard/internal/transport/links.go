@@ -29,7 +29,8 @@ type Loop interface {
 // So a lost connection loses messages of one direction, which consensus retries, and two
 // connections never compete.
 //
-// The messages of one turn to one remote shard are sent in one frame.
+// The messages of one turn to one remote shard are sent in one frame, except large mutations; see
+// pieces.go.
 type Links struct {
 	Config
 	// Drops counts frames that could not be sent, Bytes those that were.
@@ -42,6 +43,8 @@ type Links struct {
 	links    map[linkKey]*Link
 	dirty    []*Link // have messages of this turn
 	busy     []*Link // have sent lately, see checkDelivery
+
+	transferring int // sum of Link.transfers
 }
 
 // Config of the links of a shard.
@@ -65,6 +68,10 @@ type Config struct {
 	Reached, Died func(node proto.NodeID)
 	// Undelivered is called when a connection is dropped because its data is not acknowledged.
 	Undelivered func(proto.NodeID)
+	// Pieces reports whether the cluster version allows sending a mutation in pieces; nil: never.
+	// Transferring is called while a server gets them.
+	Pieces       func() bool
+	Transferring func(proto.NodeID)
 }
 
 type linkKey struct {
@@ -88,6 +95,9 @@ type Link struct {
 	// drop.
 	droppedAt         int64
 	relapsed, holding bool
+
+	pieces    pieceSender
+	transfers int // see countTransfers
 }
 
 // NewLinks makes the links of a shard; none is dialled before Start.
@@ -207,7 +217,10 @@ func (ls *Links) link(info *proto.PeerNode, shard proto.ShardID) *Link {
 // consensus retries it.
 func (ls *Links) Send(to proto.NodeID, m *proto.ReplMessage) {
 	l := ls.to(to, m.GPID)
-	if l == nil || !l.up || l.holding && (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) {
+	if l == nil || !l.up {
+		return
+	}
+	if (m.Type == proto.ReplPrepare || m.Type == proto.ReplLearnData) && (l.holding || l.sendsInPieces(m)) {
 		return
 	}
 	if len(l.out) == 0 {
@@ -279,6 +292,7 @@ func (l *Link) control(kind proto.PeerKind, body []byte) error {
 
 func (l *Link) stop() {
 	l.up = false
+	l.dropTransfers()
 	if l.conn != nil {
 		l.conn.Stop()
 	}
@@ -343,6 +357,7 @@ func (e *events) Down(_ *peer.Link, cause error) {
 	l, ls := (*Link)(e), e.links
 	ls.Logger.Debug("link to a peer is down", zap.Stringer("node", l.key.node), zap.Error(cause))
 	l.up, l.out = false, l.out[:0]
+	l.dropTransfers()
 	if l.stood && errors.Is(cause, syscall.ECONNREFUSED) {
 		l.stood, l.died = false, true
 		if e.leases() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/receipt"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
@@ -111,6 +112,9 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	m, env := w.begin(work.Size() + answer.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
+	if size := work.Size(); size > w.Shard.MaxMutation {
+		m.Builder.Grow(size + min(answer.ValueLen(), receipt.MaxReply) + receiptOverhead)
+	}
 	work.Flush(&m.Builder)
 	id := &q.ID
 	if local && !w.orphaned { // add decides about an orphan by its ID
@@ -166,7 +170,7 @@ func (w *Writer) evaluateOffLoop() {
 	}
 	q := w.Queue.At(0)
 	j := q.command
-	if j.args, j.copies = bytes.Clone(w.Queue.Args(q)), w.copies; j.code == proto.CodeRedisWrite {
+	if j.args, j.copies = w.Queue.stableArgs(q), w.copies; j.code == proto.CodeRedisWrite {
 		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()

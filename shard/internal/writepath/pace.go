@@ -39,6 +39,9 @@ func (w *Writer) saturated() bool {
 	if bytes == 0 {
 		return false // no commit would end the wait
 	}
+	if w.Shard.MaxWindow > 0 && bytes > w.Shard.MaxWindow {
+		return true // consensus takes nothing after a mutation of this size
+	}
 	if w.Current != nil {
 		bytes += w.Current.Size()
 	}

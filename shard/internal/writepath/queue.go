@@ -1,6 +1,8 @@
 package writepath
 
 import (
+	"bytes"
+
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/fairshare"
@@ -17,9 +19,11 @@ type Queue struct {
 	paced bool // it has held back a plain write for the pace since it was empty
 
 	list []Queued
-	args []byte // copies of the arguments of all writes
+	args []byte // copies of the arguments of all writes but the large ones
 
-	memory membudget.Account // has the size of args
+	largeBytes int // in Queued.large
+
+	memory membudget.Account // has the size of all arguments
 	limit  fairshare.WaitLimit
 	// interrupted has the Redis connections with a refused write.
 	interrupted map[redisClient]refusal
@@ -52,30 +56,44 @@ type Queued struct {
 	waits bool // it is counted as waiting in the table's account
 	shed  bool // it has been refused, but stays listed while a lane refers to the list
 
+	large []byte // its arguments, if they exceed largeArgs
+
 	off, end int // of its arguments
 	until    int // end of its range of prefetched records; see prefetchCommand
 }
 
-// maxQueueBytes bounds the arguments of a queue.
+// maxQueueBytes bounds the arguments of a queue. Large ones count separately, so that they displace
+// no other writes, and the first of them may have any size.
 const maxQueueBytes = 64 << 20
+
+// largeArgs is the size above which arguments get a buffer of their own, which is never moved.
+const largeArgs = 2 << 20
 
 // maxKeptBytes is the largest buffer that an empty queue keeps.
 const maxKeptBytes = 256 << 10
 
 // full reports whether the queue already has most writes, or no room for so many bytes.
 func (q *Queue) full(bytes, most int) bool {
+	if bytes > largeArgs {
+		return len(q.list) >= most || q.largeBytes > 0 && q.largeBytes+bytes > maxQueueBytes
+	}
 	return len(q.list) >= most || len(q.args)+bytes > maxQueueBytes
 }
 
 // Add queues a write. It returns false if the queue is full or the server is short of memory.
 func (q *Queue) Add(c *session.Call, code proto.Code, args []byte, most int) bool {
-	if q.full(len(args), most) || !q.reserve(len(q.args)+len(args)) {
+	if q.full(len(args), most) || !q.reserve(q.Bytes()+len(args)) {
 		return false
 	}
 	q.expireBy(c.Until)
 	off := len(q.args)
-	q.args = append(q.args, args...)
-	q.list = append(q.list, Queued{Call: *c, Code: code, off: off, end: len(q.args)})
+	var large []byte
+	if len(args) > largeArgs {
+		large, q.largeBytes = bytes.Clone(args), q.largeBytes+len(args)
+	} else {
+		q.args = append(q.args, args...)
+	}
+	q.list = append(q.list, Queued{Call: *c, Code: code, large: large, off: off, end: len(q.args)})
 	return true
 }
 
@@ -96,19 +114,41 @@ func (q *Queue) expireBy(until int64) {
 func (q *Queue) Len() int { return len(q.list) }
 
 // Bytes returns the size of the retained arguments.
-func (q *Queue) Bytes() int { return len(q.args) }
+func (q *Queue) Bytes() int { return len(q.args) + q.largeBytes }
 
 // At returns the write at index i.
 func (q *Queue) At(i int) *Queued { return &q.list[i] }
 
 // Args are the arguments of a write of this queue.
-func (q *Queue) Args(w *Queued) []byte { return q.args[w.off:w.end] }
+func (q *Queue) Args(w *Queued) []byte {
+	if w.large != nil {
+		return w.large
+	}
+	return q.args[w.off:w.end]
+}
+
+// stableArgs is Args for a lane: the result outlasts changes of the queue.
+func (q *Queue) stableArgs(w *Queued) []byte {
+	if w.large != nil {
+		return w.large
+	}
+	return bytes.Clone(q.Args(w))
+}
+
+// dropLarge releases the large arguments of a write that has been answered or evaluated.
+func (q *Queue) dropLarge(w *Queued) {
+	if w.large != nil {
+		q.largeBytes, w.large = q.largeBytes-len(w.large), nil
+		q.reserve(q.Bytes())
+	}
+}
 
 // Drop removes the first n writes. It compacts the arguments once most of them are unused, so that
 // a queue that never empties does not grow without bound.
 func (q *Queue) Drop(n int) {
 	for i := range q.list[:n] {
 		q.endWait(&q.list[i])
+		q.dropLarge(&q.list[i])
 	}
 	rest := copy(q.list, q.list[n:])
 	clear(q.list[rest:])
@@ -126,7 +166,7 @@ func (q *Queue) Drop(n int) {
 		return
 	}
 	q.args = q.args[:copy(q.args, q.args[cut:])]
-	q.reserve(len(q.args))
+	q.reserve(q.Bytes())
 	for i := range q.list {
 		q.list[i].off -= cut
 		q.list[i].end -= cut

@@ -94,11 +94,13 @@ func (w *Writer) noteLocal(q *Queued, r *rrdb.Reply) {
 	}
 }
 
+// receiptOverhead is the size of a receipt without its reply, with a long user name.
+const receiptOverhead = 1 << 10
+
 // addReceipt adds the receipt of a write to its mutation.
 func (w *Writer) addReceipt(m *Mutation, c *session.Call, id *proto.WriteID, r *rrdb.Reply) {
-	const overhead = 1 << 10 // of a receipt, with a long user name
 	reply, room := w.receiptReply(r), receipt.MaxReply
-	if size := m.Size() + len(reply); size > w.Shard.MaxMutation && !w.Replica.Fits(size+overhead) {
+	if size := m.Size() + len(reply); size > w.Shard.MaxMutation && !w.Replica.Fits(size+receiptOverhead) {
 		room = 0
 	}
 	m.Receipts = w.Receipts.Propose(m.Receipts, userOf(c), id, reply, room)

@@ -194,5 +194,6 @@ func (q *Queue) markExpired(now int64) {
 		write.shed = true
 		q.shed++
 		q.refuse(c, write.Code, args, fairshare.Expired)
+		q.dropLarge(write)
 	}
 }

@@ -65,6 +65,7 @@ type Shard struct {
 	Memory *membudget.Budget
 
 	MaxMutation int // bytes per mutation; a larger turn makes several
+	MaxWindow   int // consensus.Limits.Bytes; 0: unknown
 	MaxQueued   int // waiting writes per partition
 
 	ColdReads uint64 // how often records were read from storage
