@@ -32,7 +32,7 @@ type move struct {
 func TestMovingFromRedis(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, Redis: true,
+	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, ReplicaExtra: "[limits]\nmax_write = \"1MiB\"\n",
 		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}, {Name: "sessions", Partitions: 2, Replicas: 3}}})
 	ports, err := w.cluster.Redis()
 	if err != nil {

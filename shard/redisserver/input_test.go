@@ -39,7 +39,7 @@ func TestAnyInput(t *testing.T) {
 
 	for _, input := range []string{
 		"*2147483647\r\n", fmt.Sprintf("*%d\r\n", resp.MaxWords+1), "*99999999999999999999\r\n", "*1\r\n$-2\r\n",
-		"*1\r\n$67108865\r\n", "*1\r\n$9223372036854775807\r\n", "*1\r\n*1\r\n*1\r\n", "*1\r\n$1\r\nab\r\n", "get \"k\r\n",
+		"*1\r\n$536870913\r\n", "*1\r\n$9223372036854775807\r\n", "*1\r\n*1\r\n*1\r\n", "*1\r\n$1\r\nab\r\n", "get \"k\r\n",
 		strings.Repeat("x", 64<<10+1),
 	} {
 		conn := redistest.Dial(t, ports[0])
@@ -55,10 +55,10 @@ func TestAnyInput(t *testing.T) {
 	for _, table := range []string{"temp", "places"} {
 		conn.Do("select " + table)
 		for line, want := range map[string]string{
-			"set " + long[1:] + " v":              "+OK",
-			"set " + long + " v":                  "-ERR the key is longer than 65534 bytes",
-			"get " + long:                         "-ERR the key is longer than 65534 bytes",
-			"set k " + strings.Repeat("v", 2<<20): "-ERR ERR_INVALID_DATA the command is larger than the server takes",
+			"set " + long[1:] + " v":                 "+OK",
+			"set " + long + " v":                     "-ERR the key is longer than 65534 bytes",
+			"get " + long:                            "-ERR the key is longer than 65534 bytes",
+			"set k " + strings.Repeat("v", 64<<20+1): "-ERR ERR_INVALID_DATA the command is larger than the server takes",
 		} {
 			if got := conn.Do(line); !strings.HasPrefix(got, want) {
 				t.Errorf("%s, %.20q of %d bytes: %.100q", table, line, len(line), got)

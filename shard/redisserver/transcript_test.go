@@ -23,7 +23,7 @@ func TestLastReplyOfAPipeline(t *testing.T) {
 		{"wrong arity in a transaction", "multi;set a;exec", abort},
 		{"two hash tags in a transaction", "multi;set a 1;set b 1;exec", abort},
 		{"points in a transaction", "select 2;multi;set a 1;exec", abort},
-		{"long transaction", "multi;" + strings.Repeat("set a "+strings.Repeat("v", maxTransaction/9)+";", 10) + "exec", abort},
+		{"long transaction", "multi;" + strings.Repeat("set a "+strings.Repeat("v", 1<<20/9)+";", 10) + "exec", abort},
 		{"bad search", "select 2;georadius g 1 2 3 parsecs", "-ERR syntax error"},
 		{"position of a point", "select 2;geoadd g 10 20 a;geopos g a", "*1\r\n*2\r\n"},
 		{"RESP3", "hello 3;get a", "_\r\n"},

@@ -44,12 +44,20 @@ func TestQueueIsBounded(t *testing.T) {
 		args []byte
 		most int
 		want bool
-	}{{large, 2, true}, {large, 2, true}, {nil, 2, false}, {[]byte("x"), 3, false}, {nil, 3, true}} {
+	}{{large, 2, true}, {large, 2, true}, {nil, 2, false}, {large, 3, false}, {[]byte("x"), 3, true}} {
 		if got := q.Add(&session.Call{}, proto.CodePut, tc.args, tc.most); got != tc.want {
 			t.Errorf("write %d is taken: %v, want %v", i, got, tc.want)
 		}
 	}
 	if q.Drop(3); q.Len() != 0 || q.Bytes() != 0 {
 		t.Errorf("%d writes and %d bytes left", q.Len(), q.Bytes())
+	}
+	for q.Add(&session.Call{}, proto.CodePut, large[:largeArgs], 1000) {
+	}
+	if q.Bytes() != maxQueueBytes {
+		t.Errorf("ordinary writes fill %d bytes", q.Bytes())
+	}
+	if !q.Add(&session.Call{}, proto.CodeRedisWrite, make([]byte, maxQueueBytes+1), 1000) {
+		t.Error("the first large write is refused")
 	}
 }
