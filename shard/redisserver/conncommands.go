@@ -158,13 +158,16 @@ func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
-// selectStaysInTransaction refuses a SELECT that would take a transaction to another table.
-func selectStaysInTransaction(c *Conn, cmd *command) verdict {
-	if _, table, ok := c.server.database(cmd.words[1]); cmd.queued && ok && table != c.db.table.Name {
-		return verdict(redis.NotInTransaction(cmd.words[0]))
+// queueSelect queues SELECT. After one of another table, the transaction accepts only commands that
+// need no table.
+func queueSelect(c *Conn, cmd *command) verdict {
+	if _, table, ok := c.server.database(cmd.words[1]); ok {
+		c.transaction.leaves = table != c.db.table.Name
 	}
-	return proceed
+	return queueLocal(c, cmd)
 }
+
+const afterSelect = "ERR a transaction runs in one table; send SELECT before MULTI"
 
 const otherDatabase = "ERR a key cannot be copied to another database"
 

@@ -194,6 +194,9 @@ func (c *Conn) authorize(cmd *command) verdict {
 	if problem != "" {
 		return verdict(problem)
 	}
+	if cmd.queued && c.transaction.leaves && cmd.Name != "select" && (cmd.Route != redis.ToConnection || cmd.handler.queue != nil) {
+		return afterSelect
+	}
 	if c.monitor != nil && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable) {
 		return monitorUsesKeys
 	}

@@ -204,7 +204,7 @@ func TestInternalCommandsAreUnknownToClients(t *testing.T) {
 // The real Redis may be older, so it is compared only for the commands that it knows.
 func TestEveryCommandAgreesWithRedis(t *testing.T) {
 	t.Parallel()
-	socket, h := redistest.Start(t), newTableHost(t)
+	socket, h := redistest.StartWith(t, "--slowlog-log-slower-than", "-1"), newTableHost(t)
 	// These replies describe the server, its clock, its cursors or its encodings.
 	ownReply := strings.Fields("scan randomkey dump object memory hello auth acl waitaof role time command info cluster readonly readwrite asking")
 	eachSample(t, singleDB, func(t *testing.T, cmd *redis.Command, line string) {

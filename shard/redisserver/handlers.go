@@ -105,7 +105,7 @@ func init() {
 		"reset":  {run: reset},
 		"hello":  {run: hello},
 		"auth":   {run: auth},
-		"select": {check: selectStaysInTransaction, respond: selectTable},
+		"select": {queue: queueSelect, respond: selectTable},
 		"client": {run: startClient, queue: startClient, respond: client},
 
 		"info":    {run: info, queue: info},

@@ -24,6 +24,7 @@ type transaction struct {
 	pushes   bool // see redis.Announces
 	flushes  bool
 	bad      bool // a command was refused, so EXEC aborts
+	leaves   bool // its latest SELECT names another table
 	scripts  scriptUse
 
 	local []localCommand

@@ -26,8 +26,10 @@ func TestLocalCommandsOfATransactionRunOnlyIfItCommits(t *testing.T) {
 		{"watch a;set a 1;multi;unwatch;client setname n;exec", `^\*-1$`},
 		{"client getname", `^\$-1$`},
 		{"multi;select t;incr a;pubsub numpat;select 9;exec", `^\*4 \+OK :2 :0 -ERR DB index is out of range$`},
-		{"multi;select 1", "^-ERR 'select' is not allowed in transactions$"},
+		{"multi;incr a;select 1;incr a", "^-ERR a transaction runs in one table"},
 		{"exec;get a", `^\$1 2$`},
+		{"multi;select 1;select 0;incr a;select 1;ping;exec", `^\*5 \+OK \+OK :3 \+OK \+PONG$`},
+		{"get a", `^\$-1$`},
 	})
 }
 
