@@ -27,6 +27,7 @@ type redisLoad struct {
 	conn   *redistest.Conn
 	dials  int
 	rounds atomic.Int64
+	loaded bool // the library of callFunction
 }
 
 // startRedisLoad returns a running load. stop ends it and verifies every element.
@@ -82,6 +83,20 @@ func (l *redisLoad) round(i int) {
 		l.do("SADD renewed" + numbers(" %d", i, i+1100))
 	}
 	l.expect(":1100", "SCARD renewed")
+	l.callFunction()
+}
+
+// callFunction loads a library as soon as the cluster accepts functions, and then expects it to stay.
+func (l *redisLoad) callFunction() {
+	const call = "FCALL seven 1 string"
+	if l.loaded {
+		l.expect(":7", call)
+	} else if reply, err := l.try(call); err != nil {
+		l.conn = nil
+	} else if reply == "-ERR Function not found\r\n" {
+		l.expect("$1\r\nl", `FUNCTION LOAD REPLACE "#!lua name=l\nredis.register_function('seven', function() return 7 end)"`)
+		l.loaded = true
+	}
 }
 
 // grow adds the elements from..to-1 to the keys with a prefix.
