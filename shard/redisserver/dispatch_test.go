@@ -206,7 +206,7 @@ func TestEveryCommandAgreesWithRedis(t *testing.T) {
 	t.Parallel()
 	socket, h := redistest.StartWith(t, "--slowlog-log-slower-than", "-1"), newTableHost(t)
 	// These replies describe the server, its clock, its cursors or its encodings.
-	ownReply := strings.Fields("scan randomkey dump object memory hello auth acl waitaof role time command info cluster readonly readwrite asking")
+	ownReply := strings.Fields("scan randomkey dump object memory hello auth acl slowlog waitaof role time command info cluster readonly readwrite asking")
 	eachSample(t, singleDB, func(t *testing.T, cmd *redis.Command, line string) {
 		real := func(lines ...string) (replies []string) {
 			conn := redistest.Dial(t, socket)
