@@ -202,7 +202,7 @@ func (o *trackingOptions) conflict(t *cache) (problem string) {
 	case o.broadcast && (o.optIn || o.optOut):
 		return "ERR OPTIN and OPTOUT are not compatible with BCAST"
 	case o.optIn && o.optOut:
-		return "ERR You can't use both OPTIN and OPTOUT"
+		return "ERR You can't specify both OPTIN mode and OPTOUT mode"
 	case on && (o.optIn && t.optOut || o.optOut && t.optIn):
 		return "ERR You can't switch OPTIN/OPTOUT mode" + restart
 	case on:

@@ -25,7 +25,9 @@ func earlier(a, b int64) int64 {
 func (w *Tx) NextExpiry(name []byte) (at int64) {
 	seen := w.soonestExpire
 	var k *Key
-	if seen == 0 { // it is no string that expires, so a large value is not read again
+	// If no stored record had an expiry, only the head can have one, so a large value is not read
+	// again. The request's own writes are not among those records.
+	if seen == 0 && w.Idle() {
 		k = w.at(name)
 		k.openHead()
 	} else {
