@@ -76,6 +76,8 @@ func (l *redisLoad) round(i int) {
 	l.expect(bulks(i, i+1), "GET string")
 	l.expect("*1\r\n:1", "HEXPIRE large-hash 86400 FIELDS 1 %d", i)
 	l.expect(":4000000000", "EXPIRETIME large-set")
+	l.do(fmt.Sprint("SETBIT bitmap ", 80_000+999*i, " 1")) // in chunks from cluster version 6 on
+	l.expect(fmt.Sprint(":", i+1), "BITCOUNT bitmap")
 	if i%10 == 0 { // deleting a large key starts a new generation
 		// From cluster version 6 on, the element then lies between two positions.
 		l.do(fmt.Sprintf(`EVAL "redis.call('LINSERT', KEYS[1], 'AFTER', %d, %[1]d) redis.call('LREM', KEYS[1], 1, %[1]d)" 1 large-list`, 100+i))

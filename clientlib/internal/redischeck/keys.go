@@ -170,6 +170,8 @@ func (s *keyScan) checkLength(k *key, r resp.Reply) bool {
 		return true
 	case k.length > int64(keystore.MaxItem(k.kind, s.options.MaxWrite)):
 		s.report(Problem, k.name, "a string may have %d bytes", keystore.MaxItem(k.kind, s.options.MaxWrite))
+	case k.length > keystore.MaxString:
+		s.report(Warning, k.name, "it is imported, but GET can read only %d bytes; use GETRANGE", keystore.MaxString)
 	case k.length > int64(s.options.MaxWrite):
 		s.report(Warning, k.name, "it is imported, but one SET can write only %d bytes (limits.max_write)", s.options.MaxWrite)
 	}
