@@ -323,12 +323,12 @@ func defaultTTL(w *world) {
 	}
 	w.table.run(w.T, "set_app_envs default_ttl 1")
 	compact()
-	// Of the existing keys only strings get the default. New keys of any type do.
+	// Of the existing keys only strings of one record get the default. New keys of any type do.
 	for _, k := range quiet {
 		switch {
 		case k.class.name == "small", k.class.name == "large", k.class.name == "binary":
 			w.table.store(w.T, k.create())
-		case k.kind != "string" || w.read(w.redis, k)[expiryProbe] != "-1":
+		case k.kind != "string" || k.class.name == "sparse" || w.read(w.redis, k)[expiryProbe] != "-1":
 			continue
 		}
 		w.redis.do(cmd("DEL", k.name))
