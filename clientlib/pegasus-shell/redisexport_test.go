@@ -174,7 +174,7 @@ func (m *move) compatibilityCheck() {
 	before := source.must("DEBUG", "DIGEST")
 	got := findings("-t", "temp", "--db", "1=none")
 	m.check("the check", got, 0, 0, []string{
-		"{problem LCS}", "{problem RENAME}", "{warning EVAL}", "{note SLOWLOG GET}", "{problem OBJECT REFCOUNT}", `{problem ""}`,
+		"{problem LCS}", "{problem RENAME}", "{warning EVAL}", "{note DEBUG}", "{problem OBJECT REFCOUNT}", `{problem ""}`,
 		`{problem "list"}`, `{problem "stream"}`, `{problem "hash"}`, `{problem "set"}`, `{problem "zset"}`, `{warning "string"}`, `{warning "huge"}`,
 		`{problem "kkk`, "{warning maxmemory-policy allkeys-lru}", "{note libraries}", "{problem 1}", "{problem 3}",
 	})
