@@ -62,7 +62,7 @@ var (
 var (
 	sourceSettings = strings.Fields("duplication.master_cluster duplication.master_metas duplication.master_app_name")
 	inertSettings  = strings.Fields(`default_ttl business.info backup.archive replica. rocksdb. manual_compact. redis.layout
-		redis.notify_keyspace_events redis.raw_loads user_specified_compaction replica_access_controller. duplication.follower_app_status`)
+		redis.numbered redis.notify_keyspace_events redis.raw_loads user_specified_compaction replica_access_controller. duplication.follower_app_status`)
 )
 
 // The remote commands and HTTP paths that answer without permissions on the cluster. None of the

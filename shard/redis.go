@@ -149,7 +149,7 @@ func disconnectRedis(s *loop.Session) {
 
 // newEvents begins to collect the events of the Redis commands at a decree.
 func newEvents(p *partition, d proto.Decree) redisport.Events {
-	return redisport.Events{Broker: p.shard.pubsub, Primary: p, Table: &p.permits.Table, App: p.gpid.App, Decree: d}
+	return redisport.Events{Broker: p.shard.pubsub, Primary: p, Table: &p.permits.Table, Numbered: p.settings.RedisNumbered, App: p.gpid.App, Decree: d}
 }
 
 // redisWaits connects the queues of blocked Redis commands to their primary. A partition has one

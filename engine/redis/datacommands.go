@@ -44,7 +44,7 @@ var dataCommands = []Command{
 	{Name: "dbsize", Arity: 1, Route: ToTable, Flags: Barrier | FreshRoutes, Tips: tipEveryShard + tipSum, Group: "keys", run: countKeys, Note: "goes through the whole table"},
 	// Only the Redis port knows redis.flush and keeps the audit log, so a script cannot flush.
 	{Name: "flushdb", Arity: -1, Write: true, Route: ToTable, Flags: Barrier | NoScripts, Tips: tipEveryShard + tipAllOK, Group: "keys", substitute: asFlushKeys, Note: "if `redis.flush` allows it"},
-	{Name: "flushall", Arity: -1, Write: true, Route: ToTable, Flags: Barrier, NoMulti: oneTable, Tips: tipEveryShard + tipAllOK, Group: "keys", Note: "the tables of `redis.tables`, if `redis.flush` allows it"},
+	{Name: "flushall", Arity: -1, Write: true, Route: ToTable, Flags: Barrier, NoMulti: oneTable, Tips: tipEveryShard + tipAllOK, Group: "keys", Note: "all numbered databases, if `redis.flush` allows it"},
 
 	{Name: "del", Arity: -2, Write: true, Keys: allKeys, writeOnly: true, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},
 	{Name: "unlink", Arity: -2, Write: true, Keys: allKeys, writeOnly: true, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},

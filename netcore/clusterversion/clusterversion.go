@@ -65,7 +65,7 @@ var table = [Latest + 1]Entry{
 	LinkProbes: {
 		Release: "1.5.0", LastCommand: 38,
 		Formats:  "staged Redis keys, Redis strings in chunks, conflicts in the due index, revivals from damaged logs, libraries of Redis functions, receipts of writes",
-		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs",
+		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, Redis databases outside of redis.tables, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs",
 	},
 }
 

@@ -274,7 +274,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	c := b.conn
 	view := c.db.table.View()
 	if view.Gone != proto.ErrOK && b.reply == nil {
-		b.reply = errorText(proto.ErrAppNotExist)
+		b.reply = c.server.missingTable(c.db.table.Name)
 		c.host.Soon()
 	}
 	if r.seen = view.Map; view.Map == nil || view.Gone != proto.ErrOK {

@@ -296,7 +296,7 @@ func (l *calls) send(call *Call) {
 	call.seen = view.Map
 	switch {
 	case view.Gone != proto.ErrOK:
-		l.finish(call, errorText(proto.ErrAppNotExist))
+		l.finish(call, l.conn.server.missingTable(call.table.Name))
 		return
 	case view.Map == nil:
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)

@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/databases"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readiness"
 	"pegasus/shard/internal/routes"
@@ -64,8 +65,9 @@ type Host interface {
 // Server holds the state that the connections of a server share.
 type Server struct {
 	Routes *routes.Routes
-	// Tables are the numbered databases.
-	Tables []string
+	// Tables are the first databases. Catalog knows the later ones; nil means that there are none.
+	Tables  []string
+	Catalog *databases.Catalog
 	// Indexes maps each geo table to its index table. Layout applies to all indexes.
 	Indexes map[string]string
 	Layout  geoindex.Layout

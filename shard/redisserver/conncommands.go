@@ -149,15 +149,6 @@ func (c *Conn) login(user, password string, welcome func() []byte) {
 	})
 }
 
-func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
-	if number, table, ok := c.server.database(words[1]); ok {
-		c.db.use(number, table)
-		w.Status("OK")
-	} else {
-		w.Error("ERR DB index is out of range")
-	}
-}
-
 // queueSelect queues SELECT. After one of another table, the transaction accepts only commands that
 // need no table.
 func queueSelect(c *Conn, cmd *command) verdict {
@@ -306,7 +297,7 @@ func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
 	syncs := map[bool]string{true: "always", false: "no"}[c.tally.Server.Syncs]
 	var found [][2]string
 	for _, s := range append([][2]string{
-		{"appendfsync", syncs}, {"appendonly", "yes"}, {"bind", ""}, {"cluster-enabled", clusterEnabled}, {"databases", strconv.Itoa(len(c.server.Tables))}, {"maxmemory", "0"},
+		{"appendfsync", syncs}, {"appendonly", "yes"}, {"bind", ""}, {"cluster-enabled", clusterEnabled}, {"databases", strconv.Itoa(len(c.server.listing().Tables))}, {"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"}, {"proto-max-bulk-len", strconv.Itoa(c.server.MaxBytes)}, {"save", ""}, {"timeout", "0"},
 	}, more...) {
 		for _, pattern := range words[2:] {

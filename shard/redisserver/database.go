@@ -5,6 +5,7 @@ import (
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/databases"
 	"pegasus/shard/internal/routes"
 )
 
@@ -15,18 +16,20 @@ type database struct {
 	table  *routes.Table
 	index  *routes.Table   // the index of table, if it is a geo table
 	layout keystore.Layout // the layout of table for the current command
+
+	// ticket is the listing that the command with the number ticketFor waits for.
+	ticket    databases.Ticket
+	ticketFor uint64
 }
 
 // database resolves the argument of SELECT.
 func (s *Server) database(word []byte) (number int, table string, ok bool) {
 	number, err := strconv.Atoi(string(word))
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, string(word), len(word) > 0 && len(word) <= maxName
-	case number < 0 || number >= len(s.Tables):
-		return 0, "", false
 	}
-	return number, s.Tables[number], true
+	table, ok = databases.Numbering(s.Tables).Table(number)
+	return number, table, ok && (number < len(s.Tables) || s.numbersByName())
 }
 
 func (d *database) use(number int, table string) {

@@ -8,6 +8,9 @@ import (
 	"pegasus/shard/internal/routes"
 )
 
+const flushDisabled = "ERR flushing is disabled on this server, see redis.flush in its configuration: " +
+	`set flush = "yes" in the section [redis] of every replica server, and restart them in turn`
+
 // flushHandler returns the handler of FLUSHDB or FLUSHALL.
 func flushHandler(tables func(*Conn) []*routes.Table) handler {
 	return handler{
@@ -18,9 +21,14 @@ func flushHandler(tables func(*Conn) []*routes.Table) handler {
 			for _, t := range tables(c) {
 				auditFlush(c, t, "refused")
 			}
-			return "ERR flushing is disabled on this server, see redis.flush in its configuration"
+			return flushDisabled
 		},
-		run: func(c *Conn, _ *command) verdict {
+		run: func(c *Conn, cmd *command) verdict {
+			if cmd.Name == "flushall" {
+				if v := awaitAllDatabases(c); v != proceed {
+					return v
+				}
+			}
 			flush(c, tables(c))
 			return proceed
 		},
@@ -34,10 +42,23 @@ func flushHandler(tables func(*Conn) []*routes.Table) handler {
 func selectedTable(c *Conn) []*routes.Table { return []*routes.Table{c.db.table} }
 
 func numberedTables(c *Conn) (tables []*routes.Table) {
-	for _, name := range c.server.Tables {
-		tables = append(tables, c.server.Routes.Table(name))
+	for _, name := range c.server.listing().Tables {
+		if name != "" {
+			tables = append(tables, c.server.Routes.Table(name))
+		}
 	}
 	return tables
+}
+
+// awaitAllDatabases keeps FLUSHALL from missing a database that has just been added.
+func awaitAllDatabases(c *Conn) verdict {
+	switch _, current := c.currentListing(); {
+	case current:
+		return proceed
+	case c.await(RequestTimeout):
+		return postpone
+	}
+	return "ERR ERR_TIMEOUT the meta servers did not list the databases, so nothing was deleted"
 }
 
 // auditor is a Host that keeps an audit log.

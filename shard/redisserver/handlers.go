@@ -105,7 +105,7 @@ func init() {
 		"reset":  {run: reset},
 		"hello":  {run: hello},
 		"auth":   {run: auth},
-		"select": {queue: queueSelect, respond: selectTable},
+		"select": {check: checkSelect, queue: queueSelect, respond: selectTable},
 		"client": {run: startClient, queue: startClient, respond: client},
 
 		"info":    {run: info, queue: info},
@@ -113,7 +113,7 @@ func init() {
 		"wait":    {respond: wait},
 		"time":    {respond: clock},
 		"command": {respond: describe},
-		"config":  {run: configure, queue: configure, respond: config},
+		"config":  {check: awaitDatabaseCount, run: configure, queue: configure, respond: config},
 
 		"sentinel": {respond: sentinelCommand},
 

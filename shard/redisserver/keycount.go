@@ -85,8 +85,15 @@ func countKeys(c *Conn, begin func() (done func(keys []int))) verdict {
 	if !c.replies.idle() {
 		return postpone
 	}
-	tables, unknown := make([]*routes.Table, len(c.server.Tables)), false
-	for db, name := range c.server.Tables {
+	listing, ready := c.recentListing()
+	if !ready {
+		return postpone
+	}
+	tables, unknown := make([]*routes.Table, len(listing.Tables)), false
+	for db, name := range listing.Tables {
+		if name == "" {
+			continue
+		}
 		tables[db] = c.server.Routes.Table(name)
 		view := tables[db].View()
 		unknown = unknown || view.Map == nil && view.Gone == proto.ErrOK
@@ -106,9 +113,12 @@ func countKeys(c *Conn, begin func() (done func(keys []int))) verdict {
 	return proceed
 }
 
-// countTable advances the count of a table and passes it to done.
+// countTable advances the count of a table, which may be nil, and passes it to done.
 func countTable(c *Conn, table *routes.Table, done func(keys int)) {
-	view := table.View()
+	view := &routes.View{}
+	if table != nil {
+		view = table.View()
+	}
 	if view.Map == nil || view.Gone != proto.ErrOK {
 		done(0)
 		return

@@ -9,8 +9,8 @@ import (
 
 // Status describes a server's Redis port and its clients, for the HTTP route /redis.
 type Status struct {
-	Port      int      `json:"port"` // 0 if the server has no Redis port
-	Databases []string `json:"databases"`
+	Port      int      `json:"port"`      // 0 if the server has no Redis port
+	Databases []string `json:"databases"` // by number; "" for an unused one
 	// Accepted and Commands count since the server started.
 	Accepted    uint64 `json:"accepted"`
 	Commands    uint64 `json:"commands"`
@@ -42,7 +42,7 @@ const (
 // Status may be called from any goroutine.
 func (s *Server) Status() Status {
 	var all []clientState
-	status := Status{Port: s.Port, Databases: s.Tables, Clients: []Client{}}
+	status := Status{Port: s.Port, Databases: s.listing().Tables, Clients: []Client{}}
 	status.Accepted, status.Commands = s.clients.each(func(c *clientState) { all = append(all, *c) })
 	status.Connections = len(all)
 	slices.SortFunc(all, func(a, b clientState) int { return cmp.Compare(b.active, a.active) })

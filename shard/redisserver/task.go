@@ -127,7 +127,9 @@ func (t *task) Do(requests []geoindex.Request) {
 
 func (t *task) Doubtful(err error) bool {
 	var text replyError
-	return !errors.As(err, &text) || !slices.ContainsFunc(refusals, func(code proto.ErrCode) bool { return bytes.Equal(text, errorText(code)) })
+	return !errors.As(err, &text) || !slices.ContainsFunc(refusals, func(code proto.ErrCode) bool {
+		return bytes.HasPrefix(text, bytes.TrimSpace(errorText(code))) // details may follow
+	})
 }
 
 // refusals are errors of writes that were certainly not carried out.

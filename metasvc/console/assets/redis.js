@@ -23,7 +23,7 @@ async function ask(s) {
 const portColumns = [
   { name: "Node", named: true, value: (p) => p.node, cell: (p) => link("node", p.node) },
   { name: "Redis port", value: (p) => p.port, cell: (p) => p.port || tag("quiet", "off") },
-  { name: "Databases", text: true, cell: (p) => p.databases.map((name, i) => [i ? ", " : "", `${i}: `, link("table", name)]) },
+  { name: "Databases", text: true, cell: (p) => p.databases.map((name, i) => (name ? [i ? ", " : "", `${i}: `, link("table", name)] : [])) },
   { name: "Connections", num: true, value: (p) => p.connections, cell: (p) => count(p.connections) },
   { name: "Accepted", num: true, value: (p) => p.accepted, cell: (p) => count(p.accepted), note: "connections since the node started" },
   { name: "Commands", num: true, value: (p) => p.commands, cell: (p) => count(p.commands), note: "since the node started" },

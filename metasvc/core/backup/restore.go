@@ -132,6 +132,9 @@ func restoreEnvs(r *proto.RestoreRequest, more *proto.RestoreMore, e control.Tas
 	if layout := e.App.RedisLayout(); layout != "" { // its records would not be found otherwise
 		envs[proto.EnvRedisLayout] = layout
 	}
+	if e.App.RedisNumbered() { // restored under its name, it is the same database again
+		envs[proto.EnvRedisNumbered] = "true"
+	}
 	envs[envRestoreProvider], envs[envRestoreCluster] = r.BackupProviderName, cmp.Or(e.Root, r.ClusterName)
 	envs[envRestorePolicy], envs[state.EnvRestoreAppName] = e.Policy, cmp.Or(e.Name, r.AppName)
 	envs[envRestoreAppID], envs[state.EnvRestoreBackup] = strconv.Itoa(int(r.AppID)), strconv.FormatInt(e.Backup, 10)

@@ -16,6 +16,7 @@ var envSamples = map[string]string{
 	"default_ttl":                                         "86400",
 	"redis.notify_keyspace_events":                        "KEA",
 	"redis.chunk_above":                                   "8388608",
+	"redis.numbered":                                      "true",
 	"redis.raw_loads":                                     "true",
 	"replica.deny_client_request":                         "timeout*all",
 	"replica.write_throttling":                            "10000*delay*100,20000*reject*100",

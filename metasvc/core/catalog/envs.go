@@ -57,6 +57,7 @@ var envRules = func() map[string]envRule {
 		"business.info":                     text,
 		"redis.notify_keyspace_events":      {check: eventClasses},
 		"redis.chunk_above":                 {width: 32, inside: within(4<<10, 64<<20), limit: "in [4096, 67108864]"},
+		proto.EnvRedisNumbered:              flag,
 		"redis.raw_loads":                   flag,
 		"backup.archive":                    text,
 		"replica.deny_client_request":       {check: denyClient},

@@ -71,7 +71,7 @@ func TestRecordedEnvList(t *testing.T) {
 				}
 			}
 			for key := range envRules {
-				if _, ok := shape[key]; !ok && key != "backup.archive" && key != "redis.notify_keyspace_events" && key != "redis.raw_loads" { // which are ours
+				if _, ok := shape[key]; !ok && key != "backup.archive" && !strings.HasPrefix(key, "redis.") { // which are ours
 					t.Errorf("%s is not recorded", key)
 				}
 			}

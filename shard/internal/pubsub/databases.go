@@ -2,16 +2,17 @@ package pubsub
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
+
+	"pegasus/shard/internal/databases"
 )
 
-// Databases are the numbered tables. The channels of keyspace notifications have the number of
-// their table, or else its name.
+// Databases are the tables of redis.tables. The channels of keyspace notifications have the
+// number of their table, or else its name.
 type Databases []string
 
-func (d Databases) number(table string) string {
-	if i := slices.Index(d, table); i >= 0 {
+func (d Databases) number(table string, numbered bool) string {
+	if i, ok := databases.Numbering(d).Number(table); ok && (numbered || i < len(d)) {
 		return strconv.Itoa(i)
 	}
 	return table
@@ -27,10 +28,9 @@ func (d Databases) Forged(channel []byte, table string) bool {
 		}
 	}
 	db, _, _ := bytes.Cut(rest, []byte("__:"))
-	for i, name := range d {
-		var digits [20]byte
-		if bytes.Equal(db, strconv.AppendInt(digits[:0], int64(i), 10)) {
-			return name != table
+	if number, ok := databases.ParseNumber(string(db)); ok {
+		if owner, ok := databases.Numbering(d).Table(number); ok {
+			return owner != table
 		}
 	}
 	return string(db) != table

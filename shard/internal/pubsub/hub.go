@@ -40,6 +40,8 @@ type Request struct {
 	Query   *Query        `thrift:"4,opt"`
 	// App is the ID of the table, which is charged for the time; 0 if it is unknown.
 	App int32 `thrift:"5,opt"`
+	// Numbered is the table's proto.EnvRedisNumbered.
+	Numbered bool `thrift:"20,opt"`
 	// Inquiry asks the loops about other matters than subscriptions, so no hub gets it. Its Table
 	// is Inquiries.
 	Inquiry *inspect.Query `thrift:"21,opt"`

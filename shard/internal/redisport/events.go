@@ -21,6 +21,8 @@ type Events struct {
 	Table   *access.Table
 	App     int32
 	Decree  proto.Decree
+	// Numbered is the table's proto.EnvRedisNumbered.
+	Numbered bool
 
 	events []redis.Event
 	bytes  int
@@ -82,12 +84,12 @@ func (b *Events) Send() {
 		return
 	}
 	sent := *b
-	*b = Events{Broker: b.Broker, Primary: b.Primary, Table: b.Table, App: b.App, Decree: b.Decree}
+	*b = Events{Broker: b.Broker, Primary: b.Primary, Numbered: b.Numbered, Table: b.Table, App: b.App, Decree: b.Decree}
 	var done func(*pubsub.Result)
 	if len(sent.held) > 0 {
 		done = sent.release
 	}
-	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, App: b.App, Allowed: b.Table.Allowed, Events: sent.events}, done)
+	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, Numbered: b.Numbered, App: b.App, Allowed: b.Table.Allowed, Events: sent.events}, done)
 }
 
 func (b Events) release(result *pubsub.Result) {

@@ -11,9 +11,11 @@ import (
 	"strconv"
 	"strings"
 
+	"pegasus/clientlib/admin"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/databases"
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/routes"
 	"pegasus/shard/internal/sentinel"
@@ -38,7 +40,7 @@ type Port struct {
 	port   string
 }
 
-// New completes the settings of s with its routes, ID and port.
+// New completes the settings of s with its routes, databases, ID and port.
 func New(c Config, s *redisserver.Server) *Port {
 	s.Routes = routes.New(c.Life, func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
 		return c.Home.QueryRouting(ctx, c.Metas, table)
@@ -46,10 +48,26 @@ func New(c Config, s *redisserver.Server) *Port {
 	if len(s.Tables) == 0 {
 		s.Tables = []string{"temp"}
 	}
+	s.Catalog = databases.NewCatalog(c.Life, s.Tables, c.listDatabases)
 	port := portOf(c.Listen)
 	own, _ := strconv.Atoi(port)
 	s.Self, s.Port, s.Apart = sentinel.RunID(c.Node), own, own-int(c.Advertised.Port)
 	return &Port{Server: s, config: c, port: port}
+}
+
+// listDatabases implements databases.List.
+func (c *Config) listDatabases(ctx context.Context) (names []string, err error) {
+	client, err := c.Home.Client(c.Metas)
+	if err != nil {
+		return nil, err
+	}
+	tables, err := admin.New(client).ListTables(ctx, proto.AppAvailable, databases.Prefix, proto.PMTMatchPrefix)
+	for i := range tables {
+		if tables[i].RedisNumbered() {
+			names = append(names, tables[i].AppName)
+		}
+	}
+	return names, err
 }
 
 // Owns reports whether a connection arrived at the port. A nil Port owns none.

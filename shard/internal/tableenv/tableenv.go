@@ -46,6 +46,8 @@ type Settings struct {
 	// order, so nothing may interpret or change them.
 	RawCopy       bool
 	CopiedUntilUS int64 // see rrdb.Env
+	// RedisNumbered is proto.EnvRedisNumbered.
+	RedisNumbered bool
 	// RawLoads lets bulk loads write any record, without regard to Redis keys.
 	RawLoads bool
 	// ChunkAbove is rrdb.Env.RedisChunkAbove.
@@ -90,6 +92,7 @@ func Parse(envs map[string]string) Settings {
 		ValidateHash:   e.flag("replica.split.validate_partition_hash", false),
 		NoBlockCache:   !e.flag("replica.rocksdb_block_cache_enabled", true),
 		RawLoads:       e.flag("redis.raw_loads", false),
+		RedisNumbered:  e.flag(proto.EnvRedisNumbered, false),
 		Rules:          ParseRules(envs["user_specified_compaction"]),
 		CheckpointTime: -1,
 	}
