@@ -48,7 +48,7 @@ services:
   replica1: {<<: *replica, environment: [NODE=1], volumes: ["replica1:/var/lib/pegasus"]}
   replica2: {<<: *replica, environment: [NODE=2], volumes: ["replica2:/var/lib/pegasus"]}
   replica3: {<<: *replica, environment: [NODE=3], volumes: ["replica3:/var/lib/pegasus"]}
-  # Creates the Redis databases 0 and 1 once the servers are ready.
+  # Creates the tables of `pegasus-onebox dev` once the servers are ready.
   tables:
     <<: *server
     depends_on:
@@ -59,7 +59,11 @@ services:
     command:
       - sh
       - -c
-      - pegasus-shell create db0 -r 3 -e redis.layout=single && pegasus-shell create temp -r 3 -p 8
+      - |
+        set -e
+        pegasus-shell create db0 -r 3 -e redis.layout=single
+        pegasus-shell create temp -r 3 -p 8
+        for n in $$(seq 15); do pegasus-shell create db$$n -r 3 -e redis.layout=single,redis.numbered=true; done
 
 volumes: {meta1: {}, meta2: {}, meta3: {}, replica1: {}, replica2: {}, replica3: {}}
 
@@ -103,5 +107,6 @@ configs:
 
       [redis]
       listen = "0.0.0.0:638$${NODE}"
+      # Without "temp", database 1 is the table db1, as in `pegasus-onebox dev`.
       tables = ["db0", "temp"]
       flush = "yes"

@@ -24,7 +24,7 @@ import (
 // so the pages that take a server out of service come last. redis-pubsub.md leaves a setting on
 // table temp, which `create temp` in deployment.md would reject.
 var manualPages = strings.Fields(`
-	../../README.md README.md start/quick-start.md start/dev-server.md start/first-application.md start/testing.md
+	../../README.md README.md start/quick-start.md start/dev-server.md start/first-application.md start/testing.md start/production.md
 	concepts/data-model.md concepts/atomicity.md concepts/consistency.md concepts/architecture.md concepts/glossary.md
 	develop/go-client.md develop/shell.md develop/import-export.md develop/errors.md develop/change-feed.md
 	develop/redis.md develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
@@ -51,7 +51,8 @@ var skippedPages = []string{
 var elsewhere = []struct{ begins, reason string }{
 	{"go ", "TestToolsFromTheReadme, TestFirstApplication"},
 	{"bin/pegasus-onebox ", "controls the user's own cluster; tests of conf/onebox"},
-	{"pegasus-onebox --redis start", "takes the usual ports; tests of conf/onebox"},
+	{"pegasus-onebox --dev-databases start", "takes the usual ports; TestOneApplicationOnEverySetup"},
+	{"redis-cli -n 16 ", "needs the databases of dev; TestQuickStart"},
 	{"pegasus-onebox --secure start", "takes the usual ports; tests of conf/onebox"},
 	{"pegasus-onebox dev", "takes the usual ports and does not end by itself; TestDevThroughMappedPorts"},
 	{"sudo ", "changes the machine; make package-test"},
@@ -223,10 +224,9 @@ func TestEveryPageIsListed(t *testing.T) {
 	}
 }
 
-// TestManual runs the manual's commands as they are written.
-func TestManual(t *testing.T) {
-	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}})
+// newReader starts a cluster, and prepares the files that the manual's commands name.
+func newReader(t *testing.T, o onebox.Options) *reader {
+	w := newWorldOf(t, o)
 	sources, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -260,8 +260,29 @@ func TestManual(t *testing.T) {
 		}
 	}
 	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+filepath.Join(r.dir, "shell.toml"), "PATH="+filepath.Join(r.dir, "bin")+":"+os.Getenv("PATH"))
+	return r
+}
 
-	names, _ := w.Exec(t, []string{"__complete", ""}, "")
+// TestQuickStart runs the examples of the first pages on the cluster that those pages start.
+func TestQuickStart(t *testing.T) {
+	t.Parallel()
+	r := newReader(t, onebox.Options{Metas: 1, DevDatabases: true})
+	for _, page := range []string{"README.md", "conf/docs/start/quick-start.md"} {
+		text, err := os.ReadFile(testenv.Root(page))
+		r.cluster.Must(err)
+		for _, c := range commandsOf(t, page, string(text), nil) {
+			if strings.HasPrefix(c.text, "bin/pegasus-shell ") || strings.HasPrefix(c.text, "redis-cli ") {
+				r.run(c)
+			}
+		}
+	}
+}
+
+// TestManual runs the manual's commands as they are written.
+func TestManual(t *testing.T) {
+	t.Parallel()
+	r := newReader(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}})
+	names, _ := r.Exec(t, []string{"__complete", ""}, "")
 	shell := map[string]bool{}
 	for l := range strings.Lines(names) {
 		name, _, _ := strings.Cut(l, "\t")
@@ -269,7 +290,7 @@ func TestManual(t *testing.T) {
 	}
 	used := map[string]bool{}
 	for _, page := range manualPages {
-		text, err := os.ReadFile(filepath.Join(sources, "conf", "docs", page))
+		text, err := os.ReadFile(filepath.Join(r.sources, "conf", "docs", page))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -249,13 +250,33 @@ raft = %[3]q
 `, address(p.listen, p.meta), address(p.local, p.meta), address(loopback, p.raft)) + backups("")
 }
 
-func devTables() (specs []clientlib.TableSpec) {
+const devPartitions = 4 // of DevTable
+
+// DevDatabaseNames returns the tables of the Redis databases of a development server, by number.
+func DevDatabaseNames() (names []string) {
 	for i := range DevDatabases {
+		names = append(names, fmt.Sprint("db", i))
+	}
+	return names
+}
+
+func beginsWithDevDatabases(tables []string) bool {
+	return slices.Equal(tables[:min(len(tables), DevDatabases)], DevDatabaseNames())
+}
+
+func devDatabases(replicas int32) (specs []clientlib.TableSpec) {
+	for _, name := range DevDatabaseNames() {
 		specs = append(specs, clientlib.TableSpec{
-			Name: fmt.Sprint("db", i), Partitions: 1, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle},
+			Name: name, Partitions: 1, Replicas: replicas,
+			// A backup of the table thus keeps its number in a cluster that does not list it.
+			Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle, proto.EnvRedisNumbered: "true"},
 		})
 	}
-	return append(specs, clientlib.TableSpec{Name: DevTable, Partitions: 4})
+	return specs
+}
+
+func devTables() []clientlib.TableSpec {
+	return append(devDatabases(1), clientlib.TableSpec{Name: DevTable, Partitions: devPartitions, Replicas: 1})
 }
 
 // replicaFile has no ports per event loop, so that native clients need only one mapped port for data.
@@ -331,7 +352,6 @@ func (d *Dev) makeTables(ctx context.Context) error {
 		return err
 	}
 	for _, spec := range devTables() {
-		spec.Replicas = 1
 		if err := step("the creation of table "+spec.Name, func(ctx context.Context) error {
 			_, err := client.CreateTable(ctx, spec)
 			if errors.Is(err, proto.ErrAppExist) {

@@ -135,7 +135,8 @@ func (c *Cluster) tellIgnored(asked *Options) error {
 		}{
 			{"node.shards", asked.Shards, have.Node.Shards, asked.Shards != 0 && asked.Shards != have.Node.Shards},
 			{"log.sync", asked.Sync, have.Log.Sync, asked.Sync != "" && asked.Sync != have.Log.Sync},
-			{"redis.listen", "a port", "none", asked.Redis && have.Redis.Listen == ""},
+			{"redis.listen", "a port", "none", (asked.Redis || asked.DevDatabases) && have.Redis.Listen == ""},
+			{"redis.tables", "db0 to db15", have.Redis.Tables, asked.DevDatabases && !beginsWithDevDatabases(have.Redis.Tables)},
 			{"debug.listen", "a port", "none", asked.Debug && have.Debug.Listen == ""},
 		} {
 			if k.differs {
@@ -314,7 +315,7 @@ func (p *plan) redis(r *replicaPlan) string {
 		return ""
 	}
 	var tables []string
-	for _, t := range p.o.Tables {
+	for _, t := range p.o.tables() {
 		tables = append(tables, fmt.Sprintf("%q", t.Name))
 	}
 	return fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [%s]\nflush = \"yes\"\ngeo = [\"places=places_geo\"]\n",

@@ -28,6 +28,8 @@ type Site struct {
 	// that are the databases 0, 1 and so on.
 	RedisPort   int
 	RedisTables []string
+	// RedisFlush allows FLUSHDB and FLUSHALL.
+	RedisFlush bool
 	// Zones has the node.zone of each host, or is empty.
 	Zones []string
 }
@@ -179,6 +181,9 @@ cluster_name = %[3]q
 		}
 		if s.RedisPort != 0 {
 			redis = fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [\"%s\"]\n", address(r.host, s.RedisPort), strings.Join(s.RedisTables, `", "`))
+			if s.RedisFlush {
+				redis += "flush = \"yes\"\n"
+			}
 		}
 		files[filepath.Join(dir, r.host, "replica.toml")] = fmt.Sprintf(head, Replica, r.host, s.Name) +
 			fmt.Sprintf("metas = %s\n\n[node]\nlisten = %q\ndata_dirs = [%q]\n", p.metaList(), address(r.host, r.serve), filepath.Join(s.Data, "replica")) + shardPorts + zone + redis + p.secured

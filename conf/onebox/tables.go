@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/conf"
 	"pegasus/netcore/proto"
 )
 
@@ -18,9 +21,28 @@ const replicationWait = 20 * time.Second
 // envDeny is the table setting that rejects clients, including this one.
 const envDeny = "replica.deny_client_request"
 
+// tables returns the tables to create at the start, in the order of their Redis databases.
+func (o *Options) tables() (specs []clientlib.TableSpec) {
+	if o.DevDatabases {
+		specs = devDatabases(3)
+	}
+	for _, t := range o.Tables {
+		specs = append(specs, clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(t.Replicas)})
+	}
+	return specs
+}
+
+// hasDevDatabases reports whether a directory has a cluster that was created with DevDatabases, so
+// that a start without options waits for the same tables.
+func hasDevDatabases(dir string) bool {
+	first := Node{Kind: Replica, Dir: filepath.Join(dir, Replica.String()+"1")}
+	c, err := conf.LoadReplica(first.Config())
+	return err == nil && slices.Equal(c.Redis.Tables, append(DevDatabaseNames(), DevTable))
+}
+
 // makeTables creates the missing tables and leaves existing ones as they are: they may be in use.
 // In a cluster that existed before, a table that cannot be created does not stop the rest.
-func (c *Cluster) makeTables(ctx context.Context, tables []Table, before bool) error {
+func (c *Cluster) makeTables(ctx context.Context, tables []clientlib.TableSpec, before bool) error {
 	client, err := c.Client()
 	if err != nil {
 		return err
@@ -34,7 +56,7 @@ func (c *Cluster) makeTables(ctx context.Context, tables []Table, before bool) e
 	for i := range there {
 		known[there[i].AppName] = &there[i]
 	}
-	tolerate := func(t Table, err error) error {
+	tolerate := func(t clientlib.TableSpec, err error) error {
 		if err != nil && before && declined(err) {
 			fmt.Fprintf(c.progress, "table   %-9s is missing and cannot be created: %v\n", t.Name, err)
 			return nil
@@ -42,7 +64,7 @@ func (c *Cluster) makeTables(ctx context.Context, tables []Table, before bool) e
 		return err
 	}
 	// All are created before the first one is waited for: their partitions start together.
-	var made []Table
+	var made []clientlib.TableSpec
 	for _, t := range tables {
 		if known[t.Name] != nil {
 			continue
@@ -76,16 +98,16 @@ func declined(err error) bool {
 	return errors.As(err, &server)
 }
 
-func (c *Cluster) createTable(ctx context.Context, client *clientlib.Client, t Table) error {
-	spec := clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(c.members(t.Replicas)), IfMissing: true}
-	if _, err := client.CreateTable(ctx, spec); err != nil {
+func (c *Cluster) createTable(ctx context.Context, client *clientlib.Client, t clientlib.TableSpec) error {
+	t.Replicas, t.IfMissing = int32(c.members(int(t.Replicas))), true
+	if _, err := client.CreateTable(ctx, t); err != nil {
 		return fmt.Errorf("onebox: create table %s with %d partitions: %w", t.Name, t.Partitions, err)
 	}
 	return nil
 }
 
-func (c *Cluster) awaitNew(ctx context.Context, client *clientlib.Client, t Table) error {
-	if err := c.waitTable(ctx, client, t.Name, t.Replicas); err != nil {
+func (c *Cluster) awaitNew(ctx context.Context, client *clientlib.Client, t clientlib.TableSpec) error {
+	if err := c.waitTable(ctx, client, t.Name, int(t.Replicas)); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.progress, "table   %-9s %d partitions\n", t.Name, t.Partitions)

@@ -38,7 +38,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 	f.IntVar(&o.ReplicaPort, "replica-port", 0, "port that native clients are sent to for data (default 34801)")
 	f.BoolVar(&o.FreePorts, "free-ports", false, "use free ports instead of the defaults")
 	global.Visit(func(g *flag.Flag) {
-		if g.Name != "redis" && f.Set(g.Name, g.Value.String()) != nil {
+		if g.Name != "redis" && g.Name != "dev-databases" && f.Set(g.Name, g.Value.String()) != nil {
 			err = fmt.Errorf("dev does not take --%s; `pegasus-onebox start` runs larger or secured clusters", g.Name)
 		}
 	})

@@ -34,6 +34,8 @@ func initialise(args []string, out io.Writer) error {
 	redis := f.Bool("redis", false, "give every replica server a port for Redis clients")
 	port := f.Int("redis-port", 6379, "port for Redis clients; implies --redis")
 	tables := f.String("redis-tables", "db0", "tables that are the Redis databases 0, 1 and so on, separated by commas; implies --redis")
+	devDatabases := f.Bool("dev-databases", false, "the Redis databases of dev, db0 to db15, in place of --redis-tables; implies --redis")
+	f.BoolVar(&site.RedisFlush, "redis-flush", false, "allow FLUSHDB and FLUSHALL, as dev does; implies --redis")
 	zones := f.String("zones", "", "rack or availability zone of each host, in their order, separated by commas")
 	var err error
 	if site.Hosts, err = parseMixed(f, args, initUsage, out); err != nil {
@@ -46,7 +48,17 @@ func initialise(args []string, out io.Writer) error {
 		}
 		site.Hosts = append(site.Hosts, hosts...)
 	}
-	f.Visit(func(g *flag.Flag) { *redis = *redis || strings.HasPrefix(g.Name, "redis-") })
+	tablesGiven := false
+	f.Visit(func(g *flag.Flag) {
+		*redis = *redis || strings.HasPrefix(g.Name, "redis-")
+		tablesGiven = tablesGiven || g.Name == "redis-tables"
+	})
+	if *devDatabases {
+		if tablesGiven {
+			return errors.New("init: --dev-databases and --redis-tables both name the databases; give one of them")
+		}
+		*redis, *tables = true, strings.Join(onebox.DevDatabaseNames(), ",")
+	}
 	if *redis {
 		if *port == 0 {
 			return errors.New("init: --redis-port 0: want 1 to 65535")
@@ -124,10 +136,15 @@ func printRedisSteps(out io.Writer, site onebox.Site) {
 		return
 	}
 	fmt.Fprintf(out, "\nRedis clients connect to port %d of any host. Create their databases in the shell:\n", site.RedisPort)
+	replicas := ""
+	if len(site.Hosts) < 3 { // the default of three would be refused
+		replicas = fmt.Sprintf(" -r %d", len(site.Hosts))
+	}
 	for _, table := range site.RedisTables {
-		fmt.Fprintf(out, "    create %s -e redis.layout=single\n", table)
+		fmt.Fprintf(out, "    create %s -e redis.layout=single%s\n", table, replicas)
 	}
 	fmt.Fprintln(out, "Such a table has one partition and works with every framework; docs/develop/redis.md has the layouts that scale out.")
+	fmt.Fprintln(out, "docs/start/production.md says how to add a database later, and what else differs from `pegasus-onebox dev`.")
 }
 
 // copyCommand returns the command that copies each machine's files to it.

@@ -21,7 +21,8 @@ func TestInitWithRedisAndZones(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Node.Zone != "b" || c.Redis.Listen != "127.0.0.2:6379" || !slices.Equal(c.Redis.Tables, []string{"jobs", "cache"}) {
+	if c.Node.Zone != "b" || c.Redis.Listen != "127.0.0.2:6379" || c.Redis.Flush != "no" ||
+		!slices.Equal(c.Redis.Tables, []string{"jobs", "cache"}) {
 		t.Errorf("zone %q, %+v", c.Node.Zone, c.Redis)
 	}
 	if !strings.Contains(out.String(), "create cache -e redis.layout=single") {
@@ -32,12 +33,13 @@ func TestInitWithRedisAndZones(t *testing.T) {
 func TestInvalidFlagsOfInitAndDev(t *testing.T) {
 	dir := t.TempDir()
 	for line, want := range map[string]string{
-		"init --out DIR 127.0.0.1 --zones a,b":        "for each of the 1 hosts",
-		"init --out DIR 127.0.0.1 --redis-port 34801": "port 34801 for Redis clients",
-		"init --out DIR 127.0.0.1 --redis-tables a,":  "for Redis clients: want at least one name",
-		"--bin DIR --secure dev":                      "dev does not take --secure",
-		"--bin DIR dev --redis-port 70000":            "want 1 to 65535",
-		"--bin DIR dev now":                           "takes no argument",
+		"init --out DIR 127.0.0.1 --zones a,b":                      "for each of the 1 hosts",
+		"init --out DIR 127.0.0.1 --redis-port 34801":               "port 34801 for Redis clients",
+		"init --out DIR 127.0.0.1 --redis-tables a,":                "for Redis clients: want at least one name",
+		"--dev-databases init --out DIR 127.0.0.1 --redis-tables a": "give one of them",
+		"--bin DIR --secure dev":                                    "dev does not take --secure",
+		"--bin DIR dev --redis-port 70000":                          "want 1 to 65535",
+		"--bin DIR dev now":                                         "takes no argument",
 	} {
 		args := strings.Fields(strings.Replace(line, "DIR", dir, 1))
 		if err := realMain(t.Context(), args, io.Discard); err == nil || !strings.Contains(err.Error(), want) {

@@ -34,6 +34,9 @@ const usage = `pegasus-onebox [flags] COMMAND
   init HOST ...   write the configuration of a cluster on several machines; init --help tells more
   cert ...        issue or revoke the certificate of a user or a server; see cert --help
 
+With --dev-databases before the command, start and run have the Redis databases of dev, so that an application
+runs unchanged on all three. With --redis alone, databases 0 and 1 are the partitioned tables temp and stat.
+
 With --secure before the command, start and run make a cluster with TLS and logins. What a program needs
 to connect is printed; run sets it for CMD.
 
@@ -82,6 +85,7 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	f.StringVar(&c.o.Sync, "sync", "", `when a write is acknowledged, "group" or "os", for a new cluster (default "group")`)
 	f.BoolVar(&c.o.FreePorts, "free-ports", false, "use free ports instead of 34601.. and 34801.., for a new cluster")
 	f.BoolVar(&c.o.Redis, "redis", false, "give every replica server a port for clients of Redis: 6379, 6380.., for a new cluster")
+	f.BoolVar(&c.o.DevDatabases, "dev-databases", false, "--redis with the tables of dev: databases 0 to 15, which behave like a standalone Redis, and temp; for a new cluster")
 	f.BoolVar(&c.o.Steady, "steady", false, "leases of a minute, so that a busy machine causes no failover and a real one takes as long, for a new cluster")
 	f.BoolVar(&c.o.Debug, "debug", false, "give every daemon a debug port (profiles and counters), for a new cluster")
 	c.o.MinPasswordLength = onebox.DefaultMinPasswordLength
@@ -123,6 +127,9 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 		return dev(ctx, f, rest[1:], out)
 	}
 	if rest[0] == "init" {
+		if c.o.DevDatabases { // in the place where start and run take it
+			rest = append([]string{"init", "--dev-databases"}, rest[1:]...)
+		}
 		return initialise(rest[1:], out)
 	}
 	var err error

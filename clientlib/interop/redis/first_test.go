@@ -1,20 +1,16 @@
 package redis
 
 import (
-	"bufio"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
-	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
@@ -45,18 +41,7 @@ func TestReadmeWithDev(t *testing.T) {
 			t.Errorf("the README lacks %s", want)
 		}
 	}
-	cmd := exec.Command(onebox.Program(t, "conf/pegasus-onebox"), append(strings.Fields(command), "--free-ports", "--bin", onebox.Daemons(t))...)
-	out, err := cmd.StdoutPipe()
-	must(t, err)
-	cmd.Stderr = cmd.Stdout
-	must(t, cmd.Start())
-	t.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() }) // fails after a stop
-	printed := ""
-	for lines := bufio.NewScanner(out); !strings.Contains(printed, "ready in"); printed += lines.Text() + "\n" {
-		if !lines.Scan() {
-			t.Fatalf("dev ended before it was ready:\n%s", printed)
-		}
-	}
+	cmd, printed := startDev(t, command)
 	address, dir := submatch(t, `redis://(\S+)`, printed), submatch(t, `data and logs +(.+) \(deleted`, printed)
 	db := redis.NewClient(&redis.Options{Addr: address, DialTimeout: testcluster.Timeout, ReadTimeout: testcluster.Timeout})
 	defer db.Close()

@@ -25,10 +25,11 @@ zones: []
 # The port 6379 for Redis clients, behind the Service RELEASE-redis.
 redis:
   enabled: false
-  # The tables that are the databases 0, 1 and so on. Create them with the shell.
+  # The tables that are the databases 0, 1 and so on. Create them with the shell. A later database needs
+  # no change here: pegasus-shell create db1 -e redis.layout=single,redis.numbered=true
   tables: [db0]
   serviceType: ClusterIP
-  # Further lines for the section [redis] of the configuration file.
+  # Further lines for the section [redis] of the configuration file, such as flush = "yes" for FLUSHDB.
   config: ""
 
 nodeSelector: {}
