@@ -4,6 +4,8 @@ import java.util.concurrent.*;
 import org.redisson.Redisson;
 import org.redisson.api.*;
 import org.redisson.config.Config;
+import org.springframework.cache.Cache;
+import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.*;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.RedisTemplate;
@@ -11,7 +13,7 @@ import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.session.*;
 import org.springframework.session.data.redis.*;
 
-/** Frameworks.java redisson|session. frameworks_test.go describes the server in the environment. */
+/** Frameworks.java redisson|session|cache. frameworks_test.go describes the server in the environment. */
 public class Frameworks {
   static final String ADDRESS = System.getenv("REDIS_ADDRESS");
   static final String LAYOUT = System.getenv("REDIS_LAYOUT");
@@ -20,6 +22,7 @@ public class Frameworks {
   public static void main(String[] args) {
     try {
       if (args[0].equals("redisson")) redisson();
+      else if (args[0].equals("cache")) cache();
       else session();
     } catch (Throwable e) {
       e.printStackTrace();
@@ -66,6 +69,30 @@ public class Frameworks {
     topic.addListener(String.class, (channel, message) -> queue.offerAsync(message));
     topic.publish("hello");
     same("message through a topic and a queue", queue.poll(PATIENCE_MS, TimeUnit.MILLISECONDS), "hello");
+  }
+
+  /** Spring's cache is cleared with KEYS and a single DEL of all its entries. */
+  static void cache() throws Exception {
+    String[] at = ADDRESS.split(":");
+    LettuceConnectionFactory factory = new LettuceConnectionFactory(at[0], Integer.parseInt(at[1]));
+    factory.start();
+    RedisCacheManager manager = RedisCacheManager.create(factory);
+    Cache products = manager.getCache("products"), users = manager.getCache("users");
+    List<Callable<Void>> puts = new ArrayList<>();
+    for (int i = 0; i < 25_000; i++) {
+      int n = i;
+      puts.add(() -> {
+        products.put(new UUID(0, n).toString(), n);
+        return null;
+      });
+    }
+    for (Future<Void> done : Executors.newFixedThreadPool(64).invokeAll(puts)) done.get();
+    users.put("ann", 1);
+    RedisKeyCommands keys = factory.getConnection().keyCommands();
+    same("entries", keys.keys("products::*".getBytes()).size(), puts.size());
+    products.clear();
+    same("entries after clear", keys.keys("products::*".getBytes()).size(), 0);
+    same("entry of another cache", users.get("ann", Integer.class), 1);
   }
 
   static void session() {

@@ -1,5 +1,7 @@
-// BullMQ: bullmq.js jobs|failover|work|add FILE. frameworks_test.go describes the server in the environment.
+// BullMQ: bullmq.js jobs|failover|work|add FILE|count ADDRESS...
+// frameworks_test.go describes the server in the environment.
 const assert = require("node:assert/strict");
+const { once } = require("node:events");
 const fs = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { FlowProducer, Queue, QueueEvents, Worker } = require("bullmq");
@@ -77,7 +79,18 @@ async function add(mark) {
   await new Queue("again", options()).addBulk(Array(10).fill({ name: "again", data: { mark } }));
 }
 
-({ jobs, failover, work, add })[process.argv[2]](process.argv[3]).then(() => process.exit(0), (error) => {
+// One worker on each server. BullMQ counts them with CLIENT LIST, on whichever server it is.
+async function count(...addresses) {
+  const on = (address) => ({ connection: new Redis("redis://" + address, { maxRetriesPerRequest: null }) });
+  const workers = addresses.map((address) => new Worker("counted", async () => {}, { ...on(address), drainDelay: 0.1 }));
+  await Promise.all(workers.map((worker) => once(worker, "drained"))); // its connection has a name by then
+  const queues = addresses.map((address) => new Queue("counted", on(address)));
+  for (const queue of queues) assert.equal(await queue.getWorkersCount(), addresses.length);
+  await workers[0].close();
+  for (const queue of queues) await until(async () => await queue.getWorkersCount() === addresses.length - 1);
+}
+
+({ jobs, failover, work, add, count })[process.argv[2]](...process.argv.slice(3)).then(() => process.exit(0), (error) => {
   console.error(error);
   process.exit(1);
 });
