@@ -55,7 +55,7 @@ const (
 	MaxWriteBytes = 256 << 20
 	// maxKeyBytes limits the raw keys of a request. Each contains the Redis key, so they would
 	// otherwise grow with the product of its length and the number of elements.
-	maxKeyBytes = 2 * MaxWriteBytes
+	maxKeyBytes = 3 * MaxWriteBytes
 	// MaxReply is the maximum size of a reply, in bytes. It holds a string of MaxString bytes.
 	MaxReply = 65 << 20
 	// writeOverhead is the memory of a buffered write and its index entries, in bytes.
