@@ -25,7 +25,7 @@ func (c *lookupCounter) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 
 // upkeepKeys creates keys of n elements. Two consumers take turns in the pending entries.
 func upkeepKeys(n int) []string {
-	lines := []string{"rpush @l [e#]", "sadd @s [e#]", "sadd @s2 [e1#]", "zadd @z [# e#]", "zadd @lex [0 e#]", "[xadd @x # f v;]", "xgroup create @x g 0"}
+	lines := []string{"hset @h [e# v]", "rpush @l [e#]", "sadd @s [e#]", "sadd @s2 [e1#]", "zadd @z [# e#]", "zadd @lex [0 e#]", "[xadd @x # f v;]", "xgroup create @x g 0"}
 	for i := range n / 500 {
 		lines = append(lines, fmt.Sprintf("xreadgroup group g c%d count 500 streams @x >", i%2))
 	}
@@ -46,7 +46,7 @@ func TestUpkeepScansAndWritesLittle(t *testing.T) {
 		"zremrangebyscore @z 0 4500": 9000 + few, "zpopmax @z 9900": 200 + few, "zmpop 1 @z min count N": few,
 		"spop @s N": few, "spop @s 5000": 5000 + few, "sinterstore @to @s @s2": n, "sdiffstore @to @s @s2": n, "sunionstore @to @s @s2": 2 * n,
 		"zinterstore @to 2 @z @s2": n, "zdiffstore @to 2 @z @s2": 2 * n,
-		"rename @l @to": n + few, "rename @z @to": 2*n + few, "copy @s @to": n + few, "rename @x @to": 2*n + n/100 + few,
+		"rename @h @to": n + few, "rename @l @to": n + few, "rename @z @to": 2*n + few, "copy @s @to": n + few, "rename @x @to": 2*n + n/100 + few,
 		"xpending @x g idle 99999 - + 10": 0, "xpending @x g idle 99999 - + 10 c1": 0, "xinfo stream @x full count 0": 0,
 		"xgroup delconsumer @x g c0": n/2 + 2*few, "xgroup destroy @x g": n + few,
 		"xtrim @x maxlen 10": 200 + few, "xtrim @x maxlen 10 delref": n + 200 + few, "xtrim @x maxlen 10 acked": 0,

@@ -18,8 +18,14 @@ func (k *Key) CopyTo(to *Key) {
 		to.extend()
 	}
 	if k.kind == KindHash {
+		// Native fields may outlast a string. Without them, no field needs a lookup.
+		empty := to.extended && !to.converting && to.count == 0 && to.soonest == 0
 		k.Elements(func(name []byte, v engine.Value) bool {
-			to.Hash().PutField(name, v.User, k.Hash().FieldExpiry(name, v.Expire).At)
+			if at := k.Hash().FieldExpiry(name, v.Expire).At; empty {
+				to.Hash().writeField(name, v.User, at, true)
+			} else {
+				to.Hash().PutField(name, v.User, at)
+			}
 			return true
 		})
 	} else {

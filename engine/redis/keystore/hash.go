@@ -34,8 +34,14 @@ func (k Hash) countedFields() (n int64, ok bool) {
 // PutField writes a field with its own deadline, or with 0, and reports whether it is new. In a
 // plain hash the deadline is a whole second before the key's. The caller calls EndChanges.
 func (k Hash) PutField(name, value []byte, at int64) (added bool) {
-	raw, expire := k.element(name), k.expire
 	added = !k.uncount(name)
+	k.writeField(name, value, at, added)
+	return added
+}
+
+// writeField is PutField for a field that is absent or no longer counted.
+func (k Hash) writeField(name, value []byte, at int64, added bool) {
+	raw, expire := k.element(name), k.expire
 	if at != 0 {
 		expire = secondOf(at)
 	}
@@ -53,13 +59,12 @@ func (k Hash) PutField(name, value []byte, at int64) (added bool) {
 	k.nonEmpty = true
 	if k.staging {
 		k.w.put(k.listing(name), append([]byte(stagedValue), value...), expire)
-		return added
+		return
 	}
 	if k.listsFields() {
 		k.w.put(k.listing(name), nil, expire)
 	}
 	k.w.put(raw, value, expire)
-	return added
 }
 
 // RemoveField deletes a field and reports whether it existed. The caller calls EndChanges.
