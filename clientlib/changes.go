@@ -417,17 +417,34 @@ func (c *Changes) fetch(ctx context.Context, source feedSource, part int, next i
 	a.part = part
 	req := proto.ChangesRequest{
 		Next: proto.Decree(next), Reader: c.reader, Partitions: count, Follow: int32(part) + 1, Cluster: source.cluster, Table: source.table,
+		Pages: true,
 	}
 	if next != 0 {
 		// The reply must arrive before the request times out, or the feed never sees the end.
 		req.WaitMS = int32(min(changesWait, c.t.client.opt.Timeout/4*3).Milliseconds())
 	}
-	result, err := c.t.ExecOn(ctx, c.app, proto.CodeChanges, uint64(part), proto.AppendArgs(nil, &req, 1))
+	var earlier []proto.RecordChange // of a mutation that comes in several replies
+	for {
+		if a.resp, a.err = c.ask(ctx, part, &req); a.err != nil {
+			return a
+		}
+		if a.resp.Skip == 0 {
+			break
+		}
+		earlier, req.Skip = append(earlier, a.resp.Changes...), a.resp.Skip
+	}
+	if earlier != nil && int64(a.resp.Next) == next+1 { // otherwise the rest is missing, and all is read again
+		a.resp.Changes = append(earlier, a.resp.Changes...)
+	}
+	return a
+}
+
+func (c *Changes) ask(ctx context.Context, part int, req *proto.ChangesRequest) (resp proto.ChangesResponse, err error) {
+	result, err := c.t.ExecOn(ctx, c.app, proto.CodeChanges, uint64(part), proto.AppendArgs(nil, req, 1))
 	if err == nil {
-		if derr := proto.UnmarshalArgs(result, &a.resp); derr != nil {
+		if derr := proto.UnmarshalArgs(result, &resp); derr != nil {
 			err = c.failed(ErrRefused, joined{ErrReply, derr}) // a retry would get the same reply
 		}
 	}
-	a.err = err
-	return a
+	return resp, err
 }

@@ -43,7 +43,7 @@ type Options struct {
 	// Default 1024.
 	Pipeline int
 	// MaxFrame is the largest reply that is accepted, in bytes. A larger one fails its call with
-	// ErrReplyTooLarge. Above 64 MiB it also raises the largest request that is sent. Default 64 MiB.
+	// ErrReplyTooLarge. Above 65 MiB it also raises the largest request that is sent. Default 65 MiB.
 	MaxFrame int
 	// Hedge lets reads that take long be asked of a secondary too, for as much as this share of all reads (0.02 is two in a
 	// hundred); the first answer counts. What a secondary answers may be older than what was read or written before, so 0,
@@ -121,7 +121,7 @@ func (o *Options) ensureDefaults() error {
 		return fmt.Errorf("clientlib: share of hedged reads %v is not between 0 and 1", o.Hedge)
 	}
 	if o.MaxFrame <= 0 {
-		o.MaxFrame = 64 << 20
+		o.MaxFrame = frameLimit
 	}
 	if o.Resolve == nil {
 		o.Resolve = func(ctx context.Context, host string) ([]string, error) {

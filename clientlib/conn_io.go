@@ -96,7 +96,7 @@ func (c *conn) write() {
 			c.out, c.spare = c.spare[:0], nil
 			c.offerRoom()
 			c.mu.Unlock()
-			if _, err := c.nc.Write(buf); err != nil {
+			if err := c.writeAll(buf); err != nil {
 				c.writeFailed()
 				return
 			}
@@ -112,6 +112,19 @@ func (c *conn) write() {
 	}
 }
 
+// writeAll counts each step of a large request as a sign of life: a ping would wait behind it.
+func (c *conn) writeAll(buf []byte) error {
+	const step = 256 << 10
+	for large := len(buf) > 2*maxKept; large && len(buf) > step; buf = buf[step:] {
+		if _, err := c.nc.Write(buf[:step]); err != nil {
+			return err
+		}
+		c.arrived.Add(1)
+	}
+	_, err := c.nc.Write(buf)
+	return err
+}
+
 // read is the reader goroutine.
 func (c *conn) read() {
 	buf := make([]byte, readChunk)
@@ -123,7 +136,9 @@ func (c *conn) read() {
 			buf = append(make([]byte, 0, need), buf[:have]...)[:need]
 		}
 		n, err := c.nc.Read(buf[have:])
-		have += n
+		if have += n; n > 0 && need > maxKept {
+			c.arrived.Add(1) // a large reply may take longer than a server may be silent
+		}
 		if first && n > 0 {
 			if first = false; tlsconn.NeedsTLS(buf[:n]) {
 				c.fail(fmt.Errorf("%w: %w", ErrSessionReset, errNeedsTLS))

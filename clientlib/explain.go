@@ -14,7 +14,7 @@ var ErrWriteTooLarge = errors.New("write is too large")
 const (
 	// frameLimit is the default of limits.max_frame. A server closes the connection on a larger
 	// request, which leaves the outcome of the other requests on it unknown.
-	frameLimit = 64 << 20
+	frameLimit = 65 << 20
 	// maxFrameOverhead is an upper bound on a request's size without its arguments.
 	maxFrameOverhead = 256
 	// minWriteLimit is the lowest allowed value of limits.max_write.

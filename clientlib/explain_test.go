@@ -33,10 +33,10 @@ func TestWritesThatAreTooLarge(t *testing.T) {
 			}
 		}
 	}
-	huge := make([]byte, 64<<20)
-	want("huge", table.Set(ctx, b("user"), b("photo"), huge), `"user"/"photo"`, "67108864 bytes", "at most 67108864")
+	huge := make([]byte, 65<<20)
+	want("huge", table.Set(ctx, b("user"), b("photo"), huge), `"user"/"photo"`, "68157440 bytes", "at most 68157440")
 	_, err := table.Async().Set(b("user"), b("photo"), huge).Wait(ctx)
-	want("huge, later", err, "67108864 bytes")
+	want("huge, later", err, "68157440 bytes")
 	if n := c.Requests()[proto.CodePut]; n != 0 {
 		t.Errorf("%d of them were sent", n)
 	}

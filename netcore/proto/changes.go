@@ -19,6 +19,10 @@ type ChangesRequest struct {
 	Table   TableUUID   `thrift:"7,opt"`
 	// AskBlock asks only for ChangesResponse.Block. The request names its partition in Follow.
 	AskBlock bool `thrift:"8,opt"`
+	// Pages lets the server answer with a part of a large mutation, and Skip is the number of
+	// records of Next that earlier answers have covered.
+	Pages bool  `thrift:"9,opt"`
+	Skip  int32 `thrift:"10,opt"`
 }
 
 // ChangesResponse answers a ChangesRequest.
@@ -38,6 +42,9 @@ type ChangesResponse struct {
 	Table   TableUUID   `thrift:"7,opt"`
 	// Block answers AskBlock with the block that the primary enforces.
 	Block *ClientBlock `thrift:"8,opt"`
+	// Skip, if not 0, says that Changes are only a part of the mutation Next. It is the Skip of the
+	// request for the next part.
+	Skip int32 `thrift:"9,opt"`
 }
 
 // RecordChange is a record that was written or deleted.

@@ -18,6 +18,8 @@ import (
 const (
 	// answerBytes is the approximate size of one answer.
 	answerBytes = 1 << 20
+	// pageBytes is the size of the parts of a large mutation. Each of them reads all of it.
+	pageBytes = 32 << 20
 	// pollPause is how often a waiting reader is polled.
 	pollPause = 10 * time.Millisecond
 	// maxWait bounds how long a request may wait for changes.
@@ -176,8 +178,12 @@ func (c *call) read(committed proto.Decree) {
 	f := c.feed
 	reader := f.Log.ReadSeveral([]mutlog.Wanted{{GPID: c.primary.GPID(), Range: mutlog.Range{First: c.Next, Last: committed}}})
 	resp := &proto.ChangesResponse{Next: c.Next, Changes: []proto.RecordChange{}}
+	var page duplicate.Page
+	if c.Pages {
+		page = duplicate.Page{Skip: c.Skip, Bytes: pageBytes}
+	}
 	f.Lane(func() func() {
-		err := duplicate.ReadChanges(reader, answerBytes, resp)
+		err := duplicate.ReadChanges(reader, answerBytes, page, resp)
 		return func() {
 			missed := len(reader.Missed()) > 0
 			if errors.Is(err, engine.ErrIngestion) {
@@ -190,7 +196,7 @@ func (c *call) read(committed proto.Decree) {
 			case err != nil:
 				f.Replies.Fail(&c.Call, proto.ErrFileOperationFailed)
 				return
-			case resp.Next == c.Next: // the log returns only durable entries
+			case resp.Next == c.Next && resp.Skip == 0: // the log returns only durable entries
 				c.wait(f.Loop.Now())
 				return
 			}

@@ -6,16 +6,29 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// ReadChanges appends whole mutations from a partition's log to resp: at least one, and no more
-// once size bytes are reached. It blocks.
-func ReadChanges(reader *mutlog.MultiReader, size int, resp *proto.ChangesResponse) error {
-	for size > 0 && reader.Next() {
+// changeBytes is more than a change takes in a reply besides its key and value.
+const changeBytes = 64
+
+// Page asks for a part of a mutation that is too large for one reply. The zero value asks for all.
+type Page struct {
+	Skip  int32 // records of the first mutation
+	Bytes int   // a reply is larger only with a single record
+}
+
+// ReadChanges appends mutations from a partition's log to resp: at least one, and no more once size
+// bytes are reached. A part of a large one is alone in its response. It blocks.
+func ReadChanges(reader *mutlog.MultiReader, size int, page Page, resp *proto.ChangesResponse) error {
+	for first := true; size > 0 && (first || page.Skip == 0) && reader.Next(); first = false {
 		m := reader.Record()
 		if engine.Ingestion(m.Payload) != 0 {
 			return engine.ErrIngestion
 		}
-		deletions := deletionTimes{mutation: &m}
-		for records := engine.ReadBatch(m.Payload); ; {
+		deletions, records := deletionTimes{mutation: &m}, engine.ReadBatch(m.Payload)
+		large := page.Bytes > 0 && len(m.Payload)+changeBytes*int(records.Count()) > page.Bytes
+		if large && !first {
+			break
+		}
+		for index, used := int32(0), 0; ; index++ {
 			if !records.Next() {
 				if records.Err() != nil {
 					return records.Err()
@@ -23,8 +36,12 @@ func ReadChanges(reader *mutlog.MultiReader, size int, resp *proto.ChangesRespon
 				break
 			}
 			rec := records.Record()
-			if IsWatermark(rec.Key) {
+			if index < page.Skip || IsWatermark(rec.Key) {
 				continue
+			}
+			if used += len(rec.Key) + len(rec.Value) + changeBytes; large && used > page.Bytes && len(resp.Changes) > 0 {
+				resp.Skip = index
+				return nil
 			}
 			c := proto.RecordChange{Decree: m.Decree, Key: append([]byte(nil), rec.Key...), Deleted: rec.Delete}
 			if rec.Delete {

@@ -42,7 +42,7 @@ func TestReadChanges(t *testing.T) {
 		r := log.ReadSeveral([]mutlog.Wanted{{GPID: g, Range: mutlog.Range{First: from, Last: 2}}})
 		defer r.Close()
 		var resp proto.ChangesResponse
-		if err := ReadChanges(r, size, &resp); err != nil {
+		if err := ReadChanges(r, size, Page{}, &resp); err != nil {
 			t.Fatal(err)
 		}
 		return resp

@@ -14,7 +14,7 @@ import (
 // support. Apache Pegasus would read a compressed request as one without entries.
 
 // maxPacked limits the decompressed size of a request.
-const maxPacked = 64 << 20
+const maxPacked = 66 << 20
 
 var codec = sync.OnceValues(func() (*zstd.Encoder, *zstd.Decoder) {
 	// Only contradictory options cause these errors.

@@ -16,6 +16,9 @@ const (
 	// orderedBytes is the maximum size of a request including its last record. Apache Pegasus
 	// refuses requests of 1 MiB, framing included, which would block all later writes forever.
 	orderedBytes = 1<<20 - 1<<10
+	// mostBytes bounds a request of several records, which must fit into a frame. Only a large
+	// mutation is divided by it, and that writes no key twice.
+	mostBytes = 60 << 20
 	// entryBytes is an upper bound of an entry's overhead.
 	entryBytes = 100
 )
@@ -123,7 +126,7 @@ func (o *outbox) full(to *target) bool {
 	if to.serial && most == requestBytes { // not if Limit has set it
 		most *= serialFactor
 	}
-	return bytes >= most && to.mutation != o.mutation
+	return bytes >= most && to.mutation != o.mutation || bytes+len(o.args)+entryBytes > mostBytes
 }
 
 // join adds everything of another outbox for the same table.

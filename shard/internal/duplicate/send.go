@@ -71,7 +71,8 @@ func (r *Round) send(ctx context.Context, to *clientlib.Table, limit *rate.Limit
 			return
 		}
 	}
-	ctx, end := context.WithTimeout(ctx, SendTimeout)
+	extra := extraTime(total - r.size)
+	ctx, end := context.WithTimeout(ctx, SendTimeout+extra)
 	defer end()
 	began := time.Now()
 	var sending sync.WaitGroup
@@ -79,12 +80,21 @@ func (r *Round) send(ctx context.Context, to *clientlib.Table, limit *rate.Limit
 		if w.err == nil && w.out.requests() > 0 {
 			if w.idle {
 				w.out.timeout = probeTimeout
+			} else if extra > 0 {
+				w.out.timeout = SendTimeout + extra
 			}
 			sending.Go(func() { w.err = w.out.send(ctx, to) })
 		}
 	}
 	sending.Wait()
 	r.Sent(time.Since(began))
+}
+
+// extraTime is the time for the bytes by which a large mutation has made a round exceed its size.
+// Smaller rounds would not help it. An ordinary mutation gets none.
+func extraTime(excess int) time.Duration {
+	const slowest = 256 << 10 // bytes per second
+	return time.Duration(max(excess-chunkBytes, 0)/slowest) * time.Second
 }
 
 // send sends everything, and returns the first error.

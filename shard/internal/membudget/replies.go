@@ -17,6 +17,9 @@ const (
 	// Guaranteed is how much a connection may hold even when the memory is exhausted.
 	Guaranteed = 16 << 10
 
+	// huge is the size above which a few replies exceed the output limit of a connection.
+	huge = 8 << 20
+
 	// spareEach is the most that a connection's reads of several records get of the last quarter.
 	spareEach = 2 << 20
 
@@ -185,6 +188,9 @@ func (m *replyShare) RoomForOne(c Conn, bytes int) bool {
 }
 
 func (m *replyShare) roomForOne(held, bytes int64) bool {
+	if held > 0 && bytes > huge && held+bytes > 2*m.each {
+		return false // the connection, which may be that of a relay, would be closed as a slow reader
+	}
 	return m.hasRoom(bytes) || held+bytes <= max(m.spare(), Guaranteed)
 }
 

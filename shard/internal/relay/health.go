@@ -39,6 +39,7 @@ type health struct {
 	arrivals uint64
 	heard    int64 // loop time of the last arrival
 	retried  int64 // loop time
+	backlog  int   // unsent bytes of the connection at the last watch
 
 	// Any arrival clears the following.
 	pinged    bool
@@ -88,9 +89,21 @@ func (l *link) avoid() {
 	l.rejectQueued(ofClient)
 }
 
+// noteUpload counts the progress of a large request as a sign of life: a ping would wait behind it.
+func (l *link) noteUpload() {
+	if conn, ok := l.conn.(interface{ Unsent() int }); ok {
+		unsent := conn.Unsent()
+		if unsent < l.backlog-progressBytes {
+			l.arrivals++
+		}
+		l.backlog = unsent
+	}
+}
+
 // watch acts on a silence. It reports whether the link needs further watching.
 func (l *link) watch(now int64) bool {
 	l.flush()
+	l.noteUpload()
 	waiting := len(l.calls)+len(l.queue) > 0 || l.pinged
 	wanted := now-l.used < int64(wantedFor)
 	alarm := l.silence.Look(time.Duration(now), l.arrivals, waiting, l.conn)

@@ -55,6 +55,17 @@ func parseByteSize(text string) (int, bool) {
 	return 0, false
 }
 
+// leastSize returns the lowest value of a size on the replica servers, or 0 if none reports it.
+func leastSize(c *cli.Call, name string) (least int, err error) {
+	values, err := replicaSetting(c, name)
+	for _, text := range values {
+		if n, ok := parseByteSize(text); ok && (least == 0 || n < least) {
+			least = n
+		}
+	}
+	return least, err
+}
+
 // maxWrite returns a function for transfer.Import.MaxWrite. given is the value of --max_write. If
 // the servers' limit cannot be read, *unknown receives the cause.
 func maxWrite(c *cli.Call, given string, unknown *error) (func() int, error) {
@@ -66,13 +77,7 @@ func maxWrite(c *cli.Call, given string, unknown *error) (func() int, error) {
 		return func() int { return n }, nil
 	}
 	return func() int {
-		values, err := replicaSetting(c, "limits.max_write")
-		least := 0
-		for _, text := range values {
-			if n, ok := parseByteSize(text); ok && (least == 0 || n < least) {
-				least = n
-			}
-		}
+		least, err := leastSize(c, "limits.max_write")
 		if least == 0 {
 			*unknown = fmt.Errorf("the servers did not report their limits.max_write (%v), so 1MiB was assumed; --max_write sets another", err)
 			return defaultMaxWrite

@@ -1,0 +1,121 @@
+package compat
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
+	"pegasus/engine/redis/redistest"
+	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
+)
+
+// largeWrites is a table of one partition, with a connection to one of its secondaries.
+type largeWrites struct {
+	*testcluster.Cluster
+	t       *testing.T
+	conn    *redistest.Conn
+	primary string
+}
+
+func startLargeWrites(t *testing.T) *largeWrites {
+	c := testcluster.Start(t, onebox.Options{Metas: 1, Shards: 2, Redis: true, Tables: []onebox.Table{
+		{Name: "r", Partitions: 1, Replicas: 3}, {Name: "copy", Partitions: 1, Replicas: 1},
+	}})
+	ports, err := c.Redis()
+	c.Must(err)
+	members := c.Members("r")[0]
+	port := ports[slices.Index(c.Names(onebox.Replica), members[1].Name)]
+	return &largeWrites{Cluster: c, t: t, conn: redistest.Dial(t, port), primary: members[0].Name}
+}
+
+func (w *largeWrites) send(words ...string) {
+	var all [][]byte
+	for _, word := range words {
+		all = append(all, []byte(word))
+	}
+	w.conn.Send(resp.AppendCommand(nil, all...))
+}
+
+func (w *largeWrites) want(reply string, words ...string) {
+	w.t.Helper()
+	w.send(words...)
+	if got := w.conn.Reply(); !strings.HasPrefix(got, reply) {
+		w.t.Fatalf("%.20q: %.200q, want %.40q", words[:min(len(words), 3)], got, reply)
+	}
+}
+
+// incompressible returns a value of some size, and its reply.
+func incompressible(size int) (value, reply string) {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // it never fails
+	return string(b), fmt.Sprintf("$%d\r\n%s\r\n", size, b)
+}
+
+func TestRedisValueOf64MiB(t *testing.T) {
+	t.Parallel()
+	w := startLargeWrites(t)
+	value, reply := incompressible(64 << 20)
+	w.want("+OK", "SET", "k", value)
+	w.want(reply, "GET", "k")
+
+	const refusal = "-ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write and limits.max_redis_write"
+	w.want(refusal, "SET", "k", value+"x")
+	w.want("+OK", "MULTI")
+	w.want(refusal, "RPUSH", "list", "a", value, value[:2<<20], "b")
+	w.want("-EXECABORT", "EXEC")
+
+	dump := w.conn.Do("DUMP k")
+	w.want("+OK", "RESTORE", "k", "0", dump[strings.IndexByte(dump, '\n')+1:len(dump)-2], "REPLACE")
+	w.Shell().Succeeds(t, "pegasus-shell -t r copy_data -a copy")
+	w.want("+OK", "SELECT", "copy")
+	w.want(reply, "GET", "k")
+}
+
+// The transaction is larger than a log segment, the prepare window and a page of the change feed.
+func TestLargeRedisTransactionSurvivesTheLossOfItsPrimary(t *testing.T) {
+	t.Parallel()
+	testcluster.ShortLeases(t)
+	w, ctx := startLargeWrites(t), t.Context()
+	table, err := w.Connect().OpenTable(ctx, "r")
+	w.Must(err)
+	feed, err := table.Changes(ctx, nil)
+	w.Must(err)
+	defer feed.Close()
+
+	const keys = 40
+	value, reply := incompressible(1 << 20)
+	w.want("+OK", "MULTI")
+	for i := range keys {
+		w.want("+QUEUED", "SET", fmt.Sprint("{t}", i), value)
+	}
+	w.want("+QUEUED", "INCR", "{t}runs")
+	w.send("EXEC")
+	w.Must(w.Kill(w.primary))
+	if got := w.conn.Reply(); !strings.HasSuffix(got, "+OK\r\n:1\r\n") {
+		t.Fatalf("EXEC: %.200q", got)
+	}
+	for i := range keys + 1 {
+		change, err := feed.Next(ctx)
+		if w.Must(err); i < keys && (string(change.Value) != value || !strings.HasSuffix(string(change.SortKey), fmt.Sprint("}", i))) {
+			t.Fatalf("change %d is of %q, with %d bytes", i, change.SortKey, len(change.Value))
+		}
+	}
+
+	// The former primary learns the transaction, and then has the only copy.
+	w.Must(w.Start(w.primary))
+	w.Settle()
+	others := slices.DeleteFunc(w.Names(onebox.Replica), func(name string) bool { return name == w.primary })
+	w.Must(w.Kill(others...))
+	ports, err := w.Redis()
+	w.Must(err)
+	w.conn = redistest.Dial(t, ports[slices.Index(w.Names(onebox.Replica), w.primary)])
+	testenv.Eventually(t, "the transaction has run once", func() bool { return w.conn.Do("GET {t}runs") == "$1\r\n1\r\n" })
+	for i := range keys {
+		w.want(reply, "GET", fmt.Sprint("{t}", i))
+	}
+}

@@ -1,0 +1,31 @@
+package faults
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster/netlab"
+	"pegasus/engine/redis/redistest"
+)
+
+// The write takes longer than the grace, and than a member may be slow.
+func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
+	long(t)
+	if netlab.NeedRelay(t); !netlab.Isolate(t) {
+		return
+	}
+	l := netlab.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	members := l.Members("r")[0]
+	primary, slow := l.HostOf(members[0]), l.HostOf(members[2])
+	conn := redistest.Dial(t, primary.Redis)
+	conn.Do("SET k small")
+	l.Impair(netlab.Fault{Bandwidth: 2 << 20}, slow)
+	if got := conn.Do("SET k " + strings.Repeat("v", 16<<20)); got != "+OK\r\n" {
+		t.Fatalf("SET: %q", got)
+	}
+	if failovers := l.Failovers(); len(failovers) > 0 || !slices.Equal(l.Members("r")[0], members) {
+		t.Errorf("the group has changed: %v", failovers)
+	}
+}
