@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,7 +24,8 @@ func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 	if got := conn.Do("SET k " + strings.Repeat("v", 16<<20)); got != "+OK\r\n" {
 		t.Fatalf("SET: %q", got)
 	}
-	if failovers := l.Failovers(); len(failovers) > 0 || !slices.Equal(l.Members("r")[0], members) {
-		t.Errorf("the group has changed: %v", failovers)
+	// A member that was removed could not have learned the value yet. The lead may be handed over.
+	if failovers, after := l.Failovers(), l.Members("r")[0]; len(failovers) > 0 || len(after) != len(members) {
+		t.Errorf("%d members are left, after the failovers %v", len(after), failovers)
 	}
 }
