@@ -61,7 +61,7 @@ var (
 // sourceSettings name the source of a table's records; inertSettings are prefixes of the others.
 var (
 	sourceSettings = strings.Fields("duplication.master_cluster duplication.master_metas duplication.master_app_name")
-	inertSettings  = strings.Fields(`default_ttl business.info backup.archive replica. rocksdb. manual_compact. redis.layout
+	inertSettings  = strings.Fields(`default_ttl business.info backup.archive replica. rocksdb. manual_compact. redis.layout redis.chunk_above
 		redis.numbered redis.notify_keyspace_events redis.raw_loads user_specified_compaction replica_access_controller. duplication.follower_app_status`)
 )
 
