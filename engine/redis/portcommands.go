@@ -24,7 +24,7 @@ var portCommands = []Command{
 	{Name: "reset", Arity: 1, Route: ToConnection, Flags: BeforeLogin | WhileSubscribed | Immediate | Barrier, Group: "connection", Note: "keeps the login"},
 	{Name: "hello", Arity: -1, Route: ToConnection, Flags: BeforeLogin | Barrier | ShowsMode, NoMulti: oneRequest, Group: "connection"},
 	{Name: "auth", Arity: -2, Route: ToConnection, Flags: BeforeLogin | Barrier, NoMulti: oneRequest, Group: "connection", Note: "a user of the cluster; without a name that of the password is `default`"},
-	{Name: "select", Arity: 2, Route: ToConnection, Group: "connection", Note: "a [database number](../develop/redis.md#databases), or the name of any table; in a transaction, another table only after all commands that need one"},
+	{Name: "select", Arity: 2, Route: ToConnection, Group: "connection", Note: "a database number, or the name of any table; in a transaction, another table only after all commands that need one"},
 	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, KILL, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH, TRACKING, CACHING, TRACKINGINFO, GETREDIR"},
 
 	{Name: "multi", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},

@@ -286,7 +286,11 @@ func config(c *Conn, words [][]byte, w *resp.Writer) { c.writeConfig(words, w) }
 
 // writeConfig is config with further parameters and their values.
 func (c *Conn) writeConfig(words [][]byte, w *resp.Writer, more ...[2]string) {
-	if !strings.EqualFold(string(words[1]), "get") || len(words) < 3 {
+	switch sub := strings.ToLower(string(words[1])); {
+	case sub != "get" && sub != "set":
+		w.Error("ERR unknown subcommand '" + string(words[1]) + "': this server is configured by a file")
+		return
+	case sub == "set" || len(words) < 3:
 		w.Error("ERR only notify-keyspace-events can be set: this server is configured by a file")
 		return
 	}
