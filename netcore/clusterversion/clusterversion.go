@@ -64,8 +64,8 @@ var table = [Latest + 1]Entry{
 	},
 	LinkProbes: {
 		Release: "1.5.0", LastCommand: 38,
-		Formats:  "staged Redis keys, Redis strings in chunks, conflicts in the due index, revivals from damaged logs, libraries of Redis functions, receipts of writes",
-		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, Redis databases outside of redis.tables, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs",
+		Formats:  "staged Redis keys, Redis strings in chunks, gaps in Redis lists, log records that extend their segment, conflicts in the due index, revivals from damaged logs, libraries of Redis functions, receipts of writes",
+		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, Redis databases outside of redis.tables, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs, mutations in pieces, client tracking, inquiries about Redis clients, the Redis commands that release 1.4.0 lacks",
 	},
 }
 
