@@ -53,9 +53,12 @@ type Import struct {
 	// before anything is written. Look and Gather call it only if a record has more than 400 bytes.
 	// If it is nil, such a record is refused only when it is written.
 	MaxWrite func() int
+	// MaxRedisWrite returns limits.max_redis_write, which applies to the elements of Redis keys. It
+	// is called only for an element above MaxWrite. If it is nil, MaxWrite applies.
+	MaxRedisWrite func() int
 
-	seen     summary
-	maxWrite func() int // MaxWrite, called once
+	seen                    summary
+	maxWrite, maxRedisWrite func() int // called once
 	// wasEmpty says that the table had no records when the import began.
 	wasEmpty bool
 }
@@ -69,6 +72,9 @@ func (m *Import) start(now time.Time, deletions bool) {
 	m.seen = summary{mu: new(sync.Mutex)}
 	if m.maxWrite = nil; m.MaxWrite != nil {
 		m.maxWrite = sync.OnceValue(m.MaxWrite)
+	}
+	if m.maxRedisWrite = nil; m.MaxRedisWrite != nil {
+		m.maxRedisWrite = sync.OnceValue(m.MaxRedisWrite)
 	}
 }
 

@@ -159,13 +159,21 @@ func (p *keyPlan) record(r *keyRow) error {
 	}
 	switch {
 	case !p.isRedis():
-		return p.do.native(r)
+		return p.native(r)
 	case k.isString:
 		return p.do.reject(r, errHidden)
 	case k.head != nil, r.role != keystore.RoleElement && (r.tag != nil || keystore.IsPositional(r.SortKey)):
 		return p.do.reject(r, errNoHead)
 	}
 	return p.do.field(r)
+}
+
+// native hands over a record that belongs to no Redis key, and so has the limit of native writes.
+func (p *keyPlan) native(r *keyRow) error {
+	if err := p.checkSize(&r.Record); err != nil {
+		return p.do.reject(r, err)
+	}
+	return p.do.native(r)
 }
 
 // releaseString hands over the held string. alone says that its key has no other records.
@@ -185,7 +193,7 @@ func (p *keyPlan) releaseString(alone bool) error {
 		return p.do.str(held)
 	}
 	for _, r := range held {
-		if err := p.do.native(r); err != nil {
+		if err := p.native(r); err != nil {
 			return err
 		}
 	}

@@ -36,12 +36,20 @@ func (m *Import) writeLimit() int {
 }
 
 // checkKeySize is checkSize for rows that are sorted by Redis key. Commands can grow a string
-// beyond one write, so it is written in pieces.
+// beyond one write, so it is written in pieces. Other elements have the limit of Redis writes;
+// keyPlan.native checks the rows that turn out to belong to no Redis key.
 func (m *Import) checkKeySize(r *tabular.Record) error {
 	if role, _, _ := keystore.RoleOf(r.HashKey, r.SortKey); role == keystore.RoleString && len(r.Value) <= keystore.MaxChunked {
 		return nil
 	}
-	return m.checkSize(r)
+	err := m.checkSize(r)
+	if err == nil || m.maxRedisWrite == nil || m.maxRedisWrite() <= m.writeLimit() {
+		return err
+	}
+	if size, limit := max(len(r.SortKey), len(r.Value)), m.maxRedisWrite(); size > limit {
+		return fmt.Errorf("%w: it has %d bytes, and limits.max_redis_write of the servers is %d", ErrTooLarge, size, limit)
+	}
+	return nil
 }
 
 // checkSize refuses a record whose request the servers would refuse.

@@ -127,7 +127,8 @@ func importOf(c *cli.Call, k *importFlags, args []string) (*transfer.Import, err
 	return &transfer.Import{
 		Inputs: inputs, Files: o, Unchecked: k.noCheck, Rejects: k.rejects, MaxRejects: k.maxRejects, Resume: k.resume,
 		Settings: resumeSettings(c), NoOverwrite: k.noOverwrite, Raw: k.raw, Rate: k.rate, MaxWrite: maxWrite,
-		Note: func(text string) { fmt.Fprintln(c.Opt.Err, "note:", text) },
+		MaxRedisWrite: maxRedisWrite(c, k.maxWrite),
+		Note:          func(text string) { fmt.Fprintln(c.Opt.Err, "note:", text) },
 	}, nil
 }
 
