@@ -43,6 +43,30 @@ func TestRenew(t *testing.T) {
 	}
 }
 
+func TestWindowTakesOneLargeBatchAtATime(t *testing.T) {
+	r := primary(t, Limits{Bytes: 100, Largest: 1000})
+	propose := func(size int, want proto.ErrCode) {
+		t.Helper()
+		var out Effects
+		r.Step(&Event{Kind: EventPropose, Timestamp: int64(r.Prepared()) + 1, Batch: make([]byte, size), Tokens: []uint64{1}}, &out)
+		got := proto.ErrOK
+		if len(out.Rejects) > 0 {
+			got = out.Rejects[0].Err
+		}
+		if got != want {
+			t.Errorf("a batch of %d bytes: %v, want %v", size, got, want)
+		}
+	}
+	propose(1001, proto.ErrInvalidData)
+	propose(60, proto.ErrOK)
+	propose(60, proto.ErrBusy)
+	propose(1000, proto.ErrOK)
+	propose(101, proto.ErrBusy)
+	propose(1, proto.ErrBusy)
+	r.Step(&Event{Kind: EventLogSynced, Decree: r.Prepared()}, new(Effects))
+	propose(101, proto.ErrOK)
+}
+
 // pipeline proposes depth mutations and then reports them synced, over and over.
 type pipeline struct {
 	r      *Replica

@@ -86,6 +86,33 @@ func (l *redisLoad) round(i int) {
 	}
 	l.expect(":1100", "SCARD renewed")
 	l.callFunction()
+	l.tryNewCommands(i)
+}
+
+// tryNewCommands sends commands that need cluster version 6. Each gets an error or the right reply.
+func (l *redisLoad) tryNewCommands(i int) {
+	steps := [][2]string{
+		{"HSETEX new-hash EX 86400 FIELDS 1 f v", ":1"},
+		{"HGETEX small-hash FIELDS 1 0", "*1\r\n$1\r\n0"},
+		{"MSETEX 1 new-string v EX 86400", ":1"},
+		{"DELIFEQ string other", ":0"},
+		{"LCS string string", bulks(i, i+1)},
+		{"XDELEX small-stream IDS 1 9-9", "*1\r\n:-1"},
+		{"SLOWLOG RESET", "+OK"},
+	}
+	if i%10 == 0 {
+		steps = append(steps, [2]string{"SET new-value " + strings.Repeat("v", 2<<20), "+OK"})
+	}
+	for _, step := range steps {
+		if reply, err := l.try(step[0]); err != nil || reply[0] == '-' {
+			if l.conn != nil {
+				l.conn.Close()
+			}
+			l.conn = nil // try may have failed to select the table
+		} else if reply != step[1]+"\r\n" {
+			l.t.Errorf("%.100s: %q, want %q", step[0], reply, step[1])
+		}
+	}
 }
 
 // callFunction loads a library as soon as the cluster accepts functions, and then expects it to stay.
