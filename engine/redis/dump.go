@@ -93,7 +93,7 @@ func restore(c *call) {
 	case err != nil:
 		c.fail("ERR Bad data format")
 	case !c.couldWrite(p):
-		c.fail("ERR an element is larger than a write may be, see limits.max_redis_write")
+		c.fail("ERR an element is larger than a write may be, see limits.max_write and limits.max_redis_write")
 	default:
 		p.Key, p.Expires = name, expires
 		if err := c.Write(p); err != nil {
