@@ -75,6 +75,9 @@ func (p *partition) warm() uint64 {
 	if p.settings.Rules != nil {
 		sum++
 	}
+	if p.caches != nil {
+		sum++
+	}
 	for _, k := range [...]meter.Kind{meter.Get, meter.Put} {
 		if p.meter[k] != nil {
 			sum++

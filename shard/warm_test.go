@@ -25,7 +25,7 @@ func TestWarmFields(t *testing.T) {
 		lines = append(lines, (unsafe.Offsetof(p.writes)+at)/cacheLine)
 	}
 	for _, field := range []uintptr{
-		unsafe.Offsetof(p.life),
+		unsafe.Offsetof(p.caches), unsafe.Offsetof(p.life),
 		unsafe.Offsetof(p.slowAfter), unsafe.Offsetof(p.hotReads),
 		unsafe.Offsetof(p.hotWrites), unsafe.Offsetof(p.meter) + uintptr(meter.Get)*unsafe.Sizeof(p.meter[0]),
 		unsafe.Offsetof(p.meter) + uintptr(meter.Put)*unsafe.Sizeof(p.meter[0]), unsafe.Offsetof(p.records), unsafe.Offsetof(p.records) + unsafe.Sizeof(p.records) - 1,
