@@ -3,9 +3,11 @@ package shard
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -135,11 +137,11 @@ func TestSlowReader(t *testing.T) {
 		g, h := partOf(1, 2, "big")
 		slow.conn.SetDeadline(time.Now().Add(patience))
 		cut := false
-		for i := range 100000 {
+		for i := range 2_000_000 { // more than the kernel's buffers hold
 			slow.add(proto.CodeGet, g, h, keyArgs("big", "s"))
 			if len(slow.out) > 32<<10 {
 				if _, err := slow.conn.Write(slow.out); err != nil {
-					cut = true
+					cut = !errors.Is(err, os.ErrDeadlineExceeded)
 					break
 				}
 				slow.out = slow.out[:0]
