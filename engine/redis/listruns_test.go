@@ -11,7 +11,7 @@ import (
 	"pegasus/netcore/clusterversion"
 )
 
-// listModel is a long list and what it should be.
+// listModel is a long list and its expected elements.
 type listModel struct {
 	*bench
 	r      *rand.Rand

@@ -84,7 +84,7 @@ func (k *Key) foundExpired(v engine.Value, second uint32) {
 // Tally sums up the Lookups of an event loop. The zero value is ready.
 //
 // An expired key stays in the store until a compaction, so many requests may find it. The tally
-// remembers the latest expiries, and leaves out those that are too old to tell: it may miss a key,
+// remembers the latest expiries, and leaves out those that are too old to check: it may miss a key,
 // but counts none twice.
 type Tally struct {
 	Hits, Misses, Expired int64

@@ -1,4 +1,4 @@
-// Package tracking tells Redis clients which keys of their local caches are stale.
+// Package tracking invalidates stale keys in the local caches of Redis clients.
 //
 // A primary records which connections have read which keys (Table), and finds the changed keys in
 // the records of its committed mutations, so no kind of write escapes it. The reads themselves
