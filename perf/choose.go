@@ -2,6 +2,7 @@ package perf
 
 import (
 	"math"
+	"math/bits"
 	"math/rand/v2"
 	"sync/atomic"
 )
@@ -22,9 +23,11 @@ const (
 	Sequential Distribution = "sequential"
 	// Growing is uniform over all records, including those inserted during the run.
 	Growing Distribution = "growing"
+	// Scattered visits every record once per pass, in an order that jumps across the key space.
+	Scattered Distribution = "scattered"
 )
 
-var distributions = []Distribution{Uniform, Zipfian, Latest, Hot, Sequential, Growing}
+var distributions = []Distribution{Uniform, Zipfian, Latest, Hot, Sequential, Growing, Scattered}
 
 // chooser draws record numbers. Any goroutine may call it, each with a random source of its own.
 type chooser interface{ next(r *rand.Rand) uint64 }
@@ -38,6 +41,8 @@ func newChooser(w *Workload, total *atomic.Uint64) chooser {
 		return &latest{zipf: newZipf(w.Records), total: total}
 	case Growing:
 		return growing{total}
+	case Scattered:
+		return newScattered(w.Records)
 	case Hot:
 		return uniform(1)
 	case Sequential:
@@ -60,6 +65,33 @@ type sequence struct {
 }
 
 func (s *sequence) next(*rand.Rand) uint64 { return (s.at.Add(s.step) - s.step) % s.n }
+
+type scattered struct {
+	n, stride uint64
+	at        atomic.Uint64
+}
+
+// newScattered takes a stride near the golden section, which spreads any run of records evenly. It
+// must have no factor in common with n.
+func newScattered(n uint64) *scattered {
+	stride := uint64(float64(n) / math.Phi)
+	for gcd(n, stride) != 1 {
+		stride++
+	}
+	return &scattered{n: n, stride: stride}
+}
+
+func gcd(a, b uint64) uint64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+func (s *scattered) next(*rand.Rand) uint64 {
+	high, low := bits.Mul64(s.at.Add(1), s.stride)
+	return bits.Rem64(high, low, s.n)
+}
 
 type latest struct {
 	zipf  *zipf

@@ -99,14 +99,20 @@ type source struct {
 	timeout time.Duration // Config.Timeout
 }
 
-// valueBytes is the pool that values are cut from: incompressible, and different from one write to the next.
+// valueBytes is the pool that values are cut from, so that they differ from one write to the next.
 const valueBytes = 4 << 20
 
 func newSource(w *Workload, seed uint64) *source {
-	s := &source{work: w, shares: w.shares(), values: make([]byte, max(valueBytes, w.ValueSize))}
+	s := &source{work: w, shares: w.shares()}
 	s.added.reset(w.Records)
 	s.pick = newChooser(w, &s.added.there)
 	r := rand.New(rand.NewPCG(seed, 1))
+	size := max(valueBytes, w.ValueSize)
+	if w.Documents {
+		s.values = documents(r, size)
+		return s
+	}
+	s.values = make([]byte, size)
 	for i := range s.values {
 		s.values[i] = byte(r.Uint32())
 	}

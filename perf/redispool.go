@@ -17,8 +17,11 @@ import (
 type RedisPool struct {
 	Addresses []string // connections go to each in turn
 	Database  string   // the argument of SELECT
-	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words.
+	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words, and
+	// the value replaces the word RedisValue.
 	Command []string
+	// Then lists further commands of each operation, which are sent in the same pipeline.
+	Then    [][]string
 	Timeout time.Duration
 	// Pipeline, if above 1, is how often an operation sends the command before it reads.
 	Pipeline int
@@ -26,8 +29,11 @@ type RedisPool struct {
 	Pause time.Duration
 }
 
-// RedisKey is the placeholder for the key in RedisPool.Command.
-const RedisKey = "__key__"
+// The placeholders in the commands of a RedisPool.
+const (
+	RedisKey   = "__key__"
+	RedisValue = "__value__"
+)
 
 // Name implements Driver.
 func (d *RedisPool) Name() string { return "redis" }
@@ -69,7 +75,7 @@ type redisPoolSlot struct {
 func (s *redisPoolSlot) Blocks() bool { return true }
 
 func (s *redisPoolSlot) Start(op *Op) {
-	miss, err := s.call(op.HashKey)
+	miss, err := s.call(op)
 	var failure *net.OpError
 	if errors.As(err, &failure) {
 		err = failure.Err // without the port, so that equal failures are counted together
@@ -77,7 +83,7 @@ func (s *redisPoolSlot) Start(op *Op) {
 	op.Done(miss, err)
 }
 
-func (s *redisPoolSlot) call(key []byte) (miss bool, err error) {
+func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 	deadline, selects := time.Now().Add(s.Timeout), s.conn == nil
 	s.out = s.out[:0]
 	if selects {
@@ -90,14 +96,14 @@ func (s *redisPoolSlot) call(key []byte) (miss bool, err error) {
 		s.in.Reset(s.conn)
 		s.out = resp.AppendCommand(s.out, []byte("SELECT"), []byte(s.Database))
 	}
-	words := make([][]byte, len(s.Command))
-	for i, word := range s.Command {
-		words[i] = bytes.ReplaceAll([]byte(word), []byte(RedisKey), key)
+	times := max(1, s.Pipeline)
+	for range times {
+		s.appendCommand(s.Command, op)
+		for _, command := range s.Then {
+			s.appendCommand(command, op)
+		}
 	}
-	commands := max(1, s.Pipeline)
-	for range commands {
-		s.out = resp.AppendCommand(s.out, words...)
-	}
+	commands := times * (1 + len(s.Then))
 	if err = s.conn.SetDeadline(deadline); err == nil {
 		_, err = s.conn.Write(s.out)
 	}
@@ -117,6 +123,18 @@ func (s *redisPoolSlot) call(key []byte) (miss bool, err error) {
 		return false, err
 	}
 	return miss, refused
+}
+
+func (s *redisPoolSlot) appendCommand(command []string, op *Op) {
+	words := make([][]byte, len(command))
+	for i, word := range command {
+		if word == RedisValue {
+			words[i] = op.Value(0)
+		} else {
+			words[i] = bytes.ReplaceAll([]byte(word), []byte(RedisKey), op.HashKey)
+		}
+	}
+	s.out = resp.AppendCommand(s.out, words...)
 }
 
 func (s *redisPoolSlot) hangUp() {

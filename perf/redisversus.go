@@ -62,7 +62,12 @@ func (s *RedisServer) awaitReplicas(ctx context.Context) error {
 
 // StartSyncingKvrocks is the same for Kvrocks. Without the program it is an exec.ErrNotFound.
 func StartSyncingKvrocks(ctx context.Context, dir string) (*RedisServer, error) {
-	return startRedisLike(ctx, "kvrocks", "--dir", dir, "--log-dir", dir, "--rocksdb.write_options.sync", "yes")
+	return StartKvrocks(ctx, dir, "--rocksdb.write_options.sync", "yes")
+}
+
+// StartKvrocks starts a Kvrocks with its default settings, except those in args.
+func StartKvrocks(ctx context.Context, dir string, args ...string) (*RedisServer, error) {
+	return startRedisLike(ctx, "kvrocks", append([]string{"--dir", dir, "--log-dir", dir}, args...)...)
 }
 
 // Target returns the server as a target for redis-benchmark.

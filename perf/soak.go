@@ -12,6 +12,8 @@ type SoakInterval struct {
 	*Report
 	End       time.Duration // since the start of the run
 	DiskBytes int64         // of all servers, at the end
+	// ChurnBytes is the part of DiskBytes in the table whose live data stays the same.
+	ChurnBytes int64
 }
 
 // Stalls returns how often a store stopped accepting writes.
@@ -21,6 +23,15 @@ func (s SoakInterval) Stalls() uint64 { return s.Counter("write_stalls") }
 // byte of keys and values.
 func (s SoakInterval) WriteAmplification() float64 {
 	return s.WrittenPerByte / float64(max(len(s.Processes), 1))
+}
+
+// AddBeside adds the failures and the bytes of another load that ran on the same servers.
+func (r *Report) AddBeside(other *Report) {
+	r.Failed, r.UserBytes = r.Failed+other.Failed, r.UserBytes+other.UserBytes
+	for text, n := range other.Errors {
+		r.Errors[text] += n
+	}
+	r.derive()
 }
 
 // WriteSoakChart draws the intervals of a run as one SVG image with six plots.
@@ -55,6 +66,7 @@ func WriteSoakChart(w io.Writer, intervals []SoakInterval) error {
 		{plot{title: "Memory and disk of all servers", y: "GB"}, []curve{
 			over("resident memory", func(s SoakInterval) float64 { return float64(s.RSS) / 1e9 }),
 			over("disk", func(s SoakInterval) float64 { return float64(s.DiskBytes) / 1e9 }),
+			over("disk of sessions and jobs", func(s SoakInterval) float64 { return float64(s.ChurnBytes) / 1e9 }),
 		}},
 		{plot{title: "Write amplification", y: "bytes written per user byte"}, []curve{
 			over("per server, log included", SoakInterval.WriteAmplification),

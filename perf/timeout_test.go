@@ -48,11 +48,11 @@ func TestRedisPoolClosesAConnectionThatTimesOut(t *testing.T) {
 	if _, err := io.WriteString(server, "-BUSY\r\n+OK\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := slot.call([]byte("k")); err == nil || !strings.Contains(err.Error(), "BUSY") || slot.conn == nil {
+	if _, err := slot.call(&Op{HashKey: []byte("k")}); err == nil || !strings.Contains(err.Error(), "BUSY") || slot.conn == nil {
 		t.Fatalf("an error reply must fail the operation and keep the connection: %v, %v", err, slot.conn)
 	}
 	pool.Timeout = -time.Second
-	if _, err := slot.call([]byte("k")); !os.IsTimeout(err) || slot.conn != nil {
+	if _, err := slot.call(&Op{HashKey: []byte("k")}); !os.IsTimeout(err) || slot.conn != nil {
 		t.Fatalf("%v, %v", err, slot.conn)
 	}
 	get := resp.AppendCommand(nil, []byte("GET"), []byte("a:k"))

@@ -70,6 +70,8 @@ type Workload struct {
 	SortKeys int `json:"sort_keys"`
 	// Batch is the number of records of a MultiGet, MultiPut, Scan or TableScan.
 	Batch int `json:"batch"`
+	// Documents cuts the values from JSON text, which compresses. Otherwise they are random bytes.
+	Documents bool `json:"documents,omitempty"`
 }
 
 // counterMark is the first letter of the hash keys of counters.

@@ -102,7 +102,7 @@ func (s *session) redisServer(name string, start func(context.Context, string) (
 		return nil, err
 	}
 	s.onStop(server.Close)
-	s.printf("%s", server.Version(s.ctx))
+	s.footnote(server.Version(s.ctx))
 	t := &target{name: name, config: s.config, redis: server.Target()}
 	t.config.Driver, t.config.Processes = server.Driver(), t.redis.Processes
 	return t, nil

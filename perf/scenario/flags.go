@@ -27,9 +27,10 @@ type options struct {
 	config     perf.Config
 	ownCluster bool // a scenario was named, and --metas was not given
 
-	counts, callers   []int // counts: the argument of --cold, --data, --factors, --loops or --scale
+	counts, callers   []int // counts: the argument of --cold, --data, --factors, --loops, --scale or --storage
 	kinds             []perf.Kind
 	deadline, timeout time.Duration
+	settle            time.Duration
 	blockCache        conf.Size
 	burn              bursts
 	others            uint64
@@ -52,7 +53,7 @@ or compares two builds: --gate-base DIR --gate-head DIR (make perf does both bui
 
 or starts clusters of its own from the daemons beside it. These flags run a scenario with the general defaults:
   --suite DIR, --peak, --secure, --redis, --scans, --tails, --scale N,..., --cold N,..., --data N,..., --groups, --learn, --limit,
-  --loops N,..., --soak CHART.svg, --peers FOLDER
+  --loops N,..., --soak CHART.svg, --storage KIB,..., --peers FOLDER
 
 --scenario NAME runs it with its own defaults:
 
@@ -85,7 +86,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.IntVar(&c.Work.KeySize, "key-size", 16, "bytes of a key")
 	f.IntVar(&c.Work.ValueSize, "value-size", 100, "bytes of a value")
 	f.Float64Var(&c.Work.ReadShare, "read", 1, "share of reads, 0 to 1; the rest are writes")
-	f.StringVar(&o.dist, "distribution", "", "which records: uniform, zipfian, latest, hot, sequential or growing (default uniform, or the workload's)")
+	f.StringVar(&o.dist, "distribution", "", "which records: uniform, zipfian, latest, hot, sequential, scattered or growing (default uniform, or the workload's)")
 	f.StringVar(&o.preset, "workload", "", "a named workload in place of --read: "+strings.Join(perf.PresetNames(), ", "))
 	f.IntVar(&c.Work.SortKeys, "sort-keys", 1, "records per hash key")
 	f.IntVar(&c.Work.Batch, "batch", 1, "records of a multi_get, multi_put, scan or request of a full scan")
@@ -117,8 +118,8 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.StringVar(&o.replicaExtra, "replica-extra", "", "TOML text that is added to the configuration of the scenarios' replica servers")
 	f.IntVar(&o.shards, "shards", 1, "event loops per server of the scenarios' cluster")
 	f.BoolVar(&o.steady, "steady", false, "give the scenarios' clusters leases of about a minute, so that a busy machine causes no fail-over")
-	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak, --data or overload: 3, or 1 for a server by itself")
-	f.StringVar(&o.only, "only", "", "overload, peers, gate: measure only the loads whose names contain this, such as scan")
+	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak, --data, --storage or overload: 3, or 1 for a server by itself")
+	f.StringVar(&o.only, "only", "", "overload, peers, storage, gate: measure only the loads whose names contain this, such as scan")
 	f.StringVar(&o.rocksDB, "rocksdb", "", "cold, limit, peers: folder of the release build of RocksDB, for the C++ programs; default: the system's library")
 	f.StringVar(&o.floorCXX, "floor-cxxflags", "", "flags that find the headers of RocksDB, in place of --rocksdb")
 	f.StringVar(&o.floorLD, "floor-ldflags", "", "flags that link RocksDB, in place of --rocksdb (default -lrocksdb)")
@@ -129,7 +130,8 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 		}
 		return err
 	})
-	f.IntVar(&o.sizeMiB, "size", 1024, "MiB of values that --learn fills in")
+	f.IntVar(&o.sizeMiB, "size", 1024, "MiB of values that --learn and --storage fill in")
+	f.DurationVar(&o.settle, "settle", time.Minute, "storage: flushes and compactions count as finished when no file has changed for this time")
 	f.Uint64Var(&o.others, "others", 100_000, "load: number of records that clients get and put meanwhile")
 	f.Func("factors", "overload: offered rates as multiples of the capacity, such as 2,5", setList(&o.counts, 100))
 	f.DurationVar(&o.timeout, "timeout", time.Second, "overload: how long clients wait for a reply")
@@ -147,6 +149,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.Func("data", "scenario: numbers of records, such as 1000000,10000000", setList(&o.counts, math.MaxInt32))
 	f.Func("loops", "scenario: numbers of event loops per server, such as 1,2,4,8,16", setList(&o.counts, 64))
 	f.Func("scale", "scenario: numbers of partitions, such as 8,64,1024", setList(&o.counts, 1<<14))
+	f.Func("storage", "scenario: sizes of values in KiB, such as 1,32,1024", setList(&o.counts, 1024))
 	f.StringVar(&o.output, "suite", "", "scenario: directory for report.html and report.json")
 	f.StringVar(&o.output, "soak", "", "scenario: SVG file for the chart")
 	f.StringVar(&o.bin, "peers", "", "scenario: directory of the daemons")
@@ -375,6 +378,8 @@ func (o *options) complete(given map[string]bool) (err error) {
 		return errors.New("--gate-base and --gate-head belong together")
 	case o.timeout <= 0:
 		return fmt.Errorf("timeout %v: want more than 0", o.timeout)
+	case o.settle < 0:
+		return fmt.Errorf("settle %v: want 0 or more", o.settle)
 	case o.sizeMiB < 1 || o.sizeMiB > math.MaxInt32:
 		return fmt.Errorf("size %d: want at least 1", o.sizeMiB)
 	case o.row.name == "official" && o.metas == "" && !o.withFloor:

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -51,7 +52,8 @@ var gateCold = gateCase{"get of data 8 times the cache, 64 in flight", "get", 64
 var gateRecords = 100_000
 
 const (
-	gateTable = "temp" // every onebox has it
+	gateTable    = "temp" // every onebox has it
+	gateHeadName = "working tree"
 	// gateCaches are the cache sizes of each side for gateCold.
 	gateCaches = "block_cache = \"4MiB\"\nrow_cache = \"0B\"\n"
 	// Redis loads are pipelined, so that system calls do not hide the cost of a command.
@@ -65,19 +67,22 @@ const (
 	gateStart = 90 * time.Second
 )
 
-// errSlower is the verdict that fails the gate.
-var errSlower = errors.New("the working tree is slower than the base")
+// The verdicts that fail the gate.
+var (
+	errSlower = errors.New("the working tree is slower than the base")
+	errAged   = errors.New("the working tree is slower on an aged key than on a fresh one")
+)
 
 // gateStages gives each load clusters of its own. The contents of memtables after earlier loads
 // differ between the sides, and change the CPU time of a multi_get by up to a third.
 func gateStages(s *session) (stages []stage) {
-	add := func(l load, flags ...string) {
-		stages = append(stages, stage{loads: []load{l}, contenders: []contender{
+	add := func(loads []load, flags ...string) {
+		stages = append(stages, stage{loads: loads, contenders: []contender{
 			func() []*target {
-				_, _ = fmt.Fprintln(s.stderr, "measuring", l.name)
+				_, _ = fmt.Fprintln(s.stderr, "measuring", loads[0].name)
 				return serve(s, "base", s.gateBase, flags)
 			},
-			func() []*target { return serve(s, "working tree", s.gateHead, flags) },
+			func() []*target { return serve(s, gateHeadName, s.gateHead, flags) },
 		}})
 	}
 	for _, g := range append(slices.Clip(gateCases), gateCold) {
@@ -86,25 +91,31 @@ func gateStages(s *session) (stages []stage) {
 			c.Work = perf.Workload{Records: uint64(gateRecords), KeySize: 32, ValueSize: g.valueLen, Distribution: perf.Uniform}
 			s.check(c.Work.Preset(g.preset))
 		}
-		add(load{name: g.name, set: set, preload: g != gateCold, measure: func(t *target, c perf.Config) *sample {
-			m := s.perform(c)
-			if m.Failed > 0 {
-				s.check(fmt.Errorf("%s: operations failed on the %s: %v", g.name, t.name, m.Errors))
-			}
-			return m
-		}})
+		add([]load{{name: g.name, set: set, preload: g != gateCold, measure: func(t *target, c perf.Config) *sample {
+			return gateRun(s, t, g.name, c)
+		}}})
 		if g == gateCold {
 			stages[len(stages)-1].before = func(t *target) { set(&t.config); makeCold(s, t) }
 		}
 	}
 	for _, command := range perf.RedisCommands {
 		l := perf.RedisLoad{Command: command, Conns: gateRedisConns, Pipeline: gateRedisPipeline, Records: gateRecords, ValueSize: 100}
-		add(load{
+		add([]load{{
 			name: fmt.Sprintf("Redis %s, %d in flight", command.Name(), l.Conns*l.Pipeline), preload: true,
 			measure: func(t *target, c perf.Config) *sample { return meanOfPorts(s, t, c, l) },
-		}, "--redis")
+		}}, "--redis")
 	}
+	add(agedLoads(s), "--redis") // each has keys of its own
 	return stages
+}
+
+// gateRun measures a load in which no operation may fail.
+func gateRun(s *session, t *target, name string, c perf.Config) *sample {
+	m := s.perform(c)
+	if m.Failed > 0 {
+		s.check(fmt.Errorf("%s: operations failed on the %s: %v", name, t.name, m.Errors))
+	}
+	return m
 }
 
 // served is a cluster that the pegasus-onebox of a build runs.
@@ -192,27 +203,30 @@ func meanOfPorts(s *session, t *target, c perf.Config, l perf.RedisLoad) *sample
 	return mean
 }
 
-// printVerdicts prints two figures for each load, and fails if the working tree is slower in any.
+// printVerdicts prints two figures for each load, and fails if the working tree is slower in any. A
+// load on an aged key has a third, whose base is a fresh key on the working tree.
 func printVerdicts(s *session) {
-	lines := [][]string{{"load", "figure", "base", "working tree", "ratio", "+-", ""}}
+	lines := [][]string{{"load", "figure", "base", gateHeadName, "ratio", "+-", ""}}
 	var verdict error
 	for _, r := range s.results {
-		for _, f := range []struct {
-			name      string
-			of        figure
-			threshold float64
-		}{{"server cpu us/op", serverCPU, cpuThreshold}, {"wall us/op", func(m *sample) float64 { return 1e6 / m.PerSec }, wallThreshold}} {
-			if r == r.baseline {
-				continue
-			}
-			v, err := perf.Judge(r.baseline.values(f.of), r.values(f.of), f.threshold)
+		if r == r.baseline {
+			continue
+		}
+		judge := func(name string, base []float64, of figure, threshold float64, slower error) {
+			v, err := perf.Judge(base, r.values(of), threshold)
 			word := ""
 			if err != nil {
-				s.check(fmt.Errorf("%s, %s: %w", r.load.name, f.name, err))
+				s.check(fmt.Errorf("%s, %s: %w", r.load.name, name, err))
 			} else if v.Slower {
-				word, verdict = "SLOWER", errSlower
+				word, verdict = "SLOWER", cmp.Or(verdict, slower)
 			}
-			lines = append(lines, []string{r.load.name, f.name, number(2, v.Base), number(2, v.Head), number(3, v.Ratio), number(3, v.Error), word})
+			lines = append(lines, []string{r.load.name, name, number(2, v.Base), number(2, v.Head), number(3, v.Ratio), number(3, v.Error), word})
+		}
+		wall := func(m *sample) float64 { return 1e6 / m.PerSec }
+		judge("server cpu us/op", r.baseline.values(serverCPU), serverCPU, cpuThreshold, errSlower)
+		judge("wall us/op", r.baseline.values(wall), wall, wallThreshold, errSlower)
+		if _, aged := r.rounds[0].extra[freshCPU]; aged {
+			judge("cpu, base: a fresh key", r.values(func(m *sample) float64 { return m.extra[freshCPU] }), serverCPU, agedThreshold, errAged)
 		}
 	}
 	s.printTable(lines)

@@ -28,12 +28,13 @@ func TestGateMeasuresBothSides(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	gateRecords = 500
+	gateRecords, agedJobs = 500, 600
 	s := testSession(t, &options{row: &scenario{}, rounds: 2, gateBase: bin, gateHead: bin, config: perf.Config{Ops: testOps}})
 	stages := gateStages(s)
 	set, cold, redis := stages[3], stages[len(gateCases)], stages[len(gateCases)+2]
-	// One pair of clusters, with Redis ports, serves all three.
+	// One pair of clusters, with Redis ports, serves all.
 	set.contenders = redis.contenders
+	set.loads = append(set.loads, stages[len(stages)-1].loads...)
 	t.Run("redis", func(t *testing.T) {
 		testenv.Program(t, "redis-benchmark")
 		set.loads = append(set.loads, redis.loads...)
@@ -55,6 +56,9 @@ func TestGateMeasuresBothSides(t *testing.T) {
 		if cpu, rates := r.values(serverCPU), r.values(perSec); len(cpu) != 2 || slices.Min(cpu) <= 0 || slices.Min(rates) <= 0 {
 			t.Errorf("%s, %s: %v and %v", r.load.name, r.target.name, cpu, rates)
 		}
+		if want := strings.Contains(r.load.name, "aged") && r.target.name == gateHeadName; (r.rounds[1].extra[freshCPU] > 0) != want {
+			t.Errorf("%s, %s: the cost on a fresh key is %v", r.load.name, r.target.name, r.rounds[1].extra)
+		}
 	}
 }
 
@@ -71,6 +75,13 @@ func TestGateJudges(t *testing.T) {
 				m.ServerUSPerOp *= noise[i%len(noise)]
 			}
 			r.rounds = append(r.rounds, m)
+		}
+		return r
+	}
+	aged := func(times float64) *result {
+		r := side(0.1, 0.1) // the base is far slower
+		for _, m := range r.rounds {
+			m.extra = values{freshCPU: m.ServerUSPerOp / times}
 		}
 		return r
 	}
@@ -91,6 +102,8 @@ func TestGateJudges(t *testing.T) {
 		{"cpu, noise", side(1.06, 1, 0.7, 1.4, 1, 1.3), nil},
 		{"wall, little worse", side(1, 1.08), nil},
 		{"wall, worse", side(1, 1.2), errSlower},
+		{"aged key, a little dearer", aged(1.4), nil},
+		{"aged key, dearer", aged(1.6), errAged},
 	} {
 		if out, err := judge(side(1, 1), c.head); err != c.want || strings.Contains(out, "SLOWER") != (err != nil) {
 			t.Errorf("%s: %v, want %v: %s", c.name, err, c.want, out)

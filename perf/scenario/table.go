@@ -244,13 +244,22 @@ var table = []*scenario{
 		},
 	},
 	{
-		name: "soak", about: "MINUTES=30 at 70 % of the peak on growing data, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
+		name: "soak", about: "MINUTES=30 at 70 % of the peak on growing data, beside expiring data and a job queue, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
 		flag: "soak", defaults: "soak=bin/soak.svg duration=30m records=1000000 depth=64", ignores: "ops distribution",
 		stages: soakStages, live: true,
 		columns: []column{
 			loadName("minute"), opsPerSecond, millis("read p99 ms", readP99), millis("read p99.9", readP999), millis("write p99", writeP99),
 			millis("write p99.9", writeP999), failed, median("misses", 0, misses), extra("stalls", 0), median("memory MB", 0, memory),
-			extra("disk MB", 0), extra("write amplification", 1), extra("replicas scrubbed", 0),
+			extra("disk MB", 0), extra("churn MB", 0), extra("job p50 ms", 2), extra("write amplification", 1), extra("replicas scrubbed", 0),
+		},
+	},
+	{
+		name: "storage", about: "disk space, bytes written and CPU for SIZE=5120 MiB of JSON in values of three sizes, beside Kvrocks if it is installed",
+		flag: "storage", defaults: "storage=1,32,1024 size=5120 deadline=6h", takes: "size settle servers only",
+		ignores: "conns depth records value-size distribution duration ops warmup",
+		stages:  storageStages, strict: true, live: true,
+		columns: []column{
+			loadName("values, store").wide(31), noted("phase").wide(9), extra(filesHead, 3), extra(writtenHead, 2), extra(cpuHead, 1), seconds,
 		},
 	},
 	{
