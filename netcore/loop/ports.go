@@ -18,12 +18,8 @@ import (
 // loop starts. It may wait, see Listen.
 func CheckPortsFree(addrs []string, log *zap.Logger) error {
 	for _, a := range addrs {
-		ln, err := Listen(a, log)
-		if err != nil {
+		if err := awaitPort(a, log, func() error { return tryBind(a) }); err != nil {
 			return fmt.Errorf("loop: %s is not free: %w", a, err)
-		}
-		if err := ln.Close(); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -38,12 +34,21 @@ const (
 // Listen is net.Listen for a TCP port that a server must have. Where nobody listens on the port and it is taken all the same, an outgoing
 // connection has it, for these get their numbers from the range that the ports of Pegasus lie in. Listen tells log and waits until the
 // port is free, for outgoingPatience at most.
-func Listen(addr string, log *zap.Logger) (net.Listener, error) {
+func Listen(addr string, log *zap.Logger) (ln net.Listener, err error) {
+	err = awaitPort(addr, log, func() error {
+		ln, err = net.Listen("tcp", addr)
+		return err
+	})
+	return ln, err
+}
+
+// awaitPort repeats take for as long as an outgoing connection has the port.
+func awaitPort(addr string, log *zap.Logger, take func() error) error {
 	deadline := time.Now().Add(outgoingPatience)
 	for told := false; ; time.Sleep(outgoingLook) {
-		ln, err := net.Listen("tcp", addr)
+		err := take()
 		if !errors.Is(err, unix.EADDRINUSE) || time.Now().After(deadline) || hasListener(addr) {
-			return ln, err
+			return err
 		}
 		if !told {
 			told = true
