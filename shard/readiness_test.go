@@ -84,7 +84,12 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 			})
 			client := redistest.Dial(t, server.opts.Redis.Listen)
 			g.meta.close()
-			testenv.Eventually(t, "the server watches its peers", func() bool { return server.node.leases.Watched() == 2 })
+			// A server asks for more witnesses only while none answers, so one peer may be all.
+			testenv.Eventually(t, "a peer answers", func() bool {
+				answering := 0
+				onShard(server.node, 0, func(*Shard) { _, answering = server.node.leases.Contact(server.node.leases.now()) })
+				return answering > 0
+			})
 			if reply := client.Do("PING"); reply != "+PONG\r\n" {
 				t.Fatalf("without the metas PING answers %q", reply)
 			}
@@ -93,6 +98,7 @@ func TestIsolatedServerDisconnectsRedisClients(t *testing.T) {
 			defer thaw1()
 			defer thaw2()
 			awaitState(t, &server.opts, readiness.Isolated, "-MASTERDOWN ")
+			testenv.Eventually(t, "the server watches both peers", func() bool { return server.node.leases.Watched() == 2 })
 			client.Closed()
 			opened := time.Now()
 			redistest.Dial(t, server.opts.Redis.Listen).Closed()

@@ -6,6 +6,7 @@ package health
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -110,8 +111,14 @@ func (r *Readiness) tick() {
 func (r *Readiness) keepWitnesses(wanted bool) {
 	if !wanted {
 		r.witnesses = nil
-	} else if len(r.witnesses) == 0 {
-		r.witnesses = r.Server.Leases.Unwatched(maxWitnesses)
+	} else if len(r.witnesses) < maxWitnesses {
+		// This includes the peers that were watched for another reason when the silence began, and
+		// have been dropped since: they may be the first to return.
+		for _, node := range r.Server.Leases.Unwatched(maxWitnesses - len(r.witnesses)) {
+			if !slices.Contains(r.witnesses, node) {
+				r.witnesses = append(r.witnesses, node)
+			}
+		}
 	}
 	for _, node := range r.witnesses {
 		r.Server.Leases.Want(node)
