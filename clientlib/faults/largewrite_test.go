@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,8 +25,8 @@ func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 	if got := conn.Do("SET k " + strings.Repeat("v", 16<<20)); got != "+OK\r\n" {
 		t.Fatalf("SET: %q", got)
 	}
-	// A member that was removed could not have learned the value yet. The lead may be handed over.
-	if failovers, after := l.Failovers(), l.Members("r")[0]; len(failovers) > 0 || len(after) != len(members) {
-		t.Errorf("%d members are left, after the failovers %v", len(after), failovers)
+	// A member that was removed could not have learned the value yet.
+	if failovers, after := l.Failovers(), l.Members("r")[0]; len(failovers) > 0 || !slices.Equal(after, members) {
+		t.Errorf("the members %v became %v, after the failovers %v", members, after, failovers)
 	}
 }

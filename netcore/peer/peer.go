@@ -141,12 +141,12 @@ func (l *Link) Unsent() int {
 	return l.session.Unsent()
 }
 
-// Outstanding is the number of bytes that the peer's host has not acknowledged, sent or not.
-func (l *Link) Outstanding() int {
+// Path describes the way to the peer's host, or is zero without a connection.
+func (l *Link) Path() loop.Path {
 	if l.session == nil {
-		return 0
+		return loop.Path{}
 	}
-	return l.session.Outstanding()
+	return l.session.Path()
 }
 
 // Retransmissions returns the number of retransmission timeouts since the peer's host last

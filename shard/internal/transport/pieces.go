@@ -8,22 +8,18 @@ import (
 )
 
 // A large mutation is sent in pieces, and only as fast as the link delivers them. Beacons and the
-// messages of other partitions go between the pieces, so they never wait behind more than the link
-// carries in queueTime. Later mutations of the same partition wait for their turn; its other
-// messages overtake, which consensus allows.
+// messages of other partitions go between the pieces, so they never wait much longer than
+// queueTime. Later mutations of the same partition wait for their turn; its other messages
+// overtake, which consensus allows.
 
 const (
 	// largeBatch is the length above which a batch is sent in pieces. It is not copied: the free
 	// lists of a shard keep no buffer of this size.
 	largeBatch = 1<<20 + 64<<10
-	pieceBytes = 128 << 10
+	// A piece has between minPieceBytes and pieceBytes, unless it is the last one.
+	minPieceBytes, pieceBytes = 8 << 10, 128 << 10
 	// turnBytes bounds the pieces of one turn, and those that wait outside the kernel.
 	turnBytes = 1 << 20
-
-	// queueTime exceeds the round trip of the links within a cluster, so that the pace can grow.
-	queueTime = 100 * time.Millisecond
-	// minOutstanding is allowed at any pace.
-	minOutstanding = 2 * pieceBytes
 	piecePause     = time.Millisecond
 
 	// A mutation that has arrived is not sent again until its receiver has had logPatience, and the
@@ -49,12 +45,7 @@ type pieceSender struct {
 	queue     []transfer
 	done      []transfer // the last large one of each partition until it is acknowledged, without its batch
 	scheduled bool
-
-	written int // bytes of all pieces
-	// delivered is the number of them that had arrived at sampledAt, and rate how many arrived in the
-	// queueTime before.
-	delivered, rate int
-	sampledAt       int64
+	pace      pace
 }
 
 // sendsInPieces takes a mutation that is large or follows a large one, and reports whether it did.
@@ -118,18 +109,18 @@ func (l *Link) sendPieces() {
 	s, now := &l.pieces, l.links.loop.Now()
 	s.scheduled = false
 	l.flush() // earlier mutations go first
-	room := min(s.room(l.conn.Outstanding(), now), turnBytes-l.conn.Unsent())
+	room := min(s.pace.room(l.conn.Path(), now), turnBytes-l.conn.Unsent())
 	pause := piecePause
-	for len(s.queue) > 0 && room >= pieceBytes {
+	for len(s.queue) > 0 && room >= minPieceBytes {
 		t := &s.queue[0]
-		to := min(t.sent+pieceBytes, len(t.message.Batch))
+		to := min(t.sent+min(room, pieceBytes), len(t.message.Batch))
 		if l.sendPiece(&t.message, t.sent, to) != nil {
 			break
 		}
 		if !t.repeat { // a member that refuses a mutation must not be excused for ever
 			l.links.Transferring(l.key.node)
 		}
-		s.written, room, pause = s.written+to-t.sent, room-(to-t.sent), 0
+		s.pace.written, room, pause = s.pace.written+to-t.sent, room-(to-t.sent), 0
 		if t.sent = to; to == len(t.message.Batch) {
 			s.finish(now)
 		}
@@ -145,18 +136,6 @@ func (l *Link) sendPiece(m *proto.ReplMessage, from, to int) error {
 		out, mark := proto.AppendPeerFrame(out, proto.PeerReplPiece, 0, l.seq)
 		return proto.FinishPeerFrame(proto.AppendReplPiece(out, m, from, to), mark)
 	})
-}
-
-// room returns how many bytes may be added to those that have not arrived yet.
-func (s *pieceSender) room(outstanding int, now int64) int {
-	delivered := max(s.written-outstanding, s.delivered)
-	if passed := now - s.sampledAt; passed >= int64(queueTime) {
-		s.rate = int(float64(delivered-s.delivered) * float64(queueTime) / float64(passed))
-		s.delivered, s.sampledAt = delivered, now
-	}
-	// The bytes of other messages count only while pieces may be among them, or they could keep
-	// every piece out.
-	return max(minOutstanding, s.rate, delivered-s.delivered) - min(outstanding, s.written-s.delivered)
 }
 
 // finish ends the first transfer of the queue.
