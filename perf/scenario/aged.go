@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"pegasus/perf"
@@ -54,4 +55,13 @@ func agedLoads(s *session) (loads []load) {
 		}})
 	}
 	return loads
+}
+
+// judgeAged compares the rounds on an aged key with those on a fresh one. The cost of tombstones
+// varies with every compaction, which is no noise: a key that is too slow in all rounds fails.
+func judgeAged(r *result) (perf.Verdict, error) {
+	fresh := func(m *sample) float64 { return m.extra[freshCPU] }
+	v, err := perf.Judge(r.values(fresh), r.values(serverCPU), agedThreshold)
+	v.Slower = v.Slower || slices.Min(r.values(func(m *sample) float64 { return serverCPU(m) / fresh(m) })) > 1+agedThreshold
+	return v, err
 }

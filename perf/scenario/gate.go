@@ -212,8 +212,7 @@ func printVerdicts(s *session) {
 		if r == r.baseline {
 			continue
 		}
-		judge := func(name string, base []float64, of figure, threshold float64, slower error) {
-			v, err := perf.Judge(base, r.values(of), threshold)
+		row := func(name string, v perf.Verdict, err, slower error) {
 			word := ""
 			if err != nil {
 				s.check(fmt.Errorf("%s, %s: %w", r.load.name, name, err))
@@ -223,10 +222,13 @@ func printVerdicts(s *session) {
 			lines = append(lines, []string{r.load.name, name, number(2, v.Base), number(2, v.Head), number(3, v.Ratio), number(3, v.Error), word})
 		}
 		wall := func(m *sample) float64 { return 1e6 / m.PerSec }
-		judge("server cpu us/op", r.baseline.values(serverCPU), serverCPU, cpuThreshold, errSlower)
-		judge("wall us/op", r.baseline.values(wall), wall, wallThreshold, errSlower)
+		v, err := perf.Judge(r.baseline.values(serverCPU), r.values(serverCPU), cpuThreshold)
+		row("server cpu us/op", v, err, errSlower)
+		v, err = perf.Judge(r.baseline.values(wall), r.values(wall), wallThreshold)
+		row("wall us/op", v, err, errSlower)
 		if _, aged := r.rounds[0].extra[freshCPU]; aged {
-			judge("cpu, base: a fresh key", r.values(func(m *sample) float64 { return m.extra[freshCPU] }), serverCPU, agedThreshold, errAged)
+			v, err = judgeAged(r)
+			row("cpu, base: a fresh key", v, err, errAged)
 		}
 	}
 	s.printTable(lines)

@@ -78,10 +78,10 @@ func TestGateJudges(t *testing.T) {
 		}
 		return r
 	}
-	aged := func(times float64) *result {
+	aged := func(times ...float64) *result {
 		r := side(0.1, 0.1) // the base is far slower
-		for _, m := range r.rounds {
-			m.extra = values{freshCPU: m.ServerUSPerOp / times}
+		for i, m := range r.rounds {
+			m.extra = values{freshCPU: m.ServerUSPerOp / times[i%len(times)]}
 		}
 		return r
 	}
@@ -104,6 +104,8 @@ func TestGateJudges(t *testing.T) {
 		{"wall, worse", side(1, 1.2), errSlower},
 		{"aged key, a little dearer", aged(1.4), nil},
 		{"aged key, dearer", aged(1.6), errAged},
+		{"aged key, noise", aged(0.9, 1.6, 2.5), nil},
+		{"aged key, dearer by varying factors", aged(2, 6, 15), errAged},
 	} {
 		if out, err := judge(side(1, 1), c.head); err != c.want || strings.Contains(out, "SLOWER") != (err != nil) {
 			t.Errorf("%s: %v, want %v: %s", c.name, err, c.want, out)
