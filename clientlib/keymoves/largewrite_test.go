@@ -66,7 +66,6 @@ func TestLargeWritesStayWhole(t *testing.T) {
 	})
 	t.Run("log_archive", func(t *testing.T) {
 		from, name := near.create(t, "single"), newTableName()
-		from.store(t, []command{cmd("SET", "length", 0)}) // the archive cannot pin the log of an unwritten partition
 		from.run(t, "set_app_envs backup.archive local")
 		from.run(t, "backup --table TABLE --provider local --wait")
 		keys.write(t, from)

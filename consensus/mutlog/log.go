@@ -186,8 +186,8 @@ func (l *Log) Forget(g proto.GPID) {
 	delete(l.parts, g)
 	p.gone = true
 	l.pins = slices.DeleteFunc(l.pins, func(pin *Pin) bool {
-		pin.lost = pin.lost || pin.part == p
-		return pin.part == p
+		pin.lost = pin.lost || pin.gpid == g
+		return pin.gpid == g
 	})
 	l.pending.add(p, typeForget, &Record{GPID: g})
 }
@@ -390,7 +390,7 @@ func (l *Log) quarantine(p *part) {
 	p.last, p.written, p.below = p.durable, p.durable, noBelow
 	p.index.cut(p.durable)
 	for _, pin := range l.pins {
-		if pin.part == p {
+		if pin.gpid == p.gpid {
 			pin.lost = true
 		}
 	}

@@ -143,10 +143,6 @@ func TestKeptOverRestart(t *testing.T) {
 	fsys, o := newMem(1), small()
 	o.Flushed = func(proto.GPID) proto.Decree { return 100 }
 	l, _, _ := mustOpen(t, fsys, "/log", o)
-	pin, err := l.Pin("archive", gpid(0), 1, 1<<40)
-	if err != ErrNotInLog {
-		t.Fatal("a pin of nothing", pin, err)
-	}
 	fill(t, l, 1, 100, 300, 0, 1)
 	o.Kept = func(g proto.GPID) proto.Decree {
 		if g == gpid(0) {
@@ -158,7 +154,7 @@ func TestKeptOverRestart(t *testing.T) {
 	if got := readAll(t, l, gpid(0), 40, 100); len(got) != 61 {
 		t.Fatalf("%d records", len(got))
 	}
-	pin = l.TakeKept(gpid(0), 1<<40)
+	pin := l.TakeKept(gpid(0), 1<<40)
 	if pin == nil || pin.Next() != 40 || l.TakeKept(gpid(0), 1) != nil || l.TakeKept(gpid(1), 1) != nil {
 		t.Fatalf("pin %+v", pin)
 	}

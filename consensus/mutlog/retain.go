@@ -97,7 +97,7 @@ func (l *Log) trimFree(keep int) {
 // again.
 type Pin struct {
 	log  *Log
-	part *part
+	gpid proto.GPID
 	name string
 	next proto.Decree
 	seq  uint64 // oldest segment held
@@ -107,13 +107,10 @@ type Pin struct {
 
 // Pin takes a pin at decree from: the first that is still wanted. It may be one above the last decree. maxBytes caps the
 // log held behind the newest segment. The error is ErrNotInLog when from is not in the log.
+// A partition without records may begin at any decree, so its pin awaits them.
 func (l *Log) Pin(name string, g proto.GPID, from proto.Decree, maxBytes int64) (*Pin, error) {
 	l.Owner.Assert("shard log")
-	p := l.parts[g]
-	if p == nil {
-		return nil, ErrNotInLog
-	}
-	pin := &Pin{log: l, part: p, name: name, max: maxBytes}
+	pin := &Pin{log: l, gpid: g, name: name, max: maxBytes}
 	if !pin.moveTo(from) {
 		return nil, ErrNotInLog
 	}
@@ -124,13 +121,15 @@ func (l *Log) Pin(name string, g proto.GPID, from proto.Decree, maxBytes int64) 
 // moveTo finds the segment of decree d; false when it is not in the log.
 func (p *Pin) moveTo(d proto.Decree) bool {
 	p.next = d
-	x := &p.part.index
-	if i := x.find(d); i >= 0 {
-		p.seq = x.marks[i].at.seq
-		return true
-	}
-	if d <= x.last || d > p.part.last+1 {
-		return false
+	if part := p.log.parts[p.gpid]; part != nil {
+		x := &part.index
+		if i := x.find(d); i >= 0 {
+			p.seq = x.marks[i].at.seq
+			return true
+		}
+		if d <= x.last || d > part.last+1 {
+			return false
+		}
 	}
 	// Not written yet: it will not be older than the newest segment.
 	p.seq = p.log.newestSeq()

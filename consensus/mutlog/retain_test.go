@@ -416,3 +416,28 @@ func TestGivenUpReplacementKeepsWhatWasThere(t *testing.T) {
 		t.Errorf("found %s; %v", got.decrees(gpid(0)), rep.Spoiled)
 	}
 }
+
+func TestPinAwaitsTheFirstRecordsOfAPartition(t *testing.T) {
+	o := small()
+	l, _, _ := mustOpen(t, newMem(1), "/log", o)
+	pin, err := l.Pin("archive", gpid(0), 1, o.TotalSize)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func(partition int, untilSegment uint64) (last proto.Decree) {
+		for l.newestSeq() < untilSegment {
+			last++
+			fill(t, l, last, last, 300, partition)
+			l.FlushedUpTo(gpid(partition), last)
+		}
+		return last
+	}
+	write(1, 3)
+	if pin.Advance(1); pin.Lost() || len(l.segments) != 1 {
+		t.Fatalf("lost: %v; %d segments of another partition are held", pin.Lost(), len(l.segments))
+	}
+	last := write(0, 6)
+	if got := readAll(t, l, gpid(0), 1, last); len(got) != int(last) {
+		t.Fatalf("%d of %d records", len(got), last)
+	}
+}

@@ -110,7 +110,7 @@ func (p *Position) Hold(log Log, g proto.GPID, committed proto.Decree, maxBytes 
 		p.pin.Advance(p.pin.Next())
 		return
 	}
-	p.pin, _ = log.Pin("archive", g, committed+1, maxBytes) // nil where the log has nothing of it: there is nothing to lose
+	p.pin, _ = log.Pin("archive", g, committed+1, maxBytes) // nil if the log ends before committed
 }
 
 // BackedUp records that this primary is about to make a backup at now, in microseconds. If

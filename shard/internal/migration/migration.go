@@ -80,7 +80,7 @@ type Move struct {
 // Start begins to copy a store, which has applied all committed mutations.
 func (m *Move) Start(store engine.Store, o rocks.Options) {
 	m.copy = newDiskCopy(m.GPID, m.To, o)
-	// This fails if the log has no records of the replica. It keeps later ones until a flush.
+	// Without a pin the log keeps the later records until a flush.
 	if pin, err := m.Log.Pin("migration", m.GPID, store.AppliedDecree()+1, m.PinBytes); err == nil {
 		m.pin = pin
 	}
