@@ -12,8 +12,10 @@ import (
 // passed. The working tree is compared with the base, and also with itself on a fresh key, because
 // a base that is slow on aged keys would let any regression pass.
 
-// agedJobs is the number of jobs that pass through a key before it is measured.
-var agedJobs = 20_000
+// agedJobs is the number of jobs that pass through a key before it is measured. From 20,000
+// tombstones on, two for each job in a sorted set, a store compacts the key at an unpredictable
+// time, which would hide their cost.
+var agedJobs = 6000
 
 const (
 	// agedThreshold is the share by which a job may cost more on an aged key than on a fresh one.
