@@ -205,12 +205,12 @@ func (p *partition) failPending() {
 	p.scanners.CloseAll()
 }
 
-// Changing drops the cached rows that batches are about to change.
-func (p *partition) Changing(batches [][]byte) {
+// Changed updates the cached rows that batches have changed.
+func (p *partition) Changed(batches [][]byte, applied bool) {
 	if p.committed.Ingests() {
 		p.cacheRows() // none, until the files are in
 	}
-	p.records.Changing(p.shard.gets.Rows, batches)
+	p.records.Changed(p.shard.gets.Rows, batches, applied)
 }
 
 // Answer replies to the operations of the oldest mutation in flight, which is m.

@@ -66,6 +66,8 @@ type Cache struct {
 	paged  chan struct{} // closed when nobody touches the ring any more on behalf of ahead
 	stats  Stats
 	last   uint32 // newest tenant
+
+	prefetched uint64 // keeps the compiler from removing the loads of Prefetch
 }
 
 // slot places a row: the upper half is its position in units, modulo 2^32, the lower the upper half of its hash but for two bits. One
@@ -160,7 +162,7 @@ func (c *Cache) Stats() Stats {
 	return s
 }
 
-// Get returns the value of a key, a view that is valid until the next Put, and marks the row as read.
+// Get returns the value of a key, a view that is valid until the next Put or Update, and marks the row as read.
 func (c *Cache) Get(tenant uint32, key []byte) (value []byte, ok bool) {
 	if c == nil {
 		return nil, false
@@ -217,6 +219,25 @@ func (c *Cache) Put(tenant uint32, key, value []byte) {
 		c.pageAhead()
 	}
 	c.stats.Puts++
+}
+
+// Update gives a cached key a new value, and does nothing for any other key. A row that changes its
+// size is dropped unless it has been read, so that writes alone do not displace other rows.
+func (c *Cache) Update(tenant uint32, key, value []byte) {
+	if c == nil {
+		return
+	}
+	switch s, row := c.find(c.hash(tenant, key), tenant, key); {
+	case s == nil:
+	case rowLen(len(key), len(value)) == rowLen(len(row)-headerLen, 0):
+		binary.LittleEndian.PutUint32(row[atValue:], uint32(len(value)))
+		copy(c.row(c.position(*s))[headerLen+len(key):], value)
+	case *s&read != 0:
+		c.Put(tenant, key, value)
+	default:
+		*s = 0
+		c.stats.Rows--
+	}
 }
 
 func rowLen(key, value int) int { return (headerLen + key + value + unit - 1) &^ (unit - 1) }

@@ -99,8 +99,9 @@ type Replica interface {
 	// mutation is in the log and is applied when the replica reopens, so clients must not be told
 	// that it was refused.
 	Answer(m *Mutation, now int64, err error)
-	// Changing is called before batches change the store.
-	Changing(batches [][]byte)
+	// Changed is called right after each write of batches to the store. Unless applied is set, the
+	// store may have any of their records, now or later.
+	Changed(batches [][]byte, applied bool)
 }
 
 // Demand says how soon committed mutations must be applied.
@@ -346,12 +347,12 @@ func (q *Queue) write(n int, r Replica) error {
 			batches = append(batches, q.list[i].Batch)
 		}
 	}
-	r.Changing(batches)
 	if d, can := q.store.(deferrer); can && q.list[0].large {
 		d.Defer(q.list[0].Decree, q.list[0].Batch)
 	}
 	q.store.StageChecksum(q.list[n-1].Decree, q.list[n-1].Checksum)
 	err := q.store.TryApply(q.list[n-1].Decree, batches...)
+	r.Changed(batches, err == nil)
 	clear(batches)
 	q.Shard.scratch = batches[:0]
 	switch {

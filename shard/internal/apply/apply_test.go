@@ -50,7 +50,7 @@ func (m *member) Answer(c *Mutation, _ int64, err error) {
 	}
 }
 
-func (m *member) Changing(batches [][]byte) { m.changed += len(batches) }
+func (m *member) Changed(batches [][]byte, _ bool) { m.changed += len(batches) }
 
 // commit commits n mutations; a client waits for each if owed is set. Their tokens are in memory
 // that is used again, as those of consensus are.

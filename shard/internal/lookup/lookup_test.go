@@ -131,8 +131,8 @@ func TestGetsFindWhatWasWrittenLast(t *testing.T) {
 						value := strconv.Itoa(rng.IntN(1e6))
 						var b engine.BatchBuilder
 						b.Put([]byte(key), 0, 0, []byte(value))
-						sources[r].Changing(d.rows, [][]byte{b.Bytes()})
 						replicas[r].set(t, key, value)
+						sources[r].Changed(d.rows, [][]byte{b.Bytes()}, rng.IntN(2) == 0)
 						replicas[r].cold[key] = rng.IntN(2) == 0
 						want[id] = value
 					}

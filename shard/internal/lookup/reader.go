@@ -34,6 +34,9 @@ func (r *reader) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 	s := r.source
 	r.indexes = r.indexes[:0]
 	for i := range b.Len() {
+		if i%rowcache.PrefetchKeys == 0 && i+1 < b.Len() {
+			r.prefetch(b, i)
+		}
 		if !s.cached(r.rows, b, i) {
 			r.missed.Add(b.Key(i))
 			r.indexes = append(r.indexes, i)
@@ -55,4 +58,14 @@ func (r *reader) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 		}
 	}
 	r.missed.Trim()
+}
+
+// prefetch loads the rows of the next keys of a batch.
+func (r *reader) prefetch(b *engine.GetBatch, from int) {
+	var keys [rowcache.PrefetchKeys][]byte
+	n := min(len(keys), b.Len()-from)
+	for i := range n {
+		keys[i] = b.Key(from + i)
+	}
+	r.rows.Prefetch(r.source.tenant, keys[:n])
 }

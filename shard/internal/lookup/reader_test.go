@@ -40,10 +40,10 @@ func (r *cachedReplica) commit(t *testing.T, fill func(*engine.BatchBuilder)) {
 	t.Helper()
 	var b engine.BatchBuilder
 	fill(&b)
-	r.source.Changing(r.loop.rows, [][]byte{b.Bytes()})
 	if err := r.Apply(r.AppliedDecree()+1, b.Bytes()); err != nil {
 		t.Fatal(err)
 	}
+	r.source.Changed(r.loop.rows, [][]byte{b.Bytes()}, true)
 }
 
 // scan returns the rows of at most so many slices of a range.
@@ -162,5 +162,35 @@ func TestOnlyCertainAbsenceIsCached(t *testing.T) {
 	r.loop.Run(1)
 	if got := r.loop.answers; got["cold"] != "value" || got["absent"] != "-" || r.asked != 1 {
 		t.Errorf("got %v after %d lookups in the store, want the value and a miss after 1", got, r.asked)
+	}
+}
+
+func TestWriteUpdatesACachedRow(t *testing.T) {
+	r, key := newCachedReplica(newDesk(t, true)), []byte("key")
+	put := func(value string) {
+		r.commit(t, func(b *engine.BatchBuilder) { b.Put(key, 0, 0, []byte(value)) })
+	}
+	for i, step := range []struct {
+		change  func()
+		lookups int // in the store, for the next read
+	}{
+		{func() { put("not cached yet") }, 1},
+		{func() { put("the same size!") }, 0},
+		{func() { put("a longer value for a row that was read") }, 0},
+		{func() { put("shorter"); put("longer again, without a read between") }, 1},
+		{func() { r.commit(t, func(b *engine.BatchBuilder) { b.Delete(key) }) }, 1},
+		{func() { put("first"); put("second") }, 1},
+		{func() {
+			var b engine.BatchBuilder
+			b.Put(key, 0, 0, []byte("failed"))
+			r.source.Changed(r.loop.rows, [][]byte{b.Bytes()}, false)
+		}, 1},
+	} {
+		step.change()
+		want := get(r.Store, key)
+		r.asked = 0
+		if got := get(r.reader(), key); !slices.Equal(got, want) || r.asked != step.lookups {
+			t.Errorf("step %d: got %q after %d lookups, want %q after %d", i, got, r.asked, want, step.lookups)
+		}
 	}
 }

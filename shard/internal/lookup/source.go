@@ -20,7 +20,7 @@ type Owner interface {
 
 // Source gives access to the records of a replica, through the row cache.
 //
-// The same loop reads and applies, so a row is invalidated in the same step in which the store
+// The same loop reads and applies, so a row is replaced or dropped in the step in which the store
 // changes. No other invalidation is needed: a row carries its expiry, so a record that a compaction
 // drops as expired also expires in the cache. Tables whose compactions change live records (a
 // default TTL, compaction rules) are not cached. A table that had such settings stays uncached
@@ -86,23 +86,55 @@ func (s *Source) Warm() uint64 {
 	return sum
 }
 
-// Changing invalidates the rows and ranges that the batches are about to change.
-func (s *Source) Changing(rows *rowcache.Cache, batches [][]byte) {
+// Changed follows a write of batches to the store, before any read. Cached rows get their new
+// values, so that the next command on a key need not search the store. If the write has failed or
+// is unfinished, they are dropped instead, as are the cached ranges in any case.
+func (s *Source) Changed(rows *rowcache.Cache, batches [][]byte, applied bool) {
 	if s.store == nil {
 		return
 	}
-	var last []byte
+	var keys, values [changedAtOnce][]byte
+	n := 0
 	for _, b := range batches {
 		for r := engine.ReadBatch(b); r.Next(); {
-			key := r.Record().Key
-			if rows.Drop(s.tenant, key); s.ranges == 0 {
-				continue
+			record := r.Record()
+			if keys[n], values[n] = record.Key, nil; applied {
+				values[n] = record.Value
 			}
-			if prefix := keystore.KeyPrefix(key); !bytes.Equal(prefix, last) {
-				rows.Drop(s.ranges, prefix)
-				last = prefix
+			if n++; n == len(keys) {
+				s.change(rows, keys[:], values[:])
+				n = 0
 			}
 		}
+	}
+	s.change(rows, keys[:n], values[:n])
+}
+
+// changedAtOnce is the number of rows whose memory is fetched together.
+const changedAtOnce = rowcache.PrefetchKeys / 2
+
+// change updates rows in order, and drops those without a value.
+func (s *Source) change(rows *rowcache.Cache, keys, values [][]byte) {
+	rows.Prefetch(s.tenant, keys)
+	for i, key := range keys {
+		if len(values[i]) > 0 {
+			rows.Update(s.tenant, key, values[i])
+		} else {
+			rows.Drop(s.tenant, key)
+		}
+	}
+	if s.ranges == 0 {
+		return
+	}
+	prefixes := keys[:0]
+	for _, key := range keys {
+		if prefix := keystore.KeyPrefix(key); len(prefixes) == 0 || !bytes.Equal(prefix, prefixes[len(prefixes)-1]) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	rows.Prefetch(s.ranges, prefixes)
+	for _, prefix := range prefixes {
+		rows.Drop(s.ranges, prefix)
 	}
 }
 

@@ -94,11 +94,18 @@ func (w *Writer) prefetchFrom(at int, gets *engine.GetBatch) []int {
 	if w.Flow.Restricted() { // few of its writes fit into a turn
 		most /= 16
 	}
+	commands, bulk := false, false
 	for i := at; i < w.Queue.Len() && len(index) < most; i++ {
-		index = append(index, w.prefetch(w.Queue.At(i), gets))
+		q := w.Queue.At(i)
+		commands, bulk = commands || q.Code == proto.CodeRedisWrite, bulk || rrdb.HasSeveral(q.Code)
+		index = append(index, w.prefetch(q, gets))
 	}
 	w.Shard.index, w.Shard.lastKey = index, nil
-	if gets.Len() > 0 {
+	switch {
+	case gets.Len() == 0:
+	case commands && !bulk: // the records of loads and other clusters would only displace rows
+		w.Replica.Cached(w.Replica.Store()).MultiGet(gets, engine.TierCache)
+	default:
 		w.Replica.Store().MultiGet(gets, engine.TierCache)
 	}
 	return index
