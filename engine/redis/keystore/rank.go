@@ -122,30 +122,48 @@ func (p *rankNodes) new(entries int) *rankNode {
 
 // parse returns nil unless the records are well formed and count so many members.
 func (p *rankNodes) parse(bounds, counts []byte, root bool, members int64) *rankNode {
-	ok := true
-	number := func(text *[]byte) uint64 {
-		n, size := binary.Uvarint(*text)
-		if ok = ok && size > 0; ok {
-			*text = (*text)[size:]
-		}
-		return n
-	}
 	n := p.new(len(counts))
-	for ok && len(counts) > 0 {
-		n.counts = append(n.counts, int64(number(&counts)))
-		size := number(&bounds)
-		if size > uint64(len(bounds)) {
+	// Most numbers have one byte. Every write parses three nodes, so those need no call.
+	allCounts, allBounds, at := n.counts[:len(counts)], n.bounds[:len(counts)], 0
+	entries := 0
+	for i := 0; i < len(counts); entries++ {
+		count := uint64(counts[i])
+		if i++; count >= 0x80 {
+			count, i = uvarintAt(counts, i-1)
+		}
+		if at >= len(bounds) || i > len(counts) {
 			return nil
 		}
-		n.bounds, bounds = append(n.bounds, bounds[:size]), bounds[size:]
-		if root {
-			n.ids, n.groups = append(n.ids, number(&bounds)), append(n.groups, nil)
+		size := uint64(bounds[at])
+		if at++; size >= 0x80 {
+			size, at = uvarintAt(bounds, at-1)
+		}
+		if at > len(bounds) || size > uint64(len(bounds)-at) {
+			return nil
+		}
+		allCounts[entries], allBounds[entries] = int64(count), bounds[at:at+int(size)]
+		members -= int64(count)
+		if at += int(size); root {
+			var id uint64
+			id, at = uvarintAt(bounds, at)
+			n.ids, n.groups = append(n.ids, id), append(n.groups, nil)
 		}
 	}
-	if !ok || len(bounds) > 0 || len(n.counts) == 0 || total(n.counts) != members {
+	if at != len(bounds) || entries == 0 || members != 0 {
 		return nil
 	}
+	n.counts, n.bounds = allCounts[:entries], allBounds[:entries]
 	return n
+}
+
+// uvarintAt returns the number at an offset and the offset after it, which is beyond the text if
+// there is no number.
+func uvarintAt(text []byte, at int) (n uint64, next int) {
+	n, size := binary.Uvarint(text[at:])
+	if size <= 0 {
+		return 0, len(text) + 1
+	}
+	return n, at + size
 }
 
 // rankIndex holds the nodes that a command has read.
