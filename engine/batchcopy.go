@@ -20,3 +20,21 @@ func (b *BatchBuilder) Copy(batch []byte, keep func(key []byte) bool) error {
 	}
 	return r.Err()
 }
+
+// Span is the place of a record in a batch.
+type Span struct{ Off, End int32 }
+
+// CopyWithout replaces the content of b with the records of a batch without receipts, except for
+// those at some places, which must ascend.
+func (b *BatchBuilder) CopyWithout(batch *BatchBuilder, omitted []Span) {
+	b.buf, b.redis = b.buf[:0], batch.redis
+	from := int32(0)
+	for _, s := range omitted {
+		b.buf, from = append(b.buf, batch.buf[from:s.Off]...), s.End
+	}
+	b.buf = append(b.buf, batch.buf[from:]...)
+	binary.LittleEndian.PutUint32(b.buf, batch.Count()-uint32(len(omitted)))
+}
+
+// Rest returns the number of bytes after the current record.
+func (r *BatchReader) Rest() int { return len(r.rest) }

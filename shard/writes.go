@@ -108,7 +108,7 @@ func (p *partition) Propose() {
 	m.Tokens[0] = p.shard.mutations.Token()
 	m.Decree, m.Proposed, m.Logged = 0, p.shard.recent(), 0
 	p.shard.stats.Mutations++
-	err := p.checkLog(m.Builder.Len())
+	err := p.checkLog(len(m.Batch()))
 	if !p.backlog.empty() {
 		err = mutlog.ErrFull
 	}
@@ -122,7 +122,7 @@ func (p *partition) Propose() {
 	p.step(&consensus.Event{
 		Kind:      consensus.EventPropose,
 		Timestamp: m.Timestamp,
-		Batch:     m.Builder.Bytes(),
+		Batch:     m.Batch(),
 		Tokens:    m.Tokens[:],
 	})
 }

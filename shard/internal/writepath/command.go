@@ -124,6 +124,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
 		op.Events, op.Waiter, op.Access = events, req.Waiter, access
 		m.keepExcerpt(op, req)
+		w.supersede(m, op)
 	}
 }
 

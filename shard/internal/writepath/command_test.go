@@ -8,8 +8,11 @@ import (
 	"testing"
 
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rowcache"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/session"
 )
@@ -30,7 +33,7 @@ func (r *replica) send(words ...string) {
 	for _, w := range words {
 		all = append(all, []byte(w))
 	}
-	m := proto.RedisRequest{HashKey: all[1], Commands: resp.AppendCommand(nil, all...)}
+	m := proto.RedisRequest{HashKey: keystore.HashKey(all[1]), Commands: resp.AppendCommand(nil, all...)}
 	r.w.Write(new(session.Call), proto.CodeRedisWrite, m.AppendArgs(nil))
 }
 
@@ -103,7 +106,54 @@ func TestOverlayChainsAreShort(t *testing.T) {
 	r := newWarmReplica(t)
 	r.send(append([]string{"sadd", "s"}, numbers(500)...)...)
 	r.w.Evaluate()
-	if o := r.w.overlay; len(o.entries) < 500 || len(o.heads) < len(o.entries)-1 {
-		t.Errorf("%d records in %d chains", len(o.entries), len(o.heads))
+	if o := r.w.overlay; len(o.entries) < 500 || longestChain(o) > 16 {
+		t.Errorf("%d records with %d in one chain", len(o.entries), longestChain(o))
+	}
+}
+
+// cachingReplica has a row cache, and counts the lookups in its store.
+type cachingReplica struct {
+	*replica
+	counted *countingStore
+	gets    lookup.Gets[int]
+	source  lookup.Source
+}
+
+type countingStore struct {
+	engine.Store
+	lookups int
+}
+
+func (s *countingStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
+	s.lookups += b.Len()
+	s.Store.MultiGet(b, tier)
+}
+
+func (c *cachingReplica) Store() engine.Store                 { return c.counted }
+func (c *cachingReplica) Cached(s engine.Store) engine.Reader { return c.gets.Reader(&c.source, s) }
+
+func TestWritesToHotKeysDoNotReadTheStore(t *testing.T) {
+	r := newRedisReplica(t)
+	r.fillBoard()
+	rows, err := rowcache.New(1 << 20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = rows.Close() }()
+	c := &cachingReplica{replica: r, counted: &countingStore{Store: r.store.Store}}
+	c.gets.Rows, r.w.Replica = rows, c
+	c.source.Allow(true, c.counted)
+	for round, score := range []string{"100.1", "100.2", "100.3", "100.4"} {
+		c.counted.lookups = 0
+		r.send("set", "s", score)
+		r.send("hset", "h", "field", score)
+		r.send("zadd", "k", score, "m100")
+		r.send("rpush", "l", score)
+		m := r.launch()
+		r.commit()
+		c.source.Changed(rows, [][]byte{m.Batch()}, true)
+		if warm := round >= 2; warm != (c.counted.lookups == 0) {
+			t.Errorf("round %d: %d lookups in the store", round, c.counted.lookups)
+		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 // It owns the bytes that log, store and overlay refer to, and goes back to the shard's free list
 // when it has been answered.
 type Mutation struct {
-	Builder   engine.BatchBuilder
-	Receipts  []byte // of its writes; Launch attaches them to the batch
+	Builder   engine.BatchBuilder // the records of all Ops; see Batch
+	Receipts  []byte              // of its writes; Launch attaches them to the batch
 	Ops       []Op
 	Tokens    [1]uint64 // names this mutation to consensus; see Pool.Token
 	Timestamp int64     // microseconds; no record of this cluster in it has a later timetag
@@ -27,11 +27,12 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
-	excerpts []byte // the beginnings of its Redis commands
+	excerpts   []byte // the beginnings of its Redis commands
+	superseded superseded
 
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
-	bytes         int // of Builder when it was proposed
+	bytes         int // of Batch when it was proposed
 }
 
 // Size returns the bytes of a mutation that is still being built.
@@ -41,7 +42,7 @@ func (m *Mutation) Size() int { return m.Builder.Len() + len(m.Receipts) }
 type Op struct {
 	Call  session.Call
 	Reply rrdb.Reply
-	Off   int32 // its records are the bytes Off to End of the batch
+	Off   int32 // its records are the bytes Off to End of Mutation.Builder
 	End   int32
 	// Events are those of a REDIS_WRITE, to be delivered when it has committed.
 	Events []redis.Event
@@ -94,6 +95,7 @@ func (l *Pool) Put(m *Mutation) {
 		return
 	}
 	m.Builder.Reset()
+	m.superseded.reset()
 	clear(m.Ops)
 	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)

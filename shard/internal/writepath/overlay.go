@@ -3,6 +3,7 @@ package writepath
 import (
 	"bytes"
 	"hash/maphash"
+	"slices"
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
@@ -12,19 +13,20 @@ import (
 // overlay answers what a record will be once everything in flight has been applied. Atomic operations are evaluated on it
 // before the store, so that they share mutations and are pipelined like puts.
 //
-// Shape: a map from the hash of the raw key to the newest in-flight record with that hash, older ones chained behind it.
+// Shape: a hash table whose chains have the newest in-flight record of each key, newest first. A chain ends at the first
+// entry that has left, so that leaving costs the table nothing.
 // Keys and values are views into the bytes of their mutation, which never change once written, so an entry costs no copy.
 // Mutations apply in order, hence entries leave oldest first and a FIFO slab is enough. The slab is moved down only when most
 // of it is free: with thousands of mutations in flight, moving it for each would cost more than all the rest.
 //
 // A partition that sees no atomic operation pays nothing: the overlay is filled when the first one arrives while writes are
-// in flight, and is dropped when nothing is in flight any more. Rejected: always filling it (a map insert per put for the
+// in flight, and is dropped when nothing is in flight any more. Rejected: always filling it (an insert per put for the
 // many tables that never need it) and a lock per key (it would end pipelining on one counter).
 type overlay struct {
 	active  bool
-	heads   map[uint64]int64 // key hash -> absolute index of the newest entry
-	entries []overlayEntry   // oldest first; entries[i] has absolute index base+i
-	gone    int              // entries at the start that have left
+	buckets []int64        // absolute index of the first entry of each chain; a power of two of them
+	entries []overlayEntry // oldest first; entries[i] has absolute index base+i
+	gone    int            // entries at the start that have left
 	base    int64
 
 	// ordered has the key of the newest entry of each record while sorted is set, which lasts from
@@ -60,34 +62,90 @@ func (o *overlay) unsort() {
 func (o *overlay) oldest() int64 { return o.base + int64(o.gone) }
 
 type overlayEntry struct {
-	hash  uint64
-	older int64 // absolute index of the next older entry with the same hash; below the oldest = none
-	ops   *Mutation
-	rec   engine.Record
+	hash uint64
+	// Absolute indexes, where one below the oldest means none: the next older entry in the chain of
+	// its bucket, and the entry of the same key that this one has taken out of the chain.
+	older, replaced int64
+
+	ops  *Mutation
+	span engine.Span // of rec in ops
+	rec  engine.Record
+}
+
+const (
+	noEntry    = -1
+	minBuckets = 16
+)
+
+// entry returns the entry with an absolute index, or nil if it has left.
+func (o *overlay) entry(at int64) *overlayEntry {
+	if at < o.oldest() {
+		return nil
+	}
+	return &o.entries[at-o.base]
+}
+
+func (o *overlay) bucket(hash uint64) *int64 { return &o.buckets[hash&uint64(len(o.buckets)-1)] }
+
+// find returns the entry of a key in its chain, or nil, and the link to that entry.
+func (o *overlay) find(hash uint64, key []byte) (e *overlayEntry, link *int64) {
+	for link = o.bucket(hash); ; link = &e.older {
+		if e = o.entry(*link); e == nil || e.hash == hash && bytes.Equal(e.rec.Key, key) {
+			return e, link
+		}
+	}
+}
+
+// link makes entries[i], which is newer than all linked entries, the first of its chain.
+func (o *overlay) link(i int) {
+	e := &o.entries[i]
+	e.replaced = noEntry
+	if old, link := o.find(e.hash, e.rec.Key); old != nil {
+		e.replaced, *link = *link, old.older
+	}
+	first := o.bucket(e.hash)
+	e.older, *first = *first, o.base+int64(i)
+}
+
+// unlink undoes the link of the newest linked entry.
+func (o *overlay) unlink(e *overlayEntry) {
+	link := o.bucket(e.hash)
+	*link = e.older
+	if old := o.entry(e.replaced); old != nil {
+		for *link > e.replaced {
+			link = &o.entry(*link).older
+		}
+		old.older, *link = *link, e.replaced
+	}
+}
+
+// grow doubles the buckets.
+func (o *overlay) grow() {
+	o.buckets = slices.Repeat([]int64{noEntry}, max(minBuckets, 2*len(o.buckets)))
+	for i := o.gone; i < len(o.entries); i++ {
+		o.link(i)
+	}
 }
 
 // add indexes the records of ops that it has not indexed yet.
 func (o *overlay) add(ops *Mutation) {
-	if o.heads == nil {
-		o.heads = make(map[uint64]int64)
-	}
 	r := engine.ReadRecords(ops.Builder.Bytes(), ops.overlaidBytes, ops.Builder.Count()-uint32(ops.overlaid))
-	for r.Next() {
-		rec := r.Record()
-		h := maphash.Bytes(keySeed, rec.Key)
-		older, ok := o.heads[h]
-		if !ok {
-			older = o.base - 1
+	size := ops.Builder.Len()
+	for off := size - r.Rest(); r.Next(); off = size - r.Rest() {
+		if 2*(len(o.entries)-o.gone) >= len(o.buckets) {
+			o.grow()
 		}
-		o.heads[h] = o.base + int64(len(o.entries))
-		o.entries = append(o.entries, overlayEntry{hash: h, older: older, ops: ops, rec: rec})
+		o.entries = append(o.entries, overlayEntry{ops: ops, span: engine.Span{Off: int32(off), End: int32(size - r.Rest())}, rec: r.Record()})
+		e := &o.entries[len(o.entries)-1]
+		e.hash = maphash.Bytes(keySeed, e.rec.Key)
+		o.link(len(o.entries) - 1)
 		ops.overlaid++
 		if o.sorted {
-			o.ordered.Add(rec.Key)
+			o.ordered.Add(e.rec.Key)
 		}
 	}
 	invariant.Assertf(r.Err() == nil, "a batch of our own does not read back: %v", r.Err())
-	ops.overlaidBytes = ops.Builder.Len()
+	ops.overlaidBytes = size
 }
 
 // get returns the in-flight state of key. ok is false when nothing in flight touches it. The value is a view into the
@@ -105,16 +163,11 @@ func (o *overlay) get(key []byte) (outcome engine.Outcome, value []byte, ok bool
 
 // newest returns the newest entry of a key, or nil.
 func (o *overlay) newest(key []byte) *overlayEntry {
-	if len(o.entries) == 0 {
+	if len(o.entries) == o.gone {
 		return nil
 	}
-	at, found := o.heads[maphash.Bytes(keySeed, key)]
-	for ; found && at >= o.oldest(); at = o.entries[at-o.base].older {
-		if e := &o.entries[at-o.base]; bytes.Equal(e.rec.Key, key) {
-			return e
-		}
-	}
-	return nil
+	e, _ := o.find(maphash.Bytes(keySeed, key), key)
+	return e
 }
 
 // drop forgets the records of ops, which must be the oldest mutation in flight.
@@ -132,9 +185,6 @@ func (o *overlay) drop(ops *Mutation) {
 		invariant.Assertf(e.ops == ops, "overlay entries leave out of order")
 		if o.sorted && o.newest(e.rec.Key) == e {
 			o.ordered.Remove(e.rec.Key)
-		}
-		if o.heads[e.hash] == o.base+int64(i) {
-			delete(o.heads, e.hash)
 		}
 	}
 	clear(o.entries[o.gone:end])
@@ -170,11 +220,7 @@ func (o *overlay) forget(ops *Mutation, oldest bool) {
 	for i := len(o.entries) - 1; i >= keep; i-- {
 		e := &o.entries[i]
 		invariant.Assertf(e.ops == ops, "overlay entries leave out of order")
-		if e.older >= o.oldest() {
-			o.heads[e.hash] = e.older
-		} else {
-			delete(o.heads, e.hash)
-		}
+		o.unlink(e)
 	}
 	clear(o.entries[keep:])
 	o.entries = o.entries[:keep]

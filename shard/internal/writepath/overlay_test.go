@@ -14,7 +14,7 @@ func TestOverlayAgainstAList(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var o overlay
 		var inFlight []*Mutation
-		keys := make([][]byte, 6)
+		keys := make([][]byte, 6+seed%2*20) // more keys share chains
 		for i := range keys {
 			keys[i] = engine.AppendKey(nil, []byte("h"), []byte(strconv.Itoa(i)))
 		}
@@ -75,11 +75,22 @@ func TestOverlayAgainstAList(t *testing.T) {
 		for _, m := range inFlight {
 			o.drop(m)
 		}
-		if len(o.entries) != o.gone || len(o.heads) != 0 {
-			t.Fatalf("seed %d: %d entries and %d heads left", seed, len(o.entries)-o.gone, len(o.heads))
+		if len(o.entries) != o.gone || longestChain(&o) != 0 {
+			t.Fatalf("seed %d: %d entries and a chain of %d left", seed, len(o.entries)-o.gone, longestChain(&o))
 		}
 		o.deactivate()
 	}
+}
+
+func longestChain(o *overlay) (longest int) {
+	for _, first := range o.buckets {
+		n := 0
+		for e := o.entry(first); e != nil; e = o.entry(e.older) {
+			n++
+		}
+		longest = max(longest, n)
+	}
+	return longest
 }
 
 // BenchmarkOverlay has a window of mutations of 16 records in flight; each operation adds one,

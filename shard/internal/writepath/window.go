@@ -47,8 +47,8 @@ func (w *Window) Launch() (m *Mutation, launched bool) {
 		w.overlay.drop(m)
 		return m, false
 	}
-	m.Builder.AttachReceipts(m.Receipts)
-	w.proposed, m.bytes = append(w.proposed, m), m.Builder.Len()
+	m.complete()
+	w.proposed, m.bytes = append(w.proposed, m), len(m.Batch())
 	w.pace.inFlight += m.bytes
 	return m, true
 }

@@ -111,7 +111,7 @@ func (r *replica) Release()                                             { r.refs
 func (r *replica) commit() {
 	m := r.proposed[0]
 	r.proposed = r.proposed[1:]
-	if err := r.store.Apply(r.store.AppliedDecree()+1, m.Builder.Bytes()); err != nil {
+	if err := r.store.Apply(r.store.AppliedDecree()+1, m.Batch()); err != nil {
 		r.t.Fatal(err)
 	}
 	if _, ok := r.w.Land(m.Tokens[0]); !ok {
