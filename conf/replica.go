@@ -60,7 +60,7 @@ type Store struct {
 	RowCache            Size `toml:"row_cache" allow:"auto|0B..1TiB"`
 	WriteBuffer         Size `toml:"write_buffer" allow:"auto|64KiB..4GiB"`
 	WriteBufferTotal    Size `toml:"write_buffer_total" allow:"auto|1MiB..1TiB"`
-	MaxBackgroundJobs   int  `toml:"max_background_jobs" allow:"2..256"`
+	MaxBackgroundJobs   int  `toml:"max_background_jobs" allow:"0..256"`
 	CompactionRateLimit Size `toml:"compaction_rate_limit" allow:"0B..1TiB"`
 }
 
@@ -142,7 +142,6 @@ func DefaultReplica() *Replica {
 			RowCache:            Auto,
 			WriteBuffer:         Auto,
 			WriteBufferTotal:    Auto,
-			MaxBackgroundJobs:   4,
 			CompactionRateLimit: 500 * MiB,
 		},
 		Limits: Limits{
@@ -188,6 +187,14 @@ func DefaultReplica() *Replica {
 		Encryption: defaultEncryption(),
 		Logging:    defaultLogging(),
 	}
+}
+
+// backgroundJobs is the default number of flush and compaction threads: one for each CPU, since
+// compression bounds them and they yield to the loops, but no more than the disks can keep busy. Each
+// disk gets at least two, which mostly wait for it.
+func backgroundJobs(cpus, disks int) int {
+	const leastPerDisk, mostPerDisk, least, most = 2, 8, 4, 256
+	return min(max(min(cpus, mostPerDisk*disks), leastPerDisk*disks, least), most)
 }
 
 // DataDir is an element of node.data_dirs taken apart.
@@ -258,6 +265,9 @@ func (c *Replica) fitDefaults(tree map[string]any) {
 }
 
 func (c *Replica) relations(report reporter) {
+	if c.Store.MaxBackgroundJobs == 1 {
+		report("store.max_background_jobs", "is 1: want 0, or at least one thread for flushes and one for compactions")
+	}
 	if len(c.Metas) == 0 || len(c.Metas) > 5 {
 		report("metas", "%d addresses: want 1 to 5", len(c.Metas))
 	}
@@ -356,6 +366,9 @@ func (c *Replica) resolve(folder string, report reporter) {
 	}
 	checkListeners(report, c.listeners()...) // only now is the number of event loops known
 	c.Store.fit(Memory())
+	if c.Store.MaxBackgroundJobs == 0 {
+		c.Store.MaxBackgroundJobs = backgroundJobs(runtime.GOMAXPROCS(0), len(c.Dirs()))
+	}
 	c.Limits.MaxWrite, c.Limits.MaxRedisWrite = c.Limits.writes()
 	c.Limits.fit(Memory(), c.Requests.MultiGetMaxIterationSize)
 	if c.Limits.MaxMemory < c.Limits.MaxReplies+leastOthers {

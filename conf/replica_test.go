@@ -38,6 +38,31 @@ func TestStoreFitsTheMemory(t *testing.T) {
 	}
 }
 
+func TestBackgroundJobsFollowProcessorsAndDisks(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	const threeDisks = "[node]\ndata_dirs = [\"a\", \"b\", \"c\"]\n"
+	for _, c := range []struct {
+		cpus, want int
+		file       string
+	}{
+		{2, 4, ""}, {6, 6, ""}, {64, 8, ""},
+		{2, 6, threeDisks}, {16, 16, threeDisks}, {64, 24, threeDisks},
+		{64, 2, threeDisks + "[store]\nmax_background_jobs = 2"},
+	} {
+		runtime.GOMAXPROCS(c.cpus)
+		got, err := LoadReplica(write(t, c.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got.Store.MaxBackgroundJobs != c.want {
+			t.Errorf("%d CPUs and %q: %d threads, want %d", c.cpus, c.file, got.Store.MaxBackgroundJobs, c.want)
+		}
+	}
+	if _, err := LoadReplica(write(t, "[store]\nmax_background_jobs = 1")); err == nil {
+		t.Error("a single thread was accepted")
+	}
+}
+
 // There is one loop for each CPU that the container may use, however many the host has.
 func TestLoopsFollowTheProcessors(t *testing.T) {
 	before := runtime.GOMAXPROCS(3)

@@ -195,6 +195,9 @@ type Tuning struct {
 	Scenario string
 	// WriteBufferBytes is the size at which a memtable is flushed. A store may lower it by up to a quarter.
 	WriteBufferBytes uint64
+	// Compression is none, snappy, lz4 or zstd, for files that are written from now on. Empty is the
+	// default codec, whatever the store was opened with.
+	Compression string
 }
 
 // IterOptions bound an iterator. Bounds are raw keys; nil means unbounded. They are copied.

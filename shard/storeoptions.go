@@ -20,7 +20,7 @@ func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settin
 	o := n.opts.Store
 	o.Shared = n.shared
 	o.Table = s.TableOptions(g.Part, partitions)
-	o.Levels = s.Levels
+	o.Levels, o.Compression = s.Levels, s.Tuning.Compression
 	o.LoadFiles = func(load int64) ([]string, error) { return bulkload.Staged(n.disks, g, load) }
 	if w := s.Tuning.WriteBufferBytes; w != 0 {
 		o.WriteBufferBytes = w

@@ -36,6 +36,8 @@ func TestStoreSettings(t *testing.T) {
 	has(engine.Tuning{Scenario: "bulk_load", WriteBufferBytes: 4 << 20})
 	c.env("rocksdb.write_buffer_size", "33554432")
 	has(engine.Tuning{Scenario: "normal", WriteBufferBytes: 32 << 20})
+	c.env("rocksdb.compression_type", "lz4")
+	has(engine.Tuning{Scenario: "normal", WriteBufferBytes: 4 << 20, Compression: "lz4"})
 	c.env("rocksdb.usage_scenario", "prefer_write")
 	c.restart(2)
 	c.served(1, 1)

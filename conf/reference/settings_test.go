@@ -38,6 +38,8 @@ var settings = map[string]string{
 		"their records away. A split sets it.",
 	"rocksdb.usage_scenario": "Tunes compaction: `prefer_write` tolerates more level-0 files, " +
 		"`bulk_load` switches automatic compaction off. Default: `normal`.",
+	"rocksdb.compression_type": "[Codec](../operate/sizing.md#compression) of the table's files. Existing " +
+		"files are converted in the background. Default: `zstd`.",
 	"rocksdb.checkpoint.reserve_min_count": "Checkpoints of `replica.trigger-checkpoint` that are " +
 		"always kept.",
 	"rocksdb.checkpoint.reserve_time_seconds": "Minimum age at which such a checkpoint is removed.",

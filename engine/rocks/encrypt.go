@@ -77,13 +77,11 @@ func (s *Store) EncryptSome() (more bool, err error) {
 	if err != nil || len(files) == 0 {
 		return false, err
 	}
-	var st C.pg_status
 	f := &files[0]
 	if f.ColumnFamilyName != DataFamily {
+		var st C.pg_status
 		C.pg_compact_meta(s.c, &st)
 		return true, statusErr(&st)
 	}
-	upper := append(f.LargestKey[:len(f.LargestKey):len(f.LargestKey)], 0)
-	C.pg_compact(s.c, -1, 1, chars(f.SmallestKey), C.size_t(len(f.SmallestKey)), chars(upper), C.size_t(len(upper)), &st)
-	return true, statusErr(&st)
+	return true, s.compactRange(engine.KeyRange{First: f.SmallestKey, Last: f.LargestKey})
 }

@@ -17,6 +17,9 @@ import (
 // here. Writes wait behind an ingestion, so the lock must not span the full compaction. RocksDB
 // only moves a level at the end of a compaction, so the smallest file is compacted once more.
 func (s *Store) moveToLevel(level int) error {
+	if level == s.o.Levels { // as in Apache Pegasus, the number of levels is a valid target
+		level--
+	}
 	files := slices.DeleteFunc(s.db.GetLiveFilesMetaData(), func(f grocksdb.LiveFileMetadata) bool {
 		return f.ColumnFamilyName != DataFamily
 	})

@@ -39,7 +39,7 @@ func (s *Store) UsageScenario() (string, error) {
 // compactions wait) or to a load of everything (bulk_load: no compaction until the scenario
 // changes), and remembers that. Open applies what was remembered.
 func (s *Store) SetUsageScenario(scenario string) error {
-	return s.Tune(engine.Tuning{Scenario: scenario})
+	return s.Tune(engine.Tuning{Scenario: scenario, Compression: s.Tuning().Compression})
 }
 
 // Tune implements engine.Store. An empty scenario is normal.
@@ -89,10 +89,16 @@ func (s *Store) nudge() error {
 // setTuning requires retuning.
 func (s *Store) setTuning(t engine.Tuning) error {
 	compact, slowdown, stop, off := s.o.L0Compact, s.o.L0Slowdown, s.o.L0Stop, s.o.NoAutoCompact
+	base := s.o.LevelBaseBytes // level 0 is also compacted when it has this size
+	compression, known := compressions[t.Compression]
+	if !known {
+		return fmt.Errorf("rocks: unknown compression %q", t.Compression)
+	}
 	switch t.Scenario {
 	case ScenarioNormal:
 	case ScenarioPreferWrite:
 		compact, slowdown, stop = compact*scenarioFactor, slowdown*scenarioFactor, stop*scenarioFactor
+		base *= scenarioFactor
 	case ScenarioBulkLoad:
 		compact, slowdown, stop, off = noLimit, noLimit, noLimit, true
 	default:
@@ -103,7 +109,8 @@ func (s *Store) setTuning(t engine.Tuning) error {
 	}
 	// In one step: RocksDB asserts that the limits ascend.
 	options := fmt.Sprintf("level0_file_num_compaction_trigger=%d;level0_slowdown_writes_trigger=%d;"+
-		"level0_stop_writes_trigger=%d;disable_auto_compactions=%v;write_buffer_size=%d", compact, slowdown, stop, off, staggered(t.WriteBufferBytes))
+		"level0_stop_writes_trigger=%d;disable_auto_compactions=%v;write_buffer_size=%d;max_bytes_for_level_base=%d;%s",
+		compact, slowdown, stop, off, staggered(t.WriteBufferBytes), base, compression.options())
 	var st C.pg_status
 	C.pg_set_options(s.c, text(options), C.size_t(len(options)), &st)
 	if st.code == 0 {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/linxGnu/grocksdb"
 	"golang.org/x/sys/unix"
@@ -39,6 +40,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	chosen := o.Levels
 	o = o.withDefaults()
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -54,8 +56,12 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := checkFamilies(dir, o.Shared); err != nil {
 		return nil, err
 	}
-	o.Levels = levelsOf(dir, o.Levels)
-	s, err := openDB(dir, o, false)
+	var s *Store
+	for _, o.Levels = range levelsToTry(levelsOf(dir, o.Levels), chosen) {
+		if s, err = openDB(dir, o, false); err == nil || !strings.Contains(err.Error(), tooFewLevels) {
+			break
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +188,7 @@ func openDB(dir string, o Options, fresh bool) (*Store, error) {
 	}
 	s := &Store{dir: dir, o: o, state: state, gate: newGate()}
 	s.redis.stop = make(chan struct{})
-	s.tuning.Store(&engine.Tuning{Scenario: ScenarioNormal, WriteBufferBytes: o.WriteBufferBytes})
+	s.tuning.Store(&engine.Tuning{Scenario: ScenarioNormal, WriteBufferBytes: o.WriteBufferBytes, Compression: o.Compression})
 	s.SetTableOptions(o.Table)
 	s.warnAt(o.L0Slowdown)
 	disk, err := diskOf(dir)
@@ -261,7 +267,7 @@ func (s *Store) load() error {
 	if err != nil || !ok || scenario == ScenarioNormal {
 		return err
 	}
-	return s.applyTuning(engine.Tuning{Scenario: scenario})
+	return s.applyTuning(engine.Tuning{Scenario: scenario, Compression: s.o.Compression})
 }
 
 // metaNumber reads a meta record that every complete store has.

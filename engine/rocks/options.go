@@ -40,8 +40,8 @@ type Options struct {
 	// NoPrefixFilter leaves hash keys out of the filters and makes every range read look into every file:
 	// rocksdb_filter_type=common of Apache Pegasus, whose default, prefix, is ours.
 	NoPrefixFilter bool
-	// Compression is none, snappy, lz4 or zstd, of level 2 and below. Levels 0 and 1 are rewritten soon and stay
-	// uncompressed. The default is lz4: about half the size for less CPU than a block read.
+	// Compression is none, snappy, lz4 or zstd, until Tune changes it. The default is zstd, which
+	// applies to the last level and leaves the others to lz4.
 	Compression string
 	// L0Compact, L0Slowdown and L0Stop are the numbers of files at level 0 that start a compaction, delay writes and stop them. The
 	// defaults are 4, 30 and 60, those of Apache Pegasus: gets tolerate many files thanks to the filters, while a stop hits
@@ -49,9 +49,10 @@ type Options struct {
 	L0Compact, L0Slowdown, L0Stop int
 	// TargetFileBytes is the size of a file at level 1. The default is 64 MiB.
 	TargetFileBytes uint64
-	// LevelBaseBytes is the size of level 1, each level below is ten times larger. The default is 640 MiB, ten files.
+	// LevelBaseBytes bounds the level into which level 0 is compacted. Levels are filled from the
+	// last one up, each a tenth of the next. The default is 256 MiB, the size of a full level 0.
 	LevelBaseBytes uint64
-	// Levels is the number of levels of a new store, 1 to 10. The default is 7. One that exists keeps those it was made with.
+	// Levels is the number of levels of a new store, 1 to 10. The default is 6. For one that exists see levelsToTry.
 	Levels int
 	// LibraryMemtable gives the store RocksDB's own skip list; see shim_memtable.cc for what it
 	// lacks.
@@ -60,8 +61,12 @@ type Options struct {
 	NoAutoCompact bool
 }
 
-// defaultLevels is RocksDB's default; Apache Pegasus writes 6, and a store is opened with as many as it has or more.
-const defaultLevels = 7
+// defaultLevels is the default of Apache Pegasus, which before 2.5 cannot restore a backup with
+// files on a deeper level.
+const defaultLevels = 6
+
+// libraryLevels is RocksDB's default. Stores that were made with static level sizes have it.
+const libraryLevels = 7
 
 func (o Options) withDefaults() Options {
 	def := func(v *int, d int) {
@@ -76,7 +81,7 @@ func (o Options) withDefaults() Options {
 	}
 	def64(&o.WriteBufferBytes, 64<<20)
 	def64(&o.TargetFileBytes, 64<<20)
-	def64(&o.LevelBaseBytes, 640<<20)
+	def64(&o.LevelBaseBytes, 256<<20)
 	def(&o.WriteBuffers, 4)
 	def(&o.BlockBytes, 4<<10)
 	def(&o.BloomBits, 10)
@@ -84,15 +89,7 @@ func (o Options) withDefaults() Options {
 	def(&o.L0Slowdown, 30)
 	def(&o.L0Stop, 60)
 	def(&o.Levels, defaultLevels)
-	if o.Compression == "" {
-		o.Compression = "lz4"
-	}
 	return o
-}
-
-var compressions = map[string]grocksdb.CompressionType{
-	"none": grocksdb.NoCompression, "snappy": grocksdb.SnappyCompression,
-	"lz4": grocksdb.LZ4Compression, "zstd": grocksdb.ZSTDCompression,
 }
 
 // Validate returns all that is wrong with o, defaults applied.
@@ -162,8 +159,7 @@ func (o Options) database() *grocksdb.Options {
 }
 
 // What newer versions of RocksDB have other defaults for is set in both families, so that a store
-// opens with any of them in turn. Levels that are sized from the bottom up would move all files of
-// a store at its next open.
+// opens with any of them in turn.
 
 // tableFormat is the newest format of table files that every supported RocksDB reads: newer ones
 // write a later one unless told.
@@ -186,15 +182,8 @@ func (o Options) dataFamily() *grocksdb.Options {
 	// nearly empty ones.
 	cf.SetArenaBlockSize(arenaBlock)
 	cf.SetNumLevels(o.Levels)
-	cf.SetLevelCompactionDynamicLevelBytes(false)
-	perLevel := make([]grocksdb.CompressionType, o.Levels)
-	for i := range perLevel {
-		perLevel[i] = grocksdb.NoCompression
-		if i >= 2 {
-			perLevel[i] = compressions[o.Compression]
-		}
-	}
-	cf.SetCompressionPerLevel(perLevel)
+	cf.SetLevelCompactionDynamicLevelBytes(true)
+	compressions[o.Compression].configure(cf)
 	cf.SetLevel0FileNumCompactionTrigger(o.L0Compact)
 	cf.SetLevel0SlowdownWritesTrigger(o.L0Slowdown)
 	cf.SetLevel0StopWritesTrigger(o.L0Stop)
@@ -251,7 +240,7 @@ func (o Options) metaFamily() *grocksdb.Options {
 	cf.SetMaxWriteBufferNumber(1 << 10)
 	cf.SetLevel0SlowdownWritesTrigger(noLimit)
 	cf.SetLevel0StopWritesTrigger(noLimit)
-	cf.SetNumLevels(defaultLevels)
+	cf.SetNumLevels(libraryLevels)
 	cf.SetLevelCompactionDynamicLevelBytes(false)
 	cf.SetCompression(grocksdb.NoCompression)
 

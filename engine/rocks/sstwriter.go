@@ -21,7 +21,7 @@ func NewSSTWriter(path string) (*SSTWriter, error) {
 	tables := Options{}.withDefaults().tables()
 	defer tables.Destroy() // it is copied
 	w.opts.SetBlockBasedTableFactory(tables)
-	w.opts.SetCompression(compressions[Options{}.withDefaults().Compression])
+	w.opts.SetCompression(lz4Codec.id)
 	C.pg_options_prefix(handle(w.opts))
 	w.w = grocksdb.NewSSTFileWriter(w.env, w.opts)
 	if err := w.w.Open(path); err != nil {

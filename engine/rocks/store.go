@@ -402,9 +402,7 @@ func (s *Store) Compact(o engine.CompactOptions) error {
 		return err
 	}
 	began := s.o.Shared.now()
-	var st C.pg_status
-	C.pg_compact(s.c, -1, flag(!o.SkipBottommost, 1), nil, 0, nil, 0, &st)
-	if err := statusErr(&st); err != nil {
+	if err := s.compactAll(o.SkipBottommost); err != nil {
 		return err
 	}
 	if o.Level > 0 {
@@ -426,6 +424,7 @@ func (s *Store) Compact(o engine.CompactOptions) error {
 	}
 	// Now no file is left that an earlier release or another system has written, in a format of its
 	// own.
+	var st C.pg_status
 	C.pg_compact_meta(s.c, &st)
 	return statusErr(&st)
 }

@@ -29,6 +29,7 @@ var envSamples = map[string]string{
 	"replica.rocksdb_block_cache_enabled":                 "true",
 	"replica.split.validate_partition_hash":               "true",
 	"rocksdb.usage_scenario":                              "normal",
+	"rocksdb.compression_type":                            "zstd",
 	"rocksdb.checkpoint.reserve_min_count":                "2",
 	"rocksdb.checkpoint.reserve_time_seconds":             "3600",
 	"rocksdb.allow_ingest_behind":                         "true",

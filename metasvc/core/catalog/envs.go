@@ -72,6 +72,7 @@ var envRules = func() map[string]envRule {
 		"replica.rocksdb_block_cache_enabled":         flag,
 		"replica.split.validate_partition_hash":       flag,
 		"rocksdb.usage_scenario":                      oneOf("bulk_load", "normal", "prefer_write"),
+		"rocksdb.compression_type":                    oneOf("none", "snappy", "lz4", "zstd"),
 		"rocksdb.checkpoint.reserve_min_count":        {width: 32, inside: atLeast(1), limit: "> 0"},
 		"rocksdb.checkpoint.reserve_time_seconds":     {width: 32, inside: atLeast(0), limit: ">= 0"},
 		"rocksdb.allow_ingest_behind":                 flag,

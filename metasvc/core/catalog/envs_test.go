@@ -71,7 +71,8 @@ func TestRecordedEnvList(t *testing.T) {
 				}
 			}
 			for key := range envRules {
-				if _, ok := shape[key]; !ok && key != "backup.archive" && !strings.HasPrefix(key, "redis.") { // which are ours
+				ours := key == "backup.archive" || key == "rocksdb.compression_type" || strings.HasPrefix(key, "redis.")
+				if _, ok := shape[key]; !ok && !ours {
 					t.Errorf("%s is not recorded", key)
 				}
 			}

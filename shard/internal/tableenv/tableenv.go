@@ -120,6 +120,10 @@ func Parse(envs map[string]string) Settings {
 	default:
 		s.Tuning.Scenario = "normal"
 	}
+	switch v := envs["rocksdb.compression_type"]; v {
+	case "none", "snappy", "lz4", "zstd":
+		s.Tuning.Compression = v
+	}
 	if n, ok := e.number("rocksdb.num_levels", 1, 10); ok {
 		s.Levels = int(n)
 	}

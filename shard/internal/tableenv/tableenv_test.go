@@ -53,6 +53,8 @@ func TestParse(t *testing.T) {
 		{"replica.deny_client_request", "later*all", nil},
 		{"rocksdb.usage_scenario", "bulk_load", func(s *Settings) { s.Tuning.Scenario = "bulk_load" }},
 		{"rocksdb.usage_scenario", "warp", nil},
+		{"rocksdb.compression_type", "lz4", func(s *Settings) { s.Tuning.Compression = "lz4" }},
+		{"rocksdb.compression_type", "gzip", func(*Settings) {}},
 		{"rocksdb.write_buffer_size", "33554432", func(s *Settings) { s.Tuning.WriteBufferBytes = 32 << 20 }},
 		{"rocksdb.num_levels", "4", func(s *Settings) { s.Levels = 4 }},
 		{"rocksdb.num_levels", "11", nil},
