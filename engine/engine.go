@@ -208,13 +208,16 @@ type IterOptions struct {
 	Tier    Tier
 	// NoFillCache keeps a long scan from evicting the block cache.
 	NoFillCache bool
+	// SkipTombstones leaves out tombstones. A store may then also remember where its deleted
+	// records are, and seek past them. Until it knows that, a slice of TierAll may have no rows.
+	SkipTombstones bool
 }
 
 // Iterator walks raw records in key order (or against it). It is not safe for concurrent use but may move between
 // goroutines. The caller's protocol is: Next until it says it stopped, look at the rows, call Next again.
 type Iterator interface {
 	// Next clears rows and fills it with the following records until the range ends or a limit of l is reached; at least one
-	// record is returned per call unless the range ended. more is false when the range is exhausted. Outcome is Found when the slice is valid, WouldBlock
+	// record is returned per call unless the range ended (but see SkipTombstones). more is false when the range is exhausted. Outcome is Found when the slice is valid, WouldBlock
 	// (TierCache: the iterator is then spent and must be closed), or Failed with err.
 	Next(rows *Rows, l SliceLimit) (more bool, o Outcome, err error)
 	Close()

@@ -93,6 +93,13 @@ func (v *Value) Weak() bool { return v.Expire == tombstoneExpire && len(v.User) 
 // WeakWritten returns the timestamp at which a weak tombstone was written.
 func (v *Value) WeakWritten() int64 { return int64(binary.BigEndian.Uint64(v.User)) }
 
+// IsTombstone reports whether a stored value is a tombstone, weak or not.
+func IsTombstone(version DataVersion, raw []byte) bool {
+	header := version.HeaderLen()
+	return header >= ValueHeaderLen && len(raw) >= header && raw[header-1]&1 != 0 &&
+		binary.BigEndian.Uint32(raw[header-ValueHeaderLen:]) == tombstoneExpire
+}
+
 // liveTombstone tells whether a stored value is a tombstone that is still needed.
 func liveTombstone(v DataVersion, value []byte, expire, now uint32) bool {
 	if v == DataV0 || expire != tombstoneExpire {

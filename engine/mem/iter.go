@@ -13,6 +13,7 @@ type iterator struct {
 	cur    cursor
 	stop   []byte // the bound at the far end; empty = none
 	tier   engine.Tier
+	live   bool // IterOptions.SkipTombstones
 	spent  bool
 	closed bool
 }
@@ -30,7 +31,7 @@ func (s *Store) newIterator(st *state, o engine.IterOptions) (engine.Iterator, e
 	if o.Reverse {
 		start, stop = stop, start
 	}
-	it := &iterator{s: s, cur: cursor{reverse: o.Reverse}, stop: clone(stop), tier: o.Tier}
+	it := &iterator{s: s, cur: cursor{reverse: o.Reverse}, stop: clone(stop), tier: o.Tier, live: o.SkipTombstones}
 	it.cur.seek(st.root, start)
 	s.iters.Add(1)
 	return it, nil
@@ -74,6 +75,9 @@ func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, o e
 			return false, engine.WouldBlock, nil
 		}
 		it.cur.advance()
+		if it.live && engine.IsTombstone(it.s.DataVersion(), n.value) {
+			continue
+		}
 		value := n.value
 		if l.KeysOnly {
 			value = value[:min(len(value), engine.ValueHeaderLen)]

@@ -21,15 +21,15 @@ type redisStore struct {
 	batch engine.BatchBuilder
 }
 
-func newRedisStore(b *testing.B) *redisStore {
-	r := &redisStore{store: mustOpen(b, b.TempDir(), rocks.Options{})}
+func newRedisStore(b testing.TB, o rocks.Options) *redisStore {
+	r := &redisStore{store: mustOpen(b, b.TempDir(), o)}
 	b.Cleanup(func() { r.store.Close() })
-	r.env = rrdb.Env{PartitionVersion: -1, DataVersion: engine.DataV1}
+	r.env = rrdb.Env{PartitionVersion: -1, DataVersion: engine.DataV1, Limits: rrdb.DefaultLimits}
 	return r
 }
 
 // evaluate runs a request without applying its writes.
-func (r *redisStore) evaluate(b *testing.B, req *proto.RedisRequest) {
+func (r *redisStore) evaluate(b testing.TB, req *proto.RedisRequest) {
 	now := time.Now().UnixMicro()
 	r.env.NowEpoch, r.env.NowMillis = uint32(now/1e6-engine.EpochOffset), uint16(now/1e3%1e3)
 	r.env.TimestampUS = max(now, r.env.TimestampUS+1)
@@ -39,7 +39,7 @@ func (r *redisStore) evaluate(b *testing.B, req *proto.RedisRequest) {
 	}
 }
 
-func (r *redisStore) run(b *testing.B, req *proto.RedisRequest) {
+func (r *redisStore) run(b testing.TB, req *proto.RedisRequest) {
 	if r.evaluate(b, req); r.work.Idle() {
 		return
 	}
@@ -61,7 +61,7 @@ func redisCommand(words ...any) *proto.RedisRequest {
 
 func BenchmarkRedisLargeKey(b *testing.B) {
 	const members = 1_000_000
-	r := newRedisStore(b)
+	r := newRedisStore(b, rocks.Options{})
 	score := func(i int) int { return i * 7919 % members }
 	for from := 0; from < members; from += 10_000 {
 		words := []any{"zadd", "z"}
@@ -95,30 +95,4 @@ func BenchmarkRedisLargeKey(b *testing.B) {
 		r.run(b, &req)
 	}
 	b.Logf("reclaimed in %v", time.Since(began))
-}
-
-// BenchmarkRedisQueue passes one job through a queue that has had so many before.
-func BenchmarkRedisQueue(b *testing.B) {
-	for name, job := range map[string]func(i int) [][]any{
-		"zset": func(i int) [][]any { return [][]any{{"zadd", "q", i, i}, {"zrange", "q", 0, 0}, {"zpopmin", "q"}} },
-		"list": func(i int) [][]any { return [][]any{{"lpush", "q", i}, {"lrange", "q", 0, 0}, {"rpop", "q"}} },
-	} {
-		for _, before := range []int{1000, 50_000} {
-			b.Run(fmt.Sprint(name, "/", before), func(b *testing.B) {
-				r, i := newRedisStore(b), 0
-				pass := func() {
-					for _, words := range job(i) {
-						r.run(b, redisCommand(words...))
-					}
-					i++
-				}
-				for range before {
-					pass()
-				}
-				for b.Loop() {
-					pass()
-				}
-			})
-		}
-	}
 }

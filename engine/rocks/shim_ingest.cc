@@ -28,6 +28,7 @@ void pg_ingest(pg_store *s, const char *paths, size_t len, pg_status *st)
         o.write_global_seqno = false;
         // Such a flush would block all writes and wait for the listener, which itself writes.
         o.allow_blocking_flush = false;
+        pegasus::DeadRanges::Write write(s->dead);
         pegasus::set_status(st, s->db->IngestExternalFile(s->data, files, o));
         return 0;
     });

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <chrono>
 #include <climits>
+#include <cstring>
 #include <exception>
 #include <memory>
 #include <mutex>
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "shim.h"
+#include "shim_dead.hh"
 #include "shim_time.hh"
 
 namespace pegasus {
@@ -97,6 +99,8 @@ public:
     ~Alone();
     Alone(const Alone &) = delete;
     Alone &operator=(const Alone &) = delete;
+    // Whether the store had no Reader.
+    bool achieved() const;
 
 private:
     ActiveList &_active;
@@ -279,6 +283,13 @@ inline bool is_tombstone(uint32_t data_version, const rocksdb::Slice &value, uin
     return data_version != 0 && expire == 1 && value.size() >= header && (value[header - 1] & 1);
 }
 
+inline bool is_tombstone(uint32_t data_version, const rocksdb::Slice &value)
+{
+    const size_t expire_at = data_version == 2 ? 1 : 0;
+    return value.size() >= expire_at + 4 && std::memcmp(value.data() + expire_at, "\0\0\0\1", 4) == 0 &&
+           is_tombstone(data_version, value, 1);
+}
+
 std::shared_ptr<const rocksdb::SliceTransform> new_hash_key_transform();
 // nullptr when the bytes are not the encoding of any rules, or of none.
 std::shared_ptr<const Rules> parse_rules(const char *p, size_t len);
@@ -334,13 +345,15 @@ struct pg_store : pegasus::Counted {
     std::mutex options_mu;
     bool keeps_files = false; // since options could not be set; guarded by options_mu
     bool prefix;
+    pegasus::DeadRanges dead;
 };
 
 struct pg_snapshot : pegasus::Counted {
-    explicit pg_snapshot(pg_store *s) : store(s), reader(*s->memtable), state(s->db->GetSnapshot()) {}
+    explicit pg_snapshot(pg_store *s) : store(s), reader(*s->memtable), writes(s->dead.writes()), state(s->db->GetSnapshot()) {}
     ~pg_snapshot() { store->db->ReleaseSnapshot(state); }
 
     pg_store *const store;
     pegasus::Reader reader; // comes first: without it the memtable overwrites versions in place
+    const uint64_t writes;  // see DeadRanges
     const rocksdb::Snapshot *const state;
 };

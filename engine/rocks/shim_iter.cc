@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "shim_merge.hh"
+#include "shim_live.hh"
 #include "shim_snapshot.h"
 
 using rocksdb::Slice;
@@ -17,6 +17,8 @@ struct pg_iter : pegasus::Counted {
     std::string lower, upper;
     Slice lower_slice, upper_slice; // RocksDB keeps pointers to these
     pegasus::Merged it;
+    pegasus::LiveRows live_rows{it}; // moves it, if live_only
+    bool live_only = false;
     bool reverse = false;
     bool sought = false;
     bool no_wait = false;
@@ -33,6 +35,9 @@ namespace {
 // How many records of all kinds an iterator that must not wait may skip in one step: some hundred
 // microseconds.
 constexpr uint64_t most_skipped = 2048;
+
+// After so many, an iterator that may wait returns an empty slice, so that its caller can give up.
+constexpr uint64_t most_searched = 64 << 10;
 
 constexpr size_t scan_readahead = 128 << 10;
 
@@ -116,7 +121,9 @@ void put_u32(char *p, size_t v)
 void seek(pg_iter *p)
 {
     p->sought = true;
-    if (p->reverse) {
+    if (p->live_only) {
+        p->live_rows.start();
+    } else if (p->reverse) {
         // The upper bound is exclusive, and RocksDB starts below it by itself.
         p->it.seek_last();
     } else {
@@ -141,10 +148,17 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
         if (max_us > 0) {
             deadline = std::chrono::steady_clock::now() + std::chrono::microseconds(max_us);
         }
-        while (it.valid()) {
+        pegasus::LiveRows &live = p->live_rows;
+        while (live.searching() || live.valid()) {
             if ((max_rows > 0 && slice->rows >= max_rows) || (max_bytes > 0 && slice->rows > 0 && slice->bytes >= max_bytes) ||
                 (max_us > 0 && slice->rows > 0 && slice->rows % rows_per_clock == 0 && std::chrono::steady_clock::now() >= deadline)) {
                 return PG_MORE;
+            }
+            if (live.searching()) {
+                if (!live.search(p->no_wait ? most_skipped : most_searched)) {
+                    return p->no_wait && slice->rows == 0 ? PG_BLOCKED : PG_MORE;
+                }
+                continue;
             }
             Slice key = it.key(), value = it.value();
             if (!visit(key, value)) {
@@ -152,7 +166,9 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
             }
             dead.row(value);
             slice->rows++;
-            if (p->reverse) {
+            if (p->live_only) {
+                live.advance();
+            } else if (p->reverse) {
                 it.prev();
             } else {
                 it.next();
@@ -185,7 +201,7 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
 }
 
 // Without a snapshot the iterator reads the present state.
-pg_iter *new_iter(pg_store *s, const rocksdb::Snapshot *snapshot, const char *lower, size_t lower_len, const char *upper,
+pg_iter *new_iter(pg_store *s, const pg_snapshot *snapshot, const char *lower, size_t lower_len, const char *upper,
                   size_t upper_len, int flags, pg_status *st)
 {
     return pegasus::guarded(st, [&]() -> pg_iter * {
@@ -198,9 +214,14 @@ pg_iter *new_iter(pg_store *s, const rocksdb::Snapshot *snapshot, const char *lo
         p->state = s->state.get();
 
         rocksdb::ReadOptions ro;
-        ro.snapshot = snapshot;
+        ro.snapshot = snapshot != nullptr ? snapshot->state : nullptr;
         p->no_wait = flags & PG_CACHE_ONLY;
         ro.max_skippable_internal_keys = p->no_wait ? most_skipped : 0;
+        p->live_only = flags & PG_LIVE_ONLY;
+        if (p->live_only) {
+            ro.max_skippable_internal_keys = pegasus::steps_per_seek;
+            p->live_rows.open(s, snapshot != nullptr ? snapshot->writes : s->dead.writes(), p->lower, p->upper, p->reverse);
+        }
         ro.fill_cache = !(flags & PG_NO_FILL) && s->keep_blocks;
         // Until 8.3.3 an iterator that obeys range deletions forgets a read that failed where it enters a file: the rest of
         // that level is then missing, without an error, and what it hides of the levels below comes back.
@@ -220,7 +241,8 @@ pg_iter *new_iter(pg_store *s, const rocksdb::Snapshot *snapshot, const char *lo
         bool prefix = s->prefix && !(flags & PG_NO_PREFIX) && !p->reverse && one_prefix(p->lower_slice, p->upper_slice);
         ro.total_order_seek = !prefix;
         pegasus::NoWait no_wait(p->no_wait ? 0 : pegasus::NoWait::unlimited);
-        p->it.open(s, ro, snapshot == nullptr && !p->reverse && ro.ignore_range_deletions && (p->no_wait || (flags & PG_NO_FILL)));
+        p->it.open(s, ro, snapshot == nullptr && !p->reverse && ro.ignore_range_deletions && (p->no_wait || (flags & PG_NO_FILL)),
+                   p->live_only);
         return p.release();
     });
 }
@@ -243,7 +265,7 @@ extern "C" void pg_snapshot_free(pg_snapshot *snapshot) { delete snapshot; }
 extern "C" pg_iter *pg_snapshot_iter(pg_snapshot *p, const char *lower, size_t lower_len, const char *upper, size_t upper_len,
                                      int flags, pg_status *st)
 {
-    return new_iter(p->store, p->state, lower, lower_len, upper, upper_len, flags, st);
+    return new_iter(p->store, p, lower, lower_len, upper, upper_len, flags, st);
 }
 
 extern "C" void pg_iter_free(pg_iter *it) { delete it; }

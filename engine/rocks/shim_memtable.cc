@@ -212,6 +212,8 @@ Alone::Alone(ActiveList &a) : _active(a)
     alone = a.readers.compare_exchange_strong(none, writer, std::memory_order_acquire);
 }
 
+bool Alone::achieved() const { return alone; }
+
 Alone::~Alone()
 {
     if (alone) {

@@ -65,9 +65,11 @@ private:
 class Merged
 {
 public:
-    // The bounds in options must outlive it.
-    void open(pg_store *s, const rocksdb::ReadOptions &options, bool apart)
+    // The bounds in options must outlive it. With pausing it also stops at the deletions among the
+    // fresh rows, and where RocksDB has skipped max_skippable_internal_keys.
+    void open(pg_store *s, const rocksdb::ReadOptions &options, bool apart, bool pausing)
     {
+        _pausing = pausing;
         _most_skipped = options.max_skippable_internal_keys;
         {
             // Without a snapshot in the options, RocksDB takes one later.
@@ -86,6 +88,7 @@ public:
     {
         lower.empty() ? _older->SeekToFirst() : _older->Seek(lower);
         _fresh.seek(lower);
+        _order = 1;
         moved();
         choose();
     }
@@ -101,6 +104,15 @@ public:
         _older->SeekToLast();
         moved();
     }
+    void seek_below(const rocksdb::Slice &upper)
+    {
+        // The versions of one more key could use up the steps that RocksDB may take.
+        _older->SeekForPrev({upper.data(), upper.size() - upper.ends_with({"", 1})});
+        if (_older->Valid() && _older->key() == upper) {
+            _older->Prev();
+        }
+        moved();
+    }
     void prev()
     {
         _older->Prev();
@@ -112,8 +124,18 @@ public:
     rocksdb::Slice value() const { return _order <= 0 ? _fresh.value : _older->value(); }
     rocksdb::Status status() const
     {
+        if (_paused) {
+            return rocksdb::Status::OK();
+        }
         return _tired ? rocksdb::Status::Incomplete("too many deleted records") : _older->status();
     }
+
+    // While valid: all records before key were deleted, and only a seek can go on from there.
+    bool paused() const { return _paused && _order >= 0; }
+    // While valid: the record is a deletion.
+    bool deleted() const { return _order <= 0 && _fresh.deleted; }
+    // While valid: key stays readable after the next move.
+    bool pinned() const { return _order <= 0; }
 
     // The key up to which tombstones were skipped; nullptr: the end.
     const rocksdb::Slice *reached() const { return _has_older ? &_older_key : nullptr; }
@@ -135,9 +157,16 @@ private:
 
     void moved()
     {
+        _paused = false;
         if ((_has_older = _older->Valid())) {
             _older_key = _older->key();
-        } else if (!_older->status().ok()) {
+            return;
+        }
+        const rocksdb::Status status = _older->status();
+        if (_pausing && status.IsIncomplete() && _older->GetProperty("rocksdb.iterator.internal-key", &_paused_at).ok()) {
+            _has_older = _paused = true;
+            _older_key = _paused_at;
+        } else if (!status.ok()) {
             _fresh.end(); // the order of the remaining fresh rows is unknown
         }
     }
@@ -148,7 +177,7 @@ private:
         uint64_t *skipped = nullptr, before = 0;
         while (_fresh.valid()) {
             _order = _has_older ? _fresh.key.compare(_older_key) : -1;
-            if (_order > 0 || !_fresh.deleted) {
+            if (_order > 0 || !_fresh.deleted || _pausing) {
                 return;
             }
             if (skipped == nullptr) { // counted together with the tombstones that RocksDB skips
@@ -171,6 +200,8 @@ private:
     int _order = 1; // of the fresh row against the older one; 1 also when there is no fresh one
     uint64_t _most_skipped = 0; // in one step; 0: any number
     bool _tired = false; // _most_skipped was exceeded
+    bool _pausing = false, _paused = false;
+    std::string _paused_at;
 };
 
 } // namespace pegasus

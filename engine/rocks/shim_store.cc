@@ -452,12 +452,14 @@ void pg_apply(pg_store *s, const char *rep, size_t len, pg_position to, pg_statu
             pegasus::Plan plan(rep, len);
             s->batch.assign(rep, len);
             pegasus::Alone alone(*s->memtable);
+            pegasus::DeadRanges::Write write(s->dead, {rep, len}, alone.achieved());
             Status status = s->db->Write(unlogged(), &s->batch);
             if (!status.ok()) {
                 s->state->watch->refused = len;
                 set_status(st, status);
                 return 0;
             }
+            write.succeeded();
             last_record = last_sequence(s->batch);
         }
         s->state->watch->applied_up_to(to, last_record);

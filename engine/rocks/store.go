@@ -294,6 +294,8 @@ func (s *Store) compose(batches [][]byte) error {
 		for r.Next() {
 			if record := r.Record(); record.Delete {
 				s.noteDeletion(record.Key)
+			} else if engine.IsTombstone(engine.DataV1, record.Value) {
+				s.noteTombstone(record.Key)
 			} else if engine.MayAnchorRedisKey(record.Key) && !s.redisFound.Load() && s.anchors(record.Key, record.Value) {
 				s.changeRedis(true, 0)
 			}

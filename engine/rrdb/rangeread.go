@@ -19,7 +19,7 @@ import (
 // the asked range. Hence the iterator is bounded not by the asked range but by what the original's iterator could see
 // (the hash key, or the whole partition), the far end of the range is checked here, record by record, and a limit is
 // found to be reached only when the record behind it turns up. That record, and what else the slice brought, stays in the
-// arena for the next batch of a scan.
+// arena for the next batch of a scan. The iterator leaves out tombstones, so they count against no limit.
 type rangeRead struct {
 	env   Env
 	store engine.Store
@@ -214,7 +214,7 @@ func (r *rangeRead) open(tier engine.Tier) (err error) {
 	if r.it != nil {
 		return nil
 	}
-	r.opts.Tier = tier
+	r.opts.Tier, r.opts.SkipTombstones = tier, true
 	r.it, err = r.store.NewIterator(r.opts)
 	return err
 }

@@ -160,7 +160,7 @@ func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
 		return
 	}
 	s.Charge(costSeek)
-	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier})
+	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier, SkipTombstones: true})
 	if err != nil {
 		s.Stop(err)
 		s.Charge(0)

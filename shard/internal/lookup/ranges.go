@@ -76,6 +76,9 @@ func (it *rangeIterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool
 		}
 	}
 	more, o, err = it.store.Next(rows, l)
+	if more && rows.Len() == 0 { // its successor has the same key
+		return more, o, err
+	}
 	if it.room -= len(rows.Arena()); o == engine.Found && it.room >= 0 {
 		it.value = binary.LittleEndian.AppendUint32(append(it.value[:0], flag(more)), uint32(rows.Len()))
 		it.value = append(it.value, rows.Arena()...)
@@ -90,7 +93,7 @@ func (it *rangeIterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool
 func (it *rangeIterator) sliceKey(l engine.SliceLimit) []byte {
 	lower := it.rest.Lower[it.prefix:]
 	upper, bounded := bytes.CutPrefix(it.rest.Upper, it.rest.Lower[:it.prefix])
-	key := append(it.key[:0], 0, 0, flag(it.rest.Reverse), flag(l.KeysOnly), flag(bounded))
+	key := append(it.key[:0], 0, 0, flag(it.rest.Reverse), flag(it.rest.SkipTombstones), flag(l.KeysOnly), flag(bounded))
 	for _, n := range [...]uint64{it.version, uint64(l.MaxRows), uint64(l.MaxBytes), uint64(len(lower))} {
 		key = binary.AppendUvarint(key, n)
 	}
