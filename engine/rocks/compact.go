@@ -11,7 +11,7 @@ import (
 )
 
 // compactRange rewrites all files that overlap a key range, down to the last level. A nil bound
-// means unbounded.
+// means unbounded. The caller holds compacting.
 func (s *Store) compactRange(keys engine.KeyRange) error {
 	if keys.Last != nil {
 		keys.Last = append(slices.Clip(keys.Last), 0)
@@ -26,6 +26,8 @@ func (s *Store) compactRange(keys engine.KeyRange) error {
 // RocksDB 7.8 decides at the start which level is the last. It misses files that an automatic
 // compaction moves further down meanwhile, so those are compacted afterwards.
 func (s *Store) compactAll(skipBottommost bool) error {
+	s.compacting.RLock()
+	defer s.compacting.RUnlock()
 	if skipBottommost {
 		var st C.pg_status
 		C.pg_compact(s.c, -1, 0, nil, 0, nil, 0, &st)

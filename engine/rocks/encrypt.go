@@ -77,6 +77,8 @@ func (s *Store) EncryptSome() (more bool, err error) {
 	if err != nil || len(files) == 0 {
 		return false, err
 	}
+	s.compacting.RLock()
+	defer s.compacting.RUnlock()
 	f := &files[0]
 	if f.ColumnFamilyName != DataFamily {
 		var st C.pg_status

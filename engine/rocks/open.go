@@ -79,6 +79,7 @@ func Open(dir string, o Options) (*Store, error) {
 		s.Close()
 		return nil, err
 	}
+	o.Shared.reclaimer.add(s)
 	return s, nil
 }
 

@@ -29,6 +29,8 @@ type SharedOptions struct {
 	// made wins. The defaults are 1 and 2.
 	FlushThreads   int
 	CompactThreads int
+	// Reclaim has stores flushed and compacted when that frees disk space; see package reclaim.
+	Reclaim bool
 	// Key, of 32 bytes, is needed for encrypted files; nil: there are none. With Encrypt what is
 	// written from now on is encrypted, and plain files are read all the same.
 	Key     []byte
@@ -65,8 +67,9 @@ type Shared struct {
 	stores atomic.Int64
 	seed   atomic.Pointer[seed] // nil until the first new store was made
 
-	sweeper  *sweeper
-	counting sync.Mutex // of stores, and the limit of memtables that follows from it
+	sweeper   *sweeper
+	reclaimer *reclaimer
+	counting  sync.Mutex // of stores, and the limit of memtables that follows from it
 
 	closing sync.Mutex
 	closed  bool
@@ -85,6 +88,12 @@ func NewShared(o SharedOptions) (*Shared, error) {
 		return nil, err
 	}
 	s := &Shared{o: o, wbm: wbm, cache: cache, sweeper: newSweeper()}
+	workers := 0
+	if o.Reclaim {
+		workers = max(1, o.CompactThreads/threadsPerReclaimer)
+	}
+	s.reclaimer = newReclaimer(workers)
+	s.reclaimer.start()
 	// All stores use the process's default environment; this is a handle to it.
 	env := grocksdb.NewDefaultEnv()
 	env.SetHighPriorityBackgroundThreads(o.FlushThreads)
@@ -146,6 +155,7 @@ func (s *Shared) Close() {
 	s.closed = true
 	invariant.Assertf(s.stores.Load() == 0, "shared cache closed with %d open stores", s.stores.Load())
 	s.sweeper.close()
+	s.reclaimer.close()
 	s.cache.Destroy()
 	C.pg_shared_free(s.wbm)
 }

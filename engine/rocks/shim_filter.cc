@@ -3,10 +3,12 @@
 
 #include <rocksdb/compaction_filter.h>
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <string_view>
 
+#include "shim_filter.hh"
 #include "shim_internal.hh"
 #include "shim_watch.hh"
 
@@ -43,6 +45,26 @@ struct Crc64 {
 };
 
 const Crc64 crc64;
+
+size_t header_size(uint32_t data_version) { return data_version == 0 ? 4 : data_version == 1 ? 12 : 13; }
+
+uint32_t big_endian32(const char *at)
+{
+    auto p = reinterpret_cast<const unsigned char *>(at);
+    return uint32_t(p[0]) << 24 | uint32_t(p[1]) << 16 | uint32_t(p[2]) << 8 | p[3];
+}
+
+// The Unix time until which a tombstone is kept.
+uint64_t tombstone_end(const rocksdb::Slice &value, size_t header)
+{
+    auto p = reinterpret_cast<const unsigned char *>(value.data()) + header - 8;
+    uint64_t timestamp = 0; // microseconds since 1970, the first 56 bits
+    const bool weak = value.size() == header + 8; // its value has the time of the write
+    for (int i = weak ? 8 : 0; i < (weak ? 16 : 7); i++) {
+        timestamp = timestamp << 8 | p[i];
+    }
+    return timestamp / 1000000 + tombstone_life;
+}
 
 bool contains(const rocksdb::Slice &key, const std::string &pattern)
 {
@@ -179,7 +201,7 @@ public:
           _partition_version(int32_t(_partition >> 32)),
           _partition_index(int32_t(uint32_t(_partition))),
           _expire_at(_version == 2 ? 1 : 0),
-          _header(_version == 0 ? 4 : _version == 1 ? 12 : 13)
+          _header(header_size(_version))
     {
     }
 
@@ -200,8 +222,7 @@ public:
         if (_now == no_time) {
             return stale(key);
         }
-        auto p = reinterpret_cast<const unsigned char *>(value.data()) + _expire_at;
-        uint32_t expire = uint32_t(p[0]) << 24 | uint32_t(p[1]) << 16 | uint32_t(p[2]) << 8 | p[3];
+        uint32_t expire = big_endian32(value.data() + _expire_at);
         if (live_tombstone(value, expire)) {
             return stale(key);
         }
@@ -230,16 +251,7 @@ public:
 private:
     bool live_tombstone(const rocksdb::Slice &value, uint32_t expire) const
     {
-        if (!is_tombstone(_version, value, expire)) {
-            return false;
-        }
-        auto p = reinterpret_cast<const unsigned char *>(value.data()) + _header - 8;
-        uint64_t timestamp = 0; // microseconds since 1970, the first 56 bits
-        const bool weak = value.size() == _header + 8; // its value has the time of the write
-        for (int i = weak ? 8 : 0; i < (weak ? 16 : 7); i++) {
-            timestamp = timestamp << 8 | p[i];
-        }
-        return timestamp / 1000000 + tombstone_life > uint64_t(_now) + epoch_offset;
+        return is_tombstone(_version, value, expire) && tombstone_end(value, _header) > uint64_t(_now) + epoch_offset;
     }
 
     // Tells whether the default TTL and the rules leave a record alone; see TableOptions.Sparing.
@@ -311,9 +323,7 @@ private:
         if (part == 0) {
             return false;
         }
-        uint64_t hash = part > 2 ? crc64.of(key.data() + 2, part - 2)
-                                 : crc64.of(key.data() + 2, key.size() - 2);
-        return (hash & uint64_t(_partition_version)) != uint64_t(_partition_index);
+        return (partition_hash(key, part) & uint64_t(_partition_version)) != uint64_t(_partition_index);
     }
 
     const State &_state; // kept by the factory, which outlives its compactions
@@ -367,6 +377,18 @@ public:
 };
 
 } // namespace
+
+uint64_t partition_hash(const rocksdb::Slice &key, size_t part) { return crc64.of(key.data() + 2, (part > 2 ? part : key.size()) - 2); }
+
+uint32_t drop_time(uint32_t data_version, const rocksdb::Slice &value, bool *tombstone)
+{
+    const size_t header = header_size(data_version);
+    const uint32_t expire = value.size() < header ? 0 : big_endian32(value.data() + (data_version == 2 ? 1 : 0));
+    if (*tombstone = is_tombstone(data_version, value, expire); !*tombstone) {
+        return expire;
+    }
+    return uint32_t(std::clamp<int64_t>(int64_t(tombstone_end(value, header)) - epoch_offset, 1, UINT32_MAX));
+}
 
 std::shared_ptr<const Rules> parse_rules(const char *p, size_t len)
 {

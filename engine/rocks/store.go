@@ -102,7 +102,8 @@ type Store struct {
 
 	redis      redisSearch
 	ingestions ingestions
-	placing    sync.Mutex // held while an ingestion or moveToLevel assigns files to levels
+	placing    sync.Mutex   // held while an ingestion or moveToLevel assigns files to levels
+	compacting sync.RWMutex // shared by manual compactions; moveToLevel and the reclaimer run alone
 }
 
 var (
@@ -526,8 +527,7 @@ func (s *Store) DiskBytes() uint64 {
 		return 0
 	}
 	defer s.gate.leave()
-	n, _ := s.db.GetIntPropertyCF("rocksdb.live-sst-files-size", s.data)
-	return n
+	return s.property("rocksdb.live-sst-files-size")
 }
 
 // Close implements engine.Store. It waits for calls that are inside; a manual compaction is cut short. A second call
@@ -544,6 +544,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.o.Shared.sweeper.forget(s)
+	s.o.Shared.reclaimer.forget(s)
 	if s.c != nil {
 		C.pg_store_free(s.c)
 	}

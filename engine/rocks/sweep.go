@@ -237,10 +237,12 @@ func (w *sweeper) swept(s *Store, now time.Time, took time.Duration) {
 // sweep compacts a key range to drop its dead records. Errors are ignored here, because the next
 // write reports them too.
 func (s *Store) sweep(lower, upper []byte) {
-	if s.o.NoAutoCompact || s.suspended.Load() || s.tuning.Load().Scenario != ScenarioNormal || !s.gate.enter() {
+	if !s.compactsByItself() || !s.gate.enter() {
 		return
 	}
 	defer s.gate.leave()
+	s.compacting.RLock()
+	defer s.compacting.RUnlock()
 	if s.flush() != nil {
 		return
 	}

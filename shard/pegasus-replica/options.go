@@ -136,6 +136,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 			BlockCacheBytes:  uint64(c.Store.BlockCache),
 			MemtableBytes:    uint64(c.Store.WriteBufferTotal),
 			IOBytesPerSecond: int64(c.Store.CompactionRateLimit),
+			Reclaim:          true,
 			FlushThreads:     max(1, c.Store.MaxBackgroundJobs/4),
 			CompactThreads:   max(1, c.Store.MaxBackgroundJobs-c.Store.MaxBackgroundJobs/4),
 		},

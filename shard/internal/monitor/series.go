@@ -255,6 +255,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 		f.Gauge("pegasus_disk_status", "0 is normal, 1 full, 2 failed.", float64(r.Status()), "disk", tag)
 	}
 	memoryFamilies(f, c.Memory)
+	reclaimFamilies(f, c.Shared.ReclaimStats())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, a := range sumAccounts(c.newest, func(_ int32, table string) string { return label(table) }) {

@@ -1,0 +1,213 @@
+package rocks
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/reclaim"
+)
+
+// threadsPerReclaimer is how many compaction threads there are for each step that may run at a time.
+const threadsPerReclaimer = 3
+
+// ReclaimStats count the work that frees disk space; see package reclaim.
+type ReclaimStats struct {
+	Steps      [reclaim.Reasons]uint64
+	Failures   uint64
+	FreedBytes uint64
+	Busy       time.Duration
+	// WasteBytes estimates what full compactions of all stores would free.
+	WasteBytes uint64
+}
+
+// reclaimer runs the steps that package reclaim plans, for the stores of a process.
+type reclaimer struct {
+	mu      sync.Mutex
+	workers []*reclaimWorker // none if reclaiming is off
+	added   int
+	stats   ReclaimStats
+
+	stop  chan struct{}
+	ended sync.WaitGroup
+}
+
+// reclaimWorker serves some of the stores, one step at a time.
+type reclaimWorker struct {
+	*reclaimer
+	stores map[*Store]*reclaimedStore // guarded by mu
+	list   []*reclaimedStore          // its values, nil after a change; guarded by mu
+	waste  uint64                     // its part of stats.WasteBytes
+}
+
+// reclaimedStore is a worker's state for one store.
+type reclaimedStore struct {
+	*Store
+	tracker reclaim.Tracker
+	step    *reclaim.Step // the next one, if any
+	waste   uint64
+}
+
+func newReclaimer(workers int) *reclaimer {
+	r := &reclaimer{stop: make(chan struct{})}
+	for range workers {
+		r.workers = append(r.workers, &reclaimWorker{reclaimer: r, stores: map[*Store]*reclaimedStore{}})
+	}
+	return r
+}
+
+func (r *reclaimer) start() {
+	for _, w := range r.workers {
+		r.ended.Go(w.run)
+	}
+}
+
+// close ends the workers. All stores must have been closed.
+func (r *reclaimer) close() {
+	close(r.stop)
+	r.ended.Wait()
+}
+
+func (r *reclaimer) add(s *Store) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.workers) == 0 || s.o.NoAutoCompact {
+		return
+	}
+	w := r.workers[r.added%len(r.workers)]
+	r.added++
+	w.stores[s], w.list = &reclaimedStore{Store: s, tracker: reclaim.NewTracker(time.Now())}, nil
+}
+
+func (r *reclaimer) forget(s *Store) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.workers {
+		if w.stores[s] != nil {
+			delete(w.stores, s)
+			w.list = nil
+		}
+	}
+}
+
+// ReclaimStats returns the totals of all stores.
+func (s *Shared) ReclaimStats() ReclaimStats {
+	s.reclaimer.mu.Lock()
+	defer s.reclaimer.mu.Unlock()
+	return s.reclaimer.stats
+}
+
+func (w *reclaimWorker) run() {
+	var pace reclaim.Pace
+	for wait := reclaim.Tick; ; {
+		select {
+		case <-w.stop:
+			return
+		case <-time.After(wait):
+		}
+		began := time.Now()
+		stepped := w.turn(time.Now)
+		if wait = pace.Worked(time.Now(), time.Since(began)); !stepped {
+			wait = max(wait, reclaim.Tick)
+		}
+	}
+}
+
+// turn looks at the stores that are due, and takes the best step. It reports whether there was one.
+func (w *reclaimWorker) turn(clock func() time.Time) bool {
+	w.mu.Lock()
+	if w.list == nil {
+		w.list = slices.Collect(maps.Values(w.stores))
+	}
+	stores := w.list
+	w.mu.Unlock()
+
+	var best *reclaimedStore
+	var waste uint64
+	now := clock()
+	for _, s := range stores {
+		if s.tracker.Due(now) {
+			s.look(now)
+		}
+		if waste += s.waste; s.step != nil && (best == nil || s.step.Yield > best.step.Yield) {
+			best = s
+		}
+	}
+	w.mu.Lock()
+	w.stats.WasteBytes += waste - w.waste
+	w.waste = waste
+	w.mu.Unlock()
+	if best == nil {
+		return false
+	}
+
+	step, before := best.step, best.DiskBytes()
+	err := best.take(step)
+	best.step = nil
+	if errors.Is(err, errBusy) {
+		best.tracker.Postpone(clock())
+		return true
+	}
+	best.tracker.Done(clock(), step, err != nil)
+	after := best.DiskBytes()
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stats.Busy += clock().Sub(now)
+	switch {
+	case err == nil:
+		w.stats.Steps[step.Reason]++
+		w.stats.FreedBytes += before - min(before, after)
+	case !errors.Is(err, engine.ErrClosed):
+		w.stats.Failures++
+	}
+	return true
+}
+
+// look plans the next step of a store anew, if its tracker asks for that.
+func (s *reclaimedStore) look(now time.Time) {
+	if !s.gate.enter() {
+		s.step = nil
+		return
+	}
+	defer s.gate.leave()
+	marks := reclaim.Marks{Writes: s.db.GetLatestSequenceNumber(), Files: s.property("rocksdb.current-super-version-number")}
+	if !s.tracker.Look(now, marks) {
+		return
+	}
+	// While RocksDB is at work, a survey would soon be out of date. The tracker asks again.
+	if s.step = nil; !s.compactsByItself() || !s.idle() {
+		return
+	}
+	if survey, err := s.survey(); err == nil {
+		plan := s.tracker.Plan(now, survey)
+		s.step, s.waste = plan.Step, plan.Waste
+	}
+}
+
+// compactsByItself reports whether the store may start compactions that nobody has asked for.
+func (s *Store) compactsByItself() bool {
+	return !s.o.NoAutoCompact && !s.suspended.Load() && s.tuning.Load().Scenario == ScenarioNormal
+}
+
+// errBusy means that a step has given way to other work.
+var errBusy = errors.New("rocks: the store is busy")
+
+// take runs a step. A failure of the store reaches its owner through the next write or the scrubber.
+func (s *reclaimedStore) take(step *reclaim.Step) error {
+	if !s.gate.enter() {
+		return engine.ErrClosed
+	}
+	defer s.gate.leave()
+	if !s.compactsByItself() || s.Stalled() || !s.compacting.TryLock() {
+		return errBusy
+	}
+	defer s.compacting.Unlock()
+	if err := s.flush(); err != nil || step.Reason == reclaim.Memtable {
+		return err
+	}
+	return s.compactRange(engine.KeyRange{First: step.First, Last: step.Last})
+}
