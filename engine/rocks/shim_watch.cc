@@ -181,6 +181,8 @@ Status Watch::flush(Family &f)
             }
             if (drained(f)) {
                 written(f, last);
+            } else if (stopping) { // RocksDB no longer reports flushes
+                return Status::ShutdownInProgress();
             }
         } while (number(f, DB::Properties::kBackgroundErrors) == errors);
     }
