@@ -182,7 +182,7 @@ func (s *reclaimedStore) look(now time.Time) {
 	if s.step = nil; !s.compactsByItself() || !s.idle() {
 		return
 	}
-	if survey, err := s.survey(); err == nil {
+	if survey, err := s.surveySpace(); err == nil {
 		plan := s.tracker.Plan(now, survey)
 		s.step, s.waste = plan.Step, plan.Waste
 	}

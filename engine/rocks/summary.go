@@ -28,8 +28,8 @@ var errFilesChanged = errors.New("rocks: the files changed during a survey")
 // roomShare is the part of a disk's free space that one step may fill.
 const roomShare = 4
 
-// survey describes the store without reading a file. The caller has entered the gate.
-func (s *Store) survey() (*reclaim.Survey, error) {
+// surveySpace describes the store without reading a file. The caller has entered the gate.
+func (s *Store) surveySpace() (*reclaim.Survey, error) {
 	filter, codecs := C.pg_state_filter(s.state), compressions[s.Tuning().Compression]
 	v := &reclaim.Survey{
 		UpperCodec: codecs.upper.stored, LastCodec: codecs.last.stored, Now: uint32(filter.now),
