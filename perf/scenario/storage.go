@@ -25,6 +25,8 @@ const (
 	storageBytes, storageDepth = 256 << 10, 32
 	// storageReadShare divides the number of records to give the number of reads.
 	storageReadShare = 10
+	// defaultSettle exceeds the time after which a store without writes flushes and compacts.
+	defaultSettle = 90 * time.Second
 	// settleChecks is how often the files are listed during --settle.
 	settleChecks = 20
 
