@@ -187,6 +187,15 @@ func (g *FloorGroup) Processes() (out []Process) {
 	return out
 }
 
+// RedisTarget returns a member for clients of Redis. It takes every command for a write, so it is a
+// floor only for those that RedisCommand.Writes accepts.
+func (g *FloorGroup) RedisTarget() RedisTarget {
+	return RedisTarget{Address: g.members[0].address.String(), Processes: g.Processes()}
+}
+
+// Writes reports whether the command changes data.
+func (c RedisCommand) Writes() bool { return c.fill == "" }
+
 // Close ends the members.
 func (g *FloorGroup) Close() error {
 	var errs []error

@@ -270,3 +270,30 @@ func TestFloorGroupErrors(t *testing.T) {
 		t.Errorf("a log that cannot be written: %v", err)
 	}
 }
+
+// Each Redis command is logged and gets the reply for its name, also if it arrives in pieces.
+func TestFloorGroupTakesRedisCommands(t *testing.T) {
+	g := startGroup(t)
+	c, err := g.RedisTarget().dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const pop = "*2\r\n$4\r\nRPOP\r\n$1\r\nq\r\n"
+	for cut := range len(pop) {
+		// The reply to SET shows that the first piece has been read.
+		for _, step := range []struct{ send, want string }{
+			{"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n" + pop[:cut], "OK"},
+			{pop[cut:], strings.Repeat("v", 100)},
+		} {
+			if _, err := c.conn.Write([]byte(step.send)); err != nil {
+				t.Fatal(err)
+			}
+			if reply, err := c.receive(); err != nil || string(reply.Text) != step.want {
+				t.Fatalf("%q: got %q, %v", step.send, reply.Text, err)
+			}
+		}
+	}
+	if puts, syncs := g.count(t, "puts"), g.count(t, "log_syncs"); puts[0] != 2*uint64(len(pop)) || slices.Min(syncs) != puts[0] {
+		t.Errorf("%v puts and %v syncs for %d commands", puts, syncs, 2*len(pop))
+	}
+}

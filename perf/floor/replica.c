@@ -22,6 +22,9 @@
 // With -DSTORE -DROWS and rows.cc it has a store of its own instead, for reads and writes of all
 // kinds.
 //
+// It also takes commands of Redis clients. Each is a put, whose reply is as long as that of Redis
+// for SET and RPOP, and otherwise 0.
+//
 // It prints its port, reads its configuration from standard input (u32 of this machine's byte order: number of peers to dial, their
 // ports; then the replies it knows as frames of THFT, and u32 0), prints "ready" when it has both its peers, then a line of
 // counters for whatever it reads, and ends when standard input ends. A request is answered with the reply of its name + "_ACK",
@@ -65,14 +68,17 @@ static void store_get(void) {}
 
 #ifdef ROWS
 void store_range(void), store_scan(void), store_put(void), store_apply(void);
+void store_command(const char *command, size_t len), store_pop(void);
 #else
 static void store_range(void) {}
 static void store_scan(void) {}
 static void store_put(void) {}
 static void store_apply(void) {}
+static void store_command(const char *command, size_t len) { (void)command, (void)len; }
+static void store_pop(void) {}
 #endif
 
-enum kind { UNKNOWN, CLIENT, PEER };
+enum kind { UNKNOWN, CLIENT, REDIS_CLIENT, PEER };
 
 struct conn {
     int fd;
@@ -94,7 +100,7 @@ struct link {
 
 struct answer {
     const char *frame, *name; // name: of the request, name_len bytes
-    size_t len, seq, name_len; // seq: where the sequence id stands
+    size_t len, seq, name_len; // seq: where the sequence id stands; 0: nowhere
     int logged;                // the request is a write
     void (*read)(void);        // what the store does for it first
 };
@@ -208,7 +214,9 @@ static void reply(struct conn *c, const struct answer *a, uint32_t seq)
 {
     char *p = room(c, a->len);
     memcpy(p, a->frame, a->len);
-    memcpy(p + a->seq, &seq, 4);
+    if (a->seq > 0) {
+        memcpy(p + a->seq, &seq, 4);
+    }
 }
 
 // answer_puts answers those that all members have synced.
@@ -250,7 +258,11 @@ static void apply(const char *puts, size_t n)
         if (len > n - sizeof len) {
             return;
         }
-        store_put();
+        if (len > 0 && puts[sizeof len] == '*') { // no arguments in Thrift begin so
+            store_command(puts + sizeof len, len);
+        } else {
+            store_put();
+        }
     }
 }
 
@@ -341,6 +353,50 @@ static ssize_t request(struct conn *c, const char *in, size_t have)
     return -1;
 }
 
+// length_at reads a line such as "$3" at *at and moves behind it; -1: it is incomplete.
+static long length_at(const char *in, size_t have, size_t *at)
+{
+    const char *end = *at < have ? memchr(in + *at, '\n', have - *at) : NULL;
+    if (end == NULL) {
+        return -1;
+    }
+    long n = 0;
+    for (const char *p = in + *at + 1; *p >= '0' && *p <= '9' && n <= FRAME; p++) {
+        n = 10 * n + (*p - '0');
+    }
+    *at = (size_t)(end + 1 - in);
+    return n;
+}
+
+// command is request for a client of Redis.
+static ssize_t command(struct conn *c, const char *in, size_t have)
+{
+#define TEN "vvvvvvvvvv"
+#define ANSWER(text, action) {.frame = text, .len = sizeof text - 1, .read = action}
+    static const struct answer ok = ANSWER("+OK\r\n", nothing), zero = ANSWER(":0\r\n", nothing),
+                               element = ANSWER("$100\r\n" TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN "\r\n", store_pop);
+    size_t at = 0, name = 0;
+    long words = length_at(in, have, &at);
+    if (in[0] != '*' || words == 0) {
+        return -1;
+    }
+    for (long len; words > 0 && (len = length_at(in, have, &at)) >= 0; words--) {
+        name = name > 0 ? name : at;
+        at += (size_t)len + 2;
+    }
+    if (at > FRAME) {
+        return -1;
+    }
+    if (words != 0 || at > have) {
+        return 0;
+    }
+#define IS(word) (at - name >= sizeof word && memcmp(in + name, word "\r", sizeof word) == 0)
+    const struct answer *a = IS("SET") ? &ok : IS("RPOP") ? &element : &zero;
+    n_requests++;
+    a->read();
+    return put(c, a, 0, in, (uint32_t)at) < 0 ? -1 : (ssize_t)at;
+}
+
 // from_peer is request for what a peer sends.
 static ssize_t from_peer(struct conn *c, const char *in, size_t have)
 {
@@ -395,6 +451,10 @@ static ssize_t greet(struct conn *c, const char *in, size_t have)
         c->kind = CLIENT;
         return request(c, in, have);
     }
+    if (in[0] == '*') {
+        c->kind = REDIS_CLIENT;
+        return command(c, in, have);
+    }
     if (have < sizeof l) {
         return in[0] == 'P' ? 0 : -1;
     }
@@ -414,7 +474,10 @@ static int serve(struct conn *c)
     for (ssize_t used; at < c->have; at += (size_t)used) {
         const char *in = c->in + at;
         size_t have = c->have - at;
-        used = c->kind == CLIENT ? request(c, in, have) : c->kind == PEER ? from_peer(c, in, have) : greet(c, in, have);
+        used = c->kind == CLIENT         ? request(c, in, have)
+               : c->kind == REDIS_CLIENT ? command(c, in, have)
+               : c->kind == PEER         ? from_peer(c, in, have)
+                                         : greet(c, in, have);
         if (used < 0) {
             return -1;
         }

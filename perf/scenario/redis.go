@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"pegasus/clientlib"
@@ -48,6 +49,9 @@ func redisStages(s *session) []stage {
 		rival("Kvrocks, synced", perf.StartSyncingKvrocks, true),
 		func() []*target { return redisLayouts(s) },
 	}}
+	if s.withFloor {
+		st.contenders = append(st.contenders, func() []*target { return redisFloor(s) })
+	}
 	st.loads = []load{{name: "BLPOP", once: true, measure: s.bind(measureWakeUps), columns: []column{
 		contenderName("BLPOP"), extra("RPUSH ms", 2), extra("then p50 ms", 2), extra("then p99 ms", 2), extra(idleHead, 1),
 	}}}
@@ -61,6 +65,9 @@ func redisStages(s *session) []stage {
 				if c.Preload {
 					s.check(t.redis.Fill(s.ctx, l))
 				}
+				if t.name == redisFloorName && !command.Writes() {
+					return nil
+				}
 				if s.round == 0 && (c.Ops == 0 || c.Warmup > 0) { // calibration is also the warm-up
 					rates[t] = calibrate(s, t.redis, l, c.Warmup)
 				}
@@ -73,6 +80,20 @@ func redisStages(s *session) []stage {
 		}
 	}
 	return []stage{st}
+}
+
+const redisFloorName = "floor with RocksDB"
+
+// redisFloor is three C programs that log, sync and store the records of the commands that write.
+func redisFloor(s *session) []*target {
+	group, err := perf.StartFloorGroup(s.ctx, perf.FloorGroupOptions{Dir: s.tempDir(), Rows: &perf.FloorRows{
+		CXXFlags: strings.Fields(s.floorCXX), LDFlags: strings.Fields(s.floorLD), CacheMiB: 256, SortKeys: 1,
+	}})
+	if !s.check(err) {
+		return nil
+	}
+	s.onStop(group.Close)
+	return []*target{{name: redisFloorName, config: s.config, redis: group.RedisTarget()}}
 }
 
 // redisLayouts is a cluster with a table, and so a target, for each layout.
@@ -120,7 +141,7 @@ func redisLayouts(s *session) (targets []*target) {
 }
 
 func measureWakeUps(s *session, t *target, c perf.Config) *sample {
-	if t.redis.Servers > 0 { // the measuring client does not follow MOVED
+	if t.redis.Servers > 0 || t.name == redisFloorName { // the measuring client does not follow MOVED, and the floor does not block
 		return nil
 	}
 	// The worker is one connection, so it gets one connection's share of the operations.
