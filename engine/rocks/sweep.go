@@ -25,7 +25,8 @@ import (
 //
 // Two signals identify such ranges: many deletions under one hash key, so that no read has to be
 // slow first, and reads that skipped many dead records and few live ones. The records that a sweep
-// removes cannot trigger another sweep, and a store pauses between sweeps.
+// removes cannot trigger another sweep, and a store pauses between sweeps. Deletions alone must
+// also be numerous in relation to the records around them (sweepyield.go).
 const (
 	// sweepDead is the number of dead records that triggers a sweep. Skipping them takes a few
 	// milliseconds.
@@ -90,6 +91,7 @@ func (d *deletions) add(key, hashKey []byte) (lower, upper []byte, many bool) {
 type sweepRange struct {
 	lower, upper  []byte
 	first, latest time.Time // when it was reported
+	read          bool      // a read has reported it, not only deletions
 }
 
 // join extends the range by one that overlaps or adjoins it, as successive reports of one read or
@@ -110,6 +112,7 @@ func (p *sweepRange) join(lower, upper []byte) bool {
 // sweptStore is the sweeper's state for one store.
 type sweptStore struct {
 	places []sweepRange
+	passed *sweepRange   // the last range that was not worth a sweep; later deletions may extend it
 	spent  time.Duration // time spent on sweeps as of since; it decays from then on
 	since  time.Time
 }
@@ -138,8 +141,11 @@ func newSweeper() *sweeper {
 	return &sweeper{stores: map[*Store]*sweptStore{}, stop: make(chan struct{})}
 }
 
-// report queues a key range with many dead records.
-func (w *sweeper) report(s *Store, lower, upper []byte) {
+// report queues a key range in which a read has skipped many dead records.
+func (w *sweeper) report(s *Store, lower, upper []byte) { w.queue(s, lower, upper, true) }
+
+// queue takes a range from a read or from deletions.
+func (w *sweeper) queue(s *Store, lower, upper []byte, read bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -148,16 +154,19 @@ func (w *sweeper) report(s *Store, lower, upper []byte) {
 		st = &sweptStore{}
 		w.stores[s] = st
 	}
+	if !read && st.passed != nil && st.passed.join(lower, upper) {
+		lower, upper, st.passed = st.passed.lower, st.passed.upper, nil
+	}
 	for i := range st.places {
-		if st.places[i].join(lower, upper) {
-			st.places[i].latest = now
+		if p := &st.places[i]; p.join(lower, upper) {
+			p.latest, p.read = now, p.read || read
 			return
 		}
 	}
 	if len(st.places) == maxSweepRanges {
 		return
 	}
-	st.places = append(st.places, sweepRange{lower: lower, upper: upper, first: now, latest: now})
+	st.places = append(st.places, sweepRange{lower: lower, upper: upper, first: now, latest: now, read: read})
 	if !w.running {
 		w.running = true
 		w.ended.Go(w.run)
@@ -182,6 +191,8 @@ func (w *sweeper) run() {
 	for {
 		s, p, wait := w.next(time.Now())
 		switch {
+		case s != nil && !p.read && !s.worthSweeping(p.lower, p.upper):
+			w.pass(s, p)
 		case s != nil:
 			began := time.Now()
 			s.sweep(p.lower, p.upper)
@@ -226,6 +237,15 @@ func (w *sweeper) next(now time.Time) (s *Store, p sweepRange, wait time.Duratio
 	return nil, sweepRange{}, wait
 }
 
+// pass records a range that is not swept for now.
+func (w *sweeper) pass(s *Store, p sweepRange) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if st := w.stores[s]; st != nil {
+		st.passed = &p
+	}
+}
+
 func (w *sweeper) swept(s *Store, now time.Time, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -260,6 +280,6 @@ func (s *Store) noteDeletion(key []byte) {
 		s.deleted = new(deletions)
 	}
 	if lower, upper, many := s.deleted.add(key, hashKey); many {
-		s.o.Shared.sweeper.report(s, lower, upper)
+		s.o.Shared.sweeper.queue(s, lower, upper, false)
 	}
 }
