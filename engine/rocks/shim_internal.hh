@@ -147,13 +147,19 @@ public:
     ~Plan();
     Plan(const Plan &) = delete;
     Plan &operator=(const Plan &) = delete;
-    // The trail of the record that is inserted next, nullptr for none; near: it follows another one
-    // of its hash key, or its whole window follows the last insert.
-    const Trail *next(const rocksdb::Slice &key, const SkipList *list, bool *near);
+    // The preparation for one insert. At most one field is set.
+    struct Step {
+        const Trail *trail;
+        Node *row; // a version of its row, whose place the record can probably take
+        bool near; // it follows another one of its hash key, or its whole window follows the last insert
+    };
+    // Returns the step of the record that is inserted next.
+    Step next(const rocksdb::Slice &key, const SkipList *list);
 
 private:
     // Reads the keys of the next window, and reports whether they ascend.
     bool read_window();
+    void find_overwrites(const SkipList *list);
     void walk_window(const SkipList *list);
     rocksdb::Slice key_at(int i) const { return {_records[i].data, _records[i].len}; }
 
@@ -164,7 +170,8 @@ private:
     int _n = 0, _at = 0;
     struct { // nothing that a constructor would touch for each batch
         const char *data;
-        size_t len;
+        size_t len, value_len;
+        Node *row; // see Step; its trail has only the number of the list
         bool near; // right behind the one before, most likely: it has no trail
         Trail trail;
     } _records[max_ahead];

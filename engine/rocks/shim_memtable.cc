@@ -151,9 +151,8 @@ bool Plan::read_window()
     for (_n = _at = 0; _n < max_ahead && _rest < _end; _n++) {
         const bool put = *_rest++ == tag_put;
         const Slice key = take();
-        if (put) {
-            take();
-        }
+        _records[_n].value_len = put ? take().size() : 0;
+        _records[_n].row = nullptr;
         const bool behind = _n > 0 && key.compare(before) > 0;
         const size_t hash_key = hash_key_part(key);
         const bool same_hash_key = hash_key > 0 && before.starts_with(Slice(key.data(), hash_key));
@@ -167,16 +166,49 @@ bool Plan::read_window()
     return ascending;
 }
 
+// Each pass asks for the memory that the next one needs.
+void Plan::find_overwrites(const SkipList *list)
+{
+    const Overwrites &known = list->_overwrites;
+    uint64_t hashes[max_ahead];
+    // A record with a neighbour is searched, so that the neighbour can start from there.
+    auto single = [&](int i) { return !_records[i].near && (i + 1 == _n || !_records[i + 1].near); };
+    for (int i = 0; i < _n; i++) {
+        if (single(i)) {
+            known.fetch(hashes[i] = Overwrites::hash_of(_records[i].data, _records[i].len));
+        }
+    }
+    for (int i = 0; i < _n; i++) {
+        if (single(i) && (_records[i].row = known.guess(hashes[i])) != nullptr) {
+            for (int line = 0; line < 3; line++) {
+                __builtin_prefetch(reinterpret_cast<const char *>(_records[i].row) + 64 * line, 1);
+            }
+        }
+    }
+    for (int i = 0; i < _n; i++) {
+        if (auto &r = _records[i]; r.row != nullptr) {
+            const Key stored = Key::of(r.row->latest());
+            r.trail.list = list->_number;
+            if (!stored.same_row(Key(r.data, r.len, newest)) || value_size(stored) < r.value_len || r.len + r.value_len > max_draft) {
+                r.row = nullptr;
+            }
+        }
+    }
+}
+
 void Plan::walk_window(const SkipList *list)
 {
     const bool appended = read_window() && _n > 0 && list->all_follow(key_at(0), key_at(_n - 1));
+    if (alone && !appended && !list->_overwrites.empty()) {
+        find_overwrites(list);
+    }
     for (int i = 0; i < _n;) {
         Walk w[walk_group];
         int k = 0;
         for (; i < _n && k < walk_group; i++) {
             auto &r = _records[i];
             r.near = r.near || appended;
-            if (!r.near) {
+            if (!r.near && r.row == nullptr) {
                 w[k++] = Walk(list, key_at(i), &r.trail);
             }
         }
@@ -184,18 +216,17 @@ void Plan::walk_window(const SkipList *list)
     }
 }
 
-const Trail *Plan::next(const Slice &key, const SkipList *list, bool *near)
+Plan::Step Plan::next(const Slice &key, const SkipList *list)
 {
     if (_at == _n) {
         walk_window(list);
     }
     if (_at == _n || key_at(_at) != key || (!_records[_at].near && _records[_at].trail.list != list->_number)) {
         ahead_of_batch = nullptr; // the record is not from this batch
-        return nullptr;
+        return {};
     }
     auto &r = _records[_at++];
-    *near = r.near;
-    return r.near ? nullptr : &r.trail;
+    return {r.near || r.row != nullptr ? nullptr : &r.trail, r.row, r.near};
 }
 
 Reader::Reader(ActiveList &a) : _active(a)

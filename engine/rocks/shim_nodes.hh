@@ -69,6 +69,13 @@ size_t entry_size(const char *entry)
     return size_t(p - entry) + n;
 }
 
+size_t value_size(const Key &key_of_entry)
+{
+    uint32_t n;
+    varint(key_of_entry.data + key_of_entry.len + trailer, &n);
+    return n;
+}
+
 int compare(const Key &a, const Key &b)
 {
     int c = std::memcmp(a.data, b.data, std::min(a.len, b.len));
@@ -106,6 +113,13 @@ struct Node {
     {
         uintptr_t to = far.load(std::memory_order_acquire);
         return (to & 1) != 0 ? reinterpret_cast<Node *>(to - 1) : nullptr;
+    }
+
+    // For the inserting thread: returns the newest version of this row.
+    Node *latest()
+    {
+        Node *other = oldest()->newest();
+        return other != nullptr ? other : this;
     }
 
     // Prefetches the next node and the start of its record while this one is being read.

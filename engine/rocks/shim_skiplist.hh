@@ -11,6 +11,7 @@
 
 #include "shim_merge.hh"
 #include "shim_nodes.hh"
+#include "shim_overwrites.hh"
 
 namespace pegasus {
 namespace {
@@ -118,13 +119,25 @@ public:
     {
         const bool drafted = handle == draft;
         const Key key = drafted ? Key::of(draft) : Key::of(static_cast<Node *>(handle));
-        Node *next = place(key), *oldest = nullptr;
+        const Plan::Step step = ahead_of_batch == nullptr ? Plan::Step{} : ahead_of_batch->next(Slice(key.data, key.len), this);
+        if (step.row != nullptr && drafted) {
+            Node *latest = step.row->latest(); // the batch may have written the row already
+            if (Key::of(latest).version < key.version && _drafted <= entry_size(latest->entry())) {
+                replace(latest);
+                return true;
+            }
+        }
+        Node *next = place(key, step), *oldest = nullptr;
         if (next != nullptr && Key::of(next).same_row(key)) {
             if (Key::of(next).version == key.version) {
                 return false;
             }
             if (drafted && _drafted <= entry_size(next->entry())) {
                 replace(next);
+                _before[0] = next;
+                if (step.trail != nullptr && value_size(key) > 0) { // a deleted row rarely returns
+                    note_overwrite(key, next);
+                }
                 return true;
             }
             oldest = next->oldest();
@@ -303,7 +316,6 @@ private:
         const Key key = Key::of(node);
         const size_t same = size_t(key.data + key.len - node->entry());
         std::memcpy(const_cast<char *>(node->entry()) + same, draft + same, _drafted - same);
-        _before[0] = node;
         if ((_replaced += _drafted) >= replaced_share * replaced_piece) {
             char *unused;
             MemTableRep::Allocate(replaced_piece, &unused);
@@ -311,19 +323,26 @@ private:
         }
     }
 
+    void note_overwrite(const Key &key, Node *node)
+    {
+        _overwrites.note(Overwrites::hash_of(key.data, key.len), node, [this](size_t n) {
+            char *p = nullptr;
+            MemTableRep::Allocate(n, &p);
+            return p;
+        });
+    }
+
     // Moves _before to the position of a key, exactly on the lowest level, and returns the
     // following node.
-    Node *place(const Key &key)
+    Node *place(const Key &key, const Plan::Step &step)
     {
-        bool near = false;
-        const Trail *trail = ahead_of_batch == nullptr ? nullptr : ahead_of_batch->next(Slice(key.data, key.len), this, &near);
         if (follows(key)) {
             return _before[0]->next(0);
         }
-        if (trail != nullptr) {
-            std::copy_n(trail->before, max_height, _before);
+        if (step.trail != nullptr) {
+            std::copy_n(step.trail->before, max_height, _before);
             go_on(key); // the batch may have inserted many records here since the walk
-        } else if (near && _before[0] != _head && compare(Key::of(_before[0]), key) < 0) {
+        } else if (step.near && _before[0] != _head && compare(Key::of(_before[0]), key) < 0) {
             go_on(key);
         } else {
             find(key, _before);
@@ -428,6 +447,7 @@ private:
     // levels.
     Node *_before[max_height];
     std::atomic<int> _height{1};
+    Overwrites _overwrites;
     uint32_t _random = 2463534242;
     size_t _drafted = 0;  // bytes of the draft
     size_t _replaced = 0; // bytes that have not been counted yet
