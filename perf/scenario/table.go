@@ -184,6 +184,7 @@ var table = []*scenario{
 	{
 		name: "redis", about: "redis-benchmark against the Redis port, a Redis that syncs, and Kvrocks if it is installed",
 		flag: "redis", defaults: "conns=64 depth=16 duration=1s warmup=300ms", ignores: "apart key-size distribution",
+		takes:  "floor " + floorFlags,
 		stages: redisStages, rounds: 3,
 		columns: []column{
 			loadName("op"), depth("-P"), contenderName("server"), opsPerSecond, ratio("times Redis", perSec),
