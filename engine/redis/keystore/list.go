@@ -68,6 +68,7 @@ func (k List) Pop(left bool) []byte {
 	}
 	v, _ := k.w.get(slot)
 	k.w.remove(slot)
+	k.loadAhead(left, len(v.User))
 	return v.User
 }
 

@@ -14,6 +14,8 @@ type reader struct {
 	missed  engine.GetBatch
 	indexes []int // of the missed keys in the caller's batch
 
+	preloaded engine.Rows
+
 	version uint64 // the latest that a Redis key was given; see rangeIterator
 	free    []*rangeIterator
 }

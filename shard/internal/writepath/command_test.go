@@ -1,6 +1,7 @@
 package writepath
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -121,7 +122,12 @@ type cachingReplica struct {
 
 type countingStore struct {
 	engine.Store
-	lookups int
+	lookups, scans int
+}
+
+func (s *countingStore) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
+	s.scans++
+	return s.Store.NewIterator(o)
 }
 
 func (s *countingStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
@@ -132,28 +138,68 @@ func (s *countingStore) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 func (c *cachingReplica) Store() engine.Store                 { return c.counted }
 func (c *cachingReplica) Cached(s engine.Store) engine.Reader { return c.gets.Reader(&c.source, s) }
 
-func TestWritesToHotKeysDoNotReadTheStore(t *testing.T) {
-	r := newRedisReplica(t)
-	r.fillBoard()
+// withCache gives a replica a row cache.
+func (r *replica) withCache() *cachingReplica {
 	rows, err := rowcache.New(1 << 20)
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	defer func() { _ = rows.Close() }()
+	r.t.Cleanup(func() { _ = rows.Close() })
 	c := &cachingReplica{replica: r, counted: &countingStore{Store: r.store.Store}}
 	c.gets.Rows, r.w.Replica = rows, c
 	c.source.Allow(true, c.counted)
+	return c
+}
+
+// turn commits the queued writes as one mutation.
+func (c *cachingReplica) turn() *Mutation {
+	m := c.launch()
+	c.commit()
+	c.source.Changed(c.gets.Rows, [][]byte{m.Batch()}, true)
+	return m
+}
+
+func TestWritesToHotKeysDoNotReadTheStore(t *testing.T) {
+	r := newRedisReplica(t)
+	r.fillBoard()
+	c := r.withCache()
 	for round, score := range []string{"100.1", "100.2", "100.3", "100.4"} {
 		c.counted.lookups = 0
 		r.send("set", "s", score)
 		r.send("hset", "h", "field", score)
 		r.send("zadd", "k", score, "m100")
 		r.send("rpush", "l", score)
-		m := r.launch()
-		r.commit()
-		c.source.Changed(rows, [][]byte{m.Batch()}, true)
+		c.turn()
 		if warm := round >= 2; warm != (c.counted.lookups == 0) {
 			t.Errorf("round %d: %d lookups in the store", round, c.counted.lookups)
+		}
+	}
+}
+
+// Elements that change after they were loaded are popped with their new values.
+func TestPopsLoadTheNextElementsTogether(t *testing.T) {
+	const n, pops, perTurn = 1000, 640, 16
+	for _, end := range []struct{ push, pop, fifth string }{{"rpush", "lpop", "5"}, {"lpush", "rpop", "-6"}} {
+		r := newRedisReplica(t)
+		want := numbers(n)
+		r.send(append([]string{end.push, "l"}, want...)...)
+		r.finish()
+		c := r.withCache()
+		for done := 0; done < pops; done += perTurn {
+			want[done+5] = "changed"
+			r.send("lset", "l", end.fifth, "changed")
+			c.turn()
+			for range perTurn {
+				r.send(end.pop, "l")
+			}
+			for i, op := range c.turn().Ops {
+				if got := op.Reply.Append(nil, &r.env, 0); !bytes.Contains(got, []byte("\r\n"+want[done+i]+"\r\n")) {
+					t.Fatalf("%s %d: got %q, want %s", end.pop, done+i, got, want[done+i])
+				}
+			}
+		}
+		if s := c.counted; s.lookups > pops/8 || s.scans > pops/64+1 {
+			t.Errorf("%s: %d lookups and %d scans for %d pops", end.pop, s.lookups, s.scans, pops)
 		}
 	}
 }
