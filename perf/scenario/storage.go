@@ -131,6 +131,8 @@ func (r *storageRun) stage(store string, start contender) stage {
 // is divided among the copies.
 func (r *storageRun) phase(c perf.Config) *sample {
 	writes := c.Work.Mix[perf.Put] > 0
+	driver := &perf.Retrying{Driver: c.Driver} // Pegasus refuses writes while flushes lag
+	c.Driver = driver
 	var m *sample
 	var files int64
 	used, err := perf.Observe(c.Processes, func() error {
@@ -153,6 +155,7 @@ func (r *storageRun) phase(c perf.Config) *sample {
 		m.extra[filesHead] = float64(files) / (float64(r.work.Records) * record * float64(r.copies))
 		m.extra[writtenHead] = written / moved
 	}
+	m.extra["retries"] = float64(driver.Retries.Load())
 	m.extra[cpuHead] = cpu / (moved / float64(conf.GiB))
 	return m
 }

@@ -29,8 +29,8 @@ func TestStorageScenario(t *testing.T) {
 		wantRows(t, out, `not measured: .*kvrocks.*`, 1)
 	}
 	for _, size := range []string{"1KiB", "1MiB"} {
-		wantRows(t, out, size+`, .* (load|overwrite)( +[0-9.]+){4}`, 2*stores)
-		wantRows(t, out, size+`, .* read +- +-( +[0-9.]+){2}`, stores)
+		wantRows(t, out, size+`, .* (load|overwrite)( +[0-9.]+){5}`, 2*stores)
+		wantRows(t, out, size+`, .* read +- +-( +[0-9.]+){3}`, stores)
 	}
 }
 

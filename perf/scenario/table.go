@@ -261,6 +261,7 @@ var table = []*scenario{
 		stages:  storageStages, strict: true, live: true,
 		columns: []column{
 			loadName("values, store").wide(31), noted("phase").wide(9), extra(filesHead, 3), extra(writtenHead, 2), extra(cpuHead, 1), seconds,
+			extra("retries", 0),
 		},
 	},
 	{
