@@ -119,6 +119,10 @@ awk '/define ROCKSDB_MAJOR/ {a=$3} /define ROCKSDB_MINOR/ {b=$3} END {exit !(a >
 
 # Assertions compiled in would reference __assert_fail.
 ! ${NM:-nm} "$source/librocksdb.a" 2>/dev/null | grep -q __assert_fail || fail "the library still contains assertions"
+# RocksDB silently leaves out a codec whose headers it does not find, and then opens no store.
+for symbol in ZDICT_finalizeDictionary LZ4_createStream snappy; do
+	${NM:-nm} -u "$source/librocksdb.a" 2>/dev/null | grep -q $symbol || fail "the library does not use $symbol: install the headers of zstd, lz4 and snappy"
+done
 mkdir -p "$dir/lib"
 rm -rf "$dir/include"
 cp -r "$source/include" "$dir/include"
