@@ -57,9 +57,10 @@ func TestTargetLevelBesideIngestion(t *testing.T) {
 }
 
 // All files move to the target level, although only one is compacted together with the move.
+// Newer versions of RocksDB would move them down again by themselves.
 func TestTargetLevelTakesAllFiles(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, filepath.Join(t.TempDir(), "store"), rocks.Options{Compression: "none", TargetFileBytes: 64 << 10})
+	s := mustOpen(t, filepath.Join(t.TempDir(), "store"), rocks.Options{Compression: "none", TargetFileBytes: 64 << 10, NoAutoCompact: true})
 	defer s.Close()
 	var b engine.BatchBuilder
 	for i := range 1000 {
