@@ -211,6 +211,9 @@ type IterOptions struct {
 	// SkipTombstones leaves out tombstones. A store may then also remember where its deleted
 	// records are, and seek past them. Until it knows that, a slice of TierAll may have no rows.
 	SkipTombstones bool
+	// Now, in seconds since EpochOffset, lets SkipTombstones treat the records that have expired
+	// by then in the same way. The store may still return them.
+	Now uint32
 }
 
 // Iterator walks raw records in key order (or against it). It is not safe for concurrent use but may move between

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
@@ -33,6 +34,8 @@ var busyKeys = []busyKey{
 	{"stream", "xadd k 0-1 f v; xgroup create k g $", "xadd k N-1 f v; xreadgroup group g c streams k >; xpending k g - + 10; " +
 		"xack k g N-1; xdel k N-1; xrange k - +; xrevrange k + - count 1; xinfo stream k; xautoclaim k g c 0 0"},
 	{"stream trim", "", "xadd k maxlen 2 N-1 f v; xrange k - +"},
+	{"expiring fields", "hset k 5old 1", "hset k ID 1; hexpire k 1 fields 1 ID; hgetall k"},
+	{"expiring set", "", "sadd k ID; expire k 1 nx; smembers k"},
 	{"deleted hash", "", "hset k ID 1; expire k 1000; del k"},
 }
 
@@ -74,6 +77,7 @@ func (r *jobRunner) commands(t testing.TB, text string) {
 func (r *jobRunner) pass(t testing.TB, jobs int) {
 	for range jobs {
 		r.jobs++
+		r.ahead += time.Second / 4
 		r.commands(t, strings.ReplaceAll(strings.ReplaceAll(r.job, "N", strconv.Itoa(r.jobs)), "ID", r.nameOf(r.jobs)))
 	}
 }

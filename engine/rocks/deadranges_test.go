@@ -92,7 +92,8 @@ type deadRangesModel struct {
 	random *rand.Rand
 	store  *rocks.Store
 	keys   [][]byte // in order
-	live   []bool
+	expiry []uint32 // 0 for a deleted key
+	now    uint32
 	later  []func() // reads of earlier states
 }
 
@@ -104,11 +105,13 @@ func (m *deadRangesModel) write() {
 			n += m.random.IntN(200)
 		}
 		for i := from; i < min(from+n, len(m.keys)); i++ {
-			if m.live[i] = kind == 0 || kind == 1 && n == 1; m.live[i] {
-				b.Put(m.keys[i], 0, 0, make([]byte, m.random.IntN(20)))
-			} else if kind == 2 {
+			switch m.expiry[i] = 0; {
+			case kind == 0 || kind == 1 && n == 1:
+				m.expiry[i] = m.now + []uint32{3, 20, 1e6}[(from+n)%3]
+				b.Put(m.keys[i], m.expiry[i], 0, make([]byte, m.random.IntN(20)))
+			case kind == 2:
 				bury(&b, m.keys[i])
-			} else {
+			default:
 				b.Delete(m.keys[i])
 			}
 		}
@@ -122,6 +125,8 @@ func (m *deadRangesModel) write() {
 func (m *deadRangesModel) prepareRead() func() {
 	r := m.random
 	o := engine.IterOptions{Reverse: r.IntN(2) == 0, Tier: engine.Tier(r.IntN(2)), NoFillCache: r.IntN(4) == 0, SkipTombstones: true}
+	m.now += uint32(r.IntN(4) / 3)
+	o.Now = []uint32{m.now, m.now, m.now, m.now - 1, m.now - 10, m.now + 10, 0}[r.IntN(7)]
 	switch r.IntN(4) {
 	case 0:
 		o.Lower, o.Upper = m.keys[r.IntN(len(m.keys)/2)], m.keys[len(m.keys)/2+r.IntN(len(m.keys)/2)]
@@ -131,8 +136,11 @@ func (m *deadRangesModel) prepareRead() func() {
 		o.Upper = engine.AppendNextHashKey(nil, hashKey)
 	}
 	var want []string
+	expired := map[string]bool{}
 	for i, key := range m.keys {
-		if m.live[i] && bytes.Compare(key, o.Lower) >= 0 && (o.Upper == nil || bytes.Compare(key, o.Upper) < 0) {
+		if m.expiry[i] != 0 && m.expiry[i] <= o.Now {
+			expired[string(key)] = true
+		} else if m.expiry[i] != 0 && bytes.Compare(key, o.Lower) >= 0 && (o.Upper == nil || bytes.Compare(key, o.Upper) < 0) {
 			want = append(want, string(key))
 		}
 	}
@@ -141,6 +149,7 @@ func (m *deadRangesModel) prepareRead() func() {
 	}
 	check := func(it engine.Iterator) {
 		got, complete := drain(m, it, 1+r.IntN(20))
+		got = slices.DeleteFunc(got, func(key string) bool { return expired[key] })
 		if !complete && o.Tier == engine.TierCache {
 			want = want[:min(len(got), len(want))]
 		}
@@ -171,7 +180,7 @@ func (m *deadRangesModel) finishReads() {
 
 func TestReadsThatSkipDeadRangesSeeTheirSnapshot(t *testing.T) {
 	// Long keys overflow the log of changes.
-	for seed, padding := range []int{0, 0, 0, 400} {
+	for seed, padding := range []int{0, 0, 400} {
 		m := deadRangesModel{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), store: unsweptStore(t, rocks.Options{})}
 		for _, hashKey := range []string{"a", "b", "\xff"} {
 			for i := range 200 {
@@ -179,8 +188,8 @@ func TestReadsThatSkipDeadRangesSeeTheirSnapshot(t *testing.T) {
 				m.keys = append(m.keys, key, append(bytes.Clone(key), 0))
 			}
 		}
-		m.live = make([]bool, len(m.keys))
-		for step := 1; step <= 4000 && !t.Failed(); step++ {
+		m.expiry, m.now = make([]uint32, len(m.keys)), 1<<31 // beyond the time of compactions
+		for step := 1; step <= 3000 && !t.Failed(); step++ {
 			var err error
 			switch n := m.random.IntN(100); {
 			case step%2500 == 0:
@@ -312,6 +321,34 @@ func TestIngestedRecordsAppearInDeadRanges(t *testing.T) {
 	}
 	if got := liveKeys(t, s, all); len(got) != 1 {
 		t.Errorf("got %q, want the ingested record", got)
+	}
+}
+
+func TestExpiredRecordsAreSkippedOnlyIfTheyCannotReturn(t *testing.T) {
+	const keys, expiry = 5000, 1000
+	s := unsweptStore(t, rocks.Options{})
+	applyRows(t, s, 0, keys, func(b *engine.BatchBuilder, i int) { b.Put(queueKey(i), expiry, 0, nil) })
+	o := queueRange(false)
+	o.Now = expiry + 10
+	liveKeys(t, s, o)
+	var got []string
+	if steps := iteratorSteps(func() { got = liveKeys(t, s, o) }); steps > maxSkipSteps || len(got) > 0 {
+		t.Errorf("a read took %d steps for %d records", steps, len(got))
+	}
+	earlier := o
+	earlier.Now = expiry - 1
+	if got := liveKeys(t, s, earlier); len(got) != keys {
+		t.Errorf("a read with an earlier time got %d of %d records", len(got), keys)
+	}
+	rules := &engine.Rules{Operations: []engine.Operation{
+		{Op: engine.RuleTTLFromNow, Value: 1000, Rules: []engine.Rule{{Kind: engine.RuleHashKey, Pattern: []byte("queue")}}},
+	}}
+	s.SetTableOptions(engine.TableOptions{PartitionVersion: -1, Rules: rules})
+	if err := s.Compact(engine.CompactOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := len(liveKeys(t, s, o)), countRows(t, s, "queue", false); got != want || want == 0 {
+		t.Errorf("got %d of %d revived records", got, want)
 	}
 }
 

@@ -33,7 +33,8 @@ func (s *Store) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
 	}
 	defer s.gate.leave()
 	var st C.pg_status
-	c := C.pg_iter_new(s.c, chars(o.Lower), C.size_t(len(o.Lower)), chars(o.Upper), C.size_t(len(o.Upper)), iterFlags(&o), &st)
+	c := C.pg_iter_new(s.c, chars(o.Lower), C.size_t(len(o.Lower)), chars(o.Upper), C.size_t(len(o.Upper)), iterFlags(&o),
+		C.uint32_t(o.Now), &st)
 	if err := statusErr(&st); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ type redisStore struct {
 	env   rrdb.Env
 	work  redis.Work
 	batch engine.BatchBuilder
+	ahead time.Duration // of the system's clock
 }
 
 func newRedisStore(b testing.TB, o rocks.Options) *redisStore {
@@ -30,7 +31,7 @@ func newRedisStore(b testing.TB, o rocks.Options) *redisStore {
 
 // evaluate runs a request without applying its writes.
 func (r *redisStore) evaluate(b testing.TB, req *proto.RedisRequest) {
-	now := time.Now().UnixMicro()
+	now := time.Now().Add(r.ahead).UnixMicro()
 	r.env.NowEpoch, r.env.NowMillis = uint32(now/1e6-engine.EpochOffset), uint16(now/1e3%1e3)
 	r.env.TimestampUS = max(now, r.env.TimestampUS+1)
 	r.work.Env, r.work.Store, r.work.Tier = &r.env, r.store, engine.TierAll

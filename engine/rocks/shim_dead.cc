@@ -150,7 +150,7 @@ void DeadRanges::Write::succeeded()
     }
 }
 
-bool DeadRanges::skip(uint64_t seen, bool reverse, std::string *position, Ahead *ahead)
+bool DeadRanges::skip(Moment reader, bool reverse, std::string *position, uint32_t *last_expiry, Ahead *ahead)
 {
     ahead->known = false;
     if (empty()) {
@@ -167,17 +167,17 @@ bool DeadRanges::skip(uint64_t seen, bool reverse, std::string *position, Ahead 
         ahead->known = true;
         ahead->position = reverse ? next->second.upper : next->first;
     }
-    if (!inside) {
+    if (!inside || at->second.since.time > reader.time) {
         return false;
     }
     Range &range = at->second;
     std::string_view to = reverse ? at->first : range.upper;
     std::string changed;
-    if (range.since > seen) {
-        if (!_changes.reaches(seen)) {
+    if (range.since.writes > reader.writes) {
+        if (!_changes.reaches(reader.writes)) {
             return false;
         }
-        _changes.each_after(seen, [&](std::string_view key) {
+        _changes.each_after(reader.writes, [&](std::string_view key) {
             if (reverse ? key >= to && key < *position : key < to && key >= *position) {
                 to = changed = reverse ? after(key) : std::string(key);
             }
@@ -187,32 +187,34 @@ bool DeadRanges::skip(uint64_t seen, bool reverse, std::string *position, Ahead 
         return false;
     }
     position->assign(to);
+    *last_expiry = std::max(*last_expiry, range.since.time);
     range.weight -= range.weight >= steps_per_seek;
     auto &entries = (range.probation ? _probation : _established).entries;
     entries.splice(entries.end(), entries, range.place);
     return true;
 }
 
-void DeadRanges::note(uint64_t seen, std::string_view lower, std::string_view upper, uint64_t steps)
+void DeadRanges::note(Moment reader, std::string_view lower, std::string_view upper, uint32_t last_expiry, uint64_t steps)
 {
     std::lock_guard<std::mutex> lock(_mu);
-    if (!_changes.reaches(seen)) {
+    if (!_changes.reaches(reader.writes)) {
         return;
     }
     std::vector<std::string_view> changed;
-    _changes.each_after(seen, [&](std::string_view key) {
+    _changes.each_after(reader.writes, [&](std::string_view key) {
         if (key >= lower && key < upper) {
             changed.push_back(key);
         }
     });
     std::sort(changed.begin(), changed.end());
     const uint64_t weight = steps / (changed.size() + 1);
+    const Moment since{reader.writes, last_expiry};
     std::string from(lower);
     for (std::string_view key : changed) {
-        join(std::move(from), std::string(key), seen, weight);
+        join(std::move(from), std::string(key), since, weight, reader.time);
         from = after(key);
     }
-    join(std::move(from), std::string(upper), seen, weight);
+    join(std::move(from), std::string(upper), since, weight, reader.time);
     evict();
 }
 
@@ -223,7 +225,8 @@ void DeadRanges::put(std::string_view key)
         return;
     }
     std::string lower = at->first, upper = at->second.upper;
-    const uint64_t since = at->second.since, weight = at->second.weight;
+    const Moment since = at->second.since;
+    const uint64_t weight = at->second.weight;
     erase(at);
     std::string next = after(key);
     const uint64_t share = lower == key || next == upper ? weight : weight / 2;
@@ -237,32 +240,40 @@ void DeadRanges::deleted(std::string_view key, uint64_t write)
     const auto above = _ranges.upper_bound(key);
     const bool ends_here = above != _ranges.begin() && std::prev(above)->second.upper == key;
     if (ends_here || (above != _ranges.end() && follows_directly(key, above->first))) {
-        join(std::string(key), after(key), write, 1);
+        join(std::string(key), after(key), {write, 0}, 1, UINT32_MAX);
         evict();
     }
 }
 
-// Adds a range, which absorbs those that it overlaps or touches.
-void DeadRanges::join(std::string lower, std::string upper, uint64_t since, uint64_t weight)
+// Adds a range, which absorbs those that it overlaps or touches. It replaces those whose time is
+// after now, because a time that was wrong would otherwise keep it from use.
+void DeadRanges::join(std::string lower, std::string upper, Moment since, uint64_t weight, uint32_t now)
 {
     if (lower >= upper) {
         return;
     }
     auto at = _ranges.upper_bound(lower);
     if (at != _ranges.begin() && std::prev(at)->second.upper >= lower) {
-        lower = (--at)->first;
+        --at;
     }
     for (; at != _ranges.end() && at->first <= upper; at = erase(at)) {
-        if (at->second.upper > upper) {
-            upper = at->second.upper;
+        const Range &other = at->second;
+        if (other.since.time > now) {
+            continue;
         }
-        since = std::max(since, at->second.since);
-        weight += at->second.weight;
+        if (at->first < lower) {
+            lower = at->first;
+        }
+        if (other.upper > upper) {
+            upper = other.upper;
+        }
+        since = {std::max(since.writes, other.since.writes), std::max(since.time, other.since.time)};
+        weight += other.weight;
     }
     insert(std::move(lower), std::move(upper), since, weight);
 }
 
-void DeadRanges::insert(std::string lower, std::string upper, uint64_t since, uint64_t weight)
+void DeadRanges::insert(std::string lower, std::string upper, Moment since, uint64_t weight)
 {
     if (lower >= upper) {
         return;

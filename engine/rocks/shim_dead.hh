@@ -1,10 +1,12 @@
-// The key ranges of a store that are known to hold only deleted records.
+// The key ranges of a store that are known to hold only deleted or expired records.
 //
 // A busy key leaves a deleted record for every element that it has had: one of RocksDB until a
 // compaction, and in a duplicated table a tombstone for seven days. A read that has stepped over
 // many of them notes their range here, and later reads seek past it (shim_live.hh). A put divides
 // the range around its key, and a deletion joins the ranges next to its key, so the ranges stay
 // true. They are a cache: nothing is stored, and a forgotten range costs one read its length.
+//
+// Expired records are treated alike, but their range serves only readers whose time is as late.
 //
 // The ranges describe the present state, but a reader sees an earlier one. So writes are numbered,
 // and while there are readers, the keys of recent writes are logged. A reader neither skips nor
@@ -89,10 +91,14 @@ public:
         const bool _alone;
     };
 
-    // Only a thread that has a Reader may call the following methods. Their argument `seen` is the
-    // result of writes() before the reader's snapshot was taken.
-    //
-    // A position lies before the key with the same bytes. So a range is a pair of positions.
+    // A state of the store at a time.
+    struct Moment {
+        uint64_t writes = 0; // for a reader: writes() before its snapshot was taken
+        uint32_t time = 0;   // an expiry; 0: no record counts as expired
+    };
+
+    // Only a thread that has a Reader may call the following methods. A position lies before the
+    // key with the same bytes, so a range is a pair of positions.
 
     uint64_t writes() const { return _writes.load(std::memory_order_acquire); }
     bool empty() const { return _count.load(std::memory_order_relaxed) == 0; }
@@ -104,17 +110,18 @@ public:
     };
 
     // Moves a position to the far end of the range that it is in, and reports whether it has moved.
-    bool skip(uint64_t seen, bool reverse, std::string *position, Ahead *ahead);
+    // It then raises last_expiry to that of the range's records.
+    bool skip(Moment reader, bool reverse, std::string *position, uint32_t *last_expiry, Ahead *ahead);
 
     // Notes a range in which the reader has found no live record, and stepped over so many others.
-    void note(uint64_t seen, std::string_view lower, std::string_view upper, uint64_t steps);
+    void note(Moment reader, std::string_view lower, std::string_view upper, uint32_t last_expiry, uint64_t steps);
 
 private:
     struct Range;
     using Entry = std::pair<const std::string, Range>; // under its lower bound
     struct Range {
         std::string upper;
-        uint64_t since; // the write from which on it has been dead
+        Moment since; // from which on it is dead
         // An estimate of its records, which both parts of a divided range share. It decreases with
         // use, so that a reader checks now and then whether compactions have left any.
         uint32_t weight;
@@ -131,8 +138,8 @@ private:
 
     void put(std::string_view key);
     void deleted(std::string_view key, uint64_t write);
-    void join(std::string lower, std::string upper, uint64_t since, uint64_t weight);
-    void insert(std::string lower, std::string upper, uint64_t since, uint64_t weight);
+    void join(std::string lower, std::string upper, Moment since, uint64_t weight, uint32_t now);
+    void insert(std::string lower, std::string upper, Moment since, uint64_t weight);
     Map::iterator erase(Map::iterator at);
     void evict();
     void clear();

@@ -218,6 +218,7 @@ struct State {
     // Replaced whole, under rules_mu; a compaction keeps those that it started with. nullptr: none.
     std::mutex rules_mu;
     std::shared_ptr<const Rules> rules;
+    std::atomic<bool> had_rules{false};
 
     // Where the filter looks up the heads of Redis keys; nullptr during opening and closing.
     mutable std::shared_mutex store_mu;
@@ -290,11 +291,19 @@ inline bool is_tombstone(uint32_t data_version, const rocksdb::Slice &value, uin
     return data_version != 0 && expire == 1 && value.size() >= header && (value[header - 1] & 1);
 }
 
+// The expiry of a stored value; 0 if it has none or is malformed.
+inline uint32_t expiry_of(uint32_t data_version, const rocksdb::Slice &value)
+{
+    uint32_t expire = 0;
+    if (value.size() >= (data_version == 0 ? 4 : data_version == 1 ? 12 : 13)) {
+        std::memcpy(&expire, value.data() + (data_version == 2), sizeof expire);
+    }
+    return __builtin_bswap32(expire);
+}
+
 inline bool is_tombstone(uint32_t data_version, const rocksdb::Slice &value)
 {
-    const size_t expire_at = data_version == 2 ? 1 : 0;
-    return value.size() >= expire_at + 4 && std::memcmp(value.data() + expire_at, "\0\0\0\1", 4) == 0 &&
-           is_tombstone(data_version, value, 1);
+    return is_tombstone(data_version, value, expiry_of(data_version, value));
 }
 
 std::shared_ptr<const rocksdb::SliceTransform> new_hash_key_transform();

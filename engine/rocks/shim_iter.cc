@@ -71,20 +71,16 @@ public:
         : _p(p),
           _deleted(rocksdb::get_perf_context()->internal_delete_skipped_count),
           _now(now),
-          _expire_at(p->state->data_version == 2 ? 1 : 0)
+          _version(p->state->data_version)
     {
     }
 
     void row(const Slice &value)
     {
-        uint32_t expire = 0;
-        if (value.size() >= _expire_at + sizeof expire) {
-            std::memcpy(&expire, value.data() + _expire_at, sizeof expire);
-        }
-        expire = __builtin_bswap32(expire);
+        const uint32_t expire = pegasus::expiry_of(_version, value);
         if (pegasus::expired(expire, _now)) {
             _expired++;
-            _tombstones += pegasus::is_tombstone(_p->state->data_version, value, expire);
+            _tombstones += pegasus::is_tombstone(_version, value, expire);
         }
     }
 
@@ -95,6 +91,7 @@ public:
     {
         // A compaction would not drop the tombstones.
         _p->dead += rocksdb::get_perf_context()->internal_delete_skipped_count - _deleted + _expired - _tombstones;
+        _p->dead += _p->live_rows.take_expired();
         _p->live += rows - _expired;
         if (_p->dead <= _p->live && _p->it.valid()) {
             _p->dead = _p->live = 0;
@@ -107,7 +104,7 @@ private:
     pg_iter *const _p;
     const uint64_t _deleted;
     const uint32_t _now;
-    const size_t _expire_at;
+    const uint32_t _version;
     uint64_t _expired = 0;
     uint64_t _tombstones = 0;
 };
@@ -202,7 +199,7 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
 
 // Without a snapshot the iterator reads the present state.
 pg_iter *new_iter(pg_store *s, const pg_snapshot *snapshot, const char *lower, size_t lower_len, const char *upper,
-                  size_t upper_len, int flags, pg_status *st)
+                  size_t upper_len, int flags, uint32_t now, pg_status *st)
 {
     return pegasus::guarded(st, [&]() -> pg_iter * {
         auto p = std::make_unique<pg_iter>(*s->memtable);
@@ -220,7 +217,7 @@ pg_iter *new_iter(pg_store *s, const pg_snapshot *snapshot, const char *lower, s
         p->live_only = flags & PG_LIVE_ONLY;
         if (p->live_only) {
             ro.max_skippable_internal_keys = pegasus::steps_per_seek;
-            p->live_rows.open(s, snapshot != nullptr ? snapshot->writes : s->dead.writes(), p->lower, p->upper, p->reverse);
+            p->live_rows.open(s, {snapshot != nullptr ? snapshot->writes : s->dead.writes(), now}, p->lower, p->upper, p->reverse);
         }
         ro.fill_cache = !(flags & PG_NO_FILL) && s->keep_blocks;
         // Until 8.3.3 an iterator that obeys range deletions forgets a read that failed where it enters a file: the rest of
@@ -250,9 +247,9 @@ pg_iter *new_iter(pg_store *s, const pg_snapshot *snapshot, const char *lower, s
 } // namespace
 
 extern "C" pg_iter *pg_iter_new(pg_store *s, const char *lower, size_t lower_len, const char *upper, size_t upper_len,
-                                int flags, pg_status *st)
+                                int flags, uint32_t now, pg_status *st)
 {
-    return new_iter(s, nullptr, lower, lower_len, upper, upper_len, flags, st);
+    return new_iter(s, nullptr, lower, lower_len, upper, upper_len, flags, now, st);
 }
 
 extern "C" pg_snapshot *pg_snapshot_new(pg_store *s, pg_status *st)
@@ -263,9 +260,9 @@ extern "C" pg_snapshot *pg_snapshot_new(pg_store *s, pg_status *st)
 extern "C" void pg_snapshot_free(pg_snapshot *snapshot) { delete snapshot; }
 
 extern "C" pg_iter *pg_snapshot_iter(pg_snapshot *p, const char *lower, size_t lower_len, const char *upper, size_t upper_len,
-                                     int flags, pg_status *st)
+                                     int flags, uint32_t now, pg_status *st)
 {
-    return new_iter(p->store, p, lower, lower_len, upper, upper_len, flags, st);
+    return new_iter(p->store, p, lower, lower_len, upper, upper_len, flags, now, st);
 }
 
 extern "C" void pg_iter_free(pg_iter *it) { delete it; }

@@ -1,11 +1,14 @@
-// The rows of an iterator without its tombstones, at a cost that does not depend on their number.
+// The rows of an iterator without tombstones and expired records, at a cost that does not depend on
+// their number.
 //
 // Merged pauses after a few deleted records. The walk then asks DeadRanges how far it may seek, and
 // notes there the ranges that it had to step through. So only the first read pays for a deletion.
 // Reads that meet no run of deleted records take no lock, unless the store has dead ranges.
 #pragma once
 
+#include <algorithm>
 #include <stdexcept>
+#include <utility>
 
 #include "shim_merge.hh"
 
@@ -16,12 +19,15 @@ class LiveRows
 public:
     explicit LiveRows(Merged &records) : _records(records) {}
 
-    // The bounds must outlive it; an empty one is none. For seen, see DeadRanges.
-    void open(pg_store *s, uint64_t seen, const std::string &lower, const std::string &upper, bool reverse)
+    // The bounds must outlive it; an empty one is none.
+    void open(pg_store *s, DeadRanges::Moment reader, const std::string &lower, const std::string &upper, bool reverse)
     {
         _dead = &s->dead;
         _data_version = s->state->data_version;
-        _seen = seen;
+        _reader = reader;
+        if (s->state->had_rules.load(std::memory_order_relaxed)) {
+            _reader.time = 0; // a rule may give an expired record a new expiry
+        }
         _reverse = reverse;
         _near = reverse ? &upper : &lower;
         _far = reverse ? &lower : &upper;
@@ -90,7 +96,6 @@ public:
                 arrive_before(_records.key());
                 _next_move = skip_or_stay;
             } else {
-                _steps++;
                 count_dead_row();
                 step();
             }
@@ -98,18 +103,36 @@ public:
         return true;
     }
 
+    // The expired records that were stepped over since the last call.
+    uint64_t take_expired() { return std::exchange(_expired, 0); }
+
     // While not searching: whether Merged is at a row. Otherwise its status tells why not.
     bool valid() const { return !_ended && _records.valid(); }
 
 private:
     void step() { _reverse ? _records.prev() : _records.next(); }
 
-    bool at_dead_row() const { return _records.deleted() || is_tombstone(_data_version, _records.value()); }
+    // Readers whose times differ by up to so many seconds can use each other's ranges.
+    static constexpr uint64_t expiry_margin = 2;
 
-    // Counts a row of the memtable as RocksDB counts its own.
-    void count_dead_row() const
+    bool at_dead_row() const
     {
-        if (_records.pinned()) {
+        if (_records.deleted()) {
+            return true;
+        }
+        const rocksdb::Slice value = _records.value();
+        const uint32_t expire = expiry_of(_data_version, value);
+        return expire != 0 && (expire + expiry_margin <= _reader.time || is_tombstone(_data_version, value, expire));
+    }
+
+    void count_dead_row()
+    {
+        _steps++;
+        if (!_records.deleted() && !is_tombstone(_data_version, _records.value())) {
+            _last_expiry = std::max(_last_expiry, expiry_of(_data_version, _records.value()));
+            _expired++;
+        }
+        if (_records.pinned()) { // RocksDB counts its own rows
             auto counts = rocksdb::get_perf_context();
             ++(_records.deleted() ? counts->internal_delete_skipped_count : counts->internal_key_skipped_count);
         }
@@ -142,7 +165,7 @@ private:
         _position = _run = position;
         _anchored = true;
         _skipped = _sought = false;
-        _steps = 0;
+        _steps = _last_expiry = 0;
     }
 
     void begin_run_behind(const rocksdb::Slice &key)
@@ -170,7 +193,7 @@ private:
 
     void move()
     {
-        const bool skipped = _dead->skip(_seen, _reverse, &_position, &_ahead);
+        const bool skipped = _dead->skip(_reader, _reverse, &_position, &_last_expiry, &_ahead);
         const bool seek = skipped || _next_move == skip_or_seek;
         _next_move = examine;
         if (skipped) {
@@ -201,14 +224,14 @@ private:
     void end_run(const std::string &end)
     {
         if (_anchored && (_steps >= steps_per_seek || (_skipped && precedes(_skipped_to, end)))) {
-            _dead->note(_seen, _reverse ? end : _run, _reverse ? _run : end, _steps);
+            _dead->note(_reader, _reverse ? end : _run, _reverse ? _run : end, _last_expiry, _steps);
         }
     }
 
     Merged &_records;
     DeadRanges *_dead = nullptr;
     uint32_t _data_version = 0;
-    uint64_t _seen = 0;
+    DeadRanges::Moment _reader;
     bool _reverse = false;
     const std::string *_near = nullptr, *_far = nullptr; // the bounds in the order of the walk
 
@@ -217,6 +240,7 @@ private:
     DeadRanges::Ahead _ahead;
     rocksdb::Slice _last; // the key of the last row
     std::string _last_copy, _scratch;
+    uint64_t _expired = 0;
 
     // The current run of dead records reaches from _run at least to _position. A reverse walk
     // without an upper bound has neither at first.
@@ -224,6 +248,7 @@ private:
     std::string _run, _position;
     bool _sought = false; // the last seek was to _position
     uint64_t _steps = 0;
+    uint32_t _last_expiry = 0;
     bool _skipped = false;
     std::string _skipped_to;
 };

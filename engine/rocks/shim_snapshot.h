@@ -14,7 +14,7 @@ void pg_snapshot_free(pg_snapshot *snapshot);
 
 // As pg_iter_new.
 pg_iter *pg_snapshot_iter(pg_snapshot *snapshot, const char *lower, size_t lower_len, const char *upper, size_t upper_len,
-                          int flags, pg_status *st);
+                          int flags, uint32_t now, pg_status *st);
 
 #ifdef __cplusplus
 }

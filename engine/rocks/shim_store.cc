@@ -261,6 +261,9 @@ void pg_state_set_rules(pg_state *s, const char *rules, size_t len)
     guarded(&unused, [&] {
         auto parsed = pegasus::parse_rules(rules, len);
         std::lock_guard<std::mutex> lock(s->s->rules_mu);
+        if (parsed != nullptr) {
+            s->s->had_rules = true;
+        }
         s->s->rules = std::move(parsed);
         return 0;
     });

@@ -43,7 +43,8 @@ func (p *snapshot) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 // NewIterator implements engine.Reader.
 func (p *snapshot) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
 	var st C.pg_status
-	c := C.pg_snapshot_iter(p.c, chars(o.Lower), C.size_t(len(o.Lower)), chars(o.Upper), C.size_t(len(o.Upper)), iterFlags(&o), &st)
+	c := C.pg_snapshot_iter(p.c, chars(o.Lower), C.size_t(len(o.Lower)), chars(o.Upper), C.size_t(len(o.Upper)), iterFlags(&o),
+		C.uint32_t(o.Now), &st)
 	if err := statusErr(&st); err != nil {
 		return nil, err
 	}

@@ -50,7 +50,9 @@ func (s *Store) survey(key []byte) {
 // walkToLiveRecord uses an iterator that Close does not count, because the gate covers it.
 func (s *Store) walkToLiveRecord(lower, upper []byte, direction C.int) {
 	var st C.pg_status
-	it := C.pg_iter_new(s.c, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), direction|C.PG_LIVE_ONLY, &st)
+	now := max(s.o.Shared.now()/1000-engine.EpochOffset, 0)
+	it := C.pg_iter_new(s.c, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), direction|C.PG_LIVE_ONLY,
+		C.uint32_t(now), &st)
 	if it == nil {
 		return
 	}

@@ -61,6 +61,14 @@ func (env *Env) discards(expire uint32) bool {
 	return !env.Unconfirmed && engine.Expired(expire, env.NowEpoch)
 }
 
+// ConfirmedNow returns NowEpoch, or 0 while that time is provisional.
+func (env *Env) ConfirmedNow() uint32 {
+	if env.Unconfirmed {
+		return 0
+	}
+	return env.NowEpoch
+}
+
 // Limits bound one call of a range read. What lies behind a limit is fetched by the client's next call.
 type Limits struct {
 	MultiGetMaxIterCount int // records looked at, and returned, by one multi_get; > 0

@@ -19,7 +19,8 @@ import (
 // the asked range. Hence the iterator is bounded not by the asked range but by what the original's iterator could see
 // (the hash key, or the whole partition), the far end of the range is checked here, record by record, and a limit is
 // found to be reached only when the record behind it turns up. That record, and what else the slice brought, stays in the
-// arena for the next batch of a scan. The iterator leaves out tombstones, so they count against no limit.
+// arena for the next batch of a scan. The iterator leaves out tombstones, and may leave
+// out expired records as a compaction would. Those count against no limit.
 type rangeRead struct {
 	env   Env
 	store engine.Store
@@ -214,7 +215,7 @@ func (r *rangeRead) open(tier engine.Tier) (err error) {
 	if r.it != nil {
 		return nil
 	}
-	r.opts.Tier, r.opts.SkipTombstones = tier, true
+	r.opts.Tier, r.opts.SkipTombstones, r.opts.Now = tier, true, r.env.ConfirmedNow()
 	r.it, err = r.store.NewIterator(r.opts)
 	return err
 }

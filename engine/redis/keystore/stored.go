@@ -153,14 +153,16 @@ func (s *Stored) ReadLimit() int {
 	return MaxReadBytes
 }
 
-// walk visits the records of a range that the store has, until visit returns false. Keys and values
-// stay valid until the next evaluation.
-func (s *Stored) walk(p part, visit func(key, value []byte) bool) {
+// walk visits the records of a range that the store has, until visit returns false. It may omit
+// expired ones. Keys and values stay valid until the next evaluation.
+func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
+	s := &w.Stored
 	if bytes.Compare(p.lower, p.upper) >= 0 {
 		return
 	}
 	s.Charge(costSeek)
-	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier, SkipTombstones: true})
+	it, err := s.Store.NewIterator(engine.IterOptions{Lower: p.lower, Upper: p.upper, Reverse: p.reverse, Tier: s.Tier,
+		SkipTombstones: true, Now: w.Env.ConfirmedNow()})
 	if err != nil {
 		s.Stop(err)
 		s.Charge(0)
