@@ -22,6 +22,7 @@ var busyKeys = []busyKey{
 	{"hash", "", "hset k ID 1; hdel k ID"},
 	{"set", "", "sadd k ID; srem k ID"},
 	{"zset", "zadd k 0 old", "zadd k N ID; zrem k ID"},
+	{"zset of two", "zadd k 0 old 0 older", "zadd k N ID; zrem k ID"},
 	{"list", "", "rpush k ID; lpop k"},
 	{"hash reads", "hset k 5old 1", "hset k ID 1; hdel k ID; hgetall k; hlen k; hrandfield k; hscan k 0; exists k; memory usage k"},
 	{"set reads", "sadd k 5old", "sadd k ID; srem k ID; smembers k; srandmember k; sscan k 0; sunion k k; dump k"},
@@ -29,6 +30,7 @@ var busyKeys = []busyKey{
 	{"zset reads", "zadd k 0 5old +inf last", "zadd k N ID; zrank k ID; zrem k ID; zrange k 0 -1; zrevrange k 0 -1; " +
 		"zcount k 1 1e9; zrandmember k; zscan k 0; zrangebylex k - +"},
 	{"zset pop", "zadd k +inf last", "zadd k N ID; zpopmin k"},
+	{"zset newest", "zadd k 0 old 0 older", "zadd k N ID; zpopmax k; zrevrange k 0 0"},
 	{"zset rescore", "zadd k 0 old", "zadd k N heartbeat; zrange k 0 -1"},
 	{"list reads", "", "lpush k ID; lrange k 0 -1; lpos k ID; lrem k 1 ID"},
 	{"stream", "xadd k 0-1 f v; xgroup create k g $", "xadd k N-1 f v; xreadgroup group g c streams k >; xpending k g - + 10; " +

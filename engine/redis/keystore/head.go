@@ -41,7 +41,8 @@ type head struct {
 	oldExpire  uint32
 	// soonest is a lower bound of the seconds in a hash's markDeadline records; 0: there are none.
 	soonest uint32
-	// low and high are prefixes of the first and the last markScore record; nil: unknown.
+	// low and high are prefixes of the first and the last markScore record; nil: unknown. high
+	// may also lie beyond the last one.
 	low, high []byte
 	// rankCounts is the top level of a sorted set's rank index; nil: there is none. Its leaves from
 	// the position undivided on may be oversized; nil: none is.

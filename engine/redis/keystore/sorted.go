@@ -117,7 +117,12 @@ func (k Sorted) scoreRange() keyRange {
 	return r
 }
 
-// updateScoreBounds finds the first or last member after it has been removed.
+// openHigh is an upper bound of all members with finite scores.
+var openHigh = sortable(math.Inf(1))
+
+// updateScoreBounds replaces the bound of a first or last member that has been removed. The last
+// member is not searched for: a queue has its whole history before the newest job, and reads skip
+// it most cheaply from a bound that stays the same.
 func (k Sorted) updateScoreBounds() {
 	find := func(reverse bool) (bound []byte) {
 		r := k.scoreRange()
@@ -130,8 +135,13 @@ func (k Sorted) updateScoreBounds() {
 	if k.staleLow || k.low == nil {
 		k.low = find(false)
 	}
-	if k.staleHigh || k.high == nil {
+	switch {
+	case k.staleHigh && k.count == 1:
+		k.high = k.low
+	case k.high == nil:
 		k.high = find(true)
+	case k.staleHigh && bytes.Compare(k.high, openHigh) < 0:
+		k.high = openHigh
 	}
 	k.staleLow, k.staleHigh = false, false
 }
