@@ -214,6 +214,9 @@ type IterOptions struct {
 	// Now, in seconds since EpochOffset, lets SkipTombstones treat the records that have expired
 	// by then in the same way. The store may still return them.
 	Now uint32
+	// KeepFirstExpired exempts the first few expired records, unless they are known to be among
+	// many. Apache Pegasus counts them against the size of a scan's batch.
+	KeepFirstExpired bool
 }
 
 // Iterator walks raw records in key order (or against it). It is not safe for concurrent use but may move between

@@ -107,7 +107,7 @@ func (m *deadRangesModel) write() {
 		for i := from; i < min(from+n, len(m.keys)); i++ {
 			switch m.expiry[i] = 0; {
 			case kind == 0 || kind == 1 && n == 1:
-				m.expiry[i] = m.now + []uint32{3, 20, 1e6}[(from+n)%3]
+				m.expiry[i] = m.now + []uint32{1, 3, 1e6}[(from+n)%3]
 				b.Put(m.keys[i], m.expiry[i], 0, make([]byte, m.random.IntN(20)))
 			case kind == 2:
 				bury(&b, m.keys[i])
@@ -126,6 +126,7 @@ func (m *deadRangesModel) prepareRead() func() {
 	r := m.random
 	o := engine.IterOptions{Reverse: r.IntN(2) == 0, Tier: engine.Tier(r.IntN(2)), NoFillCache: r.IntN(4) == 0, SkipTombstones: true}
 	m.now += uint32(r.IntN(4) / 3)
+	o.KeepFirstExpired = r.IntN(3) == 0
 	o.Now = []uint32{m.now, m.now, m.now, m.now - 1, m.now - 10, m.now + 10, 0}[r.IntN(7)]
 	switch r.IntN(4) {
 	case 0:

@@ -44,7 +44,7 @@ func (s *Store) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
 
 func iterFlags(o *engine.IterOptions) C.int {
 	return flag(o.Reverse, C.PG_REVERSE) | flag(o.Tier == engine.TierCache, C.PG_CACHE_ONLY) | flag(o.NoFillCache, C.PG_NO_FILL) |
-		flag(o.SkipTombstones, C.PG_LIVE_ONLY)
+		flag(o.SkipTombstones, C.PG_LIVE_ONLY) | flag(o.KeepFirstExpired, C.PG_FIRST_EXPIRED)
 }
 
 // Next implements engine.Iterator.

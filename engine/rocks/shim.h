@@ -36,8 +36,8 @@ typedef struct {
 enum { PG_NOT_FOUND = 0, PG_FOUND = 1, PG_WOULD_BLOCK = 2, PG_FAILED = 3, PG_TOO_SMALL = 255 };
 
 // How reads go, bits: backwards, not waiting for storage, without filling the cache, without prefix
-// filters, without tombstones.
-enum { PG_REVERSE = 1, PG_CACHE_ONLY = 2, PG_NO_FILL = 4, PG_NO_PREFIX = 8, PG_LIVE_ONLY = 16 };
+// filters, without tombstones, with the first expired records all the same.
+enum { PG_REVERSE = 1, PG_CACHE_ONLY = 2, PG_NO_FILL = 4, PG_NO_PREFIX = 8, PG_LIVE_ONLY = 16, PG_FIRST_EXPIRED = 32 };
 
 // 1 when the shim itself was compiled with assertions.
 int pg_shim_assertions(void);

@@ -218,6 +218,9 @@ pg_iter *new_iter(pg_store *s, const pg_snapshot *snapshot, const char *lower, s
         if (p->live_only) {
             ro.max_skippable_internal_keys = pegasus::steps_per_seek;
             p->live_rows.open(s, {snapshot != nullptr ? snapshot->writes : s->dead.writes(), now}, p->lower, p->upper, p->reverse);
+            if (flags & PG_FIRST_EXPIRED) {
+                p->live_rows.keep_first_expired();
+            }
         }
         ro.fill_cache = !(flags & PG_NO_FILL) && s->keep_blocks;
         // Until 8.3.3 an iterator that obeys range deletions forgets a read that failed where it enters a file: the rest of

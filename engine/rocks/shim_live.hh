@@ -33,6 +33,9 @@ public:
         _far = reverse ? &lower : &upper;
     }
 
+    // Lets the first expired records pass as rows.
+    void keep_first_expired() { _expired_kept = steps_per_seek; }
+
     // After start and advance, the next row may have to be searched for.
     void start()
     {
@@ -115,14 +118,15 @@ private:
     // Readers whose times differ by up to so many seconds can use each other's ranges.
     static constexpr uint64_t expiry_margin = 2;
 
-    bool at_dead_row() const
+    bool at_dead_row()
     {
         if (_records.deleted()) {
             return true;
         }
         const rocksdb::Slice value = _records.value();
         const uint32_t expire = expiry_of(_data_version, value);
-        return expire != 0 && (expire + expiry_margin <= _reader.time || is_tombstone(_data_version, value, expire));
+        return is_tombstone(_data_version, value, expire) ||
+               (expire != 0 && expire + expiry_margin <= _reader.time && ++_expired_met > _expired_kept);
     }
 
     void count_dead_row()
@@ -240,7 +244,7 @@ private:
     DeadRanges::Ahead _ahead;
     rocksdb::Slice _last; // the key of the last row
     std::string _last_copy, _scratch;
-    uint64_t _expired = 0;
+    uint64_t _expired_met = 0, _expired_kept = 0, _expired = 0;
 
     // The current run of dead records reaches from _run at least to _position. A reverse walk
     // without an upper bound has neither at first.

@@ -215,7 +215,8 @@ func (r *rangeRead) open(tier engine.Tier) (err error) {
 	if r.it != nil {
 		return nil
 	}
-	r.opts.Tier, r.opts.SkipTombstones, r.opts.Now = tier, true, r.env.ConfirmedNow()
+	r.opts.Tier, r.opts.Now = tier, r.env.ConfirmedNow()
+	r.opts.SkipTombstones, r.opts.KeepFirstExpired = true, true
 	r.it, err = r.store.NewIterator(r.opts)
 	return err
 }
