@@ -141,10 +141,13 @@ func (l *Link) Unsent() int {
 	return l.session.Unsent()
 }
 
-// Path describes the way to the peer's host, or is zero without a connection.
-func (l *Link) Path() loop.Path {
+// Path describes the way to a peer's host.
+type Path = loop.Path
+
+// Path returns the state of the connection's path, or zero without a connection.
+func (l *Link) Path() Path {
 	if l.session == nil {
-		return loop.Path{}
+		return Path{}
 	}
 	return l.session.Path()
 }

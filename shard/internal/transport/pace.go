@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/health/linkhealth"
-	"pegasus/netcore/loop"
+	"pegasus/netcore/peer"
 )
 
 const (
@@ -28,7 +28,7 @@ type pace struct {
 }
 
 // room returns how many bytes may be added to those that have not arrived yet.
-func (p *pace) room(path loop.Path, now int64) int {
+func (p *pace) room(path peer.Path, now int64) int {
 	delivered := max(p.written-path.Outstanding, p.delivered)
 	period, passed := path.RoundTrip+queueTime, time.Duration(now-p.sampledAt)
 	if passed >= period {

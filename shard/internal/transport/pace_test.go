@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"pegasus/netcore/health/linkhealth"
-	"pegasus/netcore/loop"
+	"pegasus/netcore/peer"
 )
 
 // pacedLink describes a link and the loop that feeds it.
@@ -27,7 +27,7 @@ func (l pacedLink) run() (throughput int, longestWait time.Duration) {
 		inFlight []piece
 		idleAt   time.Duration
 	)
-	path := loop.Path{RoundTrip: l.roundTrip, Segment: 1448}
+	path := peer.Path{RoundTrip: l.roundTrip, Segment: 1448}
 	for now := start; now < start+seconds*time.Second; now += l.turn {
 		for ; len(inFlight) > 0 && inFlight[0].acknowledged <= now; inFlight = inFlight[1:] {
 			path.Outstanding -= inFlight[0].bytes
