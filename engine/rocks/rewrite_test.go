@@ -60,6 +60,7 @@ func writeOldFiles(t *testing.T, dir string, records int) {
 	defer opts.Destroy()
 	opts.SetTargetFileSizeBase(64 << 10)
 	opts.SetCompression(grocksdb.NoCompression)
+	opts.SetLevelCompactionDynamicLevelBytes(false) // as released; RocksDB 9.10 defaults to true
 	db, families, err := grocksdb.OpenDbColumnFamilies(opts, dir, []string{DataFamily, metaCF}, []*grocksdb.Options{opts, opts})
 	if err != nil {
 		t.Fatal(err)
