@@ -190,8 +190,8 @@ func DefaultReplica() *Replica {
 }
 
 // backgroundJobs is the default number of flush and compaction threads: one for each CPU, since
-// compression bounds them and they yield to the loops, but no more than the disks can keep busy. Each
-// disk gets at least two, which mostly wait for it.
+// compression bounds them and they yield to the loops, but no more than the disks can keep busy.
+// Each disk gets at least two, which mostly wait for it.
 func backgroundJobs(cpus, disks int) int {
 	const leastPerDisk, mostPerDisk, least, most = 2, 8, 4, 256
 	return min(max(min(cpus, mostPerDisk*disks), leastPerDisk*disks, least), most)

@@ -195,8 +195,8 @@ type Tuning struct {
 	Scenario string
 	// WriteBufferBytes is the size at which a memtable is flushed. A store may lower it by up to a quarter.
 	WriteBufferBytes uint64
-	// Compression is none, snappy, lz4 or zstd, for files that are written from now on. Empty is the
-	// default codec, whatever the store was opened with.
+	// Compression is none, snappy, lz4 or zstd, for files that are written from now on. Empty is
+	// the default codec, whatever the store was opened with.
 	Compression string
 }
 
@@ -223,8 +223,9 @@ type IterOptions struct {
 // goroutines. The caller's protocol is: Next until it says it stopped, look at the rows, call Next again.
 type Iterator interface {
 	// Next clears rows and fills it with the following records until the range ends or a limit of l is reached; at least one
-	// record is returned per call unless the range ended (but see SkipTombstones). more is false when the range is exhausted. Outcome is Found when the slice is valid, WouldBlock
-	// (TierCache: the iterator is then spent and must be closed), or Failed with err.
+	// record is returned per call unless the range ended (but see SkipTombstones). more is false
+	// when the range is exhausted. Outcome is Found when the slice is valid, WouldBlock (TierCache:
+	// the iterator is then spent and must be closed), or Failed with err.
 	Next(rows *Rows, l SliceLimit) (more bool, o Outcome, err error)
 	Close()
 }

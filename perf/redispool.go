@@ -17,8 +17,8 @@ import (
 type RedisPool struct {
 	Addresses []string // connections go to each in turn
 	Database  string   // the argument of SELECT
-	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words, and
-	// the value replaces the word RedisValue.
+	// Command is sent for operations of every kind. The hash key replaces RedisKey in its words,
+	// and the value replaces the word RedisValue.
 	Command []string
 	// Then lists further commands of each operation, which are sent in the same pipeline.
 	Then    [][]string

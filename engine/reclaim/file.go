@@ -80,7 +80,8 @@ const (
 )
 
 // replacedShare estimates the share of f that newer runs delete or overwrite. If samples cannot
-// tell, it assumes that every newer record replaces one; with thorough, that deletions hit large ones.
+// tell, it assumes that every newer record replaces one; with thorough, that deletions hit large
+// ones.
 func replacedShare(f *File, own Run, newer []Run, thorough bool) float64 {
 	deletedBytes := f.meanBytes()
 	sampled := f.summarized() && float64(f.TypicalBytes) <= maxSkew*deletedBytes

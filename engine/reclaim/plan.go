@@ -210,7 +210,8 @@ func (s *Survey) cells() (cells []tally, forced float64) {
 	return cells, forced
 }
 
-// lastRatio returns the compressed share of raw bytes under the last level's codec, or 0 if unknown.
+// lastRatio returns the compressed share of raw bytes under the last level's codec, or 0 if
+// unknown.
 func (s *Survey) lastRatio() float64 {
 	var stored, raw uint64
 	for _, f := range s.last() {

@@ -49,7 +49,8 @@ func (p *profiles) value(id int) []byte {
 		w[13], r.IntN(1<<16), pick("DE", "US", "CN", "BR"), id%3 == 0, pick("dark", "light"), strings.Join(orders, ", "))
 }
 
-// write stores the profiles from first to before end, and returns the size of their keys and values.
+// write stores the profiles from first to before end, and returns the size of their keys and
+// values.
 func (p *profiles) write(t testing.TB, s *Store, first, end int, expire uint32) (size int) {
 	t.Helper()
 	var b engine.BatchBuilder

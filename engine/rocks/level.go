@@ -20,7 +20,8 @@ func (s *Store) moveToLevel(level int) error {
 	if level == s.o.Levels { // as in Apache Pegasus, the number of levels is a valid target
 		level--
 	}
-	// The move cancels other manual compactions by setting the flag of AbortCompact, which stays set.
+	// The move cancels other manual compactions by setting the flag of AbortCompact, which stays
+	// set.
 	s.compacting.Lock()
 	defer s.compacting.Unlock()
 	files := slices.DeleteFunc(s.db.GetLiveFilesMetaData(), func(f grocksdb.LiveFileMetadata) bool {

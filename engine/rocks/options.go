@@ -52,7 +52,8 @@ type Options struct {
 	// LevelBaseBytes bounds the level into which level 0 is compacted. Levels are filled from the
 	// last one up, each a tenth of the next. The default is 256 MiB, the size of a full level 0.
 	LevelBaseBytes uint64
-	// Levels is the number of levels of a new store, 1 to 10. The default is 6. For one that exists see levelsToTry.
+	// Levels is the number of levels of a new store, 1 to 10. The default is 6. For one that exists
+	// see levelsToTry.
 	Levels int
 	// LibraryMemtable gives the store RocksDB's own skip list; see shim_memtable.cc for what it
 	// lacks.

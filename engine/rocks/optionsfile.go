@@ -70,8 +70,8 @@ func levelsOf(dir string, ofNew int) int {
 const tooFewLevels = "more levels than options.num_levels"
 
 // levelsToTry returns the numbers of levels to open a store with, in order, given the result of
-// levelsOf and the table's setting. Data sinks to the last level, so a store whose number nobody has
-// chosen gets defaultLevels, unless its files are deeper already.
+// levelsOf and the table's setting. Data sinks to the last level, so a store whose number nobody
+// has chosen gets defaultLevels, unless its files are deeper already.
 func levelsToTry(recorded, chosen int) []int {
 	if chosen == 0 && (recorded == libraryLevels || recorded == maxLevels) {
 		return []int{defaultLevels, recorded}

@@ -11,7 +11,8 @@ import (
 	"pegasus/engine/reclaim"
 )
 
-// threadsPerReclaimer is how many compaction threads there are for each step that may run at a time.
+// threadsPerReclaimer is how many compaction threads there are for each step that may run at a
+// time.
 const threadsPerReclaimer = 3
 
 // ReclaimStats count the work that frees disk space; see package reclaim.
@@ -196,7 +197,8 @@ func (s *Store) compactsByItself() bool {
 // errBusy means that a step has given way to other work.
 var errBusy = errors.New("rocks: the store is busy")
 
-// take runs a step. A failure of the store reaches its owner through the next write or the scrubber.
+// take runs a step. A failure of the store reaches its owner through the next write or the
+// scrubber.
 func (s *reclaimedStore) take(step *reclaim.Step) error {
 	if !s.gate.enter() {
 		return engine.ErrClosed

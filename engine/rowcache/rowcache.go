@@ -162,7 +162,8 @@ func (c *Cache) Stats() Stats {
 	return s
 }
 
-// Get returns the value of a key, a view that is valid until the next Put or Update, and marks the row as read.
+// Get returns the value of a key, a view that is valid until the next Put or Update, and marks the
+// row as read.
 func (c *Cache) Get(tenant uint32, key []byte) (value []byte, ok bool) {
 	if c == nil {
 		return nil, false

@@ -13,15 +13,16 @@ import (
 // overlay answers what a record will be once everything in flight has been applied. Atomic operations are evaluated on it
 // before the store, so that they share mutations and are pipelined like puts.
 //
-// Shape: a hash table whose chains have the newest in-flight record of each key, newest first. A chain ends at the first
-// entry that has left, so that leaving costs the table nothing.
+// Shape: a hash table whose chains have the newest in-flight record of each key, newest first. A
+// chain ends at the first entry that has left, so that leaving costs the table nothing.
 // Keys and values are views into the bytes of their mutation, which never change once written, so an entry costs no copy.
 // Mutations apply in order, hence entries leave oldest first and a FIFO slab is enough. The slab is moved down only when most
 // of it is free: with thousands of mutations in flight, moving it for each would cost more than all the rest.
 //
 // A partition that sees no atomic operation pays nothing: the overlay is filled when the first one arrives while writes are
-// in flight, and is dropped when nothing is in flight any more. Rejected: always filling it (an insert per put for the
-// many tables that never need it) and a lock per key (it would end pipelining on one counter).
+// in flight, and is dropped when nothing is in flight any more. Rejected: always filling it (an
+// insert per put for the many tables that never need it) and a lock per key (it would end
+// pipelining on one counter).
 type overlay struct {
 	active  bool
 	buckets []int64        // absolute index of the first entry of each chain; a power of two of them
