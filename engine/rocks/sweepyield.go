@@ -17,9 +17,8 @@ func (c recordCounts) mostlyDead() bool { return 3*c.deletions >= c.entries }
 // recordsToSweep counts the records in the memtables and in the files that overlap a range.
 func (s *Store) recordsToSweep(lower, upper []byte) (c recordCounts) {
 	for _, memtables := range [...]string{"active-mem-table", "imm-mem-tables"} {
-		entries, _ := s.db.GetIntPropertyCF("rocksdb.num-entries-"+memtables, s.data)
-		deletions, _ := s.db.GetIntPropertyCF("rocksdb.num-deletes-"+memtables, s.data)
-		c.entries, c.deletions = c.entries+entries, c.deletions+deletions
+		c.entries += s.property("rocksdb.num-entries-" + memtables)
+		c.deletions += s.property("rocksdb.num-deletes-" + memtables)
 	}
 	for _, f := range s.db.GetLiveFilesMetaData() {
 		if f.ColumnFamilyName == DataFamily && bytes.Compare(f.LargestKey, lower) >= 0 && bytes.Compare(f.SmallestKey, upper) < 0 {
