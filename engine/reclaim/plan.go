@@ -27,6 +27,9 @@ const (
 	// for each byte freed.
 	busyShare    = 1.0 / 8
 	settledShare = 1.0 / 16
+	// horizon is the time, in seconds, within which records are about to expire. Copying them is
+	// wasted, since a later step drops them, so as many expired bytes wait for that step.
+	horizon = 120
 	// MinBytes is the least gain that pays for the syncs of a step. Smaller stores are left alone.
 	MinBytes = 256 << 10
 	// maxStepBytes bounds the files of a step, unless one file and those above it are larger.
@@ -75,12 +78,14 @@ type Plan struct {
 type tally struct {
 	bytes    float64
 	waste    [Memtable]float64
+	expiring float64 // within the horizon
 	outdated float64 // in files that lack a summary or have an unwanted codec
 	output   float64 // what a compaction may write
 }
 
 func (t *tally) add(o *tally, share float64) {
 	t.bytes += o.bytes * share
+	t.expiring += o.expiring * share
 	t.outdated += o.outdated * share
 	t.output += o.output * share
 	for r, n := range o.waste {
@@ -124,10 +129,11 @@ func (s *Survey) Plan() Plan {
 // gain returns the bytes for which a compaction is worth it. New records reach the last level
 // anyway while writes go on, so only those that replace others count by their weaker codec.
 func (s *Survey) gain(t *tally) float64 {
+	dead := t.dead() - min(t.waste[Expired], t.expiring)
 	if s.Settled {
-		return t.dead() + t.waste[Compression]
+		return dead + t.waste[Compression]
 	}
-	return t.dead() + min(t.waste[Compression], t.waste[Replaced])
+	return dead + min(t.waste[Compression], t.waste[Replaced])
 }
 
 // bestStep returns the series of adjacent due cells with the highest benefit for its size.
@@ -238,6 +244,8 @@ func (s *Survey) judge(f *File, replaced float64, isLast bool, lastRatio float64
 			t.waste[Expired] += each
 		case s.PartitionVersion >= s.PartitionIndex && int32(x.Partition)&s.PartitionVersion != s.PartitionIndex:
 			t.waste[Split] += each
+		case x.Expire-s.Now <= horizon:
+			t.expiring += each
 		}
 	}
 	live := max(t.bytes-t.dead(), 0)

@@ -80,6 +80,18 @@ func TestPlan(t *testing.T) {
 		{"one file expired", func(s *Survey) { s.Levels[0][1] = b.expiring(64, testNow) }, "expired" + middle, "expired" + middle},
 		{"a tenth expired", func(s *Survey) { s.Levels[0] = Run{a.expiring(6, 1), b.expiring(6, 1)} }, "nothing", "expired" + all},
 		{"expires later", func(s *Survey) { s.Levels[0][1] = b.expiring(64, testNow+1) }, "nothing", "nothing"},
+		{"half expired, and the rest is about to", func(s *Survey) {
+			s.Levels[0][1] = b.expiring(64, testNow+horizon).expiring(32, testNow)
+		}, "nothing", "nothing"},
+		{"half expired, and the rest expires later", func(s *Survey) {
+			s.Levels[0][1] = b.expiring(64, testNow+horizon+1).expiring(32, testNow)
+		}, "expired" + middle, "expired" + middle},
+		{"most expired, and the rest is about to", func(s *Survey) {
+			s.Levels[0][1] = b.expiring(64, testNow+1).expiring(40, testNow)
+		}, "expired" + middle, "expired" + middle},
+		{"overwritten records that are about to expire", func(s *Survey) {
+			s.Levels[0][1], s.Level0 = b.expiring(64, testNow+1), []File{records(n, 2*n, 2).upper()}
+		}, "replaced" + middle, "replaced" + middle},
 		{"time not confirmed", func(s *Survey) { s.Levels[0][1], s.Now = b.expiring(64, 1), 0 }, "nothing", "nothing"},
 		{"best range first", func(s *Survey) { s.Levels[0] = Run{a.expiring(20, 1), b, c.expiring(40, 1)} },
 			`expired "000019999\x00" ""`, `expired "000019999\x00" ""`},
@@ -133,5 +145,35 @@ func TestPlanEstimatesWasteAndTheNextExpiry(t *testing.T) {
 	p := s.Plan()
 	if share := float64(p.Waste) / float64(old.Bytes); math.Abs(share-0.625) > 0.1 || p.NextExpiry != testNow+7 {
 		t.Errorf("%.2f of the old file is waste, and the next expiry is %d", share, p.NextExpiry)
+	}
+}
+
+// A steady stream of records with one lifetime is flushed every ten seconds, for four hours.
+func TestShortLivedRecordsAreRarelyCopied(t *testing.T) {
+	const flushEvery, flushed, lasts = 10, 1000, 4 * 3600
+	for _, test := range []struct {
+		life                 int
+		mostCopies, mostSize float64 // for each record, and relative to the live records
+	}{{60, 1, 2.5}, {120, 1, 2.5}, {3600, 6, 1.25}} {
+		var stored []uint32 // the expiry of each flush
+		copied, peak := 0, 0
+		for now := uint32(testNow); now < testNow+lasts; now += flushEvery {
+			stored = append(stored, now+uint32(test.life))
+			peak = max(peak, len(stored))
+			f := records(0, flushed, 1)
+			f.Bytes *= uint64(len(stored))
+			for i := range f.Samples {
+				f.Samples[i].Expire = stored[(2*i+1)*len(stored)/(2*len(f.Samples))]
+			}
+			s := surveyOf(Run{f})
+			if s.Now = now; s.Plan().Step != nil {
+				stored = slices.DeleteFunc(stored, func(expiry uint32) bool { return expiry <= now })
+				copied += len(stored)
+			}
+		}
+		copies, size := float64(copied)*flushEvery/lasts, float64(peak*flushEvery)/float64(test.life)
+		if copies > test.mostCopies || size > test.mostSize {
+			t.Errorf("a lifetime of %d s: %.1f copies of each record, and %.2f times the live size", test.life, copies, size)
+		}
 	}
 }
