@@ -15,7 +15,7 @@ func (r *Replica) Calm() bool {
 	}
 	switch r.role {
 	case Secondary, Inactive:
-		return true
+		return !r.announcesStepDown()
 	case Primary:
 		return r.calmPrimary()
 	}

@@ -100,8 +100,9 @@
 // A learner that meta has proposed as a standby is fed but not promoted, unless the group has too
 // few members to write. It is given up when another node has taken its place. Meta itself may
 // exchange a secondary with a primary that cannot hand over; the new primary then waits like any
-// that has not asked. A member that keeps a new primary from committing, and so from feeding a
-// learner, is removed after a grace.
+// that has not asked. A deposed primary keeps telling its successor for a grace that it has
+// stopped, without waiting for a ping. A member that keeps a new primary from committing, and so
+// from feeding a learner, is removed after a grace.
 //
 // # Splits
 //

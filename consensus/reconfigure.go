@@ -84,6 +84,7 @@ func (r *Replica) adopt(c *Config, known bool, role Role, out *Effects) {
 	was := r.role
 	if was == Primary && role != Primary {
 		r.resign(out)
+		r.scheduleStepDownNotice(c.Primary)
 	}
 	r.config.Ballot, r.config.Primary, r.known = c.Ballot, c.Primary, known
 	r.config.Secondaries = append(r.config.Secondaries[:0], c.Secondaries...)

@@ -93,6 +93,7 @@ type Replica struct {
 
 	recovered recoveredState
 	undecided undecidedCopy
+	stepDown  stepDownNotice
 }
 
 // Warm reads from every cache line of the replica that MayRead or Step needs, so that the processor fetches those of several replicas
@@ -270,6 +271,7 @@ func (r *Replica) tick(out *Effects) {
 		}
 	}
 	r.watchReach()
+	r.tickStepDownNotice(out)
 	switch r.role {
 	case Primary:
 		r.tickPrimary(out)

@@ -100,6 +100,7 @@ var rules = []rule{
 	{"A learner that meta has proposed as a standby", []Bug{PromoteStandby, WithholdNeededStandby}, ""},
 	{"It is given up when another node", []Bug{KeepReplacedStandby}, ""},
 	{"Meta itself may exchange", []Bug{IgnorePromises}, ""},
+	{"A deposed primary keeps telling", nil, "deposed_test.go and a fixed scenario seed test it"},
 	{"A member that keeps a new primary", []Bug{LearnerWaitsForHungMember}, ""},
 
 	{"The primary of a partition that is split marks a decree", []Bug{MarkEarly}, ""},

@@ -28,6 +28,21 @@ var failedFresh = []uint64{
 // failedWithClocks are the seeds of storms with clock steps that have failed.
 var failedWithClocks = []uint64{126, 571, 7000000389}
 
+// failedScenarios are the seeds of scenarios that have failed.
+var failedScenarios = []struct {
+	name string
+	seed uint64
+}{
+	{"large-packet-loss", 7026166803019548},
+}
+
+func TestScenariosWithFixedSeeds(t *testing.T) {
+	t.Parallel()
+	for _, f := range failedScenarios {
+		report(t, Run(DrawScenario(f.name, f.seed), nil))
+	}
+}
+
 // TestFixedSteps is the deterministic counterpart of the step-by-step part of TestFreshSeeds.
 func TestFixedSteps(t *testing.T) {
 	t.Parallel()
