@@ -242,7 +242,8 @@ func TestTransactionsStayWithinTheBudget(t *testing.T) {
 		t.Errorf("EXEC after a refusal: %.100q", got)
 	}
 	b.expect("watch"+strings.Repeat(" k", 20_000), "-OOM")
-	for _, step := range [][2]string{{"watch k", "+OK"}, {"multi", "+OK"}, {"set k v", "+QUEUED"}, {"exec", "*1\r\n+OK"}} {
+	// A parallel test that deleted an equally named key would abort the transaction.
+	for _, step := range [][2]string{{"watch {k}budget", "+OK"}, {"multi", "+OK"}, {"set k v", "+QUEUED"}, {"exec", "*1\r\n+OK"}} {
 		b.expect(step[0], step[1])
 	}
 	for _, c := range open {

@@ -154,8 +154,10 @@ func withoutRandomParts(line, reply string) string {
 
 // The model is a client that waits for each reply before it sends the next command. A pipeline
 // must get the same replies and leave the same data, however its requests are delayed or refused.
+//
+// It is not parallel: WATCH tracks absent keys in counters of the whole process, so another test's
+// deletion of an equally named key would abort a transaction on only one of the two hosts.
 func TestPipelineEqualsSequentialExecution(t *testing.T) {
-	t.Parallel()
 	for seed := range uint64(90) {
 		h, model := newLoginHost(t, seed), newLoginHost(t, seed)
 		h.refuses = int(seed%3) * 10
