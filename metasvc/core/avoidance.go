@@ -13,6 +13,15 @@ import (
 // exchanged. The server gives up after a second.
 const slowHandOverTimeout = 2 * time.Second
 
+// awaitsSlowHandOver reports whether a primary on probation has been asked to hand over. That
+// proposal outlasts other changes of the configuration: such a primary tends to lose leases and
+// remove members, and each removal would otherwise restart slowHandOverTimeout.
+func (c *Core) awaitsSlowHandOver(g proto.GPID, primary proto.NodeID) bool {
+	as := c.asks[g]
+	return as != nil && as.to != nil && as.typ == proto.CTUpgradeToPrimary && as.to.probation &&
+		as.to.id == primary && c.st.App(g.App).Available()
+}
+
 // avoidance rearranges one partition so that its writes wait for no server or link on probation.
 // Only the links of the primary carry replication, so another primary avoids a bad link without the
 // loss of a member.

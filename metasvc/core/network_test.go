@@ -38,3 +38,35 @@ func TestLeaderLimitsTheClaimsOfLinkReports(t *testing.T) {
 		t.Errorf("%d faults of a registered server, want 1", n)
 	}
 }
+
+func TestHandOverDeadlineOnProbationOutlastsOtherChanges(t *testing.T) {
+	for _, tc := range []struct {
+		name      string
+		probation bool
+		primary   int // after the change
+		pending   bool
+	}{
+		{"same primary on probation", true, 1, true},
+		{"handed over", true, 2, false},
+		{"sound primary", false, 1, false},
+	} {
+		r := newLeaderRig(t, "a", nil)
+		for n := 1; n <= 3; n++ {
+			r.hello(n, 1, proto.ClusterUUID{})
+		}
+		r.create("t")
+		g, primary := proto.GPID{App: 1}, r.byID[nodeID(1)]
+		r.settled(g)
+		primary.probation = tc.probation
+		r.ask(r.now, g, action{typ: proto.CTUpgradeToPrimary, node: nodeID(2), to: primary}, &Effects{})
+		deadline := r.asks[g].deadline
+
+		r.now.Mono += int64(time.Second)
+		change := move{primary: nodeID(tc.primary)}
+		change.GPID, change.OldPrimary = g, primary.id
+		r.indexChange(r.now, change)
+		if as := r.asks[g]; (as != nil && as.deadline == deadline) != tc.pending {
+			t.Errorf("%s: the proposal is %+v, want pending: %v", tc.name, as, tc.pending)
+		}
+	}
+}

@@ -147,7 +147,9 @@ const looksPerChange = 4
 // indexChange indexes the new members of a partition.
 func (c *Core) indexChange(now Now, m move) {
 	g := m.GPID
-	c.settled(g)
+	if !c.awaitsSlowHandOver(g, m.primary) {
+		c.settled(g)
+	}
 	c.countAll(&m)
 	c.indexNewMembers(&m)
 	if !m.OldPrimary.IsZero() && (m.primary.IsZero() || len(m.OldSecondaries) > len(m.secondaries)) {

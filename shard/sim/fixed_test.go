@@ -34,6 +34,7 @@ var failedScenarios = []struct {
 	seed uint64
 }{
 	{"large-packet-loss", 7026166803019548},
+	{"large-packet-loss", 2},
 }
 
 func TestScenariosWithFixedSeeds(t *testing.T) {
