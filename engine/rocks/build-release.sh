@@ -53,10 +53,12 @@ print_flags() {
 
 # RTTI stays on because the shim derives from RocksDB's classes and is itself compiled with it. What is disabled would be
 # found on some machines and not on others: a release must not depend on what happens to be installed.
-settings="DEBUG_LEVEL=0 OPTIMIZE_LEVEL=-O3 PORTABLE=$portable USE_RTTI=1 EXTRA_CXXFLAGS=-g0 EXTRA_CFLAGS=-g0 DISABLE_WARNING_AS_ERROR=1
+settings="DEBUG_LEVEL=0 OPTIMIZE_LEVEL=-O3 PORTABLE=$portable USE_RTTI=1 EXTRA_CFLAGS=-g0 DISABLE_WARNING_AS_ERROR=1
 	ROCKSDB_USE_IO_URING=0 ROCKSDB_DISABLE_GFLAGS=1 ROCKSDB_DISABLE_NUMA=1 ROCKSDB_DISABLE_TBB=1 ROCKSDB_DISABLE_JEMALLOC=1
 	ROCKSDB_DISABLE_TCMALLOC=1 ROCKSDB_DISABLE_MEMKIND=1"
-stamp="${source:-$VERSION} $settings"
+# With ZSTD_STATIC_LINKING_ONLY, RocksDB parses the dictionary of a file once, and not for each block that it reads.
+cxxflags="-g0 -DZSTD_STATIC_LINKING_ONLY"
+stamp="${source:-$VERSION} $settings $cxxflags"
 if [ -f "$dir/stamp" ] && [ "$(cat "$dir/stamp")" = "$stamp" ]; then
 	print_flags
 	exit 0
@@ -114,13 +116,14 @@ awk '/define ROCKSDB_MAJOR/ {a=$3} /define ROCKSDB_MINOR/ {b=$3} END {exit !(a >
 	cd "$source"
 	[ -f joined-00.cc ] || printf 'include src.mk\nall:\n\t@echo $(LIB_SOURCES)\n' | make -s -f - | tr ' ' '\n' |
 		sed '/build_version/d; s/.*/#include "&"/' | split -d -l 28 --additional-suffix=.cc - joined-
-	env $settings nice -n 19 make -j"$jobs" static_lib SKIP_DEPENDS=1 LIB_SOURCES="$(echo joined-*.cc) util/build_version.cc" $settings
+	env $settings nice -n 19 make -j"$jobs" static_lib SKIP_DEPENDS=1 LIB_SOURCES="$(echo joined-*.cc) util/build_version.cc" $settings \
+		EXTRA_CXXFLAGS="$cxxflags"
 ) >"$dir/build.log" 2>&1 || { tail -n 30 "$dir/build.log" >&2; exit 1; }
 
 # Assertions compiled in would reference __assert_fail.
 ! ${NM:-nm} "$source/librocksdb.a" 2>/dev/null | grep -q __assert_fail || fail "the library still contains assertions"
 # RocksDB silently leaves out a codec whose headers it does not find, and then opens no store.
-for symbol in ZDICT_finalizeDictionary LZ4_createStream snappy; do
+for symbol in ZDICT_finalizeDictionary ZSTD_decompress_usingDDict LZ4_createStream snappy; do
 	${NM:-nm} -u "$source/librocksdb.a" 2>/dev/null | grep -q $symbol || fail "the library does not use $symbol: install the headers of zstd, lz4 and snappy"
 done
 mkdir -p "$dir/lib"
