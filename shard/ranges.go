@@ -58,10 +58,10 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	var read rrdb.Read
 	var err error
-	if req.Code == proto.CodeRedisRead {
-		read, err = redis.NewRead(store, p.Cached(store), p.FreshEnv(), req.Args)
+	if env := p.FreshEnv(); req.Code == proto.CodeRedisRead {
+		env.PendingSince = p.writes.PendingSince(env.Turn)
+		read, err = redis.NewRead(store, p.Cached(store), env, req.Args)
 	} else {
-		env := p.FreshEnv()
 		read, err = p.scanners.Read(nativeView(store, env, req), env, req.Code, req.Args)
 	}
 	switch {

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -158,6 +159,7 @@ func (p *partition) roleChanged() {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
 			p.receipts.lead()
+			p.env.Reign = rand.Uint64()
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.

@@ -4,4 +4,11 @@ package redis
 // arguments are the key and its earlier digest.
 const Watched = "watched"
 
-func watched(c *call) { c.Out.Bulk(c.Digest(c.words[1])) }
+func watched(c *call) { c.Out.Bulk(c.watchDigest(c.words[1])) }
+
+func (w *Work) watchDigest(name []byte) []byte {
+	if w.ReadOnly {
+		return w.Digest(name, w.Env.PendingSince)
+	}
+	return w.Digest(name, 0)
+}

@@ -51,6 +51,11 @@ type Env struct {
 	MaxMemory int
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
+	// Reign identifies the period for which this replica has been the primary.
+	Reign uint64
+	// Turn is the start of the loop's turn, in nanoseconds since the machine booted. For a Redis
+	// read, PendingSince is the earliest Turn in which a write that it does not see is evaluated.
+	Turn, PendingSince int64
 
 	redisWritten bool // see NoteRedisHead
 }

@@ -9,7 +9,7 @@ import (
 // keyState is the part of a Tx that follows keys rather than records.
 type keyState struct {
 	changes   []Change
-	watched   []*watchCounter // incremented by beforeFlush
+	watched   []*watchCounter // advanced by beforeFlush
 	due       int64
 	converted bool // a key was extended
 	// background is the timestamp after which writes are dated, and backdated their number; see
@@ -87,6 +87,6 @@ func stampOf(v engine.Value) (stamp int64, rest []byte, original bool) {
 // beforeFlush has WATCH notice the writes, now that they are certain.
 func (w *Tx) beforeFlush() {
 	for _, counter := range w.watched {
-		counter.Add(1)
+		counter.advance(w.Env.Turn)
 	}
 }

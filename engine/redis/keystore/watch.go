@@ -9,17 +9,35 @@ import (
 	"pegasus/netcore/proto"
 )
 
-type watchCounter = atomic.Uint32
+// watchCounter rises with each change when that is evaluated, at least to Env.Turn.
+type watchCounter struct{ atomic.Int64 }
 
-// watchCounters count the changes that leave no trace in a key's string or head record. Keys share
-// counters, and the counters of another process are unrelated. Both can only abort a transaction
-// needlessly.
+func (c *watchCounter) advance(turn int64) {
+	for {
+		if old := c.Load(); c.CompareAndSwap(old, max(old+1, turn)) {
+			return
+		}
+	}
+}
+
+// version returns the value for a digest. A read does not see a change that is still in flight, so
+// it gets a value that no later digest has.
+func (c *watchCounter) version(pendingSince int64) uint64 {
+	v := c.Load()
+	if pendingSince != 0 && v >= pendingSince {
+		return rand.Uint64()
+	}
+	return uint64(v)
+}
+
+// watchCounters track the changes that leave no trace in a key's string or head record. Keys share
+// counters, which can only abort a transaction needlessly. They miss the writes of other primaries,
+// so a digest includes Env.Reign.
 type watchCounters [1 << 18]watchCounter
 
 var (
 	keyEnds    watchCounters // a key that was created may be absent again
 	hashWrites watchCounters // writes to a plain hash leave its head alone
-	processID  = rand.Uint64()
 )
 
 func (all *watchCounters) of(k *Key) *watchCounter {
@@ -31,7 +49,8 @@ const watchedFields = largeCount
 
 // Digest returns a value that changes with every change of a key that WATCH must notice, which
 // excludes deliveries and acknowledgements in streams. It reads a bounded part of the key.
-func (w *Tx) Digest(name []byte) []byte {
+// pendingSince is Env.PendingSince in a read, and 0 in a write, which sees the writes in flight.
+func (w *Tx) Digest(name []byte, pendingSince int64) []byte {
 	k := w.Open(name)
 	var state []byte
 	add := func(numbers ...uint64) {
@@ -41,7 +60,7 @@ func (w *Tx) Digest(name []byte) []byte {
 	}
 	switch {
 	case !k.Exists():
-		add(processID, uint64(keyEnds.of(k).Load()))
+		add(w.Env.Reign, keyEnds.of(k).version(pendingSince))
 	case k.isPlainString():
 		v, _ := w.get(k.home())
 		add(v.Timetag, uint64(v.Expire), uint64(len(v.User)), proto.KeyHash(v.User[:min(len(v.User), 4096)]))
@@ -56,7 +75,7 @@ func (w *Tx) Digest(name []byte) []byte {
 			add(r.Timetag, uint64(r.Expire), proto.KeyHash(r.raw))
 		}
 		if next != nil && !k.extended {
-			add(processID, uint64(hashWrites.of(k).Load()))
+			add(w.Env.Reign, hashWrites.of(k).version(pendingSince))
 		}
 	}
 	if k.Hash().hasExpiredFields() {

@@ -27,6 +27,7 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
+	turn       int64  // rrdb.Env.Turn when it was begun
 	excerpts   []byte // the beginnings of its Redis commands
 	superseded superseded
 

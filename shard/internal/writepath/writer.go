@@ -158,6 +158,15 @@ func (w *Writer) Retract() { w.promised = 0 }
 // Floor returns the time that the next timestamp exceeds, whatever the clock says.
 func (w *Writer) Floor() int64 { return max(w.last, w.promised, w.Replica.Timestamp()) }
 
+// PendingSince returns the turn in which the oldest uncommitted mutation was begun, or else the
+// present one.
+func (w *Writer) PendingSince(turn int64) int64 {
+	if m := w.Oldest(); m != nil {
+		return m.turn
+	}
+	return turn
+}
+
 // Quiet reports whether nothing waits and nothing is in flight.
 func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
 
@@ -200,6 +209,7 @@ func (w *Writer) mutation(size int) *Mutation {
 		w.Current = w.Shard.Get()
 		w.Current.Timestamp = w.Stamp()
 		w.Current.Earliest = w.Current.Timestamp
+		w.Current.turn = w.Replica.FreshEnv().Turn
 		w.Replica.Pending()
 	}
 	return w.Current
