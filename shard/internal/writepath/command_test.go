@@ -176,6 +176,22 @@ func TestWritesToHotKeysDoNotReadTheStore(t *testing.T) {
 	}
 }
 
+func TestIncrementsOfAHotCounterDoNotReadTheStore(t *testing.T) {
+	c := newRedisReplica(t).withCache()
+	args := (&proto.IncrRequest{Key: counterKey, Increment: 100}).AppendArgs(nil)
+	for round := range 9 {
+		c.counted.lookups = 0
+		c.w.Write(new(session.Call), proto.CodeIncr, args)
+		r := engine.ReadBatch(c.turn().Batch())
+		if !r.Next() || string(r.Record().Value[engine.ValueHeaderLen:]) != strconv.Itoa(100*(round+1)) {
+			t.Fatalf("round %d: the record is %q", round, r.Record().Value)
+		}
+		if round >= 2 && c.counted.lookups > 0 {
+			t.Errorf("round %d: %d lookups in the store", round, c.counted.lookups)
+		}
+	}
+}
+
 // Elements that change after they were loaded are popped with their new values.
 func TestPopsLoadTheNextElementsTogether(t *testing.T) {
 	const n, pops, perTurn = 1000, 640, 16

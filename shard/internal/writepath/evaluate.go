@@ -94,19 +94,19 @@ func (w *Writer) prefetchFrom(at int, gets *engine.GetBatch) []int {
 	if w.Flow.Restricted() { // few of its writes fit into a turn
 		most /= 16
 	}
-	commands, bulk := false, false
+	bulk := false
 	for i := at; i < w.Queue.Len() && len(index) < most; i++ {
 		q := w.Queue.At(i)
-		commands, bulk = commands || q.Code == proto.CodeRedisWrite, bulk || rrdb.HasSeveral(q.Code)
+		bulk = bulk || rrdb.HasSeveral(q.Code)
 		index = append(index, w.prefetch(q, gets))
 	}
 	w.Shard.index, w.Shard.lastKey = index, nil
 	switch {
 	case gets.Len() == 0:
-	case commands && !bulk: // the records of loads and other clusters would only displace rows
-		w.Replica.Cached(w.Replica.Store()).MultiGet(gets, engine.TierCache)
-	default:
+	case bulk: // the records of loads and other clusters would only displace rows
 		w.Replica.Store().MultiGet(gets, engine.TierCache)
+	default:
+		w.Replica.Cached(w.Replica.Store()).MultiGet(gets, engine.TierCache)
 	}
 	return index
 }
