@@ -48,11 +48,11 @@ public:
         _next_move = skip_or_seek;
     }
 
-    void advance()
+    // It runs for every row, and a call would cost as much as its common path.
+    [[gnu::always_inline]] void advance()
     {
         const rocksdb::Slice key = _records.key();
         if (_ahead.known && reaches_ahead(key)) {
-            _searching = true;
             begin_run_behind(key);
             _next_move = skip_or_seek;
             return;
@@ -64,7 +64,6 @@ public:
         }
         step();
         if (_records.valid() && (_records.paused() || at_dead_row())) {
-            _searching = true;
             begin_run_behind(_last);
         }
     }
@@ -118,7 +117,7 @@ private:
     // Readers whose times differ by up to so many seconds can use each other's ranges.
     static constexpr uint64_t expiry_margin = 2;
 
-    bool at_dead_row()
+    [[gnu::always_inline]] bool at_dead_row()
     {
         if (_records.deleted()) {
             return true;
@@ -143,7 +142,7 @@ private:
     }
 
     // Reports whether the range that skip has announced starts directly behind a key.
-    bool reaches_ahead(const rocksdb::Slice &key)
+    [[gnu::noinline]] bool reaches_ahead(const rocksdb::Slice &key)
     {
         const int order = key.compare(_ahead.position);
         _ahead.known = _reverse ? order > 0 : order < 0;
@@ -172,8 +171,9 @@ private:
         _steps = _last_expiry = 0;
     }
 
-    void begin_run_behind(const rocksdb::Slice &key)
+    [[gnu::noinline]] void begin_run_behind(const rocksdb::Slice &key)
     {
+        _searching = true;
         _position.assign(key.data(), key.size());
         if (!_reverse) {
             _position.push_back('\0');
