@@ -19,7 +19,8 @@ import (
 
 // The soak scenario looks for drift and stalls. It measures the peak of a closed load of half reads
 // and half writes, and then offers a share of that rate as an open load while the data grows. The
-// block cache is small and the scrub frequent, so that both matter within the run.
+// block cache is small and the scrub frequent, so that both matter within the run. The data exceeds
+// the caches from the start: 70 % of a peak on cached data can be an overload later.
 
 const (
 	soakShare     = 0.7 // of the peak

@@ -246,7 +246,7 @@ var table = []*scenario{
 	},
 	{
 		name: "soak", about: "MINUTES=30 at 70 % of the peak on growing data, beside expiring data and a job queue, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
-		flag: "soak", defaults: "soak=bin/soak.svg duration=30m records=1000000 depth=64", ignores: "ops distribution",
+		flag: "soak", defaults: "soak=bin/soak.svg duration=30m records=3000000 depth=64", ignores: "ops distribution",
 		stages: soakStages, live: true,
 		columns: []column{
 			loadName("minute"), opsPerSecond, millis("read p99 ms", readP99), millis("read p99.9", readP999), millis("write p99", writeP99),
