@@ -27,7 +27,7 @@ const searchLimit = 120 * time.Second
 // long this test takes.
 var known = map[duplicate.Bug]uint64{
 	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 19, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
-	duplicate.NewestOfBefore: 41, duplicate.LoserAtOnce: 7024577377397790,
+	duplicate.NewestOfBefore:  41,
 	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 141,
 }
 
@@ -135,9 +135,15 @@ func provoke(b duplicate.Bug, seed uint64) Options {
 		o.Cut, o.Gap, o.Segments = 25*second, 3*second, 20
 		o.only(sim.FaultHandOver, sim.FaultCrash)
 	case duplicate.LoserAtOnce: // the winning write is lost
-		o.Keys, o.Gap, o.Segments = 2, 10*second, 40
+		// The sender must confirm a round that has only losers, so writes are rare and the skew is large.
+		o.Clusters, o.Keys, o.Think, o.Skew, o.Value = o.Clusters[:2], 1, 300*millisecond, second, 20
+		o.Way, o.Loss, o.Gap, o.Segments, o.Round, o.Request = millisecond, 0, 1000*second, 400, 16<<10, 1000
 		o.Unguarded = true // a watermark always wins, so its request waits for the commit anyway
-		o.only(sim.FaultPartition, sim.FaultOneWay, sim.FaultPause)
+		o.only(sim.FaultPartition)
+		for i := range o.Clusters {
+			c := &o.Clusters[i]
+			c.Gap, c.Storm, c.Partitions, c.Splits, c.Replicas, c.MinWrite = 2*second, 100*second, 1, 0, 3, 0
+		}
 	}
 	return o
 }
