@@ -55,6 +55,7 @@ type Env struct {
 	Reign uint64
 	// Turn is the start of the loop's turn, in nanoseconds since the machine booted. For a Redis
 	// read, PendingSince is the earliest Turn in which a write that it does not see is evaluated.
+	// The caller of redis.NewRead sets it. It is stale in a write; 0 means that none is pending.
 	Turn, PendingSince int64
 
 	redisWritten bool // see NoteRedisHead
