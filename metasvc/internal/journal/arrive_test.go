@@ -24,10 +24,13 @@ func (m *member) wipe(t *testing.T) {
 	}
 }
 
-// voting waits until all members that run have a vote in the view of the leader.
+// voting waits until the leader has committed a configuration with n voters.
 func (g members) voting(t *testing.T, n int) {
 	t.Helper()
-	testenv.Eventually(t, "all members vote", func() bool { return len(voters(g.leader(t).j.raft)) == n })
+	testenv.Eventually(t, "all members vote", func() bool {
+		r := g.leader(t).j.raft
+		return len(voters(r)) == n && r.CommitIndex() == r.LastIndex()
+	})
 }
 
 // TestEmptyDiskDoesNotVote: an entry is on two of three members when one of them loses its disk. It

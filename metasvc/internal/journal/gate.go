@@ -44,6 +44,7 @@ type gated interface {
 	view() view
 	last() uint64 // entry in the log
 	claimed(by string)
+	amend(command any)
 	look() Status
 	answerProbe(full bool) (*raft.AppendEntriesResponse, error)
 }
@@ -86,6 +87,7 @@ func (g *gate) pass(rpc raft.RPC) {
 		g.campaign.yield(string(q.ID))
 	}
 	for !g.answers(rpc) {
+		g.member.amend(rpc.Command)
 		select {
 		case g.rpcs <- rpc:
 			return

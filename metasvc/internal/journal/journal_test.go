@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/testenv/heldport"
 
 	"go.uber.org/goleak"
+	"go.uber.org/zap"
 )
 
 // tape is a Machine that remembers what it was given.
@@ -114,10 +115,11 @@ type members []*member
 func newMembers(t *testing.T, n int, snapshotEvery uint64) members {
 	var g members
 	var list []Member
+	core := logOnFailure(t)
 	for i := range n {
 		list = append(list, Member{ID: fmt.Sprintf("m%d", i), Address: heldport.Address(t)})
 		g = append(g, &member{cfg: Config{Self: list[i].ID, Dir: t.TempDir(), SnapshotEvery: snapshotEvery,
-			Election: 400 * time.Millisecond}})
+			Election: 400 * time.Millisecond, Logger: zap.New(core).Named(list[i].ID)}})
 	}
 	for i := range g {
 		g[i].cfg.Members = list

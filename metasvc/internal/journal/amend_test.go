@@ -1,0 +1,87 @@
+package journal
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"pegasus/netcore/testenv"
+	"pegasus/netcore/testenv/heldport"
+)
+
+// A leader repeats the entries behind a snapshot if it gets no answer.
+func TestEntriesRepeatedAfterSnapshot(t *testing.T) {
+	g := newMembers(t, 3, 16)
+	g.write(t, series("a", 40)...)
+	for _, m := range g {
+		testenv.Eventually(t, m.cfg.Self+" has shortened its log", func() bool {
+			first, err := m.j.store.FirstIndex()
+			return err == nil && first > firstIndex
+		})
+	}
+	emptied := g[0]
+	emptied.close(t)
+	emptied.wipe(t)
+	emptied.cfg.SnapshotEvery = 0 // its log keeps its beginning
+	emptied.start(t)
+	g.write(t, "b")
+	g.voting(t, 3)
+	testenv.Eventually(t, "the member has the last entry", func() bool { return emptied.t.has("b") })
+	var first raft.Log
+	testenv.Eventually(t, "its log has an entry", func() bool {
+		index, err := emptied.j.store.FirstIndex()
+		return err == nil && emptied.j.store.GetLog(index, &first) == nil
+	})
+	list, err := emptied.j.snapshots.List()
+	if err != nil || len(list) == 0 || list[0].Index+1 != first.Index {
+		t.Fatalf("the log begins with entry %d, and not behind a snapshot: %v, %v", first.Index, list, err)
+	}
+
+	var r raft.AppendEntriesResponse
+	testenv.Eventually(t, "an answer in the leader's term", func() bool {
+		lead := g.leader(t)
+		s, ready := lead.t.ready()
+		q := raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(lead.cfg.Self), Addr: []byte(lead.j.transport.LocalAddr())},
+			Term:      s.Term, PrevLogEntry: list[0].Index, PrevLogTerm: list[0].Term, Entries: []*raft.Log{&first},
+		}
+		to := emptied.cfg.Members[0]
+		return ready && lead.j.gate.AppendEntries(raft.ServerID(to.ID), raft.ServerAddress(to.Address), &q, &r) == nil && r.Term == s.Term
+	})
+	if !r.Success {
+		t.Error("the repeated entry was refused")
+	}
+}
+
+// The leader m1 has committed the promotion of m0 together with m0, and is gone before m2 has it.
+func TestPromotionUnknownToVoter(t *testing.T) {
+	var list []Member
+	for _, id := range []string{"m0", "m1", "m2"} {
+		list = append(list, Member{ID: id, Address: heldport.Address(t)})
+	}
+	demoted := group(list)
+	demoted.Servers[0].Suffrage = raft.Nonvoter
+	log := []*raft.Log{
+		{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(group(list))},
+		{Index: 2, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(demoted)},
+		{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(group(list))},
+	}
+	var g members
+	for id, entries := range map[string]int{"m0": 3, "m2": 2} {
+		m := &member{cfg: Config{Self: id, Dir: t.TempDir(), Members: list, Election: 400 * time.Millisecond}}
+		store, _, err := openStores(&m.cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(store.SetUint64([]byte("CurrentTerm"), 2), store.StoreLogs(log[:entries]), store.Close()); err != nil {
+			t.Fatal(err)
+		}
+		m.start(t)
+		defer m.close(t)
+		g = append(g, m)
+	}
+	g.write(t, "a")
+	g.voting(t, 3)
+}
