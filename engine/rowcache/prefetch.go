@@ -1,24 +1,33 @@
 package rowcache
 
-// PrefetchKeys is the most keys that Prefetch takes.
+// PrefetchKeys is the most keys that a Prefetcher takes.
 const PrefetchKeys = 32
 
-// Prefetch loads the memory that lookups of the keys will need. A single lookup waits for its
+// Prefetcher loads the memory that lookups of some keys will need. A single lookup waits for its
 // bucket and then for its row; here the waits of all keys overlap.
-func (c *Cache) Prefetch(tenant uint32, keys [][]byte) {
-	if c == nil || len(keys) < 2 {
+type Prefetcher struct {
+	Cache  *Cache // not nil
+	n      int
+	hashes [PrefetchKeys]uint64
+}
+
+// Add names a key.
+func (p *Prefetcher) Add(tenant uint32, key []byte) {
+	p.hashes[p.n] = p.Cache.hash(tenant, key)
+	p.n++
+}
+
+// Load loads the memory of the keys, and forgets them.
+func (p *Prefetcher) Load() {
+	c, hashes := p.Cache, p.hashes[:p.n]
+	if p.n = 0; len(hashes) < 2 {
 		return
-	}
-	var room [PrefetchKeys]uint64
-	hashes := room[:len(keys)]
-	for i, key := range keys {
-		hashes[i] = c.hash(tenant, key)
 	}
 	var sum uint64
 	for _, hash := range hashes {
 		sum += uint64(c.bucket(hash)[0])
 	}
-	offsets := room[:0] // each replaces a hash that has been used
+	offsets := hashes[:0] // each replaces a hash that has been used
 	for _, hash := range hashes {
 		b, tag := c.bucket(hash), uint32(makeSlot(hash, 0))
 		for i := range b {
@@ -29,8 +38,21 @@ func (c *Cache) Prefetch(tenant uint32, keys [][]byte) {
 		}
 	}
 	const line = 64
+	last := uint64(len(c.ring) - 1)
 	for _, at := range offsets {
-		sum += uint64(c.ring[at]) + uint64(c.ring[min(at+line, uint64(len(c.ring)-1))])
+		sum += uint64(c.ring[at]) + uint64(c.ring[min(at+line, last)]) + uint64(c.ring[min(at+2*line, last)])
 	}
 	c.prefetched = sum
+}
+
+// Prefetch loads the memory of the keys of one tenant.
+func (c *Cache) Prefetch(tenant uint32, keys [][]byte) {
+	if c == nil || len(keys) < 2 {
+		return
+	}
+	p := Prefetcher{Cache: c}
+	for _, key := range keys {
+		p.Add(tenant, key)
+	}
+	p.Load()
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/maphash"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -54,6 +55,7 @@ const (
 // Cache holds rows of many tenants. It has one owner; only Close may come from another goroutine, when the owner is gone. A nil
 // Cache holds nothing.
 type Cache struct {
+	mapped []byte // the ring and the table
 	ring   []byte
 	head   uint64 // where the next row goes; positions only grow, the ring is indexed modulo its length
 	tail   uint64 // where the oldest row is
@@ -97,13 +99,16 @@ func New(size uint64) (*Cache, error) {
 		return nil, ErrSize
 	}
 	buckets := size / rowBytes / bucketSlots
-	ringLen := (size - buckets*bucketSlots*8) &^ (unit - 1)
-	ring, err := unix.Mmap(-1, 0, int(ringLen), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	ringLen := (size - buckets*bucketSlots*8) &^ (bucketSlots*8 - 1) // the buckets behind it are aligned
+	// The table shares the huge pages, because nearly every lookup would miss the TLB otherwise.
+	tableLen := buckets * bucketSlots * 8
+	mapped, err := unix.Mmap(-1, 0, int(tableLen+ringLen), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return nil, err
 	}
-	_ = unix.Madvise(ring, unix.MADV_HUGEPAGE) // without them it works the same
-	c := &Cache{ring: ring, table: make([][bucketSlots]slot, buckets), seed: maphash.MakeSeed(), stats: Stats{Limit: ringLen},
+	_ = unix.Madvise(mapped, unix.MADV_HUGEPAGE) // without them it works the same
+	table := unsafe.Slice((*[bucketSlots]slot)(unsafe.Pointer(&mapped[ringLen])), buckets)
+	c := &Cache{mapped: mapped, ring: mapped[:ringLen:ringLen], table: table, seed: maphash.MakeSeed(), stats: Stats{Limit: ringLen},
 		ahead: make(chan []byte, 2), paged: make(chan struct{})}
 	go func() {
 		defer close(c.paged)
@@ -137,9 +142,8 @@ func (c *Cache) Close() error {
 	}
 	close(c.ahead)
 	<-c.paged
-	ring := c.ring
 	c.ring, c.table = nil, nil
-	return unix.Munmap(ring)
+	return unix.Munmap(c.mapped)
 }
 
 // Tenant returns a number under which nothing has been put yet. What is under a number that nobody uses any more makes room in time.

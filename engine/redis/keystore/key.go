@@ -12,6 +12,9 @@ func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 		return w.openCounted(name, want)
 	}
 	k := w.at(name)
+	if want != KindNone && want != KindString {
+		k.prefetch()
+	}
 	v, exist := w.get(k.home())
 	if exist {
 		k.kind, k.str, k.expire = KindString, v.User, v.Expire

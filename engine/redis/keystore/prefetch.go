@@ -22,3 +22,17 @@ func (l Locator) ExactExpiry() []byte { return l.k.home([]byte(markExact)) }
 
 // Element returns the raw key of a field or member, unless the key is in a later generation.
 func (l Locator) Element(name []byte) []byte { return l.k.element(name) }
+
+// Prefetcher is an optional interface of Stored.Store, for a cache in memory.
+type Prefetcher interface {
+	// Prefetch announces lookups of a key's string and head, and a range read of its elements.
+	Prefetch(value, head []byte)
+}
+
+// prefetch announces the first lookups of a key, unless they were shared with other commands.
+func (k *Key) prefetch() {
+	if p, ok := k.w.Store.(Prefetcher); ok && k.w.From == k.w.To {
+		head := k.home(headMark)
+		p.Prefetch(head[:len(head)-len(headMark)], head)
+	}
+}

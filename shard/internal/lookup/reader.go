@@ -64,10 +64,20 @@ func (r *reader) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 
 // prefetch loads the rows of the next keys of a batch.
 func (r *reader) prefetch(b *engine.GetBatch, from int) {
-	var keys [rowcache.PrefetchKeys][]byte
-	n := min(len(keys), b.Len()-from)
-	for i := range n {
-		keys[i] = b.Key(from + i)
+	p := rowcache.Prefetcher{Cache: r.rows}
+	for i := from; i < min(from+rowcache.PrefetchKeys, b.Len()); i++ {
+		p.Add(r.source.tenant, b.Key(i))
 	}
-	r.rows.Prefetch(r.source.tenant, keys[:n])
+	p.Load()
+}
+
+// Prefetch implements keystore.Prefetcher. The raw key of a string is also its KeyPrefix.
+func (r *reader) Prefetch(value, head []byte) {
+	p, s := rowcache.Prefetcher{Cache: r.rows}, r.source
+	p.Add(s.tenant, value)
+	p.Add(s.tenant, head)
+	if s.ranges != 0 {
+		p.Add(s.ranges, value)
+	}
+	p.Load()
 }

@@ -138,6 +138,17 @@ func (s *Source) change(rows *rowcache.Cache, keys, values [][]byte) {
 	}
 }
 
+// prefetch loads the rows of the next gets of a batch.
+func (b *Batch[T]) prefetch(rows *rowcache.Cache, from int) {
+	p := rowcache.Prefetcher{Cache: rows}
+	for i := from; i < min(from+rowcache.PrefetchKeys, len(b.from)); i++ {
+		if s := b.from[i]; s.store != nil {
+			p.Add(s.tenant, b.Key(i))
+		}
+	}
+	p.Load()
+}
+
 // look fills in the records of a batch that are in memory.
 func (g *Gets[T]) look(b *Batch[T]) {
 	if g.Rows == nil {
@@ -146,6 +157,9 @@ func (g *Gets[T]) look(b *Batch[T]) {
 	}
 	missed := false
 	for i, store := range b.stores {
+		if i%rowcache.PrefetchKeys == 0 && i+1 < len(b.stores) {
+			b.prefetch(g.Rows, i)
+		}
 		switch s := b.from[i]; {
 		case store == nil:
 		case s.caches(g.Rows, store) && s.cached(g.Rows, &b.GetBatch, i):
