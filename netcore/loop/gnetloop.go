@@ -274,7 +274,7 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 	if own, ok := a.state.(Sink); ok {
 		s.sink = own
 	}
-	s.t = &gnetTransport{conn: conn, el: c.el}
+	s.t = &gnetTransport{conn: conn, el: c.el, session: s}
 	switch {
 	case a.tls != nil:
 		s.cover = &tlsTransport{core: c, session: s, inner: s.t, conn: a.tls}
@@ -414,11 +414,22 @@ func (c *core) forget(s *Session) {
 
 // gnetTransport is the transport of accepted and adopted connections.
 type gnetTransport struct {
-	conn gnet.Conn
-	el   gnet.EventLoop
+	conn    gnet.Conn
+	el      gnet.EventLoop
+	session *Session
 }
 
 func (t *gnetTransport) write(p []byte) {
+	if t.conn.OutboundBuffered() == 0 {
+		switch n, err := writeSocket(t.conn.Fd(), p); {
+		case n == len(p):
+			return
+		case n > 0:
+			p = p[n:]
+		case err != nil && err != unix.EAGAIN && err != unix.EINTR && t.session.broken == nil:
+			t.session.broken = os.NewSyscallError("write", err) // the system does not tell it twice
+		}
+	}
 	// A failure has closed the connection and reported it through OnClose by the time Write returns.
 	_, _ = t.conn.Write(p)
 }

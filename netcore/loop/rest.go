@@ -324,7 +324,7 @@ func (c *core) take(n int) (library bool) {
 			library = true
 			continue
 		}
-		n, err := unix.Read(fd, c.readBuffer(s))
+		n, err := readSocket(fd, c.readBuffer(s))
 		switch {
 		case n > 0:
 			c.traffic(s, c.buf[:n])

@@ -54,6 +54,7 @@ type Session struct {
 	cover *tlsTransport // nil: no TLS
 	bare  bool          // it came without TLS though that is known here
 
+	behind  bool // the transport had unsent output after the latest flush
 	dirty   bool // listed in loop.dirty
 	watched bool // listed in loop.watched
 	paused  bool // input waits until the output has drained
@@ -66,7 +67,7 @@ type Session struct {
 	peerEnded bool // closing because TLS has announced the end of the input
 
 	cause      error
-	broken     error // why reading failed
+	broken     error // why reading or writing failed
 	lastActive int64
 	lingerEnd  int64
 
@@ -119,7 +120,7 @@ func (s *Session) markDirty() {
 // Unsent is the number of bytes appended and not yet taken by the system.
 func (s *Session) Unsent() int {
 	n := len(s.out)
-	if s.t != nil {
+	if (s.behind || s.cover != nil) && s.t != nil { // TLS also writes between flushes
 		n += s.t.unsent()
 	}
 	return n

@@ -305,7 +305,7 @@ func (c *core) checkOutput(s *Session) {
 		return
 	}
 	n := s.t.unsent()
-	c.lagging = c.lagging || n > 0
+	s.behind, c.lagging = n > 0, c.lagging || n > 0
 	if n > 0 && s.suspended {
 		c.suspend(s, true) // the library may have restored the socket's events
 	}
