@@ -11,6 +11,7 @@ import (
 type call struct {
 	session.Call
 	gpid   proto.GPID
+	seq    int32          // on the link that it was sent on
 	began  int64          // loop time
 	until  int64          // loop time
 	unsent *proto.Request // a copy, while it is queued
@@ -36,7 +37,8 @@ func (r *Relays) newCall(d session.Dest, req *proto.Request) *call {
 	}
 	c := r.free[len(r.free)-1]
 	r.free = r.free[:len(r.free)-1]
-	*c = call{Call: session.Call{Dest: d, To: req.ReplyTo()}, background: req.Code == proto.CodeRedisWait || req.Code == proto.CodeUnknown}
+	c.Dest, c.To = d, req.ReplyTo() // release has cleared the rest
+	c.background = req.Code == proto.CodeRedisWait || req.Code == proto.CodeUnknown
 	return c
 }
 

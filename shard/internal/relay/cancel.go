@@ -17,10 +17,10 @@ func (r *Relays) Cancel() {
 func (r *Relays) sendCancellations() {
 	r.cancelling = false
 	for _, l := range r.links {
-		for seq, c := range l.calls {
+		for c := range l.calls.all() {
 			if l.up && !c.cancelled && c.via == nil && c.To.Code.IsData() && r.Replies.Abandoned(&c.Dest, c.To.Seq) {
 				// Without the notice the request merely runs until its deadline.
-				c.cancelled = l.conn.Write(frame{code: proto.CodeCancel, seq: seq, args: noArguments, user: userOf(member)}) == nil
+				c.cancelled = l.conn.Write(frame{code: proto.CodeCancel, seq: c.seq, args: noArguments, user: userOf(member)}) == nil
 			}
 		}
 	}

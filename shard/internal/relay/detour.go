@@ -37,7 +37,7 @@ func (l *link) probeDetour(now int64) {
 		d.probe, d.via = nil, nil
 	}
 	via := d.via
-	if via == nil && len(l.calls)+d.pending == 0 { // a new path must not overtake requests
+	if via == nil && l.calls.len+d.pending == 0 { // a new path must not overtake requests
 		via = l.chooseDetour()
 	}
 	if via == nil {

@@ -77,7 +77,7 @@ func (l *link) ping() {
 }
 
 func (l *link) verifyIfIdle(now int64) {
-	if now-l.heard > int64(verifyAfter) && len(l.calls) == 0 && l.ready() {
+	if now-l.heard > int64(verifyAfter) && l.calls.len == 0 && l.ready() {
 		l.verifying = true
 		l.ping()
 	}
@@ -104,7 +104,7 @@ func (l *link) noteUpload() {
 func (l *link) watch(now int64) bool {
 	l.flush()
 	l.noteUpload()
-	waiting := len(l.calls)+len(l.queue) > 0 || l.pinged
+	waiting := l.calls.len+len(l.queue) > 0 || l.pinged
 	wanted := now-l.used < int64(wantedFor)
 	alarm := l.silence.Look(time.Duration(now), l.arrivals, waiting, l.conn)
 	if l.reported && l.up && l.conn.Retransmissions() > 0 { // the report has done the rest of the waiting
@@ -149,7 +149,7 @@ func (r *Relays) Avoid(node proto.NodeID) {
 		if l.up && r.loop.Now()-l.heard < int64(route.SuspectAfter) {
 			continue // this connection works
 		}
-		if l.avoid(); len(l.calls) == 0 {
+		if l.avoid(); l.calls.len == 0 {
 			l.conn.Drop(errSilent)
 		} else {
 			l.reported = true

@@ -22,10 +22,10 @@ type link struct {
 	conn    connection
 	up      bool
 	seq     int32
-	calls   map[int32]*call // sent on this connection, also as a detour for another link
-	queue   []*call         // not sent yet, oldest first
-	unsent  int             // bytes of the queue
-	used    int64           // loop time
+	calls   callTable // sent on this connection, also as a detour for another link
+	queue   []*call   // not sent yet, oldest first
+	unsent  int       // bytes of the queue
+	used    int64     // loop time
 
 	background int // calls and queued calls that have this flag
 
@@ -35,7 +35,7 @@ type link struct {
 
 // full reports whether further requests must be rejected.
 func (l *link) full() bool {
-	pending := len(l.calls) + len(l.queue) - l.background + l.detour.pending
+	pending := l.calls.len + len(l.queue) - l.background + l.detour.pending
 	return pending >= maxWaiting || l.unsent > l.relays.Replies.MaxOutbound/4
 }
 
@@ -138,7 +138,8 @@ func (l *link) send(c *call, req *proto.Request) {
 		l.relays.fail(c, proto.ErrBusy)
 		return
 	}
-	l.calls[l.seq] = c
+	c.seq = l.seq
+	l.calls.add(c)
 	if req.Code == proto.CodeRedisRead || req.Code == proto.CodeRedisWrite {
 		c.until += int64(pipelineGrace)
 	}
@@ -153,13 +154,13 @@ func (l *link) send(c *call, req *proto.Request) {
 }
 
 // remove ends a call that was sent.
-func (l *link) remove(seq int32) {
-	if c := l.calls[seq]; c.background {
+func (l *link) remove(c *call) {
+	if c.background {
 		l.background--
 	} else if c.via != nil {
 		c.target.detour.pending--
 	}
-	delete(l.calls, seq)
+	l.calls.remove(c)
 }
 
 // userOf returns the user name for a relayed request, which the peer trusts because this server is
@@ -176,9 +177,9 @@ func userOf(w *access.Principal) string {
 
 // expire drops the requests whose clients have timed out.
 func (l *link) expire(now int64) {
-	for seq, c := range l.calls {
+	for c := range l.calls.all() {
 		if now > c.until {
-			l.remove(seq)
+			l.remove(c)
 			l.relays.abandon(c)
 		}
 	}
@@ -214,11 +215,11 @@ func ofClient(c *call) bool { return c.done == nil }
 
 // failSent ends the matching calls that were sent. The outcome of a write is unknown.
 func (l *link) failSent(match func(*call) bool) {
-	for seq, c := range l.calls {
+	for c := range l.calls.all() {
 		if !match(c) {
 			continue
 		}
-		if l.remove(seq); c.To.Code.IsWrite() {
+		if l.remove(c); c.To.Code.IsWrite() {
 			l.relays.fail(c, proto.ErrTimeout)
 		} else {
 			l.relays.fail(c, proto.ErrInvalidState)
@@ -231,9 +232,9 @@ var errStopping = errors.New("relay: the server is stopping")
 // rejectUnread ends the calls that a stopping server has not read as not executed.
 func (l *link) rejectUnread(notice proto.ClosingNotice) {
 	l.up = false // Down follows only at the end of the turn
-	for seq, c := range l.calls {
-		if notice.Unread(seq, l.seq) {
-			l.remove(seq)
+	for c := range l.calls.all() {
+		if notice.Unread(c.seq, l.seq) {
+			l.remove(c)
 			l.relays.fail(c, proto.ErrInvalidState)
 		}
 	}
@@ -263,11 +264,11 @@ func (l *link) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
 			l.rejectUnread(notice)
 			return consumed, 0, errStopping
 		}
-		c := l.calls[reply.Seq]
+		c := l.calls.find(reply.Seq)
 		if c == nil {
 			continue // a ping, or the request has timed out
 		}
-		l.remove(reply.Seq)
+		l.remove(c)
 		target := c.target
 		l.relays.answer(c, &reply)
 		target.flush()

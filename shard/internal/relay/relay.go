@@ -225,7 +225,7 @@ func (r *Relays) at(address string) *link {
 	if l := r.links[address]; l != nil || r.stopped {
 		return l
 	}
-	l := &link{relays: r, address: address, calls: map[int32]*call{}, used: r.loop.Now()}
+	l := &link{relays: r, address: address, used: r.loop.Now()}
 	l.conn = r.newConnection(l)
 	r.links[address] = l
 	l.conn.Start()
@@ -245,7 +245,7 @@ func (r *Relays) tick() {
 	now := r.loop.Now()
 	for address, l := range r.links {
 		l.expire(now)
-		if len(l.calls)+len(l.queue) == 0 && now-l.used > int64(idle) {
+		if l.calls.len+len(l.queue) == 0 && now-l.used > int64(idle) {
 			l.conn.Stop()
 			l.up = false // it may be the detour of another link
 			delete(r.links, address)
@@ -265,7 +265,7 @@ func (r *Relays) tick() {
 // Waiting reports whether any request is pending that a stopping server should wait for.
 func (r *Relays) Waiting() bool {
 	for _, l := range r.links {
-		if len(l.calls)+len(l.queue) > l.background {
+		if l.calls.len+len(l.queue) > l.background {
 			return true
 		}
 	}
