@@ -52,7 +52,7 @@ type Table struct {
 
 	routes *Routes
 	seen   atomic.Pointer[View]
-	looked atomic.Int64 // when a refresh was last requested, as time since Routes.started
+	looked atomic.Bool // within lookEvery
 
 	mu     sync.Mutex // guards the following
 	route  route.Table
@@ -95,14 +95,15 @@ func (r *Routes) Wait() { r.asking.Wait() }
 // View returns the current view, and starts a refresh if there is no map.
 func (t *Table) View() *View {
 	v := t.seen.Load()
-	now := int64(time.Since(t.routes.started))
-	if last := t.looked.Load(); v.Map == nil || now-last > int64(lookEvery) {
-		if t.looked.CompareAndSwap(last, now) {
-			t.mu.Lock()
-			t.route.Look()
-			t.mu.Unlock()
-			t.kick()
-		}
+	due := !t.looked.Load() && !t.looked.Swap(true)
+	if due { // a timer, because every command would read the clock several times
+		time.AfterFunc(lookEvery, func() { t.looked.Store(false) })
+	}
+	if due || v.Map == nil {
+		t.mu.Lock()
+		t.route.Look()
+		t.mu.Unlock()
+		t.kick()
 	}
 	return v
 }
