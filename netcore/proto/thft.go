@@ -154,19 +154,17 @@ func (req *Request) parseMessage(body []byte) error {
 // parseMessageBegin reads the message begin of TBinaryProtocol, strict (version and type, name, seqid) or in the old
 // form (name, type, seqid); rest is what follows. name and rest are views.
 func parseMessageBegin(b []byte) (name []byte, typ byte, seq int32, rest []byte, err error) {
+	if len(b) >= 4 && binary.BigEndian.Uint32(b)&thriftVersionMsk == thriftVersion1 { // the usual form
+		if name, rest, ok := cutBlob(b[4:]); ok && len(rest) >= 4 {
+			return name, b[3], int32(binary.BigEndian.Uint32(rest)), rest[4:], nil
+		}
+	}
 	r := NewReader(b)
 	first := r.I32()
 	if first < 0 {
-		if uint32(first)&thriftVersionMsk != thriftVersion1 {
-			return nil, 0, 0, nil, ErrBadMessageBegin
-		}
-		typ = byte(first)
-		name = r.Blob()
-	} else {
-		name = r.take(int(first))
-		typ = r.Byte()
+		return nil, 0, 0, nil, ErrBadMessageBegin
 	}
-	seq = r.I32()
+	name, typ, seq = r.take(int(first)), r.Byte(), r.I32()
 	if r.Err() != nil {
 		return nil, 0, 0, nil, ErrBadMessageBegin
 	}

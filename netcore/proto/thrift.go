@@ -91,17 +91,21 @@ func (r *Reader) Bool() bool { return r.Byte() != 0 }
 
 // I16 reads a big-endian 16-bit integer.
 func (r *Reader) I16() int16 {
-	if v := r.take(2); v != nil {
+	if v := r.b[r.off:]; len(v) >= 2 {
+		r.off += 2
 		return int16(binary.BigEndian.Uint16(v))
 	}
+	r.Fail(ErrTruncated)
 	return 0
 }
 
 // I32 reads a big-endian 32-bit integer.
 func (r *Reader) I32() int32 {
-	if v := r.take(4); v != nil {
+	if v := r.b[r.off:]; len(v) >= 4 {
+		r.off += 4
 		return int32(binary.BigEndian.Uint32(v))
 	}
+	r.Fail(ErrTruncated)
 	return 0
 }
 
@@ -114,7 +118,25 @@ func (r *Reader) I64() int64 {
 }
 
 // Blob reads a string, binary or Pegasus blob value (i32 length, bytes) as a view. A negative length is malformed.
-func (r *Reader) Blob() []byte { return r.take(int(r.I32())) }
+func (r *Reader) Blob() []byte {
+	if v, rest, ok := cutBlob(r.b[r.off:]); ok {
+		r.off = len(r.b) - len(rest)
+		return v
+	}
+	return r.take(int(r.I32())) // fails with the cause
+}
+
+// cutBlob splits a blob off the beginning of b.
+func cutBlob(b []byte) (blob, rest []byte, ok bool) {
+	if len(b) < 4 {
+		return nil, nil, false
+	}
+	n, b := int(int32(binary.BigEndian.Uint32(b))), b[4:]
+	if n < 0 || n > len(b) {
+		return nil, nil, false
+	}
+	return b[:n:n], b[n:], true
+}
 
 // String reads a string value as a new Go string.
 func (r *Reader) String() string { return string(r.Blob()) }
@@ -131,6 +153,10 @@ func (r *Reader) text() string {
 
 // Field reads a field header. It returns TStop at the end of the struct and after an error.
 func (r *Reader) Field() (typ byte, id int16) {
+	if v := r.b[r.off:]; len(v) >= 3 && v[0] != TStop {
+		r.off += 3
+		return v[0], int16(binary.BigEndian.Uint16(v[1:]))
+	}
 	typ = r.Byte()
 	if typ == TStop || r.err != nil {
 		return TStop, 0

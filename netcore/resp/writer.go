@@ -13,9 +13,14 @@ type Writer struct {
 }
 
 func (w *Writer) head(kind byte, n int64) {
-	w.B = append(w.B, kind)
-	w.B = strconv.AppendInt(w.B, n, 10)
-	w.B = append(w.B, '\r', '\n')
+	switch {
+	case n >= 0 && n < 10:
+		w.B = append(w.B, kind, '0'+byte(n), '\r', '\n')
+	case n >= 10 && n < 100:
+		w.B = append(w.B, kind, '0'+byte(n/10), '0'+byte(n%10), '\r', '\n')
+	default:
+		w.B = append(strconv.AppendInt(append(w.B, kind), n, 10), '\r', '\n')
+	}
 }
 
 // Bulk appends a string of any bytes.
