@@ -46,12 +46,8 @@ func (v DataVersion) HeaderLen() int {
 
 // ParseValue takes a stored value apart; User is a view. An error matches ErrBadValue.
 func ParseValue(version DataVersion, raw []byte) (Value, error) {
-	if version == DataV1 && len(raw) >= ValueHeaderLen {
-		return Value{
-			Expire:  binary.BigEndian.Uint32(raw),
-			Timetag: binary.BigEndian.Uint64(raw[4:]),
-			User:    raw[ValueHeaderLen:],
-		}, nil
+	if v := (Value{}); v.ParseV1(version, raw) {
+		return v, nil
 	}
 	header := version.HeaderLen()
 	if header == 0 || len(raw) < header || version == DataV2 && raw[0] != v2Mark {
@@ -61,6 +57,16 @@ func ParseValue(version DataVersion, raw []byte) (Value, error) {
 		return ParseValue(DataV1, raw[1:])
 	}
 	return Value{Expire: binary.BigEndian.Uint32(raw), User: raw[header:]}, nil
+}
+
+// ParseV1 is the usual case of ParseValue, which is inlined and copies no Value. It reports whether
+// that case applies.
+func (v *Value) ParseV1(version DataVersion, raw []byte) bool {
+	if version != DataV1 || len(raw) < ValueHeaderLen {
+		return false
+	}
+	v.Expire, v.Timetag, v.User = binary.BigEndian.Uint32(raw), binary.BigEndian.Uint64(raw[4:]), raw[ValueHeaderLen:]
+	return true
 }
 
 // ValueHeaderLen is the length of the header of value layout v1, the one that is written: u32 expire_ts, u64 timetag.

@@ -101,7 +101,8 @@ func hlen(c *call) {
 // pair is a field with its value, or a member with its score.
 type pair struct{ name, value []byte }
 
-func pairsOf(k keystore.Hash) (all []pair) {
+// pairsOf appends the fields of a hash and their values.
+func pairsOf(all []pair, k keystore.Hash) []pair {
 	k.Elements(func(name []byte, v engine.Value) bool {
 		all = append(all, pair{name, v.User})
 		return true
@@ -114,7 +115,8 @@ func hgetall(c *call) {
 	if !ok {
 		return
 	}
-	all := pairsOf(k)
+	var room [16]pair
+	all := pairsOf(room[:0], k)
 	c.Out.Map(len(all))
 	for _, p := range all {
 		c.Out.Bulk(p.name)
@@ -143,7 +145,7 @@ func hkeys(c *call) {
 
 func hvals(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
-		all := pairsOf(k)
+		all := pairsOf(nil, k)
 		c.Out.Array(len(all))
 		for _, p := range all {
 			c.Out.Bulk(p.value)

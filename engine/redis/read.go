@@ -151,10 +151,13 @@ func (r *read) Close() {
 	}
 	r.readState = nil
 	w := &s.work
-	if max(cap(s.args), cap(w.Out.B), cap(w.parser.Words)) > maxKept || !w.Release(maxKept) {
+	args, out, parser, buffers := s.args, w.Out, w.parser, w.Buffers()
+	if max(cap(args), cap(out.B), cap(parser.Words), buffers.Largest()) > maxKept {
 		return
 	}
-	*s = readState{args: s.args, work: Work{Tx: w.Tx, Out: w.Out, parser: w.parser}}
+	*s = readState{} // a literal with fields would be built aside and copied
+	s.args, w.Out, w.parser = args, out, parser
+	w.Reuse(&buffers)
 	readStates.Put(s)
 }
 

@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"encoding/binary"
+
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
@@ -13,9 +15,11 @@ const preciseMark = "\x02\x52\x45\x01\x00"
 // AppendStringArg appends the argument of a GET for the string under a key. The GET may miss a
 // string that is about to expire (see Uncertain), so a miss must be confirmed by a Redis command.
 func AppendStringArg(dst, hash, name []byte) []byte {
-	var room [256]byte
-	dst = proto.AppendBlobArg(dst, keystore.AppendStringKey(room[:0], hash, name))
-	return append(dst[:len(dst)-1], preciseMark...) // in place of the stop byte
+	dst = proto.AppendBlobArg(dst, nil)
+	start := len(dst) - 1 // the key and the mark replace the stop byte
+	dst = keystore.AppendStringKey(dst[:start], hash, name)
+	binary.BigEndian.PutUint32(dst[start-4:], uint32(len(dst)-start))
+	return append(dst, preciseMark...)
 }
 
 // IsStringArg reports whether the argument of a GET for a raw key is from AppendStringArg.

@@ -190,6 +190,7 @@ func register(list []Command) {
 		}
 		c.ID, c.Points = len(commands), cmp.Or(c.Points, defaultPointRule(c))
 		commands[c.Name] = c
+		addShortName(c)
 	}
 	table = append(table, list...)
 	slices.SortStableFunc(table, func(a, b Command) int {
@@ -202,6 +203,9 @@ func Commands() []Command { return table }
 
 // Find returns the command with a name, ignoring case, or nil.
 func Find(name []byte) *Command {
+	if c := findShortName(name); c != nil {
+		return c
+	}
 	var room [24]byte
 	if len(name) > len(room) {
 		return nil

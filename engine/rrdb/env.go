@@ -130,7 +130,9 @@ func (env *Env) Live(outcome engine.Outcome, raw []byte) (v engine.Value, exist 
 	if outcome != engine.Found {
 		return engine.Value{}, false, nil
 	}
-	v, err = engine.ParseValue(env.DataVersion, raw)
+	if !v.ParseV1(env.DataVersion, raw) {
+		v, err = engine.ParseValue(env.DataVersion, raw)
+	}
 	return v, err == nil && !engine.Expired(v.Expire, env.NowEpoch), err
 }
 

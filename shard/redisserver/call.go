@@ -137,7 +137,9 @@ func (l *calls) new() *Call {
 	c := l.free[len(l.free)-1]
 	l.free = l.free[:len(l.free)-1]
 	l.seq++
-	*c = Call{Seq: l.seq, place: l.seq, Args: c.Args[:0], part: -1}
+	args := c.Args[:0]
+	*c = Call{} // a literal with fields would be built aside and copied
+	c.Seq, c.place, c.Args, c.part = l.seq, l.seq, args, -1
 	l.list = append(l.list, c)
 	return c
 }

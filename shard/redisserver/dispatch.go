@@ -173,7 +173,8 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 
 func (c *Conn) lookUp(words [][]byte, raw []byte) *command {
 	cmd := &c.current
-	*cmd = command{Command: redis.FindPublic(words[0]), words: words, raw: raw}
+	*cmd = command{}
+	cmd.Command, cmd.words, cmd.raw = redis.FindPublic(words[0]), words, raw
 	if cmd.Command != nil {
 		c.latest, cmd.handler = cmd.Name, &handlers[cmd.ID]
 		cmd.queued = c.transaction != nil && !cmd.Has(redis.Immediate)

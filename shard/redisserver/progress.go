@@ -15,6 +15,9 @@ type mark struct {
 	at  int64
 }
 
+// minMarks is how many marks are added at least before the obsolete ones are removed again.
+const minMarks = 16
+
 // earlier returns the number of marks below a sequence number.
 func (p *progress) earlier(seq int32) int {
 	n, _ := slices.BinarySearchFunc(p.marks, seq, func(m mark, seq int32) int { return int(m.seq - seq) })
@@ -23,10 +26,15 @@ func (p *progress) earlier(seq int32) int {
 
 // executed records a call. oldest is the lowest sequence number that is still in use.
 func (p *progress) executed(seq, oldest int32, now int64) {
-	p.marks = append(p.marks[:p.earlier(seq)], mark{seq, now})
-	if n := p.earlier(oldest); n > 1 {
-		p.marks = slices.Delete(p.marks, 0, n-1)
+	n := len(p.marks)
+	for n > 0 && p.marks[n-1].seq-seq >= 0 {
+		n--
 	}
+	if p.marks = p.marks[:n]; n == cap(p.marks) {
+		p.marks = slices.Delete(p.marks, 0, max(p.earlier(oldest)-1, 0))
+		p.marks = slices.Grow(p.marks, max(len(p.marks), minMarks))
+	}
+	p.marks = append(p.marks, mark{seq, now})
 }
 
 // before returns when the time limit of a call was last restarted.

@@ -67,9 +67,11 @@ func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine
 		return
 	}
 	listed := k.listsFields()
-	all, rawOf := k.generationElements(), k.listing
+	all, rawOf := keyRange{}, k.listing
 	if k.elementsAtHome() && !listed {
 		all, rawOf = k.homeElements(), k.element
+	} else {
+		all = k.generationElements()
 	}
 	switch p.lower, p.upper = all.lower, all.upper; {
 	case from == nil:

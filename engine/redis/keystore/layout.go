@@ -202,12 +202,17 @@ type keyRange struct{ lower, upper []byte }
 // startingWith returns the range of the raw keys that have a prefix.
 func startingWith(prefix []byte) keyRange { return keyRange{prefix, engine.AppendNext(nil, prefix)} }
 
+// afterPrefix returns the first raw key behind those with a prefix, valid until the next request.
+func (w *Tx) afterPrefix(prefix []byte) []byte {
+	return engine.AppendNext(w.buffer(len(prefix)), prefix)
+}
+
 // successor returns the first raw key after another.
 func successor(raw []byte) []byte { return append(raw[:len(raw):len(raw)], 0) }
 
 // homeElements returns the range of the fields or members outside the generations.
 func (k *Key) homeElements() keyRange {
-	return keyRange{k.home([]byte(markName)), engine.AppendNext(nil, k.home())}
+	return keyRange{k.home([]byte(markName)), k.w.afterPrefix(k.home())}
 }
 
 // homeContent returns the range of the other records of generation 0.
@@ -217,7 +222,7 @@ func (k *Key) homeContent() keyRange {
 
 // generationElements returns the range of the names in the current generation.
 func (k *Key) generationElements() keyRange {
-	return keyRange{k.raw([]byte(markName)), engine.AppendNext(nil, k.raw())}
+	return keyRange{k.raw([]byte(markName)), k.w.afterPrefix(k.raw())}
 }
 
 // end returns the exclusive upper bound of the key's fields or members.

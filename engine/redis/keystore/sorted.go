@@ -108,13 +108,11 @@ func (k Sorted) boundOf(place []byte) []byte {
 // scoreRange returns a range with all markScore records. The bounds in an extended head keep it
 // clear of the tombstones that a queue leaves at its ends.
 func (k Sorted) scoreRange() keyRange {
-	r := keyRange{k.raw([]byte(markScore), k.low), k.raw([]byte(markScore), k.high)}
+	lower := k.raw([]byte(markScore), k.low)
 	if n := len(k.high); n > 0 && n < maxBound {
-		r.upper = successor(r.upper)
-	} else {
-		r.upper = engine.AppendNext(nil, r.upper)
+		return keyRange{lower, k.raw([]byte(markScore), k.high, []byte{0})}
 	}
-	return r
+	return keyRange{lower, k.w.afterPrefix(k.raw([]byte(markScore), k.high))}
 }
 
 // openHigh is an upper bound of all members with finite scores.
@@ -234,8 +232,8 @@ type Bound []byte
 
 // AllScores returns the range of all members by score.
 func (k Sorted) AllScores() (lower, upper Bound) {
-	r := startingWith(k.raw([]byte(markScore)))
-	return r.lower, r.upper
+	lower = k.raw([]byte(markScore))
+	return lower, k.w.afterPrefix(lower)
 }
 
 // AllNames returns the range of all members by name.

@@ -235,11 +235,14 @@ const (
 
 // live parses a stored value; exist is false when it has expired.
 func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
-	v, exist, err := env.Live(engine.Found, raw)
-	if err != nil {
-		s.Stop(err)
+	if !v.ParseV1(env.DataVersion, raw) {
+		var err error
+		if v, err = engine.ParseValue(env.DataVersion, raw); err != nil {
+			s.Stop(err)
+			return v, false
+		}
 	}
-	if exist {
+	if exist = !engine.Expired(v.Expire, env.NowEpoch); exist {
 		s.liveRecords++
 	}
 	if v.Expire != 0 && exist {

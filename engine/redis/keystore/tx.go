@@ -298,17 +298,20 @@ func (w *Tx) Flush(b *engine.BatchBuilder) {
 	}
 }
 
-// Release resets w and keeps only its buffers. It returns false, and changes nothing, if a buffer
-// has more than most bytes.
-func (w *Tx) Release(most int) bool {
-	keys, one, scratch := w.keys, w.one, w.scratch
-	if max(cap(keys), cap(one.Arenas().Vals)) > most {
-		return false
-	}
-	*w = Tx{}
-	w.keys, w.one, w.scratch = keys[:0], one, scratch
-	return true
+// Buffers is the memory of a Tx that another one can reuse.
+type Buffers struct {
+	keys, scratch []byte
+	one           engine.GetBatch
 }
+
+// Largest returns the bytes of the largest buffer.
+func (b *Buffers) Largest() int { return max(cap(b.keys), cap(b.one.Arenas().Vals)) }
+
+// Buffers returns the buffers of a Tx that is no longer used.
+func (w *Tx) Buffers() Buffers { return Buffers{keys: w.keys[:0], scratch: w.scratch, one: w.one} }
+
+// Reuse gives buffers to a new Tx.
+func (w *Tx) Reuse(b *Buffers) { w.keys, w.scratch, w.one = b.keys, b.scratch, b.one }
 
 // record is a record that was read in order to be written.
 type record struct {

@@ -28,8 +28,9 @@ type rangeIterator struct {
 // maxCachedRange is how many bytes of a range are cached, so that long reads do not evict the rest.
 const maxCachedRange = 8 << 10
 
-// A cached slice has a byte that says whether more follow, the number of rows, and their arena.
-const sliceHeader = 1 + 4
+// A cached slice has a byte that says whether more follow, the number of rows, the lengths of the
+// last row's key and value, and the arena of the rows, which ends with these.
+const sliceHeader = 1 + 4 + 2 + 2
 
 // NewIterator implements engine.Reader.
 func (r *reader) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
@@ -68,7 +69,8 @@ func (it *rangeIterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool
 		if slice, ok := cache.Get(s.ranges, it.sliceKey(l)); ok {
 			rows.SetArena(append(rows.Arena()[:0], slice[sliceHeader:]...), int(binary.LittleEndian.Uint32(slice[1:])))
 			it.room -= len(rows.Arena())
-			it.advance(rows)
+			end := len(slice) - int(binary.LittleEndian.Uint16(slice[7:]))
+			it.advance(slice[end-int(binary.LittleEndian.Uint16(slice[5:])) : end])
 			return slice[0] != 0, engine.Found, nil
 		}
 		if it.store, err = s.store.NewIterator(it.rest); err != nil {
@@ -81,9 +83,15 @@ func (it *rangeIterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool
 	}
 	if it.room -= len(rows.Arena()); o == engine.Found && it.room >= 0 {
 		it.value = binary.LittleEndian.AppendUint32(append(it.value[:0], flag(more)), uint32(rows.Len()))
+		var key, value []byte
+		for c := rows.Cursor(); c.Next(); {
+			key, value = c.Key, c.Value
+		}
+		it.value = binary.LittleEndian.AppendUint16(it.value, uint16(len(key)))
+		it.value = binary.LittleEndian.AppendUint16(it.value, uint16(len(value)))
 		it.value = append(it.value, rows.Arena()...)
 		cache.Put(s.ranges, it.sliceKey(l), it.value)
-		it.advance(rows)
+		it.advance(key)
 	}
 	return more, o, err
 }
@@ -101,14 +109,10 @@ func (it *rangeIterator) sliceKey(l engine.SliceLimit) []byte {
 	return it.key
 }
 
-// advance removes a slice from the rest of the range.
-func (it *rangeIterator) advance(rows *engine.Rows) {
-	var last []byte
-	for c := rows.Cursor(); c.Next(); {
-		last = c.Key
-	}
+// advance removes a slice with a last key from the rest of the range.
+func (it *rangeIterator) advance(last []byte) {
 	switch {
-	case last == nil:
+	case len(last) == 0:
 	case it.rest.Reverse:
 		it.rest.Upper = append(it.rest.Upper[:0], last...)
 	default:
