@@ -19,7 +19,7 @@ type archived struct {
 	*world
 	shell    *testcluster.Shell
 	restores int
-	expires  time.Time // of the record "clock"
+	expires  map[string]time.Time // of the record "clock", by table
 }
 
 func startArchived(t *testing.T, servers int) *archived {
@@ -30,12 +30,19 @@ func startArchived(t *testing.T, servers int) *archived {
 	})}
 	a.shell = a.Shell()
 	a.Settle()
-	const life = 1000 * 24 * time.Hour
-	a.run(fmt.Sprintf("-t t set clock s v %d", life/time.Second))
-	a.expires = time.Now().Add(life)
+	a.expires = map[string]time.Time{}
+	a.watchClock("t")
 	a.archive("t")
 	a.archive("idle")
 	return a
+}
+
+// watchClock makes shiftAll wait for the primary of a table. Servers follow a jump one by one.
+func (a *archived) watchClock(table string) {
+	a.t.Helper()
+	const life = 1000 * 24 * time.Hour
+	a.await(fmt.Sprintf("-t %s set clock s v %d", table, life/time.Second))
+	a.expires[table] = time.Now().Add(life)
 }
 
 func (a *archived) run(command string, texts ...string) string {
@@ -116,15 +123,17 @@ func (a *archived) servers() []string {
 	return append(a.Names(onebox.Meta), a.Names(onebox.Replica)...)
 }
 
-// shiftAll shifts every clock, and waits until a record's time to live shows that the primary of t
-// follows.
+// shiftAll shifts every clock, and waits until a record's time to live shows that the primaries
+// of the watched tables follow.
 func (a *archived) shiftAll(offset time.Duration) {
 	a.t.Helper()
 	a.shiftEveryClock(offset)
-	testenv.Eventually(a.t, "the cluster time to follow the clocks", func() bool {
-		seconds, _ := strconv.Atoi(regexp.MustCompile(`\d+`).FindString(a.await("-t t ttl clock s")))
-		return (time.Until(a.expires) - offset - time.Duration(seconds)*time.Second).Abs() < 10*time.Second
-	})
+	for table, expires := range a.expires {
+		testenv.Eventually(a.t, "the cluster time of "+table+" to follow the clocks", func() bool {
+			seconds, _ := strconv.Atoi(regexp.MustCompile(`\d+`).FindString(a.await("-t " + table + " ttl clock s")))
+			return (time.Until(expires) - offset - time.Duration(seconds)*time.Second).Abs() < 10*time.Second
+		})
+	}
 }
 
 func withAndWithoutRestart(t *testing.T, test func(t *testing.T, restart bool)) {
@@ -194,6 +203,7 @@ func TestFutureTimestampsSurviveAStopWithWrongClocks(t *testing.T) {
 	long(t)
 	a := startArchived(t, 3)
 	a.run("create plain -p 1 -r 3") // its log is not kept for an archive
+	a.watchClock("plain")
 	a.shiftAll(time.Hour)
 	a.write("plain", "during", 1)
 	a.write("t", "during", 1)
