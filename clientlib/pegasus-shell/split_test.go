@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
@@ -281,12 +283,13 @@ func TestMerge(t *testing.T) {
 	}
 	cmd := exec.Command(self, "merge", "temp", "--yes")
 	cmd.Env = w.Env
+	operator := admin.New(w.cluster.Connect()) // a shell may take longer to start than the merge to end
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the merge to begin", func() bool {
-		out, err := w.Try(t, "pegasus-shell app temp_merging")
-		return err == nil && strings.Contains(out, "temp_merging")
+		tables, err := operator.ListTables(t.Context(), proto.AppInvalid, proto.CopyName("temp"), proto.PMTMatchExact)
+		return err == nil && len(tables) > 0
 	})
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
