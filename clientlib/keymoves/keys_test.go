@@ -56,7 +56,10 @@ var classes = []class{
 	}},
 	{name: "ranked", size: 4200, only: "zset"},
 	{name: "gaps", size: large, only: "list", finish: func(k *key) []command {
-		return []command{cmd("LREM", k.name, 1, k.element(300)), cmd("LINSERT", k.name, "AFTER", k.element(600), "inserted")}
+		return []command{ // its length differs from the span of its positions
+			cmd("LREM", k.name, 1, k.element(300)), cmd("LREM", k.name, 1, k.element(400)),
+			cmd("LINSERT", k.name, "AFTER", k.element(600), "inserted"),
+		}
 	}},
 	{name: "field-expiry", size: small, only: "hash", finish: func(k *key) []command {
 		return []command{k.setExpiringField(0), k.setExpiringField(1)}

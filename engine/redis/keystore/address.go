@@ -84,7 +84,7 @@ func OutlineOf(value []byte) Outline {
 	o := Outline{Kind: h.kind, Count: h.count, Extended: h.extended, ExpiresAt: h.expiresAt}
 	switch h.kind {
 	case KindList:
-		o.Count = h.last - h.first
+		o.Count = h.length()
 	case KindString, KindHash:
 		o.Count = -1
 	}

@@ -152,9 +152,9 @@ func (k *Key) StoredBytes() int64 {
 }
 
 // length returns the number of elements of a list, and 0 for other types.
-func (k *Key) length() int64 {
-	if k.runs != nil {
-		return k.count
+func (h *head) length() int64 {
+	if h.runs != nil {
+		return h.count
 	}
-	return k.last - k.first
+	return h.last - h.first
 }
