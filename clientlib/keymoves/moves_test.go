@@ -27,7 +27,7 @@ type move struct {
 var moves = []move{
 	{"duplication", switchOver},
 	{"default_ttl", defaultTTL},
-	{"copy_data", copying(func(w *world, from, to *table) { from.run(w.T, "copy_data -a "+to.name) })},
+	{"copy_data", copying(copyData)},
 	{"export", copying(exportAndImport)},
 	{"rdb_file", copying(throughRDBFile)},
 	{"live_redis", throughLiveRedis},
@@ -108,6 +108,7 @@ func (w *world) setLayout(layout string) {
 
 // changeLayout goes on to the next two layouts, so that the scenarios cover every pair.
 func changeLayout(w *world) {
+	w.allowLayoutChange()
 	first := slices.Index(layouts, w.table.layout)
 	w.underWrites(func() { w.setLayout(layouts[(first+2)%len(layouts)]) })
 	w.verify(w.table)
@@ -115,6 +116,9 @@ func changeLayout(w *world) {
 }
 
 func split(w *world) {
+	if w.table.layout == "single" {
+		w.allowLayoutChange()
+	}
 	w.underWrites(func() {
 		if w.table.layout == "single" {
 			w.table.shell.Fails(w.T, "pegasus-shell split "+w.table.name+" --yes", "single")
@@ -196,6 +200,17 @@ func (w *world) watchReplacement(tb *table, keys []*key) (stop func()) {
 	})
 }
 
+func copyData(w *world, from, to *table) { from.run(w.T, "copy_data -a "+to.name) }
+
+// allowLayoutChange replaces a table whose layout must stay by a copy, as the manual says.
+func (w *world) allowLayoutChange() {
+	if w.table.duplicated {
+		w.table.shell.Fails(w.T, "pegasus-shell set_layout "+w.table.name+" "+layouts[(slices.Index(layouts, w.table.layout)+1)%len(layouts)]+" --yes", "copy_data")
+		copying(copyData)(w)
+		w.settle()
+	}
+}
+
 func exportAndImport(w *world, from, to *table) {
 	formats := []string{"csv", "jsonl", "parquet"}
 	file := filepath.Join(w.TempDir(), "keys."+formats[w.random.IntN(len(formats))])
@@ -269,7 +284,7 @@ func switchOver(w *world) {
 		active.run(w.T, "add_dup TABLE "+old.site.name+" --new_only")
 	})
 	caughtUp(active)
-	w.table = active
+	w.table, active.duplicated = active, true
 	w.underWrites(func() {
 		for _, k := range w.keys {
 			if k.fleeting { // both clusters now have due keys to reap
@@ -320,6 +335,11 @@ func defaultTTL(w *world) {
 			w.must(err)
 			return percent == 100
 		})
+	}
+	for _, k := range quiet {
+		if k.class.name == "sparse" { // an earlier copy may have stored it whole, as one record
+			w.reset(w.table, k)
+		}
 	}
 	w.table.run(w.T, "set_app_envs default_ttl 1")
 	compact()

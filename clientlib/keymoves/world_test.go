@@ -44,6 +44,7 @@ type table struct {
 	*site
 	*conn
 	name, layout string
+	duplicated   bool // it has received a duplication, so its layout must stay
 }
 
 var tablesNamed atomic.Int32
@@ -63,7 +64,7 @@ func (s *site) open(t *testing.T, name, layout string) *table {
 	c := dial(t, "tcp", s.redis)
 	testenv.Succeeds(t, "table "+name+" at the Redis port", func() error { return failure(c.do(cmd("SELECT", name))) })
 	c.table = name
-	return &table{s, c, name, layout}
+	return &table{site: s, conn: c, name: name, layout: layout}
 }
 
 // run runs a shell command with the table as the current one. TABLE stands for its name.
