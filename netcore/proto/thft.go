@@ -160,11 +160,7 @@ func parseMessageBegin(b []byte) (name []byte, typ byte, seq int32, rest []byte,
 		}
 	}
 	r := NewReader(b)
-	first := r.I32()
-	if first < 0 {
-		return nil, 0, 0, nil, ErrBadMessageBegin
-	}
-	name, typ, seq = r.take(int(first)), r.Byte(), r.I32()
+	name, typ, seq = r.Blob(), r.Byte(), r.I32() // any other version reads as a negative length
 	if r.Err() != nil {
 		return nil, 0, 0, nil, ErrBadMessageBegin
 	}
