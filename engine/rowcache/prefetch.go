@@ -11,7 +11,7 @@ type Prefetcher struct {
 	hashes [PrefetchKeys]uint64
 }
 
-// Add names a key.
+// Add names a key. It panics beyond PrefetchKeys keys since the last Load.
 func (p *Prefetcher) Add(tenant uint32, key []byte) {
 	p.hashes[p.n] = p.Cache.hash(tenant, key)
 	p.n++
@@ -45,7 +45,7 @@ func (p *Prefetcher) Load() {
 	c.prefetched = sum
 }
 
-// Prefetch loads the memory of the keys of one tenant.
+// Prefetch loads the memory of at most PrefetchKeys keys of one tenant.
 func (c *Cache) Prefetch(tenant uint32, keys [][]byte) {
 	if c == nil || len(keys) < 2 {
 		return

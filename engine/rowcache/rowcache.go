@@ -99,9 +99,11 @@ func New(size uint64) (*Cache, error) {
 		return nil, ErrSize
 	}
 	buckets := size / rowBytes / bucketSlots
-	ringLen := (size - buckets*bucketSlots*8) &^ (bucketSlots*8 - 1) // the buckets behind it are aligned
-	// The table shares the huge pages, because nearly every lookup would miss the TLB otherwise.
-	tableLen := buckets * bucketSlots * 8
+	// The table follows the ring, aligned, and shares its huge pages: nearly every lookup would miss
+	// the TLB otherwise. So a few rows make the whole table resident.
+	const bucketBytes = bucketSlots * 8
+	tableLen := buckets * bucketBytes
+	ringLen := (size - tableLen) &^ (bucketBytes - 1)
 	mapped, err := unix.Mmap(-1, 0, int(tableLen+ringLen), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return nil, err
