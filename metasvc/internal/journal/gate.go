@@ -44,7 +44,7 @@ type gated interface {
 	view() view
 	last() uint64 // entry in the log
 	claimed(by string)
-	amend(command any)
+	amend(command any) // changes the request in place
 	look() Status
 	answerProbe(full bool) (*raft.AppendEntriesResponse, error)
 }

@@ -92,7 +92,7 @@ func (r *Routes) Table(name string) *Table {
 // Wait returns when all queries have ended. The context passed to New must have ended.
 func (r *Routes) Wait() { r.asking.Wait() }
 
-// View returns the current view, and starts a refresh if there is no map.
+// View returns the current view, and starts a refresh if there is no map, or once per lookEvery.
 func (t *Table) View() *View {
 	v := t.seen.Load()
 	due := !t.looked.Load() && !t.looked.Swap(true)
