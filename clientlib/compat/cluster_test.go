@@ -224,13 +224,18 @@ func (w *world) resolve(s *golden.Step) (string, error) {
 			return p.Secondaries[0].String(), nil
 		}
 	case golden.TargetNonmember:
-		for _, a := range w.replicas {
-			if a != p.Primary.String() && !slices.ContainsFunc(p.Secondaries, func(s proto.RPCAddress) bool { return s.String() == a }) {
-				return a, nil
-			}
+		if others := w.nonmembers(p); len(others) > 0 {
+			return others[0], nil
 		}
 	}
 	return "", fmt.Errorf("partition %v has no %s", p.PID, s.Target)
+}
+
+// nonmembers returns the replica servers that are not members of a partition.
+func (w *world) nonmembers(p *proto.PartitionConfiguration) []string {
+	return slices.DeleteFunc(slices.Clone(w.replicas), func(a string) bool {
+		return a == p.Primary.String() || slices.ContainsFunc(p.Secondaries, func(s proto.RPCAddress) bool { return s.String() == a })
+	})
 }
 
 func (w *world) config(table string) (*proto.QueryCfgResponse, error) {

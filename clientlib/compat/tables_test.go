@@ -11,6 +11,7 @@ import (
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden"
+	"pegasus/netcore/testenv"
 )
 
 // tableTimeout bounds the creation of all tables.
@@ -38,6 +39,7 @@ func makeTables(t *testing.T, w *world) {
 		if err := w.client.WaitHealthy(ctx, tb.Name, int(tb.ReplicaCount)); err != nil {
 			t.Fatal(err)
 		}
+		awaitSurplusReplicas(t, w, tb.Name)
 		if len(tb.Envs) == 0 {
 			continue
 		}
@@ -50,6 +52,32 @@ func makeTables(t *testing.T, w *world) {
 			}
 		}
 	}
+}
+
+// awaitSurplusReplicas waits until only members hold replicas, as in the recordings. If a busy
+// server is slow to create a partition's first replica, the meta server asks a second server. The
+// loser keeps an empty replica for the grace period, and answers ERR_INVALID_STATE for it.
+func awaitSurplusReplicas(t *testing.T, w *world, table string) {
+	testenv.Succeeds(t, "the surplus replicas of "+table+" to close", func() error {
+		cfg, err := w.client.QueryConfig(t.Context(), table)
+		if err != nil {
+			return err
+		}
+		for i := range cfg.Partitions {
+			p := &cfg.Partitions[i]
+			for _, address := range w.nonmembers(p) {
+				var answer proto.QueryReplicaDecreeResponse
+				err := w.client.AskNode(t.Context(), address, proto.CodeQueryPNDecree, proto.GPID{}, &proto.QueryReplicaDecreeRequest{PID: p.PID}, &answer)
+				if err != nil {
+					return err
+				}
+				if answer.Err != proto.ErrObjectNotFound {
+					return fmt.Errorf("%s answers %v for replica %v", address, answer.Err, p.PID)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // makeNeighbours writes the records of neighbours, behind all keys of the recordings.
