@@ -112,8 +112,7 @@ func (p *partition) idle(now int64) bool {
 		_, described := p.shard.apps[p.gpid.App]
 		return described && now-p.opened >= int64(unregisteredTime)
 	}
-	return p.life.Open() && p.replica.Role() == consensus.Inactive && p.assigned.Wanted().Ballot > 0 && p.assigned.Settled() && !p.assigned.Named() &&
-		now-p.idleSince >= int64(p.shard.opts.Timing.Grace)
+	return p.assigned.Unneeded(&p.life, p.replica) && now-p.idleSince >= int64(p.shard.opts.Timing.Grace)
 }
 
 // survey asks stores what they may have to read from storage or wait for RocksDB to say, hence not
