@@ -55,33 +55,65 @@ func TestEntriesRepeatedAfterSnapshot(t *testing.T) {
 	}
 }
 
-// The leader m1 has committed the promotion of m0 together with m0, and is gone before m2 has it.
-func TestPromotionUnknownToVoter(t *testing.T) {
+// promotionLog returns three members, and a log that demotes m0 and promotes it again.
+func promotionLog(t *testing.T) ([]Member, []*raft.Log) {
 	var list []Member
 	for _, id := range []string{"m0", "m1", "m2"} {
 		list = append(list, Member{ID: id, Address: heldport.Address(t)})
 	}
 	demoted := group(list)
 	demoted.Servers[0].Suffrage = raft.Nonvoter
-	log := []*raft.Log{
+	return list, []*raft.Log{
 		{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(group(list))},
 		{Index: 2, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(demoted)},
 		{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(group(list))},
 	}
-	var g members
-	for id, entries := range map[string]int{"m0": 3, "m2": 2} {
-		m := &member{cfg: Config{Self: id, Dir: t.TempDir(), Members: list, Election: 400 * time.Millisecond}}
-		store, _, err := openStores(&m.cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(store.SetUint64([]byte("CurrentTerm"), 2), store.StoreLogs(log[:entries]), store.Close()); err != nil {
-			t.Fatal(err)
-		}
-		m.start(t)
-		defer m.close(t)
-		g = append(g, m)
+}
+
+// startWithLog starts a member whose disk has these entries.
+func startWithLog(t *testing.T, id string, list []Member, log []*raft.Log) *member {
+	m := &member{cfg: Config{Self: id, Dir: t.TempDir(), Members: list, Election: 400 * time.Millisecond}}
+	store, _, err := openStores(&m.cfg)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if err := errors.Join(store.SetUint64([]byte("CurrentTerm"), 2), store.StoreLogs(log), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	m.start(t)
+	t.Cleanup(func() { m.close(t) })
+	return m
+}
+
+// The leader m1 has committed the promotion of m0 together with m0, and is gone before m2 has it.
+func TestPromotionUnknownToVoter(t *testing.T) {
+	list, log := promotionLog(t)
+	g := members{startWithLog(t, "m0", list, log), startWithLog(t, "m2", list, log[:2])}
 	g.write(t, "a")
 	g.voting(t, 3)
+}
+
+func TestNonVoterNeedsNewerLogForVote(t *testing.T) {
+	list, log := promotionLog(t)
+	voter := startWithLog(t, "m2", list, log[:2])
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("m0"), Addr: []byte(list[0].Address)}
+	for i, c := range []struct {
+		log         string
+		index, term uint64
+		granted     bool
+	}{
+		{"shorter", 1, 1, false},
+		{"equal", 2, 2, false},
+		{"longer, but of an older term", 3, 1, false},
+		{"longer", 3, 2, true},
+	} {
+		q := raft.RequestVoteRequest{RPCHeader: header, Term: uint64(10 + i), LastLogIndex: c.index, LastLogTerm: c.term}
+		var r raft.RequestVoteResponse
+		testenv.Succeeds(t, "an answer", func() error {
+			return voter.j.gate.RequestVote("m2", raft.ServerAddress(list[2].Address), &q, &r)
+		})
+		if r.Granted != c.granted {
+			t.Errorf("the candidate's log is %s: granted is %v", c.log, r.Granted)
+		}
+	}
 }
