@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -51,6 +52,8 @@ func (p programs) install(t *testing.T, from string) {
 type restarter struct {
 	w         *world
 	ask, done string
+
+	mu        sync.Mutex // the race detector does not see the order that the pipes impose
 	restarted []string
 }
 
@@ -90,11 +93,23 @@ func (r *restarter) restart(address string) string {
 		return "no server " + address
 	}
 	name := r.w.cluster.Nodes[at].Name
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.restarted = append(r.restarted, name)
 	if err := r.w.cluster.RestartDrained(name); err != nil {
 		return err.Error()
 	}
 	return "ok"
+}
+
+// takeRestarted returns the sorted names of the servers that were restarted since the last call.
+func (r *restarter) takeRestarted() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	names := r.restarted
+	r.restarted = nil
+	slices.Sort(names)
+	return names
 }
 
 // command is what --restart gets.
@@ -121,11 +136,10 @@ func (u *upgradeRun) restartMetas(bin string, names ...string) {
 // roll runs the upgrade job, which must cause no failover.
 func (u *upgradeRun) roll(bin string) {
 	u.installed.install(u.t, bin)
-	u.restarted = nil
 	began, earlier := time.Now(), u.w.cluster.Failovers()
 	out := u.w.script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
-	if slices.Sort(u.restarted); !slices.Equal(u.restarted, u.w.cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
-		u.t.Fatalf("restarted %v\n%s", u.restarted, out)
+	if restarted := u.takeRestarted(); !slices.Equal(restarted, u.w.cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
+		u.t.Fatalf("restarted %v\n%s", restarted, out)
 	}
 	for _, f := range u.w.cluster.Failovers() {
 		if !slices.Contains(earlier, f) {
@@ -256,8 +270,8 @@ func TestUpgradePauses(t *testing.T) {
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
 	r := newRestarter(t, w)
 	out, err := w.Try(t, "pegasus-shell upgrade 99.1 --yes --restart '"+r.command()+"'")
-	if err == nil || len(r.restarted) != 1 || !strings.Contains(out, "not 99.1") {
-		t.Fatalf("restarted %v: %v\n%s", r.restarted, err, out)
+	if restarted := r.takeRestarted(); err == nil || len(restarted) != 1 || !strings.Contains(out, "not 99.1") {
+		t.Fatalf("restarted %v: %v\n%s", restarted, err, out)
 	}
 	client, err := w.cluster.Client()
 	if err != nil {
