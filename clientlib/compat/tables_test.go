@@ -56,7 +56,7 @@ func makeTables(t *testing.T, w *world) {
 
 // awaitSurplusReplicas waits until only members hold replicas, as in the recordings. If a busy
 // server is slow to create a partition's first replica, the meta server asks a second server. The
-// loser keeps an empty replica for the grace period, and answers ERR_INVALID_STATE for it.
+// loser keeps an empty replica for up to a minute, and answers ERR_INVALID_STATE for it.
 func awaitSurplusReplicas(t *testing.T, w *world, table string) {
 	testenv.Succeeds(t, "the surplus replicas of "+table+" to close", func() error {
 		cfg, err := w.client.QueryConfig(t.Context(), table)
