@@ -26,6 +26,14 @@ func (o *tellTale) Observe(e clientlib.Event) {
 	}
 }
 
+// maxQueries bounds the route queries that package route allows for one table in a given time. Its
+// usual pause is 0.2 s, spread from half of that; during an election a round asks each meta server.
+// Pauses start shorter after each change of a route. Neither term depends on the number of callers.
+func maxQueries(took time.Duration) int64 {
+	const shortestPause, metas, perChange = 100 * time.Millisecond, 3, 5
+	return perChange*partitions + metas*int64(1+took/shortestPause)
+}
+
 // counters are many callers of one client, each of which increments a counter of its own.
 type counters struct {
 	t     *testing.T
@@ -130,9 +138,7 @@ func TestClientThroughFaults(t *testing.T) {
 		before, from := tale.asked.Load(), time.Now()
 		do()
 		w.Must(c.progress())
-		// Questions keep a distance that grows to a second; a leader who is gone costs a round of them.
-		took := time.Since(from)
-		if n, most := tale.asked.Load()-before, 20+int64(4*took/time.Second); n > most {
+		if n, took := tale.asked.Load()-before, time.Since(from); n > maxQueries(took) {
 			t.Errorf("%s: the metas were asked %d times in %v", what, n, took)
 		}
 	}
@@ -157,7 +163,7 @@ func TestClientThroughFaults(t *testing.T) {
 	w.Must(w.client.WaitHealthy(testcluster.Context(t), name, replicas))
 	c.check()
 
-	before := tale.asked.Load()
+	before, from := tale.asked.Load(), time.Now()
 	w.Must(w.client.DropTable(testcluster.Context(t), name))
 	w.Must(testenv.Poll(testcluster.Timeout, func() error {
 		if _, err := tb.Get(testcluster.Context(t), []byte("counter0"), sortKey); !errors.Is(err, clientlib.ErrNoTable) || !errors.Is(err, clientlib.ErrRefused) {
@@ -172,7 +178,7 @@ func TestClientThroughFaults(t *testing.T) {
 	if n, err := tb.Incr(testcluster.Context(t), []byte("counter0"), sortKey, 1); err != nil || n != 1 {
 		t.Errorf("increment in the new table: %d, %v", n, err)
 	}
-	if n := tale.asked.Load() - before; n > 60 {
-		t.Errorf("the table dropped and made again: the metas were asked %d times", n)
+	if n, took := tale.asked.Load()-before, time.Since(from); n > maxQueries(took) {
+		t.Errorf("the table dropped and made again: the metas were asked %d times in %v", n, took)
 	}
 }
