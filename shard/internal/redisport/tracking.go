@@ -33,6 +33,8 @@ func (c Caches) Committed(m *writepath.Mutation, nowMillis int64) {
 		}
 		return
 	}
+	// A record that has expired during its replication still needs an invalidation for that.
+	begunMillis := min(nowMillis, m.Earliest/1e3)
 	var from, to int32 // the records of the latest writes that tracking knows nothing else about
 	for i := range m.Ops {
 		op := &m.Ops[i]
@@ -40,18 +42,18 @@ func (c Caches) Committed(m *writepath.Mutation, nowMillis int64) {
 			continue
 		}
 		a := op.Access
-		c.changed(proto.Tracker{}, batch, from, op.Off, nowMillis)
+		c.changed(proto.Tracker{}, batch, from, op.Off, begunMillis)
 		c.read(a, true, c.Changes())
-		a.Awaited = c.changed(a.By, batch, op.Off, op.End, nowMillis)
+		a.Awaited = c.changed(a.By, batch, op.Off, op.End, begunMillis)
 		c.read(a, false, c.Changes())
 		from = to
 	}
-	c.changed(proto.Tracker{}, batch, from, to, nowMillis)
+	c.changed(proto.Tracker{}, batch, from, to, begunMillis)
 }
 
 // changed invalidates the key of each run of records in a part of a batch. It reports whether the
 // writer's subscription gets an invalidation.
-func (c Caches) changed(by proto.Tracker, batch []byte, from, to int32, nowMillis int64) (own bool) {
+func (c Caches) changed(by proto.Tracker, batch []byte, from, to int32, begunMillis int64) (own bool) {
 	if to <= max(from, engine.BatchHeaderLen) {
 		return false
 	}
@@ -72,7 +74,7 @@ func (c Caches) changed(by proto.Tracker, batch []byte, from, to int32, nowMilli
 			continue
 		}
 		if v, err := engine.ParseValue(engine.DataV1, record.Value); err == nil {
-			if at := keystore.ExpiryOfRecord(role, v); at > nowMillis && (deadline == 0 || at < deadline) {
+			if at := keystore.ExpiryOfRecord(role, v); at > begunMillis && (deadline == 0 || at < deadline) {
 				deadline = at
 			}
 		}
