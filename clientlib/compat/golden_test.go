@@ -3,28 +3,21 @@
 package compat
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto/golden"
 )
 
-// parallelChains is how many chains of cases run at a time: they mostly wait.
-const parallelChains = "8"
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", parallelChains); err != nil {
-		panic("BUG: " + err.Error())
-	}
-	os.Exit(m.Run())
-}
+// parallelChains is how many chains of cases run at a time: they mostly wait. The flag -parallel
+// stays lower, because it also counts the tests that start a cluster.
+const parallelChains = 8
 
 // tally counts steps over all cases.
 type tally struct {
@@ -50,18 +43,23 @@ func TestGolden(t *testing.T) {
 	var sum tally
 	var lonely [][]*golden.Case
 	t.Run("cases", func(t *testing.T) {
+		var running errgroup.Group
+		running.SetLimit(parallelChains)
 		for _, chain := range chains(cases) {
 			if slices.Contains(alone, chain[0].Name) {
 				lonely = append(lonely, chain)
 				continue
 			}
-			t.Run(chain[0].String(), func(t *testing.T) {
-				t.Parallel()
-				for _, c := range chain {
-					runCase(t, w, c, &sum)
-				}
+			running.Go(func() error {
+				t.Run(chain[0].String(), func(t *testing.T) {
+					for _, c := range chain {
+						runCase(t, w, c, &sum)
+					}
+				})
+				return nil
 			})
 		}
+		_ = running.Wait() // the subtests report their failures
 	})
 	for _, chain := range lonely {
 		t.Run(chain[0].String(), func(t *testing.T) {
