@@ -51,15 +51,16 @@ func (c *cachingConn) do(line string) string {
 	return reply
 }
 
-// take waits for n invalidated keys, and returns them sorted.
+// take waits for n invalidated keys, and returns them sorted. After a flush there may be fewer.
 func (c *cachingConn) take(t *testing.T, n int) []string {
 	t.Helper()
-	for len(c.keys) < n {
+	for len(c.keys) < n && !slices.Contains(c.keys, flushed) {
 		c.Send(nil) // renews the deadline
 		if message := c.Reply(); !c.note(message) {
 			t.Fatalf("got %q, want an invalidation", message)
 		}
 	}
+	n = min(n, len(c.keys))
 	keys := slices.Sorted(slices.Values(c.keys[:n]))
 	c.keys = c.keys[n:]
 	return keys
@@ -162,39 +163,54 @@ func compareTracking(t *testing.T, table string, servers func(tag string) (own, 
 	reference := redistest.StartNewest(t)
 	for title, script := range trackingScenarios {
 		t.Run(title, func(t *testing.T) {
-			tag := "{" + strings.ReplaceAll(title, " ", "-") + "}"
-			own, other := servers(tag)
-			redis, cluster := newTrackingSide(t, reference, reference, "0"), newTrackingSide(t, own, other, table)
-			queued, total := false, 0
-			for i, step := range strings.Split(strings.ReplaceAll(script, "@", tag), ";") {
-				name, command, _ := strings.Cut(strings.TrimSpace(step), " ")
-				where := "step " + strconv.Itoa(i) + ", " + name + " " + command
-				if read, waits := strings.CutPrefix(command, "wait "); waits {
-					testenv.Eventually(t, "Redis reports the expiry", func() bool {
-						redis.run(t, "w", read) // it may expire a key only when it is read
-						redis.run(t, name, "client id")
-						return total+len(redis.conns[name].keys) > 0
-					})
-				} else if got, want := cluster.run(t, name, command), redis.run(t, name, command); got != want {
-					t.Fatalf("%s: got %q, want %q", where, got, want)
-				}
-				if queued = command == "multi" || queued && command != "exec"; queued {
-					continue
-				}
-				for name, c := range redis.conns {
-					c.do("client id") // the invalidations precede its reply, and CLIENT CACHING outlasts it
-					want := c.take(t, len(c.keys))
-					if got := cluster.conns[name].take(t, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
-						t.Fatalf("%s: %s got invalidations of %q, want %q", where, name, got, want)
-					}
-					total += len(want)
+			for attempt := range 3 {
+				tag := fmt.Sprintf("{%s-%d}", strings.ReplaceAll(title, " ", "-"), attempt)
+				own, other := servers(tag)
+				redis, cluster := newTrackingSide(t, reference, reference, "0"), newTrackingSide(t, own, other, table)
+				if compareScenario(t, redis, cluster, strings.ReplaceAll(script, "@", tag)) {
+					return
 				}
 			}
-			for name, c := range cluster.conns {
-				if c.do("client id"); len(c.keys) > 0 || total == 0 {
-					t.Errorf("%s got %q after the %d expected invalidations", name, c.keys, total)
-				}
-			}
+			t.Error("the caches were flushed in every attempt")
 		})
 	}
+}
+
+// compareScenario returns false if the cluster has flushed the caches, as it does after a stall.
+func compareScenario(t *testing.T, redis, cluster trackingSide, script string) (completed bool) {
+	queued, total := false, 0
+	for i, step := range strings.Split(script, ";") {
+		name, command, _ := strings.Cut(strings.TrimSpace(step), " ")
+		where := "step " + strconv.Itoa(i) + ", " + name + " " + command
+		if read, waits := strings.CutPrefix(command, "wait "); waits {
+			testenv.Eventually(t, "Redis reports the expiry", func() bool {
+				redis.run(t, "w", read) // it may expire a key only when it is read
+				redis.run(t, name, "client id")
+				return total+len(redis.conns[name].keys) > 0
+			})
+		} else if got, want := cluster.run(t, name, command), redis.run(t, name, command); got != want {
+			t.Fatalf("%s: got %q, want %q", where, got, want)
+		}
+		if queued = command == "multi" || queued && command != "exec"; queued {
+			continue
+		}
+		for name, c := range redis.conns {
+			c.do("client id") // the invalidations precede its reply, and CLIENT CACHING outlasts it
+			want := c.take(t, len(c.keys))
+			if got := cluster.conns[name].take(t, len(want)); slices.Contains(got, flushed) {
+				return false
+			} else if fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Fatalf("%s: %s got invalidations of %q, want %q", where, name, got, want)
+			}
+			total += len(want)
+		}
+	}
+	for name, c := range cluster.conns {
+		if c.do("client id"); slices.Contains(c.keys, flushed) {
+			return false
+		} else if len(c.keys) > 0 || total == 0 {
+			t.Errorf("%s got %q after the %d expected invalidations", name, c.keys, total)
+		}
+	}
+	return true
 }
