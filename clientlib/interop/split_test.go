@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pegasus "pegasus-interop/official"
+	"pegasus/netcore/testenv"
 )
 
 // TestSplit splits a table twice while the Apache client writes. Single calls may be rejected until
@@ -20,7 +21,7 @@ func TestSplit(t *testing.T) {
 	tb, err := client.OpenTable(deadline(t), "split")
 	must(t, err)
 	const workers = 8
-	// A server refuses writes for a second after a stall, which must not exhaust the limit below.
+	// A server refuses writes for a second after each stall, so a series of refusals counts once.
 	const interval, backoff = 5 * time.Millisecond, 100 * time.Millisecond
 	refusal := regexp.MustCompile(pegasus.SplitErrors)
 	var last [workers]string
@@ -32,7 +33,7 @@ func TestSplit(t *testing.T) {
 		wg.Go(func() {
 			pace := time.NewTicker(interval)
 			defer pace.Stop()
-			for n := 0; ; n++ {
+			for n, refused := 0, false; ; n++ {
 				select {
 				case <-quit:
 					return
@@ -43,14 +44,17 @@ func TestSplit(t *testing.T) {
 				err := tb.Set(ctx, fmt.Append(nil, "split", i), []byte("a"), []byte(value))
 				cancel()
 				if err == nil {
-					last[i] = value
+					last[i], refused = value, false
 					pace.Reset(interval)
 					continue
 				}
 				pace.Reset(backoff)
 				mu.Lock()
-				refusals++
+				if !refused {
+					refusals++
+				}
 				mu.Unlock()
+				refused = true
 				if !refusal.MatchString(err.Error()) {
 					t.Errorf("write %d of %d: %v", n, i, err)
 				}
@@ -60,9 +64,14 @@ func TestSplit(t *testing.T) {
 	shell(t, "split", "split", "--to", "16", "--wait")
 	close(quit)
 	wg.Wait()
-	t.Logf("%d writes were refused", refusals)
+	t.Logf("%d series of refusals", refusals)
 	if refusals > 10*workers {
-		t.Errorf("%d writes were refused: the client does not find the new partitions", refusals)
+		t.Errorf("%d series of refusals: the client does not keep the new partitions", refusals)
+	}
+	for i := range workers {
+		testenv.Succeeds(t, "the client to find the new partitions", func() error {
+			return tb.Set(deadline(t), fmt.Append(nil, "split", i), []byte("b"), []byte("v"))
+		})
 	}
 	again := pegasus.NewClient(pegasus.Config{MetaServers: metas()})
 	defer again.Close()
