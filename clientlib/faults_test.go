@@ -20,6 +20,10 @@ import (
 // asked returns how many questions about tables the metas have got.
 func asked(c *clienttest.Cluster) int { return c.Requests()[proto.CodeCMQueryPartitionConfigByIndex] }
 
+// periodicQueries bounds the route queries that time alone allows: package route pauses for 0.2 s
+// between them, spread from half of that.
+func periodicQueries(since time.Time) int { return int(time.Since(since) / (100 * time.Millisecond)) }
+
 // keyOf finds a hash key of a partition.
 func keyOf(part, count uint64) []byte {
 	for i := 0; ; i++ {
@@ -85,9 +89,8 @@ func TestServerKilled(t *testing.T) {
 	}
 	over.Store(true)
 	wg.Wait()
-	took := time.Since(start)
-	if n, most := asked(c)-before, 12+3*int(took/time.Second); n > most {
-		t.Errorf("the metas were asked %d times in %v", n, took)
+	if n := asked(c) - before; n > 20+periodicQueries(start) { // pauses start short after each change
+		t.Errorf("the metas were asked %d times in %v", n, time.Since(start))
 	}
 }
 
@@ -360,7 +363,7 @@ func TestTableDroppedAndCreated(t *testing.T) {
 	if err := table.Set(ctx, b("k"), nil, b("v")); err != nil {
 		t.Fatal(err)
 	}
-	before := asked(c)
+	before, start := asked(c), time.Now()
 	c.DropTable()
 	for range 5 {
 		_, err := table.Incr(ctx, b("k"), nil, 1)
@@ -377,7 +380,7 @@ func TestTableDroppedAndCreated(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := asked(c) - before; n > 20 {
+	if n := asked(c) - before; n > 20+periodicQueries(start) {
 		t.Errorf("the meta was asked %d times", n)
 	}
 	c.CreateTable()

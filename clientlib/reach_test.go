@@ -44,11 +44,14 @@ func TestHedgedReads(t *testing.T) {
 	for range 200 { // earns some budget, and learns what is usual
 		read()
 	}
-	// One in 25 is never answered by the primary. That leaves budget for reads that a busy machine
-	// delays: a lost read without a second attempt would time out.
-	n := 0
+	// The primary ignores the 25th request after the latest second attempt. The reads in between
+	// have earned another attempt, however much of the budget a busy machine has used up.
+	n, seen := 0, hedged.Load()
 	c.SetRule(func(_ int, req *proto.Request) (clienttest.Action, proto.ErrCode) {
-		if n++; !req.Backup && n%25 == 0 {
+		if h := hedged.Load(); h != seen {
+			n, seen = 0, h
+		}
+		if n++; !req.Backup && n >= 25 {
 			return clienttest.Ignore, proto.ErrOK
 		}
 		return clienttest.Serve, proto.ErrOK
