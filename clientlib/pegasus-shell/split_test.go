@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"pegasus/clientlib"
-	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -277,24 +275,14 @@ func TestMerge(t *testing.T) {
 	t.Parallel()
 	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}})
 	writers, stop := splitWriters(t, w, 2)
-	self, err := os.Executable()
+	// The shell is held once its copy exists, because a merge can end between two polls.
+	shell := holdShell(t, w, proto.ReplaceRenew, "merge temp --yes")
+	err := shell.Process.Signal(os.Interrupt)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(self, "merge", "temp", "--yes")
-	cmd.Env = w.Env
-	operator := admin.New(w.cluster.Connect()) // a shell may take longer to start than the merge to end
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	testenv.Eventually(t, "the merge to begin", func() bool {
-		tables, err := operator.ListTables(t.Context(), proto.AppInvalid, proto.CopyName("temp"), proto.PMTMatchExact)
-		return err == nil && len(tables) > 0
-	})
-	if err := cmd.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Wait(); err == nil {
+	shell.release()
+	if <-shell.ended; shell.ProcessState.Success() {
 		t.Error("an interrupted merge succeeded")
 	}
 	if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merging") || strings.Contains(out, "replacement.") {
