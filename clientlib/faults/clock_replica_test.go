@@ -78,6 +78,8 @@ func (w *expiryWorld) shift(offset time.Duration) {
 func (w *expiryWorld) restartWith(offset time.Duration) {
 	w.t.Helper()
 	w.PlanFailovers(w.Names(onebox.Replica)...)
+	w.makePrimary(table, 0, w.Named(w.wrong))
+	w.Must(w.Kill(soleMeta)) // otherwise a slow shutdown ends in a failover, which nothing undoes
 	w.Must(w.Stop())
 	w.ShiftClock(w.wrong, offset)
 	w.Must(w.Cluster.Cluster.Start(append(w.Names(onebox.Meta), w.Names(onebox.Replica)...)...))

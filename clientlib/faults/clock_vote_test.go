@@ -100,7 +100,11 @@ func TestColdStartWithWrongClocks(t *testing.T) {
 	w.AwaitClockOffset(meta, 0, false)
 	w.AwaitClockOffset(replica, 0, false)
 
-	w.Must(w.Start(slices.DeleteFunc(w.Names(onebox.Replica), func(name string) bool { return name == replica })...))
+	right := slices.DeleteFunc(w.Names(onebox.Replica), func(name string) bool { return name == replica })
+	w.Must(w.Start(right...))
+	for _, name := range right { // the first to start may have taken the provisional time
+		w.AwaitClockOffset(name, 0, true)
+	}
 	w.AwaitClockOffset(meta, oneYear, true)
 	w.AwaitClockOffset(replica, oneYear, true)
 	w.expectLive()

@@ -15,7 +15,6 @@ import (
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
@@ -291,34 +290,12 @@ func TestFailOverTimes(t *testing.T) {
 func (w *world) handOver(part int) {
 	w.t.Helper()
 	w.Settle()
-	cfg, err := w.client.QueryConfig(testcluster.Context(w.t), table)
-	w.Must(err)
-	p := &cfg.Partitions[part]
-	move := proto.BalanceMovePrimary
-	args := proto.AppendArgs(nil, &proto.BalancerRequest{GPID: p.PID, BalanceType: &move, ActionList: []proto.ProposalAction{
-		{Target: p.Primary, Node: p.Primary, Type: proto.CTDowngradeToSecondary},
-		{Target: p.Secondaries[0], Node: p.Secondaries[0], Type: proto.CTUpgradeToPrimary},
-	}}, 1)
-	var resp proto.BalancerResponse
-	w.Must(w.exchange(w.metaLeader().Address, testcluster.Timeout, proto.CodeCMProposeBalancer, proto.GPID{}, 0, args, func(r *proto.Reply) error {
-		if r.Code() != proto.ErrOK {
-			return r.Code()
-		}
-		return proto.UnmarshalArgs(r.Body, &resp)
-	}))
-	if resp.Err != proto.ErrOK {
-		w.t.Fatalf("the hand-over was refused: %v", resp.Err)
-	}
-	w.Must(testenv.Poll(testcluster.Timeout, func() error {
-		now, err := w.client.QueryConfig(testcluster.Context(w.t), table)
-		if err != nil {
-			return err
-		}
-		if now.Partitions[part].Primary != p.Secondaries[0] {
-			return fmt.Errorf("partition %d is still led by %v", part, now.Partitions[part].Primary)
-		}
-		return nil
-	}))
+	var members []*onebox.Node
+	testenv.Eventually(w.t, "a secondary", func() bool {
+		members = w.Members(table)[part]
+		return len(members) > 1
+	})
+	w.makePrimary(table, part, members[1])
 }
 
 func TestHandOver(t *testing.T) {

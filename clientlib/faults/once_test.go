@@ -185,12 +185,12 @@ func (l *failoverLab) round(f hostFault, duringSplit bool) (hit bool) {
 }
 
 // makePrimary moves the primary of a partition to one of its members.
-func (l *failoverLab) makePrimary(table string, part int, n *onebox.Node) {
-	l.t.Helper()
-	ctx, move := testcluster.Context(l.t), proto.BalanceMovePrimary
+func (w *world) makePrimary(table string, part int, n *onebox.Node) {
+	w.t.Helper()
+	ctx, move := testcluster.Context(w.t), proto.BalanceMovePrimary
 	var asked time.Time // the meta leader drops a move to a server that it still considers dead
-	testenv.Succeeds(l.t, "the move of a primary to "+n.Name, func() error {
-		config, err := l.client.QueryConfig(ctx, table)
+	testenv.Succeeds(w.t, "the move of a primary to "+n.Name, func() error {
+		config, err := w.client.QueryConfig(ctx, table)
 		if err != nil {
 			return err
 		}
@@ -201,14 +201,14 @@ func (l *failoverLab) makePrimary(table string, part int, n *onebox.Node) {
 		i := slices.IndexFunc(p.Secondaries, func(a proto.RPCAddress) bool { return a.String() == n.Address })
 		if i >= 0 && p.Primary.IsValid() && time.Since(asked) > time.Second {
 			asked = time.Now()
-			err = l.admin().Balance(ctx, p.PID, []proto.ProposalAction{
+			err = w.admin().Balance(ctx, p.PID, []proto.ProposalAction{
 				{Target: p.Primary, Node: p.Primary, Type: proto.CTDowngradeToSecondary},
 				{Target: p.Secondaries[i], Node: p.Secondaries[i], Type: proto.CTUpgradeToPrimary},
 			}, false, &move)
 		}
 		return cmp.Or(err, fmt.Errorf("the primary is %v", p.Primary))
 	})
-	l.Settle()
+	w.Settle()
 }
 
 // splitUpTo starts a split, which takes the partitions in order, and returns at about the time at

@@ -99,9 +99,13 @@ func (w *world) browse(trusted *x509.CertPool) {
 	for _, m := range w.Metas() {
 		req, err := http.NewRequestWithContext(testcluster.Context(w.t), http.MethodGet, "https://"+m+"/meta/nodes", nil)
 		w.Must(err)
-		resp, err := client.Do(req)
-		w.Must(err)
-		w.Must(resp.Body.Close())
+		var resp *http.Response
+		testenv.Eventually(w.t, m+" to know a leader", func() bool { // an election may be under way
+			resp, err = client.Do(req)
+			w.Must(err)
+			w.Must(resp.Body.Close())
+			return resp.StatusCode != http.StatusServiceUnavailable
+		})
 		if resp.StatusCode != http.StatusOK {
 			w.t.Errorf("%s answered %s", m, resp.Status)
 		}
