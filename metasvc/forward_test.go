@@ -14,7 +14,7 @@ import (
 // leader.
 func TestForward(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3)
+	g := startGroup(t, 3, patient)
 	for i := 1; i <= 3; i++ {
 		startNode(t, i, g.metas())
 	}
@@ -80,7 +80,9 @@ func TestForward(t *testing.T) {
 		}
 	}
 	begin := time.Now()
-	if err := askFor(t, time.Second, address, proto.CodeCMListNodes, &proto.ListNodesRequest{}, &nodes); err == proto.ErrOK && nodes.Err != proto.ErrForwardToOthers {
+	// The last server may have been handed the leadership, and cannot become ready without a majority.
+	if err := askFor(t, time.Second, address, proto.CodeCMListNodes, &proto.ListNodesRequest{}, &nodes); err == proto.ErrOK &&
+		nodes.Err != proto.ErrForwardToOthers && nodes.Err != proto.ErrServiceNotActive {
 		t.Errorf("without a majority: %v %v", err, nodes.Err)
 	}
 	if d := time.Since(begin); d >= server.MaxWait*7/8 {

@@ -54,14 +54,15 @@ func TestLeaderless(t *testing.T) {
 	}
 	app := g.create("t", 4, 3)
 	g.assigned("t")
-	lead := g.leader()
-	last := (lead + 1) % 3
-	address := g.peers[last].Address
-	testenv.Eventually(t, "the follower has applied what the leader has", func() bool {
-		var known *proto.QueryCfgResponse
-		g.servers[last].OnLoop(func() { known = g.servers[last].Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "t"}) })
-		return known != nil && known.Partitions[3].Primary.IsValid()
-	})
+	for _, s := range g.servers {
+		testenv.Eventually(t, "every meta server has applied the table", func() bool {
+			var known *proto.QueryCfgResponse
+			s.OnLoop(func() { known = s.Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "t"}) })
+			return known != nil && known.Partitions[3].Primary.IsValid()
+		})
+	}
+	lead := g.leader() // after the wait, because a stall during it can move the leadership
+	address := g.peers[(lead+1)%3].Address
 	if q := askAsOurs(t, address, "t", true); q.Err != proto.ErrForwardToOthers || q.Age != nil {
 		t.Errorf("a follower of a leader answers by itself: %+v", q)
 	}

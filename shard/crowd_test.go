@@ -26,9 +26,8 @@ func TestNeighbours(t *testing.T) {
 		}
 		return n
 	}
-	if n := lonely(); n != 4 {
-		t.Errorf("without a table %d of 4 servers watch nobody", n)
-	}
+	// After a stall the meta leader seems lost, so a server watches witnesses for a few rounds.
+	testenv.Eventually(t, "no server watches another without a table", func() bool { return lonely() == 4 })
 	g.meta.groupTable(1, 1, 3)
 	g.full(1, 1, 3)
 	l := g.load(1, 1, 2)

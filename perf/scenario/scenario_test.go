@@ -227,7 +227,7 @@ func TestPeakScenario(t *testing.T) {
 	t.Parallel()
 	out := runScenario(t, runs{testOps: 2 * 3 * 5}, "--peak", "--records", "500", "--depth", "8")
 	wantRows(t, out, `[12] +(get|put|incr) +[1-9].* 0`, 2*3)
-	wantRows(t, out, `[12] loops: a put .* \d\.\d\d times .* \d\.\d\d times .*`, 2)
+	wantRows(t, out, `[12] loops: a put .* \d+\.\d\d times .* \d+\.\d\d times .*`, 2)
 	wantRows(t, out, `2 +(get|put|incr) +\d+ +\d+\.\d\d .*`, 3)
 }
 
