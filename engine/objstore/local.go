@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -71,6 +72,23 @@ func (l *local) mounted() error {
 	return err
 }
 
+// makeDirectory is os.MkdirAll, except that it cannot create a root that disappears meanwhile.
+func (l *local) makeDirectory(dir string) error {
+	if len(dir) <= len(l.root) {
+		return l.mounted()
+	}
+	if err := l.makeDirectory(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	err := os.Mkdir(dir, 0o755)
+	if info, statErr := os.Stat(dir); statErr != nil {
+		return cmp.Or(err, statErr)
+	} else if !info.IsDir() {
+		return &fs.PathError{Op: "mkdir", Path: dir, Err: syscall.ENOTDIR}
+	}
+	return nil
+}
+
 // fault maps a file system error to this package's errors.
 func (l *local) fault(err error) error {
 	if err == nil {
@@ -95,10 +113,7 @@ func (l *local) fault(err error) error {
 
 func (l *local) Write(ctx context.Context, name string, from io.ReadSeeker, size int64) (Info, error) {
 	path := l.path(name)
-	if err := l.mounted(); err != nil {
-		return Info{}, l.fault(err)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); errors.Is(err, syscall.ENOTDIR) {
+	if err := l.makeDirectory(filepath.Dir(path)); errors.Is(err, syscall.ENOTDIR) {
 		return Info{}, err // a file has the directory's name, which must not become ErrNotFound
 	} else if err != nil {
 		return Info{}, l.fault(err)
