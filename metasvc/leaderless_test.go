@@ -116,6 +116,13 @@ func TestCutOff(t *testing.T) {
 	startNode(t, 1, g.metas())
 	g.create("t", 2, 1)
 	g.assigned("t")
+	// A follower that lags when the others stop never learns that the table is committed.
+	for _, s := range g.servers {
+		testenv.Eventually(t, "every meta server has applied the table", func() (known bool) {
+			s.OnLoop(func() { known = s.Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "t"}) != nil })
+			return known
+		})
+	}
 	lead := g.leader()
 	address := g.peers[(lead+1)%3].Address
 	for _, i := range []int{lead, (lead + 2) % 3} {
