@@ -323,6 +323,9 @@ func (w *world) loosen() (quiet []*key, stop func()) {
 	return quiet, w.write(w.table, busy)
 }
 
+// chunkAbove is the default of the table setting redis.chunk_above.
+const chunkAbove = 4096
+
 // defaultTTL lets a compaction apply default_ttl, and a second one drop the expired records.
 func defaultTTL(w *world) {
 	quiet, stop := w.loosen()
@@ -337,7 +340,8 @@ func defaultTTL(w *world) {
 		})
 	}
 	for _, k := range quiet {
-		if k.class.name == "sparse" { // an earlier copy may have stored it whole, as one record
+		// Earlier writes and copies decide whether a long string is one record or in chunks.
+		if k.class.name == "sparse" || k.kind == "string" && w.redis.do(cmd("STRLEN", k.name)).Int() > chunkAbove {
 			w.reset(w.table, k)
 		}
 	}
