@@ -2,6 +2,7 @@ package metasvc
 
 import (
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -54,13 +55,7 @@ func TestLeaderless(t *testing.T) {
 	}
 	app := g.create("t", 4, 3)
 	g.assigned("t")
-	for _, s := range g.servers {
-		testenv.Eventually(t, "every meta server has applied the table", func() bool {
-			var known *proto.QueryCfgResponse
-			s.OnLoop(func() { known = s.Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "t"}) })
-			return known != nil && known.Partitions[3].Primary.IsValid()
-		})
-	}
+	awaitRoutes(t, g.servers, "t")
 	lead := g.leader() // after the wait, because a stall during it can move the leadership
 	address := g.peers[(lead+1)%3].Address
 	if q := askAsOurs(t, address, "t", true); q.Err != proto.ErrForwardToOthers || q.Age != nil {
@@ -108,6 +103,20 @@ func TestLeaderless(t *testing.T) {
 	}
 }
 
+// awaitRoutes waits until every meta server knows the primaries of a table. A follower that lags
+// when the others stop would never learn them.
+func awaitRoutes(t *testing.T, servers []*Server, table string) {
+	t.Helper()
+	unassigned := func(p proto.PartitionConfiguration) bool { return !p.Primary.IsValid() }
+	for _, s := range servers {
+		testenv.Eventually(t, "every meta server has applied the table", func() bool {
+			var known *proto.QueryCfgResponse
+			s.OnLoop(func() { known = s.Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: table}) })
+			return known != nil && !slices.ContainsFunc(known.Partitions, unassigned)
+		})
+	}
+}
+
 // A meta server that gets no answers may be cut off while the others have a leader. It gives stale
 // answers only to clients that ask for them.
 func TestCutOff(t *testing.T) {
@@ -116,13 +125,7 @@ func TestCutOff(t *testing.T) {
 	startNode(t, 1, g.metas())
 	g.create("t", 2, 1)
 	g.assigned("t")
-	// A follower that lags when the others stop never learns that the table is committed.
-	for _, s := range g.servers {
-		testenv.Eventually(t, "every meta server has applied the table", func() (known bool) {
-			s.OnLoop(func() { known = s.Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "t"}) != nil })
-			return known
-		})
-	}
+	awaitRoutes(t, g.servers, "t")
 	lead := g.leader()
 	address := g.peers[(lead+1)%3].Address
 	for _, i := range []int{lead, (lead + 2) % 3} {
