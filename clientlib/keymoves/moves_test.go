@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/testcluster"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
 )
@@ -323,9 +324,6 @@ func (w *world) loosen() (quiet []*key, stop func()) {
 	return quiet, w.write(w.table, busy)
 }
 
-// chunkAbove is the default of the table setting redis.chunk_above.
-const chunkAbove = 4096
-
 // defaultTTL lets a compaction apply default_ttl, and a second one drop the expired records.
 func defaultTTL(w *world) {
 	quiet, stop := w.loosen()
@@ -341,7 +339,7 @@ func defaultTTL(w *world) {
 	}
 	for _, k := range quiet {
 		// Earlier writes and copies decide whether a long string is one record or in chunks.
-		if k.class.name == "sparse" || k.kind == "string" && w.redis.do(cmd("STRLEN", k.name)).Int() > chunkAbove {
+		if k.class.name == "sparse" || k.kind == "string" && w.redis.do(cmd("STRLEN", k.name)).Int() > keystore.ChunkAbove {
 			w.reset(w.table, k)
 		}
 	}
