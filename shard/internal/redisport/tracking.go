@@ -33,7 +33,8 @@ func (c Caches) Committed(m *writepath.Mutation, nowMillis int64) {
 		}
 		return
 	}
-	// A record that has expired during its replication still needs an invalidation for that.
+	// A record that has expired during its replication still needs an invalidation for that. It gets
+	// none while the partition's timestamps are in the future, because Earliest is then too late.
 	begunMillis := min(nowMillis, m.Earliest/1e3)
 	var from, to int32 // the records of the latest writes that tracking knows nothing else about
 	for i := range m.Ops {
