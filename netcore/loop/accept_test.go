@@ -23,29 +23,24 @@ const vitalFrame = 33
 func vital(first []byte) bool { return bytes.Equal(first, []byte{0, 0, 0, vitalFrame}) }
 
 // starved runs a loop in a process of its own that may have 128 files open, and has the frames
-// "take" and "give back" open as many files as it can, and close them.
+// "take" and "give back" remove and restore all free descriptors. They change the limit, which is
+// atomic: a connection that is accepted while only a few descriptors are free is refused.
 func starved(t *testing.T) error {
 	limit := unix.Rlimit{Cur: 128, Max: 128}
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return err
 	}
-	var taken []int
 	h := newEcho()
 	h.onData = func(s *Session, in []byte) (int, int, error) {
+		var err error
 		switch {
 		case bytes.HasSuffix(in, []byte("take")):
-			for {
-				fd, err := unix.Dup(0)
-				if err != nil {
-					break
-				}
-				taken = append(taken, fd)
-			}
+			err = unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: limit.Max})
 		case bytes.HasSuffix(in, []byte("give back")):
-			for _, fd := range taken {
-				unix.Close(fd)
-			}
-			taken = nil
+			err = unix.Setrlimit(unix.RLIMIT_NOFILE, &limit)
+		}
+		if err != nil {
+			return 0, 0, err
 		}
 		return h.frames(s, in)
 	}
