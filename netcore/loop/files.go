@@ -48,6 +48,11 @@ func (f *fileTable) left() (left, kept int64) {
 		f.counting.Unlock()
 	}
 	limit := f.limit.Load()
+	if limit == 0 { // another goroutine is making the first count
+		f.counting.Lock()
+		limit = f.limit.Load()
+		f.counting.Unlock()
+	}
 	return limit - f.used.Load(), limit / 8
 }
 
