@@ -23,13 +23,13 @@ func init() {
 
 func dump(c *call) {
 	e := rdb.Encoder{Body: new(bytes.Buffer), Newest: rdb.Newest}
-	if c.Open(c.words[1]).Str().Len() > keystore.MaxReply { // before its zeros are spelled out
-		c.Stop(keystore.ErrReplyTooLarge)
-		return
-	}
-	exists := false
+	exists, tooLarge := false, false
 	err := c.ReadAll(c.words[1], func(p *keystore.Piece) bool {
 		if p.Kind == keystore.KindString && p.Extended {
+			// The head has the length, before the zeros are spelled out.
+			if tooLarge = p.First && c.Open(p.Key).Str().Len() > keystore.MaxReply; tooLarge {
+				return false
+			}
 			c.Charge(int(p.StringLength()) / keystore.BytesPerUnit)
 		}
 		_ = e.Add(p) // a bytes.Buffer does not fail
@@ -40,11 +40,11 @@ func dump(c *call) {
 	case err != nil:
 		c.fail("ERR " + err.Error())
 		return
+	case tooLarge || e.Size() > keystore.MaxReply:
+		c.Stop(keystore.ErrReplyTooLarge)
+		return
 	case !exists:
 		c.Out.Null()
-		return
-	case e.Size() > keystore.MaxReply:
-		c.Stop(keystore.ErrReplyTooLarge)
 		return
 	}
 	v, err := e.Value()

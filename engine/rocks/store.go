@@ -185,6 +185,8 @@ func growValues(b *engine.GetBatch, a *engine.GetArenas) bool {
 	room := 2 * need
 	if kept := uint64(engine.MaxKept - engine.MaxKept/16); need <= kept { // Trim would discard a larger buffer
 		room = min(room, kept)
+	} else {
+		room = need + max(uint64(len(a.Vals)), need/16)
 	}
 	a.Vals = append(make([]byte, 0, room), a.Vals...)
 	return true

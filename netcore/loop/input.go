@@ -75,10 +75,11 @@ type inputs struct {
 // Essential exempts a session from waiting for input memory. Dialled sessions always are exempt.
 func (s *Session) Essential() { s.essential = true }
 
-// grownInput returns the capacity to which a full input buffer grows.
+// grownInput returns the capacity to which a full input buffer grows. The sink of a dialled session
+// may ask for a frame in small steps, so its need does not predict the frame's size.
 func (s *Session) grownInput() int {
 	n := s.buffered()
-	if n < bufpool.MaxKept || s.need <= n {
+	if n < bufpool.MaxKept || s.need <= n || s.Dialled {
 		return 2 * n
 	}
 	return min(2*n, max(s.need+s.loop.cfg.ReadBufferCap, n+n/4))

@@ -120,6 +120,10 @@ func (s *Stored) lookup(key []byte) (value []byte, exist bool) {
 	s.one.Add(key)
 	s.Store.MultiGet(&s.one, s.Tier)
 	value, exist = s.judge(&s.one, 0)
+	if len(value) > engine.MaxKept { // the value keeps the arena, which is too large to reuse
+		s.one = engine.GetBatch{}
+		return value, exist
+	}
 	return append(s.buffer(len(value)), value...), exist
 }
 
