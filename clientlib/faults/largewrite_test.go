@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -28,5 +29,28 @@ func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 	// A member that was removed could not have learned the value yet.
 	if failovers, after := l.Failovers(), l.Members("r")[0]; len(failovers) > 0 || !slices.Equal(after, members) {
 		t.Errorf("the members %v became %v, after the failovers %v", members, after, failovers)
+	}
+}
+
+// The reply takes longer than the time limit of its command, and of the next command.
+func TestLargeReplyOverASlowLinkDoesNotTimeOut(t *testing.T) {
+	long(t)
+	if netlab.NeedRelay(t); !netlab.Isolate(t) {
+		return
+	}
+	l := netlab.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	members := l.Members("r")[0]
+	primary, slow := l.HostOf(members[0]), l.HostOf(members[2])
+	value := strings.Repeat("v", 24<<20)
+	if got := redistest.Dial(t, primary.Redis).Do("SET k " + value); got != "+OK\r\n" {
+		t.Fatalf("SET: %q", got)
+	}
+	conn := redistest.Dial(t, slow.Redis)
+	l.Impair(netlab.Fault{Bandwidth: 2 << 20}, slow)
+	conn.Send([]byte("GET k\r\nSTRLEN k\r\n"))
+	for _, want := range []string{fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), fmt.Sprintf(":%d\r\n", len(value))} {
+		if got := conn.Reply(); got != want {
+			t.Errorf("got %.100q, want %.20q", got, want)
+		}
 	}
 }

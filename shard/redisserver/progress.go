@@ -6,8 +6,8 @@ import "slices"
 // ones, so they restart its time limit. Later ones do not, or a busy connection would defer the
 // timeout of a failing call, and with it all replies, without end.
 type progress struct {
-	marks    []mark // ascending in both fields
-	readerAt int64  // when a call last waited for the client to read
+	marks      []mark // ascending in both fields
+	transferAt int64  // when a call last waited for the client to read, or for the rest of a large reply
 }
 
 type mark struct {
@@ -40,7 +40,11 @@ func (p *progress) executed(seq, oldest int32, now int64) {
 // before returns when the time limit of a call was last restarted.
 func (p *progress) before(seq int32) int64 {
 	if n := p.earlier(seq); n > 0 {
-		return max(p.marks[n-1].at, p.readerAt)
+		return max(p.marks[n-1].at, p.transferAt)
 	}
-	return p.readerAt
+	return p.transferAt
 }
+
+// ReplyProgress restarts the time limits of all calls, since any of them may be behind the large
+// reply that is arriving.
+func (c *Conn) ReplyProgress() { c.calls.progress.transferAt = c.host.Now() }

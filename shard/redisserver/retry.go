@@ -56,7 +56,7 @@ func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 // may need.
 func (l *calls) awaitReader(call *Call) {
 	if call.refusal == proto.ErrCapacityExceeded && !l.conn.closed && l.expectsRoom(call) {
-		l.progress.readerAt = l.conn.host.Now()
+		l.progress.transferAt = l.conn.host.Now()
 	}
 }
 

@@ -276,6 +276,20 @@ func TestLaterCommandsDoNotDeferATimeout(t *testing.T) {
 	}
 }
 
+func TestTimeLimitRestartsWhileAReplyArrives(t *testing.T) {
+	t.Parallel()
+	const transfer = 4 * RequestTimeout
+	for cost, want := range map[time.Duration]string{transfer: ":1\r\n", transfer + 2*RequestTimeout: unavailable} {
+		h := newQueueHost(t, cost)
+		for at := time.Second; at < transfer; at += time.Second {
+			h.After(at, h.conn.ReplyProgress)
+		}
+		if got := h.pipeline("scard s", 1)[0]; got != want {
+			t.Errorf("a reply after %v, with progress for %v: got %q, want %q", cost, transfer, got, want)
+		}
+	}
+}
+
 func TestOverdueFlushIsNotReportedAsUnexecuted(t *testing.T) {
 	t.Parallel()
 	h := &queueHost{fakeHost: newFakeHost(t, 1, "u")}

@@ -52,6 +52,9 @@ func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Sess
 // Reply implements session.Front.
 func (r *Client) Reply(frame []byte) { r.Conn.Reply(frame) }
 
+// ReplyProgress implements session.Front.
+func (r *Client) ReplyProgress() { r.Conn.ReplyProgress() }
+
 // IsolatedAge is how long a connection to an isolated server may stay open. It lets a health check
 // read the reply to PING.
 const IsolatedAge = time.Second

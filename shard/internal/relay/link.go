@@ -30,7 +30,8 @@ type link struct {
 	background int // calls and queued calls that have this flag
 
 	health
-	detour detour
+	detour   detour
+	download download
 }
 
 // full reports whether further requests must be rejected.
@@ -178,7 +179,7 @@ func userOf(w *access.Principal) string {
 // expire drops the requests whose clients have timed out.
 func (l *link) expire(now int64) {
 	for c := range l.calls.all() {
-		if now > c.until {
+		if now > c.until && !l.download.delays(c, now) {
 			l.remove(c)
 			l.relays.abandon(c)
 		}
@@ -257,6 +258,9 @@ func (l *link) Data(_ *peer.Link, in []byte) (consumed, need int, err error) {
 		var reply proto.Reply
 		n, more, err := proto.ParseReply(in[consumed:], l.relays.Replies.MaxOutbound, &reply)
 		if err != nil || n == 0 {
+			if more >= largeReply {
+				l.noteDownload(in[consumed:])
+			}
 			return consumed, min(more, len(in)-consumed+progressBytes), err
 		}
 		consumed += n

@@ -92,6 +92,16 @@ func (r *Replies) Silence(d *Dest) {
 	}
 }
 
+// Progress tells the front of a session of this shard that more of a large reply has arrived.
+func (r *Replies) Progress(d *Dest) {
+	if d.Shard != r.Shard {
+		return
+	}
+	if s := r.Sessions.Session(d.Ref); s != nil && frontOf(s) != nil {
+		frontOf(s).ReplyProgress()
+	}
+}
+
 // buffer returns the buffer for a reply to d: the session's own output, the batch for the shard
 // that has the session, or a sink if the session is gone.
 func (r *Replies) buffer(d *Dest, records int) []byte {

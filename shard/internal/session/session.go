@@ -46,9 +46,13 @@ type State struct {
 	took    int64 // when the client last read some of them
 }
 
-// Front translates for a client that speaks another protocol. Reply gets a complete reply, which is
-// valid until it returns. It must not issue requests during the call.
-type Front interface{ Reply(frame []byte) }
+// Front translates for a client that speaks another protocol. Its methods must not issue requests.
+type Front interface {
+	// Reply gets a complete reply, which is valid until it returns.
+	Reply(frame []byte)
+	// ReplyProgress reports that more of a large reply has arrived from another server.
+	ReplyProgress()
+}
 
 // Identity is the authentication state of a connection.
 type Identity struct {
