@@ -122,7 +122,7 @@ test-unit: deps ## the tests that start no cluster, with a few fixed simulator s
 	@$(SUITE_RUN) unit
 
 test: test-deps build ## all tests: clusters, foreign clients, planted bugs, the console, the race detector, S3
-	@$(SUITE_RUN) $(if $(value RUN),selected,packages race interop,planted then $(FAILOVER))
+	@$(SUITE_RUN) $(if $(value RUN),selected,packages interop,race,planted then $(FAILOVER))
 
 test-deps: deps
 	@sh .ci/deps test
