@@ -2,7 +2,7 @@ package relay
 
 import (
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/session"
 )
 
 // The size of a reply is unknown when its request gets a time limit. So the requests of a client do
@@ -13,7 +13,7 @@ const largeReply = 1 << 20
 
 // download describes the latest large reply of a link.
 type download struct {
-	client membudget.Conn
+	client session.Dest
 	until  int64 // loop time at which it counts as stalled
 }
 
@@ -24,12 +24,12 @@ func (l *link) noteDownload(partial []byte) {
 		return
 	}
 	if c := l.calls.find(seq); c != nil && ofClient(c) {
-		l.download = download{client: c.Conn(), until: l.relays.loop.Now() + int64(pipelineGrace)}
+		l.download = download{client: c.Dest, until: l.relays.loop.Now() + int64(pipelineGrace)}
 		l.relays.Replies.Progress(&c.Dest)
 	}
 }
 
 // delays reports whether the client of a call is receiving the reply.
 func (d *download) delays(c *call, now int64) bool {
-	return now <= d.until && ofClient(c) && c.Conn() == d.client
+	return now <= d.until && ofClient(c) && c.Conn() == d.client.Conn()
 }
