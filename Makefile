@@ -47,7 +47,7 @@ SCENARIO_TABLE := perf/scenario/table.go
 SCENARIOS := $(shell sed -n 's/^[[:space:]]*name: "\([a-z0-9-]*\)", about: .*/\1/p' $(SCENARIO_TABLE))
 SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
 # The stages with short leases, beside which no CPU-heavy stage may run.
-FAILOVER  := failover failover-packages interop-failover then console
+FAILOVER  := failover failover-packages,interop-failover then console
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
