@@ -15,7 +15,8 @@ func (j *Journal) amend(command any) {
 	case *raft.AppendEntriesRequest:
 		// Raft cannot look up the last entry of a snapshot once later entries follow it, so the
 		// leader would send that snapshot again and again. The entry is committed, so it matches.
-		if c.PrevLogEntry > 0 && c.PrevLogEntry < j.last() {
+		// The last index lags behind the store while Raft appends.
+		if c.PrevLogEntry > 0 && c.PrevLogEntry <= j.last() {
 			if first, err := j.store.FirstIndex(); err == nil && first == c.PrevLogEntry+1 {
 				c.PrevLogEntry, c.PrevLogTerm = 0, 0
 			}

@@ -93,6 +93,21 @@ func TestPromotionUnknownToVoter(t *testing.T) {
 	g.voting(t, 3)
 }
 
+// Raft stores entries before it advances its last index, and a repetition may arrive in between.
+func TestEntriesRepeatedWhileTheyAreStored(t *testing.T) {
+	list, log := promotionLog(t)
+	j := startWithLog(t, "m0", list, log[:2]).j // as a non-voter it leaves its log alone
+	if err := errors.Join(j.store.DeleteRange(1, 2), j.store.StoreLog(log[2])); err != nil {
+		t.Fatal(err)
+	}
+	for previous, want := range map[uint64]uint64{1: 1, 2: 0, 3: 3} {
+		q := raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 2}
+		if j.amend(&q); q.PrevLogEntry != want {
+			t.Errorf("the previous entry %d became %d, want %d", previous, q.PrevLogEntry, want)
+		}
+	}
+}
+
 func TestNonVoterNeedsNewerLogForVote(t *testing.T) {
 	list, log := promotionLog(t)
 	voter := startWithLog(t, "m2", list, log[:2])
