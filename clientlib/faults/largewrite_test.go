@@ -11,15 +11,21 @@ import (
 	"pegasus/engine/redis/redistest"
 )
 
+// startOnePartition starts three hosts with the table r, which has one partition.
+func startOnePartition(t *testing.T) (l *netlab.Lab, primary, secondary *netlab.Host) {
+	l = netlab.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	members := l.Members("r")[0]
+	return l, l.HostOf(members[0]), l.HostOf(members[2])
+}
+
 // The write takes longer than the grace, and than a member may be slow.
 func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 	long(t)
 	if netlab.NeedRelay(t); !netlab.Isolate(t) {
 		return
 	}
-	l := netlab.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	l, primary, slow := startOnePartition(t)
 	members := l.Members("r")[0]
-	primary, slow := l.HostOf(members[0]), l.HostOf(members[2])
 	conn := redistest.Dial(t, primary.Redis)
 	conn.Do("SET k small")
 	l.Impair(netlab.Fault{Bandwidth: 2 << 20}, slow)
@@ -38,9 +44,7 @@ func TestLargeReplyOverASlowLinkDoesNotTimeOut(t *testing.T) {
 	if netlab.NeedRelay(t); !netlab.Isolate(t) {
 		return
 	}
-	l := netlab.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
-	members := l.Members("r")[0]
-	primary, slow := l.HostOf(members[0]), l.HostOf(members[2])
+	l, primary, slow := startOnePartition(t)
 	value := strings.Repeat("v", 24<<20)
 	if got := redistest.Dial(t, primary.Redis).Do("SET k " + value); got != "+OK\r\n" {
 		t.Fatalf("SET: %q", got)
