@@ -7,7 +7,8 @@ import "slices"
 // timeout of a failing call, and with it all replies, without end.
 type progress struct {
 	marks      []mark // ascending in both fields
-	transferAt int64  // when a call last waited for the client to read, or for the rest of a large reply
+	readerAt   int64  // when a call last waited for the client to read
+	downloadAt int64  // when more of a large reply last arrived
 }
 
 type mark struct {
@@ -40,11 +41,11 @@ func (p *progress) executed(seq, oldest int32, now int64) {
 // before returns when the time limit of a call was last restarted.
 func (p *progress) before(seq int32) int64 {
 	if n := p.earlier(seq); n > 0 {
-		return max(p.marks[n-1].at, p.transferAt)
+		return max(p.marks[n-1].at, p.readerAt)
 	}
-	return p.transferAt
+	return p.readerAt
 }
 
-// ReplyProgress restarts the time limits of all calls, since any of them may be behind the large
-// reply that is arriving.
-func (c *Conn) ReplyProgress() { c.calls.progress.transferAt = c.host.Now() }
+// ReplyProgress restarts the time limits of the calls in flight, since any of them may be behind the
+// large reply that is arriving. A refused call keeps its limit.
+func (c *Conn) ReplyProgress() { c.calls.progress.downloadAt = c.host.Now() }

@@ -32,7 +32,11 @@ func (l *calls) deadline(call *Call) int64 {
 	if call.patient || call.sent && call.attempts.Identified() { // an overloaded primary would refuse it
 		limit = FailoverTimeout
 	}
-	return max(call.began, l.progress.before(call.place)) + int64(limit+call.transferTime())
+	start := max(call.began, l.progress.before(call.place))
+	if call.sent {
+		start = max(start, l.progress.downloadAt)
+	}
+	return start + int64(limit+call.transferTime())
 }
 
 // longestWait returns the longest time limit of a call.
@@ -56,7 +60,7 @@ func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 // may need.
 func (l *calls) awaitReader(call *Call) {
 	if call.refusal == proto.ErrCapacityExceeded && !l.conn.closed && l.expectsRoom(call) {
-		l.progress.transferAt = l.conn.host.Now()
+		l.progress.readerAt = l.conn.host.Now()
 	}
 }
 

@@ -265,6 +265,7 @@ func TestLaterCommandsDoNotDeferATimeout(t *testing.T) {
 		if h.now > int64(RequestTimeout*5/4) {
 			t.Fatalf("no reply within the time limit; %d later commands were executed", h.executed)
 		}
+		h.conn.ReplyProgress() // the later commands have large replies
 		if !h.held {
 			if n, _, _ := h.conn.Data(next); n > 0 {
 				next = encode("incr " + keyIn(1))
