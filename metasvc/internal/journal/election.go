@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -53,39 +54,66 @@ type campaign struct {
 	self    string
 	timeout time.Duration // of an election
 	ended   <-chan struct{}
+	voters  func() int // including this member
 
 	mu      sync.Mutex
-	rival   string // the last candidate that got this member's pre-vote
+	rival   string // the candidate with the lowest ID that recently got this member's pre-vote
 	yielded time.Time
+	counted map[string]time.Time // when the pre-vote of each voter was last passed to Raft
 }
 
-// yield notes that a rival gets this member's pre-vote.
-func (c *campaign) yield(rival string) {
+// recent reports whether the election that follows a pre-vote may still be under way.
+func (c *campaign) recent(preVote time.Time) bool { return time.Since(preVote) < c.timeout/4 }
+
+// yield reports whether a rival may get this member's pre-vote, and notes it. It is too late once
+// this member has a majority of pre-votes: Raft would grant it even after voting for itself.
+func (c *campaign) yield(rival string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rival, c.yielded = rival, time.Now()
+	maps.DeleteFunc(c.counted, func(_ string, at time.Time) bool { return !c.recent(at) })
+	if others := len(c.counted); others > 0 && others+1 > c.voters()/2 {
+		return false
+	}
+	if !c.recent(c.yielded) || rival <= c.rival {
+		c.rival, c.yielded = rival, time.Now()
+	}
+	return true
 }
 
-// yielding returns the rival whose election may be under way.
-func (c *campaign) yielding() (rival string, ok bool) {
+// yielding reports whether the election of a rival may be under way.
+func (c *campaign) yielding() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rival, time.Since(c.yielded) < c.timeout/4
+	return c.recent(c.yielded)
+}
+
+// count reports whether a granted pre-vote may be passed to Raft, and notes it. If the requests of
+// two candidates have crossed, the lower ID goes first.
+func (c *campaign) count(voter string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.recent(c.yielded) && c.rival < c.self {
+		return false
+	}
+	if c.counted == nil {
+		c.counted = map[string]time.Time{}
+	}
+	c.counted[voter] = time.Now()
+	return true
 }
 
 // preVote calls ask, which fills in r, until the pre-vote is granted, there is a leader or a newer
 // term, it was refused too often, or the election timeout has passed.
-func (c *campaign) preVote(r *raft.RequestPreVoteResponse, leaderless func() bool, ask func() error) error {
+func (c *campaign) preVote(voter string, r *raft.RequestPreVoteResponse, leaderless func() bool, ask func() error) error {
 	tick := time.NewTicker(c.timeout / 20)
 	defer tick.Stop()
 	for end, asked := time.Now().Add(c.timeout), 0; ; {
 		last := time.Now().After(end) || asked == maxRepeats
-		if _, wait := c.yielding(); !wait || last {
+		if !c.yielding() || last {
 			if err := ask(); err != nil || last {
 				return err
 			}
-			// If the requests of two candidates have crossed, the lower ID goes first.
-			if rival, crossed := c.yielding(); r.Granted && (!crossed || c.self < rival) {
+			if r.Granted && c.count(voter) {
 				return nil
 			}
 			r.Granted = false

@@ -84,7 +84,10 @@ func (g *gate) run() {
 // pass answers a message or hands it to Raft, which takes none while it waits for the disk.
 func (g *gate) pass(rpc raft.RPC) {
 	if q, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok && q.LastLogIndex >= g.member.last() && g.member.look().LeaderID == "" {
-		g.campaign.yield(string(q.ID))
+		if !g.campaign.yield(string(q.ID)) {
+			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: q.Term}, nil)
+			return
+		}
 	}
 	for !g.answers(rpc) {
 		g.member.amend(rpc.Command)
@@ -219,7 +222,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.R
 		return err
 	}
 	leaderless := func() bool { s := g.member.look(); return s.LeaderID == "" && s.Term < q.Term && r.Term <= q.Term }
-	return g.campaign.preVote(r, leaderless, func() error { return g.transport.RequestPreVote(id, to, q, r) })
+	return g.campaign.preVote(string(id), r, leaderless, func() error { return g.transport.RequestPreVote(id, to, q, r) })
 }
 
 // A status query is an AppendEntries request of term 0, which no leader has. Members of earlier

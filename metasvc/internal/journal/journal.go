@@ -219,7 +219,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	j.gate = newGate(j.transport, j)
-	j.gate.campaign = campaign{self: cfg.Self, timeout: j.election, ended: dialing.Done()}
+	j.gate.campaign = campaign{self: cfg.Self, timeout: j.election, ended: dialing.Done(), voters: func() int { return len(voters(j.raft)) }}
 	if err := j.loadCluster(); err != nil {
 		return nil, err
 	}
