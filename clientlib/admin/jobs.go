@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -71,43 +70,6 @@ func (a Admin) metaCommand(ctx context.Context, address, name string, args ...st
 		return nil, fmt.Errorf("%w: meta %s answered %q to %s", errGarbled, address, text, name)
 	}
 	return &answer, nil
-}
-
-// leaderCommand runs a remote command whose answer is JSON at the meta leader: the meta servers are asked in turn, and
-// the one that they name as leader next.
-func (a Admin) leaderCommand(ctx context.Context, name string, args ...string) (*leaderAnswer, error) {
-	leader, err := a.client.MetaLeader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	addresses := append([]string{leader}, a.client.Metas()...)
-	last := errNoLeader
-	for hops := 0; len(addresses) > 0 && hops < 16; hops++ {
-		address := addresses[0]
-		addresses = addresses[1:]
-		answer, err := a.metaCommand(ctx, address, name, args...)
-		switch {
-		case errors.Is(err, errGarbled):
-			return nil, err
-		case err != nil:
-			last = err
-			if errors.Is(err, clientlib.ErrUnknownOutcome) && ctx.Err() != nil {
-				return nil, last
-			}
-			continue
-		}
-		switch answer.Error {
-		case "ok":
-			return answer, nil
-		case proto.ErrForwardToOthers.String():
-			if answer.Leader != "" {
-				addresses = append([]string{answer.Leader}, addresses...)
-			}
-		default:
-			return nil, refusal(answer.Error)
-		}
-	}
-	return nil, last
 }
 
 // Jobs returns the long operations that are under way and those that ended not long ago, the youngest first.

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
@@ -293,16 +292,7 @@ func metaIsReplaced(o *operated) {
 	o.cluster.Must(o.cluster.WipeData(name))
 	o.configure(name, func(text string) string { return strings.Replace(text, "[node]\n", joins, 1) })
 	o.cluster.Must(o.cluster.Start(name))
-	// On a busy machine the leader may just have changed.
-	for end := time.Now().Add(testcluster.Timeout); ; time.Sleep(100 * time.Millisecond) {
-		out, code := o.Exec(o.t, []string{"meta_add", gone.Address, gone.Raft}, "")
-		if code == 0 {
-			break
-		}
-		if !strings.Contains(out, "ERR_SERVICE_NOT_ACTIVE") || time.Now().After(end) {
-			o.t.Fatalf("meta_add: [exit %d] %s", code, out)
-		}
-	}
+	o.do("meta_add", gone.Address, gone.Raft)
 	if n := len(o.metaMembers()); n != len(all) || !has() {
 		o.t.Errorf("%d members after %s was added: %+v", n, gone.Address, o.metaMembers())
 	}
