@@ -144,7 +144,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.StringVar(&o.gateBase, "gate-base", "", "gate: directory of the programs to compare with")
 	f.StringVar(&o.gateHead, "gate-head", "", "gate: directory of the programs that must not be slower")
 	f.StringVar(&o.only, "gate-only", "", "gate: the same as --only")
-	f.IntVar(&o.rounds, "gate-runs", 0, "gate: runs of each load on each side, at least 7 (default 7)")
+	f.IntVar(&o.rounds, "gate-runs", 0, "gate: runs of each load on each side, at least 7, and three times as many if it seems slower (default 7)")
 	f.Func("cold", "scenario: ratios of data to block cache, such as 4,20", setList(&o.counts, 1000))
 	f.Func("data", "scenario: numbers of records, such as 1000000,10000000", setList(&o.counts, math.MaxInt32))
 	f.Func("loops", "scenario: numbers of event loops per server, such as 1,2,4,8,16", setList(&o.counts, 64))

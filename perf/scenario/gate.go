@@ -203,6 +203,18 @@ func meanOfPorts(s *session, t *target, c perf.Config, l perf.RedisLoad) *sample
 	return mean
 }
 
+func wallTime(m *sample) float64 { return 1e6 / m.PerSec }
+
+// seemsSlower reports whether a ratio is above its threshold, whatever its error. Seven pairs
+// estimate the error too roughly: they both hide regressions and raise false alarms.
+func seemsSlower(r *result) bool {
+	exceeds := func(figure func(*sample) float64, threshold float64) bool {
+		v, err := perf.Judge(r.baseline.values(figure), r.values(figure), threshold)
+		return err == nil && v.Ratio > 1+threshold
+	}
+	return r.baseline != nil && (exceeds(serverCPU, cpuThreshold) || exceeds(wallTime, wallThreshold))
+}
+
 // printVerdicts prints two figures for each load, and fails if the working tree is slower in any. A
 // load on an aged key has a third, whose base is a fresh key on the working tree.
 func printVerdicts(s *session) {
@@ -221,10 +233,9 @@ func printVerdicts(s *session) {
 			}
 			lines = append(lines, []string{r.load.name, name, number(2, v.Base), number(2, v.Head), number(3, v.Ratio), number(3, v.Error), word})
 		}
-		wall := func(m *sample) float64 { return 1e6 / m.PerSec }
 		v, err := perf.Judge(r.baseline.values(serverCPU), r.values(serverCPU), cpuThreshold)
 		row("server cpu us/op", v, err, errSlower)
-		v, err = perf.Judge(r.baseline.values(wall), r.values(wall), wallThreshold)
+		v, err = perf.Judge(r.baseline.values(wallTime), r.values(wallTime), wallThreshold)
 		row("wall us/op", v, err, errSlower)
 		if _, aged := r.rounds[0].extra[freshCPU]; aged {
 			v, err = judgeAged(r)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -114,6 +116,35 @@ func TestGateJudges(t *testing.T) {
 	busy = busy[:3]
 	if _, err := judge(side(1, 1), side(1, 1)); err == nil {
 		t.Error("a verdict from three runs")
+	}
+}
+
+// With 8 % of noise in each run, the extra rounds must reduce both kinds of wrong verdict.
+func TestGateConfirmsSuspectLoads(t *testing.T) {
+	const trials = 2000
+	alarms := func(cost float64, suspect func(*result) bool) (n int) {
+		random := rand.New(rand.NewPCG(1, 2))
+		base, head := &target{name: "base"}, &target{name: gateHeadName}
+		costs := map[*target]float64{base: 1, head: cost}
+		noisy := load{measure: func(side *target, _ perf.Config) *sample {
+			return &sample{Report: perf.Report{ServerUSPerOp: costs[side] * math.Exp(0.08*random.NormFloat64()), PerSec: 1}}
+		}}
+		for range trials {
+			s := testSession(t, &options{row: &scenario{suspect: suspect}})
+			s.results = s.compare([]*target{base, head}, []load{noisy}, perf.MinRuns)
+			if printVerdicts(s); context.Cause(s.ctx) == errSlower {
+				n++
+			}
+		}
+		return n
+	}
+	plain, confirmed := alarms(1, nil), alarms(1, seemsSlower)
+	if t.Logf("false alarms in %d trials: %d without and %d with confirmation", trials, plain, confirmed); 2*confirmed > plain {
+		t.Error("confirmation does not halve the false alarms")
+	}
+	plain, confirmed = trials-alarms(1.15, nil), trials-alarms(1.15, seemsSlower)
+	if t.Logf("missed regressions of 15 %%: %d without and %d with confirmation", plain, confirmed); 2*confirmed > plain {
+		t.Error("confirmation does not halve the missed regressions")
 	}
 }
 

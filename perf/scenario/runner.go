@@ -151,6 +151,9 @@ func (s *session) runStage(st stage) {
 	}
 }
 
+// confirmationFactor multiplies the rounds of a suspect result.
+const confirmationFactor = 3
+
 // compare measures the loads on all targets, round by round. It returns nothing after an error.
 func (s *session) compare(targets []*target, loads []load, rounds int) []*result {
 	var results []*result
@@ -165,6 +168,7 @@ func (s *session) compare(targets []*target, loads []load, rounds int) []*result
 			}
 		}
 	}
+	planned := rounds
 	for s.round = 0; s.round < rounds; s.round++ {
 		for _, r := range results {
 			if s.round > 0 && r.load.once {
@@ -173,6 +177,9 @@ func (s *session) compare(targets []*target, loads []load, rounds int) []*result
 			if m := s.measure(r.target, *r.load); m != nil {
 				r.rounds = append(r.rounds, m)
 			}
+		}
+		if s.round == planned-1 && s.row.suspect != nil && slices.ContainsFunc(results, s.row.suspect) {
+			rounds *= confirmationFactor
 		}
 	}
 	if s.round = 0; !s.ok() {

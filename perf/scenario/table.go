@@ -28,6 +28,8 @@ type scenario struct {
 
 	stages func(*session) []stage
 	rounds int // the default of --rounds; 0 means 1
+	// suspect, unless nil, reports whether a result needs more rounds to be confirmed.
+	suspect func(*result) bool
 	// interleave makes a round cover all loads of a stage, for ratios between loads. Otherwise
 	// each load finishes its rounds before the next begins.
 	interleave bool
@@ -282,7 +284,7 @@ var table = []*scenario{
 
 	{
 		flag: "gate-base", takes: "gate-head gate-runs gate-only only", ignores: clusterFlags,
-		stages: gateStages, rounds: perf.MinRuns, print: printVerdicts,
+		stages: gateStages, rounds: perf.MinRuns, suspect: seemsSlower, print: printVerdicts,
 	},
 	// The child processes of scans.
 	{flag: "full-scan", ignores: clusterFlags, endless: true, child: true, stages: alone(scanRepeatedly)},
