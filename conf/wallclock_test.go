@@ -26,7 +26,7 @@ var localClockUsers = map[string][]string{
 	},
 	"its readings are used only for durations, by their monotonic part": {
 		"engine/objstore/progress.go", "engine/redis/script/machine.go", "engine/rocks/reclaim.go", "engine/rocks/sweep.go",
-		"netcore/access/audit/audit.go", "shard/internal/transfer/budget.go",
+		"netcore/access/audit/audit.go", "shard/internal/transfer/budget.go", "metasvc/internal/journal/election.go",
 		"metasvc/internal/admincmd/replay.go", "netcore/internal/insecure/visitors.go", "netcore/login/attempts.go",
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
 	},
