@@ -43,7 +43,8 @@ func (a Admin) leaderCommand(ctx context.Context, name string, args ...string) (
 }
 
 // followRedirects sends a command to the presumed leader, and then to the other meta servers. A
-// server that another names as the leader is asked next.
+// server that another names as the leader is asked next. It also continues after a lost answer, so
+// a command can be applied twice.
 func (a Admin) followRedirects(ctx context.Context, leader, name string, args []string) (*leaderAnswer, error) {
 	addresses := append([]string{leader}, a.client.Metas()...)
 	last := errNoLeader
