@@ -144,8 +144,8 @@ type Upkeep interface {
 	// Tuning is what Tune was last given, or what the store was opened with. It does not block.
 	Tuning() Tuning
 
-	// SetTableOptions changes what writes and the compaction filter must know of the table; it takes effect at once, but a compaction
-	// that runs goes by the options that it began with.
+	// SetTableOptions changes what writes and the compaction filter must know of the table; it takes effect at once. A running
+	// compaction keeps its partition version, and its changes to the records that it has passed.
 	SetTableOptions(o TableOptions)
 
 	// Steady tells whether every compaction goes by the options that were set last, or by some that had it change nothing but what has

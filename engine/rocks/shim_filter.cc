@@ -191,12 +191,10 @@ private:
 class RecordFilter : public rocksdb::CompactionFilter
 {
 public:
-    RecordFilter(const State &s, std::shared_ptr<const Rules> rules)
+    explicit RecordFilter(const State &s)
         : _state(s),
-          _rules(std::move(rules)),
           _time(s.time),
           _version(s.data_version.load()),
-          _default_ttl(s.default_ttl.load()),
           _partition(s.partition.load()),
           _partition_version(int32_t(_partition >> 32)),
           _partition_index(int32_t(uint32_t(_partition))),
@@ -227,9 +225,12 @@ public:
             return stale(key);
         }
         const bool was_expired = expired(expire, _now);
-        bool set = expire == 0 && _default_ttl != 0;
+        // Both settings are read for each record, so that removing a wrong one stops the damage.
+        const uint32_t default_ttl = _state.default_ttl.load();
+        refresh_rules();
+        bool set = expire == 0 && default_ttl != 0;
         if (set) {
-            expire = _now + _default_ttl;
+            expire = _now + default_ttl;
         }
         const bool deleted = _rules != nullptr && apply_rules(key, &expire, &set);
         if ((set || deleted) && spared(key, was_expired)) {
@@ -249,6 +250,15 @@ public:
     }
 
 private:
+    void refresh_rules() const
+    {
+        if (_state.rules_version.load() != _rules_version) {
+            std::lock_guard<std::mutex> lock(_state.rules_mu);
+            _rules = _state.rules;
+            _rules_version = _state.rules_version.load();
+        }
+    }
+
     bool live_tombstone(const rocksdb::Slice &value, uint32_t expire) const
     {
         return is_tombstone(_version, value, expire) && tombstone_end(value, _header) > uint64_t(_now) + epoch_offset;
@@ -327,22 +337,22 @@ private:
     }
 
     const State &_state; // kept by the factory, which outlives its compactions
-    const std::shared_ptr<const Rules> _rules;
     const std::shared_ptr<const ClusterTime> _time;
     const uint32_t _version;
-    const uint32_t _default_ttl;
     const uint64_t _partition;
     const int32_t _partition_version;
     const int32_t _partition_index;
     const size_t _expire_at;
     const size_t _header;
     // One filter serves one thread of one compaction.
+    mutable std::shared_ptr<const Rules> _rules;
+    mutable uint64_t _rules_version = 0;
     mutable uint32_t _records = 0;
     mutable uint32_t _now = 0;
     mutable Anchors _heads{redis_head, is_redis_head}, _stages{redis_stage, is_redis_stage};
 };
 
-// A factory, because a compaction must see the settings of its own start, and its threads must not share a filter.
+// A factory, because a compaction must see the partition version of its own start, and its threads must not share a filter.
 class FilterFactory : public rocksdb::CompactionFilterFactory
 {
 public:
@@ -351,12 +361,7 @@ public:
     std::unique_ptr<rocksdb::CompactionFilter>
     CreateCompactionFilter(const rocksdb::CompactionFilter::Context &) override
     {
-        std::shared_ptr<const Rules> rules;
-        {
-            std::lock_guard<std::mutex> lock(_state->rules_mu);
-            rules = _state->rules;
-        }
-        return std::make_unique<RecordFilter>(*_state, std::move(rules));
+        return std::make_unique<RecordFilter>(*_state);
     }
 
 private:

@@ -215,9 +215,10 @@ struct State {
     // from after a split would drop live records.
     std::atomic<uint64_t> partition{uint64_t(-1) << 32};
 
-    // Replaced whole, under rules_mu; a compaction keeps those that it started with. nullptr: none.
-    std::mutex rules_mu;
+    // Replaced whole, under rules_mu. nullptr: none.
+    mutable std::mutex rules_mu;
     std::shared_ptr<const Rules> rules;
+    std::atomic<uint64_t> rules_version{0}; // lets the filter notice a change without the lock
     std::atomic<bool> had_rules{false};
 
     // Where the filter looks up the heads of Redis keys; nullptr during opening and closing.

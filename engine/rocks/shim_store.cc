@@ -265,6 +265,7 @@ void pg_state_set_rules(pg_state *s, const char *rules, size_t len)
             s->s->had_rules = true;
         }
         s->s->rules = std::move(parsed);
+        s->s->rules_version++;
         return 0;
     });
 }

@@ -15,15 +15,18 @@ import (
 
 var noSettings = engine.TableOptions{PartitionVersion: -1}
 
-// A compaction that began under a default TTL goes on when that is taken away. The store is steady when what it did is in force, and
-// no record changes any more then.
-func TestSteady(t *testing.T) {
-	const records = 500
+// slowRecords fill RocksDB's write buffer of 1 MiB several times, so the rate limit delays the filter.
+const slowRecords = 4000
+
+// startSlowCompaction returns a store whose compaction has passed the first record, and the
+// compaction's result.
+func startSlowCompaction(t *testing.T, o engine.TableOptions) (*rocks.Store, <-chan error) {
+	t.Helper()
 	dir := t.TempDir()
 	s := mustOpen(t, dir, rocks.Options{NoAutoCompact: true, Compression: "none"})
 	noise := rand.New(rand.NewPCG(1, 2))
 	value := make([]byte, 1000)
-	for i := range records {
+	for i := range slowRecords {
 		for k := range value {
 			value[k] = byte(noise.Uint32())
 		}
@@ -35,15 +38,14 @@ func TestSteady(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 256 << 10}) // the compaction takes 2 s
+	slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 2 << 20}) // the compaction takes 2 s
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer slow.Close()
+	t.Cleanup(func() { slow.Close() })
 	slow.SetTime(time.Now().UnixMicro(), true)
-	s = mustOpen(t, dir, rocks.Options{Shared: slow, NoAutoCompact: true, Compression: "none",
-		Table: engine.TableOptions{DefaultTTL: 100_000, PartitionVersion: -1}})
-	defer s.Close()
+	s = mustOpen(t, dir, rocks.Options{Shared: slow, NoAutoCompact: true, Compression: "none", Table: o})
+	t.Cleanup(func() { s.Close() })
 	if !s.Steady(false) {
 		t.Error("no options were replaced")
 	}
@@ -58,6 +60,32 @@ func TestSteady(t *testing.T) {
 		files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 		return err != nil || len(files) > had
 	})
+	return s, done
+}
+
+func TestRunningCompactionStopsApplyingRemovedSettings(t *testing.T) {
+	rules := &engine.Rules{Operations: []engine.Operation{{Op: engine.RuleTTLFromNow, Value: 100_000, Rules: []engine.Rule{{Kind: engine.RuleTTL}}}}}
+	for name, o := range map[string]engine.TableOptions{
+		"default TTL": {DefaultTTL: 100_000, PartitionVersion: -1},
+		"rule":        {Rules: rules, PartitionVersion: -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, done := startSlowCompaction(t, o)
+			s.SetTableOptions(noSettings)
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			if first, last := expiryOf(t, s, 0), expiryOf(t, s, slowRecords-1); first == 0 || last != 0 {
+				t.Errorf("the first record has expiry %d and the last %d; only the first should have one", first, last)
+			}
+		})
+	}
+}
+
+// A compaction keeps the expiries that it gave before the default TTL was removed. The store is
+// steady when they are visible.
+func TestSteady(t *testing.T) {
+	s, done := startSlowCompaction(t, engine.TableOptions{DefaultTTL: 100_000, PartitionVersion: -1})
 	s.SetTableOptions(noSettings)
 	if s.Steady(false) || s.Steady(true) {
 		t.Fatal("steady while the compaction runs")
@@ -66,10 +94,8 @@ func TestSteady(t *testing.T) {
 		t.Fatal("the compaction was too quick for the test")
 	}
 	testenv.Eventually(t, "the store to be steady", func() bool { return s.Steady(true) })
-	for i := range records {
-		if expiryOf(t, s, i) == 0 {
-			t.Fatalf("record %d is not yet what the compaction makes of it, or never will be", i)
-		}
+	if expiryOf(t, s, 0) == 0 {
+		t.Fatal("steady before the compaction's output is visible")
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)

@@ -455,7 +455,7 @@ func (s *Store) CompactedAt() time.Time {
 	return time.Time{}
 }
 
-// SetTableOptions implements engine.Store. A compaction that runs already keeps the settings it started with.
+// SetTableOptions implements engine.Store.
 func (s *Store) SetTableOptions(o engine.TableOptions) {
 	if !s.gate.enter() {
 		return
