@@ -131,7 +131,15 @@ func TestGateConfirmsSuspectLoads(t *testing.T) {
 		}}
 		for range trials {
 			s := testSession(t, &options{row: &scenario{suspect: suspect}})
-			s.results = s.compare([]*target{base, head}, []load{noisy}, perf.MinRuns)
+			s.rounds = perf.MinRuns
+			starts := 0
+			s.runConfirmed(stage{loads: []load{noisy}, contenders: []contender{func() []*target {
+				starts++
+				return []*target{base, head}
+			}}})
+			if got := len(s.results[1].rounds); got != starts*perf.MinRuns {
+				t.Fatalf("%d rounds on %d pairs of clusters", got, starts)
+			}
 			if printVerdicts(s); context.Cause(s.ctx) == errSlower {
 				n++
 			}

@@ -104,7 +104,7 @@ func (o *options) run(ctx context.Context, stdout, stderr io.Writer) error {
 		s.check(fmt.Errorf("no load has %q in its name", o.only))
 	}
 	for _, st := range stages {
-		s.runStage(st)
+		s.runConfirmed(st)
 	}
 	if s.cleanUp(0); o.row.print != nil {
 		o.row.print(s)
@@ -125,6 +125,28 @@ func (o *options) run(ctx context.Context, stdout, stderr io.Writer) error {
 
 func (o *options) selects(l load) bool { return strings.Contains(l.name, o.only) }
 
+// confirmations is how often a stage with a suspect result is repeated.
+const confirmations = 2
+
+// runConfirmed runs a stage, and adds the rounds of its repetitions if a result is suspect. Each
+// repetition starts new contenders, because more rounds on the same stores would measure warmer keys.
+func (s *session) runConfirmed(st stage) {
+	first := len(s.results)
+	s.runStage(st)
+	end := len(s.results)
+	if s.row.suspect == nil || !slices.ContainsFunc(s.results[first:], s.row.suspect) {
+		return
+	}
+	for range confirmations {
+		s.runStage(st)
+		for i, again := range s.results[end:] {
+			r := s.results[first+i]
+			r.rounds = append(r.rounds, again.rounds...)
+		}
+		s.results = s.results[:end]
+	}
+}
+
 func (s *session) runStage(st stage) {
 	defer s.cleanUp(len(s.cleanups))
 	var targets []*target
@@ -138,7 +160,7 @@ func (s *session) runStage(st stage) {
 			st.before(t)
 		}
 	}
-	loads := slices.DeleteFunc(st.loads, func(l load) bool { return !s.selects(l) })
+	loads := slices.DeleteFunc(slices.Clone(st.loads), func(l load) bool { return !s.selects(l) })
 	if s.row.interleave {
 		s.results = append(s.results, s.compare(targets, loads, s.rounds)...)
 	} else {
@@ -150,9 +172,6 @@ func (s *session) runStage(st stage) {
 		st.script(append(targets, nil)[0])
 	}
 }
-
-// confirmationFactor multiplies the rounds of a suspect result.
-const confirmationFactor = 3
 
 // compare measures the loads on all targets, round by round. It returns nothing after an error.
 func (s *session) compare(targets []*target, loads []load, rounds int) []*result {
@@ -168,7 +187,6 @@ func (s *session) compare(targets []*target, loads []load, rounds int) []*result
 			}
 		}
 	}
-	planned := rounds
 	for s.round = 0; s.round < rounds; s.round++ {
 		for _, r := range results {
 			if s.round > 0 && r.load.once {
@@ -177,9 +195,6 @@ func (s *session) compare(targets []*target, loads []load, rounds int) []*result
 			if m := s.measure(r.target, *r.load); m != nil {
 				r.rounds = append(r.rounds, m)
 			}
-		}
-		if s.round == planned-1 && s.row.suspect != nil && slices.ContainsFunc(results, s.row.suspect) {
-			rounds *= confirmationFactor
 		}
 	}
 	if s.round = 0; !s.ok() {
