@@ -28,6 +28,9 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	}
 	p.app = *app
 	p.permits.Describe(app)
+	if p.settings.DefaultTTL != 0 || p.settings.Rules != nil {
+		p.env.FilteredUntilUS = max(p.env.TimestampUS, p.shard.node.clock.Now().UnixMicro())
+	}
 	p.settings = tableenv.Parse(app.Envs)
 	p.settings.ValidateHash = p.validates()
 	p.setSlowAfter()

@@ -361,11 +361,7 @@ func defaultTTL(w *world) {
 		}
 	}
 	compact()
-	w.table.run(w.T, "del_app_envs default_ttl")
-	testenv.Eventually(w, "the removal of the setting", func() bool {
-		reply, err := w.table.transaction(cmd("SET", "probe", ""), cmd("TTL", "probe"), cmd("DEL", "probe"))
-		return err == nil && reply.At(1).Int() == -1
-	})
+	w.table.removeDefaultTTL(w.T)
 	stop()
 	for _, k := range w.keys {
 		if k.loose { // it would otherwise expire during the comparison

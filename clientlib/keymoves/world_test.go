@@ -73,6 +73,15 @@ func (tb *table) run(t *testing.T, line string, texts ...string) string {
 	return tb.shell.Succeeds(t, "pegasus-shell -t "+tb.name+" "+strings.ReplaceAll(line, "TABLE", tb.name), texts...)
 }
 
+func (tb *table) removeDefaultTTL(t *testing.T) {
+	t.Helper()
+	tb.run(t, "del_app_envs default_ttl")
+	testenv.Eventually(t, "the removal of the setting", func() bool {
+		reply, err := tb.transaction(cmd("SET", "probe", ""), cmd("TTL", "probe"), cmd("DEL", "probe"))
+		return err == nil && reply.At(1).Int() == -1
+	})
+}
+
 // store runs commands that begin with DEL, so that they can be repeated after a timeout.
 func (c *conn) store(t *testing.T, commands []command) {
 	t.Helper()

@@ -145,6 +145,7 @@ func (when conditions) allow(old, e keystore.Expiry) bool {
 func persist(c *call) {
 	k := c.Open(c.words[1])
 	if !k.Exists() || k.Deadline() == 0 {
+		k.KeepPersistent()
 		c.Out.Int(0)
 		return
 	}

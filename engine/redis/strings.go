@@ -202,6 +202,8 @@ func getex(c *call) {
 		k.Clear()
 	case l.expiry != k.Expiry():
 		k.ExpireAt(l.expiry)
+	default:
+		k.KeepPersistent()
 	}
 }
 

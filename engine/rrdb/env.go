@@ -42,7 +42,10 @@ type Env struct {
 	RawCopy bool
 	// CopiedUntilUS is the timestamp at which a copy of another table into this one was complete.
 	CopiedUntilUS int64
-	Version       proto.ClusterVersion
+	// FilteredUntilUS is the timestamp at which this replica last replaced settings with a default
+	// TTL or compaction rules; 0: not since it was opened.
+	FilteredUntilUS int64
+	Version         proto.ClusterVersion
 	// MaxWrite is limits.max_write in bytes; 0: no limit.
 	MaxWrite int
 	// NewClaim reserves the memory of scripts and large write commands; nil: no limit.

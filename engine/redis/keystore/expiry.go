@@ -183,6 +183,19 @@ func (k *Key) ExpireAt(e Expiry) {
 	k.storeHead()
 }
 
+// KeepPersistent rewrites a string without an expiry that was subject to an earlier default TTL or
+// compaction rule. An unfinished compaction, or one on another replica, may have given the old
+// record an expiry.
+func (k *Key) KeepPersistent() {
+	until := k.w.Env.FilteredUntilUS
+	if until == 0 || !k.isPlainString() || k.expire != 0 {
+		return
+	}
+	if v, exist := k.w.get(k.home()); exist && engine.TimetagTimestamp(v.Timetag) <= until {
+		k.w.put(k.home(), k.str, 0)
+	}
+}
+
 // isOwnExpiry reports whether the expiry in a field's header is the field's own, given the one that
 // the records of its key have.
 func isOwnExpiry(expire, ofKey uint32) bool {
