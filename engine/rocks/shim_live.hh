@@ -51,20 +51,19 @@ public:
     // It runs for every row, and a call would cost as much as its common path.
     [[gnu::always_inline]] void advance()
     {
-        const rocksdb::Slice key = _records.key();
+        // The key is passed by value: copying it through the stack would stall the processor.
+        rocksdb::Slice key = _records.key();
         if (_ahead.known && reaches_ahead(key)) {
             begin_run_behind(key);
             _next_move = skip_or_seek;
             return;
         }
-        if (_records.pinned()) {
-            _last = key;
-        } else {
-            _last = _last_copy.assign(key.data(), key.size());
+        if (!_records.pinned()) {
+            key = _last_copy.assign(key.data(), key.size());
         }
         step();
         if (_records.valid() && (_records.paused() || at_dead_row())) {
-            begin_run_behind(_last);
+            begin_run_behind(key);
         }
     }
 
@@ -142,7 +141,7 @@ private:
     }
 
     // Reports whether the range that skip has announced starts directly behind a key.
-    [[gnu::noinline]] bool reaches_ahead(const rocksdb::Slice &key)
+    [[gnu::noinline]] bool reaches_ahead(rocksdb::Slice key)
     {
         const int order = key.compare(_ahead.position);
         _ahead.known = _reverse ? order > 0 : order < 0;
@@ -171,7 +170,7 @@ private:
         _steps = _last_expiry = 0;
     }
 
-    [[gnu::noinline]] void begin_run_behind(const rocksdb::Slice &key)
+    [[gnu::noinline]] void begin_run_behind(rocksdb::Slice key)
     {
         _searching = true;
         _position.assign(key.data(), key.size());
@@ -242,7 +241,6 @@ private:
     bool _searching = false, _ended = false;
     enum { examine, skip_or_stay, skip_or_seek } _next_move = examine;
     DeadRanges::Ahead _ahead;
-    rocksdb::Slice _last; // the key of the last row
     std::string _last_copy, _scratch;
     uint64_t _expired_met = 0, _expired_kept = 0, _expired = 0;
 
