@@ -26,7 +26,7 @@ type splitWriter struct {
 	longest time.Duration
 	writes  atomic.Int64
 	errs    []error
-	// crashing allows writes with an unknown outcome, because the test is killing a server.
+	// crashing allows writes with an unknown outcome, because a server ends without notice.
 	crashing atomic.Bool
 }
 

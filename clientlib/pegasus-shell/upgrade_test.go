@@ -135,6 +135,13 @@ func (u *upgradeRun) restartMetas(bin string, names ...string) {
 
 // roll runs the upgrade job, which must cause no failover.
 func (u *upgradeRun) roll(bin string) {
+	// Servers of an earlier release stop without telling clients which writes they have not read.
+	if old, _ := oldRelease(u.t); bin != old {
+		for _, w := range u.writers {
+			w.crashing.Store(true)
+			defer w.crashing.Store(false)
+		}
+	}
 	u.installed.install(u.t, bin)
 	began, earlier := time.Now(), u.w.cluster.Failovers()
 	out := u.w.script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
