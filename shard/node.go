@@ -408,7 +408,13 @@ func (*startShard) deliver(sh *Shard) {
 
 // listenTransfers opens the port at which checkpoints are handed out.
 func (n *Node) listenTransfers() error {
-	ln, err := loop.Listen(n.opts.TransferListen, n.logger)
+	later := []string{n.opts.Listen, n.opts.Redis.Listen}
+	if n.opts.ShardPort > 0 {
+		for i := range n.opts.Shards {
+			later = append(later, ":"+strconv.Itoa(n.opts.ShardPort+i))
+		}
+	}
+	ln, err := loop.ListenAvoiding(n.opts.TransferListen, later, n.logger)
 	if err != nil {
 		return fmt.Errorf("transfer port: %w", err)
 	}
