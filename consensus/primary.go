@@ -38,6 +38,8 @@ type peer struct {
 
 	requiredAt int64
 	addedAt    int64 // when meta proposed it as a learner
+	waited     int64 // from addedAt to tickedAt, without the pauses of this process
+	tickedAt   int64
 	delay      delay
 	resent     uint64 // lease term in which everything was last sent again
 	ponged     uint64 // lease term in which it answered a ping, and so got the resumptions

@@ -44,8 +44,11 @@ func (r *Replica) tickStandby(p *peer, out *Effects) {
 // unblockLearner removes the secondaries that keep a new primary from committing the mutations that
 // it found. Until then it takes no writes and cannot feed the learner that would replace them.
 func (r *Replica) unblockLearner(learner *peer) {
+	// A longer gap between ticks is a pause of this process, in which it read no acknowledgements.
+	learner.waited += min(r.now-max(learner.tickedAt, learner.addedAt), int64(r.timing.Retry))
+	learner.tickedAt = r.now
 	if learner.standby || r.committed >= r.found || r.logged < r.found || !r.acting() ||
-		r.now-learner.addedAt < int64(r.timing.Grace) || r.now >= r.leases.Until(learner.node) || bug(LearnerWaitsForHungMember) {
+		learner.waited < int64(r.timing.Grace) || r.now >= r.leases.Until(learner.node) || bug(LearnerWaitsForHungMember) {
 		return
 	}
 	for _, p := range r.peers {
