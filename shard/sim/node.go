@@ -169,7 +169,7 @@ func logOptions(o Options) mutlog.Options {
 	}
 	return mutlog.Options{
 		SegmentSize: o.SegmentSize, TotalSize: 48 * o.SegmentSize, MaxRecord: 4 << 10, MaxPending: pending, MaxPartitions: 16,
-		IndexStride: 4 << 10, Recycle: 2,
+		MaxLarge: o.MaxLarge, IndexStride: 4 << 10, Recycle: 2,
 	}
 }
 

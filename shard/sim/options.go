@@ -114,6 +114,7 @@ type Options struct {
 	FlushEvery               int64 // mean pause between flushes of a partition
 	SegmentSize              int64
 	Pending                  int // bytes that a log takes before it writes them; 0: 64 KiB
+	MaxLarge                 int // bytes of the largest mutation; 0: 4 KiB
 	Window                   int // mutations in flight
 	CrashStep                int // one node dies at this boundary between effects, counted from the storm's begin; 0: none
 	// OldRelease starts all nodes with a release that has no cluster version; Upgrade then ends the

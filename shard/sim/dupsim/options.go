@@ -74,6 +74,7 @@ func (o *Options) withRedis() {
 	o.Redis, o.Restore = true, 0
 	for i := range o.Clusters {
 		o.Clusters[i].Splits = 0
+		o.Clusters[i].MaxLarge = 64 << 10 // the reaper's steps have their real size, unlike the log
 	}
 }
 

@@ -68,7 +68,10 @@ var redisSeeds = flag.Uint64("redis-seeds", 3, "seeds of TestRedisKeys")
 
 func TestRedisKeys(t *testing.T) {
 	reaped, kept := 0, 0
-	seeds := []uint64{239} // a copy of recent changes must include the weak tombstone of a string
+	seeds := []uint64{
+		239,              // a copy of recent changes must include the weak tombstone of a string
+		7026540801858579, // a step of the reaper is a large record of the log
+	}
 	for i := range *redisSeeds {
 		seeds = append(seeds, 5*i+4)
 	}
