@@ -28,9 +28,6 @@ const (
 	offsetLen = 8
 )
 
-// chunkMark saves the allocation of a conversion, as headMark does.
-var chunkMark = []byte(markChunk)
-
 // IsChunked reports whether the key is a string in chunks.
 func (h *head) IsChunked() bool { return h.kind == KindString && h.extended }
 
@@ -52,14 +49,14 @@ func (k *Key) chunkSize() int64 {
 
 // chunkAt returns the raw key of the chunk that starts at an offset.
 func (k *Key) chunkAt(offset int64) []byte {
-	return k.raw(chunkMark, binary.BigEndian.AppendUint64(k.w.buffer(offsetLen), uint64(offset)))
+	return k.raw([]byte(markChunk), binary.BigEndian.AppendUint64(k.w.buffer(offsetLen), uint64(offset)))
 }
 
-func (k *Key) chunkRange() keyRange { return startingWith(k.raw(chunkMark)) }
+func (k *Key) chunkRange() keyRange { return startingWith(k.raw([]byte(markChunk))) }
 
 // chunkOffset parses the sort key of a chunk, without its generation.
 func chunkOffset(sort []byte) (offset int64, ok bool) {
-	rest, ok := bytes.CutPrefix(sort, chunkMark)
+	rest, ok := bytes.CutPrefix(sort, []byte(markChunk))
 	if !ok || len(rest) != offsetLen || binary.BigEndian.Uint64(rest) >= MaxChunked {
 		return 0, false
 	}

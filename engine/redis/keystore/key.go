@@ -34,12 +34,9 @@ func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 	return k
 }
 
-// headMark saves the allocation of a conversion, which would escape in Key.home.
-var headMark = []byte(markHead)
-
 func (k *Key) openHead() {
 	k.headRead = true
-	if v, exist := k.w.get(k.home(headMark)); exist {
+	if v, exist := k.w.get(k.home([]byte(markHead))); exist {
 		k.setHead(v)
 	} else if v.Expire != 0 && parseHead(v.User).kind != KindNone {
 		k.foundExpired(v, v.Expire)
@@ -169,7 +166,7 @@ func (k *Key) Save() {
 }
 
 func (k *Key) storeHead() {
-	k.w.put(k.home(headMark), k.encode(), k.expire)
+	k.w.put(k.home([]byte(markHead)), k.encode(), k.expire)
 	k.hasHead = true
 }
 

@@ -146,8 +146,7 @@ func (k *Key) forget() { *k = Key{w: k.w, name: k.name, prefix: k.prefix} }
 
 // home returns the raw key of a record that belongs to no generation.
 func (k *Key) home(parts ...[]byte) []byte {
-	var room [6][]byte
-	return k.w.raw(append(append(room[:0], k.prefix), parts...)...)
+	return k.w.rawUnder(k.prefix, nil, parts)
 }
 
 // raw returns the raw key of a record in the current generation.
@@ -155,10 +154,9 @@ func (k *Key) raw(parts ...[]byte) []byte {
 	if k.generation == 0 {
 		return k.home(parts...)
 	}
-	var room [6][]byte
-	var number [8]byte
-	binary.BigEndian.PutUint64(number[:], k.generation)
-	return k.w.raw(append(append(room[:0], k.prefix, []byte(markGeneration), number[:]), parts...)...)
+	var generation [len(markGeneration) + 8]byte
+	binary.BigEndian.PutUint64(generation[copy(generation[:], markGeneration):], k.generation)
+	return k.w.rawUnder(k.prefix, generation[:], parts)
 }
 
 // escape returns the part of a sort key that precedes a field or member.

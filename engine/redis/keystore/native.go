@@ -88,7 +88,7 @@ func (w *Tx) nativeKey(raw []byte) (k *Key, role nativeRole) {
 
 // openNative reads a key's head. managed is false if it has none, or is being copied.
 func (k *Key) openNative(copies *RawCopies) (managed, copied bool) {
-	v, exist := k.w.get(k.home(headMark))
+	v, exist := k.w.get(k.home([]byte(markHead)))
 	if !exist {
 		return false, false
 	}

@@ -16,7 +16,7 @@ type Occupant struct {
 // Occupant reads a key without changing it.
 func (w *Tx) Occupant(name []byte) Occupant {
 	var o Occupant
-	if v, exist := w.get(w.at(name).home(headMark)); exist && IsHead(v.User) {
+	if v, exist := w.get(w.at(name).home([]byte(markHead))); exist && IsHead(v.User) {
 		h := parseHead(v.User)
 		o = Occupant{Kind: h.kind, HasHead: true, Chunked: h.IsChunked(), Fixed: h.extended || v.Expire != 0 && v.Expire != w.lasting()}
 	}

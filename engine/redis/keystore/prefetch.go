@@ -32,7 +32,7 @@ type Prefetcher interface {
 // prefetch announces the first lookups of a key, unless they were shared with other commands.
 func (k *Key) prefetch() {
 	if p, ok := k.w.Store.(Prefetcher); ok && k.w.From == k.w.To {
-		head := k.home(headMark)
-		p.Prefetch(head[:len(head)-len(headMark)], head)
+		head := k.home([]byte(markHead))
+		p.Prefetch(head[:len(head)-len(markHead)], head)
 	}
 }

@@ -272,6 +272,26 @@ func (k Sorted) Rank(name []byte, score float64, reverse bool) int64 {
 	return k.CountBetween(lower, upper)
 }
 
+// memberBuffer holds the first members that a request reads, so that a short range allocates nothing.
+type memberBuffer []Scored
+
+const bufferedMembers = 64
+
+// take returns an empty slice with room for n members, valid until reset.
+func (b *memberBuffer) take(n int) []Scored {
+	used := len(*b)
+	if used+n > bufferedMembers {
+		return make([]Scored, 0, n)
+	}
+	*b = slices.Grow(*b, n)[:used+n]
+	return (*b)[used : used : used+n]
+}
+
+func (b *memberBuffer) reset() {
+	clear(*b) // the names may refer to large arenas
+	*b = (*b)[:0]
+}
+
 // Take returns at most most members of a range, after skipping the first skip.
 func (k Sorted) Take(lower, upper Bound, reverse bool, skip, most int64) (all []Scored) {
 	if most == 0 || k.kind == KindNone {
@@ -283,7 +303,7 @@ func (k Sorted) Take(lower, upper Bound, reverse bool, skip, most int64) (all []
 	}
 	if most > 0 {
 		p.expect = int(skip + min(most, maxRows))
-		all = make([]Scored, 0, min(most, minFanout))
+		all = k.w.members.take(int(min(most, bufferedMembers)))
 	}
 	k.inOrder(p, func(m Scored) bool {
 		if skip > 0 {
@@ -379,16 +399,20 @@ func (s *keyState) countRemoval(name []byte) bool {
 
 // sortable encodes a score so that byte order equals numeric order.
 func sortable(score float64) []byte {
+	var b [8]byte // stays on the stack where this is inlined
+	binary.BigEndian.PutUint64(b[:], sortableBits(score))
+	return b[:]
+}
+
+func sortableBits(score float64) uint64 {
 	if score == 0 {
 		score = 0 // normalizes -0
 	}
 	bits := math.Float64bits(score)
 	if bits>>63 != 0 {
-		bits = ^bits
-	} else {
-		bits |= 1 << 63
+		return ^bits
 	}
-	return binary.BigEndian.AppendUint64(nil, bits)
+	return bits | 1<<63
 }
 
 // scoreOf decodes the result of sortable.

@@ -30,6 +30,7 @@ type Tx struct {
 	keySize   int    // bytes of all raw keys
 	firstKey  Key    // saves an allocation for the first key of a request; in use if its w is set
 	rankNodes rankNodes
+	members   memberBuffer
 	size      int // bytes of writes
 	edits     int // calls of put and remove
 	allowed   int // limit for the number of writes
@@ -70,6 +71,7 @@ func (w *Tx) Begin(hash []byte) {
 	clear(w.writes)
 	w.writes, w.written = w.writes[:0], nil
 	w.ordered.Reset()
+	w.members.reset()
 	w.indexed, w.edits, w.allowed = 0, 0, MaxRecords
 	w.keys, w.keySize = w.keys[:0], 0
 	w.keyState.reset()
@@ -86,8 +88,12 @@ func (w *Tx) AllowWrites(n int) { w.allowed += n }
 func (w *Tx) Edits() int { return w.edits }
 
 // raw returns the raw key for a sort key made of parts, valid until the next request.
-func (w *Tx) raw(parts ...[]byte) []byte {
-	size := 2 + len(w.hash)
+func (w *Tx) raw(parts ...[]byte) []byte { return w.rawUnder(nil, nil, parts) }
+
+// rawUnder is raw after the prefix and generation of a key. Appending the parts to one list would
+// move them to the heap.
+func (w *Tx) rawUnder(prefix, generation []byte, parts [][]byte) []byte {
+	size := 2 + len(w.hash) + len(prefix) + len(generation)
 	for _, p := range parts {
 		size += len(p)
 	}
@@ -95,11 +101,12 @@ func (w *Tx) raw(parts ...[]byte) []byte {
 		w.renewKeys(size)
 	}
 	off := len(w.keys)
-	w.keys = engine.AppendKey(w.keys, w.hash, nil)
+	w.keys = w.keys[:off+size]
+	raw := append(engine.AppendKey(w.keys[off:off:off+size], w.hash, prefix), generation...)
 	for _, p := range parts {
-		w.keys = append(w.keys, p...)
+		raw = append(raw, p...)
 	}
-	return w.keys[off:len(w.keys):len(w.keys)]
+	return raw
 }
 
 // renewKeys replaces the buffer for raw keys by one with room for size bytes.
@@ -219,6 +226,11 @@ func (w *Tx) eachOf(p part, visit func(key []byte, v engine.Value) bool) {
 				return on
 			}
 		}
+		if lasting := (engine.Value{}); lasting.ParseV1(w.Env.DataVersion, value) && lasting.Expire == 0 {
+			w.liveRecords++ // the common case of live, without copying its result
+			on = visit(key, lasting)
+			return on
+		}
 		v, exist := live(w.Env, value, &w.Stored)
 		on = !exist || visit(key, v)
 		return on
@@ -302,16 +314,22 @@ func (w *Tx) Flush(b *engine.BatchBuilder) {
 type Buffers struct {
 	keys, scratch []byte
 	one           engine.GetBatch
+	members       memberBuffer
 }
 
 // Largest returns the bytes of the largest buffer.
 func (b *Buffers) Largest() int { return max(cap(b.keys), cap(b.one.Arenas().Vals)) }
 
 // Buffers returns the buffers of a Tx that is no longer used.
-func (w *Tx) Buffers() Buffers { return Buffers{keys: w.keys[:0], scratch: w.scratch, one: w.one} }
+func (w *Tx) Buffers() Buffers {
+	w.members.reset()
+	return Buffers{keys: w.keys[:0], scratch: w.scratch, one: w.one, members: w.members}
+}
 
 // Reuse gives buffers to a new Tx.
-func (w *Tx) Reuse(b *Buffers) { w.keys, w.scratch, w.one = b.keys, b.scratch, b.one }
+func (w *Tx) Reuse(b *Buffers) {
+	w.keys, w.scratch, w.one, w.members = b.keys, b.scratch, b.one, b.members
+}
 
 // record is a record that was read in order to be written.
 type record struct {
