@@ -161,7 +161,9 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
             if (!visit(key, value)) {
                 return PG_FULL;
             }
-            dead.row(value);
+            if (!p->live_only || live.may_expire()) {
+                dead.row(value);
+            }
             slice->rows++;
             if (p->live_only) {
                 live.advance();

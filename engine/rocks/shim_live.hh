@@ -44,8 +44,17 @@ public:
             _records.seek_last();
             return;
         }
-        begin_run(*_near);
-        _next_move = skip_or_seek;
+        if (!_dead->empty() || (bounded() && !precedes(*_near, *_far))) {
+            begin_run(*_near);
+            _next_move = skip_or_seek;
+            return;
+        }
+        // Most reads begin at a live row, and need no copies of their position.
+        seek(*_near);
+        if ((_searching = needs_search())) {
+            begin_run(*_near);
+            _sought = true;
+        }
     }
 
     // It runs for every row, and a call would cost as much as its common path.
@@ -62,7 +71,7 @@ public:
             key = _last_copy.assign(key.data(), key.size());
         }
         step();
-        if (_records.valid() && (_records.paused() || at_dead_row())) {
+        if (needs_search()) {
             begin_run_behind(key);
         }
     }
@@ -107,11 +116,17 @@ public:
     // The expired records that were stepped over since the last call.
     uint64_t take_expired() { return std::exchange(_expired, 0); }
 
+    // Whether any row so far has had an expiry.
+    bool may_expire() const { return _may_expire; }
+
     // While not searching: whether Merged is at a row. Otherwise its status tells why not.
     bool valid() const { return !_ended && _records.valid(); }
 
 private:
     void step() { _reverse ? _records.prev() : _records.next(); }
+    void seek(const std::string &position) { _reverse ? _records.seek_below(position) : _records.seek(position); }
+
+    [[gnu::always_inline]] bool needs_search() { return _records.valid() && (_records.paused() || at_dead_row()); }
 
     // Readers whose times differ by up to so many seconds can use each other's ranges.
     static constexpr uint64_t expiry_margin = 2;
@@ -123,8 +138,11 @@ private:
         }
         const rocksdb::Slice value = _records.value();
         const uint32_t expire = expiry_of(_data_version, value);
-        return is_tombstone(_data_version, value, expire) ||
-               (expire != 0 && expire + expiry_margin <= _reader.time && ++_expired_met > _expired_kept);
+        if (expire == 0) {
+            return false;
+        }
+        _may_expire = true;
+        return is_tombstone(_data_version, value, expire) || (expire + expiry_margin <= _reader.time && ++_expired_met > _expired_kept);
     }
 
     void count_dead_row()
@@ -197,22 +215,20 @@ private:
     void move()
     {
         const bool skipped = _dead->skip(_reader, _reverse, &_position, &_last_expiry, &_ahead);
-        const bool seek = skipped || _next_move == skip_or_seek;
+        const bool moves = skipped || _next_move == skip_or_seek;
         _next_move = examine;
         if (skipped) {
             _skipped = true;
             _skipped_to = _position;
         }
-        if (!seek) {
+        if (!moves) {
             return;
         }
         _sought = true;
         if (bounded() && !precedes(_position, *_far)) {
             end_at_far_bound(true);
-        } else if (_reverse) {
-            _records.seek_below(_position);
         } else {
-            _records.seek(_position);
+            seek(_position);
         }
     }
 
@@ -238,7 +254,7 @@ private:
     bool _reverse = false;
     const std::string *_near = nullptr, *_far = nullptr; // the bounds in the order of the walk
 
-    bool _searching = false, _ended = false;
+    bool _searching = false, _ended = false, _may_expire = false;
     enum { examine, skip_or_stay, skip_or_seek } _next_move = examine;
     DeadRanges::Ahead _ahead;
     std::string _last_copy, _scratch;

@@ -65,11 +65,41 @@ public:
             }
             _next = _at->next(_level);
             if (_next != nullptr && _next != _beyond) {
-                auto p = reinterpret_cast<const char *>(_next);
-                __builtin_prefetch(p - _level * sizeof(Node *));
-                __builtin_prefetch(p + sizeof(Node) + 32);
+                Node::fetch_for_search(_next, _level);
                 return true;
             }
+        }
+    }
+
+    // Takes the steps that n new searches in one list have in common only once. For the rows of a
+    // hash key that is most of the way. Only the lowest level of their trails is then valid.
+    static void share_start(Walk *w, int n)
+    {
+        const auto [first, last] = std::minmax_element(w, w + n, [](const Walk &a, const Walk &b) { return compare(a._key, b._key) < 0; });
+        Node *at = w->_at, *beyond = nullptr;
+        int level = w->_level;
+        while (level > 0) {
+            Node *next = at->next(level);
+            if (next != nullptr && next != beyond) {
+                Node::fetch_for_search(next, level);
+                Node::fetch_for_search(at->next(level - 1), level - 1);
+                const Key key = Key::of(next);
+                if (compare(key, first->_key) < 0) {
+                    at = next;
+                    continue;
+                }
+                if (compare(key, last->_key) < 0) {
+                    break;
+                }
+            }
+            beyond = next;
+            level--;
+        }
+        for (int i = 0; i < n; i++) {
+            w[i]._at = at;
+            w[i]._level = level;
+            w[i]._next = at->next(level);
+            w[i]._beyond = beyond;
         }
     }
 
@@ -327,8 +357,13 @@ void fetch_for_gets(pg_store *const *stores, const Slice *keys, int n, Trail *tr
         Walk::fetch_start(pins[j]->list());
     }
     Walk w[walk_group];
+    bool same_list = true;
     for (int j = 0; j < k; j++) {
         w[j] = Walk(pins[j]->list(), keys[of[j]], &trails[of[j]]);
+        same_list = same_list && pins[j]->list() == pins[0]->list();
+    }
+    if (same_list) {
+        Walk::share_start(w, k);
     }
     Walk::all(w, k);
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdlib>
 #include <cstring>
 
 #include "shim_internal.hh"
@@ -130,6 +131,25 @@ struct Node {
         __builtin_prefetch(p + 64);
         __builtin_prefetch(p + 128);
         __builtin_prefetch(oldest());
+        // Rows that were written together are adjacent in the arena, so later nodes can be fetched
+        // before their links are known.
+        constexpr uintptr_t max_stride = 256, rows_ahead = 4;
+        const auto address = reinterpret_cast<uintptr_t>(p);
+        const intptr_t stride = intptr_t(address - reinterpret_cast<uintptr_t>(this));
+        if (uintptr_t(std::abs(stride)) <= max_stride) {
+            for (uintptr_t line = 0; line < max_stride; line += 64) {
+                __builtin_prefetch(reinterpret_cast<const char *>(address + rows_ahead * stride + line));
+            }
+        }
+    }
+
+    // Prefetches a link and the key of a node, which may be nullptr. They often span two cache lines.
+    static void fetch_for_search(const Node *n, int level)
+    {
+        const auto address = reinterpret_cast<uintptr_t>(n);
+        __builtin_prefetch(reinterpret_cast<const char *>(address - level * sizeof(Node *)));
+        __builtin_prefetch(reinterpret_cast<const char *>(address + sizeof(Node)));
+        __builtin_prefetch(reinterpret_cast<const char *>(address + sizeof(Node) + 56));
     }
 };
 

@@ -405,9 +405,10 @@ private:
         Node *at = _head, *next = nullptr, *beyond = nullptr;
         for (int level = _height.load(std::memory_order_relaxed) - 1; level >= 0; level--) {
             while ((next = at->next(level)) != nullptr && next != beyond) {
+                Node::fetch_for_search(next, level);
                 if (level > 0) {
                     // Two searches in five descend here; prefetching overlaps the two cache misses.
-                    __builtin_prefetch(at->next(level - 1));
+                    Node::fetch_for_search(at->next(level - 1), level - 1);
                 }
                 if (compare(Key::of(next), key) >= 0) {
                     break;

@@ -81,7 +81,7 @@ var endOfAll = []byte{0xff, 0xff}
 func (s *Scanner) setRange(m *proto.GetScannerRequest) {
 	hashKey, _, _ := engine.SplitKey(m.Start)
 	s.total = WholePartition(m)
-	start, startInclusive := bytes.Clone(m.Start), m.StartInclusive
+	start, startInclusive := append(s.mem.start[:0], m.Start...), m.StartInclusive
 	if s.hashFilter.prefix() {
 		if prefix := engine.AppendKey(nil, s.hashFilter.pattern, nil); bytes.Compare(prefix, start) > 0 {
 			start, startInclusive = prefix, true
@@ -91,13 +91,13 @@ func (s *Scanner) setRange(m *proto.GetScannerRequest) {
 		s.empty, s.end = true, complete
 		return
 	}
-	s.far, s.farInclusive = bytes.Clone(m.Stop), m.StopInclusive
+	s.far, s.farInclusive = append(s.mem.stop[:0], m.Stop...), m.StopInclusive
 	s.opts.Lower = lowerBound(start, startInclusive)
 	if s.total {
 		s.opts.NoFillCache = true
 		return
 	}
-	s.opts.Upper = engine.AppendNextHashKey(nil, hashKey)
+	s.opts.Upper = engine.AppendNextHashKey(s.mem.next[:0], hashKey)
 }
 
 // Run goes on with the current batch; see Read.
@@ -203,16 +203,17 @@ const aheadBytes = 128 << 10
 
 // shrink gives back the memory of large results before the scanner is parked and keeps only the rows still to be taken.
 func (s *Scanner) shrink() {
-	rest := new(arena)
+	var rest engine.Rows
 	n := 0
 	s.mem.rows.Each(func(key, value []byte) bool {
 		if n++; n > s.taken {
-			rest.rows.Append(key, value)
+			rest.Append(key, value)
 		}
 		return true
 	})
 	s.mem.kvs.reset()
-	s.mem, s.taken, s.past = rest, 0, 0
+	s.mem.rows, s.mem.kvs, s.taken, s.past = rest, results{}, 0, 0 // the arena stays, since it has the bounds
+	s.mem.ends, s.mem.turned = nil, nil
 }
 
 // AppendNoScannerReply appends the result of a SCAN whose context is unknown or has expired.
