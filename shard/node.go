@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -332,25 +331,34 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	return sh
 }
 
+// loopAddresses returns the addresses that all event loops share, followed by the address of each
+// loop if there is a base port.
+func (o *Options) loopAddresses() (addrs []string, shared int, err error) {
+	host, _, err := net.SplitHostPort(o.Listen)
+	if err != nil {
+		return nil, 0, err
+	}
+	if addrs = []string{o.Listen}; o.Redis.Listen != "" {
+		addrs = append(addrs, o.Redis.Listen)
+	}
+	if shared = len(addrs); o.ShardPort > 0 {
+		for i := range o.Shards {
+			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(o.ShardPort+i)))
+		}
+	}
+	return addrs, shared, nil
+}
+
 // listen starts the event loops. All of them share the node port; each has its own port besides, if there is a base.
 func (n *Node) listen() error {
-	addrs := []string{n.opts.Listen}
-	host, _, err := net.SplitHostPort(n.opts.Listen)
+	addrs, common, err := n.opts.loopAddresses()
 	if err != nil {
 		return err
 	}
-	if n.opts.ShardPort > 0 {
-		for i := range n.shards {
-			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(n.opts.ShardPort+i)))
-		}
-	}
-	common := 1 // addresses that all loops listen on
 	if n.opts.Redis.Listen != "" {
 		n.redis = n.newRedis()
 		n.redis.Sentinel.Names = n.opts.Redis.SentinelNames
 		n.sentinel = redisport.NewSentinel(n.redis, &n.brokers, n.leases.Leases, n.leases.now, n.opts.Timing.Grace, n.opts.Timing.Beacon)
-		addrs = slices.Insert(addrs, 1, n.opts.Redis.Listen)
-		common++
 	}
 	if err := loop.CheckPortsFree(addrs, n.logger); err != nil {
 		return err
@@ -408,11 +416,9 @@ func (*startShard) deliver(sh *Shard) {
 
 // listenTransfers opens the port at which checkpoints are handed out.
 func (n *Node) listenTransfers() error {
-	later := []string{n.opts.Listen, n.opts.Redis.Listen}
-	if n.opts.ShardPort > 0 {
-		for i := range n.opts.Shards {
-			later = append(later, ":"+strconv.Itoa(n.opts.ShardPort+i))
-		}
+	later, _, err := n.opts.loopAddresses()
+	if err != nil {
+		return err
 	}
 	ln, err := loop.ListenAvoiding(n.opts.TransferListen, later, n.logger)
 	if err != nil {

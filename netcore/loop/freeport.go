@@ -15,7 +15,8 @@ const firstDefaultPort, lastDefaultPort = 34600, 34999
 const maxRejectedPorts = 16
 
 // ListenAvoiding is Listen, except that port 0 becomes neither a default port of a server nor the
-// port of a reserved address. A server that opens such a port later could not start.
+// port of a reserved address. A server that opens such a port later could not start. After
+// maxRejectedPorts attempts, any port is accepted.
 func ListenAvoiding(addr string, reserved []string, log *zap.Logger) (net.Listener, error) {
 	if portOf(addr) != 0 {
 		return Listen(addr, log)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
@@ -60,9 +59,8 @@ func awaitPort(addr string, log *zap.Logger, take func() error) error {
 
 // hasListener tells whether some socket listens on the port of addr, of whatever host. Where that cannot be found out, one does.
 func hasListener(addr string) bool {
-	_, text, err := net.SplitHostPort(addr)
-	port, portErr := strconv.Atoi(text)
-	if err != nil || portErr != nil {
+	port := portOf(addr)
+	if port < 0 {
 		return true
 	}
 	// Lines of proc_net_tcp(5): number, local address:port in hexadecimal, remote one, state.
