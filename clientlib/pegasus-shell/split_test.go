@@ -28,6 +28,7 @@ type splitWriter struct {
 	errs    []error
 	// crashing allows writes with an unknown outcome, because a server ends without notice.
 	crashing atomic.Bool
+	failed   atomic.Int64 // writes, including those that crashing allows
 }
 
 func (w *splitWriter) run(ctx context.Context) {
@@ -40,6 +41,7 @@ func (w *splitWriter) run(ctx context.Context) {
 			if !w.crashing.Load() || !errors.Is(err, clientlib.ErrUnknownOutcome) {
 				w.errs = append(w.errs, fmt.Errorf("the write at %s: %w", began.UTC().Format(time.StampMilli), err))
 			}
+			w.failed.Add(1)
 			v = ""
 		}
 		w.values[k] = v

@@ -138,8 +138,14 @@ func (u *upgradeRun) roll(bin string) {
 	// Servers of an earlier release stop without telling clients which writes they have not read.
 	if old, _ := oldRelease(u.t); bin != old {
 		for _, w := range u.writers {
+			before := w.failed.Load()
 			w.crashing.Store(true)
-			defer w.crashing.Store(false)
+			defer func() {
+				w.crashing.Store(false)
+				if failed, restarts := w.failed.Load()-before, len(u.w.cluster.Names(onebox.Replica)); failed > int64(restarts) {
+					u.t.Errorf("%s: %d writes failed during %d restarts", w.name, failed, restarts)
+				}
+			}()
 		}
 	}
 	u.installed.install(u.t, bin)
