@@ -228,6 +228,7 @@ func TestFutureTimestampsSurviveAStopWithWrongClocks(t *testing.T) {
 
 func TestRefusalOutlastsTheFutureTimeAndThePrimary(t *testing.T) {
 	long(t)
+	testcluster.ShortLeases(t) // the failover must end before the future time is reached
 	const offset = 30 * time.Second
 	a := startArchived(t, 3)
 	a.shiftAll(offset)
