@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/testenv"
 )
 
 const (
@@ -186,11 +187,12 @@ func TestOtherClusters(t *testing.T) {
 		to      *Settings
 		unknown int // connections without a login
 		failed  int // logins
+		redials int
 	}{
-		{"the same secret", &Settings{Mode: access.Allowed, Secret: ours}, 0, 0},
-		{"another secret", &Settings{Mode: access.Allowed, Secret: theirs}, 3, 1},
-		{"no logins", &Settings{Mode: access.Off}, 0, 0},
-		{"earlier release", nil, 0, 0},
+		{"the same secret", &Settings{Mode: access.Allowed, Secret: ours}, 0, 0, 0},
+		{"another secret", &Settings{Mode: access.Allowed, Secret: theirs}, 3, 1, 1},
+		{"no logins", &Settings{Mode: access.Off}, 0, 0, 1},
+		{"earlier release", nil, 0, 0, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var log journal
@@ -201,9 +203,13 @@ func TestOtherClusters(t *testing.T) {
 			}
 			address := serve(t, there)
 			here := doorOf(t, Settings{Mode: access.Required, Secret: ours})
-			unknown := 0
+			unknown, dials := 0, 0
+			dial := here.DialRemoteCluster(func(ctx context.Context, address string) (net.Conn, error) {
+				dials++
+				return plainly(ctx, address)
+			})
 			for range 3 {
-				conn, err := here.DialRemoteCluster(plainly)(t.Context(), address)
+				conn, err := dial(t.Context(), address)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -217,6 +223,11 @@ func TestOtherClusters(t *testing.T) {
 				conn.Close()
 				unknown += log.has("does not authenticate")
 			}
+			if dials != 3+c.redials {
+				t.Errorf("%d dials for 3 connections, want %d", dials, 3+c.redials)
+			}
+			// The server logs a failed login after it has sent the refusal.
+			testenv.Eventually(t, "the failed login in the log", func() bool { return log.has("could not log in") >= c.failed })
 			if n := log.has("could not log in"); n != c.failed || unknown != c.unknown {
 				t.Errorf("%d logins failed, %d connections without: %q", n, unknown, log.lines)
 			}
