@@ -87,3 +87,42 @@ func TestScanJudgesExpiryByTheBatch(t *testing.T) {
 		}
 	}
 }
+
+// A scan releases memory after a large batch, and must keep its bounds while other scans use the pool.
+func TestScanKeepsItsBoundsAfterLargeBatches(t *testing.T) {
+	store := mem.New(mem.Options{})
+	env := &Env{PartitionVersion: -1, DataVersion: engine.DataV1, Limits: DefaultLimits}
+	var b engine.BatchBuilder
+	for i := range 9 {
+		b.Put(key("h", fmt.Sprint(i)), 0, 0, make([]byte, keptBytes))
+	}
+	if err := store.Apply(1, b.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	open := func(hashKey, stop string) *Scanner {
+		req := proto.GetScannerRequest{Start: key(hashKey, ""), Stop: key(hashKey, stop), BatchSize: 2}
+		sc, err := NewScanner(store, env, req.AppendArgs(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sc
+	}
+	sc := open("h", "5")
+	defer sc.Close()
+	for batch, want := range []int{2, 2, 1} {
+		if batch > 0 {
+			open("a", "1").Close()
+			sc.NextBatch(env)
+		}
+		if state, err := sc.Run(engine.TierAll, engine.SliceLimit{}); state != Done || err != nil {
+			t.Fatal(state, err)
+		}
+		var reply proto.ScanResponse
+		if err := reply.DecodeResult(sc.AppendReply(nil)); err != nil || reply.KVs.N != want {
+			t.Fatalf("batch %d has %d records, want %d; %v", batch+1, reply.KVs.N, want, err)
+		}
+	}
+	if sc.Unfinished() {
+		t.Error("the scan continues past its stop key")
+	}
+}
