@@ -144,8 +144,8 @@ func (r *Round) revisePeriods() {
 		}
 		r.do(func() {
 			recorded, err := w.at.Periods(w.ctx, w.store)
-			if quiet := w.from.quiet; err == nil && quiet.Until > w.from.last.Until { // withdrawn
-				err = w.at.RemoveSegment(w.ctx, w.store, w.from.chain, quiet)
+			if err == nil && w.from.quiet.Until > w.from.last.Until {
+				err = w.withdraw()
 			}
 			if err == nil {
 				w.periods = w.timing.revise(recorded)
@@ -155,6 +155,19 @@ func (r *Round) revisePeriods() {
 		})
 	}
 	r.writing.Wait()
+}
+
+// withdraw replaces the empty segment that reaches into the future; see Part.owed. The shorter
+// segment is written first, because a new primary does not find a chain without segments.
+func (w *partitionRound) withdraw() error {
+	w.begin(w.from.last)
+	shorter, err := w.builder.Write(w.ctx, w.store, w.at, w.from.chain, w.from.chain.Begun)
+	if err != nil {
+		return err
+	}
+	withdrawn := w.from.quiet
+	w.from.quiet = shorter
+	return w.at.RemoveSegment(w.ctx, w.store, w.from.chain, withdrawn)
 }
 
 // respondWithin is how long a provider may fail before a round skips it. The next round retries,
