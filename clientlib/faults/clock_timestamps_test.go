@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -237,8 +238,15 @@ func TestRefusalOutlastsTheFutureTimeAndThePrimary(t *testing.T) {
 	a.Must(a.Kill(a.Members("t")[0][0].Name))
 	at := a.write("t", "later", 10)
 	a.expectRefusal("t", at)
-	testenv.Eventually(t, "the refusal to name a later time", func() bool { return strings.Contains(a.expectRefusal("t", at), "and after") })
-	time.Sleep(clustertime.MaxSkew) // the period may end that far ahead
+	// Before the new primary's first upload, the refusal may already name an end in the future.
+	testenv.Succeeds(t, "the end of the refused period", func() error {
+		out := a.expectRefusal("t", at)
+		_, named, _ := strings.Cut(out, "and after ")
+		if end, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(named)); err != nil || end.After(time.Now()) {
+			return errors.New(out)
+		}
+		return nil
+	})
 	a.expectRestore("t", a.write("t", "cured", 1), map[string]int{"later": 10, "cured": 1})
 	a.expectRefusal("t", at)
 }
