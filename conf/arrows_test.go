@@ -195,6 +195,7 @@ var arrows = map[string][]string{
 
 	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
+	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/redis/redistest", "netcore/..."},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/receipt", "netcore/clusterversion", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
@@ -244,7 +245,7 @@ var arrows = map[string][]string{
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
+var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"engine/receipt", "shard/internal/overload", "shard/internal/readiness", "shard/internal/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}

@@ -1,3 +1,4 @@
+// Package compat compares the client's requests with the recorded bytes of Apache Pegasus' clients.
 package compat
 
 import (

@@ -1,8 +1,7 @@
-package main
+package backup
 
 import (
 	"compress/gzip"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,82 +14,47 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
 
-// scripts returns the ```sh blocks of a page under conf/docs, by section heading.
-func scripts(t *testing.T, page string) map[string]string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "conf", "docs", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	found, heading, in := map[string]string{}, "", false
-	for line := range strings.Lines(string(text)) {
-		switch {
-		case strings.HasPrefix(line, "## "):
-			heading = strings.TrimSpace(line[3:])
-		case strings.HasPrefix(line, "```"):
-			in = strings.TrimSpace(line) == "```sh"
-		case in:
-			found[heading] += line
-		}
-	}
-	return found
-}
-
-// script runs a shell script that must succeed.
-func (w *world) script(t *testing.T, what, text string) string {
-	t.Helper()
-	if text == "" {
-		t.Fatalf("the page has no script for %q", what)
-	}
-	return w.Succeeds(t, text)
-}
-
-// postponePolicy moves the start time of the example backup policy half a day ahead. Otherwise a
-// test that runs within an hour after 02:30 meets an unexpected backup.
-func postponePolicy(script string) string {
-	return strings.ReplaceAll(script, "-s 02:30", "-s "+time.Now().Add(12*time.Hour).Format("15:04"))
-}
-
 // The scripts of the backup page restore a table and a whole cluster.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
-	all := scripts(t, "operate/backup.md")
-	w := newWorld(t)
-	if out := w.script(t, "a table", all["Restore a table"]); !strings.Contains(out, "Ada") {
+	all := fixture.Scripts(t, "operate/backup.md")
+	w := fixture.StartDefault(t)
+	if out := w.Script(t, "a table", all["Restore a table"]); !strings.Contains(out, "Ada") {
 		t.Errorf("the record has not come back:\n%s", out)
 	}
-	if out := w.script(t, "a policy", postponePolicy(all["Scheduled backups"])); !strings.Contains(out, "nightly") {
+	if out := w.Script(t, "a policy", fixture.PostponePolicy(all["Scheduled backups"])); !strings.Contains(out, "nightly") {
 		t.Errorf("no policy:\n%s", out)
 	}
-	w.script(t, "the archive", all["Point-in-time restore"])
+	w.Script(t, "the archive", all["Point-in-time restore"])
 	before, after, ok := strings.Cut(all["Restore a whole cluster"], "# ... the cluster is gone, and a new one runs ...\n")
 	if !ok {
 		t.Fatal("the page does not say when the cluster is gone")
 	}
-	w.script(t, "the whole cluster", before)
-	w.script(t, "a newer backup, of one table", "pegasus-shell backup temp local --wait")
-	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(w.cluster.Dir, "backups"))
-	anew := newWorldOf(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider})
+	w.Script(t, "the whole cluster", before)
+	w.Script(t, "a newer backup, of one table", "pegasus-shell backup temp local --wait")
+	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(w.Cluster.Dir, "backups"))
+	anew := fixture.Start(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider})
 	// Without the first lines, which drop the conflicting tables, the restore skips those tables.
 	out, err := anew.Try(t, after[strings.LastIndex(strings.TrimSpace(after), "\n"):])
 	if err == nil || !strings.Contains(out, "empty tables have their names: stat, temp;") {
 		t.Errorf("the names are taken: %v\n%s", err, out)
 	}
-	anew.script(t, "a new cluster", after)
+	anew.Script(t, "a new cluster", after)
 	if here, there := backupSizes(t, w, ""), backupSizes(t, anew, "local onebox"); len(here) < 4 || !maps.Equal(here, there) {
 		t.Errorf("the cluster that made the backups says %v, another one %v", here, there)
 	}
-	if out := anew.script(t, "the record", "pegasus-shell -t temp get user1 name\npegasus-shell ls_backup_policy"); !strings.Contains(out, "Ada") || !strings.Contains(out, "nightly") {
+	if out := anew.Script(t, "the record", "pegasus-shell -t temp get user1 name\npegasus-shell ls_backup_policy"); !strings.Contains(out, "Ada") || !strings.Contains(out, "nightly") {
 		t.Errorf("in the new cluster:\n%s", out)
 	}
 }
 
 // backupSizes lists complete backups with their bytes.
-func backupSizes(t *testing.T, w *world, where string) map[string]int64 {
+func backupSizes(t *testing.T, w *fixture.World, where string) map[string]int64 {
 	t.Helper()
 	var list struct {
 		Backups []struct {
@@ -99,7 +63,7 @@ func backupSizes(t *testing.T, w *world, where string) map[string]int64 {
 			Bytes  int64
 		}
 	}
-	if err := json.Unmarshal([]byte(w.script(t, "the backups", "pegasus-shell ls_backups -j "+where)), &list); err != nil {
+	if err := json.Unmarshal([]byte(w.Script(t, "the backups", "pegasus-shell ls_backups -j "+where)), &list); err != nil {
 		t.Fatal(err)
 	}
 	sizes := map[string]int64{}
@@ -116,21 +80,21 @@ func backupSizes(t *testing.T, w *world, where string) map[string]int64 {
 func TestRestoreTime(t *testing.T) {
 	t.Parallel()
 	provider := fmt.Sprintf("[backup]\narchive_interval = \"1s\"\n[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", t.TempDir())
-	w := newWorldOf(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider + backupKey(t)})
-	w.script(t, "the archive and a backup", "pegasus-shell -t temp set_app_envs backup.archive local\npegasus-shell -t temp set user1 name Ada")
+	w := fixture.Start(t, onebox.Options{Shards: 1, MetaExtra: provider, ReplicaExtra: provider + backupKey(t)})
+	w.Script(t, "the archive and a backup", "pegasus-shell -t temp set_app_envs backup.archive local\npegasus-shell -t temp set user1 name Ada")
 	archived := func() bool {
 		parts, err := filepath.Glob(filepath.Join(strings.Split(provider, `"`)[5], "onebox/archive/1/*"))
 		return err == nil && len(parts) == 8
 	}
 	testenv.Eventually(t, "an archive of every partition", archived)
-	w.script(t, "a backup", "pegasus-shell backup temp local --wait\npegasus-shell -t temp set user1 name Grace")
+	w.Script(t, "a backup", "pegasus-shell backup temp local --wait\npegasus-shell -t temp set user1 name Grace")
 	time.Sleep(time.Second) // moments are named to the second
 	moment := time.Now().Add(time.Second).Truncate(time.Second)
 	time.Sleep(time.Until(moment) + time.Second)
-	w.script(t, "a mistake", "pegasus-shell -t temp del user1 name")
+	w.Script(t, "a mistake", "pegasus-shell -t temp del user1 name")
 	restore := "pegasus-shell restore -a temp -n before --wait --time " + moment.Format("2006-01-02T15:04:05")
 	testenv.Eventually(t, "the archive to go that far", func() bool { _, err := w.Try(t, restore); return err == nil })
-	if out := w.script(t, "the record", "pegasus-shell -t before get user1 name"); !strings.Contains(out, "Grace") {
+	if out := w.Script(t, "the record", "pegasus-shell -t before get user1 name"); !strings.Contains(out, "Grace") {
 		t.Errorf("at %v it was %s", moment, out)
 	}
 }
@@ -169,12 +133,12 @@ func apacheRecords(t *testing.T) (all []apacheRecord) {
 // partition count. A corrupt one is rejected unless corrupt partitions are to be skipped.
 func TestApacheBackup(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Shards: 1})
-	provider := filepath.Join(w.cluster.Dir, "backups")
-	w.script(t, "unpacking", "tar -xzf testdata/apache-backup/backup.tar.gz -C "+provider)
+	w := fixture.Start(t, onebox.Options{Shards: 1})
+	provider := filepath.Join(w.Cluster.Dir, "backups")
+	w.Script(t, "unpacking", "tar -xzf testdata/apache-backup/backup.tar.gz -C "+provider)
 	const restore = "pegasus-shell restore -b local --old_cluster_name apache -a temp --wait "
-	w.script(t, "restoring", restore+"-n same\n"+restore+"-n more --partition_count 12")
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas()})
+	w.Script(t, "restoring", restore+"-n same\n"+restore+"-n more --partition_count 12")
+	client, err := clientlib.Dial(clientlib.Options{Metas: w.Cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,16 +150,16 @@ func TestApacheBackup(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"same", "more"} {
-		got := scanAll(t, client, name)
+		got := fixture.ScanAll(t, client, name)
 		if len(want) < 100 || !maps.Equal(got, want) {
 			t.Errorf("%s has %d records, %d are wanted", name, len(got), len(want))
 		}
 	}
 
 	// An export of the backup needs no cluster.
-	exported := filepath.Join(w.tmp, "backup.csv.zst")
-	w.script(t, "exporting", "PEGASUS_SHELL_CONFIG= PEGASUS_METAS=127.0.0.1:1 pegasus-shell export "+exported+" --backup "+provider+"/apache/1*")
-	if got := recordsIn(t, exported); !maps.Equal(got, want) {
+	exported := filepath.Join(w.Tmp, "backup.csv.zst")
+	w.Script(t, "exporting", "PEGASUS_SHELL_CONFIG= PEGASUS_METAS=127.0.0.1:1 pegasus-shell export "+exported+" --backup "+provider+"/apache/1*")
+	if got := fixture.RecordsIn(t, exported); !maps.Equal(got, want) {
 		t.Errorf("the export of the backup has %d records, %d are wanted", len(got), len(want))
 	}
 
@@ -206,38 +170,8 @@ func TestApacheBackup(t *testing.T) {
 	if err := os.Truncate(files[0], 10); err != nil {
 		t.Fatal(err)
 	}
-	out := w.script(t, "a damaged backup", "! "+restore+"-n damaged\n"+restore+"-n rest --skip_bad_partition")
+	out := w.Script(t, "a damaged backup", "! "+restore+"-n damaged\n"+restore+"-n rest --skip_bad_partition")
 	if !strings.Contains(out, "partition 3") {
 		t.Errorf("it does not say what is damaged:\n%s", out)
 	}
-}
-
-// scanAll reads a whole table, keys and values in hexadecimal.
-func scanAll(t *testing.T, client *clientlib.Client, name string) map[string]string {
-	t.Helper()
-	table, err := client.OpenTable(t.Context(), name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	scanners, err := table.GetUnorderedScanners(t.Context(), 1, &clientlib.ScannerOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]string{}
-	for _, s := range scanners {
-		for {
-			done, hashKey, sortKey, value, err := s.Next(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if done {
-				break
-			}
-			got[hex.EncodeToString(hashKey)+"/"+hex.EncodeToString(sortKey)] = hex.EncodeToString(value)
-		}
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	}
-	return got
 }

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"encoding/hex"
@@ -9,20 +9,21 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
 
 // hashKeys lists the hash keys of a table in order.
-func (w *world) hashKeys(t *testing.T, table string) string {
+func hashKeys(t *testing.T, w *fixture.World, table string) string {
 	t.Helper()
-	client, err := w.cluster.Client()
+	client, err := w.Cluster.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	var keys []string
-	for key := range scanAll(t, client, table) {
+	for key := range fixture.ScanAll(t, client, table) {
 		hashKey, err := hex.DecodeString(strings.Split(key, "/")[0])
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +35,7 @@ func (w *world) hashKeys(t *testing.T, table string) string {
 }
 
 // restores checks which hash keys table t gets back. It waits for an archive that is behind.
-func (w *world) restores(t *testing.T, name, options, want string) {
+func restores(t *testing.T, w *fixture.World, name, options, want string) {
 	t.Helper()
 	testenv.Eventually(t, "the archive to reach the moment", func() bool {
 		out, err := w.Try(t, "pegasus-shell restore -a t -b local --wait -n "+name+" "+options)
@@ -43,7 +44,7 @@ func (w *world) restores(t *testing.T, name, options, want string) {
 		}
 		return err == nil
 	})
-	if got := w.hashKeys(t, name); got != want {
+	if got := hashKeys(t, w, name); got != want {
 		t.Errorf("restore %s gives %q, want %q", options, got, want)
 	}
 }
@@ -54,56 +55,56 @@ func TestClustersShareBackupRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	provider := fmt.Sprintf("[backup]\narchive_interval = \"1s\"\n[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", dir)
-	start := func(tables ...onebox.Table) *world {
-		return newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, MetaExtra: provider, ReplicaExtra: provider, Tables: tables})
+	start := func(tables ...onebox.Table) *fixture.World {
+		return fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, MetaExtra: provider, ReplicaExtra: provider, Tables: tables})
 	}
 	now := func() string { return time.Now().Format(time.RFC3339Nano) }
 
 	production := start(onebox.Table{Name: "t", Partitions: 2, Replicas: 1}, onebox.Table{Name: "unarchived", Partitions: 1, Replicas: 1})
-	production.script(t, "production", `pegasus-shell -t t set_app_envs backup.archive local
+	production.Script(t, "production", `pegasus-shell -t t set_app_envs backup.archive local
 		pegasus-shell -t t set a s v
 		pegasus-shell -t unarchived set u s v
 		pegasus-shell backup --all local --wait
 		pegasus-shell -t t set b s v`)
 	beforeDrill := now()
 	// As after an upgrade, the root has backups and no owner. Production must keep it.
-	production.script(t, "claiming the root again", "rm "+dir+"/onebox/cluster_uuid\npegasus-shell backup unarchived local --wait")
+	production.Script(t, "claiming the root again", "rm "+dir+"/onebox/cluster_uuid\npegasus-shell backup unarchived local --wait")
 
 	drill := start()
-	drill.script(t, "the drill", `pegasus-shell restore --all -b local --old_cluster_name onebox --wait
+	drill.Script(t, "the drill", `pegasus-shell restore --all -b local --old_cluster_name onebox --wait
 		pegasus-shell backup t local --wait
 		pegasus-shell -t t set drill s v
 		pegasus-shell backup t local --wait
 		pegasus-shell -t t set drill2 s v`)
-	production.script(t, "a write during the drill", "pegasus-shell -t t set c s v")
+	production.Script(t, "a write during the drill", "pegasus-shell -t t set c s v")
 	duringDrill := now()
-	drill.restores(t, "own", "--time "+duringDrill, "a drill drill2")
-	production.restores(t, "newest", "", "a")
-	production.restores(t, "moment", "--time "+duringDrill, "a b c")
+	restores(t, drill, "own", "--time "+duringDrill, "a drill drill2")
+	restores(t, production, "newest", "", "a")
+	restores(t, production, "moment", "--time "+duringDrill, "a b c")
 	production.Succeeds(t, "pegasus-shell ls_backups local", "later cluster")
-	if err := production.cluster.Kill("meta1", "replica1"); err != nil {
+	if err := production.Cluster.Kill("meta1", "replica1"); err != nil {
 		t.Fatal(err)
 	}
 
 	replacement := start()
-	page := scripts(t, "operate/backup.md")["Restore a whole cluster to a point in time"]
+	page := fixture.Scripts(t, "operate/backup.md")["Restore a whole cluster to a point in time"]
 	at := func(moment string) string { return strings.Replace(page, "2026-12-01T10:15:00", moment, 1) }
 	replacement.Fails(t, at(now()), "if that cluster is lost this is the last moment")
 	replacement.Fails(t, at(duringDrill), "1 tables cannot be restored to that moment")
 	replacement.Fails(t, at(beforeDrill), "other tables have their names: t;")
-	replacement.script(t, "the rest", "pegasus-shell restore --all -b local --old_cluster_name onebox --wait")
-	if got := replacement.hashKeys(t, "t") + " " + replacement.hashKeys(t, "unarchived"); got != "a b c u" {
+	replacement.Script(t, "the rest", "pegasus-shell restore --all -b local --old_cluster_name onebox --wait")
+	if got := hashKeys(t, replacement, "t") + " " + hashKeys(t, replacement, "unarchived"); got != "a b c u" {
 		t.Errorf("the replacement has %q", got)
 	}
-	replacement.restores(t, "earlier", "--time "+beforeDrill, "a b")
+	restores(t, replacement, "earlier", "--time "+beforeDrill, "a b")
 	choices := replacement.Fails(t, "pegasus-shell restore -a t -b local -n either --time "+duringDrill, "--old_cluster_uuid")
 	uuid := regexp.MustCompile(`([0-9a-f]{32}) +in onebox,`).FindStringSubmatch(choices)
 	if uuid == nil {
 		t.Fatalf("production is not offered:\n%s", choices)
 	}
-	replacement.restores(t, "chosen", "--time "+duringDrill+" --old_cluster_uuid "+uuid[1], "a b c")
+	restores(t, replacement, "chosen", "--time "+duringDrill+" --old_cluster_uuid "+uuid[1], "a b c")
 
 	// Without its UUIDs, the history of production is one of an earlier release.
-	replacement.script(t, "removing the UUIDs", "cd "+dir+"/onebox\nrm cluster_uuid archive/*.uuid [0-9]*/*/meta/app_uuid")
-	replacement.restores(t, "unmarked", "--time "+duringDrill+" --old_cluster_uuid none", "a b c")
+	replacement.Script(t, "removing the UUIDs", "cd "+dir+"/onebox\nrm cluster_uuid archive/*.uuid [0-9]*/*/meta/app_uuid")
+	restores(t, replacement, "unmarked", "--time "+duringDrill+" --old_cluster_uuid none", "a b c")
 }

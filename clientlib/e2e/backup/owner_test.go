@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"os"
@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 )
 
 // The shell's backup and restore need no more than the control permission on their tables.
 func TestTableOwnerBacksUpAndRestores(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Secure: true, Metas: 1, Replicas: 1, Tables: []onebox.Table{
+	w := fixture.Start(t, onebox.Options{Secure: true, Metas: 1, Replicas: 1, Tables: []onebox.Table{
 		{Name: "secret", Partitions: 1, Replicas: 1}, {Name: "mine.a", Partitions: 1, Replicas: 1},
 	}})
 	password := filepath.Join(t.TempDir(), "password")

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/engine/objstore/seaweed"
 )
@@ -22,7 +23,7 @@ func TestDataThroughS3(t *testing.T) {
 func dataThrough(t *testing.T, settings string) {
 	const records = 5000
 	extra := "[backup.provider.far]\n" + settings
-	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, MetaExtra: extra, ReplicaExtra: extra,
+	w := fixture.Start(t, onebox.Options{Metas: 1, Shards: 1, MetaExtra: extra, ReplicaExtra: extra,
 		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}, {Name: "again", Partitions: 2, Replicas: 3}}})
 	text := "hash_key,sort_key,value\n"
 	for i := range records {
@@ -31,20 +32,20 @@ func dataThrough(t *testing.T, settings string) {
 	dir := t.TempDir()
 	file, config := filepath.Join(dir, "in.csv"), filepath.Join(dir, "shell.toml")
 	shell := fmt.Sprintf("timeout = \"30s\"\nproviders = %q\n[[clusters]]\nname = \"test\"\nmetas = [%q]\n",
-		filepath.Join(w.cluster.Dir, "replica1", "replica.toml"), w.cluster.Metas()[0])
+		filepath.Join(w.Cluster.Dir, "replica1", "replica.toml"), w.Cluster.Metas()[0])
 	for name, content := range map[string]string{file: text, config: shell} {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+config)
-	w.script(t, "in and out", strings.Join([]string{
+	w.Script(t, "in and out", strings.Join([]string{
 		"pegasus-shell -t temp bulk_files " + file + " -p far -r loads -c onebox --load",
 		"pegasus-shell -t temp export far:out/temp.csv",
 		"pegasus-shell -t again import far:out/temp.csv",
 	}, "\n"))
 	for _, table := range []string{"temp", "again"} {
-		if got := contents(t, w, table); len(got) != records || got["k77/s"] != "v77" {
+		if got := fixture.Contents(t, w, table); len(got) != records || got["k77/s"] != "v77" {
 			t.Errorf("%s has %d records, k77 is %q", table, len(got), got["k77/s"])
 		}
 	}

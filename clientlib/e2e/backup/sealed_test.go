@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
@@ -30,15 +31,15 @@ func TestSealedBackup(t *testing.T) {
 	media := t.TempDir()
 	provider := fmt.Sprintf("[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", media)
 	sealed := backupKey(t)
-	small := func(replicaExtra string) *world {
-		return newWorldOf(t, onebox.Options{
+	small := func(replicaExtra string) *fixture.World {
+		return fixture.Start(t, onebox.Options{
 			Metas: 1, Replicas: 1, Shards: 1, MetaExtra: provider, ReplicaExtra: provider + replicaExtra,
 			Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}},
 		})
 	}
 
 	here := small(sealed)
-	here.script(t, "a backup", "pegasus-shell -t temp set user1 name 'Ada Lovelace'\npegasus-shell backup temp local --wait")
+	here.Script(t, "a backup", "pegasus-shell -t temp set user1 name 'Ada Lovelace'\npegasus-shell backup temp local --wait")
 	files := 0
 	err := filepath.WalkDir(media, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -56,11 +57,11 @@ func TestSealedBackup(t *testing.T) {
 	}
 
 	there := small("")
-	there.script(t, "a restore", "pegasus-shell restore -a temp -b local -n back")
+	there.Script(t, "a restore", "pegasus-shell restore -a temp -b local -n back")
 	testenv.Eventually(t, "the job to name the key", func() bool {
-		return strings.Contains(there.script(t, "the jobs", "pegasus-shell jobs"), "encryption.backup_key")
+		return strings.Contains(there.Script(t, "the jobs", "pegasus-shell jobs"), "encryption.backup_key")
 	})
-	server, err := there.cluster.Node("replica1")
+	server, err := there.Cluster.Node("replica1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +72,7 @@ func TestSealedBackup(t *testing.T) {
 	if err := os.WriteFile(server.Config(), append(text, sealed...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := there.cluster.Restart("replica1"); err != nil {
+	if err := there.Cluster.Restart("replica1"); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the record", func() bool {

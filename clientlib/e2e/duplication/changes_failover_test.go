@@ -1,9 +1,10 @@
-package main
+package duplication
 
 import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
@@ -12,18 +13,18 @@ import (
 // known to the next primary, also in a partition without any write.
 func TestFeedSurvivesPrimaryMoveBeforeBulkLoad(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 3}}})
-	w.Env = append(w.Env, "DIR="+t.TempDir(), "BOX="+w.cluster.Dir)
-	w.script(t, "read the table, then move its primary", `
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 3}}})
+	w.Env = append(w.Env, "DIR="+t.TempDir(), "BOX="+w.Cluster.Dir)
+	w.Script(t, "read the table, then move its primary", `
 		cd $DIR
 		pegasus-shell -t temp export all.csv --token_file token
 		primary=$(pegasus-shell app temp -d -j | grep -o '"primary":"[^"]*"' | cut -d'"' -f4)
 		pegasus-shell drain $primary -y
 		pegasus-shell return_node $primary`)
 	testenv.Eventually(t, "the partition to have all members", func() bool {
-		return strings.Contains(w.script(t, "members", "pegasus-shell app temp -d -j"), `"3/3"`)
+		return strings.Contains(w.Script(t, "members", "pegasus-shell app temp -d -j"), `"3/3"`)
 	})
-	out := w.script(t, "load, then follow the feed", `
+	out := w.Script(t, "load, then follow the feed", `
 		cd $DIR
 		printf 'hash_key,value\na,1\nb,2\n' >records.csv
 		pegasus-shell -t temp bulk_files records.csv -p local -r loads -c onebox --config $BOX/replica1/replica.toml --load

@@ -1,4 +1,4 @@
-package main
+package duplication
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 )
@@ -15,9 +16,9 @@ import (
 // feed would skip changes there.
 func TestChangesOfAnotherTable(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}, {Name: "other", Partitions: 2, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}, {Name: "other", Partitions: 2, Replicas: 1}}})
 	w.Env = append(w.Env, "DIR="+t.TempDir())
-	w.script(t, "a token", `
+	w.Script(t, "a token", `
 		cd $DIR
 		for i in $(seq 20); do pegasus-shell -t temp set user$i name Ada; done
 		pegasus-shell -t temp changes --token_file token --count 1 &
@@ -31,7 +32,7 @@ func TestChangesOfAnotherTable(t *testing.T) {
 	if out, err := w.Try(t, "cd $DIR; echo rubbish > bad; pegasus-shell -t temp changes --token_file bad"); err == nil || !strings.Contains(out, "bad token") {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	if out := w.script(t, "one record of a write in each run", `
+	if out := w.Script(t, "one record of a write in each run", `
 		cd $DIR
 		pegasus-shell -t temp multi_set user1 a first b second
 		for run in 1 2; do pegasus-shell -t temp changes --token_file token --count 1; done`); strings.Count(out, "first") != 1 || strings.Count(out, "second") != 1 {
@@ -39,13 +40,13 @@ func TestChangesOfAnotherTable(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
-	table := openTemp(t, w, testcluster.Timeout)
+	table := fixture.OpenTemp(t, w, testcluster.Timeout)
 	feed, err := table.Changes(ctx, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer feed.Close()
-	w.script(t, "replace it", "pegasus-shell drop temp --yes; pegasus-shell create temp -p 2 -r 1; for i in $(seq 20); do pegasus-shell -t temp set user$i name Ada; done")
+	w.Script(t, "replace it", "pegasus-shell drop temp --yes; pegasus-shell create temp -p 2 -r 1; for i in $(seq 20); do pegasus-shell -t temp set user$i name Ada; done")
 	if c, err := feed.Next(ctx); !errors.Is(err, clientlib.ErrChangesLost) {
 		t.Errorf("a feed of the old table: %+v, %v", c, err)
 	}

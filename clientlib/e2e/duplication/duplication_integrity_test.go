@@ -1,4 +1,4 @@
-package main
+package duplication
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -22,32 +23,32 @@ import (
 var smallNodes = []string{"meta1", "replica1"}
 
 // whileDown kills a small cluster, runs a script in its directory and starts it again.
-func whileDown(t *testing.T, w *world, script string) {
+func whileDown(t *testing.T, w *fixture.World, script string) {
 	t.Helper()
-	if err := w.cluster.Kill(smallNodes...); err != nil {
+	if err := w.Cluster.Kill(smallNodes...); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-ec", script)
-	cmd.Dir = w.cluster.Dir
+	cmd.Dir = w.Cluster.Dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	if err := w.cluster.Start(smallNodes...); err != nil {
+	if err := w.Cluster.Start(smallNodes...); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // setKeys writes ten records whose hash keys start with prefix.
-func setKeys(t *testing.T, w *world, table, prefix string) {
+func setKeys(t *testing.T, w *fixture.World, table, prefix string) {
 	t.Helper()
-	w.script(t, "write", fmt.Sprintf("for i in $(seq 10); do echo set %s$i s v$i; done | pegasus-shell -t %s", prefix, table))
+	w.Script(t, "write", fmt.Sprintf("for i in $(seq 10); do echo set %s$i s v$i; done | pegasus-shell -t %s", prefix, table))
 }
 
 // awaitRecords waits until a table has the same n records in both clusters.
-func awaitRecords(t *testing.T, here, there *world, table string, n int) {
+func awaitRecords(t *testing.T, here, there *fixture.World, table string, n int) {
 	t.Helper()
 	testenv.Succeeds(t, "table "+table+" to be equal in both clusters", func() error {
-		if a, b := contents(t, here, table), contents(t, there, table); len(a) != n || !maps.Equal(a, b) {
+		if a, b := fixture.Contents(t, here, table), fixture.Contents(t, there, table); len(a) != n || !maps.Equal(a, b) {
 			return fmt.Errorf("want %d records, have %v and %v", n, a, b)
 		}
 		return nil
@@ -59,14 +60,14 @@ func awaitRecords(t *testing.T, here, there *world, table string, n int) {
 func TestReceiverRestoredFromSnapshot(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t, 1)
-	there.script(t, "create", "pegasus-shell create temp -p 8 -r 1")
-	here.script(t, "duplicate", "pegasus-shell create idle -p 2 -r 1; pegasus-shell add_dup temp there; pegasus-shell add_dup idle there --wait")
-	there.script(t, "duplicate back", "pegasus-shell add_dup temp here")
+	there.Script(t, "create", "pegasus-shell create temp -p 8 -r 1")
+	here.Script(t, "duplicate", "pegasus-shell create idle -p 2 -r 1; pegasus-shell add_dup temp there; pegasus-shell add_dup idle there --wait")
+	there.Script(t, "duplicate back", "pegasus-shell add_dup temp here")
 	setKeys(t, here, "temp", "a")
 	setKeys(t, here, "idle", "a")
 	awaitRecords(t, here, there, "temp", 10)
 	awaitRecords(t, here, there, "idle", 10)
-	feed, err := openTemp(t, there, testcluster.Timeout).Changes(t.Context(), nil)
+	feed, err := fixture.OpenTemp(t, there, testcluster.Timeout).Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +77,7 @@ func TestReceiverRestoredFromSnapshot(t *testing.T) {
 	setKeys(t, here, "temp", "b")
 	setKeys(t, there, "temp", "c")
 	setKeys(t, here, "idle", "b")
-	here.script(t, "delete", "pegasus-shell -t idle del a1 s")
+	here.Script(t, "delete", "pegasus-shell -t idle del a1 s")
 	awaitRecords(t, here, there, "temp", 30)
 	awaitRecords(t, here, there, "idle", 19)
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
@@ -97,27 +98,27 @@ func TestReceiverRestoredFromSnapshot(t *testing.T) {
 func TestOtherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t, 1)
-	foreign := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 1}}})
-	here.script(t, "duplicate", "pegasus-shell add_dup temp there --wait")
+	foreign := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 1}}})
+	here.Script(t, "duplicate", "pegasus-shell add_dup temp there --wait")
 	setKeys(t, here, "temp", "a")
 	awaitRecords(t, here, there, "temp", 10)
-	here.script(t, "wrong addresses", "pegasus-shell add_cluster there 2 "+foreign.cluster.Metas()[0])
+	here.Script(t, "wrong addresses", "pegasus-shell add_cluster there 2 "+foreign.Cluster.Metas()[0])
 	written := 10
 	testenv.Eventually(t, "the duplication to report the other cluster", func() bool {
 		written++
-		here.script(t, "write", fmt.Sprintf("pegasus-shell -t temp set b%d s v", written))
-		return strings.Contains(here.script(t, "query", "pegasus-shell query_dup temp"), "has the UUID")
+		here.Script(t, "write", fmt.Sprintf("pegasus-shell -t temp set b%d s v", written))
+		return strings.Contains(here.Script(t, "query", "pegasus-shell query_dup temp"), "has the UUID")
 	})
-	if got := contents(t, foreign, "temp"); len(got) > 0 {
+	if got := fixture.Contents(t, foreign, "temp"); len(got) > 0 {
 		t.Errorf("the foreign cluster got %v", got)
 	}
-	here.script(t, "right addresses", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0])
+	here.Script(t, "right addresses", "pegasus-shell add_cluster there 2 "+there.Cluster.Metas()[0])
 	awaitRecords(t, here, there, "temp", written)
 
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
-	next := func(w *world, token []byte) (*clientlib.Change, []byte, error) {
-		feed, err := openTemp(t, w, testcluster.Timeout).Changes(ctx, token)
+	next := func(w *fixture.World, token []byte) (*clientlib.Change, []byte, error) {
+		feed, err := fixture.OpenTemp(t, w, testcluster.Timeout).Changes(ctx, token)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -132,7 +133,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	here.script(t, "write", "pegasus-shell -t temp set followed s v")
+	here.Script(t, "write", "pegasus-shell -t temp set followed s v")
 	if _, _, err := next(foreign, token); !errors.Is(err, clientlib.ErrChangesLost) || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("the token in a table of the same name and number: %v", err)
 	}
@@ -150,13 +151,13 @@ func TestDuplicatedTablesConverge(t *testing.T) {
 	t.Parallel()
 	berlin, paris := pair(t, 1)
 	clusters := filepath.Join(t.TempDir(), "shell.toml")
-	text := fmt.Sprintf("timeout = \"20s\"\n[[clusters]]\nname = \"berlin\"\nmetas = [%q]\n", berlin.cluster.Metas()[0])
+	text := fmt.Sprintf("timeout = \"20s\"\n[[clusters]]\nname = \"berlin\"\nmetas = [%q]\n", berlin.Cluster.Metas()[0])
 	if err := os.WriteFile(clusters, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	berlin.Env = append(berlin.Env, "PEGASUS_SHELL_CONFIG="+clusters)
-	berlin.script(t, "rename the cluster", "pegasus-shell remove_cluster there --yes; pegasus-shell add_cluster paris 2 "+paris.cluster.Metas()[0])
-	for name, run := range map[string]func(*testing.T, *world, *world){
+	berlin.Script(t, "rename the cluster", "pegasus-shell remove_cluster there --yes; pegasus-shell add_cluster paris 2 "+paris.Cluster.Metas()[0])
+	for name, run := range map[string]func(*testing.T, *fixture.World, *fixture.World){
 		"winner": testWinner, "added again": testAddedAgain, "undo and repair": testUndoAndRepair,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestDuplicatedTablesConverge(t *testing.T) {
 
 // add_dup asks if a key may have been deleted before the tables were joined, and applies the
 // answer.
-func testWinner(t *testing.T, berlin, paris *world) {
+func testWinner(t *testing.T, berlin, paris *fixture.World) {
 	for winner, want := range map[string]map[string]string{
 		"here":   {"ours/s": "v", "both/s": "older"},
 		"there":  {"deleted/s": "old", "both/s": "newer"},
@@ -177,13 +178,13 @@ func testWinner(t *testing.T, berlin, paris *world) {
 		t.Run(winner, func(t *testing.T) {
 			t.Parallel()
 			create := fmt.Sprintf("pegasus-shell create %s -p 1 -r 1; printf '%%s\\n' ", winner)
-			berlin.script(t, "write", create+"'set deleted s new' 'del deleted s' 'set ours s v' 'set both s older' | pegasus-shell -t "+winner)
-			paris.script(t, "write", create+"'set deleted s old' 'set both s newer' | pegasus-shell -t "+winner)
+			berlin.Script(t, "write", create+"'set deleted s new' 'del deleted s' 'set ours s v' 'set both s older' | pegasus-shell -t "+winner)
+			paris.Script(t, "write", create+"'set deleted s old' 'set both s newer' | pegasus-shell -t "+winner)
 			berlin.Fails(t, "pegasus-shell add_dup "+winner+" paris", "1 keys are only in table "+winner+" of this cluster and 1 only in")
-			berlin.script(t, "answer", fmt.Sprintf("pegasus-shell add_dup %s paris --winner %[1]s", winner))
-			paris.script(t, "the second direction", "pegasus-shell add_dup "+winner+" here")
+			berlin.Script(t, "answer", fmt.Sprintf("pegasus-shell add_dup %s paris --winner %[1]s", winner))
+			paris.Script(t, "the second direction", "pegasus-shell add_dup "+winner+" here")
 			awaitRecords(t, berlin, paris, winner, len(want))
-			if got := contents(t, berlin, winner); !maps.Equal(got, want) {
+			if got := fixture.Contents(t, berlin, winner); !maps.Equal(got, want) {
 				t.Errorf("the tables have %v, want %v", got, want)
 			}
 		})
@@ -191,42 +192,42 @@ func testWinner(t *testing.T, berlin, paris *world) {
 }
 
 // Deletes and expiries between remove_dup and add_dup arrive without a question.
-func testAddedAgain(t *testing.T, berlin, paris *world) {
-	berlin.script(t, "create", "pegasus-shell create again -p 2 -r 1")
+func testAddedAgain(t *testing.T, berlin, paris *fixture.World) {
+	berlin.Script(t, "create", "pegasus-shell create again -p 2 -r 1")
 	setKeys(t, berlin, "again", "k")
-	berlin.script(t, "add and remove", `
+	berlin.Script(t, "add and remove", `
 		pegasus-shell add_dup again paris --wait
 		pegasus-shell remove_dup again $(pegasus-shell query_dup again | awk '/DS_/{print $1}') --yes`)
-	berlin.script(t, "delete", "pegasus-shell -t again del k1 s; pegasus-shell -t again set k2 s brief 2")
-	testenv.Eventually(t, "the record to expire", func() bool { return len(contents(t, berlin, "again")) == 8 })
-	berlin.script(t, "add again", "pegasus-shell add_dup again paris")
+	berlin.Script(t, "delete", "pegasus-shell -t again del k1 s; pegasus-shell -t again set k2 s brief 2")
+	testenv.Eventually(t, "the record to expire", func() bool { return len(fixture.Contents(t, berlin, "again")) == 8 })
+	berlin.Script(t, "add again", "pegasus-shell add_dup again paris")
 	awaitRecords(t, berlin, paris, "again", 8)
 }
 
 // The manual's procedures repair a table and undo a delete; swapping in the restored table is
 // refused.
-func testUndoAndRepair(t *testing.T, berlin, paris *world) {
-	page := scripts(t, "operate/duplication.md")
-	berlin.script(t, "duplicate", "pegasus-shell -t temp set_app_envs backup.archive local; pegasus-shell add_dup temp paris")
+func testUndoAndRepair(t *testing.T, berlin, paris *fixture.World) {
+	page := fixture.Scripts(t, "operate/duplication.md")
+	berlin.Script(t, "duplicate", "pegasus-shell -t temp set_app_envs backup.archive local; pegasus-shell add_dup temp paris")
 	setKeys(t, berlin, "temp", "a")
-	berlin.script(t, "back up", "pegasus-shell -t temp set a1 s v1 5000; pegasus-shell backup temp local --wait")
+	berlin.Script(t, "back up", "pegasus-shell -t temp set a1 s v1 5000; pegasus-shell backup temp local --wait")
 	awaitRecords(t, berlin, paris, "temp", 10)
 
-	paris.script(t, "diverge", `printf '%s\n' 'del a1 s' 'set a2 s other' 'set extra s v' | pegasus-shell -t temp`)
-	if out := berlin.script(t, "repair", page["Repair differences"]); !strings.Contains(out, "3 keys were repaired") {
+	paris.Script(t, "diverge", `printf '%s\n' 'del a1 s' 'set a2 s other' 'set extra s v' | pegasus-shell -t temp`)
+	if out := berlin.Script(t, "repair", page["Repair differences"]); !strings.Contains(out, "3 keys were repaired") {
 		t.Error(out)
 	}
 	awaitRecords(t, berlin, paris, "temp", 10)
-	if ttl, err := openTemp(t, paris, testcluster.Timeout).TTL(t.Context(), []byte("a1"), []byte("s")); err != nil || ttl < 4000 || ttl > 5000 {
+	if ttl, err := fixture.OpenTemp(t, paris, testcluster.Timeout).TTL(t.Context(), []byte("a1"), []byte("s")); err != nil || ttl < 4000 || ttl > 5000 {
 		t.Errorf("the repaired record has the TTL %d, %v", ttl, err)
 	}
 	const dup = "temp $(pegasus-shell query_dup temp | awk '/DS_/{print $1}')"
-	paris.script(t, "duplicate back", "pegasus-shell add_dup temp here --wait; pegasus-shell pause_dup "+dup)
+	paris.Script(t, "duplicate back", "pegasus-shell add_dup temp here --wait; pegasus-shell pause_dup "+dup)
 	berlin.Fails(t, page["Repair differences"], "a repair would undo them")
-	paris.script(t, "resume", "pegasus-shell start_dup "+dup)
+	paris.Script(t, "resume", "pegasus-shell start_dup "+dup)
 
 	before := "BEFORE=" + time.Now().Format(time.RFC3339Nano) + "\n"
-	paris.script(t, "the accident", "pegasus-shell -t temp clear_data --yes --force; pegasus-shell -t temp set a3 s later")
+	paris.Script(t, "the accident", "pegasus-shell -t temp clear_data --yes --force; pegasus-shell -t temp set a3 s later")
 	awaitRecords(t, berlin, paris, "temp", 1)
 	testenv.Succeeds(t, "the archive to reach the accident", func() error {
 		out, err := berlin.Try(t, before+"pegasus-shell restore -a temp --time $BEFORE -n good --wait")
@@ -236,10 +237,10 @@ func testUndoAndRepair(t *testing.T, berlin, paris *world) {
 		return nil
 	})
 	berlin.Fails(t, "pegasus-shell rename temp bad; pegasus-shell rename good temp", "copy_data -a temp --no_overwrite")
-	berlin.script(t, "give the name back", "pegasus-shell rename bad temp")
-	berlin.script(t, "undo", before+scripts(t, "operate/backup.md")["Undo an accidental delete"])
+	berlin.Script(t, "give the name back", "pegasus-shell rename bad temp")
+	berlin.Script(t, "undo", before+fixture.Scripts(t, "operate/backup.md")["Undo an accidental delete"])
 	awaitRecords(t, berlin, paris, "temp", 10)
-	if got := contents(t, paris, "temp"); got["a3/s"] != "later" || got["a4/s"] != "v4" {
+	if got := fixture.Contents(t, paris, "temp"); got["a3/s"] != "later" || got["a4/s"] != "v4" {
 		t.Errorf("after the undo the table has %v", got)
 	}
 }

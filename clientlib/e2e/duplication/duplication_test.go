@@ -1,4 +1,4 @@
-package main
+package duplication
 
 import (
 	"context"
@@ -16,68 +16,35 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
-// contents reads a table whole; a deleted record is not there.
-func contents(t *testing.T, w *world, table string) map[string]string {
-	t.Helper()
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
-	defer cancel()
-	opened, err := client.OpenTable(ctx, table)
-	if err != nil {
-		return nil
-	}
-	all := map[string]string{}
-	scanners, err := opened.GetUnorderedScanners(ctx, 1, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range scanners {
-		for {
-			done, hash, sort, value, err := s.Next(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if done {
-				break
-			}
-			all[string(hash)+"/"+string(sort)] = string(value)
-		}
-	}
-	return all
-}
-
 // pair starts two clusters that know each other. The table exists in the first.
-func pair(t *testing.T, replicas int) (here, there *world) {
+func pair(t *testing.T, replicas int) (here, there *fixture.World) {
 	t.Helper()
-	there = newWorldOf(t, onebox.Options{Metas: 1, Replicas: replicas, Shards: 1, Tables: []onebox.Table{}})
-	here = newWorldOf(t, onebox.Options{Metas: 1, Replicas: replicas, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: replicas}}})
-	here.script(t, "here", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0]+" --own_id 1")
-	there.script(t, "there", "pegasus-shell add_cluster here 1 "+here.cluster.Metas()[0]+" --own_id 2")
+	there = fixture.Start(t, onebox.Options{Metas: 1, Replicas: replicas, Shards: 1, Tables: []onebox.Table{}})
+	here = fixture.Start(t, onebox.Options{Metas: 1, Replicas: replicas, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: replicas}}})
+	here.Script(t, "here", "pegasus-shell add_cluster there 2 "+there.Cluster.Metas()[0]+" --own_id 1")
+	there.Script(t, "there", "pegasus-shell add_cluster here 1 "+here.Cluster.Metas()[0]+" --own_id 2")
 	return here, there
 }
 
 // The scripts of the duplication page work, in both directions.
 func TestDuplicationPage(t *testing.T) {
 	t.Parallel()
-	paris := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
-	berlin := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 1}}})
+	paris := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
+	berlin := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 1}}})
 	clusters := filepath.Join(t.TempDir(), "shell.toml")
-	text := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"berlin\"\nmetas = [%q]\n[[clusters]]\nname = \"paris\"\nmetas = [%q]\n", berlin.cluster.Metas()[0], paris.cluster.Metas()[0])
+	text := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"berlin\"\nmetas = [%q]\n[[clusters]]\nname = \"paris\"\nmetas = [%q]\n", berlin.Cluster.Metas()[0], paris.Cluster.Metas()[0])
 	if err := os.WriteFile(clusters, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	berlin.Env = append(berlin.Env, "PEGASUS_SHELL_CONFIG="+clusters, "BERLIN="+berlin.cluster.Metas()[0], "PARIS="+paris.cluster.Metas()[0])
-	berlin.script(t, "one way, and the other", scripts(t, "operate/duplication.md")["Duplicate a table"])
+	berlin.Env = append(berlin.Env, "PEGASUS_SHELL_CONFIG="+clusters, "BERLIN="+berlin.Cluster.Metas()[0], "PARIS="+paris.Cluster.Metas()[0])
+	berlin.Script(t, "one way, and the other", fixture.Scripts(t, "operate/duplication.md")["Duplicate a table"])
 }
 
 // writer writes in one cluster: keys of its own, whose last acknowledged value it knows, and some
@@ -89,26 +56,9 @@ type writer struct {
 	count int
 }
 
-func startWriter(t *testing.T, w *world, name string) *writer {
+func startWriter(t *testing.T, w *fixture.World, name string) *writer {
 	t.Helper()
-	return &writer{table: openTemp(t, w, 5*time.Second), name: name, own: map[string]string{}}
-}
-
-// openTemp opens table temp until the test ends.
-func openTemp(t *testing.T, w *world, timeout time.Duration) *clientlib.Table {
-	t.Helper()
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas(), Timeout: timeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
-	defer cancel()
-	table, err := client.OpenTable(ctx, "temp")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return table
+	return &writer{table: fixture.OpenTemp(t, w, 5*time.Second), name: name, own: map[string]string{}}
 }
 
 func (w *writer) write(ctx context.Context, n int) {
@@ -152,18 +102,18 @@ func TestDuplication(t *testing.T) {
 	here, there := pair(t, 3)
 	a := startWriter(t, here, "a")
 	a.write(t.Context(), 300)
-	if out := here.script(t, "add", "pegasus-shell add_dup temp there"); !strings.Contains(out, "adding duplication succeed") {
+	if out := here.Script(t, "add", "pegasus-shell add_dup temp there"); !strings.Contains(out, "adding duplication succeed") {
 		t.Fatal(out)
 	}
 	a.write(t.Context(), 100)
 	same := func() {
 		t.Helper()
-		testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(contents(t, here, "temp"), contents(t, there, "temp")) })
+		testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")) })
 	}
 	same()
-	a.verify(t, contents(t, there, "temp"))
+	a.verify(t, fixture.Contents(t, there, "temp"))
 	testenv.Eventually(t, "the console to show the copy", func() bool {
-		resp, err := http.Get("http://" + here.cluster.Metas()[0] + "/api/v1/table?name=temp")
+		resp, err := http.Get("http://" + here.Cluster.Metas()[0] + "/api/v1/table?name=temp")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,17 +131,17 @@ func TestDuplication(t *testing.T) {
 
 	// The whole other cluster is away for a while.
 	nodes := []string{"meta1", "replica1", "replica2", "replica3"}
-	if err := there.cluster.Kill(nodes...); err != nil {
+	if err := there.Cluster.Kill(nodes...); err != nil {
 		t.Fatal(err)
 	}
 	a.write(t.Context(), 300)
-	if err := there.cluster.Start(nodes...); err != nil {
+	if err := there.Cluster.Start(nodes...); err != nil {
 		t.Fatal(err)
 	}
 	same()
 
 	// verify_duplication reports a record that only one side has.
-	if err := openTemp(t, there, testcluster.Timeout).Set(t.Context(), []byte("stranger"), []byte("s"), []byte("v")); err != nil {
+	if err := fixture.OpenTemp(t, there, testcluster.Timeout).Set(t.Context(), []byte("stranger"), []byte("s"), []byte("v")); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := here.Try(t, "pegasus-shell verify_duplication temp there --settle 1s"); err == nil || !strings.Contains(out, "stranger") ||
@@ -200,13 +150,13 @@ func TestDuplication(t *testing.T) {
 	}
 
 	// Now both ways, while servers of both die.
-	there.script(t, "back", "pegasus-shell add_dup temp here")
+	there.Script(t, "back", "pegasus-shell add_dup temp here")
 	b := startWriter(t, there, "b")
 	for i, crashed := range []struct {
-		w    *world
+		w    *fixture.World
 		node string
 	}{{here, "replica1"}, {there, "replica2"}, {here, "meta1"}, {there, "replica3"}} {
-		if err := crashed.w.cluster.Kill(crashed.node); err != nil {
+		if err := crashed.w.Cluster.Kill(crashed.node); err != nil {
 			t.Fatal(err)
 		}
 		var writing sync.WaitGroup
@@ -214,18 +164,18 @@ func TestDuplication(t *testing.T) {
 			writing.Go(func() { w.write(t.Context(), 150) })
 		}
 		writing.Wait()
-		if err := crashed.w.cluster.Start(crashed.node); err != nil {
+		if err := crashed.w.Cluster.Start(crashed.node); err != nil {
 			t.Fatal(i, err)
 		}
 	}
 	same()
-	if out := here.script(t, "compare", "pegasus-shell verify_duplication temp there"); !strings.Contains(out, "the same records") {
+	if out := here.Script(t, "compare", "pegasus-shell verify_duplication temp there"); !strings.Contains(out, "the same records") {
 		t.Error(out)
 	}
-	all := contents(t, here, "temp")
+	all := fixture.Contents(t, here, "temp")
 	a.verify(t, all)
 	b.verify(t, all)
-	out := here.script(t, "query", "pegasus-shell query_dup temp -d; pegasus-shell dups -p; pegasus-shell ls_clusters; pegasus-shell remote_command -t replica-server replica.query-progress 1")
+	out := here.Script(t, "query", "pegasus-shell query_dup temp -d; pegasus-shell dups -p; pegasus-shell ls_clusters; pegasus-shell remote_command -t replica-server replica.query-progress 1")
 	if !strings.Contains(out, "DS_LOG") || !strings.Contains(out, "decree_gap") || !strings.Contains(out, `"remote_cluster_name": "there"`) {
 		t.Error(out)
 	}
@@ -241,12 +191,12 @@ func TestDuplication(t *testing.T) {
 		}
 		return strings.Contains(string(text), `"remote_app_name":"temp"`) || strings.Contains(string(text), `pegasus_table_duplication_lag_mutations{table="temp"}`)
 	}
-	if !told(here.cluster.Metas()[0] + "/meta/app/duplication?name=temp") {
+	if !told(here.Cluster.Metas()[0] + "/meta/app/duplication?name=temp") {
 		t.Error("the page of the meta does not tell of the duplication")
 	}
 	// One that has just restarted may be the primary of nothing.
 	for _, page := range []string{"/replica/duplication?appid=1", "/metrics"} {
-		if !slices.ContainsFunc(here.cluster.Replicas(), func(r string) bool { return told(r + page) }) {
+		if !slices.ContainsFunc(here.Cluster.Replicas(), func(r string) bool { return told(r + page) }) {
 			t.Errorf("no page %s of a replica server tells of the duplication", page)
 		}
 	}
@@ -255,15 +205,15 @@ func TestDuplication(t *testing.T) {
 // Three clusters in a full mesh converge under concurrent writes and changes of meta leader.
 func TestThreeClusters(t *testing.T) {
 	t.Parallel()
-	var worlds []*world
+	var worlds []*fixture.World
 	for i := range 3 {
-		worlds = append(worlds, newWorldOf(t, onebox.Options{Metas: []int{3, 1, 1}[i], Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}}))
+		worlds = append(worlds, fixture.Start(t, onebox.Options{Metas: []int{3, 1, 1}[i], Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}}))
 	}
 	var writers []*writer
 	for i, w := range worlds {
 		for j, other := range worlds {
 			if i != j {
-				w.script(t, "join", fmt.Sprintf("pegasus-shell add_cluster c%d %d %s --own_id %d; pegasus-shell add_dup temp c%[1]d", j, j+1, strings.Join(other.cluster.Metas(), ","), i+1))
+				w.Script(t, "join", fmt.Sprintf("pegasus-shell add_cluster c%d %d %s --own_id %d; pegasus-shell add_dup temp c%[1]d", j, j+1, strings.Join(other.Cluster.Metas(), ","), i+1))
 			}
 		}
 		writers = append(writers, startWriter(t, w, string(rune('a'+i))))
@@ -273,23 +223,23 @@ func TestThreeClusters(t *testing.T) {
 		writing.Go(func() { w.write(t.Context(), 500) })
 	}
 	for _, meta := range []string{"meta1", "meta2", "meta3"} { // one of them leads
-		if err := worlds[0].cluster.Kill(meta); err != nil {
+		if err := worlds[0].Cluster.Kill(meta); err != nil {
 			t.Fatal(err)
 		}
 		testenv.Eventually(t, "another leader", func() bool {
 			_, err := worlds[0].Try(t, "pegasus-shell query_dup temp")
 			return err == nil
 		})
-		if err := worlds[0].cluster.Start(meta); err != nil {
+		if err := worlds[0].Cluster.Start(meta); err != nil {
 			t.Fatal(err)
 		}
 	}
 	writing.Wait()
 	testenv.Eventually(t, "all clusters to have the same", func() bool {
-		first := contents(t, worlds[0], "temp")
-		return maps.Equal(first, contents(t, worlds[1], "temp")) && maps.Equal(first, contents(t, worlds[2], "temp"))
+		first := fixture.Contents(t, worlds[0], "temp")
+		return maps.Equal(first, fixture.Contents(t, worlds[1], "temp")) && maps.Equal(first, fixture.Contents(t, worlds[2], "temp"))
 	})
-	all := contents(t, worlds[0], "temp")
+	all := fixture.Contents(t, worlds[0], "temp")
 	for _, w := range writers {
 		w.verify(t, all)
 	}
@@ -303,14 +253,14 @@ func TestTableOfMaster(t *testing.T) {
 	here, master := pair(t, 3)
 	a := startWriter(t, here, "a")
 	a.write(t.Context(), 2000)
-	client, err := master.cluster.Client()
+	client, err := master.Cluster.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	create := func(status string) error {
 		_, err := client.CreateTable(t.Context(), clientlib.TableSpec{Name: "copy", Partitions: 4, Replicas: 3, Envs: map[string]string{
-			"duplication.master_cluster": "here", "duplication.master_metas": strings.Join(here.cluster.Metas(), ","),
+			"duplication.master_cluster": "here", "duplication.master_metas": strings.Join(here.Cluster.Metas(), ","),
 			"duplication.master_app_name": "temp", "duplication.follower_app_status": status,
 		}})
 		return err
@@ -332,7 +282,7 @@ func TestTableOfMaster(t *testing.T) {
 		}
 		return len(m.Partitions) == 4
 	})
-	if want, got := contents(t, here, "temp"), contents(t, master, "copy"); !maps.Equal(want, got) || len(got) < 100 {
+	if want, got := fixture.Contents(t, here, "temp"), fixture.Contents(t, master, "copy"); !maps.Equal(want, got) || len(got) < 100 {
 		t.Errorf("%d records were copied, there are %d", len(got), len(want))
 	}
 
@@ -366,8 +316,8 @@ func TestTableOfMaster(t *testing.T) {
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
-	a := &writer{table: openTemp(t, w, testcluster.Timeout), name: "a", own: map[string]string{}}
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 3, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
+	a := &writer{table: fixture.OpenTemp(t, w, testcluster.Timeout), name: "a", own: map[string]string{}}
 	feed, err := a.table.Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -400,11 +350,11 @@ func TestChanges(t *testing.T) {
 	token := feed.Token()
 	feed.Close()
 	for _, node := range []string{"replica1", "replica2"} {
-		if err := w.cluster.Kill(node); err != nil {
+		if err := w.Cluster.Kill(node); err != nil {
 			t.Fatal(err)
 		}
 		a.write(t.Context(), 300)
-		if err := w.cluster.Start(node); err != nil {
+		if err := w.Cluster.Start(node); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -426,7 +376,7 @@ func TestChanges(t *testing.T) {
 			t.Errorf("the last changes of %s are %q, acknowledged was %q", k, values[max(0, len(values)-3):], v)
 		}
 	}
-	out := w.script(t, "changes", "cd "+w.tmp+`
+	out := w.Script(t, "changes", "cd "+w.Tmp+`
 		pegasus-shell -t temp set user1 name Ada
 		pegasus-shell -t temp changes --token_file token --count 2 & sleep 0 # waits for what comes
 		until [ -e token ] || ! kill -0 $!; do sleep 0.1; done
@@ -442,14 +392,14 @@ func TestChanges(t *testing.T) {
 // add_dup --wait fails with the reason if the target table cannot be created.
 func TestDuplicationThatCannotBegin(t *testing.T) {
 	t.Parallel()
-	here := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 2, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 2}}})
-	there := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
-	here.script(t, "the other cluster", "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0]+" --own_id 1")
-	there.script(t, "this cluster", "pegasus-shell add_cluster here 1 "+here.cluster.Metas()[0]+" --own_id 2")
+	here := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 2, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 2}}})
+	there := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
+	here.Script(t, "the other cluster", "pegasus-shell add_cluster there 2 "+there.Cluster.Metas()[0]+" --own_id 1")
+	there.Script(t, "this cluster", "pegasus-shell add_cluster here 1 "+here.Cluster.Metas()[0]+" --own_id 2")
 	out, err := here.Try(t, "pegasus-shell add_dup temp there --wait")
 	if err == nil || !strings.Contains(out, "cannot begin") || !strings.Contains(out, "as many servers as replicas") {
 		t.Errorf("%v: %s", err, out)
 	}
-	here.script(t, "fewer replicas", "pegasus-shell remove_dup temp $(pegasus-shell query_dup temp -j | grep -o '[0-9]\\{10\\}' | head -1) --yes\n"+
+	here.Script(t, "fewer replicas", "pegasus-shell remove_dup temp $(pegasus-shell query_dup temp -j | grep -o '[0-9]\\{10\\}' | head -1) --yes\n"+
 		"pegasus-shell add_dup temp there --wait -r 1")
 }

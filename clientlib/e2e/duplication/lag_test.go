@@ -1,4 +1,4 @@
-package main
+package duplication
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -24,14 +25,14 @@ import (
 func TestLagAfterARestart(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t, 1)
-	here.script(t, "begin", "pegasus-shell -t temp set k s v; pegasus-shell add_dup temp there --wait")
-	if err := there.cluster.Kill("meta1", "replica1"); err != nil {
+	here.Script(t, "begin", "pegasus-shell -t temp set k s v; pegasus-shell add_dup temp there --wait")
+	if err := there.Cluster.Kill("meta1", "replica1"); err != nil {
 		t.Fatal(err)
 	}
 	writer := startWriter(t, here, "a")
 	writer.write(t.Context(), 100)
 	written := time.Now()
-	client, err := clientlib.Dial(clientlib.Options{Metas: here.cluster.Metas()})
+	client, err := clientlib.Dial(clientlib.Options{Metas: here.Cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,10 +58,10 @@ func TestLagAfterARestart(t *testing.T) {
 	}
 	testenv.Eventually(t, "writes to have waited", old)
 	for _, nodes := range [][]string{{"replica1"}, {"meta1", "replica1"}} {
-		if err := here.cluster.Kill(nodes...); err != nil {
+		if err := here.Cluster.Kill(nodes...); err != nil {
 			t.Fatal(err)
 		}
-		if err := here.cluster.Start(nodes...); err != nil {
+		if err := here.Cluster.Start(nodes...); err != nil {
 			t.Fatal(err)
 		}
 		var all []time.Duration
@@ -82,10 +83,10 @@ func TestArchiveLagAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	provider := fmt.Sprintf("[backup]\narchive_interval = \"1s\"\n[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", root)
-	w := newWorldOf(t, onebox.Options{
+	w := fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Shards: 1, MetaExtra: provider, ReplicaExtra: provider, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}},
 	})
-	w.script(t, "the archive", "pegasus-shell -t temp set_app_envs backup.archive local; pegasus-shell -t temp set k s v")
+	w.Script(t, "the archive", "pegasus-shell -t temp set_app_envs backup.archive local; pegasus-shell -t temp set k s v")
 	testenv.Eventually(t, "an archive", func() bool {
 		found, err := filepath.Glob(filepath.Join(root, "onebox/archive/1/*/*/*"))
 		return err == nil && len(found) > 0
@@ -93,11 +94,11 @@ func TestArchiveLagAfterARestart(t *testing.T) {
 	if err := os.Rename(root, root+".away"); err != nil {
 		t.Fatal(err)
 	}
-	w.script(t, "a write that waits", "pegasus-shell -t temp set k s w")
+	w.Script(t, "a write that waits", "pegasus-shell -t temp set k s w")
 	const waited = 5 * time.Second
 	line := regexp.MustCompile(`(?m)^pegasus_table_archive_lag_seconds\{table="temp"\} (.*)$`)
 	lag := func() (time.Duration, bool) {
-		resp, err := http.Get("http://" + w.cluster.Replicas()[0] + "/metrics")
+		resp, err := http.Get("http://" + w.Cluster.Replicas()[0] + "/metrics")
 		if err != nil {
 			return 0, false
 		}
@@ -111,7 +112,7 @@ func TestArchiveLagAfterARestart(t *testing.T) {
 		return time.Duration(seconds * float64(time.Second)), err == nil
 	}
 	testenv.Eventually(t, "it to have waited", func() bool { l, _ := lag(); return l > waited })
-	if err := w.cluster.Restart("replica1"); err != nil {
+	if err := w.Cluster.Restart("replica1"); err != nil {
 		t.Fatal(err)
 	}
 	var after time.Duration

@@ -1,4 +1,4 @@
-package main
+package duplication
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
@@ -21,26 +22,26 @@ import (
 func TestTableComesBack(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t, 1)
-	there.script(t, "write", `
+	there.Script(t, "write", `
 		pegasus-shell create lost -p 2 -r 1
 		for i in $(seq 10); do pegasus-shell -t lost set old$i s $i; done
 		pegasus-shell add_dup lost here --wait`)
-	there.script(t, "write what comes with the log", `for i in $(seq 10); do pegasus-shell -t lost set new$i s $i; done; pegasus-shell -t lost del old1 s`)
-	want := contents(t, there, "lost")
-	testenv.Eventually(t, "the other cluster to have it", func() bool { return maps.Equal(want, contents(t, here, "lost")) })
+	there.Script(t, "write what comes with the log", `for i in $(seq 10); do pegasus-shell -t lost set new$i s $i; done; pegasus-shell -t lost del old1 s`)
+	want := fixture.Contents(t, there, "lost")
+	testenv.Eventually(t, "the other cluster to have it", func() bool { return maps.Equal(want, fixture.Contents(t, here, "lost")) })
 
-	there.script(t, "lose it", "pegasus-shell drop lost --yes")
-	here.script(t, "bring it back", "pegasus-shell add_dup lost there --wait")
-	if got := contents(t, there, "lost"); len(got) != 19 || !maps.Equal(want, got) {
+	there.Script(t, "lose it", "pegasus-shell drop lost --yes")
+	here.Script(t, "bring it back", "pegasus-shell add_dup lost there --wait")
+	if got := fixture.Contents(t, there, "lost"); len(got) != 19 || !maps.Equal(want, got) {
 		t.Errorf("%d records are back of %d", len(got), len(want))
 	}
 
 	// A new table of the same name gets everything, too, without being asked for.
-	there.script(t, "lose it again", "pegasus-shell drop lost --yes; pegasus-shell create lost -p 4 -r 1; pegasus-shell -t lost set own s v")
+	there.Script(t, "lose it again", "pegasus-shell drop lost --yes; pegasus-shell create lost -p 4 -r 1; pegasus-shell -t lost set own s v")
 	want["own/s"] = "v"
-	testenv.Eventually(t, "everything to be back", func() bool { return maps.Equal(want, contents(t, there, "lost")) })
+	testenv.Eventually(t, "everything to be back", func() bool { return maps.Equal(want, fixture.Contents(t, there, "lost")) })
 	testenv.Eventually(t, "the trouble to be over", func() bool {
-		return !strings.Contains(here.script(t, "query", "pegasus-shell query_dup lost -d"), "another table")
+		return !strings.Contains(here.Script(t, "query", "pegasus-shell query_dup lost -d"), "another table")
 	})
 }
 
@@ -49,7 +50,7 @@ func TestTableComesBack(t *testing.T) {
 func TestAwayForLongerThanTheLog(t *testing.T) {
 	t.Parallel()
 	here, there := pair(t, 1)
-	node, err := here.cluster.Node("replica1")
+	node, err := here.Cluster.Node("replica1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,21 +61,21 @@ func TestAwayForLongerThanTheLog(t *testing.T) {
 	for key, value := range map[string]string{"segment_size": "12MiB", "max_total_size": "48MiB", "max_pending": "2MiB"} {
 		text = regexp.MustCompile(`(?m)^`+key+` = .*$`).ReplaceAll(text, []byte(key+` = "`+value+`"`))
 	}
-	if err := errors.Join(os.WriteFile(node.Config(), text, 0o600), here.cluster.Restart("replica1")); err != nil {
+	if err := errors.Join(os.WriteFile(node.Config(), text, 0o600), here.Cluster.Restart("replica1")); err != nil {
 		t.Fatal(err)
 	}
-	here.script(t, "begin", `
+	here.Script(t, "begin", `
 		pegasus-shell -t temp set deleted s v
-		pegasus-shell add_cluster there 2 `+there.cluster.Metas()[0]+` --rate 8
+		pegasus-shell add_cluster there 2 `+there.Cluster.Metas()[0]+` --rate 8
 		pegasus-shell add_dup temp there --wait`)
-	table := openTemp(t, here, testcluster.Timeout)
+	table := fixture.OpenTemp(t, here, testcluster.Timeout)
 	feed, err := table.Changes(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	token := feed.Token()
 	feed.Close()
-	if err := there.cluster.Kill("replica1"); err != nil {
+	if err := there.Cluster.Kill("replica1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := table.Del(t.Context(), []byte("deleted"), []byte("s")); err != nil {
@@ -87,14 +88,14 @@ func TestAwayForLongerThanTheLog(t *testing.T) {
 			return table.Set(t.Context(), fmt.Append(nil, "k", i%60), []byte("s"), value) == nil
 		})
 	}
-	if err := there.cluster.Start("replica1"); err != nil {
+	if err := there.Cluster.Start("replica1"); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "operators to be told", func() bool {
 		log, err := os.ReadFile(node.Log())
 		return err == nil && bytes.Contains(log, []byte("the log no longer has the next writes"))
 	})
-	testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(contents(t, here, "temp"), contents(t, there, "temp")) })
+	testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")) })
 
 	if feed, err = table.Changes(t.Context(), token); err != nil {
 		t.Fatal(err)

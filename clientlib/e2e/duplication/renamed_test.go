@@ -1,9 +1,10 @@
-package main
+package duplication
 
 import (
 	"maps"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/netcore/testenv"
 )
 
@@ -14,15 +15,15 @@ func TestTableIsRenamedInTheOtherCluster(t *testing.T) {
 	here, there := pair(t, 1)
 	a := startWriter(t, here, "a")
 	a.write(t.Context(), 300)
-	here.script(t, "begin", "pegasus-shell add_dup temp there --wait")
-	there.script(t, "swap", "pegasus-shell rename temp former; pegasus-shell create temp -p 2 -r 1")
-	same := func() bool { return maps.Equal(contents(t, here, "temp"), contents(t, there, "temp")) }
+	here.Script(t, "begin", "pegasus-shell add_dup temp there --wait")
+	there.Script(t, "swap", "pegasus-shell rename temp former; pegasus-shell create temp -p 2 -r 1")
+	same := func() bool { return maps.Equal(fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")) }
 	testenv.Eventually(t, "the new table to have everything", same)
-	former := contents(t, there, "former")
+	former := fixture.Contents(t, there, "former")
 	a.write(t.Context(), 300)
 	testenv.Eventually(t, "what is written later, too", same)
-	a.verify(t, contents(t, there, "temp"))
-	if !maps.Equal(former, contents(t, there, "former")) {
+	a.verify(t, fixture.Contents(t, there, "temp"))
+	if !maps.Equal(former, fixture.Contents(t, there, "former")) {
 		t.Error("the renamed table still gets writes")
 	}
 }

@@ -433,7 +433,7 @@ func TestErrorClasses(t *testing.T) {
 // exported lists the functions and methods of the client that return an error or a future.
 func exported(t *testing.T) (names []string) {
 	t.Helper()
-	paths, err := filepath.Glob("../*.go")
+	paths, err := filepath.Glob("../../*.go")
 	if err != nil || len(paths) == 0 {
 		t.Fatal("no files of the client: ", err)
 	}

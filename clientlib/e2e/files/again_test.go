@@ -1,43 +1,27 @@
-package main
+package files
 
 import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"pegasus/clientlib/clienttest"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
 
 // Files left by an import, an export or a bulk load must not mislead or block the next one.
 
-// inFolder runs commands in a folder, where $shell is the shell for $TABLE, and checks their
-// output.
-func (w *world) inFolder(t *testing.T, dir string) func(commands, says string) {
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return func(commands, says string) {
-		t.Helper()
-		out, err := w.Try(t, "cd "+dir+"\nshell=\""+self+" -t $TABLE\"\n"+commands)
-		if err != nil || !strings.Contains(out, says) {
-			t.Fatalf("%s: %v; want it to say %q:\n%s", commands, err, says, out)
-		}
-	}
-}
-
 // besideFake is a folder with in.csv, of which one row is bad, and a table of four partitions.
 func besideFake(t *testing.T) (dir string, run func(commands, says string)) {
 	c := clienttest.New(t, 1, 1, 4)
 	w := fakeWorld(t, c)
 	w.Env = append(w.Env, "TABLE="+c.Table, "PATH="+os.Getenv("PATH"))
-	run = w.inFolder(t, w.tmp)
+	run = w.InFolder(t, w.Tmp)
 	run(`{ echo hash_key,value,ttl; echo bad,v,soon; seq -f 'user%g,v,' 40; } >in.csv`, "")
-	return w.tmp, run
+	return w.Tmp, run
 }
 
 func TestExportIntoWhatIsThere(t *testing.T) {
@@ -51,7 +35,7 @@ func TestExportIntoWhatIsThere(t *testing.T) {
 	run("$shell export out/ --overwrite --format jsonl; ls out | xargs", "part-00000.jsonl part-00001.jsonl part-00002.jsonl part-00003.jsonl\n")
 	run("mkdir out/empty; $shell import out", "40 records")
 	run("! $shell export out/ --overwrite", "an import would read everything")
-	if n := len(recordsIn(t, filepath.Join(dir, "out"))); n != 40 {
+	if n := len(fixture.RecordsIn(t, filepath.Join(dir, "out"))); n != 40 {
 		t.Errorf("%d records are left", n)
 	}
 
@@ -85,9 +69,9 @@ until ! kill -0 $! || grep -qs '"rejected":1' data/place; do sleep 0.02; done; k
 // contains their records.
 func TestLoadsOfASecuredCluster(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Encrypted: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
-	w.Env = append(w.Env, "TABLE=t", "TMPDIR="+filepath.Join(w.cluster.Dir, "tmp"))
-	run := w.inFolder(t, w.cluster.Dir)
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Encrypted: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
+	w.Env = append(w.Env, "TABLE=t", "TMPDIR="+filepath.Join(w.Cluster.Dir, "tmp"))
+	run := w.InFolder(t, w.Cluster.Dir)
 	run(`mkdir -p tmp/pegasus-bulk-files-killed; touch tmp/pegasus-bulk-files-killed/.in-use
 for name in one two; do
 	{ echo hash_key,value; seq -f "$name%g,a value that is secret" 5000; } | $shell bulk_files - -p local -r $name --config replica1/replica.toml --load
@@ -100,7 +84,7 @@ printf 'hash_key,value\nk,v\n' | pegasus-shell -t keys bulk_files - -p local -r 
 	run(`$shell export slow.csv --backup backups/onebox/1* --rate 1 &
 until ! kill -0 $! || [ -n "$(find tmp -name '*.sst')" ]; do sleep 0.02; done; kill -9 $!`, "")
 	testenv.Eventually(t, "the temporary files to go", func() bool {
-		left, err := os.ReadDir(filepath.Join(w.cluster.Dir, "tmp"))
+		left, err := os.ReadDir(filepath.Join(w.Cluster.Dir, "tmp"))
 		return err == nil && len(left) == 0
 	})
 }

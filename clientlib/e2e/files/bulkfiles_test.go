@@ -1,4 +1,4 @@
-package main
+package files
 
 import (
 	"encoding/hex"
@@ -8,14 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 )
 
 // The manual's bulk_files commands load the same records as an import would.
 func TestBulkFilesPage(t *testing.T) {
 	t.Parallel()
-	page := scripts(t, "operate/bulk-load.md")["Generate and load files on one machine"]
-	w := newWorldOf(t, onebox.Options{Shards: 2})
+	page := fixture.Scripts(t, "operate/bulk-load.md")["Generate and load files on one machine"]
+	w := fixture.Start(t, onebox.Options{Shards: 2})
 	dir := t.TempDir()
 	want := map[string]string{}
 	var users strings.Builder
@@ -35,7 +36,7 @@ func TestBulkFilesPage(t *testing.T) {
 
 	// As on a default local cluster, the shell's configuration names no providers.
 	settings := filepath.Join(dir, "shell.toml")
-	text := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"test\"\nmetas = [%q]\n", w.cluster.Metas()[0])
+	text := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"test\"\nmetas = [%q]\n", w.Cluster.Metas()[0])
 	for name, content := range map[string]string{settings: text, filepath.Join(dir, "users.csv"): users.String()} {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -43,16 +44,16 @@ func TestBulkFilesPage(t *testing.T) {
 	}
 	w.Env = append(w.Env, "PEGASUS_SHELL_CONFIG="+settings, "TMPDIR="+dir)
 
-	out := w.script(t, "making and loading", "cd "+dir+"\n"+page)
+	out := w.Script(t, "making and loading", "cd "+dir+"\n"+page)
 	if !strings.Contains(out, fmt.Sprintf("%d records in 4 files", len(want))) || !strings.Contains(out, "1 had expired") {
 		t.Errorf("it says:\n%s", out)
 	}
-	client, err := w.cluster.Client()
+	client, err := w.Cluster.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	got := scanAll(t, client, "users")
+	got := fixture.ScanAll(t, client, "users")
 	for k, v := range want {
 		if got[k] != v {
 			t.Errorf("record %s is %s, want %s", k, got[k], v)
@@ -67,11 +68,11 @@ func TestBulkFilesPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := "pegasus-shell -t users bulk_files " + dir + "/bad.csv -p local -r loads -c onebox --overwrite --config " +
-		filepath.Join(w.cluster.Dir, "replica1", "replica.toml")
+		filepath.Join(w.Cluster.Dir, "replica1", "replica.toml")
 	if out, err := w.Try(t, again); err == nil || !strings.Contains(out, "bad.csv:2: the hash key is empty") {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	if files, err := filepath.Glob(filepath.Join(w.cluster.Dir, "backups/loads/onebox/users/*/1.sst")); err != nil || len(files) != 4 {
+	if files, err := filepath.Glob(filepath.Join(w.Cluster.Dir, "backups/loads/onebox/users/*/1.sst")); err != nil || len(files) != 4 {
 		t.Errorf("there are %v, %v", files, err)
 	}
 	// With --rejects the valid rows are loaded, and the exit code is 5.
@@ -93,13 +94,13 @@ func TestBulkFilesPage(t *testing.T) {
 			t.Errorf("%s: %v:\n%.500s", command, err, out)
 		}
 	}
-	if got := scanAll(t, client, "users"); len(got) != len(want) {
+	if got := fixture.ScanAll(t, client, "users"); len(got) != len(want) {
 		t.Errorf("%d records after refused imports, want %d", len(got), len(want))
 	}
 	// Records with an empty hash key can be imported, and cleared.
-	w.script(t, "clearing", `printf 'hash_key,sort_key,value,encoding\n,a,1,hashkey=empty\n,b,2,hashkey=empty\n,c,3,hashkey=empty\n,d,4,hashkey=empty\n,e,5,hashkey=empty\n' |
+	w.Script(t, "clearing", `printf 'hash_key,sort_key,value,encoding\n,a,1,hashkey=empty\n,b,2,hashkey=empty\n,c,3,hashkey=empty\n,d,4,hashkey=empty\n,e,5,hashkey=empty\n' |
 pegasus-shell -t users import - | grep 'read as rfc4180' && pegasus-shell -t users clear_data --yes`)
-	if got := scanAll(t, client, "users"); len(got) != 0 {
+	if got := fixture.ScanAll(t, client, "users"); len(got) != 0 {
 		t.Errorf("%d records after clear_data", len(got))
 	}
 	// Nothing is left among the temporary files.

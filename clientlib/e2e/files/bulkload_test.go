@@ -1,4 +1,4 @@
-package main
+package files
 
 import (
 	"encoding/hex"
@@ -8,34 +8,20 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
-	"pegasus/engine/format/bulkload"
 	"pegasus/engine/format/bulkload/bulkloadtest"
-	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 )
-
-// forTable rewrites a bulk load directory's metadata to name a table.
-func forTable(t *testing.T, provider, folder string, table *clientlib.Table) {
-	t.Helper()
-	store, err := objstore.Open(objstore.Settings{Type: objstore.TypeLocal, Root: provider})
-	if err == nil {
-		info := bulkload.Info{AppID: table.ID(), AppName: table.Name(), PartitionCount: int32(table.Partitions())}
-		err = bulkload.WriteInfo(t.Context(), store, folder, info)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // With the manual's commands, files that a real Apache Pegasus loaded give the same records here.
 // Files that it rejected are rejected and change nothing.
 func TestBulkLoadPage(t *testing.T) {
 	t.Parallel()
-	page := scripts(t, "operate/bulk-load.md")
-	w := newWorldOf(t, onebox.Options{Shards: 2})
-	w.script(t, "making a table", page["Generate files with Spark"])
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas()})
+	page := fixture.Scripts(t, "operate/bulk-load.md")
+	w := fixture.Start(t, onebox.Options{Shards: 2})
+	w.Script(t, "making a table", page["Generate files with Spark"])
+	client, err := clientlib.Dial(clientlib.Options{Metas: w.Cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,16 +30,16 @@ func TestBulkLoadPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provider := filepath.Join(w.cluster.Dir, "backups")
+	provider := filepath.Join(w.Cluster.Dir, "backups")
 	bulkloadtest.Unpack(t, provider)
 	if err := os.Rename(filepath.Join(provider, bulkloadtest.Folder), filepath.Join(provider, "loads/onebox/visits")); err != nil {
 		t.Fatal(err)
 	}
 	load := page["Load the files"]
-	if out := w.script(t, "a load for another table", "! "+load); !strings.Contains(out, "the files are for table 5") {
+	if out := w.Script(t, "a load for another table", "! "+load); !strings.Contains(out, "the files are for table 5") {
 		t.Errorf("it says:\n%s", out)
 	}
-	forTable(t, provider, "loads/onebox/visits", table)
+	fixture.RetargetLoad(t, provider, "loads/onebox/visits", table)
 
 	set := func(h, s, value string) {
 		t.Helper()
@@ -71,10 +57,10 @@ func TestBulkLoadPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out := w.script(t, "a damaged load", "! "+load); !strings.Contains(out, "1.sst") {
+	if out := w.Script(t, "a damaged load", "! "+load); !strings.Contains(out, "1.sst") {
 		t.Errorf("it does not say what is damaged:\n%s", out)
 	}
-	if got := scanAll(t, client, "visits"); len(got) != 2 {
+	if got := fixture.ScanAll(t, client, "visits"); len(got) != 2 {
 		t.Errorf("a damaged load has left %d records", len(got))
 	}
 	if err := os.WriteFile(name, whole, 0o644); err != nil {
@@ -82,11 +68,11 @@ func TestBulkLoadPage(t *testing.T) {
 	}
 	over := func() { // waits until the servers have deleted their files
 		t.Helper()
-		w.script(t, "waiting", "until { pegasus-shell query_bulk_load_status visits --json || true; } | grep '\"is_bulk_loading\": *false'; do sleep 0.2; done")
+		w.Script(t, "waiting", "until { pegasus-shell query_bulk_load_status visits --json || true; } | grep '\"is_bulk_loading\": *false'; do sleep 0.2; done")
 	}
 	over()
 
-	if out := w.script(t, "loading", load); !strings.Contains(out, proto.BulkLoadSucceed.String()) {
+	if out := w.Script(t, "loading", load); !strings.Contains(out, proto.BulkLoadSucceed.String()) {
 		t.Errorf("it does not say how it ended:\n%s", out)
 	}
 	hexed := func(h, s string) string { return hex.EncodeToString([]byte(h)) + "/" + hex.EncodeToString([]byte(s)) }
@@ -100,7 +86,7 @@ func TestBulkLoadPage(t *testing.T) {
 	}
 	equal := func(when string) {
 		t.Helper()
-		got := scanAll(t, client, "visits")
+		got := fixture.ScanAll(t, client, "visits")
 		for k, v := range want {
 			if got[k] != v {
 				t.Errorf("%s: record %s is %.40s, want %.40s", when, k, got[k], v)
@@ -114,7 +100,7 @@ func TestBulkLoadPage(t *testing.T) {
 
 	// With ingest_behind, only keys that were neither written nor deleted are loaded.
 	over()
-	w.script(t, "allowing it", "pegasus-shell -t visits set_app_envs rocksdb.allow_ingest_behind true")
+	w.Script(t, "allowing it", "pegasus-shell -t visits set_app_envs rocksdb.allow_ingest_behind true")
 	changed, deleted := some[0], some[1]
 	set(changed.HashKey, changed.SortKey, "changed")
 	want[hexed(changed.HashKey, changed.SortKey)] = hex.EncodeToString([]byte("changed"))
@@ -122,6 +108,6 @@ func TestBulkLoadPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(want, hexed(deleted.HashKey, deleted.SortKey))
-	w.script(t, "loading behind", page["Keep existing records"])
+	w.Script(t, "loading behind", page["Keep existing records"])
 	equal("loaded behind")
 }

@@ -1,62 +1,27 @@
-package main
+package files
 
 import (
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
 
-	"pegasus/clientlib/tabular/files"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
-// recordsIn are the values in an exported file or folder by their keys, in hex.
-func recordsIn(t *testing.T, name string) map[string]string {
-	t.Helper()
-	in, err := files.Find(t.Context(), files.Disk{}, name, name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := map[string]string{}
-	for i := range in {
-		r, err := in[i].Open(t.Context(), &files.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for {
-			rec, err := r.Next()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			key := hex.EncodeToString(rec.HashKey) + "/" + hex.EncodeToString(rec.SortKey)
-			if _, twice := all[key]; twice {
-				t.Errorf("%s: %s comes twice", name, key)
-			}
-			all[key] = hex.EncodeToString(rec.Value)
-		}
-		if err := r.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return all
-}
-
 // An export is a snapshot of the partition despite concurrent writes. If the server crashes midway,
 // the partition is read again.
 func TestExportIsOfOneMoment(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
-	table := openTemp(t, w, testcluster.Timeout)
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
+	table := fixture.OpenTemp(t, w, testcluster.Timeout)
 	const between = 20000
 	load := table.NewBulkWriter(nil)
 	for i := range between {
@@ -83,7 +48,7 @@ func TestExportIsOfOneMoment(t *testing.T) {
 	}()
 	testenv.Eventually(t, "writes", func() bool { v, err := table.Get(t.Context(), last, nil); return err == nil && v != nil })
 	for i, restart := range []bool{false, false, true} {
-		name := filepath.Join(w.tmp, fmt.Sprint(i, ".csv"))
+		name := filepath.Join(w.Tmp, fmt.Sprint(i, ".csv"))
 		done := make(chan string, 1)
 		go func() {
 			out, code := w.Exec(t, []string{"-t", "temp", "export", name, "--rate", "20000"}, "")
@@ -94,14 +59,14 @@ func TestExportIsOfOneMoment(t *testing.T) {
 		}()
 		if restart {
 			time.Sleep(300 * time.Millisecond) // anywhere in the second that the export takes
-			if err := errors.Join(w.cluster.Kill("replica1"), w.cluster.Restart("replica1")); err != nil {
+			if err := errors.Join(w.Cluster.Kill("replica1"), w.Cluster.Restart("replica1")); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if out := <-done; out != "" {
 			t.Fatal(out)
 		}
-		all := recordsIn(t, name)
+		all := fixture.RecordsIn(t, name)
 		number := func(key []byte) int {
 			text, err := hex.DecodeString(all[hex.EncodeToString(key)+"/"])
 			n, err2 := strconv.Atoi(string(text))

@@ -1,4 +1,4 @@
-package main
+package files
 
 import (
 	"bytes"
@@ -17,14 +17,15 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 // fakeWorld has the servers of package clienttest in place of real ones.
-func fakeWorld(t *testing.T, c *clienttest.Cluster) *world {
+func fakeWorld(t *testing.T, c *clienttest.Cluster) *fixture.World {
 	t.Helper()
-	return &world{tmp: t.TempDir(), Shell: testShell(t, "HOME="+t.TempDir(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))}
+	return &fixture.World{Tmp: t.TempDir(), Shell: fixture.ShellWith(t, "HOME="+t.TempDir(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))}
 }
 
 // recordsOf are the records of a table.
@@ -79,16 +80,16 @@ func TestKilledImportGoesOn(t *testing.T) {
 			fmt.Fprintf(&b, "user%d,s%d,%s,\n", key/3, key%3, v)
 			want[fmt.Sprintf("user%d/s%d", key/3, key%3)] = v // the last one counts
 		}
-		files = append(files, filepath.Join(w.tmp, fmt.Sprintf("%d.csv", f)))
+		files = append(files, filepath.Join(w.Tmp, fmt.Sprintf("%d.csv", f)))
 		if err := os.WriteFile(files[f], b.Bytes(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	place, rejects := filepath.Join(w.tmp, "place"), filepath.Join(w.tmp, "rejects.csv")
+	place, rejects := filepath.Join(w.Tmp, "place"), filepath.Join(w.Tmp, "rejects.csv")
 	args := append([]string{"-t", c.Table, "import", "-j", "--rejects", rejects, "--resume", place, "--rate", "15000"}, files...)
 	kills := 0
 	for begun := false; ; {
-		cmd := exec.Command(os.Args[0], args...)
+		cmd := exec.Command(w.Program, args...)
 		cmd.Env = w.Env
 		var out bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &out, &out
@@ -172,9 +173,9 @@ func TestKilledExportGoesOn(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for name, output := range map[string]string{"out.csv.gz": "out.csv.gz", "out/": "out/part-*"} {
-		kills, place := 0, filepath.Join(w.tmp, "export.place")
+		kills, place := 0, filepath.Join(w.Tmp, "export.place")
 		for ended := false; !ended; {
-			cmd := exec.Command(os.Args[0], "-t", c.Table, "export", filepath.Join(w.tmp, name)+name[len(strings.TrimRight(name, "/")):], "--format", "csv.gz",
+			cmd := exec.Command(w.Program, "-t", c.Table, "export", filepath.Join(w.Tmp, name)+name[len(strings.TrimRight(name, "/")):], "--format", "csv.gz",
 				"--resume", place, "--rate", "5000", "--parallel", "2")
 			cmd.Env = w.Env
 			var out bytes.Buffer
@@ -199,11 +200,11 @@ func TestKilledExportGoesOn(t *testing.T) {
 				// The signal may have come after the export was complete; a second one would be
 				// refused.
 				_, resumable := os.Stat(place)
-				written, _ := filepath.Glob(filepath.Join(w.tmp, output))
+				written, _ := filepath.Glob(filepath.Join(w.Tmp, output))
 				ended = resumable != nil && len(written) > 0
 			}
 		}
-		if all := recordsIn(t, filepath.Join(w.tmp, name)); len(all) != rows || kills == 0 {
+		if all := fixture.RecordsIn(t, filepath.Join(w.Tmp, name)); len(all) != rows || kills == 0 {
 			t.Errorf("%s: %d records after %d kills", name, len(all), kills)
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package files
 
 import (
 	"bufio"
@@ -16,7 +16,7 @@ import (
 // create makes an empty table with the layout of one of layoutTables.
 func (f *keyFiles) create(name, like string) string {
 	options := map[string]string{"plain": "-p 1", "slots": "-p 1 -e redis.layout=slots", "single": "-e redis.layout=single"}
-	f.script(f.t, name, "pegasus-shell create "+name+" -r 1 "+options[like])
+	f.Script(f.t, name, "pegasus-shell create "+name+" -r 1 "+options[like])
 	return name
 }
 
@@ -84,7 +84,7 @@ func (f *keyFiles) stream() {
 }
 
 func (f *keyFiles) loadOptions() string {
-	return " -p local -r loads -c onebox --overwrite --config " + filepath.Join(f.cluster.Dir, "replica1", "replica.toml")
+	return " -p local -r loads -c onebox --overwrite --config " + filepath.Join(f.Cluster.Dir, "replica1", "replica.toml")
 }
 
 // changes returns the changes of a table since the token, up to those of a last command.

@@ -1,4 +1,4 @@
-package main
+package files
 
 import (
 	"encoding/json"
@@ -11,14 +11,15 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 )
 
 // keyFiles is a cluster with a table of each layout, and a folder for files.
 type keyFiles struct {
-	*world
+	*fixture.World
 	t    *testing.T
-	port side
+	port fixture.Redis
 	dir  string
 }
 
@@ -45,15 +46,15 @@ func TestBulkLoadOfRedisKeys(t *testing.T) {
 
 func runKeyFiles(t *testing.T, cases []keyFilesCase) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "plain", Partitions: 2, Replicas: 1}}})
-	ports, err := w.cluster.Redis()
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "plain", Partitions: 2, Replicas: 1}}})
+	ports, err := w.Cluster.Redis()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.script(t, "tables", "pegasus-shell create slots -r 1 -p 2 -e redis.layout=slots\npegasus-shell create single -r 1 -e redis.layout=single")
+	w.Script(t, "tables", "pegasus-shell create slots -r 1 -p 2 -e redis.layout=slots\npegasus-shell create single -r 1 -e redis.layout=single")
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			f := &keyFiles{world: w, t: t, port: dialSide(t, ports[0]), dir: t.TempDir()}
+			f := &keyFiles{World: w, t: t, port: fixture.DialRedis(t, ports[0]), dir: t.TempDir()}
 			for _, table := range layoutTables {
 				f.redis(table, "FLUSHDB")
 			}
@@ -64,13 +65,13 @@ func runKeyFiles(t *testing.T, cases []keyFilesCase) {
 
 // redis runs commands on a table and returns their replies.
 func (f *keyFiles) redis(table string, lines ...string) (replies string) {
-	f.port.must("SELECT", table)
+	f.port.Must("SELECT", table)
 	for _, line := range lines {
 		var words []any
 		for word := range strings.FieldsSeq(line) {
 			words = append(words, word)
 		}
-		replies += f.port.must(words...)
+		replies += f.port.Must(words...)
 	}
 	return replies
 }

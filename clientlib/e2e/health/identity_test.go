@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"context"
@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -21,30 +21,9 @@ import (
 
 func (o *operator) wantContents(table string, want map[string]string) {
 	o.t.Helper()
-	if got := contents(o.t, o.world, table); len(want) == 0 || !maps.Equal(got, want) {
+	if got := fixture.Contents(o.t, o.World, table); len(want) == 0 || !maps.Equal(got, want) {
 		o.t.Fatalf("table %s has %d records, want %d:\n%v", table, len(got), len(want), got)
 	}
-}
-
-// wantStoredUUIDs waits until every server has stored the cluster UUID and a table UUID. Only
-// an upgraded cluster needs the wait: its tables serve while they get their UUIDs.
-func wantStoredUUIDs(t *testing.T, w *world) {
-	t.Helper()
-	testenv.Succeeds(t, "the UUIDs to be stored", func() error {
-		for _, n := range w.cluster.Nodes {
-			for glob, key := range map[string]string{"node.json": "cluster_uuid", "reps/*.pegasus/replica.json": "table_uuid"} {
-				paths, err := filepath.Glob(filepath.Join(n.Dir, "data", glob))
-				stored := slices.ContainsFunc(paths, func(path string) bool {
-					text, err := os.ReadFile(path)
-					return err == nil && strings.Contains(string(text), key)
-				})
-				if n.Kind == onebox.Replica && !stored {
-					return fmt.Errorf("%s has no %s in %s: %v", n.Name, key, glob, err)
-				}
-			}
-		}
-		return nil
-	})
 }
 
 // A test server with production's metas has the same cluster name, the same table number and a
@@ -56,11 +35,11 @@ func TestForeignServerIsRefused(t *testing.T) {
 	test := newOperator(t, 1, onebox.Table{Name: "junk", Partitions: 1, Replicas: 1})
 	orders := prod.put("orders", "o", 20)
 	test.put("junk", "j", 40)
-	test.cluster.Must(test.cluster.Kill("replica1", "meta1"))
-	stranger := test.cluster.Named("replica1")
+	test.Cluster.Must(test.Cluster.Kill("replica1", "meta1"))
+	stranger := test.Cluster.Named("replica1")
 	records := filepath.Join(stranger.Dir, "data", "reps", "*", "replica.json")
 	test.rewrite(records, `"ballot": \d+`, `"ballot": 100`)
-	test.rewrite(stranger.Config(), `(?m)^metas = .*`, fmt.Sprintf("metas = [%q]", prod.cluster.Metas()[0]))
+	test.rewrite(stranger.Config(), `(?m)^metas = .*`, fmt.Sprintf("metas = [%q]", prod.Cluster.Metas()[0]))
 	for _, c := range []struct {
 		reason  string
 		prepare func()
@@ -87,11 +66,11 @@ func TestClonedServerIsRefused(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 3, onebox.Table{Name: "t", Partitions: 1, Replicas: 3})
 	o.put("t", "a", 10)
-	original := o.cluster.Members("t")[0][0]
+	original := o.Cluster.Members("t")[0][0]
 	clone := &onebox.Node{Kind: onebox.Replica, Dir: t.TempDir()}
-	o.cluster.Must(o.cluster.Kill(original.Name))
-	o.cluster.Must(os.CopyFS(clone.Dir, os.DirFS(original.Dir)))
-	o.cluster.Must(o.cluster.Start(original.Name))
+	o.Cluster.Must(o.Cluster.Kill(original.Name))
+	o.Cluster.Must(os.CopyFS(clone.Dir, os.DirFS(original.Dir)))
+	o.Cluster.Must(o.Cluster.Start(original.Name))
 	o.await("health")
 	o.rewrite(clone.Config(), `listen = "127\.0\.0\.1`, `listen = "127.0.0.2`)
 
@@ -99,9 +78,9 @@ func TestClonedServerIsRefused(t *testing.T) {
 	o.awaitProblem("cloned server", "127.0.0.2")
 	o.put("t", "b", 10)
 	// The clone does not take the original's place while that restarts.
-	o.cluster.Must(o.cluster.Kill(original.Name))
+	o.Cluster.Must(o.Cluster.Kill(original.Name))
 	o.awaitProblem("cloned server", "unalive_node_count : 1")
-	o.cluster.Must(o.cluster.Start(original.Name))
+	o.Cluster.Must(o.Cluster.Start(original.Name))
 	want := o.put("t", "c", 10)
 	if nodes := o.shell("nodes"); strings.Contains(nodes, "127.0.0.2") || len(want) != 30 {
 		t.Errorf("%d of 30 records, and the nodes\n%s", len(want), nodes)
@@ -136,7 +115,7 @@ func TestLostMetaStateReusesNothing(t *testing.T) {
 	if _, reused := after.Tables[2]; reused || after.Cluster != before.Cluster || after.Tables[1] != before.Tables[1] {
 		t.Errorf("identity %+v, before the loss %+v", after, before)
 	}
-	if got := contents(t, o.world, "fresh"); len(got) > 0 {
+	if got := fixture.Contents(t, o.World, "fresh"); len(got) > 0 {
 		t.Errorf("the new table has %v", got)
 	}
 	o.wantContents("kept", kept)
@@ -155,22 +134,22 @@ func TestReplicaOfAnotherTableIsQuarantined(t *testing.T) {
 	rollBack := o.snapshotMeta()
 	o.shell("create old -p 1 -r 1")
 	o.put("old", "o", 10)
-	holder := o.cluster.Members("old")[0][0]
-	o.cluster.Must(o.cluster.Kill(holder.Name))
+	holder := o.Cluster.Members("old")[0][0]
+	o.Cluster.Must(o.Cluster.Kill(holder.Name))
 	rollBack()
 	o.await("create new -p 1 -r 1")
 	want := o.put("new", "n", 5)
-	o.cluster.Must(o.cluster.Start(holder.Name))
+	o.Cluster.Must(o.Cluster.Start(holder.Name))
 	o.awaitProblem("quarantined replica", holder.Address)
 	o.shell("set_replica_count new 2 --yes")
-	testenv.Eventually(t, "the server to get a replica of the new table", func() bool { return len(o.cluster.Members("new")[0]) == 2 })
+	testenv.Eventually(t, "the server to get a replica of the new table", func() bool { return len(o.Cluster.Members("new")[0]) == 2 })
 	o.wantContents("new", want)
 
 	kept, err := filepath.Glob(filepath.Join(holder.Dir, "data", "reps", "1.0.pegasus.*.quarantined", "rdb", "*.sst"))
 	if err != nil || len(kept) == 0 {
 		t.Fatalf("the records of the old table are gone: %v", err)
 	}
-	o.cluster.Must(os.RemoveAll(filepath.Dir(filepath.Dir(kept[0]))))
+	o.Cluster.Must(os.RemoveAll(filepath.Dir(filepath.Dir(kept[0]))))
 	o.await("health")
 }
 
@@ -182,7 +161,7 @@ func (o *operator) splitAndKill() {
 		record := o.record("replica1", "1.0")
 		return strings.Contains(record, `"partition_count": 2`) && !strings.Contains(record, "own_partition_count")
 	})
-	o.cluster.Must(o.cluster.Kill("replica1"))
+	o.Cluster.Must(o.Cluster.Kill("replica1"))
 }
 
 func TestRecoverAfterCrashDuringSplit(t *testing.T) {
@@ -192,9 +171,9 @@ func TestRecoverAfterCrashDuringSplit(t *testing.T) {
 	want := o.put("t", "a", 16)
 	o.splitAndKill()
 	// The crash came before the child stored its first ballot.
-	o.rewrite(filepath.Join(o.cluster.Named("replica1").Dir, "data", "reps", "1.1.pegasus", "replica.json"), `"ballot": \d+`, `"ballot": 0`)
+	o.rewrite(filepath.Join(o.Cluster.Named("replica1").Dir, "data", "reps", "1.1.pegasus", "replica.json"), `"ballot": \d+`, `"ballot": 0`)
 	o.loseMetaState("yes")
-	o.launch(o.cluster.Named("replica1"))
+	o.launch(o.Cluster.Named("replica1"))
 	o.recoverMetaState()
 	o.await("health")
 	o.wantContents("t", want)
@@ -212,7 +191,7 @@ func TestMetaStateFromBeforeASplit(t *testing.T) {
 	rollBack := o.snapshotMeta()
 	o.splitAndKill()
 	rollBack()
-	o.cluster.Must(o.cluster.Start("replica1"))
+	o.Cluster.Must(o.Cluster.Start("replica1"))
 	o.awaitProblem("unknown replicas", "older than a split")
 
 	accepted := 0
@@ -235,9 +214,9 @@ func TestMetaStateFromBeforeASplit(t *testing.T) {
 		t.Errorf("%d of %d gets were answered, and the scan gave %v:\n%s", accepted, records, err, out)
 	}
 
-	o.cluster.Must(o.cluster.Kill("replica1"))
+	o.Cluster.Must(o.Cluster.Kill("replica1"))
 	o.loseMetaState("yes")
-	o.launch(o.cluster.Named("replica1"))
+	o.launch(o.Cluster.Named("replica1"))
 	o.recoverMetaState()
 	o.await("health")
 	o.wantContents("t", want)
@@ -247,7 +226,7 @@ func TestRecallAfterDecommission(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 4, onebox.Table{Name: "t", Partitions: 1, Replicas: 2})
-	want, members := o.put("t", "a", 20), o.cluster.Members("t")[0]
+	want, members := o.put("t", "a", 20), o.Cluster.Members("t")[0]
 	o.shell("drop t --yes")
 	dropped := o.shell("ls -a -d")
 	for _, n := range members {
@@ -256,7 +235,7 @@ func TestRecallAfterDecommission(t *testing.T) {
 	if now := o.shell("ls -a -d"); now != dropped {
 		t.Errorf("the dropped table was\n%s\nand is\n%s", dropped, now)
 	}
-	o.cluster.Must(o.cluster.Kill(members[0].Name, members[1].Name))
+	o.Cluster.Must(o.Cluster.Kill(members[0].Name, members[1].Name))
 	o.shell("recall 1")
 	o.wantContents("t", want)
 }
@@ -266,17 +245,17 @@ func TestMetaServerWithNewAddress(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1})
 	o.put("t", "a", 1)
-	meta, replica, before := o.cluster.Named("meta1"), o.cluster.Named("replica1"), o.identity()
-	o.cluster.Must(o.cluster.Kill(meta.Name, replica.Name))
+	meta, replica, before := o.Cluster.Named("meta1"), o.Cluster.Named("replica1"), o.identity()
+	o.Cluster.Must(o.Cluster.Kill(meta.Name, replica.Name))
 	o.rewrite(meta.Config(), `127\.0\.0\.1`, "127.0.0.2")
 	o.rewrite(replica.Config(), `127\.0\.0\.1`, "127.0.0.2")
 	if out, err := o.daemon(meta).CombinedOutput(); err == nil || !regexp.MustCompile(`--backup.*--restore`).Match(out) {
 		t.Fatalf("the meta server names no remedy: %v\n%s", err, out)
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
-	o.cluster.Must(o.daemon(meta, "--backup", backup).Run())
-	o.cluster.Must(o.cluster.WipeData(meta.Name))
-	o.cluster.Must(o.daemon(meta, "--restore", backup).Run())
+	o.Cluster.Must(o.daemon(meta, "--backup", backup).Run())
+	o.Cluster.Must(o.Cluster.WipeData(meta.Name))
+	o.Cluster.Must(o.daemon(meta, "--restore", backup).Run())
 	o.launch(meta)
 	o.launch(replica)
 	moved := "-c " + strings.Replace(meta.Address, "127.0.0.1", "127.0.0.2", 1)
@@ -292,12 +271,12 @@ func TestDiagnoseShowsNoStaleDecrees(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 3, onebox.Table{Name: "t", Partitions: 1, Replicas: 3})
 	o.put("t", "a", 5)
-	members := o.cluster.Members("t")[0]
+	members := o.Cluster.Members("t")[0]
 	primary, lagging := members[0], members[1]
-	o.cluster.Must(o.cluster.Kill(lagging.Name))
+	o.Cluster.Must(o.Cluster.Kill(lagging.Name))
 	o.put("t", "b", 5)
-	o.cluster.Must(o.cluster.Kill(primary.Name, members[2].Name))
-	o.cluster.Must(o.cluster.Start(lagging.Name))
+	o.Cluster.Must(o.Cluster.Kill(primary.Name, members[2].Name))
+	o.Cluster.Must(o.Cluster.Start(lagging.Name))
 	o.awaitProblem("dead_partitions")
 	row := regexp.MustCompile(regexp.QuoteMeta(primary.Address) + ` +false +\d+ +unknown +unknown`)
 	if out := o.shell("ddd_diagnose"); !row.MatchString(out) {

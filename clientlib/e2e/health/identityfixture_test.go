@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"context"
@@ -13,36 +13,37 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
 
 // operator handles a cluster with one meta server, including its files and processes.
 type operator struct {
-	*world
+	*fixture.World
 	t     *testing.T
 	admin admin.Admin
 }
 
 func newOperator(t *testing.T, replicas int, tables ...onebox.Table) *operator {
 	t.Helper()
-	w := newWorldOf(t, onebox.Options{
+	w := fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: replicas, Tables: tables, NoTables: len(tables) == 0,
 		MetaExtra: "[cluster]\nrecover_from_replica_server = \"no\"\nstale_replica_delay = \"1s\"\n",
 	})
-	return &operator{world: w, t: t, admin: admin.New(w.cluster.Connect())}
+	return &operator{World: w, t: t, admin: admin.New(w.Cluster.Connect())}
 }
 
 func (o *operator) shell(args string) string {
 	o.t.Helper()
-	return o.script(o.t, args, "pegasus-shell "+args)
+	return o.Script(o.t, args, "pegasus-shell "+args)
 }
 
 // record returns the replica.json of a replica.
 func (o *operator) record(node, gpid string) string {
 	o.t.Helper()
-	text, err := os.ReadFile(filepath.Join(o.cluster.Named(node).Dir, "data", "reps", gpid+".pegasus", "replica.json"))
-	o.cluster.Must(err)
+	text, err := os.ReadFile(filepath.Join(o.Cluster.Named(node).Dir, "data", "reps", gpid+".pegasus", "replica.json"))
+	o.Cluster.Must(err)
 	return string(text)
 }
 
@@ -55,8 +56,8 @@ func (o *operator) rewrite(glob, pattern, replacement string) {
 	}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
-		o.cluster.Must(err)
-		o.cluster.Must(os.WriteFile(path, regexp.MustCompile(pattern).ReplaceAll(text, []byte(replacement)), 0o644))
+		o.Cluster.Must(err)
+		o.Cluster.Must(os.WriteFile(path, regexp.MustCompile(pattern).ReplaceAll(text, []byte(replacement)), 0o644))
 	}
 }
 
@@ -66,10 +67,10 @@ func (o *operator) launch(n *onebox.Node) (kill func()) {
 	o.t.Helper()
 	cmd := o.daemon(n)
 	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	o.cluster.Must(err)
+	o.Cluster.Must(err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	o.cluster.Must(cmd.Start())
+	o.Cluster.Must(cmd.Start())
 	kill = func() {
 		_ = cmd.Process.Kill() // both fail if it has ended
 		_ = cmd.Wait()
@@ -95,25 +96,25 @@ func (o *operator) put(table, prefix string, count int) map[string]string {
 			})
 		}
 	})
-	return contents(o.t, o.world, table)
+	return fixture.Contents(o.t, o.World, table)
 }
 
 func (o *operator) withTable(table string, use func(context.Context, *clientlib.Table)) {
 	o.t.Helper()
-	client, err := o.cluster.Client()
-	o.cluster.Must(err)
+	client, err := o.Cluster.Client()
+	o.Cluster.Must(err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(o.t.Context(), testenv.Timeout)
 	defer cancel()
 	tb, err := client.OpenTable(ctx, table)
-	o.cluster.Must(err)
+	o.Cluster.Must(err)
 	use(ctx, tb)
 }
 
 func (o *operator) identity() admin.Identity {
 	o.t.Helper()
 	id, err := o.admin.Identity(o.t.Context())
-	o.cluster.Must(err)
+	o.Cluster.Must(err)
 	return id
 }
 
@@ -132,29 +133,29 @@ func (o *operator) await(args string) {
 // loseMetaState restarts the meta server with an empty directory.
 func (o *operator) loseMetaState(recover string) {
 	o.t.Helper()
-	o.cluster.Must(o.cluster.Kill("meta1"))
-	o.cluster.Must(o.cluster.WipeData("meta1"))
-	o.rewrite(o.cluster.Named("meta1").Config(), `recover_from_replica_server = .*`, fmt.Sprintf("recover_from_replica_server = %q", recover))
-	o.cluster.Must(o.cluster.Start("meta1"))
+	o.Cluster.Must(o.Cluster.Kill("meta1"))
+	o.Cluster.Must(o.Cluster.WipeData("meta1"))
+	o.rewrite(o.Cluster.Named("meta1").Config(), `recover_from_replica_server = .*`, fmt.Sprintf("recover_from_replica_server = %q", recover))
+	o.Cluster.Must(o.Cluster.Start("meta1"))
 }
 
 // snapshotMeta copies the directory of the meta server, and returns the rollback to that copy.
 func (o *operator) snapshotMeta() (rollBack func()) {
 	o.t.Helper()
-	data, snapshot := filepath.Join(o.cluster.Named("meta1").Dir, "data"), o.t.TempDir()
-	o.cluster.Must(o.cluster.Kill("meta1"))
-	o.cluster.Must(os.CopyFS(snapshot, os.DirFS(data)))
-	o.cluster.Must(o.cluster.Start("meta1"))
+	data, snapshot := filepath.Join(o.Cluster.Named("meta1").Dir, "data"), o.t.TempDir()
+	o.Cluster.Must(o.Cluster.Kill("meta1"))
+	o.Cluster.Must(os.CopyFS(snapshot, os.DirFS(data)))
+	o.Cluster.Must(o.Cluster.Start("meta1"))
 	o.await("health")
 	return func() {
-		o.cluster.Must(o.cluster.Kill("meta1"))
-		o.cluster.Must(os.RemoveAll(data))
-		o.cluster.Must(os.CopyFS(data, os.DirFS(snapshot)))
-		o.cluster.Must(o.cluster.Start("meta1"))
+		o.Cluster.Must(o.Cluster.Kill("meta1"))
+		o.Cluster.Must(os.RemoveAll(data))
+		o.Cluster.Must(os.CopyFS(data, os.DirFS(snapshot)))
+		o.Cluster.Must(o.Cluster.Start("meta1"))
 	}
 }
 
 func (o *operator) recoverMetaState() {
 	o.t.Helper()
-	o.await("recover --yes -s " + strings.Join(o.cluster.Replicas(), ","))
+	o.await("recover --yes -s " + strings.Join(o.Cluster.Replicas(), ","))
 }

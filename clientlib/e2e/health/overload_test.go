@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/wholekey"
 	"pegasus/conf/onebox"
@@ -22,8 +23,8 @@ import (
 // floodWithScripts has many clients call an endless script on a table until stop is called.
 func (o *operator) floodWithScripts(table string) (stop func()) {
 	o.t.Helper()
-	addresses, err := o.cluster.Redis()
-	o.cluster.Must(err)
+	addresses, err := o.Cluster.Redis()
+	o.Cluster.Must(err)
 	ctx, cancel := context.WithCancel(o.t.Context())
 	var clients sync.WaitGroup
 	stop = func() {
@@ -33,7 +34,7 @@ func (o *operator) floodWithScripts(table string) (stop func()) {
 	o.t.Cleanup(stop)
 	for range 64 {
 		c, err := (&redisconn.Server{Network: "tcp", Address: addresses[0]}).Dial(ctx)
-		o.cluster.Must(err)
+		o.Cluster.Must(err)
 		testenv.Succeeds(o.t, "SELECT", func() error {
 			_, err := c.Do(wholekey.Words("SELECT", table))
 			return err
@@ -67,17 +68,17 @@ func (o *operator) awaitSeries(pattern string, least float64) {
 
 func (o *operator) replicaMetrics() string {
 	o.t.Helper()
-	r, err := (&http.Client{Timeout: testenv.Timeout}).Get("http://" + o.cluster.Replicas()[0] + "/metrics")
-	o.cluster.Must(err)
+	r, err := (&http.Client{Timeout: testenv.Timeout}).Get("http://" + o.Cluster.Replicas()[0] + "/metrics")
+	o.Cluster.Must(err)
 	defer r.Body.Close()
 	body, err := io.ReadAll(r.Body)
-	o.cluster.Must(err)
+	o.Cluster.Must(err)
 	return string(body)
 }
 
 func TestHealthNamesTheTableThatOverloadsAServer(t *testing.T) {
 	t.Parallel()
-	o := &operator{t: t, world: newWorldOf(t, onebox.Options{
+	o := &operator{t: t, World: fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Shards: 1, Redis: true,
 		Tables: []onebox.Table{{Name: "quiet", Partitions: 1, Replicas: 1}, {Name: "noisy", Partitions: 1, Replicas: 1}},
 	})}

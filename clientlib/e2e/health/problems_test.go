@@ -1,4 +1,4 @@
-package main
+package health
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -16,7 +17,7 @@ import (
 )
 
 func (o *operator) metaPage(path string) (string, error) {
-	r, err := (&http.Client{Timeout: testenv.Timeout}).Get("http://" + o.cluster.Metas()[0] + path)
+	r, err := (&http.Client{Timeout: testenv.Timeout}).Get("http://" + o.Cluster.Metas()[0] + path)
 	if err != nil {
 		return "", err
 	}
@@ -46,18 +47,18 @@ func (o *operator) awaitEverywhere(name string, texts ...string) {
 // The meta leader's records show nothing wrong with a frozen server until its grace period ends.
 func TestHealthFindsFrozenServer(t *testing.T) {
 	t.Parallel()
-	o := &operator{t: t, world: newWorldOf(t, onebox.Options{
+	o := &operator{t: t, World: fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}},
 		MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n",
 	})}
-	o.cluster.Must(o.cluster.Kill("meta1"))
-	o.rewrite(o.cluster.Named("meta1").Config(), `(?m)^grace = .*`, `grace = "10m"`)
-	o.cluster.Must(o.cluster.Start("meta1"))
+	o.Cluster.Must(o.Cluster.Kill("meta1"))
+	o.rewrite(o.Cluster.Named("meta1").Config(), `(?m)^grace = .*`, `grace = "10m"`)
+	o.Cluster.Must(o.Cluster.Start("meta1"))
 	o.await("health")
-	frozen := o.cluster.Members("t")[0][0]
-	o.cluster.Must(o.cluster.Pause(frozen.Name))
+	frozen := o.Cluster.Members("t")[0][0]
+	o.Cluster.Must(o.Cluster.Pause(frozen.Name))
 	o.awaitEverywhere("reads_failing", "no answer from "+frozen.Address)
-	o.cluster.Must(o.cluster.Resume(frozen.Name))
+	o.Cluster.Must(o.Cluster.Resume(frozen.Name))
 	o.await("health")
 }
 
@@ -65,22 +66,22 @@ func TestHealthFindsFailingDuplication(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	o, remote := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1}), newOperator(t, 1)
-	o.await("add_cluster far 2 --own_id 1 " + remote.cluster.Metas()[0])
-	remote.await("add_cluster near 1 --own_id 2 " + o.cluster.Metas()[0])
+	o.await("add_cluster far 2 --own_id 1 " + remote.Cluster.Metas()[0])
+	remote.await("add_cluster near 1 --own_id 2 " + o.Cluster.Metas()[0])
 	o.await("add_dup t far --remote_replica_count 1 --wait")
 	o.await("health")
-	o.cluster.Must(remote.cluster.Kill("replica1"))
-	remote.awaitEverywhere("server_dead", remote.cluster.Named("replica1").Address)
+	o.Cluster.Must(remote.Cluster.Kill("replica1"))
+	remote.awaitEverywhere("server_dead", remote.Cluster.Named("replica1").Address)
 	o.put("t", "k", 1)
 	o.awaitEverywhere("duplication_failing", "to far")
-	o.cluster.Must(remote.cluster.Start("replica1"))
+	o.Cluster.Must(remote.Cluster.Start("replica1"))
 	o.await("health")
 }
 
 // The shell sends no password over HTTP without TLS, so it cannot read the servers' pages.
 func TestHealthyWithLoginsWithoutTLS(t *testing.T) {
 	t.Parallel()
-	o := &operator{t: t, world: newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, NoTables: true, Logins: true})}
+	o := &operator{t: t, World: fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, NoTables: true, Logins: true})}
 	o.Env = slices.DeleteFunc(o.Env, func(v string) bool { return strings.HasPrefix(v, "PEGASUS_TLS_") })
 	o.await("health")
 }

@@ -1,4 +1,4 @@
-package main
+package migration
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -30,7 +31,7 @@ func buildMover(t *testing.T) string {
 	}
 	dir := t.TempDir()
 	for _, f := range []string{"go.mod", "go.sum"} {
-		text, err := os.ReadFile(filepath.Join("..", "interop", f))
+		text, err := os.ReadFile(testenv.Root("clientlib", "interop", f))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +44,7 @@ func buildMover(t *testing.T) string {
 	}
 	program := filepath.Join(dir, "mover")
 	build := exec.Command("go", "build", "-mod=mod", "-modfile="+filepath.Join(dir, "go.mod"), "-tags=apache,master", "-o", program, "./mover")
-	build.Dir = filepath.Join("..", "interop")
+	build.Dir = testenv.Root("clientlib", "interop")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -84,13 +85,13 @@ func (m *mover) stop(t *testing.T, where string) {
 }
 
 // removeDup ends the duplication of the table that query_dup shows.
-func (w *world) removeDup(t *testing.T, cluster string) {
+func removeDup(t *testing.T, w *fixture.World, cluster string) {
 	t.Helper()
-	id := regexp.MustCompile(`(?m)^(\d+) +DS_LOG`).FindStringSubmatch(w.script(t, "query", "pegasus-shell "+cluster+" query_dup users"))
+	id := regexp.MustCompile(`(?m)^(\d+) +DS_LOG`).FindStringSubmatch(w.Script(t, "query", "pegasus-shell "+cluster+" query_dup users"))
 	if id == nil {
 		t.Fatal("query_dup shows no duplication")
 	}
-	w.script(t, "remove", "pegasus-shell "+cluster+" remove_dup users "+id[1]+" --yes")
+	w.Script(t, "remove", "pegasus-shell "+cluster+" remove_dup users "+id[1]+" --yes")
 }
 
 // Applications with an unmodified client move from a cluster of Apache Pegasus to this one, back,
@@ -99,37 +100,37 @@ func TestMovingFromApacheWithClients(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	w, old, stopOld := besideApache(t)
-	here, program := strings.Join(w.cluster.Metas(), ","), buildMover(t)
-	a, b := &mover{program: program, memory: filepath.Join(w.tmp, "a")}, &mover{program: program, memory: filepath.Join(w.tmp, "b")}
+	here, program := strings.Join(w.Cluster.Metas(), ","), buildMover(t)
+	a, b := &mover{program: program, memory: filepath.Join(w.Tmp, "a")}, &mover{program: program, memory: filepath.Join(w.Tmp, "b")}
 	a.start(t, old)
 	b.start(t, old)
-	w.script(t, "copy", "pegasus-shell -c $OLD add_dup users new -s")
-	w.copied(t)
-	w.sameAsOld(t, "after the copy")
-	w.script(t, "the way back", "pegasus-shell add_dup users old --new_only")
+	w.Script(t, "copy", "pegasus-shell -c $OLD add_dup users new -s")
+	copied(t, w)
+	sameAsOld(t, w, "after the copy")
+	w.Script(t, "the way back", "pegasus-shell add_dup users old --new_only")
 	for _, step := range []struct {
 		m           *mover
 		from, where string
 		to          string
 	}{{a, "there", "here", here}, {b, "there", "here", here}, {a, "here", "there", old}, {a, "there", "here", here}} {
 		step.m.stop(t, step.from)
-		w.sameAsOld(t, "before an application moves "+step.where)
+		sameAsOld(t, w, "before an application moves "+step.where)
 		step.m.start(t, step.to)
 	}
 
-	w.sameAsOld(t, "before the old cluster ends")
-	w.removeDup(t, "")
-	w.removeDup(t, "-c $OLD")
+	sameAsOld(t, w, "before the old cluster ends")
+	removeDup(t, w, "")
+	removeDup(t, w, "-c $OLD")
 	stopOld()
-	w.script(t, "forget", "pegasus-shell remove_cluster old --yes")
+	w.Script(t, "forget", "pegasus-shell remove_cluster old --yes")
 	a.stop(t, "here")
 	b.stop(t, "here")
-	w.script(t, "split", "pegasus-shell split users --wait") // the client fails one call for each partition meanwhile
-	if out := w.script(t, "no traces", "pegasus-shell dups; pegasus-shell ls_clusters; pegasus-shell health"); regexp.MustCompile(`\bold\b`).MatchString(out) {
+	w.Script(t, "split", "pegasus-shell split users --wait") // the client fails one call for each partition meanwhile
+	if out := w.Script(t, "no traces", "pegasus-shell dups; pegasus-shell ls_clusters; pegasus-shell health"); regexp.MustCompile(`\bold\b`).MatchString(out) {
 		t.Errorf("the old cluster is still known:\n%s", out)
 	}
 	for _, node := range []string{"meta1", "replica1", "replica2", "replica3"} {
-		if err := w.cluster.Restart(node); err != nil {
+		if err := w.Cluster.Restart(node); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +138,7 @@ func TestMovingFromApacheWithClients(t *testing.T) {
 		_, err := w.Try(t, "pegasus-shell health")
 		return err == nil
 	})
-	for _, node := range w.cluster.Replicas() {
+	for _, node := range w.Cluster.Replicas() {
 		resp, err := http.Get("http://" + node + "/metrics")
 		if err != nil {
 			t.Fatal(err)
@@ -150,13 +151,13 @@ func TestMovingFromApacheWithClients(t *testing.T) {
 	}
 
 	// The migrated table can be duplicated onward like any other.
-	third := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
+	third := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
 	a.start(t, here)
-	w.script(t, "another cluster", "pegasus-shell add_cluster third 3 "+third.cluster.Metas()[0]+"; pegasus-shell add_dup users third --remote_replica_count 1 --wait")
+	w.Script(t, "another cluster", "pegasus-shell add_cluster third 3 "+third.Cluster.Metas()[0]+"; pegasus-shell add_dup users third --remote_replica_count 1 --wait")
 	a.stop(t, "here")
 	b.start(t, here)
 	b.stop(t, "here")
-	if out := w.script(t, "compare", "pegasus-shell verify_duplication users third"); !strings.Contains(out, "the same records") {
+	if out := w.Script(t, "compare", "pegasus-shell verify_duplication users third"); !strings.Contains(out, "the same records") {
 		t.Error(out)
 	}
 }

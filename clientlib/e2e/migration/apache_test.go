@@ -1,4 +1,4 @@
-package main
+package migration
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/onebox/apache"
 	"pegasus/conf/testcluster"
@@ -22,11 +23,11 @@ const envApache = "PEGASUS_APACHE"
 // startApache runs an Apache Pegasus cluster "old" of one meta and three replica servers,
 // configured with the meta servers of w as cluster "new". No server may exit before stop is called,
 // whatever the other cluster answers. Scripts of w reach it as $OLD.
-func (w *world) startApache(t *testing.T) (meta string, stop func()) {
+func startApache(t *testing.T, w *fixture.World) (meta string, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
-	old, err := apache.Start(ctx, apache.Options{Folder: os.Getenv(envApache), Dir: t.TempDir(), New: w.cluster.Metas()})
+	old, err := apache.Start(ctx, apache.Options{Folder: os.Getenv(envApache), Dir: t.TempDir(), New: w.Cluster.Metas()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,28 +74,28 @@ func mix(t *testing.T, meta, table, name string, n int) {
 
 // besideApache starts an Apache Pegasus cluster with the table users, $OLD, and a cluster of this
 // project, configured for each other.
-func besideApache(t *testing.T) (w *world, old string, stop func()) {
+func besideApache(t *testing.T) (w *fixture.World, old string, stop func()) {
 	t.Helper()
 	if os.Getenv(envApache) == "" {
 		t.Skip("needs servers of Apache Pegasus: make apache-test APACHE=FOLDER")
 	}
-	w = newWorldOf(t, onebox.Options{Metas: 1, Shards: 2, Tables: []onebox.Table{}})
-	old, stop = w.startApache(t)
+	w = fixture.Start(t, onebox.Options{Metas: 1, Shards: 2, Tables: []onebox.Table{}})
+	old, stop = startApache(t, w)
 	testenv.Eventually(t, "the servers of Apache Pegasus", func() bool {
 		out, err := w.Try(t, "pegasus-shell -c $OLD nodes")
 		return err == nil && strings.Count(out, " ALIVE") == 3
 	})
-	w.script(t, "know each other", "pegasus-shell add_cluster old 1 $OLD --own_id 2 --hold_back 1s; pegasus-shell -c $OLD create users -p 4 --atomic_idempotent")
+	w.Script(t, "know each other", "pegasus-shell add_cluster old 1 $OLD --own_id 2 --hold_back 1s; pegasus-shell -c $OLD create users -p 4 --atomic_idempotent")
 	return w, old, stop
 }
 
 // sameAsOld waits until both clusters have the same records.
-func (w *world) sameAsOld(t *testing.T, when string) {
+func sameAsOld(t *testing.T, w *fixture.World, when string) {
 	t.Helper()
 	out := ""
 	defer func() {
 		if t.Failed() {
-			t.Log(out + w.script(t, "query", "pegasus-shell query_dup users -d; pegasus-shell -c $OLD query_dup users -d"))
+			t.Log(out + w.Script(t, "query", "pegasus-shell query_dup users -d; pegasus-shell -c $OLD query_dup users -d"))
 		}
 	}()
 	testenv.Eventually(t, "the same records "+when, func() (ok bool) {
@@ -105,10 +106,10 @@ func (w *world) sameAsOld(t *testing.T, when string) {
 }
 
 // copied waits until the initial copy from the old cluster is complete and only its log remains.
-func (w *world) copied(t *testing.T) {
+func copied(t *testing.T, w *fixture.World) {
 	t.Helper()
 	testenv.Eventually(t, "the copy", func() bool {
-		return strings.Contains(w.script(t, "query", "pegasus-shell -c $OLD query_dup users"), "DS_LOG")
+		return strings.Contains(w.Script(t, "query", "pegasus-shell -c $OLD query_dup users"), "DS_LOG")
 	})
 }
 
@@ -118,18 +119,18 @@ func TestMovingFromApache(t *testing.T) {
 	t.Parallel()
 	w, old, _ := besideApache(t)
 	mix(t, old, "users", "first", 1000)
-	w.script(t, "copy", "pegasus-shell -c $OLD add_dup users new -s")
+	w.Script(t, "copy", "pegasus-shell -c $OLD add_dup users new -s")
 	mix(t, old, "users", "meanwhile", 500)
-	w.copied(t)
-	w.sameAsOld(t, "after the copy")
-	w.script(t, "the way back", "pegasus-shell add_dup users old --new_only")
+	copied(t, w)
+	sameAsOld(t, w, "after the copy")
+	w.Script(t, "the way back", "pegasus-shell add_dup users old --new_only")
 	var writing sync.WaitGroup
-	for name, meta := range map[string]string{"there": old, "here": w.cluster.Metas()[0]} {
+	for name, meta := range map[string]string{"there": old, "here": w.Cluster.Metas()[0]} {
 		writing.Go(func() { mix(t, meta, "users", name, 2000) })
 	}
 	writing.Wait()
 	// The largest record that a client may write grows when it is duplicated.
-	client, err := w.cluster.Client()
+	client, err := w.Cluster.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,8 +142,8 @@ func TestMovingFromApache(t *testing.T) {
 	if err := table.Set(t.Context(), []byte("large"), []byte("s"), make([]byte, 1<<20-80)); err != nil {
 		t.Fatal(err)
 	}
-	w.sameAsOld(t, "after both were written to")
-	if n := len(contents(t, w, "users")); n < 1000 {
+	sameAsOld(t, w, "after both were written to")
+	if n := len(fixture.Contents(t, w, "users")); n < 1000 {
 		t.Errorf("only %d records were compared", n)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package migration
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine"
@@ -23,18 +24,18 @@ import (
 
 // move is a cluster whose tables temp and sessions are the databases 0 and 1, and a Redis.
 type move struct {
-	*world
+	*fixture.World
 	t           *testing.T
-	port, redis side
+	port, redis fixture.Redis
 	url, folder string // of the Redis
 }
 
 func TestMovingFromRedis(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, ReplicaExtra: "[limits]\nmax_write = \"1MiB\"\n",
+	w := fixture.Start(t, onebox.Options{Metas: 1, Shards: 1, Redis: true, ReplicaExtra: "[limits]\nmax_write = \"1MiB\"\n",
 		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}, {Name: "sessions", Partitions: 2, Replicas: 3}}})
-	ports, err := w.cluster.Redis()
+	ports, err := w.Cluster.Redis()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,12 +49,12 @@ func TestMovingFromRedis(t *testing.T) {
 		{"check", (*move).compatibilityCheck},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := &move{world: w, t: t, port: dialSide(t, ports[0])}
-			m.port.must("FLUSHALL")
+			m := &move{World: w, t: t, port: fixture.DialRedis(t, ports[0])}
+			m.port.Must("FLUSHALL")
 			if c.name != "proxy" {
 				socket := redistest.Start(t)
-				m.redis, m.url, m.folder = dialSide(t, socket), "unix://"+socket, filepath.Dir(socket)
-				m.redis.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+				m.redis, m.url, m.folder = fixture.DialRedis(t, socket), "unix://"+socket, filepath.Dir(socket)
+				m.redis.Must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
 			}
 			c.run(m)
 		})
@@ -76,7 +77,7 @@ func (m *move) check(what, out string, got, code int, texts []string) {
 
 func (m *move) save() (name string, data []byte) {
 	m.t.Helper()
-	m.redis.must("SAVE")
+	m.redis.Must("SAVE")
 	name = filepath.Join(m.folder, "dump.rdb")
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -104,7 +105,7 @@ func gzipped(data []byte) []byte {
 
 func (m *move) isEmpty() {
 	m.t.Helper()
-	if size := m.port.must("DBSIZE"); size != ":0\r\n" {
+	if size := m.port.Must("DBSIZE"); size != ":0\r\n" {
 		m.t.Fatalf("the table has keys: %s", size)
 	}
 }
@@ -118,14 +119,14 @@ func (m *move) files() {
 	m.expect("redis_import "+name, 2, "1 key in database 1, 2 keys in database 2: pass --db 1=TABLE or --skip_db 1")
 	m.expect("redis_import --db 1=sessions --skip_db 2 --dry_run "+name, 0, "keys would be written, 2 in skipped databases")
 	m.isEmpty()
-	m.port.must("SADD", "short", "what is replaced")
-	m.port.must("RPUSH", "long elements", "what is replaced")
+	m.port.Must("SADD", "short", "what is replaced")
+	m.port.Must("RPUSH", "long elements", "what is replaced")
 	out, code := m.Exec(m.t, []string{"-t", "temp", "redis_import", "-", "--db", "1=sessions", "--skip_db", "2"}, string(gzipped(data)))
-	m.check("from the standard input", out, code, 0, []string{fmt.Sprintf("%d keys written", same(m.t, m.redis, m.port, 0, 1))})
+	m.check("from the standard input", out, code, 0, []string{fmt.Sprintf("%d keys written", fixture.CompareRedis(m.t, m.redis, m.port, 0, 1))})
 }
 
 func (m *move) badFiles() {
-	m.redis.must("MSET", "first", "1", "second", "some text", "third", "3")
+	m.redis.Must("MSET", "first", "1", "second", "some text", "third", "3")
 	_, data := m.save()
 	packed := gzipped(data)
 	for text, data := range map[string][]byte{
@@ -155,13 +156,13 @@ func (m *move) leftOut() {
 	for _, line := range []string{"SET kept 1", `HSET "" a b`} {
 		m.redis.Do(line)
 	}
-	m.redis.must("SET", strings.Repeat("k", 70_000), "v")
-	m.redis.must("XADD", "events", "1-1", "field", strings.Repeat("v", 2<<20))
-	m.redis.must("RPUSH", "large", "small", strings.Repeat("v", 2<<20))
+	m.redis.Must("SET", strings.Repeat("k", 70_000), "v")
+	m.redis.Must("XADD", "events", "1-1", "field", strings.Repeat("v", 2<<20))
+	m.redis.Must("RPUSH", "large", "small", strings.Repeat("v", 2<<20))
 	name, _ := m.save()
 	m.expect("redis_import "+name, 5, "1 key written", "4 left out", `left out: database 0, key "events": larger than a write may be`,
 		`key "large": larger than a write may be`, `key "": the empty key holds a string only`, "a key of more than 65,534 bytes")
-	if keys := leaves(m.port.must("KEYS", "*")); !slices.Equal(keys, []string{"kept"}) {
+	if keys := fixture.Leaves(m.port.Must("KEYS", "*")); !slices.Equal(keys, []string{"kept"}) {
 		m.t.Errorf("the table has %q", keys)
 	}
 	list := m.file(nil)
@@ -176,15 +177,15 @@ func (m *move) leftOut() {
 }
 
 func (m *move) login() {
-	m.redis.must("SET", "a", "1")
-	m.redis.must("CONFIG", "SET", "requirepass", "secret")
-	m.redis.must("AUTH", "secret")
+	m.redis.Must("SET", "a", "1")
+	m.redis.Must("CONFIG", "SET", "requirepass", "secret")
+	m.redis.Must("AUTH", "secret")
 	line := "redis_import --no_follow " + m.url
 	m.expect(line, 1, "NOAUTH", "--redis_password_file")
 	m.expect(line+" --redis_password_file "+m.file([]byte("wrong")), 1, "the login is refused")
 	password := " --redis_password_file " + m.file([]byte("secret\r\n"))
 	m.expect(line+password, 0, "1 key written")
-	if m.redis.knows("acl") {
+	if m.redis.Knows("acl") {
 		line = strings.Replace(line, "unix://", "unix://mover@", 1) + password
 		m.redis.Do("ACL SETUSER mover on >secret ~* +ping +info +command +select +time +type +pttl +dump +replconf")
 		m.redis.Do("ACL SETUSER mover +pexpiretime")
@@ -192,14 +193,14 @@ func (m *move) login() {
 		m.redis.Do("ACL SETUSER mover +psync")
 		m.expect(line, 0, "1 key written")
 	}
-	same(m.t, m.redis, m.port, 0)
+	fixture.CompareRedis(m.t, m.redis, m.port, 0)
 }
 
 // A stream and a HyperLogLog are followed into a table in which any keys go together.
 func (m *move) singleLayout() {
 	m.expect("create solo -e redis.layout=single", 0)
-	fillStream(m.redis, "events", 30)
-	m.redis.must("PFADD", "seen", "a", "b")
+	fixture.FillStream(m.redis, "events", 30)
+	m.redis.Must("PFADD", "seen", "a", "b")
 	f := m.follow("--db", "0=solo")
 	for _, line := range []string{
 		"XADD events MAXLEN ~ 5 LIMIT 500 * f v", "XREADGROUP GROUP workers cat COUNT 4 STREAMS events >", "XACK events workers 21-0",
@@ -209,8 +210,8 @@ func (m *move) singleLayout() {
 		m.redis.Do(line)
 	}
 	f.end(syscall.SIGINT, 0)
-	m.port.must("SELECT", "solo")
-	if got, want := m.port.stream("events"), m.redis.stream("events"); !slices.Equal(got, want) {
+	m.port.Must("SELECT", "solo")
+	if got, want := m.port.Stream("events"), m.redis.Stream("events"); !slices.Equal(got, want) {
 		m.t.Errorf("the stream:\n got %q\nwant %q", got, want)
 	}
 	for _, line := range []string{"GET seen", "GET all", "GET bits", "LRANGE b 0 -1", "XINFO GROUPS events"} {
@@ -223,12 +224,12 @@ func (m *move) singleLayout() {
 
 // Redis up to 7.2 refuses transactions at maxmemory, even those that only read.
 func (m *move) fullSource() {
-	m.redis.must("MSET", "a", "1", "b", "2")
+	m.redis.Must("MSET", "a", "1", "b", "2")
 	f := m.follow()
-	m.redis.must("CONFIG", "SET", "maxmemory", 1)
-	m.redis.must("RENAME", "a", "moved")
+	m.redis.Must("CONFIG", "SET", "maxmemory", 1)
+	m.redis.Must("RENAME", "a", "moved")
 	f.end(syscall.SIGINT, 0)
-	same(m.t, m.redis, m.port, 0)
+	fixture.CompareRedis(m.t, m.redis, m.port, 0)
 }
 
 // following is a running redis_import.
@@ -240,7 +241,7 @@ type following struct {
 
 func (m *move) start(args ...string) *following {
 	m.t.Helper()
-	f := &following{move: m, log: m.file(nil), cmd: exec.Command(os.Args[0], append([]string{"-t", "temp", "redis_import", m.url}, args...)...)}
+	f := &following{move: m, log: m.file(nil), cmd: exec.Command(m.Program, append([]string{"-t", "temp", "redis_import", m.url}, args...)...)}
 	out, err := os.Create(f.log)
 	if err != nil {
 		m.t.Fatal(err)
@@ -298,46 +299,46 @@ func (m *move) live() {
 	}
 	fillRedis(m.redis)
 	change(1000)
-	m.redis.must("CONFIG", "SET", "repl-diskless-sync", []string{"yes", "no"}[r.IntN(2)])
-	m.redis.must("CONFIG", "SET", "repl-backlog-size", "64mb")
+	m.redis.Must("CONFIG", "SET", "repl-diskless-sync", []string{"yes", "no"}[r.IntN(2)])
+	m.redis.Must("CONFIG", "SET", "repl-backlog-size", "64mb")
 	f := m.start("--db", "1=sessions")
 	f.await("following: ", func() { change(100) })
 	change(3000)
-	m.redis.must("CLIENT", "KILL", "TYPE", "normal")
-	m.redis.must("CLIENT", "KILL", "TYPE", "replica")
+	m.redis.Must("CLIENT", "KILL", "TYPE", "normal")
+	m.redis.Must("CLIENT", "KILL", "TYPE", "replica")
 	f.await("has been reestablished", func() { change(100) })
 
 	// A key expires in the table while the change that prolongs it is on its way.
-	m.redis.must("SELECT", 0)
-	m.redis.must("SET", "session", "x", "EX", 5000)
-	testenv.Eventually(m.t, "the key", func() bool { return m.port.must("DEL", "session") == ":1\r\n" })
-	m.redis.must("PERSIST", "session")
+	m.redis.Must("SELECT", 0)
+	m.redis.Must("SET", "session", "x", "EX", 5000)
+	testenv.Eventually(m.t, "the key", func() bool { return m.port.Must("DEL", "session") == ":1\r\n" })
+	m.redis.Must("PERSIST", "session")
 
 	change(1000)
-	if err := m.cluster.Kill("replica3"); err != nil {
+	if err := m.Cluster.Kill("replica3"); err != nil {
 		m.t.Fatal(err)
 	}
 	change(1000)
-	if err := m.cluster.Restart("replica3"); err != nil {
+	if err := m.Cluster.Restart("replica3"); err != nil {
 		m.t.Fatal(err)
 	}
 	for range 200 {
-		m.redis.must("MULTI")
+		m.redis.Must("MULTI")
 		change(10)
-		m.redis.ask("EXEC")
+		m.redis.Ask("EXEC")
 	}
 	change(2000)
 	f.end(syscall.SIGINT, 0, "changes followed")
-	if keys := same(m.t, m.redis, m.port, 0, 1); keys < 100 {
+	if keys := fixture.CompareRedis(m.t, m.redis, m.port, 0, 1); keys < 100 {
 		m.t.Errorf("only %d keys were compared", keys)
 	}
 }
 
 // A change that cannot be followed must not end like a complete migration.
 func (m *move) ends() {
-	m.redis.must("SET", "a", "1")
+	m.redis.Must("SET", "a", "1")
 	f := m.follow()
-	m.redis.must("FLUSHDB")
+	m.redis.Must("FLUSHDB")
 	f.end(0, 1, "FLUSHDB was run on the Redis server")
 
 	fillRedis(m.redis)
@@ -345,7 +346,7 @@ func (m *move) ends() {
 	f.await("snapshot: ", func() {})
 	f.end(syscall.SIGINT, 1, "interrupted: the tables may lack keys")
 
-	m.redis.must("FLUSHDB")
+	m.redis.Must("FLUSHDB")
 	f = m.follow()
 	m.redis.Send([]byte("SHUTDOWN NOSAVE\r\n"))
 	f.end(0, 4, "connection lost")
@@ -353,19 +354,19 @@ func (m *move) ends() {
 
 // A key is written and deleted that has more elements than one command of the cluster may process.
 func (m *move) largeKeys() {
-	m.redis.must("EVAL", "for i = 1, 52000 do redis.call('zadd', KEYS[1], i, i) end", 1, "board")
-	m.redis.must("EXPIREAT", "board", farAway)
+	m.redis.Must("EVAL", "for i = 1, 52000 do redis.call('zadd', KEYS[1], i, i) end", 1, "board")
+	m.redis.Must("EXPIREAT", "board", fixture.FarAway)
 	f := m.follow()
-	if got := m.port.must("ZCARD", "board") + m.port.must("EXPIRETIME", "board"); got != fmt.Sprintf(":52000\r\n:%d\r\n", farAway) {
+	if got := m.port.Must("ZCARD", "board") + m.port.Must("EXPIRETIME", "board"); got != fmt.Sprintf(":52000\r\n:%d\r\n", fixture.FarAway) {
 		m.t.Errorf("size and expiry: %q", got)
 	}
-	m.redis.must("SET", "board", "small")
+	m.redis.Must("SET", "board", "small")
 	f.end(syscall.SIGINT, 0)
-	same(m.t, m.redis, m.port, 0)
+	fixture.CompareRedis(m.t, m.redis, m.port, 0)
 }
 
 func (m *move) repair() {
-	client, err := m.cluster.Client()
+	client, err := m.Cluster.Client()
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -393,9 +394,9 @@ func (m *move) repair() {
 	}
 	put("a{tag}", "old", 0, until-engine.EpochOffset)
 	put("b{tag}", "old", proto.KeyHash([]byte("b{tag}")), 0)
-	m.port.must("SET", strays[0], "newer")
-	m.port.must("HSET", strays[1], "newer", "hash")
-	m.port.must("SET", strays[2], "old")
+	m.port.Must("SET", strays[0], "newer")
+	m.port.Must("HSET", strays[1], "newer", "hash")
+	m.port.Must("SET", strays[2], "old")
 	m.expect("redis_repair", 2, "--yes")
 	m.expect("redis_repair --dry_run", 0, `"a{tag}" in partition 0`, "602 records in the wrong place")
 	m.expect("redis_repair --keep --yes", 5, "602 records in the wrong place, 600 copied, 2 left")
@@ -405,17 +406,17 @@ func (m *move) repair() {
 		if key[len(key)-1]%2 == 1 && key != "b{tag}" {
 			want = fmt.Sprintf(":%d\r\n", until)
 		}
-		if got := m.port.must("GET", key) + m.port.must("EXPIRETIME", key); got != "$3\r\nold\r\n"+want {
+		if got := m.port.Must("GET", key) + m.port.Must("EXPIRETIME", key); got != "$3\r\nold\r\n"+want {
 			m.t.Fatalf("%d: %s has %q", i, key, got)
 		}
 	}
 	m.expect("redis_repair --yes --on_conflict drop", 0, "2 records in the wrong place, 2 dropped")
-	if got := leaves(m.port.must("GET", strays[0]) + m.port.must("HGET", strays[1], "newer")); !slices.Equal(got, []string{"newer", "hash"}) {
+	if got := fixture.Leaves(m.port.Must("GET", strays[0]) + m.port.Must("HGET", strays[1], "newer")); !slices.Equal(got, []string{"newer", "hash"}) {
 		m.t.Errorf("the newer keys have %q", got)
 	}
 	put(strays[0], "preferred", 0, 0)
 	m.expect("redis_repair --yes --on_conflict replace", 0, "1 record in the wrong place, 1 moved")
-	if got := leaves(m.port.must("GET", strays[0])); got[0] != "preferred" {
+	if got := fixture.Leaves(m.port.Must("GET", strays[0])); got[0] != "preferred" {
 		m.t.Errorf("the replaced key has %q", got)
 	}
 	m.expect("redis_repair --dry_run", 0, "0 records in the wrong place")

@@ -1,4 +1,4 @@
-package main
+package migration
 
 import (
 	"encoding/json"
@@ -8,16 +8,17 @@ import (
 	"regexp"
 	"strings"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
 )
 
 // startRedis starts a Redis that has DEBUG and validates all that it loads.
-func (m *move) startRedis(options ...string) (s side, url string) {
+func (m *move) startRedis(options ...string) (s fixture.Redis, url string) {
 	socket := redistest.StartWith(m.t, append([]string{"--enable-debug-command", "yes", "--sanitize-dump-payload", "yes"}, options...)...)
-	s = dialSide(m.t, socket)
+	s = fixture.DialRedis(m.t, socket)
 	testenv.Succeeds(m.t, "the loading of the file", func() error {
-		if reply := s.ask("DBSIZE"); reply[0] == '-' {
+		if reply := s.Ask("DBSIZE"); reply[0] == '-' {
 			return fmt.Errorf("DBSIZE: %s", reply)
 		}
 		return nil
@@ -29,18 +30,18 @@ func (m *move) startRedis(options ...string) (s side, url string) {
 var streamNodes = regexp.MustCompile(`radix-tree-\w+\r\n:\d+`)
 
 // mustEqual compares two Redis servers, including the expiries and groups that the digest omits.
-func (m *move) mustEqual(want, got side) {
+func (m *move) mustEqual(want, got fixture.Redis) {
 	m.t.Helper()
 	equal := func(words ...any) {
 		m.t.Helper()
-		if a, b := streamNodes.ReplaceAllString(want.ask(words...), ""), streamNodes.ReplaceAllString(got.ask(words...), ""); a != b {
+		if a, b := streamNodes.ReplaceAllString(want.Ask(words...), ""), streamNodes.ReplaceAllString(got.Ask(words...), ""); a != b {
 			m.t.Errorf("%.100q:\n got %.2000q\nwant %.2000q", words, b, a)
 		}
 	}
 	equal("DEBUG", "DIGEST")
 	for _, db := range []int{1, 0} {
 		equal("SELECT", db)
-		for _, key := range leaves(want.must("KEYS", "*")) {
+		for _, key := range fixture.Leaves(want.Must("KEYS", "*")) {
 			equal("PEXPIRETIME", key)
 			equal("HPEXPIRETIME", key, "FIELDS", 3, "a", "b", "c")
 			equal("XINFO", "STREAM", key, "FULL", "COUNT", 0)
@@ -52,19 +53,19 @@ func (m *move) mustEqual(want, got side) {
 func (m *move) wayBack() {
 	source, url := m.startRedis("--repl-diskless-sync-delay", "0")
 	fillRedis(source)
-	source.must("XGROUP", "CREATECONSUMER", "stream9", "workers", "idle")
-	source.must("XADD", "long entry", "1-1", "f", strings.Repeat("v", 16378), "g", "") // its size is encoded in two ways
-	source.must("SELECT", 1)
-	fillStream(source, "{tag}stream", 9)
+	source.Must("XGROUP", "CREATECONSUMER", "stream9", "workers", "idle")
+	source.Must("XADD", "long entry", "1-1", "f", strings.Repeat("v", 16378), "g", "") // its size is encoded in two ways
+	source.Must("SELECT", 1)
+	fixture.FillStream(source, "{tag}stream", 9)
 	// These exceed the memory buffer of the export, and the server's limit below.
-	source.must("EVAL", `for i = 1, 25 do redis.call('hset', 'large', i, string.rep('v', 200000))
+	source.Must("EVAL", `for i = 1, 25 do redis.call('hset', 'large', i, string.rep('v', 200000))
 		redis.call('rpush', 'large list', string.rep(i, 30000)) end`, 0)
-	source.must("EXPIREAT", "large", farAway)
+	source.Must("EXPIREAT", "large", fixture.FarAway)
 	m.expect("create back -e redis.layout=single", 0)
 	const tables = " --db 1=back "
 	m.expect("redis_import --no_follow"+tables+url, 0)
 
-	folder, release := m.t.TempDir(), regexp.MustCompile(`redis_version:(\S+)`).FindStringSubmatch(source.must("INFO"))[1]
+	folder, release := m.t.TempDir(), regexp.MustCompile(`redis_version:(\S+)`).FindStringSubmatch(source.Must("INFO"))[1]
 	file := filepath.Join(folder, "dump.rdb")
 	m.expect("redis_export --redis_version "+release+tables+file, 0, "keys written", "the file needs Redis")
 	m.expect("redis_export "+file, 2, "--overwrite")
@@ -72,17 +73,17 @@ func (m *move) wayBack() {
 	m.mustEqual(source, loaded)
 
 	live, liveURL := m.startRedis()
-	live.must("SADD", "short", "replaced")
+	live.Must("SADD", "short", "replaced")
 	m.expect("redis_export"+tables+liveURL, 0)
 	m.mustEqual(source, live)
 
-	live.must("CONFIG", "SET", "proto-max-bulk-len", "1mb")
-	live.must("SET", "short", "kept")
-	live.must("SELECT", 1)
-	live.must("DEL", "large")
+	live.Must("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+	live.Must("SET", "short", "kept")
+	live.Must("SELECT", 1)
+	live.Must("DEL", "large")
 	m.expect("redis_export --keep"+tables+liveURL, 5, "1 key written", "kept in Redis", `key "in parts": it needs 15`, "1 left out")
-	live.must("SELECT", 0)
-	if got := live.must("GETSET", "short", 30000); got != "$4\r\nkept\r\n" {
+	live.Must("SELECT", 0)
+	if got := live.Must("GETSET", "short", 30000); got != "$4\r\nkept\r\n" {
 		m.t.Errorf("--keep has left %q", got)
 	}
 	m.mustEqual(source, live)
@@ -91,9 +92,9 @@ func (m *move) wayBack() {
 }
 
 func (m *move) exportRefusals() {
-	m.port.must("SET", "a", "1")
-	m.port.must("HSET", "fields", "f", "v")
-	m.port.must("HEXPIRE", "fields", 1000, "FIELDS", 1, "f")
+	m.port.Must("SET", "a", "1")
+	m.port.Must("HSET", "fields", "f", "v")
+	m.port.Must("HEXPIRE", "fields", 1000, "FIELDS", 1, "f")
 	m.expect("set a hidden v", 0)
 	m.expect("set x{tag} f v", 0) // Redis clients look for it under the hash key "tag"
 	file := filepath.Join(m.t.TempDir(), "dump.rdb")
@@ -112,46 +113,46 @@ func (m *move) exportRefusals() {
 		m.t.Errorf("the folder has %v", files)
 	}
 	m.expect("redis_export --db 99=temp "+m.url, 1, "database 99", "out of range")
-	m.redis.must("CONFIG", "SET", "maxmemory", 1)
+	m.redis.Must("CONFIG", "SET", "maxmemory", 1)
 	m.expect("redis_export "+m.url, 1, "is refused: OOM")
-	m.redis.must("CONFIG", "SET", "requirepass", "secret")
+	m.redis.Must("CONFIG", "SET", "requirepass", "secret")
 	m.expect("redis_export "+m.url, 1, "--redis_password_file")
 }
 
 // A payload may exceed limits.max_write, and a restored key wakes the clients that wait for it.
 func (m *move) dumpAndRestore() {
 	fillRedis(m.redis)
-	ports, err := m.cluster.Redis()
+	ports, err := m.Cluster.Redis()
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.redis.must("RPUSH", "queue", "job")
-	waiter := dialSide(m.t, ports[1])
+	m.redis.Must("RPUSH", "queue", "job")
+	waiter := fixture.DialRedis(m.t, ports[1])
 	waiter.Send([]byte("BLMOVE queue queue LEFT LEFT 0\r\n"))
-	copyAll := func(from, to side) {
-		for _, key := range leaves(from.must("KEYS", "*")) {
-			at := strings.Replace(leaves(from.must("PEXPIRETIME", key))[0], "-1", "0", 1)
-			to.must("RESTORE", key, at, leaves(from.must("DUMP", key))[0], "ABSTTL", "REPLACE")
+	copyAll := func(from, to fixture.Redis) {
+		for _, key := range fixture.Leaves(from.Must("KEYS", "*")) {
+			at := strings.Replace(fixture.Leaves(from.Must("PEXPIRETIME", key))[0], "-1", "0", 1)
+			to.Must("RESTORE", key, at, fixture.Leaves(from.Must("DUMP", key))[0], "ABSTTL", "REPLACE")
 		}
 	}
 	copyAll(m.redis, m.port)
 	if got := waiter.Reply(); got != "$3\r\njob\r\n" {
 		m.t.Errorf("the blocked client got %q", got)
 	}
-	same(m.t, m.redis, m.port, 0)
+	fixture.CompareRedis(m.t, m.redis, m.port, 0)
 	back, _ := m.startRedis()
 	copyAll(m.port, back) // "in parts" has 1.5 MB
 	copyAll(m.port, m.port)
-	same(m.t, m.redis, back, 0)
-	same(m.t, m.redis, m.port, 0)
+	fixture.CompareRedis(m.t, m.redis, back, 0)
+	fixture.CompareRedis(m.t, m.redis, m.port, 0)
 }
 
 func (m *move) compatibilityCheck() {
 	source, url := m.startRedis()
-	source.must("MSET", "a", "1", "b", "2")
+	source.Must("MSET", "a", "1", "b", "2")
 	m.expect("redis_import --check "+url, 0, "problems")
 	large := strings.Repeat("v", 1<<20+1)
-	source.must("EVAL", `for i = 1, 600 do redis.call('rpush', 'list', i); redis.call('xadd', 'stream', i, 'f', i) end`, 0)
+	source.Must("EVAL", `for i = 1, 600 do redis.call('rpush', 'list', i); redis.call('xadd', 'stream', i, 'f', i) end`, 0)
 	for _, command := range [][]any{
 		{"LCS", "a", "b"}, {"RENAME", "b", "c"}, {"SLOWLOG", "GET"}, {"OBJECT", "REFCOUNT", "a"}, {"HSET", "", "f", "v"},
 		{"RPUSH", "list", large}, {"XADD", "stream", "*", "f", large}, {"HSET", "hash", "f", large}, {"SADD", "set", large},
@@ -159,7 +160,7 @@ func (m *move) compatibilityCheck() {
 		{"RPUSH", "fits", large[:600_000], large[:600_000]}, {"CONFIG", "SET", "maxmemory", "9gb", "maxmemory-policy", "allkeys-lru"},
 		{"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"}, {"SELECT", 3}, {"SET", "other", 1},
 	} {
-		source.must(command...)
+		source.Must(command...)
 	}
 	findings := func(args ...string) string {
 		out, code := m.Exec(m.t, append([]string{"redis_import", "--check", url, "-j"}, args...), "")
@@ -171,14 +172,14 @@ func (m *move) compatibilityCheck() {
 		}
 		return strings.ReplaceAll(fmt.Sprint(doc.Findings), " in database 0", "")
 	}
-	before := source.must("DEBUG", "DIGEST")
+	before := source.Must("DEBUG", "DIGEST")
 	got := findings("-t", "temp", "--db", "1=none")
 	m.check("the check", got, 0, 0, []string{
 		"{problem LCS}", "{problem RENAME}", "{warning EVAL}", "{note DEBUG}", "{problem OBJECT REFCOUNT}", `{problem ""}`,
 		`{problem "list"}`, `{problem "stream"}`, `{problem "hash"}`, `{problem "set"}`, `{problem "zset"}`, `{warning "string"}`, `{warning "huge"}`,
 		`{problem "kkk`, "{warning maxmemory-policy allkeys-lru}", "{note libraries}", "{problem 1}", "{problem 3}",
 	})
-	if strings.Contains(got, "fits") || strings.Contains(got, "MSET") || source.must("DEBUG", "DIGEST") != before {
+	if strings.Contains(got, "fits") || strings.Contains(got, "MSET") || source.Must("DEBUG", "DIGEST") != before {
 		m.t.Errorf("a false finding, or Redis has changed: %s", got)
 	}
 	m.check("without a table", findings(), 0, 0, []string{"{note 3}", "{problem RENAME}"})

@@ -1,4 +1,4 @@
-package main
+package redis
 
 import (
 	"flag"
@@ -11,27 +11,28 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 )
 
 // keyWorld is a cluster of one replica server with a connection to its Redis port.
 type keyWorld struct {
-	*world
+	*fixture.World
 	t       *testing.T
 	address string
-	port    side
+	port    fixture.Redis
 }
 
 func newKeyWorld(t *testing.T, replicaExtra string) *keyWorld {
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Redis: true, Steady: true, ReplicaExtra: replicaExtra,
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Redis: true, Steady: true, ReplicaExtra: replicaExtra,
 		Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
-	ports, err := w.cluster.Redis()
-	w.cluster.Must(err)
-	return &keyWorld{world: w, t: t, address: ports[0], port: dialSide(t, ports[0])}
+	ports, err := w.Cluster.Redis()
+	w.Cluster.Must(err)
+	return &keyWorld{World: w, t: t, address: ports[0], port: fixture.DialRedis(t, ports[0])}
 }
 
 func (w *keyWorld) run(name string, f func(*keyWorld)) {
-	w.t.Run(name, func(t *testing.T) { f(&keyWorld{w.world, t, w.address, dialSide(t, w.address)}) })
+	w.t.Run(name, func(t *testing.T) { f(&keyWorld{w.World, t, w.address, fixture.DialRedis(t, w.address)}) })
 }
 
 // create makes a table and selects it.
@@ -39,7 +40,7 @@ func (w *keyWorld) create(name, layout string) {
 	w.t.Helper()
 	options := map[string]string{"": "-p 2", "slots": "-p 2 -e redis.layout=slots", "single": "-e redis.layout=single"}[layout]
 	w.expect("temp", "create "+name+" -r 1 "+options, 0)
-	w.port.must("SELECT", name)
+	w.port.Must("SELECT", name)
 }
 
 func (w *keyWorld) expect(table, line string, code int, texts ...string) {
@@ -53,9 +54,9 @@ func (w *keyWorld) expect(table, line string, code int, texts ...string) {
 // answers checks commands and their replies, given in turn.
 func (w *keyWorld) answers(table string, pairs ...string) {
 	w.t.Helper()
-	w.port.must("SELECT", table)
+	w.port.Must("SELECT", table)
 	for pair := range slices.Chunk(pairs, 2) {
-		if got := strings.Join(leaves(w.port.Do(pair[0])), " "); got != pair[1] {
+		if got := strings.Join(fixture.Leaves(w.port.Do(pair[0])), " "); got != pair[1] {
 			w.t.Errorf("table %s: %s: got %q, want %q", table, pair[0], got, pair[1])
 		}
 	}
@@ -75,20 +76,20 @@ func TestCopyingAndDeletingRedisKeys(t *testing.T) {
 func (w *keyWorld) layouts() {
 	w.create("chain0", "single")
 	for _, key := range []string{"db", "{db}1", "tag", "{tag}1", "\x00\xff"} {
-		w.port.must("ZADD", key, 1, "", 2, "\x00h")
+		w.port.Must("ZADD", key, 1, "", 2, "\x00h")
 	}
-	w.port.must("MSET", "", "no name", "plain", "text")
-	w.port.must("SET", "exact", "v", "PXAT", 1000*farAway+1)
-	w.port.must("SETRANGE", "long", 1_500_000, "end")
-	w.port.must("HSET", "fields", "a", 1, "b", 2)
-	w.port.must("HEXPIREAT", "fields", farAway, "FIELDS", 1, "a")
+	w.port.Must("MSET", "", "no name", "plain", "text")
+	w.port.Must("SET", "exact", "v", "PXAT", 1000*fixture.FarAway+1)
+	w.port.Must("SETRANGE", "long", 1_500_000, "end")
+	w.port.Must("HSET", "fields", "a", 1, "b", 2)
+	w.port.Must("HEXPIREAT", "fields", fixture.FarAway, "FIELDS", 1, "a")
 	for _, add := range []string{"'rpush', KEYS[1], i", "'sadd', KEYS[1], i", "'zadd', KEYS[1], -i, i", "'hset', KEYS[1], i, i"} {
-		w.port.must("EVAL", "for i = 1, 1100 do redis.call("+add+") end", 1, add)
-		w.port.must("EXPIREAT", add, farAway)
+		w.port.Must("EVAL", "for i = 1, 1100 do redis.call("+add+") end", 1, add)
+		w.port.Must("EXPIREAT", add, fixture.FarAway)
 	}
-	fillStream(w.port, "stream", 1100)
-	sha := leaves(w.port.must("SCRIPT", "LOAD", "return 7"))[0]
-	want := w.port.contents("chain0", true, true)
+	fixture.FillStream(w.port, "stream", 1100)
+	sha := fixture.Leaves(w.port.Must("SCRIPT", "LOAD", "return 7"))[0]
+	want := w.port.Contents("chain0", true, true)
 	for i, layout := range []string{"slots", "single"} {
 		name := fmt.Sprint("chain", i+1)
 		w.create(name, layout)
@@ -100,10 +101,10 @@ func (w *keyWorld) layouts() {
 	w.answers("chain1", "DBSIZE", "0")
 	w.expect("chain3", "copy_data -a chain1", 0)
 	for _, table := range []string{"chain1", "chain3"} {
-		if got := w.port.contents(table, true, true); !maps.Equal(got, want) {
+		if got := w.port.Contents(table, true, true); !maps.Equal(got, want) {
 			w.t.Errorf("table %s has\n%.200q, want\n%.200q", table, got, want)
 		}
-		w.answers(table, "EVALSHA "+sha+" 0", "7", "PEXPIRETIME exact", fmt.Sprint(1000*farAway+1))
+		w.answers(table, "EVALSHA "+sha+" 0", "7", "PEXPIRETIME exact", fmt.Sprint(1000*fixture.FarAway+1))
 	}
 	w.expect("chain0", "copy_data -a chain1 --no_ttl", 0)
 	w.answers("chain1", "TTL exact", "-1", "HTTL fields FIELDS 1 a", "-1")
@@ -128,7 +129,7 @@ func (w *keyWorld) readers() {
 	const fill = "for i = 1, ARGV[1] do redis.call('hset', '{k}h', i, ARGV[1]); redis.call('rpush', '{k}l', ARGV[1]) end"
 	for _, size := range []int{2100, 3100} {
 		w.create(fmt.Sprint("size", size), "")
-		w.port.must("EVAL", fill, 1, "k", size)
+		w.port.Must("EVAL", fill, 1, "k", size)
 	}
 	w.create("read", "slots")
 	w.expect("size2100", "copy_data -a read", 0)
@@ -139,7 +140,7 @@ func (w *keyWorld) readers() {
 	}()
 	for len(done) == 0 {
 		for _, command := range []string{"HVALS {k}h", "LRANGE {k}l 0 -1"} {
-			all := leaves(w.port.Do(command))
+			all := fixture.Leaves(w.port.Do(command))
 			if kinds := slices.Compact(slices.Clone(all)); len(kinds) != 1 || kinds[0] != fmt.Sprint(len(all)) {
 				w.t.Errorf("%s: %d elements with the values %.5q", command, len(all), kinds)
 			}
@@ -191,13 +192,13 @@ func TestCopyFitsTheWriteLimitOfItsTarget(t *testing.T) {
 	w := newKeyWorld(t, "[limits]\nmax_write = \"4KiB\"\n")
 	w.create("from", "single")
 	for i := range 100 {
-		w.port.must("RPUSH", "list", strings.Repeat("x", 200+i))
-		w.port.must("APPEND", "string", strings.Repeat("y", 200+i))
-		w.port.must("SET", i, strings.Repeat("z", 200))
+		w.port.Must("RPUSH", "list", strings.Repeat("x", 200+i))
+		w.port.Must("APPEND", "string", strings.Repeat("y", 200+i))
+		w.port.Must("SET", i, strings.Repeat("z", 200))
 	}
 	w.create("to", "single")
 	w.expect("from", "copy_data -a to", 0, "copied 102 Redis keys")
-	if got, want := w.port.contents("to", true, true), w.port.contents("from", true, true); !maps.Equal(got, want) {
+	if got, want := w.port.Contents("to", true, true), w.port.Contents("from", true, true); !maps.Equal(got, want) {
 		t.Errorf("got\n%.50q, want\n%.50q", got, want)
 	}
 }
@@ -219,7 +220,7 @@ func TestCopyMemory(t *testing.T) {
 		"redis.call('zadd', 'large', i, 'member:' .. i)":                                                                *copyElements,
 	} {
 		for i := 0; i < count; i += 1000 {
-			w.port.must("EVAL", "for i = 0 + ARGV[1], 0 + ARGV[2] do "+script+" end", 1, "any", i, min(i+1000, count)-1)
+			w.port.Must("EVAL", "for i = 0 + ARGV[1], 0 + ARGV[2] do "+script+" end", 1, "any", i, min(i+1000, count)-1)
 		}
 	}
 	w.create("to", "single")

@@ -1,4 +1,4 @@
-package main
+package redis
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/engine/redis/redistest"
 )
 
@@ -22,11 +23,11 @@ func TestLibrariesFollowTheirTable(t *testing.T) {
 		w.answers(table, "FCALL f 1 a", result, "FCALL f 1 b", result, "FUNCTION LIST", "library_name l engine LUA functions name f description null flags")
 	}
 	w.create("first", "single")
-	w.port.must("FUNCTION", "LOAD", library("l", "f", 1))
+	w.port.Must("FUNCTION", "LOAD", library("l", "f", 1))
 	w.answers("first", "SCRIPT FLUSH", "OK", "SET a 1", "OK")
 
 	w.create("copy", "slots")
-	w.port.must("FUNCTION", "LOAD", library("l", "f", 2))
+	w.port.Must("FUNCTION", "LOAD", library("l", "f", 2))
 	w.expect("first", "copy_data --no_overwrite -a copy", 0)
 	has("copy", "2")
 	w.create("second", "")
@@ -45,19 +46,19 @@ func TestLibrariesFollowTheirTable(t *testing.T) {
 
 	// To Redis, where two of the tables conflict, and back.
 	url := "unix://" + redistest.Start(t)
-	original := dialSide(t, strings.TrimPrefix(url, "unix://"))
-	w.port.must("SELECT", "second")
-	w.port.must("FUNCTION", "LOAD", "REPLACE", library("l", "g", 3))
-	w.port.must("FUNCTION", "LOAD", library("clash", "f", 4))
-	w.port.must("FUNCTION", "LOAD", library("more", "h", 5))
+	original := fixture.DialRedis(t, strings.TrimPrefix(url, "unix://"))
+	w.port.Must("SELECT", "second")
+	w.port.Must("FUNCTION", "LOAD", "REPLACE", library("l", "g", 3))
+	w.port.Must("FUNCTION", "LOAD", library("clash", "f", 4))
+	w.port.Must("FUNCTION", "LOAD", library("more", "h", 5))
 	const tables = "--db 1=imported --db 2=second "
 	dump := filepath.Join(folder, "dump.rdb")
 	for _, target := range []string{url, dump} {
 		w.expect("first", "redis_export "+tables+target, 5, "name=l", "name=clash", "2 left out")
 	}
-	loaded := dialSide(t, redistest.StartWith(t, "--dir", folder))
-	for _, s := range []side{original, loaded} {
-		if got := s.ask("FCALL", "f", 0) + s.ask("FCALL", "h", 0) + s.ask("FCALL", "g", 0); got != ":1\r\n:5\r\n-ERR Function not found\r\n" {
+	loaded := fixture.DialRedis(t, redistest.StartWith(t, "--dir", folder))
+	for _, s := range []fixture.Redis{original, loaded} {
+		if got := s.Ask("FCALL", "f", 0) + s.Ask("FCALL", "h", 0) + s.Ask("FCALL", "g", 0); got != ":1\r\n:5\r\n-ERR Function not found\r\n" {
 			t.Errorf("Redis replies %q", got)
 		}
 	}

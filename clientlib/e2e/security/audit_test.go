@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
@@ -16,7 +17,7 @@ import (
 
 // auditedWorld is a cluster that allows logins, with the administrator root and one audit log.
 type auditedWorld struct {
-	*world
+	*fixture.World
 	t       *testing.T
 	logFile string
 }
@@ -27,7 +28,7 @@ func newAuditedWorld(t *testing.T, moreSettings string) *auditedWorld {
 	w := &auditedWorld{t: t, logFile: filepath.Join(t.TempDir(), "audit.log")}
 	section := fmt.Sprintf("[login]\nmode = \"allowed\"\nadministrators = [\"root\"]\ncluster_secret = %q\naudit_log = %q\n%s\n",
 		w.secretFile("the secret of this cluster"), w.logFile, moreSettings)
-	w.world = newWorldOf(t, onebox.Options{
+	w.World = fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Redis: true, MetaExtra: section, ReplicaExtra: section,
 		Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}},
 	})
@@ -103,7 +104,7 @@ func (w *auditedWorld) logged(records ...string) (text string) {
 func TestAuditLog(t *testing.T) {
 	t.Parallel()
 	w := newAuditedWorld(t, "")
-	meta, replica := w.cluster.Metas()[0], w.cluster.Replicas()[0]
+	meta, replica := w.Cluster.Metas()[0], w.Cluster.Replicas()[0]
 	for name, address := range map[string]string{"meta": meta, "replica": replica} {
 		page := address + "/updateConfig?" + name + "=hidden"
 		w.get(200, "root", rootPassword, page)
@@ -122,7 +123,7 @@ func TestAuditLog(t *testing.T) {
 	} {
 		w.Exec(t, strings.Fields(root+line), "") // the records below show the outcome
 	}
-	ports, err := w.cluster.Redis()
+	ports, err := w.Cluster.Redis()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
@@ -20,30 +21,30 @@ import (
 // certificate that expires soon.
 func TestCertificateLifecycle(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Secure: true, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	dir := onebox.AuthorityDir(w.cluster.Dir)
+	dir := onebox.AuthorityDir(w.Cluster.Dir)
 	shop, brief := filepath.Join(dir, "shop"), filepath.Join(dir, "brief")
 	check(onebox.Issuance{Authority: dir, Out: shop, Validity: time.Hour}.User("shop"))
 	check(onebox.Issuance{Authority: dir, Out: brief, Validity: 24 * time.Hour}.Server("onebox", []string{"127.0.0.1"}))
 	_, err := onebox.Revoke(dir, nil)
 	check(err)
-	for _, n := range w.cluster.Nodes {
+	for _, n := range w.Cluster.Nodes {
 		text, err := os.ReadFile(n.Config())
 		check(err)
 		changed := strings.Replace(string(text), "[security]\n", "[security]\nrevocation_list = \"../secure/crl.pem\"\n", 1)
 		check(os.WriteFile(n.Config(), []byte(strings.ReplaceAll(changed, "secure/server.", "secure/brief.")), 0o600))
-		check(w.cluster.Restart(n.Name))
+		check(w.Cluster.Restart(n.Name))
 	}
-	w.script(t, "the grant", "pegasus-shell grant shop read,write t\npegasus-shell rotate_token_key")
+	w.Script(t, "the grant", "pegasus-shell grant shop read,write t\npegasus-shell rotate_token_key")
 
-	client, err := clientlib.Dial(clientlib.Options{Metas: w.cluster.Metas(), TLSFiles: &clientlib.TLSFiles{
-		Authorities: w.cluster.Access().Authorities, Certificate: shop + ".pem", Key: shop + ".key",
+	client, err := clientlib.Dial(clientlib.Options{Metas: w.Cluster.Metas(), TLSFiles: &clientlib.TLSFiles{
+		Authorities: w.Cluster.Access().Authorities, Certificate: shop + ".pem", Key: shop + ".key",
 	}})
 	check(err)
 	defer client.Close()
@@ -61,12 +62,12 @@ func TestCertificateLifecycle(t *testing.T) {
 	check(err)
 	testenv.Eventually(t, "the open connection to be refused", func() bool { return table.Set(t.Context(), []byte("k"), nil, nil) != nil })
 
-	options := clientlib.Options{Metas: w.cluster.Metas()}
-	w.cluster.AsAdministrator(&options)
+	options := clientlib.Options{Metas: w.Cluster.Metas()}
+	w.Cluster.AsAdministrator(&options)
 	operator, err := clientlib.Dial(options)
 	check(err)
 	defer operator.Close()
-	for _, n := range w.cluster.Nodes {
+	for _, n := range w.Cluster.Nodes {
 		testenv.Succeeds(t, "the expiry metric of "+n.Name, func() error {
 			conn, err := operator.Connect(t.Context(), n.Address)
 			if err != nil {
@@ -100,8 +101,8 @@ func TestDaemonsIgnoreClientCredentials(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w := newWorldOf(t, onebox.Options{Bin: bin, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Bin: bin, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}}})
 	w.Env = append(w.Env, "TABLE=t")
-	w.inFolder(t, w.cluster.Dir)(`printf 'hash_key,value\nk,loaded\n' | $shell bulk_files - -p local -r one --config replica1/replica.toml --load
+	w.InFolder(t, w.Cluster.Dir)(`printf 'hash_key,value\nk,loaded\n' | $shell bulk_files - -p local -r one --config replica1/replica.toml --load
 $shell get k ''`, "loaded")
 }

@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"strings"
@@ -19,7 +19,7 @@ func TestPasswordRules(t *testing.T) {
 	}
 	w.shell(0, "user add a:b --new-password-file "+w.secretFile("cafe\u0301: no 10"))
 	w.shell(0, "grant a:b settings --cluster")
-	for _, address := range []string{w.cluster.Metas()[0], w.cluster.Replicas()[0]} {
+	for _, address := range []string{w.Cluster.Metas()[0], w.Cluster.Replicas()[0]} {
 		w.get(200, "a:b", "caf\u00e9: no 10", address+"/configs")
 	}
 }

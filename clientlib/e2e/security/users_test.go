@@ -1,4 +1,4 @@
-package main
+package security
 
 import (
 	"os"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 )
 
@@ -13,7 +14,7 @@ import (
 // names the missing one.
 func TestUsers(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Secure: true, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Secure: true, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}})
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("of ann\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"encoding/json"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/clientlib/internal/shell/words"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -58,13 +59,13 @@ func shape(t *testing.T, text string) string {
 }
 
 // world variables that scripts may use.
-func (w *world) vars(t *testing.T) *strings.Replacer {
-	replica := w.cluster.Replicas()
-	data := filepath.Join(w.cluster.Dir, "replica1", "data")
-	return strings.NewReplacer("$METAS", strings.Join(w.cluster.Metas(), ","), "$NODE1", replica[0], "$NODE2", replica[1],
-		"$NODE3", replica[2], "$DATA", data, "$BACKUPS", filepath.Join(w.cluster.Dir, "backups"),
+func vars(t *testing.T, w *fixture.World) *strings.Replacer {
+	replica := w.Cluster.Replicas()
+	data := filepath.Join(w.Cluster.Dir, "replica1", "data")
+	return strings.NewReplacer("$METAS", strings.Join(w.Cluster.Metas(), ","), "$NODE1", replica[0], "$NODE2", replica[1],
+		"$NODE3", replica[2], "$DATA", data, "$BACKUPS", filepath.Join(w.Cluster.Dir, "backups"),
 		"$NODE4", heldport.Address(t), "$NEWMETA", heldport.Address(t), "$NEWRAFT", heldport.Address(t), // no servers
-		"$TMP", w.tmp)
+		"$TMP", w.Tmp)
 }
 
 // Every command, one command line at a time, against one real cluster.
@@ -81,12 +82,12 @@ func (w *world) vars(t *testing.T) *strings.Replacer {
 func TestEveryCommand(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorld(t)
-	vars := w.vars(t)
+	w := fixture.StartDefault(t)
+	vars := vars(t, w)
 	used := map[string]bool{}
 	var kept []string // pairs of name and value
 	const rdb = "REDIS0009\xfe\x00" + "\x00\x08greeting\x05hello" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	if err := errors.Join(os.WriteFile(filepath.Join(w.tmp, "dump.rdb"), []byte(rdb), 0o600),
+	if err := errors.Join(os.WriteFile(filepath.Join(w.Tmp, "dump.rdb"), []byte(rdb), 0o600),
 		os.MkdirAll(vars.Replace("$BACKUPS/loads"), 0o755)); err != nil {
 		t.Fatal(err)
 	}
@@ -96,16 +97,16 @@ func TestEveryCommand(t *testing.T) {
 			err := fmt.Errorf("%s: want kill or restart", d.Pos)
 			switch d.CmdArgs[0].Key {
 			case "kill":
-				err = w.cluster.Kill(name)
+				err = w.Cluster.Kill(name)
 			case "restart":
-				err = w.cluster.Restart(name)
+				err = w.Cluster.Restart(name)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
 			return "ok\n"
 		}
-		input := strings.NewReplacer(kept...).Replace(vars.Replace(postponePolicy(d.Input)))
+		input := strings.NewReplacer(kept...).Replace(vars.Replace(fixture.PostponePolicy(d.Input)))
 		for _, word := range strings.Fields(input) {
 			used[word] = true
 		}
@@ -148,7 +149,7 @@ func TestEveryCommand(t *testing.T) {
 		case code != 0:
 			out += fmt.Sprintf("[exit %d]\n", code)
 		}
-		out = w.normal(out)
+		out = w.Normalize(out)
 		if head > 0 {
 			lines := strings.SplitAfter(out, "\n")
 			out = strings.Join(lines[:min(head, len(lines))], "")
@@ -164,7 +165,7 @@ func TestEveryCommand(t *testing.T) {
 			t.Errorf("%d bytes came back as %d: %.100q", len(file), len(out), out)
 		}
 	}
-	if b, err := os.ReadFile(filepath.Join(w.tmp, "removed")); err != nil || string(b) != "\"a\"\n\"b\"\n" {
+	if b, err := os.ReadFile(filepath.Join(w.Tmp, "removed")); err != nil || string(b) != "\"a\"\n\"b\"\n" {
 		t.Errorf("multi_del_range -o wrote %q, %v", b, err)
 	}
 	out, _ := w.Exec(t, []string{"__complete", ""}, "")

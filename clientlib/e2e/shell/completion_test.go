@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
@@ -18,11 +19,11 @@ import (
 const bashCompletion = "/usr/share/bash-completion/bash_completion"
 
 // commandLine starts bash or zsh at a terminal, with the completion that pegasus-shell makes for it.
-func commandLine(t *testing.T, w *world, name string) *terminal {
+func commandLine(t *testing.T, w *fixture.World, name string) *terminal {
 	t.Helper()
 	path := testenv.Program(t, name)
 	dir := t.TempDir()
-	if err := os.Symlink(os.Args[0], filepath.Join(dir, "pegasus-shell")); err != nil {
+	if err := os.Symlink(w.Program, filepath.Join(dir, "pegasus-shell")); err != nil {
 		t.Fatal(err)
 	}
 	rc, args := filepath.Join(dir, ".zshrc"), []string{"-d", "-i"}
@@ -45,7 +46,7 @@ func commandLine(t *testing.T, w *world, name string) *terminal {
 // What Tab makes of a beginning, in the shells that people have.
 func TestCompletionInShells(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}, {Name: "stat", Partitions: 1, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}, {Name: "stat", Partitions: 1, Replicas: 1}}})
 	for _, name := range []string{"bash", "zsh"} {
 		t.Run(name, func(t *testing.T) {
 			x := commandLine(t, w, name)
@@ -82,8 +83,7 @@ func TestCompletionScripts(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"bash", "zsh"} {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.Command(os.Args[0], "completion", name)
-			cmd.Env = append(os.Environ(), envRun+"=1")
+			cmd := exec.Command(onebox.Program(t, "clientlib/pegasus-shell"), "completion", name)
 			script, err := cmd.Output()
 			if err != nil || !bytes.Contains(script, []byte("__complete")) {
 				t.Fatalf("completion %s: %v\n%s", name, err, script)

@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"encoding/json"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -19,7 +20,7 @@ import (
 
 // operated is a cluster that commands are tried on for what they bring about: four servers, so that there is always one to move to.
 type operated struct {
-	*world
+	*fixture.World
 	t *testing.T
 }
 
@@ -72,7 +73,7 @@ func (o *operated) members(table string, partition int) *members {
 // outsider is a server that has nothing of the partition.
 func (o *operated) outsider(m *members) string {
 	o.t.Helper()
-	for _, n := range o.cluster.Replicas() {
+	for _, n := range o.Cluster.Replicas() {
 		if !m.has(n) {
 			return n
 		}
@@ -106,7 +107,7 @@ func (o *operated) held(node string) (replicas, primaries int) {
 func TestCommandsHaveTheirEffect(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{
+	w := fixture.Start(t, onebox.Options{
 		Replicas: 4, Shards: 1, MetaExtra: "[cluster]\nlive_percentage = 1", Tables: []onebox.Table{{Name: "t", Partitions: 4, Replicas: 3}},
 	})
 	for _, step := range []struct {
@@ -116,7 +117,7 @@ func TestCommandsHaveTheirEffect(t *testing.T) {
 		{"balance", balanceMoves}, {"disk_migrate", diskMigrates}, {"jobs", jobsObey}, {"drain", drainEmpties}, {"meta", metaIsReplaced},
 		{"ddd_diagnose", deadIsRevived}, {"recover", clusterIsRecovered},
 	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(&operated{w.in(t), t}) }) {
+		if !t.Run(step.name, func(t *testing.T) { step.run(&operated{w.In(t), t}) }) {
 			return
 		}
 	}
@@ -165,10 +166,10 @@ func diskMigrates(o *operated) {
 	if moved.GPID == "" {
 		o.t.Fatalf("no secondary on %s: %+v", node, places())
 	}
-	more := "more:" + filepath.Join(o.tmp, "more")
+	more := "more:" + filepath.Join(o.Tmp, "more")
 	o.do("add_disk", "-n", node, "-d", more)
 	// For the next start, as operators are told to: a later test restarts servers that may have put a replica there.
-	o.configure(o.cluster.At(node).Name, func(text string) string {
+	o.configure(o.Cluster.At(node).Name, func(text string) string {
 		return strings.Replace(text, `data_dirs = ["data"]`, fmt.Sprintf(`data_dirs = ["data", %q]`, more), 1)
 	})
 	o.do("disk_migrate", "-n", node, "-g", moved.GPID, "-f", moved.Tag, "-t", "more")
@@ -195,7 +196,7 @@ func jobsObey(o *operated) {
 	// A table on all servers: nobody can take what the fourth one has, so the job cannot end by itself.
 	o.do("create", "wide", "-p", "2", "-r", "4")
 	o.healthy()
-	node := o.cluster.Named("replica4").Address
+	node := o.Cluster.Named("replica4").Address
 	id := strconv.Itoa(o.job("decommission", node, "--yes").ID)
 	testenv.Eventually(o.t, "the job waits", func() bool {
 		j := o.job("job", id)
@@ -261,15 +262,15 @@ func (o *operated) metaMembers() []metaMember {
 // configure rewrites the configuration of a node.
 func (o *operated) configure(name string, change func(string) string) {
 	o.t.Helper()
-	n, err := o.cluster.Node(name)
-	o.cluster.Must(err)
+	n, err := o.Cluster.Node(name)
+	o.Cluster.Must(err)
 	text, err := os.ReadFile(n.Config())
-	o.cluster.Must(err)
+	o.Cluster.Must(err)
 	changed := change(string(text))
 	if changed == string(text) {
 		o.t.Fatalf("%s: nothing to change in\n%s", name, text)
 	}
-	o.cluster.Must(os.WriteFile(n.Config(), []byte(changed), 0o644))
+	o.Cluster.Must(os.WriteFile(n.Config(), []byte(changed), 0o644))
 }
 
 const joins = "[node]\njoin = \"yes\"\n"
@@ -278,7 +279,7 @@ const joins = "[node]\njoin = \"yes\"\n"
 func metaIsReplaced(o *operated) {
 	all := o.metaMembers()
 	gone := all[slices.IndexFunc(all, func(m metaMember) bool { return !m.Leader })]
-	name := o.cluster.At(gone.Address).Name
+	name := o.Cluster.At(gone.Address).Name
 	if out := o.do("meta_remove", gone.Address, "--yes"); !strings.Contains(out, "has 2 members and needs each") {
 		o.t.Errorf("nobody is told that the group must not lose another one: %s", out)
 	}
@@ -288,10 +289,10 @@ func metaIsReplaced(o *operated) {
 	if n := len(o.metaMembers()); n != len(all)-1 || has() {
 		o.t.Errorf("%d members after %s was removed: %+v", n, gone.Address, o.metaMembers())
 	}
-	o.cluster.Must(o.cluster.Kill(name))
-	o.cluster.Must(o.cluster.WipeData(name))
+	o.Cluster.Must(o.Cluster.Kill(name))
+	o.Cluster.Must(o.Cluster.WipeData(name))
 	o.configure(name, func(text string) string { return strings.Replace(text, "[node]\n", joins, 1) })
-	o.cluster.Must(o.cluster.Start(name))
+	o.Cluster.Must(o.Cluster.Start(name))
 	o.do("meta_add", gone.Address, gone.Raft)
 	if n := len(o.metaMembers()); n != len(all) || !has() {
 		o.t.Errorf("%d members after %s was added: %+v", n, gone.Address, o.metaMembers())
@@ -305,9 +306,9 @@ func deadIsRevived(o *operated) {
 	o.do("-t", "lone", "set", "h", "s", "v")
 	m := o.members("lone", 0)
 	first, last := m.others()[0], m.Primary
-	o.cluster.Must(o.cluster.Kill(o.cluster.At(first).Name))
+	o.Cluster.Must(o.Cluster.Kill(o.Cluster.At(first).Name))
 	testenv.Eventually(o.t, "the primary is alone", func() bool { return len(o.members("lone", 0).others()) == 0 })
-	o.cluster.Must(o.cluster.Kill(o.cluster.At(last).Name))
+	o.Cluster.Must(o.Cluster.Kill(o.Cluster.At(last).Name))
 	var table struct {
 		General struct {
 			AppID int `json:"app_id"`
@@ -332,7 +333,7 @@ func deadIsRevived(o *operated) {
 	}
 	// As long as the primary is thought to live, what the other one has is of no use, and would be thrown away.
 	testenv.Eventually(o.t, "it is listed as dead", listed(func(m member) bool { return m.Node == last && !m.Alive }))
-	o.cluster.Must(o.cluster.Start(o.cluster.At(first).Name))
+	o.Cluster.Must(o.Cluster.Start(o.Cluster.At(first).Name))
 	testenv.Eventually(o.t, "it is listed with what the other one has", listed(func(m member) bool { return m.Node == first && m.Alive && m.Ballot > 0 && m.Committed != "unknown" }))
 	if out, code := o.Exec(o.t, []string{"ddd_diagnose", "-g", gpid, "-d"}, ""); code != 2 || !strings.Contains(out, "pass --yes") {
 		o.t.Errorf("without --yes: [exit %d] %s", code, out)
@@ -345,7 +346,7 @@ func deadIsRevived(o *operated) {
 		out, code := o.Exec(o.t, []string{"-t", "lone", "get", "h", "s"}, "")
 		return code == 0 && out == "\"v\"\n"
 	})
-	o.cluster.Must(o.cluster.Start(o.cluster.At(last).Name))
+	o.Cluster.Must(o.Cluster.Start(o.Cluster.At(last).Name))
 	o.healthy()
 }
 
@@ -354,19 +355,19 @@ func clusterIsRecovered(o *operated) {
 	o.do("-t", "t", "set", "h", "s", "kept")
 	o.do("-t", "t", "set_app_envs", "default_ttl", "100000")
 	metas := []string{"meta1", "meta2", "meta3"}
-	o.cluster.Must(o.cluster.Kill(metas...))
+	o.Cluster.Must(o.Cluster.Kill(metas...))
 	for _, name := range metas {
-		o.cluster.Must(o.cluster.WipeData(name))
+		o.Cluster.Must(o.Cluster.WipeData(name))
 		o.configure(name, func(text string) string {
 			text = strings.Replace(text, joins, "[node]\n", 1)
 			return regexp.MustCompile(`(?m)^\[cluster\]\n`).ReplaceAllString(text, "[cluster]\nrecover_from_replica_server = \"yes\"\n")
 		})
 	}
-	o.cluster.Must(o.cluster.Start(metas...))
+	o.Cluster.Must(o.Cluster.Start(metas...))
 	var out string
 	testenv.Eventually(o.t, "the tables are recovered", func() bool {
 		var code int
-		out, code = o.Exec(o.t, []string{"recover", "-s", strings.Join(o.cluster.Replicas(), ","), "--yes"}, "")
+		out, code = o.Exec(o.t, []string{"recover", "-s", strings.Join(o.Cluster.Replicas(), ","), "--yes"}, "")
 		return code == 0
 	})
 	if !strings.HasPrefix(out, "recovered") {
@@ -389,10 +390,10 @@ func clusterIsRecovered(o *operated) {
 	// Former members may still have replicas. Without the history of the partitions, these are
 	// quarantined, and health reports them until an operator deletes them.
 	testenv.Succeeds(o.t, "the recovered cluster to be healthy", func() error {
-		for _, disk := range []string{filepath.Join(o.cluster.Dir, "replica*", "data"), filepath.Join(o.tmp, "more")} {
+		for _, disk := range []string{filepath.Join(o.Cluster.Dir, "replica*", "data"), filepath.Join(o.Tmp, "more")} {
 			quarantined, _ := filepath.Glob(filepath.Join(disk, "reps", "*.quarantined"))
 			for _, dir := range quarantined {
-				o.cluster.Must(os.RemoveAll(dir))
+				o.Cluster.Must(os.RemoveAll(dir))
 			}
 		}
 		if out, code := o.Exec(o.t, []string{"health"}, ""); code != 0 {

@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/testenv"
 )
@@ -139,7 +140,7 @@ func commandsOf(t *testing.T, page, text string, shell map[string]bool) (list []
 
 // reader follows the manual on a cluster of its own.
 type reader struct {
-	*world
+	*fixture.World
 	t    *testing.T
 	dir  string // working directory
 	node string
@@ -152,7 +153,7 @@ func (r *reader) fill(text string) string {
 	for _, optional := range []string{`\[[^][]*\]`, `\[[^][]*\]`, `,\.\.\.`} {
 		text = regexp.MustCompile(optional).ReplaceAllString(text, "")
 	}
-	return strings.NewReplacer("10.0.0.1:34601", r.cluster.Metas()[0], "10.0.0.", "127.0.0.", "HOST:PORT", r.node, "ADDRESS", r.node, "TABLE", "temp",
+	return strings.NewReplacer("10.0.0.1:34601", r.Cluster.Metas()[0], "10.0.0.", "127.0.0.", "HOST:PORT", r.node, "ADDRESS", r.node, "TABLE", "temp",
 		"PROVIDER", "local", "NEW_NAME", "anew", "COMMAND", "set", "help GROUP", "help data", "disk2:/data", "disk2:"+r.dir).Replace(text)
 }
 
@@ -200,7 +201,7 @@ func (r *reader) run(c example) {
 // runRedis runs redis-cli in a subtest, which is skipped if the program is missing.
 func (r *reader) runRedis(args string, shown []string) {
 	r.t.Run("redis-cli", func(t *testing.T) {
-		servers, err := r.cluster.Redis()
+		servers, err := r.Cluster.Redis()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -226,21 +227,13 @@ func TestEveryPageIsListed(t *testing.T) {
 
 // newReader starts a cluster, and prepares the files that the manual's commands name.
 func newReader(t *testing.T, o onebox.Options) *reader {
-	w := newWorldOf(t, o)
-	sources, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &reader{world: w, t: t, dir: t.TempDir(), node: w.cluster.Replicas()[2], sources: sources}
-	config := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"onebox\"\nmetas = [%q]\n", w.cluster.Metas()[0])
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := fixture.Start(t, o)
+	r := &reader{World: w, t: t, dir: t.TempDir(), node: w.Cluster.Replicas()[2], sources: testenv.Root()}
+	config := fmt.Sprintf("timeout = \"30s\"\n[[clusters]]\nname = \"onebox\"\nmetas = [%q]\n", w.Cluster.Metas()[0])
 	for name, text := range map[string]string{
 		"shell.toml": config, "photo.jpg": "\xff\xd8\x00", "commands.txt": "ls\nuse temp\n",
 		"mapping.json": `{"hash_key": "${0}", "values": [{"sort_key": "name", "value": "${1}"}, {"sort_key": "city", "value": "${2}"}]}`,
-		"users.csv":    "id,name,city,balance,until\n1,Ann,Zürich,12.5,\n2,Zoë,Tōkyō,-3,2100-12-31\n", "bin/pegasus-shell": "#!/bin/sh\nexec " + self + ` "$@"` + "\n",
+		"users.csv":    "id,name,city,balance,until\n1,Ann,Zürich,12.5,\n2,Zoë,Tōkyō,-3,2100-12-31\n", "bin/pegasus-shell": "#!/bin/sh\nexec " + w.Program + ` "$@"` + "\n",
 	} {
 		path := filepath.Join(r.dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -269,7 +262,7 @@ func TestQuickStart(t *testing.T) {
 	r := newReader(t, onebox.Options{Metas: 1, DevDatabases: true})
 	for _, page := range []string{"README.md", "conf/docs/start/quick-start.md"} {
 		text, err := os.ReadFile(testenv.Root(page))
-		r.cluster.Must(err)
+		r.Cluster.Must(err)
 		for _, c := range commandsOf(t, page, string(text), nil) {
 			if strings.HasPrefix(c.text, "bin/pegasus-shell ") || strings.HasPrefix(c.text, "redis-cli ") {
 				r.run(c)
@@ -325,12 +318,12 @@ func TestManual(t *testing.T) {
 // askServers sends the remote commands of the jobs page to the meta leader. Each must succeed once
 // the jobs before it have ended.
 func (r *reader) askServers(page string) {
-	client, err := r.cluster.Client()
+	client, err := r.Cluster.Client()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer client.Close()
-	a, leader := admin.New(client), r.cluster.Metas()[0]
+	a, leader := admin.New(client), r.Cluster.Metas()[0]
 	r.run(example{text: "add_backup_policy -p NAME -b PROVIDER -a TABLE", shell: true})
 	r.run(example{text: "decommission HOST:PORT", shell: true}) // a job that does not end: there is no other server for its replicas
 	requests := regexp.MustCompile("(?m)^\\| (`[^|]*`) \\|").FindAllStringSubmatch(page[strings.Index(page, "\n## Remote commands"):], -1)

@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"os"
@@ -12,6 +12,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/hinshun/vt10x"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
 )
 
@@ -114,8 +115,8 @@ var keyNames = strings.NewReplacer("<space>", " ", "<tab>", "\t", "<enter>", "\r
 //	what is drawn from the line with the prompt on, once the prompt is back, or once TEXT is drawn
 func TestSession(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	x := startTerminal(t, w.Env, os.Args[0])
+	w := fixture.StartDefault(t)
+	x := startTerminal(t, w.Env, w.Program)
 	x.await(t, 0, "the prompt", func(_ []string, before string, _ bool) bool { return before == "test>" })
 	datadriven.RunTest(t, "testdata/session.txt", func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "keys" {
@@ -131,14 +132,14 @@ func TestSession(t *testing.T) {
 		x.keys(t, keyNames.Replace(strings.TrimSuffix(d.Input, "\n")))
 		switch {
 		case until == "end":
-			return w.normal(x.await(t, row, "end", func(_ []string, _ string, ended bool) bool { return ended }))
+			return w.Normalize(x.await(t, row, "end", func(_ []string, _ string, ended bool) bool { return ended }))
 		case until != "":
 			drawn := x.await(t, row, until, func(lines []string, _ string, _ bool) bool {
 				return strings.Contains(strings.Join(lines, "\n"), until)
 			})
-			return w.normal(strings.ReplaceAll(drawn, "^C", "")) // which the terminal draws, unless something is drawn over it
+			return w.Normalize(strings.ReplaceAll(drawn, "^C", "")) // which the terminal draws, unless something is drawn over it
 		}
-		return w.normal(x.await(t, row, "the prompt", func(lines []string, before string, _ bool) bool {
+		return w.Normalize(x.await(t, row, "the prompt", func(lines []string, before string, _ bool) bool {
 			// While a line is redrawn the cursor passes its prompt, with the hint below it.
 			return len(lines) > 1 && lines[len(lines)-1] == before && strings.HasPrefix(before, "test") && strings.HasSuffix(before, ">")
 		}))
@@ -147,6 +148,6 @@ func TestSession(t *testing.T) {
 		t.Errorf("the shell ended with %v", err)
 	}
 	// A cluster that was given by its addresses says its name.
-	x = startTerminal(t, w.Env, os.Args[0], "-c", strings.Join(w.cluster.Metas(), ","))
+	x = startTerminal(t, w.Env, w.Program, "-c", strings.Join(w.Cluster.Metas(), ","))
 	x.await(t, 0, "the prompt", func(_ []string, before string, _ bool) bool { return before == "onebox>" })
 }

@@ -1,4 +1,4 @@
-package main
+package shell
 
 import (
 	"archive/tar"
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -54,7 +55,7 @@ func readBundle(t *testing.T, name string) map[string]string {
 }
 
 // bundle runs support_bundle until it has all the wanted files, and returns its files and output.
-func (w *world) bundle(t *testing.T, wanted []string, args ...string) (files map[string]string, out string) {
+func bundle(t *testing.T, w *fixture.World, wanted []string, args ...string) (files map[string]string, out string) {
 	t.Helper()
 	testenv.Succeeds(t, "a bundle with all files", func() error {
 		name, code := filepath.Join(t.TempDir(), "bundle.tar.gz"), 0
@@ -81,13 +82,13 @@ func serverFiles(kind, address string, names ...string) (list []string) {
 
 func TestSupportBundle(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{
+	w := fixture.Start(t, onebox.Options{
 		Secure: true, Encrypted: true, Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}},
 		ReplicaExtra: "[requests]\nslow_threshold = \"1us\"",
 	})
-	meta, replica := w.cluster.Metas()[0], w.cluster.Replicas()[0]
+	meta, replica := w.Cluster.Metas()[0], w.Cluster.Replicas()[0]
 	secrets := []string{"private-hash", "private-sort", "private-value", "password of ann"}
-	password := filepath.Join(w.tmp, "password")
+	password := filepath.Join(w.Tmp, "password")
 	if err := os.WriteFile(password, []byte(secrets[3]), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +101,7 @@ func TestSupportBundle(t *testing.T) {
 		}
 	}
 	// Every line of the cluster's keys, secrets and passwords is a secret too.
-	entries, err := filepath.Glob(filepath.Join(filepath.Dir(w.cluster.Access().PasswordFile), "*"))
+	entries, err := filepath.Glob(filepath.Join(filepath.Dir(w.Cluster.Access().PasswordFile), "*"))
 	if err != nil || len(entries) < 3 {
 		t.Fatalf("the cluster's secrets: %v, %v", entries, err)
 	}
@@ -117,7 +118,7 @@ func TestSupportBundle(t *testing.T) {
 	wanted := []string{"manifest.json", "cluster/problems.json", "cluster/tables.json", "cluster/partitions/temp.json", "cluster/duplications.json"}
 	wanted = append(wanted, serverFiles("meta", meta, common...)...)
 	wanted = append(wanted, serverFiles("replica", replica, append(common, "replicas.json", "disks.json")...)...)
-	files, out := w.bundle(t, wanted, "support_bundle", "--cpu_profile", "100ms")
+	files, out := bundle(t, w, wanted, "support_bundle", "--cpu_profile", "100ms")
 	t.Log(out)
 	if log := files[serverFiles("replica", replica, "log.jsonl")[0]]; !strings.Contains(log, "slow request") {
 		t.Errorf("the log lacks the slow requests:\n%s", log)
@@ -133,7 +134,7 @@ func TestSupportBundle(t *testing.T) {
 		}
 	}
 
-	denied := filepath.Join(w.tmp, "denied.tar.gz")
+	denied := filepath.Join(w.Tmp, "denied.tar.gz")
 	out, code := w.Exec(t, []string{"--user", "ann", "--password-file", password, "support_bundle", denied}, "")
 	if _, err := os.Stat(denied); code != 1 || !strings.Contains(out, "right to control the cluster") || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without the permission: [exit %d] %s; the archive: %v", code, out, err)
@@ -153,20 +154,20 @@ func TestSupportBundle(t *testing.T) {
 func TestSupportBundleWithServersDown(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{Logins: true, Metas: 1, Replicas: 2, NoTables: true})
+	w := fixture.Start(t, onebox.Options{Logins: true, Metas: 1, Replicas: 2, NoTables: true})
 	w.Env = append(w.Env, "PEGASUS_TLS_AUTHORITIES=")
-	up, down := w.cluster.Replicas()[0], w.cluster.Replicas()[1]
+	up, down := w.Cluster.Replicas()[0], w.Cluster.Replicas()[1]
 	log := serverFiles("replica", up, "log.jsonl")
-	if err := w.cluster.Kill("replica2"); err != nil {
+	if err := w.Cluster.Kill("replica2"); err != nil {
 		t.Fatal(err)
 	}
-	files, out := w.bundle(t, append(log, "cluster/problems.json"), "--timeout", "3s", "support_bundle", "--cpu_profile", "0s")
+	files, out := bundle(t, w, append(log, "cluster/problems.json"), "--timeout", "3s", "support_bundle", "--cpu_profile", "0s")
 	if missing := serverFiles("replica", down, "version.json")[0]; !strings.Contains(files["manifest.json"], missing) || !strings.Contains(out, missing) {
 		t.Errorf("the dead server is not named:\n%s\n%s", out, files["manifest.json"])
 	}
 
-	if err := w.cluster.Kill("meta1"); err != nil {
+	if err := w.Cluster.Kill("meta1"); err != nil {
 		t.Fatal(err)
 	}
-	w.bundle(t, log, "--timeout", "2s", "support_bundle", "--cpu_profile", "0s", "--servers", up, "-o")
+	bundle(t, w, log, "--timeout", "2s", "support_bundle", "--cpu_profile", "0s", "--servers", up, "-o")
 }

@@ -1,15 +1,14 @@
-package main
+package shell
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -17,15 +16,15 @@ import (
 
 func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
-	o, client := &operated{w, t}, w.cluster.Connect()
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
+	o, client := &operated{w, t}, w.Cluster.Connect()
 	names := []string{"orders_日本", "my table", "team/orders", `@a"b\c,%2F#?&+;<i>'`}
 	for _, name := range names {
 		_, err := client.CreateTable(testcluster.Context(t), clientlib.TableSpec{Name: name, Partitions: 1, Replicas: 1})
-		w.cluster.Must(err)
+		w.Cluster.Must(err)
 		o.do("-t", name, "set", "k", "s", "kept")
 		o.do("grant", "*", "read", name)
-		if page := pageAt(w.cluster.Metas()[0], "/api/v1/table?name="+strings.ReplaceAll(url.QueryEscape(name), "+", "%20")); !strings.HasPrefix(page, "{") {
+		if page := fixture.PageAt(w.Cluster.Metas()[0], "/api/v1/table?name="+strings.ReplaceAll(url.QueryEscape(name), "+", "%20")); !strings.HasPrefix(page, "{") {
 			t.Errorf("the console gets %q for table %s", page, name)
 		}
 	}
@@ -40,10 +39,10 @@ func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 			t.Errorf("ls shows the table %q", table.Name)
 		}
 	}
-	for _, n := range w.cluster.Nodes {
+	for _, n := range w.Cluster.Nodes {
 		for _, name := range names {
 			label := fmt.Sprintf("=%q", name)
-			testenv.Eventually(t, "the label "+label+" on "+n.Name, func() bool { return strings.Contains(pageAt(n.Address, "/metrics"), label) })
+			testenv.Eventually(t, "the label "+label+" on "+n.Name, func() bool { return strings.Contains(fixture.PageAt(n.Address, "/metrics"), label) })
 		}
 	}
 	o.do("backup", "--all", "local", "--wait")
@@ -59,15 +58,4 @@ func TestUnusualTableNamesWorkEverywhere(t *testing.T) {
 	}
 	o.do("backup", names[3], "local", "--wait")
 	o.do("add_backup_policy", "-p", "nightly", "-b", "local", "-a", names[1])
-}
-
-// pageAt returns the body of a server's HTTP page, or "" after an error.
-func pageAt(address, path string) string {
-	resp, err := http.Get("http://" + address + path)
-	if err != nil {
-		return ""
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body)
-	return string(text)
 }

@@ -1,4 +1,4 @@
-package main
+package split
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -77,8 +78,8 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorldOf(t, onebox.Options{Steady: true, Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}})
-			table, want := openTemp(t, w, testcluster.Timeout), map[string]string{}
+			w := fixture.Start(t, onebox.Options{Steady: true, Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}})
+			table, want := fixture.OpenTemp(t, w, testcluster.Timeout), map[string]string{}
 			write := func(first int, value string) {
 				for i := first; i < first+20; i++ {
 					if err := table.Set(t.Context(), fmt.Append(nil, i), []byte("s"), []byte(value)); err != nil {
@@ -89,7 +90,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			}
 			write(0, "before")
 			queries := 0
-			proxy, held, release := holdRequest(t, w.cluster.Metas()[0], func(request []byte) bool {
+			proxy, held, release := holdRequest(t, w.Cluster.Metas()[0], func(request []byte) bool {
 				if c.step != "" {
 					return isStep(request, c.step)
 				}
@@ -110,7 +111,7 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			case <-ended:
 				t.Fatalf("the merge ended before the step: %v\n%s", err, out)
 			}
-			w.script(t, "split", "pegasus-shell split temp --yes "+c.split)
+			w.Script(t, "split", "pegasus-shell split temp --yes "+c.split)
 			if c.writable {
 				write(10, "after")
 			}
@@ -119,13 +120,13 @@ func TestMergeThatMeetsASplitLosesNothing(t *testing.T) {
 			if (err == nil) != (c.partitions == 1) {
 				t.Errorf("the merge ended with error %v:\n%s", err, out)
 			}
-			if got := contents(t, w, "temp"); !maps.Equal(got, want) {
+			if got := fixture.Contents(t, w, "temp"); !maps.Equal(got, want) {
 				t.Errorf("the table has %v, want %v", got, want)
 			}
-			if n := openTemp(t, w, testcluster.Timeout).Partitions(); n != c.partitions {
+			if n := fixture.OpenTemp(t, w, testcluster.Timeout).Partitions(); n != c.partitions {
 				t.Errorf("%d partitions, want %d", n, c.partitions)
 			}
-			if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merg") || strings.Contains(out, proto.EnvBlock) {
+			if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t temp get_app_envs"); strings.Contains(out, "temp_merg") || strings.Contains(out, proto.EnvBlock) {
 				t.Errorf("left behind:\n%s", out)
 			}
 		})

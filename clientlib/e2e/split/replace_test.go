@@ -1,24 +1,24 @@
-package main
+package split
 
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
-func smallWorld(t *testing.T, partitions int) *world {
+func smallWorld(t *testing.T, partitions int) *fixture.World {
 	t.Helper()
-	return newWorldOf(t, onebox.Options{
+	return fixture.Start(t, onebox.Options{
 		Steady: true, Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 1}},
 	})
 }
@@ -35,14 +35,10 @@ type heldShell struct {
 	release func()
 }
 
-func holdShell(t *testing.T, w *world, step proto.ReplaceStep, line string) *heldShell {
+func holdShell(t *testing.T, w *fixture.World, step proto.ReplaceStep, line string) *heldShell {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy, held, release := holdRequest(t, w.cluster.Metas()[0], func(request []byte) bool { return isStep(request, step) })
-	s := &heldShell{Cmd: exec.Command(self, strings.Fields("-c "+proxy+" --timeout 5m "+line)...), ended: make(chan struct{}), release: release}
+	proxy, held, release := holdRequest(t, w.Cluster.Metas()[0], func(request []byte) bool { return isStep(request, step) })
+	s := &heldShell{Cmd: exec.Command(w.Program, strings.Fields("-c "+proxy+" --timeout 5m "+line)...), ended: make(chan struct{}), release: release}
 	s.Env, s.Stdout, s.Stderr = w.Env, &s.out, &s.out
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
@@ -70,16 +66,16 @@ func (s *heldShell) finish(t *testing.T) {
 	}
 }
 
-func awaitWrites(t *testing.T, writer *splitWriter) {
+func awaitWrites(t *testing.T, writer *fixture.Writer) {
 	t.Helper()
-	before := writer.writes.Load()
-	testenv.Eventually(t, "more writes", func() bool { return writer.writes.Load() > before+20 })
+	before := writer.Writes.Load()
+	testenv.Eventually(t, "more writes", func() bool { return writer.Writes.Load() > before+20 })
 }
 
-func checkMerged(t *testing.T, w *world, writers []*splitWriter) {
+func checkMerged(t *testing.T, w *fixture.World, writers []*fixture.Writer) {
 	t.Helper()
-	noticedNothing(t, w, writers)
-	out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell app temp -j; pegasus-shell -t temp get_app_envs")
+	fixture.VerifyNoFailures(t, w, writers)
+	out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell app temp -j; pegasus-shell -t temp get_app_envs")
 	if strings.Contains(out, "temp_merg") || strings.Contains(out, proto.EnvBlock) || !strings.Contains(out, `"partition_count":1,`) {
 		t.Errorf("after the merge:\n%s", out)
 	}
@@ -93,7 +89,7 @@ func TestKilledMergeLeavesAWorkingTable(t *testing.T) {
 		t.Run(string(step), func(t *testing.T) {
 			t.Parallel()
 			w := smallWorld(t, 2)
-			writers, stop := splitWriters(t, w, 1)
+			writers, stop := fixture.StartWriters(t, w, 1)
 			shell := holdShell(t, w, step, "merge temp --to 1 --yes")
 			shell.kill()
 			shell.release()
@@ -113,13 +109,13 @@ func TestKilledMergeLeavesAWorkingTable(t *testing.T) {
 func TestStalledMergeLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 2)
-	writers, stop := splitWriters(t, w, 1)
+	writers, stop := fixture.StartWriters(t, w, 1)
 	shell := holdShell(t, w, proto.ReplaceExchange, "merge temp --to 1 --yes")
 	awaitWrites(t, writers[0])
 	stop()
 	shell.finish(t)
 	checkMerged(t, w, writers)
-	if out := w.script(t, "recall", "pegasus-shell recall 1; pegasus-shell -t temp_merged set a b c; pegasus-shell -t temp_merged get w0-0 s"); strings.Contains(out, "error") {
+	if out := w.Script(t, "recall", "pegasus-shell recall 1; pegasus-shell -t temp_merged set a b c; pegasus-shell -t temp_merged get w0-0 s"); strings.Contains(out, "error") {
 		t.Errorf("the recalled table: %s", out)
 	}
 }
@@ -127,24 +123,24 @@ func TestStalledMergeLosesNoWrite(t *testing.T) {
 func TestMergeBelowClusterVersion6(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 2)
-	writers, stop := splitWriters(t, w, 1)
-	proxy, _, _ := holdRequest(t, w.cluster.Metas()[0], func(request []byte) bool {
+	writers, stop := fixture.StartWriters(t, w, 1)
+	proxy, _, _ := holdRequest(t, w.Cluster.Metas()[0], func(request []byte) bool {
 		copy(request, bytes.ReplaceAll(request, []byte("table.replace"), []byte("table.unknown")))
 		return false
 	})
 	if out, err := w.Try(t, "pegasus-shell -c "+proxy+" set_layout temp slots --yes"); err == nil || !strings.Contains(out, "before 1.5.0") {
 		t.Errorf("set_layout: %v\n%s", err, out)
 	}
-	if out := w.script(t, "merge", "pegasus-shell -c "+proxy+" merge temp --to 1 --yes 2>&1"); !strings.Contains(out, "not atomic") {
+	if out := w.Script(t, "merge", "pegasus-shell -c "+proxy+" merge temp --to 1 --yes 2>&1"); !strings.Contains(out, "not atomic") {
 		t.Errorf("no note: %s", out)
 	}
 	stop()
 	checkMerged(t, w, writers)
 }
 
-func redisPort(t *testing.T, w *world) string {
+func redisPort(t *testing.T, w *fixture.World) string {
 	t.Helper()
-	ports, err := w.cluster.Redis()
+	ports, err := w.Cluster.Redis()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,16 +177,16 @@ func TestSetLayoutKeepsKeysAndClients(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 2)
 	address := redisPort(t, w)
-	port, subscriber := dialSide(t, address), dialSide(t, address)
-	w.script(t, "settings", "pegasus-shell -t temp set_app_envs default_ttl 86400 redis.notify_keyspace_events Ex")
+	port, subscriber := fixture.DialRedis(t, address), fixture.DialRedis(t, address)
+	w.Script(t, "settings", "pegasus-shell -t temp set_app_envs default_ttl 86400 redis.notify_keyspace_events Ex")
 	testenv.Eventually(t, "the settings", func() bool { return port.Do("SET a 1") == "+OK\r\n" && port.Do("TTL a") != ":-1\r\n" })
 	for _, line := range []string{"MSET {t}c 3 db 4 t 5", "RPUSH list x y", "HSET hash f v", "ZADD {t}z 1 m", "SADD set m n", "XADD stream 1-1 f v"} {
 		port.Do(line)
 	}
-	port.must("SET", "", "empty")
-	port.must("SETRANGE", "long", 2<<20, "end")
-	port.must("PEXPIREAT", "list", 1000*farAway+123)
-	sha := strings.Fields(port.must("SCRIPT", "LOAD", "return 7"))[1]
+	port.Must("SET", "", "empty")
+	port.Must("SETRANGE", "long", 2<<20, "end")
+	port.Must("PEXPIREAT", "list", 1000*fixture.FarAway+123)
+	sha := strings.Fields(port.Must("SCRIPT", "LOAD", "return 7"))[1]
 	reads := []string{
 		"MGET a {t}c db t", `GET ""`, "LRANGE list 0 -1", "PEXPIRETIME list", "HGETALL hash", "ZRANGE {t}z 0 -1 WITHSCORES", "SMEMBERS set", "PEXPIRETIME set",
 		"XRANGE stream - +", "PEXPIRETIME stream", "STRLEN long", "SMEMBERS large", "SCRIPT EXISTS " + sha,
@@ -199,23 +195,23 @@ func TestSetLayoutKeepsKeysAndClients(t *testing.T) {
 	for i := range 3000 {
 		large = append(large, i)
 	}
-	subscriber.must("SUBSCRIBE", "__keyevent@0__:expired")
+	subscriber.Must("SUBSCRIBE", "__keyevent@0__:expired")
 	stop := countUp(t, address)
 	for _, layout := range []string{"single", "slots", "none", "slots", "single", "none"} {
-		port.must(large...)
-		port.must("DEL", "large")
-		port.must("SADD", "large", layout)
+		port.Must(large...)
+		port.Must("DEL", "large")
+		port.Must("SADD", "large", layout)
 		var want []string
 		for _, line := range reads {
 			want = append(want, port.Do(line))
 		}
-		blocked, queued := dialSide(t, address), dialSide(t, address)
+		blocked, queued := fixture.DialRedis(t, address), fixture.DialRedis(t, address)
 		blocked.Send([]byte("BLPOP queue other 0\r\n"))
-		queued.must("MULTI")
-		queued.must("SET", "{q}1", layout)
+		queued.Must("MULTI")
+		queued.Must("SET", "{q}1", layout)
 
 		shell := holdShell(t, w, proto.ReplaceBlock, "set_layout temp "+layout+" --yes")
-		port.must("SET", "brief", "x", "PX", 300)
+		port.Must("SET", "brief", "x", "PX", 300)
 		shell.finish(t)
 
 		for i, line := range reads {
@@ -223,39 +219,39 @@ func TestSetLayoutKeepsKeysAndClients(t *testing.T) {
 				t.Errorf("%s: %s: got %q, want %q", layout, line, got, want[i])
 			}
 		}
-		queued.must("GET", "{q}1")
+		queued.Must("GET", "{q}1")
 		if got := queued.Do("EXEC"); !strings.Contains(got, layout) {
 			t.Errorf("%s: EXEC: %q", layout, got)
 		}
-		port.must("RPUSH", "other", layout)
+		port.Must("RPUSH", "other", layout)
 		if got := blocked.Reply(); !strings.Contains(got, layout) {
 			t.Errorf("%s: BLPOP: %q", layout, got)
 		}
-		port.must("SET", "after", "x", "PX", 400)
+		port.Must("SET", "after", "x", "PX", 400)
 		for event := ""; !strings.Contains(event, "after"); {
 			event = subscriber.Reply()
 		}
-		if out := w.script(t, "app", "pegasus-shell app temp -j; pegasus-shell ls -d -j"); strings.Count(out, `"redis_layout":"`+layout+`"`) != 2 {
+		if out := w.Script(t, "app", "pegasus-shell app temp -j; pegasus-shell ls -d -j"); strings.Count(out, `"redis_layout":"`+layout+`"`) != 2 {
 			t.Errorf("%s: %s", layout, out)
 		}
 	}
 	stop()
-	w.script(t, "split", "pegasus-shell split temp --wait --yes")
+	w.Script(t, "split", "pegasus-shell split temp --wait --yes")
 	if got := port.Do("GET {t}c"); got != "$1\r\n3\r\n" {
 		t.Errorf("after the split: %q", got)
 	}
-	testenv.Eventually(t, "the dead records to be reclaimed", func() bool { return w.countRecords(t, "temp") < 100 })
+	testenv.Eventually(t, "the dead records to be reclaimed", func() bool { return w.CountRecords(t, "temp") < 100 })
 }
 
 func TestCopiedKeyExpiresOnTime(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 2)
-	port, subscriber := dialSide(t, redisPort(t, w)), dialSide(t, redisPort(t, w))
-	port.must("XADD", "stream", "1-1", "f", "v")
-	w.script(t, "settings", "pegasus-shell -t temp set_app_envs redis.notify_keyspace_events Ex")
-	subscriber.must("SUBSCRIBE", "__keyevent@0__:expired")
+	port, subscriber := fixture.DialRedis(t, redisPort(t, w)), fixture.DialRedis(t, redisPort(t, w))
+	port.Must("XADD", "stream", "1-1", "f", "v")
+	w.Script(t, "settings", "pegasus-shell -t temp set_app_envs redis.notify_keyspace_events Ex")
+	subscriber.Must("SUBSCRIBE", "__keyevent@0__:expired")
 	shell := holdShell(t, w, proto.ReplaceBlock, "merge temp --to 1 --yes")
-	port.must("PEXPIRE", "stream", 2000)
+	port.Must("PEXPIRE", "stream", 2000)
 	shell.finish(t)
 	if event := subscriber.Reply(); !strings.Contains(event, "stream") {
 		t.Errorf("got %q", event)
@@ -265,8 +261,8 @@ func TestCopiedKeyExpiresOnTime(t *testing.T) {
 func TestViewByRedisKey(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 1)
-	w.script(t, "create", "pegasus-shell create one -r 1 -e redis.layout=single\npegasus-shell -t one export "+w.tmp+"/empty.csv --token_file "+w.tmp+"/token")
-	port := dialSide(t, redisPort(t, w))
+	w.Script(t, "create", "pegasus-shell create one -r 1 -e redis.layout=single\npegasus-shell -t one export "+w.Tmp+"/empty.csv --token_file "+w.Tmp+"/token")
+	port := fixture.DialRedis(t, redisPort(t, w))
 	for _, line := range []string{"SELECT one", "HSET user:9 name Ann", "ZADD z 1.5 m", "RPUSH l x", "XADD s 1-2 f v", `SCRIPT LOAD "return 1"`} {
 		port.Do(line)
 	}
@@ -288,20 +284,20 @@ func TestViewByRedisKey(t *testing.T) {
 		{"get user:9 name", `"Ann"`},
 		{`get db '\x00{\x00\x06user:9name'`, `"Ann"`},
 		{"count_data --redis -j", `"redis_key_count":5`},
-		{"changes --redis --hash_key z --count 2 --token_file " + w.tmp + "/token", `"value":"1.5","redis_record":"element","redis_key":"z","redis_element":"m"}`},
+		{"changes --redis --hash_key z --count 2 --token_file " + w.Tmp + "/token", `"value":"1.5","redis_record":"element","redis_key":"z","redis_element":"m"}`},
 		{`del user:9 "" --redis`, "OK"},
 		{"count_data --redis -j", `"redis_key_count":4`},
 		{"set hidden a b", "Redis clients do not see this record"},
 		{"full_scan", `"hidden" : "a" => "b"  (invisible to Redis clients)`},
 	} {
-		if out := w.script(t, c.line, "pegasus-shell -t one "+c.line+" 2>&1"); !strings.Contains(out, c.want) {
+		if out := w.Script(t, c.line, "pegasus-shell -t one "+c.line+" 2>&1"); !strings.Contains(out, c.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", c.line, out, c.want)
 		}
 	}
 	if out, err := w.Try(t, "pegasus-shell set_layout one none --yes"); err == nil || !strings.Contains(out, `hash key "hidden"`) {
 		t.Errorf("a layout change with a native record: %v\n%s", err, out)
 	}
-	if out := w.script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a"); strings.Contains(out, "one_merging") {
+	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a"); strings.Contains(out, "one_merging") {
 		t.Errorf("left behind:\n%s", out)
 	}
 }
@@ -310,7 +306,7 @@ func TestSetLayoutRefusesGeoTables(t *testing.T) {
 	t.Parallel()
 	w := smallWorld(t, 1)
 	for _, table := range []string{"places", "places_geo"} {
-		w.script(t, "create", "pegasus-shell create "+table+" -p 1 -r 1")
+		w.Script(t, "create", "pegasus-shell create "+table+" -p 1 -r 1")
 		w.Fails(t, "pegasus-shell set_layout "+table+" slots --yes", "belongs to a geo table")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package upgrade
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
@@ -31,9 +32,9 @@ type redisLoad struct {
 }
 
 // startRedisLoad returns a running load. stop ends it and verifies every element.
-func startRedisLoad(t *testing.T, w *world) (l *redisLoad, stop func()) {
-	ports, err := w.cluster.Redis()
-	w.cluster.Must(err)
+func startRedisLoad(t *testing.T, w *fixture.World) (l *redisLoad, stop func()) {
+	ports, err := w.Cluster.Redis()
+	w.Cluster.Must(err)
 	l = &redisLoad{t: t, ports: ports}
 	for from := 0; from < largeKey; from += 500 {
 		l.grow("large", from, from+500)

@@ -1,4 +1,4 @@
-package main
+package upgrade
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/clusterversion"
@@ -50,16 +51,16 @@ func (p programs) install(t *testing.T, from string) {
 // restarter restarts servers for a command of the shell, which asks through one pipe and reads the
 // answer from another one.
 type restarter struct {
-	w         *world
+	w         *fixture.World
 	ask, done string
 
 	mu        sync.Mutex // the race detector does not see the order that the pipes impose
 	restarted []string
 }
 
-func newRestarter(t *testing.T, w *world) *restarter {
+func newRestarter(t *testing.T, w *fixture.World) *restarter {
 	t.Helper()
-	r := &restarter{w: w, ask: filepath.Join(w.tmp, "ask"), done: filepath.Join(w.tmp, "done")}
+	r := &restarter{w: w, ask: filepath.Join(w.Tmp, "ask"), done: filepath.Join(w.Tmp, "done")}
 	for _, p := range []string{r.ask, r.done} {
 		if err := unix.Mkfifo(p, 0o600); err != nil {
 			t.Fatal(err)
@@ -88,15 +89,15 @@ func newRestarter(t *testing.T, w *world) *restarter {
 }
 
 func (r *restarter) restart(address string) string {
-	at := slices.IndexFunc(r.w.cluster.Nodes, func(n *onebox.Node) bool { return n.Address == address })
+	at := slices.IndexFunc(r.w.Cluster.Nodes, func(n *onebox.Node) bool { return n.Address == address })
 	if at < 0 {
 		return "no server " + address
 	}
-	name := r.w.cluster.Nodes[at].Name
+	name := r.w.Cluster.Nodes[at].Name
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restarted = append(r.restarted, name)
-	if err := r.w.cluster.RestartDrained(name); err != nil {
+	if err := r.w.Cluster.RestartDrained(name); err != nil {
 		return err.Error()
 	}
 	return "ok"
@@ -122,14 +123,14 @@ type upgradeRun struct {
 	*restarter
 	t         *testing.T
 	installed programs
-	writers   []*splitWriter
+	writers   []*fixture.Writer
 	redis     *redisLoad
 }
 
 func (u *upgradeRun) restartMetas(bin string, names ...string) {
 	u.installed.install(u.t, bin)
 	for _, name := range names {
-		u.w.cluster.Must(u.w.cluster.Restart(name))
+		u.w.Cluster.Must(u.w.Cluster.Restart(name))
 	}
 }
 
@@ -138,23 +139,23 @@ func (u *upgradeRun) roll(bin string) {
 	// Servers of an earlier release stop without telling clients which writes they have not read.
 	if old, _ := oldRelease(u.t); bin != old {
 		for _, w := range u.writers {
-			before := w.failed.Load()
-			w.crashing.Store(true)
+			before := w.Failed.Load()
+			w.Crashing.Store(true)
 			defer func() {
-				w.crashing.Store(false)
-				if failed, restarts := w.failed.Load()-before, len(u.w.cluster.Names(onebox.Replica)); failed > int64(restarts) {
-					u.t.Errorf("%s: %d writes failed during %d restarts", w.name, failed, restarts)
+				w.Crashing.Store(false)
+				if failed, restarts := w.Failed.Load()-before, len(u.w.Cluster.Names(onebox.Replica)); failed > int64(restarts) {
+					u.t.Errorf("%s: %d writes failed during %d restarts", w.Name, failed, restarts)
 				}
 			}()
 		}
 	}
 	u.installed.install(u.t, bin)
-	began, earlier := time.Now(), u.w.cluster.Failovers()
-	out := u.w.script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
-	if restarted := u.takeRestarted(); !slices.Equal(restarted, u.w.cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
+	began, earlier := time.Now(), u.w.Cluster.Failovers()
+	out := u.w.Script(u.t, "upgrade", "pegasus-shell upgrade --yes --restart '"+u.command()+"'")
+	if restarted := u.takeRestarted(); !slices.Equal(restarted, u.w.Cluster.Names(onebox.Replica)) || !strings.Contains(out, "done") {
 		u.t.Fatalf("restarted %v\n%s", restarted, out)
 	}
-	for _, f := range u.w.cluster.Failovers() {
+	for _, f := range u.w.Cluster.Failovers() {
 		if !slices.Contains(earlier, f) {
 			u.t.Errorf("a failover during the upgrade: %v", f)
 		}
@@ -166,10 +167,10 @@ func (u *upgradeRun) roll(bin string) {
 // crash kills a replica server, and waits until the writers are served without it.
 func (u *upgradeRun) crash(name string) {
 	for _, w := range u.writers {
-		w.crashing.Store(true)
-		defer w.crashing.Store(false)
+		w.Crashing.Store(true)
+		defer w.Crashing.Store(false)
 	}
-	c := u.w.cluster
+	c := u.w.Cluster
 	c.Must(c.Kill(name))
 	testenv.Eventually(u.t, "the failover of "+name, func() bool {
 		return !slices.Contains(slices.Concat(c.Members("temp")...), c.Named(name))
@@ -177,16 +178,16 @@ func (u *upgradeRun) crash(name string) {
 	// The failover can end within milliseconds, before a writer notices its lost connections.
 	const writesToAllPartitions = 100
 	for _, w := range u.writers {
-		from := w.writes.Load()
-		testenv.Eventually(u.t, "writes after the failover", func() bool { return w.writes.Load() > from+writesToAllPartitions })
+		from := w.Writes.Load()
+		testenv.Eventually(u.t, "writes after the failover", func() bool { return w.Writes.Load() > from+writesToAllPartitions })
 	}
 	u.redis.awaitRound()
 }
 
 func (u *upgradeRun) start(name, bin string) {
 	u.installed.install(u.t, bin)
-	u.w.cluster.Must(u.w.cluster.Start(name))
-	u.w.cluster.Settle()
+	u.w.Cluster.Must(u.w.Cluster.Start(name))
+	u.w.Cluster.Settle()
 }
 
 // failOver crashes a replica server and starts it from bin.
@@ -213,25 +214,25 @@ func TestUpgrade(t *testing.T) {
 	if o.Redis = old != now && version >= clusterversion.ExtendedRedisKeys; o.Redis {
 		o.Tables = append(o.Tables, onebox.Table{Name: redisTable, Partitions: 8, Replicas: 3})
 	}
-	w := newWorldOf(t, o)
+	w := fixture.Start(t, o)
 	u.restarter = newRestarter(t, w)
-	writers, stop := splitWriters(t, w, 2)
+	writers, stop := fixture.StartWriters(t, w, 2)
 	u.writers = writers
 	stopRedis := func() {}
 	if o.Redis {
 		u.redis, stopRedis = startRedisLoad(t, w)
 	}
 	if old != now {
-		u.restartMetas(now, w.cluster.Names(onebox.Meta)...) // the oldest release has no upgrade job
+		u.restartMetas(now, w.Cluster.Names(onebox.Meta)...) // the oldest release has no upgrade job
 	}
 	u.roll(now)
-	wantStoredUUIDs(t, w)
+	fixture.WantStoredUUIDs(t, w)
 	if version < clusterversion.Latest {
 		u.rollBackAndFinalize(old, now, version)
 	}
 	stop()
 	stopRedis()
-	noticedNothing(t, w, writers)
+	fixture.VerifyNoFailures(t, w, writers)
 	if old != now {
 		for _, table := range o.Tables {
 			w.Succeeds(t, "pegasus-shell check_replicas --wait "+table.Name)
@@ -241,13 +242,13 @@ func TestUpgrade(t *testing.T) {
 
 func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterVersion) {
 	const finalize = "pegasus-shell finalize_upgrade --yes"
-	t, w, metas := u.t, u.w, u.w.cluster.Names(onebox.Meta)
+	t, w, metas := u.t, u.w, u.w.Cluster.Names(onebox.Meta)
 	w.AwaitSuccess(t, "pegasus-shell health", "upgrade_not_finalized")
 
 	// Of any three members, one is old and one is new after the first two failovers.
 	u.failOver("replica1", old)
 	u.failOver("replica2", old)
-	w.Fails(t, finalize, "replica server "+w.cluster.Named("replica1").Address+" runs an older release")
+	w.Fails(t, finalize, "replica server "+w.Cluster.Named("replica1").Address+" runs an older release")
 	u.failOver("replica3", now)
 	u.failOver("replica4", now)
 	u.failOver("replica1", old)
@@ -267,7 +268,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	wantClusterVersion(t, w, clusterversion.Latest)
 	u.failOver("replica1", now)
 
-	last := w.cluster.Named("replica2")
+	last := w.Cluster.Named("replica2")
 	awaitStamp(t, last)
 	u.crash(last.Name)
 	wantRefusal(t, old, last, "version")
@@ -280,13 +281,13 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 func TestUpgradePauses(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
 	r := newRestarter(t, w)
 	out, err := w.Try(t, "pegasus-shell upgrade 99.1 --yes --restart '"+r.command()+"'")
 	if restarted := r.takeRestarted(); err == nil || len(restarted) != 1 || !strings.Contains(out, "not 99.1") {
 		t.Fatalf("restarted %v: %v\n%s", restarted, err, out)
 	}
-	client, err := w.cluster.Client()
+	client, err := w.Cluster.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -296,7 +297,7 @@ func TestUpgradePauses(t *testing.T) {
 	if err != nil || len(jobs) == 0 || jobs[0].Status != "paused" || jobs[0].Version != "99.1" {
 		t.Fatal(jobs, err)
 	}
-	if _, err := a.Drain(t.Context(), w.cluster.Replicas()[0]); err == nil {
+	if _, err := a.Drain(t.Context(), w.Cluster.Replicas()[0]); err == nil {
 		t.Error("a server is drained beside an upgrade")
 	}
 	if _, err := a.ControlJob(t.Context(), jobs[0].ID, "cancel"); err != nil {

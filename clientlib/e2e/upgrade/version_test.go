@@ -1,4 +1,4 @@
-package main
+package upgrade
 
 import (
 	"crypto/sha256"
@@ -16,6 +16,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
@@ -24,13 +25,13 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-func wantClusterVersion(t *testing.T, w *world, v proto.ClusterVersion) {
+func wantClusterVersion(t *testing.T, w *fixture.World, v proto.ClusterVersion) {
 	t.Helper()
 	w.AwaitSuccess(t, fmt.Sprintf(`pegasus-shell cluster_info | grep -E '^cluster_version\W+%d$'`, v))
 	for path, text := range map[string]string{"/metrics": `pegasus_meta_cluster_version\S* %d\n`, "/api/v1/overview": `"cluster_version": ?%d\b`} {
 		want := regexp.MustCompile(fmt.Sprintf(text, v))
 		testenv.Eventually(t, "the cluster version in "+path, func() bool {
-			return slices.ContainsFunc(w.cluster.Metas(), func(meta string) bool { return want.MatchString(pageAt(meta, path)) })
+			return slices.ContainsFunc(w.Cluster.Metas(), func(meta string) bool { return want.MatchString(fixture.PageAt(meta, path)) })
 		})
 	}
 }
@@ -82,12 +83,12 @@ func awaitStamp(t *testing.T, n *onebox.Node) (path string, content []byte) {
 
 func TestDirectoriesOfANewerReleaseAreRefused(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, onebox.Options{Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
+	w := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}})
 	wantClusterVersion(t, w, clusterversion.Latest)
-	for _, n := range w.cluster.Nodes {
+	for _, n := range w.Cluster.Nodes {
 		path, content := awaitStamp(t, n)
-		w.cluster.Must(w.cluster.Kill(n.Name))
-		w.cluster.Must(os.WriteFile(path, storedStamp.ReplaceAll(content, []byte(`"version":99,"release":"9.0.0"`)), 0o644))
+		w.Cluster.Must(w.Cluster.Kill(n.Name))
+		w.Cluster.Must(os.WriteFile(path, storedStamp.ReplaceAll(content, []byte(`"version":99,"release":"9.0.0"`)), 0o644))
 		wantRefusal(t, onebox.Daemons(t), n, "needs release 9.0.0")
 	}
 }
@@ -103,27 +104,27 @@ func TestUpgradeOfAReceiver(t *testing.T) {
 	installed := programs(t.TempDir())
 	installed.install(t, old)
 	o := onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 1}}, Redis: true}
-	here := newWorldOf(t, o)
+	here := fixture.Start(t, o)
 	o.Bin, o.Redis = string(installed), false
-	there := newWorldOf(t, o)
-	there.Succeeds(t, "pegasus-shell add_cluster here 1 "+here.cluster.Metas()[0]+" --own_id 2")
-	here.Succeeds(t, "pegasus-shell add_cluster there 2 "+there.cluster.Metas()[0]+" --own_id 1\npegasus-shell add_dup temp there --wait -r 1")
-	ports, err := here.cluster.Redis()
-	here.cluster.Must(err)
+	there := fixture.Start(t, o)
+	there.Succeeds(t, "pegasus-shell add_cluster here 1 "+here.Cluster.Metas()[0]+" --own_id 2")
+	here.Succeeds(t, "pegasus-shell add_cluster there 2 "+there.Cluster.Metas()[0]+" --own_id 1\npegasus-shell add_dup temp there --wait -r 1")
+	ports, err := here.Cluster.Redis()
+	here.Cluster.Must(err)
 	if reply := redistest.Dial(t, ports[0]).Do("XADD events 1-1 n 1"); reply != "$3\r\n1-1\r\n" {
 		t.Fatal(reply)
 	}
 	if version < clusterversion.ExtendedRedisKeys {
 		here.AwaitSuccess(t, "pegasus-shell query_dup temp -d", "waiting for an upgrade of the other cluster", "release 1.3.0")
-		if got := contents(t, there, "temp"); len(got) > 0 {
+		if got := fixture.Contents(t, there, "temp"); len(got) > 0 {
 			t.Errorf("the old cluster has received %q", got)
 		}
 		installed.install(t, onebox.Daemons(t))
-		for _, n := range there.cluster.Nodes {
-			there.cluster.Must(there.cluster.Restart(n.Name))
+		for _, n := range there.Cluster.Nodes {
+			there.Cluster.Must(there.Cluster.Restart(n.Name))
 		}
 	}
-	testenv.Eventually(t, "the stream to arrive", func() bool { return maps.Equal(contents(t, there, "temp"), contents(t, here, "temp")) })
+	testenv.Eventually(t, "the stream to arrive", func() bool { return maps.Equal(fixture.Contents(t, there, "temp"), fixture.Contents(t, here, "temp")) })
 }
 
 func TestUpgradeOfADevelopmentServer(t *testing.T) {

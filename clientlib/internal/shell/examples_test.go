@@ -30,7 +30,7 @@ var refusedExamples = map[string]string{
 
 // Every command's example is a line of the script that TestEveryCommand runs on a real cluster.
 func TestExamplesAreRun(t *testing.T) {
-	script, err := os.ReadFile("../../pegasus-shell/testdata/commands.txt")
+	script, err := os.ReadFile("../../e2e/shell/testdata/commands.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

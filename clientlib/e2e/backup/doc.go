@@ -1,0 +1,2 @@
+// Package backup tests backups, restores and storage providers on real clusters.
+package backup

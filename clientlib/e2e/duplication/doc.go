@@ -1,0 +1,2 @@
+// Package duplication tests duplication and the change feed on real clusters.
+package duplication

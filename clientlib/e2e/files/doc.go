@@ -1,0 +1,2 @@
+// Package files tests imports, exports and bulk loads on real clusters.
+package files

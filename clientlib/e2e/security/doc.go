@@ -1,0 +1,2 @@
+// Package security tests users, certificates and the audit log on real clusters.
+package security

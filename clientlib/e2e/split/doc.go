@@ -1,0 +1,2 @@
+// Package split tests splits, merges and layout changes on real clusters.
+package split
