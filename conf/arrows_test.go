@@ -22,6 +22,7 @@ var arrows = map[string][]string{
 	"netcore/proto":     {"netcore/invariant"},
 	"netcore/invariant": {},
 	"netcore/testenv":   {},
+	"netcore/timelimit": {},
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
@@ -66,7 +67,7 @@ var arrows = map[string][]string{
 	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
 	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":             {"engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis":             {"netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":      {"netcore/resp"},
 	"engine/redis/rdb":         {"engine/redis/keystore"},
 	"shard/internal/tableenv":  {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
@@ -118,7 +119,7 @@ var arrows = map[string][]string{
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
-		"engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/membudget", "shard/internal/databases", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
+		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/membudget", "shard/internal/databases", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
 		"shard/internal/inspect", "shard/internal/tracking", "shard/internal/readiness", "shard/internal/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/databases":   {},
@@ -195,7 +196,7 @@ var arrows = map[string][]string{
 
 	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
-	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/redis/redistest", "netcore/..."},
+	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/format/bulkload", "engine/objstore", "engine/redis/redistest", "netcore/resp", "netcore/testenv"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
 	"clientlib/clienttest":  {"engine", "engine/mem", "engine/receipt", "netcore/clusterversion", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
@@ -234,7 +235,7 @@ var arrows = map[string][]string{
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn"},
 	"conf/onebox":           {"conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/disk/atomicfile"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
-	"conf/testcluster":      {"conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/disk/atomicfile"},
+	"conf/testcluster":      {"netcore/timelimit", "conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/disk/atomicfile"},
 	"conf/pegasus-onebox":   {"conf", "conf/onebox", "conf/version"},
 
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},

@@ -28,7 +28,7 @@ func (c *cluster) enterAs(r role) *testClient {
 func (c *testClient) callClaiming(user string, code proto.Code, g proto.GPID, args func([]byte) []byte) proto.ErrCode {
 	c.t.Helper()
 	c.seq++
-	out, mark := proto.AppendRequest(nil, code, g, c.seq, 10000, 0)
+	out, mark := proto.AppendRequest(nil, code, g, c.seq, requestTimeoutMS, 0)
 	c.out = proto.FinishRelayed(args(out), mark, user)
 	c.flush()
 	reply := c.recv()

@@ -14,11 +14,11 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// requestTimeoutMS is long enough that a slow machine sheds no request.
+const requestTimeoutMS = int32(patience / time.Millisecond)
+
 // testClient speaks THFT over one connection, with as many requests in flight as the test likes.
 type testClient struct {
-	// patient sends requests without a timeout, which a slow machine does not shed.
-	patient bool
-
 	t    testing.TB
 	conn net.Conn
 	in   *bufio.Reader
@@ -49,11 +49,8 @@ func tryDial(addr string) (*testClient, error) {
 // add puts a request into the output; flush sends what was added.
 func (c *testClient) add(code proto.Code, g proto.GPID, hash uint64, args func([]byte) []byte) int32 {
 	c.seq++
-	mark, timeoutMS := 0, int32(10000)
-	if c.patient {
-		timeoutMS = noTimeout
-	}
-	c.out, mark = proto.AppendRequest(c.out, code, g, c.seq, timeoutMS, hash)
+	var mark int
+	c.out, mark = proto.AppendRequest(c.out, code, g, c.seq, requestTimeoutMS, hash)
 	c.out = proto.FinishRequest(args(c.out), mark)
 	return c.seq
 }

@@ -15,7 +15,7 @@ import (
 func (c *testClient) detour(target *groupNode, user string, code proto.Code, args func([]byte) []byte) proto.ErrCode {
 	c.t.Helper()
 	c.seq++
-	frame, mark := proto.AppendRequest(c.out, code, part0, c.seq, 10000, proto.KeyHash([]byte("h")))
+	frame, mark := proto.AppendRequest(c.out, code, part0, c.seq, requestTimeoutMS, proto.KeyHash([]byte("h")))
 	c.out = proto.FinishDetour(args(frame), mark, user, target.id)
 	c.flush()
 	reply := c.recv()

@@ -9,7 +9,7 @@ import (
 
 // serve handles a request for a partition of this shard. The request's views die when serve returns.
 func (sh *Shard) serve(d session.Dest, req *proto.Request) {
-	d.Until = fairshare.Deadline(d.At, req.TimeoutMS)
+	d.Until = fairshare.Deadline(d.At, sh.opts.Limits.Time.Timeout(req.TimeoutMS))
 	sh.admit(d, req, false)
 }
 

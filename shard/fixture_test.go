@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/session"
 )
@@ -35,7 +36,7 @@ func baseOptions(dir string, shards, base int, metas ...string) Options {
 		ShardPort: base + 1, Metas: metas,
 		Limits: Limits{
 			MaxFrame: 8 << 20, MaxWrite: 1 << 20, MaxSessions: 200, MaxInbound: 16 << 20, MaxOutbound: 16 << 20, MaxScanners: 100,
-			ScannerExpiry: time.Minute, ReadWorkers: 2,
+			ScannerExpiry: time.Minute, ReadWorkers: 2, Time: timelimit.Lengthened(testenv.ExtraTime),
 		},
 		Reads: rrdb.DefaultLimits,
 		Log:   mutlog.Options{Sync: mutlog.SyncOS, SegmentSize: 4 << 20, TotalSize: 64 << 20, MaxPending: 2 << 20, MaxRecord: 1 << 20, MaxPartitions: 256},

@@ -199,25 +199,13 @@ func TestManyLargeGetsInOneTurn(t *testing.T) {
 	if raceEnabled || testing.Short() {
 		n = 150
 	}
-	// On a slow machine some gets exceed fairshare.MaxWait in a queue, and are repeated.
-	for until := time.Now().Add(5 * patience); n > 0; {
-		if time.Now().After(until) {
-			t.Fatalf("%d gets are still shed", n)
-		}
-		for range n {
-			cl.add(proto.CodeGet, g, h, keyArgs("big", "s"))
-		}
-		go cl.conn.Write(cl.out)
-		cl.out = nil
-		for i := range n {
-			r := cl.recv()
-			if r.Code() == proto.ErrBusy {
-				continue
-			}
-			if v, ok := cl.value(r); !ok || v != value {
-				t.Fatalf("get %d: %d bytes, %v", i, len(v), ok)
-			}
-			n--
+	for range n {
+		cl.add(proto.CodeGet, g, h, keyArgs("big", "s"))
+	}
+	go cl.conn.Write(cl.out)
+	for i := range n {
+		if v, ok := cl.value(cl.recv()); !ok || v != value {
+			t.Fatalf("get %d: %d bytes, %v", i, len(v), ok)
 		}
 	}
 	c.quiet()

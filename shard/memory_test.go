@@ -252,8 +252,8 @@ func TestTransactionsStayWithinTheBudget(t *testing.T) {
 	b.awaitReleased(membudget.Transactions, 0)
 }
 
-// It is not parallel: the scripts have three seconds, and would pay for other tests' garbage.
 func TestScriptsShareOneBudget(t *testing.T) {
+	t.Parallel()
 	const (
 		large   = `eval "redis.call('incr',KEYS[1]) local t,x={},string.rep('x',1e5) for i=1,120 do t[i]=x..i end return #t" 1 n`
 		garbage = `eval "local x=string.rep('x',1e5) for i=1,120 do local s=x..i end return 1" 1 n`
@@ -271,8 +271,8 @@ func TestScriptsShareOneBudget(t *testing.T) {
 	b.awaitReleased(membudget.Scripts, 2*int64(b.memory.ScriptCacheLimit()))
 }
 
-// It is not parallel: each read has five seconds, and would share them with other tests.
 func TestReadingClientsTakeTurnsForVeryLargeReplies(t *testing.T) {
+	t.Parallel()
 	b := newBudgeted(t)
 	value := b.storeLarge(testReplies / 14)
 	want := "*4\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 4)

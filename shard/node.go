@@ -307,7 +307,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	}
 	sh.queues = newTurnQueues(sh)
 	sh.reads = readlane.New(readlane.Config{
-		Ledger: sh.ledger, Memory: limits.memory,
+		Ledger: sh.ledger, Memory: limits.memory, MaxWait: limits.Time.Queue,
 		Name: strconv.Itoa(int(id)), Workers: limits.ReadWorkers, Queue: limits.ReadQueue, Share: limits.ScanShare,
 		Clock: n.leases.now, Back: func(r *readlane.Read) { sh.deliverLater((*laneRead)(r)) },
 		After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Requests: sh.requests,

@@ -114,7 +114,6 @@ func TestPipelinedRequestsOnEveryLoop(t *testing.T) {
 			const perClient = 2500
 			done := make(chan map[int32]int, len(clients))
 			for _, cl := range clients {
-				cl.patient = true
 				for i := range perClient {
 					key := fmt.Sprintf("key%d", i%200)
 					g, h := partOf(1, 8, key)
@@ -138,11 +137,8 @@ func TestPipelinedRequestsOnEveryLoop(t *testing.T) {
 					for range perClient {
 						cl.conn.SetDeadline(time.Now().Add(patience))
 						r, err := cl.read()
-						// On a slow machine a read may exceed fairshare.MaxWait, whatever its timeout.
-						kind := (r.Seq - 1) % 5
-						shed := r.Code() == proto.ErrBusy && (kind == 2 || kind == 4)
-						if err != nil || r.Code() != proto.ErrOK && !shed {
-							t.Errorf("reply %d: %v, %s", r.Seq, err, r.Err)
+						if err != nil || r.Code() != proto.ErrOK {
+							t.Errorf("reply: %v, %s", err, r.Err)
 							break
 						}
 						seen[r.Seq]++

@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/login"
+	"pegasus/netcore/timelimit"
 	"pegasus/netcore/tlsconn"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/membudget"
@@ -114,6 +115,8 @@ type Limits struct {
 	ReadQueue       int           // reads per shard that wait for them. Default 8192
 	ScanShare       int           // percent of a shard's time that long reads may take beside short requests, 1 to 100. Default 10
 
+	Time timelimit.Limits // default timelimit.Default
+
 	memory *membudget.Budget // of MaxMemory and MaxReplies; all shards share it
 }
 
@@ -123,6 +126,7 @@ func (l *Limits) fillDefaults() {
 			*v = def
 		}
 	}
+	l.Time = cmp.Or(l.Time, timelimit.Default())
 	fill(&l.MaxInFlight, 16384)
 	fill(&l.MaxMutation, 1<<20)
 	fill(&l.MaxQueuedWrites, 4096)

@@ -8,7 +8,6 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/session"
 )
@@ -89,7 +88,7 @@ func (j *rangeJob) late(part time.Duration) bool { return j.left(part) <= 0 }
 func (j *rangeJob) left(part time.Duration) time.Duration {
 	timeout := j.timeout
 	if timeout <= 0 {
-		timeout = fairshare.UnknownTimeout
+		timeout = j.partition.shard.opts.Limits.Time.Client
 	}
 	return timeout/part - time.Duration(j.partition.shard.node.leases.now()-j.call.At)
 }
@@ -147,11 +146,7 @@ func (j *rangeJob) wait() {
 // new ballot. Clients retry other reads, but Apache's Go client ends a scan at the first rejection.
 // So scans wait for the change to complete.
 
-const (
-	// maxScanWait outlasts the removal of a silent secondary with the default grace period.
-	maxScanWait   = 3 * time.Second
-	scanWaitPause = 5 * time.Millisecond
-)
+const scanWaitPause = 5 * time.Millisecond
 
 // postponeScan delays a scan request if the replica may be able to serve or relay it soon, and
 // reports whether it did. Half of the client's timeout is left for a retry. The request shares the
@@ -165,7 +160,7 @@ func postponeScan(p *partition, d session.Dest, req *proto.Request) bool {
 	if !req.Relayed && p.replica.Role() != consensus.Primary && p.assigned.Wanted().Primary != sh.node.id {
 		return false
 	}
-	limit := maxScanWait
+	limit := sh.opts.Limits.Time.ScanWait
 	if req.TimeoutMS > 0 {
 		limit = min(limit, time.Duration(req.TimeoutMS)*time.Millisecond/2)
 	}

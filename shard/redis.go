@@ -28,7 +28,7 @@ func (n *Node) newRedis() *redisport.Port {
 		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
 		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
 		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
-		ClusterVersion: n.cluster.Version, Memory: limits.memory,
+		ClusterVersion: n.cluster.Version, Memory: limits.memory, Limits: limits.Time,
 	})
 }
 
@@ -40,8 +40,8 @@ func newRedisBroker(sh *Shard) *redisport.Broker {
 		}
 	}
 	return n.brokers.Add(redisport.Loop{
-		Keyspace: &sh.mutations.Keyspace,
-		Auth:     &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
+		Keyspace: &sh.mutations.Keyspace, ReplyTimeout: sh.opts.Limits.Time.Reply,
+		Auth: &sh.auth, Peers: sh.peers, Relays: sh.relays, Stopped: func() bool { return sh.stopped },
 		Ledger: sh.ledger, Memory: sh.opts.Limits.memory, Clock: func() int64 { return sh.loop.Now() },
 		Timer: func(d time.Duration, fn func()) (cancel func()) {
 			id := sh.loop.After(d, fn)

@@ -69,7 +69,7 @@ func TestLargeRepliesShareMemory(t *testing.T) {
 				t.Fatalf("%d records, %v, %v", m.KVs.N, m.Error, err)
 			}
 			large++
-		case proto.ErrCapacityExceeded, proto.ErrBusy: // clients repeat it
+		case proto.ErrCapacityExceeded: // clients repeat it
 		default:
 			t.Fatal(r.Code())
 		}
@@ -158,15 +158,9 @@ func TestManyLargeReadsAtOnce(t *testing.T) {
 			ask(cl, g, h, all, time.Hour)
 		}
 		cl.flush()
-		until := time.Now().Add(5 * patience)
 		for k := range n {
 			var m proto.MultiGetResponse
 			r := cl.recv()
-			// On a slow machine a read exceeds fairshare.MaxWait in a queue, whatever its timeout.
-			for ; r.Code() == proto.ErrBusy && time.Now().Before(until); r = cl.recv() {
-				ask(cl, g, h, all, time.Hour)
-				cl.flush()
-			}
 			if err := m.DecodeResult(r.Body); err != nil || r.Code() != proto.ErrOK || m.KVs.N != 40 {
 				t.Fatalf("reply %d: %v, %d records, %v", k, r.Code(), m.KVs.N, err)
 			}

@@ -88,12 +88,17 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 			}
 			proposeUntil(g, first, c.change, g.nodes[c.node])
 
+			// A scan waits for half of its client's timeout.
+			const timeout = 400 * time.Millisecond
 			began := time.Now()
-			if r := cl.call(proto.CodeGetScanner, part0, 0, fullScanArgs); r.Code() != proto.ErrInvalidState || time.Since(began) < maxScanWait/2 {
-				t.Fatalf("%v after %v, want a rejection after %v", r.Code(), time.Since(began), maxScanWait)
+			cl.seq++
+			frame, mark := proto.AppendRequest(nil, proto.CodeGetScanner, part0, cl.seq, int32(timeout.Milliseconds()), 0)
+			cl.out = proto.FinishRequest(fullScanArgs(frame), mark)
+			cl.flush()
+			if r := cl.recv(); r.Code() != proto.ErrInvalidState || time.Since(began) < timeout/4 {
+				t.Fatalf("%v after %v, want a rejection after %v", r.Code(), time.Since(began), timeout/2)
 			}
 
-			began = time.Now()
 			scan := cl.add(proto.CodeScan, part0, 0, next)
 			// The former primary relays the second get, so its rejection follows the scan's arrival.
 			var r proto.Reply
@@ -104,10 +109,6 @@ func TestScanWaitsForAChangeOfTheGroup(t *testing.T) {
 			}
 			for release(); r.Seq != scan; {
 				r = cl.recv()
-			}
-			if r.Code() == proto.ErrInvalidState && time.Since(began) >= maxScanWait {
-				// This rejection is correct, and leaves no batch to check. An earlier one fails below.
-				t.Skip("the machine stalled for longer than a scan waits")
 			}
 			var batch proto.ScanResponse
 			if err := batch.DecodeResult(r.Body); r.Code() != proto.ErrOK || err != nil || batch.Error != c.want {

@@ -17,6 +17,8 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/bulkload"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/receiptstore"
@@ -63,6 +65,7 @@ func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)
 func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logDir string, change ...func(*Options)) *solo {
 	t.Helper()
 	opts := Options{Shards: 2, Timing: consensus.DefaultTiming(), Reads: rrdb.DefaultLimits, Rows: 1 << 20, LogLane: true, Logger: zap.NewNop(), Metas: []string{"none"}}
+	opts.Limits.Time = timelimit.Lengthened(testenv.ExtraTime)
 	for _, fn := range change {
 		fn(&opts)
 	}

@@ -20,7 +20,8 @@ const (
 
 func newTurnQueues(sh *Shard) turnqueue.Queues {
 	return turnqueue.Queues{Config: turnqueue.Config{
-		Ledger: sh.ledger, Memory: sh.opts.Limits.memory, Clock: sh.clock, Refuse: sh.replies.Fail, Abandoned: sh.replies.Abandoned,
+		MaxWait: sh.opts.Limits.Time.Queue,
+		Ledger:  sh.ledger, Memory: sh.opts.Limits.memory, Clock: sh.clock, Refuse: sh.replies.Fail, Abandoned: sh.replies.Abandoned,
 		// The read was counted by the throttles before it was queued.
 		Serve: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
 		Wake:  func() { sh.deliverLater(nextTurn{}) },

@@ -54,6 +54,8 @@ type Options struct {
 	// Steady raises leases and grace periods to about a minute, so that a busy machine causes no
 	// failover. It is for tests that need none. It excludes [replication] in ReplicaExtra.
 	Steady bool
+	// Env has further environment variables for the daemons, as NAME=value. They are not stored.
+	Env []string
 	// DieWithParent kills the daemons when this process ends, however it ends.
 	DieWithParent bool
 	// Debug gives every daemon a debug port on 127.0.0.1. It cannot be had with Network.
@@ -165,6 +167,7 @@ type Cluster struct {
 	Nodes []*Node // metas first
 
 	bin      string
+	env      []string
 	progress io.Writer
 	spawn    spawner
 	ports    *reservation
@@ -192,6 +195,7 @@ func Up(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c.ports, c.progress, c.network = ports, o.Progress, o.Network
+	c.env = o.Env
 	if o.DieWithParent {
 		c.spawn = newDyingSpawner()
 	}

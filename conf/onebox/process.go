@@ -75,6 +75,7 @@ func (c *Cluster) start(n *Node) error {
 	defer log.Close()
 	cmd := exec.Command(filepath.Join(c.bin, "pegasus-"+n.Kind.String()), "--config", n.Config())
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.Dir, log, log
+	cmd.Env = append(cmd.Environ(), c.env...)
 	// A session of its own: Ctrl-C in the terminal that started the cluster is not for the daemons.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := c.spawn.start(cmd, c.network.space(n)); err != nil {

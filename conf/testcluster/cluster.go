@@ -1,8 +1,9 @@
 // Package testcluster is the harness of this project's tests on real clusters. It starts a cluster,
 // connects clients, runs the shell and injects faults. Package onebox manages the processes.
 //
-// Every wait is bounded by Timeout. Leases are long unless the test calls ShortLeases, so that a
-// starved machine causes no failover. A failover that no injected fault explains fails the test.
+// Every wait is bounded by Timeout. Leases and time limits are long unless the test calls
+// ShortLeases, so that a starved machine causes no failover and sheds no request. A failover that
+// no injected fault explains fails the test.
 package testcluster
 
 import (
@@ -34,7 +35,10 @@ type Cluster struct {
 // when the test ends. With -short it skips the test.
 func Start(t testing.TB, o onebox.Options) *Cluster {
 	t.Helper()
-	o.Steady = o.Steady || !hasShortLeases(t)
+	o.Steady = o.Steady || !shortLeases.has(t)
+	if !defaultLimits.has(t) {
+		o.Env = append(slices.Clip(o.Env), LongLimits)
+	}
 	// A test with its own directory may depend on the log's size, and releases before 1.3.0 refuse
 	// segments that small.
 	o.SmallLog = o.SmallLog || o.Dir == "" && o.Bin == ""

@@ -31,7 +31,7 @@ const testNow = 300_000_000
 func newBench(t testing.TB) *bench {
 	b := &bench{t: t, store: mem.New(mem.Options{}), decree: 1}
 	b.env = rrdb.Env{NowEpoch: testNow, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: b.store.DataVersion(), Version: clusterversion.Latest}
-	b.work.ScriptTimeLimit = time.Minute
+	b.env.ScriptTime = time.Minute
 	t.Cleanup(func() { b.store.Close() })
 	return b
 }

@@ -12,11 +12,11 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/script"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/timelimit"
 )
 
-// The limits of scripts. The scripts of a transaction share the time.
+// The limits of scripts, besides the time in package timelimit.
 const (
-	scriptTimeLimit   = 3 * time.Second
 	leastScriptMemory = 64 << 20
 	mostScriptMemory  = 512 << 20
 	// A script that needs longer, or is longer and not yet compiled, leaves the event loop.
@@ -127,7 +127,7 @@ func evalScript(c *call) {
 }
 
 func (w *Work) scriptTimeLeft() time.Duration {
-	return cmp.Or(w.ScriptTimeLimit, scriptTimeLimit) - w.scriptTime
+	return cmp.Or(w.Env.ScriptTime, timelimit.Default().Script) - w.scriptTime
 }
 
 // scriptMemoryLimit follows the server's budget, because one script at a time may overdraw that.

@@ -17,7 +17,7 @@ func TestLuaKeysBoundsItsMatching(t *testing.T) {
 	evaluate := func(tier engine.Tier, patternBytes string) *Work {
 		req := evalRequest("eval", `return redis.call("keys", "*" .. ("a"):rep(`+patternBytes+`) .. "b")`)
 		req.HashKey = singleHashKey
-		w := &Work{Tx: keystore.Tx{Env: &b.env}, ScriptTimeLimit: b.work.ScriptTimeLimit}
+		w := &Work{Tx: keystore.Tx{Env: &b.env}}
 		w.Store, w.Tier = b.store, tier
 		w.Evaluate(req)
 		return w
@@ -33,7 +33,7 @@ func TestLuaKeysBoundsItsMatching(t *testing.T) {
 func TestTransactionThatListsKeysTooLongHasNoEffect(t *testing.T) {
 	b := newBench(t)
 	b.env.RedisSingle = true
-	b.work.ScriptTimeLimit = -time.Second
+	b.env.ScriptTime = -time.Second
 	req := request(t, true, "set a 1", "dbsize")
 	req.HashKey = keystore.Layout{Single: true}.HashKey(nil)
 	if got := b.run(req); got != "-"+listingTooSlow+"\r\n" || !b.work.Idle() {

@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"time"
-
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/resp"
 )
@@ -16,8 +14,6 @@ type Work struct {
 	// Trial is set off the loop for a worker that must soon be free again. A script that computes
 	// for long is then Blocked and Long, as on the loop.
 	Trial bool
-	// ScriptTimeLimit, unless 0, replaces the time limit of scripts. Tests raise it.
-	ScriptTimeLimit time.Duration
 
 	scriptState
 	eventState

@@ -52,6 +52,8 @@ type Env struct {
 	NewClaim func() Claim
 	// MaxMemory is limits.max_memory in bytes; 0: no limit.
 	MaxMemory int
+	// ScriptTime is timelimit.Limits.Script; 0: its default.
+	ScriptTime time.Duration
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
 	// Reign identifies the period for which this replica has been the primary.

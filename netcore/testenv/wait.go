@@ -10,6 +10,10 @@ import (
 // Timeout bounds a wait. It is generous because only a failing test uses it up.
 const Timeout = 90 * time.Second
 
+// ExtraTime is added by the harnesses to the limits of package timelimit. The sums stay below
+// Timeout, so that a failing test shows the server's error.
+const ExtraTime = time.Minute
+
 // The pause between two checks grows with the time already waited: a short wait ends promptly, and
 // a long wait leaves the processor to the servers under test.
 const (

@@ -26,6 +26,7 @@ import (
 	"pegasus/netcore/health/diagnose"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop/timerslack"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard"
 	"pegasus/shard/internal/membudget"
 )
@@ -150,6 +151,9 @@ func run(config string, check bool, plain shard.Plain) error {
 	fatal := make(chan error, 1)
 	opts, err := options(c)
 	if err != nil {
+		return err
+	}
+	if opts.Limits.Time, err = timelimit.Parse(os.Getenv(timelimit.EnvExtra)); err != nil {
 		return err
 	}
 	doors, err := authconfig.Replica(c).Open(logger)

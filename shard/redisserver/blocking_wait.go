@@ -164,9 +164,9 @@ func (b *blocked) due(now int64) []int {
 }
 
 // resolveDoubt repeats an attempt that may have taken an element, for as long as the command may
-// block and at least for FailoverTimeout. It returns when it must be called again.
+// block and at least for Limits.Failover. It returns when it must be called again.
 func (b *blocked) resolveDoubt(now int64) (next int64) {
-	if b.timeout > 0 && now-b.started >= int64(b.timeout) && now-b.triedAt >= int64(FailoverTimeout) {
+	if b.timeout > 0 && now-b.started >= int64(b.timeout) && now-b.triedAt >= int64(b.conn.server.Limits.Failover) {
 		b.reply = []byte(unknownOutcome)
 	} else if now >= b.trying.at {
 		b.try(b.tryingAt)
@@ -186,7 +186,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 	if b.timeout > 0 && b.waited {
 		next = b.started + int64(b.timeout)
 	} else if b.timeout > 0 { // even the shortest timeout finds the elements that exist
-		next = b.started + int64(max(b.timeout, RequestTimeout))
+		next = b.started + int64(max(b.timeout, b.conn.server.Limits.Reply))
 	}
 	if now >= next {
 		w := resp.Writer{V3: b.conn.v3}
@@ -198,7 +198,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		return next
 	}
 	if now >= b.trying.at {
-		if a := &b.trying.attempts; i != b.tryingAt || now-a.at > int64(FailoverTimeout) {
+		if a := &b.trying.attempts; i != b.tryingAt || now-a.at > int64(b.conn.server.Limits.Failover) {
 			a.release() // the ID is that of another key, or so old that it could expire
 		}
 		b.triedAt = now
@@ -296,7 +296,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 		return false
 	}
 	// The sequence number is that of an ended call, so Conn.Reply passes the reply to take.
-	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args}
+	call := Call{Code: code, Seq: c.calls.unusedSeq(), Hash: proto.KeyHash(hash), Args: args, left: c.server.Limits.Reply}
 	g := proto.GPID{App: view.Map.App, Part: r.part}
 	if code.TakesID() {
 		r.attempts.identify(c.host, g, c.host.Now())
@@ -304,7 +304,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	if call.ID = r.attempts.nextID(0); r.attempts.Identified() {
 		c.calls.watch()
 	}
-	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(RequestTimeout)
+	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(c.server.Limits.Reply)
 	if r != &b.trying {
 		b.bySeq[r.seq] = r.index
 	}
@@ -409,11 +409,11 @@ func (b *blocked) judge(r *request, write bool, outcome route.Outcome, code prot
 }
 
 // wakeAt makes sure that the command advances at a time. Timers cannot be canceled,
-// so none is set further ahead than RequestTimeout.
+// so none is set further ahead than Limits.Reply.
 func (b *blocked) wakeAt(at int64) {
 	c := b.conn
 	now := c.host.Now()
-	if at = min(at, now+int64(RequestTimeout)); c.wakeAt != 0 && c.wakeAt <= at {
+	if at = min(at, now+int64(c.server.Limits.Reply)); c.wakeAt != 0 && c.wakeAt <= at {
 		return
 	}
 	at = max(at, now+1)

@@ -1,7 +1,6 @@
 package redisserver
 
 import (
-	"cmp"
 	"hash/maphash"
 	"strconv"
 	"time"
@@ -60,7 +59,7 @@ type Call struct {
 
 // TimeoutMS returns the timeout of the request.
 func (c *Call) TimeoutMS() int32 {
-	return int32(max(cmp.Or(c.left, RequestTimeout)/time.Millisecond, 1))
+	return int32(max(c.left/time.Millisecond, 1))
 }
 
 // partition returns the partition that the call was last routed to.
@@ -72,13 +71,6 @@ func (c *Call) partition() partitionOf {
 }
 
 var keySeed = maphash.MakeSeed()
-
-// RequestTimeout is the timeout of a request, including retries; see calls.deadline.
-const RequestTimeout = 5 * time.Second
-
-// FailoverTimeout replaces RequestTimeout for a request that may be waiting for a new primary, if
-// the cluster has write IDs. It covers the loss of the meta leader together with the primary.
-const FailoverTimeout = 10 * time.Second
 
 // calls sends the requests of a connection to the primaries, retries them in command order, and
 // ends them with a reply or a timeout.
@@ -249,7 +241,7 @@ func (l *calls) start(call *Call) {
 	}
 	if !l.timed {
 		l.timed = true
-		l.conn.host.After(RequestTimeout, l.expire)
+		l.conn.host.After(l.conn.server.Limits.Reply, l.expire)
 	}
 	if !l.conn.draining && (len(l.waiting) > 0 || !l.admits(call, now)) {
 		l.wait(call)
@@ -337,7 +329,7 @@ func (l *calls) send(call *Call) {
 	if call.attempts.Identified() {
 		l.watch()
 	}
-	call.left = min(time.Duration(l.deadline(call)-now), RequestTimeout+call.transferTime())
+	call.left = min(time.Duration(l.deadline(call)-now), l.conn.server.Limits.Reply+call.transferTime())
 	call.sent, call.flight = true, call.describe()
 	l.window.enter(&call.flight, now)
 	l.conn.host.Send(call, g, address)

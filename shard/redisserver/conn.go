@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/databases"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/readiness"
@@ -79,6 +80,8 @@ type Server struct {
 	MaxBytes, MaxValue int
 	// Memory is the server's budget; nil means no limit.
 	Memory *membudget.Budget
+	// Limits has the timeouts of requests; see calls.deadline.
+	Limits timelimit.Limits
 	// Self is the ID of this server.
 	Self string
 	// Address is this server's address in routing tables.

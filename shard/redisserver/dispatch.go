@@ -213,7 +213,7 @@ func (c *Conn) authorize(cmd *command) verdict {
 func (c *Conn) admit(cmd *command) verdict {
 	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() && !c.startsUnrouted(cmd) {
 		if now := c.host.Now(); !c.calls.outage.lasts(now) {
-			if c.await(RequestTimeout) {
+			if c.await(c.server.Limits.Reply) {
 				return postpone
 			}
 			c.calls.outage.begin(now)

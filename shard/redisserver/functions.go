@@ -99,7 +99,7 @@ func (s *scriptFinder) leasedLibrary(function []byte) (found scriptResult, ok bo
 func (s *scriptFinder) fetchLibrary(function []byte, done func(scriptResult)) {
 	id, until := s.functionID(function), s.leaseEnd()
 	entry, _ := s.cache.get(id)
-	s.ask(RequestTimeout, func(reply []byte, _ bool) {
+	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		switch stored, _, _ := resp.Cut(reply); {
 		case stored.IsError():
 			done(scriptResult{failure: reply})

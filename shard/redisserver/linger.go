@@ -26,7 +26,7 @@ func (c *Conn) Linger(done func()) bool {
 // reserved, unless there is too little of it for retries.
 func (l *calls) beginLinger() {
 	now := l.conn.host.Now()
-	l.linger.until = now + int64(FailoverTimeout)
+	l.linger.until = now + int64(l.conn.server.Limits.Failover)
 	// A client that leaves after a long wait has timed out. It may send its writes again, or newer
 	// ones, which a retry would repeat or undo.
 	preventsRetries := func(call *Call) bool {

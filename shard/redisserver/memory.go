@@ -58,7 +58,7 @@ func (l *calls) expectsRoom(call *Call) bool {
 		return false
 	}
 	if count := budget.Drains(); count != l.readers.count {
-		l.readers = drainWatch{count: count, until: now + int64(RequestTimeout)}
+		l.readers = drainWatch{count: count, until: now + int64(l.conn.server.Limits.Reply)}
 	}
 	return now < l.readers.until && now-call.began < int64(maxRoomWait)
 }

@@ -83,7 +83,7 @@ func setNotifications(c *Conn, letters string) verdict {
 	}
 	s := &settingChange{conn: c, letters: classes.String(), reply: c.replyLater()}
 	s.ask(0, func(has bool) {
-		if s.until = c.host.Now() + int64(2*RequestTimeout); has {
+		if s.until = c.host.Now() + int64(2*c.server.Limits.Reply); has {
 			s.await(0)
 			return
 		}

@@ -19,6 +19,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/routes"
 )
@@ -35,7 +36,7 @@ type partition struct {
 func newPartition(t testing.TB) *partition {
 	p := &partition{store: mem.New(mem.Options{}), committed: mem.New(mem.Options{}), decree: 1}
 	p.env = rrdb.Env{NowEpoch: 300_000_000, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: p.store.DataVersion(), RedisHeads: true}
-	p.work.ScriptTimeLimit, p.env.Version = time.Minute, clusterversion.Latest
+	p.env.ScriptTime, p.env.Version = time.Minute, clusterversion.Latest
 	t.Cleanup(func() { p.store.Close(); p.committed.Close() })
 	return p
 }
@@ -134,7 +135,7 @@ func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 		}
 		return resp, nil
 	}
-	server := &Server{Routes: routes.New(life, ask), Tables: tables, Most: 1000, MaxBytes: 1 << 20}
+	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, ask), Tables: tables, Most: 1000, MaxBytes: 1 << 20}
 	t.Cleanup(func() {
 		end()
 		server.Routes.Wait()

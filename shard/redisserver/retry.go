@@ -28,9 +28,9 @@ const (
 // deadline returns when a call times out. Time in which the connection's earlier commands are
 // executed does not count.
 func (l *calls) deadline(call *Call) int64 {
-	limit := RequestTimeout
+	limit := l.conn.server.Limits.Reply
 	if call.patient || call.sent && call.attempts.Identified() { // an overloaded primary would refuse it
-		limit = FailoverTimeout
+		limit = l.conn.server.Limits.Failover
 	}
 	start := max(call.began, l.progress.before(call.place))
 	if call.sent {
@@ -42,16 +42,16 @@ func (l *calls) deadline(call *Call) int64 {
 // longestWait returns the longest time limit of a call.
 func (l *calls) longestWait() time.Duration {
 	if l.conn.host.WriteIDs() == nil {
-		return RequestTimeout
+		return l.conn.server.Limits.Reply
 	}
-	return FailoverTimeout
+	return l.conn.server.Limits.Failover
 }
 
 // noteRefusal records why a call is not executed yet. Any reason but overload may be a fail-over.
 func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 	call.refusal = code
 	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded {
-		call.patient = l.longestWait() == FailoverTimeout
+		call.patient = l.longestWait() == l.conn.server.Limits.Failover
 	}
 	l.awaitReader(call)
 }
@@ -229,7 +229,7 @@ func (l *calls) expire() {
 	if l.conn.closed && now >= l.linger.until {
 		l.forgetAll(func(*Call) bool { return true })
 	}
-	next := now + int64(RequestTimeout)
+	next := now + int64(l.conn.server.Limits.Reply)
 	for _, call := range l.waiting {
 		l.awaitReader(call)
 	}

@@ -97,7 +97,7 @@ func (b *blocked) checkRoute() bool {
 		return false
 	}
 	c, r := b.conn, &b.trying
-	if r.sent && (partitionOf{c.db.table, r.part}).replaced(r.seen, time.Duration(c.host.Now()-r.at)+RequestTimeout) {
+	if r.sent && (partitionOf{c.db.table, r.part}).replaced(r.seen, time.Duration(c.host.Now()-r.at)+c.server.Limits.Reply) {
 		b.attemptFailed(route.Lost, proto.ErrOK)
 		c.host.Soon()
 	}

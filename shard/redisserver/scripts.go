@@ -89,7 +89,7 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 			}
 		})
 	}
-	if place := call.place; timeout < RequestTimeout {
+	if place := call.place; timeout < c.server.Limits.Reply {
 		c.host.After(timeout, func() {
 			if !c.closed && c.calls.find(place) == call {
 				c.calls.abandon(call)
@@ -171,7 +171,7 @@ func (s *scriptFinder) leaseEnd() int64 { return s.cache.now() + int64(scriptLea
 
 func (s *scriptFinder) fetch(id scriptID, done func(scriptResult)) {
 	until := s.leaseEnd()
-	s.ask(RequestTimeout, func(reply []byte, _ bool) {
+	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		stored, _, _ := resp.Cut(reply)
 		source := stored.Text
 		switch {
@@ -291,9 +291,9 @@ func (s *scriptFinder) load(source []byte, done func(scriptResult)) {
 		}
 		done(scriptResult{text: reply})
 	}
-	s.ask(RequestTimeout, func(reply []byte, reached bool) {
+	s.ask(s.conn.server.Limits.Reply, func(reply []byte, reached bool) {
 		if entry.local = bytes.Equal(reply, errorText(proto.ErrACLDeny)); entry.local {
-			s.ask(RequestTimeout, loaded, redis.ScriptCheck, source)
+			s.ask(s.conn.server.Limits.Reply, loaded, redis.ScriptCheck, source)
 		} else {
 			loaded(reply, reached)
 		}
@@ -308,7 +308,7 @@ func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
 		}
 		shas[i] = ids[i].sha[:]
 	}
-	s.ask(RequestTimeout, func(reply []byte, _ bool) {
+	s.ask(s.conn.server.Limits.Reply, func(reply []byte, _ bool) {
 		if states := scriptStates(reply); len(states) == len(ids) {
 			var w resp.Writer
 			w.Array(len(ids))
@@ -325,7 +325,7 @@ func (s *scriptFinder) exist(names [][]byte, done func(scriptResult)) {
 // flush deletes the stored scripts, and waits until the leases of all servers have ended.
 func (s *scriptFinder) flush(done func(scriptResult)) {
 	c := s.conn
-	s.ask(RequestTimeout, func(reply []byte, _ bool) {
+	s.ask(c.server.Limits.Reply, func(reply []byte, _ bool) {
 		if reply[0] == '-' {
 			done(scriptResult{text: reply})
 			return

@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/timelimit"
 )
 
 // scriptHost is a fakeHost whose leases follow its clock, and whose user may lack the write
@@ -30,7 +31,7 @@ func newScriptHost(t *testing.T, seed uint64) *scriptHost {
 
 // otherServer returns a server of the same cluster that has seen no script.
 func (h *scriptHost) otherServer() *Server {
-	s := &Server{Routes: h.server.Routes, Tables: h.server.Tables, Most: h.server.Most, MaxBytes: h.server.MaxBytes}
+	s := &Server{Limits: timelimit.Default(), Routes: h.server.Routes, Tables: h.server.Tables, Most: h.server.Most, MaxBytes: h.server.MaxBytes}
 	s.scripts.clock = h.Now
 	return s
 }

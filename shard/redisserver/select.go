@@ -78,7 +78,7 @@ func checkSelect(c *Conn, cmd *command) verdict {
 		return proceed
 	}
 	switch l, current := c.currentListing(); {
-	case !current && !c.draining && !(l.Stalled && l.Has(number)) && c.await(RequestTimeout):
+	case !current && !c.draining && !(l.Stalled && l.Has(number)) && c.await(c.server.Limits.Reply):
 		return postpone
 	case l.Has(number):
 		return proceed

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // last runs commands separated by ";" and returns the last reply, with spaces for line ends.
@@ -181,3 +182,9 @@ func TestReadWaitsForEarlierWatch(t *testing.T) {
 		t.Errorf("%d requests before any reply (%v)", len(h.sent), err)
 	}
 }
+
+// The documented limits, which the tests expect of timelimit.Default.
+const (
+	RequestTimeout  = 5 * time.Second
+	FailoverTimeout = 10 * time.Second
+)

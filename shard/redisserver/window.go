@@ -18,6 +18,8 @@ type window struct {
 const (
 	// windowTime is the time within which the requests in flight should be answered.
 	windowTime = 500 * time.Millisecond
+	// cautiousTime is how long a connection stays cautious after a refusal as busy.
+	cautiousTime = 5 * time.Second
 	// stuckAfter is the age of the oldest request at which no further request is sent. A primary
 	// sheds a write much later, so no later write of the connection is on its way then.
 	stuckAfter = time.Second
@@ -84,7 +86,7 @@ func (w *window) executed(f *flight, now int64) {
 // backOff halves the limit after a refusal as busy, and returns the pause before the next attempt.
 func (w *window) backOff(now int64) time.Duration {
 	w.limit = max(min(w.limit, firstWindow)/2, minWindow)
-	w.cautiousUntil = now + int64(RequestTimeout)
+	w.cautiousUntil = now + int64(cautiousTime)
 	w.busyPause = min(max(2*w.busyPause, firstBusyPause), maxBusyPause)
 	return w.busyPause
 }

@@ -19,8 +19,9 @@ const (
 	maxSequencers = 1 << 16
 	// expiredPause is how long writes get no ID after their partition has rejected one.
 	expiredPause = time.Second
-	// maxIDAge is how long a write may keep its ID while its connection makes no progress.
-	maxIDAge = 2 * FailoverTimeout
+	// maxIDAge is how long, in failover timeouts, a write may keep its ID while its connection makes
+	// no progress.
+	maxIDAge = 2
 )
 
 // WriteIDs issues the write IDs of a loop. Its connections share them, so that a short connection
@@ -234,7 +235,7 @@ func (l *calls) releaseStuck(now int64) {
 		return
 	}
 	for _, call := range slices.Clone(l.waiting) {
-		if a := &call.attempts; a.from != nil && now-a.at > int64(maxIDAge) {
+		if a := &call.attempts; a.from != nil && now-a.at > int64(maxIDAge*l.conn.server.Limits.Failover) {
 			l.startOver(call)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"pegasus/engine/receipt"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/routes"
 )
 
@@ -48,7 +49,7 @@ func newFailoverHost(t testing.TB, seed uint64) *failoverHost {
 		h.receipts = append(h.receipts, &receipt.Table{Budget: budget})
 	}
 	life, end := context.WithCancel(context.Background())
-	server := &Server{Routes: routes.New(life, h.query), Tables: []string{"t"}, Most: 1000, MaxBytes: 1 << 20}
+	server := &Server{Limits: timelimit.Default(), Routes: routes.New(life, h.query), Tables: []string{"t"}, Most: 1000, MaxBytes: 1 << 20}
 	t.Cleanup(func() {
 		end()
 		server.Routes.Wait()
@@ -597,7 +598,7 @@ func TestClientThatDoesNotReadHoldsBackNoAcknowledgement(t *testing.T) {
 	h.answer(&take(&h.arrived, 1)[0].event, proto.ErrCapacityExceeded, nil)
 	h.execute(1)
 	h.reply(1)
-	h.pass(maxIDAge + RequestTimeout)
+	h.pass(maxIDAge*FailoverTimeout + RequestTimeout)
 	h.expectReleased()
 	h.unread = 0
 	h.expectReplies(":1 :2")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/conf/testcluster/netlab"
 	"pegasus/engine/redis/redistest"
 )
@@ -20,6 +21,7 @@ func startOnePartition(t *testing.T) (l *netlab.Lab, primary, secondary *netlab.
 
 // The write takes longer than the grace, and than a member may be slow.
 func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
+	testcluster.DefaultLimits(t)
 	long(t)
 	if netlab.NeedRelay(t); !netlab.Isolate(t) {
 		return
@@ -40,6 +42,7 @@ func TestLargeWriteOverASlowLinkCostsNoMember(t *testing.T) {
 
 // The reply takes longer than the time limit of its command, and of the next command.
 func TestLargeReplyOverASlowLinkDoesNotTimeOut(t *testing.T) {
+	testcluster.DefaultLimits(t)
 	long(t)
 	if netlab.NeedRelay(t); !netlab.Isolate(t) {
 		return

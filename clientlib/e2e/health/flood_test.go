@@ -56,6 +56,7 @@ func floodWithScripts(t *testing.T, port string, database int) {
 // The flood occupies the workers of the only loop throughout, so a command that shared a queue with
 // its scripts would be shed or time out.
 func TestEveryCommandWorksBesideAFloodedTable(t *testing.T) {
+	testcluster.DefaultLimits(t)
 	c := testcluster.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{
 		{Name: "quiet", Partitions: 1, Replicas: 1},
 		{Name: "noisy", Partitions: 8, Replicas: 1},

@@ -17,6 +17,7 @@ import (
 	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/wholekey"
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
@@ -78,6 +79,7 @@ func (o *operator) replicaMetrics() string {
 
 func TestHealthNamesTheTableThatOverloadsAServer(t *testing.T) {
 	t.Parallel()
+	testcluster.DefaultLimits(t)
 	o := &operator{t: t, World: fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Shards: 1, Redis: true,
 		Tables: []onebox.Table{{Name: "quiet", Partitions: 1, Replicas: 1}, {Name: "noisy", Partitions: 1, Replicas: 1}},

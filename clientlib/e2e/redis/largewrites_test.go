@@ -49,23 +49,6 @@ func (w *largeWrites) want(reply string, words ...string) {
 	}
 }
 
-// read returns the reply to a read, which must begin with prefix. A busy machine may exceed the time
-// limit before a large reply begins, so the read is repeated after such an error, as by clients.
-func (w *largeWrites) read(prefix, command string) (reply string) {
-	w.t.Helper()
-	const attempts = 5
-	for range attempts {
-		if reply = w.conn.Do(command); !strings.HasSuffix(reply, "the command was not executed\r\n") {
-			break
-		}
-		w.t.Logf("%s: %q", command, reply)
-	}
-	if !strings.HasPrefix(reply, prefix) {
-		w.t.Fatalf("%s: %.200q, want %.40q", command, reply, prefix)
-	}
-	return reply
-}
-
 // incompressible returns a value of some size, and its reply.
 func incompressible(size int) (value, reply string) {
 	b := make([]byte, size)
@@ -73,12 +56,12 @@ func incompressible(size int) (value, reply string) {
 	return string(b), fmt.Sprintf("$%d\r\n%s\r\n", size, b)
 }
 
-// The test is not parallel, because it keeps the processors busy and its reads have a time limit.
+// The test is not parallel, because it keeps the processors busy.
 func TestRedisValueOf64MiB(t *testing.T) {
 	w := startLargeWrites(t)
 	value, reply := incompressible(64 << 20)
 	w.want("+OK", "SET", "k", value)
-	w.read(reply, "GET k")
+	w.want(reply, "GET", "k")
 
 	const refusal = "-ERR ERR_INVALID_DATA the command is larger than the server takes, see limits.max_write and limits.max_redis_write"
 	w.want(refusal, "SET", "k", value+"x")
@@ -86,11 +69,14 @@ func TestRedisValueOf64MiB(t *testing.T) {
 	w.want(refusal, "RPUSH", "list", "a", value, value[:2<<20], "b")
 	w.want("-EXECABORT", "EXEC")
 
-	dump := w.read("$", "DUMP k")
+	dump := w.conn.Do("DUMP k")
+	if dump[0] != '$' {
+		t.Fatalf("DUMP: %.200q", dump)
+	}
 	w.want("+OK", "RESTORE", "k", "0", dump[strings.IndexByte(dump, '\n')+1:len(dump)-2], "REPLACE")
 	w.Shell().Succeeds(t, "pegasus-shell -t r copy_data -a copy")
 	w.want("+OK", "SELECT", "copy")
-	w.read(reply, "GET k")
+	w.want(reply, "GET", "k")
 }
 
 // The transaction is larger than a log segment, the prepare window and a page of the change feed.

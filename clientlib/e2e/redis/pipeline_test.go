@@ -17,6 +17,7 @@ import (
 // Two of the three servers relay the commands. The client sends each pipeline before it reads.
 func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
 	t.Parallel()
+	testcluster.DefaultLimits(t)
 	cluster := testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true,
 		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 1}},
@@ -51,6 +52,7 @@ func TestThrottledRedisPipelineIsExecutedInOrder(t *testing.T) {
 
 func TestRedisWritesSurviveADisconnect(t *testing.T) {
 	t.Parallel()
+	testcluster.DefaultLimits(t)
 	cluster := testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true,
 		Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 1}},

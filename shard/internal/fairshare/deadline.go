@@ -2,21 +2,9 @@ package fairshare
 
 import "time"
 
-// UnknownTimeout is assumed for a client that does not send its timeout.
-const UnknownTimeout = 10 * time.Second
-
-// MaxWait bounds the time that a read spends in one queue, regardless of its timeout, so that the
-// queues are empty soon after an overload. It does not apply to writes, or in a lane to a read or
-// scan that has begun; those wait until their timeout.
-const MaxWait = 4 * time.Second
-
 // Deadline returns the time after which a request that arrived at a time is no longer started. A
 // fifth of the timeout is left for the execution and the reply.
-func Deadline(arrived int64, timeoutMS int32) int64 {
-	timeout := UnknownTimeout
-	if timeoutMS > 0 {
-		timeout = time.Duration(timeoutMS) * time.Millisecond
-	}
+func Deadline(arrived int64, timeout time.Duration) int64 {
 	return arrived + int64(timeout-timeout/5)
 }
 

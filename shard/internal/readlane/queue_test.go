@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
 )
@@ -42,10 +43,14 @@ type tables struct {
 	timers       []func()
 }
 
+// maxWait is the documented limit.
+const maxWait = 4 * time.Second
+
 func newTables(t *testing.T, change ...func(*Config)) *tables {
 	b := &tables{}
 	b.now.Store(int64(time.Hour))
 	b.bench = newBench(t, append(change, func(c *Config) {
+		c.MaxWait = timelimit.Default().Queue
 		c.Clock, c.After = b.now.Load, func(_ time.Duration, fn func()) { b.timers = append(b.timers, fn) }
 	})...)
 	b.noisy, b.quiet = b.Ledger.Account(1), b.Ledger.Account(2)
@@ -118,7 +123,7 @@ func TestObsoleteJobsAreShedWhileAllWorkersAreBusy(t *testing.T) {
 	b.submit(b.noisy, "gone", true).gone = true
 	b.submit(b.noisy, "late", true).until = b.now.Load() + int64(time.Second)
 	b.submit(b.noisy, "patient", true)
-	for i, wait := range []time.Duration{sweepInterval, time.Second, fairshare.MaxWait} {
+	for i, wait := range []time.Duration{sweepInterval, time.Second, maxWait} {
 		b.pass(wait)
 		if want := []string{"gone ERR_BUSY", "late ERR_BUSY", "patient ERR_BUSY"}[:i+1]; !slices.Equal(b.ended, want) {
 			t.Fatalf("%q, want %q", b.ended, want)
@@ -126,7 +131,7 @@ func TestObsoleteJobsAreShedWhileAllWorkersAreBusy(t *testing.T) {
 	}
 	b.finish()
 	s := b.noisy.Stats(b.now.Load())
-	if s.Shed[fairshare.Abandoned] != 1 || s.Shed[fairshare.Expired] != 2 || s.Queued != 0 || s.LongestWait < fairshare.MaxWait {
+	if s.Shed[fairshare.Abandoned] != 1 || s.Shed[fairshare.Expired] != 2 || s.Queued != 0 || s.LongestWait < maxWait {
 		t.Errorf("%+v", s)
 	}
 	if len(b.timers) > 0 || len(b.heavyQueue.flows) > 0 {
@@ -169,7 +174,7 @@ func TestContinuedWorkOutlastsTheLimitsOfAQueue(t *testing.T) {
 	b.submit(b.noisy, "running", true)
 	b.submit(b.noisy, "waiting", true)
 	b.Submit(&clientJob{job: &job{bench: b.bench, name: "scan", left: 1}, account: b.noisy, heavy: true, continues: true})
-	b.pass(2 * fairshare.MaxWait)
+	b.pass(2 * maxWait)
 	if b.finish(); !slices.Equal(b.ended, []string{"waiting ERR_BUSY", "running", "scan"}) {
 		t.Errorf("%q", b.ended)
 	}

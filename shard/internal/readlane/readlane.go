@@ -83,6 +83,8 @@ type Config struct {
 	Queue   int    // reads of each kind that one table may have waiting
 	Share   int    // percent of the time that long reads get beside short requests
 
+	MaxWait time.Duration // timelimit.Limits.Queue
+
 	Ledger *fairshare.Ledger
 	Memory *membudget.Budget // nil: no limit
 

@@ -22,7 +22,7 @@ func newBench(t *testing.T, change ...func(*Config)) *bench {
 	b := &bench{back: make(chan *Read, 100)}
 	start := time.Now()
 	c := Config{
-		Name: "0", Workers: 2, Queue: 100, Share: 10, Ledger: fairshare.NewLedger(new(fairshare.Activity)),
+		Name: "0", Workers: 2, Queue: 100, Share: 10, MaxWait: time.Hour, Ledger: fairshare.NewLedger(new(fairshare.Activity)),
 		Clock: func() int64 { return int64(time.Hour + time.Since(start)) },
 		Back:  func(r *Read) { b.back <- r }, After: func(time.Duration, func()) { t.Error("a pause") },
 		Requests: func() uint64 { return b.short + b.replies },

@@ -33,7 +33,7 @@ const sweepInterval = 100 * time.Millisecond
 func (r *Read) obsolete(now int64) (fairshare.Reason, bool) {
 	if r.sheddable != nil && !r.doomed {
 		r.why, r.doomed = r.sheddable.Obsolete(now)
-		if !r.doomed && r.since != 0 && (now-r.since > int64(fairshare.MaxWait) || r.from.limit.Exceeded(r.since, now)) {
+		if !r.doomed && r.since != 0 && (now-r.since > int64(r.reads.MaxWait) || r.from.limit.Exceeded(r.since, now)) {
 			r.why, r.doomed = fairshare.Expired, true
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"pegasus/shard/internal/relay"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/transport"
-	"pegasus/shard/redisserver"
 )
 
 // Loop holds the parts of an event loop that its Broker and clients use.
@@ -28,6 +27,8 @@ type Loop struct {
 	Clock   func() int64 // the time of the loop's turn
 	Stopped func() bool
 	Timer   func(d time.Duration, fn func()) (cancel func())
+
+	ReplyTimeout time.Duration // timelimit.Limits.Reply
 }
 
 // Brokers are the brokers of all loops of a server.
@@ -90,7 +91,7 @@ func (b *Broker) Servers() (servers []pubsub.Server) {
 
 // Call sends a REDIS_PUBSUB to another server.
 func (b *Broker) Call(to pubsub.Server, args []byte, done func(result []byte)) {
-	timeout := int32(redisserver.RequestTimeout / time.Millisecond)
+	timeout := int32(b.ReplyTimeout / time.Millisecond)
 	b.Relays.Call(to.Address, to.Alive, &proto.Request{Code: proto.CodeRedisPubSub, TimeoutMS: timeout, Args: args}, done)
 }
 

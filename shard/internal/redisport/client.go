@@ -297,7 +297,7 @@ func (r *Client) Configure(table, key, value string, done func(error)) {
 	}
 	record := audit.Record{Who: who, From: r.Session.RemoteAddr, Action: "CONFIG SET " + key + "=" + value, Target: table}
 	go func() {
-		ctx, cancel := context.WithTimeout(p.config.Life, redisserver.RequestTimeout)
+		ctx, cancel := context.WithTimeout(p.config.Life, p.Server.Limits.Reply)
 		defer cancel()
 		err := change(ctx)
 		switch {

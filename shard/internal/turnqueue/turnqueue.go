@@ -20,6 +20,8 @@ type Config struct {
 	Ledger *fairshare.Ledger
 	Memory *membudget.Budget
 	Clock  func() int64
+	// MaxWait is timelimit.Limits.Queue.
+	MaxWait time.Duration
 	// Serve executes a read that has waited, and Refuse answers a read that is shed.
 	Serve     func(session.Dest, *proto.Request)
 	Refuse    func(*session.Call, proto.ErrCode)
@@ -160,7 +162,7 @@ func (q *Queues) serveOldest(queue *readQueue, now int64) {
 	flow, r := queue.flow, queue.reads.Front()
 	flow.Dequeued(r.since, now)
 	gone := q.Abandoned(&r.dest, r.req.Seq)
-	late := gone || r.dest.Expired(now) || now-r.since > int64(fairshare.MaxWait)
+	late := gone || r.dest.Expired(now) || now-r.since > int64(q.MaxWait)
 	switch queue.limit.Observe(r.since, now, late); {
 	case gone:
 		flow.Charge(shedCost)

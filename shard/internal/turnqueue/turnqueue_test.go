@@ -7,6 +7,7 @@ import (
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
 	"pegasus/shard/internal/session"
@@ -28,7 +29,8 @@ func newHost() *host {
 	ledger := fairshare.NewLedger(new(fairshare.Activity))
 	h.flows = map[int32]*fairshare.Flow{1: &ledger.Account(1).Reads, 2: &ledger.Account(2).Reads}
 	h.Config = Config{
-		Ledger: ledger, Memory: membudget.New(membudget.Limits{Total: 1 << 20}), Clock: func() int64 { return h.now },
+		MaxWait: timelimit.Default().Queue,
+		Ledger:  ledger, Memory: membudget.New(membudget.Limits{Total: 1 << 20}), Clock: func() int64 { return h.now },
 		Serve: h.serve, Refuse: func(_ *session.Call, code proto.ErrCode) { h.log = append(h.log, code.String()) },
 		Abandoned: func(d *session.Dest, _ uint64) bool { return d.Ref == closed }, Wake: func() { h.pending = true },
 	}
@@ -89,7 +91,7 @@ func TestObsoleteReadsAreShed(t *testing.T) {
 	h.now = 150
 	h.turn()
 	h.expect(t, "first", "ERR_BUSY", "ERR_BUSY", "in time")
-	h.now += int64(fairshare.MaxWait)
+	h.now += int64(4 * time.Second)
 	h.turn()
 	h.expect(t, "ERR_BUSY")
 	if s := h.flows[1].Stats(h.now); s.Shed[fairshare.Expired] != 2 || s.Shed[fairshare.Abandoned] != 1 || s.Waits != 4 || s.Queued != 0 {
