@@ -300,7 +300,11 @@ func TestBlockedClientWithUnreadInputLeavesNoWaiter(t *testing.T) {
 	others.Force(testKind)
 	overdraft.Resize(testKind)
 	stop := b.flood(b.opts.Redis.Listen, redisCommands("blpop q 0", "echo "+strings.Repeat("x", 20_000)))
-	testenv.Eventually(t, "the connection waits for memory", func() bool { return b.memory.Usage(membudget.Input).Refused > 0 })
+	testenv.Eventually(t, "the connection waits for memory", func() bool {
+		// The refusal is counted before the input, whose release below shows the close.
+		usage := b.memory.Usage(membudget.Input)
+		return usage.Refused > 0 && usage.Held > 2*testKind
+	})
 	stop()
 	b.awaitReleased(membudget.Input, 2*testKind)
 	b.expect("rpush q job", ":1")

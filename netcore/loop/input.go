@@ -173,6 +173,10 @@ func (s *Session) hungUp() bool {
 	return err == nil && n > 0
 }
 
+// Departed reports whether the peer has ended its input while its socket is not read. The loop
+// notices that only when it next polls the suspended sessions.
+func (s *Session) Departed() bool { return s.suspended && s.t != nil && s.hungUp() }
+
 // takeSuspended handles an event of a suspended socket. The library would restore the socket's
 // events after sending its output, and then read it.
 func (c *core) takeSuspended(s *Session, events uint32) {

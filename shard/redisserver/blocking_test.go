@@ -44,12 +44,13 @@ type sentCall struct {
 // worldClient is a connection and its Host.
 type worldClient struct {
 	*fakeHost
-	world   *world
-	sent    []sentCall
-	input   []byte
-	frozen  bool // its server is paused
-	denied  bool // it lacks the read permission
-	aborted error
+	world    *world
+	sent     []sentCall
+	input    []byte
+	frozen   bool // its server is paused
+	denied   bool // it lacks the read permission
+	aborted  error
+	departed bool
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -88,6 +89,7 @@ func (c *worldClient) After(d time.Duration, fn func()) { c.world.base.After(d, 
 func (c *worldClient) Hub() *pubsub.Hub                 { return &c.world.hub }
 func (c *worldClient) Restricted() bool                 { return c.denied }
 func (c *worldClient) MayRead(access.Table) bool        { return !c.denied }
+func (c *worldClient) Departed() bool                   { return c.departed }
 func (c *worldClient) Unsent() int                      { return len(c.out) }
 func (c *worldClient) Pushed(int)                       {}
 func (c *worldClient) Abort(why error)                  { c.aborted = why }
@@ -397,4 +399,18 @@ func TestNothingWaitsInATransaction(t *testing.T) {
 	if got := strings.ReplaceAll(string(h.out), "\r\n", " "); got != want {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
+}
+
+func TestDepartedClientTakesNoElement(t *testing.T) {
+	w := newWorld(t, 1)
+	first, second := w.client("blpop q 0"), w.client("blpop q 0")
+	first.departed = true
+	w.client("rpush q job").got(":1")
+	first.got("")
+	if !first.conn.Blocked() {
+		t.Error("the connection is not blocked, so its loop would not close it")
+	}
+	first.conn.Closed()
+	w.settle()
+	second.got("*2 $1 q $3 job")
 }

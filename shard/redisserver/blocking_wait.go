@@ -194,7 +194,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		b.reply = w.B
 		return next
 	}
-	if i == len(b.waits) {
+	if i == len(b.waits) || b.waited && b.conn.host.Departed() { // its element would be lost
 		return next
 	}
 	if now >= b.trying.at {

@@ -112,6 +112,9 @@ func (r *Client) Hold() { r.Session.Hold() }
 // Release resumes the input.
 func (r *Client) Release() { r.Session.Release() }
 
+// Departed reports whether the client has disconnected behind unread input.
+func (r *Client) Departed() bool { return r.Session.Departed() }
+
 // Close ends the connection when everything has been sent.
 func (r *Client) Close(why error) {
 	if errors.Is(why, redisserver.ErrUnknownOutcome) { // the client may still be sending
