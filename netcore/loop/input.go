@@ -49,6 +49,10 @@ const (
 	maxBlocked = 10 * time.Second
 )
 
+// Stalled is the delay of a timer beyond which its loop counts as having stood still. Clients can
+// make no progress meanwhile, so that time does not make them slow readers or writers.
+const Stalled = 500 * time.Millisecond
+
 // intake is a session's state of input flow control.
 type intake struct {
 	fd        int
@@ -260,10 +264,15 @@ func (s *Session) shrinkInput() {
 // clients neither read nor can write.
 func (c *core) closeStuck() {
 	elapsed := c.now - c.inputs.checkedAt
+	late := elapsed - int64(publishInterval)
+	stalled := c.inputs.checkedAt != 0 && late > int64(Stalled)
 	c.inputs.checkedAt = c.now
 	c.table.each(func(s *Session) {
 		if s.reserved <= smallInput || s.essential || s.Dialled || s.t == nil {
 			return
+		}
+		if stalled {
+			s.progressAt = min(s.progressAt+late, c.now)
 		}
 		if cause := s.stuck(elapsed); cause != nil {
 			s.Abort(cause)

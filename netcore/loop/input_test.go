@@ -113,6 +113,12 @@ func TestIncompleteRequestIsClosedOnlyIfOthersWait(t *testing.T) {
 			t.Error("closed although memory is plentiful")
 		}
 		claim.contended.Store(true)
+		s.progressAt = l.now - int64(stuckAfter)
+		l.inputs.checkedAt = s.progressAt
+		if l.closeStuck(); s.Closing() {
+			t.Error("closed although the loop itself stood still")
+		}
+		s.progressAt -= int64(stuckAfter)
 		l.closeStuck()
 	})
 	expectClosed(t, conn)

@@ -21,6 +21,7 @@ type Large struct {
 
 	owing   []loop.Ref // sessions with State.polled
 	looking bool       // a timer is set
+	lookAt  int64      // when it is due
 }
 
 // NewLarge makes the accounting of a loop.
@@ -76,9 +77,13 @@ func (r *Replies) poll(s *loop.Session, st *State) {
 		r.owing = append(r.owing, s.Ref())
 	}
 	if !r.looking {
-		r.looking = true
-		r.After(lookAgain, r.look)
+		r.scheduleLook()
 	}
+}
+
+func (r *Replies) scheduleLook() {
+	r.looking, r.lookAt = true, r.Clock()+int64(lookAgain)
+	r.After(lookAgain, r.look)
 }
 
 // look releases the memory of sent replies, resumes sessions that have room again, and closes
@@ -98,6 +103,9 @@ func (r *Replies) look() {
 			r.Memory.Drained()
 			st.owed, st.took = left, now
 		}
+		if late := now - r.lookAt; late > int64(loop.Stalled) {
+			st.took = min(st.took+late, now)
+		}
 		r.resume(s, st)
 		if st.polled = st.owed > 0 || st.flow.held; !st.polled {
 			continue
@@ -109,7 +117,7 @@ func (r *Replies) look() {
 	}
 	r.owing = keep
 	if r.looking = len(keep) > 0; r.looking {
-		r.After(lookAgain, r.look)
+		r.scheduleLook()
 	}
 }
 
