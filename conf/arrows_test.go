@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"pegasus/netcore/testenv"
 )
 
 // arrows says what the packages of a folder may import from this module. The longest matching folder counts, "..." at the
@@ -384,14 +382,6 @@ func TestClientIsStandalone(t *testing.T) {
 		} else if ok && !permitted(arrows["clientlib"], folder) {
 			t.Errorf("clientlib depends on %s", folder)
 		}
-	}
-	testenv.Integration(t)
-	// With -trimpath, to share the build cache with TestToolsFromTheReadme.
-	cmd := exec.Command("go", "build", "-trimpath", "./clientlib/...", "./conf/onebox", "./netcore/proto", "./perf/pegasus-bench")
-	cmd.Dir = root(t)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("clientlib without cgo: %v\n%s", err, out)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build system
+
 package conf_test
 
 import (
@@ -77,5 +79,16 @@ func TestToolsFromTheReadme(t *testing.T) {
 	}
 	if out, err := exec.Command(filepath.Join(bin, "pegasus-shell"), "version").Output(); err != nil || !strings.Contains(string(out), version.Number()) {
 		t.Errorf("the installed shell says %q, %v, want release %s", out, err, version.Number())
+	}
+}
+
+func TestClientBuildsWithoutCgo(t *testing.T) {
+	testenv.Integration(t)
+	// With -trimpath, to share the build cache with TestToolsFromTheReadme.
+	cmd := exec.Command("go", "build", "-trimpath", "./clientlib/...", "./conf/onebox", "./netcore/proto", "./perf/pegasus-bench")
+	cmd.Dir = root(t)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("clientlib without cgo: %v\n%s", err, out)
 	}
 }

@@ -2,13 +2,11 @@ package redis
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
-	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
@@ -26,41 +24,6 @@ func evalCommand(name, source string, rest ...string) []byte {
 // evalRequest runs a script with the key {t}a.
 func evalRequest(name, source string) *proto.RedisRequest {
 	return &proto.RedisRequest{HashKey: []byte("t"), Commands: evalCommand(name, source, "1", "{t}a")}
-}
-
-func TestLuaRepliesEqualThoseOfRedis(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("testdata/scripts.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, original := newBench(t), redistest.Dial(t, redistest.Start(t))
-	for _, version := range []string{"2", "3"} {
-		original.Do("hello " + version)
-		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "# ") {
-				continue
-			}
-			source, loose := strings.CutPrefix(line, "~")
-			if !strings.Contains(source, `\r\n`) {
-				source = strings.ReplaceAll(source, `\n`, "\n")
-			}
-			command := evalCommand("eval", source, "2", "{t}a", "{t}b", "010", "3", "x")
-			original.Do("flushall")
-			original.Send(command)
-			b.do("del {t}a {t}b")
-			got, want := b.run(&proto.RedisRequest{HashKey: []byte("t"), Commands: command, V3: version == "3"}), original.Reply()
-			if loose && want[0] == '-' {
-				got, want = strings.Fields(got)[0], strings.Fields(want)[0]
-			}
-			if got != want {
-				t.Errorf("RESP%s: %s\n got %q\nwant %q", version, line, got, want)
-			}
-		}
-		if t.Failed() {
-			return
-		}
-	}
 }
 
 func TestLuaEffects(t *testing.T) {

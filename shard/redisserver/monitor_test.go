@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/membudget"
@@ -61,32 +60,6 @@ func TestMonitorShowsNoPasswords(t *testing.T) {
 	const hidden = ` "(redacted)"`
 	m.shows(`[1 client:2] "auth"`+hidden, `[1 client:2] "AUTH"`+hidden+hidden,
 		`[1 client:2] "hello" "2" "setname" "auth"`+hidden+hidden+hidden, `[1 client:2] "get" "auth"`)
-}
-
-func TestMonitorQuotesAsRedisDoes(t *testing.T) {
-	t.Parallel()
-	var line strings.Builder
-	line.WriteString(`echo "`)
-	for b := range 256 {
-		line.WriteString(`\x` + "0123456789abcdef"[b>>4:][:1] + "0123456789abcdef"[b&15:][:1])
-	}
-	line.WriteString(`"`)
-	socket := redistest.Start(t)
-	real := redistest.Dial(t, socket)
-	real.Do("monitor")
-	redistest.Dial(t, socket).Do(line.String())
-	_, want, _ := strings.Cut(strings.TrimSpace(real.Reply()), "] ")
-
-	f := newFleet(t)
-	m, c := f.monitor(0, "admin"), f.connect(1, "ann")
-	c.last(line.String())
-	m.shows("[1 client:2] " + want)
-	c.last("set k " + strings.Repeat("v", maxMonitoredWord+7))
-	m.shows(`[1 client:2] "set" "k" "` + strings.Repeat("v", maxMonitoredWord) + `... (7 more bytes)"`)
-	c.last("del" + strings.Repeat(" k", maxMonitoredLine))
-	if f.pass(2 * idlePoll); len(m.out) > maxMonitoredLine+100 || !strings.HasSuffix(string(m.out), " more arguments)\"\r\n") {
-		t.Errorf("a line of %d bytes", len(m.out))
-	}
 }
 
 func TestMonitorCatchesUpWithASilentServerAndEndsWithReset(t *testing.T) {

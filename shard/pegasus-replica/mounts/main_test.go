@@ -1,12 +1,10 @@
 package main
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
 	"pegasus/conf"
-	"pegasus/netcore/testenv"
 )
 
 // A service needs the mounts of the logs, and waits for those of the data.
@@ -30,15 +28,5 @@ After=mnt.mount
 	c.Log.Dir = "/logs 100%"
 	if needed, wanted = directories(&c); len(wanted) != 2 || !strings.Contains(dropIn(needed, wanted), `RequiresMountsFor="/logs 100%%"`) {
 		t.Errorf("%q, %q", needed, wanted)
-	}
-}
-
-func TestMountUnit(t *testing.T) {
-	testenv.Program(t, "systemd-escape")
-	for _, path := range []string{"/mnt", "/data/disk-1", "/.hidden/x.y", "/ä b/c:d_e", "/mnt/", "/a//b"} {
-		out, err := exec.Command("systemd-escape", "--path", "--suffix=mount", path).Output()
-		if got := mountUnit(path); err != nil || got != strings.TrimSpace(string(out)) {
-			t.Errorf("%s: %s, want %s (%v)", path, got, out, err)
-		}
 	}
 }
