@@ -96,9 +96,6 @@ func TestRecordedPolicies(t *testing.T) {
 	place := localBackups(t)
 	g := startGroup(t, 1, func(o *server.Options) { o.Backup = place })
 	n := startNode(t, 1, g.metas())
-	n.mu.Lock()
-	n.store = storeOf(t, place)
-	n.mu.Unlock()
 	g.create("bp", 2, 1)
 	meta := g.peers[0].Address
 
@@ -144,10 +141,17 @@ func TestRecordedPolicies(t *testing.T) {
 		gotErr, gotHint := proto.ErrOK, ""
 		switch {
 		case l.K == "query" && len(want.Infos) == 1:
-			// The end time is 0 during the backup, which may finish before the first query.
+			// The node ignores backup orders until the recording shows the backup's end.
+			ended := want.Infos[0][0].End > 0
+			if ended {
+				store := storeOf(t, place)
+				n.mu.Lock()
+				n.store = store
+				n.mu.Unlock()
+			}
 			testenv.Eventually(t, "the backup of the policy", func() bool {
 				r := query(&proto.QueryBackupPolicyRequest{PolicyNames: []string{"pol_1"}, BackupInfoCount: 1})
-				return len(r.BackupInfos) == 1 && len(r.BackupInfos[0]) == 1 && (want.Infos[0][0].End == 0 || r.BackupInfos[0][0].EndTimeMS > 0)
+				return len(r.BackupInfos) == 1 && len(r.BackupInfos[0]) == 1 && (r.BackupInfos[0][0].EndTimeMS > 0) == ended
 			})
 			continue
 		case l.K == "query":
@@ -165,10 +169,7 @@ func TestRecordedPolicies(t *testing.T) {
 			fill(t, &r, l.Request)
 			ask(t, meta, proto.CodeCMModifyBackupPolicy, &r, &resp)
 			gotErr, gotHint = resp.Err, resp.HintMessage
-			switch {
-			case want.Err == "ERR_BUSY": // no longer, if the backup has ended: metasvc/core has a script of that
-				gotErr = proto.ErrBusy
-			case strings.Contains(string(l.Request), "99:99"): // Apache Pegasus ignores an invalid time; here it is refused
+			if strings.Contains(string(l.Request), "99:99") { // Apache Pegasus ignores an invalid time; here it is refused
 				want.Err, want.Hint = "ERR_INVALID_PARAMETERS", "invalid app 999"
 			}
 		case l.RPC == "RPC_CM_QUERY_BACKUP_POLICY":
