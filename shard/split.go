@@ -7,6 +7,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/split"
+	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/relay"
 )
@@ -132,7 +133,7 @@ func (s *parentSplit) carryOut(out *split.Effects) {
 			s.Marked(mark)
 		}
 	}
-	if out.Ask {
+	if out.Ask && !holdpoint.SplitRegister.Held() {
 		p.shard.node.updateConfig(s.Registration())
 	}
 	if out.Renew {

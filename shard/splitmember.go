@@ -9,6 +9,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/split"
 	"pegasus/engine"
+	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/offline"
@@ -42,7 +43,7 @@ func (s *memberSplit) ordered(from proto.NodeID, m *proto.ReplMessage) {
 func (s *memberSplit) obey(m *proto.ReplMessage, done func()) {
 	p := s.p
 	store := p.settled()
-	if store == nil {
+	if store == nil || holdpoint.SplitPrepare.Held() {
 		return
 	}
 	order := *m // m is reused for the next message

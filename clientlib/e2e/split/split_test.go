@@ -1,6 +1,7 @@
 package split
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -161,15 +163,16 @@ func TestSplitSurvives(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w := fixture.Start(t, onebox.Options{Metas: 3, Replicas: 3, Shards: 2, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}})
 	writers, stop := fixture.StartWriters(t, w, 2)
-	for i, node := range []string{"replica1", "meta1", "replica2"} {
+	for _, crash := range []struct {
+		point  holdpoint.Point
+		server string // default: the server that has reached the point
+	}{{holdpoint.SplitPrepare, ""}, {holdpoint.SplitRegister, "meta1"}, {holdpoint.SplitRegister, ""}} {
+		hold := w.Cluster.Hold(crash.point)
 		w.Script(t, "split", "pegasus-shell split temp")
-		if err := w.Cluster.Kill(node); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Duration(i) * 300 * time.Millisecond) // the moment varies
-		if err := w.Cluster.Start(node); err != nil {
-			t.Fatal(err)
-		}
+		victim := cmp.Or(crash.server, hold.Await())
+		w.Cluster.Must(w.Cluster.Kill(victim))
+		hold.Release()
+		w.Cluster.Must(w.Cluster.Start(victim))
 		testenv.Eventually(t, "the split to end", func() bool {
 			out, err := w.Try(t, "pegasus-shell query_split temp")
 			return err == nil && strings.Contains(out, "not being split")
