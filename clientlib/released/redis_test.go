@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,58 +16,84 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
-	"pegasus/conf/testcluster"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
-// redisRelease stored every Redis data type in a table of each layout, and a log archive.
-const redisRelease = "1f7d8bc7"
-
-// redisTables are the tables of that release's program.
-var redisTables = []clientlib.TableSpec{
-	{Name: "temp", Partitions: 4, Replicas: 3},
-	{Name: "slots", Partitions: 4, Replicas: 3, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSlots}},
-	{Name: "single", Partitions: 1, Replicas: 3, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle}},
+// redisRelease has stored Redis keys, and a log archive with writes that its backup lacks.
+type redisRelease struct {
+	commit  string
+	version proto.ClusterVersion
+	tables  []clientlib.TableSpec // of its program
+	// After a restore of the table archived, the command answers want.
+	archived, command string
+	want              int
 }
 
-// TestStoredRedisData opens the cluster of 1f7d8bc7 and restores a table from its log archive. The
-// second start opens the data as this release left it after finalizing the upgrade.
+var redisReleases = []redisRelease{
+	{
+		commit: "1f7d8bc7", version: clusterversion.Baseline, archived: "single", command: "ZCARD board", want: 5040,
+		tables: []clientlib.TableSpec{tableSpec("temp", ""), tableSpec("slots", proto.LayoutSlots), tableSpec("single", proto.LayoutSingle)},
+	},
+	{
+		commit: "7e3ff236", version: 6, archived: "db7", command: "BITCOUNT seen", want: 40,
+		tables: []clientlib.TableSpec{
+			tableSpec("temp", ""), tableSpec("slots", proto.LayoutSlots), tableSpec("moved", ""), tableSpec("orders 日本", ""),
+			{Name: "db7", Partitions: 1, Replicas: 3, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle, "redis.numbered": "true"}},
+		},
+	},
+}
+
+func tableSpec(name, layout string) clientlib.TableSpec {
+	spec := clientlib.TableSpec{Name: name, Partitions: 4, Replicas: 3}
+	if layout != "" {
+		spec.Envs = map[string]string{proto.EnvRedisLayout: layout}
+	}
+	if layout == proto.LayoutSingle {
+		spec.Partitions = 1
+	}
+	return spec
+}
+
+// TestStoredRedisData opens each cluster and restores a table from its log archive. The second
+// start opens the data as this release left it after finalizing the upgrade.
 func TestStoredRedisData(t *testing.T) {
 	t.Parallel()
-	testcluster.ShortLeases(t)
-	if !alone(t) {
-		return
+	for _, r := range redisReleases {
+		t.Run(r.commit, r.openStored)
 	}
-	box, program := filepath.Join(unpack(t, redisRelease), "box"), compile(t, redisRelease)
+}
+
+func (r redisRelease) openStored(t *testing.T) {
+	t.Parallel()
+	box, program := filepath.Join(unpack(t, r.commit), "box"), compile(t, r.commit)
 	shell := onebox.Program(t, "clientlib/pegasus-shell")
 	moment, err := os.ReadFile(filepath.Join(box, "moment"))
 	must(t, err)
 	for _, restored := range []string{"again", "once_more"} {
-		c := onebox.Start(t, onebox.Options{Dir: box, NoTables: true})
-		runOnRedisTables(t, c, program, "check")
+		c := start(t, onebox.Options{Dir: box, NoTables: true})
+		r.runOnRedisTables(t, c, program, "check")
 
-		// The backup predates the sorted set, so all its members come from the archive.
-		restore := exec.CommandContext(t.Context(), shell, "restore", "-a", "single",
+		restore := exec.CommandContext(t.Context(), shell, "restore", "-a", r.archived,
 			"--time", strings.TrimSpace(string(moment)), "-n", restored, "--wait")
 		restore.Env = append(os.Environ(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))
 		if out, err := restore.CombinedOutput(); err != nil {
 			t.Fatalf("restore: %v\n%s", err, out)
 		}
-		if got := redisInteger(t, c, restored, "ZCARD board"); got != 5040 {
-			t.Errorf("the restored sorted set has %d members, want 5040", got)
+		if got := redisInteger(t, c, restored, r.command); got != r.want {
+			t.Errorf("%s in the restored table: got %d, want %d", r.command, got, r.want)
 		}
 		if restored == "again" {
-			finalize(t, c)
+			r.finalize(t, c)
 		}
 		stop(t, c)
 	}
 }
 
 // finalize checks that the cluster has kept the version of its release so far, raises that, and
-// adds a mutation with a checksum to a history without one.
-func finalize(t *testing.T, c *onebox.Cluster) {
+// adds mutations of the new version to the stored history.
+func (r redisRelease) finalize(t *testing.T, c *onebox.Cluster) {
 	t.Helper()
 	client := dial(t, c)
 	defer client.Close()
@@ -88,36 +115,43 @@ func finalize(t *testing.T, c *onebox.Cluster) {
 			return nil
 		})
 	}
-	expect(clusterversion.Baseline)
+	expect(r.version)
 	testenv.Succeeds(t, "finalize_upgrade", func() error { return a.FinalizeUpgrade(t.Context()) })
 	expect(clusterversion.Latest)
-	redisInteger(t, c, "single", "SADD finalized 1")
-	redisInteger(t, c, "single", "DEL finalized")
+	redisInteger(t, c, r.archived, "SADD finalized 1")
+	redisInteger(t, c, r.archived, "DEL finalized")
 }
 
-// TestRedisProgram fills a new cluster with the program of 1f7d8bc7, and reads everything back.
+// TestRedisProgram fills a new cluster with each program, and reads everything back.
 func TestRedisProgram(t *testing.T) {
 	t.Parallel()
-	c := onebox.Start(t, onebox.Options{
+	for _, r := range redisReleases {
+		t.Run(r.commit, r.fillNewCluster)
+	}
+}
+
+func (r redisRelease) fillNewCluster(t *testing.T) {
+	t.Parallel()
+	c := start(t, onebox.Options{
 		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}, Redis: true, Steady: true,
 	})
 	client := dial(t, c)
 	defer client.Close()
-	for _, spec := range redisTables[1:] { // onebox creates no table with a layout
+	for _, spec := range r.tables[1:] { // onebox creates no table with a layout
 		_, err := client.CreateTable(t.Context(), spec)
 		must(t, err)
 	}
-	program := compile(t, redisRelease)
-	runOnRedisTables(t, c, program, "write")
-	runOnRedisTables(t, c, program, "check")
+	program := compile(t, r.commit)
+	r.runOnRedisTables(t, c, program, "write")
+	r.runOnRedisTables(t, c, program, "check")
 }
 
 // runOnRedisTables waits for the tables first, because the program retries no Redis command.
-func runOnRedisTables(t *testing.T, c *onebox.Cluster, program, task string) {
+func (r redisRelease) runOnRedisTables(t *testing.T, c *onebox.Cluster, program, task string) {
 	t.Helper()
 	client := dial(t, c)
 	defer client.Close()
-	for _, spec := range redisTables {
+	for _, spec := range r.tables {
 		must(t, client.WaitHealthy(t.Context(), spec.Name, 3))
 		redisInteger(t, c, spec.Name, "EXISTS board")
 	}
@@ -140,7 +174,7 @@ func redisInteger(t *testing.T, c *onebox.Cluster, table, command string) (n int
 		defer conn.Close()
 		must(t, conn.SetDeadline(time.Now().Add(testenv.Timeout)))
 		in := bufio.NewScanner(conn)
-		for _, line := range []string{"SELECT " + table, command} {
+		for _, line := range []string{"SELECT " + strconv.Quote(table), command} {
 			if _, err := fmt.Fprintf(conn, "%s\r\n", line); err != nil {
 				return err
 			}

@@ -1,36 +1,32 @@
 package released
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"pegasus/conf/onebox"
+	"pegasus/conf/onebox/portlock"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/testenv"
 )
 
 // releases are the commits of which there are data and a program, without authentication. For
-// adc5380b, see secured_test.go; for 1f7d8bc7, redis_test.go.
+// adc5380b, see secured_test.go; for the later ones, redis_test.go.
 var releases = []string{"c3d545d", "f1a3362"}
 
 // TestStoredData opens the data of earlier releases twice. The second start opens it as this
 // release left it.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
-	testcluster.ShortLeases(t)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			if !alone(t) {
-				return
-			}
 			dir := unpack(t, release)
 			box := filepath.Join(dir, "box")
 			var programs []string
@@ -38,7 +34,7 @@ func TestStoredData(t *testing.T) {
 				programs = append(programs, compile(t, r))
 			}
 			for again := range 2 {
-				c := onebox.Start(t, onebox.Options{Dir: box, NoTables: true})
+				c := start(t, onebox.Options{Dir: box, NoTables: true})
 				// The programs of older releases also find their table in this release's data. That
 				// of f1a3362 resumes a change feed, which reaches back only as far as the primary's
 				// log; another restart of all servers may choose a primary with a shorter log.
@@ -48,7 +44,7 @@ func TestStoredData(t *testing.T) {
 					}
 				}
 				if _, err := os.Stat(filepath.Join(dir, "other")); err == nil {
-					other := onebox.Start(t, onebox.Options{Dir: filepath.Join(dir, "other"), Metas: 1, NoTables: true})
+					other := start(t, onebox.Options{Dir: filepath.Join(dir, "other"), Metas: 1, NoTables: true})
 					checkJobs(t, c, other)
 					stop(t, other)
 				}
@@ -61,10 +57,12 @@ func TestStoredData(t *testing.T) {
 // unpack returns a folder with the stored data of a release.
 func unpack(t *testing.T, release string) string {
 	t.Helper()
+	testenv.Integration(t)
 	dir := t.TempDir()
 	if out, err := exec.Command("tar", "--no-same-owner", "-xzf", filepath.Join("testdata", release+".tar.gz"), "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	reservePorts(t, dir)
 	return dir
 }
 
@@ -82,7 +80,7 @@ func TestPrograms(t *testing.T) {
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			c := onebox.Start(t, onebox.Options{NoTables: true, Steady: true})
+			c := start(t, onebox.Options{NoTables: true, Steady: true})
 			if release == "f1a3362" {
 				splitGrown(t, c)
 			}
@@ -110,50 +108,43 @@ func run(t *testing.T, c *onebox.Cluster, program, task string, env ...string) {
 	}
 }
 
-// envAlone is set in a process that has a network of its own.
-const envAlone = "PEGASUS_RELEASED_ALONE"
-
-// alone reruns the test in a process with its own network namespace, because a stored cluster's
-// addresses are part of its data. It reports whether the caller is that process.
-func alone(t *testing.T) bool {
+// reservePorts waits for the ports of the clusters in a folder, and keeps other tests from taking
+// them: a stored cluster's addresses are part of its data.
+func reservePorts(t *testing.T, dir string) {
 	t.Helper()
-	if os.Getenv(envAlone) != "" {
-		if err := loopbackUp(); err != nil {
-			t.Fatal(err)
+	configs, err := filepath.Glob(filepath.Join(dir, "*", "*", "*.toml"))
+	must(t, err)
+	var ports []int
+	for _, config := range configs {
+		text, err := os.ReadFile(config)
+		must(t, err)
+		for _, match := range portSetting.FindAllStringSubmatch(string(text), -1) {
+			port, err := strconv.Atoi(match[1])
+			must(t, err)
+			for offset := range derivedPorts + 1 {
+				ports = append(ports, port+offset)
+			}
 		}
-		return true
 	}
-	bin := onebox.Daemons(t) // here, because the go command may have to fetch something
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=5m")
-	cmd.Env = append(os.Environ(), envAlone+"=1", onebox.EnvBin+"="+bin)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	if uid := os.Getuid(); uid != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: uid, Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
+	if len(ports) == 0 {
+		t.Fatalf("no ports in the configurations %q", configs)
 	}
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Skipf("this machine lets nobody have a network namespace: %v", err)
+	slices.Sort(ports)
+	for _, port := range slices.Compact(ports) {
+		lock, err := portlock.Wait(port)
+		must(t, err)
+		t.Cleanup(lock.Release)
 	}
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, &out)
-	}
-	return false
 }
 
-// loopbackUp switches on the loopback interface, which is down in a new network namespace.
-func loopbackUp() error {
-	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(s)
-	lo, err := unix.NewIfreq("lo")
-	if err != nil {
-		return err
-	}
-	lo.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
-	return unix.IoctlIfreq(s, unix.SIOCSIFFLAGS, lo)
+var portSetting = regexp.MustCompile(`(?:127\.0\.0\.1:|shard_port_base = )(\d{5})`)
+
+// derivedPorts may follow a configured port, for further shards.
+const derivedPorts = 3
+
+// start starts a new or a stored cluster, with time limits that a slow machine does not meet.
+func start(t *testing.T, o onebox.Options) *onebox.Cluster {
+	t.Helper()
+	o.Env = []string{testcluster.LongLimits}
+	return onebox.Start(t, o)
 }

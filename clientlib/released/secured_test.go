@@ -7,7 +7,6 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
-	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
@@ -16,14 +15,10 @@ import (
 // and backups. The second start opens the data as this release left it.
 func TestStoredSecuredData(t *testing.T) {
 	t.Parallel()
-	testcluster.ShortLeases(t)
-	if !alone(t) {
-		return
-	}
 	const release = "adc5380b"
 	box, program := filepath.Join(unpack(t, release), "box"), compile(t, release)
 	for again := range 2 {
-		c := onebox.Start(t, onebox.Options{Dir: box, NoTables: true})
+		c := start(t, onebox.Options{Dir: box, NoTables: true})
 		redis, err := c.Redis()
 		must(t, err)
 		env := []string{"N=40", "PEGASUS_REDIS=" + redis[0]}

@@ -218,15 +218,14 @@ func TestPortsAreHeld(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := filepath.Join(os.TempDir(), fmt.Sprintf("pegasus-ports-%d", os.Getuid()))
 	for port := first - 2; port <= first+2; port++ {
-		if b.takeExactly(dir, port, 3) {
+		if taken, _ := b.takeExactly(port, 3); taken {
 			t.Errorf("ports %d to %d were given although %d to %d are held", port, port+2, first, first+2)
 		}
 		b.release()
 	}
 	a.release()
-	if !b.takeExactly(dir, first, 3) {
+	if taken, _ := b.takeExactly(first, 3); !taken {
 		t.Errorf("ports from %d cannot be had after their release", first)
 	}
 }

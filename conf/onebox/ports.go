@@ -2,13 +2,11 @@ package onebox
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"pegasus/conf/onebox/portlock"
 )
 
 // reservation holds ports for one cluster against other oneboxes of the same machine.
@@ -16,7 +14,7 @@ import (
 // Asking the kernel for port 0 and closing the listener is not enough: the daemons bind later, they are killed and
 // restarted, and as they listen with SO_REUSEPORT two clusters on one port would not even notice. So a port is held by
 // a lock on a file, and comes from below the range that the kernel gives to outgoing connections.
-type reservation struct{ locks []*os.File }
+type reservation struct{ locks []portlock.Lock }
 
 const (
 	firstFreePort = 20000
@@ -28,36 +26,33 @@ var errNoPorts = errors.New("onebox: no free ports between 20000 and 32000")
 
 // take reserves n consecutive ports on which nobody listens and returns the first.
 func (r *reservation) take(n int) (int, error) {
-	dir := filepath.Join(os.TempDir(), fmt.Sprintf("pegasus-ports-%d", os.Getuid()))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return 0, err
-	}
 	for range portAttempts {
 		first := firstFreePort + rand.IntN(lastFreePort-firstFreePort-n)
 		mark := len(r.locks)
-		if r.takeExactly(dir, first, n) {
+		taken, err := r.takeExactly(first, n)
+		if taken {
 			return first, nil
 		}
 		r.releaseFrom(mark)
+		if err != nil && !errors.Is(err, portlock.ErrLocked) {
+			return 0, err
+		}
 	}
 	return 0, errNoPorts
 }
 
-func (r *reservation) takeExactly(dir string, first, n int) bool {
+func (r *reservation) takeExactly(first, n int) (bool, error) {
 	for port := first; port < first+n; port++ {
-		f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(port)), os.O_CREATE|os.O_RDWR, 0o600)
+		lock, err := portlock.Try(port)
 		if err != nil {
-			return false
+			return false, err
 		}
-		r.locks = append(r.locks, f)
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
-			return false
-		}
+		r.locks = append(r.locks, lock)
 		if !bindable(port) {
-			return false
+			return false, nil
 		}
 	}
-	return true
+	return true, nil
 }
 
 // bindable reports whether a server could listen on a port. The probe itself does not listen: a
@@ -79,9 +74,8 @@ func (r *reservation) release() {
 }
 
 func (r *reservation) releaseFrom(mark int) {
-	for _, f := range r.locks[mark:] {
-		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // Close keeps the lock while a forked child has the file
-		f.Close()
+	for _, lock := range r.locks[mark:] {
+		lock.Release()
 	}
 	r.locks = r.locks[:mark]
 }
