@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 )
@@ -63,6 +64,9 @@ func skipIfShort(t TB) {
 	}
 }
 
+// crashReport matches the beginning of a crash, which the end of a log may not show.
+var crashReport = regexp.MustCompile(`(?m)^(panic: |fatal error: |SIG[A-Z]+: |WARNING: DATA RACE)(.*\n){0,30}`)
+
 // Start runs a cluster for a test and stops it when the test ends; the daemons do not outlive the process. Without Dir
 // it lives in a temporary folder, without Bin its daemons are built. Ports are free ones whatever o says, so tests may
 // run side by side. If the test failed, the ends of the daemons' logs are printed.
@@ -84,8 +88,13 @@ func Start(t TB, o Options) *Cluster {
 		return nil
 	}
 	t.Cleanup(func() {
-		if t.Failed() {
+		// The gate ends a test that has timed out as skipped; see testenv.TimedOut.
+		if s, ok := t.(interface{ Skipped() bool }); t.Failed() || ok && s.Skipped() {
 			for _, n := range c.Nodes {
+				log, _ := os.ReadFile(n.Log()) // lastWords reports the error
+				if report := crashReport.Find(log); report != nil {
+					t.Logf("%s has crashed:\n%s", n.Name, report)
+				}
 				t.Logf("the last lines of the log of %s:\n%s", n.Name, n.lastWords())
 			}
 		}

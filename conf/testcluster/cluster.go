@@ -59,9 +59,7 @@ func (c *Cluster) In(t testing.TB) *Cluster {
 // Must ends the test if err is not nil.
 func (c *Cluster) Must(err error) {
 	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	testenv.Must(c.t, err)
 }
 
 // Context returns a context that ends after Timeout, or with the test.

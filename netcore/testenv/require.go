@@ -38,10 +38,16 @@ func init() {
 	_ = os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:"+Root(".cache", "bin"))
 }
 
+// EnvQuickTier is set by `make test`, whose tests must not depend on an installed program.
+const EnvQuickTier = "PEGASUS_QUICK_TIER"
+
 // Program returns the path of a program that .ci/deps provides, or ends the test as Missing does.
 // Where .ci/deps has recorded that this machine cannot install it, the test is always skipped.
 func Program(t testing.TB, name string) string {
 	t.Helper()
+	if os.Getenv(EnvQuickTier) != "" {
+		t.Fatalf("the test needs %s, so its file needs the build tag system", name)
+	}
 	path, err := exec.LookPath(name)
 	if err == nil {
 		return path
@@ -68,8 +74,8 @@ func Missing(t testing.TB, name, remedy string) {
 	t.Skipf("%s is not installed: %s", name, remedy)
 }
 
-// Integration leaves a test out of `make test-unit`, which runs with -short. It is for tests that
-// start servers or compile programs. onebox.Start has the same effect.
+// Integration leaves a test out of the runs with -short: `make test-unit`, and the race detector
+// in `make test-system`. onebox.Start has the same effect.
 func Integration(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -2,7 +2,6 @@ package testenv
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 )
@@ -38,6 +37,15 @@ func Eventually(t testing.TB, description string, cond func() bool) {
 func Succeeds(t testing.TB, description string, check func() error) {
 	t.Helper()
 	if err := Poll(Timeout, check); err != nil {
+		TimedOut(t, "waiting for %s: %v", description, err)
+	}
+}
+
+// Converges is Succeeds for a check of data, such as the equality of two copies. Its timeout may be
+// a lost write, so the gate never repeats the test.
+func Converges(t testing.TB, description string, check func() error) {
+	t.Helper()
+	if err := Poll(Timeout, check); err != nil {
 		t.Fatalf("waiting for %s: %v", description, err)
 	}
 }
@@ -53,7 +61,7 @@ func Poll(limit time.Duration, check func() error) error {
 			return nil
 		}
 		if waited >= limit {
-			return fmt.Errorf("timed out after %v: %w", limit, err)
+			return &timeoutError{limit, err}
 		}
 		time.Sleep(min(max(waited/16, minPause), maxPause))
 	}

@@ -47,7 +47,7 @@ func setKeys(t *testing.T, w *fixture.World, table, prefix string) {
 // awaitRecords waits until a table has the same n records in both clusters.
 func awaitRecords(t *testing.T, here, there *fixture.World, table string, n int) {
 	t.Helper()
-	testenv.Succeeds(t, "table "+table+" to be equal in both clusters", func() error {
+	testenv.Converges(t, "table "+table+" to be equal in both clusters", func() error {
 		if a, b := fixture.Contents(t, here, table), fixture.Contents(t, there, table); len(a) != n || !maps.Equal(a, b) {
 			return fmt.Errorf("want %d records, have %v and %v", n, a, b)
 		}

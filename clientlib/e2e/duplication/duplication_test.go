@@ -3,6 +3,7 @@ package duplication
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -108,7 +109,9 @@ func TestDuplication(t *testing.T) {
 	a.write(t.Context(), 100)
 	same := func() {
 		t.Helper()
-		testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")) })
+		fixture.AwaitEqual(t, "both clusters to have the same", func() (a, b map[string]string) {
+			return fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")
+		})
 	}
 	same()
 	a.verify(t, fixture.Contents(t, there, "temp"))
@@ -235,9 +238,12 @@ func TestThreeClusters(t *testing.T) {
 		}
 	}
 	writing.Wait()
-	testenv.Eventually(t, "all clusters to have the same", func() bool {
+	testenv.Converges(t, "all clusters to have the same", func() error {
 		first := fixture.Contents(t, worlds[0], "temp")
-		return maps.Equal(first, fixture.Contents(t, worlds[1], "temp")) && maps.Equal(first, fixture.Contents(t, worlds[2], "temp"))
+		if maps.Equal(first, fixture.Contents(t, worlds[1], "temp")) && maps.Equal(first, fixture.Contents(t, worlds[2], "temp")) {
+			return nil
+		}
+		return errors.New("their records differ")
 	})
 	all := fixture.Contents(t, worlds[0], "temp")
 	for _, w := range writers {

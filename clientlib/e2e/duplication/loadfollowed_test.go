@@ -76,7 +76,9 @@ func TestLoadIsFollowed(t *testing.T) {
 	if !maps.Equal(told, want) {
 		t.Error("the feed has other values")
 	}
-	testenv.Eventually(t, "the other cluster to have everything", func() bool { return maps.Equal(fixture.Contents(t, there, "temp"), want) })
+	fixture.AwaitEqual(t, "the other cluster to have everything", func() (a, b map[string]string) {
+		return fixture.Contents(t, there, "temp"), want
+	})
 
 	time.Sleep(time.Second) // moments are named to the second
 	moment := time.Now().Add(time.Second).Truncate(time.Second)
@@ -101,7 +103,9 @@ func TestFollowersThatComeAfterALoad(t *testing.T) {
 	here.Script(t, "followers", "pegasus-shell -t temp set_app_envs backup.archive local\npegasus-shell add_dup temp there --new_only -r 1\n"+
 		"pegasus-shell -t temp set later s v")
 	want["later/s"] = "v"
-	testenv.Eventually(t, "the other cluster to have everything", func() bool { return maps.Equal(fixture.Contents(t, there, "temp"), want) })
+	fixture.AwaitEqual(t, "the other cluster to have everything", func() (a, b map[string]string) {
+		return fixture.Contents(t, there, "temp"), want
+	})
 
 	moment := time.Now().Add(time.Second).Truncate(time.Second)
 	time.Sleep(time.Until(moment) + time.Second) // moments are named to the second

@@ -28,7 +28,9 @@ func TestTableComesBack(t *testing.T) {
 		pegasus-shell add_dup lost here --wait`)
 	there.Script(t, "write what comes with the log", `for i in $(seq 10); do pegasus-shell -t lost set new$i s $i; done; pegasus-shell -t lost del old1 s`)
 	want := fixture.Contents(t, there, "lost")
-	testenv.Eventually(t, "the other cluster to have it", func() bool { return maps.Equal(want, fixture.Contents(t, here, "lost")) })
+	fixture.AwaitEqual(t, "the other cluster to have it", func() (a, b map[string]string) {
+		return want, fixture.Contents(t, here, "lost")
+	})
 
 	there.Script(t, "lose it", "pegasus-shell drop lost --yes")
 	here.Script(t, "bring it back", "pegasus-shell add_dup lost there --wait")
@@ -39,7 +41,9 @@ func TestTableComesBack(t *testing.T) {
 	// A new table of the same name gets everything, too, without being asked for.
 	there.Script(t, "lose it again", "pegasus-shell drop lost --yes; pegasus-shell create lost -p 4 -r 1; pegasus-shell -t lost set own s v")
 	want["own/s"] = "v"
-	testenv.Eventually(t, "everything to be back", func() bool { return maps.Equal(want, fixture.Contents(t, there, "lost")) })
+	fixture.AwaitEqual(t, "everything to be back", func() (a, b map[string]string) {
+		return want, fixture.Contents(t, there, "lost")
+	})
 	testenv.Eventually(t, "the trouble to be over", func() bool {
 		return !strings.Contains(here.Script(t, "query", "pegasus-shell query_dup lost -d"), "another table")
 	})
@@ -95,7 +99,9 @@ func TestAwayForLongerThanTheLog(t *testing.T) {
 		log, err := os.ReadFile(node.Log())
 		return err == nil && bytes.Contains(log, []byte("the log no longer has the next writes"))
 	})
-	testenv.Eventually(t, "both clusters to have the same", func() bool { return maps.Equal(fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")) })
+	fixture.AwaitEqual(t, "both clusters to have the same", func() (a, b map[string]string) {
+		return fixture.Contents(t, here, "temp"), fixture.Contents(t, there, "temp")
+	})
 
 	if feed, err = table.Changes(t.Context(), token); err != nil {
 		t.Fatal(err)

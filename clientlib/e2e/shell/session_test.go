@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
+	"pegasus/netcore/testenv"
 )
 
 // terminal is a person's: a program on a pseudo terminal, and what it has drawn. It is so high that nothing scrolls away.
@@ -90,7 +91,7 @@ func (x *terminal) await(t *testing.T, first int, what string, ok func(lines []s
 			return strings.Join(shown, "\n") + "\n"
 		}
 		if time.Now().After(end) || ended && what != "end" {
-			t.Fatalf("waited in vain for %s; the cursor is behind %q, drawn is\n%s", what, before, strings.Join(shown, "\n"))
+			testenv.TimedOut(t, "waited in vain for %s; the cursor is behind %q, drawn is\n%s", what, before, strings.Join(shown, "\n"))
 		}
 	}
 }

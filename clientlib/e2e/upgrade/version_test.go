@@ -124,7 +124,9 @@ func TestUpgradeOfAReceiver(t *testing.T) {
 			there.Cluster.Must(there.Cluster.Restart(n.Name))
 		}
 	}
-	testenv.Eventually(t, "the stream to arrive", func() bool { return maps.Equal(fixture.Contents(t, there, "temp"), fixture.Contents(t, here, "temp")) })
+	fixture.AwaitEqual(t, "the stream to arrive", func() (a, b map[string]string) {
+		return fixture.Contents(t, there, "temp"), fixture.Contents(t, here, "temp")
+	})
 }
 
 func TestUpgradeOfADevelopmentServer(t *testing.T) {

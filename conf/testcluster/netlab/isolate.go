@@ -46,7 +46,7 @@ func Isolate(t *testing.T) bool {
 	}
 	onebox.Program(t, "clientlib/pegasus-shell") // the child would take a stale one from the daemons' folder
 	child := inNamespace(os.Args[0], args...)
-	child.Env = append(os.Environ(), envIsolated+"=1", "TMPDIR="+scratchDir(t), onebox.EnvBin+"="+onebox.Daemons(t))
+	child.Env = append(os.Environ(), envIsolated+"=1", testenv.TimeoutEnv(), "TMPDIR="+scratchDir(t), onebox.EnvBin+"="+onebox.Daemons(t))
 	runtime.LockOSThread() // Pdeathsig is sent when the parent's thread exits
 	defer runtime.UnlockOSThread()
 	out, err := child.CombinedOutput()

@@ -286,7 +286,7 @@ func (p *tab) wait(what, js string) {
 	})
 	if err != nil {
 		p.shot("failed")
-		p.t.Fatalf("%v\n%s", err, eval[string](p, "document.body.innerText"))
+		testenv.TimedOut(p.t, "%v\n%s", err, eval[string](p, "document.body.innerText"))
 	}
 }
 
