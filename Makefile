@@ -14,7 +14,9 @@ BENCH        ?=
 SCENARIO     ?= default
 ONEBOX_FLAGS ?=
 RUN          ?=
+SUBJECT      ?=
 SECONDS      ?= 120
+FUZZ_SECONDS := $(if $(filter file,$(origin SECONDS)),30,$(SECONDS))
 BUSY_SECONDS := $(if $(filter file,$(origin SECONDS)),600,$(SECONDS))
 SERVERS      ?= 50
 FAILOVERS    ?= 100
@@ -34,6 +36,8 @@ BASE         ?= HEAD
 PERF         ?=
 # The version that the programs of a release say; without one they say what git knows.
 VERSION      ?=
+IMAGE        ?= pegasus:$(or $(VERSION),dev)
+CONTAINERS   ?= docker
 RELEASE      ?=
 APACHE       ?=
 STAGES       ?=
@@ -45,12 +49,14 @@ export PATH := $(CURDIR)/.cache/go/bin:$(PATH)
 ROCKSDB   := .cache/rocksdb-release$(GOARCH:%=-%)
 SCENARIO_TABLE := perf/scenario/table.go
 SCENARIOS := $(shell sed -n 's/^[[:space:]]*name: "\([a-z0-9-]*\)", about: .*/\1/p' $(SCENARIO_TABLE))
-SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' sh .ci/suite
-# The stages with short leases, beside which no CPU-heavy stage may run.
-FAILOVER  := failover failover-packages,interop-failover then console
+SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' SUBJECT='$(SUBJECT)' go run ./.ci/suite
+# The tiers that `make test` leaves out. Of those, race runs tests of other tiers again.
+OTHER_TIERS := system race interop console
+ANY_TIER    := quick $(filter-out race,$(OTHER_TIERS))
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
+	test-system test-all test-gate console-deps test-programs race-programs fuzz sanitize checksums image \
 	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
@@ -78,6 +84,12 @@ release: deps ## build the programs into bin/release/ with an optimised RocksDB 
 package: release ## build a .deb and a .tar.gz of the release into bin/package/, for any Linux since 2021 of this architecture (VERSION=1.2.3)
 	@sh conf/package/build.sh bin/release $(MAINS)
 
+checksums: ## write bin/package/SHA256SUMS for the packages there
+	cd bin/package && sha256sum *.deb *.tar.gz >SHA256SUMS
+
+image: ## build the container image IMAGE=pegasus:VERSION with CONTAINERS=docker or podman
+	$(CONTAINERS) build -f conf/Containerfile --build-arg VERSION=$(VERSION) -t $(IMAGE) .
+
 cross-build: deps ## compile the client and the shell for macOS and Windows
 	for target in darwin/arm64 darwin/amd64 windows/amd64; do \
 		CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/} go build -o bin/$$target/ \
@@ -100,10 +112,10 @@ onebox-status: build ## show what of the local cluster runs
 
 ##@ Tests
 
-check: deps ## formatting, vet, staticcheck and ESLint of newer files, import arrows, checksums of modules
+check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlint, import arrows, checksums of modules
 	@bad=$$(gofmt -l $(FOLDERS) .ci) || exit 1; \
 		if [ -n "$$bad" ]; then echo "gofmt -w these files:"; echo "$$bad"; exit 1; fi
-	go vet ./... ./.ci/mutate
+	go vet -tags system,holdpoints ./... ./.ci/mutate ./.ci/suite
 	@# What only a release is built with.
 	go vet -tags release,grocksdb_clean_link ./engine/rocks
 	@# go mod verify has no checksum for this module where another one takes it from its folder.
@@ -115,39 +127,68 @@ check: deps ## formatting, vet, staticcheck and ESLint of newer files, import ar
 	go test -count=1 -run 'TestImportArrows|TestRulesCanFail|TestClientIsStandalone|TestTopLevel' ./conf
 
 docs: deps ## regenerate the reference pages of the manual and the import table of CONTRIBUTING
-	go test -count=1 ./conf/reference -update-docs
+	go test -count=1 -tags system ./conf/reference -update-docs
 	go test -count=1 -run 'TestImportTable|TestReferenceOf' ./conf ./clientlib/internal/shell -update-docs
 
 test-unit: deps ## the tests that start no cluster, with a few fixed simulator seeds
 	@$(SUITE_RUN) unit
 
-test: test-deps build ## all tests: clusters, foreign clients, planted bugs, the console, the race detector, S3
-	@$(SUITE_RUN) $(if $(value RUN),selected,packages interop,race,planted then $(FAILOVER))
+test: deps ## the quick tier: in-process tests, simulators, planted bugs, released data, one real cluster. RUN=... finds a test of any tier
+	@$(SUITE_RUN) $(if $(value RUN),$(ANY_TIER),quick)
+
+test-system: deps ## the other tests on real clusters and servers, and the race detector; SUBJECT=backup selects a folder
+	@$(SUITE_RUN) system race
+
+test-all: deps ## test, test-system, interop and console-test
+	@$(SUITE_RUN) quick $(OTHER_TIERS)
+
+# The last step of .ci/run.
+test-gate: deps
+	@$(SUITE_RUN) -repeat-timeouts $(OTHER_TIERS)
+
+# The programs of the system tests have hold points. For make test-race, the shell has the race detector.
+test-programs: deps
+	go build -tags holdpoints -o .cache/test-programs/ $(MAINS)
+
+race-programs: deps
+	go build -tags holdpoints -o .cache/race-programs/ $(filter-out %-shell,$(MAINS))
+	go build -race -o .cache/race-programs/ $(filter %-shell,$(MAINS))
 
 test-deps: deps
 	@sh .ci/deps test
 
+console-deps: deps
+	@sh .ci/deps console
+
 s3-server: test-deps
 
-##@ Parts of make test
+##@ Parts of make test-all
 
 planted: deps ## bugs planted into replication and duplication: each rule's must be found, and each checker must find one alone
 	@$(SUITE_RUN) planted
 
-interop: test-deps build ## Apache Pegasus' own clients (Go, Python, Java, Node as far as they can be installed), go-ycsb, and clients and frameworks of Redis, on real clusters
-	@PEGASUS_FRAMEWORKS=all $(SUITE_RUN) interop,interop-failover
+interop: deps ## Apache Pegasus' own clients (Go, Python, Java, Node as far as they can be installed), go-ycsb, and clients and frameworks of Redis, on real clusters
+	@PEGASUS_FRAMEWORKS=all $(SUITE_RUN) interop
 
-console-test: build ## the web console of a real cluster in headless Chromium; SHOTS=FOLDER keeps pictures
-	@sh .ci/deps console
+console-test: deps ## the web console of a real cluster in headless Chromium; SHOTS=FOLDER keeps pictures
 	@PEGASUS_SHOTS=$(SHOTS) $(SUITE_RUN) console
 
 ##@ Long tests
 
-test-race: test-deps build ## the race detector on every package, with the tests that start clusters
-	@RACE=1 TEST_TIMEOUT=2h RUN='$(value RUN)' sh .ci/suite $(if $(value RUN),selected,packages,failover,failover-packages)
+test-race: TEST_TIMEOUT = 2h
+test-race: deps ## the race detector on every package, with the tests that start clusters
+	@$(SUITE_RUN) race-all
 
-stress: test-deps build ## repeat the tests RUN=... COUNT times beside LOAD busy processes, and report their failure rates
-	@COUNT=$(COUNT) LOAD=$(LOAD) TEST_TIMEOUT=12h RUN='$(value RUN)' sh .ci/stress
+stress: deps ## repeat the tests RUN=..., or TIER=quick, COUNT times beside LOAD busy processes, with pauses of PAUSE seconds
+	@COUNT=$(COUNT) LOAD=$(LOAD) PAUSE=$(PAUSE) TEST_TIMEOUT=12h RUN='$(value RUN)' sh .ci/stress $(or $(TIER),$(if $(value RUN),$(ANY_TIER)))
+
+fuzz: deps ## fuzz each of our parsers, or RUN=FuzzName, for SECONDS=30
+	@RUN='$(value RUN)' sh .ci/fuzz $(FUZZ_SECONDS) $(FOLDERS)
+
+sanitize: deps ## the tests of the RocksDB engine with AddressSanitizer and UndefinedBehaviorSanitizer
+	CGO_CXXFLAGS='-O1 -g -fsanitize=address,undefined -fno-sanitize=vptr -fno-sanitize-recover=all -fno-omit-frame-pointer' \
+		CGO_LDFLAGS=-fsanitize=address,undefined UBSAN_OPTIONS=print_stacktrace=1 RAPID_SEED=$${RAPID_SEED:-1} RAPID_NOFAILFILE=true \
+		go test -asan -tags system -count=1 -timeout 30m $(if $(value RUN),-run '$(value RUN)') ./engine/rocks
 
 sim: ## fresh seeds of the simulators of one cluster and of several, each for SECONDS of wall time; a failing seed tells how to replay it
 	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim
@@ -163,7 +204,7 @@ faults: deps ## every fault scenario on real clusters, random faults for SECONDS
 	@sh .ci/deps faults
 	PEGASUS_FAULTS_SECONDS=$(SECONDS) PEGASUS_FAULTS_FAILOVERS=$(FAILOVERS) $(if $(SECURE),PEGASUS_FAULTS_SECURE=$(SECURE)) \
 		go test -count=1 -v -timeout $$(($(SECONDS) + 15 * $(FAILOVERS) + 4200))s \
-		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/faults ./clientlib/keymoves
+		$(if $(value RUN),-run '$(value RUN)') -p 1 ./clientlib/e2e/faults ./clientlib/e2e/keymoves
 
 faults-large: ## SERVERS=50 real servers in three zones: lose a zone, bring it back, restart each server
 	@PEGASUS_FAULTS_SERVERS=$(SERVERS) $(MAKE) --no-print-directory faults RUN=TestManyServers
@@ -184,7 +225,7 @@ arm64-test: build ## cross-compile for arm64; run a cluster and the engine's tes
 	@RUN='$(value RUN)' sh .ci/arm64-test $(STAGES)
 
 apache-test: build ## move a table and its clients from servers of Apache Pegasus and back; APACHE=FOLDER has their pegasus_server and go-client
-	PEGASUS_APACHE=$(abspath $(APACHE)) go test -count=1 -v -timeout $(TEST_TIMEOUT) -run TestMovingFromApache ./clientlib/pegasus-shell
+	PEGASUS_APACHE=$(abspath $(APACHE)) go test -count=1 -v -timeout $(TEST_TIMEOUT) -run TestMovingFromApache ./clientlib/e2e/migration
 
 ##@ Measuring
 

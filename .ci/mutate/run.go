@@ -55,7 +55,7 @@ func buildTests(dir, overlay string, packages []*goPackage) (tests []*test, err 
 			continue
 		}
 		binary := filepath.Join(dir, digest(p.ImportPath)+".test")
-		if _, err := output("", "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, p.ImportPath); err != nil {
+		if _, err := output("", "go", "test", "-c", "-tags=system", "-vet=off", "-overlay", overlay, "-o", binary, p.ImportPath); err != nil {
 			return nil, err
 		}
 		names, err := output(p.Dir, binary, "-test.list", "(?:"+*testFilter+")")
