@@ -1,0 +1,27 @@
+name: Nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  long:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test-all, test-race, interop, faults, sim SECONDS=900, fuzz, sanitize, upgrade-test]
+    steps:
+      - uses: actions/checkout@v4.2.2
+        with:
+          fetch-depth: 0 # the linters and the upgrade test need earlier commits
+          persist-credentials: false
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # for network faults and small disks
+      - run: make test-deps ${{ matrix.target }}
+      - uses: actions/upload-artifact@v4.6.2
+        if: failure() && matrix.target == 'fuzz'
+        with:
+          name: failing-inputs
+          path: "**/testdata/fuzz"
