@@ -6,4 +6,4 @@ set -eu
 mkdir -p "$1"
 target=$(realpath "$1")
 cd "$(dirname "$0")/../.."
-cp -r --parents README.md .github/CONTRIBUTING.md */README.md netcore/health/README.md conf/docs conf/pegasus-*.toml conf/prometheus/*.yml conf/grafana/*.json "$target"
+cp -r --parents README.md .github/*.md */README.md netcore/health/README.md conf/docs conf/pegasus-*.toml conf/prometheus/*.yml conf/grafana/*.json "$target"

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Every rule says in its annotations what to look at. The tests in alerts_test.yml are run by
-# `go test ./conf/prometheus`, or by hand: promtool test rules alerts_test.yml.
+# `make test-system SUBJECT=conf/prometheus`, or by hand: promtool test rules alerts_test.yml.
 #
 # One Prometheus may watch several clusters. They are told apart by cluster_name, and where they have the same name by the
 # labels `cluster` or `namespace` of their targets.

@@ -47,7 +47,7 @@ func onHostsWith(t *testing.T, cluster onebox.Options, o trafficOptions, scenari
 	runVariants(t, cluster, o, scenario)
 }
 
-// onHostsInEveryRun is onHosts for a scenario that `make test` runs too, without TLS or time
+// onHostsInEveryRun is onHosts for a scenario that `make test-system` runs too, without TLS or time
 // limits.
 func onHostsInEveryRun(t *testing.T, scenario func(*lab)) {
 	if !timed() {
@@ -105,7 +105,7 @@ func startLab(t *testing.T, cluster onebox.Options, o trafficOptions) *lab {
 
 func (l *lab) verify() {
 	l.t.Helper()
-	if timed() { // after a probation this takes too long for `make test`
+	if timed() { // after a probation this takes too long for `make test-system`
 		l.Settle()
 	}
 	l.traffic.without().awaitService(time.Now(), 0)

@@ -65,7 +65,7 @@ var elsewhere = []struct{ begins, reason string }{
 	{"pegasus-shell upgrade", "TestUpgrade"},
 	{"pegasus-replica --config FILE --disk-gone", "needs a lost disk; tests of shard/internal/datadir"},
 	{"pegasus-replica mlog_dump --detailed --input=DIR", "needs undecided writes; TestLastWriteIsSavedBeforeLearning"},
-	{"pegasus-meta --config FILE", "needs lost metas; tests of metasvc and clientlib/faults"},
+	{"pegasus-meta --config FILE", "needs lost metas; tests of metasvc and clientlib/e2e/faults"},
 	{"discard_unknown_table", "needs lost metas; TestLostMetaStateReusesNothing"},
 	{"recall APP_ID", "TestEveryCommand"},
 	{"restore -a TABLE --time", "TestRestoreTime"},

@@ -9,7 +9,7 @@ import (
 )
 
 // A receiver that does not read is slow, not unreachable. Dead paths need network namespaces, and
-// are tested in clientlib/faults.
+// are tested in clientlib/e2e/faults.
 func TestFullReceiverCausesNoRetransmissions(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

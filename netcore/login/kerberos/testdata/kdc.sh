@@ -2,7 +2,7 @@
 # A Kerberos server for tests, on loopback, as any user: kdc.sh FOLDER PORT REALM PRINCIPAL...
 # Makes the realm in FOLDER, with krb5.conf for clients and the keytab NAME.keytab of each principal, where a slash in NAME becomes a dash.
 # KDC_ENCTYPES overrides the types of the keys.
-# Says "ready" and serves until it is ended. Exits with 77 where Kerberos is neither installed nor unpacked by `make test`.
+# Says "ready" and serves until it is ended. Exits with 77 where Kerberos is neither installed nor unpacked by `make test-system`.
 set -eu
 folder=$1 port=$2 realm=$3
 shift 3
@@ -17,7 +17,7 @@ else
 	for libraries in /usr/lib/*-linux-gnu; do :; done
 fi
 if ! command -v krb5kdc >/dev/null || ! command -v kadmin.local >/dev/null; then
-	echo "no krb5kdc and kadmin.local: make test unpacks them, or install krb5-kdc and krb5-admin-server" >&2
+	echo "no krb5kdc and kadmin.local: make test-system unpacks them, or install krb5-kdc and krb5-admin-server" >&2
 	exit 77
 fi
 
