@@ -50,9 +50,9 @@ ROCKSDB   := .cache/rocksdb-release$(GOARCH:%=-%)
 SCENARIO_TABLE := perf/scenario/table.go
 SCENARIOS := $(shell sed -n 's/^[[:space:]]*name: "\([a-z0-9-]*\)", about: .*/\1/p' $(SCENARIO_TABLE))
 SUITE_RUN  = TEST_TIMEOUT=$(TEST_TIMEOUT) RUN='$(value RUN)' SUBJECT='$(SUBJECT)' go run ./.ci/suite
-# The tiers that `make test` leaves out. Of those, race runs tests of other tiers again.
-OTHER_TIERS := system race interop console
-ANY_TIER    := quick $(filter-out race,$(OTHER_TIERS))
+# The tiers that `make test` leaves out. Of those, full and race run tests of other tiers again.
+OTHER_TIERS := full system race interop console
+ANY_TIER    := quick $(filter-out full race,$(OTHER_TIERS))
 
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
@@ -130,14 +130,14 @@ docs: deps ## regenerate the reference pages of the manual and the import table 
 	go test -count=1 -tags system ./conf/reference -update-docs
 	go test -count=1 -run 'TestImportTable|TestReferenceOf' ./conf ./clientlib/internal/shell -update-docs
 
-test-unit: deps ## the tests that start no cluster, with a few fixed simulator seeds
+test-unit: deps ## the part of make test without clusters and planted bugs
 	@$(SUITE_RUN) unit
 
 test: deps ## the quick tier: in-process tests, simulators, planted bugs, released data, one real cluster. RUN=... finds a test of any tier
 	@$(SUITE_RUN) $(if $(value RUN),$(ANY_TIER),quick)
 
 test-system: deps ## the other tests on real clusters and servers, and the race detector; SUBJECT=backup selects a folder
-	@$(SUITE_RUN) system race
+	@$(SUITE_RUN) full system race
 
 test-all: deps ## test, test-system, interop and console-test
 	@$(SUITE_RUN) quick $(OTHER_TIERS)

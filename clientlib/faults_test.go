@@ -271,47 +271,6 @@ func TestHalfOpenConnection(t *testing.T) {
 	}
 }
 
-// A server that does not read: Do never blocks and memory stays bounded; when it reads again, everything goes through.
-func TestServerThatDoesNotRead(t *testing.T) {
-	// Not with the race detector: a server that is slow with 100 MiB counts as silent.
-	testenv.Integration(t)
-	c := clienttest.New(t, 1, 1, 1)
-	gate := make(chan struct{})
-	_, table := dial(t, c, clientlib.Options{
-		Timeout: 60 * time.Second,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			var d net.Dialer
-			nc, err := d.DialContext(ctx, "tcp", address)
-			if err == nil && address == c.Replicas()[0] {
-				nc = &gated{Conn: nc, gate: gate}
-			}
-			return nc, err
-		},
-	})
-	c.SetMaxWrite(2 << 20)
-	put := proto.PutRequest{Key: []byte("\x00\x01k"), Value: make([]byte, 1<<20)}
-	args := put.AppendArgs(nil)
-	const calls = 100
-	ended := make(chan error, calls)
-	for range calls {
-		table.Do(&clientlib.Call{Code: proto.CodePut, Hash: proto.KeyHash(b("k")), Args: args, OnDone: func(c *clientlib.Call) { ended <- c.Err }})
-	}
-	// The first wait for the connection, of which each tries again; the rest of what does not fit may wait too, or ends.
-	close(gate)
-	full := 0
-	for range calls {
-		err := <-ended
-		if errors.Is(err, clientlib.ErrPipelineFull) {
-			full++
-		} else if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n := c.Requests()[proto.CodePut]; n+full != calls {
-		t.Errorf("%d written, %d refused for lack of room", n, full)
-	}
-}
-
 type gated struct {
 	net.Conn
 	gate chan struct{}

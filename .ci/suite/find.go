@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -14,6 +15,7 @@ type test struct {
 	module, folder string // from the top of the checkout
 	name           string
 	tag            string // tagSystem, tagPlanted or ""
+	shortened      bool   // its file reads testing.Short
 	concurrent     bool   // its package starts goroutines
 }
 
@@ -53,7 +55,7 @@ func findTests(root string) (all tests, err error) {
 			concurrent[folder] = concurrent[folder] || goStatement.Match(source)
 			return err
 		}
-		found := test{folder: folder}
+		found := test{folder: folder, shortened: bytes.Contains(source, []byte("testing.Short()"))}
 		if match := tierTag.FindSubmatch(source); match != nil {
 			found.tag = string(match[1])
 		}

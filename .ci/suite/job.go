@@ -84,6 +84,9 @@ func (j job) command() *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir, cmd.Stderr = module, os.Stderr
 	cmd.Env = append(cmd.Environ(), "PEGASUS_BIN="+bin)
+	if bin == os.DevNull { // it speeds up the compiler and the tests; daemons keep their default
+		cmd.Env = append(cmd.Env, "GOGC=400")
+	}
 	if j.quick {
 		cmd.Env = append(cmd.Env, testenv.EnvQuickTier+"=1")
 	}

@@ -32,7 +32,10 @@ var (
 	heavy = in(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular")
 
 	// longest packages start first, so that none of them runs alone at the end.
-	longest = []string{"shard", "shard/sim", "engine/rocks", "metasvc", e2e + "/faults", e2e + "/keymoves", "perf/scenario"}
+	longest = []string{
+		"shard", "engine/rocks", "shard/sim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/transfer",
+		e2e + "/faults", e2e + "/keymoves", "perf/scenario",
+	}
 
 	// shared packages start no goroutine, but their objects are handed between goroutines.
 	shared = []string{
@@ -50,7 +53,7 @@ func (t test) isQuick() bool { return t.module == "." && !t.isSystem() }
 // needsRaceDetector leaves out RocksDB, whose threads are invisible to the detector.
 func (t test) needsRaceDetector() bool {
 	return t.module == "." && t.tag != tagPlanted && (t.concurrent || slices.Contains(shared, t.folder)) &&
-		!t.within(".ci", "conf", "perf", e2e, "shard/sim", "engine/rocks", "engine/internal/enginetest")
+		!t.within(".ci", "conf", "perf", e2e, released, "shard/sim", "engine/rocks", "engine/internal/enginetest")
 }
 
 // phase is a list of jobs, of which so many run side by side. Phases run one after the other.
@@ -110,21 +113,20 @@ func phasesOf(tier string, all tests, names string) ([]phase, error) {
 	planted, quick := all.where(test.isQuick).split(func(t test) bool { return t.tag == tagPlanted })
 	clusters, unit := quick.split(in(tour, released))
 	plantedJobs := job{quick: true, tag: tagPlanted, parallel: cores}.together(planted)
-	inProcess := func(short bool) []job {
-		j := job{quick: true, short: short, parallel: 2 * cores}
-		listed, whole := unit.split(func(t test) bool { return manual[t.folder] != nil })
-		jobs := j.each(listed)
-		j.names = names
-		return append(j.together(whole), jobs...)
-	}
+	// The packages with manual tests need a list of the others.
+	listed, whole := unit.split(func(t test) bool { return manual[t.folder] != nil })
+	wholeJobs := job{quick: true, short: true, parallel: 2 * cores, names: names}.together(whole)
+	listedJobs := job{quick: true, short: true, parallel: 2 * cores}.each(listed)
 	switch tier {
 	case "unit":
-		return []phase{{tier, 2, inProcess(true)}}, nil
+		return []phase{{tier, 2, slices.Concat(wholeJobs, listedJobs)}}, nil
 	case "planted":
 		return []phase{{tier, 1, plantedJobs}}, nil
 	case "quick":
-		jobs := slices.Concat(inProcess(false), job{quick: true, parallel: cores}.each(clusters), plantedJobs)
-		return []phase{{tier, 2, jobs}}, nil
+		// Jobs that often wait go first, so that no processor is idle at the end.
+		return []phase{{tier, 3, slices.Concat(wholeJobs, job{quick: true, parallel: cores}.each(clusters), listedJobs, plantedJobs)}}, nil
+	case "full": // all rounds of the tests that the quick tier shortens
+		return []phase{{tier, 2, job{quick: true, parallel: cores}.each(unit.where(func(t test) bool { return t.shortened }))}}, nil
 	case "system":
 		busy, others := all.where(test.isSystem).split(heavy)
 		return []phase{

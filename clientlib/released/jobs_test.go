@@ -96,28 +96,3 @@ func checkJobs(t *testing.T, c, other *onebox.Cluster) {
 	}
 	testenv.Succeeds(t, "the restored records", func() error { return records(here, restored, 1001) })
 }
-
-// splitGrown creates and splits table "grown", which the program of f1a3362 expects.
-func splitGrown(t *testing.T, c *onebox.Cluster) {
-	t.Helper()
-	client := dial(t, c)
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*testenv.Timeout)
-	defer cancel()
-	if _, err := client.CreateTable(ctx, clientlib.TableSpec{Name: "grown", Partitions: 2, Replicas: 3}); err != nil {
-		t.Fatal(err)
-	}
-	if err := client.WaitHealthy(ctx, "grown", 3); err != nil {
-		t.Fatal(err)
-	}
-	a := admin.New(client)
-	if err := a.Split(ctx, "grown", 4); err != nil {
-		t.Fatal(err)
-	}
-	testenv.Succeeds(t, "the end of the split", func() error {
-		if _, parents, err := a.SplitStatus(ctx, "grown"); err == nil || len(parents) > 0 {
-			return fmt.Errorf("table grown is still being split: %v", parents)
-		}
-		return nil
-	})
-}

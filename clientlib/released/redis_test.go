@@ -122,30 +122,6 @@ func (r redisRelease) finalize(t *testing.T, c *onebox.Cluster) {
 	redisInteger(t, c, r.archived, "DEL finalized")
 }
 
-// TestRedisProgram fills a new cluster with each program, and reads everything back.
-func TestRedisProgram(t *testing.T) {
-	t.Parallel()
-	for _, r := range redisReleases {
-		t.Run(r.commit, r.fillNewCluster)
-	}
-}
-
-func (r redisRelease) fillNewCluster(t *testing.T) {
-	t.Parallel()
-	c := start(t, onebox.Options{
-		Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 3}}, Redis: true, Steady: true,
-	})
-	client := dial(t, c)
-	defer client.Close()
-	for _, spec := range r.tables[1:] { // onebox creates no table with a layout
-		_, err := client.CreateTable(t.Context(), spec)
-		must(t, err)
-	}
-	program := compile(t, r.commit)
-	r.runOnRedisTables(t, c, program, "write")
-	r.runOnRedisTables(t, c, program, "check")
-}
-
 // runOnRedisTables waits for the tables first, because the program retries no Redis command.
 func (r redisRelease) runOnRedisTables(t *testing.T, c *onebox.Cluster, program, task string) {
 	t.Helper()

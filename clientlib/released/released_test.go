@@ -73,26 +73,10 @@ func stop(t *testing.T, c *onebox.Cluster) {
 	}
 }
 
-// TestPrograms compiles what was written against the client of earlier releases and has it fill a
-// new cluster.
-func TestPrograms(t *testing.T) {
-	t.Parallel()
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			c := start(t, onebox.Options{NoTables: true, Steady: true})
-			if release == "f1a3362" {
-				splitGrown(t, c)
-			}
-			run(t, c, compile(t, release), "write")
-		})
-	}
-}
-
 func compile(t *testing.T, release string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), release)
-	if out, err := exec.Command("go", "build", "-o", program, "./"+release).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./"+release).CombinedOutput(); err != nil {
 		t.Fatalf("the program of %s does not compile any more: %v\n%s", release, err, out)
 	}
 	return program

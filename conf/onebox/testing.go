@@ -55,7 +55,7 @@ func Program(t TB, folder string) string {
 	return filepath.Join(bin, name)
 }
 
-// skipIfShort keeps real clusters out of `make test-unit`. It reads the flag because programs link
+// skipIfShort keeps real clusters out of runs with -short. It reads the flag because programs link
 // this package and must not link package testing.
 func skipIfShort(t TB) {
 	t.Helper()

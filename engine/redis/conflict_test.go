@@ -319,7 +319,11 @@ var conflictSeeds = flag.Uint64("conflict-seeds", 150, "seeds of TestClustersCon
 
 // Clients write the same keys in both clusters, while the background and the links lag.
 func TestClustersConvergeOnWellFormedKeys(t *testing.T) {
-	for seed := range *conflictSeeds {
+	seeds := *conflictSeeds
+	if testing.Short() {
+		seeds /= 4
+	}
+	for seed := range seeds {
 		r, all := rand.New(rand.NewPCG(seed, 2)), newSites(t)
 		name, log := []string{"k", "{t}k"}[seed%2], fmt.Sprint("seed ", seed)
 		for range 40 {

@@ -74,8 +74,8 @@ func Missing(t testing.TB, name, remedy string) {
 	t.Skipf("%s is not installed: %s", name, remedy)
 }
 
-// Integration leaves a test out of the runs with -short: `make test-unit`, and the race detector
-// in `make test-system`. onebox.Start has the same effect.
+// Integration leaves a test out of runs with -short, such as that of the race detector in
+// `make test-system`. onebox.Start has the same effect.
 func Integration(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
