@@ -517,8 +517,12 @@ func (c *core) stop(ctx context.Context) error {
 	}
 	select {
 	case <-c.done:
-	case <-time.After(stopGrace):
-		return fmt.Errorf("loop %s: the loop does not answer", c.cfg.Name)
+	case <-ctx.Done():
+		select {
+		case <-c.done:
+		case <-time.After(stopGrace):
+			return fmt.Errorf("loop %s: the loop does not answer", c.cfg.Name)
+		}
 	}
 	return errors.Join(cut, c.runErr)
 }
