@@ -1,3 +1,5 @@
+//go:build system
+
 package metasvc
 
 import (
@@ -41,7 +43,7 @@ func (c gated) Read(b []byte) (int, error) {
 func TestDeposed(t *testing.T) {
 	t.Parallel()
 	gates := map[string]*gate{}
-	g := startGroup(t, 3, patient, func(o *server.Options) {
+	g := startGroup(t, 3, realElections, func(o *server.Options) {
 		gates[o.Advertise] = &gate{Listener: o.RaftListen}
 		o.RaftListen = gates[o.Advertise]
 	})

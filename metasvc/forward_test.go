@@ -1,3 +1,5 @@
+//go:build system
+
 package metasvc
 
 import (
@@ -14,7 +16,7 @@ import (
 // leader.
 func TestForward(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3, patient)
+	g := startGroup(t, 3, realElections)
 	for i := 1; i <= 3; i++ {
 		startNode(t, i, g.metas())
 	}
@@ -89,3 +91,7 @@ func TestForward(t *testing.T) {
 		t.Errorf("an answer after %v to a client that waits for 1 s", d)
 	}
 }
+
+// realElections is for tests that need both a stable leader and the expiry of an election timeout.
+// A stall of that length can fail them, so they are not in the quick tier.
+func realElections(o *server.Options) { o.Election = 3 * time.Second }

@@ -38,6 +38,7 @@ type group struct {
 	dirs    []string
 	servers []*Server
 	failed  chan error
+	patient bool
 }
 
 func startGroup(t *testing.T, n int, tweak ...func(*server.Options)) *group {
@@ -59,12 +60,13 @@ func startGroup(t *testing.T, n int, tweak ...func(*server.Options)) *group {
 		default:
 		}
 	})
+	g.elect()
 	return g
 }
 
 // patient is for tests that hold on to the leader: a machine that is busy for a moment costs nobody
-// the leadership.
-func patient(o *server.Options) { o.Election = 3 * time.Second }
+// the leadership. The elections are started by group.elect.
+func patient(o *server.Options) { o.Election = patientElection }
 
 func (g *group) start(i int) {
 	g.t.Helper()
@@ -84,6 +86,7 @@ func (g *group) start(i int) {
 	for _, f := range g.tweak {
 		f(&o)
 	}
+	g.patient = o.Election == patientElection
 	s, err := Start(o)
 	if err != nil {
 		g.t.Fatal(err)
@@ -173,6 +176,7 @@ func askFor(t *testing.T, wait time.Duration, address string, code proto.Code, a
 // leader returns the meta that answers, and checks that the others send clients there.
 func (g *group) leader() (index int) {
 	g.t.Helper()
+	g.elect()
 	index = -1
 	testenv.Eventually(g.t, "one leader that all agree on", func() bool {
 		index = -1

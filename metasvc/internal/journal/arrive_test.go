@@ -172,8 +172,8 @@ func grown(t *testing.T, n int) members {
 		g[i].start(t)
 		if i == 0 {
 			g.write(t, "a")
-		} else if err := g[0].j.Add(list[i]); err != nil {
-			t.Fatal(err)
+		} else {
+			testenv.Succeeds(t, "the leader to add a member", func() error { return g[:i].leader(t).j.Add(list[i]) })
 		}
 	}
 	g.voting(t, n)

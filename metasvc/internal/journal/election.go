@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -42,6 +43,17 @@ func (j *Journal) watchSilence() {
 		due = time.Now().Add(wait)
 		timer.Reset(wait)
 	}
+}
+
+// Campaign has this member start an election at once. With it, tests can use an election timeout
+// that no stall of the machine reaches.
+func (j *Journal) Campaign() error {
+	for _, s := range servers(j.raft) {
+		if string(s.ID) == j.self && s.Suffrage == raft.Voter {
+			return j.startElection(Member{ID: j.self, Address: string(s.Address)})
+		}
+	}
+	return errors.New("journal: this member is not a voter")
 }
 
 // maxRepeats of a pre-vote outlast the difference between two followers' last heartbeats. The voter

@@ -326,7 +326,7 @@ func raftConfig(cfg *Config) *raft.Config {
 	rc.LeaderLeaseTimeout = election * 3 / 4
 	// How long followers may not know that the last entry is committed, when no other comes: they serve nobody, and a new leader finds
 	// out by itself. The default, 50 ms, is half of what an idle group costs.
-	rc.CommitTimeout = election / 2
+	rc.CommitTimeout = min(election/2, time.Second)
 	rc.BatchApplyCh = true
 	rc.MaxAppendEntries = maxTogether
 	rc.SnapshotInterval = snapshotPeriod

@@ -1,36 +1,19 @@
 package probe
 
 import (
+	"context"
 	"io"
 	"net"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/netcore/testenv/heldport"
 )
 
-// server answers reads of partitions below 3, refuses 3 and 4, and says nothing about the others; a
-// silent one says nothing at all.
-func server(t *testing.T, silent bool) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serve(t, conn, silent)
-		}
-	}()
-	return l.Addr().String()
-}
-
+// serve answers reads of partitions below 3, refuses 3 and 4, and says nothing about the others; a
+// silent server says nothing at all.
 func serve(t *testing.T, conn net.Conn, silent bool) {
 	defer conn.Close()
 	var in []byte
@@ -70,8 +53,10 @@ func serve(t *testing.T, conn net.Conn, silent bool) {
 	}
 }
 
-func TestRound(t *testing.T) {
-	one, two := server(t, false), server(t, true)
+func TestRound(t *testing.T) { synctest.Test(t, testRound) }
+
+func testRound(t *testing.T) {
+	const one, two, down = "answering", "silent", "down"
 	var targets []Target
 	var want []bool
 	for table := range int32(100) { // more than enough that have no answer
@@ -80,11 +65,18 @@ func TestRound(t *testing.T) {
 			want = append(want, i < 3)
 		}
 	}
-	for _, address := range []string{"", heldport.Address(t), two} {
+	for _, address := range []string{"", down, two} {
 		targets = append(targets, Target{GPID: proto.GPID{App: 2, Part: 1}, Count: 8, Address: address})
 		want = append(want, false)
 	}
-	var p Prober
+	p := Prober{Dial: func(_ context.Context, address string) (net.Conn, error) {
+		if address == down {
+			return nil, syscall.ECONNREFUSED
+		}
+		client, server := net.Pipe()
+		go serve(t, server, address == two)
+		return client, nil
+	}}
 	began := time.Now()
 	for range 2 {
 		for i, got := range p.Round(t.Context(), targets) {
@@ -93,7 +85,7 @@ func TestRound(t *testing.T) {
 			}
 		}
 	}
-	if took := time.Since(began); took < 2*Timeout {
+	if took := time.Since(began); took != 2*Timeout {
 		t.Errorf("gave up after %v", took)
 	}
 }
