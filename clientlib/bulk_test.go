@@ -53,7 +53,7 @@ func TestBulkWriter(t *testing.T) {
 // Lost answers end the stream, or are repeated; refusals end it.
 func TestBulkWriterInTrouble(t *testing.T) {
 	c := clienttest.New(t, 1, 1, 2)
-	_, table := dial(t, c, clientlib.Options{Timeout: 5 * time.Second})
+	_, table := dial(t, c, clientlib.Options{})
 	ctx := context.Background()
 	n := 0
 	c.SetRule(func(int, *proto.Request) (clienttest.Action, proto.ErrCode) {

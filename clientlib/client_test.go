@@ -1,6 +1,7 @@
 package clientlib_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -33,7 +35,7 @@ func TestMain(m *testing.M) {
 
 func dial(t testing.TB, c *clienttest.Cluster, o clientlib.Options) (*clientlib.Client, *clientlib.Table) {
 	t.Helper()
-	o.Metas = c.Metas()
+	o.Metas, o.Timeout = c.Metas(), cmp.Or(o.Timeout, testenv.Timeout)
 	client, err := clientlib.Dial(o)
 	if err != nil {
 		t.Fatal(err)

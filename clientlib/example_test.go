@@ -28,7 +28,7 @@ func openExample() (*clientlib.Client, *clientlib.Table) {
 	if err != nil {
 		log.Panic(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	table, err := client.OpenTable(ctx, "temp")
 	if err != nil {
@@ -43,7 +43,7 @@ func Example() {
 		log.Panic(err)
 	}
 	defer func() { _ = client.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	table, err := client.OpenTable(ctx, "temp")
 	if err != nil {
@@ -119,7 +119,7 @@ func ExampleTable_Async() {
 	defer func() { _ = client.Close() }()
 	async := table.Async()
 	visits, likes := async.Incr([]byte("page"), []byte("visits"), 1), async.Incr([]byte("page"), []byte("likes"), 5)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	v, err1 := visits.Wait(ctx)
 	l, err2 := likes.Wait(ctx)

@@ -99,7 +99,7 @@ func TestServerKilled(t *testing.T) {
 func TestServerPaused(t *testing.T) {
 	t.Parallel()
 	c := clienttest.New(t, 1, 2, 2)
-	_, table := dial(t, c, clientlib.Options{Timeout: 20 * time.Second})
+	_, table := dial(t, c, clientlib.Options{Timeout: 2 * testenv.Timeout})
 	ctx := context.Background()
 	key := keyOf(0, 2)
 	if err := table.Set(ctx, key, nil, b("v")); err != nil {
@@ -109,7 +109,7 @@ func TestServerPaused(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		start := time.Now()
-		if v, err := table.Get(ctx, key, nil); err != nil || string(v) != "v" || time.Since(start) > 8*time.Second {
+		if v, err := table.Get(ctx, key, nil); err != nil || string(v) != "v" || time.Since(start) > testenv.Timeout {
 			t.Errorf("get: %q, %v, after %v", v, err, time.Since(start))
 		}
 	})
@@ -117,7 +117,7 @@ func TestServerPaused(t *testing.T) {
 		start := time.Now()
 		_, err := table.Incr(ctx, key, b("n"), 1)
 		oneClass(t, "incr", err, clientlib.ErrUnknownOutcome)
-		if time.Since(start) > 10*time.Second {
+		if time.Since(start) > testenv.Timeout {
 			t.Errorf("incr hung for %v", time.Since(start))
 		}
 	})

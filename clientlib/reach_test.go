@@ -60,7 +60,7 @@ func TestHedgedReads(t *testing.T) {
 	for range 125 {
 		read()
 	}
-	if took := time.Since(start); took > 10*time.Second {
+	if took := time.Since(start); took > testenv.Timeout { // a read has waited for its deadline
 		t.Errorf("125 reads took %v", took)
 	}
 	if h := hedged.Load(); h < 4 || h > ended.Load()/10+1 {

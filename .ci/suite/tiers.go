@@ -28,13 +28,10 @@ var (
 		"shard/sim/dupsim": {"TestFreshSeeds", "TestSeed"},
 	}
 
-	// heavy system tests keep the processors busy, so they do not run beside those with short leases.
-	heavy = in(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular")
-
 	// longest packages start first, so that none of them runs alone at the end.
 	longest = []string{
 		"shard", "engine/rocks", "shard/sim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/transfer",
-		e2e + "/faults", e2e + "/keymoves", "perf/scenario",
+		e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
 	}
 
 	// shared packages start no goroutine, but their objects are handed between goroutines.
@@ -49,6 +46,12 @@ func (t test) isSystem() bool {
 }
 
 func (t test) isQuick() bool { return t.module == "." && !t.isSystem() }
+
+// isHeavy reports whether a system test loads servers fully or compiles programs. It does not run
+// beside the subjects with short leases.
+func (t test) isHeavy() bool {
+	return t.folder == "conf" || t.folder == "clientlib" || t.within(e2e+"/keymoves", e2e+"/files", "perf", "engine", "clientlib/tabular")
+}
 
 // needsRaceDetector leaves out RocksDB, whose threads are invisible to the detector.
 func (t test) needsRaceDetector() bool {
@@ -128,7 +131,7 @@ func phasesOf(tier string, all tests, names string) ([]phase, error) {
 	case "full": // all rounds of the tests that the quick tier shortens
 		return []phase{{tier, 2, job{quick: true, parallel: cores}.each(unit.where(func(t test) bool { return t.shortened }))}}, nil
 	case "system":
-		busy, others := all.where(test.isSystem).split(heavy)
+		busy, others := all.where(test.isSystem).split(test.isHeavy)
 		return []phase{
 			{"system, heavy", 2, job{tag: tagSystem, parallel: cores}.each(busy)},
 			{"system", 2, job{tag: tagSystem, parallel: cores + 1}.each(others)},

@@ -69,7 +69,7 @@ func TestNodesAreAskedByName(t *testing.T) {
 	a := connect(t, c.Metas())
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if _, err := a.DiskInfo(ctx, c.Replicas()[1], ""); err == nil {
+	if _, err := a.DiskInfo(t.Context(), c.Replicas()[1], ""); err == nil {
 		t.Error("the fake server has no disks")
 	}
 	if n := c.Requests()[proto.CodeQueryDiskInfo]; n != 1 {

@@ -229,20 +229,30 @@ func TestHoldAndRelease(t *testing.T) {
 
 func TestIdleTimeout(t *testing.T) {
 	h := newEcho()
-	l := startLoop(t, Config{IdleTimeout: 2 * time.Second}, h) // a busy machine may hold up the lively one for a while
+	l := startLoop(t, Config{IdleTimeout: time.Hour}, h)
 	silent, lively := dial(t, l), dial(t, l)
 	f := frame([]byte("x"))
-	for len(h.closedWith()) == 0 {
+	send(t, silent, f)
+	expect(t, silent, f)
+	for range 2 {
 		send(t, lively, f)
 		expect(t, lively, f)
-		time.Sleep(5 * time.Millisecond) // the rate of the lively one, not a wait for anything
+		onLoop(t, l, func() {
+			l.table.each(func(s *Session) { s.lastActive -= int64(40 * time.Minute) })
+			l.idleTick()
+		})
 	}
+	testenv.Eventually(t, "a session is closed", func() bool { return len(h.closedWith()) > 0 })
 	if err := h.closedWith()[0]; !errors.Is(err, ErrIdle) {
 		t.Fatalf("closed with %v", err)
 	}
 	expectClosed(t, silent)
 	send(t, lively, f)
 	expect(t, lively, f)
+}
+
+func TestIdleSessionIsClosedByTheTimer(t *testing.T) {
+	expectClosed(t, dial(t, startLoop(t, Config{IdleTimeout: 10 * time.Millisecond}, newEcho())))
 }
 
 // A client that sends its request and shuts its writing side down still gets the answer, with everything in one batch.

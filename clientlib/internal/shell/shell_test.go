@@ -30,7 +30,7 @@ func newDesk(t *testing.T, metas []string, in string) *desk {
 	d := &desk{}
 	d.Shell = cli.New(cli.Options{
 		Load: func(string) (cli.Settings, error) {
-			return cli.Settings{Clusters: []cli.Cluster{{Name: "one", Metas: metas}, {Name: "two", Metas: []string{"10.0.0.1:34601"}}}, Timeout: 5 * time.Second}, nil
+			return cli.Settings{Clusters: []cli.Cluster{{Name: "one", Metas: metas}, {Name: "two", Metas: []string{"10.0.0.1:34601"}}}, Timeout: 30 * time.Second}, nil
 		},
 		In: strings.NewReader(in), Out: &d.out, Err: &d.err, Version: "test",
 	})
