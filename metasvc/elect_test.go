@@ -9,7 +9,7 @@ import (
 )
 
 // patientElection is an election timeout that a stall of the machine does not reach.
-const patientElection = 30 * time.Second
+const patientElection = 20 * time.Second
 
 // elect gives a patient group a leader, if it has none. The members campaign in turn, because one
 // with a short log cannot win, and each gets more time than the one before.

@@ -66,6 +66,7 @@ func TestLargeAnswers(t *testing.T) {
 	})
 	g.stop(lead)
 	g.stop((lead + 2) % 3)
+	testenv.Must(t, g.servers[last].Journal.Campaign()) // as after its election timeout
 	for who, ask := range map[string]func() proto.QueryCfgResponse{
 		"the Java client": func() proto.QueryCfgResponse { return askAsJava(t, g.peers[last].Address, "large") },
 		"our client":      func() proto.QueryCfgResponse { return askAsOurs(t, g.peers[last].Address, "large", true) },
