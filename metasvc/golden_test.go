@@ -14,6 +14,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden"
 	"pegasus/netcore/proto/golden/compare"
+	"pegasus/netcore/testenv"
 )
 
 func recordedFrame(t *testing.T, suite, rpc string) []byte {
@@ -156,6 +157,7 @@ func (r *replay) play(t *testing.T, c *golden.Case) (played int) {
 			conn.Close()
 		}
 	}()
+	stall, last := time.Duration(0), time.Now()
 	for i := range c.Steps {
 		s := &c.Steps[i]
 		if skipped(c, s) {
@@ -165,16 +167,17 @@ func (r *replay) play(t *testing.T, c *golden.Case) (played int) {
 		var diff []string
 		end := time.Now()
 		if s.RetryUntil != nil {
-			end = end.Add(20 * time.Second)
+			end = end.Add(testenv.Timeout)
 		}
 		for {
 			got := r.step(t, conns, s)
+			stall, last = stall+time.Since(last).Truncate(time.Second), time.Now()
 			if s.RetryUntil == nil {
-				diff = compare.Diff(s, got)
+				diff = compare.DiffAfterStall(s, got, stall)
 				break
 			}
 			if v, ok := compare.At(got, s.RetryUntil.Path); ok && compare.Same(v, s.RetryUntil.Value) || time.Now().After(end) {
-				diff = compare.Diff(s, got)
+				diff = compare.DiffAfterStall(s, got, stall)
 				break
 			}
 			time.Sleep(10 * time.Millisecond)

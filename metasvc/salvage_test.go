@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"pegasus/metasvc/core"
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
@@ -17,12 +19,15 @@ import (
 // remedy, which brings it back with its tables.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3)
+	g := startGroup(t, 3, func(o *server.Options) { o.Grace = time.Hour })
 	startNode(t, 1, g.metas())
 	g.create("kept", 2, 1)
 	for i := range 3 {
-		testenv.Eventually(t, "all metas know the table", func() (known bool) {
-			g.servers[i].OnLoop(func() { known = g.servers[i].Core.State().AppByName("kept") != nil })
+		testenv.Eventually(t, "all metas know the table and its primaries", func() (known bool) {
+			g.servers[i].OnLoop(func() {
+				q := g.servers[i].Core.Routing().LastKnown(&proto.QueryCfgRequest{AppName: "kept"})
+				known = q != nil && len(q.Partitions) == 2 && q.Partitions[0].Primary.IsValid() && q.Partitions[1].Primary.IsValid()
+			})
 			return known
 		})
 	}

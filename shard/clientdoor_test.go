@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"bytes"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -15,8 +17,9 @@ type clientDoor struct {
 	t  testing.TB
 	ln net.Listener
 
-	mu   sync.Mutex
-	meta *fakeMeta
+	mu     sync.Mutex
+	meta   *fakeMeta
+	behind string // its address
 }
 
 func newClientDoor(t testing.TB) *clientDoor {
@@ -40,8 +43,31 @@ func newClientDoor(t testing.TB) *clientDoor {
 	return d
 }
 
-// known has a server take it for a meta server, of those that are not the leader.
-func (d *clientDoor) known(o *Options) { o.Metas = append([]string{d.ln.Addr().String()}, o.Metas...) }
+// known makes it a server's only meta address, because a client that a stall sends to the fake meta
+// is refused there. The connections of servers are passed on.
+func (d *clientDoor) known(o *Options) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.behind, o.Metas = o.Metas[0], []string{d.ln.Addr().String()}
+}
+
+// passOn connects a server, which has sent its first bytes, with the fake meta.
+func (d *clientDoor) passOn(conn net.Conn, first []byte) {
+	d.mu.Lock()
+	meta, err := net.Dial("tcp", d.behind)
+	d.mu.Unlock()
+	if err != nil {
+		return
+	}
+	var replies sync.WaitGroup
+	replies.Go(func() {
+		_, _ = io.Copy(conn, meta) // until either side closes
+		conn.Close()
+	})
+	_, _ = io.Copy(meta, io.MultiReader(bytes.NewReader(first), conn))
+	meta.Close()
+	replies.Wait()
+}
 
 // of says whose tables it tells of.
 func (d *clientDoor) of(m *fakeMeta) {
@@ -63,7 +89,8 @@ func (d *clientDoor) serve(conn net.Conn) {
 		var req proto.Request
 		n, _, err := proto.ParseTHFT(in, 1<<20, &req)
 		if err != nil {
-			return // a server says hello
+			d.passOn(conn, in)
+			return
 		}
 		if n == 0 {
 			continue

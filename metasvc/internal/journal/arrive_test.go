@@ -160,6 +160,7 @@ func grown(t *testing.T, n int) members {
 		list = append(list, Member{ID: id, Address: heldport.Address(t)})
 	}
 	var g members
+	dir := t.TempDir() // it is removed after the members are closed
 	t.Cleanup(func() {
 		for _, m := range g {
 			if m.j != nil {
@@ -168,7 +169,7 @@ func grown(t *testing.T, n int) members {
 		}
 	})
 	for i := range n {
-		g = append(g, &member{cfg: Config{Self: list[i].ID, Dir: t.TempDir(), Members: slices.Clone(list[:i+1]), Join: i > 0}})
+		g = append(g, &member{cfg: Config{Self: list[i].ID, Dir: filepath.Join(dir, list[i].ID), Members: slices.Clone(list[:i+1]), Join: i > 0}})
 		g[i].start(t)
 		if i == 0 {
 			g.write(t, "a")

@@ -1,3 +1,5 @@
+//go:build system
+
 package journal
 
 import (
@@ -10,6 +12,7 @@ import (
 )
 
 // Heartbeats pass while appends hang, so Raft alone would keep this leader and commit nothing.
+// The detection takes seconds without a stall, so the test is not in the quick tier.
 func TestLeaderThatLosesLargePacketsHandsOver(t *testing.T) {
 	t.Parallel()
 	g, networks := newMembers(t, 3, 0), map[*member]*faultyNetwork{}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"pegasus/netcore/proto/golden"
 )
@@ -21,13 +22,17 @@ var everywhere = []string{"body.server", "body.decree"}
 
 // Diff compares a normalised response with the recorded one of a step. It returns one line per difference, in path
 // order; none means equal.
-func Diff(step *golden.Step, got map[string]any) []string {
-	d := differ{volatile: slices.Concat(everywhere, step.Volatile), tolerance: step.Tolerance}
+func Diff(step *golden.Step, got map[string]any) []string { return DiffAfterStall(step, got, 0) }
+
+// DiffAfterStall is Diff for a replay that has stood still, which shifts its relative times.
+func DiffAfterStall(step *golden.Step, got map[string]any, stall time.Duration) []string {
+	d := differ{stall: int64(stall / time.Second), volatile: slices.Concat(everywhere, step.Volatile), tolerance: step.Tolerance}
 	d.walk("", step.Response, got)
 	return d.lines
 }
 
 type differ struct {
+	stall     int64 // seconds
 	volatile  []string
 	tolerance map[string]int64
 	lines     []string
@@ -98,7 +103,7 @@ func (d *differ) equal(path string, want, got any) bool {
 	}
 	if wk, wd, ok := relative(want); ok {
 		gk, gd, ok := relative(got)
-		return ok && wk == gk && wd-gd <= clockSlack && gd-wd <= clockSlack
+		return ok && wk == gk && wd-gd <= clockSlack+d.stall && gd-wd <= clockSlack+d.stall
 	}
 	slack, ok := d.tolerance[path]
 	if !ok {
