@@ -89,12 +89,13 @@ func Start(t TB, o Options) *Cluster {
 	}
 	t.Cleanup(func() {
 		// The gate ends a test that has timed out as skipped; see testenv.TimedOut.
-		if s, ok := t.(interface{ Skipped() bool }); t.Failed() || ok && s.Skipped() {
-			for _, n := range c.Nodes {
-				log, _ := os.ReadFile(n.Log()) // lastWords reports the error
-				if report := crashReport.Find(log); report != nil {
-					t.Logf("%s has crashed:\n%s", n.Name, report)
-				}
+		s, ok := t.(interface{ Skipped() bool })
+		for _, n := range c.Nodes {
+			log, _ := os.ReadFile(n.Log()) // a test may remove a server's directory
+			if report := crashReport.Find(log); report != nil {
+				t.Logf("%s has crashed:\n%s", n.Name, report)
+			}
+			if t.Failed() || ok && s.Skipped() {
 				t.Logf("the last lines of the log of %s:\n%s", n.Name, n.lastWords())
 			}
 		}
