@@ -185,10 +185,11 @@ stress: deps ## repeat the tests RUN=..., or TIER=quick, COUNT times beside LOAD
 fuzz: deps ## fuzz each of our parsers, or RUN=FuzzName, for SECONDS=30
 	@RUN='$(value RUN)' sh .ci/fuzz $(FUZZ_SECONDS) $(FOLDERS)
 
+# -asan moves variables to the heap, so the counts of allocations are left to make test.
 sanitize: deps ## the tests of the RocksDB engine with AddressSanitizer and UndefinedBehaviorSanitizer
 	CGO_CXXFLAGS='-O1 -g -fsanitize=address,undefined -fno-sanitize=vptr -fno-sanitize-recover=all -fno-omit-frame-pointer' \
 		CGO_LDFLAGS=-fsanitize=address,undefined UBSAN_OPTIONS=print_stacktrace=1 RAPID_SEED=$${RAPID_SEED:-1} RAPID_NOFAILFILE=true \
-		go test -asan -tags system -count=1 -timeout 30m $(if $(value RUN),-run '$(value RUN)') ./engine/rocks
+		go test -asan -tags system -count=1 -skip '^Test(Gather)?Allocs$$' -timeout 30m $(if $(value RUN),-run '$(value RUN)') ./engine/rocks
 
 sim: ## fresh seeds of the simulators of one cluster and of several, each for SECONDS of wall time; a failing seed tells how to replay it
 	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim
