@@ -16,6 +16,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
+	"pegasus/netcore/testenv"
 )
 
 // forgetFiles has the kernel drop what it keeps in memory of a store's files.
@@ -114,12 +115,7 @@ func coldStore(t *testing.T, o rocks.Options) (s *rocks.Store, dir string) {
 // eventually tries something that storage can spoil by being quicker than the reader.
 func eventually(t testing.TB, what string, try func() bool) {
 	t.Helper()
-	for range 100 {
-		if try() {
-			return
-		}
-	}
-	t.Fatal("never: ", what)
+	testenv.Eventually(t, what, try)
 }
 
 // TestFilesInMemory: what the block cache has no room for is read all the same, if the kernel has
