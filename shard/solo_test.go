@@ -111,14 +111,15 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	s.sh.log.Submit = func(job func()) error { s.write = job; return nil }
 	s.sh.log.Done = func() {}
 	t.Cleanup(func() {
+		// As in Node.release, the loop ends first: its timers may still start reads.
+		if err := l.Stop(within(t)); err != nil {
+			t.Error(err)
+		}
 		for _, sh := range n.shards {
 			sh.reads.Close()
 			sh.log.Stop()
 		}
 		n.background.Close()
-		if err := l.Stop(within(t)); err != nil {
-			t.Error(err)
-		}
 		for len(s.box) > 0 {
 			if d, ok := (<-s.box).(interface{ drop() }); ok {
 				d.drop()
