@@ -13,12 +13,8 @@ import (
 // The store switches to the bulk_load scenario during a compaction. When that ends, RocksDB
 // restores the options that it began with, and has far more level 0 files than they allow.
 func TestTuneDuringCompaction(t *testing.T) {
-	slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 8 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer slow.Close()
-	s := mustOpen(t, t.TempDir(), rocks.Options{Shared: slow, L0Compact: 3, L0Slowdown: 4, L0Stop: 5, WriteBufferBytes: 128 << 20})
+	sh := holdableShared(t)
+	s := mustOpen(t, t.TempDir(), rocks.Options{Shared: sh, L0Compact: 3, L0Slowdown: 4, L0Stop: 5, WriteBufferBytes: 128 << 20})
 	defer s.Close()
 	random := rand.NewChaCha8([32]byte{4})
 	for range 200 {
@@ -27,9 +23,11 @@ func TestTuneDuringCompaction(t *testing.T) {
 		}
 	}
 	flushesAll(t, s)
+	release := sh.Hold(rocks.HoldCompactions)
+	defer release()
 	compacted := make(chan error)
 	go func() { compacted <- s.Compact(engine.CompactOptions{}) }()
-	testenv.Eventually(t, "compaction", func() bool { return s.Stats().RunningCompacts > 0 })
+	testenv.Eventually(t, "compaction", sh.Held)
 	if err := s.SetUsageScenario(rocks.ScenarioBulkLoad); err != nil {
 		t.Fatal(err)
 	}
@@ -39,9 +37,7 @@ func TestTuneDuringCompaction(t *testing.T) {
 		}
 		flushesAll(t, s)
 	}
-	if n := s.Stats().RunningCompacts; n == 0 {
-		t.Log("the compaction was over too soon for this test")
-	}
+	release()
 	if err := <-compacted; err != nil {
 		t.Fatal(err)
 	}

@@ -55,6 +55,9 @@ uint64_t pg_shared_memtable_bytes(const pg_shared *s);
 void pg_shared_limit_memtables(pg_shared *s, uint64_t bytes);
 // How many disks had a store opened under a limit.
 uint64_t pg_shared_limited_disks(pg_shared *s);
+// See WriteHold.
+void pg_shared_hold(pg_shared *s, const char *thread_name, size_t size);
+int pg_shared_held(pg_shared *s);
 // The cluster time of its stores, in Unix microseconds. pg_shared_time is 0 without a confirmed
 // one.
 void pg_shared_set_time(pg_shared *s, int64_t micros, int confirmed);

@@ -278,7 +278,8 @@ constexpr size_t table_memory = 8 << 10;
 // nullptr, is that of the server; with encrypt new files are encrypted, and else only old ones read.
 rocksdb::Env *table_env(const char *key, bool encrypt);
 
-std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second);
+class WriteHold;
+std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second, std::shared_ptr<WriteHold> hold);
 
 // Allows what DB::DisableFileDeletions forbids.
 rocksdb::Status enable_file_deletions(rocksdb::DB *db);

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "shim_hold.hh"
 #include "shim_internal.hh"
 
 namespace pegasus {
@@ -18,7 +19,7 @@ using Clock = std::chrono::steady_clock;
 class Limiter : public rocksdb::RateLimiter
 {
 public:
-    explicit Limiter(int64_t bytes_per_second) : _rate(bytes_per_second) {}
+    Limiter(int64_t bytes_per_second, std::shared_ptr<WriteHold> hold) : _rate(bytes_per_second), _hold(std::move(hold)) {}
 
     void SetBytesPerSecond(int64_t bytes_per_second) override { _rate = bytes_per_second; }
     int64_t GetBytesPerSecond() const override { return _rate; }
@@ -27,6 +28,7 @@ public:
     using rocksdb::RateLimiter::Request;
     void Request(const int64_t bytes, const rocksdb::Env::IOPriority priority, rocksdb::Statistics *) override
     {
+        _hold->pass();
         std::this_thread::sleep_until(book(bytes, priority) - std::chrono::seconds(1) / bursts);
     }
 
@@ -63,6 +65,7 @@ private:
     }
 
     std::atomic<int64_t> _rate;
+    const std::shared_ptr<WriteHold> _hold;
     mutable std::mutex _mu;
     Clock::time_point _all, _urgent; // until when the disk is booked by all writers, and by flushes alone
     int64_t _bytes[rocksdb::Env::IO_TOTAL] = {};
@@ -71,6 +74,9 @@ private:
 
 } // namespace
 
-std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second) { return std::make_shared<Limiter>(bytes_per_second); }
+std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second, std::shared_ptr<WriteHold> hold)
+{
+    return std::make_shared<Limiter>(bytes_per_second, std::move(hold));
+}
 
 } // namespace pegasus

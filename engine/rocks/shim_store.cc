@@ -13,6 +13,7 @@
 
 #include "shim_watch.hh"
 
+#include "shim_hold.hh"
 #include "shim_internal.hh"
 
 using rocksdb::ColumnFamilyHandle;
@@ -42,6 +43,7 @@ struct pg_shared : pegasus::Counted {
     rocksdb::Env *env;
     const std::shared_ptr<pegasus::ClusterTime> time = std::make_shared<pegasus::ClusterTime>();
     std::unique_ptr<rocksdb::Env> store_env; // env with that time
+    const std::shared_ptr<pegasus::WriteHold> hold = std::make_shared<pegasus::WriteHold>();
 
     // What limits the writes to a disk; grocksdb can give one to a single store only. nullptr: nothing.
     std::shared_ptr<rocksdb::RateLimiter> limiter(uint64_t disk)
@@ -52,7 +54,7 @@ struct pg_shared : pegasus::Counted {
         std::lock_guard<std::mutex> lock(_mu);
         auto &l = _limiters[disk];
         if (l == nullptr) {
-            l = pegasus::new_limiter(io_bytes_per_second);
+            l = pegasus::new_limiter(io_bytes_per_second, hold);
         }
         return l;
     }
@@ -227,6 +229,10 @@ void pg_shared_limit_memtables(pg_shared *s, uint64_t bytes)
 }
 
 uint64_t pg_shared_limited_disks(pg_shared *s) { return s->limited_disks(); }
+
+void pg_shared_hold(pg_shared *s, const char *thread_name, size_t size) { s->hold->set(size == 0 ? "" : std::string(thread_name, size)); }
+
+int pg_shared_held(pg_shared *s) { return s->hold->waiting(); }
 
 void pg_shared_set_time(pg_shared *s, int64_t micros, int confirmed) { s->time->set(micros, confirmed != 0); }
 

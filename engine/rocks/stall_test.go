@@ -8,16 +8,15 @@ import (
 	"pegasus/engine/rocks"
 )
 
-// slowStore is a store whose flushes take about a second each.
-func slowStore(t *testing.T) (s *rocks.Store, buffer uint64) {
+// heldStore is a store whose flushes wait for release.
+func heldStore(t *testing.T) (s *rocks.Store, buffer uint64, release func()) {
 	t.Helper()
 	buffer = 256 << 10
-	slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: int64(buffer)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(slow.Close)
-	return mustOpen(t, t.TempDir(), rocks.Options{Shared: slow, WriteBufferBytes: buffer}), buffer
+	sh := holdableShared(t)
+	s = mustOpen(t, t.TempDir(), rocks.Options{Shared: sh, WriteBufferBytes: buffer})
+	release = sh.Hold(rocks.HoldFlushes)
+	t.Cleanup(func() { release(); s.Close() })
+	return s, buffer, release
 }
 
 // untilStalled writes until the store refuses that, and returns how much it took.
@@ -42,8 +41,7 @@ func untilStalled(t *testing.T, s *rocks.Store) (taken uint64) {
 // TestTryApply fills the memtables faster than they are flushed: that is refused, with nothing
 // written, until flushes have caught up.
 func TestTryApply(t *testing.T) {
-	s, buffer := slowStore(t)
-	defer s.Close()
+	s, buffer, release := heldStore(t)
 	taken := untilStalled(t, s)
 	if taken < buffer*9/4 { // three of 4 memtables, which are closed a little before they are full
 		t.Errorf("writes were refused after %d KiB, with memtables of %d KiB", taken>>10, buffer>>10)
@@ -52,6 +50,7 @@ func TestTryApply(t *testing.T) {
 		t.Error("a store that refuses writes does not say that it is stalled")
 	}
 	stuck := s.AppliedDecree()
+	release()
 	if err := s.AwaitWrites(); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +66,7 @@ func TestTryApply(t *testing.T) {
 
 // TestCloseWhileStalled closes a store while a goroutine waits for a write stall to end.
 func TestCloseWhileStalled(t *testing.T) {
-	s, _ := slowStore(t)
+	s, _, release := heldStore(t)
 	untilStalled(t, s)
 	ended := make(chan error)
 	go func() {
@@ -78,10 +77,13 @@ func TestCloseWhileStalled(t *testing.T) {
 			}
 		}
 	}()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	closed := make(chan error, 1)
+	go func() { closed <- s.Close() }()
 	if err := <-ended; !errors.Is(err, engine.ErrClosed) {
+		t.Error(err)
+	}
+	release()
+	if err := <-closed; err != nil {
 		t.Fatal(err)
 	}
 }

@@ -3,7 +3,6 @@ package rocks_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -15,12 +14,12 @@ import (
 
 var noSettings = engine.TableOptions{PartitionVersion: -1}
 
-// slowRecords fill RocksDB's write buffer of 1 MiB several times, so the rate limit delays the filter.
+// slowRecords fill RocksDB's write buffer of 1 MiB several times, so a hold stops the filter midway.
 const slowRecords = 4000
 
-// startSlowCompaction returns a store whose compaction has passed the first record, and the
-// compaction's result.
-func startSlowCompaction(t *testing.T, o engine.TableOptions) (*rocks.Store, <-chan error) {
+// startHeldCompaction returns a store whose compaction waits behind the first record, the
+// function that lets it continue, and its result.
+func startHeldCompaction(t *testing.T, o engine.TableOptions) (_ *rocks.Store, release func(), _ <-chan error) {
 	t.Helper()
 	dir := t.TempDir()
 	s := mustOpen(t, dir, rocks.Options{NoAutoCompact: true, Compression: "none"})
@@ -38,29 +37,19 @@ func startSlowCompaction(t *testing.T, o engine.TableOptions) (*rocks.Store, <-c
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	slow, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 2 << 20}) // the compaction takes 2 s
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { slow.Close() })
-	slow.SetTime(time.Now().UnixMicro(), true)
-	s = mustOpen(t, dir, rocks.Options{Shared: slow, NoAutoCompact: true, Compression: "none", Table: o})
+	sh := holdableShared(t)
+	sh.SetTime(time.Now().UnixMicro(), true)
+	s = mustOpen(t, dir, rocks.Options{Shared: sh, NoAutoCompact: true, Compression: "none", Table: o})
 	t.Cleanup(func() { s.Close() })
 	if !s.Steady(false) {
 		t.Error("no options were replaced")
 	}
-	before, err := filepath.Glob(filepath.Join(dir, "*.sst"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	had := len(before)
+	release = sh.Hold(rocks.HoldCompactions)
+	t.Cleanup(release)
 	done := make(chan error, 1)
 	go func() { done <- s.Compact(engine.CompactOptions{}) }()
-	testenv.Eventually(t, "the compaction to write, with the settings that it has by then", func() bool {
-		files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
-		return err != nil || len(files) > had
-	})
-	return s, done
+	testenv.Eventually(t, "the compaction to write, with the settings that it has by then", sh.Held)
+	return s, release, done
 }
 
 func TestRunningCompactionStopsApplyingRemovedSettings(t *testing.T) {
@@ -70,8 +59,9 @@ func TestRunningCompactionStopsApplyingRemovedSettings(t *testing.T) {
 		"rule":        {Rules: rules, PartitionVersion: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, done := startSlowCompaction(t, o)
+			s, release, done := startHeldCompaction(t, o)
 			s.SetTableOptions(noSettings)
+			release()
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
@@ -85,14 +75,15 @@ func TestRunningCompactionStopsApplyingRemovedSettings(t *testing.T) {
 // A compaction keeps the expiries that it gave before the default TTL was removed. The store is
 // steady when they are visible.
 func TestSteady(t *testing.T) {
-	s, done := startSlowCompaction(t, engine.TableOptions{DefaultTTL: 100_000, PartitionVersion: -1})
+	s, release, done := startHeldCompaction(t, engine.TableOptions{DefaultTTL: 100_000, PartitionVersion: -1})
 	s.SetTableOptions(noSettings)
 	if s.Steady(false) || s.Steady(true) {
 		t.Fatal("steady while the compaction runs")
 	}
 	if expiryOf(t, s, 0) != 0 {
-		t.Fatal("the compaction was too quick for the test")
+		t.Fatal("the output of a running compaction is visible")
 	}
+	release()
 	testenv.Eventually(t, "the store to be steady", func() bool { return s.Steady(true) })
 	if expiryOf(t, s, 0) == 0 {
 		t.Fatal("steady before the compaction's output is visible")

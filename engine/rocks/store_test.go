@@ -29,25 +29,16 @@ func TestBackgroundFlush(t *testing.T) {
 	}
 }
 
-// TestStalled lets flushes outrun compactions, which a rate limit makes slow, and sees the stall come and go.
+// TestStalled lets flushes outrun a held compaction, and sees the stall come and go.
 func TestStalled(t *testing.T) {
-	sh, err := rocks.NewShared(rocks.SharedOptions{IOBytesPerSecond: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sh.Close()
+	sh := holdableShared(t)
 	s := mustOpen(t, t.TempDir(), rocks.Options{Shared: sh, L0Compact: 2, L0Slowdown: 2, L0Stop: 1000})
 	defer s.Close()
 	if s.Stalled() {
 		t.Fatal("an empty store is stalled")
 	}
-	stalled := make(chan struct{})
-	go func() {
-		for !s.Stalled() {
-			time.Sleep(time.Millisecond)
-		}
-		close(stalled)
-	}()
+	release := sh.Hold(rocks.HoldCompactions)
+	defer release()
 	var b engine.BatchBuilder
 	for i := range 200 {
 		b.Put(slotKey(int64(i)), 0, 0, make([]byte, 1000))
@@ -60,11 +51,8 @@ func TestStalled(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	select {
-	case <-stalled:
-	case <-time.After(20 * time.Second):
-		t.Fatal("waited in vain for the stall")
-	}
+	testenv.Eventually(t, "the stall", s.Stalled)
+	release()
 	testenv.Eventually(t, "its end", func() bool { return !s.Stalled() })
 }
 
