@@ -21,7 +21,7 @@ func (sh *Shard) newRelays() *relay.Relays {
 		Replies: &sh.replies, Find: sh.peers.Node, Identify: host.identify, Intermediaries: host.intermediaries,
 		Suspect: host.suspect, Explain: host.explain, SlowAfter: &sh.node.slowAfter,
 		Server: sh.node.server, EachSession: featureHost{sh}.EachSession,
-		Dial: sh.opts.dialer(), DialTimeout: sh.opts.DialTimeout,
+		Dial: sh.opts.dialer(), DialTimeout: sh.opts.DialTimeout, MaxWait: sh.opts.Limits.Time.Relay,
 	})
 }
 

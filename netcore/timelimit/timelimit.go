@@ -22,6 +22,8 @@ type Limits struct {
 	Failover time.Duration
 	// Client is assumed as the timeout of a native client that sends none.
 	Client time.Duration
+	// Relay bounds the wait for the reply to a relayed request, also if its client sends no timeout.
+	Relay time.Duration
 	// ScanWait bounds the wait of a scan for a change of the group. It outlasts the removal of a
 	// silent secondary with the default grace period.
 	ScanWait time.Duration
@@ -38,6 +40,7 @@ func Lengthened(extra time.Duration) Limits {
 		Reply:    5*time.Second + extra,
 		Failover: 10*time.Second + extra,
 		Client:   10*time.Second + extra,
+		Relay:    30*time.Second + extra,
 		ScanWait: 3*time.Second + extra,
 	}
 }

@@ -11,8 +11,12 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/timelimit"
 	"pegasus/shard/internal/session"
 )
+
+// maxReplyWait is the documented limit.
+const maxReplyWait = 30 * time.Second
 
 // host is a loop with a manual clock. It accepts no connections.
 type host struct {
@@ -163,6 +167,7 @@ func newFixture(t *testing.T) *fixture {
 	}
 	f.Relays = New(Config{
 		Replies:  &replies,
+		MaxWait:  timelimit.Default().Relay,
 		Find:     func(id proto.NodeID) (proto.PeerNode, bool) { return f.target.PeerNode, id == next },
 		Identify: func(address string) (proto.NodeID, bool) { return at(address).Node, true },
 		Intermediaries: func() []proto.PeerNode {

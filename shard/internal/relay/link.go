@@ -43,7 +43,7 @@ func (l *link) full() bool {
 // submit sends a request, queues it behind earlier ones, or rejects it as not executed.
 func (l *link) submit(c *call, req *proto.Request) {
 	now := l.relays.loop.Now()
-	wait := maxReplyWait + time.Duration(len(req.Args)>>20)*time.Second // as long as its Redis port waits
+	wait := l.relays.MaxWait + time.Duration(len(req.Args)>>20)*time.Second // as long as its Redis port waits
 	if req.TimeoutMS > 0 {
 		wait = min(wait, time.Duration(req.TimeoutMS)*time.Millisecond)
 	}

@@ -33,8 +33,6 @@ import (
 
 const (
 	rejectInterval = 10 * time.Second
-	// maxReplyWait is the longest wait for a reply, and the default if the client sends no timeout.
-	maxReplyWait = 30 * time.Second
 	// pipelineGrace is the further wait for the reply to a Redis command. Its time limit starts
 	// again whenever another command of its connection is executed.
 	pipelineGrace = 5 * time.Second
@@ -63,6 +61,7 @@ type Config struct {
 
 	Dial        login.Dial
 	DialTimeout time.Duration
+	MaxWait     time.Duration // timelimit.Limits.Relay
 }
 
 // Relays holds the relayed requests of a shard.
