@@ -515,16 +515,25 @@ func (c *core) stop(ctx context.Context) error {
 	if err := c.control.PostMust(func() { c.final = true }); err != nil {
 		return err
 	}
-	select {
-	case <-c.done:
-	case <-ctx.Done():
-		select {
-		case <-c.done:
-		case <-time.After(stopGrace):
-			return fmt.Errorf("loop %s: the loop does not answer", c.cfg.Name)
-		}
+	if !awaitWithGrace(ctx, c.done) {
+		return fmt.Errorf("loop %s: the loop does not answer", c.cfg.Name)
 	}
 	return errors.Join(cut, c.runErr)
+}
+
+// awaitWithGrace reports whether done is closed at most stopGrace after ctx ends.
+func awaitWithGrace(ctx context.Context, done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+		return true
+	case <-time.After(stopGrace):
+		return false
+	}
 }
 
 // finale runs on the loop: deliver what was accepted, close what is open, end the engine.
