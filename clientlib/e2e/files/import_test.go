@@ -11,15 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
 	"pegasus/clientlib/e2e/internal/fixture"
 	"pegasus/conf/testcluster"
-	"pegasus/netcore/testenv"
 )
 
 // fakeWorld has the servers of package clienttest in place of real ones.
@@ -87,30 +84,9 @@ func TestKilledImportGoesOn(t *testing.T) {
 	}
 	place, rejects := filepath.Join(w.Tmp, "place"), filepath.Join(w.Tmp, "rejects.csv")
 	args := append([]string{"-t", c.Table, "import", "-j", "--rejects", rejects, "--resume", place, "--rate", "15000"}, files...)
-	kills := 0
-	for begun := false; ; {
-		cmd := exec.Command(w.Program, args...)
-		cmd.Env = w.Env
-		var out bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &out, &out
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ended := make(chan error, 1)
-		go func() { ended <- cmd.Wait() }()
-		if !begun { // first wait until there is progress to resume from
-			testenv.Eventually(t, "the import to begin", func() bool { _, err := os.Stat(place); return err == nil })
-			begun = true
-		}
-		var err error
-		select {
-		case err = <-ended:
-		case <-time.After(time.Duration(rnd.IntN(900)+50*max(0, kills-5)) * time.Millisecond): // longer on a machine that makes no progress
-			if err := cmd.Process.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
-				t.Fatal(err)
-			}
-			<-ended
-			kills++
+	for kills := 0; ; kills++ {
+		killed, out, err := killAfter(t, w, c, 1000*kills+rnd.IntN(3000), args...)
+		if killed {
 			continue
 		}
 		if kills == 0 {
@@ -118,11 +94,11 @@ func TestKilledImportGoesOn(t *testing.T) {
 		}
 		var exit *exec.ExitError
 		if !errors.As(err, &exit) || exit.ExitCode() != 5 {
-			t.Fatalf("%v\n%s", err, &out)
+			t.Fatalf("%v\n%s", err, out)
 		}
 		var said struct{ Written, Rejected int }
-		if err := json.Unmarshal(out.Bytes(), &said); err != nil || said.Written != rows-rejected || said.Rejected != rejected {
-			t.Errorf("want %d written and %d rejected: %v\n%s", rows-rejected, rejected, err, &out)
+		if err := json.Unmarshal(out, &said); err != nil || said.Written != rows-rejected || said.Rejected != rejected {
+			t.Errorf("want %d written and %d rejected: %v\n%s", rows-rejected, rejected, err, out)
 		}
 		break
 	}
@@ -172,37 +148,17 @@ func TestKilledExportGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
-	for name, output := range map[string]string{"out.csv.gz": "out.csv.gz", "out/": "out/part-*"} {
-		kills, place := 0, filepath.Join(w.Tmp, "export.place")
-		for ended := false; !ended; {
-			cmd := exec.Command(w.Program, "-t", c.Table, "export", filepath.Join(w.Tmp, name)+name[len(strings.TrimRight(name, "/")):], "--format", "csv.gz",
-				"--resume", place, "--rate", "5000", "--parallel", "2")
-			cmd.Env = w.Env
-			var out bytes.Buffer
-			cmd.Stdout, cmd.Stderr = &out, &out
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
+	for _, name := range []string{"out.csv.gz", "out/"} {
+		kills := 0
+		for ; ; kills++ {
+			killed, out, err := killAfter(t, w, c, 2*kills+rnd.IntN(6), "-t", c.Table, "export", w.Tmp+"/"+name, "--format", "csv.gz",
+				"--resume", filepath.Join(w.Tmp, "export.place"), "--rate", "5000", "--parallel", "2")
+			if killed {
+				continue
+			} else if err != nil {
+				t.Fatalf("%s after %d kills: %v\n%s", name, kills, err, out)
 			}
-			done := make(chan error, 1)
-			go func() { done <- cmd.Wait() }()
-			select {
-			case err := <-done:
-				if err != nil {
-					t.Fatalf("%s after %d kills: %v\n%s", name, kills, err, &out)
-				}
-				ended = true
-			case <-time.After(time.Duration(300+rnd.IntN(500)+50*kills) * time.Millisecond):
-				if err := cmd.Process.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
-					t.Fatal(err)
-				}
-				<-done
-				kills++
-				// The signal may have come after the export was complete; a second one would be
-				// refused.
-				_, resumable := os.Stat(place)
-				written, _ := filepath.Glob(filepath.Join(w.Tmp, output))
-				ended = resumable != nil && len(written) > 0
-			}
+			break
 		}
 		if all := fixture.RecordsIn(t, filepath.Join(w.Tmp, name)); len(all) != rows || kills == 0 {
 			t.Errorf("%s: %d records after %d kills", name, len(all), kills)
