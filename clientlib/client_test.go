@@ -316,7 +316,9 @@ func TestDeadlines(t *testing.T) {
 	if _, err := table.Get(ctx, b("k"), nil); !errors.Is(err, clientlib.ErrTimeout) {
 		t.Errorf("read: %v", err)
 	}
-	err := table.Set(ctx, b("k"), nil, b("v"))
+	puts := c.Requests()[proto.CodePut]
+	arrived := dueWhen(patient(t), func() bool { return c.Requests()[proto.CodePut] > puts })
+	err := table.Set(arrived, b("k"), nil, b("v"))
 	if !errors.Is(err, clientlib.ErrTimeout) || !errors.Is(err, clientlib.ErrUnknownOutcome) {
 		t.Errorf("write: %v", err)
 	}

@@ -317,7 +317,7 @@ func TestMetasChange(t *testing.T) {
 func TestTableDroppedAndCreated(t *testing.T) {
 	t.Parallel()
 	c := clienttest.New(t, 1, 2, 2)
-	_, table := dial(t, c, clientlib.Options{Timeout: 10 * time.Second})
+	_, table := dial(t, c, clientlib.Options{})
 	ctx := context.Background()
 	if err := table.Set(ctx, b("k"), nil, b("v")); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"pegasus/clientlib/clienttest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/proto/golden"
+	"pegasus/netcore/testenv"
 )
 
 // fewest is how many recorded requests of each kind the client must be able to make, so that the test cannot become idle.
@@ -164,7 +165,7 @@ func (r *replica) make(t *testing.T, req *proto.Request, ttl time.Duration) []by
 	select {
 	case frame := <-r.seen:
 		return frame
-	case <-time.After(10 * time.Second):
+	case <-time.After(testenv.Timeout):
 		t.Fatalf("%v: the client sent nothing, %v", req.Code, err)
 		return nil
 	}
