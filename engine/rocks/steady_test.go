@@ -14,7 +14,7 @@ import (
 
 var noSettings = engine.TableOptions{PartitionVersion: -1}
 
-// slowRecords fill RocksDB's write buffer of 1 MiB several times, so a hold stops the filter midway.
+// slowRecords fill RocksDB's write buffer of 1 MiB several times, so a hold stops them midway.
 const slowRecords = 4000
 
 // startHeldCompaction returns a store whose compaction waits behind the first record, the

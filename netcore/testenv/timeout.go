@@ -34,8 +34,8 @@ func TimedOut(t testing.TB, format string, args ...any) {
 	t.Fatalf(format, args...)
 }
 
-// Must ends a test if err is not nil. An error of Poll counts as TimedOut only if it is not wrapped,
-// because a checker may have joined it with its findings.
+// Must ends a test if err is not nil. An error of Poll counts as TimedOut only if it is not
+// wrapped, because a checker may have joined it with its findings.
 func Must(t testing.TB, err error) {
 	t.Helper()
 	if _, timeout := err.(*timeoutError); timeout {

@@ -1,2 +1,2 @@
-// Package health tests health reports, overload and the identity checks of servers on real clusters.
+// Package health tests health reports, overload and server identity checks on real clusters.
 package health

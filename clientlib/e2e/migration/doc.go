@@ -1,2 +1,2 @@
-// Package migration tests migrations from Redis and Apache Pegasus, and back on real clusters.
+// Package migration tests migrations from and to Redis and Apache Pegasus on real clusters.
 package migration
