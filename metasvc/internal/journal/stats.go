@@ -35,9 +35,8 @@ type SnapshotStats struct {
 // when Raft looks for one.
 func (j *Journal) Stats() Stats {
 	r := j.raft
-	_, leader := r.LeaderWithID()
 	s := Stats{
-		State: strings.ToLower(r.State().String()), Leader: string(leader), Members: len(j.Members()), Term: r.CurrentTerm(),
+		State: strings.ToLower(r.State().String()), Leader: knownLeader(r), Members: len(j.Members()), Term: r.CurrentTerm(),
 		Last: r.LastIndex(), Commit: r.CommitIndex(), Applied: r.AppliedIndex(), Contact: -1,
 	}
 	// Raft shows the length of this queue nowhere else.

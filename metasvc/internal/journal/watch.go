@@ -86,10 +86,24 @@ func (j *Journal) look() Status {
 	if s := j.disk.successor.Load(); s != nil && s.Term > j.raft.CurrentTerm() {
 		return *s // Raft cannot store the new term
 	}
-	_, id := j.raft.LeaderWithID()
 	return Status{
 		Leading:  j.raft.State() == raft.Leader,
-		LeaderID: string(id),
+		LeaderID: knownLeader(j.raft),
 		Term:     j.raft.CurrentTerm(),
 	}
+}
+
+// leaderView is the part of Raft that knownLeader reads.
+type leaderView interface {
+	State() raft.RaftState
+	LeaderWithID() (raft.ServerAddress, raft.ServerID)
+}
+
+// knownLeader returns the leader's ID, or "". After a hand-over, Raft (v1.7.3) accepts a last
+// heartbeat of the old leader without ending the candidacy, and names that leader until it ends.
+func knownLeader(r leaderView) string {
+	if _, id := r.LeaderWithID(); r.State() != raft.Candidate {
+		return string(id)
+	}
+	return ""
 }
