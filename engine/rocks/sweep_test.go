@@ -113,17 +113,10 @@ func TestDeletedRows(t *testing.T) {
 func TestExpiredRows(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
-			now := func() uint32 { return uint32(time.Now().Unix() - engine.EpochOffset) }
-			var s *rocks.Store
-			var size uint64
-			soon := now()
-			for wait := uint32(2); now() >= soon; wait *= 2 { // on the last level before they expire
-				soon = now() + wait
-				s, size = queueStore(t, soon)
-			}
-			for now() <= soon {
-				time.Sleep(50 * time.Millisecond)
-			}
+			// The rows reach the last level an hour before they expire.
+			s, size := queueStore(t, uint32(time.Now().Add(time.Hour).Unix()-engine.EpochOffset))
+			shared.SetTime(time.Now().Add(2*time.Hour).UnixMicro(), true)
+			defer func() { shared.SetTime(time.Now().UnixMicro(), true) }()
 			if n := countRows(t, s, "queue", reverse); n != queueRows {
 				t.Fatalf("%d rows", n)
 			}
