@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/lookup"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/internal/writepath"
@@ -301,7 +302,7 @@ func (a *actor) step(step int) {
 // anything that was not written, and in the end its store is what was committed.
 func TestReadsAgainstModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range testenv.Rounds[uint64](4) {
 		a := newActor(t, seed)
 		for step := range 2000 {
 			a.step(step)

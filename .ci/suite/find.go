@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -15,7 +14,7 @@ type test struct {
 	module, folder string // from the top of the checkout
 	name           string
 	tag            string // tagSystem, tagPlanted or ""
-	shortened      bool   // its file reads testing.Short
+	shortened      bool   // it saves rounds with -short
 	concurrent     bool   // its package starts goroutines
 }
 
@@ -27,7 +26,8 @@ const (
 )
 
 var (
-	testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
+	testFunction = regexp.MustCompile(`^((?:Test|Fuzz|Example)\w*)\(`)
+	savesRounds  = regexp.MustCompile(`testing\.Short\(\)|testenv\.Rounds\b`)
 	tierTag      = regexp.MustCompile(`(?m)^//go:build (?:.*[ (])?(` + tagSystem + `|` + tagPlanted + `)\b`)
 	goStatement  = regexp.MustCompile(`(?m)^\s*go [a-z]|\.Go\(func`)
 )
@@ -55,15 +55,11 @@ func findTests(root string) (all tests, err error) {
 			concurrent[folder] = concurrent[folder] || goStatement.Match(source)
 			return err
 		}
-		found := test{folder: folder, shortened: bytes.Contains(source, []byte("testing.Short()"))}
+		found := test{folder: folder}
 		if match := tierTag.FindSubmatch(source); match != nil {
 			found.tag = string(match[1])
 		}
-		for _, match := range testFunction.FindAllSubmatch(source, -1) {
-			if found.name = string(match[1]); found.name != "TestMain" {
-				all = append(all, found)
-			}
-		}
+		all = append(all, testsIn(string(source), found)...)
 		return err
 	})
 	for i := range all {
@@ -74,6 +70,25 @@ func findTests(root string) (all tests, err error) {
 		t.concurrent = concurrent[t.folder]
 	}
 	return all, err
+}
+
+// testsIn returns a copy of template for each test of a file. If a helper saves rounds, all tests
+// of its file count as shortened.
+func testsIn(source string, template test) (all tests) {
+	var inHelper bool
+	for function := range strings.SplitSeq(source, "\nfunc ") {
+		shortened := savesRounds.MatchString(function)
+		if match := testFunction.FindStringSubmatch(function); match != nil && match[1] != "TestMain" {
+			template.name, template.shortened = match[1], shortened
+			all = append(all, template)
+		} else if shortened {
+			inHelper = true
+		}
+	}
+	for i := range all {
+		all[i].shortened = all[i].shortened || inHelper
+	}
+	return all
 }
 
 // within reports whether the test is in one of the folders, or below it.

@@ -89,6 +89,19 @@ func TestEveryTestIsInOneTier(t *testing.T) {
 	}
 }
 
+func TestShortenedTestsRunInFull(t *testing.T) {
+	const a, b, c = "\nfunc TestA() { testing." + "Short() }", "\nfunc TestB() {}", "\nfunc TestC() { testenv." + "Rounds(8) }"
+	for source, want := range map[string]string{
+		a + b + c: "^(TestA|TestC)$",
+		b + strings.Replace(c, "TestC", "helper", 1): "^(TestB)$",
+	} {
+		all := testsIn("package p"+source, test{module: ".", folder: "p"})
+		if got := planned(t, all, []string{"full"}, "", "").pattern(); got != want {
+			t.Errorf("%s: got %s, want %s", source, got, want)
+		}
+	}
+}
+
 func TestSubjectSelectsAFolder(t *testing.T) {
 	all := tests{
 		{module: ".", folder: e2e + "/redis", name: "TestA"},

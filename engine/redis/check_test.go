@@ -14,6 +14,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
 )
 
 func (b *bench) problems(name string) (problems []string) {
@@ -134,8 +135,8 @@ var repairSeeds = flag.Uint64("repair-seeds", 120, "seeds of TestRepairOfMixedKe
 // A copy record by record mixes two states of a key. The check finds every mixture that commands
 // notice, and the repair leaves a key that works.
 func TestRepairOfMixedKeys(t *testing.T) {
-	damaged := 0
-	for seed := range *repairSeeds {
+	damaged, seeds := 0, testenv.Rounds(*repairSeeds)
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 64))
 		name := []string{"k", "{t}k"}[seed%2]
 		source, b := newClockedBench(t), newClockedBench(t)
@@ -178,7 +179,7 @@ func TestRepairOfMixedKeys(t *testing.T) {
 		b.requireWellFormed(name, context+" after a change")
 		b.requireNothingLeft(context, name)
 	}
-	if damaged < 2*int(*repairSeeds)/3 {
+	if damaged < 2*int(seeds)/3 {
 		t.Errorf("only %d keys were damaged", damaged)
 	}
 }

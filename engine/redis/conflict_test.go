@@ -13,6 +13,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
 )
 
 // site is a cluster that duplicates its table.
@@ -319,11 +320,7 @@ var conflictSeeds = flag.Uint64("conflict-seeds", 150, "seeds of TestClustersCon
 
 // Clients write the same keys in both clusters, while the background and the links lag.
 func TestClustersConvergeOnWellFormedKeys(t *testing.T) {
-	seeds := *conflictSeeds
-	if testing.Short() {
-		seeds /= 4
-	}
-	for seed := range seeds {
+	for seed := range testenv.Rounds(*conflictSeeds) {
 		r, all := rand.New(rand.NewPCG(seed, 2)), newSites(t)
 		name, log := []string{"k", "{t}k"}[seed%2], fmt.Sprint("seed ", seed)
 		for range 40 {

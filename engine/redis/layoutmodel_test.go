@@ -14,6 +14,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
 )
 
 // advance moves the clock.
@@ -316,7 +317,7 @@ func (m *model) check(name string) {
 // Keys of all sizes and both formats behave like a model, however far the background work lags. In
 // the end it leaves no record behind.
 func TestLayoutModel(t *testing.T) {
-	for seed := range *modelSeeds {
+	for seed := range testenv.Rounds(*modelSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{bench: newClockedBench(t), r: rand.New(rand.NewPCG(seed, 49)), keys: map[string]*modelKey{}}
 			m.env.Tombstones = seed%3 == 1

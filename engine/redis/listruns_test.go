@@ -9,6 +9,7 @@ import (
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/testenv"
 )
 
 // listModel is a long list and its expected elements.
@@ -133,7 +134,7 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 		if ttl > 0 {
 			m.command("expire", "k", ttl)
 		}
-		for step := 1; step <= 2000; step++ {
+		for step := 1; step <= max(testenv.Rounds(2000), 700); step++ {
 			if m.changeMiddle(); step%5 == 0 {
 				m.changeEnds()
 			}

@@ -41,6 +41,9 @@ func (b *bench) expectWrite(p keystore.Piece, want string) {
 func TestStagedKeyAppearsAtOnce(t *testing.T) {
 	for kind := keystore.KindHash; kind <= keystore.KindStream; kind++ {
 		for old := keystore.KindNone; old <= keystore.KindStream; old++ {
+			if testing.Short() && (kind+old)%3 != 0 {
+				continue
+			}
 			r, from, to := rand.New(rand.NewPCG(uint64(kind), uint64(old))), newClockedBench(t), newClockedBench(t)
 			from.fillKey("k", kind, 2100)
 			to.fillKey("k", old, []int{5, 1100}[(kind+old)%2])

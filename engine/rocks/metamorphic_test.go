@@ -39,7 +39,7 @@ func randomOptions(seed uint64) rocks.Options {
 func TestMetamorphic(t *testing.T) {
 	first, runs := *metaSeed, 1
 	if first == 0 {
-		first, runs = testenv.Seed(t), *metaRuns
+		first, runs = testenv.Seed(t), testenv.Rounds(*metaRuns)
 	}
 	for i := range uint64(runs) {
 		seed := first + i

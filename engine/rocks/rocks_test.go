@@ -49,6 +49,9 @@ func TestConformance(t *testing.T) {
 		"noFilter": {BloomBits: -1, NoPrefixFilter: true, Compression: "none"},
 		"tiny":     {WriteBufferBytes: 64 << 10, BlockBytes: 512, TargetFileBytes: 64 << 10, LevelBaseBytes: 128 << 10},
 	} {
+		if testing.Short() && name != "default" {
+			continue
+		}
 		o.Shared = shared
 		t.Run(name, func(t *testing.T) { enginetest.Run(t, openWith(o)) })
 	}

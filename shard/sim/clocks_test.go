@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/netcore/testenv"
+)
 
 // anyClockScenario draws the options of a seed for the clock scenario that its remainder chooses.
 func anyClockScenario(seed uint64) Options {
@@ -12,7 +16,7 @@ func TestClockScenarios(t *testing.T) {
 	t.Parallel()
 	for _, sc := range clockScenarios {
 		t.Run(sc.name, func(t *testing.T) {
-			for seed := range 4 * *scenarioSeedsFlag {
+			for seed := range testenv.Rounds(4 * *scenarioSeedsFlag) {
 				report(t, Run(DrawClockScenario(sc.name, *fromFlag+seed+1), nil))
 			}
 		})
@@ -22,7 +26,7 @@ func TestClockScenarios(t *testing.T) {
 // TestClockStepsInStorms mixes wrong clocks with all other faults.
 func TestClockStepsInStorms(t *testing.T) {
 	t.Parallel()
-	for seed := range 10 * *scenarioSeedsFlag {
+	for seed := range testenv.Rounds(10 * *scenarioSeedsFlag) {
 		report(t, Run(DrawClocks(*fromFlag+seed+1), nil))
 	}
 	for _, seed := range failedWithClocks {

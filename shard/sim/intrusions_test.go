@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/netcore/testenv"
+)
 
 // ending draws the options of a run with an ending of one row. A short storm without faults leaves
 // the time to that.
@@ -15,7 +19,7 @@ func ending(row uint64) func(seed uint64) Options {
 
 func TestOperatorMistakes(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(3167); seed < 3182; seed++ {
+	for seed := uint64(3167); seed < 3167+testenv.Rounds[uint64](15); seed++ {
 		report(t, Run(ending(rollbackRow)(seed), nil))
 		report(t, Run(ending(intrusionsRow)(seed), nil))
 	}
@@ -23,7 +27,7 @@ func TestOperatorMistakes(t *testing.T) {
 
 func TestStallsAndCorruption(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(24) {
+	for seed := range testenv.Rounds[uint64](24) {
 		report(t, Run(ending(failuresRow)(seed), nil))
 	}
 }
@@ -37,7 +41,7 @@ func upgrading(seed uint64) Options {
 
 func TestUpgradeOfMixedVersions(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testenv.Rounds[uint64](6) {
 		report(t, Run(upgrading(seed), nil))
 	}
 }

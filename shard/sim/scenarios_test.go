@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/netcore/testenv"
+)
 
 // anyScenario draws the options of a seed for the scenario that its remainder chooses.
 func anyScenario(seed uint64) Options {
@@ -31,7 +35,7 @@ func TestScenarios(t *testing.T) {
 // TestPartialFaultsInStorms mixes partial faults with all others, for the safety checkers.
 func TestPartialFaultsInStorms(t *testing.T) {
 	t.Parallel()
-	for seed := range 6 * *scenarioSeedsFlag {
+	for seed := range testenv.Rounds(6 * *scenarioSeedsFlag) {
 		report(t, Run(DrawPartial(*fromFlag+seed+1), nil))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/netcore/testenv"
 	"pegasus/shard/sim/walk"
 )
 
@@ -142,7 +143,7 @@ func TestEachFaultAlone(t *testing.T) {
 			o = DrawPartial(o.Seed)
 		}
 		o.On = [faultCount]bool{}
-		o.On[f] = true
+		o.On[f], o.Storm = true, testenv.Rounds(o.Storm)
 		report(t, Run(o, nil))
 	}
 }
@@ -150,7 +151,7 @@ func TestEachFaultAlone(t *testing.T) {
 // TestMediaLostDuringChange takes disks away while members come and go.
 func TestMediaLostDuringChange(t *testing.T) {
 	lost := 0
-	for seed := uint64(8000); seed < 8012; seed++ {
+	for seed := uint64(8000); seed < 8000+testenv.Rounds[uint64](12); seed++ {
 		o := Draw(seed)
 		o.On = [faultCount]bool{}
 		for _, f := range []Fault{FaultWipe, FaultRot, FaultCrash, FaultPartition, FaultMetaSlow, FaultHandOver} {
@@ -161,7 +162,7 @@ func TestMediaLostDuringChange(t *testing.T) {
 		report(t, r)
 		lost += r.LostInChange
 	}
-	if lost < 10 {
+	if lost < testenv.Rounds(10) {
 		t.Errorf("only %d replicas were lost while their members changed", lost)
 	}
 }
@@ -169,7 +170,7 @@ func TestMediaLostDuringChange(t *testing.T) {
 // TestJobsUnderFaults empties nodes and evens out replicas while metas and servers come and go.
 func TestJobsUnderFaults(t *testing.T) {
 	done, ended := 0, 0
-	for seed := uint64(8500); seed < 8516; seed++ {
+	for seed := uint64(8500); seed < 8500+testenv.Rounds[uint64](16); seed++ {
 		o := Draw(seed)
 		o.On = [faultCount]bool{}
 		for _, f := range []Fault{FaultDrain, FaultBalance, FaultCrash, FaultMetaLeader, FaultMetaCrash, FaultMetaSlow, FaultDuplicate, FaultPartition} {
@@ -180,7 +181,7 @@ func TestJobsUnderFaults(t *testing.T) {
 		report(t, r)
 		done, ended = done+r.JobsDone, ended+r.JobsEnded
 	}
-	if t.Logf("%d jobs were finished, %d ended", done, ended); done < 30 || ended < done+10 {
+	if t.Logf("%d jobs were finished, %d ended", done, ended); done < testenv.Rounds(30) || ended < done+testenv.Rounds(10) {
 		t.Errorf("%d jobs were finished, %d ended: too few of either", done, ended)
 	}
 }
@@ -203,7 +204,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 
 // TestSameSeedSameTrace is what everything else rests on: nothing of a run depends on anything but its seed.
 func TestSameSeedSameTrace(t *testing.T) {
-	for seed := uint64(100); seed < 110; seed++ {
+	for seed := uint64(100); seed < 100+testenv.Rounds[uint64](10); seed++ {
 		first := Run(Draw(seed), nil)
 		for range 2 {
 			if again := Run(Draw(seed), nil); again.Hash != first.Hash || again.Events != first.Events {

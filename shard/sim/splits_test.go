@@ -1,16 +1,20 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"pegasus/netcore/testenv"
+)
 
 // TestSplitsUnderFaults doubles the partitions of a table while everything else goes wrong.
 func TestSplitsUnderFaults(t *testing.T) {
 	born := 0
-	for seed := uint64(8600); seed < 8612; seed++ {
+	for seed := uint64(8600); seed < 8600+testenv.Rounds[uint64](12); seed++ {
 		r := Run(splitting(seed), nil)
 		report(t, r)
 		born += r.Born
 	}
-	if t.Logf("%d partitions were split off", born); born < 20 {
+	if t.Logf("%d partitions were split off", born); born < testenv.Rounds(20) {
 		t.Errorf("only %d partitions were split off", born)
 	}
 }

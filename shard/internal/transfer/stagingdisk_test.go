@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/disk"
+	"pegasus/netcore/testenv"
 )
 
 func TestDiskFull(t *testing.T) {
@@ -98,7 +99,7 @@ func TestPowerLoss(t *testing.T) {
 	tr := randomTree(32, 5*BlockSize, 10, 0, 2*BlockSize+1)
 	_, addr := offered(t, tr, Options{})
 	reused := int64(0)
-	for seed := range uint64(12) {
+	for seed := range testenv.Rounds[uint64](12) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		fsys := disk.NewMem(seed)
 		for cut := int64(1); cut < tr.bytes(); cut += rng.Int64N(4 * BlockSize) {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"pegasus/netcore/testenv"
 )
 
 // totals adds up what a campaign did.
@@ -72,7 +74,7 @@ func TestRedisKeys(t *testing.T) {
 		239,              // a copy of recent changes must include the weak tombstone of a string
 		7026540801858579, // a step of the reaper is a large record of the log
 	}
-	for i := range *redisSeeds {
+	for i := range testenv.Rounds(*redisSeeds) {
 		seeds = append(seeds, 5*i+4)
 	}
 	for _, seed := range seeds {
