@@ -25,7 +25,7 @@ func TestReplicasInAnyOrder(t *testing.T) {
 	g.full(1, partitions, 3)
 	c, want, did := g.client(), map[string]string{}, map[string]int{}
 	rng := testenv.Rand(t)
-	for range 30 {
+	for range testenv.Rounds(30) {
 		for range 10 {
 			key, value := fmt.Sprint("k", rng.IntN(50)), fmt.Sprint(rng.Int())
 			if err := c.put(1, partitions, key, value); err != nil {

@@ -266,7 +266,7 @@ func TestStopUnderLoad(t *testing.T) {
 // Tables are created, filled, dropped and recalled while the node is stopped: nothing hangs, nothing is left open.
 func TestStopWhileReplicasOpenAndClose(t *testing.T) {
 	t.Parallel()
-	for round := range 4 {
+	for round := range testenv.Rounds(4) {
 		c := newCluster(t, 2)
 		c.table(1, 4, nil)
 		fill(c.dial(), 1, 4, 20, "v")

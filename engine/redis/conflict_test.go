@@ -128,6 +128,9 @@ func TestFormerClusterSparesKeysThatLiveOn(t *testing.T) {
 	for kind := keystore.KindHash; kind <= keystore.KindStream; kind++ {
 		for _, n := range []int{10, 2000} {
 			for _, twoWay := range []bool{true, false} {
+				if testing.Short() && n > 10 && !twoWay {
+					continue
+				}
 				context := fmt.Sprint(kind, " of ", n, ", two-way ", twoWay)
 				all := newSites(t)
 				former, active := all[0], all[1]

@@ -9,7 +9,6 @@ import (
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/clusterversion"
-	"pegasus/netcore/testenv"
 )
 
 // listModel is a long list and its expected elements.
@@ -130,11 +129,14 @@ func (b *bench) formatVersion(name string) (needed, headSize int) {
 func TestLongListIsChangedAnywhere(t *testing.T) {
 	t.Parallel()
 	for seed, ttl := range []int{0, 100_000} {
+		if testing.Short() && ttl == 0 {
+			continue
+		}
 		m := newListModel(newClockedBench(t), uint64(seed), 2500)
 		if ttl > 0 {
 			m.command("expire", "k", ttl)
 		}
-		for step := 1; step <= max(testenv.Rounds(2000), 700); step++ {
+		for step := 1; step <= 2000; step++ {
 			if m.changeMiddle(); step%5 == 0 {
 				m.changeEnds()
 			}

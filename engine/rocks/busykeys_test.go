@@ -88,6 +88,9 @@ func TestBusyKeysDoNotStepThroughTheirHistory(t *testing.T) {
 	const age, sample = 600, 50
 	for _, key := range busyKeys {
 		for _, duplicated := range []bool{false, true} {
+			if testing.Short() && duplicated {
+				continue
+			}
 			for names := range jobNames {
 				t.Run(fmt.Sprintf("%s/duplicated=%v/%s", key.name, duplicated, names), func(t *testing.T) {
 					r := newJobRunner(t, key, names, duplicated, rocks.Options{NoAutoCompact: true})

@@ -182,6 +182,9 @@ func (m *deadRangesModel) finishReads() {
 func TestReadsThatSkipDeadRangesSeeTheirSnapshot(t *testing.T) {
 	// Long keys overflow the log of changes.
 	for seed, padding := range []int{0, 0, 400} {
+		if testing.Short() && seed == 0 {
+			continue
+		}
 		m := deadRangesModel{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), store: unsweptStore(t, rocks.Options{})}
 		for _, hashKey := range []string{"a", "b", "\xff"} {
 			for i := range 200 {

@@ -11,6 +11,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/rocks"
+	"pegasus/netcore/testenv"
 )
 
 // An ingestion may begin at any moment of a compaction with a target level.
@@ -22,7 +23,7 @@ func TestTargetLevelBesideIngestion(t *testing.T) {
 	var old, load engine.BatchBuilder
 	old.Put(ingestKey("m"), 0, 0, []byte("old"))
 	load.Ingest(1)
-	for round := range 60 {
+	for round := range testenv.Rounds(60) {
 		s := mustOpen(t, filepath.Join(t.TempDir(), "store"), o)
 		t.Cleanup(func() { _ = s.Close() }) // after a failure; a second Close does nothing
 		if err := errors.Join(s.Apply(1, old.Bytes()), s.Compact(engine.CompactOptions{Level: 5})); err != nil {

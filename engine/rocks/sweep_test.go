@@ -112,6 +112,9 @@ func TestDeletedRows(t *testing.T) {
 // either direction has skipped them.
 func TestExpiredRows(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
+		if testing.Short() && reverse {
+			continue
+		}
 		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
 			// The rows reach the last level an hour before they expire.
 			s, size := queueStore(t, uint32(time.Now().Add(time.Hour).Unix()-engine.EpochOffset))

@@ -191,7 +191,7 @@ func TestJobsUnderFaults(t *testing.T) {
 func TestCrashAtEveryStep(t *testing.T) {
 	boundaries := 150
 	if testing.Short() {
-		boundaries = 30
+		boundaries = 16
 	}
 	for step := 1; step <= boundaries && !t.Failed(); step++ {
 		o := Draw(9000 + uint64(step%8))
