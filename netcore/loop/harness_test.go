@@ -144,7 +144,8 @@ func startLoop(t testing.TB, cfg Config, h Handler[msg]) *Loop[msg] {
 		cfg.Name = t.Name()
 	}
 	if cfg.Addrs == nil {
-		cfg.Addrs = []string{"127.0.0.1:0"}
+		// Clients of other packages' tests redial the closed ports of 127.0.0.1, and would be counted.
+		cfg.Addrs = []string{"127.0.0.2:0"}
 	}
 	l, err := Start[msg](cfg, h)
 	if err != nil {
@@ -282,7 +283,7 @@ func rawSocket(t *testing.T) rawFD {
 
 func (r rawFD) connect(port int) {
 	r.t.Helper()
-	if err := unix.Connect(r.fd, &unix.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+	if err := unix.Connect(r.fd, &unix.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 2}}); err != nil {
 		r.t.Fatal(err)
 	}
 }
