@@ -129,7 +129,7 @@ func TestFormerClusterSparesKeysThatLiveOn(t *testing.T) {
 		for _, n := range []int{10, 2000} {
 			for _, twoWay := range []bool{true, false} {
 				if testing.Short() && n > 10 && !twoWay {
-					continue
+					continue // slow; make test-system runs it
 				}
 				context := fmt.Sprint(kind, " of ", n, ", two-way ", twoWay)
 				all := newSites(t)

@@ -130,7 +130,7 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 	t.Parallel()
 	for seed, ttl := range []int{0, 100_000} {
 		if testing.Short() && ttl == 0 {
-			continue
+			continue // slow; make test-system runs it
 		}
 		m := newListModel(newClockedBench(t), uint64(seed), 2500)
 		if ttl > 0 {

@@ -42,7 +42,7 @@ func TestStagedKeyAppearsAtOnce(t *testing.T) {
 	for kind := keystore.KindHash; kind <= keystore.KindStream; kind++ {
 		for old := keystore.KindNone; old <= keystore.KindStream; old++ {
 			if testing.Short() && (kind+old)%3 != 0 {
-				continue
+				continue // slow; make test-system runs it
 			}
 			r, from, to := rand.New(rand.NewPCG(uint64(kind), uint64(old))), newClockedBench(t), newClockedBench(t)
 			from.fillKey("k", kind, 2100)

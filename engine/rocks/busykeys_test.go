@@ -89,7 +89,7 @@ func TestBusyKeysDoNotStepThroughTheirHistory(t *testing.T) {
 	for _, key := range busyKeys {
 		for _, duplicated := range []bool{false, true} {
 			if testing.Short() && duplicated {
-				continue
+				continue // slow; make test-system runs it
 			}
 			for names := range jobNames {
 				t.Run(fmt.Sprintf("%s/duplicated=%v/%s", key.name, duplicated, names), func(t *testing.T) {

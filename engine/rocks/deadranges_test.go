@@ -183,7 +183,7 @@ func TestReadsThatSkipDeadRangesSeeTheirSnapshot(t *testing.T) {
 	// Long keys overflow the log of changes.
 	for seed, padding := range []int{0, 0, 400} {
 		if testing.Short() && seed == 0 {
-			continue
+			continue // slow; make test-system runs it
 		}
 		m := deadRangesModel{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), store: unsweptStore(t, rocks.Options{})}
 		for _, hashKey := range []string{"a", "b", "\xff"} {

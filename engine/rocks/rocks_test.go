@@ -50,7 +50,7 @@ func TestConformance(t *testing.T) {
 		"tiny":     {WriteBufferBytes: 64 << 10, BlockBytes: 512, TargetFileBytes: 64 << 10, LevelBaseBytes: 128 << 10},
 	} {
 		if testing.Short() && name != "default" {
-			continue
+			continue // slow; make test-system runs it
 		}
 		o.Shared = shared
 		t.Run(name, func(t *testing.T) { enginetest.Run(t, openWith(o)) })

@@ -113,7 +113,7 @@ func TestDeletedRows(t *testing.T) {
 func TestExpiredRows(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		if testing.Short() && reverse {
-			continue
+			continue // slow; make test-system runs it
 		}
 		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
 			// The rows reach the last level an hour before they expire.
