@@ -28,27 +28,43 @@ func TestServerTakesNoMoreConnections(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	metas := c.Metas()
-	var dials atomic.Int32
-	dialer := func(ctx context.Context, address string) (net.Conn, error) {
-		if address != metas[0] {
-			address = full.Addr().String()
-			dials.Add(1)
+	// A deadline that passes during an attempt is reported as a plain timeout. Each call's deadline
+	// therefore passes after a failed attempt, while the dialer holds back the next one.
+	var retried, held atomic.Bool
+	resume := make(chan struct{})
+	defer close(resume)
+	_, table := dial(t, c, clientlib.Options{
+		Observer: observer(func(e clientlib.Event) {
+			if e.Kind == clientlib.EventRetry {
+				retried.Store(true)
+			}
+		}),
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if address != c.Metas()[0] {
+				address = full.Addr().String()
+				if retried.Load() {
+					held.Store(true)
+					<-resume
+				}
+			}
+			return new(net.Dialer).DialContext(context.WithoutCancel(ctx), "tcp", address)
+		},
+	})
+	write := func(ctx context.Context) error { return table.Set(ctx, b("k"), nil, b("v")) }
+	read := func(ctx context.Context) error {
+		_, err := table.Get(ctx, b("k"), nil)
+		return err
+	}
+	for i, call := range []func(context.Context) error{write, write, read} {
+		ctx, cancel := context.WithCancel(patient(t))
+		err := call(dueWhen(ctx, func() bool { return held.Load() || ctx.Err() != nil }))
+		cancel()
+		if err == nil || !strings.Contains(err.Error(), "limits.max_sessions") {
+			t.Errorf("call %d: %v", i, err)
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
-	}
-	_, table := dial(t, c, clientlib.Options{Dial: dialer})
-	// The deadline of a call passes after a whole connection attempt.
-	deadline := func() context.Context {
-		ctx, before := patient(t), dials.Load()
-		return dueWhen(ctx, func() bool { return dials.Load() >= before+2 || ctx.Err() != nil })
-	}
-	for range 2 {
-		if err := table.Set(deadline(), b("k"), nil, b("v")); err == nil || !strings.Contains(err.Error(), "limits.max_sessions") {
-			t.Errorf("a write: %v", err)
+		retried.Store(false)
+		if held.Swap(false) {
+			resume <- struct{}{}
 		}
-	}
-	if _, err := table.Get(deadline(), b("k"), nil); err == nil || !strings.Contains(err.Error(), "limits.max_sessions") {
-		t.Errorf("a read: %v", err)
 	}
 }
