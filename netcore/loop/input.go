@@ -177,9 +177,9 @@ func (s *Session) hungUp() bool {
 	return err == nil && n > 0
 }
 
-// Departed reports whether the peer has ended its input while its socket is not read. The loop
-// notices that only when it next polls the suspended sessions.
-func (s *Session) Departed() bool { return s.suspended && s.t != nil && s.hungUp() }
+// Departed reports whether the session is closing, or is blocked and its peer has ended its input
+// behind unread bytes. Its handler may still run before it is notified, but its output is lost.
+func (s *Session) Departed() bool { return s.closing || s.suspended && s.blocked() && s.hungUp() }
 
 // takeSuspended handles an event of a suspended socket. The library would restore the socket's
 // events after sending its output, and then read it.
@@ -224,7 +224,7 @@ func (c *core) retrySuspended() {
 	keep := in.suspended[:0]
 	in.scarce = false
 	for _, s := range in.suspended {
-		if !s.closing && s.blocked() && s.hungUp() {
+		if !s.closing && s.Departed() {
 			s.Abort(io.EOF)
 		}
 		c.regulate(s, false)

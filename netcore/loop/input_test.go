@@ -190,6 +190,20 @@ func TestBlockedSessionNoticesThatItsClientHasLeft(t *testing.T) {
 	}
 }
 
+// A session's handler runs until the end of the turn in which the session is closed.
+func TestClosingSessionHasDeparted(t *testing.T) {
+	for name, end := range map[string]func(*Session, error){"close": (*Session).Close, "abort": (*Session).Abort} {
+		f := newSuspendedSession(t, true)
+		onLoop(t, f.l, func() {
+			before := f.Departed()
+			end(f.Session, io.EOF)
+			if f.l.retrySuspended(); before || !f.Departed() {
+				t.Errorf("%s: departed is %t before and %t after", name, before, f.Departed())
+			}
+		})
+	}
+}
+
 func TestSuspendedSessionDeliversTheInputOfAClientThatHasLeft(t *testing.T) {
 	f := newSuspendedSession(t, false)
 	send(t, f.conn, f.request)

@@ -401,6 +401,17 @@ func TestNothingWaitsInATransaction(t *testing.T) {
 	}
 }
 
+func TestDepartedClientMakesNoFirstAttempt(t *testing.T) {
+	w := newWorld(t, 1)
+	w.client("rpush q job").got(":1")
+	gone := w.client("ping")
+	gone.got("+PONG")
+	gone.departed = true
+	gone.send("blpop q 0")
+	gone.got("")
+	w.client("lpop q").got("$3 job")
+}
+
 func TestDepartedClientTakesNoElement(t *testing.T) {
 	w := newWorld(t, 1)
 	first, second := w.client("blpop q 0"), w.client("blpop q 0")

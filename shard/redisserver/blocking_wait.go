@@ -118,6 +118,7 @@ func (b *blocked) advance() {
 	}
 	switch {
 	case b.reply != nil || b.trying.sent:
+	case c.host.Departed(): // a popped element would be lost
 	case b.trying.attempts.InDoubt():
 		next = b.resolveDoubt(now)
 	default:
@@ -194,7 +195,7 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		b.reply = w.B
 		return next
 	}
-	if i == len(b.waits) || b.waited && b.conn.host.Departed() { // its element would be lost
+	if i == len(b.waits) {
 		return next
 	}
 	if now >= b.trying.at {

@@ -48,8 +48,7 @@ type Host interface {
 	// Hold pauses the delivery of input, and Release resumes it.
 	Hold()
 	Release()
-	// Departed reports whether the client has disconnected behind unread input. If the connection is
-	// Blocked, Closed follows soon.
+	// Departed reports whether replies can no longer reach the client. Closed follows soon.
 	Departed() bool
 	// Close ends the connection when everything has been sent.
 	Close(why error)

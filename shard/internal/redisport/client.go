@@ -112,7 +112,7 @@ func (r *Client) Hold() { r.Session.Hold() }
 // Release resumes the input.
 func (r *Client) Release() { r.Session.Release() }
 
-// Departed reports whether the client has disconnected behind unread input.
+// Departed reports whether replies can no longer reach the client.
 func (r *Client) Departed() bool { return r.Session.Departed() }
 
 // Close ends the connection when everything has been sent.
