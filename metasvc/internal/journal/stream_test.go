@@ -61,6 +61,7 @@ func TestMembersLogIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stranger.Close()
+	defer stranger.CloseStreams() // Close leaves pooled connections open
 	to := g[0].cfg.Members[0]
 	var answer raft.RequestVoteResponse
 	err = stranger.RequestVote(raft.ServerID(to.ID), raft.ServerAddress(to.Address), &raft.RequestVoteRequest{Term: 99}, &answer)
