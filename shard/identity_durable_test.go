@@ -83,7 +83,8 @@ func TestRoleWaitsForTheClusterUUID(t *testing.T) {
 					return len(p.shard.retries) > 0
 				})
 			})
-			if err := os.RemoveAll(obstacle); err != nil {
+			// In one step, because the server's next attempt replaces an empty directory.
+			if err := os.Rename(obstacle, filepath.Join(t.TempDir(), "obstacle")); err != nil {
 				t.Fatal(err)
 			}
 			c.awaitRole(config.GPID, consensus.Secondary, config.Ballot)
