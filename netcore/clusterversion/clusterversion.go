@@ -20,9 +20,10 @@ const (
 	ExtendedRedisKeys
 	HistoryChecksums
 	LinkProbes
+	ExactExpiries
 
 	// Latest is the newest version that this program supports.
-	Latest = LinkProbes
+	Latest = ExactExpiries
 	// Baseline is the version of a cluster, server or directory that names none. The releases up to
 	// it had no gate, so their formats are always allowed.
 	Baseline = ExtendedRedisKeys
@@ -66,6 +67,11 @@ var table = [Latest + 1]Entry{
 		Release: "1.5.0", LastCommand: 38,
 		Formats:  "staged Redis keys, Redis strings in chunks, gaps in Redis lists, log records that extend their segment, conflicts in the due index, revivals from damaged logs, libraries of Redis functions, receipts of writes",
 		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, Redis databases outside of redis.tables, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs, mutations in pieces, client tracking, inquiries about Redis clients, the Redis commands that release 1.4.0 lacks",
+	},
+	ExactExpiries: {
+		Release: "1.6.0", LastCommand: 38,
+		Formats:  "none",
+		Messages: "none",
 	},
 }
 
