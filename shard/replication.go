@@ -252,12 +252,15 @@ type replicaTicks struct {
 	again    bool  // as soon as the tick under way is over
 	at       int64 // when the last one began
 	resumed  int64 // when the first one after a standstill began
+	thawed   int64 // the same for a standstill of at least longStandstill
 }
 
 const (
 	// standstill is how long after its last tick a loop takes its process for one that was paused,
 	// or its machine for one that was suspended.
 	standstill = 250 * time.Millisecond
+	// longStandstill is one after which other servers have taken over the partitions.
+	longStandstill = 2 * time.Second
 	// standstillRead is how long it takes at most to read what has gathered in the sockets.
 	standstillRead = time.Second
 )
@@ -267,7 +270,17 @@ func (t *replicaTicks) begin(now int64) {
 	if t.paused(now) {
 		t.resumed = now
 	}
+	if t.frozen(now) {
+		t.thawed = now
+	}
 	t.at = now
+}
+
+func (t *replicaTicks) frozen(now int64) bool { return t.at != 0 && now-t.at > int64(longStandstill) }
+
+// wasFrozen is mayBeOld for a long standstill.
+func (t *replicaTicks) wasFrozen(now int64) bool {
+	return t.frozen(now) || t.thawed != 0 && now-t.thawed < int64(standstillRead)
 }
 
 func (t *replicaTicks) paused(now int64) bool { return t.at != 0 && now-t.at > int64(standstill) }

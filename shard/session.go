@@ -12,6 +12,8 @@ import (
 
 var (
 	errUnknownProtocol = errors.New("first bytes match no protocol of this port")
+	// The client may have timed out, and sent newer writes to another server.
+	errAbandonedInput = errors.New("the client has ended its input while this server stood still")
 )
 
 // Opened makes the state of a new session.
@@ -35,6 +37,9 @@ func (sh *Shard) Opened(s *loop.Session) error {
 func (sh *Shard) Data(s *loop.Session, in []byte) (consumed, need int, err error) {
 	st := s.State.(*session.State)
 	if r, ok := st.Front.(*redisClient); ok {
+		if sh.ticks.wasFrozen(sh.recent()) && s.HungUp() {
+			return 0, 0, errAbandonedInput
+		}
 		return r.Data(in)
 	}
 	if st.Dialect == proto.DialectUnknown {
@@ -138,18 +143,11 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	}
 }
 
-// Drain implements loop.Drainer for Redis clients, which may disconnect right after a pipeline.
-func (sh *Shard) Drain(s *loop.Session) {
-	if st, ok := s.State.(*session.State); ok && st.Front != nil {
-		st.Front.(*redisClient).Drain()
-	}
-}
-
 // Closed is told when a session ended. Its requests go on, but for large reads; their replies find
-// no session, but see redisport.Client.Closed.
+// no session.
 func (sh *Shard) Closed(s *loop.Session, _ error) {
 	if st, ok := s.State.(*session.State); ok && st.Front != nil {
-		st.Front.(*redisClient).Closed()
+		st.Front.(*redisClient).Conn.Closed()
 	}
 	sh.replies.Closed(s)
 	if st, ok := s.State.(*session.State); ok && st.InFlight > 0 && sh.node.cluster.Version() >= clusterversion.LinkProbes {

@@ -40,6 +40,8 @@ import (
 //     silent about tasks posted while one runs (rest).
 //   - It reads into a buffer that it keeps nothing in once OnTraffic has taken all: who reads a socket beside it misses nothing.
 //   - An edge of its eventfd without a task makes it look for one, and nothing else. It looks at no more of an event than Fd.
+//   - It closes a connection at the end of its input. Within OnClose, Flush still writes its output
+//     to the descriptor, whichever file that is by then (halfclose.go).
 //   - Enroll leaves a goroutine behind when the engine stops meanwhile: stop waits for adoptions first.
 
 // engine is the gnet half of a core.
@@ -347,10 +349,6 @@ func (h *gnetHandler) OnClose(conn gnet.Conn, err error) gnet.Action {
 		c.finish(false)
 	}
 	c.begin()
-	s.t = nil
-	if !s.Dialled {
-		descriptors.give()
-	}
 	c.know(conn.Fd(), nil)
 	switch {
 	case s.broken != nil:
@@ -362,13 +360,18 @@ func (h *gnetHandler) OnClose(conn gnet.Conn, err error) gnet.Action {
 			err = unix.Errno(n)
 		}
 	}
-	c.closed(s, err)
+	if !c.detach(s, conn, err) {
+		c.closed(s, err)
+	}
 	return gnet.None
 }
 
 // closed tells the sink that the connection of s is gone.
 func (c *core) closed(s *Session, err error) {
-	c.drain(s)
+	s.t = nil
+	if !s.Dialled {
+		descriptors.give()
+	}
 	if !s.closing {
 		switch {
 		case errors.Is(err, io.EOF):

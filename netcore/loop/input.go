@@ -1,7 +1,6 @@
 package loop
 
 import (
-	"io"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -134,7 +133,7 @@ func (c *core) regulate(s *Session, read bool) {
 	if s.reserved == 0 || s.buffered() >= s.markInput+progressBytes {
 		s.noteProgress()
 	}
-	exempt := s.essential || s.Dialled
+	exempt := s.essential || s.Dialled || s.half.detached
 	want := cap(s.in) // a length that an exempt session only declares must not displace others
 	if !exempt {
 		want = s.inputWanted()
@@ -170,16 +169,21 @@ func (s *Session) blocked() bool {
 	return s.held && s.loop.cfg.Blocked != nil && s.loop.cfg.Blocked(s)
 }
 
-// hungUp reports whether the peer has ended its input, even if some of it is unread.
-func (s *Session) hungUp() bool {
+// HungUp reports whether the peer has ended its input, even if some of it is unread.
+func (s *Session) HungUp() bool {
+	if s.half.stage != inputOpen {
+		return true
+	}
 	fds := [1]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLRDHUP}}
 	n, err := unix.Poll(fds[:], 0)
 	return err == nil && n > 0
 }
 
-// Departed reports whether the session is closing, or is blocked and its peer has ended its input
-// behind unread bytes. Its handler may still run before it is notified, but its output is lost.
-func (s *Session) Departed() bool { return s.closing || s.suspended && s.blocked() && s.hungUp() }
+// Departed reports whether the session is closing or unreachable, or is blocked and its peer has
+// ended its input behind unread bytes. Its handler may still run before it is notified.
+func (s *Session) Departed() bool {
+	return s.closing || s.unreachable() || s.suspended && s.blocked() && s.HungUp()
+}
 
 // takeSuspended handles an event of a suspended socket. The library would restore the socket's
 // events after sending its output, and then read it.
@@ -216,16 +220,15 @@ func (c *core) suspend(s *Session, on bool) {
 	}
 }
 
-// retrySuspended lets the suspended sessions ask for memory again, the oldest first. It
-// closes a blocked session whose client has left. Any other session finds the end of its input by
-// reading, so that its requests are executed.
+// retrySuspended lets the suspended sessions ask for memory again, the oldest first. It also looks
+// for the end of their input, which they cannot find by reading.
 func (c *core) retrySuspended() {
 	in := &c.inputs
 	keep := in.suspended[:0]
 	in.scarce = false
 	for _, s := range in.suspended {
-		if !s.closing && s.Departed() {
-			s.Abort(io.EOF)
+		if s.suspended && !s.closing && s.half.handler != nil && s.half.stage == inputOpen && s.HungUp() {
+			c.endInput(s, inputEnded)
 		}
 		c.regulate(s, false)
 		if s.polled = s.suspended && s.t != nil; s.polled {

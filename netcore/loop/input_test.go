@@ -138,11 +138,21 @@ type suspendedSession struct {
 	request []byte
 }
 
+// abortAtEnd closes a session as soon as its peer has ended its input.
+type abortAtEnd struct{ *Session }
+
+func (abortAtEnd) Idle() bool     { return false }
+func (a abortAtEnd) PeerEnded()   { a.Abort(io.EOF) }
+func (abortAtEnd) InputConsumed() {}
+
 func newSuspendedSession(t *testing.T, blocked bool) *suspendedSession {
 	f := &suspendedSession{h: newEcho(), memory: new(fixedClaim), request: frame(make([]byte, 2*smallInput))}
 	opened := make(chan *Session, 1)
 	f.h.onOpened = func(s *Session) error {
 		s.Hold()
+		if blocked {
+			s.AllowHalfClose(abortAtEnd{s})
+		}
 		opened <- s
 		return nil
 	}
@@ -180,7 +190,7 @@ func TestHeldSessionGivesWayToOthers(t *testing.T) {
 	}
 }
 
-func TestBlockedSessionNoticesThatItsClientHasLeft(t *testing.T) {
+func TestSuspendedSessionNoticesTheEndOfItsInput(t *testing.T) {
 	f := newSuspendedSession(t, true)
 	send(t, f.conn, f.request)
 	f.conn.Close()
@@ -208,7 +218,7 @@ func TestSuspendedSessionDeliversTheInputOfAClientThatHasLeft(t *testing.T) {
 	f := newSuspendedSession(t, false)
 	send(t, f.conn, f.request)
 	f.conn.Close()
-	testenv.Eventually(t, "the end of the input has arrived", f.hungUp)
+	testenv.Eventually(t, "the end of the input has arrived", f.HungUp)
 	var delivered atomic.Int64
 	onLoop(t, f.l, func() {
 		f.h.onData = func(_ *Session, in []byte) (int, int, error) {

@@ -103,7 +103,7 @@ type Config struct {
 	InputMemory func() InputClaim
 
 	// Blocked reports whether a held session waits for an event that may never come. Such a session
-	// is closed when its client leaves, although input is unread, or when others need its memory.
+	// is closed when others need its memory.
 	Blocked func(*Session) bool
 
 	// OnBehind is called at the end of a turn for a session whose new output the system has not

@@ -12,10 +12,14 @@ func (s *Session) Retransmissions() int {
 
 // socket returns the transport below TLS, if the session has a socket.
 func (s *Session) socket() (*gnetTransport, bool) {
-	t := s.t
-	if secure, ok := t.(*tlsTransport); ok {
-		t = secure.inner
-	}
-	socket, ok := t.(*gnetTransport)
+	socket, ok := s.socketLayer().(*gnetTransport)
 	return socket, ok
+}
+
+// socketLayer returns the transport below TLS.
+func (s *Session) socketLayer() transport {
+	if secure, ok := s.t.(*tlsTransport); ok {
+		return secure.inner
+	}
+	return s.t
 }

@@ -64,7 +64,7 @@ type Session struct {
 	closing bool // no more input; closed at the end of a turn
 	abort   bool // closing without sending what is left
 
-	peerEnded bool // closing because TLS has announced the end of the input
+	half halfClose
 
 	cause      error
 	broken     error // why reading or writing failed
@@ -160,9 +160,8 @@ func (s *Session) shut(cause error, abort bool) {
 	if !s.closing {
 		s.closing, s.cause = true, cause
 	}
-	if s.abort = abort; !s.peerEnded {
-		s.dropInput()
-	}
+	s.abort = abort
+	s.dropInput()
 	s.loop.closers = append(s.loop.closers, s)
 	s.loop.ensureTurn()
 }

@@ -112,7 +112,9 @@ func (c *core) handshakeDone(s *Session, conn *tlsconn.Conn, err error) {
 		v.early = nil
 	}
 	c.busy = true
-	c.records(s, v, rest)
+	if c.records(s, v, rest); s.half.stage == inputRead {
+		c.queueResume(s)
+	}
 }
 
 // records decrypts TLS records and delivers their content.
@@ -128,8 +130,9 @@ func (c *core) records(s *Session, v *tlsTransport, fresh []byte) {
 		if n > 0 {
 			c.input(s, c.opened[:n])
 		}
-		if err != nil {
-			s.peerEnded = s.peerEnded || !s.closing && errors.Is(err, io.EOF)
+		if errors.Is(err, io.EOF) && s.half.handler != nil {
+			c.endInput(s, inputRead)
+		} else if err != nil {
 			s.Close(err)
 		}
 	}

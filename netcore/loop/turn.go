@@ -242,6 +242,7 @@ func (c *core) resume() {
 			c.feed(s, nil)
 			c.regulate(s, false)
 		}
+		c.checkConsumed(s)
 	}
 }
 

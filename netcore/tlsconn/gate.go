@@ -103,6 +103,7 @@ type Handshake struct {
 	in       []byte
 	started  bool
 	answered bool
+	ended    bool // no more bytes arrive
 	over     error
 }
 
@@ -154,6 +155,15 @@ func (h *Handshake) End(cause error) {
 	}
 	h.in = nil
 	h.arrived.Signal()
+}
+
+// EndInput says that no more bytes arrive, and reports whether the handshake may still succeed.
+func (h *Handshake) EndInput() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ended = true
+	h.arrived.Signal()
+	return h.answered
 }
 
 // Rest returns the bytes received after the handshake, which belong to the established connection.
@@ -229,7 +239,7 @@ func (h *Handshake) Read(p []byte) (int, error) {
 	defer h.mu.Unlock()
 	if len(h.in) == 0 && h.over == nil {
 		<-h.gate.computes
-		for len(h.in) == 0 && h.over == nil {
+		for len(h.in) == 0 && h.over == nil && !h.ended {
 			h.arrived.Wait()
 		}
 		h.mu.Unlock()
@@ -238,6 +248,9 @@ func (h *Handshake) Read(p []byte) (int, error) {
 	}
 	if h.over != nil {
 		return 0, h.over
+	}
+	if len(h.in) == 0 {
+		return 0, net.ErrClosed
 	}
 	n := copy(p, h.in)
 	h.in = h.in[n:]

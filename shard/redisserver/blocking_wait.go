@@ -35,6 +35,7 @@ type blocked struct {
 	id       int64
 	started  int64
 	waited   bool // all keys were found empty once
+	failed   bool // the latest attempt has had no result
 	waits    []keyWait
 	trying   request
 	tryingAt int    // index of the key of trying
@@ -118,11 +119,14 @@ func (b *blocked) advance() {
 	}
 	switch {
 	case b.reply != nil || b.trying.sent:
-	case c.host.Departed(): // a popped element would be lost
+	case c.host.Departed(), b.abandoned(now): // a popped element would be lost
 	case b.trying.attempts.InDoubt():
 		next = b.resolveDoubt(now)
 	default:
 		next = b.attemptOrTimeOut(now)
+	}
+	if b.reply == nil && !b.trying.sent && b.abandoned(now) {
+		b.reply = []byte(unknownOutcome) // closes the connection in place of a reply
 	}
 	if b.reply != nil {
 		if b.trying.attempts.InDoubt() {
@@ -183,16 +187,16 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 	}
 	i := b.firstReady
 	b.waited = b.waited || i == len(b.waits)
+	// Only a read can show that a key is empty, and a key that could not be tried may have changed.
+	empty := b.waited && !b.failed
 	next = math.MaxInt64
-	if b.timeout > 0 && b.waited {
+	if b.timeout > 0 && empty {
 		next = b.started + int64(b.timeout)
-	} else if b.timeout > 0 { // even the shortest timeout finds the elements that exist
-		next = b.started + int64(max(b.timeout, b.conn.server.Limits.Reply))
+	} else if b.timeout > 0 {
+		next = b.started + int64(max(b.timeout, b.conn.calls.longestWait()))
 	}
 	if now >= next {
-		w := resp.Writer{V3: b.conn.v3}
-		w.NullArray()
-		b.reply = w.B
+		b.reply = b.timeoutReply(empty || planted(EmptyWithoutRead))
 		return next
 	}
 	if i == len(b.waits) {
@@ -206,6 +210,16 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 		b.try(i)
 	}
 	return min(next, b.trying.at)
+}
+
+func (b *blocked) timeoutReply(empty bool) []byte {
+	if !empty {
+		b.conn.stop()
+		return []byte(timedOut)
+	}
+	w := resp.Writer{V3: b.conn.v3}
+	w.NullArray()
+	return w.B
 }
 
 // try sends the attempt for a key.
@@ -346,7 +360,7 @@ func (b *blocked) attempted(r *proto.Reply) {
 		return
 	}
 	b.trying.attempts.release()
-	b.trying = request{}
+	b.trying, b.failed = request{}, false
 	var m proto.ReadResponse
 	if m.DecodeResult(r.Body) != nil || m.Error != proto.StorageOK {
 		b.reply = errorText(proto.ErrLocalAppFailure)
@@ -376,6 +390,7 @@ func (b *blocked) attempted(r *proto.Reply) {
 }
 
 func (b *blocked) attemptFailed(outcome route.Outcome, code proto.ErrCode) {
+	b.failed = true
 	switch step := b.judge(&b.trying, b.queue != "", outcome, code); {
 	case step == route.Again, b.reply != nil:
 	case step == route.Doubtful:

@@ -44,6 +44,7 @@ type Call struct {
 	attempted bool          // began is set
 	waits     bool          // listed in calls.waiting
 	held      bool          // it waits for its predecessor, see calls.chain
+	rerouted  bool          // an attempt has found no primary that serves
 	patient   bool          // it has the time limit of a fail-over
 	number    uint64        // see outage
 	refusal   proto.ErrCode // of the latest attempt
@@ -94,7 +95,7 @@ type calls struct {
 	resumed    []*Call            // calls to continue
 	awaitsRoom bool               // the timer of hasRoom is set
 	timed      bool               // the expiry timer is set
-	identifies bool               // it has had a write while the cluster has write IDs, or is about to
+	identifies bool               // it has had a write while the cluster has write IDs
 	watched    bool               // listed in the loop's routeWatch
 
 	earlyBytes int // in Call.early
@@ -104,7 +105,6 @@ type calls struct {
 	progress progress
 	memory   membudget.Account
 	readers  drainWatch
-	linger   linger
 	index    writeIndex
 }
 
@@ -195,12 +195,24 @@ func (l *calls) end(c *Call) {
 		*c.behind--
 		l.conn.unstall()
 	}
-	if l.conn.closed && l.next == len(l.list) {
-		l.endLinger()
-	}
 	if len(l.free) < 64 && !c.waits && cap(c.Args) <= maxFreeArgs {
 		l.free = append(l.free, c)
 	}
+}
+
+// forget ends a call of a closed connection.
+func (l *calls) forget(call *Call) {
+	l.returned(call)
+	*l.busyWith(call)--
+	l.end(call)
+}
+
+// close ends all calls. Releasing their IDs prevents the execution of attempts that are delayed.
+func (l *calls) close() {
+	for l.waiting, l.resumed = nil, nil; l.next < len(l.list); {
+		l.forget(l.list[l.next])
+	}
+	l.memory.Clear()
 }
 
 func (l *calls) busyWith(call *Call) *uint16 {
@@ -212,8 +224,7 @@ func (l *calls) busyWith(call *Call) *uint16 {
 }
 
 // reading and writing report whether such a call may be in flight for a partition hash.
-// After a disconnection no client sees the result of a read, so it holds back no write.
-func (l *calls) reading(hash uint64) bool { return l.busy[0][hash%buckets] > 0 && !l.conn.draining }
+func (l *calls) reading(hash uint64) bool { return l.busy[0][hash%buckets] > 0 }
 func (l *calls) writing(hash uint64) bool { return l.busy[1][hash%buckets] > 0 }
 
 // readsPerWrite is how many reads may follow each write in flight through the write path.
@@ -243,7 +254,7 @@ func (l *calls) start(call *Call) {
 		l.timed = true
 		l.conn.host.After(l.conn.server.Limits.Reply, l.expire)
 	}
-	if !l.conn.draining && (len(l.waiting) > 0 || !l.admits(call, now)) {
+	if !l.conn.closed && (len(l.waiting) > 0 || !l.admits(call, now)) {
 		l.wait(call)
 	} else {
 		l.send(call)
@@ -274,14 +285,17 @@ func (l *calls) startAlone(call *Call) {
 
 // send sends a call to the primary of its partition, or schedules a retry.
 func (l *calls) send(call *Call) {
-	if l.conn.closed && !l.stillSends(call) {
+	now := l.conn.host.Now()
+	switch {
+	case l.conn.closed:
 		l.forget(call)
 		return
-	}
-	if l.conn.draining && !call.write || l.conn.replies.drops(call.answer) {
+	case l.conn.replies.drops(call.answer):
+		return
+	case !l.conn.maySend(call, now):
+		l.finish(call, call.unexecuted())
 		return
 	}
-	now := l.conn.host.Now()
 	if !call.attempted {
 		call.attempted, call.began = true, now
 	}
@@ -396,10 +410,6 @@ func (l *calls) finish(call *Call, text []byte) {
 		l.giveUp(call)
 		return
 	}
-	if l.conn.closed {
-		l.forget(call)
-		return
-	}
 	call.attempts.release() // a further request is another write
 	if call.then != nil {
 		l.conclude(call, nil, text)
@@ -441,7 +451,7 @@ func (l *calls) abandon(call *Call) {
 // sendNext sends the next request of a call.
 func (l *calls) sendNext(call *Call) {
 	call.followUp, l.index.routes = true, nil // it may have another partition now
-	call.passed, call.patient, call.began = false, false, l.conn.host.Now()
+	call.passed, call.patient, call.rerouted, call.began = false, false, false, l.conn.host.Now()
 	l.sendSoon(call)
 }
 
@@ -490,9 +500,7 @@ func (c *Conn) Reply(frame []byte) {
 	}
 	call := c.calls.awaiting(r.Seq)
 	if call == nil {
-		if !c.closed {
-			c.blocked.take(&r) // or it came too late
-		}
+		c.blocked.take(&r) // or it came too late
 		return
 	}
 	code := r.Code()
@@ -514,7 +522,7 @@ func (c *Conn) accept(call *Call, result []byte) {
 		return
 	}
 	c.calls.executed(call)
-	if call.then != nil && !c.closed {
+	if call.then != nil {
 		c.calls.conclude(call, result, nil)
 		return
 	}

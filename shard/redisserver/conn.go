@@ -48,7 +48,7 @@ type Host interface {
 	// Hold pauses the delivery of input, and Release resumes it.
 	Hold()
 	Release()
-	// Departed reports whether replies can no longer reach the client. Closed follows soon.
+	// Departed reports whether replies can no longer reach the client. The connection ends soon.
 	Departed() bool
 	// Close ends the connection when everything has been sent.
 	Close(why error)
@@ -125,7 +125,7 @@ type Conn struct {
 	ending  error
 	closed  bool
 
-	draining    bool // see Drain
+	departure   departure
 	application bool // it has sent HELLO, CLIENT SETINFO or a data command
 
 	undecided bool // the next reply waits for the rest of its pipeline
@@ -176,11 +176,12 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	return c
 }
 
-// Closed is called when the client has disconnected.
+// Closed is called when the connection has ended. The outcome of its writes in flight is unknown.
 func (c *Conn) Closed() {
 	c.closed, c.stalled = true, false
 	c.points.stop()
-	c.calls.beginLinger()
+	c.calls.close()
+	c.large.clear()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()

@@ -80,11 +80,11 @@ func (c *Conn) Data(in []byte) (consumed, need int, err error) {
 	}
 	c.backlog, pipe.unread = true, true
 	for consumed < len(in) && c.ending == nil {
-		if c.full() {
+		if c.host.Full() {
 			return consumed, 0, nil
 		}
 		// The command is not even parsed: a login under way may raise the size limit.
-		if c.alone > 0 || c.replies.size() >= c.server.Most || c.calls.holdsInput() || c.large.waits() {
+		if c.alone > 0 || c.replies.size() >= c.server.Most || len(c.calls.waiting) > 0 || c.large.waits() {
 			c.stall()
 			return consumed, 0, nil
 		}
@@ -134,9 +134,6 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		return true
 	}
 	v := c.authorize(cmd)
-	if v == proceed && c.draining && cmd.needsReader() {
-		return !cmd.blocks // later commands may depend on its effect
-	}
 	if v == proceed {
 		v = c.admit(cmd)
 	}
@@ -211,9 +208,9 @@ func (c *Conn) authorize(cmd *command) verdict {
 // admit postpones a command until its table is known and, if it must run alone, until all earlier
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
-	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() && !c.startsUnrouted(cmd) {
+	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
 		if now := c.host.Now(); !c.calls.outage.lasts(now) {
-			if c.await(c.server.Limits.Reply) {
+			if c.awaitCluster() {
 				return postpone
 			}
 			c.calls.outage.begin(now)
@@ -221,7 +218,7 @@ func (c *Conn) admit(cmd *command) verdict {
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
 	if c.db.layout != c.calls.layout { // commands are ordered by their hash keys
-		if !c.replies.idle() && (!c.draining || c.calls.unrouted() == nil) {
+		if !c.replies.idle() {
 			return postpone
 		}
 		c.calls.layout = c.db.layout

@@ -55,7 +55,7 @@ func awaitAllDatabases(c *Conn) verdict {
 	switch _, current := c.currentListing(); {
 	case current:
 		return proceed
-	case c.await(c.server.Limits.Reply):
+	case c.awaitCluster():
 		return postpone
 	}
 	return "ERR ERR_TIMEOUT the meta servers did not list the databases, so nothing was deleted"

@@ -47,21 +47,19 @@ func callFunction(c *Conn, cmd *command) verdict {
 	}
 	use, s, name := scriptUse{runs: true}, &c.scripts, cmd.words[1]
 	// In the single layout the lookup only shows whether the function asks questions.
-	if single := c.db.layout.Single; !single || !c.draining {
-		found, ready := s.leasedLibrary(name)
-		if !ready || s.active {
-			found, ready = s.await(cmd.words, func(done func(scriptResult)) { s.fetchLibrary(name, done) })
-		}
-		switch use.asks = found.asks; {
-		case !ready:
-			return postpone
-		case found.failure != nil:
-			return verdict(found.failure[1 : len(found.failure)-2])
-		case len(found.text) == 0:
-			return redis.FunctionNotFound
-		case !single:
-			use.answers = redis.FunctionQuestion(name).AppendAnswer(nil, found.text)
-		}
+	found, ready := s.leasedLibrary(name)
+	if !ready || s.active {
+		found, ready = s.await(cmd.words, func(done func(scriptResult)) { s.fetchLibrary(name, done) })
+	}
+	switch use.asks = found.asks; {
+	case !ready:
+		return postpone
+	case found.failure != nil:
+		return verdict(found.failure[1 : len(found.failure)-2])
+	case len(found.text) == 0:
+		return redis.FunctionNotFound
+	case !c.db.layout.Single:
+		use.answers = redis.FunctionQuestion(name).AppendAnswer(nil, found.text)
 	}
 	c.startScript(cmd, use)
 	return proceed

@@ -39,8 +39,8 @@ func (l *largeCommands) execute(cmd *command) verdict {
 	if bytes > membudget.Little && c.hasTooLargeValue(cmd) {
 		return tooLarge
 	}
-	// Transactions have memory of their own. The input of a closed connection cannot wait.
-	if bytes <= membudget.Little || cmd.queued || c.draining || cmd.handler.respond != nil && !cmd.onPoints {
+	// Transactions have memory of their own.
+	if bytes <= membudget.Little || cmd.queued || cmd.handler.respond != nil && !cmd.onPoints {
 		return c.execute(cmd)
 	}
 	switch {
@@ -74,7 +74,7 @@ func (l *largeCommands) reserve(bytes int) bool {
 }
 
 // waits reports whether the next command waits for memory. It is not parsed again meanwhile.
-func (l *largeCommands) waits() bool { return l.wanted > 0 && !l.conn.draining }
+func (l *largeCommands) waits() bool { return l.wanted > 0 }
 
 // retry asks again for the memory of the waiting command.
 func (l *largeCommands) retry() {

@@ -25,7 +25,7 @@ const roomPause = 2 * time.Millisecond
 // hasRoom reports whether there is memory for the reply to a call. If not, the call waits.
 func (l *calls) hasRoom(call *Call) bool {
 	// The time limit of other retries does not stop for a slow client.
-	if call.attempted && call.refusal != proto.ErrCapacityExceeded || l.conn.closed || !l.conn.host.Crowded() {
+	if call.attempted && call.refusal != proto.ErrCapacityExceeded || !l.conn.host.Crowded() {
 		return true
 	}
 	if l.window.requests == 0 && !l.awaitsRoom {

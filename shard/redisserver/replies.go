@@ -28,9 +28,6 @@ type replyQueue struct {
 	early   []byte // buffer for the texts of pending replies
 	bulk    []byte // buffer for encoding such a reply
 
-	discards  bool // the client is gone, so addReady only counts
-	discarded int  // bytes
-
 	pipeline pipeline
 	effect   effect // of the command that is being started
 	cut      bool   // the connection closes in place of the reply cutAt
@@ -78,7 +75,7 @@ func (q *replyQueue) reserve() uint64 { return q.add(answer{left: 1}) }
 
 // buffer returns the buffer to which a reply is appended for addReady.
 func (q *replyQueue) buffer() []byte {
-	if q.idle() && !q.discards {
+	if q.idle() {
 		return q.host.Out()
 	}
 	return nil
@@ -86,12 +83,9 @@ func (q *replyQueue) buffer() []byte {
 
 // addReady sends or queues a complete reply.
 func (q *replyQueue) addReady(buffer []byte) {
-	switch {
-	case q.discards:
-		q.discarded += len(buffer)
-	case q.idle():
+	if q.idle() {
 		q.host.SetOut(buffer)
-	default:
+	} else {
 		q.count(q.at(q.add(answer{text: buffer})), len(buffer))
 	}
 }

@@ -59,7 +59,7 @@ func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 // awaitReader stops the clock while clients have yet to read replies whose memory the waiting calls
 // may need.
 func (l *calls) awaitReader(call *Call) {
-	if call.refusal == proto.ErrCapacityExceeded && !l.conn.closed && l.expectsRoom(call) {
+	if call.refusal == proto.ErrCapacityExceeded && l.expectsRoom(call) {
 		l.progress.readerAt = l.conn.host.Now()
 	}
 }
@@ -77,6 +77,7 @@ func (l *calls) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCod
 		return
 	}
 	v := call.attempts.judge(l, call.write, outcome, code, left)
+	call.rerouted = call.rerouted || code != proto.ErrCapacityExceeded && code != proto.ErrExpired && code != proto.ErrTryAgain
 	if v.Suspect {
 		call.table.Suspect(call.partition().index, call.seen)
 		v.Pause = min(v.Pause, maxReroutePause)
@@ -211,6 +212,7 @@ func (c *Call) unexecuted() []byte {
 // timeOut ends a call that has reached its time limit, and makes the commands behind it overdue.
 func (l *calls) timeOut(call *Call) {
 	now, reply := l.conn.host.Now(), call.unexecuted()
+	l.conn.stop()
 	if l.outage.fail(call.partition(), call.refusal, now); l.conn.backlog {
 		l.outage.begin(now)
 	}
@@ -226,9 +228,6 @@ func (l *calls) timeOut(call *Call) {
 func (l *calls) expire() {
 	l.timed = false
 	now := l.conn.host.Now()
-	if l.conn.closed && now >= l.linger.until {
-		l.forgetAll(func(*Call) bool { return true })
-	}
 	next := now + int64(l.conn.server.Limits.Reply)
 	for _, call := range l.waiting {
 		l.awaitReader(call)
@@ -245,6 +244,7 @@ func (l *calls) expire() {
 		}
 	}
 	if len(late) == 1 && late[0].sent && !late[0].write {
+		l.conn.stop()
 		l.abandon(late[0]) // a single slow read says nothing about its partition
 	} else {
 		for _, call := range late {

@@ -36,7 +36,7 @@ func (w *routeWatch) schedule() {
 
 func (w *routeWatch) look() {
 	for _, c := range w.conns { // a connection that is added meanwhile stays listed
-		c.calls.watched = c.calls.checkRoutes() || !c.closed && c.blocked.checkRoute()
+		c.calls.watched = c.calls.checkRoutes() || c.blocked.checkRoute()
 	}
 	w.conns = slices.DeleteFunc(w.conns, func(c *Conn) bool { return !c.calls.watched })
 	w.timed = false

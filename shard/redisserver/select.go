@@ -57,7 +57,7 @@ func (c *Conn) currentListing() (l databases.Listing, current bool) {
 // awaitDatabaseCount postpones a CONFIG GET that includes the number of databases.
 func awaitDatabaseCount(c *Conn, cmd *command) verdict {
 	matches := func(pattern []byte) bool { return redis.Match(bytes.ToLower(pattern), []byte("databases")) }
-	if !cmd.queued && !c.draining && slices.ContainsFunc(cmd.words[2:], matches) {
+	if !cmd.queued && slices.ContainsFunc(cmd.words[2:], matches) {
 		if _, ready := c.recentListing(); !ready {
 			return postpone
 		}
@@ -78,7 +78,7 @@ func checkSelect(c *Conn, cmd *command) verdict {
 		return proceed
 	}
 	switch l, current := c.currentListing(); {
-	case !current && !c.draining && !(l.Stalled && l.Has(number)) && c.await(c.server.Limits.Reply):
+	case !current && !(l.Stalled && l.Has(number)) && c.awaitCluster():
 		return postpone
 	case l.Has(number):
 		return proceed

@@ -68,9 +68,6 @@ func (s *splitCommand) fillWindow() {
 	s.scheduled = false
 	n := len(c.replies.at(s.number).parts)
 	end := s.answered + splitWindow
-	if c.draining {
-		end = s.answered + max(splitWindow, c.server.Most)
-	}
 	for s.started < n && (s.started < end || s.failed) {
 		i := s.started
 		if s.started++; s.started == n {

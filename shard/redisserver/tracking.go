@@ -95,7 +95,7 @@ func (t *cache) admit(cmd *command) verdict {
 	case !t.reads:
 		return proceed
 	}
-	if t.client.Waits(table) && !c.draining && c.await(c.server.Limits.Reply) {
+	if t.client.Waits(table) && c.awaitCluster() {
 		return postpone
 	}
 	return proceed

@@ -31,7 +31,6 @@ type WriteIDs struct {
 	readAt     int64 // loop time at which issued was read
 	issued     int64 // cluster time in microseconds
 	watch      routeWatch
-	lingering  int // calls of closed connections that may be retried
 }
 
 // sequencer numbers the writes to one partition.

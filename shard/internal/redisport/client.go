@@ -47,6 +47,7 @@ type Client struct {
 func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Session, host redisserver.Host) {
 	*r = Client{Session: s, State: s.State.(*session.State), port: p, replies: replies, broker: b, auth: b.Auth}
 	r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64())
+	s.AllowHalfClose(r.Conn)
 }
 
 // Reply implements session.Front.
@@ -79,21 +80,6 @@ func (r *Client) Data(in []byte) (consumed, need int, err error) {
 	return r.Conn.Data(in)
 }
 
-// Drain starts the writes that a client has sent before it disconnected.
-func (r *Client) Drain() {
-	if r.known {
-		r.Conn.Drain(r.Session.Unconsumed())
-	}
-}
-
-// Closed ends the connection. Its unfinished writes may still need their replies.
-func (r *Client) Closed() {
-	ref := r.Session.Ref()
-	if r.Conn.Closed(); r.Conn.Linger(func() { r.replies.EndLinger(ref) }) {
-		r.replies.Linger(ref, r)
-	}
-}
-
 // Out returns the output buffer.
 func (r *Client) Out() []byte { return r.Session.Out() }
 
@@ -117,7 +103,7 @@ func (r *Client) Departed() bool { return r.Session.Departed() }
 
 // Close ends the connection when everything has been sent.
 func (r *Client) Close(why error) {
-	if errors.Is(why, redisserver.ErrUnknownOutcome) { // the client may still be sending
+	if errors.Is(why, redisserver.ErrUnknownOutcome) || errors.Is(why, redisserver.ErrStoppedByOutage) { // input may be unread
 		r.Session.CloseAcknowledged(why)
 		return
 	}

@@ -21,8 +21,6 @@ type Replies struct {
 	batches []*Batch // of this turn, by the shard that has the session
 	sink    []byte   // takes replies to sessions that are gone, or to their front
 	traces  [MaxTraces]trace
-
-	lingering map[loop.Ref]Front // see Linger
 }
 
 // Config of the replies of a shard.
@@ -138,7 +136,6 @@ func (r *Replies) send(c *Call, buf []byte, served bool) {
 		b.buf = buf
 		b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked, counted: counted})
 	} else if s := r.Sessions.Session(d.Ref); s == nil {
-		r.replyToClosed(d.Ref, buf)
 		r.keepSink(buf)
 	} else {
 		before, size := s.Unsent(), len(buf)
@@ -205,7 +202,7 @@ func (r *Replies) Take(shard int) *Batch {
 }
 
 // Deliver writes replies of another shard to the sessions of this shard. Replies for closed
-// sessions are dropped, unless their front lingers.
+// sessions are dropped.
 func (r *Replies) Deliver(b *Batch) {
 	if b.loose > membudget.Free && r.Memory != nil {
 		r.Memory.Return(inTransit, b.loose)
@@ -225,8 +222,6 @@ func (r *Replies) Deliver(b *Batch) {
 			}
 			r.arrived(s, len(reply), s.Unsent()-before)
 			r.answered(s, served, about.parked)
-		} else {
-			r.replyToClosed(ref, reply)
 		}
 		if about.counted {
 			r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, len(reply))

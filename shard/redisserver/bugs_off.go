@@ -1,0 +1,5 @@
+//go:build !pacbugs
+
+package redisserver
+
+func planted(Bug) bool { return false }

@@ -1,0 +1,135 @@
+package redisserver
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"time"
+)
+
+// A client that ends its input may still read the replies, or it may have timed out and be sending
+// newer writes on another connection. The server cannot see which. So the connection goes on as
+// before while the partitions serve, and stops when it would have to wait out an outage: it then
+// sends no further request, and closes after the replies to those in flight.
+
+// ErrStoppedByOutage is why such a connection is closed.
+var ErrStoppedByOutage = errors.New("the client has ended its input, and a partition does not serve")
+
+const (
+	// minClientTimeout is the wait for a reply after which the end of the input may be a timeout.
+	// A client that only half-closes ends its input right after its last command.
+	minClientTimeout = 40 * time.Millisecond
+	// abandonedAfter is the wait after which a connection that only reads is closed with its input,
+	// so that overloaded primaries can shed its requests.
+	abandonedAfter = 200 * time.Millisecond
+)
+
+// departure is the state of a connection whose client has ended its input.
+type departure struct {
+	ended   bool
+	at      int64         // loop time of the end
+	waited  time.Duration // by then, for the oldest unanswered command
+	stopped bool
+}
+
+// timedOut reports whether the client may have given up on its commands.
+func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
+
+// forbidsWait reports whether a request that began at a time must not wait for a route any longer.
+// A second is enough to refresh a stale route, and too short for a failover.
+func (d *departure) forbidsWait(began, now int64) bool {
+	return d.ended && (d.at-began >= int64(minClientTimeout) || now-began >= int64(stuckAfter)) && !planted(WaitOutFailover)
+}
+
+// Idle and the next two methods implement loop.HalfCloser.
+func (c *Conn) Idle() bool { return c.replies.idle() }
+
+// PeerEnded is called when the client has ended its input. Data still gets the rest of it.
+func (c *Conn) PeerEnded() {
+	d, l := &c.departure, &c.calls
+	d.ended, d.at = true, c.host.Now()
+	if planted(DropInputAtHalfClose) {
+		c.stop()
+	}
+	if b := c.blocked; b != nil {
+		d.waited = time.Duration(d.at - b.started)
+	} else if l.next < len(l.list) && l.list[l.next].attempted {
+		oldest := l.list[l.next]
+		d.waited = time.Duration(d.at - oldest.began)
+		c.stopIfStuck(oldest.place, oldest.began)
+	}
+	if !l.window.cautious(d.at) {
+		l.window.limit = maxWindow // so that the writes arrive before those of the next connection
+	}
+	c.host.Soon()
+}
+
+// stopIfStuck stops the connection of a client that has timed out if a request stays unanswered.
+// Its partition may be waiting for the failover of a secondary, which no refusal reveals.
+func (c *Conn) stopIfStuck(place int32, began int64) {
+	if !c.departure.timedOut() {
+		return
+	}
+	c.host.After(max(stuckAfter-c.departure.waited, 0), func() {
+		if call := c.calls.find(place); call != nil && call.began == began {
+			c.stop()
+		}
+	})
+}
+
+// InputConsumed is called when Data has had all commands.
+func (c *Conn) InputConsumed() {
+	switch {
+	case c.replies.pipeline.writes == 0 && c.calls.allSentBefore(c.departure.at-int64(abandonedAfter)):
+		c.host.Close(io.EOF)
+	case c.ending == nil:
+		c.end(io.EOF)
+	}
+}
+
+// allSentBefore reports whether there are calls, and all have begun before a time.
+func (l *calls) allSentBefore(at int64) bool {
+	return l.next < len(l.list) && !slices.ContainsFunc(l.list[l.next:], func(call *Call) bool {
+		return call != nil && (!call.attempted || call.began > at)
+	})
+}
+
+// stop makes a connection send no further request, if its client has ended its input.
+func (c *Conn) stop() {
+	if d := &c.departure; !d.ended || d.stopped || planted(WaitOutFailover) {
+		return
+	}
+	if c.departure.stopped = true; c.ending == nil || c.ending == io.EOF {
+		c.ending = ErrStoppedByOutage
+	}
+	c.host.After(0, func() { // a reply may be half written
+		if !c.closed {
+			c.Resume()
+			c.flushReplies()
+		}
+	})
+}
+
+// maySend reports whether a call gets another attempt.
+func (c *Conn) maySend(call *Call, now int64) bool {
+	if call.rerouted && c.departure.forbidsWait(call.began, now) {
+		c.stop()
+	}
+	return !c.departure.stopped
+}
+
+// awaitCluster is await for information that only the meta servers or the primaries have.
+func (c *Conn) awaitCluster() (waits bool) {
+	if c.asking != 0 && c.departure.forbidsWait(c.asking, c.host.Now()) {
+		c.stop()
+		return true
+	}
+	return c.await(c.server.Limits.Reply)
+}
+
+// abandoned reports whether a blocking command must make no further attempt, because no client may
+// be left to take the element. As in Redis, the end of the input ends a command that waits.
+func (b *blocked) abandoned(now int64) bool {
+	c, d := b.conn, &b.conn.departure
+	return d.ended && (b.waited || d.stopped || d.timedOut() || c.host.Departed() || b.failed && d.forbidsWait(b.started, now))
+}

@@ -1,0 +1,166 @@
+package redisserver
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+)
+
+// halfClose passes a pipeline, waits, and ends the input. It returns the input that is left.
+func (h *failoverHost) halfClose(pipeline string, wait time.Duration) []byte {
+	input := encode(strings.Split(pipeline, ";")...)
+	n, _, _ := h.conn.Data(input)
+	h.pass(wait)
+	h.conn.PeerEnded()
+	return input[n:]
+}
+
+// serveRest lets the primary work until the connection closes, and returns the words of its output.
+func (h *failoverHost) serveRest(input []byte) string {
+	h.t.Helper()
+	for consumed, end := false, h.now+int64(time.Minute); h.closed == nil; h.step() {
+		if h.now > end {
+			h.t.Fatalf("the connection stays open, with the output %q", h.out)
+		}
+		if !h.held && len(input) > 0 {
+			n, _, _ := h.conn.Data(input)
+			input = input[n:]
+		}
+		if len(input) == 0 && !consumed {
+			consumed = true
+			h.conn.InputConsumed()
+		}
+		h.execute(len(h.arrived))
+		h.reply(len(h.executed))
+	}
+	h.conn.Closed()
+	h.expectReleased()
+	return strings.Join(strings.Fields(string(h.out)), " ")
+}
+
+func TestCommandsBeforeTheEndOfInputAreAnswered(t *testing.T) {
+	t.Parallel()
+	for pipeline, want := range map[string]string{
+		strings.Repeat("set k v;", 5000) + "ping": strings.Repeat("+OK ", 5000) + "+PONG",
+		"eval \"return 1\" 0;incr a;strlen a":     ":1 :1 :1",
+		"watch a;multi;incr a;exec;incr a":        "+OK +OK +QUEUED *1 :1 :2",
+		"set job 1;rpush q job;blpop q 0;incr a":  "+OK :1 *2 $1 q $3 job :1",
+		"set a 1;dbsize;incr a":                   "+OK :1 :2",
+		"incr a;blpop q 0;incr a":                 ":1", // as in Redis
+	} {
+		h := newFailoverHost(t, 1)
+		if got := h.serveRest(h.halfClose(pipeline, 0)); got != want {
+			t.Errorf("%.40s: got %.80q, want %.80q", pipeline, got, want)
+		}
+	}
+}
+
+func TestHalfClosedConnectionRetriesWhileThePartitionServes(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*failoverHost){
+		"rejected IDs": func(h *failoverHost) {
+			for _, receipts := range h.receipts {
+				receipts.Forget(h.Time().Add(time.Hour).UnixMicro())
+			}
+		},
+		"overload":     func(h *failoverHost) { h.answer(&take(&h.arrived, 1)[0].event, proto.ErrBusy, nil) },
+		"lost replies": func(h *failoverHost) { h.execute(5); h.disconnect() },
+		"stale route":  (*failoverHost).failOver,
+		"slow primary": func(h *failoverHost) { h.pass(3 * time.Second) },
+	} {
+		h, want := newFailoverHost(t, 1), ""
+		for i := range 2 * firstWindow {
+			want += fmt.Sprint(":", i+1, " ")
+		}
+		rest := h.halfClose(strings.Repeat("incr k;", 2*firstWindow)+"ping", 0)
+		if fault(h); h.serveRest(rest) != want+"+PONG" || h.closed != io.EOF {
+			t.Errorf("%s: got %q, and then %v", name, h.out, h.closed)
+		}
+	}
+}
+
+func TestDepartedClientDoesNotWaitOutAFailover(t *testing.T) {
+	t.Parallel()
+	outages := map[string]func(*failoverHost){
+		"silent": func(h *failoverHost) { h.pass(100 * time.Millisecond) },
+		"killed": (*failoverHost).disconnect,
+		"refusing": func(h *failoverHost) {
+			for _, a := range take(&h.arrived, len(h.arrived)) {
+				h.answer(&a.event, proto.ErrInvalidState, nil)
+			}
+		},
+	}
+	for name, outage := range outages {
+		for _, pipeline := range []string{"incr k", "multi;incr k;exec", "strlen k;incr k", "blmove q {q}p left left 0", strings.Repeat("incr k;", 3000) + "ping"} {
+			for wait, lasts := range map[time.Duration]time.Duration{0: 2 * stuckAfter, minClientTimeout: 0} {
+				h := newFailoverHost(t, 1)
+				rest := h.halfClose(pipeline, wait)
+				for end := h.now + int64(lasts); h.now <= end; h.step() {
+					outage(h)
+				}
+				h.failOver()
+				h.serveRest(rest)
+				for _, a := range h.sent {
+					if a.address == h.address() {
+						t.Fatalf("%s, %.20s, ended after %v: the new primary got a request", name, pipeline, wait)
+					}
+				}
+			}
+		}
+	}
+}
+
+// A primary that waits for a failed secondary answers late, without a refusal.
+func TestTimedOutClientStartsNothingAfterAStall(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	rest := h.halfClose("set job 1;rpush q job", 500*time.Millisecond)
+	h.pass(stuckAfter)
+	if got := h.serveRest(rest); got != "+OK" || len(h.sent) != 1 || h.closed != ErrStoppedByOutage {
+		t.Errorf("got %q after %d requests, and then %v", got, len(h.sent), h.closed)
+	}
+}
+
+func TestDepartedClientWaitsBrieflyForTheFirstRoutes(t *testing.T) {
+	t.Parallel()
+	for wait, want := range map[time.Duration]string{stuckAfter / 2: "+OK :2", 2 * stuckAfter: ""} {
+		h := newFailoverHost(t, 1)
+		h.mu.Lock() // the meta server does not answer
+		h.conn.db.use(0, "new")
+		rest := h.halfClose("set k 1;incr k", 0)
+		h.pass(wait)
+		n, _, _ := h.conn.Data(rest)
+		h.mu.Unlock()
+		testenv.Eventually(t, "the routes are known", h.conn.db.knowsLayout)
+		if got := h.serveRest(rest[n:]); got != want {
+			t.Errorf("routes after %v: got %q, want %q", wait, got, want)
+		}
+	}
+}
+
+func TestAbandonedReadsEndWithTheirConnection(t *testing.T) {
+	t.Parallel()
+	for pipeline, closes := range map[string]bool{"strlen k": true, "incr k": false} {
+		h := newFailoverHost(t, 1)
+		h.halfClose(pipeline, abandonedAfter)
+		if h.conn.InputConsumed(); (h.closed != nil) != closes {
+			t.Errorf("%s: closed with %v", pipeline, h.closed)
+		}
+	}
+}
+
+func TestBlockingCommandThatCannotTryItsKeyIsNotAnsweredWithNil(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"blpop q 1", "blmove q {q}p left left 1", "bzpopmin q 1", "xreadgroup group g me block 1000 streams q >", "xread block 1000 streams q 0"} {
+		h := newQueueHost(t, 0)
+		h.refusal = func(proto.GPID) proto.ErrCode { return proto.ErrNotEnoughMember }
+		if got := h.last(command); !strings.HasPrefix(got, "-LOADING") {
+			t.Errorf("%s: got %q", command, got)
+		}
+	}
+}
