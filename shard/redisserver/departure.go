@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"pegasus/clientlib/route"
 )
 
 // A client that ends its input may still read the replies, or it may have timed out and be sending
@@ -29,6 +31,7 @@ type departure struct {
 	ended   bool
 	at      int64         // loop time of the end
 	waited  time.Duration // by then, for the oldest unanswered command
+	routes  *route.Map    // by which that command was sent, if it has timed out
 	stopped bool
 }
 
@@ -56,7 +59,10 @@ func (c *Conn) PeerEnded() {
 	} else if l.next < len(l.list) && l.list[l.next].attempted {
 		oldest := l.list[l.next]
 		d.waited = time.Duration(d.at - oldest.began)
-		c.stopIfStuck(oldest.place, oldest.began)
+		if d.timedOut() {
+			d.routes = oldest.seen
+			c.stopIfStuck(oldest.place, oldest.began)
+		}
 	}
 	if !l.window.cautious(d.at) {
 		l.window.limit = maxWindow // so that the writes arrive before those of the next connection
@@ -67,9 +73,6 @@ func (c *Conn) PeerEnded() {
 // stopIfStuck stops the connection of a client that has timed out if a request stays unanswered.
 // Its partition may be waiting for the failover of a secondary, which no refusal reveals.
 func (c *Conn) stopIfStuck(place int32, began int64) {
-	if !c.departure.timedOut() {
-		return
-	}
 	c.host.After(max(stuckAfter-c.departure.waited, 0), func() {
 		if call := c.calls.find(place); call != nil && call.began == began {
 			c.stop()
@@ -112,10 +115,21 @@ func (c *Conn) stop() {
 
 // maySend reports whether a call gets another attempt.
 func (c *Conn) maySend(call *Call, now int64) bool {
-	if call.rerouted && c.departure.forbidsWait(call.began, now) {
+	d := &c.departure
+	if !d.ended {
+		return true
+	}
+	if call.rerouted && d.forbidsWait(call.began, now) || d.primaryChanged(call) {
 		c.stop()
 	}
-	return !c.departure.stopped
+	return !d.stopped
+}
+
+// primaryChanged reports whether a call would go to another primary than when the client timed out.
+func (d *departure) primaryChanged(call *Call) bool {
+	old, m := d.routes, call.table.View().Map
+	return old != nil && m != nil && old.App == m.App &&
+		old.Entries[old.Partition(call.Hash)].Primary != m.Entries[m.Partition(call.Hash)].Primary
 }
 
 // awaitCluster is await for information that only the meta servers or the primaries have.
