@@ -253,7 +253,7 @@ func (t *Table) judge(call *Call, now time.Duration, how route.Outcome, code pro
 	if v.Suspect && !newer {
 		t.kick()
 	}
-	if !call.write.id.IsZero() {
+	if call.write.linked {
 		call.write.stream.attemptFailed(call, now, cause)
 		if code == proto.ErrExpired && t.looking.CompareAndSwap(false, true) {
 			t.wantLook() // the estimate of the cluster time may be wrong

@@ -13,14 +13,11 @@ import (
 )
 
 // This file gives writes their IDs, with which they can be repeated after a lost reply. Package
-// route decides when to repeat.
+// route decides when to repeat, and in which order.
 //
 // Writes in flight together have no promised order, but a connection delivers them in order, and a
-// repeat must not undo a later write of its key. So each write is linked to the previous unfinished
-// write with a similar hash. While writes are in doubt, it is sent only after that predecessor, on
-// the same connection, and names it in WriteID.After in case the server refuses the predecessor.
-// A write without an ID cannot name it, so it waits until it is first in its chain, and leaves the
-// chain when it is sent.
+// repeat must not undo a later write of its key. So the unfinished writes with a similar hash form
+// a chain with route.OrderRepeats. A write without an ID leaves its chain when it is sent.
 //
 // The locks are taken in the order conn, writeStream, clerk.
 
@@ -30,13 +27,9 @@ var (
 	errHeldBack       = errors.New("an earlier write has not been sent again yet")
 )
 
-const (
-	// expiredPause is how long new writes get no ID after a server has refused one.
-	expiredPause = time.Second
-	// chainBits sets the number of chains in a stream. A chain for each key would cost every write
-	// two map operations.
-	chainBits = 5
-)
+// chainBits sets the number of chains in a stream. A chain for each key would cost every write two
+// map operations.
+const chainBits = 5
 
 // tableOrigin identifies the table for which a write ID is valid.
 type tableOrigin struct {
@@ -95,36 +88,36 @@ func (w *writeIDs) assign(call *Call, part int32, now time.Duration) error {
 	}
 	s := w.streams[part].Load()
 	if s == nil {
-		s = &writeStream{origin: w.origin, clerk: &call.table.client.clerk, numbers: route.NewSequencer(rand.Uint64())}
+		s = &writeStream{origin: w.origin, clerk: &call.table.client.clerk, numbers: route.NewStream(rand.Uint64())}
 		if !w.streams[part].CompareAndSwap(nil, s) {
 			s = w.streams[part].Load()
 		}
 	}
-	state.stream, state.issued, state.plain = s, w.epoch+now.Microseconds(), int64(now) < s.pausedUntil.Load()
+	state.stream, state.issued, state.assigned = s, w.epoch+now.Microseconds(), now
 	return nil
 }
 
 // writeState is the part of a call that concerns its write ID.
 type writeState struct {
-	stream *writeStream  // nil if the cluster accepts no IDs
-	id     proto.WriteID // zero until the write is first ready to be sent, and if it is plain
-	issued int64
-	plain  bool  // the write goes without an ID, because a server has refused one
-	linked bool  // it is in a chain
-	doubt  error // why the first attempt that may have been executed had no result
+	stream   *writeStream  // nil if the cluster accepts no IDs
+	id       proto.WriteID // of the attempt in flight
+	issued   int64
+	assigned time.Duration // on the client's clock
+	linked   bool          // it is in a chain
+	doubt    error         // why the first attempt that may have been executed had no result
 
 	// The stream's lock guards the rest.
-	link
+	link       route.Link
+	prev, next *Call
+	chain      uint8
 }
 
-// link is the place of an unfinished write in its chain.
-type link struct {
-	prev, next *Call
-	seq        uint64
-	chain      uint8
-	held       bool  // it is sent as soon as prev allows; later writes wait for it
-	part       int32 // of the attempt in flight
-	sentOn     *conn // nil between attempts
+// predecessor returns the link of the previous write of the chain, or nil.
+func (w *writeState) predecessor() *route.Link {
+	if w.prev == nil {
+		return nil
+	}
+	return &w.prev.write.link
 }
 
 // outcome returns the error with which a write ends. Once an attempt may have been executed, no
@@ -143,64 +136,43 @@ func (w *writeState) outcome(err error) error {
 
 // writeStream numbers the writes of one partition and keeps repeats in order.
 type writeStream struct {
-	origin      tableOrigin
-	clerk       *clerk
-	pausedUntil atomic.Int64 // on the client's clock; see expiredPause
+	origin tableOrigin
+	clerk  *clerk
 
 	mu      sync.Mutex
-	numbers *route.Sequencer
+	numbers *route.Stream
 	tails   [1 << chainBits]*Call // the newest write of each chain
-	doubts  int                   // unfinished writes in doubt
 }
 
 // admit completes the ID for an attempt on a connection, whose lock must be held until the frame is
 // queued. It returns false if the write must wait for its predecessor.
-func (s *writeStream) admit(call *Call, cn *conn) bool {
+func (s *writeStream) admit(call *Call, cn *conn) (ok bool) {
 	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !w.linked {
 		s.begin(call)
 	}
-	if w.held = s.mustWait(w, cn); w.held {
-		return false
-	}
-	if w.plain {
+	switch w.id, ok = w.link.Send(w.predecessor(), route.Destination{Conn: cn, Part: call.part}, route.OrderRepeats); {
+	case !ok:
+	case w.id.IsZero():
 		s.unlink(w)
-		return true
+	default:
+		s.wake(w.next)
 	}
-	w.sentOn, w.part = cn, call.part
-	w.id.Acked, w.id.Repeat, w.id.After = s.numbers.Acked(), w.doubt != nil, 0
-	if s.doubts > 0 && w.prev != nil && w.prev.write.part == w.part {
-		w.id.After = w.prev.write.seq
-	}
-	s.wake(w.next)
-	return true
+	return ok
 }
 
-// begin appends a write to its chain, and numbers it unless it is plain. It requires the lock.
+// begin appends a write to its chain. It requires the lock.
 func (s *writeStream) begin(call *Call) {
 	const golden = 0x9e3779b97f4a7c15 // the hashes of a partition share their low bits
 	w := &call.write
-	if !w.plain {
-		call.attempts.Identify()
-		w.id = s.numbers.Begin(w.issued)
-	}
-	w.linked, w.seq, w.chain = true, w.id.Seq, uint8(call.Hash*golden>>(64-chainBits))
+	w.link.Begin(s.numbers, &call.attempts, w.assigned, w.issued)
+	w.linked, w.chain = true, uint8(call.Hash*golden>>(64-chainBits))
 	if w.prev = s.tails[w.chain]; w.prev != nil {
 		w.prev.write.next = call
 	}
 	s.tails[w.chain] = call
-}
-
-// mustWait reports whether a write would overtake a predecessor that is, or may soon be, repeated.
-// It requires the lock.
-func (s *writeStream) mustWait(w *writeState, cn *conn) bool {
-	if w.prev == nil {
-		return false
-	}
-	prev := &w.prev.write.link
-	return w.plain || prev.sentOn != cn && (s.doubts > 0 || prev.sentOn != nil || prev.held)
 }
 
 // hold parks a write that admit has refused.
@@ -210,7 +182,7 @@ func (s *writeStream) hold(call *Call, cn *conn) {
 	}
 	s.mu.Lock()
 	due := call.deadline
-	if !s.mustWait(&call.write, cn) {
+	if w := &call.write; !w.link.Waits(w.predecessor(), route.Destination{Conn: cn}, route.OrderRepeats) {
 		due = 0
 	}
 	no := s.clerk.tryPark(call, due, call.table) // a new route may end the wait too
@@ -222,7 +194,7 @@ func (s *writeStream) hold(call *Call, cn *conn) {
 
 // wake lets a write, which may be nil, try again if it is held. It requires the lock.
 func (s *writeStream) wake(call *Call) {
-	if call != nil && call.write.held {
+	if call != nil && call.write.link.Held() {
 		s.clerk.release(call)
 	}
 }
@@ -232,32 +204,24 @@ func (s *writeStream) attemptFailed(call *Call, now time.Duration, cause error) 
 	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w.sentOn = nil
-	if !call.attempts.Identified() {
-		s.pausedUntil.Store(int64(now + expiredPause))
-		s.numbers.End(w.seq)
-		w.id, w.plain, w.held = proto.WriteID{}, true, true // it keeps its place in the chain
+	if w.link.Judged(&call.attempts, now); !call.attempts.Identified() {
+		w.id = proto.WriteID{} // it keeps its place in the chain
 	}
 	if w.doubt == nil && call.attempts.InDoubt() {
 		w.doubt = cause
-		s.doubts++
 	}
 }
 
-// release ends a write's sequence number and takes its ID away.
+// release ends a write and takes its ID away.
 func (s *writeStream) release(call *Call) {
-	w := &call.write
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.numbers.End(w.id.Seq)
-	if w.doubt != nil {
-		s.doubts--
-	}
-	s.unlink(w)
+	s.unlink(&call.write)
 }
 
 // unlink takes a write out of its chain and clears its state. It requires the lock.
 func (s *writeStream) unlink(w *writeState) {
+	w.link.End()
 	if w.prev != nil {
 		w.prev.write.next = w.next
 	}

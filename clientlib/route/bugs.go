@@ -12,7 +12,9 @@ const (
 	DropIDInDoubt Bug = "client-drops-id-in-doubt"
 	// AckAcrossGap breaks the rule that an acknowledgement covers only writes that have ended.
 	AckAcrossGap Bug = "client-acks-across-gap"
+	// AcceptEarlyReply breaks the duty of a client that sets WriteID.InOrder.
+	AcceptEarlyReply Bug = "client-accepts-early-reply"
 )
 
 // Bugs lists them.
-var Bugs = []Bug{ForgetDoubt, DropIDInDoubt, AckAcrossGap}
+var Bugs = []Bug{ForgetDoubt, DropIDInDoubt, AckAcrossGap, AcceptEarlyReply}

@@ -36,8 +36,6 @@ const (
 	KeepPredecessorLocal Bug = "keep-predecessor-local"
 	// KeepSupersededLocal breaks the rule that a second evaluation drops the later local receipts.
 	KeepSupersededLocal Bug = "keep-superseded-local"
-	// AcceptEarlyReply breaks the duty of a client that sets WriteID.InOrder.
-	AcceptEarlyReply Bug = "client-accepts-early-reply"
 
 	// CopyKeepsHorizon breaks the driver's duty to call Forget for a store without a snapshot.
 	CopyKeepsHorizon Bug = "copy-keeps-horizon"
@@ -51,5 +49,5 @@ const (
 var Bugs = []Bug{
 	SecondaryIgnoresReceipts, CheckBeforeInherited, IgnoreAttemptInFlight, IgnoreUser, IgnoreOrder, AckDoesNotFence, AcceptFutureID,
 	EvictionKeepsHorizon, TrimKeepsHorizon, RestoreWithoutHorizon, KeepRejectedReceipts, RepeatWithoutReceipt, ChainLocalAnswers,
-	KeepPredecessorLocal, KeepSupersededLocal, AcceptEarlyReply, CopyKeepsHorizon, ChildStartsEmpty, RestoreOldSnapshot,
+	KeepPredecessorLocal, KeepSupersededLocal, CopyKeepsHorizon, ChildStartsEmpty, RestoreOldSnapshot,
 }

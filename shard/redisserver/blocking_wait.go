@@ -316,7 +316,7 @@ func (b *blocked) send(r *request, code proto.Code, hash, args []byte) bool {
 	if code.TakesID() {
 		r.attempts.identify(c.host, g, c.host.Now())
 	}
-	if call.ID = r.attempts.nextID(0); r.attempts.Identified() {
+	if call.ID, _ = r.attempts.link.Send(nil, route.Destination{}, route.OrderAll); r.attempts.Identified() {
 		c.calls.watch()
 	}
 	r.seq, r.sent, r.at = call.Seq, true, c.host.Now()+int64(c.server.Limits.Reply)

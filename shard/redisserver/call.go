@@ -43,7 +43,6 @@ type Call struct {
 	left      time.Duration // of its time limit, when it was sent
 	attempted bool          // began is set
 	waits     bool          // listed in calls.waiting
-	held      bool          // it waits for its predecessor, see calls.chain
 	rerouted  bool          // an attempt has found no primary that serves
 	patient   bool          // it has the time limit of a fail-over
 	number    uint64        // see outage
@@ -372,6 +371,7 @@ func (l *calls) overtake(call *Call) {
 func (l *calls) returned(call *Call) {
 	if call.sent {
 		call.sent = false
+		call.attempts.link.Returned()
 		l.dropEarly(call)
 		if l.window.leave(&call.flight); len(l.waiting) > 0 || l.earlyBytes > 0 {
 			l.conn.host.Soon()

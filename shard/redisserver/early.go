@@ -14,12 +14,12 @@ import (
 
 // unfinishedBefore returns the latest write that has to end before the reply to a call counts.
 func (l *calls) unfinishedBefore(call *Call) *Call {
-	from := call.attempts.from
-	if !call.ID.InOrder || from.numbers.Acked() >= call.ID.After {
+	link := &call.attempts.link
+	if !link.Early() {
 		return nil
 	}
 	for _, earlier := range slices.Backward(l.list[l.next:l.indexOf(call.place)]) {
-		if earlier != nil && earlier.attempts.from == from && earlier.attempts.id.Seq <= call.ID.After {
+		if earlier != nil && link.Awaits(&earlier.attempts.link) {
 			return earlier
 		}
 	}

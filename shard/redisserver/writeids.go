@@ -12,13 +12,11 @@ import (
 
 // Every write gets an ID, with which a primary recognizes a repeated attempt. So a write whose
 // reply is lost is sent again, and a fail-over is a pause for the client. The ID also names the
-// connection's previous write to the partition, which keeps their order through any retries.
+// connection's previous write to the partition: these form a chain with route.OrderAll.
 
 const (
-	// maxSequencers bounds the sequencers of a loop, because tables come and go.
-	maxSequencers = 1 << 16
-	// expiredPause is how long writes get no ID after their partition has rejected one.
-	expiredPause = time.Second
+	// maxStreams bounds the streams of a loop, because tables come and go.
+	maxStreams = 1 << 16
 	// maxIDAge is how long, in failover timeouts, a write may keep its ID while its connection makes
 	// no progress.
 	maxIDAge = 2
@@ -27,118 +25,80 @@ const (
 // WriteIDs issues the write IDs of a loop. Its connections share them, so that a short connection
 // leaves no record on the replicas. The zero value is ready for use.
 type WriteIDs struct {
-	sequencers map[proto.GPID]*sequencer
-	readAt     int64 // loop time at which issued was read
-	issued     int64 // cluster time in microseconds
-	watch      routeWatch
+	streams map[proto.GPID]*route.Stream
+	readAt  int64 // loop time at which issued was read
+	issued  int64 // cluster time in microseconds
+	watch   routeWatch
 }
 
-// sequencer numbers the writes to one partition.
-type sequencer struct {
-	numbers     *route.Sequencer
-	app         int32
-	pausedUntil int64 // loop time
-}
-
-// ticket is the ID of a write. The zero value is that of a write without an ID.
-type ticket struct {
-	from *sequencer
-	id   proto.WriteID
-	at   int64 // loop time of its issue
-	uses int   // attempts
-}
-
-// issue returns the ticket for a new write, which is empty while the partition rejects IDs.
-func (w *WriteIDs) issue(g proto.GPID, host Host, now int64) ticket {
-	s := w.sequencers[g]
+func (w *WriteIDs) stream(g proto.GPID) *route.Stream {
+	s := w.streams[g]
 	if s == nil {
-		if w.sequencers == nil || len(w.sequencers) >= maxSequencers {
-			w.sequencers = map[proto.GPID]*sequencer{}
+		if w.streams == nil || len(w.streams) >= maxStreams {
+			w.streams = map[proto.GPID]*route.Stream{}
 		}
-		s = &sequencer{numbers: route.NewSequencer(rand.Uint64() | 1), app: g.App}
-		w.sequencers[g] = s
+		s = route.NewStream(rand.Uint64() | 1)
+		w.streams[g] = s
 	}
-	if now < s.pausedUntil {
-		return ticket{}
-	}
-	if now != w.readAt || w.issued == 0 {
-		w.readAt, w.issued = now, host.Time().UnixMicro()
-	}
-	return ticket{from: s, id: s.numbers.Begin(w.issued), at: now}
+	return s
 }
 
 // retryState is the history of a request's attempts, with its ID if it is a write.
 type retryState struct {
 	route.Attempts
-	ticket
+	link route.Link
+	app  int32 // the table of the ID
+	at   int64 // loop time of its issue
 }
+
+// numbered reports whether the write has had an ID.
+func (r *retryState) numbered() bool { return r.link.Stream() != nil }
 
 // identify gives a write an ID, if it has had none and the cluster accepts one.
 func (r *retryState) identify(host Host, g proto.GPID, now int64) {
-	if r.from != nil {
+	if r.numbered() {
 		return
 	}
-	if ids := host.WriteIDs(); ids != nil {
-		if r.ticket = ids.issue(g, host, now); r.from != nil {
-			r.Identify()
+	if w := host.WriteIDs(); w != nil {
+		if now != w.readAt || w.issued == 0 {
+			w.readAt, w.issued = now, host.Time().UnixMicro()
 		}
+		r.link.Begin(w.stream(g), &r.Attempts, time.Duration(now), w.issued)
+		r.app, r.at = g.App, now
 	}
 }
 
-// nextID returns the ID for an attempt that follows the write with the number after.
-func (r *retryState) nextID(after uint64) proto.WriteID {
-	if !r.Identified() {
-		return proto.WriteID{}
-	}
-	r.uses++
-	id := r.id
-	id.Acked, id.After, id.Repeat = r.from.numbers.Acked(), after, r.InDoubt()
-	return id
-}
-
-// judge is Attempts.Judge, and pauses the IDs of a partition that has rejected one. The write keeps
-// its number even then, because an acknowledgement would let its successors pass it.
+// judge is Attempts.Judge for an attempt that has returned.
 func (r *retryState) judge(l *calls, write bool, outcome route.Outcome, code proto.ErrCode, left time.Duration) route.Verdict {
-	identified := r.Identified()
 	v := r.Judge(write, outcome, code, left, &l.rand)
-	if identified && !r.Identified() {
-		r.from.pausedUntil = l.conn.host.Now() + int64(expiredPause)
-	}
+	r.link.Judged(&r.Attempts, time.Duration(l.conn.host.Now()))
 	return v
 }
 
-// release ends a write that has an ID. Its acknowledgement frees the receipt, and prevents the
-// execution of an attempt that is still on its way.
+// release ends a write that has had an ID.
 func (r *retryState) release() {
-	if r.from != nil {
-		r.from.numbers.End(r.id.Seq)
+	if r.numbered() {
+		r.link.End()
 		*r = retryState{}
 	}
 }
 
 // chain sets the ID for the next attempt of a write. It returns false if the write has to wait for
 // its predecessor instead.
-func (l *calls) chain(call *Call, g proto.GPID, now int64) bool {
-	a := &call.attempts
+func (l *calls) chain(call *Call, g proto.GPID, now int64) (ok bool) {
 	if !call.passed && call.Code.TakesID() {
-		a.identify(l.conn.host, g, now)
+		call.attempts.identify(l.conn.host, g, now)
 	}
-	var after uint64
-	var inOrder bool
-	switch before := l.predecessor(call, g.Part); {
-	case before == nil:
-	case a.Identified() && before.sent && before.attempts.Identified() &&
-		before.attempts.from == a.from && before.attempts.id.Seq < a.id.Seq:
-		after, inOrder = before.attempts.id.Seq, before.attempts.uses == 1 && !a.InDoubt()
-	case a.Identified() || before.attempts.Identified() || before.held:
-		call.held = true
+	var prev *route.Link
+	before := l.predecessor(call, g.Part)
+	if before != nil {
+		prev = &before.attempts.link
+	}
+	if call.ID, ok = call.attempts.link.Send(prev, route.Destination{}, route.OrderAll); !ok {
 		l.noteRefusal(call, before.refusal)
 		l.wait(call)
-		return false
 	}
-	call.ID, call.held = a.nextID(after), false
-	call.ID.InOrder = inOrder
-	return true
+	return ok
 }
 
 // predecessor returns the connection's latest unfinished write before a call that belongs to the
@@ -214,7 +174,7 @@ func (l *calls) searchFrom(call *Call, part int32) int {
 }
 
 // otherTable reports whether the ID was issued for another table.
-func (t *ticket) otherTable(app int32) bool { return t.from != nil && t.from.app != app }
+func (r *retryState) otherTable(app int32) bool { return r.numbered() && r.app != app }
 
 // startOver makes a call a new write, for another table or with other arguments. It returns false
 // if the call has ended instead, because an earlier attempt may have been executed.
@@ -234,7 +194,7 @@ func (l *calls) releaseStuck(now int64) {
 		return
 	}
 	for _, call := range slices.Clone(l.waiting) {
-		if a := &call.attempts; a.from != nil && now-a.at > int64(maxIDAge*l.conn.server.Limits.Failover) {
+		if a := &call.attempts; a.numbered() && now-a.at > int64(maxIDAge*l.conn.server.Limits.Failover) {
 			l.startOver(call)
 		}
 	}

@@ -204,9 +204,9 @@ func (h *failoverHost) expectReplies(want string) {
 // expectReleased checks that no write holds back an acknowledgement.
 func (h *failoverHost) expectReleased() {
 	h.t.Helper()
-	for g, s := range h.ids.sequencers {
-		if !s.numbers.Idle() {
-			h.t.Errorf("partition %v: a write after %d has not ended", g, s.numbers.Acked())
+	for g, s := range h.ids.streams {
+		if !s.Idle() {
+			h.t.Errorf("partition %v: a write has not ended", g)
 		}
 	}
 	if n := len(h.conn.calls.renumbered); n > 0 && !h.conn.closed {
@@ -379,7 +379,7 @@ func TestWritesWithRejectedIDsAreSentWithoutThem(t *testing.T) {
 	if !h.arrived[0].call.ID.IsZero() {
 		t.Error("a write has an ID right after a rejection")
 	}
-	h.pass(expiredPause)
+	h.pass(time.Second) // the pause of IDs
 	if h.submit("incr k"); len(h.arrived) != 1 {
 		t.Error("a write with an ID was sent before its predecessor without one had ended")
 	}

@@ -58,13 +58,13 @@ type fate struct {
 
 // lane names the writes of a pipeline that no split separates.
 type lane struct {
-	from      *pipeline
-	sequencer *route.Sequencer
-	part      uint64
+	from   *pipeline
+	stream *route.Stream
+	part   uint64
 }
 
 func (c *onceChecker) lane(w *write) lane {
-	return lane{w.from, w.sequencer, c.s.hashes[w.key] % uint64(c.s.o.most())}
+	return lane{w.from, w.stream, c.s.hashes[w.key] % uint64(c.s.o.most())}
 }
 
 func newOnceChecker(s *Sim) *onceChecker {
@@ -152,11 +152,15 @@ func (c *onceChecker) awaitEnds() {
 }
 
 // checkOrder demands that no write is evaluated before an earlier one of its lane that succeeded.
+// route.OrderRepeats lets a refused write be overtaken.
 func (c *onceChecker) checkOrder() {
 	latest := map[lane]*write{}
 	for _, w := range c.writes {
+		if w.from.order != route.OrderAll {
+			continue
+		}
 		l := c.lane(w)
-		l.sequencer = nil // the order also holds across a change of the ID
+		l.stream = nil // the order also holds across a change of the ID
 		if earlier, at := latest[l], max(w.executed, w.answered); earlier != nil && at != 0 && at < earlier.answered {
 			c.fail(w, "overtakes write %d (%v)", earlier.id.Seq, &earlier.op)
 		}

@@ -52,7 +52,7 @@
 // # Writes with IDs
 //
 // DrawOnce adds pipelines to a storm: clients that repeat their writes under an ID and keep them in
-// order, with the Sequencer and the Attempts of package route (pipeline.go). Their attempts are
+// order, with the chains and the Attempts of package route (pipeline.go). Their attempts are
 // lost or arrive seconds late, their clocks may be wrong, and two users share each client ID. Every
 // replica drives a table of package receipt (receipts.go), in some seeds with a tiny budget or age,
 // and its store is flushed, copied and split with or without a snapshot. DrawFailOvers has only

@@ -5,37 +5,35 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
-	"pegasus/engine/receipt"
 	"pegasus/netcore/proto"
 )
 
-// pipeline is a client with several unfinished writes, which carry IDs and keep their order in each
-// partition, like those of a Redis connection. Package route numbers them and judges the attempts.
+// pipeline is a client with several unfinished writes, which carry IDs and form a chain in each
+// partition. Package route numbers them, orders them and judges the attempts.
 type pipeline struct {
 	s      *Sim
 	id     int
 	user   string
 	routes *client // asks the metas, and issues nothing
 
-	sequencers []*route.Sequencer // by partition
-	open       []*write           // in the order of their issue
-	offset     int64              // of its clock, in microseconds
-	plainUntil int64              // until then new writes get no ID
-	deafUntil  int64              // until then its replies are lost
-	inOrder    bool               // it sets WriteID.InOrder, like the Redis port
+	streams   []*route.Stream // by partition
+	order     route.Order     // that of the Redis port or of the Go client
+	open      []*write        // in the order of their issue
+	offset    int64           // of its clock, in microseconds
+	deafUntil int64           // until then its replies are lost
 }
 
 // write is an operation of a pipeline.
 type write struct {
 	op
-	from      *pipeline
-	sequencer *route.Sequencer // nil if it never had an ID
-	id        proto.WriteID
-	attempts  route.Attempts
-	deadline  int64
-	turn      int // of attempts: only the current one counts
-	sent      int // attempts
-	fate          // for the checker
+	from     *pipeline
+	link     route.Link
+	stream   *route.Stream // nil if it never had an ID
+	id       proto.WriteID
+	attempts route.Attempts
+	deadline int64
+	turn     int // of attempts: only the current one counts
+	fate         // for the checker
 }
 
 // attempt is the part of a request that only the writes of pipelines have.
@@ -58,9 +56,12 @@ const (
 func (s *Sim) startPipelines() {
 	for i := range s.o.Once.Pipelines {
 		id := s.o.Clients + 1 + i
-		p := &pipeline{s: s, id: id, user: []string{"", "bob"}[i%2], routes: newClient(s, id), inOrder: i%3 != 1}
+		p := &pipeline{s: s, id: id, user: []string{"", "bob"}[i%2], routes: newClient(s, id), order: route.OrderAll}
+		if i%3 == 1 {
+			p.order = route.OrderRepeats
+		}
 		for part := range s.o.most() {
-			p.sequencers = append(p.sequencers, route.NewSequencer(uint64(1+i/2*s.o.most()+part)))
+			p.streams = append(p.streams, route.NewStream(uint64(1+i/2*s.o.most()+part)))
 		}
 		s.pipelines = append(s.pipelines, p)
 		p.next()
@@ -118,13 +119,10 @@ func (p *pipeline) issue() {
 	if s.rng.IntN(2) == 0 { // else a comparison succeeds after the next deletion
 		w.expect = s.lastSeen[w.key]
 	}
-	if s.q.now >= p.plainUntil {
-		w.sequencer = p.sequencers[p.partition(w)]
-		// The users of a pair differ in the lowest bit. Equal client, number and time would denote
-		// one write whose client has changed its user.
-		w.id = w.sequencer.Begin((s.trueTime()+p.offset)&^1 | int64(p.id&1))
-		w.attempts.Identify()
-	}
+	// The users of a pair differ in the lowest bit. Equal client, number and time would denote one
+	// write whose client has changed its user.
+	w.link.Begin(p.streams[p.partition(w)], &w.attempts, time.Duration(s.q.now), (s.trueTime()+p.offset)&^1|int64(p.id&1))
+	w.stream, w.id = w.link.Stream(), w.link.ID()
 	p.open = append(p.open, w)
 	s.once.issued(w)
 	p.try(w)
@@ -148,10 +146,9 @@ func (p *pipeline) predecessor(w *write) *write {
 	return nil
 }
 
-// try makes an attempt, unless the write has a predecessor that its ID cannot name.
+// try makes an attempt, unless the write has to wait for another.
 func (p *pipeline) try(w *write) {
 	m, part, a := p.routes.table.Map(), p.partition(w), &attempt{write: w, after: p.predecessor(w)}
-	chained := a.after != nil && w.attempts.Identified() && a.after.attempts.Identified() && a.after.sequencer == w.sequencer
 	var version uint64
 	if m != nil {
 		version = m.Version
@@ -162,42 +159,32 @@ func (p *pipeline) try(w *write) {
 	}
 	w.turn++
 	turn := w.turn
-	var followed func() (ended, retried bool)
 	var end func(route.Outcome, proto.ErrCode, []byte)
 	end = func(how route.Outcome, err proto.ErrCode, reply []byte) {
 		if w.turn != turn {
 			return
 		}
-		if a.id.InOrder && how == route.Replied && err == proto.ErrOK && !receipt.Planted(receipt.AcceptEarlyReply) {
-			if ended, retried := followed(); retried {
-				how = route.Lost
-			} else if !ended {
+		if earlier := p.awaited(w); earlier != nil && how == route.Replied && err == proto.ErrOK {
+			if earlier.link.InFlight() {
 				p.s.q.after(5*millisecond, func() { end(how, err, reply) })
 				return
 			}
+			how = route.Lost
 		}
 		p.judge(w, how, err, reply, suspect)
 	}
-	switch {
-	case m == nil || m.Entries[part].Primary == "":
+	if m == nil || m.Entries[part].Primary == "" {
 		end(route.Unsent, proto.ErrOK, nil)
 		return
-	case a.after != nil && !chained:
+	}
+	address, _ := proto.ParseHostPort(m.Entries[part].Primary)
+	n := p.s.nodes[address.Port-nodeAddress(0).Port]
+	if !p.begin(a, route.Destination{Conn: n}) {
 		suspect = func() {}
 		end(route.Unsent, proto.ErrOK, nil)
 		return
 	}
-	if w.attempts.Identified() {
-		a.id = w.id
-		a.id.Acked, a.id.Repeat = w.sequencer.Acked(), w.attempts.InDoubt()
-		if chained {
-			a.id.After, a.id.InOrder = a.after.id.Seq, p.inOrder && a.after.sent == 1 && !a.id.Repeat
-			followed = p.follow(w)
-		}
-	}
-	w.sent++
-	address, _ := proto.ParseHostPort(m.Entries[part].Primary)
-	p.send(a, p.s.nodes[address.Port-nodeAddress(0).Port], part, end)
+	p.send(a, n, part, end)
 	if left := w.deadline - p.s.q.now; left <= attemptPatience {
 		p.s.q.after(left, func() { end(route.Late, proto.ErrOK, nil) })
 	} else {
@@ -205,20 +192,31 @@ func (p *pipeline) try(w *write) {
 	}
 }
 
-// follow returns a function that reports whether the present predecessors of a write have all
-// ended, and whether one of them has had another attempt meanwhile.
-func (p *pipeline) follow(w *write) func() (ended, retried bool) {
-	sent := map[*write]int{}
-	for earlier := p.predecessor(w); earlier != nil; earlier = p.predecessor(earlier) {
-		sent[earlier] = earlier.sent
+// begin gives an attempt its ID, and reports whether it may be sent. Like the Go client, it sends
+// a write without an ID only as the first of its chain.
+func (p *pipeline) begin(a *attempt, to route.Destination) (ok bool) {
+	w := a.write
+	if slices.ContainsFunc(p.open, func(later *write) bool { return later.link.Awaits(&w.link) }) {
+		return false
 	}
-	return func() (ended, retried bool) {
-		ended = true
-		for earlier, n := range sent {
-			ended, retried = ended && earlier.ended, retried || earlier.sent != n
+	var prev *route.Link
+	if a.after != nil {
+		if prev = &a.after.link; !w.attempts.Identified() {
+			return false
 		}
-		return ended, retried
 	}
+	a.id, ok = w.link.Send(prev, to, p.order)
+	return ok
+}
+
+// awaited returns the latest write that has to end before the reply to w counts, or nil.
+func (p *pipeline) awaited(w *write) *write {
+	for earlier := p.predecessor(w); earlier != nil; earlier = p.predecessor(earlier) {
+		if w.link.Awaits(&earlier.link) {
+			return earlier
+		}
+	}
+	return nil
 }
 
 // send carries an attempt to a node. If the connection breaks, the attempt may arrive at once, or
@@ -269,22 +267,17 @@ func (n *node) take(part int, a *attempt, answer func(proto.ErrCode, cell)) {
 func (p *pipeline) judge(w *write, how route.Outcome, err proto.ErrCode, reply []byte, suspect func()) {
 	s := p.s
 	w.turn++
-	identified := w.attempts.Identified()
 	v := w.attempts.Judge(true, how, err, time.Duration(w.deadline-s.q.now), &p.routes.rnd)
 	if v.Suspect {
 		suspect()
 	}
-	if identified && !w.attempts.Identified() {
-		p.plainUntil = s.q.now + second
-	}
+	w.link.Judged(&w.attempts, time.Duration(s.q.now))
 	if v.Step == route.Again {
 		s.q.after(int64(v.Pause), func() { p.try(w) })
 		return
 	}
 	p.open = slices.DeleteFunc(p.open, func(o *write) bool { return o == w })
-	if w.sequencer != nil {
-		w.sequencer.End(w.id.Seq)
-	}
+	w.link.End()
 	s.once.ended(w, v.Step, reply)
 	switch v.Step {
 	case route.Done:
