@@ -63,10 +63,11 @@ var arrows = map[string][]string{
 	// The rooms of a replica server. shard puts them together; none imports shard or a row below
 	// its own.
 	"engine/receipt":           {"engine", "netcore/proto"},
-	"engine/rrdb":              {"netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
+	"engine/watch":             {"netcore/proto"},
+	"engine/rrdb":              {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
 	"netcore/resp":             {},
-	"engine/redis/keystore":    {"engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":             {"netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis/keystore":    {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis":             {"engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":      {"netcore/resp"},
 	"engine/redis/rdb":         {"engine/redis/keystore"},
 	"shard/internal/tableenv":  {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
@@ -102,7 +103,7 @@ var arrows = map[string][]string{
 	"shard/internal/catchup": {
 		"shard/internal/datadir", "shard/internal/receiptstore", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
-	"shard/internal/writepath":  {"engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
+	"shard/internal/writepath":  {"engine/watch", "engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 

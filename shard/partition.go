@@ -212,7 +212,6 @@ func (p *partition) FreshEnv() *rrdb.Env {
 	now := p.shard.loop.Wall()
 	p.env.NowEpoch, p.env.NowMillis = engine.EpochSeconds(now.Micros), uint16(now.Micros/1e3%1e3)
 	p.env.Unconfirmed, p.env.Version = !now.Confirmed, p.shard.node.cluster.Version()
-	p.env.Turn = p.shard.turnStart() + p.shard.node.leases.base
 	if store := p.committed.Upkeep(); store != nil {
 		p.env.UpdateRedisHeads(store.HasRedisKeys())
 	}

@@ -59,7 +59,6 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	var read rrdb.Read
 	var err error
 	if env := p.FreshEnv(); req.Code == proto.CodeRedisRead {
-		env.PendingSince = p.writes.PendingSince(env.Turn)
 		read, err = redis.NewRead(store, p.Cached(store), env, req.Args)
 	} else {
 		read, err = p.scanners.Read(nativeView(store, env, req), env, req.Code, req.Args)

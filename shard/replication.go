@@ -159,7 +159,7 @@ func (p *partition) roleChanged() {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
 			p.receipts.lead()
-			p.env.Reign = rand.Uint64()
+			p.env.Watches = p.writes.NewWatches(rand.Uint64())
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.
@@ -169,6 +169,7 @@ func (p *partition) roleChanged() {
 		}
 	} else if was == consensus.Primary {
 		p.reigns++
+		p.env.Watches = nil
 		p.archived.Resign()
 		p.shared.Resign()
 		p.writes.Receipts.Resign()

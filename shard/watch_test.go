@@ -1,10 +1,13 @@
 package shard
 
 import (
-	"strconv"
+	"math"
 	"testing"
+	"time"
 
+	"pegasus/engine"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 )
 
@@ -37,67 +40,126 @@ func (r watchRig) do(code proto.Code, command string, words ...string) string {
 	return string(m.Value)
 }
 
-// atWatch and atExec return the digests that the two commands compute.
-func (r watchRig) atWatch() string { return r.do(proto.CodeRedisRead, "watched") }
-func (r watchRig) atExec() string  { return r.do(proto.CodeRedisWrite, "watched") }
+// watch returns the token of a WATCH.
+func (r watchRig) watch() string {
+	token, _, _ := resp.Cut([]byte(r.do(proto.CodeRedisRead, "watched")))
+	return string(token.Text)
+}
 
-// A client that watches a key does not yet see the writes in flight, so they must abort it.
-func TestWatchNoticesWritesInFlight(t *testing.T) {
-	for name, test := range map[string]struct {
-		nativeFields int // leave the hash plain; the digest covers only the first 1,024
-		inFlight     [][]string
-	}{
-		"absent key": {0, [][]string{{"set", "v"}, {"del"}}},
-		"large hash": {1100, [][]string{{"hset", "2099", "changed"}}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newWatchRig(t)
-			primary, writer := r.primary(part0), dialNode(t, r.primary(part0).opts.Listen)
-			r.atWatch() // the primary has its lease
-			if test.nativeFields > 0 {
-				r.do(proto.CodeRedisWrite, "hset", "1000", "v") // writes the head
-			}
-			for i := range test.nativeFields {
-				writer.add(proto.CodePut, part0, r.hash, putArgs(r.key, strconv.Itoa(1000+i), "v"))
-			}
-			writer.flush()
-			for range test.nativeFields {
-				writer.status(writer.recv())
-			}
-			thaw := r.secondary(part0).freeze()
-			defer thaw()
-			for _, words := range test.inFlight {
-				writer.add(proto.CodeRedisWrite, part0, r.hash, r.args(words[0], words[1:]...))
-			}
-			writer.flush()
-			testenv.Eventually(t, "the writes are evaluated", func() bool {
-				return onPartition(primary.node, part0, func(p *partition) bool { return !p.writes.Empty() && p.writes.Queue.Len() == 0 })
-			})
-			watched := r.atWatch()
-			thaw()
-			for range test.inFlight {
-				writer.recv()
-			}
-			if r.atExec() == watched {
-				t.Error("the writes went unnoticed")
-			}
-			if r.atWatch() != r.atExec() {
-				t.Error("a second transaction is aborted without a write")
-			}
+// commits reports whether an EXEC with a token is executed.
+func (r watchRig) commits(token string) bool {
+	r.t.Helper()
+	req := proto.RedisRequest{HashKey: []byte(r.key), Together: true}
+	req.Commands = resp.AppendCommand(nil, []byte("watched"), req.HashKey, []byte(token))
+	reply, err := r.to.ask(proto.CodeRedisWrite, part0, r.hash, req.AppendArgs)
+	var m proto.ReadResponse
+	if err != nil || m.DecodeResult(reply.Body) != nil {
+		r.t.Fatal(err)
+	}
+	return string(m.Value) == "*0\r\n"
+}
+
+// rawWrite is a write request.
+type rawWrite struct {
+	code proto.Code
+	args func([]byte) []byte
+}
+
+// undoneWrites returns, for each way of writing, a pair of writes that leaves a hash as it was.
+func undoneWrites(key string) map[string][2]rawWrite {
+	raw := rawKey(key, "voucher")
+	remove := rawWrite{proto.CodeRemove, func(b []byte) []byte { return proto.AppendBlobArg(b, raw) }}
+	duplicate := func(w rawWrite, after int64) rawWrite {
+		var m proto.DuplicateRequest
+		m.Entries.AddDuplicateEntry(&proto.DuplicateEntry{
+			Timestamp: time.Now().UnixMicro() + after, ClusterID: 7, Code: w.code, Args: w.args(nil),
 		})
+		return rawWrite{proto.CodeDuplicate, m.AppendArgs}
+	}
+	load := func(value string) rawWrite {
+		var b engine.BatchBuilder
+		b.Put(rawKey(key, "name"), 0, 0, []byte(value))
+		return rawWrite{proto.CodeBulkLoad, (&proto.LoadRequest{Since: math.MaxInt64, Records: b.Bytes()}).AppendArgs}
+	}
+	put := rawWrite{proto.CodePut, putArgs(key, "voucher", "1")}
+	return map[string][2]rawWrite{
+		"redis":      {{proto.CodeRedisWrite, redisArgs(key, "hset", key, "voucher", "1")}, {proto.CodeRedisWrite, redisArgs(key, "hdel", key, "voucher")}},
+		"put":        {put, remove},
+		"incr":       {{proto.CodeIncr, incrArgs(key, "voucher", 1)}, remove},
+		"duplicated": {duplicate(put, 0), duplicate(remove, 1)},
+		"loaded":     {load("other"), load("ann")},
 	}
 }
 
-func TestWatchOfAbsentKeyEndsWithTheReign(t *testing.T) {
+func TestWatchNoticesEveryWayOfWriting(t *testing.T) {
+	t.Parallel()
+	for _, hasHead := range []bool{false, true} {
+		r := newWatchRig(t)
+		r.watch() // the primary has its lease
+		primary, writer := r.primary(part0), dialNode(t, r.primary(part0).opts.Listen)
+		writer.call(proto.CodePut, part0, r.hash, putArgs(r.key, "name", "ann"))
+		if hasHead {
+			r.do(proto.CodeRedisWrite, "hset", "name", "ann")
+		}
+		// run returns the token of a WATCH before some writes, or while they are in flight.
+		run := func(key, way string, inFlight bool) (token string) {
+			thaw := r.secondary(part0).freeze()
+			defer thaw()
+			if !inFlight {
+				token = r.watch()
+			}
+			for _, w := range undoneWrites(key)[way] {
+				writer.add(w.code, part0, proto.KeyHash([]byte(key)), w.args)
+			}
+			writer.flush()
+			testenv.Eventually(t, "the writes are evaluated", func() bool {
+				return onPartition(primary.node, part0, func(p *partition) bool { return !p.writes.Empty() })
+			})
+			if inFlight {
+				token = r.watch()
+			}
+			thaw()
+			for range 2 {
+				if reply := writer.recv(); reply.Code() != proto.ErrOK {
+					t.Fatalf("%s: %v", way, reply.Code())
+				}
+			}
+			return token
+		}
+		for way := range undoneWrites("") {
+			for _, inFlight := range []bool{true, false} {
+				if !r.commits(run("other", way, inFlight)) {
+					t.Errorf("%s, in flight %v, head %v: a write to another key aborts", way, inFlight, hasHead)
+				}
+				if r.commits(run(r.key, way, inFlight)) {
+					t.Errorf("%s, in flight %v, head %v: the writes went unnoticed", way, inFlight, hasHead)
+				}
+			}
+		}
+	}
+}
+
+func TestWatchNoticesAnIngestion(t *testing.T) {
+	t.Parallel()
+	g, l := ingesting(t)
+	r := watchRig{group: g, key: "k1", hash: proto.KeyHash([]byte("k1")), to: g.client()}
+	noError(t, r.to.put(1, 1, r.key, "loaded"))
+	token := r.watch()
+	if !l.write(g) || r.commits(token) || !r.commits(r.watch()) {
+		t.Error("the ingestion must end the earlier watch only")
+	}
+}
+
+func TestWatchEndsWithTheReign(t *testing.T) {
 	t.Parallel()
 	r := newWatchRig(t)
 	first, second := r.primary(part0), r.secondary(part0)
-	watched := r.atWatch()
-	r.leadBy(second)
-	r.full(1, 1, 2)
-	r.leadBy(first)
-	if r.atExec() == watched {
-		t.Error("the other primary may have created and deleted the key unnoticed")
+	token := r.watch()
+	for _, primary := range []*groupNode{second, first} {
+		r.leadBy(primary)
+		r.full(1, 1, 2)
+		if r.watch(); r.commits(token) {
+			t.Error("another primary may have created and deleted the key unnoticed")
+		}
 	}
 }

@@ -40,18 +40,24 @@ func setbit(c *call) {
 		return
 	}
 	s, ok := c.asString(c.words[1])
-	if !ok || !c.prepare(s, at/8+1) {
+	if !ok {
 		return
 	}
 	var b [1]byte
 	s.ReadAt(b[:], at/8)
 	mask := byte(0x80) >> (at % 8)
-	c.Out.Yes(b[0]&mask != 0)
-	if b[0] &^= mask; c.words[3][0] == '1' {
-		b[0] |= mask
+	was, set := b[0]&mask != 0, c.words[3][0] == '1'
+	if was != set || at/8 >= s.Len() { // otherwise the key does not count as modified
+		if !c.prepare(s, at/8+1) {
+			return
+		}
+		if b[0] &^= mask; set {
+			b[0] |= mask
+		}
+		s.WriteAt([]byte{b[0]}, at/8)
+		s.Save()
 	}
-	s.WriteAt([]byte{b[0]}, at/8)
-	s.Save()
+	c.Out.Yes(was)
 }
 
 func getbit(c *call) {

@@ -75,7 +75,7 @@ func (w *Work) transaction(commands []byte) {
 			return
 		}
 		if words := w.parser.Words; len(words) == 3 && string(words[0]) == Watched {
-			if count--; !bytes.Equal(w.watchDigest(words[1]), words[2]) {
+			if count--; !w.Unmodified(words[1], words[2]) {
 				w.Out.NullArray()
 				return
 			}

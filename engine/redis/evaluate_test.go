@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/engine/watch"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -32,6 +33,7 @@ func newBench(t testing.TB) *bench {
 	b := &bench{t: t, store: mem.New(mem.Options{}), decree: 1}
 	b.env = rrdb.Env{NowEpoch: testNow, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: b.store.DataVersion(), Version: clusterversion.Latest}
 	b.env.ScriptTime = time.Minute
+	b.env.Watches = new(watch.Table).NewSet(1, func(watch.Key) bool { return false })
 	t.Cleanup(func() { b.store.Close() })
 	return b
 }

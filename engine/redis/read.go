@@ -44,6 +44,7 @@ func NewRead(store engine.Store, cached engine.Reader, env *rrdb.Env, args []byt
 		r.Close()
 		return nil, err
 	}
+	r.work.beginWatch(&r.request)
 	return r, nil
 }
 

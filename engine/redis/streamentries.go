@@ -143,6 +143,7 @@ func xdel(c *call) {
 }
 
 func xsetid(c *call) {
+	defer c.KeepWatches(len(c.Changes())) // as in Redis
 	last, ok := c.idAt(2)
 	if !ok {
 		return

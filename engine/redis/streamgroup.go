@@ -80,7 +80,10 @@ var xgroupSubcommands = []streamSubcommand{
 	{"delconsumer", 5, "<key> <group> <consumer>", xgroupDelConsumer},
 }
 
-func xgroup(c *call) { c.runStreamSubcommand(xgroupSubcommands) }
+func xgroup(c *call) {
+	defer c.KeepWatches(len(c.Changes())) // as in Redis
+	c.runStreamSubcommand(xgroupSubcommands)
+}
 
 // groupOptions parses the options of XGROUP CREATE and SETID.
 func (c *call) groupOptions(creating bool) (read int64, makeStream, ok bool) {

@@ -17,6 +17,7 @@ type Work struct {
 
 	scriptState
 	eventState
+	watchState
 
 	cancelled    func() bool // see Cancellable
 	memory       workMemory

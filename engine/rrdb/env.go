@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/watch"
 	"pegasus/netcore/proto"
 )
 
@@ -56,12 +57,8 @@ type Env struct {
 	ScriptTime time.Duration
 	// DuplicateVerdict is the encoded proto.DuplicateVerdict for a DUPLICATE that was applied.
 	DuplicateVerdict []byte
-	// Reign identifies the period for which this replica has been the primary.
-	Reign uint64
-	// Turn is the start of the loop's turn, in nanoseconds since the machine booted. For a Redis
-	// read, PendingSince is the earliest Turn in which a write that it does not see is evaluated.
-	// The caller of redis.NewRead sets it. It is stale in a write; 0 means that none is pending.
-	Turn, PendingSince int64
+	// Watches holds the watched Redis keys; nil unless this replica is the primary.
+	Watches *watch.Set
 
 	redisWritten bool // see NoteRedisHead
 }

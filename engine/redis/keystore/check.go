@@ -76,7 +76,9 @@ type inspection struct {
 // found notes a problem, and reports whether the caller is to correct a record now.
 func (in *inspection) found(problem string) bool {
 	if !slices.Contains(in.problems, problem) {
-		in.problems = append(in.problems, problem)
+		if in.problems = append(in.problems, problem); in.fix {
+			in.k.w.noteModified(in.k.name)
+		}
 	}
 	return in.mayWrite()
 }

@@ -34,6 +34,9 @@ func (k *Key) storedField(name []byte) (v engine.Value, exist bool) {
 // Field returns a field of a hash, or a member of a set or sorted set.
 func (k *Key) Field(name []byte) (engine.Value, bool) {
 	if v, exist := k.storedField(name); exist && !k.fieldHasExpired(name, v.Expire) {
+		if v.Expire != k.expire {
+			k.watchFieldExpiry(v.Expire)
+		}
 		return v, true
 	}
 	return engine.Value{}, false
@@ -87,7 +90,13 @@ func (k *Key) walkElements(from []byte, p part, visit func(name []byte, v engine
 		} else if listed {
 			v, exist = k.w.get(k.element(name))
 		}
-		return !exist || k.fieldHasExpired(name, v.Expire) || visit(name, v)
+		if !exist || k.fieldHasExpired(name, v.Expire) {
+			return true
+		}
+		if v.Expire != k.expire {
+			k.watchFieldExpiry(v.Expire)
+		}
+		return visit(name, v)
 	})
 }
 

@@ -120,7 +120,6 @@ func (k Hash) listDeadline(name []byte, at int64) {
 	if k.soonest == 0 || second < k.soonest {
 		k.soonest = second
 		k.schedule(millisOf(second))
-		k.w.noteEnd(k.Key)
 	}
 }
 

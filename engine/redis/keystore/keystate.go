@@ -9,7 +9,7 @@ import (
 // keyState is the part of a Tx that follows keys rather than records.
 type keyState struct {
 	changes   []Change
-	watched   []*watchCounter // advanced by beforeFlush
+	modified  [][]byte // see noteModified
 	due       int64
 	converted bool // a key was extended
 	// background is the timestamp after which writes are dated, and backdated their number; see
@@ -27,12 +27,14 @@ type Change struct {
 	Kind    Kind // the type that was written or removed
 	Gone    bool
 	Expired bool
+
+	keepsWatches bool
 }
 
 func (s *keyState) reset() {
 	clear(s.changes)
 	expired := s.lookups.expired[:0]
-	*s = keyState{changes: s.changes[:0], watched: s.watched[:0], removals: s.removals}
+	*s = keyState{changes: s.changes[:0], removals: s.removals}
 	s.lookups.expired = expired
 }
 
@@ -44,12 +46,6 @@ func (w *Tx) noteChange(k *Key, gone bool) {
 	if k.extended && !w.isOwn(k.timetag) {
 		k.takeOver()
 	}
-	switch {
-	case gone:
-		w.noteEnd(k)
-	case k.kind == KindHash && !k.extended:
-		w.watched = append(w.watched, hashWrites.of(k))
-	}
 }
 
 func (w *Tx) noteExpired(k *Key) {
@@ -57,7 +53,7 @@ func (w *Tx) noteExpired(k *Key) {
 }
 
 // noteEnd records that a key is deleted or may expire soon.
-func (w *Tx) noteEnd(k *Key) { w.watched = append(w.watched, keyEnds.of(k)) }
+func (w *Tx) noteEnd(k *Key) { w.noteModified(k.name) }
 
 func (s *keyState) noteDue(at int64) {
 	if s.due == 0 || at < s.due {
@@ -82,11 +78,4 @@ func stampOf(v engine.Value) (stamp int64, rest []byte, original bool) {
 	}
 	stamp = int64(binary.BigEndian.Uint64(v.User))
 	return stamp, v.User[8:], stamp == engine.TimetagTimestamp(v.Timetag)
-}
-
-// beforeFlush has WATCH notice the writes, now that they are certain.
-func (w *Tx) beforeFlush() {
-	for _, counter := range w.watched {
-		counter.advance(w.Env.Turn)
-	}
 }

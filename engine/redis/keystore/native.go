@@ -138,7 +138,7 @@ func (w *Tx) WriteNative(batch []byte, copies *RawCopies) NativeVerdict {
 		case copied:
 			verdict = NativeCopied
 		case managed && role == roleField && k.isPlainHash() && k.expire == 0:
-			w.watched = append(w.watched, hashWrites.of(k))
+			// The head says nothing about the fields.
 		case managed:
 			verdict = NativeAdopted
 		}
@@ -164,9 +164,6 @@ func (w *Tx) adoptNative(r engine.Record, copies *RawCopies) bool {
 			k.undivide(role == roleField && !k.hasString())
 			k.forget()
 			managed, _ = k.openNative(copies)
-		}
-		if managed && k.isPlainHash() {
-			w.watched = append(w.watched, hashWrites.of(k))
 		}
 		switch {
 		case !managed:

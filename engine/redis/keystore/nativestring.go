@@ -19,7 +19,6 @@ func (k *Key) undivide(keep bool) {
 	if keep {
 		value = k.Bytes()
 	}
-	k.w.noteEnd(k)
 	if keep || k.size <= removedAtOnce {
 		k.w.removeRange(k.chunkRange())
 		k.vacate(false)

@@ -21,6 +21,8 @@ const (
 func (w *Tx) Wipe(cursor []byte) (next []byte) {
 	w.LeaveLoop() // a scan of the store alone would miss the writes in flight
 	w.Charge(0)
+	// EXEC notices that a key is gone, and must not abort for the remains of an absent key.
+	defer w.KeepWatches(len(w.changes))
 	from, end := w.wipeRange(cursor)
 	s := wipeStep{w: w}
 	for len(end) > 0 && from != nil && !s.full {
@@ -82,7 +84,9 @@ func (s *wipeStep) visit(raw, value []byte) (seek []byte) {
 		factor = 4
 	}
 	if s.visits++; w.Writes() >= factor*wipeWrites || w.size >= factor*MaxScanBytes || s.visits > factor*wipeVisits {
-		s.full = true
+		if s.full = true; same { // the key still exists
+			w.noteModified(bytes.Clone(KeyOf(raw)))
+		}
 		return bytes.Clone(raw)
 	}
 	hash, sort, _ := engine.SplitKey(raw)
@@ -122,7 +126,6 @@ func (s *wipeStep) begin(raw []byte, v engine.Value) {
 	if k == nil {
 		return
 	}
-	w.noteEnd(k)
 	if role == roleString && w.ExpiryNotices {
 		k.expire = v.Expire
 		k.endRecordExpiry()

@@ -123,6 +123,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	}
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
 		op.Events, op.Waiter, op.Access = events, req.Waiter, access
+		op.keepsWatches = !work.Modifies()
 		m.keepExcerpt(op, req)
 		w.supersede(m, op)
 	}

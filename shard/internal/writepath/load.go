@@ -37,6 +37,7 @@ func (w *Writer) Ingest(c *session.Call, load int64) {
 	w.Replica.Propose()
 	m, _ := w.begin(0)
 	m.Builder.Ingest(load)
+	w.watches.TouchAll()
 	m.Ops = append(m.Ops, Op{Call: *c, Reply: rrdb.Loaded()})
 	w.Replica.Propose()
 }

@@ -27,9 +27,9 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
-	turn       int64  // rrdb.Env.Turn when it was begun
 	excerpts   []byte // the beginnings of its Redis commands
 	superseded superseded
+	modified   modifiedKeys
 
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
@@ -50,9 +50,10 @@ type Op struct {
 	Access *redis.Access // nil unless clients track keys
 	Waiter int64         // see proto.RedisRequest
 
-	excerptAt   int32 // in Mutation.excerpts
-	excerptLen  int16
-	transaction bool
+	excerptAt    int32 // in Mutation.excerpts
+	excerptLen   int16
+	transaction  bool
+	keepsWatches bool // a Redis command that modifies no key, although it may have records
 }
 
 // keepExcerpt copies the beginning of a REDIS_WRITE, which may turn out to be slow.
@@ -97,6 +98,7 @@ func (l *Pool) Put(m *Mutation) {
 	}
 	m.Builder.Reset()
 	m.superseded.reset()
+	m.modified = modifiedKeys{keys: m.modified.keys[:0]}
 	clear(m.Ops)
 	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)

@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/engine/watch"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/fairshare"
 	"pegasus/shard/internal/membudget"
@@ -73,6 +74,7 @@ type Shard struct {
 	Repeats   Repeats
 	Budget    receipt.Budget // of the receipts of all partitions
 
+	watches  watch.Table
 	gets     engine.GetBatch
 	index    []int
 	key      []byte
@@ -99,7 +101,8 @@ type Writer struct {
 	newest   int64 // upper bound of all records' timestamps
 	others   int64 // likewise, without the records of bulk loads
 
-	copies keystore.RawCopies
+	copies  keystore.RawCopies
+	watches *watch.Set // as in the replica's rrdb.Env
 
 	Receipts receipt.Table
 	// orphaned is set if the write that is being added was evaluated after a mutation that has been
@@ -158,15 +161,6 @@ func (w *Writer) Retract() { w.promised = 0 }
 // Floor returns the time that the next timestamp exceeds, whatever the clock says.
 func (w *Writer) Floor() int64 { return max(w.last, w.promised, w.Replica.Timestamp()) }
 
-// PendingSince returns the turn in which the oldest uncommitted mutation was begun, or else the
-// present one.
-func (w *Writer) PendingSince(turn int64) int64 {
-	if m := w.Oldest(); m != nil {
-		return m.turn
-	}
-	return turn
-}
-
 // Quiet reports whether nothing waits and nothing is in flight.
 func (w *Writer) Quiet() bool { return w.Empty() && w.Queue.Len() == 0 }
 
@@ -209,7 +203,6 @@ func (w *Writer) mutation(size int) *Mutation {
 		w.Current = w.Shard.Get()
 		w.Current.Timestamp = w.Stamp()
 		w.Current.Earliest = w.Current.Timestamp
-		w.Current.turn = w.Replica.FreshEnv().Turn
 		w.Replica.Pending()
 	}
 	return w.Current
@@ -262,5 +255,9 @@ func (w *Writer) add(m *Mutation, c *session.Call, id *proto.WriteID, off int, r
 		w.Replica.FreshEnv().NoteRedisHead()
 	}
 	w.Written()
-	return &m.Ops[len(m.Ops)-1]
+	op := &m.Ops[len(m.Ops)-1]
+	if w.watches.Active() {
+		w.endWatches(m, op)
+	}
+	return op
 }

@@ -1,0 +1,48 @@
+package writepath
+
+import (
+	"slices"
+
+	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/watch"
+	"pegasus/netcore/proto"
+)
+
+// NewWatches returns the watched Redis keys of a new primary; see watch.Table.NewSet.
+func (w *Writer) NewWatches(id uint64) *watch.Set {
+	w.watches = w.Shard.watches.NewSet(id, w.modifies)
+	return w.watches
+}
+
+// endWatches ends the watches of the keys that an operation writes. A Redis command does that
+// itself, because not all of its records count as modifications.
+func (w *Writer) endWatches(m *Mutation, op *Op) {
+	if op.Call.To.Code != proto.CodeRedisWrite {
+		for key := range keystore.WrittenKeys(m.Builder.Bytes(), int(op.Off), int(op.End)) {
+			w.watches.Touch(key)
+		}
+	}
+}
+
+// modifies reports whether a mutation in flight may modify a key.
+func (w *Window) modifies(key watch.Key) bool {
+	return w.Current != nil && w.Current.modifies(key) ||
+		slices.ContainsFunc(w.proposed, func(m *Mutation) bool { return m.modifies(key) })
+}
+
+// modifiedKeys lists the keys of the first operations of a mutation. Only WATCH fills it.
+type modifiedKeys struct {
+	keys []watch.Key
+	ops  int
+}
+
+func (m *Mutation) modifies(key watch.Key) bool {
+	list := &m.modified
+	for ; list.ops < len(m.Ops); list.ops++ {
+		if op := &m.Ops[list.ops]; !op.keepsWatches {
+			list.keys = slices.AppendSeq(list.keys, keystore.WrittenKeys(m.Builder.Bytes(), int(op.Off), int(op.End)))
+		}
+	}
+	return slices.Contains(list.keys, key) || engine.Ingestion(m.Builder.Bytes()) != 0
+}
