@@ -121,7 +121,6 @@ func (k *Key) setRecordExpiry(e Expiry) {
 	} else {
 		k.exact = e.At
 		k.w.put(k.home([]byte(markExact)), encodeMillis(e.At), k.expire)
-		k.w.noteEnd(k)
 	}
 	if e.At != 0 && k.w.ExpiryNotices {
 		k.addEntry(markNotice, k.Deadline())
@@ -152,7 +151,6 @@ func (k *Key) removeExact() {
 func (k *Key) setExpiresAt(e Expiry) {
 	if e.At != 0 && (k.expiresAt == 0 || e.At < k.expiresAt) {
 		k.schedule(e.At)
-		k.w.noteEnd(k)
 	}
 	k.expiresAt, k.rounded = e.At, e.Coarse
 }

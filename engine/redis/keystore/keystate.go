@@ -52,9 +52,6 @@ func (w *Tx) noteExpired(k *Key) {
 	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: true, Expired: true})
 }
 
-// noteEnd records that a key is deleted or may expire soon.
-func (w *Tx) noteEnd(k *Key) { w.noteModified(k.name) }
-
 func (s *keyState) noteDue(at int64) {
 	if s.due == 0 || at < s.due {
 		s.due = at
