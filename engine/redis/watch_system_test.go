@@ -24,7 +24,7 @@ func TestWatchLikeRedis(t *testing.T) {
 	}
 	all := slices.Concat(templates, []string{
 		"pfadd K F", "pfadd K", "pfmerge K K", "bitfield K set u8 0 N", "bitfield K set u1 0 0",
- "bitfield K get u8 0", `setrange K N ""`,
+		"bitfield K get u8 0", `setrange K N ""`,
 		"hgetdel K fields 1 F", "hgetex K persist fields 1 F", "hgetex K fields 1 F", "hsetex K fnx fields 1 F V", "sort K alpha store K",
 		"zincrby K 0 F", "lpop K 0", "spop K 0", "zpopmin K 0", "lmpop 2 K K left", "zmpop 2 K K min", "delex K ifeq V",
 		"xadd K 1-* f v", "xadd K 1-* f v", "xdel K 1-0", "xtrim K maxlen N", "xsetid K 1-99", "xgroup create K g 0",
