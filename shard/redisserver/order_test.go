@@ -15,6 +15,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	watchset "pegasus/engine/watch"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -36,6 +37,7 @@ type partition struct {
 func newPartition(t testing.TB) *partition {
 	p := &partition{store: mem.New(mem.Options{}), committed: mem.New(mem.Options{}), decree: 1}
 	p.env = rrdb.Env{NowEpoch: 300_000_000, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: p.store.DataVersion(), RedisHeads: true}
+	p.env.Watches = new(watchset.Table).NewSet(1, func(watchset.Key) bool { return false })
 	p.env.ScriptTime, p.env.Version = time.Minute, clusterversion.Latest
 	t.Cleanup(func() { p.store.Close(); p.committed.Close() })
 	return p

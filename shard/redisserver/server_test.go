@@ -35,7 +35,6 @@ func TestSingleLayout(t *testing.T) {
 		{"info", "redis_mode:standalone .*cluster_enabled:0"},
 		{"cluster slots", "^-ERR This instance has cluster support disabled"},
 		{"config get cluster-enabled", `\$2 no$`},
-		// A parallel test that deleted an equally named key would abort the transaction.
 		{"watch single-layout;multi;set a 1;sadd s x;sadd db y;rename a {b};exec", `^\*4 \+OK :1 :1 \+OK$`},
 		{"sunionstore u s db", "^:2$"},
 		{"mget a {b}", `^\*2 \$-1 \$1 1$`},
