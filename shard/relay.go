@@ -160,7 +160,7 @@ func (p *partition) relayToChild(d session.Dest, req *proto.Request) bool {
 		hash, _ = rrdb.RequestHash(req.Code, req.Args)
 	}
 	child := proto.GPID{App: p.gpid.App, Part: split.NextHalf(p.gpid.Part, hash)}
-	if child == p.gpid {
+	if child == p.gpid || coversPartition(req) {
 		return false
 	}
 	// A client without a hash does not learn of the child and keeps using this server while it leads

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/consensus/split"
+	"pegasus/engine/rrdb"
 	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/relay"
@@ -176,6 +177,16 @@ func (m *childRefused) deliver(sh *Shard) {
 	}
 }
 
+// coversPartition reports whether a request is a step of a Redis command on a whole table. Its hash
+// is not that of a key, but shows which keys it must cover; see route.Share.
+func coversPartition(req *proto.Request) bool {
+	if req.Code != proto.CodeRedisRead && req.Code != proto.CodeRedisWrite || req.Hash == 0 {
+		return false
+	}
+	ofKey, _ := rrdb.RequestHash(req.Code, req.Args)
+	return ofKey == 0
+}
+
 // holdsBack reports whether a request has to wait, or is refused.
 func (s *parentSplit) holdsBack(req *proto.Request) bool {
 	if s.refuses = relay.OfRefusedScan(req, true); s.refuses || !s.under() {
@@ -183,7 +194,7 @@ func (s *parentSplit) holdsBack(req *proto.Request) bool {
 	}
 	hash := req.Hash
 	s.fragile = hash == 0
-	if req.Code == proto.CodeDuplicate || req.Code == proto.CodeGetScanner {
+	if req.Code == proto.CodeDuplicate || req.Code == proto.CodeGetScanner || coversPartition(req) {
 		hash = 0 // they are about many keys
 	}
 	return s.Holds(req.Code.IsWrite(), hash)

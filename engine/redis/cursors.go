@@ -13,11 +13,25 @@ var keyCursors, elementCursors keystore.Cursors
 // KeyScanAt is the internal command that is KeyScan with the ID of a position in place of FROM.
 const KeyScanAt = "keyscanat"
 
-func init() { register([]Command{{Name: KeyScanAt, Arity: 5, run: keyscanAt}}) }
+// KeyScanResume is KeyScanAt, but replies UnknownPosition instead of restarting the partition. It
+// needs cluster version 7.
+const (
+	KeyScanResume   = "keyscanresume"
+	UnknownPosition = "-ERR the position of the cursor is unknown\r\n"
+)
+
+func init() {
+	register([]Command{{Name: KeyScanAt, Arity: 5, run: keyscanAt}, {Name: KeyScanResume, Arity: 5, run: keyscanAt}})
+}
 
 func keyscanAt(c *call) {
 	id, _ := strconv.ParseUint(string(c.words[1]), 10, 64)
-	c.words = append([][]byte{c.words[0], keyCursors.Get(id)}, c.words[2:]...)
+	position := keyCursors.Get(id)
+	if position == nil && c.cmd.Name == KeyScanResume {
+		c.Out.B = append(c.Out.B, UnknownPosition...)
+		return
+	}
+	c.words = append([][]byte{c.words[0], position}, c.words[2:]...)
 	keyscan(c)
 }
 

@@ -79,7 +79,7 @@ func asClientSent(words []string) []string {
 		return words[1:]
 	case words[0] == Wipe:
 		return []string{"flushdb"}
-	case words[0] != keystore.KeyScan && words[0] != KeyScanAt:
+	case words[0] != keystore.KeyScan && words[0] != KeyScanAt && words[0] != KeyScanResume:
 		return words
 	case len(words) > 3 && words[3] != "":
 		return []string{"scan", "match", words[3]}

@@ -50,6 +50,8 @@ type Call struct {
 	reserved  int           // bytes in calls.memory
 	overdrawn bool          // the budget had no room for them
 
+	// aim, unless nil, adapts the request to the routes of each attempt, or returns its reply.
+	aim func(*route.Map) (reply []byte)
 	// turn converts a reply for the client; nil passes it on unchanged. If done is false, the call
 	// continues with another request.
 	turn func(c *Call, text []byte) (reply []byte, done bool)
@@ -299,7 +301,7 @@ func (l *calls) send(call *Call) {
 		call.attempted, call.began = true, now
 	}
 	l.identifies = l.identifies || call.write && l.conn.host.WriteIDs() != nil
-	view, before := call.table.View(), call.seen
+	view := call.table.View()
 	call.seen = view.Map
 	switch {
 	case view.Gone != proto.ErrOK:
@@ -308,13 +310,16 @@ func (l *calls) send(call *Call) {
 	case view.Map == nil:
 		l.retryOrFail(call, route.Unsent, proto.ErrOK)
 		return
-	case call.part >= 0 && call.followUp && before != nil && before.App != view.Map.App:
-		l.finish(call, []byte(tableReplaced)) // its position means nothing in the new table
-		return
 	case call.attempts.otherTable(view.Map.App) && !l.startOver(call):
 		return
 	case call.part < 0 && !l.followLayout(call, keystore.LayoutNamed(view.Map.RedisLayout)):
 		return
+	}
+	if call.aim != nil {
+		if reply := call.aim(view.Map); reply != nil {
+			l.finish(call, reply)
+			return
+		}
 	}
 	part := call.part
 	if part < 0 {
@@ -461,10 +466,10 @@ func (l *calls) sendSoon(call *Call) {
 	l.conn.host.Soon()
 }
 
-// rehash moves a call to another hash key.
-func (l *calls) rehash(call *Call, hash []byte) {
+// rehash moves a call to another partition hash.
+func (l *calls) rehash(call *Call, hash uint64) {
 	*l.busyWith(call)--
-	call.Hash, l.index.routes = proto.KeyHash(hash), nil
+	call.Hash, l.index.routes = hash, nil
 	*l.busyWith(call)++
 }
 

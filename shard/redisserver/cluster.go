@@ -83,11 +83,15 @@ func (s *Server) nodeAt(address string) Node {
 	return Node{ID: hex.EncodeToString(id[:20]), Host: host, Port: n + s.Apart}
 }
 
-// leads reports whether whole-table commands on this server cover a partition. Redis Cluster
+// lists reports whether whole-table commands on this server cover a partition. Redis Cluster
 // clients ask each server for its share.
-func (s *Server) leads(m *route.Map, part int32) bool {
-	return !m.RedisSlots || s.shareOf(m, part) == s.Address
+func (s *Server) lists(t *routes.Table, m *route.Map, part int32) bool {
+	return !m.RedisSlots || !s.reachesClusterClients(t) || s.shareOf(m, part) == s.Address
 }
+
+// reachesClusterClients reports whether clients in cluster mode, which have no SELECT, use a table.
+// Another table must not claim to be a cluster: its client would reconnect and write to the first.
+func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Tables[0] }
 
 // shareOf returns the server announced for a partition of a slot-layout table. Clients refuse to
 // work while a slot has no owner, so this server stands in for a missing primary.

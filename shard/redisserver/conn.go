@@ -277,7 +277,7 @@ func (c *Conn) answered(number uint64, part int, text []byte) {
 
 // flushReplies sends the replies that are ready, and has a postponed command served again.
 func (c *Conn) flushReplies() {
-	c.replies.pipeline.bySlot = c.db.layout.BySlot
+	c.replies.pipeline.bySlot = c.db.redirects()
 	if c.undecided = c.replies.flush(); c.undecided && !c.deciding {
 		c.deciding = true
 		c.host.After(pipelinePatience, c.decide)

@@ -50,11 +50,18 @@ func (d *database) knowsLayout() bool {
 	return view.Map != nil || view.Gone != proto.ErrOK
 }
 
-// standalone reports whether the table presents itself as a Redis without cluster
-// support. Libraries that detect the mode then use commands across arbitrary keys.
-func (d *database) standalone() bool {
+// single reports whether the table has the single layout.
+func (d *database) single() bool {
 	m := d.table.View().Map
 	return m != nil && m.RedisLayout == proto.LayoutSingle
+}
+
+// standalone reports whether the table presents itself as a Redis without cluster support.
+func (d *database) standalone() bool { return d.single() || !d.server.reachesClusterClients(d.table) }
+
+// redirects reports whether clients are sent to the primaries of their keys.
+func (d *database) redirects() bool {
+	return d.layout.BySlot && d.server.reachesClusterClients(d.table)
 }
 
 // mode returns the server mode of HELLO and INFO.

@@ -227,7 +227,7 @@ func (c *Conn) admit(cmd *command) verdict {
 	case cmd.queued:
 	case (cmd.Has(redis.Barrier) || cmd.blocks || cmd.onPoints) && !c.replies.idle(),
 		cmd.Has(redis.ShowsMode) && !c.db.knowsLayout() && c.await(routingTimeout),
-		cmd.Has(redis.FreshRoutes) && c.db.layout.BySlot && !c.recent(c.db.table.View()):
+		cmd.Has(redis.FreshRoutes) && c.db.redirects() && !c.recent(c.db.table.View()):
 		return postpone
 	}
 	return proceed
@@ -255,7 +255,7 @@ func (c *Conn) route(cmd *command) verdict {
 		return redis.CrossSlot
 	case c.couldOvertake(cmd):
 		return postpone
-	case c.db.layout.BySlot && cmd.at.Keys > 0 && !cmd.at.Spread && !cmd.blocks:
+	case c.db.redirects() && cmd.at.Keys > 0 && !cmd.at.Spread && !cmd.blocks:
 		return c.redirect(cmd.at.First)
 	}
 	return proceed

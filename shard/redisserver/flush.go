@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"strings"
 
+	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
+	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
 )
 
@@ -72,32 +74,30 @@ func auditFlush(c *Conn, table *routes.Table, outcome string) {
 	}
 }
 
-// wiper steps through the partitions of a table with redis.Wipe.
-type wiper struct {
-	conn *Conn
-	// cursorless is set for a partition whose primary is of a release that knows no cursor.
-	cursorless bool
-}
-
-// advance takes the reply to a step. It prepares the next request, or returns the final reply.
-func (w *wiper) advance(call *Call, text []byte) (final []byte) {
-	switch header, rest, _ := bytes.Cut(text, []byte("\r\n")); {
-	case string(header) == "$0", string(header) == ":0":
-		part := nextPart(call.seen, call.part)
-		if part == 0 {
-			return okReply
-		}
-		w.cursorless = false
-		w.conn.further(call, part, []byte(redis.Wipe), nil)
-	case text[0] == '$':
-		w.conn.further(call, call.part, []byte(redis.Wipe), bytes.TrimSuffix(rest, []byte("\r\n")))
-	case text[0] == ':', !w.cursorless && bytes.HasPrefix(text, []byte("-ERR wrong number of arguments")):
-		w.cursorless = true
-		w.conn.further(call, call.part, []byte(redis.Wipe))
-	default:
-		return text
+// wiper returns the walker that empties a table with redis.Wipe.
+func wiper() walker {
+	cursorless := []byte("none") // the position in a partition whose primary's release knows no cursor
+	return walker{
+		begin: (*route.Map).Serving,
+		request: func(position []byte) [][]byte {
+			if bytes.Equal(position, cursorless) {
+				return [][]byte{[]byte(redis.Wipe)}
+			}
+			return [][]byte{[]byte(redis.Wipe), position}
+		},
+		take: func(text []byte) (next, reply []byte) {
+			switch step, _, _ := resp.Cut(text); {
+			case step.IsString():
+				return step.Text, nil
+			case string(text) == ":0\r\n":
+				return nil, nil
+			case text[0] == ':', bytes.HasPrefix(text, []byte("-ERR wrong number of arguments")):
+				return cursorless, nil
+			}
+			return nil, text
+		},
+		end: func() []byte { return okReply },
 	}
-	return nil
 }
 
 // flush deletes all keys of tables, a part of a partition at a time. Commands that follow wait.
@@ -111,12 +111,13 @@ func flush(c *Conn, tables []*routes.Table) {
 	c.alone++
 	left := len(tables)
 	for i, t := range tables {
-		call := c.partition(number, 0, true, []byte(redis.Wipe), nil)
-		w := wiper{conn: c}
+		call := c.walk(number, true, wiper())
+		step := call.turn
 		call.piece, call.table = i, t
 		auditFlush(c, t, "started") // the client may hang up before the end
 		call.turn = func(call *Call, text []byte) ([]byte, bool) {
-			if text = w.advance(call, text); text == nil {
+			text, done := step(call, text)
+			if !done {
 				return nil, false
 			}
 			if left--; left == 0 {

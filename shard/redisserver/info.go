@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime/metrics"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -81,6 +82,7 @@ func serverInfo(c *Conn, text *infoText) {
 	up := int64(time.Since(processStart).Seconds())
 	text.field("redis_version", Version)
 	text.field("redis_mode", c.db.mode())
+	text.field("arch_bits", strconv.IntSize)
 	text.field("pegasus_version", c.server.Release)
 	text.field("process_id", os.Getpid())
 	text.field("run_id", c.server.Self)
@@ -233,7 +235,7 @@ func resetStats(c *Conn, cmd *command) verdict {
 	if c.host.(broker).Restricted() {
 		return "NOPERM only an administrator may reset the statistics"
 	}
-	return c.inquire(cmd, "config resetstat", (*database).standalone, func(in *inquiry) {
+	return c.inquire(cmd, "config resetstat", (*database).single, func(in *inquiry) {
 		in.change(&inspect.Query{ResetStats: true}, okReply, nil)
 	})
 }

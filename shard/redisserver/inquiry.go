@@ -42,10 +42,15 @@ func (s *Server) refusalToInquire(command string) verdict {
 	return proceed
 }
 
+// hasVersion reports whether the cluster has at least a version.
+func (s *Server) hasVersion(v proto.ClusterVersion) bool {
+	return s.ClusterVersion == nil || s.ClusterVersion() >= v
+}
+
 // seesAllServers reports whether CLIENT LIST and INFO cover the cluster. During an upgrade they
 // cover one server, as in earlier releases.
 func (c *Conn) seesAllServers() bool {
-	return c.db.standalone() && c.server.refusalToInquire("") == proceed
+	return c.db.single() && c.server.refusalToInquire("") == proceed
 }
 
 // inquiryWaits reports whether a command that describes the server must be postponed, until it can

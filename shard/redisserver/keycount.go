@@ -32,6 +32,7 @@ const (
 // keyCount is the progress of counting a table's keys.
 type keyCount struct {
 	app      int32
+	serving  []int32
 	counts   []int // by partition: the latest complete count, or the current one if that is higher
 	part     int32 // the partition being scanned
 	from     []byte
@@ -50,8 +51,8 @@ func (l *keyCounts) load(table string, m *route.Map) keyCount {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.tables[table]
-	if k.app != m.App || len(k.counts) != len(m.Entries) {
-		return keyCount{app: m.App, counts: make([]int, len(m.Entries))}
+	if k.app != m.App || !slices.Equal(k.serving, m.Serving()) || len(k.counts) != len(m.Entries) {
+		return keyCount{app: m.App, serving: m.Serving(), counts: make([]int, len(m.Entries))}
 	}
 	k.counts = slices.Clone(k.counts)
 	return k
@@ -75,7 +76,9 @@ func (k *keyCount) advance(m *route.Map, keys int, next []byte) (completed bool)
 		return false
 	}
 	k.counts[k.part], k.partial = k.partial, 0
-	k.part = nextPart(m, k.part)
+	for k.part = (k.part + 1) % int32(len(k.counts)); m.Entries[k.part].Ballot < 0; {
+		k.part = (k.part + 1) % int32(len(k.counts))
+	}
 	return true
 }
 
@@ -128,7 +131,7 @@ func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 	if int64(time.Since(processStart)) < r.restEnds {
 		r.budget = 1
 	}
-	if r.partsLeft = len(r.counts); len(r.from) > 0 {
+	if r.partsLeft = len(r.serving); len(r.from) > 0 {
 		r.partsLeft++ // the beginning of this partition was counted earlier
 	}
 	c.host.After(countTimeout, r.expire)
@@ -154,9 +157,22 @@ func (r *countRun) request() {
 	count := strconv.AppendInt(nil, int64(r.budget-r.counted), 10)
 	call := c.partition(0, r.part, false, []byte(keystore.KeyScan), r.from, count, nil, nil)
 	call.table = r.table
+	outdated := false
+	call.aim = func(m *route.Map) (reply []byte) {
+		if outdated = m != r.routing && (m.App != r.app || !slices.Equal(m.Serving(), r.serving)); outdated {
+			return []byte(tableReplaced)
+		}
+		c.direct(call, m, m.Share(r.part))
+		return nil
+	}
 	call.then = func(result, _ []byte) {
 		var m proto.ReadResponse
-		r.call = nil
+		if r.call = nil; outdated {
+			done := r.done
+			r.done = nil
+			c.host.After(0, func() { countTable(c, r.table, done) })
+			return
+		}
 		if result == nil || m.DecodeResult(result) != nil || !r.take(m.Value) {
 			r.end()
 			return
@@ -207,7 +223,7 @@ func (r *countRun) end() {
 	}
 	r.conn.server.keyCounts.store(r.table.Name, r.keyCount)
 	for part, n := range r.counts {
-		if r.conn.server.leads(r.routing, int32(part)) {
+		if r.conn.server.lists(r.table, r.routing, int32(part)) {
 			total += n
 		}
 	}

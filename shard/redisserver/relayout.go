@@ -52,7 +52,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)
 		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
-		l.rehash(call, layout.HashKey(name))
+		l.rehash(call, proto.KeyHash(layout.HashKey(name)))
 		return true
 	}
 	var req proto.RedisRequest
@@ -63,7 +63,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	switch at, cmd := placeAll(layout, req.Commands); {
 	case !at.Spread:
 		req.HashKey = at.Hash
-		l.rehash(call, at.Hash)
+		l.rehash(call, proto.KeyHash(at.Hash))
 		call.Args = req.AppendArgs(nil)
 		return true
 	case req.Together || cmd.Split == redis.Whole:

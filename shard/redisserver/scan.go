@@ -2,7 +2,7 @@ package redisserver
 
 import (
 	"bytes"
-	"math/rand/v2"
+	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,13 +10,17 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
 
-// A cursor is the ID of a position (see keystore.CursorID), in SCAN with the partition index above
-// it.
-// A server remembers the positions that it has passed on, and leaves other IDs to the primary.
+// A cursor is the ID of a position (see keystore.CursorID). A server remembers the positions that it
+// has passed on, and leaves other IDs to the primary.
+//
+// SCAN has the partition index above the ID, and masks the ID with a hash of the table's ID and its
+// partition count. After a split, a merge or a change of the layout the position is thus unknown,
+// and the scan starts over.
 
 const invalidCursor = "ERR invalid cursor"
 
@@ -52,41 +56,6 @@ func cutPage(text []byte) (cursor, rest []byte, n int, ok bool) {
 	return first.Text, rest, head.Count() - 1, err == nil && head.Count() > 0 && first.IsString()
 }
 
-// partition prepares a call to a partition of the table.
-func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte) *Call {
-	call := c.prepare(number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
-	call.part = part
-	return call
-}
-
-// further continues a call with another request.
-func (c *Conn) further(call *Call, part int32, words ...[]byte) {
-	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
-	call.part, call.Args, call.attempts = part, c.encode(nil, nil, &req), retryState{}
-}
-
-// nextPart is the partition that comes after one in a scan of the whole table, 0 after the last.
-func nextPart(m *route.Map, part int32) int32 {
-	if part++; int(part) >= len(m.Entries) || m.Entries[part].Ballot < 0 { // these children of a split do not serve yet
-		return 0
-	}
-	return part
-}
-
-// nextOwn returns the first partition at or after from whose keys this server lists; ok is false if
-// there is none.
-func (s *Server) nextOwn(m *route.Map, from int32) (part int32, ok bool) {
-	if m == nil {
-		return from, true // the call fails with the cause
-	}
-	for part = from; int(part) < len(m.Entries) && m.Entries[part].Ballot >= 0; part++ {
-		if s.leads(m, part) {
-			return part, true
-		}
-	}
-	return 0, false
-}
-
 func scan(c *Conn, cmd *command) verdict {
 	words := cmd.words
 	count, pattern, kind := int64(10), []byte(nil), []byte(nil)
@@ -116,128 +85,185 @@ func scan(c *Conn, cmd *command) verdict {
 	if err != nil {
 		return invalidCursor
 	}
-	part, id, m := int32(cursor>>keystore.CursorBits), cursor%(1<<keystore.CursorBits), c.db.table.View().Map
-	// A started partition is finished even if it has moved.
-	if id == 0 || m != nil && int(part) >= len(m.Entries) {
-		var ok bool
-		if part, ok = c.server.nextOwn(m, part); !ok {
-			c.sayText([]byte("*2\r\n$1\r\n0\r\n*0\r\n"))
-			return proceed
-		}
-	}
-	name, from := keystore.KeyScan, c.server.keyCursors.Get(id)
-	if from == nil && id != 0 {
-		name, from = redis.KeyScanAt, strconv.AppendUint(nil, id, 10)
-	}
-	call := c.partition(c.replies.reserve(), part, false, []byte(name), from, strconv.AppendInt(nil, count, 10), pattern, kind)
-	call.turn = func(call *Call, text []byte) ([]byte, bool) {
-		next, rest, n, ok := cutPage(text)
-		if !ok {
-			return text, true
-		}
-		part := call.part
-		if len(next) == 0 {
-			part, _ = c.server.nextOwn(call.seen, part+1)
-		}
-		w := resp.Writer{}
-		w.Array(2)
-		w.Text(strconv.FormatUint(uint64(part)<<keystore.CursorBits|c.server.keyCursors.Put(next), 10))
-		w.Array(n)
-		return append(w.B, rest...), true
-	}
-	c.calls.startAlone(call)
+	step := &scanStep{conn: c, cursor: cursor, args: cloneWords([][]byte{strconv.AppendInt(nil, count, 10), pattern, kind})}
+	step.call = c.partition(c.replies.reserve(), 0, false)
+	step.call.aim, step.call.turn = step.aim, step.turn
+	c.calls.startAlone(step.call)
 	return proceed
+}
+
+// scanStep is one SCAN command. Successive ones visit the partitions in ascending order.
+type scanStep struct {
+	conn   *Conn
+	call   *Call
+	cursor uint64
+	args   [][]byte // of keystore.KeyScan, after the position
+
+	// These describe the latest attempt.
+	routes *route.Map
+	mask   uint64
+	part   int32
+	ended  bool // it was not sent, because no partition is left
+}
+
+// cursorMask returns the mask of the cursors for a map. Servers of earlier releases use none.
+func (s *Server) cursorMask(m *route.Map) uint64 {
+	if !s.hasVersion(clusterversion.ExactExpiries) || planted(KeepCursor) {
+		return 0
+	}
+	return keystore.CursorID(binary.BigEndian.AppendUint64(nil, uint64(m.App)<<32|uint64(len(m.Entries))))
+}
+
+func (s *scanStep) aim(m *route.Map) (reply []byte) {
+	c := s.conn
+	s.routes, s.mask = m, c.server.cursorMask(m)
+	part, id := s.cursor>>keystore.CursorBits, s.cursor%(1<<keystore.CursorBits)^s.mask
+	if s.cursor == 0 || part >= uint64(len(m.Entries)) {
+		part, id = 0, 0
+	}
+	// A started partition is finished even if it has moved.
+	if s.part = int32(part); id == 0 {
+		if s.part, s.ended = s.nextListed(s.part); s.ended {
+			return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
+		}
+	}
+	name, from, args := keystore.KeyScan, c.server.keyCursors.Get(id), s.args
+	switch {
+	case from != nil || id == 0:
+	case s.mask == 0:
+		name, from = redis.KeyScanAt, strconv.AppendUint(nil, id, 10)
+	default:
+		name, from = redis.KeyScanResume, strconv.AppendUint(nil, id, 10)
+	}
+	if s.unfinished() {
+		args = slices.Concat([][]byte{[]byte("1")}, args[1:])
+	}
+	c.direct(s.call, m, m.Share(s.part), append([][]byte{[]byte(name), from}, args...)...)
+	return nil
+}
+
+// unfinished reports whether the partition is the child of a split that its parent still serves. The
+// request then only confirms that, so that the scan of the parent has covered the child.
+func (s *scanStep) unfinished() bool { return s.routes.Entries[s.part].Ballot < 0 }
+
+// nextListed returns the first partition from an index on whose keys this server lists.
+func (s *scanStep) nextListed(from int32) (part int32, none bool) {
+	for m := s.routes; int(from) < len(m.Entries); from++ {
+		if s.conn.server.lists(s.call.table, m, m.Partition(uint64(from))) {
+			return from, false
+		}
+	}
+	return 0, true
+}
+
+func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
+	if string(text) == redis.UnknownPosition {
+		s.cursor = 0
+		return nil, false
+	}
+	next, rest, n, ok := cutPage(text)
+	if !ok || s.ended {
+		return text, true
+	}
+	if s.unfinished() {
+		next, rest, n = nil, nil, 0
+	}
+	part, none, cursor := s.part, false, uint64(0)
+	if len(next) == 0 {
+		part, none = s.nextListed(part + 1)
+	}
+	if !none {
+		cursor = uint64(part)<<keystore.CursorBits | s.conn.server.keyCursors.Put(next) ^ s.mask
+	}
+	w := resp.Writer{}
+	w.Array(2)
+	w.Text(strconv.FormatUint(cursor, 10))
+	w.Array(n)
+	return append(w.B, rest...), true
 }
 
 // maxScan limits the keys that one step of a scan examines.
 const maxScan = 10_000
 
 func keys(c *Conn, cmd *command) verdict {
-	var found []byte
-	n := 0
-	c.wholeTable(bytes.Clone(cmd.words[1]), func(rest []byte, more int) {
-		found = append(found, rest...)
-		n += more
-	}, func(w *resp.Writer) {
-		if len(found) > keystore.MaxReply {
-			w.Error("ERR there are more keys than a reply may have; use SCAN")
-			return
-		}
-		w.Array(n)
-		w.B = append(w.B, found...)
-	})
-	return proceed
-}
-
-// randomkey answers with one of the first keys of some partition that has any.
-func randomkey(c *Conn, _ *command) verdict {
-	view := c.db.table.View()
-	part := int32(0)
-	if view.Map != nil {
-		part = int32(rand.IntN(len(view.Map.Entries)))
-	}
-	count := strconv.AppendInt(nil, 100, 10)
-	call := c.partition(c.replies.reserve(), part, false, []byte(keystore.KeyScan), nil, count, nil, nil)
-	first := part
-	call.turn = func(call *Call, text []byte) ([]byte, bool) {
-		_, rest, n, ok := cutPage(text)
-		if !ok {
-			return text, true
-		}
-		for i := rand.IntN(max(n, 1)); i > 0; i-- {
-			rest = rest[resp.Size(rest):]
-		}
-		if len(rest) > 0 {
-			return rest[:resp.Size(rest)], true
-		}
-		next := nextPart(call.seen, call.part)
-		if next == first {
-			w := resp.Writer{V3: c.v3}
-			w.Null()
-			return w.B, true
-		}
-		c.further(call, next, []byte(keystore.KeyScan), nil, count, nil, nil)
-		return nil, false
-	}
-	c.calls.startAlone(call)
+	c.listKeys(bytes.Clone(cmd.words[1]), true)
 	return proceed
 }
 
 func dbsize(c *Conn, _ *command) verdict {
-	n := 0
-	c.wholeTable(nil, func(_ []byte, more int) { n += more }, func(w *resp.Writer) { w.Int(int64(n)) })
+	c.listKeys(nil, false)
 	return proceed
 }
 
-// wholeTable scans the keys of the table that match a pattern. take receives each batch of encoded
-// keys with their number, and reply then builds the response.
-func (c *Conn) wholeTable(pattern []byte, take func(names []byte, n int), reply func(*resp.Writer)) {
+const tooManyKeys = "-ERR there are more keys than a reply may have; use SCAN\r\n"
+
+// listKeys replies with the keys that match a pattern, or only with their number.
+func (c *Conn) listKeys(pattern []byte, names bool) {
+	var found []byte
+	var total int
 	count := strconv.AppendInt(nil, maxScan, 10)
-	first, ok := c.server.nextOwn(c.db.table.View().Map, 0)
-	if !ok {
-		c.say(reply)
-		return
-	}
-	call := c.partition(c.replies.reserve(), first, false, []byte(keystore.KeyScan), nil, count, pattern, nil)
-	size := 0
-	call.turn = func(call *Call, text []byte) ([]byte, bool) {
-		next, rest, n, ok := cutPage(text)
-		if !ok {
-			return text, true
-		}
-		size += len(rest)
-		take(rest, n)
-		part := call.part
-		if len(next) == 0 {
-			part, _ = c.server.nextOwn(call.seen, part+1)
-		}
-		if len(next) == 0 && part == 0 || size > keystore.MaxReply && pattern != nil {
+	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+		begin: func(m *route.Map) []int32 {
+			found, total = nil, 0
+			return c.db.listed(m)
+		},
+		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, pattern, nil} },
+		take: func(text []byte) (next, reply []byte) {
+			next, rest, n, ok := cutPage(text)
+			if total += n; !ok {
+				return nil, text
+			}
+			if names {
+				found = append(found, rest...)
+			}
+			if len(found) > keystore.MaxReply {
+				return nil, []byte(tooManyKeys)
+			}
+			return next, nil
+		},
+		end: func() []byte {
+			var w resp.Writer
+			if names {
+				w.Array(total)
+			} else {
+				w.Int(int64(total))
+			}
+			return append(w.B, found...)
+		},
+	}))
+}
+
+// randomkey answers with a key of the first partition that has any, in a random order.
+func randomkey(c *Conn, _ *command) verdict {
+	count := strconv.AppendInt(nil, 100, 10)
+	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+		begin: func(m *route.Map) []int32 {
+			parts := m.Serving()
+			for i := range parts {
+				j := c.calls.rand.Below(i + 1)
+				parts[i], parts[j] = parts[j], parts[i]
+			}
+			return parts
+		},
+		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, nil, nil} },
+		take: func(text []byte) (next, reply []byte) {
+			next, rest, n, ok := cutPage(text)
+			if !ok {
+				return nil, text
+			}
+			for i := c.calls.rand.Below(max(n, 1)); i > 0; i-- {
+				rest = rest[resp.Size(rest):]
+			}
+			if n > 0 {
+				return nil, rest[:resp.Size(rest)]
+			}
+			return next, nil
+		},
+		end: func() []byte {
 			w := resp.Writer{V3: c.v3}
-			reply(&w)
-			return w.B, true
-		}
-		c.further(call, part, []byte(keystore.KeyScan), bytes.Clone(next), count, pattern, nil)
-		return nil, false
-	}
-	c.calls.startAlone(call)
+			w.Null()
+			return w.B
+		},
+	}))
+	return proceed
 }

@@ -37,7 +37,7 @@ func followScript(c *Conn, call *Call, unrouted bool) {
 		switch key, ok := redis.ScriptKey(reply); {
 		case ok && (unrouted || call.layout != layout):
 			unrouted, layout, req.HashKey = false, call.layout, call.layout.HashKey(key)
-			c.calls.rehash(call, req.HashKey)
+			c.calls.rehash(call, proto.KeyHash(req.HashKey))
 		case call.write && bytes.Equal(reply, errorText(proto.ErrACLDeny)):
 			denial, req.Commands = bytes.Clone(reply), asReadOnly(req.Commands)
 			*c.calls.busyWith(call)--

@@ -187,3 +187,15 @@ const (
 	RequestTimeout  = 5 * time.Second
 	FailoverTimeout = 10 * time.Second
 )
+
+func TestOnlyTheFirstDatabaseClaimsToBeACluster(t *testing.T) {
+	t.Parallel()
+	newFakeHost(t, 1, "second").expect([][2]string{
+		{"info", "redis_mode:cluster arch_bits:64 .*cluster_enabled:1"},
+		{"select 1;info", "redis_mode:standalone .*cluster_enabled:0"},
+		{"hello", `mode \$10 standalone`},
+		{"cluster info", "^-ERR This instance has cluster support disabled"},
+		{"config get cluster-enabled", `\$2 no$`},
+		{"select t;cluster info", "cluster_state:ok"},
+	})
+}

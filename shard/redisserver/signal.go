@@ -53,7 +53,7 @@ type pipeline struct {
 	executed bool // a write has been executed, or may have been
 	unread   bool // more commands are in the input
 	overdue  bool // pipelinePatience has passed
-	bySlot   bool // the table has the slot layout
+	bySlot   bool // the table redirects its clients by slot
 
 	piece     int   // bytes of commands since the input last ended
 	continues int64 // input before this time may be the next piece

@@ -9,7 +9,7 @@ import (
 // Clients parse scan cursors as numbers, but a scan continues at a name, which does not fit into
 // one. So a cursor is a hash of the position, and the primary that produced the position remembers
 // it. Any server can forward the cursor to that primary. A position that is not known, as after a
-// failover, restarts the scan of that key or partition: Redis allows a scan to repeat elements, but
+// failover, restarts the scan: Redis allows a scan to repeat elements, but
 // not to miss any.
 
 // CursorBits is the width of a position's ID. With a partition index up to 511 above it, a cursor

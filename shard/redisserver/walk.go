@@ -1,0 +1,80 @@
+package redisserver
+
+import (
+	"bytes"
+	"slices"
+
+	"pegasus/clientlib/route"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// The commands on a whole table send one request after another. Routes may be stale, so each
+// request names the share of the keys that it must cover (route.Share), and a primary that has less
+// refuses it. The next attempt then follows newer routes.
+
+// partition prepares a call to a partition of the table.
+func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte) *Call {
+	call := c.prepare(number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call.part = part
+	return call
+}
+
+// direct makes the next attempt of a call cover a share. Without words the command stays the same.
+func (c *Conn) direct(call *Call, m *route.Map, share route.Share, words ...[]byte) {
+	hash := share.Hash()
+	if call.part = m.Partition(hash); planted(TrustRoutes) {
+		hash = uint64(call.part)
+	}
+	if c.calls.rehash(call, hash); words != nil {
+		call.Args = c.encode(nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	}
+}
+
+// walker describes a command that walks a table.
+type walker struct {
+	// begin returns the partitions to visit. It is called again if the table is replaced.
+	begin func(m *route.Map) []int32
+	// request returns the command that continues a partition.
+	request func(position []byte) [][]byte
+	// take takes its reply, which may be an error, and returns the next position, or else the reply that ends the walk.
+	take func(text []byte) (next, reply []byte)
+	// end returns the reply after the last partition.
+	end func() []byte
+}
+
+// walk prepares the call of a walker.
+func (c *Conn) walk(number uint64, write bool, w walker) *Call {
+	var walk route.Walk
+	call := c.partition(number, 0, write)
+	call.aim = func(m *route.Map) (reply []byte) {
+		if !walk.Covers(m) {
+			walk.Begin(m, w.begin(m))
+		}
+		if walk.Done() {
+			return w.end()
+		}
+		v := walk.Next(m)
+		c.direct(call, m, v.Share, w.request(v.Position)...)
+		return nil
+	}
+	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
+		if walk.Done() { // no request was sent
+			return text, true
+		}
+		next, reply := w.take(text)
+		if reply != nil {
+			return reply, true
+		}
+		if walk.Advance(bytes.Clone(next)); walk.Done() {
+			return w.end(), true
+		}
+		return nil, false
+	}
+	return call
+}
+
+// listed returns the partitions whose keys a connection lists.
+func (d *database) listed(m *route.Map) []int32 {
+	return slices.DeleteFunc(m.Serving(), func(part int32) bool { return !d.server.lists(d.table, m, part) })
+}
