@@ -67,7 +67,7 @@ func serveTracking(p *partition, r *tracking.Request, reply func(*tracking.Respo
 		c = nil
 	}
 	if opens && (!servesCaches(p) || !p.mayRead(false) || r.Table != p.permits.Table.Name || r.Partitions != p.partitions()) ||
-		!opens && c == nil {
+		!opens && c == nil || r.Barrier && !p.mayRead(false) {
 		reply(&tracking.Response{})
 		return
 	}

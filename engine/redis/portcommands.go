@@ -25,7 +25,7 @@ var portCommands = []Command{
 	{Name: "hello", Arity: -1, Route: ToConnection, Flags: BeforeLogin | Barrier | ShowsMode, NoMulti: oneRequest, Group: "connection"},
 	{Name: "auth", Arity: -2, Route: ToConnection, Flags: BeforeLogin | Barrier, NoMulti: oneRequest, Group: "connection", Note: "a user of the cluster; without a name that of the password is `default`"},
 	{Name: "select", Arity: 2, Route: ToConnection, Group: "connection", Note: "a database number, or the name of any table; in a transaction, another table only after all commands that need one"},
-	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, KILL, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH, TRACKING, CACHING, TRACKINGINFO, GETREDIR"},
+	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, KILL, UNBLOCK, REPLY, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH, TRACKING, CACHING, TRACKINGINFO, GETREDIR"},
 
 	{Name: "multi", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
 	{Name: "exec", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions", Note: "for keys of one hash tag, or any keys with `redis.layout=single`"},

@@ -19,7 +19,7 @@ var setCommands = []Command{
 	{Name: "smembers", Arity: 2, Keys: one, Group: "sets", run: smembers},
 	{Name: "scard", Arity: 2, Keys: one, Group: "sets", run: scard},
 	{Name: "srandmember", Arity: -2, Most: 3, Keys: one, Group: "sets", run: srandmember},
-	{Name: "spop", Arity: -2, Most: 3, Write: true, Keys: one, Group: "sets", run: spop},
+	{Name: "spop", Arity: -2, Most: 3, Write: true, Keys: one, Flags: Consumes, Group: "sets", run: spop},
 	{Name: "smove", Arity: 4, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "sets", run: smove},
 	{Name: "sinter", Arity: -2, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "sets", run: sinter},
 	{Name: "sunion", Arity: -2, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "sets", run: sunion},

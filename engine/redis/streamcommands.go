@@ -18,8 +18,8 @@ func init() {
 		{Name: "xgroup", Arity: -2, Write: true, writeOnly: true, Keys: second, Group: group, run: xgroup},
 		{Name: "xack", Arity: -4, Write: true, writeOnly: true, Keys: one, Group: group, run: xack},
 		{Name: "xpending", Arity: -3, Keys: one, Group: group, run: xpending},
-		{Name: "xclaim", Arity: -6, Write: true, Keys: one, Group: group, run: xclaim},
-		{Name: "xautoclaim", Arity: -6, Write: true, Keys: one, Group: group, run: xautoclaim},
+		{Name: "xclaim", Arity: -6, Write: true, Keys: one, Flags: Consumes, Group: group, run: xclaim},
+		{Name: "xautoclaim", Arity: -6, Write: true, Keys: one, Flags: Consumes, Group: group, run: xautoclaim},
 		{Name: "xinfo", Arity: -2, Keys: second, Group: group, run: xinfo},
 
 		{Name: streamPin, Arity: -4, locate: locateStreams, run: xreadpin},

@@ -83,6 +83,8 @@ const (
 	Barrier
 	// Announces marks a command that makes an element available to consumers.
 	Announces
+	// Consumes marks a command that takes such an element, unless it is Blocking.
+	Consumes
 	// HiddenKeys marks a command that may write keys which Keys does not name.
 	HiddenKeys
 	// FreshRoutes means that it needs recent routing information for a slot-layout table.

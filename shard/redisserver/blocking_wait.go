@@ -29,18 +29,19 @@ const (
 // blocked is a command that blocks its connection.
 type blocked struct {
 	blockingCommand
-	conn     *Conn
-	answer   func(text []byte)
-	layout   keystore.Layout // of the hash keys in waits
-	id       int64
-	started  int64
-	waited   bool // all keys were found empty once
-	failed   bool // the latest attempt has had no result
-	waits    []keyWait
-	trying   request
-	tryingAt int    // index of the key of trying
-	triedAt  int64  // when trying was last sent without being in doubt
-	reply    []byte // not nil once the command has its result
+	conn        *Conn
+	answer      func(text []byte)
+	layout      keystore.Layout // of the hash keys in waits
+	id          int64
+	started     int64
+	waited      bool // all keys were found empty once
+	failed      bool // the latest attempt has had no result
+	interrupted bool // CLIENT UNBLOCK has asked for an error
+	waits       []keyWait
+	trying      request
+	tryingAt    int    // index of the key of trying
+	triedAt     int64  // when trying was last sent without being in doubt
+	reply       []byte // not nil once the command has its result
 
 	// These keep the work for a reply independent of the number of keys.
 	bySeq      map[int32]int // the key of each unanswered wait
@@ -213,6 +214,9 @@ func (b *blocked) attemptOrTimeOut(now int64) (next int64) {
 }
 
 func (b *blocked) timeoutReply(empty bool) []byte {
+	if b.interrupted {
+		return []byte(unblocked)
+	}
 	if !empty {
 		b.conn.stop()
 		return []byte(timedOut)

@@ -163,6 +163,10 @@ func startClient(c *Conn, cmd *command) verdict {
 		return listClients(c, cmd)
 	case isSubcommand(cmd.words, "kill"):
 		return killClients(c, cmd)
+	case isSubcommand(cmd.words, "unblock"):
+		return unblockClient(c, cmd)
+	case isSubcommand(cmd.words, "reply"):
+		return setReplyMode(c, cmd)
 	case aboutTracking(cmd.words) && !cmd.queued:
 		return runTracking(c, cmd)
 	}

@@ -126,7 +126,9 @@ type Conn struct {
 	closed  bool
 
 	departure   departure
-	application bool // it has sent HELLO, CLIENT SETINFO or a data command
+	replyMode   replyMode
+	skipAt      uint64 // the command whose reply skipNextReply drops
+	application bool   // it has sent HELLO, CLIENT SETINFO or a data command
 
 	undecided bool // the next reply waits for the rest of its pipeline
 	deciding  bool // the timer that ends this wait is set
@@ -241,7 +243,9 @@ func (c *Conn) addReady(buffer []byte, start int) {
 	if c.replies.idle() {
 		c.tally.sent(c.replies.first, buffer[start:])
 	}
-	c.replies.addReady(buffer)
+	if !c.replies.mutes {
+		c.replies.addReady(buffer)
+	}
 }
 
 func (c *Conn) fail(text string) {
@@ -268,6 +272,9 @@ func (c *Conn) replyLater() func(text []byte) {
 
 // answered takes the reply to a part of a command.
 func (c *Conn) answered(number uint64, part int, text []byte) {
+	if c.cache != nil && c.cache.delays(number, text) {
+		return
+	}
 	c.wide.partAnswered(number, text)
 	if c.replies.fill(number, part, text, c.v3); c.replies.cut {
 		c.ending = ErrUnknownOutcome

@@ -49,7 +49,7 @@ func reset(c *Conn, _ *command) verdict {
 	c.subscribed.clear()
 	c.cache.stop()
 	c.endTransaction()
-	c.v3, c.name, c.monitor = false, "", nil
+	c.v3, c.name, c.monitor, c.replyMode = false, "", nil, repliesOn
 	c.db.use(0, c.server.Tables[0])
 	c.say(func(w *resp.Writer) { w.Status("RESET") })
 	return proceed

@@ -133,6 +133,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		c.end(errWeb)
 		return true
 	}
+	c.replies.mutes = c.replyMode.mutes(cmd)
 	v := c.authorize(cmd)
 	if v == proceed {
 		v = c.admit(cmd)
@@ -142,6 +143,7 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	}
 	if v == proceed && c.cache != nil {
 		v = c.cache.admit(cmd)
+		c.replies.delivers = cmd.delivers(c.transaction)
 	}
 	if v == proceed {
 		c.application = c.application || cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable
@@ -162,10 +164,13 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 		c.scripts.abandon()
 		c.fail(string(v))
 	}
-	if v != postpone && c.cache != nil {
+	if c.replies.mutes, c.replies.delivers = false, false; v == postpone {
+		return false
+	}
+	if c.replyModeServed(); c.cache != nil {
 		c.cache.served(cmd)
 	}
-	return v != postpone
+	return true
 }
 
 func (c *Conn) lookUp(words [][]byte, raw []byte) *command {

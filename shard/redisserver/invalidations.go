@@ -96,21 +96,38 @@ func (q *invalidations) releaseLater() {
 	})
 }
 
-// write adds an invalidation to the output, and reports whether the output was ready for it. RESP2
-// has a place for it only on a connection with subscriptions, and otherwise drops it as Redis does.
+// write adds an invalidation to the output, and reports whether the output was ready for it.
 func (q *invalidations) write(v *invalidation) bool {
 	c := q.conn
 	if !c.replies.idle() && c.replies.at(c.replies.first).streaming || c.host.(broker).Unsent() >= maxUnsentInvalidations {
 		return false
 	}
-	w := resp.Writer{B: c.host.Out(), V3: c.v3}
+	c.host.SetOut(q.encode(c.host.Out(), v))
+	return true
+}
+
+// encodeHeld returns the messages of all invalidations that wait, and drops them unless keep is set.
+func (q *invalidations) encodeHeld(keep bool) (text []byte) {
+	for i := range q.held {
+		text = q.encode(text, &q.held[i])
+	}
+	if !keep {
+		q.clear()
+	}
+	return text
+}
+
+// encode appends the message of an invalidation. RESP2 has a place for it only on a connection with
+// subscriptions, and otherwise drops it as Redis does.
+func (q *invalidations) encode(dst []byte, v *invalidation) []byte {
+	c := q.conn
+	w := resp.Writer{B: dst, V3: c.v3}
 	switch {
 	case c.v3 && v.lostTarget != 0:
 		beginPush(&w, 2)
 		w.Text("tracking-redir-broken")
 		w.Int(v.lostTarget)
-		c.host.SetOut(w.B)
-		return true
+		return w.B
 	case c.v3:
 		beginPush(&w, 2)
 		w.Text("invalidate")
@@ -119,7 +136,7 @@ func (q *invalidations) write(v *invalidation) bool {
 		w.Text("message")
 		w.Text(invalidateChannel)
 	default:
-		return true
+		return dst
 	}
 	if v.keys == nil {
 		w.Null()
@@ -129,6 +146,5 @@ func (q *invalidations) write(v *invalidation) bool {
 	for _, key := range v.keys {
 		w.Text(key)
 	}
-	c.host.SetOut(w.B)
-	return true
+	return w.B
 }

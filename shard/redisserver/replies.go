@@ -28,9 +28,12 @@ type replyQueue struct {
 	early   []byte // buffer for the texts of pending replies
 	bulk    []byte // buffer for encoding such a reply
 
+	// These describe the command that is being started.
+	effect          effect
+	mutes, delivers bool
+
 	pipeline pipeline
-	effect   effect // of the command that is being started
-	cut      bool   // the connection closes in place of the reply cutAt
+	cut      bool // the connection closes in place of the reply cutAt
 	cutAt    uint64
 }
 
@@ -43,6 +46,9 @@ type answer struct {
 	split redis.Split
 	parts [][]byte
 	bytes int // of text and parts, as reported to Host.Queued
+
+	muted    bool // see replyMode
+	delivers bool // see cache.delays
 
 	failed    bool // a part is an error
 	streaming bool // its beginning has been sent
@@ -66,6 +72,9 @@ func (q *replyQueue) add(a answer) uint64 {
 		a.write, a.steps, q.effect = true, q.effect == stepwiseEffect, noEffect
 		q.pipeline.writes++
 	}
+	if a.left > 0 {
+		a.muted, a.delivers = q.mutes, q.delivers && !q.mutes
+	}
 	q.pending = append(q.pending, a)
 	return q.first + uint64(q.size()) - 1
 }
@@ -75,7 +84,7 @@ func (q *replyQueue) reserve() uint64 { return q.add(answer{left: 1}) }
 
 // buffer returns the buffer to which a reply is appended for addReady.
 func (q *replyQueue) buffer() []byte {
-	if q.idle() {
+	if q.idle() && !q.mutes {
 		return q.host.Out()
 	}
 	return nil
@@ -98,6 +107,13 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 	a := q.at(number)
 	if closes(text, a.steps) {
 		q.cut, q.cutAt, q.pipeline.executed = true, number, true
+		return
+	}
+	if a.muted {
+		if a.left--; a.write && a.left == 0 {
+			q.pipeline.answered(text)
+		}
+		q.tally.sent(number, text)
 		return
 	}
 	if a.split != redis.Whole {
@@ -179,7 +195,7 @@ const bulkFraming = 32
 // encodeString returns the text with which fill gets a string. It is empty if the reply is next,
 // because the string is then written straight to the client.
 func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
-	if number == q.first && q.at(number).split == redis.Whole {
+	if a := q.at(number); number == q.first && a.split == redis.Whole && !a.muted {
 		w := resp.Writer{B: q.out(len(value) + bulkFraming)}
 		w.Bulk(value)
 		q.host.SetOut(w.B)

@@ -36,7 +36,8 @@ func split(c *Conn, cmd *command) verdict {
 func startParts(c *Conn, cmd *command, number uint64) {
 	n := cmd.at.Keys
 	s := splitCommand{conn: c, cmd: cmd.Command, words: cmd.words, number: number}
-	*c.replies.at(number) = answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n)}
+	a := c.replies.at(number)
+	*a = answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n), muted: a.muted}
 	if cmd.write {
 		c.stores.addSpread(s.number)
 	}

@@ -27,8 +27,9 @@ type cache struct {
 	client *tracking.Client // nil while tracking is off
 	trackingMode
 
-	caching bool // CLIENT CACHING applies to the next command or the open transaction
-	reads   bool // the reads of the latest command are tracked
+	caching  bool   // CLIENT CACHING applies to the next command or the open transaction
+	reads    bool   // the reads of the latest command are tracked
+	readsEnd uint64 // the number of the first reply after all tracked reads
 
 	target *redirection  // nil: the client gets its own invalidations
 	own    invalidations // caused by this connection's reads
@@ -107,6 +108,9 @@ func (t *cache) served(cmd *command) {
 		return
 	}
 	c := t.conn
+	if t.reads {
+		t.readsEnd = c.replies.first + uint64(c.replies.size())
+	}
 	switch {
 	case cmd.Command == nil:
 	case cmd.Name == "select" && t.broadcast:

@@ -22,6 +22,7 @@ type transaction struct {
 	layout   keystore.Layout // of hash
 	write    bool
 	pushes   bool // see redis.Announces
+	consumes bool // see redis.Consumes
 	flushes  bool
 	bad      bool // a command was refused, so EXEC aborts
 	leaves   bool // its latest SELECT names another table
@@ -122,6 +123,7 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	t.commands = append(t.commands, text...)
 	t.count++
 	t.write = t.write || cmd.write
+	t.consumes = t.consumes || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
 	t.pushes = t.pushes || cmd.Has(redis.Announces)
 	c.sayText(queuedReply)
 	return proceed

@@ -19,7 +19,7 @@ func TestLastReplyOfAPipeline(t *testing.T) {
 		{"long key", "get " + longKey, "-ERR the key is longer"},
 		{"long member of points", "select 2;geopos g " + longKey, "-ERR the key is longer"},
 		{"bad cursor", "scan x", "-ERR invalid cursor"},
-		{"cursor beyond the partitions", "scan 18446744073709551615", "*2\r\n$1\r\n0\r\n*0\r\n"},
+		{"cursor beyond the partitions starts over", "scan 18446744073709551615", "*2\r\n$14\r\n"},
 		{"wrong arity in a transaction", "multi;set a;exec", abort},
 		{"two hash tags in a transaction", "multi;set a 1;set b 1;exec", abort},
 		{"points in a transaction", "select 2;multi;set a 1;exec", abort},

@@ -12,6 +12,8 @@ type Client interface {
 	// Describe returns its line of CLIENT LIST.
 	Describe() string
 	Kill()
+	// Unblock ends its blocking command, and reports whether it has one.
+	Unblock(withError bool) bool
 }
 
 // ClientState has the properties by which clients are selected and counted.
@@ -31,6 +33,13 @@ type ClientFilter struct {
 	// Type is "", "normal", "pubsub", or a type that no client has.
 	Type          string `thrift:"5"`
 	MinAgeSeconds int64  `thrift:"6"`
+	Blocked       bool   `thrift:"7"` // only those in a blocking command
+}
+
+// Unblock is a CLIENT UNBLOCK.
+type Unblock struct {
+	ID        int64 `thrift:"1"`
+	WithError bool  `thrift:"2"`
 }
 
 func (f *ClientFilter) matches(s *ClientState) bool {
@@ -39,7 +48,7 @@ func (f *ClientFilter) matches(s *ClientState) bool {
 	if s.Subscribed {
 		kind = "pubsub"
 	}
-	return is(f.Address, s.Address) && is(f.LocalAddress, s.LocalAddress) && is(f.User, s.User) &&
+	return is(f.Address, s.Address) && is(f.LocalAddress, s.LocalAddress) && is(f.User, s.User) && (s.Blocked || !f.Blocked) &&
 		(f.Type == "" || f.Type == kind) && (f.MinAgeSeconds == 0 || time.Since(s.Opened).Seconds() >= float64(f.MinAgeSeconds))
 }
 

@@ -25,6 +25,7 @@ type Query struct {
 	// ResetSlowLog names the tables whose present entries later queries leave out.
 	ResetSlowLog []string `thrift:"6,opt"`
 	Watch        *Watch   `thrift:"7,opt"`
+	Unblock      *Unblock `thrift:"8,opt"`
 }
 
 // Report is the answer of one loop. Only the first loop of a server reports its slow log.
@@ -33,12 +34,13 @@ type Report struct {
 	// Run changes when the server restarts.
 	Run int64 `thrift:"2"`
 	// Syncs says that the server syncs its log before it acknowledges a write.
-	Syncs   bool           `thrift:"3"`
-	Clients []ListedClient `thrift:"4,opt"`
-	Killed  int64          `thrift:"5"`
-	Stats   *Stats         `thrift:"6,opt"`
-	Slow    []SlowCommand  `thrift:"7,opt"`
-	Feed    *Feed          `thrift:"8,opt"`
+	Syncs     bool           `thrift:"3"`
+	Clients   []ListedClient `thrift:"4,opt"`
+	Killed    int64          `thrift:"5"`
+	Stats     *Stats         `thrift:"6,opt"`
+	Slow      []SlowCommand  `thrift:"7,opt"`
+	Feed      *Feed          `thrift:"8,opt"`
+	Unblocked bool           `thrift:"9"`
 }
 
 // Server is the state that the loops of a server share. The zero value is ready once the exported
@@ -88,6 +90,9 @@ func (l *Loop) Answer(q *Query) Report {
 	r := Report{Server: s.Address, Run: s.run, Syncs: s.Syncs, Killed: l.kill(q.Kill)}
 	if q.Clients != nil {
 		r.Clients = l.list(q.Clients)
+	}
+	if u := q.Unblock; u != nil && l.clients[u.ID] != nil {
+		r.Unblocked = l.clients[u.ID].Unblock(u.WithError)
 	}
 	if q.ResetStats {
 		l.resetStats()

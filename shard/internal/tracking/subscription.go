@@ -50,6 +50,7 @@ type subscription struct {
 	// confirmed is the version of the prefixes that all sessions have, or unconfirmed.
 	confirmed int64
 	soon      bool // an extra look is scheduled
+	barriers  barriers
 }
 
 // link is the subscription's side of a session. It is replaced, not reused, so that late answers
@@ -119,6 +120,7 @@ func (s *subscription) tick() {
 	if len(s.members) == 0 && idle >= int64(linger) {
 		delete(s.hub.subscriptions, s.table.Name)
 		s.dropLinks()
+		s.interrupt()
 		return
 	}
 	s.look()
@@ -282,6 +284,7 @@ func (s *subscription) interrupt() {
 	for _, m := range s.members {
 		m.flush()
 	}
+	s.endBarrier()
 }
 
 // confirm updates confirmed, and gives the members that this covers their last flush.

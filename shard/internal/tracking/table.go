@@ -63,6 +63,14 @@ func (t *Table) Serve(r *Request, now int64, reply func(*Response)) {
 		reply(&Response{Session: s.id})
 	case s == nil || s.id != r.Session:
 		reply(&Response{})
+	case r.Operation == Update && r.Barrier:
+		t.AfterDelivery(r.Subscription, func() {
+			if t.sessions[r.Subscription] != s {
+				reply(&Response{})
+				return
+			}
+			reply(&Response{Session: s.id})
+		})
 	case r.Operation == Update:
 		t.setPrefixes(s, r)
 		reply(&Response{Session: s.id})

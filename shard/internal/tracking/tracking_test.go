@@ -167,3 +167,20 @@ func TestKeysBeyondTheBudgetAreInvalidated(t *testing.T) {
 		t.Errorf("still reserved: %+v", w.budget.Usage(membudget.Tracking))
 	}
 }
+
+func TestBarrierFollowsTheInvalidationsOrAFlush(t *testing.T) {
+	for want, fault := range map[string]func(*world){
+		"a b job": func(*world) {},
+		"* job":   func(w *world) { w.drops = func(r *Request) bool { return r.Operation == Poll } },
+	} {
+		w := newWorld(t)
+		w.read("a")
+		w.read("b")
+		fault(w)
+		w.write("a")
+		w.primary.Deliver()
+		w.write("b") // it waits for the next poll
+		w.client.AfterInvalidations(func() { w.got = append(w.got, "job") })
+		w.expect(Silence+Interval, want)
+	}
+}

@@ -1,0 +1,38 @@
+package redisserver
+
+import (
+	"bytes"
+
+	"pegasus/engine/redis"
+)
+
+// A producer changes keys and then pushes a job. A worker that caches those keys must get their
+// invalidations before the job, as from a single Redis. So a reply that delivers elements waits for
+// the invalidations of all earlier writes, and is sent behind them.
+
+// delivers reports whether the reply to a command may be a job. t is the open transaction, or nil.
+func (cmd *command) delivers(t *transaction) bool {
+	return !cmd.queued && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.consumes && cmd.Name == "exec")
+}
+
+// delays reports whether a reply has to wait for invalidations. It is then answered again.
+func (t *cache) delays(number uint64, text []byte) bool {
+	c := t.conn
+	if !t.on() || t.target != nil || !c.v3 || c.replies.drops(number) || !c.replies.at(number).delivers {
+		return false
+	}
+	if c.replies.at(number).delivers = false; text[0] == '-' || redis.Empty(text) || !t.client.Relies() {
+		return false
+	}
+	text = bytes.Clone(text)
+	c.host.Queued(len(text))
+	t.client.AfterInvalidations(func() {
+		if c.closed {
+			return
+		}
+		c.host.Queued(-len(text))
+		// A tracked read whose reply comes later needs the invalidations after it too.
+		c.answered(number, 0, append(t.own.encodeHeld(t.readsEnd > number), text...))
+	})
+	return true
+}
