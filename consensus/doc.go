@@ -48,7 +48,7 @@
 // is beyond its log instead, it applies nothing and has itself removed, to learn the rest. As a
 // primary it takes a new ballot, whichever its disk has. It then serves nothing until every member
 // has told it the end of its log, and hands the lead to one that is ahead. Its own log must be
-// durable by then.
+// durable by then. Until a member has answered, it ignores proposals to remove it.
 //
 // A member that does not answer is removed as usual, and may have had more. So the primary and its
 // members durably record a resumption, its ballot and last decree, before it serves. Learners store

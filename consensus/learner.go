@@ -84,6 +84,9 @@ func (r *Replica) remove(node proto.NodeID, out *Effects) {
 		r.forget(p, out)
 		return
 	}
+	if r.trust == unchecked && !p.compared {
+		return // it may have writes that this replica has lost; meta proposes it again
+	}
 	p.drop, r.ask.due = true, true
 }
 

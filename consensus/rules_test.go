@@ -64,6 +64,7 @@ var rules = []rule{
 	{"As a primary it takes a new ballot", []Bug{ReuseForgottenBallot}, ""},
 	{"It then serves nothing", []Bug{WriteWhileComparing, CompareCommittedOnly}, ""},
 	{"Its own log must be durable", []Bug{ResumeBeforeLogged}, ""},
+	{"Until a member has answered", nil, "testdata/group/57_rolled_back_primary_keeps_its_member plays it"},
 	{"A member that does not answer", nil, explains},
 	{"So the primary and its members durably record", []Bug{ResumeUnrecorded, ResumeBeforeDurable, ResumeBeforeMembers}, ""},
 	{"Learners store", []Bug{LineageUntold, LearnBeforeLineage, LearnUninvited, InvitedWhileInstalling, ApplyBeforeLineage, InstallBeforeLineage, FollowedIsBallot}, ""},
