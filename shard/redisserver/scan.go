@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"strconv"
@@ -111,7 +112,9 @@ func (s *Server) cursorMask(m *route.Map) uint64 {
 	if !s.hasVersion(clusterversion.ExactExpiries) || planted(KeepCursor) {
 		return 0
 	}
-	return keystore.CursorID(binary.BigEndian.AppendUint64(nil, uint64(m.App)<<32|uint64(len(m.Entries))))
+	// A CRC, like the ID, is linear: the masks of two counts would turn a position into its neighbour.
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(m.App)<<32|uint64(len(m.Entries))))
+	return binary.BigEndian.Uint64(sum[:]) >> (64 - keystore.CursorBits)
 }
 
 func (s *scanStep) aim(m *route.Map) (reply []byte) {
