@@ -62,6 +62,8 @@ type Config struct {
 	Dial        login.Dial
 	DialTimeout time.Duration
 	MaxWait     time.Duration // timelimit.Limits.Relay
+	// NewWire, unless nil, takes the place of Dial.
+	NewWire func(address string, events peer.Events) Wire
 }
 
 // Relays holds the relayed requests of a shard.

@@ -4,7 +4,6 @@
 package routes
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,10 +14,7 @@ import (
 
 // Routes is the routing cache of a server. It is safe for concurrent use.
 type Routes struct {
-	ask     Ask
-	life    context.Context
-	started time.Time
-	asking  sync.WaitGroup
+	driver Driver
 
 	mu     sync.Mutex
 	tables map[string]*Table
@@ -26,21 +22,16 @@ type Routes struct {
 	advertised map[string]string
 }
 
-// Ask queries the meta servers for a table. "No such table" is a response, not an error.
-type Ask func(ctx context.Context, table string) (*proto.QueryCfgResponse, error)
-
-// New returns a routing cache that refreshes until life ends.
-func New(life context.Context, ask Ask) *Routes {
-	return &Routes{ask: ask, life: life, started: time.Now(), tables: map[string]*Table{}, advertised: map[string]string{}}
+// NewDriven returns a routing cache on the clock of a driver.
+func NewDriven(d Driver) *Routes {
+	return &Routes{driver: d, tables: map[string]*Table{}, advertised: map[string]string{}}
 }
 
 const (
 	// maxTables bounds the cache, because clients may name any table.
 	maxTables = 1000
-	// queryTimeout is the timeout of a query. lookEvery is the refresh interval of a table without
-	// routing errors, which may have been renamed.
-	queryTimeout = 10 * time.Second
-	lookEvery    = 10 * time.Second
+	// lookEvery is the refresh interval of a table without routing errors, which may have been renamed.
+	lookEvery = 10 * time.Second
 	// maxRedirectAge is the maximum age of a view by which a client is redirected. No server
 	// rejects such a command, so nothing else would reveal a stale view.
 	maxRedirectAge = 250 * time.Millisecond
@@ -57,8 +48,8 @@ type Table struct {
 	mu     sync.Mutex // guards the following
 	route  route.Table
 	asking bool
-	// silent has the servers whose partitions are queried again and again, and until when, as time
-	// since Routes.started.
+	// silent has the servers whose partitions are queried again and again, and until when, by the
+	// driver's clock.
 	silent map[string]time.Duration
 }
 
@@ -67,7 +58,7 @@ type View struct {
 	Map  *route.Map    // nil before the first answer
 	Gone proto.ErrCode // why there is no such table; proto.ErrOK when there is
 
-	asked time.Duration // when its query began, as time since Routes.started
+	asked time.Duration // when its query began, by the driver's clock
 }
 
 // Table returns the table of a name, which need not exist.
@@ -89,15 +80,12 @@ func (r *Routes) Table(name string) *Table {
 	return t
 }
 
-// Wait returns when all queries have ended. The context passed to New must have ended.
-func (r *Routes) Wait() { r.asking.Wait() }
-
 // View returns the current view, and starts a refresh if there is no map, or once per lookEvery.
 func (t *Table) View() *View {
 	v := t.seen.Load()
 	due := !t.looked.Load() && !t.looked.Swap(true)
 	if due { // a timer, because every command would read the clock several times
-		time.AfterFunc(lookEvery, func() { t.looked.Store(false) })
+		t.routes.driver.After(lookEvery, func() { t.looked.Store(false) })
 	}
 	if due || v.Map == nil {
 		t.mu.Lock()
@@ -110,7 +98,7 @@ func (t *Table) View() *View {
 
 // Recent reports whether a view is at most moment old. If not, it starts a refresh.
 func (t *Table) Recent(v *View) bool {
-	if (v.Map != nil || v.Gone != proto.ErrOK) && time.Since(t.routes.started)-v.asked <= maxRedirectAge {
+	if (v.Map != nil || v.Gone != proto.ErrOK) && t.routes.driver.Now()-v.asked <= maxRedirectAge {
 		return true
 	}
 	t.mu.Lock()
@@ -133,38 +121,29 @@ func (t *Table) Suspect(part int32, m *route.Map) {
 // kick starts a refresh unless one is running.
 func (t *Table) kick() {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.asking || t.routes.life.Err() != nil {
-		return
-	}
+	idle := !t.asking
 	t.asking = true
-	t.routes.asking.Go(t.ask)
+	t.mu.Unlock()
+	if idle {
+		t.ask()
+	}
 }
 
 // ask queries the meta servers until no refresh is pending.
 func (t *Table) ask() {
-	r := t.routes
-	for {
-		t.mu.Lock()
-		_, wait, ok := t.route.Next(time.Since(r.started))
-		if !ok && wait < 0 || r.life.Err() != nil {
-			t.asking = false
-			t.mu.Unlock()
-			return
-		}
-		t.mu.Unlock()
-		if !ok {
-			select {
-			case <-time.After(wait):
-			case <-r.life.Done():
-			}
-			continue
-		}
-		// Regardless of which partition is suspect, the answer has all of them.
-		ctx, cancel := context.WithTimeout(r.life, queryTimeout)
-		resp, err := r.ask(ctx, t.Name)
-		cancel()
-		t.learn(resp, err)
+	d := t.routes.driver
+	t.mu.Lock()
+	_, wait, due := t.route.Next(d.Now())
+	t.asking = due || wait >= 0
+	t.mu.Unlock()
+	switch {
+	case due: // regardless of which partition is suspect, the answer has all of them
+		d.Query(t.Name, func(resp *proto.QueryCfgResponse, err error) {
+			t.learn(resp, err)
+			t.ask()
+		})
+	case wait >= 0:
+		d.After(wait, t.ask)
 	}
 }
 
@@ -175,7 +154,7 @@ func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.suspectSilent()
-	now := time.Since(t.routes.started)
+	now := t.routes.driver.Now()
 	if err != nil {
 		t.route.Fail(now)
 		return

@@ -63,7 +63,7 @@ func (r *Routes) SuspectServer(address string, watch time.Duration) {
 		}
 	}
 	r.mu.Unlock()
-	until := time.Since(r.started) + watch
+	until := r.driver.Now() + watch
 	for _, t := range r.all() {
 		found := false
 		t.mu.Lock()
@@ -98,6 +98,6 @@ func (t *Table) suspectPrimary(address string) (found bool) {
 // suspectSilent asks for another query while a watched server leads partitions. The caller holds
 // mu.
 func (t *Table) suspectSilent() {
-	now := time.Since(t.routes.started)
+	now := t.routes.driver.Now()
 	maps.DeleteFunc(t.silent, func(address string, until time.Duration) bool { return now >= until || !t.suspectPrimary(address) })
 }
