@@ -157,6 +157,11 @@ var arrows = map[string][]string{
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
+	"shard/sim/redissim": {
+		"shard/sim", "shard/redisserver", "shard/internal/blocking", "shard/internal/inspect", "shard/internal/relay", "shard/internal/routes",
+		"shard/internal/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch",
+		"netcore/...",
+	},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 		"engine/redis", "engine/redis/keystore", "shard/internal/reaper", "shard/internal/readlane", "netcore/clusterversion", "netcore/resp",

@@ -22,10 +22,11 @@ const (
 var (
 	// manual tests do nothing without a flag or a variable, which other make targets pass.
 	manual = map[string][]string{
-		"engine/rocks":     {"TestCrashChild"},
-		"metasvc/core":     {"TestScale", "TestScaleOfDaemon", "TestScaleOfJobs", "TestScaleOfLeader"},
-		"shard/sim":        {"TestFreshSeeds", "TestSeed", "TestSteps"},
-		"shard/sim/dupsim": {"TestFreshSeeds", "TestSeed"},
+		"engine/rocks":       {"TestCrashChild"},
+		"metasvc/core":       {"TestScale", "TestScaleOfDaemon", "TestScaleOfJobs", "TestScaleOfLeader"},
+		"shard/sim":          {"TestFreshSeeds", "TestSeed", "TestSteps"},
+		"shard/sim/dupsim":   {"TestFreshSeeds", "TestSeed"},
+		"shard/sim/redissim": {"TestFreshSeeds", "TestSeed"},
 	}
 
 	// longest packages start first, so that none of them runs alone at the end.

@@ -9,9 +9,13 @@ import (
 	"pegasus/engine/receipt"
 )
 
-// onceFocus has the settings for the bugs that show only when a restarted node becomes the primary.
+// onceFocus has the settings for the bugs that show only when a restarted node becomes the primary,
+// or when a long pipeline loses many attempts.
 var onceFocus = map[receipt.Bug]func(*Options){
-	receipt.AcceptFutureID:        func(o *Options) { o.Once.WrongClocks, o.Once.Snapshots = true, 0 },
+	receipt.AcceptFutureID: func(o *Options) { o.Once.WrongClocks, o.Once.Snapshots = true, 0 },
+	receipt.KeepSupersededLocal: func(o *Options) {
+		o.Once.Depth, o.Once.Pipelines, o.Once.Timeout, o.Think = 6, 4, 15*second, 20*millisecond
+	},
 	receipt.RestoreOldSnapshot:    func(o *Options) { o.FlushEvery, o.Once.Snapshots = 500*millisecond, 50 },
 	receipt.RestoreWithoutHorizon: func(o *Options) { o.FlushEvery, o.Once.Snapshots, o.Once.Budget = 500*millisecond, 100, 1<<10 },
 }

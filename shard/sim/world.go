@@ -18,6 +18,12 @@ func (w *World) Now() int64 { return w.q.now }
 // After runs do in d nanoseconds.
 func (w *World) After(d int64, do func()) { w.q.after(d, do) }
 
+// RunUntil runs the events up to a time. It serves a world without clusters.
+func (w *World) RunUntil(at int64) {
+	for w.q.step(at) {
+	}
+}
+
 // Events is how many have happened.
 func (w *World) Events() uint64 { return w.q.done }
 
