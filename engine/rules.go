@@ -74,14 +74,19 @@ func (r *Rules) apply(now, expire uint32, key []byte) (left uint32, changed, dro
 		case o.Op == RuleDelete:
 			return expire, changed, true
 		case o.Op == RuleTTLFromNow:
-			expire, changed = now+o.Value, true
+			expire, changed = postponed(now, o.Value), true
 		case o.Op == RuleTTLFromExpiry && expire != 0:
-			expire, changed = expire+o.Value, true
+			expire, changed = postponed(expire, o.Value), true
 		case o.Op == RuleTTLTimestamp:
 			expire, changed = o.Value-uint32(EpochOffset), true
 		}
 	}
 	return expire, changed, false
+}
+
+// postponed adds seconds to an expiry. It saturates, because wrapping would expire the record.
+func postponed(expire, seconds uint32) uint32 {
+	return max(expire, uint32(min(uint64(expire)+uint64(seconds), LastExpiry)))
 }
 
 func (o *Operation) matches(now, expire uint32, hashKey, sortKey []byte) bool {

@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -81,6 +82,13 @@ type Value struct {
 
 // Expired tells whether a record with this expiry is gone at now (seconds since EpochOffset).
 func Expired(expire, now uint32) bool { return expire > 0 && expire <= now }
+
+const (
+	// Forever is an expiry that never comes, and that a default TTL does not replace.
+	Forever = math.MaxUint32 - 1
+	// LastExpiry, in February 2152, stands for all later times.
+	LastExpiry = Forever - 1
+)
 
 // TombstoneLife is how long a compaction keeps a tombstone: an older write of another cluster that
 // comes later than that brings the record back.

@@ -100,6 +100,12 @@ bool matches(const Operation &op, uint32_t now, uint32_t expire, const rocksdb::
     return !op.rules.empty();
 }
 
+// Adds seconds to an expiry, up to engine.LastExpiry.
+uint32_t postponed(uint32_t expire, uint32_t seconds)
+{
+    return std::max(expire, uint32_t(std::min<uint64_t>(uint64_t(expire) + seconds, UINT32_MAX - 2)));
+}
+
 // The following functions repeat engine/rediskeys.go.
 using namespace std::string_view_literals;
 constexpr auto redis_head = "\0h"sv, redis_stage = "\0d"sv, redis_generation = "\0g"sv;
@@ -306,12 +312,12 @@ private:
             case 0:
                 return true;
             case 1:
-                *expire = _now + op.value;
+                *expire = postponed(_now, op.value);
                 *set = true;
                 break;
             case 2:
                 if (*expire != 0) {
-                    *expire += op.value;
+                    *expire = postponed(*expire, op.value);
                     *set = true;
                 }
                 break;

@@ -30,6 +30,8 @@ func ruleSets(r *rand.Rand) []*engine.Rules {
 		one(engine.RuleTTLTimestamp, engine.EpochOffset, hash(engine.MatchPrefix, "a")),       // ends their expiry
 		one(engine.RuleTTLTimestamp, engine.EpochOffset+1<<31, hash(engine.MatchPrefix, "a")), // far away
 		one(engine.RuleDelete, 0, hash(engine.MatchPrefix, "")),
+		one(engine.RuleTTLFromNow, 1<<32-1, hash(engine.MatchPrefix, "a")), // beyond the last expiry
+		one(engine.RuleTTLFromExpiry, 1<<32-1, hash(engine.MatchPrefix, "a")),
 	}
 	for range 10 {
 		rules := &engine.Rules{}
