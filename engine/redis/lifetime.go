@@ -10,10 +10,11 @@ import (
 // expiryIn converts a time argument. past means that the time has passed. ok is false for a time
 // that overflows.
 func (w *Work) expiryIn(n int64, u unit) (e keystore.Expiry, past, ok bool) {
-	if most := math.MaxInt64 / 1000 * u.perSecond; n > most || n < -most {
+	factor := 1000 / u.perSecond
+	if n > math.MaxInt64/factor || n < math.MinInt64/factor {
 		return e, false, false
 	}
-	now, given := w.Now(), n*(1000/u.perSecond)
+	now, given := w.Now(), n*factor
 	if e.At = given; !u.absolute {
 		if given > math.MaxInt64-now {
 			return e, false, false

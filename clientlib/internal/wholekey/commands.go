@@ -2,7 +2,6 @@ package wholekey
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -144,7 +143,7 @@ const exactExpiryWithin = 10 * time.Minute
 
 // StringExpiry rounds a distant expiry up to a whole second, which saves a string a second record.
 func StringExpiry(expires int64) int64 {
-	if late := expires % 1000; late != 0 && expires < math.MaxInt64-1000 && time.Until(time.UnixMilli(expires)) > exactExpiryWithin {
+	if late := expires % 1000; late != 0 && expires < keystore.LastRounded && time.Until(time.UnixMilli(expires)) > exactExpiryWithin {
 		return expires - late + 1000
 	}
 	return expires

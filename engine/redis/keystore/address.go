@@ -60,7 +60,7 @@ func IsPositional(local []byte) bool {
 // ExactExpiry returns the Unix milliseconds in a record of RoleExact, or 0 if they do not belong to
 // its expiry, given in Unix seconds.
 func ExactExpiry(value []byte, expires int64) int64 {
-	if at := decodeMillis(value); at > 0 && (at+999)/1000 == expires {
+	if at := decodeMillis(value); at > 0 && (min(at, LastRounded)+999)/1000 == expires {
 		return at
 	}
 	return 0

@@ -3,6 +3,7 @@ package keystore
 import (
 	"bytes"
 	"cmp"
+	"math"
 
 	"pegasus/engine"
 	"pegasus/netcore/clusterversion"
@@ -106,7 +107,8 @@ func (k *Key) leaveToOwner() bool {
 		return false
 	}
 	idle := max(engine.TimetagTimestamp(stored.timetag)/1000, stored.expiresAt)
-	if end := idle + engine.TombstoneLife.Milliseconds(); end > k.w.Now() {
+	life := engine.TombstoneLife.Milliseconds()
+	if end := min(idle, math.MaxInt64-life) + life; end > k.w.Now() {
 		if stored.hasWork() {
 			k.schedule(end)
 		}

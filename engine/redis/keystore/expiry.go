@@ -2,7 +2,6 @@ package keystore
 
 import (
 	"encoding/binary"
-	"math"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
@@ -11,7 +10,8 @@ import (
 // A record's header has an expiry in seconds. Strings and plain keys round their deadline up to it,
 // and keep the milliseconds in a markExact record. That record has the same expiry in its header
 // and applies only while the key's does, so writers that know nothing of it cannot be misled. It is
-// read in the key's last second, and by commands that report the deadline.
+// read in the key's last second, and by commands that report the deadline. It also keeps a deadline
+// that is too late for a header.
 
 // Expiry is the time at which a key or a field ends.
 type Expiry struct {
@@ -26,8 +26,10 @@ const (
 	// The same for a time that was given in milliseconds.
 	exactMillis = 600_000
 
-	// forever is an expiry that never comes, and that a default TTL does not replace.
-	forever = math.MaxUint32 - 1
+	// LastRounded is the latest deadline that a header can hold, in Unix milliseconds.
+	LastRounded = 1000 * (engine.LastExpiry + engine.EpochOffset)
+
+	forever = engine.Forever
 )
 
 // MayRound reports whether a time in whole seconds is far enough away, in milliseconds, to be
@@ -37,7 +39,7 @@ func MayRound(away int64, inSeconds bool) bool {
 }
 
 // RoundedUp returns the deadline that a coarse expiry is stored with.
-func (e Expiry) RoundedUp() int64 { return millisOf(secondOf(e.At)) }
+func (e Expiry) RoundedUp() int64 { return max(millisOf(secondOf(e.At)), e.At) }
 
 // Now returns the time of the evaluation in Unix milliseconds.
 func (w *Tx) Now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
@@ -49,7 +51,7 @@ func secondOf(at int64) uint32 {
 	if at == 0 {
 		return 0
 	}
-	return uint32(min(max((at-1)/1000+1-engine.EpochOffset, 2), forever-1))
+	return uint32(min(max((at-1)/1000+1-engine.EpochOffset, 2), engine.LastExpiry))
 }
 
 // recordExpiry converts the expiry in a record's header.
@@ -116,7 +118,7 @@ func (k *Key) hasExpired() bool {
 // setRecordExpiry chooses the expiry for the next records of a string or a plain key.
 func (k *Key) setRecordExpiry(e Expiry) {
 	k.expire, k.exact = secondOf(e.At), 0
-	if e.At == 0 || e.Coarse {
+	if e.At == 0 || e.Coarse && e.At <= LastRounded {
 		k.removeExact() // an earlier deadline may have fallen into the same second
 	} else {
 		k.exact = e.At

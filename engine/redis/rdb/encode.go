@@ -71,6 +71,7 @@ type Encoder struct {
 	size     int64  // of the encoded items
 	expiring int64  // fields with an expiry
 	earliest int64  // of those expiries
+	latest   int64
 	stream   streamEncoder
 	scratch  []byte
 }
@@ -134,6 +135,7 @@ func (e *Encoder) appendField(b []byte, i *keystore.Item) []byte {
 		if e.expiring++; e.expiring == 1 || i.Expires < e.earliest {
 			e.earliest = i.Expires
 		}
+		e.latest = max(e.latest, i.Expires)
 	}
 	b = append(appendInt64(b, i.Expires), 0, 0, 0, 0)
 	start := len(b)
@@ -184,6 +186,8 @@ func (e *Encoder) Value() (*Value, error) {
 	switch {
 	case e.count == 0 && e.kind != keystore.KindString && e.kind != keystore.KindStream:
 		return nil, Error("it has no elements")
+	case e.latest > maxFieldExpiry:
+		return nil, Error("a field expires after the year 10889, and Redis loads no such field")
 	case v.Version > e.Newest && e.kind == keystore.KindHash:
 		return nil, Error("a hash with expiring fields needs Redis " + v.Version.Release())
 	case v.Version > e.Newest:
