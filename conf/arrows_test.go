@@ -64,7 +64,7 @@ var arrows = map[string][]string{
 	// its own.
 	"engine/receipt":           {"engine", "netcore/proto"},
 	"engine/watch":             {"netcore/proto"},
-	"engine/rrdb":              {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant"},
+	"engine/rrdb":              {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"netcore/resp":             {},
 	"engine/redis/keystore":    {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis":             {"engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},

@@ -35,7 +35,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	p.settings.ValidateHash = p.validates()
 	p.setSlowAfter()
 	p.throttles = newRateLimits(&p.settings, max(p.partitions(), 1))
-	p.env.DefaultTTL = p.settings.DefaultTTL
+	p.env.DefaultTTL, p.env.Rules = p.settings.DefaultTTL, p.settings.Rules
 	p.env.RawCopy, p.env.CopiedUntilUS = p.settings.RawCopy, p.settings.CopiedUntilUS
 	p.env.RedisSlots, p.env.RedisSingle = app.RedisSlots(), app.RedisLayout() == proto.LayoutSingle
 	events, _ := redis.ParseEventClasses(app.Envs[redis.EnvNotifications]) // none if invalid

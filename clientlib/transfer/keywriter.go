@@ -186,8 +186,8 @@ func (k *keyWriter) str(rows []*keyRow) error {
 		p := &keystore.Piece{Key: r.HashKey, Kind: keystore.KindString, Items: []keystore.Item{{Value: r.Value}}, First: true, Last: true}
 		if len(rows) > 1 {
 			p.Expires = keystore.ExactExpiry(rows[1].Value, r.Expires.Unix())
-		} else if !r.Expires.IsZero() {
-			p.Expires = r.Expires.UnixMilli()
+		} else {
+			p.Expires = keystore.DeadlineOfRecord(r.Expires)
 		}
 		return k.keys.Add(p, func(result wholekey.Result) error {
 			if result.Refusal != "" {

@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib/internal/wholekey"
 	"pegasus/clientlib/tabular"
 	"pegasus/clientlib/tabular/files"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
 
@@ -339,8 +340,8 @@ func (w *writer) resolveConflict(ctx context.Context, rec *tabular.Record, confl
 		return false, conflict
 	}
 	set := wholekey.Words("SET", rec.HashKey, rec.Value)
-	if !rec.Expires.IsZero() {
-		set = append(set, wholekey.Words("PXAT", rec.Expires.UnixMilli())...)
+	if at := keystore.DeadlineOfRecord(rec.Expires); at != 0 {
+		set = append(set, wholekey.Words("PXAT", at)...)
 	}
 	_, err = wholekey.Remote{Table: w.m.Table, Key: rec.HashKey}.Do(ctx, set)
 	return true, err

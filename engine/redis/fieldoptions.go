@@ -120,6 +120,9 @@ func hgetex(c *call) {
 		}
 	}
 	k.EndChanges(c.Edits() > edits)
+	if o.given && o.expiry.At == 0 {
+		c.keepFieldsPersistent()
+	}
 }
 
 func hsetex(c *call) {

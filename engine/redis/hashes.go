@@ -307,6 +307,18 @@ func hpersist(c *call) {
 			k.PutField(name, value, 0)
 			return changed
 		})
+		c.keepFieldsPersistent()
+	}
+}
+
+// keepFieldsPersistent ends a command that persists fields. Those of native clients would otherwise
+// get the table's default TTL.
+func (c *call) keepFieldsPersistent() {
+	if !c.Env.HasFilter() {
+		return
+	}
+	if k := c.Open(c.words[1]); k.Exists() && k.Kind() == keystore.KindHash {
+		k.KeepPersistent()
 	}
 }
 

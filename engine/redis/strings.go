@@ -200,10 +200,10 @@ func getex(c *call) {
 	case k.Kind() == keystore.KindNone || !l.given:
 	case l.past:
 		k.Clear()
+	case l.expiry.At == 0 && k.Deadline() == 0:
+		k.KeepPersistent()
 	case l.expiry != k.Expiry():
 		k.ExpireAt(l.expiry)
-	default:
-		k.KeepPersistent()
 	}
 }
 

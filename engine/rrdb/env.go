@@ -6,6 +6,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/watch"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -37,7 +38,8 @@ type Env struct {
 	// chunks; 0: keystore.ChunkAbove.
 	RedisChunkAbove int
 	// RedisHeads is false if the partition has no known Redis keys other than strings of one record.
-	RedisHeads bool
+	RedisHeads   bool
+	redisWritten bool // see NoteRedisHead
 	// RawCopy says that a table is being copied into this one record by record. Native writes are
 	// then not checked against Redis collections.
 	RawCopy bool
@@ -59,8 +61,16 @@ type Env struct {
 	DuplicateVerdict []byte
 	// Watches holds the watched Redis keys; nil unless this replica is the primary.
 	Watches *watch.Set
+	// Rules are the table's compaction rules; nil: none.
+	Rules *engine.Rules
+}
 
-	redisWritten bool // see NoteRedisHead
+// HasFilter reports whether the table has a default TTL or compaction rules.
+func (env *Env) HasFilter() bool { return env.DefaultTTL != 0 || env.Rules != nil }
+
+// PrimaryFilters reports whether only the primary applies them; see engine.PassStepKey.
+func (env *Env) PrimaryFilters() bool {
+	return env.HasFilter() && env.Version >= clusterversion.ExactExpiries
 }
 
 // discards reports whether an arriving record has expired, and need not be stored. A provisional

@@ -34,7 +34,7 @@ func AppendTTLReply(dst []byte, env *Env, outcome engine.Outcome, raw []byte) []
 		reply.Error = proto.StorageIOError
 	case !exist:
 		reply.Error = proto.StorageNotFound
-	case v.Expire == 0:
+	case v.Expire == 0, v.Expire == engine.Forever:
 		reply.Seconds = -1
 	default:
 		reply.Seconds = int32(v.Expire - env.NowEpoch)

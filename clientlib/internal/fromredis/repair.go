@@ -114,7 +114,7 @@ func (r *Repair) scan(ctx context.Context, p, count int, found func(misplacedRec
 			misrouted, tagged := p == 0 && home != 0, home == p && !bytes.Equal(keystore.HashKey(key), key)
 			if len(sortKey) == 0 && len(key) > 0 && (misrouted || tagged) {
 				s := misplacedRecord{partition: p, key: key, value: kv.Value}
-				if kv.HasExpire && kv.Expire != 0 {
+				if kv.HasExpire && kv.Expire != 0 && uint32(kv.Expire) != engine.Forever {
 					s.expires = 1000 * (int64(uint32(kv.Expire)) + engine.EpochOffset)
 				}
 				found(s)

@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"encoding/binary"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
@@ -18,6 +19,9 @@ type Expiry struct {
 	At int64 // Unix milliseconds; 0: never
 	// Coarse allows rounding up to a whole second, which saves the markExact record.
 	Coarse bool
+	// persistent is set instead of At for a string that must not get an expiry from the table's
+	// default TTL or compaction rules. Its header says forever.
+	persistent bool
 }
 
 const (
@@ -56,10 +60,19 @@ func secondOf(at int64) uint32 {
 
 // recordExpiry converts the expiry in a record's header.
 func recordExpiry(second uint32) Expiry {
-	if second == 0 {
-		return Expiry{}
+	if second == 0 || second == forever {
+		return Expiry{persistent: second == forever}
 	}
-	return Expiry{millisOf(second), true}
+	return Expiry{At: millisOf(second), Coarse: true}
+}
+
+// DeadlineOfRecord converts the expiry that a native client has read from a string to Unix
+// milliseconds, or to 0 if the string has none.
+func DeadlineOfRecord(expires time.Time) int64 {
+	if expires.IsZero() || expires.UnixMilli() == millisOf(forever) {
+		return 0
+	}
+	return expires.UnixMilli()
 }
 
 // DefaultExpiry returns the expiry of a key that is created without one.
@@ -87,9 +100,9 @@ func decodeMillis(value []byte) int64 {
 func (k *Key) Expiry() Expiry {
 	switch {
 	case k.extended:
-		return Expiry{k.expiresAt, k.rounded}
-	case k.expire == 0:
-		return Expiry{}
+		return Expiry{k.expiresAt, k.rounded, k.expiresAt == 0 && k.w.Env.PrimaryFilters()}
+	case k.expire == 0, k.expire == forever:
+		return recordExpiry(k.expire)
 	case k.exact == 0:
 		k.exact = -1
 		if v, exist := k.w.get(k.home([]byte(markExact))); exist && secondOf(decodeMillis(v.User)) == k.expire {
@@ -118,6 +131,9 @@ func (k *Key) hasExpired() bool {
 // setRecordExpiry chooses the expiry for the next records of a string or a plain key.
 func (k *Key) setRecordExpiry(e Expiry) {
 	k.expire, k.exact = secondOf(e.At), 0
+	if e.persistent && k.kind == KindString {
+		k.expire = forever
+	}
 	if e.At == 0 || e.Coarse && e.At <= LastRounded {
 		k.removeExact() // an earlier deadline may have fallen into the same second
 	} else {
@@ -160,6 +176,7 @@ func (k *Key) setExpiresAt(e Expiry) {
 // ExpireAt sets the expiry of a key that exists.
 func (k *Key) ExpireAt(e Expiry) {
 	if k.isPlainString() {
+		e.persistent = e.At == 0 && k.w.Env.PrimaryFilters()
 		k.Assign(k.str, e)
 		return
 	}
@@ -183,16 +200,21 @@ func (k *Key) ExpireAt(e Expiry) {
 	k.storeHead()
 }
 
-// KeepPersistent rewrites a string without an expiry that was subject to an earlier default TTL or
-// compaction rule. An unfinished compaction, or one on another replica, may have given the old
-// record an expiry.
+// KeepPersistent is PERSIST for a key without an expiry. It keeps the table's default TTL and
+// compaction rules from giving the key one.
 func (k *Key) KeepPersistent() {
-	until := k.w.Env.FilteredUntilUS
-	if until == 0 || !k.isPlainString() || k.expire != 0 {
-		return
-	}
-	if v, exist := k.w.get(k.home()); exist && engine.TimetagTimestamp(v.Timetag) <= until {
-		k.w.put(k.home(), k.str, 0)
+	switch env := k.w.Env; {
+	case k.kind == KindHash && !k.hasHead && env.HasFilter() && len(k.w.hash) > 0:
+		k.storeHead() // they spare the records under a head
+	case !k.isPlainString() || k.expire != 0:
+	case env.PrimaryFilters():
+		k.expire = forever
+		k.w.put(k.home(), k.str, forever)
+	case env.FilteredUntilUS != 0:
+		// Before the removal of the setting, a compaction on any replica may have set an expiry.
+		if v, exist := k.w.get(k.home()); exist && engine.TimetagTimestamp(v.Timetag) <= env.FilteredUntilUS {
+			k.w.put(k.home(), k.str, 0)
+		}
 	}
 }
 

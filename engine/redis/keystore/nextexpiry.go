@@ -78,8 +78,5 @@ func ExpiryOfRecord(role Role, v engine.Value) int64 {
 	default:
 		return 0
 	}
-	if v.Expire == forever {
-		return 0
-	}
 	return recordExpiry(v.Expire).At
 }

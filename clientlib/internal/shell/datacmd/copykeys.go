@@ -233,9 +233,7 @@ func (p *partitionCopy) mayWriteAsString(r *clientlib.Record) (bool, error) {
 
 func stringPiece(r *clientlib.Record) *keystore.Piece {
 	p := &keystore.Piece{Key: r.HashKey, Kind: keystore.KindString, Items: []keystore.Item{{Value: r.Value}}, First: true, Last: true}
-	if !r.Expires.IsZero() {
-		p.Expires = r.Expires.UnixMilli()
-	}
+	p.Expires = keystore.DeadlineOfRecord(r.Expires)
 	return p
 }
 
