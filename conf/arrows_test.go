@@ -106,6 +106,7 @@ var arrows = map[string][]string{
 	"shard/internal/writepath":  {"engine/watch", "engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
 	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
+	"shard/internal/filterpass": {"shard/internal/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
 
 	"shard/admin": {
 		"shard/internal/auth", "shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",

@@ -166,7 +166,7 @@ type Upkeep interface {
 
 // TableOptions are the table's settings that matter below the handlers.
 type TableOptions struct {
-	DefaultTTL uint32 // seconds; 0 = none. Given by the compaction filter to records without an expiry
+	DefaultTTL uint32 // seconds; 0 = none. Given by the compaction filter, or a pass, to records without an expiry
 	// PartitionVersion is partition_count-1 when the split check is on and -1 when it is off: then no record is stale.
 	PartitionVersion int32
 	PartitionIndex   int32

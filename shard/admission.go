@@ -51,6 +51,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	if p.life.Open() {
 		p.tune()
 		p.compact.StartIfDue(&p.settings.Compaction, p.shard.node.clock.Read())
+		p.tickFilterPass(p.shard.node.clock.Read())
 	}
 	p.setMembers()
 	p.shared.join()

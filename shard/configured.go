@@ -136,6 +136,7 @@ func (p *partition) applyClusterVersion() {
 	if p.replica != nil && p.shard.node.cluster.Version() >= clusterversion.HistoryChecksums {
 		p.replica.EnableChecksums()
 	}
+	p.updateStoreOptions() // see forCompactions
 }
 
 // A partition's timestamps never go back, so they stay in the future when the cluster time goes

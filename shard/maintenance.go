@@ -64,6 +64,7 @@ func (sh *Shard) tick() {
 		resumeMove(p)
 		p.reaper.Tick(sh.node.redis != nil)
 		p.compact.StartIfDue(&p.settings.Compaction, wall)
+		p.tickFilterPass(wall)
 		p.hotReads.Look(now)
 		p.hotWrites.Look(now)
 		if records > 0 && p.assigned.refresh() {

@@ -36,6 +36,7 @@ import (
 	"pegasus/shard/internal/duplicate"
 	"pegasus/shard/internal/encrypt"
 	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/filterpass"
 	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
@@ -76,6 +77,7 @@ type Node struct {
 	recording   *lane.Lane // ballots and UUIDs made durable
 	opening     *lane.Lane // stores made or opened
 	compacting  *compaction.Server
+	passPace    filterpass.Pace
 	dialer      *lane.Lane
 	leases      *nodeLeases
 	peerDialer  *peer.Dialer

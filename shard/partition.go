@@ -14,6 +14,7 @@ import (
 	"pegasus/shard/internal/compaction"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/fairshare"
+	"pegasus/shard/internal/filterpass"
 	"pegasus/shard/internal/health"
 	"pegasus/shard/internal/hotkey"
 	"pegasus/shard/internal/lookup"
@@ -87,6 +88,7 @@ type partition struct {
 
 	heldUntil int64 // loop time until which commands of Redis are held back; see keepRedisOrder
 
+	pass     filterpass.Pass
 	reaper   reaper.Reaper
 	told     health.Replica
 	scanners rrdb.Scans
@@ -113,6 +115,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.assigned.Self, p.integrity.p, p.tasks.p = sh.node.id, p, p
 	p.records.Owner = p
 	p.reaper.Loop, p.reaper.Replica = featureHost{sh}, featureReplica{p}
+	p.pass = filterpass.Pass{Loop: featureHost{sh}, Replica: featureReplica{p}, Pace: &sh.node.passPace, Ended: sh.node.statusChanged}
 	p.writes.Shard, p.writes.Replica = &sh.mutations, p
 	p.writes.Receipts.Budget = &sh.mutations.Budget
 	p.receipts.p, p.receipts.Table = p, &p.writes.Receipts

@@ -47,6 +47,9 @@ func (s *metaServer) Status(sizes bool, done func(*proto.NodeStatusReport)) {
 }
 
 func (p *partition) compactStatus() proto.ManualCompactionStatus {
+	if p.awaitsFilterPass() {
+		return proto.CompactionRunning
+	}
 	return p.compact.Status(&p.settings.Compaction, p.shard.node.clock.Now())
 }
 
@@ -60,6 +63,9 @@ func loadOf(p *partition) proto.ReplicaLoad {
 	l := p.told.Load(p.shard.loop.Now(), p.meter.Traffic(), recent)
 	l.GPID, l.DiskTag = p.gpid, p.dir.Tag
 	l.ManualCompact, l.ManualCompactEnded = int32(p.compactStatus()), p.compact.EndedBy(n.clock.Now())
+	if p.awaitsFilterPass() {
+		l.ManualCompactEnded = 0
+	}
 	return l
 }
 

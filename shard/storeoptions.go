@@ -19,7 +19,7 @@ func (n *Node) storeOptions(p *partition) rocks.Options {
 func (n *Node) storeOptionsOf(g proto.GPID, partitions int32, s *tableenv.Settings) rocks.Options {
 	o := n.opts.Store
 	o.Shared = n.shared
-	o.Table = s.TableOptions(g.Part, partitions)
+	o.Table = n.forCompactions(s.TableOptions(g.Part, partitions))
 	o.Levels, o.Compression = s.Levels, s.Tuning.Compression
 	o.LoadFiles = func(load int64) ([]string, error) { return bulkload.Staged(n.disks, g, load) }
 	if w := s.Tuning.WriteBufferBytes; w != 0 {
@@ -37,7 +37,7 @@ func (p *partition) tableOptions() engine.TableOptions {
 // writes from before the split, and it sends its whole store if its log did not reach back far
 // enough.
 func (p *partition) storeTable() engine.TableOptions {
-	o := p.tableOptions()
+	o := p.shard.node.forCompactions(p.tableOptions())
 	if p.shared.keepsHalf = p.shared.lacksPreSplitWrites(); p.shared.keepsHalf {
 		o.PartitionVersion = -1
 	}

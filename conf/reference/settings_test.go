@@ -11,7 +11,7 @@ const setByDuplication = "Set by `add_dup` on a table that it creates in the oth
 // settings describes each table setting. Types and ranges come from the validation rules.
 var settings = map[string]string{
 	"default_ttl": "Seconds to live for records that are written without a TTL. 0 or unset: they do not expire. " +
-		"See also [Redis keys](../develop/redis.md#default-ttl-and-compaction-rules).",
+		"Older records get it from a [manual compaction](../operate/tables.md#default-ttl-and-compaction-rules).",
 	"business.info": "Free text for operators; the servers ignore it.",
 	"backup.archive": "Provider that receives the table's log, for " +
 		"[point-in-time restore](../operate/backup.md).",
@@ -59,7 +59,7 @@ var settings = map[string]string{
 		"`3:00,21:00`.",
 	"manual_compact.periodic.target_level":                "As for `once`.",
 	"manual_compact.periodic.bottommost_level_compaction": "As for `once`.",
-	"user_specified_compaction": "JSON rules by which compactions delete records or change their " +
+	"user_specified_compaction": "JSON rules by which manual compactions delete records or change their " +
 		"TTL. Write them with `add_compaction_operation`. They spare Redis collections.",
 	"replica_access_controller.allowed_users": "Comma-separated users of the table; see " +
 		"[authorization](../operate/authorization.md).",

@@ -73,7 +73,7 @@ func MoreArguments(n int) string { return fmt.Sprintf("... (%d more arguments)",
 
 func asClientSent(words []string) []string {
 	switch {
-	case len(words) == 0, words[0] == Reap, words[0] == Watched, words[0] == NotifyFlags:
+	case len(words) == 0, words[0] == Reap, words[0] == FilterStep, words[0] == Watched, words[0] == NotifyFlags:
 		return nil
 	case words[0] == FirstOf:
 		return words[1:]

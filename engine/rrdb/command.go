@@ -18,6 +18,13 @@ func (env *Env) Remove(b *engine.BatchBuilder, key []byte) { env.remove(b, key) 
 // Lasting returns the expiry of a record that is written without a TTL.
 func (env *Env) Lasting() uint32 { return env.expiry(0) }
 
+// TableOptions returns the options by which a pass treats the records of the partition.
+func (env *Env) TableOptions() engine.TableOptions {
+	return engine.TableOptions{
+		DefaultTTL: env.DefaultTTL, Rules: env.Rules, PartitionVersion: env.PartitionVersion, PartitionIndex: env.GPID.Part,
+	}
+}
+
 // Owns reports whether a record belongs to this partition, as far as that is known.
 func (env *Env) Owns(key []byte) bool { return env.owns(key) }
 

@@ -23,7 +23,7 @@ func (env *Env) noteRedis(rec *Incoming) {
 
 // copiedExpiry returns the expiry to store for a record of another cluster or of a bulk load. The
 // default TTL would tear a Redis collection. Its elements cannot be distinguished from native
-// records without a read, so those get the default TTL from a compaction instead.
+// records without a read, so those get the default TTL from a compaction or a pass instead.
 func (env *Env) copiedExpiry(rec *Incoming) uint32 {
 	if env.DefaultTTL != 0 && (env.RedisHeads && !engine.IsRedisString(rec.Key) || engine.IsRedisUpkeep(rec.Key)) {
 		return uint32(rec.Expire)

@@ -42,6 +42,7 @@ type write struct {
 	expire     uint32
 	gone       bool
 	stamped    bool  // the value starts with the record's timestamp; see putStamped
+	filtered   bool  // at is the whole timetag, and a deletion leaves no tombstone; see FilterStep
 	at         int64 // the timestamp of a backdated record; 0: that of the mutation
 }
 
@@ -300,6 +301,8 @@ func (w *Tx) Flush(b *engine.BatchBuilder) {
 			binary.BigEndian.PutUint64(m.value, uint64(at))
 		}
 		switch timetag := engine.Timetag(at, w.Env.ClusterID, false); {
+		case m.filtered:
+			m.flushFiltered(b)
 		case !m.gone:
 			b.Put(m.key, m.expire, timetag, m.value)
 		case m.at != 0:

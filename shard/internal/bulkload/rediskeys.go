@@ -39,7 +39,7 @@ func (r *Replica) isEmpty() (bool, error) {
 		}
 		for c := rows.Cursor(); c.Next(); {
 			v, err := engine.ParseValue(r.Store.DataVersion(), c.Value)
-			if err != nil || !engine.Expired(v.Expire, r.Env.NowEpoch) && r.Env.Owns(c.Key) {
+			if err != nil || !engine.Expired(v.Expire, r.Env.NowEpoch) && r.Env.Owns(c.Key) && !engine.IsPassKey(c.Key) {
 				return false, err
 			}
 		}

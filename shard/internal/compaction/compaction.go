@@ -55,6 +55,19 @@ func (h *History) Due(c *tableenv.Compaction, now time.Time) (how engine.Compact
 	return c.PeriodHow, len(c.Periodic) > 0 && h.periodDue(c.Periodic, now)
 }
 
+// Requested returns the trigger time and the latest scheduled time that have passed, in Unix
+// milliseconds, whether or not a compaction has followed. 0 means none.
+func (h *History) Requested(c *tableenv.Compaction, now time.Time) (once, periodic int64) {
+	if c.Disabled {
+		return 0, 0
+	}
+	if c.Once <= now.Unix() {
+		once = 1000 * c.Once
+	}
+	h.periodDue(c.Periodic, now) // updates h.due
+	return once, h.due
+}
+
 // onceDue reports whether the trigger time has passed and no compaction has ended since.
 func (h *History) onceDue(c *tableenv.Compaction, now time.Time) bool {
 	return c.Once > h.Ended/1000 && c.Once <= now.Unix()

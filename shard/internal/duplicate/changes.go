@@ -28,6 +28,7 @@ func ReadChanges(reader *mutlog.MultiReader, size int, page Page, resp *proto.Ch
 		if large && !first {
 			break
 		}
+		filtered := false
 		for index, used := int32(0), 0; ; index++ {
 			if !records.Next() {
 				if records.Err() != nil {
@@ -36,6 +37,10 @@ func ReadChanges(reader *mutlog.MultiReader, size int, page Page, resp *proto.Ch
 				break
 			}
 			rec := records.Record()
+			if engine.IsPassKey(rec.Key) {
+				filtered = string(rec.Key) == engine.PassStepKey
+				continue
+			}
 			if index < page.Skip || IsWatermark(rec.Key) {
 				continue
 			}
@@ -57,6 +62,9 @@ func ReadChanges(reader *mutlog.MultiReader, size int, page Page, resp *proto.Ch
 				} else if v.Weak() {
 					c.Timestamp = v.WeakWritten()
 				}
+			}
+			if filtered { // the record has kept the timetag of its write
+				c.Timestamp = m.Timestamp
 			}
 			resp.Changes = append(resp.Changes, c)
 			size -= len(c.Key) + len(c.Value)

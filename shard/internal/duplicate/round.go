@@ -200,8 +200,16 @@ func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 	}
 	w.out.next()
 	records, deletions := engine.ReadBatch(m.Payload), deletionTimes{mutation: m}
+	filtered := false // by the default TTL or the rules, which each cluster has for itself
 	for records.Next() {
 		rec := records.Record()
+		if engine.IsPassKey(rec.Key) {
+			filtered = string(rec.Key) == engine.PassStepKey
+			continue
+		}
+		if filtered {
+			continue
+		}
 		var v engine.Value
 		if rec.Delete {
 			v.Timetag = engine.Timetag(deletions.of(rec.Key), 0, true)
