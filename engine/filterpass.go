@@ -18,7 +18,7 @@ func IsPassKey(key []byte) bool { return string(key) == PassStepKey || string(ke
 
 // PassVerdict is the rule by which a pass treats a record of layout DataV1. It is Filter and
 // Sparing, except that it leaves expired records to compactions, and that only a deletion applies
-// to a record that expires Forever. find is as for Sparing, and is called only if there is a change.
+// to a record that expires Forever. find is as for Sparing, and is called only before a change.
 func (o TableOptions) PassVerdict(now uint32, key, value []byte, find func(key []byte) []byte) (verdict FilterVerdict, expire uint32) {
 	var v Value
 	if _, _, ok := SplitKey(key); !ok || !v.ParseV1(DataV1, value) || Expired(v.Expire, now) || o.stale(key) {
