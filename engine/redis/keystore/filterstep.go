@@ -28,6 +28,7 @@ func (w *Tx) FilterStep(from, to []byte, keys [][]byte) (applied bool) {
 		stored, _ := w.fetch(key)
 		if verdict, expire := options.PassVerdict(now, key, stored, find); verdict != engine.Keep {
 			v, _ := engine.ParseValue(engine.DataV1, stored) // PassVerdict keeps a malformed record
+			w.noteModified(KeyOf(key))
 			w.write(write{
 				key: key, value: v.User, expire: expire, gone: verdict == engine.Drop, filtered: true, at: int64(v.Timetag),
 			})
