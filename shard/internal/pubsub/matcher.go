@@ -8,55 +8,42 @@ import (
 	"pegasus/netcore/access"
 )
 
-// Limits of pattern matching, in the steps of redis.MatchWithin. Matching costs the product of the
-// lengths of pattern and channel, which could be minutes for one message.
+// Limits of pattern matching, in the steps of redis.MatchCounting. One pattern against one channel
+// cannot be interrupted, and costs at most about a million.
 const (
-	// patternSteps bounds one pattern against one channel, which cannot be interrupted.
-	patternSteps = 1 << 20
-	// maxSteps bounds a query, and the patterns of one subscriber against one message.
+	// maxSteps bounds a query.
 	maxSteps = 16 << 20
-	// freeSteps are not charged to subscribers, so that ordinary messages need no accounting.
+	// freeSteps are spent on a message before it matters whose patterns they are.
 	freeSteps = 1 << 20
 	// visitSteps is the cost of a pattern that fails at its first byte.
 	visitSteps = 8
 )
 
-// match reports whether a name matches a pattern, and the cost. It gives up beyond patternSteps.
+// match reports whether a name matches a pattern, and the cost.
 func match(pattern string, name []byte) (matches bool, cost int) {
-	left := patternSteps
-	matches = redis.MatchWithin([]byte(pattern), name, &left) && left >= 0
-	return matches, visitSteps + patternSteps - left
+	matches, cost = redis.MatchCounting([]byte(pattern), name)
+	return matches, visitSteps + cost
 }
 
-// matcher finds the patterns that match one message. A pattern that exceeds a limit does not match.
-// Its subscriber stays connected, because the publisher has chosen the channel.
+// matcher finds the patterns that match one message.
 type matcher struct {
 	patterns []string // those that have yet to be tried
 	used     int
-	spent    map[*Subscriber]int // beyond freeSteps
 }
 
 // next tries the next pattern.
 func (m *matcher) next(h *Hub, table access.Table, channel []byte, steps *int) (pattern string, matches bool) {
 	pattern, m.patterns = m.patterns[0], m.patterns[1:]
-	var payers []*Subscriber
 	if m.used > freeSteps {
 		subscribers := h.subscribers[Pattern][pattern].list()
 		*steps -= visitSteps * (1 + len(subscribers))
 		// Patterns of other tenants must not slow a table down.
-		hasBudget := func(s *Subscriber) bool { return m.spent[s] < maxSteps && s.Client.MayRead(table) }
-		if payers = subscribers; !slices.ContainsFunc(subscribers, hasBudget) {
+		if !slices.ContainsFunc(subscribers, func(s *Subscriber) bool { return s.Client.MayRead(table) }) {
 			return pattern, false
-		}
-		if m.spent == nil {
-			m.spent = map[*Subscriber]int{}
 		}
 	}
 	matches, cost := match(pattern, channel)
 	m.used, *steps = m.used+cost, *steps-cost
-	for _, s := range payers {
-		m.spent[s] += cost
-	}
 	return pattern, matches
 }
 
@@ -88,7 +75,7 @@ func (s *search) advance(h *Hub, result *Result, steps *int) progress {
 			result.Counts = append(result.Counts, count)
 		} else if count > 0 {
 			matches, cost := match(q.Pattern, []byte(name))
-			if s.used, *steps = s.used+cost-visitSteps, *steps-cost; cost > patternSteps || s.used > maxSteps {
+			if s.used, *steps = s.used+cost-visitSteps, *steps-cost; s.used > maxSteps {
 				*result = Result{Incomplete: true}
 				return finished
 			}

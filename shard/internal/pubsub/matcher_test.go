@@ -86,16 +86,29 @@ func TestMatchingIsBoundedAndEndsNoSubscription(t *testing.T) {
 		if len(costly.got) != c.events || len(modest.got) != c.events || len(stranger.got) > 0 {
 			t.Errorf("%s: the subscribers got %d, %d and %d of %d messages", c.name, len(costly.got), len(modest.got), len(stranger.got), c.events)
 		}
-		most := time.Duration(c.events*(freeSteps+maxSteps+3*patternSteps)) * stepTime
+		most := time.Duration(c.events*(freeSteps+maxSteps)) * stepTime
 		if charged := h.account.Stats(0).LoopTime; charged == 0 || charged > most {
 			t.Errorf("%s: the table was charged %v, want up to %v", c.name, charged, most)
 		}
 	}
 }
 
+func TestCostlyPatternsMissNoMessage(t *testing.T) {
+	const patterns = 20
+	long := strings.Repeat("a", 1000)
+	for _, format := range []string{"*" + long + "[b%d]", "*" + long + "[b%d]*"} {
+		h := newTestHub()
+		r, request := h.subscribe("t", format, patterns), messages("t", 1, 65_000)
+		request.Events[0].Name[64_999] = 'b'
+		if h.handle(request); len(r.got) != 1+patterns {
+			t.Errorf("%d of %d patterns have matched", len(r.got), 1+patterns)
+		}
+	}
+}
+
 func TestCostlyMessagesDelayOnlyTheirTable(t *testing.T) {
 	h := newTestHub()
-	h.subscribe("costly", "*:%d", 1000)
+	h.subscribe("costly", "*:%d*", 1000)
 	quiet := h.subscribe("quiet", "", 0)
 	var order []int
 	for i, r := range []*Request{messages("costly", 1, 10_000), messages("costly", 1, 1), messages("quiet", 1, 1)} {

@@ -22,7 +22,7 @@ type Loop interface {
 }
 
 const (
-	// sliceSteps is the work of a hub in one turn of the loop, in the steps of redis.MatchWithin.
+	// sliceSteps is the work of a hub in one turn of the loop, in steps of redis.MatchCounting.
 	sliceSteps = 128 << 10
 	stepTime   = 3 * time.Nanosecond
 	// waitInterval is how often a table that waits for a subscriber tries again.
