@@ -15,6 +15,14 @@ import (
 const Wipe = "wipe"
 
 func keyscan(c *call) {
+	if string(c.words[1]) == keystore.AtRandom {
+		reply := [][]byte{nil} // the cursor
+		if name, ok := c.RandomKey(); ok {
+			reply = append(reply, name)
+		}
+		c.replyNames(reply)
+		return
+	}
 	count, _ := strconv.Atoi(string(c.words[2]))
 	pattern, want := c.words[3], c.words[4]
 	found, next := c.ScanKeys(c.words[1], count, func(name []byte) bool {

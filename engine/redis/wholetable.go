@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -15,8 +14,6 @@ import (
 const (
 	// maxListPattern bounds the time to match one name, during which a request cannot be stopped.
 	maxListPattern = 1 << 10
-	// randomAmong is the number of first keys from which RANDOMKEY draws.
-	randomAmong = 100
 
 	listingTooSlow = "ERR the transaction went through keys for more than 3 seconds and was stopped; it had no effect"
 )
@@ -71,18 +68,11 @@ func countKeys(c *call) {
 }
 
 func randomKey(c *call) {
-	var found [][]byte
-	c.eachName(func(name []byte) bool {
-		if c.Open(name).Exists() {
-			found = append(found, name)
-		}
-		return len(found) < randomAmong
-	})
-	if len(found) == 0 {
+	if name, ok := c.RandomKey(); ok {
+		c.Out.Bulk(name)
+	} else {
 		c.Out.Null()
-		return
 	}
-	c.Out.Bulk(found[rand.IntN(len(found))])
 }
 
 // flushKeys is the internal command that replaces FLUSHDB in a transaction. It deletes every key as

@@ -44,11 +44,13 @@ type nameTree struct {
 type treeID struct {
 	partition proto.GPID
 	key       string
+	ofKeys    bool // the trie of the partition's keys; see RandomKey
 }
 
 // Limits of the cache of trees.
 const (
-	maxTrees      = 16
+	maxTrees      = 256
+	maxTreesBytes = 64 << 20
 	maxTreeBytes  = 4 << 20
 	treeSeconds   = 10
 	nameNodeBytes = 64
@@ -57,7 +59,8 @@ const (
 // trees holds the trees that are not in use, least recently used first.
 var trees struct {
 	sync.Mutex
-	list []*nameTree
+	list  []*nameTree
+	bytes int
 }
 
 // takeTree returns a tree for exclusive use, a new one if the key may have changed much.
@@ -66,8 +69,8 @@ func takeTree(id treeID, size int64, now uint32) *nameTree {
 	defer trees.Unlock()
 	if i := slices.IndexFunc(trees.list, func(t *nameTree) bool { return t.id == id }); i >= 0 {
 		t := trees.list[i]
-		trees.list = slices.Delete(trees.list, i, i+1)
-		if now-t.started < treeSeconds && max(size-t.size, t.size-size) < size/16 {
+		trees.list, trees.bytes = slices.Delete(trees.list, i, i+1), trees.bytes-t.bytes
+		if now-t.started < treeSeconds && max(size-t.size, t.size-size) <= size/16 {
 			return t
 		}
 	}
@@ -80,7 +83,9 @@ func (t *nameTree) release() {
 	}
 	trees.Lock()
 	defer trees.Unlock()
-	if trees.list = append(trees.list, t); len(trees.list) > maxTrees {
+	trees.list, trees.bytes = append(trees.list, t), trees.bytes+t.bytes
+	for len(trees.list) > maxTrees || trees.bytes > maxTreesBytes {
+		trees.bytes -= trees.list[0].bytes
 		trees.list = slices.Delete(trees.list, 0, 1)
 	}
 }
@@ -95,7 +100,7 @@ type treeSampler struct {
 // sampleByTree is Sample for a key that is much larger than n. It returns nil if a draw gives up.
 func (k *Key) sampleByTree(size, n int64, repeats bool) (names [][]byte) {
 	s := treeSampler{Key: k, elements: size}
-	s.tree = takeTree(treeID{k.w.Env.GPID, string(k.name)}, size, k.w.Env.NowEpoch)
+	s.tree = takeTree(treeID{partition: k.w.Env.GPID, key: string(k.name)}, size, k.w.Env.NowEpoch)
 	defer s.tree.release()
 	drawn := map[string]bool{}
 	for trials := 0; int64(len(names)) < n; trials++ {
@@ -127,16 +132,23 @@ func (s *treeSampler) descend(n *nameNode, upper []byte, q float64) (name []byte
 			}
 			return names[random.IntN(len(names))], true
 		}
-		n.children = s.split(n.lower, names[0], s.lastBelow(upper))
+		n.children = s.tree.split(n.lower, names[0], s.lastBelow(upper), func(from []byte) []byte {
+			return s.namesIn(from, nil, 1)[0]
+		})
 	}
 	i, p := n.choose(random.Float64())
 	if i+1 < len(n.children) {
 		upper = n.children[i+1].lower
 	}
 	name, ok = s.descend(&n.children[i], upper, q*p)
+	n.learnSize()
+	return name, ok
+}
+
+// learnSize estimates the size of an inner node after a descent through it.
+func (n *nameNode) learnSize() {
 	sum, _, visited := n.visitedChildren()
 	n.size = sum * float64(len(n.children)) / float64(visited)
-	return name, ok
 }
 
 func (n *nameNode) visitedChildren() (sum, largest float64, count int) {
@@ -167,8 +179,9 @@ func (n *nameNode) choose(u float64) (child int, p float64) {
 	return child, p
 }
 
-// split divides a range by the first byte in which its first and last names differ.
-func (s *treeSampler) split(lower, first, last []byte) []nameNode {
+// split divides a range by the first byte in which its first and last names differ. next returns
+// the first name from a bound on.
+func (t *nameTree) split(lower, first, last []byte, next func(from []byte) []byte) []nameNode {
 	at := 0
 	for at < len(first) && first[at] == last[at] {
 		at++
@@ -179,11 +192,11 @@ func (s *treeSampler) split(lower, first, last []byte) []nameNode {
 		if len(name) > at {
 			from[at] = name[at] + 1
 		}
-		name = s.namesIn(from, nil, 1)[0] // at the latest, last
+		name = next(from) // at the latest, last
 		from[at] = name[at]
 		children = append(children, nameNode{lower: from})
 	}
-	s.tree.bytes += len(children) * (nameNodeBytes + at)
+	t.bytes += len(children) * (nameNodeBytes + at)
 	return children
 }
 
