@@ -248,7 +248,12 @@ func randomkey(c *Conn, _ *command) verdict {
 			}
 			return parts
 		},
-		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, nil, nil} },
+		request: func(from []byte) [][]byte {
+			if from == nil { // a primary of an earlier release replies with its first keys
+				from = []byte(keystore.AtRandom)
+			}
+			return [][]byte{[]byte(keystore.KeyScan), from, count, nil, nil}
+		},
 		take: func(text []byte) (next, reply []byte) {
 			next, rest, n, ok := cutPage(text)
 			if !ok {
