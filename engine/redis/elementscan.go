@@ -16,7 +16,7 @@ func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 		c.fail("ERR invalid cursor")
 		return
 	}
-	pattern, count, bare := []byte(nil), int64(wholeScan), false
+	pattern, count, bare := []byte("*"), int64(wholeScan), false
 	for i := 3; i < len(c.words); i++ {
 		option := strings.ToUpper(string(c.words[i]))
 		switch {
@@ -65,7 +65,7 @@ func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 		}
 		count--
 		last, size = name, size+k.PrefixLen()+len(name)+len(v.User)
-		if pattern == nil || c.match(pattern, name) {
+		if c.match(pattern, name) {
 			all = append(all, pair{name, value(v.User)})
 		}
 		return true

@@ -234,6 +234,15 @@ func memoryOf(c *call) {
 		c.fail("ERR unknown subcommand '" + string(c.words[1]) + "'")
 		return
 	}
+	for i := 3; i < len(c.words); i += 2 {
+		if !isWord(c.words[i], "samples") || i+1 == len(c.words) {
+			c.fail(syntaxError)
+			return
+		}
+		if _, ok := c.intAt(i + 1); !ok {
+			return
+		}
+	}
 	k := c.Open(c.words[2])
 	if !k.Exists() {
 		c.Out.Null()

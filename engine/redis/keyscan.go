@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"strconv"
 
 	"pegasus/engine/redis/keystore"
@@ -14,6 +15,29 @@ import (
 // That deletes the first keys and replies with a number, which is 0 if there were none.
 const Wipe = "wipe"
 
+// emptyPattern stands for a client's empty pattern in keystore.KeyScan, where an empty one matches
+// all keys. It starts with an empty class, so it matches no key in earlier releases.
+const emptyPattern = "[]empty"
+
+// ScanPattern returns the PATTERN of keystore.KeyScan for the pattern that a client has given.
+func ScanPattern(pattern []byte) []byte {
+	switch string(pattern) {
+	case "":
+		return []byte(emptyPattern)
+	case emptyPattern:
+		return []byte("[]")
+	}
+	return pattern
+}
+
+// ScanType returns the TYPE of keystore.KeyScan for the type that a client has given.
+func ScanType(name []byte) []byte {
+	if len(name) == 0 {
+		return []byte(keystore.KindNone.String())
+	}
+	return bytes.ToLower(name)
+}
+
 func keyscan(c *call) {
 	if string(c.words[1]) == keystore.AtRandom {
 		reply := [][]byte{nil} // the cursor
@@ -25,8 +49,12 @@ func keyscan(c *call) {
 	}
 	count, _ := strconv.Atoi(string(c.words[2]))
 	pattern, want := c.words[3], c.words[4]
+	all := len(pattern) == 0
+	if string(pattern) == emptyPattern {
+		pattern = nil
+	}
 	found, next := c.ScanKeys(c.words[1], count, func(name []byte) bool {
-		if len(pattern) > 0 && !c.match(pattern, name) {
+		if !all && !c.match(pattern, name) {
 			return false
 		}
 		kind := c.KindOf(name)

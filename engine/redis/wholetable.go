@@ -2,7 +2,6 @@ package redis
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"pegasus/engine/redis/script"
@@ -36,7 +35,7 @@ func scanAll(c *call) {
 		case len(options) > 1 && isWord(options[0], "match"):
 			pattern = options[1]
 		case len(options) > 1 && isWord(options[0], "type"):
-			want = strings.ToLower(string(options[1]))
+			want = string(ScanType(options[1]))
 		case len(options) > 1 && isWord(options[0], "count"):
 			if n, ok := c.intAt(len(c.words) - len(options) + 1); !ok {
 				return

@@ -34,7 +34,7 @@ type zrange struct {
 func scoreBound(k keystore.Sorted, s []byte, upper bool) (b keystore.Bound, ok bool) {
 	s, open := bytes.CutPrefix(s, []byte("("))
 	score, ok := resp.ParseFloat(s)
-	if !ok {
+	if !ok && len(s) > 0 { // Redis reads an empty bound as 0
 		return nil, false
 	}
 	return k.ScoreBound(score, open != upper), true

@@ -86,6 +86,9 @@ func CommandList(text, tag string) (list []string) {
 	return list
 }
 
+// Samples returns the valid calls of all commands.
+func Samples(tag string) []string { return CommandList(samples, tag) }
+
 // Sample returns a valid call of a command. "DB" in it stands for the number of a database.
 func Sample(t testing.TB, name, tag string) string {
 	t.Helper()
