@@ -72,6 +72,9 @@ func hello(c *Conn, cmd *command) verdict {
 		case "3":
 			v3 = true
 		default:
+			if _, err := strconv.ParseInt(string(words[1]), 10, 64); err != nil {
+				return "ERR Protocol version is not an integer or out of range"
+			}
 			return "NOPROTO unsupported protocol version"
 		}
 	}
@@ -197,6 +200,10 @@ func client(c *Conn, words [][]byte, w *resp.Writer) {
 	case aboutTracking(words):
 		trackingInTransaction(c, words, w)
 	case sub == "NO-EVICT", sub == "NO-TOUCH":
+		if len(words) != 3 || !strings.EqualFold(string(words[2]), "on") && !strings.EqualFold(string(words[2]), "off") {
+			w.Error("ERR syntax error")
+			return
+		}
 		w.Status("OK")
 	case sub == "INFO":
 		c.publish()

@@ -16,12 +16,12 @@ func Commands() []redis.Command {
 // describe answers COMMAND.
 func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 	all := Commands()
-	sub := ""
+	sub := "INFO"
 	if len(words) > 1 {
 		sub = strings.ToUpper(string(words[1]))
 	}
 	switch sub {
-	case "", "INFO":
+	case "INFO":
 		if len(words) > 2 {
 			w.Array(len(words) - 2)
 			for _, name := range words[2:] {

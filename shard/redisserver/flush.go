@@ -16,7 +16,11 @@ const flushDisabled = "ERR flushing is disabled on this server, see redis.flush 
 // flushHandler returns the handler of FLUSHDB or FLUSHALL.
 func flushHandler(tables func(*Conn) []*routes.Table) handler {
 	return handler{
-		check: func(c *Conn, _ *command) verdict {
+		check: func(c *Conn, cmd *command) verdict {
+			if mode := string(bytes.Join(cmd.words[1:], []byte(" "))); len(cmd.words) > 1 &&
+				!strings.EqualFold(mode, "sync") && !strings.EqualFold(mode, "async") {
+				return "ERR syntax error"
+			}
 			if c.server.Flush {
 				return proceed
 			}

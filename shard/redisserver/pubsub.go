@@ -264,7 +264,9 @@ func parsePubSub(words [][]byte) (*pubsub.Query, verdict) {
 	switch {
 	case (sub == "channels" || sub == "shardchannels") && len(args) <= 1:
 		if q.List = true; len(args) == 1 {
-			q.Pattern = args[0]
+			if q.Pattern = args[0]; q.Pattern == "*" {
+				q.Pattern = "**" // unlike the default, it does not list the empty channel
+			}
 		}
 	case sub == "numsub" || sub == "shardnumsub":
 		q.Names = args

@@ -66,9 +66,9 @@ func scan(c *Conn, cmd *command) verdict {
 		}
 		switch strings.ToUpper(string(words[i])) {
 		case "MATCH":
-			pattern = words[i+1]
+			pattern = redis.ScanPattern(words[i+1])
 		case "TYPE":
-			kind = bytes.ToLower(words[i+1])
+			kind = redis.ScanType(words[i+1])
 		case "COUNT":
 			n, err := strconv.ParseInt(string(words[i+1]), 10, 64)
 			if err != nil {
@@ -189,7 +189,7 @@ func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
 const maxScan = 10_000
 
 func keys(c *Conn, cmd *command) verdict {
-	c.listKeys(bytes.Clone(cmd.words[1]), true)
+	c.listKeys(bytes.Clone(redis.ScanPattern(cmd.words[1])), true)
 	return proceed
 }
 
