@@ -29,6 +29,8 @@ type Assembler struct {
 	// Script receives the records of scripts; their values are the sources. If it is nil, they are
 	// dropped.
 	Script func(*clientlib.Record) error
+	// Torn receives the keys that are left out because of an unreadable range. Skip needs it.
+	Torn func(name []byte, why string) error
 
 	// Dropped counts the records that no callback has received, alone or in a key: due entries, and
 	// those of expired and deleted keys.
@@ -38,6 +40,7 @@ type Assembler struct {
 	// Keys with a hash tag lie between the records of the key that is named like the tag.
 	own, tagged group
 	resume      resumePoint
+	gaps        []gap
 	tx          keystore.Tx
 	env         rrdb.Env
 }
@@ -55,6 +58,8 @@ type groupState struct {
 	// decided is set once the position of the head has passed.
 	decided                               bool
 	hasHead, hasString, isExact, isStaged bool
+	// doubtful says that the head may be unreadable, and torn that the key is therefore left out.
+	doubtful, torn bool
 }
 
 func (g *group) reset() {
@@ -120,6 +125,8 @@ func (a *Assembler) Add(r *clientlib.Record) error {
 		return nil
 	case tagged && role != keystore.RoleOther:
 		a.tagged.name = name
+		a.tagged.hasString = a.tagged.hasString || role == keystore.RoleString
+		a.tagged.hasHead = a.tagged.hasHead || role == keystore.RoleHead
 		return a.tagged.add(r)
 	case role == keystore.RoleDue, role == keystore.RoleScript && a.Script == nil:
 		a.Dropped++
@@ -136,7 +143,12 @@ func (a *Assembler) Add(r *clientlib.Record) error {
 func (a *Assembler) addOwn(r *clientlib.Record, role keystore.Role) error {
 	g := &a.own
 	g.name = r.HashKey
+	if g.doubtful {
+		g.doubtful, g.torn = false, a.Native == nil || mayBeMember(r, role)
+	}
 	switch {
+	case g.torn:
+		return nil
 	case role == keystore.RoleString:
 		g.str, g.hasString = r, true
 		return nil
@@ -161,6 +173,11 @@ func (a *Assembler) addOwn(r *clientlib.Record, role keystore.Role) error {
 func (a *Assembler) decide() error {
 	g := &a.own
 	if g.decided = true; g.hasHead {
+		return nil
+	}
+	if a.mayLackHead(g, a.last.HashKey) {
+		g.torn = g.records.count > 0 // those of a generation
+		g.doubtful = !g.torn
 		return nil
 	}
 	pass := func(r *clientlib.Record) error {
@@ -238,6 +255,9 @@ func (a *Assembler) Close() {
 // emit passes a complete group to Key.
 func (a *Assembler) emit(g *group) error {
 	defer g.reset()
+	if g.torn || g == &a.tagged && g.records.count > 0 && a.mayLackHead(g, g.name) {
+		return a.Torn(g.name, tornHead)
+	}
 	if err := g.storeString(); err != nil || g.records.count == 0 {
 		return err
 	}
@@ -261,6 +281,10 @@ func (a *Assembler) emit(g *group) error {
 		return nil
 	}
 	k.Kind = k.piece.Kind
+	k.Incomplete = (k.Kind != keystore.KindString || k.piece.Extended) && a.mayLackElements(k.Name)
+	if k.Incomplete && k.Kind == keystore.KindString { // absent chunks read as zeros
+		return a.Torn(k.Name, tornString)
+	}
 	return a.Key(k)
 }
 
@@ -273,6 +297,8 @@ type Key struct {
 	Records int
 	// Native means that the records show no sign of a Redis key; see Assembler.Native.
 	Native bool
+	// Incomplete means that an unreadable range may hold some of its elements.
+	Incomplete bool
 
 	tx      *keystore.Tx
 	records *store

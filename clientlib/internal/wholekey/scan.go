@@ -54,7 +54,19 @@ func (s *Scan) Partition(ctx context.Context, part int, a *Assembler) error {
 	}()
 	a.resume = resumePoint{}
 	// safe precedes the current hash key. recent becomes safe when its own hash key has ended.
-	safe := scanner.Token()
+	safe, options := scanner.Token(), s.options
+	if options.OnUnreadable != nil { // the Assembler must learn of the ranges of its own partition
+		options.OnUnreadable = func(g clientlib.Gap) {
+			a.Skip(g)
+			s.options.OnUnreadable(g)
+		}
+		own, err := s.table.ResumeScanner(ctx, safe, &options)
+		if err != nil {
+			return err
+		}
+		_ = scanner.Close()
+		scanner = own
+	}
 	var recent, recentHash []byte
 	for count, restarts := 0, 0; ; count++ {
 		r, err := scanner.NextRecord(ctx)
@@ -66,7 +78,7 @@ func (s *Scan) Partition(ctx context.Context, part int, a *Assembler) error {
 			if restarts++; restarts > maxRestarts {
 				return fmt.Errorf("the scan was restarted %d times without progress: %w", maxRestarts, err)
 			}
-			next, err := s.table.ResumeScanner(ctx, safe, &s.options)
+			next, err := s.table.ResumeScanner(ctx, safe, &options)
 			if err != nil {
 				return err
 			}

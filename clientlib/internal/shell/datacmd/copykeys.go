@@ -154,7 +154,7 @@ func (p *partitionCopy) run(scan *wholekey.Scan, part int) error {
 	p.writer = p.target.NewWriter(p.ctx, wholekey.WriterOptions{Keep: p.flags.noOverwrite, InFlight: p.flags.concurrency})
 	p.native = recordBatch{size: p.source.request.Options().BatchSize, write: p.copyNative}
 	p.loading.SetLimit(p.flags.concurrency)
-	a := &wholekey.Assembler{Key: p.copyKey, Script: p.copyScript, Stray: p.leaveOutRecord}
+	a := &wholekey.Assembler{Key: p.copyKey, Script: p.copyScript, Stray: p.leaveOutRecord, Torn: p.leaveOutKey}
 	if p.target.Table.RedisLayout() == "" {
 		a.Native = p.native.add
 	}
@@ -249,6 +249,9 @@ func (p *partitionCopy) copyKey(k *wholekey.Key) error {
 	// ordinary data if either table has no layout.
 	case !bytes.Equal(k.Name, k.HashKey) || from.RedisLayout() != "" && p.target.Table.RedisLayout() != "":
 		return p.leaveOutKey(k.Name, fmt.Sprintf("Redis clients do not see it under hash key %.200q of the source; --raw copies its records", k.HashKey))
+	}
+	if k.Incomplete {
+		p.notice("incomplete: key %.200q may lack elements that are unreadable", k.Name)
 	}
 	defer p.bar.Items(k.Records)
 	return k.Pieces(p.write)
