@@ -49,3 +49,9 @@ func TestScriptIsStoppedAtItsTimeLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestOSHasOnlyAClockThatAdvances(t *testing.T) {
+	newBench(t).script(`
+eval "local t = os.clock() while os.clock() - t < 0.002 do end return type(t)" 0 => $6 number
+eval "local all = {} for name in pairs(os) do all[#all+1] = name end return all" 0 => *1 $5 clock`)
+}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -53,6 +54,7 @@ var sharedEnvironment = sync.OnceValue(func() *environment {
 			"table":     tableLibrary().table(nil),
 			"math":      mathLibrary().table(map[string]lua.LValue{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}),
 			"coroutine": coroutineLibrary().table(map[string]lua.LValue{"yield": yieldFunction}),
+			"os":        library{"clock": osClock}.table(nil),
 			"bit":       bitLibrary().table(nil),
 			"struct":    structLibrary().table(nil),
 			"cjson":     jsonLibrary().table(map[string]lua.LValue{"null": jsonNull}),
@@ -64,6 +66,15 @@ var sharedEnvironment = sync.OnceValue(func() *environment {
 		scalarMeta:  scalar.table(nil),
 	}
 })
+
+var processStart = time.Now()
+
+// osClock returns the seconds since the server started. Redis returns the CPU time of its process,
+// which here would advance several times as fast as the script runs.
+func osClock(m *machine) int {
+	m.Push(lua.LNumber(float64(time.Since(processStart).Microseconds()) / 1e6))
+	return 1
+}
 
 func missingGlobal(m *machine) int {
 	return m.fail("Script attempted to access nonexistent global variable '%s'", plainString(m.Get(2)))
