@@ -78,10 +78,24 @@ type notifier struct {
 // notify adds a notification if its class is switched on. A write does not fail because it has too
 // many notifications; the rest is dropped.
 func (c notifier) notify(class byte, event string, key []byte) {
-	if c.absent[string(key)] && class != 'x' {
+	if c.absent[string(key)] {
 		delete(c.absent, string(key))
-		c.notify('n', "new", key)
+		c.send('n', "new", key)
 	}
+	c.send(class, event, key)
+}
+
+// notifyExpiry adds the notifications of an expiry, which precedes the command's own changes.
+func (c notifier) notifyExpiry(ch keystore.Change) {
+	if !ch.Fields {
+		c.send('x', "expired", ch.Name)
+	} else if c.send('h', "hexpired", ch.Name); ch.Gone {
+		c.send('g', "del", ch.Name)
+	}
+}
+
+// send is notify without the notification "new".
+func (c notifier) send(class byte, event string, key []byte) {
 	classes := c.classes()
 	if !classes.has(class) {
 		return
@@ -118,7 +132,7 @@ func (c notifier) runCommand() {
 	index := map[string]int{}
 	for _, ch := range changes {
 		if i, seen := index[string(ch.Name)]; ch.Expired {
-			c.notify('x', "expired", ch.Name)
+			c.notifyExpiry(ch)
 		} else if seen {
 			keys[i] = ch
 		} else {

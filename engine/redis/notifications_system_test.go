@@ -26,6 +26,25 @@ func TestNotificationsAreThoseOfRedis(t *testing.T) {
 	compareNotifications(t, redistest.Start(t), notifiedCommands)
 }
 
+// The expectations of TestFieldExpiryIsNotified.
+func TestRedisNotifiesOfExpiredFields(t *testing.T) {
+	t.Parallel()
+	socket := redistest.StartNewest(t, "--notify-keyspace-events", "Eghx")
+	client, subscriber := redistest.Dial(t, socket), redistest.Dial(t, socket)
+	subscriber.Do("subscribe __keyevent@0__:hexpired __keyevent@0__:del __keyevent@0__:expired")
+	subscriber.Reply()
+	subscriber.Reply()
+	client.Do("hset h a 1 b 2 c 3")
+	for _, step := range [][]string{{"2 a b", "hexpired"}, {"1 c", "hexpired", "del"}} {
+		client.Do("hpexpire h 20 fields " + step[0])
+		for _, event := range step[1:] {
+			if message := subscriber.Reply(); !strings.Contains(message, ":"+event+"\r\n") {
+				t.Errorf("fields %s: got %q, want %s", step[0], message, event)
+			}
+		}
+	}
+}
+
 func compareNotifications(t *testing.T, socket, commands string) {
 	client, subscriber := redistest.Dial(t, socket), redistest.Dial(t, socket)
 	subscriber.Do("psubscribe __keyevent@0__:*")

@@ -45,6 +45,32 @@ func TestExpiryIsNotifiedOnce(t *testing.T) {
 	}
 }
 
+func TestFieldExpiryIsNotified(t *testing.T) {
+	b := newClockedBench(t)
+	b.notifyOf("EAn")
+	for _, step := range [][2]string{
+		{"hset h a 1 b 2 c 3 d 4;hpexpire h 100 fields 2 a b;hpexpire h 1500 fields 1 c;hpexpire h 5500 fields 1 d;reap", ""},
+		{"wait 1000;reap", "hexpired h"},
+		{"reap", ""},
+		{"wait 600;hset h c 5", "hexpired h, hset h"},
+		{"hdel h c;wait 1000;reap", ""},
+		{"wait 5000;reap", "hexpired h, del h"},
+		{"hset h a 1;hpexpire h 100 fields 1 a;wait 200;sadd h m", "hexpired h, del h, new h, sadd h"},
+		{"hset k a 1;hexpire k 100 fields 1 a;pexpire k 100;wait 2000;reap", "expired k"},
+	} {
+		for line := range strings.SplitSeq(step[0], ";") {
+			if strings.HasPrefix(line, "wait") {
+				b.script(line)
+			} else {
+				b.doSingle(strings.Replace(line, "reap", Reap+" 0", 1))
+			}
+		}
+		if got := b.notified(); got != step[1] {
+			t.Errorf("%s: got %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
 func TestEventClasses(t *testing.T) {
 	for letters, want := range map[string]string{"": "", "KA": "AK", "EA": "AE", "gKE": "gKE", "Exg": "gxE", "$lshzxetdgKn": "AnK"} {
 		if classes, ok := ParseEventClasses(letters); !ok || classes.String() != want {

@@ -96,7 +96,11 @@ func (k Hash) uncount(name []byte) bool {
 	if listed || k.isConverted(k.element(name)) {
 		k.count--
 	}
-	return !listed || at > k.w.Now()
+	if listed && at <= k.w.Now() {
+		k.w.noteExpiredFields(k.Key, false)
+		return false
+	}
+	return true
 }
 
 func (k Hash) deadlineRecord(second uint32, name []byte) []byte {
@@ -161,6 +165,9 @@ func (k Hash) unlistExpiredFields(q quota) {
 	all := startingWith(k.raw([]byte(markDeadline)))
 	live := k.deadlineRecord(k.w.Env.NowEpoch+1, nil)
 	some, next := k.w.collect([]keyRange{all}, k.deadlineRecord(k.soonest, nil), false, q)
+	if len(some) > 0 && bytes.Compare(some[0].raw, live) < 0 {
+		k.w.noteExpiredFields(k.Key, false)
+	}
 	for _, r := range some {
 		if bytes.Compare(r.raw, live) >= 0 {
 			next = r.raw

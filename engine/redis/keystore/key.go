@@ -71,13 +71,18 @@ func (k *Key) purge() {
 		k.w.remove(k.home())
 	}
 	if k.expired != nil {
-		if *k = *k.expired; k.extended {
+		if *k = *k.expired; k.hasLostItsFields() {
+			k.w.noteExpiredFields(k, true)
+		} else if k.extended {
 			k.w.noteExpired(k)
 		}
 		k.drop()
 	}
 	k.expiredString = false
 }
+
+// hasLostItsFields reports whether a hidden key has ended with its last field, not by its own expiry.
+func (k *Key) hasLostItsFields() bool { return k.soonest != 0 && !k.hasExpired() }
 
 // Exists reports whether the key exists. All its fields may have expired, and other programs write
 // fields without a head record.

@@ -27,6 +27,7 @@ type Change struct {
 	Kind    Kind // the type that was written or removed
 	Gone    bool
 	Expired bool
+	Fields  bool // with Expired: fields of a hash have expired, and with Gone the last one
 
 	keepsWatches bool
 }
@@ -50,6 +51,10 @@ func (w *Tx) noteChange(k *Key, gone bool) {
 
 func (w *Tx) noteExpired(k *Key) {
 	w.changes = append(w.changes, Change{Name: k.name, Kind: k.kind, Gone: true, Expired: true})
+}
+
+func (w *Tx) noteExpiredFields(k *Key, last bool) {
+	w.changes = append(w.changes, Change{Name: k.name, Kind: KindHash, Gone: last, Expired: true, Fields: true})
 }
 
 func (s *keyState) noteDue(at int64) {

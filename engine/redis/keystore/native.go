@@ -203,7 +203,7 @@ func (k *Key) hasString() bool {
 
 // purgeForNative is purge for a write that cannot publish the expiry itself.
 func (k *Key) purgeForNative() {
-	if k.expired != nil && k.expired.extended && k.w.ExpiryNotices {
+	if k.expired != nil && k.expired.extended && k.w.ExpiryNotices && !k.expired.hasLostItsFields() {
 		k.addEntry(markNotice, k.w.Now()-1)
 	}
 	k.purge()
