@@ -46,7 +46,7 @@ func TestWatchLikeRedis(t *testing.T) {
 			}
 		}
 		expected, reply := original.Do(line), b.do(line)
-		// Redis counts these even if they leave the key as it is, and INCR accepts more numbers here.
+		// Redis counts these even without a change, and INCR accepts more numbers here.
 		differs := b.work.Idle() && (strings.HasPrefix(line, "ltrim") || strings.HasPrefix(line, "getex")) ||
 			expected[0] == '-' && reply[0] != '-'
 		for i, name := range names {

@@ -81,7 +81,7 @@ func (k *Key) purge() {
 	k.expiredString = false
 }
 
-// hasLostItsFields reports whether a hidden key has ended with its last field, not by its own expiry.
+// hasLostItsFields reports whether a hidden key has ended with its last field, not its deadline.
 func (k *Key) hasLostItsFields() bool { return k.soonest != 0 && !k.hasExpired() }
 
 // Exists reports whether the key exists. All its fields may have expired, and other programs write

@@ -11,8 +11,8 @@ package keystore
 // scan. The keys follow the cursor. An empty pattern or type matches any key.
 const KeyScan = "keyscan"
 
-// AtRandom as FROM makes KeyScan reply with an empty cursor and the key of Tx.RandomKey, if there is
-// one. It precedes all raw keys, so earlier releases reply with their first keys.
+// AtRandom as FROM makes KeyScan reply with an empty cursor and the key of Tx.RandomKey, if any.
+// It precedes all raw keys, so earlier releases reply with their first keys.
 const AtRandom = "\x00"
 
 // KeyWrite is the internal command for Tx.Write. It needs clusterversion.LinkProbes.

@@ -12,8 +12,8 @@ import (
 // A watch ends with a write to its key (package watch), with the expiry of a field, or when the key
 // has expired or a compaction has removed it. The token holds the key's type to reveal the latter.
 
-// WatchToken returns the token of a key whose watch has a serial number. Its cost does not depend on
-// the number of the key's elements.
+// WatchToken returns the token of a key whose watch has a serial number. Its cost does not depend
+// on the number of the key's elements.
 func (w *Tx) WatchToken(name []byte, serial uint64) []byte {
 	k := w.Open(name)
 	k.Exists()
