@@ -30,7 +30,7 @@ const (
 type departure struct {
 	ended   bool
 	at      int64         // loop time of the end
-	waited  time.Duration // by then, for the oldest unanswered command
+	waited  time.Duration // by then, for the next reply
 	routes  *route.Map    // by which that command was sent, if it has timed out
 	stopped bool
 }
@@ -41,7 +41,7 @@ func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
 // forbidsWait reports whether a request that began at a time must not wait for a route any longer.
 // A second is enough to refresh a stale route, and too short for a failover.
 func (d *departure) forbidsWait(began, now int64) bool {
-	return d.ended && (d.at-began >= int64(minClientTimeout) || now-began >= int64(stuckAfter)) && !planted(WaitOutFailover)
+	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter)) && !planted(WaitOutFailover)
 }
 
 // Idle and the next two methods implement loop.HalfCloser.
@@ -54,15 +54,17 @@ func (c *Conn) PeerEnded() {
 	if planted(DropInputAtHalfClose) {
 		c.stop()
 	}
-	if b := c.blocked; b != nil {
-		d.waited = time.Duration(d.at - b.started)
-	} else if l.next < len(l.list) && l.list[l.next].attempted {
-		oldest := l.list[l.next]
-		d.waited = time.Duration(d.at - oldest.began)
-		if d.timedOut() {
+	switch {
+	case c.blocked != nil:
+		d.waited = time.Duration(d.at - c.blocked.started)
+	case l.next < len(l.list) && l.list[l.next].attempted:
+		oldest := l.list[l.next] // in a long pipeline it has also waited for its predecessors
+		if d.waited = time.Duration(d.at - max(oldest.began, l.progress.before(oldest.place))); d.timedOut() {
 			d.routes = oldest.seen
 			c.stopIfStuck(oldest.place, oldest.began)
 		}
+	case c.asking != 0:
+		d.waited = time.Duration(d.at - c.asking)
 	}
 	if !l.window.cautious(d.at) {
 		l.window.limit = maxWindow // so that the writes arrive before those of the next connection

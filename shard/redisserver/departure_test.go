@@ -115,6 +115,21 @@ func TestDepartedClientDoesNotWaitOutAFailover(t *testing.T) {
 	}
 }
 
+// The end of a long input arrives late, while its commands are being answered.
+func TestClientThatGetsRepliesHasNotTimedOut(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.submit("incr k;incr k")
+	h.pass(stuckAfter / 2)
+	h.execute(1)
+	h.reply(1)
+	h.conn.PeerEnded()
+	h.pass(2 * stuckAfter)
+	if got := h.serveRest(encode("incr k")); got != ":1 :2 :3" {
+		t.Errorf("got %q", got)
+	}
+}
+
 // A primary that waits for a failed secondary answers late, without a refusal.
 func TestTimedOutClientStartsNothingAfterAStall(t *testing.T) {
 	t.Parallel()
