@@ -112,6 +112,15 @@ func (c *debuggedCluster) workers(operator *redistest.Conn) {
 	c.await(ann, "client list", `^\$\d+\r\n(id=[^\n]* user=ann [^\n]*\n){7}\r\n$`)
 	c.await(ann, "info clients", "connected_clients:9\r\nblocked_clients:1\r\n")
 	c.await(bob, "client kill type normal", "^:0")
+	for _, reason := range [][2]string{{"timeout", "*-1\r\n"}, {"error", "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"}} {
+		unblock := "client unblock " + strings.Trim(workers[2].Do("client id"), ":\r\n") + " " + reason[0]
+		workers[2].Send([]byte("blpop other 0\r\n"))
+		c.await(ann, "info clients", "blocked_clients:2\r\n")
+		c.await(bob, unblock, "^:0")
+		if c.await(ann, unblock, "^:1"); workers[2].Reply() != reason[1] {
+			c.t.Errorf("%s: the client has not got %q", unblock, reason[1])
+		}
+	}
 	testenv.Eventually(c.t, "the workers are killed", func() bool {
 		ann.Do("client kill type normal")
 		return strings.Contains(operator.Do("info clients"), "connected_clients:3\r\n") &&

@@ -80,5 +80,13 @@ func TestRedisWritesSurviveADisconnect(t *testing.T) {
 		writer.Send(append(resp.AppendCommand(nil, []byte("set"), []byte("large"), []byte(large)), strings.Repeat("incr "+key+"\r\n", 50)...))
 		writer.Close()
 		testenv.Eventually(t, "the writes after a refused one are executed", func() bool { return reader.Do("get "+key) == "$2\r\n50\r\n" })
+
+		// More than the server reads ahead, from a client that reads only after its half-close.
+		const count = 50_000
+		writer = redistest.Dial(t, port)
+		writer.Send([]byte("eval 'return 1' 0\r\n" + strings.Repeat("set a-key-that-makes-the-input-long v\r\n", count)))
+		if writer.EndInput(); writer.Closed() != ":1\r\n"+strings.Repeat("+OK\r\n", count) {
+			t.Errorf("server %d has not answered all commands before a half-close", i)
+		}
 	}
 }

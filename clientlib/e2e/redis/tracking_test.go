@@ -106,6 +106,7 @@ func TestRedisTracking(t *testing.T) {
 	t.Run("other writers", c.otherWriters)
 	t.Run("expiries", c.expiries)
 	t.Run("races", c.races)
+	t.Run("jobs", c.jobs)
 	t.Run("changes of the table", c.tableChanges)
 }
 
@@ -209,6 +210,26 @@ func (c *cacheCluster) races(t *testing.T) {
 		reader.do("incr own")
 		if reader.do("client id"); len(reader.keys) == 0 {
 			t.Fatal("a write was answered long before its invalidation")
+		}
+	}
+}
+
+// jobs checks that the invalidations of a producer's writes precede its job.
+func (c *cacheCluster) jobs(t *testing.T) {
+	worker, producer := c.dial(t, 0, "client tracking on"), c.dial(t, 1)
+	var keys []string
+	for i := range 200 {
+		keys = append(keys, fmt.Sprint("item", i))
+	}
+	for _, pop := range slices.Repeat([]string{"blpop jobs 0", "brpop other jobs 0", "bzpopmin ranked 0"}, 5) {
+		worker.cache(t, "mget "+strings.Join(keys, " "))
+		worker.Send([]byte(pop + "\r\n"))
+		producer.do("mset " + strings.Join(keys, " 1 ") + " 1")
+		producer.do(map[bool]string{false: "lpush jobs go", true: "zadd ranked 1 go"}[strings.HasPrefix(pop, "bz")])
+		for worker.note(worker.Reply()) {
+		}
+		if len(worker.keys) < len(keys) && !slices.Contains(worker.keys, flushed) {
+			t.Fatalf("%s: the job came after %d of %d invalidations", pop, len(worker.keys), len(keys))
 		}
 	}
 }

@@ -162,6 +162,13 @@ func (c *Conn) Reply() string {
 // Close ends the connection.
 func (c *Conn) Close() { c.conn.Close() }
 
+// EndInput half-closes the connection.
+func (c *Conn) EndInput() {
+	if err := c.conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
+		c.t.Error(err)
+	}
+}
+
 // Closed waits until the server has ended the connection and returns what came before that.
 func (c *Conn) Closed() string {
 	c.t.Helper()
