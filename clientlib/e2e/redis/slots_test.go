@@ -70,7 +70,9 @@ func TestRedisTableOfSlots(t *testing.T) {
 	t.Parallel()
 	testcluster.ShortLeases(t)
 	const keys = 60
-	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
+	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{
+		{Name: "s", Partitions: 1, Replicas: 3}, {Name: "r", Partitions: 1, Replicas: 3},
+	}})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	must := func(err error) {
@@ -82,6 +84,7 @@ func TestRedisTableOfSlots(t *testing.T) {
 	client, err := cluster.Client()
 	must(err)
 	defer client.Close()
+	must(client.DropTable(ctx, "s")) // cluster clients reach only database 0, so its table is replaced
 	_, err = client.CreateTable(ctx, clientlib.TableSpec{Name: "s", Partitions: 4, Replicas: 3, Envs: map[string]string{"redis.layout": "slot"}})
 	if err == nil || !strings.Contains(err.Error(), "redis.layout=slots") {
 		t.Fatalf("a layout that there is not: %v", err)
