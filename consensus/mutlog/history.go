@@ -21,6 +21,7 @@ type history struct {
 	synced     map[uint64]int64
 	lastSynced uint64
 	suspect    bool
+	lastTable  uint64 // the segment of the last table
 	// nextSeq is the number expected next; gap the first missing number before a file that came instead, 0 for none.
 	nextSeq, gap uint64
 }
@@ -93,10 +94,7 @@ func (h *history) visit(seq uint64, it *item) error {
 		h.open = append(h.open, damage{at: position{seq: h.gap}, rotten: true})
 		h.gap = 0
 	}
-	if it.header.synced > segmentHeaderLen {
-		h.lastSynced = max(h.lastSynced, seq)
-	}
-	h.synced[seq] = max(h.synced[seq], int64(it.header.synced))
+	h.wasDurable(seq, int64(it.header.synced))
 	r := &it.header.rec
 	switch it.header.typ {
 	case typeTable:
@@ -105,12 +103,21 @@ func (h *history) visit(seq uint64, it *item) error {
 			return err
 		}
 		h.table(floor, entries)
+		h.lastTable = seq
 	case typeForget:
 		h.forget(r.GPID)
 	case typeMutation:
 		h.mutation(r, at)
 	}
 	return nil
+}
+
+// wasDurable records evidence that a segment was durable up to an offset.
+func (h *history) wasDurable(seq uint64, upTo int64) {
+	if upTo > segmentHeaderLen {
+		h.lastSynced = max(h.lastSynced, seq)
+	}
+	h.synced[seq] = max(h.synced[seq], upTo)
 }
 
 func (h *history) damaged(d damage) {

@@ -30,6 +30,10 @@ type Log struct {
 	nextSeq  uint64 // of the next spare
 	free     []string
 	files    fileDuty
+	// With end marks, the segment with the newest table stays until there is a newer one: a recovery
+	// checks the mark and the stores against it. tableDue is set by Resume.
+	lastTable uint64
+	tableDue  bool
 
 	pending  batch
 	inflight bool
@@ -181,6 +185,7 @@ func (l *Log) Forget(g proto.GPID) {
 	l.Owner.Assert("shard log")
 	p := l.parts[g]
 	if p == nil {
+		l.Resume() // it may be one of Report.Suspect
 		return
 	}
 	delete(l.parts, g)
@@ -205,7 +210,7 @@ func (l *Log) tableSize() int {
 // before it asks.
 func (l *Log) NextWrite() *Write {
 	l.Owner.Assert("shard log")
-	if l.inflight || len(l.pending.recs) == 0 && !l.stalled {
+	if l.inflight || len(l.pending.recs) == 0 && !l.stalled && !l.tableDue {
 		return nil
 	}
 	w := &l.write
@@ -235,7 +240,7 @@ func (l *Log) NextWrite() *Write {
 	}
 	w.batch, l.pending = l.pending, w.batch
 	l.place(w)
-	l.inflight = true
+	l.inflight, l.tableDue = true, false
 	return w
 }
 
@@ -318,6 +323,9 @@ func (l *Log) Complete(w *Write) ([]Durable, error) {
 		l.abandon(w)
 		err = fmt.Errorf("write of log segment %d: %w", w.segment.seq, err)
 	} else {
+		if w.marker != nil {
+			l.lastTable = w.segment.seq
+		}
 		l.stats.writes++
 		l.stats.records += uint64(len(w.batch.recs))
 		l.stats.bytes += uint64(len(w.table) + w.batch.size())
@@ -458,13 +466,13 @@ func (l *Log) Drain(progress func([]Durable, error)) error {
 // Close closes the files. What is still pending is not written: Drain first. No Write or Chore may be under way.
 func (l *Log) Close() error {
 	invariant.Assertf(!l.inflight && l.chore == nil, "close of log %s with work under way", l.dir)
+	errs := []error{l.closeMark()}
 	for _, s := range []*segment{l.active, l.spare} {
 		if s != nil && s.file != nil {
 			l.files.close = append(l.files.close, s.file)
 			s.file = nil
 		}
 	}
-	var errs []error
 	for _, f := range l.files.close {
 		errs = append(errs, f.Close())
 	}

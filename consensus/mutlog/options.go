@@ -89,6 +89,8 @@ type Options struct {
 	// partition, although its store may have flushed it; 0 for nobody, 1 for all that there is. A
 	// pin holds it, which Log.TakeKept hands over.
 	Kept func(proto.GPID) proto.Decree
+	// Marks, if not nil, lets a recovery detect that the end of the log is lost; see endmark.go.
+	Marks *EndMarks
 }
 
 func (o Options) withDefaults() Options {

@@ -41,6 +41,7 @@ type image struct {
 	unused   []uint64 // files after the last segment, without a record
 	nextSeq  uint64
 	history  *history
+	mark     *endMark // nil if there is none
 }
 
 type segmentImage struct {
@@ -71,7 +72,7 @@ func OpenAll(fsys disk.FS, live, foreign []string, o Options, replay func(Record
 	if err := o.validate(); err != nil {
 		return nil, nil, rep, err
 	}
-	for _, dir := range live {
+	for _, dir := range slices.Concat(live, foreign) {
 		if err := fsys.MkdirAll(dir); err != nil {
 			return nil, nil, rep, err
 		}
@@ -103,24 +104,30 @@ func OpenAll(fsys disk.FS, live, foreign []string, o Options, replay func(Record
 	}
 	var others []*Foreign
 	for _, im := range images[len(live):] {
-		others = append(others, newForeign(fsys, im, m))
+		others = append(others, newForeign(fsys, o.Marks, im, m))
 	}
 	return logs, others, rep, nil
 }
 
 // readImage reads a directory once, front to back.
 func readImage(fsys disk.FS, dir string, o *Options, rep *Report) (*image, error) {
-	names, err := fsys.List(dir)
+	mark, err := o.Marks.read(dir)
 	if err != nil {
 		return nil, err
 	}
-	im := &image{dir: dir, history: newHistory(o)}
+	names, err := fsys.List(dir)
+	if err != nil && (mark == nil || !errors.Is(err, fs.ErrNotExist)) {
+		return nil, err
+	}
+	if mark != nil && mark.seq > 0 { // a missing file is then one that cannot be read
+		names = append(names, segmentName(mark.seq))
+		slices.Sort(names)
+	}
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { _, ok := parseSegmentName(name); return !ok })
+	im := &image{dir: dir, history: newHistory(o), mark: mark}
 	var buf []byte
-	for _, name := range names {
-		seq, ok := parseSegmentName(name)
-		if !ok {
-			continue
-		}
+	for i, name := range names {
+		seq, _ := parseSegmentName(name)
 		im.history.begin(seq)
 		s := &segmentImage{seq: seq, last: map[proto.GPID]proto.Decree{}}
 		if buf, err = readSegment(fsys, path.Join(dir, name), buf, o); errors.Is(err, disk.ErrKey) {
@@ -133,11 +140,14 @@ func readImage(fsys disk.FS, dir string, o *Options, rep *Report) (*image, error
 			continue
 		}
 		s.size = int64(len(buf))
-		found, err := im.scan(s, buf, rep)
+		found, scanned, err := im.scan(s, buf, rep)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		if found == 0 {
+		// Only the last file can be one that a crash has left half made.
+		if o.Marks != nil && im.checkEnd(s, scanned, o.SegmentSize, found > 0 || i < len(names)-1) {
+			rep.Damages++
+		} else if found == 0 && (mark == nil || mark.seq != seq) {
 			im.unused = append(im.unused, seq)
 			continue
 		}
@@ -152,11 +162,12 @@ func readImage(fsys disk.FS, dir string, o *Options, rep *Report) (*image, error
 	return im, nil
 }
 
-// scan feeds a segment to the history and returns the number of intact records.
-func (im *image) scan(s *segmentImage, b []byte, rep *Report) (int, error) {
-	found := 0
-	err := scanSegment(b, s.seq, func(it *item) error {
-		if it.damaged {
+// scan feeds a segment to the history. It returns the number of intact records, and the end of the
+// last record or damage.
+func (im *image) scan(s *segmentImage, b []byte, rep *Report) (found int, end int64, err error) {
+	end = segmentHeaderLen
+	err = scanSegment(b, s.seq, func(it *item) error {
+		if end = it.end; it.damaged {
 			rep.Damages++
 		} else {
 			found++
@@ -169,7 +180,7 @@ func (im *image) scan(s *segmentImage, b []byte, rep *Report) (int, error) {
 		}
 		return im.history.visit(s.seq, it)
 	})
-	return found, err
+	return found, end, err
 }
 
 // keep enters a segment that is in use; s is nil for one that cannot be read. Files without a record before it were given up
@@ -259,6 +270,12 @@ func newLog(fsys disk.FS, o Options, im *image, m *merged) *Log {
 		}
 		l.segments = append(l.segments, s)
 	}
+	if o.Marks != nil {
+		l.write.marker = &marker{marks: o.Marks, name: markName(im.dir), exists: im.mark != nil, last: endMark{boot: o.Marks.boot()}}
+		if l.lastTable = im.history.lastTable; im.mark != nil {
+			l.lastTable = max(l.lastTable, im.mark.seq)
+		}
+	}
 	l.pinKept()
 	l.freeSegments()
 	if l.trimFree(max(0, o.Recycle)); disk.Seals(fsys) {
@@ -274,12 +291,13 @@ func newLog(fsys disk.FS, o Options, im *image, m *merged) *Log {
 // Foreign is a log of a shard that no longer exists, already replayed. It is not written to.
 type Foreign struct {
 	fs    disk.FS
+	marks *EndMarks
 	dir   string
 	needs map[proto.GPID]proto.Decree // last decree in the log, of partitions that are not flushed
 }
 
-func newForeign(fsys disk.FS, im *image, m *merged) *Foreign {
-	f := &Foreign{fs: fsys, dir: im.dir, needs: map[proto.GPID]proto.Decree{}}
+func newForeign(fsys disk.FS, marks *EndMarks, im *image, m *merged) *Foreign {
+	f := &Foreign{fs: fsys, marks: marks, dir: im.dir, needs: map[proto.GPID]proto.Decree{}}
 	for g, p := range im.history.parts {
 		if p.index.last > p.flushed || m.quarantined(g) {
 			f.needs[g] = p.index.last
@@ -308,6 +326,9 @@ func (f *Foreign) Done() bool { return len(f.needs) == 0 }
 func (f *Foreign) Retire() error {
 	if !f.Done() {
 		return fmt.Errorf("log %s still holds records of %d partitions", f.dir, len(f.needs))
+	}
+	if err := f.marks.remove(f.dir); err != nil {
+		return err
 	}
 	names, err := f.fs.List(f.dir)
 	if err != nil {

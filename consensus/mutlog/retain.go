@@ -63,7 +63,7 @@ func (l *Log) freeSegments() {
 
 // release frees a segment if nobody needs it; the caller takes it out of the list.
 func (l *Log) release(s *segment) bool {
-	if s == l.active || l.inflight && s == l.write.segment || s.readers > 0 || s.heldBy() != nil || l.pinned(s.seq) {
+	if s == l.active || s.seq == l.lastTable || l.inflight && s == l.write.segment || s.readers > 0 || s.heldBy() != nil || l.pinned(s.seq) {
 		return false
 	}
 	for _, m := range s.members {

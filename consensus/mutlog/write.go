@@ -21,6 +21,7 @@ type Write struct {
 	table   []byte // table record in front, empty unless this is the first write of the segment
 	batch   batch
 	blocks  blocks
+	marker  *marker // nil without Options.Marks
 
 	// retired is the file of the segment before, to be closed, and in SyncOS synced before.
 	retired        disk.File
@@ -94,7 +95,22 @@ func (w *Write) do() error {
 	}
 	if err == nil {
 		w.blocks.accept()
+		w.mark()
 	}
 	w.full = errors.Is(err, syscall.ENOSPC)
 	return err
+}
+
+// mark moves the end mark behind a write that has succeeded.
+func (w *Write) mark() {
+	if w.marker == nil {
+		return
+	}
+	_, bytes := w.Size()
+	synced, written := int64(w.at.synced), w.off+int64(bytes)
+	if w.sync {
+		synced = written
+	}
+	// The records are safe, and a mark that lags is still true, so its failure fails no write.
+	_ = w.marker.set(w.segment.seq, synced, written, false)
 }
