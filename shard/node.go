@@ -451,5 +451,5 @@ func (n *Node) logDir(shard int) string {
 	if base == "" {
 		base = n.opts.DataDirs[0].Path
 	}
-	return filepath.Join(base, datadir.LogsDir, "shard-"+strconv.Itoa(shard))
+	return datadir.LogDir(base, shard)
 }

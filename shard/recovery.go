@@ -8,6 +8,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
 	"pegasus/engine/rocks"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 	"pegasus/shard/internal/recovery"
@@ -27,6 +28,8 @@ func (n *Node) recover(formerLogs []string) error {
 		},
 	}
 	o.KeepLog = func(r *datadir.Record) bool { return r.Duplicating || tableenv.Parse(r.Envs).Archive != "" }
+	// An earlier release would leave a mark behind that no longer fits its log.
+	o.MayMark = func() bool { return n.cluster.StoredVersion() >= clusterversion.ExactExpiries }
 	for i := range n.shards {
 		o.LogDirs = append(o.LogDirs, n.logDir(i))
 	}

@@ -207,5 +207,9 @@ func (sh *Shard) closeStores() error {
 		}
 		list = append(list, r)
 	}
-	return recovery.Shutdown(list, sh.logger)
+	err := recovery.Shutdown(list, sh.logger)
+	for _, r := range list {
+		sh.log.FlushedUpTo(r.GPID, r.Flushed) // damage to a log that no store needs then fails no replica
+	}
+	return err
 }

@@ -112,6 +112,7 @@ func TestRolledBackServerLosesNothing(t *testing.T) {
 	// The long grace lets all servers start before any gives another up, also on a busy machine.
 	w := open(t, onebox.Options{Metas: 1, ReplicaExtra: longGrace})
 	w.fill("a")
+	logged := map[string]string{"snapshot": "replica was rolled back", "log files": "shard log lost records"}
 	for _, loss := range []string{"snapshot", "log files"} {
 		victim := w.busiest()
 		restore := w.snapshot(victim)
@@ -135,8 +136,8 @@ func TestRolledBackServerLosesNothing(t *testing.T) {
 		w.Settle()
 		w.has(loss)
 		node := w.Named(victim)
-		if log, err := os.ReadFile(node.Log()); err != nil || !strings.Contains(string(log), "replica was rolled back") {
-			t.Errorf("after the loss of %s, %s has not logged the rollback: %v", loss, victim, err)
+		if log, err := os.ReadFile(node.Log()); err != nil || !strings.Contains(string(log), logged[loss]) {
+			t.Errorf("after the loss of %s, %s has not logged %q: %v", loss, victim, logged[loss], err)
 		}
 		for _, name := range all {
 			if dirs := w.quarantined(name); len(dirs) > 0 {

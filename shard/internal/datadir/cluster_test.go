@@ -38,6 +38,12 @@ func TestLostLogFolder(t *testing.T) {
 	if _, _, err := d.open("a", "a"); !errors.Is(err, ErrLogsAway) {
 		t.Fatalf("a start without the log folder: %v", err)
 	}
+	if err := os.Mkdir(filepath.Join(d.path("a"), LogsDir), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := d.open("a", "a"); !errors.Is(err, ErrLogsAway) {
+		t.Fatalf("a start with an empty log folder: %v", err)
+	}
 	s = NewSet([]Spec{{Path: d.path("a")}})
 	if n, err := s.GiveUp(d.path("a"), d.path("a")); errors.Join(err, s.Unlock()) != nil || n != 1 {
 		t.Fatalf("%d replicas were marked: %v", n, err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.uber.org/zap"
@@ -95,7 +96,7 @@ func (s *Set) Open(o Opening) (f Found, err error) {
 		return f, err
 	}
 	// Before node.json says that the logs are here, or a crash would leave them looking lost.
-	if err := os.MkdirAll(filepath.Join(o.Logs, LogsDir), 0o755); err != nil {
+	if err := os.MkdirAll(LogDir(o.Logs, 0), 0o755); err != nil {
 		return f, err
 	}
 	s.homes, s.server, s.partial = h, o.Server, h.partial(places)
@@ -120,7 +121,7 @@ func (s *Set) findLogs(h *directoryList, places []*place) (former []string, err 
 		return nil, missing(current.path, "there is no folder "+LogsDir+" in it. If you have changed log.dir, or the order of node.data_dirs, move that folder there.")
 	}
 	if s.logFolderLost(h, current) {
-		return nil, missing(current.path, "there is no folder "+LogsDir+" in it.")
+		return nil, missing(current.path, "there is no folder "+LogsDir+" in it, or that is empty.")
 	}
 	for i := range h.known {
 		k := &h.known[i]
@@ -153,7 +154,13 @@ func (s *Set) findLogs(h *directoryList, places []*place) (former []string, err 
 // logFolderLost reports whether a directory has had the logs of the replicas, and has them no more.
 func (s *Set) logFolderLost(h *directoryList, p *place) bool {
 	hadLogs := slices.ContainsFunc(h.known, func(k knownDirectory) bool { return k.Logs && k.ID == p.who.Directory })
-	return hadLogs && !exists(filepath.Join(p.path, LogsDir)) && s.anyReplica()
+	logs, err := disk.OS().List(filepath.Join(p.path, LogsDir))
+	return hadLogs && len(logs) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) && s.anyReplica()
+}
+
+// LogDir returns the directory of a shard's log, given the directory that has LogsDir in it.
+func LogDir(logs string, shard int) string {
+	return filepath.Join(logs, LogsDir, "shard-"+strconv.Itoa(shard))
 }
 
 // anyReplica reports whether there is a replica in a directory.

@@ -23,6 +23,8 @@ const (
 	RecordFile    = "replica.json"
 	SalvageFile   = "salvage.mutlog"
 	ReceiptsFile  = "RECEIPTS" // in the store's directory, see package receiptstore
+	FlushedFile   = "FLUSHED"  // likewise, see package recovery
+	SalvagedFile  = "SALVAGED" // likewise
 	replicaSuffix = ".pegasus"
 
 	storeDir       = "rdb"

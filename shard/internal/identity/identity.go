@@ -49,6 +49,9 @@ func (c *Cluster) UUID() proto.ClusterUUID {
 // Version is the highest cluster version that the server has stored or been told.
 func (c *Cluster) Version() proto.ClusterVersion { return proto.ClusterVersion(c.version.Load()) }
 
+// StoredVersion is the version in the directories, which keeps older programs from using them.
+func (c *Cluster) StoredVersion() proto.ClusterVersion { return proto.ClusterVersion(c.stored.Load()) }
+
 // Raise takes the version that the metas name, and reports whether it is new. Join stores it. Only
 // one goroutine may call it.
 func (c *Cluster) Raise(v proto.ClusterVersion) bool {

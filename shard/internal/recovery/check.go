@@ -196,6 +196,9 @@ func (c *checker) replica(r *checkedReplica) error {
 	defer store.Close()
 	r.Stored = store.Decree()
 	c.flushed[r.gpid] = max(c.flushed[r.gpid], r.Stored)
+	if err := errors.Join(checkFlushed(dir, r.Stored), checkSalvaged(dir)); err != nil {
+		return err
+	}
 	if c.o.Deep {
 		return store.Verify()
 	}
@@ -212,17 +215,12 @@ func (c *checker) logs() error {
 		base = c.o.DataDirs[0]
 	}
 	base = filepath.Join(base, datadir.LogsDir)
-	entries, err := os.ReadDir(base)
-	if err != nil {
+	var err error
+	if c.report.Logs, err = mutlog.List(disk.OS(), base); err != nil {
 		c.problem("%v", err)
 		return nil
 	}
-	for _, e := range entries {
-		if e.IsDir() {
-			c.report.Logs = append(c.report.Logs, filepath.Join(base, e.Name()))
-		}
-	}
-	found, err := mutlog.Check(encryption.Files(disk.OS(), c.o.Key, false), c.report.Logs, mutlog.Options{Flushed: func(g proto.GPID) proto.Decree {
+	found, err := mutlog.Check(encryption.Files(disk.OS(), c.o.Key, false), c.report.Logs, mutlog.Options{Marks: endMarks(nil), Flushed: func(g proto.GPID) proto.Decree {
 		if d, ok := c.flushed[g]; ok {
 			return d
 		}

@@ -198,7 +198,7 @@ func (d *Damage) advanceStore(r *Replica, ballot proto.Ballot) (err error) {
 			return err
 		}
 	}
-	r.Flushed, err = r.Store.Flush()
+	r.Flushed, err = flushAndNote(r.Store, r.Dir)
 	return err
 }
 

@@ -419,3 +419,28 @@ func (s *server) wantSuspects() {
 		s.t.Errorf("after the last resort: %v", err)
 	}
 }
+
+func TestLastResortContinuesAfterALostEnd(t *testing.T) {
+	for kept, damage := range map[proto.Decree]func(name string, at mutlog.Entry) error{
+		89: func(name string, at mutlog.Entry) error { return os.Truncate(name, at.Offset) },
+		80: func(name string, _ mutlog.Entry) error { return os.Remove(name) },
+	} {
+		s := sharedLog(t)
+		if err := damage(s.find(90)); err != nil {
+			t.Fatal(err)
+		}
+		s.stop(s.start(1)) // a start must not use up the evidence
+		n := s.start(1)
+		d := offered(t, n, kept, kept)
+		s.cut(n, d)
+		s.stop(n)
+		n = s.start(1)
+		if r := n.Replicas[victim]; r.Err != nil || r.State().Committed != resumeDecree(&d.LogDamage) {
+			t.Errorf("after the last resort: %+v", r)
+		}
+		if n.Replicas[neighbour].Damage == nil {
+			t.Error("the neighbour is trusted again")
+		}
+		s.stop(n)
+	}
+}

@@ -17,10 +17,17 @@ import (
 // owner is the shard that has a partition in this run.
 func (n *Node) owner(g proto.GPID) proto.ShardID { return proto.Placement(g, len(n.LogDirs)) }
 
+// endMarks returns the settings of the logs' end marks on this machine.
+func endMarks(allowed func() bool) *mutlog.EndMarks {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it only synced writes are marked
+	return &mutlog.EndMarks{FS: disk.OS(), Boot: string(boot), Allowed: allowed}
+}
+
 // replay opens the log of every shard, also reads the logs of shards that no longer exist, and
 // distributes the records to the replicas. It returns the directories of all those logs.
 func (n *Node) replay() (dirs []string, err error) {
 	options := n.Log
+	options.Marks = endMarks(n.MayMark)
 	options.Flushed = func(g proto.GPID) proto.Decree {
 		if r := n.Replicas[g]; r != nil && r.Store != nil {
 			return r.Flushed
@@ -96,12 +103,12 @@ func (n *Node) markSuspects(report *mutlog.Report) error {
 func (n *Node) formerLogs() ([]string, error) {
 	var dirs []string
 	for _, base := range append([]string{filepath.Dir(n.LogDirs[0])}, n.FormerLogs...) {
-		names, err := disk.OS().List(base)
+		found, err := mutlog.List(disk.OS(), base)
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range names {
-			if dir := filepath.Join(base, name); !slices.Contains(n.LogDirs, dir) {
+		for _, dir := range found {
+			if !slices.Contains(n.LogDirs, dir) {
 				dirs = append(dirs, dir)
 			}
 		}
@@ -128,7 +135,7 @@ func (n *Node) rehome(r *Replica) error {
 	if !n.heldElsewhere(g) || r.Err != nil {
 		return nil
 	}
-	if r.Flushed, r.Err = r.Store.Flush(); r.Err != nil {
+	if r.Flushed, r.Err = flushAndNote(r.Store, r.Dir); r.Err != nil {
 		return nil
 	}
 	if len(r.tail) > 0 {
@@ -173,7 +180,7 @@ func (n *Node) readmit(r *Replica) {
 	if r.Err != nil || !r.Salvaged {
 		return
 	}
-	if r.Flushed, r.Err = r.Store.Flush(); r.Err != nil {
+	if r.Flushed, r.Err = flushAndNote(r.Store, r.Dir); r.Err != nil {
 		return
 	}
 	log := n.Logs[n.owner(r.gpid)]
@@ -197,6 +204,20 @@ func (n *Node) readmit(r *Replica) {
 	}
 	r.Err = RemoveSalvage(r.Dir)
 	n.Logger.Info("recovered the log that was saved for a failed replica", zap.Stringer("gpid", r.gpid), zap.Int64("decree", int64(r.Flushed)), zap.Error(r.Err))
+}
+
+// resumeLogs resumes the logs without failed replicas. The others wait for a reason to write, so
+// that an operator can still repair them.
+func (n *Node) resumeLogs() {
+	failed := map[proto.ShardID]bool{}
+	for g, r := range n.Replicas {
+		failed[n.owner(g)] = failed[n.owner(g)] || r.Err != nil
+	}
+	for i, l := range n.Logs {
+		if !failed[proto.ShardID(i)] {
+			l.Resume()
+		}
+	}
 }
 
 // retireForeign removes the logs of former shards that are no longer needed.

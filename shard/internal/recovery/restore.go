@@ -156,6 +156,8 @@ type Options struct {
 	FormerLogs []string
 	// KeepLog selects the replicas whose flushed log records are kept until Log.TakeKept.
 	KeepLog func(r *datadir.Record) bool
+	// MayMark is mutlog.EndMarks.Allowed.
+	MayMark func() bool
 	Logger  *zap.Logger
 }
 
@@ -230,6 +232,7 @@ func Start(o Options) (n *Node, err error) {
 		n.readmit(r)
 	}
 	n.retireForeign()
+	n.resumeLogs()
 	return n, nil
 }
 
@@ -261,6 +264,11 @@ func (r *Replica) open(options storeOptions) {
 		r.Err = fmt.Errorf("%s says that it is replica %d.%d", r.Dir.Path, r.Record.AppID, r.Record.Partition)
 		return
 	}
+	if lost := checkSalvaged(r.Dir); lost != nil { // opening the store ends the note
+		if r.Err = mutlog.SaveSpoiled(r.Dir.Files(), r.Dir.Salvage(), r.gpid, nil, lost.Error()); r.Err != nil {
+			return
+		}
+	}
 	o := options(r.gpid, &r.Record)
 	o.MustExist = true
 	if r.Store, r.Err = rocks.Open(r.Dir.Store(), o); r.Err == nil {
@@ -272,10 +280,10 @@ func (r *Replica) open(options storeOptions) {
 	}
 }
 
-// lostLog returns the error of a replica whose record says that its log is lost.
+// lostLog returns the error of a replica that is known to lack writes which its log once had.
 func (r *Replica) lostLog() error {
 	if r.Record.LogLost == "" {
-		return nil
+		return checkFlushed(r.Dir, r.Flushed)
 	}
 	return damagedLog{fmt.Errorf("its log was in %s, which was given up or lost records: it may lack acknowledged writes", r.Record.LogLost)}
 }

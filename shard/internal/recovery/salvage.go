@@ -29,7 +29,7 @@ func Salvage(dir datadir.Replica, g proto.GPID, tail *mutlog.Reader, damage stri
 			return err
 		}
 	}
-	return mutlog.Save(dir.Files(), name, tail, damage)
+	return saveAndNote(dir, tail, damage)
 }
 
 // RemoveSalvage removes the file, if there is one, durably.

@@ -23,6 +23,8 @@ type Stopping struct {
 	// the clocks were ahead.
 	Timestamp int64
 	Receipts  *receiptstore.Snapshot // may be nil
+	// Flushed is set by Shutdown: the decree up to which the store needs no log, or 0.
+	Flushed proto.Decree
 }
 
 // Shutdown flushes the stores, so that the next start has nothing to replay, and closes them.
@@ -35,7 +37,9 @@ func Shutdown(replicas []Stopping, logger *zap.Logger) error {
 		wg.Go(func() {
 			defer func() { <-slots }()
 			if r.Flush {
-				if _, err := r.Store.Flush(); err != nil {
+				var err error
+				if replicas[i].Flushed, err = r.Store.Flush(); err != nil {
+					replicas[i].Flushed = 0
 					logger.Warn("flush at shutdown failed; the next start replays the log", zap.Stringer("gpid", r.GPID), zap.Error(err))
 				} else if err = r.recordTimestamp(); err != nil {
 					logger.Warn("cannot record the newest timestamp at shutdown", zap.Stringer("gpid", r.GPID), zap.Error(err))

@@ -69,12 +69,15 @@ func Reopen(g proto.GPID, dir datadir.Replica, options rocks.Options) (*Replica,
 		return r, err
 	}
 	r.Flushed = r.Store.AppliedDecree()
-	if r.Err = r.loadSalvage(); r.Err == nil && r.Salvaged {
+	if r.Err = checkFlushed(dir, r.Flushed); r.Err == nil {
+		r.Err = r.loadSalvage()
+	}
+	if r.Err == nil && r.Salvaged {
 		r.Err = r.joinSalvage()
 	}
 	r.applyKnownCommitted()
 	if r.keepBallot(); r.Err == nil && r.Store.AppliedDecree() > r.Flushed {
-		r.Flushed, r.Err = r.Store.Flush() // committed mutations then need no log
+		r.Flushed, r.Err = flushAndNote(r.Store, dir) // committed mutations then need no log
 	}
 	return r, r.closeFailed()
 }
@@ -112,6 +115,9 @@ func openAt(g proto.GPID, dir datadir.Replica, options rocks.Options) (r *Replic
 	if r.Record, err = dir.ReadRecord(); err != nil {
 		return r, err
 	}
+	if err := checkSalvaged(dir); err != nil {
+		return r, err
+	}
 	options.MustExist = true
 	r.Store, err = rocks.Open(dir.Store(), options)
 	return r, err
@@ -131,12 +137,12 @@ func (r *Replica) closeFailed() error {
 // uncommitted mutations from tail, which may be nil, next to it. After an error the log must be
 // replayed. The caller closes tail, on the loop that owns the log.
 func Close(store engine.Store, dir datadir.Replica, decided proto.Decree, tail *mutlog.Reader) error {
-	decree, err := store.Flush()
+	decree, err := flushAndNote(store, dir)
 	if err == nil && decree < decided {
 		err = fmt.Errorf("%w: decrees %d to %d could not be applied", engine.ErrNoSpace, decree+1, decided)
 	}
 	if tail != nil && err == nil {
-		err = mutlog.Save(dir.Files(), dir.Salvage(), tail, "")
+		err = saveAndNote(dir, tail, "")
 	}
 	return errors.Join(err, store.Close())
 }
