@@ -54,17 +54,13 @@ func removeGap(s raft.LogStore, snapshots raft.SnapshotStore) error {
 			return fmt.Errorf("entry %d: %w", begin-1, err)
 		}
 	}
-	list, err := snapshots.List()
+	newest, err := newestSnapshot(snapshots)
 	if err != nil {
 		return err
 	}
-	covered := uint64(0) // by the newest snapshot
-	if len(list) > 0 {
-		covered = list[0].Index
-	}
-	switch {
+	switch covered := newest.Index; {
 	case begin > covered+1:
-		return fmt.Errorf("the log begins with entry %d, but the newest snapshot ends with entry %d: the entries between them are lost", begin, covered)
+		return fmt.Errorf("the log begins with entry %d, but the newest snapshot ends with entry %d: the entries between them are lost. %s", begin, covered, damageHelp)
 	case last < covered:
 		return s.DeleteRange(first, last)
 	case begin > first:

@@ -197,6 +197,9 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 		return nil, fmt.Errorf("journal: %s: %w", cfg.Dir, err)
 	}
 	alone := !known && !cfg.Join && len(cfg.Members) == 1 // nobody to ask
+	if err := j.checkComplete(alone); err != nil {
+		return nil, err
+	}
 	if alone {
 		if err := raft.BootstrapCluster(rc, j.store, j.store, j.snapshots, j.transport, group(cfg.Members)); err != nil {
 			return nil, fmt.Errorf("journal: bootstrap a new group: %w", err)
@@ -214,9 +217,9 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
-	from, err := j.store.GetUint64(keyFrom)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return nil, fmt.Errorf("journal: %w", err)
+	from, err := storedNumber(j.store, keyFrom)
+	if err != nil {
+		return nil, err
 	}
 	j.gate = newGate(j.transport, j)
 	j.gate.campaign = campaign{self: cfg.Self, timeout: j.election, ended: dialing.Done(), voters: func() int { return len(voters(j.raft)) }}
@@ -229,7 +232,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	if list, err := j.snapshots.List(); err == nil && len(list) > 0 {
 		j.restored = true
 	}
-	if j.raft, err = raft.NewRaft(rc, j.fsm, timedLog{gapless{recent}, j.disk}, j.store, j.snapshots, j.gate); err != nil {
+	if j.raft, err = raft.NewRaft(rc, j.fsm, timedLog{gapless{recent}, j.disk}, j.store, notedSnapshots{j.snapshots, j.store}, j.gate); err != nil {
 		return nil, fmt.Errorf("journal: start from %s: %w", cfg.Dir, err)
 	}
 	j.gate.from.Store(from)                  // Raft has not had the time for an election
@@ -283,7 +286,10 @@ func openStores(cfg *Config) (*raftboltdb.BoltStore, *raft.FileSnapshotStore, er
 	if err := checkVersion(cfg.Dir); err != nil {
 		return nil, nil, err
 	}
-	path := filepath.Join(cfg.Dir, "raft.db")
+	path := filepath.Join(cfg.Dir, storeFile)
+	if err := checkLength(path); err != nil {
+		return nil, nil, err
+	}
 	store, err := raftboltdb.New(raftboltdb.Options{
 		Path: path, BoltOptions: &bbolt.Options{Timeout: lockTimeout}, MsgpackUseNewTimeFormat: true,
 	})

@@ -201,12 +201,12 @@ func Restore(cfg Config, snapshot []byte) error {
 	if known {
 		return fmt.Errorf("journal: %s already has a journal: restore into an empty directory", cfg.Dir)
 	}
-	if err := store.SetUint64([]byte("CurrentTerm"), restoredTerm); err != nil {
+	if err := store.SetUint64(keyTerm, restoredTerm); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
 	// The version is that of Raft's snapshots, not of ours. Nobody is asked for an address, so there is no transport.
 	_, transport := raft.NewInmemTransport("")
-	sink, err := snapshots.Create(raft.SnapshotVersionMax, restoredIndex, restoredTerm, group(cfg.Members), firstIndex, transport)
+	sink, err := notedSnapshots{snapshots, store}.Create(raft.SnapshotVersionMax, restoredIndex, restoredTerm, group(cfg.Members), firstIndex, transport)
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}

@@ -16,7 +16,7 @@ var ErrNoJournal = errors.New("journal: the directory is empty")
 // that may not be committed. It is for recovery after the majority is lost. The member must not be
 // running. Only Dir and Logger of cfg are used.
 func Replay(cfg Config, m Machine) (err error) {
-	if _, err := os.Stat(filepath.Join(cfg.Dir, "raft.db")); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, storeFile)); errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %s", ErrNoJournal, cfg.Dir)
 	}
 	store, snapshots, err := openStores(&cfg)
@@ -31,26 +31,24 @@ func Replay(cfg Config, m Machine) (err error) {
 	if !known {
 		return fmt.Errorf("%w: %s", ErrNoJournal, cfg.Dir)
 	}
-	list, err := snapshots.List()
+	newest, err := newestSnapshot(snapshots)
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	done := uint64(0)
-	if len(list) > 0 {
-		_, r, err := snapshots.Open(list[0].ID)
+	if newest.ID != "" {
+		_, r, err := snapshots.Open(newest.ID)
 		if err != nil {
-			return fmt.Errorf("journal: snapshot %s: %w", list[0].ID, err)
+			return fmt.Errorf("journal: snapshot %s: %w", newest.ID, err)
 		}
 		if err := (&fsm{m: m}).Restore(r); err != nil {
-			return fmt.Errorf("journal: snapshot %s: %w", list[0].ID, err)
+			return fmt.Errorf("journal: snapshot %s: %w", newest.ID, err)
 		}
-		done = list[0].Index
 	}
 	last, err := store.LastIndex()
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	for i := done + 1; i <= last; i++ {
+	for i := newest.Index + 1; i <= last; i++ {
 		var l raft.Log
 		if err := store.GetLog(i, &l); err != nil {
 			return fmt.Errorf("journal: entry %d: %w", i, err)

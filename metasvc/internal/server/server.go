@@ -71,8 +71,9 @@ type Options struct {
 	// Config is the text of the configuration in force, for people.
 	Config string
 
-	// Election is that of journal.Config.
-	Election time.Duration
+	// Election and SnapshotEvery are those of journal.Config.
+	Election      time.Duration
+	SnapshotEvery uint64
 	// ProbeInterval is how often the leader reads a record of every partition; 0: never.
 	ProbeInterval time.Duration
 	// Version and Commit are what /version shows.
@@ -263,7 +264,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	s.OnLoop(s.lookUpNames)
 	j, err := journal.Open(journal.Config{
 		Dir: opt.DataDir, Self: opt.Advertise, Members: members, Listener: opt.RaftListen, Dial: opt.Dialer(), Election: opt.Election,
-		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal, Redialed: s.Forwards.redial,
+		Join: opt.Join, Logger: opt.Logger, Fatal: s.fatal, Redialed: s.Forwards.redial, SnapshotEvery: opt.SnapshotEvery,
 		Clock: s.Clock, ClockProbed: func(member string, r *proto.ClockReport) {
 			_ = s.Loop.Post(func() { s.timekeeping.probed(member, r) }) // a lost vote is repeated
 		},
