@@ -228,7 +228,7 @@ func (p *pipeline) send(a *attempt, n *node, part int, end func(route.Outcome, p
 		s.q.after(s.duration(0, 100*millisecond), func() { lost(route.Lost, proto.ErrOK, nil) })
 		end = func(route.Outcome, proto.ErrCode, []byte) {}
 		if s.rng.IntN(2) == 0 {
-			if p.relayLater(*a); !a.id.Repeat {
+			if p.relayLater(*a); !a.id.Repeat || s.rng.IntN(2) == 0 {
 				return
 			}
 		}
