@@ -124,8 +124,11 @@ func (c *cluster) tryReplica(i int) (err error) {
 		Limits: shard.Limits{
 			MaxFrame: 1 << 20, MaxSessions: 200, MaxInbound: 4 << 20, MaxOutbound: 4 << 20, Time: timelimit.Lengthened(testenv.ExtraTime),
 		},
-		// The writes fill several segments, and the log has some stores flushed.
-		Log:   mutlog.Options{Sync: c.sync, SegmentSize: 32 << 10, TotalSize: 512 << 10, MaxPending: 16 << 10, MaxRecord: 8 << 10, MaxPartitions: 32},
+		// The writes fill several segments, and the log has some stores flushed. In a recycled segment,
+		// a cut could miss the records.
+		Log: mutlog.Options{
+			Sync: c.sync, SegmentSize: 32 << 10, TotalSize: 512 << 10, MaxPending: 16 << 10, MaxRecord: 8 << 10, MaxPartitions: 32, Recycle: -1,
+		},
 		Store: rocks.Options{WriteBufferBytes: 1 << 20}, Shared: rocks.SharedOptions{BlockCacheBytes: 4 << 20, MemtableBytes: 32 << 20},
 		Reads: rrdb.DefaultLimits, Timing: timing, Logger: c.logger.Named(fmt.Sprint("replica", i)), OnFatal: c.fatal,
 		BeaconInterval: 100 * time.Millisecond, StatusInterval: 200 * time.Millisecond, AckTimeout: 3 * time.Second, DialTimeout: 3 * time.Second,

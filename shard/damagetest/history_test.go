@@ -37,7 +37,14 @@ type history struct {
 	droppedID int32
 }
 
-func key(i int) []byte { return fmt.Append(nil, "key", i) }
+// key returns a hash key in partition i % servers.
+func key(i int) []byte {
+	k := fmt.Append(nil, "key", i)
+	for proto.KeyHash(k)%servers != uint64(i%servers) {
+		k = append(k, '.')
+	}
+	return k
+}
 
 func value(i, round int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%03d:%03d,", i, round), 150) }
 
@@ -114,7 +121,7 @@ func (h *history) read(c *cluster, name string, mayBeDead bool) {
 	table := c.open(name)
 	for i := range keys {
 		c.retry(fmt.Sprintf("reading %s of %s", key(i), name), func(ctx context.Context) error {
-			if mayBeDead && c.dead(ctx, proto.GPID{App: table.ID(), Part: int32(proto.KeyHash(key(i)) % servers)}) {
+			if mayBeDead && c.dead(ctx, proto.GPID{App: table.ID(), Part: int32(i % servers)}) {
 				return nil
 			}
 			ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
