@@ -54,8 +54,8 @@ type Link struct {
 	held              bool // it is sent as soon as its predecessor allows, and later writes wait for it
 }
 
-// Begin gives a write an ID, unless it has had one or the partition has just rejected one. issued is
-// the cluster time in microseconds.
+// Begin gives a write an ID, unless it has had one or the partition has just rejected one. issued
+// is the cluster time in microseconds.
 func (l *Link) Begin(s *Stream, a *Attempts, now time.Duration, issued int64) {
 	if l.stream == nil && now >= s.pausedUntil {
 		l.stream, l.id, l.identified = s, s.numbers.Begin(issued), true

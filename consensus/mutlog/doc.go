@@ -36,15 +36,16 @@
 // Each record says up to where its segment was durable when it was written (synced), and names the record before it. So, for
 // bytes that are not a valid record:
 //
-//   - before the synced point of any valid record of the segment or of a later one, or before the end mark (endmark.go):
-//     they were durable once and have rotted. So has the rest of a file that was cut off, and a marked segment that is missing.
+//   - before the synced point of any valid record of the segment or of a later one: they were durable once and have rotted.
+//     So were the bytes before the end mark (endmark.go), also in a short or missing segment.
 //     Scanning goes on at the next valid record. Who lost a record is known from the damaged record's own header, else from the
 //     record after it, else from a gap in the decrees, else from the next table. A record that the lost one had replaced does not
 //     stand in for it. If nothing tells, every partition that has no later record to prove that it is whole is spoiled, and
 //     Report.Suspect is set.
 //   - after it: a torn tail. The write was never reported durable. Of each partition the part up to its first missing decree
-//     counts, the rest is dropped. Rot in the very last write of a log cannot be told from a torn tail unless the end mark
-//     covers it, nor in that of a segment where it hits a record that replaced another.
+//     counts, the rest is dropped. Rot in the very last write of a log cannot be told from a torn tail, nor in that of a
+//     segment where it hits a record that replaced another. The end mark settles both cases if it
+//     covers the write.
 //
 // In both cases a record that is the first of its ballot behind the damage proves nothing: records of that ballot before it
 // may be lost, while those that they replaced are there. It counts as missing too.

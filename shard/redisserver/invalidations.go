@@ -106,7 +106,8 @@ func (q *invalidations) write(v *invalidation) bool {
 	return true
 }
 
-// encodeHeld returns the messages of all invalidations that wait, and drops them unless keep is set.
+// encodeHeld returns the messages of all invalidations that wait, and drops them unless keep is
+// set.
 func (q *invalidations) encodeHeld(keep bool) (text []byte) {
 	for i := range q.held {
 		text = q.encode(text, &q.held[i])

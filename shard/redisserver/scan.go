@@ -16,8 +16,8 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// A cursor is the ID of a position (see keystore.CursorID). A server remembers the positions that it
-// has passed on, and leaves other IDs to the primary.
+// A cursor is the ID of a position (see keystore.CursorID). A server remembers the positions that
+// it has passed on, and leaves other IDs to the primary.
 //
 // SCAN has the partition index above the ID, and masks the ID with a hash of the table's ID and its
 // partition count. After a split, a merge or a change of the layout the position is thus unknown,
@@ -145,8 +145,8 @@ func (s *scanStep) aim(m *route.Map) (reply []byte) {
 	return nil
 }
 
-// unfinished reports whether the partition is the child of a split that its parent still serves. The
-// request then only confirms that, so that the scan of the parent has covered the child.
+// unfinished reports whether the partition is the child of a split that its parent still serves.
+// The request then only confirms that, so that the scan of the parent has covered the child.
 func (s *scanStep) unfinished() bool { return s.routes.Entries[s.part].Ballot < 0 }
 
 // nextListed returns the first partition from an index on whose keys this server lists.

@@ -37,7 +37,8 @@ type walker struct {
 	begin func(m *route.Map) []int32
 	// request returns the command that continues a partition.
 	request func(position []byte) [][]byte
-	// take takes its reply, which may be an error, and returns the next position, or else the reply that ends the walk.
+	// take takes its reply, which may be an error, and returns the next position, or else the reply
+	// that ends the walk.
 	take func(text []byte) (next, reply []byte)
 	// end returns the reply after the last partition.
 	end func() []byte

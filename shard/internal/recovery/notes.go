@@ -20,8 +20,8 @@ import (
 //
 //   - The flushed decree, because RocksDB takes a truncated MANIFEST for a torn one, and opens the
 //     store at an earlier flush.
-//   - That there is a salvage file. This note has the content of the store's CURRENT file, so it ends
-//     when the store is opened, which precedes every intended removal of the salvage file.
+//   - That there is a salvage file. This note has the content of the store's CURRENT file, so it
+//     ends when the store is opened, which precedes every intended removal of the salvage file.
 //
 // Both go away with their store and stay true under a release that ignores them. A missing note
 // claims nothing, so they are not synced, and a full disk does not keep a replica from closing.
@@ -50,7 +50,8 @@ func checkFlushed(dir datadir.Replica, opened proto.Decree) error {
 	return damagedLog{fmt.Errorf("%s ends at decree %d, but was flushed up to %d: its MANIFEST has lost records", dir.Store(), opened, noted)}
 }
 
-// saveAndNote writes the salvage file of a replica that will not serve before its store is reopened.
+// saveAndNote writes the salvage file of a replica that will not serve before its store is
+// reopened.
 func saveAndNote(dir datadir.Replica, tail *mutlog.Reader, damage string) error {
 	if err := mutlog.Save(dir.Files(), dir.Salvage(), tail, damage); err != nil {
 		return err
@@ -61,7 +62,8 @@ func saveAndNote(dir datadir.Replica, tail *mutlog.Reader, damage string) error 
 	return nil
 }
 
-// checkSalvaged returns an error if a noted salvage file is missing. Call it before opening the store.
+// checkSalvaged returns an error if a noted salvage file is missing. Call it before opening the
+// store.
 func checkSalvaged(dir datadir.Replica) error {
 	noted, _ := os.ReadFile(inStore(dir, datadir.SalvagedFile))
 	if len(noted) == 0 {

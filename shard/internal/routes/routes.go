@@ -30,7 +30,8 @@ func NewDriven(d Driver) *Routes {
 const (
 	// maxTables bounds the cache, because clients may name any table.
 	maxTables = 1000
-	// lookEvery is the refresh interval of a table without routing errors, which may have been renamed.
+	// lookEvery is the refresh interval of a table without routing errors, which may have been
+	// renamed.
 	lookEvery = 10 * time.Second
 	// maxRedirectAge is the maximum age of a view by which a client is redirected. No server
 	// rejects such a command, so nothing else would reveal a stale view.

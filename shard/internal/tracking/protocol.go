@@ -53,8 +53,8 @@ type Request struct {
 	// not overlap. A higher Version replaces a lower one.
 	Prefixes []string `thrift:"7,opt"`
 	Version  int64    `thrift:"8"`
-	// Barrier delays the answer to an Update until the invalidations so far are acknowledged. Primaries
-	// of releases before 1.6.0 ignore it.
+	// Barrier delays the answer to an Update until the invalidations so far are acknowledged.
+	// Primaries of releases before 1.6.0 ignore it.
 	Barrier bool `thrift:"9"`
 }
 

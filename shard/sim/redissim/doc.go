@@ -14,7 +14,8 @@
 //     of a connection on one key keep their order (history.go).
 //   - once: a write is executed at most once, and never after a reply that denies it.
 //   - abandoned: no failover lets the write of a client that has timed out undo its later one.
-//   - half-close: while the partitions serve, every command before the end of the input is answered.
+//   - half-close: while the partitions serve, every command before the end of the input is
+//     answered.
 //   - walk: SCAN misses no key, and KEYS, DBSIZE and FLUSHDB are exact (walker.go).
 //   - live: after the faults, every client finishes and every connection is closed.
 //

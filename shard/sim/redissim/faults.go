@@ -14,8 +14,8 @@ type faults struct {
 	rand random
 }
 
-// startFaults draws the kinds of faults of a run. Most runs have few, because a fault that is always
-// on hides the bugs that need quiet.
+// startFaults draws the kinds of faults of a run. Most runs have few, because a fault that is
+// always on hides the bugs that need quiet.
 func startFaults(w *world) {
 	f := &faults{w, w.newRand()}
 	kinds := slices.DeleteFunc([]func(){
@@ -176,8 +176,8 @@ func (f *faults) split() {
 	}
 }
 
-// replace merges a table or changes its layout. In the slot layout the first database would redirect
-// its clients.
+// replace merges a table or changes its layout. In the slot layout the first database would
+// redirect its clients.
 func (f *faults) replace() {
 	t := pick(f.rand, f.w.tables...)
 	layout, count := pick(f.rand, t.layout, "", proto.LayoutSingle, proto.LayoutSlots), int32(1)<<f.rand.IntN(3)

@@ -17,8 +17,9 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// history collects the operations of the clients. The partitions report which requests have written,
-// which decides about those without a reply, so the search for an order never has to guess.
+// history collects the operations of the clients. The partitions report which requests have
+// written, which decides about those without a reply, so the search for an order never has to
+// guess.
 type history struct {
 	tags    int
 	clients []*client

@@ -113,7 +113,8 @@ func (relayHost) Adopt(net.Conn, any) error      { return net.ErrClosed }
 func (relayHost) DoMust(func()) error            { return net.ErrClosed }
 func (relayHost) Session(loop.Ref) *loop.Session { return nil }
 
-// deliverReplies passes the relayed replies to their connections, and reports whether there were any.
+// deliverReplies passes the relayed replies to their connections, and reports whether there were
+// any.
 func (s *server) deliverReplies() bool {
 	batch := s.replies.Take(int(portLoop))
 	if batch == nil {

@@ -55,8 +55,8 @@ func (w *world) dial(port int) *socket {
 	return s
 }
 
-// send sends a pipeline. done is called when it is answered, when the connection has ended, or after
-// a timeout, unless that is 0.
+// send sends a pipeline. done is called when it is answered, when the connection has ended, or
+// after a timeout, unless that is 0.
 func (s *socket) send(timeout time.Duration, commands []string, done func(*exchange)) {
 	e := &exchange{commands: commands, sentAt: s.w.now(), done: done}
 	var input []byte
