@@ -60,6 +60,17 @@ func TestCommandsBeforeTheEndOfInputAreAnswered(t *testing.T) {
 	}
 }
 
+func TestOnlyWritesAreExecutedAfterAReset(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	h.reset = true
+	h.conn.PeerEnded()
+	got := h.serveRest(encode("incr a", "strlen a", "mget a b", "dbsize", "multi", "incr a", "strlen a", "exec"))
+	if want := ":1 " + strings.Repeat("-ERR the client has disconnected ", 3) + "+OK +QUEUED +QUEUED *2 :2 :1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestHalfClosedConnectionRetriesWhileThePartitionServes(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*failoverHost){

@@ -52,6 +52,11 @@ func (cmd *command) effect(t *transaction) effect {
 	return noEffect
 }
 
+// onlyReads reports whether the reply is the command's only result. A read-only script may publish.
+func (cmd *command) onlyReads() bool {
+	return !cmd.write && !cmd.queued && cmd.Group != redis.ScriptGroup && (cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable)
+}
+
 // verdict is the result of a step. Any value but the two constants is the error reply that refuses
 // the command, which also aborts a transaction.
 type verdict string
@@ -213,6 +218,9 @@ func (c *Conn) authorize(cmd *command) verdict {
 // admit postpones a command until its table is known and, if it must run alone, until all earlier
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
+	if c.departure.ended && cmd.onlyReads() && c.host.Departed() {
+		return "ERR the client has disconnected" // the reply could not be delivered
+	}
 	if cmd.Route != redis.ToConnection && !c.db.knowsLayout() {
 		if now := c.host.Now(); !c.calls.outage.lasts(now) {
 			if c.awaitCluster() {

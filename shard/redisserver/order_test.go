@@ -88,6 +88,7 @@ type fakeHost struct {
 	r       *rand.Rand
 	conn    *Conn
 	out     []byte
+	reset   bool // the client has reset the connection
 	now     int64
 	timers  []timer
 	parts   []*partition
@@ -162,7 +163,7 @@ func (h *fakeHost) After(d time.Duration, fn func()) {
 }
 func (h *fakeHost) Now() int64                          { return h.now }
 func (h *fakeHost) Time() time.Time                     { return time.Now() }
-func (h *fakeHost) Departed() bool                      { return false }
+func (h *fakeHost) Departed() bool                      { return h.reset }
 func (h *fakeHost) Full() bool                          { return false }
 func (h *fakeHost) Hold()                               { h.held = true }
 func (h *fakeHost) Release()                            { h.held = false }
