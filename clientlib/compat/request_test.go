@@ -152,6 +152,9 @@ func newReplica(t *testing.T, partitions int32) *replica {
 
 // make has the client make a request, and returns its frame; nil when the client has no way to make it.
 func (r *replica) make(t *testing.T, req *proto.Request, ttl time.Duration) []byte {
+	if req.Code == proto.CodeScan {
+		return nil // an earlier scanner may still send one, which would be taken for the next request
+	}
 	ctx := context.Background()
 	r.want.Store(uint32(req.Code))
 	select {
