@@ -19,7 +19,7 @@ func TestCommandsAreAssessedByTheTableAndTheLayout(t *testing.T) {
 	}{
 		{commands: "get mget del blpop dump restore scan client|setname xgroup|create xinfo|stream config|get script|load watch"},
 		{commands: "client|tracking client|caching client|kill function|load slowlog|get acl|whoami module|list waitaof hgetex"},
-		{commands: "move client|reply memory|doctor", want: "problem CLIENT REPLY,problem MEMORY DOCTOR,problem MOVE,"},
+		{commands: "move client|pause client|reply memory|doctor", want: "problem CLIENT PAUSE,problem MEMORY DOCTOR,problem MOVE,"},
 		{commands: "rename exec sinter zunionstore", facts: Facts{Scanned: 1}, want: "problem RENAME,problem ZUNIONSTORE,warning EXEC,warning SINTER,"},
 		{commands: "rename evalsha", facts: Facts{Scanned: 2, Tagged: 1}, want: "warning EVALSHA,warning RENAME,"},
 		{commands: "rename exec", facts: Facts{Scanned: 1}, target: single},

@@ -182,10 +182,13 @@ func TestScriptsShareNoState(t *testing.T) {
 }
 
 func TestNoAccessToTheSystem(t *testing.T) {
-	for _, name := range strings.Fields("io os debug package require module dofile loadfile print channel getfenv setfenv newproxy") {
+	for _, name := range strings.Fields("io debug package require module dofile loadfile print channel getfenv setfenv newproxy") {
 		if reply, _ := execute(t, "return "+name, small); !strings.Contains(reply, "nonexistent global variable '"+name+"'") {
 			t.Errorf("%s: got %q", name, reply)
 		}
+	}
+	if reply, _ := execute(t, "local names = {} for name in pairs(os) do names[#names+1] = name end return names", small); reply != "*1\r\n$5\r\nclock\r\n" {
+		t.Errorf("os has %q", reply)
 	}
 }
 
