@@ -27,11 +27,18 @@ type history struct {
 	sockets []*socket             // those with operations
 	senders map[[2]uint64]*socket // by write ID
 	byTag   [maxTags][]porcupine.Operation
+	commits int
+}
+
+// commit is the time of a write, and its number among all.
+type commit struct {
+	at     time.Duration
+	number int
 }
 
 // connectionLog has the writes of a connection, by operation.signature.
 type connectionLog struct {
-	commits    map[string][]time.Duration
+	commits    map[string][]commit
 	answered   map[string]int // with a reply that shows an effect
 	unanswered map[string][]porcupine.Operation
 	latest     [maxTags][3]int // see operation.after
@@ -51,7 +58,7 @@ func (h *history) newOperation(k kind, tag int) *operation {
 
 func (h *history) logOf(s *socket) *connectionLog {
 	if l := &s.log; l.commits == nil {
-		l.commits, l.answered, l.unanswered = map[string][]time.Duration{}, map[string]int{}, map[string][]porcupine.Operation{}
+		l.commits, l.answered, l.unanswered = map[string][]commit{}, map[string]int{}, map[string][]porcupine.Operation{}
 		h.sockets = append(h.sockets, s)
 	}
 	return &s.log
@@ -70,7 +77,8 @@ func (h *history) committed(p *partition, r *request) {
 	s, words := h.senders[[2]uint64{r.ID.Client, r.ID.Seq}], lastCommand(r.Args)
 	if bytes.HasPrefix(words[1], []byte("{")) {
 		signature, l := string(bytes.Join(words, []byte(" "))), h.logOf(s)
-		l.commits[signature] = append(l.commits[signature], p.w.now())
+		h.commits++
+		l.commits[signature] = append(l.commits[signature], commit{p.w.now(), h.commits})
 	}
 	for _, c := range h.clients {
 		if string(words[1]) != ownKey(c.index) {
@@ -147,15 +155,18 @@ func (h *history) resolve(w *world, s *socket) {
 				s.conn.id, signature, len(commits), answered, len(unanswered))
 			return
 		}
-		for i, at := range commits[min(answered, len(commits)):] {
+		for i, c := range commits[min(answered, len(commits)):] {
 			entry := unanswered[i]
-			entry.Return = int64(at)
-			tag := entry.Input.(*operation).tag
-			h.byTag[tag] = append(h.byTag[tag], entry)
+			op := entry.Input.(*operation)
+			entry.Return, op.rank = int64(c.at), c.number
+			h.byTag[op.tag] = append(h.byTag[op.tag], entry)
 			w.Counts.UnknownWrites++
 		}
 	}
 }
+
+// searchLimit makes a search that explodes report its seed. Most take milliseconds.
+const searchLimit = 3 * time.Minute
 
 var model = porcupine.Model{
 	Init: func() any { return state{} },
@@ -167,9 +178,31 @@ func (h *history) check(w *world) {
 		h.resolve(w, s)
 	}
 	for tag, ops := range h.byTag {
-		if w.Failure == nil && !porcupine.CheckOperations(model, ops) {
-			w.fail("linear", "no Redis produces the history of hash tag %d:%s", tag, whereStuck(ops))
+		if w.Failure != nil {
+			return
 		}
+		rankUnanswered(ops)
+		switch porcupine.CheckOperationsTimeout(model, ops, searchLimit) {
+		case porcupine.Illegal:
+			w.fail("linear", "no Redis produces the history of hash tag %d:%s", tag, whereStuck(ops))
+		case porcupine.Unknown:
+			w.fail("search", "the history of hash tag %d is undecided after %v", tag, searchLimit)
+		}
+	}
+}
+
+// rankUnanswered numbers the unanswered operations from 0, in the order of their commits. A stall
+// leaves dozens of them, which are too many for a search among all orders.
+func rankUnanswered(ops []porcupine.Operation) {
+	var unanswered []*operation
+	for _, entry := range ops {
+		if op := entry.Input.(*operation); op.unanswered {
+			unanswered = append(unanswered, op)
+		}
+	}
+	slices.SortFunc(unanswered, func(a, b *operation) int { return a.rank - b.rank })
+	for i, op := range unanswered {
+		op.rank = i
 	}
 }
 

@@ -68,6 +68,7 @@ type operation struct {
 	// output is the reply as text. An unanswered operation is known only to have had an effect.
 	output     string
 	unanswered bool
+	rank       int // among the unanswered operations
 }
 
 // signature is the last command of the request with which an operation writes.
@@ -121,6 +122,7 @@ func text(r resp.Reply) string {
 // state holds the keys of a hash tag. 0 stands for an absent value.
 type state struct {
 	counter, field int
+	unanswered     int    // operations so far
 	list           string // each element is followed by a space
 	watching       [maxClients]bool
 	latest         [maxClients][3]int // the number of each client's latest operation, by key
@@ -145,7 +147,8 @@ func (s state) step(op *operation) (bool, state) {
 	if op.unanswered {
 		done := *op
 		done.output = s.execute(op)
-		return done.hadEffect(), s
+		s.unanswered++
+		return op.rank == s.unanswered-1 && done.hadEffect(), s
 	}
 	for _, key := range kinds[op.kind].keys {
 		if s.latest[op.client][key] < op.after[key] {
