@@ -81,6 +81,9 @@ func (l *calls) retryOrFail(call *Call, outcome route.Outcome, code proto.ErrCod
 	if v.Suspect {
 		call.table.Suspect(call.partition().index, call.seen)
 		v.Pause = min(v.Pause, maxReroutePause)
+		if d := &l.conn.departure; d.ended && !d.forbidsWait(call.began, now) {
+			call.table.Hurry() // the call has only a second
+		}
 	}
 	switch {
 	case v.Late:

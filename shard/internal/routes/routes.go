@@ -119,6 +119,14 @@ func (t *Table) Suspect(part int32, m *route.Map) {
 	}
 }
 
+// Hurry refreshes the routes without the pause that earlier queries without news have built up.
+func (t *Table) Hurry() {
+	t.mu.Lock()
+	t.route.Refresh()
+	t.mu.Unlock()
+	t.ask() // of the calls that wait for one query, only the first finds it due
+}
+
 // kick starts a refresh unless one is running.
 func (t *Table) kick() {
 	t.mu.Lock()

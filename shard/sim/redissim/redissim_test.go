@@ -14,7 +14,7 @@ import (
 var seedFlag = flag.Uint64("seed", 0, "the seed that TestSeed replays")
 
 // failedSeeds have found a bug. Add every seed that `make sim` reports.
-var failedSeeds = []uint64{38, 7026900968006458}
+var failedSeeds = []uint64{38, 7026900968006458, 7026903511896085}
 
 func run(t *testing.T, seed uint64) Result {
 	t.Helper()
