@@ -11,6 +11,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"pegasus/netcore/clusterversion"
 )
 
 // A member that has lost a part of its files would vote as if it had never stored those entries,
@@ -22,8 +24,7 @@ const storeFile = "raft.db"
 var (
 	// keyTerm is Raft's. It is stored before any entry or snapshot.
 	keyTerm = []byte("CurrentTerm")
-	// keySnapshot stores the index of the newest snapshot. Earlier releases do not update it, so it
-	// is a lower bound.
+	// keySnapshot stores the index of the newest snapshot, from cluster version 7 on.
 	keySnapshot = []byte("SnapshotIndex")
 )
 
@@ -109,11 +110,22 @@ func newestSnapshot(snapshots raft.SnapshotStore) (raft.SnapshotMeta, error) {
 	return raft.SnapshotMeta{}, err
 }
 
-// notedSnapshots records each finished snapshot under keySnapshot, before Raft deletes the entries
-// that it replaces.
+// noteSnapshot stores keySnapshot, if the cluster version allows that.
+func (j *Journal) noteSnapshot() error {
+	if j.version.Load() < int32(clusterversion.ExactExpiries) {
+		return nil
+	}
+	newest, err := newestSnapshot(j.snapshots)
+	if err != nil || newest.Index == 0 {
+		return err
+	}
+	return j.store.SetUint64(keySnapshot, newest.Index)
+}
+
+// notedSnapshots calls note after each snapshot, before Raft deletes the entries that it replaces.
 type notedSnapshots struct {
 	raft.SnapshotStore
-	store raft.StableStore
+	note func() error
 }
 
 // Create implements raft.SnapshotStore.
@@ -122,28 +134,18 @@ func (s notedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	return &notedSink{SnapshotSink: sink, store: s.store, index: index}, nil
+	return notedSink{sink, s.note}, nil
 }
 
 type notedSink struct {
 	raft.SnapshotSink
-	store raft.StableStore
-	index uint64
-	ended bool // Raft may close a sink again, which then reports success
-}
-
-// Cancel implements raft.SnapshotSink.
-func (s *notedSink) Cancel() error {
-	s.ended = true
-	return s.SnapshotSink.Cancel()
+	note func() error
 }
 
 // Close implements raft.SnapshotSink.
-func (s *notedSink) Close() error {
-	ended := s.ended
-	s.ended = true
-	if err := s.SnapshotSink.Close(); err != nil || ended {
+func (s notedSink) Close() error {
+	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	return s.store.SetUint64(keySnapshot, s.index)
+	return s.note()
 }

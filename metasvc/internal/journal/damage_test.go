@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 )
@@ -29,6 +30,31 @@ func wantRefusal(t *testing.T, cfg Config) {
 	}
 }
 
+// restoredMember returns a stopped member with a snapshot and an empty log, like one that has just
+// caught up.
+func restoredMember(t *testing.T, v proto.ClusterVersion) Config {
+	cfg := Config{Dir: t.TempDir(), Self: "a", Members: []Member{{"a", heldport.Address(t)}, {"b", heldport.Address(t)}}}
+	testenv.Must(t, Restore(cfg, []byte("state")))
+	var err error
+	cfg.Listener, err = net.Listen("tcp", "127.0.0.1:0")
+	testenv.Must(t, err)
+	j, err := Open(cfg, &tape{})
+	testenv.Must(t, err)
+	j.SetVersion(clusterversion.StampOf(v))
+	testenv.Must(t, j.Close())
+	return cfg
+}
+
+func TestSnapshotIsNotNotedBeforeClusterVersion7(t *testing.T) {
+	cfg := restoredMember(t, clusterversion.LinkProbes)
+	store, _, err := openStores(&cfg)
+	testenv.Must(t, err)
+	defer store.Close()
+	if index, err := storedNumber(store, keySnapshot); index != 0 || err != nil {
+		t.Errorf("the store has the index %d: %v", index, err)
+	}
+}
+
 func TestMemberWithDamagedFilesDoesNotStart(t *testing.T) {
 	cut := func(length int) func(string, string) error {
 		return func(dir, _ string) error { return os.Truncate(filepath.Join(dir, storeFile), int64(length)) }
@@ -43,9 +69,7 @@ func TestMemberWithDamagedFilesDoesNotStart(t *testing.T) {
 		"snapshot short":   func(_, snapshot string) error { return os.Truncate(filepath.Join(snapshot, "state.bin"), 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			// A restored member has a snapshot and an empty log, like one that has just caught up.
-			cfg := Config{Dir: t.TempDir(), Self: "a", Members: []Member{{"a", heldport.Address(t)}, {"b", heldport.Address(t)}}}
-			testenv.Must(t, Restore(cfg, []byte("state")))
+			cfg := restoredMember(t, clusterversion.Latest)
 			snapshots, err := filepath.Glob(filepath.Join(cfg.Dir, "snapshots", "*"))
 			testenv.Must(t, err)
 			testenv.Must(t, damage(cfg.Dir, snapshots[0]))

@@ -232,7 +232,7 @@ func Open(cfg Config, m Machine) (_ *Journal, err error) {
 	if list, err := j.snapshots.List(); err == nil && len(list) > 0 {
 		j.restored = true
 	}
-	if j.raft, err = raft.NewRaft(rc, j.fsm, timedLog{gapless{recent}, j.disk}, j.store, notedSnapshots{j.snapshots, j.store}, j.gate); err != nil {
+	if j.raft, err = raft.NewRaft(rc, j.fsm, timedLog{gapless{recent}, j.disk}, j.store, notedSnapshots{j.snapshots, j.noteSnapshot}, j.gate); err != nil {
 		return nil, fmt.Errorf("journal: start from %s: %w", cfg.Dir, err)
 	}
 	j.gate.from.Store(from)                  // Raft has not had the time for an election

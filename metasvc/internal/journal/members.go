@@ -206,7 +206,7 @@ func Restore(cfg Config, snapshot []byte) error {
 	}
 	// The version is that of Raft's snapshots, not of ours. Nobody is asked for an address, so there is no transport.
 	_, transport := raft.NewInmemTransport("")
-	sink, err := notedSnapshots{snapshots, store}.Create(raft.SnapshotVersionMax, restoredIndex, restoredTerm, group(cfg.Members), firstIndex, transport)
+	sink, err := snapshots.Create(raft.SnapshotVersionMax, restoredIndex, restoredTerm, group(cfg.Members), firstIndex, transport)
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}

@@ -30,6 +30,9 @@ func (j *Journal) SetVersion(stamp clusterversion.Stamp) {
 		if err == nil {
 			err = disk.WriteFile(disk.OS(), filepath.Join(j.dir, versionFile), append(text, '\n'))
 		}
+		if err == nil {
+			err = j.noteSnapshot() // a snapshot may have come before the version
+		}
 		if err != nil {
 			j.log.Warn("cannot store the cluster version", zap.Error(err))
 		}

@@ -27,6 +27,13 @@ func (s *Set) JoinCluster(id proto.ClusterUUID, v proto.ClusterVersion) error {
 	return err
 }
 
+// ClusterVersion reads the version that the replica's data directory has stored, or else returns 0.
+// It blocks.
+func (r Replica) ClusterVersion() proto.ClusterVersion {
+	who, _ := readIdentity(filepath.Dir(filepath.Dir(r.Path))) // Open has reported any error
+	return who.Version.Version
+}
+
 // TableIdentity identifies the table that the record's replica belongs to.
 func (r *Record) TableIdentity() proto.TableIdentity {
 	return proto.TableIdentity{AppID: r.AppID, UUID: r.Table, Created: r.CreateSecond}

@@ -6,14 +6,49 @@ import (
 	"path/filepath"
 	"testing"
 
+	"go.uber.org/zap"
+
 	"pegasus/engine/rocks"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
+	"pegasus/shard/internal/datadir"
 )
+
+// serverOfVersion returns a server whose directory has a cluster version.
+func serverOfVersion(t *testing.T, v proto.ClusterVersion) *server {
+	s := newServer(t)
+	_, err := s.set.Open(datadir.Opening{Logs: s.dir, Fresh: func() proto.NodeID { return proto.NodeID{7} }, Logger: zap.NewNop()})
+	testenv.Must(t, err)
+	t.Cleanup(func() { testenv.Must(t, s.set.Unlock()) })
+	testenv.Must(t, s.set.JoinCluster(proto.ClusterUUID{1}, v))
+	return s
+}
+
+func TestNotesNeedClusterVersion7(t *testing.T) {
+	for v, want := range map[proto.ClusterVersion]int{clusterversion.LinkProbes: 0, clusterversion.ExactExpiries: 2} {
+		s := serverOfVersion(t, v)
+		n, r := s.start(1), s.create(victim)
+		s.log(n.Logs[0], victim, 2, 0)
+		tail, err := n.Logs[0].Read(victim, 1, 2)
+		testenv.Must(t, err)
+		testenv.Must(t, errors.Join(Close(r.Store, r.Dir, 0, tail), tail.Close()))
+		s.stop(n)
+		notes := 0
+		for _, name := range []string{datadir.FlushedFile, datadir.SalvagedFile} {
+			if _, err := os.Stat(inStore(r.Dir, name)); err == nil {
+				notes++
+			}
+		}
+		if notes != want {
+			t.Errorf("version %d: %d notes, want %d", v, notes, want)
+		}
+	}
+}
 
 // closedReplica returns a stopped server with a replica of decree 3 that is in no log.
 func closedReplica(t *testing.T) (*server, *Replica) {
-	s := newServer(t)
+	s := serverOfVersion(t, clusterversion.Latest)
 	n, r := s.start(1), s.create(victim)
 	for d := proto.Decree(1); d <= 3; d++ {
 		testenv.Must(t, r.Store.Apply(d, record(victim, d, 0).Payload))
@@ -85,7 +120,7 @@ func TestManifestHasNoStateFromBeforeTheLastOpen(t *testing.T) {
 }
 
 func TestReplicaWithoutItsSalvageFileFails(t *testing.T) {
-	s := newServer(t)
+	s := serverOfVersion(t, clusterversion.Latest)
 	n, r := s.start(1), s.create(victim)
 	s.log(n.Logs[0], victim, 2, 0)
 	tail, err := n.Logs[0].Read(victim, 1, 2)
