@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"pegasus/engine/redis"
+	"pegasus/netcore/clusterversion"
 )
 
 // A producer changes keys and then pushes a job. A worker that caches those keys must get their
@@ -22,6 +23,9 @@ func (t *cache) delays(number uint64, text []byte) bool {
 		return false
 	}
 	if c.replies.at(number).delivers = false; text[0] == '-' || redis.Empty(text) || !t.client.Relies() {
+		return false
+	}
+	if !c.server.hasVersion(clusterversion.ExactExpiries) {
 		return false
 	}
 	text = bytes.Clone(text)

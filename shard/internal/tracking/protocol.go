@@ -54,7 +54,7 @@ type Request struct {
 	Prefixes []string `thrift:"7,opt"`
 	Version  int64    `thrift:"8"`
 	// Barrier delays the answer to an Update until the invalidations so far are acknowledged.
-	// Primaries of releases before 1.6.0 ignore it.
+	// It needs cluster version 7.
 	Barrier bool `thrift:"9"`
 }
 
