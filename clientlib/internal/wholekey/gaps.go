@@ -33,11 +33,18 @@ func (a *Assembler) Skip(g clientlib.Gap) {
 	a.gaps = append(a.gaps, gap{raw(g.After), raw(g.Before)})
 }
 
-// mayLack reports whether a raw key from first to last may be unreadable.
+// mayLack reports whether a raw key from first to last may be unreadable. The gaps ascend, and
+// those that a restarted scan meets again are added again.
 func (a *Assembler) mayLack(first, last []byte) bool {
-	return slices.ContainsFunc(a.gaps, func(g gap) bool {
-		return bytes.Compare(g.after, last) < 0 && (g.before == nil || bytes.Compare(first, g.before) < 0)
-	})
+	for _, g := range slices.Backward(a.gaps) {
+		if g.before != nil && bytes.Compare(first, g.before) >= 0 {
+			return false
+		}
+		if bytes.Compare(g.after, last) < 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // mayLackHead reports whether a group has neither a string nor a head, and may have lost its head.
