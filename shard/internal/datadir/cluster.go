@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -27,11 +28,13 @@ func (s *Set) JoinCluster(id proto.ClusterUUID, v proto.ClusterVersion) error {
 	return err
 }
 
-// ClusterVersion reads the version that the replica's data directory has stored, or else returns 0.
-// It blocks.
-func (r Replica) ClusterVersion() proto.ClusterVersion {
+// WriteNote writes FlushedFile or SalvagedFile, if the replica's data directory has cluster version
+// 7. A missing note claims nothing, so it is not synced and an error is ignored. It blocks.
+func (r Replica) WriteNote(name string, text []byte) {
 	who, _ := readIdentity(filepath.Dir(filepath.Dir(r.Path))) // Open has reported any error
-	return who.Version.Version
+	if who.Version.Version >= clusterversion.ExactExpiries {
+		_ = os.WriteFile(filepath.Join(r.Store(), name), text, 0o644)
+	}
 }
 
 // TableIdentity identifies the table that the record's replica belongs to.

@@ -11,7 +11,6 @@ import (
 
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
-	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/datadir"
 )
@@ -24,22 +23,15 @@ import (
 //   - That there is a salvage file. This note has the content of the store's CURRENT file, so it
 //     ends when the store is opened, which precedes every intended removal of the salvage file.
 //
-// Both need cluster version 7, and go away with their store. A missing note claims nothing, so they
-// are not synced, and a full disk does not keep a replica from closing.
+// Both go away with their store. A full disk does not keep a replica from closing without them.
 
 func inStore(dir datadir.Replica, name string) string { return filepath.Join(dir.Store(), name) }
-
-func writeNote(dir datadir.Replica, name string, text []byte) {
-	if dir.ClusterVersion() >= clusterversion.ExactExpiries {
-		_ = os.WriteFile(inStore(dir, name), text, 0o644)
-	}
-}
 
 // flushAndNote flushes a store whose records may be in no log afterwards.
 func flushAndNote(store engine.Store, dir datadir.Replica) (proto.Decree, error) {
 	d, err := store.Flush()
 	if err == nil {
-		writeNote(dir, datadir.FlushedFile, fmt.Appendf(nil, "%d\n", d))
+		dir.WriteNote(datadir.FlushedFile, fmt.Appendf(nil, "%d\n", d))
 	}
 	return d, err
 }
@@ -64,7 +56,7 @@ func saveAndNote(dir datadir.Replica, tail *mutlog.Reader, damage string) error 
 		return err
 	}
 	if current, err := os.ReadFile(inStore(dir, "CURRENT")); err == nil {
-		writeNote(dir, datadir.SalvagedFile, current)
+		dir.WriteNote(datadir.SalvagedFile, current)
 	}
 	return nil
 }
