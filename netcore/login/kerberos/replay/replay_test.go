@@ -76,6 +76,7 @@ func TestClaimNeedsOnlyAMajority(t *testing.T) {
 				t.Fatalf("%v after %v", err, time.Since(began))
 			}
 		}
+		synctest.Wait() // a claim returns while its dial to the slowest server may still read group
 		group["a"], group["c"] = nil, &Cache{}
 		if err := two.Claim([]byte("login")); !errors.Is(err, ErrRepeated) || warnings.Len() > 0 {
 			t.Errorf("a replay that meets another majority: %v, %v", err, warnings.All())
