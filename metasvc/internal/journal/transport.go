@@ -165,13 +165,20 @@ type pool struct {
 	control    sync.Mutex // held by the user of the control connection
 }
 
+// drop marks all connections before it wakes any user, because Range could otherwise also visit
+// the new connection of a repeated request.
 func (p *pool) drop() {
+	var dropped []*pooledConn
 	p.conns.Range(func(key, _ any) bool {
-		c := key.(*pooledConn)
-		c.dropped.Store(true)
-		_ = c.SetDeadline(time.Unix(1, 0)) // wakes its user, who closes it
+		dropped = append(dropped, key.(*pooledConn))
 		return true
 	})
+	for _, c := range dropped {
+		c.dropped.Store(true)
+	}
+	for _, c := range dropped {
+		_ = c.SetDeadline(time.Unix(1, 0)) // wakes its user, who closes it
+	}
 }
 
 // retry repeats a request for as long as it meets dropped connections. Raft would repeat a failed

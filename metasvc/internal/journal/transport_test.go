@@ -94,6 +94,18 @@ func (l *link) answer(n int) {
 	}
 }
 
+// answerAll answers every request until ctx ends.
+func (l *link) answerAll(ctx context.Context) {
+	for {
+		select {
+		case rpc := <-l.to.Consumer():
+			rpc.Respond(&raft.AppendEntriesResponse{}, nil)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 func succeed(t *testing.T, requests ...<-chan error) {
 	t.Helper()
 	for _, done := range requests {
@@ -109,11 +121,9 @@ func TestHeartbeatReplacesAllDeadConnections(t *testing.T) {
 	succeed(t, l.send(entry), l.send(entry), l.send(entry))
 	l.deadUpTo.Store(l.dialed.Load())
 
-	go l.answer(1)
-	go l.answer(1)
+	go l.answerAll(t.Context()) // both copies of a hedged heartbeat may arrive
 	succeed(t, l.send(entry), l.send())
 	testenv.Eventually(t, "the redial is reported", func() bool { return l.redials.Load() == 1 })
-	go l.answer(1)
 	succeed(t, l.send(entry))
 }
 
