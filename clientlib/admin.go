@@ -1,6 +1,7 @@
 package clientlib
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,18 +113,18 @@ func (c *Client) QueryConfig(ctx context.Context, table string) (*proto.QueryCfg
 }
 
 // leaderOf reads where a follower says the leader is: the primary of the only partition (spec wire 7).
-func leaderOf(resp *proto.QueryCfgResponse) string {
+// If the leader's IP address is in the list, that entry stands for it, so that it has one connection.
+func (m *metaGroup) leaderOf(resp *proto.QueryCfgResponse) string {
 	if len(resp.Partitions) != 1 {
 		return ""
 	}
 	p := &resp.Partitions[0]
-	switch {
-	case p.Primary.IsValid():
-		return p.Primary.String()
-	case p.HPPrimary.IsValid():
-		return p.HPPrimary.String()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if ip := p.Primary.String(); slices.Contains(m.core.List(), ip) {
+		return ip
 	}
-	return ""
+	return p.PrimaryAddress()
 }
 
 // healthPoll is how often WaitHealthy looks, probePatience how long one read may take then.
@@ -164,11 +165,12 @@ func (c *Client) healthy(ctx context.Context, table string, replicas int) error 
 	}
 	for i := range cfg.Partitions {
 		p := &cfg.Partitions[i]
-		if !p.Primary.IsValid() || 1+len(p.Secondaries) < replicas {
-			return fmt.Errorf("partition %v has primary %v and %d secondaries", p.PID, p.Primary, len(p.Secondaries))
+		primary := p.PrimaryAddress()
+		if primary == "" || 1+len(p.Secondaries) < replicas {
+			return fmt.Errorf("partition %v has primary %v and %d secondaries", p.PID, cmp.Or(primary, "invalid"), len(p.Secondaries))
 		}
 		if err := c.probe(ctx, p); err != nil {
-			return fmt.Errorf("partition %v at %v: %w", p.PID, p.Primary, causeOf(err))
+			return fmt.Errorf("partition %v at %v: %w", p.PID, primary, causeOf(err))
 		}
 	}
 	return nil
@@ -178,7 +180,7 @@ func (c *Client) healthy(ctx context.Context, table string, replicas int) error 
 func (c *Client) probe(ctx context.Context, p *proto.PartitionConfiguration) error {
 	ctx, cancel := context.WithTimeout(ctx, probePatience)
 	defer cancel()
-	cn, err := c.node(p.Primary.String()).connect(ctx)
+	cn, err := c.node(p.PrimaryAddress()).connect(ctx)
 	if err != nil {
 		return err
 	}

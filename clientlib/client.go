@@ -17,6 +17,7 @@ import (
 	"time"
 	"unicode"
 
+	"pegasus/clientlib/internal/hostdial"
 	"pegasus/clientlib/route"
 )
 
@@ -70,9 +71,10 @@ type Options struct {
 	Credential Credential
 	// Dial replaces the dialer, for tests. Default: TCP without delay.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Resolve replaces the look-up of the names of meta servers, for tests. It returns addresses without port.
+	// Resolve replaces the look-up of the names of servers, for tests. It returns addresses without port.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 
+	dialer    *hostdial.Dialer
 	covered   bool // connections have TLS
 	certified bool // TLSFiles name a client certificate
 }

@@ -77,6 +77,7 @@ func (c *Client) resolve(ctx context.Context, given []string) []string {
 		}
 		for _, ip := range found {
 			add(net.JoinHostPort(ip, port))
+			c.opt.dialer.NoteMeta(host, ip, port)
 		}
 	}
 	return list
@@ -333,5 +334,6 @@ func (c *Client) exchangeOn(ctx context.Context, cn *conn, g proto.GPID, code pr
 		}
 		return failed(class, joined{ErrReply, err})
 	}
+	c.opt.dialer.Learn(response)
 	return nil
 }

@@ -132,7 +132,7 @@ func (n *node) dial() error {
 	c := n.client
 	ctx, cancel := context.WithTimeout(c.ctx, c.opt.DialTimeout)
 	defer cancel()
-	nc, err := c.opt.Dial(ctx, n.address)
+	nc, err := c.opt.dialer.Connect(ctx, n.address)
 	if err != nil {
 		return err
 	}

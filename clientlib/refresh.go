@@ -313,7 +313,7 @@ func (c *Client) queryConfig(ctx context.Context, table string, parts []int32, s
 	q := question{
 		code: proto.CodeCMQueryPartitionConfigByIndex, table: table, request: &req, response: &resp, repeats: true,
 		verdict: func() (proto.ErrCode, *string) { return resp.Err, nil },
-		forward: func() string { return leaderOf(&resp) },
+		forward: func() string { return c.metas.leaderOf(&resp) },
 	}
 	if anyAge {
 		q.desperate = func() { req.AnyAge = &anyAge }

@@ -1,14 +1,15 @@
 package clientlib
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"sync"
 
+	"pegasus/clientlib/internal/hostdial"
 	"pegasus/netcore/tlsconn"
 )
 
@@ -20,7 +21,7 @@ type TLSFiles struct {
 	Authorities string
 	// Certificate and Key are the client certificate, for clusters that require one. Default: none.
 	Certificate, Key string
-	// ServerName is the name expected in every server certificate. Default: the dialled host.
+	// ServerName is the name expected in every server certificate. Default: the advertised host.
 	ServerName string
 }
 
@@ -41,7 +42,7 @@ func TLSFromEnvironment() *TLSFiles {
 	return &f
 }
 
-// chooseDialer sets Dial to a plaintext or TLS dialer, according to the options.
+// chooseDialer creates a plaintext or TLS dialer, according to the options.
 func (o *Options) chooseDialer() error {
 	files := o.TLSFiles
 	if o.Dial == nil {
@@ -51,16 +52,15 @@ func (o *Options) chooseDialer() error {
 			files = TLSFromEnvironment()
 		}
 	}
-	c := &tlsDialer{dial: o.Dial, resolve: o.Resolve, names: map[string]string{}}
+	o.dialer = &hostdial.Dialer{Dial: o.Dial, Resolve: o.Resolve}
+	var configure func(host string) *tls.Config
 	switch {
 	case o.TLS != nil && files != nil:
 		return errors.New("clientlib: both Options.TLS and Options.TLSFiles are given")
 	case o.TLS != nil:
-		c.configure = func(address string) *tls.Config {
+		configure = func(host string) *tls.Config {
 			config := o.TLS.Clone()
-			if config.ServerName == "" {
-				config.ServerName = tlsconn.HostOf(address)
-			}
+			config.ServerName = cmp.Or(config.ServerName, host)
 			return config
 		}
 	case files != nil:
@@ -71,57 +71,26 @@ func (o *Options) chooseDialer() error {
 			return fmt.Errorf("clientlib: TLS: %w", err)
 		}
 		o.certified = files.Certificate != ""
-		c.configure = func(address string) *tls.Config { return id.Fresh().Client(address) }
+		configure = func(host string) *tls.Config { return id.Fresh().Client(host) }
 	default:
 		return nil
 	}
-	o.Dial, o.Resolve, o.covered = c.connect, c.lookUp, true
+	o.covered = true
+	o.dialer.Handshake = func(ctx context.Context, conn net.Conn, host string) (net.Conn, error) {
+		below := &bufferedConn{Conn: conn}
+		covered, err := tlsconn.Client(ctx, below, configure(host))
+		if err != nil {
+			return nil, &net.OpError{Op: "TLS", Net: "tcp", Addr: conn.RemoteAddr(), Err: tlsconn.Explain(err)}
+		}
+		return &tlsConn{covered, below}, nil
+	}
 	return nil
-}
-
-// tlsDialer dials TLS connections.
-type tlsDialer struct {
-	dial      func(ctx context.Context, address string) (net.Conn, error)
-	resolve   func(ctx context.Context, host string) ([]string, error)
-	configure func(address string) *tls.Config
-
-	mu    sync.Mutex
-	names map[string]string // meta host names by resolved IP, for certificate checks
-}
-
-func (c *tlsDialer) lookUp(ctx context.Context, host string) ([]string, error) {
-	found, err := c.resolve(ctx, host)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, ip := range found {
-		c.names[ip] = host
-	}
-	return found, err
-}
-
-func (c *tlsDialer) connect(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := c.dial(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	known := tlsconn.HostOf(address)
-	c.mu.Lock()
-	if name := c.names[known]; name != "" {
-		known = name
-	}
-	c.mu.Unlock()
-	below := &bufferedConn{Conn: conn}
-	covered, err := tlsconn.Client(ctx, below, c.configure(known))
-	if err != nil {
-		return nil, &net.OpError{Op: "TLS", Net: "tcp", Addr: conn.RemoteAddr(), Err: tlsconn.Explain(err)}
-	}
-	return &tlsConn{covered, below}, nil
 }
 
 // Connect dials a server of the cluster as the client does, with TLS if configured. It is meant for
 // traffic other than RPCs, such as the servers' HTTP pages.
 func (c *Client) Connect(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := c.opt.Dial(ctx, address)
+	conn, err := c.opt.dialer.Connect(ctx, address)
 	if err != nil {
 		return nil, &OpError{Op: "CONNECT", Partition: -1, Node: address, Class: ErrRetriable, Cause: err}
 	}

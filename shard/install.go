@@ -36,6 +36,7 @@ func (i *installation) begin(in consensus.Install) {
 			sh.logger.Warn("cannot fetch a checkpoint", zap.Stringer("gpid", p.gpid), zap.Error(err))
 			p.step(&consensus.Event{Kind: consensus.EventCheckpointInstalled, Decree: in.Decree, Failed: true})
 		default:
+			sh.logger.Info("checkpoint fetched", zap.Stringer("gpid", p.gpid), zap.Int64("decree", int64(in.Decree)))
 			i.decree = in.Decree
 			p.tasks.want(driver.Install)
 		}

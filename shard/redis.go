@@ -25,7 +25,7 @@ func (n *Node) newRedis() *redisport.Port {
 		Life: n.life, Listen: o.Listen, Node: n.id, Advertised: n.advertised, Clock: n.clock,
 		Home: &n.home, Metas: n.opts.Metas,
 	}, &redisserver.Server{
-		Address: n.address.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
+		Address: n.advertised.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
 		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
 		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
 		ClusterVersion: n.cluster.Version, Memory: limits.memory, Limits: limits.Time,

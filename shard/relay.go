@@ -28,11 +28,8 @@ func (sh *Shard) newRelays() *relay.Relays {
 // relayHost connects the relays of a shard to the server's peers, routes and slow log.
 type relayHost struct{ sh *Shard }
 
-// identify finds a server by its advertised address, or by the IP address that routes have for it.
+// identify finds a server by its advertised address.
 func (h relayHost) identify(address string) (proto.NodeID, bool) {
-	if redis := h.sh.node.redis; redis != nil {
-		address = redis.Routes.Advertised(address)
-	}
 	for _, id := range h.sh.peers.Nodes() {
 		if info, ok := h.sh.peers.Node(id); ok && info.Address.String() == address {
 			return id, true

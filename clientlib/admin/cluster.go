@@ -69,9 +69,27 @@ func (a Admin) ReviveDamaged(ctx context.Context, gpid proto.GPID, node *proto.D
 
 // Recover builds the tables of an empty meta group anew from what the named nodes hold.
 func (a Admin) Recover(ctx context.Context, nodes []proto.RPCAddress, skipBadNodes, skipLostPartitions bool) (hint string, err error) {
-	req := proto.RecoveryRequest{RecoveryNodes: nodes, SkipBadNodes: skipBadNodes, SkipLostPartitions: skipLostPartitions}
+	list := make([]NodeAddress, len(nodes))
+	for i, n := range nodes {
+		list[i].IP = n
+	}
+	return a.RecoverFrom(ctx, list, skipBadNodes, skipLostPartitions)
+}
+
+// NodeAddress names a replica server by its IPv4 address, its advertised address, or both.
+type NodeAddress struct {
+	IP   proto.RPCAddress
+	Host proto.HostPort
+}
+
+// RecoverFrom is Recover for servers that may have host names or IPv6 addresses.
+func (a Admin) RecoverFrom(ctx context.Context, nodes []NodeAddress, skipBadNodes, skipLostPartitions bool) (hint string, err error) {
+	req := proto.RecoveryRequest{SkipBadNodes: skipBadNodes, SkipLostPartitions: skipLostPartitions}
 	for _, n := range nodes {
-		req.HPRecoveryNodes = append(req.HPRecoveryNodes, proto.NewHostPort(n.AddrPort().Addr().String(), n.Port()))
+		if !n.Host.IsValid() {
+			n.Host = proto.NewHostPort(n.IP.AddrPort().Addr().String(), n.IP.Port())
+		}
+		req.RecoveryNodes, req.HPRecoveryNodes = append(req.RecoveryNodes, n.IP), append(req.HPRecoveryNodes, n.Host)
 	}
 	resp, err := meta[proto.RecoveryResponse](ctx, a, proto.CodeCMStartRecovery, &req, once)
 	return resp.HintMessage, err

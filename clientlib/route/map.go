@@ -12,7 +12,7 @@ import (
 
 // Entry is where one partition is served.
 type Entry struct {
-	Primary     string   // "host:port", "" when there is none
+	Primary     string   // the advertised "host:port", "" when there is none
 	Secondaries []string // may answer requests that are marked as backup requests
 	Ballot      proto.Ballot
 	At          uint64 // Version of the map in which meta last said so
@@ -53,41 +53,8 @@ func (m *Map) Shard(address string, part int32) string {
 	return address[:strings.LastIndexByte(address, ':')+1] + strconv.Itoa(int(port))
 }
 
-// hostPort formats an address for dialling: a host that holds colons, an IPv6 address, stands in brackets.
-func hostPort(h proto.HostPort) string {
-	if strings.Contains(h.Host, ":") && !strings.HasPrefix(h.Host, "[") {
-		return "[" + h.Host + "]:" + strconv.Itoa(int(h.Port))
-	}
-	return h.String()
-}
-
-// address prefers the packed form, which needs no look-up of a name.
-func address(a proto.RPCAddress, h proto.HostPort) string {
-	switch {
-	case a.IsValid():
-		return a.String()
-	case h.IsValid():
-		return hostPort(h)
-	}
-	return ""
-}
-
 func newEntry(p *proto.PartitionConfiguration, version uint64) Entry {
-	e := Entry{Primary: address(p.Primary, p.HPPrimary), Ballot: p.Ballot, At: version}
-	for i := range max(len(p.Secondaries), len(p.HPSecondaries)) {
-		var a proto.RPCAddress
-		var h proto.HostPort
-		if i < len(p.Secondaries) {
-			a = p.Secondaries[i]
-		}
-		if i < len(p.HPSecondaries) {
-			h = p.HPSecondaries[i]
-		}
-		if s := address(a, h); s != "" {
-			e.Secondaries = append(e.Secondaries, s)
-		}
-	}
-	return e
+	return Entry{Primary: p.PrimaryAddress(), Secondaries: p.SecondaryAddresses(), Ballot: p.Ballot, At: version}
 }
 
 // differs tells whether requests for the partition go elsewhere.
@@ -138,7 +105,7 @@ func (m *Map) finish(known map[string]shards, resp *proto.QueryCfgResponse) {
 			m.shards = map[string]shards{}
 		}
 		for _, s := range resp.Shards {
-			if at := address(s.Server, s.HPServer); at != "" && s.Count > 0 && s.First > 0 && s.First+s.Count <= 1<<16 {
+			if at := proto.Advertised(s.Server, s.HPServer); at != "" && s.Count > 0 && s.First > 0 && s.First+s.Count <= 1<<16 {
 				m.shards[at] = shards{s.Count, s.First}
 			}
 		}

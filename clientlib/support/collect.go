@@ -1,6 +1,7 @@
 package support
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,10 +86,7 @@ func partitionsOf(table *proto.QueryCfgResponse, err error) (list []partition, _
 		return nil, err
 	}
 	for i, c := range table.Partitions {
-		p := partition{Index: i, Ballot: int64(c.Ballot), Primary: c.Primary.String()}
-		for _, s := range c.Secondaries {
-			p.Secondaries = append(p.Secondaries, s.String())
-		}
+		p := partition{Index: i, Ballot: int64(c.Ballot), Primary: cmp.Or(c.PrimaryAddress(), "invalid"), Secondaries: c.SecondaryAddresses()}
 		list = append(list, p)
 	}
 	return list, nil

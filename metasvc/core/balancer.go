@@ -123,16 +123,23 @@ func (c *Core) proposeBalancer(now Now, r *proto.BalancerRequest, w waiter, out 
 	}
 }
 
-// nodeAt finds a node by either form of its address; none if nobody has it.
-func (c *Core) nodeAt(host proto.HostPort, ip proto.RPCAddress) proto.NodeID {
+// nodeAt finds a node by either form of its address; none if nobody has it. Servers with different
+// names can report the same IP address, which then identifies none of them.
+func (c *Core) nodeAt(host proto.HostPort, ip proto.RPCAddress) (found proto.NodeID) {
 	c.visit(len(c.members))
 	for _, m := range c.members {
 		n := c.st.Node(m.id)
-		if host.IsValid() && n.Address == host || !host.IsValid() && ip.IsValid() && n.IP == ip {
+		switch {
+		case host.IsValid() && n.Address == host:
 			return m.id
+		case host.IsValid() || !ip.IsValid() || n.IP != ip:
+		case !found.IsZero():
+			return proto.NodeID{}
+		default:
+			found = m.id
 		}
 	}
-	return proto.NodeID{}
+	return found
 }
 
 // addressee finds who has to act for a step: the primary, or the node itself when it becomes a primary and there is none

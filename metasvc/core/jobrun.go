@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -335,11 +336,14 @@ func (c *Core) startJob(now Now, r *StartRequest) (state.Body, state.Result) {
 }
 
 func (c *Core) memberAt(address string) (*member, bool) {
-	host, ok := proto.ParseHostPort(address)
+	host, ok := proto.ParseAddress(address)
 	if !ok {
 		return nil, false
 	}
 	m := c.byID[c.nodeAt(host, 0)]
+	if ip, err := netip.ParseAddrPort(address); m == nil && err == nil { // as `nodes` prints a named server
+		m = c.byID[c.nodeAt(proto.HostPort{}, proto.NewRPCAddress(ip))]
+	}
 	return m, m != nil
 }
 

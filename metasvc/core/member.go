@@ -540,7 +540,7 @@ func (c *Core) peer(id proto.NodeID) proto.PeerNode {
 	}
 	p := proto.PeerNode{Node: id, Address: n.Address, Shards: n.Shards, ShardPort: n.ShardPort, Alive: c.byID[id].alive,
 		Incarnation: n.Incarnation, Draining: n.Mode != state.NodeInService, Redis: c.byID[id].redis.of(n.Incarnation)}
-	p.Transfer, _ = proto.ParseHostPort(n.Transfer)
+	p.Transfer, _ = proto.ParseAddress(n.Transfer)
 	return p
 }
 

@@ -71,7 +71,7 @@ var table = [Latest + 1]Entry{
 	ExactExpiries: {
 		Release: "1.6.0", LastCommand: 38,
 		Formats:  "end marks of logs, notes of flushes, salvage files and meta snapshots, persistent Redis strings, steps and positions of default TTL passes",
-		Messages: "resumed key scans, invalidation barriers, CLIENT UNBLOCK",
+		Messages: "resumed key scans, invalidation barriers, CLIENT UNBLOCK, IPv6 addresses of replica servers",
 	},
 }
 

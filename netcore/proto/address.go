@@ -24,6 +24,16 @@ func NewRPCAddress(a netip.AddrPort) RPCAddress {
 	return RPCAddress(binary.BigEndian.Uint32(b[:]))<<32 | RPCAddress(a.Port())<<16 | rpcAddressIPv4
 }
 
+// FirstIPv4 packs the first IPv4 address of a host with a port. It returns 0 if there is none.
+func FirstIPv4(ips []netip.Addr, port uint16) RPCAddress {
+	for _, ip := range ips {
+		if a := NewRPCAddress(netip.AddrPortFrom(ip, port)); a.IsValid() {
+			return a
+		}
+	}
+	return 0
+}
+
 // IsValid tells whether a names an address.
 func (a RPCAddress) IsValid() bool { return a&3 == rpcAddressIPv4 }
 
@@ -51,7 +61,8 @@ func (a RPCAddress) String() string {
 // HostKind is the type byte of a HostPort.
 type HostKind int8
 
-// The kinds of a HostPort. Apache's third kind, a group, never travels.
+// The kinds of a HostPort. HostIPv4 stands for every valid host, also a name or an IPv6 address.
+// Apache's third kind, a group, never travels.
 const (
 	HostInvalid HostKind = 0
 	HostIPv4    HostKind = 1
@@ -83,13 +94,71 @@ func ParseHostPort(s string) (h HostPort, ok bool) {
 	return NewHostPort(s[:i], uint16(port)), true
 }
 
+// ParseAddress is ParseHostPort, but removes the brackets of an IPv6 address. Servers name their
+// hosts in that form.
+func ParseAddress(s string) (HostPort, bool) {
+	h, ok := ParseHostPort(s)
+	if n := len(h.Host); n > 2 && h.Host[0] == '[' && h.Host[n-1] == ']' {
+		h.Host = h.Host[1 : n-1]
+	}
+	return h, ok
+}
+
 // IsValid tells whether h names a host.
 func (h HostPort) IsValid() bool { return h.Kind == HostIPv4 }
 
-// String prints "host:port", or "invalid".
+// IsIPv6 reports whether the host is written as an IPv6 address, without brackets.
+func (h HostPort) IsIPv6() bool { return strings.Count(h.Host, ":") >= 2 && h.Host[0] != '[' }
+
+// String prints "host:port" with an IPv6 address in brackets, or "invalid".
 func (h HostPort) String() string {
-	if !h.IsValid() {
+	switch {
+	case !h.IsValid():
 		return "invalid"
+	case h.IsIPv6():
+		return "[" + h.Host + "]:" + strconv.Itoa(int(h.Port))
 	}
 	return h.Host + ":" + strconv.Itoa(int(h.Port))
+}
+
+// Advertised returns the address at which a server is dialed and verified, from the two forms in
+// messages, or "" for no server. The packed form is only a fallback, for Apache Pegasus before 2.6.
+func Advertised(a RPCAddress, h HostPort) string {
+	switch {
+	case h.IsValid():
+		return h.String()
+	case a.IsValid():
+		return a.String()
+	}
+	return ""
+}
+
+// PrimaryAddress returns the advertised address of the primary, or "" if there is none.
+func (p *PartitionConfiguration) PrimaryAddress() string { return Advertised(p.Primary, p.HPPrimary) }
+
+// SecondaryAddresses returns the advertised addresses of the secondaries.
+func (p *PartitionConfiguration) SecondaryAddresses() (list []string) {
+	for a, h := range p.EachSecondary {
+		if s := Advertised(a, h); s != "" {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// EachSecondary yields both forms of each secondary's address. Either form may be invalid.
+func (p *PartitionConfiguration) EachSecondary(yield func(RPCAddress, HostPort) bool) {
+	for i := range max(len(p.Secondaries), len(p.HPSecondaries)) {
+		var a RPCAddress
+		var h HostPort
+		if i < len(p.Secondaries) {
+			a = p.Secondaries[i]
+		}
+		if i < len(p.HPSecondaries) {
+			h = p.HPSecondaries[i]
+		}
+		if !yield(a, h) {
+			return
+		}
+	}
 }

@@ -63,3 +63,11 @@ func TestEnumNames(t *testing.T) {
 		}
 	}
 }
+
+func TestIPv6HostHasBracketsOnlyBesideItsPort(t *testing.T) {
+	for in, host := range map[string]string{"[fd00::1]:1": "fd00::1", "10.0.0.1:1": "10.0.0.1", "db1:1": "db1"} {
+		if got, ok := ParseAddress(in); !ok || got != NewHostPort(host, 1) || got.String() != in {
+			t.Errorf("%q: %#v, printed as %v", in, got, got)
+		}
+	}
+}

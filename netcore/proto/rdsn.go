@@ -113,3 +113,28 @@ func (req *Request) Origin() (from RPCAddress, forwardSupported bool) {
 	return RPCAddress(binary.LittleEndian.Uint64(req.Header[rdsnFrom:])),
 		ctx&ctxForwardSupported != 0 && ctx&ctxForwarded == 0
 }
+
+// AddressQuery returns a native request with an unknown name. A server refuses it without a login,
+// in a reply of NativeHeaderLen bytes from which RepliedBy reads the server's address. It has the
+// body and the fake sender that Apache Pegasus expects of a client.
+func AddressQuery() []byte {
+	const body, sender, timeoutMS = "\x0c\x00\x00\x00\x00\x00\x01x\x00", 127<<56 | 1<<32 | 1<<16 | rpcAddressIPv4, 5000
+	h := make([]byte, NativeHeaderLen)
+	copy(h, magicRDSN)
+	copy(h[rdsnName:], "RPC_ADDRESS_QUERY")
+	binary.LittleEndian.PutUint32(h[rdsnHeaderLen:], NativeHeaderLen)
+	binary.LittleEndian.PutUint32(h[rdsnBodyLen:], uint32(len(body)))
+	binary.LittleEndian.PutUint64(h[rdsnID:], 1)
+	binary.LittleEndian.PutUint64(h[rdsnContext:], ctxRequest|formatThriftBinary<<ctxFormatShift|ctxForwardSupported)
+	binary.LittleEndian.PutUint64(h[rdsnFrom:], sender)
+	binary.LittleEndian.PutUint32(h[rdsnTimeout:], timeoutMS)
+	return append(h, body...)
+}
+
+// RepliedBy returns the server's address in the header of a native reply, or 0.
+func RepliedBy(header []byte) RPCAddress {
+	if len(header) < NativeHeaderLen || !hasMagic(header, magicRDSN) {
+		return 0
+	}
+	return RPCAddress(binary.LittleEndian.Uint64(header[rdsnFrom:]))
+}

@@ -1,6 +1,7 @@
 package redisserver
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -42,7 +43,7 @@ func waitAOF(c *Conn, cmd *command) verdict {
 			reply(syncs)
 			return
 		}
-		in.ask(new(inspect.Query), func(reports []inspect.Report) { reply(modes.store(reports)) })
+		in.ask(new(inspect.Query), func(reports []inspect.Report) { reply(modes.store(reports, c.server.Address)) })
 	})
 }
 
@@ -100,10 +101,10 @@ func (s *syncModes) recent(m *route.Map) map[string]bool {
 	return s.syncs
 }
 
-func (s *syncModes) store(reports []inspect.Report) map[string]bool {
+func (s *syncModes) store(reports []inspect.Report, self string) map[string]bool {
 	syncs := map[string]bool{}
 	for i := range reports {
-		syncs[reports[i].Server] = reports[i].Syncs
+		syncs[cmp.Or(reports[i].Server, self)] = reports[i].Syncs
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

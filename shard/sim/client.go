@@ -125,7 +125,7 @@ func (c *client) try() {
 	}
 	c.version = m.Version
 	o.called = s.q.now
-	address, _ := proto.ParseHostPort(m.Entries[c.part].Primary)
+	address, _ := proto.ParseAddress(m.Entries[c.part].Primary)
 	to := int(address.Port - nodeAddress(0).Port)
 	n, part := s.nodes[to], c.part
 	if !s.net.call(s.clientEndpoint(), to, func() {
@@ -236,7 +236,7 @@ func (c *client) carry() {
 	c.asking++
 	asking := c.asking
 	from := c.metas.Pick()
-	address, _ := proto.ParseHostPort(from)
+	address, _ := proto.ParseAddress(from)
 	m := s.metas.metas[int(address.Port-metaAddress(0).Port)]
 	failed := func() {
 		if c.asking == asking {

@@ -177,7 +177,7 @@ func (p *pipeline) try(w *write) {
 		end(route.Unsent, proto.ErrOK, nil)
 		return
 	}
-	address, _ := proto.ParseHostPort(m.Entries[part].Primary)
+	address, _ := proto.ParseAddress(m.Entries[part].Primary)
 	n := p.s.nodes[address.Port-nodeAddress(0).Port]
 	if !p.begin(a, route.Destination{Conn: n}) {
 		suspect = func() {}

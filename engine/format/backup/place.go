@@ -84,5 +84,6 @@ func poolDir(root string, appID, index int32) string {
 
 // FolderOf is the folder that the primary at an address uploads to.
 func FolderOf(host string, port uint16) string {
+	host = strings.ReplaceAll(host, ":", "-") // HDFS refuses the colons of an IPv6 address
 	return folderPrefix + host + "_" + strconv.Itoa(int(port))
 }

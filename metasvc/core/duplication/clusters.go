@@ -31,7 +31,7 @@ func ParseRemoteCluster(text string) (r RemoteCluster, err error) {
 	}
 	r.ID = int32(id)
 	for _, a := range strings.Split(f[1], ",") {
-		if _, ok := proto.ParseHostPort(a); !ok {
+		if _, ok := proto.ParseAddress(a); !ok {
 			return r, fmt.Errorf("%q: want HOST:PORT", a)
 		}
 		r.Metas = append(r.Metas, a)

@@ -73,7 +73,11 @@ func (c *Controller) StartRecovery(now control.Now, r *proto.RecoveryRequest) (s
 		if !slices.ContainsFunc(nodes, func(h *proto.NodeHello) bool {
 			return ip.IsValid() && h.IP == ip || host.IsValid() && h.Address == host
 		}) {
-			missing = append(missing, ip.String())
+			name := ip.String()
+			if !ip.IsValid() {
+				name = host.String()
+			}
+			missing = append(missing, name)
 		}
 	}
 	switch {

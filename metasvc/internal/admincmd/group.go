@@ -69,7 +69,7 @@ func (s *Commands) cmdAdd(args []string, reply func(string)) {
 		return
 	}
 	for _, a := range args {
-		if h, ok := proto.ParseHostPort(a); !ok || h.Port == 0 {
+		if h, ok := proto.ParseAddress(a); !ok || h.Port == 0 {
 			reply(server.Failure("invalid argument, bad host:port '%s'", a))
 			return
 		}

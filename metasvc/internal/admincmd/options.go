@@ -141,7 +141,7 @@ func (s *Commands) cmdBlackList(args []string, reply func(string)) {
 		s.set(&core.OptionRequest{Key: state.OptBlackList, Default: true}, reply, nil)
 	default:
 		for a := range strings.SplitSeq(args[0], ",") {
-			if _, ok := proto.ParseHostPort(a); !ok {
+			if _, ok := proto.ParseAddress(a); !ok {
 				reply(server.Failure("invalid argument, bad host:port '%s'", a))
 				return
 			}

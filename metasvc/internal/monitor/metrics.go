@@ -247,7 +247,7 @@ func (w *Watcher) Metrics(req *httpfront.Request, f *figures, apache bool) httpf
 		if err != nil {
 			host = s.Options.Advertise
 		}
-		self, _ := proto.ParseHostPort(s.Options.Advertise)
+		self, _ := proto.ParseAddress(s.Options.Advertise)
 		return export.Query(req, export.Process{Cluster: s.Options.ClusterName, Role: "meta", Host: host, Port: int(self.Port)}, f.entities)
 	}
 	health := w.Assessor.recent()

@@ -180,7 +180,7 @@ var errDeadConnections = errors.New("the other connections to this meta server h
 func (f *forwards) redial(member string) {
 	// It fails only when the loop has stopped.
 	_ = f.s.Loop.PostMust(func() {
-		if address, _ := proto.ParseHostPort(member); f.link != nil && f.link.Addr() == address.String() {
+		if address, _ := proto.ParseAddress(member); f.link != nil && f.link.Addr() == address.String() {
 			f.link.Drop(errDeadConnections)
 		}
 	})

@@ -30,7 +30,7 @@ const (
 )
 
 func systemResolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	return net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
+	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 }
 
 // addressOf returns the last known address of a meta server, or 0.
@@ -39,6 +39,13 @@ func (s *Server) addressOf(name proto.HostPort) proto.RPCAddress {
 		return proto.NewRPCAddress(netip.AddrPortFrom(ip.Unmap(), name.Port))
 	}
 	return s.addresses[name]
+}
+
+// unresolved reports whether name is a host name for which no lookup has succeeded.
+func (s *Server) unresolved(name proto.HostPort) bool {
+	_, notIP := netip.ParseAddr(name.Host)
+	_, resolved := s.addresses[name]
+	return name.IsValid() && notIP != nil && !resolved
 }
 
 // lookUpNames starts a lookup of the names of all meta servers and schedules the next one. It runs
@@ -53,7 +60,7 @@ func (s *Server) lookUpNames() {
 		s.lookUp(m.ID)
 	}
 	period := s.Options.ResolveEvery
-	if !s.self.IsValid() || s.Leader.Address.IsValid() && !s.Leader.IP.IsValid() {
+	if own, _ := proto.ParseAddress(s.Options.Advertise); s.unresolved(own) || s.unresolved(s.Leader.Address) {
 		period = min(period, lookUpAgain)
 	}
 	s.Loop.After(period, s.lookUpNames)
@@ -61,7 +68,7 @@ func (s *Server) lookUpNames() {
 
 // lookUp starts a lookup, unless name is an IP address or is being looked up.
 func (s *Server) lookUp(name string) {
-	host, ok := proto.ParseHostPort(name)
+	host, ok := proto.ParseAddress(name)
 	if _, err := netip.ParseAddr(host.Host); !ok || err == nil || s.lookingUp[host] {
 		return
 	}
@@ -76,7 +83,7 @@ func (s *Server) lookUpName(name proto.HostPort) {
 	defer cancel()
 	found, err := s.Options.Resolve(ctx, name.Host)
 	if err == nil && len(found) == 0 {
-		err = fmt.Errorf("no IPv4 address")
+		err = fmt.Errorf("no address")
 	}
 	answer := func() {
 		delete(s.lookingUp, name)
@@ -88,16 +95,16 @@ func (s *Server) lookUpName(name proto.HostPort) {
 			return // the last known address may still be right
 		}
 		delete(s.unknown, name)
-		s.setAddress(name, proto.NewRPCAddress(netip.AddrPortFrom(found[0].Unmap(), name.Port)))
+		s.setAddress(name, proto.FirstIPv4(found, name.Port))
 	}
 	if s.Loop.PostMust(answer) != nil {
 		return // the loop has stopped
 	}
 }
 
-// setAddress records the address of a name.
+// setAddress records the address of a name, which is 0 for a host with IPv6 only.
 func (s *Server) setAddress(name proto.HostPort, address proto.RPCAddress) {
-	if s.addresses[name] == address {
+	if known, ok := s.addresses[name]; ok && known == address {
 		return
 	}
 	s.addresses[name] = address

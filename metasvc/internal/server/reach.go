@@ -64,9 +64,9 @@ func (r *reach) publish(s *Server) {
 // sharesHost reports whether another member runs on the host of self, as in a test cluster. Then a
 // handover might not leave that host.
 func sharesHost(self string, members []journal.Member) bool {
-	own, _ := proto.ParseHostPort(self)
+	own, _ := proto.ParseAddress(self)
 	return slices.ContainsFunc(members, func(m journal.Member) bool {
-		other, _ := proto.ParseHostPort(m.ID)
+		other, _ := proto.ParseAddress(m.ID)
 		return m.ID != self && other.Host == own.Host
 	})
 }

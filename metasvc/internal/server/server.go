@@ -83,7 +83,7 @@ type Options struct {
 	// OnFatal is called once when the server cannot go on: its loop ended or the journal cannot be read.
 	OnFatal func(error)
 
-	// Resolve finds the IPv4 addresses of a host, and resolveEvery is how often it is asked. Tests
+	// Resolve finds the addresses of a host, and resolveEvery is how often it is asked. Tests
 	// have names of their own.
 	Resolve      func(ctx context.Context, host string) ([]netip.Addr, error)
 	ResolveEvery time.Duration
@@ -216,7 +216,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 	known := false
 	members := make([]journal.Member, len(opt.Peers))
 	for i, p := range opt.Peers {
-		name, ok := proto.ParseHostPort(p.Address)
+		name, ok := proto.ParseAddress(p.Address)
 		if !ok {
 			return nil, fmt.Errorf("metasvc: %q is not host:port", p.Address)
 		}
@@ -445,7 +445,7 @@ func (s *Server) Restore(snapshot []byte) error {
 func (s *Server) Lead(st journal.Status) {
 	var l core.Leadership
 	if st.LeaderID != "" {
-		l.Address, _ = proto.ParseHostPort(st.LeaderID)
+		l.Address, _ = proto.ParseAddress(st.LeaderID)
 	}
 	switch {
 	case st.Ready:

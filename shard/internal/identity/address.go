@@ -15,7 +15,7 @@ import (
 
 // Address is a server's advertised address in the forms that messages carry.
 type Address struct {
-	IP       proto.RPCAddress // Apache clients need an IPv4 address
+	IP       proto.RPCAddress // for Apache clients; 0 if the host has no IPv4 address
 	HostPort proto.HostPort
 }
 
@@ -30,12 +30,14 @@ func Resolve(advertise string, logger *zap.Logger) (a Address, err error) {
 		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
 	}
 	ips, err := waitForName(host, func() ([]netip.Addr, error) {
-		return net.DefaultResolver.LookupNetIP(context.Background(), "ip4", host)
+		return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
 	}, nameRetry, logger)
-	if err != nil || len(ips) == 0 {
-		return a, fmt.Errorf("advertised address %q has no IPv4 address, which Apache clients need: %w", advertise, err)
+	if err != nil {
+		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
 	}
-	a.IP = proto.NewRPCAddress(netip.AddrPortFrom(ips[0].Unmap(), uint16(number)))
+	if a.IP = proto.FirstIPv4(ips, uint16(number)); !a.IP.IsValid() {
+		logger.Info("the advertised host has no IPv4 address, so clients of Apache Pegasus cannot connect", zap.String("host", host))
+	}
 	a.HostPort = proto.NewHostPort(host, uint16(number))
 	return a, nil
 }

@@ -137,11 +137,13 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 			} else {
 				c.report(at, result.Behind)
 			}
+			result.nameReports(server.Address)
 			b.answered(server.Address, result)
 		})
 	}
 	c.Host.Local(r, func(result *Result) {
 		c.report(tableAt{r.Table, ""}, result.Behind)
+		result.nameReports("")
 		b.answered("", result)
 	})
 	if b.done != nil {
@@ -150,6 +152,14 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 			patience = InquiryPatience
 		}
 		b.cancel = c.Host.After(patience, b.giveUp)
+	}
+}
+
+// nameReports labels the reports of a server with its address in routes, or "" for this server. The
+// sender's own label is its IP address, which earlier releases expect but which need not be unique.
+func (r *Result) nameReports(address string) {
+	for i := range r.Reports {
+		r.Reports[i].Server = address
 	}
 }
 

@@ -18,13 +18,11 @@ type Routes struct {
 
 	mu     sync.Mutex
 	tables map[string]*Table
-	// advertised has the host name and port of each primary, by its address in routes.
-	advertised map[string]string
 }
 
 // NewDriven returns a routing cache on the clock of a driver.
 func NewDriven(d Driver) *Routes {
-	return &Routes{driver: d, tables: map[string]*Table{}, advertised: map[string]string{}}
+	return &Routes{driver: d, tables: map[string]*Table{}}
 }
 
 const (
@@ -157,9 +155,6 @@ func (t *Table) ask() {
 }
 
 func (t *Table) learn(resp *proto.QueryCfgResponse, err error) {
-	if err == nil {
-		t.routes.recordNames(resp)
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.suspectSilent()

@@ -15,7 +15,7 @@ func TestOnlyUsedRoutesAreRefreshed(t *testing.T) {
 			table.View()
 			time.Sleep(time.Second)
 		}
-		if n, primary := meta.queries.Load(), table.View().Map.Entries[0].Primary; n < 2 || n > 3 || primary != "127.0.0.1:2" {
+		if n, primary := meta.queries.Load(), table.View().Map.Entries[0].Primary; n < 2 || n > 3 || primary != "server:2" {
 			t.Errorf("three intervals of use: %d queries, and the primary is %s", n, primary)
 		}
 		time.Sleep(time.Second)

@@ -8,34 +8,6 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// maxAdvertised bounds the names that are kept, because the addresses of servers may keep changing.
-const maxAdvertised = 10_000
-
-// recordNames notes the advertised address of each primary.
-func (r *Routes) recordNames(resp *proto.QueryCfgResponse) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.advertised) > maxAdvertised {
-		clear(r.advertised)
-	}
-	for i := range resp.Partitions {
-		if p := &resp.Partitions[i]; p.Primary.IsValid() && p.HPPrimary.IsValid() {
-			r.advertised[p.Primary.String()] = p.HPPrimary.String()
-		}
-	}
-}
-
-// Advertised returns the address by which other servers know the server of a route. They differ if
-// the server advertises a host name.
-func (r *Routes) Advertised(address string) string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if name, ok := r.advertised[address]; ok {
-		return name
-	}
-	return address
-}
-
 // NameOf returns the name of the table with an ID, or "" if it is not cached.
 func (r *Routes) NameOf(app int32) string {
 	for _, t := range r.all() {
@@ -52,25 +24,15 @@ func (r *Routes) all() []*Table {
 	return slices.Collect(maps.Values(r.tables))
 }
 
-// SuspectServer refreshes the tables that have a primary on a server, which may be named by either
-// address. It goes on for a time, or until their primaries have moved.
+// SuspectServer refreshes the tables that have a primary on a server. It goes on for a time, or
+// until their primaries have moved.
 func (r *Routes) SuspectServer(address string, watch time.Duration) {
-	addresses := []string{address}
-	r.mu.Lock()
-	for routed, name := range r.advertised {
-		if name == address && routed != address {
-			addresses = append(addresses, routed)
-		}
-	}
-	r.mu.Unlock()
 	until := r.driver.Now() + watch
 	for _, t := range r.all() {
-		found := false
 		t.mu.Lock()
-		for _, a := range addresses {
-			if t.suspectPrimary(a) {
-				found, t.silent[a] = true, max(t.silent[a], until)
-			}
+		found := t.suspectPrimary(address)
+		if found {
+			t.silent[address] = max(t.silent[address], until)
 		}
 		t.mu.Unlock()
 		if found {

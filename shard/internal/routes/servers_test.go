@@ -42,7 +42,7 @@ func TestRoutesFollowFailoverOfSilentServer(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		meta.port.Store(2)
 		time.Sleep(300 * time.Millisecond)
-		if primary := table.View().Map.Entries[0].Primary; primary != "127.0.0.1:2" {
+		if primary := table.View().Map.Entries[0].Primary; primary != "server:2" {
 			t.Errorf("the primary is %s", primary)
 		}
 		before := meta.queries.Load()
@@ -59,7 +59,7 @@ func TestSuspicionIsLimited(t *testing.T) {
 			address     string
 			watch       time.Duration
 			least, most int32
-		}{{"other:1", time.Second, 0, 0}, {"127.0.0.1:1", 0, 1, 1}, {"127.0.0.1:1", time.Second, 4, 16}} {
+		}{{"other:1", time.Second, 0, 0}, {"server:1", 0, 1, 1}, {"server:1", time.Second, 4, 16}} {
 			meta.queries.Store(0)
 			routes.SuspectServer(step.address, step.watch)
 			time.Sleep(time.Minute)
@@ -70,11 +70,11 @@ func TestSuspicionIsLimited(t *testing.T) {
 	})
 }
 
-func TestNamesOfServersAndTables(t *testing.T) {
+func TestNamesOfTables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		routes, _, _ := openTable(t)
-		got := [...]string{routes.Advertised("127.0.0.1:1"), routes.Advertised("other:1"), routes.NameOf(7), routes.NameOf(8)}
-		if got != [...]string{"server:1", "other:1", "t", ""} {
+		got := [...]string{routes.NameOf(7), routes.NameOf(8)}
+		if got != [...]string{"t", ""} {
 			t.Errorf("got %q", got)
 		}
 	})

@@ -40,6 +40,9 @@ func Needs(cmd *cobra.Command, flags ...string) {
 // NodeAddress is the address of a node as the meta server names it.
 func NodeAddress(n *proto.NodeInfo) string { return Either(n.Node, n.HPNode) }
 
+// Advertised is the address of a node in health entries, jobs and modes.
+func Advertised(n *proto.NodeInfo) string { return proto.Advertised(n.Node, n.HPNode) }
+
 // Complete panics on a mistake in the tree, which every start would meet.
 func Complete(err error) {
 	if err != nil {
@@ -112,9 +115,12 @@ func Meant(root *cobra.Command, word string) string {
 	return "; did you mean " + strings.Join(like, " or ") + "?"
 }
 
-// Either prints an address from the two fields in which it travels.
+// Either prints an address from the two fields in which it travels. Scripts expect the IP address,
+// but a loopback address does not identify a named server: many hosts map their own name to it.
 func Either(a proto.RPCAddress, h proto.HostPort) string {
 	switch {
+	case h.IsValid() && h.Host != "localhost" && a.AddrPort().Addr().IsLoopback():
+		return h.String()
 	case a.IsValid():
 		return a.String()
 	case h.IsValid():

@@ -204,21 +204,22 @@ func action(kind proto.ConfigType, target, node string) (proto.ProposalAction, e
 	return a, nil
 }
 
-// parseNode reads "host:port" into the two forms in which addresses travel. A literal address has no host form: servers
+// parseNode reads "host:port" into the two forms in which addresses travel. An IPv4 address has no host form: servers
 // would look for a node that calls itself so.
 func parseNode(s string) (proto.RPCAddress, proto.HostPort, error) {
-	hp, ok := proto.ParseHostPort(s)
+	hp, ok := proto.ParseAddress(s)
 	if !ok {
 		return 0, proto.HostPort{}, cli.Usagef("node %q: want HOST:PORT", s)
 	}
-	address, err := net.ResolveTCPAddr("tcp4", s)
+	address, err := net.ResolveTCPAddr("tcp", s) // prefers IPv4
 	if err != nil {
 		return 0, proto.HostPort{}, cli.Usagef("node %q: %v", s, err)
 	}
-	if net.ParseIP(hp.Host) != nil {
+	ip := proto.NewRPCAddress(address.AddrPort())
+	if ip.IsValid() && net.ParseIP(hp.Host) != nil {
 		hp = proto.HostPort{}
 	}
-	return proto.NewRPCAddress(address.AddrPort()), hp, nil
+	return ip, hp, nil
 }
 
 func proposeCommand(s *cli.Shell) *cobra.Command {

@@ -173,7 +173,7 @@ func showDetails(c *cli.Call, ctx context.Context, a admin.Admin, d *report.Doc,
 
 func withoutServers(nodes []proto.NodeInfo, of []proto.Problem) []proto.NodeInfo {
 	return slices.DeleteFunc(nodes, func(n proto.NodeInfo) bool {
-		return slices.ContainsFunc(of, func(p proto.Problem) bool { return p.Server == cli.NodeAddress(&n) })
+		return slices.ContainsFunc(of, func(p proto.Problem) bool { return p.Server == cli.Advertised(&n) || p.Server == cli.NodeAddress(&n) })
 	})
 }
 

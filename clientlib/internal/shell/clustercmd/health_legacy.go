@@ -62,7 +62,7 @@ func legacyServers(nodes []proto.NodeInfo, modes []admin.NodeMode, pages map[str
 	}
 	for i := range nodes {
 		s := assess.Server{Address: cli.NodeAddress(&nodes[i]), Alive: nodes[i].Status == proto.NodeAlive}
-		s.Mode = mode[s.Address]
+		s.Mode = mode[cli.Advertised(&nodes[i])]
 		s.Removed = !s.Alive && s.Mode == "leaving" // partitions that still need it are listed
 		page := pages[s.Address]
 		if page.Err != nil && !errors.Is(page.Err, errNoPage) && !errors.Is(page.Err, errPageDenied) {

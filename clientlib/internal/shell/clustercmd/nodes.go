@@ -46,14 +46,8 @@ func PrimaryOf(p *proto.PartitionConfiguration) string { return cli.Either(p.Pri
 
 func SecondariesOf(p *proto.PartitionConfiguration) []string {
 	var out []string
-	if len(p.Secondaries) > 0 {
-		for _, s := range p.Secondaries {
-			out = append(out, s.String())
-		}
-		return out
-	}
-	for _, s := range p.HPSecondaries {
-		out = append(out, s.String())
+	for a, h := range p.EachSecondary {
+		out = append(out, cli.Either(a, h))
 	}
 	return out
 }
@@ -152,7 +146,7 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 		for i := range list {
 			n := &list[i]
 			address := cli.NodeAddress(n)
-			row := []any{names.Name(ctx, address), faults.status(address, n.Status)}
+			row := []any{names.Name(ctx, address), faults.status(cli.Advertised(n), n.Status)}
 			if detailed {
 				h := held[address]
 				if h == nil {
@@ -226,7 +220,7 @@ func recoverCommand(s *cli.Shell) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(c.Ctx, time.Duration(wait)*time.Second)
 			defer cancel()
-			hint, err := a.Recover(ctx, nodes, skipBad, skipLost)
+			hint, err := a.RecoverFrom(ctx, nodes, skipBad, skipLost)
 			if err != nil {
 				return err
 			}
@@ -243,7 +237,7 @@ func recoverCommand(s *cli.Shell) *cobra.Command {
 	return cli.Note(cmd, cli.NoteDanger)
 }
 
-func recoveryNodes(file, list string) ([]proto.RPCAddress, error) {
+func recoveryNodes(file, list string) ([]admin.NodeAddress, error) {
 	names := strings.Split(list, ",")
 	if file != "" {
 		b, err := os.ReadFile(file)
@@ -252,17 +246,17 @@ func recoveryNodes(file, list string) ([]proto.RPCAddress, error) {
 		}
 		names = append(names, strings.Split(string(textfile.Text(b)), "\n")...)
 	}
-	var nodes []proto.RPCAddress
+	var nodes []admin.NodeAddress
 	for _, n := range names {
 		if n = strings.TrimSpace(n); n == "" || n[0] == '#' {
 			continue
 		}
-		ip, _, err := parseNode(n)
+		ip, host, err := parseNode(n)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(nodes, ip) {
-			nodes = append(nodes, ip)
+		if node := (admin.NodeAddress{IP: ip, Host: host}); !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
 		}
 	}
 	if len(nodes) == 0 {

@@ -30,7 +30,7 @@ func outOfServiceNodes(nodes []proto.NodeInfo, modes []admin.NodeMode) (away []o
 	}
 	for i := range nodes {
 		address := cli.NodeAddress(&nodes[i])
-		m := mode[address]
+		m := mode[cli.Advertised(&nodes[i])]
 		switch {
 		case nodes[i].Status != proto.NodeAlive && m == "leaving":
 			away = append(away, outOfServiceNode{address, "dead, leaving", "none needed if it is gone for good"})

@@ -1,0 +1,137 @@
+package hostdial
+
+import (
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+
+	"pegasus/netcore/proto"
+)
+
+// maxEntries bounds each map of a book, because the addresses of servers may keep changing.
+const maxEntries = 10_000
+
+// book holds the two forms of the addresses of named servers.
+type book struct {
+	mu    sync.Mutex
+	ips   map[proto.HostPort]proto.RPCAddress // by advertised address
+	hosts map[string]proto.HostPort           // an advertised address of each host, for its other ports
+	metas map[string]string                   // the client's names of meta servers, by "ip:port" and by "ip"
+	// verified holds the resolutions of names that have led to the right server.
+	verified map[string]bool
+}
+
+// server is the result of a search in a book.
+type server struct {
+	advertised string     // the address to dial
+	ip         string     // the fallback, or ""
+	own        netip.Addr // the host of ip
+	identities []string   // hosts that its certificate may name, the most likely first
+}
+
+// NoteMeta records that the client's name of a meta server has resolved to an IP address.
+func (b *book) NoteMeta(host, ip, port string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.metas == nil || len(b.metas) > maxEntries {
+		b.metas = map[string]string{}
+	}
+	b.metas[net.JoinHostPort(ip, port)], b.metas[ip] = host, host
+}
+
+// Learn records the servers in a response of a meta server. It ignores other types.
+func (b *book) Learn(response any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch r := response.(type) {
+	case *proto.QueryCfgResponse:
+		if r.Short != nil {
+			for _, s := range r.Short.Servers {
+				b.add(s.Server, s.HPServer)
+			}
+		}
+		for i := range r.Partitions {
+			p := &r.Partitions[i]
+			b.add(p.Primary, p.HPPrimary)
+			for a, h := range p.EachSecondary {
+				b.add(a, h)
+			}
+		}
+	case *proto.ListNodesResponse:
+		for _, n := range r.Infos {
+			b.add(n.Node, n.HPNode)
+		}
+	}
+}
+
+func (b *book) add(ip proto.RPCAddress, name proto.HostPort) {
+	if known, ok := b.ips[name]; !name.IsValid() || ok && known == ip {
+		return
+	}
+	if b.ips == nil || len(b.ips) > maxEntries {
+		b.ips, b.hosts = map[proto.HostPort]proto.RPCAddress{}, map[string]proto.HostPort{}
+	}
+	b.ips[name], b.hosts[name.Host] = ip, name
+}
+
+func (b *book) isVerified(fact string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.verified[fact]
+}
+
+func (b *book) noteVerified(fact string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.verified == nil || len(b.verified) > maxEntries {
+		b.verified = map[string]bool{}
+	}
+	b.verified[fact] = true
+}
+
+// find looks up an address in either form.
+func (b *book) find(address string) server {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	name, ok := proto.ParseAddress(address)
+	if !ok {
+		return server{advertised: address, identities: []string{address}}
+	}
+	if literal, err := netip.ParseAddrPort(address); err == nil {
+		named := b.nameOf(proto.NewRPCAddress(literal))
+		if given := b.metas[address]; given != "" { // the client has just resolved the name
+			return server{advertised: address, identities: []string{given, named.Host, name.Host}}
+		}
+		if !named.IsValid() || named == name {
+			return server{advertised: address, identities: []string{name.Host, b.metas[name.Host]}}
+		}
+		name = named
+	}
+	s := server{advertised: name.String(), identities: []string{name.Host}}
+	main := name
+	if _, known := b.ips[name]; !known {
+		main = b.hosts[name.Host] // name has the port of an event loop
+	}
+	if ip := b.ips[main]; ip.IsValid() && b.nameOf(ip) == main {
+		s.own = ip.AddrPort().Addr()
+		s.ip = net.JoinHostPort(s.own.String(), strconv.Itoa(int(name.Port)))
+		s.identities = append(s.identities, s.own.String(), b.metas[s.own.String()])
+	}
+	return s
+}
+
+// nameOf returns the advertised address of the only server with an IP address. Several servers can
+// report the same: Debian maps each machine's own name to 127.0.1.1.
+func (b *book) nameOf(ip proto.RPCAddress) (name proto.HostPort) {
+	for n, known := range b.ips {
+		if known != ip || !ip.IsValid() {
+			continue
+		}
+		if name.IsValid() {
+			return proto.HostPort{}
+		}
+		name = n
+	}
+	return name
+}
