@@ -16,6 +16,7 @@ import (
 //	auto|1MiB..1GiB               a size in that range, or the word for Auto
 //	address                       host:port
 //	address?                      host:port, or empty
+//	listen, listen?               as address, but the host may be left out
 //	path, path?                   a file or folder, or (with ?) empty
 //	text?                         anything without control characters
 //	name, name?                   (or with ? empty) letters, digits, dot, dash and underscore
@@ -26,6 +27,10 @@ func wanted(rule string) string {
 		return `an address such as "10.0.0.1:34801"`
 	case "address?":
 		return `an address such as "10.0.0.1:34801", or "" to leave it out`
+	case "listen":
+		return `an address such as "10.0.0.1:34801" or ":34801"`
+	case "listen?":
+		return `an address such as "10.0.0.1:34801" or ":34801", or "" to leave it out`
 	case "path":
 		return "a path that is not empty"
 	case "path?":
@@ -56,6 +61,10 @@ func allowedText(rule, s string) bool {
 		return isAddress(s)
 	case "address?":
 		return s == "" || isAddress(s)
+	case "listen":
+		return isAddress(withHost(s, anyIPv4))
+	case "listen?":
+		return s == "" || isAddress(withHost(s, anyIPv4))
 	case "path":
 		return s != "" && !strings.ContainsRune(s, 0)
 	case "path?":
@@ -119,7 +128,7 @@ func isName(s string) bool {
 func anyHost(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
-	return err == nil && ip != nil && ip.IsUnspecified()
+	return err == nil && (host == "" || ip != nil && ip.IsUnspecified())
 }
 
 func portOf(address string) int {

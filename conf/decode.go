@@ -116,7 +116,7 @@ func (d *decoder) ranged(key string, in any, n int64, allow string, dst reflect.
 // checkedText returns a text of a file as the program gets it, or says what is wrong with it.
 func checkedText(allow, text string) (string, error) {
 	full := text
-	if allow == "address" || allow == "address?" {
+	if rule := strings.TrimSuffix(allow, "?"); rule == "address" || rule == "listen" {
 		var err error
 		if full, err = fillAddress(text); err != nil {
 			return "", err

@@ -2,8 +2,10 @@ package conf
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"regexp"
+	"strings"
 )
 
 // reference matches the only form in which an address can refer to an environment variable. No host
@@ -18,6 +20,9 @@ func fillAddress(address string) (string, error) {
 		value := os.Getenv(ref[2 : len(ref)-1])
 		if value == "" && missing == "" {
 			missing = ref
+		}
+		if ip, err := netip.ParseAddr(value); err == nil && ip.Is6() && !strings.Contains(address, "[") {
+			return "[" + value + "]"
 		}
 		return value
 	})

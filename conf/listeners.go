@@ -25,8 +25,26 @@ func overlap(a, b string) bool {
 	return a != "" && portOf(a) == portOf(b) && (hostA == hostB || anyHost(a) || anyHost(b))
 }
 
-// isIPv6 reports whether the host of an address is a literal that has no IPv4 form.
-func isIPv6(address string) bool {
+// anyIPv4 means every interface. Listeners on it accept IPv6 as well.
+const anyIPv4 = "0.0.0.0"
+
+// withHost completes an address such as ":6379", and returns any other unchanged.
+func withHost(address, host string) string {
+	if h, port, err := net.SplitHostPort(address); err == nil && h == "" {
+		return net.JoinHostPort(host, port)
+	}
+	return address
+}
+
+// onEveryInterface completes the listen addresses that have no host.
+func onEveryInterface(addresses ...*string) {
+	for _, a := range addresses {
+		*a = withHost(*a, anyIPv4)
+	}
+}
+
+// hasZone reports whether an address names an interface, as link-local IPv6 addresses do.
+func hasZone(address string) bool {
 	a, err := netip.ParseAddrPort(address)
-	return err == nil && !a.Addr().Unmap().Is4()
+	return err == nil && a.Addr().Zone() != ""
 }

@@ -13,8 +13,13 @@ func TestAddressesThatCannotServe(t *testing.T) {
 		load      func(string) error
 		text, key string // no key: the file is valid
 	}{
-		{replica, "[node]\nlisten = \"[::1]:34801\"", "node.listen"},
-		{replica, "[node]\nlisten = \"[::]:34801\"\nadvertise = \"[2001:db8::1]:34801\"", "node.advertise"},
+		{replica, "[node]\nlisten = \"[::1]:34801\"", ""},
+		{replica, "[node]\nlisten = \"[::]:34801\"\nadvertise = \"[2001:db8::1]:34801\"", ""},
+		{replica, "[node]\nlisten = \"[fe80::1%eth0]:34801\"", "node.listen"},
+		{replica, "[node]\nlisten = \":34801\"", "node.advertise"},
+		{replica, "[node]\nadvertise = \":34801\"", "node.advertise"},
+		{replica, "metas = [\":34601\"]", "metas"},
+		{replica, "[replication]\ntransfer_listen = \":34801\"", "replication.transfer_listen"},
 		{replica, "[node]\nlisten = \"[::]:34801\"\nadvertise = \"10.0.0.1:34801\"", ""},
 		{replica, "[replication]\ntransfer_listen = \"0.0.0.0:34801\"", "replication.transfer_listen"},
 		{replica, "[replication]\ntransfer_listen = \"127.0.0.2:34801\"", ""},
@@ -30,5 +35,19 @@ func TestAddressesThatCannotServe(t *testing.T) {
 		if c.key == "" && err != nil || c.key != "" && (!errors.As(err, &v) || len(v.List) != 1 || v.List[0].Key != c.key) {
 			t.Errorf("%q: got %v, want a violation of %q", c.text, err, c.key)
 		}
+	}
+}
+
+func TestListenAddressesWithoutHost(t *testing.T) {
+	t.Setenv("OWN_IP", "fd00::1")
+	c, err := LoadReplica(write(t, `node = {listen = "${OWN_IP}:34801"}
+replication = {transfer_listen = ":24801"}
+redis = {listen = ":6379", tables = ["t"]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := [...]string{c.Node.Advertise, c.Replication.TransferListen, c.Redis.Listen}
+	if got != [...]string{"[fd00::1]:34801", "[fd00::1]:24801", "0.0.0.0:6379"} {
+		t.Errorf("got %q", got)
 	}
 }

@@ -34,9 +34,9 @@ type MetaEncryption struct {
 
 // MetaNode says where a meta server listens and keeps its journal.
 type MetaNode struct {
-	Listen     string `toml:"listen" allow:"address"`
+	Listen     string `toml:"listen" allow:"listen"`
 	Advertise  string `toml:"advertise" allow:"address?"`
-	RaftListen string `toml:"raft_listen" allow:"address?"`
+	RaftListen string `toml:"raft_listen" allow:"listen?"`
 	DataDir    string `toml:"data_dir" allow:"path"`
 	Join       string `toml:"join" allow:"no|yes"`
 }
@@ -225,6 +225,7 @@ func (d *Duplication) check(own string, report reporter) {
 func (c *Meta) resolve(folder string, report reporter) {
 	place(folder, "node.data_dir", &c.Node.DataDir, report)
 	c.Node.Advertise = c.AdvertiseAddress()
+	onEveryInterface(&c.Node.Listen, &c.Node.RaftListen)
 	if c.Node.RaftListen == "" {
 		c.Node.RaftListen = c.Self().Raft
 	}

@@ -7,7 +7,7 @@ import (
 
 // Redis is the port for clients of Redis.
 type Redis struct {
-	Listen string   `toml:"listen" allow:"address?"`
+	Listen string   `toml:"listen" allow:"listen?"`
 	Tables []string `toml:"tables" allow:"text?"`
 	Flush  string   `toml:"flush" allow:"no|yes"`
 

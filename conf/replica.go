@@ -32,7 +32,7 @@ type Replica struct {
 
 // ReplicaNode says where a replica server listens, keeps data, and how many event loops it runs.
 type ReplicaNode struct {
-	Listen        string   `toml:"listen" allow:"address"`
+	Listen        string   `toml:"listen" allow:"listen"`
 	Advertise     string   `toml:"advertise" allow:"address?"`
 	DataDirs      []string `toml:"data_dirs" allow:"path"`
 	BlackList     []string `toml:"data_dirs_black_list" allow:"path"`
@@ -104,7 +104,7 @@ type Replication struct {
 	BeaconInterval Duration `toml:"beacon_interval" allow:"10ms..10s"`
 	Lease          Duration `toml:"lease" allow:"50ms..1m"`
 	Grace          Duration `toml:"grace" allow:"100ms..5m"`
-	TransferListen string   `toml:"transfer_listen" allow:"address?"`
+	TransferListen string   `toml:"transfer_listen" allow:"listen?"`
 	TransferRate   Size     `toml:"transfer_rate" allow:"0B..1TiB"`
 }
 
@@ -286,12 +286,12 @@ func (c *Replica) relations(report reporter) {
 		}
 	}
 	advertised(c.Node.Listen, c.Node.Advertise, report)
-	if address := c.AdvertiseAddress(); isIPv6(address) && !anyHost(address) {
+	if address := c.AdvertiseAddress(); hasZone(address) {
 		key := "node.advertise"
 		if c.Node.Advertise == "" {
 			key = "node.listen"
 		}
-		report(key, "%q: want an IPv4 address or a host name, because the protocol gives clients IPv4 addresses", address)
+		report(key, "%q: want an address without %%, because other machines name their interfaces differently", address)
 	}
 	if base, last := c.Node.ShardPortBase, c.Node.ShardPortBase+max(c.Node.Shards, 1)-1; base > 0 {
 		if port := portOf(c.Node.Listen); last > 65535 || base <= port && port <= last {
@@ -361,6 +361,9 @@ func (c *Replica) resolve(folder string, report reporter) {
 		c.Log.Dir = dirs[0].Path
 	}
 	c.Node.Advertise = c.AdvertiseAddress()
+	onEveryInterface(&c.Node.Listen, &c.Redis.Listen)
+	host, _, _ := net.SplitHostPort(c.Node.Listen) // validated
+	c.Replication.TransferListen = withHost(c.Replication.TransferListen, host)
 	if c.Node.Shards == 0 {
 		c.Node.Shards = min(runtime.GOMAXPROCS(0), mostShards)
 	}

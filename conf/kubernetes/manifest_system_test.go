@@ -83,3 +83,23 @@ func TestTLSOfPods(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyPortJoinsTheUsersConfiguration(t *testing.T) {
+	helm := testenv.Program(t, cmp.Or(os.Getenv("HELM"), "helm"))
+	for config, port := range map[string]string{
+		"": "24801",
+		"# see [replication]\n[scrub]\nrate = \"1MiB\"": "24801",
+		"[ replication ] # slow\nlease = \"2s\"":        "24801",
+		"[replication]\ntransfer_listen = \":1234\"":    "1234",
+	} {
+		out, err := exec.Command(helm, "template", "pegasus", "chart", "--set-file", "replica.config="+written(t, config)).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		headers := regexp.MustCompile(`(?m)^ *\[ *replication`).FindAll(out, -1)
+		ports := regexp.MustCompile(`transfer_listen = ".*:(\d+)"`).FindAllSubmatch(out, -1)
+		if len(headers) != 1 || len(ports) != 1 || string(ports[0][1]) != port {
+			t.Errorf("%q: the sections %q and the settings %q", config, headers, ports)
+		}
+	}
+}

@@ -90,6 +90,9 @@ data:
       "/var/lib/pegasus/disk1/data",
     ]
     shard_port_base = 24810
+
+    [replication]
+    transfer_listen = "0.0.0.0:24801"
 ---
 # Source: pegasus/templates/meta.yaml
 apiVersion: v1
@@ -278,7 +281,7 @@ spec:
         app.kubernetes.io/component: replica
       annotations:
         # A new configuration restarts the servers, one after the other.
-        pegasus/configuration: "5a0373371d89a11c"
+        pegasus/configuration: "40c9731b327b1dac"
         prometheus.io/scrape: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "34801"
@@ -356,6 +359,7 @@ spec:
                   - exec timeout 540 pegasus-shell drain --wait --yes "${POD_NAME}.pegasus-replica.${POD_NAMESPACE}.svc.cluster.local:34801"
           ports:
             - {name: client, containerPort: 34801}
+            - {name: copies, containerPort: 24801}
           volumeMounts:
             - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
             - {name: disk1, mountPath: /var/lib/pegasus/disk1}

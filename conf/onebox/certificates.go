@@ -48,8 +48,8 @@ func (i Issuance) Server(cluster string, hosts []string) error {
 		return fmt.Errorf("%q: want the cluster_name of the servers", cluster)
 	}
 	for _, h := range hosts {
-		if !hostName.MatchString(h) {
-			return fmt.Errorf("%q: want a host name or an IPv4 address, without a port", h)
+		if !isHost(h) {
+			return fmt.Errorf("%q: want a host name or an IP address, without a port", h)
 		}
 	}
 	return i.issue(serverTemplate(cluster, hosts))

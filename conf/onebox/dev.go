@@ -29,10 +29,10 @@ import (
 type DevOptions struct {
 	Dir string // holds the data; required
 	Bin string // holds pegasus-meta and pegasus-replica; required
-	// Listen is the IPv4 address to listen on, default 127.0.0.1. 0.0.0.0 means all interfaces.
+	// Listen is the IP address to listen on, default 127.0.0.1. 0.0.0.0 and :: mean all interfaces.
 	Listen string
 	// Advertise is HOST or HOST:PORT, at which native clients reach the replica server. The default
-	// is Listen, or 127.0.0.1 for all interfaces, which suits ports that are mapped one to one. It
+	// is Listen, or the loopback address for all interfaces, which suits ports that are mapped one to one. It
 	// need not be reachable from this machine.
 	Advertise                        string
 	MetaPort, ReplicaPort, RedisPort int
@@ -63,6 +63,7 @@ type Dev struct {
 // devPlan is DevOptions with every default resolved.
 type devPlan struct {
 	listen, local, advertise   string // local is the host that reaches listen from this machine
+	raftHost                   string
 	meta, raft, replica, redis int
 }
 
@@ -171,12 +172,14 @@ func portOf(address string) int {
 
 // plan resolves the defaults, and reserves the free ports that it chooses.
 func (o *DevOptions) plan(free *reservation) (p devPlan, err error) {
-	ip, err := netip.ParseAddr(cmp.Or(o.Listen, loopback))
-	if err != nil || !ip.Is4() {
-		return p, fmt.Errorf("onebox: --listen %q: want an IPv4 address without a port, or 0.0.0.0 for all interfaces", o.Listen)
+	own := ownLoopback()
+	ip, err := netip.ParseAddr(withoutBrackets(cmp.Or(o.Listen, own)))
+	if err != nil || ip.Zone() != "" {
+		return p, fmt.Errorf("onebox: --listen %q: want an IP address without a port, or 0.0.0.0 for all interfaces", o.Listen)
 	}
-	if p.listen, p.local = ip.String(), ip.String(); ip.IsUnspecified() {
-		p.local = loopback
+	ip = ip.Unmap()
+	if p.listen, p.local, p.raftHost = ip.String(), ip.String(), own; ip.IsUnspecified() {
+		p.local = own
 	}
 	stored, err := storedDevPlan(o.Dir)
 	if err != nil {
@@ -199,14 +202,14 @@ func (o *DevOptions) plan(free *reservation) (p devPlan, err error) {
 		return p, fmt.Errorf("onebox: the data in %s belongs to a meta server at %s, which cannot move to %s; keep --listen and --meta-port, or choose another directory",
 			o.Dir, address(stored.local, stored.meta), address(p.local, p.meta))
 	}
-	host, port, hasPort := strings.Cut(cmp.Or(o.Advertise, p.local), ":")
-	if !hasPort {
-		port = strconv.Itoa(p.replica)
+	host, port, err := net.SplitHostPort(o.Advertise)
+	if err != nil {
+		host, port = withoutBrackets(cmp.Or(o.Advertise, p.local)), strconv.Itoa(p.replica)
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || !hostName.MatchString(host) || host == "0.0.0.0" {
-		return p, fmt.Errorf("onebox: --advertise %q: want the name or IPv4 address at which clients reach this machine, with an optional port", o.Advertise)
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || !isHost(host) {
+		return p, fmt.Errorf("onebox: --advertise %q: want the name or IP address at which clients reach this machine, with an optional port", o.Advertise)
 	}
-	p.advertise = host + ":" + port
+	p.advertise = net.JoinHostPort(host, port)
 	return p, nil
 }
 
@@ -216,9 +219,9 @@ func (p *devPlan) checkPorts() (errs []error) {
 		{address(p.listen, p.redis), "choose another port with --redis-port"},
 		{address(p.listen, p.meta), "choose another port with --meta-port"},
 		{address(p.listen, p.replica), "choose another port with --replica-port"},
-		{address(loopback, p.raft), "the meta server in this directory needs this port"},
+		{address(p.raftHost, p.raft), "the meta server in this directory needs this port"},
 	} {
-		l, err := net.Listen("tcp4", use.address)
+		l, err := net.Listen("tcp", use.address)
 		switch {
 		case errors.Is(err, unix.EADDRINUSE):
 			errs = append(errs, fmt.Errorf("onebox: %s is in use; %s", use.address, use.remedy))
@@ -247,7 +250,7 @@ anonymous_records = "yes"
 [[peers]]
 address = %[2]q
 raft = %[3]q
-`, address(p.listen, p.meta), address(p.local, p.meta), address(loopback, p.raft)) + backups("")
+`, address(p.listen, p.meta), address(p.local, p.meta), address(p.raftHost, p.raft)) + backups("")
 }
 
 const devPartitions = 4 // of DevTable

@@ -20,7 +20,7 @@ func TestDevRefuses(t *testing.T) {
 	bin := fakeBin(t)
 	for want, o := range map[string]DevOptions{
 		"is in use; choose another port with --redis-port": {RedisPort: portOf(taken.Addr().String())},
-		"want an IPv4 address":                             {Listen: "::1"},
+		"want an IP address without a port":                {Listen: "[::1]:6379"},
 		`--advertise "0.0.0.0"`:                            {Advertise: "0.0.0.0"},
 		`--advertise "host:x"`:                             {Advertise: "host:x"},
 		"was not created by":                               {Dir: other},

@@ -102,7 +102,7 @@ func aliveNodes(ctx context.Context, client *clientlib.Client) (map[string]bool,
 	}
 	alive := make(map[string]bool, len(list))
 	for _, n := range list {
-		alive[n.Node.String()] = true
+		alive[proto.Advertised(n.Node, n.HPNode)] = true
 	}
 	return alive, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -85,7 +86,11 @@ func machines(lines []machine) (hosts []string, err error) {
 	// A trial cluster has several servers on one machine.
 	trial := !slices.ContainsFunc(all, func(m machine) bool { return !isLocal(m) }) &&
 		slices.ContainsFunc(all, func(m machine) bool { return m.address != all[0].address })
-	serves := func(m machine) bool { return m.address.Is4() && (trial || !isLocal(m)) }
+	// IPv4 is preferred, because clients of Apache Pegasus need it.
+	usable := func(m machine) bool { return trial || !isLocal(m) }
+	serves := func(m machine) bool {
+		return usable(m) && (m.address.Is4() || !slices.ContainsFunc(all, func(o machine) bool { return o.address.Is4() && usable(o) && o.sameAs(m) }))
+	}
 	for _, m := range all {
 		if serves(m) {
 			reached = append(reached, m)
@@ -94,10 +99,8 @@ func machines(lines []machine) (hosts []string, err error) {
 	for _, m := range all {
 		i := slices.IndexFunc(reached, m.sameAs)
 		switch {
-		case i < 0 && isLocal(m):
-			return nil, fmt.Errorf("line %d: only %s itself reaches %v: give its address in the network", m.line, m.names[0], m.address)
 		case i < 0:
-			return nil, fmt.Errorf("line %d: %s has only the address %v: clients connect over IPv4, so give its IPv4 address", m.line, m.names[0], m.address)
+			return nil, fmt.Errorf("line %d: only %s itself reaches %v: give its address in the network", m.line, m.names[0], m.address)
 		case !serves(m), slices.Contains(hosts, m.address.String()): // another line has it
 		case reached[i].address != m.address:
 			return nil, fmt.Errorf("line %d: %s has the address %v here and %v in line %d: keep only the one by which the machines reach each other",
@@ -107,6 +110,24 @@ func machines(lines []machine) (hosts []string, err error) {
 		}
 	}
 	return hosts, nil
+}
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+
+// isHost reports whether other machines could connect to a name or an IP address.
+func isHost(host string) bool {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return !ip.IsUnspecified() && ip.Zone() == ""
+	}
+	return hostName.MatchString(host)
+}
+
+// withoutBrackets accepts an IPv6 address as URLs write it.
+func withoutBrackets(host string) string {
+	if inner, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(inner, "]") {
+		return inner[:len(inner)-1]
+	}
+	return host
 }
 
 // isLocalName reports whether every machine uses the name for itself.

@@ -3,8 +3,10 @@ package onebox
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"pegasus/conf"
@@ -169,7 +171,7 @@ type replicaPlan struct {
 
 const loopback = "127.0.0.1"
 
-func address(host string, port int) string { return fmt.Sprintf("%s:%d", host, port) }
+func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 func (p *plan) write() error {
 	if err := os.MkdirAll(filepath.Join(p.o.Dir, backupsDir), 0o755); err != nil {

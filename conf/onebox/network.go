@@ -137,7 +137,7 @@ func (w *Network) drop(from, to *Node) error {
 }
 
 func (n *Node) host() string {
-	host, _, _ := strings.Cut(n.Address, ":")
+	host, _, _ := net.SplitHostPort(n.Address)
 	return host
 }
 

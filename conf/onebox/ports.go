@@ -3,6 +3,7 @@ package onebox
 import (
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 
 	"golang.org/x/sys/unix"
 
@@ -58,13 +59,32 @@ func (r *reservation) takeExactly(first, n int) (bool, error) {
 // bindable reports whether a server could listen on a port. The probe itself does not listen: a
 // child process that is forked meanwhile keeps the socket open until it executes its program.
 func bindable(port int) bool {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	err := bind(unix.AF_INET, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port})
+	if lacksAddress(err) {
+		err = bind(unix.AF_INET6, &unix.SockaddrInet6{Addr: netip.IPv6Loopback().As16(), Port: port})
+	}
+	return err == nil
+}
+
+func bind(family int, address unix.Sockaddr) error {
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return false
+		return err
 	}
 	defer unix.Close(fd)
-	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) == nil &&
-		unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
+	return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(fd, address))
+}
+
+func lacksAddress(err error) bool {
+	return errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EAFNOSUPPORT)
+}
+
+// ownLoopback returns 127.0.0.1, or ::1 on a machine without that address.
+func ownLoopback() string {
+	if lacksAddress(bind(unix.AF_INET, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}})) {
+		return "::1"
+	}
+	return loopback
 }
 
 func (r *reservation) release() {

@@ -19,7 +19,7 @@ import (
 // server as well.
 type Site struct {
 	Name  string   // cluster_name
-	Hosts []string // names or IPv4 addresses
+	Hosts []string // names or IP addresses
 	Metas int      // 1, 3 or 5; 0 means three, or one where there are fewer than three hosts
 	Data  string   // folder of the data, on all machines
 	// Secure requires TLS and logins. Write then also creates certificates and secrets.
@@ -28,10 +28,15 @@ type Site struct {
 	// that are the databases 0, 1 and so on.
 	RedisPort   int
 	RedisTables []string
+	// SentinelPort, if not 0, is a port for Sentinel clients on every host. It needs RedisPort.
+	SentinelPort int
 	// RedisFlush allows FLUSHDB and FLUSHALL.
 	RedisFlush bool
 	// Zones has the node.zone of each host, or is empty.
 	Zones []string
+	// AllInterfaces makes the servers listen on every interface, with IPv4 and IPv6. By default a
+	// server binds one address of its host.
+	AllInterfaces bool
 }
 
 // Write writes each server's configuration to a directory below dir that is named after its host.
@@ -89,8 +94,6 @@ func (s Site) MetaAddresses() (list []string) {
 	return list
 }
 
-var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
-
 var zoneName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
 func all(names []string, valid func(string) bool) bool {
@@ -105,18 +108,23 @@ func (s Site) check() error {
 	for _, h := range s.Hosts {
 		ip := net.ParseIP(h)
 		switch {
-		case ip != nil && ip.To4() == nil:
-			return fmt.Errorf("host %q: clients connect over IPv4, so give its IPv4 address or its name", h)
-		case ip != nil && ip.IsUnspecified(), ip == nil && !hostName.MatchString(h):
-			return fmt.Errorf("host %q: want a name or an address such as 10.0.0.1, without a port", h)
+		case ip.To4() == nil && ip.IsLinkLocalUnicast():
+			return fmt.Errorf("host %q: a link-local address needs an interface name, which differs between machines: give another address or the name", h)
+		case !isHost(h):
+			return fmt.Errorf("host %q: want a name or an address such as 10.0.0.1 or fd00::1, without a port", h)
 		case seen[strings.ToLower(h)]:
 			return fmt.Errorf("host %q is there twice", h)
 		}
 		seen[strings.ToLower(h)] = true
 	}
+	usable := func(port int) bool {
+		return port >= 0 && port <= 65535 && !slices.Contains([]int{copyPort, metaPort, raftPort, repPort}, port)
+	}
 	switch n := s.metas(); {
-	case s.RedisPort < 0 || s.RedisPort > 65535 || slices.Contains([]int{metaPort, raftPort, repPort}, s.RedisPort):
-		return fmt.Errorf("port %d for Redis clients: want 1 to 65535, other than %d, %d and %d", s.RedisPort, metaPort, raftPort, repPort)
+	case !usable(s.RedisPort):
+		return fmt.Errorf("port %d for Redis clients: want 1 to 65535, other than %d, %d, %d and %d", s.RedisPort, copyPort, metaPort, raftPort, repPort)
+	case s.SentinelPort != 0 && (!usable(s.SentinelPort) || s.RedisPort == 0 || s.SentinelPort == s.RedisPort):
+		return fmt.Errorf("port %d for Sentinel clients: want a port of its own, beside one for Redis clients", s.SentinelPort)
 	case s.RedisPort != 0 && (len(s.RedisTables) == 0 || !all(s.RedisTables, proto.ValidTableName)):
 		return fmt.Errorf("tables %q for Redis clients: want at least one name of %s", s.RedisTables, proto.TableNameRule)
 	case len(s.Zones) > 0 && (len(s.Zones) != len(s.Hosts) || !all(s.Zones, zoneName.MatchString)):
@@ -143,21 +151,6 @@ func (s Site) plan() plan {
 	return p
 }
 
-// ShardPortBase returns the node.shard_port_base that Write gives the servers. It is 0 if dir has
-// only servers without that key: their firewalls may block the ports, so added hosts do without.
-func (s Site) ShardPortBase(dir string) int {
-	base := shardPort
-	for _, h := range s.Hosts {
-		if text, err := os.ReadFile(filepath.Join(dir, h, "replica.toml")); err == nil {
-			if strings.Contains(string(text), "shard_port_base") {
-				return shardPort
-			}
-			base = 0
-		}
-	}
-	return base
-}
-
 // files returns the content of every file by its path.
 func (s Site) files(dir string) map[string]string {
 	const head = `# The %[1]v server of %[2]s. Only settings that differ from the defaults are here.
@@ -165,30 +158,55 @@ func (s Site) files(dir string) map[string]string {
 
 cluster_name = %[3]q
 `
-	p, files := s.plan(), map[string]string{}
+	p, ports, files := s.plan(), s.optionalPorts(dir), map[string]string{}
 	for _, m := range p.metas {
+		node := s.node(m.host, m.serve)
+		if s.AllInterfaces {
+			node += fmt.Sprintf("raft_listen = %q\n", s.listen(m.host, m.raft))
+		}
 		files[filepath.Join(dir, m.host, "meta.toml")] = fmt.Sprintf(head, Meta, m.host, s.Name) +
-			fmt.Sprintf("\n[node]\nlisten = %q\ndata_dir = %q\n", address(m.host, m.serve), filepath.Join(s.Data, "meta")) + p.peers() + p.secured
-	}
-	shardPorts := ""
-	if s.ShardPortBase(dir) != 0 {
-		shardPorts = fmt.Sprintf("shard_port_base = %d # and one more port for each further CPU\n", shardPort)
+			node + fmt.Sprintf("data_dir = %q\n", filepath.Join(s.Data, "meta")) + p.peers() + p.secured
 	}
 	for i, r := range p.replicas {
-		zone, redis := "", ""
+		text := fmt.Sprintf(head, Replica, r.host, s.Name) + fmt.Sprintf("metas = %s\n", p.metaList()) +
+			s.node(r.host, r.serve) + fmt.Sprintf("data_dirs = [%q]\n", filepath.Join(s.Data, "replica"))
+		if ports.shards != 0 {
+			text += fmt.Sprintf("shard_port_base = %d # and one more port for each further CPU\n", ports.shards)
+		}
 		if len(s.Zones) > 0 {
-			zone = fmt.Sprintf("zone = %q\n", s.Zones[i])
+			text += fmt.Sprintf("zone = %q\n", s.Zones[i])
+		}
+		if ports.copies != 0 {
+			text += fmt.Sprintf("\n[replication]\ntransfer_listen = %q\n", s.listen(r.host, ports.copies))
 		}
 		if s.RedisPort != 0 {
-			redis = fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [\"%s\"]\n", address(r.host, s.RedisPort), strings.Join(s.RedisTables, `", "`))
+			text += fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [\"%s\"]\n", s.listen(r.host, s.RedisPort), strings.Join(s.RedisTables, `", "`))
 			if s.RedisFlush {
-				redis += "flush = \"yes\"\n"
+				text += "flush = \"yes\"\n"
+			}
+			if ports.sentinel != 0 {
+				text += fmt.Sprintf("sentinel_listen = %q\n", s.listen(r.host, ports.sentinel))
 			}
 		}
-		files[filepath.Join(dir, r.host, "replica.toml")] = fmt.Sprintf(head, Replica, r.host, s.Name) +
-			fmt.Sprintf("metas = %s\n\n[node]\nlisten = %q\ndata_dirs = [%q]\n", p.metaList(), address(r.host, r.serve), filepath.Join(s.Data, "replica")) + shardPorts + zone + redis + p.secured
+		files[filepath.Join(dir, r.host, "replica.toml")] = text + p.secured
 	}
 	return files
+}
+
+// node begins the section [node] of a server.
+func (s Site) node(host string, port int) string {
+	text := fmt.Sprintf("\n[node]\nlisten = %q\n", s.listen(host, port))
+	if s.AllInterfaces {
+		text += fmt.Sprintf("advertise = %q\n", address(host, port))
+	}
+	return text
+}
+
+func (s Site) listen(host string, port int) string {
+	if s.AllInterfaces {
+		host = ""
+	}
+	return address(host, port)
 }
 
 // AuthorityKey, ClusterSecret, Password and ShellFile are the files that Write creates in the

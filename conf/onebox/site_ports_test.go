@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"pegasus/conf"
@@ -41,4 +42,30 @@ func TestSiteShardPorts(t *testing.T) {
 		}
 	}
 	add("c", 0)
+}
+
+// The files of a site without a fixed copy port and a Sentinel port stay valid when it grows.
+func TestSiteWithoutOptionalPortsGrows(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := Site{Name: "mine", Data: "/data", Hosts: []string{"a"}, RedisPort: 6379, RedisTables: []string{"t"}, SentinelPort: 26379}
+	firstPorts := func() (ports []int) {
+		for _, p := range s.Ports(dir) {
+			ports = append(ports, p.First)
+		}
+		return ports
+	}
+	must(t, s.Write(dir))
+	if got := firstPorts(); !slices.Equal(got, []int{34601, 34611, 34801, 24801, 24810, 6379, 26379}) {
+		t.Errorf("a new site has the ports %v", got)
+	}
+	path := filepath.Join(dir, "a", "replica.toml")
+	text, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.WriteFile(path, regexp.MustCompile(`(\n\[replication\]\ntransfer|sentinel)_listen.*\n`).ReplaceAll(text, nil), 0o644))
+	s.Hosts = append(s.Hosts, "b")
+	must(t, s.Write(dir))
+	if got := firstPorts(); !slices.Equal(got, []int{34601, 34611, 34801, 0, 24810, 6379}) {
+		t.Errorf("an older site has the ports %v", got)
+	}
 }

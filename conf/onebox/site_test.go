@@ -16,7 +16,7 @@ func TestSitesThatCannotBe(t *testing.T) {
 		"no hosts":           {},
 		"there twice":        {Hosts: []string{"a", "b", "A"}},
 		"without a port":     {Hosts: []string{"a:34601"}},
-		"over IPv4":          {Hosts: []string{"fe80::1"}},
+		"link-local":         {Hosts: []string{"fe80::1"}},
 		"want 1, 3 or 5":     {Hosts: []string{"a", "b"}, Metas: 2},
 		"need as many hosts": {Hosts: []string{"a", "b"}, Metas: 3},
 		"cluster_name":       {Hosts: []string{"a"}, Name: "my cluster"},

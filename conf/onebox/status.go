@@ -86,7 +86,7 @@ func (c *Cluster) Status(w io.Writer) error {
 		}
 		led := 0
 		for j := range cfg.Partitions {
-			if p := cfg.Partitions[j].Primary; p.IsValid() && alive[p.String()] {
+			if alive[cfg.Partitions[j].PrimaryAddress()] {
 				led++
 			}
 		}

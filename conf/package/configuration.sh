@@ -1,7 +1,7 @@
 #!/bin/sh
 # Writes the configuration that packages install: configuration.sh DIR. It is the reference with its
-# data folders below /var/lib/pegasus, and with a port per event loop, so every key is there and
-# explained.
+# data folders below /var/lib/pegasus, with a port per event loop and a fixed copy port, so every key
+# is there and explained.
 set -eu
 here=$(dirname "$0")/..
 
@@ -15,4 +15,4 @@ place() {
 }
 place meta data_dir '"data"' '"/var/lib/pegasus/meta"' "$1"
 place replica data_dirs '\["data"\]' '["/var/lib/pegasus/replica"]' "$1"
-sed -i 's/^shard_port_base = 0$/shard_port_base = 24810/' "$1/replica.toml"
+sed -i 's/^shard_port_base = 0$/shard_port_base = 24810/; s/^transfer_listen = ""$/transfer_listen = ":24801"/' "$1/replica.toml"

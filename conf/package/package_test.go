@@ -81,6 +81,7 @@ func TestConfiguration(t *testing.T) {
 	want.Node.Listen, want.Node.Advertise = "10.0.0.4:34801", "10.0.0.4:34801"
 	want.Node.DataDirs, want.Log.Dir = []string{"/var/lib/pegasus/replica"}, "/var/lib/pegasus/replica"
 	want.Backup.Root, want.Node.ShardPortBase = "mine", 24810
+	want.Replication.TransferListen = "10.0.0.4:24801"
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/signal"
 	"strings"
@@ -31,7 +32,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 	f := flag.NewFlagSet("pegasus-onebox dev", flag.ContinueOnError)
 	f.StringVar(&o.Dir, "dir", "", "directory that keeps the data (default a temporary one, deleted at exit)")
 	f.StringVar(&o.Bin, "bin", binFolder(), "directory with pegasus-meta and pegasus-replica")
-	f.StringVar(&o.Listen, "listen", "127.0.0.1", "IPv4 address to listen on; 0.0.0.0 for all interfaces, as in a container")
+	f.StringVar(&o.Listen, "listen", "", "IP address to listen on; 0.0.0.0 or :: for all interfaces, as in a container (default 127.0.0.1)")
 	f.StringVar(&o.Advertise, "advertise", "", "`HOST[:PORT]` at which native clients reach the replica port (default the listen address, or 127.0.0.1)")
 	f.IntVar(&o.RedisPort, "redis-port", 0, "port for Redis clients (default 6379)")
 	f.IntVar(&o.MetaPort, "meta-port", 0, "port that native clients and the shell are given (default 34601)")
@@ -98,15 +99,15 @@ func printDev(out io.Writer, o *onebox.DevOptions, server *onebox.Dev, lifetime 
 	for _, l := range [][2]string{
 		{"Redis clients", fmt.Sprintf("redis://%s (databases 0 to %d)", server.Redis, onebox.DevDatabases-1)},
 		{"native clients", fmt.Sprintf("%s (table %s; data at %s)", server.Meta, onebox.DevTable, server.Advertised)},
-		{"shell", program(o.Bin, "pegasus-shell") + " -c " + server.Meta},
+		{"shell", program(o.Bin, "pegasus-shell") + " -c " + shellWord(server.Meta)},
 		{"console", "http://" + server.Meta + "/"},
 		{"data and logs", fmt.Sprintf("%s (%s)", o.Dir, lifetime)},
 	} {
 		fmt.Fprintf(&b, "%-16s%s\n", l[0], l[1])
 	}
-	if !strings.HasPrefix(o.Listen, "127.") {
+	if ip, err := netip.ParseAddr(strings.Trim(o.Listen, "[]")); err == nil && !ip.IsLoopback() {
 		fmt.Fprintf(&b, "warning: listening on %s without authentication; anyone who reaches these ports can read and change everything\n", o.Listen)
-		if o.Advertise == "" && o.Listen == "0.0.0.0" {
+		if o.Advertise == "" && ip.IsUnspecified() {
 			fmt.Fprintf(&b, "note: native clients that cannot reach %s need --advertise HOST[:PORT]\n", server.Advertised)
 		}
 	}

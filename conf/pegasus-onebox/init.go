@@ -5,8 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"pegasus/conf/onebox"
@@ -15,11 +17,13 @@ import (
 const initUsage = `pegasus-onebox init [flags] HOST HOST HOST ...
 
 Writes the configuration of a cluster on several machines: a directory for each host, with replica.toml
-and, for the first ones, meta.toml. HOST is a name that all machines know, or an IPv4 address. Run it
+and, for the first ones, meta.toml. HOST is a name that all machines know, or an IP address. Run it
 again with more hosts to add servers; it changes no file that exists.
 
 flags:
 `
+
+const sentinelPort = 26379
 
 // initialise runs the command init. Flags and hosts may be mixed.
 func initialise(args []string, out io.Writer) error {
@@ -33,10 +37,12 @@ func initialise(args []string, out io.Writer) error {
 	f.StringVar(&site.Data, "data", "/var/lib/pegasus", "directory of the data on the machines")
 	redis := f.Bool("redis", false, "give every replica server a port for Redis clients")
 	port := f.Int("redis-port", 6379, "port for Redis clients; implies --redis")
+	sentinel := f.Int("redis-sentinel-port", sentinelPort, "port for Sentinel clients, or 0 for none; implies --redis")
 	tables := f.String("redis-tables", "db0", "tables that are the Redis databases 0, 1 and so on, separated by commas; implies --redis")
 	devDatabases := f.Bool("dev-databases", false, "the Redis databases of dev, db0 to db15, in place of --redis-tables; implies --redis")
 	f.BoolVar(&site.RedisFlush, "redis-flush", false, "allow FLUSHDB and FLUSHALL, as dev does; implies --redis")
 	zones := f.String("zones", "", "rack or availability zone of each host, in their order, separated by commas")
+	f.BoolVar(&site.AllInterfaces, "all-interfaces", false, "listen on every interface, with IPv4 and IPv6: for hosts behind NAT, or whose own name resolves to loopback")
 	var err error
 	if site.Hosts, err = parseMixed(f, args, initUsage, out); err != nil {
 		return err
@@ -47,6 +53,11 @@ func initialise(args []string, out io.Writer) error {
 			return err
 		}
 		site.Hosts = append(site.Hosts, hosts...)
+	}
+	for i, host := range site.Hosts {
+		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+			site.Hosts[i] = ip.Unmap().String()
+		}
 	}
 	tablesGiven := false
 	f.Visit(func(g *flag.Flag) {
@@ -64,6 +75,9 @@ func initialise(args []string, out io.Writer) error {
 			return errors.New("init: --redis-port 0: want 1 to 65535")
 		}
 		site.RedisPort, site.RedisTables = *port, strings.Split(*tables, ",")
+		if *sentinel != sentinelPort || *port != sentinelPort { // the default yields to --redis-port
+			site.SentinelPort = *sentinel
+		}
 	}
 	if *zones != "" {
 		site.Zones = strings.Split(*zones, ",")
@@ -101,10 +115,6 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
 	if len(metas) < len(site.Hosts) {
 		meta = strings.Join(site.Hosts[:len(metas)], ", ")
 	}
-	firewall := ""
-	if base := site.ShardPortBase(dir); base != 0 {
-		firewall = fmt.Sprintf("  open the ports listed in docs/operate/deployment.md, including one per CPU from %d upwards\n", base)
-	}
 	fmt.Fprintf(out, `wrote the configuration of %d meta and %d replica servers to %s; next steps:
 
 %s  install the package on each machine, then copy its configuration there:
@@ -115,9 +125,9 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
   then on each machine:
     sudo -u pegasus pegasus-replica --check-host --config /etc/pegasus/replica.toml
     sudo systemctl enable --now pegasus-replica
-`, len(metas), len(site.Hosts), dir, firewall, copyCommand(site, filepath.Clean(dir)), meta)
+`, len(metas), len(site.Hosts), dir, firewallStep(site.Ports(dir)), copyCommand(site, filepath.Clean(dir)), meta)
 	if !site.Secure {
-		fmt.Fprintf(out, "  from any of them:\n    pegasus-shell -c %s\n", strings.Join(metas, ","))
+		fmt.Fprintf(out, "  from any of them:\n    pegasus-shell -c %s\n", shellWord(strings.Join(metas, ",")))
 		printRedisSteps(out, site)
 		return
 	}
@@ -129,6 +139,29 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
 keep %s where no server can read it: it signs certificates
 `, at(onebox.Password), at(onebox.ShellFile), at(onebox.ClusterSecret), at(onebox.Password), at(onebox.ShellFile), at(onebox.AuthorityKey))
 	printRedisSteps(out, site)
+}
+
+func firewallStep(ports []onebox.PortRange) string {
+	text := "  open these TCP ports (docs/operate/addresses.md):\n"
+	for _, p := range ports {
+		numbers := strconv.Itoa(p.First)
+		switch {
+		case p.First == 0:
+			numbers, p.Purpose = "all", p.Purpose+", until you set replication.transfer_listen on each host"
+		case p.Last != p.First:
+			numbers += "-" + strconv.Itoa(p.Last)
+		}
+		text += fmt.Sprintf("    %-12s from %-20s %s\n", numbers, p.Peers, p.Purpose)
+	}
+	return text
+}
+
+// shellWord quotes addresses with brackets, which a shell would take for a pattern.
+func shellWord(addresses string) string {
+	if strings.Contains(addresses, "[") {
+		return "'" + addresses + "'"
+	}
+	return addresses
 }
 
 func printRedisSteps(out io.Writer, site onebox.Site) {
@@ -149,12 +182,15 @@ func printRedisSteps(out io.Writer, site onebox.Site) {
 
 // copyCommand returns the command that copies each machine's files to it.
 func copyCommand(site onebox.Site, dir string) string {
-	hosts := strings.Join(site.Hosts, " ")
+	hosts, target := strings.Join(site.Hosts, " "), "root@$host:/etc/pegasus/"
+	if strings.Contains(hosts, ":") {
+		target = `"root@[$host]:/etc/pegasus/"`
+	}
 	if !site.Secure {
-		return fmt.Sprintf("for host in %s; do scp %s/$host/*.toml root@$host:/etc/pegasus/; done", hosts, dir)
+		return fmt.Sprintf("for host in %s; do scp %s/$host/*.toml %s; done", hosts, dir, target)
 	}
 	return fmt.Sprintf(`for host in %s; do
-      scp -p %s/$host/* root@$host:/etc/pegasus/
+      scp -p %s/$host/* %s
       ssh root@$host 'cd /etc/pegasus && chmod 640 server.key cluster.secret && chgrp pegasus server.key cluster.secret && chmod 644 *.pem *.toml'
-    done`, hosts, dir)
+    done`, hosts, dir, target)
 }

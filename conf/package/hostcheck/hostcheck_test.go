@@ -71,7 +71,7 @@ func TestBadHost(t *testing.T) {
 	for _, line := range []string{
 		"problem  port       node.listen " + used + " is in use",
 		"problem  address    node.raft_listen 203.0.113.9:34611: 203.0.113.9 is not an address of this machine",
-		"problem  address    debug.listen not..a..name:1: not..a..name has no IPv4 address here",
+		"problem  address    debug.listen not..a..name:1: not..a..name has no address here",
 		"warning  metas      1 of 1 do not answer",
 		"problem  folder     node.data_dir " + file + "/data: ",
 	} {

@@ -98,7 +98,7 @@ func (r *report) metas(ctx context.Context, s Server) (remote bool) {
 			if a.err == nil && !a.self {
 				d := net.Dialer{Timeout: dialTimeout}
 				var conn net.Conn
-				if conn, a.err = d.DialContext(ctx, "tcp4", address); a.err == nil {
+				if conn, a.err = d.DialContext(ctx, "tcp", address); a.err == nil {
 					conn.Close()
 				}
 			}
@@ -127,7 +127,7 @@ func (r *report) metas(ctx context.Context, s Server) (remote bool) {
 	return remote
 }
 
-// lookUp returns the IPv4 address of a host:port, since clients support only IPv4.
+// lookUp returns the address that a listener on host:port binds: an IPv4 address if there is one.
 func lookUp(ctx context.Context, address string) (netip.Addr, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -135,17 +135,17 @@ func lookUp(ctx context.Context, address string) (netip.Addr, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil || len(ips) == 0 {
-		return netip.Addr{}, fmt.Errorf("%s has no IPv4 address here: correct the name, or add it to DNS or /etc/hosts", host)
+		return netip.Addr{}, fmt.Errorf("%s has no address here: correct the name, or add it to DNS or /etc/hosts", host)
 	}
-	return ips[0].Unmap(), nil
+	return ips[max(0, slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }))].Unmap(), nil
 }
 
 func ownAddresses() (own []netip.Addr, err error) {
 	all, err := net.InterfaceAddrs()
 	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().Is4() && !p.Addr().IsLoopback() {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && !p.Addr().IsLoopback() {
 			own = append(own, p.Addr())
 		}
 	}

@@ -48,11 +48,25 @@ zone = "{{ . }}"
 {{- with .Values.replica.node }}
 {{ trim . }}
 {{- end }}
-{{- range compact (list (include "pegasus.security" .) (include "pegasus.login" .) (include "pegasus.redis" .) .Values.backup.config .Values.replica.config) }}
+{{- range compact (list (include "pegasus.security" .) (include "pegasus.login" .) (include "pegasus.redis" .) .Values.backup.config (include "pegasus.replica.config" .)) }}
 
 {{ trim . }}
 {{- end }}
 {{ end }}
+
+{{/* replica.config with a fixed copy port. TOML allows the header of a section only once. */}}
+{{- define "pegasus.replica.config" -}}
+{{- $config := .Values.replica.config | default "" }}
+{{- $header := `(?m)^[ \t]*\[[ \t]*replication[ \t]*\].*$` }}
+{{- $section := "[replication]\ntransfer_listen = \"0.0.0.0:24801\"" }}
+{{- if regexMatch `(?m)^[ \t]*transfer_listen` $config }}
+{{- $config }}
+{{- else if regexMatch $header $config }}
+{{- regexReplaceAllLiteral $header $config $section }}
+{{- else }}
+{{- printf "%s\n\n%s" (trim $config) $section }}
+{{- end }}
+{{- end }}
 
 {{- define "pegasus.redis" -}}
 {{- if .Values.redis.enabled -}}

@@ -101,6 +101,7 @@ spec:
                   - exec timeout {{ sub $grace 60 }} pegasus-shell drain --wait --yes "${POD_NAME}.{{ include "pegasus.domain" $ }}:34801"
           ports:
             - {name: client, containerPort: 34801}
+            - {name: copies, containerPort: 24801}
             {{- if $.Values.redis.enabled }}
             - {name: redis, containerPort: 6379}
             {{- end }}
