@@ -71,11 +71,11 @@ var possible = sync.OnceValue(func() error {
 	return nil
 })
 
-// inNamespace returns a command that starts in a new network namespace. For users other than root,
-// a user namespace grants the right to configure it.
+// inNamespace returns a command that starts in new network and mount namespaces. For users other
+// than root, a user namespace grants the right to configure them.
 func inNamespace(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Unshareflags: syscall.CLONE_NEWNS}
 	onebox.Private(cmd)
 	if os.Geteuid() != 0 {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
