@@ -184,7 +184,8 @@ func (i *Identity) Reload() (changed bool, err error) {
 		i.refused, i.reported = c, false
 		return false, nil
 	}
-	i.rejected.Store(&err)
+	cause := err // a copy, because the returns below assign to err
+	i.rejected.Store(&cause)
 	if i.reported {
 		return false, nil
 	}
