@@ -58,7 +58,7 @@ var arrows = map[string][]string{
 	"engine": {"engine/...", "netcore/proto", "netcore/invariant"},
 
 	"shard":                 {"shard/...", "consensus/...", "engine/...", "netcore/...", "engine/geoindex"},
-	"shard/pegasus-replica": {"shard/...", "consensus/...", "engine/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
+	"shard/pegasus-replica": {"shard/...", "consensus/...", "engine/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
 	// The rooms of a replica server. shard puts them together; none imports shard or a row below
 	// its own.
@@ -198,7 +198,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/balance":      {},
 	"metasvc/internal/handover":     {},
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
-	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/package/hostcheck", "conf/providers", "conf/version"},
+	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
 	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
@@ -237,6 +237,7 @@ var arrows = map[string][]string{
 	"conf/internal/machine": {},
 	"conf/reference":        {"netcore/testenv"},
 	"conf/version":          {},
+	"conf/daemon":           {"conf", "conf/authconfig", "conf/daemon/hangup", "netcore/health/diagnose", "netcore/lane"},
 	"conf/providers":        {"conf", "engine/objstore"},
 	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn"},
 	"conf/onebox":           {"conf/onebox/portlock", "conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/disk/atomicfile"},

@@ -1,10 +1,12 @@
 package conf
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -35,14 +37,13 @@ func (l Logging) Open(through ...func(io.Writer) LineWriter) (*zap.Logger, func(
 	if err != nil {
 		return nil, nil, fmt.Errorf("logging.level: %w", err)
 	}
-	out := os.Stderr
+	var out zapcore.WriteSyncer = os.Stderr
+	file := &LogFile{path: l.File}
 	if l.File != "" {
-		if err := os.MkdirAll(filepath.Dir(l.File), 0o755); err != nil {
+		if err := file.Reopen(); err != nil {
 			return nil, nil, fmt.Errorf("logging.file: %w", err)
 		}
-		if out, err = os.OpenFile(l.File, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err != nil {
-			return nil, nil, fmt.Errorf("logging.file: %w", err)
-		}
+		out = file
 	}
 	format := zap.NewProductionEncoderConfig()
 	format.EncodeTime = zapcore.RFC3339NanoTimeEncoder
@@ -63,8 +64,44 @@ func (l Logging) Open(through ...func(io.Writer) LineWriter) (*zap.Logger, func(
 		// A terminal or a pipe cannot be synced; that is not worth a word at exit.
 		_ = log.Sync()
 		_ = closeLines()
-		if out != os.Stderr {
-			_ = out.Close()
+		if f := file.current.Load(); f != nil {
+			_ = f.Close()
 		}
 	}, nil
 }
+
+// LogFile is the writer that Open passes to through if the log has a file. It takes no lock, so
+// that a write to a hung disk does not delay the exit.
+type LogFile struct {
+	path    string
+	current atomic.Pointer[os.File]
+}
+
+// Reopen switches to the file that is now at the path, and creates it if necessary. After an error
+// the previous file stays in use.
+func (l *LogFile) Reopen() error {
+	if err := os.MkdirAll(filepath.Dir(l.path), 0o755); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(l.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	if old := l.current.Swap(f); old != nil {
+		_ = old.Close() // the new file is in use either way
+	}
+	return nil
+}
+
+// Write implements io.Writer.
+func (l *LogFile) Write(b []byte) (int, error) {
+	for {
+		f := l.current.Load()
+		if n, err := f.Write(b); !errors.Is(err, os.ErrClosed) || f == l.current.Load() {
+			return n, err
+		}
+	}
+}
+
+// Sync implements zapcore.WriteSyncer.
+func (l *LogFile) Sync() error { return l.current.Load().Sync() }

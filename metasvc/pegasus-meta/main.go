@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -16,6 +15,8 @@ import (
 
 	"pegasus/conf"
 	"pegasus/conf/authconfig"
+	"pegasus/conf/daemon"
+	"pegasus/conf/daemon/hangup"
 	"pegasus/conf/providers"
 	"pegasus/conf/version"
 	"pegasus/engine/encryption"
@@ -26,20 +27,20 @@ import (
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
 	"pegasus/netcore/health/debugport"
-	"pegasus/netcore/health/diagnose"
-	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/loop/timerslack"
 )
 
 const usage = `usage: pegasus-meta --config FILE [--check-config | --check-host | --backup FILE | --restore FILE]
 
-Runs a meta server until SIGTERM or SIGINT. The reference of the configuration is conf/pegasus-meta.toml.
+Runs a meta server until SIGTERM or SIGINT. SIGHUP reloads certificates and reopens log files.
+The reference of the configuration is conf/pegasus-meta.toml.
 
 flags:
 `
 
 func main() {
+	hangup.Ignore()
 	timerslack.Restart(timerslack.Control)
 	file := flag.String("config", "", "configuration `file`")
 	check := flag.Bool("check-config", false, "check the configuration file and exit")
@@ -114,12 +115,12 @@ func main() {
 }
 
 func run(c *conf.Meta, opt metasvc.Options) error {
-	log, closeLog, err := c.Logging.Open(func(out io.Writer) conf.LineWriter { return lane.NewWriter(out) })
+	serverLog, err := daemon.OpenLog(c.Logging)
 	if err != nil {
 		return err
 	}
-	defer closeLog()
-	log = diagnose.Record(log)
+	defer serverLog.Close()
+	log := serverLog.Logger
 	log.Info("starting", zap.String("version", version.Number()), zap.String("commit", version.Commit()), zap.String("config", c.String()))
 	if limit, err := loop.RaiseFileLimit(); err != nil {
 		log.Warn("cannot raise the open file limit", zap.Error(err))
@@ -140,6 +141,9 @@ func run(c *conf.Meta, opt metasvc.Options) error {
 		return err
 	}
 	defer doors.Audit.Close()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	go serverLog.ReloadOnHangup(doors)
 	tls, door := doors.TLS, doors.Login
 	watching, endWatch := context.WithCancel(context.Background())
 	defer endWatch()
@@ -164,8 +168,6 @@ func run(c *conf.Meta, opt metasvc.Options) error {
 		}
 		defer port.Close()
 	}
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	s, err := metasvc.Start(opt)
 	if err != nil {
 		return err

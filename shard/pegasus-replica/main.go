@@ -8,7 +8,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"runtime"
@@ -20,11 +19,11 @@ import (
 
 	"pegasus/conf"
 	"pegasus/conf/authconfig"
+	"pegasus/conf/daemon"
+	"pegasus/conf/daemon/hangup"
 	"pegasus/conf/version"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/health/debugport"
-	"pegasus/netcore/health/diagnose"
-	"pegasus/netcore/lane"
 	"pegasus/netcore/loop/timerslack"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard"
@@ -37,7 +36,8 @@ const stopTimeout = 30 * time.Second
 const usage = `usage: pegasus-replica --config FILE [--check-config | --check-host | --disk-gone DIR]
        pegasus-replica check | local_get | sst_dump | mlog_dump | verify_backup ...
 
-Runs a replica server until SIGTERM or SIGINT. The reference of the configuration is conf/pegasus-replica.toml.
+Runs a replica server until SIGTERM or SIGINT. SIGHUP reloads certificates and reopens log files.
+The reference of the configuration is conf/pegasus-replica.toml.
 The second form runs an offline tool on the files of a server; "pegasus-shell help check" and so on explain them.
 
 flags:
@@ -45,8 +45,10 @@ flags:
 
 func main() {
 	if isTool(os.Args) {
+		hangup.Restore()
 		toolMain(os.Args)
 	}
+	hangup.Ignore()
 	plain, err := shard.ParsePlain(os.Getenv("PEGASUS_PLAIN"))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -131,12 +133,12 @@ func run(config string, check bool, plain shard.Plain) error {
 		return nil
 	}
 	conf.UnsetClientVariables()
-	logger, closeLog, err := c.Logging.Open(func(out io.Writer) conf.LineWriter { return lane.NewWriter(out) })
+	serverLog, err := daemon.OpenLog(c.Logging)
 	if err != nil {
 		return err
 	}
-	defer closeLog()
-	logger = diagnose.Record(logger)
+	defer serverLog.Close()
+	logger := serverLog.Logger
 	logger.Info("starting", zap.String("version", version.Number()), zap.String("commit", version.Commit()))
 	logger.Info("effective configuration", zap.String("file", config), zap.String("toml", c.String()))
 	logger.Info("memory", zap.Stringer("may_use", conf.Memory()), zap.Stringer("block_cache", c.Store.BlockCache),
@@ -161,6 +163,7 @@ func run(config string, check bool, plain shard.Plain) error {
 		return err
 	}
 	defer doors.Audit.Close()
+	go serverLog.ReloadOnHangup(doors)
 	opts.TLS, opts.Login, opts.Audit = doors.TLS, doors.Login, doors.Audit
 	opts.Logger, opts.ConfigText, opts.Plain = logger, c.String(), plain
 	opts.OnFatal = func(err error) {

@@ -71,6 +71,7 @@ const (
 
 // Log is an audit log. A nil Log discards records. It is safe for concurrent use.
 type Log struct {
+	fileMu  sync.Mutex // guards file
 	file    file
 	warn    func(error)
 	clock   timesource.Source     // see UseClock
@@ -215,7 +216,16 @@ func (l *Log) Close() error {
 	close(l.records)
 	l.mu.Unlock()
 	l.ended.Wait()
+	l.fileMu.Lock()
+	defer l.fileMu.Unlock()
 	return l.file.close()
+}
+
+// Reopen switches to the file that is now at the path, without waiting for the next record.
+func (l *Log) Reopen() error {
+	l.fileMu.Lock()
+	defer l.fileMu.Unlock()
+	return l.file.follow()
 }
 
 func (l *Log) run() {
@@ -284,7 +294,9 @@ func (l *Log) append(e entry, times int) {
 
 // write appends a line and reports whether it succeeded.
 func (l *Log) write(b []byte) bool {
+	l.fileMu.Lock()
 	moved, err := l.file.write(b)
+	l.fileMu.Unlock()
 	if moved != nil {
 		l.warn(fmt.Errorf("audit: cannot rotate the file, so it keeps growing: %w", moved))
 	}
