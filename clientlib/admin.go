@@ -139,6 +139,8 @@ func (c *Client) WaitHealthy(ctx context.Context, table string, replicas int) er
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	var earlier error
+	start := c.now()
+	reported := start
 	for {
 		began := c.now()
 		why := c.healthy(ctx, table, replicas)
@@ -147,6 +149,11 @@ func (c *Client) WaitHealthy(ctx context.Context, table string, replicas int) er
 		}
 		if c.pause(ctx, healthPoll) == nil {
 			earlier = why
+			if now := c.now(); now-start >= longWait && now-reported >= tellEvery {
+				reported = now
+				c.observe(Event{Kind: EventWaiting, Table: table, Took: now - start,
+					Err: fmt.Errorf("table %s is not ready: %w", table, causeOf(why))})
+			}
 			continue
 		}
 		// A look that the end of ctx has cut short says nothing of the cluster.

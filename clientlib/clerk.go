@@ -159,7 +159,7 @@ func (k *clerk) run() {
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	idle, pruned := 0, time.Duration(0)
-	lastTick := time.Duration(0)
+	lastTick, reported := time.Duration(0), time.Duration(0)
 	for {
 		select {
 		case <-k.client.ctx.Done():
@@ -180,6 +180,10 @@ func (k *clerk) run() {
 				idle = 0
 			} else {
 				idle++
+			}
+			if now-reported >= tellEvery && k.client.opt.Observer != nil {
+				reported = now
+				k.reportLongestWait(now)
 			}
 			if now-pruned >= pruneEvery {
 				pruned = now

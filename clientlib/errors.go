@@ -44,6 +44,9 @@ var (
 	ErrNoMeta = errors.New("no meta server can be reached")
 	// ErrNoLeader: no meta server answers as leader. The error says which are alive, if one tells.
 	ErrNoLeader = errors.New("the meta servers have no leader")
+	// ErrLeaderUnreachable: a meta server names a leader that this client cannot reach, as happens
+	// through a tunnel or just after the leader has failed. errors.Is finds ErrNoLeader beside it.
+	ErrLeaderUnreachable = errors.New("the meta leader cannot be reached")
 
 	// ErrTableReplaced: another table has the name now, and what was begun with the one before cannot
 	// go on there. It is an ErrPartitionsChanged too.
@@ -52,6 +55,7 @@ var (
 	errNoPrimary  = errors.New("partition has no primary")
 	errNoRoute    = errors.New("cannot reach the server of the partition")
 	errNotDialled = errors.New("not connected to the server yet")
+	errNoAnswer   = errors.New("no answer yet")
 	errTooMany    = errors.New("too many operations waiting for a retry")
 	errSilent     = errors.New("server is not responding")
 )

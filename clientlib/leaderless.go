@@ -24,8 +24,12 @@ const (
 	surveyTimeout = 4 * time.Second
 )
 
-// errNotLeader is recorded for a meta server that replies that it is not the leader.
-var errNotLeader = errors.New("does not lead")
+// notLeader is recorded for a meta server that replies that it is not the leader.
+type notLeader struct {
+	leader string // the server that it names, "" for none
+}
+
+func (notLeader) Error() string { return "does not lead" }
 
 // metaFailure is the last error from a meta server, with its time.
 type metaFailure struct {
@@ -36,6 +40,7 @@ type metaFailure struct {
 // groupView is the meta group as one of its members sees it.
 type groupView struct {
 	at      time.Duration // 0 if there has been no query
+	from    string        // the queried member
 	members []groupMember
 	waiting string // why the queried member is not participating
 }
@@ -133,20 +138,51 @@ func (c *Client) whyNoLeader() error {
 	all := func(is func(error) bool) bool {
 		return !slices.ContainsFunc(errs, func(e error) bool { return !is(e) })
 	}
+	if text, cause := m.unreachableLeader(); cause != nil {
+		return &metaError{ErrLeaderUnreachable, text, append(errs, cause, ErrNoLeader)}
+	}
 	switch {
 	case len(errs) == 0:
 		return ErrNoLeader
 	case all(isUnreachable):
 		return &metaError{ErrNoMeta, byReason(addresses, errs), errs}
 	case m.view.at != 0 && c.now()-m.view.at < surveyEvery+surveyTimeout:
+		if leader := m.view.leader(); leader != "" {
+			text := fmt.Sprintf("%s names %s as the leader, which does not answer this client", m.view.from, leader)
+			return &metaError{ErrLeaderUnreachable, text, append(errs, ErrNoLeader)}
+		}
 		if text := m.view.String(); text != "" {
 			return &metaError{ErrNoLeader, text, errs}
 		}
 	}
+	if !slices.ContainsFunc(errs, isReply) {
+		return &metaError{errNoMetaAnswers, byReason(addresses, errs), append(errs, ErrNoLeader)}
+	}
 	return &metaError{ErrNoLeader, byReason(addresses, errs), errs}
 }
 
-// metaError is ErrNoMeta or ErrNoLeader with the errors from the individual meta servers.
+// errNoMetaAnswers words an ErrNoLeader for which the group may well have a leader. It is not
+// ErrNoMeta, which lets callers give up early.
+var errNoMetaAnswers = errors.New(ErrNoMeta.Error())
+
+// isReply reports whether a recorded failure is the reply of a meta server.
+func isReply(err error) bool {
+	return errors.As(err, new(notLeader)) || errors.As(err, new(*ServerError))
+}
+
+// unreachableLeader describes a leader that a listed server names and that has not answered. cause
+// is nil if there is none. REQUIRES: mu is held.
+func (m *metaGroup) unreachableLeader() (text string, cause error) {
+	for _, address := range m.core.List() {
+		named, _ := m.troubles[address].err.(notLeader)
+		if cause := m.troubles[named.leader].err; cause != nil && !isReply(cause) {
+			return fmt.Sprintf("%s names %s as the leader: %s", address, named.leader, reason(cause)), cause
+		}
+	}
+	return "", nil
+}
+
+// metaError is a finding such as ErrNoLeader, with the errors from the individual meta servers.
 type metaError struct {
 	err  error
 	text string
@@ -173,17 +209,24 @@ func byReason(addresses []string, errs []error) string {
 	return strings.Join(reasons, "; ")
 }
 
+// leader returns the address of the live leader, or "".
+func (v *groupView) leader() string {
+	for _, m := range v.members {
+		if m.Leader && m.State == stateAlive {
+			return m.Address
+		}
+	}
+	return ""
+}
+
 // String describes which members are alive, or returns "" if the view is empty.
 func (v *groupView) String() string {
 	var alive, others []string
 	var states []error
 	for _, m := range v.members {
-		switch {
-		case m.Leader && m.State == stateAlive:
-			return "its members follow " + m.Address + ", which does not answer this client"
-		case m.State == stateAlive:
+		if m.State == stateAlive {
 			alive = append(alive, m.Address)
-		default:
+		} else {
 			others, states = append(others, m.Address), append(states, errors.New(cmp.Or(m.State, "state unknown")))
 		}
 	}
@@ -243,7 +286,7 @@ func (c *Client) askMembers(ask []string) (v groupView) {
 		}
 		// Apache Pegasus meta servers do not know the command and reply with plain text.
 		if json.Unmarshal([]byte(text), &answer) == nil && len(answer.Members)+len(answer.Waiting) > 0 {
-			v.members, v.waiting = answer.Members, answer.Waiting
+			v.from, v.members, v.waiting = address, answer.Members, answer.Waiting
 			break
 		}
 	}

@@ -83,29 +83,46 @@ func (c *Client) resolve(ctx context.Context, given []string) []string {
 	return list
 }
 
-// answered takes the error in the answer of a meta server, as route.Metas does.
-func (m *metaGroup) answered(from string, code proto.ErrCode, leader string, now time.Duration) (again bool, pause time.Duration) {
+// referralRetry is the least time between two attempts at a leader that is not in the list.
+const referralRetry = 250 * time.Millisecond
+
+// answered takes the error in the answer of a meta server, as route.Metas does. next is the address
+// to ask now, or "" for the one that pickMeta returns.
+//
+// A leader that is not in the list is tried between the listed servers: one of those may be a
+// tunnel to it, and no round of the list would come back to it.
+func (m *metaGroup) answered(from string, code proto.ErrCode, leader string, now time.Duration) (again bool, pause time.Duration, next string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.heard = true
-	if again, pause = m.core.Answered(from, code, leader); !again {
+	listed := leader
+	if !slices.Contains(m.core.List(), leader) {
+		listed = ""
+	}
+	if again, pause = m.core.Answered(from, code, listed); !again {
 		clear(m.troubles)
 		m.view = groupView{}
-		return false, 0
+		return false, 0, ""
 	}
 	var why error = &ServerError{Code: code}
 	if code == proto.ErrForwardToOthers {
-		why = errNotLeader
+		why = notLeader{leader}
 	}
 	m.recordFailure(from, why, now)
-	return true, pause
+	if t := m.troubles[leader]; leader != listed && (t.err == nil || now-t.at >= referralRetry) {
+		return true, 0, leader
+	}
+	return true, pause, ""
 }
 
-// failed takes the error of a meta server that did not answer.
-func (m *metaGroup) failed(from string, err error, now time.Duration) (pause time.Duration) {
+// failed takes the error of a meta server that did not answer. An attempt that the caller's
+// deadline has cut short says less than the previous one.
+func (m *metaGroup) failed(from string, err error, cutShort bool, now time.Duration) (pause time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.recordFailure(from, err, now)
+	if t := m.troubles[from]; !cutShort || t.err == nil || now-t.at > surveyTimeout {
+		m.recordFailure(from, err, now)
+	}
 	return m.core.Failed(from)
 }
 
@@ -149,8 +166,12 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 	failed := func(cause error) error {
 		return &OpError{Op: opName(q.code), Table: q.table, Partition: -1, Class: class, Cause: cause}
 	}
+	referred := "" // the leader that the last answer has named, if it is to be asked next
 	for ctx.Err() == nil {
-		address := c.pickMeta(ctx)
+		address := referred
+		if referred = ""; address == "" {
+			address = c.pickMeta(ctx)
+		}
 		err := c.askOne(ctx, address, q, args)
 		var pause time.Duration
 		if err != nil {
@@ -176,7 +197,7 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 			case errors.Is(err, ErrClosed):
 				return failed(ErrClosed)
 			}
-			pause = c.metas.failed(address, err.Cause, c.now())
+			pause = c.metas.failed(address, err.Cause, ctx.Err() != nil, c.now())
 		} else {
 			code, hint := q.verdict()
 			if c.resetIfPasswordChanged(address, code) {
@@ -187,7 +208,7 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 				leader = q.forward()
 			}
 			var again bool
-			if again, pause = c.metas.answered(address, code, leader, c.now()); !again {
+			if again, pause, referred = c.metas.answered(address, code, leader, c.now()); !again {
 				if code == proto.ErrOK {
 					return nil
 				}

@@ -107,7 +107,11 @@ func (n *node) slowToDial(now time.Duration) bool {
 func (n *node) begin() chan struct{} {
 	over := make(chan struct{})
 	started := n.client.spawn(func() {
+		begun := n.client.now()
 		err := n.dial()
+		if err != nil {
+			n.client.reportSlowDial(n.address, n.client.now()-begun, err)
+		}
 		n.mu.Lock()
 		n.lastErr, n.dialling = err, nil
 		n.troubled.Store(err != nil)

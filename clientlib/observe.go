@@ -27,6 +27,10 @@ const (
 	// EventNoLeader: a question waits, because no meta server answers as leader. It comes every
 	// second at most. Table, Op, Err (why).
 	EventNoLeader
+	// EventWaiting: an operation or an attempt to connect has taken seconds. It comes about once a
+	// second while the wait lasts. Took, Err (the subject and the reason), and Table, Op and Node
+	// if they are known.
+	EventWaiting
 )
 
 // Event is what an Observer is told.

@@ -216,7 +216,8 @@ var arrows = map[string][]string{
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
 	"clientlib/internal/wholekey":   {"clientlib", "engine", "engine/redis/keystore", "engine/rrdb", "netcore/resp", "netcore/proto"},
-	"clientlib/internal/redisconn":  {"clientlib", "clientlib/internal/wholekey", "netcore/resp"},
+	"clientlib/internal/redisconn":  {"clientlib", "clientlib/internal/waits", "clientlib/internal/wholekey", "netcore/resp"},
+	"clientlib/internal/waits":      {},
 	"clientlib/internal/toredis":    {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/redischeck": {"clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine", "engine/redis", "engine/redis/keystore", "netcore/resp", "netcore/proto"},
 	"clientlib/internal/fromredis":  {"clientlib", "clientlib/internal/redisconn", "clientlib/internal/wholekey", "engine/redis/rdb", "engine/redis/keystore", "netcore/resp", "engine", "netcore/proto"},

@@ -27,7 +27,7 @@ func main() {
 	p := &program{terminal: isTerminal(os.Stdin) && isTerminal(os.Stdout)}
 	o := cli.Options{
 		Load: p.load, Place: p.openProvider, In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
-		Terminal: p.terminal, Colour: p.colour("auto"), ErrTerminal: isTerminal(os.Stderr),
+		Terminal: p.terminal, Colour: p.colour("auto"), ErrTerminal: isTerminal(os.Stderr), ErrConcurrent: true,
 		Replica: beside("pegasus-replica"), Version: version.Number(),
 	}
 	if isTerminal(os.Stdin) {

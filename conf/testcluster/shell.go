@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -55,7 +56,7 @@ func (s *Shell) Exec(t testing.TB, args []string, stdin string) (string, int) {
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	return string(out), cmd.ProcessState.ExitCode()
+	return withoutWaitNotes(out, err), cmd.ProcessState.ExitCode()
 }
 
 // Try runs a script, which stops at its first failing command.
@@ -63,7 +64,17 @@ func (s *Shell) Try(t testing.TB, script string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", "pegasus-shell() { "+s.Program+` "$@"; }`+"\n"+script)
 	cmd.Env = s.Env
 	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return withoutWaitNotes(out, err), err
+}
+
+var waitNote = regexp.MustCompile(`(?m)^waiting: .*\n`)
+
+// withoutWaitNotes removes the notes that a stalled machine adds to the output of a success.
+func withoutWaitNotes(out []byte, failure error) string {
+	if failure == nil {
+		out = waitNote.ReplaceAll(out, nil)
+	}
+	return string(out)
 }
 
 // Succeeds runs a script that must succeed and print all the texts.

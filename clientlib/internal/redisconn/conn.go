@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/waits"
 	"pegasus/clientlib/internal/wholekey"
 	"pegasus/netcore/resp"
 )
@@ -67,8 +68,9 @@ func lost(err error) error {
 type Conn struct {
 	socket
 	// In delivers the replies.
-	In      *bufio.Reader
-	release func() bool
+	In        *bufio.Reader
+	release   func() bool
+	beginWait func() (end func())
 }
 
 // Dial connects. The connection is closed when ctx ends.
@@ -78,11 +80,15 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	if s.TLS != nil {
 		dial = (&tls.Dialer{NetDialer: plain, Config: s.TLS}).DialContext
 	}
+	silence := "Redis at " + s.Address + " has not answered yet"
+	beginWait := func() func() { return waits.Begin(ctx, silence) }
+	endWait := beginWait()
 	raw, err := dial(ctx, s.Network, s.Address)
+	endWait()
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{socket: socket{raw}, release: context.AfterFunc(ctx, func() { _ = raw.Close() })}
+	c := &Conn{socket: socket{raw}, beginWait: beginWait, release: context.AfterFunc(ctx, func() { _ = raw.Close() })}
 	c.In = bufio.NewReaderSize(c.socket, 64<<10)
 	greeting := wholekey.Words("PING")
 	if s.User != "" {
@@ -131,6 +137,7 @@ func (c *Conn) Reply(to string) (resp.Reply, error) {
 
 // Do sends a command and reads its reply.
 func (c *Conn) Do(words wholekey.Command) (resp.Reply, error) {
+	defer c.beginWait()()
 	if err := c.Send(words); err != nil {
 		return resp.Reply{}, err
 	}

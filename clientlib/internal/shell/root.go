@@ -53,6 +53,7 @@ func root(s *cli.Shell, front bool) *cobra.Command {
 		if !front {
 			return nil
 		}
+		s.Waiting.During(false) // each line is a command of its own
 		return session(s, cmd.Context())
 	}
 	for _, more := range [][]*cobra.Command{
@@ -161,8 +162,7 @@ func run(s *cli.Shell, ctx context.Context, root *cobra.Command, args []string) 
 		return err
 	}
 	root.SetArgs(arranged)
-	s.Waiting.During(true)
-	err = root.ExecuteContext(ctx)
+	err = root.ExecuteContext(s.ReportWaits(ctx))
 	s.Waiting.During(false)
 	var value *pflag.InvalidValueError
 	var unknown *pflag.NotExistError

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -75,6 +76,16 @@ func (s *Shell) advise(err error) string {
 	}
 	if p, expired := ExpiredCertificate(err); expired {
 		return p.Remedy
+	}
+	if errors.As(err, new(x509.HostnameError)) && errors.Is(err, clientlib.ErrNoLeader) {
+		return "through a tunnel, pass --tls-server-name with a name that the server's certificate has"
+	}
+	var op *clientlib.OpError
+	var dial *net.OpError
+	if errors.As(err, &op) && op.Table != "" && op.Node != "" && !errors.Is(err, clientlib.ErrNoLeader) &&
+		errors.As(err, &dial) && dial.Op == "dial" {
+		return "the meta servers name " + op.Node + " as the server of the partition. If `nodes` shows it alive, this machine\n" +
+			"  cannot reach its advertised address, which data commands need also through a tunnel"
 	}
 	if errors.As(err, &server) && server.Hint == "" {
 		if server.Status == proto.StorageCorruption {

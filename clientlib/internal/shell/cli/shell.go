@@ -61,6 +61,9 @@ type Options struct {
 	Hidden func(question string) (string, error)
 	// ErrTerminal says that Err is a terminal, so that progress may be drawn there.
 	ErrTerminal bool
+	// ErrConcurrent says that any goroutine may write to Err, so that long waits can be reported
+	// there although it is not a terminal.
+	ErrConcurrent bool
 	// Place finds a provider of files by its name; nil if the program has none.
 	Place func(name string) (files.Place, error)
 	// Replica is the path of pegasus-replica, whose offline tools read the files of a server; empty: not found.
@@ -110,7 +113,7 @@ type startFlags struct {
 // New returns a shell that is not connected to anything yet.
 func New(o Options) *Shell {
 	s := &Shell{Opt: o, Asker: newAsker(o.In)}
-	if o.ErrTerminal {
+	if o.ErrTerminal || o.ErrConcurrent {
 		s.Waiting.Say = s.sayWaiting
 	}
 	return s
@@ -207,7 +210,7 @@ func (s *Shell) Connect() (*clientlib.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.MetaPatience, o.Observer = MetaRefusalTimeout, &s.Waiting
+	o.MetaPatience = MetaRefusalTimeout
 	client, err := clientlib.Dial(o)
 	if err != nil {
 		return nil, UsageError{Err: err}
@@ -218,7 +221,7 @@ func (s *Shell) Connect() (*clientlib.Client, error) {
 
 // ClientOptions say how to connect to a cluster.
 func (s *Shell) ClientOptions(c *Cluster) (clientlib.Options, error) {
-	o := clientlib.Options{Metas: c.Metas, Timeout: s.Timeout, TLSFiles: s.tls(c)}
+	o := clientlib.Options{Metas: c.Metas, Timeout: s.Timeout, TLSFiles: s.tls(c), Observer: &s.Waiting}
 	if s.compressed {
 		o.Compressor = zstd.New()
 	}

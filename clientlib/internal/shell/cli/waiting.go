@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -11,47 +12,88 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/waits"
 )
 
 // MetaRefusalTimeout is how long a command waits for meta servers that refuse connections: long enough
 // for a restart, and short enough for a user who forgot to start them.
 const MetaRefusalTimeout = time.Second
 
-// WaitNotifier shows on a terminal what a command is waiting for. It observes the shell's client, so it
-// is called from any goroutine.
+const (
+	// quietTime is how long a command runs before its waits are reported to a file or pipe. A reader
+	// of JSON may merge both outputs, so there the time exceeds the default timeout.
+	quietTime     = 3 * time.Second
+	quietTimeJSON = time.Minute
+	// noteInterval is the least time between two notes.
+	noteInterval = 2 * time.Second
+)
+
+// WaitNotifier says what a command is waiting for, once for each reason. It observes the shell's
+// clients and receives the reports of package waits, so it is called from any goroutine.
 type WaitNotifier struct {
-	Say func(text string) // nil without a terminal
+	Say func(text string) // nil: say nothing
 
 	mu      sync.Mutex
-	running bool // a command is running; between commands the client makes requests of its own
-	told    string
+	running bool      // a command is running; between commands the client makes requests of its own
+	next    time.Time // the earliest time of the next note
+	told    map[string]bool
 }
 
 // Observe implements clientlib.Observer.
 func (w *WaitNotifier) Observe(e clientlib.Event) {
-	if e.Kind != clientlib.EventNoLeader || w.Say == nil {
-		return
+	if e.Kind == clientlib.EventNoLeader || e.Kind == clientlib.EventWaiting {
+		w.Report(e.Err.Error())
 	}
+}
+
+// Report takes the reason of a wait. The caller repeats it while the wait lasts.
+func (w *WaitNotifier) Report(reason string) {
+	reason = trimMetaError(reason)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if text := trimMetaError(e.Err.Error()); w.running && text != w.told {
-		w.told = text
-		w.Say("waiting: " + text)
+	if now := time.Now(); w.Say != nil && w.running && !w.told[reason] && !now.Before(w.next) {
+		w.told[reason], w.next = true, now.Add(noteInterval)
+		w.Say("waiting: " + reason)
 	}
 }
 
 // During is called when a command begins, and when it ends.
-func (w *WaitNotifier) During(running bool) {
+func (w *WaitNotifier) During(running bool) { w.reset(running, 0) }
+
+func (w *WaitNotifier) reset(running bool, quiet time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.running, w.told = running, ""
+	w.running, w.told, w.next = running, map[string]bool{}, time.Now().Add(quiet)
 }
 
-// sayWaiting writes a line to the terminal of Options.Err.
-func (s *Shell) sayWaiting(text string) { fmt.Fprintln(s.Opt.Err, text) }
+// ReportWaits reports the waits of a command that runs with the returned context, until
+// Waiting.During(false).
+func (s *Shell) ReportWaits(ctx context.Context) context.Context {
+	switch {
+	case s.Opt.ErrTerminal:
+		s.Waiting.During(true)
+	case s.JSONErrors:
+		s.Waiting.reset(true, quietTimeJSON)
+	default:
+		s.Waiting.reset(true, quietTime)
+	}
+	return waits.WithReporter(ctx, s.Waiting.Report)
+}
+
+// sayWaiting writes a line to Options.Err. On a terminal it replaces a progress line.
+func (s *Shell) sayWaiting(text string) {
+	if s.Opt.ErrTerminal {
+		text = "\r\x1b[K" + text
+	}
+	fmt.Fprintln(s.Opt.Err, text)
+}
 
 // HowToStart returns the remedy for an error about the meta servers, or "" for other errors.
 func (s *Shell) HowToStart(err error) string {
+	if errors.Is(err, clientlib.ErrLeaderUnreachable) {
+		return "if the leader has just failed, try again. Through a tunnel or NAT, forward the port of every meta server\n" +
+			"  and give all of them: `pegasus-shell -c HOST:PORT,HOST:PORT,...`"
+	}
 	var op *clientlib.OpError
 	refused := errors.Is(err, syscall.ECONNREFUSED) && errors.As(err, &op) && slices.Contains(s.Cluster.Metas, op.Node)
 	if !refused && !errors.Is(err, clientlib.ErrNoMeta) && !errors.Is(err, clientlib.ErrNoLeader) {
@@ -76,7 +118,7 @@ func (s *Shell) HowToStart(err error) string {
 // trimMetaError removes the timeout and retry prefixes from an error about the meta servers, whose cause
 // is more informative.
 func trimMetaError(text string) string {
-	for _, about := range []error{clientlib.ErrNoMeta, clientlib.ErrNoLeader} {
+	for _, about := range []error{clientlib.ErrNoMeta, clientlib.ErrNoLeader, clientlib.ErrLeaderUnreachable} {
 		for _, less := range []error{clientlib.ErrTimeout, clientlib.ErrRetriable} { // in the order in which they appear, from the right
 			text = strings.ReplaceAll(text, less.Error()+": "+about.Error(), about.Error())
 		}

@@ -20,6 +20,7 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
+	"pegasus/clientlib/internal/waits"
 )
 
 // What admin-cli asks the HTTP pages of servers for (spec tools 4): configuration, and layout of the data.
@@ -64,7 +65,11 @@ func (w web) fetch(ctx context.Context, address, path string, query url.Values) 
 	if err != nil {
 		return nil, err
 	}
+	defer waits.Begin(ctx, address+" has not sent the page "+req.URL.Path+" yet")()
 	resp, err := w.do(req)
+	if failed := new(url.Error); errors.As(err, &failed) {
+		failed.URL = "http://" + address + req.URL.Path // a long query would hide the cause
+	}
 	if err != nil {
 		return nil, err
 	}

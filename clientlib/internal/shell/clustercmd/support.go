@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/clientlib/internal/waits"
 	"pegasus/clientlib/support"
 )
 
@@ -53,7 +54,9 @@ func supportBundle(c *cli.Call, name string, o support.Options) error {
 	if err != nil {
 		return err
 	}
+	endWait := waits.Begin(c.Ctx, "collecting state and profiles from the servers")
 	m, err := support.Write(c.Ctx, file, a, o)
+	endWait()
 	if err = errors.Join(err, file.Close()); err != nil {
 		return errors.Join(err, os.Remove(name))
 	}

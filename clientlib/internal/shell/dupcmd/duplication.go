@@ -14,6 +14,7 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
+	"pegasus/clientlib/internal/waits"
 	"pegasus/netcore/proto"
 )
 
@@ -99,6 +100,7 @@ const refusalTimeout = 15 * time.Second
 
 // awaitCopy returns when the first copy of a duplication is complete, or cannot be made.
 func awaitCopy(c *cli.Call, a admin.Admin, table string, id int32) error {
+	defer waits.Begin(c.Ctx, "the first copy of table "+table+" is not complete; `query_dup "+table+"` shows it")()
 	told, agreed := "", time.Now()
 	for {
 		ctx, cancel := c.WithTimeout()

@@ -16,6 +16,7 @@ import (
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/jobcmd"
 	"pegasus/clientlib/internal/shell/report"
+	"pegasus/clientlib/internal/waits"
 	"pegasus/netcore/proto"
 )
 
@@ -79,6 +80,7 @@ const (
 
 // startBulkLoad starts a load, retrying while the previous one is being cleaned up.
 func startBulkLoad(c *cli.Call, r *proto.StartBulkLoadRequest) error {
+	defer waits.Begin(c.Ctx, "the bulk load has not started yet; an earlier one may still be cleaning up")()
 	for began := time.Now(); ; {
 		ending := false
 		err := c.Ask(func(ctx context.Context, a admin.Admin) error {
@@ -89,7 +91,8 @@ func startBulkLoad(c *cli.Call, r *proto.StartBulkLoadRequest) error {
 			}
 			jobs, unknown := a.Jobs(ctx)
 			if at := slices.IndexFunc(jobs, func(j admin.Job) bool { return j.Kind == "bulk_load" && !j.IsEnded() }); at >= 0 {
-				return fmt.Errorf("only one table can be loaded at a time, and job %d is loading table %s: %w", jobs[at].ID, jobs[at].Table, err)
+				return fmt.Errorf("only one table can be loaded at a time, and job %d is loading table %s (`job %[1]d` shows it): %[3]w",
+					jobs[at].ID, jobs[at].Table, err)
 			}
 			ending = unknown == nil
 			return err
