@@ -226,14 +226,15 @@ var arrows = map[string][]string{
 	"engine/geoindex": {"netcore/proto"},
 	// Files of records know no cluster.
 	"clientlib/tabular":                 {"clientlib/notation", "clientlib/tabular/...", "netcore/textfile"},
-	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/disk/atomicfile"},
+	"clientlib/internal/shell":          {"clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/invariant", "netcore/health/statename", "netcore/textfile", "netcore/units", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/filecmd":  {"engine/redis/keystore", "clientlib/...", "engine/format/recordpipe", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/datacmd":  {"engine/redis/keystore", "clientlib/...", "netcore/proto", "netcore/resp", "netcore/invariant", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/rediscmd": {"engine/redis/keystore", "clientlib/...", "engine/redis/rdb", "netcore/proto", "netcore/textfile", "netcore/disk/atomicfile"},
 	"clientlib/internal/shell/tablecmd": {"clientlib/...", "engine", "engine/redis/keystore", "netcore/proto"},
 	"clientlib/pegasus-shell":           {"clientlib/...", "engine/objstore", "netcore/proto", "netcore/invariant", "conf", "conf/providers", "conf/version"},
 
-	"conf":                  {"netcore/textfile", "conf/internal/machine"},
+	"conf":                  {"netcore/textfile", "netcore/units", "conf/internal/machine"},
+	"netcore/units":         {},
 	"netcore/textfile":      {},
 	"conf/internal/machine": {},
 	"conf/reference":        {"netcore/testenv"},

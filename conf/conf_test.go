@@ -371,7 +371,7 @@ func TestRelations(t *testing.T) {
 }
 
 func TestSize(t *testing.T) {
-	for text, want := range map[string]Size{"0B": 0, "1B": 1, "1024B": KiB, "64MiB": 64 * MiB, "3 GiB": 3 * GiB, "2TiB": 2 * TiB} {
+	for text, want := range map[string]Size{"0B": 0, "1B": 1, "1024B": KiB, "64MiB": 64 * MiB, "3 GiB": 3 * GiB, "2TiB": 2 * TiB, "1.5GiB": 1536 * MiB} {
 		got, err := ParseSize(text)
 		if err != nil || got != want {
 			t.Errorf("ParseSize(%q) = %v, %v, want %v", text, got, err, want)
@@ -380,7 +380,7 @@ func TestSize(t *testing.T) {
 			t.Errorf("%v does not read back: %v, %v", got, back, err)
 		}
 	}
-	for _, text := range []string{"", "1", "MiB", "-1MiB", "1.5GiB", "1MB", "9999999TiB", "99999999999999999999B"} {
+	for _, text := range []string{"", "1", "MiB", "-1MiB", "1MB", "9999999TiB", "99999999999999999999B"} {
 		if got, err := ParseSize(text); err == nil {
 			t.Errorf("ParseSize(%q) = %v, want an error", text, got)
 		}

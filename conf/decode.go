@@ -49,22 +49,21 @@ func (d *decoder) fault(key, what string) { d.out.add(d.lines.of(key), key, what
 func (d *decoder) value(key string, in any, dst reflect.Value, allow string) {
 	switch {
 	case dst.Type() == sizeType:
-		text, ok := in.(string)
+		text := fmt.Sprint(in) // of the values that are not strings, only 0 is a size
 		if text == autoWord && strings.HasPrefix(allow, autoRule) {
 			dst.SetInt(int64(Auto))
 			return
 		}
 		n, err := ParseSize(text)
-		if !ok || err != nil {
-			d.fault(key, fmt.Sprintf("%s: %v", show(in), errSize))
+		if err != nil {
+			d.fault(key, fmt.Sprintf("%s: %v", show(in), err))
 			return
 		}
 		d.ranged(key, in, int64(n), allow, dst)
 	case dst.Type() == durationType:
-		text, ok := in.(string)
-		n, err := ParseDuration(text)
-		if !ok || err != nil {
-			d.fault(key, fmt.Sprintf("%s: %v", show(in), errDuration))
+		n, err := ParseDuration(fmt.Sprint(in))
+		if err != nil {
+			d.fault(key, fmt.Sprintf("%s: %v", show(in), err))
 			return
 		}
 		d.ranged(key, in, int64(n), allow, dst)
@@ -76,6 +75,12 @@ func (d *decoder) value(key string, in any, dst reflect.Value, allow string) {
 		}
 		d.ranged(key, in, n, allow, dst)
 	case dst.Kind() == reflect.String:
+		if word, err := switchWord(allow, in); err != nil {
+			d.fault(key, fmt.Sprintf("%s: %v", show(in), err))
+			return
+		} else if word != "" {
+			in = word
+		}
 		text, ok := in.(string)
 		if !ok {
 			d.fault(key, fmt.Sprintf("%s: want a quoted string, %s", show(in), wanted(allow)))

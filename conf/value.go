@@ -1,12 +1,12 @@
 package conf
 
 import (
-	"errors"
 	"fmt"
-	"math"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
+
+	"pegasus/netcore/units"
 )
 
 // Size is a number of bytes, written with a unit: "512B", "64MiB". Units are powers of 1024.
@@ -31,22 +31,10 @@ var sizeUnits = []struct {
 	size Size
 }{{"TiB", TiB}, {"GiB", GiB}, {"MiB", MiB}, {"KiB", KiB}, {"B", Byte}}
 
-var errSize = errors.New(`want a size such as "64MiB" (units B, KiB, MiB, GiB, TiB)`)
-
-// ParseSize reads a whole number followed by a unit.
+// ParseSize reads a size as package units does.
 func ParseSize(s string) (Size, error) {
-	for _, u := range sizeUnits {
-		digits, ok := strings.CutSuffix(s, u.name)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 63)
-		if err != nil || n > math.MaxInt64/uint64(u.size) {
-			return 0, errSize
-		}
-		return Size(n) * u.size, nil
-	}
-	return 0, errSize
+	n, err := units.ParseSize(s)
+	return Size(n), err
 }
 
 // String prints the size in the largest unit that divides it.
@@ -65,18 +53,13 @@ func (s Size) String() string {
 // MarshalText makes the TOML encoder write a size as it is read.
 func (s Size) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// Duration is a span of time, written as Go does: "500ms", "3s", "5m".
+// Duration is a span of time, written with a unit: "500ms", "5m", "7d".
 type Duration time.Duration
 
-var errDuration = errors.New(`want a duration such as "500ms", "3s" or "5m"`)
-
-// ParseDuration reads a duration that is not negative.
+// ParseDuration reads a duration as package units does.
 func ParseDuration(s string) (Duration, error) {
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 {
-		return 0, errDuration
-	}
-	return Duration(d), nil
+	d, err := units.ParseDuration(s)
+	return Duration(d), err
 }
 
 // Std returns d as the standard library's type.
@@ -96,3 +79,30 @@ func (d Duration) String() string {
 
 // MarshalText makes the TOML encoder write a duration as it is read.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// The spellings of the two values of a switch.
+var (
+	onWords  = []string{"true", "yes", "on", "always"}
+	offWords = []string{"false", "no", "off", "never"}
+)
+
+// switchWord returns the word of an allow rule that means the same as a value such as true or
+// "on". It returns "" if the value is not of that kind, or the rule is not that of a switch.
+func switchWord(rule string, value any) (string, error) {
+	words := strings.Split(rule, "|")
+	find := func(among []string) int {
+		return slices.IndexFunc(words, func(w string) bool { return slices.Contains(among, w) })
+	}
+	on, off := find(onWords), find(offWords)
+	switch text := strings.ToLower(fmt.Sprint(value)); {
+	case off < 0:
+	case slices.Contains(offWords, text):
+		return words[off], nil
+	case !slices.Contains(onWords, text):
+	case on >= 0:
+		return words[on], nil
+	default:
+		return "", fmt.Errorf("ambiguous: write %s", wanted(strings.Join(slices.Delete(words, off, off+1), "|")))
+	}
+	return "", nil
+}

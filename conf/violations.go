@@ -3,6 +3,7 @@ package conf
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -34,6 +35,9 @@ func (v *Violations) has(key string) bool {
 	})
 }
 
+// unquoted matches the parser's errors for values such as yes and 1GiB.
+var unquoted = regexp.MustCompile(`^expected (value but found "|a top-level item to end .* got '\pL')`)
+
 // syntax takes over the error of the TOML parser: it stops at the first one, so it is the only one known.
 func (v *Violations) syntax(err error) {
 	var p toml.ParseError
@@ -45,6 +49,8 @@ func (v *Violations) syntax(err error) {
 		what := p.Message
 		if strings.HasPrefix(what, "invalid UTF-8") {
 			what += "; save the file in UTF-8"
+		} else if unquoted.MatchString(what) {
+			what += `; words, sizes and durations need quotes, as in "yes" or "1GiB"`
 		}
 		v.add(line, p.LastKey, what)
 		return

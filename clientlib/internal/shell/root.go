@@ -23,6 +23,7 @@ import (
 	"pegasus/clientlib/internal/shell/rediscmd"
 	"pegasus/clientlib/internal/shell/tablecmd"
 	"pegasus/clientlib/notation"
+	"pegasus/netcore/units"
 )
 
 // leadingTable matches an example that selects its table before the command, which a session cannot.
@@ -78,6 +79,7 @@ func root(s *cli.Shell, front bool) *cobra.Command {
 		}
 		if c.Name() != "completion" {
 			s.Finish(c, !front)
+			c.Flags().VisitAll(acceptTimeUnits)
 		}
 	}
 	if front {
@@ -135,7 +137,7 @@ func parseTimeout(text string) (time.Duration, error) {
 	if ms, err := strconv.ParseInt(text, 10, 32); err == nil && ms > 0 {
 		return time.Duration(ms) * time.Millisecond, nil
 	}
-	if d, err := time.ParseDuration(text); err == nil && d > 0 {
+	if d, err := units.ParseDuration(text); err == nil && d > 0 {
 		return d, nil
 	}
 	return 0, errTimeout
