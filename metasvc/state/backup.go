@@ -130,7 +130,7 @@ func (c *StartBackup) apply(s *State, d *Delta) Result {
 	case b.Policy != "" && (p == nil || p.Disabled || s.RunningBackup(b.Policy, 0) != nil):
 		return Result{Err: proto.ErrInvalidState, Hint: "the backup policy changed in the meantime"}
 	case s.activeJobs() >= maxActiveJobs:
-		return Result{Err: proto.ErrBusy, Hint: "too many active jobs"}
+		return tooManyJobs()
 	case p != nil:
 		p.LastStart = b.ID
 	}

@@ -207,12 +207,12 @@ func (c *StartJob) check(s *State) (Result, bool) {
 		emptying := !c.Job.Node.IsZero() && j.Node == c.Job.Node ||
 			(j.Kind == JobUpgrade || c.Job.Kind == JobUpgrade) && j.Kind.EmptiesNodes() && c.Job.Kind.EmptiesNodes()
 		if j.Kind == JobBalance && c.Job.Kind == JobBalance || same || emptying {
-			return Result{Err: proto.ErrBusy, Job: j.ID, Hint: "a conflicting job is already running"}, true
+			return s.busyWith("a conflicting job is already running", j), true
 		}
 	}
 	switch {
 	case active >= maxActiveJobs:
-		return Result{Err: proto.ErrBusy, Hint: "too many active jobs"}, true
+		return tooManyJobs(), true
 	case !c.Job.Node.IsZero() && s.nodes[c.Job.Node] == nil:
 		return Result{Err: proto.ErrObjectNotFound, Hint: "no such node"}, true
 	case c.Job.App != 0 && (s.App(c.Job.App) == nil || !s.App(c.Job.App).Available()):

@@ -77,11 +77,11 @@ func (c *StartLoad) check(s *State) (Result, bool) {
 	case !a.Available():
 		return Result{Err: proto.ErrAppDropped, Hint: fmt.Sprintf("app %s is not available", a.Info.AppName)}, true
 	case a.Loading():
-		return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("app(%s) is already executing bulk load", a.Info.AppName)}, true
+		return s.busyWith(fmt.Sprintf("app(%s) is already executing bulk load", a.Info.AppName), s.Job(a.Load.Job)), true
 	case a.Splitting:
-		return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("app(%s) is being split", a.Info.AppName)}, true
+		return busySplitting(a, "is being split"), true
 	case s.activeJobs() >= maxActiveJobs:
-		return Result{Err: proto.ErrBusy, Hint: "too many active jobs"}, true
+		return tooManyJobs(), true
 	}
 	return Result{}, false
 }

@@ -32,7 +32,7 @@ const halfRestoredSeconds = 7 * 86400
 
 func (c *RestoreApp) apply(s *State, d *Delta) Result {
 	if s.activeJobs() >= maxActiveJobs {
-		return Result{Err: proto.ErrBusy, Hint: "too many active jobs"}
+		return tooManyJobs()
 	}
 	res := s.do(&c.Create, d)
 	if res.Err != proto.ErrOK {

@@ -60,9 +60,9 @@ func (c *StartSplit) check(s *State) (Result, bool) {
 	case c.Count != 2*n:
 		return Result{Err: proto.ErrInvalidParameters, Hint: fmt.Sprintf("wrong partition_count, should be %d", 2*n)}, true
 	case a.Splitting:
-		return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("app(%s) is already executing partition split", a.Info.AppName)}, true
+		return busySplitting(a, "is already executing partition split"), true
 	case a.Loading():
-		return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("app(%s) is executing bulk load", a.Info.AppName)}, true
+		return s.busyWith(fmt.Sprintf("app(%s) is executing bulk load", a.Info.AppName), s.Job(a.Load.Job)), true
 	case n&(n-1) != 0:
 		return Result{Err: proto.ErrInvalidParameters, Hint: fmt.Sprintf("a table of %d partitions cannot be split: that takes a power of two", n)}, true
 	case c.Count > MaxAppPartitions || s.partitions+int(n) > MaxPartitions:
@@ -70,7 +70,7 @@ func (c *StartSplit) check(s *State) (Result, bool) {
 	}
 	for _, j := range s.jobs {
 		if b := s.Backup(j.Since); j.Active() && (j.Kind == JobRestore && j.App == a.Info.AppID || j.Kind == JobBackup && b != nil && b.Has(a.Info.AppID)) {
-			return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("%v of the table is under way: job %d", j.Kind, j.ID)}, true
+			return s.busyWith(fmt.Sprintf("%v of the table is under way", j.Kind), j), true
 		}
 	}
 	return Result{}, false

@@ -312,6 +312,6 @@ func switchPolicyCommand(s *cli.Shell, action string) *cobra.Command {
 func explainBusyPolicy(err error) {
 	var refusal *clientlib.ServerError
 	if errors.As(err, &refusal) && refusal.Code == proto.ErrBusy && refusal.Hint == "" {
-		refusal.Hint = "a policy cannot be disabled during its backup; wait for the backup, or pass --force"
+		refusal.Hint = "a policy cannot be disabled during its backup; wait for the backup, which `jobs` shows, or pass --force"
 	}
 }
