@@ -5,6 +5,7 @@ package authconfig
 import (
 	"fmt"
 	"net"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -136,24 +137,33 @@ func (v Server) Open(log *zap.Logger) (Config, error) {
 }
 
 // ExposureWarning describes the protection that a server lacks although other machines can reach
-// it, and how to add it. It is empty if there is nothing to report.
+// it, and how to add it. It is empty if there is nothing to report. The mode "allowed" is only a
+// step on the way: it keeps no client out.
 func ExposureWarning(s conf.Security, l conf.Login, listen string) string {
 	host, _, err := net.SplitHostPort(listen)
 	if ip := net.ParseIP(host); err != nil || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return ""
 	}
-	const (
-		logins = `set mode = "allowed" and administrators in [login]`
-		tls    = `set tls = "allowed", certificate, key and authorities in [security]`
-	)
-	strangers := l.Mode == "off" && s.Certificates != "required"
-	switch {
-	case strangers && s.TLS == "off":
-		return "any client that reaches this server can read, change and delete everything, and connections are not encrypted; to change that, " + logins + ", and " + tls
-	case strangers:
-		return "any client that reaches this server can read, change and delete everything; to change that, " + logins
-	case s.TLS == "off":
-		return "connections to this server are not encrypted; to change that, " + tls
+	var risks, settings []string
+	if l.Mode != "required" && (s.TLS != "required" || s.Certificates != "required") {
+		risks = append(risks, "any client that reaches this server can read, change and delete everything")
+		setting := `login.mode = "required"`
+		if l.Mode == "off" {
+			setting = `mode = "required", administrators and cluster_secret in [login]`
+		}
+		settings = append(settings, setting)
 	}
-	return ""
+	switch s.TLS {
+	case "off":
+		risks = append(risks, "connections are not encrypted")
+		settings = append(settings, `tls = "required", certificate, key and authorities in [security]`)
+	case "allowed":
+		risks = append(risks, "connections without TLS are accepted")
+		settings = append(settings, `security.tls = "required"`)
+	}
+	if len(risks) == 0 {
+		return ""
+	}
+	return strings.Join(risks, ", and ") + "; to change that, every meta and replica server needs " + strings.Join(settings, ", and ") +
+		`. "Secure a running cluster" in the manual (operate/authentication.md) gives the steps, which also create the users`
 }

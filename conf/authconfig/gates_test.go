@@ -63,3 +63,17 @@ func TestOpen(t *testing.T) {
 		t.Errorf("%v, mode %v", err, door.Mode())
 	}
 }
+
+func TestWarningLastsUntilTheServerIsClosed(t *testing.T) {
+	for _, c := range []struct{ tls, certificates, login, want string }{
+		{"off", "optional", "off", `mode = "required"`},
+		{"required", "optional", "allowed", `login.mode = "required"`},
+		{"allowed", "required", "off", "can read, change and delete everything"},
+		{"allowed", "optional", "required", `security.tls = "required"`},
+	} {
+		text := ExposureWarning(conf.Security{TLS: c.tls, Certificates: c.certificates}, conf.Login{Mode: c.login}, "db1:1")
+		if !strings.Contains(text, c.want) || strings.Contains(text, `"allowed"`) {
+			t.Errorf("%+v: %q", c, text)
+		}
+	}
+}

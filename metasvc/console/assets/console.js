@@ -208,7 +208,7 @@ function draw() {
   }));
   state.page = state.extraOf === name + "/" + arg ? state.extra : null;
   const main = document.getElementById("main"), focused = document.activeElement;
-  show(main, o.exposed ? el("p.warning", { key: "exposed", role: "note" }, `${o.leader}: ${o.exposed}.`) : null, pages[name].draw(state, arg, draw));
+  show(main, o.exposed && name === "cluster" ? el("p.warning", { key: "exposed", role: "note" }, `${o.leader}: ${o.exposed}.`) : null, pages[name].draw(state, arg, draw));
   // What had the focus may have moved, which browsers take for its end, or be gone or of no use now. The focus must not fall to the
   // top of the page.
   if (focused !== document.body && (document.activeElement !== focused || focused.disabled)) (focused.isConnected && !focused.disabled ? focused : main).focus({ preventScroll: true });

@@ -28,13 +28,15 @@ function affected(o, p) {
 }
 
 export function problemList(o, again) {
-  if (!o.problems?.length) return null;
-  return [el("h2", { key: "problems" }, `Problems (${o.problems.length})`),
+  // The cluster page has the security warning above its heading.
+  const problems = o.problems?.filter((p) => !(o.exposed && p.name === "cluster_exposed"));
+  if (!problems?.length) return null;
+  return [el("h2", { key: "problems" }, `Problems (${problems.length})`),
     table("problems", "problems", [
       { name: "Severity", cell: (p) => tag(tags[p.severity] ?? "ill", p.severity) },
       { name: "Problem", named: true, value: (p) => p.name, cell: (p) => wrap(p.name) },
       { name: "Affects", text: true, cell: (p) => affected(o, p) },
       { name: "Since", text: true, value: (p) => p.since, cell: (p) => date(p.since) },
       { name: "Detail and remedy", text: true, cell: (p) => [el("div", null, shortText(p.detail)), el("div.quiet", null, p.remedy.split("`").map((t, i) => (i % 2 ? el("code", null, t) : t)))] },
-    ], o.problems, { keyOf: key, again })];
+    ], problems, { keyOf: key, again })];
 }
