@@ -114,7 +114,7 @@ func (p *partition) admitRead(req *proto.Request, delayed bool) throttleVerdict 
 		return p.split.delay()
 	}
 	if p.throttles != nil {
-		return p.throttles.Read(p.shard.loop.Now(), p.shard.loop.WallMicros()/1e6, req, delayed)
+		return p.throttles.Read(p.shard.loop.Now(), p.shard.loop.WallMicros()/1e6, req, delayed).counted(&p.throttled.reads)
 	}
 	return throttleVerdict{}
 }
@@ -145,7 +145,7 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 		return throttleVerdict{Err: proto.ErrBusy}
 	}
 	if p.throttles != nil && !delayed && !loads {
-		return p.throttles.Write(p.shard.loop.WallMicros()/1e6, req, bodyLen(req))
+		return p.throttles.Write(p.shard.loop.WallMicros()/1e6, req, bodyLen(req)).counted(&p.throttled.writes)
 	}
 	return throttleVerdict{}
 }

@@ -50,6 +50,7 @@ type partition struct {
 	hotReads  hotkey.Counter
 	hotWrites hotkey.Counter
 	meter     meter.Meter
+	throttled struct{ reads, writes meter.Throttled }
 	records   lookup.Source
 	env       rrdb.Env // as of this turn; see FreshEnv
 	settings  tableenv.Settings

@@ -169,6 +169,7 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.Duplications = p.shared.States(r.Committed, p.shard.loop.Now())
 	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
 	r.Kinds.Copy(&p.meter)
+	r.ThrottledReads, r.ThrottledWrites = p.throttled.reads, p.throttled.writes
 	if _, known := s.Accounts[p.gpid.App]; !known {
 		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/meter"
 	"pegasus/shard/internal/tableenv"
 	"pegasus/shard/internal/tokenbucket"
 )
@@ -17,6 +18,16 @@ type throttleVerdict struct {
 	Silent bool          // refused without a reply
 	// After is the delay before the request is served or rejected.
 	After time.Duration
+}
+
+// counted adds a verdict of the rate limits to their counters.
+func (v throttleVerdict) counted(t *meter.Throttled) throttleVerdict {
+	if v.Err != proto.ErrOK {
+		t.Rejected++
+	} else if v.After > 0 {
+		t.Delayed++
+	}
+	return v
 }
 
 // rateLimits holds the throttling state of one replica.

@@ -176,6 +176,9 @@ func (r *Run) End() {
 	r.n, r.bytes, r.more = 0, 0, 0
 }
 
+// Throttled counts the reads or the writes of a replica that its table's rate limits held back.
+type Throttled struct{ Delayed, Rejected uint64 }
+
 // Failures counts rejected requests by error.
 type Failures struct {
 	Reads, Writes [math.MaxUint8 + 1]uint64 // index: proto.ErrCode

@@ -125,6 +125,8 @@ type Replica struct {
 
 	Store engine.Upkeep // nil unless it is open
 	Kinds meter.Meter   // a copy
+	// ThrottledReads and ThrottledWrites count since the replica was opened.
+	ThrottledReads, ThrottledWrites meter.Throttled
 	// HotReads and HotWrites are of the period that the last snapshot with Last has ended.
 	HotReads, HotWrites *hotkey.Sketch
 
@@ -198,6 +200,7 @@ type Collector struct {
 	spare   []*Snapshot
 	periods map[proto.GPID]*replicaPeriod
 	sizes   map[proto.GPID]engine.Stats
+	files   map[proto.GPID]int // table files with records
 
 	recent atomic.Pointer[map[proto.GPID]*Load] // for the loops, which must not wait for mu
 }
@@ -411,12 +414,26 @@ func (c *Collector) measure() {
 		}
 	})
 	sizes := make(map[proto.GPID]engine.Stats, len(stores))
+	files := make(map[proto.GPID]int, len(stores))
 	for g, s := range stores {
-		sizes[g] = s.Stats()
+		sizes[g], files[g] = s.Stats(), countFiles(s)
 	}
 	c.mu.Lock()
-	c.sizes = sizes
+	c.sizes, c.files = sizes, files
 	c.mu.Unlock()
+}
+
+// countFiles returns the number of a store's table files that hold records.
+func countFiles(store engine.Upkeep) (n int) {
+	if s, ok := store.(engine.Scrubbable); ok {
+		files, _ := s.TableFiles() // a closed store has none
+		for _, f := range files {
+			if f.Keys != nil {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // Look calls fn for every replica while holding the lock.

@@ -140,12 +140,19 @@ func (c *Collector) replicaEntity(r *Replica) export.Entity {
 	}
 	put(counter, "read_capacity_units", "CapacityUnits", "The number of capacity units for read requests", int64(read))
 	put(counter, "write_capacity_units", "CapacityUnits", "The number of capacity units for write requests", int64(write))
+	throttled := func(kind string, t meter.Throttled) {
+		put(counter, "throttling_delayed_"+kind+"_requests", "Requests", "The number of "+kind+" requests that throttling delayed", int64(t.Delayed))
+		put(counter, "throttling_rejected_"+kind+"_requests", "Requests", "The number of "+kind+" requests that throttling rejected", int64(t.Rejected))
+	}
+	throttled("read", r.ThrottledReads)
+	throttled("write", r.ThrottledWrites)
 	if r.Role == Primary {
 		put(counter, "committed_requests", "Requests", "The number of committed requests", int64(committed))
 		put(gauge, "dup_pending_mutations", "Mutations", "The number of pending mutations for dup", int64(waiting(r)))
 	}
 	size := c.sizes[g]
 	put(gauge, "rdb_total_sst_size_mb", "MegaBytes", "The total size of rocksdb sst files", int64(size.LiveBytes>>20))
+	put(gauge, "rdb_total_sst_files", "Files", "The total number of rocksdb sst files", int64(c.files[g]))
 	put(gauge, "rdb_estimated_keys", "Keys", "The estimated number of rocksdb keys", int64(size.EstimatedKeys))
 	put(gauge, "rdb_memtable_mem_usage_bytes", "Bytes", "The memory usage of rocksdb memtables", int64(size.MemtableBytes))
 	return e
