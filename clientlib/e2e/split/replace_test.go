@@ -287,7 +287,7 @@ func TestViewByRedisKey(t *testing.T) {
 		{"changes --redis --hash_key z --count 2 --token_file " + w.Tmp + "/token", `"value":"1.5","redis_record":"element","redis_key":"z","redis_element":"m"}`},
 		{`del user:9 "" --redis`, "OK"},
 		{"count_data --redis -j", `"redis_key_count":4`},
-		{"set hidden a b", "Redis clients do not see this record"},
+		{"set hidden a b --raw", "OK"},
 		{"full_scan", `"hidden" : "a" => "b"  (invisible to Redis clients)`},
 	} {
 		if out := w.Script(t, c.line, "pegasus-shell -t one "+c.line+" 2>&1"); !strings.Contains(out, c.want) {
@@ -297,7 +297,7 @@ func TestViewByRedisKey(t *testing.T) {
 	if out, err := w.Try(t, "pegasus-shell set_layout one none --yes"); err == nil || !strings.Contains(out, `hash key "hidden"`) {
 		t.Errorf("a layout change with a native record: %v\n%s", err, out)
 	}
-	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a"); strings.Contains(out, "one_merging") {
+	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a --raw"); strings.Contains(out, "one_merging") {
 		t.Errorf("left behind:\n%s", out)
 	}
 }

@@ -34,11 +34,7 @@ func arrange(root *cobra.Command, line []string) ([]string, error) {
 	if err == nil {
 		return arranged, nil
 	}
-	again, errAgain := arrangeTyped(root, globalOptionsFirst(root, line), nil)
-	if errAgain == nil || err != errMalformed {
-		return again, errAgain
-	}
-	return arranged, err
+	return arrangeTyped(root, globalOptionsFirst(root, line), nil)
 }
 
 // globalOptionsFirst moves the program's own options that stand behind the command, as in `get a b -t temp`,
@@ -245,6 +241,9 @@ func accepts(cmd *cobra.Command, args []string) bool {
 		use = "trace <command> " + t.use
 	}
 	least, most := cli.CountArgs(use)
+	if cmd.Annotations[cli.NoteGreedy] != "" { // a shorter line reaches the command as errMalformed
+		least = most
+	}
 	if len(args) < least || most >= 0 && len(args) > most {
 		return false
 	}

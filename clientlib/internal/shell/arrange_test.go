@@ -49,7 +49,7 @@ func TestArrange(t *testing.T) {
 		{"drop temp --yse", "drop temp --yse"},
 		{"get user1 name -t temp", "-t temp get -- user1 name"},
 		{"set a b c 5 --table=temp -j", "--table=temp set -j -- a b c 5"},
-		{"get user1 -t temp", "get -- user1 -t temp"},
+		{"get user1 -t temp", "-t temp get -- user1"},
 		{"ls -j -c a:1", "-c a:1 ls -j"},
 		{"ls -v", "ls -v"},
 		{"set_replica_count temp -1 --yes", "set_replica_count --yes -- temp -1"},

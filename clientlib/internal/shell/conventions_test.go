@@ -124,3 +124,32 @@ func TestHelp(t *testing.T) {
 		t.Errorf("help options: %s", out)
 	}
 }
+
+func TestDataCommandsTakeRedisAndRaw(t *testing.T) {
+	for _, c := range root(cli.New(cli.Options{}), true).Commands() {
+		if c.GroupID == cli.GroupData && (c.Flags().Lookup("redis") == nil || c.Flags().Lookup("raw") == nil) {
+			t.Errorf("%s lacks --redis or --raw: see datacmd.AddKeyFlags", c.Name())
+		}
+	}
+}
+
+func TestSortKeysOfReadsAreOptional(t *testing.T) {
+	c := clienttest.New(t, 1, 1, 1)
+	for _, step := range []struct{ line, script, want string }{
+		{script: "multi_set k '' whole -j dash # hash\nset k # hash", want: "OK, 2 records\nOK\n"},
+		{line: "get k", want: `"whole"`},
+		{line: "get k -t temp", want: `"whole"`},
+		{line: "get k --json", want: `{"value":"whole"}`},
+		{line: "get k -j", want: `"dash"`},
+		{script: "get k # the string", want: `"whole"`},
+		{script: "get k #", want: `"hash"`},
+		{line: "hash_scan k", want: "3 records"},
+		{line: "hash_scan k -n 2", want: "2 records"},
+		{line: "hash_scan k --no_value -- -j", want: "\"k\" : \"-j\"\n\n1 record"},
+		{line: "hash_scan", want: "usage: hash_scan"},
+	} {
+		if out, _ := runFresh(t, c, step.line, step.script); !strings.Contains(out, step.want) {
+			t.Errorf("%s%s: got\n%swant %s", step.line, step.script, out, step.want)
+		}
+	}
+}

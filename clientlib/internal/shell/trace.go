@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/clustercmd"
+	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/netcore/proto"
 )
 
@@ -50,6 +52,7 @@ var tracedNames = map[string]string{"remove": "del", "sortkey_count": "count", "
 func traceCommands(s *cli.Shell) []*cobra.Command {
 	trace := cli.Note(s.Command(cli.GroupData, "trace <command> <hash_key> [argument...]",
 		"run one request and show where the time was spent", trace), cli.NoteNoDash)
+	datacmd.AddKeyFlags(trace)
 	trace.ValidArgs = cli.SortedKeys(tracedCommands)
 	var long strings.Builder
 	long.WriteString("Run one request and show where the time was spent. The request is real: a traced set does write.\n")
@@ -89,14 +92,17 @@ func trace(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	raw, err := clientlib.RawKey(nil, b[0], append(b, nil)[1])
-	if err != nil {
-		return cli.UsageError{Err: err}
-	}
 	return c.Ask(func(ctx context.Context, a admin.Admin) error {
 		cfg, err := c.Configured(ctx, a)
 		if err != nil {
 			return err
+		}
+		if err := locateRedisKey(c, cfg.RedisLayout(), name, b); err != nil {
+			return err
+		}
+		raw, err := clientlib.RawKey(nil, b[0], append(b, nil)[1])
+		if err != nil {
+			return cli.UsageError{Err: err}
 		}
 		p := &cfg.Partitions[proto.RawKeyHash(raw)%uint64(len(cfg.Partitions))]
 		primary := clustercmd.PrimaryOf(p)
@@ -117,6 +123,26 @@ func trace(c *cli.Call, args []string) error {
 		}
 		return c.Out.Object(fmt.Sprintf("partition %v on %s\n%s", p.PID, primary, text), "gpid", p.PID.String(), "node", primary, "trace", text)
 	})
+}
+
+// locateRedisKey replaces the Redis key and fields of a lookup with their stored keys. It refuses
+// other requests for a Redis key, because servers trace only native requests.
+func locateRedisKey(c *cli.Call, layout, name string, words [][]byte) error {
+	key, sortKeys := words[0], words[1:]
+	lookup := len(sortKeys) > 0 && slices.Contains([]string{"get", "exist", "ttl", "multi_get", "batch_get"}, name)
+	if !lookup {
+		sortKeys = sortKeys[:min(len(sortKeys), 1)]
+	}
+	if !datacmd.IsRedisKey(c, layout, key, sortKeys...) {
+		return nil
+	} else if !lookup {
+		return cli.Usagef("trace %s cannot act on a Redis key, because only native requests are traced: "+
+			"see `slow_log` for Redis commands, or pass --raw to act on stored records", name)
+	}
+	for i := range sortKeys {
+		words[0], sortKeys[i] = datacmd.StoredKey(layout, key, sortKeys[i])
+	}
+	return nil
 }
 
 // tracedWords reads the arguments of a traced command: keys and values in their encodings, the rest as it is.

@@ -59,17 +59,40 @@ type Remote struct {
 	Key   []byte
 }
 
+// ErrModified means that a transaction did not run, because its key has changed since Watch.
+var ErrModified = errors.New("the watched key has changed")
+
+// watched is the internal command behind WATCH.
+const watched = "watched"
+
+// Watch begins to watch the key. A transaction that starts with the returned command fails with
+// ErrModified if the key has changed since. That command has no reply.
+func (k Remote) Watch(ctx context.Context) (Command, error) {
+	replies, err := k.Read(ctx, Words(watched, k.Key))
+	if err != nil {
+		return nil, err
+	}
+	return Words(watched, k.Key, replies[0].Text), nil
+}
+
 // transact runs commands as a transaction, without retries. Their replies may be errors.
 func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply, error) {
+	return k.exchange(ctx, proto.CodeRedisWrite, commands)
+}
+
+func (k Remote) exchange(ctx context.Context, code proto.Code, commands []Command) ([]resp.Reply, error) {
 	if len(k.Key) > engine.MaxHashKeyLen {
 		return nil, TooLong
 	}
 	layout := k.Table.RedisLayout()
 	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(layout).HashKey(k.Key), Together: true}
+	if code == proto.CodeRedisRead { // in a transaction, HSCAN has cursors that a failover loses
+		req.Together = len(commands) > 1
+	}
 	for _, c := range commands {
 		req.Commands = resp.AppendCommand(req.Commands, c...)
 	}
-	body, err := k.Table.Exec(ctx, proto.CodeRedisWrite, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
+	body, err := k.Table.Exec(ctx, code, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
 	if errors.Is(err, clientlib.ErrWriteTooLarge) {
 		return nil, TooLarge
 	} else if err != nil {
@@ -89,6 +112,14 @@ func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply,
 	if err == nil {
 		err = refusalOf(all)
 	}
+	switch {
+	case !req.Together:
+		return []resp.Reply{all}, err
+	case err == nil && all.IsNull():
+		return nil, ErrModified
+	case len(commands) > 0 && string(commands[0][0]) == watched:
+		commands = commands[1:]
+	}
 	if err == nil && len(all.Items) != len(commands) {
 		err = fmt.Errorf("%w: %d replies to %d commands", clientlib.ErrReply, len(all.Items), len(commands))
 	}
@@ -98,7 +129,19 @@ func (k Remote) transact(ctx context.Context, commands []Command) ([]resp.Reply,
 // Once runs commands as a transaction, without retries, and returns their replies. The first error
 // reply is returned as a Refusal.
 func (k Remote) Once(ctx context.Context, commands ...Command) ([]resp.Reply, error) {
-	replies, err := k.transact(ctx, commands)
+	return withoutErrors(k.transact(ctx, commands))
+}
+
+// Read is Once for commands that only read. It needs no write permission.
+func (k Remote) Read(ctx context.Context, commands ...Command) ([]resp.Reply, error) {
+	replies, err := k.exchange(ctx, proto.CodeRedisRead, commands)
+	if err == errLayoutChanged {
+		replies, err = k.exchange(ctx, proto.CodeRedisRead, commands)
+	}
+	return withoutErrors(replies, err)
+}
+
+func withoutErrors(replies []resp.Reply, err error) ([]resp.Reply, error) {
 	if i := slices.IndexFunc(replies, resp.Reply.IsError); err == nil && i >= 0 {
 		return nil, refusalOf(replies[i])
 	}

@@ -52,6 +52,10 @@ const (
 	NoteWrites = "writes" // what it prints is not worth a file
 	NotePlain  = "plain"  // prints no document: has neither --json nor --output
 	NoteLog    = "log"    // --output is a file of the command's own
+	// NoteCompact has a compact form for terminals, and --wide for the other.
+	NoteCompact = "compact"
+	// NoteGreedy reads words like -j and # as the optional arguments, if they complete the line.
+	NoteGreedy = "greedy"
 )
 
 // Command makes a command. use is its name and arguments as help shows them: <needed> [optional] and ... for more.
@@ -122,6 +126,9 @@ func (s *Shell) Finish(cmd *cobra.Command, session bool) {
 	if cmd.Annotations[NoteWatch] != "" {
 		f.Duration("watch", 0, "repeat until interrupted, every 2s or at the given interval (--watch=5s)")
 		f.Lookup("watch").NoOptDefVal = "2s"
+	}
+	if cmd.Annotations[NoteCompact] != "" {
+		f.Bool("wide", false, "on a terminal, print all columns as into a pipe")
 	}
 	if cmd.Annotations[NoteDanger] != "" && f.Lookup("yes") == nil {
 		f.BoolP("yes", short("y"), false, "do not ask for confirmation")
@@ -205,6 +212,12 @@ func (c *Call) Sleep(d time.Duration) error {
 	case <-c.Ctx.Done():
 		return c.Ctx.Err()
 	}
+}
+
+// Compact reports whether a command with NoteCompact prints its form for terminals.
+func (c *Call) Compact() bool {
+	wide, err := c.Cmd.Flags().GetBool("wide")
+	return err == nil && !wide && c.Out.Terminal && !c.Out.JSON
 }
 
 // Print prints a document.

@@ -7,8 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"pegasus/clientlib"
 	"pegasus/clientlib/internal/shell/report"
 	"pegasus/clientlib/notation"
+	"pegasus/clientlib/zstd"
 	"pegasus/netcore/proto"
 )
 
@@ -223,4 +225,12 @@ func (s *Shell) Compress(name string) error {
 		return Usagef("compression %q: want no or zstd", name)
 	}
 	return nil
+}
+
+// Compressor returns the session's compression of values, or nil.
+func (s *Shell) Compressor() clientlib.Compressor {
+	if !s.compressed {
+		return nil
+	}
+	return zstd.New()
 }

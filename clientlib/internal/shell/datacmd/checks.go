@@ -17,7 +17,7 @@ import (
 
 // CheckCommands write when a condition holds.
 func CheckCommands(s *cli.Shell) []*cobra.Command {
-	return []*cobra.Command{checkAndSetCommand(s), checkAndMutateCommand(s)}
+	return AddKeyFlags(checkAndSetCommand(s), checkAndMutateCommand(s))
 }
 
 // condition is what must hold, as its options say.
@@ -87,7 +87,7 @@ func checkAndSetCommand(s *cli.Shell) *cobra.Command {
 			if ttl < 0 {
 				return cli.Usagef("set_value_ttl_seconds %d: want 0 or more", ttl)
 			}
-			return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+			return onRecords(c, b[0], [][]byte{check, b[1]}, func(ctx context.Context, t records) error {
 				r, err := t.CheckAndSet(ctx, b[0], check, kind, operand, b[1], b[2],
 					&clientlib.CheckAndSetOptions{SetValueTTLSeconds: ttl, ReturnCheckValue: k.returnValue})
 				if err != nil {
@@ -123,14 +123,15 @@ func checkAndMutateCommand(s *cli.Shell) *cobra.Command {
 				}
 			}
 			var list []clientlib.Mutation
+			sortKeys := [][]byte{check}
 			for _, m := range mutations {
 				one, err := mutation(c, m)
 				if err != nil {
 					return err
 				}
-				list = append(list, one)
+				list, sortKeys = append(list, one), append(sortKeys, one.SortKey)
 			}
-			return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+			return onRecords(c, h, sortKeys, func(ctx context.Context, t records) error {
 				r, err := t.CheckAndMutate(ctx, h, check, kind, operand, list, &clientlib.CheckAndMutateOptions{ReturnCheckValue: k.returnValue})
 				if err != nil {
 					return err

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/clustercmd"
 	"pegasus/clientlib/internal/shell/report"
@@ -29,22 +31,36 @@ func ConvertCommands(s *cli.Shell) []*cobra.Command {
 		func(c *cli.Call, args []string) error {
 			return hash(c, args[0], "")
 		})
-	return []*cobra.Command{
+	located := AddKeyFlags(
 		cli.Note(s.Command(cli.GroupData, "hash <hash_key> <sort_key>", "show the hash of a key and the partition it belongs to",
 			func(c *cli.Call, args []string) error {
 				return hash(c, args[0], args[1])
 			}), cli.NoteNoDash),
 		cli.Note(index, cli.NoteNoDash),
+	)
+	return append(located,
 		cli.Note(s.Command(cli.GroupOffline, "rdb_key_str2hex <hash_key> <sort_key>", "encode a key as it is stored", keyHex), cli.NoteNoDash),
 		s.Command(cli.GroupOffline, "rdb_key_hex2str <rdb_key_in_hex>", "decode a stored key", hexKey),
 		apart,
-	}
+	)
 }
 
 func hash(c *cli.Call, words ...string) error {
 	b, err := c.AllBytes(words, 1, cli.HashKey, cli.SortKey)
 	if err != nil {
 		return err
+	}
+	cfg := &proto.QueryCfgResponse{}
+	if c.Table != "" {
+		if err := c.Ask(func(ctx context.Context, a admin.Admin) (err error) {
+			cfg, err = c.Configured(ctx, a)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	if IsRedisKey(c, cfg.RedisLayout(), b[0], b[1]) {
+		b[0], b[1] = StoredKey(cfg.RedisLayout(), b[0], b[1])
 	}
 	raw, err := clientlib.RawKey(nil, b[0], b[1])
 	if err != nil {
@@ -56,16 +72,6 @@ func hash(c *cli.Call, words ...string) error {
 	f := d.Fields("key").Set("key_hash", strconv.FormatUint(h, 10))
 	if c.Table == "" {
 		return c.Print(&d)
-	}
-	ctx, cancel := c.WithTimeout()
-	defer cancel()
-	client, err := c.Connect()
-	if err != nil {
-		return err
-	}
-	cfg, err := client.QueryConfig(ctx, c.Table)
-	if err != nil {
-		return err
 	}
 	part := int(h % uint64(len(cfg.Partitions)))
 	p := &cfg.Partitions[part]

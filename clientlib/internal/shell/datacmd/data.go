@@ -27,8 +27,8 @@ const (
 const FlagTTL = "ttl"
 
 func DataCommands(s *cli.Shell) []*cobra.Command {
-	get := s.Command(cli.GroupData, "get <hash_key> <sort_key>", "read a record", get)
-	get.Flags().Bool(FlagRaw, false, "print the bytes of the value and nothing else")
+	get := s.Command(cli.GroupData, "get <hash_key> [sort_key]", "read a record", get)
+	get.Flags().Bool(FlagRaw, false, "print only the bytes of the value, and prefer the stored record to a Redis key")
 	set := s.Command(cli.GroupData, "set <hash_key> <sort_key> <value> [ttl_in_seconds]", "write a record", set)
 	set.Flags().Bool(FlagStdin, false, "take the bytes of the value from standard input, without <value>")
 	multiSet := s.Command(cli.GroupData, "multi_set <hash_key> <sort_key> <value> [sort_key value...]", "write several records of a hash key atomically", multiSet)
@@ -36,9 +36,7 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 		cmd.Flags().String(FlagTTL, "", "time to live, in seconds or with a unit such as 30m")
 	}
 	del := s.Command(cli.GroupData, "del <hash_key> <sort_key>", "delete a record", del)
-	for _, cmd := range []*cobra.Command{get, set, del} {
-		redisFlag(cmd, "take a Redis key and a hash field, or \"\" for the key itself")
-	}
+	redisFlag(get, redisUsage)
 	usual := set.Args
 	set.Args = func(cmd *cobra.Command, args []string) error {
 		if piped, _ := cmd.Flags().GetBool(FlagStdin); piped { // false for a flag that is not there
@@ -46,8 +44,8 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 		}
 		return usual(cmd, args)
 	}
-	return []*cobra.Command{
-		cli.Note(get, cli.NoteNoDash), cli.Note(set, cli.NoteNoDash, cli.NoteWrites),
+	return append(AddKeyFlags(
+		cli.Note(set, cli.NoteNoDash, cli.NoteWrites),
 		cli.Note(del, cli.NoteNoDash, cli.NoteWrites),
 		cli.Note(s.Command(cli.GroupData, "exist <hash_key> <sort_key>", "check whether a record exists; exit code 3 if not", exist), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "ttl <hash_key> <sort_key>", "show the remaining time to live of a record", ttl), cli.NoteNoDash),
@@ -58,7 +56,7 @@ func DataCommands(s *cli.Shell) []*cobra.Command {
 		cli.Note(s.Command(cli.GroupData, "multi_get <hash_key> [sort_key...]", "read records of a hash key; all of them if no sort key is given", multiGet), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "multi_get_sortkeys <hash_key>", "list the sort keys of a hash key", sortKeys), cli.NoteNoDash),
 		cli.Note(s.Command(cli.GroupData, "multi_del <hash_key> <sort_key> [sort_key...]", "delete several records of a hash key atomically", multiDel), cli.NoteNoDash, cli.NoteWrites),
-	}
+	), cli.Note(get, cli.NoteNoDash, cli.NoteGreedy))
 }
 
 // record reads the first two arguments as a key.
@@ -70,18 +68,21 @@ func record(c *cli.Call, args []string) (h, k []byte, err error) {
 	return b[0], b[1], nil
 }
 
+// keyAndBounds reads a hash key and sort keys, n in all. Those that are left out are empty.
+func keyAndBounds(c *cli.Call, args []string, n int) ([][]byte, error) {
+	b, err := c.AllBytes(args, 1, cli.HashKey, cli.SortKey)
+	return append(b, make([][]byte, n-len(args))...), err
+}
+
 func get(c *cli.Call, args []string) error {
-	h, k, err := record(c, args)
+	b, err := keyAndBounds(c, args, 2)
 	if err != nil {
 		return err
 	}
 	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		v, err := getValue(ctx, c, t, h, k)
+		v, err := getValue(ctx, c, t, b[0], b[1])
 		if err != nil {
 			return err
-		}
-		if v == nil {
-			return cli.ErrNotFound
 		}
 		if raw, _ := c.Cmd.Flags().GetBool(FlagRaw); raw {
 			return printRaw(c, v)
@@ -125,13 +126,8 @@ func set(c *cli.Call, args []string) error {
 			return err
 		}
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		if wantsRedis(c) {
-			err = setRedis(ctx, t, b[0], b[1], b[2], ttl)
-		} else if err = t.SetTTL(ctx, b[0], b[1], b[2], ttl); err == nil {
-			noteRawWrite(c, t, b[0], b[1])
-		}
-		if err != nil {
+	return onRecords(c, b[0], b[1:2], func(ctx context.Context, t records) error {
+		if err := t.SetTTL(ctx, b[0], b[1], b[2], ttl); err != nil {
 			return err
 		}
 		return c.Done("OK")
@@ -185,13 +181,8 @@ func del(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		if wantsRedis(c) {
-			err = onRedisKey(ctx, t, "DEL", "HDEL", h, k)
-		} else if err = t.Del(ctx, h, k); err == nil {
-			noteRawWrite(c, t, h, k)
-		}
-		if err != nil {
+	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
+		if err := t.Del(ctx, h, k); err != nil {
 			return err
 		}
 		return c.Done("OK")
@@ -203,12 +194,12 @@ func exist(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
 		there, err := t.Exist(ctx, h, k)
-		if err != nil {
+		if err != nil && !isAbsent(c, err) {
 			return err
 		}
-		if err := c.Out.Object(strconv.FormatBool(there), "exist", there); err != nil || there {
+		if err := errors.Join(c.Out.Object(strconv.FormatBool(there), "exist", there), orNotFound(c, err)); err != nil || there {
 			return err
 		}
 		return cli.QuietError{Err: cli.ErrNotFound}
@@ -220,11 +211,11 @@ func ttl(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
 		ttl, err := t.TTL(ctx, h, k)
 		switch {
 		case err != nil:
-			return err
+			return orNotFound(c, err)
 		case ttl == clientlib.NotFound:
 			return cli.ErrNotFound
 		case ttl == clientlib.NoTTL:
@@ -243,10 +234,10 @@ func expire(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
 		switch found, err := t.Expire(ctx, h, k, ttl); {
 		case err != nil:
-			return err
+			return orNotFound(c, err)
 		case !found:
 			return cli.ErrNotFound
 		}
@@ -265,7 +256,7 @@ func incr(c *cli.Call, args []string) error {
 			return cli.Usagef("increment %q: want a 64-bit integer", args[2])
 		}
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, h, [][]byte{k}, func(ctx context.Context, t records) error {
 		n, err := t.Incr(ctx, h, k, by)
 		if err != nil {
 			return err
@@ -279,7 +270,7 @@ func count(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRange(c, h, nil, nil, nil, func(ctx context.Context, t records) error {
 		n, err := t.SortKeyCount(ctx, h)
 		switch {
 		case err != nil:
@@ -307,7 +298,7 @@ func multiSet(c *cli.Call, args []string) error {
 	for i := 1; i < len(b); i += 2 {
 		sortKeys, values = append(sortKeys, b[i]), append(values, b[i+1])
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, b[0], sortKeys, func(ctx context.Context, t records) error {
 		if err := t.MultiSetOpt(ctx, b[0], sortKeys, values, ttl); err != nil {
 			return err
 		}
@@ -346,7 +337,7 @@ func rangeGet(c *cli.Call, r *rangeRead) error {
 	if len(r.start) == 0 {
 		r.o.StartInclusive = true
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRange(c, r.hashKey, r.sortKeys, r.start, r.stop, func(ctx context.Context, t records) error {
 		var rows []*clientlib.KeyValue
 		for {
 			if r.limit >= 0 {
@@ -374,7 +365,7 @@ func rangeGet(c *cli.Call, r *rangeRead) error {
 	})
 }
 
-func (r *rangeRead) read(ctx context.Context, t *clientlib.Table) ([]*clientlib.KeyValue, bool, error) {
+func (r *rangeRead) read(ctx context.Context, t records) ([]*clientlib.KeyValue, bool, error) {
 	if len(r.sortKeys) > 0 {
 		return t.MultiGetOpt(ctx, r.hashKey, r.sortKeys, &r.o)
 	}
@@ -421,7 +412,7 @@ func multiDel(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
+	return onRecords(c, b[0], b[1:], func(ctx context.Context, t records) error {
 		if err := t.MultiDel(ctx, b[0], b[1:]); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/shell/cli"
@@ -78,13 +79,22 @@ func (s *keySource) deleteKeys(c *cli.Call, bar *progress.Bar) error {
 // rangeDeletion returns a function like deleteRange that tears no Redis key, or fails if the range
 // would.
 func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]byte) error) (int, error), error) {
-	// Later sort keys are fields and members, which the servers remove from their keys.
-	if len(h.start) > 0 && h.start[0] != 0 {
-		return deleteRange, nil
-	}
 	t, err := c.Open(c.Ctx)
 	if err != nil {
 		return nil, err
+	}
+	switch byKey, err := namesRedisKey(c.Ctx, c, t, h.hashKey, h.start, h.stop); {
+	case err != nil || wantsRaw(c):
+		return deleteRange, err
+	case byKey:
+		return deleteFields, nil
+	case IsRedisKey(c, t.RedisLayout(), h.hashKey, h.start, h.stop):
+		// Otherwise, repeating the deletion of such a key would delete all of its neighbours.
+		return nil, cli.Usagef("there is no Redis key %.100q, but other keys are stored under this hash key: "+
+			"pass --redis for the Redis key, or --raw to delete the stored records", h.hashKey)
+	case len(h.start) > 0 && h.start[0] != 0:
+		// Later sort keys are fields and members, which the servers remove from their keys.
+		return deleteRange, nil
 	}
 	name, found, err := wholekey.FindCollection(c.Ctx, t, h.hashKey)
 	switch {
@@ -95,6 +105,36 @@ func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]b
 			"use Redis commands, or pass --raw to act on records", name)
 	}
 	return deleteHashKey, nil
+}
+
+// deleteFields is deleteRange for the fields of a Redis hash, or for a string.
+func deleteFields(c *cli.Call, h hashScan, each func(sortKey []byte) error) (removed int, err error) {
+	t, err := c.Open(c.Ctx)
+	if err != nil {
+		return 0, err
+	}
+	keys := redisKeys(c, t)
+	err = keys.Scan(c.Ctx, h.hashKey, h.sortKeys(), true, func(rows []*clientlib.KeyValue) (bool, error) {
+		var names [][]byte
+		for _, r := range rows {
+			if h.SortKey.Keeps(r.SortKey) {
+				names = append(names, r.SortKey)
+			}
+		}
+		for batch := range slices.Chunk(names, deleteBatch) {
+			if err := keys.DelScanned(c.Ctx, h.hashKey, batch); err != nil {
+				return false, err
+			}
+			removed += len(batch)
+			for _, name := range batch {
+				if err := each(name); err != nil {
+					return false, err
+				}
+			}
+		}
+		return true, nil
+	})
+	return removed, withRemedy(err)
 }
 
 // deleteHashKey is deleteRange for all records of a hash key, each Redis key at once.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/redisrecords"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
 	"pegasus/clientlib/internal/shell/sweep"
@@ -18,7 +19,7 @@ import (
 
 // RangeCommands work on a range of the sort keys of one hash key.
 func RangeCommands(s *cli.Shell) []*cobra.Command {
-	return []*cobra.Command{rangeGetCommand(s), rangeDelCommand(s), hashScanCommand(s)}
+	return append(AddKeyFlags(rangeGetCommand(s), rangeDelCommand(s)), hashScanCommand(s))
 }
 
 // span is a range of sort keys with a filter, as its options say.
@@ -132,7 +133,7 @@ type hashScan struct {
 }
 
 func runHashScan(c *cli.Call, args []string, r *span) (h hashScan, err error) {
-	b, err := c.AllBytes(args, 1, cli.HashKey, cli.SortKey)
+	b, err := keyAndBounds(c, args, 3)
 	if err != nil {
 		return h, err
 	}
@@ -142,6 +143,10 @@ func runHashScan(c *cli.Call, args []string, r *span) (h hashScan, err error) {
 	}
 	h.SortKey, err = r.sort.Filter(c)
 	return h, err
+}
+
+func (h *hashScan) sortKeys() redisrecords.Range {
+	return redisrecords.Range{Start: h.start, Stop: h.stop, StartInclusive: h.startInclusive, StopInclusive: h.stopInclusive}
 }
 
 func (h *hashScan) run(ctx context.Context, t *clientlib.Table, f func([]*clientlib.Record) error) error {
@@ -160,7 +165,7 @@ const deleteBatch = 100
 func rangeDelCommand(s *cli.Shell) *cobra.Command {
 	var r span
 	var log string
-	var silent, raw bool
+	var silent bool
 	cmd := s.Command(cli.GroupData, "multi_del_range <hash_key> <start_sort_key> <stop_sort_key>", "delete a range of records of a hash key",
 		func(c *cli.Call, args []string) (failed error) {
 			req, err := runHashScan(c, args, &r)
@@ -168,11 +173,9 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			req.NoValue = true
-			remove := deleteRange
-			if !raw {
-				if remove, err = rangeDeletion(c, &req); err != nil {
-					return err
-				}
+			remove, err := rangeDeletion(c, &req)
+			if err != nil {
+				return err
 			}
 			if err := c.Confirm(fmt.Sprintf("Records of hash key %s will be deleted.", args[0])); err != nil {
 				return err
@@ -202,7 +205,7 @@ func rangeDelCommand(s *cli.Shell) *cobra.Command {
 	r.sort.add(cmd, "sort_key", "s", "y", true)
 	f := cmd.Flags()
 	f.StringVarP(&log, "output", "o", "", "write the deleted sort keys to this file")
-	f.BoolVar(&raw, "raw", false, rawDeletion)
+	f.Bool(FlagRaw, false, rawDeletion)
 	f.BoolVarP(&silent, "silent", "i", false, "do not print the deleted sort keys")
 	f.Bool("yes", false, "do not ask for confirmation")
 	return cli.Note(cmd, cli.NoteDanger, cli.NoteLog, cli.NoteNoDash)
@@ -239,7 +242,7 @@ func hashScanCommand(s *cli.Shell) *cobra.Command {
 	var r span
 	var value filterFlags
 	var show rowFlags
-	cmd := s.Command(cli.GroupData, "hash_scan <hash_key> <start_sort_key> <stop_sort_key>", "scan the records of a hash key in order",
+	cmd := s.Command(cli.GroupData, "hash_scan <hash_key> [start_sort_key] [stop_sort_key]", "scan the records of a hash key in order",
 		func(c *cli.Call, args []string) error {
 			req, err := runHashScan(c, args, &r)
 			if err != nil {
@@ -254,15 +257,21 @@ func hashScanCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			defer done()
-			p := rows(c, &show, viewOf(c, t, &req.Request))
-			p.view.narrow(c, &req)
+			byKey, err := namesRedisKey(c.Ctx, c, t, req.hashKey, req.start, req.stop)
+			if err != nil {
+				return err
+			}
+			p := rows(c, &show, viewOf(c, t, &req.Request, byKey))
+			if byKey {
+				return errors.Join(p.view.scanKey(c, t, &req, p.print), p.end())
+			}
 			return errors.Join(req.run(c.Ctx, t, p.print), p.end())
 		})
 	r.flags(cmd)
 	r.sort.add(cmd, "sort_key", "s", "y", true)
 	value.add(cmd, "value", "v", "z", true)
 	show.flags(cmd)
-	return cli.Note(cmd, cli.NoteNoDash)
+	return cli.Note(cmd, cli.NoteNoDash, cli.NoteGreedy)
 }
 
 // rowFlags say how much of records is shown.

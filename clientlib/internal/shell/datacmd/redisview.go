@@ -2,22 +2,16 @@ package datacmd
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/internal/redisrecords"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/sweep"
-	"pegasus/clientlib/internal/wholekey"
 	"pegasus/clientlib/rediskey"
 	"pegasus/engine/redis/keystore"
-	"pegasus/netcore/proto"
-	"pegasus/netcore/resp"
 )
 
 // FlagRedis makes a command show and take Redis keys instead of hash keys.
@@ -48,12 +42,13 @@ func viewFlags(cmd *cobra.Command) {
 }
 
 // viewOf returns the view of a scan, and takes over the filters that servers cannot apply to it.
-func viewOf(c *cli.Call, t *clientlib.Table, r *sweep.Request) *redisView {
-	raw, _ := c.Cmd.Flags().GetBool(FlagRaw)
+// ofKey means that the scan is that of one Redis key.
+func viewOf(c *cli.Call, t *clientlib.Table, r *sweep.Request, ofKey bool) *redisView {
+	raw := wantsRaw(c)
 	v := &redisView{layout: t.RedisLayout()}
 	r.WholeStrings = !raw
 	v.annotates = wantsRedis(c) || v.layout != "" && !raw
-	if v.byKey = wantsRedis(c) || v.annotates && !c.Out.JSON; v.byKey {
+	if v.byKey = ofKey || wantsRedis(c) || v.annotates && !c.Out.JSON; v.byKey {
 		v.filters.HashKey, v.filters.SortKey = r.HashKey, r.SortKey
 		r.HashKey, r.SortKey = sweep.Filter{}, sweep.Filter{}
 	}
@@ -75,21 +70,29 @@ func (v *redisView) shows(r *clientlib.Record) bool {
 	return v.filters.HashKey.Keeps(k.Key) && v.filters.SortKey.Keeps(k.Element)
 }
 
-// narrow makes a hash scan read the Redis key that its first argument names. Without FlagRedis, a
-// hash key of the layout keeps its meaning.
-func (v *redisView) narrow(c *cli.Call, h *hashScan) {
-	layout := keystore.LayoutNamed(v.layout)
-	if !v.byKey || !wantsRedis(c) && layout.Uses(h.hashKey) {
-		return
-	}
-	asked := *h
+// scanKey runs a hash scan on the Redis key that its first argument names.
+func (v *redisView) scanKey(c *cli.Call, t *clientlib.Table, h *hashScan, f func([]*clientlib.Record) error) error {
+	name, asked, keys := h.hashKey, h.sortKeys(), redisKeys(c, t)
 	v.selects = func(k rediskey.Record) bool {
-		from, to := bytes.Compare(k.Element, asked.start), bytes.Compare(k.Element, asked.stop)
-		return k.Kind != rediskey.Native && bytes.Equal(k.Key, asked.hashKey) && (from > 0 || from == 0 && asked.startInclusive) &&
-			(len(asked.stop) == 0 || to < 0 || to == 0 && asked.stopInclusive)
+		return k.Kind != rediskey.Native && bytes.Equal(k.Key, name) && asked.Contains(k.Element)
 	}
-	h.hashKey, h.start, h.stop = layout.Range(asked.hashKey)
+	h.hashKey, h.start, h.stop = keystore.LayoutNamed(v.layout).Range(name)
 	h.startInclusive, h.stopInclusive = true, false
+	// The records of a deleted key may remain for a moment, and a string may be stored in chunks.
+	if kind, err := keys.Type(c.Ctx, name); err != nil || kind == redisrecords.None {
+		return err
+	} else if kind != redisrecords.String {
+		return h.run(c.Ctx, t, f)
+	}
+	value, err := keys.Get(c.Ctx, name, nil)
+	if value == nil || !h.Value.Keeps(value) {
+		return err
+	}
+	ttl, err := keys.TTL(c.Ctx, name, nil)
+	if err != nil || ttl == clientlib.NotFound {
+		return err
+	}
+	return f([]*clientlib.Record{{HashKey: h.hashKey, SortKey: h.start, Value: value, TTL: ttl}})
 }
 
 // changeViewOf returns the view of a change feed, and adapts the feed's filters to it.
@@ -201,66 +204,5 @@ func (n *keyCounter) takeOne(layout string, r *clientlib.Record) {
 	if k.Kind == rediskey.Head && k.Type == keystore.KindNone.String() && last.needsHead {
 		last.needsHead = false
 		n.keys--
-	}
-}
-
-// onRedisKey runs the command for a whole key or, if field is not empty, the one for a hash field.
-func onRedisKey(ctx context.Context, t *clientlib.Table, whole, ofField string, key, field []byte, more ...any) error {
-	words := []any{whole, key}
-	if len(field) > 0 {
-		words = []any{ofField, key, field}
-	}
-	_, err := wholekey.Remote{Table: t, Key: key}.Once(ctx, wholekey.Words(append(words, more...)...))
-	return err
-}
-
-// getValue reads a record. In a table with a layout, a Redis string or hash field is found by its
-// key too.
-func getValue(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey, sortKey []byte) (value []byte, err error) {
-	if !wantsRedis(c) {
-		if value, err = t.Get(ctx, hashKey, sortKey); value != nil || err != nil || t.RedisLayout() == "" {
-			return value, err
-		}
-	}
-	words := wholekey.Words("GET", hashKey)
-	if len(sortKey) > 0 {
-		words = wholekey.Words("HGET", hashKey, sortKey)
-	}
-	req := proto.RedisRequest{HashKey: keystore.LayoutNamed(t.RedisLayout()).HashKey(hashKey), Commands: resp.AppendCommand(nil, words...)}
-	body, err := t.Exec(ctx, proto.CodeRedisRead, proto.KeyHash(req.HashKey), req.AppendArgs(nil))
-	var result proto.ReadResponse
-	if err == nil {
-		err = result.DecodeResult(body)
-	}
-	if err != nil {
-		return nil, err
-	} else if result.Error != proto.StorageOK {
-		return nil, &clientlib.ServerError{Status: result.Error}
-	}
-	switch reply, err := resp.Decode(result.Value); {
-	case err != nil, reply.IsNull(), reply.IsError() && !wantsRedis(c):
-		return nil, err
-	case reply.IsError():
-		return nil, errors.New(string(reply.Text))
-	default:
-		return append([]byte{}, reply.Text...), nil
-	}
-}
-
-// setRedis sets a Redis string or hash field.
-func setRedis(ctx context.Context, t *clientlib.Table, key, field, value []byte, ttl time.Duration) error {
-	more := []any{value}
-	if ttl > 0 && len(field) > 0 {
-		return cli.Usagef("--%s takes a time to live only for a string", FlagRedis)
-	} else if ttl > 0 {
-		more = append(more, "PX", max(ttl.Milliseconds(), 1))
-	}
-	return onRedisKey(ctx, t, "SET", "HSET", key, field, more...)
-}
-
-// noteRawWrite warns of a write that looks as if it were meant for a Redis key.
-func noteRawWrite(c *cli.Call, t *clientlib.Table, hashKey, sortKey []byte) {
-	if layout := t.RedisLayout(); layout != "" && rediskey.Of(layout, hashKey, sortKey, nil).Kind == rediskey.Native {
-		fmt.Fprintf(c.Opt.Err, "note: in a table with the %s layout, Redis clients do not see this record; use --%s for a Redis key\n", layout, FlagRedis)
 	}
 }

@@ -140,7 +140,7 @@ func FullScanCommand(s *cli.Shell) *cobra.Command {
 		}
 		defer done()
 		show.request(&r)
-		p := rows(c, &show, viewOf(c, t, &r))
+		p := rows(c, &show, viewOf(c, t, &r, false))
 		bar := Bar(c, "scanning", parts, &r, true)
 		defer bar.Stop()
 		var mu sync.Mutex
