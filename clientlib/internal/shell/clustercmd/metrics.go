@@ -55,6 +55,9 @@ type column struct {
 	rate    bool
 	scale   float64 // 0 means 1
 	per     string  // a counter by whose rate the rate is divided, which gives a mean
+	label   string  // the heading in a compact table, if the name does not give it
+	// apacheOnly marks metrics that only servers of Apache Pegasus export.
+	apacheOnly bool
 }
 
 func rateOf(name string, metrics ...string) column {
@@ -65,11 +68,13 @@ const mebi = 1.0 / (1 << 20)
 
 // usageColumns are what `nodes -u` shows, trafficColumns what -q does.
 var (
-	usageColumns = []column{
-		{name: "memused_res_mb", metrics: []string{"resident_mem_usage_mb"}},
+	memoryColumn   = column{name: "memused_res_mb", label: "memory", metrics: []string{"resident_mem_usage_mb"}}
+	memtableColumn = column{name: "mem_tbl_mb", label: "memtables", metrics: []string{"rdb_memtable_mem_usage_bytes"}, scale: mebi}
+	indexColumn    = column{name: "mem_idx_mb", metrics: []string{"rdb_index_and_filter_blocks_mem_usage_bytes"}, scale: mebi, apacheOnly: true}
+	usageColumns   = []column{
+		memoryColumn,
 		{name: "block_cache_mb", metrics: []string{"rdb_block_cache_mem_usage_bytes"}, scale: mebi},
-		{name: "mem_tbl_mb", metrics: []string{"rdb_memtable_mem_usage_bytes"}, scale: mebi},
-		{name: "mem_idx_mb", metrics: []string{"rdb_index_and_filter_blocks_mem_usage_bytes"}, scale: mebi},
+		memtableColumn, indexColumn,
 		{name: "disk_total_mb", metrics: []string{"disk_capacity_total_mb"}},
 		{name: "disk_avail_mb", metrics: []string{"disk_capacity_avail_mb"}},
 	}

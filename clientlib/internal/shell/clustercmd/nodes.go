@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,6 +124,13 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 		if qps {
 			columns = append(columns, trafficColumns...)
 		}
+		compact := c.Compact()
+		if compact && qps {
+			columns = append(columns, redisColumns...)
+		}
+		if compact {
+			columns = measured(columns)
+		}
 		var alive []string
 		for i := range list {
 			if list[i].Status == proto.NodeAlive {
@@ -133,36 +141,43 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		heads := []string{"address", "status"}
-		if detailed {
-			heads = append(heads, "replica_count", "primary_count", "secondary_count")
-		}
-		for _, k := range columns {
-			heads = append(heads, k.name)
-		}
 		faults := readNetworkFaults(ctx, a)
+		identify := func(n *proto.NodeInfo) (address string, cells []any) {
+			address = cli.NodeAddress(n)
+			return address, []any{names.Name(ctx, address), faults.status(cli.Advertised(n), n.Status)}
+		}
 		var d report.Doc
-		t := d.Table("details", heads...)
-		for i := range list {
-			n := &list[i]
-			address := cli.NodeAddress(n)
-			row := []any{names.Name(ctx, address), faults.status(cli.Advertised(n), n.Status)}
+		if compact {
+			d.Fit()
+			compactNodes(&d, ReadOverview(c), list, held, identify)
+			figures.addCompact(c, &d, "", &names, alive, columns)
+		} else {
+			heads := []string{"address", "status"}
 			if detailed {
-				h := held[address]
-				if h == nil {
-					h = &Holdings{}
-				}
-				row = append(row, h.Primaries+h.Secondaries, h.Primaries, h.Secondaries)
+				heads = append(heads, "replica_count", "primary_count", "secondary_count")
 			}
 			for _, k := range columns {
-				row = append(row, figures.of(address, k))
+				heads = append(heads, k.name)
 			}
-			t.Row(row...)
+			t := d.Table("details", heads...)
+			for i := range list {
+				address, row := identify(&list[i])
+				if detailed {
+					h := cmp.Or(held[address], &Holdings{})
+					row = append(row, h.Primaries+h.Secondaries, h.Primaries, h.Secondaries)
+				}
+				for _, k := range columns {
+					row = append(row, figures.of(address, k))
+				}
+				t.Row(row...)
+			}
 		}
 		showOutOfService(ctx, a, &d, slices.DeleteFunc(slices.Clone(list), func(n proto.NodeInfo) bool { return n.Status != proto.NodeAlive }))
 		faults.show(&d)
-		d.Fields("summary").Set("total_node_count", len(list)).Set("alive_node_count", len(alive)).
-			Set("unalive_node_count", len(list)-len(alive))
+		if !compact {
+			d.Fields("summary").Set("total_node_count", len(list)).Set("alive_node_count", len(alive)).
+				Set("unalive_node_count", len(list)-len(alive))
+		}
 		return c.Print(&d)
 	})
 	f := cmd.Flags()
@@ -173,7 +188,7 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 	f.StringVarP(&status, "status", "s", "all", "all, alive or unalive")
 	intervalFlag(cmd, &interval)
 	cli.FlagWords(cmd, "status", cli.Choice("all", "alive", "unalive"))
-	return cli.Note(cmd, cli.NoteWatch)
+	return cli.Note(cmd, cli.NoteWatch, cli.NoteCompact)
 }
 
 func aliveMark(s proto.NodeStatus) report.Mark {

@@ -17,7 +17,7 @@ import (
 
 func StatCommands(s *cli.Shell) []*cobra.Command {
 	return []*cobra.Command{
-		remoteCommand(s), fixedRemote(s, "server_info", "show the version and start time of servers", "server-info"),
+		remoteCommand(s), cli.Note(fixedRemote(s, "server_info", "show the version and start time of servers", "server-info"), cli.NoteCompact),
 		fixedRemote(s, "flush_log", "flush the logs of servers", "flush-log"),
 		serverStatCommand(s), appStatCommand(s), appDiskCommand(s),
 	}
@@ -88,6 +88,12 @@ func fixedRemote(s *cli.Shell, name, short, remote string) *cobra.Command {
 	return cmd
 }
 
+// remoteAnswer is a server's answer to a remote command, or the error if it is not ok.
+type remoteAnswer struct {
+	role, node, text string
+	ok               bool
+}
+
 func RunRemote(c *cli.Call, t *Targets, name string, args []string) error {
 	metas, replicas, err := Find(c, t)
 	if err != nil {
@@ -109,6 +115,7 @@ func RunRemote(c *cli.Call, t *Targets, name string, args []string) error {
 		return answer{text, err}
 	})
 	var d report.Doc
+	var shown []remoteAnswer
 	failed := false
 	table := &report.Table{}
 	if c.Out.JSON {
@@ -123,11 +130,16 @@ func RunRemote(c *cli.Call, t *Targets, name string, args []string) error {
 		if answers[i].err != nil {
 			text, failed = answers[i].err.Error(), true
 		}
-		if c.Out.JSON {
+		if c.Compact() { // only server_info has a compact form
+			shown = append(shown, remoteAnswer{role, t.Names.Name(ctx, address), text, answers[i].err == nil})
+		} else if c.Out.JSON {
 			table.Row(role, t.Names.Name(ctx, address), answers[i].err == nil, text)
 		} else {
 			d.Text(role+" "+t.Names.Name(ctx, address), text)
 		}
+	}
+	if c.Compact() {
+		d = *compactServerInfo(shown)
 	}
 	if err := c.Print(&d); err != nil {
 		return err
@@ -143,17 +155,16 @@ var (
 	serverColumns = slices.Concat(trafficColumns, []column{
 		{name: "replicas", metrics: []string{"total_replicas"}},
 		{name: "primaries", metrics: []string{"primary_replicas"}},
-		{name: "sessions", metrics: []string{"network_server_sessions"}},
-		{name: "memused_res_mb", metrics: []string{"resident_mem_usage_mb"}},
-	}, queueColumns)
-	metaColumns = []column{
+	}, processColumns, queueColumns)
+	processColumns = []column{{name: "sessions", metrics: []string{"network_server_sessions"}}, memoryColumn}
+	metaColumns    = []column{
 		{name: "alive_nodes", metrics: []string{"alive_replica_servers"}},
 		{name: "unalive_nodes", metrics: []string{"unalive_replica_servers"}},
 		{name: "healthy", metrics: []string{"healthy_partitions"}},
 		{name: "unwritable", metrics: []string{"unwritable_partitions"}},
 		{name: "unreadable", metrics: []string{"unreadable_partitions"}},
 		{name: "config_changes", metrics: []string{"partition_configuration_changes"}},
-		{name: "memused_res_mb", metrics: []string{"resident_mem_usage_mb"}},
+		memoryColumn,
 	}
 )
 
@@ -174,9 +185,17 @@ func serverStatCommand(s *cli.Shell) *cobra.Command {
 			if len(part.list) == 0 {
 				continue
 			}
+			if c.Compact() && part.name == "replica_servers" {
+				part.columns = slices.Concat(totalColumns, processColumns, queueColumns)
+			}
 			f, err := ReadFigures(c, part.list, part.columns, interval)
 			if err != nil && !errors.Is(err, errNoPage) { // of which all that is known is their address
 				return err
+			}
+			if c.Compact() {
+				d.Fit()
+				f.addCompact(c, &d, part.name, &t.Names, part.list, part.columns)
+				continue
 			}
 			heads := []string{"address"}
 			for _, k := range part.columns {
@@ -195,20 +214,22 @@ func serverStatCommand(s *cli.Shell) *cobra.Command {
 	})
 	targetFlags(s, cmd, &t)
 	intervalFlag(cmd, &interval)
-	return cli.Note(cmd, cli.NoteWatch)
+	return cli.Note(cmd, cli.NoteWatch, cli.NoteCompact)
 }
 
 // storageColumns are of every replica; where a table's size is asked for, only its primaries count.
 var storageColumns = []column{
-	{name: "file_mb", metrics: []string{"rdb_total_sst_size_mb"}},
-	{name: "file_num", metrics: []string{"rdb_total_sst_files"}},
-	{name: "keys", metrics: []string{"rdb_estimated_keys"}},
-	{name: "mem_tbl_mb", metrics: []string{"rdb_memtable_mem_usage_bytes"}, scale: mebi},
-	{name: "mem_idx_mb", metrics: []string{"rdb_index_and_filter_blocks_mem_usage_bytes"}, scale: mebi},
+	{name: "file_mb", label: "in_files", metrics: []string{"rdb_total_sst_size_mb"}},
+	{name: "file_num", label: "files", metrics: []string{"rdb_total_sst_files"}},
+	keysColumn, memtableColumn, indexColumn,
 }
 
+var keysColumn = column{name: "keys", label: "records", metrics: []string{"rdb_estimated_keys"}}
+
 var trafficExtra = []column{
-	rateOf("expired", "read_expired_values"), rateOf("filtered", "read_filtered_values"), rateOf("abnormal", "abnormal_read_requests"),
+	{name: "expired", metrics: []string{"read_expired_values"}, rate: true, apacheOnly: true},
+	{name: "filtered", metrics: []string{"read_filtered_values"}, rate: true, apacheOnly: true},
+	{name: "abnormal", metrics: []string{"abnormal_read_requests"}, rate: true, apacheOnly: true},
 	rateOf("delayed", "throttling_delayed_read_requests", "throttling_delayed_write_requests"),
 	rateOf("rejected", "throttling_rejected_read_requests", "throttling_rejected_write_requests"),
 }
@@ -241,6 +262,15 @@ func appStatCommand(s *cli.Shell) *cobra.Command {
 			if table == "" && !only && !usage {
 				queues = queueColumns
 			}
+			switch {
+			case !c.Compact():
+			case only:
+				traffic = slices.Concat(redisColumns, traffic)
+			case usage:
+				storage = measured(storage)
+			default:
+				traffic, storage = slices.Concat(totalColumns, measured(trafficExtra)), []column{keysColumn}
+			}
 			return appStat(c, table, traffic, storage, queues, interval)
 		})
 	f := cmd.Flags()
@@ -249,7 +279,7 @@ func appStatCommand(s *cli.Shell) *cobra.Command {
 	f.BoolVarP(&usage, "only_usage", "u", false, "size only")
 	intervalFlag(cmd, &interval)
 	cli.FlagWords(cmd, "app_name", s.CompleteTables)
-	return cli.Note(cmd, cli.NoteWatch)
+	return cli.Note(cmd, cli.NoteWatch, cli.NoteCompact)
 }
 
 // TableOf reads which partition a replica entity is of.
@@ -303,36 +333,57 @@ func appStat(c *cli.Call, table string, traffic, storage, queues []column, inter
 	}
 	requests, sizes := r.Sum(keyOf(false)), r.Sum(keyOf(true))
 	byTable := r.Sum(func(_ string, e *Entity) string { return e.Attributes["table_id"] })
+	type source struct {
+		columns []column
+		sums    sums
+	}
+	var d report.Doc
+	compact, title := c.Compact(), "app_stat"
+	sources := []source{{traffic, requests}, {storage, sizes}, {queues, byTable}}
 	heads := []string{"app_name", "app_id", "pcount"}
 	if table != "" {
 		heads = []string{"pidx", "primary"}
 	}
-	for _, k := range slices.Concat(traffic, storage, queues) {
-		heads = append(heads, k.name)
-	}
-	row := func(key string, first ...any) []any {
-		for _, k := range traffic {
-			first = append(first, requests.figure(key, k, r.seconds()))
-		}
-		for _, k := range storage {
-			first = append(first, sizes.figure(key, k, r.seconds()))
-		}
-		for _, k := range queues {
-			first = append(first, byTable.figure(key, k, r.seconds()))
-		}
-		return first
-	}
-	var d report.Doc
-	t := d.Table("app_stat", heads...)
-	for _, name := range cli.SortedKeys(all) {
-		cfg := all[name]
+	var overview Overview
+	var loads map[int]Load
+	if compact {
+		d.Fit()
+		title, sources[0], sources[1] = "", sources[1], sources[0] // the records stand beside the size
 		if table == "" {
-			t.Row(row(fmt.Sprint(cfg.AppID), name, cfg.AppID, len(cfg.Partitions))...)
-			continue
+			heads, overview = []string{"table", "size"}, ReadOverview(c)
+		} else {
+			heads, loads = []string{"partition", "primary", "size"}, readPartitionLoads(c, table)
 		}
-		for i := range cfg.Partitions {
-			p := &cfg.Partitions[i]
-			t.Row(row(p.PID.String(), i, PrimaryOf(p))...)
+	}
+	for _, s := range sources {
+		for _, k := range s.columns {
+			heads = append(heads, k.heading(compact))
+		}
+	}
+	t := d.Table(title, heads...)
+	row := func(key string, cells ...any) {
+		for _, s := range sources {
+			for _, k := range s.columns {
+				cells = append(cells, k.cell(s.sums.figure(key, k, r.seconds()), compact))
+			}
+		}
+		t.Row(cells...)
+	}
+	for _, name := range cli.SortedKeys(all) {
+		switch cfg := all[name]; {
+		case table == "" && compact:
+			row(fmt.Sprint(cfg.AppID), name, overview.Table(cfg.AppID).size())
+		case table == "":
+			row(fmt.Sprint(cfg.AppID), name, cfg.AppID, len(cfg.Partitions))
+		default:
+			for i := range cfg.Partitions {
+				p := &cfg.Partitions[i]
+				cells := []any{i, PrimaryOf(p)}
+				if compact {
+					cells = append(cells, loads[i].size())
+				}
+				row(p.PID.String(), cells...)
+			}
 		}
 	}
 	return c.Print(&d)

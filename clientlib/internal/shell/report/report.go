@@ -16,7 +16,10 @@ import (
 )
 
 // Doc is what a command prints: parts in order.
-type Doc struct{ parts []part }
+type Doc struct {
+	parts []part
+	fit   bool
+}
 
 type part interface {
 	title() string
@@ -25,7 +28,7 @@ type part interface {
 }
 
 // Table is a part with rows of equal length. Values are strings, bools, integers, float64,
-// time.Time, time.Duration, Mark, Term, State, or nil for what is not known.
+// time.Time, time.Duration, Bytes, Count, Mark, Term, State, or nil for what is not known.
 type Table struct {
 	name    string
 	columns []string
@@ -120,7 +123,11 @@ func (p *Printer) Print(d *Doc) error {
 			if part.title() != "" {
 				b.WriteString(paint("["+show(part.title())+"]", bold, p.Colour) + "\n")
 			}
-			part.text(&b, p.Colour)
+			if t, ok := part.(*Table); ok && d.fit {
+				t.fittedText(&b, p.Colour)
+			} else {
+				part.text(&b, p.Colour)
+			}
 		}
 	}
 	_, err := io.WriteString(p.W, b.String())
@@ -186,8 +193,13 @@ const gap = "  "
 
 // text aligns numbers to the right and everything else to the left; the last column is not padded.
 func (t *Table) text(b *strings.Builder, colour bool) {
-	width := make([]int, len(t.columns))
-	number := make([]bool, len(t.columns))
+	width, number := t.measure()
+	t.lines(b, colour, width, number)
+}
+
+// measure returns the width of each column, and whether it has only numbers.
+func (t *Table) measure() (width []int, number []bool) {
+	width, number = make([]int, len(t.columns)), make([]bool, len(t.columns))
 	for i, c := range t.columns {
 		width[i] = utf8.RuneCountInString(c)
 		number[i] = slices.ContainsFunc(t.rows, func(row []any) bool { return isNumber(row[i]) })
@@ -198,23 +210,35 @@ func (t *Table) text(b *strings.Builder, colour bool) {
 			number[i] = number[i] && (v == nil || isNumber(v))
 		}
 	}
+	return width, number
+}
+
+// lines writes the columns that have a width. A longer cell is wrapped in the last column;
+// elsewhere it stays whole, and its row continues on the next line.
+func (t *Table) lines(b *strings.Builder, colour bool, width []int, number []bool) {
 	line := func(cell func(i int) (text string, colour string)) {
 		var out strings.Builder
-		for i := range t.columns {
+		for i := range width {
 			s, c := cell(i)
-			pad := strings.Repeat(" ", width[i]-utf8.RuneCountInString(s))
+			room, end := width[i]-utf8.RuneCountInString(s), total(width[:i+1])
+			pad := strings.Repeat(" ", max(room, 0))
+			if room < 0 && i == len(width)-1 {
+				s = strings.Join(wrap(s, width[i]), "\n"+strings.Repeat(" ", end-width[i]))
+			} else if room < 0 {
+				pad = "\n" + strings.Repeat(" ", end)
+			}
 			if c != "" {
 				s = paint(s, c, colour)
 			}
 			switch {
 			case number[i]:
 				out.WriteString(pad + s)
-			case i < len(t.columns)-1:
+			case i < len(width)-1:
 				out.WriteString(s + pad)
 			default:
 				out.WriteString(s)
 			}
-			if i < len(t.columns)-1 {
+			if i < len(width)-1 {
 				out.WriteString(gap)
 			}
 		}
@@ -263,7 +287,7 @@ func colourOf(v any) string {
 
 func isNumber(v any) bool {
 	switch v.(type) {
-	case int, int32, int64, uint64, uint32, uint16, uint8, float64:
+	case int, int32, int64, uint64, uint32, uint16, uint8, float64, Bytes, Count:
 		return true
 	}
 	return false

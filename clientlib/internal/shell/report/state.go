@@ -45,7 +45,7 @@ func spell(v any, word bool) any {
 
 // spelled returns a copy of the document without State values.
 func (d *Doc) spelled(words bool) *Doc {
-	out := &Doc{}
+	out := &Doc{fit: d.fit}
 	for _, p := range d.parts {
 		switch p := p.(type) {
 		case *Table:

@@ -57,6 +57,9 @@ func lsCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			slices.SortFunc(tables, func(x, y proto.AppInfo) int { return cmp.Compare(x.AppID, y.AppID) })
+			if c.Compact() {
+				return compactList(ctx, c, a, tables, detailed)
+			}
 			return list(c, ctx, a, tables, detailed)
 		})
 	})
@@ -68,7 +71,7 @@ func lsCommand(s *cli.Shell) *cobra.Command {
 	f.StringVarP(&match, "match_type", "m", "anywhere", "how to match the name: "+strings.Join(cli.SortedKeys(cli.MatchTypes), ", "))
 	cli.FlagWords(cmd, "status", cli.Choice(cli.SortedKeys(tableStatus)...))
 	cli.FlagWords(cmd, "match_type", cli.Choice(cli.SortedKeys(cli.MatchTypes)...))
-	return cli.Note(cmd, cli.NoteWatch)
+	return cli.Note(cmd, cli.NoteWatch, cli.NoteCompact)
 }
 
 // statusName is the state of a table: AVAILABLE, as the scripts around Apache Pegasus' shell look
