@@ -253,7 +253,7 @@ func TestStoredRecordsBesideRedisKeys(t *testing.T) {
 			{line: "exist foo a --raw", want: "false", code: 3},
 			{line: "hash_scan foo --raw", want: "\"foo\" : \"n\" => \"1\"\n\n1 record"},
 			{line: "del foo n", want: "OK"},
-			{line: "get foo n", want: "--raw reads it", code: 3},
+			{line: "get foo n", want: "not found", code: 3},
 			{line: "del foo n --raw", want: "OK"},
 			{line: "count foo --raw", want: "0"},
 			{line: "del foo a --raw --redis", want: "exclude each other", code: 2},
@@ -275,6 +275,17 @@ func TestStoredRecordsBesideRedisKeys(t *testing.T) {
 			{line: "count foo", want: "3"},
 			{line: "del foo '' --redis", want: "OK"},
 			{line: "count foo", want: "0"},
+
+			// Native records need no flag while no Redis key has their name.
+			{line: "set native a 1 --raw", want: "OK"},
+			{line: "incr native a", want: "Redis clients do not see this record"},
+			{line: "get native a", want: `"2"`},
+			{line: "hash_scan native", want: "\"2\"  (invisible to Redis clients)\n\n1 record"},
+			{line: "trace set native b 3", want: "partition"},
+			{line: "count native", want: "2"},
+			{line: "count native --redis", want: "0"},
+			{line: "multi_del_range native '' '' --yes", want: "2 records deleted"},
+			{line: "exist native a", want: "false", code: 3},
 
 			{line: "--compression zstd set packed a value", want: "OK"},
 			{line: "--compression zstd get packed a", want: `"value"`},

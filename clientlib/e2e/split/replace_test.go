@@ -297,7 +297,7 @@ func TestViewByRedisKey(t *testing.T) {
 	if out, err := w.Try(t, "pegasus-shell set_layout one none --yes"); err == nil || !strings.Contains(out, `hash key "hidden"`) {
 		t.Errorf("a layout change with a native record: %v\n%s", err, out)
 	}
-	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a --raw"); strings.Contains(out, "one_merging") {
+	if out := w.Script(t, "ls", "pegasus-shell ls; pegasus-shell -t one get hidden a"); strings.Contains(out, "one_merging") {
 		t.Errorf("left behind:\n%s", out)
 	}
 }

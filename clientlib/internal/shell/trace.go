@@ -97,7 +97,7 @@ func trace(c *cli.Call, args []string) error {
 		if err != nil {
 			return err
 		}
-		if err := locateRedisKey(c, cfg.RedisLayout(), name, b); err != nil {
+		if err := locateRedisKey(ctx, c, cfg.RedisLayout(), name, b); err != nil {
 			return err
 		}
 		raw, err := clientlib.RawKey(nil, b[0], append(b, nil)[1])
@@ -127,7 +127,7 @@ func trace(c *cli.Call, args []string) error {
 
 // locateRedisKey replaces the Redis key and fields of a lookup with their stored keys. It refuses
 // other requests for a Redis key, because servers trace only native requests.
-func locateRedisKey(c *cli.Call, layout, name string, words [][]byte) error {
+func locateRedisKey(ctx context.Context, c *cli.Call, layout, name string, words [][]byte) error {
 	key, sortKeys := words[0], words[1:]
 	lookup := len(sortKeys) > 0 && slices.Contains([]string{"get", "exist", "ttl", "multi_get", "batch_get"}, name)
 	if !lookup {
@@ -135,6 +135,13 @@ func locateRedisKey(c *cli.Call, layout, name string, words [][]byte) error {
 	}
 	if !datacmd.IsRedisKey(c, layout, key, sortKeys...) {
 		return nil
+	}
+	t, err := c.Open(ctx)
+	if err != nil {
+		return err
+	}
+	if byKey, err := datacmd.ActsOnRedisKey(ctx, c, t, key, sortKeys); !byKey || err != nil {
+		return err
 	} else if !lookup {
 		return cli.Usagef("trace %s cannot act on a Redis key, because only native requests are traced: "+
 			"see `slow_log` for Redis commands, or pass --raw to act on stored records", name)

@@ -14,6 +14,7 @@ import (
 	"pegasus/clientlib/internal/redisrecords"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
 )
 
 // This file decides whether the arguments of a data command name stored records or a Redis key.
@@ -85,49 +86,58 @@ func StoredKey(layout string, key, field []byte) (hashKey, sortKey []byte) {
 	return hashKey, keystore.AppendSortKey(nil, hashKey, key, field)
 }
 
-// namesRedisKey is IsRedisKey for a range of sort keys. A hash key of the layout, such as "db",
-// stands for the records under it unless a Redis key has that name.
-func namesRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey, start, stop []byte) (bool, error) {
-	layout := t.RedisLayout()
-	if is := IsRedisKey(c, layout, hashKey, start, stop); !is || wantsRedis(c) || !keystore.LayoutNamed(layout).Uses(hashKey) {
+// ActsOnRedisKey is IsRedisKey, except that without flags a name that no Redis key has stands for
+// the stored records under it, if there are any. A range has bounds in place of sort keys.
+func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey []byte, sortKeys [][]byte, bounds ...[]byte) (bool, error) {
+	if is := IsRedisKey(c, t.RedisLayout(), hashKey, slices.Concat(sortKeys, bounds)...); !is || wantsRedis(c) {
 		return is, nil
+	}
+	switch stored, err := hasRecords(ctx, t, hashKey, sortKeys); {
+	case errors.Is(err, proto.ErrACLDeny): // the user may only write
+		return true, nil
+	case err != nil || !stored:
+		return true, err
 	}
 	kind, err := redisKeys(c, t).Type(ctx, hashKey)
 	return kind != redisrecords.None, err
+}
+
+// hasRecords reports whether a hash key has stored records. Under the empty hash key and those of
+// the layout, which unrelated records share, only the first of the sort keys counts.
+func hasRecords(ctx context.Context, t *clientlib.Table, hashKey []byte, sortKeys [][]byte) (bool, error) {
+	switch {
+	case len(sortKeys) > 0 && (len(hashKey) == 0 || keystore.LayoutNamed(t.RedisLayout()).Uses(hashKey)):
+		return t.Exist(ctx, hashKey, sortKeys[0])
+	case len(hashKey) == 0:
+		return false, nil
+	}
+	rows, all, err := t.MultiGetRangeOpt(ctx, hashKey, nil, nil, &clientlib.MultiGetOptions{StartInclusive: true, MaxFetchCount: 1, NoValue: true})
+	return len(rows) > 0 || !all, err
 }
 
 func redisKeys(c *cli.Call, t *clientlib.Table) redisrecords.Table {
 	return redisrecords.Table{Stored: t, Compressor: c.Compressor(), AnyType: wantsRedis(c)}
 }
 
-// onRecords runs f with the current table, addressed as the arguments and flags ask.
-func onRecords(c *cli.Call, hashKey []byte, sortKeys [][]byte, f func(context.Context, records) error) error {
+// onRecords runs f with the current table, addressed as ActsOnRedisKey decides.
+func onRecords(c *cli.Call, hashKey []byte, sortKeys [][]byte, f func(context.Context, records) error, bounds ...[]byte) error {
 	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
 		layout := t.RedisLayout()
-		if IsRedisKey(c, layout, hashKey, sortKeys...) {
-			return withRemedy(f(ctx, redisKeys(c, t)))
-		}
-		err := f(ctx, t)
-		if t.RedisLayout() != layout && !wantsRaw(c) {
-			return errors.New("the table got another Redis layout meanwhile, and the command acted on stored records: repeat it for the Redis key")
-		}
-		return err
-	})
-}
-
-// onRange is onRecords for a read of sort keys or, if there are none, of a range.
-func onRange(c *cli.Call, hashKey []byte, sortKeys [][]byte, start, stop []byte, f func(context.Context, records) error) error {
-	if len(sortKeys) > 0 {
-		return onRecords(c, hashKey, sortKeys, f)
-	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		switch byKey, err := namesRedisKey(ctx, c, t, hashKey, start, stop); {
+		switch byKey, err := ActsOnRedisKey(ctx, c, t, hashKey, sortKeys, bounds...); {
 		case err != nil:
 			return err
 		case byKey:
 			return withRemedy(f(ctx, redisKeys(c, t)))
 		}
-		return f(ctx, t)
+		switch err := f(ctx, t); {
+		case err != nil || wantsRaw(c):
+			return err
+		case t.RedisLayout() != layout:
+			return errors.New("the table got another Redis layout meanwhile, and the command acted on stored records: repeat it for the Redis key")
+		case c.Cmd.Annotations[cli.NoteWrites] != "" && IsRedisKey(c, layout, hashKey, sortKeys...):
+			fmt.Fprintf(c.Opt.Err, "note: in a table with the %s layout, Redis clients do not see this record; use --%s for a Redis key\n", layout, FlagRedis)
+		}
+		return nil
 	})
 }
 
@@ -165,22 +175,16 @@ func orNotFound(c *cli.Call, err error) error {
 
 // getValue reads the record of get. Its --raw also selects the form of the output, so it falls back
 // to the Redis key and may be combined with --redis.
-func getValue(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKey, sortKey []byte) (value []byte, err error) {
-	layout := t.RedisLayout()
-	byKey := wantsRedis(c) || layout != "" && !isStoredForm(layout, hashKey, sortKey)
-	if !byKey || wantsRaw(c) && !wantsRedis(c) {
-		value, err = t.Get(ctx, hashKey, sortKey)
-	}
-	if byKey && value == nil && err == nil {
-		value, err = redisKeys(c, t).Get(ctx, hashKey, sortKey)
-	}
-	if value != nil || err != nil {
-		return value, withRemedy(orNotFound(c, err))
-	}
-	if IsRedisKey(c, layout, hashKey, sortKey) && layout != "" {
-		if hidden, _ := t.Exist(ctx, hashKey, sortKey); hidden { // an error only loses the hint
-			return nil, fmt.Errorf("%w: Redis clients do not see the stored record with this key; --raw reads it", cli.ErrNotFound)
+func getValue(c *cli.Call, hashKey, sortKey []byte) (value []byte, err error) {
+	err = onRecords(c, hashKey, [][]byte{sortKey}, func(ctx context.Context, r records) (err error) {
+		value, err = r.Get(ctx, hashKey, sortKey)
+		if t, stored := r.(*clientlib.Table); stored && wantsRaw(c) && value == nil && err == nil && t.RedisLayout() != "" {
+			value, err = redisKeys(c, t).Get(ctx, hashKey, sortKey)
 		}
-	}
-	return nil, cli.ErrNotFound
+		if value == nil && err == nil {
+			return cli.ErrNotFound
+		}
+		return orNotFound(c, err)
+	})
+	return value, err
 }

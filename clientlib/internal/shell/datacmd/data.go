@@ -79,16 +79,14 @@ func get(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.OnTable(func(ctx context.Context, t *clientlib.Table) error {
-		v, err := getValue(ctx, c, t, b[0], b[1])
-		if err != nil {
-			return err
-		}
-		if raw, _ := c.Cmd.Flags().GetBool(FlagRaw); raw {
-			return printRaw(c, v)
-		}
-		return c.Out.Object(c.Quoted(cli.Value, v), "value", c.Shown(cli.Value, v))
-	})
+	v, err := getValue(c, b[0], b[1])
+	if err != nil {
+		return err
+	}
+	if wantsRaw(c) {
+		return printRaw(c, v)
+	}
+	return c.Out.Object(c.Quoted(cli.Value, v), "value", c.Shown(cli.Value, v))
 }
 
 // printRaw prints a value as it is. On a terminal the prompt then begins a line of its own.
@@ -270,7 +268,7 @@ func count(c *cli.Call, args []string) error {
 	if err != nil {
 		return err
 	}
-	return onRange(c, h, nil, nil, nil, func(ctx context.Context, t records) error {
+	return onRecords(c, h, nil, func(ctx context.Context, t records) error {
 		n, err := t.SortKeyCount(ctx, h)
 		switch {
 		case err != nil:
@@ -337,7 +335,7 @@ func rangeGet(c *cli.Call, r *rangeRead) error {
 	if len(r.start) == 0 {
 		r.o.StartInclusive = true
 	}
-	return onRange(c, r.hashKey, r.sortKeys, r.start, r.stop, func(ctx context.Context, t records) error {
+	return onRecords(c, r.hashKey, r.sortKeys, func(ctx context.Context, t records) error {
 		var rows []*clientlib.KeyValue
 		for {
 			if r.limit >= 0 {
@@ -362,7 +360,7 @@ func rangeGet(c *cli.Call, r *rangeRead) error {
 				r.start, r.o.StartInclusive = batch[len(batch)-1].SortKey, false
 			}
 		}
-	})
+	}, r.start, r.stop)
 }
 
 func (r *rangeRead) read(ctx context.Context, t records) ([]*clientlib.KeyValue, bool, error) {

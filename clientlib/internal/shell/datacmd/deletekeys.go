@@ -83,12 +83,12 @@ func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]b
 	if err != nil {
 		return nil, err
 	}
-	switch byKey, err := namesRedisKey(c.Ctx, c, t, h.hashKey, h.start, h.stop); {
+	switch byKey, err := ActsOnRedisKey(c.Ctx, c, t, h.hashKey, nil, h.start, h.stop); {
 	case err != nil || wantsRaw(c):
 		return deleteRange, err
 	case byKey:
 		return deleteFields, nil
-	case IsRedisKey(c, t.RedisLayout(), h.hashKey, h.start, h.stop):
+	case IsRedisKey(c, t.RedisLayout(), h.hashKey, h.start, h.stop) && keystore.LayoutNamed(t.RedisLayout()).Uses(h.hashKey):
 		// Otherwise, repeating the deletion of such a key would delete all of its neighbours.
 		return nil, cli.Usagef("there is no Redis key %.100q, but other keys are stored under this hash key: "+
 			"pass --redis for the Redis key, or --raw to delete the stored records", h.hashKey)

@@ -257,7 +257,7 @@ func hashScanCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 			defer done()
-			byKey, err := namesRedisKey(c.Ctx, c, t, req.hashKey, req.start, req.stop)
+			byKey, err := ActsOnRedisKey(c.Ctx, c, t, req.hashKey, nil, req.start, req.stop)
 			if err != nil {
 				return err
 			}
