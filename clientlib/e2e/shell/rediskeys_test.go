@@ -44,8 +44,8 @@ var keyCases = []keyCase{
 	{hash, "exist K z", "", "false", 3},
 	{chunked, "exist K ''", "", "true", 0},
 	{hash, "ttl K a", "", "no ttl", 0},
-	{expiring, "ttl K a", "", "3", 0},
-	{expiring, "ttl K b", "", "7", 0},
+	{expiring, "ttl K a --json", "", `"ttl_seconds":3`, 0},
+	{expiring, "ttl K b --json", "", `"ttl_seconds":7`, 0},
 	{expiring, "ttl K z", "", "not found", 3},
 	{text, "ttl K ''", "", "seconds", 0},
 	{large, "count K", "", "2500", 0},
@@ -165,7 +165,7 @@ func (l *layoutTable) run(key, commands string) {
 	}
 }
 
-// events returns the key's notifications since the last call. A write to the same partition ends them.
+// events returns the key's new notifications, up to that of a marker in the same partition.
 func (l *layoutTable) events(key string) (events []string) {
 	marker := "{" + key + "}marker"
 	l.redis.Must("SET", marker, "")
