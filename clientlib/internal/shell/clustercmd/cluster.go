@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -28,6 +29,17 @@ func ClusterCommands(s *cli.Shell) []*cobra.Command {
 type Resolver struct {
 	on    bool
 	known map[string]string
+	// advertised has the names that a compact listing shows, as the console does.
+	advertised map[string]string
+}
+
+// useAdvertised makes Name return the advertised addresses of nodes, if the listing is compact.
+func (r *Resolver) useAdvertised(c *cli.Call, nodes []proto.NodeInfo) {
+	if r.advertised = map[string]string{}; c.Compact() {
+		for i := range nodes {
+			r.advertised[cli.NodeAddress(&nodes[i])] = cli.Advertised(&nodes[i])
+		}
+	}
 }
 
 func ResolveFlag(cmd *cobra.Command, r *Resolver) {
@@ -36,7 +48,7 @@ func ResolveFlag(cmd *cobra.Command, r *Resolver) {
 
 func (r *Resolver) Name(ctx context.Context, address string) string {
 	if !r.on || address == "" {
-		return address
+		return cmp.Or(r.advertised[address], address)
 	}
 	if n, ok := r.known[address]; ok {
 		return n

@@ -80,10 +80,7 @@ func compactNodes(d *report.Doc, o Overview, list []proto.NodeInfo, held map[str
 	t := d.Table("", slices.Concat(heads, []string{"primaries", "replicas"}, LoadColumns, []string{"disk_free"})...)
 	for i := range list {
 		address, row := identify(&list[i])
-		n, known := byAddress[address]
-		if !known { // the console may name the server by its host
-			n, known = byAddress[list[i].HPNode.String()]
-		}
+		n, known := byAddress[cli.Advertised(&list[i])]
 		if zones {
 			row = append(row, cmp.Or(n.Zone, "-"))
 		}

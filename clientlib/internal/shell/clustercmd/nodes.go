@@ -142,6 +142,7 @@ func nodesCommand(s *cli.Shell) *cobra.Command {
 			return err
 		}
 		faults := readNetworkFaults(ctx, a)
+		names.useAdvertised(c, list)
 		identify := func(n *proto.NodeInfo) (address string, cells []any) {
 			address = cli.NodeAddress(n)
 			return address, []any{names.Name(ctx, address), faults.status(cli.Advertised(n), n.Status)}

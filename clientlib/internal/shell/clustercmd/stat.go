@@ -43,6 +43,7 @@ func Find(c *cli.Call, t *Targets) (metas, replicas []string, err error) {
 	if !slices.Contains([]string{"all", "meta-server", "replica-server"}, t.Kind) {
 		return nil, nil, cli.Usagef("type %q: want all, meta-server or replica-server", t.Kind)
 	}
+	wanted := strings.Split(t.List, ",")
 	err = c.Ask(func(ctx context.Context, a admin.Admin) error {
 		if t.Kind != "replica-server" {
 			if metas, err = metaAddresses(c, ctx, a); err != nil {
@@ -53,15 +54,19 @@ func Find(c *cli.Call, t *Targets) (metas, replicas []string, err error) {
 			return nil
 		}
 		nodes, err := a.ListNodes(ctx, proto.NodeAlive)
+		t.Names.useAdvertised(c, nodes)
 		for i := range nodes {
-			replicas = append(replicas, cli.NodeAddress(&nodes[i]))
+			address := cli.NodeAddress(&nodes[i])
+			if name := cli.Advertised(&nodes[i]); slices.Contains(wanted, name) {
+				address = name
+			}
+			replicas = append(replicas, address)
 		}
 		return err
 	})
 	if err != nil || t.List == "" {
 		return metas, replicas, err
 	}
-	wanted := strings.Split(t.List, ",")
 	known := slices.Concat(metas, replicas)
 	for _, w := range wanted {
 		if !slices.Contains(known, w) {
@@ -380,7 +385,7 @@ func appStat(c *cli.Call, table string, traffic, storage, queues []column, inter
 				p := &cfg.Partitions[i]
 				cells := []any{i, PrimaryOf(p)}
 				if compact {
-					cells = append(cells, loads[i].size())
+					cells = []any{i, p.PrimaryAddress(), loads[i].size()}
 				}
 				row(p.PID.String(), cells...)
 			}

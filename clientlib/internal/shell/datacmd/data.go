@@ -15,6 +15,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/report"
+	"pegasus/netcore/units"
 )
 
 // Flags of get and set for values that are files rather than words.
@@ -168,7 +169,7 @@ func parseTTL(text string) (time.Duration, error) {
 	if d, err := seconds(text); err == nil {
 		return d, nil
 	}
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 && d <= math.MaxInt32*time.Second {
+	if d, err := units.ParseDuration(text); err == nil && d <= math.MaxInt32*time.Second {
 		return d, nil
 	}
 	return 0, cli.Usagef("ttl %q: want seconds, or a time such as 30m or 12h", text)
