@@ -115,6 +115,10 @@ type RedisOffer struct {
 	Port int32 `thrift:"1"`
 	// Since orders the nodes by the start of their uninterrupted availability; 0: not ready.
 	Since int64 `thrift:"2"`
+	// Checkable says that other nodes can expect to reach Port on the node's advertised host.
+	Checkable bool `thrift:"20,opt"`
+	// Forwards says that the node's latest test of forwarding to another node succeeded.
+	Forwards bool `thrift:"21,opt"`
 }
 
 // TableSettings is what a node must know of a table beyond AppInfo, whose fields belong to the Apache protocol.

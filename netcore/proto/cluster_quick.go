@@ -87,7 +87,14 @@ func (n *PeerNode) append(dst []byte) []byte {
 	}
 	if n.Redis != nil {
 		dst = AppendI32(AppendField(AppendField(dst, TStruct, 9), TI32, 1), n.Redis.Port)
-		dst = append(AppendI64(AppendField(dst, TI64, 2), n.Redis.Since), TStop)
+		dst = AppendI64(AppendField(dst, TI64, 2), n.Redis.Since)
+		if n.Redis.Checkable {
+			dst = AppendBool(AppendField(dst, TBool, 20), true)
+		}
+		if n.Redis.Forwards {
+			dst = AppendBool(AppendField(dst, TBool, 21), true)
+		}
+		dst = append(dst, TStop)
 	}
 	return append(dst, TStop)
 }
