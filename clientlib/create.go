@@ -113,6 +113,8 @@ func (c *Client) whyNotCreated(ctx context.Context, spec *TableSpec, defaulted b
 	switch {
 	case code == proto.ErrAppExist:
 		return fmt.Sprintf("table %q exists", spec.Name)
+	case code == proto.ErrStateFreezed:
+		return c.whyFrozen(ctx, spec)
 	case code != proto.ErrInvalidParameters:
 		return ""
 	case spec.Partitions < 1 || spec.Partitions > maxPartitionCount:
@@ -132,11 +134,42 @@ func (c *Client) whyNotCreated(ctx context.Context, spec *TableSpec, defaulted b
 		return fmt.Sprintf("the name has %d bytes: want at most %d", len(spec.Name), maxTableName)
 	}
 	if nodes, err := c.ListNodes(ctx, proto.NodeAlive); err == nil && len(nodes) < int(spec.Replicas) {
-		hint := fmt.Sprintf("%d replicas: only %d replica servers are alive", spec.Replicas, len(nodes))
-		if defaulted {
-			hint += "; start the others, or give a lower replica count explicitly"
-		}
-		return hint
+		return tooFewServers(spec, defaulted, len(nodes))
 	}
 	return fmt.Sprintf("%d replicas: want a number between cluster.min_replica_count and cluster.max_replica_count of the meta servers", spec.Replicas)
+}
+
+func tooFewServers(spec *TableSpec, defaulted bool, alive int) string {
+	hint := fmt.Sprintf("%d replicas: only %d replica servers are alive", spec.Replicas, alive)
+	if defaulted {
+		hint += "; start the others, or give a lower replica count explicitly"
+	}
+	return hint
+}
+
+// whyFrozen returns "" if an operator has set the function level. The meta leader also freezes the
+// cluster by itself while too few servers are alive.
+func (c *Client) whyFrozen(ctx context.Context, spec *TableSpec) string {
+	nodes, err := c.ListNodes(ctx, proto.NodeInvalid)
+	if err != nil {
+		return ""
+	}
+	all := len(nodes)
+	alive := len(slices.DeleteFunc(nodes, func(n proto.NodeInfo) bool { return n.Status != proto.NodeAlive }))
+	switch {
+	case all == 0:
+		return "no replica server has joined the cluster: start the replica servers, or see their logs"
+	case alive < int(spec.Replicas):
+		return tooFewServers(spec, false, alive) + "; start the others"
+	}
+	var level proto.MetaControlResponse
+	err = c.ask(ctx, &question{
+		code: proto.CodeCMControlMeta, request: &proto.MetaControlRequest{Level: proto.LevelInvalid}, response: &level, repeats: true,
+		verdict: func() (proto.ErrCode, *string) { return level.Err, nil },
+	})
+	if err == nil && level.OldLevel <= proto.LevelFreezed || err != nil && alive == all {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d replica servers are alive, fewer than cluster.live_percentage or cluster.min_live_nodes "+
+		"of the meta servers requires; start more", alive, all)
 }
