@@ -158,8 +158,12 @@ func (n network) problems(now Now) (list []proto.Problem) {
 			add(problem.MetaLinkBroken, m.id, "", fmt.Sprintf("other servers hear it, but the meta leader %v does not", c.opt.Self))
 		}
 	}
-	if alive, all := c.census(); c.autoFrozen() && alive < all {
-		list = append(list, problem.ClusterFrozen.New("", fmt.Sprintf("%d of %d replica servers are alive", alive, all)))
+	if alive, all := c.census(); c.autoFrozen() && all > 0 { // otherwise no_replica_servers is listed
+		detail := fmt.Sprintf("%d of %d replica servers are alive", alive, all)
+		if alive == all {
+			detail += fmt.Sprintf(", and cluster.min_live_nodes is %d", c.opt.MinLiveNodes)
+		}
+		list = append(list, problem.ClusterFrozen.New("", detail))
 	}
 	return list
 }

@@ -42,6 +42,9 @@ var (
 
 // Servers.
 var (
+	NoReplicaServers = define(Kind{Name: "no_replica_servers", Severity: warning,
+		Meaning: "The cluster has no replica server, so no table can be created.",
+		Remedy:  "Start the replica servers. If they are running, see their logs: they must reach the meta servers and have the same cluster name."})
 	ServerDead = define(Kind{Name: "server_dead", Severity: warning,
 		Meaning: "A replica server has stopped responding to the meta leader.",
 		Remedy:  "Start it, or `decommission` it if it is gone for good."})
@@ -71,7 +74,7 @@ var (
 		Remedy:  "If the new time is wrong, correct the clocks before the time in the entry."})
 	ClusterFrozen = define(Kind{Name: "cluster_frozen", Severity: warning,
 		Meaning: "Too few replica servers are alive, so no data is copied or moved and no table is created. Failover continues.",
-		Remedy:  "Start the servers that are down. If they are gone for good, lower `meta.live_percentage`."})
+		Remedy:  "Start the servers that are down. If they are gone for good, lower `meta.live_percentage` or `cluster.min_live_nodes`."})
 	IncompatibleServer = define(Kind{Name: "incompatible_server", Severity: warning,
 		Meaning: "A replica server was refused because its release, or that of the meta servers, is too old.",
 		Remedy:  "Install the release that the entry names."})
@@ -84,6 +87,22 @@ var (
 	MetaUnavailable = define(Kind{Name: "meta_unavailable", Severity: warning,
 		Meaning: "A member of the meta group is unreachable, behind or empty.",
 		Remedy:  "Start it if it is down; otherwise check its log, disk and network."})
+)
+
+// Ports of replica servers. The server of an entry has made the attempt, and its subject is the
+// address that failed.
+var (
+	ForwardingFailing = define(Kind{Name: "forwarding_failing", Severity: critical,
+		Meaning: "A server's Redis port cannot forward commands to another running server, or cannot look up the primaries. " +
+			"Commands for the keys on that server fail.",
+		Remedy: "Let the server connect to the address in the entry: open that port in the firewalls, or correct the certificate or login."})
+	RedisPortUnreachable = define(Kind{Name: "redis_port_unreachable", Severity: warning,
+		Meaning: "A running server's Redis port cannot be reached from another replica server, so clients may not reach it either.",
+		Remedy:  "Open the port in the firewalls, for clients and for the other replica servers, or correct the certificate."})
+	CopyPortUnreachable = define(Kind{Name: "copy_port_unreachable", Severity: warning,
+		Meaning: "A running server's copy port cannot be used by another replica server, so lost replicas cannot be rebuilt from it.",
+		Remedy: "Set a fixed port in `replication.transfer_listen`, and open it in the firewalls between all replica servers. " +
+			"If the entry names a certificate or login, correct that."})
 )
 
 // Load of replica servers.

@@ -85,6 +85,9 @@ func (a *Assessor) Assess(now time.Time, c *Cluster) *proto.Health {
 			h.DeadServers++
 		}
 	}
+	if !c.Leaderless && !slices.ContainsFunc(c.Servers, func(s Server) bool { return !s.Removed }) {
+		r.add(problem.NoReplicaServers.New("", "the cluster has no replica server"))
+	}
 	r.identity(c.Identity)
 	for i := range c.Jobs {
 		r.job(&c.Jobs[i])
@@ -337,7 +340,8 @@ func stateOf(p *proto.Problem) string {
 	switch k := problem.Named(p.Name); {
 	case p.Severity == proto.SeverityInfo:
 		return proto.StateHealthy
-	case k == problem.PartitionDead, k == problem.PartitionStarting, k == problem.PartitionUnreadable, k == problem.ReadsFailing:
+	case k == problem.PartitionDead, k == problem.PartitionStarting, k == problem.PartitionUnreadable, k == problem.ReadsFailing,
+		k == problem.NoReplicaServers:
 		return proto.StateUnavailable
 	case k == problem.WritesStalled, k == problem.PartitionUnwritable && p.Subject == partitionKinds[Blocked].subject:
 		return proto.StateRejectsWrites

@@ -42,6 +42,8 @@ func TestConditions(t *testing.T) {
 		{"sound", func(*Cluster) {}, 0, "", "healthy"},
 		{"dead server", func(c *Cluster) { c.Servers[0].Alive = false }, 0, "server_dead a:1", "degraded"},
 		{"removed server", func(c *Cluster) { c.Servers[0] = Server{Address: "a:1", Removed: true, Mode: "leaving"} }, 0, "", "healthy"},
+		{"no server", func(c *Cluster) { c.Servers = nil }, 0, "no_replica_servers", "unavailable"},
+		{"only a removed server", func(c *Cluster) { c.Servers = []Server{{Address: "a:1", Removed: true}} }, 0, "no_replica_servers", "unavailable"},
 		{"drained server", func(c *Cluster) { c.Servers[0].Mode = "drained" }, 0, "server_out_of_service a:1 drained", "healthy"},
 		{"hung server", func(c *Cluster) { c.Servers[0].Fault = "hangs" }, 0, "server_unresponsive a:1", "degraded"},
 		{"stalled server is not dead", func(c *Cluster) { c.Servers[0].Alive, c.Reported = false, []proto.Problem{stall} }, 0,
