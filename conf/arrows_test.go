@@ -78,6 +78,7 @@ var arrows = map[string][]string{
 	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
 	"shard/internal/watchdog":  {"shard/internal/datadir", "netcore/proto", "netcore/health/stall"},
 	"shard/internal/readiness": {},
+	"shard/internal/portcheck": {"shard/internal/readiness", "clientlib/route", "netcore/health/problem", "netcore/proto"},
 	"shard/internal/sentinel":  {"shard/internal/readiness", "netcore/proto", "netcore/resp"},
 	"shard/internal/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},

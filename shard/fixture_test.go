@@ -34,6 +34,7 @@ func baseOptions(dir string, shards, base int, metas ...string) Options {
 		Encrypt: os.Getenv("PEGASUS_AT_REST") != "", Masters: encryption.Masters{Key: &key},
 		ClusterName: "test", Listen: "127.0.0.1:" + strconv.Itoa(base), DataDirs: []datadir.Spec{{Path: dir}}, Shards: shards,
 		ShardPort: base + 1, Metas: metas,
+		CheckInterval: -1, // the checks would disturb the counts of requests and sessions
 		Limits: Limits{
 			MaxFrame: 8 << 20, MaxWrite: 1 << 20, MaxSessions: 200, MaxInbound: 16 << 20, MaxOutbound: 16 << 20, MaxScanners: 100,
 			ScannerExpiry: time.Minute, ReadWorkers: 2, Time: timelimit.Lengthened(testenv.ExtraTime),

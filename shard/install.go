@@ -30,6 +30,7 @@ func (i *installation) begin(in consensus.Install) {
 	sh, replica := p.shard, p.replica
 	done := func(err error) {
 		i.fetcher.Done()
+		sh.node.checks.EndCopy(p.gpid)
 		switch {
 		case p.replica != replica || !p.life.Open():
 		case err != nil:
@@ -50,6 +51,7 @@ func (i *installation) begin(in consensus.Install) {
 	case !known || !source.Transfer.IsValid():
 		sh.call(func() { done(fmt.Errorf("no checkpoint transfer address is known for %v", in.From)) })
 	default:
+		sh.node.checks.BeginCopy(p.gpid, in.From)
 		fetch := i.fetcher.Begin(sh.node.life, &catchup.Wanted{
 			GPID: p.gpid, Decree: in.Decree, Learner: sh.node.id, From: source.Transfer.String(), Staging: p.dir.Staging(),
 		}, sh.node.fetchOptions())

@@ -41,6 +41,7 @@ import (
 	"pegasus/shard/internal/identity"
 	"pegasus/shard/internal/metalink"
 	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/portcheck"
 	"pegasus/shard/internal/readlane"
 	"pegasus/shard/internal/redisport"
 	"pegasus/shard/internal/session"
@@ -109,6 +110,7 @@ type Node struct {
 	problems  problem.Registry // reported to the meta leader with each status
 	cluster   identity.Cluster
 	readiness health.Readiness
+	checks    portcheck.Checker
 	files     health.Files
 	complete  atomic.Bool // all loops exist; until then sessions wait, as their requests may be for any shard
 
@@ -253,6 +255,7 @@ func (n *Node) start() error {
 	n.integrity.start(n, n.opts.ScrubPeriod, n.opts.ScrubRate)
 	n.watching.Go(func() { n.files.Run(n.life.Done()) })
 	n.watching.Go(func() { n.quarantined.Run(n.life.Done()) })
+	n.startPortChecks()
 	certhealth.Report(n.opts.TLS, &n.problems, n.collector.Export)
 	n.watching.Go(func() { clockhealth.Watch(n.life, n.clock, &n.problems, n.collector.Export, n.logger) })
 	n.watching.Go(func() { n.opts.TLS.Watch(n.life) })

@@ -54,6 +54,9 @@ type Options struct {
 	TransferListen string // host:port where checkpoints are handed out to learners; port 0 picks one
 	TransferRate   int64  // bytes per second that learning may read and write, 0 = no limit
 
+	// CheckInterval is the pause between rounds of port checks; 0 = default, negative = none.
+	CheckInterval time.Duration
+
 	ScrubPeriod time.Duration // within which every file is verified; 0 = no background scrub
 	ScrubRate   int64         // bytes per second that the scrub reads, 0 = no limit
 

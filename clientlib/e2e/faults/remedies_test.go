@@ -10,6 +10,7 @@ import (
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
+	"pegasus/conf/testcluster/netlab"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
@@ -20,10 +21,12 @@ type remedyScenario struct {
 	name  string
 	kinds []*problem.Kind
 	run   func(*operator)
+	// isolated scenarios run on test hosts.
+	isolated bool
 }
 
 func scenarioOf(name string, run func(*operator), kinds ...*problem.Kind) remedyScenario {
-	return remedyScenario{name, kinds, run}
+	return remedyScenario{name: name, kinds: kinds, run: run}
 }
 
 var remedyScenarios = []remedyScenario{
@@ -35,6 +38,7 @@ var remedyScenarios = []remedyScenario{
 	scenarioOf("failed disks", remedyFailedDisks, problem.DiskFailed),
 	scenarioOf("divergent replicas", remedyDivergentReplicas, problem.ReplicaMismatch),
 	scenarioOf("lost meta majority", remedyLostMetaMajority, problem.NoMetaLeader),
+	{name: "firewall", kinds: []*problem.Kind{problem.ForwardingFailing}, run: remedyFirewall, isolated: true},
 }
 
 func TestEveryCriticalProblemHasARemedyScenario(t *testing.T) {
@@ -54,6 +58,9 @@ func TestRemedies(t *testing.T) {
 	for _, s := range remedyScenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
+			if s.isolated && !netlab.Isolate(t) {
+				return
+			}
 			o := &operator{t: t}
 			s.run(o)
 			o.awaitHealthy()
@@ -93,7 +100,12 @@ func (o *operator) start(options onebox.Options) {
 	o.t.Helper()
 	options.Metas = max(options.Metas, 1)
 	options.Tables = []onebox.Table{{Name: table, Partitions: 1, Replicas: options.Replicas}}
-	c := testcluster.Start(o.t, options)
+	o.use(testcluster.Start(o.t, options))
+}
+
+// use writes the records to a new cluster.
+func (o *operator) use(c *testcluster.Cluster) {
+	o.t.Helper()
 	o.world, o.shell = &world{Cluster: c, t: o.t, client: c.Connect()}, c.Shell()
 	o.PlanFailovers(o.Names(onebox.Replica)...)
 	for i := range remedyRecords {
@@ -115,7 +127,7 @@ func (o *operator) write(i int) {
 // health returns the output of the command, and its lines for one kind of problem.
 func (o *operator) health(k *problem.Kind) (out string, entries []string) {
 	out, _ = o.shell.Try(o.t, "pegasus-shell --timeout 3s health") // it fails whenever it lists a problem
-	return out, regexp.MustCompile(`(?m)^critical +`+k.Name+` .*$`).FindAllString(out, -1)
+	return out, regexp.MustCompile(`(?m)^`+string(k.Severity)+` +`+k.Name+` .*$`).FindAllString(out, -1)
 }
 
 // sees waits until health prints an entry with all the texts, and its remedy.

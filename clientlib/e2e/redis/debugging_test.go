@@ -139,8 +139,10 @@ func (c *debuggedCluster) workers(operator *redistest.Conn) {
 
 func (c *debuggedCluster) statistics(operator *redistest.Conn) {
 	conns := []*redistest.Conn{c.dial(0, "ann", "ann"), c.dial(1, "ann", "ann"), c.dial(2, "ann", "ann")}
-	operator.Do("config resetstat")
-	c.await(operator, "info stats", "total_connections_received:0\r\n")
+	testenv.Eventually(c.t, "the statistics are reset", func() bool { // the servers' port checks connect too
+		operator.Do("config resetstat")
+		return strings.Contains(operator.Do("info stats"), "total_connections_received:0\r\n")
+	})
 	conns[0].Do("set string 1")
 	conns[0].Do("hset hash f v")
 	for _, conn := range conns {

@@ -21,8 +21,8 @@ import (
 const (
 	// maxWitnesses is how many more peers a server of a large cluster watches when it hears none.
 	maxWitnesses = 8
-	// minMetaSilence is the least time after which a silent meta leader counts as lost.
-	minMetaSilence = 2 * time.Second
+	// MinMetaSilence is the least time after which a silent meta leader counts as lost.
+	MinMetaSilence = 2 * time.Second
 )
 
 // Leases are the server's leases with its peers.
@@ -48,6 +48,8 @@ type Server struct {
 	MetaAnswered   func(within time.Duration) bool
 	// DiskStalled is called from any goroutine, and must not wait for a loop.
 	DiskStalled func() bool
+	// Forwarding is called from any goroutine.
+	Forwarding func() readiness.Forwarding
 	// Isolated is called repeatedly while the server is isolated, because clients reconnect until
 	// their load balancer has noticed.
 	Isolated func()
@@ -76,7 +78,7 @@ func (r *Readiness) Joined() { r.joined.Store(true) }
 func (r *Readiness) State() readiness.State {
 	return readiness.Conditions{
 		Joined: r.joined.Load(), Isolated: r.isolated.Load(), Stopping: r.Server.Life.Err() != nil,
-		DiskStalled: r.Server.DiskStalled(),
+		DiskStalled: r.Server.DiskStalled(), Forwarding: r.Server.Forwarding(),
 	}.State()
 }
 
@@ -95,7 +97,7 @@ func (r *Readiness) tick() {
 		return
 	}
 	now := s.Clock()
-	seen := readiness.Observation{Meta: s.MetaAnswered(max(2*s.BeaconInterval, minMetaSilence)), Mute: s.Leases.Mute(now)}
+	seen := readiness.Observation{Meta: s.MetaAnswered(max(2*s.BeaconInterval, MinMetaSilence)), Mute: s.Leases.Mute(now)}
 	seen.Peers, seen.Answering = s.Leases.Contact(now)
 	verdict := r.detector.Observe(now, seen)
 	r.isolated.Store(verdict.Isolated)

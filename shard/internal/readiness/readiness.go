@@ -18,16 +18,18 @@ const (
 	Isolated
 	DiskStalled
 	Stopping
+	CannotForward
 )
 
 // String describes the state to an operator.
 func (s State) String() string {
 	return [...]string{
-		Joining:     "the server has not joined its cluster yet",
-		Ready:       "ready",
-		Isolated:    "the server is isolated from the other servers",
-		DiskStalled: "the server has withdrawn because a disk is stalled",
-		Stopping:    "the server is stopping",
+		Joining:       "the server has not joined its cluster yet",
+		Ready:         "ready",
+		Isolated:      "the server is isolated from the other servers",
+		DiskStalled:   "the server has withdrawn because a disk is stalled",
+		Stopping:      "the server is stopping",
+		CannotForward: "the server cannot forward commands to any other server; health shows the cause",
 	}[s]
 }
 
@@ -37,7 +39,22 @@ type Conditions struct {
 	Isolated    bool // see Verdict
 	DiskStalled bool // the server has given up its leases for a stalled disk
 	Stopping    bool
+	Forwarding  Forwarding
 }
+
+// Forwarding describes whether the Redis port can reach the primaries on other servers.
+type Forwarding struct {
+	// Failing says that forwarding has failed for some time, to all peers that answer beacons.
+	Failing bool
+	// PeerForwards says that another server is ready and has recently forwarded a request.
+	PeerForwards bool
+	// Useless says that the server cannot serve any key of database 0 without forwarding.
+	Useless bool
+}
+
+// withdraws reports whether clients are better off without this server. If no server can forward,
+// those that lead partitions keep serving their own keys.
+func (f Forwarding) withdraws() bool { return f.Failing && (f.PeerForwards || f.Useless) }
 
 // State returns the most specific reason for not being ready, or Ready.
 func (c Conditions) State() State {
@@ -50,6 +67,8 @@ func (c Conditions) State() State {
 		return DiskStalled
 	case c.Isolated:
 		return Isolated
+	case c.Forwarding.withdraws():
+		return CannotForward
 	}
 	return Ready
 }

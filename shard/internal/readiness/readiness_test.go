@@ -130,3 +130,19 @@ func TestStateNamesTheMostSpecificReason(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardingFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		forwarding Forwarding
+		want       State
+	}{
+		"it works":                          {Forwarding{PeerForwards: true, Useless: true}, Ready},
+		"another server can take over":      {Forwarding{Failing: true, PeerForwards: true}, CannotForward},
+		"all fail, and this one leads keys": {Forwarding{Failing: true}, Ready},
+		"all fail, and this one leads none": {Forwarding{Failing: true, Useless: true}, CannotForward},
+	} {
+		if got := (Conditions{Joined: true, Forwarding: c.forwarding}).State(); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}

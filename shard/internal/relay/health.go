@@ -46,7 +46,8 @@ type health struct {
 	verifying bool // requests wait for the answer to the ping
 	avoided   bool // the connection has failed, or the server is silent
 	silent    bool
-	reported  bool // the server is silent on other connections too
+	reported  bool  // the server is silent on other connections too
+	failure   error // why the last connection or attempt ended
 }
 
 // ready reports whether requests may be sent on the link's connection.
@@ -57,7 +58,7 @@ func (l *link) answered() {
 	l.arrivals++
 	l.heard = l.relays.loop.Now()
 	l.pinged, l.verifying, l.avoided, l.silent, l.reported = false, false, false, false, false
-	l.detour.via = nil
+	l.detour.via, l.failure = nil, nil
 	l.flush()
 }
 

@@ -202,6 +202,7 @@ func (l *link) Up(*peer.Link) {
 // Down fails the pending requests. After a silence, queued ones wait for the next attempt.
 func (l *link) Down(_ *peer.Link, cause error) {
 	l.up, l.pinged, l.verifying, l.reported, l.avoided = false, false, false, false, true
+	l.failure = cause
 	if errors.Is(cause, syscall.ECONNREFUSED) {
 		l.silent = false
 	}

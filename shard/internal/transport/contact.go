@@ -38,3 +38,7 @@ func (l *Leases) Want(node proto.NodeID) { l.of(node) }
 func (l *Leases) ContactWith(node proto.NodeID, now int64) (watched, answering, lost bool) {
 	return l.notice(node) != nil, l.keeper.Until(node) > now, l.keeper.Lost(node, now)
 }
+
+// End returns when the lease that another server has granted ends. It does not cause the server to
+// be watched.
+func (l *Leases) End(node proto.NodeID) int64 { return l.keeper.Until(node) }
