@@ -361,7 +361,7 @@ func (c *Replica) resolve(folder string, report reporter) {
 		c.Log.Dir = dirs[0].Path
 	}
 	c.Node.Advertise = c.AdvertiseAddress()
-	onEveryInterface(&c.Node.Listen, &c.Redis.Listen)
+	onEveryInterface(&c.Node.Listen, &c.Redis.Listen, &c.Redis.SentinelListen)
 	host, _, _ := net.SplitHostPort(c.Node.Listen) // validated
 	c.Replication.TransferListen = withHost(c.Replication.TransferListen, host)
 	if c.Node.Shards == 0 {

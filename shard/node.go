@@ -346,6 +346,9 @@ func (o *Options) loopAddresses() (addrs []string, shared int, err error) {
 	if addrs = []string{o.Listen}; o.Redis.Listen != "" {
 		addrs = append(addrs, o.Redis.Listen)
 	}
+	if o.Redis.SentinelListen != "" {
+		addrs = append(addrs, o.Redis.SentinelListen)
+	}
 	if shared = len(addrs); o.ShardPort > 0 {
 		for i := range o.Shards {
 			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(o.ShardPort+i)))

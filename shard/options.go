@@ -91,7 +91,11 @@ type Redis struct {
 	Tables []string // the numbered databases
 	Flush  bool     // clients may empty them
 
-	SentinelNames []string // of the master
+	Advertise string // host:port for clients; "": derived from Listen
+
+	SentinelNames     []string // of the master
+	SentinelListen    string   // host:port of the Sentinel listener, which needs Listen; "": none
+	SentinelAdvertise string   // as Advertise
 
 	Indexes map[string]string // of the tables of points
 	Layout  geoindex.Layout

@@ -22,8 +22,10 @@ import (
 func (n *Node) newRedis() *redisport.Port {
 	o, limits := &n.opts.Redis, &n.opts.Limits
 	return redisport.New(redisport.Config{
-		Life: n.life, Listen: o.Listen, Node: n.id, Advertised: n.advertised, Clock: n.clock,
-		Home: &n.home, Metas: n.opts.Metas,
+		Life: n.life, Node: n.id, NodeListen: n.opts.Listen, Advertised: n.advertised, Clock: n.clock,
+		Redis:    redisport.Endpoint{Listen: o.Listen, Advertise: o.Advertise},
+		Sentinel: redisport.Endpoint{Listen: o.SentinelListen, Advertise: o.SentinelAdvertise},
+		Home:     &n.home, Metas: n.opts.Metas,
 	}, &redisserver.Server{
 		Address: n.advertised.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
 		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,

@@ -110,15 +110,27 @@ type PeerNode struct {
 	Redis *RedisOffer `thrift:"9,opt"`
 }
 
-// RedisOffer describes a node's Redis port to the other nodes, which send Sentinel clients there.
+// RedisOffer describes a node's Redis port to the other nodes, which send Redis clients there.
 type RedisOffer struct {
+	// Port is the port on which the node listens.
 	Port int32 `thrift:"1"`
 	// Since orders the nodes by the start of their uninterrupted availability; 0: not ready.
 	Since int64 `thrift:"2"`
+	// Address is the address for clients, and Sentinel that of the Sentinel listener, if there is
+	// one. Release 1.5.0 neither sends them nor passes them on.
+	Address  RedisAddress `thrift:"3,opt"`
+	Sentinel RedisAddress `thrift:"4,opt"`
 	// Checkable says that other nodes can expect to reach Port on the node's advertised host.
-	Checkable bool `thrift:"20,opt"`
+	Checkable bool `thrift:"5,opt"`
 	// Forwards says that the node's latest test of forwarding to another node succeeded.
-	Forwards bool `thrift:"21,opt"`
+	Forwards bool `thrift:"6,opt"`
+}
+
+// RedisAddress is an address for Redis clients; the zero value is none. Unlike a HostPort, it can
+// be skipped by a reader that does not know its field.
+type RedisAddress struct {
+	Host string `thrift:"1"`
+	Port int32  `thrift:"2"`
 }
 
 // TableSettings is what a node must know of a table beyond AppInfo, whose fields belong to the Apache protocol.

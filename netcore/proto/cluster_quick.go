@@ -88,15 +88,24 @@ func (n *PeerNode) append(dst []byte) []byte {
 	if n.Redis != nil {
 		dst = AppendI32(AppendField(AppendField(dst, TStruct, 9), TI32, 1), n.Redis.Port)
 		dst = AppendI64(AppendField(dst, TI64, 2), n.Redis.Since)
+		dst = n.Redis.Sentinel.appendIfSet(n.Redis.Address.appendIfSet(dst, 3), 4)
 		if n.Redis.Checkable {
-			dst = AppendBool(AppendField(dst, TBool, 20), true)
+			dst = AppendBool(AppendField(dst, TBool, 5), true)
 		}
 		if n.Redis.Forwards {
-			dst = AppendBool(AppendField(dst, TBool, 21), true)
+			dst = AppendBool(AppendField(dst, TBool, 6), true)
 		}
 		dst = append(dst, TStop)
 	}
 	return append(dst, TStop)
+}
+
+func (a RedisAddress) appendIfSet(dst []byte, id int16) []byte {
+	if a == (RedisAddress{}) {
+		return dst
+	}
+	dst = AppendBlob(AppendField(AppendField(dst, TStruct, id), TString, 1), a.Host)
+	return append(AppendI32(AppendField(dst, TI32, 2), a.Port), TStop)
 }
 
 func (a *AppInfo) append(dst []byte) []byte {

@@ -1,9 +1,9 @@
 package redisserver
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +14,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/sentinel"
 )
 
 // The Redis Cluster topology. In a slot-layout table a slot belongs to one partition: its primary
@@ -27,6 +28,9 @@ type Node struct {
 	Host string
 	Port int
 }
+
+// address is written as Redis does: an IPv6 host has no brackets.
+func (n Node) address() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 
 // routingTimeout is how long a command waits for a newer routing table.
 const routingTimeout = time.Second
@@ -53,40 +57,53 @@ func (c *Conn) recent(view *routes.View) bool {
 }
 
 // redirect refuses a command with MOVED if another server is the primary for a key's slot. If the
-// slot has no primary, the command waits here.
+// slot has no primary, the command waits here; if that has no Redis port, it is forwarded.
 func (c *Conn) redirect(key []byte) verdict {
 	view, slot := c.db.table.View(), keystore.Slot(key)
 	if view.Map == nil || view.Gone != proto.ErrOK {
 		return proceed
 	}
-	owner := ownerOf(view.Map, slot)
-	if owner == "" || owner == c.server.Address {
+	primary := view.Map.Entries[view.Map.Partition(keystore.SlotHash(slot))].Primary
+	if primary == "" || primary == c.server.Address {
 		return proceed
 	}
 	if !c.recent(view) {
 		return postpone
 	}
-	n := c.server.nodeAt(owner)
-	return verdict("MOVED " + strconv.Itoa(slot) + " " + n.Host + ":" + strconv.Itoa(n.Port))
+	directory := c.server.Directory.Load()
+	owner := c.server.memberAt(directory, primary)
+	if owner == nil || owner == directory.Self {
+		return proceed
+	}
+	return verdict("MOVED " + strconv.Itoa(slot) + " " + nodeOf(owner, true).address())
 }
 
-func ownerOf(m *route.Map, slot int) string {
-	return m.Entries[m.Partition(keystore.SlotHash(slot))].Primary
+// memberAt returns the server at an address of a routing table, or nil if it has announced no
+// Redis address.
+func (s *Server) memberAt(directory *sentinel.Directory, address string) *sentinel.Member {
+	if address == s.Address {
+		return directory.Self
+	}
+	return directory.At(address)
 }
 
-// nodeAt returns the server at an address. The routing table has only the address, so the ID is
-// derived from it.
-func (s *Server) nodeAt(address string) Node {
-	host, port, _ := net.SplitHostPort(address)
-	n, _ := strconv.Atoi(port)
-	id := sha256.Sum256([]byte(address))
-	return Node{ID: hex.EncodeToString(id[:20]), Host: host, Port: n + s.Apart}
+// nodeOf describes a server. In the slot layout all releases derive its ID from its native address.
+func nodeOf(m *sentinel.Member, bySlot bool) Node {
+	if bySlot {
+		id := sha256.Sum256([]byte(m.Native))
+		return Node{ID: hex.EncodeToString(id[:20]), Host: m.Host, Port: m.Port}
+	}
+	return Node{ID: sentinel.RunID(m.Node), Host: m.Host, Port: m.Port}
 }
 
 // lists reports whether whole-table commands on this server cover a partition. Redis Cluster
 // clients ask each server for its share.
 func (s *Server) lists(t *routes.Table, m *route.Map, part int32) bool {
-	return !m.RedisSlots || !s.reachesClusterClients(t) || s.shareOf(m, part) == s.Address
+	if !m.RedisSlots || !s.reachesClusterClients(t) {
+		return true
+	}
+	directory := s.Directory.Load()
+	return s.shareOf(directory, m, part) == directory.Self
 }
 
 // reachesClusterClients reports whether clients in cluster mode, which have no SELECT, use a table.
@@ -94,12 +111,11 @@ func (s *Server) lists(t *routes.Table, m *route.Map, part int32) bool {
 func (s *Server) reachesClusterClients(t *routes.Table) bool { return t.Name == s.Tables[0] }
 
 // shareOf returns the server announced for a partition of a slot-layout table. Clients refuse to
-// work while a slot has no owner, so this server stands in for a missing primary.
-func (s *Server) shareOf(m *route.Map, part int32) string {
-	if primary := m.Entries[part].Primary; primary != "" {
-		return primary
-	}
-	return s.Address
+// work while a slot has no owner, so this server stands in for a missing primary. For a primary
+// without a Redis port, all servers name the same stand-in, so that its keys are listed once.
+func (s *Server) shareOf(directory *sentinel.Directory, m *route.Map, part int32) *sentinel.Member {
+	primary := cmp.Or(m.Entries[part].Primary, s.Address)
+	return cmp.Or(s.memberAt(directory, primary), directory.Live[0])
 }
 
 // share is a server with its slot ranges, each as first and last slot.
@@ -112,20 +128,27 @@ type share struct {
 // nodes returns the owner, followed by its replicas.
 func (s *share) nodes() []Node { return append([]Node{s.Node}, s.replicas...) }
 
-func (d *database) shares(host Host) (all []share) {
-	m := d.table.View().Map
+func (d *database) shares() (all []share) {
+	m, directory := d.table.View().Map, d.server.Directory.Load()
 	if m == nil || !m.RedisSlots {
-		nodes := host.Nodes()
+		var nodes []Node
+		for _, member := range directory.Live {
+			nodes = append(nodes, nodeOf(member, false))
+		}
 		return []share{{Node: nodes[0], runs: [][2]int{{0, keystore.Slots - 1}}, replicas: nodes[1:]}}
 	}
-	all = []share{{Node: d.server.nodeAt(d.server.Address)}}
-	at := map[string]int{d.server.Address: 0}
+	owners := make([]*sentinel.Member, len(m.Entries))
+	for part := range owners {
+		owners[part] = d.server.shareOf(directory, m, int32(part))
+	}
+	all = []share{{Node: nodeOf(directory.Self, true)}}
+	at := map[*sentinel.Member]int{directory.Self: 0}
 	for slot := range keystore.Slots {
-		address := d.server.shareOf(m, m.Partition(keystore.SlotHash(slot)))
-		i, met := at[address]
+		owner := owners[m.Partition(keystore.SlotHash(slot))]
+		i, met := at[owner]
 		if !met {
-			i, at[address] = len(all), len(all)
-			all = append(all, share{Node: d.server.nodeAt(address)})
+			i, at[owner] = len(all), len(all)
+			all = append(all, share{Node: nodeOf(owner, true)})
 		}
 		if runs := all[i].runs; len(runs) > 0 && runs[len(runs)-1][1] == slot-1 {
 			runs[len(runs)-1][1] = slot
@@ -137,25 +160,20 @@ func (d *database) shares(host Host) (all []share) {
 }
 
 // self returns this server's ID in the announced topology.
-func (d *database) self() string {
-	if d.layout.BySlot {
-		return d.server.nodeAt(d.server.Address).ID
-	}
-	return d.server.Self
-}
+func (d *database) self() string { return nodeOf(d.server.Directory.Load().Self, d.layout.BySlot).ID }
 
 func cluster(c *Conn, words [][]byte, w *resp.Writer) {
 	switch sub := strings.ToUpper(string(words[1])); {
 	case c.db.standalone():
 		w.Error("ERR This instance has cluster support disabled")
 	case sub == "SLOTS":
-		tellSlots(c.db.shares(c.host), w)
+		tellSlots(c.db.shares(), w)
 	case sub == "SHARDS":
-		tellShards(c.db.shares(c.host), w)
+		tellShards(c.db.shares(), w)
 	case sub == "NODES":
-		tellNodes(c.db.shares(c.host), c.db.self(), w)
+		tellNodes(c.db.shares(), c.db.self(), w)
 	case sub == "INFO":
-		shares := c.db.shares(c.host)
+		shares := c.db.shares()
 		size, known := strconv.Itoa(len(shares)), strconv.Itoa(len(shares)+len(shares[0].replicas))
 		w.Verbatim("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16384\r\ncluster_slots_pfail:0\r\n" +
 			"cluster_slots_fail:0\r\ncluster_known_nodes:" + known + "\r\ncluster_size:" + size + "\r\n")
@@ -203,8 +221,7 @@ func tellNodes(shares []share, self string, w *resp.Writer) {
 			if n.ID == self {
 				role = "myself," + role
 			}
-			port := strconv.Itoa(n.Port)
-			text.WriteString(n.ID + " " + net.JoinHostPort(n.Host, port) + "@" + port + " " + role +
+			text.WriteString(n.ID + " " + n.address() + "@" + strconv.Itoa(n.Port) + " " + role +
 				" 0 0 " + strconv.Itoa(i+1) + " connected")
 			for _, r := range runs {
 				text.WriteString(" " + strconv.Itoa(r[0]) + "-" + strconv.Itoa(r[1]))

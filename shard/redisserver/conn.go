@@ -8,6 +8,7 @@
 package redisserver
 
 import (
+	"sync/atomic"
 	"time"
 
 	"pegasus/clientlib/route"
@@ -61,8 +62,6 @@ type Host interface {
 	NeedsLogin() bool
 	// Address returns the client's address.
 	Address() string
-	// Nodes returns the live servers of the cluster, in the same order on every server.
-	Nodes() []Node
 }
 
 // Server holds the state that the connections of a server share.
@@ -88,8 +87,8 @@ type Server struct {
 	Self string
 	// Address is this server's address in routing tables.
 	Address string
-	// Apart is the offset of each server's Redis port from the port in its address.
-	Apart int
+	// Directory has the addresses that the servers announce to clients.
+	Directory atomic.Pointer[sentinel.Directory]
 	// Port is this server's Redis port, and Release its Pegasus version.
 	Port    int
 	Release string
@@ -153,6 +152,7 @@ type Conn struct {
 	points      points
 
 	askedSentinel *sentinel.View // the view behind the latest reply to SENTINEL, if any
+	sentinelPort  bool           // the connection is one of the Sentinel listener
 
 	tally    tally
 	shown    published

@@ -99,7 +99,7 @@ func hello(c *Conn, cmd *command) verdict {
 				"can be used to authenticate the client and select the RESP protocol version at the same time")
 			return w.B
 		}
-		w.Map(7)
+		w.Map(map[bool]int{false: 7, true: 6}[c.sentinelPort])
 		for _, f := range [][2]string{{"server", "redis"}, {"version", Version}} {
 			w.Text(f[0])
 			w.Text(f[1])
@@ -109,9 +109,11 @@ func hello(c *Conn, cmd *command) verdict {
 		w.Text("id")
 		w.Int(c.id)
 		w.Text("mode")
-		w.Text(c.db.mode())
-		w.Text("role")
-		w.Text("master")
+		w.Text(c.mode())
+		if !c.sentinelPort {
+			w.Text("role")
+			w.Text("master")
+		}
 		w.Text("modules")
 		w.Array(0)
 		return w.B

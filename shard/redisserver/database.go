@@ -63,11 +63,3 @@ func (d *database) standalone() bool { return d.single() || !d.server.reachesClu
 func (d *database) redirects() bool {
 	return d.layout.BySlot && d.server.reachesClusterClients(d.table)
 }
-
-// mode returns the server mode of HELLO and INFO.
-func (d *database) mode() string {
-	if d.standalone() {
-		return "standalone"
-	}
-	return "cluster"
-}

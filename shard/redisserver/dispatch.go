@@ -186,6 +186,9 @@ func (c *Conn) lookUp(words [][]byte, raw []byte) *command {
 		c.latest, cmd.handler = cmd.Name, &handlers[cmd.ID]
 		cmd.queued = c.transaction != nil && !cmd.Has(redis.Immediate)
 		cmd.onPoints = c.db.index != nil && cmd.Points != redis.PointUnaffected
+		if c.sentinelPort {
+			cmd.handler, cmd.onPoints = sentinelHandler(cmd.Name), false
+		}
 	}
 	return cmd
 }
@@ -218,6 +221,9 @@ func (c *Conn) authorize(cmd *command) verdict {
 // admit postpones a command until its table is known and, if it must run alone, until all earlier
 // commands are answered.
 func (c *Conn) admit(cmd *command) verdict {
+	if c.sentinelPort { // its commands need no table, and never overlap
+		return proceed
+	}
 	if c.departure.ended && cmd.onlyReads() && c.host.Departed() {
 		return "ERR the client has disconnected" // the reply could not be delivered
 	}

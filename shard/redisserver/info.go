@@ -81,12 +81,16 @@ func (t *infoText) bytes(name string, n uint64) {
 func serverInfo(c *Conn, text *infoText) {
 	up := int64(time.Since(processStart).Seconds())
 	text.field("redis_version", Version)
-	text.field("redis_mode", c.db.mode())
+	text.field("redis_mode", c.mode())
 	text.field("arch_bits", strconv.IntSize)
 	text.field("pegasus_version", c.server.Release)
 	text.field("process_id", os.Getpid())
 	text.field("run_id", c.server.Self)
-	text.field("tcp_port", c.server.Port)
+	if c.sentinelPort {
+		text.field("tcp_port", c.server.Sentinel.Port)
+	} else {
+		text.field("tcp_port", c.server.Port)
+	}
 	text.field("uptime_in_seconds", up)
 	text.field("uptime_in_days", up/(24*60*60))
 }

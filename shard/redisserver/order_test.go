@@ -150,6 +150,7 @@ func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 		}
 		return known
 	})
+	announce(server)
 	h.conn = New(server, h, 1, seed)
 	return h
 }
@@ -172,7 +173,6 @@ func (h *fakeHost) Login(_, _ string, done func(error)) { done(errors.New("ERR n
 func (h *fakeHost) User() string                        { return "" }
 func (h *fakeHost) NeedsLogin() bool                    { return false }
 func (h *fakeHost) Address() string                     { return "" }
-func (h *fakeHost) Nodes() []Node                       { return []Node{{"a", "host", 1}, {"b", "host", 2}} }
 func (h *fakeHost) Send(c *Call, g proto.GPID, to string) {
 	if c.Code == proto.CodeRedisWait { // blocked commands then poll
 		h.answer(&event{call: *c}, proto.ErrHandlerNotFound, nil)

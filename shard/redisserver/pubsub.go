@@ -114,7 +114,7 @@ func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
 		reply(w.B)
 		c.announceMissedSwitch()
 	}
-	if c.server.Sentinel.covers(kind, names) {
+	if c.sentinelPort || c.server.Sentinel.covers(kind, names) {
 		answer(nil, c.replyLater())
 	} else {
 		c.withReadPermission(answer)

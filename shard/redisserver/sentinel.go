@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/readiness"
@@ -20,6 +21,8 @@ import (
 type Sentinel struct {
 	// Names are the names of the master. Without any, no channel is reserved.
 	Names []string
+	// Port is that of the Sentinel listener, or 0.
+	Port int
 	// View is the latest choice.
 	View atomic.Pointer[sentinel.View]
 	// Asked says that a client has sent SENTINEL.
@@ -39,17 +42,18 @@ func (s *Sentinel) covers(kind pubsub.Kind, names []string) bool {
 
 // sentinelView returns the latest choice, unless that is this server and it is not ready. The loop
 // that chooses may be waiting for a stalled disk.
-func (s *Server) sentinelView() *sentinel.View {
-	v := cmp.Or(s.Sentinel.View.Load(), new(sentinel.View))
-	if master, ok := v.Master(); ok && master.Node == v.Self && s.state() != readiness.Ready {
-		return &sentinel.View{Self: v.Self, Servers: v.Servers[1:]}
+func (c *Conn) sentinelView() *sentinel.View {
+	v := *cmp.Or(c.server.Sentinel.View.Load(), new(sentinel.View))
+	if master, ok := v.Master(); ok && master.Node == v.Self && c.server.state() != readiness.Ready {
+		v.Servers = v.Servers[1:]
 	}
-	return v
+	v.Dedicated = c.sentinelPort
+	return &v
 }
 
 func sentinelCommand(c *Conn, words [][]byte, w *resp.Writer) {
 	c.server.Sentinel.Asked.Store(true)
-	c.askedSentinel = c.server.sentinelView()
+	c.askedSentinel = c.sentinelView()
 	c.askedSentinel.Answer(c.server.Sentinel.Names, texts(words[1:]), w)
 }
 
@@ -70,13 +74,17 @@ func (c *Conn) AnnounceMaster(from, to sentinel.Server) {
 	// Lettuce subscribes to "*" on a connection that sends no SENTINEL. Other subscribers to that
 	// pattern expect only their application's messages.
 	wide := c.askedSentinel != nil || strings.HasPrefix(c.lib.name, "Lettuce")
+	channel := []byte(sentinel.SwitchChannel)
+	patterns := slices.DeleteFunc(s.Names(pubsub.Pattern), func(pattern string) bool {
+		return !(wide && pattern == "*" || c.sentinelPort && redis.Match([]byte(pattern), channel))
+	})
 	for _, name := range c.server.Sentinel.Names {
-		channel, message := []byte(sentinel.SwitchChannel), []byte(sentinel.SwitchMessage(name, from, to))
+		message := []byte(sentinel.SwitchMessage(name, from, to))
 		if s.Has(pubsub.Channel, sentinel.SwitchChannel) {
 			s.push(pubsub.Channel, sentinel.SwitchChannel, channel, message)
 		}
-		if wide && s.Has(pubsub.Pattern, "*") {
-			s.push(pubsub.Pattern, "*", channel, message)
+		for _, pattern := range patterns {
+			s.push(pubsub.Pattern, pattern, channel, message)
 		}
 	}
 }
@@ -88,7 +96,7 @@ func (c *Conn) announceMissedSwitch() {
 	if !ok {
 		return
 	}
-	v := c.server.sentinelView()
+	v := c.sentinelView()
 	if master, ok := v.Master(); ok && master != told {
 		c.askedSentinel = v
 		c.AnnounceMaster(told, master)

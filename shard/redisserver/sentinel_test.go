@@ -30,7 +30,7 @@ func TestSentinelReplies(t *testing.T) {
 		{"sentinel get-master-addr-by-name x", `^\*-1$`},
 		{"sentinel masters", `^\*1 \*20 \$4 name \$1 m \$2 ip \$1 a \$4 port \$1 1 .* flags \$6 master .* num-other-sentinels \$1 1 `},
 		{"sentinel master x", "^-ERR No such master"},
-		{"sentinel slaves m", `^\*1 \*24 \$4 name \$3 b:2 .* flags \$5 slave .* master-host \$1 a `},
+		{"sentinel replicas m", `^\*1 \*24 \$4 name \$3 b:2 .* flags \$5 slave .* master-host \$1 a `},
 		{"sentinel sentinels m", `^\*1 \*10 .* ip \$1 b .* flags \$8 sentinel$`},
 		{"sentinel ckquorum m", `^\+OK 2 usable`},
 		{"sentinel myid", `^\$40 010{38}$`},

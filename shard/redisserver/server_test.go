@@ -42,18 +42,6 @@ func TestSingleLayout(t *testing.T) {
 	})
 }
 
-func TestClusterClientsSeeOneOwnerOfAnOrdinaryTable(t *testing.T) {
-	t.Parallel()
-	h := newFakeHost(t, 1)
-	h.conn.server.Self = "b"
-	h.expect([][2]string{
-		{"cluster slots", `^\*1 \*4 :0 :16383 \*4 \$4 host :1 \$1 a \*0 \*4 \$4 host :2 \$1 b \*0$`},
-		{"cluster nodes", "a host:1@1 master - 0 0 1 connected 0-16383\nb host:2@2 myself,slave a 0 0 1 connected$"},
-		{"cluster shards", `^\*1 .* master .* replica `},
-		{"cluster info", "cluster_known_nodes:2 cluster_size:1"},
-	})
-}
-
 func TestCommandDescribesKeys(t *testing.T) {
 	t.Parallel()
 	newFakeHost(t, 1).expect([][2]string{

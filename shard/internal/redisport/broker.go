@@ -53,6 +53,8 @@ type Broker struct {
 	server  *Brokers
 	hub     pubsub.Hub
 	cluster pubsub.Cluster
+	// sentinelHub has the subscriptions of the Sentinel listener. It gets no requests.
+	sentinelHub pubsub.Hub
 
 	inspection *inspect.Loop
 	ownServer  pubsub.Cluster

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 	"pegasus/shard/internal/inspect"
 	"pegasus/shard/internal/pubsub"
 	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/sentinel"
 	"pegasus/shard/internal/session"
 	"pegasus/shard/redisserver"
 )
@@ -41,12 +38,17 @@ type Client struct {
 	broker  *Broker
 	auth    *auth.Shard
 	known   bool // the connection's certificate has been checked
+
+	sentinel bool // it arrived at the Sentinel listener
 }
 
 // Open starts a connection on the loop of a broker. host embeds the Client.
 func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Session, host redisserver.Host) {
 	*r = Client{Session: s, State: s.State.(*session.State), port: p, replies: replies, broker: b, auth: b.Auth}
-	r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64())
+	r.sentinel = p.config.Sentinel.accepted(s)
+	if r.Conn = redisserver.New(p.Server, host, connectionIDs.Add(1), rand.Uint64()); r.sentinel {
+		r.Conn.RestrictToSentinel()
+	}
 	s.AllowHalfClose(r.Conn)
 }
 
@@ -113,10 +115,13 @@ func (r *Client) Close(why error) {
 // Address is the client's address.
 func (r *Client) Address() string { return r.Session.RemoteAddr }
 
-// LocalAddress is the advertised address of the Redis port. That of the listener may be the same
-// on all servers.
+// LocalAddress is the announced address of the connection's port. That of the listener may be the
+// same on all servers.
 func (r *Client) LocalAddress() string {
-	return net.JoinHostPort(r.port.config.Advertised.Host, r.port.port)
+	if r.sentinel {
+		return joinAddress(r.port.offer.Sentinel)
+	}
+	return joinAddress(r.port.offer.Address)
 }
 
 // Full reports backpressure from pending output or expected replies.
@@ -204,29 +209,13 @@ func (r *Client) AuditKill(filter, outcome, detail string) {
 	})
 }
 
-// Nodes returns the live servers. It assumes that each has its Redis port at the same offset from
-// node.listen as this one.
-func (r *Client) Nodes() []redisserver.Node {
-	p, peers := r.port, r.broker.Peers
-	at := func(id proto.NodeID, a proto.HostPort) redisserver.Node {
-		host := a.Host
-		if ip := net.ParseIP(host); host == "localhost" || ip == nil && id == p.config.Node {
-			host, _, _ = net.SplitHostPort(p.Address)
-		}
-		return redisserver.Node{ID: sentinel.RunID(id), Host: host, Port: int(a.Port) + p.Apart}
-	}
-	nodes := []redisserver.Node{at(p.config.Node, p.config.Advertised)}
-	for _, id := range peers.Nodes() {
-		if info, ok := peers.Node(id); ok && info.Alive {
-			nodes = append(nodes, at(id, info.Address))
-		}
-	}
-	slices.SortFunc(nodes, func(a, b redisserver.Node) int { return strings.Compare(a.ID, b.ID) })
-	return nodes
-}
-
 // Hub returns the subscriptions of the connection's loop.
-func (r *Client) Hub() *pubsub.Hub { return &r.broker.hub }
+func (r *Client) Hub() *pubsub.Hub {
+	if r.sentinel {
+		return &r.broker.sentinelHub
+	}
+	return &r.broker.hub
+}
 
 // Broadcast passes a request to all hubs of the cluster.
 func (r *Client) Broadcast(req *pubsub.Request, done func(*pubsub.Result)) {

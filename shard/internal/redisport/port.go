@@ -8,7 +8,6 @@ package redisport
 
 import (
 	"context"
-	"strconv"
 	"strings"
 
 	"pegasus/clientlib/admin"
@@ -25,8 +24,10 @@ import (
 // Config describes the replica server of a Port.
 type Config struct {
 	Life       context.Context // ends when the server stops
-	Listen     string          // host:port for Redis clients
+	Redis      Endpoint
+	Sentinel   Endpoint
 	Node       proto.NodeID
+	NodeListen string
 	Advertised proto.HostPort // of the native port
 	Clock      *clustertime.Clock
 	Home       *duplicate.Remotes // this cluster, as a client
@@ -37,10 +38,10 @@ type Config struct {
 type Port struct {
 	*redisserver.Server
 	config Config
-	port   string
+	offer  proto.RedisOffer
 }
 
-// New completes the settings of s with its routes, databases, ID and port.
+// New completes the settings of s with its routes, databases, ID and ports.
 func New(c Config, s *redisserver.Server) *Port {
 	s.Routes = routes.New(c.Life, func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
 		return c.Home.QueryRouting(ctx, c.Metas, table)
@@ -49,10 +50,9 @@ func New(c Config, s *redisserver.Server) *Port {
 		s.Tables = []string{"temp"}
 	}
 	s.Catalog = databases.NewCatalog(c.Life, s.Tables, c.listDatabases)
-	port := portOf(c.Listen)
-	own, _ := strconv.Atoi(port)
-	s.Self, s.Port, s.Apart = sentinel.RunID(c.Node), own, own-int(c.Advertised.Port)
-	return &Port{Server: s, config: c, port: port}
+	offer := c.offer()
+	s.Self, s.Port, s.Sentinel.Port = sentinel.RunID(c.Node), int(offer.Port), int(splitAddress(c.Sentinel.Listen).Port)
+	return &Port{Server: s, config: c, offer: offer}
 }
 
 // listDatabases implements databases.List.
@@ -70,9 +70,14 @@ func (c *Config) listDatabases(ctx context.Context) (names []string, err error) 
 	return names, err
 }
 
-// Owns reports whether a connection arrived at the port. A nil Port owns none.
+// Owns reports whether a connection arrived at the Redis port or the Sentinel listener. A nil Port
+// owns none.
 func (p *Port) Owns(s *loop.Session) bool {
-	return p != nil && !s.Dialled && portOf(s.LocalAddr) == p.port
+	return p != nil && !s.Dialled && (p.config.Redis.accepted(s) || p.config.Sentinel.accepted(s))
+}
+
+func (e Endpoint) accepted(s *loop.Session) bool {
+	return e.Listen != "" && portOf(s.LocalAddr) == portOf(e.Listen)
 }
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

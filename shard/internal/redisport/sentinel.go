@@ -3,6 +3,7 @@ package redisport
 import (
 	"time"
 
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/health"
@@ -26,7 +27,8 @@ type Sentinel struct {
 // NewSentinel returns the Sentinel of a port. clock, grace and beacon are those of the leases.
 func NewSentinel(p *Port, brokers *Brokers, leases *transport.Leases, clock func() int64, grace, beacon time.Duration) Sentinel {
 	p.Sentinel.View.Store(&sentinel.View{Self: p.config.Node})
-	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.Port, grace, beacon)
+	chooser := sentinel.NewChooser(p.config.Node, p.config.Advertised, p.offer, grace, beacon)
+	p.Directory.Store(chooser.Directory())
 	return Sentinel{port: p, leases: leases, clock: clock, brokers: brokers, chooser: chooser}
 }
 
@@ -56,7 +58,9 @@ func (s *Sentinel) Offer() *proto.RedisOffer {
 // before it ends.
 func (s *Sentinel) SetNodes(nodes []proto.PeerNode, complete bool) {
 	if s.port != nil && len(nodes) > 0 {
+		s.chooser.OldReleases = s.port.ClusterVersion() < clusterversion.LinkProbes
 		s.chooser.SetNodes(nodes, complete)
+		s.port.Directory.Store(s.chooser.Directory())
 		s.observe()
 	}
 }

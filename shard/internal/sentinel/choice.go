@@ -6,6 +6,8 @@
 // its availability to the meta leader, which passes it on, so all servers agree without an
 // election, and a server that returns does not get the clients back. Servers may disagree for a
 // while without harm, so each also acts on its own leases, which need no meta leader.
+//
+// The same reports carry the addresses that the servers announce to all Redis clients (Directory).
 package sentinel
 
 import (
@@ -26,11 +28,13 @@ const (
 	maxListed = 8
 )
 
-// Server is a replica server with its Redis address.
+// Server is a replica server with its announced Redis address.
 type Server struct {
 	Node proto.NodeID
 	Host string
 	Port int
+	// Listener is the announced address of its Sentinel listener, if it has one.
+	Listener proto.RedisAddress
 }
 
 // View is the result of an observation. It is never modified.
@@ -38,14 +42,19 @@ type View struct {
 	Self proto.NodeID
 	// Servers are the master and then its successors. It is empty if no master can be named.
 	Servers []Server
+	// Dedicated says that the view is that of the Sentinel listener, and not of the Redis port.
+	Dedicated bool
 }
 
-// Master returns the server to which clients are sent. v may be nil.
+// Master returns the server to which clients are sent. It lacks the Listener, so that a changed
+// value means a switch. v may be nil.
 func (v *View) Master() (Server, bool) {
 	if v == nil || len(v.Servers) == 0 {
 		return Server{}, false
 	}
-	return v.Servers[0], true
+	master := v.Servers[0]
+	master.Listener = proto.RedisAddress{}
+	return master, true
 }
 
 // Contact is the state of the lease with another server.
@@ -85,6 +94,9 @@ func (t tally) cutOff() bool { return t.silent > max(t.answering, 1) }
 
 // Chooser chooses the master for one server. It is not safe for concurrent use.
 type Chooser struct {
+	// OldReleases says that the cluster may have servers of releases that make no offer.
+	OldReleases bool
+
 	grace, beacon time.Duration
 	self          *candidate
 	all           map[proto.NodeID]*candidate // including self
@@ -97,11 +109,10 @@ type Chooser struct {
 	scratch     []Server
 }
 
-// NewChooser returns the chooser of a server with an advertised address and a Redis port. grace
-// and beacon are those of the leases.
-func NewChooser(self proto.NodeID, address proto.HostPort, port int, grace, beacon time.Duration) *Chooser {
-	own := &candidate{PeerNode: proto.PeerNode{Node: self, Address: address, Alive: true}}
-	own.Redis = &proto.RedisOffer{Port: int32(port)}
+// NewChooser returns the chooser of a server with an advertised native address. grace and beacon
+// are those of the leases.
+func NewChooser(self proto.NodeID, address proto.HostPort, offer proto.RedisOffer, grace, beacon time.Duration) *Chooser {
+	own := &candidate{PeerNode: proto.PeerNode{Node: self, Address: address, Alive: true, Redis: &offer}}
 	return &Chooser{grace: grace, beacon: beacon, self: own, all: map[proto.NodeID]*candidate{self: own}, view: &View{Self: self}}
 }
 
@@ -128,10 +139,13 @@ func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
 		}
 		next := &candidate{PeerNode: n}
 		if old != nil && old.Incarnation == n.Incarnation {
-			next.Redis = cmp.Or(n.Redis, old.Redis) // a new leader has yet to get the report
+			next.Redis = mergeOffers(n.Redis, old.Redis)
 			if *next.Redis == *old.Redis {
 				next.distrustedUntil = old.distrustedUntil
 			}
+		}
+		if next.Redis == nil && c.OldReleases {
+			next.Redis = c.assumedOffer(n.Address)
 		}
 		if c.all[n.Node] = next; next.Redis == nil || !n.Address.IsValid() {
 			delete(c.all, n.Node)
@@ -237,12 +251,4 @@ func (s *candidate) grade(now int64, contact Contact, witnessed bool) grade {
 		return distrusted
 	}
 	return available
-}
-
-func (s *candidate) server() Server {
-	host := s.Address.Host
-	if host == "localhost" { // clients may resolve it to ::1
-		host = "127.0.0.1"
-	}
-	return Server{Node: s.Node, Host: host, Port: int(s.Redis.Port)}
 }

@@ -46,7 +46,7 @@ func newCluster(t *testing.T, size int) *cluster {
 
 func (c *cluster) start(i int) {
 	m := c.members[i]
-	m.Chooser, m.state, m.paused = NewChooser(m.listed.Node, m.listed.Address, i, grace, beacon), readiness.Ready, false
+	m.Chooser, m.state, m.paused = NewChooser(m.listed.Node, m.listed.Address, proto.RedisOffer{Port: int32(i)}, grace, beacon), readiness.Ready, false
 	m.listed.Incarnation++
 	m.listed.Alive, m.listed.Draining, m.listed.Redis, m.contacts = true, false, nil, map[int]Contact{}
 	c.seen(i, Answering)

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,14 @@ func RunID(id proto.NodeID) string {
 
 func (s Server) port() string { return strconv.Itoa(s.Port) }
 
+// name is the name of a replica. Unlike all other addresses of a Sentinel, it brackets IPv6 hosts.
+func (s Server) name() string {
+	if strings.Contains(s.Host, ":") {
+		return "[" + s.Host + "]:" + s.port()
+	}
+	return s.Host + ":" + s.port()
+}
+
 // subcommands maps each subcommand to its number of arguments. An argument is a master's name.
 var subcommands = map[string]int{
 	"get-master-addr-by-name": 1, "masters": 0, "master": 1, "replicas": 1, "slaves": 1, "sentinels": 1,
@@ -41,7 +50,7 @@ var help = []string{
 	"GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the address of the server that clients should use.",
 	"MASTERS", "    Describe that server under each name.",
 	"MASTER <master-name>", "    Describe that server.",
-	"REPLICAS <master-name>", "    List further available servers.",
+	"REPLICAS <master-name>", "    List further available servers; none on a Sentinel port.",
 	"SENTINELS <master-name>", "    List available servers other than this one.",
 	"CKQUORUM <master-name>", "    Check that this server can name a master.",
 	"MYID", "    Return the ID of this server.",
@@ -49,8 +58,7 @@ var help = []string{
 }
 
 // Answer writes the reply to SENTINEL. names are the master's names, and words follow the command's
-// name. Without a master the replies are those for an unknown name, on which clients ask the next
-// Sentinel.
+// name. Without a master the replies are those on which clients ask the next Sentinel.
 func (v *View) Answer(names []string, words []string, w *resp.Writer) {
 	sub := strings.ToLower(words[0])
 	arguments, known := subcommands[sub]
@@ -76,6 +84,8 @@ func (v *View) Answer(names []string, words []string, w *resp.Writer) {
 		}
 	case found && slices.Contains(names, words[1]):
 		v.answerAbout(master, sub, words[1], w)
+	case v.Dedicated && slices.Contains(names, words[1]) && sub != "ckquorum":
+		w.Error("IDONTKNOW this server knows no available server") // Predis gives up on any other
 	case sub == "get-master-addr-by-name":
 		w.NullArray()
 	case slices.Contains(names, words[1]):
@@ -94,35 +104,74 @@ func (v *View) answerAbout(master Server, sub, name string, w *resp.Writer) {
 	case "master":
 		v.describeMaster(name, w)
 	case "replicas", "slaves":
-		w.Array(len(v.Servers) - 1)
-		for _, s := range v.Servers[1:] {
-			s.describe(w, s.Host+":"+s.port(), "slave", "role-reported", "slave",
+		w.Array(len(v.replicas()))
+		for _, s := range v.replicas() {
+			fields := []string{"flags", "slave", "role-reported", "slave",
 				"master-link-down-time", "0", "master-link-status", "ok", "master-host", master.Host,
-				"master-port", master.port(), "slave-priority", "100", "slave-repl-offset", "0")
+				"master-port", master.port(), "slave-priority", "100", "slave-repl-offset", "0"}
+			if sub == "slaves" {
+				// Predis fails on a replica whose ROLE is "master". Up to release 3.4.2 it takes the
+				// fifth field for the flags, and so skips this one; other clients go by the name.
+				fields = slices.Insert(fields, 0, "replication-link", "disconnected")
+			}
+			s.describe(w, s.name(), fields...)
 		}
 	case "sentinels":
 		others := v.others()
 		w.Array(len(others))
 		for _, s := range others {
-			s.describe(w, RunID(s.Node), "sentinel")
+			s.describe(w, RunID(s.Node), "flags", "sentinel")
 		}
 	case "ckquorum":
 		w.Status("OK " + strconv.Itoa(len(v.others())+1) + " usable Sentinels. Quorum and failover authorization can be reached")
 	}
 }
 
-func (v *View) others() []Server {
-	return slices.DeleteFunc(slices.Clone(v.Servers), func(s Server) bool { return s.Node == v.Self })
+// replicas returns the servers that are listed as replicas. The Sentinel listener has none, because
+// every server calls itself a master.
+func (v *View) replicas() []Server {
+	if v.Dedicated {
+		return nil
+	}
+	return v.Servers[1:]
+}
+
+// others returns the other Sentinels, at their ports of the same kind as this one.
+func (v *View) others() (list []Server) {
+	for _, s := range v.Servers {
+		switch {
+		case s.Node == v.Self:
+		case !v.Dedicated:
+			list = append(list, s)
+		case s.Listener.Port != 0:
+			list = append(list, Server{Node: s.Node, Host: s.Listener.Host, Port: int(s.Listener.Port)})
+		}
+	}
+	return list
+}
+
+// Info returns the lines of the Sentinel section of INFO.
+func (v *View) Info(names []string) string {
+	master, found := v.Master()
+	if !found {
+		names = nil
+	}
+	text := fmt.Sprintf("sentinel_masters:%d\r\nsentinel_tilt:0\r\n", len(names))
+	for i, name := range names {
+		text += fmt.Sprintf("master%d:name=%s,status=ok,address=%s:%d,slaves=%d,sentinels=%d\r\n",
+			i, name, master.Host, master.Port, len(v.replicas()), len(v.others())+1)
+	}
+	return text
 }
 
 func (v *View) describeMaster(name string, w *resp.Writer) {
-	v.Servers[0].describe(w, name, "master", "role-reported", "master", "config-epoch", "0",
-		"num-slaves", strconv.Itoa(len(v.Servers)-1), "num-other-sentinels", strconv.Itoa(len(v.others())), "quorum", "1")
+	v.Servers[0].describe(w, name, "flags", "master", "role-reported", "master", "config-epoch", "0",
+		"num-slaves", strconv.Itoa(len(v.replicas())), "num-other-sentinels", strconv.Itoa(len(v.others())), "quorum", "1")
 }
 
 // describe writes a map of the common fields and more. As in Redis, numbers are strings.
-func (s Server) describe(w *resp.Writer, name, flags string, more ...string) {
-	fields := append([]string{"name", name, "ip", s.Host, "port", s.port(), "runid", RunID(s.Node), "flags", flags}, more...)
+func (s Server) describe(w *resp.Writer, name string, more ...string) {
+	fields := append([]string{"name", name, "ip", s.Host, "port", s.port(), "runid", RunID(s.Node)}, more...)
 	w.Map(len(fields) / 2)
 	for _, field := range fields {
 		w.Text(field)

@@ -125,7 +125,6 @@ func (c *conn) User() string                                               { ret
 func (c *conn) NeedsLogin() bool                                           { return false }
 func (c *conn) Address() string                                            { return "" }
 func (c *conn) LocalAddress() string                                       { return "" }
-func (c *conn) Nodes() []redisserver.Node                                  { return nil }
 func (c *conn) MayMonitor() bool                                           { return false }
 func (c *conn) Rights(access.Table) proto.Right                            { return access.AllRights }
 func (c *conn) AuditKill(_, _, _ string)                                   {}
