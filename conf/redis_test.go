@@ -29,3 +29,29 @@ func TestTablesOfPoints(t *testing.T) {
 		}
 	}
 }
+
+func TestRedisAddresses(t *testing.T) {
+	const port = "listen = \"127.0.0.1:6379\"\ntables = [\"t\"]\n"
+	const sentinel = port + "sentinel_listen = \"0.0.0.0:26379\"\n"
+	for text, want := range map[string]string{
+		port + `advertise = "db-1.example.:7001"`:          "",
+		sentinel + `sentinel_advertise = "[fd00::1]:7002"`: "",
+		`advertise = "db1:7001"`:                           "needs redis.listen",
+		port + `advertise = "0.0.0.0:7001"`:                "other machines can connect to",
+		port + `advertise = "[fe80::1%eth0]:7001"`:         "other machines can connect to",
+		port + `advertise = "a,b:7001"`:                    "want a host name or an IP address",
+		port + `advertise = ":7001"`:                       "redis.advertise",
+		port + `advertise = "db1"`:                         "redis.advertise",
+		port + `sentinel_advertise = "db1:7002"`:           "needs redis.sentinel_listen",
+		`sentinel_listen = "127.0.0.1:26379"`:              "needs redis.listen",
+		sentinel + `sentinel_names = []`:                   "needs a name in redis.sentinel_names",
+		port + `sentinel_listen = "127.0.0.2:6379"`:        "want a port that redis.listen",
+		port + `sentinel_listen = "127.0.0.2:34801"`:       "want a port that redis.listen",
+		sentinel + "[debug]\nlisten = \"127.0.0.1:26379\"": "want a port that redis.sentinel_listen does not use",
+	} {
+		_, err := LoadReplica(write(t, "[redis]\n"+text))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
+		}
+	}
+}

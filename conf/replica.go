@@ -392,7 +392,7 @@ func (c *Replica) listeners() []listener {
 			list = append(list, listener{"node.shard_port_base", net.JoinHostPort(host, strconv.Itoa(c.Node.ShardPortBase+i))})
 		}
 	}
-	return append(list, listener{"redis.listen", c.Redis.Listen},
+	return append(list, listener{"redis.listen", c.Redis.Listen}, listener{"redis.sentinel_listen", c.Redis.SentinelListen},
 		listener{"replication.transfer_listen", c.Replication.TransferListen}, listener{"debug.listen", c.Debug.Listen})
 }
 

@@ -38,7 +38,7 @@ func needs(c *conf.Replica) hostcheck.Server {
 			s.Ports = append(s.Ports, hostcheck.Port{Key: "node.shard_port_base", Address: net.JoinHostPort(host, strconv.Itoa(base+i))})
 		}
 	}
-	for _, p := range []hostcheck.Port{{Key: "redis.listen", Address: c.Redis.Listen}, {Key: "replication.transfer_listen", Address: c.Replication.TransferListen}, {Key: "debug.listen", Address: c.Debug.Listen}} {
+	for _, p := range []hostcheck.Port{{Key: "redis.listen", Address: c.Redis.Listen}, {Key: "redis.sentinel_listen", Address: c.Redis.SentinelListen}, {Key: "replication.transfer_listen", Address: c.Replication.TransferListen}, {Key: "debug.listen", Address: c.Debug.Listen}} {
 		if p.Address != "" {
 			s.Ports = append(s.Ports, p)
 		}

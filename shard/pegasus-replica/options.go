@@ -149,6 +149,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 
 func redisOptions(r *conf.Redis) shard.Redis {
 	o := shard.Redis{Listen: r.Listen, Tables: r.Tables, Flush: r.Flush == "yes", Indexes: r.Indexes(), SentinelNames: r.SentinelNames}
+	o.Advertise, o.SentinelListen, o.SentinelAdvertise = r.Advertise, r.SentinelListen, r.SentinelAdvertise
 	o.Layout.Level, o.Layout.LatField, o.Layout.LngField = r.GeoLevel, r.GeoLatitude, r.GeoLongitude
 	return o
 }
