@@ -11,10 +11,10 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// agreedMaster waits until all servers know each other and name the same master.
-func agreedMaster(t *testing.T, ports []string) (master int) {
+// agreedMaster waits until all Sentinels know each other and name the same one of ports.
+func agreedMaster(t *testing.T, sentinels, ports []string) (master int) {
 	var conns []*redistest.Conn
-	for _, port := range ports {
+	for _, port := range sentinels {
 		conns = append(conns, redistest.Dial(t, port))
 	}
 	testenv.Eventually(t, "the Sentinels agree", func() bool {
@@ -40,7 +40,7 @@ func TestSentinelsAnnounceADrain(t *testing.T) {
 	c := testcluster.Start(t, onebox.Options{Metas: 1, Shards: 2, Redis: true, Tables: []onebox.Table{{Name: "s", Partitions: 1, Replicas: 3}}})
 	ports, err := c.Redis()
 	c.Must(err)
-	master := agreedMaster(t, ports)
+	master := agreedMaster(t, ports, ports)
 	var subscribers []*redistest.Conn
 	for _, port := range slices.Concat(ports, ports) {
 		conn := redistest.Dial(t, port)

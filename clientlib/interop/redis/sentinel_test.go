@@ -28,39 +28,44 @@ var (
 )
 
 // TestSentinelClientsOutliveTheirServer removes the master, which is also the clients' first
-// Sentinel.
+// Sentinel. Behind mapped ports the clients use the Sentinel listeners, otherwise the Redis ports.
 func TestSentinelClientsOutliveTheirServer(t *testing.T) {
 	testcluster.ShortLeases(t)
 	if !allFrameworks() {
 		t.Skip("runs with " + envFrameworks + "=all")
 	}
+	kill := func(r *sentinelRun, master *onebox.Node) {
+		r.Must(r.Kill(master.Name))
+		r.awaitMove(sentinelClients)
+	}
+	drain := func(r *sentinelRun, master *onebox.Node) {
+		r.Shell().Succeeds(r.t, "pegasus-shell drain "+master.Address)
+		r.awaitMove(subscribingClients)
+		r.Must(r.RestartDrained(master.Name))
+		r.awaitMove(sentinelClients)
+	}
 	for name, fault := range map[string]func(*sentinelRun, *onebox.Node){
-		"killed": func(r *sentinelRun, master *onebox.Node) {
-			r.Must(r.Kill(master.Name))
-			r.awaitMove(sentinelClients)
-		},
+		"killed": kill, "drained": drain, "mapped-killed": kill, "mapped-drained": drain,
 		"paused": func(r *sentinelRun, master *onebox.Node) {
 			r.Must(r.Pause(master.Name))
 			// A plain connection of Lettuce stays open after a timeout, as with Redis.
 			r.awaitMove(append([]string{"redis-py"}, subscribingClients...))
 			r.Must(r.Resume(master.Name))
 		},
-		"drained": func(r *sentinelRun, master *onebox.Node) {
-			r.Shell().Succeeds(r.t, "pegasus-shell drain "+master.Address)
-			r.awaitMove(subscribingClients)
-			r.Must(r.RestartDrained(master.Name))
-			r.awaitMove(sentinelClients)
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &sentinelRun{cluster: startCluster(t, single, 3), t: t, ports: map[string]string{}}
-			addresses, err := r.Redis()
+			listeners, err := r.Redis()
 			must(t, err)
+			addresses, sentinels := listeners, listeners
+			if strings.HasPrefix(name, "mapped") {
+				addresses, sentinels = r.MapRedisPorts()
+			}
 			first := awaitMaster(t, addresses)
-			r.startClients(slices.Concat(addresses[first:], addresses[:first]))
+			r.startClients(slices.Concat(sentinels[first:], sentinels[:first]))
 			r.await(sentinelClients, "has written", func(port string) bool { return port != "" })
 			master := awaitMaster(t, addresses) // another one, if a server has stalled meanwhile
-			_, r.removed, _ = net.SplitHostPort(addresses[master])
+			_, r.removed, _ = net.SplitHostPort(listeners[master])
 			fault(r, r.At(r.Replicas()[master]))
 		})
 	}
@@ -97,30 +102,37 @@ type sentinelRun struct {
 
 func (r *sentinelRun) startClients(addresses []string) {
 	python, node, java := installPython(r.t), installNode(r.t), installJava(r.t)
+	r.start(python, "client.py", addresses, filepath.Join(python, "bin/python"))
+	r.start(node, "client.js", addresses, "node")
+	r.start(java, "Clients.java", addresses, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "jars/*")
+	r.background(func() { r.runGoClient(r.t.Context(), addresses) })
+}
+
+// background runs a function that ends with the context of the test.
+func (r *sentinelRun) background(fn func()) {
 	var running sync.WaitGroup
 	r.t.Cleanup(running.Wait)
-	start := func(dir, file string, command ...string) {
-		path, err := filepath.Abs(filepath.Join("testdata", "sentinel", file))
-		must(r.t, err)
-		cmd := exec.CommandContext(r.t.Context(), command[0], slices.Concat(command[1:], []string{path}, addresses)...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"))
-		out, err := cmd.StdoutPipe()
-		must(r.t, err)
-		cmd.Stderr = cmd.Stdout
-		must(r.t, cmd.Start())
-		running.Go(func() {
-			for lines := bufio.NewScanner(out); lines.Scan(); {
-				r.report(lines.Text())
-			}
-			if err := cmd.Wait(); r.t.Context().Err() == nil {
-				r.t.Errorf("%s has ended: %v", file, err)
-			}
-		})
-	}
-	start(python, "client.py", filepath.Join(python, "bin/python"))
-	start(node, "client.js", "node")
-	start(java, "Clients.java", "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "jars/*")
-	running.Go(func() { r.runGoClient(r.t.Context(), addresses) })
+	running.Go(fn)
+}
+
+// start runs a file of testdata/sentinel in an installation until the test ends.
+func (r *sentinelRun) start(dir, file string, args []string, interpreter ...string) {
+	path, err := filepath.Abs(filepath.Join("testdata", "sentinel", file))
+	must(r.t, err)
+	cmd := exec.CommandContext(r.t.Context(), interpreter[0], slices.Concat(interpreter[1:], []string{path}, args)...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"))
+	out, err := cmd.StdoutPipe()
+	must(r.t, err)
+	cmd.Stderr = cmd.Stdout
+	must(r.t, cmd.Start())
+	r.background(func() {
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			r.report(lines.Text())
+		}
+		if err := cmd.Wait(); r.t.Context().Err() == nil {
+			r.t.Errorf("%s has ended: %v", file, err)
+		}
+	})
 }
 
 func (r *sentinelRun) runGoClient(ctx context.Context, addresses []string) {

@@ -7,6 +7,8 @@ const sentinels = process.argv.slice(2).map((address) => {
 });
 const client = new Redis({ name: "mymaster", sentinels, failoverDetector: true, sentinelCommandTimeout: 2000 });
 client.on("error", (error) => console.log("ioredis failed:", error.message));
+// The failover detector ends the client if +switch-master arrives while it asks for the master.
+client.on("end", () => client.connect().catch((error) => console.log("ioredis failed:", error.message)));
 
 async function step() {
   try {
