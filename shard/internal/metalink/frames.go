@@ -140,8 +140,9 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 	l.Logger.Info("connected to the meta leader", zap.String("meta", l.address), zap.Int("tables", len(ack.Apps)), zap.Int("partitions", len(ack.Partitions)))
 	l.assign(&proto.Assignments{Apps: ack.Apps, Partitions: ack.Partitions, Nodes: ack.Nodes, Settings: ack.Settings, Access: ack.Access,
 		Cluster: ack.Cluster, ClusterVersion: ack.ClusterVersion}, true)
-	if l.time.unsettled {
-		l.sendBeacon() // its vote may complete a majority
+	// Its vote may complete a majority, and the other servers need its Redis address.
+	if l.time.unsettled || l.Redis != nil && l.Redis() != nil {
+		l.sendBeacon()
 	}
 	l.sendStatus()
 	for _, u := range l.asked {
