@@ -73,6 +73,10 @@ func TestClientsBehindMappedPorts(t *testing.T) {
 			}
 		}
 	}
+	testenv.Eventually(t, "two servers redirect a key", func() bool {
+		serves := func(port string) bool { return !strings.HasPrefix(client.conns[port].Do("get key0"), "-MOVED ") }
+		return len(slices.DeleteFunc(slices.Clone(ports), serves)) == 2
+	})
 
 	master = agreedMaster(t, sentinels, ports)
 	subscriber := redistest.Dial(t, sentinels[(master+1)%len(ports)])
