@@ -82,7 +82,11 @@ func (n *Node) redisOffer() *proto.RedisOffer {
 }
 
 // redisOnAdvertisedHost reports whether the Redis port listens where other servers reach this one.
+// A port with its own announced address may be open only to a gateway.
 func (o *Options) redisOnAdvertisedHost() bool {
+	if o.Redis.Advertise != "" {
+		return false
+	}
 	hostOf := func(address string) string {
 		host, _, _ := net.SplitHostPort(address) // Start has validated the addresses
 		return host

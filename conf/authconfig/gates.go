@@ -165,5 +165,5 @@ func ExposureWarning(s conf.Security, l conf.Login, listen string) string {
 		return ""
 	}
 	return strings.Join(risks, ", and ") + "; to change that, every meta and replica server needs " + strings.Join(settings, ", and ") +
-		`. "Secure a running cluster" in the manual (operate/authentication.md) gives the steps, which also create the users`
+		`. "Secure a running cluster" in the manual (docs/operate/authentication.md) gives the steps, which also create the users`
 }

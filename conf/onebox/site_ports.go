@@ -57,7 +57,7 @@ func (s Site) Ports(dir string) []PortRange {
 		list = append(list, PortRange{optional.shards, optional.shards + maxShards - 1, everyone, "event loops, one port per CPU"})
 	}
 	if s.RedisPort != 0 {
-		list = append(list, PortRange{s.RedisPort, s.RedisPort, clients, "Redis"})
+		list = append(list, PortRange{s.RedisPort, s.RedisPort, everyone, "Redis"})
 	}
 	if optional.sentinel != 0 {
 		list = append(list, PortRange{optional.sentinel, optional.sentinel, clients, "Redis Sentinel"})

@@ -99,7 +99,11 @@ func hello(c *Conn, cmd *command) verdict {
 				"can be used to authenticate the client and select the RESP protocol version at the same time")
 			return w.B
 		}
-		w.Map(map[bool]int{false: 7, true: 6}[c.sentinelPort])
+		fields := 7
+		if c.sentinelPort { // it has no role
+			fields--
+		}
+		w.Map(fields)
 		for _, f := range [][2]string{{"server", "redis"}, {"version", Version}} {
 			w.Text(f[0])
 			w.Text(f[1])

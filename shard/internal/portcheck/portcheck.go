@@ -215,8 +215,8 @@ func (r *runner) checksOf(p Peer) (checks []check) {
 		add(redisPort, proto.NewHostPort(p.Address.Host, uint16(p.Redis.Port)).String(), r.RedisPort)
 	}
 	if r.Forward != nil {
-		address, req := r.routes.request(p.Address.String())
-		add(forward, address, func(context.Context, string) error { return r.Forward(address, req) })
+		req := r.routes.request(p.Address.String())
+		add(forward, p.Address.String(), func(_ context.Context, address string) error { return r.Forward(address, req) })
 	}
 	return checks
 }

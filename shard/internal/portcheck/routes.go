@@ -3,6 +3,7 @@ package portcheck
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"pegasus/clientlib/route"
@@ -29,9 +30,8 @@ type routes struct {
 
 // read is a read of a key that no client uses.
 type read struct {
-	address string // as in the route, which may differ from the advertised one
-	gpid    proto.GPID
-	key     []byte
+	gpid proto.GPID
+	key  []byte
 }
 
 // checkRoutes updates the routes. The meta leader must have answered recently, so that every
@@ -58,30 +58,27 @@ func routesOf(resp *proto.QueryCfgResponse, self string) routes {
 	if m == nil {
 		return rs
 	}
-	leads := false
-	for i := range resp.Partitions {
-		leads = leads || resp.Partitions[i].HPPrimary.String() == self
-	}
+	leads := slices.ContainsFunc(m.Entries, func(e route.Entry) bool { return e.Primary == self })
 	for i := range min(8*len(m.Entries), maxKeys) {
 		key := fmt.Appendf(nil, "pegasus-probe-%d", i)
 		part := m.Partition(proto.KeyHash(key))
 		if address := m.Entries[part].Primary; address != "" {
 			raw := append([]byte{0, byte(len(key))}, key...)
-			rs.reads[resp.Partitions[part].HPPrimary.String()] = read{address, proto.GPID{App: m.App, Part: part}, raw}
+			rs.reads[address] = read{proto.GPID{App: m.App, Part: part}, raw}
 		}
 	}
 	rs.needsForwarding = !leads && len(rs.reads) > 0
 	return rs
 }
 
-// request returns a read for a server, and the address to send it to. A server that leads no
-// partition gets a request without a name, which it rejects.
-func (rs *routes) request(server string) (address string, req *proto.Request) {
-	req = &proto.Request{TimeoutMS: int32(Timeout.Milliseconds())}
+// request returns a read for a server. A server that leads no partition gets a request without a
+// name, which it rejects.
+func (rs *routes) request(server string) *proto.Request {
+	req := &proto.Request{TimeoutMS: int32(Timeout.Milliseconds())}
 	r, ok := rs.reads[server]
 	if !ok {
-		return server, req
+		return req
 	}
 	req.Code, req.GPID, req.Hash, req.Args = proto.CodeTTL, r.gpid, proto.RawKeyHash(r.key), proto.AppendBlobArg(nil, r.key)
-	return r.address, req
+	return req
 }

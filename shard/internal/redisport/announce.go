@@ -45,11 +45,13 @@ func (e Endpoint) announced(base, baseHost string, resolve func(string) []netip.
 		return splitAddress(e.Advertise)
 	}
 	own := splitAddress(e.Listen)
-	ip, err := netip.ParseAddr(own.Host)
+	ip, err := netip.ParseAddr(sentinel.DefaultHost(own.Host))
 	shared := own.Host == "" || own.Host == splitAddress(base).Host || ip.IsUnspecified()
 	if !shared && err == nil {
+		// Clients of other machines can reach a loopback listener only through a proxy.
+		same := func(a netip.Addr) bool { return a.Unmap() == ip.Unmap() || ip.IsLoopback() && !a.IsLoopback() }
 		ips := resolve(baseHost)
-		shared = len(ips) == 0 || slices.ContainsFunc(ips, func(a netip.Addr) bool { return a.Unmap() == ip.Unmap() })
+		shared = len(ips) == 0 || slices.ContainsFunc(ips, same)
 	}
 	if own.Host = sentinel.DefaultHost(own.Host); shared {
 		own.Host = baseHost

@@ -26,6 +26,7 @@ func TestAnnouncedAddress(t *testing.T) {
 		{"10.0.0.1:6379", "", "0.0.0.0:1", "unresolved", "unresolved:6379"},
 		{"10.9.9.1:6379", "", "10.0.0.1:1", "db1", "10.9.9.1:6379"},
 		{"front1:6379", "", "db1:1", "db1", "front1:6379"},
+		{"127.0.0.1:6379", "", "db1:1", "db1", "db1:6379"}, // behind a proxy
 	} {
 		if got := joinAddress(Endpoint{c.listen, c.advertise}.announced(c.nodeListen, c.nodeHost, resolve)); got != c.want {
 			t.Errorf("%+v: got %s", c, got)

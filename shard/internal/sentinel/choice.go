@@ -140,7 +140,7 @@ func (c *Chooser) SetNodes(nodes []proto.PeerNode, complete bool) {
 		next := &candidate{PeerNode: n}
 		if old != nil && old.Incarnation == n.Incarnation {
 			next.Redis = mergeOffers(n.Redis, old.Redis)
-			if *next.Redis == *old.Redis {
+			if next.Redis.Since == old.Redis.Since {
 				next.distrustedUntil = old.distrustedUntil
 			}
 		}

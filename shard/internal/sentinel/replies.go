@@ -32,12 +32,7 @@ func RunID(id proto.NodeID) string {
 func (s Server) port() string { return strconv.Itoa(s.Port) }
 
 // name is the name of a replica. Unlike all other addresses of a Sentinel, it brackets IPv6 hosts.
-func (s Server) name() string {
-	if strings.Contains(s.Host, ":") {
-		return "[" + s.Host + "]:" + s.port()
-	}
-	return s.Host + ":" + s.port()
-}
+func (s Server) name() string { return proto.NewHostPort(s.Host, uint16(s.Port)).String() }
 
 // subcommands maps each subcommand to its number of arguments. An argument is a master's name.
 var subcommands = map[string]int{

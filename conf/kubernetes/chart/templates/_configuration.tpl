@@ -73,6 +73,9 @@ zone = "{{ . }}"
 [redis]
 listen = "0.0.0.0:6379"
 tables = {{ toJson .Values.redis.tables }}
+{{- if not (regexMatch `sentinel_listen|sentinel_names\s*=\s*\[\s*\]` (.Values.redis.config | default "")) }}
+sentinel_listen = "0.0.0.0:26379"
+{{- end }}
 {{ .Values.redis.config }}
 {{- end }}
 {{- end }}

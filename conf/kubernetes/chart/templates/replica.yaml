@@ -104,6 +104,7 @@ spec:
             - {name: copies, containerPort: 24801}
             {{- if $.Values.redis.enabled }}
             - {name: redis, containerPort: 6379}
+            - {name: sentinel, containerPort: 26379}
             {{- end }}
           volumeMounts:
             - {name: configuration, mountPath: /etc/pegasus, readOnly: true}
