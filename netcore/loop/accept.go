@@ -211,7 +211,7 @@ func listenShared(addr string) (net.Listener, string, error) {
 		return errors.Join(err, failed)
 	}}
 	config.SetMultipathTCP(false)
-	ln, err := config.Listen(context.Background(), "tcp", addr)
+	ln, err := listenTCP(config, addr)
 	if err != nil {
 		return nil, "", err
 	}

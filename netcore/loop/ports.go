@@ -35,7 +35,7 @@ const (
 // port is free, for outgoingPatience at most.
 func Listen(addr string, log *zap.Logger) (ln net.Listener, err error) {
 	err = awaitPort(addr, log, func() error {
-		ln, err = net.Listen("tcp", addr)
+		ln, err = listenTCP(net.ListenConfig{}, addr)
 		return err
 	})
 	return ln, err

@@ -179,7 +179,15 @@ func (v *Server) Dial(ctx context.Context, address string) (net.Conn, error) {
 		shaking, cancel = context.WithTimeout(ctx, time.Until(end)/2)
 	}
 	defer cancel()
-	covered, err := Client(shaking, conn, v.identity.Client(address))
+	covered, err := AsAnyOf(expectedHosts(ctx, address), func(host string) (_ *Conn, err error) {
+		if conn == nil {
+			if conn, err = d.DialContext(shaking, "tcp", address); err != nil {
+				return nil, err
+			}
+		}
+		defer func() { conn = nil }() // a failed handshake closes it
+		return Client(shaking, conn, v.identity.Client(host))
+	})
 	if err == nil {
 		covered.recognized = v.recognizedBy(covered.Certificate())
 		covered.revocation = v.watchRevocation(covered.Conn)

@@ -104,7 +104,7 @@ func (s *site) stop() {
 		netlab.Kill(cmd)
 		if s.t.Failed() {
 			text, _ := os.ReadFile(strings.TrimSuffix(config, "toml") + "log") // an empty log says as much
-			s.t.Logf("%s:\n%s", config, text[max(0, len(text)-4000):])
+			s.t.Logf("%s:\n%s", config, text[max(0, len(text)-2000):])
 		}
 	}
 }

@@ -9,8 +9,6 @@ package hostdial
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/netcore/tlsconn"
 )
 
 // Dialer is safe for concurrent use.
@@ -100,25 +99,17 @@ func addressOf(ctx context.Context, conn net.Conn) (proto.RPCAddress, error) {
 
 // open connects to an address. With TLS, the certificate must be valid for one of the identities.
 func (d *Dialer) open(ctx context.Context, address string, identities []string) (net.Conn, error) {
-	conn, err := d.openAs(ctx, address, identities[0])
-	var mismatch x509.HostnameError
-	if !errors.As(err, &mismatch) || mismatch.Host != identities[0] { // or a fixed name is expected
-		return conn, err
+	ctx = tlsconn.WithHosts(ctx, identities) // the Dial of a server starts TLS by itself
+	if d.Handshake == nil {
+		return d.Dial(ctx, address)
 	}
-	for _, host := range identities[1:] {
-		if mismatch.Certificate.VerifyHostname(host) == nil {
-			return d.openAs(ctx, address, host)
+	return tlsconn.AsAnyOf(identities, func(host string) (net.Conn, error) {
+		conn, err := d.Dial(ctx, address)
+		if err != nil {
+			return nil, err
 		}
-	}
-	return nil, err
-}
-
-func (d *Dialer) openAs(ctx context.Context, address, host string) (net.Conn, error) {
-	conn, err := d.Dial(ctx, address)
-	if err != nil || d.Handshake == nil {
-		return conn, err
-	}
-	return d.Handshake(ctx, conn, host)
+		return d.Handshake(ctx, conn, host)
+	})
 }
 
 // shareOf gives a step one nth of the remaining time, to leave time for the next.
