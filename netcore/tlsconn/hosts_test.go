@@ -9,8 +9,9 @@ import (
 func TestDialVerifiesTheHostsOfItsContext(t *testing.T) {
 	t.Parallel()
 	a := securetest.New(t, "a")
-	from := mustOpen(t, settingsOf(t, a, unchanged, "db1"))
-	address := serve(t, mustOpen(t, settingsOf(t, a, unchanged, "db2")))
+	named := settingsOf(t, a, unchanged, "db2")
+	named.Hosts = []string{"db2"}
+	from, address := mustOpen(t, settingsOf(t, a, unchanged, "127.0.0.1")), serve(t, mustOpen(t, named))
 	for _, c := range []struct {
 		hosts []string
 		valid bool

@@ -2,6 +2,7 @@ package deployment
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -44,11 +45,10 @@ func TestOutputOfInitServesBehindFirewalls(t *testing.T) {
 			s.shell("create", "db0", "-p", "4", "-e", "redis.layout=slots")
 			s.shell("create", "db1", "-e", "redis.layout=single")
 			s.shell("create", "temp", "-p", "4")
-			client := s.client()
-			table, err := client.OpenTable(t.Context(), "temp")
-			testenv.Must(t, err)
-			for i := range records {
-				testenv.Must(t, table.Set(t.Context(), key(i), nil, key(i)))
+			client := s.client(clientlib.Options{})
+			table := s.fill(client)
+			if c.named {
+				s.fill(s.client(behindNAT()))
 			}
 			s.eventually("health")
 			s.writeThroughEveryPort()
@@ -68,6 +68,31 @@ func TestOutputOfInitServesBehindFirewalls(t *testing.T) {
 const records = 64
 
 func key(i int) []byte { return []byte(strconv.Itoa(i)) }
+
+func (s *site) fill(client *clientlib.Client) *clientlib.Table {
+	table, err := client.OpenTable(s.t.Context(), "temp")
+	testenv.Must(s.t, err)
+	for i := range records {
+		testenv.Must(s.t, table.Set(s.t.Context(), key(i), nil, key(i)))
+	}
+	return table
+}
+
+// behindNAT describes a client for which dbN is 192.0.2.N, and which reaches no private address.
+func behindNAT() clientlib.Options {
+	const public = "192.0.2."
+	return clientlib.Options{
+		Resolve: func(_ context.Context, host string) ([]string, error) {
+			return []string{strings.Replace(host, "db", public, 1)}, nil
+		},
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if address = strings.Replace(address, public, "db", 1); !strings.HasPrefix(address, "db") {
+				return nil, syscall.ENETUNREACH
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		},
+	}
+}
 
 // checkFirewall verifies the test's set-up: without a firewall, a closed port would refuse.
 func (s *site) checkFirewall() {

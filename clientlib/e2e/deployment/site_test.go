@@ -145,8 +145,8 @@ func (s *site) awaitOutput(pattern string, args ...string) {
 	})
 }
 
-func (s *site) client() *clientlib.Client {
-	o := clientlib.Options{Metas: []string{s.metas}, Timeout: testenv.Timeout}
+func (s *site) client(o clientlib.Options) *clientlib.Client {
+	o.Metas, o.Timeout = []string{s.metas}, testenv.Timeout
 	if s.secure {
 		o.TLSFiles, o.User, o.PasswordFile = &clientlib.TLSFiles{Authorities: s.path("ca.pem")}, "admin", s.path(onebox.Password)
 	}
