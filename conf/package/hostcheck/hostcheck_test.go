@@ -127,3 +127,13 @@ func TestNameThatOthersCannotUse(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestLoopbackNameIsUsableOnEveryInterface(t *testing.T) {
+	for listen, want := range map[string]string{"0.0.0.0:0": "warning  address", "127.0.0.1:0": "problem  address"} {
+		var out strings.Builder
+		(&report{out: &out}).addresses(t.Context(), Server{Ports: []Port{{"node.listen", listen}}, Advertise: Port{"node.advertise", "localhost:1"}}, true)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("listening on %s:\n%s", listen, &out)
+		}
+	}
+}

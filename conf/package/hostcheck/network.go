@@ -20,17 +20,21 @@ const (
 
 // network checks that the configured addresses resolve and belong to this machine, and that the
 // ports are free.
-func (r *report) network(ctx context.Context, s Server) {
+func (r *report) network(ctx context.Context, s Server) { r.addresses(ctx, s, r.metas(ctx, s)) }
+
+// addresses checks the server's own addresses. remote says that other machines must reach them.
+func (r *report) addresses(ctx context.Context, s Server, remote bool) {
 	own, err := ownAddresses()
 	if err != nil {
 		r.say(warning, "addresses", "cannot list this machine's addresses: %v", err)
 	}
 	isOwn := func(ip netip.Addr) bool { return ip.IsLoopback() || ip.IsUnspecified() || slices.Contains(own, ip) }
-	remote := r.metas(ctx, s)
 
 	told := false // the advertised address was reported as invalid
+	everywhere := false
 	for _, p := range s.Ports {
 		ip, err := lookUp(ctx, p.Address)
+		everywhere = everywhere || p.Key == "node.listen" && ip.IsUnspecified()
 		told = told || p.Address == s.Advertise.Address && (err != nil || !isOwn(ip))
 		switch {
 		case err != nil:
@@ -48,6 +52,9 @@ func (r *report) network(ctx context.Context, s Server) {
 	switch {
 	case err != nil:
 		r.say(problem, "address", "%s %s: %v", s.Advertise.Key, s.Advertise.Address, err)
+	case ip.IsLoopback() && remote && everywhere && hosts(s.Advertise.Address) != "":
+		r.say(warning, "address", "%s %s: that is %v here, so clients of Apache Pegasus cannot connect: use other clients%s",
+			s.Advertise.Key, s.Advertise.Address, ip, hosts(s.Advertise.Address))
 	case ip.IsLoopback() && remote:
 		r.say(problem, "address", "%s %s: that is %v here, to which other machines cannot connect: configure an address of this machine (%s)%s",
 			s.Advertise.Key, s.Advertise.Address, ip, list(own), hosts(s.Advertise.Address))
