@@ -50,7 +50,6 @@ type partition struct {
 	hotReads  hotkey.Counter
 	hotWrites hotkey.Counter
 	meter     meter.Meter
-	throttled struct{ reads, writes meter.Throttled }
 	records   lookup.Source
 	env       rrdb.Env // as of this turn; see FreshEnv
 	settings  tableenv.Settings
@@ -93,6 +92,8 @@ type partition struct {
 	reaper   reaper.Reaper
 	told     health.Replica
 	scanners rrdb.Scans
+
+	throttled struct{ reads, writes meter.Throttled }
 }
 
 // pendingWork says which lists of the shard's turn the partition is on.

@@ -320,7 +320,7 @@ func TestStartRefuses(t *testing.T) {
 	for name, change := range map[string]func(*Options){
 		"shards": func(o *Options) { o.Shards = 0 }, "data": func(o *Options) { o.DataDirs = nil },
 		"metas": func(o *Options) { o.Metas = nil }, "address": func(o *Options) { o.Listen = "nonsense" },
-		"advertise": func(o *Options) { o.Advertise = "[::1]:99" },
+		"advertise": func(o *Options) { o.Advertise = "[::1]" },
 	} {
 		o := testOptions(t, t.TempDir(), 1, c.meta.addr())
 		change(&o)

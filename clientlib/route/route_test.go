@@ -275,7 +275,7 @@ func TestAddresses(t *testing.T) {
 	}
 	e := tb.Map().Entries
 	got := fmt.Sprint(e[0].Primary, e[0].Secondaries, e[1].Primary, " ", e[2].Primary)
-	if want := "127.0.0.1:1000[127.0.0.1:1001 y:2]db1.example:34801 [::1]:34801"; got != want {
+	if want := "localhost:1000[x:1 y:2]db1.example:34801 [::1]:34801"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -63,7 +63,6 @@ type Dev struct {
 // devPlan is DevOptions with every default resolved.
 type devPlan struct {
 	listen, local, advertise   string // local is the host that reaches listen from this machine
-	raftHost                   string
 	meta, raft, replica, redis int
 }
 
@@ -178,7 +177,7 @@ func (o *DevOptions) plan(free *reservation) (p devPlan, err error) {
 		return p, fmt.Errorf("onebox: --listen %q: want an IP address without a port, or 0.0.0.0 for all interfaces", o.Listen)
 	}
 	ip = ip.Unmap()
-	if p.listen, p.local, p.raftHost = ip.String(), ip.String(), own; ip.IsUnspecified() {
+	if p.listen, p.local = ip.String(), ip.String(); ip.IsUnspecified() {
 		p.local = own
 	}
 	stored, err := storedDevPlan(o.Dir)
@@ -219,7 +218,7 @@ func (p *devPlan) checkPorts() (errs []error) {
 		{address(p.listen, p.redis), "choose another port with --redis-port"},
 		{address(p.listen, p.meta), "choose another port with --meta-port"},
 		{address(p.listen, p.replica), "choose another port with --replica-port"},
-		{address(p.raftHost, p.raft), "the meta server in this directory needs this port"},
+		{address(ownLoopback(), p.raft), "the meta server in this directory needs this port"},
 	} {
 		l, err := net.Listen("tcp", use.address)
 		switch {
@@ -250,7 +249,7 @@ anonymous_records = "yes"
 [[peers]]
 address = %[2]q
 raft = %[3]q
-`, address(p.listen, p.meta), address(p.local, p.meta), address(p.raftHost, p.raft)) + backups("")
+`, address(p.listen, p.meta), address(p.local, p.meta), address(ownLoopback(), p.raft)) + backups("")
 }
 
 const devPartitions = 4 // of DevTable
