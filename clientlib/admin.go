@@ -113,7 +113,7 @@ func (c *Client) QueryConfig(ctx context.Context, table string) (*proto.QueryCfg
 }
 
 // leaderOf reads where a follower says the leader is: the primary of the only partition (spec wire 7).
-// If the leader's IP address is in the list, that entry stands for it, so that it has one connection.
+// A listed IP address stands for the leader's name, so that the leader has one connection.
 func (m *metaGroup) leaderOf(resp *proto.QueryCfgResponse) string {
 	if len(resp.Partitions) != 1 {
 		return ""

@@ -71,7 +71,7 @@ type Options struct {
 	Credential Credential
 	// Dial replaces the dialer, for tests. Default: TCP without delay.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Resolve replaces the look-up of the names of servers, for tests. It returns addresses without port.
+	// Resolve replaces the look-up of servers' names, for tests. It returns addresses without port.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 
 	dialer    *hostdial.Dialer

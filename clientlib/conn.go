@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,8 @@ type conn struct {
 	node     *node
 	nc       net.Conn
 	maxFrame int
+	// ownAddress is the IP address that the server had reported when it was dialed.
+	ownAddress netip.Addr
 
 	mu       sync.Mutex
 	slots    []slot // ring by seqid, a power of two

@@ -355,6 +355,8 @@ func (c *Client) exchangeOn(ctx context.Context, cn *conn, g proto.GPID, code pr
 		}
 		return failed(class, joined{ErrReply, err})
 	}
-	c.opt.dialer.Learn(response)
+	if c.opt.dialer.Learn(response) {
+		c.dropMovedServers()
+	}
 	return nil
 }

@@ -136,6 +136,7 @@ func (n *node) dial() error {
 	c := n.client
 	ctx, cancel := context.WithTimeout(c.ctx, c.opt.DialTimeout)
 	defer cancel()
+	own := c.opt.dialer.OwnAddress(n.address)
 	nc, err := c.opt.dialer.Connect(ctx, n.address)
 	if err != nil {
 		return err
@@ -150,6 +151,7 @@ func (n *node) dial() error {
 	probe := n.circuit.Doubtful()
 	n.mu.Unlock()
 	cn := newConn(n, nc, c.opt.Pipeline, c.opt.MaxFrame)
+	cn.ownAddress = own
 	if !c.spawn(cn.write) {
 		_ = nc.Close()
 		return ErrClosed
@@ -165,6 +167,7 @@ func (n *node) dial() error {
 		}
 	}
 	n.conn.Store(cn)
+	n.dropIfMoved()
 	switch {
 	case c.ctx.Err() != nil: // Close has passed by, or will see it
 		cn.fail(ErrClosed)

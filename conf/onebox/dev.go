@@ -32,8 +32,8 @@ type DevOptions struct {
 	// Listen is the IP address to listen on, default 127.0.0.1. 0.0.0.0 and :: mean all interfaces.
 	Listen string
 	// Advertise is HOST or HOST:PORT, at which native clients reach the replica server. The default
-	// is Listen, or the loopback address for all interfaces, which suits ports that are mapped one to one. It
-	// need not be reachable from this machine.
+	// is Listen, or the loopback address for all interfaces, which suits ports that are mapped one
+	// to one. It need not be reachable from this machine.
 	Advertise                        string
 	MetaPort, ReplicaPort, RedisPort int
 	// FreePorts replaces the default ports with free ones, which Dir then keeps.

@@ -18,8 +18,19 @@ type book struct {
 	ips   map[proto.HostPort]proto.RPCAddress // by advertised address
 	hosts map[string]proto.HostPort           // an advertised address of each host, for its other ports
 	metas map[string]string                   // the client's names of meta servers, by "ip:port" and by "ip"
+	// owners has the latest claim to each IP address, and responses counts the calls of Learn.
+	owners    map[proto.RPCAddress]claim
+	responses int
 	// verified holds the resolutions of names that have led to the right server.
 	verified map[string]bool
+}
+
+// claim is a server's report of an IP address. The address of a stopped server may be reused. It is
+// shared if one response has it for two servers: Debian maps each machine's own name to 127.0.1.1.
+type claim struct {
+	name     proto.HostPort
+	response int
+	shared   bool
 }
 
 // server is the result of a search in a book.
@@ -40,39 +51,68 @@ func (b *book) NoteMeta(host, ip, port string) {
 	b.metas[net.JoinHostPort(ip, port)], b.metas[ip] = host, host
 }
 
-// Learn records the servers in a response of a meta server. It ignores other types.
-func (b *book) Learn(response any) {
+// Learn records the servers in a response of a meta server. It ignores other types. moved says
+// that the result of OwnAddress has changed for a known server.
+func (b *book) Learn(response any) (moved bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.responses++
+	add := func(ip proto.RPCAddress, name proto.HostPort) { moved = b.add(ip, name) || moved }
 	switch r := response.(type) {
 	case *proto.QueryCfgResponse:
 		if r.Short != nil {
 			for _, s := range r.Short.Servers {
-				b.add(s.Server, s.HPServer)
+				add(s.Server, s.HPServer)
 			}
 		}
 		for i := range r.Partitions {
 			p := &r.Partitions[i]
-			b.add(p.Primary, p.HPPrimary)
+			add(p.Primary, p.HPPrimary)
 			for a, h := range p.EachSecondary {
-				b.add(a, h)
+				add(a, h)
 			}
 		}
 	case *proto.ListNodesResponse:
 		for _, n := range r.Infos {
-			b.add(n.Node, n.HPNode)
+			add(n.Node, n.HPNode)
 		}
 	}
+	return moved
 }
 
-func (b *book) add(ip proto.RPCAddress, name proto.HostPort) {
-	if known, ok := b.ips[name]; !name.IsValid() || ok && known == ip {
-		return
+func (b *book) add(ip proto.RPCAddress, name proto.HostPort) (moved bool) {
+	if !name.IsValid() || !ip.IsValid() {
+		return false
 	}
 	if b.ips == nil || len(b.ips) > maxEntries {
-		b.ips, b.hosts = map[proto.HostPort]proto.RPCAddress{}, map[string]proto.HostPort{}
+		b.ips, b.hosts, b.owners = map[proto.HostPort]proto.RPCAddress{}, map[string]proto.HostPort{}, map[proto.RPCAddress]claim{}
 	}
-	b.ips[name], b.hosts[name.Host] = ip, name
+	if old := b.ips[name]; old != ip {
+		if c := b.owners[old]; c.name == name || c.shared {
+			delete(b.owners, old)
+		}
+		b.ips[name], b.hosts[name.Host], moved = ip, name, old.IsValid()
+	}
+	c := b.owners[ip]
+	b.owners[ip] = claim{name, b.responses, c.shared || c.response == b.responses && c.name != name}
+	return moved
+}
+
+// OwnAddress returns the IP address that the server at an advertised address has reported, if
+// any. A connection from before a change must be closed: it may lead to the address's next owner.
+func (b *book) OwnAddress(address string) netip.Addr {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	name, _ := proto.ParseAddress(address)
+	return b.ips[b.mainAddress(name)].AddrPort().Addr()
+}
+
+// mainAddress returns the advertised address of a server, given that or the one of an event loop.
+func (b *book) mainAddress(name proto.HostPort) proto.HostPort {
+	if _, known := b.ips[name]; known {
+		return name
+	}
+	return b.hosts[name.Host]
 }
 
 func (b *book) isVerified(fact string) bool {
@@ -109,10 +149,7 @@ func (b *book) find(address string) server {
 		name = named
 	}
 	s := server{advertised: name.String(), identities: []string{name.Host}}
-	main := name
-	if _, known := b.ips[name]; !known {
-		main = b.hosts[name.Host] // name has the port of an event loop
-	}
+	main := b.mainAddress(name)
 	if ip := b.ips[main]; ip.IsValid() && b.nameOf(ip) == main {
 		s.own = ip.AddrPort().Addr()
 		s.ip = net.JoinHostPort(s.own.String(), strconv.Itoa(int(name.Port)))
@@ -121,17 +158,10 @@ func (b *book) find(address string) server {
 	return s
 }
 
-// nameOf returns the advertised address of the only server with an IP address. Several servers can
-// report the same: Debian maps each machine's own name to 127.0.1.1.
-func (b *book) nameOf(ip proto.RPCAddress) (name proto.HostPort) {
-	for n, known := range b.ips {
-		if known != ip || !ip.IsValid() {
-			continue
-		}
-		if name.IsValid() {
-			return proto.HostPort{}
-		}
-		name = n
+// nameOf returns the advertised address of the only server with an IP address, if there is one.
+func (b *book) nameOf(ip proto.RPCAddress) proto.HostPort {
+	if c := b.owners[ip]; !c.shared {
+		return c.name
 	}
-	return name
+	return proto.HostPort{}
 }

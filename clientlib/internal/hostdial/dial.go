@@ -40,7 +40,8 @@ func (d *Dialer) Connect(ctx context.Context, address string) (net.Conn, error) 
 	lookUp, cancel := shareOf(ctx, 4)
 	found, err := d.Resolve(lookUp, host)
 	cancel()
-	if slices.Contains(found, s.own.String()) {
+	// A loopback address of a server that is elsewhere would lead to a server on this machine.
+	if slices.Contains(found, s.own.String()) || err == nil && s.own.IsLoopback() {
 		return d.open(ctx, s.advertised, s.identities)
 	}
 	first, second := s.advertised, s.ip

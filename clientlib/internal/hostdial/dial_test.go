@@ -120,7 +120,8 @@ func TestConnectReachesTheAdvertisedServer(t *testing.T) {
 		{"same name in another cluster", db1, m{"db1": "10.9.0.1"}, m{"10.9.0.1": "10.9.0.1", "10.0.0.1": "10.0.0.1"}, "db1:1", "db1:1 10.0.0.1:1", "10.0.0.1"},
 		{"only the other cluster", db1, m{"db1": "10.9.0.1"}, m{"10.9.0.1": "10.9.0.1"}, "db1:1", "db1:1 10.0.0.1:1", "leads to another server"},
 		{"server down", db1, m{"db1": "10.0.0.1"}, nil, "db1:1", "db1:1", "dial db1:1"},
-		{"shared loopback address", []string{"db1=127.0.1.1", "db2=127.0.1.1"}, m{"db2": "10.0.0.2"}, m{"127.0.1.1": "127.0.1.1"}, "db2:1", "db2:1", "dial db2:1"},
+		{"shared loopback address", []string{"db1=127.0.1.1", "db2=127.0.1.1"}, nil, m{"127.0.1.1": "127.0.1.1"}, "db2:1", "db2:1", "no such host"},
+		{"remote loopback address", []string{"db2=127.0.1.1"}, m{"db2": "10.0.0.2"}, m{"127.0.1.1": "127.0.1.1"}, "db2:1", "db2:1", "dial db2:1"},
 		{"name with IPv6 only", []string{"db1=fd00::1"}, m{"db1": "fd00::1"}, m{"fd00::1": "fd00::1"}, "db1:1", "db1:1", "fd00::1"},
 		{"IPv6 address", []string{"fd00::1=fd00::1"}, nil, m{"fd00::1": "fd00::1"}, "[fd00::1]:1", "[fd00::1]:1", "fd00::1"},
 		{"IPv4 address", []string{"10.0.0.1=10.0.0.1"}, nil, flat, "10.0.0.1:1", "10.0.0.1:1", "10.0.0.1"},
@@ -157,6 +158,18 @@ func TestNameIsVerifiedAgainWhenItMoves(t *testing.T) {
 			t.Errorf("reached %s", own)
 		}
 	})
+}
+
+func TestReusedIPAddressBelongsToItsLatestOwner(t *testing.T) {
+	n := &network{servers: map[string]string{"10.0.0.1": "10.0.0.1"}}
+	d := n.dialer("db1=10.0.0.1")
+	d.Learn(&proto.ListNodesResponse{Infos: []proto.NodeInfo{{Node: packed("10.0.0.1:1"), HPNode: proto.NewHostPort("db2", 1)}}})
+	if _, err := connect(t, d, "db2:1"); err != nil {
+		t.Errorf("the new owner: %v", err)
+	}
+	if own, err := connect(t, d, "db1:1"); err == nil {
+		t.Errorf("the former owner was taken to be at %s", own)
+	}
 }
 
 func TestCertificateNamesTheServer(t *testing.T) {

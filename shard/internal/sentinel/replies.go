@@ -105,8 +105,8 @@ func (v *View) answerAbout(master Server, sub, name string, w *resp.Writer) {
 				"master-link-down-time", "0", "master-link-status", "ok", "master-host", master.Host,
 				"master-port", master.port(), "slave-priority", "100", "slave-repl-offset", "0"}
 			if sub == "slaves" {
-				// Predis fails on a replica whose ROLE is "master". Up to release 3.4.2 it takes the
-				// fifth field for the flags, and so skips this one; other clients go by the name.
+				// Predis fails on a replica whose ROLE is "master". Up to release 3.4.2 it takes
+				// the fifth field for the flags, and so skips this one; other clients use names.
 				fields = slices.Insert(fields, 0, "replication-link", "disconnected")
 			}
 			s.describe(w, s.name(), fields...)

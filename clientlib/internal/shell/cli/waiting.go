@@ -20,8 +20,8 @@ import (
 const MetaRefusalTimeout = time.Second
 
 const (
-	// quietTime is how long a command runs before its waits are reported to a file or pipe. A reader
-	// of JSON may merge both outputs, so there the time exceeds the default timeout.
+	// quietTime is how long a command runs before its waits are reported to a file or pipe. A
+	// reader of JSON may merge both outputs, so there the time exceeds the default timeout.
 	quietTime     = 3 * time.Second
 	quietTimeJSON = time.Minute
 	// noteInterval is the least time between two notes.

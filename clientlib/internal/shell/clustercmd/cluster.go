@@ -216,8 +216,8 @@ func action(kind proto.ConfigType, target, node string) (proto.ProposalAction, e
 	return a, nil
 }
 
-// parseNode reads "host:port" into the two forms in which addresses travel. An IPv4 address has no host form: servers
-// would look for a node that calls itself so.
+// parseNode reads "host:port" into the two forms in which addresses travel. An IPv4 address has no
+// host form: servers would look for a node that calls itself so.
 func parseNode(s string) (proto.RPCAddress, proto.HostPort, error) {
 	hp, ok := proto.ParseAddress(s)
 	if !ok {
