@@ -168,16 +168,16 @@ cluster_name = %[3]q
 			node + fmt.Sprintf("data_dir = %q\n", filepath.Join(s.Data, "meta")) + p.peers() + p.secured
 	}
 	for i, r := range p.replicas {
-		text := fmt.Sprintf(head, Replica, r.host, s.Name) + fmt.Sprintf("metas = %s\n", p.metaList()) +
-			s.node(r.host, r.serve) + fmt.Sprintf("data_dirs = [%q]\n", filepath.Join(s.Data, "replica"))
+		text := fmt.Sprintf(head, Replica, r.host, s.Name) + fmt.Sprintf("metas = %s\n", p.metaList())
+		if ports.copies != 0 { // not last, because scripts append keys of [node] or [redis]
+			text += fmt.Sprintf("\n[replication]\ntransfer_listen = %q\n", s.listen(r.host, ports.copies))
+		}
+		text += s.node(r.host, r.serve) + fmt.Sprintf("data_dirs = [%q]\n", filepath.Join(s.Data, "replica"))
 		if ports.shards != 0 {
 			text += fmt.Sprintf("shard_port_base = %d # and one more port for each further CPU\n", ports.shards)
 		}
 		if len(s.Zones) > 0 {
 			text += fmt.Sprintf("zone = %q\n", s.Zones[i])
-		}
-		if ports.copies != 0 {
-			text += fmt.Sprintf("\n[replication]\ntransfer_listen = %q\n", s.listen(r.host, ports.copies))
 		}
 		if s.RedisPort != 0 {
 			text += fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [\"%s\"]\n", s.listen(r.host, s.RedisPort), strings.Join(s.RedisTables, `", "`))

@@ -98,16 +98,16 @@ func startSite(t *testing.T, flags []string) (address string) {
 	site, box, first := t.TempDir(), t.TempDir(), 2+rand.IntN(250)
 	hosts := []string{fmt.Sprint("127.0.0.", first), fmt.Sprint("127.0.0.", first+1), fmt.Sprint("127.0.0.", first+2)}
 	printed := runOnebox(t, append(append([]string{"init", "--out", site, "--data", "/site", "--redis-port", port}, flags...), hosts...)...)
-	for kind, leases := range map[string]string{
-		"meta":    "[failure_detection]\ngrace = \"1m\"\n",
-		"replica": "[replication]\nlease = \"50s\"\ngrace = \"1m\"\n",
+	for kind, leases := range map[string]*strings.Replacer{
+		"meta":    strings.NewReplacer("[node]\n", "[failure_detection]\ngrace = \"1m\"\n[node]\n"),
+		"replica": strings.NewReplacer("[replication]\n", "[replication]\nlease = \"50s\"\ngrace = \"1m\"\n"),
 	} {
 		for i, host := range hosts {
 			text, err := os.ReadFile(filepath.Join(site, host, kind+".toml"))
 			must(t, err)
 			dir := filepath.Join(box, fmt.Sprint(kind, i+1))
 			must(t, os.Mkdir(dir, 0o755))
-			local := strings.Replace(string(text), `"/site/`+kind+`"`, `"data"`, 1) + leases
+			local := leases.Replace(strings.Replace(string(text), `"/site/`+kind+`"`, `"data"`, 1))
 			must(t, os.WriteFile(filepath.Join(dir, kind+".toml"), []byte(local), 0o644))
 		}
 	}
