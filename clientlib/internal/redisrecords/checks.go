@@ -11,6 +11,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 )
 
 // CheckAndSet is CheckAndMutate with one write. The options must not be nil.
@@ -30,8 +31,7 @@ func (t Table) CheckAndSet(ctx context.Context, key, checkSortKey []byte, check 
 // maxAttempts bounds the transactions of a conditional write that other writers abort.
 const maxAttempts = 1000
 
-// CheckAndMutate watches the key, tests the condition, and runs the mutations as a transaction. It
-// starts over if the key has changed meanwhile. The options must not be nil.
+// CheckAndMutate runs the mutations as a transaction under WATCH. The options must not be nil.
 func (t Table) CheckAndMutate(ctx context.Context, key, checkSortKey []byte, check clientlib.CheckType, operand []byte,
 	mutations []clientlib.Mutation, o *clientlib.CheckAndMutateOptions) (*clientlib.CheckAndMutateResult, error) {
 	if len(mutations) == 0 {
@@ -50,26 +50,38 @@ func (t Table) CheckAndMutate(ctx context.Context, key, checkSortKey []byte, che
 	if _, err := commonType(sortKeys); err != nil {
 		return nil, err
 	}
+	r := &clientlib.CheckAndMutateResult{}
+	_, err := t.writeIf(ctx, key, commands, func() (bool, error) {
+		value, err := t.Get(ctx, key, checkSortKey)
+		if err != nil {
+			return false, err
+		}
+		if o.ReturnCheckValue {
+			r.CheckValueReturned, r.CheckValueExist, r.CheckValue = true, value != nil, value
+		}
+		r.MutateSucceed, err = holds(check, operand, value)
+		return r.MutateSucceed, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// writeIf runs commands as a transaction if a condition on the key holds, and otherwise returns no
+// replies. It starts over if the key changes between the two.
+func (t Table) writeIf(ctx context.Context, key []byte, commands []wholekey.Command, condition func() (bool, error)) ([]resp.Reply, error) {
 	for range maxAttempts {
 		watch, err := t.remote(key).Watch(ctx)
 		if err != nil {
 			return nil, err
 		}
-		value, err := t.Get(ctx, key, checkSortKey)
-		if err != nil {
+		if ok, err := condition(); !ok || err != nil {
 			return nil, err
 		}
-		r := &clientlib.CheckAndMutateResult{}
-		if o.ReturnCheckValue {
-			r.CheckValueReturned, r.CheckValueExist, r.CheckValue = true, value != nil, value
-		}
-		if r.MutateSucceed, err = holds(check, operand, value); err == nil && r.MutateSucceed {
-			_, err = t.remote(key).Once(ctx, append([]wholekey.Command{watch}, commands...)...)
-		}
-		if err == nil {
-			return r, nil
-		} else if !errors.Is(err, wholekey.ErrModified) {
-			return nil, err
+		replies, err := t.remote(key).Once(ctx, append([]wholekey.Command{watch}, commands...)...)
+		if !errors.Is(err, wholekey.ErrModified) {
+			return replies, err
 		}
 	}
 	return nil, fmt.Errorf("other clients changed the key during each of %d attempts, nothing was written", maxAttempts)

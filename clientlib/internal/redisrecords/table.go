@@ -95,20 +95,30 @@ func (t Table) read(ctx context.Context, key []byte, want string, commands ...wh
 	return r, t.explain(ctx, key, want, err)
 }
 
+// write runs commands on a key of one type. Those for strings, such as DEL and SET, would accept
+// any type, so they run under WATCH. The type stays unchecked for a user who may only write.
 func (t Table) write(ctx context.Context, key []byte, want string, commands ...wholekey.Command) ([]resp.Reply, error) {
+	if want == String && !t.AnyType {
+		r, err := t.writeIf(ctx, key, commands, func() (bool, error) { return true, t.guardString(ctx, key) })
+		if !errors.Is(err, proto.ErrACLDeny) {
+			return r, err
+		}
+	}
+	return t.writeOnce(ctx, key, want, commands...)
+}
+
+// writeOnce is write for commands that check the key's type themselves.
+func (t Table) writeOnce(ctx context.Context, key []byte, want string, commands ...wholekey.Command) ([]resp.Reply, error) {
 	r, err := t.remote(key).Once(ctx, commands...)
 	return r, t.explain(ctx, key, want, err)
 }
 
-// guardString precedes commands such as DEL and SET, which would accept a key of any type. The type
-// stays unchecked for a user who may only write.
+// guardString refuses a key that exists and is not a string.
 func (t Table) guardString(ctx context.Context, key []byte) error {
 	if t.AnyType {
 		return nil
 	}
 	switch has, err := t.Type(ctx, key); {
-	case errors.Is(err, proto.ErrACLDeny):
-		return nil
 	case err != nil || has == None || has == String:
 		return err
 	default:
@@ -195,9 +205,6 @@ func (t Table) Expire(ctx context.Context, key, sortKey []byte, ttl time.Duratio
 		r, err := t.write(ctx, key, Hash, command)
 		return err == nil && r[0].At(0).Int() != replyAbsent, err
 	}
-	if err := t.guardString(ctx, key); err != nil {
-		return false, err
-	}
 	commands := []wholekey.Command{wholekey.Words("PEXPIRE", key, millis(ttl))}
 	if ttl == 0 { // PERSIST replies 0 also for a key without an expiry
 		commands = []wholekey.Command{wholekey.Words("EXISTS", key), wholekey.Words("PERSIST", key)}
@@ -208,7 +215,7 @@ func (t Table) Expire(ctx context.Context, key, sortKey []byte, ttl time.Duratio
 
 // Incr runs INCRBY or HINCRBY.
 func (t Table) Incr(ctx context.Context, key, sortKey []byte, increment int64) (int64, error) {
-	r, err := t.write(ctx, key, typeFor(sortKey), either("INCRBY", "HINCRBY", key, sortKey, increment))
+	r, err := t.writeOnce(ctx, key, typeFor(sortKey), either("INCRBY", "HINCRBY", key, sortKey, increment))
 	if err != nil {
 		return 0, err
 	}
@@ -264,9 +271,6 @@ func delCommand(key []byte, sortKeys ...[]byte) wholekey.Command {
 // change runs commands that write or delete sort keys, of which there is at least one.
 func (t Table) change(ctx context.Context, key []byte, sortKeys [][]byte, commands ...wholekey.Command) error {
 	want, err := commonType(sortKeys)
-	if want == String {
-		err = t.guardString(ctx, key)
-	}
 	if err == nil {
 		_, err = t.write(ctx, key, want, commands...)
 	}
