@@ -15,7 +15,7 @@ import (
 func TestClientsBehindMappedPortsOutliveTheirServer(t *testing.T) {
 	testcluster.ShortLeases(t)
 	if !allFrameworks() {
-		t.Skip("runs with " + envFrameworks + "=all")
+		t.Skip("installs PHP and Python clients, so it runs only with " + envFrameworks + "=all")
 	}
 	php, python := testenv.Program(t, "php"), installPythonFrom(t, "glide.txt")
 	predis := install(t, "predis-1.1.10", []string{"apt-get", "download", "php-predis=1.1.10-2"}, []string{"sh", "-c", "dpkg -x *.deb ."})
