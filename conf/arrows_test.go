@@ -62,96 +62,96 @@ var arrows = map[string][]string{
 
 	// The rooms of a replica server. shard puts them together; none imports shard or a row below
 	// its own.
-	"engine/receipt":           {"engine", "netcore/proto"},
-	"engine/watch":             {"netcore/proto"},
-	"engine/rrdb":              {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
-	"netcore/resp":             {},
-	"engine/redis/keystore":    {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":             {"engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis/script":      {"netcore/resp"},
-	"engine/redis/rdb":         {"engine/redis/keystore"},
-	"shard/internal/tableenv":  {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
-	"shard/internal/transfer":  {"netcore/disk", "netcore/lane", "netcore/proto"},
-	"shard/internal/datadir":   {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
-	"shard/internal/apply":     {"shard/internal/datadir", "consensus", "engine", "netcore/proto"},
-	"shard/internal/logwriter": {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
-	"shard/internal/transport": {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
-	"shard/internal/watchdog":  {"shard/internal/datadir", "netcore/proto", "netcore/health/stall"},
-	"shard/internal/readiness": {},
-	"shard/internal/portcheck": {"shard/internal/readiness", "clientlib/route", "netcore/health/problem", "netcore/proto"},
-	"shard/internal/sentinel":  {"shard/internal/readiness", "netcore/proto", "netcore/resp"},
-	"shard/internal/hotkey":    {"engine", "netcore/proto"},
-	"shard/internal/meter":     {"netcore/metric", "netcore/proto"},
-	"shard/internal/slowlog":   {"netcore/resp", "shard/internal/meter", "shard/internal/datadir", "engine", "netcore/proto"},
-	"shard/internal/membudget": {"netcore/loop", "netcore/proto"},
-	"shard/internal/session": {
-		"shard/internal/membudget", "shard/internal/meter", "shard/internal/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
+	"engine/receipt":                         {"engine", "netcore/proto"},
+	"engine/watch":                           {"netcore/proto"},
+	"engine/rrdb":                            {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"netcore/resp":                           {},
+	"engine/redis/keystore":                  {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis":                           {"engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis/script":                    {"netcore/resp"},
+	"engine/redis/rdb":                       {"engine/redis/keystore"},
+	"shard/internal/request/tableenv":        {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
+	"shard/internal/copies/transfer":         {"netcore/disk", "netcore/lane", "netcore/proto"},
+	"shard/internal/storage/datadir":         {"consensus/mutlog", "engine", "engine/encryption", "netcore/disk", "netcore/proto", "netcore/clustertime", "netcore/clusterversion"},
+	"shard/internal/request/apply":           {"shard/internal/storage/datadir", "consensus", "engine", "netcore/proto"},
+	"shard/internal/request/logwriter":       {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
+	"shard/internal/network/transport":       {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
+	"shard/internal/storage/watchdog":        {"shard/internal/storage/datadir", "netcore/proto", "netcore/health/stall"},
+	"shard/internal/observability/readiness": {},
+	"shard/internal/observability/portcheck": {"shard/internal/observability/readiness", "clientlib/route", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/redis/sentinel":          {"shard/internal/observability/readiness", "netcore/proto", "netcore/resp"},
+	"shard/internal/observability/hotkey":    {"engine", "netcore/proto"},
+	"shard/internal/observability/meter":     {"netcore/metric", "netcore/proto"},
+	"shard/internal/observability/slowlog":   {"netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
+	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
+	"shard/internal/request/session": {
+		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
-	"shard/internal/auth":      {"engine/redis", "shard/internal/datadir", "shard/internal/session", "engine/encryption", "netcore/..."},
-	"shard/internal/fairshare": {},
-	"shard/internal/turnqueue": {"shard/internal/fairshare", "shard/internal/membudget", "shard/internal/session", "netcore/proto"},
-	"shard/internal/readlane":  {"shard/internal/membudget", "shard/internal/fairshare", "netcore/lane", "netcore/proto", "shard/internal/tokenbucket"},
-	"shard/internal/lookup":    {"shard/internal/fairshare", "shard/internal/readlane", "shard/internal/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
-	"shard/internal/monitor":   {"shard/internal/fairshare", "shard/internal/overload", "shard/internal/transport", "shard/internal/membudget", "shard/internal/datadir", "shard/internal/hotkey", "shard/internal/meter", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/request/auth":          {"engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
+	"shard/internal/limits/fairshare":      {},
+	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
+	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
+	"shard/internal/request/lookup":        {"shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
+	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "consensus/mutlog", "engine/...", "netcore/..."},
 
-	"shard/internal/receiptstore": {"shard/internal/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
+	"shard/internal/request/receiptstore": {"shard/internal/storage/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
 
-	"shard/internal/recovery": {"shard/internal/receiptstore", "shard/internal/apply", "shard/internal/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
+	"shard/internal/storage/recovery": {"shard/internal/request/receiptstore", "shard/internal/request/apply", "shard/internal/storage/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
-	"shard/internal/relay": {"engine/rrdb", "clientlib/route", "shard/internal/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
-	"shard/internal/catchup": {
-		"shard/internal/datadir", "shard/internal/receiptstore", "shard/internal/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
+	"shard/internal/network/relay": {"engine/rrdb", "clientlib/route", "shard/internal/request/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
+	"shard/internal/copies/catchup": {
+		"shard/internal/storage/datadir", "shard/internal/request/receiptstore", "shard/internal/copies/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
-	"shard/internal/writepath":  {"engine/watch", "engine/receipt", "shard/internal/fairshare", "shard/internal/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/session", "shard/internal/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
-	"shard/internal/compaction": {"shard/internal/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
-	"shard/internal/filterpass": {"shard/internal/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
+	"shard/internal/request/writepath":  {"engine/watch", "engine/receipt", "shard/internal/limits/fairshare", "shard/internal/limits/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/request/session", "shard/internal/request/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
+	"shard/internal/network/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
+	"shard/internal/storage/compaction": {"shard/internal/request/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
+	"shard/internal/storage/filterpass": {"shard/internal/request/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
 
 	"shard/admin": {
-		"shard/internal/auth", "shard/internal/compaction", "shard/internal/datadir", "shard/internal/slowlog", "shard/internal/hotkey", "shard/internal/metalink", "shard/internal/meter", "shard/internal/monitor", "shard/internal/session",
-		"shard/internal/transfer", "shard/internal/readiness", "shard/internal/receiptstore", "shard/redisserver", "netcore/...",
+		"shard/internal/request/auth", "shard/internal/storage/compaction", "shard/internal/storage/datadir", "shard/internal/observability/slowlog", "shard/internal/observability/hotkey", "shard/internal/network/metalink", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/request/session",
+		"shard/internal/copies/transfer", "shard/internal/observability/readiness", "shard/internal/request/receiptstore", "shard/redisserver", "netcore/...",
 	},
 
-	// shard/internal/backup sends checkpoints away and brings them back; shard/internal/archive does so with logs.
-	"shard/internal/backup":  {"shard/internal/datadir", "consensus/mutlog", "engine/...", "netcore/..."},
-	"shard/internal/archive": {"shard/internal/backup", "shard/internal/datadir", "consensus", "consensus/mutlog", "engine/...", "netcore/..."},
+	// shard/internal/copies/backup sends checkpoints away and brings them back; shard/internal/copies/archive does so with logs.
+	"shard/internal/copies/backup":  {"shard/internal/storage/datadir", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/copies/archive": {"shard/internal/copies/backup", "shard/internal/storage/datadir", "consensus", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
-	"shard/internal/routes": {"clientlib/route", "netcore/proto"},
+	"shard/internal/network/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
-		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/membudget", "shard/internal/databases", "shard/internal/routes", "shard/internal/blocking", "shard/internal/pubsub", "engine/geoindex",
-		"shard/internal/inspect", "shard/internal/tracking", "shard/internal/readiness", "shard/internal/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
+		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes", "shard/internal/redis/blocking", "shard/internal/redis/pubsub", "engine/geoindex",
+		"shard/internal/redis/inspect", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
-	"shard/internal/databases":   {},
-	"shard/internal/tokenbucket": {},
-	"shard/internal/blocking":    {},
-	"shard/internal/inspect":     {"engine/redis", "engine/redis/keystore", "shard/internal/membudget", "shard/internal/slowlog"},
-	"shard/internal/pubsub":      {"shard/internal/databases", "shard/internal/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/fairshare", "shard/internal/membudget"},
-	"shard/internal/tracking":    {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/membudget", "shard/internal/databases", "shard/internal/routes"},
-	"shard/internal/identity":    {"shard/internal/datadir", "netcore/clusterversion", "netcore/proto"},
-	"shard/internal/health":      {"shard/internal/meter", "shard/internal/monitor", "shard/internal/readiness", "shard/internal/recovery", "engine", "netcore/..."},
-	"shard/internal/overload":    {"netcore/health/problem", "netcore/proto"},
-	"shard/internal/encrypt":     {"shard/internal/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
-	"shard/internal/redisport": {
-		"clientlib/admin", "shard/internal/databases",
-		"shard/internal/auth", "shard/internal/blocking", "shard/internal/duplicate", "shard/internal/fairshare", "shard/internal/membudget",
-		"shard/internal/health", "shard/internal/inspect", "shard/internal/pubsub", "shard/internal/readiness", "shard/internal/sentinel", "shard/internal/tracking",
-		"shard/internal/relay", "shard/internal/routes", "shard/internal/session", "shard/internal/transport", "shard/internal/writepath", "shard/redisserver", "engine/...", "netcore/...",
+	"shard/internal/redis/databases":      {},
+	"shard/internal/limits/tokenbucket":   {},
+	"shard/internal/redis/blocking":       {},
+	"shard/internal/redis/inspect":        {"engine/redis", "engine/redis/keystore", "shard/internal/limits/membudget", "shard/internal/observability/slowlog"},
+	"shard/internal/redis/pubsub":         {"shard/internal/redis/databases", "shard/internal/redis/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/limits/fairshare", "shard/internal/limits/membudget"},
+	"shard/internal/redis/tracking":       {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes"},
+	"shard/internal/network/identity":     {"shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},
+	"shard/internal/observability/health": {"shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/storage/recovery", "engine", "netcore/..."},
+	"shard/internal/limits/overload":      {"netcore/health/problem", "netcore/proto"},
+	"shard/internal/storage/encrypt":      {"shard/internal/storage/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
+	"shard/internal/redis/redisport": {
+		"clientlib/admin", "shard/internal/redis/databases",
+		"shard/internal/request/auth", "shard/internal/redis/blocking", "shard/internal/copies/duplicate", "shard/internal/limits/fairshare", "shard/internal/limits/membudget",
+		"shard/internal/observability/health", "shard/internal/redis/inspect", "shard/internal/redis/pubsub", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "shard/internal/redis/tracking",
+		"shard/internal/network/relay", "shard/internal/network/routes", "shard/internal/request/session", "shard/internal/network/transport", "shard/internal/request/writepath", "shard/redisserver", "engine/...", "netcore/...",
 	},
-	"shard/internal/reaper":     {"shard/internal/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
-	"shard/internal/migration":  {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/mutlog", "engine", "engine/rocks", "netcore/disk", "netcore/proto"},
-	"shard/internal/offline":    {"shard/internal/datadir", "shard/internal/recovery", "consensus", "consensus/driver", "engine/rocks", "netcore/health/problem", "netcore/proto"},
-	"shard/internal/changefeed": {"shard/internal/duplicate", "shard/internal/session", "consensus/mutlog", "engine", "netcore/proto"},
+	"shard/internal/redis/reaper":      {"shard/internal/request/readlane", "engine/...", "netcore/clustertime", "netcore/proto"},
+	"shard/internal/storage/migration": {"shard/internal/storage/datadir", "shard/internal/storage/recovery", "consensus", "consensus/mutlog", "engine", "engine/rocks", "netcore/disk", "netcore/proto"},
+	"shard/internal/storage/offline":   {"shard/internal/storage/datadir", "shard/internal/storage/recovery", "consensus", "consensus/driver", "engine/rocks", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/copies/changefeed": {"shard/internal/copies/duplicate", "shard/internal/request/session", "consensus/mutlog", "engine", "netcore/proto"},
 
-	// shard/internal/duplicate makes a replica server a client of other clusters.
-	"shard/internal/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis/keystore"},
+	// shard/internal/copies/duplicate makes a replica server a client of other clusters.
+	"shard/internal/copies/duplicate": {"engine/rrdb", "clientlib", "consensus/mutlog", "engine", "netcore/proto", "netcore/clustertime", "netcore/clusterversion", "engine/redis/keystore"},
 
-	// shard/internal/bulkload makes it a client of its own cluster.
-	"shard/internal/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/backup", "shard/internal/datadir", "clientlib", "engine", "engine/redis/keystore", "engine/rocks", "engine/rrdb", "netcore/..."},
+	// shard/internal/copies/bulkload makes it a client of its own cluster.
+	"shard/internal/copies/bulkload": {"engine/format/...", "engine/objstore", "shard/internal/copies/backup", "shard/internal/storage/datadir", "clientlib", "engine", "engine/redis/keystore", "engine/rocks", "engine/rrdb", "netcore/..."},
 
-	// shard/bulkfiles makes the files that shard/internal/bulkload fetches; it is a tool, and knows no
+	// shard/bulkfiles makes the files that shard/internal/copies/bulkload fetches; it is a tool, and knows no
 	// server.
 	"shard/bulkfiles": {"engine/format/...", "engine/objstore", "engine", "engine/rocks", "netcore/..."},
 
@@ -160,20 +160,20 @@ var arrows = map[string][]string{
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/redissim": {
-		"shard/sim", "shard/redisserver", "shard/internal/blocking", "shard/internal/inspect", "shard/internal/relay", "shard/internal/routes",
-		"shard/internal/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch",
+		"shard/sim", "shard/redisserver", "shard/internal/redis/blocking", "shard/internal/redis/inspect", "shard/internal/network/relay", "shard/internal/network/routes",
+		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch",
 		"netcore/...",
 	},
 	"shard/sim/dupsim": {
-		"shard/sim", "shard/internal/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
-		"engine/redis", "engine/redis/keystore", "shard/internal/reaper", "shard/internal/readlane", "netcore/clusterversion", "netcore/resp",
+		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
+		"engine/redis", "engine/redis/keystore", "shard/internal/redis/reaper", "shard/internal/request/readlane", "netcore/clusterversion", "netcore/resp",
 	},
 
 	"metasvc":                       {"metasvc/...", "netcore/..."},
 	"metasvc/core":                  {"metasvc/core/...", "netcore/access", "netcore/clusterversion", "netcore/health/loadreport", "netcore/proto", "netcore/invariant", "metasvc/internal/balance", "metasvc/state", "metasvc/internal/replicacheck"},
 	"metasvc/internal/replicacheck": {"netcore/health/integrity", "netcore/proto"},
 	"netcore/health/integrity":      {"netcore/proto"},
-	"shard/internal/scrub":          {"engine/rocks", "engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
+	"shard/internal/storage/scrub":  {"engine/rocks", "engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/health/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"netcore/clusterversion", "metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
@@ -260,7 +260,7 @@ var arrows = map[string][]string{
 var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/overload", "shard/internal/readiness", "shard/internal/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 
@@ -377,7 +377,7 @@ func TestImportArrows(t *testing.T) {
 func TestRulesCanFail(t *testing.T) {
 	for _, c := range []struct{ from, to string }{
 		{"netcore/loop", "engine"}, {"netcore/proto", "netcore/loop"}, {"consensus", "netcore/disk"}, {"engine/rocks", "consensus"},
-		{"shard", "conf"}, {"metasvc/core", "netcore/loop"}, {"metasvc/state", "metasvc/core"}, {"clientlib", "netcore/loop"}, {"engine/rrdb", "metasvc"}, {"shard/internal/datadir", "shard"}, {"conf", "netcore/proto"},
+		{"shard", "conf"}, {"metasvc/core", "netcore/loop"}, {"metasvc/state", "metasvc/core"}, {"clientlib", "netcore/loop"}, {"engine/rrdb", "metasvc"}, {"shard/internal/storage/datadir", "shard"}, {"conf", "netcore/proto"},
 	} {
 		if rule, ok := ruleFor(c.from); !ok || permitted(rule, c.to) {
 			t.Errorf("%s may import %s", c.from, c.to)

@@ -26,7 +26,7 @@ var localClockUsers = map[string][]string{
 	},
 	"its readings are used only for durations, by their monotonic part": {
 		"engine/objstore/progress.go", "engine/redis/script/machine.go", "engine/rocks/reclaim.go", "engine/rocks/sweep.go",
-		"netcore/access/audit/audit.go", "shard/internal/transfer/budget.go", "metasvc/internal/journal/election.go",
+		"netcore/access/audit/audit.go", "shard/internal/copies/transfer/budget.go", "metasvc/internal/journal/election.go",
 		"metasvc/internal/admincmd/replay.go", "netcore/internal/insecure/visitors.go", "netcore/login/attempts.go",
 		"netcore/login/kerberos/ticket.go", "netcore/loop/turn.go", "netcore/health/problem/registry.go", "shard/maintenance.go",
 	},
@@ -35,7 +35,7 @@ var localClockUsers = map[string][]string{
 		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go",
 	},
 	"it makes a unique name, which no rule reads as a time": {
-		"engine/objstore/hdfs.go", "shard/internal/catchup/learners.go", "shard/internal/datadir/aside.go", "shard/node.go",
+		"engine/objstore/hdfs.go", "shard/internal/copies/catchup/learners.go", "shard/internal/storage/datadir/aside.go", "shard/node.go",
 	},
 	"it dates a log line or a sample of metrics": {
 		"engine/rocks/shim_log.cc", "netcore/metric/export/apache.go", "shard/admin/perfcounters.go",

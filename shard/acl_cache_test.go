@@ -9,7 +9,7 @@ import (
 	"pegasus/engine/encryption"
 	"pegasus/netcore/access"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/request/auth"
 )
 
 // readBook reads the ACL cache of a test node, encrypted or not.

@@ -9,10 +9,10 @@ import (
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
 	"pegasus/shard/admin"
-	"pegasus/shard/internal/compaction"
-	"pegasus/shard/internal/hotkey"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/observability/hotkey"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/compaction"
 	"pegasus/shard/redisserver"
 )
 

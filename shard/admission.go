@@ -11,8 +11,8 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/tableenv"
 )
 
 // configureTable takes over a table's description. It is idempotent.

@@ -11,7 +11,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // quietStore answers every get with one value and takes every write, without a thought and without memory.

@@ -9,7 +9,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // Replicas fail, move to other disks, are copied, closed and opened again in any order, while

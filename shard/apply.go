@@ -10,9 +10,9 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/apply"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // step drives consensus by one event and carries out its effects in their order: append to the

@@ -9,9 +9,9 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/offline"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/offline"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // A replica leaves its place in two ways. One that failed is moved aside with its reason, so that what is damaged can be looked at

@@ -10,7 +10,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // servingAlone starts a server with the primary of partition 1.0. Its meta then falls silent, so

@@ -15,13 +15,13 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/archive"
-	"pegasus/shard/internal/backup"
-	"pegasus/shard/internal/duplicate"
-	"pegasus/shard/internal/metalink"
+	"pegasus/shard/internal/copies/archive"
+	"pegasus/shard/internal/copies/backup"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/network/metalink"
 )
 
-// Package shard/internal/backup makes backups on its own goroutines. Shards supply the checkpoints;
+// Package shard/internal/copies/backup makes backups on its own goroutines. Shards supply the checkpoints;
 // orders and answers pass through the link to the meta servers.
 
 func (n *Node) newBackups() *backup.Server {

@@ -6,7 +6,7 @@ import (
 
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // Serving costs what a request costs apart from sockets and storage: frame, admission, the turn, the reply. One operation is

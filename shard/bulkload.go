@@ -8,12 +8,12 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/bulkload"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/copies/bulkload"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/request/session"
 )
 
-// Package shard/internal/bulkload fetches the files of a bulk load. They reach the loops as writes:
+// Package shard/internal/copies/bulkload fetches the files of a bulk load. They reach the loops as writes:
 // either of records, or a single write that makes all members ingest their files.
 
 func (n *Node) newLoads() *bulkload.Server {

@@ -9,9 +9,9 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/duplicate"
-	"pegasus/shard/internal/identity"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/network/identity"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // configured holds a replica's configuration from meta, and the part of it that is on disk. The

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/transport"
+	"pegasus/shard/internal/network/transport"
 )
 
 // asInACrowd has a server choose its neighbours, and spare beacons, as if there were thousands.

@@ -8,7 +8,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // twoDisks are data directories of the tests' node: the first is that of the fixture.

@@ -3,8 +3,8 @@ package shard
 import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/admin"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/request/session"
 )
 
 // serve handles a request for a partition of this shard. The request's views die when serve returns.

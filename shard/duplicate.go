@@ -14,9 +14,9 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/duplicate"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/request/session"
 )
 
 // duplicationState is a partition's state for sending to and receiving from other clusters.

@@ -8,8 +8,8 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // manualTimerHost leaves it to the test to run the scheduler's next check.

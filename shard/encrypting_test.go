@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/slowlog"
 )
 
 func TestLogOfAnEncryptingServerHasNoKeys(t *testing.T) {

@@ -7,14 +7,14 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/archive"
-	"pegasus/shard/internal/auth"
-	"pegasus/shard/internal/bulkload"
-	"pegasus/shard/internal/changefeed"
-	"pegasus/shard/internal/duplicate"
-	"pegasus/shard/internal/offline"
-	"pegasus/shard/internal/readlane"
-	"pegasus/shard/internal/tracking"
+	"pegasus/shard/internal/copies/archive"
+	"pegasus/shard/internal/copies/bulkload"
+	"pegasus/shard/internal/copies/changefeed"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/redis/tracking"
+	"pegasus/shard/internal/request/auth"
+	"pegasus/shard/internal/request/readlane"
+	"pegasus/shard/internal/storage/offline"
 )
 
 // features holds the per-loop state of the packages beside the data path. They see the shard as a

@@ -13,8 +13,8 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // A server that may not open as many files as its stores have says so, and changes nothing: with a

@@ -16,8 +16,8 @@ import (
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 func testOptions(t testing.TB, dir string, shards int, metas ...string) Options {

@@ -2,7 +2,7 @@ package shard
 
 import (
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // requestBatch and replyBatch are what passes between shards: requests that came to another shard

@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/apply"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // hotMember is a member of a group of three, driven by hand: what it sends leads nowhere, what the

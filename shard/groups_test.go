@@ -15,7 +15,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 var part0 = proto.GPID{App: 1}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/observability/monitor"
 )
 
 // What is counted in a replica comes out of the snapshot that ends a period, once.

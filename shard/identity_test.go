@@ -5,7 +5,7 @@ import (
 
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 func TestPeerIdentityIsChecked(t *testing.T) {

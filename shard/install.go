@@ -10,8 +10,8 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/catchup"
-	"pegasus/shard/internal/receiptstore"
+	"pegasus/shard/internal/copies/catchup"
+	"pegasus/shard/internal/request/receiptstore"
 )
 
 // installation replaces a learner's store with a checkpoint from another server: fetch it next to

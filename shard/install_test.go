@@ -7,7 +7,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A table is dropped while the checkpoint of a learner takes the place of its store. What the

@@ -13,8 +13,8 @@ import (
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/scrub"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/storage/scrub"
 )
 
 // Package scrub finds corruption, and the meta leader decides about repairs. This file connects

@@ -6,7 +6,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // A server must introduce itself first, and only as itself. A frame without an introduction, or of

@@ -9,7 +9,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/readlane"
+	"pegasus/shard/internal/request/readlane"
 )
 
 // Blocking work runs in a lane, and its result returns to the loop as a message.

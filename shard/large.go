@@ -7,7 +7,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 	"pegasus/shard/redisserver"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // lastResort revives a replica whose log is damaged, once an operator has accepted the loss; see

@@ -7,8 +7,8 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/catchup"
-	"pegasus/shard/internal/transfer"
+	"pegasus/shard/internal/copies/catchup"
+	"pegasus/shard/internal/copies/transfer"
 )
 
 // What consensus wants done for learning; package catchup does what blocks.

@@ -6,8 +6,8 @@ import (
 
 	"pegasus/netcore/clustertime/boottime"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/transport"
-	"pegasus/shard/internal/watchdog"
+	"pegasus/shard/internal/network/transport"
+	"pegasus/shard/internal/storage/watchdog"
 )
 
 // nodeLeases are the leases of the server with their clock. It implements transport.Server.

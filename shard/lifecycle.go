@@ -8,9 +8,9 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/receiptstore"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/request/receiptstore"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // assignment is meta's word on tables and configurations, for one shard. With complete set it names everything that the

@@ -10,7 +10,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/logwriter"
+	"pegasus/shard/internal/request/logwriter"
 )
 
 func (sh *Shard) newLogWriter(name string) *logwriter.Writer {

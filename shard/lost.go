@@ -7,9 +7,9 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/identity"
-	"pegasus/shard/internal/metalink"
+	"pegasus/shard/internal/network/identity"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A lost replica is a replica that this server should have and does not find: its disk is missing,

@@ -10,7 +10,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // crashBefore has the node crash and start again, after prepare has worked on its directories. The

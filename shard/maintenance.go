@@ -12,9 +12,9 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/health"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/observability/health"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // tickInterval is how often a shard looks after what no event reminds it of: expired scans, flushed decrees, log space.

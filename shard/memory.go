@@ -3,7 +3,7 @@ package shard
 import (
 	"pegasus/engine/redis/script"
 	"pegasus/engine/rrdb"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // maxKernelUnsent limits the socket memory of a slow reader, which the budget does not see and a

@@ -15,8 +15,8 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/session"
 )
 
 const (

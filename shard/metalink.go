@@ -8,8 +8,8 @@ import (
 
 	"pegasus/consensus/split"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/identity"
-	"pegasus/shard/internal/metalink"
+	"pegasus/shard/internal/network/identity"
+	"pegasus/shard/internal/network/metalink"
 )
 
 // The link to the meta leader belongs to shard 0. Other shards send their messages through it, and

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/slowlog"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/tableenv"
 )
 
 // However requests are mixed, what runs count is what counting them one at a time does.

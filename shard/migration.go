@@ -11,8 +11,8 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/engine"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/migration"
-	"pegasus/shard/internal/scrub"
+	"pegasus/shard/internal/storage/migration"
+	"pegasus/shard/internal/storage/scrub"
 )
 
 // move is a secondary on its way to another data directory. It implements migration.Replica.

@@ -12,9 +12,9 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/lookup"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/writepath"
+	"pegasus/shard/internal/request/lookup"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
 )
 
 // actor is a member of a group of three that changes roles, whose disk is full now and then, and that is asked for records all the

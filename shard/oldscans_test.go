@@ -5,7 +5,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/relay"
+	"pegasus/shard/internal/network/relay"
 )
 
 // A client that scans the partitions which a table had before it was split gets an error that makes

@@ -14,7 +14,7 @@ import (
 
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A replica that finds its disk full and the reserve gone when the server starts after a crash

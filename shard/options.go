@@ -17,9 +17,9 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/timelimit"
 	"pegasus/netcore/tlsconn"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/transport"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/transport"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // Options configure a node. The zero value is not usable; package conf holds the defaults and their reasons.

@@ -14,9 +14,9 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 func (c *cluster) page(path string) (status int, body string) {

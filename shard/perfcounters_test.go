@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 type perfAnswer struct {

@@ -6,9 +6,9 @@ import (
 	"net"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/health"
-	"pegasus/shard/internal/portcheck"
-	"pegasus/shard/internal/transfer"
+	"pegasus/shard/internal/copies/transfer"
+	"pegasus/shard/internal/observability/health"
+	"pegasus/shard/internal/observability/portcheck"
 )
 
 // startPortChecks connects package portcheck to the dialers and relays that real requests use.

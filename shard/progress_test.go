@@ -8,7 +8,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // These tests demand progress while a fault lasts, or right after it ends, with no restart or

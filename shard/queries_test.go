@@ -10,7 +10,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // admin sends an RPC of the admin plane to a node and decodes its answer.

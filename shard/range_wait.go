@@ -8,8 +8,8 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/session"
 )
 
 // A read with large results must reserve reply memory before it finishes; see package membudget. A

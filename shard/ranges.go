@@ -9,10 +9,10 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/readlane"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/readlane"
+	"pegasus/shard/internal/request/session"
 )
 
 // A range read starts on the loop with a small budget and looks in memory only. What is short and warm is answered there and

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/request/tableenv"
 )
 
 // A throttle counts per wall-clock second. Rejected units are not counted, and no request waits

@@ -9,8 +9,8 @@ import (
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
-	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/redisport"
+	"pegasus/shard/internal/observability/readiness"
+	"pegasus/shard/internal/redis/redisport"
 )
 
 func withRedisPort(t *testing.T) func(*Options) {

@@ -9,12 +9,12 @@ import (
 	"pegasus/engine/rowcache"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/lookup"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/readlane"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/writepath"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/lookup"
+	"pegasus/shard/internal/request/readlane"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
 )
 
 // getCall is a get or ttl that waits for what is looked up. Its key is at the same index of the

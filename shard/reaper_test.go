@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/reaper"
+	"pegasus/shard/internal/redis/reaper"
 )
 
 // reaperRig is a primary whose cluster time the test sets.

@@ -7,7 +7,7 @@ import (
 
 	"pegasus/engine/receipt"
 	"pegasus/netcore/clusterversion"
-	"pegasus/shard/internal/receiptstore"
+	"pegasus/shard/internal/request/receiptstore"
 )
 
 // replicaReceipts connects the receipt table of a replica to the life of its store.

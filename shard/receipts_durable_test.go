@@ -16,7 +16,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/heldport"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // increment is an INCR by one that has an ID, and its original reply.

@@ -10,9 +10,9 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/recovery"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/request/tableenv"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // recover restores what is on the disks and gives it to the shards. The loops do not run yet.

@@ -9,10 +9,10 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/blocking"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/redisport"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/redis/blocking"
+	"pegasus/shard/internal/redis/inspect"
+	"pegasus/shard/internal/redis/redisport"
+	"pegasus/shard/internal/request/session"
 	"pegasus/shard/redisserver"
 )
 

@@ -9,10 +9,10 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/relay"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/network/relay"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/request/session"
 )
 
 func (sh *Shard) newRelays() *relay.Relays {

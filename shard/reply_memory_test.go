@@ -9,7 +9,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // fillRange writes records of a hash key and returns the arguments of a multi_get for all of them.

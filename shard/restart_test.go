@@ -13,7 +13,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 func fill(cl *testClient, app, partitions int32, n int, value string) {

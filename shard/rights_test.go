@@ -19,7 +19,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/admin"
-	"pegasus/shard/internal/auth"
+	"pegasus/shard/internal/request/auth"
 )
 
 // role is a test user: a name and its grants on the table "t".

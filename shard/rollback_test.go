@@ -9,9 +9,9 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/recovery"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/request/tableenv"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // rolledBackGroup stops a group of two and restores one server to the time before its last ten

@@ -11,7 +11,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // tightLog has room for six segments, so that half of it is soon in use.

@@ -12,7 +12,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/scrub"
+	"pegasus/shard/internal/storage/scrub"
 )
 
 // BenchmarkGetDuringScrub compares the p99 of gets over TCP while the server is otherwise idle,

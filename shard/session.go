@@ -7,7 +7,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/tlsconn"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 var (

@@ -14,9 +14,9 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/lookup"
-	"pegasus/shard/internal/migration"
+	"pegasus/shard/internal/request/lookup"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/migration"
 )
 
 // leased is a LeaseView in which every lease is good.

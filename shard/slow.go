@@ -11,10 +11,10 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/slowlog"
-	"pegasus/shard/internal/writepath"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
 )
 
 // explain makes the entry of a request that was slow, or traced, and gives it to whom it concerns.

@@ -13,8 +13,8 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/slowlog"
 )
 
 // slowest returns the stage that took most and checks that the stages are all of the time.

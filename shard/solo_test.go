@@ -19,11 +19,11 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/bulkload"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/receiptstore"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/copies/bulkload"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/request/receiptstore"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // solo is one shard without sockets, driven by hand: the test decides when a turn ends, when a log write and when a read in

@@ -9,8 +9,8 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // lacksSpace reports whether writes must be refused because a member has no space for them.

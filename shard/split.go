@@ -10,7 +10,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/relay"
+	"pegasus/shard/internal/network/relay"
 )
 
 // Package consensus/split defines a partition split and makes its decisions. This file drives it on

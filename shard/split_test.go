@@ -10,7 +10,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A replica that a configuration has ever named is not a leftover of an abandoned split.

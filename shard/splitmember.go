@@ -11,9 +11,9 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/offline"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/datadir"
+	"pegasus/shard/internal/storage/offline"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // memberSplit is a replica's part in a split, as a member of the parent.

@@ -10,7 +10,7 @@ import (
 	"pegasus/engine/mem"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/apply"
+	"pegasus/shard/internal/request/apply"
 )
 
 // goesOn has the store take writes again and works off what was kept.

@@ -9,7 +9,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/lane"
-	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/observability/monitor"
 )
 
 // Version and Commit are what the node calls itself in /version and in the remote command version. The build sets them.

@@ -7,8 +7,8 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/health"
-	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/observability/health"
+	"pegasus/shard/internal/observability/monitor"
 )
 
 // What the node tells meta of its disks and of what every replica costs.

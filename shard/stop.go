@@ -7,9 +7,9 @@ import (
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/recovery"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // Stop ends the node in the order that loses nothing and waits for nothing in vain: refuse new requests, let what is in flight

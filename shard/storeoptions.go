@@ -4,9 +4,9 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/bulkload"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/copies/bulkload"
+	"pegasus/shard/internal/request/tableenv"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 func (n *Node) storeOptions(p *partition) rocks.Options {

@@ -10,7 +10,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/compaction"
+	"pegasus/shard/internal/storage/compaction"
 )
 
 var only = proto.GPID{App: 1}

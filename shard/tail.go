@@ -10,8 +10,8 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/apply"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // Closing a replica, because its table was dropped or it left its group, must lose nothing that it

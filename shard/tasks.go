@@ -6,8 +6,8 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/apply"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // Package driver decides the lifecycle of a replica and the steps of each task. This file carries

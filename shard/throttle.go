@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/tableenv"
-	"pegasus/shard/internal/tokenbucket"
+	"pegasus/shard/internal/limits/tokenbucket"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/tableenv"
 )
 
 // This file enforces a table's rate limits on its replicas. A table's limit is shared

@@ -8,7 +8,7 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/tableenv"
+	"pegasus/shard/internal/request/tableenv"
 )
 
 // env sets one environment of table 1 with one partition and waits until the replica has it.

@@ -7,7 +7,7 @@ import (
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // newSoloAtDefaultLimits returns a primary whose tests backdate requests in place of waiting.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/slowlog"
 )
 
 // Every kind of data request can be traced, and does what it says.

@@ -7,9 +7,9 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/redisport"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/tracking"
+	"pegasus/shard/internal/redis/redisport"
+	"pegasus/shard/internal/redis/tracking"
+	"pegasus/shard/internal/request/session"
 )
 
 // This file connects package tracking to the loops and the primaries.

@@ -9,9 +9,9 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/identity"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/transport"
+	"pegasus/shard/internal/network/identity"
+	"pegasus/shard/internal/network/transport"
+	"pegasus/shard/internal/request/session"
 )
 
 // What other replica servers say, and how their connections and leases are put together with the

@@ -5,9 +5,9 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/turnqueue"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/turnqueue"
+	"pegasus/shard/internal/request/session"
 )
 
 // Tables take turns on a loop; see package fairshare. This file connects the data path to it.

@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/request/session"
 )
 
 // admissionCase is a request that the admission rule must cover.

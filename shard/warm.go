@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
+	"pegasus/shard/internal/observability/meter"
 )
 
 // With many partitions every request finds what it needs of its partition in no cache, and waits for one line of memory after the

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
+	"pegasus/shard/internal/observability/meter"
 )
 
 const cacheLine = 64

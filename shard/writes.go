@@ -10,9 +10,9 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/writepath"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
 )
 
 // writing is what the mutations of a shard share: scratch and free lists, so that the steady state

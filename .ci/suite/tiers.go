@@ -31,14 +31,14 @@ var (
 
 	// longest packages start first, so that none of them runs alone at the end.
 	longest = []string{
-		"shard", "engine/rocks", "shard/sim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/transfer",
+		"shard", "engine/rocks", "shard/sim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/copies/transfer",
 		e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
 	}
 
 	// shared packages start no goroutine, but their objects are handed between goroutines.
 	shared = []string{
-		"shard", "netcore/access/audit", "netcore/httpfront", "netcore/loop/mailbox", "netcore/peer", "shard/internal/logwriter",
-		"shard/internal/readlane", "shard/redisserver", "shard/internal/transport",
+		"shard", "netcore/access/audit", "netcore/httpfront", "netcore/loop/mailbox", "netcore/peer", "shard/internal/request/logwriter",
+		"shard/internal/request/readlane", "shard/redisserver", "shard/internal/network/transport",
 	}
 )
 

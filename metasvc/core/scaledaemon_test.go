@@ -162,7 +162,7 @@ func peerFrame(kind proto.PeerKind, msg any) []byte {
 	return proto.FinishPeerFrame(proto.Marshal(b, msg), mark)
 }
 
-// play has a server come again and again, as shard/internal/metalink does.
+// play has a server come again and again, as shard/internal/network/metalink does.
 func (c *crowd) play(ctx context.Context, x *simServer, hello []byte, first time.Duration) {
 	for pause(ctx, first); ctx.Err() == nil; pause(ctx, time.Duration(helloPause)) {
 		if conn, err := net.DialTimeout("tcp", c.address, time.Duration(helloPatience)); err == nil {

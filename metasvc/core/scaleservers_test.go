@@ -32,7 +32,7 @@ type simServer struct {
 const (
 	beaconPeriod = simSecond
 	statusPeriod = 3 * simSecond
-	// What shard/internal/metalink does when there is no answer: it hangs up, the later the more
+	// What shard/internal/network/metalink does when there is no answer: it hangs up, the later the more
 	// often that has happened, and comes again.
 	helloPatience, helloPause = 3 * simSecond, simSecond / 2
 	patienceGrows             = 4

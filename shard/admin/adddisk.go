@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A data directory that is added while the node runs takes new replicas at once. It is not written into the configuration: who adds

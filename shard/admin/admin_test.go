@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/hotkey"
+	"pegasus/shard/internal/observability/hotkey"
 )
 
 func TestDisksToAdd(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // Auditor writes an audit record for one client, whose name and address it adds. It may be called

@@ -9,7 +9,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/tlsconn"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // Client is a group of connections with the same host, user and kind.

@@ -13,9 +13,9 @@ import (
 
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
-	"pegasus/shard/internal/session"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // Remote commands (RPC_CLI_CLI_CALL) are for people and their scripts: a name, arguments, a text as the answer. Names and forms are

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"pegasus/netcore/health/diagnose"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/session"
 )
 
 // diagnosticsCommand supplies this server's part of a support bundle.

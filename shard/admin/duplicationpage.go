@@ -6,7 +6,7 @@ import (
 
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/monitor"
+	"pegasus/shard/internal/observability/monitor"
 )
 
 // duplicationStatus is the status of a duplication in one partition.

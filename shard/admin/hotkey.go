@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/hotkey"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/observability/hotkey"
+	"pegasus/shard/internal/request/session"
 )
 
 // Hot-key detection on request (RPC_DETECT_HOTKEY), see package hotkey. Apache Pegasus narrows down

@@ -7,7 +7,7 @@ import (
 
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/hotkey"
+	"pegasus/shard/internal/observability/hotkey"
 )
 
 // A detection of hot keys as a page, for the console: GET /hotkey tells how it stands, POST with action=start or stop begins and

@@ -7,8 +7,8 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/auth"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/request/auth"
+	"pegasus/shard/internal/request/session"
 )
 
 // HTTP on the server's port. A page is rendered in a lane, off the loops, because it may have any

@@ -13,9 +13,9 @@ import (
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/meter"
-	"pegasus/shard/internal/monitor"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/observability/slowlog"
 )
 
 // page is one of them. make is called in the lane of pages.

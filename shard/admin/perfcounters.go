@@ -8,8 +8,8 @@ import (
 
 	"slices"
 
-	"pegasus/shard/internal/monitor"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/request/session"
 )
 
 // perfMatcher builds a filter from a command's arguments. Without arguments it matches everything.

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/monitor"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/observability/monitor"
+	"pegasus/shard/internal/request/session"
 )
 
 // progress holds a replica's decrees and those confirmed by other clusters. Apache Pegasus also

@@ -4,7 +4,7 @@ import (
 	"net/url"
 
 	"pegasus/netcore/httpfront"
-	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/observability/readiness"
 )
 
 func (s *Server) readyPage(*httpfront.Request, url.Values) httpfront.Response {

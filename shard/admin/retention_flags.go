@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"pegasus/netcore/httpfront"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // retentionFlags returns the Apache Pegasus flags for how long quarantined, garbage and migrated

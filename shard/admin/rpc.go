@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/metalink"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/request/session"
 )
 
 // handler returns the handler of an RPC that operators and Apache meta servers send to replica

@@ -29,7 +29,7 @@ import (
 	"pegasus/netcore/testenv/heldport"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 const servers = 3

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"pegasus/conf"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // giveUpDisk declares a missing directory of this server permanently lost.

@@ -11,7 +11,7 @@ import (
 	"pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
 	"pegasus/netcore/disk"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // masters returns the master keys that the configuration names.

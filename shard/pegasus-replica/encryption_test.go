@@ -11,7 +11,7 @@ import (
 	"pegasus/conf"
 	"pegasus/engine/encryption"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // A check of the configuration refuses a master key that does not open the data that is there.

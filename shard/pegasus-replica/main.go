@@ -27,7 +27,7 @@ import (
 	"pegasus/netcore/loop/timerslack"
 	"pegasus/netcore/timelimit"
 	"pegasus/shard"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // stopTimeout bounds a clean stop; what it cuts short is replayed from the log at the next start.

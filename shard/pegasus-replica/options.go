@@ -12,7 +12,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
 	"pegasus/shard"
-	"pegasus/shard/internal/datadir"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 func windowOf(c *conf.Replica) consensus.Limits {

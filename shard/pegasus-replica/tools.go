@@ -13,7 +13,7 @@ import (
 	"text/tabwriter"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/recovery"
+	"pegasus/shard/internal/storage/recovery"
 )
 
 // The offline tools look at the files of a server and change nothing; bulk_files makes some for a

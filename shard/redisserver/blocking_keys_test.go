@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"pegasus/shard/internal/blocking"
+	"pegasus/shard/internal/redis/blocking"
 )
 
 func TestCommandBlocksOnTheMostKeys(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/blocking"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/redis/blocking"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // world is one primary with several clients, on a clock that the test advances. Requests reach the

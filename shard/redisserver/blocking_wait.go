@@ -12,7 +12,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/blocking"
+	"pegasus/shard/internal/redis/blocking"
 )
 
 // A blocked command alternates between attempts and waits at the primaries of its keys; package

@@ -8,8 +8,8 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/routes"
 )
 
 // Call is a request to a partition.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 // Connections belong to different event loops, so each publishes a copy of its state for the other

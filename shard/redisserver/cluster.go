@@ -13,8 +13,8 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/routes"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 // The Redis Cluster topology. In a slot-layout table a slot belongs to one partition: its primary

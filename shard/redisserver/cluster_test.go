@@ -7,8 +7,8 @@ import (
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
-	"pegasus/shard/internal/routes"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 // announce gives a server the ID 2, the Redis address "self:2" and peers.

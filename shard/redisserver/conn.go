@@ -17,11 +17,11 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/databases"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/routes"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/observability/readiness"
+	"pegasus/shard/internal/redis/databases"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 // Host is the interface that a connection needs from its event loop.

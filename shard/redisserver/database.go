@@ -5,8 +5,8 @@ import (
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/databases"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/databases"
 )
 
 // database is the table that a connection has selected.

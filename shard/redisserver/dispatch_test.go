@@ -11,7 +11,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // The tests in this file walk the whole command table. In their commands "@" is a hash tag.

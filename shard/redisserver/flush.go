@@ -7,7 +7,7 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
 )
 
 const flushDisabled = "ERR flushing is disabled on this server, see redis.flush in its configuration: " +

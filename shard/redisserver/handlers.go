@@ -3,7 +3,7 @@ package redisserver
 import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // handler is the port's code for an entry of the command table. It is kept here because package

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 // infoSections are the sections of INFO in their order.

@@ -7,7 +7,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 // A table with the single layout presents all servers as one Redis, so the commands that describe

@@ -14,9 +14,9 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/pubsub"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/slowlog"
+	"pegasus/shard/internal/redis/inspect"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 func newInspection(address string, timers inspect.Timers) *inspect.Loop {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // An invalidation must not overtake the reply to the read that it concerns, or the client would

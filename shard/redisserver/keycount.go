@@ -10,7 +10,7 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
 )
 
 // Tables keep no key count, and clients send INFO whenever they connect. So each INFO advances a

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 var errKilled = errors.New("a client sent CLIENT KILL")

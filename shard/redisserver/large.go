@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/engine/redis"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 const (

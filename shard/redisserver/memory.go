@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // ReplyMemory is the part of a Host that accounts for the memory of replies.

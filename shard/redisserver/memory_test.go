@@ -8,7 +8,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 func (h *fakeHost) Crowded() bool          { return false }

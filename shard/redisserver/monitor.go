@@ -13,7 +13,7 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 func init() { handle(map[string]handler{"monitor": {run: startMonitor}}) }

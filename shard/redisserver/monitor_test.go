@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 var monitorTime = regexp.MustCompile(`(?m)^\+\d{10}\.\d{6} `)

@@ -21,8 +21,8 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 // partition models a partition as clients see it: writes are evaluated in order of arrival, and

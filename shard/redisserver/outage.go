@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
 )
 
 // outage remembers the timeouts of a connection for the commands that were waiting behind them.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // A subscriber that falls behind makes the publishers wait until it has caught up, so that a burst

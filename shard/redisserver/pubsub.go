@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // The subscriber's side of Pub/Sub; see package pubsub. PUBLISH is a data command.

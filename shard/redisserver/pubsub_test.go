@@ -8,9 +8,9 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/fairshare"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // hubLoop implements pubsub.Loop.

@@ -3,7 +3,7 @@ package redisserver
 import (
 	"time"
 
-	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/observability/readiness"
 )
 
 // state returns the readiness of the server.

@@ -8,7 +8,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // Replies that many commands share.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // scriptCache holds the scripts and libraries that this server has seen. The table's records are

@@ -11,7 +11,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/databases"
+	"pegasus/shard/internal/redis/databases"
 )
 
 // SELECT, and the list of the databases that exist. Package databases has the rule for their numbers.

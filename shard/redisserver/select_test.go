@@ -7,7 +7,7 @@ import (
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/databases"
+	"pegasus/shard/internal/redis/databases"
 )
 
 // newUnansweredHost has the listed table t, and meta servers that never list the other databases.

@@ -9,9 +9,9 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/pubsub"
-	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/observability/readiness"
+	"pegasus/shard/internal/redis/pubsub"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 // The port also answers as a Sentinel; see package sentinel. Its events bypass the hubs, so they

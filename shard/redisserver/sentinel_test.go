@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/readiness"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/observability/readiness"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 var (

@@ -2,7 +2,7 @@ package redisserver
 
 import (
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/pubsub"
+	"pegasus/shard/internal/redis/pubsub"
 )
 
 // The Sentinel listener is for clients that check whether a Sentinel is one. It has the commands of

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/sentinel"
+	"pegasus/shard/internal/redis/sentinel"
 )
 
 func TestSentinelListenerIsOnlyASentinel(t *testing.T) {

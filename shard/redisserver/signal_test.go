@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/readiness"
+	"pegasus/shard/internal/observability/readiness"
 )
 
 // hangUp stands for a connection that is closed in place of a reply.

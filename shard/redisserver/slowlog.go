@@ -8,7 +8,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 func init() {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/slowlog"
+	"pegasus/shard/internal/observability/slowlog"
 )
 
 func TestSlowLogShowsAndResetsEntriesByTable(t *testing.T) {

@@ -1,6 +1,6 @@
 package redisserver
 
-import "pegasus/shard/internal/inspect"
+import "pegasus/shard/internal/redis/inspect"
 
 // tally counts the commands of a connection in the counters of its loop. It reads no clock: the
 // loop's latest reading is that of the turn, or of the reads or writes that it has just answered.

@@ -5,8 +5,8 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/tracking"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/redis/tracking"
 )
 
 // The connection's side of client-side caching; see package tracking.

@@ -6,7 +6,7 @@ import (
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/tracking"
+	"pegasus/shard/internal/redis/tracking"
 )
 
 // CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR.

@@ -9,8 +9,8 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/membudget"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/routes"
 )
 
 // transaction holds the commands queued since MULTI. Those with keys go to one primary as one

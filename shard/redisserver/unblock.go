@@ -8,7 +8,7 @@ import (
 
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 const unblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"

@@ -7,7 +7,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/netcore/resp"
-	"pegasus/shard/internal/inspect"
+	"pegasus/shard/internal/redis/inspect"
 )
 
 func init() { handle(map[string]handler{"waitaof": {run: waitAOF, queue: waitAOF}}) }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/membudget"
+	"pegasus/shard/internal/limits/membudget"
 )
 
 // queueHost is a primary that executes one request after another, and sheds those that wait too

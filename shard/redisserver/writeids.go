@@ -7,7 +7,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
 )
 
 // Every write gets an ID, with which a primary recognizes a repeated attempt. So a write whose

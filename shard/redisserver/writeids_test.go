@@ -15,7 +15,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/routes"
+	"pegasus/shard/internal/network/routes"
 )
 
 // failoverHost is a cluster with write IDs whose partitions have real receipts. A primary executes

@@ -63,7 +63,7 @@ var elsewhere = []struct{ begins, reason string }{
 	{"helm ", "needs Kubernetes"},
 	{"kubectl ", "needs Kubernetes"},
 	{"pegasus-shell upgrade", "TestUpgrade"},
-	{"pegasus-replica --config FILE --disk-gone", "needs a lost disk; tests of shard/internal/datadir"},
+	{"pegasus-replica --config FILE --disk-gone", "needs a lost disk; tests of shard/internal/storage/datadir"},
 	{"pegasus-replica mlog_dump --detailed --input=DIR", "needs undecided writes; TestLastWriteIsSavedBeforeLearning"},
 	{"pegasus-meta --config FILE", "needs lost metas; tests of metasvc and clientlib/e2e/faults"},
 	{"discard_unknown_table", "needs lost metas; TestLostMetaStateReusesNothing"},

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"pegasus/netcore/clustertime"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/sim"
 )
 

@@ -2,7 +2,7 @@ package dupsim
 
 import (
 	"pegasus/netcore/clustertime"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/sim"
 )
 

@@ -10,7 +10,7 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/readlane"
+	"pegasus/shard/internal/request/readlane"
 )
 
 // tickReapers gives the servers' own reapers their tick, and schedules itself again.

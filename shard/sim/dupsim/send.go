@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
 )
 
 // Pauses of a client of another cluster, and how long it waits for one answer.

@@ -7,8 +7,8 @@ import (
 	"pegasus/consensus"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/duplicate"
-	"pegasus/shard/internal/reaper"
+	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/redis/reaper"
 	"pegasus/shard/sim"
 )
 

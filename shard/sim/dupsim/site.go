@@ -6,7 +6,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/engine"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/sim"
 )
 

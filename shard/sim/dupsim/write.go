@@ -11,7 +11,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/duplicate"
+	"pegasus/shard/internal/copies/duplicate"
 )
 
 // writing is the part of a partition that accepts writes from clients and from other clusters. It

@@ -10,8 +10,8 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/redis/inspect"
+	"pegasus/shard/internal/request/session"
 	"pegasus/shard/redisserver"
 )
 

@@ -16,7 +16,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
-	"pegasus/shard/internal/blocking"
+	"pegasus/shard/internal/redis/blocking"
 )
 
 // partition is a replica group.

@@ -16,10 +16,10 @@ import (
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/timelimit"
-	"pegasus/shard/internal/inspect"
-	"pegasus/shard/internal/relay"
-	"pegasus/shard/internal/routes"
-	"pegasus/shard/internal/session"
+	"pegasus/shard/internal/network/relay"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/inspect"
+	"pegasus/shard/internal/request/session"
 	"pegasus/shard/redisserver"
 )
 

@@ -1,0 +1,139 @@
+package auth
+
+import (
+	"time"
+
+	"pegasus/engine/redis"
+	"pegasus/netcore/access"
+	"pegasus/netcore/access/audit"
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/request/session"
+)
+
+// TableACL authorizes the requests to one partition of a table. It belongs to the loop.
+type TableACL struct {
+	Table  access.Table
+	memory access.PermissionCache
+	redis  redis.Inspector
+}
+
+// Describe updates the table's name and access list.
+func (p *TableACL) Describe(app *proto.AppInfo) {
+	p.Table = access.TableOf(app.AppName, app.Envs)
+	p.memory.Reset()
+}
+
+// Allows reports whether a principal may make a request for the records of the partition. tables
+// has the settings of the tables by their ID.
+func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Request, tables map[int32]proto.TableSettings) bool {
+	need := req.Code.Need()
+	if need.On != proto.ScopeTable || g.Unrestricted(who) {
+		return true
+	}
+	rules := g.Rules()
+	have := p.memory.Rights(rules, who, &p.Table)
+	switch {
+	case have&need.Right == 0 && req.Code == proto.CodeDuplicate:
+		t := tables[req.GPID.App]
+		return rules.AdmitsCluster(who, p.Table.Name, t.Shared || len(t.Duplications) > 0)
+	case have&need.Right == 0:
+		return false
+	case have&proto.RightRead != 0:
+		return true
+	case req.Code == proto.CodeRedisWrite:
+		return !p.redis.NeedsRead(req.Args)
+	}
+	// With Ranger policies, Apache Pegasus asks only for WRITE for its own operations.
+	return rules.ByRanger() || !revealsData(req)
+}
+
+// revealsData reports whether the reply to a write depends on a stored value. A comparison does,
+// even if the value is not returned: repeated comparisons find it by bisection.
+func revealsData(req *proto.Request) bool {
+	switch req.Code {
+	case proto.CodeIncr:
+		return true
+	case proto.CodeCheckAndSet:
+		var r proto.CheckAndSetRequest
+		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty
+	case proto.CodeCheckAndMutate:
+		var r proto.CheckAndMutateRequest
+		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty
+	}
+	return false
+}
+
+// May authorizes an RPC or remote command that concerns no table's records, and sends the denial.
+func (a *Shard) May(c *session.Call, need proto.Need, action, target string) bool {
+	if a.Guard == nil || a.Guard.May(c.Who, need, access.Table{}) {
+		return true
+	}
+	a.Replies.Fail(c, proto.ErrACLDeny)
+	a.AuditDenial(&c.Dest, action, target)
+	return false
+}
+
+// refusal identifies a denial, so that retries are audited only once.
+type refusal struct {
+	who            *access.Principal
+	ref            loop.Ref // the connection of an unauthenticated client
+	shard          proto.ShardID
+	action, target string
+}
+
+const (
+	// denialAuditInterval is the minimum interval between audit records of the same denial.
+	denialAuditInterval = time.Minute
+	maxRefused          = 1 << 10
+)
+
+// AuditDenial audits a denied request. The record is written on the loop that owns the session,
+// which knows the client's address.
+func (a *Shard) AuditDenial(d *session.Dest, action, target string) {
+	if a.Audit == nil {
+		return
+	}
+	r, now := refusal{who: d.Who, action: action, target: target}, a.Loop.Now()
+	if d.Who == nil {
+		r.ref, r.shard = d.Ref, d.Shard
+	}
+	if at, ok := a.refused[r]; ok && now-at < int64(denialAuditInterval) {
+		return
+	}
+	if len(a.refused) >= maxRefused || a.refused == nil {
+		a.refused = map[refusal]int64{}
+	}
+	a.refused[r] = now
+	home, ref, who := a.Other(d.Shard), d.Ref, d.Who
+	home.Loop.Post(func() {
+		home.sessionAuditor(ref, who)(audit.Record{Action: action, Target: target, Outcome: audit.Refused})
+	})
+}
+
+// Auditor returns the function that writes audit records for a client at an address.
+func (a *Shard) Auditor(who *access.Principal, from string) func(audit.Record) {
+	return func(r audit.Record) {
+		r.Who, r.From = who, from
+		a.Audit.Write(r)
+	}
+}
+
+// sessionAuditor is Auditor for a session of this loop, which may have ended.
+func (a *Shard) sessionAuditor(ref loop.Ref, who *access.Principal) func(audit.Record) {
+	from := ""
+	if s := a.Loop.Session(ref); s != nil {
+		from = s.RemoteAddr
+	}
+	return a.Auditor(who, from)
+}
+
+// AuditorOf is Auditor for the client of a request, which may have come from another loop.
+func (a *Shard) AuditorOf(d *session.Dest) func(audit.Record) {
+	home, ref, who := a.Other(d.Shard), d.Ref, d.Who
+	if home == a {
+		return a.sessionAuditor(ref, who)
+	}
+	// Only the loop that has the session knows its address.
+	return func(r audit.Record) { home.Loop.Post(func() { home.sessionAuditor(ref, who)(r) }) }
+}

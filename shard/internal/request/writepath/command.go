@@ -1,0 +1,300 @@
+package writepath
+
+import (
+	"bytes"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/receipt"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
+)
+
+// A Redis command may read any number of records, and their keys may depend on other records. It is
+// first evaluated on the loop, against memory and with a budget. If that fails it is evaluated in a
+// lane, while nothing is in flight and the partition's later writes wait in the queue, so that the
+// store does not change.
+
+const (
+	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
+	commandBudget = 4000
+	// mostRecords limits the records that a write command may visit, because later writes wait.
+	mostRecords = keystore.MaxRecords
+	// mostTracked is the number of records above which a command's writes are not indexed in the
+	// overlay, which would hold the loop. Later commands wait for their commit instead.
+	mostTracked = 2000
+)
+
+// Keys implements keystore.Flight.
+func (w *Window) Keys() *keystore.KeyIndex {
+	if w.overlay == nil {
+		return nil
+	}
+	return w.overlay.keys()
+}
+
+// prefetchCommand adds the records that a command certainly needs to the batch, and returns the
+// index of the first.
+func (w *Writer) prefetchCommand(q *Queued, gets *engine.GetBatch) int {
+	at := gets.Len()
+	w.Shard.lastKey = redis.Reads(w.Queue.Args(q), w.Shard.lastKey, &w.Shard.work, func(key []byte) { gets.Add(key) })
+	q.until = gets.Len()
+	return at
+}
+
+// evaluateCommand runs a REDIS_WRITE on the loop. done is false if it must be evaluated in a lane,
+// or if a read failed with err.
+func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
+	var req proto.RedisRequest
+	if req.DecodeArgs(w.Queue.Args(q)) != nil {
+		w.Shard.Replies.Silence(&q.Call.Dest)
+		return nil, true
+	}
+	work := w.workOnLoop()
+	work.Looked, work.From, work.To = gets, at, q.until
+	work.Evaluate(&req)
+	if err, done = w.endOnLoop(q, work); done {
+		w.addCommand(q, work, &req)
+	}
+	return err, done
+}
+
+// workOnLoop prepares the loop's Work for an evaluation.
+func (w *Writer) workOnLoop() *redis.Work {
+	work := &w.Shard.work
+	work.Env, work.Store, work.Flight = w.Replica.FreshEnv(), w.Replica.Cached(w.Replica.Store()), &w.Window
+	work.Tier, work.Budget = engine.TierCache, commandBudget
+	if w.Flow.Restricted() {
+		work.Budget = int(fairshare.RestrictedStep / time.Microsecond)
+	}
+	return work
+}
+
+// endOnLoop reports whether that evaluation has a result, and creates its job if it was blocked.
+func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
+	w.Shard.spent += work.Spent
+	if work.Blocked {
+		q.command = &commandJob{writer: w, heavy: work.Long, code: q.Code}
+		q.command.work.Repeat(work)
+		return nil, false
+	}
+	return work.Err, work.Err == nil
+}
+
+// addCommand appends the results of an evaluation to the mutation of this turn.
+func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest) {
+	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
+		work.Refuse(redis.TooLarge)
+	}
+	if !w.Shard.Replies.Reserve(&q.Call, len(work.Out.B)) {
+		return // the evaluation has had no effect yet
+	}
+	w.Shard.Keyspace.Add(work.Lookups())
+	if at := work.NextDue(); at != 0 {
+		w.Replica.Due(at)
+	}
+	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
+	access := work.TakeAccess()
+	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
+	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
+	if local && w.Empty() {
+		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
+			if access != nil {
+				w.Replica.TrackReads(access)
+			}
+			w.noteLocal(q, &answer)
+			return
+		}
+	}
+	m, env := w.begin(work.Size() + answer.ValueLen())
+	work.Env = env
+	off := m.Builder.Len()
+	if size := work.Size(); size > w.Shard.MaxMutation {
+		m.Builder.Grow(size + min(answer.ValueLen(), receipt.MaxReply) + receiptOverhead)
+	}
+	work.Flush(&m.Builder)
+	id := &q.ID
+	if local && !w.orphaned { // add decides about an orphan by its ID
+		id = &noID
+		w.noteLocal(q, &answer)
+	}
+	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
+		op.Events, op.Waiter, op.Access = events, req.Waiter, access
+		op.keepsWatches = !work.Modifies()
+		m.keepExcerpt(op, req)
+		w.supersede(m, op)
+	}
+}
+
+// replies interns the most frequent replies, so that they need no allocation.
+var replies = map[string][]byte{}
+
+func init() {
+	for _, r := range []string{"+OK\r\n", ":0\r\n", ":1\r\n", ":2\r\n", "$-1\r\n", "_\r\n"} {
+		replies[r] = []byte(r)
+	}
+}
+
+func reply(b []byte) []byte {
+	if r, ok := replies[string(b)]; ok {
+		return r
+	}
+	return bytes.Clone(b)
+}
+
+// commandJob evaluates the command at the head of a queue in a lane.
+type commandJob struct {
+	writer    *Writer
+	heavy     bool
+	code      proto.Code
+	args      []byte
+	request   proto.RedisRequest // of a REDIS_WRITE
+	reception reception          // of a DUPLICATE
+	native    redis.NativeWrite  // of any other write
+	copies    keystore.RawCopies
+	env       rrdb.Env
+	work      redis.Work
+	reign     int
+	evaluated bool
+	withdrawn bool
+	until     int64 // deadline of its write
+}
+
+// evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.
+func (w *Writer) evaluateOffLoop() {
+	w.Queue.Unresolve() // the mutations in flight will invalidate earlier reads
+	if !w.Empty() {
+		w.Queue.Calm = true
+		return
+	}
+	q := w.Queue.At(0)
+	j := q.command
+	if j.args, j.copies = w.Queue.stableArgs(q), w.copies; j.code == proto.CodeRedisWrite {
+		_ = j.request.DecodeArgs(j.args) // evaluateCommand has decoded them
+	}
+	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
+	j.reception.newest, j.until = w.newest, q.Call.Until
+	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
+	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
+	w.Queue.Reading = true
+	w.Shard.ColdReads++
+	w.Shard.Lane(j)
+}
+
+// finishCommand takes the results of the head of the queue, if a lane has evaluated it. It reports
+// whether the evaluation of the queue ends for this turn.
+func (w *Writer) finishCommand() (stop bool) {
+	q := w.Queue.At(0)
+	j := q.command
+	if j == nil || !j.evaluated {
+		return false
+	}
+	q.command = nil
+	if j.reign != w.Replica.Reign() {
+		return false // another primary may have written meanwhile
+	}
+	if err := j.work.Err; err != nil {
+		w.FailQueue(ReadFailure(err))
+		w.Replica.StoreFailed(err)
+		return true
+	}
+	large := j.work.Writes() > mostTracked && w.Empty()
+	if large && w.Tracked() {
+		w.Untrack()
+	}
+	switch j.code {
+	case proto.CodeRedisWrite:
+		w.addCommand(q, &j.work, &j.request)
+	case proto.CodeDuplicate:
+		w.addReception(q, &j.work, &j.reception)
+	default:
+		w.addNative(q, &j.work, &j.native)
+	}
+	w.Queue.Drop(1)
+	w.Queue.Calm = large && !w.Empty()
+	return w.Queue.Calm || w.Queue.Len() == 0
+}
+
+// Flow implements readlane.Owned.
+func (j *commandJob) Flow() *fairshare.Flow { return j.writer.Flow }
+
+// Heavy implements readlane.Heavy.
+func (j *commandJob) Heavy() bool { return j.heavy }
+
+// Hold and the following methods implement readlane.Job.
+func (j *commandJob) Hold() { j.writer.Replica.Hold() }
+
+// Release ends what Hold began.
+func (j *commandJob) Release() { j.writer.Replica.Release() }
+
+// Run evaluates in the lane.
+func (j *commandJob) Run(limit time.Duration) bool {
+	switch j.code {
+	case proto.CodeRedisWrite:
+		j.work.Trial = limit > 0 && !j.heavy
+		if j.work.Evaluate(&j.request); j.work.Trial && j.work.Blocked {
+			j.heavy = true
+			j.work.Repeat(&j.work)
+			return false
+		}
+	case proto.CodeDuplicate:
+		j.reception.evaluate(&j.work, j.args)
+	default:
+		j.native.Evaluate(&j.work, j.code, j.args, &j.copies)
+	}
+	return true
+}
+
+// Finish resumes the queue.
+func (j *commandJob) Finish() (bytes int) {
+	j.evaluated = true
+	j.writer.Queue.Reading = false
+	j.writer.Replica.Pending()
+	return 0
+}
+
+// Bytes and the following methods implement readlane.Sheddable. The queue has reserved the memory
+// of the write, and also counts it if it is shed.
+func (j *commandJob) Bytes() int { return 0 }
+
+// Continues is true, because the write has waited in its partition's queue.
+func (j *commandJob) Continues() bool { return true }
+
+// Obsolete reports whether the write has expired.
+func (j *commandJob) Obsolete(now int64) (fairshare.Reason, bool) {
+	return fairshare.Expired, j.until != 0 && now > j.until
+}
+
+// CountShed returns the write to its queue, which sheds it in order with the later writes.
+func (j *commandJob) CountShed(fairshare.Reason) { j.withdrawn = true }
+
+// Refuse fails the queue, unless only its head has expired.
+func (j *commandJob) Refuse(code proto.ErrCode) {
+	w := j.writer
+	if w.Queue.Reading = false; !j.withdrawn {
+		w.FailQueue(code)
+		return
+	}
+	w.Queue.expireBy(j.until)
+	w.Replica.Pending()
+}
+
+// Drop has nothing to release.
+func (j *commandJob) Drop() {}
+
+// yield suspends the queue until its table has time on the loop again.
+func (w *Writer) yield(served bool) {
+	w.Queue.Reading = true
+	w.Replica.Hold()
+	w.Shard.Yield(w, served)
+}
+
+// Resume ends the suspension of the queue.
+func (w *Writer) Resume() {
+	w.Queue.Reading = false
+	w.Replica.Pending()
+	w.Replica.Release()
+}

@@ -1,0 +1,48 @@
+package writepath
+
+import (
+	"slices"
+
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/request/session"
+)
+
+// Load accepts a BULK_LOAD. Its records need no comparison with stored records as long as nothing
+// else has written to the partition after since.
+func (w *Writer) Load(c *session.Call, args []byte, since int64) {
+	if w.Queue.Len() == 0 && since >= w.others {
+		w.load(c, args, nil)
+		return
+	}
+	w.enqueue(c, proto.CodeBulkLoad, &noID, args)
+}
+
+// load appends the changes of a BULK_LOAD to the mutation of this turn.
+func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
+	others := w.others
+	m, env := w.begin(len(args))
+	if !rrdb.IsCopy(args) {
+		w.others = others
+	}
+	off := m.Builder.Len()
+	reply, err := rrdb.Load(&m.Builder, env, args, stored)
+	w.add(m, c, &noID, off, reply, err)
+}
+
+// Ingest proposes the ingestion of a load, in a mutation of its own. The queue must be empty:
+// records that were read for queued writes would become stale.
+func (w *Writer) Ingest(c *session.Call, load int64) {
+	w.Replica.Propose()
+	m, _ := w.begin(0)
+	m.Builder.Ingest(load)
+	w.watches.TouchAll()
+	m.Ops = append(m.Ops, Op{Call: *c, Reply: rrdb.Loaded()})
+	w.Replica.Propose()
+}
+
+// Ingests reports whether an ingestion is in flight. No overlay has its records.
+func (w *Window) Ingests() bool {
+	return slices.ContainsFunc(w.proposed, func(m *Mutation) bool { return engine.Ingestion(m.Builder.Bytes()) != 0 })
+}

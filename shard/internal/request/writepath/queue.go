@@ -1,0 +1,193 @@
+package writepath
+
+import (
+	"bytes"
+
+	"pegasus/engine"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/session"
+)
+
+// Queue holds the waiting writes of a partition: an atomic operation whose record has not been read
+// yet, and all writes after it. The zero value is ready.
+type Queue struct {
+	Reading bool // its head waits for a lane, usually for records from storage
+	Calm    bool // its head waits until nothing is in flight
+
+	paced bool // it has held back a plain write for the pace since it was empty
+
+	list []Queued
+	args []byte // copies of the arguments of all writes but the large ones
+
+	largeBytes int // in Queued.large
+
+	memory membudget.Account // has the size of all arguments
+	limit  fairshare.WaitLimit
+	// interrupted has the Redis connections with a refused write.
+	interrupted map[redisClient]refusal
+
+	replies  *session.Replies
+	account  *fairshare.Account
+	clock    func() int64
+	earliest int64  // no write has an earlier deadline; 0: none has any
+	shed     int    // writes that are marked as shed
+	review   func() // Writer.review, which would be allocated for each timer
+	watched  bool   // its timer is set
+}
+
+// Queued is a write that waits.
+type Queued struct {
+	Call session.Call
+	Code proto.Code
+	ID   proto.WriteID
+
+	// The stored state of its record, once that has been read. For a DUPLICATE, which has several
+	// records, these are their timetags.
+	Resolved bool
+	Outcome  engine.Outcome
+	Value    []byte
+	Timetags []uint64
+	Err      error
+
+	command *commandJob // of a write that needs Redis keys and cannot be evaluated on the loop
+
+	waits bool // it is counted as waiting in the table's account
+	shed  bool // it has been refused, but stays listed while a lane refers to the list
+
+	large []byte // its arguments, if they exceed largeArgs
+
+	off, end int // of its arguments
+	until    int // end of its range of prefetched records; see prefetchCommand
+}
+
+// maxQueueBytes bounds the arguments of a queue. Large ones count separately, so that they displace
+// no other writes, and the first of them may have any size.
+const maxQueueBytes = 64 << 20
+
+// largeArgs is the size above which arguments get a buffer of their own, which is never moved.
+const largeArgs = 2 << 20
+
+// maxKeptBytes is the largest buffer that an empty queue keeps.
+const maxKeptBytes = 256 << 10
+
+// full reports whether the queue already has most writes, or no room for so many bytes.
+func (q *Queue) full(bytes, most int) bool {
+	if bytes > largeArgs {
+		return len(q.list) >= most || q.largeBytes > 0 && q.largeBytes+bytes > maxQueueBytes
+	}
+	return len(q.list) >= most || len(q.args)+bytes > maxQueueBytes
+}
+
+// Add queues a write. It returns false if the queue is full or the server is short of memory.
+func (q *Queue) Add(c *session.Call, code proto.Code, args []byte, most int) bool {
+	if q.full(len(args), most) || !q.reserve(q.Bytes()+len(args)) {
+		return false
+	}
+	q.expireBy(c.Until)
+	off := len(q.args)
+	var large []byte
+	if len(args) > largeArgs {
+		large, q.largeBytes = bytes.Clone(args), q.largeBytes+len(args)
+	} else {
+		q.args = append(q.args, args...)
+	}
+	q.list = append(q.list, Queued{Call: *c, Code: code, large: large, off: off, end: len(q.args)})
+	return true
+}
+
+// reservedStep is the unit of reservations, so that few writes touch the counters of the server.
+const reservedStep = 16 << 10
+
+func (q *Queue) reserve(bytes int) bool {
+	return q.memory.Resize((bytes + reservedStep - 1) / reservedStep * reservedStep)
+}
+
+func (q *Queue) expireBy(until int64) {
+	if until != 0 && (q.earliest == 0 || until < q.earliest) {
+		q.earliest = until
+	}
+}
+
+// Len is the number of writes that wait.
+func (q *Queue) Len() int { return len(q.list) }
+
+// Bytes returns the size of the retained arguments.
+func (q *Queue) Bytes() int { return len(q.args) + q.largeBytes }
+
+// At returns the write at index i.
+func (q *Queue) At(i int) *Queued { return &q.list[i] }
+
+// Args are the arguments of a write of this queue.
+func (q *Queue) Args(w *Queued) []byte {
+	if w.large != nil {
+		return w.large
+	}
+	return q.args[w.off:w.end]
+}
+
+// stableArgs is Args for a lane: the result outlasts changes of the queue.
+func (q *Queue) stableArgs(w *Queued) []byte {
+	if w.large != nil {
+		return w.large
+	}
+	return bytes.Clone(q.Args(w))
+}
+
+// dropLarge releases the large arguments of a write that has been answered or evaluated.
+func (q *Queue) dropLarge(w *Queued) {
+	if w.large != nil {
+		q.largeBytes, w.large = q.largeBytes-len(w.large), nil
+		q.reserve(q.Bytes())
+	}
+}
+
+// Drop removes the first n writes. It compacts the arguments once most of them are unused, so that
+// a queue that never empties does not grow without bound.
+func (q *Queue) Drop(n int) {
+	for i := range q.list[:n] {
+		q.endWait(&q.list[i])
+		q.dropLarge(&q.list[i])
+	}
+	rest := copy(q.list, q.list[n:])
+	clear(q.list[rest:])
+	q.list = q.list[:rest]
+	if rest == 0 {
+		if q.args, q.earliest, q.shed = q.args[:0], 0, 0; cap(q.args) > maxKeptBytes {
+			q.args = nil
+		}
+		q.paced = false
+		q.memory.Clear()
+		return
+	}
+	cut := q.list[0].off
+	if cut < len(q.args)/2 {
+		return
+	}
+	q.args = q.args[:copy(q.args, q.args[cut:])]
+	q.reserve(q.Bytes())
+	for i := range q.list {
+		q.list[i].off -= cut
+		q.list[i].end -= cut
+	}
+}
+
+// endWait counts the delay of a write that leaves the queue.
+func (q *Queue) endWait(w *Queued) {
+	if w.waits {
+		w.waits = false
+		now := q.clock()
+		q.account.Dequeued(w.Call.At, now)
+		q.limit.Observe(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest, w.Call.To.Seq))
+	}
+}
+
+// Unresolve discards the records that were read from storage. They may have changed, and are read
+// again.
+func (q *Queue) Unresolve() {
+	for i := range q.list {
+		w := &q.list[i]
+		w.Resolved, w.Value, w.Timetags, w.Err = false, nil, nil, nil
+	}
+}

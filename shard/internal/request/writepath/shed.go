@@ -1,0 +1,199 @@
+package writepath
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"pegasus/netcore/loop"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/session"
+)
+
+// A queued write is shed, that is, refused with ERR_BUSY before it is evaluated, when its deadline
+// has passed or the queue is too long for its clients (fairshare.WaitLimit). A write whose client
+// has disconnected still runs until its deadline: clients rely on that.
+//
+// The later writes of the same Redis connection are shed with it, and its port repeats them all in
+// order. So a command that has only waited for its own pipeline does not fail, and other clients
+// get their turn.
+
+// reviewInterval is how often a queue that is not empty is checked for expired writes. A write
+// counts as waiting from its first review on.
+const reviewInterval = 20 * time.Millisecond
+
+func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
+	q, most := &w.Queue, w.Shard.MaxQueued
+	// A long queue keeps the larger limit between a commit and the next evaluation.
+	if !code.IsAtomic() && (q.paced || w.saturated()) {
+		q.paced = true
+		most *= pacedFactor
+	}
+	w.watch()
+	switch earlier, follows := q.follows(c, code, args); {
+	case follows && earlier.throttled: // a throttle is no overload, so the write is not counted
+		q.replies.Fail(c, proto.ErrBusy)
+	case follows, q.full(len(args), most):
+		q.refuse(c, code, args, fairshare.QueueFull)
+	case !q.Add(c, code, args, most):
+		q.refuse(c, code, args, fairshare.NoMemory)
+	default:
+		q.At(q.Len() - 1).ID = *id
+		w.Replica.Pending()
+	}
+}
+
+// watch sets the timer of review. The first call connects the queue to its loop.
+func (w *Writer) watch() {
+	q := &w.Queue
+	if q.review == nil {
+		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
+		q.memory = w.Shard.Memory.Account(membudget.Requests)
+	}
+	if !q.watched {
+		q.watched = true
+		w.Shard.After(reviewInterval, q.review)
+	}
+}
+
+// review sheds writes while the head of the queue is stuck, and has the queue evaluated again.
+func (w *Writer) review() {
+	q := &w.Queue
+	now := q.clock()
+	maps.DeleteFunc(q.interrupted, func(_ redisClient, r refusal) bool { return r.until <= now })
+	if q.watched = false; len(q.interrupted) > 0 {
+		w.watch()
+	}
+	if q.Len() == 0 {
+		return
+	}
+	for i := q.Len() - 1; i >= 0 && !q.At(i).waits; i-- {
+		if write := q.At(i); !write.shed {
+			write.waits = true
+			q.account.Enqueued()
+		}
+	}
+	if q.limit.Exceeded(q.At(0).Call.At, now) {
+		q.markExpired(now)
+	}
+	w.shedExpired()
+	w.watch()
+	w.Replica.Pending()
+}
+
+// FailQueue rejects all waiting writes.
+func (w *Writer) FailQueue(code proto.ErrCode) {
+	for i := range w.Queue.Len() {
+		if write := w.Queue.At(i); !write.shed {
+			w.Shard.Replies.Fail(&write.Call, code)
+		}
+	}
+	w.Queue.Drop(w.Queue.Len())
+}
+
+// redisClient identifies a connection to a Redis port, which may be that of another server.
+type redisClient struct {
+	ref        loop.Ref
+	shard      proto.ShardID
+	connection int64
+}
+
+func clientOf(d *session.Dest, args []byte) redisClient {
+	var req proto.RedisRequest
+	_ = req.DecodeArgs(args) // invalid arguments belong to connection 0
+	return redisClient{d.Ref, d.Shard, req.Connection}
+}
+
+// interruption is how long a refusal extends to the writes of its connection that are still on
+// their way. A port pauses for longer before it repeats them.
+const interruption = 25 * time.Millisecond
+
+// refusal describes the last refused write of a Redis connection.
+type refusal struct {
+	until     int64 // the connection's writes are refused before this time
+	throttled bool  // the write was rejected by a throttle, not shed
+}
+
+// follows reports whether a write follows a refused write of its Redis connection.
+func (q *Queue) follows(c *session.Call, code proto.Code, args []byte) (refusal, bool) {
+	if len(q.interrupted) == 0 || code != proto.CodeRedisWrite {
+		return refusal{}, false
+	}
+	r := q.interrupted[clientOf(&c.Dest, args)]
+	return r, r.until > q.clock()
+}
+
+func (q *Queue) interrupt(client redisClient, after time.Duration, throttled bool) {
+	if client.connection == 0 { // a server of an earlier release does not tell its clients apart
+		return
+	}
+	if q.interrupted == nil {
+		q.interrupted = map[redisClient]refusal{}
+	}
+	if until := q.clock() + int64(after+interruption); until > q.interrupted[client].until {
+		q.interrupted[client] = refusal{until, throttled}
+	}
+}
+
+// Throttled reports a request that a throttle rejects after a delay. A throttle by size would admit
+// a smaller write that follows it.
+func (w *Writer) Throttled(d session.Dest, req *proto.Request, after time.Duration) {
+	if req.Code == proto.CodeRedisWrite {
+		w.watch()
+		w.Queue.interrupt(clientOf(&d, req.Args), after, true)
+	}
+}
+
+// refuse sheds a write.
+func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairshare.Reason) {
+	if _, follows := q.follows(c, code, args); code == proto.CodeRedisWrite && c.Until != 0 && !follows {
+		q.interrupt(clientOf(&c.Dest, args), 0, false)
+	}
+	q.account.Shed(why)
+	q.replies.Fail(c, proto.ErrBusy)
+}
+
+// shedExpired refuses the expired writes, and removes them unless a lane refers to the queue.
+func (w *Writer) shedExpired() {
+	q := &w.Queue
+	if q.earliest != 0 && q.earliest < q.clock() {
+		q.markExpired(q.clock())
+	}
+	if q.shed > 0 && !q.Reading {
+		q.list, q.shed = slices.DeleteFunc(q.list, func(write Queued) bool { return write.shed }), 0
+		q.Drop(0)
+	}
+}
+
+// markExpired refuses the writes that have waited too long, and those that follow them.
+func (q *Queue) markExpired(now int64) {
+	q.earliest = 0
+	refused := map[redisClient]bool{}
+	for i := range q.list {
+		write := q.At(i)
+		if j := write.command; write.shed || j != nil && (q.Reading || j.evaluated) {
+			continue
+		}
+		c, args := &write.Call, q.Args(write)
+		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest, c.To.Seq)
+		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(&c.Dest, args)]
+		if !c.Expired(now) && !tooLong && !follows {
+			q.expireBy(c.Until)
+			continue
+		}
+		if write.Code == proto.CodeRedisWrite {
+			refused[clientOf(&c.Dest, args)] = true
+		}
+		if !write.waits {
+			write.waits = true
+			q.account.Enqueued()
+		}
+		q.endWait(write)
+		write.shed = true
+		q.shed++
+		q.refuse(c, write.Code, args, fairshare.Expired)
+		q.dropLarge(write)
+	}
+}
