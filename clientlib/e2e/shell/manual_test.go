@@ -28,12 +28,13 @@ var manualPages = strings.Fields(`
 	../../README.md README.md start/quick-start.md start/dev-server.md start/first-application.md start/testing.md start/production.md
 	concepts/data-model.md concepts/atomicity.md concepts/consistency.md concepts/architecture.md concepts/glossary.md
 	develop/go-client.md develop/shell.md develop/import-export.md develop/errors.md develop/change-feed.md
-	develop/redis.md develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
+	develop/redis.md develop/redis-transactions.md develop/redis-failover.md develop/recipes.md
+	develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
 	develop/redis-scripts.md develop/redis-streams.md develop/redis-caching.md develop/redis-debugging.md
 	operate/deployment.md operate/addresses.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/overload.md operate/tables.md operate/monitoring.md
 	operate/troubleshooting.md operate/storage-providers.md operate/backup.md operate/bulk-load.md operate/split.md
 	operate/duplication.md operate/meta-servers.md operate/machines.md operate/integrity.md operate/disks.md operate/network.md operate/clocks.md
-	operate/upgrades.md operate/scaling.md operate/jobs.md`)
+	operate/upgrades.md operate/old-releases.md operate/scaling.md operate/jobs.md`)
 
 // scriptPages have ```sh blocks, which other tests run through scripts.
 var scriptPages = []string{"operate/backup.md", "operate/bulk-load.md", "operate/split.md", "operate/duplication.md"}
