@@ -48,7 +48,7 @@ type writeIDs struct {
 // update applies an answer of a meta server that arrived at now. The answer has aged on its way, so
 // the estimate of the cluster time is not ahead.
 func (w *writeIDs) update(cluster *proto.ClusterState, m *route.Map, now time.Duration) {
-	if w.enabled = cluster != nil && cluster.Version >= clusterversion.LinkProbes; !w.enabled {
+	if w.enabled = cluster != nil && cluster.Version >= clusterversion.Receipts; !w.enabled {
 		return
 	}
 	w.epoch = cluster.Micros - now.Microseconds()

@@ -19,7 +19,7 @@ func (n *Node) forCompactions(o engine.TableOptions) engine.TableOptions {
 	return o
 }
 
-func (n *Node) primariesFilter() bool { return n.cluster.Version() >= clusterversion.ExactExpiries }
+func (n *Node) primariesFilter() bool { return n.cluster.Version() >= clusterversion.FilterPasses }
 
 // tickFilterPass starts or resumes a pass that is due.
 func (p *partition) tickFilterPass(now clustertime.Time) {

@@ -18,7 +18,7 @@ func TestCompactionsApplyTheDefaultTTLOnlyBeforeVersion7(t *testing.T) {
 	s := newSolo(t, disk.NewMem(1), "/log")
 	store := mem.New(mem.Options{})
 	p := s.open(solo1, store)
-	for _, version := range []proto.ClusterVersion{clusterversion.LinkProbes, clusterversion.ExactExpiries} {
+	for _, version := range []proto.ClusterVersion{clusterversion.FilterPasses - 1, clusterversion.FilterPasses} {
 		s.describe(p, nil)
 		s.put("k", "v")
 		s.finish()
@@ -34,7 +34,7 @@ func TestCompactionsApplyTheDefaultTTLOnlyBeforeVersion7(t *testing.T) {
 		it.Close()
 		row := rows.Cursor()
 		row.Next()
-		if v, err := engine.ParseValue(engine.DataV1, row.Value); err != nil || (v.Expire != 0) != (version < clusterversion.ExactExpiries) {
+		if v, err := engine.ParseValue(engine.DataV1, row.Value); err != nil || (v.Expire != 0) != (version < clusterversion.FilterPasses) {
 			t.Errorf("version %d: expiry %d, %v", version, v.Expire, err)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // (package apply).
 
 // takesLargeWrites reports whether all servers can receive and replay large mutations.
-func (n *Node) takesLargeWrites() bool { return n.cluster.Version() >= clusterversion.LinkProbes }
+func (n *Node) takesLargeWrites() bool { return n.cluster.Version() >= clusterversion.LargeWrites }
 
 // checkLog is mutlog.Log.Check for a mutation that this primary is about to propose.
 func (p *partition) checkLog(bytes int) error {

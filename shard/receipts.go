@@ -66,7 +66,7 @@ func (r *replicaReceipts) date() {
 // cluster version is too low, or if the horizon would come from an unconfirmed clock.
 func (r *replicaReceipts) snapshot() *receiptstore.Snapshot {
 	n := r.p.shard.node
-	if n.cluster.Version() < clusterversion.LinkProbes || r.Undated() && !n.clock.Read().Confirmed {
+	if n.cluster.Version() < clusterversion.Receipts || r.Undated() && !n.clock.Read().Confirmed {
 		return nil
 	}
 	r.date()

@@ -29,7 +29,7 @@ func (n *Node) recover(formerLogs []string) error {
 	}
 	o.KeepLog = func(r *datadir.Record) bool { return r.Duplicating || tableenv.Parse(r.Envs).Archive != "" }
 	// An earlier release would leave a mark behind that no longer fits its log.
-	o.MayMark = func() bool { return n.cluster.StoredVersion() >= clusterversion.ExactExpiries }
+	o.MayMark = func() bool { return n.cluster.StoredVersion() >= clusterversion.EndMarks }
 	for i := range n.shards {
 		o.LogDirs = append(o.LogDirs, n.logDir(i))
 	}

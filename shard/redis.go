@@ -95,7 +95,7 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 
 // WriteIDs implements redisserver.Host.
 func (r *redisClient) WriteIDs() *redisserver.WriteIDs {
-	if r.sh.node.cluster.Version() < clusterversion.LinkProbes {
+	if r.sh.node.cluster.Version() < clusterversion.Receipts {
 		return nil
 	}
 	return &r.sh.writeIDs

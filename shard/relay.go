@@ -39,7 +39,7 @@ func (h relayHost) identify(address string) (proto.NodeID, bool) {
 }
 
 func (h relayHost) intermediaries() (servers []proto.PeerNode) {
-	if h.sh.node.cluster.Version() < clusterversion.LinkProbes {
+	if h.sh.node.cluster.Version() < clusterversion.Detours {
 		return nil
 	}
 	for _, id := range h.sh.peers.Nodes() {

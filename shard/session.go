@@ -150,7 +150,7 @@ func (sh *Shard) Closed(s *loop.Session, _ error) {
 		st.Front.(*redisClient).Conn.Closed()
 	}
 	sh.replies.Closed(s)
-	if st, ok := s.State.(*session.State); ok && st.InFlight > 0 && sh.node.cluster.Version() >= clusterversion.LinkProbes {
+	if st, ok := s.State.(*session.State); ok && st.InFlight > 0 && sh.node.cluster.Version() >= clusterversion.RelayCancellation {
 		sh.relays.Cancel()
 	}
 	sh.auth.Closed(s)

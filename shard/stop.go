@@ -103,7 +103,7 @@ func (sh *Shard) checkDrained() {
 // closeClients closes the native clients' sessions so that no write gets an unknown outcome: the
 // drained shards refuse every request that was read, and a notice names those that were not.
 func (n *Node) closeClients(ctx context.Context) {
-	if n.cluster.Version() < clusterversion.LinkProbes {
+	if n.cluster.Version() < clusterversion.ClosingNotices {
 		return // relays of earlier releases would get the notice too
 	}
 	for _, sh := range n.shards {

@@ -35,7 +35,7 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
 		p.load(&c, req.Args)
-	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.LinkProbes:
+	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.Receipts:
 		p.shard.replies.Fail(&c, proto.ErrExpired)
 	default:
 		p.writes.WriteOnce(&c, req.Code, &req.ID, req.Args)

@@ -244,7 +244,7 @@ scard s => :3`)
 func TestRepairOfALongListTakesSteps(t *testing.T) {
 	const n = 50_000
 	b := newClockedBench(t)
-	b.env.Version = clusterversion.LinkProbes - 1 // later the list keeps its gaps
+	b.env.Version = clusterversion.ListGaps - 1 // later the list keeps its gaps
 	b.plant("k", keystore.KindList, n, 0)
 	var batch engine.BatchBuilder
 	var want []string

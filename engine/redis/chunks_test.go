@@ -25,7 +25,7 @@ func TestChunkFormat(t *testing.T) {
 	b.script("setbit k 65536 1 => :0\nsetbit k 9 1 => :0\nsetbit k 20000 1 => :0\nsetbit k 20000 0 => :1")
 	var got []string
 	for _, r := range b.liveRecords() {
-		if v := keystore.RecordVersion(r.raw, r.User); v != clusterversion.LinkProbes {
+		if v := keystore.RecordVersion(r.raw, r.User); v != clusterversion.ChunkedStrings {
 			t.Errorf("%q needs version %d", r.raw, v)
 		}
 		got = append(got, fmt.Sprintf("%x=%x", r.raw[3:], r.User))
@@ -53,7 +53,7 @@ func TestOnlyChangesInPlaceDivideAString(t *testing.T) {
 
 func TestStringsStayOneRecordBeforeVersion6(t *testing.T) {
 	b := newBench(t)
-	b.env.Version = clusterversion.LinkProbes - 1
+	b.env.Version = clusterversion.ChunkedStrings - 1
 	b.script("setbit k 800000 1 => :0")
 	if value, _ := b.nativeGet("k", ""); len(value) != 100_001 {
 		t.Errorf("the record has %d bytes", len(value))

@@ -51,7 +51,7 @@ func TestSlotLayoutAcceptsARepeatedChangeOfLibraries(t *testing.T) {
 
 func TestLibrariesAndQuestionsNeedTheClusterVersion(t *testing.T) {
 	b, do := newLibraryBench(t)
-	b.env.Version = clusterversion.LinkProbes - 1
+	b.env.Version = clusterversion.RedisFunctions - 1
 	for _, words := range [][]string{{"function", "load", libraryWith("a", "f", "1")}, {"eval", "return redis.call('info')", "0"}} {
 		if got := do(false, words...); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "cluster version") {
 			t.Errorf("%q: got %q", words, got)

@@ -55,7 +55,7 @@ func CheckFunction(args [][]byte) (problem string) {
 }
 
 func manageLibraries(c *call, args [][]byte) {
-	if err := clusterversion.Require(c.Env.Version, clusterversion.LinkProbes, "'function'"); err != nil {
+	if err := clusterversion.Require(c.Env.Version, clusterversion.RedisFunctions, "'function'"); err != nil {
 		c.fail("ERR " + err.Error())
 	} else if problem := CheckFunction(args); problem != "" {
 		c.fail(problem)

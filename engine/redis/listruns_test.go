@@ -151,7 +151,7 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 				m.check("k")
 			}
 		}
-		if needed, size := m.formatVersion("k"); needed != int(clusterversion.LinkProbes) || size < 500 || size > 2500 {
+		if needed, size := m.formatVersion("k"); needed != int(clusterversion.ListGaps) || size < 500 || size > 2500 {
 			t.Errorf("the list needs version %d, and its head has %d bytes", needed, size)
 		}
 		other := newClockedBench(t)
@@ -171,7 +171,7 @@ func TestLongListIsChangedAnywhere(t *testing.T) {
 
 func TestListHasNoGapsBeforeTheClusterVersion(t *testing.T) {
 	b := newClockedBench(t)
-	b.env.Version = clusterversion.LinkProbes - 1
+	b.env.Version = clusterversion.ListGaps - 1
 	m := newListModel(b, 1, 1500)
 	for range 30 {
 		m.changeMiddle()

@@ -90,7 +90,7 @@ func (w *Work) ask(q Question) (answer []byte, ok bool) {
 
 // askPort runs a command that only the Redis port can answer.
 func askPort(c *call) {
-	if err := clusterversion.Require(c.Env.Version, clusterversion.LinkProbes, "'"+c.cmd.Name+"' in a script"); err != nil {
+	if err := clusterversion.Require(c.Env.Version, clusterversion.PortCommandsInScripts, "'"+c.cmd.Name+"' in a script"); err != nil {
 		c.fail("ERR " + err.Error())
 	} else if reply, ok := c.ask(Question{c.words, c.Out.V3}); ok {
 		if _, err := resp.Decode(reply); err != nil { // native clients can send any answer

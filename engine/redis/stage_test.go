@@ -124,7 +124,7 @@ func TestStageOutcomes(t *testing.T) {
 	b.script("get k => $4 mine")
 	b.requireNothingLeft("kept", "k")
 
-	b.env.Version = clusterversion.LinkProbes - 1
+	b.env.Version = clusterversion.StagedKeys - 1
 	if got := b.keywrite(first[0]); !strings.Contains(got, "finalize_upgrade") {
 		t.Errorf("before the upgrade is final: %s", got)
 	}

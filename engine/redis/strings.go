@@ -254,7 +254,7 @@ func (c *call) prepare(s keystore.Str, length int64) bool {
 // failTooLong explains why a string cannot have a length.
 func (c *call) failTooLong(length int64) {
 	const tooLong = "ERR string exceeds maximum allowed size "
-	switch err := clusterversion.Require(c.Env.Version, clusterversion.LinkProbes, "a longer string"); {
+	switch err := clusterversion.Require(c.Env.Version, clusterversion.ChunkedStrings, "a longer string"); {
 	case length > keystore.MaxChunked:
 		c.fail(tooLong + "(512 MiB)")
 	case err != nil:

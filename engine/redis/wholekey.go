@@ -20,7 +20,7 @@ func init() {
 }
 
 func keywrite(c *call) {
-	if err := clusterversion.Require(c.Env.Version, clusterversion.LinkProbes, "writing a whole key"); err != nil {
+	if err := clusterversion.Require(c.Env.Version, clusterversion.StagedKeys, "writing a whole key"); err != nil {
 		c.fail("ERR " + err.Error())
 		return
 	}

@@ -57,7 +57,7 @@ type jobRunner struct {
 
 func newJobRunner(t testing.TB, key busyKey, names string, duplicated bool, o rocks.Options) *jobRunner {
 	r := &jobRunner{redisStore: newRedisStore(t, o), busyKey: key, nameOf: jobNames[names]}
-	r.env.Tombstones, r.env.Version = duplicated, clusterversion.LinkProbes
+	r.env.Tombstones, r.env.Version = duplicated, clusterversion.BackdatedUpkeep
 	r.commands(t, key.setUp)
 	return r
 }

@@ -70,7 +70,7 @@ func (env *Env) HasFilter() bool { return env.DefaultTTL != 0 || env.Rules != ni
 
 // PrimaryFilters reports whether only the primary applies them; see engine.PassStepKey.
 func (env *Env) PrimaryFilters() bool {
-	return env.HasFilter() && env.Version >= clusterversion.ExactExpiries
+	return env.HasFilter() && env.Version >= clusterversion.FilterPasses
 }
 
 // discards reports whether an arriving record has expired, and need not be stored. A provisional

@@ -21,7 +21,7 @@ func (r *leaderRig) helloFrom(n int, host, ip string, newest proto.ClusterVersio
 
 func TestIPv6AddressWaitsForFinalization(t *testing.T) {
 	r := newLeaderRig(t, "entropy", nil)
-	r.helloFrom(1, "db1", "10.0.0.1", clusterversion.LinkProbes)
+	r.helloFrom(1, "db1", "10.0.0.1", clusterversion.IPv6Addresses-1)
 	if why := r.helloFrom(2, "fd00::2", "", clusterversion.Latest); why == nil || !strings.Contains(why.Reason, "needs cluster version 7") {
 		t.Errorf("beside a server of release 1.5.0: %+v", why)
 	}

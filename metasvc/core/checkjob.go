@@ -47,7 +47,7 @@ func checkReplicas(c *Core, _ Now, j *state.Job, _ *Effects) control.StepState {
 
 // startKeyCheck completes the request for a job check_keys.
 func startKeyCheck(st *state.State, job state.Job, r *StartRequest) (state.Body, state.Result) {
-	if err := clusterversion.Require(st.ClusterVersion(), clusterversion.LinkProbes, "check_keys"); err != nil {
+	if err := clusterversion.Require(st.ClusterVersion(), clusterversion.KeyChecks, "check_keys"); err != nil {
 		return control.Refuse(proto.ErrInvalidState, "%v", err)
 	}
 	switch a := st.AppByName(r.Table); {

@@ -17,7 +17,7 @@ func TestCheckOfKeysNeedsClusterVersion(t *testing.T) {
 	if r := start(); !strings.Contains(r.Hint, "check_keys needs cluster version 6") {
 		t.Errorf("before the upgrade is finalized: %+v", r)
 	}
-	raise := state.Command{Body: &state.RaiseVersion{To: clusterversion.StampOf(clusterversion.LinkProbes)}}
+	raise := state.Command{Body: &state.RaiseVersion{To: clusterversion.StampOf(clusterversion.KeyChecks)}}
 	stepAll(t, c, now, Committed{Data: state.AppendCommand(nil, &raise)})
 	if r := start(); len(r.Jobs) != 1 || !r.Jobs[0].Repair {
 		t.Errorf("afterwards: %+v", r)

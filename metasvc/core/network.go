@@ -76,7 +76,7 @@ func (n network) enabled() bool {
 	if value, set := n.c.st.Options()[state.OptProbation]; set {
 		on = value == "true"
 	}
-	return (on || control.Planted(control.ProbationAlwaysOn)) && n.c.st.ClusterVersion() >= clusterversion.LinkProbes &&
+	return (on || control.Planted(control.ProbationAlwaysOn)) && n.c.st.ClusterVersion() >= clusterversion.Probation &&
 		!control.Planted(control.NoProbation)
 }
 

@@ -127,7 +127,7 @@ func (c *Core) appointByHand(now Now, g proto.GPID, id proto.NodeID, cutAfter *p
 	switch {
 	case c.Level() <= proto.LevelFreezed:
 		answer(proto.ErrStateFreezed)
-	case cutAfter != nil && c.st.ClusterVersion() < clusterversion.LinkProbes:
+	case cutAfter != nil && c.st.ClusterVersion() < clusterversion.DamagedLogRevival:
 		answer(proto.ErrNotImplemented) // an older meta server would apply Appoint without its Damage
 	case m == nil || !m.usable() || cutAfter == nil && !c.holds(now, m, g):
 		answer(proto.ErrObjectNotFound)

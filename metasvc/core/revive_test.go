@@ -73,8 +73,8 @@ func TestLastResortPrefersThePresentHistory(t *testing.T) {
 
 func TestLastResortNeedsClusterVersion6(t *testing.T) {
 	for v, want := range map[proto.ClusterVersion]proto.ErrCode{
-		clusterversion.HistoryChecksums: proto.ErrNotImplemented,
-		clusterversion.LinkProbes:       proto.ErrOK,
+		clusterversion.DamagedLogRevival - 1: proto.ErrNotImplemented,
+		clusterversion.DamagedLogRevival:     proto.ErrOK,
 	} {
 		r, allowed := newRevivedOnce(t, v, [2]*proto.LogDamage{nil, {Ballot: 5, Kept: 600}}), want == proto.ErrOK
 		if kept, reason := r.offers(); (len(kept) == 1) != allowed || strings.Contains(reason, "finalize_upgrade") == allowed {

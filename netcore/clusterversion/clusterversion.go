@@ -2,7 +2,8 @@
 // that each enables. Servers write and send nothing newer than the version in the meta state, so an
 // upgrade can be rolled back until an operator raises it with finalize_upgrade.
 //
-// A Thrift or JSON field that older releases skip without harm needs no version.
+// A new format or message gets a constant in gates.go. A Thrift or JSON field that older releases
+// skip without harm needs none.
 package clusterversion
 
 import (
@@ -12,67 +13,37 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// The versions. A change of a format or message adds a constant here and a row to the table.
+// The versions are not exported, so that each check names the gate of its own feature.
 const (
-	Initial proto.ClusterVersion = iota + 1
-	BackupsAndSplits
-	AccessControlAndRedis
-	ExtendedRedisKeys
-	HistoryChecksums
-	LinkProbes
-	ExactExpiries
+	v1 proto.ClusterVersion = iota + 1
+	v2
+	v3
+	v4
+	v5
+	v6
+	v7
 
 	// Latest is the newest version that this program supports.
-	Latest = ExactExpiries
+	Latest = v7
 	// Baseline is the version of a cluster, server or directory that names none. The releases up to
 	// it had no gate, so their formats are always allowed.
-	Baseline = ExtendedRedisKeys
+	Baseline = v4
 )
 
 // Entry describes a cluster version.
 type Entry struct {
 	Release     string // the first that supports it
 	LastCommand byte   // the highest number of a journal command
-	Formats     string
-	Messages    string
 }
 
 var table = [Latest + 1]Entry{
-	Initial: {
-		Release: "1.0.0", LastCommand: 17,
-		Formats:  "stores, log records, replica directories, meta snapshots",
-		Messages: "replication, leases, checkpoint transfer",
-	},
-	BackupsAndSplits: {
-		Release: "1.1.0", LastCommand: 26,
-		Formats:  "backups, log archives, tombstones",
-		Messages: "split orders, duplication",
-	},
-	AccessControlAndRedis: {
-		Release: "1.2.0", LastCommand: 35,
-		Formats:  "users and grants, encrypted files, plain Redis keys",
-		Messages: "logins, bulk load orders",
-	},
-	ExtendedRedisKeys: {
-		Release: "1.3.0", LastCommand: 36,
-		Formats:  "extended Redis keys, UUIDs, resumptions",
-		Messages: "replica comparisons, duplication guards",
-	},
-	HistoryChecksums: {
-		Release: "1.4.0", LastCommand: 37,
-		Formats:  "history checksums in logs and stores, the cluster version in directories and meta snapshots",
-		Messages: "history checksums in replication",
-	},
-	LinkProbes: {
-		Release: "1.5.0", LastCommand: 38,
-		Formats:  "staged Redis keys, Redis strings in chunks, gaps in Redis lists, log records that extend their segment, conflicts in the due index, revivals from damaged logs, libraries of Redis functions, receipts of writes",
-		Messages: "link probes, standby learners, detours and cancellations of relayed requests, closing notices, blocks on clients, Redis databases outside of redis.tables, whole-table commands in Redis transactions, DUMP and RESTORE, exact copies of records, write IDs, mutations in pieces, client tracking, inquiries about Redis clients, the Redis commands that release 1.4.0 lacks",
-	},
-	ExactExpiries: {
-		Release: "1.6.0", LastCommand: 38,
-		Formats:  "end marks of logs, notes of flushes, salvage files and meta snapshots, persistent Redis strings, steps and positions of default TTL passes",
-		Messages: "resumed key scans, invalidation barriers, CLIENT UNBLOCK, IPv6 addresses of replica servers",
-	},
+	v1: {"1.0.0", 17},
+	v2: {"1.1.0", 26},
+	v3: {"1.2.0", 35},
+	v4: {"1.3.0", 36},
+	v5: {"1.4.0", 37},
+	v6: {"1.5.0", 38},
+	v7: {"1.6.0", 38},
 }
 
 // Describe returns the entry of a version from Initial to Latest.

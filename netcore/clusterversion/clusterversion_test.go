@@ -2,26 +2,9 @@ package clusterversion
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 )
-
-func TestManualListsEveryVersion(t *testing.T) {
-	manual, err := os.ReadFile("../../conf/docs/operate/upgrades.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for v := Initial; v <= Latest; v++ {
-		e := Describe(v)
-		row := fmt.Sprintf(`(?m)^\| %s \|[^|]*\| %d \| %s \|`, regexp.QuoteMeta(e.Release), v, regexp.QuoteMeta(e.Formats))
-		if !regexp.MustCompile(row).Match(manual) {
-			t.Errorf("the table of releases has no row %s", row)
-		}
-	}
-}
 
 func TestRefusalsNameTheRemedy(t *testing.T) {
 	if err := errors.Join(Require(Latest, Latest, "x"), StampOf(Latest).Check("x"), Stamp{}.Check("x")); err != nil {

@@ -207,7 +207,7 @@ func FinishRelayed(dst []byte, mark int, user string) []byte {
 }
 
 // FinishDetour is FinishRelayed for a request that the receiver is to pass on to another server.
-// It needs clusterversion.LinkProbes. See Request.Target.
+// It needs clusterversion.Detours. See Request.Target.
 func FinishDetour(dst []byte, mark int, user string, target NodeID) []byte {
 	dst = append(FinishRelayed(dst, mark, user), target[:]...)
 	copy(dst[mark+thft0CRC:], detourMark)

@@ -25,7 +25,7 @@ func (t *cache) delays(number uint64, text []byte) bool {
 	if c.replies.at(number).delivers = false; text[0] == '-' || redis.Empty(text) || !t.client.Relies() {
 		return false
 	}
-	if !c.server.hasVersion(clusterversion.ExactExpiries) {
+	if !c.server.hasVersion(clusterversion.InvalidationBarriers) {
 		return false
 	}
 	text = bytes.Clone(text)

@@ -26,7 +26,7 @@ func TestRestoredPointIsIndexedAndExpiresInWholeSeconds(t *testing.T) {
 func TestNewCommandsNeedTheClusterVersion(t *testing.T) {
 	t.Parallel()
 	h := newTableHost(t)
-	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.DumpAndRestore - 1 }
 	h.expect([][2]string{
 		{"dump a", "^-ERR 'dump' needs cluster version 6"},
 		{"hgetex a fields 1 f", "^-ERR 'hgetex' needs cluster version 6"},

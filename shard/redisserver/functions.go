@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"pegasus/engine/redis"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/resp"
 )
 
@@ -12,11 +13,11 @@ import (
 // for a lease, and a change of libraries is acknowledged only after all leases have ended.
 
 func init() {
-	call := handler{check: primariesKnowCommand, run: callFunction, queue: queueFunction}
+	call := handler{check: gatedBy(clusterversion.RedisFunctions), run: callFunction, queue: queueFunction}
 	handle(map[string]handler{
 		"fcall":    call,
 		"fcall_ro": call,
-		"function": {check: primariesKnowCommand, run: functionCommand, queue: functionCommand},
+		"function": {check: gatedBy(clusterversion.RedisFunctions), run: functionCommand, queue: functionCommand},
 	})
 }
 

@@ -117,7 +117,7 @@ func TestFunctionIsNotRunWithoutALease(t *testing.T) {
 
 func TestFunctionsWaitForTheClusterVersion(t *testing.T) {
 	h := newScriptHost(t, 1)
-	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.LinkProbes - 1 }
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.RedisFunctions - 1 }
 	const refused = "^-ERR .*cluster version"
 	h.expect([][2]string{{"function list", refused}, {"fcall f 0", refused}, {"multi;fcall_ro f 0", refused}, {"exec", "^-EXECABORT"}})
 }

@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"pegasus/engine/redis"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/redis/pubsub"
 )
@@ -42,13 +43,13 @@ func init() {
 		"publish":  {check: checkChannel},
 		"spublish": {check: checkChannel},
 
-		"dump":    {check: primariesKnowCommand},
-		"restore": {check: primariesKnowCommand},
-		"hgetex":  {check: primariesKnowCommand},
-		"hsetex":  {check: primariesKnowCommand},
-		"msetex":  {check: primariesKnowCommand},
-		"delifeq": {check: primariesKnowCommand},
-		"lcs":     {check: primariesKnowCommand},
+		"dump":    {check: gatedBy(clusterversion.DumpAndRestore)},
+		"restore": {check: gatedBy(clusterversion.DumpAndRestore)},
+		"hgetex":  {check: gatedBy(clusterversion.ConditionalCommands)},
+		"hsetex":  {check: gatedBy(clusterversion.ConditionalCommands)},
+		"msetex":  {check: gatedBy(clusterversion.ConditionalCommands)},
+		"delifeq": {check: gatedBy(clusterversion.ConditionalCommands)},
+		"lcs":     {check: gatedBy(clusterversion.LCS)},
 
 		"scan":      {run: scan},
 		"keys":      {run: keys},

@@ -31,26 +31,10 @@ type Inspector interface {
 	AuditKill(filter, outcome, detail string)
 }
 
-// refusalToInquire returns the refusal of a command that has to ask other servers, if some may not
-// understand that.
-func (s *Server) refusalToInquire(command string) verdict {
-	if s.ClusterVersion != nil {
-		if err := clusterversion.Require(s.ClusterVersion(), clusterversion.LinkProbes, "'"+command+"'"); err != nil {
-			return verdict("ERR " + err.Error())
-		}
-	}
-	return proceed
-}
-
-// hasVersion reports whether the cluster has at least a version.
-func (s *Server) hasVersion(v proto.ClusterVersion) bool {
-	return s.ClusterVersion == nil || s.ClusterVersion() >= v
-}
-
 // seesAllServers reports whether CLIENT LIST and INFO cover the cluster. During an upgrade they
 // cover one server, as in earlier releases.
 func (c *Conn) seesAllServers() bool {
-	return c.db.single() && c.server.refusalToInquire("") == proceed
+	return c.db.single() && c.server.hasVersion(clusterversion.Inquiries)
 }
 
 // inquiryWaits reports whether a command that describes the server must be postponed, until it can
@@ -79,7 +63,7 @@ func (c *Conn) inquire(cmd *command, name string, everywhere func(*database) boo
 		return postpone
 	}
 	all := everywhere(&c.db)
-	if v := c.server.refusalToInquire(name); all && v != proceed {
+	if v := c.server.gateCommand(clusterversion.Inquiries, name); all && v != proceed {
 		return v
 	}
 	start(c.newInquiry(all))

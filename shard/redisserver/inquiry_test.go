@@ -184,7 +184,7 @@ func TestClientListCoversAllServersOfASingleTable(t *testing.T) {
 func TestOtherServersAreNotAskedDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
-	f.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
+	f.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.Inquiries - 1 }
 	c := f.connect(0, "admin")
 	f.connect(1, "admin")
 	for _, line := range []string{"client kill id 2", "slowlog len", "monitor", "waitaof 0 0 0", "config resetstat"} {

@@ -21,10 +21,7 @@ import (
 func (s *Server) numbersByName() bool { return s.Catalog != nil && s.namingRuleRefusal() == nil }
 
 func (s *Server) namingRuleRefusal() error {
-	if s.ClusterVersion == nil {
-		return nil
-	}
-	return clusterversion.Require(s.ClusterVersion(), clusterversion.LinkProbes, "a database outside of redis.tables")
+	return s.require(clusterversion.NumberedDatabases, "a database outside of redis.tables")
 }
 
 // listing returns the databases as last known.

@@ -42,7 +42,7 @@ func TestUnknownListOfDatabasesCausesNoWrongWrite(t *testing.T) {
 func TestNumbersByNameNeedTheClusterVersion(t *testing.T) {
 	t.Parallel()
 	h := newUnansweredHost(t)
-	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.NumberedDatabases - 1 }
 	h.expect([][2]string{
 		{"select 3", "^-ERR DB index is out of range: .*needs cluster version 6.*finalize_upgrade"},
 		{"set a 1;flushall;dbsize", "^:0$"},

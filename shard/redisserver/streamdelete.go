@@ -1,5 +1,8 @@
 package redisserver
 
+import "pegasus/netcore/clusterversion"
+
 func init() {
-	handle(map[string]handler{"xdelex": {check: primariesKnowCommand}, "xackdel": {check: primariesKnowCommand}})
+	gated := handler{check: gatedBy(clusterversion.ConditionalCommands)}
+	handle(map[string]handler{"xdelex": gated, "xackdel": gated})
 }

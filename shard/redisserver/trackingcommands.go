@@ -125,10 +125,8 @@ func setTracking(c *Conn, state []byte, args [][]byte) (problem string) {
 	case !strings.EqualFold(string(state), "on"):
 		return "ERR syntax error"
 	}
-	if version := c.server.ClusterVersion; version != nil {
-		if err := clusterversion.Require(version(), clusterversion.LinkProbes, "CLIENT TRACKING"); err != nil {
-			return "ERR " + err.Error()
-		}
+	if err := c.server.require(clusterversion.ClientTracking, "CLIENT TRACKING"); err != nil {
+		return "ERR " + err.Error()
 	}
 	if problem = o.conflict(c.cache); problem != "" {
 		return problem

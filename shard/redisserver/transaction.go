@@ -107,9 +107,9 @@ func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
 // queueForPrimary adds a command to the request of the transaction.
 func queueForPrimary(c *Conn, cmd *command) verdict {
 	t := c.transaction
-	if version := c.server.ClusterVersion; cmd.Route == redis.ToTable && version != nil {
+	if cmd.Route == redis.ToTable {
 		// An older primary would fail this command alone, and commit the others.
-		if err := clusterversion.Require(version(), clusterversion.LinkProbes, "'"+cmd.Name+"' in a transaction"); err != nil {
+		if err := c.server.require(clusterversion.TableCommandsInTransactions, "'"+cmd.Name+"' in a transaction"); err != nil {
 			return verdict("ERR " + err.Error())
 		}
 	}

@@ -59,7 +59,7 @@ func TestFlushInATransactionIsGuardedAndAudited(t *testing.T) {
 func TestWholeTableCommandsInATransactionNeedTheClusterVersion(t *testing.T) {
 	t.Parallel()
 	h := newTableHost(t)
-	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.HistoryChecksums }
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.TableCommandsInTransactions - 1 }
 	for _, line := range []string{"dbsize", "keys *", "scan 0", "randomkey", "flushdb"} {
 		h.expect([][2]string{
 			{"select 1;multi;set a 1;" + line, "^-ERR '[a-z]+' in a transaction needs cluster version 6, .* finalize_upgrade$"},

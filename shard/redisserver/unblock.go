@@ -33,8 +33,8 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	if c.inquiryWaits(cmd) {
 		return postpone
 	}
-	if c.db.single() && !c.server.hasVersion(clusterversion.ExactExpiries) {
-		return verdict("ERR " + clusterversion.Require(c.server.ClusterVersion(), clusterversion.ExactExpiries, "'client unblock'").Error())
+	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.single() && v != proceed {
+		return v
 	}
 	filter := inspect.ClientFilter{IDs: []int64{u.ID}, Blocked: true}
 	if user := c.host.User(); c.host.(broker).Restricted() {

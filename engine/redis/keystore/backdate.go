@@ -50,7 +50,7 @@ func (w *Tx) stored(raw []byte) (v engine.Value, found bool) {
 func (k *Key) inBackground(work func()) {
 	w := k.w
 	before := w.backdated
-	if w.Env.Tombstones && w.Env.Version >= clusterversion.LinkProbes {
+	if w.Env.Tombstones && w.Env.Version >= clusterversion.BackdatedUpkeep {
 		head, _ := w.stored(k.home([]byte(markHead)))
 		w.background = engine.TimetagTimestamp(head.Timetag)
 	}

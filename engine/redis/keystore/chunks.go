@@ -143,7 +143,7 @@ func trimZeros(b []byte) []byte {
 }
 
 // MayChunk reports whether the cluster version allows strings in chunks.
-func (w *Tx) MayChunk() bool { return w.Env.Version >= clusterversion.LinkProbes }
+func (w *Tx) MayChunk() bool { return w.Env.Version >= clusterversion.ChunkedStrings }
 
 // beneath returns the key as its head describes it, whether or not a string hides that.
 func (k *Key) beneath() *Key {

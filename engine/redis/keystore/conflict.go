@@ -128,7 +128,7 @@ const stringAndHead = 1
 // list adds the key to the due index. loser is 0, stringAndHead, or the timetag of a head with
 // members that has lost against a hash or a deletion.
 func (a *arrival) list(loser uint64) {
-	if a.listed && loser == 0 || a.k.w.Env.Version < clusterversion.LinkProbes {
+	if a.listed && loser == 0 || a.k.w.Env.Version < clusterversion.ConflictRepair {
 		return
 	}
 	a.listed = true

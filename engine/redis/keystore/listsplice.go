@@ -108,7 +108,7 @@ func (k List) rearrange(all []shift, value []byte) {
 	k.Save()
 }
 
-func (k List) mayHaveRuns() bool { return k.w.Env.Version >= clusterversion.LinkProbes }
+func (k List) mayHaveRuns() bool { return k.w.Env.Version >= clusterversion.ListGaps }
 
 // closeGaps makes one run of all, around the one that stays where it is.
 func closeGaps(all []shift, anchor int) {

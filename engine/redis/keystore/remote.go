@@ -15,7 +15,7 @@ const KeyScan = "keyscan"
 // It precedes all raw keys, so earlier releases reply with their first keys.
 const AtRandom = "\x00"
 
-// KeyWrite is the internal command for Tx.Write. It needs clusterversion.LinkProbes.
+// KeyWrite is the internal command for Tx.Write. It needs clusterversion.StagedKeys.
 //
 //	keywrite KEY PIECE
 //

@@ -18,10 +18,12 @@ func RecordVersion(raw, value []byte) proto.ClusterVersion {
 	extendedHead := string(sort) == markHead && len(value) >= 2 && value[0] == extendedFormat
 	_, isChunk := chunkOffset(withoutGeneration(sort))
 	switch {
-	case isChunk, extendedHead && (Kind(value[1]) == KindString || parseHead(value).staged):
-		return clusterversion.LinkProbes
+	case isChunk, extendedHead && Kind(value[1]) == KindString:
+		return clusterversion.ChunkedStrings
+	case extendedHead && parseHead(value).staged:
+		return clusterversion.StagedKeys
 	case extendedHead && parseHead(value).runs != nil:
-		return clusterversion.LinkProbes
+		return clusterversion.ListGaps
 	case extendedHead:
 		return clusterversion.ExtendedRedisKeys
 	}

@@ -33,7 +33,7 @@ type Replacements struct {
 // Step judges a step. The hint in the result of proto.ReplaceBlock is the lease.
 func (p *Replacements) Step(now control.Now, r *proto.ReplaceRequest) (state.Body, state.Result) {
 	s := p.tables.State()
-	if err := clusterversion.Require(s.ClusterVersion(), clusterversion.LinkProbes, "the atomic exchange of tables"); err != nil {
+	if err := clusterversion.Require(s.ClusterVersion(), clusterversion.TableReplacement, "the atomic exchange of tables"); err != nil {
 		return control.Refuse(proto.ErrNotImplemented, "%v", err)
 	}
 	cmd := &state.ReplaceApp{
@@ -90,7 +90,7 @@ func replacementHint(s *state.State, name string, envs map[string]string) string
 			continue
 		}
 		original := s.AppByName(strings.TrimSuffix(name, proto.CopyName("")))
-		if key != proto.EnvCopyOf || s.ClusterVersion() < clusterversion.LinkProbes || original == nil ||
+		if key != proto.EnvCopyOf || s.ClusterVersion() < clusterversion.TableReplacement || original == nil ||
 			name != proto.CopyName(original.Info.AppName) || envs[key] != strconv.Itoa(int(original.Info.AppID)) {
 			return fmt.Sprintf("app_env '%s' is reserved for merge and set_layout", key)
 		}

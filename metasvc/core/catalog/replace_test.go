@@ -50,7 +50,7 @@ func TestLeasesAndCopiesLastWhileTheyAreRenewed(t *testing.T) {
 	}
 	create("t", nil)
 	step(proto.ReplacePrepare, proto.ErrNotImplemented)
-	l.Propose(&state.RaiseVersion{To: clusterversion.StampOf(clusterversion.LinkProbes)}, nil)
+	l.Propose(&state.RaiseVersion{To: clusterversion.StampOf(clusterversion.TableReplacement)}, nil)
 	create(proto.CopyName("t"), map[string]string{proto.EnvCopyOf: "1"})
 	step(proto.ReplaceBlock, proto.ErrOK)
 	for range 3 {
@@ -77,7 +77,7 @@ func TestOnlyACopyIsCreatedWithAReplacementSetting(t *testing.T) {
 	if accepts("t_merging", proto.EnvCopyOf, "1") {
 		t.Error("a copy is accepted below cluster version 6")
 	}
-	l.Propose(&state.RaiseVersion{To: clusterversion.StampOf(clusterversion.LinkProbes)}, nil)
+	l.Propose(&state.RaiseVersion{To: clusterversion.StampOf(clusterversion.TableReplacement)}, nil)
 	if !accepts("t_merging", proto.EnvCopyOf, "1") || !accepts("u", "label", "1") {
 		t.Error("a valid table is refused")
 	}

@@ -37,8 +37,8 @@ func (c *Controller) Diagnose(r *proto.DDDDiagnoseRequest) (*proto.DDDDiagnoseRe
 			d := c.usableReport(g, n).Damage
 			switch {
 			case d == nil:
-			case c.State().ClusterVersion() < clusterversion.LinkProbes:
-				d, tooOld = nil, clusterversion.Require(c.State().ClusterVersion(), clusterversion.LinkProbes, "the last resort")
+			case c.State().ClusterVersion() < clusterversion.DamagedLogRevival:
+				d, tooOld = nil, clusterversion.Require(c.State().ClusterVersion(), clusterversion.DamagedLogRevival, "the last resort")
 			case present && abandoned(p, n, d):
 				d = nil
 			}

@@ -22,9 +22,9 @@ func Incompatible(s *state.State, msg *proto.NodeHello) string {
 	case msg.ClusterVersion > clusterversion.Latest:
 		return fmt.Sprintf("its data has cluster version %d, so the meta servers need its release, %s",
 			msg.ClusterVersion, proto.Printable(msg.Version))
-	case msg.Address.IsIPv6() && !msg.IP.IsValid() && max(v, msg.ClusterVersion) < clusterversion.ExactExpiries && len(s.Nodes()) > 0:
+	case msg.Address.IsIPv6() && !msg.IP.IsValid() && max(v, msg.ClusterVersion) < clusterversion.IPv6Addresses && len(s.Nodes()) > 0:
 		// Servers of earlier releases would dial the address without its brackets.
-		return clusterversion.Require(v, clusterversion.ExactExpiries, "an IPv6 address in node.advertise").Error()
+		return clusterversion.Require(v, clusterversion.IPv6Addresses, "an IPv6 address in node.advertise").Error()
 	}
 	return ""
 }

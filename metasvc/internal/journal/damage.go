@@ -112,7 +112,7 @@ func newestSnapshot(snapshots raft.SnapshotStore) (raft.SnapshotMeta, error) {
 
 // noteSnapshot stores keySnapshot, if the cluster version allows that.
 func (j *Journal) noteSnapshot() error {
-	if j.version.Load() < int32(clusterversion.ExactExpiries) {
+	if j.version.Load() < int32(clusterversion.SnapshotNotes) {
 		return nil
 	}
 	newest, err := newestSnapshot(j.snapshots)

@@ -58,7 +58,7 @@ func (s *Sentinel) Offer() *proto.RedisOffer {
 // before it ends.
 func (s *Sentinel) SetNodes(nodes []proto.PeerNode, complete bool) {
 	if s.port != nil && len(nodes) > 0 {
-		s.chooser.OldReleases = s.port.ClusterVersion() < clusterversion.LinkProbes
+		s.chooser.OldReleases = s.port.ClusterVersion() < clusterversion.AnnouncedRedisAddresses
 		s.chooser.SetNodes(nodes, complete)
 		s.port.Directory.Store(s.chooser.Directory())
 		s.observe()

@@ -15,7 +15,7 @@ import (
 // because a merge there copies keys record by record into a table without Env.RawCopy.
 func (w *Writer) meetsRedisKeys(code proto.Code) bool {
 	env := w.Replica.FreshEnv()
-	return env.RedisHeads && env.Version >= clusterversion.LinkProbes && !env.RawCopy &&
+	return env.RedisHeads && env.Version >= clusterversion.CheckedNativeWrites && !env.RawCopy &&
 		code != proto.CodeRedisWrite && !rrdb.HasSeveral(code)
 }
 

@@ -82,7 +82,7 @@ func TestNativeWritesRespectRedisKeysInFlight(t *testing.T) {
 }
 
 func TestNativeWritesAreCheckedFromVersion6(t *testing.T) {
-	for version, want := range map[proto.ClusterVersion]int{clusterversion.LinkProbes - 1: 0, clusterversion.LinkProbes: 1} {
+	for version, want := range map[proto.ClusterVersion]int{clusterversion.CheckedNativeWrites - 1: 0, clusterversion.CheckedNativeWrites: 1} {
 		r := newReplica(t, rand.New(rand.NewPCG(1, 4)))
 		r.env.Version, r.env.RedisHeads = version, true
 		r.w.Write(new(session.Call), proto.CodePut, (&proto.PutRequest{Key: engine.AppendKey(nil, []byte("set"), []byte("m"))}).AppendArgs(nil))

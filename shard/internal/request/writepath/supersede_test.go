@@ -17,7 +17,7 @@ import (
 
 func newRedisReplica(t *testing.T) *replica {
 	r := newWarmReplica(t)
-	r.env.Version = clusterversion.LinkProbes
+	r.env.Version = clusterversion.ListGaps
 	return r
 }
 

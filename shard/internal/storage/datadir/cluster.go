@@ -32,7 +32,7 @@ func (s *Set) JoinCluster(id proto.ClusterUUID, v proto.ClusterVersion) error {
 // 7. A missing note claims nothing, so it is not synced and an error is ignored. It blocks.
 func (r Replica) WriteNote(name string, text []byte) {
 	who, _ := readIdentity(filepath.Dir(filepath.Dir(r.Path))) // Open has reported any error
-	if who.Version.Version >= clusterversion.ExactExpiries {
+	if who.Version.Version >= clusterversion.StoreNotes {
 		_ = os.WriteFile(filepath.Join(r.Store(), name), text, 0o644)
 	}
 }

@@ -390,9 +390,9 @@ func TestPassRunsEveryPeriodWithoutARequest(t *testing.T) {
 func TestPassNeedsVersionAndConfirmedTime(t *testing.T) {
 	g := newGroup(t)
 	g.script("set k v => +OK")
-	g.env.DefaultTTL, g.env.Version, g.requested = 100, clusterversion.LinkProbes, g.now.Milliseconds()
+	g.env.DefaultTTL, g.env.Version, g.requested = 100, clusterversion.FilterPasses - 1, g.now.Milliseconds()
 	g.run(2 * time.Second)
-	g.env.Version, g.env.Unconfirmed = clusterversion.ExactExpiries, true
+	g.env.Version, g.env.Unconfirmed = clusterversion.FilterPasses, true
 	if g.run(2 * time.Second); g.jobs != 0 {
 		t.Errorf("%d jobs", g.jobs)
 	}

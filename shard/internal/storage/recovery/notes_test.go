@@ -26,7 +26,7 @@ func serverOfVersion(t *testing.T, v proto.ClusterVersion) *server {
 }
 
 func TestNotesNeedClusterVersion7(t *testing.T) {
-	for v, want := range map[proto.ClusterVersion]int{clusterversion.LinkProbes: 0, clusterversion.ExactExpiries: 2} {
+	for v, want := range map[proto.ClusterVersion]int{clusterversion.StoreNotes - 1: 0, clusterversion.StoreNotes: 2} {
 		s := serverOfVersion(t, v)
 		n, r := s.start(1), s.create(victim)
 		s.log(n.Logs[0], victim, 2, 0)

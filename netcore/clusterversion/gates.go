@@ -1,0 +1,129 @@
+package clusterversion
+
+// Each feature has a gate: the first cluster version at which servers may use it. `make docs`
+// copies the comments into the manual, so each has the form "Name gates X. Without it, Y."
+
+// The releases up to Baseline held nothing back.
+const (
+	// Initial gates stores, logs, replication and leases.
+	Initial = v1
+	// BackupsAndSplits gates backups, log archives, splits, duplication and tombstones.
+	BackupsAndSplits = v2
+	// AccessControlAndRedis gates users and grants, encrypted files, bulk loads and Redis keys.
+	AccessControlAndRedis = v3
+	// ExtendedRedisKeys gates the extended format of Redis keys, UUIDs, resumptions of partitions,
+	// comparisons of replicas and duplication guards.
+	ExtendedRedisKeys = v4
+)
+
+// Replication and connections.
+const (
+	// HistoryChecksums gates the checksums of a partition's history in logs, stores and replication.
+	// Without it, replicas are compared only by position.
+	HistoryChecksums = v5
+	// LinkProbes gates full-size probes of the links between servers.
+	LinkProbes = v6
+	// Probation gates the probation of slow servers and links, and standby learners.
+	Probation = v6
+	// Detours gates forwarding through a third server around a broken link.
+	Detours = v6
+	// RelayCancellation gates the cancellation of forwarded requests whose client has disconnected.
+	RelayCancellation = v6
+	// ClosingNotices gates the notice in which a stopping server names the requests that it has not
+	// read. Without it, a write that arrives as the connection closes has an unknown outcome.
+	ClosingNotices = v6
+	// Receipts gates write IDs and their receipts, by which a repeated write is executed once.
+	// Without it, a write or blocking pop that loses its primary has an unknown outcome, a Redis
+	// write gives up after 5 seconds instead of 10, and a shed write that a later write to its key
+	// has overtaken gets `ERR_BUSY`.
+	Receipts = v6
+	// LargeWrites gates mutations that travel in pieces and extend their log segment. Without it,
+	// `limits.max_write` also limits Redis writes.
+	LargeWrites = v6
+	// IPv6Addresses gates IPv6 addresses in `node.advertise` of replica servers.
+	IPv6Addresses = v7
+)
+
+// Storage and administration.
+const (
+	// DamagedLogRevival gates the last resort for a partition whose last copy has a damaged log.
+	// Without it, a last copy on a lost disk starts only after `log_lost` in its `replica.json` is
+	// set to `""`.
+	DamagedLogRevival = v6
+	// TableReplacement gates `set_layout`, and the atomic exchange of tables that ends it and `merge`.
+	// Without it, `merge` blocks writes for about five seconds, and a killed shell leaves them blocked.
+	TableReplacement = v6
+	// KeyChecks gates the job `check_keys`.
+	KeyChecks = v6
+	// EndMarks gates the marks that record the end of each log. Without it, a missing or zeroed
+	// newest log segment may go unnoticed.
+	EndMarks = v7
+	// StoreNotes gates the notes of a store's flushes and salvage files. Without it, a short
+	// `MANIFEST` or a missing `salvage.mutlog` may go unnoticed.
+	StoreNotes = v7
+	// SnapshotNotes gates the record of a meta server's newest snapshot. Without it, a missing
+	// snapshot may go unnoticed.
+	SnapshotNotes = v7
+	// FilterPasses gates the passes in which a primary applies `default_ttl` and compaction rules, and
+	// Redis strings that `PERSIST` protects from them. Without it, each replica applies both when it
+	// compacts, so an expired record may return after a failover.
+	FilterPasses = v7
+)
+
+// Redis keys.
+const (
+	// ChunkedStrings gates Redis strings in chunks. Without it, a string has at most 64 MiB, and each
+	// change rewrites it.
+	ChunkedStrings = v6
+	// ListGaps gates gaps in Redis lists. Without it, `LINSERT` and `LREM` move the shorter side of
+	// the list, and an `LREM` of more than 256 scattered elements may move most of it.
+	ListGaps = v6
+	// StagedKeys gates the atomic replacement of whole Redis keys by `copy_data` and imports, and
+	// exact copies of records, as by `import` of a change feed. Without it, clients see a key of more
+	// than 1,000 elements or 256 KiB grow, and a string that is copied between tables without a
+	// layout hides a collection of its name.
+	StagedKeys = v6
+	// CheckedNativeWrites gates the checks of native writes against Redis keys.
+	CheckedNativeWrites = v6
+	// ConflictRepair gates the correction of a Redis key that two clusters have written. Without it,
+	// its counts and indexes can stay wrong.
+	ConflictRepair = v6
+	// BackdatedUpkeep gates the backdating of background writes in duplicated tables; both clusters
+	// need it. Without it, an expiry in one cluster can override a later write in the other.
+	BackdatedUpkeep = v6
+)
+
+// Redis commands.
+const (
+	// RedisFunctions gates `FUNCTION`, `FCALL` and `FCALL_RO`.
+	RedisFunctions = v6
+	// DumpAndRestore gates `DUMP` and `RESTORE`.
+	DumpAndRestore = v6
+	// ConditionalCommands gates `HGETEX`, `HSETEX`, `MSETEX`, `DELIFEQ`, `XACKDEL` and `XDELEX`.
+	ConditionalCommands = v6
+	// LCS gates `LCS`.
+	LCS = v6
+	// TableCommandsInTransactions gates `DBSIZE`, `KEYS`, `SCAN`, `RANDOMKEY` and `FLUSHDB` in Redis
+	// transactions.
+	TableCommandsInTransactions = v6
+	// PortCommandsInScripts gates `INFO`, `PUBSUB` and the other commands in scripts that only the
+	// Redis port can answer.
+	PortCommandsInScripts = v6
+	// NumberedDatabases gates Redis databases outside of `redis.tables`.
+	NumberedDatabases = v6
+	// ClientTracking gates `CLIENT TRACKING`.
+	ClientTracking = v6
+	// Inquiries gates the Redis commands that ask other servers, such as `CLIENT KILL`, `MONITOR`
+	// and `SLOWLOG`. Without it, `CLIENT LIST` and `INFO` describe one server.
+	Inquiries = v6
+	// AnnouncedRedisAddresses gates the reliance on each server's announced Redis address. Without it,
+	// a server that announces none is assumed to have the usual offset between its ports.
+	AnnouncedRedisAddresses = v6
+	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
+	InvalidationBarriers = v7
+	// ResumedScans gates `SCAN` cursors that notice a merge or a change of the layout. Without it,
+	// restart a `SCAN` after either.
+	ResumedScans = v7
+	// ClientUnblock gates `CLIENT UNBLOCK` in the single layout.
+	ClientUnblock = v7
+)
