@@ -22,6 +22,7 @@ var arrows = map[string][]string{
 	"netcore/testenv":   {},
 	"netcore/timelimit": {},
 	"netcore/holdpoint": {},
+	"netcore/ring":      {},
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
@@ -88,7 +89,7 @@ var arrows = map[string][]string{
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
 	"shard/internal/request/auth":          {"engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
-	"shard/internal/limits/fairshare":      {},
+	"shard/internal/limits/fairshare":      {"netcore/ring"},
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
 	"shard/internal/request/lookup":        {"shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},

@@ -103,11 +103,7 @@ func (a *Account) Count(d time.Duration) {
 // Shed counts a request that is refused.
 func (a *Account) Shed(why Reason) { a.stats.Shed[why]++ }
 
-// Enqueued counts a request that starts to wait. Dequeued must follow.
-func (a *Account) Enqueued() { a.stats.Queued++ }
-
-// Dequeued ends a wait that began at since.
-func (a *Account) Dequeued(since, now int64) {
+func (a *Account) endWait(since, now int64) {
 	waited := time.Duration(max(now-since, 0))
 	a.stats.Queued--
 	a.stats.Waits++

@@ -8,7 +8,7 @@ func Deadline(arrived int64, timeout time.Duration) int64 {
 	return arrived + int64(timeout-timeout/5)
 }
 
-// WaitLimit shortens the waits in a queue that is so long that its requests become obsolete. Such a
+// waitLimit shortens the waits in a queue that is so long that its requests become obsolete. Such a
 // queue serves only requests that are about to become obsolete too, so their replies come too late,
 // and all work is lost. The clients' patience is learned from those requests, because Redis clients
 // send no timeout. A queue that is merely long, like that of a pipeline, is left alone.
@@ -17,7 +17,7 @@ func Deadline(arrived int64, timeout time.Duration) int64 {
 // wait for their replies, and reorders writes.
 //
 // The zero value is ready.
-type WaitLimit struct {
+type waitLimit struct {
 	since        int64 // start of the sample
 	timely, late int
 	lateWaits    time.Duration
@@ -38,25 +38,16 @@ const (
 	limitTime    = 5 * time.Second
 )
 
-// Exceeded reports whether a request that has waited since a time must be shed.
-func (w *WaitLimit) Exceeded(since, now int64) bool {
+func (w *waitLimit) exceeded(since, now int64) bool {
 	return now < w.limitedUntil && now-since > int64(w.limit)
 }
 
-// Full reports whether a request that is expected to wait so long should not join the queue. Half
-// of the limit is left for the error of that estimate.
-func (w *WaitLimit) Full(expected time.Duration, now int64) bool {
-	return now < w.limitedUntil && expected > w.limit/2
-}
-
-// Observe records a request that leaves the queue. late says that its deadline has passed or its
-// client has disconnected.
-func (w *WaitLimit) Observe(since, now int64, late bool) {
+func (w *waitLimit) observe(since, now int64, late bool) {
 	if now < w.limitedUntil {
 		return
 	}
 	if now-w.since > int64(sampleTime) {
-		*w = WaitLimit{since: now}
+		*w = waitLimit{since: now}
 	}
 	if !late {
 		w.timely++

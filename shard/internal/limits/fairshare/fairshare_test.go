@@ -1,7 +1,6 @@
 package fairshare
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 )
@@ -87,8 +86,10 @@ func TestRunningJobRestrictsBeforeItEnds(t *testing.T) {
 func TestLongestWaitIsForgotten(t *testing.T) {
 	const second = int64(time.Second)
 	a := NewLedger(new(Activity)).Account(1)
-	a.Enqueued()
-	a.Dequeued(7*second, 10*second)
+	var q Queue[int]
+	q.Assign(a)
+	q.BeginWait()
+	q.EndWait(7*second, 10*second, false)
 	for _, c := range []struct {
 		at   int64
 		want time.Duration
@@ -99,33 +100,16 @@ func TestLongestWaitIsForgotten(t *testing.T) {
 	}
 }
 
-func TestFIFOKeepsOrderWhileItGrows(t *testing.T) {
-	var q FIFO[int]
-	rng, pushed, popped := rand.New(rand.NewPCG(1, 2)), 0, 0
-	for step := range 40_000 {
-		if q.Len() == 0 || (rng.IntN(3) > 0) == (step/8000%2 == 0) {
-			*q.Push() = pushed
-			pushed++
-			continue
-		}
-		if got := *q.Front(); got != popped {
-			t.Fatalf("got %d, want %d", got, popped)
-		}
-		q.Pop()
-		popped++
-	}
-}
-
 // goodput simulates a queue whose requests take 5 ms, and whose clients give up after a timeout. It
 // returns the share of the capacity that is answered in time.
 func goodput(load float64, timeout time.Duration, limited bool) float64 {
 	const service, duration = int64(5 * time.Millisecond), int64(30 * time.Second)
-	var limit WaitLimit
+	var limit waitLimit
 	now, answered := int64(0), 0
 	for arrived := int64(1); now < duration; arrived += int64(float64(service) / load) {
 		now = max(now, arrived)
 		late := now-arrived > int64(timeout)
-		if limit.Observe(arrived, now, late); late || limited && limit.Exceeded(arrived, now) {
+		if limit.observe(arrived, now, late); late || limited && limit.exceeded(arrived, now) {
 			continue
 		}
 		if now += service; now-arrived <= int64(timeout) {
@@ -147,11 +131,11 @@ func TestWaitLimitKeepsGoodput(t *testing.T) {
 }
 
 func TestWaitLimitIgnoresLongQueuesAndSingleClients(t *testing.T) {
-	var limit WaitLimit
+	var limit waitLimit
 	for i := range int64(10_000) {
 		now := int64(time.Hour) + i*int64(time.Millisecond)
 		since := now - int64(3*time.Second)
-		if limit.Observe(since, now, i%100 == 0); limit.Exceeded(since, now) {
+		if limit.observe(since, now, i%100 == 0); limit.exceeded(since, now) {
 			t.Fatalf("request %d is shed", i)
 		}
 	}

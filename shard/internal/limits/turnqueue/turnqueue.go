@@ -46,9 +46,8 @@ type Queues struct {
 
 type readQueue struct {
 	flow   *fairshare.Flow
-	reads  fairshare.FIFO[read]
+	reads  fairshare.Queue[read]
 	memory membudget.Account
-	limit  fairshare.WaitLimit
 }
 
 type read struct {
@@ -109,7 +108,7 @@ func (q *Queues) postpone(flow *fairshare.Flow, d *session.Dest, req *proto.Requ
 	}
 	r.req.User = nil // Dest has the principal
 	flow.Waiting++
-	flow.Enqueued()
+	queue.reads.BeginWait()
 }
 
 func (q *Queues) readQueueOf(flow *fairshare.Flow) *readQueue {
@@ -122,7 +121,8 @@ func (q *Queues) readQueueOf(flow *fairshare.Flow) *readQueue {
 	if q.spare = nil; queue == nil {
 		queue = &readQueue{memory: q.Memory.Account(membudget.Requests)}
 	}
-	queue.flow, queue.limit = flow, fairshare.WaitLimit{}
+	queue.flow = flow
+	queue.reads.Assign(flow.Account)
 	q.readers = append(q.readers, queue)
 	return queue
 }
@@ -159,15 +159,14 @@ func (q *Queues) serveReads(all bool) {
 }
 
 func (q *Queues) serveOldest(queue *readQueue, now int64) {
-	flow, r := queue.flow, queue.reads.Front()
-	flow.Dequeued(r.since, now)
+	flow, r := queue.flow, queue.reads.At(0)
 	gone := q.Abandoned(&r.dest, r.req.Seq)
 	late := gone || r.dest.Expired(now) || now-r.since > int64(q.MaxWait)
-	switch queue.limit.Observe(r.since, now, late); {
+	switch queue.reads.EndWait(r.since, now, late); {
 	case gone:
 		flow.Charge(shedCost)
 		q.shed(flow, fairshare.Abandoned, &r.dest, &r.req)
-	case late || queue.limit.Exceeded(r.since, now):
+	case late || queue.reads.Exceeded(r.since, now):
 		flow.Charge(shedCost)
 		q.shed(flow, fairshare.Expired, &r.dest, &r.req)
 	default:
@@ -175,13 +174,14 @@ func (q *Queues) serveOldest(queue *readQueue, now int64) {
 		q.Serve(r.dest, &r.req)
 		q.serving = nil
 	}
-	r = queue.reads.Front() // the ring may have grown
+	r = queue.reads.At(0) // the ring may have grown
 	queue.memory.Release(readBytes + len(r.frame))
 	if cap(r.frame) > keptFrame {
 		r.frame = nil
 	}
 	*r = read{frame: r.frame}
-	queue.reads.Pop()
+	queue.reads.Advance()
+	queue.reads.Trim()
 	flow.Waiting--
 }
 

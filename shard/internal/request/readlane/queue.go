@@ -18,9 +18,8 @@ type queue struct {
 
 type flowQueue struct {
 	flow    *fairshare.Flow
-	reads   fairshare.FIFO[*Read]
+	reads   fairshare.Queue[*Read]
 	memory  membudget.Account
-	limit   fairshare.WaitLimit
 	running int
 	used    time.Duration
 	typical time.Duration // moving average of a job's time
@@ -46,7 +45,8 @@ func (q *queue) join(flow *fairshare.Flow, memory *membudget.Budget) *flowQueue 
 	}
 	f := q.free[len(q.free)-1]
 	q.free = q.free[:len(q.free)-1]
-	f.flow, f.used, f.typical, f.limit = flow, 0, 0, fairshare.WaitLimit{}
+	f.flow, f.used, f.typical = flow, 0, 0
+	f.reads.Assign(flow.Account)
 	for i, other := range q.flows {
 		if i == 0 || other.used < f.used {
 			f.used = other.used
@@ -87,9 +87,8 @@ func (q *queue) pop(eligible func(*flowQueue) bool) *Read {
 	if next == nil {
 		return nil
 	}
-	read := *next.reads.Front()
-	*next.reads.Front() = nil
-	next.reads.Pop()
+	read := next.reads.Pop()
+	next.reads.Trim()
 	next.memory.Release(read.bytes)
 	q.waiting--
 	return read

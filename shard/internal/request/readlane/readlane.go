@@ -172,7 +172,7 @@ func (r *Reads) Overloaded(flow *fairshare.Flow, now int64) bool {
 			continue
 		}
 		if f := q.find(flow); f != nil && f.reads.Len() > r.Workers &&
-			f.limit.Full(time.Duration(f.reads.Len())*f.typical/time.Duration(max(f.running, 1)), now) {
+			f.reads.Full(time.Duration(f.reads.Len())*f.typical/time.Duration(max(f.running, 1)), now) {
 			return true
 		}
 	}
@@ -296,7 +296,7 @@ func (r *Reads) wait(read *Read, q *queue) {
 	}
 	if first && (read.sheddable == nil || !read.sheddable.Continues()) {
 		read.since = r.Clock()
-		read.flow.Enqueued()
+		f.reads.BeginWait()
 	}
 	if read.sheddable != nil {
 		r.sweepLater()

@@ -33,7 +33,7 @@ const sweepInterval = 100 * time.Millisecond
 func (r *Read) obsolete(now int64) (fairshare.Reason, bool) {
 	if r.sheddable != nil && !r.doomed {
 		r.why, r.doomed = r.sheddable.Obsolete(now)
-		if !r.doomed && r.since != 0 && (now-r.since > int64(r.reads.MaxWait) || r.from.limit.Exceeded(r.since, now)) {
+		if !r.doomed && r.since != 0 && (now-r.since > int64(r.reads.MaxWait) || r.from.reads.Exceeded(r.since, now)) {
 			r.why, r.doomed = fairshare.Expired, true
 		}
 	}
@@ -55,8 +55,7 @@ func (q *queue) next(now int64, eligible func(*flowQueue) bool) *Read {
 		}
 		why, obsolete := read.obsolete(now)
 		if read.since != 0 {
-			read.flow.Dequeued(read.since, now)
-			read.from.limit.Observe(read.since, now, obsolete)
+			read.from.reads.EndWait(read.since, now, obsolete)
 		}
 		if read.since, read.waits = 0, false; !obsolete {
 			return read
@@ -82,7 +81,7 @@ func (r *Reads) sweepNow() {
 	for _, q := range r.queues() {
 		// An obsolete job stays obsolete, so next returns none.
 		q.next(now, func(f *flowQueue) bool {
-			_, obsolete := (*f.reads.Front()).obsolete(now)
+			_, obsolete := (*f.reads.At(0)).obsolete(now)
 			return obsolete
 		})
 		if q.waiting > 0 {

@@ -18,13 +18,12 @@ type Queue struct {
 
 	paced bool // it has held back a plain write for the pace since it was empty
 
-	list []Queued
+	list fairshare.Queue[Queued]
 	args []byte // copies of the arguments of all writes but the large ones
 
 	largeBytes int // in Queued.large
 
 	memory membudget.Account // has the size of all arguments
-	limit  fairshare.WaitLimit
 	// interrupted has the Redis connections with a refused write.
 	interrupted map[redisClient]refusal
 
@@ -75,9 +74,9 @@ const maxKeptBytes = 256 << 10
 // full reports whether the queue already has most writes, or no room for so many bytes.
 func (q *Queue) full(bytes, most int) bool {
 	if bytes > largeArgs {
-		return len(q.list) >= most || q.largeBytes > 0 && q.largeBytes+bytes > maxQueueBytes
+		return q.list.Len() >= most || q.largeBytes > 0 && q.largeBytes+bytes > maxQueueBytes
 	}
-	return len(q.list) >= most || len(q.args)+bytes > maxQueueBytes
+	return q.list.Len() >= most || len(q.args)+bytes > maxQueueBytes
 }
 
 // Add queues a write. It returns false if the queue is full or the server is short of memory.
@@ -93,7 +92,7 @@ func (q *Queue) Add(c *session.Call, code proto.Code, args []byte, most int) boo
 	} else {
 		q.args = append(q.args, args...)
 	}
-	q.list = append(q.list, Queued{Call: *c, Code: code, large: large, off: off, end: len(q.args)})
+	*q.list.Push() = Queued{Call: *c, Code: code, large: large, off: off, end: len(q.args)}
 	return true
 }
 
@@ -111,13 +110,13 @@ func (q *Queue) expireBy(until int64) {
 }
 
 // Len is the number of writes that wait.
-func (q *Queue) Len() int { return len(q.list) }
+func (q *Queue) Len() int { return q.list.Len() }
 
 // Bytes returns the size of the retained arguments.
 func (q *Queue) Bytes() int { return len(q.args) + q.largeBytes }
 
 // At returns the write at index i.
-func (q *Queue) At(i int) *Queued { return &q.list[i] }
+func (q *Queue) At(i int) *Queued { return q.list.At(i) }
 
 // Args are the arguments of a write of this queue.
 func (q *Queue) Args(w *Queued) []byte {
@@ -146,14 +145,13 @@ func (q *Queue) dropLarge(w *Queued) {
 // Drop removes the first n writes. It compacts the arguments once most of them are unused, so that
 // a queue that never empties does not grow without bound.
 func (q *Queue) Drop(n int) {
-	for i := range q.list[:n] {
-		q.endWait(&q.list[i])
-		q.dropLarge(&q.list[i])
+	for range n {
+		q.endWait(q.At(0))
+		q.dropLarge(q.At(0))
+		*q.At(0) = Queued{}
+		q.list.Advance()
 	}
-	rest := copy(q.list, q.list[n:])
-	clear(q.list[rest:])
-	q.list = q.list[:rest]
-	if rest == 0 {
+	if q.Len() == 0 {
 		if q.args, q.earliest, q.shed = q.args[:0], 0, 0; cap(q.args) > maxKeptBytes {
 			q.args = nil
 		}
@@ -161,15 +159,22 @@ func (q *Queue) Drop(n int) {
 		q.memory.Clear()
 		return
 	}
-	cut := q.list[0].off
+	cut := q.At(0).off
 	if cut < len(q.args)/2 {
 		return
 	}
 	q.args = q.args[:copy(q.args, q.args[cut:])]
 	q.reserve(q.Bytes())
-	for i := range q.list {
-		q.list[i].off -= cut
-		q.list[i].end -= cut
+	for i := range q.Len() {
+		q.At(i).off -= cut
+		q.At(i).end -= cut
+	}
+}
+
+func (q *Queue) beginWait(w *Queued) {
+	if !w.waits {
+		w.waits = true
+		q.list.BeginWait()
 	}
 }
 
@@ -178,16 +183,15 @@ func (q *Queue) endWait(w *Queued) {
 	if w.waits {
 		w.waits = false
 		now := q.clock()
-		q.account.Dequeued(w.Call.At, now)
-		q.limit.Observe(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest, w.Call.To.Seq))
+		q.list.EndWait(w.Call.At, now, w.Call.Expired(now) || q.replies.Abandoned(&w.Call.Dest, w.Call.To.Seq))
 	}
 }
 
 // Unresolve discards the records that were read from storage. They may have changed, and are read
 // again.
 func (q *Queue) Unresolve() {
-	for i := range q.list {
-		w := &q.list[i]
+	for i := range q.Len() {
+		w := q.At(i)
 		w.Resolved, w.Value, w.Timetags, w.Err = false, nil, nil, nil
 	}
 }

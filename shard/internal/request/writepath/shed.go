@@ -2,7 +2,6 @@ package writepath
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"pegasus/netcore/loop"
@@ -13,7 +12,7 @@ import (
 )
 
 // A queued write is shed, that is, refused with ERR_BUSY before it is evaluated, when its deadline
-// has passed or the queue is too long for its clients (fairshare.WaitLimit). A write whose client
+// has passed or the queue is too long for its clients (fairshare.Queue). A write whose client
 // has disconnected still runs until its deadline: clients rely on that.
 //
 // The later writes of the same Redis connection are shed with it, and its port repeats them all in
@@ -50,6 +49,7 @@ func (w *Writer) watch() {
 	q := &w.Queue
 	if q.review == nil {
 		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
+		q.list.Assign(q.account)
 		q.memory = w.Shard.Memory.Account(membudget.Requests)
 	}
 	if !q.watched {
@@ -71,11 +71,10 @@ func (w *Writer) review() {
 	}
 	for i := q.Len() - 1; i >= 0 && !q.At(i).waits; i-- {
 		if write := q.At(i); !write.shed {
-			write.waits = true
-			q.account.Enqueued()
+			q.beginWait(write)
 		}
 	}
-	if q.limit.Exceeded(q.At(0).Call.At, now) {
+	if q.list.Exceeded(q.At(0).Call.At, now) {
 		q.markExpired(now)
 	}
 	w.shedExpired()
@@ -162,7 +161,8 @@ func (w *Writer) shedExpired() {
 		q.markExpired(q.clock())
 	}
 	if q.shed > 0 && !q.Reading {
-		q.list, q.shed = slices.DeleteFunc(q.list, func(write Queued) bool { return write.shed }), 0
+		q.list.DeleteFunc(func(write *Queued) bool { return write.shed })
+		q.shed = 0
 		q.Drop(0)
 	}
 }
@@ -171,13 +171,13 @@ func (w *Writer) shedExpired() {
 func (q *Queue) markExpired(now int64) {
 	q.earliest = 0
 	refused := map[redisClient]bool{}
-	for i := range q.list {
+	for i := range q.Len() {
 		write := q.At(i)
 		if j := write.command; write.shed || j != nil && (q.Reading || j.evaluated) {
 			continue
 		}
 		c, args := &write.Call, q.Args(write)
-		tooLong := c.Until != 0 && q.limit.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest, c.To.Seq)
+		tooLong := c.Until != 0 && q.list.Exceeded(c.At, now) && !q.replies.Abandoned(&c.Dest, c.To.Seq)
 		follows := len(refused) > 0 && write.Code == proto.CodeRedisWrite && refused[clientOf(&c.Dest, args)]
 		if !c.Expired(now) && !tooLong && !follows {
 			q.expireBy(c.Until)
@@ -186,10 +186,7 @@ func (q *Queue) markExpired(now int64) {
 		if write.Code == proto.CodeRedisWrite {
 			refused[clientOf(&c.Dest, args)] = true
 		}
-		if !write.waits {
-			write.waits = true
-			q.account.Enqueued()
-		}
+		q.beginWait(write)
 		q.endWait(write)
 		write.shed = true
 		q.shed++

@@ -390,7 +390,7 @@ func TestPassRunsEveryPeriodWithoutARequest(t *testing.T) {
 func TestPassNeedsVersionAndConfirmedTime(t *testing.T) {
 	g := newGroup(t)
 	g.script("set k v => +OK")
-	g.env.DefaultTTL, g.env.Version, g.requested = 100, clusterversion.FilterPasses - 1, g.now.Milliseconds()
+	g.env.DefaultTTL, g.env.Version, g.requested = 100, clusterversion.FilterPasses-1, g.now.Milliseconds()
 	g.run(2 * time.Second)
 	g.env.Version, g.env.Unconfirmed = clusterversion.FilterPasses, true
 	if g.run(2 * time.Second); g.jobs != 0 {
