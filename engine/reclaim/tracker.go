@@ -101,23 +101,3 @@ func (t *Tracker) Done(now time.Time, step *Step, failed bool) {
 	t.last, t.flushed = step, t.flushed || !failed // a compaction flushes too
 	t.lookAt, t.surveyAt = now.Add(t.backoff), now
 }
-
-const (
-	// A worker that has used up paceBurst rests paceRest times as long as it works.
-	paceRest  = 2
-	paceBurst = 30 * time.Second
-)
-
-// Pace limits the share of time that a worker spends on surveys and steps to a third.
-type Pace struct {
-	paidAt time.Time // when the work so far has been rested for
-}
-
-// Worked notes work that has ended now, and returns how long to rest.
-func (p *Pace) Worked(now time.Time, took time.Duration) time.Duration {
-	if began := now.Add(-took); p.paidAt.Before(began) {
-		p.paidAt = began
-	}
-	p.paidAt = p.paidAt.Add((1 + paceRest) * took)
-	return max(0, p.paidAt.Sub(now)-paceRest*paceBurst)
-}

@@ -91,7 +91,7 @@ func TestStepsThatDoNotHelpBackOff(t *testing.T) {
 }
 
 func TestPaceAllowsABurstAndThenAThirdOfTheTime(t *testing.T) {
-	var p Pace
+	p := WorkerPace()
 	now := time.Unix(0, 0)
 	work := func(seconds int) (rested time.Duration) {
 		for range seconds {

@@ -16,8 +16,13 @@ func (s *Store) compactRange(keys engine.KeyRange) error {
 	if keys.Last != nil {
 		keys.Last = append(slices.Clip(keys.Last), 0)
 	}
+	return s.compactBetween(keys.First, keys.Last)
+}
+
+// compactBetween is compactRange with an upper bound that lies beyond the last key.
+func (s *Store) compactBetween(lower, upper []byte) error {
 	var st C.pg_status
-	C.pg_compact(s.c, -1, 1, chars(keys.First), C.size_t(len(keys.First)), chars(keys.Last), C.size_t(len(keys.Last)), &st)
+	C.pg_compact(s.c, -1, 1, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), &st)
 	return statusErr(&st)
 }
 

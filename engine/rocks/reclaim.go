@@ -31,9 +31,6 @@ type reclaimer struct {
 	workers []*reclaimWorker // none if reclaiming is off
 	added   int
 	stats   ReclaimStats
-
-	stop  chan struct{}
-	ended sync.WaitGroup
 }
 
 // reclaimWorker serves some of the stores, one step at a time.
@@ -53,23 +50,26 @@ type reclaimedStore struct {
 }
 
 func newReclaimer(workers int) *reclaimer {
-	r := &reclaimer{stop: make(chan struct{})}
+	r := new(reclaimer)
 	for range workers {
 		r.workers = append(r.workers, &reclaimWorker{reclaimer: r, stores: map[*Store]*reclaimedStore{}})
 	}
 	return r
 }
 
-func (r *reclaimer) start() {
+func (r *reclaimer) start(e *executor) {
 	for _, w := range r.workers {
-		r.ended.Go(w.run)
+		pace := reclaim.WorkerPace()
+		e.start(reclaim.Tick, func() (time.Duration, bool) {
+			began := time.Now()
+			stepped := w.turn(time.Now)
+			wait := pace.Worked(time.Now(), time.Since(began))
+			if !stepped {
+				wait = max(wait, reclaim.Tick)
+			}
+			return wait, true
+		})
 	}
-}
-
-// close ends the workers. All stores must have been closed.
-func (r *reclaimer) close() {
-	close(r.stop)
-	r.ended.Wait()
 }
 
 func (r *reclaimer) add(s *Store) {
@@ -99,22 +99,6 @@ func (s *Shared) ReclaimStats() ReclaimStats {
 	s.reclaimer.mu.Lock()
 	defer s.reclaimer.mu.Unlock()
 	return s.reclaimer.stats
-}
-
-func (w *reclaimWorker) run() {
-	var pace reclaim.Pace
-	for wait := reclaim.Tick; ; {
-		select {
-		case <-w.stop:
-			return
-		case <-time.After(wait):
-		}
-		began := time.Now()
-		stepped := w.turn(time.Now)
-		if wait = pace.Worked(time.Now(), time.Since(began)); !stepped {
-			wait = max(wait, reclaim.Tick)
-		}
-	}
 }
 
 // turn looks at the stores that are due, and takes the best step. It reports whether there was one.
@@ -187,11 +171,6 @@ func (s *reclaimedStore) look(now time.Time) {
 		plan := s.tracker.Plan(now, survey)
 		s.step, s.waste = plan.Step, plan.Waste
 	}
-}
-
-// compactsByItself reports whether the store may start compactions that nobody has asked for.
-func (s *Store) compactsByItself() bool {
-	return !s.o.NoAutoCompact && !s.suspended.Load() && s.tuning.Load().Scenario == ScenarioNormal
 }
 
 // errBusy means that a step has given way to other work.

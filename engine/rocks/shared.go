@@ -67,6 +67,7 @@ type Shared struct {
 	stores atomic.Int64
 	seed   atomic.Pointer[seed] // nil until the first new store was made
 
+	executor  *executor
 	sweeper   *sweeper
 	reclaimer *reclaimer
 	counting  sync.Mutex // of stores, and the limit of memtables that follows from it
@@ -87,13 +88,14 @@ func NewShared(o SharedOptions) (*Shared, error) {
 		cache.Destroy()
 		return nil, err
 	}
-	s := &Shared{o: o, wbm: wbm, cache: cache, sweeper: newSweeper()}
+	s := &Shared{o: o, wbm: wbm, cache: cache, executor: newExecutor()}
+	s.sweeper = newSweeper(s.executor)
 	workers := 0
 	if o.Reclaim {
 		workers = max(1, o.CompactThreads/threadsPerReclaimer)
 	}
 	s.reclaimer = newReclaimer(workers)
-	s.reclaimer.start()
+	s.reclaimer.start(s.executor)
 	// All stores use the process's default environment; this is a handle to it.
 	env := grocksdb.NewDefaultEnv()
 	env.SetHighPriorityBackgroundThreads(o.FlushThreads)
@@ -154,8 +156,7 @@ func (s *Shared) Close() {
 	}
 	s.closed = true
 	invariant.Assertf(s.stores.Load() == 0, "shared cache closed with %d open stores", s.stores.Load())
-	s.sweeper.close()
-	s.reclaimer.close()
+	s.executor.close()
 	s.cache.Destroy()
 	C.pg_shared_free(s.wbm)
 }

@@ -1,8 +1,5 @@
 package rocks
 
-// #include "shim.h"
-import "C"
-
 import (
 	"bytes"
 	"hash/maphash"
@@ -10,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/reclaim"
 )
 
 // A range read skips every deleted or expired record in its range, at one or two hundred
@@ -112,34 +110,24 @@ func (p *sweepRange) join(lower, upper []byte) bool {
 // sweptStore is the sweeper's state for one store.
 type sweptStore struct {
 	places []sweepRange
-	passed *sweepRange   // the last range that was not worth a sweep; later deletions may extend it
-	spent  time.Duration // time spent on sweeps as of since; it decays from then on
-	since  time.Time
+	passed *sweepRange // the last range that was not worth a sweep; later deletions may extend it
+	pace   reclaim.Pace
 }
 
-// pausedUntil returns the time until which the store is not swept.
-func (st *sweptStore) pausedUntil() time.Time {
-	return st.since.Add(sweepRest * (st.spent - sweepBurst))
-}
-
-// swept records a finished sweep.
-func (st *sweptStore) swept(now time.Time, took time.Duration) {
-	st.spent = max(0, st.spent-(now.Sub(st.since)-took)/sweepRest) + took
-	st.since = now
+func newSweptStore() *sweptStore {
+	return &sweptStore{pace: reclaim.Pace{Rest: sweepRest, Burst: sweepBurst}}
 }
 
 // sweeper sweeps the stores of a process, one range at a time.
 type sweeper struct {
+	executor *executor
+
 	mu      sync.Mutex
 	stores  map[*Store]*sweptStore
 	running bool
-	stop    chan struct{}
-	ended   sync.WaitGroup
 }
 
-func newSweeper() *sweeper {
-	return &sweeper{stores: map[*Store]*sweptStore{}, stop: make(chan struct{})}
-}
+func newSweeper(e *executor) *sweeper { return &sweeper{executor: e, stores: map[*Store]*sweptStore{}} }
 
 // report queues a key range in which a read has skipped many dead records.
 func (w *sweeper) report(s *Store, lower, upper []byte) { w.queue(s, lower, upper, true) }
@@ -151,7 +139,7 @@ func (w *sweeper) queue(s *Store, lower, upper []byte, read bool) {
 	now := time.Now()
 	st := w.stores[s]
 	if st == nil {
-		st = &sweptStore{}
+		st = newSweptStore()
 		w.stores[s] = st
 	}
 	if !read && st.passed != nil && st.passed.join(lower, upper) {
@@ -169,7 +157,7 @@ func (w *sweeper) queue(s *Store, lower, upper []byte, read bool) {
 	st.places = append(st.places, sweepRange{lower: lower, upper: upper, first: now, latest: now, read: read})
 	if !w.running {
 		w.running = true
-		w.ended.Go(w.run)
+		w.executor.start(0, w.turn)
 	}
 }
 
@@ -180,33 +168,20 @@ func (w *sweeper) forget(s *Store) {
 	delete(w.stores, s)
 }
 
-// close ends the sweeper. All stores must have been closed.
-func (w *sweeper) close() {
-	close(w.stop)
-	w.ended.Wait()
-}
-
-// run returns when no range is left.
-func (w *sweeper) run() {
-	for {
-		s, p, wait := w.next(time.Now())
-		switch {
-		case s != nil && !p.read && !s.worthSweeping(p.lower, p.upper):
-			w.pass(s, p)
-		case s != nil:
-			began := time.Now()
-			s.sweep(p.lower, p.upper)
-			w.swept(s, time.Now(), time.Since(began))
-		case wait == 0:
-			return
-		default:
-			select {
-			case <-w.stop:
-				return
-			case <-time.After(wait):
-			}
-		}
+// turn sweeps a range that is due. The worker ends when no range is left.
+func (w *sweeper) turn() (wait time.Duration, more bool) {
+	s, p, wait := w.next(time.Now())
+	switch {
+	case s == nil:
+		return wait, wait > 0
+	case !p.read && !s.worthSweeping(p.lower, p.upper):
+		w.pass(s, p)
+	default:
+		began := time.Now()
+		s.sweep(p.lower, p.upper)
+		w.swept(s, time.Now(), time.Since(began))
 	}
+	return 0, true
 }
 
 // next dequeues a range that is due, or returns how long to wait for one. A wait of 0 means that
@@ -220,7 +195,7 @@ func (w *sweeper) next(now time.Time) (s *Store, p sweepRange, wait time.Duratio
 			if last := p.first.Add(sweepMaxDelay); due.After(last) {
 				due = last
 			}
-			if rests := st.pausedUntil(); due.Before(rests) {
+			if rests := st.pace.RestsUntil(); due.Before(rests) {
 				due = rests
 			}
 			left := due.Sub(now)
@@ -250,7 +225,7 @@ func (w *sweeper) swept(s *Store, now time.Time, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if st := w.stores[s]; st != nil {
-		st.swept(now, took)
+		st.pace.Worked(now, took)
 	}
 }
 
@@ -263,11 +238,9 @@ func (s *Store) sweep(lower, upper []byte) {
 	defer s.gate.leave()
 	s.compacting.RLock()
 	defer s.compacting.RUnlock()
-	if s.flush() != nil {
-		return
+	if s.flush() == nil {
+		_ = s.compactBetween(lower, upper)
 	}
-	var st C.pg_status
-	C.pg_compact(s.c, -1, 1, chars(lower), C.size_t(len(lower)), chars(upper), C.size_t(len(upper)), &st)
 }
 
 // noteDeletion counts a deletion, and queues a sweep of its range if there are many.

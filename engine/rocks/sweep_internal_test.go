@@ -62,7 +62,7 @@ func TestDeletionsSayWhere(t *testing.T) {
 
 // A store may sweep for a while at once, and a fifth of the time in the long run.
 func TestSweptStoreRests(t *testing.T) {
-	var st sweptStore
+	st := newSweptStore()
 	now := time.Unix(1_800_000_000, 0)
 	for i, c := range []struct {
 		pause, took, rest time.Duration
@@ -73,8 +73,8 @@ func TestSweptStoreRests(t *testing.T) {
 		{4 * time.Second, 2 * time.Second, sweepRest * time.Second},
 	} {
 		now = now.Add(c.pause + c.took)
-		st.swept(now, c.took)
-		if rest := max(0, st.pausedUntil().Sub(now)); rest != c.rest {
+		st.pace.Worked(now, c.took)
+		if rest := max(0, st.pace.RestsUntil().Sub(now)); rest != c.rest {
 			t.Errorf("after sweep %d it rests for %v, want %v", i, rest, c.rest)
 		}
 	}
