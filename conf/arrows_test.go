@@ -33,10 +33,11 @@ var arrows = map[string][]string{
 	"netcore/clustertime":                 {"netcore/proto"},
 	"netcore/health/clockhealth":          {"netcore/clustertime", "netcore/metric/export", "netcore/health/problem", "netcore/proto"},
 	"netcore/health/redact":               {},
-	"netcore/health/linkhealth":           {"netcore/proto"},
+	"netcore/health/linkhealth":           {"netcore/proto", "netcore/health/silence"},
 	"netcore/health/tcpinfo":              {}, // clients have it too
 	"netcore/disk/atomicfile":             {}, // clients have it too
 	"netcore/clustertime/timesource":      {}, // clients have it too
+	"netcore/health/silence":              {}, // clients have it too
 	"netcore/health/stall":                {},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
@@ -106,7 +107,7 @@ var arrows = map[string][]string{
 		"shard/internal/storage/datadir", "shard/internal/request/receiptstore", "shard/internal/copies/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
 	"shard/internal/request/writepath":  {"engine/watch", "engine/receipt", "shard/internal/limits/fairshare", "shard/internal/limits/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/request/session", "shard/internal/request/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
-	"shard/internal/network/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime"},
+	"shard/internal/network/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime", "netcore/health/silence"},
 	"shard/internal/storage/compaction": {"shard/internal/request/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 	"shard/internal/storage/filterpass": {"shard/internal/request/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
 
@@ -202,7 +203,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
+	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/format/bulkload", "engine/objstore", "engine/redis/redistest", "netcore/resp", "netcore/testenv"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
@@ -213,7 +214,7 @@ var arrows = map[string][]string{
 	"engine/objstore":       {"netcore/testenv/heldport", "netcore/testenv", "netcore/disk/atomicfile", "netcore/clustertime/timesource"},
 	"engine/encryption":     {"netcore/login/kerberos/krb5conf", "netcore/disk"},
 	"clientlib/rediskey":    {"clientlib", "engine/redis/keystore"},
-	"clientlib/route":       {"netcore/proto", "netcore/invariant"},
+	"clientlib/route":       {"netcore/proto", "netcore/invariant", "netcore/health/silence"},
 	"clientlib/support":     {"clientlib", "clientlib/admin", "netcore/proto", "netcore/health/redact"},
 	"clientlib/notation":    {"netcore/proto"},
 	// Who writes keys of Redis finds their hash keys as the servers do.
@@ -261,7 +262,7 @@ var arrows = map[string][]string{
 var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

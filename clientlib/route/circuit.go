@@ -1,6 +1,10 @@
 package route
 
-import "time"
+import (
+	"time"
+
+	"pegasus/netcore/health/silence"
+)
 
 // A server that cannot be reached is left alone for a time that doubles from the first to the most.
 const (
@@ -52,12 +56,11 @@ const (
 // Silence watches one connection for a server that has stopped answering, or a path that has stopped carrying. The zero
 // value is that of a new connection.
 type Silence struct {
-	seen    uint64        // replies when last looked
-	looked  time.Duration // the time of the last look
-	silent  time.Duration
-	due     time.Duration // the length of the silence at the next AvoidIt
-	stage   Alarm
-	watched bool
+	seen   uint64        // replies when last looked
+	looked time.Duration // the time of the last look
+	silent silence.Detector
+	due    time.Duration // the length of the silence at the next AvoidIt
+	stage  Alarm
 }
 
 // Alarm is the reaction that a silence needs.
@@ -82,26 +85,28 @@ type Path interface {
 // Look is called a few times per SuspectAfter. replies grows with everything that arrives. path is
 // consulted only while a ping is unanswered.
 func (s *Silence) Look(now time.Duration, replies uint64, inFlight bool, path Path) Alarm {
-	if !inFlight || !s.watched || replies != s.seen {
-		*s = Silence{seen: replies, looked: now, watched: inFlight}
+	if !inFlight || !s.silent.Waiting() || replies != s.seen {
+		if *s = (Silence{seen: replies, looked: now}); inFlight {
+			s.silent.Expect(int64(now))
+		}
 		return NoAlarm
 	}
-	s.silent += min(now-s.looked, maxLookGap)
+	s.silent.Discount(max(now-s.looked-maxLookGap, 0))
 	s.looked = now
 	switch {
-	case s.stage == DropIt, s.silent < max(s.due, SuspectAfter):
+	case s.stage == DropIt, s.Duration() < max(s.due, SuspectAfter):
 		return NoAlarm
 	case s.stage == NoAlarm:
 		s.stage = SuspectIt
 	case s.stage == SuspectIt:
-		s.stage, s.due = PingIt, s.silent+pingPatience
-	case s.silent >= silentMost || path.Retransmissions() >= deadRetransmissions:
+		s.stage, s.due = PingIt, s.Duration()+pingPatience
+	case s.silent.Dead(int64(now), silence.Rule{Limit: silentMost, Retransmissions: deadRetransmissions}, path.Retransmissions()):
 		s.stage = DropIt
 	default:
-		s.stage, s.due = AvoidIt, s.silent+repeatAlarm
+		s.stage, s.due = AvoidIt, s.Duration()+repeatAlarm
 	}
 	return s.stage
 }
 
 // Duration returns the length of the silence at the last look.
-func (s *Silence) Duration() time.Duration { return s.silent }
+func (s *Silence) Duration() time.Duration { return s.silent.Length(int64(s.looked)) }

@@ -17,9 +17,8 @@ const (
 	// mtu is the size above which a message needs a full-size packet.
 	mtu = 1400
 	// The defaults of a replica server.
-	dialTimeout                     = second
-	minDialPause, maxDialPause      = 50 * millisecond, second
-	deliveryPeriod, deliveryRetries = 500 * millisecond, 2
+	dialTimeout                = second
+	minDialPause, maxDialPause = 50 * millisecond, second
 )
 
 // path is the condition of the packets in one direction between two endpoints.
@@ -181,12 +180,12 @@ func (n *node) redial(to int) {
 // transport does.
 func (n *node) checkDelivery() {
 	for _, peer := range n.s.nodes {
-		if st := &n.s.net.link(n.id, peer.id).peer; st.replicates && st.timeouts >= deliveryRetries {
+		if st := &n.s.net.link(n.id, peer.id).peer; st.replicates && linkhealth.Delivery.Undelivered(st.timeouts) {
 			n.s.noteNode(n, "redials %d, which acknowledges no data", int64(peer.id))
 			n.redial(peer.id)
 		}
 	}
-	n.after(deliveryPeriod, n.checkDelivery)
+	n.after(int64(linkhealth.DeliveryPeriod), n.checkDelivery)
 }
 
 func (n *node) dial(to int, pause int64, relapsed bool) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/netcore/health/silence"
 	"pegasus/netcore/proto"
 )
 
@@ -57,9 +58,19 @@ type Timing struct {
 // interval is the period over which round trips are summarized.
 func (t Timing) interval() int64 { return int64(max(time.Second, 3*t.Beacon)) }
 
-// outage is the silence after which a peer is redialled: by default early enough that no lease
+// outage has the silence after which a peer is redialled: by default early enough that no lease
 // lapses, but never so early that a busy machine causes it.
-func (t Timing) outage() int64 { return int64(max(time.Second, t.Lease*2/3)) }
+func (t Timing) outage() silence.Rule {
+	return silence.Rule{Limit: max(time.Second, t.Lease*2/3), Doublings: maxRedialDoublings}
+}
+
+// Beacons travel only between the shards 0, but a bad path among several equal ones breaks single
+// connections. Each connection that has sent data is therefore checked by Delivery, once in
+// DeliveryPeriod. Two retransmission timeouts take about a second.
+const DeliveryPeriod = 500 * time.Millisecond
+
+// Delivery is the rule for those checks.
+var Delivery = silence.Rule{Retransmissions: 2}
 
 // Monitor holds the state of one server's links. Times are monotonic nanoseconds above 0. It is not
 // safe for concurrent use.
@@ -82,13 +93,14 @@ type link struct {
 	peer        proto.NodeID
 	incarnation uint64 // of the peer's process; 0 before its first answer
 
-	waitingSince int64 // when the oldest unanswered beacon was sent; 0: none
-	lastSent     int64
-	answeredAt   int64
-	probeDue     bool
-	optional     bool // the latest beacon needed no answer, so the link is not judged
+	// silence begins with the oldest unanswered beacon. Its failures are the redials of an outage.
+	silence silence.Detector
 
-	redials     int   // in the current outage; 0: there is none
+	lastSent   int64
+	answeredAt int64
+	probeDue   bool
+	optional   bool // the latest beacon needed no answer, so the link is not judged
+
 	outageEnded int64 // 0: there was none
 	outageTook  int64
 	relapsed    bool // the latest outage followed soon after another
@@ -132,10 +144,10 @@ func (m *Monitor) Sent(peer proto.NodeID, now int64) (probe bool) {
 	if l == nil {
 		return false
 	}
-	if l.lastSent, l.optional = now, false; l.waitingSince != 0 {
+	if l.lastSent, l.optional = now, false; l.silence.Waiting() {
 		return false
 	}
-	l.waitingSince = now
+	l.silence.Expect(now)
 	probe, l.probeDue = l.probeDue, false
 	return probe
 }
@@ -159,31 +171,34 @@ func (m *Monitor) Answered(peer proto.NodeID, incarnation uint64, sentAt, now in
 		*l = link{peer: peer, incarnation: incarnation, answeredAt: now, optional: l.optional}
 		return
 	}
-	if l.answeredAt = now; l.waitingSince == 0 {
+	if l.answeredAt = now; !l.silence.Waiting() {
 		return
 	}
-	waited := now - l.waitingSince // includes the beacons that were lost
-	if l.redials > 0 {
-		l.redials, l.outageEnded, l.outageTook = 0, now, waited
+	waited := l.waited(now) // includes the beacons that were lost
+	if l.inOutage() {
+		l.outageEnded, l.outageTook = now, waited
 		m.alertUntil = now + intervals*m.timing.interval()
 	}
 	l.record(now/m.timing.interval(), min(now-sentAt, waited), waited)
-	if l.waitingSince = 0; l.lastSent > sentAt {
-		l.waitingSince = now
+	if l.silence.Reset(); l.lastSent > sentAt {
+		l.silence.Expect(now)
 	}
 }
+
+func (l *link) inOutage() bool         { return l.silence.Failures > 0 }
+func (l *link) waited(now int64) int64 { return int64(l.silence.Length(now)) }
 
 // unstable reports whether a repeated outage is under way or has just ended. After a long outage
 // the peer is simply down.
 func (l *link) unstable(now int64) bool {
-	if l.redials > 0 {
-		return l.relapsed && now-l.waitingSince < int64(relapse)
+	if l.inOutage() {
+		return l.relapsed && l.waited(now) < int64(relapse)
 	}
 	return l.relapsed && now-l.outageEnded < int64(settle)
 }
 
 // answering reports whether the link counts in a comparison.
-func (l *link) answering() bool { return l.incarnation != 0 && l.redials == 0 && !l.optional }
+func (l *link) answering() bool { return l.incarnation != 0 && !l.inOutage() && !l.optional }
 
 func (l *link) record(interval, roundTrip, waited int64) {
 	s := &l.window[interval%intervals]
@@ -205,7 +220,7 @@ func (m *Monitor) Died(peer proto.NodeID) {
 func (m *Monitor) Pause(now int64) {
 	m.called = now
 	for _, l := range m.links {
-		l.waitingSince, l.redials = 0, 0
+		l.silence.Reset()
 	}
 }
 
@@ -216,9 +231,7 @@ func (m *Monitor) resume(now int64) {
 		return
 	}
 	for _, l := range m.links {
-		if l.waitingSince != 0 {
-			l.waitingSince += gap
-		}
+		l.silence.Discount(time.Duration(gap))
 	}
 }
 
@@ -226,11 +239,11 @@ func (m *Monitor) resume(now int64) {
 func (m *Monitor) Tick(now int64, silent []proto.NodeID) []proto.NodeID {
 	m.resume(now)
 	for _, l := range m.links {
-		if l.waitingSince == 0 || now-l.waitingSince < m.redialAfter(l.redials) {
+		if !l.silence.Dead(now, m.timing.outage(), 0) {
 			continue
 		}
-		if l.redials++; l.redials == 1 {
-			l.relapsed = l.outageEnded != 0 && l.waitingSince-l.outageEnded < int64(relapse)
+		if l.silence.Failures == 1 {
+			l.relapsed = l.outageEnded != 0 && now-l.waited(now)-l.outageEnded < int64(relapse)
 		}
 		if !planted(KeepSilentConnections) {
 			silent = append(silent, l.peer)
@@ -238,12 +251,6 @@ func (m *Monitor) Tick(now int64, silent []proto.NodeID) []proto.NodeID {
 	}
 	m.planProbes(now)
 	return silent
-}
-
-// redialAfter returns the length of a silence at which the redial after the given number is due.
-func (m *Monitor) redialAfter(redials int) int64 {
-	doubled := min(redials, maxRedialDoublings)
-	return m.timing.outage() * int64((2<<doubled)-1+(redials-doubled)<<maxRedialDoublings)
 }
 
 // planProbes chooses the links of this interval's probes, in turn.

@@ -97,12 +97,12 @@ func (m *Monitor) UsualRoundTrip(now int64) time.Duration {
 func (m *Monitor) judge(l *link, now int64, usual delays) (proto.LinkFaultKind, int64) {
 	unstable := l.unstable(now) && !planted(ForgetOutages)
 	switch {
-	case unstable && l.redials > 0:
-		return proto.LinkUnstable, now - l.waitingSince
+	case unstable && l.inOutage():
+		return proto.LinkUnstable, l.waited(now)
 	case unstable:
 		return proto.LinkUnstable, l.outageTook
-	case l.redials > 0 && now-l.waitingSince >= int64(m.timing.Grace):
-		return proto.LinkSilent, now - l.waitingSince
+	case l.inOutage() && l.waited(now) >= int64(m.timing.Grace):
+		return proto.LinkSilent, l.waited(now)
 	}
 	count := slowIntervals
 	if l.slow {

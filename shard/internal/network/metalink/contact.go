@@ -4,5 +4,5 @@ import "time"
 
 // AnsweredWithin reports whether the link is up and the meta leader has answered within d.
 func (l *Link) AnsweredWithin(d time.Duration) bool {
-	return l.up && l.host.Now()-l.lastAck <= int64(d)
+	return l.up && l.silence.Length(l.host.Now()) <= d
 }

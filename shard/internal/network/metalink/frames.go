@@ -133,7 +133,7 @@ func (l *Link) welcomed(ack *proto.NodeHelloAck) error {
 		l.Integrity.Connected(ack.Integrity)
 	}
 	l.revision = ack.Revision
-	l.lastAck = l.host.Now()
+	l.restartSilence()
 	l.learnMetas(ack.Metas)
 	clear(l.warned)
 	clear(l.unanswered)
@@ -168,9 +168,9 @@ func (l *Link) beaconed(ack *proto.NodeBeaconAck) error {
 	if ack.Err != proto.ErrOK {
 		return l.refused(ack.Err)
 	}
-	l.lastAck = l.host.Now()
+	l.restartSilence()
 	l.time.answered(ack)
-	l.roundTrip = time.Duration(l.lastAck - ack.SentAt)
+	l.roundTrip = time.Duration(l.host.Now() - ack.SentAt)
 	if ack.WholeStatus {
 		l.status.teller = loadreport.DeltaEncoder{}
 	}

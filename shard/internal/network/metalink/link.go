@@ -22,6 +22,7 @@ import (
 
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/health/silence"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/loop/timer"
@@ -123,9 +124,9 @@ type Link struct {
 	seq        uint64
 
 	revision  int64
-	lastAck   int64         // loop time, nanoseconds
-	overdue   timer.ID      // starts a search unless meta sends something first
-	roundTrip time.Duration // of the last beacon
+	silence   silence.Detector // since the connection was opened or last answered
+	overdue   timer.ID         // starts a search unless meta sends something first
+	roundTrip time.Duration    // of the last beacon
 	asked     map[proto.GPID]proto.UpdateConfig
 	status    status
 	time      timeExchange
@@ -269,7 +270,7 @@ func (c *connection) Closed(s *loop.Session, cause error) {
 func (l *Link) opened(s *loop.Session) {
 	l.ref = s.Ref()
 	l.epoch++
-	l.lastAck = l.host.Now()
+	l.restartSilence()
 	epoch := l.epoch
 	l.beat(epoch)
 	l.server.Describe(func(hello *proto.NodeHello) {
@@ -332,17 +333,23 @@ func (l *Link) beat(epoch int) {
 	if s == nil || epoch != l.epoch {
 		return
 	}
-	if silent := l.host.Now() - l.lastAck; silent > int64(l.ackTimeout()) {
+	if now := l.host.Now(); l.silence.Dead(now, silence.Rule{Limit: l.ackTimeout()}, 0) {
 		if !l.up {
 			l.unanswered[l.address]++
 		}
-		s.Abort(fmt.Errorf("%w for %v", errMetaSilent, time.Duration(silent)))
+		s.Abort(fmt.Errorf("%w for %v", errMetaSilent, l.silence.Length(now)))
 		return
 	}
 	if l.up {
 		l.sendBeacon()
 	}
 	l.host.AtMultiple(l.BeaconInterval, func() { l.beat(epoch) })
+}
+
+// restartSilence follows an answer. Beacons never stop, so the next answer is awaited at once.
+func (l *Link) restartSilence() {
+	l.silence.Reset()
+	l.silence.Expect(l.host.Now())
 }
 
 func (l *Link) sendBeacon() {
@@ -367,7 +374,7 @@ func (l *Link) ackTimeout() time.Duration {
 	if l.up {
 		return l.AckTimeout
 	}
-	return l.AckTimeout << min(l.unanswered[l.address], maxTimeoutDoublings)
+	return silence.Rule{Limit: l.AckTimeout, Doublings: maxTimeoutDoublings}.Patience(l.unanswered[l.address])
 }
 
 // maxMetas bounds the metas that the node remembers besides those of its configuration: a group has

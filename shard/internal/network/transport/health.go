@@ -112,19 +112,14 @@ func (l *Link) holdMutations() {
 	}
 }
 
-// Beacons travel only between the shards 0, but a bad path among several equal ones breaks single
-// connections. Each connection that has sent data is therefore checked for retransmission
-// timeouts; two of them take about a second.
-const (
-	deliveryPeriod  = 500 * time.Millisecond
-	deliveryChecks  = 2 // after the last frame; the first may come before any timeout
-	deliveryRetries = 2
-)
+// deliveryChecks is the number of checks by linkhealth.Delivery after a connection's last frame.
+// The first may come before any timeout.
+const deliveryChecks = 2
 
 func (l *Link) watchDelivery() {
 	if ls := l.links; l.checks == 0 {
 		if ls.busy = append(ls.busy, l); len(ls.busy) == 1 {
-			ls.loop.AtMultiple(deliveryPeriod, ls.checkDelivery)
+			ls.loop.AtMultiple(linkhealth.DeliveryPeriod, ls.checkDelivery)
 		}
 	}
 	l.checks = deliveryChecks
@@ -133,7 +128,7 @@ func (l *Link) watchDelivery() {
 func (ls *Links) checkDelivery() {
 	ls.busy = slices.DeleteFunc(ls.busy, func(l *Link) bool {
 		switch timeouts := l.conn.Retransmissions(); {
-		case timeouts >= deliveryRetries:
+		case linkhealth.Delivery.Undelivered(timeouts):
 			l.drop(errUndelivered)
 			ls.Undelivered(l.key.node)
 		case timeouts == 0:
@@ -142,6 +137,6 @@ func (ls *Links) checkDelivery() {
 		return l.checks == 0
 	})
 	if len(ls.busy) > 0 {
-		ls.loop.AtMultiple(deliveryPeriod, ls.checkDelivery)
+		ls.loop.AtMultiple(linkhealth.DeliveryPeriod, ls.checkDelivery)
 	}
 }
