@@ -49,7 +49,7 @@ var arrows = map[string][]string{
 	"netcore/login/kerberos/replay":       {"netcore/proto"},
 
 	// Of the libraries for Kerberos clients have none.
-	"netcore/login/kerberos":              {"netcore/access", "netcore/login/kerberos/krb5conf", "netcore/login", "netcore/proto", "netcore/login/kerberos/replay"},
+	"netcore/login/kerberos":              {"netcore/access", "netcore/login/kerberos/krb5conf", "netcore/login", "netcore/proto", "netcore/login/kerberos/replay", "netcore/clustertime/timesource"},
 	"netcore/login/kerberos/kerberostest": {"netcore/testenv/heldport", "netcore/testenv"},
 
 	"consensus":        {"netcore/proto", "netcore/invariant"},
@@ -244,8 +244,8 @@ var arrows = map[string][]string{
 	"conf/reference":        {"netcore/testenv"},
 	"conf/version":          {},
 	"conf/daemon":           {"conf", "conf/authconfig", "conf/daemon/hangup", "netcore/health/diagnose", "netcore/lane"},
-	"conf/providers":        {"conf", "engine/objstore"},
-	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn"},
+	"conf/providers":        {"conf", "engine/objstore", "netcore/clustertime/timesource"},
+	"conf/authconfig":       {"conf", "netcore/access", "netcore/access/audit", "netcore/login/...", "netcore/tlsconn", "netcore/clustertime/timesource"},
 	"conf/onebox":           {"conf/onebox/portlock", "conf", "netcore/textfile", "clientlib", "clientlib/admin", "netcore/access", "netcore/proto", "netcore/tlsconn", "netcore/disk/atomicfile"},
 	"conf/onebox/apache":    {"clientlib", "netcore/proto"},
 	"conf/testcluster":      {"netcore/holdpoint", "netcore/timelimit", "conf/onebox", "clientlib", "netcore/clustertime", "netcore/proto", "netcore/testenv", "netcore/testenv/heldport", "netcore/disk/atomicfile"},

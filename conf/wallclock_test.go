@@ -32,7 +32,6 @@ var localClockUsers = map[string][]string{
 	},
 	"servers replace this default with the cluster time": {
 		"engine/mem/mem.go", "engine/rocks/shim_time.cc", "netcore/clustertime/timesource",
-		"netcore/login/kerberos/client.go", "netcore/login/kerberos/kerberos.go",
 	},
 	"it makes a unique name, which no rule reads as a time": {
 		"engine/objstore/hdfs.go", "shard/internal/copies/catchup/learners.go", "shard/internal/storage/datadir/aside.go", "shard/node.go",

@@ -137,10 +137,7 @@ func Start(opts Options) (*Node, error) {
 	n := &Node{opts: opts, logger: opts.Logger, started: time.Now(), slow: &slowlog.Log{Logger: opts.Logger.Named("slow"), OmitKeys: opts.Encrypt}}
 	n.clock = clustertime.New()
 	n.problems.Clock = n.clock
-	opts.TLS.UseClock(n.clock.Now)
-	opts.Login.UseClock(n.clock.Now)
-	opts.Audit.UseClock(n.clock.Now)
-	opts.Backup.Providers.UseClock(n.clock.Now)
+	opts.TimeSource.Use(n.clock.Now)
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	if opts.Login != nil && opts.Login.Mode() != access.Off {
 		n.guard = opts.Login.Guard

@@ -14,6 +14,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/access/audit"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/login"
 	"pegasus/netcore/timelimit"
 	"pegasus/netcore/tlsconn"
@@ -70,6 +71,9 @@ type Options struct {
 	Audit *audit.Log           // of who was refused; nil = none
 
 	Backup objstore.Backups // where backups go and come from
+
+	// TimeSource is the clock of TLS, Login, Audit and Backup. The node sets it to the cluster time.
+	TimeSource *timesource.Source
 
 	Redis Redis // the port for clients of Redis
 

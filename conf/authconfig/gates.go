@@ -12,6 +12,7 @@ import (
 	"pegasus/conf"
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/login"
 	"pegasus/netcore/login/kerberos"
 	"pegasus/netcore/tlsconn"
@@ -37,7 +38,7 @@ func Replica(c *conf.Replica) Server {
 	return Server{c.Security, c.Login, c.ClusterName, c.Node.Listen, []string{c.AdvertiseAddress()}}
 }
 
-func (v Server) tls(log *zap.Logger) tlsconn.Settings {
+func (v Server) tls(log *zap.Logger, clock *timesource.Source) tlsconn.Settings {
 	s := v.Security
 	var hosts []string
 	for _, address := range v.Addresses {
@@ -48,18 +49,19 @@ func (v Server) tls(log *zap.Logger) tlsconn.Settings {
 		Files: tlsconn.Files{
 			Certificate: s.Certificate, Key: s.Key, Authorities: s.Authorities, RevocationList: s.RevocationList, Name: s.ServerName,
 		},
-		Certified: s.Certificates == "required", Log: tlsconn.LogTo(log.Named("tls").Sugar().Warnw),
+		Certified: s.Certificates == "required", Clock: clock, Log: tlsconn.LogTo(log.Named("tls").Sugar().Warnw),
 	}
 }
 
 // Login returns the settings of [login].
-func Login(l conf.Login, log *zap.Logger) (login.Settings, error) {
+func Login(l conf.Login, log *zap.Logger, clock *timesource.Source) (login.Settings, error) {
 	mode, ok := access.ParseMode(l.Mode)
 	if !ok {
 		return login.Settings{}, fmt.Errorf("login.mode %q is not known", l.Mode)
 	}
 	s := login.Settings{
-		Mode: mode, Administrators: l.Administrators, SecretFile: l.ClusterSecret, Log: tlsconn.LogTo(log.Named("login").Sugar().Warnw),
+		Mode: mode, Administrators: l.Administrators, SecretFile: l.ClusterSecret, Clock: clock,
+		Log: tlsconn.LogTo(log.Named("login").Sugar().Warnw),
 	}
 	if l.Keytab == "" || mode == access.Off {
 		return s, nil
@@ -68,9 +70,13 @@ func Login(l conf.Login, log *zap.Logger) (login.Settings, error) {
 	if err != nil {
 		return s, fmt.Errorf("login.kerberos_keytab: %w", err)
 	}
-	s.More = []login.Mechanism{k}
-	s.Abroad, err = kerberos.NewClient(l.Keytab, l.Principal)
-	return s, err
+	client, err := kerberos.NewClient(l.Keytab, l.Principal)
+	if err != nil {
+		return s, err
+	}
+	k.Clock, client.Clock = clock, clock
+	s.More, s.Abroad = []login.Mechanism{k}, client
+	return s, nil
 }
 
 // Config holds a server's TLS, authenticator and audit log. Each is nil when it is off.
@@ -83,7 +89,7 @@ type Config struct {
 // Check opens everything but the audit log, to verify that the files are usable. warning names a
 // step that the operator should take, or is empty.
 func (v Server) Check() (warning string, err error) {
-	o, err := v.open(zap.NewNop())
+	o, err := v.open(zap.NewNop(), nil)
 	if err != nil {
 		return "", err
 	}
@@ -100,11 +106,11 @@ func (v Server) identityWarning(tls *tlsconn.Server) string {
 		"server, or issue their certificates with the subjectAltName URI:%s", tlsconn.ServerURI(v.Cluster))
 }
 
-func (v Server) open(log *zap.Logger) (o Config, err error) {
-	if o.TLS, err = tlsconn.Open(v.tls(log)); err != nil {
+func (v Server) open(log *zap.Logger, clock *timesource.Source) (o Config, err error) {
+	if o.TLS, err = tlsconn.Open(v.tls(log, clock)); err != nil {
 		return o, err
 	}
-	settings, err := Login(v.Login, log)
+	settings, err := Login(v.Login, log, clock)
 	if err != nil || settings.Mode == access.Off {
 		return o, err
 	}
@@ -113,14 +119,14 @@ func (v Server) open(log *zap.Logger) (o Config, err error) {
 }
 
 // Open prepares TLS, logins and the audit log, and logs a warning if the server is unprotected.
-func (v Server) Open(log *zap.Logger) (Config, error) {
+func (v Server) Open(log *zap.Logger, clock *timesource.Source) (Config, error) {
 	s, l, listen := v.Security, v.Login, v.Listen
-	o, err := v.open(log)
+	o, err := v.open(log, clock)
 	if err != nil {
 		return o, err
 	}
 	if l.AuditLog != "" {
-		o.Audit, err = audit.Open(audit.Options{Path: l.AuditLog, Warn: func(err error) {
+		o.Audit, err = audit.Open(audit.Options{Path: l.AuditLog, Clock: clock, Warn: func(err error) {
 			log.Error("cannot write the audit log", zap.Error(err))
 		}})
 		if err != nil {

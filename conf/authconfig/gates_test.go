@@ -54,7 +54,7 @@ func TestOpen(t *testing.T) {
 	if _, err := (Server{Security: conf.Security{TLS: "off"}, Login: l}).Check(); err != nil {
 		t.Error(err)
 	}
-	settings, err := Login(l, zap.NewNop())
+	settings, err := Login(l, zap.NewNop(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestReloadReportsEveryFile(t *testing.T) {
 	auth, err := authconfig.Server{
 		Security: conf.Security{TLS: "required", Certificate: cert, Key: key, Authorities: authorities},
 		Login:    conf.Login{Mode: "off", AuditLog: auditPath},
-	}.Open(l.Logger)
+	}.Open(l.Logger, nil)
 	must(err)
 	defer auth.Audit.Close()
 

@@ -8,10 +8,11 @@ import (
 
 	"pegasus/conf"
 	"pegasus/engine/objstore"
+	"pegasus/netcore/clustertime/timesource"
 )
 
-// Open opens all providers of a loaded configuration.
-func Open(b conf.Backup) (objstore.Backups, error) {
+// Open opens all providers of a loaded configuration. A nil clock is the local one.
+func Open(b conf.Backup, clock *timesource.Source) (objstore.Backups, error) {
 	settings := map[string]objstore.Settings{}
 	for name, p := range b.Provider {
 		settings[name] = objstore.Settings{Type: p.Type, Root: p.Root, Rates: rates(p.UploadRate, p.DownloadRate), HDFS: objstore.HDFS{
@@ -19,7 +20,7 @@ func Open(b conf.Backup) (objstore.Backups, error) {
 		}, S3: objstore.S3{
 			Endpoint: p.Endpoint, Region: p.Region, Bucket: p.Bucket, Prefix: p.Prefix, PathStyle: p.PathStyle, CAFile: p.CAFile,
 			Login:      objstore.Login{From: p.Credentials, File: p.CredentialsFile, Profile: p.Profile},
-			Encryption: p.Encryption, KMSKey: p.KMSKey, KeyFile: p.KeyFile,
+			Encryption: p.Encryption, KMSKey: p.KMSKey, KeyFile: p.KeyFile, Clock: clock,
 		}}
 	}
 	all, err := objstore.OpenAll(rates(b.UploadRate, b.DownloadRate), settings)
@@ -35,5 +36,5 @@ func rates(up, down conf.Size) objstore.Rates {
 // does not apply.
 func OpenForTool(b conf.Backup) (objstore.Backups, error) {
 	b.UploadRate, b.DownloadRate = 0, 0
-	return Open(b)
+	return Open(b, nil)
 }

@@ -21,7 +21,7 @@ func TestOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := Open(c.Backup)
+	b, err := Open(c.Backup, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

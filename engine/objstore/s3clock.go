@@ -12,16 +12,6 @@ import (
 	"pegasus/netcore/clustertime/timesource"
 )
 
-// UseClock makes S3 providers date their requests and check certificates by now instead of the
-// local clock. It does nothing for nil Providers.
-func (p *Providers) UseClock(now func() time.Time) {
-	for _, name := range p.Names() {
-		if b, ok := p.all[name].store.(*bucket); ok {
-			b.clock.Use(now)
-		}
-	}
-}
-
 // maxLocalSkew is the error up to which the local clock dates a request. S3 allows 15 minutes.
 const maxLocalSkew = time.Minute
 
@@ -30,7 +20,7 @@ const maxLocalSkew = time.Minute
 type s3Clock struct {
 	next  http.RoundTripper
 	login *credentials.Credentials
-	timesource.Source
+	*timesource.Source
 }
 
 // skewed reports whether requests are signed again. Their bodies must then not be signed in chunks,

@@ -13,15 +13,16 @@ import (
 	"time"
 
 	"pegasus/engine/objstore/seaweed"
+	"pegasus/netcore/clustertime/timesource"
 )
 
 func openWithClock(t *testing.T, s Settings, offset time.Duration) Store {
 	t.Helper()
+	s.S3.Clock = timesource.Of(func() time.Time { return time.Now().Add(offset) })
 	providers, err := OpenAll(Rates{}, map[string]Settings{"s3": s})
 	if err != nil {
 		t.Fatal(err)
 	}
-	providers.UseClock(func() time.Time { return time.Now().Add(offset) })
 	return providers.all["s3"]
 }
 

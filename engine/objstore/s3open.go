@@ -15,6 +15,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"pegasus/netcore/clustertime/timesource"
 )
 
 // S3 holds the location and the credential settings of a bucket.
@@ -29,6 +31,8 @@ type S3 struct {
 	CAFile    string // certificates in PEM to trust besides the system's
 
 	Login Login
+	// Clock dates the requests, and has the time at which certificates must be valid.
+	Clock *timesource.Source
 
 	Encryption string // server-side: empty, "none", or one of the constants below
 	KMSKey     string // its id for SSEKMS; empty for the default one of the account
@@ -73,7 +77,7 @@ func openS3(s S3, p retryPolicy, t *traffic) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	clock := &s3Clock{next: transport, login: login}
+	clock := &s3Clock{next: transport, login: login, Source: s.Clock}
 	if secure {
 		transport.TLSClientConfig.Time = clock.Now
 	}

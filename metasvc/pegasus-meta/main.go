@@ -26,6 +26,7 @@ import (
 	"pegasus/metasvc/core/split"
 	"pegasus/metasvc/internal/journal"
 	"pegasus/metasvc/internal/server"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/health/debugport"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/loop/timerslack"
@@ -75,7 +76,7 @@ func main() {
 	if *check {
 		warning, err := authconfig.Meta(c).Check()
 		if err == nil {
-			_, err = providers.Open(c.Backup) // creates and dials nothing
+			_, err = providers.Open(c.Backup, nil) // creates and dials nothing
 		}
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "%s: %v\n", *file, err)
@@ -136,7 +137,8 @@ func run(c *conf.Meta, opt metasvc.Options) error {
 		return err
 	}
 	fatal := make(chan error, 1)
-	doors, err := authconfig.Meta(c).Open(log)
+	opt.TimeSource = new(timesource.Source)
+	doors, err := authconfig.Meta(c).Open(log, opt.TimeSource)
 	if err != nil {
 		return err
 	}
@@ -152,7 +154,7 @@ func run(c *conf.Meta, opt metasvc.Options) error {
 	opt.RaftListen, opt.TLS, opt.Door, opt.Audit, opt.Logger = door.Listen(tls.Listen(raft), journal.Refusal), tls, door, doors.Audit, log
 	opt.MinPasswordLength = c.Login.MinPasswordLength
 	opt.Exposed = authconfig.ExposureWarning(c.Security, c.Login, c.Node.Listen)
-	if opt.Backup, err = providers.Open(c.Backup); err != nil {
+	if opt.Backup, err = providers.Open(c.Backup, opt.TimeSource); err != nil {
 		return err
 	}
 	opt.OnFatal = func(err error) {

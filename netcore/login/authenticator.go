@@ -1,6 +1,7 @@
 package login
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -23,6 +24,8 @@ type Settings struct {
 	More []Mechanism
 	// Abroad is the credential for other clusters that do not share the secret; nil means no login.
 	Abroad Credential
+	// Clock has the time by which sessions and tokens are issued and checked.
+	Clock *timesource.Source
 	// Log receives messages for operators. subject is an address, a file, or empty.
 	Log func(text, subject string, err error)
 }
@@ -38,8 +41,8 @@ type Authenticator struct {
 	known           principalCache
 	passwords       *passwords
 	expiries        expiries
-	unauthenticated *insecure.List    // unauthenticated clients
-	clock           timesource.Source // see UseClock
+	unauthenticated *insecure.List // unauthenticated clients
+	clock           *timesource.Source
 }
 
 // NewAuthenticator returns an authenticator with these settings.
@@ -50,6 +53,7 @@ func NewAuthenticator(s Settings) (*Authenticator, error) {
 	}
 	d := &Authenticator{
 		Guard: access.NewGuard(s.Mode, s.Administrators), Attempts: NewAttempts(), cluster: c, passwords: newPasswords(),
+		clock: cmp.Or(s.Clock, new(timesource.Source)),
 		unauthenticated: insecure.New(func(host string) {
 			text := "a client does not log in yet; once logins are required, it will be rejected"
 			if s.Mode == access.Required {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/tlsconn/securetest"
 )
 
@@ -12,11 +13,12 @@ func TestCertificatesAreCheckedByTheGivenClock(t *testing.T) {
 	var f Files
 	f.Certificate, f.Key, f.Authorities = securetest.New(t, "a").Write(t.TempDir(), "127.0.0.1")
 	open := func(offset time.Duration) *Server {
-		v, err := Open(Settings{Mode: Required, Files: f})
+		clock := new(timesource.Source)
+		v, err := Open(Settings{Mode: Required, Files: f, Clock: clock})
 		if err != nil {
 			t.Fatal(err)
 		}
-		v.UseClock(func() time.Time { return time.Now().Add(offset) })
+		clock.Use(func() time.Time { return time.Now().Add(offset) })
 		return v
 	}
 	echo := func(from, to *Server) error {

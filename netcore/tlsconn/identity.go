@@ -35,7 +35,7 @@ type Files struct {
 type Identity struct {
 	files    Files
 	verify   func(*certBundle, time.Time) error // further conditions for using the files; may be nil
-	clock    timesource.Source                  // see Server.UseClock
+	clock    *timesource.Source
 	now      atomic.Pointer[certBundle]
 	rejected atomic.Pointer[error] // why the files are not in use; nil if they are
 
@@ -68,10 +68,10 @@ func (b *certBundle) verifyConnection(s tls.ConnectionState) error {
 }
 
 // Load reads the files.
-func Load(f Files) (*Identity, error) { return load(f, nil) }
+func Load(f Files) (*Identity, error) { return load(f, nil, nil) }
 
-func load(f Files, verify func(*certBundle, time.Time) error) (*Identity, error) {
-	i := &Identity{files: f, verify: verify, lastReload: time.Now()}
+func load(f Files, clock *timesource.Source, verify func(*certBundle, time.Time) error) (*Identity, error) {
+	i := &Identity{files: f, clock: clock, verify: verify, lastReload: time.Now()}
 	c, err := f.read()
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"pegasus/netcore/clustertime/timesource"
 )
 
 // The values of security.tls.
@@ -33,6 +35,8 @@ type Settings struct {
 	Hosts []string
 	// Certified requires certificates from clients too. Other servers always need one.
 	Certified bool
+	// Clock has the time at which certificates must be valid.
+	Clock *timesource.Source
 	// Log receives messages for operators. subject is an address, or empty.
 	Log func(text, subject string, err error)
 }
@@ -76,7 +80,7 @@ func Open(s Settings) (*Server, error) {
 	if s.Certificate == "" {
 		return nil, errors.New("a server with TLS needs a certificate")
 	}
-	id, err := load(s.Files, s.verifyOwn)
+	id, err := load(s.Files, s.Clock, s.verifyOwn)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
@@ -93,13 +97,6 @@ func Open(s Settings) (*Server, error) {
 	})
 	v.gate.server = v
 	return v, nil
-}
-
-// UseClock sets the time at which certificates must be valid. Until then it is the system's.
-func (v *Server) UseClock(now func() time.Time) {
-	if v != nil {
-		v.identity.clock.Use(now)
-	}
 }
 
 const (

@@ -5,7 +5,7 @@ import "time"
 // Status describes the TLS files of a server, for monitoring.
 type Status struct {
 	Files Files
-	At    time.Time // of this status, see Server.UseClock
+	At    time.Time // of this status, by Settings.Clock
 	// Expiry is that of the server's certificate, and AuthorityExpiry the earliest one among its
 	// issuers (zero for a self-signed certificate).
 	Expiry, AuthorityExpiry time.Time

@@ -111,7 +111,7 @@ func providerOf(config, name string, at *backup.Place) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := openBackups(c)
+	b, err := openBackups(c, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"pegasus/engine/encryption"
 	"pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/disk"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -116,12 +117,12 @@ func (t *tool) dataConfig() {
 }
 
 // openBackups opens the backup providers, with the backup key if there is one.
-func openBackups(c *conf.Replica) (objstore.Backups, error) {
+func openBackups(c *conf.Replica, clock *timesource.Source) (objstore.Backups, error) {
 	key, err := keyFrom("encryption.backup_key", c.Encryption.BackupKey, "")
 	if err != nil {
 		return objstore.Backups{}, err
 	}
-	b, err := providers.Open(c.Backup)
+	b, err := providers.Open(c.Backup, clock)
 	if err == nil {
 		b.Providers.Wrap(func(s objstore.Store) objstore.Store { return backup.Sealed(s, key) })
 	}

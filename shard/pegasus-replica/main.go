@@ -158,7 +158,7 @@ func run(config string, check bool, plain shard.Plain) error {
 	if opts.Limits.Time, err = timelimit.Parse(os.Getenv(timelimit.EnvExtra)); err != nil {
 		return err
 	}
-	doors, err := authconfig.Replica(c).Open(logger)
+	doors, err := authconfig.Replica(c).Open(logger, opts.TimeSource)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rocks"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/shard"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -75,12 +76,14 @@ func options(c *conf.Replica) (shard.Options, error) {
 	if err != nil {
 		return shard.Options{}, err
 	}
-	backup, err := openBackups(c)
+	clock := new(timesource.Source)
+	backup, err := openBackups(c, clock)
 	if err != nil {
 		return shard.Options{}, err
 	}
 	return shard.Options{
 		ClusterName:  c.ClusterName,
+		TimeSource:   clock,
 		Listen:       c.Node.Listen,
 		Advertise:    c.Node.Advertise,
 		DataDirs:     dirs,

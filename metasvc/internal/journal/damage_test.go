@@ -46,7 +46,7 @@ func restoredMember(t *testing.T, v proto.ClusterVersion) Config {
 }
 
 func TestSnapshotIsNotNotedBeforeClusterVersion7(t *testing.T) {
-	cfg := restoredMember(t, clusterversion.SnapshotNotes - 1)
+	cfg := restoredMember(t, clusterversion.SnapshotNotes-1)
 	store, _, err := openStores(&cfg)
 	testenv.Must(t, err)
 	defer store.Close()

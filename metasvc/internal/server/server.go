@@ -19,6 +19,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/health/certhealth"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/httpfront"
@@ -55,6 +56,8 @@ type Options struct {
 	TLS        *tlsconn.Server      // for all ports and connections; nil = none. RaftListen has it already
 	Door       *login.Authenticator // who comes, and what they may do; nil = everybody may do everything. Likewise
 	Audit      *audit.Log           // who changed what, and who was refused; nil = none
+	// TimeSource is the clock of Backup, TLS, Door and Audit. The server sets it to the cluster time.
+	TimeSource *timesource.Source
 
 	// Exposed says what the server lacks although others than this machine can reach it, and how to
 	// change that; empty: nothing.
@@ -198,10 +201,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 		unknown: make(map[proto.HostPort]bool), reach: reach{heard: make(map[proto.NodeID]contact)}, Clock: clustertime.New(),
 	}
 	s.Problems.Clock = s.Clock
-	opt.TLS.UseClock(s.Clock.Now)
-	opt.Door.UseClock(s.Clock.Now)
-	opt.Audit.UseClock(s.Clock.Now)
-	opt.Backup.Providers.UseClock(s.Clock.Now)
+	opt.TimeSource.Use(s.Clock.Now)
 	defer func() {
 		if err != nil {
 			opt.RaftListen.Close()

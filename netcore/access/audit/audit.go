@@ -55,6 +55,8 @@ type Options struct {
 	Keep int
 	// Warn is called once each time writing starts to fail. It may be nil.
 	Warn func(error)
+	// Clock dates the records.
+	Clock *timesource.Source
 }
 
 const (
@@ -74,7 +76,7 @@ type Log struct {
 	fileMu  sync.Mutex // guards file
 	file    file
 	warn    func(error)
-	clock   timesource.Source     // see UseClock
+	clock   *timesource.Source
 	lost    atomic.Int64          // records that were not written
 	failure atomic.Pointer[error] // of the last write; nil if it succeeded
 	records chan entry
@@ -114,7 +116,7 @@ func Open(o Options) (*Log, error) {
 		o.Warn = func(error) {}
 	}
 	l := &Log{
-		file: file{path: o.Path, limit: o.Size, keep: o.Keep}, warn: o.Warn,
+		file: file{path: o.Path, limit: o.Size, keep: o.Keep}, warn: o.Warn, clock: o.Clock,
 		records: make(chan entry, queued), repeated: make(map[refusal]*repeats),
 	}
 	if err := l.file.open(); err != nil {
@@ -122,13 +124,6 @@ func Open(o Options) (*Log, error) {
 	}
 	l.ended.Go(l.run)
 	return l, nil
-}
-
-// UseClock sets the time that records show. Until then it is the system's.
-func (l *Log) UseClock(now func() time.Time) {
-	if l != nil {
-		l.clock.Use(now)
-	}
 }
 
 // Write queues a record. It does not block.

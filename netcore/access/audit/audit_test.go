@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clustertime/timesource"
 )
 
 var ann = &access.Principal{Name: "ann", How: "password"}
@@ -56,8 +57,7 @@ func written(t *testing.T, l *Log) (out []map[string]any) {
 }
 
 func TestRecords(t *testing.T) {
-	l := opened(t, Options{})
-	l.UseClock(func() time.Time { return time.UnixMilli(1700000000123) })
+	l := opened(t, Options{Clock: timesource.Of(func() time.Time { return time.UnixMilli(1700000000123) })})
 	l.Write(Record{Who: ann, From: "10.0.0.1:5000", Action: "drop", Target: "te\"mp\n<b>", Outcome: Done, Detail: "kept for a week"})
 	l.Write(Record{From: "10.0.0.2:5000", Action: "drop", Target: "temp", Outcome: Refused})
 	got := fmt.Sprint(written(t, l))
@@ -158,7 +158,6 @@ func TestContinuedAndShort(t *testing.T) {
 // reports them.
 func TestLost(t *testing.T) {
 	l := &Log{warn: func(error) {}, records: make(chan entry, 2), repeated: map[refusal]*repeats{}}
-	l.UseClock(time.Now)
 	l.file = file{path: filepath.Join(t.TempDir(), "audit.log"), limit: defaultSize, keep: 1}
 	if err := l.file.open(); err != nil {
 		t.Fatal(err)

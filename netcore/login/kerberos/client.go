@@ -18,6 +18,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/login"
 	"pegasus/netcore/login/kerberos/krb5conf"
 )
@@ -25,9 +26,12 @@ import (
 // Client is a server's credential for other clusters. They must have the same principal as this
 // one, because Apache Pegasus servers know only one.
 type Client struct {
+	// Clock has the time that logins state. Requests to the KDC state the system's time, which the
+	// library reads itself.
+	Clock *timesource.Source
+
 	keytab string
 	name   types.PrincipalName
-	now    func() time.Time // see UseClock
 
 	mu     sync.Mutex
 	ticket *ticket
@@ -48,12 +52,8 @@ func NewClient(keytab, principal string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{keytab: keytab, name: k.principal, now: time.Now}, nil
+	return &Client{keytab: keytab, name: k.principal}, nil
 }
-
-// UseClock sets the time that logins state. It must be called before the first one. Requests to the
-// KDC state the system's time, which the library reads itself.
-func (c *Client) UseClock(now func() time.Time) { c.now = now }
 
 // Name implements login.Credential.
 func (*Client) Name() string { return Name }
@@ -113,7 +113,7 @@ func (c *Client) fetch() (*ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	life := r.DecryptedEncPart.EndTime.Sub(c.now())
+	life := r.DecryptedEncPart.EndTime.Sub(c.Clock.Now())
 	return &ticket{Ticket: r.Ticket, key: r.DecryptedEncPart.Key, renew: time.Now().Add(life * 4 / 5), keytab: b}, nil
 }
 
@@ -181,7 +181,7 @@ func (p *proof) request() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.CTime = p.client.now().UTC()
+	a.CTime = p.client.Clock.Now().UTC()
 	a.Cusec = a.CTime.Nanosecond() / 1000
 	if err := a.GenerateSeqNumberAndSubKey(t.key.KeyType, len(t.key.KeyValue)); err != nil {
 		return nil, err

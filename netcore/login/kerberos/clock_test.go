@@ -5,20 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"pegasus/netcore/access"
-	"pegasus/netcore/login"
+	"pegasus/netcore/clustertime/timesource"
 )
 
-func TestTicketsAreCheckedByTheAuthenticatorsClock(t *testing.T) {
+func TestTicketsAreCheckedByTheGivenClock(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	k := keytabOf(t, "secret", 3)
 	m := mechanismOf(t, k)
-	d, err := login.NewAuthenticator(login.Settings{Mode: access.Required, More: []login.Mechanism{m}})
-	if err != nil {
-		t.Fatal(err)
-	}
 	var offset time.Duration
-	d.UseClock(func() time.Time { return time.Now().Add(offset) })
+	m.Clock = timesource.Of(func() time.Time { return time.Now().Add(offset) })
 	used, _ := visitor{}.request(t, k)
 	if _, _, err := m.Begin().Step(used); err != nil {
 		t.Fatal(err)

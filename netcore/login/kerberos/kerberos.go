@@ -27,6 +27,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/clustertime/timesource"
 	"pegasus/netcore/login"
 	"pegasus/netcore/login/kerberos/replay"
 )
@@ -44,8 +45,10 @@ const (
 
 // Mechanism authenticates clients that have a ticket for the cluster's principal.
 type Mechanism struct {
+	// Clock has the time at which tickets must be valid.
+	Clock *timesource.Source
+
 	keys *keys
-	now  func() time.Time // see UseClock
 	seen replay.Cache
 	// claim registers an authenticator with the cluster; nil: there is only the local cache.
 	claim func(authenticator []byte) error
@@ -58,7 +61,7 @@ func New(keytab, principal string, warn func(error)) (*Mechanism, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Mechanism{keys: k, now: time.Now}, nil
+	return &Mechanism{keys: k}, nil
 }
 
 // Name implements login.Mechanism.
@@ -69,9 +72,6 @@ func (m *Mechanism) Begin() login.Exchange { return &exchange{mechanism: m} }
 
 // ShareReplayCache implements login.TicketMechanism.
 func (m *Mechanism) ShareReplayCache(claim func(authenticator []byte) error) { m.claim = claim }
-
-// UseClock sets the time at which tickets must be valid. It must be called before the first login.
-func (m *Mechanism) UseClock(now func() time.Time) { m.now = now }
 
 // exchange is the state of an incoming login.
 type exchange struct {

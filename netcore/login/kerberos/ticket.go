@@ -45,7 +45,7 @@ func (e *exchange) accept(token []byte) (c *session, proof []byte, err error) {
 		return nil, nil, fmt.Errorf("%s@%s shows a ticket of %s@%s",
 			a.CName.PrincipalNameString(), a.CRealm, t.CName.PrincipalNameString(), t.CRealm)
 	}
-	if err := checkTimes(m.now(), t, a); err != nil {
+	if err := checkTimes(m.Clock.Now(), t, a); err != nil {
 		return nil, nil, err
 	}
 	if err := m.seen.Add(replay.DigestOf(r.EncryptedAuthenticator.Cipher), 0, time.Now()); err != nil {
