@@ -5,31 +5,53 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
-func TestNetcoreReadmesListEveryFolder(t *testing.T) {
-	row := regexp.MustCompile("(?m)^\\| \\[?`([^`]+)`")
-	for _, dir := range []string{"netcore", "netcore/health"} {
+var folderRow = regexp.MustCompile("(?m)^\\| \\[?`([^`]+)`")
+
+func subfolders(t *testing.T, dir string) (folders []string) {
+	t.Helper()
+	entries, err := os.ReadDir(filepath.Join(root(t), dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && e.Name() != "testdata" {
+			folders = append(folders, e.Name())
+		}
+	}
+	return folders
+}
+
+// A README's first table lists its own folder, and a section "## `PATH`" lists that subfolder.
+func TestReadmesListEveryFolder(t *testing.T) {
+	tables := map[string][]string{}
+	for _, dir := range []string{"netcore", "netcore/health", "shard"} {
 		text, err := os.ReadFile(filepath.Join(root(t), dir, "README.md"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		entries, err := os.ReadDir(filepath.Join(root(t), dir))
-		if err != nil {
-			t.Fatal(err)
-		}
-		var rows, folders []string
-		for _, match := range row.FindAllSubmatch(text, -1) {
-			rows = append(rows, string(match[1]))
-		}
-		for _, e := range entries {
-			if e.IsDir() {
-				folders = append(folders, e.Name())
+		for i, section := range strings.Split(string(text), "\n## `") {
+			listed := dir
+			if below, _, _ := strings.Cut(section, "`"); i > 0 {
+				listed += "/" + below
+			}
+			tables[listed] = nil
+			for _, match := range folderRow.FindAllStringSubmatch(section, -1) {
+				tables[listed] = append(tables[listed], match[1])
 			}
 		}
-		if !slices.Equal(rows, folders) {
-			t.Errorf("%s/README.md lists\n%v\nbut the folders are\n%v", dir, rows, folders)
+	}
+	for _, subject := range subfolders(t, "shard/internal") {
+		if tables["shard/internal/"+subject] == nil {
+			t.Errorf("shard/README.md has no table for internal/%s", subject)
+		}
+	}
+	for dir, rows := range tables {
+		if folders := subfolders(t, dir); !slices.Equal(rows, folders) {
+			t.Errorf("the README lists\n%v\nbut the folders of %s are\n%v", rows, dir, folders)
 		}
 	}
 }
