@@ -126,7 +126,7 @@ check: deps ## formatting, vet, staticcheck and ESLint of newer files, actionlin
 	@sh .ci/lint
 	go test -count=1 -run 'TestImportArrows|TestRulesCanFail|TestClientIsStandalone|TestTopLevel' ./conf
 
-docs: deps ## regenerate the reference pages of the manual and the import table of CONTRIBUTING
+docs: deps ## regenerate the reference pages and the import table of the manual
 	go test -count=1 -tags system ./conf/reference -update-docs
 	go test -count=1 -run 'TestImportTable|TestReferenceOf' ./conf ./clientlib/internal/shell -update-docs
 

@@ -31,5 +31,5 @@ func TestImportTable(t *testing.T) {
 			table += fmt.Sprintf("| `%s` | also %s |\n", folder, strings.Join(targets, ", "))
 		}
 	}
-	reference.CheckGenerated(t, ".github/CONTRIBUTING.md", table)
+	reference.CheckGenerated(t, "conf/docs/internals/imports.md", table)
 }
