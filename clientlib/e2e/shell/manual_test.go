@@ -43,7 +43,7 @@ var scriptPages = []string{"operate/backup.md", "operate/bulk-load.md", "operate
 var skippedPages = []string{
 	"reference/", "operate/problems.md", // command synopses, not examples
 	"internals/", // tests and benchmarks
-	// These need a cluster with TLS, authentication or encryption.
+	// TestSecureManual runs these on a cluster with TLS and authentication.
 	"operate/authentication.md", "operate/authorization.md", "operate/kerberos.md", "operate/tls.md",
 	"operate/encryption.md", "operate/threat-model.md",
 }

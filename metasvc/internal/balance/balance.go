@@ -24,7 +24,7 @@
 //
 // # No groups of servers
 //
-// Placement is not confined to groups of servers (copysets); docs/operate/sizing.md says why.
+// Placement is not confined to groups of servers (copysets); docs/internals/meta-server.md says why.
 package balance
 
 import "cmp"

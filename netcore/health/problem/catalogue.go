@@ -113,7 +113,7 @@ var (
 			"(`replica.read_throttling`, `replica.write_throttling`), or spread its load: `split` it, or add servers and `rebalance`."})
 	MemoryExhausted = define(Kind{Name: "memory_exhausted", Severity: warning,
 		Meaning: "For several seconds, requests on a replica server have waited or been refused because a part of its memory budget is used up.",
-		Remedy: "Look for clients that read replies slowly or send large requests, on the server's page `/clients`. " +
+		Remedy: "Look for clients that read replies slowly or send large requests; the server's page `/clients` lists the connected hosts. " +
 			"Otherwise raise `limits.max_memory` (for replies, `limits.max_replies`), or add servers and `rebalance`."})
 )
 
