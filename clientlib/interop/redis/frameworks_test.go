@@ -39,7 +39,7 @@ type target struct{ address, layout string }
 
 var everyLayout = []string{single, ordinary, slots}
 
-// frameworks is the table of conf/docs/develop/redis.md.
+// frameworks is the table of conf/docs/reference/redis-compatibility.md.
 var frameworks = []struct {
 	name    string
 	layouts []string
