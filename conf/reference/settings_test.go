@@ -18,7 +18,7 @@ var settings = map[string]string{
 	"redis.notify_keyspace_events": "The [keyspace notifications](../develop/redis-pubsub.md) to publish, " +
 		"in the letters of Redis's `notify-keyspace-events`. Unset: none.",
 	"redis.chunk_above": "Length in bytes above which a string that is changed in place is " +
-		"[stored in chunks](../develop/redis.md#large-strings). Unset: 4096.",
+		"[stored in chunks](redis-compatibility.md#large-strings). Unset: 4096.",
 	"redis.numbered": "Makes the table `dbN` the [Redis database](../develop/redis.md#databases) N. It has no effect on other names.",
 	"redis.raw_loads": "Lets [bulk loads](../operate/bulk-load.md#redis-keys) write any record, " +
 		"without regard to Redis keys and the layout.",

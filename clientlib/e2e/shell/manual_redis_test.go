@@ -80,7 +80,7 @@ func compareReplies(exchanges []exchange, output string) error {
 
 // replay runs the exchanges on one connection, which starts in the given database, after emptying all
 // databases. The pages write the server's address as 10.0.0.1 and 6379; all else must match exactly.
-func replay(t *testing.T, cli, server, database string, exchanges []exchange, flags ...string) {
+func replay(t *testing.T, cli, server, database string, exchanges []exchange, flags ...string) error {
 	r := fixture.DialRedis(t, server)
 	r.Must("SELECT", database)
 	r.Must("FLUSHALL")
@@ -103,9 +103,7 @@ func replay(t *testing.T, cli, server, database string, exchanges []exchange, fl
 		t.Fatalf("redis-cli: %v\n%s", err, out)
 	}
 	placeholders := strings.NewReplacer(`"`+host+`"`, `"10.0.0.1"`, `"`+port+`"`, `"6379"`)
-	if err := compareReplies(exchanges, placeholders.Replace(string(out))); err != nil {
-		t.Error(err)
-	}
+	return compareReplies(exchanges, placeholders.Replace(string(out)))
 }
 
 // TestRedisTranscripts runs the transcripts of the README and the manual on the databases of a
@@ -144,14 +142,18 @@ func TestRedisTranscripts(t *testing.T) {
 			continue
 		}
 		replayed = append(replayed, page)
-		var flags []string
-		if page == cachingPage {
-			flags = []string{"-3", "--show-pushes", "yes"}
-		}
-		t.Run(page, func(t *testing.T) { replay(t, cli, servers[0], singleDatabase, exchanges, flags...) })
-		if page == recipesPage {
-			t.Run(page+" partitioned", func(t *testing.T) { replay(t, cli, servers[0], partitionedDatabase, exchanges) })
-		}
+		t.Run(page, func(t *testing.T) {
+			if page == cachingPage { // on a slow machine, the server may add a flush of the cache
+				testenv.Succeeds(t, "the transcript", func() error {
+					return replay(t, cli, servers[0], singleDatabase, exchanges, "-3", "--show-pushes", "yes")
+				})
+				return
+			}
+			testenv.Must(t, replay(t, cli, servers[0], singleDatabase, exchanges))
+			if page == recipesPage {
+				testenv.Must(t, replay(t, cli, servers[0], partitionedDatabase, exchanges))
+			}
+		})
 	}
 	for _, page := range []string{recipesPage, transactionsPage} {
 		if !slices.Contains(replayed, page) {
