@@ -79,7 +79,7 @@ var (
 		Meaning: "A replica server was refused because its release, or that of the meta servers, is too old.",
 		Remedy:  "Install the release that the entry names."})
 	UpgradeNotFinalized = define(Kind{Name: "upgrade_not_finalized", Severity: info,
-		Meaning: "The cluster uses only the formats of an earlier release, so that it can be downgraded.",
+		Meaning: "The cluster uses only the formats from before the upgrade, so that it can be downgraded.",
 		Remedy:  "Upgrade all servers, and run `finalize_upgrade` when you no longer need the way back."})
 	NoMetaLeader = define(Kind{Name: "no_meta_leader", Severity: critical,
 		Meaning: "The meta servers have no leader. Reads and writes continue, but failover does not.",
