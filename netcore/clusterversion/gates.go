@@ -33,8 +33,8 @@ const (
 	// read. Without it, a write that arrives as the connection closes has an unknown outcome.
 	ClosingNotices = v6
 	// Receipts gates write IDs and their receipts, by which a repeated write is executed once.
-	// Without it, a write or blocking pop that loses its primary has an unknown outcome, a Redis
-	// write gives up after 5 seconds instead of 10, and a shed write that a later write to its key
+	// Without it, a write or blocking pop that loses its primary has an unknown outcome, a held Redis
+	// command gives up after 5 seconds instead of 10, and a shed write that a later write to its key
 	// has overtaken gets `ERR_BUSY`.
 	Receipts = v6
 	// LargeWrites gates mutations that travel in pieces and extend their log segment. Without it,
@@ -80,8 +80,9 @@ const (
 	ListGaps = v6
 	// StagedKeys gates the atomic replacement of whole Redis keys by `copy_data` and imports, and
 	// exact copies of records, as by `import` of a change feed. Without it, clients see a key of more
-	// than 1,000 elements or 256 KiB grow, and a string that is copied between tables without a
-	// layout hides a collection of its name.
+	// than 1,000 elements or 256 KiB grow, `--no_overwrite` may overwrite a key that a client creates
+	// meanwhile, and a string that is copied between tables without a layout hides a collection of its
+	// name.
 	StagedKeys = v6
 	// CheckedNativeWrites gates the checks of native writes against Redis keys.
 	CheckedNativeWrites = v6
@@ -113,11 +114,12 @@ const (
 	NumberedDatabases = v6
 	// ClientTracking gates `CLIENT TRACKING`.
 	ClientTracking = v6
-	// Inquiries gates the Redis commands that ask other servers, such as `CLIENT KILL`, `MONITOR`
-	// and `SLOWLOG`. Without it, `CLIENT LIST` and `INFO` describe one server.
+	// Inquiries gates the Redis commands that ask other servers: `WAITAOF`, `SLOWLOG` outside the slot
+	// layout, and `CLIENT KILL`, `MONITOR` and `CONFIG RESETSTAT` in the single layout. Without it,
+	// those are refused, and `CLIENT LIST` and `INFO` describe one server.
 	Inquiries = v6
 	// AnnouncedRedisAddresses gates the reliance on each server's announced Redis address. Without it,
-	// a server that announces none is assumed to have the usual offset between its ports.
+	// a server that announces none is assumed to have the same port offset as the answering one.
 	AnnouncedRedisAddresses = v6
 	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
 	InvalidationBarriers = v7

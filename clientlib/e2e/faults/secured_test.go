@@ -82,7 +82,7 @@ func (w *world) logIn(nc net.Conn, timeout time.Duration) error {
 }
 
 // usersAgain adds the user of the clients to metas that have lost all users. The operator has
-// logged in with the secret of the cluster, as docs/operate/sizing.md says.
+// logged in with the secret of the cluster, as docs/operate/meta-servers.md says.
 func (w *world) usersAgain(operator *clientlib.Client) {
 	w.t.Helper()
 	a := w.Access()

@@ -160,7 +160,7 @@ var (
 var (
 	UnknownReplicas = define(Kind{Name: "unknown_replicas", Severity: warning,
 		Meaning: "A server holds replicas that the meta servers do not know.",
-		Remedy:  "Run `recover` to serve them, or `discard_unknown_table` to give them up."})
+		Remedy:  "Run `recover` to serve them (docs/operate/machines.md has the steps), or `discard_unknown_table` to give them up."})
 	ForeignServer = define(Kind{Name: "foreign_server", Severity: warning,
 		Meaning: "A server with data of another cluster was refused.",
 		Remedy:  "Correct its list of meta servers or its data directories."})
