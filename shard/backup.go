@@ -21,8 +21,8 @@ import (
 	"pegasus/shard/internal/network/metalink"
 )
 
-// Package shard/internal/copies/backup makes backups on its own goroutines. Shards supply the checkpoints;
-// orders and answers pass through the link to the meta servers.
+// Package shard/internal/copies/backup makes backups on its own goroutines. Shards supply the
+// checkpoints; orders and answers pass through the link to the meta servers.
 
 func (n *Node) newBackups() *backup.Server {
 	return backup.New(backup.Options{

@@ -13,8 +13,8 @@ import (
 	"pegasus/shard/internal/request/session"
 )
 
-// Package shard/internal/copies/bulkload fetches the files of a bulk load. They reach the loops as writes:
-// either of records, or a single write that makes all members ingest their files.
+// Package shard/internal/copies/bulkload fetches the files of a bulk load. They reach the loops as
+// writes: either of records, or a single write that makes all members ingest their files.
 
 func (n *Node) newLoads() *bulkload.Server {
 	most := n.opts.Limits.MaxWrite

@@ -32,8 +32,8 @@ type simServer struct {
 const (
 	beaconPeriod = simSecond
 	statusPeriod = 3 * simSecond
-	// What shard/internal/network/metalink does when there is no answer: it hangs up, the later the more
-	// often that has happened, and comes again.
+	// What shard/internal/network/metalink does when there is no answer: it hangs up, the later the
+	// more often that has happened, and comes again.
 	helloPatience, helloPause = 3 * simSecond, simSecond / 2
 	patienceGrows             = 4
 	// leaseTime is how long the members of a group wait for one that died.

@@ -37,9 +37,9 @@ type exchange struct {
 	reply   []string
 }
 
-// exchangesOf extracts a page's transcripts. A transcript is an indented block in which each command
-// begins with "redis> " and is followed by its reply. A command elsewhere is an error, because no test
-// would run it.
+// exchangesOf extracts a page's transcripts. A transcript is an indented block in which each
+// command begins with "redis> " and is followed by its reply. A command elsewhere is an error,
+// because no test would run it.
 func exchangesOf(text string) (list []exchange, err error) {
 	indent := "" // of the current transcript
 	for i, line := range strings.Split(text, "\n") {
@@ -78,8 +78,9 @@ func compareReplies(exchanges []exchange, output string) error {
 	return nil
 }
 
-// replay runs the exchanges on one connection, which starts in the given database, after emptying all
-// databases. The pages write the server's address as 10.0.0.1 and 6379; all else must match exactly.
+// replay runs the exchanges on one connection, which starts in the given database, after emptying
+// all databases. The pages write the server's address as 10.0.0.1 and 6379; all else must match
+// exactly.
 func replay(t *testing.T, cli, server, database string, exchanges []exchange, flags ...string) error {
 	r := fixture.DialRedis(t, server)
 	r.Must("SELECT", database)

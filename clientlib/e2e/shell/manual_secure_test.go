@@ -63,7 +63,8 @@ var (
 	tomlBlock       = regexp.MustCompile("(?s)```toml\n(.*?)```")
 )
 
-// Each TOML block of the security guides is a valid configuration of the servers that have its section.
+// Each TOML block of the security guides is a valid configuration of the servers that have its
+// section.
 func TestSecureManualConfigurations(t *testing.T) {
 	blocks := 0
 	for _, page := range securePages {

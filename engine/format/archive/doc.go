@@ -1,7 +1,7 @@
 // Package archive is the format of archived logs: every committed mutation of a table, in the order
 // in which it was committed, so that a backup can be brought forward to any later moment. Replica
-// servers write it (shard/internal/copies/archive); they, the metas and the shell read it, with nothing
-// but an objstore.Store.
+// servers write it (shard/internal/copies/archive); they, the metas and the shell read it, with
+// nothing but an objstore.Store.
 //
 //	R/archive/<appid>/<partition>/<begun>-<first>/<hour>/<first>-<last>-<time>-<until>
 //

@@ -24,7 +24,8 @@
 //
 // # No groups of servers
 //
-// Placement is not confined to groups of servers (copysets); docs/internals/meta-server.md says why.
+// Placement is not confined to groups of servers (copysets); docs/internals/meta-server.md says
+// why.
 package balance
 
 import "cmp"
