@@ -17,6 +17,9 @@ type Queue[T any] struct {
 // Assign prepares an empty queue for a table.
 func (q *Queue[T]) Assign(a *Account) { q.account, q.limit = a, waitLimit{} }
 
+// Shed counts a request that is refused.
+func (q *Queue[T]) Shed(why Reason) { q.account.Shed(why) }
+
 // BeginWait counts a request as waiting. EndWait must follow.
 func (q *Queue[T]) BeginWait() { q.account.stats.Queued++ }
 

@@ -16,7 +16,9 @@ type Queue struct {
 	Reading bool // its head waits for a lane, usually for records from storage
 	Calm    bool // its head waits until nothing is in flight
 
-	paced bool // it has held back a plain write for the pace since it was empty
+	paced   bool  // it has held back a plain write for the pace since it was empty
+	watched bool  // the timer of review is set
+	shed    int32 // writes that are marked as shed
 
 	list fairshare.Queue[Queued]
 	args []byte // copies of the arguments of all writes but the large ones
@@ -28,12 +30,9 @@ type Queue struct {
 	interrupted map[redisClient]refusal
 
 	replies  *session.Replies
-	account  *fairshare.Account
 	clock    func() int64
 	earliest int64  // no write has an earlier deadline; 0: none has any
-	shed     int    // writes that are marked as shed
 	review   func() // Writer.review, which would be allocated for each timer
-	watched  bool   // its timer is set
 }
 
 // Queued is a write that waits.

@@ -48,8 +48,8 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, ar
 func (w *Writer) watch() {
 	q := &w.Queue
 	if q.review == nil {
-		q.replies, q.account, q.clock, q.review = w.Shard.Replies, w.Flow.Account, w.Shard.Now, w.review
-		q.list.Assign(q.account)
+		q.replies, q.clock, q.review = w.Shard.Replies, w.Shard.Now, w.review
+		q.list.Assign(w.Flow.Account)
 		q.memory = w.Shard.Memory.Account(membudget.Requests)
 	}
 	if !q.watched {
@@ -150,7 +150,7 @@ func (q *Queue) refuse(c *session.Call, code proto.Code, args []byte, why fairsh
 	if _, follows := q.follows(c, code, args); code == proto.CodeRedisWrite && c.Until != 0 && !follows {
 		q.interrupt(clientOf(&c.Dest, args), 0, false)
 	}
-	q.account.Shed(why)
+	q.list.Shed(why)
 	q.replies.Fail(c, proto.ErrBusy)
 }
 

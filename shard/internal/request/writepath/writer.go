@@ -113,7 +113,7 @@ type Writer struct {
 // WarmSelf prefetches every cache line of the writer itself.
 func (w *Writer) WarmSelf() uint64 {
 	sum := uint64(w.newest + w.pace.sampledAt + w.Queue.earliest + w.Receipts.Horizon())
-	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Queue.args != nil, w.Shard != nil} {
+	for _, there := range [...]bool{w.Current != nil, w.Queue.Reading, w.Queue.Len() > 0, w.Queue.args != nil, w.Shard != nil} {
 		if there {
 			sum++
 		}
