@@ -7,10 +7,12 @@ import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.masterreplica.MasterReplica;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import java.util.logging.Level;
 import java.util.logging.Logger;
+import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.JedisPoolConfig;
 import redis.clients.jedis.JedisSentinelPool;
@@ -47,10 +49,18 @@ public class Clients {
 
         lettuce("Lettuce", subscribed);
         lettuce("Lettuce-plain", plain);
+        AtomicReference<HostAndPort> master = new AtomicReference<>(pool.getCurrentHostMaster());
         repeat("Jedis", () -> {
             try (Jedis jedis = pool.getResource()) {
                 jedis.incr("Jedis");
                 return jedis.info("server");
+            } finally {
+                // At a switch, Jedis 7.1 closes only idle connections, and takes a borrowed one for a
+                // connection to the new master.
+                HostAndPort current = pool.getCurrentHostMaster();
+                if (!current.equals(master.getAndSet(current))) {
+                    pool.clear();
+                }
             }
         });
     }
