@@ -7,11 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
+	"github.com/jcmturner/gokrb5/v8/keytab"
 	"go.uber.org/zap"
 
 	"pegasus/conf"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/login/kerberos"
+	"pegasus/netcore/testenv"
 	"pegasus/netcore/tlsconn/securetest"
 )
 
@@ -33,5 +37,23 @@ func TestTLSLoginsAndAuditLogShareTheClock(t *testing.T) {
 	c.Audit.Close()
 	if text, err := os.ReadFile(v.Login.AuditLog); err != nil || !strings.Contains(string(text), `"2100-0`) {
 		t.Errorf("the audit log has %q, %v", text, err)
+	}
+}
+
+func TestKerberosSharesTheClock(t *testing.T) {
+	keys, file := keytab.New(), filepath.Join(t.TempDir(), "keytab")
+	testenv.Must(t, keys.AddEntry("pegasus/cluster", "EXAMPLE.COM", "secret", time.Unix(1, 0), 1, etypeID.AES256_CTS_HMAC_SHA1_96))
+	content, err := keys.Marshal()
+	testenv.Must(t, err)
+	testenv.Must(t, os.WriteFile(file, content, 0o600))
+
+	clock := new(timesource.Source)
+	s, err := Login(conf.Login{Mode: "required", Keytab: file, Principal: "pegasus/cluster@EXAMPLE.COM"}, zap.NewNop(), clock)
+	testenv.Must(t, err)
+	if s.More[0].(*kerberos.Mechanism).Clock != clock {
+		t.Error("tickets are checked by another clock")
+	}
+	if s.Abroad.(*kerberos.Client).Clock != clock {
+		t.Error("logins at other clusters state another time")
 	}
 }
