@@ -68,6 +68,25 @@ const (
 	// Redis strings that `PERSIST` protects from them. Without it, each replica applies both when it
 	// compacts, so an expired record may return after a failover.
 	FilterPasses = v7
+	// AdminRequestIDs gates the request IDs of administrative changes. Without it, a change whose
+	// answer is lost has an unknown outcome.
+	AdminRequestIDs = v7
+)
+
+// Backups and data movement.
+const (
+	// ConsistentBackups gates backups that are one moment of a table. Without it, each partition is
+	// saved at its own moment.
+	ConsistentBackups = v7
+	// ContinuousArchives gates archives that continue across splits, merges and layout changes, and
+	// the backup that follows a gap. Without it, take a backup after each of those.
+	ContinuousArchives = v7
+	// OperationConflicts gates the table of long operations that exclude each other. Without it, only
+	// some conflicts are refused: do not add a duplication during a split.
+	OperationConflicts = v7
+	// BatchedCopies gates the batched writes of `merge` and `set_layout`. Without it, they may not
+	// catch up with a busy table.
+	BatchedCopies = v7
 )
 
 // Redis keys.
