@@ -54,6 +54,7 @@ var arrows = map[string][]string{
 
 	"consensus":        {"netcore/proto", "netcore/invariant"},
 	"consensus/driver": {"consensus", "netcore/proto", "netcore/invariant"},
+	"consensus/cut":    {"netcore/proto"},
 	"consensus/split":  {"consensus", "netcore/proto"},
 	"consensus/mutlog": {"netcore/proto", "netcore/invariant", "netcore/disk", "netcore/disk/atomicfile"},
 
@@ -117,7 +118,7 @@ var arrows = map[string][]string{
 	},
 
 	// shard/internal/copies/backup sends checkpoints away and brings them back; shard/internal/copies/archive does so with logs.
-	"shard/internal/copies/backup":  {"shard/internal/storage/datadir", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/copies/backup":  {"shard/internal/storage/datadir", "consensus/cut", "consensus/mutlog", "engine/...", "netcore/..."},
 	"shard/internal/copies/archive": {"shard/internal/copies/backup", "shard/internal/storage/datadir", "consensus", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
@@ -160,7 +161,7 @@ var arrows = map[string][]string{
 	// The simulators run all that is pure, of servers, metas and clients: one partition, a cluster,
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
-	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
+	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/backup", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/redissim": {
 		"shard/sim", "shard/redisserver", "shard/internal/redis/blocking", "shard/internal/redis/inspect", "shard/internal/network/relay", "shard/internal/network/routes",
 		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch",
@@ -262,7 +263,7 @@ var arrows = map[string][]string{
 var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

@@ -8,6 +8,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/archive"
+	"pegasus/shard/internal/copies/backup"
 	"pegasus/shard/internal/copies/bulkload"
 	"pegasus/shard/internal/copies/changefeed"
 	"pegasus/shard/internal/copies/duplicate"
@@ -22,6 +23,7 @@ import (
 type features struct {
 	auth         auth.Shard
 	archiver     archive.Archiver
+	checkpoints  backup.Checkpoints
 	duplicator   duplicate.Scheduler
 	changes      changefeed.Feed
 	offline      offline.Replicas
@@ -49,9 +51,10 @@ func (sh *Shard) newFeatures() features {
 			Closed:     func(g proto.GPID) bool { return n.owner(g) == sh && sh.partitions[g] == nil },
 			Background: host.Background, Logger: sh.logger,
 		},
-		tracking:   tracking.Hub{Loop: trackingLoop{host}},
-		archiver:   archive.Archiver{Host: archiveHost{host}, Options: &n.opts.Backup, Logger: sh.logger},
-		duplicator: duplicate.Scheduler{Host: duplicationHost{host}, Clock: n.clock, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},
+		tracking:    tracking.Hub{Loop: trackingLoop{host}},
+		archiver:    archive.Archiver{Host: archiveHost{host}, Options: &n.opts.Backup, Logger: sh.logger},
+		checkpoints: backup.Checkpoints{Host: checkpointHost{host}, Clock: n.clock},
+		duplicator:  duplicate.Scheduler{Host: duplicationHost{host}, Clock: n.clock, Life: n.life, Remotes: &n.remotes, Logger: sh.logger},
 	}
 }
 

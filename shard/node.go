@@ -62,40 +62,41 @@ type Node struct {
 	started     time.Time
 	clock       *clustertime.Clock
 
-	disks       *datadir.Set
-	space       *datadir.Health
-	cleaner     *datadir.Cleaner
-	quarantined *datadir.QuarantineWatch
-	logsApart   bool                // on a disk of their own; set before the loops run
-	scattered   map[proto.GPID]bool // those that only a start can bring back; see restore.Node
-	shared      *rocks.Shared
-	shards      []*Shard
-	link        *metalink.Link
-	guard       *access.Guard // who may do what; nil when nobody has to log in
-	proving     *lane.Lane    // credentials are looked at here
-	aclCache    *auth.ACLCache
-	background  *lane.Lane // close, flush; bounded by the number of partitions
-	recording   *lane.Lane // ballots and UUIDs made durable
-	opening     *lane.Lane // stores made or opened
-	compacting  *compaction.Server
-	passPace    filterpass.Pace
-	dialer      *lane.Lane
-	leases      *nodeLeases
-	peerDialer  *peer.Dialer
-	learning    *lane.Lane // logs read and checkpoints made for learners
-	fetching    *lane.Lane // checkpoints fetched as a learner
-	archiving   *lane.Lane // logs sent to providers of backups
-	transfers   *transfer.Server
-	backups     *backup.Server
-	loads       *bulkload.Server
-	remotes     duplicate.Remotes // other clusters
-	home        duplicate.Remotes // this one, as a client
-	redis       *redisport.Port   // nil without one
-	brokers     redisport.Brokers
-	sentinel    redisport.Sentinel
-	life        context.Context // ends when the node stops
-	endLife     context.CancelFunc
-	watching    sync.WaitGroup // goroutines that end with life
+	disks         *datadir.Set
+	space         *datadir.Health
+	cleaner       *datadir.Cleaner
+	quarantined   *datadir.QuarantineWatch
+	logsApart     bool                // on a disk of their own; set before the loops run
+	scattered     map[proto.GPID]bool // those that only a start can bring back; see restore.Node
+	shared        *rocks.Shared
+	shards        []*Shard
+	link          *metalink.Link
+	guard         *access.Guard // who may do what; nil when nobody has to log in
+	proving       *lane.Lane    // credentials are looked at here
+	aclCache      *auth.ACLCache
+	background    *lane.Lane // close, flush; bounded by the number of partitions
+	recording     *lane.Lane // ballots and UUIDs made durable
+	opening       *lane.Lane // stores made or opened
+	compacting    *compaction.Server
+	passPace      filterpass.Pace
+	dialer        *lane.Lane
+	leases        *nodeLeases
+	peerDialer    *peer.Dialer
+	learning      *lane.Lane // logs read and checkpoints made for learners
+	fetching      *lane.Lane // checkpoints fetched as a learner
+	checkpointing *lane.Lane // checkpoints of backups
+	archiving     *lane.Lane // logs sent to providers of backups
+	transfers     *transfer.Server
+	backups       *backup.Server
+	loads         *bulkload.Server
+	remotes       duplicate.Remotes // other clusters
+	home          duplicate.Remotes // this one, as a client
+	redis         *redisport.Port   // nil without one
+	brokers       redisport.Brokers
+	sentinel      redisport.Sentinel
+	life          context.Context // ends when the node stops
+	endLife       context.CancelFunc
+	watching      sync.WaitGroup // goroutines that end with life
 
 	transferAddress proto.HostPort
 	transferBudget  *transfer.Budget // one for all copies in both directions
@@ -202,6 +203,7 @@ func (n *Node) start() error {
 	n.compacting = compaction.NewServer(backgroundQueue, n.clock, n.statusChanged, n.logger)
 	n.learning = lane.New("learning", learningWorkers, backgroundQueue)
 	n.fetching = lane.New("fetching", transfer.DefaultTransfers, backgroundQueue)
+	n.checkpointing = lane.New("checkpointing", backup.CheckpointsAtATime, backup.CheckpointsAtATime)
 	n.archiving = lane.New("archiving", n.opts.Shards, n.opts.Shards)
 	n.peerDialer = peer.NewDialerBy(peerDialers, peerDialQueue, n.opts.dialer())
 	if err := n.listenTransfers(); err != nil {

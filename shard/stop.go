@@ -161,6 +161,7 @@ func (n *Node) release() error {
 	if n.learning != nil {
 		n.learning.Close()
 		n.fetching.Close()
+		n.checkpointing.Close()
 		n.archiving.Close()
 	}
 	if n.integrity.verifying != nil {

@@ -46,6 +46,8 @@ func (c *Core) taskDone(now Now, e TaskDone, out *Effects) {
 		c.checks.keys.Finish(now.Mono, do)
 	case *backup.DescribeTables:
 		c.carryOut(c.backups.Described(now, do, control.TaskResult(e), er.w.args), er.w, out)
+	case *backup.PublishCut:
+		c.backups.CutPublished(now, do, control.TaskResult(e))
 	case *backup.CompleteBackup:
 		c.backups.Completed(now, do, control.TaskResult(e))
 	case *backup.RemoveBackup:

@@ -7,6 +7,9 @@ import "pegasus/metasvc/core/control"
 // Bugs lists the bugs that can be planted in the leader and its controllers.
 var Bugs = control.Bugs
 
+// BackupBugs lists those that show only in backups.
+var BackupBugs = control.BackupBugs
+
 // VersionBugs lists those that show only during an upgrade.
 var VersionBugs = control.VersionBugs
 

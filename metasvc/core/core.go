@@ -215,6 +215,8 @@ func (c *Core) Step(now Now, ev Event, out *Effects) error {
 		c.taskDone(now, e, out)
 	case BackupNews:
 		c.progressReported(now, e.Link, e.Msg, out)
+	case BarrierNews:
+		c.progressReported(now, e.Link, e.Msg, out)
 	case DuplicationNews:
 		c.progressReported(now, e.Link, e.Msg, out)
 	case RestoreNews:

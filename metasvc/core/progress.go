@@ -10,6 +10,14 @@ type BackupNews struct {
 
 func (BackupNews) event() {}
 
+// BarrierNews is a node's answer to a step of a backup's write barrier.
+type BarrierNews struct {
+	Link uint64
+	Msg  *proto.BarrierState
+}
+
+func (BarrierNews) event() {}
+
 // RestoreNews is a node's progress report on restoring a partition.
 type RestoreNews struct {
 	Link uint64
@@ -42,7 +50,9 @@ func (c *Core) progressReported(now Now, link uint64, msg any, out *Effects) {
 	}
 	switch msg := msg.(type) {
 	case *proto.BackupState:
-		c.backups.RecordBackup(m.server(), msg, out)
+		c.backups.RecordBackup(now, m.server(), msg, out)
+	case *proto.BarrierState:
+		c.backups.RecordBarrier(now, m.server(), msg, out)
 	case *proto.RestoreState:
 		c.restoreReported(now, m, msg)
 	case *proto.LoadState:

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"pegasus/metasvc/core/backup"
 	loadctl "pegasus/metasvc/core/bulkload"
 	"pegasus/metasvc/state"
 	"pegasus/netcore/clusterversion"
@@ -252,6 +253,9 @@ func (s *scaleSim) errand(e AsyncTask) TaskDone {
 		return *r
 	}
 	r := TaskDone{ID: e.ID, App: s.restored}
+	if do, ok := e.Do.(*backup.PublishCut); ok && do.Cut == 0 {
+		r.Err = proto.ErrObjectNotFound
+	}
 	if do, ok := e.Do.(*loadctl.FindLoad); ok {
 		r.App = s.c.st.AppByName(do.Request.AppName).Info
 	}
@@ -266,7 +270,11 @@ func (s *scaleSim) backUp(x *simServer, m *proto.BackupOrder) {
 		s.paused++
 	case !m.Pause && !m.Cancel && !s.stalled:
 		s.in(simMilli, func() {
-			s.step(BackupNews{Link: x.link, Msg: read(s, &proto.BackupState{GPID: m.GPID, BackupID: m.BackupID, Step: proto.BackupDone})})
+			state := &proto.BackupState{GPID: m.GPID, BackupID: m.BackupID, Step: proto.BackupDone, Cut: m.Cut}
+			if m.Consistent && m.Cut == 0 {
+				state.Step, state.Prepared = proto.BackupCheckpointing, true
+			}
+			s.step(BackupNews{Link: x.link, Msg: read(s, state)})
 		})
 	}
 }

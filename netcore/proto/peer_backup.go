@@ -22,6 +22,10 @@ type BackupOrder struct {
 	Incremental bool `thrift:"7"`
 	Pause       bool `thrift:"8"` // stop, and keep the uploaded files
 	Cancel      bool `thrift:"9"` // stop, and forget it
+	// Consistent makes the checkpoint end at a cut of the table. While Cut is 0, the server only
+	// prepares for a BarrierOrder. It leaves current_checkpoint to the meta leader.
+	Consistent bool  `thrift:"10,opt"`
+	Cut        int64 `thrift:"11,opt"`
 }
 
 // BackupStep is the progress of a partition's backup. The numbers never change.
@@ -50,6 +54,12 @@ type BackupState struct {
 	Decree   Decree     `thrift:"8"` // of the checkpoint
 	// Archives is the progress of the archives of some primaries.
 	Archives []ArchiveState `thrift:"9,opt"`
+
+	// These answer an order with Consistent.
+	Cut      int64  `thrift:"20,opt"` // of the order
+	Prepared bool   `thrift:"21,opt"` // the partition is ready for a barrier
+	CutLost  bool   `thrift:"22,opt"` // the server cannot upload this cut
+	Folder   string `thrift:"23,opt"` // of the uploaded checkpoint
 }
 
 // ArchiveState is the extent of a partition's archive: it has all writes from Begun to Until, in

@@ -62,6 +62,7 @@ func TestPlantedBugs(t *testing.T) {
 	findInScenarios(t, seeds)
 	findWithClocks(t, seeds)
 	findWithIDs(t, seeds)
+	findWithBackups(t, seeds)
 }
 
 // inPairs draws the options of a run with intrusions and groups of two. Ballots are skipped when

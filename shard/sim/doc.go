@@ -59,6 +59,11 @@
 // single fail-overs and a split, through which every write must succeed. Other runs draw no random
 // number for any of this. The files that hold snapshots are a model.
 //
+// # Backups
+//
+// DrawBackups has an operator make backups throughout a storm, in every other seed with clock steps
+// (backups.go). check_cut.go compares each with the true times of the writes.
+//
 // # What the faults leave possible
 //
 // PacificA promises nothing when every copy of a partition is gone. So media damage (a wiped disk, rotten bits) strikes only a

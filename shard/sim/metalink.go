@@ -118,6 +118,14 @@ func (m *meta) receive(c *conn, kind proto.PeerKind, seq uint64, body []byte) {
 		msg := new(proto.IntegrityReport)
 		decode(msg)
 		m.step(core.IntegrityNews{Link: c.link, Msg: msg})
+	case proto.PeerBackupState:
+		msg := new(proto.BackupState)
+		decode(msg)
+		m.step(core.BackupNews{Link: c.link, Msg: msg})
+	case proto.PeerBarrierState:
+		msg := new(proto.BarrierState)
+		decode(msg)
+		m.step(core.BarrierNews{Link: c.link, Msg: msg})
 	case proto.PeerDuplicationState:
 		msg := new(proto.DuplicationReport)
 		decode(msg)
@@ -302,6 +310,14 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		var o proto.IntegrityOrder
 		decode(&o)
 		l.obey(&o)
+	case proto.PeerBackupOrder:
+		var o proto.BackupOrder
+		decode(&o)
+		l.n.backUp(&o)
+	case proto.PeerBarrierOrder:
+		var o proto.BarrierOrder
+		decode(&o)
+		l.n.barrier(&o)
 	case proto.PeerUpdateConfigAck:
 		var ack proto.UpdateConfigAck
 		decode(&ack)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/metasvc/core"
+	"pegasus/metasvc/core/backup"
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 )
@@ -102,6 +103,9 @@ func metaOptions(id, life int, o Options) core.Options {
 		MinLiveNodes: 1, LivePercentage: o.LivePercentage, MinReplicas: 1, MaxReplicas: 5, HoldSeconds: holdSeconds, Grace: time.Duration(metaGrace),
 		Entropy: fmt.Append(nil, o.Seed, id, life), DeletionDelay: time.Duration(deletionDelay),
 	}
+	if o.Backups {
+		opt.Backups = backup.Options{Root: clusterName, Providers: map[string]backup.Provider{backupProvider: {}}}
+	}
 	if sc := o.scenario(); sc != nil {
 		opt.Grace, opt.AssignDelay, opt.StaleDelay = defaultMetaGrace, defaultAssignDelay, defaultStaleDelay
 		if sc.configure != nil {
@@ -158,6 +162,11 @@ func (m *meta) step(ev core.Event) {
 				ack.Clock = m.timekeeping.report(m.timekeeping.echo)
 			}
 			c.toNode(send.Kind, send.Seq, proto.Marshal(nil, send.Msg))
+		}
+	}
+	if m.group.s.provider != nil {
+		for _, task := range out.Tasks {
+			m.runBackupTask(task)
 		}
 	}
 	for _, r := range out.Reply {

@@ -124,6 +124,7 @@ type Options struct {
 	// Scenario, if not empty, names the partial fault that takes the place of the storm.
 	Scenario string
 	Once     OnceOptions
+	Backups  bool // an operator makes backups
 	// Only, if not empty, is the one kind of checker that looks. Runs end without it when a core breaks down or nothing moves.
 	Only string
 }

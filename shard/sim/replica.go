@@ -45,6 +45,7 @@ type replica struct {
 	requests
 	transfers
 	splitState
+	backupState
 }
 
 // mark names a record of the log.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -26,6 +27,7 @@ type requests struct {
 type request struct {
 	op      *op
 	hash    uint64
+	arrived int64 // true time; set for writes
 	result  cell
 	attempt *attempt // nil unless a pipeline has sent it
 	answer  func(err proto.ErrCode, result cell)
@@ -87,6 +89,10 @@ func (n *node) handle(part int, req *request) {
 		return
 	}
 	if r.held(req) {
+		return
+	}
+	if req.arrived = cmp.Or(req.arrived, n.s.q.now); r.gate.Holding() {
+		r.behindGate = append(r.behindGate, req)
 		return
 	}
 	r.queue = append(r.queue, req)
@@ -286,6 +292,7 @@ func (r *replica) answer(m *consensus.Mutation) {
 		}
 		delete(r.flight, t)
 		r.n.s.history.ack(r.part, m.Decree)
+		r.n.s.cuts.acknowledged(r.part, m.Decree, req)
 		if req.op != nil {
 			r.n.s.halves.wrote(r.part, m.Decree, req.op.key)
 		}

@@ -55,6 +55,8 @@ type Sim struct {
 	content    content
 	halves     splitChecker
 	once       *onceChecker
+	cuts       cutChecker
+	provider   *provider // nil without backups
 	prefix     *prefix
 	registers  *registers
 	serving    serving
@@ -98,6 +100,7 @@ type Result struct {
 	// JobsDone and JobsEnded count the jobs of operators that were finished, and those that ended in any way.
 	JobsDone, JobsEnded int
 	Born                int     // partitions that were split off
+	Backups             int     // that were completed and checked
 	Figures             Figures // of a scenario
 	Once                OnceCounts
 }
@@ -114,6 +117,9 @@ func Run(o Options, verbose func(string)) Result {
 	res.Answered, res.Unanswered, res.Refused, res.Reads = s.answered, s.unanswered, s.refused, s.serving.reads
 	if s.available != nil {
 		res.Figures = s.available.figures
+	}
+	if s.provider != nil {
+		res.Backups = s.provider.complete
 	}
 	res.LostInChange, res.Once = s.lostInChange, s.once.counts
 	res.JobsDone, res.JobsEnded = s.metas.jobs()
@@ -134,7 +140,7 @@ func newSim(o Options, q *queue, verbose func(string)) *Sim {
 	s.history, s.content = newCommitted(s, o.most()), content{s}
 	s.prefix, s.registers = newPrefix(s, o.most()), newRegisters(s, o.most())
 	s.halves, s.once = splitChecker{s: s}, newOnceChecker(s)
-	s.serving = serving{s: s}
+	s.serving, s.cuts = serving{s: s}, cutChecker{s: s}
 	s.clocks = newWallClocks(&o)
 	s.clockCheck = newClockChecker(s)
 	for i := range o.Nodes {
@@ -216,7 +222,9 @@ func (s *Sim) live(res *Result) {
 
 // weather runs the storm, the recovery and an ending.
 func (s *Sim) weather() {
-	s.Storm()
+	if s.Storm(); s.o.Backups {
+		s.startBackups()
+	}
 	s.runFor(s.o.Storm)
 	s.heal()
 	s.awaitRepairs()
@@ -226,6 +234,10 @@ func (s *Sim) weather() {
 	}
 	if s.o.On[FaultClockStep] {
 		s.awaitTime()
+	}
+	if s.o.Backups {
+		s.awaitBackup()
+		return
 	}
 	if s.awaitWrites("although the partition was healthy"); s.failure == nil {
 		s.o.Think = max(s.o.Think, 20*millisecond) // endings are long, and need little load

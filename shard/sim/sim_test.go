@@ -16,6 +16,7 @@ var (
 	partialFlag       = flag.Bool("partial", false, "with -seed: the storm has partial faults too")
 	clocksFlag        = flag.Bool("clocks", false, "with -seed: the storm has clock steps too")
 	onceFlag          = flag.Bool("once", false, "with -seed: the storm strikes writes with IDs")
+	backupsFlag       = flag.Bool("backups", false, "with -seed: an operator makes backups during the storm")
 	failOversFlag     = flag.Bool("fail-overs", false, "with -seed: clean fail-overs strike writes with IDs")
 	scenarioFlag      = flag.String("scenario", "", "with -seed: run this scenario in place of a storm")
 	scenarioSeedsFlag = flag.Uint64("scenario-seeds", 1, "how many seeds TestScenarios runs of each scenario")
@@ -41,6 +42,8 @@ func TestSeed(t *testing.T) {
 		o = DrawClocks(*seedFlag)
 	case *onceFlag:
 		o = DrawOnce(*seedFlag)
+	case *backupsFlag:
+		o = DrawBackups(*seedFlag)
 	case *failOversFlag:
 		o = DrawFailOvers(*seedFlag)
 	case *scenarioFlag != "":
@@ -76,6 +79,8 @@ func report(t *testing.T, r Result) {
 	}
 	if r.Options.Scenario != "" {
 		only = " -scenario=" + r.Options.Scenario
+	} else if r.Options.Backups {
+		only = " -backups -only=" + r.Options.Names()
 	} else if r.Options.Once.CleanFailOvers {
 		only = " -fail-overs"
 	} else if r.Options.Once.Pipelines > 0 {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -32,6 +33,8 @@ type Checkpoint struct {
 	Total  int64        `json:"checkpoint_total_size"`
 	// Pool is set in incremental backups: the SST files are in the pool.
 	Pool Flag `json:"pool,omitempty"`
+	// Cut is the same in all partitions of a table that were saved at one moment, and otherwise 0.
+	Cut int64 `json:"cut,omitempty"`
 }
 
 // Partition is a partition in a backup. The folder is that of the primary that uploaded it.
@@ -126,12 +129,72 @@ func Plain(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\\\x00")
 }
 
-// Finish marks a partition as backed up. All its files must be uploaded.
-func (p *Partition) Finish(ctx context.Context, s objstore.Store) error {
-	if err := WriteJSON(ctx, s, path.Join(p.dir(), checkpointFile), &p.Checkpoint); err != nil {
+// Begin precedes the upload of a partition's files. It removes those that an earlier upload has left
+// in the folder and that this one does not overwrite, first of all their list.
+func (p *Partition) Begin(ctx context.Context, s objstore.Store) error {
+	left, err := listFolder(ctx, s, p.dir())
+	if err != nil || len(left) == 0 {
 		return err
 	}
+	if err := s.Remove(ctx, path.Join(p.dir(), checkpointFile)); err != nil {
+		return err
+	}
+	needed := map[string]bool{checkpointFile: true}
+	for _, f := range p.Files {
+		needed[f.Name] = true
+	}
+	for _, f := range left {
+		if !needed[f.Name] {
+			if err := s.Remove(ctx, path.Join(p.dir(), f.Name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Describe writes the list of a partition's files, which must all be uploaded.
+func (p *Partition) Describe(ctx context.Context, s objstore.Store) error {
+	return WriteJSON(ctx, s, path.Join(p.dir(), checkpointFile), &p.Checkpoint)
+}
+
+// Finish is Describe, and marks the partition as backed up.
+func (p *Partition) Finish(ctx context.Context, s objstore.Store) error {
+	if err := p.Describe(ctx, s); err != nil {
+		return err
+	}
+	return p.makeCurrent(ctx, s)
+}
+
+func (p *Partition) makeCurrent(ctx context.Context, s objstore.Store) error {
 	return writeFile(ctx, s, path.Join(p.partitionDir(p.Index), currentFile), []byte(p.Folder))
+}
+
+// Publish marks a partition as backed up, if a server has described a cut of it in folder.
+func Publish(ctx context.Context, s objstore.Store, t Table, index int32, folder string, cut int64) error {
+	p := &Partition{Table: t, Index: index, Folder: folder}
+	if !Plain(folder) {
+		return fmt.Errorf("%w: partition %d: %q is no folder", objstore.ErrCorrupt, index, folder)
+	}
+	if err := p.load(ctx, s); err != nil {
+		return err
+	}
+	if p.Cut != cut {
+		return fmt.Errorf("%s: %w: it has cut %d instead of %d", p.dir(), objstore.ErrCorrupt, p.Cut, cut)
+	}
+	return p.makeCurrent(ctx, s)
+}
+
+// CheckCut returns an error unless the partitions of a table have the same cut, or all have none.
+// Nil entries are ignored.
+func CheckCut(parts []*Partition) error {
+	var first *Partition
+	for _, p := range parts {
+		if first = cmp.Or(first, p); p != nil && p.Cut != first.Cut {
+			return fmt.Errorf("%v: %w: partitions %d and %d were saved at different moments", p.Table, objstore.ErrCorrupt, first.Index, p.Index)
+		}
+	}
+	return nil
 }
 
 // Fetch copies a whole file of the partition to the writer. The output is valid only if Fetch

@@ -129,6 +129,9 @@ func (v *verifier) open(ctx context.Context, t Table) (all []*Partition) {
 			all = append(all, p)
 		}
 	}
+	if err := CheckCut(all); err != nil {
+		v.found(Problem{Table: t, Partition: Whole, Err: err})
+	}
 	return all
 }
 

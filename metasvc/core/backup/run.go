@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
@@ -20,6 +22,8 @@ type backupRun struct {
 	id    int64
 	parts map[proto.GPID]*partRun
 	known []proto.GPID // the keys of parts
+	// cuts has the tables that have been started. It is nil before clusterversion.ConsistentBackups.
+	cuts map[int32]*tableCut
 	// total and sent are the bytes of all parts together.
 	total, sent int64
 	changes     int // how often its job was paused or resumed
@@ -37,7 +41,8 @@ type backupRun struct {
 type partRun struct {
 	node    proto.NodeID
 	asked   int64
-	changes int // backupRun.changes at the last order
+	changes int   // backupRun.changes at the last order
+	cut     int64 // of the orders
 	state   proto.BackupState
 }
 
@@ -59,10 +64,19 @@ func (r *backupRun) set(p *partRun, node proto.NodeID, s proto.BackupState) {
 	p.node, p.state = node, s
 }
 
+// reorder forgets a partition's progress, so that it gets an order at once.
+func (r *backupRun) reorder(p *partRun) {
+	r.set(p, p.node, proto.BackupState{})
+	p.asked = 0
+}
+
 // backupRun returns the state of a job's backup.
 func (c *Controller) backupRun(j *state.Job) *backupRun {
 	if c.runs[j.ID] == nil {
 		c.runs[j.ID] = &backupRun{id: j.Since, parts: make(map[proto.GPID]*partRun)}
+		if c.State().ClusterVersion() >= clusterversion.ConsistentBackups {
+			c.runs[j.ID].cuts = map[int32]*tableCut{}
+		}
 	}
 	return c.runs[j.ID]
 }
@@ -88,53 +102,108 @@ func (c *Controller) tablesOf(b *state.Backup) (list []*state.App) {
 }
 
 // BackUpPartitions is the first step. A table that is dropped meanwhile is left out.
-func (c *Controller) BackUpPartitions(_ control.Now, j *state.Job, _ *control.Effects) control.StepState {
-	var st control.StepState
+func (c *Controller) BackUpPartitions(_ control.Now, j *state.Job, out *control.Effects) control.StepState {
 	b, run := c.State().Backup(j.Since), c.backupRun(j)
 	if b == nil {
 		return control.StepState{Failed: "the record of the backup is gone"}
 	}
-	tables, working, given := c.tablesOf(b), false, control.Orders{}
+	tables := c.tablesOf(b)
 	if len(tables) == 0 && len(b.Tables) > 0 {
 		return control.StepState{Failed: "the table was dropped"}
 	}
-	s := c.OverTables(tables, func(now control.Now, a *state.App, i int32, out *control.Effects) {
-		g := proto.GPID{App: a.Info.AppID, Part: i}
-		p := run.part(g)
-		if p.state.Step == proto.BackupDone {
-			return
-		}
-		st.Left++
-		if lost := c.LostRanges(g); lost != "" && p.state.Step == proto.BackupWaiting {
-			st.Failed = c.State().PartitionName(g) + ": " + lost
-			return
-		}
-		why := p.state.Reason
-		switch p.state.Step {
-		case proto.BackupFailed:
-			st.Failed = fmt.Sprintf("%s on %s: %s", c.State().PartitionName(g), c.ServerName(p.node), why)
-			return
-		case proto.BackupCheckpointing, proto.BackupUploading, proto.BackupVerifying:
-			working = true
-		}
-		if m, ok := c.Reachable(a.Partitions[i].Primary); !ok {
-			why = "no primary responds"
-		} else {
-			c.orderBackup(now, b, run, g, m, false, given, out)
-		}
-		if why != "" && st.Waiting == "" {
-			st.Waiting = c.State().PartitionName(g) + ": " + why
-		}
-	})
+	pass := &backupPass{Controller: c, backup: b, run: run, given: control.Orders{}}
+	if run.cuts != nil {
+		pass.surveys = c.beginCuts(b, run, tables, out)
+	}
+	s := c.OverTables(tables, pass.visit)
 	for _, a := range tables {
 		s.While(control.Intact(a)) // one that is recalled at once must not count as done
+		pass.All += int64(len(a.Partitions))
 	}
-	return control.After(s, func(control.Now, *control.Effects) control.StepState {
-		if working {
-			st.Waiting = ""
+	return control.After(s, func(now control.Now, out *control.Effects) control.StepState {
+		for _, a := range tables {
+			if s, t := pass.surveys[a.Info.AppID], run.cuts[a.Info.AppID]; s != nil && t != nil {
+				c.advanceCut(now, b, run, a, s, out)
+				pass.Left = max(pass.Left, 1) // until it is published
+				pass.Waiting, pass.Failed = cmp.Or(pass.Waiting, t.waiting), cmp.Or(pass.Failed, t.failed)
+			}
 		}
-		return st
+		if pass.working {
+			pass.Waiting = ""
+		}
+		return pass.StepState
 	})
+}
+
+// backupPass is one visit of all partitions of a backup.
+type backupPass struct {
+	*Controller
+	control.StepState
+	backup  *state.Backup
+	run     *backupRun
+	given   control.Orders
+	surveys map[int32]*cutSurvey // of the tables that are being cut
+	working bool                 // a partition makes progress
+}
+
+func (v *backupPass) visit(now control.Now, a *state.App, i int32, out *control.Effects) {
+	g := proto.GPID{App: a.Info.AppID, Part: i}
+	t, survey := v.run.cuts[g.App], v.surveys[g.App]
+	switch {
+	case t != nil && t.phase == cutPublished:
+		return
+	case v.run.cuts != nil && (t == nil || survey == nil): // it waits for other tables
+		v.Left++
+		return
+	}
+	p := v.run.part(g)
+	if t != nil && p.cut != t.ordered() {
+		p.cut = t.ordered()
+		v.run.reorder(p)
+	}
+	if p.state.Step != proto.BackupDone {
+		v.Left++
+	} else if t == nil {
+		return
+	}
+	if failure := v.failure(g, p); failure != "" {
+		v.Failed = failure
+		return
+	}
+	v.working = v.working || p.state.Step > proto.BackupWaiting && !p.state.Prepared && !p.final()
+	m, why := v.primaryServer(g)
+	if t != nil {
+		m, why = v.cutServer(now, t, g, p)
+	}
+	// An uploaded partition of a cut is ordered too, so that its server remembers the verified files.
+	if m.Link != 0 {
+		v.orderBackup(now, v.backup, v.run, g, m, false, v.given, out)
+	}
+	if why = cmp.Or(why, p.state.Reason); why != "" && v.Waiting == "" {
+		v.Waiting = v.State().PartitionName(g) + ": " + why
+	}
+	if t != nil {
+		survey.add(m, i, p)
+	}
+}
+
+// failure returns why a partition cannot be backed up, or "".
+func (c *Controller) failure(g proto.GPID, p *partRun) string {
+	if lost := c.LostRanges(g); lost != "" && p.state.Step == proto.BackupWaiting {
+		return c.State().PartitionName(g) + ": " + lost
+	}
+	if p.state.Step == proto.BackupFailed {
+		return fmt.Sprintf("%s on %s: %s", c.State().PartitionName(g), c.ServerName(p.node), p.state.Reason)
+	}
+	return ""
+}
+
+// primaryServer returns the primary of a partition, or the zero Server and why it gets no order.
+func (c *Controller) primaryServer(g proto.GPID) (control.Server, string) {
+	if m, ok := c.Reachable(c.State().Partition(g).Primary); ok {
+		return m, ""
+	}
+	return control.Server{}, "no primary responds"
 }
 
 // orderBackup sends a primary the order to continue or pause its backup, unless it got one recently
@@ -151,11 +220,12 @@ func (c *Controller) orderBackup(now control.Now, b *state.Backup, run *backupRu
 	p.asked, p.changes = now.Mono, run.changes
 	out.Send = append(out.Send, control.Send{Link: m.Link, Kind: proto.PeerBackupOrder, Msg: &proto.BackupOrder{
 		GPID: g, Ballot: c.State().Partition(g).Ballot, AppName: b.NameOf(g.App), BackupID: b.ID, Provider: b.Provider, Root: b.Root,
-		Incremental: b.Incremental, Pause: pause,
+		Incremental: b.Incremental, Pause: pause, Consistent: run.cuts != nil, Cut: p.cut,
 	}})
 }
 
-// HoldBackup tells the primaries to pause a backup whose job is paused.
+// HoldBackup tells the servers to pause a backup whose job is paused. They give up their
+// checkpoints, so the tables that are not published are cut again after it.
 func (c *Controller) HoldBackup(j *state.Job) *control.Sweep {
 	b, run, given := c.State().Backup(j.Since), c.backupRun(j), control.Orders{}
 	if b == nil || j.Step > 0 {
@@ -163,7 +233,11 @@ func (c *Controller) HoldBackup(j *state.Job) *control.Sweep {
 	}
 	return c.OverTables(c.tablesOf(b), func(now control.Now, a *state.App, i int32, out *control.Effects) {
 		g := proto.GPID{App: a.Info.AppID, Part: i}
-		if m, ok := c.Reachable(a.Partitions[i].Primary); !run.part(g).final() && ok {
+		p, node := run.part(g), a.Partitions[i].Primary
+		if p.cut != 0 {
+			node = p.node
+		}
+		if m, ok := c.Reachable(node); !p.final() && ok {
 			c.orderBackup(now, b, run, g, m, true, given, out)
 		}
 	})
@@ -191,7 +265,7 @@ func (c *Controller) sendCancel(m control.Server, g proto.GPID, id int64, out *c
 }
 
 // RecordBackup records a server's progress with a backup and with its archives.
-func (c *Controller) RecordBackup(m control.Server, msg *proto.BackupState, out *control.Effects) {
+func (c *Controller) RecordBackup(now control.Now, m control.Server, msg *proto.BackupState, out *control.Effects) {
 	if c.archiveNews(m, msg.Archives); msg.BackupID == 0 {
 		return
 	}
@@ -204,7 +278,14 @@ func (c *Controller) RecordBackup(m control.Server, msg *proto.BackupState, out 
 		return
 	}
 	p := run.part(msg.GPID)
-	if p.node == m.ID && !p.final() || msg.Step == proto.BackupDone {
+	switch t := run.cuts[msg.GPID.App]; {
+	case msg.Cut != p.cut:
+	case p.node == m.ID && !p.final():
+		run.set(p, m.ID, *msg)
+		if msg.CutLost && t != nil && t.phase == cutUploading && t.id == msg.Cut {
+			t.restart(now, fmt.Sprintf("%s on %s: %s", c.State().PartitionName(msg.GPID), c.ServerName(m.ID), msg.Reason))
+		}
+	case msg.Step == proto.BackupDone && run.cuts == nil: // by an earlier primary
 		run.set(p, m.ID, *msg)
 	}
 }

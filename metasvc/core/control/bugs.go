@@ -66,7 +66,13 @@ const (
 	NeverReadmit Bug = "never-readmit"
 	// A link that both ends report is avoided.
 	IgnoreBadLinks Bug = "ignore-bad-links"
+
+	// A backup's write barrier is released only when all primaries hold.
+	ReleaseBeforeAllHold Bug = "release-before-all-hold"
 )
+
+// BackupBugs lists the bugs of consistent backups.
+var BackupBugs = []Bug{ReleaseBeforeAllHold}
 
 // NetworkBugs lists the bugs that show under partial network faults.
 var NetworkBugs = []Bug{

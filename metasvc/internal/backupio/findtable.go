@@ -2,6 +2,7 @@ package backupio
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ func explainArchiveEnd(err error, dropped int64, own bool) error {
 }
 
 // openAll opens every partition of a table. Partitions that cannot be opened are nil, and the first
-// such error is returned.
+// such error is returned. Partitions of different cuts are an error too.
 func openAll(ctx context.Context, store objstore.Store, t backup.Table, count int32) ([]*backup.Partition, error) {
 	parts, errs := make([]*backup.Partition, count), make([]error, count)
 	each(int(count), func(i int) {
@@ -46,7 +47,7 @@ func openAll(ctx context.Context, store objstore.Store, t backup.Table, count in
 		}
 		parts[i] = p
 	})
-	return parts, first(errs)
+	return parts, cmp.Or(first(errs), backup.CheckCut(parts))
 }
 
 // checkFiles checks that every file of the partitions exists and has the expected size.

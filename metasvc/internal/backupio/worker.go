@@ -92,6 +92,8 @@ func (e *Worker) Run(do any) (r core.TaskDone, err error) {
 		r.Root, err = e.describe(d)
 	case *backupctl.ClaimArchives:
 		err = e.claimArchives(d)
+	case *backupctl.PublishCut:
+		err = e.publish(d)
 	case *backupctl.CompleteBackup:
 		return e.complete(d)
 	case *backupctl.RemoveBackup:
@@ -146,7 +148,7 @@ func (e *Worker) complete(d *backupctl.CompleteBackup) (r core.TaskDone, err err
 		t := backup.Table{Place: PlaceOf(b), Name: listed.Name, ID: listed.ID}
 		size, err := e.measure(store, t)
 		switch {
-		case errors.Is(err, objstore.ErrNotFound) && slices.Contains(d.Gone, t.ID):
+		case (errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrCorrupt)) && slices.Contains(d.Gone, t.ID):
 			if err := store.Remove(e.Ctx, t.Dir()); err != nil {
 				return r, err
 			}

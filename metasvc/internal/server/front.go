@@ -281,6 +281,9 @@ func (s *Server) servePeer(ses *loop.Session, f *proto.PeerFrame) error {
 	case proto.PeerBackupState:
 		m := new(proto.BackupState)
 		msg, ev = m, core.BackupNews{Link: l, Msg: m}
+	case proto.PeerBarrierState:
+		m := new(proto.BarrierState)
+		msg, ev = m, core.BarrierNews{Link: l, Msg: m}
 	case proto.PeerDuplicationState:
 		m := new(proto.DuplicationReport)
 		msg, ev = m, core.DuplicationNews{Link: l, Msg: m}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,17 +32,30 @@ type sendKey struct {
 // partitionBackup is a running or recently finished backup of a partition.
 type partitionBackup struct {
 	server *Server
-	order  proto.BackupOrder
+	key    sendKey
+	order  proto.BackupOrder // the first
 	end    context.CancelFunc
 	forget *time.Timer
 	state  proto.BackupState // guarded by Server.mu; bytes are counted in done
 	done   atomic.Int64
 	unsent atomic.Int64 // files
 
+	cut     atomic.Int64  // 0 until the meta leader names it
+	cutMade chan struct{} // closed then
+	exited  chan struct{} // closed when the goroutine has ended
+
 	// Only its goroutine uses these. The checkpoint is kept across attempts, so uploaded files stay
 	// valid.
-	local Local
-	part  *format.Partition
+	local local
+	part  *format.Partition // nil until the checkpoint is verified
+	// earlier is the upload of an earlier cut. Files with a checksum have been read back.
+	earlier *format.Partition
+}
+
+// continues reports whether an order is for this backup, and not for another cut.
+func (b *partitionBackup) continues(o *proto.BackupOrder) bool {
+	cut := b.cut.Load()
+	return b.order.Consistent == o.Consistent && (cut == 0 || cut == o.Cut)
 }
 
 // Order carries out a meta server's order and returns the progress. It does not block.
@@ -50,9 +64,9 @@ func (s *Server) Order(o *proto.BackupOrder) proto.BackupState {
 	defer s.mu.Unlock()
 	key := sendKey{o.GPID, o.BackupID}
 	b := s.sends[key]
-	answer := proto.BackupState{GPID: o.GPID, BackupID: o.BackupID, Step: proto.BackupWaiting}
+	answer := proto.BackupState{GPID: o.GPID, BackupID: o.BackupID, Step: proto.BackupWaiting, Cut: o.Cut}
 	switch {
-	case b != nil && b.state.Step >= proto.BackupDone && !o.Cancel:
+	case b != nil && b.state.Step >= proto.BackupDone && !o.Cancel && b.continues(o):
 	case o.Cancel:
 		s.drop(key)
 		answer.Step, answer.Err, answer.Reason = proto.BackupFailed, proto.ErrInvalidState, "canceled"
@@ -64,16 +78,24 @@ func (s *Server) Order(o *proto.BackupOrder) proto.BackupState {
 	case s.closed:
 		answer.Reason = "the server is stopping"
 		return answer
-	case b == nil:
+	case (b == nil || !b.continues(o)) && o.Cut != 0:
+		answer.CutLost, answer.Reason = true, errCutLost.Error()
+		return answer
+	case b == nil || !b.continues(o):
 		b = s.begin(key, o, answer)
+	case o.Cut != 0 && b.cut.CompareAndSwap(0, o.Cut):
+		close(b.cutMade)
 	}
 	b.forget.Reset(forgetAfter)
 	return b.answer()
 }
 
-// begin starts the goroutine of a backup. Server.mu is held.
+// begin starts the goroutine of a backup, which waits for that of an earlier order: both write to
+// the same folder. Server.mu is held.
 func (s *Server) begin(key sendKey, o *proto.BackupOrder, state proto.BackupState) *partitionBackup {
-	b := &partitionBackup{server: s, order: *o, state: state}
+	previous := cmp.Or(s.sends[key], s.last[key])
+	s.drop(key)
+	b := &partitionBackup{server: s, key: key, order: *o, state: state, cutMade: make(chan struct{}), exited: make(chan struct{})}
 	ctx, end := context.WithCancel(s.life)
 	b.end = end
 	b.forget = time.AfterFunc(forgetAfter, func() {
@@ -83,8 +105,20 @@ func (s *Server) begin(key sendKey, o *proto.BackupOrder, state proto.BackupStat
 			s.drop(key)
 		}
 	})
-	s.sends[key] = b
-	s.work.Go(func() { b.run(ctx) })
+	s.sends[key], s.last[key] = b, b
+	s.work.Go(func() {
+		if previous != nil {
+			<-previous.exited
+			b.earlier = cmp.Or(previous.part, previous.earlier)
+		}
+		b.run(ctx)
+		close(b.exited)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.last[key] == b {
+			delete(s.last, key)
+		}
+	})
 	return b
 }
 
@@ -100,6 +134,7 @@ func (s *Server) drop(key sendKey) {
 // answer is the present state. Server.mu is held.
 func (b *partitionBackup) answer() proto.BackupState {
 	state := b.state
+	state.Cut = b.cut.Load()
 	state.Done = min(b.done.Load(), state.Total)
 	if state.Step == proto.BackupUploading && b.unsent.Load() == 0 {
 		state.Step = proto.BackupVerifying
@@ -108,17 +143,18 @@ func (b *partitionBackup) answer() proto.BackupState {
 }
 
 // setStep changes the state, and reports a final state to the meta servers.
-func (b *partitionBackup) setStep(step proto.BackupStep, change func(*proto.BackupState)) {
+func (b *partitionBackup) setStep(step proto.BackupStep, change func(*proto.BackupState)) proto.BackupState {
 	b.server.mu.Lock()
-	b.state.Step, b.state.Err, b.state.Reason = step, proto.ErrOK, ""
+	b.state.Step, b.state.Err, b.state.Reason, b.state.Prepared = step, proto.ErrOK, "", false
 	if change != nil {
 		change(&b.state)
 	}
 	state := b.answer()
 	b.server.mu.Unlock()
-	if step >= proto.BackupDone {
+	if step >= proto.BackupDone || state.CutLost {
 		b.server.o.TellBackup(state)
 	}
+	return state
 }
 
 // run makes the backup.
@@ -137,6 +173,10 @@ func (b *partitionBackup) run(ctx context.Context) {
 		case errors.Is(err, errPermanent):
 			logger.Warn("backup of a partition failed", zap.Error(err))
 			b.setStep(proto.BackupFailed, func(s *proto.BackupState) { s.Err, s.Reason = CodeOf(err), err.Error() })
+			return true
+		case errors.Is(err, errCutLost):
+			logger.Warn("backup of a partition needs a new cut", zap.Error(err))
+			b.setStep(proto.BackupWaiting, func(s *proto.BackupState) { s.CutLost, s.Reason = true, err.Error() })
 			return true
 		}
 		if !errors.Is(err, ErrNotPrimary) {
@@ -157,6 +197,42 @@ func (b *partitionBackup) attempt(ctx context.Context) error {
 		return err
 	}
 	table := format.Table{Place: format.Place{Root: b.order.Root, ID: b.order.BackupID}, Name: b.order.AppName, ID: b.order.GPID.App}
+	if b.order.Consistent {
+		return b.sendCut(ctx, store, table)
+	}
+	return b.sendAlone(ctx, store, table)
+}
+
+// sendCut uploads the partition as of a cut of its table.
+func (b *partitionBackup) sendCut(ctx context.Context, store objstore.Store, table format.Table) error {
+	if b.cut.Load() == 0 {
+		if err := b.checkDestination(ctx, store, table); err != nil {
+			return err
+		}
+	}
+	if b.part == nil {
+		if err := b.reachCut(ctx); err != nil {
+			return err
+		}
+	}
+	leave, err := Acquire(ctx, b.server.sending)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if !b.hasLocal() {
+		return errCutLost
+	}
+	if b.part == nil {
+		if err := b.describe(ctx, table); err != nil {
+			return lostCut(err)
+		}
+	}
+	return b.upload(ctx, store, (*format.Partition).Describe)
+}
+
+// sendAlone uploads the partition at a moment of its own, as before clusterversion.ConsistentBackups.
+func (b *partitionBackup) sendAlone(ctx context.Context, store objstore.Store, table format.Table) error {
 	switch p, err := format.Open(ctx, store, table, b.order.GPID.Part); {
 	case err == nil: // by an earlier primary, or before a restart
 		b.finished(p)
@@ -172,14 +248,16 @@ func (b *partitionBackup) attempt(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	if err := b.checkpoint(ctx, table); err != nil {
-		return err
+	if b.part == nil || !b.hasLocal() {
+		b.part = nil
+		if err := b.create(ctx); err != nil {
+			return err
+		}
+		if err := b.describe(ctx, table); err != nil {
+			return err
+		}
 	}
-	if err := b.upload(ctx, store); err != nil {
-		return err
-	}
-	b.finished(b.part)
-	return nil
+	return b.upload(ctx, store, (*format.Partition).Finish)
 }
 
 // checkDestination verifies that this server sees the folder that its meta leader has begun, and
@@ -204,7 +282,7 @@ func (b *partitionBackup) checkDestination(ctx context.Context, store objstore.S
 
 func (b *partitionBackup) finished(p *format.Partition) {
 	b.done.Store(p.Total)
-	b.setStep(proto.BackupDone, func(s *proto.BackupState) { s.Total, s.Decree = p.Total, p.Decree })
+	b.setStep(proto.BackupDone, func(s *proto.BackupState) { s.Total, s.Decree, s.Folder = p.Total, p.Decree, p.Folder })
 }
 
 // destination is the provider that an order names.
@@ -251,12 +329,14 @@ func CodeOf(err error) proto.ErrCode {
 	return proto.ErrFileOperationFailed
 }
 
+// dropLocal removes the local checkpoint and releases its log.
 func (b *partitionBackup) dropLocal() {
-	if b.local.Dir == "" {
+	if b.local.dir == "" {
 		return
 	}
-	if err := os.RemoveAll(b.local.Dir); err != nil {
-		b.server.o.Logger.Warn("cannot remove the checkpoint of a backup", zap.String("dir", b.local.Dir), zap.Error(err))
+	b.server.o.OnLoop(b.key.gpid, func(c *Checkpoints) { c.forget(b.key) })
+	if err := os.RemoveAll(b.local.dir); err != nil {
+		b.server.o.Logger.Warn("cannot remove the checkpoint of a backup", zap.String("dir", b.local.dir), zap.Error(err))
 	}
-	b.local = Local{}
+	b.local = local{}
 }

@@ -25,8 +25,8 @@ type Options struct {
 	// Cluster returns the UUID of the server's cluster, zero while it has none.
 	Cluster func() proto.ClusterUUID
 
-	// Checkpoint creates a checkpoint of a primary replica, on the replica's disk.
-	Checkpoint func(context.Context, proto.GPID) (Local, error)
+	// OnLoop schedules a function on the loop that owns a partition.
+	OnLoop func(proto.GPID, func(*Checkpoints))
 	// TellBackup and TellRestore send a state to the metas. They do not block.
 	TellBackup  func(proto.BackupState)
 	TellRestore func(proto.RestoreState)
@@ -34,17 +34,11 @@ type Options struct {
 	Logger *zap.Logger
 }
 
-// Local is a checkpoint on a disk of this server. Its holder must remove it.
-type Local struct {
-	Dir    string
-	Decree proto.Decree
-	Time   int64 // when it was made, unix milliseconds
-}
-
 const (
 	defaultFiles = 10
-	// sendsAtATime and restoresAtATime bound the concurrent partitions. The others wait without a
-	// checkpoint, which would keep files on the disk.
+	// CheckpointsAtATime is the number of workers that Replica.RunCheckpointJob needs.
+	CheckpointsAtATime = 4
+	// sendsAtATime and restoresAtATime bound the partitions that are transferred concurrently.
 	sendsAtATime    = 4
 	restoresAtATime = 4
 	// niceness is that of the threads that upload, download and checksum files; see lane.Nice.
@@ -60,6 +54,8 @@ type Server struct {
 	files    func() *lane.Lane // started on first use
 	sending  chan struct{}     // a semaphore for the partitions being uploaded
 	fetching chan struct{}
+	// checkpointing keeps jobs out of the lane's queue, where their log readers would hold segments.
+	checkpointing chan struct{}
 
 	life context.Context
 	end  context.CancelFunc
@@ -68,7 +64,8 @@ type Server struct {
 	mu     sync.Mutex
 	closed bool
 	sends  map[sendKey]*partitionBackup
-	begun  map[proto.GPID]string // restores that an earlier process started, with the tag of their disk
+	last   map[sendKey]*partitionBackup // whose goroutine runs, also after the backup was dropped
+	begun  map[proto.GPID]string        // restores that an earlier process started, with the tag of their disk
 
 	staging sync.Mutex          // held while files are removed, so never taken by loops
 	active  map[proto.GPID]bool // restores that are using their staging directories
@@ -86,6 +83,7 @@ func New(o Options) *Server {
 		}),
 		sends: map[sendKey]*partitionBackup{}, begun: findBegun(o.Dirs), active: map[proto.GPID]bool{},
 		sending: make(chan struct{}, sendsAtATime), fetching: make(chan struct{}, restoresAtATime),
+		checkpointing: make(chan struct{}, CheckpointsAtATime), last: map[sendKey]*partitionBackup{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.work.Go(s.sweep)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	format "pegasus/engine/format/backup"
@@ -16,55 +15,68 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// checkpoint creates the local checkpoint, unless an earlier attempt has.
-func (b *partitionBackup) checkpoint(ctx context.Context, t format.Table) error {
-	if _, err := os.Stat(b.local.Dir); err == nil {
-		return nil
-	}
-	b.setStep(proto.BackupCheckpointing, nil)
-	local, err := b.server.o.Checkpoint(ctx, b.order.GPID)
-	if err != nil {
+// describe verifies the local checkpoint and lists its files.
+func (b *partitionBackup) describe(ctx context.Context, t format.Table) error {
+	if err := b.verify(ctx); err != nil {
 		return err
 	}
-	b.local = local
-	b.part = &format.Partition{
+	part := &format.Partition{
 		Table: t, Index: b.order.GPID.Part, Folder: format.FolderOf(b.server.o.Host, b.server.o.Port),
-		Checkpoint: format.Checkpoint{Decree: local.Decree, Time: local.Time, Pool: format.Flag(b.order.Incremental)},
+		Checkpoint: format.Checkpoint{Decree: b.local.decree, Time: b.local.time, Pool: format.Flag(b.order.Incremental), Cut: b.cut.Load()},
 	}
 	files := b.server.o.Dirs.Files()
-	names, err := files.List(local.Dir)
+	names, err := files.List(b.local.dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		info, err := files.Stat(filepath.Join(local.Dir, name))
+		info, err := files.Stat(filepath.Join(b.local.dir, name))
 		if err != nil {
 			return err
 		}
-		b.part.Files = append(b.part.Files, format.File{Name: name, Size: info.Size})
-		b.part.Total += info.Size
+		part.Files = append(part.Files, format.File{Name: name, Size: info.Size})
+		part.Total += info.Size
 	}
+	b.part = part
 	b.done.Store(0)
 	return nil
 }
 
-// upload sends the files that the provider lacks, reads them all back, and completes the partition.
-func (b *partitionBackup) upload(ctx context.Context, store objstore.Store) error {
-	sound := map[string]bool{} // pool paths that an older backup has verified
+// verifiedFile is a file at the provider that has been read back.
+type verifiedFile struct{ path, md5 string }
+
+// verifiedFiles returns the files that an earlier cut or an older backup has uploaded.
+func (b *partitionBackup) verifiedFiles(ctx context.Context, store objstore.Store) (map[verifiedFile]bool, error) {
+	var older *format.Partition
 	if b.order.Incremental {
-		older, err := format.Older(ctx, store, b.part.Table, b.part.Index)
-		if err != nil {
-			return err
+		var err error
+		if older, err = format.Older(ctx, store, b.part.Table, b.part.Index); err != nil {
+			return nil, err
 		}
-		for i := 0; older != nil && i < len(older.Files); i++ {
-			if older.Pooled(older.Files[i]) {
-				sound[older.Path(older.Files[i])] = true
+	}
+	sound := map[verifiedFile]bool{}
+	for _, p := range []*format.Partition{older, b.earlier} {
+		for i := 0; p != nil && i < len(p.Files); i++ {
+			if f := p.Files[i]; f.MD5 != "" {
+				sound[verifiedFile{p.Path(f), f.MD5}] = true
 			}
 		}
 	}
+	return sound, nil
+}
+
+// upload sends the files that the provider lacks, reads them all back, and ends with finish.
+func (b *partitionBackup) upload(ctx context.Context, store objstore.Store, finish func(*format.Partition, context.Context, objstore.Store) error) error {
+	sound, err := b.verifiedFiles(ctx, store)
+	if err == nil {
+		err = b.part.Begin(ctx, store)
+	}
+	if err != nil {
+		return err
+	}
 	b.unsent.Store(int64(len(b.part.Files)))
 	b.setStep(proto.BackupUploading, func(s *proto.BackupState) { s.Total, s.Decree = b.part.Total, b.part.Decree })
-	err := b.server.each(ctx, len(b.part.Files), func(ctx context.Context, i int) error {
+	err = b.server.each(ctx, len(b.part.Files), func(ctx context.Context, i int) error {
 		f := &b.part.Files[i]
 		if f.MD5 != "" {
 			b.unsent.Add(-1)
@@ -77,15 +89,18 @@ func (b *partitionBackup) upload(ctx context.Context, store objstore.Store) erro
 		}
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = finish(b.part, ctx, store)
 	}
-	return b.part.Finish(ctx, store)
+	if err == nil {
+		b.finished(b.part)
+	}
+	return err
 }
 
 // file makes sure that the provider has a verified copy of a file, and returns its checksum.
-func (b *partitionBackup) file(ctx context.Context, store objstore.Store, f format.File, sound map[string]bool) (sum string, err error) {
-	from, err := openLocal(b.server.o.Dirs.Files(), filepath.Join(b.local.Dir, f.Name))
+func (b *partitionBackup) file(ctx context.Context, store objstore.Store, f format.File, sound map[verifiedFile]bool) (sum string, err error) {
+	from, err := openLocal(b.server.o.Dirs.Files(), filepath.Join(b.local.dir, f.Name))
 	if err != nil {
 		return "", err
 	}
@@ -103,7 +118,7 @@ func (b *partitionBackup) file(ctx context.Context, store objstore.Store, f form
 		return "", err
 	}
 	b.unsent.Add(-1)
-	if there && sound[b.part.Path(f)] {
+	if there && sound[verifiedFile{b.part.Path(f), f.MD5}] {
 		return f.MD5, nil
 	}
 	err = b.compare(ctx, store, from, f)

@@ -57,6 +57,8 @@ func (l *Link) take(f *proto.PeerFrame) error {
 			l.send(proto.PeerBackupState, &state)
 			return nil
 		})
+	case proto.PeerBarrierOrder:
+		return unmarshal(f, func(o *proto.BarrierOrder) error { l.server.Barrier(o); return nil })
 	case proto.PeerLoadOrder:
 		return unmarshal(f, func(o *proto.LoadOrder) error {
 			state := l.server.Load(o)

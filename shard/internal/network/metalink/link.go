@@ -45,6 +45,8 @@ type Server interface {
 	Discard(d *proto.Discard)
 	// BackUp returns the progress of a partition's backup, and starts it if necessary.
 	BackUp(o *proto.BackupOrder) proto.BackupState
+	// Barrier holds or releases writes for a backup. The answers come through Tell.
+	Barrier(o *proto.BarrierOrder)
 	// Load returns the progress of a replica's bulk load, and advances it if necessary.
 	Load(o *proto.LoadOrder) proto.LoadState
 	// Refused reports that meta has rejected a replica's configuration change, and why.

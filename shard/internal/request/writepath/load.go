@@ -12,7 +12,7 @@ import (
 // Load accepts a BULK_LOAD. Its records need no comparison with stored records as long as nothing
 // else has written to the partition after since.
 func (w *Writer) Load(c *session.Call, args []byte, since int64) {
-	if w.Queue.Len() == 0 && since >= w.others {
+	if w.Queue.Len() == 0 && !w.Queue.paused && since >= w.others {
 		w.load(c, args, nil)
 		return
 	}

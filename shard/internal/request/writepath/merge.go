@@ -11,7 +11,7 @@ import (
 // Merge accepts a DUPLICATE: writes of another cluster, with the timestamp of the earliest. Writes
 // that are newer than all stored records need no comparison, unless they may meet Redis keys.
 func (w *Writer) Merge(c *session.Call, args []byte, earliest int64) {
-	if w.Queue.Len() == 0 && earliest > w.newest && !w.receivesKeys(proto.CodeDuplicate) {
+	if w.Queue.Len() == 0 && !w.Queue.paused && earliest > w.newest && !w.receivesKeys(proto.CodeDuplicate) {
 		w.merge(c, args, nil)
 		return
 	}

@@ -33,8 +33,22 @@ func (p *pace) exceeded(bytes int, now int64) bool {
 	return bytes > max(p.rate, p.landed)
 }
 
-// saturated reports whether the next write must wait for a commit.
+// Pause makes new writes wait in the queue, or ends that. Writes whose evaluation has begun continue.
+// A full queue ends the pause, so that no write is refused because of it.
+func (w *Writer) Pause(pause bool) {
+	if w.Queue.paused = pause; !pause && w.Queue.Len() > 0 {
+		w.Replica.Pending()
+	}
+}
+
+// Paused reports whether a pause lasts.
+func (w *Writer) Paused() bool { return w.Queue.paused }
+
+// saturated reports whether the next write must wait for a commit, or for the end of a pause.
 func (w *Writer) saturated() bool {
+	if w.Queue.paused {
+		return true
+	}
 	bytes := w.pace.inFlight
 	if bytes == 0 {
 		return false // no commit would end the wait

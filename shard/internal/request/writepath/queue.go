@@ -18,6 +18,7 @@ type Queue struct {
 
 	paced   bool  // it has held back a plain write for the pace since it was empty
 	watched bool  // the timer of review is set
+	paused  bool  // see Writer.Pause
 	shed    int32 // writes that are marked as shed
 
 	list fairshare.Queue[Queued]

@@ -30,6 +30,10 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, ar
 		q.paced = true
 		most *= pacedFactor
 	}
+	if q.paused && q.full(len(args), most/2) {
+		w.Pause(false)
+		w.Evaluate()
+	}
 	w.watch()
 	switch earlier, follows := q.follows(c, code, args); {
 	case follows && earlier.throttled: // a throttle is no overload, so the write is not counted

@@ -2,6 +2,7 @@ package scrub
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"os"
 
@@ -31,16 +32,32 @@ func (s *verifiedStore) Checkpoint(dir string, flush bool) (proto.Decree, error)
 		return 0, err
 	}
 	decree, err := s.Store.Checkpoint(dir, flush)
-	if err == nil {
-		if err = rocks.VerifyCheckpoint(s.tracked.Context(), dir, s.shared); err == nil {
-			return decree, nil
-		}
-		err = errors.Join(err, os.RemoveAll(dir))
+	if err != nil {
+		return 0, s.tracked.blame(err)
 	}
-	// The fault may be in the copy rather than the source, and a missing source file is an I/O
-	// error.
+	if err := s.tracked.VerifyCheckpoint(context.Background(), dir, s.shared); err != nil {
+		return 0, errors.Join(err, os.RemoveAll(dir))
+	}
+	return decree, nil
+}
+
+// VerifyCheckpoint reads all files of a checkpoint of the replica, until ctx ends or the store is
+// closed. It fails with engine.ErrCorruption if a file is damaged, which starts a repair.
+func (r *Replica) VerifyCheckpoint(ctx context.Context, dir string, shared *rocks.Shared) error {
+	if r == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.Context(), cancel)()
+	return r.blame(rocks.VerifyCheckpoint(ctx, dir, shared))
+}
+
+// blame verifies the store after an error of a checkpoint. The fault may be in the copy rather than
+// the source, and a missing source file is an I/O error.
+func (r *Replica) blame(err error) error {
 	if errors.Is(err, engine.ErrCorruption) || errors.Is(err, engine.ErrKey) || errors.Is(err, engine.ErrIO) && !errors.Is(err, engine.ErrNoSpace) {
-		err = cmp.Or(s.tracked.Verify(), err)
+		return cmp.Or(r.Verify(), err)
 	}
-	return 0, err
+	return err
 }
