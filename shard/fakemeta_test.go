@@ -32,6 +32,7 @@ type fakeMeta struct {
 	reports    map[proto.GPID]proto.ReplicaReport // newest of each replica
 	statuses   map[proto.NodeID][]proto.NodeStatusReport
 	backups    map[proto.GPID]proto.BackupState  // newest of each partition
+	barrier    proto.BarrierState                // the newest
 	restores   map[proto.GPID]proto.RestoreState // newest of each replica
 	duplicated map[proto.GPID]proto.DuplicationReport
 	loads      map[loadAt]proto.LoadState    // newest of each replica
@@ -271,6 +272,9 @@ func (m *fakeMeta) take(s *metaSession, f *proto.PeerFrame) {
 		var b proto.BackupState
 		unmarshal(&b)
 		m.backups[b.GPID] = b
+	case proto.PeerBarrierState:
+		m.barrier = proto.BarrierState{}
+		unmarshal(&m.barrier)
 	case proto.PeerLoadState:
 		var l proto.LoadState
 		unmarshal(&l)

@@ -16,6 +16,8 @@ const (
 	SplitPrepare Point = "split-prepare"
 	// SplitRegister precedes the registration of a child that all members have created. Writes wait.
 	SplitRegister Point = "split-register"
+	// BackupUpload precedes the upload of a partition whose table has been cut.
+	BackupUpload Point = "backup-upload"
 )
 
 // HoldFile names the file with which a test holds the point.

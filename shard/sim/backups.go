@@ -25,6 +25,8 @@ func DrawBackups(seed uint64) Options {
 	}
 	o.Backups, o.OldRelease, o.Upgrade, o.Splits, o.Partitions = true, false, false, 0, 2+r.IntN(3)
 	o.Clients, o.Think, o.Storm = 4, int64(2+r.IntN(10))*millisecond, 15*second
+	// A backup needs two seconds without a lost primary.
+	o.Gap, o.On[FaultMetaOutage] = max(o.Gap, 2*second), false
 	o.On[FaultDelay] = o.On[FaultDelay] || r.IntN(2) == 0
 	return o
 }

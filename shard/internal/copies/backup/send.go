@@ -13,6 +13,7 @@ import (
 
 	format "pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
+	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -227,6 +228,9 @@ func (b *partitionBackup) sendCut(ctx context.Context, store objstore.Store, tab
 		if err := b.describe(ctx, table); err != nil {
 			return lostCut(err)
 		}
+	}
+	if holdpoint.BackupUpload.Held() {
+		return errors.New("held by a test")
 	}
 	return b.upload(ctx, store, (*format.Partition).Describe)
 }

@@ -1,0 +1,155 @@
+package shard
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	format "pegasus/engine/format/backup"
+	"pegasus/engine/objstore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+)
+
+// cutBackup plays the meta leader in a consistent backup of table 1, which has one partition.
+type cutBackup struct {
+	*cluster
+	root string
+}
+
+const cutBackupID = 1000
+
+var cutPartition = proto.GPID{App: 1}
+
+func newCutBackup(t *testing.T) cutBackup {
+	root, folder := withFolder(t)
+	c := newCluster(t, 1, folder)
+	c.table(1, 1, nil)
+	return cutBackup{c, root}
+}
+
+// order repeats an order until its answer meets a condition.
+func (b cutBackup) order(cut int64, description string, until func(proto.BackupState) bool) (s proto.BackupState) {
+	b.t.Helper()
+	b.meta.with(func() { delete(b.meta.backups, cutPartition) })
+	testenv.Eventually(b.t, description, func() bool {
+		b.meta.push(proto.PeerBackupOrder, &proto.BackupOrder{
+			GPID: cutPartition, AppName: "t", BackupID: cutBackupID, Provider: "folder", Root: "r", Consistent: true, Cut: cut,
+		})
+		s = get(b.meta, func() proto.BackupState { return b.meta.backups[cutPartition] })
+		return s.Cut == cut && until(s)
+	})
+	return s
+}
+
+func (b cutBackup) prepare() {
+	b.t.Helper()
+	b.order(0, "a prepared checkpoint", func(s proto.BackupState) bool { return s.Prepared })
+}
+
+// barrier reports whether the partition passes a step.
+func (b cutBackup) barrier(cut int64, release bool) bool {
+	b.t.Helper()
+	step := proto.Barrier{BackupID: cutBackupID, App: 1, Cut: cut, Release: release}
+	b.meta.push(proto.PeerBarrierOrder, &proto.BarrierOrder{Barrier: step, Parts: []int32{0}})
+	var answer proto.BarrierState
+	testenv.Eventually(b.t, "an answer to the barrier", func() bool {
+		answer = get(b.meta, func() proto.BarrierState { return b.meta.barrier })
+		return answer.Barrier == step
+	})
+	return answer.Passed == 1
+}
+
+// cut passes a barrier with an ID above after. A gate refuses the first ones while it rests.
+func (b cutBackup) cut(after int64) int64 {
+	b.t.Helper()
+	testenv.Eventually(b.t, "a cut", func() bool {
+		after++
+		return b.barrier(after, false) && b.barrier(after, true)
+	})
+	return after
+}
+
+func (b cutBackup) upload(cut int64) (folder string) {
+	b.t.Helper()
+	return b.order(cut, "the upload", func(s proto.BackupState) bool { return s.Step == proto.BackupDone }).Folder
+}
+
+// The backup has the writes between the checkpoint and the cut, and none after it. A second cut
+// replaces the first in the same folder.
+func TestBackupEndsAtItsCut(t *testing.T) {
+	t.Parallel()
+	b := newCutBackup(t)
+	client := b.dial()
+	put := func(key, value string) { client.put(1, 1, key, "s", value) }
+	put("checkpointed", "1")
+	b.prepare()
+	put("abandoned", "1")
+	first := b.cut(0)
+	b.upload(first)
+
+	b.prepare()
+	put("logged", "1")
+	put("checkpointed", "2")
+	second := b.cut(first)
+	put("checkpointed", "3")
+	put("late", "1")
+	folder := b.upload(second)
+
+	all, err := objstore.OpenAll(objstore.Rates{}, map[string]objstore.Settings{"folder": {Type: objstore.TypeLocal, Root: b.root}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, _ := all.Get("folder")
+	table := format.Table{Place: format.Place{Root: "r", ID: cutBackupID}, Name: "t", ID: 1}
+	if _, err := format.Open(t.Context(), store, table, 0); err == nil {
+		t.Error("the server has published the partition by itself")
+	}
+	if err := format.Publish(t.Context(), store, table, 0, folder, first); err == nil {
+		t.Error("the abandoned cut can be published")
+	}
+	if err := format.Publish(t.Context(), store, table, 0, folder, second); err != nil {
+		t.Fatal(err)
+	}
+	part, err := format.Open(t.Context(), store, table, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := store.List(t.Context(), filepath.Dir(part.Path(part.Files[0]))); err != nil || len(stored) != len(part.Files)+1 {
+		t.Errorf("the folder has %v for the files %v: %v", stored, part.Files, err)
+	}
+	b.table(2, 1, restoreEnvs(1, 1, cutBackupID, nil))
+	for key, want := range map[string]string{"checkpointed": "2", "abandoned": "1", "logged": "1", "late": ""} {
+		if got, _ := client.get(2, 1, key, "s"); got != want {
+			t.Errorf("%s is %q, want %q", key, got, want)
+		}
+	}
+	folders := onPartition(b.node, cutPartition, func(p *partition) string { return p.dir.Checkpoints() })
+	testenv.Eventually(t, "the checkpoints to be removed", func() bool { left, _ := os.ReadDir(folders); return len(left) == 0 })
+}
+
+// A write does not wait for a release that never comes, and the cut that it has passed is refused.
+func TestWaitingWriteBreaksTheBarrier(t *testing.T) {
+	t.Parallel()
+	b := newCutBackup(t)
+	client := b.dial()
+	client.put(1, 1, "key", "s", "before")
+	b.prepare()
+	if !b.barrier(1, false) {
+		t.Fatal("the hold is refused")
+	}
+	client.put(1, 1, "key", "s", "during")
+	if b.barrier(1, true) {
+		t.Error("a write has passed the hold, and the cut is valid")
+	}
+	b.order(1, "the cut to be reported lost", func(s proto.BackupState) bool { return s.CutLost })
+}
+
+func TestRestartLosesTheCut(t *testing.T) {
+	t.Parallel()
+	b := newCutBackup(t)
+	b.prepare()
+	cut := b.cut(0)
+	b.restart(1)
+	b.order(cut, "the cut to be reported lost", func(s proto.BackupState) bool { return s.CutLost })
+}
