@@ -5,9 +5,13 @@
 // # Backups
 //
 // An order starts its backup if necessary, and is answered at once with the progress. Failures are
-// retried until the meta servers cancel. Files that the provider already has are not sent again,
-// also not by a new primary. A backup whose order is not repeated expires, so a change of primary
-// or a dropped table needs no message.
+// retried until the meta servers cancel. Files that the provider already has from this server are
+// not sent again. A backup whose order is not repeated expires, so a change of primary or a dropped
+// table needs no message.
+//
+// A backup is one moment of its table. A primary makes a checkpoint and retains the log after it
+// (checkpoint.go). The meta leader's write barrier then fixes the last decree (barrier.go), and the
+// log is replayed into the checkpoint up to there.
 //
 // The files of a checkpoint are hard links, so they take only the space of files that compactions
 // replace meanwhile. A few low-priority threads upload them and read each one back. Only then does
@@ -20,6 +24,7 @@
 // with the current value layout is used unchanged. The records of other checkpoints, and those of a
 // table with another partition count, are copied into a new store.
 //
-// Everything except Order blocks or runs on this package's goroutines. Memory does not grow with
-// the data: files are streamed, and the stores being built have small buffers.
+// Checkpoints belongs to a loop. Everything else except Order blocks or runs on this package's
+// goroutines. Memory does not grow with the data: files are streamed, and the stores being restored
+// have small buffers.
 package backup
