@@ -21,9 +21,9 @@ const cutBackupID = 1000
 
 var cutPartition = proto.GPID{App: 1}
 
-func newCutBackup(t *testing.T) cutBackup {
+func newCutBackup(t *testing.T, changes ...func(*Options)) cutBackup {
 	root, folder := withFolder(t)
-	c := newCluster(t, 1, folder)
+	c := newCluster(t, 1, append(changes, folder)...)
 	c.table(1, 1, nil)
 	return cutBackup{c, root}
 }
@@ -79,7 +79,12 @@ func (b cutBackup) upload(cut int64) (folder string) {
 // replaces the first in the same folder.
 func TestBackupEndsAtItsCut(t *testing.T) {
 	t.Parallel()
-	b := newCutBackup(t)
+	for name, encrypt := range map[string]bool{"plain": false, "encrypted": true} {
+		t.Run(name, func(t *testing.T) { backUpTwoCuts(t, newCutBackup(t, func(o *Options) { o.Encrypt = encrypt })) })
+	}
+}
+
+func backUpTwoCuts(t *testing.T, b cutBackup) {
 	client := b.dial()
 	put := func(key, value string) { client.put(1, 1, key, "s", value) }
 	put("checkpointed", "1")

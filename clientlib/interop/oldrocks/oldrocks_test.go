@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -215,17 +216,36 @@ func compact(t *testing.T) {
 	testenv.Eventually(t, "the compaction ends", func() bool { return strings.Contains(shell(t, "query_manual_compact", table), "100") })
 }
 
-// TestBackup reads backups of a table whose records were just flushed, and of one that was
-// compacted since.
+// keepRewriting writes records again with their present values, until the test ends.
+func keepRewriting(t *testing.T) {
+	client := official.NewClient(official.Config{MetaServers: strings.Split(os.Getenv("PEGASUS_METAS"), ",")})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	tb, err := client.OpenTable(ctx, table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; ctx.Err() == nil; i = (i + 1) % hashKeys {
+			_ = tb.Set(ctx, fmt.Append(nil, "hash", i), []byte("sort001"), []byte(value(0, i, 1))) // no outcome changes the table
+		}
+	})
+	t.Cleanup(func() { cancel(); writer.Wait(); client.Close() })
+}
+
+// TestBackup reads backups of a table whose records were just flushed, of one that was compacted
+// since, and of a busy one, whose checkpoints are rolled forward to its cut.
 func TestBackup(t *testing.T) {
 	jar := library(t)
 	shell(t, "create", table, "-p", strconv.Itoa(partitions))
 	defer shell(t, "drop", table, "--yes")
 	want := map[string]string{}
-	for round := range 2 {
-		write(t, round, want)
-		if round > 0 {
+	for round := range 3 {
+		switch write(t, round, want); round {
+		case 1:
 			compact(t)
+		case 2:
+			keepRewriting(t)
 		}
 		got := read(t, jar, backup(t))
 		wrong := 0

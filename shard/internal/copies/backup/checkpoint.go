@@ -222,6 +222,7 @@ func replayInto(dir string, o rocks.Options, log *mutlog.Reader, result local) (
 		if engine.Ingestion(m.Payload) != 0 {
 			return errors.New("a bulk load has added files since the checkpoint")
 		}
+		store.StageChecksum(m.Decree, m.Checksum)
 		if err := apply(store, m.Decree, m.Payload); err != nil {
 			return err
 		}
