@@ -479,7 +479,7 @@ func TestOutOfPlace(t *testing.T) {
 		conn.Close()
 	}
 	got := ""
-	g.servers[0].HandleCommand(&server.Caller{}, &proto.Command{Cmd: "help", Arguments: []string{"version"}}, func(text string) { got = text })
+	g.servers[0].HandleCommand(&server.Caller{}, proto.RequestID{}, &proto.Command{Cmd: "help", Arguments: []string{"version"}}, func(text string) { got = text })
 	if !strings.HasPrefix(got, "version - ") {
 		t.Errorf("help version: %q", got)
 	}

@@ -58,9 +58,7 @@ func init() {
 
 func (c *Core) proposeBalancer(now Now, r *proto.BalancerRequest, w waiter, out *Effects) {
 	defer c.guard(now, looksPerEvent, out) // what was planned begins at once
-	answer := func(err proto.ErrCode) {
-		out.Reply = append(out.Reply, Reply{Token: w.token, Body: &proto.BalancerResponse{Err: err}})
-	}
+	answer := func(err proto.ErrCode) { c.answerResult(w, state.Result{Err: err}, out) }
 	a := c.st.App(r.GPID.App)
 	switch {
 	case a == nil:

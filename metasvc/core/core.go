@@ -114,6 +114,8 @@ type Core struct {
 	// waiting holds what to answer when a proposal of ours is committed. Invariant: at most maxWaiting.
 	waiting map[uint64]waiter
 	seq     uint64
+	// repeats has the requests with an ID that are in progress, and the repeats that wait for each.
+	repeats map[proto.RequestID][]waiter
 	// members is sorted by id and mirrors State.nodes.
 	members   []*member
 	byID      map[proto.NodeID]*member
@@ -151,6 +153,7 @@ type waiter struct {
 	token uint64
 	op    *operation // of a client
 	args  any
+	id    proto.RequestID // of a client's change; may be zero
 	link  uint64
 	seq   uint64
 }
@@ -265,6 +268,7 @@ func (c *Core) lead(now Now, e Leadership, out *Effects) {
 		return
 	}
 	c.waiting, c.answering = make(map[uint64]waiter), make(map[uint64]awaited)
+	c.repeats = make(map[proto.RequestID][]waiter)
 	c.byID = make(map[proto.NodeID]*member)
 	c.byLink = make(map[uint64]*member)
 	c.runs, c.errands = make(map[int64]*jobRun), make(map[uint64]pendingTask)
@@ -358,7 +362,7 @@ func (c *Core) propose(body state.Body, w waiter, out *Effects) uint64 {
 	if w != (waiter{}) {
 		c.waiting[c.seq] = w
 	}
-	cmd := state.Command{Origin: c.opt.Origin, Seq: c.seq, Body: body}
+	cmd := state.Command{Origin: c.opt.Origin, Seq: c.seq, Body: body, ID: w.id}
 	out.Propose = append(out.Propose, Proposed{Seq: c.seq, Data: state.AppendCommand(nil, &cmd)})
 	return c.seq
 }
@@ -387,7 +391,9 @@ func (c *Core) refused(e Refused, out *Effects) {
 // answer.
 func (c *Core) lost(w waiter, out *Effects) {
 	if w.link == 0 {
-		out.Reply = append(out.Reply, Reply{Token: w.token, Err: proto.ErrTimeout})
+		for _, w := range c.takeAttempts(w) {
+			out.Reply = append(out.Reply, Reply{Token: w.token, Err: proto.ErrTimeout})
+		}
 		return
 	}
 	c.answerErr(w, proto.ErrTimeout, out)

@@ -51,6 +51,7 @@ type Tick struct{}
 type Request struct {
 	Token uint64
 	Args  any
+	ID    proto.RequestID // may be zero
 }
 
 // The frames of a node. Link names its connection, never 0; Seq is that of the frame. Core keeps Msg.

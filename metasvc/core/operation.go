@@ -192,6 +192,11 @@ func (c *Core) request(now Now, e Request, out *Effects) {
 		c.answerErr(w, err, out)
 		return
 	}
+	if !e.ID.IsZero() && !op.reads {
+		if w.id = e.ID; !c.admit(w, out) {
+			return
+		}
+	}
 	op.serve(c, now, w, out)
 }
 
@@ -201,10 +206,11 @@ func (c *Core) answer(now Now, w waiter, res state.Result, out *Effects) {
 		c.welcome(now, w.link, w.seq, msg, out)
 		return
 	}
-	c.answerResult(w, res, out)
+	c.deliver(w, res, out)
 }
 
-// answerErr answers a waiter with an error that arose before its command was applied.
+// answerErr answers a waiter with an error that arose before its command was applied. It leaves no
+// receipt.
 func (c *Core) answerErr(w waiter, err proto.ErrCode, out *Effects) {
 	res := state.Result{Err: err}
 	if u, ok := w.args.(*proto.UpdateConfig); ok {
@@ -213,10 +219,20 @@ func (c *Core) answerErr(w waiter, err proto.ErrCode, out *Effects) {
 			res.Config = a.Config(u.Config.GPID.Part)
 		}
 	}
-	c.answerResult(w, res, out)
+	c.deliver(w, res, out)
 }
 
+// answerResult answers a waiter with a result that needs no command.
 func (c *Core) answerResult(w waiter, res state.Result, out *Effects) {
+	if w.id.IsZero() {
+		c.deliver(w, res, out)
+		return
+	}
+	c.propose(&state.RecordResult{Result: res}, w, out)
+}
+
+// deliver sends a result to a waiter and to the repeats of its request.
+func (c *Core) deliver(w waiter, res state.Result, out *Effects) {
 	switch w.args.(type) {
 	case *proto.NodeHello:
 		c.sendHelloErr(w.link, w.seq, res.Err, out)
@@ -226,9 +242,23 @@ func (c *Core) answerResult(w waiter, res state.Result, out *Effects) {
 			Msg: &proto.UpdateConfigAck{Err: res.Err, Config: res.Config}})
 		return
 	}
+	for _, w := range c.takeAttempts(w) {
+		c.reply(w, res, out)
+	}
+}
+
+// reply answers one attempt of a client.
+func (c *Core) reply(w waiter, res state.Result, out *Effects) {
+	if res.Err == proto.ErrExpired && !w.id.IsZero() {
+		out.Reply = append(out.Reply, Reply{Token: w.token, Err: res.Err})
+		return
+	}
 	rep := Reply{Token: w.token, Body: w.op.answer(outcome{res, c, w.args}), Soon: c.role == Electing}
 	if res.Err == proto.ErrForwardToOthers {
 		rep.Forward, rep.Leader = true, c.leader.IP
+	}
+	if a, ok := rep.Body.(*AdminResponse); ok && !w.id.IsZero() {
+		addForgotten(a, res)
 	}
 	out.Reply = append(out.Reply, rep)
 }

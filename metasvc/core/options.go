@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"strconv"
 
 	"pegasus/metasvc/core/control"
@@ -9,7 +10,11 @@ import (
 )
 
 func init() {
-	writes(proto.CodeCMControlMeta, theCluster, (*Core).controlMeta, func(a *proto.MetaControlResponse, o outcome) { a.Err, a.OldLevel = o.Err, o.core.WantedLevel() })
+	proposes(proto.CodeCMControlMeta, theCluster, (*Core).controlMeta, func(a *proto.MetaControlResponse, o outcome) {
+		if a.Err, a.OldLevel = o.Err, o.core.WantedLevel(); o.Err == proto.ErrOK {
+			a.OldLevel = cmp.Or(o.OldLevel, o.core.opt.Level)
+		}
+	})
 	ownProposes((*Core).requestOption)
 }
 
@@ -83,21 +88,18 @@ var levelNames = map[proto.MetaFunctionLevel]bool{
 }
 
 // controlMeta judges RPC_CM_CONTROL_META, which always answers the level that was configured before.
-func (c *Core) controlMeta(_ Now, r *proto.MetaControlRequest, w waiter, out *Effects) {
+func (c *Core) controlMeta(_ Now, r *proto.MetaControlRequest) (state.Body, state.Result) {
 	old := c.WantedLevel()
 	if levelNames[r.Level] && r.Level <= proto.LevelSteady {
 		c.dropPlans()
 	}
-	if r.Level == proto.LevelInvalid || r.Level == old || !levelNames[r.Level] {
-		resp := &proto.MetaControlResponse{OldLevel: old}
-		if r.Level != proto.LevelInvalid && !levelNames[r.Level] {
-			resp.Err = proto.ErrInvalidParameters
-		}
-		out.Reply = append(out.Reply, Reply{Token: w.token, Body: resp})
-		return
+	switch {
+	case r.Level == proto.LevelInvalid || r.Level == old:
+		return nil, state.Result{OldLevel: old}
+	case !levelNames[r.Level]:
+		return nil, state.Result{Err: proto.ErrInvalidParameters}
 	}
-	w.op = answering(func(a *proto.MetaControlResponse, o outcome) { a.Err, a.OldLevel = o.Err, old })
-	c.propose(&state.SetOption{Key: state.OptLevel, Value: strconv.Itoa(int(r.Level))}, w, out)
+	return &state.SetOption{Key: state.OptLevel, Value: strconv.Itoa(int(r.Level))}, state.Result{}
 }
 
 // OptionRequest sets an option; an operator's call that is not an RPC of Apache Pegasus. Its answer is *AdminResponse.

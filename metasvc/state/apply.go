@@ -7,17 +7,18 @@ import (
 )
 
 // Result is the outcome of a command. It depends on the state alone, so every meta computes the same one; only the meta
-// that proposed the command tells it to somebody.
+// that proposed the command tells it to somebody. Receipts store the tagged fields.
 type Result struct {
-	Err      proto.ErrCode
-	AppID    int32
-	Hint     string
-	OldCount int32 // replicas per partition before
-	OldFlag  bool
-	Job      int64
-	Backup   int64
-	Dup      int32
-	Config   proto.PartitionConfig
+	Err      proto.ErrCode           `thrift:"1"`
+	AppID    int32                   `thrift:"2,opt"`
+	Hint     string                  `thrift:"3,opt"`
+	OldCount int32                   `thrift:"4,opt"` // replicas per partition before
+	OldFlag  bool                    `thrift:"5,opt"`
+	Job      int64                   `thrift:"6,opt"`
+	Backup   int64                   `thrift:"7,opt"`
+	Dup      int32                   `thrift:"8,opt"`
+	OldLevel proto.MetaFunctionLevel `thrift:"9,opt"` // 0: the configured one
+	Config   proto.PartitionConfig   // only for replica servers
 }
 
 // Delta says what a command changed, for whoever keeps an index over the state.
@@ -59,7 +60,15 @@ func (d *Delta) reset() {
 // Apply carries out a committed command and records in d what changed (d is emptied first).
 func (s *State) Apply(c *Command, d *Delta) Result {
 	d.reset()
-	return s.do(c.Body, d)
+	if c.ID.IsZero() {
+		return s.do(c.Body, d)
+	}
+	res, settled := s.Receipt(c.ID)
+	if !settled {
+		res = s.do(c.Body, d)
+		s.receipts.add(c.ID, res)
+	}
+	return res
 }
 
 // Check tells the result of a command that would change nothing. With done false it has to be

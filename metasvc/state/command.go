@@ -65,6 +65,7 @@ var bodies = [...]Body{
 	36: (*ReserveTables)(nil),
 	37: (*RaiseVersion)(nil),
 	38: (*ReplaceApp)(nil),
+	39: (*RecordResult)(nil),
 }
 
 // numberOf is where bodies has the type of b.
@@ -75,16 +76,19 @@ func numberOf(b Body) byte {
 }
 
 // Command is one entry of the journal: {format version, number of the body, origin, seq, body}.
-// Origin and Seq name the proposal to the meta that made it and mean nothing to the state.
+// Origin and Seq name the proposal to the meta that made it and mean nothing to the state. In
+// identifiedVersion, the ID of the client's request precedes the body.
 type Command struct {
 	Origin uint64
 	Seq    uint64
 	Body   Body
+	ID     proto.RequestID
 }
 
 const (
-	commandVersion   = 1
-	commandHeaderLen = 18
+	commandVersion    = 1
+	identifiedVersion = 2
+	commandHeaderLen  = 18
 )
 
 // ErrCommandVersion means that the journal was written by a newer program. The meta must not go on: it would leave out a
@@ -93,10 +97,14 @@ var ErrCommandVersion = errors.New("state: the journal has a command of a newer 
 
 // AppendCommand appends the encoding of c.
 func AppendCommand(dst []byte, c *Command) []byte {
-	dst = append(dst, commandVersion, numberOf(c.Body))
+	version := byte(commandVersion)
+	if !c.ID.IsZero() {
+		version = identifiedVersion
+	}
+	dst = append(dst, version, numberOf(c.Body))
 	dst = binary.BigEndian.AppendUint64(dst, c.Origin)
 	dst = binary.BigEndian.AppendUint64(dst, c.Seq)
-	return proto.Marshal(dst, c.Body)
+	return proto.Marshal(c.ID.Append(dst), c.Body)
 }
 
 // ParseCommand decodes a journal entry. Any error is fatal for the meta that reads it: entries are written by metas
@@ -105,15 +113,21 @@ func ParseCommand(b []byte) (Command, error) {
 	if len(b) < commandHeaderLen {
 		return Command{}, fmt.Errorf("state: command of %d bytes", len(b))
 	}
-	if b[0] != commandVersion {
-		return Command{}, fmt.Errorf("%w: version %d, supported up to %d", ErrCommandVersion, b[0], commandVersion)
+	if b[0] != commandVersion && b[0] != identifiedVersion {
+		return Command{}, fmt.Errorf("%w: version %d, supported up to %d", ErrCommandVersion, b[0], identifiedVersion)
 	}
 	if int(b[1]) >= len(bodies) || bodies[b[1]] == nil {
 		return Command{}, fmt.Errorf("%w: kind %d", ErrCommandVersion, b[1])
 	}
 	c := Command{Origin: binary.BigEndian.Uint64(b[2:]), Seq: binary.BigEndian.Uint64(b[10:])}
 	c.Body = reflect.New(reflect.TypeOf(bodies[b[1]]).Elem()).Interface().(Body)
-	if err := proto.Unmarshal(b[commandHeaderLen:], c.Body); err != nil {
+	body := b[commandHeaderLen:]
+	if b[0] == identifiedVersion {
+		if c.ID, body = proto.CutRequestID(body); c.ID.IsZero() {
+			return Command{}, fmt.Errorf("state: command kind %d lacks its request ID", b[1])
+		}
+	}
+	if err := proto.Unmarshal(body, c.Body); err != nil {
 		return Command{}, fmt.Errorf("state: command kind %d: %w", b[1], err)
 	}
 	if raise, ok := c.Body.(*RaiseVersion); ok {

@@ -79,6 +79,7 @@ func TestLaterFormats(t *testing.T) {
 	}
 	sampled := map[byte]bool{numberOf(&Recover{}): true, numberOf(&RaiseVersion{}): true} // see TestRecoverFormat, TestVersionFormat
 	sampled[numberOf(&ReplaceApp{})] = true                                               // see TestExchangeHandsOverNameSettingsAndPolicy
+	sampled[numberOf(&RecordResult{})] = true                                             // see TestReceiptFormat
 	for _, c := range slices.Concat(sampleCommands(), laterCommands()) {
 		sampled[numberOf(c.Body)] = true
 	}

@@ -42,6 +42,10 @@ type SetOption struct {
 }
 
 func (c *SetOption) apply(s *State, d *Delta) Result {
+	var res Result
+	if c.Key == OptLevel {
+		res.OldLevel = proto.MetaFunctionLevel(s.NumberOption(OptLevel, 0))
+	}
 	s.revision++
 	if c.Default {
 		delete(s.options, c.Key)
@@ -51,7 +55,7 @@ func (c *SetOption) apply(s *State, d *Delta) Result {
 	s.touchDuplicatedTables(c.Key, d)
 	s.identityChanged(c.Key, d)
 	s.tokensChanged(c, d)
-	return Result{}
+	return res
 }
 
 func (c *SetOption) tell(*State, *Delta) (kind, text string) {

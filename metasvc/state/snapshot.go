@@ -32,6 +32,9 @@ type snapshot struct {
 	Access    *access.Snapshot   `thrift:"13,opt"`
 
 	Version *clusterversion.Stamp `thrift:"14,opt"`
+
+	Receipts        []receipt `thrift:"30,opt"`
+	EvictedReceipts int64     `thrift:"31,opt"`
 }
 
 // AppendSnapshot appends the whole state. Equal states give equal bytes.
@@ -66,6 +69,7 @@ func (s *State) appendSnapshot(dst []byte, book *access.Snapshot) []byte {
 	if len(s.forgotten) > 0 {
 		snap.Forgotten = s.forgotten
 	}
+	snap.Receipts, snap.EvictedReceipts = s.receipts.kept, s.receipts.evicted
 	if s.version.Version > 0 {
 		snap.Version = &s.version
 		return proto.Marshal(append(dst, stampedVersion), &snap)
@@ -150,6 +154,9 @@ func ReadSnapshot(b []byte) (*State, error) {
 	}
 	if snap.Forgotten != nil {
 		s.forgotten = snap.Forgotten
+	}
+	if err := s.receipts.restore(snap.EvictedReceipts, snap.Receipts); err != nil {
+		return nil, err
 	}
 	if err := s.setNotes(snap.Notes); err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ type State struct {
 	book     *access.Snapshot // of users and grants, see access.go; nil: never changed
 	// partitions is the number of partitions of all tables in apps.
 	partitions int
+	receipts   receipts
 }
 
 // App is a table.

@@ -43,7 +43,7 @@ var table = [Latest + 1]Entry{
 	v4: {"1.3.0", 36},
 	v5: {"1.4.0", 37},
 	v6: {"1.5.0", 38},
-	v7: {"1.6.0", 38},
+	v7: {"1.6.0", 39},
 }
 
 // Describe returns the entry of a version from Initial to Latest.

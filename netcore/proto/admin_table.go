@@ -23,11 +23,13 @@ type QueryCfgRequest struct {
 	WantCluster bool `thrift:"104,opt"`
 }
 
-// ClusterState holds the facts about a cluster that a client needs for write IDs.
+// ClusterState holds the facts about a cluster that a client needs for write and request IDs.
 type ClusterState struct {
 	UUID    ClusterUUID    `thrift:"1"`
 	Version ClusterVersion `thrift:"2"`
 	Micros  int64          `thrift:"3"` // the cluster time when the answer was built
+	// Receipts counts the administrative changes that have had a RequestID.
+	Receipts int64 `thrift:"4,opt"`
 }
 
 // PartitionConfiguration is a partition as clients see it. The address fields and the host_port fields mirror each other.

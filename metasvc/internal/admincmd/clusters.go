@@ -35,7 +35,7 @@ func (s *Commands) cmdClusters(args []string, reply func(string)) {
 		reply(server.Pretty(map[string]any{"error": "ok", "cluster_id": s.Core.Duplications().ClusterID(), "clusters": all}))
 	case len(args) == 2 && args[1] == "clear":
 		if _, ok := s.Core.State().Options()[state.OptRemoteCluster+args[0]]; !ok {
-			reply(server.Failure("cluster '%s' was not added at run time", args[0]))
+			s.refuse(reply, "cluster '%s' was not added at run time", args[0])
 			return
 		}
 		s.set(&core.OptionRequest{Key: state.OptRemoteCluster + args[0], Default: true}, reply, nil)
@@ -45,7 +45,7 @@ func (s *Commands) cmdClusters(args []string, reply func(string)) {
 		case err != nil:
 			reply(server.Failure("invalid arguments: %v", err))
 		case r.ID == s.Core.Duplications().ClusterID():
-			reply(server.Failure("%d is the ID of this cluster", r.ID))
+			s.refuse(reply, "%d is the ID of this cluster", r.ID)
 		default:
 			s.set(&core.OptionRequest{Key: state.OptRemoteCluster + args[0], Value: r.String()}, reply, nil)
 		}

@@ -83,7 +83,8 @@ func init() {
 }
 
 // HandleCommand carries out a remote command, if the visitor may use it.
-func (s *Commands) HandleCommand(by *server.Caller, c *proto.Command, reply func(string)) {
+func (s *Commands) HandleCommand(by *server.Caller, id proto.RequestID, c *proto.Command, reply func(string)) {
+	s = &Commands{Server: s.Server, Watch: s.Watch, running: s.running, id: id}
 	name := c.Cmd
 	if slices.Contains([]string{"h", "H", "Help"}, name) {
 		name = "help"
@@ -216,7 +217,7 @@ func JustDone(*core.AdminResponse) any { return map[string]string{"error": "ok"}
 
 // Ask passes an operator's request to the core and has its answer made into text.
 func (s *Commands) Ask(args any, reply func(string), render func(*core.AdminResponse) any) {
-	s.Request(args, server.Call{Render: func(r *core.Reply) { reply(s.format(r, render)) }})
+	s.Request(args, server.Call{ID: s.id, Render: func(r *core.Reply) { reply(s.format(r, render)) }})
 }
 
 func (s *Commands) format(r *core.Reply, render func(*core.AdminResponse) any) string {
@@ -238,7 +239,13 @@ func (s *Commands) format(r *core.Reply, render func(*core.AdminResponse) any) s
 type Commands struct {
 	*server.Server
 	Watch *monitor.Watcher
+	// running has the callers that wait for each command of atMostOnce.
+	running map[proto.RequestID][]func(string)
+	// id is set in the copy that serves one command.
+	id proto.RequestID
 }
 
 // New returns the commands of a server.
-func New(s *server.Server, w *monitor.Watcher) *Commands { return &Commands{Server: s, Watch: w} }
+func New(s *server.Server, w *monitor.Watcher) *Commands {
+	return &Commands{Server: s, Watch: w, running: make(map[proto.RequestID][]func(string))}
+}

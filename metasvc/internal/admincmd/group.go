@@ -20,9 +20,9 @@ import (
 var groupCommands = []command{
 	{"meta.members", seeing, "List the members of the meta group", "", (*Commands).CmdMembers},
 	{"meta.problems", seeing, "List the problems of the cluster", "[no-poll]", (*Commands).cmdProblems},
-	{"meta.add", changing, "Add a member to the meta group, or change its Raft address", "<host:port> <raft host:port>", (*Commands).cmdAdd},
-	{"meta.remove", changing, "Remove a member from the meta group", "<host:port>", (*Commands).cmdRemove},
-	{"meta.backup", changing, "Back up the cluster state to a file in the leader's data directory", "[name]", (*Commands).cmdBackup},
+	{"meta.add", changing, "Add a member to the meta group, or change its Raft address", "<host:port> <raft host:port>", atMostOnce((*Commands).cmdAdd)},
+	{"meta.remove", changing, "Remove a member from the meta group", "<host:port>", atMostOnce((*Commands).cmdRemove)},
+	{"meta.backup", changing, "Back up the cluster state to a file in the leader's data directory", "[name]", atMostOnce((*Commands).cmdBackup)},
 }
 
 type memberText struct {

@@ -150,7 +150,7 @@ func (f *forwards) send(c *Call, body any, now int64) bool {
 	if f.link.Send(func(dst []byte) []byte {
 		left := int32((c.until - now) / int64(time.Millisecond))
 		dst, mark := proto.AppendRequest(dst, c.to.Code, FromMeta, seq, max(left, 1), 0)
-		return proto.FinishRequest(proto.AppendArgs(dst, c.args, 1), mark)
+		return proto.FinishRequest(proto.AppendArgs(c.ID.Append(dst), c.args, 1), mark)
 	}) != nil {
 		return false
 	}

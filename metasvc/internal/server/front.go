@@ -139,7 +139,7 @@ func (s *Server) serve(ses *loop.Session, c *Conn, req *proto.Request) {
 		return
 	}
 	s.CheckLoginValid(c)
-	to := req.ReplyTo()
+	to, id := req.ReplyTo(), s.cutRequestID(&c.Caller, req)
 	if err := proto.UnmarshalArgs(req.Args, args); err != nil {
 		fail(proto.ErrInvalidParameters)
 		return
@@ -151,7 +151,7 @@ func (s *Server) serve(ses *loop.Session, c *Conn, req *proto.Request) {
 	s.TrackAnonymous(c)
 	if a, ok := args.(*proto.Command); ok {
 		ref := ses.Ref()
-		s.frontend.HandleCommand(&c.Caller, a, func(text string) {
+		s.frontend.HandleCommand(&c.Caller, id, a, func(text string) {
 			if ses := s.Loop.Session(ref); ses != nil {
 				s.write(ses, &to, proto.ErrOK, &text)
 			}
@@ -169,7 +169,7 @@ func (s *Server) serve(ses *loop.Session, c *Conn, req *proto.Request) {
 	_, redirect := req.Origin()
 	s.Request(args, Call{
 		by: c.Caller, session: ses.Ref(), to: to, args: args, since: s.Loop.Now(), until: s.clientDeadline(req, args), redirect: redirect,
-		follows: followsLeader(req, args), fromMeta: req.GPID == FromMeta,
+		follows: followsLeader(req, args), fromMeta: req.GPID == FromMeta, ID: id,
 	})
 }
 
@@ -195,7 +195,7 @@ func (s *Server) reply(r *core.Reply) {
 		c.Render(r)
 		return
 	}
-	if table, ok := r.Body.(*proto.QueryCfgResponse); ok && table.Err == proto.ErrOK {
+	if table, ok := r.Body.(*proto.QueryCfgResponse); ok && (table.Err == proto.ErrOK || table.Err == proto.ErrObjectNotFound) {
 		table.Cluster = s.clusterStateFor(c.args.(*proto.QueryCfgRequest))
 	}
 	switch {

@@ -10,8 +10,8 @@ import (
 
 // Frontend serves operators and their tools. Its methods run on the loop.
 type Frontend interface {
-	// HandleCommand authorizes and executes a text command.
-	HandleCommand(by *Caller, c *proto.Command, reply func(string))
+	// HandleCommand authorizes and executes a text command. id may be zero.
+	HandleCommand(by *Caller, id proto.RequestID, c *proto.Command, reply func(string))
 	// HandleHTTP serves the HTTP request at the start of in, with the results of a frame parser.
 	HandleHTTP(ses *loop.Session, c *Conn, in []byte) (n, need int, err error)
 }

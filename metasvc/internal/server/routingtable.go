@@ -46,14 +46,14 @@ func (s *Server) clusterStateFor(q *proto.QueryCfgRequest) *proto.ClusterState {
 		return nil
 	}
 	st := s.Core.State()
-	return &proto.ClusterState{UUID: st.ClusterUUID(), Version: st.ClusterVersion(), Micros: s.Clock.Read().Micros}
+	return &proto.ClusterState{UUID: st.ClusterUUID(), Version: st.ClusterVersion(), Micros: s.Clock.Read().Micros, Receipts: st.Receipts()}
 }
 
 // pass hands a request to core, or has its answer built in pieces.
 func (s *Server) pass(token uint64, args any) {
 	q, ok := args.(*proto.QueryCfgRequest)
 	if !ok || s.calls[token].Render != nil || !s.Core.LargeRoutingTable(q) {
-		s.Step(core.Request{Token: token, Args: args})
+		s.Step(core.Request{Token: token, Args: args, ID: s.calls[token].ID})
 		return
 	}
 	s.awaitRoutingTable(token, q, false)

@@ -175,6 +175,7 @@ type Call struct {
 	redirect, follows, fromMeta bool
 	// render, if set, takes the answer in place of the session: a remote command or a page is made of it.
 	Render func(*core.Reply)
+	ID     proto.RequestID // may be zero
 }
 
 // Start opens the port and the journal. When it returns, the server answers, though possibly that it does not know the
