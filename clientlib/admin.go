@@ -51,7 +51,7 @@ func (c *Client) ListTables(ctx context.Context, status proto.AppStatus) ([]prot
 	req := proto.ListAppsRequest{Status: status}
 	var resp proto.ListAppsResponse
 	err := c.ask(ctx, &question{
-		code: proto.CodeCMListApps, request: &req, response: &resp, repeats: true,
+		code: proto.CodeCMListApps, request: &req, response: &resp,
 		verdict: func() (proto.ErrCode, *string) { return resp.Err, resp.HintMessage },
 	})
 	return resp.Infos, err
@@ -62,7 +62,7 @@ func (c *Client) ListNodes(ctx context.Context, status proto.NodeStatus) ([]prot
 	req := proto.ListNodesRequest{Status: status}
 	var resp proto.ListNodesResponse
 	err := c.ask(ctx, &question{
-		code: proto.CodeCMListNodes, request: &req, response: &resp, repeats: true,
+		code: proto.CodeCMListNodes, request: &req, response: &resp,
 		verdict: func() (proto.ErrCode, *string) { return resp.Err, nil },
 	})
 	return resp.Infos, err
@@ -76,7 +76,7 @@ func (c *Client) UpdateAppEnvs(ctx context.Context, table string, envs map[strin
 	}
 	var resp proto.UpdateAppEnvResponse
 	return c.ask(ctx, &question{
-		code: proto.CodeCMUpdateAppEnv, table: table, request: &req, response: &resp, repeats: true,
+		code: proto.CodeCMUpdateAppEnv, table: table, request: &req, response: &resp,
 		verdict: func() (proto.ErrCode, *string) {
 			if resp.Err != proto.ErrOK {
 				resp.HintMessage = whichEnv(&req, resp.HintMessage)

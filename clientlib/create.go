@@ -41,7 +41,7 @@ func (c *Client) CreateTable(ctx context.Context, spec TableSpec) (appID int32, 
 	}
 	var resp proto.CreateAppResponse
 	err = c.ask(ctx, &question{
-		code: proto.CodeCMCreateApp, table: spec.Name, request: &req, response: &resp, repeats: spec.IfMissing,
+		code: proto.CodeCMCreateApp, table: spec.Name, request: &req, response: &resp,
 		verdict: func() (proto.ErrCode, *string) { return resp.Err, resp.Hint },
 	})
 	var answer *ServerError
@@ -98,7 +98,7 @@ func (c *Client) defaultReplicaCount(ctx context.Context) (int32, error) {
 	}
 	var info proto.ClusterInfoResponse
 	err = c.ask(ctx, &question{
-		code: proto.CodeCMClusterInfo, request: &proto.ClusterInfoRequest{}, response: &info, repeats: true,
+		code: proto.CodeCMClusterInfo, request: &proto.ClusterInfoRequest{}, response: &info,
 		verdict: func() (proto.ErrCode, *string) { return info.Err, nil },
 	})
 	i := slices.Index(info.Keys, "cluster_name")
@@ -164,7 +164,7 @@ func (c *Client) whyFrozen(ctx context.Context, spec *TableSpec) string {
 	}
 	var level proto.MetaControlResponse
 	err = c.ask(ctx, &question{
-		code: proto.CodeCMControlMeta, request: &proto.MetaControlRequest{Level: proto.LevelInvalid}, response: &level, repeats: true,
+		code: proto.CodeCMControlMeta, request: &proto.MetaControlRequest{Level: proto.LevelInvalid}, response: &level,
 		verdict: func() (proto.ErrCode, *string) { return level.Err, nil },
 	})
 	if err == nil && level.OldLevel <= proto.LevelFreezed || err != nil && alive == all {

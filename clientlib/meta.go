@@ -151,6 +151,10 @@ type question struct {
 	repeats  bool                            // asking twice does no harm
 	// desperate changes the request once no meta server has answered as leader; may be nil.
 	desperate func()
+	id        proto.RequestID // of a change; may be zero
+	// patient extends the wait for each server with every round in which all were too slow.
+	patient  bool
+	timeouts int // of attempts
 }
 
 // ask sends the question to the leader, wherever it is, until ctx ends. When all meta servers
@@ -158,13 +162,22 @@ type question struct {
 func (c *Client) ask(ctx context.Context, q *question) error {
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
-	args := proto.AppendArgs(nil, q.request, 1)
+	if err := c.identify(ctx, q); err != nil {
+		return err
+	}
+	args := proto.AppendArgs(q.id.Append(nil), q.request, 1)
 	begun := c.now()
 	var told, lastRound time.Duration
 	strange := 0          // how often a server did not let this client in
 	class := ErrRetriable // becomes ErrUnknownOutcome once an answer was lost
 	failed := func(cause error) error {
 		return &OpError{Op: opName(q.code), Table: q.table, Partition: -1, Class: class, Cause: cause}
+	}
+	refused := func(cause error) error { // the refusal of a repeat says nothing about the lost attempt
+		if class != ErrUnknownOutcome {
+			class = ErrRefused
+		}
+		return failed(cause)
 	}
 	referred := "" // the leader that the last answer has named, if it is to be asked next
 	for ctx.Err() == nil {
@@ -188,11 +201,11 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 			case errors.Is(err, ErrLogin), errors.Is(err, errNeedsTLS):
 				// One of them may not have heard of a new user yet.
 				if strange++; strange >= c.metas.count() {
-					class = ErrRefused
-					return failed(cause)
+					return refused(cause)
 				}
 			case final(err):
-				class = ErrRefused
+				return refused(cause)
+			case errors.Is(err, proto.ErrExpired): // every further attempt would get it too
 				return failed(cause)
 			case errors.Is(err, ErrClosed):
 				return failed(ErrClosed)
@@ -216,13 +229,16 @@ func (c *Client) ask(ctx context.Context, q *question) error {
 					why := c.whyDenied(code)
 					hint = &why
 				}
+				if class == ErrUnknownOutcome && precedesReceipt(q.code, code) {
+					return failed(&ServerError{Code: code, Hint: *hint})
+				}
 				return Answered(q.code, q.request, code, *hint)
 			}
 		}
 		if c.metas.lost() {
 			if q.desperate != nil {
 				q.desperate()
-				args = proto.AppendArgs(args[:0], q.request, 1)
+				args = proto.AppendArgs(q.id.Append(args[:0]), q.request, 1)
 			}
 			if c.metas.unreachable(begun) {
 				left := c.opt.MetaPatience - (c.now() - begun)
@@ -275,12 +291,18 @@ func ended(ctx context.Context) error {
 	return ErrTimeout
 }
 
+// maxDoublings bounds the patience of a patient question.
+const maxDoublings = 3
+
 // askOne asks one meta server, and waits for it no longer than another might take to answer.
 // A request that cannot be repeated has no other server to try once it is sent, so it waits until
 // ctx ends or the server stops answering pings.
 func (c *Client) askOne(ctx context.Context, address string, q *question, args []byte) (failure *OpError) {
-	patience, n := route.MetaPatience, c.node(address)
-	if q.code == proto.CodeCMQueryPartitionConfigByIndex && n.overdue.Load() && c.metas.count() > 1 {
+	patience, n, metas := route.MetaPatience, c.node(address), c.metas.count()
+	switch {
+	case q.patient:
+		patience <<= min(q.timeouts/max(metas, 1), maxDoublings)
+	case q.code == proto.CodeCMQueryPartitionConfigByIndex && n.overdue.Load() && metas > 1:
 		patience = route.OverduePatience
 	}
 	attempt, cancel := context.WithTimeout(ctx, patience)
@@ -288,6 +310,7 @@ func (c *Client) askOne(ctx context.Context, address string, q *question, args [
 	defer func(ctx context.Context) {
 		if failure != nil && attempt.Err() != nil && ctx.Err() == nil {
 			n.overdue.Store(true)
+			q.timeouts++
 		}
 	}(ctx)
 	c.observe(Event{Kind: EventAsked, Node: address, Op: q.code})
@@ -295,7 +318,7 @@ func (c *Client) askOne(ctx context.Context, address string, q *question, args [
 	if err != nil {
 		return err
 	}
-	if q.repeats || onlyReads(q.code, q.request) {
+	if q.repeats && !(q.patient && metas == 1) {
 		ctx = attempt
 	}
 	return c.exchangeOn(ctx, cn, proto.GPID{}, q.code, q.request, args, q.response)

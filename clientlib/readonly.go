@@ -12,8 +12,8 @@ var adminReads = []proto.Code{
 	proto.CodeCMQueryPartitionConfigByIndex, proto.CodeCMListApps, proto.CodeCMListNodes, proto.CodeCMClusterInfo,
 	proto.CodeCMGetMaxReplicaCount, proto.CodeCMGetAtomicIdempotent, proto.CodeCMDDDDiagnose, proto.CodeCMQueryManualCompactStatus,
 	proto.CodeCMQueryBackupStatus, proto.CodeCMQueryBackupPolicy, proto.CodeCMQueryRestoreStatus, proto.CodeCMQueryDuplication,
-	proto.CodeCMListDuplication, proto.CodeCMQueryPartitionSplit, proto.CodeQueryDiskInfo, proto.CodeQueryReplicaInfo,
-	proto.CodeNegotiation, proto.CodeChanges,
+	proto.CodeCMListDuplication, proto.CodeCMQueryPartitionSplit, proto.CodeCMQueryBulkLoadStatus, proto.CodeQueryDiskInfo,
+	proto.CodeQueryReplicaInfo, proto.CodeNegotiation, proto.CodeChanges,
 }
 
 // readCommands lists the read-only remote commands.

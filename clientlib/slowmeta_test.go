@@ -1,6 +1,7 @@
 package clientlib_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/clienttest"
 	"pegasus/clientlib/route"
+	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 )
 
@@ -47,12 +49,28 @@ func TestCreateWaitsForSlowMeta(t *testing.T) {
 	}
 }
 
+// createWatcher calls before when a request to create a table is about to be sent.
+type createWatcher struct {
+	net.Conn
+	before func()
+}
+
+func (c createWatcher) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(proto.CodeCMCreateApp.String())) {
+		c.before()
+	}
+	return c.Conn.Write(b)
+}
+
 // A stopped process answers no ping either, which ends the request before its deadline.
 func TestCreateGivesUpOnStoppedMeta(t *testing.T) {
 	t.Parallel()
 	c := clienttest.New(t, 1, 1, 1)
-	c.Stall(0, true)
-	if err := createThrough(t, c.Metas(), nil); !errors.Is(err, clientlib.ErrUnknownOutcome) || errors.Is(err, clientlib.ErrTimeout) {
+	err := createThrough(t, c.Metas(), func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		return createWatcher{conn, func() { c.Stall(0, true) }}, err
+	})
+	if !errors.Is(err, clientlib.ErrUnknownOutcome) || errors.Is(err, clientlib.ErrTimeout) {
 		t.Errorf("got %v, want an unknown outcome without a timeout", err)
 	}
 }

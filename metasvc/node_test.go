@@ -21,6 +21,7 @@ type node struct {
 	address proto.HostPort
 	metas   []string
 	dial    login.Dial
+	newest  proto.ClusterVersion // that it supports
 	stop    chan struct{}
 	done    sync.WaitGroup
 
@@ -48,12 +49,15 @@ func dialPlainly(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-func startNodeBy(t *testing.T, i int, metas []string, dial login.Dial) *node {
+func startNodeBy(t *testing.T, i int, metas []string, dial login.Dial, tweaks ...func(*node)) *node {
 	n := &node{
 		dial: dial,
 		id:   proto.NodeID{0: byte(i), 15: 1}, address: proto.NewHostPort("127.0.0.1", uint16(40000+i)), metas: metas,
 		stop: make(chan struct{}), configs: make(map[proto.GPID]proto.PartitionConfig), apps: make(map[int32]proto.AppInfo),
 		peers: make(map[proto.NodeID]proto.PeerNode),
+	}
+	for _, tweak := range tweaks {
+		tweak(n)
 	}
 	n.done.Add(1)
 	go n.run()
@@ -120,7 +124,7 @@ func (n *node) session(c net.Conn) {
 		c.Write(b)
 	}
 	ip := proto.NewRPCAddress(netip.AddrPortFrom(netip.MustParseAddr(n.address.Host), n.address.Port))
-	hello := &proto.NodeHello{Node: n.id, Address: n.address, IP: ip, Shards: 1, Incarnation: 1,
+	hello := &proto.NodeHello{Node: n.id, Address: n.address, IP: ip, Shards: 1, Incarnation: 1, MaxClusterVersion: n.newest,
 		Transfer: proto.NewHostPort(n.address.Host, n.address.Port+1000)}
 	n.mu.Lock()
 	for g, cfg := range n.configs {

@@ -27,7 +27,7 @@ const TheCluster = access.ClusterWord
 
 // Users returns the cluster's users.
 func (a Admin) Users(ctx context.Context) ([]User, error) {
-	answer, err := a.leaderCommand(ctx, "user.list")
+	answer, err := a.leaderQuery(ctx, "user.list")
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (a Admin) RemoveUser(ctx context.Context, name string) error {
 
 // Grants returns all grants.
 func (a Admin) Grants(ctx context.Context) ([]Grant, error) {
-	answer, err := a.leaderCommand(ctx, "access.list")
+	answer, err := a.leaderQuery(ctx, "access.list")
 	if err != nil {
 		return nil, err
 	}

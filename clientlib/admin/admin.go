@@ -2,8 +2,8 @@
 // server that is not about records. It holds no state of its own and knows nothing of how the requests are carried out.
 //
 // An error that a server answered is a *clientlib.ServerError with its hint; errors.Is finds its
-// class and the proto.ErrCode. Methods that change something and may not be asked twice return
-// clientlib.ErrUnknownOutcome when the answer was lost.
+// class and the proto.ErrCode. A change at the meta leader is executed at most once. If its answer
+// is lost and no repeat gets it, the error is clientlib.ErrUnknownOutcome.
 package admin
 
 import (
@@ -59,18 +59,11 @@ func absent(request any, hint string) string {
 	return hint
 }
 
-type repeat bool
-
-const (
-	once    repeat = false
-	repeats repeat = true
-)
-
 // meta asks the meta leader.
-func meta[R any](ctx context.Context, a Admin, code proto.Code, request any, again repeat) (*R, error) {
+func meta[R any](ctx context.Context, a Admin, code proto.Code, request any) (*R, error) {
 	response := new(R)
 	err := a.client.AskMeta(ctx, clientlib.Question{
-		Code: code, Request: request, Response: response, Repeats: bool(again),
+		Code: code, Request: request, Response: response,
 		Verdict: func() (proto.ErrCode, string) {
 			code, hint := outcome(response)
 			if code == proto.ErrAppNotExist {

@@ -54,7 +54,7 @@ func (a Admin) BackupsAt(ctx context.Context, provider, root string) ([]proto.Ba
 }
 
 func (a Admin) backups(ctx context.Context, args ...string) ([]proto.BackupView, error) {
-	answer, err := a.leaderCommand(ctx, "backup.list", args...)
+	answer, err := a.leaderQuery(ctx, "backup.list", args...)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (a Admin) backups(ctx context.Context, args ...string) ([]proto.BackupView,
 
 // BackedUpCluster returns the cluster state that a whole-cluster backup holds besides its tables.
 func (a Admin) BackedUpCluster(ctx context.Context, b *proto.BackupView) (*proto.BackedUpCluster, error) {
-	answer, err := a.leaderCommand(ctx, "backup.cluster", b.Provider, b.Root, strconv.FormatInt(b.ID, 10))
+	answer, err := a.leaderQuery(ctx, "backup.cluster", b.Provider, b.Root, strconv.FormatInt(b.ID, 10))
 	if err != nil {
 		return nil, err
 	}
@@ -82,29 +82,29 @@ func (a Admin) BackupStatus(ctx context.Context, table int32, id int64) (*proto.
 	if id != 0 {
 		req.BackupID = &id
 	}
-	return meta[proto.QueryBackupStatusResponse](ctx, a, proto.CodeCMQueryBackupStatus, &req, repeats)
+	return meta[proto.QueryBackupStatusResponse](ctx, a, proto.CodeCMQueryBackupStatus, &req)
 }
 
 // Restore creates a table from a backup and returns its ID. The data is restored asynchronously.
 func (a Admin) Restore(ctx context.Context, r *proto.RestoreRequest) (int32, error) {
-	resp, err := meta[proto.CreateAppResponse](ctx, a, proto.CodeCMStartRestore, r, once)
+	resp, err := meta[proto.CreateAppResponse](ctx, a, proto.CodeCMStartRestore, r)
 	return resp.AppID, err
 }
 
 // RestoreStatus returns the restore progress of each partition of a table.
 func (a Admin) RestoreStatus(ctx context.Context, table int32) (*proto.QueryRestoreResponse, error) {
-	return meta[proto.QueryRestoreResponse](ctx, a, proto.CodeCMQueryRestoreStatus, &proto.QueryRestoreRequest{RestoreAppID: table}, repeats)
+	return meta[proto.QueryRestoreResponse](ctx, a, proto.CodeCMQueryRestoreStatus, &proto.QueryRestoreRequest{RestoreAppID: table})
 }
 
 // AddBackupPolicy adds a backup policy.
 func (a Admin) AddBackupPolicy(ctx context.Context, r *proto.AddBackupPolicyRequest) error {
-	_, err := meta[proto.AddBackupPolicyResponse](ctx, a, proto.CodeCMAddBackupPolicy, r, once)
+	_, err := meta[proto.AddBackupPolicyResponse](ctx, a, proto.CodeCMAddBackupPolicy, r)
 	return err
 }
 
 // ModifyBackupPolicy changes a backup policy. The hint may be non-empty even on success.
 func (a Admin) ModifyBackupPolicy(ctx context.Context, r *proto.ModifyBackupPolicyRequest) (hint string, err error) {
-	resp, err := meta[proto.ModifyBackupPolicyResponse](ctx, a, proto.CodeCMModifyBackupPolicy, r, repeats)
+	resp, err := meta[proto.ModifyBackupPolicyResponse](ctx, a, proto.CodeCMModifyBackupPolicy, r)
 	return resp.HintMessage, err
 }
 
@@ -119,7 +119,7 @@ func (a Admin) RemoveBackupPolicy(ctx context.Context, name string) error {
 func (a Admin) BackupPolicies(ctx context.Context, backups int32, names ...string) (*proto.QueryBackupPolicyResponse, error) {
 	more := true
 	return meta[proto.QueryBackupPolicyResponse](ctx, a, proto.CodeCMQueryBackupPolicy,
-		&proto.QueryBackupPolicyRequest{PolicyNames: names, BackupInfoCount: backups, WantMore: &more}, repeats)
+		&proto.QueryBackupPolicyRequest{PolicyNames: names, BackupInfoCount: backups, WantMore: &more})
 }
 
 // SetOption sets an option of the meta servers, identified by the name of its remote command.

@@ -11,7 +11,7 @@ type Pair struct{ Key, Value string }
 
 // ClusterInfo returns what the meta leader says of the cluster, in its order.
 func (a Admin) ClusterInfo(ctx context.Context) ([]Pair, error) {
-	resp, err := meta[proto.ClusterInfoResponse](ctx, a, proto.CodeCMClusterInfo, &proto.ClusterInfoRequest{}, repeats)
+	resp, err := meta[proto.ClusterInfoResponse](ctx, a, proto.CodeCMClusterInfo, &proto.ClusterInfoRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +25,7 @@ func (a Admin) ClusterInfo(ctx context.Context) ([]Pair, error) {
 // ListNodes returns the replica servers of a status; NodeInvalid means all.
 func (a Admin) ListNodes(ctx context.Context, status proto.NodeStatus) ([]proto.NodeInfo, error) {
 	req := proto.ListNodesRequest{Status: status}
-	resp, err := meta[proto.ListNodesResponse](ctx, a, proto.CodeCMListNodes, &req, repeats)
+	resp, err := meta[proto.ListNodesResponse](ctx, a, proto.CodeCMListNodes, &req)
 	return resp.Infos, err
 }
 
@@ -37,7 +37,7 @@ func (a Admin) MetaLevel(ctx context.Context) (proto.MetaFunctionLevel, error) {
 // SetMetaLevel changes MetaLevel and returns what it was.
 func (a Admin) SetMetaLevel(ctx context.Context, level proto.MetaFunctionLevel) (old proto.MetaFunctionLevel, err error) {
 	req := proto.MetaControlRequest{Level: level}
-	resp, err := meta[proto.MetaControlResponse](ctx, a, proto.CodeCMControlMeta, &req, repeats)
+	resp, err := meta[proto.MetaControlResponse](ctx, a, proto.CodeCMControlMeta, &req)
 	return resp.OldLevel, err
 }
 
@@ -49,7 +49,7 @@ func (a Admin) Balance(ctx context.Context, gpid proto.GPID, actions []proto.Pro
 	if force {
 		req.Force = &force
 	}
-	_, err := meta[proto.BalancerResponse](ctx, a, proto.CodeCMProposeBalancer, &req, once)
+	_, err := meta[proto.BalancerResponse](ctx, a, proto.CodeCMProposeBalancer, &req)
 	return err
 }
 
@@ -63,7 +63,7 @@ func (a Admin) ReviveDamaged(ctx context.Context, gpid proto.GPID, node *proto.D
 	}
 	act := proto.ProposalAction{Type: proto.CTAssignPrimary, Target: node.Node, Node: node.Node, HPTarget: node.HPNode, HPNode: node.HPNode}
 	req := proto.BalancerRequest{GPID: gpid, ActionList: []proto.ProposalAction{act}, Force: new(true), CutLogAfter: &node.Damage.Kept}
-	_, err := meta[proto.BalancerResponse](ctx, a, proto.CodeCMProposeBalancer, &req, once)
+	_, err := meta[proto.BalancerResponse](ctx, a, proto.CodeCMProposeBalancer, &req)
 	return err
 }
 
@@ -91,13 +91,13 @@ func (a Admin) RecoverFrom(ctx context.Context, nodes []NodeAddress, skipBadNode
 		}
 		req.RecoveryNodes, req.HPRecoveryNodes = append(req.RecoveryNodes, n.IP), append(req.HPRecoveryNodes, n.Host)
 	}
-	resp, err := meta[proto.RecoveryResponse](ctx, a, proto.CodeCMStartRecovery, &req, once)
+	resp, err := meta[proto.RecoveryResponse](ctx, a, proto.CodeCMStartRecovery, &req)
 	return resp.HintMessage, err
 }
 
 // Diagnose returns the partitions without a living member; -1 in gpid is a wildcard.
 func (a Admin) Diagnose(ctx context.Context, gpid proto.GPID) ([]proto.DDDPartitionInfo, error) {
 	req := proto.DDDDiagnoseRequest{PID: gpid}
-	resp, err := meta[proto.DDDDiagnoseResponse](ctx, a, proto.CodeCMDDDDiagnose, &req, repeats)
+	resp, err := meta[proto.DDDDiagnoseResponse](ctx, a, proto.CodeCMDDDDiagnose, &req)
 	return resp.Partitions, err
 }

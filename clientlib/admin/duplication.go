@@ -11,20 +11,20 @@ import (
 
 // AddDuplication starts replicating a table to another cluster.
 func (a Admin) AddDuplication(ctx context.Context, r *proto.DuplicationAddRequest) (*proto.DuplicationAddResponse, error) {
-	return meta[proto.DuplicationAddResponse](ctx, a, proto.CodeCMAddDuplication, r, once)
+	return meta[proto.DuplicationAddResponse](ctx, a, proto.CodeCMAddDuplication, r)
 }
 
 // SetDuplication pauses, resumes or removes a duplication.
 func (a Admin) SetDuplication(ctx context.Context, table string, id int32, status proto.DuplicationStatus) error {
 	r := &proto.DuplicationModifyRequest{AppName: table, DupID: id, Status: &status}
-	_, err := meta[proto.DuplicationModifyResponse](ctx, a, proto.CodeCMModifyDuplication, r, once)
+	_, err := meta[proto.DuplicationModifyResponse](ctx, a, proto.CodeCMModifyDuplication, r)
 	return err
 }
 
 // SetDuplicationFailMode sets how a duplication handles an unreadable log.
 func (a Admin) SetDuplicationFailMode(ctx context.Context, table string, id int32, mode proto.DuplicationFailMode) error {
 	r := &proto.DuplicationModifyRequest{AppName: table, DupID: id, FailMode: &mode}
-	_, err := meta[proto.DuplicationModifyResponse](ctx, a, proto.CodeCMModifyDuplication, r, once)
+	_, err := meta[proto.DuplicationModifyResponse](ctx, a, proto.CodeCMModifyDuplication, r)
 	return err
 }
 
@@ -32,7 +32,7 @@ func (a Admin) SetDuplicationFailMode(ctx context.Context, table string, id int3
 func (a Admin) Duplications(ctx context.Context, table string) ([]proto.DuplicationEntry, error) {
 	details := true
 	r := &proto.DuplicationQueryRequest{AppName: table, Details: &details}
-	resp, err := meta[proto.DuplicationQueryResponse](ctx, a, proto.CodeCMQueryDuplication, r, repeats)
+	resp, err := meta[proto.DuplicationQueryResponse](ctx, a, proto.CodeCMQueryDuplication, r)
 	return resp.EntryList, err
 }
 
@@ -40,7 +40,7 @@ func (a Admin) Duplications(ctx context.Context, table string) ([]proto.Duplicat
 func (a Admin) AllDuplications(ctx context.Context, pattern string, how proto.PatternMatchType) (map[string]proto.DuplicationAppState, error) {
 	details := true
 	r := &proto.DuplicationListRequest{AppNamePattern: pattern, MatchType: how, Details: &details}
-	resp, err := meta[proto.DuplicationListResponse](ctx, a, proto.CodeCMListDuplication, r, repeats)
+	resp, err := meta[proto.DuplicationListResponse](ctx, a, proto.CodeCMListDuplication, r)
 	return resp.AppStates, err
 }
 
@@ -57,7 +57,7 @@ func (c *Cluster) HoldBack() time.Duration { return time.Duration(c.HoldBackMS) 
 
 // Clusters returns the ID of this cluster, 0 when it has none, and the others by name.
 func (a Admin) Clusters(ctx context.Context) (own int32, others map[string]Cluster, err error) {
-	answer, err := a.leaderCommand(ctx, clustersCommand)
+	answer, err := a.leaderQuery(ctx, clustersCommand)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -89,6 +89,6 @@ func (a Admin) SetClusterID(ctx context.Context, id int32) error {
 func (a Admin) DuplicationHistory(ctx context.Context, table string) (*proto.DuplicationHistory, error) {
 	details := true
 	r := &proto.DuplicationQueryRequest{AppName: table, Details: &details}
-	resp, err := meta[proto.DuplicationQueryResponse](ctx, a, proto.CodeCMQueryDuplication, r, repeats)
+	resp, err := meta[proto.DuplicationQueryResponse](ctx, a, proto.CodeCMQueryDuplication, r)
 	return resp.History, err
 }

@@ -22,7 +22,7 @@ func (a Admin) QuickHealth(ctx context.Context) (*Health, error) {
 }
 
 func (a Admin) health(ctx context.Context, args ...string) (*Health, error) {
-	answer, err := a.leaderCommand(ctx, "meta.problems", args...)
+	answer, err := a.leaderQuery(ctx, "meta.problems", args...)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestOnlyQuickHealthSkipsThePoll(t *testing.T) {
 	commands := make(chan proto.Command, 1)
-	a := scriptedMeta(t, func(c proto.Command) string {
+	a := scriptedMeta(t, 0, func(c proto.Command) string {
 		commands <- c
 		return `{"error": "ok", "health": {"problems": [{"name": "server_on_probation"}]}}`
 	})

@@ -14,7 +14,7 @@ type Identity = proto.ClusterIdentity
 // Identity asks the meta leader for the identity of the cluster. A UUID is zero until it has been
 // assigned; all are zero if the meta servers run a release without UUIDs.
 func (a Admin) Identity(ctx context.Context) (Identity, error) {
-	answer, err := a.leaderCommand(ctx, "meta.identity")
+	answer, err := a.leaderQuery(ctx, "meta.identity")
 	switch {
 	case isUnknownCommand(err):
 		return Identity{}, nil

@@ -17,7 +17,6 @@ type Job = proto.Job
 // leaderAnswer is the answer to a remote command of the meta leader; which fields it has depends on the command.
 type leaderAnswer struct {
 	Error   string       `json:"error"`
-	Leader  string       `json:"leader"`
 	Job     Job          `json:"job"`
 	Jobs    []Job        `json:"jobs"`
 	Members []MetaMember `json:"members"`
@@ -62,6 +61,11 @@ func refusal(text string) error { return failure{clientlib.ErrRefused, text} }
 // metaCommand runs a remote command whose answer is JSON at one meta server.
 func (a Admin) metaCommand(ctx context.Context, address, name string, args ...string) (*leaderAnswer, error) {
 	text, err := a.Command(ctx, address, name, args...)
+	return parseAnswer(address, name, text, err)
+}
+
+// parseAnswer decodes the outcome of a remote command.
+func parseAnswer(address, name, text string, err error) (*leaderAnswer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("meta %s: %w", address, err)
 	}
@@ -74,7 +78,7 @@ func (a Admin) metaCommand(ctx context.Context, address, name string, args ...st
 
 // Jobs returns the long operations that are under way and those that ended not long ago, the youngest first.
 func (a Admin) Jobs(ctx context.Context) ([]Job, error) {
-	answer, err := a.leaderCommand(ctx, "jobs")
+	answer, err := a.leaderQuery(ctx, "jobs")
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +95,11 @@ func (a Admin) job(ctx context.Context, name string, args ...string) (Job, error
 
 // Job returns one long operation.
 func (a Admin) Job(ctx context.Context, id int64) (Job, error) {
-	return a.job(ctx, "job", strconv.FormatInt(id, 10))
+	answer, err := a.leaderQuery(ctx, "job", strconv.FormatInt(id, 10))
+	if err != nil {
+		return Job{}, err
+	}
+	return answer.Job, nil
 }
 
 // ControlJob pauses, resumes or cancels a long operation: action is "pause", "resume" or "cancel".
@@ -126,7 +134,7 @@ const InService = "in service"
 
 // NodeModes returns the modes of all replica servers.
 func (a Admin) NodeModes(ctx context.Context) ([]NodeMode, error) {
-	answer, err := a.leaderCommand(ctx, "node.list")
+	answer, err := a.leaderQuery(ctx, "node.list")
 	if err != nil {
 		return nil, err
 	}

@@ -10,11 +10,12 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
 
 // serveCommands plays a meta server. An empty answer closes the connection.
-func serveCommands(t *testing.T, conn net.Conn, answer func(proto.Command) string) {
+func serveCommands(t *testing.T, conn net.Conn, version proto.ClusterVersion, answer func(proto.Command) string) {
 	defer conn.Close()
 	var in []byte
 	for chunk := make([]byte, 4096); ; {
@@ -32,10 +33,14 @@ func serveCommands(t *testing.T, conn net.Conn, answer func(proto.Command) strin
 			in = append(in, chunk[:n]...)
 			continue
 		}
-		var result any = &proto.QueryCfgResponse{Err: proto.ErrObjectNotFound}
+		var result any = &proto.QueryCfgResponse{Err: proto.ErrObjectNotFound, Cluster: &proto.ClusterState{Version: version}}
 		if req.Code == proto.CodeCLICall {
 			var command proto.Command
-			if err := proto.UnmarshalArgs(req.Args, &command); err != nil {
+			id, args := proto.CutRequestID(req.Args)
+			if !id.IsZero() && version < clusterversion.AdminRequestIDs {
+				t.Errorf("a request ID at cluster version %d", version)
+			}
+			if err := proto.UnmarshalArgs(args, &command); err != nil {
 				t.Error(err)
 			}
 			text := answer(command)
@@ -53,10 +58,10 @@ func serveCommands(t *testing.T, conn net.Conn, answer func(proto.Command) strin
 	}
 }
 
-func scriptedMeta(t *testing.T, answer func(proto.Command) string) admin.Admin {
+func scriptedMeta(t *testing.T, version proto.ClusterVersion, answer func(proto.Command) string) admin.Admin {
 	dial := func(context.Context, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		go serveCommands(t, far, answer)
+		go serveCommands(t, far, version, answer)
 		return near, nil
 	}
 	client, err := clientlib.Dial(clientlib.Options{Metas: []string{"127.0.0.1:1"}, Dial: dial, Timeout: 30 * time.Second})
@@ -74,11 +79,13 @@ func TestCommandsDuringElection(t *testing.T) {
 		electing  = `{"error": "ERR_SERVICE_NOT_ACTIVE"}`
 		disabled  = `{"error": "ERR_SERVICE_NOT_ACTIVE: backups are disabled"}`
 		deposed   = `{"error": "ERR_TIMEOUT"}`
+		expired   = `{"error": "ERR_EXPIRED"}`
 		lost      = ""
 	)
 	for _, c := range []struct {
 		name    string
 		query   bool
+		ids     bool     // the cluster accepts request IDs
 		answers []string // the last is repeated
 		want    error
 	}{
@@ -87,12 +94,20 @@ func TestCommandsDuringElection(t *testing.T) {
 		{name: "a query is repeated after its leader is deposed", query: true, answers: []string{deposed, ok}},
 		{name: "a change with a lost answer does not wait", answers: []string{lost, following, ok}, want: clientlib.ErrUnknownOutcome},
 		{name: "a change of a deposed leader is not repeated", answers: []string{deposed, ok}, want: clientlib.ErrUnknownOutcome},
+		{name: "a change is not sent to the next server after a lost answer", answers: []string{lost, ok}, want: clientlib.ErrUnknownOutcome},
+		{name: "a change with an ID is repeated", ids: true, answers: []string{lost, following, deposed, ok}},
+		{name: "a repeat without a receipt ends", ids: true, answers: []string{lost, expired, ok}, want: clientlib.ErrUnknownOutcome},
+		{name: "a later failure does not hide a lost answer", ids: true, answers: []string{lost, following}, want: clientlib.ErrUnknownOutcome},
 		{name: "a disabled feature is refused", answers: []string{disabled, ok}, want: clientlib.ErrRefused},
 		{name: "the attempts are limited", answers: []string{following}, want: clientlib.ErrRetriable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var asked atomic.Int32
-			a := scriptedMeta(t, func(proto.Command) string { return c.answers[min(int(asked.Add(1)), len(c.answers))-1] })
+			version := clusterversion.AdminRequestIDs
+			if !c.ids {
+				version--
+			}
+			a := scriptedMeta(t, version, func(proto.Command) string { return c.answers[min(int(asked.Add(1)), len(c.answers))-1] })
 			var job admin.Job
 			var err error
 			if c.query {

@@ -14,7 +14,7 @@ func (a Admin) ListTables(ctx context.Context, status proto.AppStatus, pattern s
 	if match != proto.PMTInvalid {
 		req.AppNamePattern, req.MatchType = &pattern, &match
 	}
-	resp, err := meta[proto.ListAppsResponse](ctx, a, proto.CodeCMListApps, &req, repeats)
+	resp, err := meta[proto.ListAppsResponse](ctx, a, proto.CodeCMListApps, &req)
 	return resp.Infos, err
 }
 
@@ -24,21 +24,21 @@ func (a Admin) DropTable(ctx context.Context, name string, reserveSeconds int64)
 	if reserveSeconds > 0 {
 		req.Options.ReserveSeconds = &reserveSeconds
 	}
-	_, err := meta[proto.DropAppResponse](ctx, a, proto.CodeCMDropApp, &req, once)
+	_, err := meta[proto.DropAppResponse](ctx, a, proto.CodeCMDropApp, &req)
 	return err
 }
 
 // RecallTable brings a dropped table back, under its last name when newName is empty.
 func (a Admin) RecallTable(ctx context.Context, id int32, newName string) (proto.AppInfo, error) {
 	req := proto.RecallAppRequest{AppID: id, NewAppName: newName}
-	resp, err := meta[proto.RecallAppResponse](ctx, a, proto.CodeCMRecallApp, &req, once)
+	resp, err := meta[proto.RecallAppResponse](ctx, a, proto.CodeCMRecallApp, &req)
 	return resp.Info, err
 }
 
 // RenameTable gives a table another name.
 func (a Admin) RenameTable(ctx context.Context, old, name string) error {
 	req := proto.RenameAppRequest{OldAppName: old, NewAppName: name}
-	_, err := meta[proto.RenameAppResponse](ctx, a, proto.CodeCMRenameApp, &req, once)
+	_, err := meta[proto.RenameAppResponse](ctx, a, proto.CodeCMRenameApp, &req)
 	return err
 }
 
@@ -62,35 +62,35 @@ func (a Admin) ClearEnvs(ctx context.Context, table, prefix string) error {
 }
 
 func (a Admin) updateEnvs(ctx context.Context, req *proto.UpdateAppEnvRequest) error {
-	_, err := meta[proto.UpdateAppEnvResponse](ctx, a, proto.CodeCMUpdateAppEnv, req, repeats)
+	_, err := meta[proto.UpdateAppEnvResponse](ctx, a, proto.CodeCMUpdateAppEnv, req)
 	return err
 }
 
 // ReplicaCount returns how many members each partition of a table shall have.
 func (a Admin) ReplicaCount(ctx context.Context, table string) (int32, error) {
 	req := proto.GetMaxReplicaCountRequest{AppName: table}
-	resp, err := meta[proto.GetMaxReplicaCountResponse](ctx, a, proto.CodeCMGetMaxReplicaCount, &req, repeats)
+	resp, err := meta[proto.GetMaxReplicaCountResponse](ctx, a, proto.CodeCMGetMaxReplicaCount, &req)
 	return resp.MaxReplicaCount, err
 }
 
 // SetReplicaCount changes ReplicaCount and returns what it was.
 func (a Admin) SetReplicaCount(ctx context.Context, table string, n int32) (old int32, err error) {
 	req := proto.SetMaxReplicaCountRequest{AppName: table, MaxReplicaCount: n}
-	resp, err := meta[proto.SetMaxReplicaCountResponse](ctx, a, proto.CodeCMSetMaxReplicaCount, &req, repeats)
+	resp, err := meta[proto.SetMaxReplicaCountResponse](ctx, a, proto.CodeCMSetMaxReplicaCount, &req)
 	return resp.OldMaxReplicaCount, err
 }
 
 // AtomicIdempotent tells whether a table's atomic writes are made idempotent before they are replicated.
 func (a Admin) AtomicIdempotent(ctx context.Context, table string) (bool, error) {
 	req := proto.GetAtomicIdempotentRequest{AppName: table}
-	resp, err := meta[proto.GetAtomicIdempotentResponse](ctx, a, proto.CodeCMGetAtomicIdempotent, &req, repeats)
+	resp, err := meta[proto.GetAtomicIdempotentResponse](ctx, a, proto.CodeCMGetAtomicIdempotent, &req)
 	return resp.AtomicIdempotent, err
 }
 
 // SetAtomicIdempotent changes AtomicIdempotent and returns what it was.
 func (a Admin) SetAtomicIdempotent(ctx context.Context, table string, on bool) (old bool, err error) {
 	req := proto.SetAtomicIdempotentRequest{AppName: table, AtomicIdempotent: on}
-	resp, err := meta[proto.SetAtomicIdempotentResponse](ctx, a, proto.CodeCMSetAtomicIdempotent, &req, repeats)
+	resp, err := meta[proto.SetAtomicIdempotentResponse](ctx, a, proto.CodeCMSetAtomicIdempotent, &req)
 	return resp.OldAtomicIdempotent, err
 }
 
@@ -110,14 +110,14 @@ func (a Admin) StartManualCompact(ctx context.Context, table string, spec Compac
 	if spec.MaxRunning > 0 {
 		req.MaxRunningCount = &spec.MaxRunning
 	}
-	_, err := meta[proto.StartAppManualCompactResponse](ctx, a, proto.CodeCMStartManualCompact, &req, repeats)
+	_, err := meta[proto.StartAppManualCompactResponse](ctx, a, proto.CodeCMStartManualCompact, &req)
 	return err
 }
 
 // ManualCompactProgress returns which share of a table's replicas has finished, in percent.
 func (a Admin) ManualCompactProgress(ctx context.Context, table string) (int32, error) {
 	req := proto.QueryAppManualCompactRequest{AppName: table}
-	resp, err := meta[proto.QueryAppManualCompactResponse](ctx, a, proto.CodeCMQueryManualCompactStatus, &req, repeats)
+	resp, err := meta[proto.QueryAppManualCompactResponse](ctx, a, proto.CodeCMQueryManualCompactStatus, &req)
 	if resp.Progress == nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ type VersionStatus = proto.VersionStatus
 // ClusterVersion asks the meta leader for the cluster version. The result is zero if the leader
 // runs a release before 1.4.0.
 func (a Admin) ClusterVersion(ctx context.Context) (VersionStatus, error) {
-	answer, err := a.leaderCommand(ctx, "meta.cluster_version")
+	answer, err := a.leaderQuery(ctx, "meta.cluster_version")
 	switch {
 	case isUnknownCommand(err):
 		return VersionStatus{}, nil

@@ -53,9 +53,6 @@ func TestNoMetaLeader(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, 6*time.Second)
 		defer cancel()
 		err := ask(ctx)
-		if what == "drop" && errors.Is(err, clientlib.ErrUnknownOutcome) && classes(err) == 1 {
-			return // an attempt was in flight at the deadline
-		}
 		if !errors.Is(err, clientlib.ErrRetriable) || classes(err) != 1 || !errors.Is(err, clientlib.ErrNoLeader) || !errors.Is(err, clientlib.ErrTimeout) {
 			t.Errorf("%s: %v", what, err)
 		}

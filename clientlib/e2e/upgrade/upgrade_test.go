@@ -255,7 +255,9 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.failOver("replica2", old)
 
 	u.roll(old)
+	w.Succeeds(t, "pegasus-shell create before_rollback -p 1") // must leave no receipt in the journal
 	u.restartMetas(old, metas...)
+	w.Succeeds(t, "pegasus-shell drop before_rollback --yes")
 	u.redis.awaitRound()
 
 	u.restartMetas(now, metas...)
@@ -267,6 +269,9 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	w.AwaitSuccess(t, finalize)
 	wantClusterVersion(t, w, clusterversion.Latest)
 	u.failOver("replica1", now)
+	w.Succeeds(t, "pegasus-shell create finalized -p 1") // leaves a receipt
+	u.restartMetas(now, metas[0])
+	w.Succeeds(t, "pegasus-shell drop finalized --yes")
 
 	last := w.Cluster.Named("replica2")
 	awaitStamp(t, last)

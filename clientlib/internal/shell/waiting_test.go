@@ -30,21 +30,21 @@ func TestNoCluster(t *testing.T) {
 	}
 }
 
-// After a timeout, only a command that writes reports an unknown outcome.
+// After a timeout, no command reports an unknown outcome: a change is sent only to a meta server
+// that has just answered.
 func TestSilentMetas(t *testing.T) {
 	c := clienttest.New(t, 2, 1, 1)
 	for i := range c.Metas() {
 		c.Stall(i, true)
 	}
-	for line, unknown := range map[string]bool{
-		"ls": false, "nodes": false, "cluster_info": false, "get_meta_level": false, "app temp": false, "jobs": false, "-t temp get_app_envs": false,
-		"-t temp get h s": false, "drop temp --yes": true,
+	for _, line := range []string{
+		"ls", "nodes", "cluster_info", "get_meta_level", "app temp", "jobs", "-t temp get_app_envs", "-t temp get h s", "drop temp --yes",
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			d := newDesk(t, c.Metas(), "")
 			out, exit := d.run(t, append([]string{"--timeout", "1200ms"}, strings.Fields(line)...)...)
-			if exit != cli.ExitNoAnswer || strings.Contains(out, clientlib.ErrUnknownOutcome.Error()) != unknown {
+			if exit != cli.ExitNoAnswer || strings.Contains(out, clientlib.ErrUnknownOutcome.Error()) {
 				t.Errorf("exit %d: %s", exit, out)
 			}
 		})
