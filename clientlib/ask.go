@@ -15,9 +15,9 @@ type Question struct {
 	Request, Response any
 	// Verdict reads the error and the hint, if there is one, out of Response.
 	Verdict func() (err proto.ErrCode, hint string)
-	// Repeats says that executing a change twice does no harm. It matters only if the cluster accepts
-	// no request IDs: there any other change is sent once, and ends with ErrUnknownOutcome if its
-	// answer is lost.
+	// Repeats says that executing a change twice does no harm. It matters only if the cluster
+	// accepts no request IDs: there any other change is sent once, and ends with ErrUnknownOutcome
+	// if its answer is lost.
 	Repeats bool
 }
 
