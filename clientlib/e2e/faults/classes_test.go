@@ -104,6 +104,12 @@ var wrongs = map[string][]wrong{
 	"Client.ListTables": {{func(ctx context.Context, c *clientlib.Client, _ *clientlib.Table) error {
 		return last(c.ListTables(ctx, 99))
 	}, nil, ""}},
+	"Client.NewRequestID": {{func(ctx context.Context, c *clientlib.Client, _ *clientlib.Table) error {
+		return last(c.NewRequestID(ctx))
+	}, nil, ""}},
+	"Client.CommandWithID": {{func(ctx context.Context, c *clientlib.Client, _ *clientlib.Table) error {
+		return last(c.CommandWithID(ctx, "127.0.0.1:1", proto.RequestID{}, &proto.Command{Cmd: "balance"}))
+	}, clientlib.ErrRetriable, "refused"}},
 	"Client.MetaLeader": {{func(ctx context.Context, c *clientlib.Client, _ *clientlib.Table) error {
 		return last(c.MetaLeader(ctx))
 	}, nil, ""}},
