@@ -158,7 +158,7 @@ func (t *Table) try(call *Call, now time.Duration, first bool) (full bool) {
 		return false
 	}
 	part := r.m.Partition(call.Hash)
-	if call.Code.TakesID() {
+	if call.Code.TakesID() || r.ids.copies && proto.IsCopyLoad(call.Code, call.Args) {
 		if err := r.ids.assign(call, part, now); err != nil {
 			call.end(call.failure(ErrUnknownOutcome, err))
 			return false

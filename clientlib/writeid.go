@@ -40,6 +40,7 @@ type tableOrigin struct {
 // writeIDs is the part of a table's routing that issues write IDs. The zero value issues none.
 type writeIDs struct {
 	enabled bool
+	copies  bool // requests with proto.LoadNow get IDs too
 	origin  tableOrigin
 	epoch   int64                         // the cluster time, in microseconds, at time 0 of the client's clock
 	streams []atomic.Pointer[writeStream] // by partition; created by the first write
@@ -51,6 +52,7 @@ func (w *writeIDs) update(cluster *proto.ClusterState, m *route.Map, now time.Du
 	if w.enabled = cluster != nil && cluster.Version >= clusterversion.Receipts; !w.enabled {
 		return
 	}
+	w.copies = cluster.Version >= clusterversion.BatchedCopies
 	w.epoch = cluster.Micros - now.Microseconds()
 	if origin := (tableOrigin{cluster.UUID, m.App}); origin != w.origin {
 		w.origin, w.streams = origin, nil

@@ -41,12 +41,12 @@ func (p *partition) needsBackpressure() bool {
 func (s *metaServer) Load(o *proto.LoadOrder) proto.LoadState { return s.node.loads.Order(o) }
 
 // load takes a BULK_LOAD that was admitted.
-func (p *partition) load(c *session.Call, args []byte) {
+func (p *partition) load(c *session.Call, id *proto.WriteID, args []byte) {
 	switch m, repeated, code := p.shard.node.loads.Admit(featureReplica{p}, args); {
 	case code != proto.ErrOK:
 		p.shard.replies.Fail(c, code)
 	case m.Ingest == 0:
-		p.writes.Load(c, args, m.Since)
+		p.writes.Load(c, id, args, m.Since)
 	case repeated:
 		if reply := rrdb.Loaded(); !p.Tell(c, &reply) {
 			p.shard.replies.Fail(c, proto.ErrInvalidState)

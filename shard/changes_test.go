@@ -43,3 +43,34 @@ func TestPrimaryWithoutLeaseDoesNotEndOrRewindAFeed(t *testing.T) {
 	h.want(askChanges(h.solo, h.p, 1), proto.ErrInvalidState)
 	h.want(askChanges(h.solo, h.p, 5), proto.ErrInvalidState)
 }
+
+// A copy that reads the table after it has applied a change must not find an older record.
+func TestFeedIsNotAheadOfReads(t *testing.T) {
+	t.Parallel()
+	s, store := newSolo(t, disk.NewMem(1), "/log"), mem.New(mem.Options{})
+	p := s.open(solo1, store)
+	s.put("k", "1")
+	s.finish()
+	before := p.replica.Committed()
+	store.Stall()
+	s.put("k", "2")
+	s.sync()
+	if got := s.read("k"); got != "1" || p.replica.Committed() == before {
+		t.Fatalf("want a committed write that reads do not see; read %q", got)
+	}
+	s.want(askChanges(s, p, 0), proto.ErrInvalidState)
+	position := func() proto.Decree {
+		var resp proto.ChangesResponse
+		if err := proto.UnmarshalArgs(s.replies[askChanges(s, p, -p.replica.Committed())].Body, &resp); err != nil {
+			t.Fatal(err)
+		}
+		return resp.Next
+	}
+	if got := position(); got != before+1 {
+		t.Errorf("a new feed starts at %d, want %d", got, before+1)
+	}
+	s.goesOn(store)
+	if got := position(); got != p.replica.Committed()+1 {
+		t.Errorf("after the stall, a new feed starts at %d", got)
+	}
+}

@@ -34,7 +34,7 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 	case req.Code == proto.CodeDuplicate:
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
-		p.load(&c, req.Args)
+		p.load(&c, &req.ID, req.Args)
 	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.Receipts:
 		p.shard.replies.Fail(&c, proto.ErrExpired)
 	default:
@@ -63,6 +63,9 @@ func (p *partition) Applied(d proto.Decree) bool {
 	store := p.settled()
 	return store != nil && store.AppliedDecree() >= d
 }
+
+// Visible implements changefeed.Primary.
+func (p *partition) Visible() proto.Decree { return p.committed.Visible(p.replica.Committed()) }
 
 // Fits implements writepath.Replica.
 func (p *partition) Fits(bytes int) bool {

@@ -20,6 +20,13 @@ type LoadRequest struct {
 // records, and the table's limits on clients apply. It needs cluster version 6.
 const LoadNow = math.MaxInt64
 
+// IsCopyLoad reports whether a request is a BULK_LOAD with LoadNow. From cluster version 7 on it
+// carries a WriteID, so that a delayed attempt cannot undo a later write.
+func IsCopyLoad(code Code, args []byte) bool {
+	var m LoadRequest
+	return code == CodeBulkLoad && m.DecodeArgs(args) == nil && m.Since == LoadNow
+}
+
 // DecodeArgs decodes the argument of a request as views into args. A request of Apache Pegasus has
 // no Records.
 func (m *LoadRequest) DecodeArgs(args []byte) error {

@@ -33,7 +33,7 @@ type WriteID struct {
 // IsZero reports whether there is no ID.
 func (id *WriteID) IsZero() bool { return id.Client == 0 }
 
-// TakesID reports whether c is a write that may carry a WriteID.
+// TakesID reports whether c is a write that may always carry a WriteID; see also IsCopyLoad.
 func (c Code) TakesID() bool { return c.IsWrite() && c != CodeDuplicate && c != CodeBulkLoad }
 
 // An ID precedes the argument as a binary Thrift field with a number that no Apache client uses.
@@ -66,7 +66,7 @@ func (id *WriteID) Append(dst []byte) []byte {
 
 // cutID moves an ID from the start of Args to ID.
 func (req *Request) cutID() {
-	if !req.Code.TakesID() || len(req.Args) < writeIDLen || string(req.Args[:len(writeIDHead)]) != writeIDHead {
+	if !req.Code.TakesID() && req.Code != CodeBulkLoad || len(req.Args) < writeIDLen || string(req.Args[:len(writeIDHead)]) != writeIDHead {
 		return
 	}
 	b, be := req.Args[len(writeIDHead):writeIDLen], binary.BigEndian

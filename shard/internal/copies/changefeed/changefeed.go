@@ -52,6 +52,8 @@ type Primary interface {
 	Writable() bool
 	Leased() bool
 	Committed() proto.Decree
+	// Visible is the newest decree that reads see. It is behind while the store stalls.
+	Visible() proto.Decree
 	Partitions() int32
 	// SplitAt is the last decree that it shares with the other half of a split, or 0.
 	SplitAt() proto.Decree
@@ -131,12 +133,16 @@ func (c *call) look() {
 		}
 		committed = splitAt
 	}
+	// A reader that also scans must not find older records there than the feed has passed.
+	visible := min(committed, p.Visible())
 	first, position := f.Log.First(g), c.Next == 0
 	switch {
 	case c.Next > committed+1 && !p.Leased():
 		c.wait(now) // a new primary has yet to commit what the reader got from its predecessor
 		return
-	case position || c.Next > committed+1:
+	case position:
+		c.Next = visible + 1
+	case c.Next > committed+1:
 		c.Next = committed + 1
 	case c.Next <= committed && (first == 0 || first > c.Next):
 		c.answer(&proto.ChangesResponse{Err: proto.ErrObjectNotFound, Next: committed + 1})
@@ -146,8 +152,10 @@ func (c *call) look() {
 		p.RetainLog(c.Reader, c.Next-1, committed)
 	}
 	switch {
-	case c.Next <= committed:
-		c.read(committed)
+	case c.Next <= visible:
+		c.read(visible)
+	case c.Next <= committed && !position:
+		c.wait(now)
 	case now >= c.until && (position || p.LogComplete()),
 		p.Block().Lease != 0 && now >= c.began+int64(blockedWait) && p.LogComplete():
 		c.answer(&proto.ChangesResponse{Next: c.Next, Changes: []proto.RecordChange{}})

@@ -458,6 +458,14 @@ func (q *Queue) Readable() bool {
 	return q.state == flowing || q.store.AppliedDecree() >= q.answered
 }
 
+// Visible returns the newest of the committed decrees that a read after Settled sees.
+func (q *Queue) Visible(committed proto.Decree) proto.Decree {
+	if q.state == flowing && q.ingestions == 0 {
+		return committed
+	}
+	return min(committed, q.store.AppliedDecree())
+}
+
 // Stalled reports whether the store has a write stall.
 func (q *Queue) Stalled() bool { return q.state == stalled }
 

@@ -191,7 +191,7 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 			return err, false
 		}
 		if q.Code == proto.CodeBulkLoad {
-			w.load(&q.Call, args, w.Shard.timetags)
+			w.load(&q.Call, &q.ID, args, w.Shard.timetags)
 		} else {
 			w.merge(&q.Call, args, w.Shard.timetags)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"pegasus/engine"
+	"pegasus/engine/receipt"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
@@ -11,16 +12,22 @@ import (
 
 // Load accepts a BULK_LOAD. Its records need no comparison with stored records as long as nothing
 // else has written to the partition after since.
-func (w *Writer) Load(c *session.Call, args []byte, since int64) {
-	if w.Queue.Len() == 0 && !w.Queue.paused && since >= w.others {
-		w.load(c, args, nil)
+func (w *Writer) Load(c *session.Call, id *proto.WriteID, args []byte, since int64) {
+	if w.Queue.Len() > 0 || w.Queue.paused || since < w.others {
+		w.enqueue(c, proto.CodeBulkLoad, id, args)
 		return
 	}
-	w.enqueue(c, proto.CodeBulkLoad, &noID, args)
+	switch w.check(c, id) {
+	case receipt.Execute:
+		w.load(c, id, args, nil)
+	case receipt.Behind:
+		w.enqueue(c, proto.CodeBulkLoad, id, args)
+	default: // answered
+	}
 }
 
 // load appends the changes of a BULK_LOAD to the mutation of this turn.
-func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
+func (w *Writer) load(c *session.Call, id *proto.WriteID, args []byte, stored []uint64) {
 	others := w.others
 	m, env := w.begin(len(args))
 	if !rrdb.IsCopy(args) {
@@ -28,7 +35,7 @@ func (w *Writer) load(c *session.Call, args []byte, stored []uint64) {
 	}
 	off := m.Builder.Len()
 	reply, err := rrdb.Load(&m.Builder, env, args, stored)
-	w.add(m, c, &noID, off, reply, err)
+	w.add(m, c, id, off, reply, err)
 }
 
 // Ingest proposes the ingestion of a load, in a mutation of its own. The queue must be empty:

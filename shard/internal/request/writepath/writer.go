@@ -242,7 +242,7 @@ func (w *Writer) add(m *Mutation, c *session.Call, id *proto.WriteID, off int, r
 		w.Shard.Replies.Silence(&c.Dest)
 		return nil
 	}
-	if w.orphaned && c.To.Code.TakesID() && (w.Tracked() || id.After != 0) {
+	if w.orphaned && (c.To.Code.TakesID() || !id.IsZero()) && (w.Tracked() || id.After != 0) {
 		m.Builder.Reset() // the mutation was begun for this write
 		w.Shard.Replies.Fail(c, proto.ErrBusy)
 		return nil
