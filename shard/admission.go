@@ -126,6 +126,9 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	if p.settings.Deny.Writes && (!loads || p.settings.Block.Lease != 0) {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}
+	if p.settings.BatchedCopy && !proto.IsCopyLoad(req.Code, req.Args) {
+		return throttleVerdict{Err: proto.ErrOperationDisabled}
+	}
 	if p.exceedsWriteLimit(req) {
 		return throttleVerdict{Err: proto.ErrInvalidData}
 	}

@@ -24,7 +24,7 @@ func init() {
 	})
 	proposes(proto.CodeCMRenameApp, func(r *proto.RenameAppRequest) subjects { return named(r.OldAppName, r.NewAppName) },
 		judgedBy(catalogOf, (*catalog.Controller).RenameTable), func(a *proto.RenameAppResponse, o outcome) { a.Err, a.HintMessage = o.Err, o.Hint })
-	ownProposes(judgedBy(func(c *Core) *catalog.Replacements { return &c.catalog.Replacements }, (*catalog.Replacements).Step))
+	ownProposes(judgedBy(catalogOf, (*catalog.Controller).ReplaceTable))
 	reads(proto.CodeCMGetAtomicIdempotent, func(r *proto.GetAtomicIdempotentRequest) subjects { return named(r.AppName) },
 		readBy(catalogOf, (*catalog.Controller).IdempotentOf), func(a *proto.GetAtomicIdempotentResponse, o outcome) { a.Err, a.HintMessage = o.Err, o.Hint })
 	proposes(proto.CodeCMSetAtomicIdempotent, func(r *proto.SetAtomicIdempotentRequest) subjects { return named(r.AppName) },

@@ -51,6 +51,8 @@ func startKeyCheck(st *state.State, job state.Job, r *StartRequest) (state.Body,
 		return control.Refuse(proto.ErrInvalidState, "%v", err)
 	}
 	switch a := st.AppByName(r.Table); {
+	case a.IsCopy():
+		return control.Refuse(proto.ErrInvalidState, "table %s is an unfinished copy of another table", r.Table)
 	case a != nil:
 		job.App = a.Info.AppID
 	case r.Table != "":
@@ -64,7 +66,8 @@ func startKeyCheck(st *state.State, job state.Job, r *StartRequest) (state.Body,
 
 // checkKeys is the only step of the job check_keys.
 func checkKeys(c *Core, _ Now, j *state.Job, _ *Effects) control.StepState {
-	tables := c.sweeper.TablesThat(func(a *state.App) bool { return j.App == 0 || j.App == a.Info.AppID })
+	// An unfinished copy has only parts of its keys.
+	tables := c.sweeper.TablesThat(func(a *state.App) bool { return j.App == 0 && !a.IsCopy() || j.App == a.Info.AppID })
 	if j.App != 0 && len(tables) == 0 {
 		return control.StepState{Failed: "the table was dropped"}
 	}

@@ -12,6 +12,9 @@ const (
 	EnvReplacement = "replacement."
 	// EnvCopyOf marks a copy that is still being filled. Its value is the ID of the original.
 	EnvCopyOf = EnvReplacement + "copy_of"
+	// EnvBatched marks a copy that accepts no writes but those with LoadNow. It needs cluster
+	// version 7.
+	EnvBatched = EnvReplacement + "batched"
 	// EnvBlock is a ClientBlock.
 	EnvBlock = EnvReplacement + "block"
 	// EnvCopiedUntil is the time at which the copy replaced the original, in Unix microseconds.

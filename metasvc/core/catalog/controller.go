@@ -28,11 +28,14 @@ type Controller struct {
 
 	opt   Options
 	rooms map[proto.NodeID]fileHeadroom
+	// prepared has, by table ID, the monotonic time of a replacement's first step.
+	prepared map[int32]int64
 }
 
 // New returns a controller.
 func New(l Leader, opt Options) *Controller {
 	c := &Controller{Leader: l, Sweeper: control.NewSweeper(l), opt: opt, rooms: map[proto.NodeID]fileHeadroom{}}
+	c.prepared = map[int32]int64{}
 	c.Replacements = Replacements{c, map[int64]int64{}, map[int32]int64{}}
 	return c
 }

@@ -243,6 +243,9 @@ func (c *Controller) ChangeEnvs(_ control.Now, r *proto.UpdateAppEnvRequest) (st
 		if len(r.Keys) == 0 {
 			return control.Refuse(proto.ErrInvalidParameters, "")
 		}
+		if slices.Contains(r.Keys, proto.EnvBatched) && c.State().AppByName(r.AppName).IsCopy() {
+			return control.Refuse(proto.ErrInvalidParameters, "%s", reservedHint(proto.EnvBatched))
+		}
 	case proto.AppEnvOpClear:
 		if r.ClearPrefix == nil {
 			return control.Refuse(proto.ErrInvalidParameters, "")

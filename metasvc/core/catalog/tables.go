@@ -84,7 +84,7 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 			return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 		}
 	}
-	if hint := replacementHint(c.State(), r.AppName, cmd.Request.Options.Envs); hint != "" {
+	if hint := c.copyHint(now, r.AppName, cmd.Request.Options.Envs); hint != "" {
 		return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 	}
 	if hint := c.CheckArchiveProvider(o.Envs[backup.EnvArchive]); hint != "" {

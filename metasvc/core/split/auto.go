@@ -41,7 +41,8 @@ func (c *Controller) AutoSplit(now control.Now, out *control.Effects) {
 		return a == nil || !a.Available() || a.Splitting
 	})
 	var s sizes
-	c.Repeat(now, &c.sizePace, c.OverTables(c.TablesThat(nil), func(now control.Now, a *state.App, i int32, out *control.Effects) {
+	tables := c.TablesThat(func(a *state.App) bool { return !a.IsCopy() }) // a split fails its merge
+	c.Repeat(now, &c.sizePace, c.OverTables(tables, func(now control.Now, a *state.App, i int32, out *control.Effects) {
 		if i == 0 {
 			s = sizes{splitEnded: c.splitEnded(now, a)}
 		}

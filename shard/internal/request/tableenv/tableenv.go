@@ -45,6 +45,7 @@ type Settings struct {
 	// RawCopy marks a table that is being filled with the records of another. They arrive in any
 	// order, so nothing may interpret or change them.
 	RawCopy       bool
+	BatchedCopy   bool  // a RawCopy with proto.EnvBatched
 	CopiedUntilUS int64 // see rrdb.Env
 	// RedisNumbered is proto.EnvRedisNumbered.
 	RedisNumbered bool
@@ -139,6 +140,7 @@ func Parse(envs map[string]string) Settings {
 	s.CopiedUntilUS, _ = e.number(proto.EnvCopiedUntil, 0, math.MaxInt64)
 	if s.RawCopy = envs[proto.EnvCopyOf] != ""; s.RawCopy {
 		s.DefaultTTL, s.Rules = 0, nil
+		s.BatchedCopy = envs[proto.EnvBatched] != ""
 	}
 	if s.Block = proto.ClientBlockOf(envs); s.Block.Lease != 0 {
 		s.Deny = Denial{Writes: true, Reads: s.Deny.Reads || s.Block.Reads}
