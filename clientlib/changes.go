@@ -41,7 +41,8 @@ type Changes struct {
 	counts  []int32 // per partition, the table's partition count at that decree
 	answers chan changesAnswer
 	asked   []bool
-	atEnd   []bool // by partition: its latest reply reported the end of its log
+	atEnd   []bool     // by partition: its latest reply reported the end of its log
+	marks   []feedMark // by partition; see Mark
 	partial partialMutations
 	ready   []rankedChange // fetched changes of one partition
 	from    int            // partition of ready
@@ -260,8 +261,13 @@ func (c *Changes) Close() error {
 
 // Next returns the next change. It waits for one until ctx ends, after which it may be called
 // again.
-func (c *Changes) Next(ctx context.Context) (*Change, error) {
+func (c *Changes) Next(ctx context.Context) (*Change, error) { return c.nextChange(ctx, false) }
+
+func (c *Changes) nextChange(ctx context.Context, toMark bool) (*Change, error) {
 	for len(c.ready) == 0 {
+		if toMark && c.passedMark() {
+			return nil, nil
+		}
 		for part, asked := range c.asked {
 			if !asked && c.next[part] != notYet {
 				c.asked[part] = true

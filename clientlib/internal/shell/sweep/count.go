@@ -27,7 +27,7 @@ var (
 // r.Countable().
 func Count(ctx context.Context, t *clientlib.Table, r Request, parts []int, parallel int, f func(part, n int), done func(part int)) error {
 	table := t.ID()
-	return eachPart(ctx, parts, parallel, func(ctx context.Context, p int) error {
+	return EachPart(ctx, parts, parallel, func(ctx context.Context, p int) error {
 		o := r.Options()
 		req := proto.GetScannerRequest{
 			Start: firstKey, StartInclusive: true, Stop: behindAll, BatchSize: int32(o.BatchSize), NoValue: true,

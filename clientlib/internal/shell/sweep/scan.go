@@ -150,7 +150,7 @@ func Table(ctx context.Context, t *clientlib.Table, r Request, parts []int, para
 	if err != nil {
 		return err
 	}
-	return eachPart(ctx, parts, parallel, func(ctx context.Context, p int) error {
+	return EachPart(ctx, parts, parallel, func(ctx context.Context, p int) error {
 		return Scan(ctx, scanners[p], &r, func(rows []*clientlib.Record) error { return f(p, rows) })
 	}, done)
 }
@@ -164,8 +164,8 @@ func All(t *clientlib.Table) []int {
 	return parts
 }
 
-// eachPart runs one for every partition, parallel at a time, until the first error.
-func eachPart(ctx context.Context, parts []int, parallel int, one func(ctx context.Context, part int) error, done func(part int)) error {
+// EachPart runs one for every partition, parallel at a time, until the first error.
+func EachPart(ctx context.Context, parts []int, parallel int, one func(ctx context.Context, part int) error, done func(part int)) error {
 	if parallel <= 0 {
 		parallel = Parallel
 	}

@@ -1,12 +1,16 @@
 package tablecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/datacmd"
 	"pegasus/clientlib/internal/shell/sweep"
@@ -16,35 +20,49 @@ import (
 )
 
 const (
-	// maxLag is the maximum lag of the copy when writes are blocked.
-	maxLag = time.Second
-	// idleTime is how long a feed must deliver nothing to count as idle. A reply may be slow.
-	idleTime = 500 * time.Millisecond
-	// stallTime is how long a lag may fail to shrink before writes are blocked regardless.
-	stallTime = 10 * time.Second
+	// blockGoal is the predicted time of the remaining writes at which clients may be blocked. It
+	// leaves most of a second for the steps of the exchange and the clients' retries.
+	blockGoal = 400 * time.Millisecond
+	// The scan stops after each scanSlice, until the remaining writes are within scanGoal. So the
+	// servers keep only seconds of log for the copy.
+	scanSlice = 2 * time.Second
+	scanGoal  = time.Second
+	// maxRound bounds a round of the catch-up.
+	maxRound = time.Second
+	// drainPoll is how often the last round checks for the end of the feed.
+	drainPoll = 5 * time.Millisecond
+	// waitPause separates the rounds of a copy that waits for the cluster.
+	waitPause = 200 * time.Millisecond
+	// writeTimeout is the least time for a write to the copy, whose store may stall.
+	writeTimeout = time.Minute
 	// retainInterval is a tenth of the time for which servers keep the log for an idle reader.
 	retainInterval = time.Minute
-	// A batch of changes is written when it has so many records or bytes, or is so old. Only the
-	// last change of a record is written.
-	batchRecords = 2000
-	batchBytes   = 32 << 20
-	batchTime    = 200 * time.Millisecond
 )
 
 // copier keeps a copy of a table's records up to date.
 type copier struct {
 	*cli.Call
-	table  string
-	copyID int32
+	table      string
+	copyID     int32
+	partitions int32 // of the copy
+	batched    bool  // the copy has proto.EnvBatched
+	progress   interface {
+		Update(now time.Time, progress, reason string)
+		Erase()
+	}
 
 	client               *clientlib.Client
 	from, to             *clientlib.Table
 	fromLayout, toLayout keystore.Layout
 	feed                 *clientlib.Changes
-	pending              map[string]*clientlib.Change // read from the feed and not yet written
+	writer               *copyWriter
+
+	scanned, scannedBytes atomic.Int64
+	changes               int64  // read from the feed
+	waitsFor              string // shown with the progress
 }
 
-// fill copies the table, and follows its changes until the copy has nearly caught up.
+// fill copies the records that the table has. Later changes arrive through the feed.
 func (c *copier) fill(original *proto.AppInfo) error {
 	o, err := c.ClientOptions(&c.Cluster)
 	if err != nil {
@@ -72,14 +90,19 @@ func (c *copier) fill(original *proto.AppInfo) error {
 	if c.from.ID() != original.AppID || c.to.ID() != c.copyID {
 		return clientlib.ErrTableReplaced
 	}
-	c.pending = map[string]*clientlib.Change{}
-	if err := c.copyAll(); err != nil {
-		return err
+	c.writer = newCopyWriter(c.partitions, c.send)
+	for {
+		if err := c.scan(original.AppID); !errors.Is(err, errScanSplit) {
+			return err
+		}
+		if err := c.followSplit(); err != nil {
+			return err
+		}
 	}
-	return c.follow(c.Ctx, false)
 }
 
 func (c *copier) close() {
+	c.progress.Erase()
 	if c.feed != nil {
 		_ = c.feed.Close() // always nil
 	}
@@ -88,17 +111,73 @@ func (c *copier) close() {
 	}
 }
 
-// copyAll copies the existing records. Concurrent changes arrive through the feed. A split ends the
-// scan, which starts over once: the feed cannot follow from two splits behind.
-func (c *copier) copyAll() error {
-	defer repeat(c.Ctx, retainInterval, c.retainLog)()
-	if err := c.scan(); !errors.Is(err, clientlib.ErrPartitionsChanged) {
+// errScanSplit ends a scan, which has to start over.
+var errScanSplit = errors.New("the table was split during the scan")
+
+// scan copies all records, in slices that alternate with the feed. Each slice reads the table anew,
+// so its records are not older than the changes before it; the changes after it are repeated in
+// order.
+func (c *copier) scan(original int32) error {
+	options := (&sweep.Request{WithTTL: true}).Options()
+	scanners, err := c.from.GetUnorderedScanners(c.Ctx, c.from.Partitions(), options)
+	if err != nil {
 		return err
 	}
-	if err := awaitSplit(c.Call, c.table); err != nil {
-		return err
+	if c.from.ID() != original {
+		return clientlib.ErrTableReplaced
 	}
-	return c.scan()
+	var tokens [][]byte // by partition; nil once it is copied
+	var left []int
+	for part, s := range scanners {
+		tokens, left = append(tokens, s.Token()), append(left, part)
+	}
+	c.scanned.Store(0)
+	c.scannedBytes.Store(0)
+	for {
+		end := time.Now().Add(scanSlice)
+		stopRetaining := repeat(c.Ctx, retainInterval, c.retainLog)
+		stopShowing := repeat(c.Ctx, waitPause, func(context.Context) { c.show("") })
+		err := sweep.EachPart(c.Ctx, left, sweep.Parallel, func(ctx context.Context, part int) (err error) {
+			tokens[part], err = c.scanUntil(ctx, end, tokens[part], options)
+			return err
+		}, func(int) {})
+		stopShowing()
+		stopRetaining()
+		left = slices.DeleteFunc(left, func(part int) bool { return tokens[part] == nil })
+		switch {
+		case errors.Is(err, clientlib.ErrPartitionsChanged):
+			return errScanSplit
+		case err != nil:
+			return err
+		case len(left) == 0:
+			return c.writer.flush(c.Ctx)
+		}
+		if err := c.catchUp(scanGoal); err != nil {
+			return err
+		}
+	}
+}
+
+// scanUntil continues the scan of a partition, and returns its next token, or nil at its end. An
+// unbatched copy scans to the end, because the feed of an older server may be ahead of its reads.
+func (c *copier) scanUntil(ctx context.Context, end time.Time, token []byte, o *clientlib.ScannerOptions) ([]byte, error) {
+	s, err := c.from.ResumeScanner(ctx, token, o)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	for !c.batched || time.Now().Before(end) {
+		r, err := s.NextRecord(ctx)
+		if r == nil {
+			return nil, err
+		}
+		c.scanned.Add(1)
+		c.scannedBytes.Add(int64(len(r.HashKey) + len(r.SortKey) + len(r.Value)))
+		if err := c.apply(ctx, &clientlib.Change{HashKey: r.HashKey, SortKey: r.SortKey, Value: r.Value, Expires: r.Expires}); err != nil {
+			return nil, err
+		}
+	}
+	return s.Token(), nil
 }
 
 // retainLog reads from the feed's position without advancing it, because servers keep the log only
@@ -113,28 +192,102 @@ func (c *copier) retainLog(ctx context.Context) {
 	}
 }
 
-// scan copies the records of all partitions, and fails if their number changes meanwhile.
-func (c *copier) scan() error {
-	r := sweep.Request{WithTTL: true, Batch: 500}
-	parts := sweep.All(c.from)
-	bar := datacmd.Bar(c.Call, "copying", parts, &r, false)
-	defer bar.Stop()
-	err := sweep.Table(c.Ctx, c.from, r, parts, sweep.Parallel, func(_ int, rows []*clientlib.Record) error {
-		bar.Items(len(rows))
-		return datacmd.InFlight(c.Call, datacmd.Writers, func(start func(func(context.Context) error) error) error {
-			for _, row := range rows {
-				change := &clientlib.Change{HashKey: row.HashKey, SortKey: row.SortKey, Value: row.Value, Expires: row.Expires}
-				if err := start(func(ctx context.Context) error { return c.apply(ctx, change) }); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}, func(int) { bar.Part() })
-	if err == nil && c.from.Partitions() != len(parts) { // split before the scanners were made
-		return clientlib.ErrPartitionsChanged
+func (c *copier) show(lag string) {
+	text := fmt.Sprintf("copied %d records (%.0f MiB) and %d changes", c.scanned.Load(), float64(c.scannedBytes.Load())/(1<<20), c.changes)
+	c.progress.Update(time.Now(), text+lag, c.waitsFor)
+}
+
+// catchUp applies changes until the remaining ones are predicted to take no longer than goal.
+func (c *copier) catchUp(goal time.Duration) error {
+	mark, err := c.mark()
+	if err != nil || mark.Behind == 0 {
+		return err
 	}
-	return err
+	for rule := newCatchUp(goal, mark.Behind); ; {
+		began, before := time.Now(), c.changes
+		ctx, cancel := context.WithTimeout(c.Ctx, maxRound)
+		err := c.applyChanges(ctx, c.feed.NextBeforeMark)
+		cancel()
+		if err == nil {
+			err = c.writer.flush(c.Ctx)
+		}
+		if err == nil {
+			mark, err = c.mark()
+		}
+		if err != nil {
+			return err
+		}
+		done, err := rule.add(round{took: time.Since(began), records: c.changes - before, read: mark.Read, behind: mark.Behind})
+		if done || err != nil {
+			return err
+		}
+		c.show(fmt.Sprintf(", about %.0f changes behind", rule.records(mark.Behind)))
+	}
+}
+
+// mark outlasts a failover, as the feed does.
+func (c *copier) mark() (clientlib.FeedProgress, error) {
+	for {
+		p, err := c.feed.Mark(c.Ctx)
+		if !isTransient(err) || !pause(c.Ctx, stepPause) {
+			return p, err
+		}
+		c.show("")
+	}
+}
+
+func isTransient(err error) bool {
+	return errors.Is(err, clientlib.ErrRetriable) || errors.Is(err, clientlib.ErrUnknownOutcome)
+}
+
+// applyChanges applies changes until next returns none or ctx ends. Neither is an error.
+func (c *copier) applyChanges(ctx context.Context, next func(context.Context) (*clientlib.Change, error)) error {
+	for ctx.Err() == nil {
+		change, err := next(ctx)
+		if change != nil {
+			c.changes++
+			err = c.apply(ctx, change)
+		}
+		if err != nil && (ctx.Err() == nil || !errors.Is(err, ctx.Err())) {
+			return err
+		}
+		if change == nil {
+			break
+		}
+	}
+	return c.Ctx.Err()
+}
+
+// followFor keeps the copy close to the table for a while, and shows a reason for the delay.
+func (c *copier) followFor(d time.Duration, reason string) error {
+	c.waitsFor = reason
+	defer func() { c.waitsFor = "" }()
+	for end := time.Now().Add(d); time.Now().Before(end) && pause(c.Ctx, waitPause); {
+		if err := c.catchUp(scanGoal); err != nil {
+			return err
+		}
+		c.show("")
+	}
+	return c.Ctx.Err()
+}
+
+// followSplit keeps the copy close to the table until that is not being split.
+func (c *copier) followSplit() error {
+	for {
+		err := c.Ask(func(ctx context.Context, a admin.Admin) error {
+			_, _, err := a.SplitStatus(ctx, c.table)
+			return err
+		})
+		if errors.Is(err, proto.ErrInvalidState) {
+			return nil
+		}
+		if err == nil {
+			err = c.followFor(waitPause, "waiting for the split of the table; see `query_split`")
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // drain applies all remaining changes of a table that refuses writes.
@@ -145,83 +298,18 @@ func (c *copier) drain(ctx context.Context) error {
 		return err
 	}
 	_ = c.feed.Close() // always nil
-	c.feed = rest
-	return c.follow(ctx, true)
-}
-
-// catchUp decides when a copy has come as close to its original as it can while clients write.
-type catchUp struct {
-	busy   time.Time     // when the last change was written, or the start
-	least  time.Duration // the smallest lag so far; 0: none
-	shrunk time.Time     // when that was measured
-}
-
-// done takes the time of the oldest change in a batch that has been written, or zero if it had
-// none. The newest change may come from another partition than a backlog.
-func (u *catchUp) done(now, oldest time.Time) bool {
-	if oldest.IsZero() {
-		return now.Sub(u.busy) >= idleTime
-	}
-	lag := now.Sub(oldest)
-	if u.busy = now; u.least == 0 || lag < u.least {
-		u.least, u.shrunk = lag, now
-	}
-	return lag < maxLag || now.Sub(u.shrunk) >= stallTime
-}
-
-// follow applies the feed's changes until its end, or until it has nearly caught up.
-func (c *copier) follow(ctx context.Context, toEnd bool) error {
-	progress := catchUp{busy: time.Now()}
-	for {
-		oldest, err := c.gather(ctx, toEnd)
-		if err != nil {
+	for c.feed = rest; !rest.AtEnd(); {
+		poll, cancel := context.WithTimeout(ctx, drainPoll)
+		err := c.applyChanges(poll, rest.Next)
+		cancel()
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		err = datacmd.InFlight(c.Call, datacmd.Writers, func(start func(func(context.Context) error) error) error {
-			for _, change := range c.pending {
-				if err := start(func(ctx context.Context) error { return c.apply(ctx, change) }); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		clear(c.pending)
-		if c.feed.AtEnd() || !toEnd && progress.done(time.Now(), oldest) {
-			return nil
-		}
 	}
+	return c.writer.flush(ctx)
 }
 
-// gather reads a batch of changes into pending, and returns the time of the oldest one.
-func (c *copier) gather(ctx context.Context, hurry bool) (oldest time.Time, err error) {
-	wait := batchTime
-	if hurry {
-		wait /= 10
-	}
-	batch, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	for size := 0; len(c.pending) < batchRecords && size < batchBytes; {
-		change, err := c.feed.Next(batch)
-		if err != nil {
-			if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-				err = nil
-			}
-			return oldest, err
-		}
-		c.pending[fmt.Sprintf("%d %s%s", len(change.HashKey), change.HashKey, change.SortKey)] = change
-		size += len(change.Value)
-		if oldest.IsZero() || change.Time.Before(oldest) {
-			oldest = change.Time
-		}
-	}
-	return oldest, nil
-}
-
-// apply writes a change to the copy. It names the copy by its ID: while this shell was stopped,
-// another one may have created a new copy with the same name.
+// apply passes a change to the writer.
 func (c *copier) apply(ctx context.Context, change *clientlib.Change) error {
 	raw, err := c.place(change)
 	switch {
@@ -231,15 +319,42 @@ func (c *copier) apply(ctx context.Context, change *clientlib.Change) error {
 		return fmt.Errorf("the record with hash key %.100q and sort key %.100q cannot move to the new layout: %w; delete it or move it to another table",
 			change.HashKey, change.SortKey, err)
 	}
-	code, args := proto.CodeRemove, proto.AppendBlobArg(nil, raw)
-	if !change.Deleted {
-		put := proto.PutRequest{Key: raw, Value: change.Value}
-		if !change.Expires.IsZero() {
-			put.Expire = int32(uint32(change.Expires.Unix() - engine.EpochOffset))
-		}
-		code, args = proto.CodePut, put.AppendArgs(nil)
+	r := copiedRecord{key: raw, value: change.Value, deleted: change.Deleted}
+	if !change.Expires.IsZero() {
+		r.expire = uint32(change.Expires.Unix() - engine.EpochOffset)
 	}
-	result, err := c.to.ExecOn(ctx, c.copyID, code, proto.RawKeyHash(raw), args)
+	return c.writer.add(ctx, r)
+}
+
+// send writes records to a partition of the copy.
+func (c *copier) send(records []copiedRecord) error {
+	if !c.batched {
+		return datacmd.InFlight(c.Call, datacmd.Writers, func(start func(func(context.Context) error) error) error {
+			for _, r := range records {
+				if err := start(func(context.Context) error { return c.sendRecord(r) }); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	var batch engine.BatchBuilder
+	for _, r := range records {
+		if r.deleted {
+			r.expire = 1 // a load deletes a record that has expired
+		}
+		batch.Put(r.key, r.expire, 0, r.value)
+	}
+	_, err := c.write(proto.CodeBulkLoad, records[0].key, (&proto.LoadRequest{Since: proto.LoadNow, Records: batch.Bytes()}).AppendArgs(nil))
+	return err
+}
+
+func (c *copier) sendRecord(r copiedRecord) error {
+	code, args := proto.CodeRemove, proto.AppendBlobArg(nil, r.key)
+	if !r.deleted {
+		code, args = proto.CodePut, (&proto.PutRequest{Key: r.key, Value: r.value, Expire: int32(r.expire)}).AppendArgs(nil)
+	}
+	result, err := c.write(code, r.key, args)
 	var resp proto.UpdateResponse
 	if err == nil {
 		err = resp.DecodeResult(result)
@@ -248,6 +363,20 @@ func (c *copier) apply(ctx context.Context, change *clientlib.Change) error {
 		err = &clientlib.ServerError{Status: resp.Error}
 	}
 	return err
+}
+
+// write names the copy by its ID: while this shell was stopped, another one may have created a new
+// copy with the same name. It fails if the outcome is unknown, because that attempt could still
+// undo a later write.
+func (c *copier) write(code proto.Code, key, args []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(c.Ctx, max(c.Timeout, writeTimeout))
+	defer cancel()
+	for {
+		result, err := c.to.ExecOn(ctx, c.copyID, code, proto.RawKeyHash(key), args)
+		if !errors.Is(err, proto.ErrBusy) || !errors.Is(err, clientlib.ErrRetriable) || !pause(ctx, stepPause) {
+			return result, err
+		}
+	}
 }
 
 // place returns the raw key of a record in the copy.

@@ -20,13 +20,13 @@ func mergeCommand(s *cli.Shell) *cobra.Command {
 		if r.partitions = cmp.Or(to, count/2); !isPowerOfTwo(r.partitions) || r.partitions >= count {
 			return cli.Usagef("--to=%d: the table has %d partitions; want a smaller power of two", r.partitions, count)
 		}
-		if err := c.Permit("Writes to table %s will wait for a few seconds at the end.", r.table); err != nil {
+		if err := c.Permit("Writes to table %s will wait for a moment at the end.", r.table); err != nil {
 			return err
 		}
 		if err := r.run(); err != nil {
 			return err
 		}
-		return c.Done("table %s has %d partitions; %s", r.table, r.partitions, r.recallHint())
+		return c.Done("table %s has %d partitions; %s", r.table, r.partitions, r.summary())
 	})
 	cmd.Flags().Int32Var(&to, "to", 0, "number of partitions; default: half as many as now")
 	cmd.ValidArgsFunction = s.CompleteTable
@@ -80,7 +80,7 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 		if err := r.run(); err != nil {
 			return err
 		}
-		return c.Done("table %s has the layout %s and a partition count of %d; %s", r.table, args[1], r.partitions, r.recallHint())
+		return c.Done("table %s has the layout %s and a partition count of %d; %s", r.table, args[1], r.partitions, r.summary())
 	})
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions, a power of two; default: 1 for single, otherwise as many as now and at least 4")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {

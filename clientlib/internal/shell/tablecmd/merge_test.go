@@ -41,32 +41,3 @@ func TestMergeProbeChangesNoRecord(t *testing.T) {
 		t.Errorf("the record is %q: %v", value, err)
 	}
 }
-
-func TestCatchUpEndsOnlyWhenWaitingCannotHelp(t *testing.T) {
-	const empty = 0
-	for name, c := range map[string]struct {
-		lag  func(batch time.Duration) time.Duration
-		want time.Duration // batches
-	}{
-		"idle":       {func(time.Duration) time.Duration { return empty }, 3},
-		"recent":     {func(time.Duration) time.Duration { return batchTime }, 1},
-		"backlog":    {func(n time.Duration) time.Duration { return (100-n)*time.Second + 1 }, 100},
-		"slow reply": {func(n time.Duration) time.Duration { return n % 2 * ((99-n)*time.Second + 1) }, 99},
-		"stalled":    {func(time.Duration) time.Duration { return time.Minute }, 1 + stallTime/batchTime},
-	} {
-		start := time.Unix(1e9, 0)
-		progress, n := catchUp{busy: start}, time.Duration(1)
-		for ; n < 1000; n++ {
-			now, oldest := start.Add(n*batchTime), time.Time{}
-			if lag := c.lag(n); lag != empty {
-				oldest = now.Add(-lag)
-			}
-			if progress.done(now, oldest) {
-				break
-			}
-		}
-		if n != c.want {
-			t.Errorf("%s: done after %d batches, want %d", name, n, c.want)
-		}
-	}
-}

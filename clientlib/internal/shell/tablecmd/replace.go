@@ -13,43 +13,55 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/internal/shell/cli"
+	"pegasus/clientlib/internal/shell/jobcmd"
+	"pegasus/clientlib/internal/shell/sweep"
 	"pegasus/netcore/proto"
 )
 
 // A merge or layout change copies a table while clients write, and then applies the writes made
-// meanwhile. Clients are blocked only during the final catch-up, under a lease that the meta
-// servers end if the shell stops. One meta command exchanges the tables if the lease still holds.
-// Clients find the new table by themselves.
+// meanwhile. Clients are blocked only when the remaining writes will take a fraction of a second,
+// under a lease that the meta servers end if the shell stops. One meta command exchanges the tables
+// if the lease still holds. Clients find the new table by themselves.
 
 const (
 	// renewInterval is a sixth of the lease's term.
 	renewInterval = 500 * time.Millisecond
 	// takeOverTimeout is how long a rerun waits for the copy of a dead shell to count as abandoned.
 	takeOverTimeout = 6 * time.Second
-	// blockTimeout bounds an attempt at the exchange, and with it the block on clients.
-	blockTimeout = 15 * time.Second
+	// A block on clients is released if the last writes are not copied within drainTimeout, or the
+	// tables not exchanged within blockTimeout.
+	drainTimeout = time.Second
+	blockTimeout = 2 * time.Second
 	// exchangeAttempts is the number of leases that a replacement may use.
-	exchangeAttempts = 5
+	exchangeAttempts = 3
+	// overrunPause lets clients recover from a block that was released.
+	overrunPause = 3 * time.Second
 	// stepPause separates the attempts to reach the meta leader.
 	stepPause = 100 * time.Millisecond
 	// blockPoll is the pause before a primary is asked again whether it enforces a block.
 	blockPoll = 5 * time.Millisecond
+	// blockQueries is the number of primaries that are asked at a time.
+	blockQueries = 64
 )
 
 // replacement replaces a table by a copy with other partitions or another layout.
 type replacement struct {
 	copier
-	info       proto.AppInfo // of the original
-	partitions int32
-	layout     string
+	info   proto.AppInfo // of the original
+	layout string
 
 	admin admin.Admin
 	lease atomic.Int64
+	// blockedAt is when the latest block was requested, and blocked how long it has lasted.
+	blockedAt time.Time
+	blocked   time.Duration
 }
 
 // newReplacement returns a replacement that would keep the table's layout.
 func newReplacement(c *cli.Call, table string) (*replacement, error) {
 	r := &replacement{copier: copier{Call: c, table: table}}
+	line := jobcmd.ProgressLine(c)
+	line.Table, r.progress = table, line
 	var err error
 	if r.admin, err = c.Admin(); err != nil {
 		return nil, err
@@ -78,8 +90,13 @@ func (r *replacement) tables(ctx context.Context) (map[string]proto.AppInfo, err
 	return tables, err
 }
 
-func (r *replacement) recallHint() string {
-	return fmt.Sprintf("`recall %d` brings the old one back, as table %s", r.info.AppID, proto.ReplacedName(r.table))
+// summary ends the message of a completed replacement.
+func (r *replacement) summary() string {
+	text := fmt.Sprintf("`recall %d` brings the old one back, as table %s", r.info.AppID, proto.ReplacedName(r.table))
+	if r.blocked > 0 {
+		text = fmt.Sprintf("clients were blocked for %d ms; %s", r.blocked.Milliseconds(), text)
+	}
+	return text
 }
 
 // step has the meta servers carry out a step under the current lease. Every step is safe to repeat.
@@ -88,7 +105,7 @@ func (r *replacement) step(ctx context.Context, step proto.ReplaceStep) (lease i
 	defer cancel()
 	for {
 		lease, err = r.admin.ReplaceTable(ctx, proto.ReplaceRequest{Step: step, Table: r.info.AppID, Copy: r.copyID, Lease: r.lease.Load()})
-		if !errors.Is(err, clientlib.ErrRetriable) && !errors.Is(err, clientlib.ErrUnknownOutcome) || !pause(ctx, stepPause) {
+		if !isTransient(err) || !pause(ctx, stepPause) {
 			return lease, err
 		}
 	}
@@ -104,10 +121,7 @@ func (r *replacement) run() error {
 	case err != nil:
 		return err
 	}
-	// The copy gets the other settings at the exchange.
-	envs := r.settings("rocksdb.", "replica_access_controller.", "backup.")
-	envs[proto.EnvCopyOf] = strconv.Itoa(int(r.info.AppID))
-	if err := r.create(envs); err != nil {
+	if err := r.createCopy(); err != nil {
 		return err
 	}
 	stop := repeat(r.Ctx, renewInterval, func(ctx context.Context) {
@@ -166,6 +180,22 @@ func (r *replacement) settings(prefixes ...string) map[string]string {
 	return envs
 }
 
+// createCopy creates a batched copy, unless the cluster's version is too low for that setting.
+func (r *replacement) createCopy() error {
+	// The copy gets the other settings at the exchange.
+	envs := r.settings("rocksdb.", "replica_access_controller.", "backup.")
+	envs[proto.EnvCopyOf], envs[proto.EnvBatched] = strconv.Itoa(int(r.info.AppID)), "true"
+	err := r.create(envs)
+	if r.batched = err == nil; !errors.Is(err, proto.ErrInvalidParameters) {
+		return err
+	}
+	if err := r.prepare(); err != nil { // a new meta leader also refuses the copy
+		return err
+	}
+	delete(envs, proto.EnvBatched)
+	return r.create(envs)
+}
+
 func (r *replacement) create(envs map[string]string) (err error) {
 	// An interrupt must not abandon the request: its table would be left behind.
 	r.copyID, err = r.admin.Client().CreateTable(context.WithoutCancel(r.Ctx), clientlib.TableSpec{
@@ -189,57 +219,99 @@ func repeat(ctx context.Context, interval time.Duration, f func(context.Context)
 
 func (r *replacement) fillAndExchange() error {
 	defer r.close()
-	if _, err := r.step(r.Ctx, proto.ReplaceRenew); err != nil {
+	if _, err := r.step(r.Ctx, proto.ReplaceRenew); err != nil && !errors.Is(err, proto.ErrTryAgain) {
 		return err
 	}
 	if err := r.fill(&r.info); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		ctx, cancel := context.WithTimeout(r.Ctx, blockTimeout)
-		err := r.exchange(ctx)
-		late := ctx.Err() != nil && r.Ctx.Err() == nil
-		cancel()
-		if err == nil || !late && !errors.Is(err, proto.ErrTryAgain) || attempt == exchangeAttempts {
+		if err := r.block(); err != nil {
 			return err
+		}
+		err := r.exchange()
+		r.blocked = time.Since(r.blockedAt)
+		overrun := errors.Is(err, errOverrun)
+		switch {
+		case !overrun && !errors.Is(err, proto.ErrTryAgain):
+			return err
+		case attempt == exchangeAttempts:
+			return fmt.Errorf("the table is unchanged after %d attempts at the exchange: %w", attempt, err)
 		}
 		if _, err := r.step(r.Ctx, proto.ReplaceRelease); err != nil {
 			return err
 		}
-		if err := awaitSplit(r.Call, r.table); err != nil {
+		r.progress.Erase()
+		fmt.Fprintf(r.Opt.Err, "note: clients continue, and the exchange will be tried again: %v\n", err)
+		if overrun {
+			if err := r.followFor(overrunPause, ""); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// block begins a lease once the copy has caught up and the meta servers agree.
+func (r *replacement) block() error {
+	for {
+		if err := r.followSplit(); err != nil {
 			return err
 		}
-		if err := r.follow(r.Ctx, false); err != nil {
+		if err := r.catchUp(blockGoal); err != nil {
+			return err
+		}
+		r.blockedAt = time.Now()
+		lease, err := r.step(r.Ctx, proto.ReplaceBlock)
+		if !errors.Is(err, proto.ErrTryAgain) {
+			r.lease.Store(lease)
+			return err
+		}
+		if err := r.followFor(waitPause, "waiting: "+err.Error()); err != nil {
 			return err
 		}
 	}
 }
 
-// exchange blocks clients, copies their last writes, and exchanges the tables.
-func (r *replacement) exchange(ctx context.Context) error {
-	lease, err := r.step(ctx, proto.ReplaceBlock)
+var errOverrun = errors.New("the block on clients took too long")
+
+// exchange copies the last writes of the blocked table, and exchanges the tables.
+func (r *replacement) exchange() error {
+	ctx, cancel := context.WithTimeout(r.Ctx, blockTimeout)
+	defer cancel()
+	draining, cancelDrain := context.WithTimeout(ctx, drainTimeout)
+	defer cancelDrain()
+	err := r.awaitBlock(draining, r.from, r.info.AppID, proto.ClientBlock{Lease: r.lease.Load()})
+	if err == nil {
+		err = r.drain(draining)
+	}
 	if err != nil {
-		return err
+		return r.markOverrun(draining, err)
 	}
-	r.lease.Store(lease)
-	if err := r.awaitBlock(ctx, r.from, r.info.AppID, proto.ClientBlock{Lease: lease}); err != nil {
-		return err
+	return r.markOverrun(ctx, r.sealAndExchange(ctx))
+}
+
+// markOverrun adds errOverrun to the error of a step that ran out of time. A client gives up a
+// little before its deadline.
+func (r *replacement) markOverrun(ctx context.Context, err error) error {
+	if err != nil && r.Ctx.Err() == nil && (ctx.Err() != nil || isTransient(err)) {
+		return fmt.Errorf("%w: %w", errOverrun, err)
 	}
-	if err := r.drain(ctx); err != nil {
-		return err
-	}
+	return err
+}
+
+func (r *replacement) sealAndExchange(ctx context.Context) error {
 	// Reads are refused too: no client may read the old table while others write to the new one.
 	if _, err := r.step(ctx, proto.ReplaceSeal); err != nil {
 		return err
 	}
-	sealed := proto.ClientBlock{Lease: lease, Reads: true}
+	sealed := proto.ClientBlock{Lease: r.lease.Load(), Reads: true}
 	if err := r.awaitBlock(ctx, r.from, r.info.AppID, sealed); err != nil {
 		return err
 	}
 	if err := r.awaitBlock(ctx, r.to, r.copyID, sealed); err != nil {
 		return err
 	}
-	_, err = r.step(ctx, proto.ReplaceExchange)
+	_, err := r.step(ctx, proto.ReplaceExchange)
 	return err
 }
 
@@ -250,30 +322,27 @@ func (r *replacement) awaitBlock(ctx context.Context, t *clientlib.Table, id int
 	if err != nil {
 		return err
 	}
-	for part, checked := int32(0), time.Now(); part < cfg.PartitionCount; {
-		req := proto.ChangesRequest{AskBlock: true, Follow: part + 1}
-		result, err := t.ExecOn(ctx, id, proto.CodeChanges, uint64(part), proto.AppendArgs(nil, &req, 1))
-		var resp proto.ChangesResponse
-		if err == nil {
-			err = proto.UnmarshalArgs(result, &resp)
-		}
-		switch {
-		case err != nil:
-			return err
-		case resp.Block != nil && *resp.Block == want:
-			part++
-		case !pause(ctx, blockPoll):
-			return fmt.Errorf("partition %d of table %s still admits clients: %w", part, t.Name(), ctx.Err())
-		case time.Since(checked) > renewInterval:
-			if checked = time.Now(); r.leaseEnded(ctx) {
-				return fmt.Errorf("the block on clients has ended: %w", proto.ErrTryAgain)
+	if id == r.copyID && r.batched && cfg.PartitionCount != r.partitions { // batches may have gone astray
+		return fmt.Errorf("table %s was split while it was filled", t.Name())
+	}
+	parts := make([]int, cfg.PartitionCount)
+	for i := range parts {
+		parts[i] = i
+	}
+	return sweep.EachPart(ctx, parts, blockQueries, func(ctx context.Context, part int) error {
+		args := proto.AppendArgs(nil, &proto.ChangesRequest{AskBlock: true, Follow: int32(part) + 1}, 1)
+		for {
+			result, err := t.ExecOn(ctx, id, proto.CodeChanges, uint64(part), args)
+			var resp proto.ChangesResponse
+			if err == nil {
+				err = proto.UnmarshalArgs(result, &resp)
+			}
+			if err != nil || resp.Block != nil && *resp.Block == want {
+				return err
+			}
+			if !pause(ctx, blockPoll) {
+				return fmt.Errorf("table %s still admits clients: %w", t.Name(), ctx.Err())
 			}
 		}
-	}
-	return nil
-}
-
-func (r *replacement) leaseEnded(ctx context.Context) bool {
-	tables, err := r.tables(ctx)
-	return err == nil && proto.ClientBlockOf(tables[r.table].Envs).Lease != r.lease.Load()
+	}, func(int) {})
 }

@@ -79,6 +79,9 @@ func (m *stepwiseMerge) move() error {
 	if err := m.fill(&m.info); err != nil {
 		return err
 	}
+	if err := m.catchUp(blockGoal); err != nil {
+		return err
+	}
 	if err := m.deny("reconfig*write"); err != nil {
 		return err
 	}
