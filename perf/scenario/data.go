@@ -160,9 +160,8 @@ func writeCSV(path string, each generator) error {
 	return errors.Join(err, w.Flush(), f.Close())
 }
 
-// runShell runs pegasus-shell on the target's table, and returns its CPU time and peak memory,
-// including those of its child processes.
-func runShell(s *session, t *target, args ...string) (time.Duration, values) {
+// shellCommand returns a command of pegasus-shell on the target's table.
+func shellCommand(s *session, t *target, args ...string) *exec.Cmd {
 	program := "pegasus-shell"
 	for _, dir := range []string{filepath.Dir(self()), s.bin} { // the last one that has it
 		if path, err := exec.LookPath(filepath.Join(dir, "pegasus-shell")); err == nil {
@@ -171,6 +170,13 @@ func runShell(s *session, t *target, args ...string) (time.Duration, values) {
 	}
 	cmd := exec.CommandContext(s.ctx, program, append([]string{"-c", strings.Join(t.config.Metas, ","), "-t", t.config.Table}, args...)...)
 	cmd.Env = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH")) // bulk_files runs pegasus-replica
+	return cmd
+}
+
+// runShell runs pegasus-shell on the target's table, and returns its CPU time and peak memory,
+// including those of its child processes.
+func runShell(s *session, t *target, args ...string) (time.Duration, values) {
+	cmd := shellCommand(s, t, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.check(fmt.Errorf("pegasus-shell %s: %w\n%s", args[0], err, out))
 		return 0, nil

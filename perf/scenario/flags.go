@@ -130,7 +130,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 		}
 		return err
 	})
-	f.IntVar(&o.sizeMiB, "size", 1024, "MiB of values that --learn and --storage fill in")
+	f.IntVar(&o.sizeMiB, "size", 1024, "MiB of values that --learn, --storage and the scenario reshape fill in")
 	f.DurationVar(&o.settle, "settle", defaultSettle, "storage: flushes and compactions count as finished when no file has changed for this time")
 	f.Uint64Var(&o.others, "others", 100_000, "load: number of records that clients get and put meanwhile")
 	f.Func("factors", "overload: offered rates as multiples of the capacity, such as 2,5", setList(&o.counts, 100))

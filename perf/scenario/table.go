@@ -194,6 +194,15 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "reshape", about: "the pause of clients during merge and set_layout, at half of the peak write rate (SIZE in MiB)",
+		defaults: "value-size=1024 conns=2 depth=64 duration=10s", takes: "size",
+		stages: scripted(reshape, nil), live: true,
+		columns: []column{
+			loadName("phase").wide(12), seconds, opsPerSecond, millis("put p50 ms", writeP50), millis("put p99 ms", writeP99),
+			millis("put max ms", writeMax), failed,
+		},
+	},
+	{
 		name: "rest", about: "the cost of replicas and leases on an idle server, and RocksDB's share of it",
 		stages: alone(func(s *session) {
 			for _, b := range [][3]string{{"shard", "AtRest", "30x"}, {"engine/rocks", "EmptyStores/workers=1$|BareDatabases", "200x"}} {
