@@ -1,6 +1,7 @@
 package tablecmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -56,6 +57,7 @@ type copier struct {
 	fromLayout, toLayout keystore.Layout
 	feed                 *clientlib.Changes
 	writer               *copyWriter
+	positions            []scanPosition // by partition, during the first scan
 
 	scanned, scannedBytes atomic.Int64
 	changes               int64  // read from the feed
@@ -91,8 +93,8 @@ func (c *copier) fill(original *proto.AppInfo) error {
 		return clientlib.ErrTableReplaced
 	}
 	c.writer = newCopyWriter(c.partitions, c.send)
-	for {
-		if err := c.scan(original.AppID); !errors.Is(err, errScanSplit) {
+	for first := true; ; first = false {
+		if err := c.scan(original.AppID, first); !errors.Is(err, errScanSplit) {
 			return err
 		}
 		if err := c.followSplit(); err != nil {
@@ -111,13 +113,19 @@ func (c *copier) close() {
 	}
 }
 
+// scanPosition is the progress of the scan in a partition.
+type scanPosition struct {
+	token []byte // nil at the end
+	last  []byte // the raw key of the last record
+}
+
 // errScanSplit ends a scan, which has to start over.
 var errScanSplit = errors.New("the table was split during the scan")
 
 // scan copies all records, in slices that alternate with the feed. Each slice reads the table anew,
 // so its records are not older than the changes before it; the changes after it are repeated in
 // order.
-func (c *copier) scan(original int32) error {
+func (c *copier) scan(original int32, first bool) error {
 	options := (&sweep.Request{WithTTL: true}).Options()
 	scanners, err := c.from.GetUnorderedScanners(c.Ctx, c.from.Partitions(), options)
 	if err != nil {
@@ -126,10 +134,14 @@ func (c *copier) scan(original int32) error {
 	if c.from.ID() != original {
 		return clientlib.ErrTableReplaced
 	}
-	var tokens [][]byte // by partition; nil once it is copied
+	var positions []scanPosition
 	var left []int
 	for part, s := range scanners {
-		tokens, left = append(tokens, s.Token()), append(left, part)
+		positions, left = append(positions, scanPosition{token: s.Token()}), append(left, part)
+	}
+	if first { // otherwise the copy may have any record already
+		c.positions = positions
+		defer func() { c.positions = nil }()
 	}
 	c.scanned.Store(0)
 	c.scannedBytes.Store(0)
@@ -137,13 +149,12 @@ func (c *copier) scan(original int32) error {
 		end := time.Now().Add(scanSlice)
 		stopRetaining := repeat(c.Ctx, retainInterval, c.retainLog)
 		stopShowing := repeat(c.Ctx, waitPause, func(context.Context) { c.show("") })
-		err := sweep.EachPart(c.Ctx, left, sweep.Parallel, func(ctx context.Context, part int) (err error) {
-			tokens[part], err = c.scanUntil(ctx, end, tokens[part], options)
-			return err
+		err := sweep.EachPart(c.Ctx, left, sweep.Parallel, func(ctx context.Context, part int) error {
+			return c.scanUntil(ctx, end, &positions[part], options)
 		}, func(int) {})
 		stopShowing()
 		stopRetaining()
-		left = slices.DeleteFunc(left, func(part int) bool { return tokens[part] == nil })
+		left = slices.DeleteFunc(left, func(part int) bool { return positions[part].token == nil })
 		switch {
 		case errors.Is(err, clientlib.ErrPartitionsChanged):
 			return errScanSplit
@@ -158,26 +169,44 @@ func (c *copier) scan(original int32) error {
 	}
 }
 
-// scanUntil continues the scan of a partition, and returns its next token, or nil at its end. An
-// unbatched copy scans to the end, because the feed of an older server may be ahead of its reads.
-func (c *copier) scanUntil(ctx context.Context, end time.Time, token []byte, o *clientlib.ScannerOptions) ([]byte, error) {
-	s, err := c.from.ResumeScanner(ctx, token, o)
+// scanUntil continues the scan of a partition. An unbatched copy scans to the end, because the feed
+// of an older server may be ahead of its reads.
+func (c *copier) scanUntil(ctx context.Context, end time.Time, at *scanPosition, o *clientlib.ScannerOptions) error {
+	s, err := c.from.ResumeScanner(ctx, at.token, o)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.Close()
 	for !c.batched || time.Now().Before(end) {
 		r, err := s.NextRecord(ctx)
 		if r == nil {
-			return nil, err
+			at.token = nil
+			return err
 		}
 		c.scanned.Add(1)
 		c.scannedBytes.Add(int64(len(r.HashKey) + len(r.SortKey) + len(r.Value)))
 		if err := c.apply(ctx, &clientlib.Change{HashKey: r.HashKey, SortKey: r.SortKey, Value: r.Value, Expires: r.Expires}); err != nil {
-			return nil, err
+			return err
+		}
+		if at.last, err = clientlib.RawKey(at.last[:0], r.HashKey, r.SortKey); err != nil {
+			return err
 		}
 	}
-	return s.Token(), nil
+	at.token = s.Token()
+	return nil
+}
+
+// aheadOfScan reports whether a change can be skipped, because its record is yet to be scanned.
+func (c *copier) aheadOfScan(change *clientlib.Change) bool {
+	if c.positions == nil {
+		return false
+	}
+	raw, err := clientlib.RawKey(nil, change.HashKey, change.SortKey)
+	if err != nil {
+		return false
+	}
+	at := &c.positions[proto.RawKeyHash(raw)%uint64(len(c.positions))]
+	return at.token != nil && bytes.Compare(raw, at.last) > 0
 }
 
 // retainLog reads from the feed's position without advancing it, because servers keep the log only
@@ -246,7 +275,9 @@ func (c *copier) applyChanges(ctx context.Context, next func(context.Context) (*
 		change, err := next(ctx)
 		if change != nil {
 			c.changes++
-			err = c.apply(ctx, change)
+			if !c.aheadOfScan(change) {
+				err = c.apply(ctx, change)
+			}
 		}
 		if err != nil && (ctx.Err() == nil || !errors.Is(err, ctx.Err())) {
 			return err
