@@ -16,7 +16,7 @@ import (
 // records on both sides of the scan's position.
 func TestMergeThatAlternatesScanAndFeedIsExact(t *testing.T) {
 	t.Parallel()
-	const records = 12000
+	const records = 24000
 	w := smallWorld(t, 2)
 	port, want := fixture.DialRedis(t, redisPort(t, w)), map[string]string{}
 	for first := 0; first < records; first += 1000 {
