@@ -94,7 +94,7 @@ func (r featureReplica) DuplicationPart() (duplicate.Part, bool) {
 	}
 	return duplicate.Part{
 		Position: &r.shared.Position, GPID: r.gpid, Committed: r.Committed(), Store: store, Until: r.writes.StampedUntil(),
-		Hold: r.Hold, Release: r.Release,
+		Partitions: r.own, SplitAt: r.splitAt, Hold: r.Hold, Release: r.Release,
 	}, true
 }
 

@@ -59,9 +59,11 @@ func (p *partition) noSplit() {
 
 // validates reports whether requests must carry the hash of this partition. The table may ask for
 // that. After a split it is mandatory, or a client with the old partition count would write to a
-// partition that no longer serves the key.
+// partition that no longer serves the key. It is also mandatory in the restored backup of a split
+// table, whose scans would otherwise return the stale keys of the other half.
 func (p *partition) validates() bool {
-	return p.settings.ValidateHash || p.splitAt > 0 || p.splitUnknown()
+	grown := p.app.InitPartitionCount > 0 && p.app.InitPartitionCount < p.app.PartitionCount
+	return p.settings.ValidateHash || p.splitAt > 0 || grown || p.splitUnknown()
 }
 
 // splitUnknown reports whether the replica has been split further than the metas know, whose state

@@ -44,6 +44,8 @@ type TableDuplication struct {
 	Receipts map[int32]DuplicationReceipt `thrift:"17,opt"`
 	// Partitions is the partition count when the duplication was added; 0: unknown.
 	Partitions int32 `thrift:"18,opt"`
+	// Halved has a bit for each of those partitions that a running split had already divided.
+	Halved []byte `thrift:"19,opt"`
 }
 
 // DuplicationProgress is the part of a TableDuplication for one partition.
@@ -148,5 +150,12 @@ type DuplicationReceipt struct {
 // IsLeftover reports whether a key in a partition's store went to another partition in a split
 // before the duplication. That partition may have deleted it without a tombstone.
 func (d *TableDuplication) IsLeftover(part int32, hash uint64) bool {
-	return d.Partitions > 0 && hash%uint64(d.Partitions) != uint64(part%d.Partitions)
+	count := d.Partitions
+	if count <= 0 {
+		return false
+	}
+	if parent := int(part % count); parent/8 < len(d.Halved) && d.Halved[parent/8]>>(parent%8)&1 != 0 {
+		count *= 2
+	}
+	return hash%uint64(count) != uint64(part%count)
 }

@@ -99,6 +99,9 @@ func (r Replica) Alive() bool { return r.r.alive() && !r.r.life.Failed() }
 // Partitions is the partition count that the replica uses; 0 if it is unknown.
 func (r Replica) Partitions() int { return int(max(r.r.own, 0)) }
 
+// SplitAt is the last decree that it shares with the other half of a split, or 0.
+func (r Replica) SplitAt() proto.Decree { return r.r.splitAt }
+
 // SplitHolds reports whether a split holds a write back, and then calls again later. hash is the
 // hash of its keys, or 0 if they differ.
 func (r Replica) SplitHolds(hash uint64, again func()) bool {

@@ -8,9 +8,10 @@ import (
 
 // splitState is the part of a replica that splits partitions, as the shard of a daemon does it.
 type splitState struct {
-	own    int32         // see split.Partitions
-	split  *split.Parent // under way, at the primary of the parent
-	member split.Member
+	own     int32         // see split.Partitions
+	splitAt proto.Decree  // of its last split
+	split   *split.Parent // under way, at the primary of the parent
+	member  split.Member
 }
 
 // splitPause is the interval at which a request that a split holds back is retried.
@@ -43,6 +44,7 @@ func (r *replica) held(req *request) bool {
 // learnPartitions takes the partition count from a configuration.
 func (r *replica) learnPartitions(c *proto.PartitionConfig) {
 	was := r.own
+	r.splitAt = max(r.splitAt, c.SplitAt)
 	if r.own = split.Learn(r.own, c); was > 0 && r.own != was {
 		r.split = nil
 	}

@@ -103,7 +103,7 @@ func (sv *server) duplicate() {
 			}
 			parts = append(parts, duplicate.Part{
 				Position: &sv.partition(r).duplicated, GPID: r.GPID(), Committed: m.Committed(), Store: r.Store(), Until: until,
-				Hold: func() {}, Release: func() {},
+				Partitions: int32(r.Partitions()), SplitAt: r.SplitAt(), Hold: func() {}, Release: func() {},
 			})
 		}
 	}

@@ -54,6 +54,7 @@ type partitionStream struct {
 	copying       bool
 	cursor        []byte // the key at which the copy continues
 	copied        int64
+	scope         int32 // the partition count that selects the keys of a copy; see leftovers.go
 	whole         int64 // timestamp up to which all local records are delivered; 0: unknown
 	since         int64 // the value of whole when the copy began
 	upTo          int64 // the value of whole once the copy has ended
@@ -143,6 +144,10 @@ type Part struct {
 	GPID      proto.GPID
 	Committed proto.Decree
 	Store     engine.Store
+	// Partitions is the count by which it divides keys; at most 0 if unknown. SplitAt is the last
+	// decree that it shares with the other half of a split, or 0.
+	Partitions int32
+	SplitAt    proto.Decree
 	// Until is a timestamp earlier than that of any uncommitted write; 0 if unknown.
 	Until int64
 	// Hold keeps the store open until Release.
@@ -186,6 +191,7 @@ func (p *Part) stream(d *proto.TableDuplication, log Log, now int64) *partitionS
 
 // copy starts sending the records that the receiver may lack, followed by the log.
 func (p *Part) copy(c *partitionStream) {
+	p.narrowScope(c)
 	c.copying, c.cursor, c.copied, c.confirmed = true, nil, 0, p.Committed
 	c.since, c.upTo = c.whole, p.Until
 	if Planted(CopyFromNow) {

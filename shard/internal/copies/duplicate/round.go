@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 var (
 	errGap   = errors.New("the log no longer has the next writes")
 	errEarly = errors.New("records are held back, because the other cluster rejects timestamps in its future")
+	// errIngested is a gap whose records are older than the writes before it.
+	errIngested = fmt.Errorf("%w: a bulk load has ingested files", errGap)
 )
 
 // Round is one batch of a table's writes that a shard sends to another cluster. Begin and End are
@@ -196,7 +199,7 @@ func (r *Round) latest(now clustertime.Time) int64 {
 // their own records to all clusters.
 func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 	if engine.Ingestion(m.Payload) != 0 { // just before the duplication began
-		return errGap
+		return errIngested
 	}
 	w.out.next()
 	records, deletions := engine.ReadBatch(m.Payload), deletionTimes{mutation: m}
@@ -207,7 +210,7 @@ func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 			filtered = string(rec.Key) == engine.PassStepKey
 			continue
 		}
-		if filtered {
+		if filtered || r.skipsInLog(w, m.Decree, rec.Key) {
 			continue
 		}
 		var v engine.Value
@@ -251,7 +254,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 		if v, err = engine.ParseValue(w.part.Store.DataVersion(), value); err != nil {
 			return false
 		}
-		if hash, _ := engine.KeyHash(key); IsWatermark(key) || r.dup.IsLeftover(w.part.GPID.Part, hash) {
+		if IsWatermark(key) || r.skipsInCopy(w, key) {
 			return true
 		}
 		if Planted(CopyWithoutDeletions) && engine.TimetagDeleted(v.Timetag) {
@@ -315,6 +318,9 @@ func (r *Round) End(now int64) (more bool) {
 		c.size = nextSize(r.size, r.took)
 		switch {
 		case errors.Is(w.err, errGap):
+			if r.dup.Copy && errors.Is(w.err, errIngested) {
+				c.whole = 0
+			}
 			w.part.fillGap(c, errGap)
 			more = true
 		case w.err != nil && !Planted(ConfirmUnanswered):
