@@ -179,7 +179,7 @@ var arrows = map[string][]string{
 	"shard/internal/storage/scrub":  {"engine/rocks", "engine", "netcore/clustertime", "netcore/disk", "netcore/health/integrity", "netcore/lane", "netcore/health/problem", "netcore/proto"},
 	"metasvc/core/control":          {"metasvc/internal/balance", "metasvc/state", "netcore/clustertime", "netcore/health/loadreport", "netcore/proto"},
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
-	"metasvc/core/catalog":          {"netcore/clusterversion", "metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/backup"},
+	"metasvc/core/catalog":          {"netcore/clusterversion", "metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto", "metasvc/core/backup"},
 	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
 	"metasvc/core/probation":        {"metasvc/core/control", "netcore/proto"},
 	"metasvc/core/recovery":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/identity"},
@@ -187,8 +187,8 @@ var arrows = map[string][]string{
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
 	"metasvc/core/routing":          {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/inspect":          {"metasvc/core/...", "metasvc/state", "netcore/clusterversion", "netcore/proto"},
-	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
-	"metasvc/core/bulkload":         {"metasvc/core/control", "metasvc/state", "netcore/proto"},
+	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto", "netcore/access"},
+	"metasvc/core/bulkload":         {"metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto"},
 	"metasvc/core/duplication":      {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/versiongate":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/clusterversion"},
 	"metasvc/core/split":            {"metasvc/core/control", "metasvc/state", "netcore/proto"},
@@ -198,7 +198,8 @@ var arrows = map[string][]string{
 	"metasvc/internal/admincmd":     {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/internal/backupio", "metasvc/internal/monitor", "metasvc/internal/server"},
 	"metasvc/internal/httpapi":      {"metasvc/core/...", "metasvc/state", "metasvc/internal/journal", "netcore/...", "metasvc/console", "metasvc/internal/admincmd", "metasvc/internal/monitor", "metasvc/internal/server", "metasvc/internal/records", "engine/redis/keystore"},
 	"metasvc/internal/records":      {"metasvc/console", "metasvc/internal/replicacheck", "engine", "engine/redis/keystore", "netcore/access", "netcore/login", "netcore/proto", "netcore/resp"},
-	"metasvc/state":                 {"netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"metasvc/state":                 {"metasvc/state/conflict", "netcore/access", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"metasvc/state/conflict":        {},
 	"metasvc/internal/balance":      {},
 	"metasvc/internal/handover":     {},
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
@@ -263,7 +264,7 @@ var arrows = map[string][]string{
 var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

@@ -80,6 +80,23 @@ const maxBackups = 1024
 type StartBackup struct {
 	Backup Backup `thrift:"1"`
 	Now    int64  `thrift:"2"`
+	// Partitions has the partition count in the description of each of the backup's tables.
+	Partitions []int32 `thrift:"3,opt" json:",omitempty"`
+}
+
+// check refuses a backup whose tables were reshaped after they were described. A restore would
+// read the wrong partitions.
+func (c *StartBackup) check(s *State) (Result, bool) {
+	if !s.enforcesConflicts() || len(c.Partitions) != len(c.Backup.Tables) {
+		return Result{}, false
+	}
+	for i, t := range c.Backup.Tables {
+		a := s.App(t.ID)
+		if a != nil && (a.Info.PartitionCount != c.Partitions[i] || !a.Available() && a.Info.AppName == proto.ReplacedName(t.Name)) {
+			return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("table %s was split or replaced while the backup began; try again", t.Name)}, true
+		}
+	}
+	return Result{}, false
 }
 
 // ForgetBackups removes backups from the list in two steps: backups in Removing are no longer

@@ -2,11 +2,12 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"pegasus/netcore/proto"
 )
 
-// This file words the refusals that a job or a split in progress causes. Each names the obstacle
+// This file words the refusals that a long operation in progress causes. Each names the obstacle
 // and the shell commands that show and end it.
 
 // busyWith returns the refusal for a job that is in the way. j is nil if it has been forgotten.
@@ -33,7 +34,21 @@ func (s *State) busyWith(reason string, j *Job) Result {
 
 // busySplitting returns the refusal for a table whose split is in the way.
 func busySplitting(a *App, reason string) Result {
-	return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("app(%s) %s; `query_split %[1]s` shows the progress", a.Info.AppName, reason)}
+	hint := fmt.Sprintf("app(%s) %s; `query_split %[1]s` shows the progress", a.Info.AppName, reason)
+	if slices.ContainsFunc(a.Partitions, func(p Partition) bool { return p.Split == proto.SplitPaused }) {
+		hint += fmt.Sprintf("; it is paused: `restart_split %s` continues it", a.Info.AppName)
+	}
+	return Result{Err: proto.ErrBusy, Hint: hint}
+}
+
+func busyReplacing(a, replacement *App) Result {
+	return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("another merge or layout change of table %s is running; `app %s` shows its copy, interrupting its shell ends it",
+		a.Info.AppName, replacement.Info.AppName)}
+}
+
+func busyDuplicating(a *App) Result {
+	return Result{Err: proto.ErrBusy, Hint: fmt.Sprintf("table %s is duplicated to other clusters: remove the duplication first, and add it again afterwards; "+
+		"`query_dup %[1]s` shows it, `remove_dup %[1]s %[2]d` ends it", a.Info.AppName, a.Duplications[0].ID)}
 }
 
 func tooManyJobs() Result {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -106,11 +107,10 @@ func (c *DropApp) check(s *State) (res Result, done bool) {
 		}
 		return Result{Err: proto.ErrAppNotExist}, true
 	}
-	err := a.Busy()
-	if err == proto.ErrOK && a.Splitting {
-		err = proto.ErrSplitting
+	if err := a.Busy(); err != proto.ErrOK {
+		return Result{Err: err}, true
 	}
-	return Result{Err: err}, err != proto.ErrOK
+	return s.Refusal(a, conflict.Drop)
 }
 
 // apply closes every register with a new ballot, so that proposals under the old one are stale.

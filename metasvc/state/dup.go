@@ -33,6 +33,8 @@ type Duplication struct {
 	Receipts map[int32]proto.DuplicationReceipt `thrift:"12,opt"`
 	// Partitions is the partition count when the duplication was added; 0: unknown.
 	Partitions int32 `thrift:"13,opt"`
+	// Halved has a bit for each of those partitions that a running split had already divided.
+	Halved []byte `thrift:"14,opt" json:",omitempty"`
 }
 
 // SetDuplication adds a duplication or changes its status and fail mode. DupRemoved ends it.
@@ -118,6 +120,9 @@ func (c *SetDuplication) apply(s *State, d *Delta) Result {
 		n.Confirmed = make([]proto.Decree, len(a.Partitions))
 		for i := range n.Confirmed {
 			n.Confirmed[i] = -1
+		}
+		if s.enforcesConflicts() { // a split may have advanced since the proposal
+			n.Partitions, n.Halved = a.division()
 		}
 		a.Duplications = append(a.Duplications, n)
 	}

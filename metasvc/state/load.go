@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -76,10 +77,13 @@ func (c *StartLoad) check(s *State) (Result, bool) {
 		return Result{Err: proto.ErrAppNotExist, Hint: fmt.Sprintf("app %d is not existed", c.AppID)}, true
 	case !a.Available():
 		return Result{Err: proto.ErrAppDropped, Hint: fmt.Sprintf("app %s is not available", a.Info.AppName)}, true
-	case a.Loading():
-		return s.busyWith(fmt.Sprintf("app(%s) is already executing bulk load", a.Info.AppName), s.Job(a.Load.Job)), true
-	case a.Splitting:
-		return busySplitting(a, "is being split"), true
+	}
+	if res, refused := s.Refusal(a, conflict.BulkLoad); refused {
+		return res, true
+	}
+	switch {
+	case s.enforcesConflicts() && len(c.Load.Digests) > 0 && len(c.Load.Digests) != len(a.Partitions):
+		return Result{Err: proto.ErrInconsistentState, Hint: "the table was split meanwhile, so the files are for another partition count"}, true
 	case s.activeJobs() >= maxActiveJobs:
 		return tooManyJobs(), true
 	}
@@ -94,6 +98,9 @@ func (c *StartLoad) apply(s *State, d *Delta) Result {
 	job := s.addJob(Job{Kind: JobLoad, App: c.AppID, Since: l.ID, Started: c.Now, Changed: c.Now}, d)
 	l.Job, a.Load = job.ID, &l
 	a.setLoading(true)
+	if s.enforcesConflicts() { // a merge that has copied its last write would miss the records
+		s.release(a.Block().Lease, d)
+	}
 	s.touch(a, d)
 	return Result{Job: job.ID}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -30,27 +31,41 @@ func (a *App) IsCopy() bool { return a != nil && a.Available() && a.Info.Envs[pr
 func (a *App) Block() proto.ClientBlock { return proto.ClientBlockOf(a.Info.Envs) }
 
 // Irreplaceable returns why a table cannot be replaced at present, or the zero result. a may be
-// nil.
-func (s *State) Irreplaceable(a *App) Result {
+// nil. begun says that the copy exists, so operations that may start during a merge only delay it.
+func (s *State) Irreplaceable(a *App, begun bool) Result {
 	refuse := func(format string, args ...any) Result {
 		return Result{Err: proto.ErrInvalidState, Hint: fmt.Sprintf(format, args...)}
 	}
 	if a == nil || !a.Available() {
 		return Result{Err: proto.ErrAppNotExist, Hint: hintDroppedMeanwhile}
 	}
+	busy, refused := s.obstacle(a, conflict.Merge, func(running conflict.Operation) bool {
+		admitted := begun && s.enforcesConflicts() && conflict.Between(conflict.Merge, running) == conflict.Together
+		return !running.Replaces() && !admitted && conflict.Between(running, conflict.Merge) == conflict.Refused
+	})
 	switch name := a.Info.AppName; {
 	case a.IsCopy():
 		return refuse("table %s is an unfinished copy of another table", name)
-	case len(a.Duplications) > 0:
-		return refuse("table %s is duplicated to other clusters: remove the duplication first, and add it again afterwards", name)
-	case a.Loading():
-		return refuse("table %s is being bulk loaded", name)
+	case refused:
+		return busy
 	case len(proto.CopyName(name)) > MaxNameLen:
 		return refuse("the name of the table is too long: rename it first")
 	case s.names[proto.ReplacedName(name)] != nil:
 		return refuse("table %s is left from an earlier merge or layout change: drop or rename it first", proto.ReplacedName(name))
 	}
 	return Result{}
+}
+
+// exchangeDelay returns ErrTryAgain while the exchange of a replaceable table has to wait, and
+// otherwise the zero result.
+func (s *State) exchangeDelay(a *App) Result {
+	res, waits := s.obstacle(a, conflict.Merge, func(running conflict.Operation) bool {
+		return s.enforcesConflicts() && !running.Replaces() && conflict.Between(running, conflict.Merge) != conflict.Together
+	})
+	if waits {
+		res.Err = proto.ErrTryAgain
+	}
+	return res
 }
 
 func (c *ReplaceApp) check(s *State) (Result, bool) {
@@ -64,21 +79,23 @@ func (c *ReplaceApp) check(s *State) (Result, bool) {
 		}
 		return Result{}, !replacement.IsCopy()
 	}
-	if res := s.Irreplaceable(table); res.Err != proto.ErrOK {
+	if res := s.Irreplaceable(table, true); res.Err != proto.ErrOK {
 		return res, true
 	}
-	block := table.Block()
+	block, delay := table.Block(), s.exchangeDelay(table)
 	switch {
 	case !replacement.IsCopy() || replacement.Info.Envs[proto.EnvCopyOf] != strconv.Itoa(int(c.Table)):
 		return Result{Err: proto.ErrAppNotExist, Hint: "the copy was dropped meanwhile"}, true
 	case table.Shared && table.Info.RedisLayout() != replacement.Info.RedisLayout():
 		return Result{Err: proto.ErrInvalidState, Hint: "the table has received another cluster's duplication, so its layout must stay: use copy_data"}, true
+	case delay.Err != proto.ErrOK:
+		return delay, true
 	case step == proto.ReplaceBlock:
 	case step != proto.ReplaceSeal && step != proto.ReplaceExchange:
 		return Result{Err: proto.ErrInvalidParameters, Hint: "unknown step"}, true
 	case c.Lease == 0 || block.Lease != c.Lease || step == proto.ReplaceExchange && !block.Reads:
 		return Result{Err: proto.ErrTryAgain, Hint: "the block on clients has ended"}, true
-	case step == proto.ReplaceExchange && table.Splitting:
+	case step == proto.ReplaceExchange && table.Splitting: // before the gate
 		return Result{Err: proto.ErrTryAgain, Hint: "the table is being split"}, true
 	}
 	return Result{}, false

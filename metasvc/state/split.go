@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -37,6 +38,22 @@ type RegisterChild struct {
 // Parents is the number of parents of a table that is being split.
 func (a *App) Parents() int32 { return int32(len(a.Partitions)) / 2 }
 
+// division returns the partition count without the children of a running split, and a bit for each
+// partition whose child is registered.
+func (a *App) division() (count int32, halved []byte) {
+	if !a.Splitting {
+		return int32(len(a.Partitions)), nil
+	}
+	count = a.Parents()
+	halved = make([]byte, (count+7)/8)
+	for i := range count {
+		if !a.Partitions[count+i].Unborn() {
+			halved[i/8] |= 1 << (i % 8)
+		}
+	}
+	return count, halved
+}
+
 // ReplicaCountError returns the error text of Apache Pegasus for reading or setting a table's
 // replica count during a split.
 func (a *App) ReplicaCountError() string {
@@ -54,24 +71,18 @@ func (c *StartSplit) check(s *State) (Result, bool) {
 	if a == nil {
 		return Result{Err: proto.ErrAppNotExist, Hint: "app not existed"}, true
 	}
+	busy, refused := s.Refusal(a, conflict.Split)
 	switch n := a.Info.PartitionCount; {
 	case !a.Available():
 		return Result{Err: proto.ErrAppDropped, Hint: "app dropped"}, true
 	case c.Count != 2*n:
 		return Result{Err: proto.ErrInvalidParameters, Hint: fmt.Sprintf("wrong partition_count, should be %d", 2*n)}, true
-	case a.Splitting:
-		return busySplitting(a, "is already executing partition split"), true
-	case a.Loading():
-		return s.busyWith(fmt.Sprintf("app(%s) is executing bulk load", a.Info.AppName), s.Job(a.Load.Job)), true
+	case refused:
+		return busy, true
 	case n&(n-1) != 0:
 		return Result{Err: proto.ErrInvalidParameters, Hint: fmt.Sprintf("a table of %d partitions cannot be split: that takes a power of two", n)}, true
 	case c.Count > MaxAppPartitions || s.partitions+int(n) > MaxPartitions:
 		return Result{Err: proto.ErrInvalidParameters, Hint: "too many partitions"}, true
-	}
-	for _, j := range s.jobs {
-		if b := s.Backup(j.Since); j.Active() && (j.Kind == JobRestore && j.App == a.Info.AppID || j.Kind == JobBackup && b != nil && b.Has(a.Info.AppID)) {
-			return s.busyWith(fmt.Sprintf("%v of the table is under way", j.Kind), j), true
-		}
 	}
 	return Result{}, false
 }

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
@@ -110,6 +111,11 @@ func (c *Controller) BackUpPartitions(_ control.Now, j *state.Job, out *control.
 	tables := c.tablesOf(b)
 	if len(tables) == 0 && len(b.Tables) > 0 {
 		return control.StepState{Failed: "the table was dropped"}
+	}
+	for _, a := range tables {
+		if why := c.State().WaitReason(a, conflict.Backup); why != "" {
+			return control.StepState{Left: int64(len(a.Partitions)), Waiting: why}
+		}
 	}
 	pass := &backupPass{Controller: c, backup: b, run: run, given: control.Orders{}}
 	if run.cuts != nil {

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -160,6 +161,9 @@ func (c *Controller) FetchFiles(_ control.Now, j *state.Job, _ *control.Effects)
 	a := c.loaded(j)
 	if a == nil {
 		return tableGone
+	}
+	if why := c.State().WaitReason(a, conflict.BulkLoad); why != "" {
+		return control.StepState{Left: int64(len(a.Partitions)), Waiting: why}
 	}
 	run, given, working, since := c.loadOf(a), control.Orders{}, false, int64(0)
 	return control.After(c.overLoad(a, func(now control.Now, a *state.App, part int32, out *control.Effects) {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 )
@@ -45,7 +47,7 @@ func (p *Replacements) Step(now control.Now, r *proto.ReplaceRequest) (state.Bod
 		return p.prepare(now, cmd)
 	case proto.ReplaceRenew:
 		cmd.Step = string(proto.ReplaceBlock) // so the caller learns early that it would be refused
-		if res, refused := s.Check(cmd); refused {
+		if res, refused := s.Check(cmd); refused && res.Err != proto.ErrTryAgain {
 			return nil, res
 		}
 		p.copies[r.Copy] = now.Mono
@@ -65,18 +67,21 @@ func (p *Replacements) Step(now control.Now, r *proto.ReplaceRequest) (state.Bod
 func (p *Replacements) prepare(now control.Now, cmd *state.ReplaceApp) (state.Body, state.Result) {
 	s := p.tables.State()
 	table := s.App(cmd.Table)
-	if res := s.Irreplaceable(table); res.Err != proto.ErrOK {
+	if res := s.Irreplaceable(table, false); res.Err != proto.ErrOK {
 		return nil, res
 	}
 	name := proto.CopyName(table.Info.AppName)
-	left := s.AppByName(name)
+	left := cmp.Or(s.CopyOf(table), s.AppByName(name))
 	switch {
 	case left == nil:
 		return nil, state.Result{}
 	case !left.IsCopy():
 		return control.Refuse(proto.ErrAppExist, "table %s exists, and is not marked as an unfinished copy: drop or rename it first", name)
 	case !lapsed(p.copies, left.Info.AppID, now):
-		return control.Refuse(proto.ErrTryAgain, "another merge or layout change of table %s is running", table.Info.AppName)
+		if res, refused := s.Refusal(table, conflict.Merge); refused {
+			return nil, res
+		}
+		return control.Refuse(proto.ErrTryAgain, "table %s is the copy of a running merge or layout change", name)
 	}
 	cmd.Step, cmd.Copy = string(proto.ReplaceAbandon), left.Info.AppID
 	return cmd, state.Result{}

@@ -273,7 +273,7 @@ func (c *Controller) DuplicationsOf(a *state.App) (list []proto.TableDuplication
 			ID: d.ID, Cluster: d.Remote, ClusterID: remote.ID, Metas: remote.Metas, Table: d.Table, Replicas: d.Replicas, Copy: d.Copy,
 			Paused: d.Status == proto.DupPause, Confirmed: d.Confirmed,
 			HoldBack: int32(remote.HoldBack.Milliseconds()), Rate: remote.Rate, FailMode: d.FailMode, There: d.There, Newest: d.Newest,
-			Receipts: d.Receipts, Partitions: d.Partitions,
+			Receipts: d.Receipts, Partitions: d.Partitions, Halved: d.Halved,
 		})
 	}
 	return list

@@ -277,7 +277,9 @@ func dropCommand(s *cli.Shell) *cobra.Command {
 			return err
 		}
 		return c.Ask(func(ctx context.Context, a admin.Admin) error {
-			if err := a.DropTable(ctx, args[0], reserve); err != nil {
+			if err := a.DropTable(ctx, args[0], reserve); errors.Is(err, proto.ErrSplitting) { // the response has no hint
+				return fmt.Errorf("table %s is being split (`query_split %[1]s` shows the progress, `restart_split %[1]s` continues a paused split): %w", args[0], err)
+			} else if err != nil {
 				return err
 			}
 			return c.Done("drop table %q succeeded", args[0])
