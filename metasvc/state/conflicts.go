@@ -65,8 +65,8 @@ func (s *State) busyTable(a *App, op conflict.Operation, again bool) (res Result
 	switch op {
 	case conflict.Backup:
 		for _, j := range s.jobs {
-			// The backups of policies do not exclude other backups.
-			if b := s.Backup(j.Since); j.Active() && j.Kind == JobBackup && b != nil && b.Has(a.Info.AppID) && (!again || b.Policy == "") {
+			// Automatic backups do not exclude other backups.
+			if b := s.Backup(j.Since); j.Active() && j.Kind == JobBackup && b != nil && b.Has(a.Info.AppID) && !(again && j.Auto) {
 				return s.busyWith(fmt.Sprintf("table %s %s being backed up", name, is), j), true
 			}
 		}

@@ -86,6 +86,8 @@ func (c *ReplaceApp) check(s *State) (Result, bool) {
 	switch {
 	case !replacement.IsCopy() || replacement.Info.Envs[proto.EnvCopyOf] != strconv.Itoa(int(c.Table)):
 		return Result{Err: proto.ErrAppNotExist, Hint: "the copy was dropped meanwhile"}, true
+	case s.enforcesConflicts() && replacement.Info.AppName != proto.CopyName(table.Info.AppName):
+		return Result{Err: proto.ErrInvalidState, Hint: fmt.Sprintf("the table was renamed to %s meanwhile", table.Info.AppName)}, true
 	case table.Shared && table.Info.RedisLayout() != replacement.Info.RedisLayout():
 		return Result{Err: proto.ErrInvalidState, Hint: "the table has received another cluster's duplication, so its layout must stay: use copy_data"}, true
 	case delay.Err != proto.ErrOK:

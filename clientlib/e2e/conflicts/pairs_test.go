@@ -145,6 +145,13 @@ func (p *pair) checkTable() {
 	if records, loaded := p.read(p.name()); !want.matches(records) || loaded != p.loaded {
 		p.Errorf("after %d writes and %d loaded records, the table has %d loaded records and %v", want.least, p.loaded, loaded, records)
 	}
+	p.awaitTargets()
+	testenv.Must(p.T, p.admin.DropTable(p.Context(), p.name(), 1))
+}
+
+// awaitTargets waits until the duplicates equal the table, whose writer has stopped.
+func (p *pair) awaitTargets() {
+	want := p.writer.since(p.writer.done.Load())
 	conn := redistest.Dial(p.T, p.portThere)
 	for _, target := range p.targets {
 		testenv.Converges(p.T, "the duplicate to have the same records", func() error {
@@ -155,7 +162,6 @@ func (p *pair) checkTable() {
 			return err
 		})
 	}
-	testenv.Must(p.T, p.admin.DropTable(p.Context(), p.name(), 1))
 }
 
 // obstacles has the command that a refusal or a wait names for a running operation.
@@ -202,9 +208,11 @@ func (p *pair) overlap(first, second conflict.Operation) {
 
 // awaitDuplicate waits until the second duplication has delivered a record.
 func (p *pair) awaitDuplicate() {
-	conn := redistest.Dial(p.T, p.portThere)
 	testenv.Eventually(p.T, "the duplication to begin", func() bool {
-		return conn.Do("SELECT "+p.original+"_second") == "+OK\r\n" && conn.Do("EXISTS "+marker) == ":1\r\n"
+		conn := redistest.Dial(p.T, p.portThere) // the table may have been replaced
+		defer conn.Close()
+		records, _, err := read(conn, p.original+"_second")
+		return err == nil && records[marker] != ""
 	})
 }
 

@@ -79,11 +79,10 @@ func (w *writer) start(t *testing.T, port string) {
 				command = "SET " + key + " " + value
 			}
 			reply, err := conn.Try(command)
-			if err != nil {
-				t.Errorf("%s: %v", command, err)
-				return
+			if err != nil { // the port closes the connections to a table that is gone
+				conn.Redial()
 			}
-			ok := reply[0] != '-'
+			ok := err == nil && reply[0] != '-'
 			if ok && selected {
 				w.done.Add(1)
 			}

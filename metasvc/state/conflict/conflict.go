@@ -74,4 +74,4 @@ var verdicts = [Count][Count]Verdict{
 
 // duringReplacement refuses only another replacement, because the copy of a killed shell looks like
 // that of a running one until the next replacement removes it.
-var duringReplacement = [Count]Verdict{Merge: Refused, LayoutChange: Refused, Duplication: Ends, Drop: Ends}
+var duringReplacement = [Count]Verdict{Merge: Refused, LayoutChange: Refused, Duplication: Ends, Rename: Ends, Drop: Ends}
