@@ -64,17 +64,22 @@ func TestKeysDeletedAfterASplitStayDeleted(t *testing.T) {
 			testenv.Must(p.T, p.admin.ClearEnvs(p.Context(), p.name(), "replica"))
 			duplicate(p, "--wait")
 		},
-		"scan_and_feed_across_the_split": func(p *pair, finishSplit func()) {
+		"scan_during_the_split": func(p *pair, finishSplit func()) {
+			p.writer.stop()
+			if got := scan(p); !p.writer.since(p.writer.done.Load()).matches(got) {
+				p.Errorf("after %d writes the scan has %v", p.writer.done.Load(), got)
+			}
+			p.writer.start(p.T, p.port)
+			finishSplit()
+		},
+		"scan_and_feed_after_the_split": func(p *pair, finishSplit func()) {
+			finishSplit() // a new feed waits for it
 			table, err := p.admin.Client().OpenTable(p.Context(), p.name())
 			testenv.Must(p.T, err)
-			feed, err := table.Changes(p.Context(), nil)
+			feed, err := table.Changes(testcluster.Context(p.T), nil)
 			testenv.Must(p.T, err)
 			defer feed.Close()
-			mirror := map[string]string{}
-			for key, value := range fixture.Contents(p.T, p.here, p.name()) {
-				mirror[strings.TrimSuffix(key, "/")] = value
-			}
-			finishSplit()
+			mirror := scan(p)
 			p.writer.advance(p.T)
 			p.writer.stop()
 			follow(p, feed, mirror)
@@ -89,6 +94,15 @@ func TestKeysDeletedAfterASplitStayDeleted(t *testing.T) {
 			p.checkTable()
 		})
 	}
+}
+
+// scan reads the table with the native client.
+func scan(p *pair) map[string]string {
+	records := map[string]string{}
+	for key, value := range fixture.Contents(p.T, p.here, p.name()) {
+		records[strings.TrimSuffix(key, "/")] = value
+	}
+	return records
 }
 
 // follow applies a feed to a mirror until that equals the table, whose writer has stopped.
