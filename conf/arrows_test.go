@@ -187,7 +187,7 @@ var arrows = map[string][]string{
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
 	"metasvc/core/routing":          {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/inspect":          {"metasvc/core/...", "metasvc/state", "netcore/clusterversion", "netcore/proto"},
-	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto", "netcore/access"},
+	"metasvc/core/backup":           {"metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto", "netcore/access", "netcore/clusterversion"},
 	"metasvc/core/bulkload":         {"metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto"},
 	"metasvc/core/duplication":      {"metasvc/core/control", "metasvc/state", "netcore/proto"},
 	"metasvc/core/versiongate":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/clusterversion"},

@@ -166,7 +166,7 @@ func (p *pair) awaitTargets() {
 
 // obstacles has the command that a refusal or a wait names for a running operation.
 var obstacles = map[conflict.Operation]string{
-	conflict.Backup: "_job ", conflict.Restore: "_job ", conflict.BulkLoad: "job ", conflict.Split: "`query_split",
+	conflict.Backup: "_job ", conflict.Restore: "_job ", conflict.BulkLoad: "job ", conflict.Split: "`restart_split",
 	conflict.Merge: "`app ", conflict.LayoutChange: "`app ", conflict.Duplication: "`remove_dup ",
 }
 
