@@ -56,7 +56,7 @@ var verdicts = [Count][Count]Verdict{
 	// A backup has a fixed set of partitions, and the exchange of a merge drops them.
 	Backup:  {Backup: Refused, Split: Refused, Merge: Waits, LayoutChange: Waits, Drop: Ends},
 	Archive: {Drop: Ends},
-	// Partitions have no primary until they are restored. Each then starts its archive and duplications.
+	// A partition has no primary until it is restored. It then starts its archive and duplications.
 	Restore: {Backup: Waits, Split: Refused, Merge: Waits, LayoutChange: Waits, BulkLoad: Waits, Drop: Ends},
 	// The files of a backup or a bulk load are for one partition count.
 	Split:        {Backup: Waits, Split: Refused, Merge: Waits, LayoutChange: Waits, BulkLoad: Refused, Drop: Refused},

@@ -21,7 +21,7 @@ func keysByRemainder() (keys [4][]byte) {
 	return keys
 }
 
-// Partition 0 was split twice, last at decree 5, and still holds one key of each of four partitions.
+// Partition 0 was split twice, last at decree 5, and still holds a key of each of the four.
 func TestCopySendsOtherPartitionsKeysOnlyIfTheirWritesAreMissing(t *testing.T) {
 	store := mem.New(mem.Options{})
 	var b engine.BatchBuilder
