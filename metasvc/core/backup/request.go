@@ -9,6 +9,7 @@ import (
 
 	"pegasus/metasvc/core/control"
 	"pegasus/metasvc/state"
+	"pegasus/metasvc/state/conflict"
 	"pegasus/netcore/proto"
 )
 
@@ -121,7 +122,11 @@ func (c *Controller) Described(now control.Now, do *DescribeTables, e control.Ta
 	if e.Err == proto.ErrOK {
 		b := do.Backup
 		b.Root = cmp.Or(e.Root, b.Root)
-		return control.Decision{Command: &state.StartBackup{Backup: b, Now: now.Unix}}
+		cmd := &state.StartBackup{Backup: b, Now: now.Unix}
+		for i := range do.Apps {
+			cmd.Partitions = append(cmd.Partitions, do.Apps[i].PartitionCount)
+		}
+		return control.Decision{Command: cmd}
 	}
 	hint := e.Hint
 	_, apache := request.(*proto.StartBackupAppRequest)
@@ -198,6 +203,9 @@ func (c *Controller) Start(now control.Now, r *Request) control.Decision {
 	case len(apps) == 0:
 		return control.Reject(proto.ErrInvalidParameters, "there are no tables to back up")
 	case busy != nil:
+		if res, refused := c.State().Refusal(busy, conflict.Backup); refused {
+			return control.Decision{Result: res}
+		}
 		return control.Reject(proto.ErrInvalidState, "table %s is already being backed up", busy.Info.AppName)
 	default:
 		b := state.Backup{Provider: r.Provider, Path: r.Path, Incremental: provider.Incremental, Cluster: len(r.Tables) == 0}

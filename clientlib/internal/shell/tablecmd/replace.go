@@ -113,6 +113,12 @@ func (r *replacement) step(ctx context.Context, step proto.ReplaceStep) (lease i
 
 // run replaces the table, or leaves it as it was.
 func (r *replacement) run() error {
+	if err := r.awaitRestore(); err != nil {
+		return err
+	}
+	if err := awaitSplit(r.Call, r.table); err != nil { // a new feed would wait without a reason
+		return err
+	}
 	switch err := r.prepare(); {
 	case errors.Is(err, proto.ErrNotImplemented) && r.layout == r.info.RedisLayout():
 		return (&stepwiseMerge{replacement: r}).run()
