@@ -15,6 +15,7 @@ package duplicate
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -203,6 +204,11 @@ func (p *Part) copy(c *partitionStream) {
 // fillGap starts a copy because the log no longer has all the writes that the receiver lacks.
 func (p *Part) fillGap(c *partitionStream, reason error) {
 	p.copy(c)
+	if errors.Is(reason, errRolledBack) {
+		// The receiver may have gone back to before this partition delivered its writes from before a
+		// split. An idle child would not notice that.
+		c.scope = 0
+	}
 	what := ": all records are sent again"
 	if c.since > 0 {
 		what = ": all records that have changed since are sent"

@@ -58,8 +58,18 @@ func TestRestartedCopyKeepsItsScope(t *testing.T) {
 	p, c := part(&Position{}, 9), &partitionStream{confirmed: 4}
 	p.Partitions, p.SplitAt = 2, 5
 	p.fillGap(c, errGap)
-	if p.fillGap(c, errRolledBack); c.scope != 0 {
+	if p.fillGap(c, errGap); c.scope != 0 {
 		t.Errorf("the scope is %d, although writes from before the split are missing", c.scope)
+	}
+}
+
+func TestRolledBackReceiverGetsWritesFromBeforeTheSplit(t *testing.T) {
+	for reason, want := range map[error]int32{errRolledBack: 0, errTableReplaced: 2} {
+		p, c := part(&Position{}, 9), &partitionStream{confirmed: 9}
+		p.Partitions, p.SplitAt = 2, 5
+		if p.fillGap(c, reason); c.scope != want {
+			t.Errorf("%v: the scope is %d, want %d", reason, c.scope, want)
+		}
 	}
 }
 
