@@ -45,6 +45,8 @@ type Backup struct {
 	// Order replaces ID in the order of backups if an earlier one has a higher ID, from a clock
 	// that was ahead; otherwise it is 0. It only guides leaders, so earlier releases may skip it.
 	Order int64 `thrift:"14,opt"`
+	// AfterGap marks a backup that the leader started because of a gap in its table's archive.
+	AfterGap bool `thrift:"15,opt" json:",omitempty"`
 }
 
 // Rank is higher for a backup that began later.
@@ -128,10 +130,10 @@ func (s *State) Backup(id int64) *Backup {
 }
 
 // RunningBackup returns the running backup of a policy or, for an empty policy name, the running
-// one-time backup of a table.
+// one-time backup that an operator requested for a table.
 func (s *State) RunningBackup(policy string, app int32) *Backup {
 	for _, b := range s.backups {
-		if b.Status == BackupRunning && b.Policy == policy && (policy != "" || b.Has(app)) {
+		if b.Status == BackupRunning && b.Policy == policy && !b.AfterGap && (policy != "" || b.Has(app)) {
 			return b
 		}
 	}
@@ -159,7 +161,7 @@ func (c *StartBackup) apply(s *State, d *Delta) Result {
 			s.backups = slices.Delete(s.backups, i, i+1)
 		}
 	}
-	job := Job{Kind: JobBackup, Since: b.ID, Auto: b.Policy != "", Started: c.Now, Changed: c.Now}
+	job := Job{Kind: JobBackup, Since: b.ID, Auto: b.Policy != "" || b.AfterGap, Started: c.Now, Changed: c.Now}
 	if len(b.Tables) == 1 {
 		job.App = b.Tables[0].ID
 	}

@@ -22,6 +22,8 @@ type ReplaceApp struct {
 	Drop DropApp `thrift:"5"`
 	// CopiedUntil is proto.EnvCopiedUntil.
 	CopiedUntil int64 `thrift:"6"`
+	// Decided is when the leader accepted the step, in Unix microseconds.
+	Decided int64 `thrift:"7,opt" json:",omitempty"`
 }
 
 // IsCopy reports whether a table is being filled to replace another. a may be nil.
@@ -145,6 +147,7 @@ func (c *ReplaceApp) exchange(s *State, table, replacement *App, d *Delta) {
 	}
 	envs[proto.EnvCopiedUntil] = strconv.FormatInt(c.CopiedUntil, 10)
 	replacement.Info.Envs = envs
+	s.recordSuccession(table, replacement, c.Decided)
 	replacement.Info.AtomicIdempotent, replacement.Info.MaxReplicaCount = table.Info.AtomicIdempotent, table.Info.MaxReplicaCount
 
 	name := table.Info.AppName

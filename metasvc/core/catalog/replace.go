@@ -42,6 +42,9 @@ func (p *Replacements) Step(now control.Now, r *proto.ReplaceRequest) (state.Bod
 		Step: string(r.Step), Table: r.Table, Copy: r.Copy, Lease: r.Lease,
 		Drop: p.tables.drop(now, 0), CopiedUntil: now.UnixMilli()*1000 + copyClockMargin.Microseconds(),
 	}
+	if s.ClusterVersion() >= clusterversion.ContinuousArchives {
+		cmd.Decided = now.UnixMilli() * 1000
+	}
 	switch r.Step {
 	case proto.ReplacePrepare:
 		return p.prepare(now, cmd)

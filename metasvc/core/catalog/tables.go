@@ -60,6 +60,7 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 	if _, inherited := o.Envs[proto.EnvCopiedUntil]; inherited { // a released shell's merge copies it
 		cmd.Request.Options.Envs = maps.Clone(o.Envs)
 		delete(cmd.Request.Options.Envs, proto.EnvCopiedUntil)
+		delete(cmd.Request.Options.Envs, proto.EnvPredecessors)
 	}
 	switch {
 	case c.Level() <= proto.LevelFreezed:
