@@ -204,7 +204,7 @@ func TestDamage(t *testing.T) {
 		s.files[file][n] ^= 4
 		check(fmt.Sprintf("byte %d is damaged", n), "41..50")
 	}
-	s.files[file] = s.files[part.file(chain(1), Span{53, 60, at(60).UnixMicro(), at(60).UnixMicro()})]
+	s.files[file] = s.files[part.file(chain(1), Span{53, 60, at(60).UnixMicro(), at(60).UnixMicro(), 0})]
 	check("another segment", "41..50")
 	delete(s.files, file)
 	check("a missing segment", "none")
@@ -253,7 +253,7 @@ func TestNewestAndPrune(t *testing.T) {
 	put(t, s, second, 1000, 1060, at(1060))
 	put(t, s, second, 1061, 1060, at(1200))
 	c, span, err := part.Newest(ctx, s)
-	if err != nil || c != second || span != (Span{1061, 1060, at(1060).UnixMicro(), at(1200).UnixMicro()}) {
+	if err != nil || c != second || span != (Span{1061, 1060, at(1060).UnixMicro(), at(1200).UnixMicro(), 0}) {
 		t.Errorf("newest %+v, %+v, %v", c, span, err)
 	}
 	prune := func(oldest proto.Decree) int {
@@ -311,7 +311,7 @@ func TestFindBase(t *testing.T) {
 	}{
 		{at(290), 100, nil}, {at(106), 100, nil}, {at(105), 10, nil}, {at(16), 10, nil}, {at(5), 0, objstore.ErrNotFound}, {at(301), 0, ErrNotYet},
 	} {
-		got, err := FindBase(ctx, s, "r", 2, c.until, at(400), func(backup.Table) error { return nil })
+		got, _, err := FindBase(ctx, s, "r", 2, c.until, at(400), func(backup.Table) error { return nil })
 		if !errors.Is(err, c.err) || err == nil && got.Place.ID != at(c.want).UnixMilli() {
 			t.Errorf("until %v: %v, %v", c.until.Sub(noon), got, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"pegasus/engine/format/backup"
@@ -12,14 +13,17 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// ErrNoBase means that a table has no usable backup from before the requested time.
+var ErrNoBase = errors.New("no complete backup")
+
 // FindBase finds the base backup for a point-in-time restore: the newest complete backup from
-// before until. If the archive does not cover every partition exactly from there to until, the
-// error says why. now is the cluster time. A backup that sound reports as incomplete or damaged is
-// skipped, since the archive also continues older backups.
-func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, until, now time.Time, sound func(backup.Table) error) (backup.Table, error) {
+// before until. It also returns the partition count at until. If the archive does not cover every
+// partition exactly from there to until, the error says why. now is the cluster time. A backup that
+// sound reports as incomplete or damaged is skipped, since the archive also continues older backups.
+func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, until, now time.Time, sound func(backup.Table) error) (backup.Table, int32, error) {
 	all, err := backup.List(ctx, s, root)
 	if err != nil {
-		return backup.Table{}, err
+		return backup.Table{}, 0, err
 	}
 	var unsound error // the error of the newest candidate
 	for i := len(all) - 1; i >= 0; i-- {
@@ -40,18 +44,38 @@ func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, u
 					unsound = fmt.Errorf("backup %d cannot be used: %w", t.Place.ID, err)
 				}
 			case err != nil:
-				return t, err
+				return t, 0, err
 			case bases != nil:
-				return t, checkAll(ctx, s, t, bases, until, now)
+				own, err := RootAfter(ctx, s, t)
+				if err != nil {
+					return t, 0, err
+				}
+				count, err := checkAll(ctx, s, own, t.ID, bases, until, now)
+				return t, count, err
 			}
 		}
 	}
-	err = fmt.Errorf("%w: no complete backup of table %d from before %s", objstore.ErrNotFound, appID, until.UTC().Format(time.RFC3339))
 	if unsound != nil {
-		err = fmt.Errorf("%w, and no older one can take its place", unsound)
+		return backup.Table{}, 0, fmt.Errorf("%w, and no older one can take its place: %w", unsound, ErrNoBase)
 	}
-	return backup.Table{}, err
+	return backup.Table{}, 0, fmt.Errorf("%w: %w of table %d from before %s", objstore.ErrNotFound, ErrNoBase, appID, until.UTC().Format(time.RFC3339))
 }
+
+// CheckCopy verifies that the copy of a replacement can be restored to until without a backup, from
+// its first mutation on. It returns the partition count at until. root is the cluster's own.
+func (r *Replacement) CheckCopy(ctx context.Context, s objstore.Store, root string, until, now time.Time) (int32, error) {
+	own, err := r.Copy.Root(ctx, s, root)
+	if err != nil {
+		return 0, err
+	}
+	if r.App.PartitionCount <= 0 {
+		return 0, fmt.Errorf("%s: %w: %d partitions", replacementsFile(own, r.Copy.ID), objstore.ErrCorrupt, r.App.PartitionCount)
+	}
+	return checkAll(ctx, s, own, r.Copy.ID, slices.Repeat([]Base{EmptyBase()}, int(r.App.PartitionCount)), until, now)
+}
+
+// EmptyBase is the state of a partition before its first mutation.
+func EmptyBase() Base { return Base{Time: time.UnixMicro(FromCreation)} }
 
 // basesOf returns the checkpoints of a table, or nil if any of them is not older than until.
 func basesOf(ctx context.Context, s objstore.Store, t backup.Table, until time.Time) ([]Base, error) {
@@ -73,20 +97,18 @@ func basesOf(ctx context.Context, s objstore.Store, t backup.Table, until time.T
 	return bases, nil
 }
 
-// checkAll verifies that the archive continues every partition of a backup up to until. If several
-// cannot be restored to until, the error names times to which all of them can.
-func checkAll(ctx context.Context, s objstore.Store, t backup.Table, bases []Base, until, now time.Time) error {
-	root, err := RootAfter(ctx, s, t)
-	if err != nil {
-		return err
-	}
+// checkAll verifies that the archive continues every partition from its base up to until, and
+// returns the largest partition count at that time. If several partitions cannot be restored to
+// until, the error names times to which all of them can.
+func checkAll(ctx context.Context, s objstore.Store, root string, appID int32, bases []Base, until, now time.Time) (count int32, err error) {
 	var earliest *endError
 	var widest *inexactError
 	for i, base := range bases {
 		var end *endError
 		var inexact *inexactError
-		p := Partition{root, proto.GPID{App: t.ID, Part: int32(i)}}
-		switch _, err := p.plan(ctx, s, base, exclusive(until), now.UnixMicro()); {
+		first := Branch{Partition: Partition{root, proto.GPID{App: appID, Part: int32(i)}}, From: base, Partitions: int32(len(bases))}
+		all, err := branches(ctx, s, first, exclusive(until), now.UnixMicro())
+		switch {
 		case errors.As(err, &inexact):
 			widest = cmp.Or(widest, inexact)
 			widest.From, widest.To = min(widest.From, inexact.From), max(widest.To, inexact.To)
@@ -95,16 +117,37 @@ func checkAll(ctx context.Context, s objstore.Store, t backup.Table, bases []Bas
 				earliest = end
 			}
 		case err != nil:
-			return err
+			return 0, err
+		}
+		for _, b := range all {
+			count = max(count, b.Partitions)
 		}
 	}
 	if widest != nil {
-		return widest
+		return 0, widest
 	}
 	if earliest != nil {
-		return earliest
+		return 0, earliest
 	}
-	return nil
+	return count, nil
+}
+
+// Checkpoints returns the checkpoints that some backups have of a partition, also incomplete ones.
+func Checkpoints(ctx context.Context, s objstore.Store, all []backup.Backup, g proto.GPID) (bases []Base, err error) {
+	for _, b := range all {
+		for _, t := range b.Tables {
+			if t.ID != g.App {
+				continue
+			}
+			switch p, err := backup.Open(ctx, s, t, g.Part); {
+			case err == nil:
+				bases = append(bases, BaseOf(&p.Checkpoint))
+			case !errors.Is(err, objstore.ErrNotFound) && !errors.Is(err, objstore.ErrCorrupt):
+				return nil, err
+			}
+		}
+	}
+	return bases, nil
 }
 
 // BaseOf converts the checkpoint of a backup for Replay.

@@ -20,6 +20,19 @@
 // missing. Segments of a former and a new primary may overlap; a committed decree has the same
 // content in both.
 //
+// # Splits
+//
+// A parent's chain continues across a split. A segment ends with the last decree that both halves
+// share, and from that segment on the names end with -<partitions>, the new count. So the record of
+// a split cannot be missed, and releases that do not know such names find a gap. The child's chain
+// starts with the next decree. A restore replays the parent and then the child; see Branches.
+//
+// # Replacements
+//
+// A merge or layout change fills a new table, which is archived from its first decree. The file
+// R/archive/<appid>.replacements of both tables has the time of the exchange. Later moments are
+// restored from the copy's archive alone, until the copy has a backup; see Successor.
+//
 // # Point in time
 //
 // A table as it was at T consists of the mutations with a timestamp below T. A mutation gets its
@@ -45,10 +58,12 @@
 //
 //	root, err := archive.RootAfter(ctx, store, table)
 //	from := archive.Base{Decree: checkpoint.Decree, Time: time.UnixMilli(checkpoint.Time)}
-//	err = archive.Replay(ctx, store, archive.Partition{Root: root, GPID: source}, from, until, func(m *archive.Mutation) error {
-//		return store.Apply(m.Decree, m.Batch)
-//	})
+//	first := archive.Branch{Partition: archive.Partition{Root: root, GPID: source}, From: from, Partitions: count}
+//	branches, err := archive.Branches(ctx, store, first, until)
+//	for _, b := range branches {
+//		err = archive.Replay(ctx, store, b.Partition, b.From, until, apply)
+//	}
 //
-// Where the restored table has another number of partitions, engine.BatchBuilder.Copy takes out of
-// a batch what belongs to one of them.
+// After a split, or with another number of partitions, engine.BatchBuilder.Copy takes out of a
+// batch the records of one partition.
 package archive

@@ -61,8 +61,7 @@ func RootAfter(ctx context.Context, s objstore.Store, t backup.Table) (string, e
 	if err != nil {
 		return "", err
 	}
-	own, _, err := rootOf(ctx, s, t.Root, t.ID, id.Table)
-	return own, err
+	return TableID{t.ID, id.Table}.Root(ctx, s, t.Root)
 }
 
 // allRoots lists every Root at which a cluster has archives.

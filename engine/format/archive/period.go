@@ -53,7 +53,7 @@ func parsePeriod(name string) (d Period, ok bool) {
 
 // Periods returns the recorded periods of a partition.
 func (p Partition) Periods(ctx context.Context, s objstore.Store) ([]Period, error) {
-	_, periods, err := p.contents(ctx, s)
+	_, periods, err := p.Contents(ctx, s)
 	return periods, err
 }
 

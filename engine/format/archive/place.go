@@ -37,6 +37,10 @@ type Chain struct {
 	First proto.Decree
 }
 
+// FromCreation is the Begun of a chain that starts with the first mutation of its partition: decree
+// 1, or the decree after the split that created the partition.
+const FromCreation = 1
+
 // IsZero reports whether c is the zero Chain.
 func (c Chain) IsZero() bool { return c == Chain{} }
 
@@ -47,9 +51,16 @@ type Span struct {
 	First, Last proto.Decree // Last is First-1 where there is no mutation
 	Time        int64        // of the mutation Last; 0 where it is not known
 	Until       int64        // all later mutations have later timestamps
+	Partitions  int32        // the partition count after Last; 0 before the first split
 }
 
-func (s Span) name() string { return numbers(int64(s.First), int64(s.Last), s.Time, s.Until) }
+func (s Span) name() string {
+	name := numbers(int64(s.First), int64(s.Last), s.Time, s.Until)
+	if s.Partitions > 0 {
+		name += "-" + numbers(int64(s.Partitions))
+	}
+	return name
+}
 
 // hour is the folder of a segment.
 func (s Span) hour() string { return time.UnixMicro(s.Until).UTC().Format(hourLayout) }
@@ -89,8 +100,8 @@ func list(ctx context.Context, s objstore.Store, dir string) ([]objstore.Info, e
 	return found, err
 }
 
-// contents returns the chains of a partition, oldest first, and its periods.
-func (p Partition) contents(ctx context.Context, s objstore.Store) (chains []Chain, periods []Period, err error) {
+// Contents returns the chains of a partition, oldest first, and its periods.
+func (p Partition) Contents(ctx context.Context, s objstore.Store) (chains []Chain, periods []Period, err error) {
 	found, err := list(ctx, s, p.Dir())
 	for _, f := range found {
 		var begun, first int64
@@ -122,9 +133,9 @@ func (p Partition) segments(ctx context.Context, s objstore.Store, c Chain, hour
 	found, err := list(ctx, s, path.Join(p.Dir(), c.name(), hour))
 	var all []Span
 	for _, f := range found {
-		var first, last, at, until int64
-		if !f.Folder && parse(f.Name, &first, &last, &at, &until) {
-			all = append(all, Span{proto.Decree(first), proto.Decree(last), at, until})
+		var first, last, at, until, count int64
+		if !f.Folder && (parse(f.Name, &first, &last, &at, &until) || parse(f.Name, &first, &last, &at, &until, &count)) {
+			all = append(all, Span{proto.Decree(first), proto.Decree(last), at, until, int32(count)})
 		}
 	}
 	slices.SortFunc(all, byFirst)
@@ -141,7 +152,7 @@ func (p Partition) file(c Chain, s Span) string {
 // Newest returns the end of a partition's archive: its newest chain and that chain's last segment.
 // The chain is zero if nothing is archived.
 func (p Partition) Newest(ctx context.Context, s objstore.Store) (Chain, Span, error) {
-	chains, _, err := p.contents(ctx, s)
+	chains, _, err := p.Contents(ctx, s)
 	for ; err == nil && len(chains) > 0; chains = chains[:len(chains)-1] {
 		c := chains[len(chains)-1]
 		var hours []string

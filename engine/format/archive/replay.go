@@ -24,6 +24,8 @@ var (
 	ErrLate = errors.New("the backup is later than that")
 )
 
+var errUnarchived = fmt.Errorf("%w: nothing is archived", ErrInterrupted)
+
 // endError is ErrNotYet with the end of the archive.
 type endError struct {
 	gpid    proto.GPID
@@ -68,10 +70,10 @@ func Check(ctx context.Context, s objstore.Store, p Partition, from Base, until 
 
 // plan finds the segments with the mutations that follow a checkpoint and have a timestamp below
 // end, in order. now is the cluster time, or 0 if it is unknown.
-func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, now int64) ([]located, error) {
-	chains, periods, err := p.contents(ctx, s)
+func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, now int64) (route, error) {
+	chains, periods, err := p.Contents(ctx, s)
 	if err != nil {
-		return nil, err
+		return route{}, err
 	}
 	// Use the chain that was being written at the requested time. A later chain that also continues
 	// the checkpoint is another history, in which the partition was reverted to the backup.
@@ -87,9 +89,9 @@ func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, n
 	}
 	if at < 0 {
 		if len(chains) == 0 {
-			return nil, fmt.Errorf("%w: nothing is archived of partition %v; if the archive was just enabled, retry after its first upload", ErrInterrupted, p.GPID)
+			return route{}, fmt.Errorf("%w of partition %v; if the archive was just enabled, retry after its first upload", errUnarchived, p.GPID)
 		}
-		return nil, fmt.Errorf("%w: that of partition %v begins at %s with decree %d, the backup ends with decree %d: a later one is needed",
+		return route{}, fmt.Errorf("%w: that of partition %v begins at %s with decree %d, the backup ends with decree %d: a later one is needed",
 			ErrInterrupted, p.GPID, micros(chains[0].Begun), chains[0].First, from.Decree)
 	}
 	r, err := p.follow(ctx, s, chains[at], from, end)
@@ -99,18 +101,18 @@ func (p Partition) plan(ctx context.Context, s objstore.Store, from Base, end, n
 	found, reached := r.found, r.reached
 	switch {
 	case err != nil:
-		return nil, err
+		return route{}, err
 	case reached >= end-1 && r.next <= from.Decree:
-		return nil, fmt.Errorf("%w: partition %v had decree %d then, the backup has decree %d", ErrLate, p.GPID, r.next-1, from.Decree)
+		return route{}, fmt.Errorf("%w: partition %v had decree %d then, the backup has decree %d", ErrLate, p.GPID, r.next-1, from.Decree)
 	case end == math.MaxInt64 && at == len(chains)-1 || reached >= end-1:
-		return found, nil
+		return r, nil
 	case later && (len(found) == 0 || found[len(found)-1].Last <= from.Decree): // nothing was written in the gap
-		return found, nil
+		return r, nil
 	case at < len(chains)-1:
-		return nil, fmt.Errorf("%w: nothing is archived of partition %v from %s to %s; a later backup closes the gap",
+		return route{}, fmt.Errorf("%w: nothing is archived of partition %v from %s to %s; a later backup closes the gap",
 			ErrInterrupted, p.GPID, micros(reached), micros(chains[at+1].Begun))
 	}
-	return nil, &endError{p.GPID, reached}
+	return route{}, &endError{p.GPID, reached}
 }
 
 // continues reports whether the checkpoint belongs to the history of the chain. A checkpoint that
@@ -229,10 +231,11 @@ const fetchAhead = 4
 // apply returns; an error of apply ends the replay and is returned as it is. Before the first call
 // Replay knows from the names of the segments that nothing is missing, so that ErrNotYet,
 // ErrInterrupted and ErrLate come before anything was applied. A damaged segment is found when its
-// turn comes, and so is ErrInexact if timestamps go back within the last segment.
+// turn comes, and so is ErrInexact if timestamps go back within the last segment. The
+// mutations of the partition's children are not included; see Branches.
 func Replay(ctx context.Context, s objstore.Store, p Partition, from Base, until time.Time, apply func(*Mutation) error) error {
 	end := exclusive(until)
-	segments, err := p.plan(ctx, s, from, end, 0)
+	r, err := p.plan(ctx, s, from, end, 0)
 	if err != nil {
 		return err
 	}
@@ -241,7 +244,7 @@ func Replay(ctx context.Context, s objstore.Store, p Partition, from Base, until
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	next := from.Decree + 1
-	for fetched := range p.fetch(ctx, s, segments, &readers) {
+	for fetched := range p.fetch(ctx, s, r.found, &readers) {
 		got := <-fetched
 		if got.err != nil {
 			return p.inSegment(got.located, got.err)
