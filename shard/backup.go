@@ -11,6 +11,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/netcore/clustertime"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/archive"
 	"pegasus/shard/internal/copies/backup"
@@ -192,11 +193,20 @@ func (r featureReplica) ArchivePart() archive.Part {
 	if r.env.Tombstones {
 		slack += maxAhead
 	}
+	var replacedAt int64
+	if r.settings.Block.Reads { // a recall ends the block
+		replacedAt = proto.SuccessorOf(r.app.Envs).At
+	}
 	return archive.Part{
 		Position: &r.archived, GPID: r.gpid, Provider: r.settings.Archive, Inherited: r.committed.Inherited(), SplitAt: r.splitAt,
 		Cluster: r.shard.node.cluster.UUID(), Table: cmp.Or(r.assigned.recorded.Table, r.shard.tables[r.gpid.App].Table),
-		Slack: slack,
+		Slack: slack, Partitions: r.partitions(), Initial: r.app.InitPartitionCount, ReplacedAt: replacedAt,
+		Continuous: r.shard.node.cluster.Version() >= clusterversion.ContinuousArchives,
 	}
+}
+
+func (r featureReplica) Unsettled() bool {
+	return r.split.under() && r.split.HasMark() || r.settings.Block.Reads && !r.settings.RawCopy
 }
 
 func (r featureReplica) AnnounceArchived(d proto.Decree) {

@@ -235,7 +235,9 @@ func (c *configured) handleProposal(m *proposal) {
 		// when its grace is over.
 		p.step(&consensus.Event{Kind: consensus.EventHandOver, Node: m.Node})
 	case proto.CTRegisterChild:
-		p.beginSplit()
+		if part := (featureReplica{p}).ArchivePart(); !part.DelaysSplit() { // the leader repeats its order
+			p.beginSplit()
+		}
 	}
 }
 

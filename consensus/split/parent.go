@@ -170,6 +170,9 @@ func (s *Parent) Advance(v View, out *Effects) {
 // Marked records the decree of the proposed mark.
 func (s *Parent) Marked(at proto.Decree) { s.stage, s.at = marking, at }
 
+// HasMark reports whether the mark has been proposed.
+func (s *Parent) HasMark() bool { return s.at > 0 }
+
 // Refused handles the register's refusal of a child. The request may have been sent more than once,
 // and a later copy may still be accepted. So the parent takes a new ballot before it serves all its
 // keys again.

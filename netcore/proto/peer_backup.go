@@ -68,6 +68,8 @@ type ArchiveState struct {
 	GPID  GPID  `thrift:"1"`
 	Begun int64 `thrift:"2"`
 	Until int64 `thrift:"3"`
+	// AfterGap says that a backup which was running at Begun may not be continued.
+	AfterGap bool `thrift:"4,opt"`
 }
 
 // RestoreState is the progress of a replica that is being restored from a backup.

@@ -9,8 +9,13 @@
 //
 // A chain starts with the first mutation after the server learned that the table is archived,
 // however long the first segment takes, or after the last backup if the log still reaches back to
-// it. So archiving and the backup may be enabled in either order. The last segment of a dropped
-// table is written before its log is released.
+// it. So archiving and the backup may be enabled in either order. A primary that did not see
+// archiving being enabled and finds nothing at the provider starts with the oldest mutation in its
+// log; see start.go. The last segment of a dropped table is written before its log is released.
+//
+// A chain continues across a split. While the outcome of a split or of an exchange of tables is
+// open, the partition skips its rounds, so that no segment claims a time at which another partition
+// or table had its keys.
 //
 // When the cluster time steps, or a partition's timestamps are ahead of it, the next round records
 // the times that cannot be restored exactly before it writes any segment; see jumps.go.
@@ -18,7 +23,6 @@ package archive
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"pegasus/consensus/mutlog"
@@ -47,6 +51,11 @@ type Position struct {
 	// is pinned there while marked is set.
 	mark   format.Chain
 	marked bool
+	// enabledHere says that this primary has served while the table was not archived. So no earlier
+	// primary had a mark.
+	enabledHere bool
+	pinBytes    int64        // the limit of pin
+	offered     proto.Decree // the newest decree that a round of this replica has read
 	// ending is not nil while the last mutations of a dropped table are being archived.
 	ending *finalFlush
 
@@ -75,6 +84,8 @@ type state struct {
 	chain format.Chain // zero: not looked up
 	last  format.Span  // the newest segment; Last and Until say how far it goes
 	quiet format.Span  // an empty segment that the next one replaces; zero if there is none
+
+	afterGap bool // the chain may lack mutations that follow a backup which ran when it began
 }
 
 // Until is the moment up to which everything is archived, microseconds since 1970; 0 where this
@@ -83,7 +94,7 @@ func (p *Position) Until() int64 { return p.last.Until }
 
 // State returns the report for the meta servers.
 func (p *Position) State(g proto.GPID) proto.ArchiveState {
-	return proto.ArchiveState{GPID: g, Begun: p.chain.Begun, Until: p.restorable}
+	return proto.ArchiveState{GPID: g, Begun: p.chain.Begun, Until: p.restorable, AfterGap: p.afterGap}
 }
 
 // Lag returns how far the archive is behind, as far as this server knows. It is 0 on a secondary.
@@ -99,6 +110,7 @@ func (p *Position) Lag(now time.Time) time.Duration {
 // the whole log after a server start, and otherwise starts after committed. Hold is called
 // periodically, so that the pin does not retain what other partitions have written meanwhile.
 func (p *Position) Hold(log Log, g proto.GPID, committed proto.Decree, maxBytes int64) {
+	p.pinBytes = maxBytes
 	if p.pin != nil && p.pin.Lost() {
 		p.pin.Release()
 		p.pin = nil
@@ -137,10 +149,15 @@ func (p *Position) Mark(log Log, g proto.GPID, now int64, committed proto.Decree
 	if !inLog(p.mark, log, g, committed) {
 		p.mark = markAt(now, committed)
 	}
-	if p.pin != nil && p.pin.Next() <= p.mark.First {
+	p.pinFrom(log, g, p.mark.First, maxBytes)
+}
+
+// pinFrom extends the pin back to a decree, if the log has it.
+func (p *Position) pinFrom(log Log, g proto.GPID, first proto.Decree, maxBytes int64) {
+	if p.pin != nil && p.pin.Next() <= first {
 		return
 	}
-	if pin, err := log.Pin("archive", g, p.mark.First, maxBytes); err == nil {
+	if pin, err := log.Pin("archive", g, first, maxBytes); err == nil {
 		if p.pin != nil {
 			p.pin.Release()
 		}
@@ -173,12 +190,12 @@ func (p *Position) Forget(log Log, g proto.GPID) {
 	if p.pin != nil {
 		p.pin.Release()
 	}
-	*p = Position{reign: p.reign + 1, mark: p.mark}
+	*p = Position{reign: p.reign + 1, mark: p.mark, enabledHere: p.enabledHere}
 }
 
 // Resign resets the position when the replica stops being primary.
 func (p *Position) Resign() {
-	*p = Position{pin: p.pin, reign: p.reign + 1, ending: p.ending, steps: p.steps}
+	*p = Position{pin: p.pin, reign: p.reign + 1, ending: p.ending, steps: p.steps, offered: p.offered}
 }
 
 // Part is a primary that takes part in a round.
@@ -198,9 +215,14 @@ type Part struct {
 	// Inherited is the newest decree that this server had when it became the primary. No earlier
 	// primary has archived a later one.
 	Inherited proto.Decree
-	// SplitAt is the last mutation that the partition shares with its other half. A chain that
-	// starts earlier has keys that now belong to the other half.
-	SplitAt proto.Decree
+	// SplitAt is the last mutation that the partition shares with its other half. Partitions is its
+	// partition count since then, and Initial that of the table's creation, if it is known.
+	SplitAt             proto.Decree
+	Partitions, Initial int32
+	// Continuous is clusterversion.ContinuousArchives. Without it, a split starts a new chain.
+	Continuous bool
+	// ReplacedAt is when a copy took the table's place, in microseconds, or 0.
+	ReplacedAt int64
 	// Last marks the final round of a dropped table.
 	Last bool
 }
@@ -212,32 +234,6 @@ var errGap = errors.New("the log has lost the next mutations to archive")
 
 // needsBackup ends every message about a gap.
 const needsBackup = "a backup is needed to restore later moments"
-
-// found adopts the end of the archive that the provider has reported.
-func (p *Part) found(log Log, c format.Chain, last format.Span) {
-	first := log.First(p.GPID)
-	if c.IsZero() || c.First <= p.SplitAt || last.Last > p.Inherited || last.Last < p.Committed && (first == 0 || first > last.Last+1) {
-		p.begin(log)
-		if !c.IsZero() && c.First > p.SplitAt {
-			p.trouble = fmt.Sprintf("the archive ends at decree %d and cannot be continued: %s", last.Last, needsBackup)
-		}
-		return
-	}
-	p.state = state{chain: c, last: last}
-	if last.Last < last.First {
-		p.quiet = last
-	}
-}
-
-// begin starts a new chain: at the mark if the log has all later mutations, and otherwise at the
-// next mutation.
-func (p *Part) begin(log Log) {
-	c := format.Chain{Begun: p.Now, First: p.Committed + 1}
-	if p.mark.First > p.SplitAt && inLog(p.mark, log, p.GPID, p.Committed) {
-		c = p.mark
-	}
-	p.state = state{chain: c, last: format.Span{First: c.First, Last: c.First - 1}}
-}
 
 // due reports whether a segment should be written, given the interval between rounds. An idle
 // partition gets an empty segment. Rounds may come a little early.

@@ -40,8 +40,8 @@ func TestFound(t *testing.T) {
 		{"a stale replica was made primary by force", old, 20, 12, 25, 1, false},
 	} {
 		p := Part{Position: &Position{}, Committed: c.committed, Inherited: c.inherited, Now: 5000}
-		p.found(fakeLog{c.first}, c.chain, format.Span{First: 1, Last: c.archived, Until: 4000})
-		want := state{chain: format.Chain{Begun: 5000, First: c.committed + 1}, last: format.Span{First: c.committed + 1, Last: c.committed}}
+		p.found(fakeLog{c.first}, lookup{chain: c.chain, last: format.Span{First: 1, Last: c.archived, Until: 4000}})
+		want := state{chain: format.Chain{Begun: 5000, First: c.committed + 1}, last: format.Span{First: c.committed + 1, Last: c.committed}, afterGap: !c.chain.IsZero()}
 		if c.goesOn {
 			want = state{chain: c.chain, last: format.Span{First: 1, Last: c.archived, Until: 4000}}
 		}
@@ -72,7 +72,7 @@ func TestBeginsAtMark(t *testing.T) {
 		p.Mark(fakeLog{1}, p.GPID, 3456, 7, 0)
 		p.Mark(fakeLog{1}, p.GPID, 4444, 9, 0) // it is there already
 		p.BackedUp(4545, 10)                   // which needs no new one
-		p.found(log, format.Chain{}, format.Span{})
+		p.found(log, lookup{})
 		if p.chain != c.want || p.last.Last != c.want.First-1 || p.LastError() != "" {
 			t.Errorf("%s: %+v", c.name, p.Position)
 		}
@@ -87,7 +87,7 @@ func TestBeginsAtBackup(t *testing.T) {
 		p.BackedUp(3456, 7)
 		p.Forget(fakeLog{first}, p.GPID) // the table is not archived
 		p.Mark(fakeLog{first}, p.GPID, 4444, 12, 0)
-		if p.found(fakeLog{first}, format.Chain{}, format.Span{}); p.chain != want {
+		if p.found(fakeLog{first}, lookup{}); p.chain != want {
 			t.Errorf("the log begins with %d: %+v, want %+v", first, p.chain, want)
 		}
 	}
@@ -96,7 +96,7 @@ func TestBeginsAtBackup(t *testing.T) {
 // An archive that cannot be continued, as after a recall, is reported.
 func TestGapIsTold(t *testing.T) {
 	p := Part{Position: &Position{}, Committed: 15, Inherited: 15, Now: 5000}
-	if p.found(fakeLog{0}, format.Chain{Begun: 100, First: 1}, format.Span{First: 1, Last: 10}); !strings.Contains(p.NewError(), "ends at decree 10") {
+	if p.found(fakeLog{0}, lookup{chain: format.Chain{Begun: 100, First: 1}, last: format.Span{First: 1, Last: 10}}); !strings.Contains(p.NewError(), "ends at decree 10") {
 		t.Errorf("%+v", p.Position)
 	}
 }

@@ -64,6 +64,9 @@ type Replica interface {
 	Promise(until int64)
 	Retract()
 	Duplicated() bool // its log is sent to other clusters
+	// Unsettled reports whether a child or a replacing table may have taken over keys, without this
+	// replica knowing it yet.
+	Unsettled() bool
 }
 
 // Archiver schedules the rounds of a shard. It belongs to the loop.
@@ -133,6 +136,9 @@ func (a *Archiver) startRound() {
 	a.Host.Upload(round.Run, func() { a.endRound(round) })
 }
 
+// settleRetry is how soon a round follows one that an unsettled replica has skipped.
+const settleRetry = 2 * time.Second
+
 // partOf updates the pin of a replica. ok reports whether the replica takes part in the round.
 func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 	p := r.Archive()
@@ -143,7 +149,11 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 		}
 		part = r.ArchivePart()
 		part.Last, part.Wall = true, a.Host.Wall().Micros
-		part.Now, part.Committed = p.End(r.CompleteUntil(), r.Committed())
+		now := r.CompleteUntil()
+		if part.ReplacedAt != 0 {
+			now = part.ReplacedAt // later moments belong to the copy
+		}
+		part.Now, part.Committed = p.End(now, r.Committed())
 		return part, true
 	case r.ArchiveProvider() == "":
 		if !r.Duplicated() { // other readers need the retained log too
@@ -160,6 +170,10 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 	if !r.Leased() || !r.CaughtUp() {
 		return part, false
 	}
+	if r.Unsettled() {
+		a.NextAt = min(a.NextAt, a.Host.Now()+int64(settleRetry))
+		return part, false
+	}
 	part = r.ArchivePart()
 	part.Wall = a.Host.Wall().Micros
 	r.Promise(part.owed())
@@ -167,16 +181,21 @@ func (a *Archiver) partOf(r Replica) (part Part, ok bool) {
 	return part, true
 }
 
-// markAll starts the archives of newly archived tables at the current decree, and releases the
-// archives that have ended.
+// markAll starts the archives of newly archived tables at the current decree, pins their logs on
+// all members, and releases the archives that have ended.
 func (a *Archiver) markAll() {
 	for r := range a.Host.Replicas() {
-		if p := r.Archive(); p.Leaving() {
+		switch p := r.Archive(); {
+		case p.Leaving():
 			a.leave(r)
-		} else if r.ArchiveProvider() != "" && !p.Marked() && r.Writable() {
+		case r.ArchiveProvider() == "":
+			p.enabledHere = r.Writable()
+		case !p.Marked() && r.Writable():
 			if a.Mark(r); p.Marked() {
 				a.NextAt = 0
 			}
+		case p.pin == nil && r.Open():
+			p.Hold(a.Host.Log(), r.GPID(), r.Committed(), a.Host.PinBytes())
 		}
 	}
 }

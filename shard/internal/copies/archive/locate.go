@@ -22,6 +22,7 @@ func (r *Round) locate() {
 		id       int32
 	}
 	clusterRoots, tableRoots := map[string]func() (string, error){}, map[table]func() (string, error){}
+	backups := map[string]func() ([]backup.Backup, error){}
 	for _, w := range r.parts {
 		if w.err != nil {
 			continue
@@ -29,7 +30,16 @@ func (r *Round) locate() {
 		p := &w.part
 		if clusterRoots[p.Provider] == nil {
 			clusterRoots[p.Provider] = sync.OnceValues(func() (string, error) { return backup.OwnRoot(w.ctx, w.store, r.root, p.Cluster) })
+			clusterRoot := clusterRoots[p.Provider]
+			backups[p.Provider] = sync.OnceValues(func() ([]backup.Backup, error) {
+				root, err := clusterRoot()
+				if err != nil {
+					return nil, err
+				}
+				return backup.List(w.ctx, w.store, root)
+			})
 		}
+		w.backups = backups[p.Provider]
 		clusterRoot, key := clusterRoots[p.Provider], table{p.Provider, p.GPID.App}
 		if tableRoots[key] == nil {
 			tableRoots[key] = sync.OnceValues(func() (string, error) {

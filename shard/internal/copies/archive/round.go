@@ -12,6 +12,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/engine"
 	format "pegasus/engine/format/archive"
+	"pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 )
@@ -34,9 +35,11 @@ type Round struct {
 type partitionRound struct {
 	part    Part
 	reign   int
-	from    state // the state when the round began, or else the one looked up at the provider
+	from    state // the state when the round began
 	look    bool
-	ctx     context.Context // ends early when the provider does not respond
+	found   lookup
+	backups func() ([]backup.Backup, error) // lists the cluster's backups at the provider, once per round
+	ctx     context.Context                 // ends early when the provider does not respond
 	store   objstore.Store
 	at      format.Partition
 	builder *format.Builder
@@ -63,9 +66,13 @@ func Begin(log Log, o *objstore.Backups, parts []Part) *Round {
 			if p.since == 0 {
 				p.since = p.Now
 			}
+			if d := p.oldestUsable(log); d > 0 {
+				wanted = append(wanted, mutlog.Wanted{GPID: p.GPID, Range: mutlog.Range{First: d, Last: d}})
+			}
 		case !p.due(o.ArchiveEvery) && !w.revise:
 			continue
 		case p.last.Last < p.Committed:
+			p.offered = p.Committed
 			wanted = append(wanted, mutlog.Wanted{GPID: p.GPID, Range: mutlog.Range{First: p.last.Last + 1, Last: p.Committed}})
 		}
 		r.parts = append(r.parts, w)
@@ -83,7 +90,7 @@ func Begin(log Log, o *objstore.Backups, parts []Part) *Round {
 func (r *Round) Run(ctx context.Context) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	of := make(map[proto.GPID]*partitionRound, len(r.parts))
+	of, looking := make(map[proto.GPID]*partitionRound, len(r.parts)), map[proto.GPID]*partitionRound{}
 	while := map[string]context.Context{}
 	for _, w := range r.parts {
 		name := w.part.Provider
@@ -102,21 +109,15 @@ func (r *Round) Run(ctx context.Context) {
 			continue
 		}
 		if w.look {
-			r.do(func() {
-				chain, last, err := w.at.Newest(w.ctx, w.store)
-				w.from.chain, w.from.last = chain, last
-				if err == nil {
-					w.periods, err = w.at.Periods(w.ctx, w.store)
-				}
-				w.fail(err)
-			})
+			looking[w.part.GPID] = w
+			r.do(func() { w.fail(w.lookUp()) })
 			continue
 		}
 		of[w.part.GPID] = w
 		w.begin(w.from.last)
 	}
 	if r.reader != nil {
-		r.read(ctx, of)
+		r.read(ctx, of, looking)
 	}
 	for _, w := range of {
 		if len(w.timing.steps) > 0 && w.builder.Last >= w.builder.First {
@@ -133,6 +134,24 @@ func (r *Round) Run(ctx context.Context) {
 		}
 	}
 	r.writing.Wait()
+}
+
+// lookUp finds the end of the partition's archive.
+func (w *partitionRound) lookUp() (err error) {
+	l := &w.found
+	if l.chain, l.last, err = w.at.Newest(w.ctx, w.store); err != nil {
+		return err
+	}
+	chains, periods, err := w.at.Contents(w.ctx, w.store)
+	w.periods, l.afterGap = periods, len(chains) > 1
+	if err != nil || !l.chain.IsZero() || !w.part.Continuous {
+		return err
+	}
+	all, err := w.backups()
+	if err == nil {
+		l.checkpoints, err = format.Checkpoints(w.ctx, w.store, all, w.part.GPID)
+	}
+	return err
 }
 
 // revisePeriods records the times that cannot be restored. It reads them from the provider, since
@@ -200,6 +219,7 @@ func whileResponding(ctx context.Context, provider string) context.Context {
 func (w *partitionRound) begin(behind format.Span) {
 	w.builder = new(format.Builder)
 	w.builder.Begin(behind.Last+1, behind.Time)
+	w.builder.Partitions = w.part.partitionsAfter(behind.Last, behind.Partitions)
 }
 
 // withoutReceipts returns the records of a batch, in b if they have to be copied. Receipts hold the
@@ -213,12 +233,16 @@ func withoutReceipts(b *engine.BatchBuilder, batch []byte) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// read distributes the log to the partitions' segments, and uploads those that are large enough.
-func (r *Round) read(ctx context.Context, of map[proto.GPID]*partitionRound) {
+// read distributes the log to the partitions' segments, and uploads those that are large enough
+// or end with a split. The partitions that are being looked up get the time of their oldest record.
+func (r *Round) read(ctx context.Context, of, looking map[proto.GPID]*partitionRound) {
 	held := 0
 	var records engine.BatchBuilder
 	for ctx.Err() == nil && r.reader.Next() {
 		rec := r.reader.Record()
+		if w := looking[rec.GPID]; w != nil && w.from.chain.IsZero() {
+			w.found.oldest = markAt(rec.Timestamp-1, rec.Decree-1)
+		}
 		w := of[rec.GPID]
 		if w == nil {
 			continue // its provider is unavailable
@@ -237,7 +261,8 @@ func (r *Round) read(ctx context.Context, of map[proto.GPID]*partitionRound) {
 		}
 		w.builder.Add(&format.Mutation{Ballot: rec.Ballot, Decree: rec.Decree, Timestamp: rec.Timestamp, Batch: batch})
 		held += w.builder.Len()
-		if w.builder.Len() < format.SegmentSize {
+		w.builder.Partitions = w.part.partitionsAfter(rec.Decree, w.builder.Partitions)
+		if w.builder.Len() < format.SegmentSize && rec.Decree != w.part.SplitAt {
 			if held < memory {
 				continue
 			}
@@ -337,7 +362,7 @@ func (w *partitionRound) end(log Log) {
 	case w.look:
 		p.root, p.periods = w.at.Root, w.periods
 		p.dropSteps(func(s step) bool { return s.recordedIn(w.periods) })
-		p.found(log, w.from.chain, w.from.last)
+		p.found(log, w.found)
 		return
 	case w.revise:
 		p.periods, p.revising = w.periods, false

@@ -48,7 +48,7 @@ func (r *restore) copyRecords(ctx context.Context, from *rocks.ReadOnly, q int32
 		}
 		b.Reset()
 		rows.Each(func(key, value []byte) bool {
-			if !r.wants(key, q) {
+			if !r.wants(key, q, r.Source.had(r.Partitions)) {
 				return true
 			}
 			var v engine.Value
@@ -79,10 +79,10 @@ func (r *restore) copyRecords(ctx context.Context, from *rocks.ReadOnly, q int32
 // and keeps its decrees.
 func (r *restore) same() bool { return r.Source.had(r.Partitions) == r.Partitions }
 
-// wants reports whether a record of backup partition q belongs to the replica.
-func (r *restore) wants(key []byte, q int32) bool {
+// wants reports whether a record of source partition q of count belongs to the replica.
+func (r *restore) wants(key []byte, q, count int32) bool {
 	hash, ok := engine.KeyHash(key)
-	return ok && hash%uint64(r.Source.had(r.Partitions)) == uint64(q) && hash%uint64(r.Partitions) == uint64(r.GPID.Part)
+	return ok && hash%uint64(count) == uint64(q) && hash%uint64(r.Partitions) == uint64(r.GPID.Part)
 }
 
 // apply writes to a store, waiting out write stalls.
@@ -98,10 +98,26 @@ func apply(to *rocks.Store, d proto.Decree, batches ...[]byte) error {
 	}
 }
 
-// replay applies the archived mutations of a partition from its backup to the requested time. It
-// may be retried.
+// archived returns the archive of a source partition.
+func (r *restore) archived(ctx context.Context, store objstore.Store, q int32) (p archive.Partition, err error) {
+	if c := r.Source.Copy; c.ID != 0 {
+		p.GPID = proto.GPID{App: c.ID, Part: q}
+		p.Root, err = c.Root(ctx, store, r.Source.Table.Root)
+	} else {
+		p.GPID = proto.GPID{App: r.Source.Table.ID, Part: q}
+		p.Root, err = archive.RootAfter(ctx, store, r.Source.Table)
+	}
+	return p, err
+}
+
+// replay applies the archived mutations of a partition and of its children, from its backup to the
+// requested time. It may be retried.
 func (r *restore) replay(ctx context.Context, store objstore.Store, q int32) error {
-	root, err := archive.RootAfter(ctx, store, r.Source.Table)
+	at, err := r.archived(ctx, store, q)
+	if err != nil {
+		return err
+	}
+	branches, err := archive.Branches(ctx, store, archive.Branch{Partition: at, From: *r.base, Partitions: r.Source.had(r.Partitions)}, r.Source.Until)
 	if err != nil {
 		return err
 	}
@@ -112,23 +128,30 @@ func (r *restore) replay(ctx context.Context, store objstore.Store, q int32) err
 		return err
 	}
 	defer to.Close() // it was flushed, or is opened again
-	at := archive.Partition{Root: root, GPID: proto.GPID{App: r.Source.Table.ID, Part: q}}
 	var b engine.BatchBuilder
-	err = archive.Replay(ctx, store, at, *r.base, r.Source.Until, func(m *archive.Mutation) error {
-		if r.same() {
-			if m.Decree <= to.AppliedDecree() {
-				return nil // by an earlier attempt
-			}
-			return apply(to, m.Decree, m.Batch)
+	for _, branch := range branches {
+		part := branch.GPID.Part
+		if !overlap(part, branch.Partitions, r.GPID.Part, r.Partitions) {
+			continue
 		}
-		b.Reset()
-		if err := b.Copy(m.Batch, func(key []byte) bool { return r.wants(key, q) }); err != nil {
+		err := archive.Replay(ctx, store, branch.Partition, branch.From, r.Source.Until, func(m *archive.Mutation) error {
+			if r.same() && len(branches) == 1 {
+				if m.Decree <= to.AppliedDecree() {
+					return nil // by an earlier attempt
+				}
+				return apply(to, m.Decree, m.Batch)
+			}
+			b.Reset()
+			count := branch.PartitionsAt(m.Decree)
+			if err := b.Copy(m.Batch, func(key []byte) bool { return r.wants(key, part, count) }); err != nil {
+				return err
+			}
+			return apply(to, to.AppliedDecree()+1, b.Bytes())
+		})
+		if err != nil {
 			return err
 		}
-		return apply(to, to.AppliedDecree()+1, b.Bytes())
-	})
-	if err == nil {
-		_, err = to.Flush()
 	}
+	_, err = to.Flush()
 	return err
 }

@@ -227,6 +227,10 @@ func isDataError(err error) bool {
 
 // take loads one partition of the backup into the store, followed by its archived mutations.
 func (r *restore) take(ctx context.Context, store objstore.Store, q int32) error {
+	if r.Source.Copy.ID != 0 {
+		base := archive.EmptyBase()
+		r.base = &base
+	}
 	if r.base == nil {
 		p, err := r.fetch(ctx, store, q, r.files)
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"pegasus/engine/format/archive"
 	format "pegasus/engine/format/backup"
 )
 
@@ -21,6 +22,7 @@ const (
 	envSkipBad    = "restore.skip_bad_partition"
 	envPartitions = "restore.partition_count" // of the backup; absent: as many as the new table has
 	envTime       = "restore.time"            // microseconds since 1970; absent: when the backup was made
+	envCopy       = "restore.copy"            // ID/UUID; see Source.Copy
 )
 
 // Source says where the records of a new table come from.
@@ -31,6 +33,9 @@ type Source struct {
 	SkipBad    bool  // skip missing or damaged partitions of the backup
 	// Until is the point in time to restore from the archive. Zero means the time of the backup.
 	Until time.Time
+	// Copy is a table that replaced Table before Until, or zero. Its archive has all its records, so
+	// the backup is not read, and Partitions is the count of its creation.
+	Copy archive.TableID
 }
 
 // SourceOf reads the envs of a table. It returns nil for one that is not restored.
@@ -71,25 +76,35 @@ func SourceOf(envs map[string]string) (*Source, error) {
 		}
 		s.Until = time.UnixMicro(us)
 	}
+	if text := envs[envCopy]; text != "" {
+		if s.Copy, err = archive.ParseTableID(text); err != nil {
+			return nil, fmt.Errorf("env %s is %q: %w", envCopy, text, err)
+		}
+	}
 	place := format.Place{Root: format.Root(envs[envPath], envs[envRoot]), Policy: envs[envPolicy], ID: id}
 	s.Table = format.Table{Place: place, Name: envs[envAppName], ID: int32(app)}
 	return s, nil
 }
 
 // of returns the partitions of the backup that can hold records of partition index of a table with
-// that many partitions. A record's partition is its hash modulo the partition count, so the two
-// indexes agree modulo any common divisor of the two counts.
-func (s *Source) of(index, partitions int32) []int32 {
+// that many partitions.
+func (s *Source) of(index, partitions int32) (all []int32) {
 	had := s.had(partitions)
-	a, b := had, partitions
-	for b != 0 {
-		a, b = b, a%b
-	}
-	var all []int32
-	for q := index % a; q < had; q += a {
-		all = append(all, q)
+	for q := range had {
+		if overlap(q, had, index, partitions) {
+			all = append(all, q)
+		}
 	}
 	return all
+}
+
+// overlap reports whether partition i of m and partition j of n can have common keys. A record's
+// partition is its hash modulo the count, so the indexes must agree modulo any common divisor.
+func overlap(i, m, j, n int32) bool {
+	for n != 0 {
+		m, n = n, m%n
+	}
+	return i%m == j%m
 }
 
 // had is the number of partitions in the backup.
