@@ -12,6 +12,7 @@ import (
 func init() {
 	ownReads(func(c *Core, _ *backup.ListRequest) *AdminResponse { return &AdminResponse{Backups: c.backups.List()} })
 	ownProposes(judgedBy((*Core).Backups, (*backup.Controller).RemoveBackup))
+	reportsProblems(func(c *Core, _ Now) []proto.Problem { return c.backups.Gaps() })
 	ownWrites(decidedBy((*Core).Backups, (*backup.Controller).ListRemote)).reads = true
 	writes(proto.CodeCMStartBackupApp, func(r *proto.StartBackupAppRequest) subjects { return numbered(r.AppID) },
 		decidedBy((*Core).Backups, (*backup.Controller).StartBackupApp), func(a *proto.StartBackupAppResponse, o outcome) {

@@ -154,5 +154,16 @@ func (c *Controller) restoreRequirements(r *proto.RestoreRequest) []Requirement 
 		}
 		source = c.State().AccessTo(backups[i].NameOf(r.AppID))
 	}
-	return []Requirement{{proto.OnTable(proto.RightControl), source, fmt.Sprintf("the backup is of table %d", r.AppID)}}
+	needs := []Requirement{{proto.OnTable(proto.RightControl), source, fmt.Sprintf("the backup is of table %d", r.AppID)}}
+	for a := c.State().App(r.AppID); a != nil && r.More != nil; {
+		next := proto.SuccessorOf(a.Info.Envs)
+		if next.ID == 0 || r.More.Time <= next.At {
+			break
+		}
+		if a = c.State().App(next.ID); a == nil {
+			return clusterControl("the table that replaced it has expired")
+		}
+		needs = append(needs, Requirement{proto.OnTable(proto.RightControl), c.State().AccessToID(next.ID), fmt.Sprintf("table %d had replaced it by then", next.ID)})
+	}
+	return needs
 }

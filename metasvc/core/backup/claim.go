@@ -34,6 +34,26 @@ type ClaimArchives struct {
 	Provider, Root string
 	Claimant       Claimant
 	Tables         map[int32]proto.TableUUID
+	Replacements   []Replacement // that brought some of Tables into service
+}
+
+// Replacement is the exchange of an archived table for its copy.
+type Replacement struct {
+	Original               int32
+	OriginalUUID, CopyUUID proto.TableUUID
+	Copy                   proto.AppInfo
+	At                     int64 // unix microseconds
+}
+
+// replacementOf returns the exchange that brought a table into service, while the original is known.
+func (c *Controller) replacementOf(a *state.App) (r Replacement, ok bool) {
+	ids := proto.PredecessorsOf(a.Info.Envs)
+	if len(ids) == 0 || c.State().App(ids[0]) == nil {
+		return r, false
+	}
+	next := proto.SuccessorOf(c.State().App(ids[0]).Info.Envs)
+	r = Replacement{ids[0], c.State().TableUUID(ids[0]), c.State().TableUUID(a.Info.AppID), describe(a), next.At}
+	return r, next.ID == a.Info.AppID
 }
 
 // archiveClaims tracks the claims of a leader. The zero value is ready for use.
@@ -45,6 +65,7 @@ type archiveClaims struct {
 type archiveAt struct {
 	provider string
 	table    proto.TableUUID
+	replaces bool // so that an exchange is recorded at once
 }
 
 // run claims the folders of newly archived tables, and repeats the claims that are due.
@@ -55,7 +76,7 @@ func (k *archiveClaims) run(c *Controller, now control.Now, out *control.Effects
 	due, wanted := map[archiveAt]int64{}, map[string]map[int32]proto.TableUUID{}
 	c.Visit(len(c.State().Tables()))
 	for _, a := range c.State().Tables() {
-		at := archiveAt{a.Info.Envs[EnvArchive], c.State().TableUUID(a.Info.AppID)}
+		at := archiveAt{a.Info.Envs[EnvArchive], c.State().TableUUID(a.Info.AppID), a.Info.Envs[proto.EnvPredecessors] != ""}
 		// The last writes of a table are archived after it was dropped.
 		ended := !a.Available() && !now.Unconfirmed && now.Unix-a.Info.DropSecond > int64(archiveLimit.Seconds())
 		if !c.HasProvider(at.provider) || ended {
@@ -77,6 +98,11 @@ func (k *archiveClaims) run(c *Controller, now control.Now, out *control.Effects
 		}
 		root := c.opt.Root
 		do := &ClaimArchives{Provider: provider, Root: root, Claimant: c.claimant(provider, root), Tables: wanted[provider]}
+		for _, id := range slices.Sorted(maps.Keys(do.Tables)) {
+			if r, ok := c.replacementOf(c.State().App(id)); ok {
+				do.Replacements = append(do.Replacements, r)
+			}
+		}
 		k.errands[provider] = c.StartTask(do, out)
 	}
 }

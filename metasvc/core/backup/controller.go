@@ -28,6 +28,8 @@ type Controller struct {
 	claims        archiveClaims
 	restores      map[proto.GPID]restoring
 	archives      map[proto.GPID]proto.ArchiveState // the latest report of each primary
+	coverage      map[int32]*coverage               // by archived table
+	coveragePace  control.Pace
 }
 
 // New returns a controller. It continues the backup IDs of previous, which may be nil.
@@ -43,11 +45,12 @@ func New(l control.Leader, opt *Options, minReplicas, maxReplicas int32, settle 
 	return c
 }
 
-// Housekeeping starts the backups that are due, deletes expired ones and claims archive folders.
+// Housekeeping starts the backups that are due, deletes expired ones and looks after archives.
 func (c *Controller) Housekeeping(now control.Now, out *control.Effects) {
 	c.runPolicies(now, out)
 	c.removeBackups(now, out)
 	c.claims.run(c, now, out)
+	c.watchArchives(now, out)
 }
 
 // JobChanged has the orders of a paused or resumed backup sent again at once.

@@ -19,6 +19,7 @@ func (c *Controller) ViewBackup(b *state.Backup) proto.BackupView {
 	v := proto.BackupView{
 		ID: b.ID, Status: backupStatusNames[b.Status], Provider: b.Provider, Root: b.Root, Policy: b.Policy, Tables: []string{},
 		TableIDs: []int32{}, Cluster: b.Cluster, Incremental: b.Incremental, Bytes: b.Bytes, Ended: b.Ended, Reason: b.Reason,
+		AfterGap: b.AfterGap,
 	}
 	for _, t := range b.Tables {
 		v.Tables, v.TableIDs = append(v.Tables, t.Name), append(v.TableIDs, t.ID)

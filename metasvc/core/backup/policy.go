@@ -281,6 +281,9 @@ func (c *Controller) runPolicies(now control.Now, out *control.Effects) {
 	}
 	wall := time.UnixMilli(now.UnixMilli())
 	protected := func(id int64) bool { return !now.Deletable(id, c.settle) }
+	if old := slices.DeleteFunc(c.expiredGapBackups(), protected); len(old) > 0 {
+		c.Propose(&state.ForgetBackups{Removing: old}, out)
+	}
 	for _, p := range c.State().Policies() {
 		if old := slices.DeleteFunc(c.State().Superseded(p, now.Unix), protected); len(old) > 0 {
 			c.Propose(&state.ForgetBackups{Removing: old}, out)

@@ -85,7 +85,7 @@ func (c *Controller) backingUp(policy string, apps []*state.App) *state.App {
 			return a
 		}
 		for _, task := range c.Tasks() {
-			if d, ok := task.(*DescribeTables); ok && d.Backup.Policy == policy && d.Backup.Has(a.Info.AppID) {
+			if d, ok := task.(*DescribeTables); ok && d.Backup.Policy == policy && !d.Backup.AfterGap && d.Backup.Has(a.Info.AppID) {
 				return a
 			}
 		}
@@ -133,6 +133,10 @@ func (c *Controller) Described(now control.Now, do *DescribeTables, e control.Ta
 	switch {
 	case do.Backup.Policy != "":
 		c.policyFailed(now, do.Backup.Policy, e.Hint)
+	case do.Backup.AfterGap:
+		if v := c.coverage[do.Backup.Tables[0].ID]; v != nil {
+			v.trouble = e.Hint
+		}
 	case apache:
 		hint = fmt.Sprintf("Backup failed: could not backup metadata for app %d.", do.Backup.Tables[0].ID)
 	}

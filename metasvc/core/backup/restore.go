@@ -30,6 +30,8 @@ const (
 	// and the point in time in Unix microseconds.
 	envRestoreCount = state.EnvRestore + "partition_count"
 	envRestoreTime  = state.EnvRestore + "time"
+	// envRestoreCopy is control.TaskResult.Copy.
+	envRestoreCopy = state.EnvRestore + "copy"
 )
 
 // StartRestore validates RPC_CM_START_RESTORE as far as possible without the provider.
@@ -48,7 +50,7 @@ func (c *Controller) StartRestore(_ control.Now, r *proto.RestoreRequest) contro
 		return control.Reject(proto.ErrInvalidParameters, "%s", c.UnknownProvider(r.BackupProviderName))
 	default:
 		do := &FindTable{Request: *r, Claimant: c.claimant(r.BackupProviderName, r.ClusterName)}
-		if a := c.State().App(r.AppID); a != nil && !a.Available() {
+		if a := c.State().App(r.AppID); a != nil && !a.Available() && a.Info.Envs[proto.EnvSuccessor] == "" {
 			do.Dropped = a.Info.DropSecond
 		}
 		return control.Decision{Task: do}
@@ -66,19 +68,19 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 	if r.More != nil {
 		more = *r.More
 	}
-	count := e.App.PartitionCount
-	if more.PartitionCount > 0 {
-		count = more.PartitionCount
+	if more.PartitionCount <= 0 {
+		more.PartitionCount = cmp.Or(e.Partitions, e.App.PartitionCount)
 	}
+	count := more.PartitionCount
 	lacks := c.LacksFiles(int(count) * int(e.App.MaxReplicaCount))
 	switch {
 	case e.Err != proto.ErrOK:
 		return control.Refuse(e.Err, "%s", e.Hint)
 	case c.State().AppByName(name) != nil:
 		return control.Refuse(proto.ErrInvalidParameters, "a table named %s exists; choose another name for the restored one", name)
-	case e.App.AppID != r.AppID, e.App.AppName != r.AppName && r.More == nil: // Apache Pegasus policies keep a renamed table's old name
+	case e.App.AppID != r.AppID && !e.Replaced, e.App.AppName != r.AppName && r.More == nil: // Apache Pegasus policies keep a renamed table's old name
 		return control.Refuse(proto.ErrInvalidParameters, "the backup is of table %s (%d), not of %s (%d)", e.App.AppName, e.App.AppID, r.AppName, r.AppID)
-	case name != e.App.AppName && name != e.Name && control.CheckNewName(name) != "":
+	case name != e.App.AppName && name != e.Name && !(e.Replaced && name == r.AppName) && control.CheckNewName(name) != "":
 		return control.Refuse(proto.ErrInvalidParameters, "%s", control.CheckNewName(name))
 	case count <= 0 || count > state.MaxAppPartitions || len(name) > state.MaxNameLen:
 		return control.Refuse(proto.ErrInvalidParameters, "a table of %d partitions", count)
@@ -97,7 +99,7 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 			Envs: restoreEnvs(r, &more, e),
 		}},
 	}}
-	if users := c.allowedUsers(r, &e.App); users != "" {
+	if users := c.allowedUsers(&e.App); users != "" {
 		cmd.Create.Request.Options.Envs[access.AllowedEnv] = users
 	}
 	if count != e.App.PartitionCount {
@@ -108,8 +110,8 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 
 // allowedUsers is the access list of a restored table, which must not be open to more users than
 // its source: the current list of that table if it has one, otherwise the one in the backup.
-func (c *Controller) allowedUsers(r *proto.RestoreRequest, backedUp *proto.AppInfo) string {
-	if a := c.State().App(r.AppID); a != nil && a.Info.CreateSecond == backedUp.CreateSecond && a.Info.Envs[access.AllowedEnv] != "" {
+func (c *Controller) allowedUsers(backedUp *proto.AppInfo) string {
+	if a := c.State().App(backedUp.AppID); a != nil && a.Info.CreateSecond == backedUp.CreateSecond && a.Info.Envs[access.AllowedEnv] != "" {
 		return a.Info.Envs[access.AllowedEnv]
 	}
 	return backedUp.Envs[access.AllowedEnv]
@@ -138,6 +140,11 @@ func restoreEnvs(r *proto.RestoreRequest, more *proto.RestoreMore, e control.Tas
 	envs[envRestoreProvider], envs[envRestoreCluster] = r.BackupProviderName, cmp.Or(e.Root, r.ClusterName)
 	envs[envRestorePolicy], envs[state.EnvRestoreAppName] = e.Policy, cmp.Or(e.Name, r.AppName)
 	envs[envRestoreAppID], envs[state.EnvRestoreBackup] = strconv.Itoa(int(r.AppID)), strconv.FormatInt(e.Backup, 10)
+	if e.Copy != "" {
+		envs[envRestoreCopy] = e.Copy
+	} else if e.Replaced {
+		envs[envRestoreAppID] = strconv.Itoa(int(e.App.AppID))
+	}
 	if r.SkipBadPartition {
 		envs[envRestoreSkip] = "true"
 	}

@@ -103,6 +103,12 @@ type TaskResult struct {
 	// Root is the folder that DescribeTables has claimed, or the ClusterName at which FindTable
 	// found the backup. Name is the name of the table there.
 	Root, Name string
+	// These are results of FindTable for a point in time. Partitions is the partition count then.
+	// Replaced says that App describes a table which had replaced the requested one. If that table has
+	// no backup, Copy identifies its archive.
+	Partitions int32
+	Replaced   bool
+	Copy       string
 	Moves      []balance.Move // PlanMoves
 	// Digests are those of the file lists that FindLoad has read, by partition.
 	Digests []int64

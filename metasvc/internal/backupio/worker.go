@@ -48,6 +48,16 @@ func (e *Worker) claimArchives(d *backupctl.ClaimArchives) error {
 			return err
 		}
 	}
+	for _, r := range d.Replacements {
+		recorded := archive.Replacement{
+			Original: archive.TableID{ID: r.Original, UUID: r.OriginalUUID}, Copy: archive.TableID{ID: r.Copy.AppID, UUID: r.CopyUUID},
+			At: r.At, App: r.Copy,
+		}
+		recorded.App.PartitionCount = r.Copy.InitPartitionCount
+		if err := recorded.Record(e.Ctx, store, root); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -204,25 +214,16 @@ func (e *Worker) Remove(d *backupctl.RemoveBackup) error {
 	return e.prune(store, &d.Backup)
 }
 
-// prune removes the archived log from before each table's oldest remaining backup. The log of a
-// table with a backup from the future stays, because the age of that backup is unknown.
+// prune removes the archived log from before each table's oldest remaining backup.
 func (e *Worker) prune(store objstore.Store, gone *state.Backup) error {
 	left, err := backup.List(e.Ctx, store, gone.Root)
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		return err
 	}
-	now := e.Now().UnixMilli()
+	now := e.Now()
+	inFuture := func(id int64) bool { return state.InFuture(id, now.UnixMilli()) }
 	for _, t := range gone.Tables {
-		oldest, newest := now, now
-		for _, b := range left {
-			if slices.ContainsFunc(b.Tables, func(have backup.Table) bool { return have.ID == t.ID }) {
-				oldest, newest = min(oldest, b.ID), max(newest, b.ID)
-			}
-		}
-		if state.InFuture(newest, now) {
-			continue
-		}
-		if err := archive.Prune(e.Ctx, store, gone.Root, t.ID, time.UnixMilli(oldest)); err != nil {
+		if err := archive.PruneAfterRemoval(e.Ctx, store, gone.Root, t.ID, left, now, inFuture); err != nil {
 			return err
 		}
 	}
@@ -276,7 +277,7 @@ func (e *Worker) Find(d *backupctl.FindTable) (out core.TaskDone, err error) {
 	}
 	t := backup.Table{Place: backup.Place{Root: history.Root, Policy: r.PolicyName, ID: r.TimeStamp}, Name: r.AppName, ID: r.AppID}
 	if r.More != nil && r.More.Time != 0 {
-		if t, err = e.base(store, t, time.UnixMicro(r.More.Time)); err != nil {
+		if t, err = e.base(store, t, time.UnixMicro(r.More.Time), &out); err != nil || out.Copy != "" {
 			return out, explainArchiveEnd(err, d.Dropped, isOwn(history, d.Claimant))
 		}
 	} else if r.TimeStamp == 0 {
@@ -306,23 +307,35 @@ func (e *Worker) Find(d *backupctl.FindTable) (out core.TaskDone, err error) {
 }
 
 // base finds the base backup for a point-in-time restore. named is a backup of that table, if the
-// request has one: other tables may have had the same ID.
-func (e *Worker) base(store objstore.Store, named backup.Table, until time.Time) (backup.Table, error) {
+// request has one: other tables may have had the same ID. If the table was replaced after named,
+// the base is that of its successor. If the successor needs none, out is complete and has Copy.
+func (e *Worker) base(store objstore.Store, named backup.Table, until time.Time, out *core.TaskDone) (backup.Table, error) {
 	named.Policy = "" // part of the path only before Apache Pegasus 2.2, which has no archives
-	want, err := backup.ReadIdentity(e.Ctx, store, named)
+	id, err := backup.ReadIdentity(e.Ctx, store, named)
 	if err != nil && !errors.Is(err, objstore.ErrCorrupt) {
 		return named, err
 	}
-	return archive.FindBase(e.Ctx, store, named.Root, named.ID, until, e.Now(), func(t backup.Table) error {
+	want, origin, err := archive.Successor(e.Ctx, store, named.Root, archive.TableID{ID: named.ID, UUID: id.Table}, time.UnixMilli(named.Place.ID), until)
+	if err != nil {
+		return named, err
+	}
+	out.Replaced = want.ID != named.ID
+	t, count, err := archive.FindBase(e.Ctx, store, named.Root, want.ID, until, e.Now(), func(t backup.Table) error {
 		id, err := backup.ReadIdentity(e.Ctx, store, t)
 		if err != nil {
 			return err
 		}
-		if id.Table.Conflicts(want.Table) {
+		if id.Table.Conflicts(want.UUID) {
 			return fmt.Errorf("%w: it has another table with the number %d", objstore.ErrNotFound, t.ID)
 		}
 		return e.verifyFiles(store, t)
 	})
+	if errors.Is(err, archive.ErrNoBase) && origin != nil {
+		count, err = origin.CheckCopy(e.Ctx, store, named.Root, until, e.Now())
+		out.App, out.Copy, out.Backup, out.Name = origin.App, want.String(), max(named.Place.ID, 1), named.Name
+	}
+	out.Partitions = count
+	return t, err
 }
 
 // verifyFiles checks that every file of a table exists in a backup.

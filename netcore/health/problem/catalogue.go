@@ -192,7 +192,10 @@ var (
 		Remedy:  "Recall or restore the table, or remove it with `modify_backup_policy`."})
 	ArchiveFailing = define(Kind{Name: "archive_failing", Severity: warning, Grace: 30 * time.Second, Reporter: Primary,
 		Meaning: "Writes to a partition are not being archived, so it cannot be restored to the present.",
-		Remedy:  "Check the backup provider and the logs of the replica servers. A new `backup` closes a gap."})
+		Remedy:  "Check the backup provider and the logs of the replica servers."})
+	ArchiveGap = define(Kind{Name: "archive_gap", Severity: warning,
+		Meaning: "The archive of a table continues none of its backups, so new moments cannot be restored.",
+		Remedy:  "A backup starts by itself. If the entry stays, see `ls_backups`, and run `backup` with the provider of the archive."})
 	FutureTimestamps = define(Kind{Name: "future_timestamps", Severity: warning, Reporter: Primary,
 		Meaning: "Writes to a partition get timestamps in the future, because clocks were wrong. " +
 			"Until that time they are not duplicated, and no later moment can be restored.",

@@ -199,8 +199,12 @@ func printBackups(c *cli.Call, all []proto.BackupView) error {
 		if b.Status == "complete" && b.Bytes == 0 { // a table is never empty on disk, so the size is unknown
 			size, sent = nil, nil
 		}
+		policy := b.Policy
+		if b.AfterGap {
+			policy = "(archive gap)" // not a valid name
+		}
 		row := []any{
-			strconv.FormatInt(b.ID, 10), backupMark(b.Status), cli.Joined(b.Tables), b.Cluster, cli.OrNil(b.Policy), b.Provider, b.Root, cli.Milli(b.ID), cli.Milli(b.Ended),
+			strconv.FormatInt(b.ID, 10), backupMark(b.Status), cli.Joined(b.Tables), b.Cluster, cli.OrNil(policy), b.Provider, b.Root, cli.Milli(b.ID), cli.Milli(b.Ended),
 			size, sent, cli.OrNil(b.Reason),
 		}
 		if foreign {

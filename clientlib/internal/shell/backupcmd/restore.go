@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -149,6 +150,9 @@ func (r *source) find(ctx context.Context, a admin.Admin) (b *proto.BackupView, 
 		history, err = a.Backups(ctx)
 	}
 	if err == nil {
+		err = r.followRenames(ctx, a, history)
+	}
+	if err == nil {
 		history, err = r.oneHistory(history)
 	}
 	if err == nil {
@@ -158,6 +162,27 @@ func (r *source) find(ctx context.Context, a admin.Admin) (b *proto.BackupView, 
 		err = r.notFound(root)
 	}
 	return b, history, err
+}
+
+// followRenames selects a table by its ID if no backup from before the moment has its present name.
+func (r *source) followRenames(ctx context.Context, a admin.Admin, all []proto.BackupView) error {
+	usable := func(b proto.BackupView) bool { return b.Status == "complete" && r.precedes(&b) }
+	if r.until.IsZero() || r.table == "" || r.tableID != 0 || r.clusterUUID != "" ||
+		slices.ContainsFunc(all, func(b proto.BackupView) bool { return usable(b) && r.has(&b) }) {
+		return nil
+	}
+	tables, err := a.ListTables(ctx, proto.AppAvailable, "", proto.PMTInvalid)
+	at := slices.IndexFunc(tables, func(t proto.AppInfo) bool { return t.AppName == r.table })
+	if err != nil || at < 0 {
+		return err
+	}
+	for _, id := range append([]int32{tables[at].AppID}, proto.PredecessorsOf(tables[at].Envs)...) {
+		if slices.ContainsFunc(all, func(b proto.BackupView) bool { return usable(b) && !isForeign(&b) && slices.Contains(b.TableIDs, id) }) {
+			r.newName, r.table, r.tableID = r.name(), "", id
+			break
+		}
+	}
+	return nil
 }
 
 func (r *source) notFound(root string) error {
