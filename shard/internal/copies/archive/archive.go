@@ -55,7 +55,7 @@ type Position struct {
 	// primary had a mark.
 	enabledHere bool
 	pinBytes    int64        // the limit of pin
-	offered     proto.Decree // the newest decree that a round of this replica has read
+	offered     proto.Decree // the newest decree that this replica may have put into a chain
 	// ending is not nil while the last mutations of a dropped table are being archived.
 	ending *finalFlush
 

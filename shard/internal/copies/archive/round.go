@@ -61,6 +61,9 @@ func Begin(log Log, o *objstore.Backups, parts []Part) *Round {
 		w.timing = p.timing()
 		w.revise = !w.look && (p.revising || len(p.steps) > 0 || !slices.Equal(w.timing.revise(p.periods), p.periods))
 		p.revising = w.revise
+		if !w.look {
+			p.offered = p.Committed
+		}
 		switch {
 		case w.look:
 			if p.since == 0 {
@@ -72,7 +75,6 @@ func Begin(log Log, o *objstore.Backups, parts []Part) *Round {
 		case !p.due(o.ArchiveEvery) && !w.revise:
 			continue
 		case p.last.Last < p.Committed:
-			p.offered = p.Committed
 			wanted = append(wanted, mutlog.Wanted{GPID: p.GPID, Range: mutlog.Range{First: p.last.Last + 1, Last: p.Committed}})
 		}
 		r.parts = append(r.parts, w)

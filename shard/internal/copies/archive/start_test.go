@@ -5,6 +5,7 @@ import (
 	"time"
 
 	format "pegasus/engine/format/archive"
+	"pegasus/engine/objstore"
 	"pegasus/netcore/proto"
 )
 
@@ -38,11 +39,16 @@ func TestChainContinuesAcrossASplitOnlyIfNoSplitIsMissing(t *testing.T) {
 	}
 }
 
-func TestPrimaryContinuesItsOwnSegmentsAfterASplit(t *testing.T) {
-	p, old := splitPart(0, 4), format.Chain{Begun: 100, First: 1}
-	p.Inherited, p.offered = 3, 10
+// The chain has only an empty segment, which ends after the decrees that the primary inherited.
+func TestPrimaryContinuesItsOwnChainAfterASplit(t *testing.T) {
+	p, old := splitPart(0, 4), format.Chain{Begun: 100, First: 11}
+	p.Inherited, p.Committed = 3, 10
+	p.start(old, false)
+	last := p.last
+	Begin(fakeLog{1}, &objstore.Backups{}, []Part{p})
+	p.Committed = p.SplitAt
 	p.Resign()
-	if p.found(fakeLog{1}, lookup{chain: old, last: format.Span{Last: 10}}); p.chain != old {
+	if p.found(fakeLog{1}, lookup{chain: old, last: last}); p.chain != old {
 		t.Errorf("%+v", p.state)
 	}
 }
