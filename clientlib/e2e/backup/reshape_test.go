@@ -136,7 +136,7 @@ func rootOf(o onebox.Options) string { return strings.Split(o.MetaExtra, `"`)[5]
 
 const archiveAndBackUp = "pegasus-shell -t temp set_app_envs backup.archive local\npegasus-shell backup temp local --wait"
 
-// archivedWorld returns a cluster whose table temp is archived and backed up while a counter writes.
+// archivedWorld starts a cluster, and archives and backs up table temp while a counter writes.
 func archivedWorld(t *testing.T, o onebox.Options) (w *fixture.World, c *counter, stop func()) {
 	w = fixture.Start(t, o)
 	c, stop = startCounter(t, w)

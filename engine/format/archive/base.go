@@ -19,7 +19,7 @@ var ErrNoBase = errors.New("no complete backup")
 // FindBase finds the base backup for a point-in-time restore: the newest complete backup from
 // before until. It also returns the partition count at until. If the archive does not cover every
 // partition exactly from there to until, the error says why. now is the cluster time. A backup that
-// sound reports as incomplete or damaged is skipped, since the archive also continues older backups.
+// sound reports as incomplete or damaged is skipped: the archive also continues older backups.
 func FindBase(ctx context.Context, s objstore.Store, root string, appID int32, until, now time.Time, sound func(backup.Table) error) (backup.Table, int32, error) {
 	all, err := backup.List(ctx, s, root)
 	if err != nil {

@@ -58,7 +58,8 @@
 //
 //	root, err := archive.RootAfter(ctx, store, table)
 //	from := archive.Base{Decree: checkpoint.Decree, Time: time.UnixMilli(checkpoint.Time)}
-//	first := archive.Branch{Partition: archive.Partition{Root: root, GPID: source}, From: from, Partitions: count}
+//	at := archive.Partition{Root: root, GPID: source}
+//	first := archive.Branch{Partition: at, From: from, Partitions: count}
 //	branches, err := archive.Branches(ctx, store, first, until)
 //	for _, b := range branches {
 //		err = archive.Replay(ctx, store, b.Partition, b.From, until, apply)

@@ -55,7 +55,7 @@ type replacementsJSON struct {
 
 func replacementsFile(root string, appID int32) string { return Table(root, appID) + ".replacements" }
 
-// replacementsAt reads the replacements in which a table took part, in the order of their recording.
+// replacementsAt reads the replacements in which a table took part, oldest first.
 func replacementsAt(ctx context.Context, s objstore.Store, own string, appID int32) ([]Replacement, error) {
 	var file replacementsJSON
 	err := backup.ReadJSON(ctx, s, replacementsFile(own, appID), &file)

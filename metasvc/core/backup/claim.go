@@ -45,7 +45,7 @@ type Replacement struct {
 	At                     int64 // unix microseconds
 }
 
-// replacementOf returns the exchange that brought a table into service, while the original is known.
+// replacementOf returns the exchange that brought a table into service, if the original is known.
 func (c *Controller) replacementOf(a *state.App) (r Replacement, ok bool) {
 	ids := proto.PredecessorsOf(a.Info.Envs)
 	if len(ids) == 0 || c.State().App(ids[0]) == nil {

@@ -332,6 +332,7 @@ func (e *Worker) base(store objstore.Store, named backup.Table, until time.Time,
 	})
 	if errors.Is(err, archive.ErrNoBase) && origin != nil {
 		count, err = origin.CheckCopy(e.Ctx, store, named.Root, until, e.Now())
+		// Servers recognize a restored table by a backup ID, although they do not read this backup.
 		out.App, out.Copy, out.Backup, out.Name = origin.App, want.String(), max(named.Place.ID, 1), named.Name
 	}
 	out.Partitions = count
