@@ -146,12 +146,12 @@ func (w *partitionRound) lookUp() (err error) {
 	}
 	chains, periods, err := w.at.Contents(w.ctx, w.store)
 	w.periods, l.afterGap = periods, len(chains) > 1
-	if err != nil || !l.chain.IsZero() || !w.part.Continuous {
+	if err != nil || !w.part.Continuous {
 		return err
 	}
 	all, err := w.backups()
 	if err == nil {
-		l.checkpoints, err = format.Checkpoints(w.ctx, w.store, all, w.part.GPID)
+		l.checkpoints, err = format.Checkpoints(w.ctx, w.store, l.backupsToCompare(all, w.part.GPID.App), w.part.GPID)
 	}
 	return err
 }

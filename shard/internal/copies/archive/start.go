@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	format "pegasus/engine/format/archive"
+	"pegasus/engine/format/backup"
 	"pegasus/netcore/proto"
 )
 
@@ -12,19 +13,36 @@ import (
 
 // lookup is the result of a partition's first round.
 type lookup struct {
-	chain    format.Chain // the newest at the provider; zero if there is none
-	last     format.Span
-	afterGap bool         // there are older chains
-	oldest   format.Chain // starts at Part.oldestUsable; zero if that was not read
-	// checkpoints are the partition's backups, if there is no chain.
-	checkpoints []format.Base
+	chain       format.Chain // the newest at the provider; zero if there is none
+	last        format.Span
+	afterGap    bool          // there are older chains
+	oldest      format.Chain  // starts at Part.oldestUsable; zero if that was not read
+	checkpoints []format.Base // of backupsToCompare
+}
+
+// recentBackups bounds the backups that a new primary reads in order to continue a chain. Only the
+// newest can be ahead of the chain.
+const recentBackups = 3
+
+// backupsToCompare selects the backups whose checkpoints may have writes that the chain lacks.
+func (l *lookup) backupsToCompare(all []backup.Backup, app int32) (some []backup.Backup) {
+	for _, b := range all {
+		if slices.ContainsFunc(b.Tables, func(t backup.Table) bool { return t.ID == app }) {
+			some = append(some, b)
+		}
+	}
+	if l.chain.IsZero() {
+		return some
+	}
+	return some[max(0, len(some)-recentBackups):]
 }
 
 // found adopts the end of the archive that the provider has reported, or starts a chain.
 func (p *Part) found(log Log, l lookup) {
 	first, last := log.First(p.GPID), l.last
 	switch {
-	case slices.ContainsFunc(l.checkpoints, p.lacks):
+	// An older checkpoint belongs to a history that an earlier chain has ended.
+	case slices.ContainsFunc(l.checkpoints, func(c format.Base) bool { return c.Time.UnixMicro() >= l.chain.Begun && p.lacks(c) }):
 		p.begin(log)
 	case l.chain.IsZero():
 		p.beginFirst(log, l)

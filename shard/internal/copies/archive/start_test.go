@@ -104,6 +104,23 @@ func TestForcedPrimaryDoesNotContinueABackupOfLostWrites(t *testing.T) {
 	}
 }
 
+// The chain ends at decree 20, before the writes that the forced primary lacks.
+func TestForcedPrimaryEndsAChainThatLeadsToLostWrites(t *testing.T) {
+	old := format.Chain{Begun: 2000, First: 1}
+	for backup, want := range map[format.Base]format.Chain{
+		{Decree: 30, Time: time.UnixMicro(3000)}: old,
+		{Decree: 31, Time: time.UnixMicro(3000)}: {Begun: 4000, First: 31},
+		{Decree: 31, Time: time.UnixMicro(1000)}: old,
+	} {
+		p := splitPart(0, 2)
+		p.SplitAt = 0
+		p.Mark(fakeLog{1}, p.GPID, 4000, 30, 0)
+		if p.found(fakeLog{1}, lookup{chain: old, last: format.Span{First: 1, Last: 20}, checkpoints: []format.Base{backup}}); p.chain != want {
+			t.Errorf("a backup %+v: %+v, want %+v", backup, p.chain, want)
+		}
+	}
+}
+
 func TestChainThatAdjoinsABackupBeginsAtItsTime(t *testing.T) {
 	p := splitPart(0, 4)
 	p.found(fakeLog{0}, lookup{checkpoints: []format.Base{{Decree: 29, Time: time.UnixMicro(1000)}, {Decree: 30, Time: time.UnixMicro(2000)}}})
