@@ -81,9 +81,9 @@ const (
 	// ContinuousArchives gates archives that continue across splits, merges and layout changes, and
 	// the backup that follows a gap. Without it, take a backup after each of those.
 	ContinuousArchives = v7
-	// OperationConflicts gates the waits of `merge` and `set_layout` for backups and bulk loads, and
-	// the checks of commands that a split has overtaken. Without it, a merge makes a running backup
-	// fail, and a split must not be started at the same time as a backup or bulk load.
+	// OperationConflicts gates the waits of `merge` and `set_layout` for backups and bulk loads,
+	// and the checks of commands that a split has overtaken. Without it, a merge makes a running
+	// backup fail, and a split must not be started at the same time as a backup or bulk load.
 	OperationConflicts = v7
 	// BatchedCopies gates the batched writes of `merge` and `set_layout`. Without it, they may not
 	// catch up with a busy table, and need the log of all writes during the copy.

@@ -15,8 +15,8 @@ type BackupView struct {
 	Sent        int64    `json:"sent"`        // bytes of those that are uploaded
 	Ended       int64    `json:"ended"`       // unix milliseconds, 0 while it is running
 	Reason      string   `json:"reason"`
-	// AfterGap marks a backup that the cluster started by itself, after a gap in its table's archive.
-	// It is not set for backups found at a provider.
+	// AfterGap marks a backup that the cluster started by itself, after a gap in its table's
+	// archive. It is not set for backups found at a provider.
 	AfterGap bool `json:"after_gap,omitempty"`
 	// ClusterUUID and Origin are set for backups found at a provider. The UUID is empty if no
 	// cluster has claimed their folder.

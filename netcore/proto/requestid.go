@@ -11,8 +11,8 @@ import "encoding/binary"
 type RequestID struct {
 	// Random is not 0.
 	Random int64 `thrift:"1"`
-	// After is ClusterState.Receipts before the first attempt. It shows whether the receipt can have
-	// been evicted, without a clock.
+	// After is ClusterState.Receipts before the first attempt. It shows whether the receipt can
+	// have been evicted, without a clock.
 	After int64 `thrift:"2"`
 	// Digest covers the user and the request. The meta server that the client has reached sets it.
 	Digest int64 `thrift:"3"`

@@ -12,7 +12,8 @@ import (
 )
 
 // An operator makes one backup after the other. The meta leader's controller and the gates of
-// package cut run as shipped. Checkpoints, uploads and the provider are models that know only decrees.
+// package cut run as shipped. Checkpoints, uploads and the provider are models that know only
+// decrees.
 
 const backupProvider = "provider"
 

@@ -26,8 +26,8 @@
 //
 //   - A partition counts as backed up once current_checkpoint is there: it is written after
 //     everything that it refers to.
-//   - The partitions of a table with the same "cut" in backup_metadata are one moment of it. Backups
-//     of Apache Pegasus and of releases before 1.6 have none.
+//   - The partitions of a table with the same "cut" in backup_metadata are one moment of it.
+//     Backups of Apache Pegasus and of releases before 1.6 have none.
 //   - Open never returns an incomplete partition, and Fetch never accepts a damaged file.
 //   - Remove takes away nothing that another backup below the same root needs, as long as no
 //     incremental backup of the same tables is being made meanwhile; seeing to that is up to the

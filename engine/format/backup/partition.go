@@ -129,8 +129,8 @@ func Plain(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\\\x00")
 }
 
-// Begin precedes the upload of a partition's files. It removes those that an earlier upload has left
-// in the folder and that this one does not overwrite, first of all their list.
+// Begin precedes the upload of a partition's files. It removes those that an earlier upload has
+// left in the folder and that this one does not overwrite, first of all their list.
 func (p *Partition) Begin(ctx context.Context, s objstore.Store) error {
 	left, err := listFolder(ctx, s, p.dir())
 	if err != nil || len(left) == 0 {

@@ -15,8 +15,8 @@ import (
 //
 //  1. Each primary makes a checkpoint and retains the log after it.
 //  2. A write barrier fixes the last decree of each partition; see package consensus/cut.
-//  3. Each server rolls its checkpoints forward to those decrees and uploads them, whether or not it
-//     is still the primary.
+//  3. Each server rolls its checkpoints forward to those decrees and uploads them, whether or not
+//     it is still the primary.
 //  4. The leader publishes them by writing current_checkpoint. A server that still uploads an
 //     abandoned cut therefore cannot spoil the backup.
 //

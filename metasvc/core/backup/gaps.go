@@ -26,8 +26,8 @@ const (
 
 // coverage is the leader's knowledge of an archived table. Times are monotonic unless noted.
 type coverage struct {
-	// reached is the newest moment that was seen to be restorable, in unix milliseconds, and base the
-	// backup that it needs.
+	// reached is the newest moment that was seen to be restorable, in unix milliseconds, and base
+	// the backup that it needs.
 	reached, base int64
 
 	gap      bool

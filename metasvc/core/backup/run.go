@@ -23,7 +23,8 @@ type backupRun struct {
 	id    int64
 	parts map[proto.GPID]*partRun
 	known []proto.GPID // the keys of parts
-	// cuts has the tables that have been started. It is nil before clusterversion.ConsistentBackups.
+	// cuts has the tables that have been started. It is nil before
+	// clusterversion.ConsistentBackups.
 	cuts map[int32]*tableCut
 	// total and sent are the bytes of all parts together.
 	total, sent int64
@@ -181,7 +182,8 @@ func (v *backupPass) visit(now control.Now, a *state.App, i int32, out *control.
 	if t != nil {
 		m, why = v.cutServer(now, t, g, p)
 	}
-	// An uploaded partition of a cut is ordered too, so that its server remembers the verified files.
+	// An uploaded partition of a cut is ordered too, so that its server remembers the verified
+	// files.
 	if m.Link != 0 {
 		v.orderBackup(now, v.backup, v.run, g, m, false, v.given, out)
 	}

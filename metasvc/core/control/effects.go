@@ -104,8 +104,8 @@ type TaskResult struct {
 	// found the backup. Name is the name of the table there.
 	Root, Name string
 	// These are results of FindTable for a point in time. Partitions is the partition count then.
-	// Replaced says that App describes a table which had replaced the requested one. If that table has
-	// no backup, Copy identifies its archive.
+	// Replaced says that App describes a table which had replaced the requested one. If that table
+	// has no backup, Copy identifies its archive.
 	Partitions int32
 	Replaced   bool
 	Copy       string

@@ -235,7 +235,8 @@ func (b *partitionBackup) sendCut(ctx context.Context, store objstore.Store, tab
 	return b.upload(ctx, store, (*format.Partition).Describe)
 }
 
-// sendAlone uploads the partition at a moment of its own, as before clusterversion.ConsistentBackups.
+// sendAlone uploads the partition at a moment of its own, as before
+// clusterversion.ConsistentBackups.
 func (b *partitionBackup) sendAlone(ctx context.Context, store objstore.Store, table format.Table) error {
 	switch p, err := format.Open(ctx, store, table, b.order.GPID.Part); {
 	case err == nil: // by an earlier primary, or before a restart

@@ -54,7 +54,8 @@ type Server struct {
 	files    func() *lane.Lane // started on first use
 	sending  chan struct{}     // a semaphore for the partitions being uploaded
 	fetching chan struct{}
-	// checkpointing keeps jobs out of the lane's queue, where their log readers would hold segments.
+	// checkpointing keeps jobs out of the lane's queue, where their log readers would hold
+	// segments.
 	checkpointing chan struct{}
 
 	life context.Context

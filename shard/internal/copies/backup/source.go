@@ -33,8 +33,8 @@ type Source struct {
 	SkipBad    bool  // skip missing or damaged partitions of the backup
 	// Until is the point in time to restore from the archive. Zero means the time of the backup.
 	Until time.Time
-	// Copy is a table that replaced Table before Until, or zero. Its archive has all its records, so
-	// the backup is not read, and Partitions is the count of its creation.
+	// Copy is a table that replaced Table before Until, or zero. Its archive has all its records,
+	// so the backup is not read, and Partitions is the count of its creation.
 	Copy archive.TableID
 }
 

@@ -205,8 +205,8 @@ func (p *Part) copy(c *partitionStream) {
 func (p *Part) fillGap(c *partitionStream, reason error) {
 	p.copy(c)
 	if errors.Is(reason, errRolledBack) {
-		// The receiver may have gone back to before this partition delivered its writes from before a
-		// split. An idle child would not notice that.
+		// The receiver may have gone back to before this partition delivered its writes from before
+		// a split. An idle child would not notice that.
 		c.scope = 0
 	}
 	what := ": all records are sent again"
