@@ -211,6 +211,9 @@ func TestUpgrade(t *testing.T) {
 	o := onebox.Options{
 		Bin: string(u.installed), Metas: 3, Replicas: 4, Shards: 2, Tables: []onebox.Table{{Name: "temp", Partitions: 8, Replicas: 3}}, MetaExtra: plain, ReplicaExtra: plain,
 	}
+	if version >= clusterversion.TableReplacement {
+		o.MetaExtra, o.ReplicaExtra = "", ""
+	}
 	if o.Redis = old != now && version >= clusterversion.ExtendedRedisKeys; o.Redis {
 		o.Tables = append(o.Tables, onebox.Table{Name: redisTable, Partitions: 8, Replicas: 3})
 	}
@@ -240,6 +243,23 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
+// mergeAndRestore merges an archived table, and restores backups of it and of the busy table. It
+// does nothing if the old release has no replacement of tables.
+func (u *upgradeRun) mergeAndRestore(table string, old proto.ClusterVersion) {
+	if old < clusterversion.TableReplacement {
+		return
+	}
+	u.w.Script(u.t, "a merge and backups", strings.ReplaceAll(`pegasus-shell create NAME -p 2 -e backup.archive=local
+		pegasus-shell -t NAME set key sort value
+		pegasus-shell merge NAME --yes
+		pegasus-shell backup NAME local --wait
+		pegasus-shell backup temp local --wait
+		pegasus-shell restore -a NAME -n NAME_restored --wait
+		pegasus-shell restore -a temp -n NAME_temp --wait
+		pegasus-shell -t NAME_restored get key sort | grep value
+		for table in NAME NAME_restored NAME_temp; do pegasus-shell drop $table --yes; done`, "NAME", table))
+}
+
 func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterVersion) {
 	const finalize = "pegasus-shell finalize_upgrade --yes"
 	t, w, metas := u.t, u.w, u.w.Cluster.Names(onebox.Meta)
@@ -249,6 +269,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	u.failOver("replica1", old)
 	u.failOver("replica2", old)
 	w.Fails(t, finalize, "replica server "+w.Cluster.Named("replica1").Address+" runs an older release")
+	u.mergeAndRestore("mixed", version)
 	u.failOver("replica3", now)
 	u.failOver("replica4", now)
 	u.failOver("replica1", old)
@@ -272,6 +293,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	w.Succeeds(t, "pegasus-shell create finalized -p 1") // leaves a receipt
 	u.restartMetas(now, metas[0])
 	w.Succeeds(t, "pegasus-shell drop finalized --yes")
+	u.mergeAndRestore("latest", version)
 
 	last := w.Cluster.Named("replica2")
 	awaitStamp(t, last)
