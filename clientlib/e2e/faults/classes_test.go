@@ -325,6 +325,12 @@ var wrongs = map[string][]wrong{
 		defer cancel()
 		return last(feed.Next(ctx))
 	}, clientlib.ErrRetriable, "deadline exceeded"}},
+	"Changes.Mark": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
+		return afterMark(ctx, t, func(*clientlib.Changes) error { return nil })
+	}, nil, ""}},
+	"Changes.NextBeforeMark": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
+		return afterMark(ctx, t, func(feed *clientlib.Changes) error { return last(feed.NextBeforeMark(ctx)) })
+	}, nil, ""}},
 	"Changes.Close": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
 		feed, err := t.Changes(ctx, nil)
 		if err != nil {
@@ -356,6 +362,19 @@ var wrongs = map[string][]wrong{
 		}
 		return s.Close()
 	}, nil, ""}},
+}
+
+// afterMark calls then with a new feed that has a mark.
+func afterMark(ctx context.Context, t *clientlib.Table, then func(*clientlib.Changes) error) error {
+	feed, err := t.Changes(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = feed.Close() }()
+	if _, err := feed.Mark(ctx); err != nil {
+		return err
+	}
+	return then(feed)
 }
 
 func create(spec clientlib.TableSpec, says string) wrong {
