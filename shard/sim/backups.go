@@ -74,8 +74,19 @@ func (s *Sim) askForBackup() {
 func (s *Sim) awaitBackup() {
 	before := s.provider.complete
 	for until := s.q.now + 60*second; s.provider.complete == before && s.failure == nil; {
+		var jobs []proto.Job
+		s.metas.ask(&core.JobsRequest{}, func(r core.Reply) {
+			if list, ok := r.Body.(*core.AdminResponse); ok {
+				jobs = list.Jobs
+			}
+		})
 		if s.q.now > until {
-			s.fail("live", -1, "no backup is complete 60 s after all faults ended")
+			s.fail("live", -1, "no backup is complete 60 s after all faults ended; jobs: %+v", jobs)
+		}
+		for _, j := range jobs {
+			if j.Kind == "backup" && j.Status == "paused" { // by the operator of the storm
+				s.metas.ask(&core.JobRequest{ID: j.ID, Action: "resume"}, func(core.Reply) {})
+			}
 		}
 		s.askForBackup()
 		s.runFor(second)
