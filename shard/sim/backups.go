@@ -166,7 +166,7 @@ func (n *node) backUp(o *proto.BackupOrder) {
 	r := n.parts[o.GPID.Part]
 	if r == nil {
 		answer.CutLost = o.Cut != 0
-		n.link.tell(proto.PeerBackupState, &answer)
+		n.link.sendIfUp(proto.PeerBackupState, &answer)
 		return
 	}
 	c := r.checkpoints[o.BackupID]
@@ -185,7 +185,7 @@ func (n *node) backUp(o *proto.BackupOrder) {
 	default:
 		answer = c.state
 	}
-	n.link.tell(proto.PeerBackupState, &answer)
+	n.link.sendIfUp(proto.PeerBackupState, &answer)
 }
 
 func (r *replica) prepareCheckpoint(state proto.BackupState) proto.BackupState {
@@ -219,12 +219,12 @@ func (r *replica) afterCheckpointWork(c *checkpoint, within int64, end func()) {
 	r.n.afterDisk(r.n.s.rng.Int64N(within), func() {
 		if r.alive() && r.checkpoints[c.state.BackupID] == c {
 			end()
-			r.n.link.tell(proto.PeerBackupState, &c.state)
+			r.n.link.sendIfUp(proto.PeerBackupState, &c.state)
 		}
 	})
 }
 
-func (l *metaLink) tell(kind proto.PeerKind, body any) {
+func (l *metaLink) sendIfUp(kind proto.PeerKind, body any) {
 	if l.up {
 		l.send(kind, body)
 	}
@@ -237,7 +237,7 @@ func (n *node) barrier(o *proto.BarrierOrder) {
 		if r := n.parts[part]; r == nil || !r.barrier(o.Barrier) {
 			answer.Passed, answer.Failed = 0, []int32{part}
 		}
-		n.link.tell(proto.PeerBarrierState, &answer)
+		n.link.sendIfUp(proto.PeerBarrierState, &answer)
 	}
 }
 

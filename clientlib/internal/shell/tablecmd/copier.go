@@ -122,7 +122,7 @@ type scanPosition struct {
 // errScanSplit ends a scan, which has to start over.
 var errScanSplit = errors.New("the table was split during the scan")
 
-// scan copies all records, in slices that alternate with the feed. Each slice reads the table anew,
+// scan copies all records, in slices that alternate with the feed. Each slice opens a new scanner,
 // so its records are not older than the changes before it; the changes after it are repeated in
 // order.
 func (c *copier) scan(original int32, first bool) error {
