@@ -86,6 +86,7 @@ var arrows = map[string][]string{
 	"shard/internal/observability/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/observability/meter":     {"netcore/metric", "netcore/proto"},
 	"shard/internal/observability/slowlog":   {"netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
+	"shard/internal/observability/loopstall": {"netcore/clustertime", "netcore/health/problem", "netcore/loop/lag", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
 	"shard/internal/request/session": {
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
@@ -95,7 +96,7 @@ var arrows = map[string][]string{
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
 	"shard/internal/request/lookup":        {"shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
-	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	"shard/internal/request/receiptstore": {"shard/internal/storage/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
 
@@ -113,7 +114,7 @@ var arrows = map[string][]string{
 	"shard/internal/storage/filterpass": {"shard/internal/request/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
 
 	"shard/admin": {
-		"shard/internal/request/auth", "shard/internal/storage/compaction", "shard/internal/storage/datadir", "shard/internal/observability/slowlog", "shard/internal/observability/hotkey", "shard/internal/network/metalink", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/request/session",
+		"shard/internal/request/auth", "shard/internal/storage/compaction", "shard/internal/storage/datadir", "shard/internal/observability/slowlog", "shard/internal/observability/hotkey", "shard/internal/network/metalink", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/loopstall", "shard/internal/request/session",
 		"shard/internal/copies/transfer", "shard/internal/observability/readiness", "shard/internal/request/receiptstore", "shard/redisserver", "netcore/...",
 	},
 
@@ -125,12 +126,12 @@ var arrows = map[string][]string{
 	"shard/internal/network/routes": {"clientlib/route", "netcore/proto"},
 	"shard/redisserver": {
 		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes", "shard/internal/redis/blocking", "shard/internal/redis/pubsub", "engine/geoindex",
-		"shard/internal/redis/inspect", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
+		"shard/internal/redis/inspect", "shard/internal/observability/loopstall", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
 	"shard/internal/redis/databases":      {},
 	"shard/internal/limits/tokenbucket":   {},
 	"shard/internal/redis/blocking":       {},
-	"shard/internal/redis/inspect":        {"engine/redis", "engine/redis/keystore", "shard/internal/limits/membudget", "shard/internal/observability/slowlog"},
+	"shard/internal/redis/inspect":        {"engine/redis", "engine/redis/keystore", "shard/internal/limits/membudget", "shard/internal/observability/slowlog", "shard/internal/observability/loopstall"},
 	"shard/internal/redis/pubsub":         {"shard/internal/redis/databases", "shard/internal/redis/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/limits/fairshare", "shard/internal/limits/membudget"},
 	"shard/internal/redis/tracking":       {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes"},
 	"shard/internal/network/identity":     {"shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"math"
+	"time"
 
 	"pegasus/conf/internal/machine"
 )
@@ -91,3 +92,6 @@ func (c *Replica) HeapLimit(memory Size) Size {
 	outside := c.Store.BlockCache + c.Store.RowCache + c.Store.WriteBufferTotal + part(memory, marginPart)
 	return max(memory-min(outside, memory), part(memory, leastHeapPart), c.Limits.MaxMemory)
 }
+
+// CPUThrottling returns a function that reads for how long CPU quotas have stopped this process.
+func CPUThrottling() func() time.Duration { return machine.Throttling() }

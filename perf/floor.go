@@ -174,7 +174,11 @@ func measureEcho(ctx context.Context, program string, o FloorOptions, kind Kind)
 	w := o.Work
 	w.Mix = Mix{kind: 1}
 	c := Config{Conns: o.Conns, Depth: o.Depth, Work: w, Warmup: o.Duration / 4, Duration: o.Duration, Ops: o.Ops}
-	r, err := loadEcho(ctx, program, c, kind)
+	var r *Report
+	err = loadEcho(ctx, program, c, kind, func(c Config) (err error) {
+		r, err = Run(ctx, c)
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -186,24 +190,33 @@ func measureEcho(ctx context.Context, program string, o FloorOptions, kind Kind)
 
 // EchoLoad puts the load of c on a server that only echoes, in frames of the sizes of gets, and builds that server in dir: what
 // client and machine alone do to latencies. Driver, processes and progress of c are not used.
-func EchoLoad(ctx context.Context, dir string, c Config) (*Report, error) {
-	echo, err := compile(ctx, dir, "echo", ".c", echoSource, "gcc", nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	return loadEcho(ctx, echo, c, Get)
+func EchoLoad(ctx context.Context, dir string, c Config) (r *Report, err error) {
+	err = WithEcho(ctx, dir, c, func(c Config) (err error) {
+		r, err = Run(ctx, c)
+		return err
+	})
+	return r, err
 }
 
-func loadEcho(ctx context.Context, program string, c Config, kind Kind) (r *Report, err error) {
+// WithEcho is EchoLoad for a caller that runs the load itself.
+func WithEcho(ctx context.Context, dir string, c Config, run func(Config) error) error {
+	echo, err := compile(ctx, dir, "echo", ".c", echoSource, "gcc", nil, nil)
+	if err != nil {
+		return err
+	}
+	return loadEcho(ctx, echo, c, Get, run)
+}
+
+func loadEcho(ctx context.Context, program string, c Config, kind Kind, run func(Config) error) (err error) {
 	echo, err := startMember(ctx, program, nil) // it starts and ends as a member does
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, echo.close()) }()
 	request, reply := wireSizes(&c.Work, kind)
 	c.Driver = &Echo{Address: echo.address.String(), Request: request, Reply: reply}
 	c.Processes, c.Progress = []Process{{PID: echo.cmd.Process.Pid, Name: "echo"}}, io.Discard
-	return Run(ctx, c)
+	return run(c)
 }
 
 func (f *Floor) measureStore(ctx context.Context, program string, o FloorOptions) error {

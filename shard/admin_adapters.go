@@ -26,7 +26,7 @@ func (n *Node) newAdmin() *admin.Server {
 	c := admin.Config{
 		Process: export.Process{Cluster: n.opts.ClusterName, Role: "replica", Host: host, Port: int(n.advertised.Port)},
 		Address: string(n.server), Version: Version, Commit: Commit, Build: build(), Started: n.started, Metas: n.opts.Metas,
-		Text: n.opts.ConfigText, Life: n.life, Stats: n.Stats, Collector: n.collector, Slow: n.slow, Disks: n.disks, Cleaner: n.cleaner,
+		Text: n.opts.ConfigText, Life: n.life, Stats: n.Stats, Collector: n.collector, Slow: n.slow, Stalls: n.stalls, Disks: n.disks, Cleaner: n.cleaner,
 		Copies: n.transferBudget, CopyRate: n.opts.TransferRate, Pages: n.pages, Background: n.background, AddDisk: n.addDisk,
 		Logger: n.logger, Redis: n.redisStatus, Readiness: n.readiness.State,
 		SlowAfter: func(d time.Duration) { // for the tables that do not set their own

@@ -24,6 +24,7 @@ func (p *partition) step(ev *consensus.Event) {
 	if ev.Kind != consensus.EventTick {
 		p.unquiesce()
 	}
+	p.shard.lag.Table(p.gpid.App)
 	ev.Now = p.shard.recent()
 	e := p.shard.takeEffects()
 	p.replica.Step(ev, e)
@@ -242,7 +243,7 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 				buf = op.Reply.Append(buf, env, m.Decree)
 				p.shard.replies.End(&op.Call, buf, mark)
 			}
-			counted.Next(op.Call.To.Code, op.Call.At)
+			counted.Next(op.Call.To.Code, op.Call.Arrived())
 			counted.Add(int(op.End - op.Off))
 			if p.needsExplanation(&op.Call, now) {
 				p.explainWrite(ops, op, now)

@@ -19,6 +19,7 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 		sh.replies.Silence(&d)
 		return
 	}
+	sh.lag.Table(req.GPID.App)
 	p := sh.partitions[req.GPID]
 	if sh.node.logins() && sh.refuses(p, d, req) {
 		return

@@ -36,6 +36,7 @@ import (
 	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/network/metalink"
 	"pegasus/shard/internal/observability/health"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
 	"pegasus/shard/internal/observability/portcheck"
 	"pegasus/shard/internal/observability/slowlog"
@@ -102,6 +103,7 @@ type Node struct {
 	transferBudget  *transfer.Budget // one for all copies in both directions
 
 	slow      *slowlog.Log
+	stalls    *loopstall.Recorder
 	slowAfter atomic.Int64 // Options.SlowAfter, or what it was changed to
 	admin     *admin.Server
 	collector *monitor.Collector
@@ -140,6 +142,7 @@ func Start(opts Options) (*Node, error) {
 	n.problems.Clock = n.clock
 	opts.TimeSource.Use(n.clock.Now)
 	n.slowAfter.Store(int64(opts.SlowAfter))
+	n.stalls = loopstall.New(loopstall.Config{Clock: n.clock, SlowAfter: &n.slowAfter, Throttled: opts.Throttled, Logger: n.slow.Logger}, opts.Shards)
 	if opts.Login != nil && opts.Login.Mode() != access.Off {
 		n.guard = opts.Login.Guard
 		opts.TLS.UseDirectory(n.serverAddresses)
@@ -238,6 +241,7 @@ func (n *Node) start() error {
 	n.link = n.newMetaLink()
 	n.collector = n.newCollector()
 	n.watching.Go(func() { n.collector.Run(n.life.Done()) })
+	n.watchStalls()
 	n.admin = n.newAdmin()
 	for _, sh := range n.shards {
 		sh.peers.Start(sh.loop)
@@ -391,7 +395,7 @@ func (n *Node) listen() error {
 }
 
 // use gives the shard its loop. No request comes before all loops of the node exist.
-func (sh *Shard) use(l *loop.Loop[message]) { sh.loop, sh.replies.Sessions = l, l }
+func (sh *Shard) use(l *loop.Loop[message]) { sh.loop, sh.replies.Sessions, sh.lag = l, l, l.Lag() }
 
 // maxSessionsKey is what the configuration file calls the limit of connections.
 const maxSessionsKey = "limits.max_sessions"
@@ -406,6 +410,7 @@ type startShard struct{}
 func (*startShard) deliver(sh *Shard) {
 	sh.started = true
 	sh.log.Owner = sh.loop.Owner()
+	sh.lag.TableName = func(id int32) string { return sh.apps[id].AppName }
 	sh.alignClock()
 	sh.tick()
 	sh.tickReplicas()

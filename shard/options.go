@@ -78,6 +78,8 @@ type Options struct {
 	Redis Redis // the port for clients of Redis
 
 	SlowAfter time.Duration // from which on a request is explained in the slow log, unless its table says otherwise; 0 = off
+	// Throttled, if set, returns for how long CPU quotas have stopped the process.
+	Throttled func() time.Duration
 
 	BeaconInterval time.Duration // between beacons to meta
 	AckTimeout     time.Duration // a meta that answers no beacon for so long is left for the next

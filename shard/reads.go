@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rowcache"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/observability/meter"
@@ -65,7 +66,13 @@ func (p *partition) get(d session.Dest, req *proto.Request) {
 
 // runGets has the gets of this turn answered.
 func (sh *Shard) runGets() {
-	if len(sh.gets.Waiting()) > 0 {
+	if gets := sh.gets.Waiting(); len(gets) > 0 {
+		// One call into the stores serves all tables.
+		table := gets[0].p.gpid.App
+		if gets[len(gets)-1].p.gpid.App != table {
+			table = 0
+		}
+		sh.lag.Mark(lag.Reads, table)
 		sh.stats.Gets += uint64(sh.gets.Run(sh.recent()))
 	}
 }
@@ -101,7 +108,7 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			p.caches.got(key, value, answers.env)
 		}
 		p.account.Reads.Estimate = fairshare.TransferTime(len(value))
-		answers.counted.Next(g.call.To.Code, g.call.At)
+		answers.counted.Next(g.call.To.Code, g.call.Arrived())
 		answers.counted.Add(len(key) + len(value))
 		bytes += len(value)
 		if p.needsExplanation(&g.call, now) {

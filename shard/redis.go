@@ -38,7 +38,7 @@ func newRedisBroker(sh *Shard) *redisport.Broker {
 	n := sh.node
 	if n.brokers.Inspection == nil {
 		n.brokers.Inspection = &inspect.Server{
-			Address: n.address.String(), Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Slow: n.slow, Memory: sh.opts.Limits.memory,
+			Address: n.address.String(), Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Slow: n.slow, Stalls: n.stalls, Memory: sh.opts.Limits.memory,
 		}
 	}
 	return n.brokers.Add(redisport.Loop{
@@ -69,6 +69,7 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	}
 	r.State.Received(&req)
 	d := session.Dest{Ref: r.Session.Ref(), Shard: sh.id, At: sh.turnStart()}
+	d.SetUnread(sh.lag.TakeWait())
 	if r.Session.Closing() { // PrincipalOf would count a closed session as anonymous for ever
 		d.Who = r.State.Who
 	} else if sh.node.logins() {

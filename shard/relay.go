@@ -58,8 +58,12 @@ func (h relayHost) suspect(address string) {
 
 func (h relayHost) explain(s relay.Slow) {
 	e := slowlog.Entry{
-		At: h.sh.node.clock.Now(), GPID: s.GPID, Kind: meter.KindOf(s.Code), Bytes: s.Bytes, Total: s.Nanos,
-		Stages: slowlog.Stages{Relay: s.Nanos}, WaitedFor: s.Server, Result: "relayed",
+		At: h.sh.node.clock.Now(), GPID: s.GPID, Kind: meter.KindOf(s.Code), Bytes: s.Bytes, Total: s.Unread + s.Nanos,
+		Stages: slowlog.Stages{Relay: s.Nanos}, Result: "relayed",
+	}
+	e.Stages.SeparateStalls(s.Unread, h.sh.loop.Now()-s.Nanos, h.sh.lag.Overlap)
+	if e.Stages.Relay >= e.Total/4 {
+		e.WaitedFor = s.Server
 	}
 	if p := h.sh.partitions[s.GPID]; p != nil {
 		e.Table = p.app.AppName

@@ -117,6 +117,7 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	}
 	sh.noteRead(req)
 	d := session.Dest{Ref: s.Ref(), Shard: sh.id, Known: st.Received(req), At: sh.turnStart()}
+	d.SetUnread(sh.lag.TakeWait())
 	if sh.node.logins() {
 		d.Who = sh.auth.PrincipalOf(s, st, req)
 	}

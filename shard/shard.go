@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/catchup"
 	"pegasus/shard/internal/limits/fairshare"
@@ -31,7 +32,8 @@ type Shard struct {
 	opts   *Options
 	logger *zap.Logger
 	loop   *loop.Loop[message]
-	phase  // from the start to the end of the server
+	lag    *lag.Meter // of the loop
+	phase             // from the start to the end of the server
 
 	partitions map[proto.GPID]*partition
 	lost       lostReplicas
@@ -119,6 +121,7 @@ func (sh *Shard) Turn() {
 		sh.processTouched()
 	}
 	sh.log.Start(sh.turnStart())
+	sh.lag.Mark(lag.Output, 0)
 	sh.peers.Flush()
 	sh.sendBatches()
 	sh.queues.EndTurn(sh.recent())
@@ -142,10 +145,16 @@ func (sh *Shard) processTouched() {
 // turn does what a partition has to do at the end of a turn. Commits come first: they free the
 // pipeline, and atomic operations are evaluated on what they change.
 func (p *partition) turn() {
+	if p.committed.Len() > 0 {
+		p.shard.lag.Mark(lag.Apply, p.gpid.App)
+	}
 	if !p.life.Open() {
 		p.failPending()
 	} else {
 		p.finish()
+	}
+	if p.writes.Current != nil || p.writes.Queue.Len() > 0 {
+		p.shard.lag.Mark(lag.Writes, p.gpid.App)
 	}
 	evaluateWrites(p)
 	if p.writes.Current != nil && p.shard.log.ShouldHold() && !p.shard.opts.Plain.Has(PlainHold) {
@@ -185,14 +194,14 @@ func (p *partition) newRun(c *session.Call, now int64) meter.Run {
 	if p.throttles != nil {
 		r.Budget = p.throttles.Budget()
 	}
-	r.Next(c.To.Code, c.At)
+	r.Next(c.To.Code, c.Arrived())
 	return r
 }
 
 // needsExplanation reports whether a request that is answered now needs a latency breakdown,
 // because it is slow or traced.
 func (p *partition) needsExplanation(c *session.Call, now int64) bool {
-	return now-c.At >= p.slowAfter || c.Trace != 0
+	return now-c.Arrived() >= p.slowAfter || c.Trace != 0
 }
 
 // clock reads the server's monotonic clock in nanoseconds, which is the same for all shards. The

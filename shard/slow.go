@@ -20,11 +20,12 @@ import (
 // explain makes the entry of a request that was slow, or traced, and gives it to whom it concerns.
 func (p *partition) explain(c *session.Call, rawKey []byte, command []string, s slowlog.Stages, now int64, bytes int, result string) {
 	r := slowlog.Entry{
-		At: p.shard.node.clock.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.At, Stages: s,
+		At: p.shard.node.clock.Now(), GPID: p.gpid, Table: p.app.AppName, Kind: meter.KindOf(c.To.Code), Bytes: bytes, Total: now - c.Arrived(), Stages: s,
 		Members: 1 + len(p.assigned.Wanted().Secondaries), Traced: c.Trace != 0, Result: result,
 		Command: command, Allowed: p.permits.Table.Allowed,
 	}
 	r.SetKey(rawKey)
+	p.shard.separateStalls(&r.Stages, c.Arrived(), c.At)
 	if c.To.Code.IsWrite() {
 		if member, ok := p.shard.peers.Node(awaitedMember(p, c.At, &r)); ok {
 			r.WaitedFor = member.Address.String()
@@ -34,6 +35,12 @@ func (p *partition) explain(c *session.Call, rawKey []byte, command []string, s 
 	if c.Trace != 0 {
 		p.shard.replies.EndTrace(c.Trace, r.String())
 	}
+}
+
+// separateStalls gives the stalls of this loop their own stage, for a request that was read at a
+// time on the server's clock.
+func (sh *Shard) separateStalls(s *slowlog.Stages, arrived, read int64) {
+	s.SeparateStalls(read-arrived, read-sh.clockOffset, sh.lag.Overlap)
 }
 
 // removal is the member that a primary last asked meta to remove. Writes that waited for it are

@@ -9,6 +9,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/lane"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
 )
 
@@ -80,7 +81,7 @@ func (n *Node) newCollector() *monitor.Collector {
 	s := monitor.Server{
 		Version: Version, Commit: Commit, Started: n.started, Shared: n.shared, Disks: n.disks, Health: n.space, Logger: n.logger,
 		Lanes: []*lane.Lane{n.background, n.recording, n.learning, n.fetching, n.dialer}, Logins: n.logins(), Unknown: n.opts.Login.UnauthenticatedPeers,
-		Memory: n.opts.Limits.memory, ProblemsChanged: n.statusChanged,
+		Memory: n.opts.Limits.memory, ProblemsChanged: n.statusChanged, Stalls: n.stalls,
 	}
 	for _, sh := range n.shards {
 		m := newSnapshotAsked()
@@ -95,6 +96,16 @@ func (n *Node) newCollector() *monitor.Collector {
 	c := monitor.New(s)
 	n.problems.Watch(c.Pressure.Problems)
 	return c
+}
+
+// watchStalls starts to record the stalls of the loops.
+func (n *Node) watchStalls() {
+	var loops []loopstall.Loop
+	for _, sh := range n.shards {
+		loops = append(loops, sh.lag)
+	}
+	n.problems.Watch(n.stalls.Problems)
+	n.watching.Go(func() { n.stalls.Run(n.life, loops, n.statusChanged) })
 }
 
 // snapshotAsked asks a shard to fill in a snapshot. It is reused, with its memory.

@@ -141,6 +141,7 @@ func (sh *Shard) gradually(list []*partition, do func(*partition), then func()) 
 			sh.warm.fetch()
 		}
 		for _, p := range some {
+			sh.lag.Table(p.gpid.App)
 			do(p)
 		}
 		if rest := list[len(some):]; len(rest) > 0 && sh.loop.ReadClock()-began >= int64(gradualTurn) {

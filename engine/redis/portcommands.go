@@ -48,6 +48,7 @@ var portCommands = []Command{
 	{Name: "sentinel", Arity: -2, Route: ToConnection, Group: "server", Note: "GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, REPLICAS, SLAVES, SENTINELS, CKQUORUM, MYID, HELP"},
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},
 	{Name: "waitaof", Arity: 4, Route: ToPort, Flags: Barrier, Group: "server", Note: "answers at once, with the replicas whose servers have `log.sync = \"group\"`"},
+	{Name: "latency", Arity: -2, Route: ToConnection, Group: "server", Note: "LATEST, HISTORY, RESET, HELP, for the stalls of event loops; HISTOGRAM is empty"},
 	{Name: "slowlog", Arity: -2, Route: ToConnection, Group: "server", Note: "GET, LEN, RESET, HELP; for the tables that the user may read"},
 	{Name: "monitor", Arity: 1, Route: ToConnection, NoMulti: endless, Group: "server", Note: "for the tables that the user may read; without the commands of scripts"},
 	{Name: "acl", Arity: -2, Route: ToConnection, Group: "server", Note: "WHOAMI, HELP"},

@@ -148,4 +148,7 @@ const (
 	ResumedScans = v7
 	// ClientUnblock gates `CLIENT UNBLOCK` in the single layout.
 	ClientUnblock = v7
+	// ClusterLatency gates `LATENCY` for all servers in the single layout. Without it, the command
+	// describes one server.
+	ClusterLatency = v7
 )

@@ -145,6 +145,7 @@ func (c *core) run() {
 	c.reachable.Shut()
 	c.rester.close()
 	c.policy.close()
+	c.lag.Close()
 	if c.other >= 0 {
 		unix.Close(c.other)
 	}
@@ -228,6 +229,7 @@ func (h *gnetHandler) OnOpen(conn gnet.Conn) ([]byte, gnet.Action) {
 	case bootTag:
 		c.owner.Acquire()
 		c.el = conn.EventLoop()
+		c.lag.Attach()
 		c.reachable.Open()
 		if !c.cfg.LibraryWaits {
 			c.restOn(conn.Fd())

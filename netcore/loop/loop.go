@@ -18,6 +18,7 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/tlsconn"
@@ -216,7 +217,11 @@ func Start[M any](cfg Config, h Handler[M]) (*Loop[M], error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Loop[M]{h: h, msg: h.Message}
+	l := &Loop[M]{h: h}
+	l.msg = func(m *M) {
+		l.lag.Mark(lag.Messages, 0)
+		h.Message(m)
+	}
 	l.waiter, _ = h.(Waiter)
 	l.core.init(cfg, h, l)
 	l.box = mailbox.New[M](cfg.MailboxLimit, l.core.wake)

@@ -4,6 +4,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"pegasus/netcore/loop/lag"
 )
 
 // How a loop competes for its processor. A loop that wakes takes the processor from whatever runs there. That is right when what runs
@@ -52,7 +54,6 @@ type policy struct {
 	good      int // windows as SCHED_BATCH in a row
 	retryAt   int64
 	retry     int64
-	line      [96]byte
 }
 
 func (p *policy) init() { p.counts, p.enterRate, p.retry = -1, enterRate, firstRetry }
@@ -130,24 +131,8 @@ func (p *policy) judge(now, rate int64) {
 	}
 }
 
-// read takes the counts of the kernel, three numbers: nanoseconds run, nanoseconds ready and not running, times run.
-func (p *policy) read() (delayed, runs int64, ok bool) {
-	n, err := unix.Pread(p.counts, p.line[:], 0)
-	if err != nil {
-		return 0, 0, false
-	}
-	var numbers [3]int64
-	i := 0
-	for _, b := range p.line[:n] {
-		switch {
-		case b >= '0' && b <= '9' && i < len(numbers):
-			numbers[i] = numbers[i]*10 + int64(b-'0')
-		default:
-			i++
-		}
-	}
-	return numbers[1], numbers[2], i >= len(numbers)
-}
+// read takes the counts of the kernel.
+func (p *policy) read() (delayed, runs int64, ok bool) { return lag.ReadSchedstat(p.counts) }
 
 // set changes the policy of the thread; its nice value stays. sched_setattr does not do: told to keep what else there is, it keeps the
 // policy as well.

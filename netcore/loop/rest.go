@@ -212,6 +212,9 @@ func (c *core) leave(byTask bool) {
 		c.wakeQueued.Store(true)
 	}
 	c.where.Store(inLibrary)
+	if !c.inTurn {
+		c.lag.Wait(0) // timers may be late in the library
+	}
 	c.clockAt = 0 // the library may take its edge
 	if c.rung {   // it may have been for a task of the library
 		c.rung = false
@@ -253,6 +256,7 @@ func (c *core) rest(byTask bool) {
 			patience = 0
 		} else {
 			c.stats.BatchNanos += uint64(c.policy.rest(c.now))
+			c.lag.Wait(c.clockAt)
 		}
 		n := c.poll(patience)
 		c.where.Store(awake)

@@ -3,6 +3,7 @@ package loop
 import (
 	"time"
 
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/tlsconn"
 )
 
@@ -15,7 +16,7 @@ type Stats struct {
 	BytesIn    uint64
 	BytesOut   uint64
 	BusyNanos  uint64        // time within turns; its growth per second is the load of the loop
-	Longest    time.Duration // turn of the last minute or two: how long others had to wait
+	Longest    time.Duration // turn of the last minute or two, with the delay of its start
 	BatchNanos uint64        // time in which the loop's thread was of SCHED_BATCH, see policy.go
 	Sessions   int           // open now
 	Plain      int           // of these, accepted and without TLS
@@ -41,6 +42,9 @@ const publishInterval = time.Second
 
 // Snapshot returns the counters as published last, at most about a second old. Safe from any goroutine.
 func (c *core) Snapshot() Stats { return *c.published.Load() }
+
+// Lag returns the meter of the loop's stalls. Any goroutine may call it.
+func (c *core) Lag() *lag.Meter { return c.lag }
 
 func (c *core) publish() {
 	s := c.stats

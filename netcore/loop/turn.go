@@ -7,6 +7,7 @@ import (
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/loop/timer"
 )
@@ -104,15 +105,20 @@ type core struct {
 	wakeQueued atomic.Bool
 	stats      Stats
 	longest    longest
+	lag        *lag.Meter
 	published  atomic.Pointer[Stats]
 }
 
 func (c *core) init(cfg Config, sink Sink, h host) {
 	c.cfg, c.sink, c.host = cfg, sink, h
 	c.base = time.Now()
+	c.lag = lag.New(c.base)
 	c.pool = bufpool.New(poolBytes)
 	c.control = mailbox.New[func()](controlLimit, c.wake)
-	c.runFn = func(fn *func()) { (*fn)() }
+	c.runFn = func(fn *func()) {
+		c.lag.Mark(lag.Messages, 0)
+		(*fn)()
+	}
 	c.stats.TLS = cfg.TLS != nil
 	c.published.Store(&Stats{TLS: c.stats.TLS})
 	c.policy.init()
@@ -133,6 +139,7 @@ func (c *core) begin() {
 	c.inTurn = true
 	c.readClock()
 	c.turnStart = c.now
+	c.lag.Begin(c.now)
 	c.host.armBox()
 }
 
@@ -148,12 +155,14 @@ func (c *core) traffic(s *Session, fresh []byte) {
 	c.begin()
 	c.busy = true
 	c.stats.BytesIn += uint64(len(fresh))
+	c.lag.Received(s.fd, len(fresh), s.lastActive)
 	s.lastActive = c.now
 	if s.cover != nil {
 		c.deliverTLS(s, fresh)
 	} else {
 		c.input(s, fresh)
 	}
+	c.lag.Delivered()
 	c.regulate(s, true)
 }
 
@@ -239,6 +248,7 @@ func (c *core) resume() {
 		s.queued = false
 		if s.t != nil && !s.closing && !s.stalled() && s.buffered() > 0 && s.buffered() >= s.need {
 			c.busy = true
+			c.lag.Mark(lag.Input, 0)
 			c.feed(s, nil)
 			c.regulate(s, false)
 		}
@@ -251,6 +261,9 @@ func (c *core) finish(byTask bool) {
 	c.finishing = true
 	n, more := c.host.drainBox()
 	m, moreControl := c.control.Drain(c.runFn)
+	if at, ok := c.timers.Next(); ok && at <= c.now {
+		c.lag.Mark(lag.Timers, 0)
+	}
 	fired := c.timers.Advance(c.now)
 	if len(c.resumable) > 0 {
 		c.resume()
@@ -264,13 +277,14 @@ func (c *core) finish(byTask bool) {
 		c.stats.Turns++
 		c.host.handlerTurn()
 	}
+	c.lag.Mark(lag.Output, 0)
 	c.flush()
 	if byTask {
 		c.reap()
 	}
 	end := int64(time.Since(c.base))
 	c.stats.BusyNanos += uint64(end - c.turnStart)
-	c.longest.took(end - c.turnStart)
+	c.longest.took(c.lag.End(end))
 	c.inTurn, c.finishing = false, false
 	if more || moreControl || len(c.closers)+len(c.resumable)+len(c.dirty) > 0 {
 		c.wake()

@@ -20,10 +20,10 @@ import (
 // The soak scenario looks for drift and stalls. It measures the peak of a closed load of half reads
 // and half writes, and then offers a share of that rate as an open load while the data grows. The
 // block cache is small and the scrub frequent, so that both matter within the run. The data exceeds
-// the caches from the start: 70 % of a peak on cached data can be an overload later.
+// the caches from the start: half of a peak on cached data can be an overload later.
 
 const (
-	soakShare     = 0.7 // of the peak
+	soakShare     = 0.5 // of the peak
 	soakIntervals = 30  // a minute each in a run of half an hour
 	soakScrubs    = 6   // passes that are due during a run
 	soakCache     = 64 * conf.MiB
@@ -78,7 +78,7 @@ func soak(s *session, t *target) {
 	if s.compact(t); s.ok() {
 		compacted := points[len(points)-1]
 		compacted.disk, _ = disks.take()
-		s.findings = judgeSoak(points, compacted)
+		s.findings = append(judgeSoak(points, compacted), judgeStalls(points)...)
 		printFindings(s)
 	}
 }
@@ -88,10 +88,16 @@ func runSoak(s *session, t *target, c perf.Config, beside churn, disks *survey) 
 	var intervals []perf.SoakInterval
 	var end time.Duration
 	records := int64(c.Work.Records) + int64(c.Rate*c.Warmup.Seconds()*c.Work.Mix[perf.Insert])
-	allSessions, allJobs := intervalsOf(s, beside.sessions), intervalsOf(s, beside.jobs)
+	allSessions, allJobs, allEchoes := intervalsOf(s, beside.sessions), intervalsOf(s, beside.jobs), probeEcho(s, c)
+	polling, endPolling := context.WithCancel(s.ctx)
+	defer endPolling()
+	delays := &delayLog{next: map[string]uint64{}}
+	delays.poll(polling, t.cluster.Replicas())
+	delays.take() // those of the peak
+	go delays.run(polling, t.cluster.Replicas())
 	s.check(perf.RunIntervals(s.ctx, c, soakIntervals, func(r *perf.Report) error {
-		sessions, jobs := <-allSessions, <-allJobs
-		if sessions == nil || jobs == nil {
+		sessions, jobs, echo := <-allSessions, <-allJobs, <-allEchoes
+		if sessions == nil || jobs == nil || echo == nil {
 			return context.Cause(s.ctx)
 		}
 		for _, k := range r.Kinds {
@@ -105,18 +111,20 @@ func runSoak(s *session, t *target, c perf.Config, beside churn, disks *survey) 
 		end += r.Elapsed
 		in := perf.SoakInterval{Report: r, End: end, DiskBytes: disk.total(), ChurnBytes: disk.churn}
 		p := soakPoint{disk: disk, records: records, failed: r.Failed, putP99: 1e3 * r.Writes.P99.Seconds(), jobP50: 1e3 * jobs.All.P50.Seconds()}
+		delays.poll(polling, t.cluster.Replicas())
+		p.getP99, p.echoP99, p.cause = 1e3*r.Reads.P99.Seconds(), 1e3*echo.All.P99.Seconds(), causeOf(r.Reads.Max, echo.All.Max, delays.take())
 		intervals, points = append(intervals, in), append(points, p)
 		writeSoakChart(s, intervals) // every time, so that an interrupted run leaves one
 		s.record(t, fmt.Sprintf("%.2f", end.Minutes()), &sample{Report: *r, extra: values{
 			"stalls": float64(in.Stalls()), "disk MB": float64(in.DiskBytes) / 1e6, "churn MB": float64(disk.churn) / 1e6, "job p50 ms": p.jobP50,
-			"write amplification": in.WriteAmplification(), "replicas scrubbed": scrubbed,
+			"write amplification": in.WriteAmplification(), "replicas scrubbed": scrubbed, "echo p99": p.echoP99,
 		}})
 		if in.DiskBytes > soakDiskLimit {
 			return fmt.Errorf("the servers use %.1f GB of disk, more than the limit of %.0f GB", float64(in.DiskBytes)/1e9, soakDiskLimit/1e9)
 		}
 		return nil
 	}))
-	for _, reports := range []<-chan *perf.Report{allSessions, allJobs} {
+	for _, reports := range []<-chan *perf.Report{allSessions, allJobs, allEchoes} {
 		for range reports { // the loads must end before the cluster does
 		}
 	}

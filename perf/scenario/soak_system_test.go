@@ -64,6 +64,6 @@ func TestSoakPrintsEveryIntervalAndVerdict(t *testing.T) {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
 	t.Log("\n" + stdout.String())
-	wantRows(t, stdout.String(), `\d+\.\d\d( +[-0-9.]+){14}`, soakIntervals)
-	wantRows(t, stdout.String(), `.*  (met|MISSED|inconclusive)`, 6)
+	wantRows(t, stdout.String(), `\d+\.\d\d( +[-0-9.]+){15}`, soakIntervals)
+	wantRows(t, stdout.String(), `.*  (met|MISSED|inconclusive)`, 8)
 }

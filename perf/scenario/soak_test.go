@@ -3,6 +3,7 @@ package scenario
 import (
 	"math"
 	"testing"
+	"time"
 
 	"pegasus/perf"
 )
@@ -47,5 +48,22 @@ func TestSoakVerdictNamesTheFigureThatKeepsRising(t *testing.T) {
 	}
 	if f := judgeSoak(make([]soakPoint, 3), soakPoint{})[1]; f.verdict != inconclusive {
 		t.Errorf("without puts: %v", f)
+	}
+}
+
+func TestSlowestGetNeedsACauseOfHalfItsLength(t *testing.T) {
+	const ms = time.Millisecond
+	delays := []delay{{300 * ms, "loop: gc"}, {120 * ms, "get: lane"}, {900 * ms, unknownCause}}
+	var points []soakPoint
+	for _, c := range []struct {
+		get, echo time.Duration
+		want      string
+	}{{100 * ms, 0, ""}, {500 * ms, 10 * ms, "loop: gc"}, {900 * ms, 800 * ms, "echo server too"}, {900 * ms, 10 * ms, unexplained}} {
+		cause := causeOf(c.get, c.echo, delays)
+		points = append(points, soakPoint{getP99: float64(len(points)) * 4, echoP99: 1, cause: cause})
+		found := judgeStalls(points)
+		if cause != c.want || found[0].verdict != metIf(len(points) < 3) || found[1].verdict != metIf(c.want != unexplained) {
+			t.Errorf("a get of %v: cause %q, want %q; findings %v", c.get, cause, c.want, found)
+		}
 	}
 }

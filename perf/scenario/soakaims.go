@@ -23,10 +23,12 @@ func (d diskUse) total() int64 { return d.growing + d.churn + d.other }
 
 // soakPoint is the state of the soak after an interval.
 type soakPoint struct {
-	disk           diskUse
-	records        int64   // of the growing table
-	failed         int64   // in all loads
-	putP99, jobP50 float64 // in ms
+	disk            diskUse
+	records         int64   // of the growing table
+	failed          int64   // in all loads
+	putP99, jobP50  float64 // in ms
+	getP99, echoP99 float64 // in ms
+	cause           string  // see causeOf
 }
 
 func (p soakPoint) bytesPerRecord() float64 { return float64(p.disk.growing) / float64(p.records) }

@@ -68,10 +68,14 @@ func (c churn) during(s *session) func(context.Context) error {
 // intervalsOf starts a load, and returns its report for each of the soak's intervals. The channel
 // is closed when the load has ended.
 func intervalsOf(s *session, c perf.Config) <-chan *perf.Report {
+	return intervalsBy(s, func(each func(*perf.Report) error) error { return perf.RunIntervals(s.ctx, c, soakIntervals, each) })
+}
+
+func intervalsBy(s *session, run func(each func(*perf.Report) error) error) <-chan *perf.Report {
 	reports := make(chan *perf.Report, soakIntervals)
 	go func() {
 		defer close(reports)
-		s.check(perf.RunIntervals(s.ctx, c, soakIntervals, func(r *perf.Report) error {
+		s.check(run(func(r *perf.Report) error {
 			reports <- r
 			return nil
 		}))

@@ -256,11 +256,11 @@ var table = []*scenario{
 		},
 	},
 	{
-		name: "soak", about: "MINUTES=30 at 70 % of the peak on growing data, beside expiring data and a job queue, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
+		name: "soak", about: "MINUTES=30 at half of the peak on growing data, beside expiring data and a job queue, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
 		flag: "soak", defaults: "soak=bin/soak.svg duration=30m records=3000000 depth=64", ignores: "ops distribution",
 		stages: soakStages, live: true,
 		columns: []column{
-			loadName("minute"), opsPerSecond, millis("read p99 ms", readP99), millis("read p99.9", readP999), millis("write p99", writeP99),
+			loadName("minute"), opsPerSecond, millis("read p99 ms", readP99), extra("echo p99", 2), millis("read p99.9", readP999), millis("write p99", writeP99),
 			millis("write p99.9", writeP999), failed, median("misses", 0, misses), extra("stalls", 0), median("memory MB", 0, memory),
 			extra("disk MB", 0), extra("churn MB", 0), extra("job p50 ms", 2), extra("write amplification", 1), extra("replicas scrubbed", 0),
 		},

@@ -20,6 +20,7 @@ import (
 	"pegasus/shard/internal/copies/transfer"
 	"pegasus/shard/internal/network/metalink"
 	"pegasus/shard/internal/observability/hotkey"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/observability/slowlog"
@@ -92,6 +93,7 @@ type Config struct {
 	Readiness func() readiness.State
 	Collector *monitor.Collector
 	Slow      *slowlog.Log
+	Stalls    *loopstall.Recorder
 	Disks     *datadir.Set
 	Cleaner   *datadir.Cleaner
 	Copies    *transfer.Budget

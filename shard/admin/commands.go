@@ -346,6 +346,12 @@ func (s *Server) triggerCheckpoints(home Loop, c *session.Call, args []string) {
 	})
 }
 
+// The formats of times in the slow log's text and pages.
+const (
+	textTime = "2006-01-02 15:04:05.000"
+	pageTime = "2006-01-02T15:04:05.000Z07:00"
+)
+
 // slowText is the answer to the remote command slow-log.
 func (s *Server) slowText(args []string) string {
 	count := 20
@@ -365,7 +371,8 @@ func (s *Server) slowText(args []string) string {
 		if e.Traced {
 			kind = " (traced)"
 		}
-		fmt.Fprintf(&b, "%s %v %s%s %s\n", e.At.Format("2006-01-02 15:04:05.000"), e.GPID, e.Table, kind, e.String())
+		fmt.Fprintf(&b, "%s %v %s%s %s\n", e.At.Format(textTime), e.GPID, e.Table, kind, e.String())
 	}
+	s.writeStalls(&b, count)
 	return b.String()
 }

@@ -60,7 +60,10 @@ func pages() map[string]page {
 			return jsonPage(s.Redis())
 		}},
 		"/slow": {settings, "[count=<n>][&seen=<total>]. The requests that were slow, and where their time went.", func(s *Server, _ *httpfront.Request, args url.Values) httpfront.Response {
-			return s.slowPage(args.Get("count"), args.Get("seen"))
+			return newestPage(args.Get("count"), args.Get("seen"), slowlog.Kept, s.slowRequests)
+		}},
+		"/stalls": {settings, "[count=<n>][&seen=<total>]. The stalls of the event loops, and their causes.", func(s *Server, _ *httpfront.Request, args url.Values) httpfront.Response {
+			return s.stallsPage(args.Get("count"), args.Get("seen"))
 		}},
 		"/hotkey": {control, "app_id=<app_id>&partition=<n>&type=read|write. How a hot-key detection stands; a POST with action=start|stop begins and ends it.", (*Server).hotkeyPage},
 		"/replica/manual_compaction": {settings, "app_id=<app_id>. Query the progress of manual compactions of an app.", func(s *Server, _ *httpfront.Request, args url.Values) httpfront.Response {
@@ -192,9 +195,8 @@ type slowEntry struct {
 	WaitedFor string `json:"waited_for,omitempty"`
 }
 
-// slowPage answers 204 to who has seen as many as there have been.
-func (s *Server) slowPage(count, seen string) httpfront.Response {
-	want := slowlog.Kept
+// newestPage answers with the newest entries of a list, or with 204 if the caller has seen them all.
+func newestPage(count, seen string, want int, newest func(want int) (page any, total uint64)) httpfront.Response {
 	if count != "" {
 		v, err := strconv.Atoi(count)
 		if err != nil || v < 1 {
@@ -202,10 +204,15 @@ func (s *Server) slowPage(count, seen string) httpfront.Response {
 		}
 		want = v
 	}
-	entries, total := s.Slow.Newest(want)
+	page, total := newest(want)
 	if seen == strconv.FormatUint(total, 10) {
 		return httpfront.Response{Status: 204}
 	}
+	return jsonPage(page)
+}
+
+func (s *Server) slowRequests(want int) (any, uint64) {
+	entries, total := s.Slow.Newest(want)
 	out := struct {
 		Total    uint64      `json:"total"`
 		Requests []slowEntry `json:"requests"`
@@ -213,7 +220,7 @@ func (s *Server) slowPage(count, seen string) httpfront.Response {
 	for i := range entries {
 		r := &entries[i]
 		e := slowEntry{
-			Seq: r.Seq, At: r.At.Format("2006-01-02T15:04:05.000Z07:00"), GPID: r.GPID.String(), Table: r.Table, Op: meter.Kind(r.Kind).String(),
+			Seq: r.Seq, At: r.At.Format(pageTime), GPID: r.GPID.String(), Table: r.Table, Op: meter.Kind(r.Kind).String(),
 			HashKey: literal(r.HashKey), SortKey: literal(r.SortKey), Total: r.Total / 1000, Stages: map[string]int64{},
 			Bytes: r.Bytes, Members: r.Members, Result: r.Result, Traced: r.Traced, WaitedFor: r.WaitedFor,
 		}
@@ -222,7 +229,7 @@ func (s *Server) slowPage(count, seen string) httpfront.Response {
 		}
 		out.Requests = append(out.Requests, e)
 	}
-	return jsonPage(&out)
+	return &out, total
 }
 
 func literal(key []byte) string {

@@ -123,6 +123,7 @@ func options(c *conf.Replica) (shard.Options, error) {
 		},
 		Log:       log,
 		SlowAfter: time.Duration(c.Requests.SlowThreshold),
+		Throttled: conf.CPUThrottling(),
 
 		Window: window,
 		Timing: timing,

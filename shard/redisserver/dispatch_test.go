@@ -59,6 +59,7 @@ func newTableHost(t *testing.T) *tableHost {
 
 func (h *tableHost) Hub() *pubsub.Hub          { return &h.hub }
 func (h *tableHost) Restricted() bool          { return false }
+func (h *tableHost) MayMonitor() bool          { return true }
 func (h *tableHost) MayRead(access.Table) bool { return true }
 func (h *tableHost) Unsent() int               { return 0 }
 func (h *tableHost) Pushed(int)                {}

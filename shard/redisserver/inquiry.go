@@ -97,7 +97,7 @@ func (in *inquiry) change(q *inspect.Query, expected []byte, applied func([]insp
 	if c.closed {
 		return
 	}
-	size := localCommandBytes + wordBytes*(len(q.Kill)+len(q.ResetSlowLog))
+	size := localCommandBytes + wordBytes*(len(q.Kill)+len(q.ResetSlowLog)+len(q.ResetLatency))
 	if v := t.makeRoom(size); v != proceed {
 		t.bad = true
 		in.answer([]byte("-" + v + "\r\n"))

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"pegasus/netcore/access"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/slowlog"
 	"pegasus/shard/internal/redis/inspect"
 	"pegasus/shard/internal/redis/pubsub"
@@ -21,6 +23,7 @@ import (
 
 func newInspection(address string, timers inspect.Timers) *inspect.Loop {
 	server := &inspect.Server{Address: address, Syncs: true, Slow: &slowlog.Log{Logger: zap.NewNop()}}
+	server.Stalls = loopstall.New(loopstall.Config{SlowAfter: new(atomic.Int64), Logger: zap.NewNop()}, 1)
 	return server.NewLoop(timers, new(keystore.Tally))
 }
 

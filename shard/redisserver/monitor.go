@@ -209,7 +209,7 @@ func (m *monitor) confirm(reports []inspect.Report) (lines []inspect.Line, more,
 const feedMemory = 20 * inspect.WatchLease
 
 // unmonitored are the commands that MONITOR leaves out. Their arguments may be secrets.
-var unmonitored = []string{"acl", "config", "module", "monitor", "sentinel", "slowlog"}
+var unmonitored = []string{"acl", "config", "latency", "module", "monitor", "sentinel", "slowlog"}
 
 // record passes a command that the connection has accepted to the monitors.
 func (c *Conn) record(cmd *redis.Command, words [][]byte) {

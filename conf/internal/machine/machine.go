@@ -1,6 +1,6 @@
 // Package machine determines how much memory this process may use: that of the machine, or less if
 // a control group limits it, as in a container. For CPUs the Go runtime does the same
-// (runtime.GOMAXPROCS).
+// (runtime.GOMAXPROCS), so only their throttling is read here.
 package machine
 
 import (
@@ -29,7 +29,7 @@ func memory(root string) int64 {
 			bound(kib<<10, err == nil)
 		}
 	}
-	for _, g := range groups(root) {
+	for _, g := range groups(root, "memory") {
 		// The limits of enclosing groups apply too. If they are hidden, the first group is that of
 		// the container.
 		for dir := g.dir; ; dir = filepath.Dir(dir) {
@@ -47,10 +47,10 @@ func memory(root string) int64 {
 	return least
 }
 
-// group is a control group with a memory limit.
+// group is a control group of this process.
 type group struct {
 	dir, top string   // its directory, and that of the outermost visible group
-	limits   []string // files with a number of bytes
+	limits   []string // files with a memory limit in bytes
 }
 
 // The limits of both versions of control groups. Above memory.high a process is throttled until it
@@ -60,15 +60,15 @@ var (
 	limitsV2 = []string{"memory.max", "memory.high"}
 )
 
-// groups finds the control groups of this process: /proc/self/cgroup has their names,
-// /proc/self/mountinfo the mount point of each hierarchy.
-func groups(root string) (found []group) {
+// groups finds the control groups of this process that may have a controller: /proc/self/cgroup has
+// their names, /proc/self/mountinfo the mount point of each hierarchy.
+func groups(root, controller string) (found []group) {
 	names := map[bool]string{} // by whether it is version 2
 	for _, l := range lines(root, "proc/self/cgroup") {
 		if f := strings.SplitN(l, ":", 3); len(f) == 3 {
 			if f[0] == "0" && f[1] == "" {
 				names[true] = f[2]
-			} else if slices.Contains(strings.Split(f[1], ","), "memory") {
+			} else if slices.Contains(strings.Split(f[1], ","), controller) {
 				names[false] = f[2]
 			}
 		}
@@ -82,7 +82,7 @@ func groups(root string) (found []group) {
 		}
 		second := kind[0] == "cgroup2"
 		name, in := names[second]
-		if !in || !second && (kind[0] != "cgroup" || !slices.Contains(strings.Split(kind[2], ","), "memory")) {
+		if !in || !second && (kind[0] != "cgroup" || !slices.Contains(strings.Split(kind[2], ","), controller)) {
 			continue
 		}
 		g := group{top: unescape.Replace(at[4]), limits: limitsV1}

@@ -73,7 +73,7 @@ const samples = `
 	publish c m; spublish c m; multi; exec; discard; watch @s; unwatch
 	ping; echo m; quit; reset; hello 2; auth ann ann; select DB; client getname
 	info cluster; role; sentinel masters; wait 0 0; time; command count; config get maxmemory
-	waitaof 0 0 0; slowlog len; monitor; acl whoami; module list
+	waitaof 0 0 0; slowlog len; latency latest; monitor; acl whoami; module list
 	cluster keyslot a; readonly; readwrite; asking`
 
 // CommandList splits commands at semicolons and line ends, and inserts a hash tag.

@@ -126,25 +126,44 @@ const hotColumns = [
 
 const envList = (envs) => Object.entries(envs ?? {}).map(([k, v], i) => [i ? ", " : "", el("code", null, `${k}=${v}`)]);
 
-// slow asks every node that lives for its slow log.
-const slowSeen = new Map(); // node -> what it told last
-async function slowRequests(s) {
-  const silent = [];
+const newestSeen = new Map(); // URL -> its latest answer
+
+// newestOfNodes merges a list of all live nodes, the newest entries first.
+async function newestOfNodes(s, path, list, silent) {
   const answers = await Promise.all((s.overview?.nodes ?? []).filter((n) => n.alive).map(async (n) => {
+    const url = site(n.address) + path;
     try {
-      const r = await reach(`${site(n.address)}/slow?count=50&seen=${slowSeen.get(n.address)?.total ?? ""}`, { signal: AbortSignal.timeout(3000) });
-      if (r.status !== 204) slowSeen.set(n.address, await r.json());
-      return slowSeen.get(n.address).requests.map((q) => ({ ...q, node: n.address }));
+      const r = await reach(`${url}?count=50&seen=${newestSeen.get(url)?.total ?? ""}`, { signal: AbortSignal.timeout(3000) });
+      if (r.status !== 204) newestSeen.set(url, await r.json());
+      return newestSeen.get(url)[list].map((q) => ({ ...q, node: n.address }));
     } catch {
       silent.push(n.address);
-      slowSeen.delete(n.address);
+      newestSeen.delete(url);
       return [];
     }
   }));
-  return { silent, list: answers.flat().sort((a, b) => (a.at < b.at ? 1 : -1)).slice(0, 200) };
+  return answers.flat().sort((a, b) => (a.at < b.at ? 1 : -1)).slice(0, 200);
 }
 
-const stageNames = ["queue", "lane", "store", "log", "peers", "apply", "back"];
+async function slowRequests(s) {
+  const silent = [];
+  // A node of an earlier release has no list of stalls, and does not count as silent.
+  const [list, stalls] = await Promise.all([newestOfNodes(s, "/slow", "requests", silent), newestOfNodes(s, "/stalls", "stalls", [])]);
+  return { silent, list, stalls };
+}
+
+const stallColumns = [
+  { name: "When", value: (r) => r.at, cell: (r) => clock(Date.parse(r.at)) },
+  { name: "Stage", text: true, value: (r) => r.stage },
+  { name: "Table", named: true, value: (r) => r.table ?? "", cell: (r) => (r.table ? link("table", r.table) : "") },
+  { name: "Took", num: true, value: (r) => r.total_us, cell: (r) => micros(r.total_us) },
+  { name: "Causes", text: true, value: (r) => r.cause, cell: (r) => Object.entries(r.causes_us).filter(([, us]) => us >= 1000)
+    .sort((a, b) => b[1] - a[1]).map(([cause, us]) => `${cause.replace("_", " ")} ${micros(us)}`).join(", ") },
+  { name: "Node", address: true, value: (r) => r.node, cell: (r) => link("node", r.node) },
+  { name: "Loop", num: true, value: (r) => r.shard },
+];
+
+const stageNames = ["loop", "queue", "lane", "store", "log", "peers", "apply", "back", "relay"];
 const slowColumns = [
   { name: "When", value: (r) => r.at, cell: (r) => clock(Date.parse(r.at)) },
   { name: "What", text: true, value: (r) => r.op, cell: (r) => [r.op, " ", el("code", null, r.hash_key + (r.sort_key ? " : " + r.sort_key : "")), r.traced ? " (traced)" : ""] },
@@ -297,7 +316,10 @@ export const pages = {
       el("p.quiet", null, "Requests that exceeded the threshold of their table, from the slow logs of all nodes."),
       el("p.legend", { "aria-hidden": "true" }, stageNames.map((n) => el("span", null, el("i.sq.primary", { class: "s-" + n, "--tint": "var(--stage)" }), n))),
       s.page?.list ? table("slow", "slow requests", slowColumns, s.page.list, { keyOf: (r) => r.node + r.seq, again, none: "No slow requests. The threshold is requests.slow_threshold in the configuration of the replica servers; replica.slow_query_threshold overrides it for a table." }) : pending(s),
-      s.page?.silent?.length ? el("p.t-bad", { role: "status" }, `No answer from ${s.page.silent.map(shortName).join(", ")}.`) : null],
+      s.page?.silent?.length ? el("p.t-bad", { role: "status" }, `No answer from ${s.page.silent.map(shortName).join(", ")}.`) : null,
+      s.page?.stalls?.length ? [el("h2", null, "Stalls of event loops"),
+        el("p.quiet", null, "A stalled loop reads no requests, so all of its clients wait."),
+        table("stalls", "stalls of event loops", stallColumns, s.page.stalls, { keyOf: (r) => r.node + r.seq, again })] : null],
   },
   jobs: {
     title: "Jobs", calm: true, cluster: true,

@@ -92,15 +92,16 @@ type Slow struct {
 	Server string // the address of the server that it was for
 	Via    string // that of the third server, if it took a detour
 	Nanos  int64
+	Unread int64 // nanoseconds in the client's socket, before Nanos
 	Result proto.ErrCode
 	Bytes  int // of the result
 }
 
 // release reports a client's call if it was slow, and keeps it for reuse.
 func (r *Relays) release(c *call, code proto.ErrCode, bytes int) {
-	took := r.loop.Now() - c.began
-	if after := r.SlowAfter.Load(); after > 0 && took >= after && (c.To.Code.IsWrite() || c.To.Code.IsRead()) {
-		slow := Slow{Code: c.To.Code, GPID: c.gpid, Server: c.target.address, Nanos: took, Result: code, Bytes: bytes}
+	took, unread := r.loop.Now()-c.began, c.At-c.Arrived()
+	if after := r.SlowAfter.Load(); after > 0 && unread+took >= after && (c.To.Code.IsWrite() || c.To.Code.IsRead()) {
+		slow := Slow{Code: c.To.Code, GPID: c.gpid, Server: c.target.address, Nanos: took, Unread: unread, Result: code, Bytes: bytes}
 		if c.via != nil {
 			slow.Via = c.via.address
 		}

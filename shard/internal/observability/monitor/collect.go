@@ -26,6 +26,7 @@ import (
 	"pegasus/engine/rowcache"
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/metric"
 	"pegasus/netcore/metric/export"
@@ -33,6 +34,7 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/transport"
 	"pegasus/shard/internal/observability/hotkey"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -158,6 +160,7 @@ func (s *Snapshot) Done() {
 type Loop interface {
 	Snapshot() loop.Stats
 	Mailbox() mailbox.Stats
+	Lag() *lag.Meter
 }
 
 // Shard is a source of snapshots.
@@ -179,6 +182,7 @@ type Server struct {
 	Disks           *datadir.Set
 	Health          *datadir.Health
 	Memory          *membudget.Budget
+	Stalls          *loopstall.Recorder
 	Logger          *zap.Logger
 	// ProblemsChanged is called when a problem of Pressure has begun or ended.
 	ProblemsChanged func()

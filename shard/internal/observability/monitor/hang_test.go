@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/loop/mailbox"
 	"pegasus/netcore/testenv"
 	"pegasus/shard/internal/limits/membudget"
@@ -38,6 +39,7 @@ func TestPulse(t *testing.T) {
 type idle struct{}
 
 func (idle) Snapshot() loop.Stats   { return loop.Stats{} }
+func (idle) Lag() *lag.Meter        { return new(lag.Meter) }
 func (idle) Mailbox() mailbox.Stats { return mailbox.Stats{} }
 
 // A hung loop shows in the metrics and in the log, as does its recovery. The other loop is

@@ -255,6 +255,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 		f.Gauge("pegasus_disk_status", "0 is normal, 1 full, 2 failed.", float64(r.Status()), "disk", tag)
 	}
 	memoryFamilies(f, c.Memory)
+	c.Stalls.Families(f)
 	reclaimFamilies(f, c.Shared.ReclaimStats())
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -295,6 +296,9 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 func (c *Collector) shardFamilies(f *export.Families, a *Snapshot) {
 	id, loop := strconv.Itoa(a.shard), c.Shards[a.shard].Loop.Snapshot()
 	f.Counter("pegasus_loop_busy_seconds_total", "Time the event loop spent processing, not waiting.", float64(loop.BusyNanos)/1e9, "shard", id)
+	overdue, _ := c.Shards[a.shard].Loop.Lag().Overdue()
+	f.Gauge("pegasus_loop_lag_seconds", "Longest time in the last minute or two for which the event loop left its sockets unread.",
+		max(loop.Longest, overdue).Seconds(), "shard", id)
 	f.Counter("pegasus_loop_batch_seconds_total", "Time during which the event loop used SCHED_BATCH, letting other threads on its CPU finish first.",
 		float64(loop.BatchNanos)/1e9, "shard", id)
 	f.Counter("pegasus_log_writes_by_loop_total", "Shard log writes done by the event loop itself, because there were no reads and the disk was fast.",

@@ -25,6 +25,9 @@ import (
 // Stages is the latency of a request by stage, in nanoseconds. The request determines which stages
 // apply.
 type Stages struct {
+	// Loop is the time in which an event loop of this server was stalled: before it read the request,
+	// or while the request waited for the log, a lane or another server.
+	Loop int64
 	// Queue runs from the loop iteration that read the request until its processing began. It
 	// includes the rest of that iteration, other loops, and earlier operations.
 	Queue int64
@@ -35,6 +38,24 @@ type Stages struct {
 	Apply int64 // from the commit until it was applied
 	Back  int64 // from the lane back to the loop
 	Relay int64 // waiting for the server that the request was relayed to
+}
+
+// SeparateStalls fills in Loop. A stalled loop notices late that another thread or server has
+// finished, which must not be blamed for that. The request waited for unread, and its other stages
+// follow each other from start. stalled returns the loop's stalled time within an interval.
+func (s *Stages) SeparateStalls(unread, start int64, stalled func(from, to int64) int64) {
+	s.Loop = unread
+	start += s.Queue + s.Lane + s.Store
+	separate := func(stage *int64) {
+		own := stalled(start, start+*stage)
+		start += *stage
+		*stage, s.Loop = *stage-own, s.Loop+own
+	}
+	separate(&s.Log)
+	separate(&s.Peers)
+	start += s.Apply
+	separate(&s.Back)
+	separate(&s.Relay)
 }
 
 // Entry describes a slow or traced request.
@@ -186,7 +207,7 @@ type Stage struct {
 
 // Named lists the stages that took time, in their order.
 func (s *Stages) Named() []Stage {
-	all := []Stage{{"queue", s.Queue}, {"lane", s.Lane}, {"store", s.Store}, {"log", s.Log}, {"peers", s.Peers}, {"apply", s.Apply},
+	all := []Stage{{"loop", s.Loop}, {"queue", s.Queue}, {"lane", s.Lane}, {"store", s.Store}, {"log", s.Log}, {"peers", s.Peers}, {"apply", s.Apply},
 		{"back", s.Back}, {"relay", s.Relay}}
 	out := all[:0]
 	for _, n := range all {

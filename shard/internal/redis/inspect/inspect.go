@@ -12,6 +12,7 @@ import (
 
 	"pegasus/engine/redis/keystore"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/slowlog"
 )
 
@@ -26,21 +27,26 @@ type Query struct {
 	ResetSlowLog []string `thrift:"6,opt"`
 	Watch        *Watch   `thrift:"7,opt"`
 	Unblock      *Unblock `thrift:"8,opt"`
+	Latency      bool     `thrift:"9"`
+	// ResetLatency names the events to forget.
+	ResetLatency []string `thrift:"10,opt"`
 }
 
-// Report is the answer of one loop. Only the first loop of a server reports its slow log.
+// Report is the answer of one loop. Only the first loop of a server reports its slow log and
+// its stalls.
 type Report struct {
 	Server string `thrift:"1"` // its address in routing tables
 	// Run changes when the server restarts.
 	Run int64 `thrift:"2"`
 	// Syncs says that the server syncs its log before it acknowledges a write.
-	Syncs     bool           `thrift:"3"`
-	Clients   []ListedClient `thrift:"4,opt"`
-	Killed    int64          `thrift:"5"`
-	Stats     *Stats         `thrift:"6,opt"`
-	Slow      []SlowCommand  `thrift:"7,opt"`
-	Feed      *Feed          `thrift:"8,opt"`
-	Unblocked bool           `thrift:"9"`
+	Syncs     bool              `thrift:"3"`
+	Clients   []ListedClient    `thrift:"4,opt"`
+	Killed    int64             `thrift:"5"`
+	Stats     *Stats            `thrift:"6,opt"`
+	Slow      []SlowCommand     `thrift:"7,opt"`
+	Feed      *Feed             `thrift:"8,opt"`
+	Unblocked bool              `thrift:"9"`
+	Latency   []loopstall.Event `thrift:"10,opt"`
 }
 
 // Server is the state that the loops of a server share. The zero value is ready once the exported
@@ -49,6 +55,7 @@ type Server struct {
 	Address string
 	Syncs   bool
 	Slow    *slowlog.Log
+	Stalls  *loopstall.Recorder
 	Memory  *membudget.Budget // nil means no limit
 
 	run     int64
@@ -105,6 +112,12 @@ func (l *Loop) Answer(q *Query) Report {
 	}
 	if l.first && q.SlowLog {
 		r.Slow = slowCommands(s.Slow)
+	}
+	if l.first && len(q.ResetLatency) > 0 {
+		s.Stalls.ResetEvents(q.ResetLatency)
+	}
+	if l.first && q.Latency {
+		r.Latency = s.Stalls.Events()
 	}
 	if q.Watch != nil {
 		r.Feed = l.poll(q.Watch)

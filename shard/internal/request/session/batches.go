@@ -30,7 +30,8 @@ type frame struct {
 	ref    loop.Ref
 	end    uint32
 	native bool
-	known  bool // as Dest.Known
+	known  bool  // as Dest.Known
+	unread int32 // as in Dest
 	who    *access.Principal
 }
 
@@ -73,7 +74,7 @@ func (f *Forwards) Add(owner proto.ShardID, d *Dest, native bool, bytes []byte) 
 		f.batches[owner] = b
 	}
 	b.buf = append(b.buf, bytes...)
-	b.frames = append(b.frames, frame{ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, who: d.Who})
+	b.frames = append(b.frames, frame{ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, unread: d.unread, who: d.Who})
 }
 
 // Take returns this turn's requests for a shard, or nil.
@@ -94,7 +95,7 @@ func (b *Requests) Next(req *proto.Request) (d Dest, ok bool) {
 		b.next++
 		b.start = f.end
 		if Parse(bytes, f.native, req) {
-			return Dest{Ref: f.ref, Shard: b.from, Known: f.known, At: b.at, Who: f.who}, true
+			return Dest{Ref: f.ref, Shard: b.from, Known: f.known, At: b.at, Who: f.who, unread: f.unread}, true
 		}
 	}
 	return Dest{}, false

@@ -8,11 +8,13 @@
 package session
 
 import (
+	"math"
 	"pegasus/netcore/access"
 	"pegasus/netcore/httpfront"
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"time"
 )
 
 // State is a loop's state of a connection.
@@ -107,7 +109,18 @@ type Dest struct {
 	Who   *access.Principal
 
 	reserved int32 // bytes; see Replies.Reserve
+	// unread is how many microseconds it waited in its socket before At. As an estimate, it counts
+	// for the reported latency and for no deadline.
+	unread int32
 }
+
+// SetUnread notes how long the request waited in its socket for a stalled loop.
+func (d *Dest) SetUnread(wait time.Duration) {
+	d.unread = int32(min(wait.Microseconds(), math.MaxInt32))
+}
+
+// Arrived returns when the request reached the server, on the scale of At.
+func (d *Dest) Arrived() int64 { return d.At - int64(d.unread)*int64(time.Microsecond) }
 
 // Call is one unanswered request. It holds no view into a frame.
 type Call struct {
