@@ -31,7 +31,7 @@ var manualPages = strings.Fields(`
 	develop/redis.md develop/redis-transactions.md develop/redis-failover.md develop/recipes.md
 	develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
 	develop/redis-scripts.md develop/redis-streams.md develop/redis-caching.md develop/redis-debugging.md
-	operate/deployment.md operate/addresses.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/overload.md operate/tables.md operate/monitoring.md
+	operate/deployment.md operate/addresses.md develop/redis-pubsub.md operate/kubernetes.md operate/sizing.md operate/overload.md operate/latency.md operate/tables.md operate/monitoring.md
 	operate/troubleshooting.md operate/storage-providers.md operate/backup.md operate/bulk-load.md operate/split.md
 	operate/duplication.md operate/meta-servers.md operate/machines.md operate/integrity.md operate/disks.md operate/network.md operate/clocks.md
 	operate/upgrades.md operate/old-releases.md operate/scaling.md operate/jobs.md`)

@@ -4,8 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -285,6 +289,17 @@ func TestDrainAndBalance(t *testing.T) {
 	}
 }
 
+// stall stops a server for longer than the interval of its timers.
+func stall(t *testing.T, name string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, name, "pid"))
+	var pid int
+	if _, bad := fmt.Sscan(string(text), &pid); err != nil || bad != nil || syscall.Kill(pid, syscall.SIGSTOP) != nil {
+		t.Fatalf("cannot stop %s: %q, %v", name, text, err)
+	}
+	time.AfterFunc(200*time.Millisecond, func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
+}
+
 // Slow requests of all nodes come together, each with where its time went.
 func TestSlowRequests(t *testing.T) {
 	o := healthy(t)
@@ -305,5 +320,7 @@ func TestSlowRequests(t *testing.T) {
 	p.goTo("slow")
 	p.wait("slow requests are listed", "document.querySelectorAll('tbody tr').length > 10")
 	p.wait("a write's time is explained by log or peers", "document.querySelector('.stages .s-log, .stages .s-peers') !== null")
+	stall(t, "replica1")
+	p.text("Stalls of event loops")
 	p.onPhone("slow-requests")
 }

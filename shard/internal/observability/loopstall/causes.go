@@ -81,6 +81,7 @@ func divide(s *lag.Stall, loop int, samples []sample) (b Breakdown) {
 
 	before, after := &samples[0], &samples[len(samples)-1]
 	var seen Breakdown
+	var late time.Duration
 	for i := range samples {
 		p := &samples[i]
 		if !p.at.After(s.Began) {
@@ -90,9 +91,13 @@ func divide(s *lag.Stall, loop int, samples []sample) (b Breakdown) {
 		if state := p.states[loop]; state != Unknown && !p.at.After(s.Ended) {
 			seen[state] += period
 		}
-		// A late sample shows that other threads did not run either.
 		due := p.at.Add(-p.late)
-		seen[Paused] += max(p.late-max(s.Began.Sub(due), 0)-max(p.at.Sub(s.Ended), 0), 0)
+		late += max(p.late-max(s.Began.Sub(due), 0)-max(p.at.Sub(s.Ended), 0), 0)
+	}
+	// Late samples show that other threads did not run either. On a busy machine all samples are a
+	// little late, which says less than a sight of the blocked loop.
+	if blocked := seen[Disk] + seen[Lock]; late > blocked {
+		seen[Paused] += late
 	}
 	b.move(Unknown, GC, after.gcPauses-before.gcPauses)
 	if blocked, total := b[Unknown], seen[Disk]+seen[Lock]+seen[Paused]; total >= minEvidence {

@@ -30,7 +30,7 @@ func TestStallIsDividedByCause(t *testing.T) {
 		grown         counters
 	}{
 		{want: "cpu=150ms run_queue=50ms", cpu: 150 * ms, runQueue: 50 * ms, during: []Cause{Paused, Paused}},
-		{want: "disk=190ms cpu=10ms", cpu: 10 * ms, during: []Cause{Disk, Disk, Disk}},
+		{want: "disk=190ms cpu=10ms", cpu: 10 * ms, during: []Cause{Disk, Disk, Disk}, late: 30 * ms},
 		{want: "disk=150ms lock=50ms", during: []Cause{Disk, Disk, Disk, Lock}},
 		{want: "throttled=160ms run_queue=40ms", runQueue: 200 * ms, grown: counters{throttled: 160 * ms}},
 		{want: "throttled=200ms", late: 180 * ms, grown: counters{throttled: 400 * ms}},
