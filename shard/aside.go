@@ -163,7 +163,7 @@ func (tr *taskRunner) saveLog() {
 // salvaged goes on with the next one, unless this one could not be saved.
 func (sh *Shard) salvaged(p *partition) {
 	if sh.relieving = false; !sh.log.Holds(p.gpid) {
-		sh.log.Start(sh.turnStart())
+		sh.log.Start()
 		sh.lost.salvage()
 	}
 }

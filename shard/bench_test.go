@@ -48,7 +48,7 @@ func (h *hot) rounds(b *testing.B, n int, round func() bool) {
 // commit completes a log write; only what the loop does of it is measured.
 func (h *hot) commit(b *testing.B) bool {
 	b.StopTimer()
-	h.sh.log.Start(h.sh.turnStart())
+	h.sh.log.Start()
 	write := h.write
 	if write == nil {
 		return false

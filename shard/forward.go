@@ -20,7 +20,6 @@ func (b *requestBatch) deliver(sh *Shard) {
 		if !ok {
 			break
 		}
-		sh.noteRead(&req)
 		sh.serve(d, &req)
 	}
 	batch.Release()

@@ -25,10 +25,9 @@ func (n *Node) newLeases() *nodeLeases {
 		Pending: func(now int64, list []watchdog.Operation) []watchdog.Operation {
 			return watchdog.AppendPending(list, now, n.space, l.logWrites)
 		},
-		Blocked: func(now int64) bool { return n.loopStuck(now, n.opts.Timing.Grace) },
-		Probe:   func(often bool) { n.space.ProbeOften(often) },
-		Metas:   func() []string { return n.link.KnownMetas() },
-		Dial:    n.opts.dialer(), Logger: n.logger,
+		Probe: func(often bool) { n.space.ProbeOften(often) },
+		Metas: func() []string { return n.link.KnownMetas() },
+		Dial:  n.opts.dialer(), Logger: n.logger,
 	})
 	l.Leases = transport.NewLeases(n.id, n.incarnation, n.opts.Timing, n.opts.Crowd, l.now, l)
 	return l
@@ -47,11 +46,8 @@ func (l *nodeLeases) logWrites(yield func(int64) bool) {
 	}
 }
 
-// Mute reports whether the server is in no state to keep leases; see loopStuck and package
-// watchdog.
-func (l *nodeLeases) Mute(now int64) bool {
-	return l.node.loopStuck(now, l.node.opts.Timing.Beacon) || l.stalls.Verdict().Withdrawn
-}
+// Mute reports whether the server is in no state to keep leases; see package watchdog.
+func (l *nodeLeases) Mute(int64) bool { return l.stalls.Verdict().Withdrawn }
 
 // DiskFull reports whether other servers must refuse the writes that need this one.
 func (l *nodeLeases) DiskFull() bool {

@@ -2,50 +2,18 @@ package shard
 
 import (
 	"errors"
-	"time"
 
 	"go.uber.org/zap"
 
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
-	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/logwriter"
 )
 
 func (sh *Shard) newLogWriter(name string) *logwriter.Writer {
 	m := &logWritten{}
-	return logwriter.New(logwriter.Config{
-		Name: name, LaneOnly: sh.opts.LogLane, Clock: sh.node.leases.now,
-		Done: func() { sh.deliverLater(m) }, Again: func() { sh.loop.Again() },
-	})
-}
-
-// noteRead looks at a client's request on every loop that it passes.
-func (sh *Shard) noteRead(req *proto.Request) {
-	if !req.Code.IsWrite() {
-		sh.log.NoteRead(sh.turnStart())
-	}
-}
-
-// Sent does the log write that is the loop's, if there is one. It is called at the end of every
-// turn, when its output has left.
-func (sh *Shard) Sent() {
-	if sh.log.Sent() {
-		sh.stats.LoopLogWrites++
-	}
-}
-
-// loopStuck reports whether a loop has waited for its log for longer than patience. Where that is
-// the loop that has the leases there are no beacons meanwhile, and there must be none for another
-// one either: part of the server is as good as dead.
-func (n *Node) loopStuck(now int64, patience time.Duration) bool {
-	for _, sh := range n.shards {
-		if sh.log.Stuck(now, patience) {
-			return true
-		}
-	}
-	return false
+	return logwriter.New(logwriter.Config{Name: name, Clock: sh.node.leases.now, Done: func() { sh.deliverLater(m) }})
 }
 
 // unhold puts the mutations that are held on their way with this turn.
@@ -64,7 +32,7 @@ type logWritten struct{}
 
 func (*logWritten) deliver(sh *Shard) {
 	now := sh.turnStart()
-	r := sh.log.Finish(now)
+	r := sh.log.Finish()
 	if errors.Is(r.Err, mutlog.ErrNoSpace) {
 		sh.node.space.MetNoSpace("")
 		sh.logger.Warn("no disk space for the shard log; writes wait", zap.Error(r.Err))

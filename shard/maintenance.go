@@ -252,5 +252,5 @@ func (m *choreDone) deliver(sh *Shard) {
 		return
 	}
 	sh.startChore()
-	sh.log.Start(sh.turnStart())
+	sh.log.Start()
 }

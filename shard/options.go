@@ -43,7 +43,6 @@ type Options struct {
 	Log          mutlog.Options
 	Plain        Plain // what is not done for speed; see plain.go
 	NormalPolicy bool  // loops never let what runs on their processor finish first; see loop.Config
-	LogLane      bool  // log writes are the log lane's, always; see logwriter.go
 	Store        rocks.Options
 	Shared       rocks.SharedOptions
 	Rows         uint64 // bytes of records read lately that all shards keep together, in equal parts of at least rowcache.MinBytes; 0 = none

@@ -13,7 +13,7 @@ type Plain uint16
 const (
 	PlainWait     Plain = 1 << iota // the loop waits in the event library
 	PlainPolicy                     // loops run under the scheduling policy of every other thread
-	PlainLog                        // the log is written by its lane, always
+	PlainLog                        // no effect; its name is still accepted
 	PlainHold                       // a mutation is proposed in the turn that began it
 	PlainApply                      // committed mutations are applied at once, and answered after that
 	PlainTicks                      // replicas with nothing under way are ticked like all others
@@ -55,7 +55,6 @@ func (p Plain) Has(q Plain) bool { return p&q != 0 }
 
 func (o *Options) plain() {
 	o.NormalPolicy = o.NormalPolicy || o.Plain.Has(PlainPolicy)
-	o.LogLane = o.LogLane || o.Plain.Has(PlainLog)
 	o.Store.LibraryMemtable = o.Store.LibraryMemtable || o.Plain.Has(PlainMemtable)
 	if o.Plain.Has(PlainRows) {
 		o.Rows = 0

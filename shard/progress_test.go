@@ -103,7 +103,7 @@ func TestWritesGoOnWithoutHungSecondary(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, []int{1, 1, 1}, patientTiming, func(o *Options) {
 		// A removal that a stall of the machine causes must not delay the intended one for long.
-		o.LogLane, o.Timing.Slow, o.Timing.SlowPer = true, time.Second, time.Second
+		o.Timing.Slow, o.Timing.SlowPer = time.Second, time.Second
 	})
 	g.meta.groupTable(1, 1, 3)
 	g.full(1, 1, 3)

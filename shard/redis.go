@@ -81,7 +81,6 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	}
 	owner := proto.Placement(g, len(sh.node.shards))
 	if owner == sh.id {
-		sh.noteRead(&req)
 		sh.serve(d, &req)
 		return
 	}

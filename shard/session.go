@@ -115,7 +115,6 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 		st.Relays = true
 		s.Essential()
 	}
-	sh.noteRead(req)
 	d := session.Dest{Ref: s.Ref(), Shard: sh.id, Known: st.Received(req), At: sh.turnStart()}
 	d.SetUnread(sh.lag.TakeWait())
 	if sh.node.logins() {

@@ -120,7 +120,7 @@ func (sh *Shard) Turn() {
 		sh.resumeRedis()
 		sh.processTouched()
 	}
-	sh.log.Start(sh.turnStart())
+	sh.log.Start()
 	sh.lag.Mark(lag.Output, 0)
 	sh.peers.Flush()
 	sh.sendBatches()

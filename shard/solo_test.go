@@ -64,7 +64,7 @@ func newSolo(t testing.TB, fsys disk.FS, logDir string, change ...func(*Options)
 
 func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logDir string, change ...func(*Options)) *solo {
 	t.Helper()
-	opts := Options{Shards: 2, Timing: consensus.DefaultTiming(), Reads: rrdb.DefaultLimits, Rows: 1 << 20, LogLane: true, Logger: zap.NewNop(), Metas: []string{"none"}}
+	opts := Options{Shards: 2, Timing: consensus.DefaultTiming(), Reads: rrdb.DefaultLimits, Rows: 1 << 20, Logger: zap.NewNop(), Metas: []string{"none"}}
 	opts.Limits.Time = timelimit.Lengthened(testenv.ExtraTime)
 	for _, fn := range change {
 		fn(&opts)
@@ -244,7 +244,7 @@ func (s *solo) collect(b *session.Batch) {
 func (s *solo) sync() {
 	var chore bool
 	s.turn(func() {
-		s.sh.log.Start(s.sh.turnStart())
+		s.sh.log.Start()
 		chore = !s.sh.log.Busy() && s.sh.log.Stats().PendingBytes > 0
 		if chore {
 			s.sh.startChore()

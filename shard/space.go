@@ -59,7 +59,7 @@ func (sh *Shard) retry() {
 	for _, fn := range retries {
 		fn()
 	}
-	sh.log.Retry(sh.turnStart())
+	sh.log.Retry()
 	for _, p := range sh.partitions {
 		p.backlog.retry()
 		if p.committed.NoSpace() && p.life.Open() {

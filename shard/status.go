@@ -99,9 +99,7 @@ func (n *Node) readinessServer() health.Server {
 		Life: n.life, Clock: n.leases.now, Grace: n.opts.Timing.Grace, BeaconInterval: n.opts.BeaconInterval, Leases: n.leases, Logger: n.logger,
 		Forwarding:   n.checks.Forwarding,
 		MetaAnswered: func(within time.Duration) bool { return n.link.AnsweredWithin(within) },
-		DiskStalled: func() bool {
-			return n.leases.stalls.Verdict().Withdrawn || n.loopStuck(n.leases.now(), n.opts.Timing.Grace)
-		},
+		DiskStalled:  func() bool { return n.leases.stalls.Verdict().Withdrawn },
 		Isolated: func() {
 			for _, sh := range n.shards {
 				sh.call(func() { sh.loop.EachSession(disconnectRedis) })

@@ -129,7 +129,7 @@ func (tr *taskRunner) Do(s driver.Step) {
 		sh.log.Forget(p.gpid)
 		tr.did(nil)
 	case driver.Sync:
-		sh.log.WhenDurable(sh.turnStart(), func(err error) {
+		sh.log.WhenDurable(func(err error) {
 			if err != nil {
 				err = fmt.Errorf("shard log: %w", err)
 			}

@@ -38,9 +38,6 @@ func (w *Write) Size() (records, bytes int) {
 	return len(w.batch.recs), len(w.table) + w.batch.size()
 }
 
-// Switches tells whether it is the first write of its segment, which closes the one before, and may sync that for long.
-func (w *Write) Switches() bool { return w.retired != nil || len(w.table) > 0 }
-
 // Do performs the write. It blocks and may run on any goroutine, once. The error is also what Complete returns.
 func (w *Write) Do() error {
 	w.err = w.do()

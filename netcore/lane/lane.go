@@ -31,8 +31,7 @@ var (
 // Rejected for log writes: io_uring (with O_DIRECT and RWF_DSYNC 30 % less processor time on a quiet machine, but a disk without FUA is
 // flushed by a kernel worker then, 1 to 4 ms late when the processors are busy; every other way costs more than this); a thread bound
 // to the processor of the loop while writes come one by one (9 % less processor time per replicated put at depth 1, 6 % more at
-// depth 2). Where nobody reads meanwhile, a loop writes its log itself and needs no lane: see
-// package shard/internal/request/logwriter.
+// depth 2).
 
 // Lane is a bounded queue of jobs and its workers. Create it with New, end it with Close. All methods may be called
 // from any goroutine.

@@ -42,7 +42,6 @@ type echo struct {
 	onOpened func(s *Session) error
 	onMsg    func(m *msg)
 	onTurn   func()
-	onSent   func()
 
 	gone atomic.Bool // for tests: the loop has stopped
 
@@ -115,12 +114,6 @@ func (e *echo) Turn() {
 	e.turns++
 	if e.onTurn != nil {
 		e.onTurn()
-	}
-}
-
-func (e *echo) Sent() {
-	if e.onSent != nil {
-		e.onSent()
 	}
 }
 

@@ -599,45 +599,13 @@ func TestStopTwice(t *testing.T) {
 	}
 }
 
-// When the handler waits, the output of the turn is with the client, and what it leaves in the mailbox comes with the next turn.
-func TestSentMayWait(t *testing.T) {
-	for name, mode := range modes {
-		t.Run(name, func(t *testing.T) {
-			h := newEcho()
-			answered, message := make(chan struct{}), make(chan struct{})
-			var l *Loop[msg]
-			h.onMsg = func(*msg) { close(message) }
-			h.onSent = func() {
-				if h.calls == 1 {
-					h.calls++
-					<-answered
-					if err := l.PostMust(msg{}); err != nil {
-						t.Error(err)
-					}
-				}
-			}
-			l = startLoop(t, Config{LibraryWaits: mode}, h)
-			c := dial(t, l)
-			f := frame([]byte("x"))
-			send(t, c, f)
-			expect(t, c, f) // or Sent would have come first
-			answered <- struct{}{}
-			select {
-			case <-message:
-			case <-time.After(patience):
-				t.Fatal("the message does not come")
-			}
-		})
-	}
-}
-
 // A turn that the handler asks for comes after the sockets that are ready meanwhile.
 func TestAgainLooksAtTheSockets(t *testing.T) {
 	h := newEcho()
 	began, goOn, seen := make(chan struct{}), make(chan struct{}), make(chan int)
 	step := 0
 	var l *Loop[msg]
-	h.onSent = func() {
+	h.onTurn = func() {
 		switch {
 		case step == 0 && h.calls == 1:
 			step = 1

@@ -92,7 +92,6 @@ func options(c *conf.Replica) (shard.Options, error) {
 		KeepErrors:   time.Duration(c.Node.KeepErrors),
 		KeepGarbage:  time.Duration(c.Node.KeepGarbage),
 		LogDir:       c.Log.Dir,
-		LogLane:      c.Log.Writer == "lane",
 		NormalPolicy: c.Node.Scheduling == "normal",
 		MinFree:      int64(c.Limits.MinFreeDisk),
 		Shards:       shards,

@@ -214,7 +214,6 @@ func TestServerWithAStalledDiskIsNotReady(t *testing.T) {
 	long(t)
 	testcluster.ShortLeases(t)
 	w, disks := openFreezable(t, onebox.Options{Metas: 1}, "replica1")
-	w.keepReading()
 	thaw := disks["replica1"].freeze()
 	awaitReadyPage(t, w.Named("replica1"), "503 the server has withdrawn")
 	thaw()

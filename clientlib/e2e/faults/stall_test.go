@@ -126,17 +126,6 @@ func (w *world) everyPartition(write bool) {
 	}
 }
 
-// keepReading reads from every partition until the test ends. Event loops that see reads leave log
-// writes to their lanes, so they do not block on a frozen disk.
-func (w *world) keepReading() {
-	tb, err := w.client.OpenTable(testcluster.Context(w.t), table)
-	w.Must(err)
-	for part := range partitions {
-		p := startProbe(tb, part, true)
-		w.t.Cleanup(func() { p.end() })
-	}
-}
-
 // awaitMembers waits until a server is a member of all partitions, or of none.
 func (w *world) awaitMembers(server string, member bool) {
 	w.t.Helper()
@@ -176,73 +165,41 @@ func TestStalledReplicaDisk(t *testing.T) {
 	w.settled(l)
 }
 
-// inlineWrites makes log writes quick enough for the event loops to perform them.
-var inlineWrites = onebox.Options{Metas: 1, Sync: "os"}
-
-// Without reads the event loops write the log themselves and block. Health still names the disk.
-func TestStalledDiskBlocksEventLoops(t *testing.T) {
-	long(t)
-	testcluster.ShortLeases(t)
-	w, disks := openFreezable(t, inlineWrites, "replica1")
-	time.Sleep(settling) // until then the lanes write
-	r := &row{event: "replica disk frozen under an event loop: write"}
-	var list []watched
-	for part := range partitions {
-		list = append(list, watched{part, false, r})
-	}
-	var thaw func()
-	w.watch(list, func() { thaw = disks["replica1"].freeze() })
-	t.Log("\n" + print([]*row{r}))
-	w.awaitProblem(problem.DiskStalled, "replica1", true)
-	thaw()
-	w.awaitMembers("replica1", true)
-	w.awaitProblem(problem.DiskStalled, "replica1", false)
-}
-
-// When all disks stall together, no partition loses a member.
+// When all disks stall together, no partition loses a member, and reads go on.
 func TestAllDisksStall(t *testing.T) {
 	long(t) // on a loaded machine a member may be lost for other reasons
 	testcluster.ShortLeases(t)
-	for _, reads := range []bool{true, false} {
-		t.Run(fmt.Sprintf("reads=%t", reads), func(t *testing.T) {
-			servers := []string{"replica1", "replica2", "replica3"}
-			w, disks := openFreezable(t, inlineWrites, servers...)
-			time.Sleep(settling)
-			w.everyPartition(true)
-			if reads {
-				w.keepReading()
-			}
-			before, err := w.client.QueryConfig(testcluster.Context(t), table)
-			w.Must(err)
-			tb, err := w.client.OpenTable(testcluster.Context(t), table)
-			w.Must(err)
-			var thaws []func()
-			for _, name := range servers {
-				thaws = append(thaws, disks[name].freeze())
-			}
-			for part := range partitions {
-				p := startProbe(tb, part, false)
-				defer p.end()
-			}
-			for _, name := range servers {
-				w.awaitProblem(problem.DiskStalled, name, true)
-			}
-			time.Sleep(2 * settling) // the duration of the fault
-			if reads {
-				w.everyPartition(false)
-			}
-			for _, thaw := range thaws {
-				thaw()
-			}
-			w.everyPartition(true)
-			after, err := w.client.QueryConfig(testcluster.Context(t), table)
-			w.Must(err)
-			for i, p := range after.Partitions {
-				if was := before.Partitions[i].Ballot; p.Ballot != was {
-					t.Errorf("partition %d went from ballot %d to %d", i, was, p.Ballot)
-				}
-			}
-		})
+	servers := []string{"replica1", "replica2", "replica3"}
+	w, disks := openFreezable(t, onebox.Options{Metas: 1, Sync: "os"}, servers...)
+	time.Sleep(settling)
+	w.everyPartition(true)
+	before, err := w.client.QueryConfig(testcluster.Context(t), table)
+	w.Must(err)
+	tb, err := w.client.OpenTable(testcluster.Context(t), table)
+	w.Must(err)
+	var thaws []func()
+	for _, name := range servers {
+		thaws = append(thaws, disks[name].freeze())
+	}
+	for part := range partitions {
+		p := startProbe(tb, part, false)
+		defer p.end()
+	}
+	for _, name := range servers {
+		w.awaitProblem(problem.DiskStalled, name, true)
+	}
+	time.Sleep(2 * settling) // the duration of the fault
+	w.everyPartition(false)
+	for _, thaw := range thaws {
+		thaw()
+	}
+	w.everyPartition(true)
+	after, err := w.client.QueryConfig(testcluster.Context(t), table)
+	w.Must(err)
+	for i, p := range after.Partitions {
+		if was := before.Partitions[i].Ballot; p.Ballot != was {
+			t.Errorf("partition %d went from ballot %d to %d", i, was, p.Ballot)
+		}
 	}
 }
 

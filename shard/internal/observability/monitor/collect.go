@@ -63,7 +63,6 @@ type Stats struct {
 	LogRefusals          uint64 // mutations of a primary that the log had no room for
 	Stalls               uint64 // how often a store took no writes, because its flushes or compactions lag behind
 	LogWrites, LogSyncs  uint64 // write calls of the shard log, and how many of them were followed by an fdatasync
-	LoopLogWrites        uint64 // how many of them the loop did by itself
 	LogBytes             uint64
 	Rows                 rowcache.Stats
 	Unnamed              uint64 // open sessions of clients that have not logged in

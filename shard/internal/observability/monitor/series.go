@@ -301,8 +301,7 @@ func (c *Collector) shardFamilies(f *export.Families, a *Snapshot) {
 		max(loop.Longest, overdue).Seconds(), "shard", id)
 	f.Counter("pegasus_loop_batch_seconds_total", "Time during which the event loop used SCHED_BATCH, letting other threads on its CPU finish first.",
 		float64(loop.BatchNanos)/1e9, "shard", id)
-	f.Counter("pegasus_log_writes_by_loop_total", "Shard log writes done by the event loop itself, because there were no reads and the disk was fast.",
-		float64(a.Stats.LoopLogWrites), "shard", id)
+	f.Counter("pegasus_log_writes_by_loop_total", "Always 0: event loops do not write the shard log.", 0, "shard", id)
 	f.Histogram("pegasus_log_write_duration_seconds", "Duration of shard log writes, including the sync.", &a.LogMeter.Took, 1e-9, firstNanos, lastNanos, "shard", id)
 	f.Histogram("pegasus_log_write_batch_records", "Records per write of the shard log.", &a.LogMeter.Records, 1, firstRecords, lastRecords, "shard", id)
 	f.Histogram("pegasus_log_write_batch_bytes", "Bytes per write of the shard log.", &a.LogMeter.Bytes, 1, firstBytes, lastBytes, "shard", id)

@@ -11,7 +11,6 @@ func (s *Stats) Add(o *Stats) {
 	s.Stalls += o.Stalls
 	s.ColdReads += o.ColdReads
 	s.LogWrites += o.LogWrites
-	s.LoopLogWrites += o.LoopLogWrites
 	s.LogSyncs += o.LogSyncs
 	s.LogBytes += o.LogBytes
 	s.Rows.Hits += o.Rows.Hits
@@ -28,6 +27,6 @@ func (s *Stats) ByName(connections uint64) map[string]uint64 {
 		"gets": s.Gets, "range_reads": s.Ranges, "writes": s.Writes, "mutations": s.Mutations,
 		"forwarded_frames": s.Forwarded, "cold_reads": s.ColdReads,
 		"cross_loop_messages": s.CrossLoop, "write_stalls": s.Stalls, "connections": connections,
-		"log_writes": s.LogWrites, "log_syncs": s.LogSyncs, "log_bytes": s.LogBytes, "loop_log_writes": s.LoopLogWrites,
+		"log_writes": s.LogWrites, "log_syncs": s.LogSyncs, "log_bytes": s.LogBytes,
 	}
 }

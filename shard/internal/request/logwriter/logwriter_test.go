@@ -20,7 +20,6 @@ type driven struct {
 	now    int64
 	lane   func() // a write that was handed over
 	done   bool
-	again  int
 	decree proto.Decree
 }
 
@@ -29,7 +28,7 @@ var part = proto.GPID{App: 1}
 func newDriven(t *testing.T) *driven {
 	d := &driven{t: t, fsys: disk.NewMem(1), now: 1}
 	d.Writer = New(Config{
-		Name: "log", Clock: func() int64 { return d.now }, Done: func() { d.done = true }, Again: func() { d.again++ },
+		Name: "log", Clock: func() int64 { return d.now }, Done: func() { d.done = true },
 		Submit: func(job func()) error { d.lane = job; return nil },
 	})
 	var err error
@@ -43,7 +42,6 @@ func newDriven(t *testing.T) *driven {
 	if err := d.Drain(nil); err != nil { // it has a segment now
 		t.Fatal(err)
 	}
-	d.now += LaneTime
 	return d
 }
 
@@ -54,18 +52,6 @@ func (d *driven) append(size int) {
 	if err := d.Append(&rec); err != nil {
 		d.t.Fatal(err)
 	}
-}
-
-// turn ends a turn and says who wrote the log: the loop, the lane, or nobody yet.
-func (d *driven) turn() string {
-	d.Start(d.now)
-	switch {
-	case d.Sent():
-		return "loop"
-	case d.lane != nil:
-		return "lane"
-	}
-	return "nobody"
 }
 
 // end takes back a write that took so long.
@@ -79,70 +65,29 @@ func (d *driven) end(took time.Duration) Result {
 		d.t.Fatal("no write is over")
 	}
 	d.done, d.took = false, took
-	r := d.Finish(d.now)
+	r := d.Finish()
 	if !errors.Is(r.Err, mutlog.ErrNoSpace) {
 		d.Notify(r.Err)
 	}
 	return r
 }
 
-func TestWhoWrites(t *testing.T) {
-	slow := func(d *driven) {
-		d.append(1)
-		d.turn()
-		d.end(SlowWrite + 1)
-		d.usual = 0
-		d.turn()
-	}
-	for name, c := range map[string]struct {
-		before func(d *driven)
-		size   int
-		want   string
-	}{
-		"nothing else to do": {func(*driven) {}, 10, "loop"},
-		"right at the start": {func(d *driven) { d.now -= LaneTime }, 10, "lane"},
-		"told so":            {func(d *driven) { d.LaneOnly = true }, 10, "lane"},
-		"a read":             {func(d *driven) { d.NoteRead(d.now) }, 10, "lane"},
-		"a read long ago":    {func(d *driven) { d.NoteRead(d.now); d.now += readQuiet }, 10, "loop"},
-		"a slow disk":        {func(d *driven) { d.usual = QuickWrite }, 10, "lane"},
-		"a large write":      {func(*driven) {}, maxLoopBytes, "lane"},
-		"a slow write":       {slow, 10, "lane"},
-		"one long ago":       {func(d *driven) { slow(d); d.now += LaneTime }, 10, "loop"},
-	} {
-		d := newDriven(t)
-		c.before(d)
-		d.append(c.size)
-		if who := d.turn(); who != c.want {
-			t.Errorf("%s: %s wrote it, want %s", name, who, c.want)
-		}
-		if r := d.end(0); r.Err != nil || r.Records != 1 || len(r.Moved) != 1 || r.Moved[0].Decree != d.decree {
-			t.Errorf("%s: %+v", name, r)
-		}
-		if who := d.turn(); who != "nobody" {
-			t.Errorf("%s: %s wrote nothing", name, who)
-		}
-	}
-}
-
-// Between two writes the loop polls its sockets once more, and the new requests join the second
-// write.
-func TestLoopLooksBeforeItWritesAgain(t *testing.T) {
+// Records that are appended during a write share the next one.
+func TestGroupCommit(t *testing.T) {
 	d := newDriven(t)
-	d.append(1)
-	if who := d.turn(); who != "loop" {
-		t.Fatalf("%s wrote the first", who)
+	if d.Start(); d.lane != nil {
+		t.Fatal("a write without records was started")
 	}
-	d.end(0)
-	d.append(1)
-	if who := d.turn(); who != "nobody" || d.again != 1 {
-		t.Errorf("%s wrote the second at once, and asked %d times for another turn", who, d.again)
+	for range 3 {
+		d.append(1)
+		d.Start()
 	}
-	d.append(1)
-	if who := d.turn(); who != "loop" {
-		t.Errorf("%s wrote the second", who)
+	if r := d.end(0); r.Err != nil || r.Records != 1 {
+		t.Errorf("first write: %+v", r)
 	}
-	if r := d.end(0); r.Records != 2 {
-		t.Errorf("it had %d records", r.Records)
+	d.Start()
+	if r := d.end(0); r.Err != nil || r.Records != 2 || len(r.Moved) != 1 || r.Moved[0].Decree != d.decree {
+		t.Errorf("second write: %+v", r)
 	}
 }
 
@@ -163,7 +108,7 @@ func TestUsual(t *testing.T) {
 		w.took = 2 * time.Millisecond
 		w.noteUsual()
 	}
-	if w.usual < QuickWrite {
+	if w.usual < maxHold {
 		t.Errorf("usual is %v after 100 writes of %v", time.Duration(w.usual), w.took)
 	}
 }
@@ -171,12 +116,11 @@ func TestUsual(t *testing.T) {
 // Mutations are held while a short write is under way.
 func TestShouldHold(t *testing.T) {
 	d := newDriven(t)
-	d.LaneOnly = true
 	d.append(1)
 	if d.ShouldHold() || d.Busy() {
 		t.Error("held for nothing")
 	}
-	d.turn()
+	d.Start()
 	if !d.ShouldHold() || !d.Busy() {
 		t.Error("not held while the log writes")
 	}
@@ -191,10 +135,9 @@ func TestShouldHold(t *testing.T) {
 
 func TestWhenDurable(t *testing.T) {
 	d := newDriven(t)
-	d.LaneOnly = true
 	var told []string
 	wait := func(what string) {
-		d.WhenDurable(d.now, func(err error) {
+		d.WhenDurable(func(err error) {
 			if err != nil {
 				what += ": " + err.Error()
 			}
@@ -217,7 +160,7 @@ func TestWhenDurable(t *testing.T) {
 	want("idle")
 	d.end(0)
 	want("idle appended written")
-	d.turn()
+	d.Start()
 	d.end(0)
 	want("idle appended written behind")
 }
@@ -225,34 +168,20 @@ func TestWhenDurable(t *testing.T) {
 // A write that meets a full disk waits, with its callbacks, and is retried first.
 func TestNoSpace(t *testing.T) {
 	d := newDriven(t)
-	d.LaneOnly = true
 	told := false
 	d.append(1)
 	d.fsys.Inject(disk.Fault{Op: disk.OpWrite, Glob: "*.log", Times: 1, Err: syscall.ENOSPC})
-	d.WhenDurable(d.now, func(error) { told = true })
+	d.WhenDurable(func(error) { told = true })
 	if r := d.end(0); !errors.Is(r.Err, mutlog.ErrNoSpace) || !d.NoSpace() || d.Busy() || told {
 		t.Fatalf("%v, told %v", r.Err, told)
 	}
-	if who := d.turn(); who != "nobody" {
-		t.Errorf("%s tries again at once", who)
+	if d.Start(); d.lane != nil {
+		t.Error("the write is retried at once")
 	}
-	if d.Retry(d.now); d.lane == nil {
+	if d.Retry(); d.lane == nil {
 		t.Fatal("it is not tried again")
 	}
 	if r := d.end(0); r.Err != nil || !told || d.NoSpace() {
 		t.Errorf("%v, told %v", r.Err, told)
-	}
-}
-
-func TestStuck(t *testing.T) {
-	d := newDriven(t)
-	d.Block(func() {
-		d.now += int64(time.Second)
-		if d.Stuck(d.now, time.Second) || !d.Stuck(d.now+1, time.Second) {
-			t.Error("stuck at the wrong time")
-		}
-	})
-	if d.Stuck(d.now+int64(time.Hour), time.Second) {
-		t.Error("stuck for ever")
 	}
 }

@@ -1,6 +1,6 @@
 // Package watchdog finds the stalled disks of a replica server by the rule of package stall, and
-// reports them to the meta servers. It runs on goroutines and connections of its own, because an
-// event loop may be waiting for the same disk.
+// reports them to the meta servers. It runs on goroutines and connections of its own, because the
+// lanes may be waiting for the same disk.
 package watchdog
 
 import (
@@ -33,8 +33,6 @@ type Config struct {
 	Time        func() time.Time // the cluster time, for reports
 	// Pending appends the operations that are under way.
 	Pending func(now int64, list []Operation) []Operation
-	// Blocked reports whether an event loop has waited for a disk until the server lost its leases.
-	Blocked func(now int64) bool
 	// Probe is passed stall.Verdict.Probe.
 	Probe  func(often bool)
 	Metas  func() []string
@@ -113,9 +111,8 @@ func (w *Watchdog) observe(ctx context.Context) {
 	} else {
 		w.suspect(now)
 	}
-	blocked := v.Delay >= stall.Long && w.Blocked(now)
-	if (v.Alarm || blocked) && len(w.suspects) > 0 {
-		w.raise(ctx, v.Withdrawn || blocked)
+	if v.Alarm && len(w.suspects) > 0 {
+		w.raise(ctx, v.Withdrawn)
 	} else if w.report.Swap(nil) != nil {
 		w.endReport()
 		w.reporters.Go(func() { w.Logger.Warn("disk responds again") })
