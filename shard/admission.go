@@ -77,6 +77,10 @@ func (p *partition) tune() {
 	if p.tuning || !p.life.Open() || want == p.tuned || p.shard.loop == nil {
 		return
 	}
+	// The store takes no writes meanwhile, and reads need those that clients know of.
+	if p.settle(); !p.life.Open() {
+		return
+	}
 	p.tuning = true
 	store := p.committed.Upkeep()
 	p.RunAsync(p.shard.node.background, func() func() {

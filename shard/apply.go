@@ -88,7 +88,7 @@ func (p *partition) demand() apply.Demand {
 	}
 	switch p.replica.Role() {
 	case consensus.Primary:
-		if p.shard.node.space.Degraded() {
+		if p.shard.node.space.Degraded() || p.tuning {
 			return apply.Later
 		}
 		return apply.AnswerFirst
@@ -155,10 +155,10 @@ func (p *partition) stored(err error) {
 // goroutine at most for each store, and closing the store ends it.
 func (p *partition) awaitStore() {
 	sh, store := p.shard, p.committed.Upkeep()
-	if p.committed.Surprised() {
+	if p.committed.Surprised() && !p.tuning {
 		sh.logger.Warn("store is stalled by flushes or compactions; committed writes wait in memory", zap.Stringer("gpid", p.gpid))
 	}
-	if !p.committed.Ingests() {
+	if !p.committed.Ingests() && !p.tuning {
 		sh.stats.Stalls++
 	}
 	go func() { sh.deliverLater(&storeReady{partition: p, store: store, err: store.AwaitWrites()}) }()

@@ -42,6 +42,7 @@ type partition struct {
 	role      consensus.Role // at the last change
 	ticking   bool           // listed in Shard.ticking
 	pinning   bool           // a digest waits for integrity.pinned to be committed
+	tuning    bool           // the options of the store are being changed
 
 	writes    writepath.Writer
 	committed apply.Queue // the store, and what it lacks
@@ -57,7 +58,6 @@ type partition struct {
 
 	app     proto.AppInfo
 	tuned   engine.Tuning // what the store has
-	tuning  bool          // it is being given something
 	compact compaction.Replica
 	dir     datadir.Replica
 

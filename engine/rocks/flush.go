@@ -64,6 +64,9 @@ func (s *Store) AwaitWrites() error {
 		return engine.ErrClosed
 	}
 	defer s.gate.leave()
+	s.retuning.Lock()
+	//lint:ignore SA2001 it only waits for a change of the options to end
+	s.retuning.Unlock()
 	if err := s.awaitIngestion(); err != nil {
 		return err
 	}

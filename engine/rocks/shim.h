@@ -159,6 +159,9 @@ void pg_meta_put(pg_store *s, const char *key, size_t key_len, const char *value
 // Changes options of the data column family at run time: "name=value;name=value".
 void pg_set_options(pg_store *s, const char *options, size_t len, pg_status *st);
 
+// Suspends or resumes the deletion of obsolete files. Calls nest.
+void pg_keep_files(pg_store *s, int keep, pg_status *st);
+
 // Iterators. A length of 0 means no bound. now is that of engine.IterOptions.
 pg_iter *pg_iter_new(pg_store *s, const char *lower, size_t lower_len, const char *upper, size_t upper_len, int flags,
                      uint32_t now, pg_status *st);

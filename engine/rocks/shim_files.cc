@@ -26,6 +26,7 @@
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/threadpool.h>
 
 #include "shim_internal.hh"
 #include "shim_secret.hh"
@@ -45,6 +46,13 @@ using rocksdb::Slice;
 thread_local int waits = NoWait::unlimited;
 
 thread_local Scrub *scrub = nullptr;
+
+// See prefetch_listing. Each answer is used once.
+thread_local struct Prefetched {
+    std::string dir, file; // empty: there is no answer
+    std::vector<std::string> children;
+    uint64_t size = 0;
+} prefetched;
 
 IOStatus failure(const std::string &what, int error)
 {
@@ -67,7 +75,11 @@ public:
     }
     ~TableFile() override
     {
-        close(_fd);
+        if (waits == NoWait::unlimited) {
+            close(_fd);
+        } else { // closing the last descriptor of a deleted file frees its blocks
+            in_background([fd = _fd] { close(fd); });
+        }
         open_tables--;
     }
     TableFile(const TableFile &) = delete;
@@ -334,8 +346,23 @@ public:
                                   : IOStatus::NotSupported("changing an encrypted file", name);
     }
 
+    IOStatus GetChildren(const std::string &dir, const IOOptions &options, std::vector<std::string> *names, IODebugContext *context) override
+    {
+        if (dir.empty() || dir != prefetched.dir) {
+            return FileSystemWrapper::GetChildren(dir, options, names, context);
+        }
+        prefetched.dir.clear();
+        *names = std::move(prefetched.children);
+        return IOStatus::OK();
+    }
+
     IOStatus GetFileSize(const std::string &name, const IOOptions &options, uint64_t *size, IODebugContext *context) override
     {
+        if (!name.empty() && name == prefetched.file) {
+            prefetched.file.clear();
+            *size = prefetched.size;
+            return IOStatus::OK();
+        }
         bool encrypted;
         FileKey key;
         IOStatus s = look(name, &encrypted, &key);
@@ -368,6 +395,31 @@ private:
 } // namespace
 
 std::atomic<size_t> open_tables{0};
+
+void in_background(std::function<void()> job)
+{
+    static rocksdb::ThreadPool *const thread = rocksdb::NewThreadPool(1);
+    thread->SubmitJob(std::move(job));
+}
+
+// An older listing is safe: it can only miss an obsolete file, since file numbers are not reused.
+void prefetch_listing(FileSystem &files, const std::string &dir)
+{
+    discard_prefetched();
+    if (files.GetChildren(dir, IOOptions(), &prefetched.children, nullptr).ok()) {
+        prefetched.dir = dir;
+    }
+}
+
+void prefetch_size(FileSystem &files, const std::string &name)
+{
+    discard_prefetched();
+    if (files.GetFileSize(name, IOOptions(), &prefetched.size, nullptr).ok()) {
+        prefetched.file = name;
+    }
+}
+
+void discard_prefetched() { prefetched = {}; }
 
 NoWait::NoWait(int few) : _before(waits) { waits = std::min(_before, few); }
 NoWait::~NoWait() { waits = _before; }

@@ -13,6 +13,7 @@
 #include <climits>
 #include <cstring>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <new>
@@ -281,7 +282,16 @@ rocksdb::Env *table_env(const char *key, bool encrypt);
 class WriteHold;
 std::shared_ptr<rocksdb::RateLimiter> new_limiter(int64_t bytes_per_second, std::shared_ptr<WriteHold> hold);
 
-// Allows what DB::DisableFileDeletions forbids.
+// Runs a short file operation on the one thread that the process has for them. It does not block.
+void in_background(std::function<void()> job);
+
+// RocksDB lists a directory and asks for the size of a flushed file while it holds its mutex, which
+// event loops need too. These get the answer beforehand, for the next such call on this thread.
+void prefetch_listing(rocksdb::FileSystem &files, const std::string &dir);
+void prefetch_size(rocksdb::FileSystem &files, const std::string &name);
+void discard_prefetched();
+
+// Allows what DB::DisableFileDeletions forbids, and deletes the files that are obsolete.
 rocksdb::Status enable_file_deletions(rocksdb::DB *db);
 
 inline bool expired(uint32_t expire, uint32_t now) { return expire > 0 && expire <= now; }

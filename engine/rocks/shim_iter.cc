@@ -270,7 +270,11 @@ extern "C" pg_iter *pg_snapshot_iter(pg_snapshot *p, const char *lower, size_t l
     return new_iter(p->store, p, lower, lower_len, upper, upper_len, flags, now, st);
 }
 
-extern "C" void pg_iter_free(pg_iter *it) { delete it; }
+extern "C" void pg_iter_free(pg_iter *it)
+{
+    pegasus::NoWait no_wait; // it may be the last user of table files
+    delete it;
+}
 
 extern "C" int pg_iter_next(pg_iter *p, char *buf, uint64_t cap, uint64_t max_rows, uint64_t max_bytes, int64_t max_us,
                             uint32_t value_cut, pg_slice *slice, pg_status *st)

@@ -1,6 +1,9 @@
 // The info log of a store, with the file names and format of RocksDB's own logger. That logger
 // cannot be used in 7.8: after a failed write, as on a full disk, the next write trips an
 // assertion. Here, lines that cannot be written are dropped.
+//
+// RocksDB logs on event loops, and while it holds mutexes that they need. So a caller only appends
+// to a buffer, which a background thread writes.
 
 #include <rocksdb/env.h>
 
@@ -23,22 +26,147 @@
 namespace pegasus {
 namespace {
 
-class FileLogger : public rocksdb::Logger
+// The file LOG with its unwritten lines.
+class LogFile : public std::enable_shared_from_this<LogFile>
 {
 public:
-    explicit FileLogger(std::string dir) : rocksdb::Logger(rocksdb::InfoLogLevel::INFO_LEVEL), _dir(std::move(dir))
+    explicit LogFile(std::string dir) : _dir(std::move(dir))
     {
         mkdir(_dir.c_str(), 0755); // a new store has none yet
         begin();
     }
 
-    ~FileLogger() override
+    // Adds a line, or drops it if the disk is too far behind. It does not block.
+    void append(const std::string &line, time_t now)
     {
-        write_out();
-        if (_fd >= 0) {
-            close(_fd);
+        std::lock_guard<std::mutex> lock(_text_mu);
+        if (_text.size() < max_unwritten) {
+            _text.append(line);
+        }
+        if (_text.size() >= buffer || now - _written >= delay) {
+            _written = now;
+            schedule();
         }
     }
+
+    // Has the lines written soon. It does not block.
+    void flush()
+    {
+        std::lock_guard<std::mutex> lock(_text_mu);
+        schedule();
+    }
+
+    // Writes the remaining lines. The directory is not touched afterwards.
+    void close()
+    {
+        std::lock_guard<std::mutex> lock(_file_mu);
+        write_out();
+        if (_fd >= 0) {
+            ::close(_fd);
+        }
+        _fd = -1;
+    }
+
+    size_t size() const { return _size; }
+
+private:
+    static constexpr size_t max_size = 4 << 20; // of a file; there are two at most
+    static constexpr size_t buffer = 4 << 10;
+    static constexpr size_t max_unwritten = 256 << 10;
+    static constexpr time_t delay = 5; // seconds
+
+    // Requires _text_mu.
+    void schedule()
+    {
+        if (!_scheduled && !_text.empty()) {
+            _scheduled = true;
+            in_background([file = shared_from_this()] {
+                std::lock_guard<std::mutex> lock(file->_file_mu);
+                file->write_out();
+            });
+        }
+    }
+
+    // Requires _file_mu. Lines that cannot be written are dropped, so that they do not pile up.
+    void write_out()
+    {
+        std::string text;
+        {
+            std::lock_guard<std::mutex> lock(_text_mu);
+            text.swap(_text);
+            _scheduled = false;
+        }
+        size_t done = 0;
+        while (_fd >= 0 && done < text.size()) {
+            ssize_t n = write(_fd, text.data() + done, text.size() - done);
+            if (n <= 0) {
+                break;
+            }
+            done += size_t(n);
+        }
+        _size += done;
+        if (_size >= max_size) {
+            begin();
+        }
+    }
+
+    // Starts a new file, and renames the previous one with a timestamp as RocksDB does.
+    void begin()
+    {
+        std::string name = _dir + "/LOG";
+        struct stat st;
+        if (stat(name.c_str(), &st) == 0) {
+            remove_old();
+            timeval now;
+            gettimeofday(&now, nullptr);
+            std::string old = name + ".old." + std::to_string(int64_t(now.tv_sec) * 1000000 + now.tv_usec);
+            rename(name.c_str(), old.c_str());
+        }
+        int fd = open(name.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+        if (fd >= 0) {
+            if (_fd >= 0) {
+                ::close(_fd);
+            }
+            _fd = fd;
+        }
+        _size = 0; // also if the old file stays open: rotation is retried after as many bytes
+    }
+
+    void remove_old()
+    {
+        DIR *d = opendir(_dir.c_str());
+        if (d == nullptr) {
+            return;
+        }
+        while (dirent *e = readdir(d)) {
+            if (std::strncmp(e->d_name, "LOG.old.", 8) == 0) {
+                unlink((_dir + "/" + e->d_name).c_str());
+            }
+        }
+        closedir(d);
+    }
+
+    const std::string _dir;
+
+    std::mutex _text_mu; // never held during I/O
+    std::string _text;
+    time_t _written = 0;
+    bool _scheduled = false;
+
+    std::mutex _file_mu;
+    std::atomic<size_t> _size{0};
+    int _fd = -1;
+};
+
+class FileLogger : public rocksdb::Logger
+{
+public:
+    explicit FileLogger(std::string dir)
+        : rocksdb::Logger(rocksdb::InfoLogLevel::INFO_LEVEL), _file(std::make_shared<LogFile>(std::move(dir)))
+    {
+    }
+
+    ~FileLogger() override { _file->close(); }
 
     using rocksdb::Logger::Logv;
     void Logv(const char *format, va_list args) override
@@ -64,97 +192,23 @@ public:
             return;
         }
 
-        std::lock_guard<std::mutex> lock(_mu);
-        if (longer.empty()) {
-            _text.append(line, n + size_t(std::max(len, 0)));
-        } else {
-            _text.append(line, n).append(longer);
+        std::string text(line, longer.empty() ? n + size_t(std::max(len, 0)) : n);
+        if (text.append(longer).back() != '\n') {
+            text.push_back('\n');
         }
-        if (_text.back() != '\n') {
-            _text.push_back('\n');
-        }
-        if (_text.size() >= buffer || now.tv_sec - _written >= delay) {
-            write_out();
-            _written = now.tv_sec;
-        }
+        _file->append(text, now.tv_sec);
     }
 
-    void Flush() override
-    {
-        std::lock_guard<std::mutex> lock(_mu);
-        write_out();
-    }
+    void Flush() override { _file->flush(); }
 
-    size_t GetLogFileSize() const override { return _size; }
+    size_t GetLogFileSize() const override { return _file->size(); }
 
 private:
     // The only message of a healthy store that contains record keys. Keys do not belong in a text
     // log, least of all when records are encrypted.
     static constexpr char with_keys[] = "Manual compaction from level-";
-    static constexpr size_t max_size = 4 << 20; // of a file; there are two at most
-    static constexpr size_t buffer = 4 << 10;
-    static constexpr time_t delay = 5; // seconds
 
-    // Lines that cannot be written are dropped, so that they do not pile up in memory.
-    void write_out()
-    {
-        size_t done = 0;
-        while (_fd >= 0 && done < _text.size()) {
-            ssize_t n = write(_fd, _text.data() + done, _text.size() - done);
-            if (n <= 0) {
-                break;
-            }
-            done += size_t(n);
-        }
-        _size += done;
-        _text.clear();
-        if (_size >= max_size) {
-            begin();
-        }
-    }
-
-    // Starts a new file, and renames the previous one with a timestamp as RocksDB does.
-    void begin()
-    {
-        std::string name = _dir + "/LOG";
-        struct stat st;
-        if (stat(name.c_str(), &st) == 0) {
-            remove_old();
-            timeval now;
-            gettimeofday(&now, nullptr);
-            std::string old = name + ".old." + std::to_string(int64_t(now.tv_sec) * 1000000 + now.tv_usec);
-            rename(name.c_str(), old.c_str());
-        }
-        int fd = open(name.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-        if (fd >= 0) {
-            if (_fd >= 0) {
-                close(_fd);
-            }
-            _fd = fd;
-        }
-        _size = 0; // also if the old file stays open: rotation is retried after as many bytes
-    }
-
-    void remove_old()
-    {
-        DIR *d = opendir(_dir.c_str());
-        if (d == nullptr) {
-            return;
-        }
-        while (dirent *e = readdir(d)) {
-            if (std::strncmp(e->d_name, "LOG.old.", 8) == 0) {
-                unlink((_dir + "/" + e->d_name).c_str());
-            }
-        }
-        closedir(d);
-    }
-
-    const std::string _dir;
-    std::mutex _mu;
-    std::string _text;
-    time_t _written = 0;
-    std::atomic<size_t> _size{0};
-    int _fd = -1;
+    const std::shared_ptr<LogFile> _file;
 };
 
 class NullLogger : public rocksdb::Logger

@@ -180,7 +180,15 @@ uint64_t cached_gets(F store_of, int waits, const char *keys, const uint32_t *en
 Status compact(pg_store *s, const rocksdb::CompactRangeOptions &co, ColumnFamilyHandle *family, const Slice *from, const Slice *to)
 {
     Status error = s->state->watch->hard_error();
-    return error.ok() ? s->db->CompactRange(co, family, from, to) : error;
+    if (!error.ok()) {
+        return error;
+    }
+    error = s->db->CompactRange(co, family, from, to);
+    // A cancelled compaction leaves its output behind.
+    if (error.IsManualCompactionPaused() && s->db->DisableFileDeletions().ok()) {
+        enable_file_deletions(s->db).PermitUncheckedError();
+    }
+    return error;
 }
 
 } // namespace
@@ -314,6 +322,9 @@ void pg_options_database(void *opts, pg_shared *shared, uint64_t disk, const pg_
     o.avoid_flush_during_shutdown = true;
     // A memtable has fewer records than it was given: see shim_memtable.cc.
     o.flush_verify_memtable_count = false;
+    // The periodic search for stray files would list the directory under RocksDB's mutex. Opening
+    // the store, a failed job and enable_file_deletions search for them too.
+    o.delete_obsolete_files_period_micros = UINT64_MAX / 2;
     o.listeners.push_back(pegasus::new_listener(state->s->watch, shared->cache));
     o.info_log = pegasus::new_logger(log_dir, len);
 }
@@ -548,6 +559,14 @@ void pg_compact_meta(pg_store *s, pg_status *st)
         co.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
         co.canceled = &s->abort_compact;
         set_status(st, pegasus::compact(s, co, s->meta, nullptr, nullptr));
+        return 0;
+    });
+}
+
+void pg_keep_files(pg_store *s, int keep, pg_status *st)
+{
+    guarded(st, [&] {
+        set_status(st, keep ? s->db->DisableFileDeletions() : pegasus::enable_file_deletions(s->db));
         return 0;
     });
 }

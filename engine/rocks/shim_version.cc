@@ -27,9 +27,12 @@ extern "C" uint64_t pg_metadata_block(void)
 
 rocksdb::Status pegasus::enable_file_deletions(rocksdb::DB *db)
 {
+    prefetch_listing(*db->GetFileSystem(), db->GetName());
 #if AT_LEAST(9, 0, 0)
-    return db->EnableFileDeletions();
+    rocksdb::Status s = db->EnableFileDeletions();
 #else
-    return db->EnableFileDeletions(/* force */ false);
+    rocksdb::Status s = db->EnableFileDeletions(/* force */ false);
 #endif
+    discard_prefetched();
+    return s;
 }

@@ -363,8 +363,9 @@ public:
         }
     }
 
-    void OnFlushCompleted(DB *, const rocksdb::FlushJobInfo &info) override
+    void OnFlushCompleted(DB *db, const rocksdb::FlushJobInfo &info) override
     {
+        prefetch_size(*db->GetFileSystem(), info.file_path);
         _cache->keep();
         if (info.cf_name == data_cf) {
             _watch->written(_watch->_data, info.largest_seqno);

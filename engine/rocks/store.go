@@ -41,7 +41,8 @@
 //
 // RocksDB delays or stops writers while flushes or compactions lag, by putting their threads to
 // sleep. Here no write sleeps: it is refused, and TryApply says so; whoever may wait does so
-// outside of RocksDB.
+// outside of RocksDB. The same holds while the options change. Nor does a call of an event loop wait
+// for the text log (shim_log.cc), or for file operations under RocksDB's mutex (prefetch_listing).
 package rocks
 
 // #include "shim.h"
@@ -91,7 +92,7 @@ type Store struct {
 	iters     atomic.Int64
 	compacted atomic.Int64                  // unix milliseconds
 	tuning    atomic.Pointer[engine.Tuning] // replaced under retuning
-	retuning  sync.Mutex                    // held while RocksDB is told
+	retuning  sync.Mutex                    // held while RocksDB is told, and during TryApply
 	suspended atomic.Bool                   // see SuspendCompactions
 	rules     atomic.Pointer[engine.Rules]
 	table     engine.TableOptions // the owner's
@@ -248,6 +249,10 @@ func (s *Store) TryApply(decree proto.Decree, batches ...[]byte) error {
 	if int64(decree) <= last { // asserted in here, because the arguments of an assertion go to the heap
 		invariant.Assertf(false, "apply of decree %d after %d", decree, last)
 	}
+	if !s.retuning.TryLock() { // RocksDB 7.8 blocks writers while it syncs its options file
+		return engine.ErrStalled
+	}
+	defer s.retuning.Unlock()
 	if d := s.deferred.Load(); d != nil {
 		if !d.written.Load() {
 			return engine.ErrStalled
@@ -369,6 +374,13 @@ func (s *Store) Checkpoint(dir string, flush bool) (proto.Decree, error) {
 // copyTo makes a checkpoint that has the options too: where the disk was full when the store was
 // opened, none were written, and Apache Pegasus does not open a backup without them.
 func (s *Store) copyTo(dir string) error {
+	// The checkpoint would resume deletions itself, and list the directory under RocksDB's mutex.
+	var st C.pg_status
+	C.pg_keep_files(s.c, 1, &st)
+	if err := statusErr(&st); err != nil {
+		return err
+	}
+	defer C.pg_keep_files(s.c, 0, &st)
 	cp, err := s.db.NewCheckpoint()
 	if err != nil {
 		return openError(dir, err)
