@@ -12,7 +12,7 @@ import (
 
 // fileDuty is work on files that waits for a chore.
 type fileDuty struct {
-	close  []disk.File // abandoned files
+	close  []disk.File // abandoned files, and those of readers
 	remove []string    // names, oldest first
 }
 
@@ -94,7 +94,7 @@ func (l *Log) fileCount() int {
 // are still there are not separated from the rest by a gap.
 func (c *Chore) Do() error {
 	for _, f := range c.duty.close {
-		// The file was given up because of an I/O error; there is nothing to learn from another.
+		// The file was only read, or given up because of an I/O error.
 		_ = f.Close()
 	}
 	for _, name := range c.duty.remove {

@@ -172,14 +172,18 @@ func (r *Reader) closeFile() error {
 	return f.Close()
 }
 
-// Close gives up the files. A second call does nothing.
+// Close gives up the files. A Log's reader leaves its open file to a chore, and so does not block.
+// A second call does nothing.
 func (r *Reader) Close() error {
 	if len(r.holds) > 0 {
 		r.log.Owner.Assert("shard log")
 		for _, s := range r.holds {
 			s.readers--
 		}
-		r.holds = nil
+		if r.file != nil {
+			r.log.files.close = append(r.log.files.close, r.file)
+		}
+		r.holds, r.file = nil, nil
 		r.log.freeSegments()
 	}
 	return r.closeFile()
