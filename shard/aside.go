@@ -73,7 +73,7 @@ func (tr *taskRunner) Gone(after driver.Task) {
 	if p.replica != nil {
 		sh.offline.KeepPromises(g, p.replica.Promises())
 	}
-	p.receipts.Table.Reset()
+	p.receipts.discard()
 	tr.notifyCreated(errUnsettled)
 	sh.node.statusChanged()
 	switch {

@@ -121,6 +121,10 @@ func (m *checkpointInstalled) drop() {
 
 func (m *checkpointInstalled) deliver(sh *Shard) {
 	p := m.partition
+	if m.store != nil && !p.receipts.Load(&m.receipts) {
+		sh.deliverLater(m)
+		return
+	}
 	if m.store != nil {
 		d := m.store.AppliedDecree()
 		if d != p.install.decree && m.err == nil {

@@ -264,6 +264,10 @@ func (m *replicaOpened) deliver(sh *Shard) {
 		p.tasks.did(m.err)
 		return
 	}
+	if !p.receipts.Load(&m.found.Receipts) {
+		sh.deliverLater(m)
+		return
+	}
 	record := m.found.Record
 	if p.own == 0 {
 		p.own = record.Partitions()

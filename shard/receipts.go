@@ -62,13 +62,34 @@ func (r *replicaReceipts) date() {
 	r.Date(max(r.timestamp, n.clock.Read().Micros-passed.Microseconds()))
 }
 
-// snapshot returns the table for a copy of the store or for its next opening. It is nil if the
-// cluster version is too low, or if the horizon would come from an unconfirmed clock.
-func (r *replicaReceipts) snapshot() *receiptstore.Snapshot {
+// snapshot passes the table to then, for a copy of the store or for its next opening; a large table
+// takes several turns. It passes nil if the cluster version is too low, or if the horizon would come
+// from an unconfirmed clock.
+func (r *replicaReceipts) snapshot(then func(*receiptstore.Snapshot)) {
+	r.snapshotWith(r.p.shard.call, then)
+}
+
+// lastSnapshot is snapshot for a loop that has ended.
+func (r *replicaReceipts) lastSnapshot() (s *receiptstore.Snapshot) {
+	r.snapshotWith(func(step func()) { step() }, func(taken *receiptstore.Snapshot) { s = taken })
+	return s
+}
+
+func (r *replicaReceipts) snapshotWith(later func(func()), then func(*receiptstore.Snapshot)) {
 	n := r.p.shard.node
 	if n.cluster.Version() < clusterversion.Receipts || r.Undated() && !n.clock.Read().Confirmed {
-		return nil
+		then(nil)
+		return
 	}
 	r.date()
-	return r.Snapshot()
+	r.Snapshot(later, then)
+}
+
+// discard frees the table of a replica that has left its shard; a large table takes several turns.
+func (r *replicaReceipts) discard() {
+	if r.Table.Discard() {
+		r.Table.Reset()
+	} else {
+		r.p.shard.call(r.discard)
+	}
 }

@@ -92,6 +92,16 @@ func (g *group) handOver(p proto.GPID, to *groupNode) {
 	})
 }
 
+// addClients makes the receipt table of a replica too large to be saved or loaded in one turn.
+func addClients(n *Node) {
+	onPartition(n, part0, func(p *partition) any {
+		for client := range uint64(5000) {
+			p.receipts.Table.NoteLocal("", &proto.WriteID{Client: 1000 + client, Seq: 1}, nil)
+		}
+		return nil
+	})
+}
+
 func receiptFiles(t *testing.T, dir string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, datadir.ReplicasDir, "*", "rdb", datadir.ReceiptsFile))
@@ -138,6 +148,7 @@ func TestReceiptsSurviveACopyByCheckpoint(t *testing.T) {
 	g.full(1, 1, 1)
 	call := g.caller()
 	w := newIncrement(t, call, 1, "n")
+	addClients(g.primary(part0).node)
 	g.outgrow(2 << 20)
 	learner := g.add(1)
 	g.full(1, 1, 2)
@@ -165,6 +176,7 @@ func TestReceiptsSurviveASplitOnEveryMember(t *testing.T) {
 			halves[half] = newIncrement(t, call, uint64(i), key)
 		}
 	}
+	addClients(g.primary(part0).node)
 	g.split()
 	for half, w := range halves {
 		w.repeat(t, call, 2, proto.ErrOK)
@@ -206,6 +218,7 @@ func TestReceiptsSurviveRestartsAndReopening(t *testing.T) {
 	c.table(2, 1, nil)
 	c.dial().put(2, 1, "without", "an ID", "v")
 	w := newIncrement(t, c.dial().call, 1, "n")
+	addClients(c.node)
 	for shards := 2; shards <= 3; shards++ {
 		c.stop()
 		if files := receiptFiles(t, c.dir); len(files) != 2 {

@@ -11,6 +11,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/holdpoint"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/request/receiptstore"
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/offline"
 	"pegasus/shard/internal/storage/recovery"
@@ -136,8 +137,7 @@ func (s *memberSplit) createChild(store engine.Store, child proto.GPID, at proto
 	record := datadir.NewRecord(child, &app)
 	record.Described, record.Timestamp = p.assigned.described, p.replica.Timestamp()
 	record.Table = p.assigned.recorded.Table
-	receipts := p.receipts.snapshot()
-	sh.background(func() message {
+	create := func(receipts *receiptstore.Snapshot) message {
 		err := recovery.CreateChild(store, dir, record, at)
 		if err == nil {
 			receipts.Save(dir.Files(), dir.Store(), child, sh.logger)
@@ -151,6 +151,9 @@ func (s *memberSplit) createChild(store engine.Store, child proto.GPID, at proto
 				owner.openChild(child, tag, &app, func(err error) { sh.call(func() { finish(err) }) })
 			})
 		})
+	}
+	p.receipts.snapshot(func(receipts *receiptstore.Snapshot) {
+		sh.background(func() message { return create(receipts) })
 	})
 }
 

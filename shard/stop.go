@@ -204,7 +204,7 @@ func (sh *Shard) closeStores() error {
 			r.Timestamp = p.replica.Timestamp()
 		}
 		if r.Flush {
-			r.Receipts = p.receipts.snapshot()
+			r.Receipts = p.receipts.lastSnapshot()
 		}
 		list = append(list, r)
 	}

@@ -11,6 +11,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/request/receiptstore"
 	"pegasus/shard/internal/storage/recovery"
 )
 
@@ -21,7 +22,7 @@ import (
 // log forgets the replica, and is back in the log before the replica takes part in anything again.
 
 // shutStore closes a store that nobody uses any more and keeps the tail, which the log has durably.
-func (tr *taskRunner) shutStore() {
+func (tr *taskRunner) shutStore(receipts *receiptstore.Snapshot) {
 	p := tr.p
 	store, dir, decided, prepared, rest := p.committed.Take(), p.dir, p.replica.Committed(), p.replica.Prepared(), tr.late
 	tr.late = apply.Rest{}
@@ -33,7 +34,6 @@ func (tr *taskRunner) shutStore() {
 		}
 	}
 	dropped := p.app.Status == proto.AppDropped && p.life.Next() == driver.Stay
-	receipts := p.receipts.snapshot()
 	job := func() message {
 		receipts.Save(dir.Files(), dir.Store(), p.gpid, p.shard.logger)
 		err := errors.Join(unread, rest.Apply(store), recovery.Close(store, dir, decided, tail))

@@ -140,7 +140,7 @@ func (tr *taskRunner) Do(s driver.Step) {
 	case driver.PlaceCopy:
 		p.migrating.place()
 	case driver.ShutStore:
-		tr.shutStore()
+		p.receipts.snapshot(tr.shutStore)
 	case driver.PutAway:
 		tr.putAway()
 	case driver.SaveLog:

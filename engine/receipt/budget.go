@@ -33,8 +33,11 @@ type Stats struct {
 // Stats returns the present figures.
 func (b *Budget) Stats() Stats { return b.stats }
 
-// Sweep advances the budget's monotonic clock, in nanoseconds, and drops the clients that have
-// reached the age limit. Once a second is often enough.
+// maxSwept bounds the time of a sweep: all clients of a snapshot reach the age limit together.
+const maxSwept = 4096
+
+// Sweep advances the budget's monotonic clock, in nanoseconds, and drops up to maxSwept clients that
+// have reached the age limit. Once a second is often enough.
 func (b *Budget) Sweep(now int64) {
 	if b.now == 0 { // the clients that were restored before the first call have no age yet
 		for c := b.oldest; c != nil; c = c.next {
@@ -42,7 +45,7 @@ func (b *Budget) Sweep(now int64) {
 		}
 	}
 	b.now = now
-	for b.oldest != nil && now-b.oldest.touched > int64(cmp.Or(b.MaxAge, DefaultMaxAge)) {
+	for n := 0; n < maxSwept && b.oldest != nil && now-b.oldest.touched > int64(cmp.Or(b.MaxAge, DefaultMaxAge)); n++ {
 		b.oldest.table.drop(b.oldest)
 	}
 }

@@ -2,7 +2,6 @@ package receipt
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"pegasus/netcore/proto"
@@ -26,6 +25,7 @@ type client struct {
 	firstLocal uint64 // no local record has a lower number; 0: there is none
 
 	table      *Table
+	purges     purges // those of the table that were applied to it
 	counted    int    // bytes in the budget
 	touched    int64  // on the budget's clock
 	rank       uint64 // rises along the budget's list
@@ -75,8 +75,6 @@ func (c *client) live() []record { return c.records[c.first:] }
 func (c *client) bytes() int {
 	return clientBytes + len(c.key.user) + cap(c.records)*recordBytes + c.large
 }
-
-func compareAge(a, b *client) int { return cmp.Compare(a.rank, b.rank) }
 
 // search returns the index in live at which a number is or belongs. Writes mostly arrive in order
 // and without gaps.

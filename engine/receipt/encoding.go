@@ -2,7 +2,6 @@ package receipt
 
 import (
 	"encoding/binary"
-	"errors"
 	"math/bits"
 
 	"pegasus/netcore/proto"
@@ -126,52 +125,4 @@ func Each(receipts []byte, visit func(user string, id proto.WriteID, reply []byt
 	for d := (decoder{rest: receipts}); d.next(); {
 		visit(string(d.user), proto.WriteID{Client: d.client, Seq: d.seq, Issued: d.issued, Acked: d.acked}, d.reply)
 	}
-}
-
-// AppendSnapshot appends the horizon and the committed receipts. It has no checksum.
-func (t *Table) AppendSnapshot(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(t.horizon))
-	dst = binary.AppendUvarint(dst, uint64(len(t.clients)))
-	for _, c := range t.sorted() {
-		dst = appendKey(dst, c.key)
-		for _, n := range [...]uint64{c.acked, uint64(c.newest), uint64(c.horizon)} {
-			dst = binary.AppendUvarint(dst, n)
-		}
-		for i := range c.live() {
-			if r := &c.live()[i]; r.state == committed {
-				e := r.entry()
-				dst = e.appendResult(binary.AppendUvarint(binary.AppendUvarint(dst, e.seq), uint64(e.decree)))
-			}
-		}
-		dst = append(dst, 0) // no write has this number
-	}
-	return dst
-}
-
-// ErrBadSnapshot is returned for bytes that AppendSnapshot has not produced.
-var ErrBadSnapshot = errors.New("receipt: malformed snapshot")
-
-// Restore replaces the content of the table. After an error the table is empty and needs Forget.
-func (t *Table) Restore(snapshot []byte) error {
-	t.Reset()
-	d := decoder{rest: snapshot}
-	if horizon := int64(d.number()); !Planted(RestoreWithoutHorizon) {
-		t.Forget(horizon)
-	}
-	for n := d.number(); n > 0 && !d.failed; n-- {
-		d.readKey()
-		c := t.useDecoded(d.client, d.user)
-		c.acked, c.newest, c.horizon = d.number(), int64(d.number()), int64(d.number())
-		for d.seq = d.number(); d.seq != 0; d.seq = d.number() {
-			d.decree = proto.Decree(d.number())
-			d.readResult()
-			c.put(&d.entry, committed)
-		}
-		t.Budget.enforce(c)
-	}
-	if d.failed || len(d.rest) > 0 {
-		t.Reset()
-		return ErrBadSnapshot
-	}
-	return nil
 }

@@ -2,7 +2,6 @@ package receipt
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"pegasus/engine"
@@ -51,9 +50,35 @@ type Table struct {
 	recent  *client // saves the lookup for a run of writes
 	horizon int64
 	users   map[string]int // the number of clients of each
-	noted   bool           // a client may have local receipts
+	purges  purges
 
 	committed, inherited proto.Decree
+}
+
+// purges counts the calls that drop receipts of all clients. A client catches up with them when it
+// is next used, so that they take constant time. It reaches its age limit long before a count wraps.
+type purges struct {
+	withdrawn       uint32
+	resigned, reset uint16
+}
+
+// lookup returns a client, or nil.
+func (t *Table) lookup(key clientKey) *client {
+	c := t.clients[key]
+	if c != nil && c.purges != t.purges {
+		t.purge(c)
+	}
+	return c
+}
+
+func (t *Table) purge(c *client) {
+	if c.purges.resigned != t.purges.resigned {
+		c.removeUncommitted()
+	} else {
+		c.removeLocal(0)
+	}
+	c.purges = t.purges
+	t.Budget.recount(c)
 }
 
 // Horizon returns the time up to which writes may lack their receipts.
@@ -67,7 +92,7 @@ func (t *Table) Reset() {
 	for _, c := range t.clients {
 		t.drop(c)
 	}
-	*t = Table{Budget: t.Budget}
+	*t = Table{Budget: t.Budget, purges: purges{reset: t.purges.reset + 1}}
 }
 
 // Forget records that writes issued up to a cluster time, in microseconds, may lack their receipts.
@@ -81,10 +106,8 @@ func (t *Table) Lead(committed, prepared proto.Decree) {
 // Resign drops the receipts that are not committed. If their mutations are committed later, Commit
 // brings them back.
 func (t *Table) Resign() {
-	for _, c := range t.clients {
-		c.removeUncommitted()
-		t.Budget.recount(c)
-	}
+	t.purges.resigned++
+	t.recent = nil
 }
 
 // Check decides about an attempt. now is the cluster time in microseconds.
@@ -119,7 +142,7 @@ func (t *Table) Check(user string, id *proto.WriteID, now int64) (Verdict, Recei
 // user of a client changes with its certificate, or when logins are turned on.
 func (t *Table) executedForAnotherUser(user string, id *proto.WriteID) bool {
 	for other := range t.users {
-		if c := t.clients[clientKey{id.Client, other}]; c != nil && other != user {
+		if c := t.lookup(clientKey{id.Client, other}); c != nil && other != user {
 			if r := c.find(id.Seq); r != nil && r.issued == id.Issued || id.Issued <= c.horizon {
 				return true
 			}
@@ -165,7 +188,6 @@ func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 	e.fit(MaxReply)
 	c.supersede(id.Seq)
 	c.put(&e, local)
-	t.noted = true
 	c.firstLocal = min(cmp.Or(c.firstLocal, id.Seq), id.Seq)
 	t.Budget.enforce(c)
 }
@@ -173,13 +195,8 @@ func (t *Table) NoteLocal(user string, id *proto.WriteID, reply []byte) {
 // Withdraw drops the receipts of a mutation that consensus has rejected, and all local receipts,
 // whose writes may have seen or followed it.
 func (t *Table) Withdraw(receipts []byte) {
-	if t.noted {
-		for _, c := range t.clients {
-			c.removeLocal(0)
-			t.Budget.recount(c)
-		}
-		t.noted = false
-	}
+	t.purges.withdrawn++
+	t.recent = nil
 	for d := (decoder{rest: receipts}); d.next(); {
 		c := t.find(clientKey{d.client, string(d.user)})
 		if r := c.find(d.seq); r != nil && r.state == proposed && !Planted(KeepRejectedReceipts) {
@@ -215,7 +232,7 @@ func (t *Table) find(key clientKey) *client {
 	if c := t.recent; c != nil && c.key == key {
 		return c
 	}
-	c := t.clients[key]
+	c := t.lookup(key)
 	if c != nil {
 		t.recent = c
 	}
@@ -232,7 +249,7 @@ func (t *Table) use(key clientKey) *client {
 		if t.clients == nil {
 			t.clients, t.users = map[clientKey]*client{}, map[string]int{}
 		}
-		c = &client{table: t, key: key}
+		c = &client{table: t, key: key, purges: t.purges}
 		t.clients[key], t.recent = c, c
 		t.users[key.user]++
 		t.Budget.add(c)
@@ -247,6 +264,9 @@ func (t *Table) useDecoded(id uint64, user []byte) *client {
 	if c == nil || c.key.id != id || c.key.user != string(user) {
 		if c = t.clients[clientKey{id, string(user)}]; c == nil {
 			return t.use(clientKey{id, string(user)})
+		}
+		if c.purges != t.purges {
+			t.purge(c)
 		}
 		t.recent = c
 	}
@@ -269,14 +289,4 @@ func (t *Table) drop(c *client) {
 		t.recent = nil
 	}
 	t.Budget.remove(c)
-}
-
-// sorted returns the clients in a reproducible order.
-func (t *Table) sorted() []*client {
-	list := make([]*client, 0, len(t.clients))
-	for _, c := range t.clients {
-		list = append(list, c)
-	}
-	slices.SortFunc(list, compareAge)
-	return list
 }

@@ -62,8 +62,8 @@ type Source struct {
 	Store engine.Store
 	Dir   datadir.Replica
 	// Receipts is called on the loop once the checkpoint exists, so that the snapshot is at least as
-	// new. It may return nil.
-	Receipts func() *receiptstore.Snapshot
+	// new. It calls then on the loop, possibly with nil.
+	Receipts func(then func(*receiptstore.Snapshot))
 }
 
 // SendCheckpoint creates a checkpoint for a learner and offers its files; done is called on the
@@ -94,14 +94,15 @@ func (ls *Learners) SendCheckpoint(learner proto.NodeID, src Source, done func(C
 				finish(made, 0)
 				return
 			}
-			receipts := src.Receipts()
-			ls.Env.Lane(func() func() {
-				receipts.Save(src.Dir.Files(), h.dir, src.GPID, ls.Env.Logger)
-				id := offerID(src.GPID, made.Decree, learner)
-				if made.Err = ls.Env.Server.Offer(id, src.GPID, made.Decree, h.dir); made.Err != nil {
-					id = 0
-				}
-				return func() { finish(made, id) }
+			src.Receipts(func(receipts *receiptstore.Snapshot) {
+				ls.Env.Lane(func() func() {
+					receipts.Save(src.Dir.Files(), h.dir, src.GPID, ls.Env.Logger)
+					id := offerID(src.GPID, made.Decree, learner)
+					if made.Err = ls.Env.Server.Offer(id, src.GPID, made.Decree, h.dir); made.Err != nil {
+						id = 0
+					}
+					return func() { finish(made, id) }
+				})
 			})
 		}
 	})

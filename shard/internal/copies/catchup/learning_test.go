@@ -89,7 +89,7 @@ func TestCheckpointForALearner(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got Checkpoint
-	source := Source{GPID: part, Store: p.store, Dir: p.dir, Receipts: func() *receiptstore.Snapshot { return nil }}
+	source := Source{GPID: part, Store: p.store, Dir: p.dir, Receipts: func(then func(*receiptstore.Snapshot)) { then(nil) }}
 	send := func() {
 		got = Checkpoint{}
 		p.learners.SendCheckpoint(learner, source, func(c Checkpoint) { got = c })

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/engine/receipt"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/storage/datadir"
@@ -19,7 +20,7 @@ import (
 //	16  8  partition
 //	24  8  decree
 //	32 16  history checksum at that decree
-//	48  -  receipt.Table.AppendSnapshot
+//	48  -  receipt.Copy.Append
 //	 -  4  crc32c of everything before
 //
 // The magic begins like that of a log segment, so that no reply in a plain file can make the file
@@ -42,10 +43,11 @@ type Position struct {
 	Checksum proto.HistoryChecksum
 }
 
-// Snapshot is an encoded receipt table.
+// Snapshot is the content of a receipt table.
 type Snapshot struct {
-	Position        // of the last mutation that the table has seen
-	encoded  []byte // room for the header, and the table
+	Position               // of the last mutation that the table has seen
+	copied   *receipt.Copy // of a snapshot that is to be saved
+	encoded  []byte        // of a snapshot that was read
 }
 
 // Save writes the snapshot of partition g into the directory of a store or checkpoint, unless s is
@@ -61,10 +63,10 @@ func (s *Snapshot) Save(files disk.FS, dir string, g proto.GPID, logger *zap.Log
 }
 
 func (s *Snapshot) write(files disk.FS, dir string, g proto.GPID) error {
-	b := append(s.encoded[:0], magic...)
+	b := []byte(magic)
 	b = binary.LittleEndian.AppendUint64(b, uint64(g.Thrift()))
 	b = binary.LittleEndian.AppendUint64(b, uint64(s.Decree))
-	b = s.Checksum.Append(b)[:len(s.encoded)]
+	b = s.copied.Append(s.Checksum.Append(b))
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 
 	Remove(files, dir)
@@ -98,7 +100,7 @@ func read(files disk.FS, dir string, g proto.GPID) (*Snapshot, error) {
 		binary.LittleEndian.Uint64(b[atGPID:]) != uint64(g.Thrift()) {
 		return nil, errDamaged
 	}
-	return &Snapshot{encoded: b[:end], Position: Position{
+	return &Snapshot{encoded: b[headerLen:end], Position: Position{
 		Decree:   proto.Decree(binary.LittleEndian.Uint64(b[atDecree:])),
 		Checksum: proto.ParseHistoryChecksum([proto.HistoryChecksumLen]byte(b[atChecksum:])),
 	}}, nil

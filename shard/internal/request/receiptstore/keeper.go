@@ -29,6 +29,10 @@ type Sources struct {
 	// Log has the mutations after Stored, of which the first Applied are known to be committed.
 	Log     []consensus.Mutation
 	Applied int
+
+	// The progress of Keeper.Load.
+	loader         *receipt.Loader
+	loaded, usable bool
 }
 
 // Gather returns the sources of a store that has just been opened in dir, without the log. It
@@ -63,12 +67,33 @@ type Keeper struct {
 	undated bool
 }
 
+// Load does a short step of the work of Open in advance, and reports whether it was the last. The
+// table must not be used from then until Open.
+func (k *Keeper) Load(s *Sources) (done bool) {
+	if s.loader == nil && !s.loaded {
+		if !k.Table.Discard() {
+			return false
+		}
+		k.Table.Reset()
+		if s.loaded = !s.Snapshot.reaches(s.Stored); !s.loaded {
+			s.loader = k.Table.Load(s.Snapshot.encoded)
+		}
+	}
+	if !s.loaded {
+		var err error
+		s.loaded, err = s.loader.Step()
+		s.usable = err == nil
+	}
+	return s.loaded
+}
+
 // Open rebuilds the table. Date must follow before Lead or Snapshot.
 func (k *Keeper) Open(s *Sources) {
-	k.Table.Reset()
+	for !k.Load(s) {
+	}
 	k.seen, k.undated = s.Stored, false
 	switch {
-	case s.Snapshot.reaches(s.Stored) && k.Table.Restore(s.Snapshot.encoded[headerLen:]) == nil:
+	case s.usable:
 		k.seen = s.Snapshot.Position
 	case s.Stored.Decree == 0:
 	case len(s.Log) > 0:
@@ -130,7 +155,20 @@ func (k *Keeper) Lead(committed, prepared proto.Decree, now int64) {
 	k.Table.Lead(committed, prepared)
 }
 
-// Snapshot encodes the table.
-func (k *Keeper) Snapshot() *Snapshot {
-	return &Snapshot{Position: k.seen, encoded: k.Table.AppendSnapshot(make([]byte, headerLen))}
+// Snapshot copies the table as of now, and passes the result to then, or nil if the table was reset
+// meanwhile. Each step after the first is passed to later, which runs it on the table's goroutine.
+func (k *Keeper) Snapshot(later func(step func()), then func(*Snapshot)) {
+	s := &Snapshot{Position: k.seen, copied: k.Table.Copy(k.seen.Decree)}
+	var step func()
+	step = func() {
+		switch {
+		case !s.copied.Step():
+			later(step)
+		case s.copied.Complete():
+			then(s)
+		default:
+			then(nil)
+		}
+	}
+	step()
 }

@@ -48,7 +48,14 @@ func history(branch uint64) []consensus.Mutation {
 func snapshotOf(log []consensus.Mutation) *Snapshot {
 	k := newKeeper()
 	k.Commit(log)
-	return k.Snapshot()
+	return take(k)
+}
+
+// take returns a snapshot that can be both saved and opened.
+func take(k *Keeper) (s *Snapshot) {
+	k.Snapshot(func(step func()) { step() }, func(taken *Snapshot) { s = taken })
+	s.encoded = s.copied.Append(nil)
+	return s
 }
 
 // verdicts returns the verdicts on the writes of a branch.
@@ -182,10 +189,10 @@ func BenchmarkFullTable(b *testing.B) {
 	for d := proto.Decree(1); k.Table.Budget.Stats().Evictions == 0; d++ {
 		k.Commit([]consensus.Mutation{mutation(1, d)})
 	}
-	sources := Sources{Snapshot: k.Snapshot()}
+	sources := Sources{Snapshot: take(k)}
 	b.Run("snapshot", func(b *testing.B) {
 		for b.Loop() {
-			k.Snapshot()
+			take(k)
 		}
 	})
 	b.Run("open", func(b *testing.B) {
