@@ -142,10 +142,13 @@ func (s *source) take(op *Op, r *rand.Rand) bool {
 }
 
 // draw makes op an operation of the mix.
-func (s *source) draw(op *Op, r *rand.Rand) {
+func (s *source) draw(op *Op, r *rand.Rand) { s.drawFrom(&s.shares, op, r) }
+
+// drawFrom is draw for a part of the mix.
+func (s *source) drawFrom(shares *[kinds]float64, op *Op, r *rand.Rand) {
 	at := r.Float64()
 	kind := Kind(0)
-	for at >= s.shares[kind] && kind < kinds-1 {
+	for at >= shares[kind] && kind < kinds-1 {
 		kind++
 	}
 	record := uint64(0)

@@ -2,6 +2,7 @@ package perf
 
 import (
 	"errors"
+	"math/rand/v2"
 	"runtime"
 	"sync"
 	"time"
@@ -15,6 +16,10 @@ import (
 //
 // A connection has a fixed number of lanes. What is due while all of them are taken waits in the connection's queue, with its
 // time; when the queue is full the operation fails as overload, which says that the rate is beyond what the store can do.
+//
+// The reads and the writes of a mix have separate connections, each with its own lanes and queue.
+// Reads would otherwise be charged for slow writes, which fill the lanes or precede them in a
+// pipeline.
 
 // errOverload ends operations that found the queue full.
 var errOverload = errors.New("perf: overload, the store does not keep up with the rate")
@@ -29,8 +34,40 @@ const minPace = 50 * time.Microsecond
 // at 40,000 to 80,000 requests per second then, of 5 to 9 with two.
 const openProcs = 8
 
+// stream is the part of a workload that has connections of its own.
+type stream struct {
+	part   float64        // of all operations
+	shares [kinds]float64 // as Workload.shares
+}
+
+// streams divides a mixed open load into its reads and its writes. Any other load is one stream.
+func (c *Config) streams() []stream {
+	all := c.Work.shares()
+	var reads, writes stream
+	last := 0.0
+	for k, sum := range all {
+		if Kind(k).read() {
+			reads.part += sum - last
+		} else {
+			writes.part += sum - last
+		}
+		reads.shares[k], writes.shares[k], last = reads.part, writes.part, sum
+	}
+	if c.Rate == 0 || reads.part == 0 || writes.part == 0 {
+		return []stream{{part: 1, shares: all}}
+	}
+	for k := range all {
+		reads.shares[k] /= reads.part
+		writes.shares[k] /= writes.part
+	}
+	return []stream{reads, writes}
+}
+
 // openConn is the open load of one connection.
 type openConn struct {
+	shares *[kinds]float64 // of its stream
+	meter  *meter
+
 	mu    sync.Mutex
 	free  []*lane
 	due   []time.Time // ring
@@ -66,7 +103,7 @@ func (l *lane) begin(at time.Time) {
 		go l.open.idle(l)
 		return
 	}
-	l.src.draw(&l.op, l.rng)
+	l.src.drawFrom(l.open.shares, &l.op, l.rng)
 	if l.slot.Blocks() {
 		go l.start(at)
 		return
@@ -122,9 +159,10 @@ func (o *openConn) end() (waiting int) {
 
 // startOpen starts the pacer. It ends the lanes when the source is told to stop or is dry.
 func (b *bench) startOpen(rate float64) {
-	conns := make([]*openConn, len(b.meters))
+	streams := b.config.streams()
+	conns := make([]*openConn, len(b.conns)) // those of a client together
 	for i := range conns {
-		conns[i] = &openConn{}
+		conns[i] = &openConn{shares: &streams[i%len(streams)].shares, meter: b.meters[i/len(streams)]}
 	}
 	for i, l := range b.lanes {
 		l.open = conns[i/b.config.Depth]
@@ -139,24 +177,28 @@ func (b *bench) startOpen(rate float64) {
 		// Timers of the runtime are late by up to a millisecond; a thread that sleeps in the kernel is not.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		begin := time.Now()
+		begin, rng := time.Now(), rand.New(rand.NewPCG(b.config.Seed, 3))
 		for n := int64(0); more; n, more = n+1, b.src.more() {
 			at := begin.Add(time.Duration(float64(n) / rate * float64(time.Second)))
 			if wait := time.Until(at); wait > 0 {
 				ts := unix.NsecToTimespec(int64(max(wait, minPace)))
 				_ = unix.Nanosleep(&ts, nil) // a signal makes it shorter, which the next round mends
 			}
-			if i := int(n % int64(len(conns))); !conns[i].schedule(at) {
-				b.meters[i].failed(errOverload)
+			i := int(n%int64(len(b.meters))) * len(streams)
+			if rng.Float64() >= streams[0].part {
+				i++
+			}
+			if !conns[i].schedule(at) {
+				conns[i].meter.failed(errOverload)
 			}
 		}
-		for i, c := range conns {
+		for _, c := range conns {
 			// A counted load starts all its operations, however late, unless it is stopped.
 			for c.waiting() && !b.src.stop.Load() {
 				time.Sleep(minPace)
 			}
 			for range c.end() {
-				b.meters[i].failed(errOverload)
+				c.meter.failed(errOverload)
 			}
 		}
 	}()

@@ -30,6 +30,7 @@ type Config struct {
 	Warmup  time.Duration
 	// Rate, if not 0, makes the load an open one of so many operations per second; else it is closed.
 	// An open load raises GOMAXPROCS of the process to at least 8, for good; see startOpen.
+	// If it mixes reads and writes, each of the two has its own Conns and Depth.
 	Rate float64
 	// Timeout, if not 0, is how long the clients wait. An operation that takes longer counts as
 	// failed, and one that has been due for longer is not sent. The driver has its own timeout.
@@ -161,7 +162,11 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 func dial(ctx context.Context, c *Config) (*bench, error) {
 	b := &bench{config: c, src: newSource(&c.Work, c.Seed)}
 	b.src.timeout = c.Timeout
-	for i := range c.Conns {
+	for range c.Conns {
+		b.meters = append(b.meters, newMeter(&c.Work))
+	}
+	streams := len(c.streams())
+	for i := range c.Conns * streams {
 		conn, err := within(ctx, c.stepTimeout(), "connecting to "+c.Driver.Name(), func(ctx context.Context) (Conn, error) {
 			return c.Driver.Dial(ctx, c.Depth)
 		})
@@ -170,8 +175,7 @@ func dial(ctx context.Context, c *Config) (*bench, error) {
 			return nil, err
 		}
 		b.conns = append(b.conns, conn)
-		m := newMeter(&c.Work)
-		b.meters = append(b.meters, m)
+		m := b.meters[i/streams]
 		for j := range c.Depth {
 			b.lanes = append(b.lanes, newLane(conn.Slot(), b.src, m, c.Seed+uint64(i*c.Depth+j), b.wg.Done))
 		}
@@ -192,7 +196,7 @@ func (b *bench) close() {
 // fill writes every record, over connections of its own.
 func fill(ctx context.Context, c Config) error {
 	_, _ = fmt.Fprintf(c.Progress, "writing %d records\n", c.Work.Records)
-	c.Depth = max(c.Depth, fillDepth)
+	c.Depth, c.Rate = max(c.Depth, fillDepth), 0
 	b, err := dial(ctx, &c)
 	if err != nil {
 		return err
