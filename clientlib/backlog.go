@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 )
 
-// backlog queues the Async operations that did not fit into a server's pipeline. One goroutine,
-// which runs while the queue is non-empty, starts them in order as slots become free, so that the
-// pipeline stays full.
+// backlog queues the Async reads, or writes, that did not fit into a server's pipeline. One
+// goroutine, which runs while the queue is non-empty, starts them in order as slots become free, so
+// that the pipeline stays full.
 type backlog struct {
 	mu      sync.Mutex
 	waiting []*queued // guarded by mu
@@ -34,14 +34,15 @@ func (t *Table) enqueue(p *pending) *queued {
 }
 
 func (n *node) queue(q *queued) {
-	b := &n.backlog
+	of := quotaOf(q.call.Code)
+	b := &n.backlogs[of]
 	b.mu.Lock()
 	b.waiting = append(b.waiting, q)
 	feed := !b.feeding
 	b.feeding = true
 	b.mu.Unlock()
-	if feed && !n.client.spawn(n.feed) {
-		n.feed() // the client is closed, which ends them all
+	if feed && !n.client.spawn(func() { n.feed(of) }) {
+		n.feed(of) // the client is closed, which ends them all
 	}
 }
 
@@ -63,20 +64,20 @@ func (b *backlog) first() *queued {
 }
 
 // feed starts the queued operations. Those that get a slot at the same time are sent in one write.
-func (n *node) feed() {
+func (n *node) feed(of quotaID) {
 	c := n.client
 	c.flusher.expect()
 	defer c.flusher.leave(false)
 	for {
-		if cn := n.conn.Load(); cn != nil && cn.full() {
+		if cn := n.conn.Load(); cn != nil && cn.full(of) {
 			c.flusher.leave(false) // flush, or no slot would become free
-			cn.waitRoom(c.ctx)
+			cn.waitRoom(c.ctx, of)
 			c.flusher.expect()
 			if c.ctx.Err() == nil {
 				continue
 			}
 		}
-		q := n.backlog.first()
+		q := n.backlogs[of].first()
 		if q == nil {
 			return
 		}
@@ -92,10 +93,11 @@ func (n *node) feed() {
 	}
 }
 
-func (c *conn) full() bool {
+func (c *conn) full(of quotaID) bool {
+	q := &c.quotas[of]
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.err == nil && !c.room(c.held)
+	return c.err == nil && !c.room(q, q.held)
 }
 
 // wait blocks until the operation has been started. If ctx ends first, the operation fails unsent

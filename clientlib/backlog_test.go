@@ -49,7 +49,7 @@ func TestAsyncGivenUpBeforeItIsSent(t *testing.T) {
 	c.SetRule(func(int, *proto.Request) (clienttest.Action, proto.ErrCode) { return clienttest.Ignore, proto.ErrOK })
 	async := table.Async()
 	for range 4 {
-		async.Get(b("k"), nil)
+		async.Del(b("k"), nil)
 	}
 	late, after := async.Incr(b("n"), nil, 1), async.Incr(b("n"), nil, 1)
 	short, cancel := context.WithCancel(ctx)

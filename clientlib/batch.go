@@ -89,7 +89,7 @@ func (b *Batch) launch(ctx context.Context, p *pending) {
 		}
 		p.group.left.Add(1)
 		client.flusher.leave(false) // or there will never be room
-		p.conn.Load().waitRoom(ctx)
+		p.waitRoom(ctx)
 		client.flusher.expect()
 	}
 }

@@ -218,7 +218,7 @@ func (w *BulkWriter) send(ctx context.Context, b *bulkBatch) error {
 	for _, r := range b.ready {
 		for w.t.do(&r.Call) {
 			flusher.leave(false) // or there will never be room
-			r.conn.Load().waitRoom(ctx)
+			r.waitRoom(ctx)
 			flusher.expect()
 			if ctx.Err() != nil {
 				r.settle(r.failure(ErrRetriable, ended(ctx)))

@@ -50,7 +50,7 @@ type Call struct {
 	conn     atomic.Pointer[conn] // where it is, or was last, in flight
 	parked   parking
 	write    writeState
-	heldAt   *conn // counts the write in conn.held
+	heldAt   *conn // counts the write in quota.held
 }
 
 // target is where the ends of attempts go: a table, or whoever asked one server.
@@ -86,6 +86,9 @@ func (c *Call) done(err error) {
 	c.Err, c.cause, c.node = err, nil, nil
 	c.OnDone(c)
 }
+
+// waitRoom waits for room on the connection that has refused the call with ErrPipelineFull.
+func (c *Call) waitRoom(ctx context.Context) { c.conn.Load().waitRoom(ctx, quotaOf(c.Code)) }
 
 // failure makes the error of the call.
 func (c *Call) failure(class, cause error) error {
@@ -203,7 +206,7 @@ func (p *pending) await(ctx context.Context, client *Client, start func(*Call)) 
 		if p.Err == nil || !p.full() {
 			return p.Err
 		}
-		p.conn.Load().waitRoom(ctx)
+		p.waitRoom(ctx)
 	}
 }
 

@@ -40,8 +40,8 @@ type Options struct {
 	// Logger is told why an operation waits for the meta servers, once per client, unless there is
 	// an Observer, which is told as well. Default: slog.Default().
 	Logger *slog.Logger
-	// Pipeline is how many requests may be in flight on one connection, rounded up to a power of two, at most 65536.
-	// Default 1024.
+	// Pipeline is how many reads, and how many writes, may be in flight on one connection, rounded
+	// up to a power of two, at most 65536. Default 1024.
 	Pipeline int
 	// MaxFrame is the largest reply that is accepted, in bytes. A larger one fails its call with
 	// ErrReplyTooLarge. Above 65 MiB it also raises the largest request that is sent. Default 65 MiB.

@@ -20,6 +20,8 @@ import (
 // rejected: a wake-up costs more than the request. For the same reason most frames are not written by the writer but by callers
 // and readers (flush.go).
 //
+// Reads and writes have separate quotas, so that stalled writes leave room for reads.
+//
 // Invariant: whoever takes a call out of its slot, under mu, is the one who ends it.
 type conn struct {
 	node     *node
@@ -31,9 +33,8 @@ type conn struct {
 	mu       sync.Mutex
 	slots    []slot // ring by seqid, a power of two
 	inflight int
-	held     int // writes that wait for a predecessor; new calls leave room for them
+	quotas   [quotaCount]quota
 	window   sendWindow
-	waiters  int           // callers in waitRoom
 	seq      int32         // last one given out, > 0
 	out      []byte        // frames that nobody has taken to write
 	spare    []byte        // the other buffer, nil while it is being written
@@ -55,9 +56,35 @@ type conn struct {
 	arrived atomic.Uint64     // replies
 	raw     nonBlockingWriter // nil when writes to nc have to wait
 
-	wake  chan struct{} // cap 1: out is not empty, or err is set
-	freed chan struct{} // cap 1: there may be room; pulsed only while waiters > 0
+	wake chan struct{} // cap 1: out is not empty, or err is set
 }
+
+// quotaID selects the quota of a request.
+type quotaID uint8
+
+const (
+	readQuota quotaID = iota // all requests but writes
+	writeQuota
+	quotaCount
+)
+
+func quotaOf(code proto.Code) quotaID {
+	if code.IsWrite() {
+		return writeQuota
+	}
+	return readQuota
+}
+
+// quota counts the reads or the writes of a connection, whose lock guards it.
+type quota struct {
+	inflight int
+	held     int           // writes that wait for a predecessor; new writes leave room for them
+	waiters  int           // callers in waitRoom
+	freed    chan struct{} // cap 1: there may be room; pulsed only while waiters > 0
+}
+
+// pipeline is the number of reads, and of writes, that may be in flight.
+func (c *conn) pipeline() int { return len(c.slots) / int(quotaCount) }
 
 // slot holds one request in flight; call is nil when it is free.
 type slot struct {
@@ -75,10 +102,14 @@ func newConn(n *node, nc net.Conn, pipeline, maxFrame int) *conn {
 	for size < pipeline {
 		size *= 2
 	}
-	return &conn{
-		node: n, nc: nc, maxFrame: maxFrame, slots: make([]slot, size), raw: newNonBlockingWriter(nc),
-		wake: make(chan struct{}, 1), freed: make(chan struct{}, 1),
+	c := &conn{
+		node: n, nc: nc, maxFrame: maxFrame, slots: make([]slot, size*int(quotaCount)), raw: newNonBlockingWriter(nc),
+		wake: make(chan struct{}, 1),
 	}
+	for i := range c.quotas {
+		c.quotas[i].freed = make(chan struct{}, 1)
+	}
+	return c
 }
 
 // started is what became of an attempt to put a call in flight.
@@ -101,7 +132,8 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 	}
 	c.mu.Lock()
 	call.conn.Store(c)
-	reserved := c.held
+	q := &c.quotas[quotaOf(call.Code)]
+	reserved := q.held
 	if call.write.linked { // held writes may be waiting for this one
 		reserved = 0
 	}
@@ -111,13 +143,13 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 		no = startCanceled
 	case c.err != nil || c.broken:
 		no = startEnded
-	case !c.room(reserved):
+	case !c.room(q, reserved):
 		no = startNoRoom
 	case call.write.stream != nil && !call.write.stream.admit(call, c):
 		no = startHeld
 		if call.heldAt == nil {
 			call.heldAt = c
-			c.held++
+			q.held++
 		}
 		c.offerRoom()
 	}
@@ -127,7 +159,7 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 	}
 	if call.heldAt != nil {
 		call.heldAt = nil
-		c.held--
+		q.held--
 	}
 	// A slow request keeps its slot while the ring goes round; seqids of occupied slots are passed over.
 	var s *slot
@@ -143,6 +175,7 @@ func (c *conn) start(call *Call, g proto.GPID, now time.Duration, backup bool) s
 		c.earliest = call.deadline
 	}
 	c.inflight++
+	q.inflight++
 	alone := c.inflight == 1
 	c.frame(call.Code, g, timeout, call.Hash, &call.write.id, call.Args, backup)
 	c.offerRoom()
@@ -195,10 +228,11 @@ func (c *conn) frame(code proto.Code, g proto.GPID, timeout int32, hash uint64, 
 	c.out = proto.FinishRequest(c.out, mark)
 }
 
-// room reports whether start would accept a call after a number of others. REQUIRES: mu is held.
-func (c *conn) room(others int) bool {
-	n := c.inflight + others
-	return n < len(c.slots) && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq+int32(others), n)
+// room reports whether start would accept a call of a quota after a number of others.
+// REQUIRES: mu is held.
+func (c *conn) room(q *quota, others int) bool {
+	n := q.inflight + others
+	return n < c.pipeline() && len(c.out) <= maxQueuedBytes && c.window.admits(c.seq+int32(others), n)
 }
 
 // unhold frees the room that a connection has reserved for a held write.
@@ -207,35 +241,38 @@ func (c *Call) unhold() {
 		c.heldAt = nil
 		cn.mu.Lock()
 		defer cn.mu.Unlock()
-		cn.held--
+		cn.quotas[quotaOf(c.Code)].held--
 		cn.offerRoom()
 	}
 }
 
 // offerRoom wakes one waiter if there is room; the waiter that starts a call passes it on. REQUIRES: mu is held.
 func (c *conn) offerRoom() {
-	if c.waiters > 0 && c.room(c.held) {
-		pulse(c.freed)
+	for i := range c.quotas {
+		if q := &c.quotas[i]; q.waiters > 0 && c.room(q, q.held) {
+			pulse(q.freed)
+		}
 	}
 }
 
 // waitRoom returns when there may be room, the connection has ended, or ctx has.
-func (c *conn) waitRoom(ctx context.Context) {
+func (c *conn) waitRoom(ctx context.Context, of quotaID) {
+	q := &c.quotas[of]
 	c.mu.Lock()
-	if c.room(c.held) || c.err != nil {
+	if c.room(q, q.held) || c.err != nil {
 		c.mu.Unlock()
 		return
 	}
-	c.waiters++
+	q.waiters++
 	c.mu.Unlock()
 	select {
-	case <-c.freed:
+	case <-q.freed:
 	case <-ctx.Done():
 	}
 	c.mu.Lock()
-	c.waiters--
-	if c.err != nil && c.waiters > 0 { // pass the end of the connection on
-		pulse(c.freed)
+	q.waiters--
+	if c.err != nil && q.waiters > 0 { // pass the end of the connection on
+		pulse(q.freed)
 	}
 	c.mu.Unlock()
 }
@@ -256,7 +293,7 @@ func (c *conn) take(seq int32) *Call {
 		return nil
 	}
 	if c.window.size > 0 {
-		c.window.answered(c.node.client.now()-s.at, s.call.deadline-s.at, len(c.slots))
+		c.window.answered(c.node.client.now()-s.at, s.call.deadline-s.at, c.pipeline())
 	}
 	return c.release(s)
 }
@@ -266,6 +303,7 @@ func (c *conn) release(s *slot) *Call {
 	call := s.call
 	s.call = nil
 	c.inflight--
+	c.quotas[quotaOf(call.Code)].inflight--
 	c.offerRoom()
 	return call
 }
@@ -444,7 +482,9 @@ func (c *conn) end(err error, notice *proto.ClosingNotice) {
 	c.node.conn.CompareAndSwap(c, nil)
 	_ = c.nc.Close()
 	pulse(c.wake)
-	pulse(c.freed)
+	for i := range c.quotas {
+		pulse(c.quotas[i].freed)
+	}
 	for _, call := range lost {
 		call.target.ended(call, route.Lost, proto.ErrOK, err)
 	}

@@ -24,8 +24,8 @@ var (
 var (
 	// ErrTimeout: the deadline passed. errors.Is finds context.DeadlineExceeded in it too.
 	ErrTimeout error = timeout{}
-	// ErrPipelineFull: Table.Do found as many requests in flight as Options.Pipeline allows, or
-	// as an overloaded server can answer in time.
+	// ErrPipelineFull: Table.Do found as many reads, or writes, in flight as Options.Pipeline
+	// allows, or as an overloaded server can answer in time.
 	ErrPipelineFull = errors.New("too many requests in flight")
 	// ErrClosed: the client was closed.
 	ErrClosed = errors.New("client is closed")

@@ -22,7 +22,7 @@ type node struct {
 	conn     atomic.Pointer[conn] // nil when there is none
 	unused   bool                 // nobody has asked for it since Client.prune looked; guarded by the client's lock
 	overdue  atomic.Bool          // a meta server exceeded route.MetaPatience, and has neither answered nor accepted a connection since
-	backlog  backlog              // what waits for room in the pipeline
+	backlogs [quotaCount]backlog  // what waits for room in the pipeline
 
 	mu       sync.Mutex
 	circuit  route.Circuit

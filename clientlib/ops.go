@@ -41,7 +41,7 @@ func (t *Table) run(ctx context.Context, p *pending, err error) error {
 		if p.Err == nil || !p.full() {
 			return p.explain(p.Err)
 		}
-		p.conn.Load().waitRoom(ctx)
+		p.waitRoom(ctx)
 	}
 }
 

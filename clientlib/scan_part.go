@@ -87,7 +87,7 @@ func (s *partScan) fill(ctx context.Context) error {
 		p.wait(ctx, s.t.client)
 		s.asked = nil
 		if p.full() { // it was not sent, so the scan keeps its context
-			p.conn.Load().waitRoom(ctx)
+			p.waitRoom(ctx)
 			p.release()
 			continue
 		}
