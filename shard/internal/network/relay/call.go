@@ -99,6 +99,9 @@ type Slow struct {
 
 // release reports a client's call if it was slow, and keeps it for reuse.
 func (r *Relays) release(c *call, code proto.ErrCode, bytes int) {
+	if c.target.countWrite(c, -1); c.via != nil {
+		c.via.countWrite(c, -1)
+	}
 	took, unread := r.loop.Now()-c.began, c.At-c.Arrived()
 	if after := r.SlowAfter.Load(); after > 0 && unread+took >= after && (c.To.Code.IsWrite() || c.To.Code.IsRead()) {
 		slow := Slow{Code: c.To.Code, GPID: c.gpid, Server: c.target.address, Nanos: took, Unread: unread, Result: code, Bytes: bytes}

@@ -28,16 +28,28 @@ type link struct {
 	used    int64     // loop time
 
 	background int // calls and queued calls that have this flag
+	writes     int // unanswered writes for this server, and detoured writes on this connection
 
 	health
 	detour   detour
 	download download
 }
 
-// full reports whether further requests must be rejected.
-func (l *link) full() bool {
-	pending := l.calls.len + len(l.queue) - l.background + l.detour.pending
+// full reports whether a further request must be rejected. Writes are counted apart, so that
+// stalled writes leave room for reads.
+func (l *link) full(code proto.Code) bool {
+	pending := l.writes
+	if !code.IsWrite() {
+		pending = l.calls.len + len(l.queue) - l.background + l.detour.pending - l.writes
+	}
 	return pending >= maxWaiting || l.unsent > l.relays.Replies.MaxOutbound/4
+}
+
+// countWrite adds to the link's writes if the call is the write of a client.
+func (l *link) countWrite(c *call, by int) {
+	if c.To.Code.IsWrite() {
+		l.writes += by
+	}
 }
 
 // submit sends a request, queues it behind earlier ones, or rejects it as not executed.
@@ -49,6 +61,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	}
 	c.target, c.gpid, c.began, c.until, l.used = l, req.GPID, now, now+int64(wait), now
 	l.relays.startWatching()
+	l.countWrite(c, 1)
 	if req.Code.IsWrite() {
 		l.verifyIfIdle(now)
 	}
@@ -146,6 +159,7 @@ func (l *link) send(c *call, req *proto.Request) {
 	}
 	if c.target != l {
 		c.via, l.used = l, c.began
+		l.countWrite(c, 1)
 	}
 	if c.background {
 		l.background++

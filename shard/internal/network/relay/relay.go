@@ -39,7 +39,7 @@ const (
 	idle          = time.Minute // after which a connection is closed
 	cancelDelay   = 10 * time.Millisecond
 	successorTTL  = 10 * time.Minute
-	maxWaiting    = 10000 // pending requests per server; further ones are rejected
+	maxWaiting    = 10000 // pending reads, and writes, per server; further ones are rejected
 )
 
 // Config holds the parts of a shard that relays use.
@@ -133,7 +133,7 @@ func (r *Relays) Pass(d session.Dest, req *proto.Request, quietly bool) bool {
 		return false
 	}
 	l := r.to(h.node)
-	if l == nil || l.full() {
+	if l == nil || l.full(req.Code) {
 		return false
 	}
 	switch req.Code {
@@ -186,7 +186,7 @@ func (r *Relays) dueForRejection(d session.Dest, g proto.GPID, now int64) bool {
 // Ask relays a request to the server at an address, regardless of which server has its partition.
 func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 	l := r.at(address)
-	if l == nil || l.full() {
+	if l == nil || l.full(req.Code) {
 		r.Replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 		return
 	}
@@ -198,7 +198,7 @@ func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 // server is believed to be alive, a connection is tried at once.
 func (r *Relays) Call(address string, alive bool, req *proto.Request, done func(result []byte)) {
 	l := r.at(address)
-	if l == nil || l.full() {
+	if l == nil || l.full(req.Code) {
 		done(nil)
 		return
 	}

@@ -31,6 +31,7 @@ type frame struct {
 	end    uint32
 	native bool
 	known  bool  // as Dest.Known
+	write  bool  // as Dest.Write
 	unread int32 // as in Dest
 	who    *access.Principal
 }
@@ -49,6 +50,7 @@ type reply struct {
 	end     int
 	served  bool // it is a result
 	parked  bool // see parks
+	write   bool // as Dest.Write
 	counted bool // in the account of its connection
 }
 
@@ -74,7 +76,7 @@ func (f *Forwards) Add(owner proto.ShardID, d *Dest, native bool, bytes []byte) 
 		f.batches[owner] = b
 	}
 	b.buf = append(b.buf, bytes...)
-	b.frames = append(b.frames, frame{ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, unread: d.unread, who: d.Who})
+	b.frames = append(b.frames, frame{ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, write: d.Write, unread: d.unread, who: d.Who})
 }
 
 // Take returns this turn's requests for a shard, or nil.
@@ -95,7 +97,7 @@ func (b *Requests) Next(req *proto.Request) (d Dest, ok bool) {
 		b.next++
 		b.start = f.end
 		if Parse(bytes, f.native, req) {
-			return Dest{Ref: f.ref, Shard: b.from, Known: f.known, At: b.at, Who: f.who, unread: f.unread}, true
+			return Dest{Ref: f.ref, Shard: b.from, Known: f.known, Write: f.write, At: b.at, Who: f.who, unread: f.unread}, true
 		}
 	}
 	return Dest{}, false

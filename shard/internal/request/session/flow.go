@@ -9,36 +9,50 @@ import (
 // exceed its output limit. Local replies are counted at once (Session.Congested), but replies of
 // other shards arrive with the next turn, when thousands of requests for large values may be in
 // flight. The session's replies must also fit into its window of the server's memory.
+//
+// Writes have an estimate of their own, in which a tiny reply counts as nothing. They may stay
+// unanswered while a disk stalls, and pausing the session would hold back the reads behind them.
 type flow struct {
-	expected int // size of a reply: the largest recent size
-	promised int // expected bytes of the replies in flight
-	held     bool
+	reads, writes replySize
+	promised      int // expected bytes of the replies in flight
+	held          bool
 }
 
+// replySize is the expected size of a reply in bytes: the largest recent size.
+type replySize int
+
 const (
-	firstReply   = 256 << 10 // expected before the first reply
+	firstReply   = 256 << 10 // expected of a read before its first reply
 	fewReplies   = 16        // may be under way however large they are
 	mostPromised = 1 << 20   // per reply; larger ones reserve their memory when they are made
 	flowPart     = 8         // replies in flight may total Limits.MaxOutbound/flowPart
 )
 
 // full reports whether another request has to wait for replies.
-func (f *flow) full(inFlight, maxOutbound int) bool {
-	return inFlight >= fewReplies && inFlight*f.expected > maxOutbound/flowPart
+func (e replySize) full(inFlight, maxOutbound int) bool {
+	return inFlight >= fewReplies && inFlight*int(e) > maxOutbound/flowPart
+}
+
+func (e *replySize) observe(bytes int) {
+	if size := replySize(bytes); size >= *e {
+		*e = size
+	} else {
+		*e -= (*e - size + 7) / 8
+	}
 }
 
 // arrived records a reply.
-func (f *flow) arrived(size int) {
-	if size >= f.expected {
-		f.expected = size
+func (f *flow) arrived(size int, write bool) {
+	if write {
+		f.writes.observe(max(size-membudget.Tiny, 0))
 	} else {
-		f.expected -= (f.expected - size + 7) / 8
+		f.reads.observe(size)
 	}
 }
 
 // promise records the number of replies that a session expects.
-func (r *Replies) promise(st *State, replies int) {
-	bytes := replies * min(st.flow.expected, mostPromised)
+func (r *Replies) promise(st *State, reads, writes int) {
+	bytes := reads*min(int(st.flow.reads), mostPromised) + writes*min(int(st.flow.writes), mostPromised)
 	r.expected.Add(bytes - st.flow.promised)
 	st.flow.promised = bytes
 }
@@ -46,14 +60,15 @@ func (r *Replies) promise(st *State, replies int) {
 // crowded reports whether a multiple of a session's replies exceeds its limits. A session with no
 // request in flight and no unsent output is never crowded, so it always makes progress.
 func (r *Replies) crowded(s *loop.Session, st *State, times int) bool {
-	load := st.Load()
-	if r.promise(st, load); st.flow.full(times*load, r.MaxOutbound) {
+	f, reads := &st.flow, st.Load()
+	r.promise(st, reads, st.writes)
+	if f.reads.full(times*reads, r.MaxOutbound) || f.writes.full(times*st.writes, r.MaxOutbound) {
 		return true
 	}
 	if r.Memory == nil || st.Relays {
 		return false
 	}
-	active := load*st.flow.expected + st.unsent(s)
+	active := reads*int(f.reads) + st.writes*int(f.writes) + st.unsent(s)
 	bytes := times * (active + st.queued)
 	return active > 0 && bytes > membudget.Guaranteed && bytes > r.Memory.Window()
 }

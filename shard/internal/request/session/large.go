@@ -154,7 +154,7 @@ func (r *Replies) Closed(s *loop.Session) {
 		return
 	}
 	r.Queued(st, -st.queued)
-	r.promise(st, 0)
+	r.promise(st, 0, 0)
 	if r.Memory == nil || st.owed == 0 && st.InFlight == 0 {
 		return
 	}

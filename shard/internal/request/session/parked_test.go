@@ -16,7 +16,7 @@ func TestWaitingRequestsAreNoLoad(t *testing.T) {
 		st.Received(&proto.Request{Code: proto.CodeRedisWait})
 	}
 	st.Received(&proto.Request{Code: proto.CodeGet})
-	if r.answered(s, true, true); st.Load() != 1 || r.Waits(s, st) {
+	if r.answered(s, true, true, false); st.Load() != 1 || r.Waits(s, st) {
 		t.Errorf("the load is %d of %d requests", st.Load(), st.InFlight)
 	}
 }

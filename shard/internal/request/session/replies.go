@@ -82,11 +82,11 @@ func (r *Replies) Silence(d *Dest) {
 	if d.Shard != r.Shard {
 		r.buffer(d, 0)
 		b := r.batches[d.Shard]
-		b.replies = append(b.replies, reply{ref: d.Ref, end: len(b.buf)})
+		b.replies = append(b.replies, reply{ref: d.Ref, end: len(b.buf), write: d.Write})
 		return
 	}
 	if s := r.Sessions.Session(d.Ref); s != nil {
-		r.answered(s, false, false)
+		r.answered(s, false, false, d.Write)
 	}
 }
 
@@ -134,7 +134,7 @@ func (r *Replies) send(c *Call, buf []byte, served bool) {
 			r.fresh.Add(size)
 		}
 		b.buf = buf
-		b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked, counted: counted})
+		b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked, write: d.Write, counted: counted})
 	} else if s := r.Sessions.Session(d.Ref); s == nil {
 		r.keepSink(buf)
 	} else {
@@ -146,16 +146,16 @@ func (r *Replies) send(c *Call, buf []byte, served bool) {
 			size -= len(s.Out())
 			s.SetOut(buf)
 		}
-		r.arrived(s, size, s.Unsent()-before)
-		r.answered(s, served, parked)
+		r.arrived(s, size, s.Unsent()-before, d.Write)
+		r.answered(s, served, parked, d.Write)
 	}
 	r.unreserve(d)
 }
 
 // arrived accounts for a reply of some size, by which the output of its session has grown.
-func (r *Replies) arrived(s *loop.Session, size, grown int) {
+func (r *Replies) arrived(s *loop.Session, size, grown int, write bool) {
 	if st, ok := s.State.(*State); ok {
-		st.flow.arrived(size)
+		st.flow.arrived(size, write)
 		r.countOutput(s, st, grown)
 	}
 }
@@ -174,14 +174,17 @@ func frontOf(s *loop.Session) Front {
 }
 
 // answered counts one request of a session as done.
-func (r *Replies) answered(s *loop.Session, served, parked bool) {
+func (r *Replies) answered(s *loop.Session, served, parked, write bool) {
 	if st, ok := s.State.(*State); ok {
 		if st.InFlight--; parked {
 			st.parked--
 		}
-		st.parked = min(st.parked, st.InFlight) // Silence does not know the kind of request
+		if write {
+			st.writes--
+		}
+		st.parked = min(st.parked, st.InFlight-st.writes) // Silence does not know the kind of request
 		st.served = st.served || served
-		r.promise(st, st.Load())
+		r.promise(st, st.Load(), st.writes)
 		r.resume(s, st)
 	}
 }
@@ -220,8 +223,8 @@ func (r *Replies) Deliver(b *Batch) {
 			} else if len(reply) > 0 {
 				front.Reply(reply)
 			}
-			r.arrived(s, len(reply), s.Unsent()-before)
-			r.answered(s, served, about.parked)
+			r.arrived(s, len(reply), s.Unsent()-before, about.write)
+			r.answered(s, served, about.parked, about.write)
 		}
 		if about.counted {
 			r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, len(reply))

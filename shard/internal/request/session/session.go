@@ -38,6 +38,7 @@ type State struct {
 	// memory, because each of those clients has one there.
 	Relays bool
 
+	writes  int  // requests in InFlight with Dest.Write
 	parked  int  // requests in InFlight that wait for an event
 	served  bool // a request was answered with a result
 	backups bool // has asked secondaries
@@ -71,7 +72,7 @@ type Identity struct {
 }
 
 // New is the state of a connection that was just accepted.
-func New() *State { return &State{flow: flow{expected: firstReply}} }
+func New() *State { return &State{flow: flow{reads: firstReply}} }
 
 // Received records a request. It reports whether the session has had a reply that only a primary
 // gives.
@@ -88,12 +89,29 @@ func (st *State) Received(req *proto.Request) (known bool) {
 	return st.served && !st.backups
 }
 
+// Classify counts a received write apart from the other requests, so that stalled writes do not
+// hold them back. A front, whose replies are ordered anyway, need not call it.
+func (st *State) Classify(d *Dest, req *proto.Request) {
+	if d.Write = req.Code.IsWrite() && req.Reject == proto.ErrOK; d.Write {
+		st.writes++
+	}
+}
+
 // parks reports whether a request stays unanswered until an event. One connection from another
 // server carries those of thousands of clients, so they must not count as load.
 func parks(code proto.Code) bool { return code == proto.CodeRedisWait || code == proto.CodeRedisTrack }
 
-// Load returns the number of unanswered requests that the server is working on.
-func (st *State) Load() int { return max(st.InFlight-st.parked, 0) }
+// Load returns the number of unanswered requests that the server is working on, except classified
+// writes.
+func (st *State) Load() int { return max(st.InFlight-st.parked-st.writes, 0) }
+
+// LoadOfClass returns the number of unanswered requests of the same class as a request.
+func (st *State) LoadOfClass(d *Dest) int {
+	if d.Write {
+		return st.writes
+	}
+	return st.Load()
+}
 
 // unsent returns the bytes of replies in a session's output.
 func (st *State) unsent(s *loop.Session) int { return max(s.Unsent()-st.Pushed, 0) }
@@ -103,6 +121,7 @@ type Dest struct {
 	Ref   loop.Ref
 	Shard proto.ShardID
 	Known bool   // the session has had a reply that only a primary gives; see package relay
+	Write bool   // see State.Classify
 	Trace uint32 // ID in Replies if the request is traced; usually 0
 	At    int64  // when it came, on the server's clock: the beginning of the turn that read it
 	Until int64  // when it is no longer worth starting; 0: no deadline
