@@ -141,14 +141,19 @@ func run(config string, check bool, plain shard.Plain) error {
 	logger := serverLog.Logger
 	logger.Info("starting", zap.String("version", version.Number()), zap.String("commit", version.Commit()))
 	logger.Info("effective configuration", zap.String("file", config), zap.String("toml", c.String()))
+	minHeap := minHeapOf(c)
 	logger.Info("memory", zap.Stringer("may_use", conf.Memory()), zap.Stringer("block_cache", c.Store.BlockCache),
 		zap.Stringer("row_cache", c.Store.RowCache), zap.Stringer("write_buffer_total", c.Store.WriteBufferTotal),
-		zap.Stringer("max_memory", c.Limits.MaxMemory), zap.Stringer("heap_limit", c.HeapLimit(conf.Memory())))
+		zap.Stringer("max_memory", c.Limits.MaxMemory), zap.Stringer("heap_limit", c.HeapLimit(conf.Memory())),
+		zap.Stringer("min_heap", conf.Size(minHeap)))
 
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
 	if os.Getenv("GOMEMLIMIT") == "" {
 		go membudget.LimitHeap(ctx, int64(c.HeapLimit(conf.Memory())))
+	}
+	if minHeap > 0 {
+		go membudget.PaceCollector(ctx, minHeap)
 	}
 	fatal := make(chan error, 1)
 	opts, err := options(c)
