@@ -53,7 +53,19 @@ func firstSlice(p *partition) engine.SliceLimit {
 	case flow.Restricted():
 		budget.MaxRows /= 4
 	}
+	if p.account.Restricted() {
+		budget.MaxBytes = fairshare.RestrictedReply
+	}
 	return budget
+}
+
+// Bulky implements readlane.Bulky.
+func (j *rangeJob) Bulky() bool {
+	bytes := j.read.Size()
+	if r, ok := j.read.(interface{ Expected() int }); ok {
+		bytes = max(bytes, r.Expected())
+	}
+	return bytes > fairshare.RestrictedReply/2 // a slice counts stored bytes, which may be more
 }
 
 // shedsAtOnce refuses a read that would probably be shed in a lane's queue, and reports whether it

@@ -15,6 +15,8 @@ const (
 	keysPerRun  = 1024
 	keysPerCall = engine.AtomicKeys
 	callBytes   = 4 << 20
+	// sampleKeys are looked up first if a run in memory has a budget of bytes.
+	sampleKeys = 2
 )
 
 // keysRead is what BATCH_GET and MULTI_GET with sort keys have in common: looking up keys in the order of the request.
@@ -29,6 +31,7 @@ type keysRead struct {
 	taken    int             // of the last call
 	perCall  int             // keys
 	bytes    int
+	expected int // bytes of all values, if a sample has exceeded the budget
 	room     int // that the results may take; 0 = no limit
 	end      ending
 	status   proto.StorageStatus
@@ -76,8 +79,9 @@ type keys interface {
 	take(r *proto.Reader, user []byte, exist bool)
 }
 
-// run looks up the next keys.
-func (r *keysRead) run(k keys, tier engine.Tier) (State, error) {
+// run looks up the next keys. In memory it gives up as soon as the values are expected to exceed
+// maxBytes, unless that is 0.
+func (r *keysRead) run(k keys, tier engine.Tier, maxBytes int) (State, error) {
 	if r.end == running && tier == engine.TierAll {
 		if err := r.pin(); err != nil {
 			return r.fail(err)
@@ -100,6 +104,15 @@ func (r *keysRead) run(k keys, tier engine.Tier) (State, error) {
 			return More, nil
 		}
 		n := min(r.left, r.perCall, keysPerRun-looked)
+		if tier == engine.TierCache && maxBytes > 0 {
+			if r.looked() == 0 {
+				n = min(n, sampleKeys)
+			} else if all := r.bytes / r.looked() * r.request.N; all > maxBytes {
+				r.Restart()
+				r.expected = all
+				return WouldBlock, nil
+			}
+		}
 		looked += n
 		if outcome, err := r.look(k, n, tier); outcome == engine.WouldBlock {
 			r.Restart()
@@ -212,6 +225,9 @@ func (r *keysRead) Allow(bytes int) {
 // Size is that of Read.
 func (r *keysRead) Size() int { return r.results.size() }
 
+// Expected returns the estimated size of the results if a run has given up for it, or else 0.
+func (r *keysRead) Expected() int { return r.expected }
+
 // Most is that of Read.
 func (r *keysRead) Most() int { return orUnlimited(r.env.Limits.MaxReplyBytes) }
 
@@ -256,8 +272,8 @@ func newMultiGetKeys(store engine.Store, env *Env, m *proto.MultiGetRequest) *mu
 	return g
 }
 
-func (g *multiGetKeys) Run(tier engine.Tier, _ engine.SliceLimit) (State, error) {
-	return g.run(g, tier)
+func (g *multiGetKeys) Run(tier engine.Tier, budget engine.SliceLimit) (State, error) {
+	return g.run(g, tier, budget.MaxBytes)
 }
 
 func (g *multiGetKeys) add(r *proto.Reader) {
@@ -331,8 +347,8 @@ func validFullKeys(keys proto.List) bool {
 	return keys.N > 0
 }
 
-func (g *batchGet) Run(tier engine.Tier, _ engine.SliceLimit) (State, error) {
-	return g.run(g, tier)
+func (g *batchGet) Run(tier engine.Tier, budget engine.SliceLimit) (State, error) {
+	return g.run(g, tier, budget.MaxBytes)
 }
 
 // Work tells the first key and how many were looked up, for explanations. The key is valid until the next call.

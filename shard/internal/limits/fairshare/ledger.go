@@ -30,6 +30,10 @@ const (
 // lane.
 const RestrictedStep = 500 * time.Microsecond
 
+// RestrictedReply is the size in bytes of a reply whose TransferTime is about that long. A larger
+// read of a restricted table is paced like a scan, because the loop must copy and send its reply.
+const RestrictedReply = 256 << 10
+
 const (
 	// period is how often the tables are classified.
 	period = 20 * time.Millisecond

@@ -39,6 +39,12 @@ type Heavy interface {
 	Heavy() bool
 }
 
+// Bulky is implemented by a Job that may turn out to have a large reply. If its table is restricted
+// it then runs as a long read, whose replies leave the loop time for others.
+type Bulky interface {
+	Bulky() bool
+}
+
 // Unanswered is returned by Finish for a job that must run again.
 const Unanswered = -1
 
@@ -205,7 +211,13 @@ type Read struct {
 }
 
 // Submit hands over a read that is probably short, or a Heavy job.
-func (r *Reads) Submit(job Job) { r.wait(r.newRead(job), &r.shortQueue) }
+func (r *Reads) Submit(job Job) {
+	read, q := r.newRead(job), &r.shortQueue
+	if b, ok := job.(Bulky); ok && read.flow.Restricted() && b.Bulky() {
+		q = &r.longQueue
+	}
+	r.wait(read, q)
+}
 
 // SubmitLong hands over a read that is long from the start, or a Heavy job.
 func (r *Reads) SubmitLong(job Job) { r.wait(r.newRead(job), &r.longQueue) }
