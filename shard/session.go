@@ -117,6 +117,7 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 	}
 	d := session.Dest{Ref: s.Ref(), Shard: sh.id, Known: st.Received(req), At: sh.turnStart()}
 	d.SetUnread(sh.lag.TakeWait())
+	st.Classify(&d, req)
 	if sh.node.logins() {
 		d.Who = sh.auth.PrincipalOf(s, st, req)
 	}
@@ -131,7 +132,7 @@ func (sh *Shard) dispatch(s *loop.Session, st *session.State, req *proto.Request
 		st.InFlight--
 	case req.GPID.App <= 0, req.Code == proto.CodeNegotiation:
 		sh.serveByName(d, req)
-	case st.Load() > sh.opts.Limits.MaxInFlight:
+	case st.LoadOfClass(&d) > sh.opts.Limits.MaxInFlight:
 		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 	default:
 		if owner := proto.Placement(req.GPID, len(sh.node.shards)); owner != sh.id {
