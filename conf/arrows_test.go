@@ -39,6 +39,7 @@ var arrows = map[string][]string{
 	"netcore/clustertime/timesource":      {}, // clients have it too
 	"netcore/health/silence":              {}, // clients have it too
 	"netcore/health/stall":                {},
+	"netcore/health/diskspeed":            {"netcore/proto"},
 	"netcore/internal/insecure":           {},
 	"engine/format/recordpipe":            {}, // clients have it too
 	"netcore/access":                      {"netcore/proto"},
@@ -79,7 +80,7 @@ var arrows = map[string][]string{
 	"shard/internal/request/apply":           {"shard/internal/storage/datadir", "consensus", "engine", "netcore/proto"},
 	"shard/internal/request/logwriter":       {"consensus/mutlog", "netcore/lane", "netcore/invariant"},
 	"shard/internal/network/transport":       {"consensus", "netcore/clusterversion", "netcore/health/linkhealth", "netcore/peer", "netcore/proto", "netcore/loop/timer"},
-	"shard/internal/storage/watchdog":        {"shard/internal/storage/datadir", "netcore/proto", "netcore/health/stall"},
+	"shard/internal/storage/watchdog":        {"shard/internal/storage/datadir", "netcore/disk", "netcore/proto", "netcore/health/stall", "netcore/health/diskspeed"},
 	"shard/internal/observability/readiness": {},
 	"shard/internal/observability/portcheck": {"shard/internal/observability/readiness", "clientlib/route", "netcore/health/problem", "netcore/proto"},
 	"shard/internal/redis/sentinel":          {"shard/internal/observability/readiness", "netcore/proto", "netcore/resp"},
@@ -182,7 +183,7 @@ var arrows = map[string][]string{
 	"metasvc/core/acl":              {"metasvc/core/control", "metasvc/state", "netcore/proto", "netcore/access"},
 	"metasvc/core/catalog":          {"netcore/clusterversion", "metasvc/core/control", "metasvc/state", "metasvc/state/conflict", "netcore/proto", "metasvc/core/backup"},
 	"metasvc/core/identity":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/versiongate"},
-	"metasvc/core/probation":        {"metasvc/core/control", "netcore/proto"},
+	"metasvc/core/probation":        {"metasvc/core/control", "netcore/health/diskspeed", "netcore/proto"},
 	"metasvc/core/recovery":         {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/identity"},
 	"metasvc/core/rebalance":        {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/internal/balance"},
 	"metasvc/core/maintenance":      {"metasvc/core/control", "metasvc/state", "netcore/proto", "metasvc/core/rebalance"},
@@ -262,10 +263,10 @@ var arrows = map[string][]string{
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"clientlib/e2e", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
+var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
-var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
+var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}
 
 var impure = []string{"C", "context", "math/rand", "math/rand/v2", "net", "os", "os/exec", "sync", "sync/atomic", "syscall", "testing"}
 

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"pegasus/consensus/split"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/network/metalink"
@@ -26,8 +27,15 @@ func (n *Node) newMetaLink() *metalink.Link {
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
 		Integrity: integrityLink{n}, Links: func() *proto.LinkReport { return n.leases.LinkReport() },
-		Redis: n.redisOffer,
+		Redis: n.redisOffer, Disk: n.diskSpeed, DiskVerdict: n.logSpeed.Told,
 	}, &metaServer{n}, n.shards[0].loop, n.dialer)
+}
+
+func (n *Node) diskSpeed() *proto.DiskSpeed {
+	if n.cluster.Version() < clusterversion.DiskProbation {
+		return nil
+	}
+	return n.logSpeed.Report()
 }
 
 // Describe builds the NodeHello, which lists all replicas on the node's disks.

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/consensus/mutlog"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/access"
 	"pegasus/netcore/clustertime"
@@ -49,6 +50,7 @@ import (
 	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/encrypt"
 	"pegasus/shard/internal/storage/filterpass"
+	"pegasus/shard/internal/storage/watchdog"
 )
 
 // Node is a replica server: its shards, what they share, and the link to the meta group.
@@ -65,6 +67,7 @@ type Node struct {
 
 	disks         *datadir.Set
 	space         *datadir.Health
+	logSpeed      watchdog.LogSpeed
 	cleaner       *datadir.Cleaner
 	quarantined   *datadir.QuarantineWatch
 	logsApart     bool                // on a disk of their own; set before the loops run
@@ -199,6 +202,7 @@ func (n *Node) start() error {
 	}
 	n.clock.Watch(func(t clustertime.Time) { n.shared.SetTime(t.Micros, t.Confirmed) })
 	n.leases = n.newLeases()
+	n.logSpeed.LogDisk = watchdog.LogDisk{FS: disk.OS(), Dir: logs, Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Clock: n.leases.now}
 	n.readiness.Server = n.readinessServer()
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
 	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)
@@ -255,6 +259,7 @@ func (n *Node) start() error {
 		}
 	}
 	n.watching.Go(func() { n.leases.stalls.Run(n.life) })
+	n.watching.Go(func() { n.logSpeed.Run(n.life.Done()) })
 	n.integrity.start(n, n.opts.ScrubPeriod, n.opts.ScrubRate)
 	n.watching.Go(func() { n.files.Run(n.life.Done()) })
 	n.watching.Go(func() { n.quarantined.Run(n.life.Done()) })

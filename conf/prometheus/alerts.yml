@@ -148,7 +148,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.server }} is on probation"
-          description: "Its peers find it slow or unstable, so it has no primaries and writes do not wait for it. Check its network and load."
+          description: "Its network or disk is slow or unstable, so it has no primaries and writes do not wait for it. `pegasus-shell health` names the cause."
 
       - alert: PegasusLinkDegraded
         expr: count by (cluster, namespace, server, subject) (last_over_time(pegasus_problem_start_time_seconds{name="link_degraded"}[2m]))

@@ -542,7 +542,7 @@ tests:
           - exp_labels: {severity: warning, server: n1}
             exp_annotations:
               summary: "n1 is on probation"
-              description: "Its peers find it slow or unstable, so it has no primaries and writes do not wait for it. Check its network and load."
+              description: "Its network or disk is slow or unstable, so it has no primaries and writes do not wait for it. `pegasus-shell health` names the cause."
       - eval_time: 8m
         alertname: PegasusLinkDegraded
         exp_alerts:

@@ -296,6 +296,9 @@ func (c *Core) beacon(now Now, e Beacon, out *Effects) {
 		c.setAlive(m, true)
 		c.network.setCutOff(m, false)
 		c.network.report(now, m, e.Msg.Links)
+		if e.Msg.Disk != nil {
+			ack.Disk = c.network.ReportDisk(now.Mono, m.id, *e.Msg.Disk)
+		}
 		c.expireStall(now, m)
 		if m.redis.update(e.Msg.Incarnation, e.Msg.Redis) {
 			c.offers = append(c.offers, m.id)

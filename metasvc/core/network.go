@@ -13,8 +13,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// network keeps the leader's view of partial network faults: the verdicts of package probation, and
-// the servers that only the leader does not hear. avoidance acts on them.
+// network keeps the leader's view of partial faults: the verdicts of package probation on links and
+// disks, and the servers that only the leader does not hear. avoidance acts on them.
 type network struct {
 	c *Core
 	*probation.Tracker
@@ -126,11 +126,11 @@ func (n network) queueJudged(now Now, out *Effects) {
 	}
 }
 
-// HostOnProbation reports whether a replica server on this leader's host is on probation. The
-// host's network is then bad for the leader too.
+// HostOnProbation reports whether a replica server on this leader's host is on probation for its
+// network, which is then bad for the leader too.
 func (c *Core) HostOnProbation() bool {
 	return c.role == Leading && c.network.InForce() && slices.ContainsFunc(c.members, func(m *member) bool {
-		return m.probation && c.st.Node(m.id).Address.Host == c.opt.Self.Host
+		return m.probation && !c.network.OnDiskProbation(m.id) && c.st.Node(m.id).Address.Host == c.opt.Self.Host
 	})
 }
 
@@ -144,12 +144,17 @@ func (n network) problems(now Now) (list []proto.Problem) {
 	for _, f := range n.Faults(now.Mono) {
 		switch m := c.byID[f.Server]; {
 		case m == nil || !m.alive || f.Kind == 0:
+		case f.Disk && f.OnProbation:
+			add(problem.DiskSlow, f.Server, "", describeDisk(f))
+			add(problem.ServerOnProbation, f.Server, "", describeDisk(f))
+		case f.Disk:
+			add(problem.DiskSlow, f.Server, "", describeDisk(f)+noProbation)
 		case !f.Peer.IsZero():
 			add(problem.LinkDegraded, f.Server, c.name(f.Peer), fmt.Sprintf("the link to %s %s", c.name(f.Peer), describeFault(f)))
 		case f.OnProbation:
 			add(problem.ServerOnProbation, f.Server, "", "its network "+describeFault(f))
 		default:
-			add(problem.LinkDegraded, f.Server, "", "its network "+describeFault(f)+"; probation is off, or would affect too many servers")
+			add(problem.LinkDegraded, f.Server, "", "its network "+describeFault(f)+noProbation)
 		}
 	}
 	c.visit(len(c.members) / nodesPerLook)
@@ -166,6 +171,19 @@ func (n network) problems(now Now) (list []proto.Problem) {
 		list = append(list, problem.ClusterFrozen.New("", detail))
 	}
 	return list
+}
+
+const noProbation = "; probation is off, or would affect too many servers"
+
+func describeDisk(f probation.Fault) string {
+	text := "the disk of its log "
+	switch {
+	case f.Remaining > 0:
+		return text + describeFault(f)
+	case f.Median == 0: // the probation began under the previous leader
+		return text + "is slow"
+	}
+	return text + fmt.Sprintf("is slow: writes take %v, and at most %v on most servers", f.Delay, f.Median.Round(10*time.Microsecond))
 }
 
 func describeFault(f probation.Fault) string {

@@ -25,6 +25,9 @@ const (
 	LinkProbes = v6
 	// Probation gates the probation of slow servers and links, and standby learners.
 	Probation = v6
+	// DiskProbation gates the comparison of the servers' disks, and the probation of a slow one.
+	// Without it, a slow disk delays writes unless it stalls.
+	DiskProbation = v7
 	// Detours gates forwarding through a third server around a broken link.
 	Detours = v6
 	// RelayCancellation gates the cancellation of forwarded requests whose client has disconnected.

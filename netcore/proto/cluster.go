@@ -196,6 +196,8 @@ type NodeBeacon struct {
 	Clock *ClockReport `thrift:"6,opt"`
 	// Redis is nil from a node without a Redis port, and from earlier releases.
 	Redis *RedisOffer `thrift:"7,opt"`
+	// Disk is nil before clusterversion.DiskProbation.
+	Disk *DiskSpeed `thrift:"8,opt"`
 }
 
 // NodeBeaconAck answers NodeBeacon. Any Err but ErrOK tells the node to say Hello again, at Leader if that is valid.
@@ -208,6 +210,8 @@ type NodeBeaconAck struct {
 	WholeStatus bool `thrift:"5,opt"`
 	// Clock has the cluster time; nil from earlier releases.
 	Clock *ClockReport `thrift:"6,opt"`
+	// Disk answers NodeBeacon.Disk; nil while no disk is in question.
+	Disk *DiskVerdict `thrift:"7,opt"`
 }
 
 // Assignments is a push of changed tables and configurations that concern the node. An app with a status other than

@@ -77,6 +77,11 @@ func (c *probationChecker) look() {
 			s.fail("probation", -1, "%s: node %d is on probation", c.sc.name, n.id)
 		}
 	}
+	for _, n := range s.listed(problem.DiskSlow) {
+		if due != blamesAnyMinority && !slices.Contains(barred, n) {
+			s.fail("probation", -1, "%s: the disk of node %d is listed as slow", c.sc.name, n.id)
+		}
+	}
 	switch due {
 	case blamesNobody:
 		if len(degraded) > 0 {
@@ -119,7 +124,7 @@ func (c *probationChecker) lookAtGroups() {
 
 // faultEnds demands that a delayed server on probation has kept up with its incomplete groups.
 func (c *probationChecker) faultEnds() {
-	if c.sc.diagnosis != blamesServer || !c.sc.onlyDelays {
+	if c.sc.diagnosis != blamesServer || !c.sc.onlyDelays || c.sc.standbyLags {
 		return
 	}
 	s, n := c.s, c.unsound[0]

@@ -259,6 +259,7 @@ func (l *metaLink) sendBeacon() {
 	n := l.n
 	l.send(proto.PeerBeacon, &proto.NodeBeacon{
 		Node: n.name, Incarnation: int64(n.life), SentAt: n.clock(), Revision: l.revision, Links: n.monitor.report(), Clock: l.c.vote(),
+		Disk: n.diskSpeed(),
 	})
 }
 
@@ -294,6 +295,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		}
 		l.lastAck, l.roundTrip = l.n.clock(), l.n.clock()-ack.SentAt
 		l.c.takeTime(&ack)
+		l.n.watchdog.speed.Told(l.n.clock(), ack.Disk)
 	case proto.PeerAssign:
 		var a proto.Assignments
 		decode(&a)

@@ -53,6 +53,7 @@ type node struct {
 	rate       float64      // of its clock
 	base       int64        // its clock at true time 0
 	slow       int64        // extra disk latency
+	otherLoad  uint64       // bytes per second of disk traffic besides the log
 	frozen     int          // stalls of the disk that have not ended
 	bytes      int64        // capacity while a disk is full; 0: plenty
 
@@ -384,6 +385,8 @@ func (n *node) diskTime() int64 {
 
 func (n *node) complete(w *mutlog.Write) {
 	err := w.Do()
+	_, bytes := w.Size()
+	n.watchdog.speed.Wrote(time.Duration(n.clock()-n.watchdog.writeSince), bytes)
 	n.writing, n.watchdog.writeSince = nil, 0
 	moved, failed := n.log.Complete(w)
 	if errors.Is(failed, mutlog.ErrNoSpace) {

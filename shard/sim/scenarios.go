@@ -26,6 +26,8 @@ type scenario struct {
 	diagnosis  diagnosis
 	// onlyDelays: no lease lapses, so only the meta leader has reason to remove a member.
 	onlyDelays bool
+	// standbyLags: a standby takes only one window of mutations per sync of its slow disk.
+	standbyLags bool
 	// smallWrites: only probes need full-size packets.
 	smallWrites bool
 	// frozen: so many servers are lost that no replica may be copied.
@@ -96,6 +98,17 @@ var scenarios = []scenario{
 	{name: "probation-off", strike: (*Sim).delayServer, lasts: 20 * second, onlyDelays: true,
 		configure: func(o *core.Options) { o.NoProbation = true },
 		maxGap:    noGap, maxChanges: changesPerFault, diagnosis: namesServer},
+	{name: "slow-disk", strike: (*Sim).slowDownDisk, lasts: 25 * second, onlyDelays: true, standbyLags: true, relapses: 1,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "slow-disk-of-three", strike: (*Sim).slowDownDisk, lasts: 25 * second, nodes: 3, onlyDelays: true, standbyLags: true,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesServer},
+	{name: "slow-disk-and-new-leader", strike: (*Sim).slowDownDiskAndReplaceLeader, lasts: 35 * second, nodes: 3, onlyDelays: true,
+		maxGap: slowBound, fastAfter: slowBound, maxChanges: changesPerFault, diagnosis: blamesAnyMinority},
+	{name: "all-disks-slow", strike: (*Sim).slowDownAllDisks, lasts: 15 * second, onlyDelays: true},
+	{name: "loaded-disk", strike: (*Sim).loadDisk, lasts: 15 * second, onlyDelays: true,
+		maxChanges: changesPerFault}, // a primary may remove a slow secondary, which returns at once
+	{name: "one-slow-sync", strike: (*Sim).delayOneSync, lasts: 12 * second, onlyDelays: true,
+		maxGap: noGap, fastAfter: noGap},
 }
 
 // DrawScenario returns the options of a seed for the scenario with that name.

@@ -2,9 +2,12 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"pegasus/consensus"
 	"pegasus/metasvc/core"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/health/diskspeed"
 	"pegasus/netcore/health/stall"
 	"pegasus/netcore/proto"
 )
@@ -16,7 +19,8 @@ const (
 	stallFailOver = 15 * second
 )
 
-// watchdog runs the rules of package stall for one process, as package watchdog does on a server.
+// watchdog runs the rules of the packages stall and diskspeed for one process, as package watchdog
+// does on a server.
 type watchdog struct {
 	detector *stall.Detector[proto.NodeID]
 	verdict  stall.Verdict
@@ -24,6 +28,11 @@ type watchdog struct {
 	writeSince, probeSince int64
 	probed, reported       int64    // own clock; reported is 0 without an alarm
 	blocked                []func() // disk operations that wait for the end of a stall
+
+	speed       diskspeed.Meter
+	speedTicked int64 // own clock
+	probesSpeed bool
+	traffic     uint64 // bytes of node.otherLoad so far
 }
 
 // afterDisk is after for a disk operation, which does not complete while the disk is frozen.
@@ -82,6 +91,62 @@ func (n *node) watchDisk() {
 	if v.Alarm && now-w.reported >= second || !v.Alarm && w.reported != 0 {
 		n.reportStall()
 	}
+	n.measureDisk()
+}
+
+// measureDisk ends a period of the disk's meter, and probes the disk if the meter asks for it.
+func (n *node) measureDisk() {
+	w, now := &n.watchdog, n.clock()
+	if w.probesSpeed || now-w.speedTicked < int64(diskspeed.Period) {
+		return
+	}
+	w.speedTicked, w.traffic = now, w.traffic+n.otherLoad
+	if w.probesSpeed = w.speed.Tick(now, w.traffic); w.probesSpeed {
+		n.afterDisk(200*microsecond+n.slow, func() {
+			w.probesSpeed = false
+			w.speed.Probed(n.clock(), time.Duration(n.clock()-now))
+		})
+	}
+}
+
+// diskSpeed is the part of a beacon to the meta leader that describes the disk.
+func (n *node) diskSpeed() *proto.DiskSpeed {
+	if n.version < clusterversion.DiskProbation {
+		return nil
+	}
+	return n.watchdog.speed.Report(n.clock())
+}
+
+// slowDownDisks delays every sync of some nodes, by a time that is too short for a stall. load is
+// their additional disk traffic in bytes per second.
+func (s *Sim) slowDownDisks(count int, load uint64) incident {
+	nodes, delay := s.someNodes(count), []int64{50, 100, 300, 900}[s.rng.IntN(4)]
+	for _, n := range nodes {
+		s.noteNode(n, "has a slow disk: %d ms", delay)
+		n.slow, n.otherLoad = delay*millisecond, load
+	}
+	return incident{nodes, func() {
+		for _, n := range nodes {
+			n.slow, n.otherLoad = 0, 0
+		}
+	}}
+}
+
+func (s *Sim) slowDownDisk() incident     { return s.slowDownDisks(1, 0) }
+func (s *Sim) slowDownAllDisks() incident { return s.slowDownDisks(len(s.nodes), 0) }
+func (s *Sim) loadDisk() incident         { return s.slowDownDisks(1, 100<<20) }
+
+func (s *Sim) slowDownDiskAndReplaceLeader() incident {
+	s.later(slowBound+second, s.changeLeader)
+	return s.slowDownDisk()
+}
+
+// delayOneSync holds the disk of a node once, for less than a stall.
+func (s *Sim) delayOneSync() incident {
+	n := s.anyNode()
+	n.freeze()
+	s.later(s.duration(100*millisecond, 1500*millisecond), n.thaw)
+	return incident{[]*node{n}, func() {}}
 }
 
 func (n *node) reportStall() {

@@ -1,13 +1,14 @@
-// Package probation decides, from the link reports of all replica servers, whether a server or a
+// Package probation decides, from the reports of all replica servers, whether a server or a
 // single link is at fault, and when it has been sound for long enough to be trusted again. It is
 // pure, and knows nothing of partitions: package core moves them.
 //
-// A server is at fault if most of its peers report their links to it. A link is at fault if both of
-// its ends report it and neither is at fault. Only a minority of the servers can be on probation,
-// because a fault that most servers share cannot be avoided.
+// A server is at fault if most of its peers report their links to it, or if its disk is slow by the
+// rule of package diskspeed. A link is at fault if both of its ends report it and neither is at
+// fault. Only a minority of the servers can be on probation, because a fault that most servers share
+// cannot be avoided.
 //
 // The state belongs to the leader. Its successor has the servers' reports within a heartbeat, but
-// does not know of earlier relapses.
+// does not know of earlier relapses. A probation for a disk continues, because the server reports it.
 package probation
 
 import (
@@ -27,6 +28,8 @@ const (
 	// longest: a server that has returned reaches the meta leader before its peers have dialled it
 	// again.
 	confirmServer, confirmLink, confirmSilence = 1250 * time.Millisecond, 2500 * time.Millisecond, 3 * time.Second
+	// confirmDisk gives idle servers the time to probe their disks, which may be slow too.
+	confirmDisk = 2 * time.Second
 	// maxLinks bounds the faulty links that are tracked.
 	maxLinks = 1024
 )
@@ -49,6 +52,7 @@ type Tracker struct {
 	watched  map[proto.NodeID]int
 	servers  map[proto.NodeID]*server // servers that report, are reported, or have a record
 	links    map[Link]*record
+	disks    disks
 	inForce  int // verdicts
 	judgedAt int64
 }
@@ -57,6 +61,7 @@ type server struct {
 	record
 	faults     []proto.LinkFault // its own report, by peer
 	reportedAt int64
+	linkMillis int32                     // of the latest report about it
 	accusers   [proto.LinkSilent + 1]int // by kind
 }
 
@@ -74,7 +79,10 @@ func linkOf(a, b proto.NodeID) Link {
 
 // New returns a tracker for which a report is valid for the given time.
 func New(expiry time.Duration) *Tracker {
-	return &Tracker{expiry: int64(expiry), watched: map[proto.NodeID]int{}, servers: map[proto.NodeID]*server{}, links: map[Link]*record{}}
+	return &Tracker{
+		expiry: int64(expiry), watched: map[proto.NodeID]int{}, servers: map[proto.NodeID]*server{}, links: map[Link]*record{},
+		disks: disks{reports: map[proto.NodeID]diskReport{}},
+	}
 }
 
 func (t *Tracker) server(id proto.NodeID) *server {
@@ -104,7 +112,7 @@ func (t *Tracker) Report(now int64, from proto.NodeID, r *proto.LinkReport, regi
 	s.reportedAt = now
 	for _, f := range faults {
 		peer := t.servers[f.Peer]
-		peer.millis = f.Millis
+		peer.linkMillis = f.Millis
 		if !s.suspect() && !peer.suspect() && peer.reports(from) && !control.Planted(control.IgnoreBadLinks) {
 			t.noteLink(now, linkOf(from, f.Peer), f)
 		}
@@ -143,6 +151,7 @@ func (t *Tracker) noteLink(now int64, l Link, f proto.LinkFault) {
 // repaired server does not have to wait. The next judgement ends its probation.
 func (t *Tracker) Restarted(id proto.NodeID) {
 	delete(t.watched, id)
+	delete(t.disks.reports, id)
 	if s := t.servers[id]; s != nil {
 		t.replaceFaults(s, nil)
 		s.pardon()
@@ -162,6 +171,9 @@ func (t *Tracker) Judge(now int64, c Cluster) (changed []proto.NodeID, visited i
 	}
 	t.judgedAt, t.inForce, visited = now, 0, len(t.servers)+len(t.links)
 	changed = t.judgeLinks(now, c, t.judgeServers(now, c))
+	if t.disks.medianTaken == now {
+		visited += len(t.disks.reports)
+	}
 	slices.SortFunc(changed, compareIDs)
 	return slices.Compact(changed), visited
 }
@@ -175,14 +187,17 @@ func (t *Tracker) judgeServers(now int64, c Cluster) (changed []proto.NodeID) {
 	var due []proto.NodeID
 	suspects := 0
 	for id, s := range t.servers {
-		t.examine(now, id, s, c)
+		inherited := s.inherited
+		if s.inherited = false; !inherited {
+			t.examine(now, id, s, c)
+		}
 		if s.active && (!c.Enabled || s.served(now)) {
 			s.active, changed = false, append(changed, id)
 		}
 		switch {
 		case s.active:
 			t.inForce++
-		case s.confirmed(now, confirmServer):
+		case inherited, s.confirmed(now, confirmServer):
 			due = append(due, id)
 		case s.forgotten(now) && len(s.faults) == 0 && s.accusers == [len(s.accusers)]int{}:
 			delete(t.servers, id)
@@ -221,10 +236,14 @@ func (t *Tracker) examine(now int64, id proto.NodeID, s *server, c Cluster) {
 		peers = min(peers, watched)
 	}
 	s.accused, s.peers = accusers, max(peers, accusers)
+	slowDisk, unprovenDisk := t.examineDisk(now, id, s, c)
 	switch {
 	case accusers >= 2 && 2*accusers > peers || accusers == 1 && control.Planted(control.ProbationByOnePeer):
 		s.observe(now, kind)
-	case s.active && s.kind != 0 && accusers >= max(2, peers/4):
+		s.millis = s.linkMillis
+	case slowDisk:
+		s.observeDisk(now, t.diskOf(now, id), t.medianDisk(now, c).Latency())
+	case unprovenDisk, s.active && s.kind != 0 && accusers >= max(2, peers/4):
 		s.suspectSince, s.badAt = 0, now // not clearly at fault, but not sound either
 	default:
 		s.suspectSince = 0
@@ -291,6 +310,9 @@ type Fault struct {
 	Peer   proto.NodeID // the other end of a link; zero for a server
 	Kind   proto.LinkFaultKind
 	Delay  time.Duration // of a recent report, see proto.LinkFault
+	// Disk is set for a slow disk. Delay is then its latency, and Median that of the other disks.
+	Disk   bool
+	Median time.Duration
 	// Accusers of the server's Peers report it at present.
 	Accusers, Peers int
 	OnProbation     bool

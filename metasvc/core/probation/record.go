@@ -22,6 +22,9 @@ type record struct {
 	kind           proto.LinkFaultKind // of the latest fault; 0: none, or pardoned
 	millis         int32
 	accused, peers int
+	disk           bool          // the latest fault is a slow disk
+	median         time.Duration // of the disks, at that time
+	inherited      bool          // the previous leader had the server on probation
 
 	suspectSince int64 // since when it has been at fault without a break; 0: it is not
 	badAt        int64 // when it was last not sound
@@ -30,7 +33,7 @@ type record struct {
 }
 
 func (r *record) observe(now int64, kind proto.LinkFaultKind) {
-	if r.kind, r.badAt = kind, now; r.suspectSince == 0 {
+	if r.kind, r.disk, r.badAt = kind, false, now; r.suspectSince == 0 {
 		r.suspectSince = now
 	}
 }
@@ -41,6 +44,9 @@ func (r *record) suspect() bool { return r.active || r.suspectSince != 0 }
 func (r *record) confirmed(now int64, after time.Duration) bool {
 	if r.kind == proto.LinkSilent {
 		after = max(after, confirmSilence)
+	}
+	if r.disk {
+		after = max(after, confirmDisk)
 	}
 	return r.suspectSince != 0 && now-r.suspectSince >= int64(after)
 }
@@ -74,7 +80,7 @@ func (r *record) forgotten(now int64) bool {
 func (r *record) describe(now int64, l Link) Fault {
 	f := Fault{
 		Server: l[0], Peer: l[1], Kind: r.kind, Delay: time.Duration(r.millis) * time.Millisecond,
-		Accusers: r.accused, Peers: r.peers, OnProbation: r.active,
+		Accusers: r.accused, Peers: r.peers, OnProbation: r.active, Disk: r.disk, Median: r.median,
 	}
 	if r.suspectSince == 0 {
 		f.Remaining = max(time.Duration(r.badAt+r.term()-now), time.Second)

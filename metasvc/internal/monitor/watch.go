@@ -188,7 +188,7 @@ func (w *Watcher) noteProbation(id proto.NodeID) {
 	case on == w.probation[id]:
 	case on:
 		w.probation[id] = true
-		w.Note("node", "%s is put on probation: most of its peers report a bad link", w.s.Core.State().NodeName(id))
+		w.Note("node", "%s is put on probation for a bad network or a slow disk", w.s.Core.State().NodeName(id))
 	default:
 		delete(w.probation, id)
 		w.Note("node", "the probation of %s has ended", w.s.Core.State().NodeName(id))

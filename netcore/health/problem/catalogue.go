@@ -55,8 +55,8 @@ var (
 		Meaning: "A replica server still counts as alive, but is disconnected or sends no status reports.",
 		Remedy:  "Check that it is running and reachable. If it hangs, collect a `support_bundle` and restart it."})
 	ServerOnProbation = define(Kind{Name: "server_on_probation", Severity: warning,
-		Meaning: "Most peers of a replica server find it slow or unstable. It has no primaries, and writes do not wait for it.",
-		Remedy:  "Check the server's network and load. It is readmitted by itself once it has been sound for a while."})
+		Meaning: "A replica server has a slow disk, or most of its peers find it slow or unstable. It has no primaries, and writes do not wait for it.",
+		Remedy:  "Check the server's network, disk and load. It is readmitted by itself once it has been sound for a while."})
 	LinkDegraded = define(Kind{Name: "link_degraded", Severity: warning,
 		Meaning: "The link between two replica servers is slow, unstable or broken.",
 		Remedy:  "Check the path between the servers: cables, firewalls and the MTU."})
@@ -127,6 +127,9 @@ var (
 	DiskStalled = define(Kind{Name: "disk_stalled", Severity: critical,
 		Meaning: "A write to the disk has not completed for seconds.",
 		Remedy:  "Check the device and the kernel log. The server rejoins by itself when the disk responds."})
+	DiskSlow = define(Kind{Name: "disk_slow", Severity: warning,
+		Meaning: "Writes to the log of a replica server take much longer than on most other servers.",
+		Remedy:  "Check the device, its I/O limits and other processes that use it. The server is readmitted by itself when the disk is fast again."})
 	DiskFull = define(Kind{Name: "disk_full", Severity: critical,
 		Meaning: "The disk has too little free space, and the server rejects writes.",
 		Remedy:  "Free space on the disk, or add disks or servers."})

@@ -172,6 +172,9 @@ func (l *Link) beaconed(ack *proto.NodeBeaconAck) error {
 	}
 	l.restartSilence()
 	l.time.answered(ack)
+	if l.DiskVerdict != nil {
+		l.DiskVerdict(ack.Disk)
+	}
 	l.roundTrip = time.Duration(l.host.Now() - ack.SentAt)
 	if ack.WholeStatus {
 		l.status.teller = loadreport.DeltaEncoder{}

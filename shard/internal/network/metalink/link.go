@@ -98,6 +98,10 @@ type Config struct {
 	Integrity Integrity // may be nil
 	// Links returns the report that each beacon carries. It may be nil.
 	Links func() *proto.LinkReport
+	// Disk returns the report on the disk that each beacon carries, and DiskVerdict takes the answer.
+	// Both may be nil.
+	Disk        func() *proto.DiskSpeed
+	DiskVerdict func(*proto.DiskVerdict)
 	// Redis returns the offer that each beacon carries. It may be nil.
 	Redis func() *proto.RedisOffer
 	// Clock votes in the beacons and follows their answers. It may be nil.
@@ -358,6 +362,9 @@ func (l *Link) sendBeacon() {
 	beacon := proto.NodeBeacon{Node: l.Node, Incarnation: l.Incarnation, SentAt: l.host.Now(), Revision: l.revision, Clock: l.time.vote()}
 	if l.Links != nil {
 		beacon.Links = l.Links()
+	}
+	if l.Disk != nil {
+		beacon.Disk = l.Disk()
 	}
 	if l.Redis != nil {
 		beacon.Redis = l.Redis()
