@@ -256,6 +256,10 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "slowdisk", about: "the recovery of puts when each sync of one server takes 50 to 900 ms; needs strace",
+		ignores: "apart ops duration", stages: slowDiskStages, columns: []column{loadName("situation")}, print: printFindings,
+	},
+	{
 		name: "soak", about: "MINUTES=30 at half of the peak on growing data, beside expiring data and a job queue, with a chart in bin/soak.svg; up to 12 GB in TMPDIR",
 		flag: "soak", defaults: "soak=bin/soak.svg duration=30m records=3000000 depth=64", ignores: "ops distribution",
 		stages: soakStages, live: true,
