@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"pegasus/conf/internal/machine"
 )
 
 // Replica is the configuration of a replica server. pegasus-replica.toml explains every key.
@@ -197,6 +199,19 @@ func backgroundJobs(cpus, disks int) int {
 	return min(max(min(cpus, mostPerDisk*disks), leastPerDisk*disks, least), most)
 }
 
+// jobsWithinQuota limits background threads to half of a CPU quota, but keeps one for flushes and
+// one for compactions. Their low priority does not help there: when they have used up the quota,
+// the kernel stops the loops too.
+func jobsWithinQuota(jobs int, quota float64, hostCPUs int) int {
+	if quota >= float64(hostCPUs) {
+		return jobs
+	}
+	return min(jobs, max(int(quota/2), 2))
+}
+
+// cpuQuota is a variable for tests.
+var cpuQuota = machine.CPUQuota
+
 // DataDir is an element of node.data_dirs taken apart.
 type DataDir struct{ Tag, Path string }
 
@@ -370,7 +385,8 @@ func (c *Replica) resolve(folder string, report reporter) {
 	checkListeners(report, c.listeners()...) // only now is the number of event loops known
 	c.Store.fit(Memory())
 	if c.Store.MaxBackgroundJobs == 0 {
-		c.Store.MaxBackgroundJobs = backgroundJobs(runtime.GOMAXPROCS(0), len(c.Dirs()))
+		jobs := backgroundJobs(runtime.GOMAXPROCS(0), len(c.Dirs()))
+		c.Store.MaxBackgroundJobs = jobsWithinQuota(jobs, cpuQuota(), runtime.NumCPU())
 	}
 	c.Limits.MaxWrite, c.Limits.MaxRedisWrite = c.Limits.writes()
 	c.Limits.fit(Memory(), c.Requests.MultiGetMaxIterationSize)

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"math"
 	"runtime"
 	"testing"
 )
@@ -40,6 +41,7 @@ func TestStoreFitsTheMemory(t *testing.T) {
 
 func TestBackgroundJobsFollowProcessorsAndDisks(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	setCPUQuota(t, math.Inf(1))
 	const threeDisks = "[node]\ndata_dirs = [\"a\", \"b\", \"c\"]\n"
 	for _, c := range []struct {
 		cpus, want int
@@ -60,6 +62,29 @@ func TestBackgroundJobsFollowProcessorsAndDisks(t *testing.T) {
 	}
 	if _, err := LoadReplica(write(t, "[store]\nmax_background_jobs = 1")); err == nil {
 		t.Error("a single thread was accepted")
+	}
+}
+
+func setCPUQuota(t *testing.T, cpus float64) {
+	before := cpuQuota
+	cpuQuota = func() float64 { return cpus }
+	t.Cleanup(func() { cpuQuota = before })
+}
+
+func TestBackgroundJobsLeaveHalfOfACPUQuota(t *testing.T) {
+	for quota, want := range map[float64]int{0.5: 2, 2: 2, 5: 2, 8: 4, 16: 8, 24: 8, 32: 8, math.Inf(1): 8} {
+		if got := jobsWithinQuota(8, quota, 32); got != want {
+			t.Errorf("a quota of %v CPUs: %d threads, want %d", quota, got, want)
+		}
+	}
+	if got := jobsWithinQuota(4, 2, 2); got != 4 {
+		t.Errorf("a quota that the host cannot reach: %d threads, want 4", got)
+	}
+	setCPUQuota(t, 0.5)
+	for file, want := range map[string]int{"": 2, "[store]\nmax_background_jobs = 6": 6} {
+		if c, err := LoadReplica(write(t, file)); err != nil || c.Store.MaxBackgroundJobs != want {
+			t.Errorf("%q: %v, %v, want %d threads", file, c, err, want)
+		}
 	}
 }
 

@@ -84,6 +84,28 @@ func TestTLSOfPods(t *testing.T) {
 	}
 }
 
+func TestCPURequestSizesAServerWithoutALimit(t *testing.T) {
+	helm := testenv.Program(t, cmp.Or(os.Getenv("HELM"), "helm"))
+	for values, want := range map[string]struct{ limited, byRequest bool }{
+		"replica.count=3":                     {false, true},
+		"replica.resources.requests.cpu=500m": {false, true},
+		"replica.resources.limits=null":       {false, true},
+		"replica.resources.limits.cpu=4":      {true, false},
+		"replica.resources.requests=null":     {false, false},
+	} {
+		out, err := exec.Command(helm, "template", "pegasus", "chart", "--set", values).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", values, err, out)
+		}
+		set := load(t, written(t, string(out))).object(t, "StatefulSet", "pegasus-replica")
+		limited := regexp.MustCompile(`limits:\n +cpu:`).MatchString(set)
+		byRequest := regexp.MustCompile(`name: GOMAXPROCS\n.*resource: requests.cpu`).MatchString(set)
+		if limited != want.limited || byRequest != want.byRequest {
+			t.Errorf("%s: CPU limit %v and sized by the request %v, want %+v", values, limited, byRequest, want)
+		}
+	}
+}
+
 func TestCopyPortJoinsTheUsersConfiguration(t *testing.T) {
 	helm := testenv.Program(t, cmp.Or(os.Getenv("HELM"), "helm"))
 	for config, port := range map[string]string{

@@ -322,6 +322,9 @@ spec:
             # For pegasus-shell. Kubernetes fills in $(NAME).
             - name: PEGASUS_METAS
               value: "pegasus-meta-0.pegasus-meta.$(POD_NAMESPACE).svc.cluster.local:34601,pegasus-meta-1.pegasus-meta.$(POD_NAMESPACE).svc.cluster.local:34601,pegasus-meta-2.pegasus-meta.$(POD_NAMESPACE).svc.cluster.local:34601"
+            # The server sizes itself by the CPU request, rounded up, instead of the CPUs of the host.
+            - name: GOMAXPROCS
+              valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}
           startupProbe:
             httpGet: {path: /version, port: client}
             periodSeconds: 5
@@ -342,7 +345,6 @@ spec:
             terminationGracePeriodSeconds: 60
           resources:
             limits:
-              cpu: "2"
               memory: 8Gi
             requests:
               cpu: "2"

@@ -93,6 +93,9 @@ func (k *kubelet) start(t *testing.T, s set, i int) *pod {
 	stateful := k.objects.object(t, "StatefulSet", s.name)
 	p.env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "POD_NAME=" + p.name, "POD_NAMESPACE=" + namespace,
 		"PEGASUS_METAS=" + strings.ReplaceAll(part(t, stateful, `name: PEGASUS_METAS\n +value: "(.*)"`), "$(POD_NAMESPACE)", namespace)}
+	if strings.Contains(stateful, "name: GOMAXPROCS") {
+		p.env = append(p.env, "GOMAXPROCS="+part(t, stateful, `requests:\n +cpu: "(\d+)"`))
+	}
 	k.furnish(t, p)
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	must(t, err)

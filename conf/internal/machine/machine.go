@@ -1,6 +1,5 @@
-// Package machine determines how much memory this process may use: that of the machine, or less if
-// a control group limits it, as in a container. For CPUs the Go runtime does the same
-// (runtime.GOMAXPROCS), so only their throttling is read here.
+// Package machine determines how much memory and CPU time this process may use: that of the
+// machine, or less if a control group limits it, as in a container.
 package machine
 
 import (
@@ -29,40 +28,50 @@ func memory(root string) int64 {
 			bound(kib<<10, err == nil)
 		}
 	}
-	for _, g := range groups(root, "memory") {
-		// The limits of enclosing groups apply too. If they are hidden, the first group is that of
-		// the container.
-		for dir := g.dir; ; dir = filepath.Dir(dir) {
-			for _, name := range g.limits {
-				for _, l := range lines(root, filepath.Join(dir, name)) {
-					n, err := strconv.ParseInt(l, 10, 64)
-					bound(n, err == nil) // "max" means no limit
-				}
-			}
-			if dir == g.top {
-				break
+	for _, dir := range groups(root, "memory") {
+		for _, name := range memoryLimits {
+			for _, l := range lines(root, filepath.Join(dir, name)) {
+				n, err := strconv.ParseInt(l, 10, 64)
+				bound(n, err == nil) // "max" means no limit
 			}
 		}
 	}
 	return least
 }
 
-// group is a control group of this process.
-type group struct {
-	dir, top string   // its directory, and that of the outermost visible group
-	limits   []string // files with a memory limit in bytes
-}
-
 // The limits of both versions of control groups. Above memory.high a process is throttled until it
 // hardly runs.
-var (
-	limitsV1 = []string{"memory.limit_in_bytes"}
-	limitsV2 = []string{"memory.max", "memory.high"}
-)
+var memoryLimits = []string{"memory.limit_in_bytes", "memory.max", "memory.high"}
 
-// groups finds the control groups of this process that may have a controller: /proc/self/cgroup has
-// their names, /proc/self/mountinfo the mount point of each hierarchy.
-func groups(root, controller string) (found []group) {
+// CPUQuota returns the number of CPUs whose time this process may use before the kernel throttles
+// all its threads, or +Inf if there is no such limit.
+func CPUQuota() float64 { return cpuQuota("/") }
+
+func cpuQuota(root string) float64 {
+	least := math.Inf(1)
+	for _, dir := range groups(root, "cpu") {
+		// Version 2 has the quota and its period in one file, version 1 in two.
+		var fields []string
+		for _, name := range []string{"cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"} {
+			for _, l := range lines(root, filepath.Join(dir, name)) {
+				fields = append(fields, strings.Fields(l)...)
+			}
+		}
+		if len(fields) != 2 {
+			continue
+		}
+		quota, _ := strconv.ParseInt(fields[0], 10, 64) // "max" and -1 mean no limit
+		period, _ := strconv.ParseInt(fields[1], 10, 64)
+		if quota > 0 && period > 0 {
+			least = min(least, float64(quota)/float64(period))
+		}
+	}
+	return least
+}
+
+// groups returns the directories of the control groups that can limit this process by a controller:
+// /proc/self/cgroup has their names, /proc/self/mountinfo the mount point of each hierarchy.
+func groups(root, controller string) (dirs []string) {
 	names := map[bool]string{} // by whether it is version 2
 	for _, l := range lines(root, "proc/self/cgroup") {
 		if f := strings.SplitN(l, ":", 3); len(f) == 3 {
@@ -85,19 +94,21 @@ func groups(root, controller string) (found []group) {
 		if !in || !second && (kind[0] != "cgroup" || !slices.Contains(strings.Split(kind[2], ","), controller)) {
 			continue
 		}
-		g := group{top: unescape.Replace(at[4]), limits: limitsV1}
-		if second {
-			g.limits = limitsV2
-		}
+		top := filepath.Clean(unescape.Replace(at[4]))
 		// A path outside the mounted directory belongs to the host; the container sees its own
 		// group at the top.
-		g.dir = g.top
+		dir := top
 		if below, err := filepath.Rel(unescape.Replace(at[3]), name); err == nil && filepath.IsLocal(below) {
-			g.dir = filepath.Join(g.top, below)
+			dir = filepath.Join(top, below)
 		}
-		found = append(found, g)
+		// The limits of enclosing groups apply too. If they are hidden, the first group is that of
+		// the container.
+		for ; dir != top; dir = filepath.Dir(dir) {
+			dirs = append(dirs, dir)
+		}
+		dirs = append(dirs, top)
 	}
-	return found
+	return dirs
 }
 
 // unescape reverts the kernel's escaping of spaces and backslashes in directory names.

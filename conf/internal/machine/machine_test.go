@@ -60,21 +60,57 @@ func TestMemory(t *testing.T) {
 			"proc/meminfo": "MemTotal: much\n", "proc/self/cgroup": "x\n::\n0::/\n", "proc/self/mountinfo": "a b c\n - \n" + v2Mount, "sys/fs/cgroup/memory.max": "\n",
 		}, math.MaxInt64},
 	} {
-		root := t.TempDir()
-		for file, text := range c.files {
-			path := filepath.Join(root, file)
-			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := memory(root); got != c.want {
+		if got := memory(rootWith(t, c.files)); got != c.want {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
 		}
 	}
 	if got := Memory(); got < 16<<20 || got > 1<<50 {
 		t.Errorf("this machine has %d bytes of memory", got)
 	}
+}
+
+func TestCPUQuota(t *testing.T) {
+	v2 := func(slice, service string) map[string]string {
+		return map[string]string{
+			"proc/self/cgroup": "0::/a.slice/b.service\n", "proc/self/mountinfo": v2Mount,
+			"sys/fs/cgroup/a.slice/cpu.max": slice, "sys/fs/cgroup/a.slice/b.service/cpu.max": service,
+		}
+	}
+	v1 := func(quota string) map[string]string {
+		return map[string]string{
+			"proc/self/cgroup":     "5:cpu,cpuacct:/docker/ab\n4:memory:/docker/ab\n",
+			"proc/self/mountinfo":  v1Mount + "40 39 0:28 /docker/ab /cpu ro - cgroup cgroup rw,cpu,cpuacct\n",
+			"cpu/cpu.cfs_quota_us": quota, "cpu/cpu.cfs_period_us": "50000\n",
+		}
+	}
+	for name, c := range map[string]struct {
+		files map[string]string
+		want  float64
+	}{
+		"no control groups":   {nil, math.Inf(1)},
+		"version 2":           {v2("max 100000\n", "250000 100000\n"), 2.5},
+		"enclosing group":     {v2("50000 100000\n", "250000 100000\n"), 0.5},
+		"no limit, version 2": {v2("max 100000\n", "max 100000\n"), math.Inf(1)},
+		"version 1":           {v1("200000\n"), 4},
+		"no limit, version 1": {v1("-1\n"), math.Inf(1)},
+		"malformed":           {v2("1 0\n", "7\n"), math.Inf(1)},
+	} {
+		if got := cpuQuota(rootWith(t, c.files)); got != c.want {
+			t.Errorf("%s: %v CPUs, want %v", name, got, c.want)
+		}
+	}
+}
+
+func rootWith(t *testing.T, files map[string]string) string {
+	root := t.TempDir()
+	for file, text := range files {
+		path := filepath.Join(root, file)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
 }

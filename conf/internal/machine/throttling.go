@@ -13,15 +13,10 @@ func Throttling() func() time.Duration { return throttling("/") }
 
 func throttling(root string) func() time.Duration {
 	var files []string
-	for _, g := range groups(root, "cpu") {
-		// An enclosing group counts the throttling by its own quota, as a pod's does.
-		for dir := g.dir; ; dir = filepath.Dir(dir) {
-			if name := filepath.Join(dir, "cpu.stat"); lines(root, name) != nil {
-				files = append(files, name)
-			}
-			if dir == g.top {
-				break
-			}
+	// An enclosing group counts the throttling by its own quota, as a pod's does.
+	for _, dir := range groups(root, "cpu") {
+		if name := filepath.Join(dir, "cpu.stat"); lines(root, name) != nil {
+			files = append(files, name)
 		}
 	}
 	units := map[string]time.Duration{"throttled_usec": time.Microsecond, "throttled_time": time.Nanosecond}

@@ -81,11 +81,12 @@ replica:
   disks: 1
   disk: 100Gi
   storageClass: ""
-  # The number of event loops follows from the limit of CPUs, the sizes of the caches from that of
-  # memory.
+  # The number of event loops follows from the CPU request, the sizes of the caches from the memory
+  # limit. A CPU limit takes the place of the request, and makes latency unsteady: the kernel stops
+  # the whole server whenever it has used up its quota.
   resources:
     requests: {cpu: "2", memory: 8Gi}
-    limits: {cpu: "2", memory: 8Gi}
+    limits: {memory: 8Gi}
   # How long a server may take to drain and stop.
   terminationGracePeriodSeconds: 600
   node: ""

@@ -110,6 +110,12 @@ env:
   # For pegasus-shell. Kubernetes fills in $(NAME).
   - name: PEGASUS_METAS
     value: {{ include "pegasus.metas" . | replace "${POD_NAMESPACE}" "$(POD_NAMESPACE)" | quote }}
+{{- $resources := (index .Values .component).resources | default dict }}
+{{- if and (eq .component "replica") ($resources.requests).cpu (not ($resources.limits).cpu) }}
+  # The server sizes itself by the CPU request, rounded up, instead of the CPUs of the host.
+  - name: GOMAXPROCS
+    valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}
+{{- end }}
 {{- if ne .Values.tls.mode "off" }}
   - {name: PEGASUS_TLS_AUTHORITIES, value: /etc/pegasus-tls/ca.crt}
   - {name: PEGASUS_TLS_CERTIFICATE, value: /etc/pegasus-tls/tls.crt}
