@@ -40,6 +40,7 @@ func (*logWritten) deliver(sh *Shard) {
 	}
 	sh.unhold()
 	sh.logMeter.Wrote(r.Took, r.Records, r.Bytes)
+	sh.node.logSpeed.Wrote(r.Took, r.Bytes)
 	for i, d := range r.Moved {
 		if i%warmAhead == 0 && sh.cold() {
 			for _, d := range r.Moved[i:min(i+warmAhead, len(r.Moved))] {
