@@ -80,6 +80,16 @@ func (h *Histogram) Since(now, then *Histogram) {
 	h.n, h.sum = now.n-then.n, now.sum-then.sum
 }
 
+// Includes reports whether then can be an earlier copy of h.
+func (h *Histogram) Includes(then *Histogram) bool {
+	for i := range h.counts {
+		if h.counts[i] < then.counts[i] {
+			return false
+		}
+	}
+	return h.sum >= then.sum
+}
+
 // Quantile returns a value that is not below the q-quantile (0 <= q <= 1) and at most 1/8 above it, 0 when there is no
 // value.
 func (h *Histogram) Quantile(q float64) int64 {

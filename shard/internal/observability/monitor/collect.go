@@ -204,6 +204,7 @@ type Collector struct {
 	periods map[proto.GPID]*replicaPeriod
 	sizes   map[proto.GPID]engine.Stats
 	files   map[proto.GPID]int // table files with records
+	totals  totals
 
 	recent atomic.Pointer[map[proto.GPID]*Load] // for the loops, which must not wait for mu
 }
@@ -326,7 +327,9 @@ func (c *Collector) absorb(a *Snapshot) {
 	if c.spare[i] = c.newest[i]; c.spare[i] == nil {
 		c.spare[i] = NewSnapshot(i, c.arrived)
 	}
+	c.totals.advance(c.newest[i], a)
 	c.newest[i] = a
+	c.totals.expire(c.newest)
 	if a.Last {
 		c.endPeriod(a)
 	}

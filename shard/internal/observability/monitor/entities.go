@@ -24,11 +24,11 @@ func (c *Collector) Entities(wanted func(string) bool) []export.Entity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if wanted("replica") {
-		c.each(func(r *Replica) { out = append(out, c.replicaEntity(r)) })
+		c.each(func(r *Replica) { out = append(out, c.replicaEntity(c.totals.lifetime(r))) })
 	}
 	if wanted("queue") {
 		for id, a := range sumAccounts(c.newest, func(id int32, _ string) int32 { return id }) {
-			out = append(out, a.entity(id))
+			out = append(out, a.withCounters(*c.totals.accounts.get(id)).entity(id))
 		}
 	}
 	if wanted("disk") {

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/metric/export"
+	"pegasus/shard/internal/observability/meter"
 )
 
 // An unknown lag is not reported as zero, and does not hide another primary's lag.
@@ -24,7 +25,7 @@ func TestLagThatIsNotKnown(t *testing.T) {
 		for _, lag := range c.lags {
 			sum.add(&Replica{DuplicationLag: lag}, engine.Stats{}, nil)
 		}
-		text, err := export.New().Text(func(f *export.Families) { sum.families(f, "t") })
+		text, err := export.New().Text(func(f *export.Families) { sum.families(f, "t", new(meter.Meter)) })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -260,7 +260,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, a := range sumAccounts(c.newest, func(_ int32, table string) string { return label(table) }) {
-		a.families(f, name)
+		a.withCounters(c.totals.tables.get(name).account).families(f, name)
 	}
 	for _, a := range c.newest {
 		if a != nil {
@@ -288,7 +288,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 		f.Gauge("pegasus_replicas", "Replicas on this server by role or state.", float64(n), "role", role)
 	}
 	for name, t := range tables {
-		t.families(f, name)
+		t.families(f, name, &c.totals.tables.get(name).kinds)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 // tableSum is what the replicas of a table on this node are together.
 type tableSum struct {
-	kinds    meter.Meter
 	recent   [meter.Kinds]metric.Histogram
 	replicas int
 	inFlight int
@@ -36,17 +35,7 @@ func (t *tableSum) add(r *Replica, size engine.Stats, period *replicaPeriod) {
 	t.store.FilesAtLevel0 += size.FilesAtLevel0
 	t.store.RunningFlushes += size.RunningFlushes
 	t.store.RunningCompacts += size.RunningCompacts
-	for k, m := range r.Kinds {
-		if m == nil {
-			continue
-		}
-		if t.kinds[k] == nil {
-			t.kinds[k] = new(meter.Requests)
-		}
-		sum := t.kinds[k]
-		sum.Bytes += m.Bytes
-		sum.Units += m.Units
-		sum.Latency.Merge(&m.Latency)
+	for k := range t.recent {
 		if period != nil && period.recent[k] != nil {
 			t.recent[k].Merge(period.recent[k])
 		}
@@ -64,7 +53,7 @@ func waiting(r *Replica) (most proto.Decree) {
 	return most
 }
 
-func (t *tableSum) families(f *export.Families, table string) {
+func (t *tableSum) families(f *export.Families, table string, kinds *meter.Meter) {
 	gauge := func(name, help string, v float64) { f.Gauge(name, help, v, "table", table) }
 	gauge("pegasus_table_replicas", "Replicas of the table on this server.", float64(t.replicas))
 	gauge("pegasus_table_mutations_in_flight", "Mutations of the table proposed but not committed yet.", float64(t.inFlight))
@@ -82,7 +71,7 @@ func (t *tableSum) families(f *export.Families, table string) {
 		gauge("pegasus_table_duplication_lag_seconds", "For how long writes to the table have waited to be in another cluster, at worst of all primaries here.", t.behind.Seconds())
 		gauge("pegasus_table_duplication_lag_mutations", "Mutations of the primaries here that wait to be in another cluster, without those that a copy of the whole table covers.", float64(t.waiting))
 	}
-	for k, m := range t.kinds {
+	for k, m := range kinds {
 		if m == nil && meter.Kind(k) == meter.Get {
 			m = new(meter.Requests) // a table has these metrics before it has clients
 		}
@@ -113,7 +102,7 @@ func (c *Collector) replicaFamilies(f *export.Families, r *Replica) {
 	f.Gauge("pegasus_partition_store_bytes", "Estimated live data of the replica on disk.", float64(size.LiveBytes), labels...)
 	f.Gauge("pegasus_partition_store_keys", "Estimated records of the replica.", float64(size.EstimatedKeys), labels...)
 	f.Gauge("pegasus_partition_scans", "Scans that wait to be continued.", float64(r.Scanners), labels...)
-	for k, m := range r.Kinds {
+	for k, m := range c.totals.lifetime(r).Kinds {
 		if m == nil {
 			continue
 		}
