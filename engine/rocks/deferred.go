@@ -4,6 +4,7 @@ package rocks
 import "C"
 
 import (
+	"bytes"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 // long. As with an ingestion, its records become visible before the store reaches its decree.
 type deferredWrite struct {
 	decree proto.Decree
+	batch  []byte // nil once rep is composed
 	rep    []byte
 	// writing is held during the write. Two goroutines may wait for it: the loop's helper and the
 	// one that closes the replica.
@@ -25,17 +27,20 @@ type deferredWrite struct {
 
 // Defer hands the write of the next mutation to AwaitWrites. Until that has written it, TryApply
 // ends with ErrStalled; then TryApply of this mutation only advances the decree. Calling Defer
-// again meanwhile does nothing. Errors are left to TryApply.
+// again meanwhile does nothing. Errors are left to TryApply. A batch above engine.MaxKept is not
+// copied, and must not change.
 func (s *Store) Defer(decree proto.Decree, batch []byte) {
 	if !s.gate.enter() {
 		return
 	}
 	defer s.gate.leave()
-	if s.deferred.Load() != nil || s.broken.Load() || s.version != engine.DataV1 || s.compose([][]byte{batch}) != nil {
+	if s.deferred.Load() != nil || s.broken.Load() || s.version != engine.DataV1 {
 		return
 	}
-	s.deferred.Store(&deferredWrite{decree: decree, rep: s.batch})
-	s.batch = nil
+	if len(batch) <= engine.MaxKept {
+		batch = bytes.Clone(batch)
+	}
+	s.deferred.Store(&deferredWrite{decree: decree, batch: batch})
 }
 
 // awaitDeferred writes the deferred mutation, if there is one. The caller is inside the gate.
@@ -46,6 +51,13 @@ func (s *Store) awaitDeferred() error {
 	}
 	d.writing.Lock()
 	defer d.writing.Unlock()
+	if d.batch != nil { // TryApply, the other user of compose, is stalled
+		err := s.compose([][]byte{d.batch})
+		if d.batch, d.rep, s.batch = nil, s.batch, nil; err != nil {
+			d.decree = 0 // TryApply does not skip the batch, and reports the error
+			d.written.Store(true)
+		}
+	}
 	for !d.written.Load() {
 		switch err := s.writeBesideReaders(d.rep); {
 		case err == nil:
