@@ -30,7 +30,7 @@ const (
 type Tier uint8
 
 const (
-	TierCache Tier = iota // memory, also that of the kernel: never blocks, may say WouldBlock
+	TierCache Tier = iota // memory, also that of the kernel: never blocks; says WouldBlock, also for large values
 	TierAll               // everything; may block on storage, so never on a loop
 )
 

@@ -93,7 +93,7 @@ func openError(dir string, err error) error {
 
 // handle returns the C handle inside an object of grocksdb, which keeps it as its first field and has no accessor.
 // Package tests open real stores through it, so a layout that changes is noticed.
-func handle[T grocksdb.Options | grocksdb.DB | grocksdb.ColumnFamilyHandle | grocksdb.Cache](o *T) unsafe.Pointer {
+func handle[T grocksdb.Options | grocksdb.DB | grocksdb.ColumnFamilyHandle | grocksdb.Cache | grocksdb.BlockBasedTableOptions](o *T) unsafe.Pointer {
 	return *(*unsafe.Pointer)(unsafe.Pointer(o))
 }
 

@@ -1,6 +1,7 @@
 package rocks
 
 // #include "shim.h"
+// #include "shim_blocks.h"
 import "C"
 
 import (
@@ -204,6 +205,7 @@ func (o Options) dataFamily() *grocksdb.Options {
 func (o Options) tables() *grocksdb.BlockBasedTableOptions {
 	t := grocksdb.NewDefaultBlockBasedTableOptions()
 	t.SetBlockSize(o.BlockBytes)
+	C.pg_tables_separate_large(handle(t))
 	t.SetFormatVersion(tableFormat)
 	t.SetChecksum(tableChecksum)
 	// Index and filter blocks count against the cache, so that memory is bounded, but leave it

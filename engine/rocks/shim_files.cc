@@ -28,6 +28,7 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/threadpool.h>
 
+#include "shim_allowance.hh"
 #include "shim_internal.hh"
 #include "shim_secret.hh"
 
@@ -87,6 +88,9 @@ public:
 
     IOStatus Read(uint64_t offset, size_t n, const IOOptions &, Slice *result, char *scratch, IODebugContext *) const override
     {
+        if (!Allowance::spend(n)) {
+            return IOStatus::Busy();
+        }
         if (n >= long_read && waits == NoWait::unlimited) {
             // A large read is usually followed by a read of the next bytes.
             readahead(_fd, static_cast<off64_t>(_begin + offset + n), n);
@@ -96,7 +100,7 @@ public:
             waits--;
             s = read(offset, n, result, scratch, true);
         }
-        return s;
+        return s.ok() && !Allowance::spend_on_block(result->data(), result->size()) ? IOStatus::Busy() : s;
     }
 
     // Uncached blocks are all requested before the first is waited for, so that storage fetches

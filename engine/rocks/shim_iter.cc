@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstring>
 
+#include "shim_allowance.hh"
 #include "shim_live.hh"
 #include "shim_snapshot.h"
 
@@ -134,6 +135,7 @@ template <typename Visit>
 int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint32_t now, pg_slice *slice, pg_status *st, Visit visit)
 {
     pegasus::NoWait no_wait(p->no_wait ? 0 : pegasus::NoWait::unlimited);
+    pegasus::Allowance allowance(p->no_wait);
     DeadRecords dead(p, now);
     const uint64_t before = slice->rows;
     auto step = [&]() -> int {
@@ -159,7 +161,7 @@ int walk(pg_iter *p, uint64_t max_rows, uint64_t max_bytes, int64_t max_us, uint
             }
             Slice key = it.key(), value = it.value();
             if (!visit(key, value)) {
-                return PG_FULL;
+                return !pegasus::Allowance::take_refusal() ? PG_FULL : slice->rows > 0 ? PG_MORE : PG_BLOCKED;
             }
             if (!p->live_only || live.may_expire()) {
                 dead.row(value);
@@ -282,7 +284,7 @@ extern "C" int pg_iter_next(pg_iter *p, char *buf, uint64_t cap, uint64_t max_ro
     return walk(p, max_rows, max_bytes, max_us, p->state->time->filter_time(), slice, st, [&](const Slice &key, const Slice &value) {
         size_t value_len = value_cut > 0 && value.size() > value_cut ? value_cut : value.size();
         uint64_t need = 8 + key.size() + value_len;
-        if (slice->used + need > cap) {
+        if (!pegasus::Allowance::spend(need) || slice->used + need > cap) {
             slice->need = need;
             return false;
         }

@@ -9,6 +9,7 @@
 #include <new>
 #include <thread>
 
+#include "shim_allowance.hh"
 #include "shim_merge.hh"
 #include "shim_nodes.hh"
 #include "shim_overwrites.hh"
@@ -273,6 +274,10 @@ private:
                 _node = pass(&before, key, 0);
             } else {
                 _node = _list->find(key, nullptr);
+            }
+            // RocksDB would copy the value. After a refusal cached_gets discards the result.
+            if (_node != nullptr && Key::of(_node).same_row(key) && !Allowance::covers(value_size(Key::of(_node)))) {
+                _node = nullptr;
             }
         }
     };

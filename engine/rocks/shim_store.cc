@@ -13,6 +13,7 @@
 
 #include "shim_watch.hh"
 
+#include "shim_allowance.hh"
 #include "shim_hold.hh"
 #include "shim_internal.hh"
 
@@ -143,6 +144,7 @@ uint64_t cached_gets(F store_of, int waits, const char *keys, const uint32_t *en
 {
     rocksdb::ReadOptions ro;
     NoWait no_wait(waits);
+    Allowance allowance(waits == 0);
     PinnableSlice value;
     auto go_on = [&] { return done == nullptr || st->code == 0; };
     for (int first = 0; first < n && go_on(); first += walk_group) {
@@ -165,6 +167,10 @@ uint64_t cached_gets(F store_of, int waits, const char *keys, const uint32_t *en
                 Ahead ahead(m > 1 ? &trails[i] : nullptr);
                 ro.fill_cache = stores[i]->keep_blocks.load(std::memory_order_relaxed);
                 Status status = stores[i]->db->Get(ro, stores[i]->data, slices[i], &value);
+                Allowance::spend(value.size());
+                if (Allowance::take_refusal()) {
+                    status = Status::Busy();
+                }
                 used = deliver(status, value, vals, used, cap, &results[first + i], st);
                 value.Reset();
             }

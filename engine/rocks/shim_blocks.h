@@ -1,0 +1,15 @@
+// The layout of the blocks of table files. See shim.h for the rules.
+#ifndef PEGASUS_ENGINE_ROCKS_SHIM_BLOCKS_H
+#define PEGASUS_ENGINE_ROCKS_SHIM_BLOCKS_H
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+// Gives each large value a block of its own. tables is a rocksdb_block_based_table_options_t *.
+void pg_tables_separate_large(void *tables);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
