@@ -11,7 +11,11 @@ import (
 // Follows reports whether a mutation continues the history with the checksum before. A mutation
 // without a checksum continues any history.
 func (m *Mutation) Follows(before proto.HistoryChecksum) bool {
-	return m.Checksum.IsZero() || m.Checksum == before.Next(m.Checksum.Ballot, m.Decree, m.Timestamp, m.Batch)
+	return m.follows(before, proto.BatchDigest{})
+}
+
+func (m *Mutation) follows(before proto.HistoryChecksum, known proto.BatchDigest) bool {
+	return m.Checksum.IsZero() || m.Checksum == before.NextWith(m.Checksum.Ballot, m.Decree, m.Timestamp, m.Batch, known)
 }
 
 // chain is the state of a replica's history checksum.
@@ -121,7 +125,7 @@ func (r *Replica) comparePrepare(m *proto.ReplMessage) (at proto.Decree, differs
 	}
 	next := Mutation{Decree: d, Timestamp: m.Timestamp, Batch: m.Batch, Checksum: m.Checksum}
 	before := r.checksumAt(d - 1)
-	if !next.Follows(before) || m.Checksum.IsZero() && !before.IsZero() {
+	if !next.follows(before, m.Digest) || m.Checksum.IsZero() && !before.IsZero() {
 		return d - 1, true
 	}
 	if d <= r.prepared && r.in(d).Ballot == m.Ballot {

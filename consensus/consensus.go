@@ -122,6 +122,7 @@ type Event struct {
 	Decree    proto.Decree
 	Timestamp int64
 	Batch     []byte
+	Digest    proto.BatchDigest // of Batch; it may cover nothing
 	Tokens    []uint64
 	Node      proto.NodeID
 	Message   *proto.ReplMessage

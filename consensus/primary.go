@@ -59,7 +59,7 @@ func (r *Replica) propose(ev *Event, out *Effects) {
 		Timestamp: ev.Timestamp, Batch: ev.Batch, Tokens: ev.Tokens,
 	}
 	if r.chain.enabled {
-		m.Checksum = r.checksumAt(r.prepared).Next(m.Ballot, m.Decree, m.Timestamp, m.Batch)
+		m.Checksum = r.checksumAt(r.prepared).NextWith(m.Ballot, m.Decree, m.Timestamp, m.Batch, ev.Digest)
 	}
 	out.Append = append(out.Append, *r.push(&m))
 	r.verified = r.prepared

@@ -1,6 +1,10 @@
 package engine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"pegasus/netcore/proto"
+)
 
 // From cluster version 6 on a batch may end with the receipts of its writes (see package receipt),
 // followed by their length as a little-endian u32. The top bit of the count announces them. They
@@ -21,6 +25,34 @@ func (b *BatchBuilder) AttachReceipts(receipts []byte) {
 	}
 	binary.LittleEndian.PutUint32(b.buf, count|receiptsFlag)
 	b.buf = binary.LittleEndian.AppendUint32(append(b.buf, receipts...), uint32(len(receipts)))
+}
+
+// Digest is the checksum of a batch's records, computed before its receipts are known.
+type Digest struct {
+	header uint32 // that it assumes
+	sum    proto.BatchDigest
+}
+
+// Digest returns the digest of the records so far. receipts predicts whether any will be attached.
+func (b *BatchBuilder) Digest(receipts bool) (d Digest) {
+	if len(b.buf) == 0 {
+		return d
+	}
+	if d.header = b.Count(); receipts {
+		d.header |= receiptsFlag
+	}
+	d.sum.Add(binary.LittleEndian.AppendUint32(nil, d.header))
+	d.sum.Add(b.buf[BatchHeaderLen:])
+	return d
+}
+
+// Of returns the digest for the builder's complete batch. It covers nothing if the prediction was
+// wrong, or if records were added or removed.
+func (d *Digest) Of(batch []byte) proto.BatchDigest {
+	if d.sum.Len == 0 || len(batch) < d.sum.Len || binary.LittleEndian.Uint32(batch) != d.header {
+		return proto.BatchDigest{}
+	}
+	return d.sum
 }
 
 // Receipts returns a view of the receipts of a batch, or nil.

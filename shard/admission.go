@@ -10,6 +10,7 @@ import (
 	"pegasus/consensus/split"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/tableenv"
@@ -245,7 +246,7 @@ func (sh *Shard) delay(d session.Dest, req *proto.Request, v throttleVerdict) {
 // keep copies a request, whose byte slices are valid only during the call that delivered it.
 func keep(req *proto.Request) *proto.Request {
 	k := *req
-	k.Args, k.Name, k.Header = bytes.Clone(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header)
+	k.Args, k.Name, k.Header = largebuf.Keep(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header)
 	k.User = nil // Dest has the principal
 	return &k
 }

@@ -44,14 +44,11 @@ func (p *partition) exceedsWriteLimit(req *proto.Request) bool {
 
 // handleReplPiece takes a piece of a message, and hands a complete one to the owner of its partition.
 func (sh *Shard) handleReplPiece(st *session.State, body []byte) error {
-	whole, err := proto.JoinReplPiece(&st.Pieces, body, engine.MaxBatchLen)
+	whole, err := st.Pieces.Add(body, engine.MaxBatchLen)
 	if whole == nil {
 		return err
 	}
-	joined := &joinedMessage{from: st.Peer}
-	if _, err := proto.ParseReplMessage(whole, &joined.message); err != nil {
-		return err
-	}
+	joined := &joinedMessage{from: st.Peer, message: whole}
 	if owner := sh.node.owner(joined.message.GPID); owner != sh {
 		owner.deliverLater(joined)
 	} else {
@@ -63,7 +60,7 @@ func (sh *Shard) handleReplPiece(st *session.State, body []byte) error {
 // joinedMessage is a replication message that arrived in pieces.
 type joinedMessage struct {
 	from    proto.NodeID
-	message proto.ReplMessage
+	message *proto.ReplMessage
 }
 
-func (j *joinedMessage) deliver(sh *Shard) { sh.takeMessage(j.from, &j.message, true) }
+func (j *joinedMessage) deliver(sh *Shard) { sh.takeMessage(j.from, j.message, true) }

@@ -8,6 +8,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
@@ -39,6 +40,7 @@ type rangeJob struct {
 	shed      bool // a script was cancelled
 	shedFor   fairshare.Reason
 	changes   uint64 // see clientCaches.answered
+	result    []byte // a large one, which the lane has encoded
 
 	opening *proto.Request // of a scan's first batch; see discard
 }
@@ -139,6 +141,10 @@ func (j *rangeJob) Run(limit time.Duration) (finished bool) {
 	}
 	j.growInLane()
 	j.slice(engine.TierAll, engine.SliceLimit{MaxTime: limit})
+	// The result of a scanner contains the handle that it gets on the loop.
+	if _, scans := j.read.(*rrdb.Scanner); !scans && j.state == rrdb.Done && j.read.Size() > largebuf.Above {
+		j.result = j.read.AppendReply(largebuf.Make(j.read.Size() + resultFraming))
+	}
 	j.ended = leases.now()
 	return j.state == rrdb.Done || j.state == rrdb.Failed || j.state == rrdb.Crowded
 }
@@ -179,15 +185,7 @@ func (j *rangeJob) answer() (bytes int) {
 	if p.caches != nil {
 		p.caches.answered(j.read, j.changes)
 	}
-	size := j.read.Size()
-	buf, mark := sh.replies.BeginFor(&j.call, size)
-	if size > membudget.Free && cap(buf)-len(buf) < size { // a buffer that BeginFor has not sized
-		buf = slices.Grow(buf, size+membudget.Free)
-	}
-	header := len(buf)
-	buf = j.read.AppendReply(buf)
-	bytes = len(buf) - header
-	sh.replies.End(&j.call, buf, mark)
+	bytes = j.reply()
 	p.account.Reads.Charge(fairshare.TransferTime(bytes))
 	sh.stats.Ranges++
 	if r, ok := j.read.(redis.Inspected); ok {
@@ -205,6 +203,25 @@ func (j *rangeJob) answer() (bytes int) {
 	if j.state == rrdb.Failed && !errors.Is(j.err, rrdb.ErrTooLong) {
 		p.StoreFailed(j.err)
 	}
+	return bytes
+}
+
+// reply sends the result, and returns its size.
+func (j *rangeJob) reply() (bytes int) {
+	replies := &j.partition.shard.replies
+	if j.result != nil {
+		replies.Pass(&j.call, j.result)
+		return len(j.result)
+	}
+	size := j.read.Size()
+	buf, mark := replies.BeginFor(&j.call, size)
+	if size > membudget.Free && cap(buf)-len(buf) < size { // a buffer that BeginFor has not sized
+		buf = slices.Grow(buf, size+membudget.Free)
+	}
+	header := len(buf)
+	buf = j.read.AppendReply(buf)
+	bytes = len(buf) - header
+	replies.End(&j.call, buf, mark)
 	return bytes
 }
 

@@ -8,6 +8,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rowcache"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
@@ -26,6 +27,8 @@ type getCall struct {
 	ttl     bool
 	precise bool // from the Redis port, where keys expire to the millisecond
 	backup  bool // the client takes an answer that may be old
+
+	result *[]byte // for a large value, unless it has expired; see prepareGet
 }
 
 // newGets makes the gets of a shard, and has its replies counted with those of the others.
@@ -33,7 +36,7 @@ func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
 	sh.replies.Large = session.NewLarge(sh.opts.Limits.memory, func(d time.Duration, fn func()) { sh.loop.After(d, fn) })
 	return lookup.Gets[getCall]{Config: lookup.Config[getCall]{
 		Rows: rows, Clock: sh.node.leases.now, Lane: func(j readlane.Job) { sh.reads.Submit(j) }, Answer: sh.answerGets,
-		Flow: flowOfGet, Obsolete: obsoleteGet, Congested: func() bool { return sh.reads.ShortCongested() },
+		Prepare: prepareGet, Flow: flowOfGet, Obsolete: obsoleteGet, Congested: func() bool { return sh.reads.ShortCongested() },
 		Refuse: func(g *getCall, code proto.ErrCode) { sh.replies.Fail(&g.call, code) },
 	}}
 }
@@ -139,6 +142,18 @@ func (a *partitionAnswers) of(p *partition, c *session.Call, now int64) {
 	}
 }
 
+// prepareGet encodes the result for a large value. It runs in a lane.
+func prepareGet(g *getCall, version engine.DataVersion, value []byte) {
+	if v, err := engine.ParseValue(version, value); err == nil && !g.ttl {
+		m := proto.ReadResponse{Value: v.User, GPID: g.p.gpid, Server: g.p.shard.node.server}
+		result := m.AppendResult(largebuf.Make(len(value) + resultFraming))
+		g.result = &result
+	}
+}
+
+// resultFraming is more than a result takes besides its records.
+const resultFraming = 4 << 10
+
 // answerGet replies to a get with what was read, or refuses it and says false when the store failed.
 func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome, value []byte, err error) bool {
 	if outcome == engine.Failed {
@@ -149,7 +164,17 @@ func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome,
 	if !g.ttl && !p.shard.replies.Room(&g.call, len(value)) {
 		return false
 	}
-	buf, mark := p.shard.replies.BeginFor(&g.call, len(value))
+	size := len(value)
+	if g.result != nil {
+		if _, live, _ := env.Live(outcome, value); live && !(g.precise && keystore.Uncertain(env, value)) {
+			p.shard.replies.Pass(&g.call, *g.result)
+			return true
+		}
+	}
+	if g.ttl || g.result != nil {
+		size = 0
+	}
+	buf, mark := p.shard.replies.BeginFor(&g.call, size)
 	switch {
 	case g.ttl:
 		buf = rrdb.AppendTTLReply(buf, env, outcome, value)

@@ -7,6 +7,7 @@ import (
 	"pegasus/consensus/split"
 	"pegasus/engine"
 	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/redis/blocking"
@@ -84,9 +85,13 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 		sh.serve(d, &req)
 		return
 	}
+	sh.stats.Forwarded++
+	if largebuf.Is(c.Args) {
+		sh.forwards.AddLarge(owner, &d, req)
+		return
+	}
 	frame, mark := proto.AppendRequest(r.frame[:0], c.Code, g, c.Seq, req.TimeoutMS, c.Hash)
 	r.frame = proto.FinishRequest(append(c.ID.Append(frame), c.Args...), mark)
-	sh.stats.Forwarded++
 	sh.forwards.Add(owner, &d, false, r.frame)
 	if cap(r.frame) > maxKeptFrame {
 		r.frame = nil

@@ -126,6 +126,7 @@ func (p *partition) Propose() {
 		Kind:      consensus.EventPropose,
 		Timestamp: m.Timestamp,
 		Batch:     m.Batch(),
+		Digest:    m.Digest(),
 		Tokens:    m.Tokens[:],
 	})
 }

@@ -16,7 +16,7 @@ func (l *Log) check(p *part, payload int) error {
 	switch {
 	case payload > l.o.MaxLarge:
 		return ErrTooLarge
-	case len(l.pending.buf)+copied > l.o.MaxPending, payload > l.o.MaxRecord && !l.takesLarge(payload):
+	case len(l.pending.buf)+l.pending.ordinary+copied > l.o.MaxPending, payload > l.o.MaxRecord && !l.takesLarge(payload):
 		return ErrBusy
 	case l.stalled || !l.roomFor(size):
 		return ErrFull

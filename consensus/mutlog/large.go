@@ -14,11 +14,16 @@ import (
 //   - The excess does not make the log full, since it may be larger than Options.TotalSize. It counts
 //     towards the size at which the owner flushes stores, and further large records wait for that.
 
+// maxCopied is the size above which any payload is written from the caller's memory.
+const maxCopied = 2 << 20
+
 // largePayload is the part of a record that is not in the buffer of its batch. Its length is a
 // multiple of recordAlign; the buffer has the last bytes of the payload.
 type largePayload struct {
 	at    int // offset in the record
 	bytes []byte
+	// ordinary marks a payload up to Options.MaxRecord, which counts as if it had been copied.
+	ordinary bool
 }
 
 // size is 0 for an ordinary record.
@@ -29,14 +34,21 @@ func (p *largePayload) size() int {
 	return len(p.bytes)
 }
 
-func (b *batch) addLarge(p *part, r *Record) {
-	large := &largePayload{at: maxRecordSize(0), bytes: r.Payload[:len(r.Payload)&^(recordAlign-1)]}
+func (b *batch) addLarge(p *part, r *Record, ordinary bool) {
+	large := &largePayload{at: maxRecordSize(0), bytes: r.Payload[:len(r.Payload)&^(recordAlign-1)], ordinary: ordinary}
 	if r.Checksum.IsZero() {
 		large.at = recordHeaderLen
 	}
 	b.recs = append(b.recs, queued{part: p, off: len(b.buf), typ: typeMutation, decree: r.Decree, ballot: r.Ballot, large: large})
 	b.buf = appendRecordFrom(b.buf, typeMutation, r, large.size())
-	b.borrowed += large.size()
+	b.borrow(large)
+}
+
+// borrow counts a payload, which may be nil.
+func (b *batch) borrow(p *largePayload) {
+	if b.borrowed += p.size(); p != nil && p.ordinary {
+		b.ordinary += p.size()
+	}
 }
 
 // stamp completes the record at the start of b, which lacks p.
@@ -85,7 +97,7 @@ func (l *Log) takesLarge(payload int) bool {
 			unflushed += s.excess
 		}
 	}
-	return l.pending.borrowed+payload <= l.o.MaxLarge && unflushed <= max(l.o.TotalSize, int64(l.o.MaxLarge))
+	return l.pending.borrowed-l.pending.ordinary+payload <= l.o.MaxLarge && unflushed <= max(l.o.TotalSize, int64(l.o.MaxLarge))
 }
 
 // UsedBytes is the size of the segments that are in use.

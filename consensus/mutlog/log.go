@@ -81,6 +81,7 @@ type batch struct {
 	recs []queued
 	// borrowed is the number of bytes in the records' large payloads, which are not in buf.
 	borrowed int
+	ordinary int // the part of borrowed that is in payloads up to Options.MaxRecord
 }
 
 // size is the number of bytes that the records take in a segment.
@@ -101,7 +102,7 @@ const keepBuffer = 4 << 20
 
 func (b *batch) reset() {
 	clear(b.recs)
-	b.buf, b.recs, b.borrowed = b.buf[:0], b.recs[:0], 0
+	b.buf, b.recs, b.borrowed, b.ordinary = b.buf[:0], b.recs[:0], 0, 0
 	if cap(b.buf) > keepBuffer {
 		b.buf = nil
 	}
@@ -129,7 +130,7 @@ type Durable struct {
 }
 
 // Append copies r, payload included, into the next write. No I/O; nothing is allocated once the buffers have grown.
-// A payload above Options.MaxRecord is not copied, and must not change until it is written.
+// A payload above 2 MiB or Options.MaxRecord is not copied, and must not change until it is written.
 //
 // Decrees of a partition rise by one. A record whose decree was appended before replaces it and everything after it; it must
 // have a higher ballot. The first record of a partition may have any decree.
@@ -158,8 +159,8 @@ func (l *Log) Append(r *Record) error {
 		p.durable = min(p.durable, p.below)
 	}
 	p.last, p.ballot = r.Decree, r.Ballot
-	if len(r.Payload) > l.o.MaxRecord {
-		l.pending.addLarge(p, r)
+	if len(r.Payload) > min(maxCopied, l.o.MaxRecord) {
+		l.pending.addLarge(p, r, len(r.Payload) <= l.o.MaxRecord)
 	} else {
 		l.pending.add(p, typeMutation, r)
 	}
@@ -415,7 +416,7 @@ func (l *Log) requeue(w *Write) {
 				q.off = len(keep.buf)
 				keep.recs = append(keep.recs, q)
 				keep.buf = append(keep.buf, b.buf[from:to]...)
-				keep.borrowed += q.large.size()
+				keep.borrow(q.large)
 			}
 		}
 	}

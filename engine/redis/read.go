@@ -6,6 +6,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 )
 
@@ -38,7 +39,11 @@ var readStates = sync.Pool{New: func() any { return new(readState) }}
 // replaces the store in the first Run, if that is on the event loop.
 func NewRead(store engine.Store, cached engine.Reader, env *rrdb.Env, args []byte) (rrdb.Read, error) {
 	r := &read{readStates.Get().(*readState)}
-	r.env, r.store, r.cached, r.args = *env, store, cached, append(r.args[:0], args...)
+	if r.env, r.store, r.cached = *env, store, cached; largebuf.Is(args) {
+		r.args = args
+	} else {
+		r.args = append(r.args[:0], args...)
+	}
 	r.work.Env, r.work.ReadOnly = &r.env, true
 	if err := r.request.DecodeArgs(r.args); err != nil {
 		r.Close()

@@ -18,7 +18,7 @@ func (s *Session) CloseAcknowledged(cause error) {
 
 // lingers reports whether a closing session still has output to deliver.
 func (s *Session) lingers() bool {
-	if s.t.unsent() > 0 {
+	if s.flushed() > 0 {
 		return true
 	}
 	socket, ok := s.socket()

@@ -109,7 +109,7 @@ func (s *Session) tooFarAhead() bool {
 		return false
 	}
 	limit := s.loop.cfg.MaxInbound - s.loop.cfg.MaxInbound/8
-	if s.t.unsent() == 0 {
+	if s.flushed() == 0 {
 		limit = min(limit, readAhead)
 	}
 	if s.suspended {
@@ -158,7 +158,7 @@ func (c *core) regulate(s *Session, read bool) {
 }
 
 func (s *Session) noteProgress() {
-	s.progressAt, s.markInput, s.markOutput = s.loop.now, s.buffered(), s.t.unsent()
+	s.progressAt, s.markInput, s.markOutput = s.loop.now, s.buffered(), s.flushed()
 	if s.claim != nil {
 		s.claim.Advance()
 	}
@@ -257,9 +257,7 @@ func (s *Session) shrinkInput() {
 		keep = smallInput
 	}
 	if cap(s.in) > keep && max(s.buffered(), s.need) < cap(s.in)/4 {
-		old := s.in
-		s.in, s.off = append(s.loop.pool.Get(s.buffered()), old[s.off:]...), 0
-		s.loop.pool.Put(old)
+		s.moveInput(s.buffered() + s.buffered()/4)
 	}
 }
 
@@ -285,7 +283,7 @@ func (c *core) closeStuck() {
 
 // stuck returns the reason to close a session, or nil. elapsed is the time since the last check.
 func (s *Session) stuck(elapsed int64) error {
-	now, unsent, advances := s.loop.now, s.t.unsent(), s.claim.Advances()
+	now, unsent, advances := s.loop.now, s.flushed(), s.claim.Advances()
 	if s.starved && advances != s.advances { // its turn will come, so the clock stands still
 		s.progressAt = min(s.progressAt+elapsed, now)
 	}

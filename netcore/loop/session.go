@@ -3,6 +3,7 @@ package loop
 import (
 	"pegasus/netcore/internal/bufpool"
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/largebuf"
 )
 
 // Ref names a session for ever: slots are reused, generations grow. A reply that comes late finds nil instead of
@@ -50,6 +51,10 @@ type Session struct {
 	need int
 
 	intake
+
+	moving   largebuf.Copy // the beginning of in, from the buffer before
+	backlog  backlog       // precedes out
+	stepping bool          // step is scheduled
 
 	cover *tlsTransport // nil: no TLS
 	bare  bool          // it came without TLS though that is known here
@@ -119,7 +124,7 @@ func (s *Session) markDirty() {
 
 // Unsent is the number of bytes appended and not yet taken by the system.
 func (s *Session) Unsent() int {
-	n := len(s.out)
+	n := len(s.out) + s.backlog.bytes
 	if (s.behind || s.cover != nil) && s.t != nil { // TLS also writes between flushes
 		n += s.t.unsent()
 	}
@@ -167,7 +172,7 @@ func (s *Session) shut(cause error, abort bool) {
 }
 
 // stalled tells that input must not be delivered now.
-func (s *Session) stalled() bool { return s.paused || s.held }
+func (s *Session) stalled() bool { return s.paused || s.held || s.moving.Pending() }
 
 func (s *Session) buffered() int { return len(s.in) - s.off }
 
@@ -183,13 +188,12 @@ func (s *Session) store(b []byte) {
 		s.in, s.off = append(p.Get(want), b...), 0
 		return
 	}
-	if s.off > 0 && cap(s.in)-len(s.in) < len(b) {
+	if s.off > 0 && cap(s.in)-len(s.in) < len(b) && cap(s.in) <= largebuf.Above {
 		s.in = s.in[:copy(s.in, s.in[s.off:])]
 		s.off = 0
 	}
-	if old := s.in; cap(old)-len(old) < len(b) {
-		s.in = append(p.Get(max(len(old)+len(b), s.grownInput())), old...)
-		p.Put(old)
+	if cap(s.in)-len(s.in) < len(b) {
+		s.moveInput(max(s.buffered()+len(b), s.grownInput()))
 	}
 	s.in = append(s.in, b...)
 }
@@ -200,7 +204,7 @@ func (s *Session) dropInput() {
 		return
 	}
 	s.loop.pool.Put(s.in)
-	s.in, s.off, s.need = nil, 0, 0
+	s.in, s.off, s.need, s.moving = nil, 0, 0, largebuf.Copy{}
 }
 
 // table maps references to sessions.

@@ -296,6 +296,10 @@ func (c *core) flush() {
 		s := c.dirty[i]
 		c.dirty[i] = nil
 		s.dirty = false
+		if s.backlog.bytes > 0 {
+			c.flushBacklog(s)
+			continue
+		}
 		out := s.out
 		s.out = nil
 		if s.t != nil && !s.abort && len(out) > 0 {
@@ -317,7 +321,7 @@ func (c *core) checkOutput(s *Session) {
 	if s.t == nil {
 		return
 	}
-	n := s.t.unsent()
+	n := s.flushed()
 	s.behind, c.lagging = n > 0, c.lagging || n > 0
 	if n > 0 && s.suspended {
 		c.suspend(s, true) // the library may have restored the socket's events
@@ -403,7 +407,7 @@ func (c *core) settled(s *Session) bool {
 		}
 		return true
 	}
-	if s.t.unsent() > c.cfg.OutboundPause/2 {
+	if s.flushed() > c.cfg.OutboundPause/2 {
 		return false
 	}
 	s.paused = false

@@ -184,6 +184,16 @@ func (l *Link) Send(add func(dst []byte) []byte) error {
 	return nil
 }
 
+// SendAround is Send for a frame with a body that is not copied, and must never change.
+func (l *Link) SendAround(head, body, tail []byte) error {
+	err := l.Send(func(dst []byte) []byte { return append(dst, head...) })
+	if err == nil {
+		l.session.Attach(body)
+		l.session.SetOut(append(l.session.Out(), tail...))
+	}
+	return err
+}
+
 // Start begins to dial. Only the first call does anything.
 func (l *Link) Start() {
 	if l.state == Idle {

@@ -23,8 +23,26 @@ func (c HistoryChecksum) IsZero() bool { return c == HistoryChecksum{} }
 
 // Next returns the checksum after one more mutation. The function is part of the stored format.
 func (c HistoryChecksum) Next(proposed Ballot, d Decree, timestamp int64, batch []byte) HistoryChecksum {
+	return c.NextWith(proposed, d, timestamp, batch, BatchDigest{})
+}
+
+// BatchDigest is the CRC-32C of the first Len bytes of a batch. It lets the work for a large batch
+// be done in advance.
+type BatchDigest struct {
+	Len int
+	CRC uint32
+}
+
+// Add extends the digest by the next bytes.
+func (d *BatchDigest) Add(next []byte) {
+	d.Len, d.CRC = d.Len+len(next), crc32.Update(d.CRC, castagnoli, next)
+}
+
+// NextWith is Next for a batch whose beginning has a known digest.
+func (c HistoryChecksum) NextWith(proposed Ballot, d Decree, timestamp int64, batch []byte, known BatchDigest) HistoryChecksum {
+	known.Add(batch[known.Len:])
 	c.Ballot = max(c.Ballot, proposed)
-	content := uint64(len(batch))<<32 | uint64(crc32.Checksum(batch, castagnoli))
+	content := uint64(len(batch))<<32 | uint64(known.CRC)
 	for _, word := range [...]uint64{uint64(c.Ballot), uint64(d), uint64(timestamp), content} {
 		// Each round is a bijection, so equal mutations never make different sums equal.
 		c.Sum = (c.Sum ^ word) * 0x9e3779b97f4a7c15

@@ -1,6 +1,10 @@
 package proto
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"pegasus/netcore/largebuf"
+)
 
 // PeerReplPiece, member to member, carries a part of one encoded ReplMessage: the length of the
 // whole and the offset of the part, 4 bytes each, little endian, and then the part. The parts of a
@@ -35,7 +39,7 @@ func JoinReplPiece(unfinished *[]byte, body []byte, most int) (message []byte, e
 		return nil, ErrBadReplMessage
 	}
 	if off == 0 {
-		b = make([]byte, 0, total)
+		b = largebuf.Make(total)
 	} else if off != len(b) || total != cap(b) {
 		return nil, ErrBadReplMessage
 	}
@@ -45,4 +49,39 @@ func JoinReplPiece(unfinished *[]byte, body []byte, most int) (message []byte, e
 	}
 	*unfinished = nil
 	return b, nil
+}
+
+// ReplJoiner joins the pieces of a connection, and digests the batch as it arrives. The zero value
+// is ready.
+type ReplJoiner struct {
+	unfinished []byte
+	digest     BatchDigest
+}
+
+// Add is JoinReplPiece that also parses the complete message.
+func (j *ReplJoiner) Add(body []byte, most int) (*ReplMessage, error) {
+	whole, err := JoinReplPiece(&j.unfinished, body, most)
+	if err != nil {
+		return nil, err
+	}
+	if binary.LittleEndian.Uint32(body[4:]) == 0 {
+		j.digest = BatchDigest{}
+	}
+	if b := j.unfinished; whole == nil {
+		if len(b) >= ReplHeaderLen { // the batch is the end of the message
+			if next := cap(b) - int(binary.LittleEndian.Uint32(b[4:])) + j.digest.Len; next >= 0 && next < len(b) {
+				j.digest.Add(b[next:])
+			}
+		}
+		return nil, nil
+	}
+	m := new(ReplMessage)
+	n, err := ParseReplMessage(whole, m)
+	if err != nil {
+		return nil, err
+	}
+	if n == len(whole) {
+		m.Digest = j.digest
+	}
+	return m, nil
 }

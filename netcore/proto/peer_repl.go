@@ -143,6 +143,8 @@ type ReplMessage struct {
 	HasChecksum bool
 	// Trusted, in a pong with a checksum, says that the sender is known not to be rolled back.
 	Trusted bool
+	// Digest is that of Batch, as far as a ReplJoiner has computed it. It is not sent.
+	Digest BatchDigest
 }
 
 // ReplMessageLen is the encoded size of m in bytes.

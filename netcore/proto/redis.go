@@ -62,9 +62,17 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 
 // AppendArgs appends the argument of a request.
 func (m *RedisRequest) AppendArgs(dst []byte) []byte {
-	dst = beginArgs(dst)
-	dst = appendBlobField(dst, 1, m.HashKey)
-	dst = appendBlobField(dst, 2, m.Commands)
+	return m.AppendArgsAfter(append(m.AppendArgsBefore(dst), m.Commands...))
+}
+
+// AppendArgsBefore appends the part of the argument that precedes the bytes of Commands.
+func (m *RedisRequest) AppendArgsBefore(dst []byte) []byte {
+	dst = appendBlobField(beginArgs(dst), 1, m.HashKey)
+	return AppendI32(AppendField(dst, TStruct, 2), int32(len(m.Commands)))
+}
+
+// AppendArgsAfter appends the part that follows them.
+func (m *RedisRequest) AppendArgsAfter(dst []byte) []byte {
 	if len(m.Answers) > 0 {
 		dst = appendBlobField(dst, 12, m.Answers)
 	}

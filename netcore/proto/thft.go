@@ -215,8 +215,11 @@ func FinishDetour(dst []byte, mark int, user string, target NodeID) []byte {
 }
 
 // FinishRequest completes the frame that AppendRequest began at mark.
-func FinishRequest(dst []byte, mark int) []byte {
-	binary.BigEndian.PutUint32(dst[mark+16:], uint32(len(dst)-mark-thft0HeaderLen))
+func FinishRequest(dst []byte, mark int) []byte { return FinishRequestWithout(dst, mark, 0) }
+
+// FinishRequestWithout is FinishRequest for a frame of which some bytes are not in dst.
+func FinishRequestWithout(dst []byte, mark, omitted int) []byte {
+	binary.BigEndian.PutUint32(dst[mark+16:], uint32(len(dst)+omitted-mark-thft0HeaderLen))
 	return dst
 }
 

@@ -494,6 +494,9 @@ func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *p
 // encode completes a request with the state of the connection, and appends it to args.
 func (c *Conn) encode(args, hash []byte, req *proto.RedisRequest) []byte {
 	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity()
+	if staged := c.large.staging.encode(req); staged != nil {
+		return staged
+	}
 	return req.AppendArgs(args)
 }
 
@@ -503,9 +506,18 @@ func (c *Conn) Reply(frame []byte) {
 	if n, _, err := proto.ParseReply(frame, len(frame), &r); err != nil || n != len(frame) {
 		return // servers never send such a frame
 	}
+	c.take(&r)
+}
+
+// Result is Reply for a successful reply whose large result comes without its frame.
+func (c *Conn) Result(seq int32, result []byte) {
+	c.take(&proto.Reply{Err: []byte(proto.ErrOK.String()), Seq: seq, Body: result})
+}
+
+func (c *Conn) take(r *proto.Reply) {
 	call := c.calls.awaiting(r.Seq)
 	if call == nil {
-		c.blocked.take(&r) // or it came too late
+		c.blocked.take(r) // or it came too late
 		return
 	}
 	code := r.Code()

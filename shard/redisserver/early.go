@@ -1,10 +1,10 @@
 package redisserver
 
 import (
-	"bytes"
 	"slices"
 
 	"pegasus/clientlib/route"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 )
 
@@ -29,7 +29,7 @@ func (l *calls) unfinishedBefore(call *Call) *Call {
 // keepEarly keeps the result of a call for settleEarly.
 func (l *calls) keepEarly(call *Call, result []byte) {
 	l.dropEarly(call)
-	call.early = bytes.Clone(result)
+	call.early = largebuf.Keep(result)
 	l.countEarly(len(result))
 	l.conn.host.Soon()
 }

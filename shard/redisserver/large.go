@@ -26,6 +26,7 @@ type largeCommands struct {
 	granted  int   // bytes that it has received after waiting
 	expired  bool  // it has waited for too long
 	starting bool  // the calls that start now are covered by a reservation
+	staging  staging
 }
 
 type largeCommand struct {
@@ -57,9 +58,13 @@ func (l *largeCommands) execute(cmd *command) verdict {
 		c.host.After(roomPause, l.retry)
 		return postpone
 	}
+	if !l.staging.ready(c, cmd) {
+		l.granted = bytes
+		return postpone
+	}
 	l.starting = true
 	v := c.execute(cmd)
-	l.starting = false
+	l.starting, l.staging = false, staging{}
 	l.running = append(l.running, largeCommand{bytes, c.replies.first + uint64(c.replies.size())})
 	l.release()
 	return v
@@ -73,8 +78,9 @@ func (l *largeCommands) reserve(bytes int) bool {
 	return l.memory.Resize(bytes)
 }
 
-// waits reports whether the next command waits for memory. It is not parsed again meanwhile.
-func (l *largeCommands) waits() bool { return l.wanted > 0 }
+// waits reports whether the next command waits for memory or for its copy. It is not parsed again
+// meanwhile.
+func (l *largeCommands) waits() bool { return l.wanted > 0 || l.staging.copying.Pending() }
 
 // retry asks again for the memory of the waiting command.
 func (l *largeCommands) retry() {
@@ -98,7 +104,7 @@ func (l *largeCommands) retry() {
 func (l *largeCommands) consumed() {
 	if l.granted > 0 || l.expired {
 		l.free(l.granted)
-		l.granted, l.expired = 0, false
+		l.granted, l.expired, l.staging = 0, false, staging{}
 	}
 }
 
@@ -115,5 +121,5 @@ func (l *largeCommands) free(bytes int) { l.memory.Force(l.memory.Held() - bytes
 // clear releases everything.
 func (l *largeCommands) clear() {
 	l.memory.Clear()
-	l.running, l.granted = nil, 0
+	l.running, l.granted, l.staging = nil, 0, staging{}
 }

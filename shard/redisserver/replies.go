@@ -1,11 +1,12 @@
 package redisserver
 
 import (
-	"bytes"
+	"fmt"
 	"slices"
 	"strconv"
 
 	"pegasus/engine/redis"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/membudget"
@@ -40,7 +41,8 @@ type replyQueue struct {
 // answer is a pending reply.
 type answer struct {
 	text  []byte
-	left  int // calls still outstanding
+	value []byte // a large string, in place of text
+	left  int    // calls still outstanding
 	write bool
 	steps bool // see stepwiseEffect
 	split redis.Split
@@ -186,16 +188,43 @@ func (q *replyQueue) out(bytes int) []byte {
 
 func (q *replyQueue) send(text []byte) {
 	q.tally.sent(q.first, text)
-	q.host.SetOut(append(q.out(len(text)), text...))
+	q.write(text)
+}
+
+// write appends bytes to the output. Large ones are not copied, if the host can avoid that.
+func (q *replyQueue) write(b []byte) {
+	if largebuf.Is(b) {
+		if h, ok := q.host.(interface{ Attach([]byte) }); ok {
+			h.Attach(b)
+			return
+		}
+	}
+	q.host.SetOut(append(q.out(len(b)), b...))
+}
+
+// sendLarge sends a large string.
+func (q *replyQueue) sendLarge(value []byte) {
+	q.write(fmt.Appendf(nil, "$%d\r\n", len(value)))
+	q.write(value)
+	q.write([]byte("\r\n"))
 }
 
 // bulkFraming is more than the bytes around the value of a string.
 const bulkFraming = 32
 
 // encodeString returns the text with which fill gets a string. It is empty if the reply is next,
-// because the string is then written straight to the client.
+// because the string is then written straight to the client, or if the answer keeps a large one.
 func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
-	if a := q.at(number); number == q.first && a.split == redis.Whole && !a.muted {
+	switch a := q.at(number); {
+	case a.split != redis.Whole || a.muted:
+	case largebuf.Is(value) && number == q.first:
+		q.sendLarge(value)
+		return nil
+	case largebuf.Is(value):
+		a.value = value
+		q.count(a, len(value))
+		return nil
+	case number == q.first:
 		w := resp.Writer{B: q.out(len(value) + bulkFraming)}
 		w.Bulk(value)
 		q.host.SetOut(w.B)
@@ -221,7 +250,9 @@ func (q *replyQueue) flush() (undecided bool) {
 			a.text = []byte(reply)
 		}
 		q.count(a, -a.bytes)
-		q.send(a.text)
+		if q.send(a.text); a.value != nil {
+			q.sendLarge(a.value)
+		}
 		*a = answer{}
 		q.next++
 		q.first++
@@ -249,7 +280,7 @@ const earlyBytes = 4 << 10
 // keep returns a copy of a reply that is valid while any reply is pending.
 func (q *replyQueue) keep(text []byte) []byte {
 	if len(text) > earlyBytes/4 {
-		return bytes.Clone(text)
+		return largebuf.Keep(text)
 	}
 	if len(text) > cap(q.early)-len(q.early) {
 		q.early = make([]byte, 0, earlyBytes)

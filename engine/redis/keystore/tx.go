@@ -291,7 +291,7 @@ func (w *Tx) Size() int { return w.size + 32*len(w.writes) }
 
 // Flush appends the writes to a batch.
 func (w *Tx) Flush(b *engine.BatchBuilder) {
-	w.endWatches()
+	w.EndWatches()
 	for i := range w.writes {
 		m, at := &w.writes[i], w.Env.TimestampUS
 		if m.at != 0 {

@@ -113,8 +113,8 @@ func (w *Tx) Modifies() bool {
 	return false
 }
 
-// endWatches is called once the writes are certain.
-func (w *Tx) endWatches() {
+// EndWatches is called once the writes are certain. Flush does so.
+func (w *Tx) EndWatches() {
 	if watches := w.Env.Watches; watches.Active() {
 		for name := range w.ModifiedKeys {
 			watches.Touch(watch.KeyOf(name))

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"pegasus/netcore/invariant"
+	"pegasus/netcore/largebuf"
 )
 
 // Own free lists and not sync.Pool: a Put into a sync.Pool allocates the slice header, its content is dropped by
@@ -42,7 +43,7 @@ func (p *Pool) Get(n int) []byte {
 	c := classFor(n)
 	if c >= classes {
 		p.misses++
-		return make([]byte, 0, n)
+		return largebuf.Make(n)
 	}
 	if l := p.free[c]; len(l) > 0 {
 		b := l[len(l)-1]

@@ -59,8 +59,7 @@ func (r *Relays) answer(c *call, reply *proto.Reply) {
 	case c.done != nil:
 		c.done(reply.Body, code)
 	default:
-		buf, mark := r.Replies.Begin(&c.Call)
-		r.Replies.End(&c.Call, append(buf, reply.Body...), mark)
+		r.Replies.Pass(&c.Call, reply.Body)
 		r.release(c, code, len(reply.Body))
 	}
 }

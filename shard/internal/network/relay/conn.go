@@ -2,6 +2,7 @@ package relay
 
 import (
 	"pegasus/clientlib/route"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
 )
@@ -46,7 +47,18 @@ type frame struct {
 
 func (f *frame) appendTo(dst []byte) []byte {
 	dst, mark := proto.AppendRequest(dst, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
-	dst = append(f.id.Append(dst), f.args...)
+	return f.finish(append(f.id.Append(dst), f.args...), mark)
+}
+
+// around returns the bytes before and after the arguments.
+func (f *frame) around() (head, tail []byte) {
+	head, mark := proto.AppendRequest(nil, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
+	head = f.id.Append(head)
+	both := proto.FinishRequestWithout(f.finish(head, mark), mark, len(f.args))
+	return both[:len(head)], both[len(head):]
+}
+
+func (f *frame) finish(dst []byte, mark int) []byte {
 	if f.target != nil {
 		return proto.FinishDetour(dst, mark, f.user, *f.target)
 	}
@@ -75,4 +87,10 @@ func (r *Relays) connect(l *link) connection {
 }
 
 // Write takes a value, because a function that is passed through an interface is allocated.
-func (c peerConn) Write(f frame) error { return c.Send(f.appendTo) }
+func (c peerConn) Write(f frame) error {
+	if !largebuf.Is(f.args) {
+		return c.Send(f.appendTo)
+	}
+	head, tail := f.around()
+	return c.SendAround(head, f.args, tail)
+}

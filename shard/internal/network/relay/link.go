@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"syscall"
@@ -9,6 +8,7 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/netcore/access"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/login"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
@@ -73,7 +73,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	case path == nil && l.avoided && c.done == nil:
 		l.relays.fail(c, proto.ErrInvalidState)
 	default:
-		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, ID: req.ID, Args: bytes.Clone(req.Args)}
+		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, ID: req.ID, Args: largebuf.Keep(req.Args)}
 		l.queue = append(l.queue, c)
 		l.unsent += len(req.Args)
 		if c.background {

@@ -55,6 +55,9 @@ func (r *Client) Open(p *Port, b *Broker, replies *session.Replies, s *loop.Sess
 // Reply implements session.Front.
 func (r *Client) Reply(frame []byte) { r.Conn.Reply(frame) }
 
+// Result implements session.Front.
+func (r *Client) Result(seq int32, result []byte) { r.Conn.Result(seq, result) }
+
 // ReplyProgress implements session.Front.
 func (r *Client) ReplyProgress() { r.Conn.ReplyProgress() }
 
@@ -89,6 +92,12 @@ func (r *Client) Out() []byte { return r.Session.Out() }
 func (r *Client) SetOut(b []byte) {
 	r.broker.inspection.OutputBytes += int64(len(b) - len(r.Session.Out()))
 	r.Session.SetOut(b)
+}
+
+// Attach appends large, immutable bytes to the output.
+func (r *Client) Attach(b []byte) {
+	r.broker.inspection.OutputBytes += int64(len(b))
+	r.Session.Attach(b)
 }
 
 // Time is the cluster time.

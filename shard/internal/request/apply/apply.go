@@ -78,10 +78,10 @@ type Mutation struct {
 }
 
 // From largeRecords records or largeBytes on, writing a mutation would hold the loop for more than
-// about 10 ms.
+// about 3 ms.
 const (
-	largeRecords = 16 << 10
-	largeBytes   = 8 << 20
+	largeRecords = 8 << 10
+	largeBytes   = 2 << 20
 )
 
 // deferrer is a store that can write a mutation off the loop. It is stalled meanwhile.

@@ -18,6 +18,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/rowcache"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/observability/slowlog"
@@ -56,6 +57,9 @@ type Config[T any] struct {
 	// Answer replies with the results of a batch and returns their size in bytes. It defers gets
 	// that would wait for storage, or for which the batch had no room.
 	Answer func(*Batch[T]) (bytes int)
+	// Prepare is called in the lane for a get that has found a large value, so that the loop need
+	// not copy it.
+	Prepare func(call *T, version engine.DataVersion, value []byte)
 	// Refuse answers a get that no lane took.
 	Refuse func(*T, proto.ErrCode)
 	// Flow returns the flow of a get's table. Obsolete is as in readlane.Sheddable.
@@ -176,6 +180,11 @@ func (b *Batch[T]) Hold() {
 func (b *Batch[T]) Run(time.Duration) bool {
 	b.began = b.gets.Clock()
 	b.Fetch(b.stores)
+	for i, store := range b.stores {
+		if largebuf.Is(b.Value(i)) {
+			b.gets.Prepare(&b.Calls[i], store.DataVersion(), b.Value(i))
+		}
+	}
 	b.ended = b.gets.Clock()
 	return true
 }

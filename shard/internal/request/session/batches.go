@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"pegasus/netcore/access"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 )
@@ -34,6 +35,7 @@ type frame struct {
 	write  bool  // as Dest.Write
 	unread int32 // as in Dest
 	who    *access.Principal
+	large  *proto.Request // in place of the bytes
 }
 
 // Batch carries the replies of one turn back.
@@ -52,6 +54,9 @@ type reply struct {
 	parked  bool // see parks
 	write   bool // as Dest.Write
 	counted bool // in the account of its connection
+
+	seq    int32
+	result []byte // the large rest of the reply, or nil
 }
 
 // maxPooled bounds the buffers that are kept, so that one large value does not stay for ever.
@@ -67,8 +72,22 @@ func NewForwards(from proto.ShardID, shards int) Forwards {
 	return Forwards{from: from, batches: make([]*Requests, shards)}
 }
 
-// Add copies the frame of a request, which came to d, for the shard that owns its partition.
+// Add passes the frame of a request, which came to d, to the shard that owns its partition. It is
+// copied unless it is large.
 func (f *Forwards) Add(owner proto.ShardID, d *Dest, native bool, bytes []byte) {
+	if !largebuf.Is(bytes) {
+		f.add(owner, d, native, bytes, nil)
+	} else if req := new(proto.Request); Parse(bytes, native, req) {
+		f.add(owner, d, native, nil, req)
+	}
+}
+
+// AddLarge is Add for a request that refers only to large arguments, which are not copied.
+func (f *Forwards) AddLarge(owner proto.ShardID, d *Dest, req proto.Request) {
+	f.add(owner, d, false, nil, &req)
+}
+
+func (f *Forwards) add(owner proto.ShardID, d *Dest, native bool, bytes []byte, large *proto.Request) {
 	b := f.batches[owner]
 	if b == nil {
 		b = requests.Get().(*Requests)
@@ -76,7 +95,9 @@ func (f *Forwards) Add(owner proto.ShardID, d *Dest, native bool, bytes []byte) 
 		f.batches[owner] = b
 	}
 	b.buf = append(b.buf, bytes...)
-	b.frames = append(b.frames, frame{ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, write: d.Write, unread: d.unread, who: d.Who})
+	b.frames = append(b.frames, frame{
+		ref: d.Ref, end: uint32(len(b.buf)), native: native, known: d.Known, write: d.Write, unread: d.unread, who: d.Who, large: large,
+	})
 }
 
 // Take returns this turn's requests for a shard, or nil.
@@ -96,7 +117,10 @@ func (b *Requests) Next(req *proto.Request) (d Dest, ok bool) {
 		bytes := b.buf[b.start:f.end]
 		b.next++
 		b.start = f.end
-		if Parse(bytes, f.native, req) {
+		if f.large != nil {
+			*req = *f.large
+		}
+		if f.large != nil || Parse(bytes, f.native, req) {
 			return Dest{Ref: f.ref, Shard: b.from, Known: f.known, Write: f.write, At: b.at, Who: f.who, unread: f.unread}, true
 		}
 	}
@@ -108,6 +132,7 @@ func (b *Requests) Release() {
 	if cap(b.buf) > maxPooled {
 		return
 	}
+	clear(b.frames)
 	*b = Requests{buf: b.buf[:0], frames: b.frames[:0]}
 	requests.Put(b)
 }
@@ -142,6 +167,7 @@ func (b *Batch) Release() {
 	if cap(b.buf) > maxPooled {
 		return
 	}
+	clear(b.replies)
 	*b = Batch{buf: b.buf[:0], replies: b.replies[:0]}
 	batches.Put(b)
 }

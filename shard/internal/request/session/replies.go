@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
@@ -54,7 +55,17 @@ const framing = 256
 
 // End finishes what Begin began.
 func (r *Replies) End(c *Call, buf []byte, mark int) {
-	r.send(c, proto.FinishReply(buf, mark), true)
+	r.send(c, proto.FinishReply(buf, mark), nil, true)
+}
+
+// Pass replies with an encoded result. It is copied unless it is large.
+func (r *Replies) Pass(c *Call, result []byte) {
+	buf, mark := r.Begin(c)
+	if largebuf.Is(result) {
+		r.send(c, proto.FinishReplyBefore(buf, mark, len(result)), result, true)
+	} else {
+		r.End(c, append(buf, result...), mark)
+	}
 }
 
 // Answer replies with a message of the admin plane.
@@ -70,7 +81,7 @@ func (r *Replies) Fail(c *Call, code proto.ErrCode) {
 		r.traceFailed(c, code)
 	}
 	buf, mark := proto.AppendReply(r.buffer(&c.Dest, 0), &c.To, code, r.Address)
-	r.send(c, proto.FinishReply(buf, mark), false)
+	r.send(c, proto.FinishReply(buf, mark), nil, false)
 }
 
 // Silence ends a request that gets no reply.
@@ -120,12 +131,13 @@ func (r *Replies) buffer(d *Dest, records int) []byte {
 	return b.buf
 }
 
-// send takes back the buffer with a complete reply. served means that it is a result, not an error.
-func (r *Replies) send(c *Call, buf []byte, served bool) {
+// send takes back the buffer with a reply, which a large result may complete. served means that it
+// is no error.
+func (r *Replies) send(c *Call, buf, result []byte, served bool) {
 	d, parked := &c.Dest, parks(c.To.Code)
 	if d.Shard != r.Shard {
 		b := r.batches[d.Shard]
-		size := len(buf) - len(b.buf)
+		size := len(buf) - len(b.buf) + len(result)
 		counted := r.large(size)
 		if counted {
 			r.Memory.Hold(d.Conn(), size)
@@ -134,22 +146,36 @@ func (r *Replies) send(c *Call, buf []byte, served bool) {
 			r.fresh.Add(size)
 		}
 		b.buf = buf
-		b.replies = append(b.replies, reply{ref: d.Ref, end: len(buf), served: served, parked: parked, write: d.Write, counted: counted})
+		b.replies = append(b.replies, reply{
+			ref: d.Ref, end: len(buf), served: served, parked: parked, write: d.Write, counted: counted,
+			seq: int32(c.To.Seq), result: result,
+		})
 	} else if s := r.Sessions.Session(d.Ref); s == nil {
 		r.keepSink(buf)
 	} else {
-		before, size := s.Unsent(), len(buf)
+		before, size := s.Unsent(), len(buf)+len(result)
 		if front := frontOf(s); front != nil {
-			front.Reply(buf)
+			tell(front, buf, int32(c.To.Seq), result)
 			r.keepSink(buf)
 		} else {
 			size -= len(s.Out())
-			s.SetOut(buf)
+			if s.SetOut(buf); result != nil {
+				s.Attach(result)
+			}
 		}
 		r.arrived(s, size, s.Unsent()-before, d.Write)
 		r.answered(s, served, parked, d.Write)
 	}
 	r.unreserve(d)
+}
+
+// tell passes a reply to a front.
+func tell(front Front, reply []byte, seq int32, result []byte) {
+	if result != nil {
+		front.Result(seq, result)
+	} else {
+		front.Reply(reply)
+	}
 }
 
 // arrived accounts for a reply of some size, by which the output of its session has grown.
@@ -216,18 +242,21 @@ func (r *Replies) Deliver(b *Batch) {
 			break
 		}
 		about := &b.replies[b.next-1]
+		size := len(reply) + len(about.result)
 		if s := r.Sessions.Session(ref); s != nil {
 			before := s.Unsent()
 			if front := frontOf(s); front == nil {
-				s.SetOut(append(s.OutFor(len(reply)), reply...))
+				if s.SetOut(append(s.OutFor(len(reply)), reply...)); about.result != nil {
+					s.Attach(about.result)
+				}
 			} else if len(reply) > 0 {
-				front.Reply(reply)
+				tell(front, reply, about.seq, about.result)
 			}
-			r.arrived(s, len(reply), s.Unsent()-before, about.write)
+			r.arrived(s, size, s.Unsent()-before, about.write)
 			r.answered(s, served, about.parked, about.write)
 		}
 		if about.counted {
-			r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, len(reply))
+			r.Memory.Return(membudget.Conn{Ref: ref, Shard: r.Shard}, size)
 		}
 	}
 	b.Release()

@@ -26,8 +26,8 @@ type State struct {
 	Peer     proto.NodeID // the other replica server, on a connection between servers
 	// PeerIncarnation identifies the process of Peer.
 	PeerIncarnation int64
-	// Pieces is the beginning of a message of Peer; see proto.JoinReplPiece.
-	Pieces []byte
+	// Pieces is the beginning of a message of Peer.
+	Pieces proto.ReplJoiner
 	Identity
 
 	// Front takes the replies, if the client does not speak the protocol that they are in.
@@ -53,6 +53,8 @@ type State struct {
 type Front interface {
 	// Reply gets a complete reply, which is valid until it returns.
 	Reply(frame []byte)
+	// Result gets a large result in place of its reply, and may keep it.
+	Result(seq int32, result []byte)
 	// ReplyProgress reports that more of a large reply has arrived from another server.
 	ReplyProgress()
 }

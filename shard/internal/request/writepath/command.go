@@ -9,6 +9,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 )
@@ -55,9 +56,11 @@ func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err 
 	}
 	work := w.workOnLoop()
 	work.Looked, work.From, work.To = gets, at, q.until
-	work.Evaluate(&req)
+	if work.Evaluate(&req); w.Shard.isLarge(work.Size()) {
+		work.LeaveLoop()
+	}
 	if err, done = w.endOnLoop(q, work); done {
-		w.addCommand(q, work, &req)
+		w.addCommand(q, work, &req, nil)
 	}
 	return err, done
 }
@@ -84,10 +87,12 @@ func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
 	return work.Err, work.Err == nil
 }
 
-// addCommand appends the results of an evaluation to the mutation of this turn.
-func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest) {
+// addCommand appends the results of an evaluation to the mutation of this turn. e has its records
+// if a lane has encoded them.
+func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest, e *encoded) {
 	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
 		work.Refuse(redis.TooLarge)
+		e = nil
 	}
 	if !w.Shard.Replies.Reserve(&q.Call, len(work.Out.B)) {
 		return // the evaluation has had no effect yet
@@ -96,7 +101,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
-	answer, events := rrdb.CommandReply(reply(work.Out.B)), work.TakeEvents()
+	answer, events := rrdb.CommandReply(reply(work)), work.TakeEvents()
 	access := work.TakeAccess()
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
 	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
@@ -112,10 +117,15 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	m, env := w.begin(work.Size() + answer.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
-	if size := work.Size(); size > w.Shard.MaxMutation {
-		m.Builder.Grow(size + min(answer.ValueLen(), receipt.MaxReply) + receiptOverhead)
+	if e != nil {
+		work.EndWatches()
+		e.moveTo(m)
+	} else {
+		if size := work.Size(); size > w.Shard.MaxMutation {
+			m.Builder.Grow(size + min(answer.ValueLen(), receipt.MaxReply) + receiptOverhead)
+		}
+		work.Flush(&m.Builder)
 	}
-	work.Flush(&m.Builder)
 	id := &q.ID
 	if local && !w.orphaned { // add decides about an orphan by its ID
 		id = &noID
@@ -138,7 +148,12 @@ func init() {
 	}
 }
 
-func reply(b []byte) []byte {
+func reply(work *redis.Work) []byte {
+	b := work.Out.B
+	if largebuf.Is(b) {
+		work.Out.B = nil
+		return b
+	}
 	if r, ok := replies[string(b)]; ok {
 		return r
 	}
@@ -161,6 +176,10 @@ type commandJob struct {
 	evaluated bool
 	withdrawn bool
 	until     int64 // deadline of its write
+
+	plain      bool // a large native write that needs no Redis keys
+	identified bool // its write has an ID
+	encoded    encoded
 }
 
 // evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.
@@ -179,6 +198,9 @@ func (w *Writer) evaluateOffLoop() {
 	j.reception.newest, j.until = w.newest, q.Call.Until
 	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
+	if j.identified = !q.ID.IsZero(); j.code != proto.CodeDuplicate {
+		j.encoded.stamp = w.Stamp()
+	}
 	w.Queue.Reading = true
 	w.Shard.ColdReads++
 	w.Shard.Lane(j)
@@ -201,17 +223,26 @@ func (w *Writer) finishCommand() (stop bool) {
 		w.Replica.StoreFailed(err)
 		return true
 	}
-	large := j.work.Writes() > mostTracked && w.Empty()
+	e := w.usable(j)
+	if j.plain && e == nil {
+		return false // it is encoded again
+	}
+	large := (j.work.Writes() > mostTracked || e != nil && e.builder.Count() > mostTracked) && w.Empty()
 	if large && w.Tracked() {
 		w.Untrack()
 	}
-	switch j.code {
-	case proto.CodeRedisWrite:
-		w.addCommand(q, &j.work, &j.request)
-	case proto.CodeDuplicate:
+	switch {
+	case j.code == proto.CodeRedisWrite:
+		w.addCommand(q, &j.work, &j.request, e)
+	case j.code == proto.CodeDuplicate:
 		w.addReception(q, &j.work, &j.reception)
+	case j.plain:
+		w.addPlain(q, j)
 	default:
-		w.addNative(q, &j.work, &j.native)
+		if e != nil {
+			w.copies = j.copies
+		}
+		w.addNative(q, &j.work, &j.native, e)
 	}
 	w.Queue.Drop(1)
 	w.Queue.Calm = large && !w.Empty()
@@ -232,18 +263,27 @@ func (j *commandJob) Release() { j.writer.Replica.Release() }
 
 // Run evaluates in the lane.
 func (j *commandJob) Run(limit time.Duration) bool {
-	switch j.code {
-	case proto.CodeRedisWrite:
+	isLarge := j.writer.Shard.isLarge
+	switch {
+	case j.code == proto.CodeRedisWrite:
 		j.work.Trial = limit > 0 && !j.heavy
 		if j.work.Evaluate(&j.request); j.work.Trial && j.work.Blocked {
 			j.heavy = true
 			j.work.Repeat(&j.work)
 			return false
 		}
-	case proto.CodeDuplicate:
+		if j.work.Err == nil && isLarge(j.work.Size()) {
+			j.encode(j.work.Size()+min(len(j.work.Out.B), receipt.MaxReply), j.work.Flush)
+		}
+	case j.code == proto.CodeDuplicate:
 		j.reception.evaluate(&j.work, j.args)
+	case j.plain:
+		j.evaluatePlain()
 	default:
 		j.native.Evaluate(&j.work, j.code, j.args, &j.copies)
+		if size := j.native.Size(&j.work); j.work.Err == nil && isLarge(size) {
+			j.encode(size+j.work.Size(), func(b *engine.BatchBuilder) { j.native.Flush(&j.work, b, &j.copies) })
+		}
 	}
 	return true
 }

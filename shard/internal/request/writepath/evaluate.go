@@ -172,6 +172,10 @@ func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err e
 		return w.evaluateNative(q, gets, at)
 	}
 	args := w.Queue.Args(q)
+	if w.Shard.isLarge(len(args)) && q.Code != proto.CodeRedisWrite && !rrdb.HasSeveral(q.Code) {
+		q.command = &commandJob{writer: w, heavy: true, plain: true, code: q.Code}
+		return nil, false
+	}
 	switch at {
 	case keyPlain:
 		w.encode(&q.Call, q.Code, &q.ID, args)

@@ -30,6 +30,7 @@ type Mutation struct {
 	excerpts   []byte // the beginnings of its Redis commands
 	superseded superseded
 	modified   modifiedKeys
+	digest     engine.Digest // of the records that a lane has encoded
 
 	overlaid      int // records of it in the overlay
 	overlaidBytes int // offset in the batch at which those records end
@@ -38,6 +39,14 @@ type Mutation struct {
 
 // Size returns the bytes of a mutation that is still being built.
 func (m *Mutation) Size() int { return m.Builder.Len() + len(m.Receipts) }
+
+// Digest returns the known part of the checksum of Batch.
+func (m *Mutation) Digest() proto.BatchDigest {
+	if len(m.superseded.spans) > 0 {
+		return proto.BatchDigest{}
+	}
+	return m.digest.Of(m.Batch())
+}
 
 // Op is one client write inside a mutation.
 type Op struct {
@@ -93,7 +102,7 @@ func (l *Pool) Get() *Mutation {
 
 // Put returns an unreferenced mutation to the pool.
 func (l *Pool) Put(m *Mutation) {
-	if len(l.free) >= maxFree || max(m.Builder.Len(), len(m.excerpts)) > maxFreeBytes {
+	if len(l.free) >= maxFree || max(m.Builder.Len(), len(m.excerpts)) > maxFreeBytes || m.digest != (engine.Digest{}) {
 		return
 	}
 	m.Builder.Reset()

@@ -25,22 +25,32 @@ func (w *Writer) evaluateNative(q *Queued, gets *engine.GetBatch, at int) (err e
 	if work.Looked, work.From, work.To = gets, 0, 0; at >= 0 {
 		work.From, work.To = at, at+1
 	}
-	native.Evaluate(work, q.Code, w.Queue.Args(q), &w.copies)
+	args := w.Queue.Args(q)
+	if w.Shard.isLarge(len(args)) {
+		q.command = &commandJob{writer: w, heavy: true, code: q.Code}
+		return nil, false
+	}
+	native.Evaluate(work, q.Code, args, &w.copies)
 	if err, done = w.endOnLoop(q, work); done {
-		w.addNative(q, work, native)
+		w.addNative(q, work, native, nil)
 	}
 	return err, done
 }
 
 // addNative is addCommand for a native write.
-func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrite) {
+func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrite, e *encoded) {
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
 	m, env := w.begin(native.Size(work) + native.Reply.ValueLen())
 	work.Env = env
 	off := m.Builder.Len()
-	native.Flush(work, &m.Builder, &w.copies)
+	if e == nil {
+		native.Flush(work, &m.Builder, &w.copies)
+	} else {
+		work.EndWatches()
+		e.moveTo(m)
+	}
 	w.add(m, &q.Call, &q.ID, off, native.Reply, native.Malformed)
 }
 

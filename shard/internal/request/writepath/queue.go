@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"pegasus/engine"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
@@ -65,7 +66,7 @@ type Queued struct {
 // no other writes, and the first of them may have any size.
 const maxQueueBytes = 64 << 20
 
-// largeArgs is the size above which arguments get a buffer of their own, which is never moved.
+// largeArgs is the size above which arguments are shared with the caller instead of copied.
 const largeArgs = 2 << 20
 
 // maxKeptBytes is the largest buffer that an empty queue keeps.
@@ -88,7 +89,7 @@ func (q *Queue) Add(c *session.Call, code proto.Code, args []byte, most int) boo
 	off := len(q.args)
 	var large []byte
 	if len(args) > largeArgs {
-		large, q.largeBytes = bytes.Clone(args), q.largeBytes+len(args)
+		large, q.largeBytes = largebuf.Keep(args), q.largeBytes+len(args)
 	} else {
 		q.args = append(q.args, args...)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 )
@@ -114,7 +115,7 @@ func (j *queueRead) Finish() (bytes int) {
 			continue
 		}
 		q.Resolved, q.Outcome = true, j.gets.Outcome(k)
-		q.Value = append([]byte(nil), j.gets.Value(k)...)
+		q.Value = largebuf.Keep(j.gets.Value(k))
 		q.Err = j.gets.Err(k)
 	}
 	w.Replica.Pending()

@@ -140,12 +140,15 @@ func (w *Writer) StampedUntil() int64 {
 	if m := w.Oldest(); m != nil {
 		return m.Earliest - 1
 	}
+	if stamp := w.reserved(); stamp != 0 {
+		return stamp - 1
+	}
 	return max(w.last, w.Replica.Timestamp())
 }
 
 // CompleteUntil is StampedUntil, except that an idle partition promises the present time.
 func (w *Writer) CompleteUntil() int64 {
-	if w.Oldest() != nil {
+	if w.Oldest() != nil || w.reserved() != 0 {
 		return w.StampedUntil()
 	}
 	w.Promise(w.Shard.Wall())
@@ -169,9 +172,9 @@ func (w *Writer) Write(c *session.Call, code proto.Code, args []byte) {
 	w.WriteOnce(c, code, &noID, args)
 }
 
-// WriteOnce takes a write, whose ID may be zero. Its arguments are copied.
+// WriteOnce takes a write, whose ID may be zero. Its arguments are copied unless they are large.
 func (w *Writer) WriteOnce(c *session.Call, code proto.Code, id *proto.WriteID, args []byte) {
-	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.saturated() {
+	if code.IsAtomic() || w.Queue.Len() > 0 || w.meetsRedisKeys(code) || w.saturated() || w.Shard.isLarge(len(args)) {
 		w.enqueue(c, code, id, args)
 		return
 	}

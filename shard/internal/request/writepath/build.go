@@ -1,0 +1,91 @@
+package writepath
+
+import (
+	"pegasus/engine"
+	"pegasus/engine/rrdb"
+)
+
+// The records of a large write are encoded in a lane, by its commandJob. Nothing is in flight
+// meanwhile, and later writes wait. The records contain their timestamp, so that is reserved when
+// the job starts. The mutation is stamped later, as if it had been held.
+
+// largeWrite is the size above which encoding and checksumming a write would hold the loop for
+// more than about 2 ms.
+const largeWrite = 2 << 20
+
+// isLarge reports whether a write of some size is encoded in a lane. It gets a mutation of its own.
+func (s *Shard) isLarge(bytes int) bool { return bytes > max(largeWrite, s.MaxMutation) }
+
+// encoded holds the records that a lane has encoded.
+type encoded struct {
+	stamp   int64 // reserved for them
+	builder engine.BatchBuilder
+	digest  engine.Digest
+	ready   bool
+}
+
+// reserved returns the timestamp that the job at the head of the queue has reserved, or 0.
+func (w *Writer) reserved() int64 {
+	if w.Queue.Len() == 0 || w.Queue.At(0).command == nil {
+		return 0
+	}
+	return w.Queue.At(0).command.encoded.stamp
+}
+
+// encode runs in the lane. It lets fill append about size bytes of records.
+func (j *commandJob) encode(size int, fill func(*engine.BatchBuilder)) {
+	e := &j.encoded
+	j.env.TimestampUS, j.env.Watches = e.stamp, nil // the loop ends the watches
+	e.builder.Grow(size + receiptRoom)
+	fill(&e.builder)
+	e.digest, e.ready = e.builder.Digest(j.identified), true
+}
+
+// receiptRoom is kept free behind the records, so that ordinary receipts do not move them.
+const receiptRoom = 256 << 10
+
+// evaluatePlain runs a native write in the lane, in a partition without Redis collections.
+func (j *commandJob) evaluatePlain() {
+	n := &j.native
+	if !j.code.IsAtomic() {
+		j.encode(len(j.args), func(b *engine.BatchBuilder) { n.Reply, n.Malformed = rrdb.Encode(b, &j.env, j.code, j.args) })
+		return
+	}
+	outcome, value := engine.NotFound, []byte(nil)
+	if key, err := rrdb.AtomicKey(nil, j.code, j.args); err == nil && len(key) > 0 {
+		var gets engine.GetBatch
+		gets.Add(key)
+		if j.work.Store.MultiGet(&gets, engine.TierAll); gets.Outcome(0) == engine.Failed {
+			j.work.Err = gets.Err(0)
+			return
+		}
+		outcome, value = gets.Outcome(0), gets.Value(0)
+	}
+	j.encode(len(j.args), func(b *engine.BatchBuilder) {
+		n.Reply, n.Malformed = rrdb.Eval(b, &j.env, j.code, j.args, outcome, value)
+	})
+}
+
+// usable returns the records of a job, unless there are none, or a later timestamp has been used
+// or promised since the reservation.
+func (w *Writer) usable(j *commandJob) *encoded {
+	if e := &j.encoded; e.ready && w.Empty() && w.last == e.stamp && w.promised < e.stamp {
+		return e
+	}
+	return nil
+}
+
+// moveTo gives the records to a new mutation.
+func (e *encoded) moveTo(m *Mutation) {
+	if e.builder.Len() > 0 { // the pool must not get the buffer
+		m.Builder, m.Earliest, m.digest = e.builder, e.stamp, e.digest
+	}
+}
+
+// addPlain appends the result of evaluatePlain to a new mutation.
+func (w *Writer) addPlain(q *Queued, j *commandJob) {
+	m, _ := w.begin(0)
+	j.encoded.moveTo(m)
+	w.noteRawCopy(m)
+	w.add(m, &q.Call, &q.ID, 0, j.native.Reply, j.native.Malformed)
+}
