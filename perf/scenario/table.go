@@ -100,6 +100,12 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "large", about: "the longest turn of a loop, in CPU time, during single requests of up to 48 MiB",
+		takes: "only servers", ignores: "apart ops",
+		stages: largeStages, live: true,
+		columns: []column{loadName("request").wide(28), extra(holdColumn, 1), extra("reply, ms", 0)},
+	},
+	{
 		name: "learn", about: "the effect on clients while a server that lost its disks copies everything again (SIZE in MiB)",
 		flag: "learn", defaults: "value-size=4096 conns=1 depth=8", takes: "size", ignores: "steady",
 		stages: scripted(learn, nil), live: true,
