@@ -7,13 +7,18 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"net"
+	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"pegasus/clientlib"
 	"pegasus/conf/onebox"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/resp"
 	"pegasus/perf"
 )
@@ -31,7 +36,10 @@ const (
 	wideParts = 1000
 	longParts = 500_000
 
-	holdColumn = "longest turn, ms of CPU"
+	// afterReply is the time in which the secondaries apply a write.
+	afterReply = 300 * time.Millisecond
+
+	holdColumn, replyColumn = "longest turn, ms of CPU at most", "reply, ms"
 )
 
 // largeRequest is a request with the Redis commands that precede it. It is native if send is set.
@@ -69,9 +77,9 @@ func pairs(names, values [][]byte) (list [][]byte) {
 func largeRedisRequests(value []byte) []largeRequest {
 	fields, parts := numbered("f", wideParts, value)
 	members, _ := numbered("member", longParts, value)
-	keys, strings := numbered("k", wideParts, value)
+	keys, pieces := numbered("k", wideParts, value)
 	set, hset := append(words("SET", "string"), value), append(words("HSET", "hash"), pairs(fields, parts)...)
-	sadd, mset := append(words("SADD", "set"), members...), append(words("MSET"), pairs(keys, strings)...)
+	sadd, mset := append(words("SADD", "set"), members...), append(words("MSET"), pairs(keys, pieces)...)
 	list := []largeRequest{{name: "SET of 48 MiB", command: set}}
 	for i, command := range [][]string{
 		{"GET"}, {"EXISTS"}, {"GETRANGE", "0", "9"}, {"EXPIRE", "1000"}, {"APPEND", "x"}, {"SET", "x"}, {"GETDEL"}, {"DEL"},
@@ -142,14 +150,12 @@ func largeStages(s *session) []stage {
 func (r *largeRequest) measure(s *session, t *target) *sample {
 	m := &sample{extra: values{}}
 	observe := func(send func() error) {
-		var took time.Duration
-		hold, err := perf.LongestTurn(s.ctx, t.config.Processes, func() error {
-			defer func(began time.Time) { took = time.Since(began) }(time.Now())
-			return send()
-		})
-		s.check(err)
-		m.extra[holdColumn] = max(m.extra[holdColumn], hold.Seconds()*1000)
-		m.extra["reply, ms"] = max(m.extra["reply, ms"], took.Seconds()*1000)
+		time.Sleep(afterReply)
+		before, began := countLongTurns(s, t), time.Now()
+		s.check(send())
+		m.extra[replyColumn] = max(m.extra[replyColumn], time.Since(began).Seconds()*1000)
+		time.Sleep(afterReply)
+		m.extra[holdColumn] = max(m.extra[holdColumn], countLongTurns(s, t).boundSince(before))
 	}
 	if r.send != nil {
 		s.withTable(t, func(table *clientlib.Table) error {
@@ -174,6 +180,44 @@ func (r *largeRequest) measure(s *session, t *target) *sample {
 		observe(func() error { return callRedis(port, r.command) })
 	}
 	return m
+}
+
+// longTurns counts the turns that have exceeded each of lag.CPUBounds.
+type longTurns [len(lag.CPUBounds)]float64
+
+func countLongTurns(s *session, t *target) (turns longTurns) {
+	for _, address := range t.cluster.Replicas() {
+		response, err := (&http.Client{Timeout: patience}).Get("http://" + address + "/metrics")
+		if !s.check(err) {
+			break
+		}
+		page, err := io.ReadAll(response.Body)
+		s.check(errors.Join(err, response.Body.Close(), turns.add(string(page))))
+	}
+	return turns
+}
+
+// add takes the counts from a page of metrics.
+func (l *longTurns) add(page string) error {
+	for i, bound := range lag.CPUBounds {
+		var n float64
+		_, rest, _ := strings.Cut(page, fmt.Sprintf("\npegasus_loop_long_turns_total{cpu=%q} ", bound))
+		if _, err := fmt.Sscan(rest, &n); err != nil {
+			return fmt.Errorf("the server does not count turns above %v: %w", bound, err)
+		}
+		l[i] += n
+	}
+	return nil
+}
+
+// boundSince returns the lowest bound, in milliseconds, that no turn has exceeded since before.
+func (l longTurns) boundSince(before longTurns) float64 {
+	for i, bound := range lag.CPUBounds {
+		if l[i] == before[i] {
+			return bound.Seconds() * 1000
+		}
+	}
+	return math.Inf(1)
 }
 
 // callRedis sends commands, which nil words separate, and reads their replies.

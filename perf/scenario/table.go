@@ -103,7 +103,7 @@ var table = []*scenario{
 		name: "large", about: "the longest turn of a loop, in CPU time, during single requests of up to 48 MiB",
 		takes: "only servers", ignores: "apart ops",
 		stages: largeStages, live: true,
-		columns: []column{loadName("request").wide(28), extra(holdColumn, 1), extra("reply, ms", 0)},
+		columns: []column{loadName("request").wide(28), extra(holdColumn, 0), extra(replyColumn, 0)},
 	},
 	{
 		name: "learn", about: "the effect on clients while a server that lost its disks copies everything again (SIZE in MiB)",

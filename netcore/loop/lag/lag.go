@@ -92,8 +92,9 @@ type Meter struct {
 	count  int
 
 	// obliged is start within a turn, and -due while the loop waits.
-	obliged atomic.Int64
-	stalls  chan Stall
+	obliged   atomic.Int64
+	stalls    chan Stall
+	longTurns [len(CPUBounds)]atomic.Uint64
 }
 
 // New returns the meter of a loop whose clock began at base.
@@ -186,8 +187,9 @@ func (m *Meter) End(now int64) (lag int64) {
 	lag = now - m.start
 	if lag >= Long || now-m.baselineAt >= baselineAge {
 		used := m.thread.usage()
-		if lag >= Long {
-			m.record(now, used)
+		cpu := time.Duration(min(used.cpu-m.baseline.cpu, now-m.began))
+		if m.countTurn(cpu); lag >= Long {
+			m.record(now, cpu, time.Duration(used.runQueue-m.baseline.runQueue))
 		}
 		m.baseline, m.baselineAt = used, now
 	}
@@ -195,16 +197,12 @@ func (m *Meter) End(now int64) (lag int64) {
 	return lag
 }
 
-func (m *Meter) record(now int64, used usage) {
+func (m *Meter) record(now int64, cpu, runQueue time.Duration) {
 	m.recent[m.count%remembered] = span{m.start, now}
 	m.count++
 	m.settle(now)
 	m.spent[WakeUp] = m.began - m.start
-	s := Stall{
-		Began: m.base.Add(time.Duration(m.start)), Ended: m.base.Add(time.Duration(now)),
-		CPU:      time.Duration(min(used.cpu-m.baseline.cpu, now-m.began)),
-		RunQueue: time.Duration(used.runQueue - m.baseline.runQueue),
-	}
+	s := Stall{Began: m.base.Add(time.Duration(m.start)), Ended: m.base.Add(time.Duration(now)), CPU: cpu, RunQueue: runQueue}
 	for stage, took := range m.spent {
 		if took > m.spent[s.Stage] {
 			s.Stage = Stage(stage)

@@ -166,3 +166,17 @@ func BenchmarkTurn(b *testing.B) {
 		m.End(0)
 	}
 }
+
+func TestLongTurnCountsForEveryBoundThatItExceeds(t *testing.T) {
+	m := newManual()
+	for _, cpu := range []int64{3 * ms, 5*ms + 1, 30 * ms} {
+		m.countTurn(time.Duration(cpu))
+	}
+	var got []uint64
+	for i := range CPUBounds {
+		got = append(got, m.LongTurns(i))
+	}
+	if want := []uint64{2, 2, 1, 1, 0, 0}; !slices.Equal(got, want) {
+		t.Errorf("counted %v, want %v", got, want)
+	}
+}

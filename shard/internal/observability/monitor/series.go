@@ -6,6 +6,7 @@ import (
 
 	"pegasus/netcore/lane"
 	"pegasus/netcore/loop"
+	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
@@ -256,6 +257,7 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 	}
 	memoryFamilies(f, c.Memory)
 	c.Stalls.Families(f)
+	c.longTurnFamilies(f)
 	reclaimFamilies(f, c.Shared.ReclaimStats())
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -289,6 +291,16 @@ func (c *Collector) Families(f *export.Families, perReplica bool) {
 	}
 	for name, t := range tables {
 		t.families(f, name, &c.totals.tables.get(name).kinds)
+	}
+}
+
+func (c *Collector) longTurnFamilies(f *export.Families) {
+	for i, bound := range lag.CPUBounds {
+		var turns uint64
+		for _, sh := range c.Shards {
+			turns += sh.Loop.Lag().LongTurns(i)
+		}
+		f.Counter("pegasus_loop_long_turns_total", "Turns of the event loops that used more CPU time than the label says.", float64(turns), "cpu", bound.String())
 	}
 }
 
