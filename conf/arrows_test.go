@@ -17,12 +17,13 @@ import (
 // no exception: they have to be named.
 var arrows = map[string][]string{
 	"netcore":           {"netcore/..."},
-	"netcore/proto":     {"netcore/invariant"},
+	"netcore/proto":     {"netcore/largebuf", "netcore/invariant"},
 	"netcore/invariant": {},
 	"netcore/testenv":   {},
 	"netcore/timelimit": {},
 	"netcore/holdpoint": {},
 	"netcore/ring":      {},
+	"netcore/largebuf":  {},
 
 	"netcore/proto/golden":                {"netcore/proto/golden/..."},
 	"engine/format/bulkload/bulkloadtest": {},
@@ -71,7 +72,7 @@ var arrows = map[string][]string{
 	"engine/rrdb":                            {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"netcore/resp":                           {},
 	"engine/redis/keystore":                  {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
-	"engine/redis":                           {"engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis":                           {"netcore/largebuf", "engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":                    {"netcore/resp"},
 	"engine/redis/rdb":                       {"engine/redis/keystore"},
 	"shard/internal/request/tableenv":        {"netcore/proto", "netcore/resp", "engine/rrdb", "engine"},
@@ -89,14 +90,14 @@ var arrows = map[string][]string{
 	"shard/internal/observability/slowlog":   {"netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
 	"shard/internal/observability/loopstall": {"netcore/clustertime", "netcore/health/problem", "netcore/loop/lag", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
-	"shard/internal/request/session": {
+	"shard/internal/request/session": {"netcore/largebuf", 
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
 	"shard/internal/request/auth":          {"engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
 	"shard/internal/limits/fairshare":      {"netcore/ring"},
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
-	"shard/internal/request/lookup":        {"shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
+	"shard/internal/request/lookup":        {"netcore/largebuf", "shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	"shard/internal/request/receiptstore": {"shard/internal/storage/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
@@ -105,11 +106,11 @@ var arrows = map[string][]string{
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
-	"shard/internal/network/relay": {"engine/rrdb", "clientlib/route", "shard/internal/request/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
+	"shard/internal/network/relay": {"netcore/largebuf", "engine/rrdb", "clientlib/route", "shard/internal/request/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/internal/copies/catchup": {
 		"shard/internal/storage/datadir", "shard/internal/request/receiptstore", "shard/internal/copies/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
-	"shard/internal/request/writepath":  {"engine/watch", "engine/receipt", "shard/internal/limits/fairshare", "shard/internal/limits/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/request/session", "shard/internal/request/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
+	"shard/internal/request/writepath":  {"netcore/largebuf", "engine/watch", "engine/receipt", "shard/internal/limits/fairshare", "shard/internal/limits/membudget", "netcore/loop", "netcore/clusterversion", "engine/redis", "engine/redis/keystore", "engine/rrdb", "shard/internal/request/session", "shard/internal/request/readlane", "engine", "engine/rocks", "netcore/invariant", "netcore/proto"},
 	"shard/internal/network/metalink":   {"netcore/lane", "netcore/health/loadreport", "netcore/loop", "netcore/proto", "netcore/loop/timer", "netcore/clusterversion", "netcore/clustertime", "netcore/health/silence"},
 	"shard/internal/storage/compaction": {"shard/internal/request/tableenv", "engine", "netcore/clustertime", "netcore/lane", "netcore/proto"},
 	"shard/internal/storage/filterpass": {"shard/internal/request/readlane", "engine", "engine/redis", "engine/rrdb", "netcore/proto"},
@@ -125,7 +126,7 @@ var arrows = map[string][]string{
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/network/routes": {"clientlib/route", "netcore/proto"},
-	"shard/redisserver": {
+	"shard/redisserver": {"netcore/largebuf", 
 		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes", "shard/internal/redis/blocking", "shard/internal/redis/pubsub", "engine/geoindex",
 		"shard/internal/redis/inspect", "shard/internal/observability/loopstall", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
@@ -207,7 +208,7 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
+	"clientlib":             {"netcore/largebuf", "clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/format/bulkload", "engine/objstore", "engine/redis/redistest", "netcore/resp", "netcore/testenv"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
@@ -258,7 +259,7 @@ var arrows = map[string][]string{
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
 	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/heldport"},
-	"perf/scenario": {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
+	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 }
 
 // forTests are for tests, and for their own subfolders: no program may contain them.

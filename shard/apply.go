@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/apply"
+	"pegasus/shard/internal/request/writepath"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -239,9 +240,7 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 			if len(op.Events) > 0 || op.Access != nil {
 				events.Answer(&op.Call, &op.Reply, op.Events, p.caches.gate(op.Access))
 			} else {
-				buf, mark := p.shard.replies.Begin(&op.Call)
-				buf = op.Reply.Append(buf, env, m.Decree)
-				p.shard.replies.End(&op.Call, buf, mark)
+				writepath.Answer(&p.shard.replies, &op.Call, &op.Reply, env, m.Decree)
 			}
 			counted.Next(op.Call.To.Code, op.Call.Arrived())
 			counted.Add(int(op.End - op.Off))

@@ -143,7 +143,7 @@ func (j *rangeJob) Run(limit time.Duration) (finished bool) {
 	j.slice(engine.TierAll, engine.SliceLimit{MaxTime: limit})
 	// The result of a scanner contains the handle that it gets on the loop.
 	if _, scans := j.read.(*rrdb.Scanner); !scans && j.state == rrdb.Done && j.read.Size() > largebuf.Above {
-		j.result = j.read.AppendReply(largebuf.Make(j.read.Size() + resultFraming))
+		j.result = j.read.AppendReply(largebuf.Make(j.read.Size() + session.ResultFraming))
 	}
 	j.ended = leases.now()
 	return j.state == rrdb.Done || j.state == rrdb.Failed || j.state == rrdb.Crowded

@@ -146,13 +146,10 @@ func (a *partitionAnswers) of(p *partition, c *session.Call, now int64) {
 func prepareGet(g *getCall, version engine.DataVersion, value []byte) {
 	if v, err := engine.ParseValue(version, value); err == nil && !g.ttl {
 		m := proto.ReadResponse{Value: v.User, GPID: g.p.gpid, Server: g.p.shard.node.server}
-		result := m.AppendResult(largebuf.Make(len(value) + resultFraming))
+		result := m.AppendResult(largebuf.Make(len(value) + session.ResultFraming))
 		g.result = &result
 	}
 }
-
-// resultFraming is more than a result takes besides its records.
-const resultFraming = 4 << 10
 
 // answerGet replies to a get with what was read, or refuses it and says false when the store failed.
 func (p *partition) answerGet(g *getCall, env *rrdb.Env, outcome engine.Outcome, value []byte, err error) bool {

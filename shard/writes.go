@@ -87,8 +87,7 @@ func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) 
 		batch.Send()
 		now = p.shard.clock()
 	} else {
-		buf, mark := p.shard.replies.Begin(c)
-		p.shard.replies.End(c, r.Append(buf, p.FreshEnv(), p.replica.Committed()), mark)
+		writepath.Answer(&p.shard.replies, c, r, p.FreshEnv(), p.replica.Committed())
 	}
 	counted := p.newRun(c, now)
 	counted.Add(0)

@@ -31,6 +31,17 @@ func (env *Env) Owns(key []byte) bool { return env.owns(key) }
 // CommandReply wraps the bytes that the client of a REDIS_WRITE is sent.
 func CommandReply(text []byte) Reply { return Reply{code: proto.CodeRedisWrite, check: text} }
 
+// Prepare has a reply carry its encoded result, so that an event loop need not copy a large one.
+func (r *Reply) Prepare(result []byte) { r.result = &result }
+
+// Prepared returns the argument of Prepare, or nil.
+func (r *Reply) Prepared() []byte {
+	if r.result == nil {
+		return nil
+	}
+	return *r.result
+}
+
 // AppendCommandReply appends the result of a REDIS_READ.
 func AppendCommandReply(dst []byte, env *Env, text []byte, err error) []byte {
 	reply := proto.ReadResponse{GPID: env.GPID, Server: env.Server, Value: text}

@@ -11,7 +11,8 @@ type Reply struct {
 	returned bool // check_value_returned
 	exist    bool // check_value_exist; of a DUPLICATE: whether compressed ones are taken was asked
 	number   int64
-	check    []byte // check_value; of a REDIS_WRITE what its client is sent
+	check    []byte  // check_value; of a REDIS_WRITE what its client is sent
+	result   *[]byte // see Prepare
 }
 
 // Silent tells whether the client is never answered: a PUT whose update type is not the plain one is written and, as

@@ -538,6 +538,7 @@ func (c *Conn) accept(call *Call, result []byte) {
 		c.calls.retryOrFail(call, route.Replied, proto.ErrCapacityExceeded)
 		return
 	}
+	c.calls.window.replied(len(result))
 	c.calls.executed(call)
 	if call.then != nil {
 		c.calls.conclude(call, result, nil)

@@ -37,7 +37,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 	switch a := c.replies.at(call.answer); {
 	case m.Error == proto.StorageOK:
 		c.tally.Keyspace.Hits++
-		c.calls.finish(call, c.replies.encodeString(call.answer, m.Value))
+		c.calls.finish(call, c.replies.encodeString(call.answer, call.piece, m.Value))
 	case m.Error == proto.StorageNotFound && a.split != redis.Whole:
 		c.tally.Keyspace.Misses++
 		w := resp.Writer{V3: c.v3}

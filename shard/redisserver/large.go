@@ -80,7 +80,7 @@ func (l *largeCommands) reserve(bytes int) bool {
 
 // waits reports whether the next command waits for memory or for its copy. It is not parsed again
 // meanwhile.
-func (l *largeCommands) waits() bool { return l.wanted > 0 || l.staging.copying.Pending() }
+func (l *largeCommands) waits() bool { return l.wanted > 0 || l.staging.pending() }
 
 // retry asks again for the memory of the waiting command.
 func (l *largeCommands) retry() {
@@ -102,7 +102,7 @@ func (l *largeCommands) retry() {
 
 // consumed is called after each command, which may have been refused after its wait.
 func (l *largeCommands) consumed() {
-	if l.granted > 0 || l.expired {
+	if l.granted > 0 || l.expired || l.staging.buffer != nil {
 		l.free(l.granted)
 		l.granted, l.expired, l.staging = 0, false, staging{}
 	}

@@ -2,6 +2,7 @@ package redisserver
 
 import (
 	"bytes"
+	"slices"
 
 	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
@@ -87,7 +88,7 @@ func (t *transaction) followLayout(layout keystore.Layout) {
 	if t.layout == layout {
 		return
 	}
-	at, _ := placeAll(layout, t.commands)
+	at, _ := placeAll(layout, slices.Concat(t.commands.list...))
 	t.layout, t.hash, t.bad = layout, nil, t.bad || at.Spread
 	if at.Keys > 0 {
 		t.hash = append([]byte{}, at.Hash...)

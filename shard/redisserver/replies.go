@@ -41,8 +41,8 @@ type replyQueue struct {
 // answer is a pending reply.
 type answer struct {
 	text  []byte
-	value []byte // a large string, in place of text
-	left  int    // calls still outstanding
+	large map[int][]byte // by part, the large strings whose header is in text or parts
+	left  int            // calls still outstanding
 	write bool
 	steps bool // see stepwiseEffect
 	split redis.Split
@@ -128,7 +128,7 @@ func (q *replyQueue) fill(number uint64, part int, text []byte, v3 bool) {
 		q.pipeline.answered(text)
 	}
 	if a.left = 0; number == q.first && string(text) != timedOut { // it is sent without a copy
-		q.send(text)
+		q.sendPart(a, 0, text)
 		return
 	}
 	a.text = q.keep(text)
@@ -160,11 +160,16 @@ func (q *replyQueue) fillPart(a *answer, part int, text []byte, v3 bool) {
 	case a.streaming:
 		for ; a.streamed < len(a.parts) && a.parts[a.streamed] != nil; a.streamed++ {
 			q.count(a, -len(a.parts[a.streamed]))
-			q.send(a.parts[a.streamed])
+			q.sendPart(a, a.streamed, a.parts[a.streamed])
 			a.parts[a.streamed] = nil
 		}
-	case a.left == 0:
-		a.text, a.parts = merge(a, v3), nil
+	case a.left > 0:
+	case a.split == redis.List && !a.failed && a.bytes > streamBytes: // flush sends the parts
+		w := resp.Writer{}
+		w.Array(len(a.parts))
+		a.text = w.B
+	default:
+		a.text, a.parts, a.large = merge(a, v3), nil, nil
 	}
 }
 
@@ -202,29 +207,34 @@ func (q *replyQueue) write(b []byte) {
 	q.host.SetOut(append(q.out(len(b)), b...))
 }
 
-// sendLarge sends a large string.
-func (q *replyQueue) sendLarge(value []byte) {
-	q.write(fmt.Appendf(nil, "$%d\r\n", len(value)))
-	q.write(value)
-	q.write([]byte("\r\n"))
+// sendPart sends the text of a part, and the large string that it announces, if any.
+func (q *replyQueue) sendPart(a *answer, part int, text []byte) {
+	q.send(text)
+	if value := a.large[part]; value != nil {
+		delete(a.large, part)
+		q.count(a, -len(value))
+		q.write(value)
+		q.write([]byte("\r\n"))
+	}
 }
 
 // bulkFraming is more than the bytes around the value of a string.
 const bulkFraming = 32
 
 // encodeString returns the text with which fill gets a string. It is empty if the reply is next,
-// because the string is then written straight to the client, or if the answer keeps a large one.
-func (q *replyQueue) encodeString(number uint64, value []byte) []byte {
+// because the string is then written straight to the client. Of a large string it is the header.
+func (q *replyQueue) encodeString(number uint64, part int, value []byte) []byte {
 	switch a := q.at(number); {
-	case a.split != redis.Whole || a.muted:
-	case largebuf.Is(value) && number == q.first:
-		q.sendLarge(value)
-		return nil
 	case largebuf.Is(value):
-		a.value = value
-		q.count(a, len(value))
-		return nil
-	case number == q.first:
+		if !a.muted && !a.failed || a.streaming {
+			if a.large == nil {
+				a.large = map[int][]byte{}
+			}
+			a.large[part] = value
+			q.count(a, len(value))
+		}
+		return fmt.Appendf(nil, "$%d\r\n", len(value))
+	case number == q.first && a.split == redis.Whole && !a.muted:
 		w := resp.Writer{B: q.out(len(value) + bulkFraming)}
 		w.Bulk(value)
 		q.host.SetOut(w.B)
@@ -249,10 +259,14 @@ func (q *replyQueue) flush() (undecided bool) {
 			}
 			a.text = []byte(reply)
 		}
-		q.count(a, -a.bytes)
-		if q.send(a.text); a.value != nil {
-			q.sendLarge(a.value)
+		if a.split == redis.Whole {
+			q.sendPart(a, 0, a.text)
+		} else if q.send(a.text); !a.streaming && !a.muted {
+			for i, text := range a.parts {
+				q.sendPart(a, i, text)
+			}
 		}
+		q.count(a, -a.bytes)
 		*a = answer{}
 		q.next++
 		q.first++

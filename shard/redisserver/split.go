@@ -1,14 +1,17 @@
 package redisserver
 
 import (
+	"slices"
+
 	"pegasus/engine/redis"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 )
 
 // splitWindow limits the parts of a command that are in flight, so that a command with many keys
-// does not hold the event loop.
-const splitWindow = 1000
+// does not hold the event loop. Large parts are limited to about splitBytes instead.
+const splitWindow, splitBytes = 1000, largebuf.Above
 
 // splitCommand is a command that is executed key by key.
 type splitCommand struct {
@@ -17,8 +20,9 @@ type splitCommand struct {
 	words  [][]byte
 	number uint64 // of its reply
 
-	// These are used if it has more parts than splitWindow. Later commands then wait for the last
+	// These are used if it has more parts than its window. Later commands then wait for the last
 	// part to start.
+	window            int
 	started, answered int
 	failed            bool // a part has failed, so no further one starts
 	scheduled         bool
@@ -41,13 +45,18 @@ func startParts(c *Conn, cmd *command, number uint64) {
 	if cmd.write {
 		c.stores.addSpread(s.number)
 	}
-	if n <= splitWindow {
+	if s.window = min(splitWindow, max(splitBytes*n/(len(cmd.raw)+1), 1)); n <= s.window {
 		for i := range n {
 			s.startPart(i)
 		}
 		return
 	}
-	c.wide = &splitCommand{conn: c, cmd: cmd.Command, words: cloneWords(cmd.words), number: s.number}
+	c.wide = &splitCommand{conn: c, cmd: cmd.Command, number: s.number, window: s.window}
+	if largebuf.Is(cmd.raw) { // the words are views of it
+		c.wide.words = slices.Clone(cmd.words)
+	} else {
+		c.wide.words = cloneWords(cmd.words)
+	}
 	c.alone++
 	c.wide.fillWindow()
 }
@@ -68,7 +77,7 @@ func (s *splitCommand) fillWindow() {
 	c := s.conn
 	s.scheduled = false
 	n := len(c.replies.at(s.number).parts)
-	end := s.answered + splitWindow
+	end := s.answered + s.window
 	for s.started < n && (s.started < end || s.failed) {
 		i := s.started
 		if s.started++; s.started == n {

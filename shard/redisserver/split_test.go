@@ -46,3 +46,38 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 		t.Errorf("got %q after %d requests", got, len(h.sent))
 	}
 }
+
+func TestLargePartsOfACommandStartFewAtATime(t *testing.T) {
+	t.Parallel()
+	h := &scriptedHost{fakeHost: newFakeHost(t, 1)}
+	h.conn = New(h.conn.server, h, 1, 1)
+	h.conn.server.MaxBytes = 8 << 20
+	line, value := "mset", strings.Repeat("v", splitBytes/4-100)
+	for i := range 20 {
+		line += fmt.Sprint(" k", i, " ", value)
+	}
+	if _, _, err := h.conn.Data(encode(line)); err != nil || len(h.sent) != 4 {
+		t.Fatalf("%d requests before any reply, want 4 (%v)", len(h.sent), err)
+	}
+	for i := 0; i < len(h.sent); i++ {
+		h.answer(h.sent[i], proto.ErrOK, valueResult(okReply))
+		h.step()
+	}
+	if got := string(h.out); got != "+OK\r\n" || len(h.sent) != 20 {
+		t.Errorf("got %q after %d requests", got, len(h.sent))
+	}
+}
+
+func TestLargeRepliesNarrowTheWindow(t *testing.T) {
+	w := window{limit: maxWindow}
+	for size, want := range map[int]int{100: maxWindow, 64 << 10: replyBytes/(64<<10) + 1, 48 << 20: minWindow} {
+		for range 100 {
+			w.replied(size)
+		}
+		for w.requests = 0; w.admits(&flight{}, 0, 0); w.requests++ {
+		}
+		if w.requests < want-1 || w.requests > want {
+			t.Errorf("replies of %d bytes: %d requests in flight, want %d", size, w.requests, want)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 // transaction holds the commands queued since MULTI. Those with keys go to one primary as one
 // request, and the port answers the others when that reply arrives.
 type transaction struct {
-	commands []byte // for the primary
+	commands pieces // for the primary
 	count    int
 	hash     []byte          // hash key of all keys; nil: no key yet
 	layout   keystore.Layout // of hash
@@ -65,7 +65,7 @@ const (
 // makeRoom refuses more bytes unless they fit into the transaction and the server's memory.
 func (t *transaction) makeRoom(bytes int) verdict {
 	switch {
-	case len(t.commands)+t.held+bytes > t.most:
+	case t.commands.bytes+t.held+bytes > t.most:
 		return transactionTooLong
 	case !t.memory.Resize(t.memory.Held() + bytes):
 		return redis.NoMemory
@@ -120,7 +120,7 @@ func queueForPrimary(c *Conn, cmd *command) verdict {
 	if v := t.makeRoom(len(text)); v != proceed {
 		return v
 	}
-	t.commands = append(t.commands, text...)
+	t.commands.add(text)
 	t.count++
 	t.write = t.write || cmd.write
 	t.consumes = t.consumes || cmd.Has(redis.Consumes) || cmd.Has(redis.Blocking)
@@ -181,6 +181,18 @@ func exec(c *Conn, _ *command) verdict {
 		t.pushes && c.stores.unanswered(h, &c.replies) {
 		return postpone
 	}
+	var commands pieces
+	for _, w := range watched {
+		commands.add(resp.AppendCommand(nil, []byte(redis.Watched), w.name, w.digest))
+	}
+	commands.list, commands.bytes = append(commands.list, t.commands.list...), commands.bytes+t.commands.bytes
+	req := proto.RedisRequest{Together: true}
+	if !t.bad && commands.bytes <= t.most {
+		var ready bool
+		if req.Commands, ready = c.large.staging.join(c, t.hash, commands); !ready {
+			return postpone
+		}
+	}
 	c.endTransaction()
 	switch {
 	case t.bad:
@@ -189,20 +201,13 @@ func exec(c *Conn, _ *command) verdict {
 		c.sayText(t.withLocal(nil, c.v3))
 		return proceed
 	}
-	req := proto.RedisRequest{Together: true}
 	for _, w := range watched {
 		if !bytes.Equal(c.db.layout.HashKey(w.name), t.hash) || w.table != c.db.table {
 			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
 		}
-		req.Commands = resp.AppendCommand(req.Commands, []byte(redis.Watched), w.name, w.digest)
 	}
-	if len(req.Commands)+len(t.commands) > t.most {
+	if commands.bytes > t.most {
 		return transactionTooLong
-	}
-	if len(watched) == 0 {
-		req.Commands = t.commands
-	} else {
-		req.Commands = append(req.Commands, t.commands...)
 	}
 	call := c.prepare(c.replies.reserve(), 0, t.write, t.hash, &req)
 	if t.write {

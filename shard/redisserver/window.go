@@ -9,6 +9,7 @@ type window struct {
 	limit    int
 	requests int // in flight
 	bytes    int // of their arguments
+	reply    int // moving average of the replies' bytes
 	writes   [buckets]uint16
 
 	busyPause     time.Duration // the latest one; 0 after a result
@@ -28,6 +29,8 @@ const (
 	firstWindow = 32
 	maxWindow   = 2048 // half of a partition's write queue
 	windowBytes = 8 << 20
+	// replyBytes limits the expected replies, which a primary's loop may copy in a single turn.
+	replyBytes = 1 << 20
 
 	firstBusyPause = 64 * time.Millisecond
 	maxBusyPause   = time.Second
@@ -48,6 +51,8 @@ func (w *window) admits(f *flight, oldest, now int64) bool {
 	case w.requests == 0:
 		return true
 	case w.requests >= w.limit, w.bytes+f.bytes > windowBytes, now-oldest >= int64(stuckAfter):
+		return false
+	case w.requests >= minWindow && w.requests*w.reply > replyBytes:
 		return false
 	}
 	// A refused write cannot be repeated once a later write to its key has been executed.
@@ -82,6 +87,9 @@ func (w *window) executed(f *flight, now int64) {
 		w.limit = max(min(w.limit, int(time.Duration(f.position)*windowTime/took)), minWindow)
 	}
 }
+
+// replied takes the size of a result.
+func (w *window) replied(bytes int) { w.reply += (bytes - w.reply) / 4 }
 
 // backOff halves the limit after a refusal as busy, and returns the pause before the next attempt.
 func (w *window) backOff(now int64) time.Duration {

@@ -122,3 +122,54 @@ func TestLargeRedisTransactionSurvivesTheLossOfItsPrimary(t *testing.T) {
 		w.want(reply, "GET", fmt.Sprint("{t}", i))
 	}
 }
+
+// Large buffers are shared instead of copied, so a buffer that is reused too early shows as the
+// bytes of another command. Each port forwards, relays or serves the pipeline itself.
+func TestPipelinedLargeValuesKeepTheirBytesAndOrder(t *testing.T) {
+	t.Parallel()
+	w := startLargeWrites(t)
+	ports, err := w.Redis()
+	w.Must(err)
+	random, _ := incompressible(8 << 20)
+	bulk := func(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
+	for round, port := range append(ports, ports...) {
+		var pipeline []byte
+		var want []string
+		add := func(reply string, words ...string) {
+			var all [][]byte
+			for _, word := range words {
+				all = append(all, []byte(word))
+			}
+			pipeline, want = resp.AppendCommand(pipeline, all...), append(want, reply)
+		}
+		a, b, c := random[round:][:3<<20], random[100+round:][:1<<20+1], random[200+round:][:5<<20]
+		add("+OK\r\n", "SET", "a", a)
+		add("+OK\r\n", "MSET", "b", b, "small", "s")
+		add(bulk(a), "GET", "a")
+		add(bulk(a), "GETSET", "a", c)
+		add(bulk(b), "ECHO", b)
+		add("*3\r\n"+bulk(b)+bulk("s")+bulk(c), "MGET", "b", "small", "a")
+		add(fmt.Sprintf(":%d\r\n", len(b)+len(a)), "APPEND", "b", a)
+		add(bulk(c), "EVAL", "return ARGV[1]", "1", "a", c)
+		add(bulk(b+a), "GETDEL", "b")
+		add(bulk(c[1:]), "GETRANGE", "a", "1", "-1")
+		add("+OK\r\n", "MSET", "b", a, "c", b, "d", c)
+		add("*4\r\n"+bulk(c)+"$-1\r\n"+bulk(b)+bulk(a), "MGET", "d", "none", "c", "b")
+		add("+OK\r\n", "WATCH", "{t}w")
+		add("+OK\r\n", "MULTI")
+		for _, value := range []string{"1", a, "2", a[:600<<10], b[:600<<10], c} {
+			add("+QUEUED\r\n", "RPUSH", fmt.Sprint("{t}", round), value)
+		}
+		add("*6\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n", "EXEC")
+		add("*6\r\n"+bulk("1")+bulk(a)+bulk("2")+bulk(a[:600<<10])+bulk(b[:600<<10])+bulk(c), "LRANGE", fmt.Sprint("{t}", round), "0", "-1")
+		add("+PONG\r\n", "PING")
+		conn := redistest.Dial(t, port)
+		conn.Send(pipeline)
+		for i := range want {
+			if got := conn.Reply(); got != want[i] {
+				t.Fatalf("round %d, reply %d: %d bytes, %.60q; want %d, %.60q", round, i, len(got), got, len(want[i]), want[i])
+			}
+		}
+	}
+	w.Shell().Succeeds(t, "pegasus-shell check_replicas r --yes --wait")
+}

@@ -21,6 +21,10 @@ const (
 	BytesPerUnit = 1024
 )
 
+// maxLoopBytes limits the elements that an evaluation keeps on a loop. They take new memory, whose
+// page faults cost more than BytesPerUnit says.
+const maxLoopBytes = 1 << 20
+
 // LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the
 // store.
 type LimitError string

@@ -199,6 +199,8 @@ func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
 			s.Stop(err)
 		case s.Most > 0 && s.kept > s.Most || s.bytes > s.ReadLimit():
 			s.Stop(ErrTooManyElements)
+		case more && s.bytes > maxLoopBytes:
+			s.LeaveLoop()
 		}
 		if s.Charge(CostRow*rows.Len() + rows.Bytes()/BytesPerUnit); s.Stopped() {
 			return

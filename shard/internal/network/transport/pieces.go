@@ -19,7 +19,7 @@ const (
 	// A piece has between minPieceBytes and pieceBytes, unless it is the last one.
 	minPieceBytes, pieceBytes = 8 << 10, 128 << 10
 	// turnBytes bounds the pieces of one turn, and those that wait outside the kernel.
-	turnBytes  = 1 << 20
+	turnBytes  = 256 << 10
 	piecePause = time.Millisecond
 
 	// A mutation that has arrived is not sent again until its receiver has had logPatience, and the

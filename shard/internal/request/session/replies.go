@@ -58,6 +58,9 @@ func (r *Replies) End(c *Call, buf []byte, mark int) {
 	r.send(c, proto.FinishReply(buf, mark), nil, true)
 }
 
+// ResultFraming is more than a result takes besides its records.
+const ResultFraming = 4 << 10
+
 // Pass replies with an encoded result. It is copied unless it is large.
 func (r *Replies) Pass(c *Call, result []byte) {
 	buf, mark := r.Begin(c)

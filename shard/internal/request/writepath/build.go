@@ -3,6 +3,9 @@ package writepath
 import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/request/session"
 )
 
 // The records of a large write are encoded in a lane, by its commandJob. Nothing is in flight
@@ -73,6 +76,23 @@ func (w *Writer) usable(j *commandJob) *encoded {
 		return e
 	}
 	return nil
+}
+
+// prepareResult runs in the lane, and encodes the result for a large reply of a command.
+func (j *commandJob) prepareResult() {
+	if text := j.work.Out.B; largebuf.Is(text) {
+		j.result = rrdb.AppendCommandReply(largebuf.Make(len(text)+session.ResultFraming), &j.env, text, nil)
+	}
+}
+
+// Answer sends the reply to a write of the mutation with a decree.
+func Answer(replies *session.Replies, c *session.Call, r *rrdb.Reply, env *rrdb.Env, decree proto.Decree) {
+	if result := r.Prepared(); result != nil {
+		replies.Pass(c, result)
+		return
+	}
+	buf, mark := replies.Begin(c)
+	replies.End(c, r.Append(buf, env, decree), mark)
 }
 
 // moveTo gives the records to a new mutation.

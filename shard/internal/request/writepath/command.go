@@ -21,7 +21,7 @@ import (
 
 const (
 	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
-	commandBudget = 4000
+	commandBudget = 2000
 	// mostRecords limits the records that a write command may visit, because later writes wait.
 	mostRecords = keystore.MaxRecords
 	// mostTracked is the number of records above which a command's writes are not indexed in the
@@ -60,7 +60,7 @@ func (w *Writer) evaluateCommand(q *Queued, gets *engine.GetBatch, at int) (err 
 		work.LeaveLoop()
 	}
 	if err, done = w.endOnLoop(q, work); done {
-		w.addCommand(q, work, &req, nil)
+		w.addCommand(q, work, &req, nil, nil)
 	}
 	return err, done
 }
@@ -87,12 +87,12 @@ func (w *Writer) endOnLoop(q *Queued, work *redis.Work) (err error, done bool) {
 	return work.Err, work.Err == nil
 }
 
-// addCommand appends the results of an evaluation to the mutation of this turn. e has its records
-// if a lane has encoded them.
-func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest, e *encoded) {
+// addCommand appends the results of an evaluation to the mutation of this turn. e and result are
+// its records and its reply, if a lane has encoded them.
+func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest, e *encoded, result []byte) {
 	if size := work.Size(); size > w.Shard.MaxMutation && !w.Replica.Fits(size) {
 		work.Refuse(redis.TooLarge)
-		e = nil
+		e, result = nil, nil
 	}
 	if !w.Shard.Replies.Reserve(&q.Call, len(work.Out.B)) {
 		return // the evaluation has had no effect yet
@@ -102,6 +102,9 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 		w.Replica.Due(at)
 	}
 	answer, events := rrdb.CommandReply(reply(work)), work.TakeEvents()
+	if result != nil {
+		answer.Prepare(result)
+	}
 	access := work.TakeAccess()
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
 	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
@@ -180,6 +183,7 @@ type commandJob struct {
 	plain      bool // a large native write that needs no Redis keys
 	identified bool // its write has an ID
 	encoded    encoded
+	result     []byte // see prepareResult
 }
 
 // evaluateOffLoop starts the job of the head of the queue, once no mutation is in flight.
@@ -233,7 +237,7 @@ func (w *Writer) finishCommand() (stop bool) {
 	}
 	switch {
 	case j.code == proto.CodeRedisWrite:
-		w.addCommand(q, &j.work, &j.request, e)
+		w.addCommand(q, &j.work, &j.request, e, j.result)
 	case j.code == proto.CodeDuplicate:
 		w.addReception(q, &j.work, &j.reception)
 	case j.plain:
@@ -272,7 +276,7 @@ func (j *commandJob) Run(limit time.Duration) bool {
 			j.work.Repeat(&j.work)
 			return false
 		}
-		if j.work.Err == nil && isLarge(j.work.Size()) {
+		if j.prepareResult(); j.work.Err == nil && isLarge(j.work.Size()) {
 			j.encode(j.work.Size()+min(len(j.work.Out.B), receipt.MaxReply), j.work.Flush)
 		}
 	case j.code == proto.CodeDuplicate:
