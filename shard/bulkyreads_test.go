@@ -18,7 +18,7 @@ func TestLargeReadsOfARestrictedTableArePaced(t *testing.T) {
 	const records = 64
 	s := newSolo(t, disk.NewMem(1), "/log")
 	p := s.open(solo1, mem.New(mem.Options{}))
-	for hashKey, size := range map[string]int{"small": 100, "large": 16 << 10} {
+	for hashKey, size := range map[string]int{"small": 100, "large": 15 << 10} {
 		for i := range records {
 			s.turn(func() { s.request(proto.CodePut, solo1, putArgs(hashKey, seqName(i), strings.Repeat("v", size))) })
 			s.finish()

@@ -168,7 +168,7 @@ func BenchmarkTurn(b *testing.B) {
 }
 
 func TestLongTurnCountsForEveryBoundThatItExceeds(t *testing.T) {
-	m := newManual()
+	m := New(time.Now())
 	for _, cpu := range []int64{3 * ms, 5*ms + 1, 30 * ms} {
 		m.countTurn(time.Duration(cpu))
 	}

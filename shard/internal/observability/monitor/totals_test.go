@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -40,6 +41,7 @@ func newFakeServer(t *testing.T) *fakeServer {
 	s.Collector = New(Server{
 		Shared: shared, Disks: dirs, Health: datadir.NewHealth(disk.NewMem(1), 0, dirs, "/", zap.NewNop()), Logger: zap.NewNop(),
 		Memory: membudget.New(membudget.Limits{Total: 2 << 20, Replies: 1 << 20}), Shards: []Shard{loop, loop},
+		Stalls: loopstall.New(loopstall.Config{}, 2),
 	})
 	t.Cleanup(func() { _ = s.Export.Close() })
 	return s

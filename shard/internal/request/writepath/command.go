@@ -21,7 +21,7 @@ import (
 
 const (
 	// commandBudget limits one command on the loop, in the microsecond units of keystore.Stored.
-	commandBudget = 2000
+	commandBudget = 3000
 	// mostRecords limits the records that a write command may visit, because later writes wait.
 	mostRecords = keystore.MaxRecords
 	// mostTracked is the number of records above which a command's writes are not indexed in the
