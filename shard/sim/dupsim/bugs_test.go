@@ -26,9 +26,9 @@ const searchLimit = 120 * time.Second
 // known are seeds that found a bug for which the search is long. Nothing depends on them but how
 // long this test takes.
 var known = map[duplicate.Bug]uint64{
-	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 21, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
+	duplicate.GoOnFromCommitted: 3, duplicate.LogFromCopyEnd: 8, duplicate.ForgetWaiting: 26, duplicate.GiveUp: 8, duplicate.ClockStands: 5,
 	duplicate.NewestOfBefore:  41,
-	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 141,
+	duplicate.IgnoreWatermark: 3, duplicate.ForgetReceipt: 7, duplicate.KeepStream: 198,
 }
 
 // eyes names for each bug the checker that must find it with all others turned off. Otherwise a
