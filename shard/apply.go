@@ -11,8 +11,8 @@ import (
 	"pegasus/netcore/invariant"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/apply"
-	"pegasus/shard/internal/request/writepath"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
 	"pegasus/shard/internal/storage/datadir"
 )
 

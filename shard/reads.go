@@ -37,6 +37,7 @@ func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
 	return lookup.Gets[getCall]{Config: lookup.Config[getCall]{
 		Rows: rows, Clock: sh.node.leases.now, Lane: func(j readlane.Job) { sh.reads.Submit(j) }, Answer: sh.answerGets,
 		Prepare: prepareGet, Flow: flowOfGet, Obsolete: obsoleteGet, Congested: func() bool { return sh.reads.ShortCongested() },
+		Cost:   func(g *getCall) time.Duration { return flowOfGet(g).Estimate },
 		Refuse: func(g *getCall, code proto.ErrCode) { sh.replies.Fail(&g.call, code) },
 	}}
 }

@@ -60,6 +60,8 @@ type Config[T any] struct {
 	// Prepare is called in the lane for a get that has found a large value, so that the loop need
 	// not copy it.
 	Prepare func(call *T, version engine.DataVersion, value []byte)
+	// Cost predicts the loop's time for the reply to a get.
+	Cost func(*T) time.Duration
 	// Refuse answers a get that no lane took.
 	Refuse func(*T, proto.ErrCode)
 	// Flow returns the flow of a get's table. Obsolete is as in readlane.Sheddable.
@@ -74,6 +76,8 @@ type Config[T any] struct {
 // Calls.
 type Batch[T any] struct {
 	engine.GetBatch
+	cost  time.Duration // of a lane's job; see Config.Cost
+	large bool          // each of its gets has at least largeCost
 	Calls []T
 
 	gets   *Gets[T]
@@ -142,14 +146,26 @@ func (b *Batch[T]) reset() {
 
 // Defer hands get i of the batch that is being answered to the lane.
 func (b *Batch[T]) Defer(g *Gets[T], i int) {
-	job := g.jobFor(&b.Calls[i])
+	cost := g.Cost(&b.Calls[i])
+	job := g.jobFor(&b.Calls[i], cost)
+	job.cost += cost
 	job.add(b.from[i], b.Key(i), b.Calls[i])
 	job.stores = append(job.stores, b.from[i].Owner.Readable())
 }
 
-func (g *Gets[T]) jobFor(call *T) *Batch[T] {
+// The loop copies the values of a job in one turn, so those expected to be large get small jobs of
+// their own flow.
+var (
+	largeCost = fairshare.TransferTime(32 << 10)
+	jobCost   = fairshare.TransferTime(largebuf.Above)
+)
+
+func (g *Gets[T]) jobFor(call *T, cost time.Duration) *Batch[T] {
 	for _, job := range g.cold {
-		if !g.Congested() || job.Flow() == g.Flow(call) {
+		switch large := cost >= largeCost; {
+		case large != job.large:
+		case large && job.cost+cost > jobCost && len(g.cold) < maxJobs:
+		case !large && !g.Congested() || job.Flow() == g.Flow(call):
 			return job
 		}
 	}
@@ -158,8 +174,12 @@ func (g *Gets[T]) jobFor(call *T) *Batch[T] {
 	}
 	job := g.free[len(g.free)-1]
 	g.free, g.cold = g.free[:len(g.free)-1], append(g.cold, job)
+	job.cost, job.large = 0, cost >= largeCost
 	return job
 }
+
+// Bulky implements readlane.Bulky.
+func (b *Batch[T]) Bulky() bool { return b.large }
 
 // Stages returns the latency breakdown of a get that arrived at came and is answered now.
 func (b *Batch[T]) Stages(came, now int64) slowlog.Stages {

@@ -5,11 +5,13 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+	"time"
 
 	"pegasus/engine"
 	"pegasus/engine/mem"
 	"pegasus/engine/rowcache"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/readlane"
 )
 
@@ -70,6 +72,7 @@ func newDesk(t testing.TB, cached bool) *desk {
 	d.Config = Config[string]{
 		Rows: d.rows, Clock: func() int64 { d.now++; return d.now },
 		Congested: func() bool { return false },
+		Cost:      func(*string) time.Duration { return 0 },
 		Lane:      func(j readlane.Job) { d.lane = append(d.lane, j) },
 		Answer: func(b *Batch[string]) (bytes int) {
 			for i, name := range b.Calls {
@@ -103,6 +106,25 @@ func (d *desk) work() {
 		j.Run(0)
 		j.Finish()
 		j.Release()
+	}
+}
+
+func TestColdGetsOfLargeValuesGetSmallJobs(t *testing.T) {
+	d := newDesk(t, false)
+	d.Flow = func(*string) *fairshare.Flow { return nil }
+	d.Cost = func(name *string) time.Duration { return map[string]time.Duration{"large": jobCost / 2}[*name] }
+	var b Batch[string]
+	source := &Source{Owner: &replica{Store: mem.New(mem.Options{})}}
+	for i, name := range []string{"large", "small", "large", "large", "small"} {
+		b.add(source, []byte(name), name)
+		b.Defer(&d.Gets, i)
+	}
+	var jobs []string
+	for _, job := range d.cold {
+		jobs = append(jobs, fmt.Sprint(job.Calls, job.Bulky()))
+	}
+	if got, want := fmt.Sprint(jobs), "[[large large] true [small small] false [large] true]"; got != want {
+		t.Errorf("the jobs are %s, want %s", got, want)
 	}
 }
 
