@@ -27,7 +27,7 @@ func (n *Node) newMetaLink() *metalink.Link {
 		BeaconInterval: n.opts.BeaconInterval, AckTimeout: n.opts.AckTimeout, StatusInterval: n.opts.StatusInterval,
 		MaxFrame: n.opts.Limits.MaxFrame, Dial: n.opts.dialer(), Logger: n.shards[0].logger.Named("metalink"),
 		Integrity: integrityLink{n}, Links: func() *proto.LinkReport { return n.leases.LinkReport() },
-		Redis: n.redisOffer, Disk: n.diskSpeed, DiskVerdict: n.logSpeed.Told,
+		Redis: n.redisOffer, Disk: n.diskSpeed, DiskVerdict: n.logSpeed.TakeVerdict,
 	}, &metaServer{n}, n.shards[0].loop, n.dialer)
 }
 

@@ -92,7 +92,7 @@ type Store struct {
 	iters     atomic.Int64
 	compacted atomic.Int64                  // unix milliseconds
 	tuning    atomic.Pointer[engine.Tuning] // replaced under retuning
-	retuning  sync.Mutex                    // held while RocksDB is told, and during TryApply
+	retuning  sync.Mutex                    // held while the options change, and during TryApply
 	suspended atomic.Bool                   // see SuspendCompactions
 	rules     atomic.Pointer[engine.Rules]
 	table     engine.TableOptions // the owner's

@@ -295,7 +295,7 @@ func (l *metaLink) receive(kind proto.PeerKind, body []byte) {
 		}
 		l.lastAck, l.roundTrip = l.n.clock(), l.n.clock()-ack.SentAt
 		l.c.takeTime(&ack)
-		l.n.watchdog.speed.Told(l.n.clock(), ack.Disk)
+		l.n.watchdog.speed.TakeVerdict(l.n.clock(), ack.Disk)
 	case proto.PeerAssign:
 		var a proto.Assignments
 		decode(&a)

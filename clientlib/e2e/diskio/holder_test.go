@@ -98,7 +98,7 @@ func (h *holder) describeHeld() string {
 	return strings.Join(lines, "\n")
 }
 
-// begin starts a stage, in which every class is held anew.
+// begin starts a stage, in which every class is held again.
 func (h *holder) begin(probe func() error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

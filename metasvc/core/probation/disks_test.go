@@ -11,7 +11,7 @@ import (
 // diskRig is a cluster of three servers that repeat the leader's verdicts.
 type diskRig struct {
 	*rig
-	told [3]*proto.DiskVerdict
+	verdicts [3]*proto.DiskVerdict
 }
 
 // sync lets time pass while the servers report these latencies; 0 is no measurement.
@@ -19,10 +19,10 @@ func (r *diskRig) sync(d time.Duration, millis ...int64) {
 	for end := r.now + d; r.now < end; {
 		for i := 0; i < len(millis) && r.now%time.Second == 0; i++ {
 			report := proto.DiskSpeed{UsualMicros: 1000 * millis[i], PeakMicros: 1000 * millis[i]}
-			if r.told[i] != nil {
-				report.Probation = r.told[i].Probation
+			if r.verdicts[i] != nil {
+				report.Probation = r.verdicts[i].Probation
 			}
-			r.told[i] = r.ReportDisk(int64(r.now), id(i+1), report)
+			r.verdicts[i] = r.ReportDisk(int64(r.now), id(i+1), report)
 		}
 		r.run(period, sound)
 	}
@@ -43,20 +43,20 @@ func TestSlowDiskStaysOnProbationUntilItProvesFast(t *testing.T) {
 		r.expect(t, 2)
 	}
 	r.sync(FirstTerm-time.Second, 2, 2, 2)
-	if r.expect(t, 2); !r.told[1].Probe {
+	if r.expect(t, 2); !r.verdicts[1].Probe {
 		t.Error("a server on probation is not asked to probe its disk")
 	}
 	r.sync(6*time.Second, 2, 2, 2)
-	if r.expect(t); r.told != [3]*proto.DiskVerdict{} {
-		t.Errorf("verdicts %+v, want none", r.told)
+	if r.expect(t); r.verdicts != [3]*proto.DiskVerdict{} {
+		t.Errorf("verdicts %+v, want none", r.verdicts)
 	}
 }
 
 func TestIdleServersAreAskedToProbeBeforeAVerdict(t *testing.T) {
 	r := &diskRig{rig: newRig(3)}
 	r.sync(10*time.Second, 0, 300, 0)
-	if r.expect(t); slices.Contains(r.told[:], nil) {
-		t.Errorf("verdicts %+v, want requests for probes", r.told)
+	if r.expect(t); slices.Contains(r.verdicts[:], nil) {
+		t.Errorf("verdicts %+v, want requests for probes", r.verdicts)
 	}
 	r.sync(10*time.Second, 280, 300, 320)
 	r.expect(t)

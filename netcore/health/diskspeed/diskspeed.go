@@ -112,8 +112,8 @@ func (m *Meter) outdated(now int64) bool {
 	return len(m.recent) == 0 || now-m.recent[len(m.recent)-1].at > int64(maxGap)
 }
 
-// Told takes the meta leader's answer to a report. nil is the zero verdict.
-func (m *Meter) Told(now int64, v *proto.DiskVerdict) {
+// TakeVerdict records the meta leader's answer to a report. nil is the zero verdict.
+func (m *Meter) TakeVerdict(now int64, v *proto.DiskVerdict) {
 	if m.probation = 0; v == nil {
 		return
 	}

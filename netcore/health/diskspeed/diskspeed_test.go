@@ -65,11 +65,11 @@ func TestIdleDiskIsProbedOnlyWhileOneIsInQuestion(t *testing.T) {
 	if s.periods(20); s.probes != 1 || s.report() != (proto.DiskSpeed{}) {
 		t.Fatalf("%d probes and the report %+v, want one probe and no measurements", s.probes, s.report())
 	}
-	s.Told(s.now, &proto.DiskVerdict{Probe: true, Probation: 2})
+	s.TakeVerdict(s.now, &proto.DiskVerdict{Probe: true, Probation: 2})
 	if s.periods(usualSamples); s.report().UsualMicros != 2000 || s.report().Probation != 2 {
 		t.Fatalf("report %+v", s.report())
 	}
-	s.Told(s.now, nil)
+	s.TakeVerdict(s.now, nil)
 	if s.periods(60); s.probes > 1+int(askedFor/Period) || s.report().Probation != 0 {
 		t.Errorf("%d probes, report %+v", s.probes, s.report())
 	}

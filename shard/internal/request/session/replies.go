@@ -158,7 +158,7 @@ func (r *Replies) send(c *Call, buf, result []byte, served bool) {
 	} else {
 		before, size := s.Unsent(), len(buf)+len(result)
 		if front := frontOf(s); front != nil {
-			tell(front, buf, int32(c.To.Seq), result)
+			passToFront(front, buf, int32(c.To.Seq), result)
 			r.keepSink(buf)
 		} else {
 			size -= len(s.Out())
@@ -172,8 +172,8 @@ func (r *Replies) send(c *Call, buf, result []byte, served bool) {
 	r.unreserve(d)
 }
 
-// tell passes a reply to a front.
-func tell(front Front, reply []byte, seq int32, result []byte) {
+// passToFront delivers a reply, or its large result if it has one.
+func passToFront(front Front, reply []byte, seq int32, result []byte) {
 	if result != nil {
 		front.Result(seq, result)
 	} else {
@@ -253,7 +253,7 @@ func (r *Replies) Deliver(b *Batch) {
 					s.Attach(about.result)
 				}
 			} else if len(reply) > 0 {
-				tell(front, reply, about.seq, about.result)
+				passToFront(front, reply, about.seq, about.result)
 			}
 			r.arrived(s, size, s.Unsent()-before, about.write)
 			r.answered(s, served, about.parked, about.write)

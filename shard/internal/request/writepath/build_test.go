@@ -69,7 +69,7 @@ func TestLargeWriteIsEncodedAndDigestedInALane(t *testing.T) {
 	}
 }
 
-// A backup or a copy may have been told that no earlier write is left.
+// A backup or a copy may rely on the promise that no earlier write is left.
 func TestLargeWriteKeepsAPromiseMadeWhileItIsEncoded(t *testing.T) {
 	for name, write := range largeWrites {
 		r := newWarmReplica(t)

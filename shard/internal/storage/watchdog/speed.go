@@ -49,11 +49,11 @@ func (s *LogSpeed) Report() *proto.DiskSpeed {
 	return s.meter.Report(s.Clock())
 }
 
-// Told takes the meta leader's answer.
-func (s *LogSpeed) Told(v *proto.DiskVerdict) {
+// TakeVerdict records the meta leader's answer.
+func (s *LogSpeed) TakeVerdict(v *proto.DiskVerdict) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.meter.Told(s.Clock(), v)
+	s.meter.TakeVerdict(s.Clock(), v)
 }
 
 // Run measures until stop is closed.

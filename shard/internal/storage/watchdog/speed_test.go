@@ -46,7 +46,7 @@ func TestProbeSyncsLikeTheLogAndLeavesNoFile(t *testing.T) {
 				s.tick(0)
 			}
 		}
-		s.Told(&proto.DiskVerdict{Probe: true})
+		s.TakeVerdict(&proto.DiskVerdict{Probe: true})
 		periods(5)
 		if r := s.Report(); r.UsualMicros == 0 || (r.UsualMicros == syncTime.Microseconds()) != syncs {
 			t.Errorf("syncs %v: report %+v", syncs, r)
