@@ -25,7 +25,14 @@ type prober struct {
 	failing map[proto.GPID]proto.Ballot // see notAnswering
 }
 
-type probeCounts struct{ answered, failed int64 }
+type probeCounts struct {
+	answered, failed int64
+	absent           time.Duration // of its table, in whole rounds
+}
+
+// keepCounts is how long the counters of a name outlast its table, so that they do not fall if
+// another table takes the name.
+const keepCounts = 5 * time.Minute
 
 // maxProbes is roughly the number of partitions read in a round. Later rounds read the rest.
 const maxProbes = 4096
@@ -73,7 +80,7 @@ func (p *prober) start(every time.Duration) {
 				p.count(names, answered)
 				p.note(suspects, targets, answered)
 			}
-			if !p.s.OnLoop(p.forget) {
+			if !p.s.OnLoop(func() { p.forget(every) }) {
 				return
 			}
 		}
@@ -147,8 +154,8 @@ func (p *prober) count(names []string, answered []probe.Outcome) {
 	}
 }
 
-// forget drops the counters of tables that no longer exist. It runs on the loop.
-func (p *prober) forget() {
+// forget ages the counters of tables that no longer exist by a round. It runs on the loop.
+func (p *prober) forget(round time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	there := map[string]bool{}
@@ -156,8 +163,10 @@ func (p *prober) forget() {
 		name := strings.ToValidUTF8(a.Info.AppName, "?")
 		there[name] = there[name] || a.Info.Status == proto.AppAvailable
 	}
-	for name := range p.tables {
-		if !there[name] {
+	for name, t := range p.tables {
+		if there[name] {
+			t.absent = 0
+		} else if t.absent += round; t.absent > keepCounts {
 			delete(p.tables, name)
 		}
 	}
@@ -168,6 +177,9 @@ func (p *prober) Families(e *export.Families) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for name, t := range p.tables {
+		if t.absent > 0 {
+			continue
+		}
 		e.Counter("pegasus_meta_probes_total", help, float64(t.answered), "table", name, "result", "answered")
 		e.Counter("pegasus_meta_probes_total", help, float64(t.failed), "table", name, "result", "failed")
 	}
