@@ -54,6 +54,7 @@ type policy struct {
 	good      int // windows as SCHED_BATCH in a row
 	retryAt   int64
 	retry     int64
+	line      lag.SchedstatLine
 }
 
 func (p *policy) init() { p.counts, p.enterRate, p.retry = -1, enterRate, firstRetry }
@@ -132,7 +133,7 @@ func (p *policy) judge(now, rate int64) {
 }
 
 // read takes the counts of the kernel.
-func (p *policy) read() (delayed, runs int64, ok bool) { return lag.ReadSchedstat(p.counts) }
+func (p *policy) read() (delayed, runs int64, ok bool) { return p.line.Fetch(p.counts) }
 
 // set changes the policy of the thread; its nice value stays. sched_setattr does not do: told to keep what else there is, it keeps the
 // policy as well.

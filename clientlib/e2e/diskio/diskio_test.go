@@ -72,7 +72,7 @@ func TestReadsCompleteWhileFileOperationsAreHeld(t *testing.T) {
 	w := start(t)
 	defer w.end()
 	for _, stage := range stages {
-		t.Log(stage.name, time.Now().Format("04:05.0"), w.total)
+		t.Log("stage:", stage.name)
 		w.begin(w.probe)
 		stage.run(w)
 		w.await(stage.want...)
@@ -87,6 +87,7 @@ func start(t *testing.T) *world {
 	w := &world{t: t, holder: newHolder(t)}
 	o := onebox.Options{
 		Metas: 1, Redis: true, SmallLog: true,
+		MetaExtra:    "[cluster]\nprobation = \"no\"\n", // held operations look like a slow disk
 		Tables:       []onebox.Table{{Name: "quiet", Partitions: 4, Replicas: 3}, {Name: "busy", Partitions: 1, Replicas: 3}},
 		ReplicaExtra: "[store]\nblock_cache = \"8MiB\"\nrow_cache = \"8MiB\"\nwrite_buffer = \"1MiB\"\nwrite_buffer_total = \"64MiB\"\n",
 	}

@@ -20,7 +20,7 @@ const holdsPerClass = 2
 var (
 	numbers   = regexp.MustCompile(`[0-9][0-9a-f]*`)
 	serverDir = regexp.MustCompile(`/replica\d/`)
-	exempt    = regexp.MustCompile(`^/(proc|sys|dev)/|/clock-shift$`) // not on a disk, or only in tests
+	exempt    = regexp.MustCompile(`^/(proc|sys|dev)/|/clock-shift$|\.hold$`) // not on a disk, or only in tests
 	logCommit = regexp.MustCompile(`^(write|sync) .*\.log$`)
 )
 

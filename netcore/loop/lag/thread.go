@@ -13,6 +13,7 @@ type usage struct{ cpu, runQueue int64 }
 type thread struct {
 	id        atomic.Int32
 	schedstat int // descriptor; -1 if the kernel does not count
+	line      SchedstatLine
 }
 
 func (t *thread) open() {
@@ -37,14 +38,16 @@ func (t *thread) usage() usage {
 }
 
 func (t *thread) runQueue() int64 {
-	delayed, _, _ := ReadSchedstat(t.schedstat)
+	delayed, _, _ := t.line.Fetch(t.schedstat)
 	return delayed
 }
 
-// ReadSchedstat reads from a thread's open schedstat file how many nanoseconds the thread was ready
+// SchedstatLine is a buffer for a schedstat file.
+type SchedstatLine [96]byte
+
+// Fetch reads from a thread's open schedstat file how many nanoseconds the thread was ready
 // to run without a processor, and how often it has run.
-func ReadSchedstat(fd int) (delayed, runs int64, ok bool) {
-	var line [96]byte
+func (line *SchedstatLine) Fetch(fd int) (delayed, runs int64, ok bool) {
 	n, err := unix.Pread(fd, line[:], 0)
 	if err != nil {
 		return 0, 0, false
