@@ -90,7 +90,7 @@ var arrows = map[string][]string{
 	"shard/internal/observability/slowlog":   {"netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
 	"shard/internal/observability/loopstall": {"netcore/clustertime", "netcore/health/problem", "netcore/loop/lag", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
-	"shard/internal/request/session": {"netcore/largebuf", 
+	"shard/internal/request/session": {"netcore/largebuf",
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
 	"shard/internal/request/auth":          {"engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
@@ -126,7 +126,7 @@ var arrows = map[string][]string{
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/network/routes": {"clientlib/route", "netcore/proto"},
-	"shard/redisserver": {"netcore/largebuf", 
+	"shard/redisserver": {"netcore/largebuf",
 		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes", "shard/internal/redis/blocking", "shard/internal/redis/pubsub", "engine/geoindex",
 		"shard/internal/redis/inspect", "shard/internal/observability/loopstall", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},
