@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
+	"pegasus/conf/testcluster"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/testenv"
 )
@@ -32,6 +33,7 @@ func (w *world) delaySyncs(server string) (end func()) {
 func TestSlowDiskGetsProbation(t *testing.T) {
 	long(t)
 	testenv.Program(t, "strace")
+	testcluster.ShortLeases(t) // a new meta leader readmits no server for twice the grace period
 	const slow = "replica1"
 	w := open(t, onebox.Options{Metas: 3, Sync: "group"})
 	w.PlanFailovers(slow)
