@@ -63,8 +63,8 @@ func (r *replicaReceipts) date() {
 }
 
 // snapshot passes the table to then, for a copy of the store or for its next opening; a large table
-// takes several turns. It passes nil if the cluster version is too low, or if the horizon would come
-// from an unconfirmed clock.
+// takes several turns. It passes nil if the cluster version is too low, or if the horizon would
+// come from an unconfirmed clock.
 func (r *replicaReceipts) snapshot(then func(*receiptstore.Snapshot)) {
 	r.snapshotWith(r.p.shard.call, then)
 }

@@ -130,7 +130,8 @@ type Durable struct {
 }
 
 // Append copies r, payload included, into the next write. No I/O; nothing is allocated once the buffers have grown.
-// A payload above 2 MiB or Options.MaxRecord is not copied, and must not change until it is written.
+// A payload above 2 MiB or Options.MaxRecord is not copied, and must not change until it is
+// written.
 //
 // Decrees of a partition rise by one. A record whose decree was appended before replaces it and everything after it; it must
 // have a higher ballot. The first record of a partition may have any decree.

@@ -36,8 +36,8 @@ func (b *Budget) Stats() Stats { return b.stats }
 // maxSwept bounds the time of a sweep: all clients of a snapshot reach the age limit together.
 const maxSwept = 4096
 
-// Sweep advances the budget's monotonic clock, in nanoseconds, and drops up to maxSwept clients that
-// have reached the age limit. Once a second is often enough.
+// Sweep advances the budget's monotonic clock, in nanoseconds, and drops up to maxSwept clients
+// that have reached the age limit. Once a second is often enough.
 func (b *Budget) Sweep(now int64) {
 	if b.now == 0 { // the clients that were restored before the first call have no age yet
 		for c := b.oldest; c != nil; c = c.next {

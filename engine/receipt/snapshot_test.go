@@ -100,7 +100,8 @@ func threadTime() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// BenchmarkSteps reports the CPU time of the longest step for a table that fills the default budget.
+// BenchmarkSteps reports the CPU time of the longest step for a table that fills the default
+// budget.
 func BenchmarkSteps(b *testing.B) {
 	for name, shape := range map[string][2]uint64{"many clients": {110_000, 1}, "few clients": {100, 3000}} {
 		b.Run(name, func(b *testing.B) {

@@ -56,7 +56,8 @@ type Table struct {
 }
 
 // purges counts the calls that drop receipts of all clients. A client catches up with them when it
-// is next used, so that they take constant time. It reaches its age limit long before a count wraps.
+// is next used, so that they take constant time. It reaches its age limit long before a count
+// wraps.
 type purges struct {
 	withdrawn       uint32
 	resigned, reset uint16

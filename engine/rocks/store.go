@@ -41,8 +41,9 @@
 //
 // RocksDB delays or stops writers while flushes or compactions lag, by putting their threads to
 // sleep. Here no write sleeps: it is refused, and TryApply says so; whoever may wait does so
-// outside of RocksDB. The same holds while the options change. Nor does a call of an event loop wait
-// for the text log (shim_log.cc), or for file operations under RocksDB's mutex (prefetch_listing).
+// outside of RocksDB. The same holds while the options change. Nor does a call of an event loop
+// wait for the text log (shim_log.cc), or for file operations under RocksDB's mutex
+// (prefetch_listing).
 package rocks
 
 // #include "shim.h"

@@ -135,8 +135,8 @@ func causeOf(slowestGet, slowestEcho time.Duration, delays []delay) string {
 
 const unexplained = "unexplained"
 
-// judgeStalls compares the gets with the echo server, and counts the intervals by the cause of their
-// slowest get.
+// judgeStalls compares the gets with the echo server, and counts the intervals by the cause of
+// their slowest get.
 func judgeStalls(points []soakPoint) []finding {
 	var gets, echoes, ratios []float64
 	causes := map[string]int{}

@@ -195,7 +195,8 @@ type slowEntry struct {
 	WaitedFor string `json:"waited_for,omitempty"`
 }
 
-// newestPage answers with the newest entries of a list, or with 204 if the caller has seen them all.
+// newestPage answers with the newest entries of a list, or with 204 if the caller has seen them
+// all.
 func newestPage(count, seen string, want int, newest func(want int) (page any, total uint64)) httpfront.Response {
 	if count != "" {
 		v, err := strconv.Atoi(count)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Throttling returns a function that reads for how long CPU quotas have stopped this process, summed
-// over the processors.
+// Throttling returns a function that reads for how long CPU quotas have stopped this process,
+// summed over the processors.
 func Throttling() func() time.Duration { return throttling("/") }
 
 func throttling(root string) func() time.Duration {

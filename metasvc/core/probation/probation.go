@@ -4,11 +4,12 @@
 //
 // A server is at fault if most of its peers report their links to it, or if its disk is slow by the
 // rule of package diskspeed. A link is at fault if both of its ends report it and neither is at
-// fault. Only a minority of the servers can be on probation, because a fault that most servers share
-// cannot be avoided.
+// fault. Only a minority of the servers can be on probation, because a fault that most servers
+// share cannot be avoided.
 //
 // The state belongs to the leader. Its successor has the servers' reports within a heartbeat, but
-// does not know of earlier relapses. A probation for a disk continues, because the server reports it.
+// does not know of earlier relapses. A probation for a disk continues, because the server reports
+// it.
 package probation
 
 import (

@@ -6,8 +6,8 @@
 //
 // Rejected: writes by the loop while it sees no reads. They save two wake-ups per write and member,
 // but a read, a ping or a beacon can arrive at any loop at any time, and would wait for the disk.
-// Also rejected: the lane's thread running the loop's next turn (18 % more CPU time with 16 callers,
-// 12 % with 64), and io_uring; see package lane.
+// Also rejected: the lane's thread running the loop's next turn (18 % more CPU time with 16
+// callers, 12 % with 64), and io_uring; see package lane.
 package logwriter
 
 import (
