@@ -53,6 +53,8 @@ type Reads struct {
 	Config
 	// Hurry is set during shutdown, and lifts the time limits.
 	Hurry bool
+	// Inline runs every job to its end on the loop, for tests that count instructions.
+	Inline bool
 
 	short, long, heavy, restricted    workers
 	shortQueue, longQueue, heavyQueue queue
@@ -386,7 +388,10 @@ func (r *Reads) startLong() {
 // run hands a job to a lane that has a free worker.
 func (r *Read) run(w *workers, now int64) {
 	r.lane = w
-	if err := w.Submit(r.slice); err != nil {
+	if r.reads.Inline {
+		r.limit = time.Hour
+		r.slice()
+	} else if err := w.Submit(r.slice); err != nil {
 		r.queue.leaveIfIdle(r.from)
 		r.refuse(proto.ErrBusy)
 		return
