@@ -57,7 +57,7 @@ ANY_TIER    := quick $(filter-out full race,$(OTHER_TIERS))
 .DEFAULT_GOAL := help
 .PHONY: help deps build release package cross-build clean onebox onebox-stop onebox-status check docs test-unit test test-deps s3-server planted interop \
 	test-system test-all test-gate console-deps test-programs race-programs fuzz sanitize checksums image \
-	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-micro sim-scale $(SCENARIOS:%=bench-%)
+	console-test test-race stress sim planted-fresh mutate faults faults-large faults-busy upgrade-test package-test arm64-test apache-test bench perf perf-counts perf-micro sim-scale $(SCENARIOS:%=bench-%)
 
 ##@ Building
 
@@ -253,7 +253,10 @@ $(SCENARIOS:%=bench-%): bench-%:
 	$(if $(filter $*,clients cold official peers),sh perf/official/build.sh $(bench_bin)/pegasus-official $(if $(filter peers,$*),$(APACHE)))
 	$(bench_bin)/pegasus-bench --scenario $* $(PROGRAMS:%=--bin %) $(if $(bench_release),--rocksdb $(ROCKSDB)) $(flags_$*) $(BENCH)
 
-perf: deps ## the regression gate: fails when the working tree is slower than BASE (default HEAD)
+perf-counts: deps ## the regression gate: fails when an operation takes over 1 % more instructions, calls or bytes than in BASE (default HEAD)
+	sh .ci/perf counts $(BASE) '$(value PERF)'
+
+perf: deps ## the timed regression gate, for releases: fails when the working tree is slower than BASE (default HEAD)
 	sh .ci/perf gate $(BASE) $(PERF)
 
 perf-micro: deps ## micro benchmarks of the working tree beside those of BASE, by benchstat

@@ -259,6 +259,7 @@ var arrows = map[string][]string{
 	"conf/testcluster/netlab": {"conf/testcluster", "conf/onebox", "netcore/testenv"},
 
 	"perf":          {"perf/...", "clientlib/...", "netcore/proto", "netcore/invariant", "netcore/resp", "netcore/testenv/heldport"},
+	"perf/counts":   {},
 	"perf/scenario": {"perf/...", "netcore/loop/lag", "netcore/resp", "clientlib/...", "netcore/proto", "netcore/invariant", "conf/..."},
 }
 

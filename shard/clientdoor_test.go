@@ -120,6 +120,9 @@ func (d *clientDoor) answer(req *proto.Request) *proto.QueryCfgResponse {
 			continue
 		}
 		*resp = proto.QueryCfgResponse{AppID: app.AppID, PartitionCount: app.PartitionCount, IsStateful: true}
+		if app.RedisLayout() == proto.LayoutSingle {
+			resp.RedisSingle, resp.Shards = true, []proto.ServerShards{} // the flag is encoded only with Shards
+		}
 		for i := range app.PartitionCount {
 			g, at := proto.GPID{App: app.AppID, Part: i}, m.hello.Address
 			if m.group != nil {

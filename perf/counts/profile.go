@@ -1,0 +1,216 @@
+// Package counts is the regression gate that does not depend on the speed of the host. It reads the
+// callgrind profiles of TestCountedLoads in package shard, and compares the counts per operation of
+// two builds. It starts no program: .ci/perf does.
+package counts
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Kind is a counted quantity.
+type Kind int
+
+// The kinds, in the order of the report.
+const (
+	Instructions Kind = iota
+	SystemCalls
+	ClockReads
+	CgoCalls
+	Allocations
+	CAllocations
+	RecordsRead
+	RecordsWritten
+	LogBytes
+	kinds
+)
+
+func (k Kind) String() string {
+	return [kinds]string{
+		"instructions", "system calls", "clock reads", "cgo calls", "allocations", "C allocations",
+		"records read", "records written", "log bytes",
+	}[k]
+}
+
+// Load has the counts per operation of one load.
+type Load struct {
+	Name   string
+	Counts [kinds]float64
+}
+
+// countedCalls are the functions whose calls are counted.
+var countedCalls = map[string]Kind{
+	"runtime.cgocall":          CgoCalls,
+	"runtime.mallocgc":         Allocations,
+	"malloc":                   CAllocations,
+	"rocksdb::DBImpl::GetImpl": RecordsRead,
+	"rocksdb::MemTable::Add":   RecordsWritten,
+}
+
+var (
+	// The Go scheduler preempts the thread every 10 ms, so its work depends on the host.
+	schedulerFile     = regexp.MustCompile(`runtime/(proc|lock_\w+|os_linux|preempt|stack|time|mgc\w*)\.go$`)
+	schedulerFunction = regexp.MustCompile(`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo)`)
+	// These functions enter the kernel only under Valgrind, which hides the vDSO.
+	clockFunction = regexp.MustCompile(`^(runtime\.nanotime|time\.now)|clock_gettime|gettimeofday`)
+	vdsoFunction  = regexp.MustCompile(`sched_getcpu`)
+)
+
+// function has the costs of a function's instructions, by address.
+type function struct {
+	file string
+	// entry is the lowest target of a call, because callgrind takes some returns for calls.
+	entry uint64
+	costs map[uint64]cost
+}
+
+// cost belongs to one instruction. Callgrind counts calls and system calls even while collection is
+// off, so both are derived from executions.
+type cost struct{ executions, systemCalls uint64 }
+
+type profile struct {
+	label     string
+	functions map[string]*function
+}
+
+func (p *profile) function(name string) *function {
+	name, _, _ = strings.Cut(name, "'") // the depth of a recursion
+	f := p.functions[name]
+	if f == nil {
+		f = &function{entry: math.MaxUint64, costs: map[uint64]cost{}}
+		p.functions[name] = f
+	}
+	return f
+}
+
+// parseProfile reads the output of callgrind with the options of .ci/perf.
+func parseProfile(r io.Reader) (*profile, error) {
+	p := &profile{functions: map[string]*function{}}
+	var file string
+	var current, callee *function
+	var inclusive, complete bool
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		line := lines.Text()
+		switch key, value, _ := strings.Cut(line, "="); {
+		case strings.HasPrefix(line, "desc: Trigger: Client Request: "):
+			p.label = strings.TrimPrefix(line, "desc: Trigger: Client Request: ")
+		case strings.HasPrefix(line, "events:") && !strings.HasPrefix(line, "events: Ir sysCount"):
+			return nil, fmt.Errorf("unexpected %q", line)
+		case strings.HasPrefix(line, "totals:"):
+			complete = true
+		case key == "fl":
+			file = value
+		case key == "fn":
+			current = p.function(value)
+			current.file = file
+		case key == "cfn":
+			callee = p.function(value)
+		case key == "calls" && callee != nil:
+			var calls, target uint64
+			if _, err := fmt.Sscan(value, &calls, &target); err != nil {
+				return nil, fmt.Errorf("%q: %w", line, err)
+			}
+			callee.entry, inclusive = min(callee.entry, target), true
+		case !strings.HasPrefix(line, "0x") || current == nil:
+		case inclusive: // the cost of a call, which the callee has too
+			inclusive = false
+		default:
+			if err := current.add(line); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if lines.Err() == nil && !complete {
+		return nil, errors.New("the profile is incomplete")
+	}
+	return p, lines.Err()
+}
+
+// add takes a line of address, source line and events. Trailing zeros are omitted.
+func (f *function) add(line string) error {
+	fields := append(strings.Fields(line), "0", "0", "0")
+	address, err0 := strconv.ParseUint(fields[0], 0, 64)
+	executions, err1 := strconv.ParseUint(fields[2], 10, 64)
+	systemCalls, err2 := strconv.ParseUint(fields[3], 10, 64)
+	c := f.costs[address]
+	f.costs[address] = cost{c.executions + executions, c.systemCalls + systemCalls}
+	return errors.Join(err0, err1, err2)
+}
+
+func (p *profile) load() (Load, error) {
+	var l Load
+	var operations float64
+	_, err := fmt.Sscanf(p.label, "%s operations=%g log-bytes=%g", &l.Name, &operations, &l.Counts[LogBytes])
+	if err != nil || operations <= 0 {
+		return l, fmt.Errorf("invalid label %q", p.label)
+	}
+	for name, f := range p.functions {
+		if schedulerFile.MatchString(f.file) || schedulerFunction.MatchString(name) {
+			continue
+		}
+		var executions, systemCalls float64
+		for _, c := range f.costs {
+			executions += float64(c.executions)
+			systemCalls += float64(min(c.executions, c.systemCalls))
+		}
+		l.Counts[Instructions] += executions
+		switch {
+		case strings.HasPrefix(name, "time.now"): // it reads two clocks
+			l.Counts[ClockReads] += systemCalls / 2
+		case clockFunction.MatchString(name):
+			l.Counts[ClockReads] += systemCalls
+		case !vdsoFunction.MatchString(name):
+			l.Counts[SystemCalls] += systemCalls
+		}
+		bare, _, _ := strings.Cut(name, "(")
+		if kind, ok := countedCalls[bare]; ok {
+			l.Counts[kind] += float64(f.costs[f.entry].executions)
+		}
+	}
+	if l.Counts[Instructions] == 0 {
+		return l, fmt.Errorf("%s has no instructions", l.Name)
+	}
+	for k := range l.Counts {
+		l.Counts[k] /= operations
+	}
+	return l, nil
+}
+
+// ReadFolder returns the loads of the files profile.1, profile.2 and so on.
+func ReadFolder(dir string) ([]Load, error) {
+	var loads []Load
+	for i := 1; ; i++ {
+		path := filepath.Join(dir, "profile."+strconv.Itoa(i))
+		load, err := readFile(path)
+		if errors.Is(err, os.ErrNotExist) {
+			return loads, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		loads = append(loads, load)
+	}
+}
+
+func readFile(path string) (Load, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Load{}, err
+	}
+	defer f.Close()
+	p, err := parseProfile(f)
+	if err != nil {
+		return Load{}, err
+	}
+	return p.load()
+}
