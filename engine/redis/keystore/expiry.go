@@ -224,9 +224,18 @@ func isOwnExpiry(expire, ofKey uint32) bool {
 	return expire != ofKey && expire != 0 && expire != forever
 }
 
+// renewable limits the plain keys that are rewritten when their expiry changes again. Applications
+// renew an expiry with every request, so a larger key gets an extended head instead.
+var renewable = quota{records: 8, bytes: 2 << 10}
+
 // rewritable returns the records of a plain key if it can stay plain with a new expiry.
 func (k *Key) rewritable(e Expiry) (all []record, ok bool) {
-	if all, ok = k.fewRecords(true); !ok || k.kind != KindHash || e.At == 0 {
+	if k.expire == 0 {
+		all, ok = k.fewRecords(true)
+	} else {
+		all, ok = k.renewableRecords()
+	}
+	if !ok || k.kind != KindHash || e.At == 0 {
 		return all, ok
 	}
 	for _, r := range all {
@@ -235,6 +244,15 @@ func (k *Key) rewritable(e Expiry) (all []record, ok bool) {
 		}
 	}
 	return all, true
+}
+
+func (k *Key) renewableRecords() (all []record, ok bool) {
+	all, next := k.w.collect(k.contents(), nil, true, renewable)
+	size := 0
+	for _, r := range all {
+		size += len(r.raw) + len(r.User)
+	}
+	return all, next == nil && size <= renewable.bytes
 }
 
 // Uncertain reports whether a stored string is in its last second, in which only a Redis command
