@@ -69,9 +69,10 @@ var arrows = map[string][]string{
 	// its own.
 	"engine/receipt":                         {"engine", "netcore/proto"},
 	"engine/watch":                           {"netcore/proto"},
-	"engine/rrdb":                            {"engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"engine/keycache":                        {"engine"},
+	"engine/rrdb":                            {"engine/keycache", "engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"netcore/resp":                           {},
-	"engine/redis/keystore":                  {"engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
+	"engine/redis/keystore":                  {"engine/keycache", "engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis":                           {"netcore/largebuf", "engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis/script":                    {"netcore/resp"},
 	"engine/redis/rdb":                       {"engine/redis/keystore"},
@@ -167,7 +168,7 @@ var arrows = map[string][]string{
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/backup", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/redissim": {
 		"shard/sim", "shard/redisserver", "shard/internal/redis/blocking", "shard/internal/redis/inspect", "shard/internal/network/relay", "shard/internal/network/routes",
-		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch",
+		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch", "engine/keycache",
 		"netcore/...",
 	},
 	"shard/sim/dupsim": {

@@ -37,11 +37,14 @@ func (b *BatchBuilder) Reset() { b.buf, b.redis = b.buf[:0], false }
 func (b *BatchBuilder) HasRedisKeys() bool { return b.redis }
 
 // Count is the number of records.
-func (b *BatchBuilder) Count() uint32 {
-	if len(b.buf) == 0 {
+func (b *BatchBuilder) Count() uint32 { return BatchCount(b.buf) }
+
+// BatchCount returns the number of records in a batch.
+func BatchCount(batch []byte) uint32 {
+	if len(batch) < BatchHeaderLen {
 		return 0
 	}
-	return binary.LittleEndian.Uint32(b.buf) &^ receiptsFlag
+	return binary.LittleEndian.Uint32(batch) &^ receiptsFlag
 }
 
 // Len is the number of bytes built so far, the count included; 0 for an empty builder.

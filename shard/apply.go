@@ -207,12 +207,13 @@ func (p *partition) failPending() {
 	p.scanners.CloseAll()
 }
 
-// Changed updates the cached rows that batches have changed.
+// Changed updates the caches of the records that batches have changed.
 func (p *partition) Changed(batches [][]byte, applied bool) {
 	if p.committed.Ingests() {
 		p.cacheRows() // none, until the files are in
 	}
 	p.records.Changed(p.shard.gets.Rows, batches, applied)
+	p.env.KeyCache.Changed(batches, applied)
 }
 
 // Answer replies to the operations of the oldest mutation in flight, which is m.

@@ -11,6 +11,7 @@ import (
 	"pegasus/consensus"
 	"pegasus/consensus/driver"
 	"pegasus/consensus/mutlog"
+	"pegasus/engine/keycache"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
@@ -159,7 +160,7 @@ func (p *partition) roleChanged() {
 		if was != consensus.Primary {
 			p.committed.Inherit(p.replica.Prepared())
 			p.receipts.lead()
-			p.env.Watches = p.writes.NewWatches(rand.Uint64())
+			p.env.Watches, p.env.KeyCache = p.writes.NewWatches(rand.Uint64()), keycache.New()
 			latest := p.shard.loop.WallMicros() + maxAhead.Microseconds()
 			if p.env.Tombstones && p.replica.Timestamp() <= p.assigned.recorded.Timestamp && p.replica.Committed() > 0 {
 				// No log tells how late the writes of other clusters are that the store has.
@@ -169,7 +170,7 @@ func (p *partition) roleChanged() {
 		}
 	} else if was == consensus.Primary {
 		p.reigns++
-		p.env.Watches = nil
+		p.env.Watches, p.env.KeyCache = nil, keycache.Cache{}
 		p.archived.Resign()
 		p.shared.Resign()
 		p.writes.Receipts.Resign()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/keycache"
 	"pegasus/engine/mem"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
@@ -34,6 +35,7 @@ func newBench(t testing.TB) *bench {
 	b.env = rrdb.Env{NowEpoch: testNow, TimestampUS: 1e15, PartitionVersion: -1, DataVersion: b.store.DataVersion(), Version: clusterversion.Latest}
 	b.env.ScriptTime = time.Minute
 	b.env.Watches = new(watch.Table).NewSet(1, func(watch.Key) bool { return false })
+	b.env.KeyCache = keycache.New()
 	t.Cleanup(func() { b.store.Close() })
 	return b
 }
@@ -88,6 +90,7 @@ func (b *bench) apply(batch *engine.BatchBuilder) {
 	if err := b.store.Apply(b.decree, batch.Bytes()); err != nil {
 		b.t.Fatal(err)
 	}
+	b.env.KeyCache.Changed([][]byte{batch.Bytes()}, true)
 }
 
 func (b *bench) do(line string) string {

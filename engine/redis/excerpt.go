@@ -79,6 +79,10 @@ func asClientSent(words []string) []string {
 		return words[1:]
 	case words[0] == Wipe:
 		return []string{"flushdb"}
+	case words[0] == keystore.KeyCount:
+		return []string{"dbsize"}
+	case words[0] == keystore.KeyEstimate:
+		return []string{"info", "keyspace"}
 	case words[0] != keystore.KeyScan && words[0] != KeyScanAt && words[0] != KeyScanResume:
 		return words
 	case len(words) > 3 && words[3] != "":

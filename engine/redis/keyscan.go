@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"strconv"
+	"strings"
 
 	"pegasus/engine/redis/keystore"
 )
@@ -48,24 +49,51 @@ func keyscan(c *call) {
 		return
 	}
 	count, _ := strconv.Atoi(string(c.words[2]))
-	pattern, want := c.words[3], c.words[4]
-	all := len(pattern) == 0
-	if string(pattern) == emptyPattern {
-		pattern = nil
+	f := keyFilter{pattern: c.words[3], kind: string(c.words[4])}
+	switch string(f.pattern) {
+	case "":
+		f.pattern = anyName
+	case emptyPattern:
+		f.pattern = nil
 	}
-	found, next := c.ScanKeys(c.words[1], count, func(name []byte) bool {
-		if !all && !c.match(pattern, name) {
-			return false
-		}
-		kind := c.KindOf(name)
-		return kind != keystore.KindNone && (len(want) == 0 || string(want) == kind.String())
+	next := c.ScanKeys(c.words[1], count, literalPrefix(f.pattern), func(k *keystore.Candidate) bool {
+		f.take(c.Work, k)
+		return true
 	})
-	c.Out.Array(1 + len(found))
+	next = c.SharedPosition(next)
+	c.Out.Array(1 + len(f.found))
 	keyCursors.Put(next)
 	c.Out.Bulk(next)
-	for _, name := range found {
+	for _, name := range f.found {
 		c.Out.Bulk(name)
 	}
+}
+
+var anyName = []byte("*")
+
+// keyFilter collects the keys that match a pattern and, unless kind is empty, have that type.
+type keyFilter struct {
+	pattern []byte
+	kind    string
+	found   [][]byte
+}
+
+func (f *keyFilter) take(w *Work, k *keystore.Candidate) {
+	if !w.match(f.pattern, k.Name) {
+		return
+	}
+	if kind := k.Kind(); kind != keystore.KindNone && (f.kind == "" || f.kind == kind.String()) {
+		f.found = append(f.found, bytes.Clone(k.Name))
+	}
+}
+
+// literalPrefix returns the bytes with which every match of a pattern starts.
+func literalPrefix(pattern []byte) (prefix []byte) {
+	for len(pattern) > 0 && !strings.Contains("*?[", string(pattern[:1])) {
+		size, _ := matchOne(pattern, 0)
+		prefix, pattern = append(prefix, pattern[size-1]), pattern[size:]
+	}
+	return prefix
 }
 
 func wipe(c *call) {

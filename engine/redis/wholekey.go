@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 
@@ -44,17 +45,17 @@ func keycheck(c *call) {
 		return
 	}
 	var examined int64
+	var found [][]byte
 	var problems []string
-	found, next := c.ScanKeys(c.words[1], int(max(count, 1)), func(name []byte) bool {
+	next := c.ScanKeys(c.words[1], int(max(count, 1)), nil, func(k *keystore.Candidate) bool {
 		examined++
-		all := c.Check(name)
-		if len(all) > 0 {
-			problems = append(problems, strings.Join(all, "; "))
+		if all := c.Check(k.Name); len(all) > 0 {
+			found, problems = append(found, bytes.Clone(k.Name)), append(problems, strings.Join(all, "; "))
 		}
-		return len(all) > 0
+		return true
 	})
 	c.Out.Array(2 + 2*len(found))
-	c.Out.Bulk(next)
+	c.Out.Bulk(c.SharedPosition(next))
 	c.Out.Int(examined)
 	for i, name := range found {
 		c.Out.Bulk(name)

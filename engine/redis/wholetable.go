@@ -1,14 +1,16 @@
 package redis
 
 import (
+	"math"
 	"strconv"
 	"time"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/redis/script"
 )
 
 // The commands about a whole table, as a transaction or script runs them in the single layout.
-// Unlike KeyScan and Wipe they see the request's own writes and those in flight.
+// They see the request's own writes and those in flight.
 
 const (
 	// maxListPattern bounds the time to match one name, during which a request cannot be stopped.
@@ -18,28 +20,31 @@ const (
 )
 
 func matchKeys(c *call) {
-	if found, ok := c.matching(c.words[1], ""); ok {
-		c.replyNames(found)
+	f := keyFilter{pattern: c.words[1]}
+	if _, ok := c.matching(&f, nil, math.MaxInt); ok {
+		c.replyNames(f.found)
 	}
 }
 
-// scanAll is SCAN. It returns all keys for any cursor, since a scan may repeat keys.
+// scanAll is SCAN. It starts over at an unknown cursor, since a scan may repeat keys.
 func scanAll(c *call) {
-	if _, err := strconv.ParseUint(string(c.words[1]), 10, 64); err != nil {
+	cursor, err := strconv.ParseUint(string(c.words[1]), 10, 64)
+	if err != nil {
 		c.fail("ERR invalid cursor")
 		return
 	}
-	pattern, want := []byte("*"), ""
+	f, count := keyFilter{pattern: anyName}, 10
 	for options := c.words[2:]; len(options) > 0; options = options[2:] {
 		switch {
 		case len(options) > 1 && isWord(options[0], "match"):
-			pattern = options[1]
+			f.pattern = options[1]
 		case len(options) > 1 && isWord(options[0], "type"):
-			want = string(ScanType(options[1]))
+			f.kind = string(ScanType(options[1]))
 		case len(options) > 1 && isWord(options[0], "count"):
 			if n, ok := c.intAt(len(c.words) - len(options) + 1); !ok {
 				return
 			} else if n > 0 {
+				count = int(n)
 				continue
 			}
 			fallthrough
@@ -48,20 +53,19 @@ func scanAll(c *call) {
 			return
 		}
 	}
-	if found, ok := c.matching(pattern, want); ok {
+	if next, ok := c.matching(&f, keyCursors.Get(cursor), count); ok {
 		c.Out.Array(2)
-		c.Out.Text("0")
-		c.replyNames(found)
+		c.Out.Text(strconv.FormatUint(keyCursors.Put(next), 10))
+		c.replyNames(f.found)
 	}
 }
 
 func countKeys(c *call) {
 	n := int64(0)
-	c.eachName(func(name []byte) bool {
-		if c.Open(name).Exists() {
+	c.eachName(nil, math.MaxInt, nil, func(k *keystore.Candidate) {
+		if k.Kind() != keystore.KindNone {
 			n++
 		}
-		return true
 	})
 	c.Out.Int(n)
 }
@@ -81,29 +85,21 @@ const flushKeys = "flushkeys"
 func asFlushKeys([][]byte) [][]byte { return [][]byte{[]byte(flushKeys)} }
 
 func deleteAllKeys(c *call) {
-	found, _ := c.matching([]byte("*"), "")
+	all := keyFilter{pattern: anyName}
+	c.matching(&all, nil, math.MaxInt)
 	at := len(c.Out.B)
-	del(&call{Work: c.Work, cmd: c.cmd, words: append(c.words[:1:1], found...)})
+	del(&call{Work: c.Work, cmd: c.cmd, words: append(c.words[:1:1], all.found...)})
 	c.Out.B = c.Out.B[:at]
 	c.Out.Status("OK")
 }
 
-// matching returns the keys that match a pattern and, unless want is empty, have that type. If ok
-// is false, an error was replied.
-func (c *call) matching(pattern []byte, want string) (found [][]byte, ok bool) {
-	if len(pattern) > maxListPattern {
+// matching fills a filter with a step of a scan. If ok is false, an error was replied.
+func (c *call) matching(f *keyFilter, from []byte, count int) (next []byte, ok bool) {
+	if len(f.pattern) > maxListPattern {
 		c.fail("ERR the pattern is longer than 1 KiB")
 		return nil, false
 	}
-	c.eachName(func(name []byte) bool {
-		if c.match(pattern, name) {
-			if k := c.Open(name); k.Exists() && (want == "" || want == k.Kind().String()) {
-				found = append(found, name)
-			}
-		}
-		return true
-	})
-	return found, true
+	return c.eachName(from, count, literalPrefix(f.pattern), func(k *keystore.Candidate) { f.take(c.Work, k) }), true
 }
 
 func (c *call) replyNames(names [][]byte) {
@@ -113,25 +109,32 @@ func (c *call) replyNames(names [][]byte) {
 	}
 }
 
-// eachName visits every name that may be a key under the request's hash key, until visit returns
-// false. Later writes wait meanwhile, so it shares the time limit of scripts.
-func (w *Work) eachName(visit func(name []byte) bool) {
+// namesPerStep is the number of keys that are examined between two looks at the clock, if none has
+// the prefix.
+const namesPerStep = 10_000
+
+// eachName is ScanKeys without a limit of bytes. Later writes wait meanwhile, so it shares the time
+// limit of scripts.
+func (w *Work) eachName(from []byte, count int, prefix []byte, visit func(*keystore.Candidate)) (next []byte) {
 	deadline, inScript := w.scriptDeadline, !w.scriptDeadline.IsZero()
 	if !inScript {
 		start := time.Now()
 		deadline = start.Add(w.scriptTimeLeft())
 		defer func() { w.scriptTime += time.Since(start) }()
 	}
-	w.EachName(func(name []byte) bool {
-		more := visit(name)
-		switch {
-		case !time.Now().After(deadline):
-			return more
-		case inScript:
+	for next = from; ; count -= namesPerStep {
+		next = w.ScanKeys(next, min(count, namesPerStep), prefix, func(k *keystore.Candidate) bool {
+			visit(k)
+			return !time.Now().After(deadline)
+		})
+		switch late := time.Now().After(deadline); {
+		case late && inScript:
 			w.scriptStopped(script.ErrTime)
-		default:
+		case late:
 			w.abort(listingTooSlow)
+		case next != nil && count > namesPerStep:
+			continue
 		}
-		return false
-	})
+		return next
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/keycache"
 	"pegasus/engine/watch"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
@@ -61,6 +62,8 @@ type Env struct {
 	DuplicateVerdict []byte
 	// Watches holds the watched Redis keys; nil unless this replica is the primary.
 	Watches *watch.Set
+	// KeyCache is empty unless this replica is the primary.
+	KeyCache keycache.Cache
 	// Rules are the table's compaction rules; nil: none.
 	Rules *engine.Rules
 }

@@ -149,6 +149,9 @@ const (
 	// ResumedScans gates `SCAN` cursors that notice a merge or a change of the layout. Without it,
 	// restart a `SCAN` after either.
 	ResumedScans = v7
+	// KeyCounts gates the counting of Redis keys by the partitions. Without it, `DBSIZE` transfers
+	// every name, and the count in `INFO` lags above 10,000 keys.
+	KeyCounts = v7
 	// ClientUnblock gates `CLIENT UNBLOCK` in the single layout.
 	ClientUnblock = v7
 	// ClusterLatency gates `LATENCY` for all servers in the single layout. Without it, the command

@@ -9,19 +9,66 @@ import (
 
 	"pegasus/clientlib/route"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 	"pegasus/shard/internal/network/routes"
 )
 
-// Tables keep no key count, and clients send INFO whenever they connect. So each INFO advances a
-// scan of each database by a bounded amount: a small table is counted exactly, and the count of a
-// large one lags. The scan runs with the caller's permissions.
+// dbsize adds up the exact counts of the partitions.
+func dbsize(c *Conn, _ *command) verdict {
+	var total int
+	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
+		begin: func(m *route.Map) []int32 {
+			total = 0
+			return c.db.listed(m)
+		},
+		request: func(from []byte) [][]byte {
+			if c.server.hasVersion(clusterversion.KeyCounts) {
+				return [][]byte{[]byte(keystore.KeyCount), from}
+			}
+			return namesRequest(from, maxScan)
+		},
+		take: func(text []byte) (next, reply []byte) {
+			next, n, ok := cutCount(text)
+			if total += n; !ok {
+				return nil, text
+			}
+			return next, nil
+		},
+		end: func() []byte {
+			var w resp.Writer
+			w.Int(int64(total))
+			return w.B
+		},
+	}))
+	return proceed
+}
+
+// namesRequest returns the command that counts keys before clusterversion.KeyCounts.
+func namesRequest(from []byte, count int) [][]byte {
+	return [][]byte{[]byte(keystore.KeyScan), from, strconv.AppendInt(nil, int64(count), 10), nil, nil}
+}
+
+// cutCount reads a reply that has a cursor, and then a number of keys or their names.
+func cutCount(text []byte) (next []byte, keys int, ok bool) {
+	next, rest, keys, ok := cutPage(text)
+	if ok && keys == 1 && rest[0] == ':' {
+		number, _, _ := resp.Cut(rest)
+		keys = int(number.Int())
+	}
+	return next, keys, ok
+}
+
+// Clients send INFO whenever they connect, so it takes the estimates that the primaries cache, of
+// some partitions of each database in turn. Before clusterversion.KeyCounts it advances a scan by a
+// bounded amount instead. The requests run with the caller's permissions.
 
 const (
 	// countedKeys and countRequests bound the work of one INFO per table.
 	countedKeys   = 10_000
 	countRequests = 64
-	// After counting more than countedFreely keys of a table, a server counts only one key per
+	// After scanning more than countedFreely keys of a table, a server scans only one key per
 	// INFO for countPause.
 	countedFreely = 1000
 	countPause    = time.Second
@@ -40,6 +87,8 @@ type keyCount struct {
 	restEnds int64 // see countPause
 }
 
+const notCounted = -1
+
 // keyCounts holds a server's keyCount of each table. The zero value is ready.
 type keyCounts struct {
 	mu     sync.Mutex
@@ -52,7 +101,7 @@ func (l *keyCounts) load(table string, m *route.Map) keyCount {
 	defer l.mu.Unlock()
 	k := l.tables[table]
 	if k.app != m.App || !slices.Equal(k.serving, m.Serving()) || len(k.counts) != len(m.Entries) {
-		return keyCount{app: m.App, serving: m.Serving(), counts: make([]int, len(m.Entries))}
+		return keyCount{app: m.App, serving: m.Serving(), counts: slices.Repeat([]int{notCounted}, len(m.Entries))}
 	}
 	k.counts = slices.Clone(k.counts)
 	return k
@@ -128,11 +177,17 @@ func countTable(c *Conn, table *routes.Table, done func(keys int)) {
 	}
 	r := &countRun{conn: c, table: table, routing: view.Map, done: done, budget: countedKeys}
 	r.keyCount = c.server.keyCounts.load(table.Name, view.Map)
+	if r.estimates = c.server.hasVersion(clusterversion.KeyCounts); r.estimates {
+		r.from, r.partial = nil, 0
+	}
 	if int64(time.Since(processStart)) < r.restEnds {
 		r.budget = 1
 	}
 	if r.partsLeft = len(r.serving); len(r.from) > 0 {
 		r.partsLeft++ // the beginning of this partition was counted earlier
+	}
+	if layout := keystore.LayoutNamed(view.Map.RedisLayout); layout.Single {
+		r.single, r.part, r.partsLeft = true, view.Map.Partition(proto.KeyHash(layout.HashKey(nil))), 1
 	}
 	c.host.After(countTimeout, r.expire)
 	r.request()
@@ -147,15 +202,16 @@ type countRun struct {
 	done    func(keys int) // nil once called
 	call    *Call          // the request in flight, or nil
 
-	budget, counted     int // keys
+	estimates, single   bool
+	budget, counted     int // scanned keys
 	partsLeft, requests int
-	readable            bool // a request has succeeded, so the caller may see the count
+	answered            []int32 // partitions
+	readable            bool    // a request has succeeded, so the caller may see the count
 }
 
 func (r *countRun) request() {
 	c := r.conn
-	count := strconv.AppendInt(nil, int64(r.budget-r.counted), 10)
-	call := c.partition(0, r.part, false, []byte(keystore.KeyScan), r.from, count, nil, nil)
+	call := c.partition(0, r.part, false, r.command()...)
 	call.table = r.table
 	outdated := false
 	call.aim = func(m *route.Map) (reply []byte) {
@@ -188,17 +244,52 @@ func (r *countRun) request() {
 	c.calls.start(call)
 }
 
+func (r *countRun) command() [][]byte {
+	if !r.estimates {
+		return namesRequest(r.from, r.budget-r.counted)
+	}
+	partitions := len(r.serving)
+	if r.single {
+		partitions = 1
+	}
+	return [][]byte{[]byte(keystore.KeyEstimate), strconv.AppendInt(nil, int64(partitions), 10)}
+}
+
 // take records the reply to a request, and reports whether another request follows.
 func (r *countRun) take(text []byte) (more bool) {
-	next, _, keys, ok := cutPage(text)
+	next, keys, ok := cutCount(text)
 	if !ok {
 		return false
 	}
-	r.readable, r.counted = true, r.counted+keys
-	if r.advance(r.routing, keys, next) {
+	if r.readable = true; r.estimates {
+		r.noteEstimate(keys)
+	} else {
+		r.counted += keys
+	}
+	if r.estimates && len(next) > 0 {
+		r.counts[r.part] = keys // preliminary
+	} else if r.advance(r.routing, keys, next) {
 		r.partsLeft--
 	}
 	return r.partsLeft > 0 && r.counted < r.budget && r.requests < countRequests
+}
+
+// noteEstimate forgets the answers to earlier calls if a partition has changed much since then.
+// This call may not reach all partitions, and the others have probably changed alike.
+func (r *countRun) noteEstimate(keys int) {
+	const fewKeys = 100
+	old := r.counts[r.part]
+	if r.answered = append(r.answered, r.part); old == notCounted {
+		old = r.mean()
+	}
+	if max(keys-old, old-keys) <= max(old/5, fewKeys) {
+		return
+	}
+	for part := range r.counts {
+		if !slices.Contains(r.answered, int32(part)) {
+			r.counts[part] = notCounted
+		}
+	}
 }
 
 func (r *countRun) expire() {
@@ -222,10 +313,26 @@ func (r *countRun) end() {
 		r.restEnds = int64(time.Since(processStart) + countPause)
 	}
 	r.conn.server.keyCounts.store(r.table.Name, r.keyCount)
-	for part, n := range r.counts {
-		if r.conn.server.lists(r.table, r.routing, int32(part)) {
-			total += n
+	mean := r.mean()
+	for _, part := range r.serving {
+		switch {
+		case !r.conn.server.lists(r.table, r.routing, part):
+		case r.counts[part] != notCounted:
+			total += r.counts[part]
+		case r.estimates && !r.single:
+			total += mean
 		}
 	}
 	done(total)
+}
+
+// mean stands in for the partitions that have not been asked yet.
+func (k *keyCount) mean() int {
+	sum, counted := 0, 0
+	for _, n := range k.counts {
+		if n != notCounted {
+			sum, counted = sum+n, counted+1
+		}
+	}
+	return sum / max(counted, 1)
 }

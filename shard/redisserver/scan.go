@@ -188,23 +188,12 @@ func (s *scanStep) turn(_ *Call, text []byte) ([]byte, bool) {
 // maxScan limits the keys that one step of a scan examines.
 const maxScan = 10_000
 
-func keys(c *Conn, cmd *command) verdict {
-	c.listKeys(bytes.Clone(redis.ScanPattern(cmd.words[1])), true)
-	return proceed
-}
-
-func dbsize(c *Conn, _ *command) verdict {
-	c.listKeys(nil, false)
-	return proceed
-}
-
 const tooManyKeys = "-ERR there are more keys than a reply may have; use SCAN\r\n"
 
-// listKeys replies with the keys that match a pattern, or only with their number.
-func (c *Conn) listKeys(pattern []byte, names bool) {
+func keys(c *Conn, cmd *command) verdict {
 	var found []byte
 	var total int
-	count := strconv.AppendInt(nil, maxScan, 10)
+	count, pattern := strconv.AppendInt(nil, maxScan, 10), bytes.Clone(redis.ScanPattern(cmd.words[1]))
 	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
 			found, total = nil, 0
@@ -216,24 +205,18 @@ func (c *Conn) listKeys(pattern []byte, names bool) {
 			if total += n; !ok {
 				return nil, text
 			}
-			if names {
-				found = append(found, rest...)
-			}
-			if len(found) > keystore.MaxReply {
+			if found = append(found, rest...); len(found) > keystore.MaxReply {
 				return nil, []byte(tooManyKeys)
 			}
 			return next, nil
 		},
 		end: func() []byte {
 			var w resp.Writer
-			if names {
-				w.Array(total)
-			} else {
-				w.Int(int64(total))
-			}
+			w.Array(total)
 			return append(w.B, found...)
 		},
 	}))
+	return proceed
 }
 
 // randomkey answers with a key of the first partition that has any, in a random order.

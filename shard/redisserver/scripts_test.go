@@ -133,7 +133,7 @@ func TestScriptsInASingleTable(t *testing.T) {
 	h := newScriptHost(t, 1)
 	h.check("+OK +OK :1 +OK", "select 1", "set db 1", "hset old f v", "set gone 1")
 	h.check("*3 :3 *1 $3 new *2 $1 0 *1 $3 old", `eval "redis.call('rename', 'gone', 'new') `+
-		`return {redis.call('dbsize'), redis.call('keys', 'n*'), redis.call('scan', 0, 'type', 'hash', 'count', 1)}" 0`)
+		`return {redis.call('dbsize'), redis.call('keys', 'n*'), redis.call('scan', 0, 'type', 'hash', 'count', 9)}" 0`)
 }
 
 func TestScriptWithoutKeysDoesNotOvertakeARead(t *testing.T) {

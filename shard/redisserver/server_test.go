@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"pegasus/clientlib/route"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
 )
 
 // last runs commands separated by ";" and returns the last reply, with spaces for line ends.
@@ -70,7 +74,7 @@ func TestInfoCountsKeys(t *testing.T) {
 	})
 }
 
-func TestInfoCountsALargeTableInSteps(t *testing.T) {
+func TestInfoAndDBSizeCountALargeTable(t *testing.T) {
 	t.Parallel()
 	h := newFakeHost(t, 1)
 	const keys = countedKeys + 500
@@ -81,11 +85,36 @@ func TestInfoCountsALargeTableInSteps(t *testing.T) {
 		}
 		h.last("mset" + line.String())
 	}
-	h.expect([][2]string{{"info keyspace", fmt.Sprintf("keys=%d,", countedKeys)}})
+	size := [2]string{"dbsize", fmt.Sprintf("^:%d$", keys)}
+	h.expect([][2]string{size, {"info keyspace", fmt.Sprintf("keys=%d,", keys)}})
+
+	// Before the partitions can count, INFO takes steps.
+	h.conn.server.keyCounts.tables = nil
+	h.conn.server.ClusterVersion = func() proto.ClusterVersion { return clusterversion.KeyCounts - 1 }
+	h.expect([][2]string{size, {"info keyspace", fmt.Sprintf("keys=%d,", countedKeys)}})
 	count := h.conn.server.keyCounts.tables["t"]
 	count.restEnds = 0
 	h.conn.server.keyCounts.store("t", count)
 	h.expect([][2]string{{"info keyspace", fmt.Sprintf("keys=%d,", keys)}})
+}
+
+func TestInfoExtrapolatesToPartitionsThatItDoesNotAsk(t *testing.T) {
+	t.Parallel()
+	const partitions = 2 * countRequests
+	m := &route.Map{Entries: make([]route.Entry, partitions)}
+	h := newFakeHost(t, 1)
+	count := h.conn.server.keyCounts.load("t", m)
+	for _, step := range []struct{ each, want int }{{10, 10 * partitions}, {12, 11 * partitions}, {5000, 5000 * partitions}, {0, 0}} {
+		total := -1
+		r := countRun{keyCount: count, conn: h.conn, table: h.conn.db.table, routing: m, estimates: true, done: func(n int) { total = n }}
+		for range countRequests {
+			r.take(fmt.Appendf(nil, "*2\r\n$0\r\n\r\n:%d\r\n", step.each))
+		}
+		if r.end(); total != step.want {
+			t.Errorf("%d keys in each partition: %d in all, want %d", step.each, total, step.want)
+		}
+		count = r.keyCount
+	}
 }
 
 func TestInfoAnswersWithoutAPrimary(t *testing.T) {

@@ -88,6 +88,19 @@ func (l *redisLoad) round(i int) {
 	l.expect(":1100", "SCARD renewed")
 	l.callFunction()
 	l.tryNewCommands(i)
+	l.countKeys()
+}
+
+// countKeys compares DBSIZE, which the partitions answer from cluster version 7 on, with KEYS. A
+// write with an unknown outcome may add a key at any time.
+func (l *redisLoad) countKeys() {
+	var before, size, after int
+	_, _ = fmt.Sscanf(l.do("KEYS *"), "*%d", &before)
+	_, _ = fmt.Sscanf(l.do("DBSIZE"), ":%d", &size)
+	_, _ = fmt.Sscanf(l.do("KEYS *"), "*%d", &after)
+	if (before == 0 || size < before || size > after) && !l.t.Failed() {
+		l.t.Errorf("DBSIZE is %d, between %d and %d keys", size, before, after)
+	}
 }
 
 // tryNewCommands sends commands that need cluster version 6. Each gets an error or the right reply.

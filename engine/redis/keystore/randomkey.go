@@ -132,7 +132,7 @@ func (w *Tx) eachKeyIn(r keyRange, expect int, visit func(storedKey) bool) {
 		again = false
 		same := 0
 		w.eachOf(part{lower: r.lower, upper: r.upper, keysOnly: true, expect: expect}, func(raw []byte, _ engine.Value) bool {
-			hash, sort, _ := engine.SplitKey(raw)
+			hash, _, _ := engine.SplitKey(raw)
 			switch k, ok := w.storedKeyOf(raw); {
 			case isDue(hash):
 				r.lower, again = dueEnd, true
@@ -141,8 +141,7 @@ func (w *Tx) eachKeyIn(r keyRange, expect int, visit func(storedKey) bool) {
 				last, same = storedKey{bytes.Clone(k.name), bytes.Clone(k.position)}, 0
 				return visit(last)
 			case same == skipAfter:
-				_, plain := named(hash, sort)
-				r.lower, again = behind(hash, sort, k.name, plain), true
+				r.lower, again = appendBehind(nil, raw), true
 			default:
 				same++
 			}

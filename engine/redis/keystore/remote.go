@@ -15,6 +15,19 @@ const KeyScan = "keyscan"
 // It precedes all raw keys, so earlier releases reply with their first keys.
 const AtRandom = "\x00"
 
+// KeyCount and KeyEstimate are the internal commands for Tx.CountKeys and Tx.EstimateKeys. They need
+// clusterversion.KeyCounts.
+//
+//	keycount FROM
+//	keyestimate PARTITIONS
+//
+// FROM is as in KeyScan. Both reply with a cursor and a number. The cursor of an estimate is not
+// empty if the request should be repeated.
+const (
+	KeyCount    = "keycount"
+	KeyEstimate = "keyestimate"
+)
+
 // KeyWrite is the internal command for Tx.Write. It needs clusterversion.StagedKeys.
 //
 //	keywrite KEY PIECE

@@ -56,8 +56,12 @@ func (k *Key) Sample(n int64, repeats bool) (names [][]byte) {
 	for names == nil && n > 0 && size > 0 {
 		names, size = k.namesAt(k.w.drawRanks(size, n, repeats), size)
 	}
-	k.w.generator().Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	k.w.shuffle(names)
 	return names
+}
+
+func (r *randomness) shuffle(names [][]byte) {
+	r.generator().Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 }
 
 // drawRanks returns n random numbers below size in ascending order.

@@ -19,6 +19,8 @@ import (
 const (
 	leafSize = 128
 	headroom = 16
+	// A trial is rejected without a read if its leaf would have to have outgrown these.
+	leafGrowth, leafSlack = 1.5, 4
 	// maxTrials is the number of rejections after which a draw gives up.
 	maxTrials = 32 * headroom
 	// evenShare is the part of the descents that ignores learned sizes, which may be wrong.
@@ -122,7 +124,7 @@ func (s *treeSampler) descend(n *nameNode, upper []byte, q float64) (name []byte
 	random := s.w.generator()
 	if n.children == nil {
 		needed := random.Float64() * headroom * float64(s.elements) * q
-		if n.size > 0 && needed >= leafSize {
+		if n.size > 0 && needed >= min(leafGrowth*n.size+leafSlack, leafSize) {
 			return nil, false
 		}
 		names := s.namesIn(n.lower, upper, leafSize+1)

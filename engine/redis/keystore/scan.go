@@ -2,77 +2,167 @@ package keystore
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math"
 
 	"pegasus/engine"
+	"pegasus/netcore/clusterversion"
 )
 
-// skipAfter is how many further records of a key are stepped over before the scan seeks past the
-// key.
+// skipAfter is how many unwanted records are stepped over before a scan seeks past the rest.
 const skipAfter = 32
 
-// behind returns the raw key after the group of records that the current one belongs to.
-func behind(hash, sort, name []byte, plain bool) []byte {
-	switch {
+// appendBehind appends the raw key after the group of records that a record belongs to.
+func appendBehind(dst, raw []byte) []byte {
+	hash, sort, _ := engine.SplitKey(raw)
+	switch name, plain := named(hash, sort); {
 	case !plain:
-		return engine.AppendNext(nil, engine.AppendKey(engine.AppendKey(nil, hash, []byte(markTagged)), name, nil))
-	case bytes.Compare(sort, []byte(markTagged)) < 0: // keys with this hash tag follow
-		return engine.AppendKey(nil, hash, []byte(markTagged))
+		return engine.AppendNext(dst, raw[:2+len(hash)+len(markTagged)+2+len(name)])
+	case string(sort) < markTagged: // keys with this hash tag follow
+		return engine.AppendKey(dst, hash, []byte(markTagged))
+	case bytes.HasPrefix(sort, []byte(markTagged)): // a malformed record among those
+		return append(append(dst, raw...), 0)
 	}
-	return engine.AppendNextHashKey(nil, hash)
+	return engine.AppendNextHashKey(dst, hash)
+}
+
+// appendNextMatch appends the first raw key after a tagged name that may have a prefix, which that
+// name lacks. The names under a hash key are ordered by their length first.
+func appendNextMatch(dst, hash, name, prefix []byte) []byte {
+	length := max(len(name), len(prefix))
+	if len(name) >= len(prefix) && bytes.Compare(name, prefix) > 0 {
+		length++
+	}
+	if length > math.MaxUint16 {
+		return engine.AppendKey(dst, hash, []byte(markName))
+	}
+	dst = engine.AppendKey(dst, hash, []byte(markTagged))
+	return append(binary.BigEndian.AppendUint16(dst, uint16(length)), prefix...)
 }
 
 // MaxScanBytes is the amount of data after which a step of a scan ends.
 const MaxScanBytes = 4 << 20
 
-// ScanKeys examines up to count keys of the partition from a raw key on, and returns the names that
-// accept approves. A name may belong to no live key; see KindOf. next is nil at the end. Only
-// committed records are scanned.
-func (w *Tx) ScanKeys(from []byte, count int, accept func(name []byte) bool) (found [][]byte, next []byte) {
-	from = bytes.Clone(from)
-	var last, lastPlain []byte // keys already checked; records of tagged keys lie between those of others
-	seen, size := 0, 0
-	for again := true; again && w.Err == nil && !w.Blocked; {
-		again = false
-		same, full := 0, false
-		w.walk(part{lower: from, upper: []byte{0xff, 0xff}, keysOnly: true}, func(raw, value []byte) bool {
-			hash, sort, ok := engine.SplitKey(raw)
-			if !ok || !w.Env.Owns(raw) {
-				return true
-			}
-			if isDue(hash) {
-				from, again = dueEnd, true
-				return false
-			}
-			name, plain := named(hash, sort)
-			if last != nil && bytes.Equal(name, last) || plain && lastPlain != nil && bytes.Equal(name, lastPlain) {
-				if same++; same < skipAfter {
-					return true
-				}
-				from, again = behind(hash, sort, name, plain), true
-				return false
-			}
-			same = 0
-			if seen == count || seen > 0 && w.bytes+size > MaxScanBytes {
-				from, full = bytes.Clone(raw), true
-				return false
-			}
-			if _, exist := live(w.Env, value, &w.Stored); !exist {
-				return true
-			}
-			seen, size = seen+1, size+len(name)
-			if last = bytes.Clone(name); plain {
-				lastPlain = last
-			}
-			if accept(name) {
-				found = append(found, last)
-			}
-			return true
-		})
-		if !again && !full {
-			from = nil
-		}
+// markRevisit precedes a position under a hash key whose untagged key has been visited. The tagged
+// keys lie among that key's records, so the next step would visit it again.
+const markRevisit = "\xff\xffv"
+
+// SharedPosition returns a position of ScanKeys in a form that every server of the cluster knows.
+func (w *Tx) SharedPosition(position []byte) []byte {
+	if w.Env.Version < clusterversion.KeyCounts {
+		return bytes.TrimPrefix(position, []byte(markRevisit))
 	}
-	return found, from
+	return position
+}
+
+// Candidate is a name that has live records, but may belong to no key. It is valid while it is
+// visited.
+type Candidate struct {
+	Name []byte
+
+	w        *Tx
+	isString bool // its first record proves that
+}
+
+// Kind returns the type of the key, or KindNone if it does not exist.
+func (c *Candidate) Kind() Kind {
+	if c.isString {
+		return KindString
+	}
+	return c.w.KindOf(c.Name)
+}
+
+// ScanKeys examines up to count keys of the partition from a position on, and visits those with a
+// prefix. The step ends early if visit returns false. next is nil at the end of the partition.
+func (w *Tx) ScanKeys(from []byte, count int, prefix []byte, visit func(*Candidate) bool) (next []byte) {
+	s := keyScan{Candidate: Candidate{w: w}, left: count, prefix: prefix, visit: visit}
+	if from, s.hasPlain = bytes.CutPrefix(from, []byte(markRevisit)); s.hasPlain {
+		hash, _, _ := engine.SplitKey(from)
+		s.plain = bytes.Clone(hash)
+	}
+	r := w.rangeOfPrefix(prefix)
+	if s.seek = r.lower; bytes.Compare(from, r.lower) > 0 {
+		s.seek = from
+	}
+	for s.seek != nil && !w.Stopped() {
+		lower := bytes.Clone(s.seek)
+		s.seek = nil
+		w.eachOf(part{lower: lower, upper: r.upper, keysOnly: true, recycled: true}, s.record)
+	}
+	return s.next
+}
+
+// rangeOfPrefix returns the raw keys that may belong to names with a prefix.
+func (w *Tx) rangeOfPrefix(prefix []byte) keyRange {
+	if tag := HashKey(prefix); w.Env.RedisSingle || len(tag) < len(prefix) && len(tag) <= engine.MaxHashKeyLen {
+		return startingWith(engine.AppendKey(nil, w.HashKeyOf(prefix), nil))
+	}
+	return keyRange{[]byte{}, lastRawKey}
+}
+
+// keyScan is the state of ScanKeys.
+type keyScan struct {
+	Candidate
+	prefix []byte
+	visit  func(*Candidate) bool
+
+	left, size int    // keys that may still be examined, and the bytes of the visited names
+	plain      []byte // the latest untagged key, if hasPlain
+	hasPlain   bool
+	skipTo     []byte // the records below it are unwanted
+	stepped    int    // of those
+	seek, next []byte // where this step or the next one continues
+}
+
+func (s *keyScan) record(raw []byte, v engine.Value) bool {
+	if bytes.Compare(raw, s.skipTo) < 0 {
+		if s.stepped++; s.stepped == skipAfter {
+			s.seek = s.skipTo
+		}
+		return s.seek == nil
+	}
+	w := s.w
+	hash, sort, ok := engine.SplitKey(raw)
+	if !ok || !w.Env.Owns(raw) {
+		return true
+	}
+	if isDue(hash) {
+		s.seek = dueEnd
+		return false
+	}
+	name, plain := named(hash, sort)
+	revisit := s.hasPlain && bytes.Equal(hash, s.plain)
+	if s.stepped = 0; plain && revisit {
+		s.skipTo = appendBehind(s.skipTo[:0], raw)
+		return true
+	}
+	if s.left <= 0 || s.size > 0 && w.bytes+s.size > MaxScanBytes {
+		if revisit {
+			s.next = []byte(markRevisit)
+		}
+		s.next = append(s.next, raw...)
+		return false
+	}
+	s.left--
+	matches := bytes.HasPrefix(name, s.prefix)
+	if plain {
+		s.plain, s.hasPlain = append(s.plain[:0], name...), true
+	}
+	if matches || plain {
+		s.skipTo = appendBehind(s.skipTo[:0], raw)
+	} else {
+		s.skipTo = appendNextMatch(s.skipTo[:0], hash, name, s.prefix)
+	}
+	// Native clients may have written records where the table's layout does not put the name.
+	if !matches || plain != bytes.Equal(name, hash) || !bytes.Equal(hash, w.HashKeyOf(name)) {
+		return true
+	}
+	s.Name, s.size = name, s.size+len(name)+1
+	s.isString = len(raw) == len(KeyPrefix(raw)) && v.Expire != w.Env.NowEpoch+1
+	if !s.visit(&s.Candidate) {
+		s.left = 0
+	}
+	return true
 }
 
 // KindOf returns the type of any key of the partition, or KindNone if it does not exist.
@@ -84,22 +174,8 @@ func (w *Tx) KindOf(name []byte) Kind {
 	if w.hash = hash; !exists {
 		return KindNone
 	}
-	return k.kind
-}
-
-// EachName visits every name that may be a key under the transaction's hash key, with one seek
-// each, until visit returns false. Unlike ScanKeys it sees buffered and in-flight writes.
-func (w *Tx) EachName(visit func(name []byte) bool) {
-	from := w.raw([]byte(markTagged))
-	end := engine.AppendNext(nil, from)
-	for name, tagged := w.hash, true; tagged && !w.Stopped() && visit(name); {
-		tagged = false
-		w.eachOf(part{lower: from, upper: end, expect: 1, keysOnly: true}, func(raw []byte, _ engine.Value) bool {
-			_, sort, _ := engine.SplitKey(raw)
-			found, plain := named(w.hash, sort)
-			name, tagged = bytes.Clone(found), !plain
-			return plain
-		})
-		from = behind(w.hash, nil, name, false)
+	for _, second := range [...]uint32{secondOf(k.expiresAt), k.soonest, k.oldExpire} {
+		w.noteExpiry(second) // no record that was read need show these
 	}
+	return k.kind
 }

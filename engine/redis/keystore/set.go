@@ -57,7 +57,10 @@ func (k Set) Pop(n int64) [][]byte {
 		k.Clear()
 		return names
 	}
-	names := k.Sample(n, false)
+	names := k.drawFromPool(n)
+	if names == nil {
+		names = k.Sample(n, false)
+	}
 	for _, name := range names {
 		k.w.remove(k.element(name))
 	}

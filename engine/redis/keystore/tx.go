@@ -292,6 +292,9 @@ func (w *Tx) Size() int { return w.size + 32*len(w.writes) }
 // Flush appends the writes to a batch.
 func (w *Tx) Flush(b *engine.BatchBuilder) {
 	w.EndWatches()
+	if w.Env.KeyCache.HasMembers() {
+		w.updatePools()
+	}
 	for i := range w.writes {
 		m, at := &w.writes[i], w.Env.TimestampUS
 		if m.at != 0 {

@@ -89,7 +89,7 @@ func (s *wipeStep) visit(raw, value []byte) (seek []byte) {
 		}
 		return bytes.Clone(raw)
 	}
-	hash, sort, _ := engine.SplitKey(raw)
+	hash, _, _ := engine.SplitKey(raw)
 	v, exist := live(w.Env, value, &w.Stored)
 	switch {
 	case isDue(hash): // a deletion withdraws its own entries, and needs others for reclaiming
@@ -109,8 +109,7 @@ func (s *wipeStep) visit(raw, value []byte) (seek []byte) {
 		return nil
 	}
 	s.kept = 0
-	name, plain := named(hash, sort)
-	return behind(hash, sort, name, plain)
+	return appendBehind(nil, raw)
 }
 
 // begin deletes the collection that a record belongs to, if there is one.

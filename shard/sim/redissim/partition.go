@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"pegasus/engine"
+	"pegasus/engine/keycache"
 	"pegasus/engine/mem"
 	"pegasus/engine/receipt"
 	"pegasus/engine/redis"
@@ -89,7 +90,7 @@ func (p *partition) lead(s *server) {
 	}
 	l.queues.Answer = func(r *request, response blocking.Response) { l.woken = append(l.woken, wakeUp{r, response}) }
 	p.w.reigns++
-	p.env.Watches = l.watches.NewSet(p.w.reigns, l.writesInFlight)
+	p.env.Watches, p.env.KeyCache = l.watches.NewSet(p.w.reigns, l.writesInFlight), keycache.New()
 	p.leader, p.primary, p.ballot, p.resigned = l, s, p.ballot+1, false
 	p.sweep(l)
 }
@@ -264,6 +265,7 @@ func (p *partition) commit() {
 	if p.window = p.window[1:]; m.batch != nil {
 		p.record(m)
 		apply(p.committed, m.batch)
+		p.env.KeyCache.Changed([][]byte{m.batch}, true)
 		p.receipts.Commit(proto.Decree(len(p.log)), m.batch)
 	}
 	m.request.answer(proto.ErrOK, result(m.reply))
