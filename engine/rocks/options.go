@@ -221,6 +221,9 @@ func (o Options) tables() *grocksdb.BlockBasedTableOptions {
 	t.SetIndexType(grocksdb.KTwoLevelIndexSearchIndexType)
 	t.SetMetadataBlockSize(uint64(C.pg_metadata_block()))
 	t.SetPinTopLevelIndexAndFilter(true)
+	// Scans and compactions do not fill the cache, so RocksDB 9.10 would read the dictionary again
+	// for each block.
+	C.pg_tables_pin_dictionaries(handle(t))
 	// An index whose keys are cut where they begin like the one before is half as large.
 	t.SetIndexBlockRestartInterval(8)
 	if o.BloomBits > 0 {

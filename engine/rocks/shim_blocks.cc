@@ -55,3 +55,9 @@ extern "C" void pg_tables_separate_large(void *tables)
 {
     static_cast<rocksdb_block_based_table_options_t *>(tables)->rep.flush_block_policy_factory = std::make_shared<Factory>();
 }
+
+extern "C" void pg_tables_pin_dictionaries(void *tables)
+{
+    static_cast<rocksdb_block_based_table_options_t *>(tables)->rep.metadata_cache_options.unpartitioned_pinning =
+        rocksdb::PinningTier::kAll;
+}
