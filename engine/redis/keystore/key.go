@@ -1,6 +1,10 @@
 package keystore
 
-import "pegasus/engine"
+import (
+	"slices"
+
+	"pegasus/engine"
+)
 
 // Open reads a key's type and metadata.
 func (w *Tx) Open(name []byte) *Key { return w.OpenAs(name, KindNone) }
@@ -12,10 +16,12 @@ func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 		return w.openCounted(name, want)
 	}
 	k := w.at(name)
+	head := k.home([]byte(markHead))
+	value := slices.Clip(head[:len(head)-len(markHead)])
 	if want != KindNone && want != KindString {
-		k.prefetch()
+		w.prefetch(value, head)
 	}
-	v, exist := w.get(k.home())
+	v, exist := w.get(value)
 	if exist {
 		k.kind, k.str, k.expire = KindString, v.User, v.Expire
 		if !k.hasExpired() {
@@ -27,16 +33,18 @@ func (w *Tx) OpenAs(name []byte, want Kind) *Key {
 	if v.Expire != 0 {
 		k.foundExpired(v, v.Expire)
 	}
-	k.openHead()
+	k.openHeadAt(head)
 	if k.kind == KindHash && (k.Hash().hasExpiredFields() || !k.extended && want != KindHash) {
 		k.Exists()
 	}
 	return k
 }
 
-func (k *Key) openHead() {
+func (k *Key) openHead() { k.openHeadAt(k.home([]byte(markHead))) }
+
+func (k *Key) openHeadAt(raw []byte) {
 	k.headRead = true
-	if v, exist := k.w.get(k.home([]byte(markHead))); exist {
+	if v, exist := k.w.get(raw); exist {
 		k.setHead(v)
 	} else if v.Expire != 0 && parseHead(v.User).kind != KindNone {
 		k.foundExpired(v, v.Expire)

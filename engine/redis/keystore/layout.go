@@ -210,7 +210,8 @@ func successor(raw []byte) []byte { return append(raw[:len(raw):len(raw)], 0) }
 
 // homeElements returns the range of the fields or members outside the generations.
 func (k *Key) homeElements() keyRange {
-	return keyRange{k.home([]byte(markName)), k.w.afterPrefix(k.home())}
+	lower := k.home([]byte(markName))
+	return keyRange{lower, k.w.afterPrefix(lower[:len(lower)-len(markName)])}
 }
 
 // homeContent returns the range of the other records of generation 0.

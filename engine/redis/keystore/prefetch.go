@@ -30,9 +30,8 @@ type Prefetcher interface {
 }
 
 // prefetch announces the first lookups of a key, unless they were shared with other commands.
-func (k *Key) prefetch() {
-	if p, ok := k.w.Store.(Prefetcher); ok && k.w.From == k.w.To {
-		head := k.home([]byte(markHead))
-		p.Prefetch(head[:len(head)-len(markHead)], head)
+func (w *Tx) prefetch(value, head []byte) {
+	if p, ok := w.Store.(Prefetcher); ok && w.From == w.To {
+		p.Prefetch(value, head)
 	}
 }
