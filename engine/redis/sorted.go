@@ -16,7 +16,7 @@ func zadd(c *call) {
 	var ch, sum bool
 	i := 2
 options:
-	for ; i < len(c.words); i++ {
+	for ; i < len(c.words) && !startsWithDigit(c.words[i]); i++ {
 		switch option := strings.ToUpper(string(c.words[i])); {
 		case when.take(option):
 		case option == "CH":
@@ -95,6 +95,8 @@ options:
 		c.Out.Int(added)
 	}
 }
+
+func startsWithDigit(word []byte) bool { return len(word) > 0 && word[0]-'0' <= 9 }
 
 func zincrby(c *call) {
 	n, ok := resp.ParseFloat(c.words[2])

@@ -147,6 +147,8 @@ func AppendFloat(dst []byte, f float64) []byte {
 		return append(dst, "-inf"...)
 	case f == 0 && math.Signbit(f):
 		return append(dst, "-0"...)
+	case abs < maxExactDecimal && f == math.Trunc(f): // most scores are counts or timestamps
+		return strconv.AppendInt(dst, int64(f), 10)
 	case abs != 0 && (abs < 1e-4 || abs >= 1e17):
 		return strconv.AppendFloat(dst, f, 'e', -1, 64)
 	default:
@@ -159,6 +161,9 @@ const maxFloat = 5 << 10
 
 // ParseFloat reads a number as Redis does: decimal or hexadecimal, also infinite, but not nan.
 func ParseFloat(s []byte) (f float64, ok bool) {
+	if f, ok = parseDecimal(s); ok {
+		return f, true
+	}
 	if len(s) == 0 || len(s) > maxFloat || strings.ContainsRune(string(s), '_') {
 		return 0, false
 	}

@@ -43,6 +43,9 @@ func (k Sorted) place(score float64, name []byte) []byte {
 	return k.raw([]byte(markScore), sortable(score), name)
 }
 
+// maxScoreText is the length of the longest score, such as -1.2345678901234567e-308.
+const maxScoreText = 24
+
 // SetScore gives a member its score. The caller calls Save.
 func (k Sorted) SetScore(name []byte, score, was float64, exist bool) {
 	if exist && score == was {
@@ -55,7 +58,7 @@ func (k Sorted) SetScore(name []byte, score, was float64, exist bool) {
 	} else {
 		k.count++
 	}
-	k.w.put(k.element(name), resp.AppendFloat(nil, score), k.expire)
+	k.w.put(k.element(name), resp.AppendFloat(k.w.buffer(maxScoreText), score), k.expire)
 	k.w.put(place, nil, k.expire)
 	switch bound := k.boundOf(place); {
 	case !k.extended:
