@@ -191,11 +191,17 @@ func (h *head) parseAttributes(rest []byte) bool {
 	return true
 }
 
-func (h *head) encode() []byte {
+func (h *head) encode() []byte { return h.appendTo(make([]byte, 0, h.likelySize())) }
+
+func (h *head) likelySize() int {
+	return 48 + len(h.low) + len(h.high) + len(h.rankCounts) + len(h.meta) + len(h.runs)
+}
+
+func (h *head) appendTo(text []byte) []byte {
 	if h.extended {
-		return h.encodeExtended()
+		return h.appendExtended(text)
 	}
-	text := append(make([]byte, 0, 24), kindNames[h.kind]...)
+	text = append(text, kindNames[h.kind]...)
 	switch h.kind {
 	case KindSet, KindSorted:
 		text = strconv.AppendInt(append(text, ' '), h.count, 10)
@@ -206,16 +212,18 @@ func (h *head) encode() []byte {
 	return text
 }
 
-func (h *head) encodeExtended() []byte {
-	text := append(make([]byte, 0, 48+len(h.low)+len(h.high)+len(h.rankCounts)+len(h.meta)), extendedFormat, byte(h.kind))
+func (h *head) appendExtended(text []byte) []byte {
+	text = append(text, extendedFormat, byte(h.kind))
 	add := func(tag byte, present bool, value []byte) {
 		if present {
 			text = append(binary.AppendUvarint(append(text, tag), uint64(len(value))), value...)
 		}
 	}
 	number := func(tag byte, n int64) {
-		var room [binary.MaxVarintLen64]byte
-		add(tag, n != 0, binary.AppendVarint(room[:0], n))
+		if n != 0 {
+			var room [binary.MaxVarintLen64]byte
+			add(tag, true, binary.AppendVarint(room[:0], n))
+		}
 	}
 	number(tagCount, h.count)
 	number(tagFirst, h.first)

@@ -179,7 +179,7 @@ func (k *Key) Save() {
 }
 
 func (k *Key) storeHead() {
-	k.w.put(k.home([]byte(markHead)), k.encode(), k.expire)
+	k.w.put(k.home([]byte(markHead)), k.appendTo(k.w.buffer(k.likelySize())), k.expire)
 	k.hasHead = true
 }
 
