@@ -204,7 +204,7 @@ func lrem(c *call) {
 		slices.Reverse(found)
 	}
 	if len(found) > 0 {
-		k.Remove(found, c.words[3])
+		k.Remove(found)
 	}
 	c.Out.Int(int64(len(found)))
 }

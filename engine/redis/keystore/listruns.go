@@ -7,8 +7,8 @@ import (
 )
 
 // The elements of a list normally have consecutive positions, so a change in the middle has to move
-// one side. A large list instead keeps a gap where an element was removed, and stores an inserted
-// element between two positions. Its head then lists the runs of consecutive elements.
+// one side. If that is long, the list instead keeps a gap where an element was removed, and stores
+// an inserted element between two positions. Its head then lists the runs of consecutive elements.
 //
 // The order of the records is still that of the list, and all records from the first position up to
 // the last are elements. So only access by index needs the runs.

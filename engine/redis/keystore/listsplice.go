@@ -12,7 +12,7 @@ const (
 	// maxListRuns bounds the size of a head. Joining two runs then moves less than a hundredth of
 	// the list.
 	maxListRuns = 256
-	// fewMoves is the number of elements that a large list moves rather than have runs.
+	// fewMoves is the number of elements that a list moves rather than have runs.
 	fewMoves = 16
 )
 
@@ -32,8 +32,8 @@ func appendShifts(all []shift, runs listRuns) []shift {
 	return all
 }
 
-// Remove removes the elements at ascending indexes, all of which equal a value.
-func (k List) Remove(indexes []int64, value []byte) {
+// Remove removes the elements at ascending indexes.
+func (k List) Remove(indexes []int64) {
 	if int64(len(indexes)) == k.Length() {
 		k.Clear()
 		return
@@ -49,7 +49,7 @@ func (k List) Remove(indexes []int64, value []byte) {
 		}
 		kept, passed = kept.with(r), passed+r.n
 	}
-	k.rearrange(appendShifts(nil, kept), value)
+	k.rearrange(appendShifts(nil, kept), nil)
 }
 
 // Insert inserts an element before the one at an index, or at the end.
@@ -83,9 +83,8 @@ func placeBetween(left, right listPlace) listPlace {
 	return listPlace{left.position, firstSub}
 }
 
-// rearrange gives the list the runs of a change, and saves it. value was inserted or removed, and
-// stands for the size of all elements.
-func (k List) rearrange(all []shift, value []byte) {
+// rearrange gives the list the runs of a change, and saves it. inserted is its new element, if any.
+func (k List) rearrange(all []shift, inserted []byte) {
 	anchor, n := 0, int64(0)
 	staying := func(s shift) int64 {
 		if s.inserted || s.start.sub != 0 {
@@ -98,13 +97,12 @@ func (k List) rearrange(all []shift, value []byte) {
 			anchor = i
 		}
 	}
-	moved := n - staying(all[anchor])
-	if k.mayHaveRuns() && moved > fewMoves && (n > largeCount || moved*int64(len(value)) > largeBytes) {
+	if moved := n - staying(all[anchor]); k.mayHaveRuns() && moved > fewMoves {
 		joinShortRuns(all)
 	} else {
 		closeGaps(all, anchor)
 	}
-	k.move(all, value)
+	k.move(all, inserted)
 	k.Save()
 }
 
