@@ -55,7 +55,7 @@ func (c *call) scanned(want keystore.Kind, value func(v []byte) []byte) {
 	var all []pair
 	next, size := []byte(keystore.FirstCursor), 0
 	count = min(count, maxScanCount)
-	k.ElementsAfter(after, bare, func(name []byte, v engine.Value) bool {
+	k.ElementsAfter(after, bare, int(count)+1, func(name []byte, v engine.Value) bool {
 		if count == 0 || size >= keystore.MaxScanBytes {
 			next = append([]byte{keystore.CursorMark}, last...)
 			return false

@@ -131,7 +131,7 @@ func hkeys(c *call) {
 	if k, ok := c.asHash(c.words[1]); ok {
 		var names [][]byte
 		size := 0
-		k.ElementsAfter(nil, true, func(name []byte, _ engine.Value) bool {
+		k.ElementsAfter(nil, true, 0, func(name []byte, _ engine.Value) bool {
 			names = append(names, bytes.Clone(name))
 			size += len(name) + nameOverhead
 			return size <= 2*keystore.MaxReply

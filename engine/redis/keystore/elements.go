@@ -56,12 +56,13 @@ func (k *Key) Elements(visit func(name []byte, v engine.Value) bool) {
 }
 
 // ElementsAfter visits the fields or members after a name, or all if it is nil. With namesOnly it
-// reads no values and any number of names, which visit must not retain.
-func (k *Key) ElementsAfter(name []byte, namesOnly bool, visit func(name []byte, v engine.Value) bool) {
+// reads no values and any number of names, which visit must not retain. most is the number of
+// elements that the caller needs at most, or 0.
+func (k *Key) ElementsAfter(name []byte, namesOnly bool, most int, visit func(name []byte, v engine.Value) bool) {
 	if name != nil {
 		name = successor(name)
 	}
-	k.walkElements(name, part{keysOnly: namesOnly}, visit)
+	k.walkElements(name, part{keysOnly: namesOnly, most: most}, visit)
 }
 
 // walkElements is Elements from a name on, or from one end if it is nil. It sets the bounds of p.
@@ -129,7 +130,7 @@ func (k *Key) Size() int64 {
 	n, ok := k.Hash().countedFields()
 	if !ok {
 		n = 0
-		k.ElementsAfter(nil, true, func([]byte, engine.Value) bool {
+		k.ElementsAfter(nil, true, 0, func([]byte, engine.Value) bool {
 			n++
 			return true
 		})

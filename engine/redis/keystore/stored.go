@@ -71,6 +71,7 @@ type part struct {
 	passing      bool // the rows are not retained, so the limits of a request do not apply
 	recycled     bool // passing, and a row is valid only while it is visited
 	expect       int  // rows that the caller probably needs; 0: unknown
+	most         int  // rows that it needs at most, unless some have expired; 0: unknown
 }
 
 // reset prepares s for an evaluation.
@@ -179,6 +180,10 @@ func (w *Tx) walk(p part, visit func(key, value []byte) bool) {
 	}
 	var arena []byte
 	for more := true; more; n = min(4*n, maxRows) {
+		if p.most > 0 {
+			n = min(n, p.most)
+			p.most -= n
+		}
 		if size := max(n*min(len(p.lower)+rowGuess, partBytes/n), min(n, firstRows)*firstRowGuess); !p.recycled || cap(arena) < size {
 			arena = s.buffer(size)
 		}

@@ -353,7 +353,8 @@ func (w *Tx) collect(ranges []keyRange, from []byte, values bool, q quota) (some
 		if bytes.Compare(from, r.lower) > 0 {
 			r.lower = from
 		}
-		w.eachOf(part{lower: r.lower, upper: r.upper, keysOnly: !values}, func(raw []byte, v engine.Value) bool {
+		p := part{lower: r.lower, upper: r.upper, keysOnly: !values, most: q.records - len(some) + 1}
+		w.eachOf(p, func(raw []byte, v engine.Value) bool {
 			if !values {
 				raw, v.User = bytes.Clone(raw), nil
 			}
