@@ -81,7 +81,7 @@ func TestRankIndexWithLongEqualMembers(t *testing.T) {
 	}
 	b.command(words...)
 	b.reapAll()
-	b.script("zrank z " + member(4000) + " => :4000")
+	b.script("zrank z " + member(1000) + " => :1000")
 }
 
 func TestInconsistentRankIndexIsRebuilt(t *testing.T) {
@@ -91,5 +91,33 @@ func TestInconsistentRankIndexIsRebuilt(t *testing.T) {
 	b.script("zrank z " + element(100) + " => :100\nzadd z -1 first => :1\nreap\nzrank z " + element(4000) + " => :4001")
 	if b.cost() > 2*wantMinFanout {
 		t.Errorf("zrank visits %d members", b.cost())
+	}
+}
+
+func TestLexicographicCountOfALargeSet(t *testing.T) {
+	b := newClockedBench(t)
+	names, words := []string{"", "\x00", "\x00\x00", "\x00~", "\xff"}, []any{"zadd", "z"}
+	for i := range 2 * wantRankedCount {
+		names = append(names, element(i))
+	}
+	for _, name := range names {
+		words = append(words, -7, name)
+	}
+	b.command(words...)
+	b.reapAll()
+	bounds := []string{"-", "+"}
+	for _, name := range append(names[:6:6], element(700), element(700)+"x", element(1900)) {
+		bounds = append(bounds, "["+name, "("+name)
+	}
+	for _, oneScore := range []bool{true, false} {
+		for _, from := range bounds {
+			for _, to := range bounds {
+				want := fmt.Sprint(":", len(b.command("zrangebylex", "z", from, to)))
+				if got := b.command("zlexcount", "z", from, to)[0]; got != want || oneScore && b.cost() > 8*wantMinFanout {
+					t.Errorf("%q to %q: %s from %d records, want %s", from, to, got, b.cost(), want)
+				}
+			}
+		}
+		b.command("zadd", "z", 1, element(800))
 	}
 }

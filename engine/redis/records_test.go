@@ -16,7 +16,7 @@ import (
 // notice a change of package keystore.
 const (
 	wantLargeCount         = 1024
-	wantRankedCount        = 4096
+	wantRankedCount        = 1024
 	wantMinFanout          = 64
 	wantMaxRankBound       = 512
 	wantMaxRows            = 2048

@@ -28,8 +28,8 @@ const (
 	markRankCounts = markRanks + "c"
 	rootID         = 0
 
-	// A sorted set gets an index above rankedCount members, and loses it at largeCount.
-	rankedCount = 4096
+	// A sorted set gets an index above rankedCount members, and loses it at half as many.
+	rankedCount = largeCount
 	minFanout   = 64
 	// maxRankBound limits the length of a bound. Positions that are equal that far stay in one
 	// leaf.
@@ -292,7 +292,7 @@ func (k Sorted) placeAt(rank int64) (place []byte) {
 // updateRanks creates, balances or removes the index after a change of an extended sorted set.
 func (k Sorted) updateRanks() {
 	switch {
-	case k.count <= largeCount:
+	case k.count <= rankedCount/2:
 		k.removeRanks()
 		return
 	case k.rankCounts == nil && k.count > rankedCount:

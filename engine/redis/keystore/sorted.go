@@ -199,6 +199,9 @@ func (k Sorted) CountBetween(lower, upper Bound) int64 {
 	if k.Covers(lower, upper) {
 		return k.count
 	}
+	if !k.isScoreBound(lower) && k.rankCounts != nil {
+		lower, upper = k.asScoreBounds(lower, upper)
+	}
 	if k.isScoreBound(lower) {
 		from, ok := k.rankOf(lower)
 		if to, fine := k.rankOf(upper); ok && fine {
@@ -206,6 +209,20 @@ func (k Sorted) CountBetween(lower, upper Bound) int64 {
 		}
 	}
 	return k.countRecords(lower, upper, 0)
+}
+
+// asScoreBounds converts a range of names, which has no index, if all members have one score.
+// Otherwise it returns the range unchanged.
+func (k Sorted) asScoreBounds(lower, upper Bound) (Bound, Bound) {
+	from, to := k.AllScores()
+	first, last := k.Take(from, to, false, 0, 1), k.Take(from, to, true, 0, 1)
+	if len(first) == 0 || len(last) == 0 || first[0].Score != last[0].Score {
+		return lower, upper
+	}
+	if bytes.Compare(upper, k.end()) < 0 {
+		to = k.place(first[0].Score, k.elementOf(upper))
+	}
+	return k.place(first[0].Score, k.elementOf(lower)), to
 }
 
 // countRecords is CountBetween without the index. It expects at most so many members; 0: unknown.
@@ -347,7 +364,7 @@ func (k Sorted) skip(p part, n int64) part {
 	}
 	if n < k.count && (k.index == nil || !k.isScoreBound(p.lower)) {
 		p := p
-		p.keysOnly = true
+		p.keysOnly, p.most = true, int(n+1)
 		k.w.eachOf(k.narrow(p), func(raw []byte, _ engine.Value) bool {
 			if n--; n < 0 {
 				first = bytes.Clone(raw)

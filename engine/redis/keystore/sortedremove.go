@@ -3,10 +3,13 @@ package keystore
 // A command that removes most members of a large sorted set writes the others into a new generation
 // instead, and leaves the old one to the background.
 
+// manyRemovals is the number of removals beyond which that may be done.
+const manyRemovals = 4096
+
 // mayRebuild reports whether removing n elements is worth a new generation. In a duplicated table
 // that would also remove the elements that another cluster adds meanwhile.
 func (k *Key) mayRebuild(n int64) bool {
-	return n > rankedCount && n > k.count-n && !k.w.Env.Tombstones
+	return n > manyRemovals && n > k.count-n && !k.w.Env.Tombstones
 }
 
 // rebuild removes all members but some.
@@ -33,7 +36,7 @@ func (k Sorted) RemoveBetween(lower, upper Bound) int64 {
 	var gone []Scored
 	n := int64(0) // counted only if there are many
 	k.Between(lower, upper, func(m Scored) bool {
-		if gone = append(gone, m); len(gone) == rankedCount {
+		if gone = append(gone, m); len(gone) == manyRemovals {
 			n = k.CountBetween(lower, upper)
 		}
 		return !k.mayRebuild(n)
