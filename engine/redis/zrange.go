@@ -383,10 +383,9 @@ func zintercard(c *call) {
 	if !ok {
 		return
 	}
-	w := newAggregation(n)
-	all := int64(len(common(sets, &w)))
-	if limit > 0 {
-		all = min(all, limit)
+	members := make([]keystore.Set, len(sets))
+	for i, k := range sets {
+		members[i] = k.Set() // a sorted set stores its names as a set does
 	}
-	c.Out.Int(all)
+	c.Out.Int(int64(len(commonMembers(members, limit))))
 }
