@@ -1,7 +1,6 @@
 package keystore
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"pegasus/engine"
@@ -164,17 +163,16 @@ func (k Hash) expiredFields() (n int64) {
 func (k Hash) unlistExpiredFields(q quota) {
 	all := startingWith(k.raw([]byte(markDeadline)))
 	live := k.deadlineRecord(k.w.Env.NowEpoch+1, nil)
-	some, next := k.w.collect([]keyRange{all}, k.deadlineRecord(k.soonest, nil), false, q)
-	if len(some) > 0 && bytes.Compare(some[0].raw, live) < 0 {
+	some, next := k.w.collect([]keyRange{{all.lower, live}}, k.deadlineRecord(k.soonest, nil), false, q)
+	if len(some) > 0 {
 		k.w.noteExpiredFields(k.Key, false)
 	}
 	for _, r := range some {
-		if bytes.Compare(r.raw, live) >= 0 {
-			next = r.raw
-			break
-		}
 		k.w.remove(r.raw)
 		k.count--
+	}
+	if next == nil { // an empty quota finds the first live deadline
+		_, next = k.w.collect([]keyRange{{live, all.upper}}, k.deadlineRecord(k.soonest, nil), false, quota{})
 	}
 	if k.soonest = 0; len(next) >= len(live) {
 		k.soonest = binary.BigEndian.Uint32(next[len(all.lower):])
