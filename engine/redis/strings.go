@@ -223,7 +223,7 @@ func mset(c *call) {
 	}
 	never := c.cmd.Name == "msetnx"
 	for i := 1; i < len(c.words); i += 2 {
-		switch k := c.Open(c.words[i]); {
+		switch k := c.OpenToReplace(c.words[i], never); {
 		case k.Kind() == keystore.KindForeign:
 			c.fail(notOurs)
 			return
@@ -233,7 +233,7 @@ func mset(c *call) {
 		}
 	}
 	for i := 1; i < len(c.words); i += 2 {
-		c.Open(c.words[i]).SetString(c.words[i+1], c.Env.Lasting())
+		c.OpenToReplace(c.words[i], false).SetString(c.words[i+1], c.Env.Lasting())
 	}
 	if never {
 		c.Out.Int(1)
