@@ -1,6 +1,10 @@
 package redis
 
-import "pegasus/engine/redis/keystore"
+import (
+	"bytes"
+
+	"pegasus/engine/redis/keystore"
+)
 
 func init() { register(hllCommands) }
 
@@ -13,72 +17,123 @@ var hllCommands = []Command{
 // costSketch is the cost of a pass over the registers of a HyperLogLog.
 const costSketch = 25
 
-// asHLL opens a key that must be a HyperLogLog or absent. If ok is false, an error was replied.
-func (c *call) asHLL(name []byte) (k *keystore.Key, ok bool) {
-	if k, ok = c.as(name, keystore.KindString); ok && k.Kind() != keystore.KindNone && (k.Str().Len() > keystore.MaxString || !isHLL(k.Bytes())) {
-		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
-		return nil, false
-	}
-	return k, ok
+// fewAdditions is the number of elements up to which PFADD reads only parts of a dense string.
+const fewAdditions = 8
+
+// hll is a key that is a HyperLogLog or absent.
+type hll struct {
+	keystore.Str
+	header [hllHeader]byte
 }
 
-// mergeHLLs adds the named keys to h and returns the first. If ok is false, an error was replied.
-func (c *call) mergeHLLs(h *sketch, names [][]byte) (first *keystore.Key, ok bool) {
-	for _, name := range names {
-		k, ok := c.asHLL(name)
-		if !ok {
-			return nil, false
+// asHLL opens such a key. If ok is false, an error was replied.
+func (c *call) asHLL(name []byte) (k hll, ok bool) {
+	if k.Str, ok = c.asString(name); !ok || k.Kind() == keystore.KindNone {
+		return k, ok
+	}
+	if k.ReadAt(k.header[:], 0); k.Len() > keystore.MaxString || !isHLL(k.header[:], k.Len()) {
+		c.fail("WRONGTYPE Key is not a valid HyperLogLog string value.")
+		return k, false
+	}
+	return k, true
+}
+
+func (k *hll) isDense() bool { return k.Kind() != keystore.KindNone && k.header[4] == hllDense }
+
+// addInPlace adds elements to a dense string, and reports whether it has changed. The string is
+// then stored in chunks, so that a register costs one of them.
+func (k *hll) addInPlace(elements [][]byte) (changed bool) {
+	for _, element := range elements {
+		var group denseGroup
+		at, rank := registerOf(element)
+		if k.ReadAt(group[:], groupOffset(at)); !group.raise(at, rank) {
+			continue
 		}
+		if !changed {
+			k.Prepare(hllDenseSize)
+		}
+		changed = true
+		k.WriteAt(bytes.Clone(group[:]), groupOffset(at))
+	}
+	if last := k.header[hllHeader-1]; changed {
+		if last&hllStale == 0 {
+			k.WriteAt([]byte{last | hllStale}, hllHeader-1)
+		}
+		k.Save()
+	}
+	return changed
+}
+
+// store replaces the value. A string in chunks keeps those that have not changed.
+func (k *hll) store(h *sketch) {
+	if !k.isDense() || !k.IsChunked() {
+		k.SetValue(h.encode())
+		return
+	}
+	k.Prepare(hllDenseSize)
+	k.WriteAt(h.encode(), 0)
+	k.Save()
+}
+
+// mergeHLLs adds an open key and the named ones to h. If it returns false, an error was replied.
+func (c *call) mergeHLLs(h *sketch, k hll, others [][]byte) (ok bool) {
+	for i := 0; ; i++ {
 		if c.Charge(costSketch); k.Kind() != keystore.KindNone && !h.merge(k.Bytes()) {
 			c.fail("INVALIDOBJ Corrupted HLL object detected")
-			return nil, false
+			return false
 		}
-		if first == nil {
-			first = k
+		if i == len(others) {
+			return true
+		}
+		if k, ok = c.asHLL(others[i]); !ok {
+			return false
 		}
 	}
-	return first, true
 }
 
 func pfadd(c *call) {
-	var h sketch
-	k, ok := c.mergeHLLs(&h, c.words[1:2])
+	k, ok := c.asHLL(c.words[1])
 	if !ok {
 		return
 	}
+	elements := c.words[2:]
+	if k.isDense() && len(elements) <= fewAdditions {
+		c.Out.Yes(k.addInPlace(elements))
+		return
+	}
+	var h sketch
+	if !c.mergeHLLs(&h, k, nil) {
+		return
+	}
 	changed := k.Kind() == keystore.KindNone
-	for _, element := range c.words[2:] {
+	for _, element := range elements {
 		changed = h.add(element) || changed
 	}
 	if changed {
-		k.SetValue(h.encode())
+		k.store(&h)
 	}
 	c.Out.Yes(changed)
 }
 
 func pfcount(c *call) {
-	if len(c.words) == 2 {
-		k, ok := c.asHLL(c.words[1])
-		if !ok {
-			return
-		}
-		if k.Kind() != keystore.KindNone {
-			if n, ok := cachedCount(k.Bytes()); ok {
-				c.Out.Int(n)
-				return
-			}
-		}
+	k, ok := c.asHLL(c.words[1])
+	if !ok {
+		return
+	}
+	if n, ok := cachedCount(k.header[:]); ok && len(c.words) == 2 { // an absent key has the count 0
+		c.Out.Int(n)
+		return
 	}
 	var h sketch
-	if _, ok := c.mergeHLLs(&h, c.words[1:]); ok {
+	if c.mergeHLLs(&h, k, c.words[2:]) {
 		c.Out.Int(h.count())
 	}
 }
 
 func pfmerge(c *call) {
 	var h sketch
-	if k, ok := c.mergeHLLs(&h, c.words[1:]); ok {
-		k.SetValue(h.encode())
+	if k, ok := c.asHLL(c.words[1]); ok && c.mergeHLLs(&h, k, c.words[2:]) {
+		k.store(&h)
 		c.Out.Status("OK")
 	}
 }

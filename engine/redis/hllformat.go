@@ -37,10 +37,10 @@ type sketch struct {
 	dense     bool // an input was dense, so the result stays dense
 }
 
-// isHLL reports whether a string has the header of a HyperLogLog.
-func isHLL(s []byte) bool {
-	return len(s) >= hllHeader && string(s[:4]) == hllMagic &&
-		(s[4] == hllSparse || s[4] == hllDense && len(s) == hllDenseSize)
+// isHLL reports whether the header of a string with a length is that of a HyperLogLog.
+func isHLL(header []byte, length int64) bool {
+	return length >= hllHeader && string(header[:4]) == hllMagic &&
+		(header[4] == hllSparse || header[4] == hllDense && length == hllDenseSize)
 }
 
 // cachedCount returns the count in the header of a HyperLogLog, unless it is stale.
@@ -85,11 +85,32 @@ func (h *sketch) merge(s []byte) bool {
 	return at == hllRegisters
 }
 
+// registerOf returns the register of an element, and the least value that the element gives it.
+func registerOf(element []byte) (at int64, rank uint8) {
+	hash := murmur64A(element, 0xadc83b19)
+	return int64(hash % hllRegisters), uint8(bits.TrailingZeros64(hash>>hllIndexBits|1<<(64-hllIndexBits)) + 1)
+}
+
+// denseGroup holds four registers of the dense encoding.
+type denseGroup [3]byte
+
+// groupOffset returns the offset of a register's group in the string.
+func groupOffset(at int64) int64 { return hllHeader + at/4*3 }
+
+// raise gives a register at least a value, and reports whether it has changed.
+func (g *denseGroup) raise(at int64, rank uint8) bool {
+	four, shift := uint32(g[0])|uint32(g[1])<<8|uint32(g[2])<<16, at%4*6
+	if uint8(four>>shift&63) >= rank {
+		return false
+	}
+	four = four&^(63<<shift) | uint32(rank)<<shift
+	*g = denseGroup{byte(four), byte(four >> 8), byte(four >> 16)}
+	return true
+}
+
 // add adds an element and reports whether a register has changed.
 func (h *sketch) add(element []byte) bool {
-	hash := murmur64A(element, 0xadc83b19)
-	at := hash % hllRegisters
-	rank := uint8(bits.TrailingZeros64(hash>>hllIndexBits|1<<(64-hllIndexBits)) + 1)
+	at, rank := registerOf(element)
 	if h.registers[at] >= rank {
 		return false
 	}
