@@ -1,7 +1,9 @@
 package reference
 
 import (
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -43,5 +45,37 @@ func TestRedisCommands(t *testing.T) {
 	}
 	s.Printf("%s%s", notes.String(), refused.String())
 	s.Printf("\nA script cannot call %s.\n", strings.Join(noScripts, ", "))
+	printCosts(&s)
 	s.Check(t, "redis-commands.md")
+}
+
+func printCosts(s *Section) {
+	s.Printf("\n## Costs\n\nThe records and bytes that a command reads and writes follow the complexity that Redis documents, with these exceptions.\n")
+	s.Printf("A large string is [in chunks](redis-compatibility.md#large-strings) once it has been changed in place.\n")
+	s.Table("commands", "on", "cost", "reason")
+	for _, bit := range slices.Sorted(maps.Keys(redis.CostExceptions)) {
+		var names []string
+		for _, c := range redisserver.Commands() {
+			if c.Except&bit != 0 {
+				names = append(names, Code(strings.ToUpper(c.Name)))
+			}
+		}
+		e := redis.CostExceptions[bit]
+		size := strconv.Itoa(e.Size)
+		if n := len(size); n > 3 {
+			size = size[:n-3] + "," + size[n-3:]
+		}
+		keys, verb := e.Keys, "reads "
+		if e.Size > 0 && e.Reads != redis.OneStep {
+			keys += " of up to " + size + " elements"
+		}
+		if e.Writes {
+			verb = "reads and writes "
+		}
+		amounts := map[redis.Excess]string{
+			redis.AllElements: "up to all of it", redis.AllBytes: "the whole value", redis.OneStep: "up to " + size + " elements",
+			redis.CubeRoot: "for each rank up to 128 elements, or twice the cube root of their number",
+		}
+		s.Row(strings.Join(names, ", "), keys, verb+amounts[e.Reads], e.Reason)
+	}
 }

@@ -11,8 +11,8 @@ import (
 func init() { register(bitfieldCommands) }
 
 var bitfieldCommands = []Command{
-	{Name: "bitfield", Arity: -2, Write: true, Keys: one, Group: "strings", run: bitfield, writesIf: changesBitfield},
-	{Name: "bitfield_ro", Arity: -2, Keys: one, Group: "strings", run: bitfield},
+	{Name: "bitfield", Arity: -2, Cost: PerElement, Write: true, Keys: one, Group: "strings", run: bitfield, writesIf: changesBitfield},
+	{Name: "bitfield_ro", Arity: -2, Cost: PerElement, Except: readsString, Keys: one, Group: "strings", run: bitfield},
 }
 
 // changesBitfield needs no parser, because no valid argument is named like a subcommand.

@@ -11,11 +11,11 @@ import (
 func init() { register(bitCommands) }
 
 var bitCommands = []Command{
-	{Name: "setbit", Arity: 4, Write: true, Keys: one, Group: "strings", run: setbit},
-	{Name: "getbit", Arity: 3, Keys: one, Group: "strings", run: getbit},
-	{Name: "bitcount", Arity: -2, Keys: one, Group: "strings", run: bitcount},
-	{Name: "bitpos", Arity: -3, Keys: one, Group: "strings", run: bitpos},
-	{Name: "bitop", Arity: -4, Write: true, Keys: Keys{First: 2, Last: -1, Step: 1}, Group: "strings", run: bitop},
+	{Name: "setbit", Arity: 4, Cost: Constant, Except: readsString, Write: true, Keys: one, Group: "strings", run: setbit},
+	{Name: "getbit", Arity: 3, Cost: Constant, Except: readsString, Keys: one, Group: "strings", run: getbit},
+	{Name: "bitcount", Arity: -2, Cost: LinearRead, Except: readsString, Keys: one, Group: "strings", run: bitcount},
+	{Name: "bitpos", Arity: -3, Cost: LinearRead, Except: readsString, Keys: one, Group: "strings", run: bitpos},
+	{Name: "bitop", Arity: -4, Cost: Linear, Write: true, Keys: Keys{First: 2, Last: -1, Step: 1}, Group: "strings", run: bitop},
 }
 
 const badBitOffset = "ERR bit offset is not an integer or out of range"

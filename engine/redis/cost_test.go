@@ -15,89 +15,9 @@ import (
 	"pegasus/netcore/resp"
 )
 
-// wideCommands have a width n, and run on the keys of wideKeys with n elements. A part in brackets
-// is repeated n times with # counting, N is n, and ; separates the commands of a transaction.
-var wideCommands = strings.Split(strings.TrimSpace(`
-mset [@k# v]
-msetnx [@k# v]
-mget [@k#]
-del [@k#]
-exists [@k#]
-bitop or @x @str [@k#]
-bitfield @str [incrby u8 # 1]
-pfadd @x [e#]
-pfcount [@k#]
-pfmerge @x [@k#]
-hset @h [new# v]
-hmget @h [e#]
-hdel @h [e#]
-hgetdel @h fields N [e#]
-hexpire @h 100 fields N [e#]
-hgetex @h ex 100 fields N [e#]
-hsetex @h ex 100 fields N [new# v]
-msetex N [@k# v] ex 100
-httl @h fields N [e#]
-hpersist @h fields N [e#]
-hgetall @h
-hscan @h 0 match *1* count N
-hrandfield @h -N withvalues
-sadd @s [new#]
-srem @s [e#]
-smismember @s [e#]
-smembers @s
-spop @s N
-srandmember @s N
-sinter @s [@k#]
-sunionstore @x @s [@k#]
-sdiffstore @x @s [@k#]
-sintercard 2 @s @s
-zadd @z [# new#]
-zadd @z [-# e#]
-zrem @z [e#]
-zmscore @z [e#]
-zrangestore @x @z 0 -1
-zrangebylex @z - +
-zrevrangebyscore @z +inf -inf withscores
-zpopmin @z N
-zmpop 1 @z max count N
-zremrangebyrank @z 1 -1
-zremrangebyscore @z 1 +inf
-zrandmember @z N withscores
-zunionstore @x 2 @z @s
-zinterstore @x 2 @z @s
-zdiffstore @x 2 @z @s
-zunion N [@k#]
-zcount @z -inf +inf
-geoadd @x [13.# 38.# p#]
-geopos @z [e#]
-georadius @z -179.9 -85 100 km asc
-rpush @l [e#]
-lpop @l N
-lrange @l 0 -1
-ltrim @l 0 0
-lrem @l 0 same
-linsert @l before middle x
-lpos @l same count 0
-sort @l alpha get @k* store @x
-sort @s by @h->* desc
-xadd @x * [f# v]
-expire @z 100
-rename @z @x
-copy @h @x
-del @h @s @z @l
-memory usage @z
-[sadd @x# e;]
-[hset @h new# v; hexists @h e#;]
-[zadd @z -# new#; zrange @z 0 0;]
-[rpush @l e; lpop @l; lrange @l 0 1;]
-[zpopmin @z;]
-[xadd @x * f v; xrevrange @x + - count 1;]
-`), "\n")
-
-var wideKeys = []string{"hset @h [e# v]", "sadd @s [e#]", "zadd @z [# e#]", "rpush @l [same] middle [e#]", "setrange @str N x"}
-
-// widen builds the request for a template, or returns nil if it has an unknown command.
-func widen(template string, n int) *proto.RedisRequest {
+// expand returns the commands of a template with a width n. A part in brackets is repeated n times
+// with # counting, N is n, @ is a hash tag, and ; separates the commands of a transaction.
+func expand(template string, n int) (commands [][][]byte) {
 	var text []byte
 	for rest := strings.NewReplacer("N", strconv.Itoa(n), "@", "{t}").Replace(template); rest != ""; {
 		var plain, repeated string
@@ -108,24 +28,48 @@ func widen(template string, n int) *proto.RedisRequest {
 			text = append(append(text, strings.ReplaceAll(repeated, "#", strconv.Itoa(i+1))...), ' ')
 		}
 	}
-	req := &proto.RedisRequest{HashKey: []byte("t"), Together: strings.Contains(template, ";")}
 	for command := range bytes.SplitSeq(text, []byte(";")) {
 		if words := bytes.Fields(command); len(words) > 0 {
-			if Find(words[0]) == nil {
-				return nil
-			}
-			req.Commands = resp.AppendCommand(req.Commands, words...)
+			commands = append(commands, words)
 		}
+	}
+	return commands
+}
+
+// widen builds the request for a template.
+func widen(template string, n int) *proto.RedisRequest {
+	req := &proto.RedisRequest{HashKey: []byte("t"), Together: strings.Contains(template, ";")}
+	for _, words := range expand(template, n) {
+		req.Commands = resp.AppendCommand(req.Commands, words...)
 	}
 	return req
 }
 
+// wideBench has a key of n elements for every sample.
 func wideBench(t testing.TB, n int) *bench {
-	b := newBench(t)
-	for _, template := range wideKeys {
-		b.run(widen(template, n))
+	b := newClockedBench(t)
+	for _, f := range fixtures {
+		if f.variant == "" && f.key != wholeTable {
+			b.fill(f, shape{n: n})
+		}
 	}
+	b.run(widen("set @str "+strings.Repeat("x", n), n)) // in one record at every width
 	return b
+}
+
+// wideSamples returns the samples that have a width or read a whole key. RESTORE is left out,
+// because it charges its budget in advance.
+func wideSamples() []costSample {
+	return slices.DeleteFunc(parseSamples(), func(s costSample) bool {
+		first := s.commands[0]
+		return !strings.ContainsAny(s.text, "N[") && first.Cost < LinearRead || first.Route == ToTable || first.Name == "restore"
+	})
+}
+
+// wideRequest returns a sample with the width n, for the keys of wideBench.
+func (b *bench) wideRequest(s costSample, n int) *proto.RedisRequest {
+	template := strings.ReplaceAll(strings.TrimPrefix(s.prepare+";"+s.counted, ";"), anyKey, "@z")
+	return b.sampleRequest(shape{n: n}.place(template, 0), n)
 }
 
 // evaluateOnly evaluates a request that must succeed, and stores nothing.
@@ -141,13 +85,12 @@ func (b *bench) evaluateOnly(req *proto.RedisRequest) {
 func TestCostIsLinear(t *testing.T) {
 	const n = 200
 	benches := map[int]*bench{n: wideBench(t, n), 10 * n: wideBench(t, 10*n)}
-	for _, template := range wideCommands {
-		if widen(template, 1) == nil {
-			continue
-		}
+	for _, s := range wideSamples() {
 		measure := func(width int) (units int, allocated uint64) {
-			b, req := benches[width], widen(template, width)
+			b := benches[width]
+			req := b.wideRequest(s, width)
 			b.work = Work{Tx: keystore.Tx{Stored: keystore.Stored{Store: b.store, Tier: engine.TierAll}, Env: &b.env}}
+			b.work.UseSeed(1)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			b.evaluateOnly(req)
@@ -157,14 +100,14 @@ func TestCostIsLinear(t *testing.T) {
 		units, allocated := measure(n)
 		wideUnits, wideAllocated := measure(10 * n)
 		if wideUnits > 20*units || wideAllocated > 30*allocated+1<<20 {
-			t.Errorf("%s: %d units and %d bytes, ten times as wide %d and %d", template, units, allocated, wideUnits, wideAllocated)
+			t.Errorf("%s: %d units and %d bytes, ten times as wide %d and %d", s.text, units, allocated, wideUnits, wideAllocated)
 		}
 
 		// The budget is charged for a batch of rows at a time.
-		w, req := &benches[10*n].work, widen(template, 10*n)
+		w, req := &benches[10*n].work, benches[10*n].wideRequest(s, 10*n)
 		w.Tier, w.Budget = engine.TierCache, 100
 		if w.Evaluate(req); w.Blocked != (wideUnits > w.Budget) || w.Spent > w.Budget+2*wantMaxRows {
-			t.Errorf("%s: on the loop it spends %d of %d units; blocked: %v", template, w.Spent, wideUnits, w.Blocked)
+			t.Errorf("%s: on the loop it spends %d of %d units; blocked: %v", s.text, w.Spent, wideUnits, w.Blocked)
 		}
 	}
 }
@@ -186,13 +129,13 @@ func TestProductsAreBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkWideCommands reports the time per element, which must be about the same at both widths.
+// BenchmarkWideCommands reports the time per element, which must not grow with the width.
 func BenchmarkWideCommands(b *testing.B) {
 	for _, n := range []int{6_000, 60_000} {
 		keys := wideBench(b, n)
-		for _, template := range slices.DeleteFunc(slices.Clone(wideCommands), func(s string) bool { return widen(s, 1) == nil }) {
-			b.Run(fmt.Sprintf("%s/%d", template, n), func(b *testing.B) {
-				req := widen(template, n)
+		for _, s := range wideSamples() {
+			b.Run(fmt.Sprintf("%s/%d", s.text, n), func(b *testing.B) {
+				req := keys.wideRequest(s, n)
 				for keys.t = b; b.Loop(); {
 					keys.evaluateOnly(req)
 				}

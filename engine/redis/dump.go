@@ -13,9 +13,9 @@ import (
 
 func init() {
 	register([]Command{
-		{Name: "dump", Arity: 2, Keys: one, Group: "keys", run: dump, Note: "in the oldest format that can hold the value"},
+		{Name: "dump", Arity: 2, Cost: LinearRead, Keys: one, Group: "keys", run: dump, Note: "in the oldest format that can hold the value"},
 		{
-			Name: "restore", Arity: -4, Write: true, writeOnly: true, Keys: one, Points: PointInPayload, Group: "keys", run: restore,
+			Name: "restore", Arity: -4, Cost: Linear, Write: true, writeOnly: true, Keys: one, Points: PointInPayload, Group: "keys", run: restore,
 			Note: "IDLETIME and FREQ have no effect",
 		},
 	})

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -26,6 +27,7 @@ type bench struct {
 	decree proto.Decree
 	v3     bool
 	logged func(*engine.BatchBuilder) // if set, gets every mutation
+	reader engine.Reader              // if set, run reads through it
 }
 
 const testNow = 300_000_000
@@ -62,7 +64,7 @@ func request(t testing.TB, together bool, lines ...string) *proto.RedisRequest {
 
 func (b *bench) run(req *proto.RedisRequest) string {
 	b.t.Helper()
-	b.work.Env, b.work.Store, b.work.Tier = &b.env, b.store, engine.TierAll
+	b.work.Env, b.work.Store, b.work.Tier = &b.env, cmp.Or[engine.Reader](b.reader, b.store), engine.TierAll
 	b.work.Evaluate(req)
 	if b.work.Err != nil {
 		b.t.Fatal(b.work.Err)

@@ -11,8 +11,8 @@ import (
 
 func init() {
 	register([]Command{
-		{Name: "hgetex", Arity: -5, Write: true, Keys: one, Group: "hashes", run: hgetex},
-		{Name: "hsetex", Arity: -6, Write: true, writeOnly: true, Keys: one, Group: "hashes", run: hsetex},
+		{Name: "hgetex", Arity: -5, Cost: PerElement, Write: true, Keys: one, Group: "hashes", run: hgetex},
+		{Name: "hsetex", Arity: -6, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Group: "hashes", run: hsetex},
 	})
 }
 

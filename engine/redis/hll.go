@@ -9,9 +9,9 @@ import (
 func init() { register(hllCommands) }
 
 var hllCommands = []Command{
-	{Name: "pfadd", Arity: -2, Write: true, Keys: one, Group: "hyperloglog", run: pfadd, writeOnly: true},
-	{Name: "pfcount", Arity: -2, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "hyperloglog", run: pfcount, Note: "does not store the count in the string"},
-	{Name: "pfmerge", Arity: -2, Write: true, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "hyperloglog", run: pfmerge},
+	{Name: "pfadd", Arity: -2, Cost: PerElement, Write: true, Keys: one, Group: "hyperloglog", run: pfadd, writeOnly: true},
+	{Name: "pfcount", Arity: -2, Cost: PerElement, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "hyperloglog", run: pfcount, Note: "does not store the count in the string"},
+	{Name: "pfmerge", Arity: -2, Cost: Linear, Write: true, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "hyperloglog", run: pfmerge},
 }
 
 // costSketch is the cost of a pass over the registers of a HyperLogLog.

@@ -30,7 +30,7 @@ var portCommands = []Command{
 	{Name: "multi", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
 	{Name: "exec", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions", Note: "for keys of one hash tag, or any keys with `redis.layout=single`"},
 	{Name: "discard", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
-	{Name: "watch", Arity: -2, Route: ToPort, Keys: allKeys, Flags: Immediate, Group: "transactions"},
+	{Name: "watch", Arity: -2, Cost: PerElement, Except: readsString, Route: ToPort, Keys: allKeys, Flags: Immediate, Group: "transactions"},
 	{Name: "unwatch", Arity: 1, Route: ToPort, Group: "transactions"},
 
 	{Name: "script", Arity: -2, Route: ToPort, Group: ScriptGroup, Note: "LOAD, EXISTS, FLUSH, KILL; for the selected database"},
@@ -43,7 +43,7 @@ var portCommands = []Command{
 	{Name: "sunsubscribe", Arity: -1, Route: ToPort, Keys: allKeys, Flags: subscribing, NoMulti: subscription, Group: "pub/sub"},
 	{Name: "pubsub", Arity: -2, Route: ToPort, Flags: Barrier, Group: "pub/sub", run: askPort, Note: "CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB, for the whole cluster"},
 
-	{Name: "info", Arity: -1, Route: ToConnection, Flags: ShowsMode, Group: "server", run: askPort, Note: "key counts lag in large tables; `expires` is not counted"},
+	{Name: "info", Arity: -1, Route: ToConnection, Flags: ShowsMode, Group: "server", run: askPort, Note: "the key counts of large tables are estimates; `expires` is not counted"},
 	{Name: "role", Arity: 1, Route: ToConnection, Group: "server"},
 	{Name: "sentinel", Arity: -2, Route: ToConnection, Group: "server", Note: "GET-MASTER-ADDR-BY-NAME, MASTERS, MASTER, REPLICAS, SLAVES, SENTINELS, CKQUORUM, MYID, HELP"},
 	{Name: "wait", Arity: 3, Route: ToConnection, Flags: Barrier, Group: "server", Note: "answers at once, because acknowledged writes are on all replicas"},

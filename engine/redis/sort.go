@@ -15,11 +15,11 @@ func init() { register(sortCommands) }
 
 var sortCommands = []Command{
 	{
-		Name: "sort", Arity: -2, Write: true, Keys: one, Group: "keys", run: sortKey, locate: sortKeys,
+		Name: "sort", Arity: -2, Cost: Linear, Write: true, Keys: one, Group: "keys", run: sortKey, locate: sortKeys,
 		writesIf: func(words [][]byte) bool { return sortDestination(words) > 0 },
 		Note:     "BY, GET and STORE within a hash tag; ALPHA compares bytes",
 	},
-	{Name: "sort_ro", Arity: -2, Keys: one, Group: "keys", run: sortKey, locate: firstKey, Note: "as sort"},
+	{Name: "sort_ro", Arity: -2, Cost: LinearRead, Keys: one, Group: "keys", run: sortKey, locate: firstKey, Note: "as sort"},
 }
 
 // firstKey marks the keys of SORT_RO as movable, because its patterns name further keys.

@@ -10,8 +10,8 @@ import (
 
 func init() {
 	register([]Command{
-		{Name: "xdelex", Arity: -5, Write: true, writeOnly: true, Keys: one, Group: "streams", run: xdelex},
-		{Name: "xackdel", Arity: -6, Write: true, writeOnly: true, Keys: one, Group: "streams", run: xackdel},
+		{Name: "xdelex", Arity: -5, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Group: "streams", run: xdelex},
+		{Name: "xackdel", Arity: -6, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Group: "streams", run: xackdel},
 	})
 }
 

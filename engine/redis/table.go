@@ -28,6 +28,10 @@ type Command struct {
 	NoMulti string
 	// Points is the command's effect in a table of points.
 	Points PointRule
+	// Cost is the complexity that Redis documents, and Except the cases in which the command costs
+	// more here. Every command that reads or writes keys by itself has a Cost.
+	Cost   Complexity
+	Except Exceptions
 
 	Route Route
 	// Keys says which words are keys.

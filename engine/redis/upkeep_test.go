@@ -7,20 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 )
-
-// lookupCounter counts the point reads of a store, each of which costs as much as ten rows.
-type lookupCounter struct {
-	engine.Reader
-	lookups int
-}
-
-func (c *lookupCounter) MultiGet(b *engine.GetBatch, tier engine.Tier) {
-	c.lookups += b.Len()
-	c.Reader.MultiGet(b, tier)
-}
 
 // upkeepKeys creates keys of n elements. Two consumers take turns in the pending entries.
 func upkeepKeys(n int) []string {
@@ -50,7 +38,7 @@ func TestUpkeepScansAndWritesLittle(t *testing.T) {
 		"xgroup delconsumer @x g c0": n/2 + 2*few, "xgroup destroy @x g": n + few,
 		"xtrim @x maxlen 10": 200 + few, "xtrim @x maxlen 10 delref": n + 200 + few, "xtrim @x maxlen 10 acked": 0,
 	} {
-		store := &lookupCounter{Reader: b.store}
+		store := &countingStore{Reader: b.store}
 		b.work.Store = store
 		b.evaluateOnly(widen(line, n))
 		mostLookups := 100
