@@ -2,10 +2,8 @@ package shard
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,17 +25,17 @@ type countedLoad struct {
 }
 
 var countedLoads = []countedLoad{
-	{"get/uncached/64", 16, uncachedGets},
-	{"get/cached/1", 1000, nativeLoad(proto.CodeGet, 1)},
-	{"get/cached/64", 100, nativeLoad(proto.CodeGet, 64)},
-	{"put/1", 500, nativeLoad(proto.CodePut, 1)},
-	{"put/64", 48, nativeLoad(proto.CodePut, 64)},
-	{"scan/100", 20, fullScans},
-	{"redis/GET", 48, redisLoad("", "SET key:{n} "+countedValue, "GET key:{n}", "$100\r\n")},
-	{"redis/HGETALL", 32, redisLoad("", "HSET key:{n} field "+countedValue, "HGETALL key:{n}", "*2\r\n")},
-	{"redis/SET", 32, redisLoad("", "SET key:{n} old", "SET key:{n} "+countedValue, "+OK")},
-	{"redis/HSET", 32, redisLoad("", "HSET key:{n} field old", "HSET key:{n} field "+countedValue, ":0")},
-	{"redis/ZADD", 16, redisLoad(proto.LayoutSingle, "ZADD key 0.{n} member:{n}", "ZADD key 0.{random} member:{n}", ":0")},
+	{"get-uncached-64", 16, uncachedGets},
+	{"get-cached-1", 500, nativeLoad(proto.CodeGet, 1)},
+	{"get-cached-64", 48, nativeLoad(proto.CodeGet, 64)},
+	{"put-1", 256, nativeLoad(proto.CodePut, 1)},
+	{"put-64", 48, nativeLoad(proto.CodePut, 64)},
+	{"scan-100", 20, fullScans},
+	{"redis-GET", 48, redisLoad("", "SET key:{n} "+countedValue, "GET key:{n}", "$100\r\n")},
+	{"redis-HGETALL", 32, redisLoad("", "HSET key:{n} field "+countedValue, "HGETALL key:{n}", "*2\r\n")},
+	{"redis-SET", 32, redisLoad("", "SET key:{n} old", "SET key:{n} "+countedValue, "+OK")},
+	{"redis-HSET", 32, redisLoad("", "HSET key:{n} field old", "HSET key:{n} field "+countedValue, ":0")},
+	{"redis-ZADD", 16, redisLoad(proto.LayoutSingle, "ZADD key 0.{n} member:{n}", "ZADD key 0.{random} member:{n}", ":0")},
 }
 
 const (
@@ -47,47 +45,35 @@ const (
 
 var countedValue = strings.Repeat("v", 100)
 
-var countedNames = flag.String("counted-loads", "", "a regular expression for the loads of TestCountedLoads")
-
 // TestCountedLoads leaves a profile of each load under callgrind. Otherwise it runs a few rounds,
 // and only checks the replies.
 func TestCountedLoads(t *testing.T) {
 	budget := loopBudget
 	t.Cleanup(func() { loopBudget = budget })
 	loopBudget.MaxTime = never
-	// All loads are prepared first, because Valgrind translates the program again after Instrument.
-	var measurements []func()
 	for _, load := range countedLoads {
-		if !regexp.MustCompile(*countedNames).MatchString(load.name) {
-			continue
-		}
-		t.Log("preparing", load.name)
-		rounds := 2
-		if callgrind.Running() {
-			rounds = load.rounds
-		}
-		s, round := load.start(t)
-		round() // the servers accept and dial their connections
-		s.pause()
-		for range rounds { // the pools of buffers grow
-			round()
-		}
-		s.applyAll()
-		measurements = append(measurements, func() {
-			t.Log("counting", load.name)
-			operations, logged := 0, s.logBytes()
-			for range rounds {
-				operations += round()
+		t.Run(load.name, func(t *testing.T) {
+			rounds := 2
+			if callgrind.Running() {
+				rounds = load.rounds
 			}
-			callgrind.Count(s.applyAll)
-			callgrind.Dump(fmt.Sprintf("%s operations=%d log-bytes=%d", load.name, operations, s.logBytes()-logged))
+			s, round := load.start(t)
+			round() // the servers accept and dial their connections
+			s.pause()
+			for range rounds { // the pools of buffers grow
+				round()
+			}
+			s.applyAll()
+			callgrind.Profile(func() string {
+				operations, logged := 0, s.logBytes()
+				for range rounds {
+					operations += round()
+				}
+				callgrind.Count(s.applyAll)
+				return fmt.Sprintf("%s operations=%d log-bytes=%d", load.name, operations, s.logBytes()-logged)
+			})
 		})
 	}
-	callgrind.Instrument(func() {
-		for _, measure := range measurements {
-			measure()
-		}
-	})
 }
 
 // nativeClient has a connection to each server, and sends a request to the primary.

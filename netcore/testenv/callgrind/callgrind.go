@@ -29,21 +29,16 @@ type arguments struct {
 // Running reports whether the process runs under Valgrind.
 func Running() bool { return request(&arguments{code: runningOnValgrind}) != 0 }
 
-// Instrument runs fn, which may call Count and Dump. The garbage collector is off meanwhile,
-// because it would take a varying share of the thread.
-func Instrument(fn func()) {
+// Profile runs fn, and writes the next numbered profile, of its calls of Count and with the label
+// that it returns. The garbage collector is off meanwhile, because its share of the thread varies.
+func Profile(fn func() (label string)) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	request(&arguments{code: startInstrumentation})
 	defer request(&arguments{code: stopInstrumentation})
 	request(&arguments{code: zeroStats})
-	fn()
-}
-
-// Dump writes the profile to the next numbered file, and begins a new one.
-func Dump(label string) {
-	request(&arguments{code: dumpStatsAt, text: unsafe.StringData(label + "\x00")})
+	request(&arguments{code: dumpStatsAt, text: unsafe.StringData(fn() + "\x00")})
 }
 
 // Count adds the work of fn to the profile. Other threads are not counted.
