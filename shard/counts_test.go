@@ -20,7 +20,7 @@ import (
 type countedLoad struct {
 	name   string
 	rounds int
-	// start prepares the servers. Each call of round then returns its number of operations.
+	// start pauses the servers and writes the data. Each call of round then returns its number of operations.
 	start func(t *testing.T) (s *stepped, round func() int)
 }
 
@@ -58,8 +58,6 @@ func TestCountedLoads(t *testing.T) {
 				rounds = load.rounds
 			}
 			s, round := load.start(t)
-			round() // the servers accept and dial their connections
-			s.pause()
 			for range rounds { // the pools of buffers grow
 				round()
 			}
@@ -76,7 +74,7 @@ func TestCountedLoads(t *testing.T) {
 	}
 }
 
-// nativeClient has a connection to each server, and sends a request to the primary.
+// nativeClient has a connection to each paused server, and sends a request to the primary.
 type nativeClient struct {
 	*stepped
 	conns     []*steppedConn
@@ -92,7 +90,10 @@ func newNativeClient(s *stepped) *nativeClient {
 	}
 	for i := range s.partitions {
 		c.primaries = append(c.primaries, c.conns[s.primaryOf(proto.GPID{App: 1, Part: i})])
+		c.add(proto.CodeGet, proto.GPID{App: 1, Part: i}, 0, keyArgs("none", "")) // proves the accept
 	}
+	c.await(func([]byte) (proto.StorageStatus, error) { return proto.StorageOK, nil })
+	s.pause()
 	return c
 }
 
@@ -248,6 +249,9 @@ func redisLoad(layout, prepare, command, want string) func(*testing.T) (*stepped
 			})
 			return connections * depth
 		}
+		// The server accepts the connections, and dials those on which it forwards.
+		round("EXISTS key:{n}", ":0", func() int { return random.IntN(countedRecords) })
+		s.pause()
 		for _, format := range []string{prepare, command} { // the second pass fills the caches
 			for i := 0; i < countedRecords; {
 				round(format, "", func() int { i++; return i - 1 })

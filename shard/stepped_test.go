@@ -68,13 +68,13 @@ func newStepped(t *testing.T, servers int, partitions int32, envs map[string]str
 // primaryOf returns the index of the server that leads a partition.
 func (s *stepped) primaryOf(g proto.GPID) int { return slices.Index(s.nodes, s.primary(g)) }
 
-// compact moves all records to the last level.
+// compact moves all records of the paused servers to the last level.
 func (s *stepped) compact() {
-	for i := range s.partitions {
-		g := proto.GPID{App: 1, Part: i}
-		store := onPartition(s.primary(g).node, g, (*partition).settled)
-		if err := store.Compact(engine.CompactOptions{}); err != nil {
-			s.t.Fatal(err)
+	for _, p := range s.paused {
+		for _, replica := range p.partitions {
+			if err := replica.settled().Compact(engine.CompactOptions{}); err != nil {
+				s.t.Fatal(err)
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package loop
 
 import (
 	"errors"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,23 +33,20 @@ func (c *core) Pause() (*Stepper, error) {
 		s.Resume()
 		return nil, errors.New("loop: steps need the epoll instance of the event library")
 	}
-	c.wakeQueued.Store(true) // the interrupted turn may have work left
 	return s, nil
 }
 
-// Ready reports whether the loop has input, or has asked for another turn.
+// Ready reports whether a session has input or output for a turn.
 func (s *Stepper) Ready() bool {
-	if s.c.wakeQueued.Load() {
-		return true
-	}
-	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(s.c.pollFD), Events: unix.POLLIN}}, 0)
-	return n > 0
+	c := s.c
+	ready := c.events[:max(c.poll(0), 0)] // sockets are level-triggered, so Step finds them again
+	return len(c.resumable)+len(c.dirty) > 0 ||
+		slices.ContainsFunc(ready, func(e unix.EpollEvent) bool { return int(e.Fd) != c.bell })
 }
 
 // Step runs one turn, in which fn takes the place of the messages.
 func (s *Stepper) Step(fn func()) {
 	c := s.c
-	c.wakeQueued.Store(false)
 	c.lag.End(c.now)
 	c.lag.Begin(c.now)
 	c.take(c.poll(0))
@@ -60,6 +58,7 @@ func (s *Stepper) Step(fn func()) {
 
 // Resume lets the loop run by itself again.
 func (s *Stepper) Resume() {
+	s.c.clockAt, s.c.rung = 0, true // Ready may have taken their edges
 	s.c.wakeQueued.Store(true)
 	close(s.resume)
 }

@@ -39,6 +39,11 @@ fn=internal/runtime/syscall/linux.Syscall6
 0x34 35 40 700 9
 fl=runtime/sys_linux_amd64.s
 fn=runtime.nanotime1.abi0
+0x48 297 10 80 1
+cfn=time.now
+calls=80 0x40 297
+0x49 297 10
+fn=time.now
 0x40 297 10 80 1
 fn=runtime.futex.abi0
 0x50 569 77 77 1

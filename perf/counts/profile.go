@@ -48,6 +48,9 @@ type Load struct {
 
 // countedCalls are the functions whose calls are counted.
 var countedCalls = map[string]Kind{
+	"time.now":                 ClockReads,
+	"time.runtimeNano":         ClockReads,
+	"clock_gettime":            ClockReads,
 	"runtime.cgocall":          CgoCalls,
 	"runtime.mallocgc":         Allocations,
 	"malloc":                   CAllocations,
@@ -56,12 +59,14 @@ var countedCalls = map[string]Kind{
 }
 
 var (
-	// The Go scheduler preempts the thread every 10 ms, so its work depends on the host.
-	schedulerFile     = regexp.MustCompile(`runtime/(proc|lock_\w+|os_linux|preempt|stack|time|mgc\w*)\.go$`)
-	schedulerFunction = regexp.MustCompile(`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo)`)
+	// The work of the Go scheduler depends on the host, because it preempts the thread every 10 ms.
+	// The growth of the heap depends on the other goroutines.
+	ignoredFile     = regexp.MustCompile(`runtime/(proc|lock_\w+|os_linux|preempt|stack|mgc\w*|mheap|mpage\w+|mem_linux)\.go$`)
+	ignoredFunction = regexp.MustCompile(`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo|nanotime|madvise)`)
 	// These functions enter the kernel only under Valgrind, which hides the vDSO.
-	clockFunction = regexp.MustCompile(`^(runtime\.nanotime|time\.now)|clock_gettime|gettimeofday`)
-	vdsoFunction  = regexp.MustCompile(`sched_getcpu`)
+	vdsoFunction = regexp.MustCompile(`^time\.now|clock_gettime|gettimeofday|sched_getcpu`)
+	// suffix matches the parameters of a C++ function, and the version of a symbol.
+	suffix = regexp.MustCompile(`[(@].*`)
 )
 
 // function has the costs of a function's instructions, by address.
@@ -155,7 +160,7 @@ func (p *profile) load() (Load, error) {
 		return l, fmt.Errorf("invalid label %q", p.label)
 	}
 	for name, f := range p.functions {
-		if schedulerFile.MatchString(f.file) || schedulerFunction.MatchString(name) {
+		if ignoredFile.MatchString(f.file) || ignoredFunction.MatchString(name) {
 			continue
 		}
 		var executions, systemCalls float64
@@ -164,16 +169,10 @@ func (p *profile) load() (Load, error) {
 			systemCalls += float64(min(c.executions, c.systemCalls))
 		}
 		l.Counts[Instructions] += executions
-		switch {
-		case strings.HasPrefix(name, "time.now"): // it reads two clocks
-			l.Counts[ClockReads] += systemCalls / 2
-		case clockFunction.MatchString(name):
-			l.Counts[ClockReads] += systemCalls
-		case !vdsoFunction.MatchString(name):
+		if !vdsoFunction.MatchString(name) {
 			l.Counts[SystemCalls] += systemCalls
 		}
-		bare, _, _ := strings.Cut(name, "(")
-		if kind, ok := countedCalls[bare]; ok {
+		if kind, ok := countedCalls[suffix.ReplaceAllString(name, "")]; ok {
 			l.Counts[kind] += float64(f.costs[f.entry].executions)
 		}
 	}

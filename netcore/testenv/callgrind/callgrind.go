@@ -30,11 +30,14 @@ type arguments struct {
 func Running() bool { return request(&arguments{code: runningOnValgrind}) != 0 }
 
 // Profile runs fn, and writes the next numbered profile, of its calls of Count and with the label
-// that it returns. The garbage collector is off meanwhile, because its share of the thread varies.
+// that it returns. The garbage collector and the sampling of allocations are off meanwhile, because
+// their work varies.
 func Profile(fn func() (label string)) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = 0
 	request(&arguments{code: startInstrumentation})
 	defer request(&arguments{code: stopInstrumentation})
 	request(&arguments{code: zeroStats})
