@@ -9,15 +9,16 @@ import (
 	"text/tabwriter"
 )
 
-// A count has regressed if it has grown by more than both limits. The absolute one tolerates rare
-// events, such as the growth of a buffer, and is less than one event in a turn of 64 requests.
+// A count has regressed if it has grown by more than both limits. The second is for the whole
+// measurement, and tolerates rare events such as a refresh of the routes. It is less than the
+// number of rounds of any load, so one more event in each round exceeds it.
 const (
 	relativeLimit = 0.01
-	absoluteLimit = 0.01
+	eventLimit    = 15
 )
 
-func regressed(base, head float64) bool {
-	return head-base > max(base*relativeLimit, absoluteLimit)
+func regressed(base, head *Load, k Kind) bool {
+	return head.Counts[k]-base.Counts[k] > max(base.Counts[k]*relativeLimit, eventLimit/head.Operations)
 }
 
 func find(loads []Load, name string) *Load {
@@ -47,7 +48,7 @@ func Compare(w io.Writer, base, head []Load) error {
 		compared++
 		verdict := "ok"
 		for k := range kinds {
-			if regressed(b.Counts[k], h.Counts[k]) {
+			if regressed(b, &h, k) {
 				verdict = "REGRESSED"
 				failures = append(failures, fmt.Errorf("%s: %v per operation rose from %s to %s",
 					h.Name, k, format(b.Counts[k]), format(h.Counts[k])))

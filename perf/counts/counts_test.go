@@ -9,7 +9,7 @@ import (
 
 // sample is a profile of ten operations. Its counts of calls and system calls include events
 // outside the counted region, as callgrind's do.
-const sample = `desc: Trigger: Client Request: put/1 operations=10 log-bytes=1500
+const sample = `desc: Trigger: Client Request: put-1 operations=10 log-bytes=1500
 positions: instr line
 events: Ir sysCount sysTime
 fl=pegasus/shard/writes.go
@@ -63,7 +63,7 @@ func folderWith(t *testing.T, profile string) string {
 
 func TestReadFolder(t *testing.T) {
 	loads, err := ReadFolder(folderWith(t, sample))
-	want := Load{Name: "put/1", Counts: [kinds]float64{
+	want := Load{Name: "put-1", Operations: 10, Counts: [kinds]float64{
 		Instructions: 120, SystemCalls: 4, ClockReads: 1, Allocations: 2, RecordsWritten: 3, LogBytes: 150,
 	}}
 	if err != nil || len(loads) != 1 || loads[0] != want {
@@ -91,7 +91,7 @@ func TestInvalidProfilesAreRefused(t *testing.T) {
 
 func TestCompare(t *testing.T) {
 	load := func(name string, instructions, allocations float64) Load {
-		return Load{Name: name, Counts: [kinds]float64{Instructions: instructions, Allocations: allocations}}
+		return Load{Name: name, Operations: 1024, Counts: [kinds]float64{Instructions: instructions, Allocations: allocations}}
 	}
 	get, put := load("get", 1000, 0), load("put", 5000, 0)
 	for _, c := range []struct {

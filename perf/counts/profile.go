@@ -42,8 +42,9 @@ func (k Kind) String() string {
 
 // Load has the counts per operation of one load.
 type Load struct {
-	Name   string
-	Counts [kinds]float64
+	Name       string
+	Operations float64
+	Counts     [kinds]float64
 }
 
 // countedCalls are the functions whose calls are counted.
@@ -59,10 +60,13 @@ var countedCalls = map[string]Kind{
 }
 
 var (
-	// The work of the Go scheduler depends on the host, because it preempts the thread every 10 ms.
-	// The growth of the heap depends on the other goroutines.
-	ignoredFile     = regexp.MustCompile(`runtime/(proc|lock_\w+|os_linux|preempt|stack|mgc\w*|mheap|mpage\w+|mem_linux)\.go$`)
-	ignoredFunction = regexp.MustCompile(`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo|nanotime|madvise)`)
+	// Some work depends on the speed of the host or on chance: the Go scheduler's, the growth of
+	// heap and stacks, the filling of the caches of type assertions, and the periods of fairshare.
+	ignoredFile = regexp.MustCompile(
+		`runtime/(proc|lock_\w+|os_linux|preempt|mgc\w*|mheap|mpage\w+|mem_linux|stack|stkframe|symtab|traceback)\.go$`)
+	ignoredFunction = regexp.MustCompile(
+		`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo|nanotime|madvise|typeAssert|getitab|\(\*itabTableType)` +
+			`|fairshare\.(\(\*Ledger\)\.classify|\(\*Activity\))`)
 	// These functions enter the kernel only under Valgrind, which hides the vDSO.
 	vdsoFunction = regexp.MustCompile(`^time\.now|clock_gettime|gettimeofday|sched_getcpu`)
 	// suffix matches the parameters of a C++ function, and the version of a symbol.
@@ -154,9 +158,8 @@ func (f *function) add(line string) error {
 
 func (p *profile) load() (Load, error) {
 	var l Load
-	var operations float64
-	_, err := fmt.Sscanf(p.label, "%s operations=%g log-bytes=%g", &l.Name, &operations, &l.Counts[LogBytes])
-	if err != nil || operations <= 0 {
+	_, err := fmt.Sscanf(p.label, "%s operations=%g log-bytes=%g", &l.Name, &l.Operations, &l.Counts[LogBytes])
+	if err != nil || l.Operations <= 0 {
 		return l, fmt.Errorf("invalid label %q", p.label)
 	}
 	for name, f := range p.functions {
@@ -180,7 +183,7 @@ func (p *profile) load() (Load, error) {
 		return l, fmt.Errorf("%s has no instructions", l.Name)
 	}
 	for k := range l.Counts {
-		l.Counts[k] /= operations
+		l.Counts[k] /= l.Operations
 	}
 	return l, nil
 }
