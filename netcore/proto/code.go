@@ -263,7 +263,20 @@ var codeByName = func() map[string]Code {
 }()
 
 // ParseCode returns the code of a registered request name, or CodeUnknown. It does not allocate.
-func ParseCode(name []byte) Code { return codeByName[string(name)] }
+func ParseCode(name []byte) Code {
+	// Comparing the most frequent names costs less than hashing one.
+	switch {
+	case string(name) == codes[CodeGet].name:
+		return CodeGet
+	case string(name) == codes[CodePut].name:
+		return CodePut
+	case string(name) == codes[CodeRedisRead].name:
+		return CodeRedisRead
+	case string(name) == codes[CodeRedisWrite].name:
+		return CodeRedisWrite
+	}
+	return codeByName[string(name)]
+}
 
 // localTaskNames are the registered task codes of Apache Pegasus that are not RPCs. A request that names one is
 // answered under the name TASK_CODE_INVALID (recorded, spec wire 2).
