@@ -91,6 +91,11 @@ func (r *BatchReader) Next() bool {
 // field takes a length-prefixed byte string off the front. Lengths are varint32 in RocksDB, which reads no more than
 // five bytes of them.
 func (r *BatchReader) field() []byte {
+	if rest := r.rest; len(rest) > 0 && rest[0] < 0x80 && int(rest[0]) < len(rest) { // a length of one byte
+		end := 1 + int(rest[0])
+		r.rest = rest[end:]
+		return rest[1:end:end]
+	}
 	n, size := binary.Uvarint(r.rest)
 	if size <= 0 || size > binary.MaxVarintLen32 || n > uint64(len(r.rest)-size) {
 		r.err = fmt.Errorf("%w: truncated record", ErrBadBatch)
