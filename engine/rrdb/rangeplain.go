@@ -1,7 +1,6 @@
 package rrdb
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"pegasus/engine"
@@ -28,7 +27,7 @@ func (r *rangeRead) takePlain() (all bool) {
 		end := keyEnd + int(binary.LittleEndian.Uint32(rest[4:]))
 		key, value := rest[rowHeader:keyEnd], rest[keyEnd:end]
 		_, sortKey, ok := engine.SplitKey(key)
-		if !ok || len(value) < engine.ValueHeaderLen || r.far != nil && bytes.Compare(key, r.far) >= 0 {
+		if !ok || len(value) < engine.ValueHeaderLen || r.far != nil && !precedes(key, r.far) {
 			break
 		}
 		expire, user := binary.BigEndian.Uint32(value), value[engine.ValueHeaderLen:]
@@ -49,4 +48,10 @@ func (r *rangeRead) takePlain() (all bool) {
 	r.count, r.iter, r.bytes = r.count+taken, r.iter+taken, size
 	r.taken, r.past = r.taken+taken, len(r.mem.rows.Arena())-len(rest)
 	return r.taken == r.mem.rows.Len()
+}
+
+// precedes reports whether a non-empty key sorts before stop. In a full scan the first byte
+// decides, which saves a call for each row.
+func precedes(key, stop []byte) bool {
+	return len(stop) > 0 && key[0] < stop[0] || string(key) < string(stop)
 }
