@@ -21,6 +21,9 @@ const minMarks = 16
 
 // earlier returns the number of marks below a sequence number.
 func (p *progress) earlier(seq int32) int {
+	if n := len(p.marks); n == 0 || p.marks[n-1].seq-seq < 0 { // true of every new call
+		return n
+	}
 	n, _ := slices.BinarySearchFunc(p.marks, seq, func(m mark, seq int32) int { return int(m.seq - seq) })
 	return n
 }
