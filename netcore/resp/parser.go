@@ -144,6 +144,11 @@ func (p *Parser) tooLong(bytes int) error {
 // number parses the length that follows the character at at. end is the end of its line, or 0 if
 // the line is incomplete.
 func (p *Parser) number(in []byte, at int, wrong Error) (v int64, end int, err error) {
+	if len(in)-at >= 4 { // most lengths have one digit
+		if line := in[at : at+4]; line[1]-'0' <= 9 && line[2] == '\r' && line[3] == '\n' {
+			return int64(line[1] - '0'), at + 4, nil
+		}
+	}
 	i := at + 1
 	for ; i < len(in) && in[i] >= '0' && in[i] <= '9' && i-at < 12; i++ {
 		v = v*10 + int64(in[i]-'0')
