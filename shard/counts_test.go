@@ -25,17 +25,17 @@ type countedLoad struct {
 }
 
 var countedLoads = []countedLoad{
-	{"get-uncached-64", 16, uncachedGets},
+	{"get-uncached-64", 32, uncachedGets},
 	{"get-cached-1", 500, nativeLoad(proto.CodeGet, 1)},
 	{"get-cached-64", 48, nativeLoad(proto.CodeGet, 64)},
 	{"put-1", 256, nativeLoad(proto.CodePut, 1)},
 	{"put-64", 48, nativeLoad(proto.CodePut, 64)},
-	{"scan-100", 20, fullScans},
+	{"scan-100", 32, fullScans},
 	{"redis-GET", 48, redisLoad("", "SET key:{n} "+countedValue, "GET key:{n}", "$100\r\n")},
 	{"redis-HGETALL", 32, redisLoad("", "HSET key:{n} field "+countedValue, "HGETALL key:{n}", "*2\r\n")},
 	{"redis-SET", 32, redisLoad("", "SET key:{n} old", "SET key:{n} "+countedValue, "+OK")},
 	{"redis-HSET", 32, redisLoad("", "HSET key:{n} field old", "HSET key:{n} field "+countedValue, ":0")},
-	{"redis-ZADD", 16, redisLoad(proto.LayoutSingle, "ZADD key 0.{n} member:{n}", "ZADD key 0.{random} member:{n}", ":0")},
+	{"redis-ZADD", 32, redisLoad(proto.LayoutSingle, "ZADD key 0.{n} member:{n}", "ZADD key 0.{random} member:{n}", ":0")},
 }
 
 const (
@@ -58,11 +58,13 @@ func TestCountedLoads(t *testing.T) {
 				rounds = load.rounds
 			}
 			s, round := load.start(t)
-			for range rounds { // the pools of buffers grow
-				round()
+			growPools := func() {
+				for range rounds {
+					round()
+				}
+				s.applyAll()
 			}
-			s.applyAll()
-			callgrind.Profile(func() string {
+			callgrind.Profile(growPools, func() string {
 				operations, logged := 0, s.logBytes()
 				for range rounds {
 					operations += round()

@@ -14,7 +14,7 @@ import (
 // number of rounds of any load, so one more event in each round exceeds it.
 const (
 	relativeLimit = 0.01
-	eventLimit    = 15
+	eventLimit    = 30
 )
 
 func regressed(base, head *Load, k Kind) bool {

@@ -91,7 +91,7 @@ func TestInvalidProfilesAreRefused(t *testing.T) {
 
 func TestCompare(t *testing.T) {
 	load := func(name string, instructions, allocations float64) Load {
-		return Load{Name: name, Operations: 1024, Counts: [kinds]float64{Instructions: instructions, Allocations: allocations}}
+		return Load{Name: name, Operations: 2048, Counts: [kinds]float64{Instructions: instructions, Allocations: allocations}}
 	}
 	get, put := load("get", 1000, 0), load("put", 5000, 0)
 	for _, c := range []struct {

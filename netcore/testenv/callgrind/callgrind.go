@@ -29,15 +29,17 @@ type arguments struct {
 // Running reports whether the process runs under Valgrind.
 func Running() bool { return request(&arguments{code: runningOnValgrind}) != 0 }
 
-// Profile runs fn, and writes the next numbered profile, of its calls of Count and with the label
-// that it returns. The garbage collector and the sampling of allocations are off meanwhile, because
-// their work varies.
-func Profile(fn func() (label string)) {
+// Profile runs warmUp and fn. It writes the next numbered profile, of fn's calls of Count and with
+// the label that fn returns.
+func Profile(warmUp func(), fn func() (label string)) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	// A collection or a change of processor would empty a sync.Pool, and sampling is random.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 0
+	warmUp()
 	request(&arguments{code: startInstrumentation})
 	defer request(&arguments{code: stopInstrumentation})
 	request(&arguments{code: zeroStats})
