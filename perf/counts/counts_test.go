@@ -14,7 +14,7 @@ positions: instr line
 events: Ir sysCount sysTime
 fl=pegasus/shard/writes.go
 fn=pegasus/shard.(*partition).write
-0x10 5 1000
+0x10 5 1000 3 1
 cfn=runtime.mallocgc
 calls=900 0x20 7
 0x14 6 5000

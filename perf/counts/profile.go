@@ -61,12 +61,13 @@ var countedCalls = map[string]Kind{
 
 var (
 	// Some work depends on the speed of the host or on chance: the Go scheduler's, the growth of
-	// heap and stacks, the filling of the caches of type assertions, and the periods of fairshare.
+	// heap and stacks, the filling of the caches of type assertions, the periods of fairshare, and
+	// the search of malloc's free lists.
 	ignoredFile = regexp.MustCompile(
 		`runtime/(proc|lock_\w+|os_linux|preempt|mgc\w*|mheap|mpage\w+|mem_linux|stack|stkframe|symtab|traceback)\.go$`)
 	ignoredFunction = regexp.MustCompile(
 		`^runtime\.(futex|osyield|usleep|procyield|morestack|mcall|gogo|nanotime|madvise|typeAssert|getitab|\(\*itabTableType)` +
-			`|fairshare\.(\(\*Ledger\)\.classify|\(\*Activity\))`)
+			`|fairshare\.(\(\*Ledger\)\.classify|\(\*Activity\))|^(_int_malloc|_int_free|unlink_chunk|malloc_consolidate)`)
 	// These functions enter the kernel only under Valgrind, which hides the vDSO.
 	vdsoFunction = regexp.MustCompile(`^time\.now|clock_gettime|gettimeofday|sched_getcpu`)
 	// suffix matches the parameters of a C++ function, and the version of a symbol.
@@ -169,7 +170,10 @@ func (p *profile) load() (Load, error) {
 		var executions, systemCalls float64
 		for _, c := range f.costs {
 			executions += float64(c.executions)
-			systemCalls += float64(min(c.executions, c.systemCalls))
+			// After a switch of threads, callgrind may charge a system call to any instruction.
+			if 2*c.systemCalls >= c.executions {
+				systemCalls += float64(c.executions)
+			}
 		}
 		l.Counts[Instructions] += executions
 		if !vdsoFunction.MatchString(name) {
