@@ -4,6 +4,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table_properties.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
@@ -339,6 +340,12 @@ void pg_options_data(void *opts, const pg_state *state, int prefix, int memtable
 {
     rocksdb::Options &o = static_cast<rocksdb_options_t *>(opts)->rep;
     o.compaction_filter_factory = pegasus::new_filter_factory(state->s);
+#if ROCKSDB_MAJOR >= 9
+    // Decompression is almost a third of an uncached get, so a block of the last level stays raw
+    // unless it shrinks by a fifth. The default, an eighth, is reached by the keys and headers of
+    // small incompressible values.
+    o.bottommost_compression_opts.max_compressed_bytes_per_kb = 1024 * 4 / 5;
+#endif
     if (memtable) {
         o.memtable_factory = pegasus::new_memtable_factory(state->s->memtable);
     }
