@@ -20,7 +20,7 @@ import (
 type countedLoad struct {
 	name   string
 	rounds int
-	// start pauses the servers and writes the data. Each call of round then returns its number of operations.
+	// start pauses the servers and writes the data. round returns its number of operations.
 	start func(t *testing.T) (s *stepped, round func() int)
 }
 

@@ -55,8 +55,8 @@ func (c Cache) Estimate(r Reading, exactUpTo int64) (e Estimate, due bool) {
 	return e, due
 }
 
-// BeginRenewal reports whether the caller is the only one that renews the estimate. Many clients ask
-// at once when an application starts.
+// BeginRenewal reports whether the caller may renew the estimate. Other requests must not repeat
+// that work, because many clients ask at once when an application starts.
 func (c Cache) BeginRenewal(r Reading) bool {
 	if c.shared == nil {
 		return true

@@ -6,7 +6,7 @@ import "strings"
 // every fixture of the first of these keys that it names:
 //
 //	@str  a string            @h    a hash with fields eI      @l   a list of eIV
-//	@num  a number            @s    a set of eIV               @x   a stream with IDs I, see fixtures
+//	@num  a number            @s    a set of eIV               @x   a stream with IDs I
 //	@hll  a HyperLogLog       @z    eIV with the scores I      @geo the places eI
 //	@any  each of the others  @lex  eI with equal scores
 //

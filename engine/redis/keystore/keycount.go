@@ -89,8 +89,8 @@ func (w *Tx) firstExpiry() int64 {
 	return millisOf(w.soonestExpire - 1) // the expiry in a header is rounded up
 }
 
-// EstimateKeys returns about the number of keys, for bounded work. The limits of a table are divided
-// among its partitions. more means that another request would improve the result at once.
+// EstimateKeys returns about the number of keys, for bounded work. The partitions of a table share
+// its limits. more means that another request would improve the result at once.
 func (w *Tx) EstimateKeys(partitions int) (keys int64, more bool) {
 	exactUpTo := int64(max(exactKeys/partitions, minExactKeys))
 	e, due := w.counts().Estimate(w.reading(), exactUpTo)

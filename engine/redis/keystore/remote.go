@@ -15,8 +15,8 @@ const KeyScan = "keyscan"
 // It precedes all raw keys, so earlier releases reply with their first keys.
 const AtRandom = "\x00"
 
-// KeyCount and KeyEstimate are the internal commands for Tx.CountKeys and Tx.EstimateKeys. They need
-// clusterversion.KeyCounts.
+// KeyCount and KeyEstimate are the internal commands for Tx.CountKeys and Tx.EstimateKeys. They
+// need clusterversion.KeyCounts.
 //
 //	keycount FROM
 //	keyestimate PARTITIONS
