@@ -33,6 +33,9 @@ type shared struct {
 // New returns the empty cache of a new primary.
 func New() Cache { return Cache{shared: new(shared)} }
 
+// Warm prefetches the memory that Changed needs.
+func (c *Cache) Warm() uint64 { return c.records }
+
 // ingestedRecords stands for the unknown size of an ingestion.
 const ingestedRecords = 1 << 40
 
