@@ -171,12 +171,25 @@ func (l *memberList) remove(name []byte) {
 	delete(l.positions, l.names[at])
 	l.names[at], l.names[last] = l.names[last], ""
 	l.names, l.bytes = l.names[:last], l.bytes-memberOverhead-len(name)
-	if len(l.names) < cap(l.names)/4 && cap(l.names) > setOverhead { // a map never shrinks
-		names := l.names
-		l.names, l.positions, l.bytes = nil, make(map[string]int32, len(names)), 0
-		for _, name := range names {
-			l.add(name)
-		}
+	if len(l.names) < cap(l.names)/4 && cap(l.names) > minShrunk {
+		l.shrink()
+	}
+}
+
+// A list is shrunk if it has room for more than minShrunk names. That happens on an event loop, so
+// a list of more than maxShrunk names is dropped instead, and later pops load it again.
+const minShrunk, maxShrunk = 256, 4096
+
+// shrink frees the memory of removed names, which a map would keep.
+func (l *memberList) shrink() {
+	names := l.names
+	if len(names) > maxShrunk {
+		*l = memberList{base: l.base}
+		return
+	}
+	l.names, l.positions, l.bytes = nil, make(map[string]int32, len(names)), 0
+	for _, name := range names {
+		l.add(name)
 	}
 }
 

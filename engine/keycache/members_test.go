@@ -59,3 +59,14 @@ func TestListShrinksWithItsSet(t *testing.T) {
 		t.Errorf("%d names with room for %d, the first is %q", n, cap(m.names), m.At(0))
 	}
 }
+
+func TestLongListIsDroppedInsteadOfCopied(t *testing.T) {
+	const size = 8 * maxShrunk
+	m := load(New(), "k", size, 5)
+	for i := range size - maxShrunk {
+		m.Written(fmt.Appendf(nil, "k%05d", i), true, anyMember)
+	}
+	if n, complete := m.Len(); n > 0 || complete {
+		t.Errorf("%d names, complete: %v", n, complete)
+	}
+}
