@@ -69,8 +69,11 @@ var arrows = map[string][]string{
 	// its own.
 	"engine/receipt":                         {"engine", "netcore/proto"},
 	"engine/watch":                           {"netcore/proto"},
+	"engine/transaction":                     {"engine", "engine/redis/keystore", "engine/rrdb", "netcore/proto", "netcore/resp", "netcore/txnwire"},
+	"netcore/txnwire":                        {"netcore/proto"}, // clients have it too
+	"consensus/txn":                          {"netcore/proto"},
 	"engine/keycache":                        {"engine"},
-	"engine/rrdb":                            {"engine/keycache", "engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
+	"engine/rrdb":                            {"netcore/txnwire", "engine/keycache", "engine/watch", "netcore/resp", "engine", "netcore/proto", "netcore/invariant", "netcore/clusterversion"},
 	"netcore/resp":                           {},
 	"engine/redis/keystore":                  {"engine/keycache", "engine/watch", "engine", "engine/rrdb", "netcore/resp", "netcore/proto", "netcore/clusterversion"},
 	"engine/redis":                           {"netcore/largebuf", "engine/watch", "netcore/timelimit", "engine/redis/rdb", "engine/redis/keystore", "engine/geoindex", "engine/redis/script", "netcore/resp", "engine/rrdb", "engine", "netcore/proto", "netcore/clusterversion"},

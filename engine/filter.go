@@ -78,7 +78,7 @@ func (o TableOptions) stale(key []byte) bool {
 		return false
 	}
 	hash, ok := KeyHash(key)
-	return ok && hash&uint64(o.PartitionVersion) != uint64(o.PartitionIndex)
+	return ok && hash&uint64(o.PartitionVersion) != uint64(o.PartitionIndex) && !IsTransactionKey(key)
 }
 
 // SetExpire replaces the expiry in a stored value of at least the header's length.

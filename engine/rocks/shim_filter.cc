@@ -18,6 +18,9 @@ namespace {
 // Records that are filtered with one reading of the clock.
 constexpr uint32_t records_per_clock = 1024;
 
+// See engine.IsTransactionKey.
+constexpr std::string_view transaction_hash_key{"\0pegasus:transactions\0", 22};
+
 // engine.TombstoneLife in seconds.
 constexpr uint64_t tombstone_life = 7 * 24 * 3600;
 
@@ -336,7 +339,7 @@ private:
             return false;
         }
         size_t part = hash_key_part(key);
-        if (part == 0) {
+        if (part == 0 || (key.size() == part + 4 && std::string_view(key.data() + 2, part - 2) == transaction_hash_key)) {
             return false;
         }
         return (partition_hash(key, part) & uint64_t(_partition_version)) != uint64_t(_partition_index);

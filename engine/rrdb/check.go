@@ -50,6 +50,11 @@ func check(t proto.CheckType, operand []byte, exist bool, value []byte) proto.St
 	return proto.StorageTryAgain
 }
 
+// Check is check for the conditions of a transaction.
+func Check(t proto.CheckType, operand []byte, exist bool, value []byte) proto.StorageStatus {
+	return check(t, operand, exist, value)
+}
+
 // ordered tells whether a comparison came out as asked: relation counts <, <=, ==, >=, > from 0.
 func ordered(c int, relation proto.CheckType) bool {
 	switch relation {

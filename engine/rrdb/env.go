@@ -138,7 +138,9 @@ func ValidKey(raw []byte) bool {
 	return ok && validHashKey(hash)
 }
 
-func validHashKey(hash []byte) bool { return len(hash) <= engine.MaxHashKeyLen }
+func validHashKey(hash []byte) bool {
+	return len(hash) <= engine.MaxHashKeyLen && !engine.IsTransactionHashKey(hash)
+}
 
 // Live parses a stored value. exist is false when the record is absent or expired.
 func (env *Env) Live(outcome engine.Outcome, raw []byte) (v engine.Value, exist bool, err error) {

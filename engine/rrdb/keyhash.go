@@ -3,6 +3,7 @@ package rrdb
 import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
 )
 
 // RequestHash is the hash of the key that a request is about; ok is false for scans, and where
@@ -47,6 +48,10 @@ func RequestHash(code proto.Code, args []byte) (hash uint64, ok bool) {
 		var m proto.RedisRequest
 		err = m.DecodeArgs(args)
 		hashKey = m.HashKey
+	case proto.CodeTransaction, proto.CodeTransactionRead:
+		var m txnwire.Request
+		err = m.DecodeArgs(args)
+		raw = m.HomeKey()
 	case proto.CodeBatchGet:
 		var m proto.BatchGetRequest
 		if err = m.DecodeArgs(args); err == nil && m.Keys.N > 0 {

@@ -43,7 +43,7 @@ func (r *Reply) Append(dst []byte, env *Env, decree proto.Decree) []byte {
 		m := proto.CheckResponse{Error: r.status, ValueReturned: r.returned, ValueExist: r.exist, Value: r.check,
 			GPID: env.GPID, Decree: decree, Server: env.Server}
 		return m.AppendResult(dst)
-	case proto.CodeRedisWrite:
+	case proto.CodeRedisWrite, proto.CodeTransaction:
 		return AppendCommandReply(dst, env, r.check, nil)
 	case proto.CodeDuplicate:
 		m := proto.DuplicateResponse{Nothing: r.number == 0, TakesPacked: r.exist}

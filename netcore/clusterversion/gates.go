@@ -117,6 +117,9 @@ const (
 	BackdatedUpkeep = v6
 )
 
+// Transactions gates transactions of the Go client, with their messages, intents and decisions.
+const Transactions = v7
+
 // Redis commands.
 const (
 	// RedisFunctions gates `FUNCTION`, `FCALL` and `FCALL_RO`.

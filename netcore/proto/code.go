@@ -113,6 +113,11 @@ const (
 	// sequence number. It has no reply.
 	CodeCancel
 	CodeRedisTrack
+	// CodeTransaction is a write over any hash keys of a table, and CodeTransactionRead one that
+	// only reads. The servers exchange CodeTransactionStep to carry them out.
+	CodeTransaction
+	CodeTransactionRead
+	CodeTransactionStep
 
 	codeCount
 )
@@ -219,6 +224,9 @@ var codes = [codeCount]struct {
 	CodeRedisWait:                      {"RPC_PEGASUS_REDIS_WAIT", OnTable(RightRead)},
 	CodeRedisPubSub:                    {"RPC_PEGASUS_REDIS_PUBSUB", NeedMember},
 	CodeRedisTrack:                     {"RPC_PEGASUS_REDIS_TRACK", NeedMember},
+	CodeTransaction:                    {"RPC_PEGASUS_TRANSACTION", OnTable(RightWrite)},
+	CodeTransactionRead:                {"RPC_PEGASUS_TRANSACTION_READ", OnTable(RightRead)},
+	CodeTransactionStep:                {"RPC_PEGASUS_TRANSACTION_STEP", NeedMember},
 	CodeCancel:                         {"RPC_PEGASUS_CANCEL", NeedMember},
 }
 
@@ -239,13 +247,13 @@ func (c Code) Need() Need {
 }
 
 // IsData tells whether c is one of the data RPCs.
-func (c Code) IsData() bool { return c >= CodePut && c <= CodeClearScanner }
+func (c Code) IsData() bool { return c.IsWrite() || c.IsRead() }
 
 // IsWrite tells whether c is a data RPC that goes through replication.
-func (c Code) IsWrite() bool { return c >= CodePut && c <= CodeBulkLoad }
+func (c Code) IsWrite() bool { return c >= CodePut && c <= CodeBulkLoad || c == CodeTransaction }
 
 // IsRead tells whether c is a data RPC that a replica answers from its store.
-func (c Code) IsRead() bool { return c >= CodeGet && c <= CodeClearScanner }
+func (c Code) IsRead() bool { return c >= CodeGet && c <= CodeClearScanner || c == CodeTransactionRead }
 
 // IsAtomic tells whether c reads the records that it then changes.
 func (c Code) IsAtomic() bool {

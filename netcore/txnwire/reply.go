@@ -1,0 +1,80 @@
+package txnwire
+
+import "encoding/binary"
+
+// Outcome is the result of a transaction as a whole. All outcomes but Then and Else are failures,
+// after which nothing is written.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Then Outcome = iota + 1
+	Else
+	// NotInteger means that Reply.Key or its operand had to be a decimal 64-bit integer.
+	NotInteger
+	// Overflow means that an increment of Reply.Key has left the range of 64 bits.
+	Overflow
+	// RedisConflict means that a write conflicts with a Redis collection.
+	RedisConflict
+	// ReadsTooLarge means that the values to be read exceed MaxBytes.
+	ReadsTooLarge
+	// ClockSkew means that the timestamps of two partitions of an archived table differ too much.
+	ClockSkew
+)
+
+// Record is the state of a record that was read.
+type Record struct {
+	Exists bool
+	Expire uint32
+	Value  []byte
+}
+
+// Records is a list of encoded records.
+type Records []byte
+
+// Append returns the list with one more record.
+func (l Records) Append(r Record) Records {
+	if !r.Exists {
+		return append(l, 0)
+	}
+	return appendBytes(binary.AppendUvarint(l, uint64(r.Expire)+1), r.Value)
+}
+
+// Next moves the first record of the list into r, as a view. It returns false at the end, and at a
+// malformed record.
+func (l *Records) Next(r *Record) bool {
+	d := decoder{rest: *l}
+	*r = Record{}
+	if n := d.uvarint(); n > 0 {
+		*r = Record{Exists: true, Expire: uint32(n - 1), Value: d.bytes()}
+	}
+	*l = d.rest
+	return !d.failed
+}
+
+// Reply is the answer to a transaction.
+type Reply struct {
+	Outcome Outcome
+	// Key is the raw key that has caused a failure, if one has.
+	Key []byte
+	// Results has a record for each Get and Incr of the branch that has run.
+	Results Records
+}
+
+// Failed reports whether no branch has run.
+func (r *Reply) Failed() bool { return r.Outcome != Then && r.Outcome != Else }
+
+// Append appends the encoded reply.
+func (r *Reply) Append(dst []byte) []byte {
+	return append(appendBytes(append(dst, byte(r.Outcome)), r.Key), r.Results...)
+}
+
+// Decode decodes a reply as views into b.
+func (r *Reply) Decode(b []byte) error {
+	d := decoder{rest: b}
+	*r = Reply{Outcome: Outcome(d.byte()), Key: d.bytes()}
+	if r.Results = d.rest; d.failed {
+		return ErrMalformed
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+// Package txnwire is the wire format of a client's transaction and of its reply. The request is the
+// blob argument of TRANSACTION or TRANSACTION_READ, and the reply is the value of a
+// proto.ReadResponse. The package does not know what the operations do.
+package txnwire
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"pegasus/netcore/proto"
+)
+
+// The limits of a transaction.
+const (
+	// MaxOps bounds the conditions and the operations of both branches together.
+	MaxOps = 100_000
+	// MaxBytes bounds the encoded request, and separately the values that it reads.
+	MaxBytes = 32 << 20
+)
+
+// ErrMalformed means that bytes are not in this format.
+var ErrMalformed = errors.New("malformed transaction")
+
+// Kind is the type of an Op.
+type Kind uint8
+
+// The kinds. Check is a condition; the others belong in a branch.
+const (
+	Check Kind = iota + 1
+	Get
+	Put
+	Delete
+	Incr
+)
+
+// Reads reports whether an operation depends on the stored record.
+func (k Kind) Reads() bool { return k == Check || k == Get || k == Incr }
+
+// Writes reports whether an operation changes its record.
+func (k Kind) Writes() bool { return k >= Put }
+
+// Op is a condition or an operation on one record.
+type Op struct {
+	Kind      Kind
+	Check     proto.CheckType // of a Check
+	Expire    uint32          // of a Put, as in proto.PutRequest
+	Key       []byte          // raw
+	Value     []byte          // of a Put, or the operand of a Check
+	Increment int64           // of an Incr
+}
+
+// Ops is a list of encoded operations.
+type Ops []byte
+
+// Append returns the list with one more operation.
+func (l Ops) Append(op *Op) Ops {
+	l = appendBytes(append(l, byte(op.Kind)), op.Key)
+	switch op.Kind {
+	case Check:
+		l = appendBytes(append(l, byte(op.Check)), op.Value)
+	case Put:
+		l = appendBytes(binary.AppendUvarint(l, uint64(op.Expire)), op.Value)
+	case Incr:
+		l = binary.AppendVarint(l, op.Increment)
+	}
+	return l
+}
+
+// Next moves the first operation of the list into op, as views. It returns false at the end, and at
+// a malformed operation, which stays in the list.
+func (l *Ops) Next(op *Op) bool {
+	if len(*l) == 0 {
+		return false
+	}
+	d := decoder{rest: *l}
+	*op = Op{Kind: Kind(d.byte()), Key: d.bytes()}
+	switch op.Kind {
+	case Check:
+		op.Check, op.Value = proto.CheckType(d.byte()), d.bytes()
+	case Put:
+		op.Expire, op.Value = uint32(d.uvarint()), d.bytes()
+	case Incr:
+		op.Increment = d.varint()
+	case Get, Delete:
+	default:
+		return false
+	}
+	if !d.failed {
+		*l = d.rest
+	}
+	return !d.failed
+}
+
+// Request is a transaction. Then runs if all conditions in If hold, and otherwise Else.
+type Request struct{ If, Then, Else Ops }
+
+// Lists returns the three lists in their order.
+func (r *Request) Lists() [3]Ops { return [...]Ops{r.If, r.Then, r.Else} }
+
+// Size returns the bytes that count against MaxBytes.
+func (r *Request) Size() int { return len(r.If) + len(r.Then) + len(r.Else) }
+
+// AppendArgs appends the argument of a request.
+func (r *Request) AppendArgs(dst []byte) []byte {
+	blob := make([]byte, 0, r.Size()+3*binary.MaxVarintLen32)
+	for _, list := range r.Lists() {
+		blob = appendBytes(blob, list)
+	}
+	return proto.AppendBlobArg(dst, blob)
+}
+
+// DecodeArgs decodes the argument of a request as views into args. It does not check the lists.
+func (r *Request) DecodeArgs(args []byte) error {
+	blob, err := proto.DecodeBlobArg(args)
+	if err != nil {
+		return err
+	}
+	d := decoder{rest: blob}
+	if *r = (Request{If: d.bytes(), Then: d.bytes(), Else: d.bytes()}); d.failed || len(d.rest) > 0 {
+		return ErrMalformed
+	}
+	return nil
+}
+
+// HomeKey returns the first raw key, or nil. The primary of its partition takes the request.
+func (r *Request) HomeKey() []byte {
+	for _, list := range r.Lists() {
+		if op := (Op{}); list.Next(&op) {
+			return op.Key
+		}
+	}
+	return nil
+}
+
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+// decoder returns zero values after its first failure.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) skip(n int) {
+	if n <= 0 {
+		d.rest, d.failed = nil, true
+	} else {
+		d.rest = d.rest[n:]
+	}
+}
+
+func (d *decoder) byte() (b byte) {
+	if len(d.rest) > 0 {
+		b = d.rest[0]
+	}
+	d.skip(min(len(d.rest), 1))
+	return b
+}
+
+func (d *decoder) uvarint() uint64 {
+	v, n := binary.Uvarint(d.rest)
+	d.skip(n)
+	return v
+}
+
+func (d *decoder) varint() int64 {
+	v, n := binary.Varint(d.rest)
+	d.skip(n)
+	return v
+}
+
+func (d *decoder) bytes() []byte {
+	n := d.uvarint()
+	if n > uint64(len(d.rest)) {
+		d.skip(0)
+		return nil
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
