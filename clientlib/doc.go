@@ -22,6 +22,11 @@
 // once. Table.Do starts a Call that the caller encodes and keeps, ends in a callback, and allocates nothing. All share the
 // same pipeline: one writer and one reader goroutine for each connection, none for a request.
 //
+// # Transactions
+//
+// Table.Txn checks, reads and writes any records of a table atomically, in one request.
+// Table.Update does so for a function, which it runs again after a conflict.
+//
 // # Errors
 //
 // Every error is of one of three classes, by errors.Is:

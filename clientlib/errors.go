@@ -204,6 +204,7 @@ var opNames = map[proto.Code]string{
 	proto.CodeSortkeyCount: "SORTKEY_COUNT", proto.CodeIncr: "INCR", proto.CodeCheckAndSet: "CHECK_AND_SET",
 	proto.CodeCheckAndMutate: "CHECK_AND_MUTATE", proto.CodeGetScanner: "GET_SCANNER", proto.CodeScan: "SCAN",
 	proto.CodeBulkLoad: "BULK_LOAD", proto.CodeBatchGet: "BATCH_GET", proto.CodeClearScanner: "CLEAR_SCANNER", proto.CodeChanges: "CHANGES",
+	proto.CodeTransaction: "TRANSACTION", proto.CodeTransactionRead: "TRANSACTION_READ",
 	proto.CodeCMCreateApp: "CREATE_TABLE", proto.CodeCMDropApp: "DROP_TABLE", proto.CodeCMListApps: "LIST_TABLES",
 	proto.CodeCMListNodes: "LIST_NODES", proto.CodeCMUpdateAppEnv: "UPDATE_APP_ENVS", proto.CodeCMQueryPartitionConfigByIndex: "QUERY_CONFIG",
 }

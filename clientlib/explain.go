@@ -40,7 +40,10 @@ func (p *pending) explain(err error) error {
 	}
 	cause := op.Cause
 	switch cn := p.conn.Load(); {
-	case p.Code.IsWrite() && len(p.Args) > minWriteLimit && errors.Is(err, proto.ErrInvalidData):
+	case errors.Is(err, proto.ErrHandlerNotFound) &&
+		(p.Code == proto.CodeTransaction || p.Code == proto.CodeTransactionRead):
+		cause = joined{errOldCluster, cause}
+	case errors.Is(err, proto.ErrInvalidData) && p.mayExceedMaxWrite():
 		cause = fmt.Errorf("%w: %s; the servers take at most limits.max_write, which is 1 MiB unless it was changed: %w",
 			ErrWriteTooLarge, largest(p.Code, p.Args), cause)
 	case cn != nil && errors.Is(err, ErrSessionReset) && cn.arrived.Load() == 0 && !errors.Is(err, errClosedAtOnce):
@@ -54,6 +57,16 @@ func (p *pending) explain(err error) error {
 	explained := *op
 	explained.Cause = cause
 	return &explained
+}
+
+// mayExceedMaxWrite reports whether limits.max_write can be the reason for a refusal. In a
+// transaction the limit applies to each record.
+func (p *pending) mayExceedMaxWrite() bool {
+	if p.Code == proto.CodeTransaction {
+		put := largestPut(p.Args)
+		return len(put.Key)+len(put.Value) > minWriteLimit
+	}
+	return p.Code.IsWrite() && len(p.Args) > minWriteLimit
 }
 
 // errClosedAtOnce explains a connection that was closed before its first reply.
@@ -106,6 +119,10 @@ func largest(code proto.Code, args []byte) string {
 			hashKey = m.HashKey
 			see(m.SetSortKey, m.SetValue)
 		}
+	case proto.CodeTransaction:
+		put := largestPut(args)
+		hashKey, sortKey, _ = SplitKey(put.Key)
+		return fmt.Sprintf("the value of %s has %d bytes", shortKey(hashKey, sortKey), len(put.Value))
 	}
 	if size < 0 {
 		return fmt.Sprintf("it has %d bytes", len(args))

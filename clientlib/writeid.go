@@ -17,7 +17,8 @@ import (
 //
 // Writes in flight together have no promised order, but a connection delivers them in order, and a
 // repeat must not undo a later write of its key. So the unfinished writes with a similar hash form
-// a chain with route.OrderRepeats. A write without an ID leaves its chain when it is sent.
+// a chain with route.OrderRepeats. A write without an ID leaves its chain when it is sent. A
+// transaction may wait for locks, so it joins no chain.
 //
 // The locks are taken in the order conn, writeStream, clerk.
 
@@ -30,6 +31,9 @@ var (
 // chainBits sets the number of chains in a stream. A chain for each key would cost every write two
 // map operations.
 const chainBits = 5
+
+// noChain is the chain of a transaction.
+const noChain = 1 << chainBits
 
 // tableOrigin identifies the table for which a write ID is valid.
 type tableOrigin struct {
@@ -105,7 +109,7 @@ type writeState struct {
 	id       proto.WriteID // of the attempt in flight
 	issued   int64
 	assigned time.Duration // on the client's clock
-	linked   bool          // it is in a chain
+	linked   bool          // its link has begun; unless it is a transaction, it is in a chain
 	doubt    error         // why the first attempt that may have been executed had no result
 
 	// The stream's lock guards the rest.
@@ -171,6 +175,10 @@ func (s *writeStream) begin(call *Call) {
 	w := &call.write
 	w.link.Begin(s.numbers, &call.attempts, w.assigned, w.issued)
 	w.linked, w.chain = true, uint8(call.Hash*golden>>(64-chainBits))
+	if call.Code == proto.CodeTransaction {
+		w.chain = noChain
+		return
+	}
 	if w.prev = s.tails[w.chain]; w.prev != nil {
 		w.prev.write.next = call
 	}
@@ -229,7 +237,7 @@ func (s *writeStream) unlink(w *writeState) {
 	}
 	if w.next != nil {
 		w.next.write.prev = w.prev
-	} else {
+	} else if w.chain != noChain {
 		s.tails[w.chain] = w.prev
 	}
 	s.wake(w.next)

@@ -212,11 +212,11 @@ var arrows = map[string][]string{
 	"metasvc/internal/journal":      {"metasvc/internal/handover", "netcore/..."},
 	"metasvc/pegasus-meta":          {"engine/encryption", "metasvc/...", "netcore/...", "conf", "conf/authconfig", "conf/daemon/...", "conf/package/hostcheck", "conf/providers", "conf/version"},
 
-	"clientlib":             {"netcore/largebuf", "clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
+	"clientlib":             {"netcore/largebuf", "netcore/txnwire", "clientlib/...", "netcore/access", "netcore/clusterversion", "netcore/login", "netcore/login/saslprep", "netcore/proto", "netcore/invariant", "netcore/tlsconn", "netcore/internal/insecure", "netcore/textfile", "netcore/health/tcpinfo", "netcore/disk/atomicfile", "netcore/clustertime/timesource", "netcore/health/silence"},
 	"clientlib/otelpegasus": {"clientlib", "netcore/proto"},
 	"clientlib/e2e":         {"clientlib/...", "conf/onebox", "conf/testcluster", "engine/format/bulkload", "engine/objstore", "engine/redis/redistest", "netcore/resp", "netcore/testenv"},
 	"clientlib/released":    {"clientlib/...", "netcore/proto", "conf/onebox"},
-	"clientlib/clienttest":  {"engine", "engine/mem", "engine/receipt", "netcore/clusterversion", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
+	"clientlib/clienttest":  {"engine", "engine/transaction", "netcore/txnwire", "engine/mem", "engine/receipt", "netcore/clusterversion", "engine/rrdb", "netcore/access", "netcore/login", "netcore/proto"},
 	"clientlib/geo":         {"clientlib", "engine/geoindex", "netcore/proto"},
 	"engine/format":         {"netcore/disk", "engine", "engine/encryption", "engine/format/...", "engine/objstore", "netcore/proto", "netcore/clusterversion"},
 	"engine/mem":            {"engine", "netcore/proto", "netcore/invariant", "netcore/disk/atomicfile"},

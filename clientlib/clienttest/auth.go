@@ -34,7 +34,8 @@ func (v *connAuth) authorize(req *proto.Request, table string) ([]byte, Action) 
 		v.who = nil
 	}
 	if req.Code != proto.CodeNegotiation {
-		if v.door.May(v.who, req.Code.Need(), access.Table{Name: table}) {
+		may := func(c proto.Code) bool { return v.door.May(v.who, c.Need(), access.Table{Name: table}) }
+		if may(req.Code) && (!revealsData(req) || may(proto.CodeTransactionRead)) {
 			return nil, Serve
 		}
 		return proto.AppendErrorReply(nil, req, proto.ErrACLDeny, 0), Serve

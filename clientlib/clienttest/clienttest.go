@@ -26,7 +26,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-const maxFrame = 16 << 20
+// maxFrame is the default of limits.max_frame.
+const maxFrame = 65 << 20
 
 // Action is what a server does with a request.
 type Action int
@@ -314,7 +315,8 @@ func (c *Cluster) admit(node int, req *proto.Request) proto.ErrCode {
 		return proto.ErrOK
 	case c.primaryOf(req.GPID.Part) != node:
 		return proto.ErrInvalidState
-	case req.Code.IsWrite() && messageBegin+len(req.Name)+len(req.Args) > c.maxWrite:
+	case req.Code.IsWrite() && req.Code != proto.CodeTransaction &&
+		messageBegin+len(req.Name)+len(req.Args) > c.maxWrite:
 		return proto.ErrInvalidData
 	case req.Hash%uint64(len(t.parts)) != uint64(req.GPID.Part):
 		return proto.ErrParentPartitionMisused

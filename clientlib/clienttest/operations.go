@@ -66,6 +66,8 @@ func (c *Cluster) serve(req *proto.Request) (result []byte, code proto.ErrCode) 
 		}
 	case proto.CodeIncr, proto.CodeCheckAndSet, proto.CodeCheckAndMutate:
 		result, err = p.evaluate(env, req)
+	case proto.CodeTransaction, proto.CodeTransactionRead:
+		return c.transact(t, env, req)
 	case proto.CodeChanges:
 		return p.changes(req, int32(len(t.parts)))
 	default:
@@ -138,8 +140,14 @@ func (p *partition) evaluate(env *rrdb.Env, req *proto.Request) ([]byte, error) 
 	return p.commit(env, &b, reply), nil
 }
 
-// commit applies the records of a write, logs them for change feeds, and returns the result.
+// commit writes records and returns the result.
 func (p *partition) commit(env *rrdb.Env, b *engine.BatchBuilder, reply rrdb.Reply) []byte {
+	p.write(env, b)
+	return reply.Append(nil, env, p.decree)
+}
+
+// write applies records and logs them for change feeds.
+func (p *partition) write(env *rrdb.Env, b *engine.BatchBuilder) {
 	p.apply(b)
 	for records := engine.ReadBatch(b.Bytes()); records.Next(); {
 		r := records.Record()
@@ -151,5 +159,4 @@ func (p *partition) commit(env *rrdb.Env, b *engine.BatchBuilder, reply rrdb.Rep
 		}
 		p.log = append(p.log, change)
 	}
-	return reply.Append(nil, env, p.decree)
 }

@@ -17,7 +17,8 @@ type writeKey struct{ client, seq uint64 }
 func keyOf(req *proto.Request) writeKey { return writeKey{req.ID.Client, req.ID.Seq} }
 
 // DisableWriteIDs makes the cluster behave like Apache Pegasus: clients send no write IDs, and
-// never repeat a write whose reply was lost. Call it before a table is opened.
+// never repeat a write whose reply was lost. Transactions are refused. Call it before a table is
+// opened.
 func (c *Cluster) DisableWriteIDs() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

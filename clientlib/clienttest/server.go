@@ -70,6 +70,7 @@ func (s *server) talk(nc net.Conn) {
 	for {
 		n, err := nc.Read(chunk)
 		in = append(in, chunk[:n]...)
+		received := len(in)
 		for {
 			var req proto.Request
 			used, _, perr := proto.ParseTHFT(in, maxFrame, &req)
@@ -106,7 +107,9 @@ func (s *server) talk(nc net.Conn) {
 			return
 		}
 		out = out[:0]
-		in = slices.Clone(in)
+		if len(in) < received { // a large request must not be copied for each chunk
+			in = slices.Clone(in)
+		}
 	}
 }
 

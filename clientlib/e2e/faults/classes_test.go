@@ -258,6 +258,18 @@ var wrongs = map[string][]wrong{
 	},
 		clientlib.ErrRefused, tooLongSays}},
 
+	"Txn.Commit": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
+		return last(t.Txn().Then(clientlib.OpDel(hash, text), clientlib.OpGet(tooLong, nil)).Commit(ctx))
+	}, clientlib.ErrRefused, tooLongSays}},
+	"Table.Update": {update(func(tx *clientlib.Tx) error {
+		tx.Del(tooLong, nil)
+		return nil
+	})},
+	"Tx.Get": {update(func(tx *clientlib.Tx) error { return last(tx.Get(tooLong, nil)) })},
+	"Tx.BatchGet": {update(func(tx *clientlib.Tx) error {
+		return last(tx.BatchGet([]clientlib.CompositeKey{{HashKey: tooLong}}))
+	})},
+
 	"Future.Wait": {{func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error {
 		return last(t.Async().Incr(hash, text, 1).Wait(ctx))
 	}, clientlib.ErrRefused, `the value is "text", not a 64-bit integer`}},
@@ -386,6 +398,12 @@ func create(spec clientlib.TableSpec, says string) wrong {
 
 func async(call func(clientlib.Async) error, says string) wrong {
 	return wrong{func(_ context.Context, _ *clientlib.Client, t *clientlib.Table) error { return call(t.Async()) }, clientlib.ErrRefused, says}
+}
+
+// update runs a function that uses the key tooLong.
+func update(f func(*clientlib.Tx) error) wrong {
+	call := func(ctx context.Context, _ *clientlib.Client, t *clientlib.Table) error { return t.Update(ctx, f) }
+	return wrong{call, clientlib.ErrRefused, tooLongSays}
 }
 
 func next(ctx context.Context, s clientlib.Scanner, err error) error {
