@@ -27,7 +27,7 @@ import (
 var manualPages = strings.Fields(`
 	../../README.md README.md start/quick-start.md start/dev-server.md start/first-application.md start/testing.md start/production.md
 	concepts/data-model.md concepts/atomicity.md concepts/consistency.md concepts/architecture.md concepts/glossary.md
-	develop/go-client.md develop/shell.md develop/import-export.md develop/errors.md develop/change-feed.md
+	develop/go-client.md develop/transactions.md develop/shell.md develop/import-export.md develop/errors.md develop/change-feed.md
 	develop/redis.md develop/redis-transactions.md develop/redis-failover.md develop/recipes.md
 	develop/geo.md migrate/from-redis.md migrate/from-apache-pegasus.md migrate/differences.md
 	develop/redis-scripts.md develop/redis-streams.md develop/redis-caching.md develop/redis-debugging.md
