@@ -251,3 +251,33 @@ func (k *Key) removeNative(name []byte) {
 		}
 	}
 }
+
+// ReadNative is NativeRecord for a partition that may have no Redis keys.
+func (w *Tx) ReadNative(raw []byte, copies *RawCopies) (v engine.Value, exist bool) {
+	var stored []byte
+	if w.Env.RedisHeads {
+		stored, exist = w.NativeRecord(raw, copies)
+	} else {
+		stored, exist = w.fetch(raw)
+	}
+	if !exist {
+		return engine.Value{}, false
+	}
+	return live(w.Env, stored, &w.Stored)
+}
+
+// BufferNative is WriteNative that leaves no record to the caller. It returns false if the write is
+// refused.
+func (w *Tx) BufferNative(batch []byte, copies *RawCopies) bool {
+	if w.Env.RedisHeads {
+		if verdict := w.WriteNative(batch, copies); verdict >= NativeAdopted {
+			return verdict == NativeAdopted
+		}
+	}
+	for r := engine.ReadBatch(batch); r.Next(); {
+		record := r.Record()
+		v, _ := engine.ParseValue(engine.DataV1, record.Value) // a deletion has none
+		w.write(write{key: record.Key, value: v.User, expire: v.Expire, gone: record.Delete})
+	}
+	return true
+}

@@ -1,0 +1,144 @@
+package txn
+
+import "slices"
+
+// Access describes a request that takes no lock, but must respect those of transactions. A
+// transaction within the partition is such a request too.
+type Access struct {
+	// Locks has each hash once. It is empty if the keys are unknown.
+	Locks []Lock
+	// Read marks a read of single hash keys. It waits only for the intents that it finds.
+	Read bool
+	// Client, unless 0, identifies the source of a write. With Follows, the write does not overtake
+	// the waiting writes of that source.
+	Client  uint64
+	Follows bool
+}
+
+// Verdict ends the wait of a request.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Proceed means that the request may be executed without asking Admits. A write must then take
+	// its place in the partition's order before the callback returns.
+	Proceed Verdict = iota
+	// AskAgain means that the Partition has loaded its records, or is closed.
+	AskAgain
+	// GiveUp means that the deadline has passed, or that too many requests wait.
+	GiveUp
+)
+
+// waiter is a request that waits for transactions.
+type waiter struct {
+	claim           claim // of a write
+	intents         int   // that a read waits for
+	resume          func(Verdict)
+	since, deadline int64
+}
+
+// Admits reports whether a request may be executed now.
+func (p *Partition) Admits(a *Access) bool {
+	switch {
+	case p.state != serving:
+		return false
+	case a.Read:
+		return len(p.intentsBefore(a)) == 0 || Planted(ReadsIgnoreIntents)
+	case a.Follows && p.locks.clients[a.Client] != nil && !Planted(OvertakeWaitingWrites):
+		return false
+	case len(a.Locks) == 0:
+		return p.locks.whole.admits(true) || Planted(UnknownKeysIgnoreLocks)
+	}
+	return p.locks.admits(a.Locks) || Planted(WritesIgnoreLocks)
+}
+
+// intentsBefore returns the intents that a read must wait for, some of them more than once.
+func (p *Partition) intentsBefore(a *Access) (list []*holding) {
+	for _, l := range a.Locks {
+		if h := p.locks.writer(l.Hash); h != nil && h.blocksReads() {
+			list = append(list, h)
+		}
+	}
+	if len(a.Locks) == 0 {
+		for _, h := range p.holdingList {
+			if h.blocksReads() {
+				list = append(list, h)
+			}
+		}
+	}
+	return list
+}
+
+// Wait calls resume once for a request that Admits has just refused, possibly before it returns. The
+// deadline is a time of the host's clock.
+func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
+	if p.state == closed || p.waiting >= MaxActive {
+		resume(GiveUp)
+		return
+	}
+	w := &waiter{resume: resume, since: p.host.Now(), deadline: deadline}
+	p.waiters = append(p.waiters, w)
+	p.waiting++
+	p.busy++
+	p.startTicking()
+	switch {
+	case p.state == loading:
+	case a.Read:
+		for _, h := range p.intentsBefore(a) {
+			w.intents++
+			h.readers = append(h.readers, w)
+		}
+	default:
+		if p.locks.enqueue(&w.claim, a.Locks); len(a.Locks) == 0 {
+			w.claim.join(&p.locks.whole, true)
+		}
+		if a.Client != 0 {
+			w.claim.join(p.locks.queueOf(p.locks.clients, a.Client), a.Follows)
+		}
+		w.claim.granted = func() { p.endWait(w, Proceed) }
+	}
+}
+
+func (p *Partition) unblockRead(w *waiter) {
+	if w.intents--; w.intents == 0 {
+		p.endWait(w, Proceed)
+	}
+}
+
+// endWait resumes a request, unless its wait has ended. The claim is released afterwards, so that
+// the next lock is granted after the write.
+func (p *Partition) endWait(w *waiter, v Verdict) {
+	resume := w.resume
+	if resume == nil {
+		return
+	}
+	if p.state == closed {
+		v = AskAgain
+	}
+	if v != AskAgain {
+		p.countWait(w.since)
+	}
+	w.resume = nil
+	p.waiting--
+	p.busy--
+	resume(v)
+	p.locks.release(&w.claim)
+}
+
+// endWaits has all waiting requests ask again, in the order of their arrival.
+func (p *Partition) endWaits() {
+	waiters := slices.Clone(p.waiters)
+	for _, w := range waiters {
+		w.claim.granted = nil
+	}
+	for _, w := range waiters {
+		p.endWait(w, AskAgain)
+	}
+}
+
+func (p *Partition) checkWaiter(w *waiter, now int64) {
+	if w.resume != nil && now >= w.deadline {
+		p.stats.Timeouts++
+		p.endWait(w, GiveUp)
+	}
+}

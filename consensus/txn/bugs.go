@@ -1,0 +1,61 @@
+package txn
+
+// Bug names a rule that builds with the tag pacbugs can break on purpose, to show that the
+// simulator notices.
+type Bug string
+
+// Each bug breaks the rule in its comment.
+const (
+	// ServeBeforeLoad breaks the rule that a new primary first loads its intents and decisions.
+	ServeBeforeLoad Bug = "serve-before-load"
+	// StaleDirectory breaks the rule that the directory covers every slot in use.
+	StaleDirectory Bug = "stale-directory"
+	// ReadsIgnoreIntents breaks the rule that a read waits for the intents of its keys.
+	ReadsIgnoreIntents Bug = "reads-ignore-intents"
+	// WritesIgnoreLocks breaks the rule that a write waits for the locks of its keys.
+	WritesIgnoreLocks Bug = "writes-ignore-locks"
+	// UnknownKeysIgnoreLocks breaks the rule that a write of unknown keys waits for all locks.
+	UnknownKeysIgnoreLocks Bug = "unknown-keys-ignore-locks"
+	// OvertakeWaitingWrites breaks the rule that the writes of a client keep their order.
+	OvertakeWaitingWrites Bug = "overtake-waiting-writes"
+	// WaitOutOfOrder breaks the rule that a coordinator waits only while it locks no later partition.
+	WaitOutOfOrder Bug = "wait-out-of-order"
+	// LockAnyCount breaks the rule that a request for locks has the count of its partition.
+	LockAnyCount Bug = "lock-any-count"
+	// IgnoreToken breaks the rule that a prepare or confirmation names the present grant.
+	IgnoreToken Bug = "ignore-token"
+	// SkipConfirmation breaks the rule that a transaction without writes confirms its locks.
+	SkipConfirmation Bug = "skip-confirmation"
+	// ConfirmWithoutLease breaks the rule that a confirmation needs the lease.
+	ConfirmWithoutLease Bug = "confirm-without-lease"
+	// ReadLocksInMemory breaks the rule that partitions that are only read prepare too.
+	ReadLocksInMemory Bug = "read-locks-in-memory"
+	// IntentsExpire breaks the rule that an intent ends only with the home's answer.
+	IntentsExpire Bug = "intents-expire"
+	// KeepOrphanedLocks breaks the rule that a lock ends when its coordinator is gone.
+	KeepOrphanedLocks Bug = "keep-orphaned-locks"
+	// AbortRunning breaks the rule that a running attempt is not reported as aborted.
+	AbortRunning Bug = "abort-running"
+	// AbortAfterDecision breaks the rule that a closing home aborts no attempt that it is deciding.
+	AbortAfterDecision Bug = "abort-after-decision"
+	// AbortWithoutFence breaks the rule that a missing decision is reported only after a mutation.
+	AbortWithoutFence Bug = "abort-without-fence"
+	// AcknowledgeWithoutFence breaks the same rule for a missing intent.
+	AcknowledgeWithoutFence Bug = "acknowledge-without-fence"
+	// UnknownIsRejected breaks the rule that a step with an unknown outcome closes the Partition.
+	UnknownIsRejected Bug = "unknown-is-rejected"
+	// ForgetEarly breaks the rule that a decision stays until all participants have applied it.
+	ForgetEarly Bug = "forget-early"
+	// ForgetOtherHalf breaks that rule for the other half of a participant that was split.
+	ForgetOtherHalf Bug = "forget-other-half"
+	// IgnoreTimestamps breaks the rule that timestamps follow the order of the protocol's steps.
+	IgnoreTimestamps Bug = "ignore-timestamps"
+)
+
+// Bugs lists them.
+var Bugs = []Bug{
+	ServeBeforeLoad, StaleDirectory, ReadsIgnoreIntents, WritesIgnoreLocks, UnknownKeysIgnoreLocks, OvertakeWaitingWrites,
+	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
+	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
+	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps,
+}

@@ -1,0 +1,284 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+// The pause between attempts doubles from firstPause to lastPause.
+const (
+	firstPause = 2 * time.Millisecond
+	lastPause  = 100 * time.Millisecond
+)
+
+// coordinator drives a client's transaction at its home.
+type coordinator struct {
+	p        *Partition
+	t        Transaction
+	deadline int64
+	attempt  *attempt // nil between attempts
+	pause    time.Duration
+	// ordered is set after a conflict: the locks are then requested one partition at a time.
+	ordered bool
+	// decided means that the host has taken over the client's reply.
+	decided, ended bool
+}
+
+// attempt is a run of the protocol. It sends at most one request of each kind to a partition, so a
+// delayed message of one attempt cannot disturb the next.
+type attempt struct {
+	id      ID
+	parts   []Part // in the order of locking
+	home    *Part
+	pending int   // requests that await their response
+	checked int64 // when they were last sent or probed
+}
+
+// Begin starts a transaction. It is given up if it has not got its locks by a deadline, which is a
+// time of the host's clock.
+func (p *Partition) Begin(t Transaction, deadline int64) {
+	switch {
+	case p.state != serving:
+		t.Fail(proto.ErrInvalidState)
+	case p.coordinating >= MaxActive:
+		t.Fail(proto.ErrBusy)
+	default:
+		c := &coordinator{p: p, t: t, deadline: deadline, pause: firstPause}
+		p.coordinators = append(p.coordinators, c)
+		p.coordinating++
+		p.startTicking()
+		c.start()
+	}
+}
+
+func (c *coordinator) start() {
+	p := c.p
+	p.last.Serial++
+	a := &attempt{id: p.last}
+	c.attempt, p.running[a.id] = a, a
+	c.t.Divide(p.layout, func(parts []Part) {
+		if c.attempt != a {
+			return
+		}
+		slices.SortFunc(parts, func(x, y Part) int { return cmp.Compare(x.Range.rank(), y.Range.rank()) })
+		home := slices.IndexFunc(parts, func(part Part) bool { return part.Range == p.own })
+		if home < 0 {
+			c.fail(proto.ErrParentPartitionMisused)
+			return
+		}
+		a.parts, a.home = parts, &parts[home]
+		c.lockFrom(a, 0)
+	})
+}
+
+// lockFrom requests the locks of the parts from an index on. A request may wait only if it is the
+// only one, because no later partition is locked then. That costs no time for the home or for the
+// last of the others.
+func (c *coordinator) lockFrom(a *attempt, from int) {
+	rest := a.parts[from:]
+	if len(rest) == 0 {
+		c.t.Evaluate(a.parts, func() {
+			if c.attempt == a {
+				c.prepare(a)
+			}
+		})
+		return
+	}
+	remote := len(rest)
+	if a.home.Range.rank() >= rest[0].Range.rank() {
+		remote--
+	}
+	wait := time.Duration(max(c.deadline-c.p.host.Now(), 1))
+	if c.ordered || remote <= 1 || &rest[0] == a.home {
+		rest = rest[:1]
+	} else if !Planted(WaitOutOfOrder) {
+		wait = 0
+	}
+	c.round(a, rest, func(part *Part) *Request {
+		return &Request{Kind: KindLock, Count: part.Range.Count, Home: c.p.own.Index, Locks: part.Locks, Wait: wait, Payload: part.Reads}
+	}, func() { c.lockFrom(a, from+len(rest)) })
+}
+
+// round sends each part its request, unless that is nil, and calls then if all of them succeed.
+func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Request, then func()) {
+	p := c.p
+	a.pending, a.checked = 1, p.host.Now()
+	arrived := func() {
+		if a.pending--; a.pending == 0 && c.attempt == a {
+			then()
+		}
+	}
+	for i := 0; i < len(parts) && c.attempt == a; i++ {
+		part := &parts[i]
+		r := request(part)
+		if r == nil {
+			continue
+		}
+		r.ID, r.Hash = a.id, uint64(part.Range.Index)
+		part.asked, part.pending = true, true
+		a.pending++
+		done := func(resp *Response) {
+			if part.pending = false; c.attempt == a && c.accepts(part, r.Kind, resp) {
+				arrived()
+			}
+		}
+		if part == a.home {
+			p.Handle(r, done)
+		} else {
+			p.send(r, done)
+		}
+	}
+	arrived()
+}
+
+// accepts takes a response, and ends the attempt unless that is a success.
+func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
+	p := c.p
+	if r.Status == OK && kind == KindPrepare && !p.observe(r.Timestamp) {
+		r = &Response{Status: Skewed}
+	}
+	switch r.Status {
+	case OK:
+		if kind == KindLock {
+			part.token, part.Result = r.Token, r.Result
+		}
+		part.asked = kind != KindConfirm
+		return true
+	case Conflict:
+		part.asked, c.ordered = false, true
+		c.restart(0)
+	case Misrouted:
+		if r.Count > 0 {
+			p.layout = p.layout.with(part.Range, r.Count)
+		}
+		c.restart(c.pause)
+	case Refused:
+		c.fail(r.Err)
+	case Failed, Skewed:
+		// An earlier request with the client's ID may have committed, so the receipts have a say.
+		c.abort()
+		c.t.Reject(r)
+		c.decide(&Step{}, func(Outcome) {})
+	default:
+		c.restart(c.pause)
+	}
+	return false
+}
+
+// prepare follows the evaluation.
+func (c *coordinator) prepare(a *attempt) {
+	writes := slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.Writes) > 0 })
+	var participants []Range
+	c.round(a, a.parts, func(part *Part) *Request {
+		part.Result = nil
+		switch {
+		case part == a.home, !writes && Planted(SkipConfirmation):
+			return nil
+		case !writes, len(part.Writes) == 0 && Planted(ReadLocksInMemory):
+			return &Request{Kind: KindConfirm, Token: part.token}
+		}
+		participants = append(participants, part.Range)
+		return &Request{Kind: KindPrepare, Token: part.token, Payload: part.Writes}
+	}, func() { c.commit(a, participants) })
+}
+
+// commit decides an attempt whose participants are prepared. A transaction without writes has none.
+func (c *coordinator) commit(a *attempt, participants []Range) {
+	p := c.p
+	s := &Step{Payload: a.home.Writes}
+	if len(participants) > 0 {
+		s.Records = p.slots.fill(decisionContent(a.id, participants))
+	}
+	c.decide(s, func(o Outcome) {
+		if len(participants) > 0 {
+			if p.slots.filled(s.Records, o == Executed); o == Executed {
+				p.stats.Commits++
+				for i := range a.parts {
+					a.parts[i].asked = &a.parts[i] == a.home
+				}
+				p.announce(p.addDecision(a.id, s.Records[0].Slot, participants))
+			}
+		}
+		c.abort() // after a commit, only the home's locks are left
+	})
+}
+
+func (c *coordinator) decide(s *Step, done func(Outcome)) {
+	s.Kind, s.Transaction, c.decided = Decide, c.t, true
+	c.p.execute(s, func(o Outcome) {
+		done(o)
+		c.end()
+	})
+}
+
+// abort ends the attempt, if there is one, and releases its locks and intents. A participant that
+// misses the message finds out by its query.
+func (c *coordinator) abort() {
+	p, a := c.p, c.attempt
+	if a == nil {
+		return
+	}
+	c.attempt = nil
+	delete(p.running, a.id)
+	for i := range a.parts {
+		if part := &a.parts[i]; part.asked && part != a.home {
+			p.send(&Request{Kind: KindAbort, ID: a.id, Hash: uint64(part.Range.Index)}, nil)
+		}
+	}
+	if p.state != closed {
+		p.abort(p.holdings[a.id])
+	}
+}
+
+func (c *coordinator) restart(pause time.Duration) {
+	p := c.p
+	if p.host.Now()+int64(pause) >= c.deadline {
+		c.fail(proto.ErrBusy)
+		return
+	}
+	c.abort()
+	if p.stats.Restarts++; pause > 0 {
+		c.pause = min(2*pause, lastPause)
+	}
+	p.after(pause, c.start)
+}
+
+// fail answers the client with an error, unless the decision is on its way to the log.
+func (c *coordinator) fail(code proto.ErrCode) {
+	if c.ended || c.decided && !Planted(AbortAfterDecision) {
+		return
+	}
+	c.abort()
+	if !c.decided {
+		c.t.Fail(code)
+	}
+	c.end()
+}
+
+func (c *coordinator) end() {
+	c.ended, c.t = true, nil
+	c.p.coordinating--
+}
+
+// check probes the participants that have not responded for a while. Their primary may have stopped
+// answering, and the transaction would then keep its other locks long after the failover.
+func (c *coordinator) check(now int64) {
+	a := c.attempt
+	if a == nil || a.pending == 0 || now-a.checked < askEvery {
+		return
+	}
+	a.checked = now
+	for i := range a.parts {
+		if part := &a.parts[i]; part.pending && part != a.home {
+			round := part.token
+			c.p.send(&Request{Kind: KindProbe, ID: a.id, Hash: uint64(part.Range.Index)}, func(r *Response) {
+				if r.Status == Missing && c.attempt == a && part.pending && part.token == round {
+					c.restart(c.pause)
+				}
+			})
+		}
+	}
+}

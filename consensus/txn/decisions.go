@@ -1,0 +1,98 @@
+package txn
+
+import "slices"
+
+// decision is a committed transaction at its home, until all participants have applied it.
+type decision struct {
+	id      ID
+	slots   []Record // the deletions of its records
+	pending []Range  // have not acknowledged it
+	// since and sent are times of the host's clock.
+	since, sent int64
+}
+
+func (p *Partition) addDecision(id ID, slot uint32, participants []Range) *decision {
+	// A restore into fewer partitions joins the copies that a split has made.
+	d := p.decisions[id]
+	if d == nil {
+		now := p.host.Now()
+		d = &decision{id: id, pending: participants, since: now, sent: now - askEvery}
+		p.decisions[id], p.decisionList = d, append(p.decisionList, d)
+		p.startTicking()
+	}
+	d.slots = append(d.slots, Record{Slot: slot})
+	return d
+}
+
+// announce sends a decision to the participants that have not acknowledged it.
+func (p *Partition) announce(d *decision) {
+	d.sent = p.host.Now()
+	for _, r := range d.pending {
+		p.announceTo(d, r)
+	}
+}
+
+func (p *Partition) announceTo(d *decision, r Range) {
+	p.send(&Request{Kind: KindCommit, ID: d.id, Hash: uint64(r.Index)}, func(resp *Response) {
+		at := slices.Index(d.pending, r)
+		if at < 0 || (resp.Status != OK || resp.Count <= 0) && !Planted(ForgetEarly) {
+			return
+		}
+		p.observe(resp.Timestamp)
+		d.pending = slices.Delete(d.pending, at, at+1)
+		if resp.Status != OK || Planted(ForgetOtherHalf) {
+			return
+		}
+		for _, other := range r.others(resp.Count) {
+			if !slices.Contains(d.pending, other) {
+				d.pending = append(d.pending, other)
+				p.announceTo(d, other)
+			}
+		}
+	})
+}
+
+// checkDecisions repeats the announcements, and deletes the acknowledged decisions in one step.
+func (p *Partition) checkDecisions(now int64) {
+	var finished []*decision
+	s := &Step{Kind: Resolve}
+	p.decisionList = slices.DeleteFunc(p.decisionList, func(d *decision) bool {
+		if len(d.pending) == 0 {
+			finished, s.Records = append(finished, d), append(s.Records, d.slots...)
+		} else if now-d.sent >= askEvery {
+			p.announce(d)
+		}
+		return len(d.pending) == 0
+	})
+	if len(finished) == 0 || p.state == closed {
+		return
+	}
+	p.execute(s, func(o Outcome) {
+		if o != Executed {
+			p.decisionList = append(p.decisionList, finished...)
+			p.startTicking()
+			return
+		}
+		for _, d := range finished {
+			delete(p.decisions, d.id)
+		}
+		p.slots.emptied(s.Records)
+	})
+}
+
+// query answers a participant's question about the outcome of an attempt.
+func (p *Partition) query(r *Request, respond func(*Response)) {
+	switch {
+	case p.decisions[r.ID] != nil:
+		respond(p.response(Committed))
+	case p.running[r.ID] != nil && !Planted(AbortRunning):
+		respond(p.response(Running))
+	case r.ID.Term == p.last.Term, Planted(AbortWithoutFence):
+		// It has ended here. If it was committed, the sender has applied it since it asked.
+		respond(p.response(Aborted))
+	case r.Prepared:
+		p.fence(Aborted, respond)
+	default:
+		respond(p.response(Retry))
+	}
+}

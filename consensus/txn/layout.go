@@ -1,0 +1,59 @@
+package txn
+
+import (
+	"maps"
+	"math/bits"
+)
+
+// Range is the hashes of the partition Index among Count partitions.
+type Range struct{ Index, Count int32 }
+
+// Contains reports whether a hash is in the range.
+func (r Range) Contains(hash uint64) bool { return hash%uint64(r.Count) == uint64(r.Index) }
+
+// rank orders the ranges for locking. The halves of a range are adjacent and take its place, so
+// coordinators agree on the order during a split.
+func (r Range) rank() uint32 { return bits.Reverse32(uint32(r.Index)) }
+
+// others returns the ranges among count partitions that overlap r, except for the one that contains
+// the hash r.Index.
+func (r Range) others(count int32) (list []Range) {
+	step, rest := r.Count, count
+	for rest != 0 {
+		step, rest = rest, step%rest
+	}
+	for i := r.Index % step; i < count; i += step {
+		if i != r.Index%count {
+			list = append(list, Range{i, count})
+		}
+	}
+	return list
+}
+
+// Layout is a coordinator's knowledge of the table's ranges, whose counts differ during a split.
+// It is immutable.
+type Layout struct {
+	own    Range
+	counts map[int32]int32 // by the index among own.Count partitions, where the count differs
+}
+
+// RangeOf returns the range of a hash.
+func (l Layout) RangeOf(hash uint64) Range {
+	index := int32(hash % uint64(l.own.Count))
+	if count := l.counts[index]; count != 0 {
+		return Range{int32(hash % uint64(count)), count}
+	}
+	return Range{index, l.own.Count}
+}
+
+// with returns the layout after the partition of a range has reported another count.
+func (l Layout) with(r Range, count int32) Layout {
+	counts := map[int32]int32{}
+	maps.Copy(counts, l.counts)
+	for _, o := range append(r.others(l.own.Count), Range{Index: r.Index % l.own.Count}) {
+		if o.Index != l.own.Index {
+			counts[o.Index] = count
+		}
+	}
+	return Layout{l.own, counts}
+}

@@ -1,0 +1,147 @@
+package txn
+
+// lockTable has a queue for each hash that is in use. A claim joins all of its queues at once, so
+// the queues agree on the order, and claims of one partition cannot deadlock.
+type lockTable struct {
+	hashes  map[uint64]*queue
+	clients map[uint64]*queue // keep the waiting writes of a client in order
+	// whole is shared by all transactions, and exclusive for a write whose keys are unknown.
+	whole queue
+
+	spare    []*queue
+	ready    []*claim // granted, but not yet notified
+	draining bool
+}
+
+const maxSpareQueues = 256
+
+type queue struct {
+	head, tail *entry
+	owner      map[uint64]*queue // nil for lockTable.whole
+	key        uint64
+}
+
+// entry is the place of a claim in a queue.
+type entry struct {
+	prev, next     *entry
+	queue          *queue
+	claim          *claim
+	write, granted bool
+}
+
+// claim is the locks of a transaction, or of a write that waits.
+type claim struct {
+	entries []entry // never reallocated
+	blocked int     // entries that are not granted
+	// granted is called once none is blocked, unless that was so from the start.
+	granted func()
+	holding *holding // nil for a write
+}
+
+func newLockTable() lockTable {
+	return lockTable{hashes: map[uint64]*queue{}, clients: map[uint64]*queue{}}
+}
+
+// admits reports whether a new entry would be granted. q may be nil.
+func (q *queue) admits(write bool) bool { return q == nil || q.tail.allows(write) }
+
+// allows reports whether the entry behind e can be granted. e may be nil.
+func (e *entry) allows(write bool) bool { return e == nil || e.granted && !e.write && !write }
+
+func (t *lockTable) admits(locks []Lock) bool {
+	for _, l := range locks {
+		if !t.hashes[l.Hash].admits(l.Write) {
+			return false
+		}
+	}
+	return true
+}
+
+// queueOf returns the queue of a key, which a claim must then join.
+func (t *lockTable) queueOf(owner map[uint64]*queue, key uint64) *queue {
+	q := owner[key]
+	if q == nil {
+		if n := len(t.spare); n > 0 {
+			q, t.spare = t.spare[n-1], t.spare[:n-1]
+		} else {
+			q = new(queue)
+		}
+		q.owner, q.key, owner[key] = owner, key, q
+	}
+	return q
+}
+
+// enqueue adds a claim to the queues of distinct hashes. It leaves room for two more entries.
+func (t *lockTable) enqueue(c *claim, locks []Lock) {
+	c.entries = make([]entry, 0, len(locks)+2)
+	for _, l := range locks {
+		c.join(t.queueOf(t.hashes, l.Hash), l.Write)
+	}
+}
+
+func (c *claim) join(q *queue, write bool) {
+	c.entries = append(c.entries, entry{prev: q.tail, queue: q, claim: c, write: write, granted: q.admits(write)})
+	e := &c.entries[len(c.entries)-1]
+	if !e.granted {
+		c.blocked++
+	}
+	if q.tail == nil {
+		q.head = e
+	} else {
+		q.tail.next = e
+	}
+	q.tail = e
+}
+
+// release removes a claim, granted or not, and notifies the claims that it has blocked.
+func (t *lockTable) release(c *claim) {
+	for i := range c.entries {
+		t.remove(&c.entries[i])
+	}
+	c.entries, c.granted = nil, nil
+	if t.draining {
+		return
+	}
+	t.draining = true
+	for i := 0; i < len(t.ready); i++ {
+		if granted := t.ready[i].granted; granted != nil {
+			granted()
+		}
+	}
+	clear(t.ready)
+	t.ready, t.draining = t.ready[:0], false
+}
+
+func (t *lockTable) remove(e *entry) {
+	q := e.queue
+	if e.prev == nil {
+		q.head = e.next
+	} else {
+		e.prev.next = e.next
+	}
+	if e.next == nil {
+		q.tail = e.prev
+	} else {
+		e.next.prev = e.prev
+	}
+	for n := e.next; n != nil && !n.granted && n.prev.allows(n.write); n = n.next {
+		n.granted = true
+		if n.claim.blocked--; n.claim.blocked == 0 {
+			t.ready = append(t.ready, n.claim)
+		}
+	}
+	if q.head == nil && q.owner != nil {
+		delete(q.owner, q.key)
+		if len(t.spare) < maxSpareQueues {
+			t.spare = append(t.spare, q)
+		}
+	}
+}
+
+// writer returns the transaction that holds a hash exclusively, or nil.
+func (t *lockTable) writer(hash uint64) *holding {
+	if q := t.hashes[hash]; q != nil && q.head.write {
+		return q.head.claim.holding
+	}
+	return nil
+}

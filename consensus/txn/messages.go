@@ -1,0 +1,122 @@
+package txn
+
+import (
+	"time"
+
+	"pegasus/netcore/proto"
+)
+
+// ID identifies one attempt at a transaction. Term is random for each Partition.
+type ID struct{ Term, Serial uint64 }
+
+// Lock is the lock of a partition hash. Hash keys with equal hashes share it.
+type Lock struct {
+	Hash  uint64
+	Write bool // exclusive
+}
+
+// Kind is the type of a Request.
+type Kind uint8
+
+// The requests. Query goes to the home, and the others to a participant.
+const (
+	KindLock Kind = iota + 1
+	// KindPrepare replicates an intent.
+	KindPrepare
+	// KindConfirm releases the locks of a transaction without writes, if they are intact.
+	KindConfirm
+	KindCommit
+	KindAbort
+	// KindProbe asks whether the primary still works on an earlier request.
+	KindProbe
+	// KindQuery asks for the outcome.
+	KindQuery
+)
+
+// Request is a message between the primaries of a table.
+type Request struct {
+	Kind      Kind
+	ID        ID
+	Hash      uint64 // selects the partition
+	Timestamp int64
+
+	Count int32         // Lock: the partition count that the sender assumes
+	Home  int32         // Lock: the index of the sender
+	Locks []Lock        // Lock
+	Wait  time.Duration // Lock: how long it may wait; 0: not at all
+
+	Token    uint64 // Prepare, Confirm
+	Payload  []byte // Lock: the reads; Prepare: the writes
+	Prepared bool   // Query: the sender has an intent
+}
+
+// Status is the type of a Response.
+type Status uint8
+
+// The statuses.
+const (
+	// Retry means that the request was not carried out, for a passing reason.
+	Retry Status = iota
+	OK
+	// Conflict answers a Lock that may not wait.
+	Conflict
+	// Misrouted answers a Lock with a wrong count.
+	Misrouted
+	// Refused ends the transaction with Err.
+	Refused
+	// Failed ends it with the failure in Result, and Skewed with that of Host.Observe.
+	Failed
+	Skewed
+	// Missing answers a Probe.
+	Missing
+	// Running, Committed and Aborted answer a Query.
+	Running
+	Committed
+	Aborted
+)
+
+// Response answers a Request.
+type Response struct {
+	Status    Status
+	Err       proto.ErrCode
+	Count     int32 // of the responding partition
+	Timestamp int64
+	Token     uint64 // Lock
+	Result    []byte // Lock
+}
+
+// Append appends the encoded request.
+func (r *Request) Append(dst []byte) []byte {
+	prepared := uint64(0)
+	if r.Prepared {
+		prepared = 1
+	}
+	dst = appendID(append(dst, byte(r.Kind)), r.ID)
+	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), r.Token, prepared)
+	return append(appendLocks(dst, r.Locks), r.Payload...)
+}
+
+// Decode decodes a request. Its Payload is a view into b.
+func (r *Request) Decode(b []byte) error {
+	d := decoder{rest: b}
+	*r = Request{
+		Kind: Kind(d.byte()), ID: d.id(), Hash: d.number(), Timestamp: int64(d.number()), Count: d.index(), Home: d.index(),
+		Wait: time.Duration(d.number()), Token: d.number(), Prepared: d.number() != 0, Locks: d.locks(),
+	}
+	r.Payload = d.rest
+	return d.err
+}
+
+// Append appends the encoded response.
+func (r *Response) Append(dst []byte) []byte {
+	dst = appendNumbers(append(dst, byte(r.Status)), uint64(r.Err), uint64(r.Count), uint64(r.Timestamp), r.Token)
+	return append(dst, r.Result...)
+}
+
+// Decode decodes a response. Its Result is a view into b.
+func (r *Response) Decode(b []byte) error {
+	d := decoder{rest: b}
+	*r = Response{Status: Status(d.byte()), Err: proto.ErrCode(d.number()), Count: d.index(), Timestamp: int64(d.number()), Token: d.number()}
+	r.Result = d.rest
+	return d.err
+}

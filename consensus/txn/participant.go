@@ -1,0 +1,293 @@
+package txn
+
+import (
+	"slices"
+
+	"pegasus/netcore/proto"
+)
+
+// holding is the part of a transaction at a participant, from its request for locks to their release.
+type holding struct {
+	id    ID
+	home  int32
+	stage stage
+	token uint64
+	claim claim
+	locks []Lock
+
+	slots   []Record // the deletions of its intent
+	effects []byte
+	readers []*waiter
+
+	respond  func(*Response) // of the request in progress
+	local    bool            // its coordinator is this Partition
+	aborted  bool            // while it was preparing
+	reserved int
+
+	// Times of the host's clock. prepared is 0 for an intent of an earlier primary.
+	since, prepared, checked, deadline int64
+}
+
+type stage uint8
+
+const (
+	queued stage = iota
+	reading
+	locked
+	preparing
+	prepared
+	resolving
+	ended
+)
+
+// lockBytes estimates the memory of a lock, with its entry and its queue.
+const lockBytes = 160
+
+// hasIntent reports whether the transaction may be committed without this partition's knowledge.
+func (h *holding) hasIntent() bool { return h.stage >= preparing && h.stage != ended }
+
+func (h *holding) blocksReads() bool {
+	return h.hasIntent() && (h.stage == preparing || len(h.effects) > 0)
+}
+
+// answer responds to the request in progress, if there is one.
+func (h *holding) answer(r *Response) {
+	if respond := h.respond; respond != nil {
+		h.respond = nil
+		respond(r)
+	}
+}
+
+func (p *Partition) addHolding(id ID, home int32) *holding {
+	now := p.host.Now()
+	h := &holding{id: id, home: home, since: now, checked: now}
+	p.holdings[id], p.holdingList = h, append(p.holdingList, h)
+	p.busy++
+	p.startTicking()
+	return h
+}
+
+func (p *Partition) claim(h *holding) {
+	h.claim.holding = h
+	p.locks.enqueue(&h.claim, h.locks)
+	h.claim.join(&p.locks.whole, false)
+}
+
+func (p *Partition) refusal(code proto.ErrCode) *Response {
+	r := p.response(Refused)
+	r.Err = code
+	return r
+}
+
+// failure returns the response after a step that was not executed.
+func (p *Partition) failure(s *Step, o Outcome) *Response {
+	r := p.response(Retry)
+	if o == Invalid {
+		r.Status, r.Result = Failed, s.Result
+	} else if s.Err != proto.ErrOK {
+		r.Status, r.Err = Refused, s.Err
+	}
+	return r
+}
+
+func (p *Partition) lock(r *Request, respond func(*Response)) {
+	// With another count, two requests of a transaction could meet in one partition and deadlock, or
+	// one could lock the keys of the other half.
+	if r.Count != p.own.Count && !Planted(LockAnyCount) {
+		respond(p.response(Misrouted))
+		return
+	}
+	if p.holdings[r.ID] != nil {
+		respond(p.response(Retry))
+		return
+	}
+	if !p.locks.admits(r.Locks) || !p.locks.whole.admits(false) {
+		if p.stats.Conflicts++; r.Wait <= 0 {
+			respond(p.response(Conflict))
+			return
+		}
+	}
+	bytes := len(r.Payload) + lockBytes*len(r.Locks)
+	if len(p.holdings) >= MaxActive || !p.host.Reserve(bytes) {
+		respond(p.refusal(proto.ErrBusy))
+		return
+	}
+	h := p.addHolding(r.ID, r.Home)
+	h.locks, h.respond, h.reserved, h.deadline = r.Locks, respond, bytes, h.since+int64(r.Wait)
+	h.local = r.ID.Term == p.last.Term
+	if p.claim(h); h.claim.blocked == 0 {
+		p.read(h, r.Payload)
+		return
+	}
+	h.claim.granted = func() {
+		p.countWait(h.since)
+		p.read(h, r.Payload)
+	}
+}
+
+func (p *Partition) countWait(since int64) {
+	p.stats.Waits++
+	p.stats.WaitNanos += uint64(p.host.Now() - since)
+}
+
+// read completes a grant.
+func (p *Partition) read(h *holding, reads []byte) {
+	if p.state == closed {
+		return
+	}
+	h.stage = reading
+	s := &Step{Kind: Read, Payload: reads}
+	done := func(o Outcome) {
+		switch {
+		case h.stage == ended:
+		case o != Executed:
+			p.release(h, p.failure(s, o))
+		default:
+			p.last.Serial++
+			h.stage, h.token = locked, max(p.last.Term+p.last.Serial, 1)
+			r := p.response(OK)
+			r.Token, r.Result = h.token, s.Result
+			h.answer(r)
+		}
+	}
+	if len(reads) == 0 { // its writes follow the earlier ones in the log
+		done(Executed)
+	} else {
+		p.execute(s, done)
+	}
+}
+
+// release ends a holding that has no intent, and answers its request in progress. r may be nil.
+func (p *Partition) release(h *holding, r *Response) {
+	delete(p.holdings, h.id)
+	p.busy--
+	p.host.Reserve(-h.reserved)
+	readers := h.readers
+	h.stage, h.reserved, h.locks, h.effects, h.readers = ended, 0, nil, nil, nil
+	for _, w := range readers {
+		p.unblockRead(w)
+	}
+	p.locks.release(&h.claim)
+	if r == nil && h.respond != nil {
+		r = p.response(Retry)
+	}
+	h.answer(r)
+}
+
+// intact returns the holding that a request names, if its locks have lasted since the grant.
+func (p *Partition) intact(r *Request) *holding {
+	if h := p.holdings[r.ID]; h != nil && h.stage == locked && (h.token == r.Token || Planted(IgnoreToken)) {
+		return h
+	}
+	return nil
+}
+
+func (p *Partition) confirm(r *Request) Status {
+	h := p.intact(r)
+	if h == nil {
+		return Retry
+	}
+	leased := p.host.Leased() || Planted(ConfirmWithoutLease)
+	if p.release(h, nil); !leased {
+		return Retry
+	}
+	return OK
+}
+
+func (p *Partition) prepare(r *Request, respond func(*Response)) {
+	h := p.intact(r)
+	if h == nil {
+		respond(p.response(Retry))
+		return
+	}
+	if h.respond = respond; !p.observe(r.Timestamp) {
+		p.release(h, p.response(Skewed))
+		return
+	}
+	if !p.host.Reserve(2 * len(r.Payload)) { // the writes and the effects
+		p.release(h, p.refusal(proto.ErrBusy))
+		return
+	}
+	h.stage, h.prepared, h.reserved = preparing, p.host.Now(), h.reserved+2*len(r.Payload)
+	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.fill(intentHead(h.id, h.home, h.locks))}
+	p.execute(s, func(o Outcome) {
+		if p.slots.filled(s.Records, o == Executed); o != Executed {
+			p.release(h, p.failure(s, o))
+			return
+		}
+		h.stage, h.slots, h.effects = prepared, []Record{{Slot: s.Records[0].Slot}}, s.Result
+		if h.answer(p.response(OK)); h.aborted {
+			p.abort(h)
+		}
+	})
+}
+
+func (p *Partition) commit(r *Request, respond func(*Response)) {
+	p.observe(r.Timestamp)
+	switch h := p.holdings[r.ID]; {
+	case h != nil && h.stage == prepared:
+		h.respond = respond
+		p.resolve(h, true)
+	case h != nil && h.hasIntent():
+		respond(p.response(Retry))
+	case Planted(AcknowledgeWithoutFence):
+		respond(p.response(OK))
+	default:
+		p.fence(OK, respond)
+	}
+}
+
+// abort ends the holding of a transaction that will never commit. h may be nil.
+func (p *Partition) abort(h *holding) {
+	switch {
+	case h == nil, h.stage >= resolving:
+	case h.stage == preparing:
+		h.aborted = true
+	case h.stage == prepared:
+		p.resolve(h, false)
+	default:
+		p.release(h, nil)
+	}
+}
+
+// resolve deletes an intent. If that fails, the next query repeats it.
+func (p *Partition) resolve(h *holding, commit bool) {
+	h.stage = resolving
+	s := &Step{Kind: Resolve, Records: slices.Clone(h.slots)}
+	if commit {
+		s.Payload = h.effects
+	}
+	p.execute(s, func(o Outcome) {
+		if o != Executed {
+			h.stage = prepared
+			h.answer(p.response(Retry))
+			return
+		}
+		p.slots.emptied(s.Records)
+		p.release(h, p.response(OK))
+	})
+}
+
+// checkHolding asks the home about a holding that has lasted for a while. That includes the queued
+// ones: otherwise those of a dead home would each hold the lock for a further interval.
+func (p *Partition) checkHolding(h *holding, now int64) {
+	if h.stage == queued && now >= h.deadline && p.state != closed {
+		p.stats.Timeouts++
+		p.countWait(h.since)
+		p.release(h, nil)
+	}
+	if h.stage >= resolving || h.local || now-h.checked < askEvery || Planted(KeepOrphanedLocks) && !h.hasIntent() {
+		return
+	}
+	h.checked = now
+	p.send(&Request{Kind: KindQuery, ID: h.id, Hash: uint64(h.home), Prepared: h.hasIntent()}, func(r *Response) {
+		switch {
+		case r.Status == Running:
+		case r.Status == Committed && h.stage == prepared:
+			p.observe(r.Timestamp)
+			p.resolve(h, true)
+		case r.Status == Aborted, !h.hasIntent(), Planted(IntentsExpire):
+			p.abort(h)
+		}
+	})
+}

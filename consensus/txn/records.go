@@ -1,0 +1,168 @@
+package txn
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+)
+
+// Intents and decisions are stored in numbered slots, which are reused. Slot 0, the directory, has
+// an upper bound of the numbers. A new primary thus needs no range read, which would pass the
+// deletions of all recent transactions, and one lookup in a table that has never had any.
+//
+//	directory   u32 bound
+//	intent      'I' ID home count (hash mode)... effects
+//	decision    'D' ID count (index count)...
+const (
+	directorySlot = 0
+	minSlots      = 16
+	maxSlots      = 1 << 24
+
+	markIntent   = 'I'
+	markDecision = 'D'
+)
+
+// Record is the content of a slot; nil deletes it.
+type Record struct {
+	Slot    uint32
+	Content []byte
+}
+
+// Directory returns the record that covers the slots up to a number.
+func Directory(highest uint32) Record {
+	return Record{directorySlot, binary.BigEndian.AppendUint32(nil, boundOf(highest))}
+}
+
+func boundOf(highest uint32) uint32 { return max(minSlots, uint32(1)<<bits.Len32(highest)) }
+
+// ReadRecords returns the records of a partition, beginning with the directory. get returns the
+// content of a slot or nil, which the result retains.
+func ReadRecords(get func(slot uint32) []byte) ([]Record, error) {
+	directory := get(directorySlot)
+	if directory == nil {
+		return nil, nil
+	}
+	if len(directory) != 4 || binary.BigEndian.Uint32(directory) > maxSlots {
+		return nil, ErrMalformed
+	}
+	list := []Record{{directorySlot, directory}}
+	for slot := uint32(1); slot < binary.BigEndian.Uint32(directory); slot++ {
+		if content := get(slot); content != nil {
+			if _, err := decodeRecord(content); err != nil {
+				return nil, err
+			}
+			list = append(list, Record{slot, content})
+		}
+	}
+	return list, nil
+}
+
+// Narrow returns the content of an intent or a decision for a table with other partitions. An intent
+// keeps the locks whose hashes keep accepts, and the result of filter on its effects. The other
+// half of a split may have applied the rest long ago.
+func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []byte) []byte) ([]byte, error) {
+	r, err := decodeRecord(content)
+	if err != nil || r.mark == markDecision {
+		return content, err
+	}
+	locks := slices.DeleteFunc(r.locks, func(l Lock) bool { return !keep(l.Hash) })
+	return append(intentHead(r.id, r.home, locks), filter(r.effects)...), nil
+}
+
+func intentHead(id ID, home int32, locks []Lock) []byte {
+	head := append(make([]byte, 0, 32+lockLen*len(locks)), markIntent)
+	return appendLocks(appendNumbers(appendID(head, id), uint64(home)), locks)
+}
+
+func decisionContent(id ID, participants []Range) []byte {
+	content := append(make([]byte, 0, 24+4*len(participants)), markDecision)
+	content = appendNumbers(appendID(content, id), uint64(len(participants)))
+	for _, r := range participants {
+		content = appendNumbers(content, uint64(r.Index), uint64(r.Count))
+	}
+	return content
+}
+
+// storedRecord is a decoded intent or decision.
+type storedRecord struct {
+	mark         byte
+	id           ID
+	home         int32
+	locks        []Lock
+	effects      []byte
+	participants []Range
+}
+
+func decodeRecord(content []byte) (storedRecord, error) {
+	d := decoder{rest: content}
+	r := storedRecord{mark: d.byte(), id: d.id()}
+	switch r.mark {
+	case markIntent:
+		r.home, r.locks = d.index(), d.locks()
+		r.effects = d.rest
+	case markDecision:
+		for range d.upTo(len(d.rest)) {
+			part := Range{d.index(), d.index()}
+			if r.participants = append(r.participants, part); part.Index >= part.Count {
+				d.fail()
+			}
+		}
+	default:
+		d.fail()
+	}
+	return r, d.err
+}
+
+// slots allocates the slots of a partition. A slot is freed when its deletion is committed.
+type slots struct {
+	free    []uint32
+	highest uint32
+	bound   uint32 // of the committed directory
+}
+
+// load takes the result of ReadRecords.
+func (s *slots) load(records []Record) {
+	if len(records) == 0 {
+		return
+	}
+	s.bound = binary.BigEndian.Uint32(records[0].Content)
+	s.highest = max(s.bound, 1) - 1
+	for slot, last := s.highest, len(records)-1; slot > directorySlot; slot-- {
+		if records[last].Slot == slot {
+			last--
+		} else {
+			s.free = append(s.free, slot)
+		}
+	}
+}
+
+// fill returns the records that store a content in a free slot.
+func (s *slots) fill(content []byte) []Record {
+	var slot uint32
+	if n := len(s.free); n > 0 {
+		slot, s.free = s.free[n-1], s.free[:n-1]
+	} else {
+		s.highest++
+		slot = s.highest
+	}
+	if slot < s.bound || Planted(StaleDirectory) && s.bound > 0 {
+		return []Record{{slot, content}}
+	}
+	return []Record{{slot, content}, Directory(s.highest)}
+}
+
+// filled takes the outcome of the step with the records from fill.
+func (s *slots) filled(records []Record, executed bool) {
+	if !executed {
+		s.free = append(s.free, records[0].Slot)
+	} else if len(records) > 1 {
+		s.bound = max(s.bound, binary.BigEndian.Uint32(records[1].Content))
+	}
+}
+
+// emptied takes the records of a committed deletion.
+func (s *slots) emptied(records []Record) {
+	for _, r := range records {
+		s.free = append(s.free, r.Slot)
+	}
+}

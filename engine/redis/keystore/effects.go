@@ -1,0 +1,106 @@
+package keystore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"pegasus/engine"
+)
+
+// Effects are the buffered writes of a Tx in a form that an intent stores. They have no timetags
+// yet, and two lists can be concatenated. Each write is:
+//
+//	flags, key length, key, value length, value, expiry, backdated timestamp
+//
+// The numbers are unsigned varints.
+const (
+	effectGone = 1 << iota
+	effectStamped
+)
+
+// ErrBadEffects means that stored effects do not decode. It matches engine.ErrCorruption.
+var ErrBadEffects = errors.Join(engine.ErrCorruption, errors.New("malformed effects of a transaction"))
+
+// Effects returns the buffered writes, which are then not flushed.
+func (w *Tx) Effects() []byte {
+	if w.Idle() {
+		return nil
+	}
+	effects := make([]byte, 0, w.size+12*len(w.writes))
+	for i := range w.writes {
+		effects = w.writes[i].appendEffect(effects)
+	}
+	return effects
+}
+
+func (m *write) appendEffect(dst []byte) []byte {
+	var flags byte
+	if m.gone {
+		flags |= effectGone
+	}
+	if m.stamped {
+		flags |= effectStamped
+	}
+	dst = append(binary.AppendUvarint(append(dst, flags), uint64(len(m.key))), m.key...)
+	dst = append(binary.AppendUvarint(dst, uint64(len(m.value))), m.value...)
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.expire)), uint64(m.at))
+}
+
+// eachEffect visits the writes of a list, and reports whether all of it decodes.
+func eachEffect(effects []byte, visit func(write)) (ok bool) {
+	ok = true
+	number := func() uint64 {
+		v, n := binary.Uvarint(effects)
+		ok, effects = ok && n > 0, effects[max(n, 0):]
+		return v
+	}
+	blob := func() []byte {
+		n := min(number(), uint64(len(effects))) // the next number fails if it is cut
+		b := effects[:n:n]
+		effects = effects[n:]
+		return b
+	}
+	for ok && len(effects) > 0 {
+		flags := number()
+		m := write{key: blob(), value: blob(), expire: uint32(number()), at: int64(number())}
+		m.gone, m.stamped = flags&effectGone != 0, flags&effectStamped != 0
+		if ok = ok && (!m.stamped || len(m.value) >= 8); ok {
+			visit(m)
+		}
+	}
+	return ok
+}
+
+// FilterEffects returns the effects on the raw keys that keep accepts. A malformed list is returned
+// as it is, for Replay to report.
+func FilterEffects(effects []byte, keep func(key []byte) bool) (kept []byte) {
+	if !eachEffect(effects, func(m write) {
+		if keep(m.key) {
+			kept = m.appendEffect(kept)
+		}
+	}) {
+		return effects
+	}
+	return kept
+}
+
+// Replay buffers the effects on the raw keys that keep accepts. They must stay unchanged until
+// Flush.
+func (w *Tx) Replay(effects []byte, keep func(key []byte) bool) {
+	w.AllowWrites(len(effects))
+	if !eachEffect(effects, func(m write) {
+		if !keep(m.key) {
+			return
+		}
+		if m.stamped {
+			m.value = bytes.Clone(m.value) // Flush writes into it
+		}
+		if hash, _, _ := engine.SplitKey(m.key); isDue(hash) && !m.gone {
+			w.noteDue(dueTime(m.key))
+		}
+		w.write(m)
+	}) {
+		w.Stop(ErrBadEffects)
+	}
+}
