@@ -97,13 +97,19 @@ var arrows = map[string][]string{
 	"shard/internal/request/session": {"netcore/largebuf",
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
-	"shard/internal/request/auth":          {"engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
+	"shard/internal/request/auth":          {"engine/transaction", "engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
 	"shard/internal/limits/fairshare":      {"netcore/ring"},
 	"shard/internal/limits/turnqueue":      {"shard/internal/limits/fairshare", "shard/internal/limits/membudget", "shard/internal/request/session", "netcore/proto"},
 	"shard/internal/request/readlane":      {"shard/internal/limits/membudget", "shard/internal/limits/fairshare", "netcore/lane", "netcore/proto", "shard/internal/limits/tokenbucket"},
 	"shard/internal/request/lookup":        {"netcore/largebuf", "shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
+	"shard/internal/request/transactions": {
+		"consensus/split", "consensus/txn", "engine", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/transaction",
+		"netcore/largebuf", "netcore/loop", "netcore/proto", "netcore/txnwire", "shard/internal/limits/membudget",
+		"shard/internal/network/relay", "shard/internal/network/routes", "shard/internal/observability/meter",
+		"shard/internal/request/session", "shard/internal/request/writepath",
+	},
 	"shard/internal/request/receiptstore": {"shard/internal/storage/datadir", "consensus", "engine", "engine/encryption", "engine/receipt", "netcore/disk", "netcore/proto"},
 
 	"shard/internal/storage/recovery": {"shard/internal/request/receiptstore", "shard/internal/request/apply", "shard/internal/storage/datadir", "consensus", "consensus/driver", "consensus/mutlog", "engine", "engine/rocks", "engine/encryption", "netcore/disk", "netcore/loop", "netcore/proto"},
@@ -125,7 +131,7 @@ var arrows = map[string][]string{
 	},
 
 	// shard/internal/copies/backup sends checkpoints away and brings them back; shard/internal/copies/archive does so with logs.
-	"shard/internal/copies/backup":  {"shard/internal/storage/datadir", "consensus/cut", "consensus/mutlog", "engine/...", "netcore/..."},
+	"shard/internal/copies/backup":  {"shard/internal/storage/datadir", "consensus/cut", "consensus/mutlog", "consensus/txn", "engine/...", "netcore/..."},
 	"shard/internal/copies/archive": {"shard/internal/copies/backup", "shard/internal/storage/datadir", "consensus", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
@@ -141,7 +147,7 @@ var arrows = map[string][]string{
 	"shard/internal/redis/pubsub":         {"shard/internal/redis/databases", "shard/internal/redis/inspect", "engine/redis", "netcore/access", "netcore/proto", "shard/internal/limits/fairshare", "shard/internal/limits/membudget"},
 	"shard/internal/redis/tracking":       {"clientlib/route", "netcore/access", "netcore/proto", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes"},
 	"shard/internal/network/identity":     {"shard/internal/storage/datadir", "netcore/clusterversion", "netcore/proto"},
-	"shard/internal/observability/health": {"shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/storage/recovery", "engine", "netcore/..."},
+	"shard/internal/observability/health": {"consensus/txn", "shard/internal/observability/meter", "shard/internal/observability/monitor", "shard/internal/observability/readiness", "shard/internal/storage/recovery", "engine", "netcore/..."},
 	"shard/internal/limits/overload":      {"netcore/health/problem", "netcore/proto"},
 	"shard/internal/storage/encrypt":      {"shard/internal/storage/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redis/redisport": {
@@ -174,6 +180,7 @@ var arrows = map[string][]string{
 		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch", "engine/keycache",
 		"netcore/...",
 	},
+	"shard/sim/txnsim": {"shard/sim", "consensus/txn", "netcore/proto"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 		"engine/redis", "engine/redis/keystore", "shard/internal/redis/reaper", "shard/internal/request/readlane", "netcore/clusterversion", "netcore/resp",

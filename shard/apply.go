@@ -255,6 +255,11 @@ func (p *partition) Answer(m *apply.Mutation, now int64, applyErr error) {
 	if p.waits != nil {
 		p.waits.Committed(ops, p.shard.loop.Now())
 	}
+	if applyErr == nil {
+		ops.EndTasks(proto.ErrOK)
+	} else {
+		ops.EndTasks(proto.ErrTimeout)
+	}
 	p.shard.stats.Writes += uint64(len(ops.Ops))
 	p.shard.mutations.Put(ops)
 }

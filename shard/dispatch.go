@@ -35,13 +35,18 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 	switch {
 	case req.ID.Repeat && p.mayWrite() && p.writes.AnswerRepeat(&session.Call{Dest: d, To: req.ReplyTo()}, &req.ID):
 	case req.Code.IsWrite():
-		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) {
+		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) && !p.waitsForLocks(&d, req) {
 			p.write(d, req)
 		}
 	case req.Code.IsRead():
 		// Closing a scanner frees resources and has no reply, so it is never shed.
-		if p.admitted(d, req, p.admitRead(req, delayed)) && (req.Code == proto.CodeClearScanner || sh.queues.Admit(&p.account.Reads, &d, req)) {
+		if p.admitted(d, req, p.admitRead(req, delayed)) && !p.waitsForLocks(&d, req) &&
+			(req.Code == proto.CodeClearScanner || sh.queues.Admit(&p.account.Reads, &d, req)) {
 			p.read(d, req)
+		}
+	case req.Code == proto.CodeTransactionStep:
+		if c := (session.Call{Dest: d, To: req.ReplyTo()}); sh.auth.May(&c, req.Code.Need(), req.Code.String(), "") {
+			sh.transactions.Serve(c, req)
 		}
 	case req.Code == proto.CodeChanges:
 		sh.changes.Serve(featureReplica{p}, d, req)
@@ -84,6 +89,8 @@ func (p *partition) read(d session.Dest, req *proto.Request) {
 	case proto.CodeClearScanner: // there is no reply, also when there is no such scan
 		p.scanners.Clear(req.Args)
 		p.shard.replies.Silence(&d)
+	case proto.CodeTransactionRead:
+		p.takeTransaction(d, req)
 	default:
 		p.rangeRead(d, req)
 	}

@@ -39,6 +39,8 @@ func (p *partition) exceedsWriteLimit(req *proto.Request) bool {
 	// A copy takes any record, because Redis commands can grow a string beyond the limit.
 	copied := p.settings.RawCopy && req.Code == proto.CodePut
 	return limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) && !copied &&
+		req.Code != proto.CodeTransaction && // each of its records is checked
+
 		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit
 }
 

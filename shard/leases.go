@@ -89,8 +89,8 @@ const failoverWatch = 5 * time.Second
 // it. It runs on shard 0.
 func (l *nodeLeases) Silent(node proto.NodeID) {
 	n := l.node
-	if info, ok := n.shards[0].peers.Node(node); ok && n.redis != nil {
-		n.redis.Routes.SuspectServer(info.Address.String(), failoverWatch)
+	if info, ok := n.shards[0].peers.Node(node); ok {
+		n.routes.SuspectServer(info.Address.String(), failoverWatch)
 	}
 	n.avoidRelayLinks(node)
 	for _, sh := range n.shards {

@@ -61,6 +61,9 @@ func (sh *Shard) tick() {
 		p.tune()
 		p.integrity.tick()
 		p.receipts.tick()
+		if p.txns != nil {
+			p.txns.Refresh()
+		}
 		resumeMove(p)
 		p.reaper.Tick(sh.node.redis != nil)
 		p.compact.StartIfDue(&p.settings.Compaction, wall)

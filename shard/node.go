@@ -36,6 +36,7 @@ import (
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/network/metalink"
+	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/health"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
@@ -95,7 +96,8 @@ type Node struct {
 	loads         *bulkload.Server
 	remotes       duplicate.Remotes // other clusters
 	home          duplicate.Remotes // this one, as a client
-	redis         *redisport.Port   // nil without one
+	routes        *routes.Routes
+	redis         *redisport.Port // nil without one
 	brokers       redisport.Brokers
 	sentinel      redisport.Sentinel
 	life          context.Context // ends when the node stops
@@ -181,6 +183,7 @@ func (n *Node) start() error {
 		return err
 	}
 	n.address, n.advertised, n.server = own.IP, own.HostPort, []byte(advertise)
+	n.routes = n.newRoutes()
 	logs := n.logs()
 	found, err := n.disks.Open(datadir.Opening{Logs: logs, Server: string(n.server), Fresh: randomNodeID, Logger: n.logger,
 		Masters: n.opts.Masters, Encrypt: n.opts.Encrypt})
@@ -335,6 +338,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 	sh.applying.Clock, sh.applying.Plain = sh.clock, n.opts.Plain.Has(PlainApply)
 	sh.peers = sh.newLinks()
 	sh.relays = sh.newRelays()
+	sh.transactions = sh.newTransactions()
 	sh.pubsub = newRedisBroker(sh)
 	sh.drained = make(chan struct{})
 	sh.lost = lostReplicas{sh: sh, all: map[proto.GPID]*partition{}}

@@ -18,6 +18,7 @@ import (
 	"pegasus/shard/internal/request/auth"
 	"pegasus/shard/internal/request/lookup"
 	"pegasus/shard/internal/request/tableenv"
+	"pegasus/shard/internal/request/transactions"
 	"pegasus/shard/internal/request/writepath"
 	"pegasus/shard/internal/storage/compaction"
 	"pegasus/shard/internal/storage/datadir"
@@ -33,10 +34,11 @@ type partition struct {
 	shard     *Shard
 	replica   *consensus.Replica
 	account   *fairshare.Account
-	throttles *rateLimits   // nil when the table has none
-	split     *parentSplit  // nil unless one is under way
-	waits     *redisWaits   // nil unless Redis commands are blocked on its keys
-	caches    *clientCaches // nil unless Redis clients track its keys
+	throttles *rateLimits           // nil when the table has none
+	split     *parentSplit          // nil unless one is under way
+	waits     *redisWaits           // nil unless Redis commands are blocked on its keys
+	caches    *clientCaches         // nil unless Redis clients track its keys
+	txns      *transactions.Primary // nil unless it is a primary that has or may have transactions
 	life      driver.Life
 	pending   pendingWork
 	role      consensus.Role // at the last change
@@ -94,6 +96,7 @@ type partition struct {
 	scanners rrdb.Scans
 
 	throttled struct{ reads, writes meter.Throttled }
+	txnStats  transactions.Stats
 }
 
 // pendingWork says which lists of the shard's turn the partition is on.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"time"
 
 	"pegasus/consensus/mutlog"
@@ -28,6 +29,7 @@ func (n *Node) newRedis() *redisport.Port {
 		Sentinel: redisport.Endpoint{Listen: o.SentinelListen, Advertise: o.SentinelAdvertise},
 		Home:     &n.home, Metas: n.opts.Metas,
 	}, &redisserver.Server{
+		Routes:  n.routes,
 		Address: n.advertised.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,
 		Most: limits.MaxInFlight, Release: Version, Readiness: n.readiness.State,
 		MaxBytes: redisserver.MaxCommand(limits.MaxFrame, limits.MaxWrite), MaxValue: limits.MaxRedisWrite,
@@ -243,6 +245,19 @@ func (r featureReplica) InFlight(proposedBy int64) bool {
 }
 
 func (r featureReplica) Reap(args []byte) {
+	if r.txns == nil || r.txns.Idle() {
+		r.writeInBackground(args)
+		return
+	}
+	args = bytes.Clone(args)
+	r.txns.Background(func() {
+		if !r.split.under() && r.settings.Block.Lease == 0 { // either may have begun meanwhile
+			r.writeInBackground(args)
+		}
+	})
+}
+
+func (r featureReplica) writeInBackground(args []byte) {
 	call := session.Call{Dest: session.Dest{Shard: r.shard.id, At: r.shard.recent()}, To: proto.ReplyTo{Code: proto.CodeRedisWrite}}
 	r.writes.Write(&call, proto.CodeRedisWrite, args)
 }

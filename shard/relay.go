@@ -50,11 +50,7 @@ func (h relayHost) intermediaries() (servers []proto.PeerNode) {
 	return servers
 }
 
-func (h relayHost) suspect(address string) {
-	if redis := h.sh.node.redis; redis != nil {
-		redis.Routes.SuspectServer(address, 0)
-	}
-}
+func (h relayHost) suspect(address string) { h.sh.node.routes.SuspectServer(address, 0) }
 
 func (h relayHost) explain(s relay.Slow) {
 	e := slowlog.Entry{
@@ -67,8 +63,8 @@ func (h relayHost) explain(s relay.Slow) {
 	}
 	if p := h.sh.partitions[s.GPID]; p != nil {
 		e.Table = p.app.AppName
-	} else if redis := h.sh.node.redis; redis != nil {
-		e.Table = redis.Routes.NameOf(s.GPID.App)
+	} else {
+		e.Table = h.sh.node.routes.NameOf(s.GPID.App)
 	}
 	if s.Via != "" {
 		e.Result += " through " + s.Via

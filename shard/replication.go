@@ -167,6 +167,7 @@ func (p *partition) roleChanged() {
 				p.writes.Restore(latest)
 			}
 			p.writes.Lead(max(latest, p.replica.Timestamp()))
+			p.txns = p.shard.transactions.Lead(featureReplica{p}, &p.txnStats)
 		}
 	} else if was == consensus.Primary {
 		p.reigns++
@@ -174,6 +175,7 @@ func (p *partition) roleChanged() {
 		p.archived.Resign()
 		p.shared.Resign()
 		p.writes.Receipts.Resign()
+		p.resignTransactions()
 		p.Propose()       // what is held is refused, and not left to a later reign
 		p.note(workWrite) // so is what waits for this primary
 	}

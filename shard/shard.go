@@ -20,6 +20,7 @@ import (
 	"pegasus/shard/internal/request/lookup"
 	"pegasus/shard/internal/request/readlane"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
 	"pegasus/shard/redisserver"
 )
 
@@ -47,23 +48,24 @@ type Shard struct {
 	relays      *relay.Relays       // requests that others answer for this node
 	invitations catchup.Invitations // for replicas that are not open yet
 
-	replies  session.Replies
-	forwards session.Forwards // requests for other shards
-	writing                   // what becomes mutations
-	reading                   // gets, ranges and scans
-	ticks    replicaTicks
-	features // the packages beside the data path
-	upkeep   // what no event reminds it of
-	tally    // what it counts
-	delayed  delayedRequests
-	ledger   *fairshare.Ledger
-	queues   turnqueue.Queues // work that waits for its table's share of the loop
-	warm     warmer
-	redis    []*redisClient // that have requests to make
-	writeIDs redisserver.WriteIDs
-	pubsub   *redisport.Broker
-	arrived  proto.ReplMessage // the one being taken
-	denying  bool              // clients get no answers; see remote command replica.deny-client
+	replies      session.Replies
+	forwards     session.Forwards // requests for other shards
+	writing                       // what becomes mutations
+	reading                       // gets, ranges and scans
+	ticks        replicaTicks
+	features     // the packages beside the data path
+	upkeep       // what no event reminds it of
+	tally        // what it counts
+	delayed      delayedRequests
+	ledger       *fairshare.Ledger
+	queues       turnqueue.Queues // work that waits for its table's share of the loop
+	warm         warmer
+	redis        []*redisClient // that have requests to make
+	writeIDs     redisserver.WriteIDs
+	pubsub       *redisport.Broker
+	transactions transactions.Shard
+	arrived      proto.ReplMessage // the one being taken
+	denying      bool              // clients get no answers; see remote command replica.deny-client
 
 	seen        int64 // what the node's clock said when it was read last; see clock
 	clockOffset int64 // of the node's clock against the loop's
@@ -116,7 +118,8 @@ func (sh *Shard) Turn() {
 		return
 	}
 	sh.processTouched()
-	for len(sh.redis) > 0 {
+	for len(sh.redis) > 0 || sh.transactions.Pending() {
+		sh.transactions.Resume()
 		sh.resumeRedis()
 		sh.processTouched()
 	}

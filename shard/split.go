@@ -48,6 +48,9 @@ func (p *partition) learnPartitions(c *proto.PartitionConfig) {
 			p.noSplit()
 		}
 	}
+	if p.txns != nil {
+		p.txns.Refresh()
+	}
 }
 
 // noSplit resets the split state.

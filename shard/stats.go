@@ -9,6 +9,7 @@ import (
 	"pegasus/consensus/driver"
 	"pegasus/engine/rocks"
 	"pegasus/netcore/lane"
+	"pegasus/shard/internal/observability/health"
 	"pegasus/shard/internal/observability/loopstall"
 	"pegasus/shard/internal/observability/monitor"
 )
@@ -181,6 +182,7 @@ func (m *snapshotAsked) describe(p *partition) {
 	r.DuplicationLag = p.shared.Lag(r.Committed, p.shard.loop.Now())
 	r.Kinds.Copy(&p.meter)
 	r.ThrottledReads, r.ThrottledWrites = p.throttled.reads, p.throttled.writes
+	r.Transactions, r.InDoubt = p.txnStats.Counters(), health.Awaited(p.gpid.App, p.txns.Doubts(time.Second))
 	if _, known := s.Accounts[p.gpid.App]; !known {
 		s.Accounts[p.gpid.App] = monitor.Account{Table: r.Table, Stats: p.account.Stats(p.shard.clock()), Restricted: p.account.Restricted()}
 	}

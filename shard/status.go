@@ -78,6 +78,7 @@ func appendProblems(list []proto.Problem, p *partition) []proto.Problem {
 	l := p.shard.loop
 	state := health.Primary{
 		GPID: p.gpid, Ballot: p.replica.Ballot(), Prepared: p.replica.Prepared(), Committed: p.replica.Committed(), ArchiveLag: p.archiveLag(),
+		Transactions: p.txnStats.Counters(), Doubts: p.txns.Doubts(health.DoubtTime),
 	}
 	if state.Prepared > state.Committed {
 		if member, ok := p.shard.peers.Node(p.replica.Laggard()); ok {

@@ -77,6 +77,9 @@ func (p *partition) abandonWrites() {
 	clear(all)
 	p.committed.Clear()
 	p.backlog.waiting = nil
+	if p.txns != nil {
+		p.txns.Suspend()
+	}
 }
 
 // want schedules a task for when the store has no users. It aborts a compaction or digest, which

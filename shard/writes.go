@@ -11,6 +11,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/observability/slowlog"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -35,6 +36,8 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
 		p.load(&c, &req.ID, req.Args)
+	case req.Code == proto.CodeTransaction:
+		p.takeTransaction(d, req)
 	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.Receipts:
 		p.shard.replies.Fail(&c, proto.ErrExpired)
 	default:
@@ -75,11 +78,17 @@ func (p *partition) Fits(bytes int) bool {
 // Due implements writepath.Replica.
 func (p *partition) Due(at int64) { p.reaper.Wake(at) }
 
-// Tell answers an operation that wrote nothing. One that has to be explained goes the usual way.
+// Tell answers an operation that wrote nothing. A write that has to be explained goes the usual way.
 func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) bool {
 	now := p.shard.clock()
-	if !p.mayReadAt(false, now) || p.needsExplanation(c, now) {
+	if !p.mayReadAt(false, now) {
 		return false
+	}
+	if p.needsExplanation(c, now) {
+		if c.To.Code.IsWrite() {
+			return false
+		}
+		p.explain(c, nil, nil, slowlog.Stages{Queue: now - c.At}, now, r.ValueLen(), "read")
 	}
 	if len(events) > 0 {
 		batch := newEvents(p, p.replica.Committed())
@@ -90,7 +99,11 @@ func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) 
 		writepath.Answer(&p.shard.replies, c, r, p.FreshEnv(), p.replica.Committed())
 	}
 	counted := p.newRun(c, now)
-	counted.Add(0)
+	if c.To.Code.IsWrite() {
+		counted.Add(0)
+	} else {
+		counted.Add(r.ValueLen())
+	}
 	counted.End()
 	return true
 }
@@ -135,7 +148,7 @@ func (p *partition) countWrites(m *writepath.Mutation) {
 	n := len(m.Ops)
 	for i := p.hotWrites.Sample(0, n); i < n; i = p.hotWrites.Sample(i+1, n) {
 		if op := &m.Ops[i]; op.End > op.Off {
-			if r := engine.ReadRecords(m.Builder.Bytes(), int(op.Off), 1); r.Next() {
+			if r := engine.ReadRecords(m.Builder.Bytes(), int(op.Off), 1); r.Next() && !engine.IsTransactionKey(r.Record().Key) {
 				p.hotWrites.Count(r.Record().Key)
 			}
 		}
@@ -154,6 +167,7 @@ func (p *partition) failWrites(m *writepath.Mutation, code proto.ErrCode) {
 	for i := range m.Ops {
 		p.shard.replies.Fail(&m.Ops[i].Call, code)
 	}
+	m.EndTasks(code)
 }
 
 // logRefusal is what a client is told when the shard log has no room for its write.

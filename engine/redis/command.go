@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 
+	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
@@ -41,7 +42,9 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	}
 	defer w.memory.release()
 	w.AllowWrites(len(req.Commands) / 2)
-	if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
+	if engine.IsTransactionHashKey(req.HashKey) {
+		w.abort("ERR this key or hash tag is reserved")
+	} else if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
 		w.evaluate(req)
 	}
 	w.end()

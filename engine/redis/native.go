@@ -78,3 +78,24 @@ func (n *NativeWrite) Flush(w *Work, b *engine.BatchBuilder, copies *keystore.Ra
 		}
 	}
 }
+
+// Native evaluates fn, which reads and writes native records in w. size is the bytes of its input.
+// The writes are discarded unless fn returns true. limited means that it has exceeded a limit, and
+// is discarded too.
+func (w *Work) Native(size int, fn func() (keep bool)) (limited bool) {
+	w.begin(nil)
+	w.AllowWrites(size)
+	keep := w.Spend(size/keystore.BytesPerUnit) && w.guarded(fn)
+	if _, limited = w.Err.(keystore.LimitError); !w.Blocked && (limited || w.Err == nil && !keep) {
+		spent := w.Spent
+		w.begin(nil)
+		w.Spent = spent
+	}
+	return limited
+}
+
+func (w *Work) guarded(fn func() bool) bool {
+	w.Enter()
+	defer w.Leave()
+	return fn()
+}

@@ -56,3 +56,6 @@ func (r *Reply) Append(dst []byte, env *Env, decree proto.Decree) []byte {
 		return m.AppendResult(dst)
 	}
 }
+
+// NoReply is the reply to a write of the server itself.
+func NoReply() Reply { return Reply{silent: true} }

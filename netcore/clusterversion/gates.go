@@ -117,8 +117,11 @@ const (
 	BackdatedUpkeep = v6
 )
 
-// Transactions gates transactions of the Go client, with their messages, intents and decisions.
-const Transactions = v7
+// Transactions.
+const (
+	// Transactions gates the transactions of the Go client, with their messages and records.
+	Transactions = v7
+)
 
 // Redis commands.
 const (

@@ -104,3 +104,9 @@ func (w *Tx) Replay(effects []byte, keep func(key []byte) bool) {
 		w.Stop(ErrBadEffects)
 	}
 }
+
+// TransactionSlot returns a copy of the content of a slot with an intent or a decision, or nil.
+func (w *Tx) TransactionSlot(slot uint32) []byte {
+	stored, _ := w.fetch(engine.TransactionKey(slot))
+	return bytes.Clone(engine.TransactionContent(stored))
+}

@@ -38,6 +38,12 @@ var (
 	WritesStalled = define(Kind{Name: "writes_stalled", Severity: critical, Reporter: Primary,
 		Meaning: "The primary has pending writes and has committed none for 15 seconds.",
 		Remedy:  "Check the disks and the network of the partition's members. Restart a member that hangs. " + resumeFailover})
+	TransactionsInDoubt = define(Kind{Name: "transactions_in_doubt", Severity: warning, Reporter: Primary,
+		Meaning: "Transactions have waited 10 seconds for another partition. Their keys may be locked until it takes writes again.",
+		Remedy:  "Solve the problem of the partition that the entry names. The transactions then end by themselves."})
+	LockContention = define(Kind{Name: "lock_contention", Severity: warning, Reporter: Primary,
+		Meaning: "For 20 seconds, requests have waited more than 100 ms on average for the locks of transactions.",
+		Remedy:  "Unless transactions are in doubt, spread the transactions of the busiest hash keys over more keys, or run fewer at a time."})
 )
 
 // Servers.

@@ -27,6 +27,8 @@ const (
 	// blockedWait replaces the wait while writes are blocked, because clients then wait for a
 	// reader to reach the end of the log.
 	blockedWait = 50 * time.Millisecond
+	// intentWait is how long a request for the position may wait for transactions.
+	intentWait = time.Second
 )
 
 // Loop is the event loop of a Feed.
@@ -59,6 +61,9 @@ type Primary interface {
 	SplitAt() proto.Decree
 	// LogComplete reports whether the committed log has every write that was admitted so far.
 	LogComplete() bool
+	// IntentsResolved reports whether the log has the effects of all transactions that were decided
+	// at least some time ago.
+	IntentsResolved(age time.Duration) bool
 	// Block returns the block on the table's clients.
 	Block() proto.ClientBlock
 	// RetainLog has all members retain the log after the decree that a reader has got.
@@ -140,8 +145,14 @@ func (c *call) look() {
 	case c.Next > committed+1 && !p.Leased():
 		c.wait(now) // a new primary has yet to commit what the reader got from its predecessor
 		return
+	case position && !c.hasEarlierTransactions(now):
+		c.until = max(c.until, c.began+int64(intentWait))
+		c.wait(now)
+		return
 	case position:
-		c.Next = visible + 1
+		if c.Next = visible + 1; c.WaitMS == 0 {
+			c.until = now
+		}
 	case c.Next > committed+1:
 		c.Next = committed + 1
 	case c.Next <= committed && (first == 0 || first > c.Next):
@@ -156,12 +167,21 @@ func (c *call) look() {
 		c.read(visible)
 	case c.Next <= committed && !position:
 		c.wait(now)
-	case now >= c.until && (position || p.LogComplete()),
-		p.Block().Lease != 0 && now >= c.began+int64(blockedWait) && p.LogComplete():
+	case now >= c.until && (position || p.LogComplete() && c.hasEarlierTransactions(now)),
+		p.Block().Lease != 0 && now >= c.began+int64(blockedWait) && p.LogComplete() && c.hasEarlierTransactions(now):
 		c.answer(&proto.ChangesResponse{Next: c.Next, Changes: []proto.RecordChange{}})
 	default:
 		c.wait(now)
 	}
+}
+
+// hasEarlierTransactions reports whether the log has every transaction that was acknowledged before
+// the request. While writes are blocked, it must have all that can still be.
+func (c *call) hasEarlierTransactions(now int64) bool {
+	if c.primary.Block().Lease != 0 {
+		return c.primary.IntentsResolved(0)
+	}
+	return c.primary.IntentsResolved(time.Duration(now - c.began))
 }
 
 // wait polls again. At the deadline it refuses the request, so that the client retries: an empty

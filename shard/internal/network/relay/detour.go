@@ -98,7 +98,7 @@ func (l *link) chooseDetour() *link {
 func (r *Relays) Forward(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	switch req.Code {
-	case proto.CodeUnknown, proto.CodeRedisWait, proto.CodeRedisPubSub, proto.CodeRedisTrack:
+	case proto.CodeUnknown, proto.CodeRedisWait, proto.CodeRedisPubSub, proto.CodeRedisTrack, proto.CodeTransactionStep:
 	default:
 		if !req.Code.IsWrite() && !req.Code.IsRead() {
 			r.Replies.Fail(&c, proto.ErrInvalidParameters)

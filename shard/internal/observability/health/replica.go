@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"pegasus/consensus/txn"
 	"pegasus/engine"
 	"pegasus/netcore/health/problem"
 	"pegasus/netcore/proto"
@@ -51,6 +52,8 @@ type Replica struct {
 	traffic meter.Traffic
 	at      int64 // loop time of traffic; 0 = never
 	commits commitWatch
+
+	contention contentionWatch
 }
 
 // Load returns the load since the last call. recent may be nil.
@@ -78,10 +81,12 @@ type Primary struct {
 	FutureUntil         int64  // the newest timestamp if it is in the future, otherwise 0
 	ArchiveLag          time.Duration
 	ArchiveError        string
+	Transactions        meter.Transactions
+	Doubts              []txn.Doubt // older than DoubtTime
 }
 
 // NotPrimary notes that the replica has another role.
-func (r *Replica) NotPrimary() { r.commits = commitWatch{} }
+func (r *Replica) NotPrimary() { r.commits, r.contention = commitWatch{}, contentionWatch{} }
 
 // AppendProblems appends the problems of a primary at a loop time and a wall time.
 func (r *Replica) AppendProblems(list []proto.Problem, now int64, wall time.Time, p Primary) []proto.Problem {
@@ -103,6 +108,7 @@ func (r *Replica) AppendProblems(list []proto.Problem, now int64, wall time.Time
 		why := cmp.Or(p.ArchiveError, fmt.Sprintf("%v behind", p.ArchiveLag.Truncate(time.Second)))
 		list = append(list, problem.ArchiveFailing.OfPartition(p.GPID, why))
 	}
+	list = r.appendTransactionProblems(list, now, wall, &p)
 	for i := first; i < len(list); i++ {
 		list[i].Ballot = p.Ballot
 	}

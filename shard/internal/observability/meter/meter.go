@@ -26,6 +26,7 @@ const (
 	SortkeyCount
 	Scan
 	RedisRead
+	TransactionRead
 	Put
 	MultiPut
 	Remove
@@ -34,6 +35,7 @@ const (
 	CheckAndSet
 	CheckAndMutate
 	RedisWrite
+	Transaction
 	Kinds // their number
 )
 
@@ -43,7 +45,7 @@ var names = [Kinds]string{
 	Get: "get", TTL: "ttl", MultiGet: "multi_get", BatchGet: "batch_get", SortkeyCount: "sortkey_count", Scan: "scan",
 	Put: "put", MultiPut: "multi_put", Remove: "remove", MultiRemove: "multi_remove", Incr: "incr",
 	CheckAndSet: "check_and_set", CheckAndMutate: "check_and_mutate",
-	RedisRead: "redis_read", RedisWrite: "redis_write",
+	RedisRead: "redis_read", RedisWrite: "redis_write", TransactionRead: "transaction_read", Transaction: "transaction",
 }
 
 var kindOf = [math.MaxUint8 + 1]Kind{
@@ -52,6 +54,7 @@ var kindOf = [math.MaxUint8 + 1]Kind{
 	proto.CodePut: Put, proto.CodeMultiPut: MultiPut, proto.CodeRemove: Remove, proto.CodeMultiRemove: MultiRemove,
 	proto.CodeIncr: Incr, proto.CodeCheckAndSet: CheckAndSet, proto.CodeCheckAndMutate: CheckAndMutate,
 	proto.CodeRedisRead: RedisRead, proto.CodeRedisWrite: RedisWrite,
+	proto.CodeTransactionRead: TransactionRead, proto.CodeTransaction: Transaction,
 }
 
 // KindOf is the kind of a data request.

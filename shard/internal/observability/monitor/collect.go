@@ -128,6 +128,9 @@ type Replica struct {
 	Kinds meter.Meter   // a copy
 	// ThrottledReads and ThrottledWrites count since the replica was opened.
 	ThrottledReads, ThrottledWrites meter.Throttled
+	// Transactions counts likewise. InDoubt counts those of a primary by the awaited partition.
+	Transactions meter.Transactions
+	InDoubt      map[proto.GPID]int
 	// HotReads and HotWrites are of the period that the last snapshot with Last has ended.
 	HotReads, HotWrites *hotkey.Sketch
 

@@ -20,6 +20,7 @@ type tableSum struct {
 	behind   time.Duration // are other clusters
 	unsure   bool          // behind may be more
 	waiting  proto.Decree  // mutations that the worst other cluster lacks
+	inDoubt  map[proto.GPID]int
 }
 
 func (t *tableSum) add(r *Replica, size engine.Stats, period *replicaPeriod) {
@@ -28,6 +29,12 @@ func (t *tableSum) add(r *Replica, size engine.Stats, period *replicaPeriod) {
 	t.lag, t.behind = max(t.lag, r.ArchiveLag), max(t.behind, r.DuplicationLag)
 	t.unsure = t.unsure || r.DuplicationLag < 0
 	t.waiting += waiting(r)
+	for g, n := range r.InDoubt {
+		if t.inDoubt == nil {
+			t.inDoubt = map[proto.GPID]int{}
+		}
+		t.inDoubt[g] += n
+	}
 	t.store.LiveBytes += size.LiveBytes
 	t.store.MemtableBytes += size.MemtableBytes
 	t.store.EstimatedKeys += size.EstimatedKeys

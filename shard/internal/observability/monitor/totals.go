@@ -27,8 +27,9 @@ type totals struct {
 }
 
 type tableTotal struct {
-	kinds   meter.Meter
-	account fairshare.Stats
+	kinds        meter.Meter
+	account      fairshare.Stats
+	transactions meter.Transactions
 }
 
 type shardAccount struct {
@@ -48,17 +49,19 @@ func (t *totals) advance(before, now *Snapshot) {
 		}
 	}
 	for g, r := range now.Replicas {
-		base := &meter.Meter{}
+		base, transactions := &meter.Meter{}, meter.Transactions{}
 		switch old := previous[g]; {
 		case old != nil && r.continues(old):
-			base = &old.Kinds
+			base, transactions = &old.Kinds, old.Transactions
 		case old != nil:
 			t.earlier.touch(g, now.At).addCounters(old)
 		}
 		if t.earlier[g] != nil {
 			t.earlier.touch(g, now.At)
 		}
-		addRequests(&t.tables.touch(label(r.Table), now.At).kinds, &r.Kinds, base)
+		table := t.tables.touch(label(r.Table), now.At)
+		addRequests(&table.kinds, &r.Kinds, base)
+		table.transactions.AddGrowth(r.Transactions, transactions)
 	}
 	for id, a := range now.Accounts {
 		base := t.counted.touch(shardAccount{now.shard, id}, now.At)
@@ -114,7 +117,8 @@ func (r *Replica) continues(old *Replica) bool {
 	grown := func(now, then meter.Throttled) bool {
 		return now.Delayed >= then.Delayed && now.Rejected >= then.Rejected
 	}
-	return grown(r.ThrottledReads, old.ThrottledReads) && grown(r.ThrottledWrites, old.ThrottledWrites)
+	return grown(r.ThrottledReads, old.ThrottledReads) && grown(r.ThrottledWrites, old.ThrottledWrites) &&
+		r.Transactions.Includes(old.Transactions)
 }
 
 func (r *Replica) addCounters(o *Replica) {

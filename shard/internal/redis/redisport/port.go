@@ -15,7 +15,6 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/duplicate"
-	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/redis/databases"
 	"pegasus/shard/internal/redis/sentinel"
 	"pegasus/shard/redisserver"
@@ -41,11 +40,8 @@ type Port struct {
 	offer  proto.RedisOffer
 }
 
-// New completes the settings of s with its routes, databases, ID and ports.
+// New completes the settings of s with its databases, ID and ports.
 func New(c Config, s *redisserver.Server) *Port {
-	s.Routes = routes.New(c.Life, func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
-		return c.Home.QueryRouting(ctx, c.Metas, table)
-	})
 	if len(s.Tables) == 0 {
 		s.Tables = []string{"temp"}
 	}

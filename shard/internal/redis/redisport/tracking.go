@@ -65,7 +65,7 @@ func (c Caches) changed(by proto.Tracker, batch []byte, from, to int32, begunMil
 		record := records.Record()
 		hash, sort, valid := engine.SplitKey(record.Key)
 		role, name, _ := keystore.RoleOf(hash, sort)
-		if !valid || role == keystore.RoleDue || role == keystore.RoleScript {
+		if !valid || role == keystore.RoleDue || role == keystore.RoleScript || engine.IsTransactionHashKey(hash) {
 			continue
 		}
 		if found && !bytes.Equal(name, key) {

@@ -4,10 +4,12 @@ import (
 	"time"
 
 	"pegasus/engine/redis"
+	"pegasus/engine/transaction"
 	"pegasus/netcore/access"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -43,6 +45,8 @@ func (p *TableACL) Allows(g *access.Guard, who *access.Principal, req *proto.Req
 		return true
 	case req.Code == proto.CodeRedisWrite:
 		return !p.redis.NeedsRead(req.Args)
+	case req.Code == proto.CodeTransaction:
+		return !revealsData(req)
 	}
 	// With Ranger policies, Apache Pegasus asks only for WRITE for its own operations.
 	return rules.ByRanger() || !revealsData(req)
@@ -57,6 +61,9 @@ func revealsData(req *proto.Request) bool {
 	case proto.CodeCheckAndSet:
 		var r proto.CheckAndSetRequest
 		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty
+	case proto.CodeTransaction:
+		var r txnwire.Request
+		return r.DecodeArgs(req.Args) != nil || transaction.RevealsData(&r)
 	case proto.CodeCheckAndMutate:
 		var r proto.CheckAndMutateRequest
 		return r.DecodeArgs(req.Args) != nil || r.ReturnCheckValue || r.CheckType > proto.CheckNotEmpty

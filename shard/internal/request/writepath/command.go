@@ -180,6 +180,9 @@ type commandJob struct {
 	withdrawn bool
 	until     int64 // deadline of its write
 
+	task       Task
+	taskResult TaskResult
+
 	plain      bool // a large native write that needs no Redis keys
 	identified bool // its write has an ID
 	encoded    encoded
@@ -236,6 +239,8 @@ func (w *Writer) finishCommand() (stop bool) {
 		w.Untrack()
 	}
 	switch {
+	case j.task != nil:
+		w.addTask(q, &j.work, j.taskResult, false, e, j.result)
 	case j.code == proto.CodeRedisWrite:
 		w.addCommand(q, &j.work, &j.request, e, j.result)
 	case j.code == proto.CodeDuplicate:
@@ -269,6 +274,8 @@ func (j *commandJob) Release() { j.writer.Replica.Release() }
 func (j *commandJob) Run(limit time.Duration) bool {
 	isLarge := j.writer.Shard.isLarge
 	switch {
+	case j.task != nil:
+		j.runTask()
 	case j.code == proto.CodeRedisWrite:
 		j.work.Trial = limit > 0 && !j.heavy
 		if j.work.Evaluate(&j.request); j.work.Trial && j.work.Blocked {

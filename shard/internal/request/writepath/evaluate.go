@@ -131,6 +131,8 @@ func (w *Writer) atomicKey(q *Queued) ([]byte, error) {
 // constants.
 func (w *Writer) prefetch(q *Queued, gets *engine.GetBatch) int {
 	switch {
+	case q.task != nil:
+		return keyNone
 	case !q.Code.IsAtomic() && !rrdb.HasSeveral(q.Code), w.receivesKeys(q.Code):
 		return keyPlain
 	case q.Resolved:
@@ -160,10 +162,14 @@ func needsStorage(gets *engine.GetBatch, at int) bool { return gets.Outcome(at) 
 // storage, or if the read failed with err.
 func (w *Writer) evaluateQueued(q *Queued, gets *engine.GetBatch, at int) (err error, done bool) {
 	if !w.admits(q) {
+		q.endTask(proto.ErrTryAgain)
 		return nil, true
 	}
 	if q.command != nil {
 		return nil, false
+	}
+	if q.task != nil {
+		return w.evaluateTask(q)
 	}
 	if w.receivesKeys(q.Code) {
 		return w.evaluateReception(q)

@@ -27,6 +27,7 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
+	tasks      []Task
 	excerpts   []byte // the beginnings of its Redis commands
 	superseded superseded
 	modified   modifiedKeys

@@ -52,6 +52,7 @@ type Queued struct {
 	Err      error
 
 	command *commandJob // of a write that needs Redis keys and cannot be evaluated on the loop
+	task    Task        // until it has ended, or waits for a mutation
 
 	waits bool // it is counted as waiting in the table's account
 	shed  bool // it has been refused, but stays listed while a lane refers to the list

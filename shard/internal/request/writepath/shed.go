@@ -30,10 +30,7 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, ar
 		q.paced = true
 		most *= pacedFactor
 	}
-	if q.paused && q.full(len(args), most/2) {
-		w.Pause(false)
-		w.Evaluate()
-	}
+	w.endPauseIfFull(len(args), most)
 	w.watch()
 	switch earlier, follows := q.follows(c, code, args); {
 	case follows && earlier.throttled: // a throttle is no overload, so the write is not counted
@@ -45,6 +42,14 @@ func (w *Writer) enqueue(c *session.Call, code proto.Code, id *proto.WriteID, ar
 	default:
 		q.At(q.Len() - 1).ID = *id
 		w.Replica.Pending()
+	}
+}
+
+// endPauseIfFull ends a pause well before the queue would refuse a write.
+func (w *Writer) endPauseIfFull(bytes, most int) {
+	if w.Queue.paused && w.Queue.full(bytes, most/2) {
+		w.Pause(false)
+		w.Evaluate()
 	}
 }
 
@@ -91,6 +96,7 @@ func (w *Writer) FailQueue(code proto.ErrCode) {
 	for i := range w.Queue.Len() {
 		if write := w.Queue.At(i); !write.shed {
 			w.Shard.Replies.Fail(&write.Call, code)
+			write.endTask(code)
 		}
 	}
 	w.Queue.Drop(w.Queue.Len())
@@ -196,5 +202,6 @@ func (q *Queue) markExpired(now int64) {
 		q.shed++
 		q.refuse(c, write.Code, args, fairshare.Expired)
 		q.dropLarge(write)
+		write.endTask(proto.ErrBusy)
 	}
 }

@@ -81,6 +81,7 @@ type Shard struct {
 	timetags []uint64 // stored timetags for a multi-record write
 	work     redis.Work
 	native   redis.NativeWrite
+	flight   watchedFlight
 	lastKey  []byte // of the Redis commands that are being prefetched
 	receipt  []byte // see receiptReply
 	spent    int    // by the Redis commands of the current Evaluate

@@ -1,0 +1,2 @@
+// Package transactions tests transactions across partitions on real clusters.
+package transactions

@@ -1,0 +1,142 @@
+package transactions
+
+import (
+	"bytes"
+	"time"
+
+	"pegasus/consensus/split"
+	"pegasus/consensus/txn"
+	"pegasus/netcore/largebuf"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/network/relay"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/request/session"
+)
+
+// Network connects a Shard to the other primaries.
+type Network struct {
+	Address string // of this server, as in routes
+	Routes  *routes.Routes
+	Relays  *relay.Relays
+	// Owner returns the Shard of this server that has a partition.
+	Owner func(proto.GPID) *Shard
+	// Find returns the state of a replica of this loop if it is the primary, and otherwise the
+	// address of the primary, if that is known.
+	Find func(proto.GPID) (t *Primary, primary string)
+}
+
+const (
+	// stepTimeout is generous, because probes detect a failover.
+	stepTimeout  = 20 * time.Second
+	checkTimeout = time.Second
+	// maxLockCalls leaves room on the links for the messages that release locks.
+	maxLockCalls = 4096
+)
+
+// Send implements txn.Host.
+func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
+	s := h.shard
+	if name := h.replica.TableName(); h.table == nil || h.table.Name != name {
+		h.table = s.Routes.Table(name)
+	}
+	table := h.table
+	m := table.View().Map
+	if m == nil || m.App != h.replica.GPID().App {
+		table.Hurry()
+		s.later(func() { done(nil) })
+		return
+	}
+	g := proto.GPID{App: m.App, Part: m.Partition(r.Hash)}
+	arrived := func(resp *txn.Response) {
+		if resp == nil || resp.Count == 0 { // no primary has served it
+			table.Suspect(g.Part, m)
+		}
+		s.later(func() { done(resp) })
+	}
+	switch address := m.Entries[g.Part].Primary; address {
+	case "":
+		arrived(nil)
+	case s.Address:
+		s.pass(g, r, false, arrived)
+	default:
+		s.call(address, g, r, arrived)
+	}
+}
+
+// pass hands a request to the loop of a partition on this server. respond runs on this loop.
+func (s *Shard) pass(g proto.GPID, r *txn.Request, child bool, respond func(*txn.Response)) {
+	owner := s.Owner(g)
+	if owner == s {
+		s.later(func() { s.handle(g, r, child, respond) })
+		return
+	}
+	owner.Loop.Post(func() {
+		owner.handle(g, r, child, func(resp *txn.Response) { s.Loop.Post(func() { respond(resp) }) })
+	})
+}
+
+// call sends a request to another server. respond may be called before it returns.
+func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(*txn.Response)) {
+	timeout, locks := r.Wait+stepTimeout, 0
+	switch r.Kind {
+	case txn.KindQuery, txn.KindProbe, txn.KindAbort:
+		timeout = checkTimeout
+	case txn.KindLock:
+		if locks = 1; s.lockCalls >= maxLockCalls {
+			respond(&txn.Response{Status: txn.Refused, Err: proto.ErrBusy, Count: r.Count})
+			return
+		}
+	}
+	s.lockCalls += locks
+	req := proto.Request{
+		Code: proto.CodeTransactionStep, GPID: g, TimeoutMS: int32(min(timeout, time.Hour).Milliseconds()),
+		Args: r.Append(make([]byte, 0, 64+9*len(r.Locks)+len(r.Payload))),
+	}
+	s.Relays.Call(address, true, &req, func(result []byte) {
+		s.lockCalls -= locks
+		resp := new(txn.Response)
+		if resp.Decode(result) != nil {
+			resp = nil
+		} else {
+			resp.Result = bytes.Clone(resp.Result)
+		}
+		respond(resp)
+	})
+}
+
+// Serve takes a TRANSACTION_STEP of another server.
+func (s *Shard) Serve(c session.Call, req *proto.Request) {
+	r := new(txn.Request)
+	if r.Decode(req.Args) != nil {
+		s.Replies.Fail(&c, proto.ErrInvalidParameters)
+		return
+	}
+	r.Payload = largebuf.Keep(r.Payload)
+	s.handle(req.GPID, r, false, func(resp *txn.Response) {
+		switch {
+		case resp == nil:
+			s.Replies.Fail(&c, proto.ErrInvalidState)
+		case len(resp.Result) == 0 || s.Replies.Room(&c, len(resp.Result)):
+			buf, mark := s.Replies.BeginFor(&c, len(resp.Result))
+			s.Replies.End(&c, resp.Append(buf), mark)
+		}
+	})
+}
+
+// handle gives a request to its primary. The routes lack the child of a split until all partitions
+// are split, so the parent passes the request on; child marks such a request.
+func (s *Shard) handle(g proto.GPID, r *txn.Request, child bool, respond func(*txn.Response)) {
+	t, primary := s.Find(g)
+	switch {
+	case t == nil && child && primary != "":
+		s.call(primary, g, r, respond)
+	case t == nil || !t.Refresh() || t.replica.Partitions() <= 0:
+		respond(nil)
+	case t.state.Range().Contains(r.Hash):
+		t.state.Handle(r, respond)
+	case child:
+		respond(nil)
+	default:
+		s.pass(proto.GPID{App: g.App, Part: split.NextHalf(g.Part, r.Hash)}, r, true, respond)
+	}
+}

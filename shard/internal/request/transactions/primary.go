@@ -1,0 +1,231 @@
+// Package transactions runs the protocol of package txn on a primary. It gives the protocol the
+// partition's write path (steps.go) and the other primaries (network.go), takes the transactions of
+// clients (request.go), and makes other requests wait for locks (access.go).
+//
+// It knows nothing of consensus or of the life cycle of replicas.
+package transactions
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
+)
+
+// Loop is the event loop of a Shard.
+type Loop interface {
+	// Recent reads the clock of session.Dest.
+	Recent() int64
+	After(d time.Duration, fn func())
+	// Post runs fn on the loop. Any goroutine may call it.
+	Post(fn func())
+}
+
+// Shard holds the state that the primaries of a loop share.
+type Shard struct {
+	Loop    Loop
+	Replies *session.Replies
+	Memory  membudget.Account
+	Network
+	// MaxWrite bounds a record; 0: no limit.
+	MaxWrite int
+	// Admit serves a request that has waited, without counting it again.
+	Admit func(session.Dest, *proto.Request)
+
+	deferred  []func()
+	lockCalls int // requests for locks that other servers have not answered
+}
+
+// later has Resume call fn. The protocol thus never runs inside the write path, or inside itself.
+func (s *Shard) later(fn func()) { s.deferred = append(s.deferred, fn) }
+
+// Pending reports whether the turn must call Resume.
+func (s *Shard) Pending() bool { return len(s.deferred) > 0 }
+
+// Resume continues the transactions whose steps have ended, or whose messages have arrived.
+func (s *Shard) Resume() {
+	for i := 0; i < len(s.deferred); i++ {
+		s.deferred[i]()
+	}
+	clear(s.deferred)
+	s.deferred = s.deferred[:0]
+}
+
+// run calls work and then done. Large work runs on a goroutine of its own; the memory budget bounds
+// their number.
+func (s *Shard) run(bytes int, work, done func()) {
+	const largeWork = 32 << 10 // takes up to a millisecond
+	if bytes <= largeWork {
+		work()
+		done()
+		return
+	}
+	go func() {
+		work()
+		s.Loop.Post(done)
+	}()
+}
+
+// Replica is the replica of a Primary.
+type Replica interface {
+	GPID() proto.GPID
+	TableName() string
+	// Partitions returns the partition count by which it divides keys; at most 0 if that is unknown.
+	Partitions() int32
+	// Writable reports whether it is the primary, and Leased whether it may also answer reads.
+	Writable() bool
+	Leased() bool
+	// HoldsWrites reports whether a split makes writes wait.
+	HoldsWrites() bool
+	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK.
+	WriteRefusal() proto.ErrCode
+	// TimestampLead returns how far a timestamp may be ahead of the cluster time, or 0 if the table
+	// is not archived and needs no order of timestamps.
+	TimestampLead() time.Duration
+	Writer() *writepath.Writer
+	FreshEnv() *rrdb.Env
+	// DropTransactions is called when a new primary has found no record of a transaction.
+	DropTransactions()
+}
+
+// Primary is the transaction state of a replica for one reign.
+type Primary struct {
+	state   *txn.Partition
+	shard   *Shard
+	replica Replica
+	stats   *Stats
+	ended   bool
+
+	table    *routes.Table
+	observed int64   // see Observe
+	held     []*step // for a split
+	passing  *proto.Request
+
+	backgroundAt int64 // until when background writes are dropped; see Background
+}
+
+// Stats counts the transactions of a partition.
+type Stats struct {
+	txn.Stats
+	conditionsFailed uint64
+}
+
+// Counters returns the figures for metrics.
+func (s *Stats) Counters() meter.Transactions {
+	return meter.Transactions{
+		ConditionsFailed: s.conditionsFailed, LockConflicts: s.Conflicts, Restarts: s.Restarts,
+		Waits: s.Waits, WaitNanos: s.WaitNanos, Timeouts: s.Timeouts,
+	}
+}
+
+// Lead returns the state of a new primary, which serves once it has loaded its records.
+func (s *Shard) Lead(r Replica, stats *Stats) *Primary {
+	t := &Primary{shard: s, replica: r, stats: stats}
+	t.open(txn.Open)
+	return t
+}
+
+// Join returns the state of a primary that has called DropTransactions.
+func (s *Shard) Join(r Replica, stats *Stats) *Primary {
+	t := &Primary{shard: s, replica: r, stats: stats}
+	t.open(txn.OpenEmpty)
+	return t
+}
+
+func (t *Primary) open(open func(txn.Host, *txn.Stats, txn.Range, uint64) *txn.Partition) {
+	old, h := t.state, &host{Primary: t, own: t.ownRange()}
+	h.state = open(h, &t.stats.Stats, h.own, rand.Uint64()|1)
+	if t.state = h.state; old != nil {
+		old.Close() // its waiting requests move to the new state
+	}
+}
+
+// ownRange has all hashes while the partition count is unknown, so that no lock is dropped.
+func (t *Primary) ownRange() txn.Range {
+	if count := t.replica.Partitions(); count > 0 {
+		return txn.Range{Index: t.replica.GPID().Part, Count: count}
+	}
+	return txn.Range{Count: 1}
+}
+
+// Refresh loads the records again if the state has closed, or if the partition was split. It
+// reports whether the replica still is the primary.
+func (t *Primary) Refresh() bool {
+	if t.ended || !t.replica.Writable() {
+		return false
+	}
+	if t.state.Closed() || t.state.Range() != t.ownRange() {
+		t.open(txn.Open)
+	}
+	return true
+}
+
+// Suspend ends all activity of a replica that is out of service, until Refresh.
+func (t *Primary) Suspend() { t.state.Close() }
+
+// Resign ends the reign.
+func (t *Primary) Resign() {
+	t.ended = true
+	t.state.Close()
+}
+
+// Idle reports whether no request needs to ask Holds.
+func (t *Primary) Idle() bool { return t.state.Idle() }
+
+// CompleteAt reports whether the log has the effects of all transactions that were decided before a
+// time of Loop.Recent. t may be nil.
+func (t *Primary) CompleteAt(at int64) bool { return t == nil || t.state.CompleteAt(at) }
+
+// Doubts returns the intents and decisions of a minimum age. t may be nil.
+func (t *Primary) Doubts(age time.Duration) []txn.Doubt {
+	if t == nil || !t.state.Serving() {
+		return nil
+	}
+	return t.state.Doubts(age)
+}
+
+// host implements txn.Host for one txn.Partition.
+type host struct {
+	*Primary
+	own   txn.Range
+	state *txn.Partition // nil while it is being opened
+}
+
+// outdated reports whether the partition was closed or split.
+func (h *host) outdated() bool { return h.state != nil && h.state.Closed() || h.own != h.ownRange() }
+
+func (h *host) Now() int64                       { return h.shard.Loop.Recent() }
+func (h *host) After(d time.Duration, fn func()) { h.shard.Loop.After(d, fn) }
+func (h *host) Timestamp() int64                 { return h.replica.Writer().Floor() }
+func (h *host) Reserve(bytes int) bool           { return h.shard.reserve(bytes) }
+
+func (h *host) Leased() bool { return h.replica.Leased() && !h.replica.HoldsWrites() && !h.outdated() }
+
+// Observe does not adopt a timestamp from the far future, which would spread to all partitions.
+func (h *host) Observe(timestamp int64) bool {
+	lead, w := h.replica.TimestampLead(), h.replica.Writer()
+	if lead == 0 {
+		return true
+	}
+	if timestamp > max(w.Shard.Wall()+lead.Microseconds(), w.Floor()) {
+		return false
+	}
+	h.observed = max(h.observed, timestamp)
+	return true
+}
+
+// reserve takes memory, or returns it if bytes is negative.
+func (s *Shard) reserve(bytes int) bool {
+	if bytes > 0 {
+		return s.Memory.Reserve(bytes)
+	}
+	s.Memory.Release(-bytes)
+	return true
+}

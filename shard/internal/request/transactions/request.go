@@ -1,0 +1,236 @@
+package transactions
+
+import (
+	"cmp"
+	"slices"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/transaction"
+	"pegasus/netcore/largebuf"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
+)
+
+// request is the transaction of a client. Within one partition it is a writepath.Task, and otherwise
+// a txn.Transaction.
+type request struct {
+	t        *Primary
+	call     session.Call
+	id       proto.WriteID
+	ops      txnwire.Request
+	access   txn.Access
+	reserved int
+
+	layout  txn.Layout // of the present attempt
+	reads   *transaction.Reads
+	reply   []byte
+	outcome txnwire.Outcome
+}
+
+// A transaction takes about this memory: its arguments, the parts and the writes, and its state.
+const (
+	argumentCopies = 3
+	requestBytes   = 2 << 10
+)
+
+// Take starts a transaction that was admitted.
+func (t *Primary) Take(d session.Dest, req *proto.Request) {
+	s, code := t.shard, req.Code
+	x := &request{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID}
+	bytes := argumentCopies*len(req.Args) + requestBytes
+	if !s.reserve(bytes) {
+		x.Fail(proto.ErrBusy)
+		return
+	}
+	x.reserved = bytes
+	err := x.ops.DecodeArgs(largebuf.Keep(req.Args))
+	s.run(len(req.Args), func() {
+		if err == nil {
+			err = transaction.Validate(&x.ops, code, s.MaxWrite)
+		}
+		if err == nil {
+			x.access = txn.Access{Locks: locksOf(&x.ops), Client: x.id.Client, Follows: x.id.After != 0}
+		}
+	}, func() {
+		if err != nil {
+			x.Fail(proto.ErrInvalidData)
+		} else {
+			x.start(txn.AskAgain)
+		}
+	})
+}
+
+// locksOf returns the locks of both branches.
+func locksOf(r *txnwire.Request) []txn.Lock {
+	locks := make([]txn.Lock, 0, 8)
+	var op txnwire.Op
+	for _, list := range r.Lists() {
+		for list.Next(&op) {
+			locks = append(locks, txn.Lock{Hash: proto.RawKeyHash(op.Key), Write: op.Kind.Writes()})
+		}
+	}
+	slices.SortFunc(locks, func(a, b txn.Lock) int { return cmp.Compare(a.Hash, b.Hash) })
+	distinct := locks[:1]
+	for _, l := range locks[1:] {
+		if last := &distinct[len(distinct)-1]; last.Hash == l.Hash {
+			last.Write = last.Write || l.Write
+		} else {
+			distinct = append(distinct, l)
+		}
+	}
+	return distinct
+}
+
+// start begins the transaction, or continues it after a wait.
+func (x *request) start(v txn.Verdict) {
+	t, before := x.t, x.t.state
+	if !t.Refresh() || t.replica.Partitions() <= 0 {
+		x.Fail(proto.ErrInvalidState)
+		return
+	}
+	state := t.state
+	own := state.Range()
+	local := !slices.ContainsFunc(x.access.Locks, func(l txn.Lock) bool { return !own.Contains(l.Hash) })
+	switch {
+	case v == txn.GiveUp, x.call.Expired(t.shard.Loop.Recent()):
+		x.Fail(proto.ErrBusy)
+	case !own.Contains(proto.RawKeyHash(x.ops.HomeKey())): // its receipt may be elsewhere
+		x.Fail(proto.ErrParentPartitionMisused)
+	case t.replica.HoldsWrites():
+		t.shard.Loop.After(holdPause, func() { x.start(txn.AskAgain) })
+	case !state.Serving(), local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
+		state.Wait(&x.access, x.call.Until, x.start)
+	case !local:
+		state.Begin(x, x.call.Until)
+	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
+		x.Fail(t.replica.WriteRefusal())
+	default:
+		t.replica.Writer().Submit(&x.call, &x.id, (*localRequest)(x), true)
+	}
+}
+
+// end releases the memory. evaluated says that the client was sent the reply.
+func (x *request) end(evaluated bool) {
+	if evaluated && x.outcome == txnwire.Else {
+		x.t.stats.conditionsFailed++
+	}
+	x.t.shard.reserve(-x.reserved)
+	x.reserved = 0
+}
+
+func (x *request) setReply(r txnwire.Reply) {
+	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
+}
+
+// Evaluate implements writepath.Task.
+func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
+	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
+	reply := txnwire.Reply{Outcome: txnwire.ReadsTooLarge} // if a read exceeds a limit
+	work.Native(x.ops.Size(), func() (keep bool) {
+		result, writes := transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read)
+		reply.Outcome = txnwire.RedisConflict
+		if reply.Key, keep = stored.Write(writes); keep && !work.Stopped() {
+			reply = result
+		}
+		return keep
+	})
+	(*request)(x).setReply(reply)
+	return writepath.TaskResult{Reply: x.reply}
+}
+
+// localRequest is a transaction within one partition.
+type localRequest request
+
+// AppendRecords implements writepath.Task.
+func (x *localRequest) AppendRecords(*engine.BatchBuilder) {}
+
+// End implements writepath.Task.
+func (x *localRequest) End(code proto.ErrCode) { (*request)(x).end(code == proto.ErrOK) }
+
+// partIndex finds the parts of a transaction by hash.
+type partIndex struct {
+	layout txn.Layout
+	parts  []txn.Part
+	at     map[txn.Range]int // nil while there are few
+}
+
+const fewParts = 8
+
+// of returns the part of a hash, which is valid until the next call.
+func (p *partIndex) of(hash uint64) *txn.Part {
+	r := p.layout.RangeOf(hash)
+	if p.at == nil && len(p.parts) > fewParts {
+		p.at = map[txn.Range]int{}
+		for i := range p.parts {
+			p.at[p.parts[i].Range] = i
+		}
+	}
+	i, found := p.at[r]
+	for j := 0; p.at == nil && !found && j < len(p.parts); j++ {
+		i, found = j, p.parts[j].Range == r
+	}
+	if !found {
+		if i, p.parts = len(p.parts), append(p.parts, txn.Part{Range: r}); p.at != nil {
+			p.at[r] = i
+		}
+	}
+	return &p.parts[i]
+}
+
+// Divide implements txn.Transaction.
+func (x *request) Divide(l txn.Layout, done func([]txn.Part)) {
+	index, reads := partIndex{layout: l, parts: make([]txn.Part, 0, 2)}, new(transaction.Reads)
+	x.reads, x.layout = reads, l
+	x.t.shard.run(x.ops.Size(), func() {
+		for _, lock := range x.access.Locks {
+			part := index.of(lock.Hash)
+			part.Locks = append(part.Locks, lock)
+		}
+		reads.List(&x.ops, func(get txnwire.Op) {
+			part := index.of(proto.RawKeyHash(get.Key))
+			part.Reads = txnwire.Ops(part.Reads).Append(&get)
+		})
+	}, func() { done(index.parts) })
+}
+
+// Evaluate implements txn.Transaction.
+func (x *request) Evaluate(parts []txn.Part, done func()) {
+	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.t.replica.FreshEnv().NowEpoch
+	x.reads = nil
+	bytes := x.ops.Size()
+	for i := range parts {
+		bytes += len(parts[i].Result)
+	}
+	x.t.shard.run(bytes, func() {
+		var op txnwire.Op
+		var record txnwire.Record
+		for i := range parts {
+			for gets, records := txnwire.Ops(parts[i].Reads), txnwire.Records(parts[i].Result); gets.Next(&op) && records.Next(&record); {
+				reads.Set(op.Key, record)
+			}
+		}
+		reply, writes := reads.Evaluate(&x.ops, now)
+		for x.setReply(reply); writes.Next(&op); {
+			part := index.of(proto.RawKeyHash(op.Key))
+			part.Writes = txnwire.Ops(part.Writes).Append(&op)
+		}
+	}, done)
+}
+
+// Reject implements txn.Transaction.
+func (x *request) Reject(r *txn.Response) {
+	if x.setReply(txnwire.Reply{Outcome: txnwire.ClockSkew}); r.Status == txn.Failed {
+		x.reply = r.Result
+	}
+}
+
+// Fail implements txn.Transaction.
+func (x *request) Fail(code proto.ErrCode) {
+	x.t.shard.Replies.Fail(&x.call, code)
+	x.end(false)
+}

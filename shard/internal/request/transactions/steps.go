@@ -1,0 +1,174 @@
+package transactions
+
+import (
+	"errors"
+	"time"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/transaction"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
+)
+
+// holdPause is how often a step that a split holds back is tried again.
+const holdPause = 3 * time.Millisecond
+
+// step is a txn.Step as a writepath.Task.
+type step struct {
+	*txn.Step
+	host    *host
+	request *request // of a Decide
+	after   int64
+	invalid bool // the last evaluation has failed; Result says why
+	code    proto.ErrCode
+}
+
+// Execute implements txn.Host.
+func (h *host) Execute(s *txn.Step) {
+	next := &step{Step: s, host: h}
+	next.request, _ = s.Transaction.(*request)
+	if len(h.held) == 0 && !h.replica.HoldsWrites() {
+		next.submit()
+	} else if h.held = append(h.held, next); len(h.held) == 1 {
+		h.After(holdPause, h.submitHeld)
+	}
+}
+
+func (t *Primary) submitHeld() {
+	if !t.ended && t.replica.HoldsWrites() {
+		t.shard.Loop.After(holdPause, t.submitHeld)
+		return
+	}
+	held := t.held
+	t.held = nil
+	for _, s := range held {
+		s.submit()
+	}
+}
+
+// submit passes a step to the write path. Only new effects can be refused: an intent must end even
+// if the table is blocked or the disk is short of space.
+func (s *step) submit() {
+	h := s.host
+	code := proto.ErrOK
+	if h.outdated() {
+		code = proto.ErrInvalidState
+		h.shard.later(func() { h.Refresh() })
+	} else if s.Kind == txn.Prepare || s.Kind == txn.Decide && len(s.Payload)+len(s.Records) > 0 {
+		code = h.replica.WriteRefusal()
+		s.Err = code
+	}
+	s.after = h.observed
+	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
+	var id proto.WriteID
+	if x := s.request; x != nil {
+		if call, id = x.call, x.id; code != proto.ErrOK {
+			h.shard.Replies.Fail(&call, code)
+		}
+	}
+	if code != proto.ErrOK {
+		s.End(code)
+		return
+	}
+	h.replica.Writer().Submit(&call, &id, s, false)
+}
+
+// Evaluate implements writepath.Task.
+func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepath.TaskResult) {
+	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
+	failure := txnwire.Reply{Outcome: txnwire.RedisConflict}
+	if s.Kind == txn.Read {
+		failure.Outcome = txnwire.ReadsTooLarge
+	}
+	ok := true
+	limited := work.Native(len(s.Payload), func() (keep bool) {
+		var err error
+		switch s.Kind {
+		case txn.Load:
+			if s.Loaded, err = txn.ReadRecords(work.TransactionSlot); err != nil {
+				work.Stop(errors.Join(engine.ErrCorruption, err))
+			}
+		case txn.Read:
+			s.Result, ok = stored.ReadAll(s.Payload)
+		case txn.Prepare:
+			failure.Key, ok = stored.Write(s.Payload)
+			s.Result = work.Effects()
+		case txn.Decide:
+			failure.Key, ok = stored.Write(s.Payload)
+		case txn.Resolve:
+			work.Replay(s.Payload, func(key []byte) bool { return s.host.own.Contains(proto.RawKeyHash(key)) })
+		}
+		return ok && s.Kind != txn.Prepare
+	})
+	if s.invalid = limited || !ok; s.invalid {
+		s.Result = failure.Append(nil)
+		if s.request != nil {
+			r.Reply = s.Result
+		}
+		return r
+	}
+	r.Mutates, r.After = s.Kind == txn.Resolve, s.after
+	const recordOverhead = 64
+	for _, record := range s.Records {
+		r.Records += recordOverhead + len(record.Content)
+	}
+	if s.Kind == txn.Prepare {
+		r.Records += len(s.Result)
+	}
+	if s.request != nil {
+		r.Reply = s.request.reply
+	}
+	return r
+}
+
+// AppendRecords implements writepath.Task.
+func (s *step) AppendRecords(b *engine.BatchBuilder) {
+	if s.invalid {
+		return
+	}
+	for i, r := range s.Records {
+		switch {
+		case r.Content == nil:
+			b.Delete(engine.TransactionKey(r.Slot))
+		case i == 0 && s.Kind == txn.Prepare:
+			b.PutTransaction(r.Slot, r.Content, s.Result)
+		default:
+			b.PutTransaction(r.Slot, r.Content, nil)
+		}
+	}
+}
+
+// End implements writepath.Task.
+func (s *step) End(code proto.ErrCode) {
+	s.code = code
+	s.host.shard.later(s.finish)
+}
+
+func (s *step) finish() {
+	h := s.host
+	if x := s.request; x != nil {
+		x.end(s.code == proto.ErrOK && !s.invalid)
+	}
+	switch {
+	case s.code == proto.ErrTimeout:
+		s.Done(txn.Unknown)
+	case s.code != proto.ErrOK:
+		if s.code != proto.ErrInvalidState { // the next primary may succeed
+			s.Err = s.code
+		}
+		s.Done(txn.Rejected)
+	case s.invalid:
+		s.Done(txn.Invalid)
+	default:
+		s.Done(txn.Executed)
+		if s.Kind == txn.Load && !h.ended && h.Primary.state.Unused() {
+			h.ended = true
+			h.replica.DropTransactions()
+		}
+	}
+}

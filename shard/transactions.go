@@ -1,0 +1,120 @@
+package shard
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"pegasus/netcore/clustertime"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
+	"pegasus/shard/internal/request/writepath"
+)
+
+// This file connects package transactions to a shard.
+
+func (n *Node) newRoutes() *routes.Routes {
+	return routes.New(n.life, func(ctx context.Context, table string) (*proto.QueryCfgResponse, error) {
+		return n.home.QueryRouting(ctx, n.opts.Metas, table)
+	})
+}
+
+func (sh *Shard) newTransactions() transactions.Shard {
+	n := sh.node
+	return transactions.Shard{
+		Loop: featureHost{sh}, Replies: &sh.replies, Memory: sh.opts.Limits.memory.Account(membudget.Requests),
+		MaxWrite: sh.opts.Limits.MaxWrite, Admit: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
+		Network: transactions.Network{
+			Address: n.advertised.String(), Routes: n.routes, Relays: sh.relays, Find: sh.findTransactions,
+			Owner: func(g proto.GPID) *transactions.Shard { return &n.owner(g).transactions },
+		},
+	}
+}
+
+func (sh *Shard) findTransactions(g proto.GPID) (t *transactions.Primary, primary string) {
+	p := sh.partitions[g]
+	switch {
+	case p == nil || !p.available():
+		return nil, ""
+	case p.mayWrite():
+		return p.transactions(), ""
+	}
+	if info, ok := sh.peers.Node(p.replica.Primary()); ok && p.replica.Primary() != sh.node.id {
+		primary = info.Address.String()
+	}
+	return nil, primary
+}
+
+// transactions returns the state of a primary, which has none until it needs one.
+func (p *partition) transactions() *transactions.Primary {
+	if p.txns == nil {
+		p.txns = p.shard.transactions.Join(featureReplica{p}, &p.txnStats)
+	}
+	return p.txns
+}
+
+// takeTransaction takes a TRANSACTION or TRANSACTION_READ that was admitted.
+func (p *partition) takeTransaction(d session.Dest, req *proto.Request) {
+	c := session.Call{Dest: d, To: req.ReplyTo()}
+	switch {
+	case p.shard.node.cluster.Version() < clusterversion.Transactions:
+		p.shard.replies.Fail(&c, proto.ErrHandlerNotFound)
+	case !p.mayWrite(): // a backup request has reached a secondary
+		p.shard.replies.Fail(&c, proto.ErrInvalidState)
+	default:
+		p.transactions().Take(d, req)
+	}
+}
+
+// waitsForLocks reports whether an admitted request was taken over because of a transaction.
+func (p *partition) waitsForLocks(d *session.Dest, req *proto.Request) bool {
+	return p.txns != nil && !p.txns.Idle() && p.txns.Holds(*d, req)
+}
+
+// resignTransactions ends the transactions of a former primary.
+func (p *partition) resignTransactions() {
+	if t := p.txns; t != nil {
+		p.txns = nil
+		t.Resign()
+	}
+}
+
+// hasOpenIntents reports whether a decided transaction may still be missing from a primary's log.
+func (p *partition) hasOpenIntents() bool { return !p.txns.CompleteAt(math.MaxInt64) }
+
+// IntentsResolved completes changefeed.Primary.
+func (r featureReplica) IntentsResolved(age time.Duration) bool {
+	return r.txns.CompleteAt(r.shard.recent() - int64(age))
+}
+
+// These methods complete transactions.Replica.
+
+func (r featureReplica) TableName() string         { return r.app.AppName }
+func (r featureReplica) Writer() *writepath.Writer { return &r.writes }
+func (r featureReplica) DropTransactions()         { r.txns = nil }
+func (r featureReplica) HoldsWrites() bool         { return r.split.under() && r.split.Holds(true, 0) }
+
+func (r featureReplica) WriteRefusal() proto.ErrCode {
+	switch {
+	case r.settings.Deny.Writes:
+		return proto.ErrInvalidState
+	case r.settings.BatchedCopy:
+		return proto.ErrOperationDisabled
+	case r.lacksSpace():
+		return proto.ErrDiskInsufficient
+	case r.committed.Overfull():
+		return proto.ErrBusy
+	}
+	return proto.ErrOK
+}
+
+func (r featureReplica) TimestampLead() time.Duration {
+	if r.settings.Archive == "" {
+		return 0
+	}
+	return clustertime.MaxSkew + maxAhead
+}
