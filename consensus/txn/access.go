@@ -69,8 +69,8 @@ func (p *Partition) intentsBefore(a *Access) (list []*holding) {
 	return list
 }
 
-// Wait calls resume once for a request that Admits has just refused, possibly before it returns. The
-// deadline is a time of the host's clock.
+// Wait calls resume once for a request that Admits has just refused, possibly before it returns.
+// The deadline is a time of the host's clock.
 func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 	if p.state == closed || p.waiting >= MaxActive {
 		resume(GiveUp)

@@ -18,8 +18,13 @@ const (
 	UnknownKeysIgnoreLocks Bug = "unknown-keys-ignore-locks"
 	// OvertakeWaitingWrites breaks the rule that the writes of a client keep their order.
 	OvertakeWaitingWrites Bug = "overtake-waiting-writes"
-	// WaitOutOfOrder breaks the rule that a coordinator waits only while it locks no later partition.
+	// WaitOutOfOrder breaks the rule that a coordinator waits only while it locks no later
+	// partition.
 	WaitOutOfOrder Bug = "wait-out-of-order"
+	// LockWithoutLease breaks the rule that a home requests locks only while it has the lease.
+	LockWithoutLease Bug = "lock-without-lease"
+	// ProbeFindsIntent breaks the rule that a probe finds only a request in progress.
+	ProbeFindsIntent Bug = "probe-finds-intent"
 	// LockAnyCount breaks the rule that a request for locks has the count of its partition.
 	LockAnyCount Bug = "lock-any-count"
 	// IgnoreToken breaks the rule that a prepare or confirmation names the present grant.
@@ -34,6 +39,8 @@ const (
 	IntentsExpire Bug = "intents-expire"
 	// KeepOrphanedLocks breaks the rule that a lock ends when its coordinator is gone.
 	KeepOrphanedLocks Bug = "keep-orphaned-locks"
+	// KeepLateGrants breaks the rule that a grant to an ended attempt is released at once.
+	KeepLateGrants Bug = "keep-late-grants"
 	// AbortRunning breaks the rule that a running attempt is not reported as aborted.
 	AbortRunning Bug = "abort-running"
 	// AbortAfterDecision breaks the rule that a closing home aborts no attempt that it is deciding.
@@ -57,5 +64,5 @@ var Bugs = []Bug{
 	ServeBeforeLoad, StaleDirectory, ReadsIgnoreIntents, WritesIgnoreLocks, UnknownKeysIgnoreLocks, OvertakeWaitingWrites,
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
-	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps,
+	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
 }

@@ -87,6 +87,11 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 		})
 		return
 	}
+	// A deposed home would keep taking locks, each of which lasts until its participant asks.
+	if !c.p.host.Leased() && !Planted(LockWithoutLease) {
+		c.restart(c.pause)
+		return
+	}
 	remote := len(rest)
 	if a.home.Range.rank() >= rest[0].Range.rank() {
 		remote--
@@ -121,8 +126,14 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 		part.asked, part.pending = true, true
 		a.pending++
 		done := func(resp *Response) {
-			if part.pending = false; c.attempt == a && c.accepts(part, r.Kind, resp) {
-				arrived()
+			part.pending = false
+			if c.attempt == a {
+				if c.accepts(part, r.Kind, resp) {
+					arrived()
+				}
+			} else if r.Kind == KindLock && resp.Status == OK && !Planted(KeepLateGrants) {
+				// The first abort may have overtaken the request.
+				p.send(&Request{Kind: KindAbort, ID: a.id, Hash: r.Hash}, nil)
 			}
 		}
 		if part == a.home {

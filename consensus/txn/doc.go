@@ -15,8 +15,8 @@
 //  5. Commit. Each participant replaces its intent by the effects, and unlocks. When all have
 //     acknowledged that, the home deletes the decision.
 //
-// A transaction without writes replaces steps 3 to 5 by a confirmation: each partition still has the
-// lock, and its lease. It needs no mutation.
+// A transaction without writes replaces steps 3 to 5 by a confirmation: each partition still has
+// the lock, and its lease. It needs no mutation.
 //
 // Locks are granted in the order of arrival. A coordinator waits for a lock only while it holds
 // none in a later partition, so nothing deadlocks. Other writes queue with the locks. Other reads
@@ -46,8 +46,10 @@
 // home is known by its index, which stays with the lower half.
 //
 // Messages carry timestamps, and later mutations get later ones. So the logs of a table up to any
-// timestamp, like a backup's cut, are a state after a crash, which recovery completes. No other
-// rule involves the wall clock.
+// timestamp, like a backup's cut, are a state after a crash, which recovery completes. A
+// timestamp that the host refuses fails an undecided transaction. After the decision it is ignored,
+// so that a wrong clock blocks no key, and a cut may then tear that transaction. No other rule
+// involves the wall clock.
 //
 // # The driver's duties
 //

@@ -11,8 +11,8 @@ type Range struct{ Index, Count int32 }
 // Contains reports whether a hash is in the range.
 func (r Range) Contains(hash uint64) bool { return hash%uint64(r.Count) == uint64(r.Index) }
 
-// rank orders the ranges for locking. The halves of a range are adjacent and take its place, so
-// coordinators agree on the order during a split.
+// rank orders the ranges for locking. Only a power of two is split, so the halves of a range are
+// adjacent and take its place, and coordinators agree on the order during a split.
 func (r Range) rank() uint32 { return bits.Reverse32(uint32(r.Index)) }
 
 // others returns the ranges among count partitions that overlap r, except for the one that contains

@@ -6,7 +6,8 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// holding is the part of a transaction at a participant, from its request for locks to their release.
+// holding is the part of a transaction at a participant, from its request for locks to their
+// release.
 type holding struct {
 	id    ID
 	home  int32
@@ -58,6 +59,15 @@ func (h *holding) answer(r *Response) {
 	}
 }
 
+// probe returns Missing unless a response is still to come. A holding alone does not show that: it
+// may be an inherited intent, or its response may be lost. h may be nil.
+func (h *holding) probe() Status {
+	if h == nil || h.respond == nil && !Planted(ProbeFindsIntent) {
+		return Missing
+	}
+	return Retry
+}
+
 func (p *Partition) addHolding(id ID, home int32) *holding {
 	now := p.host.Now()
 	h := &holding{id: id, home: home, since: now, checked: now}
@@ -91,8 +101,8 @@ func (p *Partition) failure(s *Step, o Outcome) *Response {
 }
 
 func (p *Partition) lock(r *Request, respond func(*Response)) {
-	// With another count, two requests of a transaction could meet in one partition and deadlock, or
-	// one could lock the keys of the other half.
+	// With another count, two requests of a transaction could meet in one partition and deadlock,
+	// or one could lock the keys of the other half.
 	if r.Count != p.own.Count && !Planted(LockAnyCount) {
 		respond(p.response(Misrouted))
 		return

@@ -10,10 +10,12 @@ import (
 const (
 	// tickEvery is the resolution of deadlines, and the delay for which deletions are gathered.
 	tickEvery = 50 * time.Millisecond
-	// askEvery is the age from which a lock, a decision or a request is checked on, and the interval
-	// of those checks. They do not wait for each other, because a server may have stopped answering.
+	// askEvery is the age from which a lock, a decision or a request is checked on, and the
+	// interval of those checks. They do not wait for each other, because a server may have stopped
+	// answering.
 	askEvery = int64(200 * time.Millisecond)
-	// MaxActive bounds each of a partition's coordinators, locking transactions and waiting requests.
+	// MaxActive bounds each of a partition's coordinators, locking transactions and waiting
+	// requests.
 	MaxActive = 16384
 )
 
@@ -227,8 +229,8 @@ func (p *Partition) Handle(r *Request, respond func(*Response)) {
 	case r.Kind == KindAbort:
 		p.abort(p.holdings[r.ID])
 		respond(p.response(OK))
-	case r.Kind == KindProbe && p.holdings[r.ID] == nil:
-		respond(p.response(Missing))
+	case r.Kind == KindProbe:
+		respond(p.response(p.holdings[r.ID].probe()))
 	case r.Kind == KindQuery:
 		p.query(r, respond)
 	default:

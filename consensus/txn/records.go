@@ -57,9 +57,9 @@ func ReadRecords(get func(slot uint32) []byte) ([]Record, error) {
 	return list, nil
 }
 
-// Narrow returns the content of an intent or a decision for a table with other partitions. An intent
-// keeps the locks whose hashes keep accepts, and the result of filter on its effects. The other
-// half of a split may have applied the rest long ago.
+// Narrow returns the content of an intent or a decision for a table with other partitions. An
+// intent keeps the locks whose hashes keep accepts, and the result of filter on its effects. The
+// other half of a split may have applied the rest long ago.
 func Narrow(content []byte, keep func(hash uint64) bool, filter func(effects []byte) []byte) ([]byte, error) {
 	r, err := decodeRecord(content)
 	if err != nil || r.mark == markDecision {
