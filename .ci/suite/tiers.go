@@ -27,6 +27,7 @@ var (
 		"shard/sim":          {"TestFreshSeeds", "TestSeed", "TestSteps"},
 		"shard/sim/dupsim":   {"TestFreshSeeds", "TestSeed"},
 		"shard/sim/redissim": {"TestFreshSeeds", "TestSeed"},
+		"shard/sim/txnsim":   {"TestFreshSeeds", "TestSeed"},
 	}
 
 	// longest packages start first, so that none of them runs alone at the end.

@@ -1,0 +1,83 @@
+//go:build pacbugs
+
+package txnsim
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/consensus/txn"
+)
+
+var (
+	bugFlag   = flag.String("bug", "", "plant only these bugs, by name, separated by commas")
+	freshFlag = flag.Bool("fresh", false, "search for planted bugs with seeds that nobody has run before")
+)
+
+// searchLimit bounds the processor time of the search for a bug.
+const searchLimit = 120 * time.Second
+
+// known has for each bug the checker that must find it with all others turned off, and a seed at
+// which it does. The search begins there.
+var known = map[txn.Bug]struct {
+	checker string
+	seed    uint64
+}{
+	txn.ServeBeforeLoad:         {"serial", 172},
+	txn.StaleDirectory:          {"once", 514},
+	txn.ReadsIgnoreIntents:      {"serial", 1},
+	txn.WritesIgnoreLocks:       {"once", 1},
+	txn.UnknownKeysIgnoreLocks:  {"once", 1},
+	txn.OvertakeWaitingWrites:   {"order", 1},
+	txn.WaitOutOfOrder:          {"live", 16},
+	txn.LockWithoutLease:        {"live", 1121},
+	txn.ProbeFindsIntent:        {"live", 73},
+	txn.LockAnyCount:            {"serial", 4},
+	txn.IgnoreToken:             {"serial", 1855},
+	txn.SkipConfirmation:        {"bank", 156},
+	txn.ConfirmWithoutLease:     {"serial", 399},
+	txn.ReadLocksInMemory:       {"serial", 85},
+	txn.IntentsExpire:           {"once", 28},
+	txn.KeepOrphanedLocks:       {"live", 4},
+	txn.KeepLateGrants:          {"live", 185},
+	txn.AbortRunning:            {"once", 2},
+	txn.AbortAfterDecision:      {"once", 28},
+	txn.AbortWithoutFence:       {"once", 45},
+	txn.AcknowledgeWithoutFence: {"once", 683},
+	txn.UnknownIsRejected:       {"once", 34},
+	txn.ForgetEarly:             {"bank", 2},
+	txn.ForgetOtherHalf:         {"once", 162},
+	txn.IgnoreTimestamps:        {"restore", 1},
+}
+
+// TestPlantedBugs proves that the simulator detects faults: each bug must be found by a single
+// checker, in a run that passes without the bug.
+func TestPlantedBugs(t *testing.T) {
+	for _, b := range txn.Bugs {
+		if *bugFlag != "" && !slices.Contains(strings.Split(*bugFlag, ","), string(b)) {
+			continue
+		}
+		t.Run(string(b), func(t *testing.T) {
+			first, began := known[b].seed, processorTime()
+			if *freshFlag {
+				first = freshSeed()
+			}
+			txn.Plant(b)
+			defer txn.Plant("")
+			for seed := first; processorTime()-began < searchLimit; seed++ {
+				o := Draw(seed)
+				o.Only = known[b].checker
+				if v := Run(o).Failure; v != nil && v.Checker == o.Only {
+					t.Logf("found by seed %d after %d others: %v", seed, seed-first, v)
+					txn.Plant("")
+					pass(t, seed)
+					return
+				}
+			}
+			t.Errorf("%q does not find it from seed %d on", known[b].checker, first)
+		})
+	}
+}

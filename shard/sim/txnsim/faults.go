@@ -1,0 +1,93 @@
+package txnsim
+
+// scheduleFaults starts the faults, splits and restores of a run.
+func (r *run) scheduleFaults() {
+	if r.o.Weather == Storm {
+		r.storm()
+	}
+	r.splitTable(r.o.Splits)
+	for range 4 {
+		r.After(r.upTo(r.o.Length), r.restore)
+	}
+}
+
+func (r *run) storm() {
+	r.After(r.upTo(r.o.Gap), func() {
+		if !r.faulty {
+			return
+		}
+		g, until := r.groups[r.rng.IntN(len(r.groups))], r.Now()+r.upTo(500*millisecond)
+		switch n := r.rng.IntN(7); {
+		case n == 0:
+			g.alone = until
+		case n == 1:
+			g.stalled = until
+		case n == 2:
+			g.unleased = until
+		case n == 3 && g.primary != nil:
+			g.primary.frozen = until
+		default:
+			g.failover(r.upTo(100 * millisecond))
+		}
+		r.storm()
+	})
+}
+
+// aimAt may depose a primary before its mutation is due. Random times would rarely meet one.
+func (r *run) aimAt(g *group, due int64) {
+	wait := r.upTo(due - r.Now())
+	switch {
+	case r.strikes(r.o.Aimed):
+		gap := r.upTo(10 * r.o.Latency)
+		r.After(wait, func() { g.failover(gap) })
+		if r.oneIn(2) { // a second failover can bring a tail back, unless a mutation commits first
+			later := wait + gap + r.upTo(400*millisecond)
+			if r.oneIn(2) {
+				g.alone = r.Now() + later
+			}
+			r.After(later, func() { g.failover(gap) })
+		}
+	case r.o.Weather == Failovers && r.faulty && r.Now() >= r.recovered && r.oneIn(8):
+		gap := r.upTo(500 * millisecond)
+		r.recovered = r.Now() + wait + gap + second
+		r.After(wait, func() { g.failover(gap) })
+		r.After(r.recovered-r.Now()-probeTime, r.probe)
+	}
+}
+
+// probeTime suffices for a write that queues behind all clients.
+const probeTime = 200 * millisecond
+
+// probe checks that every key can be written by the end of the second after a failover.
+func (r *run) probe() {
+	for key := range int32(r.o.Keys) {
+		written := false
+		r.working++
+		r.perform(op{changes: []change{{key: key}}}, func() {
+			written = true
+			r.working--
+		})
+		r.After(probeTime, func() {
+			if !written {
+				r.fail("live", "key %d is not usable a second after the failover", key)
+			}
+		})
+	}
+}
+
+// splitTable doubles the partition count a number of times, partition by partition.
+func (r *run) splitTable(times int) {
+	if times == 0 {
+		return
+	}
+	left := len(r.groups)
+	for _, g := range r.groups {
+		r.After(r.upTo(r.o.Length/int64(r.o.Splits)), func() {
+			g.split(func() {
+				if left--; left == 0 {
+					r.splitTable(times - 1)
+				}
+			})
+		})
+	}
+}

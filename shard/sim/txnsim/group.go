@@ -1,0 +1,125 @@
+package txnsim
+
+import (
+	"slices"
+
+	"pegasus/consensus/txn"
+)
+
+const replicas = 3
+
+// group is a replicated partition.
+type group struct {
+	*run
+	own   txn.Range
+	log   []*mutation // committed
+	state *store      // after the log
+	// tails has the uncommitted mutations of each replica, as of the last failover.
+	tails   [replicas][]*mutation
+	leader  int      // the replica of the latest primary
+	primary *primary // nil during a failover
+
+	// Until these times it has one member, commits nothing, and has no lease.
+	alone, stalled, unleased int64
+}
+
+func (r *run) addGroup(own txn.Range, state *store, log []*mutation) *group {
+	g := &group{run: r, own: own, state: state, log: log}
+	r.groups = append(r.groups, g)
+	return g
+}
+
+// commit appends a mutation to the log. It replaces every tail that begins with another.
+func (g *group) commit(m *mutation) {
+	g.log = append(g.log, m)
+	g.state.apply(g.history, m)
+	for i, tail := range g.tails {
+		if g.tails[i] = nil; len(tail) > 0 && tail[0] == m {
+			g.tails[i] = tail[1:]
+		}
+	}
+}
+
+// elect makes the leader a primary, which first commits its tail.
+func (g *group) elect() {
+	p := &primary{run: g.run, g: g, own: g.own, reign: len(g.routes), view: g.state.clone(), skew: g.upTo(g.o.Skew), mapAge: g.drawMapAge()}
+	if len(g.log) > 0 {
+		p.timestamp = g.log[len(g.log)-1].timestamp
+	}
+	for _, m := range g.tails[g.leader] {
+		p.timestamp = m.timestamp
+		p.inherited++
+		p.enqueue(m, func(txn.Outcome) { p.inherited-- })
+	}
+	g.primary = p
+	p.open()
+}
+
+// failover deposes the primary. Each other replica has received a prefix of its mutations.
+func (g *group) failover(gap int64) {
+	p := g.primary
+	if p == nil {
+		return
+	}
+	p.trace("is deposed")
+	var proposed []*mutation
+	for _, e := range p.queue {
+		if e.mutation != nil {
+			proposed = append(proposed, e.mutation)
+		}
+	}
+	for i, tail := range g.tails {
+		got := proposed
+		if i != g.leader && g.oneIn(2) {
+			got = proposed[:g.rng.IntN(len(proposed)+1)]
+		}
+		if len(got) > len(tail) || !slices.Equal(got, tail[:len(got)]) {
+			g.tails[i] = got
+		}
+	}
+	g.primary, g.leader = nil, (g.leader+1+g.rng.IntN(replicas-1))%replicas
+	if g.counts.Failovers++; slices.ContainsFunc(g.tails[g.leader], func(m *mutation) bool { return !slices.Contains(proposed, m) }) {
+		g.counts.Revivals++
+	}
+	g.After(gap, g.elect)
+
+	switch g.rng.IntN(4) {
+	case 0: // a crash
+		p.silent = true
+		p.close()
+	case 1: // a hand-over
+		p.close()
+	case 2:
+		p.frozen = g.Now() + g.upTo(3*second)
+		fallthrough
+	default:
+		p.after(g.upTo(3*second), p.close)
+	}
+}
+
+// split halves the partition, and tries again after a failure.
+func (g *group) split(done func()) {
+	p, again := g.primary, func() { g.After(g.upTo(100*millisecond), func() { g.split(done) }) }
+	if p == nil {
+		again()
+		return
+	}
+	p.holding = true
+	p.enqueue(p.stamp(&mutation{}), func(o txn.Outcome) { // the mark
+		p.after(g.upTo(20*g.o.Latency), func() {
+			if o != txn.Executed || g.primary != p || g.strikes(200) {
+				p.releaseHeld()
+				again()
+				return
+			}
+			upper := txn.Range{Index: g.own.Index + g.own.Count, Count: 2 * g.own.Count}
+			g.own.Count, p.own.Count = upper.Count, upper.Count
+			g.commit(p.stamp(&mutation{}))
+			g.After(g.upTo(20*g.o.Latency), g.addGroup(upper, g.state.clone(), slices.Clone(g.log)).elect)
+			p.open()
+			p.releaseHeld()
+			g.counts.Splits++
+			done()
+		})
+	})
+}

@@ -1,0 +1,154 @@
+package txnsim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+
+	"pegasus/consensus/txn"
+	"pegasus/shard/sim"
+)
+
+// run is the simulation of one table. A restored copy has its own.
+type run struct {
+	sim.World
+	*history
+	o      Options
+	rng    *rand.Rand
+	hashes []uint64 // by key
+	groups []*group
+	routes []route
+
+	faulty    bool  // the time of faults has not ended
+	working   int   // clients that have not finished
+	recovered int64 // the end of the second after an isolated failover
+	reserved  int
+	owed      int // callbacks that were not called yet
+	stats     txn.Stats
+	counts    Counts
+	hash      uint64
+}
+
+// Counts says how much a run has exercised.
+type Counts struct {
+	Requests, Commits, Failovers, Splits, Restores int
+	// Revivals counts failovers that brought back a tail which the previous primary lacked.
+	Revivals int
+}
+
+// Result is the outcome of a run.
+type Result struct {
+	Counts
+	Options Options
+	Failure *Violation // nil: none
+	Hash    uint64     // of all messages and their times
+	Events  uint64
+}
+
+// Violation is the finding of a checker.
+type Violation struct{ Checker, Text string }
+
+// Error describes the violation.
+func (v *Violation) Error() string { return v.Checker + ": " + v.Text }
+
+// Run runs one seed's options.
+func Run(o Options) (res Result) {
+	r := &run{history: newHistory(o.Keys), o: o, rng: rand.New(rand.NewPCG(o.Seed, 0x7a1)), faulty: true}
+	defer func() {
+		r.counts.Requests, r.counts.Commits = len(r.ops), int(r.stats.Commits)
+		res = Result{Counts: r.counts, Options: o, Hash: r.hash, Events: r.Events()}
+		switch p := recover().(type) {
+		case nil:
+		case *Violation:
+			res.Failure = p
+		default:
+			res.Failure = &Violation{"panic", fmt.Sprintf("%v\n%s", p, debug.Stack())}
+		}
+	}()
+	for range o.Keys {
+		r.hashes = append(r.hashes, r.rng.Uint64N(uint64(96+4*o.Keys))) // some are equal
+	}
+	for i := range int32(o.Partitions) {
+		r.addGroup(txn.Range{Index: i, Count: int32(o.Partitions)}, newStore(o.Keys), nil).elect()
+	}
+	for i := range o.Clients {
+		r.working++
+		(&client{run: r, id: uint64(i + 1), last: 3}).next()
+	}
+	r.scheduleFaults()
+	r.RunUntil(o.Length)
+	r.faulty = false
+	for r.working > 0 && r.Now() < o.Length+15*second {
+		r.RunUntil(r.Now() + 100*millisecond)
+	}
+	if r.working > 0 {
+		r.fail("live", "%d clients do not finish", r.working)
+		return res
+	}
+	if o.Weather == Calm && r.stats.Timeouts > 0 {
+		r.fail("live", "%d lock waits have expired without a fault", r.stats.Timeouts)
+	}
+	r.check(r.settle("rest"), r.fail)
+	return res
+}
+
+// settle lets the table come to rest, and returns the final version of each key.
+func (r *run) settle(checker string) []int32 {
+	r.RunUntil(r.Now() + 15*second)
+	for _, g := range r.groups {
+		if left := g.primary.part.Leftover(); left != "" {
+			r.fail(checker, "partition %v is not at rest: %s", g.own, left)
+		}
+		if delete(g.state.slots, 0); len(g.state.slots) > 0 {
+			r.fail(checker, "partition %v keeps %d records", g.own, len(g.state.slots))
+		}
+	}
+	if r.reserved != 0 || r.owed != 0 {
+		r.fail(checker, "%d bytes are still reserved, and %d callbacks were never called", r.reserved, r.owed)
+	}
+	return r.committed()
+}
+
+// committed returns the committed version of each key.
+func (r *run) committed() []int32 {
+	versions := make([]int32, r.o.Keys)
+	for _, g := range r.groups {
+		for key, hash := range r.hashes {
+			if g.own.Contains(hash) {
+				versions[key] = g.state.values[key]
+			}
+		}
+	}
+	return versions
+}
+
+// fail ends the run, unless the checker is turned off.
+func (r *run) fail(checker, format string, args ...any) {
+	if r.o.Only == "" || r.o.Only == checker {
+		panic(&Violation{checker, fmt.Sprintf("at %d ms: ", r.Now()/millisecond) + fmt.Sprintf(format, args...)})
+	}
+}
+
+// once wraps a callback that must be called exactly once.
+func once[T any](r *run, name string, fn func(T)) func(T) {
+	called := false
+	r.owed++
+	return func(v T) {
+		if called {
+			r.fail("rest", "%s is called twice", name)
+			return
+		}
+		called = true
+		r.owed--
+		fn(v)
+	}
+}
+
+func (r *run) upTo(d int64) int64 { return r.rng.Int64N(d + 1) }
+
+func (r *run) oneIn(n int) bool { return r.rng.IntN(n) == 0 }
+
+// strikes reports whether a fault of storms with a rate per mille happens now.
+func (r *run) strikes(rate int) bool {
+	return r.faulty && r.o.Weather == Storm && r.rng.IntN(1000) < rate
+}

@@ -1,0 +1,89 @@
+package txnsim
+
+import (
+	"flag"
+	"os"
+	"runtime/debug"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"pegasus/netcore/testenv"
+)
+
+var seedFlag = flag.Uint64("seed", 0, "run this one seed")
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(1000) // the heap is small, so the collector would take half of the time
+	m.Run()
+}
+
+// TestSeed traces one seed: go test ./shard/sim/txnsim -run 'TestSeed$' -seed=N -v
+func TestSeed(t *testing.T) {
+	if *seedFlag == 0 {
+		t.Skip("no -seed given")
+	}
+	o := Draw(*seedFlag)
+	o.Trace = os.Stdout
+	Run(o)
+	t.Logf("%+v", pass(t, *seedFlag))
+}
+
+// pass runs a seed, which must not fail.
+func pass(t *testing.T, seed uint64) Result {
+	t.Helper()
+	r := Run(Draw(seed))
+	if r.Failure != nil {
+		t.Fatalf("%+v\n%v\nreplay: go test ./shard/sim/txnsim -run 'TestSeed$' -seed=%d -v", r.Options, r.Failure, seed)
+	}
+	return r
+}
+
+// campaign runs the seeds from first on while more says so.
+func campaign(t *testing.T, first uint64, more func(runs uint64) bool) (sum Counts) {
+	var runs, events uint64
+	defer func() { t.Logf("%d seeds from %d passed: %d events, %+v", runs, first, events, sum) }()
+	for ; more(runs); runs++ {
+		r := pass(t, first+runs)
+		events += r.Events
+		sum = Counts{
+			sum.Requests + r.Requests, sum.Commits + r.Commits, sum.Failovers + r.Failovers,
+			sum.Splits + r.Splits, sum.Restores + r.Restores, sum.Revivals + r.Revivals,
+		}
+	}
+	return sum
+}
+
+func TestFixedSeeds(t *testing.T) {
+	sum := campaign(t, 1, func(runs uint64) bool { return runs < testenv.Rounds[uint64](400) })
+	if min(sum.Commits, sum.Splits, sum.Restores, sum.Revivals) == 0 {
+		t.Errorf("something never happened: %+v", sum)
+	}
+}
+
+func TestSameSeedSameTrace(t *testing.T) {
+	for seed := range uint64(16) {
+		if first, again := pass(t, seed), pass(t, seed); first != again {
+			t.Errorf("%+v, then %+v", first, again)
+		}
+	}
+}
+
+// TestFreshSeeds runs new seeds for SIM_SECONDS of processor time (see make sim).
+func TestFreshSeeds(t *testing.T) {
+	seconds, err := strconv.Atoi(os.Getenv("SIM_SECONDS"))
+	if err != nil || seconds < 0 {
+		t.Skip("fresh seeds: make sim runs them")
+	}
+	until := processorTime() + time.Duration(seconds)*time.Second
+	campaign(t, freshSeed(), func(uint64) bool { return processorTime() < until })
+}
+
+func freshSeed() uint64 { return uint64(time.Now().UnixNano()) >> 16 << 8 }
+
+func processorTime() time.Duration {
+	var u syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

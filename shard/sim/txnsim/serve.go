@@ -1,0 +1,170 @@
+package txnsim
+
+import (
+	"slices"
+
+	"pegasus/consensus/txn"
+	"pegasus/netcore/proto"
+)
+
+// request is one transmission of an operation.
+type request struct {
+	op       *op
+	repeat   bool // an earlier transmission may have taken effect, or may yet
+	deadline int64
+	answer   func(reply)
+}
+
+// serve handles a client's request as a server does.
+func (p *primary) serve(q *request) {
+	o, part := q.op, p.part
+	locks := p.locks(o)
+	a := &txn.Access{Locks: locks, Read: o.plainRead, Client: o.client, Follows: o.follows != nil}
+	if o.hidden {
+		a.Locks = nil
+	}
+	switch {
+	case p.closed || !p.own.Contains(locks[0].Hash): // the first key has the receipts
+		q.answer(reply{outcome: refused})
+	case slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
+		q.answer = once(p.run, "Fail or Decide", q.answer)
+		part.Begin(&transaction{p: p, request: q}, q.deadline)
+	case part.Idle() || part.Admits(a):
+		p.proceed(q)
+	default:
+		part.Wait(a, q.deadline, once(p.run, "resume", func(v txn.Verdict) {
+			switch {
+			case v == txn.Proceed:
+				p.proceed(q)
+			case v == txn.GiveUp:
+				q.answer(reply{outcome: refused})
+			case part.Closed():
+				p.asking = append(p.asking, func() { p.serve(q) })
+			default:
+				p.serve(q)
+			}
+		}))
+	}
+}
+
+// locks returns the locks of an operation, beginning with that of its first key.
+func (r *run) locks(o *op) (locks []txn.Lock) {
+	add := func(key int32, write bool) {
+		if i := slices.IndexFunc(locks, func(l txn.Lock) bool { return l.Hash == r.hashes[key] }); i >= 0 {
+			locks[i].Write = locks[i].Write || write
+		} else {
+			locks = append(locks, txn.Lock{Hash: r.hashes[key], Write: write})
+		}
+	}
+	for _, key := range o.reads {
+		add(key, false)
+	}
+	for _, c := range o.changes {
+		add(c.key, true)
+	}
+	return locks
+}
+
+// proceed executes an admitted request.
+func (p *primary) proceed(q *request) {
+	switch {
+	case !q.op.plainRead:
+		p.decide(q, nil, func() (reply, []int32) {
+			seen := p.view.read(q.op.reads)
+			return reply{succeeded, seen}, p.writes(q.op, seen)
+		}, func(txn.Outcome) {})
+	case p.Leased():
+		q.answer(reply{succeeded, p.g.state.read(q.op.reads)})
+	default:
+		q.answer(reply{outcome: refused})
+	}
+}
+
+// decide executes writes with a receipt, unless the operation has one, and answers the client.
+func (p *primary) decide(q *request, records []txn.Record, evaluate func() (reply, []int32), done func(txn.Outcome)) {
+	var result reply
+	var known, logged bool
+	p.submit(work{func() *mutation {
+		if result, known = p.view.receipts[q.op.id]; known {
+			return nil
+		}
+		var writes []int32
+		result, writes = evaluate()
+		if logged = len(writes)+len(records) > 0 || q.repeat; !logged {
+			return nil
+		}
+		return &mutation{effects: p.view.effects(p.history, writes), records: records, op: q.op, reply: result}
+	}, func(o txn.Outcome) {
+		switch {
+		case o == txn.Unknown:
+			result = reply{outcome: unknown}
+		case o != txn.Executed, !known && !logged && !p.Leased():
+			result, o = reply{outcome: refused}, txn.Rejected
+		case known:
+			o = txn.Rejected
+		}
+		q.answer(result)
+		done(o)
+	}})
+}
+
+// transaction is the txn.Transaction of a request.
+type transaction struct {
+	*request
+	p     *primary
+	reply reply
+}
+
+func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
+	var parts []txn.Part
+	for _, lock := range t.p.locks(t.op) {
+		own := l.RangeOf(lock.Hash)
+		i := slices.IndexFunc(parts, func(part txn.Part) bool { return part.Range == own })
+		if i < 0 {
+			i, parts = len(parts), append(parts, txn.Part{Range: own})
+		}
+		parts[i].Locks = append(parts[i].Locks, lock)
+	}
+	for _, key := range t.op.reads {
+		part := t.partOf(parts, key)
+		part.Reads = encode(part.Reads, key)
+	}
+	t.finish(func() { done(parts) })
+}
+
+func (t *transaction) Evaluate(parts []txn.Part, done func()) {
+	seen := make([]int32, len(t.op.reads))
+	for _, part := range parts {
+		for _, v := range decode(part.Result) {
+			seen[slices.Index(t.op.reads, t.p.versions[v].key)] = v
+		}
+	}
+	for w := range slices.Chunk(t.p.writes(t.op, seen), 3) {
+		part := t.partOf(parts, t.op.changes[w[1]].key)
+		part.Writes = encode(part.Writes, w...)
+	}
+	t.reply = reply{succeeded, seen}
+	t.finish(done)
+}
+
+func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
+
+func (t *transaction) Fail(proto.ErrCode) { t.answer(reply{outcome: refused}) }
+
+func (t *transaction) partOf(parts []txn.Part, key int32) *txn.Part {
+	return &parts[slices.IndexFunc(parts, func(part txn.Part) bool {
+		return slices.ContainsFunc(part.Locks, func(l txn.Lock) bool { return l.Hash == t.p.hashes[key] })
+	})]
+}
+
+// finish calls done now, or later as after the work of another goroutine.
+func (t *transaction) finish(done func()) {
+	switch p := t.p; {
+	case p.strikes(p.o.Trouble):
+		p.after(p.upTo(500*millisecond), done)
+	case p.oneIn(4):
+		p.after(p.upTo(p.o.Latency), done)
+	default:
+		done()
+	}
+}
