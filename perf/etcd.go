@@ -108,12 +108,12 @@ func (s *etcdSlot) call() (miss bool, err error) {
 	case MultiGet:
 		for i := range op.N {
 			s.inner = appendField(s.inner[:0], rangeKey, s.keyOf(i))
-			m = appendRequestOp(m, opRange, s.inner)
+			m = appendRequestOp(m, txnSuccess, opRange, s.inner)
 		}
 	case MultiPut:
 		for i := range op.N {
 			s.inner = appendField(appendField(s.inner[:0], putKey, s.keyOf(i)), putValue, op.Value(i))
-			m = appendRequestOp(m, opPut, s.inner)
+			m = appendRequestOp(m, txnSuccess, opPut, s.inner)
 		}
 	case CheckAndSet:
 		found = txnSucceeded
@@ -121,7 +121,7 @@ func (s *etcdSlot) call() (miss bool, err error) {
 		s.inner = append(appendField(s.inner, compareKey, s.keyOf(0)), compareVersion, 0)
 		m = appendField(m, txnCompare, s.inner)
 		s.inner = appendField(appendField(s.inner[:0], putKey, s.keyOf(0)), putValue, op.Value(0))
-		m = appendRequestOp(m, opPut, s.inner)
+		m = appendRequestOp(m, txnSuccess, opPut, s.inner)
 	default:
 		return false, errUnsupported
 	}
@@ -143,39 +143,43 @@ func appendField(dst []byte, tag byte, value []byte) []byte {
 }
 
 // appendRequestOp appends one operation of a transaction: a field of a message in a field.
-func appendRequestOp(dst []byte, tag byte, msg []byte) []byte {
+func appendRequestOp(dst []byte, branch, tag byte, msg []byte) []byte {
 	head := binary.AppendUvarint([]byte{tag}, uint64(len(msg)))
-	dst = binary.AppendUvarint(append(dst, txnSuccess), uint64(len(head)+len(msg)))
+	dst = binary.AppendUvarint(append(dst, branch), uint64(len(head)+len(msg)))
 	return append(append(dst, head...), msg...)
 }
 
 // hasNumber tells whether a message has a varint field with a value other than 0.
 func hasNumber(msg []byte, tag byte) bool {
+	number, _, _ := findField(msg, tag)
+	return number != 0
+}
+
+// findField returns the number or the bytes of the first field with a tag, and the fields after it.
+// All results are zero if there is no such field.
+func findField(msg []byte, tag byte) (number uint64, value, rest []byte) {
 	for len(msg) > 0 {
 		t, n := binary.Uvarint(msg)
 		if n <= 0 {
-			return false
+			break
 		}
 		v, m := binary.Uvarint(msg[n:])
 		if m <= 0 {
-			return false
+			break
 		}
-		msg = msg[n+m:]
-		switch t & 7 {
-		case 0:
-			if t == uint64(tag) {
-				return v != 0
-			}
-		case 2:
-			if v > uint64(len(msg)) {
-				return false
-			}
-			msg = msg[v:]
+		switch msg = msg[n+m:]; {
+		case t&7 == 0:
+			number, value = v, nil
+		case t&7 == 2 && v <= uint64(len(msg)):
+			number, value, msg = 0, msg[:v], msg[v:]
 		default:
-			return false // none of the messages that are read here has others
+			return 0, nil, nil // none of the messages that are read here has other types
+		}
+		if t == uint64(tag) {
+			return number, value, msg
 		}
 	}
-	return false
+	return 0, nil, nil
 }
 
 // maxEtcdReply bounds a reply, in bytes.

@@ -119,7 +119,7 @@ func (o *options) define(row *scenario) *flag.FlagSet {
 	f.IntVar(&o.shards, "shards", 1, "event loops per server of the scenarios' cluster")
 	f.BoolVar(&o.steady, "steady", false, "give the scenarios' clusters leases of about a minute, so that a busy machine causes no fail-over")
 	f.IntVar(&o.servers, "servers", 3, "replica servers of the cluster of --tails, --scans, --peak, --data, --storage or overload: 3, or 1 for a server by itself")
-	f.StringVar(&o.only, "only", "", "overload, peers, storage, gate: measure only the loads whose names contain this, such as scan")
+	f.StringVar(&o.only, "only", "", "overload, peers, storage, transactions, gate: measure only the loads whose names contain this, such as scan")
 	f.StringVar(&o.rocksDB, "rocksdb", "", "cold, limit, peers: folder of the release build of RocksDB, for the C++ programs; default: the system's library")
 	f.StringVar(&o.floorCXX, "floor-cxxflags", "", "flags that find the headers of RocksDB, in place of --rocksdb")
 	f.StringVar(&o.floorLD, "floor-ldflags", "", "flags that link RocksDB, in place of --rocksdb (default -lrocksdb)")

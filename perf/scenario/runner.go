@@ -37,6 +37,7 @@ type target struct {
 	cluster *onebox.Cluster  // if this process started one
 	served  served           // if the gate started one
 	redis   perf.RedisTarget // if it speaks the Redis protocol
+	etcd    *perf.EtcdGroup  // if it is etcd
 }
 
 // load is a measurement that is repeated for each target and round.
@@ -79,7 +80,7 @@ type session struct {
 	cleanups  []func() error
 	round     int
 	results   []*result
-	findings  []finding // of the overload scenario
+	findings  []finding // of the scenarios that have aims
 	footnotes []string
 	live      bool     // measurements are printed when they end
 	printed   []column // of the last live row

@@ -300,6 +300,13 @@ var table = []*scenario{
 			median("storage %", 1, coldShare), failed,
 		},
 	},
+	{
+		name: "transactions", about: "the cost of transactions, transfers beside etcd, contention and a fail-over; a verdict for each aim",
+		defaults: "conns=64 depth=1 duration=1500ms warmup=300ms", takes: "only",
+		ignores: "ops steady key-size distribution",
+		stages:  transactionStages, rounds: 3, interleave: true, columns: costColumns,
+		print: func(s *session) { s.printResults(); s.printf(""); printFindings(s) },
+	},
 
 	{
 		flag: "gate-base", takes: "gate-head gate-runs gate-only only", ignores: clusterFlags,
