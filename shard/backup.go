@@ -68,6 +68,7 @@ func (sh *Shard) fill(g proto.GPID, app *proto.AppInfo, partitions int32) *parti
 	sh.partitions[g] = p
 	r := backup.Restore{
 		GPID: g, Partitions: app.PartitionCount, Source: source, Dir: at, Record: p.assigned.record(0), Store: sh.node.storeOptions(p),
+		Version: sh.node.cluster.Version,
 	}
 	if source == nil {
 		remotes, partitions := &sh.node.remotes, app.PartitionCount

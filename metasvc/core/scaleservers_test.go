@@ -237,6 +237,7 @@ func (s *scaleSim) deliver(f *Send) {
 	case *proto.BackupOrder:
 		s.backUp(x, m)
 	case *proto.BarrierOrder:
+		s.barriers++
 		s.in(simMilli, func() {
 			s.step(BarrierNews{Link: x.link, Msg: read(s, &proto.BarrierState{Barrier: m.Barrier, Passed: int32(len(m.Parts))})})
 		})

@@ -41,6 +41,7 @@ type scaleSim struct {
 	kinds    map[state.JobKind]bool // of the jobs that were run
 	// How many partitions have paused their backup, were loaded, and were told to split.
 	paused, loaded, splits int
+	barriers               int // orders that the servers have received
 
 	journal []Proposed
 	syncing bool

@@ -8,6 +8,7 @@
 //	R/<backup id>/<app>_<appid>/meta/app_metadata      written first: the table
 //	R/<backup id>/<app>_<appid>/meta/app_envs          its settings
 //	R/<backup id>/<app>_<appid>/meta/app_uuid          the UUIDs of the table and its cluster
+//	R/<backup id>/<app>_<appid>/meta/cluster_version   only if it has had transactions
 //	R/<backup id>/<app>_<appid>/meta/app_backup_status of policies: its size
 //	R/<backup id>/<app>_<appid>/<partition>/current_checkpoint
 //	R/<backup id>/<app>_<appid>/<partition>/chkpt_<host>_<port>/backup_metadata, and the files that it lists

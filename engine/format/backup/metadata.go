@@ -91,6 +91,12 @@ func ReadTable(ctx context.Context, s objstore.Store, t Table) (proto.AppInfo, e
 	return app, nil
 }
 
+// WriteVersion records the cluster version that a table's records need. It replaces an earlier one.
+func WriteVersion(ctx context.Context, s objstore.Store, t Table, v proto.ClusterVersion) error {
+	stamp := clusterversion.StampOf(v)
+	return WriteJSON(ctx, s, path.Join(t.Dir(), versionFile), &stamp)
+}
+
 // checkVersion refuses the backup of a table whose records need a newer release.
 func checkVersion(ctx context.Context, s objstore.Store, t Table) error {
 	var stamp clusterversion.Stamp

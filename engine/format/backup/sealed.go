@@ -30,7 +30,7 @@ type encryptedStore struct {
 func hasRecords(name string) bool {
 	switch path.Base(name) {
 	case infoFile, path.Base(tableFile), path.Base(envsFile), path.Base(sizeFile), currentFile, checkpointFile, metaStateFile,
-		ownerFile, path.Base(identityFile):
+		ownerFile, path.Base(identityFile), path.Base(versionFile):
 		return false
 	}
 	return true

@@ -76,11 +76,17 @@ func (r *backupRun) reorder(p *partRun) {
 func (c *Controller) backupRun(j *state.Job) *backupRun {
 	if c.runs[j.ID] == nil {
 		c.runs[j.ID] = &backupRun{id: j.Since, parts: make(map[proto.GPID]*partRun)}
-		if c.State().ClusterVersion() >= clusterversion.ConsistentBackups {
+		if c.lacksCuts(c.runs[j.ID]) {
 			c.runs[j.ID].cuts = map[int32]*tableCut{}
 		}
 	}
 	return c.runs[j.ID]
+}
+
+// lacksCuts reports whether a run saves each partition at its own moment although the cluster is
+// finalized. That could tear a transaction.
+func (c *Controller) lacksCuts(run *backupRun) bool {
+	return run.cuts == nil && c.State().ClusterVersion() >= clusterversion.ConsistentBackups
 }
 
 // backupRunOf finds a backup that is being made, also a paused one; nil when there is none.
@@ -105,6 +111,9 @@ func (c *Controller) tablesOf(b *state.Backup) (list []*state.App) {
 
 // BackUpPartitions is the first step. A table that is dropped meanwhile is left out.
 func (c *Controller) BackUpPartitions(_ control.Now, j *state.Job, out *control.Effects) control.StepState {
+	if run := c.runs[j.ID]; run != nil && c.lacksCuts(run) {
+		delete(c.runs, j.ID) // it starts again, as under a new leader
+	}
 	b, run := c.State().Backup(j.Since), c.backupRun(j)
 	if b == nil {
 		return control.StepState{Failed: "the record of the backup is gone"}
@@ -134,6 +143,9 @@ func (c *Controller) BackUpPartitions(_ control.Now, j *state.Job, out *control.
 				pass.Left = max(pass.Left, 1) // until it is published
 				pass.Waiting, pass.Failed = cmp.Or(pass.Waiting, t.waiting), cmp.Or(pass.Failed, t.failed)
 			}
+		}
+		if c.lacksCuts(run) { // since this pass began
+			pass.Left = max(pass.Left, 1)
 		}
 		if pass.working {
 			pass.Waiting = ""
@@ -288,6 +300,7 @@ func (c *Controller) RecordBackup(now control.Now, m control.Server, msg *proto.
 	p := run.part(msg.GPID)
 	switch t := run.cuts[msg.GPID.App]; {
 	case msg.Cut != p.cut:
+	case run.cuts != nil && msg.Cut == 0 && msg.Step == proto.BackupDone: // ordered before finalizing
 	case p.node == m.ID && !p.final():
 		run.set(p, m.ID, *msg)
 		if msg.CutLost && t != nil && t.phase == cutUploading && t.id == msg.Cut {

@@ -77,6 +77,8 @@ type local struct {
 	time   int64 // no mutation in it is later; unix milliseconds
 	// lost is closed when the checkpoint can no longer be rolled forward to a cut.
 	lost <-chan struct{}
+	// transactions is set if the partition has had any.
+	transactions bool
 }
 
 // base is a checkpoint that waits for its cut, with the log that follows it.
@@ -118,6 +120,9 @@ func (c *Checkpoints) create(key sendKey, forCut bool, done func(local, error)) 
 		err := os.MkdirAll(folder, 0o755)
 		if err == nil {
 			b.decree, err = store.Checkpoint(b.dir, true)
+		}
+		if err == nil {
+			b.transactions, err = hadTransactions(store)
 		}
 		b.time = c.Clock.Now().UnixMilli()
 		return func() {
@@ -190,7 +195,7 @@ func (c *Checkpoints) rollForward(key sendKey, cut int64, done func(local, error
 		done(local{}, errCutLost)
 		return
 	}
-	result := local{dir: b.dir, decree: b.cutAt, time: b.cutTime}
+	result := local{dir: b.dir, decree: b.cutAt, time: b.cutTime, transactions: b.transactions}
 	if b.cutAt == b.decree {
 		done(result, nil)
 		return
@@ -203,14 +208,14 @@ func (c *Checkpoints) rollForward(key sendKey, cut int64, done func(local, error
 	result.dir += "-cut"
 	o := b.replica.StoreOptions()
 	b.replica.RunCheckpointJob(func() func() {
-		err := replayInto(b.dir, o, log, result)
+		err := replayInto(b.dir, o, log, &result)
 		return func() { done(result, errors.Join(err, log.Close())) }
 	})
 }
 
 // replayInto applies mutations to the checkpoint in dir, and makes result a checkpoint of that. The
 // first may have records beyond its decree, but none beyond the cut, which was made after it.
-func replayInto(dir string, o rocks.Options, log *mutlog.Reader, result local) (err error) {
+func replayInto(dir string, o rocks.Options, log *mutlog.Reader, result *local) (err error) {
 	o.MustExist = true
 	store, err := rocks.Open(dir, o)
 	if err != nil {
@@ -228,6 +233,9 @@ func replayInto(dir string, o rocks.Options, log *mutlog.Reader, result local) (
 		}
 	}
 	if err := log.Err(); err != nil {
+		return err
+	}
+	if result.transactions, err = hadTransactions(store); err != nil {
 		return err
 	}
 	decree, err := store.Checkpoint(result.dir, true)

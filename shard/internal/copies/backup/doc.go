@@ -22,9 +22,10 @@
 // Files are downloaded into a staging directory next to the replica's and verified there; complete
 // files survive a restart. The finished replica is renamed into place in one step. A checkpoint
 // with the current value layout is used unchanged. The records of other checkpoints, and those of a
-// table with another partition count, are copied into a new store.
+// table with another partition count, are copied into a new store. The intents and decisions of
+// transactions are not divided by their keys; see slots.go.
 //
 // Checkpoints belongs to a loop. Everything else except Order blocks or runs on this package's
 // goroutines. Memory does not grow with the data: files are streamed, and the stores being restored
-// have small buffers.
+// have small buffers. Only the records of open transactions are held in memory.
 package backup

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"pegasus/engine"
 	"pegasus/engine/format/archive"
@@ -21,13 +22,18 @@ const (
 	writeBuffer = 4 << 20
 )
 
+// openStore opens or creates the store being built.
+func (r *restore) openStore() (*rocks.Store, error) {
+	o := r.Store
+	o.MustExist, o.WriteBufferBytes, o.WriteBuffers = false, writeBuffer, 2
+	return rocks.Open(r.made.Store(), o)
+}
+
 // copyRecords copies the records of backup partition q that belong to the new replica, converting
 // them to the current value layout. Records that q retained for its other half after a split are
 // skipped. It may be retried.
 func (r *restore) copyRecords(ctx context.Context, from *rocks.ReadOnly, q int32) error {
-	o := r.Store
-	o.MustExist, o.WriteBufferBytes, o.WriteBuffers = false, writeBuffer, 2
-	to, err := rocks.Open(r.made.Store(), o)
+	to, err := r.openStore()
 	if err != nil {
 		return err
 	}
@@ -79,10 +85,15 @@ func (r *restore) copyRecords(ctx context.Context, from *rocks.ReadOnly, q int32
 // and keeps its decrees.
 func (r *restore) same() bool { return r.Source.had(r.Partitions) == r.Partitions }
 
-// wants reports whether a record of source partition q of count belongs to the replica.
+// wants reports whether a record of source partition q of count belongs to the replica. Slots
+// are left to share.
 func (r *restore) wants(key []byte, q, count int32) bool {
 	hash, ok := engine.KeyHash(key)
-	return ok && hash%uint64(count) == uint64(q) && hash%uint64(r.Partitions) == uint64(r.GPID.Part)
+	return ok && r.wantsHash(hash, q, count) && !engine.IsTransactionKey(key)
+}
+
+func (r *restore) wantsHash(hash uint64, q, count int32) bool {
+	return hash%uint64(count) == uint64(q) && hash%uint64(r.Partitions) == uint64(r.GPID.Part)
 }
 
 // apply writes to a store, waiting out write stalls.
@@ -121,21 +132,30 @@ func (r *restore) replay(ctx context.Context, store objstore.Store, q int32) err
 	if err != nil {
 		return err
 	}
-	o := r.Store
-	o.MustExist, o.WriteBufferBytes, o.WriteBuffers = false, writeBuffer, 2
-	to, err := rocks.Open(r.made.Store(), o)
+	to, err := r.openStore()
 	if err != nil {
 		return err
 	}
 	defer to.Close() // it was flushed, or is opened again
+	unchanged := r.same() && len(branches) == 1
+	if r.same() && !unchanged { // the store is the checkpoint itself
+		if err := apply(to, to.AppliedDecree()+1, r.baseSlots.deletions()); err != nil {
+			return err
+		}
+	}
 	var b engine.BatchBuilder
+	var shares [][]byte
+	inherited := map[int32]slotTable{q: r.baseSlots}
 	for _, branch := range branches {
 		part := branch.GPID.Part
 		if !overlap(part, branch.Partitions, r.GPID.Part, r.Partitions) {
 			continue
 		}
+		slots := slotTable{}
+		maps.Copy(slots, inherited[part])
 		err := archive.Replay(ctx, store, branch.Partition, branch.From, r.Source.Until, func(m *archive.Mutation) error {
-			if r.same() && len(branches) == 1 {
+			slots.follow(&branch, m, inherited)
+			if unchanged {
 				if m.Decree <= to.AppliedDecree() {
 					return nil // by an earlier attempt
 				}
@@ -151,7 +171,14 @@ func (r *restore) replay(ctx context.Context, store objstore.Store, q int32) err
 		if err != nil {
 			return err
 		}
+		share, err := r.share(slots, part, branch.Partitions<<len(branch.Splits))
+		if err != nil {
+			return err
+		}
+		shares = append(shares, share...)
 	}
-	_, err = to.Flush()
+	if _, err = to.Flush(); err == nil && !unchanged {
+		r.shares = append(r.shares, shares...)
+	}
 	return err
 }

@@ -31,6 +31,8 @@ type Restore struct {
 	Dir    datadir.Replica // where it will be
 	Record datadir.Record
 	Store  rocks.Options
+	// Version returns the cluster version.
+	Version func() proto.ClusterVersion
 }
 
 // reportEvery is how often the progress of a restore is reported to the meta servers.
@@ -43,6 +45,9 @@ type restore struct {
 	files  string          // directory for downloads
 	made   datadir.Replica // becomes the replica
 	base   *archive.Base   // set once the checkpoint of the current source partition is in the store
+
+	baseSlots slotTable // of that checkpoint
+	shares    [][]byte  // the intents and decisions of the finished sources; see slots.go
 
 	mu      sync.Mutex
 	state   proto.RestoreState
@@ -184,6 +189,9 @@ func (r *restore) attempt(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.writeSlots(); err != nil {
+		return err
+	}
 	return r.publish()
 }
 
@@ -192,9 +200,7 @@ func (r *restore) fill(ctx context.Context) error {
 	if err := errors.Join(os.RemoveAll(r.made.Path), os.MkdirAll(r.made.Path, 0o755)); err != nil {
 		return err
 	}
-	o := r.Store
-	o.MustExist, o.WriteBufferBytes, o.WriteBuffers = false, writeBuffer, 2
-	to, err := rocks.Open(r.made.Store(), o)
+	to, err := r.openStore()
 	if err != nil {
 		return err
 	}
@@ -212,7 +218,7 @@ func (r *restore) fill(ctx context.Context) error {
 }
 
 func (r *restore) oneReady() {
-	r.base = nil
+	r.base, r.baseSlots = nil, nil
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ready++
@@ -242,10 +248,14 @@ func (r *restore) take(ctx context.Context, store objstore.Store, q int32) error
 		base := archive.BaseOf(&p.Checkpoint)
 		r.base = &base
 	}
-	if r.Source.Until.IsZero() {
-		return nil
+	if !r.Source.Until.IsZero() {
+		return r.replay(ctx, store, q)
 	}
-	return r.replay(ctx, store, q)
+	share, err := r.share(r.baseSlots, q, r.Source.had(r.Partitions))
+	if !r.same() {
+		r.shares = append(r.shares, share...)
+	}
+	return err
 }
 
 func (r *restore) takeFetched(ctx context.Context, q int32) error {
@@ -254,6 +264,10 @@ func (r *restore) takeFetched(ctx context.Context, q int32) error {
 	}
 	found, err := rocks.OpenReadOnly(r.files, r.Store, readFiles)
 	if err != nil {
+		return err
+	}
+	if r.baseSlots, err = readSlots(found); err != nil {
+		found.Close()
 		return err
 	}
 	if found.DataVersion() == engine.DataV1 && r.same() {

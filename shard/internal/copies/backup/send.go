@@ -318,7 +318,7 @@ func CodeOf(err error) proto.ErrCode {
 	switch {
 	case errors.Is(err, errDisabled):
 		return proto.ErrOperationDisabled
-	case errors.Is(err, errProvider):
+	case errors.Is(err, errProvider), errors.Is(err, errUnfinalized):
 		return proto.ErrInvalidParameters
 	case errors.Is(err, ErrNotPrimary):
 		return proto.ErrInvalidState

@@ -11,6 +11,7 @@ import (
 
 	format "pegasus/engine/format/backup"
 	"pegasus/engine/objstore"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 )
@@ -89,6 +90,10 @@ func (b *partitionBackup) upload(ctx context.Context, store objstore.Store, fini
 		}
 		return err
 	})
+	// The directory alone suffices: earlier releases take it for a write from the future.
+	if err == nil && b.local.transactions {
+		err = format.WriteVersion(ctx, store, b.part.Table, clusterversion.Transactions)
+	}
 	if err == nil {
 		err = finish(b.part, ctx, store)
 	}
