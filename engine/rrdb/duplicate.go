@@ -61,18 +61,34 @@ func (r *Incomings) Record() *Incoming { return &r.rec }
 // Err is why Next returned false; nil at the end.
 func (r *Incomings) Err() error { return r.err }
 
-// Next moves to the next record.
+// IsReservedKey reports whether a raw key has the hash key of transactions.
+func IsReservedKey(raw []byte) bool {
+	hash, _, _ := engine.SplitKey(raw)
+	return engine.IsTransactionHashKey(hash)
+}
+
+// Next moves to the next record. It skips reserved keys in a DUPLICATE: earlier releases and Apache
+// Pegasus may send them, and would repeat a refused request for ever.
 func (r *Incomings) Next() bool {
 	if r.loads {
 		return r.nextLoaded()
 	}
+	for r.nextDuplicated() {
+		if !IsReservedKey(r.rec.Key) {
+			return r.valid()
+		}
+	}
+	return false
+}
+
+func (r *Incomings) nextDuplicated() bool {
 	for r.more == 0 {
 		if r.left == 0 || r.err != nil {
 			return false
 		}
 		r.left--
 		if e := r.entries.DuplicateEntry(); r.begin(&e) {
-			return r.valid()
+			return r.err == nil
 		}
 	}
 	r.more--
@@ -83,7 +99,7 @@ func (r *Incomings) Next() bool {
 		r.key = engine.AppendKey(r.key[:0], r.hash, r.list.Blob())
 	}
 	r.rec.Key = r.key
-	return r.valid()
+	return true
 }
 
 func (r *Incomings) valid() bool {

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -269,5 +270,17 @@ func TestMake(t *testing.T) {
 	}
 	if left, err := os.ReadDir(m.o.Temp); err != nil || len(left) > 0 {
 		t.Errorf("left among the temporary files: %v, %v", left, err)
+	}
+}
+
+func TestReservedHashKeyIsRefused(t *testing.T) {
+	var out bytes.Buffer
+	w := recordpipe.NewWriter(&out)
+	b := w.Batch(0)
+	if err := errors.Join(b.Add(&recordpipe.Record{Key: engine.TransactionKey(1)}), b.Flush(), w.End()); err != nil {
+		t.Fatal(err)
+	}
+	if err := Make(t.Context(), newMade(t).o, recordpipe.NewReader(&out)); err == nil || !strings.Contains(err.Error(), "reserved") {
+		t.Error(err)
 	}
 }

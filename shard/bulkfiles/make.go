@@ -138,6 +138,9 @@ func read(ctx context.Context, s *sorter, from *recordpipe.Reader) error {
 		if !ok {
 			return fmt.Errorf("%.64q is not a valid record key", r.Key)
 		}
+		if hashKey, _, _ := engine.SplitKey(r.Key); engine.IsTransactionHashKey(hashKey) {
+			return fmt.Errorf("the hash key %q is reserved for transactions", hashKey)
+		}
 		var expire uint32
 		if r.Expires != 0 {
 			expire = uint32(r.Expires - engine.EpochOffset)

@@ -14,6 +14,7 @@ import (
 	format "pegasus/engine/format/backup"
 	tree "pegasus/engine/format/bulkload"
 	"pegasus/engine/rocks"
+	"pegasus/engine/rrdb"
 	"pegasus/shard/internal/copies/backup"
 )
 
@@ -133,6 +134,8 @@ func (l *validator) validateRecord(key, value []byte) error {
 	switch {
 	case !ok:
 		return errors.New("invalid record key: the hash key length is missing or exceeds the key")
+	case rrdb.IsReservedKey(key):
+		return errors.New("its hash key is reserved for transactions")
 	case l.records > 0 && bytes.Compare(key, l.last) <= 0:
 		return errors.New("it is not greater than the one before it")
 	case l.most > 0 && len(key)+len(value) > l.most:

@@ -59,6 +59,7 @@ func TestLookRefuses(t *testing.T) {
 		"right":             {key: key("a", "b"), value: value("v")},
 		"no hash key":       {key: []byte{0, 9, 'a'}, value: value("v"), want: "invalid record key"},
 		"short key":         {key: []byte{0}, value: value("v"), want: "invalid record key"},
+		"reserved hash key": {key: engine.TransactionKey(1), value: value("v"), want: "reserved for transactions"},
 		"no header":         {key: key("a", "b"), value: []byte("v"), want: "data version 1"},
 		"data version 0":    {key: key("a", "b"), value: []byte("\x00\x00\x00\x00a value as of old"), want: "data version 1"},
 		"large":             {key: key("a", "b"), value: value(strings.Repeat("v", 2000)), want: "a record can have 1000"},

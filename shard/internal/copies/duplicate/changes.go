@@ -41,7 +41,7 @@ func ReadChanges(reader *mutlog.MultiReader, size int, page Page, resp *proto.Ch
 				filtered = string(rec.Key) == engine.PassStepKey
 				continue
 			}
-			if index < page.Skip || IsWatermark(rec.Key) {
+			if index < page.Skip || IsWatermark(rec.Key) || engine.IsTransactionKey(rec.Key) {
 				continue
 			}
 			if used += len(rec.Key) + len(rec.Value) + changeBytes; large && used > page.Bytes && len(resp.Changes) > 0 {

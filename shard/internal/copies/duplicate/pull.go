@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"pegasus/engine"
+	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
 )
 
@@ -78,7 +79,9 @@ func (r *Remotes) Pull(ctx context.Context, m *Master, g proto.GPID, partitions 
 		rows := resp.KVs.Reader()
 		for range resp.KVs.N {
 			kv := rows.KeyValue()
-			b.Put(kv.Key, uint32(kv.Expire), 0, kv.Value)
+			if !rrdb.IsReservedKey(kv.Key) {
+				b.Put(kv.Key, uint32(kv.Expire), 0, kv.Value)
+			}
 			last, first = append(last[:0], kv.Key...), false
 		}
 		if b.Count() > 0 {

@@ -210,7 +210,7 @@ func (r *Round) addMutation(w *work, m *mutlog.Record) error {
 			filtered = string(rec.Key) == engine.PassStepKey
 			continue
 		}
-		if filtered || r.skipsInLog(w, m.Decree, rec.Key) {
+		if filtered || engine.IsTransactionKey(rec.Key) || r.skipsInLog(w, m.Decree, rec.Key) {
 			continue
 		}
 		var v engine.Value
@@ -254,7 +254,7 @@ func (r *Round) readStore(w *work, now clustertime.Time) error {
 		if v, err = engine.ParseValue(w.part.Store.DataVersion(), value); err != nil {
 			return false
 		}
-		if IsWatermark(key) || r.skipsInCopy(w, key) {
+		if IsWatermark(key) || engine.IsTransactionKey(key) || r.skipsInCopy(w, key) {
 			return true
 		}
 		if Planted(CopyWithoutDeletions) && engine.TimetagDeleted(v.Timetag) {
