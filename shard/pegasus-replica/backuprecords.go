@@ -120,6 +120,7 @@ func (t *tool) partitionRecords(ctx context.Context, store objstore.Store, table
 	defer it.Close()
 	now := uint32(time.Now().Unix() - engine.EpochOffset)
 	var rows engine.Rows
+	open := 0 // intents and decisions
 	for more := true; more; {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -128,6 +129,12 @@ func (t *tool) partitionRecords(ctx context.Context, store objstore.Store, table
 			return err
 		}
 		rows.Each(func(key, value []byte) bool {
+			if engine.IsTransactionKey(key) {
+				if engine.TransactionSlot(key) > 0 && engine.TransactionContent(value) != nil {
+					open++
+				}
+				return true
+			}
 			// Skip records that a split has left behind, and keys that are not records.
 			hash, ok := engine.KeyHash(key)
 			if !ok || hash%uint64(count) != uint64(index) {
@@ -146,6 +153,10 @@ func (t *tool) partitionRecords(ctx context.Context, store objstore.Store, table
 		if err != nil {
 			return err
 		}
+	}
+	if open > 0 {
+		fmt.Fprintf(t.warnings, "warning: partition %d had %d open transactions, so the output may have only some of their writes; "+
+			"a restore completes them\n", index, open)
 	}
 	return nil
 }

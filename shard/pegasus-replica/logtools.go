@@ -123,8 +123,12 @@ func (t *tool) logRecords(e *mutlog.Entry, out *logEntry) (string, error) {
 		r := batch.Record()
 		if r.Delete {
 			h, s, _ := engine.SplitKey(r.Key)
-			out.Records = append(out.Records, loggedRecord{Delete: true, record: record{HashKey: t.shown(h), SortKey: t.shown(s)}})
-			text.WriteString("\n    del " + t.quoted(h) + " : " + t.quoted(s))
+			one, line := record{HashKey: t.shown(h), SortKey: t.shown(s)}, t.quoted(h)+" : "+t.quoted(s)
+			if engine.IsTransactionKey(r.Key) {
+				one, line = t.describeSlot(r.Key, nil)
+			}
+			out.Records = append(out.Records, loggedRecord{Delete: true, record: one})
+			text.WriteString("\n    del " + line)
 			continue
 		}
 		one, line, err := t.describe(engine.DataV1, r.Key, r.Value)

@@ -57,10 +57,26 @@ type record struct {
 	Expires   *string `json:"expires"` // null for never
 	Timestamp int64   `json:"timestamp_us,omitempty"`
 	Cluster   uint8   `json:"cluster_id,omitempty"`
+	// Slot is set for an internal record of transactions. Value is then its content.
+	Slot *uint32 `json:"transaction_slot,omitempty"`
+}
+
+// describeSlot is describe for a slot of transactions. value is nil for a deletion.
+func (t *tool) describeSlot(key, value []byte) (record, string) {
+	slot, content := engine.TransactionSlot(key), engine.TransactionContent(value)
+	text := fmt.Sprintf("transaction slot %d", slot)
+	if content != nil {
+		text += " => " + t.quoted(content)
+	}
+	return record{Slot: &slot, Value: t.shown(content)}, text
 }
 
 // describe takes a stored record apart, for JSON and for people.
 func (t *tool) describe(version engine.DataVersion, key, value []byte) (record, string, error) {
+	if engine.IsTransactionKey(key) {
+		r, text := t.describeSlot(key, value)
+		return r, text, nil
+	}
 	h, s, ok := engine.SplitKey(key)
 	if !ok {
 		return record{}, "", fmt.Errorf("%s is no key", hex.EncodeToString(key))

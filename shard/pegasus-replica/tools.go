@@ -48,6 +48,7 @@ func usageError(format string, args ...any) error {
 type tool struct {
 	flags     *flag.FlagSet
 	out       *bufio.Writer
+	warnings  io.Writer
 	json      bool
 	escapeAll bool
 	config    string // see dataConfig
@@ -55,7 +56,7 @@ type tool struct {
 
 // runTool runs a tool and returns the exit code.
 func runTool(name string, args []string, out, complaints io.Writer) int {
-	t := &tool{flags: flag.NewFlagSet("pegasus-replica "+name, flag.ContinueOnError), out: bufio.NewWriter(out)}
+	t := &tool{flags: flag.NewFlagSet("pegasus-replica "+name, flag.ContinueOnError), out: bufio.NewWriter(out), warnings: complaints}
 	t.flags.SetOutput(complaints)
 	t.flags.BoolVar(&t.json, "json", false, "print JSON")
 	t.flags.BoolVar(&t.escapeAll, "escape_all", false, `print every byte of keys and values as \xHH`)

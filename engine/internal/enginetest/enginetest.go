@@ -41,6 +41,7 @@ func Run(t *testing.T, open Opener) {
 		{"BinaryKeys", testBinaryKeys},
 		{"Filter", testFilter},
 		{"Rules", testRules},
+		{"Slots", testSlots},
 		{"RedisRecords", testRedisRecords},
 		{"WeakTombstones", testWeakTombstones},
 		{"HasRedisKeys", testHasRedisKeys},

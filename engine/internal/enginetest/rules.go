@@ -118,6 +118,41 @@ func testRules(t *testing.T, open Opener) {
 	}
 }
 
+// testSlots checks that no compaction drops or changes the slots of transactions, in either half of
+// a split. Other keys under their hash key are ordinary records.
+func testSlots(t *testing.T, open Opener) {
+	slot := engine.TransactionKey(1)
+	other := append(engine.TransactionKey(1), 0)
+	hash, _ := engine.KeyHash(slot)
+	for i, rules := range ruleSets(rand.New(rand.NewPCG(1, 2))) {
+		s := fresh(t, open)
+		var b engine.BatchBuilder
+		b.PutTransaction(1, []byte("intent"), nil)
+		b.Put(other, 0, 42, nil)
+		apply(t, s, 1, b.Bytes())
+		o := engine.TableOptions{DefaultTTL: 100, Rules: rules, PartitionVersion: 1, PartitionIndex: int32(i % 2)}
+		s.SetTableOptions(o)
+		if err := s.Compact(engine.CompactOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		var get engine.GetBatch
+		get.Add(slot)
+		get.Add(other)
+		if s.MultiGet(&get, engine.TierAll); get.Outcome(0) != engine.Found || string(engine.TransactionContent(get.Value(0))) != "intent" {
+			t.Fatalf("set %d: the slot is lost or changed", i)
+		}
+		if hash%2 != uint64(i%2) && get.Outcome(1) == engine.Found {
+			t.Errorf("set %d: a record of the other half is kept", i)
+		}
+		for _, now := range []uint32{engine.NoTime, engine.LastExpiry} {
+			if verdict, _ := engine.Filter(o, engine.DataV1, now, slot, get.Value(0)); verdict != engine.Keep {
+				t.Errorf("set %d: the verdict at %d is %d", i, now, verdict)
+			}
+		}
+		closeStore(t, s)
+	}
+}
+
 // testTune changes the settings of an open store, and what it holds stays.
 func testTune(t *testing.T, open Opener) {
 	s := fresh(t, open)

@@ -104,7 +104,11 @@ func Replica(c *cli.Call, ctx context.Context, out io.Writer, args ...string) er
 	var said strings.Builder
 	cmd := ReplicaCommand(c, ctx, args)
 	cmd.Stdout, cmd.Stderr = out, &said
-	return ReplicaError(c, ctx, cmd.Run(), said.String())
+	err := cmd.Run()
+	if err == nil && said.Len() > 0 { // warnings
+		fmt.Fprint(c.Opt.Err, said.String())
+	}
+	return ReplicaError(c, ctx, err, said.String())
 }
 
 // patienceAfterInterrupt is how long a tool may take to remove its temporary files.

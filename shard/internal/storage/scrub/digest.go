@@ -45,7 +45,11 @@ func (s *Snapshot) Digest(ctx context.Context, o *proto.IntegrityOrder, rate int
 			if err != nil {
 				return proto.ContentDigest{}, fmt.Errorf("key %s: %w", engine.KeyName(row.Key), err)
 			}
-			switch v, treatment := engine.Comparable(s.Table, now, row.Key, v); treatment {
+			v, treatment := engine.Comparable(s.Table, now, row.Key, v)
+			if engine.IsTransactionKey(row.Key) && engine.TransactionContent(row.Value) != nil {
+				treatment = engine.Compared // it looks expired, but no compaction drops it
+			}
+			switch treatment {
 			case engine.Compared:
 				builder.Add(integrity.Record{Key: row.Key, Value: v.User, Expire: v.Expire, Timetag: v.Timetag})
 			case engine.Volatile:
@@ -111,7 +115,7 @@ func (s *timestampScan) Next(rows *engine.Rows, limit engine.SliceLimit) (more b
 		return more, o, err
 	}
 	for row := rows.Cursor(); row.Next(); {
-		if v, err := engine.ParseValue(s.version, row.Value); err == nil {
+		if v, err := engine.ParseValue(s.version, row.Value); err == nil && !engine.IsTransactionKey(row.Key) {
 			s.newest = max(s.newest, engine.TimetagTimestamp(v.Timetag))
 		}
 	}
