@@ -118,7 +118,7 @@ func TestLastResortRevivesTheOnlyCopy(t *testing.T) {
 	sh.Fails(t, "pegasus-shell ddd_diagnose -d </dev/null", "pass --yes")
 	sh.Fails(t, "pegasus-shell health", "partition_dead")
 
-	sh.Succeeds(t, "pegasus-shell ddd_diagnose -d --yes", "and loses decrees", ".damaged-log")
+	sh.Succeeds(t, "pegasus-shell ddd_diagnose -d --yes", "and loses decrees", ".damaged-log", "can tear transactions")
 	sh.AwaitSuccess(t, "pegasus-shell health")
 	w.has("a")
 	w.lacks("b0")

@@ -109,7 +109,7 @@ func restoreCommand(s *cli.Shell) *cobra.Command {
 	f.Int64VarP(&r.backup, "timestamp", "t", 0, "backup ID; by default the newest complete backup of the table")
 	f.StringVarP(&r.provider, "backup_provider_type", "b", "", "provider; needed for backups that `ls_backups` does not list")
 	f.StringVarP(&r.newName, "new_app_name", "n", "", "name of the new table; by default the old one")
-	f.BoolVarP(&r.skip, "skip_bad_partition", "s", false, "leave damaged partitions empty instead of failing")
+	f.BoolVarP(&r.skip, "skip_bad_partition", "s", false, "leave damaged partitions empty instead of failing, which can tear transactions")
 	f.StringVarP(&r.path, "restore_path", "r", "", "parent of the cluster's directory at the provider")
 	f.Int32Var(&r.partitions, "partition_count", 0, "number of partitions of the new table; by default as before")
 	f.StringVar(&r.moment, "time", "", "restore the state of this moment, such as 2026-12-01T10:15:00; the log must have been archived (backup.archive)")

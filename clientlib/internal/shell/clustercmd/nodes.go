@@ -247,8 +247,8 @@ func recoverCommand(s *cli.Shell) *cobra.Command {
 	f.StringVarP(&file, "node_list_file", "f", "", "file with one node (HOST:PORT) per line")
 	f.StringVarP(&list, "node_list_str", "s", "", "comma-separated list of nodes")
 	f.Int64VarP(&wait, "wait_seconds", "w", 100, "how long to wait")
-	f.BoolVarP(&skipBad, "skip_bad_nodes", "b", false, "continue without nodes that do not respond")
-	f.BoolVarP(&skipLost, "skip_lost_partitions", "l", false, "recreate lost partitions empty")
+	f.BoolVarP(&skipBad, "skip_bad_nodes", "b", false, "continue without nodes that do not respond, which can tear transactions")
+	f.BoolVarP(&skipLost, "skip_lost_partitions", "l", false, "recreate lost partitions empty, which can tear transactions")
 	cli.FlagWords(cmd, "node_list_str", s.CompleteNodes)
 	return cli.Note(cmd, cli.NoteDanger)
 }
@@ -351,6 +351,7 @@ func revive(c *cli.Call, parts []proto.DDDPartitionInfo) error {
 		}
 		where := cli.Either(best.Node, best.HPNode)
 		fmt.Fprint(c.Opt.Err, laggingWarning(p, best))
+		fmt.Fprintf(c.Opt.Err, "%v: losing writes can tear transactions, which then stay applied in only some partitions\n", p.Config.PID)
 		if best.Damage != nil {
 			if err := reviveDamaged(c, p, best); err != nil {
 				return err
