@@ -63,6 +63,25 @@ func (s *duplicationState) lacksPreSplitWrites() bool {
 	return s.sends() && (everywhere == 0 || everywhere < s.p.splitAt || s.p.assigned.Wanted().Ballot == 0)
 }
 
+// due returns the decree that another cluster needs to be up to date. An unresolved intent counts
+// as a further write, so that a switch-over that waits for the lag leaves no half transaction.
+func (s *duplicationState) due(committed proto.Decree) proto.Decree {
+	if s.p.hasOpenIntents() {
+		return committed + 1
+	}
+	return committed
+}
+
+// States is Position.States up to the due decree.
+func (s *duplicationState) States(committed proto.Decree, now int64) []proto.DuplicationState {
+	return s.Position.States(s.due(committed), now)
+}
+
+// Lag is Position.Lag up to the due decree.
+func (s *duplicationState) Lag(committed proto.Decree, now int64) time.Duration {
+	return s.Position.Lag(s.due(committed), now)
+}
+
 // duplicationHost implements duplicate.Host.
 type duplicationHost struct{ featureHost }
 
@@ -135,7 +154,7 @@ func (sh *Shard) reportDuplications() {
 				p.shared.complain("duplication is stalled: "+s.Trouble, nil)
 			}
 		}
-		r := &proto.DuplicationReport{GPID: g, Committed: committed, States: states, Receives: p.shared.receives}
+		r := &proto.DuplicationReport{GPID: g, Committed: p.shared.due(committed), States: states, Receives: p.shared.receives}
 		sh.node.tell(func(l *metalink.Link) { l.Tell(proto.PeerDuplicationState, r) })
 	}
 }
