@@ -191,12 +191,12 @@ sanitize: deps ## the tests of the RocksDB engine with AddressSanitizer and Unde
 		CGO_LDFLAGS=-fsanitize=address,undefined UBSAN_OPTIONS=print_stacktrace=1 RAPID_SEED=$${RAPID_SEED:-1} RAPID_NOFAILFILE=true \
 		go test -asan -tags system -count=1 -skip '^Test(Gather)?Allocs$$' -timeout 30m $(if $(value RUN),-run '$(value RUN)') ./engine/rocks
 
-sim: ## fresh seeds of the simulators of one cluster, of several and of the Redis port, each for SECONDS of wall time; a failing seed tells how to replay it
-	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim ./shard/sim/redissim
+sim: ## fresh seeds of the simulators of one cluster, of several, of the Redis port and of transactions, each for SECONDS; a failing seed tells how to replay it
+	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim ./shard/sim/redissim ./shard/sim/txnsim
 	PEGASUS_SEED=fresh go test -count=1 -run 'TestMetamorphic|TestCrash$$|TestColdPages|TestReplicasInAnyOrder' ./engine/rocks ./shard
 
 planted-fresh: ## the same search with seeds that nobody has run before
-	go test -count=1 -v -tags pacbugs -timeout 2h -p 1 -run 'TestPlantedBugs$$' ./shard/sim ./shard/sim/dupsim -fresh
+	go test -count=1 -v -tags pacbugs -timeout 2h -p 1 -run 'TestPlantedBugs$$' ./shard/sim ./shard/sim/dupsim ./shard/sim/txnsim -fresh
 
 mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that no test notices (MUTATE="-n 60 -seed 2")
 	go run ./.ci/mutate $(MUTATE) $(PACKAGES)
@@ -248,9 +248,12 @@ flags_suite   = $(SUITE:%=--suite %)
 bench_release = $(if $(PROGRAMS)$(filter $*,clients default rest),,yes)
 bench_bin     = bin$(if $(bench_release),/release)
 
+bench-transactions: export PATH := $(PATH):$(CURDIR)/.cache/bin
+
 $(SCENARIOS:%=bench-%): bench-%:
 	@$(MAKE) --no-print-directory $(if $(bench_release),release,build $(if $(PROGRAMS),MAINS=./perf/pegasus-bench))
 	$(if $(filter $*,clients cold official peers),sh perf/official/build.sh $(bench_bin)/pegasus-official $(if $(filter peers,$*),$(APACHE)))
+	$(if $(filter $*,transactions),sh .ci/test-deps etcd)
 	$(bench_bin)/pegasus-bench --scenario $* $(PROGRAMS:%=--bin %) $(if $(bench_release),--rocksdb $(ROCKSDB)) $(flags_$*) $(BENCH)
 
 perf-counts: deps ## the regression gate: fails when an operation takes over 1 % more instructions, calls or bytes than in BASE (default HEAD)
