@@ -463,6 +463,9 @@ func (r *Replica) Committed() proto.Decree { return r.committed }
 // Prepared is the last decree handed out for the log.
 func (r *Replica) Prepared() proto.Decree { return r.prepared }
 
+// Uncommitted returns the batch of a decree in (Committed, Prepared], valid until the next Step.
+func (r *Replica) Uncommitted(d proto.Decree) []byte { return r.in(d).Batch }
+
 // Durable is the last decree that the store holds without the log.
 func (r *Replica) Durable() proto.Decree { return r.durable }
 

@@ -1,6 +1,9 @@
 package engine
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // The intents and decisions of transactions are records in numbered slots under a reserved hash
 // key. They have the form of tombstones from the far future, so readers take them for deleted and
@@ -25,6 +28,9 @@ func TransactionKey(slot uint32) []byte {
 func IsTransactionKey(key []byte) bool {
 	return len(key) == len(transactionPrefix)+4 && string(key[:len(transactionPrefix)]) == transactionPrefix
 }
+
+// MayHaveTransactionKey is false if no record of a batch has the key of a slot.
+func MayHaveTransactionKey(batch []byte) bool { return bytes.Contains(batch, []byte(transactionPrefix)) }
 
 // TransactionSlot reverses TransactionKey.
 func TransactionSlot(key []byte) uint32 { return binary.BigEndian.Uint32(key[len(transactionPrefix):]) }

@@ -23,6 +23,7 @@
 //	partition.go, configured.go              a replica's state, and its configuration from meta
 //	storeoptions.go, rows.go, throttle.go    table settings for the store, row cache and rate limits
 //	range_wait.go, relay.go, redis.go        requests that wait, are passed on, or come from Redis
+//	transactions.go                          transactions across partitions
 //	lifecycle.go, recovery.go, lost.go       replicas are assigned, found at the start, or missing
 //	tasks.go, tail.go, aside.go              taskRunner: opening, closing and setting aside
 //	learning.go, install.go, migration.go    copies for other servers, from them, and between disks

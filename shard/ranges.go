@@ -14,6 +14,7 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/request/readlane"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
 )
 
 // A range read starts on the loop with a small budget and looks in memory only. What is short and warm is answered there and
@@ -42,7 +43,9 @@ type rangeJob struct {
 	changes   uint64 // see clientCaches.answered
 	result    []byte // a large one, which the lane has encoded
 
-	opening *proto.Request // of a scan's first batch; see discard
+	opening *proto.Request // of a scan's first batch, or of a watched read; see discard
+	watch   *transactions.BatchWatch
+	watched bool // it is a BATCH_GET that has left the loop
 }
 
 // rangeRead takes a read of several records, or one of a scan, that was admitted.
@@ -107,7 +110,10 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
 	if r, ok := read.(redis.Cancellable); ok {
 		r.CancelIf(cold.cancelled)
 	}
-	if req.Code == proto.CodeGetScanner {
+	if cold.watched = req.Code == proto.CodeBatchGet && !req.Backup; cold.watched {
+		cold.watch = p.txns.WatchBatch(req.Args, c.Until)
+	}
+	if req.Code == proto.CodeGetScanner || cold.watch != nil {
 		cold.opening = keep(req)
 	}
 	if job.state == rrdb.Crowded {
@@ -168,7 +174,7 @@ func (j *rangeJob) answer() (bytes int) {
 	p, sh := j.partition, j.partition.shard
 	defer j.returnRoom()
 	now := sh.clock()
-	if !p.mayReadAt(j.backup, now) {
+	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) {
 		j.discard()
 		return 0
 	}

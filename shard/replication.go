@@ -167,7 +167,7 @@ func (p *partition) roleChanged() {
 				p.writes.Restore(latest)
 			}
 			p.writes.Lead(max(latest, p.replica.Timestamp()))
-			p.txns = p.shard.transactions.Lead(featureReplica{p}, &p.txnStats)
+			p.leadTransactions()
 		}
 	} else if was == consensus.Primary {
 		p.reigns++

@@ -112,7 +112,7 @@ func (p *partition) explainWrite(m *writepath.Mutation, w *writepath.Op, now int
 	if w.End == w.Off {
 		result = "nothing written, " + result
 	} else {
-		if r := engine.ReadRecords(m.Builder.Bytes(), int(w.Off), 1); r.Next() {
+		if r := engine.ReadRecords(m.Builder.Bytes(), int(w.Off), 1); r.Next() && !engine.IsTransactionKey(r.Record().Key) {
 			key = r.Record().Key
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"time"
 
+	"pegasus/consensus/txn"
+	"pegasus/engine"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
@@ -47,6 +49,25 @@ func (sh *Shard) findTransactions(g proto.GPID) (t *transactions.Primary, primar
 		primary = info.Address.String()
 	}
 	return nil, primary
+}
+
+// leadTransactions has a new primary load its intents before it serves. It does not wait for that,
+// or for its inherited mutations, if memory shows that the partition has never had any.
+func (p *partition) leadTransactions() {
+	store := p.settled()
+	possible := store == nil || p.committed.Any(engine.MayHaveTransactionKey)
+	for d := p.replica.Prepared(); d > p.replica.Committed() && !possible; d-- {
+		possible = engine.MayHaveTransactionKey(p.replica.Uncommitted(d))
+	}
+	if !possible {
+		var directory engine.GetBatch
+		directory.Add(engine.TransactionKey(txn.Directory(0).Slot))
+		store.MultiGet(&directory, engine.TierCache)
+		possible = directory.Outcome(0) != engine.NotFound
+	}
+	if possible {
+		p.txns = p.shard.transactions.Lead(featureReplica{p}, &p.txnStats)
+	}
 }
 
 // transactions returns the state of a primary, which has none until it needs one.

@@ -491,6 +491,11 @@ func (q *Queue) Overfull() bool {
 // Blocked reports whether nothing more may be committed here now.
 func (q *Queue) Blocked() bool { return q.state == noSpace || q.Overfull() }
 
+// Any reports whether the batch of a queued mutation matches.
+func (q *Queue) Any(match func(batch []byte) bool) bool {
+	return slices.ContainsFunc(q.list, func(m Mutation) bool { return match(m.Batch) })
+}
+
 // Rest holds the committed but unapplied mutations of a replica that is closing.
 type Rest struct{ list []Mutation }
 

@@ -18,7 +18,8 @@ const (
 	unknownKeysWait = int64(500 * time.Millisecond)
 	backgroundWait  = int64(50 * time.Millisecond)
 	// backgroundRest follows a background write that has waited in vain.
-	backgroundRest = int64(time.Second)
+	backgroundRest = time.Second
+	maxBackground  = 16
 )
 
 // Holds takes over an admitted read or write that must wait for transactions, and reports whether it
@@ -80,17 +81,8 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 	a := txn.Access{Read: req.Code.IsRead(), Client: req.ID.Client, Follows: req.ID.After != 0}
 	switch req.Code {
 	case proto.CodeBatchGet:
-		var m proto.BatchGetRequest
-		if m.DecodeArgs(req.Args) == nil {
-			for keys, i := m.Keys.Reader(), 0; i < int(m.Keys.N); i++ {
-				key := keys.FullKey()
-				if len(key.HashKey) == 0 {
-					key.HashKey = key.SortKey
-				}
-				locks = append(locks, txn.Lock{Hash: proto.KeyHash(key.HashKey)})
-			}
-		}
-		a.Locks = locks
+		a.Locks = batchLocks(req.Args)
+		a.Read = len(a.Locks) <= 1
 		return a
 	case proto.CodeRedisWrite:
 		var m proto.RedisRequest
@@ -114,24 +106,29 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 }
 
 // Background calls write for a write of the server itself, on any keys, once no transaction has a
-// lock. It may drop the write instead, which its source repeats.
+// lock. Beyond maxBackground it drops the write, which its source takes for a failed one.
 func (t *Primary) Background(write func()) {
-	now, a := t.shard.Loop.Recent(), &txn.Access{}
+	if len(t.background) < maxBackground {
+		if t.background = append(t.background, write); len(t.background) == 1 {
+			t.writeInBackground(txn.AskAgain)
+		}
+	}
+}
+
+func (t *Primary) writeInBackground(v txn.Verdict) {
+	loop, a := t.shard.Loop, &txn.Access{}
 	switch {
 	case !t.Refresh():
-	case t.state.Admits(a):
-		write()
-	case now >= t.backgroundAt:
-		t.backgroundAt = now + backgroundRest
-		t.state.Wait(a, now+backgroundWait, func(v txn.Verdict) {
-			if v == txn.GiveUp {
-				return
-			}
-			if t.backgroundAt = 0; v == txn.AskAgain {
-				t.Background(write)
-			} else {
-				write()
-			}
-		})
+		t.background = nil
+	case v == txn.GiveUp:
+		loop.After(backgroundRest, func() { t.writeInBackground(txn.AskAgain) })
+	case v != txn.Proceed && !t.state.Admits(a):
+		t.state.Wait(a, loop.Recent()+backgroundWait, t.writeInBackground)
+	default:
+		writes := t.background
+		t.background = nil
+		for _, write := range writes {
+			write()
+		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"pegasus/consensus/txn"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/relay"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/request/session"
@@ -36,6 +38,10 @@ const (
 // Send implements txn.Host.
 func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	s := h.shard
+	if bytes, ok := h.fetched[r.ID]; ok && r.Kind != txn.KindLock && r.Kind != txn.KindProbe {
+		delete(h.fetched, r.ID)
+		s.reserve(-bytes)
+	}
 	if name := h.replica.TableName(); h.table == nil || h.table.Name != name {
 		h.table = s.Routes.Table(name)
 	}
@@ -51,7 +57,7 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 		if resp == nil || resp.Count == 0 { // no primary has served it
 			table.Suspect(g.Part, m)
 		}
-		s.later(func() { done(resp) })
+		s.later(func() { done(h.limitResults(r.ID, resp)) })
 	}
 	switch address := m.Entries[g.Part].Primary; address {
 	case "":
@@ -61,6 +67,26 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	default:
 		s.call(address, g, r, arrived)
 	}
+}
+
+// limitResults accounts for the large results of an attempt until its next round, and ends it once
+// they exceed the limit. Each of many participants could otherwise send that much.
+func (h *host) limitResults(id txn.ID, resp *txn.Response) *txn.Response {
+	if resp == nil || resp.Status != txn.OK || len(resp.Result) <= membudget.Free || h.state.Closed() {
+		return resp
+	}
+	const recordFraming = 10
+	bytes := h.fetched[id] + len(resp.Result)
+	switch {
+	case bytes > txnwire.MaxBytes+recordFraming*txnwire.MaxOps:
+		return &txn.Response{Status: txn.Failed, Result: (&txnwire.Reply{Outcome: txnwire.ReadsTooLarge}).Append(nil)}
+	case !h.shard.reserve(len(resp.Result)):
+		return &txn.Response{Status: txn.Refused, Err: proto.ErrBusy}
+	case h.fetched == nil:
+		h.fetched = map[txn.ID]int{}
+	}
+	h.fetched[id] = bytes
+	return resp
 }
 
 // pass hands a request to the loop of a partition on this server. respond runs on this loop.

@@ -107,8 +107,10 @@ type Primary struct {
 	observed int64   // see Observe
 	held     []*step // for a split
 	passing  *proto.Request
+	watches  []*BatchWatch
+	fetched  map[txn.ID]int // see limitResults
 
-	backgroundAt int64 // until when background writes are dropped; see Background
+	background []func() // see Background
 }
 
 // Stats counts the transactions of a partition.
@@ -132,7 +134,7 @@ func (s *Shard) Lead(r Replica, stats *Stats) *Primary {
 	return t
 }
 
-// Join returns the state of a primary that has called DropTransactions.
+// Join returns the state of a primary whose partition has no record of a transaction.
 func (s *Shard) Join(r Replica, stats *Stats) *Primary {
 	t := &Primary{shard: s, replica: r, stats: stats}
 	t.open(txn.OpenEmpty)

@@ -74,16 +74,23 @@ func locksOf(r *txnwire.Request) []txn.Lock {
 			locks = append(locks, txn.Lock{Hash: proto.RawKeyHash(op.Key), Write: op.Kind.Writes()})
 		}
 	}
-	slices.SortFunc(locks, func(a, b txn.Lock) int { return cmp.Compare(a.Hash, b.Hash) })
-	distinct := locks[:1]
-	for _, l := range locks[1:] {
-		if last := &distinct[len(distinct)-1]; last.Hash == l.Hash {
-			last.Write = last.Write || l.Write
+	return distinct(locks)
+}
+
+func byHash(a, b txn.Lock) int { return cmp.Compare(a.Hash, b.Hash) }
+
+// distinct sorts locks and joins those of one hash.
+func distinct(locks []txn.Lock) []txn.Lock {
+	slices.SortFunc(locks, byHash)
+	joined := locks[:0]
+	for _, l := range locks {
+		if n := len(joined); n > 0 && joined[n-1].Hash == l.Hash {
+			joined[n-1].Write = joined[n-1].Write || l.Write
 		} else {
-			distinct = append(distinct, l)
+			joined = append(joined, l)
 		}
 	}
-	return distinct
+	return joined
 }
 
 // start begins the transaction, or continues it after a wait.
@@ -202,11 +209,13 @@ func (x *request) Divide(l txn.Layout, done func([]txn.Part)) {
 func (x *request) Evaluate(parts []txn.Part, done func()) {
 	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.t.replica.FreshEnv().NowEpoch
 	x.reads = nil
-	bytes := x.ops.Size()
+	bytes := 0
 	for i := range parts {
 		bytes += len(parts[i].Result)
 	}
-	x.t.shard.run(bytes, func() {
+	x.t.shard.Memory.Force(bytes) // for the reply; the results have had a reservation until now
+	x.reserved += bytes
+	x.t.shard.run(x.ops.Size()+bytes, func() {
 		var op txnwire.Op
 		var record txnwire.Record
 		for i := range parts {

@@ -40,7 +40,7 @@ func (h *host) Execute(s *txn.Step) {
 }
 
 func (t *Primary) submitHeld() {
-	if !t.ended && t.replica.HoldsWrites() {
+	if !t.ended && t.replica.Writable() && t.replica.HoldsWrites() {
 		t.shard.Loop.After(holdPause, t.submitHeld)
 		return
 	}
@@ -74,6 +74,9 @@ func (s *step) submit() {
 	if code != proto.ErrOK {
 		s.End(code)
 		return
+	}
+	if s.Kind == txn.Prepare && len(h.watches) > 0 {
+		h.endWatches(s.Payload)
 	}
 	h.replica.Writer().Submit(&call, &id, s, false)
 }

@@ -1,0 +1,76 @@
+package transactions
+
+import (
+	"slices"
+
+	"pegasus/consensus/txn"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
+)
+
+// A BATCH_GET reads several hash keys from one state of the store. That state must not lack a
+// decided transaction and yet have a later write of another key. So the read starts like a
+// transaction within the partition, when none of its keys is locked for writing. If it has to wait
+// for storage, it is repeated after an intent on one of them.
+
+// BatchWatch notices the intents on the keys of a BATCH_GET.
+type BatchWatch struct {
+	locks []txn.Lock
+	until int64
+	stale bool
+}
+
+// batchLocks returns the shared locks of a BATCH_GET, or none if it is invalid.
+func batchLocks(args []byte) (locks []txn.Lock) {
+	var m proto.BatchGetRequest
+	if m.DecodeArgs(args) != nil {
+		return nil
+	}
+	keys := m.Keys.Reader()
+	for range m.Keys.N {
+		key := keys.FullKey()
+		if len(key.HashKey) == 0 {
+			key.HashKey = key.SortKey
+		}
+		locks = append(locks, txn.Lock{Hash: proto.KeyHash(key.HashKey)})
+	}
+	return distinct(locks)
+}
+
+// WatchBatch starts to watch a read that goes on off the loop, up to a time. t may be nil.
+func (t *Primary) WatchBatch(args []byte, until int64) *BatchWatch {
+	if t == nil {
+		return nil
+	}
+	w := &BatchWatch{locks: batchLocks(args), until: until}
+	t.dropWatches()
+	t.watches = append(t.watches, w)
+	return w
+}
+
+// Spoils ends a watch, and reports whether its read must be repeated. Either may be nil.
+func (t *Primary) Spoils(w *BatchWatch) bool {
+	if t == nil || w == nil {
+		return t != nil // it has had its first transaction meanwhile
+	}
+	spoiled := w.stale || !slices.Contains(t.watches, w)
+	w.stale = true
+	return spoiled
+}
+
+func (t *Primary) dropWatches() {
+	now := t.shard.Loop.Recent()
+	t.watches = slices.DeleteFunc(t.watches, func(w *BatchWatch) bool { return w.stale || now > w.until })
+}
+
+// endWatches is called before the writes of an intent are proposed.
+func (t *Primary) endWatches(writes txnwire.Ops) {
+	t.dropWatches()
+	for op := (txnwire.Op{}); len(t.watches) > 0 && writes.Next(&op); {
+		lock := txn.Lock{Hash: proto.RawKeyHash(op.Key)}
+		for _, w := range t.watches {
+			_, found := slices.BinarySearchFunc(w.locks, lock, byHash)
+			w.stale = w.stale || found
+		}
+	}
+}
