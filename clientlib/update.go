@@ -4,16 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
 )
-
-// conflictPause bounds the pause after a conflict. It does not grow, because a client with longer
-// pauses would keep losing to newer ones.
-const conflictPause = 2 * time.Millisecond
 
 // Update runs f, and commits its writes atomically if the records that it has read are unchanged.
 // Otherwise it runs f again, until ctx ends or, without a deadline, for Options.Timeout. So f must
@@ -24,23 +19,16 @@ const conflictPause = 2 * time.Millisecond
 func (t *Table) Update(ctx context.Context, f func(tx *Tx) error) error {
 	ctx, cancel := t.client.bounded(ctx)
 	defer cancel()
-	tx := &Tx{ctx: ctx, table: t, records: map[txKey]*txRecord{}}
+	tx := &Tx{ctx: ctx, table: t, began: time.Now(), records: map[txKey]*txRecord{}}
 	for conflicts := 1; ; conflicts++ {
 		if done, err := tx.run(f); done {
 			return err
 		}
-		// A pause ages the records that the conflict has returned, so only every other run has one.
-		var err error
-		if conflicts%2 == 0 {
-			err = t.client.pause(ctx, rand.N(conflictPause))
-		}
+		// It needs no pause: the next run waits in the servers' queues, where older ones go first.
 		if ctx.Err() != nil {
-			err = ended(ctx)
-		}
-		if err != nil {
 			return &OpError{
 				Op: opName(proto.CodeTransaction), Table: t.name, Partition: -1, Class: ErrRetriable,
-				Cause: joined{err, fmt.Errorf("%d conflicts with other writes", conflicts)},
+				Cause: joined{ended(ctx), fmt.Errorf("%d conflicts with other writes", conflicts)},
 			}
 		}
 	}
@@ -52,6 +40,7 @@ func (t *Table) Update(ctx context.Context, f func(tx *Tx) error) error {
 type Tx struct {
 	ctx           context.Context
 	table         *Table
+	began         time.Time
 	records       map[txKey]*txRecord
 	read, written []*txRecord // by the current run
 	snapshots     int         // requests that have returned records
@@ -154,8 +143,14 @@ func (r *txRecord) value(c Compressor) ([]byte, error) {
 	return original(c, r.stored)
 }
 
-func (tx *Tx) fetch(records []*txRecord) error {
+func (tx *Tx) newTxn() *Txn {
 	x := tx.table.Txn()
+	x.request.Age = time.Since(tx.began)
+	return x
+}
+
+func (tx *Tx) fetch(records []*txRecord) error {
+	x := tx.newTxn()
 	for _, r := range records {
 		x.Then(OpGet(r.HashKey, r.SortKey))
 	}
@@ -217,7 +212,7 @@ func (tx *Tx) readOneSnapshot() bool {
 
 // transaction returns the commit of the current run.
 func (tx *Tx) transaction() *Txn {
-	x := tx.table.Txn()
+	x := tx.newTxn()
 	for _, r := range tx.read {
 		check := CheckTypeBytesEqual
 		if r.stored == nil {

@@ -1,6 +1,9 @@
 package txn
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Access describes a request that takes no lock, but must respect those of transactions. A
 // transaction within the partition is such a request too.
@@ -13,6 +16,8 @@ type Access struct {
 	// the waiting writes of that source.
 	Client  uint64
 	Follows bool
+	// Age is how long the client of a transaction has waited. It may pass younger requests.
+	Age time.Duration
 }
 
 // Verdict ends the wait of a request.
@@ -96,6 +101,11 @@ func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 			w.claim.join(p.locks.queueOf(p.locks.clients, a.Client), a.Follows)
 		}
 		w.claim.granted = func() { p.endWait(w, Proceed) }
+		if w.claim.since = w.since - int64(a.Age); a.Age > 0 && !a.Follows {
+			if w.claim.advance(); w.claim.blocked == 0 {
+				p.endWait(w, Proceed)
+			}
+		}
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 	// WaitOutOfOrder breaks the rule that a coordinator waits only while it locks no later
 	// partition.
 	WaitOutOfOrder Bug = "wait-out-of-order"
+	// OvertakeInOneOfSeveral breaks the rule that only a claim that waits in one queue advances.
+	OvertakeInOneOfSeveral Bug = "overtake-in-one-of-several"
 	// LockWithoutLease breaks the rule that a home requests locks only while it has the lease.
 	LockWithoutLease Bug = "lock-without-lease"
 	// ProbeFindsIntent breaks the rule that a probe finds only a request in progress.
@@ -65,4 +67,5 @@ var Bugs = []Bug{
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
 	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
+	OvertakeInOneOfSeveral,
 }

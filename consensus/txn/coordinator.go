@@ -18,6 +18,7 @@ const (
 type coordinator struct {
 	p        *Partition
 	t        Transaction
+	since    int64
 	deadline int64
 	attempt  *attempt // nil between attempts
 	pause    time.Duration
@@ -37,16 +38,16 @@ type attempt struct {
 	checked int64 // when they were last sent or probed
 }
 
-// Begin starts a transaction. It is given up if it has not got its locks by a deadline, which is a
-// time of the host's clock.
-func (p *Partition) Begin(t Transaction, deadline int64) {
+// Begin starts a transaction whose client has waited for some time. It is given up if it has not
+// got its locks by a deadline, which is a time of the host's clock.
+func (p *Partition) Begin(t Transaction, age time.Duration, deadline int64) {
 	switch {
 	case p.state != serving:
 		t.Fail(proto.ErrInvalidState)
 	case p.coordinating >= MaxActive:
 		t.Fail(proto.ErrBusy)
 	default:
-		c := &coordinator{p: p, t: t, deadline: deadline, pause: firstPause}
+		c := &coordinator{p: p, t: t, since: p.host.Now() - int64(age), deadline: deadline, pause: firstPause}
 		p.coordinators = append(p.coordinators, c)
 		p.coordinating++
 		p.startTicking()
@@ -96,14 +97,17 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	if a.home.Range.rank() >= rest[0].Range.rank() {
 		remote--
 	}
-	wait := time.Duration(max(c.deadline-c.p.host.Now(), 1))
+	now := c.p.host.Now()
+	wait, age := time.Duration(max(c.deadline-now, 1)), time.Duration(now-c.since)
 	if c.ordered || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
 	} else if !Planted(WaitOutOfOrder) {
 		wait = 0
 	}
 	c.round(a, rest, func(part *Part) *Request {
-		return &Request{Kind: KindLock, Count: part.Range.Count, Home: c.p.own.Index, Locks: part.Locks, Wait: wait, Payload: part.Reads}
+		return &Request{
+			Kind: KindLock, Count: part.Range.Count, Home: c.p.own.Index, Locks: part.Locks, Wait: wait, Age: age, Payload: part.Reads,
+		}
 	}, func() { c.lockFrom(a, from+len(rest)) })
 }
 

@@ -18,9 +18,10 @@
 // A transaction without writes replaces steps 3 to 5 by a confirmation: each partition still has
 // the lock, and its lease. It needs no mutation.
 //
-// Locks are granted in the order of arrival. A coordinator waits for a lock only while it holds
-// none in a later partition, so nothing deadlocks. Other writes queue with the locks. Other reads
-// wait only for intents, because no transaction is decided before it has all of them.
+// Locks are granted in the order of arrival, except that a transaction may pass younger ones. A
+// coordinator waits for a lock only while it holds none in a later partition, so nothing deadlocks.
+// Other writes queue with the locks. Other reads wait only for intents, because no transaction is
+// decided before it has all of them.
 //
 // # Recovery
 //

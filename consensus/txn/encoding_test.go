@@ -16,7 +16,7 @@ var (
 	sampleLocks   = []Lock{{4, true}, {math.MaxUint64, false}}
 	sampleRequest = Request{
 		Kind: KindLock, ID: sampleID, Hash: 3, Timestamp: -1, Count: 8, Home: 5, Locks: sampleLocks, Wait: time.Minute,
-		Token: 9, Payload: []byte("reads"), Prepared: true,
+		Age: time.Second, Token: 9, Payload: []byte("reads"), Prepared: true,
 	}
 	sampleResponse = Response{Status: Refused, Err: proto.ErrBusy, Count: 8, Timestamp: 1 << 60, Token: 9, Result: []byte("result")}
 	sampleIntent   = append(intentHead(sampleID, 5, sampleLocks), "effects"...)

@@ -1,7 +1,9 @@
 package txn
 
+import "slices"
+
 // lockTable has a queue for each hash that is in use. A claim joins all of its queues at once, so
-// the queues agree on the order, and claims of one partition cannot deadlock.
+// the queues agree on the order, and claims of one partition cannot deadlock; see also advance.
 type lockTable struct {
 	hashes  map[uint64]*queue
 	clients map[uint64]*queue // keep the waiting writes of a client in order
@@ -33,6 +35,7 @@ type entry struct {
 type claim struct {
 	entries []entry // never reallocated
 	blocked int     // entries that are not granted
+	since   int64   // when its client began, by the host's clock
 	// granted is called once none is blocked, unless that was so from the start.
 	granted func()
 	holding *holding // nil for a write
@@ -91,6 +94,37 @@ func (c *claim) join(q *queue, write bool) {
 		q.tail.next = e
 	}
 	q.tail = e
+}
+
+// maxOvertaken bounds the time of advance.
+const maxOvertaken = 256
+
+// advance moves a new claim ahead of the younger ones that wait. In the order of arrival, a
+// transaction would start again at the end of each partition's queue while it holds the locks of
+// the earlier ones, whose waits would multiply. Only a claim that waits in a single queue may move:
+// the claims that it passes wait for all those ahead of it already, so no cycle can arise.
+func (c *claim) advance() {
+	if c.blocked == 0 || c.blocked > 1 && !Planted(OvertakeInOneOfSeveral) {
+		return
+	}
+	e := &c.entries[slices.IndexFunc(c.entries, func(e entry) bool { return !e.granted })]
+	q, first := e.queue, e
+	for n := 0; n < maxOvertaken && q.owner != nil; n++ {
+		if prev := first.prev; prev != nil && !prev.granted && prev.claim.since > c.since {
+			first = prev
+		} else {
+			break
+		}
+	}
+	if first == e {
+		return
+	}
+	q.tail, e.prev.next = e.prev, nil
+	e.prev, e.next, first.prev = first.prev, first, e
+	e.prev.next = e // the head of a queue is granted
+	if e.granted = e.prev.allows(e.write); e.granted {
+		c.blocked--
+	}
 }
 
 // release removes a claim, granted or not, and notifies the claims that it has blocked.

@@ -43,3 +43,35 @@ func TestLocksAreGrantedInOrder(t *testing.T) {
 		t.Errorf("%d queues are left", len(table.hashes))
 	}
 }
+
+func TestOlderClaimsAdvance(t *testing.T) {
+	table := newLockTable()
+	var order []int64
+	add := func(since int64, locks ...Lock) *claim {
+		c := &claim{since: since}
+		c.granted = func() {
+			order = append(order, since)
+			table.release(c)
+		}
+		table.enqueue(c, locks)
+		c.advance()
+		return c
+	}
+	a, b := Lock{Hash: 1, Write: true}, Lock{Hash: 2, Write: true}
+	holder := add(9, a, b)
+	add(5, a)
+	add(7, a)
+	add(6, a)
+	add(1, a)
+	add(0, a, b) // waits in two queues
+	if table.release(holder); !slices.Equal(order, []int64{1, 5, 6, 7, 0}) {
+		t.Errorf("granted in the order %v", order)
+	}
+
+	shared := Lock{Hash: 1}
+	add(9, shared)
+	add(8, a)
+	if add(2, shared).blocked != 0 {
+		t.Error("an older reader has not joined the readers")
+	}
+}

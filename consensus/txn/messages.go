@@ -44,6 +44,7 @@ type Request struct {
 	Home  int32         // Lock: the index of the sender
 	Locks []Lock        // Lock
 	Wait  time.Duration // Lock: how long it may wait; 0: not at all
+	Age   time.Duration // Lock: how long its client has waited
 
 	Token    uint64 // Prepare, Confirm
 	Payload  []byte // Lock: the reads; Prepare: the writes
@@ -92,7 +93,7 @@ func (r *Request) Append(dst []byte) []byte {
 		prepared = 1
 	}
 	dst = appendID(append(dst, byte(r.Kind)), r.ID)
-	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), r.Token, prepared)
+	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), uint64(r.Age), r.Token, prepared)
 	return append(appendLocks(dst, r.Locks), r.Payload...)
 }
 
@@ -101,7 +102,7 @@ func (r *Request) Decode(b []byte) error {
 	d := decoder{rest: b}
 	*r = Request{
 		Kind: Kind(d.byte()), ID: d.id(), Hash: d.number(), Timestamp: int64(d.number()), Count: d.index(), Home: d.index(),
-		Wait: time.Duration(d.number()), Token: d.number(), Prepared: d.number() != 0, Locks: d.locks(),
+		Wait: time.Duration(d.number()), Age: time.Duration(d.number()), Token: d.number(), Prepared: d.number() != 0, Locks: d.locks(),
 	}
 	r.Payload = d.rest
 	return d.err

@@ -125,7 +125,9 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 	h := p.addHolding(r.ID, r.Home)
 	h.locks, h.respond, h.reserved, h.deadline = r.Locks, respond, bytes, h.since+int64(r.Wait)
 	h.local = r.ID.Term == p.last.Term
-	if p.claim(h); h.claim.blocked == 0 {
+	h.claim.since = h.since - int64(r.Age)
+	p.claim(h)
+	if h.claim.advance(); h.claim.blocked == 0 {
 		p.read(h, r.Payload)
 		return
 	}

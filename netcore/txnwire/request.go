@@ -6,6 +6,7 @@ package txnwire
 import (
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"pegasus/netcore/proto"
 )
@@ -16,6 +17,8 @@ const (
 	MaxOps = 100_000
 	// MaxBytes bounds the encoded request, and separately the values that it reads.
 	MaxBytes = 32 << 20
+	// maxAge bounds the time for which one client can keep others waiting.
+	maxAge = 10 * time.Second
 )
 
 // ErrMalformed means that bytes are not in this format.
@@ -92,7 +95,11 @@ func (l *Ops) Next(op *Op) bool {
 }
 
 // Request is a transaction. Then runs if all conditions in If hold, and otherwise Else.
-type Request struct{ If, Then, Else Ops }
+type Request struct {
+	If, Then, Else Ops
+	// Age is how long the client has been trying after conflicts. Older transactions get locks first.
+	Age time.Duration
+}
 
 // Lists returns the three lists in their order.
 func (r *Request) Lists() [3]Ops { return [...]Ops{r.If, r.Then, r.Else} }
@@ -102,11 +109,11 @@ func (r *Request) Size() int { return len(r.If) + len(r.Then) + len(r.Else) }
 
 // AppendArgs appends the argument of a request.
 func (r *Request) AppendArgs(dst []byte) []byte {
-	blob := make([]byte, 0, r.Size()+3*binary.MaxVarintLen32)
+	blob := make([]byte, 0, r.Size()+4*binary.MaxVarintLen32)
 	for _, list := range r.Lists() {
 		blob = appendBytes(blob, list)
 	}
-	return proto.AppendBlobArg(dst, blob)
+	return proto.AppendBlobArg(dst, binary.AppendUvarint(blob, uint64(min(r.Age, maxAge).Microseconds())))
 }
 
 // DecodeArgs decodes the argument of a request as views into args. It does not check the lists.
@@ -116,7 +123,8 @@ func (r *Request) DecodeArgs(args []byte) error {
 		return err
 	}
 	d := decoder{rest: blob}
-	if *r = (Request{If: d.bytes(), Then: d.bytes(), Else: d.bytes()}); d.failed || len(d.rest) > 0 {
+	*r = Request{If: d.bytes(), Then: d.bytes(), Else: d.bytes()}
+	if r.Age = time.Duration(min(d.uvarint(), uint64(maxAge.Microseconds()))) * time.Microsecond; d.failed || len(d.rest) > 0 {
 		return ErrMalformed
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+	"time"
 
 	"pegasus/netcore/proto"
 )
@@ -33,7 +34,7 @@ func encodeOps(ops []Op) (l Ops) {
 }
 
 func sampleRequest() Request {
-	return Request{encodeOps(sampleOps[:1]), encodeOps(sampleOps[1:3]), encodeOps(sampleOps[3:])}
+	return Request{encodeOps(sampleOps[:1]), encodeOps(sampleOps[1:3]), encodeOps(sampleOps[3:]), time.Second}
 }
 
 func sampleReply() []byte {

@@ -2,6 +2,7 @@ package txnsim
 
 import (
 	"slices"
+	"time"
 
 	"pegasus/consensus/txn"
 	"pegasus/netcore/proto"
@@ -20,6 +21,9 @@ func (p *primary) serve(q *request) {
 	o, part := q.op, p.part
 	locks := p.locks(o)
 	a := &txn.Access{Locks: locks, Read: o.plainRead, Client: o.client, Follows: o.follows != nil}
+	if o.client == 0 && p.oneIn(2) { // a client that has had conflicts
+		a.Age = time.Duration(p.upTo(20 * p.o.Latency))
+	}
 	if o.hidden {
 		a.Locks = nil
 	}
@@ -28,7 +32,7 @@ func (p *primary) serve(q *request) {
 		q.answer(reply{outcome: refused})
 	case slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
 		q.answer = once(p.run, "Fail or Decide", q.answer)
-		part.Begin(&transaction{p: p, request: q}, q.deadline)
+		part.Begin(&transaction{p: p, request: q}, a.Age, q.deadline)
 	case part.Idle() || part.Admits(a):
 		p.proceed(q)
 	default:

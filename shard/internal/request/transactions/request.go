@@ -54,7 +54,7 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 			err = transaction.Validate(&x.ops, code, s.MaxWrite)
 		}
 		if err == nil {
-			x.access = txn.Access{Locks: locksOf(&x.ops), Client: x.id.Client, Follows: x.id.After != 0}
+			x.access = txn.Access{Locks: locksOf(&x.ops), Client: x.id.Client, Follows: x.id.After != 0, Age: x.ops.Age}
 		}
 	}, func() {
 		if err != nil {
@@ -113,7 +113,7 @@ func (x *request) start(v txn.Verdict) {
 	case !state.Serving(), local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
 		state.Wait(&x.access, x.call.Until, x.start)
 	case !local:
-		state.Begin(x, x.call.Until)
+		state.Begin(x, x.ops.Age, x.call.Until)
 	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
 		x.Fail(t.replica.WriteRefusal())
 	default:
