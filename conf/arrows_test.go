@@ -91,7 +91,7 @@ var arrows = map[string][]string{
 	"shard/internal/redis/sentinel":          {"shard/internal/observability/readiness", "netcore/proto", "netcore/resp"},
 	"shard/internal/observability/hotkey":    {"engine", "netcore/proto"},
 	"shard/internal/observability/meter":     {"netcore/metric", "netcore/proto"},
-	"shard/internal/observability/slowlog":   {"netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
+	"shard/internal/observability/slowlog":   {"netcore/txnwire", "netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
 	"shard/internal/observability/loopstall": {"netcore/clustertime", "netcore/health/problem", "netcore/loop/lag", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
 	"shard/internal/request/session": {"netcore/largebuf",
@@ -180,7 +180,7 @@ var arrows = map[string][]string{
 		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch", "engine/keycache",
 		"netcore/...",
 	},
-	"shard/sim/txnsim": {"shard/sim", "consensus/txn", "netcore/proto"},
+	"shard/sim/txnsim": {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 		"engine/redis", "engine/redis/keystore", "shard/internal/redis/reaper", "shard/internal/request/readlane", "netcore/clusterversion", "netcore/resp",

@@ -100,6 +100,20 @@ func (w *tenants) writeOnly(t *testing.T) {
 			t.Errorf("%s: %q, %v", what, result, err)
 		}
 	}
+	across := func() *clientlib.Txn {
+		x := table.Txn().If(clientlib.Compare(k, []byte("none"), clientlib.CheckTypeValueNotExist, nil))
+		for _, key := range "abcdefgh" {
+			x.Then(clientlib.OpDel([]byte{byte(key)}, []byte("none")))
+		}
+		return x
+	}
+	if _, err := across().Commit(t.Context()); err != nil {
+		t.Errorf("transaction that writes: %v", err)
+	}
+	_, err := across().Else(clientlib.OpGet(k, nil)).Commit(t.Context())
+	wantDenied(t, "transaction that writes and reads", err)
+	_, err = table.Txn().Then(clientlib.OpGet(k, nil)).Commit(t.Context())
+	wantDenied(t, "transaction that reads", err)
 }
 
 func (w *tenants) noGrant(t *testing.T) {

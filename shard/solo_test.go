@@ -329,7 +329,9 @@ type coldStore struct {
 }
 
 func newColdStore(cold func(key []byte) bool, gated bool) *coldStore {
-	s := &coldStore{Store: mem.New(mem.Options{WouldBlock: cold})}
+	// A new primary would first read the directory of transactions in the lane.
+	ofClients := func(key []byte) bool { return cold != nil && !engine.IsTransactionKey(key) && cold(key) }
+	s := &coldStore{Store: mem.New(mem.Options{WouldBlock: ofClients})}
 	if gated {
 		s.reads, s.began = make(chan struct{}, 1024), make(chan struct{}, 1024)
 	}

@@ -45,6 +45,8 @@ func TestTraceOfEveryOperation(t *testing.T) {
 		{"redis_write", "hash hset hash b 2", `redis_write "hash" : "b" took`},
 		{"redis_write", "hash del nothing", "nothing written"},
 		{"redis_write", "hash hset hash b 2", "1 writes in the mutation"},
+		{"transaction", "hash b 2 hash c 3", `transaction "hash" : "b" took`},
+		{"transaction_read", "hash b hash c", "transaction_read"},
 		{"multi_remove", "hash a e", `multi_remove "hash" : "a" took`},
 		{"remove", "hash n", `remove "hash" : "n" took`},
 		{"multi_get", "hash", "4 records looked at"}, // b, c and s are left, and what Redis wrote beside them

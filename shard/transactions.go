@@ -63,7 +63,12 @@ func (p *partition) leadTransactions() {
 		var directory engine.GetBatch
 		directory.Add(engine.TransactionKey(txn.Directory(0).Slot))
 		store.MultiGet(&directory, engine.TierCache)
-		possible = directory.Outcome(0) != engine.NotFound
+		switch directory.Outcome(0) {
+		case engine.Found:
+			possible = engine.TransactionContent(directory.Value(0)) != nil
+		case engine.WouldBlock, engine.Failed:
+			possible = true
+		}
 	}
 	if possible {
 		p.txns = p.shard.transactions.Lead(featureReplica{p}, &p.txnStats)

@@ -276,6 +276,20 @@ func TestBatchGetInALaneIsRepeatedAfterAnIntent(t *testing.T) {
 	r.want(seq, proto.ErrOK)
 }
 
+func TestNewPrimaryWithAColdStoreServesAfterItsLookup(t *testing.T) {
+	t.Parallel()
+	s := newSolo(t, disk.NewMem(1), "/log")
+	p := s.open(solo1, mem.New(mem.Options{WouldBlock: always}))
+	seq := s.put("k", "v")
+	s.finish()
+	s.want(seq, proto.ErrOK)
+	s.do(func() {
+		if p.txns != nil {
+			t.Error("a partition without transactions keeps their state")
+		}
+	})
+}
+
 func TestTransactionsNeedTheirClusterVersion(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, disk.NewMem(1), "/log")

@@ -71,7 +71,7 @@ func (w *warmer) add(p *partition) {
 func (p *partition) warm() uint64 {
 	sum := uint64(p.life.State()) + p.writes.WarmSelf() + p.committed.Warm() + uint64(p.slowAfter) + p.hotReads.Warm() +
 		p.hotWrites.Warm() + p.records.Warm() + uint64(p.env.NowEpoch) + uint64(p.env.Limits.ScanMaxIter) + uint64(p.settings.DefaultTTL) +
-		uint64(p.env.Version) + p.env.KeyCache.Warm()
+		uint64(p.env.Version) + uint64(p.env.RedisEvents) + p.env.KeyCache.Warm()
 	if p.settings.Rules != nil {
 		sum++
 	}

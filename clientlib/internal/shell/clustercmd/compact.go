@@ -17,9 +17,9 @@ var (
 	redisColumns = []column{rateOf("redis_read_qps", "redis_read_requests"), rateOf("redis_write_qps", "redis_write_requests")}
 	totalColumns = []column{
 		rateOf("reads_qps", "get_requests", "ttl_requests", "multi_get_requests", "batch_get_requests", "sortkey_count_requests",
-			"scan_requests", "redis_read_requests"),
+			"scan_requests", "redis_read_requests", "transaction_read_requests"),
 		rateOf("writes_qps", "put_requests", "multi_put_requests", "remove_requests", "multi_remove_requests", "incr_requests",
-			"check_and_set_requests", "check_and_mutate_requests", "redis_write_requests"),
+			"check_and_set_requests", "check_and_mutate_requests", "redis_write_requests", "transaction_requests"),
 	}
 )
 

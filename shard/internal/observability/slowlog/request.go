@@ -12,6 +12,7 @@ import (
 	"pegasus/engine"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/storage/datadir"
 )
 
@@ -99,6 +100,8 @@ var traceOperations = map[string]traceOperation{
 	"check_and_mutate": {"HASH_KEY CHECK_SORT_KEY CHECK_TYPE CHECK_OPERAND set SORT_KEY VALUE|del SORT_KEY ...", 6, anyWords, traceCheckAndMutate},
 	"redis_read":       {"HASH_KEY COMMAND [ARGUMENT ...]", 2, anyWords, redisCommand(proto.CodeRedisRead)},
 	"redis_write":      {"HASH_KEY COMMAND [ARGUMENT ...]", 2, anyWords, redisCommand(proto.CodeRedisWrite)},
+	"transaction":      {"HASH_KEY SORT_KEY VALUE ...", 3, anyWords, traceTransaction(proto.CodeTransaction, txnwire.Put)},
+	"transaction_read": {"HASH_KEY SORT_KEY ...", 2, anyWords, traceTransaction(proto.CodeTransactionRead, txnwire.Get)},
 }
 
 func redisCommand(code proto.Code) func(*traceWords) (proto.Code, []byte, error) {
@@ -204,6 +207,32 @@ func traceMultiSet(w *traceWords) (proto.Code, []byte, error) {
 		m.KVs.AddKeyValue(proto.KeyValue{Key: w.word(), Value: w.word()})
 	}
 	return proto.CodeMultiPut, m.AppendArgs(nil), nil
+}
+
+// traceTransaction puts or gets records, each of which has its own hash key.
+func traceTransaction(code proto.Code, kind txnwire.Kind) func(*traceWords) (proto.Code, []byte, error) {
+	return func(w *traceWords) (proto.Code, []byte, error) {
+		each := 2
+		if kind == txnwire.Put {
+			each++
+		}
+		if (len(w.rest)+1)%each != 0 {
+			return 0, nil, fmt.Errorf("want %d words for each record, beginning with its hash key", each)
+		}
+		var r txnwire.Request
+		for hash := w.hash; ; hash = w.word() {
+			if len(hash) > engine.MaxHashKeyLen {
+				return 0, nil, errors.New("the hash key is too long")
+			}
+			op := txnwire.Op{Kind: kind, Key: engine.AppendKey(nil, hash, w.word())}
+			if kind == txnwire.Put {
+				op.Value = w.word()
+			}
+			if r.Then = r.Then.Append(&op); len(w.rest) == 0 {
+				return code, r.AppendArgs(nil), nil
+			}
+		}
+	}
 }
 
 func traceCheckAndSet(w *traceWords) (proto.Code, []byte, error) {
