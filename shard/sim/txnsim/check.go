@@ -3,6 +3,8 @@ package txnsim
 import (
 	"fmt"
 	"slices"
+
+	"pegasus/netcore/testenv/serial"
 )
 
 type failFunc func(checker, format string, args ...any)
@@ -71,79 +73,32 @@ func (h *history) check(final []int32, fail failFunc) {
 	if !h.balanced(final) {
 		fail("bank", "the final sum differs")
 	}
-	if cycle := findCycle(h.dependencies(final, fail)); cycle != nil {
+	h.checkSerial(final, fail)
+}
+
+func (h *history) checkSerial(final []int32, fail failFunc) {
+	ops := make([]serial.Op[int32], len(h.ops))
+	for id, o := range h.ops {
+		if ops[id] = (serial.Op[int32]{Began: o.began, Seen: o.seen}); o.outcome == succeeded {
+			ops[id].Ended = o.ended
+		}
+	}
+	lists := make([][]serial.Version[int32], len(final))
+	for key, v := range final {
+		for ; h.versions[v].op != nil; v = h.versions[v].prev {
+			lists[key] = append(lists[key], serial.Version[int32]{ID: v, Writer: int(h.versions[v].op.id)})
+		}
+		lists[key] = append(lists[key], serial.Version[int32]{ID: v, Writer: serial.Initial})
+		slices.Reverse(lists[key])
+	}
+	cycle := serial.Check(ops, lists, func(reader int, v int32) {
+		fail("serial", "%v has read an append that is lost or aborted, of %v", h.ops[reader], h.versions[v].op)
+	})
+	if cycle != nil {
 		text := ""
-		for _, node := range cycle {
-			if node < len(h.ops) {
-				text += fmt.Sprintf("\n\t%v", h.ops[node])
-			}
+		for _, id := range cycle {
+			text += fmt.Sprintf("\n\t%v", h.ops[id])
 		}
 		fail("serial", "each must precede the next, and the last the first:%s", text)
 	}
-}
-
-// dependencies returns the successors of each node. The nodes are the operations and then the ticks
-// of the clock, whose chain gives the order in real time with a linear number of edges.
-func (h *history) dependencies(final []int32, fail failFunc) [][]int {
-	edges := make([][]int, len(h.ops)+h.clock+1)
-	precedes := func(a, b *op) {
-		if a != nil && b != nil && a != b {
-			edges[a.id] = append(edges[a.id], int(b.id))
-		}
-	}
-	overwriter := map[int32]*op{} // has every version in a final list
-	for _, v := range final {
-		overwriter[v] = nil
-		for ; h.versions[v].op != nil; v = h.versions[v].prev {
-			this := h.versions[v]
-			overwriter[this.prev] = this.op
-			precedes(h.versions[this.prev].op, this.op) // ww
-		}
-	}
-	for tick := len(h.ops); tick < len(edges)-1; tick++ {
-		edges[tick] = append(edges[tick], tick+1)
-	}
-	for id, o := range h.ops {
-		edges[len(h.ops)+o.began] = append(edges[len(h.ops)+o.began], id)
-		if o.outcome == succeeded {
-			edges[id] = append(edges[id], len(h.ops)+o.ended)
-		}
-		for _, v := range o.seen {
-			next, ok := overwriter[v]
-			if !ok {
-				fail("serial", "%v has read an append that is lost or aborted, of %v", o, h.versions[v].op)
-			}
-			precedes(h.versions[v].op, o) // wr
-			precedes(o, next)             // rw
-		}
-	}
-	return edges
-}
-
-// findCycle returns the nodes of a cycle, or nil.
-func findCycle(edges [][]int) []int {
-	var path []int
-	onPath, finished := make([]bool, len(edges)), make([]bool, len(edges))
-	var visit func(node int) bool
-	visit = func(node int) bool {
-		if finished[node] {
-			return false
-		}
-		if onPath[node] {
-			path = path[slices.Index(path, node):]
-			return true
-		}
-		onPath[node], path = true, append(path, node)
-		if slices.ContainsFunc(edges[node], visit) {
-			return true
-		}
-		finished[node], path = true, path[:len(path)-1]
-		return false
-	}
-	for node := range edges {
-		if visit(node) {
-			return path
-		}
-	}
-	return nil
 }
