@@ -125,6 +125,7 @@ type upgradeRun struct {
 	installed programs
 	writers   []*fixture.Writer
 	redis     *redisLoad
+	txns      *txnLoad
 }
 
 func (u *upgradeRun) restartMetas(bin string, names ...string) {
@@ -162,6 +163,7 @@ func (u *upgradeRun) roll(bin string) {
 	}
 	u.t.Logf("four servers were restarted in %v", time.Since(began))
 	u.redis.awaitRound()
+	u.txns.awaitRound()
 }
 
 // crash kills a replica server, and waits until the writers are served without it.
@@ -182,6 +184,7 @@ func (u *upgradeRun) crash(name string) {
 		testenv.Eventually(u.t, "writes after the failover", func() bool { return w.Writes.Load() > from+writesToAllPartitions })
 	}
 	u.redis.awaitRound()
+	u.txns.awaitRound()
 }
 
 func (u *upgradeRun) start(name, bin string) {
@@ -221,6 +224,8 @@ func TestUpgrade(t *testing.T) {
 	u.restarter = newRestarter(t, w)
 	writers, stop := fixture.StartWriters(t, w, 2)
 	u.writers = writers
+	txns, stopTxns := startTxnLoad(t, w, version >= clusterversion.Transactions)
+	u.txns = txns
 	stopRedis := func() {}
 	if o.Redis {
 		u.redis, stopRedis = startRedisLoad(t, w)
@@ -235,6 +240,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	stop()
 	stopRedis()
+	stopTxns()
 	fixture.VerifyNoFailures(t, w, writers)
 	if old != now {
 		for _, table := range o.Tables {
@@ -287,7 +293,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	w.AwaitFailure(t, finalize, "release")
 	u.restartMetas(now, metas[0])
 	wantClusterVersion(t, w, clusterversion.OrBaseline(version))
-	w.AwaitSuccess(t, finalize)
+	u.txns.enableBy(func() { w.AwaitSuccess(t, finalize) })
 	wantClusterVersion(t, w, clusterversion.Latest)
 	u.failOver("replica1", now)
 	w.Succeeds(t, "pegasus-shell create finalized -p 1") // leaves a receipt
