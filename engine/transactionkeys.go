@@ -30,7 +30,9 @@ func IsTransactionKey(key []byte) bool {
 }
 
 // MayHaveTransactionKey is false if no record of a batch has the key of a slot.
-func MayHaveTransactionKey(batch []byte) bool { return bytes.Contains(batch, []byte(transactionPrefix)) }
+func MayHaveTransactionKey(batch []byte) bool {
+	return bytes.Contains(batch, []byte(transactionPrefix))
+}
 
 // TransactionSlot reverses TransactionKey.
 func TransactionSlot(key []byte) uint32 { return binary.BigEndian.Uint32(key[len(transactionPrefix):]) }

@@ -35,12 +35,12 @@ func (sh *Shard) admit(d session.Dest, req *proto.Request, delayed bool) {
 	switch {
 	case req.ID.Repeat && p.mayWrite() && p.writes.AnswerRepeat(&session.Call{Dest: d, To: req.ReplyTo()}, &req.ID):
 	case req.Code.IsWrite():
-		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) && !p.waitsForLocks(&d, req) {
+		if p.admitted(d, req, p.keepRedisOrder(req, p.admitWrite(req, delayed), delayed)) && (p.txns == nil || !p.txns.Holds(d, req)) {
 			p.write(d, req)
 		}
 	case req.Code.IsRead():
 		// Closing a scanner frees resources and has no reply, so it is never shed.
-		if p.admitted(d, req, p.admitRead(req, delayed)) && !p.waitsForLocks(&d, req) &&
+		if p.admitted(d, req, p.admitRead(req, delayed)) && (p.txns == nil || !p.txns.Holds(d, req)) &&
 			(req.Code == proto.CodeClearScanner || sh.queues.Admit(&p.account.Reads, &d, req)) {
 			p.read(d, req)
 		}

@@ -96,11 +96,6 @@ func (p *partition) takeTransaction(d session.Dest, req *proto.Request) {
 	}
 }
 
-// waitsForLocks reports whether an admitted request was taken over because of a transaction.
-func (p *partition) waitsForLocks(d *session.Dest, req *proto.Request) bool {
-	return p.txns != nil && !p.txns.Idle() && p.txns.Holds(*d, req)
-}
-
 // resignTransactions ends the transactions of a former primary.
 func (p *partition) resignTransactions() {
 	if t := p.txns; t != nil {

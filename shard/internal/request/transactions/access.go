@@ -24,7 +24,9 @@ const (
 
 // Holds takes over an admitted read or write that must wait for transactions, and reports whether it
 // did. The request returns through Shard.Admit.
-func (t *Primary) Holds(d session.Dest, req *proto.Request) bool {
+func (t *Primary) Holds(d session.Dest, req *proto.Request) bool { return !t.Idle() && t.holds(d, req) }
+
+func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 	switch req.Code {
 	case proto.CodeTransaction, proto.CodeTransactionRead, proto.CodeScan, proto.CodeClearScanner:
 		return false // Take waits by itself, and a scan goes on in its snapshot

@@ -178,7 +178,7 @@ func (t *Primary) Resign() {
 	t.state.Close()
 }
 
-// Idle reports whether no request needs to ask Holds.
+// Idle reports whether no request has to wait.
 func (t *Primary) Idle() bool { return t.state.Idle() }
 
 // CompleteAt reports whether the log has the effects of all transactions that were decided before a
