@@ -78,7 +78,7 @@ func (p *partition) Fits(bytes int) bool {
 // Due implements writepath.Replica.
 func (p *partition) Due(at int64) { p.reaper.Wake(at) }
 
-// Tell answers an operation that wrote nothing. A write that has to be explained goes the usual way.
+// Tell answers an operation that wrote nothing. A slow or traced write needs a mutation.
 func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) bool {
 	now := p.shard.clock()
 	if !p.mayReadAt(false, now) {

@@ -34,8 +34,8 @@
 // present primary lacks can come back after a further failover. Three rules follow:
 //
 //   - The absence of a record is reported only after a later mutation has committed. That replaces
-//     every such tail, and proves that the reporting replica is the primary. It applies to a missing
-//     decision (abort), and to a missing intent (the acknowledgement of a commit).
+//     every such tail, and proves that the reporting replica is the primary. It applies to a
+//     missing decision (abort), and to a missing intent (the acknowledgement of a commit).
 //   - Partitions that are only read prepare too. Their locks then last until the decision is
 //     certain, and a new primary may answer reads without a mutation of its own.
 //   - A step with an unknown outcome closes the Partition.

@@ -116,3 +116,17 @@ func TestWipeEndsDespiteTombstones(t *testing.T) {
 		wipe => :0
 		exists k => :0`)
 }
+
+func TestWipeLeavesTheSlotsOfTransactionsAlone(t *testing.T) {
+	b := newClockedBench(t)
+	var batch engine.BatchBuilder
+	batch.PutTransaction(1, []byte("an intent"), nil)
+	b.apply(&batch)
+	b.script("set k v => +OK")
+	b.wipe(func() {})
+	var slot engine.GetBatch
+	slot.Add(engine.TransactionKey(1))
+	if b.store.MultiGet(&slot, engine.TierAll); slot.Outcome(0) != engine.Found || string(engine.TransactionContent(slot.Value(0))) != "an intent" {
+		t.Error("the slot is lost")
+	}
+}

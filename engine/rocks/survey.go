@@ -23,7 +23,7 @@ var surveyors = make(chan struct{}, 2)
 
 // noteTombstone starts a survey at some of the tombstones that it is given.
 func (s *Store) noteTombstone(key []byte) {
-	if rand.Uint32N(surveyEvery) != 0 {
+	if rand.Uint32N(surveyEvery) != 0 || engine.IsTransactionKey(key) {
 		return
 	}
 	select {

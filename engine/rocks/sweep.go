@@ -246,7 +246,8 @@ func (s *Store) sweep(lower, upper []byte) {
 // noteDeletion counts a deletion, and queues a sweep of its range if there are many.
 func (s *Store) noteDeletion(key []byte) {
 	hashKey, _, ok := engine.SplitKey(key)
-	if !ok || len(hashKey) > engine.MaxHashKeyLen {
+	// The few slots of transactions are deleted again and again, and no range read needs them.
+	if !ok || len(hashKey) > engine.MaxHashKeyLen || engine.IsTransactionHashKey(hashKey) {
 		return
 	}
 	if s.deleted == nil {

@@ -79,3 +79,10 @@ func TestSweptStoreRests(t *testing.T) {
 		}
 	}
 }
+
+func TestSlotsOfTransactionsAreNotCountedForASweep(t *testing.T) {
+	var s Store
+	if s.noteDeletion(engine.TransactionKey(1)); s.deleted != nil {
+		t.Error("the deletion is counted")
+	}
+}

@@ -19,7 +19,7 @@ import (
 // unless a record exceeds the server's limit on writes.
 var ErrInvalid = errors.New("invalid transaction")
 
-// Validate checks the request of an RPC. maxWrite bounds the key and value of each put; 0: no limit.
+// Validate checks the request of an RPC. maxWrite bounds each put; 0: no limit.
 func Validate(r *txnwire.Request, code proto.Code, maxWrite int) error {
 	count := 0
 	var op txnwire.Op

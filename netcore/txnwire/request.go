@@ -97,7 +97,7 @@ func (l *Ops) Next(op *Op) bool {
 // Request is a transaction. Then runs if all conditions in If hold, and otherwise Else.
 type Request struct {
 	If, Then, Else Ops
-	// Age is how long the client has been trying after conflicts. Older transactions get locks first.
+	// Age is how long the client has been trying. Older transactions get their locks first.
 	Age time.Duration
 }
 

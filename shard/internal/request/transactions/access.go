@@ -22,8 +22,8 @@ const (
 	maxBackground  = 16
 )
 
-// Holds takes over an admitted read or write that must wait for transactions, and reports whether it
-// did. The request returns through Shard.Admit.
+// Holds takes over an admitted read or write that must wait for transactions, and reports whether
+// it did. The request returns through Shard.Admit.
 func (t *Primary) Holds(d session.Dest, req *proto.Request) bool { return !t.Idle() && t.holds(d, req) }
 
 func (t *Primary) holds(d session.Dest, req *proto.Request) bool {

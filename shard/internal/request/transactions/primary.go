@@ -77,7 +77,7 @@ func (s *Shard) run(bytes int, work, done func()) {
 type Replica interface {
 	GPID() proto.GPID
 	TableName() string
-	// Partitions returns the partition count by which it divides keys; at most 0 if that is unknown.
+	// Partitions returns the partition count by which it divides keys, or at most 0 if unknown.
 	Partitions() int32
 	// Writable reports whether it is the primary, and Leased whether it may also answer reads.
 	Writable() bool

@@ -16,8 +16,8 @@ import (
 	"pegasus/shard/internal/request/writepath"
 )
 
-// request is the transaction of a client. Within one partition it is a writepath.Task, and otherwise
-// a txn.Transaction.
+// request is the transaction of a client. Within one partition it is a writepath.Task, and
+// otherwise a txn.Transaction.
 type request struct {
 	t        *Primary
 	call     session.Call

@@ -18,9 +18,9 @@ type Task interface {
 	Evaluate(work *redis.Work, copies *keystore.RawCopies) TaskResult
 	// AppendRecords appends the records that follow those of work. It may run in a lane.
 	AppendRecords(*engine.BatchBuilder)
-	// End is called once, and must not use the Writer. proto.ErrOK means that the task's mutation is
-	// committed, or that it needed none and the writes that it has seen are. proto.ErrTimeout means
-	// that the outcome is unknown. Its client has been answered in any case.
+	// End is called once, and must not use the Writer. proto.ErrOK means that the task's mutation
+	// is committed, or that it needed none and the writes that it has seen are. proto.ErrTimeout
+	// means that the outcome is unknown. Its client has been answered in any case.
 	End(proto.ErrCode)
 }
 
