@@ -183,9 +183,6 @@ func TestRequestsWaitForAnIntent(t *testing.T) {
 		if r.other.txns.Background(func() { inBackground++ }); inBackground > 0 {
 			t.Error("a background write has not waited")
 		}
-		if doubts := r.other.txns.Doubts(0); len(doubts) != 1 || doubts[0].Partition != r.home.gpid.Part {
-			t.Errorf("in doubt: %+v", doubts)
-		}
 	})
 	r.settle()
 	testenv.Eventually(t, "the background write", func() (done bool) {
@@ -212,6 +209,13 @@ func TestNewPrimariesFinishTransactions(t *testing.T) {
 			}
 			var copies [2]engine.Store
 			r.do(func() {
+				waiting, awaited := r.other, r.home
+				if decided {
+					waiting, awaited = awaited, waiting
+				}
+				if doubts := waiting.txns.Doubts(0); len(doubts) != 1 || doubts[0].Partition != awaited.gpid.Part {
+					t.Errorf("in doubt: %+v", doubts)
+				}
 				r.home.settle()
 				r.other.settle()
 				copies = [2]engine.Store{copyOfStore(t, stores[0]), copyOfStore(t, stores[1])}
