@@ -10,12 +10,12 @@ import (
 // Further protobuf tags, for transactions that read.
 const (
 	txnFailure    = 3<<3 | 2
-	compareMod    = 6<<3 | 0
+	compareMod    = 6 << 3
 	targetMod     = 2
 	txnResponses  = 3<<3 | 2 // of TxnResponse
 	responseRange = 1<<3 | 2 // of ResponseOp
 	rangeRecords  = 2<<3 | 2 // of RangeResponse
-	recordMod     = 3<<3 | 0 // of KeyValue
+	recordMod     = 3 << 3   // of KeyValue
 	recordValue   = 5<<3 | 2
 )
 
