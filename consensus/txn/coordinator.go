@@ -131,6 +131,9 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 		a.pending++
 		done := func(resp *Response) {
 			part.pending = false
+			if resp.Status == Misrouted && resp.Count > 0 { // also after the attempt has ended
+				p.layout = p.layout.with(part.Range, resp.Count)
+			}
 			if c.attempt == a {
 				if c.accepts(part, r.Kind, resp) {
 					arrived()
@@ -166,9 +169,8 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 		part.asked, c.ordered = false, true
 		c.restart(0)
 	case Misrouted:
-		if r.Count > 0 {
-			p.layout = p.layout.with(part.Range, r.Count)
-		}
+		// During a split many counts may be wrong, which a round of all parts corrects at once.
+		c.ordered, c.pause = false, firstPause
 		c.restart(c.pause)
 	case Refused:
 		c.fail(r.Err)

@@ -48,6 +48,9 @@ func (l Layout) RangeOf(hash uint64) Range {
 
 // with returns the layout after the partition of a range has reported another count.
 func (l Layout) with(r Range, count int32) Layout {
+	if r.Count >= l.own.Count && l.RangeOf(uint64(r.Index)).Count == count {
+		return l // another transaction has found that out
+	}
 	counts := map[int32]int32{}
 	maps.Copy(counts, l.counts)
 	for _, o := range append(r.others(l.own.Count), Range{Index: r.Index % l.own.Count}) {

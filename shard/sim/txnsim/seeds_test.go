@@ -62,6 +62,9 @@ func TestFixedSeeds(t *testing.T) {
 	}
 }
 
+// A wide transaction learned one partition count for each attempt, with growing pauses.
+func TestWideTransactionDuringTwoSplits(t *testing.T) { pass(t, 7027299231281192) }
+
 func TestSameSeedSameTrace(t *testing.T) {
 	for seed := range uint64(16) {
 		if first, again := pass(t, seed), pass(t, seed); first != again {
