@@ -26,7 +26,7 @@ var known = map[txn.Bug]struct {
 	checker string
 	seed    uint64
 }{
-	txn.ServeBeforeLoad:         {"serial", 1067},
+	txn.ServeBeforeLoad:         {"serial", 2016},
 	txn.StaleDirectory:          {"once", 514},
 	txn.ReadsIgnoreIntents:      {"serial", 31},
 	txn.WritesIgnoreLocks:       {"once", 1},
@@ -38,7 +38,7 @@ var known = map[txn.Bug]struct {
 	txn.ProbeFindsIntent:        {"live", 97},
 	txn.LockAnyCount:            {"serial", 4},
 	txn.IgnoreToken:             {"serial", 7109},
-	txn.SkipConfirmation:        {"bank", 469},
+	txn.SkipConfirmation:        {"bank", 693},
 	txn.ConfirmWithoutLease:     {"serial", 404},
 	txn.ReadLocksInMemory:       {"serial", 320},
 	txn.IntentsExpire:           {"once", 34},
@@ -50,7 +50,7 @@ var known = map[txn.Bug]struct {
 	txn.AcknowledgeWithoutFence: {"once", 1085},
 	txn.UnknownIsRejected:       {"once", 34},
 	txn.ForgetEarly:             {"bank", 6},
-	txn.ForgetOtherHalf:         {"once", 486},
+	txn.ForgetOtherHalf:         {"once", 612},
 	txn.IgnoreTimestamps:        {"restore", 7},
 }
 
