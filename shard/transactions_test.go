@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"pegasus/consensus"
 	"pegasus/engine"
@@ -268,6 +269,62 @@ func TestBlockedTableEndsIntentsAndTakesNoNewOnes(t *testing.T) {
 	if a, b := r.value(r.get(r.home, r.a)), r.value(r.get(r.other, r.b)); a != "before" || b != "before" {
 		t.Errorf("values %q and %q", a, b)
 	}
+}
+
+// A restore to a time between the two timestamps would otherwise have only the participant's write.
+func TestEffectsFollowADecisionWithAFutureTimestamp(t *testing.T) {
+	t.Parallel()
+	r := newMemTxnRig(t)
+	r.archive()
+	seq := r.set("new", r.a, r.b)
+	future := r.jumpAhead(r.home) // the prepare is in flight
+	r.decide(seq)
+	r.settle()
+	r.do(func() {
+		if effects := r.other.replica.Timestamp(); effects <= future {
+			t.Errorf("the effects are %d µs before the decision", future-effects)
+		}
+	})
+}
+
+func TestFutureTimestampFailsAnUndecidedTransaction(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"home", "participant"} {
+		t.Run(name, func(t *testing.T) {
+			r := newMemTxnRig(t)
+			r.archive()
+			ahead, correct := r.home, r.other
+			if name == "participant" {
+				ahead, correct = correct, ahead
+			}
+			future := r.jumpAhead(ahead)
+			seq := r.set("new", r.a, r.b)
+			r.settle()
+			var reply txnwire.Reply
+			if err := reply.Decode([]byte(r.value(seq))); err != nil || reply.Outcome != txnwire.ClockSkew {
+				t.Errorf("reply %+v, %v", reply, err)
+			}
+			if values := r.value(r.get(r.home, r.a)) + r.value(r.get(r.other, r.b)); values != "" {
+				t.Errorf("%q was written", values)
+			}
+			r.do(func() {
+				if correct.writes.Floor() >= future {
+					t.Error("the timestamp has spread")
+				}
+			})
+		})
+	}
+}
+
+func (r *txnRig) archive() {
+	r.do(func() { r.home.settings.Archive, r.other.settings.Archive = "local", "local" })
+}
+
+// jumpAhead gives the next mutations of a partition timestamps after the one that it returns.
+func (r *txnRig) jumpAhead(p *partition) int64 {
+	future := time.Now().Add(time.Hour).UnixMicro()
+	r.do(func() { p.writes.Restore(future) })
+	return future
 }
 
 // Otherwise it could see a write that follows the transaction, but not the transaction.

@@ -59,6 +59,8 @@ const (
 	ForgetOtherHalf Bug = "forget-other-half"
 	// IgnoreTimestamps breaks the rule that timestamps follow the order of the protocol's steps.
 	IgnoreTimestamps Bug = "ignore-timestamps"
+	// IgnoreSkewedTimestamps breaks that rule for a clock that jumps after the prepare.
+	IgnoreSkewedTimestamps Bug = "ignore-skewed-timestamps"
 )
 
 // Bugs lists them.
@@ -67,5 +69,5 @@ var Bugs = []Bug{
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
 	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
-	OvertakeInOneOfSeveral,
+	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps,
 }

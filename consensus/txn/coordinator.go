@@ -155,7 +155,7 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 // accepts takes a response, and ends the attempt unless that is a success.
 func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 	p := c.p
-	if r.Status == OK && kind == KindPrepare && !p.observe(r.Timestamp) {
+	if r.Status == OK && kind == KindPrepare && !p.tryObserve(r.Timestamp) {
 		r = &Response{Status: Skewed}
 	}
 	switch r.Status {

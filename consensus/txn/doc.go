@@ -48,9 +48,9 @@
 //
 // Messages carry timestamps, and later mutations get later ones. So the logs of a table up to any
 // timestamp, like a backup's cut, are a state after a crash, which recovery completes. A
-// timestamp that the host refuses fails an undecided transaction. After the decision it is ignored,
-// so that a wrong clock blocks no key, and a cut may then tear that transaction. No other rule
-// involves the wall clock.
+// timestamp from the far future fails an undecided transaction, so that it does not spread through
+// the table. A decided transaction adopts it, because a cut would otherwise tear the transaction.
+// No other rule involves the wall clock.
 //
 // # The driver's duties
 //

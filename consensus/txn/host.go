@@ -21,9 +21,10 @@ type Host interface {
 	Leased() bool
 	// Timestamp returns an upper bound of the timestamps of the partition's mutations.
 	Timestamp() int64
-	// Observe gives the mutations of all later steps timestamps after one of another partition. It
-	// returns false if that is too far ahead, and the table needs ordered timestamps.
-	Observe(timestamp int64) bool
+	// Observe gives the mutations of all later steps timestamps after one of another partition.
+	Observe(timestamp int64)
+	// Skewed reports whether observing a timestamp would move those far into the future.
+	Skewed(timestamp int64) bool
 	// Reserve takes memory, or returns it if bytes is negative. It returns false if there is none.
 	Reserve(bytes int) bool
 }

@@ -65,7 +65,7 @@ const (
 	Misrouted
 	// Refused ends the transaction with Err.
 	Refused
-	// Failed ends it with the failure in Result, and Skewed with that of Host.Observe.
+	// Failed ends it with the failure in Result, and Skewed because of Host.Skewed.
 	Failed
 	Skewed
 	// Missing answers a Probe.

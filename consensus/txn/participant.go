@@ -212,7 +212,7 @@ func (p *Partition) prepare(r *Request, respond func(*Response)) {
 		respond(p.response(Retry))
 		return
 	}
-	if h.respond = respond; !p.observe(r.Timestamp) {
+	if h.respond = respond; !p.tryObserve(r.Timestamp) {
 		p.release(h, p.response(Skewed))
 		return
 	}
@@ -235,10 +235,10 @@ func (p *Partition) prepare(r *Request, respond func(*Response)) {
 }
 
 func (p *Partition) commit(r *Request, respond func(*Response)) {
-	p.observe(r.Timestamp)
 	switch h := p.holdings[r.ID]; {
 	case h != nil && h.stage == prepared:
 		h.respond = respond
+		p.observe(r.Timestamp)
 		p.resolve(h, true)
 	case h != nil && h.hasIntent():
 		respond(p.response(Retry))

@@ -204,8 +204,21 @@ func (p *Partition) send(r *Request, done func(*Response)) {
 	})
 }
 
-func (p *Partition) observe(timestamp int64) bool {
-	return Planted(IgnoreTimestamps) || p.host.Observe(timestamp)
+// observe adopts a timestamp of a decided transaction, however far ahead it is.
+func (p *Partition) observe(timestamp int64) {
+	if Planted(IgnoreTimestamps) || Planted(IgnoreSkewedTimestamps) && p.host.Skewed(timestamp) {
+		return
+	}
+	p.host.Observe(timestamp)
+}
+
+// tryObserve is observe for an undecided transaction, which must fail if it returns false.
+func (p *Partition) tryObserve(timestamp int64) bool {
+	skewed := p.host.Skewed(timestamp)
+	if !skewed && !Planted(IgnoreTimestamps) {
+		p.host.Observe(timestamp)
+	}
+	return !skewed
 }
 
 func (p *Partition) response(s Status) *Response {

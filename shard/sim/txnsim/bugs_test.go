@@ -52,6 +52,7 @@ var known = map[txn.Bug]struct {
 	txn.ForgetEarly:             {"bank", 6},
 	txn.ForgetOtherHalf:         {"once", 612},
 	txn.IgnoreTimestamps:        {"restore", 7},
+	txn.IgnoreSkewedTimestamps:  {"restore", 1334},
 }
 
 // TestPlantedBugs proves that the simulator detects faults: each bug must be found by a single

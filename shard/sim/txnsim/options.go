@@ -43,7 +43,7 @@ type Options struct {
 	Loss, Repeat, Delay int // of messages
 	Trouble             int // steps that fail or are slow, and memory that is refused
 	Aimed               int // mutations with records that meet a failover
-	// Refusals lets Observe refuse timestamps. Restores to a timestamp are then not whole.
+	// Refusals has hosts report some timestamps as skewed.
 	Refusals bool
 }
 

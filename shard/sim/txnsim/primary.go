@@ -248,13 +248,10 @@ func (p *primary) Leased() bool {
 func (p *primary) Timestamp() int64 { return p.timestamp }
 
 // Observe implements txn.Host.
-func (p *primary) Observe(timestamp int64) bool {
-	if p.o.Refusals && p.strikes(50) {
-		return false
-	}
-	p.timestamp = max(p.timestamp, timestamp)
-	return true
-}
+func (p *primary) Observe(timestamp int64) { p.timestamp = max(p.timestamp, timestamp) }
+
+// Skewed implements txn.Host.
+func (p *primary) Skewed(int64) bool { return p.o.Refusals && p.strikes(50) }
 
 // Reserve implements txn.Host.
 func (p *primary) Reserve(bytes int) bool {

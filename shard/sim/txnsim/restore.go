@@ -20,7 +20,7 @@ func (r *run) restore() {
 		r.checkRestored(r.committed(), true, r.fail) // the data must be whole without recovery
 	}
 	until := int64(math.MaxInt64)
-	if log := r.groups[r.rng.IntN(len(r.groups))].log; len(log) > 0 && !r.o.Refusals && !r.oneIn(3) {
+	if log := r.groups[r.rng.IntN(len(r.groups))].log; len(log) > 0 && !r.oneIn(3) {
 		until = log[len(log)-1-r.rng.IntN(min(len(log), 30))].timestamp
 	}
 	sources := r.cut(until)

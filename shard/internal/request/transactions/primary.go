@@ -210,17 +210,15 @@ func (h *host) Reserve(bytes int) bool           { return h.shard.reserve(bytes)
 
 func (h *host) Leased() bool { return h.replica.Leased() && !h.replica.HoldsWrites() && !h.outdated() }
 
-// Observe does not adopt a timestamp from the far future, which would spread to all partitions.
-func (h *host) Observe(timestamp int64) bool {
+func (h *host) Observe(timestamp int64) {
+	if h.replica.TimestampLead() != 0 {
+		h.observed = max(h.observed, timestamp)
+	}
+}
+
+func (h *host) Skewed(timestamp int64) bool {
 	lead, w := h.replica.TimestampLead(), h.replica.Writer()
-	if lead == 0 {
-		return true
-	}
-	if timestamp > max(w.Shard.Wall()+lead.Microseconds(), w.Floor()) {
-		return false
-	}
-	h.observed = max(h.observed, timestamp)
-	return true
+	return lead != 0 && timestamp > max(w.Shard.Wall()+lead.Microseconds(), w.Floor())
 }
 
 // reserve takes memory, or returns it if bytes is negative.
