@@ -60,7 +60,7 @@ func (c *coordinator) start() {
 	p.last.Serial++
 	a := &attempt{id: p.last}
 	c.attempt, p.running[a.id] = a, a
-	c.t.Divide(p.layout, func(parts []Part) {
+	c.t.Divide(p.layout.snapshot(), func(parts []Part) {
 		if c.attempt != a {
 			return
 		}
@@ -132,7 +132,7 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 		done := func(resp *Response) {
 			part.pending = false
 			if resp.Status == Misrouted && resp.Count > 0 { // also after the attempt has ended
-				p.layout = p.layout.with(part.Range, resp.Count)
+				p.layout.learn(part.Range, resp.Count)
 			}
 			if c.attempt == a {
 				if c.accepts(part, r.Kind, resp) {

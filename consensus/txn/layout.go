@@ -31,10 +31,10 @@ func (r Range) others(count int32) (list []Range) {
 }
 
 // Layout is a coordinator's knowledge of the table's ranges, whose counts differ during a split.
-// It is immutable.
 type Layout struct {
 	own    Range
 	counts map[int32]int32 // by the index among own.Count partitions, where the count differs
+	shared bool            // a snapshot refers to counts
 }
 
 // RangeOf returns the range of a hash.
@@ -46,17 +46,26 @@ func (l Layout) RangeOf(hash uint64) Range {
 	return Range{index, l.own.Count}
 }
 
-// with returns the layout after the partition of a range has reported another count.
-func (l Layout) with(r Range, count int32) Layout {
+// snapshot returns a copy that stays unchanged, so that any goroutine may read it.
+func (l *Layout) snapshot() Layout {
+	l.shared = true
+	return *l
+}
+
+// learn records that the partition of a range has reported another count.
+func (l *Layout) learn(r Range, count int32) {
 	if r.Count >= l.own.Count && l.RangeOf(uint64(r.Index)).Count == count {
-		return l // another transaction has found that out
+		return // another transaction has found that out
 	}
-	counts := map[int32]int32{}
-	maps.Copy(counts, l.counts)
+	if l.counts == nil {
+		l.counts = map[int32]int32{}
+	} else if l.shared {
+		l.counts = maps.Clone(l.counts)
+	}
+	l.shared = false
 	for _, o := range append(r.others(l.own.Count), Range{Index: r.Index % l.own.Count}) {
 		if o.Index != l.own.Index {
-			counts[o.Index] = count
+			l.counts[o.Index] = count
 		}
 	}
-	return Layout{l.own, counts}
 }

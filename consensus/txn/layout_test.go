@@ -37,8 +37,12 @@ func TestHalvesKeepTheirPlaceInTheOrder(t *testing.T) {
 }
 
 func TestLayoutLearnsCounts(t *testing.T) {
+	with := func(l Layout, r Range, count int32) Layout {
+		l.learn(r, count)
+		return l.snapshot()
+	}
 	start := Layout{own: Range{0, 4}}
-	ahead, behind := start.with(Range{1, 4}, 8), start.with(Range{3, 4}, 2)
+	ahead, behind := with(start, Range{1, 4}, 8), with(start, Range{3, 4}, 2)
 	for _, c := range []struct {
 		layout Layout
 		hash   uint64
@@ -49,11 +53,25 @@ func TestLayoutLearnsCounts(t *testing.T) {
 		{ahead, 9, Range{1, 8}},
 		{ahead, 6, Range{2, 4}},
 		{behind, 3, Range{1, 2}},
-		{behind.with(Range{1, 2}, 4), 3, Range{3, 4}},
-		{start.with(Range{0, 2}, 8), 4, Range{0, 4}}, // the home knows its own count
+		{with(behind, Range{1, 2}, 4), 3, Range{3, 4}},
+		{with(start, Range{0, 2}, 8), 4, Range{0, 4}}, // the home knows its own count
 	} {
 		if got := c.layout.RangeOf(c.hash); got != c.want {
 			t.Errorf("%v: hash %d is in %v, want %v", c.layout, c.hash, got, c.want)
 		}
+	}
+}
+
+func TestLayoutIsNotCopiedForEachPartition(t *testing.T) {
+	const count = 4096
+	allocations := testing.AllocsPerRun(1, func() {
+		l := Layout{own: Range{0, count}}
+		l.snapshot()
+		for i := range int32(count) {
+			l.learn(Range{i, count}, 2*count)
+		}
+	})
+	if allocations > 2*count {
+		t.Errorf("%v allocations for %d partitions", allocations, count)
 	}
 }

@@ -285,7 +285,6 @@ func (p *Partition) check() {
 
 // Doubt describes an intent that waits for its home, or a decision that waits for a participant.
 type Doubt struct {
-	Intent    bool
 	Partition int32 // the index of the awaited partition
 	Age       time.Duration
 }
@@ -295,7 +294,7 @@ func (p *Partition) Doubts(age time.Duration) (list []Doubt) {
 	now := p.host.Now()
 	for _, h := range p.holdingList {
 		if waited := time.Duration(now - max(h.since, h.prepared)); h.stage == prepared && waited >= age {
-			list = append(list, Doubt{Intent: true, Partition: h.home, Age: waited})
+			list = append(list, Doubt{Partition: h.home, Age: waited})
 		}
 	}
 	for _, d := range p.decisionList {
