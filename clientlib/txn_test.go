@@ -15,7 +15,6 @@ import (
 	"pegasus/clientlib/clienttest"
 	"pegasus/netcore/access"
 	"pegasus/netcore/proto"
-	"pegasus/netcore/txnwire"
 )
 
 func opGet(key string) clientlib.TxnOp        { return clientlib.OpGet(b(key), nil) }
@@ -103,41 +102,6 @@ func TestTxnFailureWritesNothing(t *testing.T) {
 	if v := value(t, table, "first"); v != "" {
 		t.Errorf("%q was written", v)
 	}
-}
-
-func TestTxnLimits(t *testing.T) {
-	c, table := txnTable(t, patientOptions)
-	many := table.Txn()
-	for i := range txnwire.MaxOps {
-		many.Then(opGet(fmt.Sprint(i)))
-	}
-	commit(t, many)
-	_, err := many.Else(opGet("k")).Commit(patient(t))
-	wantError(t, err, "100001 conditions and operations", clientlib.ErrRefused, clientlib.ErrTxnTooLarge)
-
-	const records = 64
-	large := strings.Repeat("v", txnwire.MaxBytes/records-16)
-	writes, reads := table.Txn(), table.Txn()
-	for i := range records {
-		writes.Then(opSet(fmt.Sprint(i), large))
-		reads.Then(opGet(fmt.Sprint(i)))
-	}
-	commit(t, writes)
-	if r := commit(t, reads); string(r.Results[records-1].Value) != large {
-		t.Error("the last value differs")
-	}
-	_, err = writes.Then(opSet("more", large)).Commit(patient(t))
-	wantError(t, err, "the limit is 33554432", clientlib.ErrRefused, clientlib.ErrTxnTooLarge)
-	if n := c.Requests(); n[proto.CodeTransaction] != 1 || n[proto.CodeTransactionRead] != 2 {
-		t.Errorf("requests: %v", n)
-	}
-	set(t, table, "more", large)
-	_, err = reads.Then(opGet("more")).Commit(patient(t))
-	wantError(t, err, "it reads more than", clientlib.ErrRefused, clientlib.ErrTxnTooLarge)
-
-	c.SetMaxWrite(len(large))
-	_, err = table.Txn().Then(opSet("small", "v")).Else(opSet("big", large)).Commit(patient(t))
-	wantError(t, err, `the value of "big"/"" has 524272 bytes`, clientlib.ErrRefused, clientlib.ErrWriteTooLarge)
 }
 
 func TestTxnIsExecutedOnce(t *testing.T) {

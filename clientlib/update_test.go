@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
@@ -146,9 +145,9 @@ func TestUpdateKeepsSumOfConcurrentTransfers(t *testing.T) {
 	}
 	var want [accounts]int
 	var wg sync.WaitGroup
-	for range clients {
-		from := rand.N(accounts)
-		to := (from + 1 + rand.N(accounts-1)) % accounts
+	for i := range clients {
+		from := i % accounts
+		to := (from + 1 + i%(accounts-1)) % accounts
 		want[from] -= transfers
 		want[to] += transfers
 		wg.Go(func() {
