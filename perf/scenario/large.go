@@ -31,6 +31,8 @@ const (
 	largeValue = 48 << 20
 	// nativeValue is near the largest limits.max_write that the default log allows.
 	nativeValue = 7 << 20
+	// txnValue is near the limit of a transaction.
+	txnValue = 30 << 20
 	// A wide request has wideParts values that are largeValue together, and a long one has
 	// longParts short ones.
 	wideParts = 1000
@@ -129,12 +131,59 @@ func largeNativeRequests(value []byte) []largeRequest {
 	}
 }
 
+// largeTransactions write and read records under one hash key, or under a hash key each. The first
+// operation makes another partition than that of the one hash key their home.
+func largeTransactions(value []byte) (list []largeRequest) {
+	for _, shape := range []struct {
+		name           string
+		records, bytes int
+		spread         bool
+	}{
+		{"30 MiB in 1 key", wideParts, txnValue, false},
+		{"30 MiB in 1,000 keys", wideParts, txnValue, true},
+		{"10,000 keys", 10_000, 1 << 20, true},
+		{"99,999 keys", 99_999, 1 << 20, true},
+	} {
+		keys, parts := numbered("t", shape.records, value[:shape.bytes])
+		for _, verb := range []string{"set", "get"} {
+			send := func(ctx context.Context, t *clientlib.Table) error {
+				x := t.Txn().Then(clientlib.OpGet(keyInPartition(t, 0), nil))
+				hashKey := keyInPartition(t, 1)
+				for i, key := range keys {
+					if shape.spread {
+						hashKey = key
+					}
+					if verb == "set" {
+						x.Then(clientlib.OpSet(hashKey, key, parts[i]))
+					} else {
+						x.Then(clientlib.OpGet(hashKey, key))
+					}
+				}
+				_, err := x.Commit(ctx)
+				return err
+			}
+			list = append(list, largeRequest{name: "Txn " + verb + " " + shape.name, send: send})
+		}
+	}
+	return list
+}
+
+func keyInPartition(t *clientlib.Table, partition int) []byte {
+	for i := 0; ; i++ {
+		if key := fmt.Append(nil, "key", i); partitionOf(t, key) == partition%int(t.Partitions()) {
+			return key
+		}
+	}
+}
+
 func largeStages(s *session) []stage {
 	random := make([]byte, largeValue/2)
 	rand.Read(random)
 	value := hex.AppendEncode(nil, random)
 	var stages []stage
-	for _, requests := range [][]largeRequest{largeRedisRequests(value), largeNativeRequests(value[:nativeValue])} {
+	for _, requests := range [][]largeRequest{
+		largeRedisRequests(value), largeNativeRequests(value[:nativeValue]), largeTransactions(value),
+	} {
 		st := stage{contenders: []contender{s.cluster("", func(c *onebox.Options) {
 			c.Metas, c.Redis = 1, true
 			c.ReplicaExtra = "[limits]\nmin_free_disk = \"64MiB\"\nmax_write = \"8MiB\"\nmax_redis_write = \"64MiB\"\n" + s.replicaExtra

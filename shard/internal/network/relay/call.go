@@ -15,6 +15,7 @@ type call struct {
 	began  int64          // loop time
 	until  int64          // loop time
 	unsent *proto.Request // a copy, while it is queued
+	prefix []byte         // precedes the arguments
 	target *link          // of the server that it is for
 	via    *link          // the link that it was sent on, if that is not target
 	// background marks a request that may stay unanswered for long. It does not count as load.

@@ -40,6 +40,7 @@ type frame struct {
 	timeoutMS int32
 	hash      uint64
 	id        proto.WriteID
+	prefix    []byte // precedes args
 	args      []byte
 	user      string
 	target    *proto.NodeID // nil unless it is a detour
@@ -47,13 +48,13 @@ type frame struct {
 
 func (f *frame) appendTo(dst []byte) []byte {
 	dst, mark := proto.AppendRequest(dst, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
-	return f.finish(append(f.id.Append(dst), f.args...), mark)
+	return f.finish(append(append(f.id.Append(dst), f.prefix...), f.args...), mark)
 }
 
 // around returns the bytes before and after the arguments.
 func (f *frame) around() (head, tail []byte) {
 	head, mark := proto.AppendRequest(nil, f.code, f.gpid, f.seq, f.timeoutMS, f.hash)
-	head = f.id.Append(head)
+	head = append(f.id.Append(head), f.prefix...)
 	both := proto.FinishRequestWithout(f.finish(head, mark), mark, len(f.args))
 	return both[:len(head)], both[len(head):]
 }

@@ -75,7 +75,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	default:
 		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, ID: req.ID, Args: largebuf.Keep(req.Args)}
 		l.queue = append(l.queue, c)
-		l.unsent += len(req.Args)
+		l.unsent += len(c.prefix) + len(req.Args)
 		if c.background {
 			l.background++
 		}
@@ -115,7 +115,7 @@ func (l *link) flush() {
 func (l *link) dequeued(c *call) *proto.Request {
 	req := c.unsent
 	c.unsent = nil
-	l.unsent -= len(req.Args)
+	l.unsent -= len(c.prefix) + len(req.Args)
 	if c.background {
 		l.background--
 	}
@@ -139,7 +139,7 @@ func (l *link) takeQueued(match func(*call) bool) (taken []*call) {
 func (l *link) send(c *call, req *proto.Request) {
 	l.seq++
 	f := frame{code: req.Code, gpid: req.GPID, seq: l.seq, hash: req.Hash, id: req.ID, args: req.Args, user: userOf(c.Who)}
-	f.timeoutMS = l.relays.timeLeft(c, req.TimeoutMS)
+	f.prefix, f.timeoutMS = c.prefix, l.relays.timeLeft(c, req.TimeoutMS)
 	if c.target != l {
 		f.target = &c.target.detour.node
 	}

@@ -197,13 +197,19 @@ func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 // gets the result, which is valid during the call, or nil after an error or a timeout. If the other
 // server is believed to be alive, a connection is tried at once.
 func (r *Relays) Call(address string, alive bool, req *proto.Request, done func(result []byte)) {
+	r.CallWithPrefix(address, alive, nil, req, done)
+}
+
+// CallWithPrefix is Call for arguments in two pieces, so that a large req.Args needs no copy. It
+// retains the prefix.
+func (r *Relays) CallWithPrefix(address string, alive bool, prefix []byte, req *proto.Request, done func(result []byte)) {
 	l := r.at(address)
 	if l == nil || l.full(req.Code) {
 		done(nil)
 		return
 	}
 	c := &call{done: func(result []byte, _ proto.ErrCode) { done(result) }, background: !alive || req.Code == proto.CodeRedisTrack}
-	c.Who = member
+	c.Who, c.prefix = member, prefix
 	l.submit(c, req)
 	if alive {
 		l.conn.Hurry()

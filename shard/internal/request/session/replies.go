@@ -64,10 +64,16 @@ const ResultFraming = 4 << 10
 // Pass replies with an encoded result. It is copied unless it is large.
 func (r *Replies) Pass(c *Call, result []byte) {
 	buf, mark := r.Begin(c)
-	if largebuf.Is(result) {
-		r.send(c, proto.FinishReplyBefore(buf, mark, len(result)), result, true)
+	r.EndWith(c, buf, mark, result)
+}
+
+// EndWith is End with the rest of the result, which is copied unless it is large. For a Front, rest
+// must be the whole result.
+func (r *Replies) EndWith(c *Call, buf []byte, mark int, rest []byte) {
+	if largebuf.Is(rest) {
+		r.send(c, proto.FinishReplyBefore(buf, mark, len(rest)), rest, true)
 	} else {
-		r.End(c, append(buf, result...), mark)
+		r.End(c, append(buf, rest...), mark)
 	}
 }
 

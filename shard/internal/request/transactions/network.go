@@ -1,7 +1,6 @@
 package transactions
 
 import (
-	"bytes"
 	"time"
 
 	"pegasus/consensus/split"
@@ -116,15 +115,17 @@ func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(
 	s.lockCalls += locks
 	req := proto.Request{
 		Code: proto.CodeTransactionStep, GPID: g, TimeoutMS: int32(min(timeout, time.Hour).Milliseconds()),
-		Args: r.Append(make([]byte, 0, 64+9*len(r.Locks)+len(r.Payload))),
+		Args: r.Payload,
 	}
-	s.Relays.Call(address, true, &req, func(result []byte) {
+	head := *r
+	head.Payload = nil // it ends the message, and may be too large to copy on the loop
+	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, 64+9*len(r.Locks))), &req, func(result []byte) {
 		s.lockCalls -= locks
 		resp := new(txn.Response)
 		if resp.Decode(result) != nil {
 			resp = nil
 		} else {
-			resp.Result = bytes.Clone(resp.Result)
+			resp.Result = largebuf.Keep(resp.Result)
 		}
 		respond(resp)
 	})
@@ -143,8 +144,10 @@ func (s *Shard) Serve(c session.Call, req *proto.Request) {
 		case resp == nil:
 			s.Replies.Fail(&c, proto.ErrInvalidState)
 		case len(resp.Result) == 0 || s.Replies.Room(&c, len(resp.Result)):
-			buf, mark := s.Replies.BeginFor(&c, len(resp.Result))
-			s.Replies.End(&c, resp.Append(buf), mark)
+			head := *resp
+			head.Result = nil // like the payload in call
+			buf, mark := s.Replies.Begin(&c)
+			s.Replies.EndWith(&c, head.Append(buf), mark, resp.Result)
 		}
 	})
 }
