@@ -19,6 +19,8 @@ const (
 	maxFrameOverhead = 256
 	// minWriteLimit is the lowest allowed value of limits.max_write.
 	minWriteLimit = 1 << 10
+	// minFrameLimit is that of limits.max_frame.
+	minFrameLimit = 1 << 20
 )
 
 // checkSize rejects a request that exceeds the servers' frame limit. Options.MaxFrame raises the limit,
@@ -46,6 +48,8 @@ func (p *pending) explain(err error) error {
 	case errors.Is(err, proto.ErrInvalidData) && p.mayExceedMaxWrite():
 		cause = fmt.Errorf("%w: %s; the servers take at most limits.max_write, which is 1 MiB unless it was changed: %w",
 			ErrWriteTooLarge, largest(p.Code, p.Args), cause)
+	case errors.Is(err, ErrSessionReset) && len(p.Args) > minFrameLimit:
+		cause = fmt.Errorf("%w; the request has %d bytes, which may exceed limits.max_frame", cause, len(p.Args))
 	case cn != nil && errors.Is(err, ErrSessionReset) && cn.arrived.Load() == 0 && !errors.Is(err, errClosedAtOnce):
 		cause = fmt.Errorf("%w. %w", cause, errClosedAtOnce)
 	case errors.Is(err, ErrTimeout) && p.table != nil && p.table.client.leaderless():

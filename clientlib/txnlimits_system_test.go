@@ -53,3 +53,13 @@ func TestTxnLimits(t *testing.T) {
 	_, err = table.Txn().Then(opSet("small", "v")).Else(opSet("big", large)).Commit(patient(t))
 	wantError(t, err, `the value of "big"/"" has 524272 bytes`, clientlib.ErrRefused, clientlib.ErrWriteTooLarge)
 }
+
+func TestFrameLimitIsNamedWhenALargeRequestLosesItsConnection(t *testing.T) {
+	testenv.Integration(t)
+	c, table := txnTable(t, patientOptions)
+	c.DisableWriteIDs() // so the first attempt is the last
+	logAttempts(c, onFirst(clienttest.Close, proto.ErrOK))
+	value := strings.Repeat("v", 600<<10)
+	_, err := table.Txn().Then(opSet("a", value), opSet("b", value)).Commit(patient(t))
+	wantError(t, err, "limits.max_frame", clientlib.ErrUnknownOutcome)
+}

@@ -20,6 +20,9 @@ const (
 	ReadsTooLarge
 	// ClockSkew means that the timestamps of two partitions of an archived table differ too much.
 	ClockSkew
+	// MessageTooLarge means that the reply, or a message between partitions, exceeds half of
+	// limits.max_outbound. The default of that limit suffices for every transaction.
+	MessageTooLarge
 )
 
 // Record is the state of a record that was read.

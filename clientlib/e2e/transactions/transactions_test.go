@@ -171,6 +171,42 @@ func testLimits(t *testing.T, table *clientlib.Table) {
 	}
 }
 
+func TestLowOutboundLimitRefusesLargeTransactions(t *testing.T) {
+	t.Parallel()
+	w := fixture.Start(t, onebox.Options{
+		Steady: true, Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 3}},
+		ReplicaExtra: "[limits]\nmax_outbound = \"8MiB\"\n[requests]\nmulti_get_max_iteration_size = \"1MiB\"\n",
+	})
+	table := fixture.OpenTemp(t, w, testcluster.Timeout)
+	marker, value := keyIn("marker", 0), make([]byte, 1_000_000)
+	set := func(hashKey, sortKey []byte) clientlib.TxnOp { return clientlib.OpSet(hashKey, sortKey, value) }
+	// each also increments the marker, and has four operations for each of the listed partitions.
+	each := func(op func(hashKey, sortKey []byte) clientlib.TxnOp, parts ...int) *clientlib.Txn {
+		x := table.Txn().Then(clientlib.OpIncr(marker, nil, 1))
+		for i := range 4 * len(parts) {
+			x.Then(op(keyIn("large", parts[i/4]), fmt.Append(nil, i)))
+		}
+		return x
+	}
+	commit(t, each(set, 0, 1))
+	commit(t, each(set, 1, 0))
+	if r := commit(t, each(clientlib.OpGet, 1)); !bytes.Equal(r.Results[4].Value, value) {
+		t.Errorf("read %d bytes", len(r.Results[4].Value))
+	}
+	for name, x := range map[string]*clientlib.Txn{
+		"writes of a participant": each(set, 1, 1),
+		"reads of a participant":  each(clientlib.OpGet, 1, 1),
+		"reply of one partition":  each(clientlib.OpGet, 0, 0),
+		"reply of two partitions": each(clientlib.OpGet, 0, 1),
+	} {
+		_, err := x.Commit(t.Context())
+		if !errors.Is(err, clientlib.ErrTxnTooLarge) || !strings.Contains(err.Error(), "limits.max_outbound") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	wantValue(t, table, marker, "3")
+}
+
 // Transactions, native increments and Redis pipelines change the same counters.
 func testContention(t *testing.T, w *fixture.World, table *clientlib.Table, redis fixture.Redis) {
 	const clients, rounds = 16, 100

@@ -34,12 +34,30 @@ const (
 	maxLockCalls = 4096
 )
 
+// fits reports whether a connection can carry a message. A larger one would fail in every attempt,
+// or close a connection that other requests share.
+func (s *Shard) fits(bytes int) bool {
+	limit := s.Replies.MaxOutbound / 2
+	return limit == 0 || bytes+session.ResultFraming <= limit
+}
+
+// headBytes is an upper bound on the size of a request without its payload.
+func headBytes(r *txn.Request) int { return 96 + 9*len(r.Locks) }
+
+func failedWith(o txnwire.Outcome) *txn.Response {
+	return &txn.Response{Status: txn.Failed, Result: (&txnwire.Reply{Outcome: o}).Append(nil)}
+}
+
 // Send implements txn.Host.
 func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	s := h.shard
 	if bytes, ok := h.fetched[r.ID]; ok && r.Kind != txn.KindLock && r.Kind != txn.KindProbe {
 		delete(h.fetched, r.ID)
 		s.reserve(-bytes)
+	}
+	if !s.fits(headBytes(r) + len(r.Payload)) {
+		s.later(func() { done(failedWith(txnwire.MessageTooLarge)) })
+		return
 	}
 	if name := h.replica.TableName(); h.table == nil || h.table.Name != name {
 		h.table = s.Routes.Table(name)
@@ -78,7 +96,7 @@ func (h *host) limitResults(id txn.ID, resp *txn.Response) *txn.Response {
 	bytes := h.fetched[id] + len(resp.Result)
 	switch {
 	case bytes > txnwire.MaxBytes+recordFraming*txnwire.MaxOps:
-		return &txn.Response{Status: txn.Failed, Result: (&txnwire.Reply{Outcome: txnwire.ReadsTooLarge}).Append(nil)}
+		return failedWith(txnwire.ReadsTooLarge)
 	case !h.shard.reserve(len(resp.Result)):
 		return &txn.Response{Status: txn.Refused, Err: proto.ErrBusy}
 	case h.fetched == nil:
@@ -119,7 +137,7 @@ func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(
 	}
 	head := *r
 	head.Payload = nil // it ends the message, and may be too large to copy on the loop
-	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, 64+9*len(r.Locks))), &req, func(result []byte) {
+	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, headBytes(r))), &req, func(result []byte) {
 		s.lockCalls -= locks
 		resp := new(txn.Response)
 		if resp.Decode(result) != nil {

@@ -134,12 +134,20 @@ func (x *request) setReply(r txnwire.Reply) {
 	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
 }
 
+// limitReply fails an evaluation whose reply could not be sent.
+func (s *Shard) limitReply(reply txnwire.Reply, writes txnwire.Ops) (txnwire.Reply, txnwire.Ops) {
+	if !s.fits(len(reply.Results)) {
+		return txnwire.Reply{Outcome: txnwire.MessageTooLarge}, nil
+	}
+	return reply, writes
+}
+
 // Evaluate implements writepath.Task.
 func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
 	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
 	reply := txnwire.Reply{Outcome: txnwire.ReadsTooLarge} // if a read exceeds a limit
 	work.Native(x.ops.Size(), func() (keep bool) {
-		result, writes := transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read)
+		result, writes := x.t.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read))
 		reply.Outcome = txnwire.RedisConflict
 		if reply.Key, keep = stored.Write(writes); keep && !work.Stopped() {
 			reply = result
@@ -223,7 +231,7 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 				reads.Set(op.Key, record)
 			}
 		}
-		reply, writes := reads.Evaluate(&x.ops, now)
+		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, now))
 		for x.setReply(reply); writes.Next(&op); {
 			part := index.of(proto.RawKeyHash(op.Key))
 			part.Writes = txnwire.Ops(part.Writes).Append(&op)

@@ -97,7 +97,9 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 				work.Stop(errors.Join(engine.ErrCorruption, err))
 			}
 		case txn.Read:
-			s.Result, ok = stored.ReadAll(s.Payload)
+			if s.Result, ok = stored.ReadAll(s.Payload); !s.host.shard.fits(len(s.Result)) {
+				failure.Outcome, ok = txnwire.MessageTooLarge, false
+			}
 		case txn.Prepare:
 			failure.Key, ok = stored.Write(s.Payload)
 			s.Result = work.Effects()
