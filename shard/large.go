@@ -38,10 +38,9 @@ func (p *partition) exceedsWriteLimit(req *proto.Request) bool {
 	}
 	// A copy takes any record, because Redis commands can grow a string beyond the limit.
 	copied := p.settings.RawCopy && req.Code == proto.CodePut
+	// The limit applies to each record of a transaction, which is checked later.
 	return limit > 0 && bodyLen(req) > limit && !rrdb.HasSeveral(req.Code) && !copied &&
-		req.Code != proto.CodeTransaction && // each of its records is checked
-
-		bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit
+		req.Code != proto.CodeTransaction && bodyLen(req)-redis.PayloadBytes(req.Code, req.Args) > limit
 }
 
 // handleReplPiece takes a piece of a message, and hands a complete one to the owner of its partition.

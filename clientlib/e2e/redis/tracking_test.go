@@ -131,6 +131,17 @@ func (c *cacheCluster) otherWriters(t *testing.T) {
 		t.Errorf("FLUSHDB has invalidated %q", got)
 	}
 
+	reader.cache(t, "mget "+strings.Join(keys, " "))
+	transaction := table.Txn()
+	for _, key := range keys {
+		transaction.Then(clientlib.OpSet([]byte(key), nil, []byte("2")))
+	}
+	_, err = transaction.Commit(t.Context())
+	c.Must(err)
+	if got := reader.take(t, len(keys)); !slices.Equal(got, keys) {
+		t.Errorf("a transaction has invalidated %q", got)
+	}
+
 	reader.cache(t, "get k")
 	reader.Send([]byte("blpop queue 0\r\n"))
 	writer.do("set k 1")
