@@ -14,6 +14,10 @@ const (
 	lastPause  = 100 * time.Millisecond
 )
 
+// MaxLockRound bounds the requests for locks that a transaction has in flight, so that a host can
+// limit their total without refusing a wide transaction for ever.
+const MaxLockRound = 1024
+
 // coordinator drives a client's transaction at its home.
 type coordinator struct {
 	p        *Partition
@@ -102,7 +106,7 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	if c.ordered || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
 	} else if !Planted(WaitOutOfOrder) {
-		wait = 0
+		rest, wait = rest[:min(len(rest), MaxLockRound)], 0
 	}
 	c.round(a, rest, func(part *Part) *Request {
 		return &Request{
