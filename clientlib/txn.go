@@ -17,8 +17,8 @@ var (
 	// before an upgrade is finalized.
 	ErrNoTransactions = errors.New("the cluster does not support transactions")
 	// ErrTxnTooLarge is returned for a transaction with more than 100,000 conditions and
-	// operations, or with more than 32 MiB to send or to read. A low limits.max_outbound on the
-	// servers lowers that size.
+	// operations, or with more than 32 MiB to send or to read. A low limits.max_frame or
+	// limits.max_outbound on the servers lowers that size.
 	ErrTxnTooLarge = errors.New("transaction is too large")
 
 	errOldCluster = fmt.Errorf("%w: they need cluster version %d, which Apache Pegasus lacks; "+
@@ -247,7 +247,7 @@ func txnFailure(reply *txnwire.Reply) (class, cause error) {
 	case txnwire.ReadsTooLarge:
 		return ErrRefused, fmt.Errorf("%w: it reads more than %d bytes", ErrTxnTooLarge, txnwire.MaxBytes)
 	case txnwire.MessageTooLarge:
-		return ErrRefused, fmt.Errorf("%w: it exceeds half of the servers' limits.max_outbound", ErrTxnTooLarge)
+		return ErrRefused, fmt.Errorf("%w: it exceeds the servers' limits.max_frame, or half of limits.max_outbound", ErrTxnTooLarge)
 	case txnwire.ClockSkew:
 		return ErrRetriable, errors.New("the clocks of its servers differ too much for an archived table")
 	default:

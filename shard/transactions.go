@@ -26,13 +26,15 @@ func (n *Node) newRoutes() *routes.Routes {
 }
 
 func (sh *Shard) newTransactions() transactions.Shard {
-	n := sh.node
+	n, budget := sh.node, sh.opts.Limits.memory
 	return transactions.Shard{
-		Loop: featureHost{sh}, Replies: &sh.replies, Memory: sh.opts.Limits.memory.Account(membudget.Requests),
+		Loop: featureHost{sh}, Replies: &sh.replies, Budget: budget,
+		Memory: budget.Account(membudget.Requests), StepMemory: budget.Credit(membudget.Requests, transactions.MaxStepBytes),
 		MaxWrite: sh.opts.Limits.MaxWrite, Admit: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
 		Network: transactions.Network{
 			Address: n.advertised.String(), Routes: n.routes, Relays: sh.relays, Find: sh.findTransactions,
-			Owner: func(g proto.GPID) *transactions.Shard { return &n.owner(g).transactions },
+			Owner:    func(g proto.GPID) *transactions.Shard { return &n.owner(g).transactions },
+			MaxFrame: sh.opts.Limits.MaxFrame,
 		},
 	}
 }

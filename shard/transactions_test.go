@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/storage/datadir"
 )
@@ -125,7 +126,7 @@ func (r *txnRig) settle() {
 		for r.deliverOne() {
 		}
 		r.do(func() {
-			idle = r.sh.transactions.Memory.Held() == 0 && r.sh.unquiet() == ""
+			idle = r.sh.transactions.Budget.Usage(membudget.Requests).Held == 0 && r.sh.unquiet() == ""
 			for _, p := range r.sh.partitions {
 				var slot engine.GetBatch
 				slot.Add(engine.TransactionKey(1))

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,8 +23,14 @@ const partitions = 8
 
 func startCluster(t *testing.T) *fixture.World {
 	t.Helper()
+	return startClusterWith(t, "")
+}
+
+func startClusterWith(t *testing.T, replicaConfig string) *fixture.World {
+	t.Helper()
 	return fixture.Start(t, onebox.Options{
-		Steady: true, Metas: 1, Replicas: 3, Shards: 2, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 3}},
+		Steady: true, Metas: 1, Replicas: 3, Shards: 2, Redis: true, ReplicaExtra: replicaConfig,
+		Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 3}},
 	})
 }
 
@@ -171,12 +178,33 @@ func testLimits(t *testing.T, table *clientlib.Table) {
 	}
 }
 
+// Each large transaction exceeds the memory for requests several times, and that is never unused.
+func TestSmallMemoryBudgetAllowsLargeTransactions(t *testing.T) {
+	t.Parallel()
+	w := startClusterWith(t, "[limits]\nmax_memory = \"80MiB\"\nmax_replies = \"64MiB\"\n")
+	table := fixture.OpenTemp(t, w, testcluster.Timeout)
+	var small sync.WaitGroup
+	var stop atomic.Bool
+	defer small.Wait()
+	defer stop.Store(true)
+	for c := range 2 * partitions {
+		small.Go(func() {
+			x := table.Txn().Then(clientlib.OpIncr(keyIn("small", c%partitions), nil, 1), clientlib.OpIncr([]byte("shared"), nil, 1))
+			for !stop.Load() {
+				// They may be shed while a large transaction has the memory.
+				if _, err := x.Commit(t.Context()); err != nil && !errors.Is(err, clientlib.ErrRetriable) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	testLimits(t, table)
+}
+
 func TestLowOutboundLimitRefusesLargeTransactions(t *testing.T) {
 	t.Parallel()
-	w := fixture.Start(t, onebox.Options{
-		Steady: true, Metas: 1, Replicas: 3, Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 3}},
-		ReplicaExtra: "[limits]\nmax_outbound = \"8MiB\"\n[requests]\nmulti_get_max_iteration_size = \"1MiB\"\n",
-	})
+	w := startClusterWith(t, "[limits]\nmax_outbound = \"8MiB\"\n[requests]\nmulti_get_max_iteration_size = \"1MiB\"\n")
 	table := fixture.OpenTemp(t, w, testcluster.Timeout)
 	marker, value := keyIn("marker", 0), make([]byte, 1_000_000)
 	set := func(hashKey, sortKey []byte) clientlib.TxnOp { return clientlib.OpSet(hashKey, sortKey, value) }
@@ -205,6 +233,27 @@ func TestLowOutboundLimitRefusesLargeTransactions(t *testing.T) {
 		}
 	}
 	wantValue(t, table, marker, "3")
+}
+
+// The locks make a message to a participant larger than the client's request.
+func TestLowFrameLimitRefusesWideTransactions(t *testing.T) {
+	t.Parallel()
+	w := startClusterWith(t, "[limits]\nmax_frame = \"1MiB\"\nmax_write = \"512KiB\"\n")
+	table := fixture.OpenTemp(t, w, testcluster.Timeout)
+	marker := keyIn("marker", 0)
+	reading := func(keys int) *clientlib.Txn {
+		x := table.Txn().Then(clientlib.OpIncr(marker, nil, 1))
+		for i := range keys {
+			x.Then(clientlib.OpGet(keyIn(fmt.Sprint(i, "-"), 1), nil))
+		}
+		return x
+	}
+	commit(t, reading(40_000))
+	_, err := reading(60_000).Commit(t.Context())
+	if !errors.Is(err, clientlib.ErrTxnTooLarge) || !strings.Contains(err.Error(), "limits.max_frame") {
+		t.Errorf("locks above the frame limit: %v", err)
+	}
+	wantValue(t, table, marker, "1")
 }
 
 // Transactions, native increments and Redis pipelines change the same counters.

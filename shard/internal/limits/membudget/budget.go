@@ -53,6 +53,7 @@ type Budget struct {
 		overdraft atomic.Int64  // see Claim
 		waiting   atomic.Int64  // claims
 		advances  atomic.Uint64 // see Claim.Advance
+		borrowed  atomic.Int64  // see Credit
 	}
 }
 
@@ -84,7 +85,8 @@ func (b *Budget) Usage(k Kind) Usage {
 		return Usage{Held: s.Held, Limit: s.Limit, Refused: s.Refused}
 	}
 	kind := &b.kinds[k]
-	return Usage{Held: kind.held.Load() + kind.overdraft.Load(), Limit: b.shared / 2, Refused: kind.refused.Load()}
+	held := kind.held.Load() + kind.overdraft.Load() + kind.borrowed.Load()
+	return Usage{Held: held, Limit: b.shared / 2, Refused: kind.refused.Load()}
 }
 
 // Account is the memory of one kind that one holder has reserved, such as a connection or the queue

@@ -52,6 +52,28 @@ func TestOneClaimAtATimeMayOverdraw(t *testing.T) {
 	}
 }
 
+func TestCreditsShareTheirLimit(t *testing.T) {
+	b := newBudget()
+	first, second, quiet := b.Credit(Requests, 100*mib), b.Credit(Requests, 100*mib), b.Account(Requests)
+	if !first.Reserve(48*mib) || !first.Reserve(60*mib) || !second.Reserve(40*mib) || second.Reserve(10*mib) {
+		t.Fatalf("the credits hold %d and %d bytes", first.Held(), second.Held())
+	}
+	if u := b.Usage(Requests); u.Held != 148*mib || u.Refused != 1 {
+		t.Errorf("%+v", u)
+	}
+	if !quiet.Reserve(Little) {
+		t.Error("borrowing has used up the room for quiet accounts")
+	}
+	if first.Release(10 * mib); !second.Reserve(10 * mib) {
+		t.Error("a release has not repaid the credit")
+	}
+	first.Release(first.Held())
+	second.Release(second.Held())
+	if u := b.Usage(Requests); u.Held != Little {
+		t.Errorf("in the end: %+v", u)
+	}
+}
+
 func TestWindowShrinksAsRepliesAreHeldOrExpected(t *testing.T) {
 	b := newBudget()
 	held, expected := b.HeldTally(), b.ExpectedTally()

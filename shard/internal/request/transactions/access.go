@@ -40,7 +40,7 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 		return false
 	}
 	s, size := t.shard, len(req.Args)+requestBytes
-	if !s.reserve(size) {
+	if !s.Memory.Reserve(size) {
 		t.refuse(d, req)
 		return true
 	}
@@ -56,7 +56,7 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 
 func (t *Primary) wait(a *txn.Access, deadline int64, d session.Dest, req *proto.Request, size int) {
 	t.state.Wait(a, deadline, func(v txn.Verdict) {
-		t.shard.reserve(-size)
+		t.shard.Memory.Release(size)
 		switch v {
 		case txn.GiveUp:
 			t.refuse(d, req)

@@ -19,6 +19,8 @@ type Network struct {
 	Address string // of this server, as in routes
 	Routes  *routes.Routes
 	Relays  *relay.Relays
+	// MaxFrame bounds a request to another server; 0: no limit.
+	MaxFrame int
 	// Owner returns the Shard of this server that has a partition.
 	Owner func(proto.GPID) *Shard
 	// Find returns the state of a replica of this loop if it is the primary, and otherwise the
@@ -31,7 +33,7 @@ const (
 	stepTimeout  = 20 * time.Second
 	checkTimeout = time.Second
 	// maxLockCalls leaves room on the links for the messages that release locks.
-	maxLockCalls = 4096
+	maxLockCalls = 4 * txn.MaxLockRound
 )
 
 // fits reports whether a connection can carry a message. A larger one would fail in every attempt,
@@ -39,6 +41,12 @@ const (
 func (s *Shard) fits(bytes int) bool {
 	limit := s.Replies.MaxOutbound / 2
 	return limit == 0 || bytes+session.ResultFraming <= limit
+}
+
+// fitsRequest is fits for a request, which the receiver also takes as one frame.
+func (s *Shard) fitsRequest(r *txn.Request) bool {
+	bytes := headBytes(r) + len(r.Payload)
+	return s.fits(bytes) && (s.MaxFrame == 0 || bytes+session.ResultFraming <= s.MaxFrame)
 }
 
 // headBytes is an upper bound on the size of a request without its payload.
@@ -53,9 +61,9 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	s := h.shard
 	if bytes, ok := h.fetched[r.ID]; ok && r.Kind != txn.KindLock && r.Kind != txn.KindProbe {
 		delete(h.fetched, r.ID)
-		s.reserve(-bytes)
+		s.StepMemory.Release(bytes)
 	}
-	if !s.fits(headBytes(r) + len(r.Payload)) {
+	if !s.fitsRequest(r) {
 		s.later(func() { done(failedWith(txnwire.MessageTooLarge)) })
 		return
 	}
@@ -97,7 +105,7 @@ func (h *host) limitResults(id txn.ID, resp *txn.Response) *txn.Response {
 	switch {
 	case bytes > txnwire.MaxBytes+recordFraming*txnwire.MaxOps:
 		return failedWith(txnwire.ReadsTooLarge)
-	case !h.shard.reserve(len(resp.Result)):
+	case !h.shard.StepMemory.Reserve(len(resp.Result)):
 		return &txn.Response{Status: txn.Refused, Err: proto.ErrBusy}
 	case h.fetched == nil:
 		h.fetched = map[txn.ID]int{}

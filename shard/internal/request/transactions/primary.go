@@ -12,6 +12,7 @@ import (
 	"pegasus/consensus/txn"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/meter"
@@ -28,11 +29,19 @@ type Loop interface {
 	Post(fn func())
 }
 
+// MaxStepBytes bounds the memory that the steps of one transaction take on a server: the keys to
+// read, the writes and their effects, and the locks.
+const MaxStepBytes = 4 * txnwire.MaxBytes
+
 // Shard holds the state that the primaries of a loop share.
 type Shard struct {
 	Loop    Loop
 	Replies *session.Replies
-	Memory  membudget.Account
+	Budget  *membudget.Budget
+	// Memory has the small transactions and the waiting requests. StepMemory has the locks, records
+	// and intents of admitted transactions, and must be able to borrow MaxStepBytes.
+	Memory     membudget.Account
+	StepMemory membudget.Credit
 	Network
 	// MaxWrite bounds a record; 0: no limit.
 	MaxWrite int
@@ -206,7 +215,7 @@ func (h *host) outdated() bool { return h.state != nil && h.state.Closed() || h.
 func (h *host) Now() int64                       { return h.shard.Loop.Recent() }
 func (h *host) After(d time.Duration, fn func()) { h.shard.Loop.After(d, fn) }
 func (h *host) Timestamp() int64                 { return h.replica.Writer().Floor() }
-func (h *host) Reserve(bytes int) bool           { return h.shard.reserve(bytes) }
+func (h *host) Reserve(bytes int) bool           { return h.shard.reserveForStep(bytes) }
 
 func (h *host) Leased() bool { return h.replica.Leased() && !h.replica.HoldsWrites() && !h.outdated() }
 
@@ -221,11 +230,11 @@ func (h *host) Skewed(timestamp int64) bool {
 	return lead != 0 && timestamp > max(w.Shard.Wall()+lead.Microseconds(), w.Floor())
 }
 
-// reserve takes memory, or returns it if bytes is negative.
-func (s *Shard) reserve(bytes int) bool {
+// reserveForStep takes memory, or returns it if bytes is negative.
+func (s *Shard) reserveForStep(bytes int) bool {
 	if bytes > 0 {
-		return s.Memory.Reserve(bytes)
+		return s.StepMemory.Reserve(bytes)
 	}
-	s.Memory.Release(-bytes)
+	s.StepMemory.Release(-bytes)
 	return true
 }

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -25,6 +26,7 @@ type request struct {
 	ops      txnwire.Request
 	access   txn.Access
 	reserved int
+	claim    membudget.Claim // of a large transaction
 
 	layout  txn.Layout // of the present attempt
 	reads   *transaction.Reads
@@ -42,12 +44,10 @@ const (
 func (t *Primary) Take(d session.Dest, req *proto.Request) {
 	s, code := t.shard, req.Code
 	x := &request{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID}
-	bytes := argumentCopies*len(req.Args) + requestBytes
-	if !s.reserve(bytes) {
+	if !x.reserve(argumentCopies*len(req.Args) + requestBytes) {
 		x.Fail(proto.ErrBusy)
 		return
 	}
-	x.reserved = bytes
 	err := x.ops.DecodeArgs(largebuf.Keep(req.Args))
 	s.run(len(req.Args), func() {
 		if err == nil {
@@ -63,6 +63,21 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 			x.start(txn.AskAgain)
 		}
 	})
+}
+
+// reserve takes the memory of a new transaction. A large one may overdraw the budget, because a
+// small budget might otherwise never have room for it.
+func (x *request) reserve(bytes int) bool {
+	s := x.t.shard
+	if bytes > membudget.Little {
+		x.claim = s.Budget.Claim(membudget.Requests)
+		return x.claim.Resize(bytes)
+	}
+	if !s.Memory.Reserve(bytes) {
+		return false
+	}
+	x.reserved = bytes
+	return true
 }
 
 // locksOf returns the locks of both branches.
@@ -126,8 +141,9 @@ func (x *request) end(evaluated bool) {
 	if evaluated && x.outcome == txnwire.Else {
 		x.t.stats.conditionsFailed++
 	}
-	x.t.shard.reserve(-x.reserved)
+	x.t.shard.Memory.Release(x.reserved)
 	x.reserved = 0
+	x.claim.Clear()
 }
 
 func (x *request) setReply(r txnwire.Reply) {
