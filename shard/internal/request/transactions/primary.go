@@ -215,7 +215,6 @@ func (h *host) outdated() bool { return h.state != nil && h.state.Closed() || h.
 func (h *host) Now() int64                       { return h.shard.Loop.Recent() }
 func (h *host) After(d time.Duration, fn func()) { h.shard.Loop.After(d, fn) }
 func (h *host) Timestamp() int64                 { return h.replica.Writer().Floor() }
-func (h *host) Reserve(bytes int) bool           { return h.shard.reserveForStep(bytes) }
 
 func (h *host) Leased() bool { return h.replica.Leased() && !h.replica.HoldsWrites() && !h.outdated() }
 
@@ -230,11 +229,10 @@ func (h *host) Skewed(timestamp int64) bool {
 	return lead != 0 && timestamp > max(w.Shard.Wall()+lead.Microseconds(), w.Floor())
 }
 
-// reserveForStep takes memory, or returns it if bytes is negative.
-func (s *Shard) reserveForStep(bytes int) bool {
+func (h *host) Reserve(bytes int) bool {
 	if bytes > 0 {
-		return s.StepMemory.Reserve(bytes)
+		return h.shard.StepMemory.Reserve(bytes)
 	}
-	s.StepMemory.Release(-bytes)
+	h.shard.StepMemory.Release(-bytes)
 	return true
 }
