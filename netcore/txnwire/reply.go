@@ -20,8 +20,9 @@ const (
 	ReadsTooLarge
 	// ClockSkew means that the timestamps of two partitions of an archived table differ too much.
 	ClockSkew
-	// MessageTooLarge means that the reply, or a message between partitions, exceeds
-	// limits.max_frame or half of limits.max_outbound. Their defaults suffice for every transaction.
+	// MessageTooLarge means that the reply or a message between partitions exceeds half of
+	// limits.max_outbound, or that a request to a partition exceeds limits.max_frame. The defaults
+	// suffice for every transaction.
 	MessageTooLarge
 )
 

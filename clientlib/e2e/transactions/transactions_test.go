@@ -178,7 +178,8 @@ func testLimits(t *testing.T, table *clientlib.Table) {
 	}
 }
 
-// Each large transaction exceeds the memory for requests several times, and that is never unused.
+// Each large transaction needs several times the memory for requests. Small transactions keep that
+// memory in use, because an unused budget admits any size.
 func TestSmallMemoryBudgetAllowsLargeTransactions(t *testing.T) {
 	t.Parallel()
 	w := startClusterWith(t, "[limits]\nmax_memory = \"80MiB\"\nmax_replies = \"64MiB\"\n")
