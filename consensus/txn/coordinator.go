@@ -32,8 +32,8 @@ type coordinator struct {
 	decided, ended bool
 }
 
-// attempt is a run of the protocol. It sends at most one request of each kind to a partition, so a
-// delayed message of one attempt cannot disturb the next.
+// attempt is a run of the protocol. It locks and prepares a partition at most once, so a delayed
+// message of one attempt cannot disturb the next.
 type attempt struct {
 	id      ID
 	parts   []Part // in the order of locking
@@ -85,11 +85,7 @@ func (c *coordinator) start() {
 func (c *coordinator) lockFrom(a *attempt, from int) {
 	rest := a.parts[from:]
 	if len(rest) == 0 {
-		c.t.Evaluate(a.parts, func() {
-			if c.attempt == a {
-				c.prepare(a)
-			}
-		})
+		c.evaluate(a)
 		return
 	}
 	// A deposed home would keep taking locks, each of which lasts until its participant asks.
@@ -115,6 +111,29 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	}, func() { c.lockFrom(a, from+len(rest)) })
 }
 
+// evaluate follows the locks, and each round of further reads.
+func (c *coordinator) evaluate(a *attempt) {
+	c.t.Evaluate(a.parts, func() {
+		switch {
+		case c.attempt != a:
+		case !slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.More) > 0 }):
+			c.prepare(a)
+		case c.p.host.Now() >= c.deadline:
+			c.fail(proto.ErrBusy)
+		default:
+			c.round(a, a.parts, furtherRead, func() { c.evaluate(a) })
+		}
+	})
+}
+
+func furtherRead(part *Part) *Request {
+	reads := part.More
+	if part.More, part.Result = nil, nil; len(reads) == 0 {
+		return nil
+	}
+	return &Request{Kind: KindRead, Token: part.token, Payload: reads}
+}
+
 // round sends each part its request, unless that is nil, and calls then if all of them succeed.
 func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Request, then func()) {
 	p := c.p
@@ -132,6 +151,7 @@ func (c *coordinator) round(a *attempt, parts []Part, request func(*Part) *Reque
 		}
 		r.ID, r.Hash = a.id, uint64(part.Range.Index)
 		part.asked, part.pending = true, true
+		part.round++
 		a.pending++
 		done := func(resp *Response) {
 			part.pending = false
@@ -164,7 +184,7 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 	}
 	switch r.Status {
 	case OK:
-		if kind == KindLock {
+		if kind == KindLock || kind == KindRead {
 			part.token, part.Result = r.Token, r.Result
 		}
 		part.asked = kind != KindConfirm
@@ -294,9 +314,9 @@ func (c *coordinator) check(now int64) {
 	a.checked = now
 	for i := range a.parts {
 		if part := &a.parts[i]; part.pending && part != a.home {
-			round := part.token
+			round := part.round
 			c.p.send(&Request{Kind: KindProbe, ID: a.id, Hash: uint64(part.Range.Index)}, func(r *Response) {
-				if r.Status == Missing && c.attempt == a && part.pending && part.token == round {
+				if r.Status == Missing && c.attempt == a && part.pending && part.round == round {
 					c.restart(c.pause)
 				}
 			})

@@ -8,7 +8,7 @@
 //
 //  1. Lock. Each partition locks its hashes in memory, and returns a token and the records that the
 //     transaction reads, once its earlier writes of them are committed.
-//  2. Evaluate, at the home.
+//  2. Evaluate, at the home. It may ask for further records under the locks.
 //  3. Prepare. Every other partition replicates an intent: its locks, its effects and the home.
 //  4. Decide. One mutation at the home has its own effects, the client's receipt and the decision,
 //     which lists the participants. The transaction takes effect when that mutation commits.

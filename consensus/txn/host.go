@@ -86,7 +86,9 @@ type Transaction interface {
 	// Divide passes to done a Part with Range, Locks and Reads for each range that has keys of the
 	// transaction. The home must be among them.
 	Divide(l Layout, done func([]Part))
-	// Evaluate computes the reply and the Writes of the parts from their Results.
+	// Evaluate computes the reply and the Writes of the parts from their Results. If it sets More in
+	// any part instead, it is called again once those parts have new Results. An attempt that ends
+	// meanwhile is followed by Divide, Reject or Fail.
 	Evaluate(parts []Part, done func())
 	// Reject replaces the reply by the failure in a response with Failed or Skewed.
 	Reject(r *Response)
@@ -100,10 +102,12 @@ type Part struct {
 	// Locks has each hash once. It covers the writes of every possible evaluation.
 	Locks  []Lock
 	Reads  []byte
+	More   []byte // further reads under the locks
 	Result []byte
 	Writes []byte
 
 	token   uint64 // 0: not locked
+	round   int    // the number of its requests
 	asked   bool   // it may have a lock or an intent
 	pending bool   // a request awaits its response
 }

@@ -31,6 +31,8 @@ const (
 	KindProbe
 	// KindQuery asks for the outcome.
 	KindQuery
+	// KindRead reads more under locks that are intact.
+	KindRead
 )
 
 // Request is a message between the primaries of a table.
@@ -46,8 +48,8 @@ type Request struct {
 	Wait  time.Duration // Lock: how long it may wait; 0: not at all
 	Age   time.Duration // Lock: how long its client has waited
 
-	Token    uint64 // Prepare, Confirm
-	Payload  []byte // Lock: the reads; Prepare: the writes
+	Token    uint64 // Read, Prepare, Confirm
+	Payload  []byte // Lock, Read: the reads; Prepare: the writes
 	Prepared bool   // Query: the sender has an intent
 }
 
@@ -83,7 +85,7 @@ type Response struct {
 	Count     int32 // of the responding partition
 	Timestamp int64
 	Token     uint64 // Lock
-	Result    []byte // Lock
+	Result    []byte // Lock, Read
 }
 
 // Append appends the encoded request.

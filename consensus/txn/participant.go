@@ -142,7 +142,7 @@ func (p *Partition) countWait(since int64) {
 	p.stats.WaitNanos += uint64(p.host.Now() - since)
 }
 
-// read completes a grant.
+// read completes a grant, or a further read.
 func (p *Partition) read(h *holding, reads []byte) {
 	if p.state == closed {
 		return
@@ -155,8 +155,10 @@ func (p *Partition) read(h *holding, reads []byte) {
 		case o != Executed:
 			p.release(h, p.failure(s, o))
 		default:
-			p.last.Serial++
-			h.stage, h.token = locked, max(p.last.Term+p.last.Serial, 1)
+			if h.stage = locked; h.token == 0 {
+				p.last.Serial++
+				h.token = max(p.last.Term+p.last.Serial, 1)
+			}
 			r := p.response(OK)
 			r.Token, r.Result = h.token, s.Result
 			h.answer(r)
@@ -192,6 +194,16 @@ func (p *Partition) intact(r *Request) *holding {
 		return h
 	}
 	return nil
+}
+
+func (p *Partition) readMore(r *Request, respond func(*Response)) {
+	h := p.intact(r)
+	if h == nil {
+		respond(p.response(Retry))
+		return
+	}
+	h.respond = respond
+	p.read(h, r.Payload)
 }
 
 func (p *Partition) confirm(r *Request) Status {

@@ -233,6 +233,8 @@ func (p *Partition) Handle(r *Request, respond func(*Response)) {
 		respond(&Response{Status: Retry})
 	case r.Kind == KindLock:
 		p.lock(r, respond)
+	case r.Kind == KindRead:
+		p.readMore(r, respond)
 	case r.Kind == KindPrepare:
 		p.prepare(r, respond)
 	case r.Kind == KindConfirm:
