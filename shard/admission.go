@@ -39,6 +39,7 @@ func (p *partition) configureTable(app *proto.AppInfo) {
 	p.env.DefaultTTL, p.env.Rules = p.settings.DefaultTTL, p.settings.Rules
 	p.env.RawCopy, p.env.CopiedUntilUS = p.settings.RawCopy, p.settings.CopiedUntilUS
 	p.env.RedisSlots, p.env.RedisSingle = app.RedisSlots(), app.RedisLayout() == proto.LayoutSingle
+	p.env.RedisSpread = app.RedisLayout() == proto.LayoutSpread
 	events, _ := redis.ParseEventClasses(app.Envs[redis.EnvNotifications]) // none if invalid
 	p.env.RedisEvents, p.env.RedisChunkAbove = uint16(events), p.settings.ChunkAbove
 	p.env.Limits.IterationTime = p.shard.opts.Reads.IterationTime

@@ -32,6 +32,7 @@ type Env struct {
 	AtomicIdempotent bool
 	RedisSlots       bool   // the keys of Redis lie by slot
 	RedisSingle      bool   // all keys of Redis share one hash key
+	RedisSpread      bool   // a Redis command may use any hash keys
 	RedisEvents      uint16 // the keyspace notifications that are switched on; see redis.EventClasses
 	// TracksExpiry says that clients track prefixes, and so need the expiry of every key that is read.
 	TracksExpiry bool

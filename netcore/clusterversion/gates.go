@@ -150,6 +150,8 @@ const (
 	// AnnouncedRedisAddresses gates the reliance on each server's announced Redis address. Without it,
 	// a server that announces none is assumed to have the same port offset as the answering one.
 	AnnouncedRedisAddresses = v6
+	// SpreadLayout gates tables with `redis.layout=spread`, and their commands across hash tags.
+	SpreadLayout = v7
 	// InvalidationBarriers gates the delivery of cache invalidations before a popped element.
 	InvalidationBarriers = v7
 	// ResumedScans gates `SCAN` cursors that notice a merge or a change of the layout. Without it,

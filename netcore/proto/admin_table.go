@@ -67,6 +67,8 @@ type QueryCfgResponse struct {
 	RedisSingle bool `thrift:"105,opt" json:",omitempty"`
 	// Cluster is only sent on request. Apache Pegasus and older releases never send it.
 	Cluster *ClusterState `thrift:"106,opt" json:",omitempty"`
+	// RedisSpread marks a table with LayoutSpread. Only sent to those who ask for Shards.
+	RedisSpread bool `thrift:"107,opt" json:",omitempty"`
 }
 
 // RedisLayout returns the table's layout, like AppInfo.RedisLayout.
@@ -76,22 +78,27 @@ func (r *QueryCfgResponse) RedisLayout() string {
 		return LayoutSlots
 	case r.RedisSingle:
 		return LayoutSingle
+	case r.RedisSpread:
+		return LayoutSpread
 	}
 	return ""
 }
 
 // EnvRedisLayout is the environment that says how the keys of Redis lie in a table, and
-// LayoutSlots and LayoutSingle its values. A table has it from its creation on, or never.
+// the other constants its values. A table has it from its creation on, or never.
 const (
 	EnvRedisLayout = "redis.layout"
 	LayoutSlots    = "slots"
 	LayoutSingle   = "single"
+	LayoutSpread   = "spread"
 )
 
 // ValidRedisLayout reports whether value is a value of EnvRedisLayout.
-func ValidRedisLayout(value string) bool { return value == LayoutSlots || value == LayoutSingle }
+func ValidRedisLayout(value string) bool {
+	return value == LayoutSlots || value == LayoutSingle || value == LayoutSpread
+}
 
-// RedisLayout returns LayoutSlots, LayoutSingle, or "" for a table that places keys by hash tag.
+// RedisLayout returns the value of EnvRedisLayout, or "" for a table without a layout.
 func (a *AppInfo) RedisLayout() string {
 	if layout := a.Envs[EnvRedisLayout]; ValidRedisLayout(layout) {
 		return layout

@@ -11,6 +11,9 @@ type RedisRequest struct {
 	Together bool
 	// V3 asks for replies in RESP3.
 	V3 bool
+	// CrossTag marks commands whose keys have several hash keys, in a table with LayoutSpread.
+	// HashKey is one of those, and its primary coordinates the transaction.
+	CrossTag bool
 	// Waiter identifies the blocked command that this request is an attempt of; see REDIS_WAIT.
 	Waiter int64
 	// Connection identifies the client of a write among those of the sending server. When a write
@@ -43,6 +46,8 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 			m.Together = r.I32() != 0
 		case 4<<8 | tagI32:
 			m.V3 = r.I32() != 0
+		case 13<<8 | tagI32:
+			m.CrossTag = r.I32() != 0
 		case 5<<8 | tagI64:
 			m.Waiter = r.I64()
 		case 6<<8 | tagI64:
@@ -60,6 +65,13 @@ func (m *RedisRequest) DecodeArgs(args []byte) error {
 	return endValue(&r)
 }
 
+var crossTagPrefix = string(appendI32Field(beginArgs(nil), 13, 1))
+
+// IsCrossTag reports whether AppendArgs has encoded a request with CrossTag, without decoding it.
+func IsCrossTag(args []byte) bool {
+	return len(args) >= len(crossTagPrefix) && string(args[:len(crossTagPrefix)]) == crossTagPrefix
+}
+
 // AppendArgs appends the argument of a request.
 func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 	return m.AppendArgsAfter(append(m.AppendArgsBefore(dst), m.Commands...))
@@ -67,7 +79,10 @@ func (m *RedisRequest) AppendArgs(dst []byte) []byte {
 
 // AppendArgsBefore appends the part of the argument that precedes the bytes of Commands.
 func (m *RedisRequest) AppendArgsBefore(dst []byte) []byte {
-	dst = appendBlobField(beginArgs(dst), 1, m.HashKey)
+	if dst = beginArgs(dst); m.CrossTag {
+		dst = appendI32Field(dst, 13, 1)
+	}
+	dst = appendBlobField(dst, 1, m.HashKey)
 	return AppendI32(AppendField(dst, TStruct, 2), int32(len(m.Commands)))
 }
 

@@ -44,11 +44,14 @@ var crc16Table = func() (table [256]uint16) {
 //
 // A single-layout table stores all keys under one hash key, so that any keys can be used together.
 // They stay in one partition whatever the partition count is.
-type Layout struct{ BySlot, Single bool }
+//
+// A spread-layout table has the hash keys of a table without a layout, and uses keys of several
+// together in a transaction across partitions.
+type Layout struct{ BySlot, Single, Spread bool }
 
 // LayoutNamed returns the layout for a value of proto.EnvRedisLayout.
 func LayoutNamed(name string) Layout {
-	return Layout{BySlot: name == proto.LayoutSlots, Single: name == proto.LayoutSingle}
+	return Layout{BySlot: name == proto.LayoutSlots, Single: name == proto.LayoutSingle, Spread: name == proto.LayoutSpread}
 }
 
 // singleKey is the hash key of all records of a single-layout table.

@@ -43,6 +43,7 @@ func (c *Controller) RoutingTable(r *proto.QueryCfgRequest) *Table {
 	p.table, p.answer = a, proto.QueryCfgResponse{AppID: a.Info.AppID, PartitionCount: count, IsStateful: a.Info.IsStateful}
 	p.answer.RedisSlots = r.WantShards != nil && *r.WantShards && a.Info.RedisSlots()
 	p.answer.RedisSingle = r.WantShards != nil && *r.WantShards && a.Info.RedisLayout() == proto.LayoutSingle
+	p.answer.RedisSpread = r.WantShards != nil && *r.WantShards && a.Info.RedisLayout() == proto.LayoutSpread
 	// The order and repetitions of the request are kept, and indices out of range are left out, as
 	// Apache Pegasus does. A request has no reason to name more partitions than the largest table
 	// has.
