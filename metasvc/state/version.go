@@ -20,6 +20,15 @@ func CheckEnabled(b Body, current proto.ClusterVersion) error {
 	return clusterversion.Require(current, clusterversion.OfCommand(numberOf(b)), "this operation")
 }
 
+// RequireLayout returns an error if the cluster version is too low for a new table with a value of
+// proto.EnvRedisLayout.
+func (s *State) RequireLayout(layout string) error {
+	if layout != proto.LayoutSpread {
+		return nil
+	}
+	return clusterversion.Require(s.ClusterVersion(), clusterversion.SpreadLayout, proto.EnvRedisLayout+"="+layout)
+}
+
 // RaiseVersion raises the cluster version. It never lowers it.
 type RaiseVersion struct {
 	To clusterversion.Stamp `thrift:"1"`

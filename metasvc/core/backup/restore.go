@@ -91,6 +91,9 @@ func (c *Controller) TableFound(now control.Now, do *FindTable, e control.TaskRe
 	case c.Level() <= proto.LevelFreezed:
 		return control.Refuse(proto.ErrStateFreezed, control.HintFrozen)
 	}
+	if err := c.State().RequireLayout(e.App.RedisLayout()); err != nil {
+		return control.Refuse(proto.ErrNotImplemented, "%v", err)
+	}
 	cmd := &state.RestoreApp{InitPartitions: e.App.InitPartitionCount, Now: now.Unix, Create: state.CreateApp{
 		Now: e.App.CreateSecond,
 		Request: proto.CreateAppRequest{AppName: name, Options: proto.CreateAppOptions{

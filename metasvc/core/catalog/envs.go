@@ -177,10 +177,9 @@ func createEnvsHint(envs map[string]string) string {
 
 // nearestLayout returns the Redis layout whose name is closest to value.
 func nearestLayout(value string) string {
-	if slips(value, proto.LayoutSingle) < slips(value, proto.LayoutSlots) {
-		return proto.LayoutSingle
-	}
-	return proto.LayoutSlots
+	return slices.MinFunc([]string{proto.LayoutSlots, proto.LayoutSingle, proto.LayoutSpread}, func(a, b string) int {
+		return slips(value, a) - slips(value, b)
+	})
 }
 
 // slips counts the letters to insert, drop or replace until a is b, in any case of letters.

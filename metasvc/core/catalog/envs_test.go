@@ -140,6 +140,10 @@ func TestCreateEnvsHint(t *testing.T) {
 		{"default_tll", "100", "app_env 'default_tll' is not supported, did you mean 'default_ttl'?"},
 		{"Default_TTL", "100", "app_env 'Default_TTL' is not supported, did you mean 'default_ttl'?"},
 		{"rocksdb.usage_scenarios", "normal", "app_env 'rocksdb.usage_scenarios' is not supported, did you mean 'rocksdb.usage_scenario'?"},
+		{"redis.layout", "spread", ""},
+		{"redis.layout", "spred", "app_env 'redis.layout=spred' is not supported, did you mean 'redis.layout=spread'?"},
+		{"redis.layout", "singel", "app_env 'redis.layout=singel' is not supported, did you mean 'redis.layout=single'?"},
+		{"redis_layout", "slots", "app_env 'redis_layout=slots' is not supported, did you mean 'redis.layout=slots'?"},
 		{"business.owner", "someone", ""},
 		{"", "", ""},
 	} {

@@ -85,6 +85,9 @@ func (c *Controller) CreateTable(now control.Now, r *proto.CreateAppRequest) (st
 			return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 		}
 	}
+	if err := c.State().RequireLayout(o.Envs[proto.EnvRedisLayout]); err != nil {
+		return control.Refuse(proto.ErrNotImplemented, "%v", err)
+	}
 	if hint := c.copyHint(now, r.AppName, cmd.Request.Options.Envs); hint != "" {
 		return control.Refuse(proto.ErrInvalidParameters, "%s", hint)
 	}

@@ -37,7 +37,7 @@ func (c *Controller) RequestSplit(_ control.Now, r *proto.StartPartitionSplitReq
 	if a := c.State().AppByName(r.AppName); a != nil {
 		cmd.AppID = a.Info.AppID
 		if a.Info.RedisLayout() == proto.LayoutSingle {
-			return control.Refuse(proto.ErrInvalidParameters, "a table with redis.layout=single keeps all keys in one partition, so a split would not spread them")
+			return control.Refuse(proto.ErrInvalidParameters, "a table with redis.layout=single keeps all keys in one partition, so a split would not spread them; `set_layout %s spread` does", r.AppName)
 		}
 		if hint := c.lacksSplitCapacity(a, r); hint != "" && a.Available() && !a.Splitting {
 			return control.Refuse(proto.ErrCapacityExceeded, "%s", hint)
