@@ -55,7 +55,8 @@ type misplacedRecord struct {
 // Run scans the table. It may be run again after an interruption. Partition 0 comes first: if a key
 // has two records, the proxy answered GET from that partition.
 func (r *Repair) Run(ctx context.Context) error {
-	if layout := r.Table.RedisLayout(); layout != "" {
+	// A change to the spread layout keeps the records of the proxy under their hash keys.
+	if layout := r.Table.RedisLayout(); layout != "" && layout != proto.LayoutSpread {
 		return fmt.Errorf("table %s has %s=%s, in which the proxy never wrote", r.Table.Name(), proto.EnvRedisLayout, layout)
 	}
 	count := r.Table.Partitions()

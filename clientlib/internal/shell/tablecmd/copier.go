@@ -55,6 +55,7 @@ type copier struct {
 	client               *clientlib.Client
 	from, to             *clientlib.Table
 	fromLayout, toLayout keystore.Layout
+	keepsKeys            bool // records are copied as they are, including native ones
 	feed                 *clientlib.Changes
 	writer               *copyWriter
 	positions            []scanPosition // by partition, during the first scan
@@ -86,6 +87,7 @@ func (c *copier) fill(original *proto.AppInfo) error {
 		return err
 	}
 	c.fromLayout, c.toLayout = keystore.LayoutNamed(c.from.RedisLayout()), keystore.LayoutNamed(c.to.RedisLayout())
+	c.keepsKeys = sameHashKeys(c.from.RedisLayout(), c.to.RedisLayout())
 	if c.feed, err = c.from.Changes(c.Ctx, nil); err != nil {
 		return err
 	}
@@ -412,7 +414,7 @@ func (c *copier) write(code proto.Code, key, args []byte) ([]byte, error) {
 
 // place returns the raw key of a record in the copy.
 func (c *copier) place(change *clientlib.Change) ([]byte, error) {
-	if c.fromLayout == c.toLayout {
+	if c.keepsKeys {
 		return clientlib.RawKey(nil, change.HashKey, change.SortKey)
 	}
 	return c.fromLayout.Move(change.HashKey, change.SortKey, c.toLayout)

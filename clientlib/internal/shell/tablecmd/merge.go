@@ -36,19 +36,19 @@ func mergeCommand(s *cli.Shell) *cobra.Command {
 const (
 	// noLayout stands for a table without proto.EnvRedisLayout.
 	noLayout = "none"
-	// spreadPartitions is the smallest default partition count of a layout that spreads keys.
-	spreadPartitions = 4
+	// minDefaultPartitions is the smallest default partition count of a layout other than single.
+	minDefaultPartitions = 4
 )
 
 func setLayoutCommand(s *cli.Shell) *cobra.Command {
 	var partitions int32
-	cmd := s.Command(cli.GroupTables, "set_layout <table> <single|slots|none>", "change the Redis layout of a table: it is copied while it serves", func(c *cli.Call, args []string) error {
+	cmd := s.Command(cli.GroupTables, "set_layout <table> <single|spread|slots|none>", "change the Redis layout of a table: it is copied while it serves", func(c *cli.Call, args []string) error {
 		layout := args[1]
 		switch {
 		case layout == noLayout:
 			layout = ""
 		case !proto.ValidRedisLayout(layout):
-			return cli.Usagef("layout %q: want %s, %s or %s", layout, proto.LayoutSingle, proto.LayoutSlots, noLayout)
+			return cli.Usagef("layout %q: want %s, %s, %s or %s", layout, proto.LayoutSingle, proto.LayoutSpread, proto.LayoutSlots, noLayout)
 		}
 		switch given := c.Cmd.Flags().Changed("partitions"); {
 		case given && !isPowerOfTwo(partitions):
@@ -66,7 +66,7 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 			}
 			return c.Done("table %s has the layout %s already", r.table, args[1])
 		}
-		if r.layout, r.partitions = layout, cmp.Or(partitions, max(r.info.PartitionCount, spreadPartitions)); layout == proto.LayoutSingle {
+		if r.layout, r.partitions = layout, cmp.Or(partitions, max(r.info.PartitionCount, minDefaultPartitions)); layout == proto.LayoutSingle {
 			r.partitions = 1
 		}
 		if layout != "" {
@@ -74,7 +74,11 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 				return err
 			}
 		}
-		if err := c.Permit("The records of table %s will get other hash keys, which native clients notice. Writes will wait for a moment at the end.", r.table); err != nil {
+		effect := "get other hash keys, which native clients notice"
+		if sameHashKeys(r.info.RedisLayout(), layout) {
+			effect = "be copied with their hash keys"
+		}
+		if err := c.Permit("The records of table %s will %s. Writes will wait for a moment at the end.", r.table, effect); err != nil {
 			return err
 		}
 		if err := r.run(); err != nil {
@@ -85,11 +89,17 @@ func setLayoutCommand(s *cli.Shell) *cobra.Command {
 	cmd.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions, a power of two; default: 1 for single, otherwise as many as now and at least 4")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 1 {
-			return []string{proto.LayoutSingle, proto.LayoutSlots, noLayout}, cobra.ShellCompDirectiveNoFileComp
+			return []string{proto.LayoutSingle, proto.LayoutSpread, proto.LayoutSlots, noLayout}, cobra.ShellCompDirectiveNoFileComp
 		}
 		return s.CompleteTable(cmd, args, prefix)
 	}
 	return cli.Note(cmd, cli.NoteDanger)
+}
+
+// sameHashKeys reports whether two layouts store every Redis key in the same records.
+func sameHashKeys(a, b string) bool {
+	byTag := func(layout string) bool { return layout == "" || layout == proto.LayoutSpread }
+	return a == b || byTag(a) && byTag(b)
 }
 
 func isPowerOfTwo(n int32) bool { return n > 0 && n&(n-1) == 0 }
