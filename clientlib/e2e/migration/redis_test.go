@@ -46,7 +46,7 @@ func TestMovingFromRedis(t *testing.T) {
 		{"proxy", (*move).repair}, {"files", (*move).files}, {"bad files", (*move).badFiles}, {"left out", (*move).leftOut},
 		{"single layout", (*move).singleLayout}, {"full source", (*move).fullSource}, {"login", (*move).login}, {"ends", (*move).ends}, {"live", (*move).live}, {"large keys", (*move).largeKeys},
 		{"way back", (*move).wayBack}, {"export refusals", (*move).exportRefusals}, {"dump and restore", (*move).dumpAndRestore},
-		{"check", (*move).compatibilityCheck},
+		{"check", (*move).compatibilityCheck}, {"layout check", (*move).layoutCheck},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := &move{World: w, t: t, port: fixture.DialRedis(t, ports[0])}

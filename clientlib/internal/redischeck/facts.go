@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"pegasus/clientlib/internal/redisconn"
 	"pegasus/clientlib/internal/wholekey"
@@ -21,6 +22,7 @@ type Facts struct {
 	// Commands has the commands that were called since the server's start or CONFIG RESETSTAT.
 	Commands map[string]Use
 	Keys     map[int]int64 // by database
+	Sample   *Sample       // nil without Options.Monitor
 
 	Scanned, Tagged int64 // keys; Tagged have a hash tag
 	Unfit           []KeyGroup
@@ -45,12 +47,21 @@ type Options struct {
 	MaxWrite int
 	// Rate limits the keys per second; 0: no limit.
 	Rate int
+	// Monitor is how long to sample the server's commands; 0: not at all.
+	Monitor time.Duration
 	// Done and All receive the progress, in keys.
 	Done, All atomic.Int64
 }
 
 // Gather queries a server. It sends only commands that read.
-func Gather(ctx context.Context, s *redisconn.Server, o *Options) (*Facts, error) {
+func Gather(ctx context.Context, s *redisconn.Server, o *Options) (_ *Facts, err error) {
+	// The sample comes first, so that the statistics include its calls.
+	var sample *Sample
+	if o.Monitor > 0 {
+		if sample, err = monitor(ctx, s, o); err != nil {
+			return nil, err
+		}
+	}
 	c, err := s.Dial(ctx)
 	if err != nil {
 		return nil, err
@@ -60,6 +71,7 @@ func Gather(ctx context.Context, s *redisconn.Server, o *Options) (*Facts, error
 	if err != nil {
 		return nil, err
 	}
+	f.Sample = sample
 	maps.DeleteFunc(f.Keys, func(db int, _ int64) bool { return slices.Contains(o.Skipped, db) })
 	for _, keys := range f.Keys {
 		o.All.Add(keys)

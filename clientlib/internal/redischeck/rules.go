@@ -1,8 +1,8 @@
 // Package redischeck finds the uses of a live Redis server that a cluster would not support.
 //
 // Gather collects facts and changes nothing in Redis. Assess compares them with the command table
-// and the limits of package redis, so it has no list of its own. It knows neither clusters nor the
-// shell.
+// and the limits of package redis, and Conclude names the layout that they call for. The package
+// knows neither clusters nor the shell.
 package redischeck
 
 import (
@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"pegasus/engine/redis"
-	"pegasus/netcore/proto"
 )
 
 // Level is the weight of a Finding.
@@ -97,37 +96,6 @@ func (all *findings) command(name string, use Use) {
 		all.add(Warning, "command", shown(name), "not supported, but the caller may be a tool; calls: %d", use.Calls)
 	case c.Write && c.Route == redis.ToTable:
 		all.add(Note, "command", shown(name), "supported: %s", c.Note)
-	}
-}
-
-// joinsKeys reports whether a command can use several keys atomically, and whether it must.
-func joinsKeys(c *redis.Command) (can, must bool) {
-	k := c.Keys
-	must = k.Counted && k.Last > 0 || !k.Counted && k.Last > k.First
-	several := c.MovableKeys() || k.Last != k.First
-	return c.Name == "exec" || c.Route == redis.ToKeys && c.Split == redis.Whole && several, must
-}
-
-func (all *findings) layout(f *Facts, t Target) {
-	single := len(t.Tables) > 0
-	for _, table := range t.Tables {
-		single = single && table.Layout == proto.LayoutSingle
-	}
-	if single || f.Cluster { // Redis Cluster has the same restriction
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(f.Commands)) {
-		c := supported(name)
-		if c == nil {
-			continue
-		}
-		const advice = "needs a table with redis.layout=single"
-		switch can, must := joinsKeys(c); {
-		case can && must && f.Scanned > 0 && f.Tagged == 0:
-			all.add(Problem, "layout", shown(name), "%s, because no key has a hash tag; calls: %d", advice, f.Commands[name].Calls)
-		case can:
-			all.add(Warning, "layout", shown(name), "%s, unless the keys of each call share a hash tag; calls: %d", advice, f.Commands[name].Calls)
-		}
 	}
 }
 

@@ -27,7 +27,10 @@ func redisCheck(c *cli.Call, k *redisFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	o := &redischeck.Options{Skipped: k.skipped, MaxWrite: target.MaxWrite, Rate: k.rate}
+	o := &redischeck.Options{Skipped: k.skipped, MaxWrite: target.MaxWrite, Rate: k.rate, Monitor: k.monitor}
+	if k.monitor > 0 {
+		printNotice(c, "monitoring the commands of the server for %v", k.monitor)
+	}
 	bar := watchShare(c, "checking", &o.Done, func() float64 { return float64(o.Done.Load()) / float64(max(o.All.Load(), 1)) })
 	facts, err := redischeck.Gather(c.Ctx, server, o)
 	if bar.Stop(); err != nil {
@@ -75,8 +78,10 @@ func printFindings(c *cli.Call, facts *redischeck.Facts, target redischeck.Targe
 			counts[f.Level]++
 		}
 	}
+	layout, conclusion := redischeck.Conclude(facts)
 	doc.Fields("summary").Set("redis_version", facts.Version).Set("commands", len(facts.Commands)).Set("keys", facts.Scanned).
-		Set("max_write", target.MaxWrite).Set("problems", counts[redischeck.Problem]).Set("warnings", counts[redischeck.Warning])
+		Set("max_write", target.MaxWrite).Set("problems", counts[redischeck.Problem]).Set("warnings", counts[redischeck.Warning]).
+		Set("layout", layout).Set("conclusion", conclusion)
 	if err := c.Out.Print(&doc); err != nil || counts[redischeck.Problem]+counts[redischeck.Warning] == 0 {
 		return err
 	}

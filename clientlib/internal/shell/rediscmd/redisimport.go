@@ -24,6 +24,7 @@ import (
 type redisFlags struct {
 	sharedFlags
 	check, dryRun, noCheck, noFollow bool
+	monitor                          time.Duration
 }
 
 const longRedisImport = `Write the keys of a Redis into the current table: strings, hashes, sets, sorted sets and lists, with their expiries.
@@ -35,7 +36,9 @@ Ctrl-C or SIGTERM ends the command as soon as the tables have everything; a seco
 Existing keys are replaced. What cannot be taken, such as a module type, is named, and the exit code is 5.
 
 --check only reads a live server: its command statistics, databases, keys and settings. It lists the uses that would
-not work in the tables, or without -t in a table of the default layout. The exit code is 5 for a problem or a warning.`
+not work in the tables, or without -t in a table of the default layout. The exit code is 5 for a problem or a warning.
+The summary names the layout that the workload needs. Whether scripts, blocking commands and SORT work with the layout
+spread depends on their arguments, which --monitor examines for a while. Redis is slower during that time.`
 
 func RedisImportCommand(s *cli.Shell) *cobra.Command {
 	var k redisFlags
@@ -47,6 +50,7 @@ func RedisImportCommand(s *cli.Shell) *cobra.Command {
 	f.IntSliceVar(&k.skipped, "skip_db", nil, "databases that are not wanted, such as 2,3")
 	f.IntVar(&k.rate, "rate", 0, "keys and elements of the snapshot per second, 0 for no limit")
 	f.BoolVar(&k.check, "check", false, "import nothing: name the commands, keys and settings of a server that would not work here")
+	f.DurationVar(&k.monitor, "monitor", 0, "with --check: examine the calls that MONITOR shows for this long, such as 1m")
 	f.BoolVar(&k.dryRun, "dry_run", false, "write nothing: check the files, count their keys and name what would be left out")
 	f.BoolVar(&k.noCheck, "no_check", false, "start writing without checking all files first")
 	f.BoolVar(&k.noFollow, "no_follow", false, "end when the tables have what the server had at the end of the snapshot")
@@ -65,6 +69,9 @@ func redisImport(c *cli.Call, k *redisFlags, args []string) (err error) {
 	m := &redisImporter{Call: c, redisFlags: k}
 	if k.rate < 0 {
 		return cli.Usagef("--rate %d: want 0 or more", k.rate)
+	}
+	if c.Cmd.Flags().Changed("monitor") && (!k.check || k.monitor <= 0) {
+		return cli.Usagef("--monitor needs --check and a positive duration, such as 1m")
 	}
 	if k.check {
 		return redisCheck(c, k, args)
