@@ -38,10 +38,12 @@ type DevOptions struct {
 	MetaPort, ReplicaPort, RedisPort int
 	// FreePorts replaces the default ports with free ones, which Dir then keeps.
 	FreePorts bool
+	// RedisLayout is the layout of new Redis databases, as in Options.
+	RedisLayout string
 }
 
 // DevDatabases is the number of Redis databases of a development server, as in Redis. They are the
-// tables db0, db1 and so on, with the single layout. DevTable follows them.
+// tables db0, db1 and so on, by default with the single layout. DevTable follows them.
 const DevDatabases = 16
 
 // DevTable is the table of a development server for native clients.
@@ -55,6 +57,10 @@ type Dev struct {
 	// Meta and Redis are the addresses for clients on this machine. Advertised is the address that
 	// native clients are sent to for data.
 	Meta, Redis, Advertised string
+	// RedisLayout is the layout of database 0. Notes name the databases that existed with another
+	// layout than DevOptions.RedisLayout.
+	RedisLayout string
+	Notes       []string
 
 	cluster *Cluster
 	lock    *os.File
@@ -68,6 +74,9 @@ type devPlan struct {
 
 // StartDev starts a development server and returns when all its tables serve.
 func StartDev(ctx context.Context, o DevOptions) (_ *Dev, err error) {
+	if err := CheckRedisLayout(o.RedisLayout); err != nil {
+		return nil, fmt.Errorf("onebox: %w", err)
+	}
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return nil, err
 	}
@@ -114,7 +123,7 @@ func StartDev(ctx context.Context, o DevOptions) (_ *Dev, err error) {
 			return nil, err
 		}
 	}
-	return d, d.makeTables(ctx)
+	return d, d.makeTables(ctx, o.RedisLayout)
 }
 
 // lockDir creates a directory and locks it against other development servers.
@@ -266,25 +275,29 @@ func beginsWithDevDatabases(tables []string) bool {
 	return slices.Equal(tables[:min(len(tables), DevDatabases)], DevDatabaseNames())
 }
 
-func devDatabases(replicas int32) (specs []clientlib.TableSpec) {
+func devDatabases(layout string, replicas int32) (specs []clientlib.TableSpec) {
+	layout, partitions := cmp.Or(layout, proto.LayoutSingle), int32(1)
+	if layout == proto.LayoutSpread {
+		partitions = SpreadPartitions
+	}
 	for _, name := range DevDatabaseNames() {
 		specs = append(specs, clientlib.TableSpec{
-			Name: name, Partitions: 1, Replicas: replicas,
+			Name: name, Partitions: partitions, Replicas: replicas,
 			// A backup of the table thus keeps its number in a cluster that does not list it.
-			Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle, proto.EnvRedisNumbered: "true"},
+			Envs: map[string]string{proto.EnvRedisLayout: layout, proto.EnvRedisNumbered: "true"},
 		})
 	}
 	return specs
 }
 
-func devTables() []clientlib.TableSpec {
-	return append(devDatabases(1), clientlib.TableSpec{Name: DevTable, Partitions: devPartitions, Replicas: 1})
+func devTables(layout string) []clientlib.TableSpec {
+	return append(devDatabases(layout, 1), clientlib.TableSpec{Name: DevTable, Partitions: devPartitions, Replicas: 1})
 }
 
 // replicaFile has no ports per event loop, so that native clients need only one mapped port for data.
 func (p *devPlan) replicaFile() string {
 	var tables []string
-	for _, t := range devTables() {
+	for _, t := range devTables("") {
 		tables = append(tables, strconv.Quote(t.Name))
 	}
 	return devHeader + fmt.Sprintf(`
@@ -320,7 +333,7 @@ flush = "yes"
 }
 
 // makeTables creates the tables that are missing and waits until all of them serve.
-func (d *Dev) makeTables(ctx context.Context) error {
+func (d *Dev) makeTables(ctx context.Context, layout string) error {
 	c := d.cluster
 	client, err := clientlib.Dial(clientlib.Options{
 		Metas: []string{d.Meta}, Logger: slog.New(slog.DiscardHandler),
@@ -353,7 +366,16 @@ func (d *Dev) makeTables(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	for _, spec := range devTables() {
+	var tables []proto.AppInfo
+	list := func(ctx context.Context) (err error) {
+		tables, err = client.ListTables(ctx, proto.AppAvailable)
+		return err
+	}
+	if err := step("the list of tables", list); err != nil {
+		return err
+	}
+	d.Notes = layoutNotes(layout, tables)
+	for _, spec := range devTables(layoutOfNewDatabases(layout, tables)) {
 		if err := step("the creation of table "+spec.Name, func(ctx context.Context) error {
 			_, err := client.CreateTable(ctx, spec)
 			if errors.Is(err, proto.ErrAppExist) {
@@ -364,13 +386,10 @@ func (d *Dev) makeTables(ctx context.Context) error {
 			return err
 		}
 	}
-	var tables []proto.AppInfo
-	if err := step("the list of tables", func(ctx context.Context) (err error) {
-		tables, err = client.ListTables(ctx, proto.AppAvailable)
-		return err
-	}); err != nil {
+	if err := step("the list of tables", list); err != nil {
 		return err
 	}
+	d.RedisLayout = layoutOfDatabase0(tables)
 	for _, t := range tables {
 		if t.Envs[envDeny] != "" {
 			continue

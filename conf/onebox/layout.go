@@ -317,7 +317,7 @@ func (p *plan) redis(r *replicaPlan) string {
 		return ""
 	}
 	var tables []string
-	for _, t := range p.o.tables() {
+	for _, t := range p.o.tables(nil) {
 		tables = append(tables, fmt.Sprintf("%q", t.Name))
 	}
 	return fmt.Sprintf("\n[redis]\nlisten = %q\ntables = [%s]\nflush = \"yes\"\ngeo = [\"places=places_geo\"]\n",

@@ -65,9 +65,11 @@ type Options struct {
 	// places and places_geo, once they are made, are one of points and its index.
 	Redis bool
 	// DevDatabases gives the cluster the Redis databases of a development server, and implies Redis:
-	// the tables db0 to db15 with the single layout, followed by Tables, whose default is then only
-	// DevTable.
+	// the tables db0 to db15, followed by Tables, whose default is then only DevTable.
 	DevDatabases bool
+	// RedisLayout is the layout of those databases, and implies DevDatabases: "single", the default,
+	// or "spread" with SpreadPartitions partitions each. Existing databases keep their layout.
+	RedisLayout string
 	// MetaExtra and ReplicaExtra are TOML tables for the end of the nodes' files, other than those that are there already. A
 	// table [store] takes the place of the one that would be there, which is for servers that share a small machine.
 	MetaExtra, ReplicaExtra string
@@ -143,6 +145,9 @@ func (o *Options) ensureDefaults() error {
 	default:
 		return fmt.Errorf("onebox: sync %q: want group or os", o.Sync)
 	}
+	if err := CheckRedisLayout(o.RedisLayout); err != nil {
+		return fmt.Errorf("onebox: %w", err)
+	}
 	o.Redis = o.Redis || o.DevDatabases
 	if o.Tables == nil && !o.NoTables {
 		if o.Tables = DefaultTables; o.DevDatabases {
@@ -177,7 +182,7 @@ type Cluster struct {
 // Up starts the cluster of o, making its folder first if needed, and returns when all daemons serve and all tables can
 // be written. What already runs is left alone. On an error the daemons that this call started are stopped again.
 func Up(ctx context.Context, o Options) (*Cluster, error) {
-	o.DevDatabases = o.DevDatabases || o.Tables == nil && !o.NoTables && hasDevDatabases(o.Dir)
+	o.DevDatabases = o.DevDatabases || o.RedisLayout != "" || o.Tables == nil && !o.NoTables && hasDevDatabases(o.Dir)
 	asked := o
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
@@ -253,7 +258,7 @@ func (c *Cluster) up(ctx context.Context, o *Options, before bool) (err error) {
 	if err := c.addAdministrator(ctx); err != nil {
 		return err
 	}
-	return c.makeTables(ctx, o.tables(), before)
+	return c.makeTables(ctx, o, before)
 }
 
 // Open finds the cluster in a folder without touching its processes.

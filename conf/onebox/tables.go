@@ -22,9 +22,9 @@ const replicationWait = 20 * time.Second
 const envDeny = "replica.deny_client_request"
 
 // tables returns the tables to create at the start, in the order of their Redis databases.
-func (o *Options) tables() (specs []clientlib.TableSpec) {
+func (o *Options) tables(existing []proto.AppInfo) (specs []clientlib.TableSpec) {
 	if o.DevDatabases {
-		specs = devDatabases(3)
+		specs = devDatabases(layoutOfNewDatabases(o.RedisLayout, existing), 3)
 	}
 	for _, t := range o.Tables {
 		specs = append(specs, clientlib.TableSpec{Name: t.Name, Partitions: int32(t.Partitions), Replicas: int32(t.Replicas)})
@@ -42,7 +42,7 @@ func hasDevDatabases(dir string) bool {
 
 // makeTables creates the missing tables and leaves existing ones as they are: they may be in use.
 // In a cluster that existed before, a table that cannot be created does not stop the rest.
-func (c *Cluster) makeTables(ctx context.Context, tables []clientlib.TableSpec, before bool) error {
+func (c *Cluster) makeTables(ctx context.Context, o *Options, before bool) error {
 	client, err := c.Client()
 	if err != nil {
 		return err
@@ -51,6 +51,10 @@ func (c *Cluster) makeTables(ctx context.Context, tables []clientlib.TableSpec, 
 	there, err := client.ListTables(ctx, proto.AppAvailable)
 	if err != nil {
 		return fmt.Errorf("onebox: list tables: %w", err)
+	}
+	tables := o.tables(there)
+	for _, note := range layoutNotes(o.RedisLayout, there) {
+		fmt.Fprintln(c.progress, "note:", note)
 	}
 	known := map[string]*proto.AppInfo{}
 	for i := range there {

@@ -15,6 +15,7 @@ import (
 
 	"pegasus/conf"
 	"pegasus/conf/onebox"
+	"pegasus/netcore/proto"
 )
 
 const devUsage = `pegasus-onebox dev [flags]
@@ -25,8 +26,8 @@ server with a Redis port. It keeps one copy of the data and has no authenticatio
 flags:
 `
 
-// dev runs the command dev. global is the parsed flag set of the program, whose --dir, --bin and
-// --free-ports may also precede the command.
+// dev runs the command dev. global is the parsed flag set of the program, whose --dir, --bin,
+// --free-ports and --redis-layout may also precede the command.
 func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer) (err error) {
 	var o onebox.DevOptions
 	f := flag.NewFlagSet("pegasus-onebox dev", flag.ContinueOnError)
@@ -38,6 +39,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 	f.IntVar(&o.MetaPort, "meta-port", 0, "port that native clients and the shell are given (default 34601)")
 	f.IntVar(&o.ReplicaPort, "replica-port", 0, "port that native clients are sent to for data (default 34801)")
 	f.BoolVar(&o.FreePorts, "free-ports", false, "use free ports instead of the defaults")
+	f.StringVar(&o.RedisLayout, "redis-layout", "", "`layout` of new Redis databases: "+layoutChoices)
 	global.Visit(func(g *flag.Flag) {
 		if g.Name != "redis" && g.Name != "dev-databases" && f.Set(g.Name, g.Value.String()) != nil {
 			err = fmt.Errorf("dev does not take --%s; `pegasus-onebox start` runs larger or secured clusters", g.Name)
@@ -96,14 +98,21 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 
 func printDev(out io.Writer, o *onebox.DevOptions, server *onebox.Dev, lifetime string, took time.Duration) {
 	var b strings.Builder
+	databases := fmt.Sprintf("databases 0 to %d", onebox.DevDatabases-1)
+	if server.RedisLayout == proto.LayoutSpread {
+		databases += ", layout " + server.RedisLayout
+	}
 	for _, l := range [][2]string{
-		{"Redis clients", fmt.Sprintf("redis://%s (databases 0 to %d)", server.Redis, onebox.DevDatabases-1)},
+		{"Redis clients", fmt.Sprintf("redis://%s (%s)", server.Redis, databases)},
 		{"native clients", fmt.Sprintf("%s (table %s; data at %s)", server.Meta, onebox.DevTable, server.Advertised)},
 		{"shell", program(o.Bin, "pegasus-shell") + " -c " + shellWord(server.Meta)},
 		{"console", "http://" + server.Meta + "/"},
 		{"data and logs", fmt.Sprintf("%s (%s)", o.Dir, lifetime)},
 	} {
 		fmt.Fprintf(&b, "%-16s%s\n", l[0], l[1])
+	}
+	for _, note := range server.Notes {
+		fmt.Fprintln(&b, "note:", note)
 	}
 	if ip, err := netip.ParseAddr(strings.Trim(o.Listen, "[]")); err == nil && !ip.IsLoopback() {
 		fmt.Fprintf(&b, "warning: listening on %s without authentication; anyone who reaches these ports can read and change everything\n", o.Listen)

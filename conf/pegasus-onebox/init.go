@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"pegasus/conf/onebox"
+	"pegasus/netcore/proto"
 )
 
 const initUsage = `pegasus-onebox init [flags] HOST HOST HOST ...
@@ -40,12 +41,16 @@ func initialise(args []string, out io.Writer) error {
 	sentinel := f.Int("redis-sentinel-port", sentinelPort, "port for Sentinel clients, or 0 for none; implies --redis")
 	tables := f.String("redis-tables", "db0", "tables that are the Redis databases 0, 1 and so on, separated by commas; implies --redis")
 	devDatabases := f.Bool("dev-databases", false, "the Redis databases of dev, db0 to db15, in place of --redis-tables; implies --redis")
+	layout := f.String("redis-layout", "", "`layout` in the commands that create the Redis databases: "+layoutChoices+"; implies --redis")
 	f.BoolVar(&site.RedisFlush, "redis-flush", false, "allow FLUSHDB and FLUSHALL, as dev does; implies --redis")
 	zones := f.String("zones", "", "rack or availability zone of each host, in their order, separated by commas")
 	f.BoolVar(&site.AllInterfaces, "all-interfaces", false, "listen on every interface, with IPv4 and IPv6: for hosts behind NAT, or whose own name resolves to loopback")
 	var err error
 	if site.Hosts, err = parseMixed(f, args, initUsage, out); err != nil {
 		return err
+	}
+	if err := onebox.CheckRedisLayout(*layout); err != nil {
+		return fmt.Errorf("init: %w", err)
 	}
 	if *list != "" {
 		hosts, err := readHosts(*list)
@@ -89,6 +94,7 @@ func initialise(args []string, out io.Writer) error {
 		return fmt.Errorf("init: %w", err)
 	}
 	printNextSteps(out, site, *dir)
+	printRedisSteps(out, site, *layout)
 	return nil
 }
 
@@ -128,7 +134,6 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
 `, len(metas), len(site.Hosts), dir, firewallStep(site.Ports(dir)), copyCommand(site, filepath.Clean(dir)), meta)
 	if !site.Secure {
 		fmt.Fprintf(out, "  from any of them:\n    pegasus-shell -c %s\n", shellWord(strings.Join(metas, ",")))
-		printRedisSteps(out, site)
 		return
 	}
 	at := func(file string) string { return filepath.Join(dir, file) }
@@ -138,7 +143,6 @@ func printNextSteps(out io.Writer, site onebox.Site, dir string) {
 
 keep %s where no server can read it: it signs certificates
 `, at(onebox.Password), at(onebox.ShellFile), at(onebox.ClusterSecret), at(onebox.Password), at(onebox.ShellFile), at(onebox.AuthorityKey))
-	printRedisSteps(out, site)
 }
 
 func firewallStep(ports []onebox.PortRange) string {
@@ -164,7 +168,7 @@ func shellWord(addresses string) string {
 	return addresses
 }
 
-func printRedisSteps(out io.Writer, site onebox.Site) {
+func printRedisSteps(out io.Writer, site onebox.Site, layout string) {
 	if site.RedisPort == 0 {
 		return
 	}
@@ -173,10 +177,15 @@ func printRedisSteps(out io.Writer, site onebox.Site) {
 	if len(site.Hosts) < 3 { // the default of three would be refused
 		replicas = fmt.Sprintf(" -r %d", len(site.Hosts))
 	}
-	for _, table := range site.RedisTables {
-		fmt.Fprintf(out, "    create %s -e redis.layout=single%s\n", table, replicas)
+	options, effect := "-e redis.layout=single", "has one partition and works with every framework; docs/develop/redis.md has the layouts that scale out"
+	if layout == proto.LayoutSpread {
+		options = fmt.Sprintf("-p %d -e redis.layout=spread", onebox.SpreadPartitions)
+		effect = "answers as one Redis and grows by splitting; docs/develop/redis.md has the uses that need the layout single"
 	}
-	fmt.Fprintln(out, "Such a table has one partition and works with every framework; docs/develop/redis.md has the layouts that scale out.")
+	for _, table := range site.RedisTables {
+		fmt.Fprintf(out, "    create %s %s%s\n", table, options, replicas)
+	}
+	fmt.Fprintf(out, "Such a table %s.\n", effect)
 	fmt.Fprintln(out, "docs/start/production.md says how to add a database later, and what else differs from `pegasus-onebox dev`.")
 }
 

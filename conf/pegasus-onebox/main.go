@@ -36,6 +36,7 @@ const usage = `pegasus-onebox [flags] COMMAND
 
 With --dev-databases before the command, start and run have the Redis databases of dev, so that an application
 runs unchanged on all three. With --redis alone, databases 0 and 1 are the partitioned tables temp and stat.
+The databases of dev have the layout single; --redis-layout spread gives each of them 16 partitions.
 
 With --secure before the command, start and run make a cluster with TLS and logins. What a program needs
 to connect is printed; run sets it for CMD.
@@ -44,6 +45,9 @@ NODE is meta1, meta2, ..., replica1, replica2, ...
 
 flags:
 `
+
+// layoutChoices ends the description of --redis-layout.
+var layoutChoices = fmt.Sprintf("single (the default), or spread with %d partitions each", onebox.SpreadPartitions)
 
 type command struct {
 	o    onebox.Options
@@ -86,6 +90,7 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	f.BoolVar(&c.o.FreePorts, "free-ports", false, "use free ports instead of 34601.. and 34801.., for a new cluster")
 	f.BoolVar(&c.o.Redis, "redis", false, "give every replica server a port for clients of Redis: 6379, 6380.., for a new cluster")
 	f.BoolVar(&c.o.DevDatabases, "dev-databases", false, "--redis with the tables of dev: databases 0 to 15, which behave like a standalone Redis, and temp; for a new cluster")
+	f.StringVar(&c.o.RedisLayout, "redis-layout", "", "--dev-databases with this `layout`: "+layoutChoices)
 	f.BoolVar(&c.o.Steady, "steady", false, "leases of a minute, so that a busy machine causes no failover and a real one takes as long, for a new cluster")
 	f.BoolVar(&c.o.Debug, "debug", false, "give every daemon a debug port (profiles and counters), for a new cluster")
 	c.o.MinPasswordLength = onebox.DefaultMinPasswordLength
@@ -129,6 +134,9 @@ func realMain(ctx context.Context, args []string, out io.Writer) error {
 	if rest[0] == "init" {
 		if c.o.DevDatabases { // in the place where start and run take it
 			rest = append([]string{"init", "--dev-databases"}, rest[1:]...)
+		}
+		if c.o.RedisLayout != "" {
+			rest = append([]string{"init", "--redis-layout", c.o.RedisLayout}, rest[1:]...)
 		}
 		return initialise(rest[1:], out)
 	}
