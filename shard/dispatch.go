@@ -5,6 +5,7 @@ import (
 	"pegasus/shard/admin"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
 )
 
 // serve handles a request for a partition of this shard. The request's views die when serve returns.
@@ -92,7 +93,11 @@ func (p *partition) read(d session.Dest, req *proto.Request) {
 	case proto.CodeTransactionRead:
 		p.takeTransaction(d, req)
 	default:
-		p.rangeRead(d, req)
+		if transactions.IsCrossTag(req, &p.env) {
+			p.takeTransaction(d, req)
+		} else {
+			p.rangeRead(d, req)
+		}
 	}
 }
 

@@ -58,10 +58,23 @@ func serveRedisTrack(p *partition, d session.Dest, req *proto.Request) {
 
 // serveTracking passes a request to a primary. p may be nil.
 func serveTracking(p *partition, r *tracking.Request, reply func(*tracking.Response)) {
-	if p == nil {
+	switch {
+	case p == nil:
 		reply(&tracking.Response{})
-		return
+	case r.Barrier && p.txns != nil: // an acknowledged transaction may still be an intent here
+		p.txns.AfterIntents(func(ok bool) {
+			if ok {
+				trackAtPrimary(p, r, reply)
+			} else {
+				reply(&tracking.Response{})
+			}
+		})
+	default:
+		trackAtPrimary(p, r, reply)
 	}
+}
+
+func trackAtPrimary(p *partition, r *tracking.Request, reply func(*tracking.Response)) {
 	c, opens := p.caches, r.Operation == tracking.Open
 	if c != nil && !c.valid() {
 		c = nil

@@ -85,7 +85,7 @@ func (p *partition) transactions() *transactions.Primary {
 	return p.txns
 }
 
-// takeTransaction takes a TRANSACTION or TRANSACTION_READ that was admitted.
+// takeTransaction takes an admitted TRANSACTION, TRANSACTION_READ or Redis request across hash tags.
 func (p *partition) takeTransaction(d session.Dest, req *proto.Request) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	switch {
@@ -120,6 +120,13 @@ func (r featureReplica) TableName() string         { return r.app.AppName }
 func (r featureReplica) Writer() *writepath.Writer { return &r.writes }
 func (r featureReplica) DropTransactions()         { r.txns = nil }
 func (r featureReplica) HoldsWrites() bool         { return r.split.under() && r.split.Holds(true, 0) }
+
+func (r featureReplica) AfterEvents(done func()) {
+	r.shard.pubsub.AfterEvents(&r.permits.Table, r.gpid.App, func() {
+		done()
+		r.shard.loop.Again()
+	})
+}
 
 func (r featureReplica) WriteRefusal() proto.ErrCode {
 	switch {

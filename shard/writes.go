@@ -13,6 +13,7 @@ import (
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/observability/slowlog"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
 	"pegasus/shard/internal/request/writepath"
 )
 
@@ -36,7 +37,7 @@ func (p *partition) write(d session.Dest, req *proto.Request) {
 		p.shared.incoming(&c, req.Args)
 	case req.Code == proto.CodeBulkLoad:
 		p.load(&c, &req.ID, req.Args)
-	case req.Code == proto.CodeTransaction:
+	case req.Code == proto.CodeTransaction, transactions.IsCrossTag(req, &p.env):
 		p.takeTransaction(d, req)
 	case !req.ID.IsZero() && p.shard.node.cluster.Version() < clusterversion.Receipts:
 		p.shard.replies.Fail(&c, proto.ErrExpired)

@@ -1,6 +1,8 @@
 package txn
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"pegasus/netcore/proto"
@@ -13,6 +15,23 @@ type ID struct{ Term, Serial uint64 }
 type Lock struct {
 	Hash  uint64
 	Write bool // exclusive
+}
+
+// ByHash orders locks.
+func ByHash(a, b Lock) int { return cmp.Compare(a.Hash, b.Hash) }
+
+// Distinct sorts locks and joins those of one hash.
+func Distinct(locks []Lock) []Lock {
+	slices.SortFunc(locks, ByHash)
+	joined := locks[:0]
+	for _, l := range locks {
+		if n := len(joined); n > 0 && joined[n-1].Hash == l.Hash {
+			joined[n-1].Write = joined[n-1].Write || l.Write
+		} else {
+			joined = append(joined, l)
+		}
+	}
+	return joined
 }
 
 // Kind is the type of a Request.

@@ -43,7 +43,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	defer w.memory.release()
 	w.AllowWrites(len(req.Commands) / 2)
 	if engine.IsTransactionHashKey(req.HashKey) {
-		w.abort("ERR this key or hash tag is reserved")
+		w.abort(ReservedKey)
 	} else if w.Spend(len(req.Commands) / keystore.BytesPerUnit) {
 		w.evaluate(req)
 	}
@@ -51,7 +51,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 }
 
 func (w *Work) evaluate(req *proto.RedisRequest) {
-	w.answers = req.Answers
+	w.answers, w.together = req.Answers, req.Together
 	w.parser.Reset()
 	w.parser.MaxBytes = len(req.Commands)
 	if !req.Together {
@@ -120,6 +120,9 @@ func (w *Work) run(words [][]byte) {
 	switch p, problem := cmd.Place(w.layout(), words); {
 	case problem != "":
 		w.Out.Error(problem)
+	case w.CrossTag: // the caller has locked the keys of all commands
+		w.UseHashKey(p.Hash)
+		w.execute(cmd, words)
 	case !p.Within(w.HashKey()):
 		w.Out.Error(crossSlot)
 	default:
@@ -130,10 +133,10 @@ func (w *Work) run(words [][]byte) {
 func commandCost(words [][]byte) int { return keystore.CostCommand + len(words)/4 }
 
 func (w *Work) layout() keystore.Layout {
-	return keystore.Layout{BySlot: w.Env.RedisSlots, Single: w.Env.RedisSingle}
+	return keystore.Layout{BySlot: w.Env.RedisSlots, Single: w.Env.RedisSingle, Spread: w.Env.RedisSpread}
 }
 
-// execute runs a command that is authorized and whose keys have the request's hash key.
+// execute runs a command that is authorized and whose keys the request may use.
 func (w *Work) execute(cmd *Command, words [][]byte) {
 	w.Enter()
 	defer w.Leave()

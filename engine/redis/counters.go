@@ -8,7 +8,7 @@ import (
 
 // followsProxy reports whether the commands that the Apache Pegasus Redis proxy had parse numbers
 // and word errors as it did. The proxy had no layouts, so a table with one follows Redis.
-func (w *Work) followsProxy() bool { return !w.Env.RedisSlots && !w.Env.RedisSingle }
+func (w *Work) followsProxy() bool { return w.layout() == keystore.Layout{} }
 
 // proxyInt parses an integer for one of those commands.
 func (w *Work) proxyInt(s []byte) (v int64, ok bool) {

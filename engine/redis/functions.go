@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"bytes"
-
 	"pegasus/engine/redis/script"
 	"pegasus/netcore/resp"
 )
@@ -23,16 +21,14 @@ func init() {
 // FunctionNotFound is the reply to FCALL for an unknown function.
 const FunctionNotFound = script.FunctionNotFound
 
-// holdsLibraries reports whether the request has the hash key under which libraries are stored.
-func (w *Work) holdsLibraries() bool {
-	return bytes.Equal(w.HashKey(), w.HashKeyOf([]byte(ScriptsKey)))
-}
-
 // libraryOf returns the source of a function's library, or nothing.
 func (w *Work) libraryOf(function []byte) (source []byte) {
-	if !w.holdsLibraries() {
+	if !w.mayUse([]byte(ScriptsKey)) {
 		source, _ = w.ask(FunctionQuestion(function))
-	} else if library := w.Libraries().Owner(function); library != "" {
+		return source
+	}
+	w.UseHashKey(w.HashKeyOf([]byte(ScriptsKey)))
+	if library := w.Libraries().Owner(function); library != "" {
 		source = w.Libraries().Source(library)
 	}
 	return source

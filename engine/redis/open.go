@@ -4,7 +4,7 @@ import "pegasus/engine/redis/keystore"
 
 // as opens a key that must have the given type or be absent. If ok is false, an error was replied.
 func (c *call) as(name []byte, want keystore.Kind) (k *keystore.Key, ok bool) {
-	if len(c.HashKey()) == 0 && want != keystore.KindString {
+	if want != keystore.KindString && len(c.HashKeyFor(name)) == 0 {
 		c.fail(emptyKey) // its records would be spread over partitions
 		return nil, false
 	}

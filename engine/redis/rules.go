@@ -155,6 +155,11 @@ func (c *Command) Place(l keystore.Layout, words [][]byte) (p Placement, problem
 		long = long || len(words[i]) > engine.MaxHashKeyLen
 		return true
 	})
+	if l.Spread && c.Flags&HiddenKeys != 0 {
+		if key := c.hiddenKey(words); key != nil {
+			p.Spread, long = p.Spread || !bytes.Equal(l.HashKey(key), p.Hash), long || len(key) > engine.MaxHashKeyLen
+		}
+	}
 	switch {
 	case !valid:
 		return p, c.badKeyCount(words)

@@ -39,7 +39,7 @@ const (
 	scriptArity     = "ERR Wrong number of args calling Redis command from script"
 	unknownInScript = "ERR Unknown Redis command called from script"
 	notInScript     = "ERR This Redis command is not allowed from script"
-	scriptStrayKey  = "CROSSSLOT Script attempted to access keys that do not hash to the same slot; " + CrossSlotHint
+	scriptStrayKey  = "CROSSSLOT Script attempted to access keys that do not hash to the same slot; " + singleHint
 	// scriptUnrouted is followed by the quoted key, see ScriptKey.
 	scriptUnrouted = "CROSSSLOT a script in a transaction must declare a key in order to access "
 )
@@ -155,7 +155,7 @@ func (c *call) runScript(run func(*scriptHost, script.Invocation, *resp.Writer) 
 	host := &scriptHost{
 		w:        c.Work,
 		readOnly: !c.cmd.Write,
-		unrouted: count == 0 && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
+		unrouted: count == 0 && !(c.Env.RedisSpread && c.together) && bytes.Equal(c.HashKey(), c.HashKeyOf(nil)),
 	}
 	in := c.invocation()
 	in.Keys, in.Args, in.Host = c.words[3:3+count], c.words[3+count:], host
@@ -204,7 +204,7 @@ func (h *scriptHost) admitFlags(flags script.Flags, declared bool) (problem stri
 	case declared && h.readOnly:
 		return scriptMayWrite
 	}
-	if flags&script.NoCluster != 0 && !h.w.Env.RedisSingle {
+	if flags&script.NoCluster != 0 && !h.w.Env.RedisSingle && !h.w.Env.RedisSpread {
 		return "ERR Can not run script on cluster, 'no-cluster' flag is set."
 	}
 	return ""
@@ -230,7 +230,7 @@ func (h *scriptHost) run(words [][]byte) (problem string) {
 	if !h.admit(cmd, words) {
 		return ""
 	}
-	if problem = h.route(cmd, words); problem == "" {
+	if problem = h.route(cmd, words); problem == "" && !h.w.Stopped() {
 		h.w.execute(cmd, words)
 	}
 	return problem
@@ -249,7 +249,7 @@ func (h *scriptHost) admit(cmd *Command, words [][]byte) bool {
 	return h.w.Spend(commandCost(words))
 }
 
-// route returns an error reply unless all keys of a command have the script's hash key.
+// route returns an error reply, or stops the evaluation, unless the script may use a command's keys.
 func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 	p, problem := cmd.Place(h.w.layout(), words)
 	if problem != "" {
@@ -261,6 +261,9 @@ func (h *scriptHost) route(cmd *Command, words [][]byte) (problem string) {
 		}
 	}
 	switch {
+	case h.w.Env.RedisSpread:
+		h.w.confineScript(cmd, words, &p)
+		return ""
 	case p.Within(h.w.HashKey()):
 		return ""
 	case cmd.Route == ToTable:

@@ -12,7 +12,7 @@ import (
 func init() { register(setCommands) }
 
 var setCommands = []Command{
-	{Name: "sadd", Arity: -3, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Group: "sets", run: sadd, names: names(2, 1)},
+	{Name: "sadd", Arity: -3, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Flags: Signals, Group: "sets", run: sadd, names: names(2, 1)},
 	{Name: "srem", Arity: -3, Cost: PerElement, Write: true, writeOnly: true, Keys: one, Group: "sets", run: srem, names: names(2, 1)},
 	{Name: "sismember", Arity: 3, Cost: Constant, Keys: one, Group: "sets", run: sismember, names: names(2, 1)},
 	{Name: "smismember", Arity: -3, Cost: PerElement, Keys: one, Group: "sets", run: smismember, names: names(2, 1)},
@@ -20,7 +20,7 @@ var setCommands = []Command{
 	{Name: "scard", Arity: 2, Cost: Constant, Keys: one, Group: "sets", run: scard},
 	{Name: "srandmember", Arity: -2, Cost: PerElement, Except: drawsByScan, Most: 3, Keys: one, Group: "sets", run: srandmember},
 	{Name: "spop", Arity: -2, Cost: PerElement, Most: 3, Write: true, Keys: one, Flags: Consumes, Group: "sets", run: spop},
-	{Name: "smove", Arity: 4, Cost: Constant, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Group: "sets", run: smove},
+	{Name: "smove", Arity: 4, Cost: Constant, Write: true, Keys: Keys{First: 1, Last: 2, Step: 1}, Flags: Signals, Group: "sets", run: smove},
 	{Name: "sinter", Arity: -2, Cost: LinearRead, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "sets", run: sinter},
 	{Name: "sunion", Arity: -2, Cost: LinearRead, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "sets", run: sunion},
 	{Name: "sdiff", Arity: -2, Cost: LinearRead, Keys: Keys{First: 1, Last: -1, Step: 1}, Group: "sets", run: sdiff},

@@ -82,7 +82,7 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 			i++
 			pattern := c.words[i]
 			if !c.patternIsLocal(pattern) {
-				c.fail("CROSSSLOT The keys of a BY or GET pattern may be in other slots; " + CrossSlotHint)
+				c.fail(c.strayPattern())
 				return o, false
 			}
 			if isWord(word, "get") {
@@ -98,11 +98,18 @@ func (c *call) parseSort() (o sortOptions, ok bool) {
 	return o, true
 }
 
-// patternIsLocal reports whether all keys that a pattern can name have the request's hash key.
+func (c *call) strayPattern() string {
+	if c.Env.RedisSpread {
+		return "ERR a BY or GET pattern must have the hash tag of the key" + orSingle
+	}
+	return "CROSSSLOT The keys of a BY or GET pattern may be in other slots; " + singleHint
+}
+
+// patternIsLocal reports whether the request may use all keys that a pattern can name.
 func (c *call) patternIsLocal(pattern []byte) bool {
 	prefix, _, starred := bytes.Cut(pattern, []byte("*"))
 	return !starred || c.Env.RedisSingle ||
-		len(keystore.HashKey(prefix)) < len(prefix) && bytes.Equal(c.HashKeyOf(prefix), c.HashKey())
+		len(keystore.HashKey(prefix)) < len(prefix) && c.mayUse(prefix)
 }
 
 // lookUp returns the string or hash field that a pattern names for an element.
@@ -253,7 +260,7 @@ func sortKey(c *call) {
 func (c *call) storeSorted(name []byte, values [][]byte) {
 	to := c.Open(name)
 	switch {
-	case len(c.HashKey()) == 0:
+	case len(c.HashKeyFor(name)) == 0:
 		c.fail(emptyKey)
 		return
 	case to.Kind() == keystore.KindForeign:

@@ -87,6 +87,9 @@ const (
 	Barrier
 	// Announces marks a command that makes an element available to consumers.
 	Announces
+	// Signals marks another write that consumers commonly wait for. In the spread layout it is
+	// ordered like one that Announces.
+	Signals
 	// Consumes marks a command that takes such an element, unless it is Blocking.
 	Consumes
 	// HiddenKeys marks a command that may write keys which Keys does not name.

@@ -14,6 +14,8 @@ type Work struct {
 	// Trial is set off the loop for a worker that must soon be free again. A script that computes
 	// for long is then Blocked and Long, as on the loop.
 	Trial bool
+	// Locked, unless nil, lets a request use several hash keys: those that it accepts.
+	Locked func(hashKey []byte) bool
 
 	scriptState
 	eventState
@@ -23,6 +25,7 @@ type Work struct {
 	memory       workMemory
 	parser       resp.Parser
 	outermost    call // saves an allocation for each command that is not nested
+	together     bool // the request is a transaction
 	wholeSeconds bool // every expiry is rounded up
 }
 
@@ -33,12 +36,14 @@ const (
 	// CrossSlot is the error for keys that cannot be used together.
 	CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; " + CrossSlotHint
 	// CrossSlotHint ends every CROSSSLOT error.
-	CrossSlotHint = "give them one hash tag, or use a table created with redis.layout=single"
+	CrossSlotHint = singleHint + " or spread"
+	// singleHint replaces it where the spread layout would not help.
+	singleHint = "give them one hash tag, or use a table created with redis.layout=single"
 )
 
 func (w *Work) begin(hash []byte) {
 	w.Begin(hash)
-	w.Reply, w.ExpiryNotices = &w.Out.B, w.notifiesExpiry()
+	w.Reply, w.ExpiryNotices, w.CrossTag = &w.Out.B, w.notifiesExpiry(), w.Locked != nil
 	w.Out.B, w.wholeSeconds, w.Writing = w.Out.B[:0], false, !w.ReadOnly
 	w.scriptState.reset()
 	w.eventState.reset()

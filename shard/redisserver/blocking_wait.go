@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/route"
+	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -233,6 +234,10 @@ func (b *blocked) try(i int) {
 		words = b.attempt(b.waits[i].key)
 	}
 	hash, req := b.waits[i].hash, proto.RedisRequest{Commands: resp.AppendCommand(nil, words...), Waiter: b.id}
+	if b.layout.Spread {
+		at, _ := redis.Find(words[0]).Place(b.layout, words)
+		req.CrossTag = at.Spread
+	}
 	code := proto.CodeRedisRead
 	if b.tryingAt = i; b.queue != "" {
 		code = proto.CodeRedisWrite

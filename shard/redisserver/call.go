@@ -35,8 +35,9 @@ type Call struct {
 	followUp bool   // the request depends on the reply to an earlier one
 	deferred bool   // its turn continues it later; see dialogue.suspend
 	attempts retryState
-	early    []byte  // a result that waits for the call's predecessors, see calls.keepEarly
-	behind   *uint16 // its count in calls.behind, if it is a read in the write path
+	early    []byte    // a result that waits for the call's predecessors, see calls.keepEarly
+	behind   *uint16   // its count in calls.behind, if it is a read in the write path
+	crossing *crossing // nil unless it has several hash keys
 
 	flight    flight
 	began     int64         // when its current request was first attempted
@@ -91,13 +92,15 @@ type calls struct {
 
 	busy       [2][buckets]uint16 // reads and writes in flight, by hash key bucket
 	behind     [buckets]uint16    // the reads among those writes; see Conn.prepare
-	waiting    []*Call            // calls to retry or for which the window has no room, in order
-	paused     bool               // again will send them
-	resumed    []*Call            // calls to continue
-	awaitsRoom bool               // the timer of hasRoom is set
-	timed      bool               // the expiry timer is set
-	identifies bool               // it has had a write while the cluster has write IDs
-	watched    bool               // listed in the loop's routeWatch
+	crossings  crossings
+	crossing   uint16  // stands for busy for the calls that cross hash keys
+	waiting    []*Call // calls to retry or for which the window has no room, in order
+	paused     bool    // again will send them
+	resumed    []*Call // calls to continue
+	awaitsRoom bool    // the timer of hasRoom is set
+	timed      bool    // the expiry timer is set
+	identifies bool    // it has had a write while the cluster has write IDs
+	watched    bool    // listed in the loop's routeWatch
 
 	earlyBytes int // in Call.early
 
@@ -178,9 +181,10 @@ func (l *calls) end(c *Call) {
 	if c.attempts.release(); c.Seq != c.place {
 		delete(l.renumbered, c.Seq)
 	}
-	if c.write && l.identifies && len(l.waiting) > 0 { // its successor may be among them
+	if len(l.waiting) > 0 && (c.write && l.identifies || c.layout.Spread) { // its successor may be among them
 		l.conn.host.Soon()
 	}
+	l.uncross(c)
 	for l.next < len(l.list) && l.list[l.next] == nil {
 		l.next++
 	}
@@ -218,7 +222,9 @@ func (l *calls) close() {
 
 func (l *calls) busyWith(call *Call) *uint16 {
 	kind := 0
-	if call.write {
+	if call.crossing != nil {
+		return &l.crossing
+	} else if call.write {
 		kind = 1
 	}
 	return &l.busy[kind][call.Hash%buckets]
@@ -279,8 +285,10 @@ func (c *Call) describe() flight {
 
 // startAlone starts a call that later commands must neither overtake nor influence.
 func (l *calls) startAlone(call *Call) {
-	call.alone = true
-	l.conn.alone++
+	if !call.alone {
+		call.alone = true
+		l.conn.alone++
+	}
 	l.start(call)
 }
 
@@ -356,7 +364,7 @@ func (l *calls) send(call *Call) {
 // overtake records that a write was, or may have been, executed before earlier writes to its key
 // were answered. A write with an ID is never overtaken; see chain.
 func (l *calls) overtake(call *Call) {
-	if *l.busyWith(call) == 1 {
+	if *l.busyWith(call) == 1 || call.crossing != nil {
 		return
 	}
 	for _, earlier := range l.list[l.next:] {

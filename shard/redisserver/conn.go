@@ -136,6 +136,8 @@ type Conn struct {
 	writer  resp.Writer // saves an allocation in say
 	calls   calls
 	stores  stores
+	tags    tagSet // of the current command, in the spread layout
+	queue   writeQueue
 	large   largeCommands
 
 	transaction *transaction
@@ -195,6 +197,7 @@ func (c *Conn) Closed() {
 // Resume continues the commands that need another request.
 func (c *Conn) Resume() {
 	c.calls.resume()
+	c.sendQueue()
 	c.points.resume()
 	c.blocked.advance()
 }
@@ -295,6 +298,9 @@ func (c *Conn) flushReplies() {
 	}
 	if c.ending != nil && c.replies.exhausted() {
 		c.host.Close(c.ending)
+	}
+	if c.queueIsDue() {
+		c.host.Soon()
 	}
 	c.large.release()
 	c.unstall()

@@ -50,14 +50,16 @@ func (d *database) knowsLayout() bool {
 	return view.Map != nil || view.Gone != proto.ErrOK
 }
 
-// single reports whether the table has the single layout.
-func (d *database) single() bool {
+// oneServer reports whether the table's layout makes the cluster appear as one Redis server.
+func (d *database) oneServer() bool {
 	m := d.table.View().Map
-	return m != nil && m.RedisLayout == proto.LayoutSingle
+	return m != nil && (m.RedisLayout == proto.LayoutSingle || m.RedisLayout == proto.LayoutSpread)
 }
 
 // standalone reports whether the table presents itself as a Redis without cluster support.
-func (d *database) standalone() bool { return d.single() || !d.server.reachesClusterClients(d.table) }
+func (d *database) standalone() bool {
+	return d.oneServer() || !d.server.reachesClusterClients(d.table)
+}
 
 // redirects reports whether clients are sent to the primaries of their keys.
 func (d *database) redirects() bool {

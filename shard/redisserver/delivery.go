@@ -16,13 +16,17 @@ func (cmd *command) delivers(t *transaction) bool {
 	return !cmd.queued && (cmd.Has(redis.Blocking) || cmd.Has(redis.Consumes) || t != nil && t.consumes && cmd.Name == "exec")
 }
 
+// awaitsOwnInvalidations marks the reply to a write across hash keys. Its home replies before the
+// other partitions have invalidated their keys, and the client would read its old values.
+func (a *answer) awaitsOwnInvalidations() { a.delivers, a.crossed = !a.muted, true }
+
 // delays reports whether a reply has to wait for invalidations. It is then answered again.
 func (t *cache) delays(number uint64, text []byte) bool {
 	c := t.conn
 	if !t.on() || t.target != nil || !c.v3 || c.replies.drops(number) || !c.replies.at(number).delivers {
 		return false
 	}
-	if c.replies.at(number).delivers = false; text[0] == '-' || redis.Empty(text) || !t.client.Relies() {
+	if c.replies.at(number).delivers = false; !c.replies.at(number).crossed && (text[0] == '-' || redis.Empty(text)) || !t.client.Relies() {
 		return false
 	}
 	if !c.server.hasVersion(clusterversion.InvalidationBarriers) {

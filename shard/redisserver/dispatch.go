@@ -28,6 +28,7 @@ type command struct {
 	onPoints bool // it concerns the index of a table of points
 	write    bool
 	blocks   bool
+	follows  bool // it goes to the connection's writeQueue
 	at       redis.Placement
 }
 
@@ -257,6 +258,8 @@ func (c *Conn) admit(cmd *command) verdict {
 func (c *Conn) route(cmd *command) verdict {
 	onPrimary := cmd.Route == redis.ToKeys || cmd.Route == redis.ToTable && cmd.queued
 	switch {
+	case len(c.calls.crossings) > 0 && c.awaitsCrossings(cmd):
+		return postpone
 	case onPrimary && c.db.index != nil && c.db.layout != keystore.Layout{}:
 		return "ERR a table of points, see redis.geo, cannot have a redis.layout"
 	case cmd.Route == redis.ToPort, cmd.Route == redis.ToConnection, cmd.onPoints:
@@ -270,6 +273,8 @@ func (c *Conn) route(cmd *command) verdict {
 		return c.transaction.place(cmd, c.db.layout)
 	case cmd.Route == redis.ToTable:
 		return proceed
+	case c.db.layout.Spread:
+		return c.routeSpread(cmd)
 	case cmd.at.Spread && cmd.Split == redis.Whole:
 		return redis.CrossSlot
 	case c.couldOvertake(cmd):
@@ -305,18 +310,24 @@ func (c *Conn) execute(cmd *command) verdict {
 
 // forward sends a command to the primaries of its keys.
 func forward(c *Conn, cmd *command) verdict {
-	if cmd.at.Spread {
+	switch {
+	case cmd.follows:
+		c.enqueue(cmd)
+	case cmd.at.Spread && !c.db.layout.Spread:
 		return split(c, cmd)
+	default:
+		c.calls.start(c.callFor(cmd))
 	}
-	c.calls.start(c.callFor(cmd))
 	return proceed
 }
 
-// callFor reserves the reply to a command with one hash key, and prepares its call.
+// callFor reserves the reply to a command that is one request, and prepares its call.
 func (c *Conn) callFor(cmd *command) *Call {
 	number := c.replies.reserve()
-	call := c.prepare(number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded()})
-	if cmd.write && !cmd.Has(redis.Announces) {
+	call := c.prepare(number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.at.Spread})
+	if cmd.at.Spread {
+		c.calls.cross(call, &c.tags)
+	} else if cmd.write && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {
 		c.stores.add(call.Hash, number)
 	}
 	if cmd.at.Keys == 1 && !cmd.Has(redis.HiddenKeys) && !cmd.MovableKeys() {

@@ -239,7 +239,7 @@ func resetStats(c *Conn, cmd *command) verdict {
 	if c.host.(broker).Restricted() {
 		return "NOPERM only an administrator may reset the statistics"
 	}
-	return c.inquire(cmd, "config resetstat", (*database).single, func(in *inquiry) {
+	return c.inquire(cmd, "config resetstat", (*database).oneServer, func(in *inquiry) {
 		in.change(&inspect.Query{ResetStats: true}, okReply, nil)
 	})
 }

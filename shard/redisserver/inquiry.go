@@ -34,7 +34,7 @@ type Inspector interface {
 // seesAllServers reports whether CLIENT LIST and INFO cover the cluster. During an upgrade they
 // cover one server, as in earlier releases.
 func (c *Conn) seesAllServers() bool {
-	return c.db.single() && c.server.hasVersion(clusterversion.Inquiries)
+	return c.db.oneServer() && c.server.hasVersion(clusterversion.Inquiries)
 }
 
 // inquiryWaits reports whether a command that describes the server must be postponed, until it can

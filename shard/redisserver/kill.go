@@ -87,7 +87,7 @@ func killClients(c *Conn, cmd *command) verdict {
 	if user := c.host.User(); c.host.(broker).Restricted() {
 		k.filter.User = &user
 	}
-	return c.inquire(cmd, "client kill", (*database).single, func(in *inquiry) {
+	return c.inquire(cmd, "client kill", (*database).oneServer, func(in *inquiry) {
 		in.ask(&inspect.Query{Clients: &k.filter}, func(reports []inspect.Report) { k.kill(in, listed(reports)) })
 	})
 }

@@ -44,7 +44,7 @@ func latency(c *Conn, cmd *command) verdict {
 	for _, word := range cmd.words[2:] {
 		names = append(names, string(word))
 	}
-	everywhere := func(d *database) bool { return d.single() && c.server.hasVersion(clusterversion.ClusterLatency) }
+	everywhere := func(d *database) bool { return d.oneServer() && c.server.hasVersion(clusterversion.ClusterLatency) }
 	return c.inquire(cmd, "latency", everywhere, func(in *inquiry) {
 		in.ask(&inspect.Query{Latency: true}, func(reports []inspect.Report) {
 			switch events := latencyEvents(reports, names); {

@@ -62,7 +62,7 @@ func startMonitor(c *Conn, cmd *command) verdict {
 	if others >= maxMonitors {
 		return verdict(fmt.Sprintf("ERR a user may have %d monitors on a server", maxMonitors))
 	}
-	return c.inquire(cmd, "monitor", (*database).single, func(in *inquiry) {
+	return c.inquire(cmd, "monitor", (*database).oneServer, func(in *inquiry) {
 		c.monitor, m.everywhere = m, in.everywhere
 		c.publish()
 		begin := func() { m.poll(func() { in.answer(okReply) }) }

@@ -33,7 +33,7 @@ func (c *Conn) couldOvertake(cmd *command) bool {
 // are pushes too.
 
 // stores holds a connection's latest write that is not a push, and the latest one with another
-// hash.
+// hash. In the spread layout pushes count too.
 type stores [2]struct {
 	hash uint64
 	end  uint64 // the number of its reply, plus 1
@@ -52,6 +52,9 @@ func (s *stores) addSpread(number uint64) {
 	s.add(0, number)
 	s.add(1, number)
 }
+
+// anyUnanswered reports whether any write is unanswered.
+func (s *stores) anyUnanswered(replies *replyQueue) bool { return s[0].end > replies.first }
 
 // unanswered reports whether a write with a hash other than the given one is unanswered.
 func (s *stores) unanswered(hash uint64, replies *replyQueue) bool {

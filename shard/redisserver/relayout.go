@@ -46,6 +46,10 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.layout == layout || c.db.index != nil { // geo tables have no layout
 		return true
 	}
+	if layout.Spread && call != l.list[l.next] { // the earlier calls were not compared with it
+		l.wait(call)
+		return false
+	}
 	if !l.startOver(call) {
 		return false
 	}
@@ -62,8 +66,10 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 		return false
 	}
 	switch at, cmd := placeAll(layout, req.Commands); {
-	case !at.Spread:
-		req.HashKey = at.Hash
+	case !at.Spread, layout.Spread:
+		if req.HashKey, req.CrossTag = at.Hash, at.Spread; at.Spread {
+			l.crossLate(call)
+		}
 		l.rehash(call, proto.KeyHash(at.Hash))
 		call.Args = req.AppendArgs(nil)
 		return true
@@ -89,9 +95,13 @@ func (t *transaction) followLayout(layout keystore.Layout) {
 		return
 	}
 	at, _ := placeAll(layout, slices.Concat(t.commands.list...))
-	t.layout, t.hash, t.bad = layout, nil, t.bad || at.Spread
+	t.layout, t.hash, t.tags, t.bad = layout, nil, tagSet{}, t.bad || at.Spread && !layout.Spread
 	if at.Keys > 0 {
 		t.hash = append([]byte{}, at.Hash...)
+	}
+	if layout.Spread && (at.Keys > 0 || at.Spread) {
+		t.tags.add(at.Hash)
+		t.tags.several, t.tags.wide = at.Spread, at.Spread
 	}
 }
 

@@ -51,6 +51,7 @@ type answer struct {
 
 	muted    bool // see replyMode
 	delivers bool // see cache.delays
+	crossed  bool // it delivers even if it is empty
 
 	failed    bool // a part is an error
 	streaming bool // its beginning has been sent

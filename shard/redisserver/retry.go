@@ -47,10 +47,11 @@ func (l *calls) longestWait() time.Duration {
 	return l.conn.server.Limits.Failover
 }
 
-// noteRefusal records why a call is not executed yet. Any reason but overload may be a fail-over.
+// noteRefusal records why a call is not executed yet. Any reason but overload may be a fail-over,
+// and a home reports that of a participant as overload.
 func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 	call.refusal = code
-	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded {
+	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded || call.crossing != nil {
 		call.patient = l.longestWait() == l.conn.server.Limits.Failover
 	}
 	l.awaitReader(call)

@@ -40,7 +40,7 @@ const fieldsRoom = 256
 // ready reports whether a command can be executed now, or else starts to copy it.
 func (s *staging) ready(c *Conn, cmd *command) bool {
 	switch {
-	case !largebuf.Is(cmd.raw) || cmd.Route != redis.ToKeys || cmd.at.Spread || cmd.onPoints:
+	case !largebuf.Is(cmd.raw) || cmd.Route != redis.ToKeys || cmd.at.Spread && !c.db.layout.Spread || cmd.onPoints:
 	case s.buffer != nil:
 		s.source = cmd.raw
 	default:

@@ -19,6 +19,7 @@ type transaction struct {
 	commands pieces // for the primary
 	count    int
 	hash     []byte          // hash key of all keys; nil: no key yet
+	tags     tagSet          // replaces hash in the spread layout
 	layout   keystore.Layout // of hash
 	write    bool
 	pushes   bool // see redis.Announces
@@ -91,7 +92,9 @@ func multi(c *Conn, _ *command) verdict {
 
 // place refuses a command that needs another hash key than the earlier ones.
 func (t *transaction) place(cmd *command, layout keystore.Layout) verdict {
-	t.followLayout(layout)
+	if t.followLayout(layout); layout.Spread {
+		return t.placeSpread(cmd)
+	}
 	if t.hash == nil && cmd.at.Keys > 0 {
 		t.hash = append([]byte{}, cmd.at.Hash...)
 	}
@@ -169,7 +172,13 @@ func exec(c *Conn, _ *command) verdict {
 	if t == nil {
 		return "ERR EXEC without MULTI"
 	}
+	var tags *tagSet
 	switch t.followLayout(c.db.layout); {
+	case c.db.layout.Spread:
+		if tags = t.tagsWith(watched); c.turnOf(tags, t.write, true) != startsNow {
+			return postpone
+		}
+		t.hash = tags.first
 	case t.hash != nil:
 	case len(watched) > 0:
 		t.hash = c.db.layout.HashKey(watched[0].name)
@@ -186,7 +195,7 @@ func exec(c *Conn, _ *command) verdict {
 		commands.add(resp.AppendCommand(nil, []byte(redis.Watched), w.name, w.digest))
 	}
 	commands.list, commands.bytes = append(commands.list, t.commands.list...), commands.bytes+t.commands.bytes
-	req := proto.RedisRequest{Together: true}
+	req := proto.RedisRequest{Together: true, CrossTag: tags != nil && tags.several}
 	if !t.bad && commands.bytes <= t.most {
 		var ready bool
 		if req.Commands, ready = c.large.staging.join(c, t.hash, commands); !ready {
@@ -202,7 +211,9 @@ func exec(c *Conn, _ *command) verdict {
 		return proceed
 	}
 	for _, w := range watched {
-		if !bytes.Equal(c.db.layout.HashKey(w.name), t.hash) || w.table != c.db.table {
+		if tags != nil && w.table != c.db.table {
+			return "ERR the watched keys are in another database than the transaction"
+		} else if tags == nil && !bytes.Equal(c.db.layout.HashKey(w.name), t.hash) || w.table != c.db.table {
 			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
 		}
 	}
@@ -210,7 +221,9 @@ func exec(c *Conn, _ *command) verdict {
 		return transactionTooLong
 	}
 	call := c.prepare(c.replies.reserve(), 0, t.write, t.hash, &req)
-	if t.write {
+	if req.CrossTag {
+		c.calls.cross(call, tags)
+	} else if t.write {
 		c.stores.add(call.Hash, call.answer)
 	}
 	if len(t.local) == 0 && !t.flushes {

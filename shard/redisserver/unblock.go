@@ -33,14 +33,14 @@ func unblockClient(c *Conn, cmd *command) verdict {
 	if c.inquiryWaits(cmd) {
 		return postpone
 	}
-	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.single() && v != proceed {
+	if v := c.server.gateCommand(clusterversion.ClientUnblock, "client unblock"); c.db.oneServer() && v != proceed {
 		return v
 	}
 	filter := inspect.ClientFilter{IDs: []int64{u.ID}, Blocked: true}
 	if user := c.host.User(); c.host.(broker).Restricted() {
 		filter.User = &user
 	}
-	in := c.newInquiry(c.db.single())
+	in := c.newInquiry(c.db.oneServer())
 	in.ask(&inspect.Query{Clients: &filter}, func(reports []inspect.Report) {
 		if len(listed(reports)) == 0 {
 			in.reply(func(w *resp.Writer) { w.Int(0) })

@@ -104,7 +104,7 @@ func (l *calls) chain(call *Call, g proto.GPID, now int64) (ok bool) {
 // predecessor returns the connection's latest unfinished write before a call that belongs to the
 // same partition, by the call's routes. It returns nil in a cluster without write IDs.
 func (l *calls) predecessor(call *Call, part int32) *Call {
-	if !l.identifies {
+	if !l.identifies || call.crossing != nil {
 		return nil
 	}
 	if first := l.unrouted(); first != nil && first.table == call.table {
@@ -132,7 +132,7 @@ func (l *calls) unrouted() *Call {
 // writesTo returns the partition of a write to a table, or -1 for any other call and for nil.
 func (c *Call) writesTo(table *routes.Table, m *route.Map) int32 {
 	switch {
-	case c == nil || !c.write || c.table != table:
+	case c == nil || !c.write || c.table != table || c.crossing != nil:
 		return -1
 	case c.part >= 0:
 		return c.part

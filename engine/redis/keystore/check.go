@@ -119,7 +119,7 @@ func (in *inspection) discard(raw []byte, problem string) {
 // open reads the head, and reports whether the key can be examined.
 func (in *inspection) open() bool {
 	k := in.k
-	if k.openHead(); k.expired != nil || k.kind == KindForeign || len(k.w.hash) == 0 {
+	if k.openHead(); k.expired != nil || k.kind == KindForeign || len(k.hash) == 0 {
 		in.partial = k.expired != nil
 		return false
 	}

@@ -147,7 +147,7 @@ func (w *Tx) MayChunk() bool { return w.Env.Version >= clusterversion.ChunkedStr
 
 // beneath returns the key as its head describes it, whether or not a string hides that.
 func (k *Key) beneath() *Key {
-	under := &Key{w: k.w, name: k.name, prefix: k.prefix}
+	under := &Key{w: k.w, name: k.name, hash: k.hash, prefix: k.prefix}
 	under.openHead()
 	return under
 }
@@ -156,7 +156,7 @@ func (k *Key) beneath() *Key {
 // removed the key's present records.
 func (k *Key) mayDivide() bool {
 	switch {
-	case !k.w.MayChunk() || len(k.w.hash) == 0:
+	case !k.w.MayChunk() || len(k.hash) == 0:
 		return false
 	case k.extended || k.hasHead && k.kind != KindForeign:
 		return true

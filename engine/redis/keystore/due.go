@@ -45,7 +45,7 @@ func dueTime(raw []byte) int64 { return int64(binary.BigEndian.Uint64(raw[2+len(
 
 func (k *Key) dueEntry(mark string, at int64) []byte {
 	raw := dueFrom(at)
-	raw = binary.LittleEndian.AppendUint64(raw, padding(raw[2:], proto.KeyHash(k.w.hash)))
+	raw = binary.LittleEndian.AppendUint64(raw, padding(raw[2:], proto.KeyHash(k.hash)))
 	return append(append(raw, mark...), k.name...)
 }
 

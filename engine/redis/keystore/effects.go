@@ -13,7 +13,7 @@ import (
 //
 //	flags, key length, key, value length, value, expiry, backdated timestamp
 //
-// The numbers are unsigned varints.
+// The numbers are unsigned varints. A write without a key is a note, which Replay ignores.
 const (
 	effectGone = 1 << iota
 	effectStamped
@@ -32,6 +32,38 @@ func (w *Tx) Effects() []byte {
 		effects = w.writes[i].appendEffect(effects)
 	}
 	return effects
+}
+
+// DivideEffects appends each buffered write to the list that listOf returns for its raw key. It
+// returns false at the first write for which that is nil.
+func (w *Tx) DivideEffects(listOf func(key []byte) *[]byte) bool {
+	for i := range w.writes {
+		list := listOf(w.writes[i].key)
+		if list == nil {
+			return false
+		}
+		*list = w.writes[i].appendEffect(*list)
+	}
+	return true
+}
+
+// AppendNote appends a note to a list of effects.
+func AppendNote(effects, note []byte) []byte { return (&write{value: note}).appendEffect(effects) }
+
+// NoteOf returns the note with which a list of effects begins, or nil.
+func NoteOf(effects []byte) (note []byte) {
+	if len(effects) > 2 && effects[1] == 0 {
+		size, n := binary.Uvarint(effects[2:])
+		if rest := effects[2+max(n, 0):]; size <= uint64(len(rest)) {
+			return rest[:size]
+		}
+	}
+	return nil
+}
+
+// EachEffectKey visits the raw keys of a list of effects.
+func EachEffectKey(effects []byte, visit func(key []byte)) {
+	eachEffect(effects, func(m write) { visit(m.key) })
 }
 
 func (m *write) appendEffect(dst []byte) []byte {
@@ -90,7 +122,7 @@ func FilterEffects(effects []byte, keep func(key []byte) bool) (kept []byte) {
 func (w *Tx) Replay(effects []byte, keep func(key []byte) bool) {
 	w.AllowWrites(len(effects))
 	if !eachEffect(effects, func(m write) {
-		if !keep(m.key) {
+		if len(m.key) == 0 || !keep(m.key) {
 			return
 		}
 		if m.stamped {

@@ -204,7 +204,7 @@ func (k *Key) ExpireAt(e Expiry) {
 // compaction rules from giving the key one.
 func (k *Key) KeepPersistent() {
 	switch env := k.w.Env; {
-	case k.kind == KindHash && !k.hasHead && env.HasFilter() && len(k.w.hash) > 0:
+	case k.kind == KindHash && !k.hasHead && env.HasFilter() && len(k.hash) > 0:
 		k.storeHead() // they spare the records under a head
 	case !k.isPlainString() || k.expire != 0:
 	case env.PrimaryFilters():

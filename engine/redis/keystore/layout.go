@@ -93,6 +93,7 @@ func HashKey(key []byte) []byte {
 type Key struct {
 	w      *Tx
 	name   []byte
+	hash   []byte // the hash key of its records
 	prefix []byte // of its sort keys, if it has a hash tag
 
 	head
@@ -126,8 +127,8 @@ func (w *Tx) at(name []byte) *Key {
 	if k.w != nil {
 		k = new(Key)
 	}
-	*k = Key{w: w, name: name}
-	if !bytes.Equal(name, w.hash) {
+	*k = Key{w: w, name: name, hash: w.HashKeyFor(name)}
+	if !bytes.Equal(name, k.hash) {
 		k.prefix = binary.BigEndian.AppendUint16(append(w.buffer(4+len(name)), markTagged...), uint16(len(name)))
 		k.prefix = append(k.prefix, name...)
 	}
@@ -139,14 +140,14 @@ func (w *Tx) at(name []byte) *Key {
 func (k *Key) Kind() Kind { return k.kind }
 
 // PrefixLen returns the number of bytes that each record repeats to name its key.
-func (k *Key) PrefixLen() int { return len(k.w.hash) + len(k.prefix) }
+func (k *Key) PrefixLen() int { return len(k.hash) + len(k.prefix) }
 
 // forget makes k an absent key whose records have not been read.
-func (k *Key) forget() { *k = Key{w: k.w, name: k.name, prefix: k.prefix} }
+func (k *Key) forget() { *k = Key{w: k.w, name: k.name, hash: k.hash, prefix: k.prefix} }
 
 // home returns the raw key of a record that belongs to no generation.
 func (k *Key) home(parts ...[]byte) []byte {
-	return k.w.rawUnder(k.prefix, nil, parts)
+	return k.w.rawUnder(k.hash, k.prefix, nil, parts)
 }
 
 // raw returns the raw key of a record in the current generation.
@@ -156,7 +157,7 @@ func (k *Key) raw(parts ...[]byte) []byte {
 	}
 	var generation [len(markGeneration) + 8]byte
 	binary.BigEndian.PutUint64(generation[copy(generation[:], markGeneration):], k.generation)
-	return k.w.rawUnder(k.prefix, generation[:], parts)
+	return k.w.rawUnder(k.hash, k.prefix, generation[:], parts)
 }
 
 // escape returns the part of a sort key that precedes a field or member.
@@ -183,7 +184,7 @@ func (k *Key) element(name []byte) []byte {
 func (k *Key) elementOf(raw []byte) []byte { return bytes.TrimPrefix(k.sortKey(raw), []byte(markName)) }
 
 // homeSortKey returns the sort key of a raw key, without the prefix of a key with a hash tag.
-func (k *Key) homeSortKey(raw []byte) []byte { return raw[2+len(k.w.hash)+len(k.prefix):] }
+func (k *Key) homeSortKey(raw []byte) []byte { return raw[2+len(k.hash)+len(k.prefix):] }
 
 // sortKey is homeSortKey without the generation.
 func (k *Key) sortKey(raw []byte) []byte {

@@ -23,6 +23,23 @@ func (l Locator) ExactExpiry() []byte { return l.k.home([]byte(markExact)) }
 // Element returns the raw key of a field or member, unless the key is in a later generation.
 func (l Locator) Element(name []byte) []byte { return l.k.element(name) }
 
+// Preview reads the records with which most commands on a key begin. If the key is absent or a
+// small collection, it returns the range of the others.
+func (w *Tx) Preview(name []byte) (lower, upper []byte) {
+	k := w.Open(name)
+	if k.Expiry(); k.isPlainString() {
+		k.beneath()
+	}
+	if k.kind == KindString || k.extended {
+		return nil, nil
+	}
+	all := startingWith(k.home())
+	return all.lower, all.upper
+}
+
+// FitsEmptyKey reports whether a sort key is that of a record which the empty key may have.
+func FitsEmptyKey(sort []byte) bool { return len(sort) == 0 || string(sort) == markExact }
+
 // Prefetcher is an optional interface of Stored.Store, for a cache in memory.
 type Prefetcher interface {
 	// Prefetch announces lookups of a key's string and head, and a range read of its elements.

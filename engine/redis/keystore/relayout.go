@@ -56,6 +56,6 @@ func (l Layout) Move(hash, sort []byte, to Layout) (raw []byte, err error) {
 }
 
 func (l Layout) dueEntry(mark string, name []byte, at int64) []byte {
-	k := Key{w: &Tx{hash: l.HashKey(name)}, name: name}
+	k := Key{name: name, hash: l.HashKey(name)}
 	return k.dueEntry(mark, at)
 }

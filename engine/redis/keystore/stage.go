@@ -101,7 +101,7 @@ func (k *Key) stagePiece(p *Piece, exists bool) error {
 	case !same || s.outcome != stageOpen || p.Number != s.next:
 		return ErrInterrupted
 	}
-	next := &Key{w: k.w, name: k.name, prefix: k.prefix, head: parseHead(s.head), expire: k.w.lasting(), staging: true}
+	next := &Key{w: k.w, name: k.name, hash: k.hash, prefix: k.prefix, head: parseHead(s.head), expire: k.w.lasting(), staging: true}
 	if next.unwritten = next.size; next.kind != stagedKind(p) || next.generation <= k.storedGeneration() {
 		return ErrInterrupted
 	}

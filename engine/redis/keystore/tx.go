@@ -17,11 +17,13 @@ type Tx struct {
 	Env *rrdb.Env
 	// ExpiryNotices makes Reap report the expiry of strings and small keys too.
 	ExpiryNotices bool
+	// CrossTag gives each key the hash key of its name, instead of that of the transaction.
+	CrossTag bool
 
 	keyState
 	randomness
 
-	hash      []byte // the hash key of all records
+	hash      []byte // the hash key of all records, but see CrossTag
 	writes    []write
 	written   writeIndex // once there are many
 	ordered   KeyIndex   // the keys of the first indexed writes, filled by range reads
@@ -82,6 +84,17 @@ func (w *Tx) Begin(hash []byte) {
 // HashKey returns the hash key that Begin was given.
 func (w *Tx) HashKey() []byte { return w.hash }
 
+// UseHashKey replaces that hash key. Keys that are open keep theirs.
+func (w *Tx) UseHashKey(hash []byte) { w.hash = hash }
+
+// HashKeyFor returns the hash key under which Open looks for a key.
+func (w *Tx) HashKeyFor(name []byte) []byte {
+	if w.CrossTag {
+		return HashKey(name)
+	}
+	return w.hash
+}
+
 // AllowWrites raises the limit of the transaction by a number of records.
 func (w *Tx) AllowWrites(n int) { w.allowed += n }
 
@@ -89,12 +102,12 @@ func (w *Tx) AllowWrites(n int) { w.allowed += n }
 func (w *Tx) Edits() int { return w.edits }
 
 // raw returns the raw key for a sort key made of parts, valid until the next request.
-func (w *Tx) raw(parts ...[]byte) []byte { return w.rawUnder(nil, nil, parts) }
+func (w *Tx) raw(parts ...[]byte) []byte { return w.rawUnder(w.hash, nil, nil, parts) }
 
-// rawUnder is raw after the prefix and generation of a key. Appending the parts to one list would
-// move them to the heap.
-func (w *Tx) rawUnder(prefix, generation []byte, parts [][]byte) []byte {
-	size := 2 + len(w.hash) + len(prefix) + len(generation)
+// rawUnder is raw after the hash key, prefix and generation of a key. Appending the parts to one
+// list would move them to the heap.
+func (w *Tx) rawUnder(hash, prefix, generation []byte, parts [][]byte) []byte {
+	size := 2 + len(hash) + len(prefix) + len(generation)
 	for _, p := range parts {
 		size += len(p)
 	}
@@ -103,7 +116,7 @@ func (w *Tx) rawUnder(prefix, generation []byte, parts [][]byte) []byte {
 	}
 	off := len(w.keys)
 	w.keys = w.keys[:off+size]
-	raw := append(engine.AppendKey(w.keys[off:off:off+size], w.hash, prefix), generation...)
+	raw := append(engine.AppendKey(w.keys[off:off:off+size], hash, prefix), generation...)
 	for _, p := range parts {
 		raw = append(raw, p...)
 	}
@@ -120,7 +133,10 @@ func (w *Tx) renewKeys(size int) {
 }
 
 // copyKey returns a copy of a raw key, valid until the next request.
-func (w *Tx) copyKey(raw []byte) []byte { return w.raw(raw[2+len(w.hash):]) }
+func (w *Tx) copyKey(raw []byte) []byte {
+	hash, sort, _ := engine.SplitKey(raw)
+	return w.rawUnder(hash, sort, nil, nil)
+}
 
 func (w *Tx) find(key []byte) *write {
 	if w.written != nil {

@@ -36,14 +36,20 @@ func (w *Tx) Unmodified(name, token []byte) bool {
 	if watch.Planted(watch.CompareContents) {
 		return string(token) == string(w.WatchToken(name, 0))
 	}
-	watches := w.Env.Watches
-	if len(token) != tokenLen || binary.BigEndian.Uint64(token) != watches.ID() ||
-		!watches.Intact(watch.KeyOf(name), binary.BigEndian.Uint64(token[8:]), w.Now()) {
+	if len(token) != tokenLen || !w.CrossTag && !w.WatchIntact(name, token) {
 		return false
 	}
 	k := w.Open(name)
 	k.Exists()
 	return k.kind == Kind(token[16])
+}
+
+// WatchIntact is the part of Unmodified that only the key's primary can check. With CrossTag it is
+// left to the caller.
+func (w *Tx) WatchIntact(name, token []byte) bool {
+	watches := w.Env.Watches
+	return len(token) == tokenLen && binary.BigEndian.Uint64(token) == watches.ID() &&
+		watches.Intact(watch.KeyOf(name), binary.BigEndian.Uint64(token[8:]), w.Now())
 }
 
 // watchedDeadlines is the number of deadlines of fields that WATCH reads.

@@ -46,7 +46,9 @@ type Cluster struct {
 	behind map[tableAt]int64 // until when a report of Result.Behind counts
 	// unawaited counts the unanswered calls that no command waits for.
 	unawaited map[tableAt]int
-	overrun   int // entries of unawaited that have reached maxUnawaited
+	// unanswered counts all calls of each table.
+	unanswered map[string]int
+	overrun    int // entries of unawaited that have reached maxUnawaited
 }
 
 // tableAt is the queue of a table on a server; "" is this one.
@@ -124,7 +126,14 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 		} else {
 			c.count(at, 1)
 		}
+		if c.unanswered == nil {
+			c.unanswered = map[string]int{}
+		}
+		c.unanswered[r.Table]++
 		c.Host.Call(server, args, func(encoded []byte) {
+			if c.unanswered[r.Table]--; c.unanswered[r.Table] == 0 {
+				delete(c.unanswered, r.Table)
+			}
 			if !awaited {
 				c.count(at, -1)
 			}
@@ -153,6 +162,16 @@ func (c *Cluster) Broadcast(r *Request, done func(*Result)) {
 		}
 		b.cancel = c.Host.After(patience, b.giveUp)
 	}
+}
+
+// Flush calls done once the hubs have had the earlier requests of a table, as far as Broadcast waits
+// for them. r is an empty request of that table.
+func (c *Cluster) Flush(r *Request, done func()) {
+	if c.unanswered[r.Table] == 0 {
+		done()
+		return
+	}
+	c.Broadcast(r, func(*Result) { done() })
 }
 
 // nameReports labels the reports of a server with its address in routes, or "" for this server. The

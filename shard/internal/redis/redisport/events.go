@@ -92,6 +92,11 @@ func (b *Events) Send() {
 	b.Broker.cluster.Broadcast(&pubsub.Request{Table: b.Table.Name, Numbered: b.Numbered, App: b.App, Allowed: b.Table.Allowed, Events: sent.events}, done)
 }
 
+// AfterEvents calls done once the events that this loop has sent for a table have been delivered.
+func (b *Broker) AfterEvents(table *access.Table, app int32, done func()) {
+	b.cluster.Flush(&pubsub.Request{Table: table.Name, App: app, Allowed: table.Allowed}, done)
+}
+
 func (b Events) release(result *pubsub.Result) {
 	for i := range b.held {
 		h := &b.held[i]

@@ -31,7 +31,7 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 	case proto.CodeTransaction, proto.CodeTransactionRead, proto.CodeScan, proto.CodeClearScanner:
 		return false // Take waits by itself, and a scan goes on in its snapshot
 	}
-	if req.Backup && req.Code.IsRead() || t.passing == req || !t.Refresh() {
+	if req.Backup && req.Code.IsRead() || t.passing == req || IsCrossTag(req, t.replica.FreshEnv()) || !t.Refresh() {
 		return false
 	}
 	var one [1]txn.Lock
@@ -105,6 +105,16 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		a.Locks = append(locks, txn.Lock{Hash: hash, Write: !a.Read})
 	}
 	return a
+}
+
+// AfterIntents calls done once the transactions that are prepared now have ended here, or with false
+// if that takes too long.
+func (t *Primary) AfterIntents(done func(ok bool)) {
+	if a := (&txn.Access{Read: true}); t.state.Admits(a) {
+		done(true)
+	} else {
+		t.state.Wait(a, t.shard.Loop.Recent()+unknownKeysWait, func(v txn.Verdict) { done(v == txn.Proceed) })
+	}
 }
 
 // Background calls write for a write of the server itself, on any keys, once no transaction has a

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"pegasus/consensus/txn"
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/redis/crosstag"
 )
 
 // A BATCH_GET reads several hash keys from one state of the store. That state must not lack a
@@ -34,7 +36,7 @@ func batchLocks(args []byte) (locks []txn.Lock) {
 		}
 		locks = append(locks, txn.Lock{Hash: proto.KeyHash(key.HashKey)})
 	}
-	return distinct(locks)
+	return txn.Distinct(locks)
 }
 
 // WatchBatch starts to watch a read that goes on off the loop, up to a time. t may be nil.
@@ -64,13 +66,23 @@ func (t *Primary) dropWatches() {
 }
 
 // endWatches is called before the writes of an intent are proposed.
-func (t *Primary) endWatches(writes txnwire.Ops) {
-	t.dropWatches()
-	for op := (txnwire.Op{}); len(t.watches) > 0 && writes.Next(&op); {
-		lock := txn.Lock{Hash: proto.RawKeyHash(op.Key)}
-		for _, w := range t.watches {
-			_, found := slices.BinarySearchFunc(w.locks, lock, byHash)
-			w.stale = w.stale || found
-		}
+func (t *Primary) endWatches(payload []byte) {
+	if t.dropWatches(); len(t.watches) == 0 {
+		return
+	}
+	if crosstag.Owns(payload) {
+		keystore.EachEffectKey(crosstag.Effects(payload), t.endWatchesOf)
+		return
+	}
+	for op, writes := (txnwire.Op{}), txnwire.Ops(payload); writes.Next(&op); {
+		t.endWatchesOf(op.Key)
+	}
+}
+
+func (t *Primary) endWatchesOf(key []byte) {
+	lock := txn.Lock{Hash: proto.RawKeyHash(key)}
+	for _, w := range t.watches {
+		_, found := slices.BinarySearchFunc(w.locks, lock, txn.ByHash)
+		w.stale = w.stale || found
 	}
 }

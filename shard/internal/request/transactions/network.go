@@ -11,6 +11,7 @@ import (
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/relay"
 	"pegasus/shard/internal/network/routes"
+	"pegasus/shard/internal/redis/crosstag"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -82,7 +83,7 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 		if resp == nil || resp.Count == 0 { // no primary has served it
 			table.Suspect(g.Part, m)
 		}
-		s.later(func() { done(h.limitResults(r.ID, resp)) })
+		s.later(func() { done(h.limitResults(r, resp)) })
 	}
 	switch address := m.Entries[g.Part].Primary; address {
 	case "":
@@ -96,21 +97,24 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 
 // limitResults accounts for the large results of an attempt until its next round, and ends it once
 // they exceed the limit. Each of many participants could otherwise send that much.
-func (h *host) limitResults(id txn.ID, resp *txn.Response) *txn.Response {
+func (h *host) limitResults(r *txn.Request, resp *txn.Response) *txn.Response {
 	if resp == nil || resp.Status != txn.OK || len(resp.Result) <= membudget.Free || h.state.Closed() {
 		return resp
 	}
 	const recordFraming = 10
-	bytes := h.fetched[id] + len(resp.Result)
+	bytes, limit := h.fetched[r.ID]+len(resp.Result), txnwire.MaxBytes+recordFraming*txnwire.MaxOps
+	if crosstag.Owns(r.Payload) {
+		limit = crosstag.MaxReadBytes
+	}
 	switch {
-	case bytes > txnwire.MaxBytes+recordFraming*txnwire.MaxOps:
+	case bytes > limit:
 		return failedWith(txnwire.ReadsTooLarge)
 	case !h.shard.StepMemory.Reserve(len(resp.Result)):
 		return &txn.Response{Status: txn.Refused, Err: proto.ErrBusy}
 	case h.fetched == nil:
 		h.fetched = map[txn.ID]int{}
 	}
-	h.fetched[id] = bytes
+	h.fetched[r.ID] = bytes
 	return resp
 }
 

@@ -1,6 +1,7 @@
 // Package transactions runs the protocol of package txn on a primary. It gives the protocol the
 // partition's write path (steps.go) and the other primaries (network.go), takes the transactions of
-// clients (request.go), and makes other requests wait for locks (access.go).
+// native clients (request.go) and of Redis clients (redis.go), and makes other requests wait for
+// locks (access.go).
 //
 // It knows nothing of consensus or of the life cycle of replicas.
 package transactions
@@ -49,7 +50,8 @@ type Shard struct {
 	Admit func(session.Dest, *proto.Request)
 
 	deferred  []func()
-	lockCalls int // requests for locks that other servers have not answered
+	workers   chan struct{} // see longScripts
+	lockCalls int           // requests for locks that other servers have not answered
 }
 
 // later has Resume call fn. The protocol thus never runs inside the write path, or inside itself.
@@ -76,6 +78,10 @@ func (s *Shard) run(bytes int, work, done func()) {
 		done()
 		return
 	}
+	s.spawn(work, done)
+}
+
+func (s *Shard) spawn(work, done func()) {
 	go func() {
 		work()
 		s.Loop.Post(done)
@@ -100,6 +106,8 @@ type Replica interface {
 	TimestampLead() time.Duration
 	Writer() *writepath.Writer
 	FreshEnv() *rrdb.Env
+	// AfterEvents calls done once the notifications of its committed writes have been delivered.
+	AfterEvents(done func())
 	// DropTransactions is called when a new primary has found no record of a transaction.
 	DropTransactions()
 }

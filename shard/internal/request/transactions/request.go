@@ -1,7 +1,6 @@
 package transactions
 
 import (
-	"cmp"
 	"slices"
 
 	"pegasus/consensus/txn"
@@ -12,7 +11,6 @@ import (
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
-	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -20,13 +18,9 @@ import (
 // request is the transaction of a client. Within one partition it is a writepath.Task, and
 // otherwise a txn.Transaction.
 type request struct {
-	t        *Primary
-	call     session.Call
-	id       proto.WriteID
-	ops      txnwire.Request
-	access   txn.Access
-	reserved int
-	claim    membudget.Claim // of a large transaction
+	client
+	ops    txnwire.Request
+	access txn.Access
 
 	layout  txn.Layout // of the present attempt
 	reads   *transaction.Reads
@@ -43,8 +37,12 @@ const (
 // Take starts a transaction that was admitted.
 func (t *Primary) Take(d session.Dest, req *proto.Request) {
 	s, code := t.shard, req.Code
-	x := &request{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID}
-	if !x.reserve(argumentCopies*len(req.Args) + requestBytes) {
+	if code == proto.CodeRedisWrite || code == proto.CodeRedisRead {
+		t.takeCommands(d, req)
+		return
+	}
+	x := &request{client: t.newClient(d, req)}
+	if !x.Reserve(argumentCopies*len(req.Args) + requestBytes) {
 		x.Fail(proto.ErrBusy)
 		return
 	}
@@ -65,21 +63,6 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 	})
 }
 
-// reserve takes the memory of a new transaction. A large one may overdraw the budget, because a
-// small budget might otherwise never have room for it.
-func (x *request) reserve(bytes int) bool {
-	s := x.t.shard
-	if bytes > membudget.Little {
-		x.claim = s.Budget.Claim(membudget.Requests)
-		return x.claim.Resize(bytes)
-	}
-	if !s.Memory.Reserve(bytes) {
-		return false
-	}
-	x.reserved = bytes
-	return true
-}
-
 // locksOf returns the locks of both branches.
 func locksOf(r *txnwire.Request) []txn.Lock {
 	locks := make([]txn.Lock, 0, 8)
@@ -89,43 +72,20 @@ func locksOf(r *txnwire.Request) []txn.Lock {
 			locks = append(locks, txn.Lock{Hash: proto.RawKeyHash(op.Key), Write: op.Kind.Writes()})
 		}
 	}
-	return distinct(locks)
-}
-
-func byHash(a, b txn.Lock) int { return cmp.Compare(a.Hash, b.Hash) }
-
-// distinct sorts locks and joins those of one hash.
-func distinct(locks []txn.Lock) []txn.Lock {
-	slices.SortFunc(locks, byHash)
-	joined := locks[:0]
-	for _, l := range locks {
-		if n := len(joined); n > 0 && joined[n-1].Hash == l.Hash {
-			joined[n-1].Write = joined[n-1].Write || l.Write
-		} else {
-			joined = append(joined, l)
-		}
-	}
-	return joined
+	return txn.Distinct(locks)
 }
 
 // start begins the transaction, or continues it after a wait.
 func (x *request) start(v txn.Verdict) {
 	t, before := x.t, x.t.state
-	if !t.Refresh() || t.replica.Partitions() <= 0 {
-		x.Fail(proto.ErrInvalidState)
+	if !x.mayStart(v, proto.RawKeyHash(x.ops.HomeKey()), &x.access, x.start) {
 		return
 	}
 	state := t.state
 	own := state.Range()
 	local := !slices.ContainsFunc(x.access.Locks, func(l txn.Lock) bool { return !own.Contains(l.Hash) })
 	switch {
-	case v == txn.GiveUp, x.call.Expired(t.shard.Loop.Recent()):
-		x.Fail(proto.ErrBusy)
-	case !own.Contains(proto.RawKeyHash(x.ops.HomeKey())): // its receipt may be elsewhere
-		x.Fail(proto.ErrParentPartitionMisused)
-	case t.replica.HoldsWrites():
-		t.shard.Loop.After(holdPause, func() { x.start(txn.AskAgain) })
-	case !state.Serving(), local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
+	case local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
 		state.Wait(&x.access, x.call.Until, x.start)
 	case !local:
 		state.Begin(x, x.ops.Age, x.call.Until)
@@ -136,15 +96,16 @@ func (x *request) start(v txn.Verdict) {
 	}
 }
 
-// end releases the memory. evaluated says that the client was sent the reply.
+// end implements decider.
 func (x *request) end(evaluated bool) {
 	if evaluated && x.outcome == txnwire.Else {
 		x.t.stats.conditionsFailed++
 	}
-	x.t.shard.Memory.Release(x.reserved)
-	x.reserved = 0
-	x.claim.Clear()
+	x.release()
 }
+
+// complete implements decider.
+func (x *request) complete(r *writepath.TaskResult) { r.Reply = x.reply }
 
 func (x *request) setReply(r txnwire.Reply) {
 	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
@@ -260,10 +221,4 @@ func (x *request) Reject(r *txn.Response) {
 	if x.setReply(txnwire.Reply{Outcome: txnwire.ClockSkew}); r.Status == txn.Failed {
 		x.reply = r.Result
 	}
-}
-
-// Fail implements txn.Transaction.
-func (x *request) Fail(code proto.ErrCode) {
-	x.t.shard.Replies.Fail(&x.call, code)
-	x.end(false)
 }

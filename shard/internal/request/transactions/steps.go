@@ -11,6 +11,7 @@ import (
 	"pegasus/engine/transaction"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/redis/crosstag"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -22,7 +23,7 @@ const holdPause = 3 * time.Millisecond
 type step struct {
 	*txn.Step
 	host    *host
-	request *request // of a Decide
+	request decider // of a Decide
 	after   int64
 	invalid bool // the last evaluation has failed; Result says why
 	code    proto.ErrCode
@@ -31,7 +32,7 @@ type step struct {
 // Execute implements txn.Host.
 func (h *host) Execute(s *txn.Step) {
 	next := &step{Step: s, host: h}
-	next.request, _ = s.Transaction.(*request)
+	next.request, _ = s.Transaction.(decider)
 	if len(h.held) == 0 && !h.replica.HoldsWrites() {
 		next.submit()
 	} else if h.held = append(h.held, next); len(h.held) == 1 {
@@ -67,7 +68,7 @@ func (s *step) submit() {
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
 	if x := s.request; x != nil {
-		if call, id = x.call, x.id; code != proto.ErrOK {
+		if call, id = x.caller().call, x.caller().id; code != proto.ErrOK {
 			h.shard.Replies.Fail(&call, code)
 		}
 	}
@@ -83,6 +84,56 @@ func (s *step) submit() {
 
 // Evaluate implements writepath.Task.
 func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepath.TaskResult) {
+	if s.Kind != txn.Resolve && crosstag.Owns(s.Payload) {
+		r.Access = s.evaluateRedis(work)
+	} else {
+		s.evaluateNative(work, copies)
+	}
+	if s.invalid {
+		if s.request != nil {
+			r.Reply = s.Result
+		}
+		return r
+	}
+	if r.Mutates, r.After = s.Kind == txn.Resolve, s.after; r.Mutates {
+		r.Access = writerOf(s.Payload)
+	}
+	const recordOverhead = 64
+	for _, record := range s.Records {
+		r.Records += recordOverhead + len(record.Content)
+	}
+	if s.Kind == txn.Prepare {
+		r.Records += len(s.Result)
+	}
+	if s.request != nil {
+		s.request.complete(&r)
+	}
+	return r
+}
+
+// evaluateRedis executes a payload of package crosstag, whose writes are effects already.
+func (s *step) evaluateRedis(work *redis.Work) (access *redis.Access) {
+	if s.Kind == txn.Read {
+		if s.Result, access = crosstag.Read(work, s.Payload); !s.host.shard.fits(len(s.Result)) {
+			s.Result = nil
+		}
+		s.invalid = s.Result == nil
+		return access
+	}
+	effects := crosstag.Effects(s.Payload)
+	work.Native(len(effects), func() (keep bool) {
+		if s.Kind == txn.Prepare {
+			s.Result = effects
+			return false
+		}
+		work.Replay(effects, func([]byte) bool { return true })
+		access = writerOf(effects)
+		return true
+	})
+	return access
+}
+
+func (s *step) evaluateNative(work *redis.Work, copies *keystore.RawCopies) {
 	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
 	failure := txnwire.Reply{Outcome: txnwire.RedisConflict}
 	if s.Kind == txn.Read {
@@ -112,23 +163,7 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 	})
 	if s.invalid = limited || !ok; s.invalid {
 		s.Result = failure.Append(nil)
-		if s.request != nil {
-			r.Reply = s.Result
-		}
-		return r
 	}
-	r.Mutates, r.After = s.Kind == txn.Resolve, s.after
-	const recordOverhead = 64
-	for _, record := range s.Records {
-		r.Records += recordOverhead + len(record.Content)
-	}
-	if s.Kind == txn.Prepare {
-		r.Records += len(s.Result)
-	}
-	if s.request != nil {
-		r.Reply = s.request.reply
-	}
-	return r
 }
 
 // AppendRecords implements writepath.Task.
@@ -150,8 +185,20 @@ func (s *step) AppendRecords(b *engine.BatchBuilder) {
 
 // End implements writepath.Task.
 func (s *step) End(code proto.ErrCode) {
-	s.code = code
-	s.host.shard.later(s.finish)
+	if s.code = code; code == proto.ErrOK && s.precedesEvents() {
+		s.host.shard.later(func() { s.host.replica.AfterEvents(func() { s.host.shard.later(s.finish) }) })
+	} else {
+		s.host.shard.later(s.finish)
+	}
+}
+
+// precedesEvents reports whether the next notifications of its keys come from another partition.
+// The home publishes those of the transaction, so that they keep their order. They must follow the
+// earlier ones of each participant, and precede the later ones.
+func (s *step) precedesEvents() bool {
+	x, _ := s.request.(*commands)
+	handsOver := s.Kind == txn.Prepare && crosstag.Owns(s.Payload) || x != nil && len(x.Result.Events) > 0 && len(s.Records) > 0
+	return handsOver && s.host.replica.FreshEnv().RedisEvents != 0
 }
 
 func (s *step) finish() {

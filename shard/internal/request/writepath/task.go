@@ -30,6 +30,13 @@ type TaskResult struct {
 	Records int    // bytes for AppendRecords
 	Mutates bool   // it needs a mutation even if it writes nothing
 	After   int64  // that mutation must have a later timestamp
+
+	// The following are those of Redis commands, and may be nil.
+
+	Request *proto.RedisRequest
+	Events  []redis.Event
+	Lookups *keystore.Lookups
+	Access  *redis.Access
 }
 
 // Submit queues a task, whose caller accounts for its memory. A task without a client has a call
@@ -120,6 +127,9 @@ func (j *commandJob) runTask() {
 func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted bool, e *encoded, result []byte) {
 	idle := work.Idle() && r.Records == 0 && !r.Mutates
 	if idle && r.Reply == nil {
+		if r.Access != nil {
+			w.Replica.TrackReads(r.Access)
+		}
 		w.endAfterFlight(q, uncommitted)
 		return
 	}
@@ -133,9 +143,12 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 			return
 		}
 	}
+	if r.Lookups != nil {
+		w.Shard.Keyspace.Add(r.Lookups)
+	}
 	// The reply to a write with a predecessor must wait for that, like one that has seen a write.
-	local := idle && (id.IsZero() || !w.Receipts.NeedsMutation(userOf(&q.Call), id))
-	if escaping := answer; local && (w.Empty() || !uncommitted && id.After == 0) && w.Replica.Tell(&q.Call, &escaping) {
+	local := idle && (id.IsZero() || len(r.Events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), id))
+	if escaping := answer; local && (w.Empty() || !uncommitted && id.After == 0) && w.Replica.Tell(&q.Call, &escaping, r.Events...) {
 		w.noteLocal(q, &answer)
 		q.endTask(proto.ErrOK)
 		return
@@ -160,7 +173,13 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		q.endTask(proto.ErrBusy)
 		return
 	}
-	w.add(m, &q.Call, id, off, answer, nil)
+	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
+		if op.Events, op.Access = r.Events, r.Access; r.Request != nil {
+			op.Waiter = r.Request.Waiter
+			m.keepExcerpt(op, r.Request)
+			w.endWatchesOfRecords(m, op) // its commands have run elsewhere
+		}
+	}
 	m.tasks, q.task = append(m.tasks, q.task), nil
 }
 

@@ -19,6 +19,12 @@ func (w *Writer) NewWatches(id uint64) *watch.Set {
 // itself, because not all of its records count as modifications.
 func (w *Writer) endWatches(m *Mutation, op *Op) {
 	if op.Call.To.Code != proto.CodeRedisWrite {
+		w.endWatchesOfRecords(m, op)
+	}
+}
+
+func (w *Writer) endWatchesOfRecords(m *Mutation, op *Op) {
+	if w.watches.Active() {
 		for key := range keystore.WrittenKeys(m.Builder.Bytes(), int(op.Off), int(op.End)) {
 			w.watches.Touch(key)
 		}

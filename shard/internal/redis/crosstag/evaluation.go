@@ -1,0 +1,250 @@
+package crosstag
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/keycache"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+)
+
+// An evaluation is tried on the loop first. If it misses a record or is long, it starts again as a
+// coroutine, which pauses at each miss. Starting again at each miss would take quadratic time.
+
+const (
+	// loopBudget limits an evaluation on the loop, in the units of keystore.Stored.
+	loopBudget = 3000
+
+	// A miss costs as much as reading some hundred records. From the second one on, each therefore
+	// fetches the following records of its key too, until maxAheadBytes have been fetched.
+	aheadRows     = 256
+	aheadBytes    = 64 << 10
+	maxAheadBytes = 16 << 20
+
+	// workerWait is the interval at which an evaluation without a worker checks its locks, and thus
+	// its deadline.
+	workerWait = time.Second
+)
+
+const errUnlocked keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
+
+var errCancelled = errors.New("the attempt has ended")
+
+// evaluation runs the commands of an attempt.
+type evaluation struct {
+	plan
+	request *proto.RedisRequest
+	write   bool
+	workers chan struct{}
+
+	env     rrdb.Env
+	work    *redis.Work
+	cache   records
+	arrived [][]byte // entries that the cache lacks yet
+
+	next          func() (struct{}, bool) // nil until it runs as a coroutine
+	stop          func()                  // nil unless that is paused
+	pause         func(struct{}) bool
+	asked         *share
+	question      []byte
+	misses, ahead int // ahead counts the bytes that they have fetched
+
+	result  Result
+	written int // bytes
+}
+
+// begin fixes the time, which must not precede that by which a participant has omitted expired
+// records.
+func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
+	e.env, e.work = *env, new(redis.Work)
+	e.env.Watches, e.env.KeyCache, e.env.RedisHeads, e.env.TracksExpiry = nil, keycache.Cache{}, true, tracksExpiry
+	w := e.work
+	if w.Env = &e.env; now > w.Now() {
+		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
+	}
+	w.Store, w.ReadOnly, w.Most = &e.cache, !e.write, keystore.MaxRecords
+	w.Locked = func(hashKey []byte) bool { return e.owner(hashKey, false) != nil }
+	e.cache.fetch = e.fetch
+}
+
+// load adds the entries that have arrived to the cache, and returns their size. A malformed one is
+// missed later.
+func (e *evaluation) load() (bytes int) {
+	if e.cache.points == nil {
+		keys := 0
+		for _, s := range e.order {
+			keys += len(s.locks)
+		}
+		e.cache.points = make(map[string][]byte, keys)
+	}
+	for _, entries := range e.arrived {
+		e.cache.load(entries)
+		bytes += len(entries)
+	}
+	e.arrived = nil
+	return bytes
+}
+
+// runOnLoop reports whether the evaluation is complete.
+func (e *evaluation) runOnLoop() bool {
+	e.load()
+	w := e.work
+	w.Tier, w.Budget = engine.TierCache, loopBudget
+	if w.Evaluate(e.request); w.Blocked {
+		return false
+	}
+	e.collect()
+	return true
+}
+
+// resume runs the coroutine until it pauses or ends.
+func (e *evaluation) resume() {
+	stop := e.stop
+	if e.next == nil {
+		e.next, stop = iter.Pull(e.run)
+	}
+	if _, paused := e.next(); paused {
+		e.stop = stop
+	} else {
+		e.stop = nil
+	}
+}
+
+func (e *evaluation) run(pause func(struct{}) bool) {
+	e.pause = pause
+	e.load()
+	w := e.work
+	w.Repeat(w)
+	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.workers != nil
+	if w.Evaluate(e.request); w.Blocked { // a script has used up its trial
+		if !e.awaitWorker() {
+			return
+		}
+		defer func() { <-e.workers }()
+		w.Repeat(w)
+		w.Trial = false
+		w.Evaluate(e.request)
+	}
+	e.collect()
+}
+
+// awaitWorker returns false if the attempt has ended instead.
+func (e *evaluation) awaitWorker() bool {
+	for {
+		select {
+		case e.workers <- struct{}{}:
+			return true
+		case <-time.After(workerWait):
+			if !e.ask(e.order[0]) {
+				return false
+			}
+		}
+	}
+}
+
+// ask pauses until a participant has answered some queries. It returns false if the attempt has
+// ended instead.
+func (e *evaluation) ask(s *share, queries ...query) bool {
+	e.asked, e.question = s, appendNumbers([]byte{mark, kindFetch}, uint64(e.env.ConfirmedNow()))
+	for i := range queries {
+		e.question = queries[i].append(e.question)
+	}
+	return e.pause(struct{}{})
+}
+
+// fetch is records.fetch.
+func (e *evaluation) fetch(q query) (engine.Outcome, error) {
+	if e.work.OnLoop() {
+		return engine.WouldBlock, nil
+	}
+	s := e.owner(hashKeyOf(q.lower), false)
+	if s == nil {
+		return engine.Failed, errUnlocked
+	}
+	queries := []query{q}
+	if e.misses++; e.misses > 1 && e.ahead < maxAheadBytes {
+		if prefix := keystore.KeyPrefix(q.lower); q.rows == 0 && prefix != nil {
+			queries = append(queries, query{lower: q.lower, upper: engine.AppendNext(nil, prefix), rows: aheadRows, bytes: aheadBytes})
+		} else if q.rows > 0 && q.rows < aheadRows {
+			queries[0].rows, queries[0].bytes = aheadRows, aheadBytes
+		}
+	}
+	if !e.ask(s, queries...) {
+		return engine.Failed, errCancelled
+	}
+	e.ahead += e.load()
+	return engine.Found, nil
+}
+
+// collect takes the results out of the Work, and frees the records.
+func (e *evaluation) collect() {
+	w := e.work
+	if w.Err != nil {
+		w.Refuse("ERR a record cannot be read: " + w.Err.Error())
+	} else if refusal := e.divideWrites(); refusal != "" {
+		w.Refuse(refusal)
+		for _, s := range e.order {
+			s.writes = nil
+		}
+	}
+	e.result = Result{Reply: w.Out.B, Events: w.TakeEvents(), Lookups: *w.Lookups()}
+	if access := w.TakeAccess(); access != nil {
+		e.divideReads(access)
+	}
+	e.work, e.cache = nil, records{}
+}
+
+func (e *evaluation) divideWrites() (refusal string) {
+	if e.written = e.work.Size(); e.written > maxWriteBytes {
+		return tooLarge
+	}
+	divided := e.work.DivideEffects(func(raw []byte) *[]byte {
+		hash, sort, _ := engine.SplitKey(raw)
+		if len(hash) == 0 && !keystore.FitsEmptyKey(sort) {
+			refusal = redis.EmptyKey
+			return nil
+		}
+		s := e.owner(hash, true)
+		if s == nil {
+			return nil
+		}
+		if s.writes == nil {
+			s.writes = append(make([]byte, 0, e.written/len(e.order)), mark)
+			if by := e.request.Tracker; by != (proto.Tracker{}) {
+				s.writes = keystore.AppendNote(s.writes, appendTracker(nil, by))
+			}
+		}
+		return &s.writes
+	})
+	if !divided {
+		return cmp.Or(refusal, "ERR "+string(errUnlocked))
+	}
+	return ""
+}
+
+// divideReads gives each participant the reads that it must track. They count as earlier than the
+// writes, which can only cause a needless invalidation.
+func (e *evaluation) divideReads(a *redis.Access) {
+	begin := func(s *share) {
+		if s.tracked == nil {
+			s.tracked = append(appendTracker([]byte{mark, kindTrack}, a.By), bit(a.TooMany))
+		}
+	}
+	for _, read := range a.Reads {
+		if s := e.owner(keystore.HashKey(read.Name), false); s != nil {
+			begin(s)
+			s.tracked = appendNumbers(appendBytes(s.tracked, read.Name), uint64(read.Deadline))
+		}
+	}
+	if a.TooMany {
+		for _, s := range e.order {
+			begin(s)
+		}
+	}
+}

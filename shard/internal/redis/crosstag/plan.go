@@ -1,0 +1,167 @@
+package crosstag
+
+import (
+	"slices"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+// plan divides a request among the partitions.
+type plan struct {
+	layout txn.Layout
+	shares map[txn.Range]*share
+	order  []*share
+	// refusal, unless empty, is the error for the whole request. The plan then has only the home.
+	refusal string
+
+	words [][]byte // of the command that is being rehearsed
+}
+
+// share is the part of a plan for one partition.
+type share struct {
+	of    txn.Range
+	locks []txn.Lock // distinct and in order, once the plan is complete
+	// rehearsal is a payload with the commands that the partition has yet to rehearse.
+	rehearsal []byte
+	writes    []byte
+	tracked   []byte
+}
+
+// maxRehearsedWord is the length above which an argument is left out of a rehearsal. Such a word is
+// a value, on which the reads hardly depend.
+const maxRehearsedWord = 256
+
+var spread = keystore.Layout{Spread: true}
+
+// newPlan returns the plan for a request. Unless write is set, its commands may only read.
+func newPlan(l txn.Layout, req *proto.RedisRequest, write bool) plan {
+	p := plan{layout: l, shares: map[txn.Range]*share{}}
+	refusal := tooLarge
+	if len(req.Commands) <= maxRequestBytes {
+		refusal = p.addAll(req, write)
+	}
+	if refusal != "" {
+		p = plan{layout: l, shares: map[txn.Range]*share{}, refusal: refusal}
+		p.lock(req.HashKey, false)
+	}
+	return p
+}
+
+// addAll skips the commands that the evaluation will refuse.
+func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
+	p.lock(req.HashKey, false)
+	parser, scriptWrites := resp.Parser{MaxBytes: len(req.Commands)}, false
+	for rest := req.Commands; len(rest) > 0 && p.refusal == ""; {
+		n, _, err := parser.Next(rest)
+		if err != nil || n == 0 {
+			break
+		}
+		if rest = rest[n:]; len(parser.Words) > 0 {
+			scriptWrites = p.add(parser.Words, write) || scriptWrites
+		}
+	}
+	tags := 0
+	for _, s := range p.order {
+		s.locks = txn.Distinct(s.locks)
+		for i := range s.locks { // a script may write any key of the request
+			s.locks[i].Write = s.locks[i].Write || scriptWrites
+		}
+		tags += len(s.locks)
+	}
+	if tags > maxTags {
+		return tooLarge
+	}
+	return p.refusal
+}
+
+// add locks the keys of a command, and has it rehearsed.
+func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
+	if isWatch(words) && len(words[1]) <= engine.MaxHashKeyLen {
+		p.lockKey(words[1], false).rehearse(words...)
+		return false
+	}
+	cmd := redis.Find(words[0])
+	if redis.Authorize(cmd, words, redis.Context{ReadOnly: !write, Layout: true}) != "" {
+		return false
+	}
+	at, problem := cmd.Place(spread, words)
+	writes, script := cmd.Writes(words), cmd.Group == redis.ScriptGroup
+	switch {
+	case problem != "":
+	case cmd.Route == redis.ToTable, at.Keys == 0 && cmd.Group == "":
+		p.refusal = cmd.WholeTableError()
+	case at.Keys == 0:
+	case at.Spread && cmd.Split != redis.Whole && cmd.Split != redis.FirstHit:
+		p.addByKey(cmd, words, writes)
+	case at.Spread || script || cmd.Name == redis.ScriptStore:
+		cmd.EachUsedKey(words, func(key []byte) { p.lockKey(key, writes).rehearse(key) })
+	default:
+		p.words = append(p.words[:0], words...)
+		for i, word := range words {
+			if len(word) > maxRehearsedWord && len(word) != len(at.First) {
+				p.words[i] = nil
+			}
+		}
+		p.lockKey(at.First, writes).rehearse(p.words...)
+	}
+	return script && writes
+}
+
+// addByKey adds a command that treats each key by itself, such as MGET or MSET.
+func (p *plan) addByKey(cmd *redis.Command, words [][]byte, writes bool) {
+	p.words = append(p.words[:0], words[0], nil, nil)[:1+cmd.Keys.Step]
+	for i := 1; i < len(words); i += cmd.Keys.Step {
+		p.words[1] = words[i]
+		p.lockKey(words[i], writes).rehearse(p.words...)
+	}
+}
+
+func (p *plan) lockKey(name []byte, write bool) *share { return p.lock(keystore.HashKey(name), write) }
+
+func (p *plan) lock(hashKey []byte, write bool) *share {
+	if engine.IsTransactionHashKey(hashKey) {
+		p.refusal = redis.ReservedKey
+	}
+	hash := proto.KeyHash(hashKey)
+	r := p.layout.RangeOf(hash)
+	s := p.shares[r]
+	if s == nil {
+		s = &share{of: r, locks: make([]txn.Lock, 0, 8)}
+		p.shares[r], p.order = s, append(p.order, s)
+	}
+	s.locks = append(s.locks, txn.Lock{Hash: hash, Write: write})
+	return s
+}
+
+func (s *share) rehearse(words ...[]byte) {
+	if s.rehearsal == nil {
+		s.rehearsal = append(make([]byte, 0, 256), mark, kindRehearse)
+	}
+	s.rehearsal = resp.AppendCommand(s.rehearsal, words...)
+}
+
+// owner returns the share that has locked a hash key, or nil.
+func (p *plan) owner(hashKey []byte, write bool) *share {
+	hash := proto.KeyHash(hashKey)
+	s := p.shares[p.layout.RangeOf(hash)]
+	if s == nil {
+		return nil
+	}
+	if i, found := slices.BinarySearchFunc(s.locks, txn.Lock{Hash: hash}, txn.ByHash); !found || write && !s.locks[i].Write {
+		return nil
+	}
+	return s
+}
+
+func (p *plan) parts() []txn.Part {
+	parts := make([]txn.Part, len(p.order))
+	for i, s := range p.order {
+		parts[i] = txn.Part{Range: s.of, Locks: s.locks, Reads: s.rehearsal}
+	}
+	return parts
+}

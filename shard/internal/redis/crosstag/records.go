@@ -1,0 +1,253 @@
+package crosstag
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+	"unsafe"
+
+	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+)
+
+const (
+	// maxRows and roundBytes bound the reply to a query. Its last record may exceed the latter.
+	maxRows    = 4096
+	roundBytes = 1 << 20
+)
+
+// errMalformed stops an evaluation that has received, or asked for, records that make no sense.
+const errMalformed keystore.LimitError = "a message of the transaction is malformed; it had no effect"
+
+// records is an engine.Reader over the records of locked keys that have been fetched so far. They
+// cannot change, so nothing is ever invalid. Like a compaction, a range omits tombstones and expired
+// records.
+type records struct {
+	// fetch answers a query by calling load, or returns why it cannot.
+	fetch func(query) (engine.Outcome, error)
+
+	points map[string][]byte // nil: the record is absent
+	// The spans of each hash key are in order and disjoint.
+	spans, keySpans map[string][]*span
+}
+
+// span is all records of a range.
+type span struct {
+	lower, upper []byte
+	rows         []row
+}
+
+type row struct{ key, value []byte }
+
+// from returns the index of the first row at or after a key.
+func (s *span) from(key []byte) int {
+	return sort.Search(len(s.rows), func(i int) bool { return bytes.Compare(s.rows[i].key, key) >= 0 })
+}
+
+// view returns bytes that never change as a string, without a copy.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+func hashKeyOf(raw []byte) []byte {
+	hash, _, _ := engine.SplitKey(raw)
+	return hash
+}
+
+// load adds entries, which must stay unchanged. It returns false if they are malformed.
+func (r *records) load(entries []byte) bool {
+	d := decoder{rest: entries}
+	for d.more() {
+		switch kind := d.number(); kind {
+		case entryPresent, entryAbsent:
+			if r.points == nil {
+				r.points = map[string][]byte{}
+			}
+			var value []byte
+			key := d.bytes()
+			if kind == entryPresent {
+				value = d.bytes()
+			}
+			r.points[view(key)] = value
+		case entrySpan:
+			r.loadSpan(&d)
+		default:
+			d.fail()
+		}
+	}
+	return !d.failed
+}
+
+func (r *records) loadSpan(d *decoder) {
+	set := &r.spans
+	if d.number() != 0 {
+		set = &r.keySpans
+	}
+	s := span{lower: d.bytes(), upper: d.bytes()}
+	s.rows = make([]row, d.upTo(len(d.rest)))
+	for i := range s.rows {
+		s.rows[i] = row{d.bytes(), d.bytes()}
+	}
+	if *set == nil {
+		*set = map[string][]*span{}
+	}
+	if hash := view(hashKeyOf(s.lower)); !d.failed {
+		(*set)[hash] = fillGaps((*set)[hash], s)
+	}
+}
+
+// fillGaps adds the parts of a span that a list does not cover.
+func fillGaps(list []*span, s span) []*span {
+	for i := endingAfter(list, s.lower); bytes.Compare(s.lower, s.upper) < 0; i++ {
+		end, next := s.upper, s.upper
+		if i < len(list) && bytes.Compare(list[i].lower, s.upper) < 0 {
+			end, next = list[i].lower, list[i].upper
+		}
+		if bytes.Compare(s.lower, end) < 0 {
+			list = slices.Insert(list, i, &span{s.lower, end, s.rows[s.from(s.lower):s.from(end)]})
+			i++
+		}
+		s.lower = next
+	}
+	return list
+}
+
+// endingAfter returns the index of the first span whose end is after a key.
+func endingAfter(list []*span, key []byte) int {
+	return sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].upper, key) > 0 })
+}
+
+// spanAt returns the span of a list with which a query begins, or nil.
+func spanAt(list []*span, q *query) *span {
+	if !q.reverse {
+		if i := endingAfter(list, q.lower); i < len(list) && bytes.Compare(list[i].lower, q.lower) <= 0 {
+			return list[i]
+		}
+		return nil
+	}
+	i := sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].upper, q.upper) >= 0 })
+	if i < len(list) && bytes.Compare(list[i].lower, q.upper) < 0 {
+		return list[i]
+	}
+	return nil
+}
+
+// covering returns the span with which a query under a hash key begins, or nil.
+func (r *records) covering(hash []byte, q *query) *span {
+	s := spanAt(r.spans[string(hash)], q)
+	if s == nil && q.keysOnly {
+		return spanAt(r.keySpans[string(hash)], q)
+	}
+	return s
+}
+
+// get returns the value of a record, or nil if that is absent.
+func (r *records) get(key []byte) (value []byte, known bool) {
+	if value, known = r.points[string(key)]; known || r.spans == nil {
+		return value, known
+	}
+	s := r.covering(hashKeyOf(key), &query{lower: key})
+	if s == nil {
+		return nil, false
+	}
+	if i := s.from(key); i < len(s.rows) && bytes.Equal(s.rows[i].key, key) {
+		return s.rows[i].value, true
+	}
+	return nil, true
+}
+
+// MultiGet implements engine.Reader.
+func (r *records) MultiGet(b *engine.GetBatch, _ engine.Tier) {
+	for i := range b.Len() {
+		value, known := r.get(b.Key(i))
+		if !known {
+			if outcome, err := r.fetch(query{lower: b.Key(i)}); outcome != engine.Found {
+				b.SetOutcome(i, outcome, err)
+				continue
+			}
+			value, known = r.get(b.Key(i))
+		}
+		switch {
+		case !known:
+			b.SetOutcome(i, engine.Failed, errMalformed)
+		case value == nil:
+			b.SetOutcome(i, engine.NotFound, nil)
+		default:
+			b.SetFound(i, value)
+		}
+	}
+}
+
+// NewIterator implements engine.Reader for a range under one hash key. It keeps the bounds.
+func (r *records) NewIterator(o engine.IterOptions) (engine.Iterator, error) {
+	return &iterator{records: r, hash: hashKeyOf(o.Lower), rest: query{lower: o.Lower, upper: o.Upper, reverse: o.Reverse}}, nil
+}
+
+type iterator struct {
+	*records
+	hash []byte
+	rest query
+}
+
+func (it *iterator) Close() {}
+
+// Next fetches only if it has no row yet, because its caller may need no more.
+func (it *iterator) Next(rows *engine.Rows, l engine.SliceLimit) (more bool, _ engine.Outcome, _ error) {
+	q := &it.rest
+	q.keysOnly, q.rows, q.bytes = l.KeysOnly, min(cmp.Or(l.MaxRows, maxRows), maxRows), min(cmp.Or(l.MaxBytes, roundBytes), roundBytes)
+	for rows.Reset(); bytes.Compare(q.lower, q.upper) < 0; {
+		s := it.covering(it.hash, q)
+		if s == nil && rows.Len() > 0 {
+			return true, engine.Found, nil
+		}
+		if s == nil {
+			if outcome, err := it.fetch(*q); outcome != engine.Found {
+				return false, outcome, err
+			}
+			if s = it.covering(it.hash, q); s == nil {
+				return false, engine.Failed, errMalformed
+			}
+		}
+		if !it.pass(s, rows) {
+			return true, engine.Found, nil
+		}
+	}
+	return false, engine.Found, nil
+}
+
+// pass moves through a span, and reports whether the limits have allowed all of its rows.
+func (it *iterator) pass(s *span, rows *engine.Rows) bool {
+	q := &it.rest
+	list := s.rows[s.from(q.lower):s.from(q.upper)]
+	for i := range list {
+		if q.reverse {
+			i = len(list) - 1 - i
+		}
+		next := list[i]
+		if rows.Len() >= q.rows || rows.Bytes() >= q.bytes {
+			if q.reverse {
+				q.upper = successor(next.key)
+			} else {
+				q.lower = next.key
+			}
+			return false
+		}
+		rows.Append(next.key, q.valueOf(next.value))
+	}
+	if q.reverse {
+		q.upper = s.lower
+	} else {
+		q.lower = s.upper
+	}
+	return true
+}
+
+// valueOf returns the part of a stored value that a query asks for.
+func (q *query) valueOf(value []byte) []byte {
+	if q.keysOnly {
+		return value[:min(len(value), engine.ValueHeaderLen)]
+	}
+	return value
+}
+
+// successor returns the first raw key after another.
+func successor(key []byte) []byte { return append(key[:len(key):len(key)], 0) }

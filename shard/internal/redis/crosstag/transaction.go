@@ -1,0 +1,246 @@
+package crosstag
+
+import (
+	"cmp"
+	"time"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+	"pegasus/netcore/timelimit"
+	"pegasus/netcore/txnwire"
+)
+
+// The limits of a request.
+const (
+	maxRequestBytes = txnwire.MaxBytes
+	maxWriteBytes   = txnwire.MaxBytes
+	// MaxReadBytes bounds the records that it reads. It has room for the largest reply.
+	MaxReadBytes = 96 << 20
+	maxTags      = 200_000
+	// manyRounds is the number of round trips from which a slow request, and not a busy server, is
+	// taken for the cause of a long evaluation.
+	manyRounds = 64
+)
+
+const (
+	remedy   = "; it had no effect. Give its keys one hash tag, or use a table with redis.layout=single"
+	tooLarge = "ERR a request across hash tags may have 32 MiB and 200000 tags, read 96 MiB and write 32 MiB, " +
+		"within limits.max_frame and half of limits.max_outbound for each partition" + remedy
+	tooSlow = "ERR the request has read from other partitions for more than 3 seconds and was stopped" + remedy
+	skewed  = "ERR the clock of a server is too far ahead for a request across hash tags in an archived table; it had no effect"
+)
+
+// maxLoopBytes is the size of a request and its records up to which they are handled on the loop.
+const maxLoopBytes = 48 << 10
+
+// Host is the home of a Transaction. It is called on its event loop.
+type Host interface {
+	FreshEnv() *rrdb.Env
+	// Now reads a monotonic clock, in nanoseconds.
+	Now() int64
+	// Run calls work on a goroutine that is not locked to a thread, and then done on the loop.
+	Run(work, done func())
+	// Reserve sets the memory of the transaction, and returns false if there is none.
+	Reserve(bytes int) bool
+}
+
+// Transaction is a txn.Transaction apart from Fail, whose implementation must call Cancel.
+type Transaction struct {
+	Host    Host
+	Request proto.RedisRequest
+	Write   bool
+	// Workers, unless nil, has a place for each evaluation that may compute for long at a time.
+	Workers chan struct{}
+	// Result is valid when the transaction is decided.
+	Result Result
+
+	attempt *attempt
+}
+
+// Result is the part of an evaluation that stays at the home.
+type Result struct {
+	Reply   []byte
+	Events  []redis.Event
+	Lookups keystore.Lookups
+}
+
+// Bytes estimates the memory of a transaction that has read nothing yet: its commands, their
+// rehearsals, the locks and its state.
+func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Request.Answers) + 16<<10 }
+
+// attempt is the state of one run of the protocol. While its evaluation runs off the loop, the loop
+// uses only running.
+type attempt struct {
+	evaluation
+	running, concluded bool
+
+	began        int64 // when it had its locks
+	rounds       int
+	fetched      int // bytes
+	now          int64
+	modified     bool
+	tracksExpiry bool
+}
+
+// Cancel ends the present attempt.
+func (t *Transaction) Cancel() {
+	if a := t.attempt; a != nil {
+		t.attempt = nil
+		t.abandon(a)
+	}
+}
+
+// abandon ends an evaluation that waits for records.
+func (t *Transaction) abandon(a *attempt) {
+	if !a.running && a.stop != nil {
+		stop := a.stop
+		a.stop = nil
+		t.Host.Run(stop, func() {})
+	}
+}
+
+// offLoop runs a part of an attempt, and continues unless that has ended meanwhile.
+func (t *Transaction) offLoop(a *attempt, work, then func()) {
+	a.running = true
+	t.Host.Run(work, func() {
+		if a.running = false; t.attempt == a {
+			then()
+		} else {
+			t.abandon(a)
+		}
+	})
+}
+
+// Divide implements txn.Transaction.
+func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
+	t.Cancel()
+	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, workers: t.Workers}}
+	t.attempt, t.Result = a, Result{}
+	divide := func() { a.plan = newPlan(l, a.request, a.write) }
+	if len(t.Request.Commands) > maxLoopBytes {
+		t.offLoop(a, divide, func() { done(a.parts()) })
+		return
+	}
+	divide()
+	done(a.parts())
+}
+
+// Evaluate implements txn.Transaction.
+func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
+	a := t.attempt
+	if a.concluded { // the participants have been told the tracked reads
+		done()
+		return
+	}
+	if a.rounds++; a.rounds == 1 {
+		a.began = t.Host.Now()
+	}
+	rehearsed := a.receive(parts)
+	if reply := t.earlyReply(a); reply != nil {
+		t.answer(reply)
+		done()
+		return
+	}
+	if !rehearsed {
+		for i := range parts {
+			parts[i].More = a.shares[parts[i].Range].rehearsal
+		}
+		done()
+		return
+	}
+	conclude := func() {
+		t.conclude(a, parts)
+		done()
+	}
+	if a.next == nil {
+		a.begin(t.Host.FreshEnv(), a.now, a.tracksExpiry)
+		if len(t.Request.Commands)+a.fetched <= maxLoopBytes && a.runOnLoop() {
+			conclude()
+			return
+		}
+	}
+	t.offLoop(a, a.resume, conclude)
+}
+
+// receive takes the results of a round, and reports whether all commands have been rehearsed.
+func (a *attempt) receive(parts []txn.Part) (rehearsed bool) {
+	rehearsed = true
+	for i := range parts {
+		s, result := a.shares[parts[i].Range], parts[i].Result
+		var h header
+		if len(result) >= headerLen {
+			h = headerOf(result)
+			a.arrived, a.fetched = append(a.arrived, result[headerLen:]), a.fetched+len(result)
+			a.now, a.modified, a.tracksExpiry = max(a.now, h.now), a.modified || h.modified, a.tracksExpiry || h.tracksExpiry
+		}
+		switch left := len(s.rehearsal) - prefixLen - h.rehearsed; {
+		case left <= 0:
+			s.rehearsal = nil
+		case h.rehearsed == 0:
+			a.refusal = "ERR " + string(errMalformed)
+		default: // a message may still refer to the old payload
+			s.rehearsal, rehearsed = append([]byte{mark, kindRehearse}, s.rehearsal[prefixLen+h.rehearsed:]...), false
+		}
+	}
+	return rehearsed
+}
+
+// earlyReply returns the reply to a request that is not to be evaluated further, or nil.
+func (t *Transaction) earlyReply(a *attempt) []byte {
+	w := resp.Writer{V3: t.Request.V3}
+	switch {
+	case a.refusal != "":
+		w.Error(a.refusal)
+	case a.modified && t.Request.Together:
+		w.NullArray()
+	case a.fetched > MaxReadBytes:
+		w.Error(tooLarge)
+	case a.rounds > manyRounds && time.Duration(t.Host.Now()-a.began) > cmp.Or(a.env.ScriptTime, timelimit.Default().Script):
+		w.Error(tooSlow)
+	case !t.Host.Reserve(t.Bytes() + 2*a.fetched):
+		w.Error(redis.NoMemory)
+	}
+	return w.B
+}
+
+// answer gives the transaction a reply and no effect.
+func (t *Transaction) answer(reply []byte) {
+	t.Cancel()
+	t.Result = Result{Reply: reply}
+}
+
+func errorReply(text string) []byte { return []byte("-" + text + "\r\n") }
+
+// conclude passes on the question of a paused evaluation, or the results of a complete one.
+func (t *Transaction) conclude(a *attempt, parts []txn.Part) {
+	if a.stop != nil {
+		for i := range parts {
+			if parts[i].Range == a.asked.of {
+				parts[i].More = a.question
+			}
+		}
+		return
+	}
+	if !t.Host.Reserve(t.Bytes() + len(a.result.Reply) + a.written) {
+		t.answer(errorReply(redis.NoMemory))
+		return
+	}
+	t.Result, a.concluded = a.result, true
+	for i := range parts {
+		s := a.shares[parts[i].Range]
+		parts[i].Writes, parts[i].More = s.writes, s.tracked
+	}
+}
+
+// Reject implements txn.Transaction.
+func (t *Transaction) Reject(r *txn.Response) {
+	if r.Status == txn.Skewed {
+		t.answer(errorReply(skewed))
+	} else {
+		t.answer(errorReply(tooLarge))
+	}
+}

@@ -1,0 +1,155 @@
+package crosstag
+
+import (
+	"encoding/binary"
+
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+)
+
+// Every payload begins with mark, which no native operation does. Numbers are unsigned varints, and
+// byte strings have their length first.
+//
+//	rehearse  mark 'R' commands, where a command of one word names a key to preview
+//	fetch     mark 'F' now (flags lower upper rows bytes)...
+//	track     mark 'T' tracker tooMany (name deadline)...
+//	writes    mark effects, of which the first may be a note with the tracker of the writer
+//
+// The result of the first three is a header and entries:
+//
+//	header    flags, u64 Unix milliseconds, u32 bytes of the commands that were rehearsed
+//	entry     'p' key value | 'a' key | 's' keysOnly lower upper count (key value)...
+const (
+	mark = 0xff
+
+	kindRehearse = 'R'
+	kindFetch    = 'F'
+	kindTrack    = 'T'
+	prefixLen    = 2
+
+	entryPresent = 'p'
+	entryAbsent  = 'a'
+	entrySpan    = 's'
+
+	headerLen = 1 + 8 + 4
+)
+
+// Owns reports whether a payload of a step is one of this package.
+func Owns(payload []byte) bool { return len(payload) > 0 && payload[0] == mark }
+
+// Effects returns the effects in the payload of a Prepare or Decide.
+func Effects(payload []byte) []byte { return payload[1:] }
+
+// WriterOf returns the client that has caused effects, if that has a cache.
+func WriterOf(effects []byte) (by proto.Tracker) {
+	if note := keystore.NoteOf(effects); note != nil {
+		d := decoder{rest: note}
+		by = d.tracker()
+	}
+	return by
+}
+
+// header is the part of a result that describes its primary.
+type header struct {
+	modified     bool // a watched key has changed
+	tracksExpiry bool
+	now          int64 // 0 if the time is not confirmed
+	rehearsed    int
+}
+
+func (h *header) put(b []byte) {
+	b[0] = bit(h.modified) | bit(h.tracksExpiry)<<1
+	binary.BigEndian.PutUint64(b[1:], uint64(h.now))
+	binary.BigEndian.PutUint32(b[9:], uint32(h.rehearsed))
+}
+
+func headerOf(b []byte) header {
+	return header{b[0]&1 != 0, b[0]&2 != 0, int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:]))}
+}
+
+// query asks for the record at lower if rows is 0, and otherwise for a first part of a range.
+type query struct {
+	lower, upper      []byte
+	reverse, keysOnly bool
+	rows, bytes       int
+}
+
+func (q *query) append(dst []byte) []byte {
+	dst = appendBytes(appendBytes(append(dst, bit(q.reverse)|bit(q.keysOnly)<<1), q.lower), q.upper)
+	return appendNumbers(dst, uint64(q.rows), uint64(q.bytes))
+}
+
+func bit(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+func appendTracker(dst []byte, t proto.Tracker) []byte {
+	return appendNumbers(dst, uint64(t.Subscription), uint64(t.Client), uint64(bit(t.Reads)))
+}
+
+// decoder returns zero values after its first error.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) more() bool { return len(d.rest) > 0 }
+
+func (d *decoder) fail() { d.rest, d.failed = nil, true }
+
+func (d *decoder) number() uint64 {
+	n, size := binary.Uvarint(d.rest)
+	if size <= 0 {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return n
+}
+
+// upTo reads a number with an upper bound.
+func (d *decoder) upTo(most int) int {
+	n := d.number()
+	if n > uint64(most) {
+		d.fail()
+		return 0
+	}
+	return int(n)
+}
+
+// bytes returns a view, which is nil only after an error.
+func (d *decoder) bytes() []byte {
+	n := d.number()
+	if d.failed || n > uint64(len(d.rest)) {
+		d.fail()
+		return nil
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func (d *decoder) query() query {
+	flags := d.number()
+	return query{
+		reverse: flags&1 != 0, keysOnly: flags&2 != 0, lower: d.bytes(), upper: d.bytes(), rows: d.upTo(maxRows), bytes: d.upTo(roundBytes),
+	}
+}
+
+func (d *decoder) tracker() proto.Tracker {
+	return proto.Tracker{Subscription: int64(d.number()), Client: int64(d.number()), Reads: d.number() != 0}
+}

@@ -1,0 +1,75 @@
+package transactions
+
+import (
+	"pegasus/consensus/txn"
+	"pegasus/engine/redis"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/redis/crosstag"
+	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/writepath"
+)
+
+// IsCrossTag reports whether a request has Redis commands across hash tags, which its table allows.
+func IsCrossTag(req *proto.Request, env *rrdb.Env) bool {
+	return env.RedisSpread && (req.Code == proto.CodeRedisWrite || req.Code == proto.CodeRedisRead) && proto.IsCrossTag(req.Args)
+}
+
+// longScripts is the number of scripts across hash tags that may compute for long on a Shard's
+// behalf at a time. Each also keeps its place while it waits for records.
+const longScripts = 4
+
+// commands is a Redis request across hash tags.
+type commands struct {
+	client
+	crosstag.Transaction
+}
+
+func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
+	s, x := t.shard, &commands{client: t.newClient(d, req)}
+	if s.workers == nil {
+		s.workers = make(chan struct{}, longScripts)
+	}
+	x.Host, x.Write, x.Workers = x, req.Code == proto.CodeRedisWrite, s.workers
+	switch {
+	case x.Request.DecodeArgs(largebuf.Keep(req.Args)) != nil:
+		x.Fail(proto.ErrInvalidData)
+	case !x.Reserve(x.Bytes()):
+		x.Fail(proto.ErrBusy)
+	default:
+		x.start(txn.AskAgain)
+	}
+}
+
+func (x *commands) start(v txn.Verdict) {
+	if x.mayStart(v, proto.KeyHash(x.Request.HashKey), &txn.Access{Read: true}, x.start) {
+		// The port repeats a request after a refusal, but not a read that it has given up.
+		x.t.state.Begin(x, 0, x.call.Until-(x.call.Until-x.call.At)/5)
+	}
+}
+
+// Fail implements txn.Transaction.
+func (x *commands) Fail(code proto.ErrCode) {
+	x.Cancel()
+	x.client.Fail(code)
+}
+
+// FreshEnv and the following methods implement crosstag.Host.
+func (x *commands) FreshEnv() *rrdb.Env   { return x.t.replica.FreshEnv() }
+func (x *commands) Now() int64            { return x.t.shard.Loop.Recent() }
+func (x *commands) Run(work, done func()) { x.t.shard.spawn(work, done) }
+
+func (x *commands) complete(r *writepath.TaskResult) {
+	r.Reply, r.Events, r.Lookups, r.Request = x.Result.Reply, x.Result.Events, &x.Result.Lookups, &x.Request
+}
+
+func (x *commands) end(bool) { x.release() }
+
+// writerOf returns the access by which client caches know the source of effects, or nil.
+func writerOf(effects []byte) *redis.Access {
+	if by := crosstag.WriterOf(effects); by != (proto.Tracker{}) {
+		return &redis.Access{By: by}
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+package redisserver
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+)
+
+// In the spread layout, a command or transaction with several hash keys is one request to the
+// primary of its first key, which coordinates it (package crosstag). No primary orders it among the
+// other requests of its connection, so it runs only while none of those shares a hash key with it.
+// It is in no chain of write IDs, and not counted in calls.busy.
+//
+// Commands on different hash keys run concurrently, except for the writes that a consumer may wait
+// for: a write across hash keys, a transaction, a script, and a command that Announces or Signals.
+// Each starts after the connection's earlier writes are answered; see also writequeue.go.
+
+// maxListedTags is the number of keys above which a request runs alone instead of being compared
+// with the others.
+const maxListedTags = 512
+
+// tagSet is the partition hashes of a request in the spread layout.
+type tagSet struct {
+	hashes  []uint64 // may repeat; incomplete if wide
+	several bool
+	wide    bool
+	first   []byte // the hash key of hashes[0]
+}
+
+func (s *tagSet) add(hashKey []byte) {
+	if len(s.hashes) == 0 {
+		s.first = append(s.first[:0], hashKey...)
+	} else if bytes.Equal(hashKey, s.first) {
+		return
+	} else if s.several = true; len(s.hashes) == maxListedTags {
+		s.wide = true
+		return
+	}
+	s.hashes = append(s.hashes, proto.KeyHash(hashKey))
+}
+
+// addCommand adds the keys of a command that has been placed.
+func (s *tagSet) addCommand(cmd *command) {
+	if cmd.at.Spread {
+		cmd.EachUsedKey(cmd.words, func(key []byte) { s.add(keystore.HashKey(key)) })
+	} else if cmd.at.Keys > 0 {
+		s.add(cmd.at.Hash)
+	}
+}
+
+func (s *tagSet) reset() { *s = tagSet{hashes: s.hashes[:0], first: s.first[:0]} }
+
+// crossings counts, by partition hash, the reads and the writes of a connection that cross hash keys
+// or are queued.
+type crossings map[uint64]struct{ reads, writes int32 }
+
+func (x *crossings) count(hashes []uint64, write bool, n int32) {
+	if *x == nil {
+		*x = crossings{}
+	}
+	for _, hash := range hashes {
+		uses := (*x)[hash]
+		if write {
+			uses.writes += n
+		} else {
+			uses.reads += n
+		}
+		if uses.reads+uses.writes == 0 {
+			delete(*x, hash)
+		} else {
+			(*x)[hash] = uses
+		}
+	}
+}
+
+// crossing is the part of a Call that crosses hash keys.
+type crossing struct {
+	hashes []uint64 // as counted in calls.crossings
+	write  bool
+}
+
+// cross makes a call that has yet to start one across the hash keys of a set.
+func (l *calls) cross(call *Call, tags *tagSet) {
+	call.crossing = &crossing{write: call.write}
+	if tags.wide {
+		call.alone = true
+		l.conn.alone++
+	} else {
+		call.crossing.hashes = slices.Clone(tags.hashes)
+		l.crossings.count(tags.hashes, call.write, 1)
+	}
+	if call.write {
+		l.conn.stores.addSpread(call.answer)
+		l.conn.replies.at(call.answer).awaitsOwnInvalidations()
+	}
+}
+
+// crossLate is cross for a call that was built for another layout, and now runs alone.
+func (l *calls) crossLate(call *Call) {
+	*l.busyWith(call)--
+	if call.crossing == nil {
+		call.crossing = &crossing{write: call.write}
+	}
+	*l.busyWith(call)++
+}
+
+func (l *calls) uncross(call *Call) {
+	if x := call.crossing; x != nil {
+		l.crossings.count(x.hashes, x.write, -1)
+		x.hashes = nil
+	}
+}
+
+// turn is the time at which a request in the spread layout may start.
+type turn uint8
+
+const (
+	startsNow turn = iota
+	// afterWrites means after the connection's earlier writes.
+	afterWrites
+	// afterReplies means that it must be served again when a reply has arrived.
+	afterReplies
+)
+
+// turnOf orders a request among the earlier ones. signals says that a consumer may wait for it.
+func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
+	l := &c.calls
+	switch {
+	case c.replies.idle():
+		return startsNow
+	case c.watching > 0, tags.wide:
+		return afterReplies
+	}
+	follows := false
+	for _, hash := range tags.hashes {
+		uses := l.crossings[hash]
+		switch {
+		case uses.reads > 0, (write || tags.several) && l.reading(hash):
+			return afterReplies
+		case !write && (uses.writes > 0 || tags.several && l.writing(hash) || l.readWaits(hash)):
+			return afterReplies
+		}
+		follows = follows || uses.writes > 0
+	}
+	if write && (follows || len(c.queue.list) > 0 || tags.several && c.stores.anyUnanswered(&c.replies) ||
+		signals && c.stores.unanswered(tags.hashes[0], &c.replies)) {
+		return afterWrites
+	}
+	return startsNow
+}
+
+// routeSpread is the end of Conn.route for a command that goes to its keys.
+func (c *Conn) routeSpread(cmd *command) verdict {
+	tags := &c.tags
+	if tags.reset(); cmd.blocks { // it runs alone
+		if cmd.at.Spread && cmd.Name != "blmove" && cmd.Name != "brpoplpush" {
+			return verdict("ERR " + strings.ToUpper(cmd.Name) + " that blocks on keys of several hash tags" + redis.NeedsSingle)
+		}
+		return proceed
+	}
+	signals := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
+	if !cmd.at.Spread && !signals && len(c.calls.crossings) == 0 { // the queue is empty too
+		if c.couldOvertake(cmd) {
+			return postpone
+		}
+		return proceed
+	}
+	if tags.addCommand(cmd); len(tags.hashes) == 0 {
+		tags.add(cmd.at.Hash)
+	}
+	switch c.turnOf(tags, cmd.write, signals) {
+	case afterWrites:
+		if cmd.follows = c.queue.admits(cmd); !cmd.follows {
+			return postpone
+		}
+	case afterReplies:
+		return postpone
+	case startsNow:
+	}
+	return proceed
+}
+
+// awaitsCrossings reports whether a command that does not go to its keys could overtake a queued
+// write, or a request across hash keys.
+func (c *Conn) awaitsCrossings(cmd *command) bool {
+	return !cmd.queued && cmd.Route != redis.ToKeys && (len(c.queue.list) > 0 || cmd.Name == "watch")
+}
+
+// placeSpread is transaction.place for the spread layout.
+func (t *transaction) placeSpread(cmd *command) verdict {
+	if cmd.Route == redis.ToTable {
+		return verdict(cmd.WholeTableError())
+	}
+	t.tags.addCommand(cmd)
+	return proceed
+}
+
+// tagsWith returns the hash keys of a transaction and of its watched keys.
+func (t *transaction) tagsWith(watched []*watch) *tagSet {
+	tags := t.tags
+	tags.hashes, tags.first = slices.Clip(tags.hashes), slices.Clone(tags.first)
+	for _, w := range watched {
+		tags.add(keystore.HashKey(w.name))
+	}
+	if len(tags.hashes) == 0 {
+		tags.add(nil)
+	}
+	return &tags
+}
