@@ -3,7 +3,8 @@
 // deposed primaries go on unaware. Requests reach the Partition as in a server (serve.go).
 //
 // Every value is a list of appends with a balance, so one history serves both workloads, bank and
-// list-append. Clients mix transactions with plain reads and writes of the same few keys.
+// list-append. Clients mix transactions with plain reads and writes of the same few keys. In a
+// third of the runs, transactions read some of their keys in further rounds under the locks.
 //
 // A run is calm, has isolated failovers, or has a storm of all faults. Any run may split its table,
 // and restores copies of it. The checkers have these names:

@@ -31,6 +31,8 @@ type Options struct {
 	Only    string    // the one checker that looks; "": all
 
 	Partitions, Splits, Keys, Clients int
+	// Rounds is the greatest number of times that a transaction reads more under its locks.
+	Rounds int
 
 	Length   int64 // of the time with faults
 	Think    int64 // longest pause of a client
@@ -60,6 +62,8 @@ func Draw(seed uint64) Options {
 		Loss: pick(0, 5, 40), Repeat: pick(0, 20, 300), Delay: pick(0, 10, 60), Trouble: pick(0, 5, 40), Aimed: pick(0, 10, 60),
 		Refusals: r.IntN(10) == 0,
 	}
+	// This generator gives no further reads to the known seeds of the planted bugs.
+	o.Rounds = max(0, rand.New(rand.NewPCG(seed, 0x1e1b)).IntN(9)-5)
 	if o.Partitions == 3 { // only a power of two can be split
 		o.Splits = 0
 	}

@@ -34,6 +34,8 @@ type Counts struct {
 	Requests, Commits, Failovers, Splits, Restores int
 	// Revivals counts failovers that brought back a tail which the previous primary lacked.
 	Revivals int
+	// FurtherReads counts the rounds of reads after the locks.
+	FurtherReads int
 }
 
 // Result is the outcome of a run.

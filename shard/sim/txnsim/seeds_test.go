@@ -50,6 +50,7 @@ func campaign(t *testing.T, first uint64, more func(runs uint64) bool) (sum Coun
 		sum = Counts{
 			sum.Requests + r.Requests, sum.Commits + r.Commits, sum.Failovers + r.Failovers,
 			sum.Splits + r.Splits, sum.Restores + r.Restores, sum.Revivals + r.Revivals,
+			sum.FurtherReads + r.FurtherReads,
 		}
 	}
 	return sum
@@ -57,7 +58,7 @@ func campaign(t *testing.T, first uint64, more func(runs uint64) bool) (sum Coun
 
 func TestFixedSeeds(t *testing.T) {
 	sum := campaign(t, 1, func(runs uint64) bool { return runs < testenv.Rounds[uint64](400) })
-	if min(sum.Commits, sum.Splits, sum.Restores, sum.Revivals) == 0 {
+	if min(sum.Commits, sum.Splits, sum.Restores, sum.Revivals, sum.FurtherReads) == 0 {
 		t.Errorf("something never happened: %+v", sum)
 	}
 }

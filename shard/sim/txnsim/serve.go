@@ -117,6 +117,10 @@ type transaction struct {
 	*request
 	p     *primary
 	reply reply
+
+	// The following belong to the present attempt.
+	seen  []int32
+	later [][]int32 // the keys of each round of further reads
 }
 
 func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
@@ -129,19 +133,45 @@ func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 		}
 		parts[i].Locks = append(parts[i].Locks, lock)
 	}
-	for _, key := range t.op.reads {
+	rounds := t.drawRounds()
+	for _, key := range rounds[0] {
 		part := t.partOf(parts, key)
 		part.Reads = encode(part.Reads, key)
 	}
+	t.seen = make([]int32, len(t.op.reads))
+	t.later = slices.DeleteFunc(rounds[1:], func(keys []int32) bool { return len(keys) == 0 })
 	t.finish(func() { done(parts) })
 }
 
+// drawRounds returns the keys to read with the locks, and those of each further round.
+func (t *transaction) drawRounds() [][]int32 {
+	if t.p.o.Rounds == 0 {
+		return [][]int32{t.op.reads}
+	}
+	rounds := make([][]int32, 1+t.p.o.Rounds)
+	for _, key := range t.op.reads {
+		i := t.p.rng.IntN(len(rounds))
+		rounds[i] = append(rounds[i], key)
+	}
+	return rounds
+}
+
 func (t *transaction) Evaluate(parts []txn.Part, done func()) {
-	seen := make([]int32, len(t.op.reads))
+	seen := t.seen
 	for _, part := range parts {
 		for _, v := range decode(part.Result) {
 			seen[slices.Index(t.op.reads, t.p.versions[v].key)] = v
 		}
+	}
+	if len(t.later) > 0 {
+		for _, key := range t.later[0] {
+			part := t.partOf(parts, key)
+			part.More = encode(part.More, key)
+		}
+		t.later = t.later[1:]
+		t.p.counts.FurtherReads++
+		t.finish(done)
+		return
 	}
 	for w := range slices.Chunk(t.p.writes(t.op, seen), 3) {
 		part := t.partOf(parts, t.op.changes[w[1]].key)
