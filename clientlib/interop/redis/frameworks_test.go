@@ -22,7 +22,7 @@ import (
 )
 
 // envFrameworks, set to "all" by `make interop`, adds the frameworks that need large installations,
-// the partitioned tables and the failovers.
+// the other layouts and the failovers.
 const envFrameworks = "PEGASUS_FRAMEWORKS"
 
 func allFrameworks() bool { return os.Getenv(envFrameworks) == "all" }
@@ -30,6 +30,7 @@ func allFrameworks() bool { return os.Getenv(envFrameworks) == "all" }
 // The tables that frameworks run on. Clients are in cluster mode only on slots.
 const (
 	single   = proto.LayoutSingle
+	spread   = proto.LayoutSpread
 	slots    = proto.LayoutSlots
 	ordinary = "ordinary"
 )
@@ -37,7 +38,11 @@ const (
 // target is a server whose database 0 has a layout.
 type target struct{ address, layout string }
 
-var everyLayout = []string{single, ordinary, slots}
+var (
+	everyLayout = []string{single, spread, ordinary, slots}
+	// standalone are the layouts in which a command may combine keys without a common hash tag.
+	standalone = []string{single, spread}
+)
 
 // frameworks is the table of conf/docs/reference/redis-compatibility.md.
 var frameworks = []struct {
@@ -49,14 +54,20 @@ var frameworks = []struct {
 	{"redis-py Lock", everyLayout, true, func(t *testing.T, at target) {
 		runProgram(t, at, installPython(t), "bin/python", source(t, "lock.py"))
 	}},
+	{"redis-py transactions", standalone, true, func(t *testing.T, at target) {
+		runProgram(t, at, installPython(t), "bin/python", source(t, "transactions.py"))
+	}},
 	{"redsync", everyLayout, true, useRedsync},
 	{"asynq", everyLayout, true, useAsynq},
-	{"Django", []string{single, ordinary}, false, python("django_cache.py", "django.core.cache.backends.redis.RedisCache")},
-	{"django-redis", []string{single, ordinary}, false, python("django_cache.py", "django_redis.cache.RedisCache")},
+	{"Django", []string{single, spread, ordinary}, false, python("django_cache.py", "django.core.cache.backends.redis.RedisCache")},
+	{"django-redis", []string{single, spread, ordinary}, false, python("django_cache.py", "django_redis.cache.RedisCache")},
 	{"Flask-Limiter", everyLayout, false, python("limiter.py")},
 	{"Celery", []string{single}, false, python("celery_app.py")},
 	{"RQ", []string{single}, false, python("rq_jobs.py")},
-	{"Huey", []string{single, ordinary}, false, python("huey_tasks.py")},
+	{"Huey", []string{single, spread, ordinary}, false, python("huey_tasks.py")},
+	{"arq", standalone, false, pythonWith("arq.txt", "arq_jobs.py")},
+	{"LangChain", standalone, false, pythonWith("retrieval.txt", "langchain_store.py")},
+	{"datasketch", standalone, false, pythonWith("retrieval.txt", "datasketch_lsh.py")},
 	{"BullMQ", everyLayout, false, func(t *testing.T, at target) {
 		runProgram(t, at, installBullMQ(t), "node", source(t, "bullmq.js"), "jobs")
 	}},
@@ -71,7 +82,7 @@ var frameworks = []struct {
 func TestFrameworks(t *testing.T) {
 	layouts, servers := everyLayout, 3
 	if !allFrameworks() {
-		layouts, servers = []string{single}, 1
+		layouts, servers = standalone, 1
 	}
 	for _, layout := range layouts {
 		t.Run(layout, func(t *testing.T) {
@@ -106,8 +117,11 @@ func startCluster(t testing.TB, layout string, servers int) *cluster {
 	if layout != ordinary {
 		spec.Envs = map[string]string{proto.EnvRedisLayout: layout}
 	}
-	if layout == single {
+	switch layout {
+	case single:
 		spec.Partitions = 1
+	case spread:
+		spec.Partitions = 16
 	}
 	must(t, admin.New(client).DropTable(t.Context(), spec.Name, 0))
 	_, err := client.CreateTable(t.Context(), spec)
@@ -151,8 +165,12 @@ func installFrom(t *testing.T, file string, commands ...[]string) string {
 }
 
 func python(file string, args ...string) func(*testing.T, target) {
+	return pythonWith("requirements.txt", file, args...)
+}
+
+func pythonWith(requirements, file string, args ...string) func(*testing.T, target) {
 	return func(t *testing.T, at target) {
-		dir := installPythonFrom(t, "requirements.txt")
+		dir := installPythonFrom(t, requirements)
 		runProgram(t, at, dir, append([]string{filepath.Join(dir, "bin/python"), source(t, file)}, args...)...)
 	}
 }

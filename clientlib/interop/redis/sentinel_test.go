@@ -46,6 +46,7 @@ func TestSentinelClientsOutliveTheirServer(t *testing.T) {
 	}
 	for name, fault := range map[string]func(*sentinelRun, *onebox.Node){
 		"killed": kill, "drained": drain, "mapped-killed": kill, "mapped-drained": drain,
+		"spread-killed": kill,
 		"paused": func(r *sentinelRun, master *onebox.Node) {
 			r.Must(r.Pause(master.Name))
 			// A plain connection of Lettuce stays open after a timeout, as with Redis.
@@ -54,7 +55,11 @@ func TestSentinelClientsOutliveTheirServer(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := &sentinelRun{cluster: startCluster(t, single, 3), t: t, ports: map[string]string{}}
+			layout := single
+			if strings.HasPrefix(name, spread) {
+				layout = spread
+			}
+			r := &sentinelRun{cluster: startCluster(t, layout, 3), t: t, ports: map[string]string{}}
 			listeners, err := r.Redis()
 			must(t, err)
 			addresses, sentinels := listeners, listeners

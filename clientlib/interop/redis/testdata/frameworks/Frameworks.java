@@ -9,14 +9,18 @@ import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.*;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.RedisTemplate;
+import org.springframework.data.redis.listener.*;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.session.*;
 import org.springframework.session.data.redis.*;
+import org.springframework.session.data.redis.config.ConfigureNotifyKeyspaceEventsAction;
+import org.springframework.session.events.*;
 
 /** Frameworks.java redisson|session|cache. frameworks_test.go describes the server in the environment. */
 public class Frameworks {
   static final String ADDRESS = System.getenv("REDIS_ADDRESS");
   static final String LAYOUT = System.getenv("REDIS_LAYOUT");
+  static final boolean NEEDS_TAGS = !Set.of("single", "spread").contains(LAYOUT);
   static final int PATIENCE_MS = 120_000;
 
   public static void main(String[] args) {
@@ -95,7 +99,7 @@ public class Frameworks {
     same("entry of another cache", users.get("ann", Integer.class), 1);
   }
 
-  static void session() {
+  static void session() throws Exception {
     String[] at = ADDRESS.split(":");
     LettuceConnectionFactory factory = LAYOUT.equals("slots")
         ? new LettuceConnectionFactory(new RedisClusterConfiguration(List.of(ADDRESS)))
@@ -108,7 +112,7 @@ public class Frameworks {
     template.afterPropertiesSet();
 
     // A login renames the session's key.
-    String namespace = LAYOUT.equals("single") ? "spring" : "{spring}";
+    String namespace = NEEDS_TAGS ? "{spring}" : "spring";
     RedisSessionRepository plain = new RedisSessionRepository(template);
     plain.setRedisKeyNamespace(namespace + ":plain");
     plain.deleteById(logIn(plain));
@@ -119,6 +123,62 @@ public class Frameworks {
     same("sessions of a user", indexed.findByPrincipalName("ann").keySet(), Set.of(id));
     indexed.deleteById(id);
     same("session after logout", indexed.findById(id), null);
+    same("sessions of a user after logout", indexed.findByPrincipalName("ann").keySet(), Set.of());
+
+    if (!NEEDS_TAGS) sessionEvents(template);
+  }
+
+  /** Keyspace notifications report the end of a session, and remove it from the principal index. */
+  static void sessionEvents(RedisTemplate<String, Object> template) throws Exception {
+    RedisIndexedSessionRepository sessions = new RedisIndexedSessionRepository(template);
+    BlockingQueue<AbstractSessionEvent> events = new LinkedBlockingQueue<>();
+    sessions.setApplicationEventPublisher(event -> events.add((AbstractSessionEvent) event));
+
+    // @EnableRedisIndexedHttpSession makes the same calls, but needs a servlet container.
+    RedisConnection connection = template.getConnectionFactory().getConnection();
+    new ConfigureNotifyKeyspaceEventsAction().configure(connection);
+    RedisMessageListenerContainer listeners = new RedisMessageListenerContainer();
+    listeners.setConnectionFactory(template.getConnectionFactory());
+    listeners.setMaxSubscriptionRegistrationWaitingTime(PATIENCE_MS);
+    listeners.addMessageListener(sessions, List.of(
+        new ChannelTopic(sessions.getSessionDeletedChannel()),
+        new ChannelTopic(sessions.getSessionExpiredChannel()),
+        new PatternTopic(sessions.getSessionCreatedChannelPrefix() + "*")));
+    listeners.afterPropertiesSet();
+    listeners.start();
+
+    List<String> ids = new ArrayList<>();
+    for (int i = 0; i < 8; i++) {
+      ids.add(logIn(sessions));
+      nextEvent(events, SessionCreatedEvent.class);
+    }
+    same("sessions of a user", sessions.findByPrincipalName("ann").keySet(), Set.copyOf(ids));
+
+    String closed = ids.remove(0);
+    sessions.deleteById(closed);
+    same("deleted session", nextEvent(events, SessionDeletedEvent.class).getId(), closed);
+
+    String idle = ids.remove(0);
+    setTimeout(sessions, idle, Duration.ofSeconds(1));
+    Session expired = nextEvent(events, SessionExpiredEvent.class);
+    same("expired session", expired.getId(), idle);
+    same("attribute of the expired session", expired.getAttribute("cart"), 3);
+    same("session after expiry", sessions.findById(idle), null);
+    String index = "spring:session:index:" + FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME + ":ann";
+    same("principal index", template.opsForSet().members(index), Set.copyOf(ids));
+    connection.serverCommands().setConfig("notify-keyspace-events", "");
+  }
+
+  static Session nextEvent(BlockingQueue<AbstractSessionEvent> events, Class<?> kind) throws InterruptedException {
+    AbstractSessionEvent event = events.poll(PATIENCE_MS, TimeUnit.MILLISECONDS);
+    same("event", event == null ? null : event.getClass(), kind);
+    return event.getSession();
+  }
+
+  static <S extends Session> void setTimeout(SessionRepository<S> sessions, String id, Duration timeout) {
+    S session = sessions.findById(id);
+    session.setMaxInactiveInterval(timeout);
+    sessions.save(session);
   }
 
   /** Stores a session, changes its ID as a login does, and returns the new ID. */

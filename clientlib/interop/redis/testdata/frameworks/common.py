@@ -7,8 +7,8 @@ import threading
 
 ADDRESS = os.environ["REDIS_ADDRESS"]
 URL = "redis://%s/0" % ADDRESS
-# On a partitioned table, keys that are used together need a hash tag.
-PARTITIONED = os.environ["REDIS_LAYOUT"] != "single"
+# In the other layouts, keys that are used together need a hash tag.
+NEEDS_TAGS = os.environ["REDIS_LAYOUT"] not in ("single", "spread")
 CLUSTER = os.environ["REDIS_LAYOUT"] == "slots"
 PATIENCE = 120
 
