@@ -33,3 +33,14 @@ func TestProductionSizes(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) { s.run(t, c.target) })
 	}
 }
+
+// TestProductionSizesAcrossHashTags runs the batches whose keys lie in every partition of a spread
+// table.
+func TestProductionSizesAcrossHashTags(t *testing.T) {
+	if !allFrameworks() {
+		t.Skip("runs with " + envFrameworks + "=all")
+	}
+	c := startCluster(t, spread, 3)
+	t.Run("redis-py pipeline of 10000 SETs", func(t *testing.T) { python("sizes.py", "pipeline")(t, c.target) })
+	t.Run("Spring cache clear of 25000 entries", func(t *testing.T) { java("cache")(t, c.target) })
+}
