@@ -111,7 +111,7 @@ func layoutWorld(t *testing.T) (w *fixture.World, redisPort string) {
 	})
 	const events = " -r 1 -e redis.notify_keyspace_events=KA"
 	w.Succeeds(t, "pegasus-shell create none"+events+"; pegasus-shell create single"+events+",redis.layout=single; "+
-		"pegasus-shell create slots"+events+",redis.layout=slots")
+		"pegasus-shell create slots"+events+",redis.layout=slots; pegasus-shell create spread"+events+",redis.layout=spread")
 	ports, err := w.Cluster.Redis()
 	w.Cluster.Must(err)
 	return w, ports[0]
@@ -218,7 +218,7 @@ func TestDataCommandsActOnRedisKeys(t *testing.T) {
 		}
 	}
 	w, port := layoutWorld(t)
-	for _, layout := range []string{"none", "single", "slots"} {
+	for _, layout := range []string{"none", "single", "slots", "spread"} {
 		t.Run(layout, func(t *testing.T) {
 			l := openLayout(t, w.In(t), port, layout)
 			for i, c := range keyCases {

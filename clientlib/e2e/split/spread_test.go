@@ -36,7 +36,7 @@ func TestTableMovesToSpreadAndBack(t *testing.T) {
 	run("set '{t}native' s kept --raw", "OK")
 	run("set_layout temp none -p 2 --yes", "the layout none")
 	run("set_layout temp spread -p 2 --yes", "the layout spread and a partition count of 2")
-	run("get '{t}native' s --raw", "kept")
+	run("get '{t}native' s", "kept")
 	w.Fails(t, "pegasus-shell set_layout temp single --yes", `hash key "{t}native"`)
 	run("del '{t}native' s --raw", "OK")
 	run("set_layout temp single --yes", "the layout single")

@@ -72,9 +72,18 @@ func IsRedisKey(c *cli.Call, layout string, hashKey []byte, sortKeys ...[]byte) 
 	return !isStoredForm(layout, hashKey, sortKeys...)
 }
 
+// isStoredForm is false for the spread layout, whose hash keys look like the names of Redis keys.
 func isStoredForm(layout string, hashKey []byte, sortKeys ...[]byte) bool {
-	return slices.ContainsFunc(sortKeys, func(k []byte) bool { return bytes.HasPrefix(k, []byte{0}) }) &&
-		keystore.LayoutNamed(layout).Uses(hashKey)
+	return layout != proto.LayoutSpread && usesHashKey(layout, hashKey) &&
+		slices.ContainsFunc(sortKeys, func(k []byte) bool { return bytes.HasPrefix(k, []byte{0}) })
+}
+
+// usesHashKey reports whether a layout stores Redis keys under a hash key.
+func usesHashKey(layout string, hashKey []byte) bool {
+	if layout == proto.LayoutSpread {
+		return bytes.Equal(keystore.HashKey(hashKey), hashKey)
+	}
+	return keystore.LayoutNamed(layout).Uses(hashKey)
 }
 
 // StoredKey returns the key of the record that holds a Redis string or hash field.
@@ -92,6 +101,9 @@ func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKe
 	if is := IsRedisKey(c, t.RedisLayout(), hashKey, slices.Concat(sortKeys, bounds)...); !is || wantsRedis(c) {
 		return is, nil
 	}
+	if layout := t.RedisLayout(); layout == proto.LayoutSpread && usesHashKey(layout, hashKey) {
+		return true, nil // the stored records are those of the Redis keys with this hash tag
+	}
 	switch stored, err := hasRecords(ctx, t, hashKey, sortKeys); {
 	case errors.Is(err, proto.ErrACLDeny): // the user may only write
 		return true, nil
@@ -106,7 +118,7 @@ func ActsOnRedisKey(ctx context.Context, c *cli.Call, t *clientlib.Table, hashKe
 // the layout, which unrelated records share, only the first of the sort keys counts.
 func hasRecords(ctx context.Context, t *clientlib.Table, hashKey []byte, sortKeys [][]byte) (bool, error) {
 	switch {
-	case len(sortKeys) > 0 && (len(hashKey) == 0 || keystore.LayoutNamed(t.RedisLayout()).Uses(hashKey)):
+	case len(sortKeys) > 0 && (len(hashKey) == 0 || usesHashKey(t.RedisLayout(), hashKey)):
 		return t.Exist(ctx, hashKey, sortKeys[0])
 	case len(hashKey) == 0:
 		return false, nil

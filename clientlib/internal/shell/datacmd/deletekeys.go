@@ -88,7 +88,7 @@ func rangeDeletion(c *cli.Call, h *hashScan) (func(*cli.Call, hashScan, func([]b
 		return deleteRange, err
 	case byKey:
 		return deleteFields, nil
-	case IsRedisKey(c, t.RedisLayout(), h.hashKey, h.start, h.stop) && keystore.LayoutNamed(t.RedisLayout()).Uses(h.hashKey):
+	case IsRedisKey(c, t.RedisLayout(), h.hashKey, h.start, h.stop) && usesHashKey(t.RedisLayout(), h.hashKey):
 		// Otherwise, repeating the deletion of such a key would delete all of its neighbours.
 		return nil, cli.Usagef("there is no Redis key %.100q, but other keys are stored under this hash key: "+
 			"pass --redis for the Redis key, or --raw to delete the stored records", h.hashKey)
