@@ -8,6 +8,9 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// SpreadLayout is the value of Options.RedisLayout for databases with several partitions.
+const SpreadLayout = proto.LayoutSpread
+
 // SpreadPartitions is the partition count of a new Redis database with the spread layout.
 const SpreadPartitions = 16
 

@@ -15,7 +15,6 @@ import (
 
 	"pegasus/conf"
 	"pegasus/conf/onebox"
-	"pegasus/netcore/proto"
 )
 
 const devUsage = `pegasus-onebox dev [flags]
@@ -99,7 +98,7 @@ func dev(ctx context.Context, global *flag.FlagSet, args []string, out io.Writer
 func printDev(out io.Writer, o *onebox.DevOptions, server *onebox.Dev, lifetime string, took time.Duration) {
 	var b strings.Builder
 	databases := fmt.Sprintf("databases 0 to %d", onebox.DevDatabases-1)
-	if server.RedisLayout == proto.LayoutSpread {
+	if server.RedisLayout == onebox.SpreadLayout {
 		databases += ", layout " + server.RedisLayout
 	}
 	for _, l := range [][2]string{

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"pegasus/conf/onebox"
-	"pegasus/netcore/proto"
 )
 
 const initUsage = `pegasus-onebox init [flags] HOST HOST HOST ...
@@ -178,7 +177,7 @@ func printRedisSteps(out io.Writer, site onebox.Site, layout string) {
 		replicas = fmt.Sprintf(" -r %d", len(site.Hosts))
 	}
 	options, effect := "-e redis.layout=single", "has one partition and works with every framework; docs/develop/redis.md has the layouts that scale out"
-	if layout == proto.LayoutSpread {
+	if layout == onebox.SpreadLayout {
 		options = fmt.Sprintf("-p %d -e redis.layout=spread", onebox.SpreadPartitions)
 		effect = "answers as one Redis and grows by splitting; docs/develop/redis.md has the uses that need the layout single"
 	}
