@@ -15,7 +15,9 @@ import (
 
 // create makes an empty table with the layout of one of layoutTables.
 func (f *keyFiles) create(name, like string) string {
-	options := map[string]string{"plain": "-p 1", "slots": "-p 1 -e redis.layout=slots", "single": "-e redis.layout=single"}
+	options := map[string]string{
+		"plain": "-p 1", "slots": "-p 1 -e redis.layout=slots", "single": "-e redis.layout=single", "spread": "-p 1 -e redis.layout=spread",
+	}
 	f.Script(f.t, name, "pegasus-shell create "+name+" -r 1 "+options[like])
 	return name
 }
@@ -121,7 +123,7 @@ func (f *keyFiles) records(table string) []string {
 func (f *keyFiles) follow() {
 	fill := []string{"SET text a", "HSET h f 1", "HEXPIREAT h 4000000000 FIELDS 1 f", "SADD set x y", "LPUSH list 1 2 3", "ZADD board 1 a 2 b", numbered("SADD large", "m%d", 1100)}
 	change := []string{"DEL text", "HSET h g 2", "SADD set z", "SREM set x", "LPUSH list 4", "RPOP list", "ZADD board 3 a", "ZREM board b", "SADD large more", "DEL set", "RPUSH set 1"}
-	for _, layout := range []string{"plain", "slots"} {
+	for _, layout := range []string{"plain", "slots", "spread"} {
 		source := f.create("source_"+layout, layout)
 		f.redis(source, fill...)
 		f.shell(source, "export @x.csv --overwrite --token_file @token", "", 0)

@@ -23,7 +23,7 @@ type keyFiles struct {
 	dir  string
 }
 
-var layoutTables = []string{"plain", "slots", "single"}
+var layoutTables = []string{"plain", "slots", "single", "spread"}
 
 type keyFilesCase struct {
 	name string
@@ -51,7 +51,8 @@ func runKeyFiles(t *testing.T, cases []keyFilesCase) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Script(t, "tables", "pegasus-shell create slots -r 1 -p 2 -e redis.layout=slots\npegasus-shell create single -r 1 -e redis.layout=single")
+	w.Script(t, "tables", "pegasus-shell create slots -r 1 -p 2 -e redis.layout=slots\npegasus-shell create single -r 1 -e redis.layout=single\n"+
+		"pegasus-shell create spread -r 1 -p 2 -e redis.layout=spread")
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			f := &keyFiles{World: w, t: t, port: fixture.DialRedis(t, ports[0]), dir: t.TempDir()}
@@ -147,8 +148,8 @@ func (f *keyFiles) betweenLayouts() {
 	f.fill("plain")
 	want := f.state("plain")
 	change := []string{"ZADD board 30 ann", "DEL {a}:set text", "HSET {a}:set f v", "RPUSH text x", "HSET a h 3", "LPUSH list 0", "ZADD large 1 more"}
-	for i, name := range []string{"x.jsonl", "x.parquet", "x.csv"} {
-		from, to := layoutTables[i], layoutTables[(i+1)%3]
+	for i, name := range []string{"x.jsonl", "x.parquet", "x.csv", "y.csv"} {
+		from, to := layoutTables[i], layoutTables[(i+1)%len(layoutTables)]
 		f.shell(from, "export @"+name, "", 0)
 		f.shell(to, "import @"+name, "", 0)
 		f.sameState(to, want)
@@ -186,8 +187,12 @@ func (f *keyFiles) rows() {
 		f.shell(table, "import @rows.csv --rejects @bad.csv", "", 5, "2 rejected")
 		f.shell(table, "import @both.csv", "", 2, "either a string or a hash", "--raw")
 		f.shell(table, "import @both.csv --raw", "", 0)
-		f.shell(table, "get k f", "", 0, "2")
-		f.shell(table, "multi_del k f", "", 0)
+		raw := ""
+		if table == "spread" { // its Redis clients see the raw record of k as a string
+			raw = " --raw"
+		}
+		f.shell(table, "get k f"+raw, "", 0, "2")
+		f.shell(table, "multi_del k f"+raw, "", 0)
 	}
 	f.shell("plain", "import @rows.csv", "", 0)
 	f.shell("plain", "get {t}h f", "", 0, "1") // a native hash key stays as it is

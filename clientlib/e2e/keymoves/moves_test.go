@@ -107,13 +107,15 @@ func (w *world) setLayout(layout string) {
 	w.table.layout = layout
 }
 
-// changeLayout goes on to the next two layouts, so that the scenarios cover every pair.
+// changeLayout goes on by each distance in layouts, so that the scenarios cover every pair.
 func changeLayout(w *world) {
 	w.allowLayoutChange()
-	first := slices.Index(layouts, w.table.layout)
-	w.underWrites(func() { w.setLayout(layouts[(first+2)%len(layouts)]) })
-	w.verify(w.table)
-	w.underWrites(func() { w.setLayout(layouts[(first+1)%len(layouts)]) })
+	for distance := 1; distance < len(layouts); distance++ {
+		if distance > 1 {
+			w.verify(w.table)
+		}
+		w.underWrites(func() { w.setLayout(layouts[(slices.Index(layouts, w.table.layout)+distance)%len(layouts)]) })
+	}
 }
 
 func split(w *world) {

@@ -18,7 +18,7 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-var layouts = []string{"none", "slots", "single"}
+var layouts = []string{"none", "slots", "single", "spread"}
 
 // site is a cluster that scenarios share.
 type site struct {
@@ -54,7 +54,9 @@ func newTableName() string { return fmt.Sprint("t", tablesNamed.Add(1)) }
 func (s *site) create(t *testing.T, layout string) *table {
 	t.Helper()
 	name := newTableName()
-	options := map[string]string{"none": "-p 2", "slots": "-p 2 -e redis.layout=slots", "single": "-e redis.layout=single"}[layout]
+	options := map[string]string{
+		"none": "-p 2", "slots": "-p 2 -e redis.layout=slots", "single": "-e redis.layout=single", "spread": "-p 2 -e redis.layout=spread",
+	}[layout]
 	s.shell.Succeeds(t, "pegasus-shell create "+name+" -r 1 "+options)
 	return s.open(t, name, layout)
 }
