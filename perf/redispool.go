@@ -21,7 +21,10 @@ type RedisPool struct {
 	// and the value replaces the word RedisValue.
 	Command []string
 	// Then lists further commands of each operation, which are sent in the same pipeline.
-	Then    [][]string
+	Then [][]string
+	// Compose, unless nil, replaces Command and Then. It returns the commands of an operation, given
+	// the number of earlier calls for the same connection. Connections call it concurrently.
+	Compose func(turn int) [][]string
 	Timeout time.Duration
 	// Pipeline, if above 1, is how often an operation sends the command before it reads.
 	Pipeline int
@@ -70,6 +73,7 @@ type redisPoolSlot struct {
 	conn    net.Conn // nil until it is needed, and after a failure
 	in      *bufio.Reader
 	out     []byte
+	turn    int // the next argument of Compose
 }
 
 func (s *redisPoolSlot) Blocks() bool { return true }
@@ -96,14 +100,10 @@ func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 		s.in.Reset(s.conn)
 		s.out = resp.AppendCommand(s.out, []byte("SELECT"), []byte(s.Database))
 	}
-	times := max(1, s.Pipeline)
-	for range times {
-		s.appendCommand(s.Command, op)
-		for _, command := range s.Then {
-			s.appendCommand(command, op)
-		}
+	commands := 0
+	for range max(1, s.Pipeline) {
+		commands += s.appendCommands(op)
 	}
-	commands := times * (1 + len(s.Then))
 	if err = s.conn.SetDeadline(deadline); err == nil {
 		_, err = s.conn.Write(s.out)
 	}
@@ -123,6 +123,23 @@ func (s *redisPoolSlot) call(op *Op) (miss bool, err error) {
 		return false, err
 	}
 	return miss, refused
+}
+
+// appendCommands encodes the commands of an operation once, and returns their number.
+func (s *redisPoolSlot) appendCommands(op *Op) int {
+	if s.Compose == nil {
+		s.appendCommand(s.Command, op)
+		for _, command := range s.Then {
+			s.appendCommand(command, op)
+		}
+		return 1 + len(s.Then)
+	}
+	commands := s.Compose(s.turn)
+	s.turn++
+	for _, command := range commands {
+		s.appendCommand(command, op)
+	}
+	return len(commands)
 }
 
 func (s *redisPoolSlot) appendCommand(command []string, op *Op) {

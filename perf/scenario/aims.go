@@ -130,3 +130,9 @@ func printFindings(s *session) {
 	s.check(w.Flush())
 	s.printf("%d met, %d missed, %d inconclusive", count[met], count[missed], count[inconclusive])
 }
+
+func printResultsAndFindings(s *session) {
+	s.printResults()
+	s.printf("")
+	printFindings(s)
+}

@@ -164,7 +164,7 @@ func (r *result) values(of figure) (list []float64) {
 
 // ratio returns the median, over the rounds, of a figure divided by that of base in the same round.
 func (r *result) ratio(base *result, of figure) float64 {
-	if base == nil {
+	if base == nil || len(base.rounds) == 0 { // the load may not apply to the baseline
 		return math.NaN()
 	}
 	list := r.values(of)

@@ -276,6 +276,13 @@ var table = []*scenario{
 		},
 	},
 	{
+		name: "spread", about: "Redis commands in the layout spread beside a table without a layout; a verdict for each aim",
+		defaults: "conns=16 depth=16 records=20000 duration=1500ms warmup=300ms", takes: "only",
+		ignores: "ops key-size distribution",
+		stages:  spreadStages, rounds: 3, interleave: true, strict: true, columns: spreadColumns,
+		print: printResultsAndFindings,
+	},
+	{
 		name: "storage", about: "disk space, bytes written and CPU for SIZE=5120 MiB of JSON in values of three sizes, beside Kvrocks if it is installed",
 		flag: "storage", defaults: "storage=1,32,1024 size=5120 deadline=6h", takes: "size settle servers only",
 		ignores: "conns depth records value-size distribution duration ops warmup",
@@ -305,7 +312,7 @@ var table = []*scenario{
 		defaults: "conns=64 depth=1 duration=1500ms warmup=300ms", takes: "only",
 		ignores: "ops steady key-size distribution",
 		stages:  transactionStages, rounds: 3, interleave: true, columns: costColumns,
-		print: func(s *session) { s.printResults(); s.printf(""); printFindings(s) },
+		print: printResultsAndFindings,
 	},
 
 	{
