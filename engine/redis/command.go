@@ -90,6 +90,7 @@ func (w *Work) transaction(commands []byte) {
 		n, _, _ := w.parser.Next(rest) // already parsed once above
 		if words := w.parser.Words; len(words) != 3 || string(words[0]) != Watched {
 			w.run(words)
+			w.CloseKeys()
 		}
 		if len(w.Out.B) > keystore.MaxReply {
 			return

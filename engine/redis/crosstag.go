@@ -80,6 +80,7 @@ func (w *Work) confineScript(cmd *Command, words [][]byte, p *Placement) {
 func (w *Work) Rehearse(words [][]byte) {
 	w.Out.B = w.Out.B[:0]
 	w.run(words)
+	w.CloseKeys()
 	if text, ok := w.Err.(aborted); ok {
 		w.Err = keystore.LimitError(text)
 	}

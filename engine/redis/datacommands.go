@@ -12,6 +12,9 @@ const (
 	tipAllOK      = " response_policy:all_succeeded"
 )
 
+// withinTag is the Note of a command with several keys.
+const withinTag = "within a hash tag, unless the layout is `single` or `spread`"
+
 var keysBeforeTimeout = Keys{First: 1, Last: -2, Step: 1}
 
 var dataCommands = []Command{
@@ -24,7 +27,7 @@ var dataCommands = []Command{
 	{Name: "getdel", Arity: 2, Cost: Constant, Except: deletesAtOnce, Write: true, Keys: one, Points: PointRemoved, Group: "strings", run: getdel},
 	{Name: "getex", Arity: -2, Cost: Constant, Except: rewritesString, Write: true, Keys: one, Points: PointKept, Group: "strings", run: getex},
 	{Name: "mget", Arity: -2, Cost: PerElement, Keys: allKeys, Tips: tipSplit, Group: "strings", run: mget, Split: List},
-	{Name: "mset", Arity: -3, Cost: PerElement, Except: deletesAtOnce, Write: true, Keys: Keys{First: 1, Last: -1, Step: 2}, writeOnly: true, Points: PointInWord2, Tips: tipSplit + tipAllOK, Group: "strings", run: mset, blind: 3, Split: All, Note: "atomic for keys of one hash tag, otherwise key by key"},
+	{Name: "mset", Arity: -3, Cost: PerElement, Except: deletesAtOnce, Write: true, Keys: Keys{First: 1, Last: -1, Step: 2}, writeOnly: true, Points: PointInWord2, Tips: tipSplit + tipAllOK, Group: "strings", run: mset, blind: 3, Split: All, Note: "atomic " + withinTag + "; otherwise key by key"},
 	{Name: "msetnx", Arity: -3, Cost: PerElement, Except: readsString, Write: true, Keys: Keys{First: 1, Last: -1, Step: 2}, writeOnly: true, Group: "strings", run: mset},
 	{Name: "append", Arity: 3, Cost: Constant, Write: true, Keys: one, writeOnly: true, Group: "strings", run: appendTo},
 	{Name: "strlen", Arity: 2, Cost: Constant, Except: readsString, Keys: one, Group: "strings", run: strlen},
@@ -60,9 +63,9 @@ var dataCommands = []Command{
 	{Name: "expireat", Arity: -3, Cost: Constant, Except: rewritesString, Write: true, Keys: one, writeOnly: true, Points: PointKept, Group: "keys", run: expireat},
 	{Name: "pexpireat", Arity: -3, Cost: Constant, Except: rewritesString, Write: true, Keys: one, writeOnly: true, Points: PointKept, Group: "keys", run: pexpireat},
 	{Name: "persist", Arity: 2, Cost: Constant, Except: rewritesString, Write: true, Keys: one, writeOnly: true, Points: PointKept, Group: "keys", run: persist},
-	{Name: "rename", Arity: 3, Cost: Constant, Except: copiesKey, Write: true, Keys: twoKeys, Group: "keys", run: rename, Note: "within a hash tag"},
+	{Name: "rename", Arity: 3, Cost: Constant, Except: copiesKey, Write: true, Keys: twoKeys, Group: "keys", run: rename, Note: withinTag},
 	{Name: "renamenx", Arity: 3, Cost: Constant, Except: copiesKey, Write: true, Keys: twoKeys, Group: "keys", run: rename, Note: "as rename"},
-	{Name: "copy", Arity: -3, Cost: Linear, Write: true, Keys: twoKeys, Group: "keys", run: copyKey, Note: "within a hash tag and a database"},
+	{Name: "copy", Arity: -3, Cost: Linear, Write: true, Keys: twoKeys, Group: "keys", run: copyKey, Note: "within a database, and " + withinTag},
 	{Name: "object", Arity: -2, Cost: Constant, Except: readsString, Keys: Keys{First: 2, Last: 2, Step: 1}, Group: "keys", run: objectOf, Note: "ENCODING only"},
 
 	{Name: "memory", Arity: -3, Cost: PerElement, Except: readsString | measuresKey, Keys: Keys{First: 2, Last: 2, Step: 1}, Group: "keys", run: memoryOf, Note: "USAGE only: the bytes of its records, estimated for a large key"},
@@ -150,16 +153,16 @@ var dataCommands = []Command{
 	{Name: "lrem", Arity: 4, Cost: LinearRead, Write: true, Keys: one, writeOnly: true, Group: "lists", run: lrem},
 	{Name: "linsert", Arity: 5, Cost: LinearRead, Write: true, Keys: one, writeOnly: true, Flags: Signals, Group: "lists", run: linsert},
 	{Name: "lpos", Arity: -3, Cost: LinearRead, Keys: one, Group: "lists", run: lpos},
-	{Name: "lmove", Arity: 5, Cost: Constant, Write: true, Keys: twoKeys, Flags: Consumes | Signals, Group: "lists", run: lmove, Note: "within a hash tag"},
-	{Name: "rpoplpush", Arity: 3, Cost: Constant, Write: true, Keys: twoKeys, Flags: Consumes | Signals, Group: "lists", run: rpoplpush, Note: "within a hash tag"},
+	{Name: "lmove", Arity: 5, Cost: Constant, Write: true, Keys: twoKeys, Flags: Consumes | Signals, Group: "lists", run: lmove, Note: withinTag},
+	{Name: "rpoplpush", Arity: 3, Cost: Constant, Write: true, Keys: twoKeys, Flags: Consumes | Signals, Group: "lists", run: rpoplpush, Note: withinTag},
 
 	{Name: "geoadd", Arity: -5, Cost: PerElement, Write: true, Keys: one, writeOnly: true, Group: "places", run: geoadd},
 	{Name: "geopos", Arity: -2, Cost: PerElement, Keys: one, proxy: &Command{Name: "geopos", Arity: -3}, Group: "places", run: geopos},
 	{Name: "geohash", Arity: -2, Cost: PerElement, Keys: one, Group: "places", run: geohash},
 	{Name: "geodist", Arity: -4, Cost: Constant, Keys: one, Group: "places", run: geodist},
 	{Name: "geosearch", Arity: -7, Cost: PerElement, Keys: one, Group: "places", run: geosearch},
-	{Name: "geosearchstore", Arity: -8, Cost: PerElement, Write: true, Keys: twoKeys, Group: "places", run: geosearch, Note: "within a hash tag"},
-	{Name: "georadius", Arity: -6, Cost: PerElement, Write: true, Keys: one, Flags: HiddenKeys, proxy: &Command{Name: "GEORADIUS", Arity: -5}, Group: "places", run: geosearch, Note: "STORE within a hash tag"},
+	{Name: "geosearchstore", Arity: -8, Cost: PerElement, Write: true, Keys: twoKeys, Group: "places", run: geosearch, Note: withinTag},
+	{Name: "georadius", Arity: -6, Cost: PerElement, Write: true, Keys: one, Flags: HiddenKeys, proxy: &Command{Name: "GEORADIUS", Arity: -5}, Group: "places", run: geosearch, Note: "STORE " + withinTag},
 	{Name: "georadius_ro", Arity: -6, Cost: PerElement, Keys: one, Group: "places", run: geosearch},
 	{Name: "georadiusbymember", Arity: -5, Cost: PerElement, Write: true, Keys: one, Flags: HiddenKeys, proxy: &Command{Name: "GEORADIUSBYMEMBER", Arity: -4}, Group: "places", run: geosearch, Note: "as georadius"},
 	{Name: "georadiusbymember_ro", Arity: -5, Cost: PerElement, Keys: one, Group: "places", run: geosearch},

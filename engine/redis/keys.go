@@ -17,6 +17,7 @@ func del(c *call) {
 		if k.Kind() != keystore.KindForeign && k.Kind() != keystore.KindNone {
 			k.Clear()
 		}
+		c.CloseKeys()
 	}
 	c.Out.Int(n)
 }
@@ -27,6 +28,7 @@ func exists(c *call) {
 		if c.Open(name).Exists() {
 			n++
 		}
+		c.CloseKeys()
 	}
 	c.Out.Int(n)
 }

@@ -10,7 +10,7 @@ import (
 func init() {
 	register([]Command{{
 		Name: "lcs", Arity: -3, Cost: LinearRead, Keys: twoKeys, Group: "strings", run: lcs,
-		Note: "within a hash tag; the product of the lengths may be 256 Mi, with the second length rounded up to a multiple of 64",
+		Note: withinTag + "; the product of the lengths may be 256 Mi, with the second length rounded up to a multiple of 64",
 	}})
 }
 

@@ -9,7 +9,7 @@ import (
 func init() {
 	register([]Command{{
 		Name: "msetex", Arity: -4, Cost: PerElement, Except: readsString | deletesAtOnce, Write: true, writeOnly: true, Keys: Keys{First: 1, Step: 2, Counted: true}, locate: locatePairs,
-		Group: "strings", run: msetex, Note: "within a hash tag",
+		Group: "strings", run: msetex, Note: withinTag,
 	}})
 }
 

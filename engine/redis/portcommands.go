@@ -28,7 +28,7 @@ var portCommands = []Command{
 	{Name: "client", Arity: -2, Route: ToConnection, Group: "connection", Note: "ID, INFO, LIST, KILL, UNBLOCK, REPLY, GETNAME, SETNAME, SETINFO, NO-EVICT, NO-TOUCH, TRACKING, CACHING, TRACKINGINFO, GETREDIR"},
 
 	{Name: "multi", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
-	{Name: "exec", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions", Note: "for keys of one hash tag, or any keys with `redis.layout=single`"},
+	{Name: "exec", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions", Note: withinTag},
 	{Name: "discard", Arity: 1, Route: ToPort, Flags: Immediate, Group: "transactions"},
 	{Name: "watch", Arity: -2, Cost: PerElement, Except: readsString, Route: ToPort, Keys: allKeys, Flags: Immediate, Group: "transactions"},
 	{Name: "unwatch", Arity: 1, Route: ToPort, Group: "transactions"},

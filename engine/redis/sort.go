@@ -17,7 +17,7 @@ var sortCommands = []Command{
 	{
 		Name: "sort", Arity: -2, Cost: Linear, Write: true, Keys: one, Group: "keys", run: sortKey, locate: sortKeys,
 		writesIf: func(words [][]byte) bool { return sortDestination(words) > 0 },
-		Note:     "BY, GET and STORE within a hash tag; ALPHA compares bytes",
+		Note:     "STORE " + withinTag + "; BY and GET within a hash tag, unless it is `single`; ALPHA compares bytes",
 	},
 	{Name: "sort_ro", Arity: -2, Cost: LinearRead, Keys: one, Group: "keys", run: sortKey, locate: firstKey, Note: "as sort"},
 }

@@ -56,12 +56,16 @@ func maskStreamReply(reply string) string {
 
 func TestStreamsAgainstRedis(t *testing.T) {
 	t.Parallel()
+	compareStreams(t, inMemory)
+}
+
+func compareStreams(t *testing.T, newTarget targetMaker) {
 	server := redistest.Dial(t, redistest.Start(t))
-	b := newBench(t)
+	b, v3 := newTarget(t), false
 	both := func(line string) {
 		t.Helper()
-		if got, want := b.do(line), shown(server.Do(line)); got != want && maskStreamReply(got) != maskStreamReply(want) {
-			t.Fatalf("%s (RESP3: %v)\n got %s\nwant %s", line, b.v3, maskStreamReply(got), maskStreamReply(want))
+		if got, want := replyOf(t, b, v3, line), shown(server.Do(line)); got != want && maskStreamReply(got) != maskStreamReply(want) {
+			t.Fatalf("%s (RESP3: %v)\n got %s\nwant %s", line, v3, maskStreamReply(got), maskStreamReply(want))
 		}
 	}
 	for i := 1; i <= 700; i++ {
@@ -79,14 +83,14 @@ func TestStreamsAgainstRedis(t *testing.T) {
 	}
 
 	r := rand.New(rand.NewPCG(49, 1))
-	const steps = 8000
+	steps := b.rounds(8000)
 	newest := 50
 	recent := func() string { return fmt.Sprintf("%d-%d", newest-r.IntN(1+r.IntN(50)), r.IntN(8)/7) }
 	placeholder := regexp.MustCompile(`[KGCIBNX]`)
 	for step := range steps {
 		if step == steps/2 {
 			server.Do("hello 3")
-			b.v3 = true
+			v3 = true
 		}
 		template := streamTemplates[r.IntN(len(streamTemplates))]
 		if r.IntN(150) == 0 {

@@ -213,6 +213,7 @@ func mget(c *call) {
 	for _, name := range c.words[1:] {
 		k := c.Open(name)
 		c.stringOrNull(k.Bytes(), k.Kind() == keystore.KindString)
+		c.CloseKeys()
 	}
 }
 
@@ -231,9 +232,11 @@ func mset(c *call) {
 			c.Out.Int(0)
 			return
 		}
+		c.CloseKeys()
 	}
 	for i := 1; i < len(c.words); i += 2 {
 		c.OpenToReplace(c.words[i], false).SetString(c.words[i+1], c.Env.Lasting())
+		c.CloseKeys()
 	}
 	if never {
 		c.Out.Int(1)

@@ -10,7 +10,7 @@ func (env *Env) NoteRedisHead() { env.RedisHeads, env.redisWritten = true, true 
 
 // UpdateRedisHeads sets RedisHeads, given the result of engine.Store.HasRedisKeys.
 func (env *Env) UpdateRedisHeads(stored bool) {
-	env.RedisHeads = stored || env.redisWritten || env.RedisSlots || env.RedisSingle
+	env.RedisHeads = stored || env.redisWritten || env.RedisSlots || env.RedisSingle || env.RedisSpread
 }
 
 // noteRedis sets RedisHeads for a head that arrives, so that the elements before it in the same

@@ -10,7 +10,8 @@ func TestRawKeysAllocateNothing(t *testing.T) {
 	} {
 		var w Tx
 		var got []byte
-		hash, k := []byte("k"), Key{w: &w}
+		hash := []byte("k")
+		k := Key{w: &w, hash: hash}
 		k.generation = uint64(generation)
 		allocations := testing.AllocsPerRun(100, func() {
 			w.Begin(hash)

@@ -135,6 +135,10 @@ func (w *Tx) at(name []byte) *Key {
 	return k
 }
 
+// CloseKeys lets the next key reuse the memory of an earlier one. No Key that is open may be used
+// afterwards.
+func (w *Tx) CloseKeys() { w.firstKey.w = nil }
+
 // Kind returns the type. It is KindNone for a hash that has only native fields, until Exists has
 // found them.
 func (k *Key) Kind() Kind { return k.kind }

@@ -13,6 +13,9 @@ type Lookups struct {
 	expired      []expiryMark
 }
 
+// Clone returns a copy that outlives the next request of the Tx.
+func (l *Lookups) Clone() Lookups { return Lookups{l.hits, l.misses, slices.Clone(l.expired)} }
+
 // expiryMark identifies an expired version of a key. The high half is the second of its expiry.
 type expiryMark uint64
 

@@ -158,7 +158,7 @@ func (m *member) newKeyChecker(ctx context.Context) (*keyChecker, error) {
 	heads := slices.ContainsFunc(m.found.sources, func(s source) bool { return s.heads })
 	var c *keyChecker
 	err := m.server.o.Replicas.Read(ctx, m.order.GPID, func(r *Replica) (err error) {
-		layout := keystore.Layout{BySlot: r.Env.RedisSlots, Single: r.Env.RedisSingle}
+		layout := keystore.Layout{BySlot: r.Env.RedisSlots, Single: r.Env.RedisSingle, Spread: r.Env.RedisSpread}
 		if !r.RawLoads && (heads || r.Env.RedisHeads || layout != keystore.Layout{}) {
 			c = &keyChecker{layout: layout, now: r.Env.NowEpoch}
 			c.empty, err = r.isEmpty()

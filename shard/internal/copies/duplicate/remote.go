@@ -155,6 +155,8 @@ func (r *Remotes) find(ctx context.Context, d *proto.TableDuplication, app *prot
 			"and its meta servers may allow less", d.Cluster, d.Table, d.Replicas, app.PartitionCount)}
 	} else if errors.Is(err, proto.ErrACLDeny) {
 		return nil, refusal{errNoGrant(d)}
+	} else if errors.Is(err, proto.ErrNotImplemented) { // its cluster version lacks the layout
+		return nil, refusal{fmt.Errorf("cluster %q refuses the table %q: %w", d.Cluster, d.Table, err)}
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot create table %q with %d replicas in cluster %q: %w", d.Table, d.Replicas, d.Cluster, err)
 	}

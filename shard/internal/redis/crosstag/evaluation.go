@@ -1,9 +1,11 @@
 package crosstag
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"iter"
+	"sync"
 	"time"
 
 	"pegasus/engine"
@@ -34,6 +36,9 @@ const (
 
 const errUnlocked keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
 
+// smallWorks has the Works that have completed an evaluation on a loop, which bounds their buffers.
+var smallWorks = sync.Pool{New: func() any { return new(redis.Work) }}
+
 var errCancelled = errors.New("the attempt has ended")
 
 // evaluation runs the commands of an attempt.
@@ -62,8 +67,8 @@ type evaluation struct {
 // begin fixes the time, which must not precede that by which a participant has omitted expired
 // records.
 func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
-	e.env, e.work = *env, new(redis.Work)
-	e.env.Watches, e.env.KeyCache, e.env.RedisHeads, e.env.TracksExpiry = nil, keycache.Cache{}, true, tracksExpiry
+	e.env, e.work = *env, smallWorks.Get().(*redis.Work)
+	e.env.Watches, e.env.KeyCache, e.env.TracksExpiry = nil, keycache.Cache{}, tracksExpiry
 	w := e.work
 	if w.Env = &e.env; now > w.Now() {
 		e.env.NowEpoch, e.env.NowMillis = engine.EpochSeconds(1000*now), uint16(now%1000)
@@ -75,7 +80,7 @@ func (e *evaluation) begin(env *rrdb.Env, now int64, tracksExpiry bool) {
 
 // load adds the entries that have arrived to the cache, and returns their size. A malformed one is
 // missed later.
-func (e *evaluation) load() (bytes int) {
+func (e *evaluation) load() (size int) {
 	if e.cache.points == nil {
 		keys := 0
 		for _, s := range e.order {
@@ -85,10 +90,10 @@ func (e *evaluation) load() (bytes int) {
 	}
 	for _, entries := range e.arrived {
 		e.cache.load(entries)
-		bytes += len(entries)
+		size += len(entries)
 	}
 	e.arrived = nil
-	return bytes
+	return size
 }
 
 // runOnLoop reports whether the evaluation is complete.
@@ -100,6 +105,10 @@ func (e *evaluation) runOnLoop() bool {
 		return false
 	}
 	e.collect()
+	e.result.Reply, e.result.Lookups = bytes.Clone(e.result.Reply), e.result.Lookups.Clone()
+	w.Env, w.Store, w.Locked, w.Reply = nil, nil, nil, nil
+	w.Begin(nil)
+	smallWorks.Put(w)
 	return true
 }
 
