@@ -63,7 +63,7 @@ var frameworks = []struct {
 	{"django-redis", []string{single, spread, ordinary}, false, python("django_cache.py", "django_redis.cache.RedisCache")},
 	{"Flask-Limiter", everyLayout, false, python("limiter.py")},
 	{"Celery", []string{single}, false, python("celery_app.py")},
-	{"RQ", []string{single}, false, python("rq_jobs.py")},
+	{"RQ", standalone, false, python("rq_jobs.py")},
 	{"Huey", []string{single, spread, ordinary}, false, python("huey_tasks.py")},
 	{"arq", standalone, false, pythonWith("arq.txt", "arq_jobs.py")},
 	{"LangChain", standalone, false, pythonWith("retrieval.txt", "langchain_store.py")},
@@ -73,7 +73,7 @@ var frameworks = []struct {
 	}},
 	{"Redisson", everyLayout, false, java("redisson")},
 	{"Spring Session", everyLayout, false, java("session")},
-	{"Sidekiq", []string{single}, false, func(t *testing.T, at target) {
+	{"Sidekiq", standalone, false, func(t *testing.T, at target) {
 		runProgram(t, at, installSidekiq(t), "sh", source(t, "ruby.sh"), source(t, "sidekiq_jobs.rb"))
 	}},
 }
