@@ -54,9 +54,8 @@ func (s *source) release() {
 		return
 	}
 	clear(s.cache.points)
-	clear(s.parser.Words[:cap(s.parser.Words)])
-	clear(s.list[:cap(s.list)])
-	s.store, s.flight, s.result, s.env, s.cache.spans, s.cache.keySpans = nil, nil, nil, rrdb.Env{}, nil, nil
+	clear(s.parser.Words[:cap(s.parser.Words)]) // views of a payload
+	s.store, s.flight, s.env, s.cache.spans, s.cache.keySpans = nil, nil, rrdb.Env{}, nil, nil
 	sources.Put(s)
 }
 
@@ -67,7 +66,7 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	s, env := sources.Get().(*source), work.Env
 	defer s.release()
 	s.store, s.flight, s.tier, s.now = work.Store, work.Flight, work.Tier, env.ConfirmedNow()
-	s.result = make([]byte, headerLen, headerLen+min(4*len(payload), maxReused))
+	s.result = append(s.result[:0], make([]byte, headerLen)...)
 	h := header{tracksExpiry: env.TracksExpiry}
 	if !env.Unconfirmed {
 		h.now = work.Now()
@@ -87,8 +86,10 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 	default:
 		work.Native(0, func() bool { return false })
 	}
-	h.put(s.result)
-	return s.result, access
+	if h.put(s.result); len(s.result) > maxReused {
+		return s.result, access
+	}
+	return bytes.Clone(s.result), access
 }
 
 // rehearse runs commands until the result is full. The home sends the others again.

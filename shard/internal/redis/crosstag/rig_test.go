@@ -1,0 +1,201 @@
+package crosstag
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/mem"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
+	"pegasus/engine/watch"
+	"pegasus/netcore/clusterversion"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+const partitions = 4
+
+// rig is a table whose partitions carry out the steps of one transaction at a time.
+type rig struct {
+	t       testing.TB
+	stores  [partitions]*mem.Store
+	envs    [partitions]rrdb.Env
+	watches watch.Table
+	layout  txn.Layout
+
+	clock      int64
+	roundTime  time.Duration
+	memory     int // 0: no limit
+	workers    chan struct{}
+	tracker    proto.Tracker
+	afterRound func(*Transaction) (goOn bool)
+
+	// These describe the latest transaction.
+	rounds  int
+	events  []redis.Event
+	tracked [partitions][]string
+	writers []proto.Tracker
+}
+
+func testEnv() rrdb.Env {
+	return rrdb.Env{
+		NowEpoch: 300_000_000, TimestampUS: 1, PartitionVersion: -1, DataVersion: engine.DataV1, Version: clusterversion.Latest, RedisHeads: true,
+	}
+}
+
+func newRig(t testing.TB) *rig {
+	r := &rig{t: t}
+	for i := range partitions {
+		r.stores[i], r.envs[i] = mem.New(mem.Options{}), testEnv()
+		r.envs[i].RedisSpread, r.envs[i].GPID.Part = true, int32(i)
+		r.envs[i].Watches = r.watches.NewSet(uint64(i+1), func(watch.Key) bool { return false })
+	}
+	txn.OpenEmpty(idleHost{}, new(txn.Stats), txn.Range{Count: partitions}, 1).Begin(layoutTaker{layout: &r.layout}, 0, 1)
+	return r
+}
+
+type idleHost struct{ txn.Host }
+
+func (idleHost) Now() int64                  { return 0 }
+func (idleHost) After(time.Duration, func()) {}
+
+type layoutTaker struct {
+	txn.Transaction
+	layout *txn.Layout
+}
+
+func (l layoutTaker) Divide(layout txn.Layout, _ func([]txn.Part)) { *l.layout = layout }
+
+func (r *rig) FreshEnv() *rrdb.Env    { return &r.envs[0] }
+func (r *rig) Now() int64             { return r.clock }
+func (r *rig) Reserve(bytes int) bool { return r.memory == 0 || bytes <= r.memory }
+
+func (r *rig) Run(work, done func()) {
+	work()
+	done()
+}
+
+func encode(lines ...string) (commands []byte) {
+	for _, line := range lines {
+		commands = resp.AppendCommand(commands, bytes.Fields([]byte(line))...)
+	}
+	return commands
+}
+
+func script(source string, keys ...string) []byte {
+	words := [][]byte{[]byte("eval"), []byte(source), {byte('0' + len(keys))}}
+	for _, key := range keys {
+		words = append(words, []byte(key))
+	}
+	return resp.AppendCommand(nil, words...)
+}
+
+// do runs one command, or several as a transaction.
+func (r *rig) do(lines ...string) string { return r.run(encode(lines...), len(lines) > 1) }
+
+func (r *rig) run(commands []byte, together bool) string {
+	r.t.Helper()
+	x := &Transaction{Host: r, Write: true, Workers: r.workers}
+	x.Request = proto.RedisRequest{HashKey: []byte("home"), Commands: commands, Together: together, CrossTag: true, Tracker: r.tracker}
+	r.rounds, r.tracked, r.writers = 0, [partitions][]string{}, nil
+	var parts []txn.Part
+	x.Divide(r.layout, func(divided []txn.Part) { parts = divided })
+	for i := range parts {
+		parts[i].More = parts[i].Reads
+	}
+	for more := true; more; {
+		r.read(parts)
+		if r.afterRound != nil && !r.afterRound(x) {
+			return ""
+		}
+		x.Evaluate(parts, func() {})
+		more = false
+		for i := range parts {
+			more = more || len(parts[i].More) > 0
+		}
+	}
+	for _, part := range parts {
+		if len(part.Writes) > 0 {
+			r.resolve(part.Range.Index, Effects(part.Writes))
+		}
+	}
+	r.events = x.Result.Events
+	return string(x.Result.Reply)
+}
+
+func (r *rig) work(i int32) *redis.Work {
+	w := new(redis.Work)
+	w.Env, w.Store, w.Tier = &r.envs[i], r.stores[i], engine.TierAll
+	return w
+}
+
+func (r *rig) read(parts []txn.Part) {
+	r.rounds++
+	r.clock += int64(r.roundTime)
+	for i := range parts {
+		part := &parts[i]
+		if part.Result = nil; len(part.More) == 0 {
+			continue
+		}
+		w := r.work(part.Range.Index)
+		var access *redis.Access
+		if part.Result, access = Read(w, part.More); w.Err != nil || !w.Idle() {
+			r.t.Fatalf("a read has failed or written: %v", w.Err)
+		}
+		if part.More = nil; access != nil {
+			for _, read := range access.Reads {
+				r.tracked[part.Range.Index] = append(r.tracked[part.Range.Index], string(read.Name))
+			}
+		}
+	}
+}
+
+func (r *rig) resolve(i int32, effects []byte) {
+	w := r.work(i)
+	w.Native(len(effects), func() bool {
+		w.Replay(effects, func(key []byte) bool {
+			if partitionOf(string(hashKeyOf(key))) != i {
+				r.t.Errorf("partition %d has got the record %q", i, key)
+			}
+			return true
+		})
+		return true
+	})
+	r.writers = append(r.writers, WriterOf(effects))
+	flush(r.t, w, r.stores[i])
+}
+
+func partitionOf(name string) int32 {
+	if strings.HasPrefix(name, "\x00") { // the hash key of a due entry
+		return int32(proto.KeyHash([]byte(name)) % partitions)
+	}
+	return int32(proto.KeyHash(keystore.HashKey([]byte(name))) % partitions)
+}
+
+func flush(t testing.TB, w *redis.Work, store *mem.Store) {
+	t.Helper()
+	var b engine.BatchBuilder
+	w.Env.TimestampUS++
+	if w.Flush(&b); w.Err != nil {
+		t.Fatal(w.Err)
+	} else if !w.Idle() {
+		if err := store.Apply(store.AppliedDecree()+1, b.Bytes()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// direct runs a command with one hash key in its partition, as the fast path does.
+func (r *rig) direct(line string) string {
+	name := strings.Fields(line)[1]
+	i := partitionOf(name)
+	w := r.work(i)
+	w.Evaluate(&proto.RedisRequest{HashKey: keystore.HashKey([]byte(name)), Commands: encode(line)})
+	flush(r.t, w, r.stores[i])
+	return string(w.Out.B)
+}

@@ -1,0 +1,252 @@
+package crosstag
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pegasus/engine"
+	"pegasus/engine/mem"
+	"pegasus/engine/redis"
+	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
+)
+
+func numbered(format string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, " "+format, i)
+	}
+	return b.String()
+}
+
+// In the templates, K is a key and N a number.
+var templates = []string{
+	"SET K vN", "SET K vN PX 90000N", "APPEND K N", "SETRANGE K 70000 N", "STRLEN K", "MSET K a K b", "MSETNX K a K b", "MGET K K K",
+	"DEL K K", "EXISTS K K", "RENAME K K", "RENAMENX K K", "COPY K K REPLACE", "EXPIRE K 5000N", "PERSIST K", "PTTL K", "TYPE K",
+	"HSET K fN vN", "HSET K" + numbered("f%d v", 200), "HDEL K fN", "HLEN K", "HEXPIRE K 900 FIELDS 1 fN", "HTTL K FIELDS 1 fN",
+	"SADD K N N", "SADD K" + numbered("%d", 400), "SMOVE K K N", "SUNIONSTORE K K K", "SINTERSTORE K K K", "SDIFFSTORE K K K",
+	"SINTERCARD 2 K K", "SORT K LIMIT 0 5 STORE K", "RPUSH K N", "RPUSH K" + numbered("%d", 300), "LMOVE K K LEFT RIGHT",
+	"LMPOP 2 K K RIGHT COUNT 3", "LRANGE K -3 -1", "LINSERT K BEFORE N x", "LREM K -2 N", "ZADD K N mN", "ZADD K" + numbered("%d m%[1]d", 400),
+	"ZUNIONSTORE K 2 K K", "ZINTER 2 K K WITHSCORES", "ZRANGESTORE K K 3 40 REV", "ZMPOP 2 K K MAX COUNT 2", "ZREVRANK K mN",
+	"BITOP XOR K K K", "PFADD K N", "PFMERGE K K K", "PFCOUNT K K", "XADD K N-* f v", "XREAD COUNT 2 STREAMS K K 0 0",
+	"GEOADD K 13.N 52.N pN", "GEORADIUS K 13 52 500 km STORE K",
+}
+
+func randomCommand(random *rand.Rand) string {
+	keys := []string{"a", "b", "c", "d", "e", "{a}1", "{b}1"}
+	words := strings.Fields(templates[random.IntN(len(templates))])
+	for i, word := range words[1:] {
+		if word == "K" {
+			words[1+i] = keys[random.IntN(len(keys))]
+		} else if strings.HasSuffix(word, "N") || strings.HasPrefix(word, "N-") {
+			words[1+i] = strings.Replace(word, "N", fmt.Sprint(1+random.IntN(30)), 1)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func TestRepliesAndEventsEqualThoseOfOnePartition(t *testing.T) {
+	for seed := range uint64(4) {
+		random, r := rand.New(rand.NewPCG(seed, 1)), newRig(t)
+		env, store := testEnv(), mem.New(mem.Options{})
+		classes, _ := redis.ParseEventClasses("KEAn")
+		env.RedisSingle, env.RedisEvents = true, uint16(classes)*uint16(seed%2)
+		for i := range r.envs {
+			r.envs[i].RedisEvents = env.RedisEvents
+		}
+		for range 200 {
+			lines := make([]string, 1+random.IntN(4))
+			for i := range lines {
+				lines[i] = randomCommand(random)
+			}
+			var w redis.Work
+			w.Env, w.Store, w.Tier = &env, store, engine.TierAll
+			w.Evaluate(&proto.RedisRequest{HashKey: w.HashKeyOf(nil), Commands: encode(lines...), Together: len(lines) > 1})
+			flush(t, &w, store)
+			if got := r.do(lines...); got != string(w.Out.B) {
+				t.Fatalf("seed %d: %.60q: got %.300q, want %.300q", seed, lines, got, w.Out.B)
+			}
+			if got, want := fmt.Sprint(r.events), fmt.Sprint(w.TakeEvents()); got != want {
+				t.Fatalf("seed %d: %.60q: got the events %s, want %s", seed, lines, got, want)
+			}
+		}
+	}
+}
+
+func TestRoundTrips(t *testing.T) {
+	r := newRig(t)
+	r.do("SET s v PX 5000", "HSET h f v", "RPUSH l 1 2 3", "ZADD z 1 a", "SADD few"+numbered("%d0", 1000), "SADD many"+numbered("%d", 10_000))
+	for _, c := range []struct {
+		commands []byte
+		together bool
+		most     int
+	}{
+		{encode("MGET s h absent" + numbered("k%d", 100)), false, 1},
+		{encode("MSET" + numbered("k%d v", 1000)), false, 1},
+		{encode("DEL" + numbered("k%d", 2000)), false, 1},
+		{encode("HSET h g w", "HGETALL h", "RPUSH new 1", "ZADD z 2 b", "ZRANGE z 0 -1", "INCR n", "EXPIRE h 100", "SCARD many"), true, 1},
+		{encode("LMOVE l l2 LEFT RIGHT"), false, 1},
+		{encode("RENAME h h2"), false, 1},
+		{script("redis.call('hset', KEYS[1], 'x', redis.call('get', KEYS[2])) return redis.call('zadd', KEYS[3], 3, 'c')", "h2", "s", "z"), false, 1},
+		{encode("SINTERCARD 2 few many"), false, 60}, // a thousand lookups
+		{encode("RENAME many other"), false, 20},
+	} {
+		if reply := r.run(c.commands, c.together); reply[0] == '-' || r.rounds > c.most {
+			t.Errorf("%.80q: reply %.40q after %d round trips, want at most %d", c.commands, reply, r.rounds, c.most)
+		}
+	}
+}
+
+func TestRehearsalContinuesAfterAFullResult(t *testing.T) {
+	r, value := newRig(t), strings.Repeat("v", 10<<10)
+	r.do("MSET" + numbered("k%d "+value, 1000))
+	want := "*1000\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), 1000)
+	if got := r.do("MGET" + numbered("k%d", 1000)); got != want || r.rounds < 2 || r.rounds > 4 {
+		t.Errorf("a reply of %d bytes after %d round trips, want %d bytes after 2 to 4", len(got), r.rounds, len(want))
+	}
+}
+
+func TestWatchIsCheckedByTheOwnerOfTheKey(t *testing.T) {
+	r := newRig(t)
+	exec := func(change func()) string {
+		token, _, _ := resp.Cut([]byte(r.direct("watched w")))
+		change()
+		return r.run(append(resp.AppendCommand(nil, []byte(redis.Watched), []byte("w"), token.Text), encode("INCR n")...), true)
+	}
+	r.direct("SET w 1 EX 10")
+	if got := exec(func() { r.direct("SET other 1") }); got != "*1\r\n:1\r\n" {
+		t.Errorf("unchanged: %q", got)
+	}
+	if got := exec(func() { r.direct("SET w 1 EX 10") }); got != "*-1\r\n" {
+		t.Errorf("written again: %q", got)
+	}
+	if got := exec(func() { r.envs[partitionOf("w")].NowEpoch += 11 }); got != "*-1\r\n" {
+		t.Errorf("expired by the clock of its owner: %q", got)
+	}
+	if got := r.direct("GET n"); got != "$1\r\n1\r\n" {
+		t.Errorf("the aborted transactions have left %q", got)
+	}
+}
+
+func TestRefusalsHaveNoEffect(t *testing.T) {
+	const single = "redis.layout=single"
+	after := func(command []byte) []byte { return append(encode("SET first 1"), command...) }
+	for _, c := range []struct {
+		name, want string
+		commands   []byte
+		prepare    func(*rig)
+	}{
+		{"undeclared key", single, after(script("redis.pcall('get', 'other') return 1", "a", "b")), nil},
+		{"script without keys", single, after(script("return redis.call('get', 'other')")), nil},
+		{"whole table in a script", single, after(script("return redis.pcall('keys', '*')", "a")), nil},
+		{"whole table", single, after(encode("DBSIZE")), nil},
+		{"internal command without keys", single, after(encode("keyscan 0 1 * none")), nil},
+		{"reserved key", redis.ReservedKey, after(encode("GET \x00pegasus:transactions\x00")), nil},
+		{"hidden write", "does not declare", after(encode("ifstill a 0 x SET other 1")), nil},
+		{
+			"collection without a name", redis.EmptyKey, after(resp.AppendCommand(nil, []byte("rename"), []byte("h"), nil)),
+			func(r *rig) { r.do("HSET h f v") },
+		},
+		{"memory", redis.NoMemory, after(encode("GET s")), func(r *rig) {
+			r.do("SET s " + strings.Repeat("v", 50_000))
+			r.memory = 60_000
+		}},
+		{"time", "3 seconds", after(script("for i = 1, 200 do redis.call('get', '{a}' .. i) end", "a")), func(r *rig) {
+			r.direct("SET a 1")
+			r.roundTime = 40 * time.Millisecond
+		}},
+	} {
+		r := newRig(t)
+		if c.prepare != nil {
+			c.prepare(r)
+		}
+		if got := r.run(c.commands, true); got[0] != '-' || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %.200q, want an error with %q", c.name, got, c.want)
+		}
+		if got := r.direct("EXISTS first"); got != ":0\r\n" {
+			t.Errorf("%s: the first command was executed", c.name)
+		}
+	}
+}
+
+func TestScriptMayUseTheTagsOfItsKeys(t *testing.T) {
+	r := newRig(t)
+	source := "redis.call('set', '{a}x', 1) return redis.call('copy', '{a}x', '{b}y')"
+	if got := r.run(script(source, "a", "{b}1"), false); got != ":1\r\n" || r.direct("GET {b}y") != "$1\r\n1\r\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestLongScriptTakesAWorker(t *testing.T) {
+	r := newRig(t)
+	r.workers, r.envs[0].ScriptTime = make(chan struct{}, 1), time.Hour
+	busy := 0
+	r.afterRound = func(*Transaction) bool {
+		busy = max(busy, len(r.workers))
+		return true
+	}
+	r.direct("SET a 1")
+	source := "local n = 0 for i = 1, 1e6 do n = n + 1 end return redis.call('incrby', '{a}n', n)"
+	if got := r.run(script(source, "a", "b"), false); got != ":1000000\r\n" || busy != 1 || len(r.workers) != 0 {
+		t.Errorf("got %q; workers in use: %d at its read, %d afterwards", got, busy, len(r.workers))
+	}
+}
+
+func TestCancelEndsAPausedEvaluation(t *testing.T) {
+	r := newRig(t)
+	r.do("SADD many" + numbered("%d", 5000))
+	var paused *attempt
+	r.afterRound = func(x *Transaction) bool {
+		if a := x.attempt; a.stop != nil {
+			paused = a
+			x.Cancel()
+		}
+		return paused == nil
+	}
+	if r.do("RENAME many other"); paused == nil {
+		t.Fatal("the evaluation has not paused")
+	}
+	if _, running := paused.next(); running || paused.work != nil {
+		t.Error("the evaluation has not ended")
+	}
+}
+
+func TestClientCachesAreTrackedByTheOwners(t *testing.T) {
+	r := newRig(t)
+	r.tracker = proto.Tracker{Subscription: 7, Client: 9, Reads: true}
+	r.do("MGET a b c d", "MSET e 1 f 2 g 3")
+	var want [partitions][]string
+	for _, name := range []string{"a", "b", "c", "d"} {
+		want[partitionOf(name)] = append(want[partitionOf(name)], name)
+	}
+	if fmt.Sprint(r.tracked) != fmt.Sprint(want) {
+		t.Errorf("tracked %v, want %v", r.tracked, want)
+	}
+	if len(r.writers) < 2 || slices.ContainsFunc(r.writers, func(by proto.Tracker) bool { return by != r.tracker }) {
+		t.Errorf("the effects name the writers %v", r.writers)
+	}
+}
+
+func TestMalformedPayloadsAreHarmless(t *testing.T) {
+	random, r := rand.New(rand.NewPCG(1, 2)), newRig(t)
+	r.do("HSET h f v")
+	fetch := (&query{lower: keystore.AppendStringKey(nil, []byte("h"), []byte("h")), upper: []byte{0xff}, rows: 5}).append([]byte{mark, kindFetch, 1})
+	for _, valid := range [][]byte{append([]byte{mark, kindRehearse}, encode("HGETALL h", "h")...), fetch, {mark, kindTrack, 1, 1, 1, 0, 1, 'h', 0}} {
+		for range 500 {
+			payload := slices.Clone(valid)[:1+random.IntN(len(valid))]
+			payload[random.IntN(len(payload))] = byte(random.Uint32())
+			w := r.work(partitionOf("h"))
+			result, _ := Read(w, payload)
+			if w.Err != nil || !w.Idle() || !new(records).load(result[headerLen:]) {
+				t.Fatalf("%q: error %v, result %q", payload, w.Err, result)
+			}
+			result[random.IntN(len(result))] = byte(random.Uint32())
+			new(records).load(result[headerLen:])
+		}
+	}
+}
