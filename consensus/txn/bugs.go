@@ -63,7 +63,15 @@ const (
 	IgnoreSkewedTimestamps Bug = "ignore-skewed-timestamps"
 )
 
-// Bugs lists them.
+// The bugs of the Redis transactions in package crosstag, which the simulator of the port finds.
+const (
+	// IgnoreBrokenWatch breaks the rule that a watch that a participant finds broken aborts.
+	IgnoreBrokenWatch Bug = "ignore-broken-watch"
+	// KeepPausedEvaluation breaks the rule that the end of an attempt ends its evaluation.
+	KeepPausedEvaluation Bug = "keep-paused-evaluation"
+)
+
+// Bugs lists those of this package.
 var Bugs = []Bug{
 	ServeBeforeLoad, StaleDirectory, ReadsIgnoreIntents, WritesIgnoreLocks, UnknownKeysIgnoreLocks, OvertakeWaitingWrites,
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,

@@ -146,8 +146,9 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 		}
 		follows = follows || uses.writes > 0
 	}
-	if write && (follows || len(c.queue.list) > 0 || tags.several && c.stores.anyUnanswered(&c.replies) ||
-		signals && c.stores.unanswered(tags.hashes[0], &c.replies)) {
+	if write && (follows || len(c.queue.list) > 0 ||
+		tags.several && c.stores.anyUnanswered(&c.replies) && !planted(CrossWithoutWaiting) ||
+		signals && c.stores.unanswered(tags.hashes[0], &c.replies) && !planted(SignalWithoutWaiting)) {
 		return afterWrites
 	}
 	return startsNow
@@ -163,7 +164,7 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		return proceed
 	}
 	signals := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
-	if !cmd.at.Spread && !signals && len(c.calls.crossings) == 0 { // the queue is empty too
+	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || planted(OvertakeCrossing)) { // the queue is empty too
 		if c.couldOvertake(cmd) {
 			return postpone
 		}

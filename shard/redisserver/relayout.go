@@ -46,7 +46,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.layout == layout || c.db.index != nil { // geo tables have no layout
 		return true
 	}
-	if layout.Spread && call != l.list[l.next] { // the earlier calls were not compared with it
+	if layout.Spread && call != l.list[l.next] && !planted(SpreadAllAtOnce) { // the earlier calls were not compared with it
 		l.wait(call)
 		return false
 	}

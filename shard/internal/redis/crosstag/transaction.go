@@ -96,7 +96,7 @@ func (t *Transaction) Cancel() {
 
 // abandon ends an evaluation that waits for records.
 func (t *Transaction) abandon(a *attempt) {
-	if !a.running && a.stop != nil {
+	if !a.running && a.stop != nil && !txn.Planted(txn.KeepPausedEvaluation) {
 		stop := a.stop
 		a.stop = nil
 		t.Host.Run(stop, func() {})
@@ -195,7 +195,7 @@ func (t *Transaction) earlyReply(a *attempt) []byte {
 	switch {
 	case a.refusal != "":
 		w.Error(a.refusal)
-	case a.modified && t.Request.Together:
+	case a.modified && t.Request.Together && !txn.Planted(txn.IgnoreBrokenWatch):
 		w.NullArray()
 	case a.fetched > MaxReadBytes:
 		w.Error(tooLarge)
