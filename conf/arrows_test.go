@@ -104,7 +104,12 @@ var arrows = map[string][]string{
 	"shard/internal/request/lookup":        {"netcore/largebuf", "shard/internal/limits/fairshare", "shard/internal/request/readlane", "shard/internal/observability/slowlog", "engine", "engine/redis/keystore", "engine/rowcache", "netcore/proto"},
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
+	"shard/internal/redis/crosstag": {
+		"consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/proto", "netcore/resp",
+		"netcore/timelimit", "netcore/txnwire",
+	},
 	"shard/internal/request/transactions": {
+		"shard/internal/redis/crosstag",
 		"consensus/split", "consensus/txn", "engine", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/transaction",
 		"netcore/largebuf", "netcore/loop", "netcore/proto", "netcore/txnwire", "shard/internal/limits/membudget",
 		"shard/internal/network/relay", "shard/internal/network/routes", "shard/internal/observability/meter",

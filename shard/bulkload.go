@@ -48,7 +48,7 @@ func (p *partition) load(c *session.Call, id *proto.WriteID, args []byte) {
 	case m.Ingest == 0:
 		p.writes.Load(c, id, args, m.Since)
 	case repeated:
-		if reply := rrdb.Loaded(); !p.Tell(c, &reply) {
+		if reply := rrdb.Loaded(); !p.Tell(c, &reply, nil) {
 			p.shard.replies.Fail(c, proto.ErrInvalidState)
 		}
 	default:

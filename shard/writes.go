@@ -80,7 +80,7 @@ func (p *partition) Fits(bytes int) bool {
 func (p *partition) Due(at int64) { p.reaper.Wake(at) }
 
 // Tell answers an operation that wrote nothing. A slow or traced write needs a mutation.
-func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) bool {
+func (p *partition) Tell(c *session.Call, r *rrdb.Reply, req *proto.RedisRequest, events ...redis.Event) bool {
 	now := p.shard.clock()
 	if !p.mayReadAt(false, now) {
 		return false
@@ -89,7 +89,12 @@ func (p *partition) Tell(c *session.Call, r *rrdb.Reply, events ...redis.Event) 
 		if c.To.Code.IsWrite() {
 			return false
 		}
-		p.explain(c, nil, nil, slowlog.Stages{Queue: now - c.At}, now, r.ValueLen(), "read")
+		var key []byte
+		var command []string
+		if req != nil {
+			key, command = engine.AppendKey(nil, req.HashKey, nil), redis.Excerpt(req.Commands, req.Together)
+		}
+		p.explain(c, key, command, slowlog.Stages{Queue: now - c.At}, now, r.ValueLen(), "read")
 	}
 	if len(events) > 0 {
 		batch := newEvents(p, p.replica.Committed())

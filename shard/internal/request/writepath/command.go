@@ -109,7 +109,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	// Published messages are an effect too, which only a replicated receipt keeps from recurring.
 	local := work.Idle() && (q.ID.IsZero() || len(events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), &q.ID))
 	if local && w.Empty() {
-		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, events...) {
+		if escaping := answer; w.Replica.Tell(&q.Call, &escaping, nil, events...) {
 			if access != nil {
 				w.Replica.TrackReads(access)
 			}

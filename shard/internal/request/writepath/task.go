@@ -148,7 +148,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 	}
 	// The reply to a write with a predecessor must wait for that, like one that has seen a write.
 	local := idle && (id.IsZero() || len(r.Events) == 0 && !w.Receipts.NeedsMutation(userOf(&q.Call), id))
-	if escaping := answer; local && (w.Empty() || !uncommitted && id.After == 0) && w.Replica.Tell(&q.Call, &escaping, r.Events...) {
+	if escaping := answer; local && (w.Empty() || !uncommitted && id.After == 0) && w.Replica.Tell(&q.Call, &escaping, r.Request, r.Events...) {
 		w.noteLocal(q, &answer)
 		q.endTask(proto.ErrOK)
 		return

@@ -42,8 +42,8 @@ type Replica interface {
 	// Fits reports whether the log accepts a mutation of this size.
 	Fits(bytes int) bool
 	// Tell answers, like a read, an operation that wrote nothing while nothing was in flight. It
-	// returns false if reads may not be answered now.
-	Tell(*session.Call, *rrdb.Reply, ...redis.Event) bool
+	// returns false if reads may not be answered now. The request is nil unless it reads Redis keys.
+	Tell(*session.Call, *rrdb.Reply, *proto.RedisRequest, ...redis.Event) bool
 	// TrackReads takes the reads of an operation that Tell has answered.
 	TrackReads(*redis.Access)
 	// Due says that redis.Reap has work from a time on, in Unix milliseconds.

@@ -90,22 +90,24 @@ func (r *replica) Propose() {
 	r.proposed = append(r.proposed, m)
 }
 
-func (r *replica) Pending()                                             {}
-func (r *replica) Evaluable() (bool, proto.ErrCode)                     { return true, proto.ErrOK }
-func (r *replica) Applied(proto.Decree) bool                            { return true }
-func (r *replica) Stalled() bool                                        { return false }
-func (r *replica) Store() engine.Store                                  { return r.store }
-func (r *replica) Cached(s engine.Store) engine.Reader                  { return s }
-func (r *replica) FreshEnv() *rrdb.Env                                  { return &r.env }
-func (r *replica) Timestamp() int64                                     { return 0 }
-func (r *replica) Reign() int                                           { return 0 }
-func (r *replica) StoreFailed(err error)                                { r.t.Error(err) }
-func (r *replica) Tell(*session.Call, *rrdb.Reply, ...redis.Event) bool { return false }
-func (r *replica) TrackReads(*redis.Access)                             {}
-func (r *replica) Fits(bytes int) bool                                  { return bytes <= 16<<20 }
-func (r *replica) Due(int64)                                            {}
-func (r *replica) Hold()                                                { r.refs++ }
-func (r *replica) Release()                                             { r.refs-- }
+func (r *replica) Pending()                            {}
+func (r *replica) Evaluable() (bool, proto.ErrCode)    { return true, proto.ErrOK }
+func (r *replica) Applied(proto.Decree) bool           { return true }
+func (r *replica) Stalled() bool                       { return false }
+func (r *replica) Store() engine.Store                 { return r.store }
+func (r *replica) Cached(s engine.Store) engine.Reader { return s }
+func (r *replica) FreshEnv() *rrdb.Env                 { return &r.env }
+func (r *replica) Timestamp() int64                    { return 0 }
+func (r *replica) Reign() int                          { return 0 }
+func (r *replica) StoreFailed(err error)               { r.t.Error(err) }
+func (r *replica) Tell(*session.Call, *rrdb.Reply, *proto.RedisRequest, ...redis.Event) bool {
+	return false
+}
+func (r *replica) TrackReads(*redis.Access) {}
+func (r *replica) Fits(bytes int) bool      { return bytes <= 16<<20 }
+func (r *replica) Due(int64)                {}
+func (r *replica) Hold()                    { r.refs++ }
+func (r *replica) Release()                 { r.refs-- }
 
 // commit applies the oldest mutation in flight.
 func (r *replica) commit() {
