@@ -26,11 +26,12 @@ const errEnough keystore.LimitError = "the result is full"
 
 // source reads the records of a participant as they will be after its writes in flight.
 type source struct {
-	store  engine.Reader
-	flight keystore.Flight
-	tier   engine.Tier
-	now    uint32 // records that have expired by then may be omitted
-	result []byte
+	store   engine.Reader
+	flight  keystore.Flight
+	tier    engine.Tier
+	now     uint32 // records that have expired by then may be omitted
+	outline bool
+	result  []byte
 
 	cache  records // of a rehearsal
 	env    rrdb.Env
@@ -72,8 +73,9 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 		h.now = work.Now()
 	}
 	d := decoder{rest: payload[1:]}
-	switch d.number() {
-	case kindRehearse:
+	kind := d.number()
+	switch s.outline = kind == kindOutline; kind {
+	case kindRehearse, kindOutline:
 		s.rehearse(work, d.rest, &h)
 	case kindFetch:
 		work.Native(0, func() bool { return s.fetchAll(work, &d) })
@@ -184,7 +186,8 @@ func (s *source) answer(q *query) (engine.Outcome, error) {
 	}
 	switch outcome {
 	case engine.Found:
-		s.result = appendBytes(appendBytes(append(s.result, entryPresent), q.lower), value)
+		q.keysOnly = s.outline && len(keystore.KeyPrefix(q.lower)) == len(q.lower)
+		s.result = appendBytes(appendBytes(append(s.result, entryPresent), q.lower), q.valueOf(value))
 	case engine.NotFound:
 		s.result = appendBytes(append(s.result, entryAbsent), q.lower)
 	default:

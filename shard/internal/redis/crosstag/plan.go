@@ -19,7 +19,8 @@ type plan struct {
 	// refusal, unless empty, is the error for the whole request. The plan then has only the home.
 	refusal string
 
-	words [][]byte // of the command that is being rehearsed
+	readsStrings bool     // a command may depend on the value of a string
+	words        [][]byte // of the command that is being rehearsed
 }
 
 // share is the part of a plan for one partition.
@@ -71,7 +72,9 @@ func (p *plan) addAll(req *proto.RedisRequest, write bool) (refusal string) {
 		for i := range s.locks { // a script may write any key of the request
 			s.locks[i].Write = s.locks[i].Write || scriptWrites
 		}
-		tags += len(s.locks)
+		if tags += len(s.locks); !p.readsStrings && s.rehearsal != nil {
+			s.rehearsal[1] = kindOutline
+		}
 	}
 	if tags > maxTags {
 		return tooLarge
@@ -91,6 +94,7 @@ func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
 	}
 	at, problem := cmd.Place(spread, words)
 	writes, script := cmd.Writes(words), cmd.Group == redis.ScriptGroup
+	p.readsStrings = p.readsStrings || !ignoresStrings(cmd, words)
 	switch {
 	case problem != "":
 	case cmd.Route == redis.ToTable, at.Keys == 0 && cmd.Group == "":
@@ -110,6 +114,16 @@ func (p *plan) add(words [][]byte, write bool) (isWritingScript bool) {
 		p.lockKey(at.First, writes).rehearse(p.words...)
 	}
 	return script && writes
+}
+
+// ignoresStrings reports whether a command has the same result whatever the values of its keys are.
+// Deleting or replacing many large strings would otherwise exceed MaxReadBytes.
+func ignoresStrings(cmd *redis.Command, words [][]byte) bool {
+	switch cmd.Name {
+	case "del", "unlink", "exists", "touch", "type", "mset", "setex", "psetex", "publish":
+		return true
+	}
+	return cmd.Name == "set" && !cmd.NeedsRead(words)
 }
 
 // addByKey adds a command that treats each key by itself, such as MGET or MSET.

@@ -2,6 +2,7 @@ package crosstag
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"pegasus/consensus/txn"
@@ -183,7 +184,7 @@ func (a *attempt) receive(parts []txn.Part) (rehearsed bool) {
 		case h.rehearsed == 0:
 			a.refusal = "ERR " + string(errMalformed)
 		default: // a message may still refer to the old payload
-			s.rehearsal, rehearsed = append([]byte{mark, kindRehearse}, s.rehearsal[prefixLen+h.rehearsed:]...), false
+			s.rehearsal, rehearsed = slices.Concat(s.rehearsal[:prefixLen], s.rehearsal[prefixLen+h.rehearsed:]), false
 		}
 	}
 	return rehearsed

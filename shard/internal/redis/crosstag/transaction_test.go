@@ -111,6 +111,19 @@ func TestRehearsalContinuesAfterAFullResult(t *testing.T) {
 	}
 }
 
+func TestValuesStayWithTheirOwnersUnlessTheyAreNeeded(t *testing.T) {
+	r, value := newRig(t), strings.Repeat("v", 50_000)
+	r.do("MSET a "+value+" b "+value+" {a}1 "+value, "SET c "+value)
+	r.memory = 60_000
+	if got := r.do("EXISTS a b {a}1", "DEL a {a}1", "SET b 1 NX"); got != "*3\r\n:3\r\n:2\r\n$-1\r\n" {
+		t.Errorf("got %.100q", got)
+	}
+	r.memory = 0
+	if got := r.do("DEL b", "SET c 1 GET"); !strings.HasSuffix(got, value+"\r\n") {
+		t.Errorf("got %.100q", got)
+	}
+}
+
 func TestWatchIsCheckedByTheOwnerOfTheKey(t *testing.T) {
 	r := newRig(t)
 	exec := func(change func()) string {

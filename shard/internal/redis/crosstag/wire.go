@@ -11,11 +11,12 @@ import (
 // byte strings have their length first.
 //
 //	rehearse  mark 'R' commands, where a command of one word names a key to preview
+//	outline   mark 'O' commands, likewise, but strings are returned as if they were empty
 //	fetch     mark 'F' now (flags lower upper rows bytes)...
 //	track     mark 'T' tracker tooMany (name deadline)...
 //	writes    mark effects, of which the first may be a note with the tracker of the writer
 //
-// The result of the first three is a header and entries:
+// The result of the first four is a header and entries:
 //
 //	header    flags, u64 Unix milliseconds, u32 bytes of the commands that were rehearsed
 //	entry     'p' key value | 'a' key | 's' keysOnly lower upper count (key value)...
@@ -23,6 +24,7 @@ const (
 	mark = 0xff
 
 	kindRehearse = 'R'
+	kindOutline  = 'O'
 	kindFetch    = 'F'
 	kindTrack    = 'T'
 	prefixLen    = 2
