@@ -49,8 +49,8 @@ var dataCommands = []Command{
 	{Name: "flushdb", Arity: -1, Cost: Linear, Write: true, Route: ToTable, Flags: Barrier | NoScripts, Tips: tipEveryShard + tipAllOK, Group: "keys", substitute: asFlushKeys, Note: "if `redis.flush` allows it"},
 	{Name: "flushall", Arity: -1, Write: true, Route: ToTable, Flags: Barrier, NoMulti: oneTable, Tips: tipEveryShard + tipAllOK, Group: "keys", Note: "all numbered databases, if `redis.flush` allows it"},
 
-	{Name: "del", Arity: -2, Cost: Linear, Write: true, Keys: allKeys, writeOnly: true, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},
-	{Name: "unlink", Arity: -2, Cost: PerElement, Except: readsString | deletesAtOnce, Write: true, Keys: allKeys, writeOnly: true, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},
+	{Name: "del", Arity: -2, Cost: Linear, Write: true, Keys: allKeys, writeOnly: true, Flags: Releases, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},
+	{Name: "unlink", Arity: -2, Cost: PerElement, Except: readsString | deletesAtOnce, Write: true, Keys: allKeys, writeOnly: true, Flags: Releases, Points: PointRemoved, Tips: tipSplit + tipSum, Group: "keys", run: del, Split: Sum},
 	{Name: "exists", Arity: -2, Cost: PerElement, Except: readsString, Keys: allKeys, Tips: tipSplit + tipSum, Group: "keys", run: exists, Split: Sum},
 	{Name: "touch", Arity: -2, Cost: PerElement, Except: readsString, Keys: allKeys, Tips: tipSplit + tipSum, Group: "keys", run: exists, Split: Sum},
 	{Name: "type", Arity: 2, Cost: Constant, Except: readsString, Keys: one, Group: "keys", run: typeOf},

@@ -90,6 +90,8 @@ const (
 	// Signals marks another write that consumers commonly wait for. In the spread layout it is
 	// ordered like one that Announces.
 	Signals
+	// Releases marks a deletion, which may release a lock on the data of earlier writes.
+	Releases
 	// Consumes marks a command that takes such an element, unless it is Blocking.
 	Consumes
 	// HiddenKeys marks a command that may write keys which Keys does not name.

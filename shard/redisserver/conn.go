@@ -138,7 +138,9 @@ type Conn struct {
 	stores  stores
 	tags    tagSet // of the current command, in the spread layout
 	queue   writeQueue
-	large   largeCommands
+	// guardedEnd is the number of the first reply after the writes that a deletion must follow.
+	guardedEnd uint64
+	large      largeCommands
 
 	transaction *transaction
 	watched     []*watch

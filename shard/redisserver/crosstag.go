@@ -17,7 +17,8 @@ import (
 //
 // Commands on different hash keys run concurrently, except for the writes that a consumer may wait
 // for: a write across hash keys, a transaction, a script, and a command that Announces or Signals.
-// Each starts after the connection's earlier writes are answered; see also writequeue.go.
+// Each starts after the connection's earlier writes are answered; see also writequeue.go. So does a
+// command that Releases, unless those are all of its kind.
 
 // maxListedTags is the number of keys above which a request runs alone instead of being compared
 // with the others.
@@ -164,6 +165,11 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 		return proceed
 	}
 	signals := cmd.Has(redis.Announces|redis.Signals) || cmd.Group == redis.ScriptGroup
+	if cmd.Has(redis.Releases) {
+		signals = c.guardedEnd > c.replies.first
+	} else if cmd.write {
+		c.guardNext()
+	}
 	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || planted(OvertakeCrossing)) { // the queue is empty too
 		if c.couldOvertake(cmd) {
 			return postpone
@@ -184,6 +190,9 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	}
 	return proceed
 }
+
+// guardNext makes later deletions wait for the write that is being served.
+func (c *Conn) guardNext() { c.guardedEnd = c.replies.first + uint64(c.replies.size()) + 1 }
 
 // awaitsCrossings reports whether a command that does not go to its keys could overtake a queued
 // write, or a request across hash keys.

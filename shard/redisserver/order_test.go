@@ -118,7 +118,7 @@ type event struct {
 
 const fakeParts = 4
 
-// newFakeHost serves the table "t" and the tables in more. One named "single" has that layout.
+// newFakeHost serves the table "t" and the tables in more. "single" and "spread" have those layouts.
 func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 	tables := append([]string{"t"}, more...)
 	h := &fakeHost{t: t, r: rand.New(rand.NewPCG(seed, 2)), queues: make([][]*event, fakeParts*len(tables))}
@@ -131,6 +131,7 @@ func newFakeHost(t testing.TB, seed uint64, more ...string) *fakeHost {
 		h.lookups.Add(1)
 		app := int32(1 + slices.Index(tables, table))
 		resp := &proto.QueryCfgResponse{AppID: app, PartitionCount: fakeParts, RedisSingle: table == proto.LayoutSingle}
+		resp.RedisSpread = table == proto.LayoutSpread
 		for i := range int32(fakeParts) {
 			resp.Partitions = append(resp.Partitions, proto.PartitionConfiguration{
 				PID: proto.GPID{App: app, Part: i}, Ballot: 1, HPPrimary: proto.NewHostPort("server", 1),

@@ -178,7 +178,9 @@ func exec(c *Conn, _ *command) verdict {
 		if tags = t.tagsWith(watched); c.turnOf(tags, t.write, true) != startsNow {
 			return postpone
 		}
-		t.hash = tags.first
+		if t.hash = tags.first; t.write {
+			c.guardNext()
+		}
 	case t.hash != nil:
 	case len(watched) > 0:
 		t.hash = c.db.layout.HashKey(watched[0].name)
