@@ -61,7 +61,7 @@ type redisOperation struct {
 	compose       func(turn int) [][]string
 }
 
-// spreadStages has a cluster for the reads alone, so that its logs get no late writes of other loads.
+// spreadStages runs the reads in their own cluster, whose logs get no late writes of other loads.
 func spreadStages(s *session) []stage {
 	c := &s.config
 	records := max(int(c.Work.Records), largeMulti)
