@@ -71,11 +71,15 @@ func appendCommand(dst []byte, words []string) []byte {
 // pipeline sends commands at once, and returns the replies before the first error. After an error,
 // further replies may be unread.
 func (c *redisConn) pipeline(commands ...[]string) (replies []resp.Reply, err error) {
+	return c.pipelineUntil(time.Now().Add(testcluster.Timeout), commands...)
+}
+
+func (c *redisConn) pipelineUntil(deadline time.Time, commands ...[]string) (replies []resp.Reply, err error) {
 	var out []byte
 	for _, words := range commands {
 		out = appendCommand(out, words)
 	}
-	if err = c.SetDeadline(time.Now().Add(testcluster.Timeout)); err == nil {
+	if err = c.SetDeadline(deadline); err == nil {
 		_, err = c.Write(out)
 	}
 	for err == nil && len(replies) < len(commands) {

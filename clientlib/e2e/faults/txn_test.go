@@ -30,26 +30,52 @@ type txnLab struct {
 	shell *testcluster.Shell
 }
 
-func startTxnLab(t *testing.T, servers int, bankOnly bool) *txnLab {
+// txnSetup describes a txnLab. The zero value is a spread table under all workloads.
+type txnSetup struct {
+	spareServers int
+	bankOnly     bool // see txnLoad
+	noLayout     bool // which leaves out the Redis application
+}
+
+func startTxnLab(t *testing.T, setup txnSetup) *txnLab {
 	testcluster.ShortLeases(t)
 	dir := t.TempDir()
 	provider := fmt.Sprintf("[backup]\narchive_interval = \"1s\"\n"+
 		"[backup.provider.local]\ntype = \"local_service\"\nroot = %q\n", filepath.Join(dir, "backups"))
 	w := start(t, onebox.Options{
-		Dir: dir, Metas: 1, Replicas: servers, SmallLog: true, ReplicaExtra: provider,
+		Dir: dir, Metas: 1, Replicas: replicas + setup.spareServers, SmallLog: true, ReplicaExtra: provider,
 		// A server that fails this often would be kept out of its partitions.
 		MetaExtra: "[cluster]\nprobation = \"no\"\nlive_percentage = 1\n" + provider,
 		Tables:    []onebox.Table{{Name: table, Partitions: splitPartitions, Replicas: replicas}},
+		Redis:     true,
 	})
-	tb := w.openTable(table)
-	bank, err := fixture.OpenBank(testcluster.Context(t), tb)
+	if !setup.noLayout {
+		w.recreateAsSpread()
+	}
+	bank, err := fixture.OpenBank(testcluster.Context(t), w.openTable(table))
 	w.Must(err)
 	l := &txnLab{
 		failoverLab: &failoverLab{world: w, random: testenv.Rand(t)},
-		txnLoad:     &txnLoad{t: t, bank: bank, bankOnly: bankOnly}, t: t, shell: w.Shell(),
+		txnLoad:     &txnLoad{t: t, bank: bank, bankOnly: setup.bankOnly, site: w}, t: t, shell: w.Shell(),
 	}
-	l.run(tb)
+	if !setup.noLayout {
+		l.openApp()
+	}
+	l.run(w)
 	return l
+}
+
+// recreateAsSpread replaces the empty table, because onebox creates tables without a layout.
+func (w *world) recreateAsSpread() {
+	w.t.Helper()
+	ctx := testcluster.Context(w.t)
+	w.Must(w.client.DropTable(ctx, table))
+	_, err := w.client.CreateTable(ctx, clientlib.TableSpec{
+		Name: table, Partitions: splitPartitions, Replicas: replicas,
+		Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSpread},
+	})
+	w.Must(err)
+	w.Settle()
 }
 
 func (w *world) openTable(name string) *clientlib.Table {
@@ -121,7 +147,7 @@ func TestTransactionsThroughFailovers(t *testing.T) {
 	if !timed() {
 		t.Parallel()
 	}
-	l := startTxnLab(t, replicas, false)
+	l := startTxnLab(t, txnSetup{})
 	for i := range failovers {
 		f, victim := txnFaults[i%len(txnFaults)], l.anyPrimary()
 		t.Logf("%s: fault %d: %s is %s", time.Now().Format(clockFormat), i+1, victim, f.name)
@@ -137,25 +163,26 @@ func TestTransactionsThroughFailovers(t *testing.T) {
 func TestTransactionsThroughOperations(t *testing.T) {
 	long(t)
 	for _, s := range []struct {
-		name    string
-		servers int
-		run     func(*txnLab)
+		name  string
+		setup txnSetup
+		run   func(*txnLab)
 	}{
-		{"wipe", replicas, (*txnLab).wipe},
-		{"move", replicas + 1, (*txnLab).move},
-		{"split", replicas, (*txnLab).splitSlowly},
-		{"kill_in_split", replicas, (*txnLab).killInSplit},
-		{"merge", replicas, (*txnLab).merge},
-		{"set_layout", replicas, (*txnLab).changeLayout},
-		{"bulk_load", replicas, (*txnLab).bulkLoad},
-		{"compaction", replicas, (*txnLab).compact},
-		{"export", replicas, (*txnLab).export},
-		{"backup", replicas, (*txnLab).restoreBackups},
-		{"restore_time", replicas, (*txnLab).restoreMoments},
-		{"duplication", replicas, (*txnLab).switchOver},
+		{"wipe", txnSetup{}, (*txnLab).wipe},
+		{"move", txnSetup{spareServers: 1}, (*txnLab).move},
+		{"split", txnSetup{}, (*txnLab).splitSlowly},
+		{"kill_in_split", txnSetup{}, (*txnLab).killInSplit},
+		{"merge", txnSetup{}, (*txnLab).merge},
+		{"set_layout", txnSetup{bankOnly: true, noLayout: true}, (*txnLab).changeLayout},
+		{"set_layout_spread", txnSetup{bankOnly: true}, (*txnLab).leaveSpread},
+		{"bulk_load", txnSetup{}, (*txnLab).bulkLoad},
+		{"compaction", txnSetup{}, (*txnLab).compact},
+		{"export", txnSetup{}, (*txnLab).export},
+		{"backup", txnSetup{}, (*txnLab).restoreBackups},
+		{"restore_time", txnSetup{}, (*txnLab).restoreMoments},
+		{"duplication", txnSetup{}, (*txnLab).switchOver},
 	} {
 		t.Run(s.name, func(t *testing.T) {
-			l := startTxnLab(t, s.servers, s.name == "set_layout")
+			l := startTxnLab(t, s.setup)
 			if s.run(l); l.lists.final == nil { // restores have verified the table already
 				l.verify()
 			}
@@ -229,6 +256,13 @@ func (l *txnLab) merge() {
 
 func (l *txnLab) changeLayout() {
 	for _, layout := range []string{"slots", "none", "single", "none"} {
+		l.command("set_layout %s %s --yes", table, layout)
+	}
+}
+
+// leaveSpread alternates between the layouts that the Redis application can use.
+func (l *txnLab) leaveSpread() {
+	for _, layout := range []string{"single", "spread", "single", "spread"} {
 		l.command("set_layout %s %s --yes", table, layout)
 	}
 }
@@ -366,7 +400,10 @@ func (l *txnLab) restoreMoments() {
 // switchOver continues the history in another cluster, once the duplication has no lag.
 func (l *txnLab) switchOver() {
 	fromPlain(l.t)
-	other := start(l.t, onebox.Options{Metas: 1, Replicas: 1, SmallLog: true, NoTables: true})
+	other := start(l.t, onebox.Options{
+		Metas: 1, Replicas: 1, SmallLog: true, Redis: true,
+		Tables: []onebox.Table{{Name: "unused", Partitions: 1, Replicas: 1}}, // a Redis port needs one
+	})
 	l.command("add_cluster other 2 %s --own_id 1", other.Metas()[0])
 	l.command("add_dup %s other -r 1 --wait", table)
 	l.crash(l.anyPrimary())
@@ -396,5 +433,5 @@ func (l *txnLab) switchOver() {
 		}
 		return err
 	})
-	l.run(other.openTable(table))
+	l.run(other)
 }

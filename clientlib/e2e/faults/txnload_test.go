@@ -12,20 +12,24 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/redisapp"
 	"pegasus/conf/testcluster"
 	"pegasus/engine"
 	"pegasus/netcore/testenv"
 )
 
 // txnLoad runs the workloads bank and list-append on one table, beside scans and a change feed.
+// In the spread layout, a Redis application shares the table.
 type txnLoad struct {
 	t     *testing.T
 	bank  *fixture.Bank
 	lists lists
+	app   *redisapp.App // nil in a table without a layout
 	// bankOnly is for a change of layout, which hides the records from native clients. Transfers
 	// then write nothing, whereas appends would.
 	bankOnly bool
 
+	site    *world // the cluster of table
 	table   *clientlib.Table
 	clients []*txnClient
 	stop    func()
@@ -35,12 +39,14 @@ type txnClient struct {
 	name      string
 	pace      time.Duration // the mean pause between steps
 	step      func(context.Context, *rand.Rand) error
+	close     func() // may be nil
 	succeeded atomic.Int64
 }
 
 // run starts the clients. After stop, it may continue the history on a copy of the table.
-func (l *txnLoad) run(tb *clientlib.Table) {
-	l.table, l.clients = tb, nil
+func (l *txnLoad) run(site *world) {
+	tb := site.openTable(table)
+	l.site, l.table, l.clients = site, tb, nil
 	add := func(name string, pace time.Duration, step func(context.Context, *rand.Rand) error) {
 		l.clients = append(l.clients, &txnClient{name: name, pace: pace, step: step})
 	}
@@ -68,6 +74,7 @@ func (l *txnLoad) run(tb *clientlib.Table) {
 			add(name, pace, func(ctx context.Context, r *rand.Rand) error { return step(ctx, tb, r) })
 		}
 	}
+	l.clients = append(l.clients, l.appClients(4*pace)...)
 	add("scans", 200*time.Millisecond, func(ctx context.Context, _ *rand.Rand) error {
 		_, err := scanRecords(ctx, tb)
 		return interruption(err)
@@ -92,6 +99,9 @@ func (l *txnLoad) run(tb *clientlib.Table) {
 	for i, c := range l.clients {
 		random := rand.New(rand.NewPCG(seed, uint64(i)))
 		wg.Go(func() {
+			if c.close != nil {
+				defer c.close()
+			}
 			for running.Err() == nil && !l.t.Failed() {
 				l.step(c, random)
 				hold(time.Duration(random.Int64N(int64(2 * c.pace))))
@@ -162,12 +172,19 @@ func (l *txnLoad) verify() {
 	testenv.Must(l.t, l.bank.CheckCounters(testcluster.Context(l.t), l.table))
 	l.lists.check(l.t, final)
 	l.t.Logf("%v; %d operations on %d lists", l.bank, len(l.lists.ops), len(final))
+	if l.app != nil {
+		l.checkApp(l.table.Name(), redisapp.End)
+		l.t.Log(l.app)
+	}
 }
 
 // verifyCopy checks a table that was restored to a moment within a span, after verify.
 func (l *txnLoad) verifyCopy(tb *clientlib.Table, s span) {
 	l.t.Helper()
 	l.lists.checkCopy(l.t, l.readWhole(tb), s)
+	if l.app != nil {
+		l.checkApp(tb.Name(), redisapp.Span{From: s.from, To: s.to})
+	}
 }
 
 // readWhole returns the lists of a table without clients. No key may stay locked, the sum must be
