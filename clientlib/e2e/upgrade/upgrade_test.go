@@ -238,6 +238,7 @@ func TestUpgrade(t *testing.T) {
 	if version < clusterversion.Latest {
 		u.rollBackAndFinalize(old, now, version)
 	}
+	u.useSpread()
 	stop()
 	stopRedis()
 	stopTxns()
@@ -293,6 +294,7 @@ func (u *upgradeRun) rollBackAndFinalize(old, now string, version proto.ClusterV
 	w.AwaitFailure(t, finalize, "release")
 	u.restartMetas(now, metas[0])
 	wantClusterVersion(t, w, clusterversion.OrBaseline(version))
+	u.wantSpreadRefused(version)
 	u.txns.enableBy(func() { w.AwaitSuccess(t, finalize) })
 	wantClusterVersion(t, w, clusterversion.Latest)
 	u.failOver("replica1", now)
