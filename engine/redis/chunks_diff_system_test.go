@@ -42,19 +42,12 @@ func TestStringsInChunksLikeRedis(t *testing.T) {
 		}
 		b.env.Tombstones = seed%3 == 2 // deletions are left to the background
 		original.Do("flushall")
-		var history []string
+		history := []string{fmt.Sprint("seed ", seed)}
 		chunked := 0
 		for step := range 2000 {
 			line := fillStringTemplate(stringTemplates[r.IntN(len(stringTemplates))], r, size)
-			if strings.HasPrefix(line, "pfadd") && b.do("exists "+strings.Fields(line)[1]) == ":0" {
-				continue // the bytes of a HyperLogLog differ in the cached count
-			}
-			if counter := strings.HasPrefix(line, "incr"); counter && b.do("strlen "+strings.Fields(line)[1]) == ":0" {
-				continue // without a layout, an empty string is 0
-			}
-			history = append(history, fmt.Sprintf("%.200s", line))
-			if got, want := comparable(line, b.run(request(t, false, line))), comparable(line, original.Do(line)); got != want {
-				t.Fatalf("seed %d:\n got %.300q\nwant %.300q\nafter\n%s", seed, got, want, strings.Join(history[max(0, len(history)-15):], "\n"))
+			if !compareStringCommand(t, b, original, line, &history) {
+				continue
 			}
 			if name := names[step%len(names)]; b.isChunked(name) {
 				chunked++
@@ -74,6 +67,23 @@ func TestStringsInChunksLikeRedis(t *testing.T) {
 		b.advance(4000000001000 - b.now()) // the due index may still list the expiries
 		b.requireNothingLeft(fmt.Sprint("seed ", seed), names...)
 	}
+}
+
+// compareStringCommand adds a command to a history, or returns false for one that it leaves out.
+func compareStringCommand(t *testing.T, b target, original *redistest.Conn, line string, history *[]string) bool {
+	t.Helper()
+	if strings.HasPrefix(line, "pfadd") && replyOf(t, b, false, "exists "+strings.Fields(line)[1]) == ":0" {
+		return false // the bytes of a HyperLogLog differ in the cached count
+	}
+	if strings.HasPrefix(line, "incr") && replyOf(t, b, false, "strlen "+strings.Fields(line)[1]) == ":0" {
+		return false // without a layout, an empty string is 0
+	}
+	lines := append(*history, fmt.Sprintf("%.200s", line))
+	if got, want := comparable(line, b.run(request(t, false, line))), comparable(line, original.Do(line)); got != want {
+		t.Fatalf("%s:\n got %.300q\nwant %.300q\nafter\n%s", lines[0], got, want, strings.Join(lines[max(1, len(lines)-15):], "\n"))
+	}
+	*history = lines
+	return true
 }
 
 // requireNativeView compares the strings that native clients read with those of Redis.

@@ -112,8 +112,16 @@ const functionSteps = `
 
 func TestFunctionsAgreeWithRedis(t *testing.T) {
 	t.Parallel()
-	for _, v3 := range []bool{false, true} {
+	compareFunctions(t, func() func(bool, ...string) string {
 		_, do := newLibraryBench(t)
+		return do
+	})
+}
+
+// compareFunctions calls newTable for a table without libraries, as newLibraryBench returns it.
+func compareFunctions(t *testing.T, newTable func() func(v3 bool, words ...string) string) {
+	for _, v3 := range []bool{false, true} {
+		do := newTable()
 		original := redistest.Dial(t, redistest.StartNewest(t))
 		if v3 {
 			original.Do("hello 3")

@@ -13,16 +13,16 @@ import (
 
 // compareRandomly runs random commands here and on a real Redis. Besides the placeholders of fill,
 // a word "a|b" stands for one of its alternatives.
-func compareRandomly(t *testing.T, templates ...string) {
-	compareWith(t, redistest.Start(t), newBench(t), templates...)
+func compareRandomly(t *testing.T, b target, templates ...string) {
+	compareWith(t, redistest.Start(t), b, templates...)
 }
 
-// compareWith is compareRandomly with a given server and store.
-func compareWith(t *testing.T, socket string, b *bench, templates ...string) {
+// compareWith is compareRandomly with a given server.
+func compareWith(t *testing.T, socket string, b target, templates ...string) {
 	original := redistest.Dial(t, socket)
 	r := rand.New(rand.NewPCG(1, 7))
 	var history []string
-	for range 3000 {
+	for range b.rounds(3000) {
 		words := strings.Fields(templates[r.IntN(len(templates))])
 		for i, word := range words {
 			choices := strings.Split(word, "|")
@@ -30,34 +30,44 @@ func compareWith(t *testing.T, socket string, b *bench, templates ...string) {
 		}
 		line := fill(strings.Join(words, " "), r)
 		history = append(history, line)
-		if got, want := b.run(request(t, false, line)), original.Do(line); got != want {
+		req := request(t, false, line)
+		if b.refuses(req) {
+			continue
+		}
+		if got, want := b.run(req), original.Do(line); got != want {
 			t.Fatalf("%s\n got %q\nwant %q\nafter\n%s", line, got, want, strings.Join(history[max(0, len(history)-15):], "\n"))
 		}
 	}
 }
 
-func TestBitfieldLikeRedis(t *testing.T) {
+func TestBitfieldLikeRedis(t *testing.T) { compareBitfields(t, inMemory) }
+
+func compareBitfields(t *testing.T, newTarget targetMaker) {
 	const (
 		field    = " u1|i1|u5|i5|u8|i8|i33|u63|i64|u64|x|i0 0|3|#1|#2|70|-1 "
 		number   = "0|1|-1|100|-100|255|9223372036854775807|-4611686018427387904|4611686018427387904|x"
 		overflow = " overflow wrap|sat|sat|fail|fail|x"
 	)
-	compareRandomly(t, "del K", "get K", "set K V", "lpush {t}c V", "bitfield K", "bitfield K get u8", "bitfield K get"+field,
+	compareRandomly(t, newTarget(t), "del K", "get K", "set K V", "lpush {t}c V", "bitfield K", "bitfield K get u8", "bitfield K get"+field,
 		"bitfield K"+overflow+" set|incrby"+field+number, "bitfield K"+overflow+" set|incrby i64|u63|i8|u8 0 "+number,
 		"bitfield K set u8 #1 I get i16 4 incrby i5 N I", "bitfield_ro K get"+field, "bitfield_ro K set u8 0 1",
 		"bitfield K overflow wrap|sat|fail incrby i64|u63 0 -9223372036854775808", "bitop and|or|xor K K K K")
 }
 
-func TestSortLikeRedis(t *testing.T) {
-	compareRandomly(t, "del K", "set {t}c V", "rpush K 1|2|3 4|5|10", "rpush K 2.5|-3|abc|1e3", "sadd K N N", "zadd K S N S N", "lrange K 0 -1",
+func TestSortLikeRedis(t *testing.T) { compareSort(t, inMemory) }
+
+func compareSort(t *testing.T, newTarget targetMaker) {
+	compareRandomly(t, newTarget(t), "del K", "set {t}c V", "rpush K 1|2|3 4|5|10", "rpush K 2.5|-3|abc|1e3", "sadd K N N", "zadd K S N S N", "lrange K 0 -1",
 		"set {t}w1|{t}w2|{t}w3|{t}w4 S", "set {t}w5 abc|7", "hset {t}h1|{t}h2|{t}h10 f N", "del {t}w5",
 		"sort|sort_ro K", "sort K asc|desc|alpha|x", "sort K alpha desc limit I I", "sort K limit I x", "sort K by {t}w*|{t}h*->f|{t}h*-> asc|desc",
 		"sort K alpha get # get {t}w*|{t}h*->f|{t}h*|constant", "sort K alpha store K", "sort K get {t}w* store K", "sort_ro K store K",
 		"rpush {t}l V", "ltrim {t}l -5 -1", "zadd {t}z S F", "sort {t}l|{t}z by nosort asc|desc limit I I", "sort {t}l by nosort store K")
 }
 
-func TestHyperLogLogLikeRedis(t *testing.T) {
-	compareRandomly(t, "del K", "set K V", "sadd {t}c F", "pfadd K", "pfadd K N", "pfadd K F X Y", "pfcount K", "pfcount K K",
+func TestHyperLogLogLikeRedis(t *testing.T) { compareHyperLogLog(t, inMemory) }
+
+func compareHyperLogLog(t *testing.T, newTarget targetMaker) {
+	compareRandomly(t, newTarget(t), "del K", "set K V", "sadd {t}c F", "pfadd K", "pfadd K N", "pfadd K F X Y", "pfcount K", "pfcount K K",
 		"pfmerge K", "pfmerge K K K", "exists K", "strlen K")
 }
 

@@ -23,7 +23,11 @@ xack e g 2-1;xgroup setid e g 0;xgroup delconsumer e g c;xgroup destroy e g;xdel
 
 func TestNotificationsAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
-	compareNotifications(t, redistest.Start(t), notifiedCommands)
+	compareBasicNotifications(t, inMemory)
+}
+
+func compareBasicNotifications(t *testing.T, newTarget targetMaker) {
+	compareNotifications(t, redistest.Start(t), newTarget, notifiedCommands)
 }
 
 // The expectations of TestFieldExpiryIsNotified.
@@ -45,11 +49,11 @@ func TestRedisNotifiesOfExpiredFields(t *testing.T) {
 	}
 }
 
-func compareNotifications(t *testing.T, socket, commands string) {
+func compareNotifications(t *testing.T, socket string, newTarget targetMaker, commands string) {
 	client, subscriber := redistest.Dial(t, socket), redistest.Dial(t, socket)
 	subscriber.Do("psubscribe __keyevent@0__:*")
 	for _, letters := range []string{"EAn", "E$lz", "Eghst"} {
-		b := newBench(t)
+		b := newTarget(t)
 		b.notifyOf(letters)
 		client.Do("flushall")
 		client.Do("config set notify-keyspace-events " + letters)
@@ -65,8 +69,7 @@ func compareNotifications(t *testing.T, socket, commands string) {
 				}
 				want = append(want, event+" "+parts[8])
 			}
-			b.doSingle(line)
-			if got := b.notified(); got != strings.Join(want, ", ") {
+			if got := b.notificationsOf(line, len(want)); got != strings.Join(want, ", ") {
 				t.Errorf("%s, %s: got %q, Redis has %q", letters, line, got, want)
 			}
 		}

@@ -49,25 +49,29 @@ func comparable(line, reply string) string {
 	return strings.Join(append(lines[:min(head, len(lines))], groups...), " ")
 }
 
-// TestLikeTheOriginal has a real Redis answer the same commands.
-func TestLikeTheOriginal(t *testing.T) {
-	original := redistest.Dial(t, redistest.Start(t))
-	seed := uint64(1)
-	// An older one does not know all of them.
-	known := slices.DeleteFunc(slices.Clone(templates), func(line string) bool {
+// knownTemplates leaves out the templates that an older Redis does not know.
+func knownTemplates(original *redistest.Conn) []string {
+	return slices.DeleteFunc(slices.Clone(templates), func(line string) bool {
 		name, _, _ := strings.Cut(line, " ")
 		return strings.HasSuffix(original.Do("command info "+name), "-1\r\n")
 	})
+}
+
+// TestLikeTheOriginal has a real Redis answer the same commands.
+func TestLikeTheOriginal(t *testing.T) { compareAllTypes(t, inMemory) }
+
+func compareAllTypes(t *testing.T, newTarget targetMaker) {
+	original := redistest.Dial(t, redistest.Start(t))
+	seed, known := uint64(1), knownTemplates(original)
 	for _, v3 := range []bool{false, true} {
 		if v3 {
 			original.Do("hello 3")
 		}
 		r := rand.New(rand.NewPCG(seed, 1))
-		b := newBench(t)
-		b.v3 = v3
+		b := newTarget(t)
 		original.Do("flushall")
 		var history []string
-		for range 5000 {
+		for range b.rounds(5000) {
 			line := fill(known[r.IntN(len(known))], r)
 			if r.IntN(4) == 0 { // so that keys are often what a command wants
 				line = "del " + fill("K", r)

@@ -13,11 +13,15 @@ import (
 
 func TestLuaRepliesEqualThoseOfRedis(t *testing.T) {
 	t.Parallel()
+	compareScripts(t, inMemory)
+}
+
+func compareScripts(t *testing.T, newTarget targetMaker) {
 	text, err := os.ReadFile("testdata/scripts.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, original := newBench(t), redistest.Dial(t, redistest.Start(t))
+	b, original := newTarget(t), redistest.Dial(t, redistest.Start(t))
 	for _, version := range []string{"2", "3"} {
 		original.Do("hello " + version)
 		for line := range strings.Lines(string(text)) {
@@ -29,10 +33,14 @@ func TestLuaRepliesEqualThoseOfRedis(t *testing.T) {
 				source = strings.ReplaceAll(source, `\n`, "\n")
 			}
 			command := evalCommand("eval", source, "2", "{t}a", "{t}b", "010", "3", "x")
+			req := &proto.RedisRequest{HashKey: []byte("t"), Commands: command, V3: version == "3"}
+			if b.refuses(req) {
+				continue
+			}
 			original.Do("flushall")
 			original.Send(command)
-			b.do("del {t}a {t}b")
-			got, want := b.run(&proto.RedisRequest{HashKey: []byte("t"), Commands: command, V3: version == "3"}), original.Reply()
+			replyOf(t, b, false, "del {t}a {t}b")
+			got, want := b.run(req), original.Reply()
 			if loose && want[0] == '-' {
 				got, want = strings.Fields(got)[0], strings.Fields(want)[0]
 			}

@@ -25,17 +25,21 @@ xrange t - +, xlen t, xpending t G, xpending t G - + 100, xpending t G - + 100 C
 
 func TestDeletionWithReferencesLikeRedis(t *testing.T) {
 	t.Parallel()
-	original, b := redistest.Dial(t, redistest.StartNewest(t)), newBench(t)
+	compareStreamDeletions(t, inMemory)
+}
+
+func compareStreamDeletions(t *testing.T, newTarget targetMaker) {
+	original, b := redistest.Dial(t, redistest.StartNewest(t)), newTarget(t)
 	both := func(line string) {
 		t.Helper()
-		if got, want := maskStreamReply(b.do(line)), maskStreamReply(shown(original.Do(line))); got != want {
+		if got, want := maskStreamReply(replyOf(t, b, false, line)), maskStreamReply(shown(original.Do(line))); got != want {
 			t.Fatalf("%s\n got %s\nwant %s", line, got, want)
 		}
 	}
 	both("set text v")
 	r, newest := rand.New(rand.NewPCG(67, 1)), 30
 	placeholder := regexp.MustCompile(`[GCINXR]`)
-	for step := range 8000 {
+	for step := range b.rounds(8000) {
 		template := deletionTemplates[r.IntN(len(deletionTemplates))]
 		if r.IntN(200) == 0 {
 			template = "xgroup destroy t G"
@@ -54,15 +58,19 @@ func TestDeletionWithReferencesLikeRedis(t *testing.T) {
 			}
 			return fmt.Sprint(newest - r.IntN(20))
 		}))
-		if step%100 == 0 {
-			b.requireWellFormed("t", fmt.Sprint("step ", step))
+		if store, ok := b.(*bench); ok && step%100 == 0 {
+			store.requireWellFormed("t", fmt.Sprint("step ", step))
 		}
 	}
 }
 
 func TestNotificationsOfStreamDeletions(t *testing.T) {
 	t.Parallel()
-	compareNotifications(t, redistest.StartNewest(t), `xadd s 1 f v;xadd s 2 f v;xadd s 3 f v;xadd s 4 f v;xadd s 5 f v
+	compareStreamNotifications(t, inMemory)
+}
+
+func compareStreamNotifications(t *testing.T, newTarget targetMaker) {
+	compareNotifications(t, redistest.StartNewest(t), newTarget, `xadd s 1 f v;xadd s 2 f v;xadd s 3 f v;xadd s 4 f v;xadd s 5 f v
 xgroup create s g 0;xgroup createconsumer s g c;xreadgroup group g c streams s >;xdelex s acked ids 1 1;xdelex s ids 2 1 9
 xdelex s delref ids 1 1;xackdel s g ids 1 2;xackdel s g ids 1 2;xgroup create s h 0;xackdel s g acked ids 1 3
 xtrim s acked maxlen 0;xadd s acked maxlen 0 6 f v;xtrim s delref maxlen 2;xadd s delref maxlen 1 7 f v`)

@@ -13,9 +13,13 @@ import (
 // The keys are large enough for new generations, merging scans and reading ahead.
 func TestUpkeepLikeRedis(t *testing.T) {
 	t.Parallel()
+	compareLargeKeys(t, func(t *testing.T) target { return newClockedBench(t) })
+}
+
+func compareLargeKeys(t *testing.T, newTarget targetMaker) {
 	const n = 6000
 	original := redistest.Dial(t, redistest.StartNewest(t))
-	b := newClockedBench(t)
+	b := newTarget(t)
 	both := func(template string) {
 		t.Helper()
 		req := widen(template, n)
@@ -61,11 +65,12 @@ func TestUpkeepLikeRedis(t *testing.T) {
 		for template := range strings.SplitSeq(rest, ",") {
 			both(template)
 		}
-		for range 2 {
-			if problems := b.problems("{t}k"); len(problems) > 0 {
+		store, ok := b.(*bench)
+		for i := 0; ok && i < 2; i++ {
+			if problems := store.problems("{t}k"); len(problems) > 0 {
 				t.Fatalf("%s: %q", commands, problems)
 			}
-			b.reapAll()
+			store.reapAll()
 		}
 	}
 }

@@ -15,6 +15,10 @@ import (
 // Each command must abort the transactions that it aborts in Redis, and no others.
 func TestWatchLikeRedis(t *testing.T) {
 	t.Parallel()
+	compareWatch(t, inMemory)
+}
+
+func compareWatch(t *testing.T, newTarget targetMaker) {
 	socket := redistest.StartNewest(t)
 	original := redistest.Dial(t, socket)
 	names := []string{"{t}a", "{t}b", "{t}c", "t", "{t}g", "{t}h"}
@@ -31,9 +35,9 @@ func TestWatchLikeRedis(t *testing.T) {
 		"xgroup createconsumer K g F", "xgroup delconsumer K g F", "xgroup setid K g 0", "xgroup destroy K g",
 		"xreadgroup group g F streams K >", "xack K g 1-0", "xclaim K g F 0 1-0", "xautoclaim K g F 0 0",
 	})
-	r, b := rand.New(rand.NewPCG(testenv.Seed(t), 87)), newBench(t)
+	r, b := rand.New(rand.NewPCG(testenv.Seed(t), 87)), newTarget(t)
 	tokens, reported := make([][]byte, len(names)), map[string]bool{}
-	for range 20_000 {
+	for range b.rounds(20_000) {
 		template := all[r.IntN(len(all))]
 		if r.IntN(8) == 0 {
 			template = "del K"
@@ -45,9 +49,9 @@ func TestWatchLikeRedis(t *testing.T) {
 				tokens[i] = b.watch(name)
 			}
 		}
-		expected, reply := original.Do(line), b.do(line)
+		expected, reply := original.Do(line), replyOf(t, b, false, line)
 		// Redis counts these even without a change, and INCR accepts more numbers here.
-		differs := b.work.Idle() && (strings.HasPrefix(line, "ltrim") || strings.HasPrefix(line, "getex")) ||
+		differs := b.mayBeUnchanged() && (strings.HasPrefix(line, "ltrim") || strings.HasPrefix(line, "getex")) ||
 			expected[0] == '-' && reply[0] != '-'
 		for i, name := range names {
 			if tokens[i] == nil {
@@ -61,7 +65,7 @@ func TestWatchLikeRedis(t *testing.T) {
 			}
 			if differs {
 				original.Do("del " + name)
-				b.do("del " + name)
+				replyOf(t, b, false, "del "+name)
 			}
 		}
 	}
