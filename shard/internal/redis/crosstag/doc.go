@@ -10,7 +10,8 @@
 // participants store in their intents.
 //
 // Two things stay with the primary of a key, because they are in its memory: the check of WATCH,
-// which is part of the rehearsal, and the reads of client caches, which a last round reports.
+// which is part of the rehearsal, and the reads of client caches. Those travel with the effects, or
+// else in a last round of reads.
 //
 // The package knows nothing of event loops, logs or connections.
 package crosstag

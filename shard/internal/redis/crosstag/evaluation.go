@@ -31,7 +31,9 @@ const (
 
 	// workerWait is the interval at which an evaluation without a worker checks its locks, and thus
 	// its deadline.
-	workerWait = time.Second
+	workerWait = 100 * time.Millisecond
+	// maxTrials limits the trials of a script that have ended while it was fetching records.
+	maxTrials = 3
 )
 
 const errUnlocked keystore.LimitError = "the command has used a key that it does not declare; it had no effect"
@@ -129,9 +131,15 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 	e.pause = pause
 	e.load()
 	w := e.work
-	w.Repeat(w)
 	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.workers != nil
-	if w.Evaluate(e.request); w.Blocked { // a script has used up its trial
+	for range maxTrials {
+		misses := e.misses
+		w.Repeat(w)
+		if w.Evaluate(e.request); !w.Blocked || e.misses == misses {
+			break
+		}
+	}
+	if w.Blocked { // a script has used up its trial
 		if !e.awaitWorker() {
 			return
 		}
@@ -204,7 +212,7 @@ func (e *evaluation) collect() {
 	}
 	e.result = Result{Reply: w.Out.B, Events: w.TakeEvents(), Lookups: *w.Lookups()}
 	if access := w.TakeAccess(); access != nil {
-		e.divideReads(access)
+		e.divideAccess(access)
 	}
 	e.work, e.cache = nil, records{}
 }
@@ -225,9 +233,6 @@ func (e *evaluation) divideWrites() (refusal string) {
 		}
 		if s.writes == nil {
 			s.writes = append(make([]byte, 0, e.written/len(e.order)), mark)
-			if by := e.request.Tracker; by != (proto.Tracker{}) {
-				s.writes = keystore.AppendNote(s.writes, appendTracker(nil, by))
-			}
 		}
 		return &s.writes
 	})
@@ -237,23 +242,28 @@ func (e *evaluation) divideWrites() (refusal string) {
 	return ""
 }
 
-// divideReads gives each participant the reads that it must track. They count as earlier than the
-// writes, which can only cause a needless invalidation.
-func (e *evaluation) divideReads(a *redis.Access) {
-	begin := func(s *share) {
-		if s.tracked == nil {
-			s.tracked = append(appendTracker([]byte{mark, kindTrack}, a.By), bit(a.TooMany))
+// divideAccess gives each participant the reads that it must track. One with writes learns them with
+// those, because their order decides which keys stay tracked.
+func (e *evaluation) divideAccess(a *redis.Access) {
+	notes := map[*share][]byte{}
+	for _, s := range e.order {
+		if a.TooMany || s.writes != nil {
+			notes[s] = appendAccess(nil, a)
 		}
 	}
-	for _, read := range a.Reads {
-		if s := e.owner(keystore.HashKey(read.Name), false); s != nil {
-			begin(s)
-			s.tracked = appendNumbers(appendBytes(s.tracked, read.Name), uint64(read.Deadline))
+	for i := range a.Reads {
+		if s := e.owner(keystore.HashKey(a.Reads[i].Name), false); s != nil {
+			if notes[s] == nil {
+				notes[s] = appendAccess(nil, a)
+			}
+			notes[s] = appendRead(notes[s], &a.Reads[i])
 		}
 	}
-	if a.TooMany {
-		for _, s := range e.order {
-			begin(s)
+	for s, note := range notes {
+		if s.writes == nil {
+			s.tracked = append([]byte{mark, kindTrack}, note...)
+		} else {
+			s.writes = append(keystore.AppendNote([]byte{mark}, note), Effects(s.writes)...)
 		}
 	}
 }

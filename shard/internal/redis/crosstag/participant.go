@@ -81,10 +81,7 @@ func Read(work *redis.Work, payload []byte) (result []byte, access *redis.Access
 		work.Native(0, func() bool { return s.fetchAll(work, &d) })
 	case kindTrack:
 		work.Native(0, func() bool { return false })
-		access = &redis.Access{By: d.tracker(), TooMany: d.number() != 0}
-		for d.more() {
-			access.Reads = append(access.Reads, redis.KeyRead{Name: bytes.Clone(d.bytes()), Deadline: int64(d.number())})
-		}
+		access = d.access()
 	default:
 		work.Native(0, func() bool { return false })
 	}

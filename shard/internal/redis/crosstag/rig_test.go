@@ -2,6 +2,7 @@ package crosstag
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -147,12 +148,19 @@ func (r *rig) read(parts []txn.Part) {
 		if part.Result, access = Read(w, part.More); w.Err != nil || !w.Idle() {
 			r.t.Fatalf("a read has failed or written: %v", w.Err)
 		}
-		if part.More = nil; access != nil {
-			for _, read := range access.Reads {
-				r.tracked[part.Range.Index] = append(r.tracked[part.Range.Index], string(read.Name))
-			}
-		}
+		part.More = nil
+		r.track(part.Range.Index, access)
 	}
+}
+
+func (r *rig) track(i int32, access *redis.Access) {
+	if access == nil {
+		return
+	}
+	for _, read := range access.Reads {
+		r.tracked[i] = append(r.tracked[i], fmt.Sprint(string(read.Name), " ", read.Overwritten))
+	}
+	r.writers = append(r.writers, access.By)
 }
 
 func (r *rig) resolve(i int32, effects []byte) {
@@ -166,7 +174,7 @@ func (r *rig) resolve(i int32, effects []byte) {
 		})
 		return true
 	})
-	r.writers = append(r.writers, WriterOf(effects))
+	r.track(i, AccessOf(effects))
 	flush(r.t, w, r.stores[i])
 }
 

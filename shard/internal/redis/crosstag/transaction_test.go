@@ -232,10 +232,10 @@ func TestCancelEndsAPausedEvaluation(t *testing.T) {
 func TestClientCachesAreTrackedByTheOwners(t *testing.T) {
 	r := newRig(t)
 	r.tracker = proto.Tracker{Subscription: 7, Client: 9, Reads: true}
-	r.do("MGET a b c d", "MSET e 1 f 2 g 3")
+	r.do("SET a 1", "MGET a b c d", "SET b 2")
 	var want [partitions][]string
 	for _, name := range []string{"a", "b", "c", "d"} {
-		want[partitionOf(name)] = append(want[partitionOf(name)], name)
+		want[partitionOf(name)] = append(want[partitionOf(name)], fmt.Sprint(name, " ", name == "b"))
 	}
 	if fmt.Sprint(r.tracked) != fmt.Sprint(want) {
 		t.Errorf("tracked %v, want %v", r.tracked, want)
@@ -249,7 +249,7 @@ func TestMalformedPayloadsAreHarmless(t *testing.T) {
 	random, r := rand.New(rand.NewPCG(1, 2)), newRig(t)
 	r.do("HSET h f v")
 	fetch := (&query{lower: keystore.AppendStringKey(nil, []byte("h"), []byte("h")), upper: []byte{0xff}, rows: 5}).append([]byte{mark, kindFetch, 1})
-	for _, valid := range [][]byte{append([]byte{mark, kindRehearse}, encode("HGETALL h", "h")...), fetch, {mark, kindTrack, 1, 1, 1, 0, 1, 'h', 0}} {
+	for _, valid := range [][]byte{append([]byte{mark, kindRehearse}, encode("HGETALL h", "h")...), fetch, {mark, kindTrack, 1, 1, 1, 0, 1, 'h', 0, 0}} {
 		for range 500 {
 			payload := slices.Clone(valid)[:1+random.IntN(len(valid))]
 			payload[random.IntN(len(payload))] = byte(random.Uint32())

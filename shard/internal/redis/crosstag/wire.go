@@ -1,8 +1,10 @@
 package crosstag
 
 import (
+	"bytes"
 	"encoding/binary"
 
+	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 )
@@ -13,8 +15,9 @@ import (
 //	rehearse  mark 'R' commands, where a command of one word names a key to preview
 //	outline   mark 'O' commands, likewise, but strings are returned as if they were empty
 //	fetch     mark 'F' now (flags lower upper rows bytes)...
-//	track     mark 'T' tracker tooMany (name deadline)...
-//	writes    mark effects, of which the first may be a note with the tracker of the writer
+//	track     mark 'T' access
+//	writes    mark effects, of which the first may be a note with an access
+//	access    tracker tooMany (name deadline overwritten)...
 //
 // The result of the first four is a header and entries:
 //
@@ -42,13 +45,14 @@ func Owns(payload []byte) bool { return len(payload) > 0 && payload[0] == mark }
 // Effects returns the effects in the payload of a Prepare or Decide.
 func Effects(payload []byte) []byte { return payload[1:] }
 
-// WriterOf returns the client that has caused effects, if that has a cache.
-func WriterOf(effects []byte) (by proto.Tracker) {
-	if note := keystore.NoteOf(effects); note != nil {
-		d := decoder{rest: note}
-		by = d.tracker()
+// AccessOf returns the writer and the reads that client caches must learn with effects, or nil.
+func AccessOf(effects []byte) *redis.Access {
+	note := keystore.NoteOf(effects)
+	if note == nil {
+		return nil
 	}
-	return by
+	d := decoder{rest: note}
+	return d.access()
 }
 
 // header is the part of a result that describes its primary.
@@ -99,8 +103,13 @@ func appendBytes(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-func appendTracker(dst []byte, t proto.Tracker) []byte {
-	return appendNumbers(dst, uint64(t.Subscription), uint64(t.Client), uint64(bit(t.Reads)))
+// appendAccess appends an access without its reads, which appendRead adds.
+func appendAccess(dst []byte, a *redis.Access) []byte {
+	return append(appendNumbers(dst, uint64(a.By.Subscription), uint64(a.By.Client)), bit(a.By.Reads), bit(a.TooMany))
+}
+
+func appendRead(dst []byte, r *redis.KeyRead) []byte {
+	return append(appendNumbers(appendBytes(dst, r.Name), uint64(r.Deadline)), bit(r.Overwritten))
 }
 
 // decoder returns zero values after its first error.
@@ -152,6 +161,12 @@ func (d *decoder) query() query {
 	}
 }
 
-func (d *decoder) tracker() proto.Tracker {
-	return proto.Tracker{Subscription: int64(d.number()), Client: int64(d.number()), Reads: d.number() != 0}
+// access takes the rest of the input.
+func (d *decoder) access() *redis.Access {
+	by := proto.Tracker{Subscription: int64(d.number()), Client: int64(d.number()), Reads: d.number() != 0}
+	a := &redis.Access{By: by, TooMany: d.number() != 0}
+	for d.more() {
+		a.Reads = append(a.Reads, redis.KeyRead{Name: bytes.Clone(d.bytes()), Deadline: int64(d.number()), Overwritten: d.number() != 0})
+	}
+	return a
 }

@@ -2,7 +2,6 @@ package transactions
 
 import (
 	"pegasus/consensus/txn"
-	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
@@ -18,7 +17,7 @@ func IsCrossTag(req *proto.Request, env *rrdb.Env) bool {
 
 // longScripts is the number of scripts across hash tags that may compute for long on a Shard's
 // behalf at a time. Each also keeps its place while it waits for records.
-const longScripts = 4
+const longScripts = 2
 
 // commands is a Redis request across hash tags.
 type commands struct {
@@ -66,10 +65,3 @@ func (x *commands) complete(r *writepath.TaskResult) {
 
 func (x *commands) end(bool) { x.release() }
 
-// writerOf returns the access by which client caches know the source of effects, or nil.
-func writerOf(effects []byte) *redis.Access {
-	if by := crosstag.WriterOf(effects); by != (proto.Tracker{}) {
-		return &redis.Access{By: by}
-	}
-	return nil
-}

@@ -96,7 +96,7 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 		return r
 	}
 	if r.Mutates, r.After = s.Kind == txn.Resolve, s.after; r.Mutates {
-		r.Access = writerOf(s.Payload)
+		r.Access = crosstag.AccessOf(s.Payload)
 	}
 	const recordOverhead = 64
 	for _, record := range s.Records {
@@ -127,7 +127,7 @@ func (s *step) evaluateRedis(work *redis.Work) (access *redis.Access) {
 			return false
 		}
 		work.Replay(effects, func([]byte) bool { return true })
-		access = writerOf(effects)
+		access = crosstag.AccessOf(effects)
 		return true
 	})
 	return access
