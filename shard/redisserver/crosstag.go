@@ -142,6 +142,8 @@ func (c *Conn) turnOf(tags *tagSet, write, signals bool) turn {
 		switch {
 		case uses.reads > 0, (write || tags.several) && l.reading(hash):
 			return afterReplies
+		case l.behind[hash%buckets] > 0 && (tags.several || write && len(c.queue.list) > 0): // no chain orders them
+			return afterReplies
 		case !write && (uses.writes > 0 || tags.several && l.writing(hash) || l.readWaits(hash)):
 			return afterReplies
 		}

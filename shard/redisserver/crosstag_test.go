@@ -66,6 +66,15 @@ func TestOrderInTheSpreadLayout(t *testing.T) {
 	}
 }
 
+func TestWriteAcrossTagsWaitsForAReadInTheWritePath(t *testing.T) {
+	t.Parallel()
+	h := startOnSpread(t, "set a 1;get a")
+	h.answer(h.sent[0], proto.ErrOK, valueResult(okReply))
+	if _, _, err := h.conn.Data(encode("rename b a")); err != nil || len(h.sent) != 2 {
+		t.Errorf("%d requests while the read is unanswered (%v)", len(h.sent), err)
+	}
+}
+
 func TestWaitingWritesAreOneTransaction(t *testing.T) {
 	t.Parallel()
 	h := startOnSpread(t, "set a 1;rpush q 1;set b 2;rpush r 3")

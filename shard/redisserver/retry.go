@@ -32,6 +32,9 @@ func (l *calls) deadline(call *Call) int64 {
 	if call.patient || call.sent && call.attempts.Identified() { // an overloaded primary would refuse it
 		limit = l.conn.server.Limits.Failover
 	}
+	if call.crossing != nil && call.patient && call.sent && call.write { // likewise, after its last retry
+		limit += l.conn.server.Limits.Reply
+	}
 	start := max(call.began, l.progress.before(call.place))
 	if call.sent {
 		start = max(start, l.progress.downloadAt)
