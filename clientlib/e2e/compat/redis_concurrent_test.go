@@ -16,13 +16,14 @@ import (
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/resp"
+	"pegasus/netcore/testenv"
 )
 
 // Concurrent clients send transactions that begin with INCR of a counter, or GET of it if they only
 // read. So the replies state an order. The history is linearizable if that of the counter is, and
 // if a real Redis gives the same replies in that order.
 
-// In these commands @ is the hash tag, # a small number, and WIDE 20,000 members: so many that
+// In these commands @ is a prefix or hash tag, # a small number, and WIDE 20,000 members: so many that
 // evaluation and apply leave the event loop.
 var (
 	concurrentWrites = []string{
@@ -100,12 +101,13 @@ var counterModel = porcupine.Model{
 }
 
 // concurrentHistory returns the transactions of six clients, or an error reply if one failed.
-func concurrentHistory(t *testing.T, ports []string, tag string) (history []*redisTransaction, failure string) {
+func concurrentHistory(t *testing.T, ports []string, table, tag string) (history []*redisTransaction, failure string) {
 	var mu sync.Mutex
 	var clients sync.WaitGroup
 	start := time.Now()
 	for client := range 6 {
 		conn, r := redistest.Dial(t, ports[client%len(ports)]), rand.New(rand.NewPCG(1, uint64(client)))
+		testenv.Eventually(t, "the server knows the table", func() bool { return conn.Do("select "+table) == "+OK\r\n" })
 		clients.Go(func() {
 			for i := range 60 {
 				tx := newRedisTransaction(r, tag, client == 0 && i%12 == 0)
@@ -128,6 +130,16 @@ func concurrentHistory(t *testing.T, ports []string, tag string) (history []*red
 }
 
 func redisConcurrentClients(t *testing.T, c *testcluster.Cluster) {
+	checkConcurrentClients(t, c, "r", "{concurrent%d}")
+}
+
+func redisConcurrentSpread(t *testing.T, c *testcluster.Cluster) {
+	c.Shell().Succeeds(t, "pegasus-shell create spread -p 16 -r 1 -e redis.layout=spread")
+	checkConcurrentClients(t, c, "spread", "concurrent%d:")
+}
+
+// checkConcurrentClients takes the prefix of the keys from a format, with the number of an attempt.
+func checkConcurrentClients(t *testing.T, c *testcluster.Cluster, table, prefix string) {
 	original := redistest.Dial(t, redistest.Start(t))
 	ports, err := c.Redis()
 	if err != nil {
@@ -138,7 +150,7 @@ func redisConcurrentClients(t *testing.T, c *testcluster.Cluster) {
 		if attempt == 10 {
 			t.Fatalf("every attempt failed, the last with %q", failure)
 		}
-		history, failure = concurrentHistory(t, ports, fmt.Sprintf("{concurrent%d}", attempt))
+		history, failure = concurrentHistory(t, ports, table, fmt.Sprintf(prefix, attempt))
 	}
 	var operations []porcupine.Operation
 	for _, tx := range history {

@@ -22,6 +22,7 @@ func TestSharedCluster(t *testing.T) {
 		"RedisGeoRecordings":     redisGeoRecordings,
 		"Operations":             operationsOnRealServers,
 		"RedisConcurrentClients": redisConcurrentClients,
+		"RedisConcurrentSpread":  redisConcurrentSpread,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
