@@ -183,7 +183,7 @@ var arrows = map[string][]string{
 	"shard/sim/redissim": {
 		"shard/sim", "shard/redisserver", "shard/internal/redis/blocking", "shard/internal/redis/inspect", "shard/internal/network/relay", "shard/internal/network/routes",
 		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch", "engine/keycache",
-		"netcore/...",
+		"consensus/txn", "shard/internal/redis/crosstag", "netcore/...",
 	},
 	"shard/sim/txnsim": {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
