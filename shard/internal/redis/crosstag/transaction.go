@@ -79,7 +79,7 @@ type attempt struct {
 	evaluation
 	running, concluded bool
 
-	began        int64 // when it had its locks
+	began        int64
 	rounds       int
 	fetched      int // bytes
 	now          int64
@@ -119,7 +119,7 @@ func (t *Transaction) offLoop(a *attempt, work, then func()) {
 // Divide implements txn.Transaction.
 func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	t.Cancel()
-	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, workers: t.Workers}}
+	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, workers: t.Workers}, began: t.Host.Now()}
 	t.attempt, t.Result = a, Result{}
 	divide := func() { a.plan = newPlan(l, a.request, a.write) }
 	if len(t.Request.Commands) > maxLoopBytes {
@@ -137,9 +137,7 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 		done()
 		return
 	}
-	if a.rounds++; a.rounds == 1 {
-		a.began = t.Host.Now()
-	}
+	a.rounds++
 	rehearsed := a.receive(parts)
 	if reply := t.earlyReply(a); reply != nil {
 		t.answer(reply)
