@@ -86,7 +86,11 @@ func (c *conn) Send(call *redisserver.Call, g proto.GPID, address string) {
 		Framing: proto.FramingTHFT0, Code: call.Code, GPID: g, Hash: call.Hash, Seq: uint64(uint32(call.Seq)),
 		TimeoutMS: call.TimeoutMS(), ID: call.ID, Args: bytes.Clone(call.Args),
 	}
-	c.w.history.sent(c.client, &call.ID)
+	if l := c.w.ledger; l != nil {
+		l.sent(c.client, &req)
+	} else {
+		c.w.history.sent(c.client, &call.ID)
+	}
 	if address == c.port.Address {
 		c.serve(&req, c.redis.Reply)
 		return

@@ -18,12 +18,20 @@ type faults struct {
 // always on hides the bugs that need quiet.
 func startFaults(w *world) {
 	f := &faults{w, w.newRand()}
-	kinds := slices.DeleteFunc([]func(){
+	kinds := f.someOf(
 		f.killServer, f.hangServer, f.failReplica, f.handOver, f.loseMembers, f.stall, f.breakLink, f.split, f.replace,
-	}, func(func()) bool { return f.rand.IntN(2) == 0 })
-	gap := pick(f.rand, time.Second, 3*time.Second, 6*time.Second)
-	for at := f.rand.between(0, gap); at < stormTime && len(kinds) > 0; at += f.rand.between(0, gap) {
-		w.after(at, pick(f.rand, kinds...))
+	)
+	f.schedule(pick(f.rand, time.Second, 3*time.Second, 6*time.Second), kinds)
+}
+
+func (f *faults) someOf(kinds ...func()) []func() {
+	return slices.DeleteFunc(kinds, func(func()) bool { return f.rand.IntN(2) == 0 })
+}
+
+// schedule spreads faults over the storm, at most a gap apart.
+func (f *faults) schedule(gap time.Duration, kinds []func()) {
+	for at := f.rand.between(0, gap); at < f.w.storm && len(kinds) > 0; at += f.rand.between(0, gap) {
+		f.w.after(at, pick(f.rand, kinds...))
 	}
 }
 
@@ -48,7 +56,11 @@ func (w *world) partitions() (all []*partition) {
 
 // withPartition runs a fault on a healthy partition, if it draws one.
 func (f *faults) withPartition(name string, fault func(*partition)) {
-	if p := pick(f.rand, f.w.partitions()...); p.healthy() && !p.lacksMembers && !p.table.blocked {
+	f.strike(pick(f.rand, f.w.partitions()...), name, fault)
+}
+
+func (f *faults) strike(p *partition, name string, fault func(*partition)) {
+	if p.healthy() && !p.lacksMembers && !p.table.blocked {
 		f.w.note("partition %v on %v: %s", p.env.GPID, p.primary, name)
 		fault(p)
 	}
@@ -97,6 +109,11 @@ func (f *faults) killServer() {
 	f.failServer("dies", func(s *server) {
 		s.down = true
 		f.resetWires(s)
+		for _, p := range f.w.partitions() {
+			if p.primary == s {
+				p.coordination.close()
+			}
+		}
 	}, func(s *server) { s.down = false })
 }
 
@@ -111,6 +128,7 @@ func (f *faults) hangServer() {
 }
 
 func (f *faults) resetWires(to *server) {
+	to.resets++
 	for _, port := range f.w.servers[:portCount] {
 		for _, wire := range port.wires {
 			if wire.to == to {
@@ -137,11 +155,11 @@ func (f *faults) failReplica() {
 	})
 }
 
-func (f *faults) handOver() {
-	f.withPartition("the primary moves", func(p *partition) {
-		p.resign()
-		f.w.after(f.rand.between(0, 20*time.Millisecond), func() { f.takeOver(p) })
-	})
+func (f *faults) handOver() { f.withPartition("the primary moves", f.movePrimary) }
+
+func (f *faults) movePrimary(p *partition) {
+	p.resign()
+	f.w.after(f.rand.between(0, 20*time.Millisecond), func() { f.takeOver(p) })
 }
 
 func (f *faults) loseMembers() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"pegasus/consensus/txn"
 	"pegasus/engine"
 	"pegasus/engine/keycache"
 	"pegasus/engine/mem"
@@ -51,13 +52,30 @@ type leader struct {
 	queues               blocking.Queues[*request]
 	woken                []wakeUp
 	arrivals             int
+	coordination         *coordination // nil in other layouts than spread
 }
 
-// mutation is a write, which may have no effect, that waits for its commit.
+// mutation is a write or a step, which may have no effect, that waits for its commit.
 type mutation struct {
-	request      *request
+	request      *request // nil for a step without a client
+	step         *step
+	waiter       int64
 	batch, reply []byte
 	keys         [][]byte
+}
+
+// end reports the commit of a mutation, or that its outcome is unknown.
+func (m *mutation) end(committed bool) {
+	code, reply, outcome := proto.ErrTimeout, []byte(nil), txn.Unknown
+	if committed {
+		code, reply, outcome = proto.ErrOK, result(m.reply), txn.Executed
+	}
+	if m.request != nil {
+		m.request.answer(code, reply)
+	}
+	if m.step != nil {
+		m.step.end(outcome)
+	}
 }
 
 type wakeUp struct {
@@ -73,7 +91,7 @@ func (w *world) newPartition(t *table, index, count int32, primary *server, log 
 	p.env = rrdb.Env{
 		GPID: proto.GPID{App: t.app, Part: index}, PartitionVersion: -1, DataVersion: engine.DataV1, Limits: rrdb.DefaultLimits,
 		RedisHeads: true, RedisSlots: t.layout == proto.LayoutSlots, RedisSingle: t.layout == proto.LayoutSingle,
-		Version: clusterversion.Latest, ScriptTime: time.Hour,
+		RedisSpread: t.layout == proto.LayoutSpread, Version: clusterversion.Latest, ScriptTime: time.Hour,
 	}
 	p.lead(primary)
 	return p
@@ -92,7 +110,10 @@ func (p *partition) lead(s *server) {
 	p.w.reigns++
 	p.env.Watches, p.env.KeyCache = l.watches.NewSet(p.w.reigns, l.writesInFlight), keycache.New()
 	p.leader, p.primary, p.ballot, p.resigned = l, s, p.ballot+1, false
-	p.sweep(l)
+	if p.sweep(l); p.env.RedisSpread {
+		l.coordination = &coordination{p: p, server: s, rand: p.w.newRand()}
+		l.coordination.open()
+	}
 }
 
 func apply(store *mem.Store, batch []byte) {
@@ -114,11 +135,17 @@ func (p *partition) resign() {
 	}
 	window := l.window
 	p.resigned, l.window = true, nil
+	for _, m := range window {
+		if former.down && m.step != nil { // its transaction must end although no reply leaves
+			m.step.end(txn.Unknown)
+		}
+	}
 	former.run(func() {
 		for _, m := range window {
-			m.request.answer(proto.ErrTimeout, nil)
+			m.end(false)
 		}
 		l.refuseWaits()
+		l.coordination.close()
 	})
 }
 
@@ -150,6 +177,7 @@ func (p *partition) serve(s *server, r *request) {
 		r.answer(proto.ErrInvalidState, nil)
 	case p.env.PartitionVersion >= 0 && known && hash%uint64(p.count) != uint64(p.env.GPID.Part):
 		r.answer(proto.ErrParentPartitionMisused, nil)
+	case p.coordination.takes(r):
 	case r.Code == proto.CodeRedisWait:
 		var wait blocking.Request
 		invariant.Assertf(proto.UnmarshalArgs(r.Args, &wait) == nil && p.queues.Wait(&wait, r, p.w.clock.Now()), "a wait is refused")
@@ -190,10 +218,14 @@ func (p *partition) read(args []byte) []byte {
 	return read.AppendReply(nil)
 }
 
+func (p *partition) checkID(r *request) (receipt.Verdict, receipt.Receipt) {
+	return p.receipts.Check("", &r.ID, p.w.wallTime().UnixMicro())
+}
+
 // admits reports whether a write is to be executed, and answers it otherwise.
 func (p *partition) admits(r *request) bool {
 	invariant.Assertf(!r.ID.IsZero(), "a write has no ID")
-	switch verdict, found := p.receipts.Check("", &r.ID, p.w.wallTime().UnixMicro()); verdict {
+	switch verdict, found := p.checkID(r); verdict {
 	case receipt.Execute:
 		return true
 	case receipt.Repeated:
@@ -206,20 +238,32 @@ func (p *partition) admits(r *request) bool {
 	return false
 }
 
+func (p *partition) newWork() *redis.Work {
+	work := new(redis.Work)
+	work.Env, work.Store, work.Tier = p.freshEnv(), p.evaluated, engine.TierAll
+	return work
+}
+
 func (p *partition) write(r *request) {
-	var req proto.RedisRequest
-	invariant.Assertf(req.DecodeArgs(r.Args) == nil, "invalid REDIS_WRITE")
 	if !p.admits(r) {
 		return
 	}
-	var work redis.Work
-	work.Env, work.Store, work.Tier = p.freshEnv(), p.evaluated, engine.TierAll
+	req, work := decodeRequest(r.Args), p.newWork()
 	work.Evaluate(&req)
 	invariant.Assertf(work.Err == nil, "REDIS_WRITE: %v", work.Err)
-	m := &mutation{request: r, reply: bytes.Clone(work.Out.B)}
-	if work.Idle() && !p.receipts.NeedsMutation("", &r.ID) {
-		if p.receipts.NoteLocal("", &r.ID, m.reply); len(p.window) == 0 {
-			r.answer(proto.ErrOK, result(m.reply))
+	p.propose(&mutation{request: r, reply: bytes.Clone(work.Out.B), waiter: req.Waiter}, work)
+}
+
+// propose adds an evaluated write or step to the window.
+func (p *partition) propose(m *mutation, work *redis.Work) {
+	r := m.request
+	identified := r != nil && !r.ID.IsZero()
+	if work.Idle() && !m.step.mutates() && !(identified && p.receipts.NeedsMutation("", &r.ID)) {
+		if identified {
+			p.receipts.NoteLocal("", &r.ID, m.reply)
+		}
+		if len(p.window) == 0 || m.step.skipsWindow() {
+			m.end(true)
 			return
 		}
 	} else {
@@ -228,7 +272,9 @@ func (p *partition) write(r *request) {
 		for records := engine.ReadBatch(b.Bytes()); records.Next(); {
 			m.keys = append(m.keys, bytes.Clone(keystore.KeyOf(records.Record().Key)))
 		}
-		b.AttachReceipts(p.receipts.Propose(nil, "", &r.ID, m.reply, receipt.MaxReply))
+		if m.step.complete(&b); identified {
+			b.AttachReceipts(p.receipts.Propose(nil, "", &r.ID, m.reply, receipt.MaxReply))
+		}
 		m.batch = b.Bytes()
 		apply(p.evaluated, m.batch)
 	}
@@ -236,7 +282,7 @@ func (p *partition) write(r *request) {
 		p.commitLater(p.leader)
 	}
 	for _, key := range m.keys {
-		p.queues.Served(key, req.Waiter, p.w.clock.Now())
+		p.queues.Served(key, m.waiter, p.w.clock.Now())
 		p.queues.Proposed(key, p.w.clock.Now())
 	}
 	p.wake()
@@ -268,7 +314,7 @@ func (p *partition) commit() {
 		p.env.KeyCache.Changed([][]byte{m.batch}, true)
 		p.receipts.Commit(proto.Decree(len(p.log)), m.batch)
 	}
-	m.request.answer(proto.ErrOK, result(m.reply))
+	m.end(true)
 	for _, key := range m.keys {
 		p.queues.Committed(key, p.w.clock.Now())
 	}
@@ -280,7 +326,11 @@ func (p *partition) record(m *mutation) {
 	if m.batch != nil {
 		p.log = append(p.log, m.batch)
 	}
-	if len(m.keys) > 0 && p.table.name == dataTable {
+	switch {
+	case m.request == nil, p.table.name != dataTable, len(m.keys) == 0 && !m.step.decides():
+	case p.w.ledger != nil:
+		p.w.ledger.committed(m.request)
+	default:
 		p.w.history.committed(p, m.request)
 	}
 }

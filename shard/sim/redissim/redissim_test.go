@@ -11,7 +11,10 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "the seed that TestSeed replays")
+var (
+	seedFlag   = flag.Uint64("seed", 0, "the seed that TestSeed replays")
+	spreadFlag = flag.Bool("spread", false, "TestSeed replays a run of the spread layout")
+)
 
 // failedSeeds have found a bug. Add every seed that `make sim` reports.
 var failedSeeds = []uint64{38, 7026900968006458, 7026903511896085}
@@ -55,12 +58,17 @@ func TestSeed(t *testing.T) {
 	if *seedFlag == 0 {
 		t.Skip("it replays the seed of the flag -seed")
 	}
-	if r := Run(*seedFlag, t.Logf); r.Failure != nil {
+	scenario := Run
+	if *spreadFlag {
+		scenario = RunSpread
+	}
+	if r := scenario(*seedFlag, t.Logf); r.Failure != nil {
 		t.Error(r.Failure)
 	}
 }
 
-// TestFreshSeeds runs new seeds for SIM_SECONDS of wall time.
+// TestFreshSeeds runs new seeds for SIM_SECONDS of wall time, with two short runs of the spread
+// layout for each of the others.
 func TestFreshSeeds(t *testing.T) {
 	seconds, err := strconv.Atoi(os.Getenv("SIM_SECONDS"))
 	if err != nil {
@@ -70,6 +78,7 @@ func TestFreshSeeds(t *testing.T) {
 	seed, replies := first, 0
 	for until := time.Now().Add(time.Duration(seconds) * time.Second); time.Now().Before(until); seed++ {
 		replies += run(t, seed).Counts.Replies
+		replies += runSpread(t, 2*seed).Counts.Replies + runSpread(t, 2*seed+1).Counts.Replies
 	}
 	t.Logf("%d seeds from %d, %d replies", seed-first, first, replies)
 }

@@ -19,6 +19,7 @@ const (
 type Result struct {
 	Failure *Failure // the first, or nil
 	Counts  Counts
+	Spread  SpreadCounts
 	Hash    uint64 // of the sizes and times of all replies
 }
 
@@ -45,6 +46,7 @@ type world struct {
 	clock   sim.World
 	seed    uint64
 	streams uint64 // random generators so far
+	storm   time.Duration
 	Result
 
 	servers []*server // the first ones have the Redis ports, and never fail
@@ -60,15 +62,20 @@ type world struct {
 	history history
 	working int // clients that have not finished
 	trace   func(format string, args ...any)
+
+	// The following belong to RunSpread.
+	ledger       *ledger
+	transactions transactionTotals
+	gentle       bool             // nothing fails, so no client may get an error
+	scarce       bool             // homes sometimes lack memory
+	aim          func(*partition) // unless nil, it is told of each step with a mutation
 }
 
 // Run runs a seed. trace, unless nil, gets its events.
 func Run(seed uint64, trace func(format string, args ...any)) Result {
-	w := &world{seed: seed, trace: trace}
+	w := &world{seed: seed, storm: stormTime, trace: trace}
 	r := w.newRand()
-	for i := range serverCount {
-		w.servers = append(w.servers, newServer(w, i))
-	}
+	w.addServers()
 	w.tables = []*table{w.newTable(dataTable, "", 1<<r.IntN(3), r), w.newTable(walkedTable, "", 1<<r.IntN(3), r)}
 	w.history.tags = 1 + r.IntN(maxTags)
 	for i := range 2 + r.IntN(maxClients-1) {
@@ -76,21 +83,31 @@ func Run(seed uint64, trace func(format string, args ...any)) Result {
 	}
 	startWalker(w)
 	startFaults(w)
-	for w.now() < stormTime+calmTime && w.Failure == nil && (w.now() < stormTime || w.working+len(w.conns) > 0) {
-		w.clock.RunUntil(w.clock.Now() + int64(time.Second))
-	}
-	if w.working+len(w.conns) > 0 {
-		w.fail("live", "%d clients have not finished, and %d connections are open", w.working, len(w.conns))
-	}
-	if w.Failure == nil {
+	if w.runClients(); w.Failure == nil {
 		w.history.check(w)
 	}
 	return w.Result
 }
 
+func (w *world) addServers() {
+	for i := range serverCount {
+		w.servers = append(w.servers, newServer(w, i))
+	}
+}
+
+// runClients runs the storm, and then until the clients have finished.
+func (w *world) runClients() {
+	for w.now() < w.storm+calmTime && w.Failure == nil && (w.storming() || w.working+len(w.conns) > 0) {
+		w.clock.RunUntil(w.clock.Now() + int64(time.Second))
+	}
+	if w.working+len(w.conns) > 0 {
+		w.fail("live", "%d clients have not finished, and %d connections are open", w.working, len(w.conns))
+	}
+}
+
 func (w *world) now() time.Duration { return time.Duration(w.clock.Now()) }
 
-func (w *world) storming() bool { return w.now() < stormTime }
+func (w *world) storming() bool { return w.now() < w.storm }
 
 // after schedules an event, which ends like a turn of the ports' event loops.
 func (w *world) after(d time.Duration, fn func()) {

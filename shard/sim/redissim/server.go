@@ -32,6 +32,7 @@ type server struct {
 	down    bool
 	hung    bool
 	backlog []func() // the events that wait while it hangs
+	resets  int      // of its links
 
 	// Only a server with a Redis port has the rest.
 	port       *redisserver.Server
@@ -79,10 +80,16 @@ func newServer(w *world, index int) *server {
 
 // run runs an event on the server, as soon as it can.
 func (s *server) run(fn func()) {
-	switch {
-	case s.hung:
+	if !s.down {
+		s.whenAwake(fn)
+	}
+}
+
+// whenAwake is run for an event that also happens on a dead server.
+func (s *server) whenAwake(fn func()) {
+	if s.hung {
 		s.backlog = append(s.backlog, fn)
-	case !s.down:
+	} else {
 		fn()
 	}
 }
@@ -223,6 +230,9 @@ type request struct {
 	proto.Request
 	arrival int
 	send    func(frame []byte)
+
+	deadline int64 // of its waits for transactions
+	passing  bool  // its wait has ended
 }
 
 func (r *request) answer(code proto.ErrCode, result []byte) {

@@ -33,7 +33,8 @@ type exchange struct {
 
 type reply struct {
 	resp.Reply
-	at time.Duration
+	at     time.Duration
+	writes int // in the ledger at that time
 }
 
 // complete reports whether every command has a reply, and none is an error.
@@ -123,7 +124,7 @@ func (s *socket) receive(out []byte) {
 		r, err := resp.Decode(out[:size])
 		invariant.Assertf(err == nil && e != nil, "unexpected output %q: %v", out, err)
 		s.w.Counts.Replies++
-		if out, e.replies = out[size:], append(e.replies, reply{r, s.w.now()}); len(e.replies) == len(e.commands) {
+		if out, e.replies = out[size:], append(e.replies, reply{r, s.w.now(), s.w.ledger.size()}); len(e.replies) == len(e.commands) {
 			s.finish()
 		}
 	}

@@ -42,6 +42,7 @@ func (w *world) describe(name string) *proto.QueryCfgResponse {
 	answer := &proto.QueryCfgResponse{
 		AppID: t.app, PartitionCount: int32(len(t.partitions)),
 		RedisSlots: t.layout == proto.LayoutSlots, RedisSingle: t.layout == proto.LayoutSingle,
+		RedisSpread: t.layout == proto.LayoutSpread,
 	}
 	for i, p := range t.partitions {
 		c := proto.PartitionConfiguration{PID: proto.GPID{App: t.app, Part: int32(i)}, Ballot: -1}
@@ -69,6 +70,11 @@ func (p *partition) healthy() bool {
 
 func (p *partition) quiet() bool { return p.healthy() && len(p.window) == 0 }
 
+// copyable reports whether the log of a blocked partition has all writes that will take effect.
+func (p *partition) copyable() bool {
+	return p.quiet() && (p.coordination == nil || p.coordination.state.Complete())
+}
+
 // split doubles the partitions of a table, one after another in a random order.
 func (w *world) split(t *table, r random) {
 	parents := t.partitions
@@ -95,7 +101,9 @@ func (p *partition) split() {
 	p.table.partitions[index], p.ballot = child, p.ballot+1
 	p.env.PartitionVersion, child.env.PartitionVersion = p.count-1, p.count-1
 	p.w.note("partition %v has the child %d", p.env.GPID, index)
-	p.refuseWaits()
+	if p.refuseWaits(); p.coordination != nil {
+		p.coordination.open()
+	}
 }
 
 // replace copies a table into one with other partitions or another layout, which takes its name.
@@ -103,7 +111,7 @@ func (w *world) replace(old *table, layout string, count int32, r random) {
 	old.busy, old.blocked = true, true
 	end := w.beginOutage()
 	w.when(func() bool {
-		return !slices.ContainsFunc(old.partitions, func(p *partition) bool { return !p.quiet() })
+		return !slices.ContainsFunc(old.partitions, func(p *partition) bool { return !p.copyable() })
 	}, func() {
 		t := w.newTable(old.name, layout, count, r)
 		w.note("table %s is replaced by %d partitions with the layout %q", t.name, count, layout)
@@ -128,7 +136,7 @@ func (p *partition) copyTo(copies []engine.BatchBuilder, layout string) {
 	for _, batch := range p.log {
 		for records := engine.ReadBatch(batch); records.Next(); {
 			record := records.Record()
-			if !p.env.Owns(record.Key) {
+			if !p.env.Owns(record.Key) || engine.IsTransactionKey(record.Key) {
 				continue
 			}
 			hash, sort, _ := engine.SplitKey(record.Key)

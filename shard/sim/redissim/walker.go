@@ -14,6 +14,8 @@ type walker struct {
 	rand    random
 	sockets [portCount]*socket
 	keys    []string
+	// hurries omits the next pause, so that a command meets the intents of an answered MSET.
+	hurries bool
 }
 
 func startWalker(w *world) {
@@ -27,7 +29,11 @@ func startWalker(w *world) {
 
 // do repeats a command, through any port, until it succeeds.
 func (k *walker) do(command string, then func(resp.Reply)) {
-	k.w.after(k.rand.between(0, 100*time.Millisecond), func() {
+	pause := k.rand.between(0, 100*time.Millisecond)
+	if k.hurries {
+		pause, k.hurries = 0, false
+	}
+	k.w.after(pause, func() {
 		port, commands := k.rand.IntN(portCount), []string{command}
 		if !k.sockets[port].usable() {
 			k.sockets[port], commands = k.w.dial(port), []string{"select " + walkedTable, command}
@@ -58,13 +64,16 @@ func (k *walker) fill() {
 		k.w.working--
 		return
 	}
-	k.do("mset "+strings.Join(k.keys, " v ")+" v", func(resp.Reply) { k.list() })
+	k.do("mset "+strings.Join(k.keys, " v ")+" v", func(resp.Reply) {
+		k.hurries = k.w.ledger != nil
+		k.list()
+	})
 }
 
 // list lists the keys in one way. A fill would refresh the routes, so it is rare.
 func (k *walker) list() {
 	switch choice := k.rand.IntN(12); {
-	case choice == 0 || !k.w.storming():
+	case choice == 0, choice < 3 && k.w.ledger != nil, !k.w.storming():
 		k.flush()
 	case choice < 4:
 		k.do("dbsize", func(r resp.Reply) {
