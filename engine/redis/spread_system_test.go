@@ -62,8 +62,8 @@ func TestSpreadLayoutLikeRedis(t *testing.T) {
 }
 
 const (
-	// benchTag is the hash tag of the keys in the comparisons. A spreadTable replaces it with noTag,
-	// which has the same length, so that encoded commands and replies stay valid.
+	// benchTag is the hash tag of the keys in the comparisons. A spreadTable replaces it with
+	// noTag, which has the same length, so that encoded commands and replies stay valid.
 	benchTag = "{t}"
 	noTag    = "<t>"
 

@@ -23,8 +23,8 @@ import (
 // read. So the replies state an order. The history is linearizable if that of the counter is, and
 // if a real Redis gives the same replies in that order.
 
-// In these commands @ is a prefix or hash tag, # a small number, and WIDE 20,000 members: so many that
-// evaluation and apply leave the event loop.
+// In these commands @ is a prefix or hash tag, # a small number, and WIDE 20,000 members: so many
+// that evaluation and apply leave the event loop.
 var (
 	concurrentWrites = []string{
 		"set @s #", "append @s #", "bitfield @b overflow sat incrby u8 # 100", "pfadd @p# #", "pfmerge @p0 @p#", "del @p#",

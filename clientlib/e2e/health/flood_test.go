@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,8 +30,9 @@ func queuedRequests(c *testcluster.Cluster, table string) int {
 	return queued
 }
 
-// floodWithScripts repeats an endless script on each of 64 connections until the test ends.
-func floodWithScripts(t *testing.T, port string, database int) {
+// floodWithScripts repeats an endless script on each of 64 connections until the test ends. With
+// acrossTags, half of the scripts have two keys.
+func floodWithScripts(t *testing.T, port, table string, acrossTags bool) {
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait) // it runs after the connections are closed
 	for i := range 64 {
@@ -38,12 +40,16 @@ func floodWithScripts(t *testing.T, port string, database int) {
 		if i%8 == 0 {
 			command = "eval"
 		}
-		if reply := conn.Do(fmt.Sprint("select ", database)); reply != "+OK\r\n" {
+		keys := fmt.Sprintf("1 k%d", i)
+		if acrossTags && i%2 == 0 {
+			keys = fmt.Sprintf("2 k%[1]d l%[1]d", i)
+		}
+		if reply := conn.Do("select " + table); reply != "+OK\r\n" {
 			t.Fatal(reply)
 		}
 		clients.Go(func() {
 			for t.Context().Err() == nil {
-				reply, err := conn.Try(fmt.Sprintf(`%s "while true do end" 1 k%d`, command, i))
+				reply, err := conn.Try(command + ` "while true do end" ` + keys)
 				if t.Context().Err() == nil && (err != nil || reply[0] != '-') {
 					t.Errorf("an endless script returned %q, %v", reply, err)
 					return
@@ -61,27 +67,49 @@ func TestEveryCommandWorksBesideAFloodedTable(t *testing.T) {
 		{Name: "quiet", Partitions: 1, Replicas: 1},
 		{Name: "noisy", Partitions: 8, Replicas: 1},
 	}})
+	c.Shell().Succeeds(t, "for name in quietspread noisyspread; do pegasus-shell create $name -p 8 -r 1 -e redis.layout=spread; done")
+	t.Run("no layout", func(t *testing.T) { workBesideAFlood(t, c.In(t), "") })
+	t.Run("spread", func(t *testing.T) { workBesideAFlood(t, c.In(t), "spread") })
+}
+
+// untag removes the hash tags of the samples, except for the pops that block on several keys.
+func untag(line string) string {
+	return regexp.MustCompile(`\{\w+\}`).ReplaceAllStringFunc(line, func(tag string) string {
+		if tag == "{blpop}" || tag == "{bzpopmin}" || tag == "{blmpop}" {
+			return tag
+		}
+		return strings.Trim(tag, "{}") + ":"
+	})
+}
+
+// workBesideAFlood uses the tables whose names end with a layout. In the spread layout, the keys
+// have no hash tags.
+func workBesideAFlood(t *testing.T, c *testcluster.Cluster, layout string) {
 	ports, err := c.Redis()
 	c.Must(err)
 	quiet := redistest.Dial(t, ports[0])
 	succeed := func(line string) string {
 		t.Helper()
+		if layout != "" {
+			line = untag(line)
+		}
 		reply := quiet.Do(line)
 		if reply[0] == '-' {
 			t.Fatalf("%.80s: %q", line, reply)
 		}
 		return reply
 	}
+	succeed("select quiet" + layout)
 	var fields strings.Builder
 	for i := range 5000 {
 		fmt.Fprintf(&fields, " %d v", i)
 	}
 	succeed("hset wide" + fields.String())
 
-	floodWithScripts(t, ports[0], 1)
+	floodWithScripts(t, ports[0], "noisy"+layout, layout != "")
 	awaitFlood := func() {
 		t.Helper()
-		testenv.Eventually(t, "the scripts wait for workers", func() bool { return queuedRequests(c, "noisy") >= 4 })
+		testenv.Eventually(t, "the scripts wait for workers", func() bool { return queuedRequests(c, "noisy"+layout) >= 4 })
 	}
 
 	awaitFlood()

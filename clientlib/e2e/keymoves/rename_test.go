@@ -95,7 +95,7 @@ func (w *world) awaitNoRecords() {
 			if err != nil {
 				return err
 			}
-			// Scripts stay, and so do the entries of the due index for the former, distant expiries.
+			// Scripts stay, and so do the index entries of the former, distant expiries.
 			if name := string(r.HashKey); name != "\x00scripts" && !strings.HasPrefix(name, "\x00redis:due") {
 				left[name]++
 			}

@@ -38,7 +38,7 @@ func (w *keyWorld) run(name string, f func(*keyWorld)) {
 // create makes a table and selects it.
 func (w *keyWorld) create(name, layout string) {
 	w.t.Helper()
-	options := map[string]string{"": "-p 2", "slots": "-p 2 -e redis.layout=slots", "single": "-e redis.layout=single"}[layout]
+	options := map[string]string{"": "-p 2", "slots": "-p 2 -e redis.layout=slots", "single": "-e redis.layout=single", "spread": "-p 4 -e redis.layout=spread"}[layout]
 	w.expect("temp", "create "+name+" -r 1 "+options, 0)
 	w.port.Must("SELECT", name)
 }
@@ -111,7 +111,7 @@ func (w *keyWorld) layouts() {
 }
 
 func (w *keyWorld) replaceOrKeep() {
-	for _, layout := range []string{"", "single"} {
+	for _, layout := range []string{"", "single", "spread"} {
 		from, to := "old"+layout, "new"+layout
 		w.create(from, layout)
 		w.answers(from, "ZADD z 10 ann 20 bob", "2", "SADD s a", "1", "SET text old", "OK", "SET gone 1", "OK")
@@ -162,7 +162,7 @@ func (w *keyWorld) nativeRecords() {
 }
 
 func (w *keyWorld) filters() {
-	for _, layout := range []string{"", "single"} {
+	for _, layout := range []string{"", "single", "spread"} {
 		from, to := "all"+layout, "some"+layout
 		w.create(to, "")
 		w.create(from, layout)

@@ -17,7 +17,7 @@ import (
 	"pegasus/netcore/testenv"
 )
 
-// debuggedCluster has two tables with the single layout, each for the user of the same name.
+// debuggedCluster has two tables with one layout, each for the user of the same name.
 // Clients without a login may do everything.
 type debuggedCluster struct {
 	*testcluster.Cluster
@@ -26,13 +26,19 @@ type debuggedCluster struct {
 	auditLog string
 }
 
-func startDebuggedCluster(t *testing.T) *debuggedCluster {
+// optionalLogins returns the configuration for servers that also accept clients without a login.
+func optionalLogins(t *testing.T) (config, auditLog string) {
 	dir := t.TempDir()
-	c, secret := &debuggedCluster{t: t, auditLog: filepath.Join(dir, "audit.log")}, filepath.Join(dir, "secret")
+	auditLog, secret := filepath.Join(dir, "audit.log"), filepath.Join(dir, "secret")
 	if err := os.WriteFile(secret, []byte("the secret of this cluster"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	login := fmt.Sprintf("[login]\nmode = \"allowed\"\nadministrators = [\"root\"]\ncluster_secret = %q\naudit_log = %q\n", secret, c.auditLog)
+	return fmt.Sprintf("[login]\nmode = \"allowed\"\nadministrators = [\"root\"]\ncluster_secret = %q\naudit_log = %q\n", secret, auditLog), auditLog
+}
+
+func startDebuggedCluster(t *testing.T, layout string, partitions int32) *debuggedCluster {
+	login, auditLog := optionalLogins(t)
+	c := &debuggedCluster{t: t, auditLog: auditLog}
 	c.Cluster = testcluster.Start(t, onebox.Options{
 		Metas: 1, Shards: 2, Redis: true, MetaExtra: login, ReplicaExtra: login,
 		Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 3}},
@@ -44,8 +50,8 @@ func startDebuggedCluster(t *testing.T) *debuggedCluster {
 	a := admin.New(client)
 	c.Must(a.Revoke(ctx, admin.Grant{To: "*", On: "*", Rights: []string{"read", "write"}}))
 	for _, name := range []string{"ann", "bob"} {
-		envs := map[string]string{"redis.layout": "single", "replica.slow_query_threshold": "20"}
-		_, err = client.CreateTable(ctx, clientlib.TableSpec{Name: name, Partitions: 1, Envs: envs})
+		envs := map[string]string{"redis.layout": layout, "replica.slow_query_threshold": "20"}
+		_, err = client.CreateTable(ctx, clientlib.TableSpec{Name: name, Partitions: partitions, Envs: envs})
 		c.Must(err)
 		c.Must(a.Grant(ctx, admin.Grant{To: name, On: name, Rights: []string{"read", "write"}}))
 		c.Must(a.SetPassword(ctx, name, notifyPassword))
@@ -77,7 +83,15 @@ func (c *debuggedCluster) dial(server int, user, table string) *redistest.Conn {
 
 func TestRedisDebuggingCoversAllServers(t *testing.T) {
 	t.Parallel()
-	c := startDebuggedCluster(t)
+	for layout, partitions := range map[string]int32{"single": 1, "spread": 4} {
+		t.Run(layout, func(t *testing.T) {
+			t.Parallel()
+			startDebuggedCluster(t, layout, partitions).debug()
+		})
+	}
+}
+
+func (c *debuggedCluster) debug() {
 	operator := c.dial(0, "", "ann")
 	c.workers(operator)
 	c.statistics(operator)
@@ -89,7 +103,7 @@ func TestRedisDebuggingCoversAllServers(t *testing.T) {
 	c.Must(c.Pause(paused))
 	c.await(operator, "info stats", "keyspace_hits:[1-9]")
 	if reply := operator.Do("client list"); strings.Contains(reply, "laddr="+c.ports[2]) || !strings.Contains(reply, "laddr="+c.ports[0]) {
-		t.Errorf("beside a paused server: %q", reply)
+		c.t.Errorf("beside a paused server: %q", reply)
 	}
 	c.Must(c.Resume(paused))
 	c.await(operator, "client list", "laddr="+c.ports[2])

@@ -59,12 +59,13 @@ func lastElement(conn *redistest.Conn) string {
 	return words[len(words)-1]
 }
 
-func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) {
-	t.Parallel()
+func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) { alsoSpread(t, notifyAcrossTheCluster) }
+
+func notifyAcrossTheCluster(t *testing.T, layout string) {
 	testcluster.ShortLeases(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	c := &notifyCluster{t: t, ctx: ctx, Cluster: testcluster.Start(t, onebox.Options{
+	c := &notifyCluster{t: t, ctx: ctx, Cluster: startInLayout(t, layout, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true, Logins: true, Tables: []onebox.Table{{Name: "n", Partitions: 2, Replicas: 3}},
 	})}
 	c.client, c.users = c.Connect(), map[*redistest.Conn]string{}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"pegasus/conf/onebox"
-	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/testenv"
 )
@@ -35,12 +34,18 @@ func agreedMaster(t *testing.T, sentinels, ports []string) (master int) {
 	return master
 }
 
-func TestSentinelsAnnounceADrain(t *testing.T) {
-	t.Parallel()
-	c := testcluster.Start(t, onebox.Options{Metas: 1, Shards: 2, Redis: true, Tables: []onebox.Table{{Name: "s", Partitions: 1, Replicas: 3}}})
+func TestSentinelsAnnounceADrain(t *testing.T) { alsoSpread(t, drainTheMaster) }
+
+func drainTheMaster(t *testing.T, layout string) {
+	c := startInLayout(t, layout, onebox.Options{Metas: 1, Shards: 2, Redis: true, Tables: []onebox.Table{{Name: "s", Partitions: 2, Replicas: 3}}})
 	ports, err := c.Redis()
 	c.Must(err)
 	master := agreedMaster(t, ports, ports)
+	discovered := redistest.Dial(t, ports[master])
+	testenv.Eventually(t, "the master serves", func() bool { return discovered.Do("mset a 1 b 2") == "+OK\r\n" })
+	if role := discovered.Do("role"); !strings.HasPrefix(role, "*3\r\n$6\r\nmaster") { // clients check it
+		t.Errorf("the master has the role %q", role)
+	}
 	var subscribers []*redistest.Conn
 	for _, port := range slices.Concat(ports, ports) {
 		conn := redistest.Dial(t, port)

@@ -8,7 +8,6 @@ import (
 
 	"pegasus/clientlib/admin"
 	"pegasus/conf/onebox"
-	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
@@ -16,10 +15,11 @@ import (
 )
 
 // The first port is used throughout the split. The others still have the routes from before it.
-func TestWalksCoverATableThatIsSplit(t *testing.T) {
-	t.Parallel()
+func TestWalksCoverATableThatIsSplit(t *testing.T) { alsoSpread(t, walkDuringASplit) }
+
+func walkDuringASplit(t *testing.T, layout string) {
 	const keys = 400
-	cluster := testcluster.Start(t, onebox.Options{
+	cluster := startInLayout(t, layout, onebox.Options{
 		Metas: 1, Shards: 2, Sync: "os", Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 4, Replicas: 3}},
 	})
 	ports, err := cluster.Redis()
