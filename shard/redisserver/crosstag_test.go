@@ -75,6 +75,24 @@ func TestWriteAcrossTagsWaitsForAReadInTheWritePath(t *testing.T) {
 	}
 }
 
+func TestRetryOfAWriteAcrossTagsRepeatsNoOtherWrite(t *testing.T) {
+	t.Parallel()
+	neighbor := "k"
+	for proto.KeyHash([]byte(neighbor))%fakeParts != proto.KeyHash([]byte("a"))%fakeParts {
+		neighbor += "k"
+	}
+	h := startOnSpread(t, "ping")
+	h.ids, h.out = new(WriteIDs), nil
+	if _, _, err := h.conn.Data(encode("rename a b", "incr "+neighbor, "incr "+neighbor)); err != nil || len(h.sent) != 3 {
+		t.Fatalf("%d requests (%v)", len(h.sent), err)
+	}
+	h.answer(h.sent[1], proto.ErrOK, valueResult([]byte(":1\r\n")))
+	h.answer(h.sent[2], proto.ErrOK, valueResult([]byte(":2\r\n")))
+	if h.conn.calls.earlyBytes != 0 || h.conn.calls.window.requests != 1 {
+		t.Errorf("%d requests count as unanswered, want only the first", h.conn.calls.window.requests)
+	}
+}
+
 func TestWaitingWritesAreOneTransaction(t *testing.T) {
 	t.Parallel()
 	h := startOnSpread(t, "set a 1;rpush q 1;set b 2;rpush r 3")

@@ -18,15 +18,17 @@ func (cmd *command) delivers(t *transaction) bool {
 
 // awaitsOwnInvalidations marks the reply to a write across hash keys. Its home replies before the
 // other partitions have invalidated their keys, and the client would read its old values.
-func (a *answer) awaitsOwnInvalidations() { a.delivers, a.crossed = !a.muted, true }
+func (a *answer) awaitsOwnInvalidations() { a.crossed = !a.muted }
 
 // delays reports whether a reply has to wait for invalidations. It is then answered again.
 func (t *cache) delays(number uint64, text []byte) bool {
 	c := t.conn
-	if !t.on() || t.target != nil || !c.v3 || c.replies.drops(number) || !c.replies.at(number).delivers {
+	if !t.on() || t.target != nil || !c.v3 || c.replies.drops(number) {
 		return false
 	}
-	if c.replies.at(number).delivers = false; !c.replies.at(number).crossed && (text[0] == '-' || redis.Empty(text)) || !t.client.Relies() {
+	a := c.replies.at(number)
+	delivers, crossed := a.delivers && text[0] != '-' && !redis.Empty(text), a.crossed
+	if a.delivers, a.crossed = false, false; !delivers && !crossed || !t.client.Relies() {
 		return false
 	}
 	if !c.server.hasVersion(clusterversion.InvalidationBarriers) {
@@ -39,8 +41,10 @@ func (t *cache) delays(number uint64, text []byte) bool {
 			return
 		}
 		c.host.Queued(-len(text))
-		// A tracked read whose reply comes later needs the invalidations after it too.
-		c.answered(number, 0, append(t.own.encodeHeld(t.readsEnd > number), text...))
+		if delivers { // a tracked read whose reply comes later needs the invalidations after it too
+			text = append(t.own.encodeHeld(t.readsEnd > number), text...)
+		}
+		c.answered(number, 0, text)
 	})
 	return true
 }

@@ -19,7 +19,7 @@ func (l *calls) unfinishedBefore(call *Call) *Call {
 		return nil
 	}
 	for _, earlier := range slices.Backward(l.list[l.next:l.indexOf(call.place)]) {
-		if earlier != nil && link.Awaits(&earlier.attempts.link) {
+		if earlier != nil && earlier.crossing == nil && link.Awaits(&earlier.attempts.link) {
 			return earlier
 		}
 	}

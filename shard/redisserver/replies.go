@@ -51,7 +51,7 @@ type answer struct {
 
 	muted    bool // see replyMode
 	delivers bool // see cache.delays
-	crossed  bool // it delivers even if it is empty
+	crossed  bool // see awaitsOwnInvalidations
 
 	failed    bool // a part is an error
 	streaming bool // its beginning has been sent
