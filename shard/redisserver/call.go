@@ -82,6 +82,9 @@ type calls struct {
 	rand route.Rand
 	// layout is the layout for which the latest command was routed.
 	layout keystore.Layout
+	// relaid says that a call was rebuilt for or from the spread layout, and is not counted as later
+	// commands expect.
+	relaid bool
 
 	list []*Call // the calls in flight, by sequence number
 	next int     // index of the oldest call in flight

@@ -100,7 +100,8 @@ func (l *calls) cross(call *Call, tags *tagSet) {
 	}
 }
 
-// crossLate is cross for a call that was built for another layout, and now runs alone.
+// crossLate is cross for a call that was built for another layout. Until it ends, no other call is
+// sent and no command starts; see followLayout.
 func (l *calls) crossLate(call *Call) {
 	*l.busyWith(call)--
 	if call.crossing == nil {

@@ -237,11 +237,11 @@ func (c *Conn) admit(cmd *command) verdict {
 		}
 		return verdict("ERR " + proto.ErrTimeout.String())
 	}
-	if c.db.layout != c.calls.layout { // commands are ordered by their hash keys
+	if c.db.layout != c.calls.layout || c.calls.relaid { // commands are ordered by their hash keys
 		if !c.replies.idle() {
 			return postpone
 		}
-		c.calls.layout = c.db.layout
+		c.calls.layout, c.calls.relaid = c.db.layout, false
 	}
 	switch {
 	case cmd.queued:

@@ -53,7 +53,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if !l.startOver(call) {
 		return false
 	}
-	call.layout = layout
+	l.relaid, call.layout = l.relaid || layout.Spread || call.layout.Spread, layout
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)
 		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
