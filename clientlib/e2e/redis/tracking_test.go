@@ -91,11 +91,12 @@ func TestRedisTracking(t *testing.T) {
 	c := startCacheCluster(t, 4)
 	c.create(t, "single", proto.LayoutSingle, 1)
 	c.create(t, "slots", proto.LayoutSlots, 4)
+	c.create(t, "spread", proto.LayoutSpread, 16)
 	apart := func(string) (own, other string) { return c.ports[0], c.ports[1] }
-	t.Run("as Redis without a layout", func(t *testing.T) { compareTracking(t, "c", apart) })
-	t.Run("as Redis in the single layout", func(t *testing.T) { compareTracking(t, "single", apart) })
+	t.Run("as Redis without a layout", func(t *testing.T) { compareTracking(t, "c", true, apart) })
+	t.Run("as Redis in the single layout", func(t *testing.T) { compareTracking(t, "single", true, apart) })
 	t.Run("as Redis in the slot layout", func(t *testing.T) {
-		compareTracking(t, "slots", func(tag string) (own, other string) {
+		compareTracking(t, "slots", true, func(tag string) (own, other string) {
 			owner := c.ports[0]
 			if moved := strings.Fields(c.dial(t, 0, "select slots").do("get " + tag)); moved[0] == "-MOVED" {
 				owner = moved[2]
@@ -103,10 +104,13 @@ func TestRedisTracking(t *testing.T) {
 			return owner, owner
 		})
 	})
+	t.Run("as Redis in the spread layout", func(t *testing.T) { compareTracking(t, "spread", false, apart) })
+	t.Run("own writes across hash tags", c.ownWritesAcrossTags)
 	t.Run("other writers", c.otherWriters)
 	t.Run("expiries", c.expiries)
 	t.Run("races", c.races)
-	t.Run("jobs", c.jobs)
+	t.Run("jobs", func(t *testing.T) { c.jobs(t, "c", "other", 5) })
+	t.Run("jobs in the spread layout", func(t *testing.T) { c.jobs(t, "spread", "{jobs}other", 2) })
 	t.Run("changes of the table", c.tableChanges)
 }
 
@@ -225,14 +229,35 @@ func (c *cacheCluster) races(t *testing.T) {
 	}
 }
 
-// jobs checks that the invalidations of a producer's writes precede its job.
-func (c *cacheCluster) jobs(t *testing.T) {
-	worker, producer := c.dial(t, 0, "client tracking on"), c.dial(t, 1)
+// ownWritesAcrossTags checks that the invalidations of all partitions come with the reply.
+func (c *cacheCluster) ownWritesAcrossTags(t *testing.T) {
+	const keys = 12
+	for mode, tracking := range []string{"client tracking on", "client tracking on bcast prefix own"} {
+		conn := c.dial(t, mode, "select spread", tracking)
+		for _, write := range slices.Repeat([]string{
+			"mset" + numbered("own# 1", keys), "multi;" + numbered("incr own#;", keys) + "exec", "del" + numbered("own#", keys),
+			`eval "for _, k in ipairs(KEYS) do redis.call('set', k, 1) end" 12` + numbered("own#", keys),
+		}, 8) {
+			conn.cache(t, "mget"+numbered("own#", keys))
+			for line := range strings.SplitSeq(write+";client id", ";") {
+				conn.do(line)
+			}
+			if len(conn.keys) != keys && !slices.Contains(conn.keys, flushed) {
+				t.Fatalf("%s, %s: the reply came with the invalidations of %q", tracking, write, conn.keys)
+			}
+		}
+	}
+}
+
+// jobs checks that the invalidations of a producer's writes precede its job. other is a list that
+// a pop may name together with "jobs".
+func (c *cacheCluster) jobs(t *testing.T, table, other string, rounds int) {
+	worker, producer := c.dial(t, 0, "select "+table, "client tracking on"), c.dial(t, 1, "select "+table)
 	var keys []string
 	for i := range 200 {
 		keys = append(keys, fmt.Sprint("item", i))
 	}
-	for _, pop := range slices.Repeat([]string{"blpop jobs 0", "brpop other jobs 0", "bzpopmin ranked 0"}, 5) {
+	for _, pop := range slices.Repeat([]string{"blpop jobs 0", "brpop " + other + " jobs 0", "bzpopmin ranked 0"}, rounds) {
 		worker.cache(t, "mget "+strings.Join(keys, " "))
 		worker.Send([]byte(pop + "\r\n"))
 		producer.do("mset " + strings.Join(keys, " 1 ") + " 1")

@@ -93,6 +93,12 @@ var trackingScenarios = map[string]string{
 	"scripts": `a client tracking on; a eval "return redis.call('get', ARGV[1])" 1 @declared @undeclared;
 		a eval_ro "return redis.call('hget', KEYS[1], 'f')" 1 @h; w set @declared 1; w set @undeclared 1;
 		w eval "return redis.call('hset', KEYS[1], 'f', 1)" 1 @h`,
+	"scripts with several keys": `a client tracking on; a eval "return redis.call('mget', KEYS[1], KEYS[2])" 3 @1 @2 @3;
+		w set @3 x; w eval "redis.call('mset', KEYS[1], 1, KEYS[2], 1)" 2 @2 @1`,
+	"own writes of several keys": `a client tracking on; b client tracking on noloop; a mget @1 @2 @3; b mget @1 @2 @3;
+		a mset @1 x @2 x; a mget @1 @2; b mget @1 @2; b rename @2 @3; w del @1 @4`,
+	"broadcast of several keys": `a client tracking on bcast prefix @; b client tracking on bcast prefix @ noloop;
+		b mset @1 x @2 x @3 x; a rename @1 @4; w del @2 @3 @none`,
 	"off and reset": `a client tracking on; a get @1; a client tracking off; a get @2; w set @1 x; a client tracking on;
 		a reset; a client trackinginfo; b client tracking on; b get @3; w mset @2 x @3 x`,
 	"broadcast": `a client tracking on bcast prefix @a prefix @b; b client tracking on bcast prefix @ab noloop;
@@ -158,13 +164,17 @@ func (s trackingSide) run(t *testing.T, name, command string) string {
 }
 
 // compareTracking plays every scenario on Redis and on a table. servers returns the addresses for
-// the connections that use a hash tag.
-func compareTracking(t *testing.T, table string, servers func(tag string) (own, other string)) {
+// the connections that use a hash tag. Without tagged, @ is a plain prefix, except beside an
+// undeclared key.
+func compareTracking(t *testing.T, table string, tagged bool, servers func(tag string) (own, other string)) {
 	reference := redistest.StartNewest(t)
 	for title, script := range trackingScenarios {
 		t.Run(title, func(t *testing.T) {
 			for attempt := range 3 {
 				tag := fmt.Sprintf("{%s-%d}", strings.ReplaceAll(title, " ", "-"), attempt)
+				if !tagged && !strings.Contains(script, "@undeclared") {
+					tag = strings.Trim(tag, "{}") + ":"
+				}
 				own, other := servers(tag)
 				redis, cluster := newTrackingSide(t, reference, reference, "0"), newTrackingSide(t, own, other, table)
 				if compareScenario(t, redis, cluster, strings.ReplaceAll(script, "@", tag)) {
