@@ -103,7 +103,7 @@ func startSpreadFaults(w *world) {
 	if !w.gentle {
 		kinds = f.someOf(f.killServer, f.hangServer, f.failReplica, f.handOver, f.loseMembers,
 			f.stall, f.breakLink, f.split, f.changeLayout)
-		w.scarce = f.rand.IntN(3) == 0
+		w.scarce = f.rand.IntN(3) == 0 || w.pausesOften()
 		if odds := pick(f.rand, 0, 30, 200); odds > 0 {
 			w.aim = func(p *partition) { f.aimAt(p, odds) }
 		}

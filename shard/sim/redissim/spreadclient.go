@@ -17,6 +17,9 @@ var (
 // has to pause for further records.
 const longList, longListSize = "l", 300
 
+// pausesOften reports whether many commands of a run move the last element of the long list.
+func (w *world) pausesOften() bool { return w.seed%4 == 1 }
+
 // action is a command or a transaction of a spreadClient.
 type action struct {
 	sent     []string
@@ -48,7 +51,7 @@ func startSpreadClients(w *world, r random) {
 	for i := range 2 + r.IntN(3) {
 		c := &spreadClient{w: w, rand: w.newRand(), think: think, strings: keys}
 		c.timeout = pick(c.rand, 0, 0, 0, 100*time.Millisecond, 2*time.Second)
-		if w.working++; i > 0 || r.IntN(2) == 0 {
+		if w.working++; i > 0 || r.IntN(2) == 0 && !w.pausesOften() {
 			c.next()
 			continue
 		}
@@ -158,6 +161,11 @@ func join(words ...any) string { return strings.TrimSpace(fmt.Sprintln(words...)
 
 func (c *spreadClient) command() *action {
 	s, l, n := c.some(c.strings, 2+c.rand.IntN(2)), c.some(listKeys, 2), c.w.history.unique()
+	if c.w.pausesOften() && c.rand.IntN(3) == 0 {
+		other := pick(c.rand, listKeys[1:]...)
+		l = pick(c.rand, []string{longList, other}, []string{other, longList})
+		return newAction(join("lmove", l[0], l[1], "right right"), l...)
+	}
 	switch name := pick(c.rand, "get", "get", "set", "set", "incrby", "incrby", "mget", "mget",
 		"mset", "del", "rename", "rpush", "rpush", "lpop", "lpop", "llen", "lmove"); name {
 	case "get":
