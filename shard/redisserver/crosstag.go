@@ -173,7 +173,8 @@ func (c *Conn) routeSpread(cmd *command) verdict {
 	} else if cmd.write {
 		c.guardNext()
 	}
-	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || planted(OvertakeCrossing)) { // the queue is empty too
+	// Without crossings, the queue is empty too.
+	if !cmd.at.Spread && !signals && (len(c.calls.crossings) == 0 || planted(OvertakeCrossing)) {
 		if c.couldOvertake(cmd) {
 			return postpone
 		}

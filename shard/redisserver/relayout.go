@@ -46,7 +46,8 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if call.layout == layout || c.db.index != nil { // geo tables have no layout
 		return true
 	}
-	if layout.Spread && call != l.list[l.next] && !planted(SpreadAllAtOnce) { // the earlier calls were not compared with it
+	// It was ordered among the earlier calls by other hash keys, so it waits for them.
+	if layout.Spread && call != l.list[l.next] && !planted(SpreadAllAtOnce) {
 		l.wait(call)
 		return false
 	}

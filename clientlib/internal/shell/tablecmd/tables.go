@@ -180,7 +180,7 @@ func app(c *cli.Call, ctx context.Context, table string, cfg *proto.QueryCfgResp
 func createCommand(s *cli.Shell) *cobra.Command {
 	var partitions, replicas int32
 	var fail, idempotent bool
-	var envs string
+	var envs []string
 	cmd := s.Command(cli.GroupTables, "create <table>", "create a table and wait until it is ready", func(c *cli.Call, args []string) error {
 		if err := newName(c, args[0]); err != nil {
 			return err
@@ -194,9 +194,9 @@ func createCommand(s *cli.Shell) *cobra.Command {
 		if !c.Cmd.Flags().Changed("replica_count") {
 			spec.Replicas = 0
 		}
-		if envs != "" {
+		if list := strings.Join(envs, ","); list != "" {
 			spec.Envs = map[string]string{}
-			for _, e := range strings.Split(envs, ",") {
+			for _, e := range strings.Split(list, ",") {
 				k, v, ok := strings.Cut(e, "=")
 				if !ok || k == "" {
 					return cli.Usagef("envs: %q: want KEY=VALUE", e)
@@ -251,7 +251,7 @@ func createCommand(s *cli.Shell) *cobra.Command {
 	f.Int32VarP(&replicas, "replica_count", "r", 3, "number of replicas per partition; the default is lower in a onebox cluster with fewer servers")
 	f.BoolVarP(&fail, "fail_if_exist", "f", false, "fail if the table exists")
 	f.BoolVarP(&idempotent, "atomic_idempotent", "i", false, "make atomic writes idempotent before they are replicated")
-	f.StringVarP(&envs, "envs", "e", "", "environment of the table, KEY=VALUE,KEY=VALUE")
+	f.StringArrayVarP(&envs, "envs", "e", nil, "environment of the table, KEY=VALUE,KEY=VALUE; may be repeated")
 	return cmd
 }
 

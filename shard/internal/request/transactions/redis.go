@@ -64,4 +64,3 @@ func (x *commands) complete(r *writepath.TaskResult) {
 }
 
 func (x *commands) end(bool) { x.release() }
-
