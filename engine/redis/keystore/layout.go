@@ -127,8 +127,8 @@ func (w *Tx) at(name []byte) *Key {
 	if k.w != nil {
 		k = new(Key)
 	}
-	*k = Key{w: w, name: name, hash: w.HashKeyFor(name)}
-	if !bytes.Equal(name, k.hash) {
+	*k = Key{} // a literal with fields would be built aside and copied
+	if k.w, k.name, k.hash = w, name, w.HashKeyFor(name); !bytes.Equal(name, k.hash) {
 		k.prefix = binary.BigEndian.AppendUint16(append(w.buffer(4+len(name)), markTagged...), uint16(len(name)))
 		k.prefix = append(k.prefix, name...)
 	}
