@@ -23,7 +23,8 @@ type RedisTarget struct {
 	// Database is the number that clients select.
 	Database int
 	// Servers, if not 0, is the number of servers in a cluster, all of which get connections:
-	// `redis-benchmark --cluster`. It takes the keys for each server from one slot.
+	// `redis-benchmark --cluster`. Before 7.4 it takes the keys for each server from one slot.
+	// Later versions choose a slot per command, so reads miss the records that Fill wrote.
 	Servers int
 }
 

@@ -57,6 +57,7 @@ func redisStages(s *session) []stage {
 	}}}
 	c := &s.config
 	s.footnote(fmt.Sprintf("redis-benchmark -c %d -r %d -d %d", c.Conns, c.Work.Records, c.Work.ValueSize))
+	s.footnote("the rows for slots are valid only with a redis-benchmark before 7.4: later versions read keys that do not exist")
 	for _, command := range perf.RedisCommands {
 		for _, pipeline := range slices.Compact([]int{1, c.Depth}) {
 			l := perf.RedisLoad{Command: command, Conns: c.Conns, Pipeline: pipeline, Records: int(c.Work.Records), ValueSize: c.Work.ValueSize}
