@@ -30,7 +30,7 @@ func TestListingsOnATerminal(t *testing.T) {
 	for _, c := range []struct{ line, want string }{
 		{"ls", `\nsingle +\d+ +available +single +1 +1` + size + rate + rate + `\n`},
 		{"ls -a -d", `\n` + long + `\n +\d+ +available +none +4 +1(?s:.*)\nslots +4 +0 +0 +0\n(?s:.*)kept until.*\nnone `},
-		{"nodes", `:\d+ +alive +10 +10` + size + rate + rate + size + `\n`},
+		{"nodes", `:\d+ +alive +14 +14` + size + rate + rate + size + `\n`},
 		{"nodes -d -u -q -i 10", `memory +block_cache +memtables(?s:.*)redis_write/s`},
 		{"app_stat -i 10", `\nsingle` + size + strings.Repeat(rate, 8) + `\n`},
 		{"app_stat -i 10 -a slots", `\n +3 +127\S+` + size + strings.Repeat(rate, 5) + `\n`},
