@@ -11,7 +11,7 @@ import (
 )
 
 // release is the number of this source.
-const release = "1.6.0"
+const release = "1.7.0"
 
 // given is set by the linker: `make VERSION=1.2.3 release`, or `make package`.
 var given string

@@ -38,7 +38,7 @@ func TestEveryCommandKeepsAFarExpiry(t *testing.T) {
 			}
 			b := newClockedBench(t)
 			if !strings.HasPrefix(line, "msetex") {
-				b.env.Version = clusterversion.Latest - 1 // the format is not new
+				b.env.Version = clusterversion.FilterPasses - 1 // the format is not new
 			}
 			b.script("set k 0 ex 1000 => +OK")
 			line = strings.NewReplacer("$ms", fmt.Sprint(at), "$s", fmt.Sprint(at/1000),

@@ -22,9 +22,10 @@ const (
 	v5
 	v6
 	v7
+	v8
 
 	// Latest is the newest version that this program supports.
-	Latest = v7
+	Latest = v8
 	// Baseline is the version of a cluster, server or directory that names none. The releases up to
 	// it had no gate, so their formats are always allowed.
 	Baseline = v4
@@ -44,6 +45,7 @@ var table = [Latest + 1]Entry{
 	v5: {"1.4.0", 37},
 	v6: {"1.5.0", 38},
 	v7: {"1.6.0", 39},
+	v8: {"1.7.0", 39},
 }
 
 // Describe returns the entry of a version from Initial to Latest.
