@@ -30,10 +30,9 @@ func (n *NativeWrite) Evaluate(w *Work, code proto.Code, args []byte, copies *ke
 	n.records.Reset()
 	n.evaluate(w, code, args, copies)
 	if _, limited := w.Err.(keystore.LimitError); !w.Blocked && (limited || w.Err == nil && n.verdict == keystore.NativeRefused) {
-		spent := w.Spent
-		w.begin(nil)
+		w.discard()
 		n.records.Reset()
-		w.Spent, n.Reply = spent, n.Reply.Refusal()
+		n.Reply = n.Reply.Refusal()
 	}
 }
 
@@ -87,9 +86,7 @@ func (w *Work) Native(size int, fn func() (keep bool)) (limited bool) {
 	w.AllowWrites(size)
 	keep := w.Spend(size/keystore.BytesPerUnit) && w.guarded(fn)
 	if _, limited = w.Err.(keystore.LimitError); !w.Blocked && (limited || w.Err == nil && !keep) {
-		spent := w.Spent
-		w.begin(nil)
-		w.Spent = spent
+		w.discard()
 	}
 	return limited
 }

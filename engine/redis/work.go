@@ -78,10 +78,17 @@ func (w *Work) end() {
 
 // Refuse discards the evaluation and replies with an error instead.
 func (w *Work) Refuse(text string) {
-	spent := w.Spent
-	w.begin(w.HashKey())
-	if w.Spent = spent; cap(w.Out.B) > maxKept {
+	w.discard()
+	if cap(w.Out.B) > maxKept {
 		w.Out.B = nil
 	}
 	w.Out.Error(text)
+}
+
+// discard drops the writes and the reply. The verdict that replaces them rests on the same reads.
+func (w *Work) discard() {
+	spent, until := w.Spent, w.LiveUntil()
+	w.begin(w.HashKey())
+	w.Spent = spent
+	w.RelyUntil(until)
 }

@@ -99,14 +99,18 @@ func (s *Set) Add(k Key, now int64) (serial uint64) {
 }
 
 // Intact reports whether a key is unmodified since the Add that returned a serial number.
-func (s *Set) Intact(k Key, serial uint64, now int64) bool {
+// until is the time of TouchAt at which that ends, or 0.
+func (s *Set) Intact(k Key, serial uint64, now int64) (until int64, intact bool) {
 	if s == nil {
-		return false
+		return 0, false
 	}
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
 	e, _ := s.table.find(slot{s.id, k})
-	return e.serial == serial && s.valid(e, now)
+	if e.serial != serial || !s.valid(e, now) {
+		return 0, false
+	}
+	return e.until, true
 }
 
 // Touch ends the watches of a key, when a write to it is evaluated.

@@ -105,8 +105,10 @@ func (k *Key) Expiry() Expiry {
 		return recordExpiry(k.expire)
 	case k.exact == 0:
 		k.exact = -1
-		if v, exist := k.w.get(k.home([]byte(markExact))); exist && secondOf(decodeMillis(v.User)) == k.expire {
+		raw := k.home([]byte(markExact))
+		if v, exist := k.w.get(raw); exist && secondOf(decodeMillis(v.User)) == k.expire {
 			k.exact = decodeMillis(v.User)
+			k.w.relyOnDeadline(raw, k.exact)
 		}
 	}
 	if k.exact > 0 {

@@ -113,7 +113,9 @@ func (k Hash) listedDeadline(name []byte, expire uint32) (at int64, listed bool)
 	if k.soonest == 0 || expire < k.soonest || expire == forever {
 		return 0, false
 	}
-	v, listed := k.w.get(k.deadlineRecord(expire, name))
+	raw := k.deadlineRecord(expire, name)
+	v, listed := k.w.get(raw)
+	k.w.relyOnDeadline(raw, decodeMillis(v.User))
 	return decodeMillis(v.User), listed
 }
 
@@ -150,12 +152,14 @@ func (k Hash) expiredFields() (n int64) {
 		n++
 		return true
 	})
-	k.w.each(k.deadlineRecord(now+1, nil), k.deadlineRecord(now+2, nil), false, func(_ []byte, v engine.Value) bool {
+	k.w.each(k.deadlineRecord(now+1, nil), k.deadlineRecord(now+2, nil), false, func(raw []byte, v engine.Value) bool {
 		if decodeMillis(v.User) <= k.w.Now() {
 			n++
 		}
+		k.w.relyOnDeadline(raw, decodeMillis(v.User))
 		return true
 	})
+	k.w.relyOnHeader(k.w.Env, now+2) // the later listings are not read
 	return n
 }
 

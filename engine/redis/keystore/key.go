@@ -45,14 +45,14 @@ func (k *Key) openHead() { k.openHeadAt(k.home([]byte(markHead))) }
 func (k *Key) openHeadAt(raw []byte) {
 	k.headRead = true
 	if v, exist := k.w.get(raw); exist {
-		k.setHead(v)
+		k.setHead(raw, v)
 	} else if v.Expire != 0 && parseHead(v.User).kind != KindNone {
 		k.foundExpired(v, v.Expire)
 	}
 }
 
 // setHead takes over the key's head record.
-func (k *Key) setHead(v engine.Value) {
+func (k *Key) setHead(raw []byte, v engine.Value) {
 	k.headRead = true
 	k.head, k.expire, k.timetag, k.hasHead = parseHead(v.User), v.Expire, v.Timetag, true
 	if k.extended {
@@ -63,6 +63,8 @@ func (k *Key) setHead(v engine.Value) {
 			k.foundExpired(v, secondOf(k.Deadline()))
 		}
 		k.hide()
+	} else if k.extended {
+		k.relyOnHead(raw)
 	}
 }
 

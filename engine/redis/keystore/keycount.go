@@ -55,6 +55,9 @@ func (w *Tx) countOn(n *keycache.Count, units int) {
 		if !cached {
 			step = w.countStep(n.Next)
 		}
+		if cached && step.Until > w.Now() {
+			w.RelyUntil(step.Until)
+		}
 		w.Charge(CostRow)
 		n.Keys, n.Next, n.Until = n.Keys+step.Keys, step.Next, earlier(n.Until, step.Until)
 		if n.Next == nil || w.Spent >= limit {

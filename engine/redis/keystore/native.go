@@ -88,14 +88,15 @@ func (w *Tx) nativeKey(raw []byte) (k *Key, role nativeRole) {
 
 // openNative reads a key's head. managed is false if it has none, or is being copied.
 func (k *Key) openNative(copies *RawCopies) (managed, copied bool) {
-	v, exist := k.w.get(k.home([]byte(markHead)))
+	raw := k.home([]byte(markHead))
+	v, exist := k.w.get(raw)
 	if !exist {
 		return false, false
 	}
 	if copies.include(v, k.w.Now()) {
 		return false, true
 	}
-	k.setHead(v)
+	k.setHead(raw, v)
 	return k.kind != KindForeign, false
 }
 
@@ -114,6 +115,9 @@ func (w *Tx) NativeRecord(raw []byte, copies *RawCopies) (stored []byte, exist b
 		if k.openHead(); k.IsChunked() {
 			return k.assembled(true), true
 		}
+	}
+	if exist {
+		w.relyOnRecord(stored)
 	}
 	return stored, exist
 }

@@ -50,6 +50,7 @@ type Stored struct {
 	Err error
 
 	soonestExpire uint32 // see noteExpiry
+	liveUntil     int64
 
 	running  int   // nesting depth of commands
 	walked   int   // rows read
@@ -78,7 +79,7 @@ type part struct {
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
 	s.Spent, s.running, s.walked, s.kept, s.bytes, s.buffered, s.granted = 0, 0, 0, 0, 0, 0, 0
-	s.scratch, s.searched = s.scratch[:0], 0
+	s.scratch, s.searched, s.liveUntil = s.scratch[:0], 0, 0
 }
 
 const scratchBytes = 8 << 10
@@ -258,6 +259,7 @@ func live(env *rrdb.Env, raw []byte, s *Stored) (v engine.Value, exist bool) {
 	}
 	if v.Expire != 0 && exist {
 		s.noteExpiry(v.Expire)
+		s.relyOnHeader(env, v.Expire)
 	}
 	return v, exist
 }

@@ -48,8 +48,12 @@ func (w *Tx) Unmodified(name, token []byte) bool {
 // left to the caller.
 func (w *Tx) WatchIntact(name, token []byte) bool {
 	watches := w.Env.Watches
-	return len(token) == tokenLen && binary.BigEndian.Uint64(token) == watches.ID() &&
-		watches.Intact(watch.KeyOf(name), binary.BigEndian.Uint64(token[8:]), w.Now())
+	if len(token) != tokenLen || binary.BigEndian.Uint64(token) != watches.ID() {
+		return false
+	}
+	until, intact := watches.Intact(watch.KeyOf(name), binary.BigEndian.Uint64(token[8:]), w.Now())
+	w.RelyUntil(until)
+	return intact
 }
 
 // watchedDeadlines is the number of deadlines of fields that WATCH reads.
