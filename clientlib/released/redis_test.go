@@ -29,6 +29,8 @@ type redisRelease struct {
 	// After a restore of the table archived, the command answers want.
 	archived, command string
 	want              int
+	// backedUp names a table with a backup that was taken during transactions, if there is one.
+	backedUp string
 }
 
 var redisReleases = []redisRelease{
@@ -42,6 +44,10 @@ var redisReleases = []redisRelease{
 			tableSpec("temp", ""), tableSpec("slots", proto.LayoutSlots), tableSpec("moved", ""), tableSpec("orders 日本", ""),
 			{Name: "db7", Partitions: 1, Replicas: 3, Envs: map[string]string{proto.EnvRedisLayout: proto.LayoutSingle, "redis.numbered": "true"}},
 		},
+	},
+	{
+		commit: "598866ea", version: 7, archived: "spread", command: "ZCARD doubled", want: 2040, backedUp: "bank",
+		tables: []clientlib.TableSpec{tableSpec("temp", ""), tableSpec("spread", proto.LayoutSpread), tableSpec("bank", "")},
 	},
 }
 
@@ -68,27 +74,49 @@ func TestStoredRedisData(t *testing.T) {
 func (r redisRelease) openStored(t *testing.T) {
 	t.Parallel()
 	box, program := filepath.Join(unpack(t, r.commit), "box"), compile(t, r.commit)
-	shell := onebox.Program(t, "clientlib/pegasus-shell")
-	moment, err := os.ReadFile(filepath.Join(box, "moment"))
-	must(t, err)
+	moment := readLine(t, filepath.Join(box, "moment"))
 	for _, restored := range []string{"again", "once_more"} {
 		c := start(t, onebox.Options{Dir: box, NoTables: true})
 		r.runOnRedisTables(t, c, program, "check")
 
-		restore := exec.CommandContext(t.Context(), shell, "restore", "-a", r.archived,
-			"--time", strings.TrimSpace(string(moment)), "-n", restored, "--wait")
-		restore.Env = append(os.Environ(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))
-		if out, err := restore.CombinedOutput(); err != nil {
-			t.Fatalf("restore: %v\n%s", err, out)
-		}
+		runShell(t, c, "restore", "-a", r.archived, "--time", moment, "-n", restored, "--wait")
 		if got := redisInteger(t, c, restored, r.command); got != r.want {
 			t.Errorf("%s in the restored table: got %d, want %d", r.command, got, r.want)
+		}
+		if r.backedUp != "" {
+			backup := readLine(t, filepath.Join(box, "backup"))
+			dropAndRestore(t, c, r.archived, "--time", moment)
+			dropAndRestore(t, c, r.backedUp, "--timestamp", backup)
+			r.runOnRedisTables(t, c, program, "check")
 		}
 		if restored == "again" {
 			r.finalize(t, c)
 		}
 		stop(t, c)
 	}
+}
+
+// dropAndRestore restores a table under its own name from the source that the flag selects.
+func dropAndRestore(t *testing.T, c *onebox.Cluster, table, flag, source string) {
+	t.Helper()
+	runShell(t, c, "drop", table, "--yes")
+	runShell(t, c, "restore", "-a", table, flag, source, "--wait")
+}
+
+func runShell(t *testing.T, c *onebox.Cluster, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), onebox.Program(t, "clientlib/pegasus-shell"), args...)
+	cmd.Env = append(os.Environ(), "PEGASUS_METAS="+strings.Join(c.Metas(), ","))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", args, err, out)
+	}
+}
+
+func readLine(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must(t, err)
+	return strings.TrimSpace(string(text))
 }
 
 // finalize checks that the cluster has kept the version of its release so far, raises that, and
