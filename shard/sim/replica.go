@@ -91,8 +91,7 @@ func (n *node) recover() bool {
 			log.Forget(gpid(part)) // it was given up, and the log may not have heard of that
 		case spoiled || m.damaged || report.Suspect && !listed:
 			n.s.notePart(part, n, "its log lost records")
-			n.s.lose(part, n)
-			n.newReplica(part, m).did("its log lost records")
+			n.newReplica(part, m).lostRecords()
 		default:
 			n.newReplica(part, m).open(tails[part])
 		}

@@ -109,6 +109,10 @@ func (r *replica) openStore() {
 	if r.life.Doing() == driver.Make {
 		r.n.media[r.part] = r.media
 	}
+	if r.media.damaged { // the salvage file records the loss, which the log has since forgotten
+		r.lostRecords()
+		return
+	}
 	if r.life.Doing() != driver.Recover {
 		r.open(nil)
 		return
@@ -124,11 +128,16 @@ func (r *replica) openStore() {
 		log, err = records(tail)
 	}
 	if err != nil || spoiled {
-		r.n.s.lose(r.part, r.n)
-		r.did("its log lost records")
+		r.lostRecords()
 		return
 	}
 	r.open(log)
+}
+
+// lostRecords fails a replica that cannot be opened with all the writes that it has acknowledged.
+func (r *replica) lostRecords() {
+	r.n.s.lose(r.part, r.n)
+	r.did("its log lost records")
 }
 
 // did ends a step.

@@ -48,6 +48,27 @@ func TestLogOfAMissingReplicaIsKept(t *testing.T) {
 	s.stop(n)
 }
 
+func TestReturningReplicaFailsIfItsSalvagedLogLostRecords(t *testing.T) {
+	s, g, dir := crashed(t)
+	away := s.dir + ".away"
+	if err := os.Rename(dir.Path, away); err != nil {
+		t.Fatal(err)
+	}
+	s.set.Removed(g)
+	n := s.start(1)
+	defer s.stop(n)
+	tail, _, err := n.Logs[0].Tail(g)
+	if err = errors.Join(SaveLog(n.Lost[g], g, tail, err, "a rotten bit"), tail.Close(), os.Rename(away, dir.Path)); err != nil {
+		t.Fatal(err)
+	}
+	if salvaged, err := dir.Replace(n.Lost[g]); !salvaged || err != nil {
+		t.Fatalf("salvaged %v, %v", salvaged, err)
+	}
+	if _, err := Reopen(g, dir, s.options()); err == nil || !strings.Contains(err.Error(), "a rotten bit") {
+		t.Errorf("the replica opens with the error %v", err)
+	}
+}
+
 // One that the server itself has set aside leaves nothing in the log.
 func TestLogOfAReplicaSetAsideIsForgotten(t *testing.T) {
 	s, g, dir := crashed(t)
