@@ -208,11 +208,16 @@ func (c *clockChecker) mayBeOutvoted() bool {
 	return len(wrong) > len(right)
 }
 
-// stamped is told of the timestamp of each new mutation. A provisional time promises nothing: it is
-// the estimate of a minority, whose clocks may all be wrong.
+// mayBeWrong reports whether nothing is promised about a node's time. A provisional time is the
+// estimate of a minority, whose clocks may all be wrong.
+func (c *clockChecker) mayBeWrong(n *node) bool {
+	return c.outvoted || n.keeper.Report(n.reading(), 0).Status == proto.ClockProvisional
+}
+
+// stamped is told of the timestamp of each new mutation.
 func (c *clockChecker) stamped(r *replica, timestamp int64) {
 	limit := c.s.trueTime() + (max(c.agreed, c.former)+c.bound())/microsecond
-	if c.outvoted || r.n.keeper.Report(r.n.reading(), 0).Status == proto.ClockProvisional {
+	if c.mayBeWrong(r.n) {
 		return
 	}
 	if timestamp > max(limit, r.machine.Timestamp()+1) {

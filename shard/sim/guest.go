@@ -55,6 +55,9 @@ func (n Node) Clock() int64 { return n.n.clock() }
 // Time is the node's cluster time.
 func (n Node) Time() clustertime.Time { return n.n.time() }
 
+// TimeMayBeWrong reports whether the node's time comes from servers of which most may be wrong.
+func (n Node) TimeMayBeWrong() bool { return n.n.s.clockCheck.mayBeWrong(n.n) }
+
 // After runs do in the process after d nanoseconds, if it still lives by then.
 func (n Node) After(d int64, do func()) { n.n.after(d, do) }
 

@@ -37,6 +37,9 @@ func (w *World) Add(o Options, d duplication.Options, g Guest) *Sim {
 
 // Begin sets the cluster up and makes its table.
 func (s *Sim) Begin() {
+	if s.o.On[FaultClockStep] {
+		s.q.after(clockCheckPeriod, s.clockCheck.watch)
+	}
 	s.begin()
 	s.Settle(60 * second)
 }

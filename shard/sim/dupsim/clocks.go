@@ -1,6 +1,8 @@
 package dupsim
 
 import (
+	"errors"
+
 	"pegasus/netcore/clustertime"
 	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/sim"
@@ -21,7 +23,11 @@ func (o *Options) withClockSteps(on bool) {
 func (sv *server) time() clustertime.Time {
 	s, machine := sv.site, sv.node.ID()
 	if s.run.o.ClockSteps {
-		return sv.node.Time()
+		t := sv.node.Time()
+		if sv.node.TimeMayBeWrong() {
+			s.run.excusedUntil = max(s.run.excusedUntil, t.Micros)
+		}
+		return t
 	}
 	if s.run.storming && s.run.rng.IntN(5000) == 0 {
 		s.skews[machine] = s.run.rng.Int64N(2*s.run.o.Skew) - s.run.o.Skew
@@ -29,9 +35,18 @@ func (sv *server) time() clustertime.Time {
 	return clustertime.Time{Micros: sim.Epoch + (s.run.world.Now()+s.skews[machine])/microsecond, Confirmed: true}
 }
 
+// errWrongMajority ends a run without a verdict. The timestamps of a cluster in which most running
+// servers had a wrong clock may stay in the future, and its writes are then not duplicated.
+var errWrongMajority = errors.New("most running servers of a cluster had a wrong clock")
+
 // checkTimestamp fails on a committed timestamp that would stall the duplication of its partition.
 func (r *run) checkTimestamp(cluster uint8, timestamp int64) {
-	if ahead := timestamp - sim.Epoch - r.world.Now()/microsecond; ahead > duplicate.FutureAfter.Microseconds() {
+	ahead, limit := timestamp-sim.Epoch-r.world.Now()/microsecond, duplicate.FutureAfter.Microseconds()
+	switch {
+	case ahead <= limit:
+	case timestamp > r.excusedUntil+limit:
 		r.fail("future", "cluster %d has committed a timestamp that is %d s ahead", cluster, ahead/1e6)
+	case r.failure == nil:
+		r.failure = errWrongMajority
 	}
 }

@@ -11,7 +11,8 @@
 //
 // Clients write the same few keys in all clusters. When all faults have ended and nothing is left
 // to send, the checkers run, each in a file of its own: equal, winner, acked, live. Each finds a
-// planted bug with the others turned off. During a run, no timestamp may be in the future.
+// planted bug with the others turned off. During a run, no timestamp may be in the future, unless
+// most of the running servers had a wrong clock; such a run ends without a verdict.
 //
 // In every fifth seed, clients also write the same Redis keys in all clusters (redis.go), and the
 // servers' own reapers run (reaper.go). The checker of keys then follows the others.

@@ -1,6 +1,7 @@
 package dupsim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
@@ -23,6 +24,8 @@ type run struct {
 	ledger   ledger
 	kept     keptStreams
 	failure  error
+	// excusedUntil is the latest time that a server has used while its time was allowed to be wrong.
+	excusedUntil int64
 
 	acked       int // writes of clients
 	copies      int // rounds of a partition that sent records of its store
@@ -44,6 +47,7 @@ type Result struct {
 	// Reaped counts the steps of reapers, and Kept the streams that clients saved from them.
 	Reaped, Kept int
 	Restored     bool // a cluster has gone back
+	Excused      bool // the run has ended early; see errWrongMajority
 }
 
 // Violation is what a checker has found.
@@ -76,6 +80,9 @@ func Run(o Options) (res Result) {
 	r.guarded(r.live)
 	res = Result{Options: o, Failure: r.failure, Events: r.world.Events(), Virtual: r.world.Now(), Acked: r.acked, Merged: r.merged, Copies: r.copies}
 	res.Reaped, res.Kept = r.reaped, len(r.kept.entries)
+	if errors.Is(r.failure, errWrongMajority) {
+		res.Failure, res.Excused = nil, true
+	}
 	for _, s := range r.sites {
 		res.Hash = res.Hash*0x9fb21c651e98df25 + s.sim.Hash()
 		res.Restored = res.Restored || s.restores > 0

@@ -16,6 +16,7 @@ import (
 // totals adds up what a campaign did.
 type totals struct {
 	runs, acked, merged, copies int
+	excused                     int
 	virtual                     int64
 	failed                      *Result // of the lowest seed, if any
 }
@@ -38,6 +39,9 @@ func campaign(first uint64, atATime int, enough func() bool, options func(seed u
 				mu.Lock()
 				sum.runs, sum.virtual = sum.runs+1, sum.virtual+r.Virtual
 				sum.acked, sum.merged, sum.copies = sum.acked+r.Acked, sum.merged+r.Merged, sum.copies+r.Copies
+				if r.Excused {
+					sum.excused++
+				}
 				var v *Violation
 				seen := r.Options.Only == "" || errors.As(r.Failure, &v) && v.Kind == r.Options.Only
 				if r.Failure != nil && seen && (sum.failed == nil || seed < sum.failed.Options.Seed) {
@@ -52,13 +56,23 @@ func campaign(first uint64, atATime int, enough func() bool, options func(seed u
 
 // fixedSeeds run every time. Under some of them, faults in servers were found. Seed 7 has
 // clock steps.
-var fixedSeeds = []uint64{2, 7, 46, 53, 56}
+var fixedSeeds = []uint64{
+	2, 7, 46, 53, 56,
+	7027638932255943, // a replica returns with its disk after its damaged log was salvaged
+	wrongMajoritySeed,
+}
+
+// wrongMajoritySeed has three wrong clocks among seven hosts, of which one joins the cluster late.
+const wrongMajoritySeed = 7027638470682235
 
 func TestFixedSeeds(t *testing.T) {
 	copies := 0
 	for _, seed := range fixedSeeds {
 		r := Run(Draw(seed))
 		report(t, r)
+		if r.Excused != (seed == wrongMajoritySeed) {
+			t.Errorf("seed %d: ended without a verdict: %v", seed, r.Excused)
+		}
 		copies += r.Copies
 	}
 	if copies == 0 {
@@ -108,8 +122,8 @@ func TestFreshSeeds(t *testing.T) {
 	}
 	first, until := uint64(time.Now().UnixNano())>>16<<8, time.Now().Add(time.Duration(seconds)*time.Second)
 	sum := campaign(first, runtime.GOMAXPROCS(0), func() bool { return time.Now().After(until) }, Draw)
-	t.Logf("%d seeds from %d: %.1f simulated hours, %d writes acknowledged, %d requests merged, %d rounds with records of stores",
-		sum.runs, first, float64(sum.virtual)/float64(3600*second), sum.acked, sum.merged, sum.copies)
+	t.Logf("%d seeds from %d, %d without a verdict: %.1f simulated hours, %d writes acknowledged, %d requests merged, %d rounds with records of stores",
+		sum.runs, first, sum.excused, float64(sum.virtual)/float64(3600*second), sum.acked, sum.merged, sum.copies)
 	if sum.failed != nil {
 		report(t, *sum.failed)
 	}
