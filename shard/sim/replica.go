@@ -76,7 +76,8 @@ func (n *node) recover() bool {
 		tails[r.GPID.Part] = append(tails[r.GPID.Part], mutation(&r))
 		return nil
 	})
-	if err != nil {
+	unmarked := err == nil && report.Suspect && slices.ContainsFunc(n.missing, func(m *media) bool { return m != nil })
+	if err != nil || unmarked { // a replica on a missing disk would not learn of the loss
 		n.s.noteNode(n, "cannot open its log")
 		return false
 	}

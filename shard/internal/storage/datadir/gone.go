@@ -9,6 +9,10 @@ import (
 	"pegasus/netcore/proto"
 )
 
+// HelpMissing is the remedy for a missing data directory whose replicas must be marked. Without the
+// mark they would serve when the disk returns, although they may lack acknowledged writes.
+const HelpMissing = "mount its disk, or remove it from node.data_dirs if the disk is gone for good"
+
 // GiveUp declares the disk of a directory permanently lost. The server must not be running. The
 // next start continues without the directory, or treats whatever is at its path as a new directory.
 // If the logs were there, every replica may lack acknowledged writes: each is marked in its record
@@ -40,6 +44,9 @@ func (s *Set) GiveUp(path, logs string) (replicas int, err error) {
 		}
 	}
 	if h.known[lost].Logs {
+		if i := slices.IndexFunc(places, func(p *place) bool { return p.away && p.dir != nil && p.path != path }); i >= 0 {
+			return 0, fmt.Errorf("the loss of the logs cannot be recorded in %s, which is missing: %s", places[i].path, HelpMissing)
+		}
 		if replicas, err = s.markLogLost(path); err != nil {
 			return replicas, err
 		}

@@ -228,6 +228,32 @@ func TestGoneForGood(t *testing.T) {
 	d.must("b", "logs", "a", "b")
 }
 
+func TestLossOfTheLogsReachesAReplicaOnAMissingDisk(t *testing.T) {
+	d := disks{t, t.TempDir()}
+	s, _ := d.must("", "logs", "a", "b")
+	d.log("logs")
+	at := s.All()[1].Replica(proto.GPID{App: 1, Part: 2})
+	err := errors.Join(os.MkdirAll(at.Path, 0o755), at.WriteRecord(Record{Format: 1, AppID: 1, Partition: 2}),
+		os.RemoveAll(d.path("logs")), os.Rename(d.path("b"), d.path("away")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	giveUpLogs := func() error {
+		s := NewSet([]Spec{{Path: d.path("a")}, {Path: d.path("b")}})
+		_, err := s.GiveUp(d.path("logs"), d.path("logs"))
+		return errors.Join(err, s.Unlock())
+	}
+	if err := giveUpLogs(); err == nil || !strings.Contains(err.Error(), d.path("b")) {
+		t.Fatalf("while a data directory is missing: %v", err)
+	}
+	if err := errors.Join(os.Rename(d.path("away"), d.path("b")), giveUpLogs()); err != nil {
+		t.Fatal(err)
+	}
+	if record, err := at.ReadRecord(); err != nil || record.LogLost == "" {
+		t.Errorf("the replica is not marked: %+v, %v", record, err)
+	}
+}
+
 // A directory whose owner cannot be read is not written to.
 func TestUnreadableOwner(t *testing.T) {
 	d := disks{t, t.TempDir()}

@@ -387,6 +387,29 @@ func TestServerDoesNotStartWithAnUnmarkedSuspect(t *testing.T) {
 	s.wantSuspects()
 }
 
+func TestSuspicionReachesAReplicaOnAMissingDisk(t *testing.T) {
+	s, dirs := suspectLog(t)
+	second := t.TempDir()
+	reps, away := filepath.Join(second, datadir.ReplicasDir), t.TempDir()
+	err := errors.Join(os.Rename(dirs[0].Path, filepath.Join(away, filepath.Base(dirs[0].Path))), os.WriteFile(reps, nil, 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	disks := []datadir.Spec{{Path: s.dir}, {Path: second}}
+	s.set = datadir.NewSet(disks)
+	if n, err := Start(s.settings(1)); err == nil {
+		s.log(n.Logs[0], proto.GPID{App: 4}, 1, 0) // puts a table behind the damage
+		s.stop(n)
+	} else if !strings.Contains(err.Error(), second) {
+		t.Errorf("the refusal does not name the disk: %v", err)
+	}
+	if err := errors.Join(os.Remove(reps), os.Rename(away, reps)); err != nil {
+		t.Fatal(err)
+	}
+	s.set = datadir.NewSet(disks)
+	s.wantSuspects()
+}
+
 // dangle makes the renaming of a directory to name fail, until the result is called.
 func dangle(t *testing.T, name string) (undo func()) {
 	t.Helper()

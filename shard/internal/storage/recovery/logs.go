@@ -12,6 +12,7 @@ import (
 	"pegasus/consensus/mutlog"
 	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/storage/datadir"
 )
 
 // owner is the shard that has a partition in this run.
@@ -85,6 +86,10 @@ func (n *Node) replay() (dirs []string, err error) {
 func (n *Node) markSuspects(report *mutlog.Report) error {
 	if !report.Suspect {
 		return nil
+	}
+	if missing := n.Dirs.Missing(); missing != "" {
+		return fmt.Errorf("the log in %s may have lost writes of replicas in %s, and the server cannot start until it can record that: %s",
+			filepath.Dir(n.LogDirs[0]), missing, datadir.HelpMissing)
 	}
 	for g, r := range n.Replicas {
 		if _, listed := report.Partitions[g]; listed || r.marked || r.Record.LogLost != "" || !r.Record.Of(g) {
