@@ -84,11 +84,9 @@ func (c *call) expireIn(u unit) {
 		return
 	case past:
 		k.Clear()
-	case !k.MayLastUntil(e):
-		c.fail(expiresTooSoon)
+	case !k.ExpireAt(e):
+		c.fail(partlyConverted)
 		return
-	default:
-		k.ExpireAt(e)
 	}
 	c.Out.Int(1)
 }
@@ -146,17 +144,14 @@ func (when conditions) allow(old, e keystore.Expiry) bool {
 
 func persist(c *call) {
 	k := c.Open(c.words[1])
-	if !k.Exists() || k.Deadline() == 0 {
-		k.KeepPersistent()
+	switch expires := k.Exists() && k.Deadline() != 0; {
+	case expires && k.ExpireAt(keystore.Expiry{}):
+		c.Out.Int(1)
+	case !expires && k.KeepPersistent():
 		c.Out.Int(0)
-		return
+	default:
+		c.fail(partlyConverted)
 	}
-	if !k.MayLastUntil(keystore.Expiry{}) {
-		c.fail(expiresTooSoon)
-		return
-	}
-	k.ExpireAt(keystore.Expiry{})
-	c.Out.Int(1)
 }
 
 func rename(c *call) {
@@ -253,4 +248,4 @@ func memoryOf(c *call) {
 	c.Out.Int(k.StoredBytes())
 }
 
-const expiresTooSoon = "ERR the key expires before all of its elements could be given a later expiry"
+const partlyConverted = "ERR the key is too large to get a later expiry in one write; repeat the command to continue"

@@ -34,9 +34,13 @@ func TestLargeKeysCostLittle(t *testing.T) {
 	const size = 25_000
 	for _, as := range collections {
 		b := newClockedBench(t)
-		b.plant("k", as, size, testNow+1000)
-		b.do("exists k")
-		for _, line := range []string{"del k", "set k v", "expire k 9000", "persist k", "expire k -1", "watched k"} {
+		b.plant("old", as, size, testNow+1000) // only a later expiry has to convert all of it
+		b.plant("k", as, size, 0)
+		b.script("expire k 1000 => :1")
+		for _, line := range []string{
+			"del old", "set old v", "expire old 900", "expire old -1", "watched old",
+			"del k", "set k v", "expire k 9000", "persist k", "expire k -1", "watched k",
+		} {
 			b.work.Evaluate(request(t, false, line)) // without a flush, so that the key stays as it is
 			if reply := b.work.Out.B; reply[0] == '-' || b.cost() > size/2 {
 				t.Errorf("%s, %s: %.20q after %d records", as.String(), line, reply, b.cost())
@@ -65,22 +69,6 @@ func TestHashLengthIsCounted(t *testing.T) {
 		if got := b.do("hlen " + name); got != want || b.cost() > 0 {
 			t.Errorf("hlen %s: %s after %d records, want %s", name, got, b.cost(), want)
 		}
-	}
-}
-
-func TestOldExpiryIsExtendedOnlyInTime(t *testing.T) {
-	b := newClockedBench(t)
-	b.plant("k", keystore.KindSet, 25_000, testNow+2)
-	b.plant("late", keystore.KindSet, 9000, testNow+2)
-	b.script(`
-		persist k => -` + expiresTooSoon + `
-		pexpire k 1500 => :1
-		persist late => :1
-		wait 2000
-		exists late => :0`) // as a whole, although a part was converted
-	b.reapAll()
-	if left := b.liveRecords(); len(left) > 0 {
-		t.Errorf("%d records are left", len(left))
 	}
 }
 

@@ -141,6 +141,8 @@ type model struct {
 	r    *rand.Rand
 	keys map[string]*modelKey
 	log  []string
+	// stalled means that no background work runs until the end.
+	stalled bool
 }
 
 var modelNames = []string{"t", "{t}a", "{t}b"}
@@ -160,21 +162,22 @@ func (m *model) create(name string, as keystore.Kind) *modelKey {
 	return m.keys[name]
 }
 
+func (m *model) hasHead(name string) bool {
+	_, exist := m.nativeGet(name, "\x00h")
+	return exist
+}
+
 func (m *model) step(name string) {
 	k, r := m.keys[name], m.r
 	ttl := []int64{1, 40, 700, 1000, 2500, 20_001}[r.IntN(6)]
 	switch op := r.IntN(24); {
+	case m.stalled && (op < 3 || op == 7 && m.hasHead(name)):
 	case op < 3:
 		steps := []int{1, 2, 1000}[r.IntN(3)]
 		m.note("reap %d", steps)
 		m.reap(steps)
 	case op < 6:
 		m.note("wait %d", ttl)
-		for _, name := range modelNames { // a conversion must end before the old expiry
-			for m.converting(name) {
-				m.reap(1)
-			}
-		}
 		m.advance(ttl)
 	case op == 6:
 		m.note("set %s", name)
@@ -183,8 +186,11 @@ func (m *model) step(name string) {
 	case op == 7:
 		as, expire := collections[r.IntN(4)], []uint32{0, m.env.NowEpoch + 30}[r.IntN(2)]
 		m.note("plant %s %s %d", name, as.String(), expire)
+		m.command("set", name, "v") // DEL leaves the record of a string that has expired in this second
 		m.command("del", name)
-		m.reapAll()
+		if !m.stalled {
+			m.reapAll()
+		}
 		k = m.create(name, as)
 		k.add(0, 4500, 0)
 		if expire != 0 {
@@ -320,7 +326,7 @@ func TestLayoutModel(t *testing.T) {
 	for seed := range testenv.Rounds(*modelSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{bench: newClockedBench(t), r: rand.New(rand.NewPCG(seed, 49)), keys: map[string]*modelKey{}}
-			m.env.Tombstones = seed%3 == 1
+			m.env.Tombstones, m.stalled = seed%3 == 1, seed%2 == 1
 			for range 150 {
 				name := modelNames[m.r.IntN(2+m.r.IntN(2))]
 				m.check(name) // also applies the expiries to the model

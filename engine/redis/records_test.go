@@ -15,16 +15,15 @@ import (
 // The tests of this package state the stored form and its thresholds themselves, so that they
 // notice a change of package keystore.
 const (
-	wantLargeCount         = 1024
-	wantRankedCount        = 1024
-	wantMinFanout          = 64
-	wantMaxRankBound       = 512
-	wantMaxRows            = 2048
-	wantBusyRemovals       = 256
-	wantQueueMemory        = 300
-	wantConvertedPerSecond = 10_000
-	wantManyTombstones     = 50_000
-	wantSweepTime          = 10 * time.Second
+	wantLargeCount     = 1024
+	wantRankedCount    = 1024
+	wantMinFanout      = 64
+	wantMaxRankBound   = 512
+	wantMaxRows        = 2048
+	wantBusyRemovals   = 256
+	wantQueueMemory    = 300
+	wantManyTombstones = 50_000
+	wantSweepTime      = 10 * time.Second
 )
 
 var singleHashKey = []byte("db")

@@ -124,7 +124,7 @@ func (k *Key) Deadline() int64 { return k.Expiry().At }
 func (k *Key) hasExpired() bool {
 	if k.extended {
 		// Unconverted records vanish at their old expiry, and a part of a key must not outlive
-		// them.
+		// them. Only releases up to 1.6.0 store a later deadline with such records.
 		return k.expiresAt != 0 && k.expiresAt <= k.w.Now() || k.converting && engine.Expired(k.oldExpire, k.w.Env.NowEpoch)
 	}
 	return k.expire == k.w.Env.NowEpoch+1 && k.Deadline() <= k.w.Now()
@@ -175,16 +175,17 @@ func (k *Key) setExpiresAt(e Expiry) {
 	k.expiresAt, k.rounded = e.At, e.Coarse
 }
 
-// ExpireAt sets the expiry of a key that exists.
-func (k *Key) ExpireAt(e Expiry) {
+// ExpireAt sets the expiry of a key that exists. It returns false, and leaves the expiry as it is,
+// if convertFor does. That never happens to a string.
+func (k *Key) ExpireAt(e Expiry) bool {
 	if k.isPlainString() {
 		e.persistent = e.At == 0 && k.w.Env.PrimaryFilters()
 		k.Assign(k.str, e)
-		return
+		return true
 	}
-	k.w.noteChange(k, false)
 	if !k.extended {
 		if all, ok := k.rewritable(e); ok {
+			k.w.noteChange(k, false)
 			was := k.expire
 			k.endRecordExpiry()
 			k.setRecordExpiry(e)
@@ -194,18 +195,25 @@ func (k *Key) ExpireAt(e Expiry) {
 				}
 			}
 			k.storeHead()
-			return
+			return true
 		}
 		k.extend()
 	}
+	if !k.convertFor(e) {
+		return false
+	}
+	k.w.noteChange(k, false)
 	k.setExpiresAt(Expiry{At: e.At}) // the head needs no rounding
 	k.storeHead()
+	return true
 }
 
 // KeepPersistent is PERSIST for a key without an expiry. It keeps the table's default TTL and
-// compaction rules from giving the key one.
-func (k *Key) KeepPersistent() {
+// compaction rules from giving the key one. Its result is that of ExpireAt.
+func (k *Key) KeepPersistent() bool {
 	switch env := k.w.Env; {
+	case k.converting:
+		return k.convertFor(k.Expiry())
 	case k.kind == KindHash && !k.hasHead && env.HasFilter() && len(k.hash) > 0:
 		k.storeHead() // they spare the records under a head
 	case !k.isPlainString() || k.expire != 0:
@@ -218,6 +226,7 @@ func (k *Key) KeepPersistent() {
 			k.w.put(k.home(), k.str, 0)
 		}
 	}
+	return true
 }
 
 // isOwnExpiry reports whether the expiry in a field's header is the field's own, given the one that

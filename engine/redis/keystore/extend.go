@@ -39,7 +39,8 @@ func (k *Key) needsExtending() bool {
 }
 
 // extend gives a plain key an extended head, which the caller stores. If the key is too large to be
-// converted at once, the background continues.
+// converted at once, the background continues. The key keeps its deadline, which the remaining
+// records reach; convertFor precedes a later one.
 func (k *Key) extend() {
 	if k.extended {
 		return
@@ -49,14 +50,28 @@ func (k *Key) extend() {
 	k.extended, k.oldExpire, k.expire = true, k.expire, k.w.lasting()
 	k.setExpiresAt(e)
 	if k.converting = k.oldExpire != 0 || k.expire != 0 || k.kind == KindHash; k.converting {
-		// The command's own writes cost nothing more, unless it has converted other keys already.
-		q := quota{4 * largeCount, 2 * largeBytes}
-		if !k.w.converted {
-			q = quota{q.records + len(k.w.writes), q.bytes + k.w.size}
-		}
-		k.w.converted = true
-		k.convert(q)
+		// The records that the request writes anyway cost nothing more.
+		own := k.w.writtenIn(k.contents())
+		k.convert(quota{own.records + 4*largeCount, own.bytes + 2*largeBytes})
 	}
+}
+
+// convertibleAtOnce is half of the limits of a write, which leaves room for the rest of the request.
+var convertibleAtOnce = quota{MaxRecords / 2, MaxWriteBytes / 2}
+
+// convertFor completes the conversion of an extended key if its records would end before an expiry,
+// because background work may be delayed for any time. It returns false if the key is too large for
+// that. The progress is stored, so a repeated call succeeds in the end.
+func (k *Key) convertFor(e Expiry) bool {
+	if !k.converting || k.oldExpire == 0 || e.At != 0 && e.At <= millisOf(k.oldExpire) {
+		return true
+	}
+	// The elements do not change, so they must not win against the writes of another cluster.
+	k.inBackground(func() {
+		k.convert(convertibleAtOnce)
+		k.storeHead()
+	})
+	return !k.converting
 }
 
 // convert removes the key's old expiry from some records, and counts the fields of a hash.
@@ -85,22 +100,6 @@ func (k *Key) convert(q quota) {
 	}
 	k.cursor = k.homeSortKey(next)
 	k.schedule(k.w.Now())
-}
-
-// convertedPerSecond is a rate of conversion that a busy partition still reaches, in elements.
-const convertedPerSecond = 10_000
-
-// MayLastUntil reports whether a key can be given an expiry. The records of a large plain key must
-// be converted before their old expiry.
-func (k *Key) MayLastUntil(e Expiry) bool {
-	old := k.expire
-	if k.extended {
-		old = k.oldExpire // 0 once it is converted
-	}
-	if old == 0 || e.At != 0 && secondOf(e.At) <= old {
-		return true
-	}
-	return max(k.count, k.length()) <= convertedPerSecond*int64(old-k.w.Env.NowEpoch)
 }
 
 // isConverted reports whether convert has passed a record of an extended key.

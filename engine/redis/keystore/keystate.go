@@ -8,10 +8,9 @@ import (
 
 // keyState is the part of a Tx that follows keys rather than records.
 type keyState struct {
-	changes   []Change
-	modified  [][]byte // see noteModified
-	due       int64
-	converted bool // a key was extended
+	changes  []Change
+	modified [][]byte // see noteModified
+	due      int64
 	// background is the timestamp after which writes are dated, and backdated their number; see
 	// backdate.go.
 	background int64

@@ -389,6 +389,19 @@ func (w *Tx) collect(ranges []keyRange, from []byte, values bool, q quota) (some
 	return some, next
 }
 
+// writtenIn returns the quota that collect needs for the request's own writes in some ranges.
+func (w *Tx) writtenIn(ranges []keyRange) (q quota) {
+	for _, r := range ranges {
+		for u := w.unapplied(part{lower: r.lower, upper: r.upper}); u.key != nil; u.next() {
+			if m := w.find(u.key); m != nil && !m.gone {
+				q.records++
+				q.bytes += len(m.key) + len(m.value)
+			}
+		}
+	}
+	return q
+}
+
 // removeRange deletes the records of a range.
 func (w *Tx) removeRange(r keyRange) {
 	w.eachKey(r.lower, r.upper, false, func(raw []byte, _ engine.Value) bool {
