@@ -242,7 +242,7 @@ func (b *blocked) try(i int) {
 	if b.tryingAt = i; b.queue != "" {
 		code = proto.CodeRedisWrite
 	}
-	if !b.send(&b.trying, code, hash, b.conn.encode(nil, hash, &req)) {
+	if !b.send(&b.trying, code, hash, b.conn.encode(&b.conn.db.scope, nil, hash, &req)) {
 		b.attemptFailed(route.Unsent, proto.ErrOK)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
-	"pegasus/shard/internal/network/routes"
 )
 
 // Call is a request to a partition.
@@ -20,11 +19,10 @@ type Call struct {
 	Args []byte
 	ID   proto.WriteID // of the current attempt
 
-	place    int32 // its first sequence number, which orders the calls
-	table    *routes.Table
-	seen     *route.Map      // the routing table used for sending
-	layout   keystore.Layout // for which Hash and Args were built
-	part     int32           // -1: determined by Hash
+	scope
+	place    int32      // its first sequence number, which orders the calls
+	seen     *route.Map // the routing table used for sending
+	part     int32      // -1: determined by Hash
 	answer   uint64
 	piece    int // index among the parts of the answer
 	write    bool
@@ -34,10 +32,12 @@ type Call struct {
 	alone    bool   // the connection processes no other command until it ends
 	followUp bool   // the request depends on the reply to an earlier one
 	deferred bool   // its turn continues it later; see dialogue.suspend
-	attempts retryState
-	early    []byte    // a result that waits for the call's predecessors, see calls.keepEarly
-	behind   *uint16   // its count in calls.behind, if it is a read in the write path
-	crossing *crossing // nil unless it has several hash keys
+	// handedOver says that other calls continue its command, so its end does not answer that.
+	handedOver bool
+	attempts   retryState
+	early      []byte    // a result that waits for the call's predecessors, see calls.keepEarly
+	behind     *uint16   // its count in calls.behind, if it is a read in the write path
+	crossing   *crossing // nil unless it has several hash keys
 
 	flight    flight
 	began     int64         // when its current request was first attempted
@@ -82,8 +82,8 @@ type calls struct {
 	rand route.Rand
 	// layout is the layout for which the latest command was routed.
 	layout keystore.Layout
-	// relaid says that a call was rebuilt for or from the spread layout, and is not counted as later
-	// commands expect.
+	// relaid says that a call was rebuilt for another layout, and is not counted as later commands
+	// expect.
 	relaid bool
 
 	list []*Call // the calls in flight, by sequence number
@@ -99,7 +99,7 @@ type calls struct {
 	crossing   uint16  // stands for busy for the calls that cross hash keys
 	waiting    []*Call // calls to retry or for which the window has no room, in order
 	paused     bool    // again will send them
-	resumed    []*Call // calls to continue
+	resumed    []int32 // the places of the calls to continue
 	awaitsRoom bool    // the timer of hasRoom is set
 	timed      bool    // the expiry timer is set
 	identifies bool    // it has had a write while the cluster has write IDs
@@ -126,7 +126,8 @@ const maxFreeArgs = 16 << 10
 // commands touch no memory that the loops share.
 const smallArgs = 512
 
-func (l *calls) new() *Call {
+// new returns a call of a command with a scope. The caller has to start it.
+func (l *calls) new(in *scope) *Call {
 	if l.next == len(l.list) {
 		l.list, l.next = l.list[:0], 0
 	}
@@ -138,15 +139,15 @@ func (l *calls) new() *Call {
 	l.seq++
 	args := c.Args[:0]
 	*c = Call{} // a literal with fields would be built aside and copied
-	c.Seq, c.place, c.Args, c.part = l.seq, l.seq, args, -1
+	c.Seq, c.place, c.Args, c.part, c.scope = l.seq, l.seq, args, -1, *in
 	l.list = append(l.list, c)
 	return c
 }
 
 // unusedSeq returns a sequence number that is the place of no call.
 func (l *calls) unusedSeq() int32 {
-	unused := l.new()
-	l.end(unused)
+	unused := l.new(&scope{})
+	l.remove(unused)
 	return unused.Seq
 }
 
@@ -179,12 +180,33 @@ func (l *calls) renumber(call *Call) {
 	l.renumbered[call.Seq] = call
 }
 
-func (l *calls) end(c *Call) {
+// end is the only way in which a call that has started ends. It reverts the counts of the call, and
+// passes the result or reply to Call.then, or else answers the command. While the connection is
+// open, a call without Call.then gets here only through finish, so Call.turn sees its last reply.
+func (l *calls) end(call *Call, result, reply []byte) {
+	c, number, piece := l.conn, call.answer, call.piece
+	answers := call.then == nil && !call.handedOver && !c.closed
+	if call.alone {
+		c.alone--
+	}
+	*l.busyWith(call)--
+	if call.then != nil && !c.closed {
+		call.then(result, reply)
+		call.then = nil
+	}
+	l.remove(call)
+	if answers {
+		c.answered(number, piece, reply)
+	}
+}
+
+// remove takes a call from the list, and frees its resources.
+func (l *calls) remove(c *Call) {
 	l.list[l.indexOf(c.place)] = nil
 	if c.attempts.release(); c.Seq != c.place {
 		delete(l.renumbered, c.Seq)
 	}
-	if len(l.waiting) > 0 && (c.write && l.identifies || c.layout.Spread) { // its successor may be among them
+	if len(l.waiting) > 0 { // one of them may have waited for it
 		l.conn.host.Soon()
 	}
 	l.uncross(c)
@@ -208,17 +230,11 @@ func (l *calls) end(c *Call) {
 	}
 }
 
-// forget ends a call of a closed connection.
-func (l *calls) forget(call *Call) {
-	l.returned(call)
-	*l.busyWith(call)--
-	l.end(call)
-}
-
 // close ends all calls. Releasing their IDs prevents the execution of attempts that are delayed.
 func (l *calls) close() {
 	for l.waiting, l.resumed = nil, nil; l.next < len(l.list); {
-		l.forget(l.list[l.next])
+		l.returned(l.list[l.next])
+		l.end(l.list[l.next], nil, nil)
 	}
 	l.memory.Clear()
 }
@@ -248,10 +264,6 @@ func (l *calls) readWaits(hash uint64) bool {
 }
 
 func (l *calls) start(call *Call) {
-	if call.table == nil {
-		call.table = l.conn.db.table
-	}
-	call.layout = l.conn.db.layout
 	now := l.conn.host.Now()
 	call.number = l.outage.number(now)
 	*l.busyWith(call)++
@@ -300,11 +312,9 @@ func (l *calls) send(call *Call) {
 	now := l.conn.host.Now()
 	switch {
 	case l.conn.closed:
-		l.forget(call)
+		l.end(call, nil, nil)
 		return
-	case l.conn.replies.drops(call.answer):
-		return
-	case !l.conn.maySend(call, now):
+	case l.conn.replies.drops(call.answer), !l.conn.maySend(call, now):
 		l.finish(call, call.unexecuted())
 		return
 	}
@@ -412,8 +422,8 @@ func (l *calls) resume() {
 	l.settleEarly()
 	list := l.resumed
 	l.resumed = nil
-	for _, call := range list {
-		if l.find(call.place) == call {
+	for _, place := range list {
+		if call := l.find(place); call != nil {
 			l.send(call)
 		}
 	}
@@ -427,10 +437,6 @@ func (l *calls) finish(call *Call, text []byte) {
 		return
 	}
 	call.attempts.release() // a further request is another write
-	if call.then != nil {
-		l.conclude(call, nil, text)
-		return
-	}
 	if call.turn != nil {
 		var done bool
 		if text, done = call.turn(call, text); !done {
@@ -440,21 +446,7 @@ func (l *calls) finish(call *Call, text []byte) {
 			return
 		}
 	}
-	if call.alone {
-		l.conn.alone--
-	}
-	*l.busyWith(call)--
-	number, piece := call.answer, call.piece
-	l.end(call)
-	l.conn.answered(number, piece, text)
-}
-
-// conclude ends a call that has Call.then.
-func (l *calls) conclude(call *Call, result, failure []byte) {
-	*l.busyWith(call)--
-	call.then(result, failure)
-	call.then = nil
-	l.end(call)
+	l.end(call, nil, text)
 }
 
 // abandon ends a call with a timeout.
@@ -473,7 +465,7 @@ func (l *calls) sendNext(call *Call) {
 
 // sendSoon sends a call once the current reply has been delivered.
 func (l *calls) sendSoon(call *Call) {
-	l.resumed = append(l.resumed, call)
+	l.resumed = append(l.resumed, call.place)
 	l.conn.host.Soon()
 }
 
@@ -486,8 +478,8 @@ func (l *calls) rehash(call *Call, hash uint64) {
 
 // prepare returns a call for commands of one hash key. A read goes through the write path while a
 // write to the same hash key is in flight, to keep their order.
-func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *proto.RedisRequest) *Call {
-	call := c.calls.new()
+func (c *Conn) prepare(in *scope, number uint64, piece int, write bool, hash []byte, req *proto.RedisRequest) *Call {
+	call := c.calls.new(in)
 	call.Hash, call.answer, call.piece = proto.KeyHash(hash), number, piece
 	call.write = write || c.calls.writing(call.Hash)
 	call.Code = proto.CodeRedisRead
@@ -498,13 +490,13 @@ func (c *Conn) prepare(number uint64, piece int, write bool, hash []byte, req *p
 	if call.write {
 		call.Code, req.Connection = proto.CodeRedisWrite, c.id
 	}
-	call.Args = c.encode(call.Args, hash, req)
+	call.Args = c.encode(in, call.Args, hash, req)
 	return call
 }
 
-// encode completes a request with the state of the connection, and appends it to args.
-func (c *Conn) encode(args, hash []byte, req *proto.RedisRequest) []byte {
-	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity()
+// encode completes a request for the scope of its command, and appends it to args.
+func (c *Conn) encode(in *scope, args, hash []byte, req *proto.RedisRequest) []byte {
+	req.HashKey, req.V3, req.Tracker = hash, c.v3, c.cache.identity(in)
 	if staged := c.large.staging.encode(req); staged != nil {
 		return staged
 	}
@@ -552,7 +544,7 @@ func (c *Conn) accept(call *Call, result []byte) {
 	c.calls.window.replied(len(result))
 	c.calls.executed(call)
 	if call.then != nil {
-		c.calls.conclude(call, result, nil)
+		c.calls.end(call, result, nil)
 		return
 	}
 	var m proto.ReadResponse

@@ -170,7 +170,7 @@ func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c.replies = replyQueue{host: h, tally: &c.tally}
 	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests)
-	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts}, points{conn: c}
+	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts, in: &c.db.scope}, points{conn: c}
 	c.txMemory = s.Memory.Claim(membudget.Transactions)
 	c.large = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests)}
 	s.scripts.use(s.Memory)

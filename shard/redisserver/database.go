@@ -9,13 +9,27 @@ import (
 	"pegasus/shard/internal/redis/databases"
 )
 
+// scope is the state that a command takes from its connection when it is accepted. Later commands
+// change the connection's copy, so code that continues a command uses the copy in its Call,
+// queuedWrite or splitCommand, unless the command runs alone.
+//
+// The user and the protocol version need no copy: the commands that change them wait until all
+// earlier ones are answered (redis.Barrier). The reply mode is kept in the command's answer.
+type scope struct {
+	table *routes.Table
+	index *routes.Table // the index of table, if it is a geo table
+	// layout is the layout for which the command's requests are built. Only calls.followLayout
+	// changes it, when the table has been replaced.
+	layout keystore.Layout
+	// tracked says that the client may cache the keys that the command reads.
+	tracked bool
+}
+
 // database is the table that a connection has selected.
 type database struct {
+	scope  // of the current command
 	server *Server
 	number int // 0 if the table was selected by name
-	table  *routes.Table
-	index  *routes.Table   // the index of table, if it is a geo table
-	layout keystore.Layout // the layout of table for the current command
 
 	// ticket is the listing that the command with the number ticketFor waits for.
 	ticket    databases.Ticket

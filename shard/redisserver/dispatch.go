@@ -324,7 +324,7 @@ func forward(c *Conn, cmd *command) verdict {
 // callFor reserves the reply to a command that is one request, and prepares its call.
 func (c *Conn) callFor(cmd *command) *Call {
 	number := c.replies.reserve()
-	call := c.prepare(number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.at.Spread})
+	call := c.prepare(&c.db.scope, number, 0, cmd.write, cmd.at.Hash, &proto.RedisRequest{Commands: cmd.encoded(), CrossTag: cmd.at.Spread})
 	if cmd.at.Spread {
 		c.calls.cross(call, &c.tags)
 	} else if cmd.write && (!cmd.Has(redis.Announces) || c.db.layout.Spread) {

@@ -11,22 +11,22 @@ import (
 // GET and the parts of a split MGET use the native GET, which is cheaper than a Redis command.
 
 func getString(c *Conn, cmd *command) verdict {
-	c.get(c.replies.reserve(), 0, cmd.at.Hash, cmd.words[1])
+	c.get(&c.db.scope, c.replies.reserve(), 0, cmd.at.Hash, cmd.words[1])
 	return proceed
 }
 
 // get reads a string. If a write to the same hash key is in flight, the read is ordered behind it
 // as a Redis command. Only such a command can be tracked.
-func (c *Conn) get(number uint64, piece int, hash, name []byte) {
+func (c *Conn) get(in *scope, number uint64, piece int, hash, name []byte) {
 	h := proto.KeyHash(hash)
-	if c.calls.writing(h) || c.cache.tracksReads() {
+	if c.calls.writing(h) || c.cache.tracksReads(in) {
 		req, turn := getAsCommand(c.replies.at(number), name)
-		call := c.prepare(number, piece, false, hash, &req)
+		call := c.prepare(in, number, piece, false, hash, &req)
 		call.turn = turn
 		c.calls.start(call)
 		return
 	}
-	call := c.calls.new()
+	call := c.calls.new(in)
 	call.Code, call.Hash, call.answer, call.piece = proto.CodeGet, h, number, piece
 	call.Args = redis.AppendStringArg(call.Args, hash, name)
 	c.calls.start(call)
@@ -47,7 +47,7 @@ func (c *Conn) gotString(call *Call, m *proto.ReadResponse) bool {
 		// The key may have another type; for the second status see keystore.Uncertain.
 		hash, name := redis.StringArg(call.Args)
 		req, turn := getAsCommand(a, name)
-		call.Code, call.Args, call.turn = proto.CodeRedisRead, c.encode(nil, hash, &req), turn
+		call.Code, call.Args, call.turn = proto.CodeRedisRead, c.encode(&call.scope, nil, hash, &req), turn
 		c.calls.sendSoon(call)
 	default:
 		return false

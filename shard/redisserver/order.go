@@ -53,6 +53,9 @@ func (s *stores) addSpread(number uint64) {
 	s.add(1, number)
 }
 
+// changeTable makes the writes so far count as under another hash key than any later one.
+func (s *stores) changeTable() { s[1] = s[0] }
+
 // anyUnanswered reports whether any write is unanswered.
 func (s *stores) anyUnanswered(replies *replyQueue) bool { return s[0].end > replies.first }
 

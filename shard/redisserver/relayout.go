@@ -43,7 +43,7 @@ func placeAll(layout keystore.Layout, commands []byte) (all redis.Placement, las
 // instead.
 func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	c := l.conn
-	if call.layout == layout || c.db.index != nil { // geo tables have no layout
+	if call.layout == layout || call.index != nil { // geo tables have no layout
 		return true
 	}
 	// It was ordered among the earlier calls by other hash keys, so it waits for them.
@@ -54,7 +54,7 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	if !l.startOver(call) {
 		return false
 	}
-	l.relaid, call.layout = l.relaid || layout.Spread || call.layout.Spread, layout
+	l.relaid, call.layout = true, layout
 	if call.Code == proto.CodeGet {
 		_, name := redis.StringArg(call.Args)
 		call.Args = redis.AppendStringArg(nil, layout.HashKey(name), name)
@@ -79,12 +79,10 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	case c.replies.size() > 1 || (len(cmd.words)-1)%cmd.Keys.Step != 0:
 		l.finish(call, []byte(tableReplaced)) // its parts could overtake other commands
 	default:
-		number := call.answer
-		cmd.words, cmd.write = cloneWords(cmd.words), cmd.Write
-		*l.busyWith(call)--
-		l.end(call)
-		c.db.layout = layout
-		startParts(c, &cmd, number)
+		in, number := call.scope, call.answer
+		cmd.words, cmd.write, call.handedOver = cloneWords(cmd.words), cmd.Write, true
+		l.finish(call, []byte(tableReplaced))
+		startParts(c, in, &cmd, number)
 	}
 	return false
 }

@@ -35,7 +35,7 @@ func scanKey(c *Conn, cmd *command) verdict {
 	if words[2] = c.server.elementCursors.Get(id); words[2] == nil {
 		words[2] = strconv.AppendUint(nil, id, 10)
 	}
-	call := c.prepare(c.replies.reserve(), 0, false, cmd.at.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, false, cmd.at.Hash, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 		next, rest, _, ok := cutPage(text)
 		if !ok || len(next) == 0 || next[0] != keystore.CursorMark {

@@ -69,7 +69,7 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 	switch q, asked := redis.QuestionIn(reply); {
 	case asked && d.questions == maxQuestions:
 		reply = []byte(tooManyQuestions)
-	case asked && !call.alone && call.answer != c.replies.first+uint64(c.replies.size())-1:
+	case asked && !call.alone && !c.endsWith(call):
 		reply = []byte(questionTooLate)
 	case asked:
 		if _, answered := q.AnswerIn(d.answers); !answered { // otherwise the script has imitated it
@@ -88,6 +88,12 @@ func (d *dialogue) turn(call *Call, reply []byte) ([]byte, bool) {
 		return reply, true
 	}
 	return d.next(call, reply)
+}
+
+// endsWith reports whether a call's command can still be made to run alone. A SELECT whose reply is
+// muted leaves no trace in the reply queue.
+func (c *Conn) endsWith(call *Call) bool {
+	return call.answer == c.replies.first+uint64(c.replies.size())-1 && call.table == c.db.table
 }
 
 // suspend keeps the call from being sent or timing out until resume.

@@ -20,6 +20,7 @@ import (
 type scriptFinder struct {
 	conn  *Conn
 	cache *scriptCache
+	in    *scope // of the command that it works for
 	scriptLookup
 }
 
@@ -34,14 +35,16 @@ type scriptLookup struct {
 // command has to be postponed.
 func (s *scriptFinder) await(words [][]byte, start func(done func(scriptResult))) (result scriptResult, ready bool) {
 	command := maphash.Bytes(keySeed, resp.AppendCommand(nil, words...))
-	if !s.active || s.ready && s.command != command { // the earlier one failed meanwhile
+	if !s.active || s.command != command { // the earlier one failed meanwhile
 		s.scriptLookup = scriptLookup{command: command, active: true}
+		s.conn.alone++
 		start(func(result scriptResult) {
+			s.conn.alone--
 			s.result, s.ready = result, true
 			s.conn.flushReplies()
 		})
 	}
-	if !s.ready || s.command != command {
+	if !s.ready {
 		return result, false
 	}
 	result, s.scriptLookup = s.result, scriptLookup{}
@@ -68,9 +71,9 @@ func storeCommand(operation string, args [][]byte) [][]byte {
 func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reached bool), operation string, args ...[]byte) {
 	c := s.conn
 	words := storeCommand(operation, args)
-	hash, req := c.db.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
-	call := c.calls.new()
-	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encode(call.Args, hash, &req)
+	hash, req := s.in.layout.HashKey(words[1]), proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
+	call := c.calls.new(s.in)
+	call.Code, call.Hash, call.Args = proto.CodeRedisRead, proto.KeyHash(hash), c.encode(s.in, call.Args, hash, &req)
 	if redis.Find(words[0]).Writes(words) {
 		call.Code, call.write = proto.CodeRedisWrite, true
 	}
@@ -101,7 +104,7 @@ func (s *scriptFinder) ask(timeout time.Duration, then func(reply []byte, reache
 
 // id returns the cache key of a SHA-1. ok is false if it has the wrong length.
 func (s *scriptFinder) id(sha []byte) (id scriptID, ok bool) {
-	id.table = s.conn.db.table.Name
+	id.table = s.in.table.Name
 	for i, b := range sha[:min(len(sha), shaLength)] {
 		if b >= 'A' && b <= 'Z' {
 			b |= 0x20
@@ -255,7 +258,9 @@ func scriptCommand(c *Conn, cmd *command) verdict {
 	case sub == "flush" && (len(args) > 1 || len(args) == 1 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[0])))):
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	case sub == "flush" && cmd.queued:
-		c.sayText(c.transaction.addLocal(c.scripts.flushAfterExec))
+		in := c.db.scope // a SELECT may follow in the transaction
+		finder := &scriptFinder{conn: c, cache: c.scripts.cache, in: &in}
+		c.sayText(c.transaction.addLocal(finder.flushAfterExec))
 		return proceed
 	case sub == "flush":
 		start = c.scripts.flush
@@ -331,7 +336,7 @@ func (s *scriptFinder) flush(done func(scriptResult)) {
 			return
 		}
 		c.host.After(scriptLease, func() {
-			if s.cache.flush(c.db.table.Name); !c.closed {
+			if s.cache.flush(s.in.table.Name); !c.closed {
 				done(scriptResult{text: reply})
 			}
 		})

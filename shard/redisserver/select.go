@@ -94,6 +94,9 @@ func checkSelect(c *Conn, cmd *command) verdict {
 
 func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 	if number, table, ok := c.server.database(words[1]); ok {
+		if table != c.db.table.Name {
+			c.stores.changeTable()
+		}
 		c.db.use(number, table)
 		w.Status("OK")
 	} else {

@@ -15,6 +15,7 @@ const splitWindow, splitBytes = 1000, largebuf.Above
 
 // splitCommand is a command that is executed key by key.
 type splitCommand struct {
+	scope
 	conn   *Conn
 	cmd    *redis.Command
 	words  [][]byte
@@ -32,14 +33,14 @@ func split(c *Conn, cmd *command) verdict {
 	if (len(cmd.words)-1)%cmd.Keys.Step != 0 {
 		return verdict(cmd.ArityError(cmd.words[0]))
 	}
-	startParts(c, cmd, c.replies.reserve())
+	startParts(c, c.db.scope, cmd, c.replies.reserve())
 	return proceed
 }
 
 // startParts executes a command key by key, for a reply that is reserved.
-func startParts(c *Conn, cmd *command, number uint64) {
+func startParts(c *Conn, in scope, cmd *command, number uint64) {
 	n := cmd.at.Keys
-	s := splitCommand{conn: c, cmd: cmd.Command, words: cmd.words, number: number}
+	s := splitCommand{scope: in, conn: c, cmd: cmd.Command, words: cmd.words, number: number}
 	a := c.replies.at(number)
 	*a = answer{left: n, write: cmd.write, split: cmd.Split, parts: make([][]byte, n), muted: a.muted}
 	if cmd.write {
@@ -51,7 +52,7 @@ func startParts(c *Conn, cmd *command, number uint64) {
 		}
 		return
 	}
-	c.wide = &splitCommand{conn: c, cmd: cmd.Command, number: s.number, window: s.window}
+	c.wide = &splitCommand{scope: in, conn: c, cmd: cmd.Command, number: s.number, window: s.window}
 	if largebuf.Is(cmd.raw) { // the words are views of it
 		c.wide.words = slices.Clone(cmd.words)
 	} else {
@@ -64,13 +65,13 @@ func startParts(c *Conn, cmd *command, number uint64) {
 func (s *splitCommand) startPart(i int) {
 	c, step := s.conn, s.cmd.Keys.Step
 	part := s.words[1+i*step : 1+(i+1)*step]
-	hash := c.db.layout.HashKey(part[0])
+	hash := s.layout.HashKey(part[0])
 	if s.cmd.Split == redis.List {
-		c.get(s.number, i, hash, part[0])
+		c.get(&s.scope, s.number, i, hash, part[0])
 		return
 	}
 	one := resp.AppendCommand(nil, append([][]byte{s.words[0]}, part...)...)
-	c.calls.start(c.prepare(s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
+	c.calls.start(c.prepare(&s.scope, s.number, i, s.cmd.Write, hash, &proto.RedisRequest{Commands: one}))
 }
 
 func (s *splitCommand) fillWindow() {

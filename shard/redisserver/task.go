@@ -83,7 +83,7 @@ func (p *points) stop() {
 
 func (t *task) send(r *geoindex.Request) {
 	c := t.conn
-	call := c.calls.new()
+	call := c.calls.new(&c.db.scope)
 	call.Code, call.Hash, call.Args, call.write = r.Code, r.Hash, r.Args, r.Code.IsWrite()
 	if r.Index {
 		call.table = c.db.index

@@ -28,7 +28,6 @@ type cache struct {
 	trackingMode
 
 	caching  bool   // CLIENT CACHING applies to the next command or the open transaction
-	reads    bool   // the reads of the latest command are tracked
 	readsEnd uint64 // the number of the first reply after all tracked reads
 
 	target *redirection  // nil: the client gets its own invalidations
@@ -56,14 +55,14 @@ func (c *Conn) localCache() *cache {
 
 func (t *cache) on() bool { return t != nil && t.client != nil }
 
-// tracksReads reports whether the reads of the current command need a primary's record.
-func (t *cache) tracksReads() bool { return t != nil && t.reads && !t.broadcast }
+// tracksReads reports whether the reads of a command need a primary's record.
+func (t *cache) tracksReads(in *scope) bool { return in.tracked && t.on() && !t.broadcast }
 
 // stop turns tracking off. Invalidations that have arrived are still sent.
 func (t *cache) stop() {
 	if t.on() {
 		t.client.Close()
-		t.client, t.trackingMode, t.caching, t.reads = nil, trackingMode{}, false, false
+		t.client, t.trackingMode, t.caching, t.conn.db.tracked = nil, trackingMode{}, false, false
 	}
 }
 
@@ -84,7 +83,7 @@ func (t *cache) admit(cmd *command) verdict {
 	}
 	c := t.conn
 	mayRead := cmd.Route == redis.ToKeys && (!cmd.Write || cmd.Group == redis.ScriptGroup) || cmd.Name == "exec"
-	t.reads = mayRead && (!t.optIn && !t.optOut || t.optIn == t.caching)
+	c.db.tracked = mayRead && (!t.optIn && !t.optOut || t.optIn == t.caching)
 	table := c.db.table
 	switch {
 	case cmd.Name == "select" && t.broadcast && !cmd.queued:
@@ -93,7 +92,7 @@ func (t *cache) admit(cmd *command) verdict {
 			return proceed
 		}
 		table = c.server.Routes.Table(name)
-	case !t.reads:
+	case !c.db.tracked:
 		return proceed
 	}
 	if t.client.Waits(table) && c.awaitCluster() {
@@ -108,7 +107,7 @@ func (t *cache) served(cmd *command) {
 		return
 	}
 	c := t.conn
-	if t.reads {
+	if c.db.tracked {
 		t.readsEnd = c.replies.first + uint64(c.replies.size())
 	}
 	switch {
@@ -119,18 +118,18 @@ func (t *cache) served(cmd *command) {
 		// EXEC runs it too late, so the whole transaction is tracked.
 		t.caching = t.caching || cmd.queued && t.optIn && len(cmd.words) == 3 && isSubcommand(cmd.words, "caching")
 		return
-	case cmd.onPoints && t.reads && len(cmd.words) > 1:
+	case cmd.onPoints && c.db.tracked && len(cmd.words) > 1:
 		t.Invalidate([]string{string(cmd.words[1])}) // the result depends on an index in another table
 	}
 	t.caching = t.caching && c.transaction != nil
 }
 
 // identity returns the connection's identity for a request.
-func (t *cache) identity() proto.Tracker {
+func (t *cache) identity(in *scope) proto.Tracker {
 	if !t.on() {
 		return proto.Tracker{}
 	}
-	return t.client.Tracker(t.conn.db.table, t.reads)
+	return t.client.Tracker(in.table, in.tracked)
 }
 
 // release sends the invalidations that have waited for replies.

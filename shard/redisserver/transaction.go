@@ -222,7 +222,7 @@ func exec(c *Conn, _ *command) verdict {
 	if commands.bytes > t.most {
 		return transactionTooLong
 	}
-	call := c.prepare(c.replies.reserve(), 0, t.write, t.hash, &req)
+	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, t.write, t.hash, &req)
 	if req.CrossTag {
 		c.calls.cross(call, tags)
 	} else if t.write {
@@ -297,7 +297,7 @@ func watchKeys(c *Conn, cmd *command) verdict {
 		c.watched = append(c.watched, w)
 		c.watching++
 		req := proto.RedisRequest{Commands: resp.AppendCommand(nil, []byte(redis.Watched), name)}
-		call := c.prepare(number, i, false, c.db.layout.HashKey(name), &req)
+		call := c.prepare(&c.db.scope, number, i, false, c.db.layout.HashKey(name), &req)
 		call.turn = func(_ *Call, text []byte) ([]byte, bool) {
 			c.watching--
 			if text[0] != '$' {

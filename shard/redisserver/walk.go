@@ -15,7 +15,7 @@ import (
 
 // partition prepares a call to a partition of the table.
 func (c *Conn) partition(number uint64, part int32, write bool, words ...[]byte) *Call {
-	call := c.prepare(number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+	call := c.prepare(&c.db.scope, number, 0, write, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	call.part = part
 	return call
 }
@@ -27,7 +27,7 @@ func (c *Conn) direct(call *Call, m *route.Map, share route.Share, words ...[]by
 		hash = uint64(call.part)
 	}
 	if c.calls.rehash(call, hash); words != nil {
-		call.Args = c.encode(nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
+		call.Args = c.encode(&call.scope, nil, nil, &proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)})
 	}
 }
 

@@ -29,6 +29,7 @@ type writeQueue struct {
 }
 
 type queuedWrite struct {
+	scope
 	answer uint64
 	text   []byte
 	first  []byte   // see tagSet
@@ -50,7 +51,7 @@ func (q *writeQueue) admits(cmd *command) bool {
 func (c *Conn) enqueue(cmd *command) {
 	q := &c.queue
 	w := queuedWrite{
-		answer: c.replies.reserve(), text: bytes.Clone(cmd.encoded()),
+		scope: c.db.scope, answer: c.replies.reserve(), text: bytes.Clone(cmd.encoded()),
 		first: bytes.Clone(c.tags.first), hashes: slices.Clone(c.tags.hashes), several: c.tags.several,
 	}
 	c.stores.addSpread(w.answer)
@@ -78,10 +79,11 @@ func (c *Conn) sendQueue() {
 	if !c.queueIsDue() {
 		return
 	}
-	q, n := &c.queue, len(c.queue.list)
-	if q.singly > 0 {
-		q.singly, n = q.singly-1, 1
+	q, n := &c.queue, 1
+	for q.singly == 0 && n < len(q.list) && q.list[n].scope == q.list[0].scope {
+		n++
 	}
+	q.singly = max(q.singly-1, 0)
 	batch := q.list[:n:n]
 	q.list, q.sent = q.list[n:], true
 	req, home := proto.RedisRequest{Together: n > 1}, batch[0].first
@@ -90,8 +92,7 @@ func (c *Conn) sendQueue() {
 		req.CrossTag = req.CrossTag || w.several || !bytes.Equal(w.first, home)
 	}
 	c.countQueued(-len(req.Commands))
-	c.db.layout = c.calls.layout // for which they were routed
-	call := c.prepare(batch[0].answer, 0, true, home, &req)
+	call := c.prepare(&batch[0].scope, batch[0].answer, 0, true, home, &req)
 	if req.CrossTag {
 		call.crossing = &crossing{write: true}
 		c.replies.at(call.answer).awaitsOwnInvalidations()
@@ -101,10 +102,9 @@ func (c *Conn) sendQueue() {
 			return c.answerBatch(batch, text), true
 		}
 		c.countQueued(len(req.Commands))
-		q.list, q.singly, call.deferred = append(batch, q.list...), n, true
-		c.calls.forget(call)
+		q.list, q.singly, call.handedOver = append(batch, q.list...), n, true
 		c.host.Soon()
-		return nil, false
+		return nil, true
 	}
 	c.calls.start(call)
 	c.unstall()
