@@ -85,7 +85,7 @@ func (c *Conn) block(command blockingCommand) verdict {
 		hash := c.db.layout.HashKey(key)
 		switch {
 		case len(hash) == 0:
-			return "ERR the empty key holds a string only"
+			return c.confirmRefusal("ERR the empty key holds a string only")
 		case !seen[string(key)]:
 			seen[string(key)] = true
 			b.waits = append(b.waits, keyWait{key: key, hash: hash, ready: true})

@@ -31,6 +31,9 @@ type database struct {
 	server *Server
 	number int // 0 if the table was selected by name
 
+	// view is the source of layout. stale is a view that the meta servers failed to refresh in time.
+	view, stale *routes.View
+
 	// ticket is the listing that the command with the number ticketFor waits for.
 	ticket    databases.Ticket
 	ticketFor uint64
@@ -48,6 +51,7 @@ func (s *Server) database(word []byte) (number int, table string, ok bool) {
 
 func (d *database) use(number int, table string) {
 	d.number, d.table, d.index = number, d.server.Routes.Table(table), nil
+	d.view, d.stale = nil, nil
 	if index, ok := d.server.Indexes[table]; ok {
 		d.index = d.server.Routes.Table(index)
 	}
@@ -57,11 +61,32 @@ func (d *database) use(number int, table string) {
 // primaries refuse keys under the wrong hash keys.
 func (d *database) knowsLayout() bool {
 	view := d.table.View()
-	d.layout = keystore.Layout{}
-	if view.Map != nil {
+	d.view, d.layout = view, keystore.Layout{}
+	switch {
+	case view.Gone != proto.ErrOK:
+		// This layout refuses no keys, so every command gets the error for a missing table. A geo
+		// table is refused if it has any layout.
+		d.layout.Single = d.index == nil
+	case view.Map != nil:
 		d.layout = keystore.LayoutNamed(view.Map.RedisLayout)
+	default:
+		return false
 	}
-	return view.Map != nil || view.Gone != proto.ErrOK
+	return true
+}
+
+// confirmRefusal postpones the refusal of a command for its table's layout until the routes are
+// recent. No primary sees such a command, so nothing else would reveal that the table was replaced.
+func (c *Conn) confirmRefusal(refusal verdict) verdict {
+	d := &c.db
+	if d.view == d.stale || d.table.Recent(d.view) {
+		return refusal
+	}
+	if c.await(routingTimeout) {
+		return postpone
+	}
+	d.stale = d.view
+	return refusal
 }
 
 // oneServer reports whether the table's layout makes the cluster appear as one Redis server.

@@ -146,6 +146,9 @@ func (c *Conn) serve(words [][]byte, raw []byte) bool {
 	}
 	if v == proceed {
 		v = c.route(cmd)
+		if v != proceed && v != postpone {
+			v = c.confirmRefusal(v)
+		}
 	}
 	if v == proceed && c.cache != nil {
 		v = c.cache.admit(cmd)

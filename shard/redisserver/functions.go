@@ -36,7 +36,7 @@ func functionCommand(c *Conn, cmd *command) verdict {
 	}
 	t := c.transaction
 	if v := t.place(&stored, c.db.layout); v != proceed {
-		return v
+		return c.confirmRefusal(v)
 	}
 	t.scripts.changes = t.scripts.changes || cmd.write
 	return queueForPrimary(c, &stored)

@@ -51,7 +51,12 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 		l.wait(call)
 		return false
 	}
-	if !l.startOver(call) {
+	first := l.find(call.place - int32(call.piece))
+	if layout.Single && first != nil && first.sent && first.answer == call.answer && first.layout != layout {
+		l.wait(call) // the first part of its command may yet rejoin the parts
+		return false
+	}
+	if !l.startOver(call) || (layout.Spread || layout.Single) && !l.rejoin(call) {
 		return false
 	}
 	l.relaid, call.layout = true, layout
@@ -85,6 +90,68 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 		startParts(c, in, &cmd, number)
 	}
 	return false
+}
+
+// rejoin makes the first part of a split command carry the whole command, which the new layout
+// executes atomically, unless a part has had an outcome. It returns false if the call has to wait
+// for the other parts to start.
+func (l *calls) rejoin(first *Call) bool {
+	c := l.conn
+	if first.then != nil || first.piece > 0 {
+		return true
+	}
+	a := c.replies.at(first.answer)
+	started := len(a.parts)
+	if started < 2 || a.left < started || redis.Find(first.words()[0]).Split == redis.Whole { // WATCH
+		return true
+	}
+	wide := c.wide != nil && c.wide.number == first.answer
+	if wide {
+		started = c.wide.window
+	}
+	others := l.list[l.indexOf(first.place)+1:]
+	if len(others) < started-1 {
+		l.wait(first)
+		c.host.Soon()
+		return false
+	}
+	others = slices.Clone(others[:started-1])
+	if slices.ContainsFunc(others, func(part *Call) bool { return part.sent || part.passed || part.attempts.InDoubt() }) {
+		return true
+	}
+	words, write := first.words(), first.write
+	for _, part := range others {
+		words, write, part.handedOver = append(words, part.words()[1:]...), write || part.write, true
+	}
+	if wide {
+		words, c.wide = c.wide.words, nil
+		c.alone--
+	}
+	req := proto.RedisRequest{Commands: resp.AppendCommand(nil, words...)}
+	for _, part := range others {
+		l.finish(part, []byte(tableReplaced))
+	}
+	*l.busyWith(first)--
+	first.Code, first.write, first.turn = proto.CodeRedisRead, write, nil
+	*l.busyWith(first)++
+	if write {
+		first.Code, req.Connection = proto.CodeRedisWrite, c.id
+	}
+	first.Args = c.encode(&first.scope, nil, nil, &req)
+	*a = answer{left: 1, write: a.write, muted: a.muted}
+	return true
+}
+
+// words returns the command of a call that is a part of a split command.
+func (c *Call) words() [][]byte {
+	if c.Code == proto.CodeGet {
+		_, name := redis.StringArg(c.Args)
+		return [][]byte{[]byte("mget"), name}
+	}
+	var req proto.RedisRequest
+	_ = req.DecodeArgs(c.Args) // the connection has encoded it
+	_, cmd := placeAll(c.layout, req.Commands)
+	return cmd.words
 }
 
 // followLayout adapts the queued commands to the layout of their table. The transaction aborts if

@@ -192,6 +192,10 @@ func exec(c *Conn, _ *command) verdict {
 		t.pushes && c.stores.unanswered(h, &c.replies) {
 		return postpone
 	}
+	misplaced := c.checkWatched(t)
+	if misplaced != proceed && c.confirmRefusal(misplaced) == postpone {
+		return postpone
+	}
 	var commands pieces
 	for _, w := range watched {
 		commands.add(resp.AppendCommand(nil, []byte(redis.Watched), w.name, w.digest))
@@ -211,15 +215,9 @@ func exec(c *Conn, _ *command) verdict {
 	case t.count == 0 && len(watched) == 0:
 		c.sayText(t.withLocal(nil, c.v3))
 		return proceed
-	}
-	for _, w := range watched {
-		if tags != nil && w.table != c.db.table {
-			return "ERR the watched keys are in another database than the transaction"
-		} else if tags == nil && !bytes.Equal(c.db.layout.HashKey(w.name), t.hash) || w.table != c.db.table {
-			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
-		}
-	}
-	if commands.bytes > t.most {
+	case misplaced != proceed:
+		return misplaced
+	case commands.bytes > t.most:
 		return transactionTooLong
 	}
 	call := c.prepare(&c.db.scope, c.replies.reserve(), 0, t.write, t.hash, &req)
@@ -248,6 +246,19 @@ func exec(c *Conn, _ *command) verdict {
 		return text, true
 	}
 	t.scripts.start(c, call, true)
+	return proceed
+}
+
+// checkWatched refuses a transaction whose request cannot cover the watched keys.
+func (c *Conn) checkWatched(t *transaction) verdict {
+	layout := c.db.layout
+	for _, w := range c.watched {
+		if layout.Spread && w.table != c.db.table {
+			return "ERR the watched keys are in another database than the transaction"
+		} else if !layout.Spread && !bytes.Equal(layout.HashKey(w.name), t.hash) || w.table != c.db.table {
+			return "CROSSSLOT Keys that are watched don't hash to the same slot as those of the transaction; " + redis.CrossSlotHint
+		}
+	}
 	return proceed
 }
 
