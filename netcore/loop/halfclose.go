@@ -27,6 +27,15 @@ type HalfCloser interface {
 // AllowHalfClose keeps the session open after the end of its input.
 func (s *Session) AllowHalfClose(h HalfCloser) { s.half.handler = h }
 
+// Silence returns for how long the session has had no traffic, or 0 if its socket may have unread
+// input.
+func (s *Session) Silence() time.Duration {
+	if s.half.stage == inputEnded {
+		return 0
+	}
+	return time.Duration(s.loop.now - s.lastActive)
+}
+
 // halfClose is a session's progress through the end of its input.
 type halfClose struct {
 	handler  HalfCloser

@@ -42,6 +42,7 @@ type blocked struct {
 	trying      request
 	tryingAt    int    // index of the key of trying
 	triedAt     int64  // when trying was last sent without being in doubt
+	crosses     bool   // trying has several hash keys
 	reply       []byte // not nil once the command has its result
 
 	// These keep the work for a reply independent of the number of keys.
@@ -238,6 +239,7 @@ func (b *blocked) try(i int) {
 		at, _ := redis.Find(words[0]).Place(b.layout, words)
 		req.CrossTag = at.Spread
 	}
+	b.crosses = req.CrossTag
 	code := proto.CodeRedisRead
 	if b.tryingAt = i; b.queue != "" {
 		code = proto.CodeRedisWrite

@@ -12,7 +12,8 @@ import (
 // A client that ends its input may still read the replies, or it may have timed out and be sending
 // newer writes on another connection. The server cannot see which. So the connection goes on as
 // before while the partitions serve, and stops when it would have to wait out an outage: it then
-// sends no further request, and closes after the replies to those in flight.
+// sends no further request, and closes after the replies to those in flight. The home of a write
+// across hash keys retries by itself until the connection closes, so that reply is not awaited.
 
 // ErrStoppedByOutage is why such a connection is closed.
 var ErrStoppedByOutage = errors.New("the client has ended its input, and a partition does not serve")
@@ -69,7 +70,33 @@ func (c *Conn) PeerEnded() {
 	if !l.window.cautious(d.at) {
 		l.window.limit = maxWindow // so that the writes arrive before those of the next connection
 	}
+	// The end of a long pipeline also finds commands waiting, but it follows their input at once.
+	h, knowsSilence := c.host.(interface{ Silence() time.Duration })
+	patience := stuckAfter
+	if d.timedOut() && (!knowsSilence || h.Silence() >= minClientTimeout) {
+		patience = minClientTimeout
+	}
+	c.host.After(0, func() { c.watchCrossings(patience) })
 	c.host.Soon()
+}
+
+// watchCrossings closes the connection, which cancels its requests, as soon as a write across hash
+// keys has been unanswered for some time. The port cannot see whether it waits for a failover.
+func (c *Conn) watchCrossings(patience time.Duration) {
+	if c.closed || planted(WaitOutFailover) {
+		return
+	}
+	before, b := c.host.Now()-int64(patience), c.blocked
+	stuck := slices.ContainsFunc(c.calls.list[c.calls.next:], func(call *Call) bool {
+		return call != nil && call.crossing != nil && call.write && call.sent &&
+			call.began+int64(call.transferTime()) <= before
+	})
+	if stuck || b != nil && b.crosses && b.trying.sent && b.triedAt <= before {
+		c.stop()
+		c.host.Close(ErrStoppedByOutage)
+		return
+	}
+	c.host.After(minClientTimeout, func() { c.watchCrossings(patience) })
 }
 
 // stopIfStuck stops the connection of a client that has timed out if a request stays unanswered.
@@ -128,10 +155,21 @@ func (c *Conn) maySend(call *Call, now int64) bool {
 }
 
 // primaryChanged reports whether a call would go to another primary than when the client timed out.
+// A call across hash keys may involve any partition.
 func (d *departure) primaryChanged(call *Call) bool {
 	old, m := d.routes, call.table.View().Map
-	return old != nil && m != nil && old.App == m.App &&
-		old.Entries[old.Partition(call.Hash)].Primary != m.Entries[m.Partition(call.Hash)].Primary
+	if old == nil || m == nil || old.App != m.App {
+		return false
+	}
+	changed := func(hash uint64) bool {
+		return old.Entries[old.Partition(hash)].Primary != m.Entries[m.Partition(hash)].Primary
+	}
+	for part := 0; call.crossing != nil && part < len(m.Entries); part++ {
+		if changed(uint64(part)) {
+			return true
+		}
+	}
+	return changed(call.Hash)
 }
 
 // awaitCluster is await for information that only the meta servers or the primaries have.

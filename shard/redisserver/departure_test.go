@@ -190,3 +190,69 @@ func TestBlockingCommandThatCannotTryItsKeyIsNotAnsweredWithNil(t *testing.T) {
 		}
 	}
 }
+
+// crossingHost is a spread table whose homes wait for a participant.
+type crossingHost struct {
+	*scriptedHost
+	silence time.Duration
+}
+
+func (h *crossingHost) Silence() time.Duration { return h.silence }
+
+func (h *crossingHost) pass(d time.Duration) {
+	for end := h.now + int64(d); h.now < end; {
+		h.step()
+	}
+}
+
+// departFromSpread sends a pipeline, waits, and ends the input.
+func departFromSpread(t *testing.T, pipeline string, wait, silence time.Duration) *crossingHost {
+	h := &crossingHost{&scriptedHost{fakeHost: newFakeHost(t, 1, proto.LayoutSpread)}, silence}
+	h.ids, h.now = new(WriteIDs), 1
+	h.conn = New(h.conn.server, h, 1, 1)
+	_, _, _ = h.conn.Data(encode(strings.Split("select spread;"+pipeline, ";")...))
+	h.pass(wait)
+	h.conn.PeerEnded()
+	return h
+}
+
+var crossingWrites = []string{"mset a 1 b 1", "get c;rename a b", "multi;incr a;incr b;exec", "blmove a b left left 0"}
+
+// The home of a transaction retries until the session of its client has closed.
+func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
+	t.Parallel()
+	const timeout = 100 * time.Millisecond
+	for name, tc := range map[string]struct{ wait, silence, open time.Duration }{
+		"timeout":              {timeout, timeout, 0},
+		"half-close":           {0, 0, stuckAfter},
+		"end of long pipeline": {timeout, 0, stuckAfter - timeout},
+	} {
+		for _, pipeline := range crossingWrites {
+			h := departFromSpread(t, pipeline, tc.wait, tc.silence)
+			if h.pass(tc.open - time.Millisecond); h.closed != nil {
+				t.Errorf("%s, %s: the connection has closed early", name, pipeline)
+			}
+			if h.pass(minClientTimeout + 2*time.Millisecond); h.closed != ErrStoppedByOutage {
+				t.Errorf("%s, %s: the connection has closed with %v", name, pipeline, h.closed)
+			}
+		}
+	}
+}
+
+// A home reports the failover of a participant as overload.
+func TestWriteAcrossTagsIsNotRepeatedForAClientThatHasTimedOut(t *testing.T) {
+	t.Parallel()
+	for _, pipeline := range crossingWrites {
+		h := departFromSpread(t, pipeline, minClientTimeout, 0)
+		sent := len(h.sent)
+		for _, e := range h.sent {
+			h.answer(e, proto.ErrBusy, nil)
+		}
+		h.pass(stuckAfter / 2)
+		for _, e := range h.sent[sent:] {
+			if e.call.Code.IsWrite() {
+				t.Errorf("%s was sent again", pipeline)
+			}
+		}
+	}
+}

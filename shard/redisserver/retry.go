@@ -54,6 +54,7 @@ func (l *calls) longestWait() time.Duration {
 // and a home reports that of a participant as overload.
 func (l *calls) noteRefusal(call *Call, code proto.ErrCode) {
 	call.refusal = code
+	call.rerouted = call.rerouted || code == proto.ErrBusy && call.crossing != nil
 	if code != proto.ErrBusy && code != proto.ErrCapacityExceeded || call.crossing != nil {
 		call.patient = l.longestWait() == l.conn.server.Limits.Failover
 	}
