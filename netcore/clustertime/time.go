@@ -46,6 +46,15 @@ type Time struct {
 	Since int64
 }
 
+// NotBefore returns t, but stands still after a step back of up to MaxSkew from an earlier result,
+// so that adjustments of the clock revive no expired record. A larger step corrects a wrong time.
+func (t Time) NotBefore(earlier Time) Time {
+	if back := earlier.Micros - t.Micros; back > 0 && back <= MaxSkew.Microseconds() {
+		t.Micros = earlier.Micros
+	}
+	return t
+}
+
 // MayDelete reports whether an object with this stamp may be deleted irreversibly by its age. An
 // age that spans two timelines may be wrong, so operators get the period settle to correct the
 // clocks.

@@ -127,7 +127,7 @@ func (c *core) init(cfg Config, sink Sink, h host) {
 func (c *core) readClock() {
 	elapsed := time.Since(c.base)
 	c.now = int64(elapsed)
-	c.wall = c.cfg.Clock.At(c.base.Add(elapsed))
+	c.wall = c.cfg.Clock.At(c.base.Add(elapsed)).NotBefore(c.wall)
 }
 
 // begin opens a turn unless one is open. While it is open, posters need not wake the loop.
