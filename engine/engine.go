@@ -137,6 +137,10 @@ type Upkeep interface {
 	// A Compact without a confirmed time does not count, because it has kept the expired records.
 	CompactedAt() time.Time
 
+	// DroppedExpiry is the latest expiry of a record that a compaction has dropped as expired since
+	// the store was opened, or 0. It is raised before the record vanishes, and does not block.
+	DroppedExpiry() uint32
+
 	// Tune changes settings of the store itself. It may block for a moment. The scenario is remembered when the store is
 	// opened again.
 	Tune(t Tuning) error

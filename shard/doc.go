@@ -9,6 +9,7 @@
 //	session.go      bytes of a session are cut into frames and told apart by their first bytes
 //	dispatch.go     a frame goes to the owner of its partition: this shard, or another one (forward.go)
 //	admission.go    the checks of the replication layer, in the order of the recordings
+//	overdue.go      reads that wait for a write whose key has passed its deadline
 //	reads.go        gets of a turn, which package lookup looks up together
 //	ranges.go       range reads and scanners, run in slices
 //	writes.go       writes of a turn become one mutation per partition; see package writepath

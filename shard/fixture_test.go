@@ -181,6 +181,8 @@ func (sh *Shard) unquiet() (why string) {
 			why = g.String() + " has mutations in flight; " + p.writes.Leftover()
 		case p.writes.Queue.Len() > 0 || p.writes.Queue.Reading:
 			why = g.String() + " has requests waiting"
+		case p.held != nil && len(p.held.list) > 0:
+			why = g.String() + " holds reads"
 		case p.life.Busy():
 			why = g.String() + " is in use"
 		}

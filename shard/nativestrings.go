@@ -39,7 +39,7 @@ func answerFromChunks(g *getCall, env *rrdb.Env, key []byte) (taken bool) {
 		if g.ttl {
 			view = keystore.NativeHeaders
 		}
-		p.run(&g.call, &req, rrdb.NewGetRead(view(store, env), env, req.Code, key))
+		p.run(&g.call, &req, rrdb.NewGetRead(view(store, env), env, req.Code, key), env.NowEpoch)
 	}
 	return true
 }

@@ -39,6 +39,7 @@ type partition struct {
 	waits     *redisWaits           // nil unless Redis commands are blocked on its keys
 	caches    *clientCaches         // nil unless Redis clients track its keys
 	txns      *transactions.Primary // nil unless it is a primary that has or may have transactions
+	held      *heldReads            // nil unless reads have had to wait for overdue writes
 	life      driver.Life
 	pending   pendingWork
 	role      consensus.Role // at the last change
@@ -113,7 +114,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p := &partition{gpid: g, shard: sh, dir: dir, life: driver.New()}
 	p.account = sh.ledger.Account(g.App)
 	p.writes.Flow = &p.account.Writes
-	p.committed.Shard = &sh.applying
+	p.committed.Shard, p.committed.TimeOf = &sh.applying, p.writes.TimeOf
 	p.learners.Env = &sh.learning
 	p.compact.GPID, p.compact.Server, p.compact.Host = g, sh.node.compacting, p
 	p.install.p, p.half.p, p.shared.p, p.assigned.p, p.backlog.p = p, p, p, p, p

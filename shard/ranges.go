@@ -30,7 +30,9 @@ type rangeJob struct {
 	began     int64         // first look, in memory; this and the following on the node's clock
 	submitted int64         // to the lane; 0 = was not needed
 	ran       int64         // first slice in the lane
+	viewed    int64         // the end of that slice
 	ended     int64         // last one
+	judged    uint32        // rrdb.Env.NowEpoch of the read
 	limit     time.Duration // of the whole read; 0 = none
 	timeout   time.Duration // of the client; 0 = unknown
 	state     rrdb.State
@@ -49,7 +51,7 @@ type rangeJob struct {
 }
 
 // rangeRead takes a read of several records, or one of a scan, that was admitted.
-func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
+func (p *partition) rangeRead(d session.Dest, req *proto.Request, at int64) {
 	var store engine.Store // a scan that goes on reads what was there when it began
 	if req.Code != proto.CodeScan {
 		if shedsAtOnce(p, d, req) {
@@ -58,12 +60,19 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 		if store = p.settledFor(d, req); store == nil {
 			return
 		}
+	} else {
+		p.settle() // but it looks up the renewals of expired records
 	}
 	began := p.shard.clock()
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	var read rrdb.Read
 	var err error
-	if env := p.FreshEnv(); req.Code == proto.CodeRedisRead {
+	env := p.FreshEnv()
+	if at != 0 {
+		env = p.envAt(at)
+	}
+	env.Follow(&p.committed.Time)
+	if req.Code == proto.CodeRedisRead {
 		read, err = redis.NewRead(store, p.Cached(store), env, req.Args)
 	} else {
 		read, err = p.scanners.Read(nativeView(store, env, req), env, req.Code, req.Args)
@@ -74,16 +83,17 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request) {
 	case err != nil:
 		p.shard.replies.Fail(&c, proto.ErrInvalidData)
 	default:
-		p.run(&c, req, read)
+		p.run(&c, req, read, env.NowEpoch)
 	}
 	p.account.Reads.Charge(time.Duration(p.shard.recent()-began) + getTime)
 }
 
 // run gives a read its first slice on the loop and sends it to the lane when that was not enough.
-func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read) {
+func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read, judged uint32) {
 	job := rangeJob{
 		oneStore: oneStore{p}, call: *c, backup: req.Backup, read: read, limit: p.env.Limits.IterationTime,
 		timeout: time.Duration(req.TimeoutMS) * time.Millisecond, argBytes: len(req.Args), changes: p.caches.changes(),
+		judged: judged,
 	}
 	read.Allow(membudget.Free)
 	job.began = p.shard.recent()
@@ -152,6 +162,9 @@ func (j *rangeJob) Run(limit time.Duration) (finished bool) {
 		j.result = j.read.AppendReply(largebuf.Make(j.read.Size() + session.ResultFraming))
 	}
 	j.ended = leases.now()
+	if j.viewed < j.ran {
+		j.viewed = j.ended
+	}
 	return j.state == rrdb.Done || j.state == rrdb.Failed || j.state == rrdb.Crowded
 }
 
@@ -174,7 +187,7 @@ func (j *rangeJob) answer() (bytes int) {
 	p, sh := j.partition, j.partition.shard
 	defer j.returnRoom()
 	now := sh.clock()
-	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) {
+	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) || j.outdated(now) {
 		j.discard()
 		return 0
 	}
@@ -210,6 +223,20 @@ func (j *rangeJob) answer() (bytes int) {
 		p.StoreFailed(j.err)
 	}
 	return bytes
+}
+
+// outdated reports whether the read's view of the store does not belong to its time.
+func (j *rangeJob) outdated(now int64) bool {
+	if j.state == rrdb.Failed {
+		return errors.Is(j.err, rrdb.ErrUnsettled)
+	}
+	switch code := j.call.To.Code; {
+	case code == proto.CodeScan:
+		return false // compactions do not affect an open iterator
+	case j.viewed != 0 && (code == proto.CodeGetScanner || code == proto.CodeSortkeyCount):
+		now = j.viewed
+	}
+	return j.partition.compactedSince(j.judged, now)
 }
 
 // reply sends the result, and returns its size.

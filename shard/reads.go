@@ -28,6 +28,7 @@ type getCall struct {
 	precise bool // from the Redis port, where keys expire to the millisecond
 	backup  bool // the client takes an answer that may be old
 
+	at     int64   // see readAt
 	result *[]byte // for a large value, unless it has expired; see prepareGet
 }
 
@@ -43,7 +44,7 @@ func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
 }
 
 // get takes a GET or TTL that was admitted.
-func (p *partition) get(d session.Dest, req *proto.Request) {
+func (p *partition) get(d session.Dest, req *proto.Request, at int64) {
 	key, err := proto.DecodeBlobArg(req.Args)
 	if err != nil {
 		p.shard.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrInvalidData)
@@ -63,7 +64,7 @@ func (p *partition) get(d session.Dest, req *proto.Request) {
 	}
 	gets.Add(&p.records, key, getCall{
 		p: p, call: session.Call{Dest: d, To: req.ReplyTo()}, ttl: req.Code == proto.CodeTTL, backup: req.Backup,
-		precise: redis.IsStringArg(req.Args, key),
+		precise: redis.IsStringArg(req.Args, key), at: at,
 	})
 	p.note(workRead)
 }
@@ -95,21 +96,26 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 		if outcome != engine.WouldBlock && p.hotReads.Sample(0, 1) == 0 {
 			p.hotReads.Count(key)
 		}
+		env := answers.env
+		if g.at != 0 {
+			env = p.envAt(g.at)
+		}
 		switch {
-		case !answers.may.read(g.backup):
+		case !answers.may.read(g.backup), outcome == engine.NotFound && p.compactedSince(env.NowEpoch, now):
 			sh.replies.Fail(&g.call, proto.ErrInvalidState)
 			continue
 		case outcome == engine.WouldBlock:
+			g.at = env.Now() // by the time of the answer, a renewal may have been committed
 			b.Defer(&sh.gets, i)
 			sh.stats.ColdReads++
 			continue
-		case answers.env.RedisHeads && keystore.MissesString(answers.env, &b.GetBatch, i) && answerFromChunks(g, answers.env, key):
+		case env.RedisHeads && keystore.MissesString(env, &b.GetBatch, i) && answerFromChunks(g, env, key):
 			continue
-		case !p.answerGet(g, answers.env, outcome, value, b.Err(i)):
+		case !p.answerGet(g, env, outcome, value, b.Err(i)):
 			continue
 		}
 		if p.caches != nil && g.precise && outcome == engine.Found {
-			p.caches.got(key, value, answers.env)
+			p.caches.got(key, value, env)
 		}
 		p.account.Reads.Estimate = fairshare.TransferTime(len(value))
 		answers.counted.Next(g.call.To.Code, g.call.Arrived())

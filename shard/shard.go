@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"pegasus/engine/rrdb"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/loop/lag"
 	"pegasus/netcore/proto"
@@ -90,6 +91,8 @@ type assigned struct {
 type reading struct {
 	gets  lookup.Gets[getCall]
 	reads *readlane.Reads // those that may have to wait for storage
+
+	earlierEnv rrdb.Env // see partition.envAt
 }
 
 // tally is what a shard counts. A copy of its stats is published once a second.
@@ -182,6 +185,9 @@ func (p *partition) turn() {
 	if p.committed.Due() {
 		p.note(workCommit) // one of the steps above has committed more
 		p.pending |= reads
+	}
+	if p.held != nil && p.held.liveUntil != p.writes.LiveUntil() {
+		p.resumeReads()
 	}
 }
 

@@ -127,7 +127,7 @@ func (p *partition) Propose() {
 	}
 	p.countWrites(m)
 	m.Tokens[0] = p.shard.mutations.Token()
-	m.Decree, m.Proposed, m.Logged = 0, p.shard.recent(), 0
+	m.Decree, m.Proposed, m.Logged, m.Time = 0, p.shard.recent(), 0, p.nowMillis()
 	p.shard.stats.Mutations++
 	err := p.checkLog(len(m.Batch()))
 	if !p.backlog.empty() {

@@ -62,6 +62,7 @@ type Store struct {
 	table     atomic.Pointer[engine.TableOptions]
 	aborted   atomic.Bool
 	compacted atomic.Int64 // unix milliseconds
+	dropped   atomic.Uint32
 	tuning    atomic.Pointer[engine.Tuning]
 	now       atomic.Pointer[state]
 	flushed   atomic.Pointer[state]
@@ -295,6 +296,9 @@ func (s *Store) Checkpoint(dir string, flush bool) (proto.Decree, error) {
 	return st.decree, nil
 }
 
+// DroppedExpiry implements engine.Store.
+func (s *Store) DroppedExpiry() uint32 { return s.dropped.Load() }
+
 // Compact implements engine.Store. There are no levels, so all of it is rewritten whatever o says.
 func (s *Store) Compact(engine.CompactOptions) error {
 	if err := s.fail(OpCompact); err != nil {
@@ -315,6 +319,9 @@ func (s *Store) Compact(engine.CompactOptions) error {
 		o := o.Sparing(n.key, engine.Expired(v.Expire, now), find)
 		switch verdict, expire := engine.Filter(o, engine.DataV1, now, n.key, n.value); verdict {
 		case engine.Drop:
+			if engine.Expired(v.Expire, now) {
+				s.dropped.Store(max(s.dropped.Load(), v.Expire))
+			}
 			next.drop(n.key)
 		case engine.SetExpires:
 			v := clone(n.value)

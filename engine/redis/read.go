@@ -84,7 +84,7 @@ func (r *read) evaluate(tier engine.Tier, budget engine.SliceLimit) error {
 	if w.OnLoop() {
 		w.Store, r.cached = r.cached, r.store
 	} else if s, ok := r.store.(engine.Snapshotter); ok {
-		snapshot, err := s.Snapshot()
+		snapshot, err := rrdb.OpenView(&r.env, s.Snapshot)
 		if err != nil {
 			return err
 		}

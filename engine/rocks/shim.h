@@ -75,6 +75,7 @@ void pg_state_set_redis(pg_state *s, int redis);
 void pg_state_set_data_version(pg_state *s, uint32_t data_version);
 // 0 = writes run freely, 1 = they are delayed or stopped, or soon may be: as many memtables wait, or files are at level 0, as was set.
 uint32_t pg_state_stalled(const pg_state *s);
+uint32_t pg_state_dropped_expiry(const pg_state *s);
 void pg_state_set_limits(pg_state *s, uint64_t memtables, uint64_t level0);
 int64_t pg_state_flushed(const pg_state *s);
 // How many flushes of all stores are over, and in pg_state_flushed.

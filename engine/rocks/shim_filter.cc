@@ -234,6 +234,9 @@ public:
             return stale(key);
         }
         const bool was_expired = expired(expire, _now);
+        if (was_expired) {
+            note_dropped(expire);
+        }
         // Both settings are read for each record, so that removing a wrong one stops the damage.
         const uint32_t default_ttl = _state.default_ttl.load();
         refresh_rules();
@@ -259,6 +262,13 @@ public:
     }
 
 private:
+    void note_dropped(uint32_t expire) const
+    {
+        uint32_t latest = _state.dropped_expiry.load();
+        while (latest < expire && !_state.dropped_expiry.compare_exchange_weak(latest, expire)) {
+        }
+    }
+
     void refresh_rules() const
     {
         if (_state.rules_version.load() != _rules_version) {

@@ -222,6 +222,8 @@ struct State {
     std::atomic<uint64_t> rules_version{0}; // lets the filter notice a change without the lock
     std::atomic<bool> had_rules{false};
 
+    mutable std::atomic<uint32_t> dropped_expiry{0}; // engine.Upkeep.DroppedExpiry
+
     // Where the filter looks up the heads of Redis keys; nullptr during opening and closing.
     mutable std::shared_mutex store_mu;
     pg_store *store = nullptr;

@@ -297,6 +297,8 @@ void pg_state_set_data_version(pg_state *s, uint32_t data_version) { s->s->data_
 
 uint32_t pg_state_stalled(const pg_state *s) { return s->s->watch->stalled.load() != 0; }
 
+uint32_t pg_state_dropped_expiry(const pg_state *s) { return s->s->dropped_expiry.load(); }
+
 int pg_state_take_corruption(pg_state *s) { return s->s->watch->corruption.exchange(false); }
 
 void pg_state_set_limits(pg_state *s, uint64_t memtables, uint64_t level0)

@@ -336,6 +336,15 @@ func (s *Store) Stalled() bool {
 	return C.pg_state_stalled(s.state) != 0
 }
 
+// DroppedExpiry implements engine.Store.
+func (s *Store) DroppedExpiry() uint32 {
+	if !s.gate.enter() {
+		return 0
+	}
+	defer s.gate.leave()
+	return uint32(C.pg_state_dropped_expiry(s.state))
+}
+
 // DataVersion implements engine.Store.
 func (s *Store) DataVersion() engine.DataVersion { return s.version }
 

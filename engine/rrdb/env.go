@@ -67,6 +67,9 @@ type Env struct {
 	KeyCache keycache.Cache
 	// Rules are the table's compaction rules; nil: none.
 	Rules *engine.Rules
+
+	state        *engine.StateTime // see Follow
+	followedFrom int64
 }
 
 // HasFilter reports whether the table has a default TTL or compaction rules.

@@ -120,6 +120,11 @@ func (r *keysRead) run(k keys, tier engine.Tier, maxBytes int) (State, error) {
 		} else if outcome == engine.Failed {
 			return r.fail(err)
 		}
+		if tier == engine.TierAll {
+			if err := r.pin(); err != nil {
+				return r.fail(err)
+			}
+		}
 	}
 	switch {
 	case r.err != nil:
@@ -132,14 +137,26 @@ func (r *keysRead) run(k keys, tier engine.Tier, maxBytes int) (State, error) {
 	return Done, nil
 }
 
-// pin takes a snapshot for a read that needs several calls while the store is being written.
-// Earlier results are of another state, so it discards them.
+// pin takes a snapshot for a read that needs several calls while the store is being written, or
+// whose time is behind that of the store. Earlier results are of another state, so it discards
+// them.
 func (r *keysRead) pin() (err error) {
-	if s, ok := r.store.(engine.Snapshotter); ok && r.snapshot == nil && r.request.N > keysPerCall {
+	if s, ok := r.store.(engine.Snapshotter); ok && r.snapshot == nil && (r.request.N > keysPerCall || r.behind()) {
 		r.Restart()
-		r.snapshot, err = s.Snapshot()
+		r.snapshot, err = OpenView(&r.env, s.Snapshot)
 	}
 	return err
+}
+
+// behind reports whether a record that was looked up has expired by the time of the newest write.
+func (r *keysRead) behind() bool {
+	newest := engine.EpochSeconds(1000 * r.env.newestWrite())
+	for i := 0; newest > r.env.NowEpoch && i < r.gets.Len(); i++ {
+		if v, exist, _ := r.env.Live(r.gets.Outcome(i), r.gets.Value(i)); exist && engine.Expired(v.Expire, newest) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *keysRead) unpin() {

@@ -46,6 +46,9 @@ type rangeRead struct {
 	digests      *proto.Digests  // collected in place of records; nil: none are wanted
 	buckets      proto.BucketSet // whose records are listed with their digests
 
+	viewed   uint32 // Env.NowEpoch when the iterator was opened
+	mayBlock bool   // the present run of a scan has engine.TierAll
+
 	it    engine.Iterator
 	mem   *arena
 	dry   bool // the iterator has nothing behind mem.rows
@@ -69,6 +72,7 @@ const (
 	limited          // a limit was reached and another record follows
 	timedOut
 	crowded // there is no room for the next record
+	blocked // the next record needs a lookup that may block
 	failed
 )
 
@@ -217,7 +221,8 @@ func (r *rangeRead) open(tier engine.Tier) (err error) {
 	}
 	r.opts.Tier, r.opts.Now = tier, r.env.ConfirmedNow()
 	r.opts.SkipTombstones, r.opts.KeepFirstExpired = true, true
-	r.it, err = r.store.NewIterator(r.opts)
+	r.it, err = OpenView(&r.env, func() (engine.Iterator, error) { return r.store.NewIterator(r.opts) })
+	r.viewed = r.env.NowEpoch
 	return err
 }
 
@@ -307,7 +312,10 @@ func (r *rangeRead) judge(key, value []byte) error {
 		return err
 	}
 	if engine.Expired(v.Expire, r.env.NowEpoch) {
-		return nil
+		var renewed bool
+		if v, renewed, err = r.renewal(key, v.Expire); !renewed {
+			return err
+		}
 	}
 	hashKey, sortKey, ok := engine.SplitKey(key)
 	if !ok || r.validateHash && !r.env.owns(key) || r.among > 0 && !r.ofIndex(key) || !r.hashFilter.match(hashKey) || !r.sortFilter.match(sortKey) {

@@ -26,7 +26,7 @@ const (
 // Runs with engine.TierCache are for the goroutine that writes the store: a lookup of named keys
 // relies on there being no write during or between them.
 //
-// The time that counts for expiry is the one that Env had when the read was made.
+// The time that counts for expiry is the one that Env had when the read was made; but see OpenView.
 type Read interface {
 	// Run goes on for at most one slice. A zero budget means slices of the package's choice.
 	Run(tier engine.Tier, budget engine.SliceLimit) (State, error)

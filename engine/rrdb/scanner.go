@@ -8,7 +8,7 @@ import (
 )
 
 // Scanner is a scan: GET_SCANNER makes it and is its first batch, each SCAN is another one. The snapshot is that of the
-// first batch; expiry is judged by the time of the batch.
+// first batch; expiry is judged by the time of the batch, see renewal.
 //
 // The caller keeps scanners that are Unfinished in a table under handles that it draws (positive, a new one per batch),
 // and drops them when nobody has come for them. A batch goes like any Read; between Run and AppendReply:
@@ -102,6 +102,35 @@ func (s *Scanner) setRange(m *proto.GetScannerRequest) {
 
 // Run goes on with the current batch; see Read.
 func (s *Scanner) Run(tier engine.Tier, budget engine.SliceLimit) (State, error) {
+	s.mayBlock = tier == engine.TierAll
+	state, err := s.run(tier, budget)
+	if s.end == blocked {
+		s.end, state = running, WouldBlock
+	}
+	return state, err
+}
+
+// renewal returns the present version of a record that has expired since the scan took its
+// snapshot, if that is alive. The scan would otherwise miss a key whose expiry is renewed all the
+// time.
+func (r *rangeRead) renewal(key []byte, expire uint32) (v engine.Value, exist bool, err error) {
+	if expire <= r.viewed {
+		return v, false, nil
+	}
+	if !r.mayBlock {
+		r.end = blocked
+		return v, false, nil
+	}
+	var gets engine.GetBatch
+	gets.Add(key)
+	r.store.MultiGet(&gets, engine.TierAll)
+	if gets.Outcome(0) == engine.Failed {
+		return v, false, gets.Err(0)
+	}
+	return r.env.Live(gets.Outcome(0), gets.Value(0))
+}
+
+func (s *Scanner) run(tier engine.Tier, budget engine.SliceLimit) (State, error) {
 	if s.end != running {
 		return s.rangeRead.Run(tier, budget)
 	}

@@ -76,6 +76,9 @@ func Time(t *testing.T, open Opener, setTime func(micros int64, confirmed bool))
 	if expire := compact("with a confirmed time", live, permanent, tombstone)[string(permanent)]; expire-now-defaultTTL > slack {
 		t.Errorf("the default TTL gave expiry %d, want %d", expire, now+defaultTTL)
 	}
+	if got := s.DroppedExpiry(); got != now-1 {
+		t.Errorf("the latest dropped expiry is %d, want %d", got, now-1)
+	}
 	if late := s.CompactedAt().Sub(past); late < 0 || late > slack*time.Second {
 		t.Errorf("finished at %v, want %v", s.CompactedAt(), past)
 	}

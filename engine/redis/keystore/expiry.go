@@ -46,7 +46,7 @@ func MayRound(away int64, inSeconds bool) bool {
 func (e Expiry) RoundedUp() int64 { return max(millisOf(secondOf(e.At)), e.At) }
 
 // Now returns the time of the evaluation in Unix milliseconds.
-func (w *Tx) Now() int64 { return millisOf(w.Env.NowEpoch) + int64(w.Env.NowMillis) }
+func (w *Tx) Now() int64 { return w.Env.Now() }
 
 func millisOf(second uint32) int64 { return 1000 * (int64(second) + engine.EpochOffset) }
 

@@ -16,16 +16,20 @@ func (s *Stored) LiveUntil() int64 { return s.liveUntil }
 // RelyUntil lowers LiveUntil to a deadline, of which 0 means never.
 func (s *Stored) RelyUntil(at int64) { s.liveUntil = earlier(s.liveUntil, at) }
 
-// relyOnHeader is RelyUntil for an expiry that is rounded up to a second. In that last second the
-// evaluation reads the exact deadline, if there is one.
 func (s *Stored) relyOnHeader(env *rrdb.Env, expire uint32) {
+	s.RelyUntil(headerLiveUntil(env, expire))
+}
+
+// headerLiveUntil is LiveUntil for an expiry that is rounded up to a second. In that last second
+// the evaluation reads the exact deadline, if there is one.
+func headerLiveUntil(env *rrdb.Env, expire uint32) int64 {
 	switch {
 	case expire <= env.NowEpoch, expire == forever:
+		return 0
 	case expire == env.NowEpoch+1:
-		s.RelyUntil(millisOf(expire))
-	default:
-		s.RelyUntil(millisOf(expire-1) + 1)
+		return millisOf(expire)
 	}
+	return millisOf(expire-1) + 1
 }
 
 // relyOnDeadline is RelyUntil for the exact deadline in a record.
@@ -45,9 +49,12 @@ func (k *Key) relyOnHead(raw []byte) {
 	}
 }
 
-// relyOnRecord notes the expiry of a stored value that the caller parses itself.
-func (w *Tx) relyOnRecord(stored []byte) {
-	if v, err := engine.ParseValue(w.Env.DataVersion, stored); err == nil {
-		w.relyOnHeader(w.Env, v.Expire)
+// RecordLiveUntil is LiveUntil for an operation that reads one stored value without a Tx. The value
+// is empty if the record is absent.
+func RecordLiveUntil(env *rrdb.Env, stored []byte) int64 {
+	var v engine.Value
+	if len(stored) > 0 && !v.ParseV1(env.DataVersion, stored) {
+		v, _ = engine.ParseValue(env.DataVersion, stored) // the operation reports a malformed one
 	}
+	return headerLiveUntil(env, v.Expire)
 }

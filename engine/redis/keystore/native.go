@@ -117,7 +117,7 @@ func (w *Tx) NativeRecord(raw []byte, copies *RawCopies) (stored []byte, exist b
 		}
 	}
 	if exist {
-		w.relyOnRecord(stored)
+		w.RelyUntil(RecordLiveUntil(w.Env, stored))
 	}
 	return stored, exist
 }

@@ -36,11 +36,12 @@ func (v *nativeView) Snapshot() (engine.Snapshot, error) {
 }
 
 func (v *nativeView) snapshot() (*nativeSnapshot, error) {
-	stored, err := v.Store.(engine.Snapshotter).Snapshot()
-	if err != nil {
+	s := &nativeSnapshot{view: *v}
+	var err error
+	if s.stored, err = rrdb.OpenView(&s.view.env, v.Store.(engine.Snapshotter).Snapshot); err != nil {
 		return nil, err
 	}
-	return &nativeSnapshot{view: v, stored: stored}, nil
+	return s, nil
 }
 
 // MultiGet implements engine.Reader.
@@ -116,7 +117,7 @@ func isChunkedHead(value []byte) bool {
 
 // nativeSnapshot is a nativeView at one moment.
 type nativeSnapshot struct {
-	view   *nativeView
+	view   nativeView // with the time of the snapshot
 	stored engine.Snapshot
 	tx     *Tx
 }

@@ -74,7 +74,8 @@ type Mutation struct {
 	Batch    []byte
 	Token    uint64 // identifies it to Replica.Answer; 0: no client waits
 
-	large bool // the store writes it off the loop
+	large bool  // the store writes it off the loop
+	time  int64 // for Queue.Time; 0: it has no clients here
 }
 
 // From largeRecords records or largeBytes on, writing a mutation would hold the loop for more than
@@ -150,6 +151,10 @@ type Queue struct {
 	// answered is the newest decree that a client may know of although the store lacks it:
 	// inherited, or answered early.
 	answered proto.Decree
+
+	// Time follows the store. TimeOf, unless nil, returns the time of the mutation with a token.
+	Time   engine.StateTime
+	TimeOf func(token uint64) int64
 }
 
 // Shard is the state that the queues of a loop share.
@@ -203,6 +208,9 @@ func (q *Queue) Warm() uint64 {
 	if q.store != nil {
 		sum++
 	}
+	if q.TimeOf != nil {
+		sum++
+	}
 	return sum
 }
 
@@ -220,6 +228,9 @@ func (q *Queue) Commit(list []consensus.Mutation, now int64) {
 		m := Mutation{Decree: list[i].Decree, Checksum: list[i].Checksum, Batch: list[i].Batch}
 		if len(list[i].Tokens) > 0 {
 			m.Token = list[i].Tokens[0]
+			if q.TimeOf != nil {
+				m.time = q.TimeOf(m.Token)
+			}
 			if q.owed == 0 {
 				q.owedSince = now
 			}
@@ -341,12 +352,16 @@ func batchLen(list []Mutation) int {
 
 // write is apply with one write.
 func (q *Queue) write(n int, r Replica) error {
-	batches := q.Shard.scratch[:0]
+	batches, newest := q.Shard.scratch[:0], q.Time.Begun()
 	for i := range q.list[:n] {
+		if q.list[i].time != 0 {
+			newest = q.list[i].time
+		}
 		if len(q.list[i].Batch) > 0 {
 			batches = append(batches, q.list[i].Batch)
 		}
 	}
+	q.Time.Begin(newest)
 	if d, can := q.store.(deferrer); can && q.list[0].large {
 		d.Defer(q.list[0].Decree, q.list[0].Batch)
 	}
@@ -357,6 +372,7 @@ func (q *Queue) write(n int, r Replica) error {
 	q.Shard.scratch = batches[:0]
 	switch {
 	case err == nil:
+		q.Time.End()
 	case errors.Is(err, engine.ErrStalled) && q.list[0].alone():
 		q.surprised = false
 		q.setState(stalled)

@@ -282,7 +282,7 @@ func TestRest(t *testing.T) {
 // Warm reads from each cache line, wherever the queue begins.
 func TestWarm(t *testing.T) {
 	var q Queue
-	read := []uintptr{unsafe.Offsetof(q.store), unsafe.Offsetof(q.bytes), unsafe.Offsetof(q.answered)}
+	read := []uintptr{unsafe.Offsetof(q.store), unsafe.Offsetof(q.bytes), unsafe.Offsetof(q.answered), unsafe.Offsetof(q.TimeOf)}
 	for begin := uintptr(0); begin < 64; begin += 8 {
 		for at := uintptr(0); at < unsafe.Sizeof(q); at += 8 {
 			if !slices.ContainsFunc(read, func(f uintptr) bool { return (begin+f)/64 == (begin+at)/64 }) {

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"iter"
 	"slices"
 
 	"pegasus/consensus/txn"
@@ -137,6 +138,17 @@ func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) wr
 
 // localRequest is a transaction within one partition.
 type localRequest request
+
+// Hashes implements writepath.Scoped.
+func (x *localRequest) Hashes() iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for _, l := range x.access.Locks {
+			if !yield(l.Hash) {
+				return
+			}
+		}
+	}
+}
 
 // AppendRecords implements writepath.Task.
 func (x *localRequest) AppendRecords(*engine.BatchBuilder) {}

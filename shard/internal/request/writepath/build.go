@@ -2,6 +2,7 @@ package writepath
 
 import (
 	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
@@ -63,6 +64,7 @@ func (j *commandJob) evaluatePlain() {
 			return
 		}
 		outcome, value = gets.Outcome(0), gets.Value(0)
+		j.work.RelyUntil(keystore.RecordLiveUntil(&j.env, value))
 	}
 	j.encode(len(j.args), func(b *engine.BatchBuilder) {
 		n.Reply, n.Malformed = rrdb.Eval(b, &j.env, j.code, j.args, outcome, value)
@@ -107,5 +109,7 @@ func (w *Writer) addPlain(q *Queued, j *commandJob) {
 	m, _ := w.begin(0)
 	j.encoded.moveTo(m)
 	w.noteRawCopy(m)
-	w.add(m, &q.Call, &q.ID, 0, j.native.Reply, j.native.Malformed)
+	if w.add(m, &q.Call, &q.ID, 0, j.native.Reply, j.native.Malformed) != nil {
+		w.rely(m, q, j.work.LiveUntil())
+	}
 }

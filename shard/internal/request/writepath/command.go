@@ -138,6 +138,7 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 		op.Events, op.Waiter, op.Access = events, req.Waiter, access
 		op.keepsWatches = !work.Modifies()
 		m.keepExcerpt(op, req)
+		w.rely(m, q, work.LiveUntil())
 		w.supersede(m, op)
 	}
 }
@@ -180,6 +181,10 @@ type commandJob struct {
 	withdrawn bool
 	until     int64 // deadline of its write
 
+	store  engine.Store
+	relied []reliance // as if its keys expired right after the evaluation's time
+	readAt int64      // the latest time by which a read has judged those keys since then
+
 	task       Task
 	taskResult TaskResult
 
@@ -203,7 +208,8 @@ func (w *Writer) evaluateOffLoop() {
 	}
 	j.env, j.reign = *w.Replica.FreshEnv(), w.Replica.Reign()
 	j.reception.newest, j.until = w.newest, q.Call.Until
-	j.work.Env, j.work.Store = &j.env, w.Replica.Store()
+	j.store, j.relied = w.Replica.Store(), w.appendReliance(nil, q, j.env.Now()+1)
+	j.work.Env, j.work.Store = &j.env, j.store
 	j.work.Tier, j.work.Most = engine.TierAll, mostRecords
 	if j.identified = !q.ID.IsZero(); j.code != proto.CodeDuplicate {
 		j.encoded.stamp = w.Stamp()
@@ -229,6 +235,10 @@ func (w *Writer) finishCommand() (stop bool) {
 		w.FailQueue(ReadFailure(err))
 		w.Replica.StoreFailed(err)
 		return true
+	}
+	if j.code != proto.CodeDuplicate && w.outlived(j) {
+		q.holdsReads = true
+		return false // it is evaluated again
 	}
 	e := w.usable(j)
 	if j.plain && e == nil {

@@ -27,6 +27,13 @@ type Mutation struct {
 	Decree           proto.Decree
 	Proposed, Logged int64
 
+	// Time is the time of the turn that proposed it, in Unix milliseconds. Its writes were
+	// evaluated by then, and all later ones since.
+	Time int64
+
+	liveUntil int64 // the earliest of relied; 0: there is none
+	relied    []reliance
+
 	tasks      []Task
 	excerpts   []byte // the beginnings of its Redis commands
 	superseded superseded
@@ -109,6 +116,7 @@ func (l *Pool) Put(m *Mutation) {
 	m.Builder.Reset()
 	m.superseded.reset()
 	m.modified = modifiedKeys{keys: m.modified.keys[:0]}
+	m.liveUntil, m.relied = 0, m.relied[:0]
 	clear(m.Ops)
 	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)

@@ -51,7 +51,9 @@ func (w *Writer) addNative(q *Queued, work *redis.Work, native *redis.NativeWrit
 		work.EndWatches()
 		e.moveTo(m)
 	}
-	w.add(m, &q.Call, &q.ID, off, native.Reply, native.Malformed)
+	if w.add(m, &q.Call, &q.ID, off, native.Reply, native.Malformed) != nil {
+		w.rely(m, q, work.LiveUntil())
+	}
 }
 
 // noteRawCopy follows a native write that was not checked, and may have stored the first head.

@@ -56,6 +56,8 @@ type Queued struct {
 
 	waits bool // it is counted as waiting in the table's account
 	shed  bool // it has been refused, but stays listed while a lane refers to the list
+	// holdsReads makes reads wait while a lane evaluates it, since they have spoiled an evaluation.
+	holdsReads bool
 
 	large []byte // its arguments, if they exceed largeArgs
 

@@ -125,6 +125,8 @@ func (j *commandJob) runTask() {
 
 // addTask is addCommand for a task. uncommitted says that it has seen a mutation in flight.
 func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted bool, e *encoded, result []byte) {
+	// It may have seen an expiry, which no client may learn of before an overdue write is visible.
+	uncommitted = uncommitted || w.overdue(work.Now())
 	idle := work.Idle() && r.Records == 0 && !r.Mutates
 	if idle && r.Reply == nil {
 		if r.Access != nil {
@@ -174,6 +176,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		return
 	}
 	if op := w.add(m, &q.Call, id, off, answer, nil); op != nil {
+		w.rely(m, q, work.LiveUntil())
 		if op.Events, op.Access = r.Events, r.Access; r.Request != nil {
 			op.Waiter = r.Request.Waiter
 			m.keepExcerpt(op, r.Request)

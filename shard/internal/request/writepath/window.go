@@ -1,6 +1,7 @@
 package writepath
 
 import (
+	"cmp"
 	"slices"
 
 	"pegasus/engine"
@@ -14,6 +15,8 @@ type Window struct {
 	proposed []*Mutation // and not yet answered, oldest first
 	overlay  *overlay    // nil where no atomic operation has come yet
 	pace     pace
+
+	liveUntil int64 // the earliest of its mutations
 }
 
 // Len returns the number of proposed mutations.
@@ -36,6 +39,15 @@ func (w *Window) Oldest() *Mutation {
 		return w.Current
 	}
 	return w.proposed[0]
+}
+
+// TimeOf returns the Time of the proposed mutation with a token, or 0.
+func (w *Window) TimeOf(token uint64) int64 {
+	at, found := slices.BinarySearchFunc(w.proposed, token, func(m *Mutation, t uint64) int { return cmp.Compare(m.Tokens[0], t) })
+	if !found {
+		return 0
+	}
+	return w.proposed[at].Time
 }
 
 // Launch marks the mutation of this turn as proposed. A mutation without operations is discarded
@@ -62,6 +74,7 @@ func (w *Window) Land(token uint64) (m *Mutation, ok bool) {
 	w.proposed = append(w.proposed[:0], w.proposed[1:]...)
 	w.pace.inFlight -= m.bytes
 	w.pace.landed += m.bytes
+	w.relieve(m)
 	w.overlay.drop(m)
 	return m, true
 }
@@ -80,6 +93,7 @@ func (w *Window) Refuse(token uint64) *Mutation {
 	m := w.proposed[at]
 	w.proposed = append(w.proposed[:at], w.proposed[at+1:]...)
 	w.pace.inFlight -= m.bytes
+	w.relieve(m)
 	if at > 0 && at < len(w.proposed) {
 		w.rebuild()
 	} else {
@@ -98,7 +112,7 @@ func (w *Window) Abandon() []*Mutation {
 	for _, m := range all {
 		w.overlay.drop(m)
 	}
-	w.proposed, w.pace.inFlight = w.proposed[:0], 0
+	w.proposed, w.pace.inFlight, w.liveUntil = w.proposed[:0], 0, 0
 	return all
 }
 

@@ -227,7 +227,9 @@ func (w *Writer) evaluate(q *Queued, args []byte, outcome engine.Outcome, value 
 	off := m.Builder.Len()
 	reply, err := rrdb.Eval(&m.Builder, env, q.Code, args, outcome, value)
 	w.noteRawCopy(m)
-	w.add(m, &q.Call, &q.ID, off, reply, err)
+	if w.add(m, &q.Call, &q.ID, off, reply, err) != nil {
+		w.rely(m, q, keystore.RecordLiveUntil(env, value))
+	}
 }
 
 func (w *Writer) begin(size int) (*Mutation, *rrdb.Env) {

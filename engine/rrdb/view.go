@@ -1,0 +1,68 @@
+package rrdb
+
+import (
+	"errors"
+	"time"
+
+	"pegasus/engine"
+)
+
+// Now returns the time of the operation in Unix milliseconds.
+func (env *Env) Now() int64 {
+	return 1000*(int64(env.NowEpoch)+engine.EpochOffset) + int64(env.NowMillis)
+}
+
+// SetNow sets that time.
+func (env *Env) SetNow(at int64) {
+	env.NowEpoch, env.NowMillis = engine.EpochSeconds(1000*at), uint16(at%1000)
+}
+
+// Follow makes OpenView take account of the writes that a store gets from now on.
+func (env *Env) Follow(t *engine.StateTime) { env.state, env.followedFrom = t, t.Begun() }
+
+// newestWrite returns the time of the latest write since Follow that a view may have, or 0.
+func (env *Env) newestWrite() int64 {
+	if env.state == nil || env.state.Begun() == env.followedFrom {
+		return 0
+	}
+	return env.state.Begun()
+}
+
+// ErrUnsettled ends a read that has found no view with a known time. The store is sound.
+var ErrUnsettled = errors.New("rrdb: the store is taking a long write")
+
+const (
+	// A view is tried for longer than an event loop takes for a write. The first tries do not
+	// pause.
+	quickViewTries, viewTries = 8, 200
+	viewPause                 = 250 * time.Microsecond
+)
+
+// OpenView opens an iterator or a snapshot, and advances the time of env to that of the newest
+// write in it. A read that has waited for a lane would otherwise show a record as alive beside a
+// write that was made after its expiry. The present time would be too late, because the view may
+// lack a write that has renewed the record before then.
+func OpenView[V interface{ Close() }](env *Env, open func() (V, error)) (view V, err error) {
+	if env.state == nil {
+		return open()
+	}
+	for try := range viewTries {
+		done := env.state.Done()
+		if view, err = open(); err != nil {
+			return view, err
+		}
+		switch newest := env.newestWrite(); {
+		case newest <= env.Now():
+			return view, nil
+		case newest == done:
+			env.SetNow(done)
+			return view, nil
+		}
+		view.Close()
+		if try >= quickViewTries {
+			time.Sleep(viewPause)
+		}
+	}
+	var none V
+	return none, ErrUnsettled
+}
