@@ -84,23 +84,22 @@ func (p *partition) admitted(d session.Dest, req *proto.Request, v throttleVerdi
 }
 
 func (p *partition) read(d session.Dest, req *proto.Request) {
-	switch {
-	case req.Code == proto.CodeClearScanner: // there is no reply, also when there is no such scan
+	switch req.Code {
+	case proto.CodeGet, proto.CodeTTL:
+		if !p.writes.MayHoldReads() || !p.holdsRead(&d, req) {
+			p.get(d, req)
+		}
+	case proto.CodeClearScanner: // there is no reply, also when there is no such scan
 		p.scanners.Clear(req.Args)
 		p.shard.replies.Silence(&d)
-	case req.Code == proto.CodeTransactionRead, transactions.IsCrossTag(req, &p.env):
+	case proto.CodeTransactionRead:
 		p.takeTransaction(d, req)
-	case !p.writes.MayHoldReads(p.shard.loop.WallMicros()) || !p.holdsRead(d, req):
-		p.readAt(d, req, 0)
-	}
-}
-
-// readAt serves a read that judges expiry by a time in Unix milliseconds; 0: that of this turn.
-func (p *partition) readAt(d session.Dest, req *proto.Request, at int64) {
-	if req.Code == proto.CodeGet || req.Code == proto.CodeTTL {
-		p.get(d, req, at)
-	} else {
-		p.rangeRead(d, req, at)
+	default:
+		if transactions.IsCrossTag(req, &p.env) {
+			p.takeTransaction(d, req)
+		} else if !p.writes.MayHoldReads() || !p.holdsRead(&d, req) {
+			p.rangeRead(d, req, 0)
+		}
 	}
 }
 

@@ -35,11 +35,11 @@ const heldReadsReview = 10 * time.Millisecond
 func (p *partition) nowMillis() int64 { return p.shard.loop.WallMicros() / 1e3 }
 
 // holdsRead takes over an admitted read that must wait, and reports whether it did.
-func (p *partition) holdsRead(d session.Dest, req *proto.Request) bool {
-	if req.Backup {
+func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
+	if req.Backup || !p.writes.MayLimitReads(p.nowMillis()) {
 		return false
 	}
-	sh, r := p.shard, heldRead{dest: d, arrived: p.nowMillis()}
+	sh, r := p.shard, heldRead{dest: *d, arrived: p.nowMillis()}
 	if req.Code != proto.CodeBatchGet {
 		r.scope.Hash, r.scope.Known = rrdb.RequestHash(req.Code, req.Args)
 	}
@@ -47,7 +47,7 @@ func (p *partition) holdsRead(d session.Dest, req *proto.Request) bool {
 		return false
 	}
 	if !sh.delayed.Take(len(req.Args)) {
-		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
+		sh.replies.Fail(&session.Call{Dest: *d, To: req.ReplyTo()}, proto.ErrBusy)
 		return true
 	}
 	if p.held == nil {
@@ -84,8 +84,12 @@ func (p *partition) resumeReads() {
 		switch {
 		case held:
 			sh.replies.Fail(&session.Call{Dest: r.dest, To: r.req.ReplyTo()}, proto.ErrBusy)
-		case p.admitted(r.dest, r.req, p.admitRead(r.req, true)) && (p.txns == nil || !p.txns.Holds(r.dest, r.req)):
-			p.readAt(r.dest, r.req, at)
+		case !p.admitted(r.dest, r.req, p.admitRead(r.req, true)), p.txns != nil && p.txns.Holds(r.dest, r.req):
+		case r.req.Code != proto.CodeGet && r.req.Code != proto.CodeTTL:
+			p.rangeRead(r.dest, r.req, at)
+		case p.get(r.dest, r.req):
+			gets := sh.gets.Waiting()
+			gets[len(gets)-1].setTime(at)
 		}
 	}
 	clear(list[len(waiting):])
@@ -106,6 +110,9 @@ func (p *partition) envAt(at int64) *rrdb.Env {
 // the time on the server's clock by which the read had its view of the store.
 func (p *partition) compactedSince(judged uint32, viewed int64) bool {
 	sh := p.shard
+	if p.writes.LiveUntil() == 0 { // a read in this turn has seen every renewal
+		viewed = min(viewed, sh.turnStart())
+	}
 	epochAt := func(t int64) uint32 { return engine.EpochSeconds(sh.loop.WallMicros() + (t-sh.turnStart())/1e3) }
 	if epochAt(viewed) <= judged {
 		return false

@@ -50,7 +50,8 @@ type rangeJob struct {
 	watched bool // it is a BATCH_GET that has left the loop
 }
 
-// rangeRead takes a read of several records, or one of a scan, that was admitted.
+// rangeRead takes a read of several records, or one of a scan, that was admitted. It judges
+// expiry by a time in Unix milliseconds; 0: by that of the turn.
 func (p *partition) rangeRead(d session.Dest, req *proto.Request, at int64) {
 	var store engine.Store // a scan that goes on reads what was there when it began
 	if req.Code != proto.CodeScan {
@@ -231,6 +232,8 @@ func (j *rangeJob) outdated(now int64) bool {
 		return errors.Is(j.err, rrdb.ErrUnsettled)
 	}
 	switch code := j.call.To.Code; {
+	case j.viewed == 0 && j.partition.writes.LiveUntil() == 0:
+		return false // it has run on the loop, with every renewal in the store
 	case code == proto.CodeScan:
 		return false // compactions do not affect an open iterator
 	case j.viewed != 0 && (code == proto.CodeGetScanner || code == proto.CodeSortkeyCount):

@@ -27,10 +27,16 @@ type getCall struct {
 	ttl     bool
 	precise bool // from the Redis port, where keys expire to the millisecond
 	backup  bool // the client takes an answer that may be old
+	// A timed get judges expiry by an earlier time than that of the turn. at has the low bits of
+	// its Unix milliseconds, which fit into the padding.
+	timed bool
+	at    uint32
 
-	at     int64   // see readAt
 	result *[]byte // for a large value, unless it has expired; see prepareGet
 }
+
+func (g *getCall) setTime(at int64)     { g.timed, g.at = true, uint32(at) }
+func (g *getCall) time(now int64) int64 { return now - int64(int32(uint32(now)-g.at)) }
 
 // newGets makes the gets of a shard, and has its replies counted with those of the others.
 func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
@@ -43,18 +49,18 @@ func (sh *Shard) newGets(rows *rowcache.Cache) lookup.Gets[getCall] {
 	}}
 }
 
-// get takes a GET or TTL that was admitted.
-func (p *partition) get(d session.Dest, req *proto.Request, at int64) {
+// get takes a GET or TTL that was admitted, and reports whether it waits for its lookup.
+func (p *partition) get(d session.Dest, req *proto.Request) (waits bool) {
 	key, err := proto.DecodeBlobArg(req.Args)
 	if err != nil {
 		p.shard.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrInvalidData)
-		return
+		return false
 	}
 	if !rrdb.ValidKey(key) {
 		c := session.Call{Dest: d, To: req.ReplyTo()}
 		buf, mark := p.shard.replies.Begin(&c)
 		p.shard.replies.End(&c, rrdb.AppendInvalidKeyReply(buf, p.FreshEnv(), req.Code), mark)
-		return
+		return false
 	}
 	flow := &p.account.Reads
 	flow.Charge(getTime + flow.Estimate)
@@ -64,9 +70,10 @@ func (p *partition) get(d session.Dest, req *proto.Request, at int64) {
 	}
 	gets.Add(&p.records, key, getCall{
 		p: p, call: session.Call{Dest: d, To: req.ReplyTo()}, ttl: req.Code == proto.CodeTTL, backup: req.Backup,
-		precise: redis.IsStringArg(req.Args, key), at: at,
+		precise: redis.IsStringArg(req.Args, key),
 	})
 	p.note(workRead)
+	return true
 }
 
 // runGets has the gets of this turn answered.
@@ -97,15 +104,16 @@ func (sh *Shard) answerGets(b *lookup.Batch[getCall]) (bytes int) {
 			p.hotReads.Count(key)
 		}
 		env := answers.env
-		if g.at != 0 {
-			env = p.envAt(g.at)
+		if g.timed {
+			env = p.envAt(g.time(p.nowMillis()))
 		}
 		switch {
-		case !answers.may.read(g.backup), outcome == engine.NotFound && p.compactedSince(env.NowEpoch, now):
+		case !answers.may.read(g.backup),
+			outcome == engine.NotFound && (g.timed || p.writes.LiveUntil() != 0) && p.compactedSince(env.NowEpoch, now):
 			sh.replies.Fail(&g.call, proto.ErrInvalidState)
 			continue
 		case outcome == engine.WouldBlock:
-			g.at = env.Now() // by the time of the answer, a renewal may have been committed
+			g.setTime(env.Now()) // by the time of the answer, a renewal may have been committed
 			b.Defer(&sh.gets, i)
 			sh.stats.ColdReads++
 			continue

@@ -214,7 +214,7 @@ func (w *Writer) evaluateOffLoop() {
 	if j.identified = !q.ID.IsZero(); j.code != proto.CodeDuplicate {
 		j.encoded.stamp = w.Stamp()
 	}
-	w.Queue.Reading = true
+	w.Queue.Reading, w.relies = true, true
 	w.Shard.ColdReads++
 	w.Shard.Lane(j)
 }

@@ -53,7 +53,7 @@ func (w *Writer) rely(m *Mutation, q *Queued, until int64) {
 	if until == 0 {
 		return
 	}
-	m.liveUntil, w.liveUntil = earlier(m.liveUntil, until), earlier(w.liveUntil, until)
+	m.liveUntil, w.liveUntil, w.relies = earlier(m.liveUntil, until), earlier(w.liveUntil, until), true
 	if until-w.Replica.FreshEnv().Now() > nearDeadline {
 		m.relied = append(m.relied, reliance{until: until})
 	} else {
@@ -103,10 +103,16 @@ func (w *Window) LiveUntil() int64 { return w.liveUntil }
 
 func (w *Window) overdue(now int64) bool { return w.liveUntil != 0 && w.liveUntil <= now }
 
-// MayHoldReads is false if ReadLimit need not be called at a time in Unix microseconds.
-func (w *Writer) MayHoldReads(now int64) bool {
-	return w.liveUntil != 0 && 1000*w.liveUntil <= now || w.Queue.Len() > 0 && w.Queue.At(0).command != nil
+// MayHoldReads is a coarser MayLimitReads for the path of every read.
+func (w *Writer) MayHoldReads() bool { return w.relies }
+
+// MayLimitReads is false if ReadLimit returns now for every read.
+func (w *Writer) MayLimitReads(now int64) bool {
+	w.relies = w.liveUntil != 0 || w.evaluatesOffLoop()
+	return w.overdue(now) || w.evaluatesOffLoop()
 }
+
+func (w *Writer) evaluatesOffLoop() bool { return w.Queue.Len() > 0 && w.Queue.At(0).command != nil }
 
 // ReadLimit returns the latest time up to now, in Unix milliseconds, by which a read may judge
 // expiry. The caller must not use a later one.
@@ -129,7 +135,7 @@ func (w *Writer) ReadLimit(read Scope, now int64) int64 {
 			lower(w.Current.relied)
 		}
 	}
-	if w.Queue.Len() > 0 && w.Queue.At(0).command != nil {
+	if w.evaluatesOffLoop() {
 		q, before := w.Queue.At(0), limit
 		lower(q.command.relied)
 		if !q.holdsReads && limit < before {

@@ -109,6 +109,8 @@ type Writer struct {
 	// orphaned is set if the write that is being added was evaluated after a mutation that has been
 	// rejected since.
 	orphaned bool
+	// relies is set when a write may rely on a deadline, and cleared by a read that finds none.
+	relies bool
 }
 
 // WarmSelf prefetches every cache line of the writer itself.
