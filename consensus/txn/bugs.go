@@ -43,6 +43,8 @@ const (
 	KeepOrphanedLocks Bug = "keep-orphaned-locks"
 	// KeepLateGrants breaks the rule that a grant to an ended attempt is released at once.
 	KeepLateGrants Bug = "keep-late-grants"
+	// OutliveClient breaks the rule that a transaction that waits for locks ends with its client.
+	OutliveClient Bug = "outlive-client"
 	// AbortRunning breaks the rule that a running attempt is not reported as aborted.
 	AbortRunning Bug = "abort-running"
 	// AbortAfterDecision breaks the rule that a closing home aborts no attempt that it is deciding.
@@ -77,5 +79,5 @@ var Bugs = []Bug{
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
 	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
-	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps,
+	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps, OutliveClient,
 }

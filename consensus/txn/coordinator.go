@@ -18,14 +18,24 @@ const (
 // limit their total without refusing a wide transaction for ever.
 const MaxLockRound = 1024
 
+// Options are the terms of a transaction.
+type Options struct {
+	// Age is how long its client has waited.
+	Age time.Duration
+	// Deadline is the time of the host's clock by which it must have its locks.
+	Deadline int64
+	// MaxResults bounds the bytes that it reads between two evaluations; 0: no limit.
+	MaxResults int
+}
+
 // coordinator drives a client's transaction at its home.
 type coordinator struct {
-	p        *Partition
-	t        Transaction
-	since    int64
-	deadline int64
-	attempt  *attempt // nil between attempts
-	pause    time.Duration
+	Options
+	p       *Partition
+	t       Transaction
+	began   int64    // by the host's clock
+	attempt *attempt // nil between attempts
+	pause   time.Duration
 	// ordered is set after a conflict: the locks are then requested one partition at a time.
 	ordered bool
 	// decided means that the host has taken over the client's reply.
@@ -33,25 +43,26 @@ type coordinator struct {
 }
 
 // attempt is a run of the protocol. It locks and prepares a partition at most once, so a delayed
-// message of one attempt cannot disturb the next.
+// message of one attempt cannot disturb the next. Its locks and its memory end in abort.
 type attempt struct {
 	id      ID
 	parts   []Part // in the order of locking
 	home    *Part
 	pending int   // requests that await their response
 	checked int64 // when they were last sent or probed
+	locked  bool  // it has got all its locks
+	results int   // bytes that are reserved for the results of the next evaluation
 }
 
-// Begin starts a transaction whose client has waited for some time. It is given up if it has not
-// got its locks by a deadline, which is a time of the host's clock.
-func (p *Partition) Begin(t Transaction, age time.Duration, deadline int64) {
+// Begin starts a transaction.
+func (p *Partition) Begin(t Transaction, o Options) {
 	switch {
 	case p.state != serving:
 		t.Fail(proto.ErrInvalidState)
 	case p.coordinating >= MaxActive:
 		t.Fail(proto.ErrBusy)
 	default:
-		c := &coordinator{p: p, t: t, since: p.host.Now() - int64(age), deadline: deadline, pause: firstPause}
+		c := &coordinator{Options: o, p: p, t: t, began: p.host.Now(), pause: firstPause}
 		p.coordinators = append(p.coordinators, c)
 		p.coordinating++
 		p.startTicking()
@@ -61,6 +72,9 @@ func (p *Partition) Begin(t Transaction, age time.Duration, deadline int64) {
 
 func (c *coordinator) start() {
 	p := c.p
+	if c.ended || c.endIfAbandoned() {
+		return
+	}
 	p.last.Serial++
 	a := &attempt{id: p.last}
 	c.attempt, p.running[a.id] = a, a
@@ -79,13 +93,28 @@ func (c *coordinator) start() {
 	})
 }
 
+// endIfAbandoned ends a transaction whose client has left while it lacked a lock. That client may
+// have written the key again, and the transaction would undo the newer write. One that meets no
+// fault and no long wait goes on, like any other write whose client does not read the reply.
+func (c *coordinator) endIfAbandoned() bool {
+	waited := c.pause > firstPause || c.p.host.Now()-c.began >= askEvery
+	if !waited || !c.t.Abandoned() || Planted(OutliveClient) {
+		return false
+	}
+	c.fail(proto.ErrInvalidState)
+	return true
+}
+
 // lockFrom requests the locks of the parts from an index on. A request may wait only if it is the
 // only one, because no later partition is locked then. That costs no time for the home or for the
 // last of the others.
 func (c *coordinator) lockFrom(a *attempt, from int) {
 	rest := a.parts[from:]
 	if len(rest) == 0 {
-		c.evaluate(a)
+		a.locked = true
+		if !c.endIfAbandoned() {
+			c.evaluate(a)
+		}
 		return
 	}
 	// A deposed home would keep taking locks, each of which lasts until its participant asks.
@@ -98,7 +127,7 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 		remote--
 	}
 	now := c.p.host.Now()
-	wait, age := time.Duration(max(c.deadline-now, 1)), time.Duration(now-c.since)
+	wait, age := time.Duration(max(c.Deadline-now, 1)), c.Age+time.Duration(now-c.began)
 	if c.ordered || remote <= 1 || &rest[0] == a.home {
 		rest = rest[:1]
 	} else if !Planted(WaitOutOfOrder) {
@@ -114,16 +143,36 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 // evaluate follows the locks, and each round of further reads.
 func (c *coordinator) evaluate(a *attempt) {
 	c.t.Evaluate(a.parts, func() {
+		c.releaseResults(a)
 		switch {
 		case c.attempt != a:
 		case !slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.More) > 0 }):
 			c.prepare(a)
-		case c.p.host.Now() >= c.deadline:
+		case c.p.host.Now() >= c.Deadline:
 			c.fail(proto.ErrBusy)
 		default:
 			c.round(a, a.parts, furtherRead, func() { c.evaluate(a) })
 		}
 	})
+}
+
+// reserveResult returns the response that takes the place of one with a result. Each of many
+// participants could otherwise send as much as the whole transaction may read.
+func (c *coordinator) reserveResult(r *Response) *Response {
+	switch a := c.attempt; {
+	case c.MaxResults > 0 && a.results+len(r.Result) > c.MaxResults:
+		return &Response{Status: Oversized}
+	case !c.p.host.Reserve(len(r.Result)):
+		return c.p.refusal(proto.ErrBusy)
+	default:
+		a.results += len(r.Result)
+		return r
+	}
+}
+
+func (c *coordinator) releaseResults(a *attempt) {
+	c.p.host.Reserve(-a.results)
+	a.results = 0
 }
 
 func furtherRead(part *Part) *Request {
@@ -182,6 +231,9 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 	if r.Status == OK && kind == KindPrepare && !p.tryObserve(r.Timestamp) {
 		r = &Response{Status: Skewed}
 	}
+	if r.Status == OK && len(r.Result) > 0 {
+		r = c.reserveResult(r)
+	}
 	switch r.Status {
 	case OK:
 		if kind == KindLock || kind == KindRead {
@@ -198,7 +250,7 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 		c.restart(c.pause)
 	case Refused:
 		c.fail(r.Err)
-	case Failed, Skewed:
+	case Failed, Skewed, Oversized:
 		// An earlier request with the client's ID may have committed, so the receipts have a say.
 		c.abort()
 		c.t.Reject(r)
@@ -255,8 +307,8 @@ func (c *coordinator) decide(s *Step, done func(Outcome)) {
 	})
 }
 
-// abort ends the attempt, if there is one, and releases its locks and intents. A participant that
-// misses the message finds out by its query.
+// abort ends the attempt, if there is one, and releases its locks, intents and memory. A
+// participant that misses the message finds out by its query.
 func (c *coordinator) abort() {
 	p, a := c.p, c.attempt
 	if a == nil {
@@ -264,6 +316,7 @@ func (c *coordinator) abort() {
 	}
 	c.attempt = nil
 	delete(p.running, a.id)
+	c.releaseResults(a)
 	for i := range a.parts {
 		if part := &a.parts[i]; part.asked && part != a.home {
 			p.send(&Request{Kind: KindAbort, ID: a.id, Hash: uint64(part.Range.Index)}, nil)
@@ -276,7 +329,7 @@ func (c *coordinator) abort() {
 
 func (c *coordinator) restart(pause time.Duration) {
 	p := c.p
-	if p.host.Now()+int64(pause) >= c.deadline {
+	if p.host.Now()+int64(pause) >= c.Deadline {
 		c.fail(proto.ErrBusy)
 		return
 	}
@@ -308,7 +361,7 @@ func (c *coordinator) end() {
 // answering, and the transaction would then keep its other locks long after the failover.
 func (c *coordinator) check(now int64) {
 	a := c.attempt
-	if a == nil || a.pending == 0 || now-a.checked < askEvery {
+	if a == nil || !a.locked && c.endIfAbandoned() || a.pending == 0 || now-a.checked < askEvery {
 		return
 	}
 	a.checked = now

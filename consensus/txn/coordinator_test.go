@@ -56,7 +56,7 @@ func TestWideTransactionLocksInRounds(t *testing.T) {
 	const count = 8 * MaxLockRound
 	for _, home := range []int32{0, 5, count - 1} {
 		h, x := &grantingHost{}, &wideTransaction{count: count}
-		OpenEmpty(h, new(Stats), Range{home, count}, 1).Begin(x, 0, int64(time.Second))
+		OpenEmpty(h, new(Stats), Range{home, count}, 1).Begin(x, Options{Deadline: int64(time.Second)})
 		for i := 0; i < len(h.queue); i++ {
 			h.queue[i]()
 		}

@@ -90,8 +90,10 @@ type Transaction interface {
 	// any part instead, it is called again once those parts have new Results. An attempt that ends
 	// meanwhile is followed by Divide, Reject or Fail.
 	Evaluate(parts []Part, done func())
-	// Reject replaces the reply by the failure in a response with Failed or Skewed.
+	// Reject replaces the reply by the failure in a response with Failed, Skewed or Oversized.
 	Reject(r *Response)
+	// Abandoned reports whether the client has left.
+	Abandoned() bool
 	// Fail answers the client that this request was not executed.
 	Fail(code proto.ErrCode)
 }

@@ -95,6 +95,8 @@ const (
 	Running
 	Committed
 	Aborted
+	// Oversized is never sent. It replaces a result that exceeds Options.MaxResults.
+	Oversized
 )
 
 // Response answers a Request.

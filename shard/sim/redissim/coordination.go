@@ -149,7 +149,7 @@ func (x *transaction) start(v txn.Verdict) {
 	case !c.state.Serving():
 		c.state.Wait(&txn.Access{Read: true}, r.deadline, x.start)
 	default:
-		c.state.Begin(x, 0, r.deadline-int64(r.TimeoutMS)*int64(time.Millisecond)/5)
+		c.state.Begin(x, txn.Options{Deadline: r.deadline - int64(r.TimeoutMS)*int64(time.Millisecond)/5})
 	}
 }
 
@@ -159,6 +159,9 @@ func (x *transaction) Fail(code proto.ErrCode) {
 	x.request.answer(code, nil)
 	x.c.p.w.transactions.open--
 }
+
+// Abandoned implements txn.Transaction.
+func (x *transaction) Abandoned() bool { return false }
 
 // FreshEnv and the following methods implement crosstag.Host.
 func (x *transaction) FreshEnv() *rrdb.Env { return x.c.p.freshEnv() }

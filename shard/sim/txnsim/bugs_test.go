@@ -44,6 +44,7 @@ var known = map[txn.Bug]struct {
 	txn.IntentsExpire:           {"once", 34},
 	txn.KeepOrphanedLocks:       {"live", 4},
 	txn.KeepLateGrants:          {"live", 281},
+	txn.OutliveClient:           {"abandoned", 1},
 	txn.AbortRunning:            {"once", 3},
 	txn.AbortAfterDecision:      {"once", 46},
 	txn.AbortWithoutFence:       {"once", 279},

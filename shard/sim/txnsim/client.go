@@ -124,7 +124,7 @@ func (r *run) transmit(ops []*op, repeat bool, done func(*op, reply)) {
 	}
 	r.carry(nil, to, func() {
 		for i, o := range ops {
-			to.serve(&request{o, repeat, r.Now() + r.o.Patience, func(a reply) { r.carry(to, nil, func() { end(i, a) }) }})
+			to.serve(&request{o, repeat, r.Now() + r.o.Patience, func(a reply) { r.carry(to, nil, func() { end(i, a) }) }, &ended[i]})
 		}
 	})
 	r.After(r.o.Patience/2+r.upTo(r.o.Patience), func() {

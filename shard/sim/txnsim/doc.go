@@ -13,6 +13,7 @@
 //	once     an append takes effect once if it is acknowledged, and never after a definite failure
 //	bank     every audit finds the initial sum
 //	order    the pipelined writes of a client keep their order
+//	abandoned  no transaction gets its locks after a long wait during which its client has left
 //	restore  every transaction is whole or absent in a restored table
 //	live     requests end in time, no lock wait expires in a calm run, and all keys are usable
 //	         within a second of an isolated failover

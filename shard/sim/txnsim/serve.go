@@ -14,6 +14,7 @@ type request struct {
 	repeat   bool // an earlier transmission may have taken effect, or may yet
 	deadline int64
 	answer   func(reply)
+	left     *bool // its client has stopped waiting
 }
 
 // serve handles a client's request as a server does.
@@ -32,7 +33,7 @@ func (p *primary) serve(q *request) {
 		q.answer(reply{outcome: refused})
 	case slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
 		q.answer = once(p.run, "Fail or Decide", q.answer)
-		part.Begin(&transaction{p: p, request: q}, a.Age, q.deadline)
+		part.Begin(&transaction{p: p, request: q, began: p.Now()}, txn.Options{Age: a.Age, Deadline: q.deadline})
 	case part.Idle() || part.Admits(a):
 		p.proceed(q)
 	default:
@@ -116,11 +117,13 @@ func (p *primary) decide(q *request, records []txn.Record, evaluate func() (repl
 type transaction struct {
 	*request
 	p     *primary
+	began int64
 	reply reply
 
 	// The following belong to the present attempt.
-	seen  []int32
-	later [][]int32 // the keys of each round of further reads
+	evaluated bool
+	seen      []int32
+	later     [][]int32 // the keys of each round of further reads
 }
 
 func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
@@ -138,6 +141,7 @@ func (t *transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 		part := t.partOf(parts, key)
 		part.Reads = encode(part.Reads, key)
 	}
+	t.evaluated = false
 	t.seen = make([]int32, len(t.op.reads))
 	t.later = slices.DeleteFunc(rounds[1:], func(keys []int32) bool { return len(keys) == 0 })
 	t.finish(func() { done(parts) })
@@ -157,6 +161,10 @@ func (t *transaction) drawRounds() [][]int32 {
 }
 
 func (t *transaction) Evaluate(parts []txn.Part, done func()) {
+	if !t.evaluated && *t.left && t.p.Now()-t.began > abandonedAfter {
+		t.p.fail("abandoned", "%v has got its locks after its client has left", t.op)
+	}
+	t.evaluated = true
 	seen := t.seen
 	for _, part := range parts {
 		for _, v := range decode(part.Result) {
@@ -182,6 +190,11 @@ func (t *transaction) Evaluate(parts []txn.Part, done func()) {
 }
 
 func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
+
+// abandonedAfter is the wait after which a transaction must end with its client.
+const abandonedAfter = 200 * millisecond
+
+func (t *transaction) Abandoned() bool { return *t.left }
 
 func (t *transaction) Fail(proto.ErrCode) { t.answer(reply{outcome: refused}) }
 

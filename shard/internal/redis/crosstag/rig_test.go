@@ -56,7 +56,7 @@ func newRig(t testing.TB) *rig {
 		r.envs[i].RedisSpread, r.envs[i].GPID.Part = true, int32(i)
 		r.envs[i].Watches = r.watches.NewSet(uint64(i+1), func(watch.Key) bool { return false })
 	}
-	txn.OpenEmpty(idleHost{}, new(txn.Stats), txn.Range{Count: partitions}, 1).Begin(layoutTaker{layout: &r.layout}, 0, 1)
+	txn.OpenEmpty(idleHost{}, new(txn.Stats), txn.Range{Count: partitions}, 1).Begin(layoutTaker{layout: &r.layout}, txn.Options{})
 	return r
 }
 

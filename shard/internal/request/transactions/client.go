@@ -15,6 +15,7 @@ type client struct {
 	id       proto.WriteID
 	reserved int
 	claim    membudget.Claim // of a large transaction
+	delayed  bool            // it has waited for a split or for the records of a new primary
 }
 
 // decider is a transaction as its Decide step sees it.
@@ -59,11 +60,16 @@ func (c *client) Fail(code proto.ErrCode) {
 	c.release()
 }
 
+// Abandoned implements txn.Transaction.
+func (c *client) Abandoned() bool { return c.t.shard.Replies.Abandoned(&c.call.Dest, c.call.To.Seq) }
+
 // mayStart reports whether this primary can be the home of a hash now. If not, the transaction has
 // failed, or again is called later.
 func (c *client) mayStart(v txn.Verdict, home uint64, a *txn.Access, again func(txn.Verdict)) bool {
 	switch t := c.t; {
 	case !t.Refresh() || t.replica.Partitions() <= 0:
+		c.Fail(proto.ErrInvalidState)
+	case c.delayed && c.Abandoned():
 		c.Fail(proto.ErrInvalidState)
 	case v == txn.GiveUp, c.call.Expired(t.shard.Loop.Recent()):
 		c.Fail(proto.ErrBusy)
@@ -76,5 +82,6 @@ func (c *client) mayStart(v txn.Verdict, home uint64, a *txn.Access, again func(
 	default:
 		return true
 	}
+	c.delayed = true
 	return false
 }

@@ -8,10 +8,8 @@ import (
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
-	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/relay"
 	"pegasus/shard/internal/network/routes"
-	"pegasus/shard/internal/redis/crosstag"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -60,10 +58,6 @@ func failedWith(o txnwire.Outcome) *txn.Response {
 // Send implements txn.Host.
 func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	s := h.shard
-	if bytes, ok := h.fetched[r.ID]; ok && r.Kind != txn.KindLock && r.Kind != txn.KindProbe {
-		delete(h.fetched, r.ID)
-		s.StepMemory.Release(bytes)
-	}
 	if !s.fitsRequest(r) {
 		s.later(func() { done(failedWith(txnwire.MessageTooLarge)) })
 		return
@@ -83,7 +77,7 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 		if resp == nil || resp.Count == 0 { // no primary has served it
 			table.Suspect(g.Part, m)
 		}
-		s.later(func() { done(h.limitResults(r, resp)) })
+		s.later(func() { done(resp) })
 	}
 	switch address := m.Entries[g.Part].Primary; address {
 	case "":
@@ -93,29 +87,6 @@ func (h *host) Send(r *txn.Request, done func(*txn.Response)) {
 	default:
 		s.call(address, g, r, arrived)
 	}
-}
-
-// limitResults accounts for the large results of an attempt until its next round, and ends it once
-// they exceed the limit. Each of many participants could otherwise send that much.
-func (h *host) limitResults(r *txn.Request, resp *txn.Response) *txn.Response {
-	if resp == nil || resp.Status != txn.OK || len(resp.Result) <= membudget.Free || h.state.Closed() {
-		return resp
-	}
-	const recordFraming = 10
-	bytes, limit := h.fetched[r.ID]+len(resp.Result), txnwire.MaxBytes+recordFraming*txnwire.MaxOps
-	if crosstag.Owns(r.Payload) {
-		limit = crosstag.MaxReadBytes
-	}
-	switch {
-	case bytes > limit:
-		return failedWith(txnwire.ReadsTooLarge)
-	case !h.shard.StepMemory.Reserve(len(resp.Result)):
-		return &txn.Response{Status: txn.Refused, Err: proto.ErrBusy}
-	case h.fetched == nil:
-		h.fetched = map[txn.ID]int{}
-	}
-	h.fetched[r.ID] = bytes
-	return resp
 }
 
 // pass hands a request to the loop of a partition on this server. respond runs on this loop.

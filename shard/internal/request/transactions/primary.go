@@ -125,7 +125,6 @@ type Primary struct {
 	held     []*step // for a split
 	passing  *proto.Request
 	watches  []*BatchWatch
-	fetched  map[txn.ID]int // see limitResults
 
 	background []func() // see Background
 }

@@ -43,10 +43,13 @@ func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
 
 func (x *commands) start(v txn.Verdict) {
 	if x.mayStart(v, proto.KeyHash(x.Request.HashKey), &txn.Access{Read: true}, x.start) {
-		// The port repeats a request after a refusal, but not a read that it has given up.
-		x.t.state.Begin(x, 0, x.call.Until-(x.call.Until-x.call.At)/5)
+		x.t.state.Begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: crosstag.MaxReadBytes})
 	}
 }
+
+// earlyDeadline leaves the Redis port time to get a refusal. It repeats a request after that, but
+// not a read that it has given up.
+func earlyDeadline(d *session.Dest) int64 { return d.Until - (d.Until-d.At)/5 }
 
 // Fail implements txn.Transaction.
 func (x *commands) Fail(code proto.ErrCode) {

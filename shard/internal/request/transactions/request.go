@@ -27,6 +27,8 @@ type request struct {
 	reads   *transaction.Reads
 	reply   []byte
 	outcome txnwire.Outcome
+
+	replyRoom int // the part of client.reserved that is for the reply
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.
@@ -34,6 +36,9 @@ const (
 	argumentCopies = 3
 	requestBytes   = 2 << 10
 )
+
+// maxResults is the limit on the values that a transaction reads, with the framing of its records.
+const maxResults = txnwire.MaxBytes + 24*txnwire.MaxOps
 
 // Take starts a transaction that was admitted.
 func (t *Primary) Take(d session.Dest, req *proto.Request) {
@@ -89,12 +94,17 @@ func (x *request) start(v txn.Verdict) {
 	case local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
 		state.Wait(&x.access, x.call.Until, x.start)
 	case !local:
-		state.Begin(x, x.ops.Age, x.call.Until)
+		state.Begin(x, txn.Options{Age: x.ops.Age, Deadline: x.call.Until, MaxResults: maxResults})
 	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
 		x.Fail(t.replica.WriteRefusal())
 	default:
 		t.replica.Writer().Submit(&x.call, &x.id, (*localRequest)(x), true)
 	}
+}
+
+// Abandoned implements txn.Transaction. A native client keeps its connection after a timeout.
+func (x *request) Abandoned() bool {
+	return x.call.Expired(x.t.shard.Loop.Recent()) || x.client.Abandoned()
 }
 
 // end implements decider.
@@ -210,8 +220,10 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 	for i := range parts {
 		bytes += len(parts[i].Result)
 	}
-	x.t.shard.Memory.Force(bytes) // for the reply; the results have had a reservation until now
-	x.reserved += bytes
+	if more := bytes - x.replyRoom; more > 0 { // the attempt's reservation ends with the evaluation
+		x.t.shard.Memory.Force(more)
+		x.reserved, x.replyRoom = x.reserved+more, bytes
+	}
 	x.t.shard.run(x.ops.Size()+bytes, func() {
 		var op txnwire.Op
 		var record txnwire.Record
@@ -230,7 +242,12 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 
 // Reject implements txn.Transaction.
 func (x *request) Reject(r *txn.Response) {
-	if x.setReply(txnwire.Reply{Outcome: txnwire.ClockSkew}); r.Status == txn.Failed {
+	outcome := txnwire.ReadsTooLarge
+	if r.Status == txn.Skewed {
+		outcome = txnwire.ClockSkew
+	}
+	x.setReply(txnwire.Reply{Outcome: outcome})
+	if r.Status == txn.Failed {
 		x.reply = r.Result
 	}
 }
