@@ -46,6 +46,7 @@ import (
 	"pegasus/shard/internal/request/auth"
 	"pegasus/shard/internal/request/readlane"
 	"pegasus/shard/internal/request/session"
+	"pegasus/shard/internal/request/transactions"
 	"pegasus/shard/internal/request/writepath"
 	"pegasus/shard/internal/storage/compaction"
 	"pegasus/shard/internal/storage/datadir"
@@ -85,6 +86,7 @@ type Node struct {
 	compacting    *compaction.Server
 	passPace      filterpass.Pace
 	dialer        *lane.Lane
+	evaluating    *lane.Lane // large transactions and their scripts
 	leases        *nodeLeases
 	peerDialer    *peer.Dialer
 	learning      *lane.Lane // logs read and checkpoints made for learners
@@ -222,6 +224,7 @@ func (n *Node) start() error {
 	n.backups, n.loads = n.newBackups(), n.newLoads()
 	n.integrity.verifying = lane.New("verifying", verifyingWorkers, backgroundQueue)
 	n.dialer = lane.New("dialer", 1, 1)
+	n.evaluating = transactions.NewLane(n.opts.Shards)
 	n.pages = admin.NewPageLane()
 	n.proving = auth.NewLane()
 	for i := range n.opts.Shards {

@@ -74,7 +74,7 @@ func newSoloWithClock(t testing.TB, clock *clustertime.Clock, fsys disk.FS, logD
 	n := &Node{opts: opts, logger: opts.Logger, server: []byte("127.0.0.1:1"), id: proto.NodeID{1}, incarnation: 1, clock: clock, slow: &slowlog.Log{Logger: opts.Logger}}
 	n.slowAfter.Store(int64(opts.SlowAfter))
 	n.background = lane.New("background", 1, 1024)
-	n.recording = n.background
+	n.recording, n.evaluating = n.background, n.background
 	n.quarantined = datadir.NewQuarantineWatch(nil, nil)
 	n.space = datadir.NewHealth(fsys, 0, datadir.NewSet(nil), logDir, opts.Logger)
 	n.leases, n.loads = n.newLeases(), bulkload.New(bulkload.Options{Dirs: datadir.NewSet(nil), Logger: opts.Logger})

@@ -81,7 +81,7 @@ type Stats = monitor.Stats
 func (n *Node) newCollector() *monitor.Collector {
 	s := monitor.Server{
 		Version: Version, Commit: Commit, Started: n.started, Shared: n.shared, Disks: n.disks, Health: n.space, Logger: n.logger,
-		Lanes: []*lane.Lane{n.background, n.recording, n.learning, n.fetching, n.dialer}, Logins: n.logins(), Unknown: n.opts.Login.UnauthenticatedPeers,
+		Lanes: []*lane.Lane{n.background, n.recording, n.learning, n.fetching, n.dialer, n.evaluating}, Logins: n.logins(), Unknown: n.opts.Login.UnauthenticatedPeers,
 		Memory: n.opts.Limits.memory, ProblemsChanged: n.statusChanged, Stalls: n.stalls,
 	}
 	for _, sh := range n.shards {

@@ -167,6 +167,9 @@ func (n *Node) release() error {
 	if n.integrity.verifying != nil {
 		n.integrity.verifying.Close()
 	}
+	if n.evaluating != nil {
+		n.evaluating.Close()
+	}
 	if n.compacting != nil {
 		n.compacting.Close()
 	}

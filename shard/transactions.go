@@ -28,7 +28,7 @@ func (n *Node) newRoutes() *routes.Routes {
 func (sh *Shard) newTransactions() transactions.Shard {
 	n, budget := sh.node, sh.opts.Limits.memory
 	return transactions.Shard{
-		Loop: featureHost{sh}, Replies: &sh.replies, Budget: budget,
+		Loop: featureHost{sh}, Lane: n.evaluating, Replies: &sh.replies, Budget: budget,
 		Memory: budget.Account(membudget.Requests), StepMemory: budget.Credit(membudget.Requests, transactions.MaxStepBytes),
 		MaxWrite: sh.opts.Limits.MaxWrite, Admit: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
 		Network: transactions.Network{

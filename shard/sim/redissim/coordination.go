@@ -167,6 +167,8 @@ func (x *transaction) Abandoned() bool { return false }
 func (x *transaction) FreshEnv() *rrdb.Env { return x.c.p.freshEnv() }
 func (x *transaction) Now() int64          { return x.c.p.w.clock.Now() }
 
+func (x *transaction) After(d time.Duration, fn func()) { x.c.after(d, fn) }
+
 func (x *transaction) Reserve(int) bool {
 	w := x.c.p.w
 	if !w.scarce || !w.storming() || x.c.rand.IntN(20) > 0 {

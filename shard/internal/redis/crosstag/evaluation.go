@@ -48,7 +48,7 @@ type evaluation struct {
 	plan
 	request *proto.RedisRequest
 	write   bool
-	workers chan struct{}
+	limited bool // it needs a worker to compute for long
 
 	env     rrdb.Env
 	work    *redis.Work
@@ -58,6 +58,7 @@ type evaluation struct {
 	next          func() (struct{}, bool) // nil until it runs as a coroutine
 	stop          func()                  // nil unless that is paused
 	pause         func(struct{}) bool
+	needsWorker   bool // it has paused for one, and not for records
 	asked         *share
 	question      []byte
 	misses, ahead int // ahead counts the bytes that they have fetched
@@ -131,7 +132,7 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 	e.pause = pause
 	e.load()
 	w := e.work
-	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.workers != nil
+	w.Tier, w.Budget, w.Trial = engine.TierAll, 0, e.limited
 	for range maxTrials {
 		misses := e.misses
 		w.Repeat(w)
@@ -140,10 +141,11 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 		}
 	}
 	if w.Blocked { // a script has used up its trial
-		if !e.awaitWorker() {
+		e.needsWorker = true
+		if !pause(struct{}{}) {
 			return
 		}
-		defer func() { <-e.workers }()
+		e.needsWorker = false
 		w.Repeat(w)
 		w.Trial = false
 		w.Evaluate(e.request)
@@ -151,28 +153,18 @@ func (e *evaluation) run(pause func(struct{}) bool) {
 	e.collect()
 }
 
-// awaitWorker returns false if the attempt has ended instead.
-func (e *evaluation) awaitWorker() bool {
-	for {
-		select {
-		case e.workers <- struct{}{}:
-			return true
-		case <-time.After(workerWait):
-			if !e.ask(e.order[0]) {
-				return false
-			}
-		}
-	}
-}
-
 // ask pauses until a participant has answered some queries. It returns false if the attempt has
 // ended instead.
 func (e *evaluation) ask(s *share, queries ...query) bool {
+	e.setQuestion(s, queries...)
+	return e.pause(struct{}{})
+}
+
+func (e *evaluation) setQuestion(s *share, queries ...query) {
 	e.asked, e.question = s, appendNumbers([]byte{mark, kindFetch}, uint64(e.env.ConfirmedNow()))
 	for i := range queries {
 		e.question = queries[i].append(e.question)
 	}
-	return e.pause(struct{}{})
 }
 
 // fetch is records.fetch.

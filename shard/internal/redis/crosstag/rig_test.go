@@ -32,7 +32,8 @@ type rig struct {
 	clock      int64
 	roundTime  time.Duration
 	memory     int // 0: no limit
-	workers    chan struct{}
+	workers    *Workers
+	timers     []func()
 	tracker    proto.Tracker
 	afterRound func(*Transaction) (goOn bool)
 
@@ -76,6 +77,8 @@ func (r *rig) FreshEnv() *rrdb.Env    { return &r.envs[0] }
 func (r *rig) Now() int64             { return r.clock }
 func (r *rig) Reserve(bytes int) bool { return r.memory == 0 || bytes <= r.memory }
 
+func (r *rig) After(_ time.Duration, fn func()) { r.timers = append(r.timers, fn) }
+
 func (r *rig) Run(work, done func()) {
 	work()
 	done()
@@ -115,6 +118,9 @@ func (r *rig) run(commands []byte, together bool) string {
 			return ""
 		}
 		x.Evaluate(parts, func() {})
+		for ; len(r.timers) > 0; r.timers = r.timers[1:] {
+			r.timers[0]()
+		}
 		more = false
 		for i := range parts {
 			more = more || len(parts[i].More) > 0

@@ -43,6 +43,7 @@ type Host interface {
 	FreshEnv() *rrdb.Env
 	// Now reads a monotonic clock, in nanoseconds.
 	Now() int64
+	After(d time.Duration, fn func())
 	// Run calls work on a goroutine that is not locked to a thread, and then done on the loop.
 	Run(work, done func())
 	// Reserve sets the memory of the transaction, and returns false if there is none.
@@ -54,8 +55,8 @@ type Transaction struct {
 	Host    Host
 	Request proto.RedisRequest
 	Write   bool
-	// Workers, unless nil, has a place for each evaluation that may compute for long at a time.
-	Workers chan struct{}
+	// Workers is nil if there is no limit.
+	Workers *Workers
 	// Result is valid when the transaction is decided.
 	Result Result
 
@@ -74,10 +75,11 @@ type Result struct {
 func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Request.Answers) + 16<<10 }
 
 // attempt is the state of one run of the protocol. While its evaluation runs off the loop, the loop
-// uses only running.
+// uses only running and worker.
 type attempt struct {
 	evaluation
 	running, concluded bool
+	worker             *worker // nil unless it has or awaits one
 
 	began        int64
 	rounds       int
@@ -97,10 +99,21 @@ func (t *Transaction) Cancel() {
 
 // abandon ends an evaluation that waits for records.
 func (t *Transaction) abandon(a *attempt) {
-	if !a.running && a.stop != nil && !txn.Planted(txn.KeepPausedEvaluation) {
+	if a.running {
+		return
+	}
+	t.releaseWorker(a)
+	if a.stop != nil && !txn.Planted(txn.KeepPausedEvaluation) {
 		stop := a.stop
 		a.stop = nil
 		t.Host.Run(stop, func() {})
+	}
+}
+
+func (t *Transaction) releaseWorker(a *attempt) {
+	if w := a.worker; w != nil {
+		a.worker = nil
+		t.Workers.release(w)
 	}
 }
 
@@ -119,7 +132,7 @@ func (t *Transaction) offLoop(a *attempt, work, then func()) {
 // Divide implements txn.Transaction.
 func (t *Transaction) Divide(l txn.Layout, done func([]txn.Part)) {
 	t.Cancel()
-	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, workers: t.Workers}, began: t.Host.Now()}
+	a := &attempt{evaluation: evaluation{request: &t.Request, write: t.Write, limited: t.Workers != nil}, began: t.Host.Now()}
 	t.attempt, t.Result = a, Result{}
 	divide := func() { a.plan = newPlan(l, a.request, a.write) }
 	if len(t.Request.Commands) > maxLoopBytes {
@@ -162,7 +175,35 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 			return
 		}
 	}
-	t.offLoop(a, a.resume, conclude)
+	t.compute(a, conclude)
+}
+
+// compute continues an evaluation off the loop, until it ends or has a question.
+func (t *Transaction) compute(a *attempt, conclude func()) {
+	if a.needsWorker && a.worker == nil {
+		a.worker = t.Workers.request()
+	}
+	if w := a.worker; w != nil && !w.granted {
+		w.wake = func() { t.compute(a, conclude) }
+		t.Host.After(workerWait, func() {
+			if w.wake != nil {
+				w.wake = nil
+				a.setQuestion(a.order[0])
+				conclude()
+			}
+		})
+		return
+	}
+	t.offLoop(a, a.resume, func() {
+		if a.needsWorker {
+			t.compute(a, conclude)
+			return
+		}
+		if a.stop == nil {
+			t.releaseWorker(a)
+		}
+		conclude()
+	})
 }
 
 // receive takes the results of a round, and reports whether all commands have been rehearsed.

@@ -197,16 +197,42 @@ func TestScriptMayUseTheTagsOfItsKeys(t *testing.T) {
 
 func TestLongScriptTakesAWorker(t *testing.T) {
 	r := newRig(t)
-	r.workers, r.envs[0].ScriptTime = make(chan struct{}, 1), time.Hour
+	r.workers, r.envs[0].ScriptTime = &Workers{Free: 1}, time.Hour
 	busy := 0
 	r.afterRound = func(*Transaction) bool {
-		busy = max(busy, len(r.workers))
+		busy = max(busy, 1-r.workers.Free)
 		return true
 	}
 	r.direct("SET a 1")
 	source := "local n = 0 for i = 1, 1e6 do n = n + 1 end return redis.call('incrby', '{a}n', n)"
-	if got := r.run(script(source, "a", "b"), false); got != ":1000000\r\n" || busy != 1 || len(r.workers) != 0 {
-		t.Errorf("got %q; workers in use: %d at its read, %d afterwards", got, busy, len(r.workers))
+	if got := r.run(script(source, "a", "b"), false); got != ":1000000\r\n" || busy != 1 || r.workers.Free != 1 {
+		t.Errorf("got %q; workers in use: %d at its read, %d afterwards", got, busy, 1-r.workers.Free)
+	}
+}
+
+func TestLongScriptWaitsForAWorker(t *testing.T) {
+	for name, cancelled := range map[string]bool{"granted": false, "cancelled": true} {
+		r := newRig(t)
+		r.workers, r.envs[0].ScriptTime = &Workers{Free: 1}, time.Hour
+		other := r.workers.request()
+		const checks = 3 // of its locks, while it waits
+		r.afterRound = func(x *Transaction) bool {
+			if r.rounds != 1+checks {
+				return true
+			}
+			if cancelled {
+				x.Cancel()
+			}
+			r.workers.release(other)
+			return !cancelled
+		}
+		got, want := r.run(script("local n = 0 for i = 1, 1e6 do n = n + 1 end return n", "a", "b"), false), ":1000000\r\n"
+		if cancelled {
+			want = ""
+		}
+		if got != want || r.rounds != 1+checks || r.workers.Free != 1 {
+			t.Errorf("%s: got %q after %d rounds, with %d free workers", name, got, r.rounds, r.workers.Free)
+		}
 	}
 }
 

@@ -7,16 +7,19 @@
 package transactions
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 
 	"pegasus/consensus/txn"
 	"pegasus/engine/rrdb"
+	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/meter"
+	"pegasus/shard/internal/redis/crosstag"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -37,6 +40,7 @@ const MaxStepBytes = 4 * txnwire.MaxBytes
 // Shard holds the state that the primaries of a loop share.
 type Shard struct {
 	Loop    Loop
+	Lane    *lane.Lane // from NewLane; shared by all loops
 	Replies *session.Replies
 	Budget  *membudget.Budget
 	// Memory has the small transactions and the waiting requests. StepMemory has the locks, records
@@ -50,8 +54,8 @@ type Shard struct {
 	Admit func(session.Dest, *proto.Request)
 
 	deferred  []func()
-	workers   chan struct{} // see longScripts
-	lockCalls int           // requests for locks that other servers have not answered
+	workers   *crosstag.Workers
+	lockCalls int // requests for locks that other servers have not answered
 }
 
 // later has Resume call fn. The protocol thus never runs inside the write path, or inside itself.
@@ -69,8 +73,14 @@ func (s *Shard) Resume() {
 	s.deferred = s.deferred[:0]
 }
 
-// run calls work and then done. Large work runs on a goroutine of its own; the memory budget bounds
-// their number.
+// NewLane returns the lane for the large work of the transactions of some loops. Long scripts leave
+// a worker per loop to the others. The memory budget bounds its queue, since a transaction reserves
+// memory before it submits a job.
+func NewLane(loops int) *lane.Lane {
+	return lane.New("transactions", loops*(longScripts+1), math.MaxInt32)
+}
+
+// run calls work and then done. Large work runs in the lane.
 func (s *Shard) run(bytes int, work, done func()) {
 	const largeWork = 32 << 10 // takes up to a millisecond
 	if bytes <= largeWork {
@@ -78,14 +88,14 @@ func (s *Shard) run(bytes int, work, done func()) {
 		done()
 		return
 	}
-	s.spawn(work, done)
+	s.runInLane(work, done)
 }
 
-func (s *Shard) spawn(work, done func()) {
-	go func() {
+func (s *Shard) runInLane(work, done func()) {
+	_ = s.Lane.Submit(func() { // it refuses a job only after the loop has ended
 		work()
 		s.Loop.Post(done)
-	}()
+	})
 }
 
 // Replica is the replica of a Primary.

@@ -1,6 +1,8 @@
 package transactions
 
 import (
+	"time"
+
 	"pegasus/consensus/txn"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
@@ -28,7 +30,7 @@ type commands struct {
 func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
 	s, x := t.shard, &commands{client: t.newClient(d, req)}
 	if s.workers == nil {
-		s.workers = make(chan struct{}, longScripts)
+		s.workers = &crosstag.Workers{Free: longScripts}
 	}
 	x.Host, x.Write, x.Workers = x, req.Code == proto.CodeRedisWrite, s.workers
 	switch {
@@ -60,7 +62,9 @@ func (x *commands) Fail(code proto.ErrCode) {
 // FreshEnv and the following methods implement crosstag.Host.
 func (x *commands) FreshEnv() *rrdb.Env   { return x.t.replica.FreshEnv() }
 func (x *commands) Now() int64            { return x.t.shard.Loop.Recent() }
-func (x *commands) Run(work, done func()) { x.t.shard.spawn(work, done) }
+func (x *commands) Run(work, done func()) { x.t.shard.runInLane(work, done) }
+
+func (x *commands) After(d time.Duration, fn func()) { x.t.shard.Loop.After(d, fn) }
 
 func (x *commands) complete(r *writepath.TaskResult) {
 	r.Reply, r.Events, r.Lookups, r.Request = x.Result.Reply, x.Result.Events, &x.Result.Lookups, &x.Request
