@@ -143,6 +143,8 @@ func (s *partScan) take(ctx context.Context, p *pending) error {
 	switch {
 	case r.Error == proto.StorageNotFound && p.Code == proto.CodeScan:
 		return p.failure(ErrRetriable, errIterator)
+	case r.Error != proto.StorageOK && len(r.Reason) > 0:
+		return p.failure(ErrRetriable, &ServerError{Status: r.Error, Hint: string(r.Reason)})
 	case r.Error != proto.StorageOK:
 		return s.t.whyInvalid(context.Background(), p, statusError(&p.Call, r.Error)) // nothing needs to be read for it
 	}

@@ -45,3 +45,12 @@ func (r featureReplica) TakesFilterSteps() bool {
 	splitting := r.split.under() || r.settings.ValidateHash && (r.own == split.Unknown || r.env.PartitionVersion == -1)
 	return r.mayWrite() && !splitting && r.settings.Block.Lease == 0 && !r.lacksSpace()
 }
+
+// Filter completes filterpass.Replica.
+func (r featureReplica) Filter(args []byte, keys [][]byte) {
+	if r.txns == nil {
+		r.WriteInBackground(args)
+	} else {
+		r.txns.WriteInBackground(args, keys)
+	}
+}

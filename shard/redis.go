@@ -1,12 +1,12 @@
 package shard
 
 import (
-	"bytes"
 	"time"
 
 	"pegasus/consensus/mutlog"
 	"pegasus/consensus/split"
 	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
@@ -244,20 +244,19 @@ func (r featureReplica) InFlight(proposedBy int64) bool {
 	return m != nil && m != r.writes.Current && m.Proposed <= proposedBy || r.committed.Overfull()
 }
 
-func (r featureReplica) Reap(args []byte) {
+func (r featureReplica) Reap(from int64) {
 	if r.txns == nil || r.txns.Idle() {
-		r.writeInBackground(args)
-		return
+		r.WriteInBackground(redis.ReapArgs(from))
+	} else {
+		r.txns.Reap(from)
 	}
-	args = bytes.Clone(args)
-	r.txns.Background(func() {
-		if !r.split.under() && r.settings.Block.Lease == 0 { // either may have begun meanwhile
-			r.writeInBackground(args)
-		}
-	})
 }
 
-func (r featureReplica) writeInBackground(args []byte) {
+// WriteInBackground completes transactions.Replica.
+func (r featureReplica) WriteInBackground(args []byte) {
+	if r.split.under() || r.settings.Block.Lease != 0 { // either may have begun during a wait for locks
+		return
+	}
 	call := session.Call{Dest: session.Dest{Shard: r.shard.id, At: r.shard.recent()}, To: proto.ReplyTo{Code: proto.CodeRedisWrite}}
 	r.writes.Write(&call, proto.CodeRedisWrite, args)
 }

@@ -7,9 +7,11 @@ import (
 
 	"pegasus/consensus/txn"
 	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/copies/duplicate"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/request/session"
@@ -31,6 +33,10 @@ func (sh *Shard) newTransactions() transactions.Shard {
 		Loop: featureHost{sh}, Lane: n.evaluating, Replies: &sh.replies, Budget: budget,
 		Memory: budget.Account(membudget.Requests), StepMemory: budget.Credit(membudget.Requests, transactions.MaxStepBytes),
 		MaxWrite: sh.opts.Limits.MaxWrite, Admit: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
+		Unpack: func(args []byte) []byte {
+			unpacked, _, _ := duplicate.Unpack(args) // duplicationState.incoming reports the error
+			return unpacked
+		},
 		Network: transactions.Network{
 			Address: n.advertised.String(), Routes: n.routes, Relays: sh.relays, Find: sh.findTransactions,
 			Owner:    func(g proto.GPID) *transactions.Shard { return &n.owner(g).transactions },
@@ -108,6 +114,9 @@ func (p *partition) resignTransactions() {
 
 // hasOpenIntents reports whether a decided transaction may still be missing from a primary's log.
 func (p *partition) hasOpenIntents() bool { return !p.txns.CompleteAt(math.MaxInt64) }
+
+// Skipped implements writepath.Replica.
+func (p *partition) Skipped(keys []redis.DueHash) { p.txns.Skipped(keys) }
 
 // IntentsResolved completes changefeed.Primary.
 func (r featureReplica) IntentsResolved(age time.Duration) bool {

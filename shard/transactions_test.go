@@ -180,17 +180,7 @@ func TestRequestsWaitForAnIntent(t *testing.T) {
 			t.Errorf("%s has not waited", name)
 		}
 	}
-	inBackground := 0
-	r.do(func() {
-		if r.other.txns.Background(func() { inBackground++ }); inBackground > 0 {
-			t.Error("a background write has not waited")
-		}
-	})
 	r.settle()
-	testenv.Eventually(t, "the background write", func() (done bool) {
-		r.do(func() { done = inBackground == 1 })
-		return done
-	})
 	if before, after := r.value(waiting["get"]), r.value(r.get(r.other, r.b)); before != "new" || after != "newer" {
 		t.Errorf("read %q and then %q", before, after)
 	}

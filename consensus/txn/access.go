@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -8,10 +9,14 @@ import (
 // Access describes a request that takes no lock, but must respect those of transactions. A
 // transaction within the partition is such a request too.
 type Access struct {
-	// Locks has each hash once. It is empty if the keys are unknown.
-	Locks []Lock
+	// Locks has each hash once. If it is empty, the request uses the whole partition, or with NoKeys
+	// no part of it.
+	Locks  []Lock
+	NoKeys bool
 	// Read marks a read of single hash keys. It waits only for the intents that it finds.
 	Read bool
+	// Needs, unless nil, reports whether a read depends on the effects of an intent in doubt.
+	Needs func(effects []byte) bool
 	// Client, unless 0, identifies the source of a write. With Follows, the write does not overtake
 	// the waiting writes of that source.
 	Client  uint64
@@ -19,6 +24,8 @@ type Access struct {
 	// Age is how long the client of a transaction has waited. It may pass younger requests.
 	Age time.Duration
 }
+
+func (a *Access) whole() bool { return len(a.Locks) == 0 && !a.NoKeys }
 
 // Verdict ends the wait of a request.
 type Verdict uint8
@@ -30,7 +37,8 @@ const (
 	Proceed Verdict = iota
 	// AskAgain means that the Partition has loaded its records, or is closed.
 	AskAgain
-	// GiveUp means that the deadline has passed, or that too many requests wait.
+	// GiveUp means that the deadline has passed, that too many requests wait, or that the lock of the
+	// whole partition would have to wait for an intent in doubt.
 	GiveUp
 )
 
@@ -38,6 +46,8 @@ const (
 type waiter struct {
 	claim           claim // of a write
 	intents         int   // that a read waits for
+	needs           func(effects []byte) bool
+	whole           bool // its claim holds back all later transactions
 	resume          func(Verdict)
 	since, deadline int64
 }
@@ -51,7 +61,7 @@ func (p *Partition) Admits(a *Access) bool {
 		return len(p.intentsBefore(a)) == 0 || Planted(ReadsIgnoreIntents)
 	case a.Follows && p.locks.clients[a.Client] != nil && !Planted(OvertakeWaitingWrites):
 		return false
-	case len(a.Locks) == 0:
+	case a.whole():
 		return p.locks.whole.admits(true) || Planted(UnknownKeysIgnoreLocks)
 	}
 	return p.locks.admits(a.Locks) || Planted(WritesIgnoreLocks)
@@ -64,24 +74,72 @@ func (p *Partition) intentsBefore(a *Access) (list []*holding) {
 			list = append(list, h)
 		}
 	}
-	if len(a.Locks) == 0 {
+	if a.whole() {
 		for _, h := range p.holdingList {
 			if h.blocksReads() {
 				list = append(list, h)
 			}
 		}
 	}
+	if a.Needs == nil {
+		return list
+	}
+	return slices.DeleteFunc(list, func(h *holding) bool { return h.inDoubt && !a.Needs(h.effects) })
+}
+
+// Awaited returns the intents in doubt for which a read would wait.
+func (p *Partition) Awaited(a *Access) (list []Doubt) {
+	for _, h := range p.intentsBefore(a) {
+		if h.inDoubt {
+			list = append(list, h.doubt(p.host.Now()))
+		}
+	}
 	return list
+}
+
+// checkDoubt marks an intent that has waited long for its outcome, and lets the reads go on that do
+// not need it.
+func (p *Partition) checkDoubt(h *holding, now int64) {
+	if h.inDoubt || h.stage != prepared || h.doubt(now).Age < doubtAfter {
+		return
+	}
+	h.inDoubt = true
+	p.doubts++
+	for _, w := range take(&h.readers) {
+		if w.resume != nil && w.needs != nil && !w.needs(h.effects) {
+			p.unblockRead(w)
+		} else {
+			h.readers = append(h.readers, w)
+		}
+	}
+}
+
+func take[T any](list *[]T) (taken []T) {
+	taken, *list = *list, nil
+	return taken
+}
+
+// LockedHashes returns the hashes that are locked or waited for, in order, except for those of the
+// caller's own locks. A write that avoids them needs no other admission. ok is false if there are
+// more than a limit, or if they are not known yet.
+func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok bool) {
+	if p.state != serving || len(p.locks.hashes) > limit {
+		return nil, false
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.locks.hashes)), func(hash uint64) bool {
+		return slices.Contains(own, Lock{Hash: hash, Write: true})
+	}), true
 }
 
 // Wait calls resume once for a request that Admits has just refused, possibly before it returns.
 // The deadline is a time of the host's clock.
 func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
-	if p.state == closed || p.waiting >= MaxActive {
+	whole := !a.Read && a.whole()
+	if p.state == closed || p.waiting >= MaxActive || whole && p.doubts > 0 {
 		resume(GiveUp)
 		return
 	}
-	w := &waiter{resume: resume, since: p.host.Now(), deadline: deadline}
+	w := &waiter{needs: a.Needs, whole: whole, resume: resume, since: p.host.Now(), deadline: deadline}
 	p.waiters = append(p.waiters, w)
 	p.waiting++
 	p.busy++
@@ -94,7 +152,8 @@ func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 			h.readers = append(h.readers, w)
 		}
 	default:
-		if p.locks.enqueue(&w.claim, a.Locks); len(a.Locks) == 0 {
+		p.locks.enqueue(&w.claim, a.Locks)
+		if whole {
 			w.claim.join(&p.locks.whole, true)
 		}
 		if a.Client != 0 {
@@ -147,7 +206,7 @@ func (p *Partition) endWaits() {
 }
 
 func (p *Partition) checkWaiter(w *waiter, now int64) {
-	if w.resume != nil && now >= w.deadline {
+	if w.resume != nil && (now >= w.deadline || w.whole && p.doubts > 0) {
 		p.stats.Timeouts++
 		p.endWait(w, GiveUp)
 	}

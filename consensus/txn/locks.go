@@ -7,7 +7,7 @@ import "slices"
 type lockTable struct {
 	hashes  map[uint64]*queue
 	clients map[uint64]*queue // keep the waiting writes of a client in order
-	// whole is shared by all transactions, and exclusive for a write whose keys are unknown.
+	// whole is shared by all transactions, and exclusive for a write of the whole partition.
 	whole queue
 
 	spare    []*queue

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"slices"
+	"time"
 
 	"pegasus/netcore/proto"
 )
@@ -23,6 +24,7 @@ type holding struct {
 	respond  func(*Response) // of the request in progress
 	local    bool            // its coordinator is this Partition
 	aborted  bool            // while it was preparing
+	inDoubt  bool            // its intent has waited for doubtAfter
 	reserved int
 
 	// Times of the host's clock. prepared is 0 for an intent of an earlier primary.
@@ -41,14 +43,18 @@ const (
 	ended
 )
 
-// lockBytes estimates the memory of a lock, with its entry and its queue.
-const lockBytes = 160
+// LockBytes estimates the memory of a lock, with its entry and its queue.
+const LockBytes = 160
 
 // hasIntent reports whether the transaction may be committed without this partition's knowledge.
 func (h *holding) hasIntent() bool { return h.stage >= preparing && h.stage != ended }
 
 func (h *holding) blocksReads() bool {
 	return h.hasIntent() && (h.stage == preparing || len(h.effects) > 0)
+}
+
+func (h *holding) doubt(now int64) Doubt {
+	return Doubt{Partition: h.home, Age: time.Duration(now - max(h.since, h.prepared)), Effects: h.effects}
 }
 
 // answer responds to the request in progress, if there is one.
@@ -117,7 +123,7 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 			return
 		}
 	}
-	bytes := len(r.Payload) + lockBytes*len(r.Locks)
+	bytes := len(r.Payload) + LockBytes*len(r.Locks)
 	if len(p.holdings) >= MaxActive || !p.host.Reserve(bytes) {
 		respond(p.refusal(proto.ErrBusy))
 		return
@@ -175,6 +181,9 @@ func (p *Partition) read(h *holding, reads []byte) {
 func (p *Partition) release(h *holding, r *Response) {
 	delete(p.holdings, h.id)
 	p.busy--
+	if h.inDoubt {
+		p.doubts--
+	}
 	p.host.Reserve(-h.reserved)
 	readers := h.readers
 	h.stage, h.reserved, h.locks, h.effects, h.readers = ended, 0, nil, nil, nil

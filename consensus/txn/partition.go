@@ -14,6 +14,8 @@ const (
 	// interval of those checks. They do not wait for each other, because a server may have stopped
 	// answering.
 	askEvery = int64(200 * time.Millisecond)
+	// doubtAfter is the age from which an intent is taken to wait for an outage.
+	doubtAfter = time.Second
 	// MaxActive bounds each of a partition's coordinators, locking transactions and waiting
 	// requests.
 	MaxActive = 16384
@@ -46,6 +48,7 @@ type Partition struct {
 	waiters      []*waiter
 
 	coordinating, waiting int
+	doubts                int // holdings that are inDoubt
 	ticking               bool
 }
 
@@ -272,6 +275,7 @@ func (p *Partition) check() {
 	}
 	for _, h := range p.holdingList {
 		p.checkHolding(h, now)
+		p.checkDoubt(h, now)
 	}
 	for _, c := range p.coordinators {
 		c.check(now)
@@ -289,14 +293,15 @@ func (p *Partition) check() {
 type Doubt struct {
 	Partition int32 // the index of the awaited partition
 	Age       time.Duration
+	Effects   []byte // of an intent
 }
 
 // Doubts returns the intents and decisions of a minimum age.
 func (p *Partition) Doubts(age time.Duration) (list []Doubt) {
 	now := p.host.Now()
 	for _, h := range p.holdingList {
-		if waited := time.Duration(now - max(h.since, h.prepared)); h.stage == prepared && waited >= age {
-			list = append(list, Doubt{Partition: h.home, Age: waited})
+		if d := h.doubt(now); h.stage == prepared && d.Age >= age {
+			list = append(list, d)
 		}
 	}
 	for _, d := range p.decisionList {
@@ -312,7 +317,7 @@ func (p *Partition) Leftover() string {
 	switch {
 	case p.state != serving:
 		return "not serving"
-	case p.busy > 0 || len(p.locks.hashes)+len(p.locks.clients) > 0 || p.locks.whole.head != nil:
+	case p.busy+p.doubts > 0 || len(p.locks.hashes)+len(p.locks.clients) > 0 || p.locks.whole.head != nil:
 		return "locks"
 	case p.coordinating+len(p.running) > 0:
 		return "coordinators"

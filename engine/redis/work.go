@@ -24,6 +24,7 @@ type Work struct {
 	cancelled    func() bool // see Cancellable
 	memory       workMemory
 	parser       resp.Parser
+	skipped      []DueHash
 	outermost    call // saves an allocation for each command that is not nested
 	together     bool // the request is a transaction
 	wholeSeconds bool // every expiry is rounded up
@@ -45,6 +46,7 @@ func (w *Work) begin(hash []byte) {
 	w.Begin(hash)
 	w.Reply, w.ExpiryNotices, w.CrossTag = &w.Out.B, w.notifiesExpiry(), w.Locked != nil
 	w.Out.B, w.wholeSeconds, w.Writing = w.Out.B[:0], false, !w.ReadOnly
+	w.skipped = nil
 	w.scriptState.reset()
 	w.eventState.reset()
 }

@@ -156,6 +156,7 @@ type ScanResponse struct {
 	Count    int32 // instead of KVs, when only the count was asked for
 	HasCount bool
 	Digests  []byte // encoded, see GetScannerRequest.Digest
+	Reason   []byte // a text that explains Error; may be empty
 }
 
 // AppendResult appends the result of a reply.
@@ -172,6 +173,9 @@ func (m *ScanResponse) AppendResult(dst []byte) []byte {
 	}
 	if len(m.Digests) > 0 {
 		dst = appendStringField(dst, 100, m.Digests)
+	}
+	if len(m.Reason) > 0 {
+		dst = appendStringField(dst, 101, m.Reason)
 	}
 	return endStruct(dst)
 }
@@ -198,6 +202,8 @@ func (m *ScanResponse) DecodeResult(body []byte) error {
 			m.Count, m.HasCount = r.I32(), true
 		case 100<<8 | tagString:
 			m.Digests = r.Blob()
+		case 101<<8 | tagString:
+			m.Reason = r.Blob()
 		default:
 			r.skipTag(tag)
 		}

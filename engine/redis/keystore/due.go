@@ -88,19 +88,24 @@ const (
 )
 
 // Reap does a step of the work that is due from a time on, and returns the number of keys that it
-// has visited. NextDue says when to call it again.
-func (w *Tx) Reap(from int64) (visited int) {
+// has visited. NextDue says when to call it again. It passes over the entries for whose partition
+// hash and time skip returns true, which are then the caller's to come back to.
+func (w *Tx) Reap(from int64, skip func(hash uint64, at int64) bool) (visited int) {
 	w.Most = 0 // no number of tombstones may stop the background work for good
 	var entries [][]byte
+	passed := 0
 	w.eachKey(dueFrom(max(from, 0)), dueEnd, false, func(raw []byte, _ engine.Value) bool {
 		if !isEntry(w.Env, raw) {
 			return true
 		}
-		if at := dueTime(raw); at > w.Now() || len(entries) == stepKeys {
+		switch at := dueTime(raw); {
+		case at > w.Now(), len(entries) == stepKeys, passed >= stepRecords && at > from:
 			w.noteDue(at)
 			return false
-		}
-		if w.mayVisit(raw) {
+		case !w.mayVisit(raw):
+		case skip(proto.RawKeyHash(raw), at):
+			passed++
+		default:
 			entries = append(entries, bytes.Clone(raw))
 		}
 		return true

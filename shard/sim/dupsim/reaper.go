@@ -6,6 +6,7 @@ import (
 
 	"pegasus/consensus"
 	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clustertime"
 	"pegasus/netcore/invariant"
@@ -64,9 +65,9 @@ func (p *partition) InFlight(proposedBy int64) bool {
 	return slices.ContainsFunc(p.proposals, func(m proposal) bool { return m.decree > p.Machine().Committed() && m.at <= proposedBy })
 }
 
-func (p *partition) Reap(args []byte) {
+func (p *partition) Reap(from int64) {
 	var req proto.RedisRequest
-	err := req.DecodeArgs(args)
+	err := req.DecodeArgs(redis.ReapArgs(from))
 	invariant.Assertf(err == nil, "a step of the reaper: %v", err)
 	p.command(&req, func([]byte) { p.server.site.run.reaped++ })
 }

@@ -25,12 +25,8 @@ type coordination struct {
 	held   []*step // by a split
 }
 
-const (
-	// holdPause is how often work that a split holds back is tried again.
-	holdPause = 3 * time.Millisecond
-	// unknownKeysWait bounds the wait of a write that needs all locks of its partition.
-	unknownKeysWait = 500 * time.Millisecond
-)
+// holdPause is how often work that a split holds back is tried again.
+const holdPause = 3 * time.Millisecond
 
 // open replaces the txn.Partition, whose waiting requests move to the new one.
 func (c *coordination) open() {
@@ -89,11 +85,7 @@ func (c *coordination) takes(r *request) bool {
 		return false
 	}
 	c.p.w.Spread.LockWaits++
-	deadline := r.deadline
-	if !a.Read && len(a.Locks) == 0 && c.state.Serving() {
-		deadline = min(deadline, c.p.w.clock.Now()+int64(unknownKeysWait))
-	}
-	c.state.Wait(a, deadline, func(v txn.Verdict) {
+	c.state.Wait(a, r.deadline, func(v txn.Verdict) {
 		if r.passing = v == txn.Proceed; v == txn.GiveUp {
 			r.answer(proto.ErrBusy, nil)
 		} else if !c.leads() {

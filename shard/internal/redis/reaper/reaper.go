@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"pegasus/engine"
-	"pegasus/engine/redis"
 	"pegasus/engine/redis/keystore"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/clustertime"
@@ -42,8 +41,8 @@ type Replica interface {
 	TakesBackgroundWrites() bool
 	// InFlight reports whether a write that was proposed by a time may still be uncommitted.
 	InFlight(proposedBy int64) bool
-	// Reap starts a REDIS_WRITE that has no client.
-	Reap(args []byte)
+	// Reap starts redis.Reap, as a REDIS_WRITE that has no client.
+	Reap(from int64)
 }
 
 // Reaper schedules the steps of one replica. It is ready once Loop and Replica are set.
@@ -148,7 +147,7 @@ func (r *Reaper) Step() {
 	default:
 		from := r.due
 		r.due = 0 // until the evaluation calls Wake
-		r.Replica.Reap(redis.ReapArgs(from))
+		r.Replica.Reap(from)
 	}
 }
 

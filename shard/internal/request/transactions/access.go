@@ -3,23 +3,17 @@ package transactions
 import (
 	"bytes"
 	"hash/maphash"
+	"slices"
 	"time"
 
 	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/session"
-)
-
-// A write of unknown keys holds back all later transactions of its partition, so its wait is short.
-const (
-	unknownKeysWait = int64(500 * time.Millisecond)
-	backgroundWait  = int64(50 * time.Millisecond)
-	// backgroundRest follows a background write that has waited in vain.
-	backgroundRest = time.Second
-	maxBackground  = 16
 )
 
 // Holds takes over an admitted read or write that must wait for transactions, and reports whether
@@ -35,31 +29,35 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 		return false
 	}
 	var one [1]txn.Lock
-	a := t.accessOf(&d, req, one[:0])
+	a, w := t.accessOf(&d, req, one[:0])
 	if t.state.Admits(&a) {
 		return false
 	}
-	s, size := t.shard, len(req.Args)+requestBytes
-	if !s.Memory.Reserve(size) {
+	size := len(req.Args) + requestBytes + txn.LockBytes*len(a.Locks)
+	if !t.shard.Memory.Reserve(size) {
 		t.refuse(d, req)
 		return true
 	}
-	deadline := d.Until
-	if !a.Read && len(a.Locks) == 0 && t.state.Serving() {
-		deadline = min(deadline, s.Loop.Recent()+unknownKeysWait)
-	}
-	later := *req
+	later, kept := *req, a
 	later.Args, later.Name, later.Header, later.User = largebuf.Keep(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header), nil
-	t.wait(&a, deadline, d, &later, size)
+	kept.Locks = slices.Clone(a.Locks)
+	t.wait(&kept, w, d, &later, size)
 	return true
 }
 
-func (t *Primary) wait(a *txn.Access, deadline int64, d session.Dest, req *proto.Request, size int) {
+func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request, size int) {
+	deadline := d.Until
+	walks := req.Code == proto.CodeGetScanner || req.Code == proto.CodeRedisRead && len(a.Locks) == 0
+	if walks {
+		deadline = earlyDeadline(&d)
+	}
 	t.state.Wait(a, deadline, func(v txn.Verdict) {
 		t.shard.Memory.Release(size)
 		switch v {
 		case txn.GiveUp:
-			t.refuse(d, req)
+			if !walks || !t.explainDoubt(d, req, a, w) {
+				t.refuse(d, req)
+			}
 		case txn.Proceed:
 			t.passing = req
 			t.shard.Admit(d, req)
@@ -78,34 +76,70 @@ func (t *Primary) refuse(d session.Dest, req *proto.Request) {
 
 var clientSeed = maphash.MakeSeed()
 
+// connection identifies a client of a Redis port.
+type connection struct {
+	ref    loop.Ref
+	shard  proto.ShardID
+	number int64
+}
+
 // accessOf describes a request. It derives the hashes from the keys, because old clients send none.
-func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock) txn.Access {
-	a := txn.Access{Read: req.Code.IsRead(), Client: req.ID.Client, Follows: req.ID.After != 0}
+func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock) (a txn.Access, w walk) {
+	a = txn.Access{Read: req.Code.IsRead(), Client: req.ID.Client, Follows: req.ID.After != 0}
 	switch req.Code {
 	case proto.CodeBatchGet:
 		a.Locks = batchLocks(req.Args)
 		a.Read = len(a.Locks) <= 1
-		return a
-	case proto.CodeRedisWrite:
+	case proto.CodeDuplicate:
+		a.Locks = recordLocks(rrdb.ReadIncomings(t.shard.Unpack(req.Args)))
+		a.NoKeys = len(a.Locks) == 0
+	case proto.CodeBulkLoad: // an ingestion of files has no records, and locks the whole partition
+		a.Locks = recordLocks(rrdb.ReadSeveral(req.Code, req.Args))
+	case proto.CodeGetScanner:
+		var m proto.GetScannerRequest
+		if m.DecodeArgs(req.Args) != nil {
+			break
+		}
+		if hashKey, _, _ := engine.SplitKey(m.Start); rrdb.WholePartition(&m) {
+			w = rrdb.ScanCovers(&m)
+		} else {
+			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(hashKey)})
+		}
+	case proto.CodeRedisRead, proto.CodeRedisWrite:
 		var m proto.RedisRequest
-		_ = m.DecodeArgs(req.Args) // invalid arguments belong to connection 0
-		type connection struct {
-			ref    loop.Ref
-			shard  proto.ShardID
-			number int64
+		_ = m.DecodeArgs(req.Args) // invalid arguments belong to connection 0, and have no commands
+		if !a.Read {
+			a.Client, a.Follows = maphash.Comparable(clientSeed, connection{d.Ref, d.Shard, m.Connection})|1, true
 		}
-		a.Client, a.Follows = maphash.Comparable(clientSeed, connection{d.Ref, d.Shard, m.Connection})|1, true
-		fallthrough
-	case proto.CodeRedisRead:
-		if t.replica.FreshEnv().RedisSingle { // its transactions may have commands on the whole table
-			return a
+		switch scope := redis.ScopeOf(&m); {
+		case scope == redis.NoRecords:
+			a.NoKeys = true
+		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle: // its scripts may use any key
+			w = redis.Lists(&m)
+		default:
+			a.Locks = append(locks, txn.Lock{Hash: proto.KeyHash(m.HashKey), Write: !a.Read})
+		}
+	default:
+		if hash, known := rrdb.RequestHash(req.Code, req.Args); known {
+			a.Locks = append(locks, txn.Lock{Hash: hash, Write: !a.Read})
 		}
 	}
-	if hash, known := rrdb.RequestHash(req.Code, req.Args); known {
-		a.Locks = append(locks, txn.Lock{Hash: hash, Write: !a.Read})
+	if w != nil {
+		a.Needs = w.needs
 	}
-	return a
+	return a, w
 }
+
+// recordLocks returns the locks of the records of a DUPLICATE or a BULK_LOAD.
+func recordLocks(r rrdb.Incomings) (locks []txn.Lock) {
+	for r.Next() {
+		locks = append(locks, txn.Lock{Hash: proto.RawKeyHash(r.Record().Key), Write: true})
+	}
+	return txn.Distinct(locks)
+}
+
+// intentsWait bounds the wait of AfterIntents.
+const intentsWait = int64(500 * time.Millisecond)
 
 // AfterIntents calls done once the transactions that are prepared now have ended here, or with false
 // if that takes too long.
@@ -113,34 +147,6 @@ func (t *Primary) AfterIntents(done func(ok bool)) {
 	if a := (&txn.Access{Read: true}); t.state.Admits(a) {
 		done(true)
 	} else {
-		t.state.Wait(a, t.shard.Loop.Recent()+unknownKeysWait, func(v txn.Verdict) { done(v == txn.Proceed) })
-	}
-}
-
-// Background calls write for a write of the server itself, on any keys, once no transaction has a
-// lock. Beyond maxBackground it drops the write, which its source takes for a failed one.
-func (t *Primary) Background(write func()) {
-	if len(t.background) < maxBackground {
-		if t.background = append(t.background, write); len(t.background) == 1 {
-			t.writeInBackground(txn.AskAgain)
-		}
-	}
-}
-
-func (t *Primary) writeInBackground(v txn.Verdict) {
-	loop, a := t.shard.Loop, &txn.Access{}
-	switch {
-	case !t.Refresh():
-		t.background = nil
-	case v == txn.GiveUp:
-		loop.After(backgroundRest, func() { t.writeInBackground(txn.AskAgain) })
-	case v != txn.Proceed && !t.state.Admits(a):
-		t.state.Wait(a, loop.Recent()+backgroundWait, t.writeInBackground)
-	default:
-		writes := t.background
-		t.background = nil
-		for _, write := range writes {
-			write()
-		}
+		t.state.Wait(a, t.shard.Loop.Recent()+intentsWait, func(v txn.Verdict) { done(v == txn.Proceed) })
 	}
 }

@@ -52,6 +52,8 @@ type Shard struct {
 	MaxWrite int
 	// Admit serves a request that has waited, without counting it again.
 	Admit func(session.Dest, *proto.Request)
+	// Unpack returns the uncompressed arguments of a DUPLICATE, or nil if it has no records.
+	Unpack func(args []byte) []byte
 
 	deferred  []func()
 	workers   *crosstag.Workers
@@ -118,6 +120,9 @@ type Replica interface {
 	FreshEnv() *rrdb.Env
 	// AfterEvents calls done once the notifications of its committed writes have been delivered.
 	AfterEvents(done func())
+	// WriteInBackground starts a REDIS_WRITE that has no client, and Due wakes the reaper at a time.
+	WriteInBackground(args []byte)
+	Due(at int64)
 	// DropTransactions is called when a new primary has found no record of a transaction.
 	DropTransactions()
 }
@@ -136,7 +141,8 @@ type Primary struct {
 	passing  *proto.Request
 	watches  []*BatchWatch
 
-	background []func() // see Background
+	turns           map[turn]int64 // the reaper's waits, with the times from which they continue
+	backgroundWaits bool           // see WriteInBackground
 }
 
 // Stats counts the transactions of a partition.

@@ -101,6 +101,9 @@ func (w *Writer) addCommand(q *Queued, work *redis.Work, req *proto.RedisRequest
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
+	if skipped := work.Skipped(); skipped != nil {
+		w.Replica.Skipped(skipped)
+	}
 	answer, events := rrdb.CommandReply(reply(work)), work.TakeEvents()
 	if result != nil {
 		answer.Prepare(result)

@@ -48,6 +48,8 @@ type Replica interface {
 	TrackReads(*redis.Access)
 	// Due says that redis.Reap has work from a time on, in Unix milliseconds.
 	Due(at int64)
+	// Skipped takes the locked keys that redis.Reap has left out.
+	Skipped([]redis.DueHash)
 	Hold()
 	Release()
 }

@@ -106,6 +106,7 @@ func (r *replica) Tell(*session.Call, *rrdb.Reply, *proto.RedisRequest, ...redis
 func (r *replica) TrackReads(*redis.Access) {}
 func (r *replica) Fits(bytes int) bool      { return bytes <= 16<<20 }
 func (r *replica) Due(int64)                {}
+func (r *replica) Skipped([]redis.DueHash)  {}
 func (r *replica) Hold()                    { r.refs++ }
 func (r *replica) Release()                 { r.refs-- }
 

@@ -40,8 +40,8 @@ type Replica interface {
 	Hold()
 	Release()
 	FreshEnv() *rrdb.Env
-	// Reap starts a REDIS_WRITE that has no client.
-	Reap(args []byte)
+	// Filter starts a REDIS_WRITE of some raw keys that has no client. It may drop it.
+	Filter(args []byte, keys [][]byte)
 }
 
 // Pass schedules the passes of one replica. It is ready once its exported fields are set. Times are
@@ -148,7 +148,7 @@ func (p *Pass) finish(j *job) {
 		p.state.cursor, wait = j.next, p.Pace.charge(now, j.cost)
 	case p.Replica.TakesFilterSteps():
 		p.submitted, wait = max(now, 1), max(p.Pace.charge(now, j.cost), pause)
-		p.Replica.Reap(redis.FilterStepArgs(p.stored, p.state.advancedTo(j.next).encode(), j.keys))
+		p.Replica.Filter(redis.FilterStepArgs(p.stored, p.state.advancedTo(j.next).encode(), j.keys), j.keys)
 	}
 	p.Loop.After(wait, p.step)
 }

@@ -83,7 +83,7 @@ func (m *member) Current() engine.Store  { return m.store }
 func (m *member) Hold()                  {}
 func (m *member) Release()               {}
 
-func (m *member) Reap(args []byte) {
+func (m *member) Filter(args []byte, _ [][]byte) {
 	var req proto.RedisRequest
 	if err := req.DecodeArgs(args); err != nil {
 		m.t.Fatal(err)

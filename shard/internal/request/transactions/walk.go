@@ -1,0 +1,81 @@
+package transactions
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"pegasus/consensus/txn"
+	"pegasus/engine"
+	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/proto"
+	"pegasus/shard/internal/request/session"
+)
+
+// A walk is a read of many hash keys: a scan, KEYS, DBSIZE. It waits for a transaction in doubt only
+// if that writes a key that it may return, and then names the key instead of blaming overload.
+
+const (
+	// maxExaminedEffects bounds the work on the loop. A walk waits for a larger intent in any case.
+	maxExaminedEffects = 1 << 20
+	maxNamedKeys       = 3
+	maxNameBytes       = 100
+)
+
+// walk tests whether a read depends on a raw key. nil accepts all keys.
+type walk func(raw []byte) bool
+
+// needs implements txn.Access.Needs.
+func (w walk) needs(effects []byte) bool {
+	return w == nil || len(effects) > maxExaminedEffects || len(w.names(effects, nil)) > 0
+}
+
+// names appends the quoted names of the keys that the walk needs, up to one more than are shown.
+func (w walk) names(effects []byte, names []string) []string {
+	keystore.EachEffectKey(effects, func(raw []byte) {
+		if len(names) > maxNamedKeys || len(raw) == 0 || engine.IsRedisUpkeep(raw) || w != nil && !w(raw) {
+			return
+		}
+		if quoted := fmt.Sprintf("%.*q", maxNameBytes, keystore.KeyOf(raw)); !slices.Contains(names, quoted) {
+			names = append(names, quoted)
+		}
+	})
+	return names
+}
+
+// explainDoubt answers a walk that has waited in vain, and reports whether it did.
+func (t *Primary) explainDoubt(d session.Dest, req *proto.Request, a *txn.Access, w walk) bool {
+	var names, partitions []string
+	for _, doubt := range t.state.Awaited(a) {
+		names = w.names(doubt.Effects, names)
+		home := proto.GPID{App: req.GPID.App, Part: doubt.Partition}.String()
+		if len(partitions) <= maxNamedKeys && !slices.Contains(partitions, home) {
+			partitions = append(partitions, home)
+		}
+	}
+	if len(partitions) == 0 {
+		return false
+	}
+	reason := fmt.Sprintf("a transaction on %s is in doubt until partition %s answers; see the shell's health",
+		listOf(names), listOf(partitions))
+	c, env := session.Call{Dest: d, To: req.ReplyTo()}, t.replica.FreshEnv()
+	buf, mark := t.shard.Replies.Begin(&c)
+	if req.Code == proto.CodeRedisRead {
+		buf = rrdb.AppendCommandReply(buf, env, []byte("-ERR "+reason+"\r\n"), nil)
+	} else {
+		buf = (&proto.ScanResponse{Error: proto.StorageTryAgain, GPID: env.GPID, Server: env.Server, Reason: []byte(reason)}).AppendResult(buf)
+	}
+	t.shard.Replies.End(&c, buf, mark)
+	return true
+}
+
+func listOf(items []string) string {
+	switch {
+	case len(items) == 0:
+		return "a key"
+	case len(items) > maxNamedKeys:
+		return strings.Join(items[:maxNamedKeys], ", ") + " and others"
+	}
+	return strings.Join(items, ", ")
+}
