@@ -131,6 +131,9 @@ type Event struct {
 	Failed    bool
 	Sole      bool // of EventConfigure: meta knows no other server than this one
 	Standby   bool // of EventAddLearner
+	// Recovery lets a group that lacks members take an EventPropose. Its batch must have no write
+	// that is acknowledged to a client.
+	Recovery bool
 }
 
 // Reject is a proposal that was refused, or (ErrTimeout) whose outcome this replica can no longer learn.

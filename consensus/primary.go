@@ -47,7 +47,7 @@ type peer struct {
 
 // propose gives the next decree to a batch of client writes.
 func (r *Replica) propose(ev *Event, out *Effects) {
-	if err := r.admit(len(ev.Batch)); err != proto.ErrOK {
+	if err := r.admit(len(ev.Batch), ev.Recovery); err != proto.ErrOK {
 		out.Rejects = append(out.Rejects, Reject{Tokens: ev.Tokens, Err: err})
 		return
 	}
@@ -72,12 +72,15 @@ func (r *Replica) propose(ev *Event, out *Effects) {
 	}
 }
 
+// LacksMembers reports whether a primary's group is too small to take the writes of clients.
+func (r *Replica) LacksMembers() bool { return 1+len(r.config.Secondaries) < r.min }
+
 // admit says whether a proposal with a batch of the given length may enter the window now.
-func (r *Replica) admit(batch int) proto.ErrCode {
+func (r *Replica) admit(batch int, recovery bool) proto.ErrCode {
 	switch {
 	case r.role != Primary || r.handOver.active() && !bug(WriteInHandOver) || r.comparing() && !bug(WriteWhileComparing):
 		return proto.ErrInvalidState
-	case 1+len(r.config.Secondaries) < r.min && !bug(WriteWithTooFew):
+	case r.LacksMembers() && !recovery && !bug(WriteWithTooFew):
 		return proto.ErrNotEnoughMember
 	case batch > r.limits.Largest:
 		return proto.ErrInvalidData

@@ -128,6 +128,7 @@ func (r featureReplica) IntentsResolved(age time.Duration) bool {
 func (r featureReplica) TableName() string         { return r.app.AppName }
 func (r featureReplica) Writer() *writepath.Writer { return &r.writes }
 func (r featureReplica) DropTransactions()         { r.txns = nil }
+func (r featureReplica) LacksMembers() bool        { return r.replica.LacksMembers() }
 func (r featureReplica) HoldsWrites() bool         { return r.split.under() && r.split.Holds(true, 0) }
 
 func (r featureReplica) AfterEvents(done func()) {

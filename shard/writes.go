@@ -146,6 +146,7 @@ func (p *partition) Propose() {
 		Batch:     m.Batch(),
 		Digest:    m.Digest(),
 		Tokens:    m.Tokens[:],
+		Recovery:  m.Recovery,
 	})
 }
 

@@ -40,6 +40,10 @@
 //     certain, and a new primary may answer reads without a mutation of its own.
 //   - A step with an unknown outcome closes the Partition.
 //
+// A group that has too few members for new writes still ends its intents, and still proves that a
+// decision is missing, so that the last copy of a table can be read. It acknowledges no commit and
+// deletes no decision, so the outcome stays on record for the other copies.
+//
 // # Splits and restores
 //
 // Both halves of a split keep all intents and decisions, and each applies its own share of the

@@ -71,12 +71,17 @@ type Step struct {
 	Payload     []byte
 	Records     []Record
 	Transaction Transaction // of Decide
-	Done        func(Outcome)
+	// Unblocks marks a Resolve for which reads wait. A group that has too few members for other
+	// mutations commits it too.
+	Unblocks bool
+	Done     func(Outcome)
 
 	// The host sets the following before it calls Done.
 
 	Result []byte
 	Loaded []Record
+	// Degraded says that too few members may have committed the step.
+	Degraded bool
 	// Err, if set, ends the transaction with this error instead of another attempt.
 	Err proto.ErrCode
 }

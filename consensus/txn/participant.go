@@ -286,7 +286,7 @@ func (p *Partition) abort(h *holding) {
 // resolve deletes an intent. If that fails, the next query repeats it.
 func (p *Partition) resolve(h *holding, commit bool) {
 	h.stage = resolving
-	s := &Step{Kind: Resolve, Records: slices.Clone(h.slots)}
+	s := &Step{Kind: Resolve, Records: slices.Clone(h.slots), Unblocks: true}
 	if commit {
 		s.Payload = h.effects
 	}
@@ -297,7 +297,11 @@ func (p *Partition) resolve(h *holding, commit bool) {
 			return
 		}
 		p.slots.emptied(s.Records)
-		p.release(h, p.response(OK))
+		if s.Degraded { // the home must keep the decision while this may be the only copy of the effects
+			p.release(h, nil)
+		} else {
+			p.release(h, p.response(OK))
+		}
 	})
 }
 

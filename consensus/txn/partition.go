@@ -178,7 +178,7 @@ func (p *Partition) execute(s *Step, done func(Outcome)) {
 
 // fence responds with a status once a new mutation has committed; see the package comment.
 func (p *Partition) fence(status Status, respond func(*Response)) {
-	p.host.Execute(&Step{Kind: Resolve, Done: func(o Outcome) {
+	p.host.Execute(&Step{Kind: Resolve, Unblocks: status == Aborted, Done: func(o Outcome) {
 		if o != Executed || p.state == closed {
 			status = Retry
 		}

@@ -52,7 +52,7 @@ func (s *step) submit() {
 	case hasEffects && p.table.blocked: // an intent must still end
 		s.Err = proto.ErrInvalidState
 		s.refuse(s.Err)
-	case p.lacksMembers && (hasEffects || s.Kind == txn.Resolve):
+	case p.lacksMembers && (hasEffects || s.Kind == txn.Resolve) && !s.Unblocks:
 		s.Err = proto.ErrNotEnoughMember
 		s.refuse(s.Err)
 	case s.transaction != nil && s.transaction.Write && !p.admits(s.transaction.request):

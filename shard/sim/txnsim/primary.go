@@ -33,6 +33,7 @@ type primary struct {
 type work struct {
 	evaluate func() *mutation
 	done     func(txn.Outcome)
+	unblocks bool // a group of one member commits it too
 }
 
 // entry is evaluated work that waits for its mutation, if it has one, and for the earlier ones.
@@ -129,7 +130,7 @@ func (p *primary) submit(w work) {
 		return
 	}
 	m := w.evaluate()
-	if p.closed || p.strikes(p.o.Trouble) || m != nil && p.Now() < p.g.alone {
+	if p.closed || p.strikes(p.o.Trouble) || m != nil && p.Now() < p.g.alone && !w.unblocks {
 		p.after(0, func() { w.done(txn.Rejected) })
 		return
 	}
@@ -208,7 +209,8 @@ func (p *primary) Execute(s *txn.Step) {
 		p.evaluate(s) // it need not wait for the writes of other keys
 		p.after(0, func() { done(txn.Executed) })
 	default:
-		p.submit(work{func() *mutation { return p.evaluate(s) }, done})
+		s.Degraded = s.Unblocks && p.Now() < p.g.alone
+		p.submit(work{func() *mutation { return p.evaluate(s) }, done, s.Degraded})
 	}
 }
 

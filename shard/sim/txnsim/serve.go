@@ -110,7 +110,7 @@ func (p *primary) decide(q *request, records []txn.Record, evaluate func() (repl
 		}
 		q.answer(result)
 		done(o)
-	}})
+	}, false})
 }
 
 // transaction is the txn.Transaction of a request.

@@ -111,6 +111,8 @@ type Replica interface {
 	Leased() bool
 	// HoldsWrites reports whether a split makes writes wait.
 	HoldsWrites() bool
+	// LacksMembers reports whether its group is too small for the writes of clients.
+	LacksMembers() bool
 	// WriteRefusal returns the reason for which it takes no new write, or proto.ErrOK.
 	WriteRefusal() proto.ErrCode
 	// TimestampLead returns how far a timestamp may be ahead of the cluster time, or 0 if the table

@@ -64,7 +64,7 @@ func (s *step) submit() {
 		code = h.replica.WriteRefusal()
 		s.Err = code
 	}
-	s.after = h.observed
+	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers()
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
 	if x := s.request; x != nil {
@@ -96,7 +96,7 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 		return r
 	}
 	if r.Mutates, r.After = s.Kind == txn.Resolve, s.after; r.Mutates {
-		r.Access = crosstag.AccessOf(s.Payload)
+		r.Access, r.Recovery = crosstag.AccessOf(s.Payload), s.Degraded
 	}
 	const recordOverhead = 64
 	for _, record := range s.Records {

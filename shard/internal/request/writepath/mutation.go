@@ -26,6 +26,8 @@ type Mutation struct {
 	// the mutation when the log reports the sync.
 	Decree           proto.Decree
 	Proposed, Logged int64
+	// Recovery marks a mutation that has only a task with TaskResult.Recovery.
+	Recovery bool
 
 	// Time is the time of the turn that proposed it, in Unix milliseconds. Its writes were
 	// evaluated by then, and all later ones since.
@@ -116,7 +118,7 @@ func (l *Pool) Put(m *Mutation) {
 	m.Builder.Reset()
 	m.superseded.reset()
 	m.modified = modifiedKeys{keys: m.modified.keys[:0]}
-	m.liveUntil, m.relied = 0, m.relied[:0]
+	m.liveUntil, m.relied, m.Recovery = 0, m.relied[:0], false
 	clear(m.Ops)
 	m.Ops, m.Receipts, m.excerpts = m.Ops[:0], m.Receipts[:0], m.excerpts[:0]
 	l.free = append(l.free, m)

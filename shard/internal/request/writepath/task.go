@@ -30,6 +30,9 @@ type TaskResult struct {
 	Records int    // bytes for AppendRecords
 	Mutates bool   // it needs a mutation even if it writes nothing
 	After   int64  // that mutation must have a later timestamp
+	// Recovery gives it a mutation of its own, which a group that lacks members commits too. The
+	// evaluation must not depend on the writes in flight.
+	Recovery bool
 
 	// The following are those of Redis commands, and may be nil.
 
@@ -158,7 +161,12 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 	if at := work.NextDue(); at != 0 {
 		w.Replica.Due(at)
 	}
+	if r.Recovery {
+		w.Replica.Propose()
+		defer w.Replica.Propose()
+	}
 	m, env := w.begin(work.Size() + r.Records + len(r.Reply))
+	m.Recovery = r.Recovery
 	work.Env = env
 	off := m.Builder.Len()
 	if e != nil {
