@@ -100,6 +100,12 @@ func (r *redisClient) Send(c *redisserver.Call, g proto.GPID, address string) {
 	}
 }
 
+// Cancel implements redisserver.Host.
+func (r *redisClient) Cancel(seq int32) {
+	r.sh.replies.Abandon(&session.Dest{Ref: r.Session.Ref(), Shard: r.sh.id}, uint64(uint32(seq)))
+	r.sh.relays.Cancel()
+}
+
 // WriteIDs implements redisserver.Host.
 func (r *redisClient) WriteIDs() *redisserver.WriteIDs {
 	if r.sh.node.cluster.Version() < clusterversion.Receipts {

@@ -89,6 +89,7 @@ func (c *worldClient) After(d time.Duration, fn func()) { c.world.base.After(d, 
 func (c *worldClient) Hub() *pubsub.Hub                 { return &c.world.hub }
 func (c *worldClient) Restricted() bool                 { return c.denied }
 func (c *worldClient) MayRead(access.Table) bool        { return !c.denied }
+func (c *worldClient) Cancel(int32)                     {}
 func (c *worldClient) Departed() bool                   { return c.departed }
 func (c *worldClient) Unsent() int                      { return len(c.out) }
 func (c *worldClient) Pushed(int)                       {}

@@ -34,6 +34,8 @@ type Host interface {
 	// Send sends a request for a partition to the server at an address. The reply is passed to
 	// Conn.Reply, possibly before Send returns, or is lost.
 	Send(c *Call, g proto.GPID, address string)
+	// Cancel marks a request as one whose client has left. It is still answered.
+	Cancel(seq int32)
 	// WriteIDs returns the write IDs of the loop, or nil while the cluster version has none.
 	WriteIDs() *WriteIDs
 	// Soon schedules a call of Resume outside the delivery of a reply.

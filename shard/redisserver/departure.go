@@ -13,7 +13,7 @@ import (
 // newer writes on another connection. The server cannot see which. So the connection goes on as
 // before while the partitions serve, and stops when it would have to wait out an outage: it then
 // sends no further request, and closes after the replies to those in flight. The home of a write
-// across hash keys retries by itself until the connection closes, so that reply is not awaited.
+// across hash keys waits by itself, so that request is cancelled.
 
 // ErrStoppedByOutage is why such a connection is closed.
 var ErrStoppedByOutage = errors.New("the client has ended its input, and a partition does not serve")
@@ -80,21 +80,20 @@ func (c *Conn) PeerEnded() {
 	c.host.Soon()
 }
 
-// watchCrossings closes the connection, which cancels its requests, as soon as a write across hash
-// keys has been unanswered for some time. The port cannot see whether it waits for a failover.
+// watchCrossings cancels the writes across hash keys that have been unanswered for some time. Only
+// their homes know whether they wait for a lock or a failover. The others still get their replies.
 func (c *Conn) watchCrossings(patience time.Duration) {
 	if c.closed || planted(WaitOutFailover) {
 		return
 	}
-	before, b := c.host.Now()-int64(patience), c.blocked
-	stuck := slices.ContainsFunc(c.calls.list[c.calls.next:], func(call *Call) bool {
-		return call != nil && call.crossing != nil && call.write && call.sent &&
-			call.began+int64(call.transferTime()) <= before
-	})
-	if stuck || b != nil && b.crosses && b.trying.sent && b.triedAt <= before {
-		c.stop()
-		c.host.Close(ErrStoppedByOutage)
-		return
+	before := c.host.Now() - int64(patience)
+	for _, call := range c.calls.list[c.calls.next:] {
+		if call != nil && call.crossing != nil && call.write && call.sent && call.began+int64(call.transferTime()) <= before {
+			c.host.Cancel(call.Seq)
+		}
+	}
+	if b := c.blocked; b != nil && b.crosses && b.trying.sent && b.triedAt <= before {
+		c.host.Cancel(b.trying.seq)
 	}
 	c.host.After(minClientTimeout, func() { c.watchCrossings(patience) })
 }

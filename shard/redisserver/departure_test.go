@@ -3,6 +3,7 @@ package redisserver
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -194,8 +195,11 @@ func TestBlockingCommandThatCannotTryItsKeyIsNotAnsweredWithNil(t *testing.T) {
 // crossingHost is a spread table whose homes wait for a participant.
 type crossingHost struct {
 	*scriptedHost
-	silence time.Duration
+	silence   time.Duration
+	cancelled map[int32]bool
 }
+
+func (h *crossingHost) Cancel(seq int32) { h.cancelled[seq] = true }
 
 func (h *crossingHost) Silence() time.Duration { return h.silence }
 
@@ -207,7 +211,7 @@ func (h *crossingHost) pass(d time.Duration) {
 
 // departFromSpread sends a pipeline, waits, and ends the input.
 func departFromSpread(t *testing.T, pipeline string, wait, silence time.Duration) *crossingHost {
-	h := &crossingHost{&scriptedHost{fakeHost: newFakeHost(t, 1, proto.LayoutSpread)}, silence}
+	h := &crossingHost{&scriptedHost{fakeHost: newFakeHost(t, 1, proto.LayoutSpread)}, silence, map[int32]bool{}}
 	h.ids, h.now = new(WriteIDs), 1
 	h.conn = New(h.conn.server, h, 1, 1)
 	_, _, _ = h.conn.Data(encode(strings.Split("select spread;"+pipeline, ";")...))
@@ -218,7 +222,7 @@ func departFromSpread(t *testing.T, pipeline string, wait, silence time.Duration
 
 var crossingWrites = []string{"mset a 1 b 1", "get c;rename a b", "multi;incr a;incr b;exec", "blmove a b left left 0"}
 
-// The home of a transaction retries until the session of its client has closed.
+// The home of a transaction retries until its request is cancelled.
 func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
 	t.Parallel()
 	const timeout = 100 * time.Millisecond
@@ -229,11 +233,18 @@ func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
 	} {
 		for _, pipeline := range crossingWrites {
 			h := departFromSpread(t, pipeline, tc.wait, tc.silence)
-			if h.pass(tc.open - time.Millisecond); h.closed != nil {
-				t.Errorf("%s, %s: the connection has closed early", name, pipeline)
+			if h.pass(tc.open - time.Millisecond); len(h.cancelled) > 0 {
+				t.Errorf("%s, %s: it was cancelled early", name, pipeline)
 			}
-			if h.pass(minClientTimeout + 2*time.Millisecond); h.closed != ErrStoppedByOutage {
-				t.Errorf("%s, %s: the connection has closed with %v", name, pipeline, h.closed)
+			h.pass(minClientTimeout + 2*time.Millisecond)
+			write := h.sent[slices.IndexFunc(h.sent, func(e *event) bool { return e.call.Code.IsWrite() })]
+			if len(h.cancelled) != 1 || !h.cancelled[write.call.Seq] || h.closed != nil {
+				t.Errorf("%s, %s: cancelled %v; closed with %v", name, pipeline, h.cancelled, h.closed)
+			}
+			h.answer(write, proto.ErrInvalidState, nil) // the home has ended it
+			sent := len(h.sent)
+			if h.pass(stuckAfter); len(h.sent) > sent {
+				t.Errorf("%s, %s: it was sent again", name, pipeline)
 			}
 		}
 	}

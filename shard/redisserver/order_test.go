@@ -165,6 +165,7 @@ func (h *fakeHost) After(d time.Duration, fn func()) {
 }
 func (h *fakeHost) Now() int64                          { return h.now }
 func (h *fakeHost) Time() time.Time                     { return time.Now() }
+func (h *fakeHost) Cancel(int32)                        {}
 func (h *fakeHost) Departed() bool                      { return h.reset }
 func (h *fakeHost) Full() bool                          { return false }
 func (h *fakeHost) Hold()                               { h.held = true }

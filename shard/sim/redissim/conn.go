@@ -108,6 +108,7 @@ func (c *conn) Recent() int64                    { return c.Now() }
 func (c *conn) Time() time.Time                  { return c.w.wallTime() }
 func (c *conn) Hold()                            { c.held = true }
 func (c *conn) Release()                         { c.held, c.fresh = false, true }
+func (c *conn) Cancel(int32)                     {}
 func (c *conn) Departed() bool                   { return c.closing || c.unreachable }
 func (c *conn) Inspection() *inspect.Loop        { return c.inspection }
 

@@ -8,10 +8,15 @@ func (r *Replies) Abandoned(d *Dest, seq uint64) bool {
 	return r.Memory != nil && r.Memory.IsGone(d.Conn(), seq)
 }
 
+// Abandon makes Abandoned true for one request of a connection that is still open.
+func (r *Replies) Abandon(d *Dest, seq uint64) {
+	if r.Memory != nil {
+		r.Memory.Cancel(d.Conn(), seq)
+	}
+}
+
 // Cancel takes a proto.CodeCancel.
 func (r *Replies) Cancel(c *Call) {
-	if r.Memory != nil {
-		r.Memory.Cancel(c.Conn(), c.To.Seq)
-	}
+	r.Abandon(&c.Dest, c.To.Seq)
 	r.Silence(&c.Dest)
 }
