@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"pegasus/netcore/proto"
@@ -14,13 +15,16 @@ import (
 // Otherwise it runs f again, until ctx ends or, without a deadline, for Options.Timeout. So f must
 // have no other effects, and must tolerate reads that are inconsistent with each other.
 //
+// After repeated conflicts the servers reserve the keys for the next run, for at most a second. So
+// Update does not starve if f takes less than that, and uses the same keys in each run.
+//
 // If f returns an error, nothing is written. Update returns that error unchanged, but only from a
 // run whose reads were consistent. If a read fails, Update returns the error of the read.
 func (t *Table) Update(ctx context.Context, f func(tx *Tx) error) error {
 	ctx, cancel := t.client.bounded(ctx)
 	defer cancel()
 	tx := &Tx{ctx: ctx, table: t, began: time.Now(), records: map[txKey]*txRecord{}}
-	for conflicts := 1; ; conflicts++ {
+	for {
 		if done, err := tx.run(f); done {
 			return err
 		}
@@ -28,7 +32,7 @@ func (t *Table) Update(ctx context.Context, f func(tx *Tx) error) error {
 		if ctx.Err() != nil {
 			return &OpError{
 				Op: opName(proto.CodeTransaction), Table: t.name, Partition: -1, Class: ErrRetriable,
-				Cause: joined{ended(ctx), fmt.Errorf("%d conflicts with other writes", conflicts)},
+				Cause: joined{ended(ctx), fmt.Errorf("%d conflicts with other writes", tx.conflicts)},
 			}
 		}
 	}
@@ -45,6 +49,8 @@ type Tx struct {
 	read, written []*txRecord // by the current run
 	snapshots     int         // requests that have returned records
 	err           error       // of the first read that has failed
+	conflicts     int
+	reservation   uint64 // see txnwire.Request; 0 before reserveAfter conflicts
 }
 
 type txKey struct{ hashKey, sortKey string }
@@ -145,7 +151,7 @@ func (r *txRecord) value(c Compressor) ([]byte, error) {
 
 func (tx *Tx) newTxn() *Txn {
 	x := tx.table.Txn()
-	x.request.Age = time.Since(tx.began)
+	x.request.Age, x.request.Reservation = time.Since(tx.began), tx.reservation
 	return x
 }
 
@@ -171,6 +177,7 @@ func (tx *Tx) remember(records []*txRecord, result *TxnResult) {
 // run calls f and commits. After a conflict it returns false, with the records that f has read
 // renewed for the next run.
 func (tx *Tx) run(f func(*Tx) error) (done bool, err error) {
+	began := time.Now()
 	failure := f(tx)
 	if tx.err != nil {
 		return true, tx.err
@@ -181,7 +188,7 @@ func (tx *Tx) run(f func(*Tx) error) (done bool, err error) {
 	if len(tx.written) == 0 && tx.readOneSnapshot() {
 		return true, failure
 	}
-	result, err := tx.transaction().commit(tx.ctx, nil)
+	result, err := tx.transaction(time.Since(began)).commit(tx.ctx, nil)
 	switch {
 	case err != nil:
 		return true, err
@@ -196,6 +203,9 @@ func (tx *Tx) run(f func(*Tx) error) (done bool, err error) {
 		r.read, r.write = false, TxnOp{}
 	}
 	tx.read, tx.written = nil, nil
+	if tx.conflicts++; tx.conflicts == reserveAfter {
+		tx.reservation = rand.Uint64() | 1
+	}
 	return false, nil
 }
 
@@ -210,9 +220,20 @@ func (tx *Tx) readOneSnapshot() bool {
 	return true
 }
 
-// transaction returns the commit of the current run.
-func (tx *Tx) transaction() *Txn {
+// A reservation makes other clients wait for a round trip, and for all of its time if this one dies.
+// So it starts late and short, and doubles with each further conflict, up to the servers' limit.
+const (
+	reserveAfter     = 2
+	minHold          = 50 * time.Millisecond
+	maxHoldDoublings = 5
+)
+
+// transaction returns the commit of the current run, which has taken some time.
+func (tx *Tx) transaction(took time.Duration) *Txn {
 	x := tx.newTxn()
+	if tx.reservation != 0 {
+		x.request.Hold = (minHold + 2*took) << min(tx.conflicts-reserveAfter, maxHoldDoublings)
+	}
 	for _, r := range tx.read {
 		check := CheckTypeBytesEqual
 		if r.stored == nil {

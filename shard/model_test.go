@@ -258,7 +258,10 @@ func (a *actor) step(step int) {
 			a.become(consensus.Config{Primary: a.others[0], Secondaries: []proto.NodeID{a.node.id, a.others[1]}})
 		})
 	case n == 3:
-		turn(func() { a.become(consensus.Config{Primary: a.node.id, Secondaries: a.others}) })
+		turn(func() {
+			a.become(consensus.Config{Primary: a.node.id, Secondaries: a.others})
+			a.p.writes.NeedFence(false) // the model has no expiry, and expects each answer in its turn
+		})
 	case n <= 6:
 		a.sync()
 		a.released()

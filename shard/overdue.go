@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"time"
 
 	"pegasus/engine"
@@ -18,8 +19,10 @@ import (
 // heldReads are the reads of a partition that wait for overdue writes. They share the limits of
 // throttled requests.
 type heldReads struct {
-	list      []heldRead
-	liveUntil int64 // of the writes when the list was last examined
+	list []heldRead
+	// The state of the writes when the list was last examined.
+	liveUntil int64
+	unfenced  bool
 }
 
 type heldRead struct {
@@ -43,7 +46,7 @@ func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
 	if req.Code != proto.CodeBatchGet {
 		r.scope.Hash, r.scope.Known = rrdb.RequestHash(req.Code, req.Args)
 	}
-	if p.writes.ReadLimit(r.scope, r.arrived) == r.arrived {
+	if p.fenced() && p.writes.ReadLimit(r.scope, r.arrived) == r.arrived {
 		return false
 	}
 	if !sh.delayed.Take(len(req.Args)) {
@@ -55,8 +58,13 @@ func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
 		sh.loop.After(heldReadsReview, p.reviewHeldReads)
 	}
 	r.req = keep(req)
-	p.held.list, p.held.liveUntil = append(p.held.list, r), p.writes.LiveUntil()
+	p.held.list, p.held.liveUntil, p.held.unfenced = append(p.held.list, r), p.writes.LiveUntil(), p.writes.Unfenced()
 	return true
+}
+
+// fenced is writepath.Writer.Fence, except that it proposes nothing while a split holds writes.
+func (p *partition) fenced() bool {
+	return !p.writes.Unfenced() || p.mayWrite() && !(featureReplica{p}).HoldsWrites() && p.writes.Fence()
 }
 
 func (p *partition) reviewHeldReads() {
@@ -71,11 +79,11 @@ func (p *partition) reviewHeldReads() {
 // resumeReads serves the held reads that need wait no longer, and refuses those that are too late.
 func (p *partition) resumeReads() {
 	sh, list := p.shard, p.held.list
-	p.held.list, p.held.liveUntil = nil, p.writes.LiveUntil()
-	waiting, now := list[:0], p.nowMillis()
+	p.held.list, p.held.liveUntil, p.held.unfenced = nil, p.writes.LiveUntil(), p.writes.Unfenced()
+	waiting, now, fenced := list[:0], p.nowMillis(), len(list) == 0 || p.fenced()
 	for _, r := range list {
 		at := p.writes.ReadLimit(r.scope, now)
-		held := at < min(r.arrived, now) && p.mayWrite()
+		held := (!fenced || at < min(r.arrived, now)) && p.mayWrite()
 		if held && !r.dest.Expired(sh.recent()) {
 			waiting = append(waiting, r)
 			continue
@@ -94,6 +102,16 @@ func (p *partition) resumeReads() {
 	}
 	clear(list[len(waiting):])
 	p.held.list = append(waiting, p.held.list...)
+}
+
+// walkTime returns the time by which a read of many hash keys judges expiry beside transactions. It
+// has not waited for those that were prepared after its arrival, and may have found a key alive.
+func (p *partition) walkTime(d *session.Dest, req *proto.Request, at int64) int64 {
+	if req.Code == proto.CodeScan && p.txns.Overdue() {
+		return 1 // a scanner keeps the time of its previous batch
+	}
+	arrived := p.nowMillis() - (p.shard.turnStart()-d.At)/1e6
+	return min(cmp.Or(at, arrived), arrived)
 }
 
 // envAt is FreshEnv with an earlier time in Unix milliseconds, valid until the next call on this

@@ -47,6 +47,7 @@ type rangeJob struct {
 
 	opening *proto.Request // of a scan's first batch, or of a watched read; see discard
 	watch   *transactions.BatchWatch
+	timing  transactions.ExpiryWatch
 	watched bool // it is a BATCH_GET that has left the loop
 }
 
@@ -68,11 +69,15 @@ func (p *partition) rangeRead(d session.Dest, req *proto.Request, at int64) {
 	c := session.Call{Dest: d, To: req.ReplyTo()}
 	var read rrdb.Read
 	var err error
+	follows := &p.committed.Time
+	if p.txns != nil && transactions.Walks(req) {
+		at, follows = p.walkTime(&d, req, at), nil
+	}
 	env := p.FreshEnv()
 	if at != 0 {
 		env = p.envAt(at)
 	}
-	env.Follow(&p.committed.Time)
+	env.Follow(follows)
 	if req.Code == proto.CodeRedisRead {
 		read, err = redis.NewRead(store, p.Cached(store), env, req.Args)
 	} else {
@@ -121,6 +126,7 @@ func (p *partition) run(c *session.Call, req *proto.Request, read rrdb.Read, jud
 	if r, ok := read.(redis.Cancellable); ok {
 		r.CancelIf(cold.cancelled)
 	}
+	cold.timing = p.txns.WatchExpiry(req, job.began)
 	if cold.watched = req.Code == proto.CodeBatchGet && !req.Backup; cold.watched {
 		cold.watch = p.txns.WatchBatch(req.Args, c.Until)
 	}
@@ -188,7 +194,7 @@ func (j *rangeJob) answer() (bytes int) {
 	p, sh := j.partition, j.partition.shard
 	defer j.returnRoom()
 	now := sh.clock()
-	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) || j.outdated(now) {
+	if !p.mayReadAt(j.backup, now) || j.watched && p.txns.Spoils(j.watch) || p.txns.Outdates(&j.timing) || j.outdated(now) {
 		j.discard()
 		return 0
 	}

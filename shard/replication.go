@@ -167,6 +167,7 @@ func (p *partition) roleChanged() {
 				p.writes.Restore(latest)
 			}
 			p.writes.Lead(max(latest, p.replica.Timestamp()))
+			p.writes.NeedFence(p.app.MaxReplicaCount > 1 && p.replica.Prepared() > 0)
 			p.leadTransactions()
 		}
 	} else if was == consensus.Primary {

@@ -53,6 +53,7 @@ func newFoundPrimary(t *testing.T, store engine.Store, base, found []byte, then 
 		h.p.assigned.Restore(2)
 		h.p.assigned.Assign(consensus.Config{Ballot: 2, Primary: h.node.id, Secondaries: h.others})
 		h.p.assigned.adopt()
+		h.p.writes.NeedFence(false) // its reads would otherwise wait for a later turn
 		if h.p.replica.Committed() != 2 || h.p.replica.Prepared() != 3 || h.p.mayRead(false) {
 			t.Errorf("%s", describe(h.p))
 		}

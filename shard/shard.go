@@ -186,7 +186,7 @@ func (p *partition) turn() {
 		p.note(workCommit) // one of the steps above has committed more
 		p.pending |= reads
 	}
-	if p.held != nil && p.held.liveUntil != p.writes.LiveUntil() {
+	if p.held != nil && (p.held.liveUntil != p.writes.LiveUntil() || p.held.unfenced != p.writes.Unfenced()) {
 		p.resumeReads()
 	}
 }

@@ -129,7 +129,15 @@ func (r featureReplica) TableName() string         { return r.app.AppName }
 func (r featureReplica) Writer() *writepath.Writer { return &r.writes }
 func (r featureReplica) DropTransactions()         { r.txns = nil }
 func (r featureReplica) LacksMembers() bool        { return r.replica.LacksMembers() }
+func (r featureReplica) Time() time.Time           { return r.shard.node.clock.Now() }
 func (r featureReplica) HoldsWrites() bool         { return r.split.under() && r.split.Holds(true, 0) }
+
+func (r featureReplica) DroppedExpiry() uint32 {
+	if store := r.committed.Upkeep(); store != nil {
+		return store.DroppedExpiry()
+	}
+	return 0
+}
 
 func (r featureReplica) AfterEvents(done func()) {
 	r.shard.pubsub.AfterEvents(&r.permits.Table, r.gpid.App, func() {

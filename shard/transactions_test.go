@@ -25,13 +25,18 @@ type txnRig struct {
 	*solo
 	home, other *partition
 	a, b        string // hash keys of home and other
+	replicas    int32  // that the table wants; it has one
 }
 
 const txnPartitions = 4
 
 func newTxnRig(t *testing.T, home, other engine.Store) *txnRig {
-	r := &txnRig{solo: newSolo(t, disk.NewMem(1), "/log")}
-	r.node.cluster.Raise(clusterversion.Transactions)
+	return newTxnRigOn(newSolo(t, disk.NewMem(1), "/log"), 1, home, other)
+}
+
+func newTxnRigOn(s *solo, replicas int32, home, other engine.Store) *txnRig {
+	r, t := &txnRig{solo: s, replicas: replicas}, s.t
+	r.node.cluster.Raise(clusterversion.Latest)
 	self := proto.NewHostPort("self", 1)
 	table := routes.New(t.Context(), func(context.Context, string) (*proto.QueryCfgResponse, error) {
 		resp := &proto.QueryCfgResponse{AppID: 1, PartitionCount: txnPartitions}
@@ -51,7 +56,7 @@ func newTxnRig(t *testing.T, home, other engine.Store) *txnRig {
 func (r *txnRig) openPart(index int32, store engine.Store) (p *partition, hashKey string) {
 	p = newPartition(r.sh, proto.GPID{App: 1, Part: index}, datadir.Replica{})
 	r.turn(func() {
-		p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: 1, PartitionCount: txnPartitions})
+		p.configureTable(&proto.AppInfo{Status: proto.AppAvailable, AppID: 1, PartitionCount: txnPartitions, MaxReplicaCount: r.replicas})
 		r.sh.partitions[p.gpid] = p
 		p.tasks.open(store, consensus.Restored{Durable: store.AppliedDecree(), Committed: store.AppliedDecree()})
 		p.assigned.Restore(1)

@@ -81,10 +81,7 @@ func (p *Partition) intentsBefore(a *Access) (list []*holding) {
 			}
 		}
 	}
-	if a.Needs == nil {
-		return list
-	}
-	return slices.DeleteFunc(list, func(h *holding) bool { return h.inDoubt && !a.Needs(h.effects) })
+	return slices.DeleteFunc(list, func(h *holding) bool { return h.inDoubt && a.Needs != nil && !a.Needs(h.effects) })
 }
 
 // Awaited returns the intents in doubt for which a read would wait.

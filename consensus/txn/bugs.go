@@ -45,6 +45,14 @@ const (
 	KeepLateGrants Bug = "keep-late-grants"
 	// OutliveClient breaks the rule that a transaction that waits for locks ends with its client.
 	OutliveClient Bug = "outlive-client"
+	// CommitAfterExpiry breaks the rule that a transaction is decided before its reads expire.
+	CommitAfterExpiry Bug = "commit-after-expiry"
+	// UnguardedHome breaks the rule that reads wait for such a decision at the home too.
+	UnguardedHome Bug = "unguarded-home"
+	// LateReadsIgnoreExpiry breaks the rule that an overdue transaction voids the reads in progress.
+	LateReadsIgnoreExpiry Bug = "late-reads-ignore-expiry"
+	// KeepReservations breaks the rule that a reservation ends by itself.
+	KeepReservations Bug = "keep-reservations"
 	// AbortRunning breaks the rule that a running attempt is not reported as aborted.
 	AbortRunning Bug = "abort-running"
 	// AbortAfterDecision breaks the rule that a closing home aborts no attempt that it is deciding.
@@ -79,5 +87,6 @@ var Bugs = []Bug{
 	WaitOutOfOrder, LockAnyCount, IgnoreToken, SkipConfirmation, ConfirmWithoutLease, ReadLocksInMemory, IntentsExpire,
 	KeepOrphanedLocks, AbortRunning, AbortAfterDecision, AbortWithoutFence, AcknowledgeWithoutFence, UnknownIsRejected,
 	ForgetEarly, ForgetOtherHalf, IgnoreTimestamps, LockWithoutLease, ProbeFindsIntent, KeepLateGrants,
-	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps, OutliveClient,
+	OvertakeInOneOfSeveral, IgnoreSkewedTimestamps, OutliveClient, CommitAfterExpiry, UnguardedHome,
+	LateReadsIgnoreExpiry, KeepReservations,
 }

@@ -26,6 +26,9 @@ type Options struct {
 	Deadline int64
 	// MaxResults bounds the bytes that it reads between two evaluations; 0: no limit.
 	MaxResults int
+	// Extended says that all servers know guarded locks and reservations.
+	Extended    bool
+	Reservation Reservation
 }
 
 // coordinator drives a client's transaction at its home.
@@ -38,6 +41,8 @@ type coordinator struct {
 	pause   time.Duration
 	// ordered is set after a conflict: the locks are then requested one partition at a time.
 	ordered bool
+	// guarded makes reads wait for its locks; see expiry.go.
+	guarded bool
 	// decided means that the host has taken over the client's reply.
 	decided, ended bool
 }
@@ -62,6 +67,9 @@ func (p *Partition) Begin(t Transaction, o Options) {
 	case p.coordinating >= MaxActive:
 		t.Fail(proto.ErrBusy)
 	default:
+		if !o.Extended {
+			o.Reservation = Reservation{}
+		}
 		c := &coordinator{Options: o, p: p, t: t, began: p.host.Now(), pause: firstPause}
 		p.coordinators = append(p.coordinators, c)
 		p.coordinating++
@@ -77,6 +85,7 @@ func (c *coordinator) start() {
 	}
 	p.last.Serial++
 	a := &attempt{id: p.last}
+	c.guarded = c.Extended && (c.guarded || p.host.Now() < p.guardUntil)
 	c.attempt, p.running[a.id] = a, a
 	c.t.Divide(p.layout.snapshot(), func(parts []Part) {
 		if c.attempt != a {
@@ -136,6 +145,7 @@ func (c *coordinator) lockFrom(a *attempt, from int) {
 	c.round(a, rest, func(part *Part) *Request {
 		return &Request{
 			Kind: KindLock, Count: part.Range.Count, Home: c.p.own.Index, Locks: part.Locks, Wait: wait, Age: age, Payload: part.Reads,
+			Guard: c.guarded, Reservation: c.Reservation,
 		}
 	}, func() { c.lockFrom(a, from+len(rest)) })
 }
@@ -146,6 +156,8 @@ func (c *coordinator) evaluate(a *attempt) {
 		c.releaseResults(a)
 		switch {
 		case c.attempt != a:
+		case slices.ContainsFunc(a.parts, func(part Part) bool { return part.Stale }):
+			c.restart(0)
 		case !slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.More) > 0 }):
 			c.prepare(a)
 		case c.p.host.Now() >= c.Deadline:
@@ -265,6 +277,7 @@ func (c *coordinator) accepts(part *Part, kind Kind, r *Response) bool {
 func (c *coordinator) prepare(a *attempt) {
 	writes := slices.ContainsFunc(a.parts, func(part Part) bool { return len(part.Writes) > 0 })
 	var participants []Range
+	lifetime := c.lifetime()
 	c.round(a, a.parts, func(part *Part) *Request {
 		part.Result = nil
 		switch {
@@ -274,7 +287,7 @@ func (c *coordinator) prepare(a *attempt) {
 			return &Request{Kind: KindConfirm, Token: part.token}
 		}
 		participants = append(participants, part.Range)
-		return &Request{Kind: KindPrepare, Token: part.token, Payload: part.Writes}
+		return &Request{Kind: KindPrepare, Token: part.token, Payload: part.Writes, Lifetime: lifetime}
 	}, func() { c.commit(a, participants) })
 }
 
@@ -282,6 +295,12 @@ func (c *coordinator) prepare(a *attempt) {
 func (c *coordinator) commit(a *attempt, participants []Range) {
 	p := c.p
 	s := &Step{Payload: a.home.Writes}
+	writes := len(participants)+len(s.Payload) > 0
+	if writes && !c.precedesExpiry(a) {
+		c.guarded = true
+		c.restart(0)
+		return
+	}
 	if len(participants) > 0 {
 		s.Records = p.slots.fill(decisionContent(a.id, participants))
 	}
@@ -294,6 +313,9 @@ func (c *coordinator) commit(a *attempt, participants []Range) {
 				}
 				p.announce(p.addDecision(a.id, s.Records[0].Slot, participants))
 			}
+		}
+		if !writes {
+			p.keep(p.holdings[a.id])
 		}
 		c.abort() // after a commit, only the home's locks are left
 	})

@@ -22,6 +22,7 @@
 // coordinator waits for a lock only while it holds none in a later partition, so nothing deadlocks.
 // Other writes queue with the locks. Other reads wait only for intents, because no transaction is
 // decided before it has all of them.
+// Expiry adds a rule to that (expiry.go), and a client may keep its locks briefly (reservation.go).
 //
 // # Recovery
 //
@@ -54,7 +55,7 @@
 // timestamp, like a backup's cut, are a state after a crash, which recovery completes. A
 // timestamp from the far future fails an undecided transaction, so that it does not spread through
 // the table. A decided transaction adopts it, because a cut would otherwise tear the transaction.
-// No other rule involves the wall clock.
+// Apart from expiry, no other rule involves the wall clock.
 //
 // # The driver's duties
 //
@@ -64,4 +65,8 @@
 //     steps to the log in one order.
 //  3. Hold steps back while a split holds writes, and drop them if the Partition closes meanwhile.
 //  4. Apply only those effects of an intent whose keys belong to the partition.
+//  5. Have a read judge expiry by the time of its admission, or else ask OverdueSince. For a read of
+//     the whole partition, that is the time at which it has asked Admits.
+//  6. Show no expiry before a new primary has committed a mutation: a decision in a tail may have
+//     found the record alive.
 package txn

@@ -17,6 +17,7 @@ var (
 	sampleRequest = Request{
 		Kind: KindLock, ID: sampleID, Hash: 3, Timestamp: -1, Count: 8, Home: 5, Locks: sampleLocks, Wait: time.Minute,
 		Age: time.Second, Token: 9, Payload: []byte("reads"), Prepared: true,
+		Guard: true, Lifetime: time.Hour, Reservation: Reservation{11, time.Second},
 	}
 	sampleResponse = Response{Status: Refused, Err: proto.ErrBusy, Count: 8, Timestamp: 1 << 60, Token: 9, Result: []byte("result")}
 	sampleIntent   = append(intentHead(sampleID, 5, sampleLocks), "effects"...)

@@ -97,6 +97,9 @@ type Transaction interface {
 	Evaluate(parts []Part, done func())
 	// Reject replaces the reply by the failure in a response with Failed, Skewed or Oversized.
 	Reject(r *Response)
+	// Lifetime returns the time from now until the first record expires that the last evaluation has
+	// found alive. limited is false if none does.
+	Lifetime() (left time.Duration, limited bool)
 	// Abandoned reports whether the client has left.
 	Abandoned() bool
 	// Fail answers the client that this request was not executed.
@@ -112,6 +115,7 @@ type Part struct {
 	More   []byte // further reads under the locks
 	Result []byte
 	Writes []byte
+	Stale  bool // the evaluation cannot use its Results, and needs another attempt
 
 	token   uint64 // 0: not locked
 	round   int    // the number of its requests

@@ -96,6 +96,45 @@ func (c *claim) join(q *queue, write bool) {
 	q.tail = e
 }
 
+// extend gives a new claim those locks that a holding lacks, and makes the holding's exclusive where
+// that is needed. It changes nothing and returns false if any of them would have to wait.
+func (t *lockTable) extend(c *claim, locks []Lock, h *holding) bool {
+	var missing []Lock
+	var upgrades []*entry
+	for _, l := range locks {
+		switch e := t.hashes[l.Hash].entryOf(h); {
+		case e == nil:
+			missing = append(missing, l)
+		case !l.Write || e.write:
+		case e.prev != nil || e.next != nil && e.next.granted:
+			return false
+		default:
+			upgrades = append(upgrades, e)
+		}
+	}
+	if !t.admits(missing) {
+		return false
+	}
+	for _, e := range upgrades {
+		e.write = true
+	}
+	t.enqueue(c, missing)
+	return true
+}
+
+// entryOf returns the granted entry of a holding, or nil. q may be nil.
+func (q *queue) entryOf(h *holding) *entry {
+	if q == nil {
+		return nil
+	}
+	for e := q.head; e != nil && e.granted; e = e.next {
+		if e.claim.holding == h {
+			return e
+		}
+	}
+	return nil
+}
+
 // maxOvertaken bounds the time of advance.
 const maxOvertaken = 256
 

@@ -67,6 +67,11 @@ type Request struct {
 	Wait  time.Duration // Lock: how long it may wait; 0: not at all
 	Age   time.Duration // Lock: how long its client has waited
 
+	// The following need Options.Extended.
+	Guard       bool          // Lock: reads of the keys that it may write wait from the grant on
+	Reservation Reservation   // Lock
+	Lifetime    time.Duration // Prepare: that of the Transaction, at least 1; 0: unlimited
+
 	Token    uint64 // Read, Prepare, Confirm
 	Payload  []byte // Lock, Read: the reads; Prepare: the writes
 	Prepared bool   // Query: the sender has an intent
@@ -109,14 +114,30 @@ type Response struct {
 	Result    []byte // Lock, Read
 }
 
+// The flags of an encoded request.
+const (
+	flagPrepared = 1 << iota
+	flagGuard
+	flagReservation // its ID and Hold follow
+	flagLifetime    // that follows
+)
+
 // Append appends the encoded request.
 func (r *Request) Append(dst []byte) []byte {
-	prepared := uint64(0)
-	if r.Prepared {
-		prepared = 1
+	flags := uint64(0)
+	for i, set := range [...]bool{r.Prepared, r.Guard, r.Reservation.ID != 0, r.Lifetime != 0} {
+		if set {
+			flags |= 1 << i
+		}
 	}
 	dst = appendID(append(dst, byte(r.Kind)), r.ID)
-	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), uint64(r.Age), r.Token, prepared)
+	dst = appendNumbers(dst, r.Hash, uint64(r.Timestamp), uint64(r.Count), uint64(r.Home), uint64(r.Wait), uint64(r.Age), r.Token, flags)
+	if flags&flagReservation != 0 {
+		dst = appendNumbers(dst, r.Reservation.ID, uint64(r.Reservation.Hold))
+	}
+	if flags&flagLifetime != 0 {
+		dst = appendNumbers(dst, uint64(r.Lifetime))
+	}
 	return append(appendLocks(dst, r.Locks), r.Payload...)
 }
 
@@ -125,8 +146,17 @@ func (r *Request) Decode(b []byte) error {
 	d := decoder{rest: b}
 	*r = Request{
 		Kind: Kind(d.byte()), ID: d.id(), Hash: d.number(), Timestamp: int64(d.number()), Count: d.index(), Home: d.index(),
-		Wait: time.Duration(d.number()), Age: time.Duration(d.number()), Token: d.number(), Prepared: d.number() != 0, Locks: d.locks(),
+		Wait: time.Duration(d.number()), Age: time.Duration(d.number()), Token: d.number(),
 	}
+	flags := d.number()
+	r.Prepared, r.Guard = flags&flagPrepared != 0, flags&flagGuard != 0
+	if flags&flagReservation != 0 {
+		r.Reservation = Reservation{ID: d.number(), Hold: time.Duration(d.number())}
+	}
+	if flags&flagLifetime != 0 {
+		r.Lifetime = time.Duration(d.number())
+	}
+	r.Locks = d.locks()
 	r.Payload = d.rest
 	return d.err
 }

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -16,19 +17,22 @@ type holding struct {
 	token uint64
 	claim claim
 	locks []Lock
+	// guarded makes reads wait although it has no intent; see expiry.go.
+	guarded     bool
+	reservation reservation
 
 	slots   []Record // the deletions of its intent
 	effects []byte
 	readers []*waiter
 
-	respond  func(*Response) // of the request in progress
-	local    bool            // its coordinator is this Partition
-	aborted  bool            // while it was preparing
-	inDoubt  bool            // its intent has waited for doubtAfter
-	reserved int
+	respond func(*Response) // of the request in progress
+	local   bool            // its coordinator is this Partition
+	aborted bool            // while it was preparing
+	inDoubt bool            // its intent has waited for doubtAfter
+	bytes   int             // that the host has reserved
 
 	// Times of the host's clock. prepared is 0 for an intent of an earlier primary.
-	since, prepared, checked, deadline int64
+	since, prepared, checked, deadline, overdueAt int64
 }
 
 type stage uint8
@@ -37,11 +41,14 @@ const (
 	queued stage = iota
 	reading
 	locked
+	reserved // its transaction has ended; see Reservation
 	preparing
 	prepared
 	resolving
 	ended
 )
+
+const never = math.MaxInt64
 
 // LockBytes estimates the memory of a lock, with its entry and its queue.
 const LockBytes = 160
@@ -49,8 +56,13 @@ const LockBytes = 160
 // hasIntent reports whether the transaction may be committed without this partition's knowledge.
 func (h *holding) hasIntent() bool { return h.stage >= preparing && h.stage != ended }
 
-func (h *holding) blocksReads() bool {
+// mayWrite reports whether it has an intent that may have effects.
+func (h *holding) mayWrite() bool {
 	return h.hasIntent() && (h.stage == preparing || len(h.effects) > 0)
+}
+
+func (h *holding) blocksReads() bool {
+	return h.mayWrite() || h.guarded && (h.stage == reading || h.stage == locked)
 }
 
 func (h *holding) doubt(now int64) Doubt {
@@ -76,7 +88,7 @@ func (h *holding) probe() Status {
 
 func (p *Partition) addHolding(id ID, home int32) *holding {
 	now := p.host.Now()
-	h := &holding{id: id, home: home, since: now, checked: now}
+	h := &holding{id: id, home: home, since: now, checked: now, overdueAt: never}
 	p.holdings[id], p.holdingList = h, append(p.holdingList, h)
 	p.busy++
 	p.startTicking()
@@ -117,11 +129,9 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 		respond(p.response(Retry))
 		return
 	}
-	if !p.locks.admits(r.Locks) || !p.locks.whole.admits(false) {
-		if p.stats.Conflicts++; r.Wait <= 0 {
-			respond(p.response(Conflict))
-			return
-		}
+	if p.reservations[r.Reservation.ID] == nil && p.conflicts(r) {
+		respond(p.response(Conflict))
+		return
 	}
 	bytes := len(r.Payload) + LockBytes*len(r.Locks)
 	if len(p.holdings) >= MaxActive || !p.host.Reserve(bytes) {
@@ -129,9 +139,22 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 		return
 	}
 	h := p.addHolding(r.ID, r.Home)
-	h.locks, h.respond, h.reserved, h.deadline = r.Locks, respond, bytes, h.since+int64(r.Wait)
+	h.locks, h.respond, h.bytes, h.deadline = r.Locks, respond, bytes, h.since+int64(r.Wait)
 	h.local = r.ID.Term == p.last.Term
-	h.claim.since = h.since - int64(r.Age)
+	h.claim.since, h.guarded, h.reservation.Reservation = h.since-int64(r.Age), r.Guard, r.Reservation
+	if h.guarded { // its lifetime is unknown until the prepare
+		h.overdueAt = h.since
+	}
+	if p.reservations[r.Reservation.ID] != nil {
+		if p.takeOver(h) {
+			p.read(h, r.Payload)
+			return
+		}
+		if p.conflicts(r) {
+			p.release(h, p.response(Conflict))
+			return
+		}
+	}
 	p.claim(h)
 	if h.claim.advance(); h.claim.blocked == 0 {
 		p.read(h, r.Payload)
@@ -141,6 +164,15 @@ func (p *Partition) lock(r *Request, respond func(*Response)) {
 		p.countWait(h.since)
 		p.read(h, r.Payload)
 	}
+}
+
+// conflicts counts a request for locks that are taken, and reports whether it must not wait.
+func (p *Partition) conflicts(r *Request) bool {
+	if p.locks.admits(r.Locks) && p.locks.whole.admits(false) {
+		return false
+	}
+	p.stats.Conflicts++
+	return r.Wait <= 0
 }
 
 func (p *Partition) countWait(since int64) {
@@ -179,22 +211,38 @@ func (p *Partition) read(h *holding, reads []byte) {
 
 // release ends a holding that has no intent, and answers its request in progress. r may be nil.
 func (p *Partition) release(h *holding, r *Response) {
-	delete(p.holdings, h.id)
-	p.busy--
-	if h.inDoubt {
-		p.doubts--
-	}
-	p.host.Reserve(-h.reserved)
-	readers := h.readers
-	h.stage, h.reserved, h.locks, h.effects, h.readers = ended, 0, nil, nil, nil
-	for _, w := range readers {
-		p.unblockRead(w)
+	p.forget(h)
+	p.unblockReads(h)
+	for _, c := range h.reservation.inherited {
+		p.locks.release(c)
 	}
 	p.locks.release(&h.claim)
 	if r == nil && h.respond != nil {
 		r = p.response(Retry)
 	}
 	h.answer(r)
+}
+
+// forget ends a holding, but not its claims.
+func (p *Partition) forget(h *holding) {
+	p.noteOverdue(h)
+	if h.stage == reserved {
+		delete(p.reservations, h.reservation.ID)
+	} else {
+		delete(p.holdings, h.id)
+	}
+	if h.inDoubt {
+		p.doubts--
+	}
+	p.busy--
+	p.host.Reserve(-h.bytes)
+	h.stage, h.bytes, h.locks, h.effects = ended, 0, nil, nil
+}
+
+func (p *Partition) unblockReads(h *holding) {
+	for _, w := range take(&h.readers) {
+		p.unblockRead(w)
+	}
 }
 
 // intact returns the holding that a request names, if its locks have lasted since the grant.
@@ -221,7 +269,8 @@ func (p *Partition) confirm(r *Request) Status {
 		return Retry
 	}
 	leased := p.host.Leased() || Planted(ConfirmWithoutLease)
-	if p.release(h, nil); !leased {
+	p.keep(h)
+	if !leased {
 		return Retry
 	}
 	return OK
@@ -241,7 +290,8 @@ func (p *Partition) prepare(r *Request, respond func(*Response)) {
 		p.release(h, p.refusal(proto.ErrBusy))
 		return
 	}
-	h.stage, h.prepared, h.reserved = preparing, p.host.Now(), h.reserved+2*len(r.Payload)
+	h.stage, h.prepared, h.bytes = preparing, p.host.Now(), h.bytes+2*len(r.Payload)
+	h.setLifetime(r.Lifetime)
 	s := &Step{Kind: Prepare, Payload: r.Payload, Records: p.slots.fill(intentHead(h.id, h.home, h.locks))}
 	p.execute(s, func(o Outcome) {
 		if p.slots.filled(s.Records, o == Executed); o != Executed {
@@ -273,7 +323,7 @@ func (p *Partition) commit(r *Request, respond func(*Response)) {
 // abort ends the holding of a transaction that will never commit. h may be nil.
 func (p *Partition) abort(h *holding) {
 	switch {
-	case h == nil, h.stage >= resolving:
+	case h == nil, h.stage >= resolving, h.stage == reserved:
 	case h.stage == preparing:
 		h.aborted = true
 	case h.stage == prepared:
@@ -313,7 +363,7 @@ func (p *Partition) checkHolding(h *holding, now int64) {
 		p.countWait(h.since)
 		p.release(h, nil)
 	}
-	if h.stage >= resolving || h.local || now-h.checked < askEvery || Planted(KeepOrphanedLocks) && !h.hasIntent() {
+	if h.stage >= resolving || h.stage == reserved || h.local || now-h.checked < askEvery || Planted(KeepOrphanedLocks) && !h.hasIntent() {
 		return
 	}
 	h.checked = now

@@ -34,12 +34,19 @@ type Partition struct {
 	layout Layout
 	last   ID // the newest attempt or token
 
+	// Times of the host's clock. overdueUntil has the latest end of an overdue holding for each
+	// bucket of hashes, and is nil before the first.
+	opened, guardUntil int64
+	overdueUntil       *[overdueBuckets]int64
+
 	locks lockTable
 	slots slots
 
 	holdings  map[ID]*holding
 	running   map[ID]*attempt
 	decisions map[ID]*decision
+	// reservations has the holdings in the stage reserved, by Reservation.ID.
+	reservations map[uint64]*holding
 
 	// The lists give the tick a reproducible order. It removes the entries that have ended.
 	holdingList  []*holding
@@ -75,6 +82,7 @@ func OpenEmpty(host Host, stats *Stats, own Range, term uint64) *Partition {
 	return &Partition{
 		state: serving, host: host, stats: stats, own: own, layout: Layout{own: own}, last: ID{Term: term}, locks: newLockTable(),
 		holdings: map[ID]*holding{}, running: map[ID]*attempt{}, decisions: map[ID]*decision{},
+		reservations: map[uint64]*holding{}, opened: host.Now(),
 	}
 }
 
@@ -100,7 +108,7 @@ func (p *Partition) Complete() bool { return p.CompleteAt(p.host.Now()) }
 
 // CompleteAt is Complete for the transactions that were decided before a time of the host's clock.
 func (p *Partition) CompleteAt(at int64) bool {
-	return p.Serving() && !slices.ContainsFunc(p.holdingList, func(h *holding) bool { return h.blocksReads() && h.prepared <= at })
+	return p.Serving() && !slices.ContainsFunc(p.holdingList, func(h *holding) bool { return h.mayWrite() && h.prepared <= at })
 }
 
 func (p *Partition) load() {
@@ -134,7 +142,7 @@ func (p *Partition) restore(records []Record) {
 		h := p.holdings[r.id]
 		if h == nil {
 			h = p.addHolding(r.id, r.home)
-			h.stage, h.prepared, h.checked = prepared, 0, h.since-askEvery
+			h.stage, h.prepared, h.checked, h.overdueAt = prepared, 0, h.since-askEvery, h.since
 			intents = append(intents, h)
 		}
 		h.slots, h.effects = append(h.slots, Record{Slot: record.Slot}), append(h.effects, r.effects...)
@@ -157,8 +165,8 @@ func (p *Partition) Close() {
 	}
 	for _, h := range p.holdingList {
 		h.answer(&Response{Status: Retry})
-		p.host.Reserve(-h.reserved)
-		h.reserved = 0
+		p.host.Reserve(-h.bytes)
+		h.bytes = 0
 	}
 	p.endWaits()
 }

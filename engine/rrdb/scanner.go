@@ -187,9 +187,10 @@ func (s *Scanner) NextBatch(env *Env) {
 		s.ahead = min(aheadBytes*rows.Len()/max(rows.Bytes(), 1), sliceRows)
 	}
 	// What the iterator sees is complete, also when the partition has been split meanwhile.
-	version := s.env.PartitionVersion
+	version, previous := s.env.PartitionVersion, s.env.Now()
 	s.env = *env
 	s.env.PartitionVersion = version
+	s.env.SetNow(max(previous, env.Now()))
 	s.clear()
 	s.maxIter, s.later, s.handle = s.batch, true, proto.ScanNone
 }

@@ -17,8 +17,13 @@ func (env *Env) SetNow(at int64) {
 	env.NowEpoch, env.NowMillis = engine.EpochSeconds(1000*at), uint16(at%1000)
 }
 
-// Follow makes OpenView take account of the writes that a store gets from now on.
-func (env *Env) Follow(t *engine.StateTime) { env.state, env.followedFrom = t, t.Begun() }
+// Follow makes OpenView take account of the writes that a store gets from now on, or with nil
+// of none.
+func (env *Env) Follow(t *engine.StateTime) {
+	if env.state = t; t != nil {
+		env.followedFrom = t.Begun()
+	}
+}
 
 // newestWrite returns the time of the latest write since Follow that a view may have, or 0.
 func (env *Env) newestWrite() int64 {

@@ -159,7 +159,7 @@ func TestRevealsData(t *testing.T) {
 		{then(incrOp("k", 0)), true},
 	} {
 		if got := RevealsData(&tc.request); got != tc.want {
-			t.Errorf("%q: got %v", tc.request, got)
+			t.Errorf("%v: got %v", tc.request, got)
 		}
 	}
 }

@@ -23,10 +23,11 @@ func (s *Reads) List(r *txnwire.Request, add func(get txnwire.Op)) {
 	}
 }
 
-// Set stores a record that was read.
+// Set stores a record that was read, or read again.
 func (s *Reads) Set(key []byte, r txnwire.Record) {
+	old, _ := s.records.get(key)
 	s.records.put(key, r)
-	s.bytes += len(r.Value)
+	s.bytes += len(r.Value) - len(old.Value)
 }
 
 // TooLarge reports whether the records so far exceed the limit.

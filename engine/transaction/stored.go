@@ -24,7 +24,8 @@ func (s Stored) Read(key []byte) txnwire.Record {
 	return txnwire.Record{}
 }
 
-// ReadAll returns the records of a list of gets. ok is false if their values exceed the limit.
+// ReadAll returns the records of a list of gets, and the time until which they hold. ok is false if
+// their values exceed the limit.
 func (s Stored) ReadAll(gets txnwire.Ops) (records txnwire.Records, ok bool) {
 	size := 0
 	for op := (txnwire.Op{}); gets.Next(&op); {
@@ -34,7 +35,7 @@ func (s Stored) ReadAll(gets txnwire.Ops) (records txnwire.Records, ok bool) {
 		}
 		records = records.Append(r)
 	}
-	return records, true
+	return records.AppendLiveUntil(s.Tx.LiveUntil()), true
 }
 
 // Write buffers puts and deletes. If they conflict with a Redis collection, it returns the first of

@@ -121,6 +121,9 @@ const (
 const (
 	// Transactions gates the transactions of the Go client, with their messages and records.
 	Transactions = v7
+	// ExtendedLocks gates the reservations of `Update`, and locks that make reads wait. Without it,
+	// `Update` can starve beside other writes, and so can a transaction whose keys keep expiring.
+	ExtendedLocks = v8
 )
 
 // Redis commands.

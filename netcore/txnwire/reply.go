@@ -56,6 +56,21 @@ func (l *Records) Next(r *Record) bool {
 	return !d.failed
 }
 
+// AppendLiveUntil ends the records of a participant with the time at which the first of them may
+// expire, in Unix milliseconds; 0: never. Earlier releases neither send nor read it.
+func (l Records) AppendLiveUntil(at int64) Records {
+	if at == 0 {
+		return l
+	}
+	return binary.AppendUvarint(l, uint64(at))
+}
+
+// LiveUntil returns that time, once Next has taken all records.
+func (l Records) LiveUntil() int64 {
+	at, _ := binary.Uvarint(l)
+	return int64(at)
+}
+
 // Reply is the answer to a transaction.
 type Reply struct {
 	Outcome Outcome

@@ -99,6 +99,11 @@ type Request struct {
 	If, Then, Else Ops
 	// Age is how long the client has been trying. Older transactions get their locks first.
 	Age time.Duration
+	// Reservation, unless 0, is the same for the transactions of one client's retries. If this one
+	// writes nothing, its locks stay reserved for the next one during Hold. Both follow the blob with
+	// the other fields, where earlier releases ignore them.
+	Reservation uint64
+	Hold        time.Duration
 }
 
 // Lists returns the three lists in their order.
@@ -107,23 +112,47 @@ func (r *Request) Lists() [3]Ops { return [...]Ops{r.If, r.Then, r.Else} }
 // Size returns the bytes that count against MaxBytes.
 func (r *Request) Size() int { return len(r.If) + len(r.Then) + len(r.Else) }
 
+// The numbers of the arguments behind the blob.
+const (
+	reservationField = 2
+	holdField        = 3
+)
+
 // AppendArgs appends the argument of a request.
 func (r *Request) AppendArgs(dst []byte) []byte {
 	blob := make([]byte, 0, r.Size()+4*binary.MaxVarintLen32)
 	for _, list := range r.Lists() {
 		blob = appendBytes(blob, list)
 	}
-	return proto.AppendBlobArg(dst, binary.AppendUvarint(blob, uint64(min(r.Age, maxAge).Microseconds())))
+	dst = proto.AppendBlobArg(dst, binary.AppendUvarint(blob, uint64(min(r.Age, maxAge).Microseconds())))
+	if r.Reservation == 0 {
+		return dst
+	}
+	dst = dst[:len(dst)-1] // the end of the arguments
+	dst = proto.AppendI64(proto.AppendField(dst, proto.TI64, reservationField), int64(r.Reservation))
+	dst = proto.AppendI64(proto.AppendField(dst, proto.TI64, holdField), int64(r.Hold))
+	return append(dst, proto.TStop)
 }
 
 // DecodeArgs decodes the argument of a request as views into args. It does not check the lists.
 func (r *Request) DecodeArgs(args []byte) error {
-	blob, err := proto.DecodeBlobArg(args)
-	if err != nil {
-		return err
-	}
-	d := decoder{rest: blob}
+	in := proto.NewReader(args)
+	in.Field()
+	d := decoder{rest: in.Blob()}
 	*r = Request{If: d.bytes(), Then: d.bytes(), Else: d.bytes()}
+	for kind, id := in.Field(); kind != proto.TStop && in.Err() == nil; kind, id = in.Field() {
+		switch {
+		case kind == proto.TI64 && id == reservationField:
+			r.Reservation = uint64(in.I64())
+		case kind == proto.TI64 && id == holdField:
+			r.Hold = min(time.Duration(in.I64()), maxAge)
+		default:
+			in.Skip(kind)
+		}
+	}
+	if in.Err() != nil {
+		return in.Err()
+	}
 	if r.Age = time.Duration(min(d.uvarint(), uint64(maxAge.Microseconds()))) * time.Microsecond; d.failed || len(d.rest) > 0 {
 		return ErrMalformed
 	}

@@ -34,7 +34,7 @@ func encodeOps(ops []Op) (l Ops) {
 }
 
 func sampleRequest() Request {
-	return Request{encodeOps(sampleOps[:1]), encodeOps(sampleOps[1:3]), encodeOps(sampleOps[3:]), time.Second}
+	return Request{If: encodeOps(sampleOps[:1]), Then: encodeOps(sampleOps[1:3]), Else: encodeOps(sampleOps[3:]), Age: time.Second}
 }
 
 func sampleReply() []byte {
@@ -69,6 +69,20 @@ func TestRequestRoundTrip(t *testing.T) {
 	}
 	if ops := opsOf(&got); !reflect.DeepEqual(ops, sampleOps) {
 		t.Errorf("got %v", ops)
+	}
+}
+
+func TestReservationFollowsTheBlob(t *testing.T) {
+	sent := sampleRequest()
+	plain, _ := proto.DecodeBlobArg(sent.AppendArgs(nil))
+	sent.Reservation, sent.Hold = 1<<63+1, time.Second
+	var got Request
+	if err := got.DecodeArgs(sent.AppendArgs(nil)); err != nil || !reflect.DeepEqual(got, sent) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	// Release 1.6.0 reads the arguments with DecodeBlobArg.
+	if blob, err := proto.DecodeBlobArg(sent.AppendArgs(nil)); err != nil || !reflect.DeepEqual(blob, plain) {
+		t.Errorf("an earlier release finds %x, %v", blob, err)
 	}
 }
 

@@ -29,7 +29,7 @@ func startCluster(t *testing.T) *fixture.World {
 func startClusterWith(t *testing.T, replicaConfig string) *fixture.World {
 	t.Helper()
 	return fixture.Start(t, onebox.Options{
-		Steady: true, Metas: 1, Replicas: 3, Shards: 2, Redis: true, ReplicaExtra: replicaConfig,
+		Metas: 1, Replicas: 3, Shards: 2, Redis: true, ReplicaExtra: replicaConfig,
 		Tables: []onebox.Table{{Name: "temp", Partitions: partitions, Replicas: 3}},
 	})
 }

@@ -141,7 +141,7 @@ func (x *transaction) start(v txn.Verdict) {
 	case !c.state.Serving():
 		c.state.Wait(&txn.Access{Read: true}, r.deadline, x.start)
 	default:
-		c.state.Begin(x, txn.Options{Deadline: r.deadline - int64(r.TimeoutMS)*int64(time.Millisecond)/5})
+		c.state.Begin(x, txn.Options{Extended: true, Deadline: r.deadline - int64(r.TimeoutMS)*int64(time.Millisecond)/5})
 	}
 }
 
@@ -152,7 +152,12 @@ func (x *transaction) Fail(code proto.ErrCode) {
 	x.c.p.w.transactions.open--
 }
 
-// Abandoned implements txn.Transaction.
+// Lifetime implements txn.Transaction.
+func (x *transaction) Lifetime() (time.Duration, bool) {
+	return time.Duration(x.Result.LiveUntil-x.FreshEnv().Now()) * time.Millisecond, x.Result.LiveUntil != 0
+}
+
+// Abandoned implements txn.Transaction. Package txnsim has the cancellation of requests.
 func (x *transaction) Abandoned() bool { return false }
 
 // FreshEnv and the following methods implement crosstag.Host.

@@ -2,6 +2,7 @@ package txnsim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"pegasus/netcore/testenv/serial"
@@ -91,13 +92,36 @@ func (h *history) checkSerial(final []int32, fail failFunc) {
 		lists[key] = append(lists[key], serial.Version[int32]{ID: v, Writer: serial.Initial})
 		slices.Reverse(lists[key])
 	}
+	// Each expiry is a write without a client, to a list whose versions have negative numbers.
+	epochs := []serial.Version[int32]{{ID: -1, Writer: serial.Initial}}
+	for id, o := range h.ops {
+		switch {
+		case o.epoch == 0:
+		case o.hidden: // a walk reads the clock first, and its records later
+			reading := math.MinInt32 + int32(id)
+			lists = append(lists, []serial.Version[int32]{{ID: reading, Writer: len(ops)}})
+			ops = append(ops, serial.Op[int32]{Began: o.began, Seen: []int32{-o.epoch}})
+			ops[id].Seen = append(slices.Clip(o.seen), reading)
+		default:
+			ops[id].Seen = append(slices.Clip(o.seen), -o.epoch)
+		}
+		for len(epochs) < int(o.epoch) {
+			epochs = append(epochs, serial.Version[int32]{ID: -int32(len(epochs) + 1), Writer: len(ops)})
+			ops = append(ops, serial.Op[int32]{})
+		}
+	}
+	lists = append(lists, epochs)
 	cycle := serial.Check(ops, lists, func(reader int, v int32) {
 		fail("serial", "%v has read an append that is lost or aborted, of %v", h.ops[reader], h.versions[v].op)
 	})
 	if cycle != nil {
 		text := ""
 		for _, id := range cycle {
-			text += fmt.Sprintf("\n\t%v", h.ops[id])
+			if id < len(h.ops) {
+				text += fmt.Sprintf("\n\t%v", h.ops[id])
+			} else {
+				text += "\n\tan expiry, or a reading of the clock"
+			}
 		}
 		fail("serial", "each must precede the next, and the last the first:%s", text)
 	}

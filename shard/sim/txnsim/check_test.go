@@ -20,7 +20,7 @@ func (s script) start(reads []int32, appends ...int32) *op {
 }
 
 func (s script) ack(o *op, seen ...int32) *op {
-	s.end(o, reply{succeeded, seen})
+	s.end(o, reply{outcome: succeeded, seen: seen})
 	return o
 }
 
@@ -74,6 +74,11 @@ func TestCheckers(t *testing.T) {
 		{"effect of a failure", []string{"once"}, func(s script) []int32 {
 			w := s.start(nil, x)
 			s.end(w, reply{outcome: refused})
+			return []int32{s.extend(x, w, 0), y}
+		}},
+		{"write after an expiry", []string{"serial"}, func(s script) []int32 {
+			w, r := s.start(nil, x), s.start([]int32{x})
+			s.ack(r, x).epoch, s.ack(w).epoch = 2, 1
 			return []int32{s.extend(x, w, 0), y}
 		}},
 		{"overtaking", []string{"order"}, func(s script) []int32 {

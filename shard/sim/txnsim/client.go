@@ -1,5 +1,12 @@
 package txnsim
 
+import (
+	"math"
+	"time"
+
+	"pegasus/consensus/txn"
+)
+
 // client has one operation or one pipeline under way at a time.
 type client struct {
 	*run
@@ -20,7 +27,7 @@ func (c *client) next() {
 			return
 		}
 		began := c.Now()
-		c.perform(c.draw(), func() {
+		c.performReserving(c.draw(), func() {
 			if took := c.Now() - began; c.o.Weather == Calm && took > second {
 				c.fail("live", "client %d starves for %d ms", c.id, took/millisecond)
 			}
@@ -29,12 +36,32 @@ func (c *client) next() {
 	})
 }
 
+// performReserving is perform, but may first reserve the keys with an operation that writes nothing.
+// The client then goes on with the same keys, with others, or not at all.
+func (c *client) performReserving(o op, done func()) {
+	if !c.o.Reservations || len(o.reads) == 0 || len(o.changes) == 0 || !c.oneIn(3) {
+		c.perform(o, done)
+		return
+	}
+	o.reservation = txn.Reservation{ID: c.rng.Uint64() | 1, Hold: time.Duration(c.upTo(10 * c.o.Latency))}
+	conflict := o
+	conflict.need = math.MaxInt32
+	if c.oneIn(3) {
+		reservation := o.reservation
+		if o = c.draw(); !o.plainRead && !o.hidden && c.oneIn(2) {
+			o.reservation = reservation
+		}
+	}
+	c.perform(conflict, func() { c.perform(o, done) })
+}
+
 // draw returns an operation of the workload.
 func (c *client) draw() (o op) {
 	var keys []int32
 	for _, key := range c.rng.Perm(c.o.Keys) {
 		keys = append(keys, int32(key))
 	}
+	o.timed = c.o.LateReads || c.o.Epoch != 0 && c.oneIn(2)
 	n := c.rng.IntN(20)
 	if c.o.Crowd {
 		n = 19
@@ -124,7 +151,7 @@ func (r *run) transmit(ops []*op, repeat bool, done func(*op, reply)) {
 	}
 	r.carry(nil, to, func() {
 		for i, o := range ops {
-			to.serve(&request{o, repeat, r.Now() + r.o.Patience, func(a reply) { r.carry(to, nil, func() { end(i, a) }) }, &ended[i]})
+			to.serve(&request{o, repeat, r.Now() + r.o.Patience, func(a reply) { r.carry(to, nil, func() { end(i, a) }) }, &ended[i], 0})
 		}
 	})
 	r.After(r.o.Patience/2+r.upTo(r.o.Patience), func() {

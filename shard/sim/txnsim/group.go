@@ -53,6 +53,9 @@ func (g *group) elect() {
 	}
 	g.primary = p
 	p.open()
+	if g.o.Epoch != 0 { // the other runs show that the protocol itself needs no such mutation
+		p.fence()
+	}
 }
 
 // failover deposes the primary. Each other replica has received a prefix of its mutations.

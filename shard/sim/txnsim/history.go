@@ -3,6 +3,8 @@ package txnsim
 import (
 	"fmt"
 	"slices"
+
+	"pegasus/consensus/txn"
 )
 
 const (
@@ -36,6 +38,9 @@ type op struct {
 	hidden    bool   // the server does not know its keys at admission
 	client    uint64 // of a pipelined write
 	follows   *op
+	// timed makes a plain read or a transaction across partitions see which records have expired.
+	timed       bool
+	reservation txn.Reservation
 
 	began, ended int // by history.clock; ended is 0 while the outcome is unknown
 	reply
@@ -46,6 +51,7 @@ type change struct{ key, amount int32 }
 type reply struct {
 	outcome outcome
 	seen    []int32 // the version of each key read
+	epoch   int32   // of a timed operation: one more than the records that it has found expired
 }
 
 type outcome uint8
@@ -101,5 +107,6 @@ func (h *history) writes(o *op, seen []int32) (writes []int32) {
 }
 
 func (o *op) String() string {
-	return fmt.Sprintf("operation %d (%d to %d, reads %v as %v, changes %v)", o.id, o.began, o.ended, o.reads, o.seen, o.changes)
+	return fmt.Sprintf("operation %d (%d to %d, reads %v as %v, changes %v, whole partition %v, epoch %d)",
+		o.id, o.began, o.ended, o.reads, o.seen, o.changes, o.hidden, o.epoch)
 }

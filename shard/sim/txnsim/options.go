@@ -47,6 +47,13 @@ type Options struct {
 	Aimed               int // mutations with records that meet a failover
 	// Refusals has hosts report some timestamps as skewed.
 	Refusals bool
+
+	// Epoch is the interval at which a record expires that half of the operations depend on; 0: none.
+	Epoch int64
+	// LateReads has all operations depend on it, and some reads judge expiry after their admission.
+	LateReads bool
+	// Reservations has some clients reserve their keys, and Extended is txn.Options.Extended.
+	Reservations, Extended bool
 }
 
 // Draw returns the options of a seed.
@@ -64,6 +71,10 @@ func Draw(seed uint64) Options {
 	}
 	// This generator gives no further reads to the known seeds of the planted bugs.
 	o.Rounds = max(0, rand.New(rand.NewPCG(seed, 0x1e1b)).IntN(9)-5)
+	o.Epoch, o.Reservations, o.Extended = ms(0, 0, 5, 40), r.IntN(3) == 0, r.IntN(4) > 0
+	if o.Epoch != 0 { // otherwise a short epoch starves all writes
+		o.Extended, o.LateReads = true, r.IntN(2) == 0
+	}
 	if o.Partitions == 3 { // only a power of two can be split
 		o.Splits = 0
 	}

@@ -26,7 +26,7 @@ type primary struct {
 
 	timestamp, skew, mapAge int64
 	frozen                  int64 // until this time
-	closed, silent          bool
+	closed, silent, fenced  bool
 }
 
 // work is a step or an admitted write. evaluate returns nil if it needs no mutation.
@@ -148,6 +148,12 @@ func (p *primary) submit(w work) {
 	if len(m.records) > 0 && p.g.primary == p {
 		p.aimAt(p.g, e.due)
 	}
+}
+
+// fence commits an empty mutation, which replaces the tails of earlier primaries. A write in such a
+// tail may have found a record alive, so no client may see an expiry before then.
+func (p *primary) fence() {
+	p.enqueue(p.stamp(&mutation{}), func(o txn.Outcome) { p.fenced = o == txn.Executed })
 }
 
 func (p *primary) releaseHeld() {

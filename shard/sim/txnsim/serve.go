@@ -15,11 +15,13 @@ type request struct {
 	deadline int64
 	answer   func(reply)
 	left     *bool // its client has stopped waiting
+	epoch    int32 // when it has asked Admits
 }
 
 // serve handles a client's request as a server does.
 func (p *primary) serve(q *request) {
 	o, part := q.op, p.part
+	q.epoch = p.epochFor(o)
 	locks := p.locks(o)
 	a := &txn.Access{Locks: locks, Read: o.plainRead, Client: o.client, Follows: o.follows != nil}
 	if o.client == 0 && p.oneIn(2) { // a client that has had conflicts
@@ -31,9 +33,13 @@ func (p *primary) serve(q *request) {
 	switch {
 	case p.closed || !p.own.Contains(locks[0].Hash): // the first key has the receipts
 		q.answer(reply{outcome: refused})
-	case slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
+	case o.timed && o.plainRead && !p.fenced:
+		q.answer(reply{outcome: refused})
+	case o.reservation.ID != 0, slices.ContainsFunc(locks, func(l txn.Lock) bool { return !p.own.Contains(l.Hash) }):
 		q.answer = once(p.run, "Fail or Decide", q.answer)
-		part.Begin(&transaction{p: p, request: q, began: p.Now()}, txn.Options{Age: a.Age, Deadline: q.deadline})
+		part.Begin(&transaction{p: p, request: q, began: p.Now()}, txn.Options{
+			Age: a.Age, Deadline: q.deadline, Extended: p.o.Extended, Reservation: o.reservation,
+		})
 	case part.Idle() || part.Admits(a):
 		p.proceed(q)
 	default:
@@ -50,6 +56,14 @@ func (p *primary) serve(q *request) {
 			}
 		}))
 	}
+}
+
+// epochFor returns reply.epoch for an operation that is evaluated now.
+func (r *run) epochFor(o *op) int32 {
+	if !o.timed {
+		return 0
+	}
+	return int32(r.Now()/r.o.Epoch) + 1
 }
 
 // locks returns the locks of an operation, beginning with that of its first key.
@@ -76,12 +90,26 @@ func (p *primary) proceed(q *request) {
 	case !q.op.plainRead:
 		p.decide(q, nil, func() (reply, []int32) {
 			seen := p.view.read(q.op.reads)
-			return reply{succeeded, seen}, p.writes(q.op, seen)
+			return reply{outcome: succeeded, seen: seen}, p.writes(q.op, seen)
 		}, func(txn.Outcome) {})
-	case p.Leased():
-		q.answer(reply{succeeded, p.g.state.read(q.op.reads)})
+	case q.op.hidden:
+		p.answerRead(q, q.epoch, false)
+	case p.o.LateReads && p.oneIn(2): // as in a lane
+		admitted := p.Now()
+		p.after(p.upTo(4*p.o.Latency), func() {
+			hash := p.hashes[q.op.reads[0]]
+			p.answerRead(q, p.epochFor(q.op), !p.own.Contains(hash) || p.part.OverdueSince(hash, admitted))
+		})
 	default:
+		p.answerRead(q, p.epochFor(q.op), false)
+	}
+}
+
+func (p *primary) answerRead(q *request, epoch int32, void bool) {
+	if void || !p.Leased() {
 		q.answer(reply{outcome: refused})
+	} else {
+		q.answer(reply{succeeded, p.g.state.read(q.op.reads), epoch})
 	}
 }
 
@@ -185,7 +213,7 @@ func (t *transaction) Evaluate(parts []txn.Part, done func()) {
 		part := t.partOf(parts, t.op.changes[w[1]].key)
 		part.Writes = encode(part.Writes, w...)
 	}
-	t.reply = reply{succeeded, seen}
+	t.reply = reply{succeeded, seen, t.p.epochFor(t.op)}
 	t.finish(done)
 }
 
@@ -193,6 +221,10 @@ func (t *transaction) Reject(*txn.Response) { t.reply = reply{outcome: failed} }
 
 // abandonedAfter is the wait after which a transaction must end with its client.
 const abandonedAfter = 200 * millisecond
+
+func (t *transaction) Lifetime() (left time.Duration, limited bool) {
+	return time.Duration(int64(t.reply.epoch)*t.p.o.Epoch - t.p.Now()), t.op.timed
+}
 
 func (t *transaction) Abandoned() bool { return *t.left }
 

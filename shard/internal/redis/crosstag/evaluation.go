@@ -202,7 +202,7 @@ func (e *evaluation) collect() {
 			s.writes = nil
 		}
 	}
-	e.result = Result{Reply: w.Out.B, Events: w.TakeEvents(), Lookups: *w.Lookups()}
+	e.result = Result{Reply: w.Out.B, Events: w.TakeEvents(), Lookups: *w.Lookups(), LiveUntil: w.LiveUntil()}
 	if access := w.TakeAccess(); access != nil {
 		e.divideAccess(access)
 	}

@@ -34,6 +34,7 @@ type rig struct {
 	memory     int // 0: no limit
 	workers    *Workers
 	timers     []func()
+	dropped    uint32 // engine.Upkeep.DroppedExpiry
 	tracker    proto.Tracker
 	afterRound func(*Transaction) (goOn bool)
 
@@ -118,6 +119,9 @@ func (r *rig) run(commands []byte, together bool) string {
 			return ""
 		}
 		x.Evaluate(parts, func() {})
+		if parts[0].Stale {
+			return "stale"
+		}
 		for ; len(r.timers) > 0; r.timers = r.timers[1:] {
 			r.timers[0]()
 		}
@@ -154,6 +158,7 @@ func (r *rig) read(parts []txn.Part) {
 		if part.Result, access = Read(w, part.More); w.Err != nil || !w.Idle() {
 			r.t.Fatalf("a read has failed or written: %v", w.Err)
 		}
+		NoteCompaction(part.More, part.Result, r.dropped)
 		part.More = nil
 		r.track(part.Range.Index, access)
 	}

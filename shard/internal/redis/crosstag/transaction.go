@@ -68,6 +68,8 @@ type Result struct {
 	Reply   []byte
 	Events  []redis.Event
 	Lookups keystore.Lookups
+	// LiveUntil is the keystore.Stored.LiveUntil of the evaluation.
+	LiveUntil int64
 }
 
 // Bytes estimates the memory of a transaction that has read nothing yet: its commands, their
@@ -87,6 +89,7 @@ type attempt struct {
 	now          int64
 	modified     bool
 	tracksExpiry bool
+	compacted    bool
 }
 
 // Cancel ends the present attempt.
@@ -216,6 +219,7 @@ func (a *attempt) receive(parts []txn.Part) (rehearsed bool) {
 			h = headerOf(result)
 			a.arrived, a.fetched = append(a.arrived, result[headerLen:]), a.fetched+len(result)
 			a.now, a.modified, a.tracksExpiry = max(a.now, h.now), a.modified || h.modified, a.tracksExpiry || h.tracksExpiry
+			a.compacted = a.compacted || h.compacted
 		}
 		switch left := len(s.rehearsal) - prefixLen - h.rehearsed; {
 		case left <= 0:
@@ -263,6 +267,10 @@ func (t *Transaction) conclude(a *attempt, parts []txn.Part) {
 				parts[i].More = a.question
 			}
 		}
+		return
+	}
+	if until := a.result.LiveUntil; a.compacted && until != 0 && until <= t.Host.FreshEnv().Now() {
+		parts[0].Stale = true // it may have seen a part of a key
 		return
 	}
 	if !t.Host.Reserve(t.Bytes() + len(a.result.Reply) + a.written) {

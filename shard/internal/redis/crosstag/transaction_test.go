@@ -236,6 +236,35 @@ func TestLongScriptWaitsForAWorker(t *testing.T) {
 	}
 }
 
+func TestEvaluationIsStaleIfACompactionMayHaveDroppedItsRecords(t *testing.T) {
+	for name, tc := range map[string]struct {
+		passed  uint32 // seconds, between its first and its second fetch
+		compact bool
+		want    string
+	}{
+		"compaction after the expiry":  {20, true, "stale"},
+		"compaction before the expiry": {5, true, ":9000\r\n"},
+		"expiry without a compaction":  {20, false, ":9000\r\n"},
+	} {
+		r := newRig(t)
+		r.do("SADD many"+numbered("%d", 9000), "EXPIRE many 10")
+		r.afterRound = func(*Transaction) bool {
+			if r.rounds == 2 {
+				for i := range r.envs {
+					r.envs[i].NowEpoch += tc.passed
+				}
+				if tc.compact {
+					r.dropped = r.envs[0].NowEpoch
+				}
+			}
+			return true
+		}
+		if got := r.do("SUNIONSTORE copy many"); got != tc.want {
+			t.Errorf("%s: got %q after %d rounds", name, got, r.rounds)
+		}
+	}
+}
+
 func TestCancelEndsAPausedEvaluation(t *testing.T) {
 	r := newRig(t)
 	r.do("SADD many" + numbered("%d", 5000))

@@ -59,18 +59,30 @@ func AccessOf(effects []byte) *redis.Access {
 type header struct {
 	modified     bool // a watched key has changed
 	tracksExpiry bool
+	compacted    bool  // see NoteCompaction
 	now          int64 // 0 if the time is not confirmed
 	rehearsed    int
 }
 
 func (h *header) put(b []byte) {
-	b[0] = bit(h.modified) | bit(h.tracksExpiry)<<1
+	b[0] = bit(h.modified) | bit(h.tracksExpiry)<<1 | bit(h.compacted)<<2
 	binary.BigEndian.PutUint64(b[1:], uint64(h.now))
 	binary.BigEndian.PutUint32(b[9:], uint32(h.rehearsed))
 }
 
 func headerOf(b []byte) header {
-	return header{b[0]&1 != 0, b[0]&2 != 0, int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:]))}
+	return header{b[0]&1 != 0, b[0]&2 != 0, b[0]&4 != 0, int64(binary.BigEndian.Uint64(b[1:])), int(binary.BigEndian.Uint32(b[9:]))}
+}
+
+// NoteCompaction completes the result of a Read step, given the store's DroppedExpiry after it. An
+// evaluation keeps its time while it fetches, so a compaction may drop records that are alive for it.
+func NoteCompaction(payload, result []byte, dropped uint32) {
+	d := decoder{rest: payload[1:]}
+	if d.number() == kindFetch && uint64(dropped) > d.number() && len(result) >= headerLen {
+		h := headerOf(result)
+		h.compacted = true
+		h.put(result)
+	}
 }
 
 // query asks for the record at lower if rows is 0, and otherwise for a first part of a range.

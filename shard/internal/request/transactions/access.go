@@ -47,7 +47,7 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 
 func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request, size int) {
 	deadline := d.Until
-	walks := req.Code == proto.CodeGetScanner || req.Code == proto.CodeRedisRead && len(a.Locks) == 0
+	walks := Walks(req)
 	if walks {
 		deadline = earlyDeadline(&d)
 	}

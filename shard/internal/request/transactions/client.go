@@ -1,7 +1,10 @@
 package transactions
 
 import (
+	"time"
+
 	"pegasus/consensus/txn"
+	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/request/session"
@@ -62,6 +65,20 @@ func (c *client) Fail(code proto.ErrCode) {
 
 // Abandoned implements txn.Transaction.
 func (c *client) Abandoned() bool { return c.t.shard.Replies.Abandoned(&c.call.Dest, c.call.To.Seq) }
+
+// begin makes this primary the home of a transaction.
+func (c *client) begin(x txn.Transaction, o txn.Options) {
+	o.Extended = c.t.replica.FreshEnv().Version >= clusterversion.ExtendedLocks
+	c.t.state.Begin(x, o)
+}
+
+// lifetime implements txn.Transaction.Lifetime for a keystore.Stored.LiveUntil.
+func (c *client) lifetime(liveUntil int64) (left time.Duration, limited bool) {
+	if liveUntil == 0 {
+		return 0, false
+	}
+	return time.UnixMilli(liveUntil).Sub(c.t.replica.Time()), true
+}
 
 // mayStart reports whether this primary can be the home of a hash now. If not, the transaction has
 // failed, or again is called later.

@@ -49,7 +49,7 @@ func (s *Shard) fitsRequest(r *txn.Request) bool {
 }
 
 // headBytes is an upper bound on the size of a request without its payload.
-func headBytes(r *txn.Request) int { return 96 + 9*len(r.Locks) }
+func headBytes(r *txn.Request) int { return 128 + 9*len(r.Locks) }
 
 func failedWith(o txnwire.Outcome) *txn.Response {
 	return &txn.Response{Status: txn.Failed, Result: (&txnwire.Reply{Outcome: o}).Append(nil)}

@@ -120,6 +120,10 @@ type Replica interface {
 	TimestampLead() time.Duration
 	Writer() *writepath.Writer
 	FreshEnv() *rrdb.Env
+	// DroppedExpiry is that of its engine.Upkeep, or 0 without a store.
+	DroppedExpiry() uint32
+	// Time reads the cluster time, which may be later than that of FreshEnv.
+	Time() time.Time
 	// AfterEvents calls done once the notifications of its committed writes have been delivered.
 	AfterEvents(done func())
 	// WriteInBackground starts a REDIS_WRITE that has no client, and Due wakes the reaper at a time.

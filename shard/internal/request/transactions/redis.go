@@ -45,7 +45,7 @@ func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
 
 func (x *commands) start(v txn.Verdict) {
 	if x.mayStart(v, proto.KeyHash(x.Request.HashKey), &txn.Access{Read: true}, x.start) {
-		x.t.state.Begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: crosstag.MaxReadBytes})
+		x.begin(x, txn.Options{Deadline: earlyDeadline(&x.call.Dest), MaxResults: crosstag.MaxReadBytes})
 	}
 }
 
@@ -58,6 +58,9 @@ func (x *commands) Fail(code proto.ErrCode) {
 	x.Cancel()
 	x.client.Fail(code)
 }
+
+// Lifetime implements txn.Transaction.
+func (x *commands) Lifetime() (time.Duration, bool) { return x.lifetime(x.Result.LiveUntil) }
 
 // FreshEnv and the following methods implement crosstag.Host.
 func (x *commands) FreshEnv() *rrdb.Env   { return x.t.replica.FreshEnv() }

@@ -3,6 +3,7 @@ package transactions
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"pegasus/consensus/txn"
 	"pegasus/engine"
@@ -28,7 +29,8 @@ type request struct {
 	reply   []byte
 	outcome txnwire.Outcome
 
-	replyRoom int // the part of client.reserved that is for the reply
+	liveUntil int64 // see setReads
+	replyRoom int   // the part of client.reserved that is for the reply
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.
@@ -91,16 +93,27 @@ func (x *request) start(v txn.Verdict) {
 	own := state.Range()
 	local := !slices.ContainsFunc(x.access.Locks, func(l txn.Lock) bool { return !own.Contains(l.Hash) })
 	switch {
-	case local && (v != txn.Proceed || state != before) && !state.Admits(&x.access):
+	case !local, x.ops.Reservation != 0: // only a coordinator has locks to reserve
+		x.begin(x, x.options())
+	case (v != txn.Proceed || state != before) && !state.Admits(&x.access):
 		state.Wait(&x.access, x.call.Until, x.start)
-	case !local:
-		state.Begin(x, txn.Options{Age: x.ops.Age, Deadline: x.call.Until, MaxResults: maxResults})
 	case x.call.To.Code.IsWrite() && t.replica.WriteRefusal() != proto.ErrOK:
 		x.Fail(t.replica.WriteRefusal())
 	default:
 		t.replica.Writer().Submit(&x.call, &x.id, (*localRequest)(x), true)
 	}
 }
+
+func (x *request) options() txn.Options {
+	o := txn.Options{Age: x.ops.Age, Deadline: x.call.Until, MaxResults: maxResults, Reservation: txn.Reservation{ID: x.ops.Reservation}}
+	if x.call.To.Code.IsWrite() { // a client that may only read must not keep writers waiting
+		o.Reservation.Hold = x.ops.Hold
+	}
+	return o
+}
+
+// Lifetime implements txn.Transaction.
+func (x *request) Lifetime() (time.Duration, bool) { return x.lifetime(x.liveUntil) }
 
 // Abandoned implements txn.Transaction. A native client keeps its connection after a timeout.
 func (x *request) Abandoned() bool {
@@ -214,8 +227,7 @@ func (x *request) Divide(l txn.Layout, done func([]txn.Part)) {
 
 // Evaluate implements txn.Transaction.
 func (x *request) Evaluate(parts []txn.Part, done func()) {
-	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.t.replica.FreshEnv().NowEpoch
-	x.reads = nil
+	index, reads, now := partIndex{layout: x.layout, parts: parts}, x.reads, x.t.replica.Time()
 	bytes := 0
 	for i := range parts {
 		bytes += len(parts[i].Result)
@@ -225,19 +237,37 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 		x.reserved, x.replyRoom = x.reserved+more, bytes
 	}
 	x.t.shard.run(x.ops.Size()+bytes, func() {
-		var op txnwire.Op
-		var record txnwire.Record
-		for i := range parts {
-			for gets, records := txnwire.Ops(parts[i].Reads), txnwire.Records(parts[i].Result); gets.Next(&op) && records.Next(&record); {
-				reads.Set(op.Key, record)
+		// The partitions were read at different times, so a record may have expired since.
+		if x.liveUntil = setReads(reads, parts); x.liveUntil != 0 && x.liveUntil <= now.UnixMilli() {
+			for i := range parts {
+				parts[i].More = parts[i].Reads
 			}
+			return
 		}
-		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, now))
-		for x.setReply(reply); writes.Next(&op); {
+		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, engine.EpochSeconds(now.UnixMicro())))
+		x.setReply(reply)
+		x.reads = nil
+		for op := (txnwire.Op{}); writes.Next(&op); {
 			part := index.of(proto.RawKeyHash(op.Key))
 			part.Writes = txnwire.Ops(part.Writes).Append(&op)
 		}
 	}, done)
+}
+
+// setReads takes the records of all parts, and returns the earliest of their Records.LiveUntil.
+func setReads(reads *transaction.Reads, parts []txn.Part) (liveUntil int64) {
+	var op txnwire.Op
+	var record txnwire.Record
+	for i := range parts {
+		gets, records := txnwire.Ops(parts[i].Reads), txnwire.Records(parts[i].Result)
+		for gets.Next(&op) && records.Next(&record) {
+			reads.Set(op.Key, record)
+		}
+		if at := records.LiveUntil(); at != 0 && (liveUntil == 0 || at < liveUntil) {
+			liveUntil = at
+		}
+	}
+	return liveUntil
 }
 
 // Reject implements txn.Transaction.

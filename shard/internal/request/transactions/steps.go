@@ -217,6 +217,9 @@ func (s *step) finish() {
 	case s.invalid:
 		s.Done(txn.Invalid)
 	default:
+		if s.Kind == txn.Read && crosstag.Owns(s.Payload) {
+			crosstag.NoteCompaction(s.Payload, s.Result, h.replica.DroppedExpiry())
+		}
 		s.Done(txn.Executed)
 		if s.Kind == txn.Load && !h.ended && h.Primary.state.Unused() {
 			h.ended = true

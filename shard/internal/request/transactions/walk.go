@@ -13,7 +13,7 @@ import (
 	"pegasus/shard/internal/request/session"
 )
 
-// A walk is a read of many hash keys: a scan, KEYS, DBSIZE. It waits for a transaction in doubt only
+// A walk is a scan, or a read such as KEYS or DBSIZE. It waits for a transaction in doubt only
 // if that writes a key that it may return, and then names the key instead of blaming overload.
 
 const (

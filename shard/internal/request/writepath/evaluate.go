@@ -39,6 +39,10 @@ func (w *Writer) Evaluate() {
 	if w.finishCommand() || w.saturated() {
 		return
 	}
+	if w.unfenced && !w.Fence() {
+		w.Queue.Calm = true
+		return
+	}
 	credit := w.Flow.Credit()
 	if credit <= 0 {
 		w.yield(false)

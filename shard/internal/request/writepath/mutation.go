@@ -26,7 +26,7 @@ type Mutation struct {
 	// the mutation when the log reports the sync.
 	Decree           proto.Decree
 	Proposed, Logged int64
-	// Recovery marks a mutation that has only a task with TaskResult.Recovery.
+	// Recovery marks a fence, or a mutation that has only a task with TaskResult.Recovery.
 	Recovery bool
 
 	// Time is the time of the turn that proposed it, in Unix milliseconds. Its writes were

@@ -106,10 +106,10 @@ func (w *Window) overdue(now int64) bool { return w.liveUntil != 0 && w.liveUnti
 // MayHoldReads is a coarser MayLimitReads for the path of every read.
 func (w *Writer) MayHoldReads() bool { return w.relies }
 
-// MayLimitReads is false if ReadLimit returns now for every read.
+// MayLimitReads is false if no read need wait for ReadLimit or Fence.
 func (w *Writer) MayLimitReads(now int64) bool {
-	w.relies = w.liveUntil != 0 || w.evaluatesOffLoop()
-	return w.overdue(now) || w.evaluatesOffLoop()
+	w.relies = w.unfenced || w.liveUntil != 0 || w.evaluatesOffLoop()
+	return w.unfenced || w.overdue(now) || w.evaluatesOffLoop()
 }
 
 func (w *Writer) evaluatesOffLoop() bool { return w.Queue.Len() > 0 && w.Queue.At(0).command != nil }

@@ -17,6 +17,7 @@ type Window struct {
 	pace     pace
 
 	liveUntil int64 // the earliest of its mutations
+	unfenced  bool  // see Writer.Fence
 }
 
 // Len returns the number of proposed mutations.
@@ -74,6 +75,7 @@ func (w *Window) Land(token uint64) (m *Mutation, ok bool) {
 	w.proposed = append(w.proposed[:0], w.proposed[1:]...)
 	w.pace.inFlight -= m.bytes
 	w.pace.landed += m.bytes
+	w.unfenced = false
 	w.relieve(m)
 	w.overlay.drop(m)
 	return m, true

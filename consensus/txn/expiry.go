@@ -1,0 +1,91 @@
+package txn
+
+import (
+	"slices"
+	"time"
+)
+
+// A transaction judges expiry at its evaluation, when it has all locks. No client may see a record
+// expired that it has found alive, and then the state before its writes. So all reads of the keys
+// that it writes must wait for its outcome from before that expiry on. A holding is overdue from the
+// time at which the expiry may have come.
+//
+// Usually that time is far enough away. The intents make reads wait, the home guards its own keys,
+// and it decides if the time has not come by then. Otherwise it starts again with locks that are
+// guarded from their grant on, so that records which keep expiring cannot starve a transaction.
+
+// guardTime is how long a home guards all locks after an expiry has overtaken a transaction. On busy
+// keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for good.
+const guardTime = int64(time.Second)
+
+// overdueBuckets is the number of groups of hashes for which Partition.overdueUntil has a time.
+const overdueBuckets = 64
+
+func bucketOf(hash uint64) uint64 { return hash * 0x9e3779b97f4a7c15 >> 32 % overdueBuckets }
+
+// lifetime returns the Request.Lifetime of an attempt that has been evaluated.
+func (c *coordinator) lifetime() time.Duration {
+	if left, limited := c.t.Lifetime(); limited && c.Extended {
+		return max(left, 1)
+	}
+	return 0
+}
+
+// precedesExpiry reports whether a prepared attempt may be decided.
+func (c *coordinator) precedesExpiry(a *attempt) bool {
+	left, limited := c.t.Lifetime()
+	if !limited || Planted(CommitAfterExpiry) {
+		return true
+	}
+	if left <= 0 {
+		c.p.guardUntil = c.p.host.Now() + guardTime
+	}
+	home := c.p.holdings[a.id]
+	home.guarded = c.guarded || !Planted(UnguardedHome)
+	home.setLifetime(max(left, 1))
+	return left > 0 || c.guarded
+}
+
+// setLifetime takes a Request.Lifetime. It counts from the request for the locks, because the time
+// at which the home has measured it is only known to be later.
+func (h *holding) setLifetime(left time.Duration) {
+	h.overdueAt = never
+	if left > 0 {
+		h.overdueAt = h.since + min(int64(left), never-h.since)
+	}
+}
+
+func (h *holding) overdue(now int64) bool { return h.blocksReads() && now >= h.overdueAt }
+
+// Overdue reports whether any transaction is overdue now, or may be.
+func (p *Partition) Overdue() bool {
+	now := p.host.Now()
+	return p.state != serving || slices.ContainsFunc(p.holdingList, func(h *holding) bool { return h.overdue(now) })
+}
+
+// noteOverdue precedes the end of a holding.
+func (p *Partition) noteOverdue(h *holding) {
+	now := p.host.Now()
+	if h.overdueAt > now || h.stage == queued || h.stage == reserved {
+		return
+	}
+	if p.overdueUntil == nil {
+		p.overdueUntil = new([overdueBuckets]int64)
+	}
+	for _, l := range h.locks {
+		if l.Write {
+			p.overdueUntil[bucketOf(l.Hash)] = now
+		}
+	}
+}
+
+// OverdueSince reports whether a transaction that writes a hash may have been overdue since a time
+// of the host's clock. A read that was admitted by then, and has judged expiry later, is void.
+func (p *Partition) OverdueSince(hash uint64, since int64) bool {
+	if p.state != serving || p.opened > since {
+		return true
+	}
+	h := p.locks.writer(hash)
+	overdue := h != nil && h.overdue(p.host.Now()) || p.overdueUntil != nil && p.overdueUntil[bucketOf(hash)] >= since
+	return overdue && !Planted(LateReadsIgnoreExpiry)
+}
