@@ -49,7 +49,7 @@ func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request
 	deadline := d.Until
 	walks := Walks(req)
 	if walks {
-		deadline = earlyDeadline(&d)
+		deadline = t.walkDeadline(&d, a)
 	}
 	t.state.Wait(a, deadline, func(v txn.Verdict) {
 		t.shard.Memory.Release(size)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"pegasus/consensus/txn"
 	"pegasus/engine"
@@ -17,6 +18,8 @@ import (
 // if that writes a key that it may return, and then names the key instead of blaming overload.
 
 const (
+	// maxDoubt is the age of an intent from which walks no longer wait for it. It exceeds a failover.
+	maxDoubt = 8 * time.Second
 	// maxExaminedEffects bounds the work on the loop. A walk waits for a larger intent in any case.
 	maxExaminedEffects = 1 << 20
 	maxNamedKeys       = 3
@@ -42,6 +45,15 @@ func (w walk) names(effects []byte, names []string) []string {
 		}
 	})
 	return names
+}
+
+// walkDeadline gives a client the reason in time, and soon even if its timeout is long.
+func (t *Primary) walkDeadline(d *session.Dest, a *txn.Access) int64 {
+	wait := maxDoubt
+	for _, doubt := range t.state.Awaited(a) {
+		wait = min(wait, maxDoubt-doubt.Age)
+	}
+	return min(earlyDeadline(d), t.shard.Loop.Recent()+int64(wait))
 }
 
 // explainDoubt answers a walk that has waited in vain, and reports whether it did.
