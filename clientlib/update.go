@@ -220,8 +220,9 @@ func (tx *Tx) readOneSnapshot() bool {
 	return true
 }
 
-// A reservation makes other clients wait for a round trip, and for all of its time if this one dies.
-// So it starts late and short, and doubles with each further conflict, up to the servers' limit.
+// A reservation makes other clients wait for a round trip, and for all of its time if this one
+// dies. So it starts late and short, and doubles with each further conflict, up to the servers'
+// limit.
 const (
 	reserveAfter     = 2
 	minHold          = 50 * time.Millisecond

@@ -252,7 +252,7 @@ func TestAbandonedTransactionDoesNotWaitForItsLocks(t *testing.T) {
 	seq := r.set("old", r.a, r.b)
 	r.do(func() { r.sh.replies.Abandon(&session.Dest{Ref: loop.Ref{Slot: 1, Gen: 1}, Shard: 1}, uint64(seq)) })
 	r.expiry.await(seq)
-	r.want(seq, proto.ErrInvalidState)
+	r.want(seq, proto.ErrBusy)
 	abort()
 	r.settle()
 	if values := r.value(r.get(r.home, r.a)) + r.value(r.get(r.other, r.b)); values != "" {

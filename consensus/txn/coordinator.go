@@ -110,7 +110,7 @@ func (c *coordinator) endIfAbandoned() bool {
 	if !waited || !c.t.Abandoned() || Planted(OutliveClient) {
 		return false
 	}
-	c.fail(proto.ErrInvalidState)
+	c.fail(proto.ErrBusy)
 	return true
 }
 

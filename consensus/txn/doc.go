@@ -65,8 +65,8 @@
 //     steps to the log in one order.
 //  3. Hold steps back while a split holds writes, and drop them if the Partition closes meanwhile.
 //  4. Apply only those effects of an intent whose keys belong to the partition.
-//  5. Have a read judge expiry by the time of its admission, or else ask OverdueSince. For a read of
-//     the whole partition, that is the time at which it has asked Admits.
+//  5. Have a read judge expiry by the time of its admission, or else ask OverdueSince. For a read
+//     of the whole partition, that is the time at which it has asked Admits.
 //  6. Show no expiry before a new primary has committed a mutation: a decision in a tail may have
 //     found the record alive.
 package txn

@@ -7,15 +7,16 @@ import (
 
 // A transaction judges expiry at its evaluation, when it has all locks. No client may see a record
 // expired that it has found alive, and then the state before its writes. So all reads of the keys
-// that it writes must wait for its outcome from before that expiry on. A holding is overdue from the
-// time at which the expiry may have come.
+// that it writes must wait for its outcome from before that expiry on. A holding is overdue from
+// the time at which the expiry may have come.
 //
 // Usually that time is far enough away. The intents make reads wait, the home guards its own keys,
 // and it decides if the time has not come by then. Otherwise it starts again with locks that are
 // guarded from their grant on, so that records which keep expiring cannot starve a transaction.
 
-// guardTime is how long a home guards all locks after an expiry has overtaken a transaction. On busy
-// keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for good.
+// guardTime is how long a home guards all locks after an expiry has overtaken a transaction. On
+// busy keys, a second attempt for each transaction could otherwise exceed the clients' timeouts for
+// good.
 const guardTime = int64(time.Second)
 
 // overdueBuckets is the number of groups of hashes for which Partition.overdueUntil has a time.

@@ -96,8 +96,8 @@ func (c *claim) join(q *queue, write bool) {
 	q.tail = e
 }
 
-// extend gives a new claim those locks that a holding lacks, and makes the holding's exclusive where
-// that is needed. It changes nothing and returns false if any of them would have to wait.
+// extend gives a new claim those locks that a holding lacks, and makes the holding's exclusive
+// where that is needed. It changes nothing and returns false if any of them would have to wait.
 func (t *lockTable) extend(c *claim, locks []Lock, h *holding) bool {
 	var missing []Lock
 	var upgrades []*entry

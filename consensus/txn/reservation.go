@@ -9,8 +9,8 @@ import (
 // transactions that need only one request. So a transaction that ends without writes can leave its
 // locks reserved, and the next one of that client takes them over.
 //
-// A reservation serves only progress, and its loss is harmless. It ends by itself, which also breaks
-// a deadlock if the next transaction needs other locks.
+// A reservation serves only progress, and its loss is harmless. It ends by itself, which also
+// breaks a deadlock if the next transaction needs other locks.
 
 // MaxReservation bounds the time for which a client can block others, from the first reservation of
 // some locks to the end of the last.
@@ -54,8 +54,8 @@ func (p *Partition) keep(h *holding) {
 }
 
 // takeOver grants a new holding its locks in the place of its client's reservation, and reports
-// whether it did. If one of its other locks is taken, the reservation ends instead: waiting for that
-// lock ahead of the claims that wait for the reserved ones could deadlock.
+// whether it did. If one of its other locks is taken, the reservation ends instead: waiting for
+// that lock ahead of the claims that wait for the reserved ones could deadlock.
 func (p *Partition) takeOver(h *holding) bool {
 	old := p.reservations[h.reservation.ID]
 	if old == nil {

@@ -20,7 +20,8 @@ func (env *Env) SetNow(at int64) {
 // Follow makes OpenView take account of the writes that a store gets from now on, or with nil
 // of none.
 func (env *Env) Follow(t *engine.StateTime) {
-	if env.state = t; t != nil {
+	env.state = t
+	if t != nil {
 		env.followedFrom = t.Begun()
 	}
 }

@@ -241,7 +241,7 @@ func TestWriteAcrossTagsIsCancelledForADepartedClient(t *testing.T) {
 			if len(h.cancelled) != 1 || !h.cancelled[write.call.Seq] || h.closed != nil {
 				t.Errorf("%s, %s: cancelled %v; closed with %v", name, pipeline, h.cancelled, h.closed)
 			}
-			h.answer(write, proto.ErrInvalidState, nil) // the home has ended it
+			h.answer(write, proto.ErrBusy, nil) // the home has ended it
 			sent := len(h.sent)
 			if h.pass(stuckAfter); len(h.sent) > sent {
 				t.Errorf("%s, %s: it was sent again", name, pipeline)

@@ -56,7 +56,8 @@ func (k *Key) extend() {
 	}
 }
 
-// convertibleAtOnce is half of the limits of a write, which leaves room for the rest of the request.
+// convertibleAtOnce is half of the limits of a write, which leaves room for the rest of the
+// request.
 var convertibleAtOnce = quota{MaxRecords / 2, MaxWriteBytes / 2}
 
 // convertFor completes the conversion of an extended key if its records would end before an expiry,

@@ -36,8 +36,8 @@ func (c *client) next() {
 	})
 }
 
-// performReserving is perform, but may first reserve the keys with an operation that writes nothing.
-// The client then goes on with the same keys, with others, or not at all.
+// performReserving is perform, but may first reserve the keys with an operation that writes
+// nothing. The client then goes on with the same keys, with others, or not at all.
 func (c *client) performReserving(o op, done func()) {
 	if !c.o.Reservations || len(o.reads) == 0 || len(o.changes) == 0 || !c.oneIn(3) {
 		c.perform(o, done)

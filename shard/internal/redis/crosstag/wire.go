@@ -75,7 +75,8 @@ func headerOf(b []byte) header {
 }
 
 // NoteCompaction completes the result of a Read step, given the store's DroppedExpiry after it. An
-// evaluation keeps its time while it fetches, so a compaction may drop records that are alive for it.
+// evaluation keeps its time while it fetches, so a compaction may drop records that are alive for
+// it.
 func NoteCompaction(payload, result []byte, dropped uint32) {
 	d := decoder{rest: payload[1:]}
 	if d.number() == kindFetch && uint64(dropped) > d.number() && len(result) >= headerLen {

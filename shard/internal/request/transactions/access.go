@@ -3,7 +3,6 @@ package transactions
 import (
 	"bytes"
 	"hash/maphash"
-	"slices"
 	"time"
 
 	"pegasus/consensus/txn"
@@ -29,19 +28,18 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 		return false
 	}
 	var one [1]txn.Lock
-	a, w := t.accessOf(&d, req, one[:0])
-	if t.state.Admits(&a) {
+	if a, _ := t.accessOf(&d, req, one[:0]); t.state.Admits(&a) {
 		return false
 	}
+	a, w := t.accessOf(&d, req, nil) // only a request that waits needs a copy on the heap
 	size := len(req.Args) + requestBytes + txn.LockBytes*len(a.Locks)
 	if !t.shard.Memory.Reserve(size) {
 		t.refuse(d, req)
 		return true
 	}
-	later, kept := *req, a
+	later := *req
 	later.Args, later.Name, later.Header, later.User = largebuf.Keep(req.Args), bytes.Clone(req.Name), bytes.Clone(req.Header), nil
-	kept.Locks = slices.Clone(a.Locks)
-	t.wait(&kept, w, d, &later, size)
+	t.wait(&a, w, d, &later, size)
 	return true
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 // The server's own writes lock the keys that they write. A step of the reaper does not know those
-// beforehand. It skips the keys that are locked when it starts, and each of them then gets a step in
-// its turn. So a busy key delays no other, and is not left out for ever.
+// beforehand. It skips the keys that are locked when it starts, and each of them then gets a step
+// in its turn. So a busy key delays no other, and is not left out for ever.
 
 const (
 	// backgroundWait bounds a wait for locks, after which the source repeats the write.

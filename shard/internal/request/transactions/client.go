@@ -86,9 +86,7 @@ func (c *client) mayStart(v txn.Verdict, home uint64, a *txn.Access, again func(
 	switch t := c.t; {
 	case !t.Refresh() || t.replica.Partitions() <= 0:
 		c.Fail(proto.ErrInvalidState)
-	case c.delayed && c.Abandoned():
-		c.Fail(proto.ErrInvalidState)
-	case v == txn.GiveUp, c.call.Expired(t.shard.Loop.Recent()):
+	case v == txn.GiveUp, c.call.Expired(t.shard.Loop.Recent()), c.delayed && c.Abandoned():
 		c.Fail(proto.ErrBusy)
 	case !t.state.Range().Contains(home): // its receipt may be elsewhere
 		c.Fail(proto.ErrParentPartitionMisused)

@@ -10,7 +10,8 @@ import (
 
 // A read in a lane judges expiry by the time of the newest write in its view, which may be later
 // than its admission. It is void if a transaction on its keys has been overdue meanwhile; see
-// txn.Partition.OverdueSince. That could starve a walk, which keeps the time of its arrival instead.
+// txn.Partition.OverdueSince. That could starve a walk, which keeps the time of its arrival
+// instead.
 
 // Walks reports whether a read is a scan, or may use any hash key of its partition.
 func Walks(req *proto.Request) bool {

@@ -7,15 +7,16 @@ import (
 )
 
 // Another replica may keep an uncommitted write that a new primary lacks, and commit it after a
-// further failover. That write may have found a key alive. So the new primary shows no expiry before
-// a mutation of its own has replaced all such writes. An idle partition needs none.
+// further failover. That write may have found a key alive. So the new primary shows no expiry
+// before a mutation of its own has replaced all such writes. An idle partition needs none.
 
-// NeedFence is called when the replica becomes the primary. needed says that there may be such writes.
+// NeedFence is called when the replica becomes the primary. needed says that there may be such
+// writes.
 func (w *Writer) NeedFence(needed bool) { w.unfenced, w.relies = needed, true }
 
 // Fence reports whether reads and evaluations may go on. If not, they must wait for a mutation, and
-// it has proposed an empty one unless one is in flight or writes are paused. A log that refuses that
-// mutation does not stop reads.
+// it has proposed an empty one unless one is in flight or writes are paused. A log that refuses
+// that mutation does not stop reads.
 func (w *Writer) Fence() (done bool) {
 	if !w.unfenced {
 		return true
