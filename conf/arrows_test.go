@@ -111,7 +111,8 @@ var arrows = map[string][]string{
 	"shard/internal/request/transactions": {
 		"shard/internal/redis/crosstag",
 		"consensus/split", "consensus/txn", "engine", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/transaction",
-		"netcore/lane", "netcore/largebuf", "netcore/loop", "netcore/proto", "netcore/txnwire", "shard/internal/limits/membudget",
+		"netcore/clusterversion", "netcore/lane", "netcore/largebuf", "netcore/loop", "netcore/proto", "netcore/txnwire",
+		"shard/internal/limits/membudget",
 		"shard/internal/network/relay", "shard/internal/network/routes", "shard/internal/observability/meter",
 		"shard/internal/request/session", "shard/internal/request/writepath",
 	},
