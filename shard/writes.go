@@ -71,6 +71,9 @@ func (p *partition) Applied(d proto.Decree) bool {
 // Visible implements changefeed.Primary.
 func (p *partition) Visible() proto.Decree { return p.committed.Visible(p.replica.Committed()) }
 
+// LacksSpace implements writepath.Replica.
+func (p *partition) LacksSpace() bool { return p.lacksSpace() }
+
 // Fits implements writepath.Replica.
 func (p *partition) Fits(bytes int) bool {
 	return !errors.Is(p.checkLog(bytes), mutlog.ErrTooLarge)

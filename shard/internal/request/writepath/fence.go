@@ -15,10 +15,11 @@ import (
 func (w *Writer) NeedFence(needed bool) { w.unfenced, w.relies = needed, true }
 
 // Fence reports whether reads and evaluations may go on. If not, they must wait for a mutation, and
-// it has proposed an empty one unless one is in flight or writes are paused. A log that refuses
-// that mutation does not stop reads.
+// it has proposed an empty one unless one is in flight or writes are paused. A disk that lacks
+// space gets none, because a member that is away would need space to catch up. Neither that nor a
+// refusal of the mutation stops reads.
 func (w *Writer) Fence() (done bool) {
-	if !w.unfenced {
+	if !w.unfenced || w.Replica.LacksSpace() {
 		return true
 	}
 	w.Replica.Propose()

@@ -39,6 +39,8 @@ type Replica interface {
 	// Reign changes whenever the replica stops being the primary.
 	Reign() int
 	StoreFailed(error)
+	// LacksSpace reports whether a disk is too full for the writes of clients.
+	LacksSpace() bool
 	// Fits reports whether the log accepts a mutation of this size.
 	Fits(bytes int) bool
 	// Tell answers, like a read, an operation that wrote nothing while nothing was in flight. It

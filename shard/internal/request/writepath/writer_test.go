@@ -105,6 +105,7 @@ func (r *replica) Tell(*session.Call, *rrdb.Reply, *proto.RedisRequest, ...redis
 }
 func (r *replica) TrackReads(*redis.Access) {}
 func (r *replica) Fits(bytes int) bool      { return bytes <= 16<<20 }
+func (r *replica) LacksSpace() bool         { return false }
 func (r *replica) Due(int64)                {}
 func (r *replica) Skipped([]redis.DueHash)  {}
 func (r *replica) Hold()                    { r.refs++ }
