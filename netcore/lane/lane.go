@@ -63,6 +63,16 @@ func Threads() Option { return func(l *Lane) { l.bell = new(semaphore) } }
 // see nice(1)). For work that takes much time of a processor and that nobody waits for by the microsecond.
 func Nice(n int) Option { return func(l *Lane) { l.nice = n } }
 
+// Simulated, if on, cancels the options before it. In a bubble of package testing/synctest, time
+// would not advance while a thread waits in the kernel.
+func Simulated(on bool) Option {
+	return func(l *Lane) {
+		if on {
+			l.bell, l.nice = nil, 0
+		}
+	}
+}
+
 // New starts workers (> 0) goroutines. At most limit (> 0) jobs wait besides those that run; a job waits until a worker takes it. With
 // one worker jobs run in the order of Submit, with more they start in that order.
 func New(name string, workers, limit int, opts ...Option) *Lane {

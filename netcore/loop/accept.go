@@ -60,7 +60,7 @@ type acceptor struct {
 func (c *core) listen() error {
 	c.deaf = make(chan struct{})
 	for _, a := range c.cfg.Addrs {
-		ln, real, err := listenShared(a)
+		ln, real, err := c.listenOn(a)
 		if err != nil {
 			c.closeListeners()
 			return err
@@ -68,6 +68,14 @@ func (c *core) listen() error {
 		c.listeners, c.addrs = append(c.listeners, ln), append(c.addrs, real)
 	}
 	return nil
+}
+
+func (c *core) listenOn(addr string) (ln net.Listener, real string, err error) {
+	if c.cfg.Network == nil {
+		return listenShared(addr)
+	}
+	ln, err = c.cfg.Network.Listen(addr)
+	return ln, addr, err
 }
 
 func (c *core) hear() {

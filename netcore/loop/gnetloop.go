@@ -91,10 +91,28 @@ func (e *engine) init() {
 func (e *engine) end() { e.endOnce.Do(func() { close(e.ended) }) }
 
 func (c *core) start() error {
-	fail := func(err error) error { return fmt.Errorf("loop %s: %w", c.cfg.Name, err) }
 	if err := c.listen(); err != nil {
-		return fail(err)
+		return fmt.Errorf("loop %s: %w", c.cfg.Name, err)
 	}
+	if c.cfg.Network != nil {
+		c.startSimulated()
+	} else if err := c.startLibrary(); err != nil {
+		return err
+	}
+	if err := c.Do(func() {
+		c.publishTick()
+		if c.cfg.IdleTimeout > 0 {
+			c.idleTick()
+		}
+	}); err != nil {
+		return err
+	}
+	c.hear()
+	return nil
+}
+
+func (c *core) startLibrary() error {
+	fail := func(err error) error { return fmt.Errorf("loop %s: %w", c.cfg.Name, err) }
 	if err := c.rester.init(); err != nil {
 		c.closeListeners()
 		return fail(err)
@@ -123,15 +141,6 @@ func (c *core) start() error {
 		<-c.done
 		return fail(err)
 	}
-	if err := c.Do(func() {
-		c.publishTick()
-		if c.cfg.IdleTimeout > 0 {
-			c.idleTick()
-		}
-	}); err != nil {
-		return err
-	}
-	c.hear()
 	return nil
 }
 
@@ -140,7 +149,10 @@ func (c *core) run() {
 	<-c.ended
 	c.closeListeners()
 	c.hearers.Wait()
-	err := c.client.Stop()
+	var err error
+	if c.client != nil {
+		err = c.client.Stop()
+	}
 	c.owner.Release()
 	c.reachable.Shut()
 	c.rester.close()
@@ -253,11 +265,7 @@ func (h *gnetHandler) OnOpen(conn gnet.Conn) ([]byte, gnet.Action) {
 func (c *core) open(conn gnet.Conn, a *adoption) error {
 	c.begin()
 	defer c.wake()
-	if c.stopping {
-		c.refused.Add(1)
-		return ErrStopped
-	}
-	spare, err := c.room(a)
+	s, err := c.newSession(conn, a)
 	if err != nil {
 		return err
 	}
@@ -272,12 +280,7 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 	if c.cfg.MaxKernelUnsent > 0 && a.accepted {
 		_ = unix.SetsockoptInt(conn.Fd(), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, c.cfg.MaxKernelUnsent) // it works without
 	}
-	s := &Session{loop: c, sink: c.sink, State: a.state, Dialled: !a.accepted, spare: spare, lastActive: c.now}
 	s.fd = conn.Fd()
-	s.RemoteAddr, s.LocalAddr = addrString(conn.RemoteAddr()), addrString(conn.LocalAddr())
-	if own, ok := a.state.(Sink); ok {
-		s.sink = own
-	}
 	s.t = &gnetTransport{conn: conn, el: c.el, session: s}
 	switch {
 	case a.tls != nil:
@@ -286,6 +289,37 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 	case a.accepted && c.cfg.TLS != nil:
 		s.cover = undecided
 	}
+	if err := c.announce(s, a); err != nil {
+		return err
+	}
+	conn.SetContext(s)
+	c.know(conn.Fd(), s)
+	if a.tls != nil { // records may have come with the end of the handshake
+		c.records(s, s.cover, nil)
+	}
+	return nil
+}
+
+// newSession returns a session without a transport, unless the connection is refused.
+func (c *core) newSession(conn net.Conn, a *adoption) (*Session, error) {
+	if c.stopping {
+		c.refused.Add(1)
+		return nil, ErrStopped
+	}
+	spare, err := c.room(a)
+	if err != nil {
+		return nil, err
+	}
+	s := &Session{loop: c, sink: c.sink, State: a.state, Dialled: !a.accepted, spare: spare, lastActive: c.now}
+	s.RemoteAddr, s.LocalAddr = addrString(conn.RemoteAddr()), addrString(conn.LocalAddr())
+	if own, ok := a.state.(Sink); ok {
+		s.sink = own
+	}
+	return s, nil
+}
+
+// announce registers a session and passes it to its sink, which may refuse it.
+func (c *core) announce(s *Session, a *adoption) error {
 	c.table.add(s)
 	if a.accepted {
 		c.accepted++
@@ -297,13 +331,8 @@ func (c *core) open(conn gnet.Conn, a *adoption) error {
 	}
 	c.busy = true
 	c.stats.Opened++
-	conn.SetContext(s)
-	c.know(conn.Fd(), s)
-	if spare {
+	if s.spare {
 		c.onProbation(s)
-	}
-	if a.tls != nil { // records may have come with the end of the handshake
-		c.records(s, s.cover, nil)
 	}
 	return nil
 }
@@ -456,6 +485,9 @@ func (c *core) adopt(conn net.Conn, a *adoption) error {
 	c.adopting.Add(1)
 	c.adoptMu.Unlock()
 	defer c.adopting.Done()
+	if c.cfg.Network != nil {
+		return c.adoptSimulated(conn.(Socket), a)
+	}
 
 	// The library's task for it may not be waited for in rest.
 	c.guests.Add(1)

@@ -77,22 +77,13 @@ func (s *Session) inHandshake() bool { return s.cover != nil && s.cover.greeting
 // detach takes a session over from the library, which is closing its connection because of err.
 // It returns false if the session has nothing left to do.
 func (c *core) detach(s *Session, conn gnet.Conn, err error) bool {
-	if s.half.handler == nil || err == nil || s.abort || c.stopping {
+	if !c.mayOutliveInput(s, err) {
 		return false
 	}
 	s.half.detached, s.suspended = true, false
 	c.readRest(s)
 	readable := errors.Is(err, io.EOF)
-	switch {
-	case s.closing:
-		if s.abort || !readable || s.Unsent() == 0 {
-			return false
-		}
-	case s.inHandshake():
-		if !s.cover.greeting.EndInput() {
-			return false
-		}
-	case s.buffered() == 0 && s.half.handler.Idle() && (!readable || s.Unsent() == 0):
+	if !s.hasWorkLeft(readable) {
 		return false
 	}
 	t := &detachedSocket{session: s, fd: -1, cause: err}
@@ -106,6 +97,23 @@ func (c *core) detach(s *Session, conn gnet.Conn, err error) bool {
 	}
 	c.endInput(s, inputRead)
 	return true
+}
+
+// mayOutliveInput reports whether a session may continue after its input has ended with err.
+func (c *core) mayOutliveInput(s *Session, err error) bool {
+	return s.half.handler != nil && err != nil && !s.abort && !c.stopping
+}
+
+// hasWorkLeft reports whether a session that has all its input must stay open. readable says that
+// the peer may still read.
+func (s *Session) hasWorkLeft(readable bool) bool {
+	switch {
+	case s.closing:
+		return !s.abort && readable && s.Unsent() > 0
+	case s.inHandshake():
+		return s.cover.greeting.EndInput()
+	}
+	return s.buffered() > 0 || !s.half.handler.Idle() || readable && s.Unsent() > 0
 }
 
 // readRest buffers the input that a reset has left in the socket.
@@ -222,6 +230,11 @@ func (t *detachedSocket) close() {
 
 // unreachable reports whether output can no longer reach the peer of a session that is still open.
 func (s *Session) unreachable() bool {
-	t, ok := s.socketLayer().(*detachedSocket)
-	return ok && t.fd < 0
+	switch t := s.socketLayer().(type) {
+	case *detachedSocket:
+		return t.fd < 0
+	case *simulatedTransport:
+		return t.failed
+	}
+	return false
 }

@@ -174,6 +174,9 @@ func (s *Session) HungUp() bool {
 	if s.half.stage != inputOpen {
 		return true
 	}
+	if t, simulated := s.t.(*simulatedTransport); simulated {
+		return t.socket.InputEnd() != nil
+	}
 	fds := [1]unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLRDHUP}}
 	n, err := unix.Poll(fds[:], 0)
 	return err == nil && n > 0
@@ -211,6 +214,8 @@ func (c *core) suspend(s *Session, on bool) {
 		if err := unix.EpollCtl(c.pollFD, unix.EPOLL_CTL_MOD, s.fd, &event); err != nil {
 			s.Abort(err)
 		}
+	} else if t, simulated := s.t.(*simulatedTransport); simulated && !on {
+		t.notify()
 	}
 	if on && !s.polled {
 		s.polled = true

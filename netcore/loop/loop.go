@@ -141,6 +141,9 @@ type Config struct {
 	// NormalPolicy leaves the scheduling policy of the loop's thread as it is; else it is SCHED_BATCH at times, see policy.go.
 	NormalPolicy bool
 
+	// Network replaces the sockets of the operating system in a simulation; see simulated.go.
+	Network Network
+
 	// OnFatal is called, from a goroutine of its own, when the loop ended without having been stopped: the process
 	// cannot serve any more and should exit. Default: panic.
 	OnFatal func(error)
