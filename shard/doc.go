@@ -19,6 +19,7 @@
 // The other files:
 //
 //	node.go, options.go, plain.go, stop.go   assembly, settings and graceful stop of the server
+//	simulated.go                             a server on a simulated network, and its state at rest
 //	shard.go, lanes.go, maintenance.go       the turn, work off the loop, the tick
 //	logwriter.go, space.go, warm.go          log writes, full and failed disks, prefetching
 //	partition.go, configured.go              a replica's state, and its configuration from meta

@@ -77,7 +77,7 @@ func (i *installation) swap() {
 			m.err = dir.ReplaceStore()
 		}
 		if m.err == nil {
-			m.store, m.err = rocks.Open(dir.Store(), options)
+			m.store, m.err = rocks.OpenStore(dir.Store(), options)
 		}
 		if m.err == nil {
 			m.receipts = receiptstore.Gather(dir.Files(), dir.Store(), p.gpid, m.store)
@@ -108,7 +108,7 @@ func (m *filesRemoved) deliver(sh *Shard) {
 // checkpointInstalled is delivered when a fetched checkpoint has replaced the store.
 type checkpointInstalled struct {
 	partition *partition
-	store     *rocks.Store
+	store     engine.Store
 	receipts  receiptstore.Sources
 	err       error
 }

@@ -13,7 +13,9 @@ import (
 
 func (sh *Shard) newLogWriter(name string) *logwriter.Writer {
 	m := &logWritten{}
-	return logwriter.New(logwriter.Config{Name: name, Clock: sh.node.leases.now, Done: func() { sh.deliverLater(m) }})
+	return logwriter.New(logwriter.Config{
+		Name: name, Clock: sh.node.leases.now, Done: func() { sh.deliverLater(m) }, Simulated: sh.opts.simulated(),
+	})
 }
 
 // unhold puts the mutations that are held on their way with this turn.

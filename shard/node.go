@@ -19,7 +19,6 @@ import (
 	"pegasus/engine/rocks"
 	"pegasus/netcore/access"
 	"pegasus/netcore/clustertime"
-	"pegasus/netcore/disk"
 	"pegasus/netcore/health/certhealth"
 	"pegasus/netcore/health/clockhealth"
 	"pegasus/netcore/health/problem"
@@ -154,8 +153,10 @@ func Start(opts Options) (*Node, error) {
 		n.guard = opts.Login.Guard
 		opts.TLS.UseDirectory(n.serverAddresses)
 	}
-	n.remotes.Dial, n.home.Dial = opts.Login.DialRemoteCluster(opts.TLS.Dial), opts.dialer()
+	n.remotes.Dial, n.home.Dial = opts.Login.DialRemoteCluster(opts.connect), opts.dialer()
+	n.remotes.Resolve, n.home.Resolve = opts.resolver().LookupHost, opts.resolver().LookupHost
 	n.disks = datadir.NewSet(opts.DataDirs)
+	n.disks.FS = cmp.Or(opts.FS, n.disks.FS)
 	n.quarantined = datadir.NewQuarantineWatch(n.disks, n.statusChanged)
 	n.cleaner = datadir.NewCleaner(n.disks, datadir.Retention{Failed: opts.KeepErrors, Garbage: opts.KeepGarbage, Originals: opts.KeepErrors}, n.clock, n.logger)
 	if err := n.start(); err != nil {
@@ -180,7 +181,7 @@ func (n *Node) stopLoops() error {
 func (n *Node) start() error {
 	n.life, n.endLife = context.WithCancel(context.Background())
 	advertise := cmp.Or(n.opts.Advertise, n.opts.Listen)
-	own, err := identity.Resolve(advertise, n.logger)
+	own, err := identity.Resolve(advertise, n.opts.resolver(), n.logger)
 	if err != nil {
 		return err
 	}
@@ -200,18 +201,18 @@ func (n *Node) start() error {
 	if found.Key != nil {
 		n.opts.Shared.Key, n.opts.Shared.Encrypt = found.Key[:], n.opts.Encrypt
 	}
-	n.space = datadir.NewHealth(disk.OS(), n.opts.MinFree, n.disks, logs, n.logger)
+	n.space = datadir.NewHealth(n.disks.FS, n.opts.MinFree, n.disks, logs, n.logger)
 	n.space.OnFailure, n.space.OnChange = n.diskFailed, n.statusChanged
 	if n.shared, err = rocks.NewShared(n.opts.Shared); err != nil {
 		return err
 	}
 	n.clock.Watch(func(t clustertime.Time) { n.shared.SetTime(t.Micros, t.Confirmed) })
 	n.leases = n.newLeases()
-	n.logSpeed.LogDisk = watchdog.LogDisk{FS: disk.OS(), Dir: logs, Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Clock: n.leases.now}
+	n.logSpeed.LogDisk = watchdog.LogDisk{FS: n.disks.FS, Dir: logs, Syncs: n.opts.Log.Sync == mutlog.SyncGroup, Clock: n.leases.now}
 	n.readiness.Server = n.readinessServer()
 	n.background = lane.New("background", backgroundWorkers, backgroundQueue)
 	n.recording = lane.New("recording", recordingWorkers, backgroundQueue)
-	n.opening = lane.New("opening", openingWorkers, backgroundQueue, lane.Nice(openingNice))
+	n.opening = lane.New("opening", openingWorkers, backgroundQueue, lane.Nice(openingNice), lane.Simulated(n.opts.simulated()))
 	n.compacting = compaction.NewServer(backgroundQueue, n.clock, n.statusChanged, n.logger)
 	n.learning = lane.New("learning", learningWorkers, backgroundQueue)
 	n.fetching = lane.New("fetching", transfer.DefaultTransfers, backgroundQueue)
@@ -329,7 +330,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		Ledger: sh.ledger, Memory: limits.memory, MaxWait: limits.Time.Queue,
 		Name: strconv.Itoa(int(id)), Workers: limits.ReadWorkers, Queue: limits.ReadQueue, Share: limits.ScanShare,
 		Clock: n.leases.now, Back: func(r *readlane.Read) { sh.deliverLater((*laneRead)(r)) },
-		After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Requests: sh.requests,
+		After: func(d time.Duration, fn func()) { sh.loop.After(d, fn) }, Requests: sh.requests, Simulated: n.opts.simulated(),
 	})
 	sh.mutations = writepath.Shard{
 		Replies: &sh.replies, Wall: func() int64 { return sh.loop.WallMicros() }, Lane: func(j readlane.Job) { sh.reads.Submit(j) },
@@ -383,12 +384,12 @@ func (n *Node) listen() error {
 		n.redis.Sentinel.Names = n.opts.Redis.SentinelNames
 		n.sentinel = redisport.NewSentinel(n.redis, &n.brokers, n.leases.Leases, n.leases.now, n.opts.Timing.Grace, n.opts.Timing.Beacon)
 	}
-	if err := loop.CheckPortsFree(addrs, n.logger); err != nil {
+	if err := n.opts.checkPortsFree(addrs); err != nil {
 		return err
 	}
 	for i, sh := range n.shards {
 		cfg := loop.Config{
-			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common], Clock: n.clock,
+			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common], Clock: n.clock, Network: n.opts.Network,
 			MaxSessions: n.opts.Limits.MaxSessions, MaxSessionsKey: maxSessionsKey, Vital: proto.Vital, TLS: n.opts.TLS.Gate(), MaxInbound: n.opts.Limits.MaxInbound,
 			MaxOutbound: n.opts.Limits.MaxOutbound, IdleTimeout: n.opts.Limits.IdleTimeout,
 			InputMemory: n.opts.Limits.memory.InputClaim, OnBehind: sh.replies.Behind, MaxKernelUnsent: maxKernelUnsent, Blocked: isBlocked,
@@ -444,7 +445,7 @@ func (n *Node) listenTransfers() error {
 	if err != nil {
 		return err
 	}
-	ln, err := loop.ListenAvoiding(n.opts.TransferListen, later, n.logger)
+	ln, err := n.opts.listenAvoiding(n.opts.TransferListen, later)
 	if err != nil {
 		return fmt.Errorf("transfer port: %w", err)
 	}

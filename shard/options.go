@@ -15,7 +15,9 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/clustertime/timesource"
+	"pegasus/netcore/disk"
 	"pegasus/netcore/login"
+	"pegasus/netcore/loop"
 	"pegasus/netcore/timelimit"
 	"pegasus/netcore/tlsconn"
 	"pegasus/shard/internal/limits/membudget"
@@ -86,6 +88,11 @@ type Options struct {
 	StatusInterval time.Duration // between reports of disks and loads to meta; 0 = three seconds
 	ConfigText     string        // the effective configuration, for remote command config-dump
 	Logger         *zap.Logger
+
+	// Network and FS replace those of the operating system in a simulation; see simulated.go.
+	Network loop.Network
+	FS      disk.FS
+
 	// OnFatal is called, from any goroutine, when the node cannot go on (an event loop ended); the process should exit.
 	OnFatal func(error)
 }

@@ -65,7 +65,7 @@ func (n *Node) tryForward(address string, req *proto.Request) error {
 
 // tryRedisPort sends no command, which would show in MONITOR and in the statistics of commands.
 func (n *Node) tryRedisPort(ctx context.Context, address string) error {
-	conn, err := n.opts.TLS.Dial(ctx, address)
+	conn, err := n.opts.connect(ctx, address)
 	if err == nil {
 		_ = conn.Close() // the port has answered
 	}

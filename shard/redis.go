@@ -27,7 +27,7 @@ func (n *Node) newRedis() *redisport.Port {
 		Life: n.life, Node: n.id, NodeListen: n.opts.Listen, Advertised: n.advertised, Clock: n.clock,
 		Redis:    redisport.Endpoint{Listen: o.Listen, Advertise: o.Advertise},
 		Sentinel: redisport.Endpoint{Listen: o.SentinelListen, Advertise: o.SentinelAdvertise},
-		Home:     &n.home, Metas: n.opts.Metas,
+		Home:     &n.home, Metas: n.opts.Metas, Resolver: n.opts.resolver(),
 	}, &redisserver.Server{
 		Routes:  n.routes,
 		Address: n.advertised.String(), Tables: o.Tables, Flush: o.Flush, Indexes: o.Indexes, Layout: o.Layout,

@@ -18,7 +18,7 @@ import (
 // shards of this one.
 
 // dialer connects to other servers of the cluster.
-func (o *Options) dialer() login.Dial { return o.Login.Dialer(o.TLS.Dial) }
+func (o *Options) dialer() login.Dial { return o.Login.Dialer(o.connect) }
 
 func (sh *Shard) newLinks() *transport.Links {
 	n := sh.node

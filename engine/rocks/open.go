@@ -34,6 +34,18 @@ const (
 // maxMetaValue bounds a meta value.
 const maxMetaValue = 256
 
+// OpenStore is Open, or else Options.Substitute.
+func OpenStore(dir string, o Options) (engine.Store, error) {
+	if o.Substitute != nil {
+		return o.Substitute(dir, o)
+	}
+	s, err := Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
 // Open opens the store in dir. A directory that is missing or empty becomes a new store, unless o.MustExist. Errors match
 // ErrNotStore (something else is there, or a newer format), ErrCorruption (damaged) or ErrIO.
 func Open(dir string, o Options) (*Store, error) {

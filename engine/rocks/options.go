@@ -24,6 +24,8 @@ type Options struct {
 	MustExist bool
 	// LoadFiles returns the files of a bulk load that is ingested, in the order in which they count.
 	LoadFiles func(load int64) ([]string, error)
+	// Substitute makes OpenStore return another kind of store, in a simulation.
+	Substitute func(dir string, o Options) (engine.Store, error)
 
 	// WriteBufferBytes is the size at which a memtable is flushed. The default is 64 MiB: flushes of that size sort straight
 	// into files of TargetFileBytes. Smaller ones make more files at level 0, which every get has to look at.

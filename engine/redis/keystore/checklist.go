@@ -37,7 +37,7 @@ func (in *inspection) checkList() {
 	switch fixable := in.found(fmt.Sprintf("the head has the positions %d to %d, and there are %d elements from %d to %d",
 		k.first, k.last-1, n, first.position, last.position)); {
 	case !fixable:
-	case len(runs) <= 1, inserted, k.mayHaveRuns() && n > largeCount && len(runs) <= maxListRuns:
+	case len(runs) <= 1, inserted, k.mayHaveRuns() && n > int64(largeCount) && len(runs) <= maxListRuns:
 		k.setRuns(runs)
 	default:
 		in.closeGaps(runs)

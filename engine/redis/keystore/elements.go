@@ -117,7 +117,7 @@ func (k *Key) HasElements() bool {
 }
 
 // IsLarge reports whether Clear leaves the key's records to the background.
-func (k *Key) IsLarge() bool { return max(k.count, k.length()) > largeCount }
+func (k *Key) IsLarge() bool { return max(k.count, k.length()) > int64(largeCount) }
 
 // Size returns the number of elements. Only a hash that is small or has no count is read for that.
 func (k *Key) Size() int64 {

@@ -4,10 +4,12 @@ import "bytes"
 
 // A key is large if it has more elements or bytes than this. Commands rewrite or delete the records
 // of smaller keys at once.
-const (
-	largeCount = 1024
-	largeBytes = 1 << 20
-)
+var largeCount = LargeCount
+
+const largeBytes = 1 << 20
+
+// SetLargeCount replaces LargeCount for all tables of a simulation. No command may run meanwhile.
+func SetLargeCount(n int) { largeCount = n }
 
 // fewRecords returns all live records of a key, without the head, unless the key is large.
 func (k *Key) fewRecords(values bool) (all []record, ok bool) {

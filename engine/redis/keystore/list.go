@@ -88,7 +88,7 @@ func (k List) SetAt(i int64, value []byte) {
 func (k List) Trim(from, to int64) {
 	was, n := k.allRuns(), k.Length()
 	k.setRuns(was.between(from, to+1))
-	later := n-k.Length() > largeCount
+	later := n-k.Length() > int64(largeCount)
 	for _, r := range append(was.between(0, from), was.between(to+1, n)...) {
 		// A push overwrites a dead record at a whole position, but would pass one between two.
 		if !later || r.start.sub != 0 {

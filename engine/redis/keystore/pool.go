@@ -53,7 +53,7 @@ func (k Set) drawFromPool(n int64) (names [][]byte) {
 }
 
 func (k Set) loadPool(pool *keycache.Members, from []byte) {
-	if k.count > largeCount {
+	if k.count > int64(largeCount) {
 		k.w.LeaveLoop()
 	}
 	names := make([]string, 0, min(k.count, poolStep))

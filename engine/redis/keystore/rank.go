@@ -29,7 +29,7 @@ const (
 	rootID         = 0
 
 	// A sorted set gets an index above rankedCount members, and loses it at half as many.
-	rankedCount = largeCount
+	rankedCount = LargeCount
 	minFanout   = 64
 	// maxRankBound limits the length of a bound. Positions that are equal that far stay in one
 	// leaf.

@@ -10,7 +10,12 @@ import (
 )
 
 // Dialer connects to other servers of the cluster.
-func (o *Options) Dialer() login.Dial { return o.Door.Dialer(o.TLS.Dial) }
+func (o *Options) Dialer() login.Dial {
+	if o.Network != nil {
+		return o.Door.Dialer(o.Network.Dial)
+	}
+	return o.Door.Dialer(o.TLS.Dial)
+}
 
 const AnswerTimeout = 2 * time.Second
 

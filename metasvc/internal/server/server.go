@@ -90,6 +90,8 @@ type Options struct {
 	// have names of their own.
 	Resolve      func(ctx context.Context, host string) ([]netip.Addr, error)
 	ResolveEvery time.Duration
+	// Network replaces the sockets of the operating system in a simulation.
+	Network loop.Network
 }
 
 const (
@@ -256,7 +258,7 @@ func Start(opt Options, attach func(*Server) (Frontend, Monitor)) (_ *Server, er
 
 	s.Loop, err = loop.Start(loop.Config{
 		Name: "meta", Addrs: []string{opt.Listen}, MaxSessions: maxSessions, MaxInbound: maxInbound,
-		Clock: s.Clock, Vital: proto.Vital, TLS: opt.TLS.Gate(), Logger: opt.Logger, OnFatal: s.fatal,
+		Clock: s.Clock, Vital: proto.Vital, TLS: opt.TLS.Gate(), Logger: opt.Logger, OnFatal: s.fatal, Network: opt.Network,
 	}, s)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("metasvc: %w", err), s.stopLanes())

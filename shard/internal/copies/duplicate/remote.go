@@ -21,6 +21,8 @@ import (
 type Remotes struct {
 	// Dial makes the connections. The default is the client library's dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Resolve is clientlib.Options.Resolve.
+	Resolve func(ctx context.Context, host string) ([]string, error)
 
 	mu        sync.Mutex
 	clients   map[string]*clientlib.Client // by the addresses of their metas
@@ -52,7 +54,7 @@ func (r *Remotes) client(metas []string) (*clientlib.Client, error) {
 		return nil, clientlib.ErrClosed
 	}
 	silent := slog.New(slog.DiscardHandler) // query_dup reports the errors
-	c, err := clientlib.Dial(clientlib.Options{Metas: metas, Timeout: callTimeout, Dial: r.Dial, Logger: silent})
+	c, err := clientlib.Dial(clientlib.Options{Metas: metas, Timeout: callTimeout, Dial: r.Dial, Resolve: r.Resolve, Logger: silent})
 	if err != nil {
 		return nil, err
 	}

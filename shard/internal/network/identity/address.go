@@ -19,8 +19,14 @@ type Address struct {
 	HostPort proto.HostPort
 }
 
+// Resolver is the part of net.Resolver that a server uses.
+type Resolver interface {
+	LookupHost(ctx context.Context, host string) ([]string, error)
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
 // Resolve looks up an advertised host:port. It blocks.
-func Resolve(advertise string, logger *zap.Logger) (a Address, err error) {
+func Resolve(advertise string, names Resolver, logger *zap.Logger) (a Address, err error) {
 	host, port, err := net.SplitHostPort(advertise)
 	if err != nil {
 		return a, fmt.Errorf("advertised address: %w", err)
@@ -30,7 +36,7 @@ func Resolve(advertise string, logger *zap.Logger) (a Address, err error) {
 		return a, fmt.Errorf("advertised address %q: %w", advertise, err)
 	}
 	ips, err := waitForName(host, func() ([]netip.Addr, error) {
-		return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
+		return names.LookupNetIP(context.Background(), "ip", host)
 	}, nameRetry, logger)
 	if err != nil {
 		return a, fmt.Errorf("advertised address %q: %w", advertise, err)

@@ -15,6 +15,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/duplicate"
+	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/redis/databases"
 	"pegasus/shard/internal/redis/sentinel"
 	"pegasus/shard/redisserver"
@@ -31,6 +32,7 @@ type Config struct {
 	Clock      *clustertime.Clock
 	Home       *duplicate.Remotes // this cluster, as a client
 	Metas      []string
+	Resolver   identity.Resolver
 }
 
 // Port is a server's port for Redis clients.

@@ -52,6 +52,8 @@ type Config struct {
 	Done func()
 	// Submit runs a write off the loop; nil: in a lane of its own.
 	Submit func(job func()) error
+
+	Simulated bool // see lane.Simulated
 }
 
 // New makes a writer, which gets its log before the loop runs.
@@ -59,7 +61,7 @@ func New(c Config) *Writer {
 	w := &Writer{Config: c}
 	w.run, w.beat = w.do, func() { w.began.Store(w.Clock()) }
 	if c.Submit == nil {
-		w.lane = lane.New(c.Name, 1, 1, lane.Threads())
+		w.lane = lane.New(c.Name, 1, 1, lane.Threads(), lane.Simulated(c.Simulated))
 		w.Config.Submit = w.lane.Submit
 	}
 	return w

@@ -102,6 +102,8 @@ type Config struct {
 	After func(time.Duration, func()) // a timer of the loop
 	// Requests counts the work that long reads must leave time for, and the replies of long reads.
 	Requests func() uint64
+
+	Simulated bool // see lane.Simulated
 }
 
 // longNice is the priority of the threads of long reads, so that the kernel prefers loops. Its cost
@@ -122,12 +124,13 @@ const restrictedNice = 5
 
 // New starts the lanes.
 func New(c Config) *Reads {
+	simulated := lane.Simulated(c.Simulated)
 	r := &Reads{
 		Config: c, budget: budget{percent: int64(c.Share)}, background: &c.Ledger.Account(0).Reads,
-		short:      newWorkers("read"+c.Name, 2*c.Workers, false, lane.Threads()),
-		long:       newWorkers("scan"+c.Name, c.Workers, true, lane.Nice(longNice), lane.Threads()),
+		short:      newWorkers("read"+c.Name, 2*c.Workers, false, lane.Threads(), simulated),
+		long:       newWorkers("scan"+c.Name, c.Workers, true, lane.Nice(longNice), lane.Threads(), simulated),
 		heavy:      newWorkers("eval"+c.Name, 8*c.Workers, true),
-		restricted: newWorkers("restricted"+c.Name, 2*c.Workers, true, lane.Nice(restrictedNice), lane.Threads()),
+		restricted: newWorkers("restricted"+c.Name, 2*c.Workers, true, lane.Nice(restrictedNice), lane.Threads(), simulated),
 	}
 	r.sweep = r.sweepNow
 	r.resume = func() {

@@ -219,6 +219,9 @@ func (t *Primary) Resign() {
 // Idle reports whether no request has to wait.
 func (t *Primary) Idle() bool { return t.state.Idle() }
 
+// Leftover is txn.Partition.Leftover.
+func (t *Primary) Leftover() string { return t.state.Leftover() }
+
 // CompleteAt reports whether the log has the effects of all transactions that were decided before a
 // time of Loop.Recent. t may be nil.
 func (t *Primary) CompleteAt(at int64) bool { return t == nil || t.state.CompleteAt(at) }

@@ -110,6 +110,9 @@ func (d *Dir) Replica(g proto.GPID) Replica {
 // Set is the data directories of a server and the replicas in each. It may be used from any
 // goroutine. A directory never leaves it while the server runs.
 type Set struct {
+	// FS is the file system below the encryption. It may be replaced before Open.
+	FS disk.FS
+
 	mu     sync.Mutex
 	dirs   []*Dir // replaced whole when one is added
 	locks  locks
@@ -128,7 +131,7 @@ type Set struct {
 
 // NewSet makes a set of directories, of which nothing is known yet; see Open and Scan.
 func NewSet(specs []Spec) *Set {
-	s := &Set{tables: map[proto.GPID]proto.TableIdentity{}}
+	s := &Set{FS: disk.OS(), tables: map[proto.GPID]proto.TableIdentity{}}
 	for _, spec := range WithTags(specs...) {
 		s.dirs = append(s.dirs, newDir(spec))
 	}

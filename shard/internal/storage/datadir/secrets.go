@@ -18,7 +18,7 @@ type secrets struct {
 // Files is the file system for everything that may be encrypted.
 func (s *Set) Files() disk.FS {
 	if s.secrets.files == nil {
-		return disk.OS()
+		return s.FS
 	}
 	return s.secrets.files
 }
@@ -45,7 +45,7 @@ func (s *Set) unlock(h *directoryList, places []*place, o *Opening) (*encryption
 		return nil, err
 	}
 	h.key = vault.Key.ID()
-	s.secrets = secrets{vault: vault, files: encryption.Files(disk.OS(), &vault.Key, o.Encrypt)}
+	s.secrets = secrets{vault: vault, files: encryption.Files(s.FS, &vault.Key, o.Encrypt)}
 	for _, d := range s.All() {
 		d.files = s.secrets.files
 	}

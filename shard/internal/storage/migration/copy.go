@@ -22,7 +22,7 @@ type diskCopy struct {
 	gpid    proto.GPID
 	to      datadir.Replica // the final location
 	tmp     datadir.Replica // the location while it is being built
-	store   *rocks.Store    // nil until it is open
+	store   engine.Store    // nil until it is open
 	options rocks.Options
 }
 
@@ -42,7 +42,7 @@ func (c *diskCopy) Begin(store engine.Store) error {
 	}
 	_, err := store.Checkpoint(c.tmp.Store(), true)
 	if err == nil {
-		c.store, err = rocks.Open(c.tmp.Store(), c.options)
+		c.store, err = rocks.OpenStore(c.tmp.Store(), c.options)
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (c *diskCopy) CatchUp(r *mutlog.Reader) error {
 
 // Place renames the complete copy to its final location and opens it. On failure the copy is
 // removed.
-func (c *diskCopy) Place(record datadir.Record) (dir datadir.Replica, store *rocks.Store, err error) {
+func (c *diskCopy) Place(record datadir.Record) (dir datadir.Replica, store engine.Store, err error) {
 	if _, err = c.store.Flush(); err == nil {
 		err = c.tmp.WriteRecord(record)
 	}
@@ -87,7 +87,7 @@ func (c *diskCopy) Place(record datadir.Record) (dir datadir.Replica, store *roc
 		return dir, nil, errors.Join(err, c.Remove())
 	}
 	if err = disk.OS().SyncDir(filepath.Dir(c.to.Path)); err == nil {
-		store, err = rocks.Open(c.to.Store(), c.options)
+		store, err = rocks.OpenStore(c.to.Store(), c.options)
 	}
 	if err != nil {
 		return dir, nil, errors.Join(err, os.RemoveAll(c.to.Path))

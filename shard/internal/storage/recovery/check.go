@@ -220,7 +220,7 @@ func (c *checker) logs() error {
 		c.problem("%v", err)
 		return nil
 	}
-	found, err := mutlog.Check(encryption.Files(disk.OS(), c.o.Key, false), c.report.Logs, mutlog.Options{Marks: endMarks(nil), Flushed: func(g proto.GPID) proto.Decree {
+	found, err := mutlog.Check(encryption.Files(disk.OS(), c.o.Key, false), c.report.Logs, mutlog.Options{Marks: endMarks(disk.OS(), nil), Flushed: func(g proto.GPID) proto.Decree {
 		if d, ok := c.flushed[g]; ok {
 			return d
 		}

@@ -19,16 +19,16 @@ import (
 func (n *Node) owner(g proto.GPID) proto.ShardID { return proto.Placement(g, len(n.LogDirs)) }
 
 // endMarks returns the settings of the logs' end marks on this machine.
-func endMarks(allowed func() bool) *mutlog.EndMarks {
+func endMarks(fsys disk.FS, allowed func() bool) *mutlog.EndMarks {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it only synced writes are marked
-	return &mutlog.EndMarks{FS: disk.OS(), Boot: string(boot), Allowed: allowed}
+	return &mutlog.EndMarks{FS: fsys, Boot: string(boot), Allowed: allowed}
 }
 
 // replay opens the log of every shard, also reads the logs of shards that no longer exist, and
 // distributes the records to the replicas. It returns the directories of all those logs.
 func (n *Node) replay() (dirs []string, err error) {
 	options := n.Log
-	options.Marks = endMarks(n.MayMark)
+	options.Marks = endMarks(n.Dirs.FS, n.MayMark)
 	options.Flushed = func(g proto.GPID) proto.Decree {
 		if r := n.Replicas[g]; r != nil && r.Store != nil {
 			return r.Flushed

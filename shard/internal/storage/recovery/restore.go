@@ -38,7 +38,7 @@ const Concurrency = 8
 type Replica struct {
 	Dir     datadir.Replica
 	Record  datadir.Record
-	Store   *rocks.Store // nil when it did not open
+	Store   engine.Store // nil when it did not open
 	Flushed proto.Decree // up to here the store has everything without a log
 	// Err is why the replica cannot serve. Store may be open even so.
 	Err error
@@ -133,7 +133,7 @@ func (r *Replica) keepBallot() {
 const ApplyChunk = 64
 
 // Apply writes mutations out of a log into a store.
-func Apply(store *rocks.Store, g proto.GPID, mutations []consensus.Mutation) error {
+func Apply(store engine.Store, g proto.GPID, mutations []consensus.Mutation) error {
 	for chunk := range slices.Chunk(mutations, ApplyChunk) {
 		last := chunk[len(chunk)-1].Decree
 		if err := apply.Replay(store, chunk); err != nil {
@@ -271,7 +271,7 @@ func (r *Replica) open(options storeOptions) {
 	}
 	o := options(r.gpid, &r.Record)
 	o.MustExist = true
-	if r.Store, r.Err = rocks.Open(r.Dir.Store(), o); r.Err == nil {
+	if r.Store, r.Err = rocks.OpenStore(r.Dir.Store(), o); r.Err == nil {
 		r.Flushed = r.Store.FlushedDecree()
 		r.Err = r.loadSalvage()
 	}

@@ -25,14 +25,14 @@ func Create(g proto.GPID, dir datadir.Replica, record datadir.Record, options ro
 	return r, gone, err
 }
 
-func create(dir datadir.Replica, record datadir.Record, options rocks.Options) (*rocks.Store, error) {
+func create(dir datadir.Replica, record datadir.Record, options rocks.Options) (engine.Store, error) {
 	if err := dir.RemoveUnregistered(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir.Path, 0o755); err != nil {
 		return nil, err
 	}
-	store, err := rocks.Open(dir.Store(), options)
+	store, err := rocks.OpenStore(dir.Store(), options)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func openAt(g proto.GPID, dir datadir.Replica, options rocks.Options) (r *Replic
 		return r, err
 	}
 	options.MustExist = true
-	r.Store, err = rocks.Open(dir.Store(), options)
+	r.Store, err = rocks.OpenStore(dir.Store(), options)
 	return r, err
 }
 

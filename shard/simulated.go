@@ -1,0 +1,92 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"pegasus/netcore/loop"
+	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/network/identity"
+	"pegasus/shard/internal/request/session"
+)
+
+// A server reaches the network only through these methods and its loops, so that package
+// sim/simcluster can replace it.
+
+func (o *Options) simulated() bool { return o.Network != nil }
+
+// connect dials without a login.
+func (o *Options) connect(ctx context.Context, address string) (net.Conn, error) {
+	if o.simulated() {
+		return o.Network.Dial(ctx, address)
+	}
+	return o.TLS.Dial(ctx, address)
+}
+
+func (o *Options) resolver() identity.Resolver {
+	if o.simulated() {
+		return o.Network
+	}
+	return net.DefaultResolver
+}
+
+func (o *Options) checkPortsFree(addresses []string) error {
+	if o.simulated() {
+		return nil
+	}
+	return loop.CheckPortsFree(addresses, o.Logger)
+}
+
+func (o *Options) listenAvoiding(address string, reserved []string) (net.Listener, error) {
+	if o.simulated() {
+		return o.Network.Listen(address)
+	}
+	return loop.ListenAvoiding(address, reserved, o.Logger)
+}
+
+// Leftovers lists the locks, requests and memory that the server still holds for clients. It is
+// empty soon after the last client has left.
+func (n *Node) Leftovers(ctx context.Context) (all []string) {
+	byShard := make([][]string, len(n.shards))
+	n.awaitShards(ctx, func(sh *Shard) { byShard[sh.id] = sh.leftovers() })
+	if ctx.Err() != nil {
+		return []string{"a loop does not answer"}
+	}
+	for _, list := range byShard {
+		all = append(all, list...)
+	}
+	for kind := range membudget.Kinds {
+		// Scripts stay cached.
+		if held := n.opts.Limits.memory.Usage(kind).Held; held != 0 && kind != membudget.Scripts {
+			all = append(all, fmt.Sprintf("%d reserved bytes of %v", held, kind))
+		}
+	}
+	return all
+}
+
+func (sh *Shard) leftovers() (list []string) {
+	note := func(left bool, owner any, what string) {
+		if left {
+			list = append(list, fmt.Sprintf("%v: %s", owner, what))
+		}
+	}
+	note(sh.relays.Waiting(), sh.id, "relayed requests")
+	sh.loop.EachSession(func(s *loop.Session) {
+		if state, ok := s.State.(*session.State); ok {
+			_, redis := state.Front.(*redisClient)
+			note(redis, s.RemoteAddr, "a Redis connection")
+		}
+	})
+	for g, p := range sh.partitions {
+		note(!p.writes.Quiet(), g, "writes")
+		note(p.held != nil, g, "held reads")
+		note(p.waits != nil, g, "blocked commands")
+		note(p.scanners.Len() > 0, g, "scanners")
+		if p.txns != nil {
+			left := p.txns.Leftover()
+			note(left != "", g, "transactions: "+left)
+		}
+	}
+	return list
+}
