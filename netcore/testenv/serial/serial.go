@@ -9,6 +9,8 @@ type Op[V comparable] struct {
 	// Began and Ended are ticks of a counter. Ended is 0 unless the operation has succeeded.
 	Began, Ended int
 	Seen         []V
+	// After has the indexes of further operations that must precede this one.
+	After []int
 }
 
 // Version is a state of a list.
@@ -57,6 +59,9 @@ func dependencies[V comparable](ops []Op[V], lists [][]Version[V], lost func(int
 		precedes(len(ops)+o.Began, id)
 		if o.Ended != 0 {
 			precedes(id, len(ops)+o.Ended)
+		}
+		for _, earlier := range o.After {
+			precedes(earlier, id)
 		}
 		for _, v := range o.Seen {
 			if w, ok := known[v]; ok {

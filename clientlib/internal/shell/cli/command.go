@@ -140,12 +140,19 @@ func (s *Shell) Finish(cmd *cobra.Command, session bool) {
 	AcceptSpellings(f)
 }
 
+func (s *Shell) interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.Opt.IgnoreInterrupts {
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, os.Interrupt)
+}
+
 // execute runs a command: output, interruption, repetition.
 func (s *Shell) execute(cmd *cobra.Command, args []string, run func(c *Call, args []string) error) (err error) {
 	if err := s.Load(); err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
+	ctx, stop := s.interruptible(cmd.Context())
 	defer stop()
 	c := &Call{Shell: s, Ctx: ctx, Cmd: cmd, Out: &report.Printer{W: s.Opt.Out, Colour: s.Opt.Colour, Terminal: s.Opt.Terminal}}
 	f := cmd.Flags()

@@ -69,6 +69,10 @@ type Options struct {
 	// Replica is the path of pegasus-replica, whose offline tools read the files of a server; empty: not found.
 	Replica string
 	Version string
+	// AdjustClient, if set, changes the options of every client of the cluster, for a simulation.
+	AdjustClient func(*clientlib.Options)
+	// IgnoreInterrupts leaves the signals to the program. Virtual time cannot wait for them.
+	IgnoreInterrupts bool
 }
 
 // Shell is a session. It is used by one goroutine.
@@ -225,7 +229,11 @@ func (s *Shell) ClientOptions(c *Cluster) (clientlib.Options, error) {
 	if s.compressed {
 		o.Compressor = zstd.New()
 	}
-	return o, s.LogIn(c, &o)
+	err := s.LogIn(c, &o)
+	if s.Opt.AdjustClient != nil {
+		s.Opt.AdjustClient(&o)
+	}
+	return o, err
 }
 
 func (s *Shell) Admin() (admin.Admin, error) {
