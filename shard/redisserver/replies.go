@@ -351,13 +351,16 @@ func mergeErrors(a *answer) []byte {
 			failure = p
 		}
 	}
-	if a.write && executed && string(failure) == overloaded {
-		return []byte("-ERR the command was executed for some of its keys only: the server of another key is overloaded\r\n")
+	const partly = "-ERR the command was executed for some of its keys only: "
+	switch {
+	case !a.write || !executed:
+		return failure
+	case string(failure) == overloaded:
+		return []byte(partly + "the server of another key is overloaded\r\n")
+	case string(failure) == tryAgain, string(failure) == timedOut:
+		return []byte(partly + "the server of another key has changed meanwhile\r\n")
 	}
-	if a.write && executed && (string(failure) == tryAgain || string(failure) == timedOut) {
-		return []byte("-ERR the command was executed for some of its keys only: the server of another key has changed meanwhile\r\n")
-	}
-	return failure
+	return append([]byte(partly+"another key got "), failure[1:]...)
 }
 
 // errorText returns the reply for an RPC error: its name, as the Apache Pegasus Redis proxy sends

@@ -169,14 +169,16 @@ func TestOverloadIsReportedAfterFewAttempts(t *testing.T) {
 
 func TestPartlyShedCommandIsNotReportedAsUnexecuted(t *testing.T) {
 	t.Parallel()
-	h := newQueueHost(t, 0)
-	h.refusal = func(proto.GPID) proto.ErrCode {
-		if h.requests > 1 {
-			return proto.ErrBusy
+	for refusal, cause := range map[proto.ErrCode]string{proto.ErrBusy: "overloaded", proto.ErrDiskInsufficient: "ERR_DISK_INSUFFICIENT"} {
+		h := newQueueHost(t, 0)
+		h.refusal = func(proto.GPID) proto.ErrCode {
+			if h.requests > 1 {
+				return refusal
+			}
+			return proto.ErrOK
 		}
-		return proto.ErrOK
+		h.expect([][2]string{{"del a b", "executed for some of its keys only.*" + cause}})
 	}
-	h.expect([][2]string{{"del a b", "executed for some of its keys only.*overloaded"}})
 }
 
 func TestOutageFailsAPipelineWithinOneTimeLimit(t *testing.T) {
