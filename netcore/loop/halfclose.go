@@ -27,20 +27,21 @@ type HalfCloser interface {
 // AllowHalfClose keeps the session open after the end of its input.
 func (s *Session) AllowHalfClose(h HalfCloser) { s.half.handler = h }
 
-// Silence returns for how long the session has had no traffic, or 0 if its socket may have unread
+// Silence returns for how long the session has had no input, or 0 if its socket may have unread
 // input.
 func (s *Session) Silence() time.Duration {
 	if s.half.stage == inputEnded {
 		return 0
 	}
-	return time.Duration(s.loop.now - s.lastActive)
+	return time.Duration(s.loop.now - s.half.lastInput)
 }
 
 // halfClose is a session's progress through the end of its input.
 type halfClose struct {
-	handler  HalfCloser
-	stage    inputStage
-	detached bool // the event library has closed its descriptor
+	handler   HalfCloser
+	stage     inputStage
+	lastInput int64 // loop time
+	detached  bool  // the event library has closed its descriptor
 }
 
 type inputStage uint8

@@ -155,7 +155,7 @@ func (c *core) traffic(s *Session, fresh []byte) {
 	c.busy = true
 	c.stats.BytesIn += uint64(len(fresh))
 	c.lag.Received(s.fd, len(fresh), s.lastActive)
-	s.lastActive = c.now
+	s.lastActive, s.half.lastInput = c.now, c.now
 	if s.cover != nil {
 		c.deliverTLS(s, fresh)
 	} else {

@@ -59,10 +59,9 @@ func (c *Conn) PeerEnded() {
 	case c.blocked != nil:
 		d.waited = time.Duration(d.at - c.blocked.started)
 	case l.next < len(l.list) && l.list[l.next].attempted:
-		oldest := l.list[l.next] // in a long pipeline it has also waited for its predecessors
-		if d.waited = time.Duration(d.at - max(oldest.began, l.progress.before(oldest.place))); d.timedOut() {
+		oldest := l.list[l.next]
+		if d.waited = l.waited(oldest, d.at); d.timedOut() {
 			d.routes = oldest.seen
-			c.stopIfStuck(oldest.place, oldest.began)
 		}
 	case c.asking != 0:
 		d.waited = time.Duration(d.at - c.asking)
@@ -72,11 +71,15 @@ func (c *Conn) PeerEnded() {
 	}
 	// The end of a long pipeline also finds commands waiting, but it follows their input at once.
 	h, knowsSilence := c.host.(interface{ Silence() time.Duration })
+	silent := knowsSilence && h.Silence() >= minClientTimeout
 	patience := stuckAfter
-	if d.timedOut() && (!knowsSilence || h.Silence() >= minClientTimeout) {
+	if d.timedOut() && (!knowsSilence || silent) {
 		patience = minClientTimeout
 	}
 	c.host.After(0, func() { c.watchCrossings(patience) })
+	if d.timedOut() || silent {
+		c.host.After(0, c.stopIfStuck)
+	}
 	c.host.Soon()
 }
 
@@ -98,14 +101,27 @@ func (c *Conn) watchCrossings(patience time.Duration) {
 	c.host.After(minClientTimeout, func() { c.watchCrossings(patience) })
 }
 
-// stopIfStuck stops the connection of a client that has timed out if a request stays unanswered.
-// Its partition may be waiting for the failover of a secondary, which no refusal reveals.
-func (c *Conn) stopIfStuck(place int32, began int64) {
-	c.host.After(max(stuckAfter-c.departure.waited, 0), func() {
-		if call := c.calls.find(place); call != nil && call.began == began {
-			c.stop()
-		}
-	})
+// stopIfStuck stops the connection of a client that may have timed out as soon as any request stays
+// unanswered. Its partition may be waiting for the failover of a secondary, which no refusal
+// reveals.
+func (c *Conn) stopIfStuck() {
+	if c.closed {
+		return
+	}
+	l, left := &c.calls, stuckAfter
+	if l.next < len(l.list) && l.list[l.next].attempted {
+		left += l.list[l.next].transferTime() - l.waited(l.list[l.next], c.host.Now())
+	}
+	if left > 0 {
+		c.host.After(left, c.stopIfStuck)
+	} else {
+		c.stop()
+	}
+}
+
+// waited does not count the time in which a call of a long pipeline has waited for its predecessors.
+func (l *calls) waited(call *Call, now int64) time.Duration {
+	return time.Duration(now - max(call.began, l.progress.before(call.place)))
 }
 
 // InputConsumed is called when Data has had all commands.

@@ -153,6 +153,20 @@ func TestTimedOutClientStartsNothingAfterAStall(t *testing.T) {
 	}
 }
 
+func TestTimedOutClientStartsNothingAfterALaterStall(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	rest := h.halfClose("set job 1;rpush q job;strlen job;set job 2", 500*time.Millisecond)
+	h.execute(1)
+	h.reply(1)
+	n, _, _ := h.conn.Data(rest)
+	h.pass(2 * stuckAfter)
+	sent := len(h.sent)
+	if got := h.serveRest(rest[n:]); len(h.sent) != sent || h.closed != ErrStoppedByOutage {
+		t.Errorf("got %q after %d more requests, and then %v", got, len(h.sent)-sent, h.closed)
+	}
+}
+
 func TestDepartedClientWaitsBrieflyForTheFirstRoutes(t *testing.T) {
 	t.Parallel()
 	for wait, want := range map[time.Duration]string{stuckAfter / 2: "+OK :2", 2 * stuckAfter: ""} {

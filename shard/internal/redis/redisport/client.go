@@ -112,7 +112,7 @@ func (r *Client) Release() { r.Session.Release() }
 // Departed reports whether replies can no longer reach the client.
 func (r *Client) Departed() bool { return r.Session.Departed() }
 
-// Silence returns for how long the connection has had no traffic.
+// Silence returns for how long the connection has had no input.
 func (r *Client) Silence() time.Duration { return r.Session.Silence() }
 
 // Close ends the connection when everything has been sent.
