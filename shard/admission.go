@@ -132,7 +132,8 @@ func (p *partition) admitWrite(req *proto.Request, delayed bool) throttleVerdict
 	if p.settings.Deny.Writes && (!loads || p.settings.Block.Lease != 0) {
 		return throttleVerdict{Err: proto.ErrInvalidState, Silent: p.settings.Deny.Silent}
 	}
-	if p.settings.BatchedCopy && !proto.IsCopyLoad(req.Code, req.Args) {
+	// A replica that has just been opened may not know yet that its table is no longer a copy.
+	if p.settings.BatchedCopy && p.mayWrite() && !proto.IsCopyLoad(req.Code, req.Args) {
 		return throttleVerdict{Err: proto.ErrOperationDisabled}
 	}
 	if p.exceedsWriteLimit(req) {
@@ -203,6 +204,9 @@ func (sh *Shard) refuses(p *partition, d session.Dest, req *proto.Request) bool 
 		}
 	} else if p.permits.Allows(g, d.Who, req, sh.tables) {
 		return false
+	} else if d.Who != nil && req.Code != proto.CodeClearScanner && p.mayHaveStaleName(req) {
+		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrObjectNotFound)
+		return true
 	}
 	target := ""
 	if p != nil {
@@ -215,6 +219,13 @@ func (sh *Shard) refuses(p *partition, d session.Dest, req *proto.Request) bool 
 	}
 	sh.auth.AuditDenial(&d, req.Code.String(), target)
 	return true
+}
+
+// mayHaveStaleName reports whether a client may have asked for the table by another name than the
+// one that decides about its rights here. A merge exchanges the names of a table and its copy, and
+// clients and replicas learn of that at different times.
+func (p *partition) mayHaveStaleName(req *proto.Request) bool {
+	return p.app.Status == proto.AppDropped || p.settings.BatchedCopy && !proto.IsCopyLoad(req.Code, req.Args)
 }
 
 // delay holds a throttled request, or its rejection, until it is due. It never blocks; beyond a
