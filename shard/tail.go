@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/request/apply"
 	"pegasus/shard/internal/request/receiptstore"
+	"pegasus/shard/internal/storage/datadir"
 	"pegasus/shard/internal/storage/recovery"
 )
 
@@ -34,9 +35,15 @@ func (tr *taskRunner) shutStore(receipts *receiptstore.Snapshot) {
 		}
 	}
 	dropped := p.app.Status == proto.AppDropped && p.life.Next() == driver.Stay
+	// A recall waits for the last primary, and a failed replica does not open before the next start.
+	recallable := dropped || p.life.Next() == driver.Reopen
 	job := func() message {
 		receipts.Save(dir.Files(), dir.Store(), p.gpid, p.shard.logger)
-		err := errors.Join(unread, rest.Apply(store), recovery.Close(store, dir, decided, tail))
+		err := errors.Join(unread, rest.Apply(store), recovery.Save(store, dir, decided, tail))
+		again := recallable && datadir.NoSpace(err)
+		if !again {
+			err = errors.Join(err, store.Close())
+		}
 		if dropped && err == nil {
 			if err := dir.MarkDropped(); err != nil {
 				p.shard.logger.Warn("cannot note that the table of a replica was dropped", zap.Stringer("gpid", p.gpid), zap.Error(err))
@@ -46,7 +53,14 @@ func (tr *taskRunner) shutStore(receipts *receiptstore.Snapshot) {
 			if tail != nil {
 				_ = tail.Close() // it was only read; closing frees segments, which only the loop may do
 			}
-			tr.did(err)
+			if !again {
+				tr.did(err)
+				return
+			}
+			p.committed.Put(store)
+			tr.late = rest
+			p.life.SuspendClose()
+			p.shard.retryLater("closing the store", p, err, tr.tryAgain)
 		})
 	}
 	if rest.Empty() {

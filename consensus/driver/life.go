@@ -175,6 +175,9 @@ func (l *Life) Suspend() bool {
 	return l.resting
 }
 
+// SuspendClose is Suspend for a Close whose step has left the store open.
+func (l *Life) SuspendClose() { l.resting = true }
+
 // Resume continues a suspended task. It reports false if the task has ended meanwhile.
 func (l *Life) Resume() bool {
 	was := l.resting

@@ -523,7 +523,7 @@ func (r *Rest) Empty() bool { return len(r.list) == 0 }
 
 // Apply writes the mutations to the store. It blocks until the store accepts writes.
 func (r *Rest) Apply(store engine.Store) error {
-	for list := r.list; len(list) > 0; {
+	for list := r.list; len(list) > 0; list = r.list {
 		n := batchLen(list)
 		var batches [][]byte
 		for i := range list[:n] {
@@ -535,7 +535,7 @@ func (r *Rest) Apply(store engine.Store) error {
 		if err := store.Apply(list[n-1].Decree, batches...); err != nil {
 			return err
 		}
-		list = list[n:]
+		r.list = list[n:]
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func TestNotesNeedClusterVersion7(t *testing.T) {
 		s.log(n.Logs[0], victim, 2, 0)
 		tail, err := n.Logs[0].Read(victim, 1, 2)
 		testenv.Must(t, err)
-		testenv.Must(t, errors.Join(Close(r.Store, r.Dir, 0, tail), tail.Close()))
+		testenv.Must(t, errors.Join(Save(r.Store, r.Dir, 0, tail), r.Store.Close(), tail.Close()))
 		s.stop(n)
 		notes := 0
 		for _, name := range []string{datadir.FlushedFile, datadir.SalvagedFile} {
@@ -53,7 +53,7 @@ func closedReplica(t *testing.T) (*server, *Replica) {
 	for d := proto.Decree(1); d <= 3; d++ {
 		testenv.Must(t, r.Store.Apply(d, record(victim, d, 0).Payload))
 	}
-	testenv.Must(t, Close(r.Store, r.Dir, 3, nil))
+	testenv.Must(t, errors.Join(Save(r.Store, r.Dir, 3, nil), r.Store.Close()))
 	s.stop(n)
 	return s, r
 }
@@ -125,7 +125,7 @@ func TestReplicaWithoutItsSalvageFileFails(t *testing.T) {
 	s.log(n.Logs[0], victim, 2, 0)
 	tail, err := n.Logs[0].Read(victim, 1, 2)
 	testenv.Must(t, err)
-	testenv.Must(t, errors.Join(Close(r.Store, r.Dir, 0, tail), tail.Close(), n.forgetDurably(victim), os.Remove(r.Dir.Salvage())))
+	testenv.Must(t, errors.Join(Save(r.Store, r.Dir, 0, tail), r.Store.Close(), tail.Close(), n.forgetDurably(victim), os.Remove(r.Dir.Salvage())))
 	s.stop(n)
 	if again, err := Reopen(victim, r.Dir, s.options()); err == nil {
 		t.Errorf("it reopens: %v", again.Store.Close())

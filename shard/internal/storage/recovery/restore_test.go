@@ -185,7 +185,7 @@ func TestCloseAndReopen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(Close(r.Store, r.Dir, 2, tail), tail.Close()); err != nil {
+	if err := errors.Join(Save(r.Store, r.Dir, 2, tail), r.Store.Close(), tail.Close()); err != nil {
 		t.Fatal(err)
 	}
 	again, err := Reopen(g, r.Dir, s.options())
@@ -201,7 +201,7 @@ func TestCloseAndReopen(t *testing.T) {
 	if err != nil || again.Salvaged {
 		t.Fatalf("%+v, %v", again, err)
 	}
-	if err := Close(again.Store, r.Dir, 3, nil); !errors.Is(err, engine.ErrNoSpace) {
+	if err := errors.Join(Save(again.Store, r.Dir, 3, nil), again.Store.Close()); !errors.Is(err, engine.ErrNoSpace) {
 		t.Errorf("closed without decree 3: %v", err)
 	}
 }

@@ -133,10 +133,10 @@ func (r *Replica) closeFailed() error {
 	return err
 }
 
-// Close flushes and closes a store that has applied everything up to decided, and saves the
-// uncommitted mutations from tail, which may be nil, next to it. After an error the log must be
-// replayed. The caller closes tail, on the loop that owns the log.
-func Close(store engine.Store, dir datadir.Replica, decided proto.Decree, tail *mutlog.Reader) error {
+// Save flushes a store that has applied everything up to decided, and saves the uncommitted
+// mutations from tail, which may be nil, next to it. After an error the log must be replayed, or the
+// call repeated. The caller closes tail, on the loop that owns the log.
+func Save(store engine.Store, dir datadir.Replica, decided proto.Decree, tail *mutlog.Reader) error {
 	decree, err := flushAndNote(store, dir)
 	if err == nil && decree < decided {
 		err = fmt.Errorf("%w: decrees %d to %d could not be applied", engine.ErrNoSpace, decree+1, decided)
@@ -144,5 +144,5 @@ func Close(store engine.Store, dir datadir.Replica, decided proto.Decree, tail *
 	if tail != nil && err == nil {
 		err = saveAndNote(dir, tail, "")
 	}
-	return errors.Join(err, store.Close())
+	return err
 }
