@@ -40,6 +40,10 @@ func (l *Log) NextChore() *Chore {
 		return nil
 	}
 	if l.spare == nil && len(l.free) == 0 && !l.mayGrow() {
+		l.sweep = true // every restart begins a segment, and no flush may come to free those in the middle
+		l.freeSegments()
+	}
+	if l.spare == nil && len(l.free) == 0 && !l.mayGrow() {
 		l.dropHoldingPins()
 	}
 	spare := l.spare == nil && (len(l.free) > 0 || l.mayGrow() || l.mustForget())

@@ -441,3 +441,23 @@ func TestPinAwaitsTheFirstRecordsOfAPartition(t *testing.T) {
 		t.Fatalf("%d of %d records", len(got), last)
 	}
 }
+
+// Every start begins a segment, and no flush follows it.
+func TestRestartsDoNotFillTheLog(t *testing.T) {
+	o := small()
+	o.TotalSize = 3 * o.SegmentSize
+	flushed := map[proto.GPID]proto.Decree{}
+	o.Flushed = func(g proto.GPID) proto.Decree { return flushed[g] }
+	fsys := newMem(1)
+	for part := range 4 {
+		if part == 3 {
+			flushed[gpid(1)] = 1 // the store was flushed as the server stopped
+		}
+		l, _, _ := mustOpen(t, fsys, "/log", o)
+		mustDrain(t, l)
+		fill(t, l, 1, 1, 50, part)
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
