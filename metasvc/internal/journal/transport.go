@@ -91,8 +91,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *r
 // TimeoutNow implements raft.Transport. It is not hedged, because each one starts an election.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, r *raft.TimeoutNowResponse) error {
 	p := t.pool(to)
-	p.control.Lock()
-	defer p.control.Unlock()
+	defer p.takeControl()()
 	send, began := func() error { return t.control.TimeoutNow(id, to, q, r) }, time.Now()
 	err := p.retry(send)
 	if err != nil && time.Since(began) < t.overdue { // the member may have restarted since the last request
@@ -105,9 +104,7 @@ func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.
 func (t *transport) probe(m Member, full bool, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	id, to, via := raft.ServerID(m.ID), raft.ServerAddress(m.Address), t.fullSize
 	if !full {
-		p := t.pool(to)
-		p.control.Lock()
-		defer p.control.Unlock()
+		defer t.pool(to).takeControl()()
 		via = t.control
 	}
 	return hedge(t, via, (*raft.NetworkTransport).AppendEntries, id, to, *q, r)
@@ -151,7 +148,7 @@ func hedge[Request, Response any](t *transport, via *raft.NetworkTransport,
 func (t *transport) pool(to raft.ServerAddress) *pool {
 	p, ok := t.pools.Load(to)
 	if !ok {
-		p, _ = t.pools.LoadOrStore(to, new(pool))
+		p, _ = t.pools.LoadOrStore(to, &pool{control: make(chan struct{}, 1)})
 	}
 	return p.(*pool)
 }
@@ -162,7 +159,14 @@ type pool struct {
 	conns sync.Map // *pooledConn as keys
 	// casualties counts the reads and writes that failed because their connection was dropped.
 	casualties atomic.Uint64
-	control    sync.Mutex // held by the user of the control connection
+	// control is held by the user of the control connection. Virtual time would not advance while a
+	// goroutine waits for a mutex.
+	control chan struct{}
+}
+
+func (p *pool) takeControl() (release func()) {
+	p.control <- struct{}{}
+	return func() { <-p.control }
 }
 
 // drop marks all connections before it wakes any user, because Range could otherwise also visit
