@@ -164,7 +164,7 @@ s3-server: test-deps
 
 ##@ Parts of make test-all
 
-planted: deps ## bugs planted into replication, duplication and the Redis port: each rule's must be found, and each checker must find one alone
+planted: deps ## bugs planted into replication, duplication, transactions and the Redis port: each rule's must be found, and each checker must find one alone
 	@$(SUITE_RUN) planted
 
 interop: deps ## Apache Pegasus' own clients (Go, Python, Java, Node as far as they can be installed), go-ycsb, and clients and frameworks of Redis, on real clusters
@@ -191,12 +191,12 @@ sanitize: deps ## the tests of the RocksDB engine with AddressSanitizer and Unde
 		CGO_LDFLAGS=-fsanitize=address,undefined UBSAN_OPTIONS=print_stacktrace=1 RAPID_SEED=$${RAPID_SEED:-1} RAPID_NOFAILFILE=true \
 		go test -asan -tags system -count=1 -skip '^Test(Gather)?Allocs$$' -timeout 30m $(if $(value RUN),-run '$(value RUN)') ./engine/rocks
 
-sim: ## fresh seeds of the simulators of one cluster, of several, of the Redis port and of transactions, each for SECONDS; a failing seed tells how to replay it
-	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim ./shard/sim/redissim ./shard/sim/txnsim
+sim: ## fresh seeds of the simulators of one cluster, of several, of transactions and of whole servers, each for SECONDS; a failing seed tells how to replay it
+	SIM_SECONDS=$(SECONDS) go test -count=1 -v -p 1 -timeout $$(( $(SECONDS) + 600 ))s -run TestFreshSeeds ./shard/sim ./shard/sim/dupsim ./shard/sim/txnsim ./shard/sim/serversim
 	PEGASUS_SEED=fresh go test -count=1 -run 'TestMetamorphic|TestCrash$$|TestColdPages|TestReplicasInAnyOrder' ./engine/rocks ./shard
 
 planted-fresh: ## the same search with seeds that nobody has run before
-	go test -count=1 -v -tags pacbugs -timeout 2h -p 1 -run 'TestPlantedBugs$$' ./shard/sim ./shard/sim/dupsim ./shard/sim/txnsim -fresh
+	go test -count=1 -v -tags pacbugs -timeout 2h -p 1 -run 'TestPlantedBugs$$' ./shard/sim ./shard/sim/dupsim ./shard/sim/txnsim ./shard/sim/serversim -fresh
 
 mutate: deps ## mutation testing of PACKAGES: lists planted one-line bugs that no test notices (MUTATE="-n 60 -seed 2")
 	go run ./.ci/mutate $(MUTATE) $(PACKAGES)

@@ -157,7 +157,7 @@ var arrows = map[string][]string{
 	"shard/internal/limits/overload":      {"netcore/health/problem", "netcore/proto"},
 	"shard/internal/storage/encrypt":      {"shard/internal/storage/datadir", "engine", "netcore/health/problem", "netcore/metric/export", "netcore/proto"},
 	"shard/internal/redis/redisport": {
-		"clientlib/admin", "shard/internal/redis/databases",
+		"clientlib/admin", "shard/internal/network/identity", "shard/internal/redis/databases",
 		"shard/internal/request/auth", "shard/internal/redis/blocking", "shard/internal/copies/duplicate", "shard/internal/limits/fairshare", "shard/internal/limits/membudget",
 		"shard/internal/observability/health", "shard/internal/redis/inspect", "shard/internal/redis/pubsub", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "shard/internal/redis/tracking",
 		"shard/internal/network/relay", "shard/internal/network/routes", "shard/internal/request/session", "shard/internal/network/transport", "shard/internal/request/writepath", "shard/redisserver", "engine/...", "netcore/...",
@@ -181,12 +181,12 @@ var arrows = map[string][]string{
 	// and clusters that duplicate to each other.
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/backup", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
-	"shard/sim/redissim": {
-		"shard/sim", "shard/redisserver", "shard/internal/redis/blocking", "shard/internal/redis/inspect", "shard/internal/network/relay", "shard/internal/network/routes",
-		"shard/internal/request/session", "engine", "engine/mem", "engine/receipt", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/watch", "engine/keycache",
-		"consensus/txn", "shard/internal/redis/crosstag", "netcore/...",
+	"shard/sim/simcluster": {
+		"shard", "shard/internal/copies/transfer", "shard/internal/storage/datadir", "metasvc", "metasvc/core", "clientlib", "clientlib/admin",
+		"clientlib/shelltest", "consensus", "consensus/mutlog", "engine", "engine/mem", "engine/rocks", "engine/rrdb", "engine/redis/keystore", "netcore/...",
 	},
-	"shard/sim/txnsim": {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
+	"shard/sim/serversim": {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis/keystore", "netcore/..."},
+	"shard/sim/txnsim":    {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 		"engine/redis", "engine/redis/keystore", "shard/internal/redis/reaper", "shard/internal/request/readlane", "netcore/clusterversion", "netcore/resp",
@@ -282,7 +282,7 @@ var arrows = map[string][]string{
 
 // forTests are for tests, and for their own subfolders: no program may contain them.
 // One may use another.
-var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim"}
+var forTests = []string{"clientlib/e2e", "netcore/metric/metrictest", "netcore/proto/golden", "engine/format/bulkload/bulkloadtest", "netcore/tlsconn/securetest", "netcore/login/kerberos/kerberostest", "netcore/testenv/heldport", "netcore/testenv", "engine/objstore/seaweed", "engine/redis/redistest", "engine/internal/enginetest", "engine/rocks/rockstest", "clientlib/tabular/tabulartest", "conf/reference", "conf/testcluster", "shard/sim", "clientlib/shelltest"}
 
 // pure packages are state machines that a simulator runs: what would let the world in stays out.
 var pure = []string{"engine/receipt", "shard/internal/limits/overload", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "metasvc/internal/handover", "netcore/clusterversion", "metasvc/core/versiongate", "netcore/health/problem/assess", "netcore/health/integrity", "metasvc/internal/replicacheck", "consensus", "consensus/cut", "consensus/txn", "consensus/driver", "consensus/split", "metasvc/core", "metasvc/core/control", "metasvc/core/backup", "metasvc/core/bulkload", "metasvc/core/duplication", "metasvc/core/split", "metasvc/core/acl", "metasvc/core/catalog", "metasvc/core/identity", "metasvc/core/recovery", "metasvc/core/probation", "metasvc/core/rebalance", "metasvc/core/maintenance", "metasvc/core/routing", "metasvc/core/inspect", "metasvc/state", "metasvc/state/conflict", "metasvc/internal/balance", "netcore/invariant", "netcore/health/stall", "netcore/health/diskspeed", "netcore/health/linkhealth", "netcore/health/silence", "clientlib/route"}

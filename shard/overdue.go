@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"pegasus/consensus/txn"
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
@@ -39,7 +40,7 @@ func (p *partition) nowMillis() int64 { return p.shard.loop.WallMicros() / 1e3 }
 
 // holdsRead takes over an admitted read that must wait, and reports whether it did.
 func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
-	if req.Backup || !p.writes.MayLimitReads(p.nowMillis()) {
+	if req.Backup || !p.writes.MayLimitReads(p.nowMillis()) || txn.Planted(txn.ReadsIgnoreRenewals) {
 		return false
 	}
 	sh, r := p.shard, heldRead{dest: *d, arrived: p.nowMillis()}

@@ -36,6 +36,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		}
 	}
 	n.closeClients(ctx)
+	n.forPartitions((*partition).resignTransactions) // a paused evaluation has a goroutine
 	for _, sh := range n.shards {
 		errs = append(errs, sh.loop.Stop(ctx))
 	}
@@ -132,6 +133,7 @@ func (n *Node) release() error {
 	for _, sh := range n.shards {
 		sh.reads.Close()
 		sh.log.Stop()
+		sh.relays.Close()
 	}
 	if n.endLife != nil {
 		n.endLife()

@@ -22,17 +22,17 @@ const (
 var (
 	// manual tests do nothing without a flag or a variable, which other make targets pass.
 	manual = map[string][]string{
-		"engine/rocks":       {"TestCrashChild"},
-		"metasvc/core":       {"TestScale", "TestScaleOfDaemon", "TestScaleOfJobs", "TestScaleOfLeader"},
-		"shard/sim":          {"TestFreshSeeds", "TestSeed", "TestSteps"},
-		"shard/sim/dupsim":   {"TestFreshSeeds", "TestSeed"},
-		"shard/sim/redissim": {"TestFreshSeeds", "TestSeed"},
-		"shard/sim/txnsim":   {"TestFreshSeeds", "TestSeed"},
+		"engine/rocks":        {"TestCrashChild"},
+		"metasvc/core":        {"TestScale", "TestScaleOfDaemon", "TestScaleOfJobs", "TestScaleOfLeader"},
+		"shard/sim":           {"TestFreshSeeds", "TestSeed", "TestSteps"},
+		"shard/sim/dupsim":    {"TestFreshSeeds", "TestSeed"},
+		"shard/sim/serversim": {"TestFreshSeeds", "TestSeed"},
+		"shard/sim/txnsim":    {"TestFreshSeeds", "TestSeed"},
 	}
 
 	// longest packages start first, so that none of them runs alone at the end.
 	longest = []string{
-		"shard", "engine/rocks", "shard/sim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/copies/transfer",
+		"shard", "engine/rocks", "shard/sim", "shard/sim/serversim", "metasvc", "metasvc/internal/journal", "engine/redis", "netcore/loop", "shard/internal/copies/transfer",
 		e2e + "/faults", e2e + "/keymoves", "perf/scenario", "conf",
 	}
 

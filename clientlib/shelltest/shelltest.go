@@ -23,7 +23,10 @@ func Run(ctx context.Context, metas []string, adjust func(*clientlib.Options), a
 		Err:          io.Discard,
 		AdjustClient: adjust, IgnoreInterrupts: true,
 	})
-	defer s.Close()
+	defer func() {
+		s.Close()
+		*s = cli.Shell{} // cobra keeps every completion function, and so the shell and its caller
+	}()
 	err := shell.Run(s, ctx, args)
 	return out.String(), err
 }

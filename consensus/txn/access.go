@@ -132,7 +132,7 @@ func (p *Partition) LockedHashes(own []Lock, limit int) (hashes []uint64, ok boo
 // The deadline is a time of the host's clock.
 func (p *Partition) Wait(a *Access, deadline int64, resume func(Verdict)) {
 	whole := !a.Read && a.whole()
-	if p.state == closed || p.waiting >= MaxActive || whole && p.doubts > 0 {
+	if p.state == closed || p.waiting >= MaxActive || whole && (p.doubts > 0 || Planted(PublishNeedsIdle)) {
 		resume(GiveUp)
 		return
 	}

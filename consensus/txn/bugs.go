@@ -73,12 +73,22 @@ const (
 	IgnoreSkewedTimestamps Bug = "ignore-skewed-timestamps"
 )
 
-// The bugs of the Redis transactions in package crosstag, which the simulator of the port finds.
+// The bugs in the server around this package, which the simulator of whole servers finds.
 const (
 	// IgnoreBrokenWatch breaks the rule that a watch that a participant finds broken aborts.
 	IgnoreBrokenWatch Bug = "ignore-broken-watch"
 	// KeepPausedEvaluation breaks the rule that the end of an attempt ends its evaluation.
 	KeepPausedEvaluation Bug = "keep-paused-evaluation"
+	// KeepResults breaks the rule that an aborted attempt releases the memory of its results.
+	KeepResults Bug = "keep-results"
+	// PublishNeedsIdle breaks the rule that a command without keys waits for no lock.
+	PublishNeedsIdle Bug = "publish-needs-idle-partition"
+	// ReaperNeedsIdle breaks the rule that expiry locks only the keys that it deletes.
+	ReaperNeedsIdle Bug = "reaper-needs-idle-partition"
+	// ReadsIgnoreRenewals breaks the rule that a read waits for a write that has found its key alive.
+	ReadsIgnoreRenewals Bug = "reads-ignore-renewals"
+	// IntentsNeedMembers breaks the rule that a group with too few members still ends intents.
+	IntentsNeedMembers Bug = "intents-need-members"
 )
 
 // Bugs lists those of this package.

@@ -338,7 +338,9 @@ func (c *coordinator) abort() {
 	}
 	c.attempt = nil
 	delete(p.running, a.id)
-	c.releaseResults(a)
+	if !Planted(KeepResults) {
+		c.releaseResults(a)
+	}
 	for i := range a.parts {
 		if part := &a.parts[i]; part.asked && part != a.home {
 			p.send(&Request{Kind: KindAbort, ID: a.id, Hash: uint64(part.Range.Index)}, nil)

@@ -25,10 +25,14 @@ const (
 	OvertakeCrossing Bug = "port-overtakes-crossing"
 	// SpreadAllAtOnce breaks the rule that calls are sent one by one after a change to spread.
 	SpreadAllAtOnce Bug = "port-resends-together-after-spread"
+	// ResendToSelectedTable breaks the rule that a queued write keeps its table when its batch fails.
+	ResendToSelectedTable Bug = "port-resends-to-selected-table"
+	// SkipEndOfSplitCall breaks the rule that a call that is split for a new layout ends as any other.
+	SkipEndOfSplitCall Bug = "port-skips-end-of-split-call"
 )
 
 // Bugs lists them.
 var Bugs = []Bug{
 	WaitOutFailover, DropInputAtHalfClose, EmptyWithoutRead, TrustRoutes, KeepCursor,
-	CrossWithoutWaiting, SignalWithoutWaiting, OvertakeCrossing, SpreadAllAtOnce,
+	CrossWithoutWaiting, SignalWithoutWaiting, OvertakeCrossing, SpreadAllAtOnce, ResendToSelectedTable, SkipEndOfSplitCall,
 }

@@ -86,6 +86,9 @@ func (l *calls) followLayout(call *Call, layout keystore.Layout) bool {
 	default:
 		in, number := call.scope, call.answer
 		cmd.words, cmd.write, call.handedOver = cloneWords(cmd.words), cmd.Write, true
+		if planted(SkipEndOfSplitCall) {
+			call.turn = nil
+		}
 		l.finish(call, []byte(tableReplaced))
 		startParts(c, in, &cmd, number)
 	}

@@ -101,6 +101,9 @@ func (c *Conn) sendQueue() {
 		if q.sent = false; n == 1 || failsEveryWrite(text) || text[0] != '-' {
 			return c.answerBatch(batch, text), true
 		}
+		for i := 0; planted(ResendToSelectedTable) && i < n; i++ {
+			batch[i].scope = c.db.scope
+		}
 		c.countQueued(len(req.Commands))
 		q.list, q.singly, call.handedOver = append(batch, q.list...), n, true
 		c.host.Soon()

@@ -31,6 +31,9 @@ func (t *thread) close() {
 }
 
 func (t *thread) usage() usage {
+	if t.id.Load() == 0 { // a simulated loop has no thread
+		return usage{}
+	}
 	// The processor time in schedstat is up to a jiffy old.
 	var cpu unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &cpu)
@@ -38,6 +41,9 @@ func (t *thread) usage() usage {
 }
 
 func (t *thread) runQueue() int64 {
+	if t.schedstat < 0 {
+		return 0
+	}
 	delayed, _, _ := t.line.Fetch(t.schedstat)
 	return delayed
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,6 +22,7 @@ const exitTime = time.Minute
 func inBubble(t *testing.T, f func(*testing.T)) (leak error) {
 	// More processors only add wake-ups, because few goroutines are runnable at one instant.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	// Two collections empty every sync.Pool, whose channels and timers belong to a bubble.
 	collect := func() {
 		runtime.GC()

@@ -1,6 +1,7 @@
 package simcluster
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -23,23 +24,39 @@ import (
 // diskSize is small, because a server allocates a twentieth of it as its reserve.
 const diskSize = 2 << 20
 
-// Disk is the disk of a replica server. Its logs are in a disk.Mem, which models a power loss. The
+// DiskTags name the data directories of every replica server.
+var DiskTags = []string{"disk1", "disk2"}
+
+// Disk is the storage of a replica server. Its logs are in a disk.Mem, which models a power loss. The
 // other files are replaced atomically, and are in a real directory.
 type Disk struct {
-	dir  string
-	logs *disk.Mem
-
-	mu        sync.Mutex
-	rand      *rand.Rand
+	dir       string
+	logs      *disk.Mem
 	syncTime  time.Duration // the mean
 	coldShare float64
-	fills     int
+
+	mu     sync.Mutex
+	rand   *rand.Rand
+	delay  time.Duration // of every access
+	stores []*mem.Store  // of the running server
+	fills  int
+}
+
+func newDisk(dir string, seed uint64, o *Options) *Disk {
+	d := &Disk{dir: dir, logs: disk.NewMem(seed), rand: rand.New(rand.NewPCG(seed, 0)), syncTime: o.SyncTime, coldShare: o.ColdShare}
+	// A server creates the directory of the logs in the real one. Neither call fails without a fault.
+	logs := d.logsDir()
+	_ = d.logs.MkdirAll(logs)
+	for ; logs != "/"; logs = filepath.Dir(logs) {
+		_ = d.logs.SyncDir(filepath.Dir(logs))
+	}
+	return d
 }
 
 // Slow lengthens every sync and cold read until the returned function is called.
 func (d *Disk) Slow(by time.Duration) (heal func()) {
-	d.locked(func() { d.syncTime += by })
-	return func() { d.locked(func() { d.syncTime -= by }) }
+	d.locked(func() { d.delay += by })
+	return func() { d.locked(func() { d.delay -= by }) }
 }
 
 // Fill leaves no space for new files until the returned function is called.
@@ -47,6 +64,41 @@ func (d *Disk) Fill() (heal func()) {
 	d.locked(func() { d.fills++ })
 	return func() { d.locked(func() { d.fills-- }) }
 }
+
+// StallStores makes the open stores refuse writes, as when compactions lag behind, until the returned
+// function is called.
+func (d *Disk) StallStores() (heal func()) {
+	var stalled []*mem.Store
+	d.locked(func() { stalled = d.stores })
+	for _, s := range stalled {
+		s.Stall()
+	}
+	return func() {
+		for _, s := range stalled {
+			s.Resume()
+		}
+	}
+}
+
+// DeleteReplicas deletes about half of the replicas of a server that is not running.
+func (d *Disk) DeleteReplicas(r *rand.Rand) error {
+	replicas, err := filepath.Glob(filepath.Join(d.dir, "*", datadir.ReplicasDir, "*"))
+	for _, dir := range replicas {
+		if r.IntN(2) == 0 {
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}
+	return err
+}
+
+func (d *Disk) dataDirs() (dirs []datadir.Spec) {
+	for _, tag := range DiskTags {
+		dirs = append(dirs, datadir.Spec{Tag: tag, Path: filepath.Join(d.dir, tag)})
+	}
+	return dirs
+}
+
+func (d *Disk) logsDir() string { return d.dir + "/" + DiskTags[0] + "/" + datadir.LogsDir }
 
 func (d *Disk) locked(f func()) {
 	d.mu.Lock()
@@ -59,10 +111,13 @@ func (d *Disk) full() (full bool) {
 	return full
 }
 
-// access waits for the device.
-func (d *Disk) access() {
+// readsPerSync is the ratio of their times.
+const readsPerSync = 10
+
+// access waits for the device, for about a usual time.
+func (d *Disk) access(usual time.Duration) {
 	var took time.Duration
-	d.locked(func() { took = d.syncTime/2 + time.Duration(d.rand.Int64N(int64(d.syncTime)+1)) })
+	d.locked(func() { took = (usual+d.delay)/2 + time.Duration(d.rand.Int64N(int64(usual+d.delay)+1)) })
 	time.Sleep(took)
 }
 
@@ -82,6 +137,10 @@ type mount struct {
 func (m *mount) crash() {
 	m.locked(func() {
 		m.crashed = true
+		for _, s := range m.stores {
+			s.Resume() // or the lanes that wait for it would never end
+		}
+		m.stores = nil
 		for _, l := range m.locks {
 			_ = l.Close() // it may be closed already
 		}
@@ -105,7 +164,7 @@ func on[T any](m *mount, name string, grows bool, f func(disk.FS, string) (T, er
 	if err := m.check(grows); err != nil {
 		return result, &fs.PathError{Op: "access", Path: name, Err: err}
 	}
-	if strings.HasPrefix(name, filepath.Join(m.dir, datadir.LogsDir)) {
+	if strings.HasPrefix(name, m.logsDir()) {
 		return f(m.logs, name)
 	}
 	return f(disk.OS(), name)
@@ -178,7 +237,7 @@ func (f file) WriteBlocks(p []byte, off int64) error {
 }
 
 func (f file) Datasync() error {
-	f.mount.access()
+	f.mount.access(f.mount.syncTime)
 	return f.do(false, f.File.Datasync)
 }
 
@@ -199,7 +258,7 @@ func (m *mount) openStore(dir string, o rocks.Options) (engine.Store, error) {
 		return nil, engine.ErrNotStore
 	}
 	s, err := mem.Open(dir, mem.Options{Table: o.Table, WouldBlock: m.cold, Fail: func(op mem.Op) error {
-		if (op == mem.OpFlush || op == mem.OpCheckpoint) && m.full() {
+		if op != mem.OpGet && op != mem.OpScan && m.full() {
 			return errors.Join(engine.ErrNoSpace, engine.ErrIO)
 		}
 		return nil
@@ -207,6 +266,7 @@ func (m *mount) openStore(dir string, o rocks.Options) (engine.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.locked(func() { m.stores = append(m.stores, s) })
 	return store{s, m.Disk}, nil
 }
 
@@ -219,11 +279,20 @@ type store struct {
 func (s store) MultiGet(b *engine.GetBatch, tier engine.Tier) {
 	s.Store.MultiGet(b, tier)
 	if tier == engine.TierAll {
-		s.disk.access()
+		s.disk.access(s.disk.syncTime / readsPerSync)
 	}
 }
 
 func (s store) Flush() (proto.Decree, error) {
-	s.disk.access()
+	s.disk.access(s.disk.syncTime)
 	return s.Store.Flush()
 }
+
+// These methods implement engine.Scrubbable, without which check_replicas leaves a replica out.
+
+func (store) TableFiles() ([]engine.TableFile, error)                                 { return nil, nil }
+func (store) VerifyFile(context.Context, engine.TableFile, engine.ScrubOptions) error { return nil }
+func (store) UnreadableKeys(engine.TableFile) engine.KeyRange                         { return engine.KeyRange{} }
+func (store) VerifyManifest() error                                                   { return nil }
+func (store) CompactionFoundCorruption() bool                                         { return false }
+func (store) SuspendCompactions(bool) error                                           { return nil }

@@ -27,7 +27,6 @@ import (
 	"pegasus/netcore/testenv/simnet"
 	"pegasus/shard"
 	"pegasus/shard/internal/copies/transfer"
-	"pegasus/shard/internal/storage/datadir"
 )
 
 // Every host has its own address, so all use the same ports.
@@ -75,6 +74,7 @@ func (s *Server) Running() bool { return s.stop != nil }
 // Start starts a server that is not running, with the files that it has left.
 func (s *Server) Start() error {
 	s.process = s.cluster.Network.Start(s.IP)
+	s.cluster.logs.mute(s.Name, false)
 	logger, clock := s.cluster.logger.Named(s.Name), new(timesource.Source)
 	settings := login.Settings{Clock: clock}
 	if s.cluster.Logins {
@@ -127,8 +127,8 @@ func (s *Server) startReplica(logins *login.Authenticator, clock *timesource.Sou
 	s.mount = &mount{Disk: s.Disk}
 	o := shard.Options{
 		ClusterName: clusterName, Listen: s.Address(), TransferListen: s.address(transferPort), Metas: s.cluster.metaAddresses(),
-		DataDirs: []datadir.Spec{{Path: s.dir}}, MinFree: diskSize, Shards: 1,
-		Limits: shard.Limits{MaxFrame: 4 << 20, MaxWrite: 1 << 20, MaxSessions: 1000, MaxInbound: 8 << 20, MaxOutbound: 16 << 20},
+		DataDirs: s.Disk.dataDirs(), MinFree: diskSize, Shards: 1,
+		Limits: shard.Limits{MaxFrame: 4 << 20, MaxWrite: 2 << 20, MaxSessions: 1000, MaxInbound: 8 << 20, MaxOutbound: 16 << 20},
 		Log: mutlog.Options{
 			Sync: mutlog.SyncGroup, SegmentSize: 256 << 10, TotalSize: 16 << 20, MaxPending: 128 << 10, MaxRecord: 64 << 10,
 			MaxLarge: engine.MaxMutationLen, MaxPartitions: 256,
@@ -180,6 +180,7 @@ func (s *Server) crash(powerLoss *rand.Rand) error {
 	time.Sleep(time.Nanosecond) // time advances only when no goroutine is in the middle of its work
 	saved := s.dir + ".crashed"
 	err := os.CopyFS(saved, os.DirFS(s.dir))
+	s.cluster.logs.mute(s.Name, true)
 	s.process.Kill(powerLoss != nil)
 	if s.Disk != nil {
 		s.mount.crash()
@@ -195,8 +196,6 @@ func (s *Server) crash(powerLoss *rand.Rand) error {
 func (s *Server) discard() {
 	stop := s.stop
 	s.stop, s.Node = nil, nil
-	s.cluster.logs.mute(s.Name, true)
-	defer s.cluster.logs.mute(s.Name, false)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	_ = stop(ctx) // its disk and its network fail

@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -32,7 +31,6 @@ import (
 	"pegasus/clientlib/shelltest"
 	"pegasus/engine/redis/keystore"
 	"pegasus/metasvc"
-	"pegasus/netcore/disk"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/testenv/simnet"
 	"pegasus/shard"
@@ -149,9 +147,7 @@ func (c *Cluster) start() error {
 	}
 	for i := range c.ReplicaCount {
 		s := c.addServer("replica", 2, i)
-		s.Disk = &Disk{
-			dir: s.dir, logs: disk.NewMem(c.Seed), rand: rand.New(rand.NewPCG(c.Seed, uint64(i))), syncTime: c.SyncTime, coldShare: c.ColdShare,
-		}
+		s.Disk = newDisk(s.dir, c.Seed+uint64(i), &c.Options)
 		c.Replicas = append(c.Replicas, s)
 	}
 	err := os.WriteFile(c.secretFile(), []byte(clusterSecret), 0o600)
@@ -185,6 +181,7 @@ func (c *Cluster) close() {
 	var stopped sync.WaitGroup
 	for _, s := range slices.Concat(c.Metas, c.Replicas) {
 		if s.Running() {
+			c.logs.mute(s.Name, true)
 			s.process.Kill(false)
 			stopped.Go(s.discard)
 		}
@@ -218,6 +215,9 @@ func (c *Cluster) completeOptions(o *clientlib.Options) {
 
 // Shell runs a command of pegasus-shell with every permission, and returns its output.
 func (c *Cluster) Shell(ctx context.Context, args ...string) (string, error) {
+	if c.Logins {
+		args = append([]string{"--cluster-secret", c.secretFile()}, args...)
+	}
 	return shelltest.Run(ctx, c.metaAddresses(), c.completeOptions, args...)
 }
 

@@ -7,30 +7,15 @@ import (
 	"pegasus/netcore/proto"
 )
 
-// Transport is the part of a peer.Link that a simulation replaces.
-type Transport interface {
+// connection is the transport of a link: a peerConn, except in tests.
+type connection interface {
 	route.Path
 	Start()
 	Stop()
 	Hurry()
 	Drop(cause error)
-}
-
-// connection is the transport of a link: a peerConn, except in tests.
-type connection interface {
-	Transport
 	Write(f frame) error
 }
-
-// Wire is a simulated connection.
-type Wire interface {
-	Transport
-	Send(frame []byte) error
-}
-
-type wireConn struct{ Wire }
-
-func (c wireConn) Write(f frame) error { return c.Send(f.appendTo(nil)) }
 
 // frame is a relayed request.
 type frame struct {
@@ -77,9 +62,6 @@ const (
 // connect makes the connection of a link. Relays have a dialer of their own, so that attempts to
 // reach vanished hosts do not delay those of replication.
 func (r *Relays) connect(l *link) connection {
-	if r.NewWire != nil {
-		return wireConn{r.NewWire(l.address, l)}
-	}
 	if r.dialer == nil {
 		r.dialer = peer.NewDialerBy(dialWorkers, dialQueue, r.Dial)
 	}

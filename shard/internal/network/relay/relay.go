@@ -62,8 +62,6 @@ type Config struct {
 	Dial        login.Dial
 	DialTimeout time.Duration
 	MaxWait     time.Duration // timelimit.Limits.Relay
-	// NewWire, unless nil, takes the place of Dial.
-	NewWire func(address string, events peer.Events) Wire
 }
 
 // Relays holds the relayed requests of a shard.
@@ -290,5 +288,12 @@ func (r *Relays) Stop() {
 	clear(r.links)
 	if r.dialer != nil {
 		go r.dialer.Close() // it waits for attempts that may be waiting for this loop
+	}
+}
+
+// Close ends the dialer after the loop has ended, which it may have without Stop.
+func (r *Relays) Close() {
+	if r.dialer != nil {
+		r.dialer.Close()
 	}
 }

@@ -111,7 +111,7 @@ func (t *Primary) accessOf(d *session.Dest, req *proto.Request, locks []txn.Lock
 		}
 		switch scope := redis.ScopeOf(&m); {
 		case scope == redis.NoRecords:
-			a.NoKeys = true
+			a.NoKeys = !txn.Planted(txn.PublishNeedsIdle)
 		case scope == redis.WholePartition, t.replica.FreshEnv().RedisSingle: // its scripts may use any key
 			w = redis.Lists(&m)
 		default:

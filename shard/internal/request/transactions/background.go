@@ -54,7 +54,9 @@ func (t *Primary) WriteInBackground(args []byte, keys [][]byte) {
 
 // Reap starts a step of the reaper at a time of the due index.
 func (t *Primary) Reap(from int64) {
-	if t.Refresh() {
+	if txn.Planted(txn.ReaperNeedsIdle) {
+		t.shard.Loop.After(reapRest, func() { t.replica.Due(from) })
+	} else if t.Refresh() {
 		t.reap(from, nil)
 	}
 }

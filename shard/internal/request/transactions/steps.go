@@ -64,7 +64,7 @@ func (s *step) submit() {
 		code = h.replica.WriteRefusal()
 		s.Err = code
 	}
-	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers()
+	s.after, s.Degraded = h.observed, s.Unblocks && h.replica.LacksMembers() && !txn.Planted(txn.IntentsNeedMembers)
 	call := session.Call{Dest: session.Dest{Shard: h.shard.Replies.Shard, At: h.Now()}, To: proto.ReplyTo{Code: proto.CodeTransactionStep}}
 	var id proto.WriteID
 	if x := s.request; x != nil {

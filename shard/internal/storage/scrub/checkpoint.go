@@ -14,7 +14,7 @@ import (
 // Verified returns the replica's store such that it makes only intact checkpoints. On nil it
 // returns the store itself.
 func (r *Replica) Verified(store engine.Store, shared *rocks.Shared) engine.Store {
-	if r == nil {
+	if _, isRocks := store.(*rocks.Store); r == nil || !isRocks {
 		return store
 	}
 	return &verifiedStore{Store: store, tracked: r, shared: shared}

@@ -1,0 +1,113 @@
+package serversim
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"pegasus/clientlib"
+	"pegasus/clientlib/admin"
+	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
+	"pegasus/shard"
+	"pegasus/shard/sim/simcluster"
+)
+
+// These scenarios are regression tests, because a seed may not find its fault again.
+
+// inTable runs a test in a cluster whose database 0 is the table temp, which the user writer may use.
+func inTable(t *testing.T, logins bool, test func(*testing.T, *simcluster.Cluster)) {
+	o := simcluster.Options{Logins: logins, Replica: func(o *shard.Options) { o.Redis.Tables = []string{"temp"} }}
+	simcluster.Test(t, o, func(t *testing.T, c *simcluster.Cluster) {
+		_, err := c.Client.CreateTable(t.Context(), clientlib.TableSpec{Name: "temp", Partitions: 4})
+		testenv.Must(t, err)
+		testenv.Must(t, c.Admin.SetPassword(t.Context(), writer, password))
+		testenv.Must(t, c.Admin.Grant(t.Context(), admin.Grant{To: writer, On: "temp", Rights: []string{"read", "write"}}))
+		testenv.Must(t, c.Client.WaitHealthy(t.Context(), "temp", 3))
+		test(t, c)
+	})
+}
+
+// neverGets sends a command through every server during a step, and fails if an error contains text.
+func neverGets(t *testing.T, c *simcluster.Cluster, text string, step func(), command ...string) {
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	for _, s := range c.Replicas {
+		clients.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+				conn, err := c.DialRedis(s.RedisAddress())
+				if err != nil {
+					continue // the server is down
+				}
+				_, _ = conn.Do("auth", writer, password)
+				r, _ := conn.Do(command...)
+				_ = conn.Close()
+				if r.IsError() && strings.Contains(string(r.Text), text) {
+					t.Errorf("%s: %s", s.Name, r.Text)
+					return
+				}
+			}
+		})
+	}
+	defer clients.Wait()
+	defer stop()
+	step()
+	time.Sleep(5 * time.Second)
+}
+
+func TestGrantHoldsThroughAMerge(t *testing.T) {
+	inTable(t, true, func(t *testing.T, c *simcluster.Cluster) {
+		neverGets(t, c, "NOPERM", func() {
+			_, err := c.Shell(t.Context(), "merge", "temp", "--to", "2", "--yes")
+			testenv.Must(t, err)
+		}, "get", "k")
+	})
+}
+
+func TestMergedTableIsNoCopyAfterARestart(t *testing.T) {
+	inTable(t, false, func(t *testing.T, c *simcluster.Cluster) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _, _ = c.Shell(ctx, "merge", "temp", "--to", "2", "--yes") }() // the faults interrupt it
+		var app proto.AppInfo
+		for ; app.PartitionCount != 2; time.Sleep(time.Millisecond) {
+			apps, err := c.Client.ListTables(ctx, proto.AppAvailable)
+			testenv.Must(t, err)
+			app = apps[slices.IndexFunc(apps, func(a proto.AppInfo) bool { return a.AppName == "temp" })]
+		}
+		for _, s := range c.Replicas[:2] { // one of them has a primary
+			testenv.Must(t, s.Kill())
+			c.Network.Cut(c.Metas[0].IP, s.IP)
+			testenv.Must(t, s.Start())
+		}
+		neverGets(t, c, "DISABLED", func() {}, "mset", "a", "1", "b", "1", "c", "1", "d", "1")
+	})
+}
+
+func TestTableDroppedOnFullDisksIsRecalled(t *testing.T) {
+	inTable(t, false, func(t *testing.T, c *simcluster.Cluster) {
+		table, err := c.Client.OpenTable(t.Context(), "temp")
+		testenv.Must(t, err)
+		testenv.Must(t, table.Set(t.Context(), []byte("k"), nil, []byte("kept")))
+		var heals []func()
+		for _, s := range c.Replicas {
+			heals = append(heals, s.Disk.Fill())
+		}
+		id := table.ID()
+		testenv.Must(t, c.Client.DropTable(t.Context(), "temp"))
+		time.Sleep(20 * time.Second)
+		for _, heal := range heals {
+			heal()
+		}
+		_, err = c.Admin.RecallTable(t.Context(), id, "temp")
+		testenv.Must(t, err)
+		testenv.Must(t, simcluster.Await(recoveryTime, func(ctx context.Context) error { return c.Client.WaitHealthy(ctx, "temp", 3) }))
+		got, err := c.Shell(t.Context(), "-t", "temp", "get", "k", "")
+		if err != nil || got != "\"kept\"\n" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
