@@ -29,12 +29,18 @@ type Cluster struct {
 	t       testing.TB
 	network *onebox.Network
 	audit   *failoverAudit
+
+	servers    servers
+	simulation Simulation // nil for a real cluster
 }
 
 // Start starts a cluster, creates the tables of o with all their members, and stops the cluster
 // when the test ends. With -short it skips the test.
 func Start(t testing.TB, o onebox.Options) *Cluster {
 	t.Helper()
+	if IsSimulated(t) {
+		return startSimulation(t, o)
+	}
 	o.Steady = o.Steady || !shortLeases.has(t)
 	if !defaultLimits.has(t) {
 		o.Env = append(slices.Clip(o.Env), LongLimits)
@@ -43,6 +49,7 @@ func Start(t testing.TB, o onebox.Options) *Cluster {
 	// segments that small.
 	o.SmallLog = o.SmallLog || o.Dir == "" && o.Bin == ""
 	c := &Cluster{Cluster: onebox.Start(t, o), t: t, network: o.Network}
+	c.servers = c.Cluster
 	c.audit = newFailoverAudit(c.Nodes)
 	// This runs before the cleanup that stops the servers, which causes failovers of its own.
 	t.Cleanup(c.rejectUnplannedFailovers)
@@ -80,8 +87,7 @@ func (c *Cluster) Connect() *clientlib.Client {
 // ConnectWith is Connect with only the given options and credentials.
 func (c *Cluster) ConnectWith(o clientlib.Options) *clientlib.Client {
 	c.t.Helper()
-	o.Metas = c.Metas()
-	client, err := clientlib.Dial(o)
+	client, err := clientlib.Dial(c.Locate(o))
 	c.Must(err)
 	c.t.Cleanup(func() { _ = client.Close() }) // the test may have closed it
 	return client

@@ -19,20 +19,22 @@ type Failover struct {
 	Record  string // the log line
 }
 
-// failoverRecord matches the line that a primary logs, as text or as JSON. Logs are used because,
-// unlike counters, they outlast the restarts of a test.
-var failoverRecord = regexp.MustCompile(`(?m)^.*failover: the partition continues.*"member": ?"([^"]*)".*$`)
+// failoverRecord matches the line that a primary logs, as text, as JSON or in a simulation. Logs are
+// used because, unlike counters, they outlast the restarts of a test.
+var failoverRecord = regexp.MustCompile(`(?m)^.*failover: the partition continues.*(?:"member": ?"|\bmember:)([^"\s]*[^"\s\]]).*$`)
 
 // failoverAudit counts failovers, and knows the servers for which the test has planned them.
 type failoverAudit struct {
 	nodes  []*onebox.Node
 	offset map[string]int64 // by server name: the size of its log before this cluster's start
+	log    func(*onebox.Node) ([]byte, error)
 
 	planned sync.Map // server names
 }
 
 func newFailoverAudit(nodes []*onebox.Node) *failoverAudit {
 	a := &failoverAudit{nodes: nodes, offset: map[string]int64{}}
+	a.log = func(n *onebox.Node) ([]byte, error) { return os.ReadFile(n.Log()) }
 	for _, n := range nodes {
 		if info, err := os.Stat(n.Log()); err == nil {
 			a.offset[n.Name] = info.Size()
@@ -59,7 +61,7 @@ func (a *failoverAudit) read() (found []Failover, err error) {
 		if n.Kind != onebox.Replica {
 			continue
 		}
-		log, err := os.ReadFile(n.Log())
+		log, err := a.log(n)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a test may remove a server's directory
 			return nil, err
 		}

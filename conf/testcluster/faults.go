@@ -11,13 +11,13 @@ func (c *Cluster) PlanFailovers(names ...string) { c.audit.plan(names) }
 // Kill crashes servers at one moment.
 func (c *Cluster) Kill(names ...string) error {
 	c.PlanFailovers(names...)
-	return c.Cluster.Kill(names...)
+	return c.servers.Kill(names...)
 }
 
 // Pause suspends servers until Resume.
 func (c *Cluster) Pause(names ...string) error {
 	c.PlanFailovers(names...)
-	return c.Cluster.Pause(names...)
+	return c.servers.Pause(names...)
 }
 
 // Restart stops a server without draining it, starts it, and waits for the tables if all servers
@@ -30,7 +30,7 @@ func (c *Cluster) Restart(name string) error {
 // RestartProcess is Restart without the wait for the tables.
 func (c *Cluster) RestartProcess(name string) error {
 	c.PlanFailovers(name)
-	return c.Cluster.RestartProcess(name)
+	return c.servers.RestartProcess(name)
 }
 
 // Stop stops all servers, one after the other.
@@ -42,6 +42,13 @@ func (c *Cluster) Stop() error {
 // Cut drops all packets between a server and others. It needs Options.Network.
 func (c *Cluster) Cut(n *onebox.Node, others ...*onebox.Node) error {
 	c.PlanFailovers(n.Name)
+	if c.simulation != nil {
+		for _, other := range others {
+			c.simulation.Cut(n.Name, other.Name)
+			c.simulation.Cut(other.Name, n.Name)
+		}
+		return nil
+	}
 	return c.network.Cut(n, others...)
 }
 
@@ -52,8 +59,14 @@ func (c *Cluster) CutOneWay(from, to *onebox.Node) error {
 }
 
 // Mend undoes all cuts.
-func (c *Cluster) Mend() error { return c.network.Mend() }
+func (c *Cluster) Mend() error {
+	if c.simulation != nil {
+		c.simulation.Mend()
+		return nil
+	}
+	return c.network.Mend()
+}
 
 // RestartDrained restarts a server as the last step of maintenance. This is no fault: a failover
 // that follows fails the test.
-func (c *Cluster) RestartDrained(name string) error { return c.Cluster.RestartProcess(name) }
+func (c *Cluster) RestartDrained(name string) error { return c.servers.RestartProcess(name) }

@@ -19,11 +19,16 @@ import (
 type Shell struct {
 	Program string   // path of pegasus-shell
 	Env     []string // the whole environment of the scripts
+
+	simulation Simulation // if set, it runs the commands instead
 }
 
 // Shell returns the built shell, configured by ShellEnv.
 func (c *Cluster) Shell() *Shell {
 	c.t.Helper()
+	if c.simulation != nil {
+		return &Shell{simulation: c.simulation}
+	}
 	return &Shell{Program: onebox.Program(c.t, "clientlib/pegasus-shell"), Env: c.ShellEnv(onebox.Daemons(c.t))}
 }
 
@@ -49,6 +54,9 @@ func (c *Cluster) ShellEnv(bin string) []string {
 // Exec runs pegasus-shell itself with arguments and input, and returns its output and exit code.
 func (s *Shell) Exec(t testing.TB, args []string, stdin string) (string, int) {
 	t.Helper()
+	if s.simulation != nil {
+		return s.simulation.Shell(args, stdin)
+	}
 	cmd := exec.CommandContext(t.Context(), s.Program, args...)
 	cmd.Env, cmd.Stdin = s.Env, strings.NewReader(stdin)
 	out, err := cmd.CombinedOutput()
@@ -61,6 +69,13 @@ func (s *Shell) Exec(t testing.TB, args []string, stdin string) (string, int) {
 
 // Try runs a script, which stops at its first failing command.
 func (s *Shell) Try(t testing.TB, script string) (string, error) {
+	if s.simulation != nil {
+		out, code := s.simulation.Script(script)
+		if code != 0 {
+			return out, fmt.Errorf("exit status %d", code)
+		}
+		return out, nil
+	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", "pegasus-shell() { "+s.Program+` "$@"; }`+"\n"+script)
 	cmd.Env = s.Env
 	out, err := cmd.CombinedOutput()

@@ -98,7 +98,7 @@ func TryDial(t testing.TB, address string) (*Conn, error) {
 	if filepath.IsAbs(address) {
 		network = "unix"
 	}
-	conn, err := net.Dial(network, address)
+	conn, err := testenv.Dial(network, address)
 	if err != nil {
 		return nil, err
 	}
