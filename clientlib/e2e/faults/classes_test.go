@@ -426,8 +426,9 @@ func classes(err error) (n int) {
 
 // Every error of every exported function has exactly one class and names its cause: with bad input,
 // with a canceled context, and after Close.
-func TestErrorClasses(t *testing.T) {
-	t.Parallel()
+func TestErrorClasses(t *testing.T) { simulate(t, time.Millisecond, testErrorClasses) }
+
+func testErrorClasses(t *testing.T) {
 	for _, f := range exported(t) {
 		if len(wrongs[f]) == 0 {
 			t.Errorf("no call of %s with bad input", f)

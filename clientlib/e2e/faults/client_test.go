@@ -111,8 +111,9 @@ func (c *counters) check() {
 // TestClientThroughFaults is about the client: under two hundred callers a server is killed, another stands still, the leader of
 // the metas is killed, the table is dropped and made again. No operation hangs or ends in the wrong class, no counter is wrong,
 // and the metas are asked a few times, not a few times for each caller.
-func TestClientThroughFaults(t *testing.T) {
-	t.Parallel()
+func TestClientThroughFaults(t *testing.T) { simulate(t, 5*time.Millisecond, testClientThroughFaults) }
+
+func testClientThroughFaults(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w := open(t, onebox.Options{})
 	const name, callers = "counters", 200

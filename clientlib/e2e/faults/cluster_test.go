@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 )
@@ -39,6 +40,16 @@ func long(t *testing.T) {
 	}
 }
 
+// simulate runs a scenario on a simulated cluster, except in `make faults`.
+func simulate(t *testing.T, latency time.Duration, scenario func(*testing.T)) {
+	if os.Getenv(envSeconds) == "" && !secured() {
+		simulated.RunWithLatency(t, latency, scenario)
+		return
+	}
+	t.Parallel()
+	scenario(t)
+}
+
 func open(t *testing.T, o onebox.Options) *world {
 	t.Helper()
 	o.Tables = []onebox.Table{{Name: table, Partitions: partitions, Replicas: replicas}}
@@ -59,9 +70,8 @@ func start(t *testing.T, o onebox.Options) *world {
 
 // options has a client find the cluster, and come in.
 func (w *world) options(o clientlib.Options) clientlib.Options {
-	o.Metas = w.Metas()
 	w.AsAdministrator(&o)
-	return o
+	return w.Locate(o)
 }
 
 // primaries returns the name of the node that leads each partition, as the meta leader has it.

@@ -298,8 +298,9 @@ func (w *world) handOver(part int) {
 	w.makePrimary(table, part, members[1])
 }
 
-func TestHandOver(t *testing.T) {
-	t.Parallel()
+func TestHandOver(t *testing.T) { simulate(t, time.Millisecond, testHandOver) }
+
+func testHandOver(t *testing.T) {
 	w, l := begin(t, onebox.Options{})
 	for range 2 {
 		for _, part := range everything() {

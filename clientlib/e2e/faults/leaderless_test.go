@@ -17,8 +17,9 @@ import (
 // With two of three meta servers down, new clients can still open tables, read and write. A call
 // that needs the leader reports the missing servers and that nothing was changed; a call that waits
 // continues when there is a leader again.
-func TestNoMetaLeader(t *testing.T) {
-	t.Parallel()
+func TestNoMetaLeader(t *testing.T) { simulate(t, time.Millisecond, testNoMetaLeader) }
+
+func testNoMetaLeader(t *testing.T) {
 	w := open(t, onebox.Options{})
 	leader := w.metaLeader()
 	var left, other *onebox.Node
@@ -63,7 +64,7 @@ func TestNoMetaLeader(t *testing.T) {
 
 	listed := make(chan error)
 	go func() { listed <- last(late.ListTables(ctx, proto.AppAvailable)) }()
-	w.Must(w.Restart(other.Name))
+	w.Must(w.Start(other.Name))
 	w.Must(<-listed)
 	if address, err := late.MetaLeader(ctx); err != nil || address != left.Address && address != other.Address {
 		t.Errorf("the leader is %s, %v", address, err)
@@ -93,8 +94,9 @@ func (w waits) Observe(e clientlib.Event) {
 
 // A client that has never reached its cluster fails every call quickly; one that has waits for the
 // cluster to return.
-func TestNoCluster(t *testing.T) {
-	t.Parallel()
+func TestNoCluster(t *testing.T) { simulate(t, time.Millisecond, testNoCluster) }
+
+func testNoCluster(t *testing.T) {
 	w := open(t, onebox.Options{Metas: 1, Replicas: 3})
 	ctx, cancel := context.WithTimeout(context.Background(), testcluster.Timeout)
 	defer cancel()
@@ -127,7 +129,7 @@ func TestNoCluster(t *testing.T) {
 	if why := <-told; !strings.Contains(why.Error(), says) {
 		t.Errorf("it waits because %v", why)
 	}
-	w.Must(w.Restart("meta1"))
+	w.Must(w.Start("meta1"))
 	w.Must(<-listed)
 	w.Must(last(late.OpenTable(ctx, table)))
 }

@@ -3,6 +3,7 @@ package faults
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
@@ -29,7 +30,10 @@ func outdateMeta(t *testing.T, metaExtra string) (w *world, meta, stale string, 
 
 // The old state names the former primary, which asks for a ballot that the others already use.
 func TestOldMetaStateLosesNothing(t *testing.T) {
-	t.Parallel()
+	simulate(t, time.Millisecond, testOldMetaStateLosesNothing)
+}
+
+func testOldMetaStateLosesNothing(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w, meta, stale, _ := outdateMeta(t, "")
 	w.Must(w.Start(stale, meta))
@@ -40,7 +44,10 @@ func TestOldMetaStateLosesNothing(t *testing.T) {
 }
 
 func TestOldMetaStateKeepsLateReplicas(t *testing.T) {
-	t.Parallel()
+	simulate(t, time.Millisecond, testOldMetaStateKeepsLateReplicas)
+}
+
+func testOldMetaStateKeepsLateReplicas(t *testing.T) {
 	testcluster.ShortLeases(t)
 	// By default the metas change no group while most servers are down.
 	w, meta, stale, current := outdateMeta(t, "[cluster]\nlive_percentage = 0\nmin_live_nodes = 1")

@@ -9,8 +9,9 @@ import (
 	"pegasus/conf/testcluster"
 )
 
-func TestKillMetaLeader(t *testing.T) {
-	t.Parallel()
+func TestKillMetaLeader(t *testing.T) { simulate(t, time.Millisecond, testKillMetaLeader) }
+
+func testKillMetaLeader(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	over := w.unharmed(l)
@@ -37,8 +38,9 @@ func TestKillMetaLeader(t *testing.T) {
 // Twenty seconds is how long servers of Apache Pegasus go on without their meta servers.
 const metaOutage = 20 * time.Second
 
-func TestAllMetasDown(t *testing.T) {
-	t.Parallel()
+func TestAllMetasDown(t *testing.T) { simulate(t, 5*time.Millisecond, testAllMetasDown) }
+
+func testAllMetasDown(t *testing.T) {
 	testcluster.ShortLeases(t)
 	// Without metas an unplanned failover could not complete. The leases must still be renewed
 	// several times during the outage.

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"testing"
+	"time"
 
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
@@ -11,12 +12,15 @@ import (
 // alone runs the test once more, in a process with a network of its own, and tells that process from the first one.
 func alone(t *testing.T) bool {
 	t.Helper()
-	return netlab.Isolate(t)
+	return testcluster.IsSimulated(t) || netlab.Isolate(t)
 }
 
 // split opens a cluster whose links can be cut.
 func split(t *testing.T) (*world, *load) {
 	t.Helper()
+	if testcluster.IsSimulated(t) {
+		return begin(t, onebox.Options{})
+	}
 	network, err := onebox.NewNetwork()
 	if err != nil {
 		t.Fatal(err)
@@ -43,8 +47,9 @@ func (w *world) others(than string, kinds ...onebox.Kind) (self *onebox.Node, re
 }
 
 // A primary that reaches nobody but its clients must stop answering before somebody else takes over.
-func TestPrimaryCutOff(t *testing.T) {
-	t.Parallel()
+func TestPrimaryCutOff(t *testing.T) { simulate(t, time.Millisecond, testPrimaryCutOff) }
+
+func testPrimaryCutOff(t *testing.T) {
 	testcluster.ShortLeases(t)
 	cutOff(t)
 }

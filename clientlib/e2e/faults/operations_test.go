@@ -187,8 +187,9 @@ func (w *world) unharmed(l *load) (over func()) {
 }
 
 // TestRollingRestart drains and restarts every replica server under load, as an upgrade does: no operation fails.
-func TestRollingRestart(t *testing.T) {
-	t.Parallel()
+func TestRollingRestart(t *testing.T) { simulate(t, time.Millisecond, testRollingRestart) }
+
+func testRollingRestart(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	p := w.patient()

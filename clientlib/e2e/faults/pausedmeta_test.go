@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
@@ -19,7 +20,10 @@ func (f eventFunc) Observe(e clientlib.Event) { f(e) }
 
 // Each change comes from a client that has a connection to the paused server and asks it first.
 func TestChangesPassOverAPausedMetaServer(t *testing.T) {
-	t.Parallel()
+	simulate(t, time.Millisecond, testChangesPassOverAPausedMetaServer)
+}
+
+func testChangesPassOverAPausedMetaServer(t *testing.T) {
 	w := open(t, onebox.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()

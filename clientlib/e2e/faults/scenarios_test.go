@@ -46,8 +46,9 @@ func (w *world) settledWithReceipts(l *load) {
 // hold lets a fault last: nothing is waited for, time itself is the fault.
 func hold(d time.Duration) { <-time.After(d) }
 
-func TestKillEachServer(t *testing.T) {
-	t.Parallel()
+func TestKillEachServer(t *testing.T) { simulate(t, time.Millisecond, testKillEachServer) }
+
+func testKillEachServer(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	for _, name := range w.Names(onebox.Replica) {
@@ -86,8 +87,9 @@ func TestRestartEachServer(t *testing.T) {
 	w.settledWithReceipts(l)
 }
 
-func TestPausedPrimary(t *testing.T) {
-	t.Parallel()
+func TestPausedPrimary(t *testing.T) { simulate(t, time.Millisecond, testPausedPrimary) }
+
+func testPausedPrimary(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w, l := begin(t, onebox.Options{})
 	victim := w.busiest()
@@ -120,8 +122,9 @@ func TestHiccups(t *testing.T) {
 	w.settledWithReceipts(l)
 }
 
-func TestWipedServer(t *testing.T) {
-	t.Parallel()
+func TestWipedServer(t *testing.T) { simulate(t, time.Millisecond, testWipedServer) }
+
+func testWipedServer(t *testing.T) {
 	testcluster.ShortLeases(t)
 	// The last part leaves one server of three, which metas are not to take for a split network here.
 	w, l := begin(t, onebox.Options{MetaExtra: "[cluster]\nlive_percentage = 1"})
