@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/netcore/metric/metrictest"
 	"pegasus/netcore/testenv"
@@ -45,7 +46,10 @@ func watchCounters(t *testing.T, url string) {
 }
 
 func TestNoCounterFallsWhileTablesChange(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testNoCounterFallsWhileTablesChange)
+}
+
+func testNoCounterFallsWhileTablesChange(t *testing.T) {
 	o := &operator{t: t, World: fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 2, Shards: 2, MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n",
 		Tables: []onebox.Table{{Name: "a", Partitions: 4, Replicas: 1}, {Name: "b", Partitions: 1, Replicas: 1}},

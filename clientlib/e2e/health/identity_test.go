@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -222,8 +223,9 @@ func TestMetaStateFromBeforeASplit(t *testing.T) {
 	o.wantContents("t", want)
 }
 
-func TestRecallAfterDecommission(t *testing.T) {
-	t.Parallel()
+func TestRecallAfterDecommission(t *testing.T) { simulated.Run(t, testRecallAfterDecommission) }
+
+func testRecallAfterDecommission(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o := newOperator(t, 4, onebox.Table{Name: "t", Partitions: 1, Replicas: 2})
 	want, members := o.put("t", "a", 20), o.Cluster.Members("t")[0]

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -45,15 +46,13 @@ func (o *operator) awaitEverywhere(name string, texts ...string) {
 }
 
 // The meta leader's records show nothing wrong with a frozen server until its grace period ends.
-func TestHealthFindsFrozenServer(t *testing.T) {
-	t.Parallel()
+func TestHealthFindsFrozenServer(t *testing.T) { simulated.Run(t, testHealthFindsFrozenServer) }
+
+func testHealthFindsFrozenServer(t *testing.T) {
 	o := &operator{t: t, World: fixture.Start(t, onebox.Options{
 		Metas: 1, Replicas: 1, Tables: []onebox.Table{{Name: "t", Partitions: 1, Replicas: 1}},
-		MetaExtra: "[cluster]\nprobe_interval = \"1s\"\n",
+		MetaExtra: "[cluster]\nprobe_interval = \"1s\"\ngrace = \"10m\"\n",
 	})}
-	o.Cluster.Must(o.Cluster.Kill("meta1"))
-	o.rewrite(o.Cluster.Named("meta1").Config(), `(?m)^grace = .*`, `grace = "10m"`)
-	o.Cluster.Must(o.Cluster.Start("meta1"))
 	o.await("health")
 	frozen := o.Cluster.Members("t")[0][0]
 	o.Cluster.Must(o.Cluster.Pause(frozen.Name))

@@ -7,6 +7,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/keystore"
@@ -28,7 +29,10 @@ func putRecord(t *testing.T, tb *clientlib.Table, name, sortKey, value string) {
 const headSortKey = "\x00h"
 
 func TestCheckKeysFindsAndRepairsTornKeys(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testCheckKeysFindsAndRepairsTornKeys)
+}
+
+func testCheckKeysFindsAndRepairsTornKeys(t *testing.T) {
 	s, c := startSite(t, "near")
 	for _, layout := range layouts {
 		tb := s.create(t, layout)

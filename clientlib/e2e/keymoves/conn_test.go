@@ -37,7 +37,7 @@ type conn struct {
 
 func dial(t testing.TB, network, address string) *conn {
 	t.Helper()
-	c, err := net.Dial(network, address)
+	c, err := testenv.Dial(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func dial(t testing.TB, network, address string) *conn {
 // redial replaces a connection that the server has closed because of an unknown outcome, and
 // reports whether it could.
 func (c *conn) redial() bool {
-	fresh, err := net.Dial("tcp", c.RemoteAddr().String())
+	fresh, err := testenv.Dial("tcp", c.RemoteAddr().String())
 	if err != nil {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"pegasus/clientlib"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
@@ -17,11 +18,12 @@ import (
 
 // TestRedisFailover pauses one primary and kills the next, while clients of the other servers have
 // writes in flight. Each reply must be that of a single execution in the order of its connection.
-func TestRedisFailover(t *testing.T) {
-	t.Parallel()
+func TestRedisFailover(t *testing.T) { simulated.Run(t, testRedisFailover) }
+
+func testRedisFailover(t *testing.T) {
 	testcluster.ShortLeases(t)
 	c := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
-	client, err := clientlib.Dial(clientlib.Options{Metas: c.Metas()})
+	client, err := clientlib.Dial(c.Locate(clientlib.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
@@ -19,8 +20,9 @@ import (
 )
 
 // The space of large keys is reclaimed, also by another primary and in the halves of a split.
-func TestRedisLargeKeysAreReclaimed(t *testing.T) {
-	t.Parallel()
+func TestRedisLargeKeysAreReclaimed(t *testing.T) { simulated.Run(t, testRedisLargeKeysAreReclaimed) }
+
+func testRedisLargeKeysAreReclaimed(t *testing.T) {
 	testcluster.ShortLeases(t)
 	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{{Name: "r", Partitions: 1, Replicas: 3}}})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // or each call would get only 10 s

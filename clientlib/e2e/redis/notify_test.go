@@ -59,7 +59,9 @@ func lastElement(conn *redistest.Conn) string {
 	return words[len(words)-1]
 }
 
-func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) { alsoSpread(t, notifyAcrossTheCluster) }
+func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) {
+	simulateAlsoSpread(t, notifyAcrossTheCluster)
+}
 
 func notifyAcrossTheCluster(t *testing.T, layout string) {
 	testcluster.ShortLeases(t)

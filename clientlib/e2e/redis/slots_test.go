@@ -12,6 +12,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/keystore"
@@ -66,8 +67,9 @@ func (c *slotClient) follow(address, line string) string {
 	return ""
 }
 
-func TestRedisTableOfSlots(t *testing.T) {
-	t.Parallel()
+func TestRedisTableOfSlots(t *testing.T) { simulated.Run(t, testRedisTableOfSlots) }
+
+func testRedisTableOfSlots(t *testing.T) {
 	testcluster.ShortLeases(t)
 	const keys = 60
 	cluster := testcluster.Start(t, onebox.Options{Metas: 1, Redis: true, Tables: []onebox.Table{

@@ -9,6 +9,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -114,6 +115,13 @@ func alsoSpread(t *testing.T, test func(t *testing.T, layout string)) {
 			t.Parallel()
 			test(t, layout)
 		})
+	}
+}
+
+// simulateAlsoSpread is alsoSpread on simulated clusters.
+func simulateAlsoSpread(t *testing.T, test func(t *testing.T, layout string)) {
+	for _, layout := range []string{"none", proto.LayoutSpread} {
+		simulated.Subtest(t, layout, func(t *testing.T) { test(t, layout) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/engine/redis/redistest"
@@ -291,8 +292,9 @@ func (c *cacheCluster) tableChanges(t *testing.T) {
 
 // TestRedisTrackingFailover loses the primary in three ways. Each time a write at the next primary
 // must not leave the old value in a cache.
-func TestRedisTrackingFailover(t *testing.T) {
-	t.Parallel()
+func TestRedisTrackingFailover(t *testing.T) { simulated.Run(t, testRedisTrackingFailover) }
+
+func testRedisTrackingFailover(t *testing.T) {
 	testcluster.ShortLeases(t)
 	c := startCacheCluster(t, 1)
 	for _, fault := range []struct{ begin, end func(name string) error }{

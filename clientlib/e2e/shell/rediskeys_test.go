@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	commands "pegasus/clientlib/internal/shell"
 	"pegasus/clientlib/internal/shell/cli"
 	"pegasus/clientlib/internal/shell/words"
@@ -210,17 +211,16 @@ func (l *layoutTable) check(number int, c keyCase) {
 }
 
 func TestDataCommandsActOnRedisKeys(t *testing.T) {
-	t.Parallel()
 	for _, cmd := range commands.CommandTree(true).Commands() {
 		covered := slices.ContainsFunc(keyCases, func(c keyCase) bool { return strings.HasPrefix(c.line, cmd.Name()+" ") })
 		if cmd.GroupID == cli.GroupData && !covered {
 			t.Errorf("the data command %s needs a case in keyCases", cmd.Name())
 		}
 	}
-	w, port := layoutWorld(t)
 	for _, layout := range []string{"none", "single", "slots", "spread"} {
-		t.Run(layout, func(t *testing.T) {
-			l := openLayout(t, w.In(t), port, layout)
+		simulated.Subtest(t, layout, func(t *testing.T) {
+			w, port := layoutWorld(t)
+			l := openLayout(t, w, port, layout)
 			for i, c := range keyCases {
 				l.check(i, c)
 			}
@@ -239,7 +239,10 @@ func TestDataCommandsActOnRedisKeys(t *testing.T) {
 }
 
 func TestStoredRecordsBesideRedisKeys(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testStoredRecordsBesideRedisKeys)
+}
+
+func testStoredRecordsBesideRedisKeys(t *testing.T) {
 	w, port := layoutWorld(t)
 	for layout, home := range map[string]string{"single": "db", "slots": "1968"} { // the hash key of foo
 		l := openLayout(t, w, port, layout)

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 )
 
-func TestTableMovesToSpreadAndBack(t *testing.T) {
-	t.Parallel()
+func TestTableMovesToSpreadAndBack(t *testing.T) { simulated.Run(t, testTableMovesToSpreadAndBack) }
+
+func testTableMovesToSpreadAndBack(t *testing.T) {
 	w := smallWorld(t, 2)
 	address := redisPort(t, w)
 	port := fixture.DialRedis(t, address)

@@ -10,6 +10,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -40,7 +41,10 @@ func startClients(t *testing.T, clients int, write func(ctx context.Context, cli
 }
 
 func TestUpdateCommitsBesideWritesThatNeverConflict(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testUpdateCommitsBesideWritesThatNeverConflict)
+}
+
+func testUpdateCommitsBesideWritesThatNeverConflict(t *testing.T) {
 	table := fixture.OpenTemp(t, startCluster(t), testcluster.Timeout)
 	hot := keyIn("hot", 1)
 	startClients(t, 8, func(ctx context.Context, client int) (err error) {
@@ -66,8 +70,9 @@ func TestUpdateCommitsBesideWritesThatNeverConflict(t *testing.T) {
 	}
 }
 
-func TestLastServerCanBeReadWhole(t *testing.T) {
-	t.Parallel()
+func TestLastServerCanBeReadWhole(t *testing.T) { simulated.Run(t, testLastServerCanBeReadWhole) }
+
+func testLastServerCanBeReadWhole(t *testing.T) {
 	testcluster.ShortLeases(t)
 	w := startCluster(t)
 	table := fixture.OpenTemp(t, w, testcluster.Timeout)

@@ -6,6 +6,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 )
 
 func open(t *testing.T, w *fixture.World, name string) *clientlib.Table {
@@ -19,7 +20,10 @@ func open(t *testing.T, w *fixture.World, name string) *clientlib.Table {
 
 // A home finds its participants by the name of its table, which may change or pass to another.
 func TestTransactionsFollowTheirTable(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testTransactionsFollowTheirTable)
+}
+
+func testTransactionsFollowTheirTable(t *testing.T) {
 	w := startCluster(t)
 	home, other := keyIn("a", 0), keyIn("b", 5)
 	increment := func(name string, want int) {
@@ -38,7 +42,10 @@ func TestTransactionsFollowTheirTable(t *testing.T) {
 }
 
 func TestDefaultTTLAppliesInEveryPartition(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testDefaultTTLAppliesInEveryPartition)
+}
+
+func testDefaultTTLAppliesInEveryPartition(t *testing.T) {
 	w := startCluster(t)
 	w.Succeeds(t, "pegasus-shell create expiring -p 8 -e default_ttl=3600")
 	table := open(t, w, "expiring")

@@ -13,6 +13,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -73,21 +74,33 @@ func TestTransactions(t *testing.T) {
 		t.Run("Redis keys in "+name, func(t *testing.T) { testRedisKeys(t, table, fixture.DialRedis(t, ports[0]), keys) })
 	}
 	t.Run("limits", func(t *testing.T) { testLimits(t, table) })
-	t.Run("contention", func(t *testing.T) { testContention(t, w, table, fixture.DialRedis(t, ports[1])) })
-	t.Run("hidden records", func(t *testing.T) {
-		for key := range fixture.Contents(t, w, "temp") {
-			if strings.Contains(key, "pegasus:transactions") {
-				t.Errorf("a scan returns %q", key)
-			}
-		}
-		const reserved = "\x00pegasus:transactions\x00"
-		if err := table.Set(t.Context(), []byte(reserved), []byte{0, 0, 0, 0}, nil); !errors.Is(err, clientlib.ErrRefused) {
-			t.Errorf("write under the reserved hash key: %v", err)
-		}
-		if reply := fixture.DialRedis(t, ports[0]).Ask("HSET", reserved, "\x00\x00\x00\x01", "v"); !strings.Contains(reply, "reserved") {
-			t.Errorf("Redis write under the reserved hash key: %s", reply)
-		}
+	t.Run("hidden records", func(t *testing.T) { testHiddenRecords(t, w, table, fixture.DialRedis(t, ports[0])) })
+}
+
+func TestContendedCountersAreExact(t *testing.T) {
+	simulated.Run(t, func(t *testing.T) {
+		w := startCluster(t)
+		table := fixture.OpenTemp(t, w, testcluster.Timeout)
+		ports, err := w.Cluster.Redis()
+		testenv.Must(t, err)
+		testContention(t, w, table, fixture.DialRedis(t, ports[1]))
+		testHiddenRecords(t, w, table, fixture.DialRedis(t, ports[0]))
 	})
+}
+
+func testHiddenRecords(t *testing.T, w *fixture.World, table *clientlib.Table, redis fixture.Redis) {
+	for key := range fixture.Contents(t, w, "temp") {
+		if strings.Contains(key, "pegasus:transactions") {
+			t.Errorf("a scan returns %q", key)
+		}
+	}
+	const reserved = "\x00pegasus:transactions\x00"
+	if err := table.Set(t.Context(), []byte(reserved), []byte{0, 0, 0, 0}, nil); !errors.Is(err, clientlib.ErrRefused) {
+		t.Errorf("write under the reserved hash key: %v", err)
+	}
+	if reply := redis.Ask("HSET", reserved, "\x00\x00\x00\x01", "v"); !strings.Contains(reply, "reserved") {
+		t.Errorf("Redis write under the reserved hash key: %s", reply)
+	}
 }
 
 func testBranches(t *testing.T, table *clientlib.Table, keys func(string) (a, b []byte)) {
