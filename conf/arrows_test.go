@@ -182,11 +182,12 @@ var arrows = map[string][]string{
 	"shard/sim/walk": {"consensus/...", "netcore/health/stall", "netcore/disk", "netcore/proto"},
 	"shard/sim":      {"consensus/...", "netcore/...", "engine", "engine/mem", "engine/receipt", "metasvc/core", "metasvc/core/backup", "metasvc/core/duplication", "metasvc/state", "clientlib/route", "metasvc/core/versiongate", "metasvc/core/probation"},
 	"shard/sim/simcluster": {
-		"shard", "shard/internal/copies/transfer", "shard/internal/storage/datadir", "metasvc", "metasvc/core", "clientlib", "clientlib/admin",
+		"shard", "shard/internal/copies/duplicate", "shard/internal/copies/transfer", "shard/internal/storage/datadir", "metasvc", "metasvc/core", "clientlib", "clientlib/admin",
 		"clientlib/shelltest", "consensus", "consensus/mutlog", "engine", "engine/mem", "engine/rocks", "engine/rrdb", "engine/redis/keystore", "netcore/...",
 	},
-	"shard/sim/serversim": {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis/keystore", "netcore/..."},
-	"shard/sim/txnsim":    {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
+	"clientlib/e2e/internal/simulated": {"clientlib/...", "conf/onebox", "conf/testcluster", "metasvc", "shard", "shard/sim/simcluster", "netcore/proto", "netcore/testenv/..."},
+	"shard/sim/serversim":              {"shard", "shard/sim/simcluster", "clientlib", "clientlib/admin", "engine/redis/keystore", "netcore/..."},
+	"shard/sim/txnsim":                 {"shard/sim", "consensus/txn", "netcore/proto", "netcore/testenv/serial"},
 	"shard/sim/dupsim": {
 		"shard/sim", "shard/internal/copies/duplicate", "engine/rrdb", "consensus", "metasvc/core", "metasvc/core/duplication", "engine", "netcore/clustertime", "netcore/proto", "netcore/invariant",
 		"engine/redis", "engine/redis/keystore", "shard/internal/redis/reaper", "shard/internal/request/readlane", "netcore/clusterversion", "netcore/resp",

@@ -83,7 +83,7 @@ func Run(t *testing.T, seed uint64, report bool) Result {
 	w := &world{settings: drawSettings(seed), seed: seed, Result: Result{Counts: map[string]int{}}}
 	o := w.settings.cluster
 	o.Replica = w.configure
-	err := simcluster.Run(t, o, func(_ *testing.T, c *simcluster.Cluster) {
+	err := simcluster.Run(t, o, func(c *simcluster.Cluster) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.cluster = c

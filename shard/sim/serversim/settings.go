@@ -72,7 +72,7 @@ func drawSettings(seed uint64) *settings {
 			Seed: seed, MetaCount: pick(r, 1, 1, 1, 3), ReplicaCount: pick(r, 3, 3, 3, 4),
 			Links:    simnet.Options{Latency: pick(r, 200*us, ms, 3*ms), Turn: pick(r, 20*us, 300*us), Window: pick(r, 2<<10, 64<<10, 1<<20)},
 			SyncTime: pick(r, ms, 5*ms, 15*ms), ColdShare: pick(r, 0, 0.02, 0.3), LargeCount: pick(r, 10, 10, 1024),
-			Names: r.oneIn(4), Logins: r.oneIn(3),
+			TwoDisks: true, Names: r.oneIn(4), Logins: r.oneIn(3),
 		},
 		shards: pick(r, 1, 2, 2, 3), rows: pick[uint64](r, 0, 4<<20),
 		storm: r.between(5*time.Second, 12*time.Second), think: pick(r, 40*ms, 100*ms, 200*ms),

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pegasus/shard/internal/copies/duplicate"
 )
 
 // Epoch is the time at which every cluster starts. A bubble begins in 2000, before the first time
@@ -18,8 +20,12 @@ var Epoch = time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
 // exitTime is how long goroutines may outlive their server or client.
 const exitTime = time.Minute
 
-// inBubble runs f on virtual time, and returns an error if goroutines remain.
-func inBubble(t *testing.T, f func(*testing.T)) (leak error) {
+// The codec has channels and outlives every cluster, so no bubble may create it.
+func init() { duplicate.WarmCodec() }
+
+// Virtual runs f on virtual time, and returns an error if goroutines remain after its cleanups. The
+// test must not be parallel, and f has no subtests.
+func Virtual(t *testing.T, f func(*testing.T)) (leak error) {
 	// More processors only add wake-ups, because few goroutines are runnable at one instant.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
@@ -36,10 +42,10 @@ func inBubble(t *testing.T, f func(*testing.T)) (leak error) {
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		defer func() {
+		t.Cleanup(func() {
 			time.Sleep(exitTime)
 			leak = remainingGoroutines()
-		}()
+		})
 		time.Sleep(time.Until(Epoch))
 		f(t)
 	})

@@ -24,13 +24,14 @@ import (
 // diskSize is small, because a server allocates a twentieth of it as its reserve.
 const diskSize = 2 << 20
 
-// DiskTags name the data directories of every replica server.
-var DiskTags = []string{"disk1", "disk2"}
+// DiskTags name the data directories of a replica server.
+var DiskTags = []string{"data", "second"}
 
 // Disk is the storage of a replica server. Its logs are in a disk.Mem, which models a power loss. The
 // other files are replaced atomically, and are in a real directory.
 type Disk struct {
 	dir       string
+	tags      []string
 	logs      *disk.Mem
 	syncTime  time.Duration // the mean
 	coldShare float64
@@ -44,6 +45,10 @@ type Disk struct {
 
 func newDisk(dir string, seed uint64, o *Options) *Disk {
 	d := &Disk{dir: dir, logs: disk.NewMem(seed), rand: rand.New(rand.NewPCG(seed, 0)), syncTime: o.SyncTime, coldShare: o.ColdShare}
+	d.tags = DiskTags[:1]
+	if o.TwoDisks {
+		d.tags = DiskTags
+	}
 	// A server creates the directory of the logs in the real one. Neither call fails without a fault.
 	logs := d.logsDir()
 	_ = d.logs.MkdirAll(logs)
@@ -92,7 +97,7 @@ func (d *Disk) DeleteReplicas(r *rand.Rand) error {
 }
 
 func (d *Disk) dataDirs() (dirs []datadir.Spec) {
-	for _, tag := range DiskTags {
+	for _, tag := range d.tags {
 		dirs = append(dirs, datadir.Spec{Tag: tag, Path: filepath.Join(d.dir, tag)})
 	}
 	return dirs

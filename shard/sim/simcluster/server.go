@@ -104,7 +104,7 @@ func (s *Server) startMeta(logins *login.Authenticator, clock *timesource.Source
 			HoldSeconds: 7 * 86400, Grace: 3 * time.Second, AssignDelay: 10 * time.Minute, AddsPerNode: 10,
 			StaleDelay: 10 * time.Minute, DeletionDelay: time.Hour, BalancePeriod: 10 * time.Second,
 		},
-		Listen: s.Address(), Advertise: s.Address(), DataDir: s.dir, Logger: logger, TimeSource: clock, OnFatal: s.fatal(),
+		Listen: s.Address(), Advertise: s.Address(), DataDir: filepath.Join(s.dir, "data"), Logger: logger, TimeSource: clock, OnFatal: s.fatal(),
 		Door: logins, RaftListen: logins.Listen(raft, transfer.Refusal), Network: s.process,
 		Resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return s.cluster.clients.LookupNetIP(ctx, "ip", host)
@@ -152,6 +152,14 @@ func (s *Server) startReplica(logins *login.Authenticator, clock *timesource.Sou
 
 func (s *Server) fatal() func(error) {
 	return func(err error) { s.cluster.fail(fmt.Errorf("%s has failed: %w", s.Name, err)) }
+}
+
+// Wipe erases the files of a server that is not running.
+func (s *Server) Wipe() error {
+	if s.Disk != nil {
+		s.Disk = newDisk(s.dir, s.cluster.Seed, &s.cluster.Options)
+	}
+	return os.RemoveAll(s.dir)
 }
 
 // Pause stops the process until the returned function is called. Work in its lanes goes on.

@@ -32,6 +32,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/metasvc"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/testenv"
 	"pegasus/netcore/testenv/simnet"
 	"pegasus/shard"
 )
@@ -50,6 +51,7 @@ type Options struct {
 	SyncTime                time.Duration // the mean of a disk
 	ColdShare               float64       // of the records that a read does not find in memory
 	LargeCount              int           // replaces keystore.LargeCount
+	TwoDisks                bool          // a replica server has both DiskTags
 	Names, Logins           bool          // servers have host names; logins are required
 
 	// Meta and Replica, if set, change the options of each server before it starts.
@@ -84,44 +86,42 @@ type Cluster struct {
 // ClientIP is the host of all clients.
 var ClientIP = netip.MustParseAddr("127.0.3.1")
 
-// Test runs a test in a new cluster, and shows the servers' logs if it fails. The test must not be
-// parallel.
+// Test runs a test in a new cluster, on virtual time.
 func Test(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 	t.Helper()
-	err := Run(t, o, func(t *testing.T, c *Cluster) {
-		defer func() {
-			if t.Failed() {
-				t.Log(c.Logs(200))
-			}
-		}()
-		test(t, c)
-	})
-	if err != nil {
-		t.Error(err)
-	}
+	testenv.Must(t, Virtual(t, func(t *testing.T) { test(t, Start(t, o)) }))
 }
 
-// Run calls f with a new cluster whose servers have all registered. It returns an error if a server
-// fails, or if a goroutine outlives the cluster.
-func Run(t *testing.T, o Options, f func(*testing.T, *Cluster)) error {
-	o.fillDefaults()
-	root, err := newRoot()
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(root)
-	keystore.SetLargeCount(o.LargeCount)
-	defer keystore.SetLargeCount(keystore.LargeCount)
-	c := &Cluster{Options: o, root: root}
-	leak := inBubble(t, func(t *testing.T) {
-		defer c.close()
-		if err := c.start(); err != nil {
-			c.fail(fmt.Errorf("%w\n%s", err, c.Logs(50)))
+// Start starts a cluster within Virtual, in the network of the test's earlier clusters. It stops the
+// cluster when the test ends, and shows the servers' logs if the test has failed.
+func Start(t testing.TB, o Options, earlier ...*Cluster) *Cluster {
+	t.Helper()
+	c := &Cluster{Options: o}
+	t.Cleanup(func() {
+		if err := c.close(); err != nil {
+			t.Error(err)
+		}
+		if t.Failed() {
+			t.Log(c.Logs(200))
+		}
+	})
+	testenv.Must(t, c.start(earlier))
+	return c
+}
+
+// Run is Test for a caller that goes on after a failure. It returns an error if a server fails, or if
+// a goroutine outlives the cluster.
+func Run(t *testing.T, o Options, f func(*Cluster)) (err error) {
+	leak := Virtual(t, func(*testing.T) {
+		c := &Cluster{Options: o}
+		defer func() { err = errors.Join(err, c.close()) }()
+		if err = c.start(nil); err != nil {
+			err = fmt.Errorf("%w\n%s", err, c.Logs(50))
 			return
 		}
-		f(t, c)
+		f(c)
 	})
-	return errors.Join(append(c.failures, leak)...)
+	return errors.Join(err, leak)
 }
 
 // newRoot prefers a directory in memory, because the servers sync their small files.
@@ -138,19 +138,31 @@ func (c *Cluster) fail(err error) {
 	c.failures = append(c.failures, err)
 }
 
-func (c *Cluster) start() error {
-	c.Network = simnet.New(c.Seed, c.Links)
+// start returns when all servers have registered.
+func (c *Cluster) start(earlier []*Cluster) (err error) {
+	c.fillDefaults()
+	keystore.SetLargeCount(c.LargeCount)
+	if len(earlier) == 0 {
+		c.Network = simnet.New(c.Seed, c.Links)
+	} else {
+		c.Network = earlier[0].Network
+	}
 	c.clients, c.logs = c.Network.Start(ClientIP), newLogs()
 	c.logger = zap.New(&logCore{logs: c.logs})
+	c.root, err = newRoot()
+	if err != nil {
+		return err
+	}
+	subnets := 10 * len(earlier)
 	for i := range c.MetaCount {
-		c.Metas = append(c.Metas, c.addServer("meta", 1, i))
+		c.Metas = append(c.Metas, c.addServer("meta", subnets+1, i))
 	}
 	for i := range c.ReplicaCount {
-		s := c.addServer("replica", 2, i)
+		s := c.addServer("replica", subnets+2, i)
 		s.Disk = newDisk(s.dir, c.Seed+uint64(i), &c.Options)
 		c.Replicas = append(c.Replicas, s)
 	}
-	err := os.WriteFile(c.secretFile(), []byte(clusterSecret), 0o600)
+	err = os.WriteFile(c.secretFile(), []byte(clusterSecret), 0o600)
 	for _, s := range slices.Concat(c.Metas, c.Replicas) {
 		if err == nil {
 			err = s.Start()
@@ -173,7 +185,8 @@ func (c *Cluster) start() error {
 	})
 }
 
-func (c *Cluster) close() {
+// close returns the failures of the servers.
+func (c *Cluster) close() error {
 	if c.Client != nil {
 		_ = c.Client.Close() // always nil
 	}
@@ -187,7 +200,12 @@ func (c *Cluster) close() {
 		}
 	}
 	stopped.Wait()
+	keystore.SetLargeCount(keystore.LargeCount)
+	return errors.Join(append(c.failures, os.RemoveAll(c.root))...)
 }
+
+// Dir has a directory NAME/data for each server, as that of a onebox has. Shard logs are in memory.
+func (c *Cluster) Dir() string { return c.root }
 
 func (c *Cluster) secretFile() string { return filepath.Join(c.root, "secret") }
 
@@ -201,11 +219,12 @@ func (c *Cluster) metaAddresses() (addresses []string) {
 // NewClient returns a client of the cluster, which the caller closes. Without a user it has every
 // permission.
 func (c *Cluster) NewClient(o clientlib.Options) (*clientlib.Client, error) {
-	c.completeOptions(&o)
+	c.Complete(&o)
 	return clientlib.Dial(o)
 }
 
-func (c *Cluster) completeOptions(o *clientlib.Options) {
+// Complete makes o the options of a client of the cluster.
+func (c *Cluster) Complete(o *clientlib.Options) {
 	o.Metas, o.Dial, o.Logger = c.metaAddresses(), c.clients.Dial, slog.New(slog.DiscardHandler)
 	o.Resolve = c.clients.LookupHost
 	if c.Logins && o.User == "" {
@@ -218,7 +237,7 @@ func (c *Cluster) Shell(ctx context.Context, args ...string) (string, error) {
 	if c.Logins {
 		args = append([]string{"--cluster-secret", c.secretFile()}, args...)
 	}
-	return shelltest.Run(ctx, c.metaAddresses(), c.completeOptions, args...)
+	return shelltest.Run(ctx, c.metaAddresses(), c.Complete, args...)
 }
 
 // Await calls try until it succeeds or some time has passed, and returns its last error.

@@ -27,6 +27,7 @@ func (c *cluster) Shell(args []string, stdin string) (string, int) {
 	if err != nil {
 		s.Say(err)
 	}
+	*s = cli.Shell{} // see shelltest.Run
 	return out.String(), cli.ExitCode(err)
 }
 

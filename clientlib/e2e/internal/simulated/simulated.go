@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -35,7 +34,7 @@ func Subtest(t *testing.T, name string, test func(*testing.T)) {
 // RunWithLatency is Run on a slower network, which limits the cost of clients that never pause.
 func RunWithLatency(t *testing.T, latency time.Duration, test func(*testing.T)) {
 	testenv.Integration(t)
-	simcluster.Virtual(t, func(t *testing.T) {
+	leak := simcluster.Virtual(t, func(t *testing.T) {
 		var all []*simcluster.Cluster
 		testcluster.Simulate(t, func(o onebox.Options) testcluster.Simulation {
 			if o.Tables == nil && !o.NoTables {
@@ -46,6 +45,7 @@ func RunWithLatency(t *testing.T, latency time.Duration, test func(*testing.T)) 
 		})
 		test(t)
 	})
+	testenv.Must(t, leak)
 }
 
 // cluster implements testcluster.Simulation.
@@ -62,7 +62,6 @@ func prepare(t *testing.T, started *simcluster.Cluster, tables []onebox.Table) *
 	for _, s := range slices.Concat(c.Metas, c.Replicas) {
 		c.servers[s.Name] = s
 	}
-	testenv.Must(t, c.awaitRegistration(slices.Collect(maps.Keys(c.servers))))
 	var client clientlib.Options
 	c.Complete(&client)
 	testenv.ReplaceNetwork(t, client.Dial)

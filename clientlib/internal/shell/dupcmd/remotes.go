@@ -93,6 +93,9 @@ func dialOther(s *cli.Shell, metas []string) (*clientlib.Client, error) {
 	if err := s.LogIn(&other, &o); err != nil {
 		return nil, err
 	}
+	if s.Opt.AdjustClient != nil {
+		s.Opt.AdjustClient(&o)
+	}
 	return clientlib.Dial(o)
 }
 

@@ -29,6 +29,9 @@ var codec = sync.OnceValues(func() (*zstd.Encoder, *zstd.Decoder) {
 	return enc, dec
 })
 
+// WarmCodec creates the codec before its first use, for a simulation.
+func WarmCodec() { pack(&proto.DuplicateRequest{Entries: proto.List{Raw: []byte{0}}}) }
+
 // pack compresses the entries of a request.
 func pack(m *proto.DuplicateRequest) {
 	enc, _ := codec()
