@@ -14,6 +14,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -41,7 +42,13 @@ func whileDown(t *testing.T, w *fixture.World, script string) {
 // setKeys writes ten records whose hash keys start with prefix.
 func setKeys(t *testing.T, w *fixture.World, table, prefix string) {
 	t.Helper()
-	w.Script(t, "write", fmt.Sprintf("for i in $(seq 10); do echo set %s$i s v$i; done | pegasus-shell -t %s", prefix, table))
+	var input strings.Builder
+	for i := 1; i <= 10; i++ {
+		fmt.Fprintf(&input, "set %s%d s v%[2]d\n", prefix, i)
+	}
+	if out, code := w.Exec(t, []string{"-t", table}, input.String()); code != 0 {
+		t.Fatal(out)
+	}
 }
 
 // awaitRecords waits until a table has the same n records in both clusters.
@@ -95,8 +102,9 @@ func TestReceiverRestoredFromSnapshot(t *testing.T) {
 }
 
 // A duplication and a feed token are valid only for the cluster that they began with.
-func TestOtherClusterIsRefused(t *testing.T) {
-	t.Parallel()
+func TestOtherClusterIsRefused(t *testing.T) { simulated.Run(t, testOtherClusterIsRefused) }
+
+func testOtherClusterIsRefused(t *testing.T) {
 	here, there := pair(t, 1)
 	foreign := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 4, Replicas: 1}}})
 	here.Script(t, "duplicate", "pegasus-shell add_dup temp there --wait")

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/proto"
@@ -97,8 +99,9 @@ func (w *writer) verify(t *testing.T, got map[string]string) {
 }
 
 // Existing records, later writes and deletes reach the other cluster, and its writes come back.
-func TestDuplication(t *testing.T) {
-	t.Parallel()
+func TestDuplication(t *testing.T) { simulated.Run(t, testDuplication) }
+
+func testDuplication(t *testing.T) {
 	testcluster.ShortLeases(t)
 	here, there := pair(t, 3)
 	a := startWriter(t, here, "a")
@@ -206,8 +209,9 @@ func TestDuplication(t *testing.T) {
 }
 
 // Three clusters in a full mesh converge under concurrent writes and changes of meta leader.
-func TestThreeClusters(t *testing.T) {
-	t.Parallel()
+func TestThreeClusters(t *testing.T) { simulated.Run(t, testThreeClusters) }
+
+func testThreeClusters(t *testing.T) {
 	var worlds []*fixture.World
 	for i := range 3 {
 		worlds = append(worlds, fixture.Start(t, onebox.Options{Metas: []int{3, 1, 1}[i], Replicas: 1, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}}))
@@ -396,8 +400,9 @@ func TestChanges(t *testing.T) {
 }
 
 // add_dup --wait fails with the reason if the target table cannot be created.
-func TestDuplicationThatCannotBegin(t *testing.T) {
-	t.Parallel()
+func TestDuplicationThatCannotBegin(t *testing.T) { simulated.Run(t, testDuplicationThatCannotBegin) }
+
+func testDuplicationThatCannotBegin(t *testing.T) {
 	here := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 2, Shards: 1, Tables: []onebox.Table{{Name: "temp", Partitions: 1, Replicas: 2}}})
 	there := fixture.Start(t, onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Tables: []onebox.Table{}})
 	here.Script(t, "the other cluster", "pegasus-shell add_cluster there 2 "+there.Cluster.Metas()[0]+" --own_id 1")
@@ -406,6 +411,7 @@ func TestDuplicationThatCannotBegin(t *testing.T) {
 	if err == nil || !strings.Contains(out, "cannot begin") || !strings.Contains(out, "as many servers as replicas") {
 		t.Errorf("%v: %s", err, out)
 	}
-	here.Script(t, "fewer replicas", "pegasus-shell remove_dup temp $(pegasus-shell query_dup temp -j | grep -o '[0-9]\\{10\\}' | head -1) --yes\n"+
+	id := regexp.MustCompile(`\d{10}`).FindString(here.Succeeds(t, "pegasus-shell query_dup temp -j"))
+	here.Script(t, "fewer replicas", "pegasus-shell remove_dup temp "+id+" --yes\n"+
 		"pegasus-shell add_dup temp there --wait -r 1")
 }

@@ -15,6 +15,7 @@ import (
 	"pegasus/clientlib"
 	"pegasus/clientlib/admin"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -22,8 +23,9 @@ import (
 
 // While the remote cluster is down, the lag is the age of the oldest pending write, even across
 // local restarts: operators use it to estimate data loss.
-func TestLagAfterARestart(t *testing.T) {
-	t.Parallel()
+func TestLagAfterARestart(t *testing.T) { simulated.Run(t, testLagAfterARestart) }
+
+func testLagAfterARestart(t *testing.T) {
 	here, there := pair(t, 1)
 	here.Script(t, "begin", "pegasus-shell -t temp set k s v; pegasus-shell add_dup temp there --wait")
 	if err := there.Cluster.Kill("meta1", "replica1"); err != nil {
@@ -32,7 +34,7 @@ func TestLagAfterARestart(t *testing.T) {
 	writer := startWriter(t, here, "a")
 	writer.write(t.Context(), 100)
 	written := time.Now()
-	client, err := clientlib.Dial(clientlib.Options{Metas: here.Cluster.Metas()})
+	client, err := clientlib.Dial(here.Cluster.Locate(clientlib.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,20 +13,22 @@ import (
 
 	"pegasus/clientlib"
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
 )
 
 // A cluster that has lost a table gets it back from another one: also the records that it wrote
 // itself, and without a command when the table there is a new one.
-func TestTableComesBack(t *testing.T) {
-	t.Parallel()
+func TestTableComesBack(t *testing.T) { simulated.Run(t, testTableComesBack) }
+
+func testTableComesBack(t *testing.T) {
 	here, there := pair(t, 1)
-	there.Script(t, "write", `
-		pegasus-shell create lost -p 2 -r 1
-		for i in $(seq 10); do pegasus-shell -t lost set old$i s $i; done
-		pegasus-shell add_dup lost here --wait`)
-	there.Script(t, "write what comes with the log", `for i in $(seq 10); do pegasus-shell -t lost set new$i s $i; done; pegasus-shell -t lost del old1 s`)
+	there.Script(t, "create", "pegasus-shell create lost -p 2 -r 1")
+	setKeys(t, there, "lost", "old")
+	there.Script(t, "duplicate", "pegasus-shell add_dup lost here --wait")
+	setKeys(t, there, "lost", "new") // these come with the log
+	there.Script(t, "delete", "pegasus-shell -t lost del old1 s")
 	want := fixture.Contents(t, there, "lost")
 	fixture.AwaitEqual(t, "the other cluster to have it", func() (a, b map[string]string) {
 		return want, fixture.Contents(t, here, "lost")

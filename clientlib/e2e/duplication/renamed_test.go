@@ -5,13 +5,17 @@ import (
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/netcore/testenv"
 )
 
 // A duplication follows the remote table's name: the table that gets the name receives everything,
 // and the table that had it receives nothing more.
 func TestTableIsRenamedInTheOtherCluster(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testTableIsRenamedInTheOtherCluster)
+}
+
+func testTableIsRenamedInTheOtherCluster(t *testing.T) {
 	here, there := pair(t, 1)
 	a := startWriter(t, here, "a")
 	a.write(t.Context(), 300)

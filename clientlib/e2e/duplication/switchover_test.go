@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"pegasus/clientlib/e2e/internal/fixture"
+	"pegasus/clientlib/e2e/internal/simulated"
 	"pegasus/conf/onebox"
 	"pegasus/conf/testcluster"
 	"pegasus/netcore/testenv"
@@ -14,8 +15,9 @@ import (
 
 // The former cluster reaps keys and takes writes that it cannot send, and the application then goes
 // on in the other cluster. When the former cluster returns, both end with the same whole keys.
-func TestRedisKeysSurviveASwitchOver(t *testing.T) {
-	t.Parallel()
+func TestRedisKeysSurviveASwitchOver(t *testing.T) { simulated.Run(t, testRedisKeysSurviveASwitchOver) }
+
+func testRedisKeysSurviveASwitchOver(t *testing.T) {
 	testcluster.ShortLeases(t)
 	options := onebox.Options{Metas: 1, Replicas: 1, Shards: 1, Redis: true, Tables: []onebox.Table{{Name: "temp", Partitions: 2, Replicas: 1}}}
 	former, active := fixture.Start(t, options), fixture.Start(t, options)
@@ -63,7 +65,10 @@ func TestRedisKeysSurviveASwitchOver(t *testing.T) {
 
 // A split leaves each record in both halves, and only its owner deletes it.
 func TestDuplicationAfterASplitRevivesNothing(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testDuplicationAfterASplitRevivesNothing)
+}
+
+func testDuplicationAfterASplitRevivesNothing(t *testing.T) {
 	here, there := pair(t, 1)
 	table, want := fixture.OpenTemp(t, here, testcluster.Timeout), map[string]string{}
 	for i := range 40 {

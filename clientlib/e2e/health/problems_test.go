@@ -62,7 +62,10 @@ func testHealthFindsFrozenServer(t *testing.T) {
 }
 
 func TestHealthFindsFailingDuplication(t *testing.T) {
-	t.Parallel()
+	simulated.Run(t, testHealthFindsFailingDuplication)
+}
+
+func testHealthFindsFailingDuplication(t *testing.T) {
 	testcluster.ShortLeases(t)
 	o, remote := newOperator(t, 1, onebox.Table{Name: "t", Partitions: 1, Replicas: 1}), newOperator(t, 1)
 	o.await("add_cluster far 2 --own_id 1 " + remote.Cluster.Metas()[0])
