@@ -113,7 +113,11 @@ func (m *monitor) checkRights(done func(failure []byte)) {
 				refusal = bytes.Clone(failure)
 			}
 			if left--; left == 0 {
-				m.after(0, func() { done(refusal) }) // no request can be sent while a reply is delivered
+				c.host.After(0, func() { // no request can be sent while a reply is delivered
+					if !c.closed { // a connection that is ending still waits for the reply to MONITOR
+						done(refusal)
+					}
+				})
 			}
 		}
 		c.calls.start(call)
@@ -123,7 +127,7 @@ func (m *monitor) checkRights(done func(failure []byte)) {
 func (m *monitor) keepCheckingRights() {
 	m.after(rightsInterval, func() {
 		m.checkRights(func([]byte) {
-			if len(m.tables()) == 0 {
+			if len(m.tables()) == 0 && !m.ended() {
 				m.conn.subscriber().disconnect(errMonitorRevoked)
 			}
 			m.keepCheckingRights()

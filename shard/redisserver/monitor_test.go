@@ -51,6 +51,22 @@ func TestMonitorShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	}
 }
 
+func TestMonitorOfAHalfClosedConnectionIsAnsweredAndEnds(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	for _, user := range []string{"admin", "ann"} {
+		c := f.connect(0, user)
+		c.last("get k")
+		c.out = nil
+		_, _, _ = c.conn.Data(encode("monitor"))
+		c.conn.PeerEnded()
+		c.conn.InputConsumed()
+		if f.pass(idlePoll); string(c.out) != "+OK\r\n" || c.closed == nil {
+			t.Errorf("%s gets %q, and is closed with %v", user, c.out, c.closed)
+		}
+	}
+}
+
 func TestMonitorShowsNoPasswords(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
