@@ -42,7 +42,7 @@ func TestWideCommandStopsAtAFailure(t *testing.T) {
 		h.conn.Resume()
 	}
 	h.run(encode("ping"))
-	if got := string(h.out); got != "-ERR ERR_DISK_INSUFFICIENT\r\n+PONG\r\n" || len(h.sent) != splitWindow {
+	if got := string(h.out); got != "-ERR the command was executed for some of its keys only: another key got ERR ERR_DISK_INSUFFICIENT\r\n+PONG\r\n" || len(h.sent) != splitWindow {
 		t.Errorf("got %q after %d requests", got, len(h.sent))
 	}
 }
