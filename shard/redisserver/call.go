@@ -451,6 +451,7 @@ func (l *calls) finish(call *Call, text []byte) {
 
 // abandon ends a call with a timeout.
 func (l *calls) abandon(call *Call) {
+	l.conn.forgo(call)
 	l.returned(call)
 	call.attempts.release()
 	l.finish(call, errorText(proto.ErrTimeout))

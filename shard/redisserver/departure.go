@@ -34,6 +34,9 @@ type departure struct {
 	waited  time.Duration // by then, for the next reply
 	routes  *route.Map    // by which that command was sent, if it has timed out
 	stopped bool
+
+	forgone   time.Duration // spent on calls that were abandoned since the end
+	forgoneAt int64         // loop time of the latest of them
 }
 
 // timedOut reports whether the client may have given up on its commands.
@@ -42,7 +45,19 @@ func (d *departure) timedOut() bool { return d.waited >= minClientTimeout }
 // forbidsWait reports whether a request that began at a time must not wait for a route any longer.
 // A second is enough to refresh a stale route, and too short for a failover.
 func (d *departure) forbidsWait(began, now int64) bool {
-	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter)) && !planted(WaitOutFailover)
+	return d.ended && (d.timedOut() || now-began >= int64(stuckAfter-d.forgone)) && !planted(WaitOutFailover)
+}
+
+// forgo counts the wait of a call that is abandoned. Several short ones would outlast a failover.
+func (c *Conn) forgo(call *Call) {
+	d, now := &c.departure, c.host.Now()
+	if d.ended && call.attempted {
+		d.forgone += time.Duration(now - max(call.began, d.forgoneAt))
+		d.forgoneAt = now
+	}
+	if d.forgone >= stuckAfter {
+		c.stop()
+	}
 }
 
 // Idle and the next two methods implement loop.HalfCloser.

@@ -167,6 +167,22 @@ func TestTimedOutClientStartsNothingAfterALaterStall(t *testing.T) {
 	}
 }
 
+// A script runs although the wait for storing it has timed out.
+func TestScriptsOfADepartedClientDoNotWaitOutAFailover(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	rest := h.halfClose(`multi;eval "return 1" 0;eval "return 2" 0;eval "return 3" 0;incr k;exec`, 0)
+	for end := h.now + int64(2*stuckAfter); h.now <= end; h.step() {
+		n, _, _ := h.conn.Data(rest)
+		rest = rest[n:]
+	}
+	h.failOver()
+	got := h.serveRest(rest)
+	if slices.ContainsFunc(h.sent, func(a attempt) bool { return a.address == h.address() }) {
+		t.Errorf("the new primary got a request, and the client %q", got)
+	}
+}
+
 func TestDepartedClientWaitsBrieflyForTheFirstRoutes(t *testing.T) {
 	t.Parallel()
 	for wait, want := range map[time.Duration]string{stuckAfter / 2: "+OK :2", 2 * stuckAfter: ""} {
