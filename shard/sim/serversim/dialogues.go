@@ -1,6 +1,7 @@
 package serversim
 
 import (
+	"cmp"
 	_ "embed"
 	"regexp"
 	"slices"
@@ -13,7 +14,7 @@ import (
 //go:embed dialogues.txt
 var dialogues string
 
-var largeValue = strings.Repeat("x", 1_100_000)
+var values = map[string]string{"$MEDIUM": strings.Repeat("x", 30_000), "$LARGE": strings.Repeat("x", 1_100_000)}
 
 var wordPattern = regexp.MustCompile("`[^`]*`|\\S+")
 
@@ -22,7 +23,7 @@ var wordPattern = regexp.MustCompile("`[^`]*`|\\S+")
 func startDialogues(w *world) {
 	all := strings.Split(strings.TrimSpace(dialogues), "\n\n")[1:]
 	// With small limits or windows, a large value would keep the other clients waiting for seconds.
-	if w.small || w.cluster.Links.Window < len(largeValue)/2 {
+	if w.small || w.cluster.Links.Window < len(values["$LARGE"])/2 {
 		all = slices.DeleteFunc(all, func(d string) bool { return strings.Contains(d, "$LARGE") })
 	}
 	w.spawn(&w.clients, func(r random) {
@@ -50,9 +51,11 @@ func (c *client) talk(table int, dialogue string) {
 		words, began := wordPattern.FindAllString(text, -1), c.now()
 		for i := range words {
 			words[i] = strings.ReplaceAll(strings.Trim(words[i], "`"), `\n`, "\n")
-			if words[i] == "$LARGE" {
-				words[i] = largeValue
-			}
+			words[i] = cmp.Or(values[words[i]], words[i])
+		}
+		if c.rand.oneIn(30) { // it leaves without waiting for the reply
+			c.wait(func() { _ = c.conn.Send(words) })
+			return
 		}
 		replies := c.exchange([][]string{words}, 0, false)
 		if len(replies) == 0 {

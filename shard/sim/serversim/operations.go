@@ -215,8 +215,12 @@ func (o *operator) moveReplica() {
 // inspect runs a command that must not affect clients.
 func (o *operator) inspect() {
 	name := o.table.name
-	o.shell(pick(o.rand, [][]string{
-		{"start_manual_compact", name}, {"check_replicas", name, "--wait"}, {"check_keys", name, "--wait"}, {"-t", name, "count_data"},
-		{"app_stat"}, {"server_info"}, {"disk_replica"}, {"slow_log"}, {"server_stat"}, {"disk_capacity"}, {"-t", name, "trace", "get", "k", "s"},
-	}...)...)
+	commands := [][]string{
+		{"start_manual_compact", name}, {"check_replicas", name, "--wait"}, {"check_keys", name, "--wait"}, {"-t", name, "count_data", "--precise"},
+		{"server_info"}, {"disk_replica"}, {"slow_log"}, {"disk_capacity"}, {"-t", name, "trace", "get", "k", "s"},
+	}
+	if !o.cluster.Logins { // a login for HTTP needs TLS
+		commands = append(commands, []string{"app_stat"}, []string{"server_stat"})
+	}
+	o.shell(pick(o.rand, commands...)...)
 }

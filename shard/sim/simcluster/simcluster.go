@@ -234,9 +234,6 @@ func (c *Cluster) Complete(o *clientlib.Options) {
 
 // Shell runs a command of pegasus-shell with every permission, and returns its output.
 func (c *Cluster) Shell(ctx context.Context, args ...string) (string, error) {
-	if c.Logins {
-		args = append([]string{"--cluster-secret", c.secretFile()}, args...)
-	}
 	return shelltest.Run(ctx, c.metaAddresses(), c.Complete, args...)
 }
 

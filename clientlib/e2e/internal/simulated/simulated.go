@@ -1,3 +1,5 @@
+//go:build cgo
+
 // Package simulated runs an end-to-end test on package simcluster, where waiting takes no time.
 // The test starts and breaks its cluster through package testcluster as usual.
 package simulated
