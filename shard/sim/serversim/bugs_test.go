@@ -14,14 +14,14 @@ import (
 
 var (
 	freshFlag   = flag.Bool("fresh", false, "search for planted bugs with seeds that nobody has run before")
-	replaysFlag = flag.Int("replays", 0, "run each seed that has found a bug so many times more, and count the failures")
+	replaysFlag = flag.Int("replays", 0, "search for seeds to record: those that fail in a third of so many further runs")
 )
 
 // plantedBug is a bug with the hints that shorten the search for it.
 type plantedBug struct {
 	name         string
 	plant, clear func()
-	// seed has found it. The search goes on with the next seeds, because a seed may not fail twice.
+	// seed finds it in at least every third run. If it does not, the search goes on with the next seeds.
 	seed uint64
 	// needs matches the settings of the seeds that are worth running.
 	needs string
@@ -36,41 +36,46 @@ const (
 	failovers   = `limits \[\].*` + spread + `.*faults \[kill\]; operations \[\]`
 	contention  = `limits \[\].*layouts \[spread.*(Bank.*Subscriber|Subscriber.*Bank)`
 	newLayouts  = `operations \[setLayout\]`
-	maxSearched = 500 // runs
+	maxSearched = 500 // seeds
+	maxRepeats  = 12  // of a recorded seed
 )
 
 var plantedBugs = []plantedBug{
-	bug(redisserver.Plant, redisserver.WaitOutFailover, 1, failovers),
-	bug(redisserver.Plant, redisserver.DropInputAtHalfClose, 1, `limits \[\].*faults \[\]`),
-	bug(redisserver.Plant, redisserver.EmptyWithoutRead, 1, `Queue.*operations \[deny\]`),
-	bug(redisserver.Plant, redisserver.TrustRoutes, 1, `Walker.*operations \[split\]`),
-	bug(redisserver.Plant, redisserver.KeepCursor, 1, `Walker.*faults \[\]; `+newLayouts),
-	bug(redisserver.Plant, redisserver.CrossWithoutWaiting, 1, spread+`.*operations \[(deny|throttle)\]`),
-	bug(redisserver.Plant, redisserver.SignalWithoutWaiting, 1, spread),
-	bug(redisserver.Plant, redisserver.OvertakeCrossing, 1, spread),
-	bug(redisserver.Plant, redisserver.SpreadAllAtOnce, 1, newLayouts),
-	bug(redisserver.Plant, redisserver.ResendToSelectedTable, 1, `logins true.*`+spread),
-	bug(redisserver.Plant, redisserver.SkipEndOfSplitCall, 1, `faults \[\]; `+newLayouts),
-	bug(watch.Plant, watch.CompareContents, 1, ``),
-	bug(txn.Plant, txn.IgnoreBrokenWatch, 1, spread),
-	bug(txn.Plant, txn.KeepPausedEvaluation, 1, `MaxMemory.*`+spread),
-	bug(txn.Plant, txn.ReadsIgnoreIntents, 1, spread),
-	bug(txn.Plant, txn.WritesIgnoreLocks, 1, spread),
-	bug(txn.Plant, txn.PublishNeedsIdle, 1, contention),
-	bug(txn.Plant, txn.ReaperNeedsIdle, 1, contention),
-	bug(txn.Plant, txn.OutliveClient, 1, failovers),
-	bug(txn.Plant, txn.KeepResults, 1, spread),
-	bug(txn.Plant, txn.CommitAfterExpiry, 1, spread+`.*Lease`),
-	bug(txn.Plant, txn.ReadsIgnoreRenewals, 1, `Lease`),
-	bug(txn.Plant, txn.IntentsNeedMembers, 1, `3 servers.*layouts \[spread.*Bank.*faults \[loseTwo\]; operations \[\]`),
+	bug(redisserver.Plant, redisserver.WaitOutFailover, 3171, failovers),
+	bug(redisserver.Plant, redisserver.DropInputAtHalfClose, 3, `limits \[\].*faults \[\]`),
+	bug(redisserver.Plant, redisserver.EmptyWithoutRead, 3026, `Queue.*operations \[deny\]`),
+	bug(redisserver.Plant, redisserver.TrustRoutes, 258, `Walker.*operations \[split\]`),
+	bug(redisserver.Plant, redisserver.KeepCursor, 905, `Walker.*faults \[\]; `+newLayouts),
+	bug(redisserver.Plant, redisserver.CrossWithoutWaiting, 249, spread+`.*operations \[(deny|throttle)\]`),
+	bug(redisserver.Plant, redisserver.SignalWithoutWaiting, 4, spread),
+	bug(redisserver.Plant, redisserver.OvertakeCrossing, 4, spread),
+	bug(redisserver.Plant, redisserver.SpreadAllAtOnce, 482, newLayouts),
+	bug(redisserver.Plant, redisserver.ResendToSelectedTable, 5, `logins true.*`+spread),
+	bug(redisserver.Plant, redisserver.SkipEndOfSplitCall, 1005, `faults \[\]; `+newLayouts),
+	bug(watch.Plant, watch.CompareContents, 5, ``),
+	bug(txn.Plant, txn.IgnoreBrokenWatch, 5, spread),
+	bug(txn.Plant, txn.KeepPausedEvaluation, 1601, `MaxMemory.*`+spread),
+	bug(txn.Plant, txn.ReadsIgnoreIntents, 4, spread),
+	bug(txn.Plant, txn.WritesIgnoreLocks, 4, spread),
+	bug(txn.Plant, txn.PublishNeedsIdle, 14, contention),
+	bug(txn.Plant, txn.ReaperNeedsIdle, 14, contention),
+	bug(txn.Plant, txn.OutliveClient, 3171, failovers),
+	bug(txn.Plant, txn.KeepResults, 4, spread),
+	bug(txn.Plant, txn.CommitAfterExpiry, 41, spread+`.*Lease`),
+	bug(txn.Plant, txn.ReadsIgnoreRenewals, 8, `Lease`),
+	bug(txn.Plant, txn.IntentsNeedMembers, 263, `3 servers.*layouts \[spread.*Bank.*faults \[loseTwo\]; operations \[\]`),
 }
 
-// TestPlantedBugs demands for each bug a seed that fails with it, and passes without it.
+// TestPlantedBugs demands for each bug a seed that fails with it. A seed that is not recorded must
+// also pass without it.
 func TestPlantedBugs(t *testing.T) {
 	planted := map[string]bool{}
 	for _, b := range plantedBugs {
 		planted[b.name] = true
 		t.Run(b.name, func(t *testing.T) {
+			if !*freshFlag && *replaysFlag == 0 && b.replay(t) {
+				return
+			}
 			seed := b.search(t)
 			if f := run(t, seed, false).Failure; f != nil {
 				t.Errorf("seed %d also fails without the bug: %v", seed, f)
@@ -84,6 +89,18 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
+func (b *plantedBug) replay(t *testing.T) (found bool) {
+	b.plant()
+	defer b.clear()
+	for runs := 1; runs <= maxRepeats; runs++ {
+		if f := run(t, b.seed, false).Failure; f != nil {
+			t.Logf("run %d of the recorded seed: %.100v", runs, f)
+			return true
+		}
+	}
+	return false
+}
+
 func (b *plantedBug) search(t *testing.T) uint64 {
 	b.plant()
 	defer b.clear()
@@ -91,17 +108,20 @@ func (b *plantedBug) search(t *testing.T) uint64 {
 	if *freshFlag {
 		seed = freshSeed()
 	}
-	for runs := 1; runs <= maxSearched; seed++ {
+	for searched := 0; searched < maxSearched; seed++ {
 		if !needs.MatchString(drawSettings(seed).String()) {
 			continue
 		}
+		searched++
 		if f := run(t, seed, false).Failure; f != nil {
-			t.Logf("run %d, seed %d, %d of %d replays: %.100v", runs, seed, countFailures(t, seed), *replaysFlag, f)
-			return seed
+			again := countFailures(t, seed)
+			t.Logf("seed %d, number %d of the search, fails in %d of %d replays: %.100v", seed, searched, again, *replaysFlag, f)
+			if 3*again >= *replaysFlag {
+				return seed
+			}
 		}
-		runs++
 	}
-	t.Fatalf("%d runs do not find it", maxSearched)
+	t.Fatalf("%d seeds do not find it", maxSearched)
 	return 0
 }
 

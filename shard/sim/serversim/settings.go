@@ -85,6 +85,10 @@ func drawSettings(seed uint64) *settings {
 		s.partitions[i] = drawPartitions(r, s.layouts[i])
 	}
 	s.workloads = append([]func(*world){startPipelines}, some(r, 1+r.IntN(5), otherWorkloads)...)
+	// In this layout a script waits for every transfer's commit, so slow disks would mean overload.
+	if s.layouts[nativeTable] == proto.LayoutSingle {
+		s.cluster.SyncTime = min(s.cluster.SyncTime, 5*ms)
+	}
 	if !r.oneIn(4) {
 		s.faults = some(r, 1+r.IntN(3), allFaults)
 	}

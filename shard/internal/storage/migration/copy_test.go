@@ -29,7 +29,7 @@ func openCopiedStore(t *testing.T, dir string, o rocks.Options) *rocks.Store {
 	return store
 }
 
-func writeDecree(t *testing.T, store *rocks.Store, d proto.Decree) {
+func writeDecree(t *testing.T, store engine.Store, d proto.Decree) {
 	t.Helper()
 	var b engine.BatchBuilder
 	b.Put(engine.AppendKey(nil, []byte("k"), nil), 0, 0, []byte{byte(d)})
