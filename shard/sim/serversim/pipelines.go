@@ -308,11 +308,13 @@ func (p *pipeliner) execute(requests []*request, then departure) {
 	}
 	began := p.now()
 	var replies []reply
-	if then == vanishes && p.phase == storming && p.rand.oneIn(4) {
+	if then == vanishes && (p.phase != storming || !p.rand.oneIn(4)) {
+		then = stays
+	}
+	if then == vanishes {
 		p.vanish(commands)
 	} else {
 		replies = p.exchange(commands, 0, then == halfCloses)
-		then = min(then, halfCloses)
 	}
 	if then == halfCloses {
 		p.Counts["half-closes"]++
@@ -327,7 +329,7 @@ func (p *pipeliner) execute(requests []*request, then departure) {
 			p.table = q.selects
 			continue
 		}
-		q.table, q.anyTable, q.reply, q.noticed = p.table, !confirmed, gaveUp, then != vanishes
+		q.table, q.anyTable, q.reply, q.noticed = p.table, !confirmed, gaveUp, then == stays
 		if len(own) == len(wire) && confirmed {
 			p.conclude(q, own)
 		}
