@@ -60,7 +60,7 @@ func lastElement(conn *redistest.Conn) string {
 }
 
 func TestRedisWakeUpsAndMessagesCrossTheCluster(t *testing.T) {
-	simulateAlsoSpread(t, notifyAcrossTheCluster)
+	alsoSpread(t, notifyAcrossTheCluster)
 }
 
 func notifyAcrossTheCluster(t *testing.T, layout string) {

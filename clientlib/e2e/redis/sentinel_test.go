@@ -34,7 +34,7 @@ func agreedMaster(t *testing.T, sentinels, ports []string) (master int) {
 	return master
 }
 
-func TestSentinelsAnnounceADrain(t *testing.T) { simulateAlsoSpread(t, drainTheMaster) }
+func TestSentinelsAnnounceADrain(t *testing.T) { alsoSpread(t, drainTheMaster) }
 
 func drainTheMaster(t *testing.T, layout string) {
 	c := startInLayout(t, layout, onebox.Options{Metas: 1, Shards: 2, Redis: true, Tables: []onebox.Table{{Name: "s", Partitions: 2, Replicas: 3}}})

@@ -107,19 +107,8 @@ func (c *spreadCluster) concurrently(t *testing.T, n int, client func(t *testing
 	}
 }
 
-// alsoSpread runs a test without a layout and in the spread layout, side by side.
+// alsoSpread runs a test on simulated clusters without a layout and in the spread layout.
 func alsoSpread(t *testing.T, test func(t *testing.T, layout string)) {
-	t.Parallel()
-	for _, layout := range []string{"none", proto.LayoutSpread} {
-		t.Run(layout, func(t *testing.T) {
-			t.Parallel()
-			test(t, layout)
-		})
-	}
-}
-
-// simulateAlsoSpread is alsoSpread on simulated clusters.
-func simulateAlsoSpread(t *testing.T, test func(t *testing.T, layout string)) {
 	for _, layout := range []string{"none", proto.LayoutSpread} {
 		simulated.Subtest(t, layout, func(t *testing.T) { test(t, layout) })
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // The first port is used throughout the split. The others still have the routes from before it.
-func TestWalksCoverATableThatIsSplit(t *testing.T) { simulateAlsoSpread(t, walkDuringASplit) }
+func TestWalksCoverATableThatIsSplit(t *testing.T) { alsoSpread(t, walkDuringASplit) }
 
 func walkDuringASplit(t *testing.T, layout string) {
 	const keys = 400

@@ -194,6 +194,9 @@ func (c *client) exchange(commands [][]string, blocks time.Duration, halfClose b
 
 // mayFail reports whether a disturbance or the small limits explain the failure of a request.
 func (w *world) mayFail(began time.Duration, causes effect) bool {
+	if w.smallLog && causes&fullDisk != 0 {
+		causes |= outage // the log fills up while nothing is committed
+	}
 	// A port that has been idle learns of a new table only by a refusal.
 	return w.small && causes&shedding != 0 || w.disturbances.during(0, w.now(), causes&reshaping) ||
 		!w.inCalm(began) && w.disturbances.during(0, w.now(), causes)

@@ -85,8 +85,8 @@ func drawSettings(seed uint64) *settings {
 		s.partitions[i] = drawPartitions(r, s.layouts[i])
 	}
 	s.workloads = append([]func(*world){startPipelines}, some(r, 1+r.IntN(5), otherWorkloads)...)
-	// In this layout a script waits for every transfer's commit, so slow disks would mean overload.
-	if s.layouts[nativeTable] == proto.LayoutSingle {
+	// The writes of so few partitions queue behind the transfers, so slow disks would mean overload.
+	if s.partitions[nativeTable] <= 2 {
 		s.cluster.SyncTime = min(s.cluster.SyncTime, 5*ms)
 	}
 	if !r.oneIn(4) {
