@@ -141,10 +141,13 @@ func (s *settingChange) ask(part int32, done func(has bool)) {
 		}
 		has := string(letters.Text) == s.letters
 		c.host.After(0, func() {
-			if failure != nil {
-				s.reply(failure)
-			} else {
+			switch {
+			case failure == nil:
 				done(has)
+			case part > 0 && bytes.Equal(failure, errorText(proto.ErrObjectNotFound)) && c.host.Now() <= s.until:
+				s.await(0) // a merge has replaced the table by one with fewer partitions
+			default:
+				s.reply(failure)
 			}
 		})
 	}

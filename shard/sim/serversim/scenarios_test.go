@@ -58,13 +58,19 @@ func neverGets(t *testing.T, c *simcluster.Cluster, text string, step func(), co
 	time.Sleep(5 * time.Second)
 }
 
-func TestGrantHoldsThroughAMerge(t *testing.T) {
-	inTable(t, true, func(t *testing.T, c *simcluster.Cluster) {
-		neverGets(t, c, "NOPERM", func() {
-			_, err := c.Shell(t.Context(), "merge", "temp", "--to", "2", "--yes")
+func neverGetsDuringAMerge(t *testing.T, logins bool, text string, command ...string) {
+	inTable(t, logins, func(t *testing.T, c *simcluster.Cluster) {
+		neverGets(t, c, text, func() {
+			_, err := c.Shell(t.Context(), "merge", "temp", "--to", "1", "--yes")
 			testenv.Must(t, err)
-		}, "get", "k")
+		}, command...)
 	})
+}
+
+func TestGrantHoldsThroughAMerge(t *testing.T) { neverGetsDuringAMerge(t, true, "NOPERM", "get", "k") }
+
+func TestConfigSetFollowsAMerge(t *testing.T) {
+	neverGetsDuringAMerge(t, false, "NOT_FOUND", "config", "set", "notify-keyspace-events", "Ex")
 }
 
 func TestMergedTableIsNoCopyAfterARestart(t *testing.T) {
