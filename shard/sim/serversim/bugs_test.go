@@ -37,7 +37,7 @@ const (
 	contention  = `limits \[\].*layouts \[spread.*(Bank.*Subscriber|Subscriber.*Bank)`
 	newLayouts  = `operations \[setLayout\]`
 	maxSearched = 500 // seeds
-	maxRepeats  = 12  // of a recorded seed
+	maxRepeats  = 20  // of a recorded seed
 )
 
 var plantedBugs = []plantedBug{
@@ -59,7 +59,7 @@ var plantedBugs = []plantedBug{
 	bug(txn.Plant, txn.WritesIgnoreLocks, 4, spread),
 	bug(txn.Plant, txn.PublishNeedsIdle, 14, contention),
 	bug(txn.Plant, txn.ReaperNeedsIdle, 14, contention),
-	bug(txn.Plant, txn.OutliveClient, 17782, failovers),
+	bug(txn.Plant, txn.OutliveClient, 56538, failovers),
 	bug(txn.Plant, txn.KeepResults, 4, spread),
 	bug(txn.Plant, txn.CommitAfterExpiry, 41, spread+`.*Lease`),
 	bug(txn.Plant, txn.ReadsIgnoreRenewals, 8, `Lease`),

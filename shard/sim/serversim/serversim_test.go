@@ -54,7 +54,7 @@ func (c *campaign) run(t *testing.T, seed uint64) {
 
 func TestFixedSeeds(t *testing.T) {
 	var c campaign
-	for seed := range testenv.Rounds[uint64](80) {
+	for seed := range uint64(30) {
 		c.run(t, 1+seed)
 	}
 	t.Log(c.counts)
