@@ -164,7 +164,7 @@ func (m *marker) close() error {
 // Resume makes the first write after Open due, even without a record. Its table releases the last
 // segment of the previous run, and makes the findings of Open final: a lost file that is put back
 // no longer counts, and Report.Suspect is not repeated. It does nothing without Options.Marks.
-func (l *Log) Resume() { l.tableDue = l.active == nil && l.lastTable > 0 }
+func (l *Log) Resume() { l.tableDue = l.active == nil && l.lastTable > 0 && l.write.marker != nil }
 
 // closeMark makes the mark exact and durable, or says that nothing depends on the log any more.
 func (l *Log) closeMark() (err error) {

@@ -325,9 +325,7 @@ func (l *Log) Complete(w *Write) ([]Durable, error) {
 		l.abandon(w)
 		err = fmt.Errorf("write of log segment %d: %w", w.segment.seq, err)
 	} else {
-		if w.marker != nil {
-			l.lastTable = w.segment.seq
-		}
+		l.lastTable = w.segment.seq
 		l.stats.writes++
 		l.stats.records += uint64(len(w.batch.recs))
 		l.stats.bytes += uint64(len(w.table) + w.batch.size())

@@ -270,9 +270,10 @@ func newLog(fsys disk.FS, o Options, im *image, m *merged) *Log {
 		}
 		l.segments = append(l.segments, s)
 	}
+	l.lastTable = im.history.lastTable
 	if o.Marks != nil {
 		l.write.marker = &marker{marks: o.Marks, name: markName(im.dir), exists: im.mark != nil, last: endMark{boot: o.Marks.boot()}}
-		if l.lastTable = im.history.lastTable; im.mark != nil {
+		if im.mark != nil {
 			l.lastTable = max(l.lastTable, im.mark.seq)
 		}
 	}

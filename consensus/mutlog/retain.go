@@ -56,14 +56,16 @@ func (l *Log) freeSegments() {
 	}
 	l.segments = slices.Delete(l.segments, 0, n)
 	if l.sweep && 2*l.UsedBytes() > l.o.TotalSize {
-		l.segments = slices.DeleteFunc(l.segments, l.release)
+		// A recovery takes a gap for a loss unless a table follows it.
+		l.segments = slices.DeleteFunc(l.segments, func(s *segment) bool { return s.seq < l.lastTable && l.release(s) })
 	}
 	l.sweep = false
 }
 
 // release frees a segment if nobody needs it; the caller takes it out of the list.
 func (l *Log) release(s *segment) bool {
-	if s == l.active || s.seq == l.lastTable || l.inflight && s == l.write.segment || s.readers > 0 || s.heldBy() != nil || l.pinned(s.seq) {
+	marked := s.seq == l.lastTable && l.write.marker != nil
+	if s == l.active || marked || l.inflight && s == l.write.segment || s.readers > 0 || s.heldBy() != nil || l.pinned(s.seq) {
 		return false
 	}
 	for _, m := range s.members {
