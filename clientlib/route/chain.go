@@ -86,10 +86,12 @@ func (l *Link) Waits(prev *Link, to Destination, order Order) bool {
 	switch {
 	case prev == nil, l.behind(prev, to):
 		return false
+	case order == OrderAll: // the predecessor may be refused
+		return true
 	case !l.identified: // it cannot name the predecessor
 		return prev.identified || prev.held
 	}
-	return order == OrderAll || l.stream.doubts > 0 || prev.inFlight || prev.held
+	return l.stream.doubts > 0 || prev.inFlight || prev.held
 }
 
 // Send begins an attempt and returns its ID, which is zero for a write without one. ok is false if

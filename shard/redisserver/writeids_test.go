@@ -387,6 +387,20 @@ func TestWritesWithRejectedIDsAreSentWithoutThem(t *testing.T) {
 	h.expectReleased()
 }
 
+func TestShedWriteWithoutAnIDIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	h := newFailoverHost(t, 1)
+	for _, receipts := range h.receipts {
+		receipts.Forget(h.Time().Add(time.Hour).UnixMicro())
+	}
+	h.submit("incr k")
+	h.expectReplies(":1")
+	h.submit("incr k;incr k")
+	h.answer(&take(&h.arrived, 1)[0].event, proto.ErrBusy, nil)
+	h.expectReplies(":2 :3")
+	h.expectReleased()
+}
+
 func TestPoppedElementSurvivesALostReply(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*failoverHost){
