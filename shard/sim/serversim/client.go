@@ -195,7 +195,7 @@ func (c *client) exchange(commands [][]string, blocks time.Duration, halfClose b
 // mayFail reports whether a disturbance or the small limits explain the failure of a request.
 func (w *world) mayFail(began time.Duration, causes effect) bool {
 	if w.smallLog && causes&fullDisk != 0 {
-		causes |= outage // the log fills up while nothing is committed
+		return true // a full log refuses writes until a flush; see log.max_total_size
 	}
 	// A port that has been idle learns of a new table only by a refusal.
 	return w.small && causes&shedding != 0 || w.disturbances.during(0, w.now(), causes&reshaping) ||
