@@ -251,10 +251,34 @@ func (s *solo) sync() {
 		}
 	})
 	if chore {
-		m := next[*choreDone](s)
-		s.turn(func() { m.deliver(s.sh) })
+		s.completeChore()
 	}
 	s.turn(func() { s.written() })
+}
+
+// completeChore delivers the result of the log's chore. Timers and lanes may post other completions
+// first; those stay queued for the test, in their order.
+func (s *solo) completeChore() {
+	s.t.Helper()
+	var queued []message
+	for {
+		m := next[message](s)
+		if _, done := m.(*choreDone); done {
+			s.turn(func() { m.deliver(s.sh) })
+			break
+		}
+		if !s.aside(m) {
+			queued = append(queued, m)
+		}
+	}
+	s.do(func() { // only the loop adds to the box
+		for len(s.box) > 0 {
+			queued = append(queued, <-s.box)
+		}
+		for _, m := range queued {
+			s.box <- m
+		}
+	})
 }
 
 // written carries out the log write in flight, if any, as part of the current turn. Only inside do.
