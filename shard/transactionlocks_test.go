@@ -286,6 +286,12 @@ func TestTransactionDoesNotCommitAfterAnExpiryWasSeen(t *testing.T) {
 	}
 }
 
+// proposed returns the number of mutations that both partitions have proposed.
+func (r *lockRig) proposed() (n proto.Decree) {
+	r.do(func() { n = r.home.replica.Prepared() + r.other.replica.Prepared() })
+	return n
+}
+
 func testExpiryInTransaction(t *testing.T, client, written string, steps int) {
 	r := newLockRig(t)
 	p, key := r.other, r.b
@@ -298,7 +304,14 @@ func testExpiryInTransaction(t *testing.T, client, written string, steps int) {
 		abort = r.prepare(r.b)
 	}
 	q := r.ifLease(r.a, key)[client]
+	before := r.proposed()
 	seq := r.send(q.code, r.home, q.args)
+	if steps >= 0 { // a slow script continues in a lane
+		testenv.Eventually(t, "the first step is proposed", func() bool {
+			r.expiry.deliver()
+			return r.proposed() > before
+		})
+	}
 	for range steps {
 		r.sync()
 	}
