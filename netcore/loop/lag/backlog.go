@@ -12,9 +12,12 @@ import (
 
 // backlog dates the input that is read after a stall.
 type backlog struct {
-	// expected says that input of this turn may have waited, since floor at the earliest.
-	expected bool
-	floor    int64
+	// examineAll says that this turn follows a pause, in which any input may have waited.
+	examineAll bool
+	// floor is the start of the stall or pause just before this turn.
+	floor int64
+	// stallEnd is the end of the latest stall.
+	stallEnd int64
 	// afterStall is the stall just before this turn, or zero.
 	afterStall span
 	// The next request has waited for next, each further one for step less, and none for less than
@@ -24,17 +27,23 @@ type backlog struct {
 
 // expect decides whether the sockets of the turn are examined.
 func (m *Meter) expect(paused bool) {
-	m.expected, m.floor, m.afterStall = paused, m.ended, span{}
+	m.examineAll, m.floor, m.afterStall = paused, m.ended, span{}
 	if s := m.recent[(m.count+remembered-1)%remembered]; m.count > 0 && m.start-s.end < Long {
-		m.expected, m.floor, m.afterStall = true, s.start, s
+		m.examineAll, m.floor, m.afterStall = false, s.start, s
 	}
+}
+
+// mayHaveWaited reports whether a socket's input must be dated. The first turns after a stall need
+// not read the sockets, so each socket is examined at its own first use.
+func (m *Meter) mayHaveWaited(lastActive int64) bool {
+	return m.examineAll || lastActive < m.stallEnd
 }
 
 // Received must precede the delivery of the bytes that were read from a socket, and Delivered must
 // follow it. lastActive is the start of the last turn that used the socket.
 func (m *Meter) Received(fd, bytes int, lastActive int64) {
 	m.Mark(Input, 0)
-	if m.expected && (m.afterStall.end == 0 || lastActive < m.afterStall.end) {
+	if m.mayHaveWaited(lastActive) {
 		if age, segments, ok := examine(fd, bytes); ok {
 			m.date(m.marked-age, segments)
 		}
@@ -43,6 +52,11 @@ func (m *Meter) Received(fd, bytes int, lastActive int64) {
 
 // date takes the arrival of the newest of some segments.
 func (m *Meter) date(newest, segments int64) {
+	// Before floor only stalls count: at other times flow control may have left the socket unread.
+	var earlier int64
+	if newest < m.floor {
+		earlier = m.Overlap(newest, m.floor)
+	}
 	newest = min(max(newest, m.floor), m.began)
 	// Data that waited while the loop slept proves a late wake-up.
 	m.start = min(m.start, max(newest, m.ended))
@@ -51,7 +65,7 @@ func (m *Meter) date(newest, segments int64) {
 		from = m.afterStall.start
 	}
 	m.step = max(newest-from, 0) / segments
-	m.last = m.began - newest
+	m.last = m.began - newest + earlier
 	m.next = m.last + m.step*(segments-1)
 }
 

@@ -5,7 +5,7 @@
 // the requests that waited in their sockets meanwhile, so that their latency includes the stall.
 //
 // A turn costs a clock reading for each change of stage or table. The thread's counters are read at
-// most once in baselineAge, and a socket is examined only after a pause of at least Long.
+// most once in baselineAge, and a socket is examined only after a stall or a pause of at least Long.
 //
 // Rejected: receive timestamps of the kernel (they cost every packet of the host, and TCP keeps
 // only that of the newest of merged segments).
@@ -200,6 +200,7 @@ func (m *Meter) End(now int64) (lag int64) {
 func (m *Meter) record(now int64, cpu, runQueue time.Duration) {
 	m.recent[m.count%remembered] = span{m.start, now}
 	m.count++
+	m.stallEnd = now
 	m.settle(now)
 	m.spent[WakeUp] = m.began - m.start
 	s := Stall{Began: m.base.Add(time.Duration(m.start)), Ended: m.base.Add(time.Duration(now)), CPU: cpu, RunQueue: runQueue}

@@ -134,6 +134,38 @@ func TestInputAfterAStallIsDated(t *testing.T) {
 	}
 }
 
+func TestInputKeepsItsWaitUntilItsSocketIsRead(t *testing.T) {
+	for name, c := range map[string]struct {
+		between func(*manual)
+		want    int64
+	}{
+		"a second stall":     {func(m *manual) { m.turn(40 * ms) }, 640},
+		"a pause":            {func(m *manual) { m.now += 15 * ms }, 615},
+		"a stall and pause":  {func(m *manual) { m.turn(40 * ms); m.now += 15 * ms }, 655},
+		"a pause and a turn": {func(m *manual) { m.now += 15 * ms; m.turn(ms) }, 600},
+	} {
+		m := newManual()
+		lastActive, arrived := m.now, m.now+400*ms
+		m.turn(1000 * ms)
+		c.between(m)
+		m.Begin(m.now)
+		if !m.mayHaveWaited(lastActive) {
+			t.Errorf("after %s, the socket is not examined", name)
+		}
+		m.date(arrived, 1)
+		if got := m.waits(1)[0]; got != c.want {
+			t.Errorf("after %s, the wait is %d ms, want %d", name, got, c.want)
+		}
+		m.End(m.now)
+		m.turn(ms)
+		lastActive = m.began
+		m.Begin(m.now)
+		if m.mayHaveWaited(lastActive) {
+			t.Errorf("after %s, the socket is examined at every use", name)
+		}
+	}
+}
+
 func TestOverlapSumsEndedAndCurrentStalls(t *testing.T) {
 	m := newManual()
 	from := m.now
