@@ -84,12 +84,12 @@ func (s *stepped) pause() {
 	for _, m := range s.nodes {
 		sh := m.node.shards[0]
 		p := &pausedShard{Shard: sh, results: make(chan message, 1024)}
-		testenv.Eventually(s.t, "the loop is paused between log writes", func() bool {
+		testenv.Eventually(s.t, "the loop is paused between log writes and reads", func() bool {
 			var err error
 			if p.stepper, err = sh.loop.Pause(); err != nil {
 				s.t.Fatal(err)
 			}
-			busy := sh.log.Busy()
+			busy := sh.log.Busy() || sh.reads.Busy()
 			if busy {
 				p.stepper.Resume()
 			}

@@ -190,6 +190,11 @@ func (r *Reads) Overloaded(flow *fairshare.Flow, now int64) bool {
 	return false
 }
 
+// Busy reports whether a slice was handed to a lane and is not back yet.
+func (r *Reads) Busy() bool {
+	return r.short.running+r.long.running+r.heavy.running+r.restricted.running > 0
+}
+
 // ShortCongested reports whether the shared workers for short reads are all busy.
 func (r *Reads) ShortCongested() bool { return r.short.running >= r.Workers }
 
