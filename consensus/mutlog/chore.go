@@ -46,6 +46,9 @@ func (l *Log) NextChore() *Chore {
 	if l.spare == nil && len(l.free) == 0 && !l.mayGrow() {
 		l.dropHoldingPins()
 	}
+	if l.spare != nil {
+		l.shrink()
+	}
 	spare := l.spare == nil && (len(l.free) > 0 || l.mayGrow() || l.mustForget())
 	if !spare && len(l.files.close) == 0 && len(l.files.remove) == 0 {
 		return nil // asked after every write, so nothing is allocated for this answer
@@ -65,7 +68,7 @@ func (l *Log) NextChore() *Chore {
 }
 
 // mayGrow tells whether a new file would keep the log within its total size.
-func (l *Log) mayGrow() bool { return int64(l.fileCount()+1)*l.o.SegmentSize <= l.o.TotalSize }
+func (l *Log) mayGrow() bool { return l.fileCount() < l.maxSegments() }
 
 // mustForget tells whether a partition cannot be forgotten for want of room. It may be the one that
 // fills the log, so then there is one segment more. Nothing else is appended until others are
@@ -76,7 +79,7 @@ func (l *Log) mustForget() bool {
 }
 
 // beyond tells whether the segments in use exceed the total size.
-func (l *Log) beyond() bool { return int64(len(l.segments))*l.o.SegmentSize > l.o.TotalSize }
+func (l *Log) beyond() bool { return len(l.segments) > l.maxSegments() }
 
 func (l *Log) fileCount() int {
 	n := len(l.segments) + len(l.free) + len(l.files.remove)

@@ -30,6 +30,7 @@ type Log struct {
 	nextSeq  uint64 // of the next spare
 	free     []string
 	files    fileDuty
+	allowed  int // files, if stranded records need more than the total size has; see stranded.go
 	// With end marks, the segment with the newest table stays until there is a newer one: a recovery
 	// checks the mark and the stores against it. tableDue is set by Resume.
 	lastTable uint64
@@ -294,6 +295,7 @@ func (l *Log) place(w *Write) {
 		p.index.add(q.decree, position{s.seq, off}, l.o.IndexStride)
 		if p.member == nil || p.member.segment != s {
 			p.member = s.join(p)
+			p.member.ballot = q.ballot
 		}
 		p.member.last = max(p.member.last, q.decree)
 	}

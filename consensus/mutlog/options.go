@@ -65,7 +65,7 @@ type Options struct {
 	// SegmentSize in bytes. At least MaxPending plus the largest table. Default 64 MiB, at most 1 GiB.
 	SegmentSize int64
 	// TotalSize bounds all files of the log in bytes: segments in use, spare and recycled ones. Default 8 GiB.
-	// A full log gets one segment more when that takes it to forget a partition.
+	// A full log gets one segment more when that takes it to forget a partition. See also Log.AllowStranded.
 	TotalSize int64
 	// MaxRecord is the largest payload in bytes that is copied and fits into a segment. Default 16 MiB.
 	MaxRecord int

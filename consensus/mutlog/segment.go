@@ -34,6 +34,7 @@ type member struct {
 	part    *part
 	segment *segment
 	last    proto.Decree
+	ballot  proto.Ballot // of the first record here; 0 if it was written before Open
 }
 
 // needed tells whether the partition still needs the segment: its store could lose something of it.

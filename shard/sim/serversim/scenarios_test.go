@@ -2,6 +2,7 @@ package serversim
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -114,6 +115,66 @@ func TestTableDroppedOnFullDisksIsRecalled(t *testing.T) {
 		got, err := c.Shell(t.Context(), "-t", "temp", "get", "k", "")
 		if err != nil || got != "\"kept\"\n" {
 			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+// withLogFullOfUncommittedWrites fills the log of the first server while block keeps all partitions
+// from committing. The cluster must become healthy after the function that block returns.
+func withLogFullOfUncommittedWrites(t *testing.T, block func(*testing.T, *simcluster.Cluster) (release func())) {
+	simcluster.Test(t, simcluster.Options{Replica: useSmallLog}, func(t *testing.T, c *simcluster.Cluster) {
+		healthy := func(ctx context.Context) error { return c.Client.WaitHealthy(ctx, "temp", 3) }
+		_, err := c.Client.CreateTable(t.Context(), clientlib.TableSpec{Name: "temp", Partitions: 64})
+		testenv.Must(t, errors.Join(err, healthy(t.Context())))
+		table, err := c.Client.OpenTable(t.Context(), "temp")
+		testenv.Must(t, err)
+		testenv.Must(t, table.Set(t.Context(), []byte("old"), nil, []byte("kept")))
+
+		release := block(t, c)
+		const keys = 200
+		for key := range byte(keys) {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Millisecond)
+			if table.Set(ctx, []byte{key}, nil, make([]byte, 30<<10)) == nil {
+				t.Error("a write was committed")
+			}
+			cancel()
+		}
+		time.Sleep(10 * time.Second) // past every failover
+		if logged := c.Replicas[0].Node.Stats().LogBytes; logged < 512<<10 {
+			t.Fatalf("%d bytes do not fill the log", logged)
+		}
+		release()
+
+		for key := range byte(keys) {
+			testenv.Must(t, simcluster.Await(recoveryTime, func(ctx context.Context) error { return table.Set(ctx, []byte{key}, nil, nil) }))
+		}
+		testenv.Must(t, simcluster.Await(recoveryTime, healthy))
+		if got, err := table.Get(t.Context(), []byte("old"), nil); err != nil || string(got) != "kept" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+func TestFullLogsRecoverAfterARestart(t *testing.T) {
+	withLogFullOfUncommittedWrites(t, func(t *testing.T, c *simcluster.Cluster) func() {
+		meta, a, b, absent := c.Metas[0], c.Replicas[0], c.Replicas[1], c.Replicas[2]
+		testenv.Must(t, errors.Join(meta.Kill(), absent.Kill()))
+		return func() {
+			testenv.Must(t, errors.Join(a.Kill(), b.Kill(), a.Start(), b.Start(), meta.Start(), absent.Start()))
+		}
+	})
+}
+
+func TestDeposedPrimaryWithAFullLogRejoins(t *testing.T) {
+	withLogFullOfUncommittedWrites(t, func(_ *testing.T, c *simcluster.Cluster) func() {
+		var heals []func()
+		for _, s := range slices.Concat(c.Metas, c.Replicas[1:]) {
+			heals = append(heals, c.Network.Cut(c.Replicas[0].IP, s.IP), c.Network.Cut(s.IP, c.Replicas[0].IP))
+		}
+		return func() {
+			for _, heal := range heals {
+				heal()
+			}
 		}
 	})
 }

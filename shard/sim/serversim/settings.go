@@ -140,12 +140,15 @@ func (s *settings) configure(o *shard.Options) {
 	o.Limits, o.Shards, o.Rows, o.Redis.Tables = l, s.shards, s.rows, tableNames[:]
 	o.SlowAfter = 100 * time.Millisecond
 	if s.smallLog {
-		o.Log.SegmentSize, o.Log.TotalSize = 192<<10, 3*192<<10
+		useSmallLog(o)
 	}
 	if s.window != 0 {
 		o.Window.Mutations = s.window
 	}
 }
+
+// useSmallLog gives each loop the fewest segments that a log may have.
+func useSmallLog(o *shard.Options) { o.Log.SegmentSize, o.Log.TotalSize = 192<<10, 3*192<<10 }
 
 func (s *settings) String() string {
 	c := &s.cluster
