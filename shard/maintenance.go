@@ -79,6 +79,7 @@ func (sh *Shard) tick() {
 			sh.flushes = flushes
 			sh.surveyFlushes()
 		}
+		sh.log.AllowStranded(sh.isStranded)
 		sh.relieveLog()
 		sh.startChore()
 		sh.archiver.Tick()
@@ -187,13 +188,15 @@ func (p *partition) noteFlushed(d proto.Decree) bool {
 	return true
 }
 
+// isStranded reports whether g has left the ballot of its records without committing the decree upTo.
+func (sh *Shard) isStranded(g proto.GPID, upTo proto.Decree, ballot proto.Ballot) bool {
+	p := sh.partitions[g]
+	return p != nil && p.life.Open() && upTo > p.replica.Committed() && ballot < p.replica.Ballot()
+}
+
 // relieveLog flushes the partition that holds the oldest log segment which a flush can free, once the log is half full: a table
 // that is hardly written must not keep the log of all others. What is prepared and not committed stays, and keeps its own segments.
 func (sh *Shard) relieveLog() {
-	sh.log.AllowStranded(func(g proto.GPID, upTo proto.Decree, ballot proto.Ballot) bool {
-		p := sh.partitions[g]
-		return p != nil && p.life.Open() && upTo > p.replica.Committed() && ballot < p.replica.Ballot()
-	})
 	if sh.relieving {
 		return
 	}
