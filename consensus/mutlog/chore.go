@@ -67,7 +67,7 @@ func (l *Log) NextChore() *Chore {
 	return c
 }
 
-// mayGrow tells whether a new file would keep the log within its total size.
+// mayGrow tells whether a new file would keep the log within maxSegments.
 func (l *Log) mayGrow() bool { return l.fileCount() < l.maxSegments() }
 
 // mustForget tells whether a partition cannot be forgotten for want of room. It may be the one that
@@ -78,7 +78,7 @@ func (l *Log) mustForget() bool {
 		slices.ContainsFunc(l.pending.recs, func(q queued) bool { return q.typ == typeForget })
 }
 
-// beyond tells whether the segments in use exceed the total size.
+// beyond tells whether the segments in use exceed maxSegments.
 func (l *Log) beyond() bool { return len(l.segments) > l.maxSegments() }
 
 func (l *Log) fileCount() int {

@@ -30,7 +30,7 @@ type Log struct {
 	nextSeq  uint64 // of the next spare
 	free     []string
 	files    fileDuty
-	allowed  int // files, if stranded records need more than the total size has; see stranded.go
+	allowed  int // number of files that AllowStranded permits, even beyond the total size
 	// With end marks, the segment with the newest table stays until there is a newer one: a recovery
 	// checks the mark and the stores against it. tableDue is set by Resume.
 	lastTable uint64

@@ -39,11 +39,13 @@ func TestOnlyStrandedRecordsLetTheLogGrow(t *testing.T) {
 	if n := l.Stats().Segments; n != 5 {
 		t.Fatalf("%d segments after a failover, want 5", n)
 	}
-	for round := range 200 {
+	maxFiles := 5
+	for range 200 {
 		committed = last
 		l.FlushedUpTo(gpid(0), last)
-		if !appendOne(3 + 2*(1-min(round, 1))) {
+		if !appendOne(maxFiles) {
 			t.Fatalf("no room after the flush of decree %d", last)
 		}
+		maxFiles = 3 // the extra files are removed after the first round
 	}
 }
