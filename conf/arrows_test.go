@@ -93,8 +93,8 @@ var arrows = map[string][]string{
 	"shard/internal/observability/meter":     {"netcore/metric", "netcore/proto"},
 	"shard/internal/observability/slowlog":   {"netcore/txnwire", "netcore/resp", "shard/internal/observability/meter", "shard/internal/storage/datadir", "engine", "netcore/proto"},
 	"shard/internal/observability/loopstall": {"netcore/clustertime", "netcore/health/problem", "netcore/loop/lag", "netcore/metric/export", "netcore/proto"},
-	"shard/internal/limits/membudget":        {"netcore/loop", "netcore/proto"},
-	"shard/internal/request/session": {"netcore/largebuf",
+	"shard/internal/limits/membudget":        {"shard/internal/limits/fairshare", "netcore/loop", "netcore/proto"},
+	"shard/internal/request/session": {"shard/internal/limits/fairshare", "netcore/largebuf",
 		"shard/internal/limits/membudget", "shard/internal/observability/meter", "shard/internal/observability/slowlog", "netcore/access", "netcore/httpfront", "netcore/login", "netcore/loop", "netcore/proto",
 	},
 	"shard/internal/request/auth":          {"engine/transaction", "engine/redis", "shard/internal/storage/datadir", "shard/internal/request/session", "engine/encryption", "netcore/..."},
@@ -105,11 +105,11 @@ var arrows = map[string][]string{
 	"shard/internal/observability/monitor": {"shard/internal/limits/fairshare", "shard/internal/limits/overload", "shard/internal/network/transport", "shard/internal/limits/membudget", "shard/internal/storage/datadir", "shard/internal/observability/hotkey", "shard/internal/observability/meter", "shard/internal/observability/loopstall", "consensus/mutlog", "engine/...", "netcore/..."},
 
 	"shard/internal/redis/crosstag": {
-		"consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/proto", "netcore/resp",
+		"shard/internal/limits/fairshare", "consensus/txn", "engine", "engine/keycache", "engine/redis", "engine/redis/keystore", "engine/rrdb", "netcore/proto", "netcore/resp",
 		"netcore/timelimit", "netcore/txnwire",
 	},
 	"shard/internal/request/transactions": {
-		"shard/internal/redis/crosstag",
+		"shard/internal/limits/fairshare", "shard/internal/redis/crosstag",
 		"consensus/split", "consensus/txn", "engine", "engine/redis", "engine/redis/keystore", "engine/rrdb", "engine/transaction",
 		"netcore/clusterversion", "netcore/lane", "netcore/largebuf", "netcore/loop", "netcore/proto", "netcore/txnwire",
 		"shard/internal/limits/membudget",
@@ -122,7 +122,7 @@ var arrows = map[string][]string{
 
 	"engine/redis/redistest": {"netcore/resp", "netcore/testenv"},
 
-	"shard/internal/network/relay": {"netcore/largebuf", "engine/rrdb", "clientlib/route", "shard/internal/request/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
+	"shard/internal/network/relay": {"shard/internal/limits/fairshare", "netcore/largebuf", "engine/rrdb", "clientlib/route", "shard/internal/request/session", "netcore/access", "netcore/login", "netcore/loop", "netcore/peer", "netcore/proto"},
 	"shard/internal/copies/catchup": {
 		"shard/internal/storage/datadir", "shard/internal/request/receiptstore", "shard/internal/copies/transfer", "consensus", "consensus/mutlog", "engine", "netcore/invariant", "netcore/proto",
 	},
@@ -142,7 +142,7 @@ var arrows = map[string][]string{
 
 	// What clients of Redis ask for goes to where it is served, as requests of other clients do.
 	"shard/internal/network/routes": {"clientlib/route", "netcore/proto"},
-	"shard/redisserver": {"netcore/largebuf",
+	"shard/redisserver": {"shard/internal/limits/fairshare", "netcore/largebuf",
 		"netcore/timelimit", "engine/redis", "engine/redis/keystore", "netcore/resp", "shard/internal/limits/membudget", "shard/internal/redis/databases", "shard/internal/network/routes", "shard/internal/redis/blocking", "shard/internal/redis/pubsub", "engine/geoindex",
 		"shard/internal/redis/inspect", "shard/internal/observability/loopstall", "shard/internal/redis/tracking", "shard/internal/observability/readiness", "shard/internal/redis/sentinel", "netcore/clusterversion", "clientlib/route", "engine", "netcore/access", "netcore/proto",
 	},

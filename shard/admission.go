@@ -12,6 +12,7 @@ import (
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/tableenv"
 )
@@ -231,26 +232,28 @@ func (p *partition) mayHaveStaleName(req *proto.Request) bool {
 // delay holds a throttled request, or its rejection, until it is due. It never blocks; beyond a
 // limit a request is rejected at once.
 func (sh *Shard) delay(d session.Dest, req *proto.Request, v throttleVerdict) {
+	table := req.GPID.App
 	if v.Err != proto.ErrOK {
 		c := session.Call{Dest: d, To: req.ReplyTo()}
-		if !sh.delayed.Take(0) {
+		if !sh.delayed.Take(table, 0) {
 			sh.replies.Fail(&c, v.Err)
 			return
 		}
 		sh.loop.After(v.After, func() {
-			sh.delayed.Leave(0)
+			sh.delayed.Leave(table, 0)
 			sh.replies.Fail(&c, v.Err)
 		})
 		return
 	}
 	size := len(req.Args) + len(req.Name) + len(req.Header)
-	if !sh.delayed.Take(size) {
+	if !sh.delayed.Take(table, size) {
+		sh.ledger.Account(table).Shed(fairshare.QueueFull)
 		sh.replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 		return
 	}
 	later := keep(req)
 	sh.loop.After(v.After, func() {
-		sh.delayed.Leave(size)
+		sh.delayed.Leave(table, size)
 		sh.admit(d, later, true)
 	})
 }

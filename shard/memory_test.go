@@ -260,7 +260,7 @@ func TestScriptsShareOneBudget(t *testing.T) {
 	)
 	b := newBudgeted(t)
 	b.expect(large, ":120") // alone, it may exceed the budget
-	running := b.memory.Claim(membudget.Scripts)
+	running := b.memory.Claim(membudget.Scripts, nil)
 	if !running.Resize(2 * testKind) {
 		t.Fatal("the script has not released its memory")
 	}
@@ -296,7 +296,7 @@ func TestBlockedClientWithUnreadInputLeavesNoWaiter(t *testing.T) {
 	t.Parallel()
 	b := newBudgeted(t)
 	// Without input memory, the socket is suspended after the first read.
-	others, overdraft := b.memory.Account(membudget.Input), b.memory.Claim(membudget.Input)
+	others, overdraft := b.memory.Account(membudget.Input, nil), b.memory.Claim(membudget.Input, nil)
 	others.Force(testKind)
 	overdraft.Resize(testKind)
 	stop := b.flood(b.opts.Redis.Listen, redisCommands("blpop q 0", "echo "+strings.Repeat("x", 20_000)))

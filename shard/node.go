@@ -325,6 +325,7 @@ func (n *Node) newShard(id proto.ShardID) *Shard {
 		}),
 		forwards: session.NewForwards(id, n.opts.Shards), ledger: fairshare.NewLedger(&n.activity),
 	}
+	sh.ledger.Owners = limits.memory.Owners()
 	sh.queues = newTurnQueues(sh)
 	sh.reads = readlane.New(readlane.Config{
 		Ledger: sh.ledger, Memory: limits.memory, MaxWait: limits.Time.Queue,
@@ -392,7 +393,7 @@ func (n *Node) listen() error {
 			Name: "shard" + strconv.Itoa(i), Addrs: addrs[:common:common], Clock: n.clock, Network: n.opts.Network,
 			MaxSessions: n.opts.Limits.MaxSessions, MaxSessionsKey: maxSessionsKey, Vital: proto.Vital, TLS: n.opts.TLS.Gate(), MaxInbound: n.opts.Limits.MaxInbound,
 			MaxOutbound: n.opts.Limits.MaxOutbound, IdleTimeout: n.opts.Limits.IdleTimeout,
-			InputMemory: n.opts.Limits.memory.InputClaim, OnBehind: sh.replies.Behind, MaxKernelUnsent: maxKernelUnsent, Blocked: isBlocked,
+			InputMemory: n.opts.Limits.newInputClaim, OnBehind: sh.replies.Behind, MaxKernelUnsent: maxKernelUnsent, Blocked: isBlocked,
 			NormalPolicy: n.opts.NormalPolicy, LibraryWaits: n.opts.Plain.Has(PlainWait), OnFatal: n.opts.OnFatal, Logger: sh.logger,
 		}
 		if n.opts.ShardPort > 0 {

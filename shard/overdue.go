@@ -8,6 +8,7 @@ import (
 	"pegasus/engine"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -50,7 +51,8 @@ func (p *partition) holdsRead(d *session.Dest, req *proto.Request) bool {
 	if p.fenced() && p.writes.ReadLimit(r.scope, r.arrived) == r.arrived {
 		return false
 	}
-	if !sh.delayed.Take(len(req.Args)) {
+	if !sh.delayed.Take(p.gpid.App, len(req.Args)) {
+		p.account.Shed(fairshare.QueueFull)
 		sh.replies.Fail(&session.Call{Dest: *d, To: req.ReplyTo()}, proto.ErrBusy)
 		return true
 	}
@@ -89,7 +91,7 @@ func (p *partition) resumeReads() {
 			waiting = append(waiting, r)
 			continue
 		}
-		sh.delayed.Leave(len(r.req.Args))
+		sh.delayed.Leave(p.gpid.App, len(r.req.Args))
 		switch {
 		case held:
 			sh.replies.Fail(&session.Call{Dest: r.dest, To: r.req.ReplyTo()}, proto.ErrBusy)

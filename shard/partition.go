@@ -128,7 +128,7 @@ func newPartition(sh *Shard, g proto.GPID, dir datadir.Replica) *partition {
 	p.cacheRows()
 	p.setSlowAfter()
 	p.env = rrdb.Env{GPID: g, Server: sh.node.server, PartitionVersion: -1, Limits: sh.opts.Reads, MaxWrite: sh.opts.Limits.redisWrite()}
-	p.env.NewClaim, p.env.MaxMemory = sh.opts.Limits.newScriptClaim, sh.opts.Limits.maxMemory()
+	p.env.NewClaim, p.env.MaxMemory = p.newScriptClaim, sh.opts.Limits.maxMemory()
 	p.env.ScriptTime = sh.opts.Limits.Time.Script
 	return p
 }

@@ -63,13 +63,14 @@ func TestBucket(t *testing.T) {
 // delayedRequests requests are bounded by number and by size.
 func TestDelayed(t *testing.T) {
 	var d delayedRequests
-	if !d.Take(maxDelayedBytes) || d.Take(1) || !d.Take(0) {
+	const bytes, requests = maxDelayedBytes / 4 * 3, maxDelayed / 4 * 3 // of one table
+	if !d.Take(1, bytes) || d.Take(1, 1) || !d.Take(1, 0) {
 		t.Error("the bound of bytes")
 	}
-	d.Leave(maxDelayedBytes)
-	for d.Take(1) {
+	d.Leave(1, bytes)
+	for d.Take(1, 1) {
 	}
-	if d.requests != maxDelayed {
-		t.Errorf("%d requests", d.requests)
+	if d.requests.Used() != requests || !d.Take(2, 1) {
+		t.Errorf("%d requests", d.requests.Used())
 	}
 }

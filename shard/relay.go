@@ -20,7 +20,7 @@ func (sh *Shard) newRelays() *relay.Relays {
 	return relay.New(relay.Config{
 		Replies: &sh.replies, Find: sh.peers.Node, Identify: host.identify, Intermediaries: host.intermediaries,
 		Suspect: host.suspect, Explain: host.explain, SlowAfter: &sh.node.slowAfter,
-		Server: sh.node.server, EachSession: featureHost{sh}.EachSession,
+		Server: sh.node.server, Ledger: sh.ledger, EachSession: featureHost{sh}.EachSession,
 		Dial: sh.opts.dialer(), DialTimeout: sh.opts.DialTimeout, MaxWait: sh.opts.Limits.Time.Relay,
 	})
 }

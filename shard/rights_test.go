@@ -351,8 +351,8 @@ func TestLoginsAllowed(t *testing.T) {
 	testenv.Eventually(t, "who has not logged in is counted", func() bool { return without() == 1 })
 	_, body := c.pageBy("/clients", basicOf("root"))
 	for _, want := range []string{
-		`{"host":"127.0.0.1","user":"","login":"","tls":false,"protocol":"client","connections":1}`,
-		`{"host":"127.0.0.1","user":"reader","login":"password","tls":false,"protocol":"client","connections":1}`,
+		`{"host":"127.0.0.1","user":"","login":"","tls":false,"protocol":"client","connections":1,"memory_bytes":0}`,
+		`{"host":"127.0.0.1","user":"reader","login":"password","tls":false,"protocol":"client","connections":1,"memory_bytes":0}`,
 	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("/clients lacks %s:\n%s", want, body)

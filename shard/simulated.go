@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"pegasus/netcore/loop"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/identity"
 	"pegasus/shard/internal/request/session"
@@ -61,6 +62,10 @@ func (n *Node) Leftovers(ctx context.Context) (all []string) {
 		if held := n.opts.Limits.memory.Usage(kind).Held; held != 0 && kind != membudget.Scripts {
 			all = append(all, fmt.Sprintf("%d reserved bytes of %v", held, kind))
 		}
+		owner, held := fairshare.Heaviest(n.opts.Limits.memory.Owners().Holdings(uint8(kind)))
+		if held != 0 {
+			all = append(all, fmt.Sprintf("%d bytes of %v for %+v", held, kind, owner))
+		}
 	}
 	return all
 }
@@ -72,6 +77,8 @@ func (sh *Shard) leftovers() (list []string) {
 		}
 	}
 	note(sh.relays.Waiting(), sh.id, "relayed requests")
+	note(!sh.transactions.Idle(), sh.id, "requests for locks, or workers")
+	note(!sh.delayed.Empty(), sh.id, "delayed requests")
 	sh.loop.EachSession(func(s *loop.Session) {
 		if state, ok := s.State.(*session.State); ok {
 			_, redis := state.Front.(*redisClient)

@@ -134,6 +134,9 @@ func (m *snapshotAsked) deliver(sh *Shard) {
 	if sh.id == 0 {
 		s.Links = sh.node.leases.Health()
 	}
+	if sh.opts.Limits.memory.Scarce() {
+		s.Replies = sh.repliesByTenant()
+	}
 	m.list = sh.everyPartition(m.list[:0])
 	sh.gradually(m.list, m.take, m.done)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/tokenbucket"
 	"pegasus/shard/internal/observability/meter"
 	"pegasus/shard/internal/request/tableenv"
@@ -124,28 +125,29 @@ func (c *rateCounter) take(second, units int64, timeoutMS int32) throttleVerdict
 }
 
 const (
-	maxDelayed      = 1 << 14
-	maxDelayedBytes = 64 << 20
+	maxDelayed      = 22_000
+	maxDelayedBytes = 88 << 20
 )
 
 // delayedRequests bounds the delayed requests of one shard.
-type delayedRequests struct{ requests, bytes int }
+type delayedRequests struct{ requests, bytes fairshare.Pool }
 
-// Take reports whether another request of so many bytes may be held back. Leave follows if so.
-func (d *delayedRequests) Take(bytes int) bool {
-	if d.requests >= maxDelayed || d.bytes+bytes > maxDelayedBytes {
+// Take reports whether a table may have another request of so many bytes held back. Leave follows
+// if so.
+func (d *delayedRequests) Take(table int32, bytes int) bool {
+	if !d.requests.Admits(table, 1, maxDelayed) || !d.bytes.Admits(table, bytes, maxDelayedBytes) {
 		return false
 	}
-	d.requests++
-	d.bytes += bytes
+	d.requests.Add(table, 1)
+	d.bytes.Add(table, bytes)
 	return true
 }
 
 // Leave reverses Take.
-func (d *delayedRequests) Leave(bytes int) {
-	d.requests--
-	d.bytes -= bytes
+func (d *delayedRequests) Leave(table int32, bytes int) {
+	d.requests.Add(table, -1)
+	d.bytes.Add(table, -bytes)
 }
 
 // Empty reports whether nothing is held back.
-func (d *delayedRequests) Empty() bool { return d.requests == 0 }
+func (d *delayedRequests) Empty() bool { return d.requests.Used() == 0 }

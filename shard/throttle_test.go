@@ -144,7 +144,7 @@ func TestDelayIsBounded(t *testing.T) {
 	c.env("replica.write_throttling", "0*delay*1000")
 	n := 0
 	onShard(c.node, 0, func(sh *Shard) {
-		for ; sh.delayed.Take(0); n++ {
+		for ; sh.delayed.Take(g.App, 0); n++ {
 		}
 	})
 	cl := c.dial()
@@ -161,7 +161,7 @@ func TestDelayIsBounded(t *testing.T) {
 	}
 	onShard(c.node, 0, func(sh *Shard) {
 		for range n {
-			sh.delayed.Leave(0)
+			sh.delayed.Leave(g.App, 0)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/engine/rrdb"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/redis/redisport"
 	"pegasus/shard/internal/redis/tracking"
 	"pegasus/shard/internal/request/session"
@@ -121,7 +122,7 @@ const ruledCacheLife = time.Minute
 func newClientCaches(p *partition) *clientCaches {
 	loop := p.shard.loop
 	c := &clientCaches{p: p, basis: cacheBasisOf(p), flushedAt: loop.Now()}
-	c.Table = tracking.NewTable(&p.permits.Table, p.shard.opts.Limits.memory)
+	c.Table = tracking.NewTable(&p.permits.Table, p.shard.opts.Limits.memory.Account(membudget.Tracking, p.account.Owner))
 	p.caches = c
 	loop.After(tracking.Interval, c.sweep)
 	return c

@@ -12,7 +12,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/copies/duplicate"
-	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/transactions"
@@ -28,10 +28,10 @@ func (n *Node) newRoutes() *routes.Routes {
 }
 
 func (sh *Shard) newTransactions() transactions.Shard {
-	n, budget := sh.node, sh.opts.Limits.memory
+	n := sh.node
 	return transactions.Shard{
-		Loop: featureHost{sh}, Lane: n.evaluating, Replies: &sh.replies, Budget: budget,
-		Memory: budget.Account(membudget.Requests), StepMemory: budget.Credit(membudget.Requests, transactions.MaxStepBytes),
+		Loop: featureHost{sh}, Lane: n.evaluating, Workers: transactions.NewWorkers(),
+		Replies: &sh.replies, Budget: sh.opts.Limits.memory, Ledger: sh.ledger,
 		MaxWrite: sh.opts.Limits.MaxWrite, Admit: func(d session.Dest, req *proto.Request) { sh.admit(d, req, true) },
 		Unpack: func(args []byte) []byte {
 			unpacked, _, _ := duplicate.Unpack(args) // duplicationState.incoming reports the error
@@ -131,6 +131,8 @@ func (r featureReplica) DropTransactions()         { r.txns = nil }
 func (r featureReplica) LacksMembers() bool        { return r.replica.LacksMembers() }
 func (r featureReplica) Time() time.Time           { return r.shard.node.clock.Now() }
 func (r featureReplica) HoldsWrites() bool         { return r.split.under() && r.split.Holds(true, 0) }
+
+func (r featureReplica) TableAccount() *fairshare.Account { return r.account }
 
 func (r featureReplica) DroppedExpiry() uint32 {
 	if store := r.committed.Upkeep(); store != nil {

@@ -125,7 +125,7 @@ func (c *core) regulate(s *Session, read bool) {
 		return
 	}
 	if s.claim == nil {
-		s.claim = c.cfg.InputMemory()
+		s.claim = c.cfg.InputMemory(s)
 	}
 	if s.reserved <= smallInput || !s.held {
 		s.usedAt = c.now

@@ -28,11 +28,11 @@ func (c *fixedClaim) Resize(bytes int) bool {
 	return true
 }
 
-func (c *fixedClaim) Force(bytes int)  { c.held.Store(int64(bytes)) }
-func (c *fixedClaim) Contended() bool  { return c.contended.Load() }
-func (c *fixedClaim) Advance()         {}
-func (c *fixedClaim) Advances() uint64 { return c.advances.Load() }
-func (c *fixedClaim) open() InputClaim { return c }
+func (c *fixedClaim) Force(bytes int)          { c.held.Store(int64(bytes)) }
+func (c *fixedClaim) Contended() bool          { return c.contended.Load() }
+func (c *fixedClaim) Advance()                 {}
+func (c *fixedClaim) Advances() uint64         { return c.advances.Load() }
+func (c *fixedClaim) open(*Session) InputClaim { return c }
 
 // sendInBackground sends a request, and reports whether the same bytes came back.
 func sendInBackground(conn io.ReadWriter, request []byte) <-chan bool {

@@ -96,7 +96,7 @@ type Config struct {
 
 	// InputMemory makes the claim with which a session reserves memory for its unparsed bytes; see
 	// input.go. Default: only MaxInbound bounds them.
-	InputMemory func() InputClaim
+	InputMemory func(*Session) InputClaim
 
 	// Blocked reports whether a held session waits for an event that may never come. Such a session
 	// is closed when others need its memory.

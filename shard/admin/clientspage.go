@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,6 +21,19 @@ type Client struct {
 	TLS         bool   `json:"tls"`      // the connections are encrypted
 	Protocol    string `json:"protocol"` // "client", "server" of the cluster, "http", or "" before the first request
 	Connections int    `json:"connections"`
+	// Memory is their part of the server's memory budget.
+	Memory int64 `json:"memory_bytes"`
+}
+
+// clientGroups sums connections. Its keys have neither a count nor memory.
+type clientGroups map[Client]Client
+
+func (g clientGroups) add(c Client) {
+	key := c
+	key.Connections, key.Memory = 0, 0
+	c.Connections += g[key].Connections
+	c.Memory += g[key].Memory
+	g[key] = c
 }
 
 // maxClients bounds the page.
@@ -29,22 +43,20 @@ const maxClients = 10_000
 const clientsTimeout = 5 * time.Second
 
 // clientsPage lists the connected clients, so that operators can find those without TLS or a login
-// before requiring either.
+// before requiring either, and those that hold memory.
 func (s *Server) clientsPage() httpfront.Response {
-	parts := make(chan []Client, len(s.Loops))
+	parts := make(chan clientGroups, len(s.Loops))
 	for _, l := range s.Loops {
 		l.Post(func() { parts <- clientsOf(l) })
 	}
 	timer := time.NewTimer(clientsTimeout)
 	defer timer.Stop()
-	all := map[Client]int{}
+	all := clientGroups{}
 	for range s.Loops {
 		select {
-		case list := <-parts:
-			for _, c := range list {
-				n := c.Connections
-				c.Connections = 0
-				all[c] += n
+		case part := <-parts:
+			for _, c := range part {
+				all.add(c)
 			}
 		case <-s.Life.Done():
 			return httpfront.Text(503, "the server is stopping\n")
@@ -52,11 +64,7 @@ func (s *Server) clientsPage() httpfront.Response {
 			return httpfront.Text(503, "a loop is busy\n")
 		}
 	}
-	list := make([]Client, 0, len(all))
-	for c, n := range all {
-		c.Connections = n
-		list = append(list, c)
-	}
+	list := slices.AppendSeq([]Client{}, maps.Values(all))
 	slices.SortFunc(list, func(a, b Client) int {
 		return cmp.Or(cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Host, b.Host), cmp.Compare(a.User, b.User), cmp.Compare(a.How, b.How))
 	})
@@ -67,8 +75,8 @@ func (s *Server) clientsPage() httpfront.Response {
 }
 
 // clientsOf returns the connections of a loop, grouped by host, user and kind.
-func clientsOf(l Loop) []Client {
-	all := map[Client]int{}
+func clientsOf(l Loop) clientGroups {
+	all := clientGroups{}
 	l.EachSession(func(s *loop.Session) {
 		st, ok := s.State.(*session.State)
 		if !ok || s.Dialled {
@@ -78,14 +86,10 @@ func clientsOf(l Loop) []Client {
 		if who := cmp.Or(st.Asked, st.Who); who != nil {
 			c.User, c.How = who.Name, who.How
 		}
-		all[c]++
+		c.Connections, c.Memory = 1, st.Memory.Total()+int64(st.ReplyBytes(s))
+		all.add(c)
 	})
-	list := make([]Client, 0, len(all))
-	for c, n := range all {
-		c.Connections = n
-		list = append(list, c)
-	}
-	return list
+	return all
 }
 
 func protocolOf(d proto.Dialect) string {

@@ -53,7 +53,7 @@ func pages() map[string]page {
 		"/metrics/partitions": {proto.NeedMetrics, "The metrics in the format of Prometheus, with those of every replica.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {
 			return s.prometheus(true)
 		}},
-		"/clients": {settings, "Who is connected, by host and user, and whether with TLS and a login.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {
+		"/clients": {settings, "Who is connected, by host and user, whether with TLS and a login, and with how much memory.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {
 			return s.clientsPage()
 		}},
 		"/redis": {settings, "The Redis port and its clients.", func(s *Server, _ *httpfront.Request, _ url.Values) httpfront.Response {

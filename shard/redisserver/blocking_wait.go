@@ -13,6 +13,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/redis/blocking"
 )
 
@@ -25,12 +26,17 @@ const (
 	// pollInterval is the time between attempts while a primary accepts no wait, because it is of
 	// an earlier release or its queues are full.
 	pollInterval = 100 * time.Millisecond
+	// keyWaitBytes estimates the memory of a key besides its name. A command reserves that of its
+	// keys from smallWait on.
+	keyWaitBytes = 256
+	smallWait    = 4 << 10
 )
 
 // blocked is a command that blocks its connection.
 type blocked struct {
 	blockingCommand
 	conn        *Conn
+	memory      membudget.Account
 	answer      func(text []byte)
 	layout      keystore.Layout // of the hash keys in waits
 	id          int64
@@ -81,7 +87,7 @@ func (c *Conn) block(command blockingCommand) verdict {
 	}
 	b := &blocked{blockingCommand: command, conn: c, layout: c.db.layout, id: rand.Int64() | 1, started: c.host.Now()}
 	b.bySeq = map[int32]int{}
-	seen := map[string]bool{}
+	seen, size := map[string]bool{}, 0
 	for _, key := range command.keys {
 		hash := c.db.layout.HashKey(key)
 		switch {
@@ -90,7 +96,12 @@ func (c *Conn) block(command blockingCommand) verdict {
 		case !seen[string(key)]:
 			seen[string(key)] = true
 			b.waits = append(b.waits, keyWait{key: key, hash: hash, ready: true})
+			size += keyWaitBytes + len(key)
 		}
+	}
+	b.memory = c.server.Memory.Account(membudget.Requests, c.owner)
+	if size > smallWait && !c.large.starting && !b.memory.Reserve(size) {
+		return redis.NoMemory
 	}
 	b.answer = c.replyLater()
 	c.blocked = b
@@ -283,6 +294,7 @@ func (b *blocked) leave() {
 		return
 	}
 	b.conn.blocked = nil
+	b.memory.Clear()
 	b.trying.attempts.release()
 	for i := range b.waits {
 		if w := &b.waits[i]; w.queued {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/redis/inspect"
 )
 
@@ -90,6 +91,7 @@ func (c *Conn) publish() {
 	if c.transaction != nil {
 		queued = c.transaction.count + len(c.transaction.local)
 	}
+	c.followTenant()
 	now, user := time.Since(processStart), c.host.User()
 	c.shown.mu.Lock()
 	defer c.shown.mu.Unlock()
@@ -104,7 +106,8 @@ func (c *Conn) publish() {
 
 func (s *clientState) subscribed() bool { return s.channels+s.patterns+s.shards > 0 }
 
-// describe writes a line of CLIENT LIST. Client libraries require the fields about Redis' buffers.
+// describe writes a line of CLIENT LIST, on the connection's loop. Client libraries require all
+// fields about Redis' buffers.
 func (s *clientState) describe(text *strings.Builder, now time.Duration) {
 	flags, version := "N", 2
 	switch {
@@ -123,12 +126,16 @@ func (s *clientState) describe(text *strings.Builder, now time.Duration) {
 	if s.v3 {
 		version = 3
 	}
+	held := func(k membudget.Kind) int64 { return s.conn.owner.Held(uint8(k)) }
+	replies := int64(s.conn.host.ReplyBytes())
+	unread := replies + int64(s.conn.subscribed.outboxBytes())
 	fmt.Fprintf(text, "id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
-		"multi=%d qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 cmd=%s user=%s redir=%d resp=%d "+
+		"multi=%d qbuf=%d qbuf-free=0 argv-mem=%d multi-mem=%d obl=0 oll=0 omem=%d tot-mem=%d cmd=%s user=%s redir=%d resp=%d "+
 		"lib-name=%s lib-ver=%s\n",
 		s.id, s.address, s.local, s.name, (now-s.opened)/time.Second, max(now-s.active, 0)/time.Second, flags,
-		s.db, s.channels, s.patterns, s.shards, s.queued, cmp.Or(s.command, "NULL"),
-		cmp.Or(s.user, defaultUser), s.redirection, version, s.libName, s.libVersion)
+		s.db, s.channels, s.patterns, s.shards, s.queued,
+		held(membudget.Input), held(membudget.Requests), s.conn.txMemory.Held(), unread, s.conn.owner.Total()+replies,
+		cmp.Or(s.command, "NULL"), cmp.Or(s.user, defaultUser), s.redirection, version, s.libName, s.libVersion)
 }
 
 // defaultUser is the name that Redis clients know for a connection without a login.

@@ -17,6 +17,7 @@ import (
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/readiness"
@@ -62,6 +63,8 @@ type Host interface {
 	// authenticate first.
 	User() string
 	NeedsLogin() bool
+	// Owner counts the connection's memory, apart from replies.
+	Owner() *fairshare.Owner
 	// Address returns the client's address.
 	Address() string
 }
@@ -111,6 +114,7 @@ type Server struct {
 type Conn struct {
 	server *Server
 	host   Host
+	owner  *fairshare.Owner
 	id     int64
 	name   string
 	lib    struct{ name, version string } // the client library, as the client reports it
@@ -168,15 +172,16 @@ type Conn struct {
 
 // New makes a connection. id is unique in the cluster.
 func New(s *Server, h Host, id int64, seed uint64) *Conn {
-	c := &Conn{server: s, host: h, id: id, db: database{server: s}, tally: tally{Loop: h.Inspection()}}
+	c := &Conn{server: s, host: h, owner: h.Owner(), id: id, db: database{server: s}, tally: tally{Loop: h.Inspection()}}
 	c.replies = replyQueue{host: h, tally: &c.tally}
 	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
-	c.calls.memory = s.Memory.Account(membudget.Requests)
+	c.calls.memory = s.Memory.Account(membudget.Requests, c.owner)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts, in: &c.db.scope}, points{conn: c}
-	c.txMemory = s.Memory.Claim(membudget.Transactions)
-	c.large = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests)}
+	c.txMemory = s.Memory.Claim(membudget.Transactions, c.owner)
+	c.large = largeCommands{conn: c, memory: s.Memory.ModestClaim(membudget.Requests, c.owner)}
 	s.scripts.use(s.Memory)
 	c.db.use(0, s.Tables[0])
+	c.followTenant()
 	now := time.Since(processStart)
 	c.shown.state = clientState{conn: c, id: id, address: h.Address(), local: h.LocalAddress(), opened: now, active: now, queued: -1, redirection: -1}
 	s.clients.add(&c.shown)

@@ -4,11 +4,14 @@ import (
 	"time"
 
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 )
 
 // ReplyMemory is the part of a Host that accounts for the memory of replies.
 type ReplyMemory interface {
+	// ReplyBytes returns the memory of the replies that the client has not read.
+	ReplyBytes() int
 	// Crowded reports whether a further request has to wait for replies, or for the client to read
 	// them. Unlike Full, it does not pause the input.
 	Crowded() bool
@@ -17,6 +20,14 @@ type ReplyMemory interface {
 	// MayKeep reports whether there is memory for more bytes of replies. next says that they wait
 	// for no earlier reply.
 	MayKeep(bytes int, next bool) bool
+}
+
+// followTenant gives the connection's memory to its user within its selected table.
+func (c *Conn) followTenant() {
+	name := fairshare.Name{User: c.host.User(), Selected: c.db.table.Name}
+	if c.owner.Name() != name {
+		c.owner.MoveTo(c.server.Memory.Owners().Clients(name.User, name.Selected))
+	}
 }
 
 // roomPause is how often a crowded connection without requests in flight checks for room.

@@ -8,12 +8,16 @@ import (
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 )
 
 func (h *fakeHost) Crowded() bool          { return false }
 func (h *fakeHost) Queued(int)             {}
 func (h *fakeHost) MayKeep(int, bool) bool { return true }
+func (h *fakeHost) ReplyBytes() int        { return 0 }
+
+func (h *fakeHost) Owner() *fairshare.Owner { return new(fairshare.Owner) }
 
 // countingHost records the memory of the replies that wait for their turn.
 type countingHost struct {

@@ -80,21 +80,11 @@ func (s *subscriber) watchOutbox() {
 		if s.watched = false; s.conn.closed || s.conn.ending != nil {
 			return
 		}
-		if s.reserve(s.unread()); s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.scarce() {
+		if s.reserve(s.unread()); s.conn.host.Now()-s.readAt > int64(pubsub.MaxLag) && s.memory.Held() > 0 && s.memory.Crowds() {
 			s.disconnect(errOutboxMemory)
 		}
 		s.watchOutbox()
 	})
-}
-
-// scarce reports whether subscribers hold most of the memory that they may.
-func (s *subscriber) scarce() bool {
-	budget := s.conn.server.Memory
-	if budget == nil {
-		return false
-	}
-	usage := budget.Usage(membudget.Subscribers)
-	return usage.Held > usage.Limit/2
 }
 
 // Ready implements pubsub.Client.

@@ -53,7 +53,8 @@ func (c *Conn) subscriber() *subscriber {
 	if c.subscribed == nil {
 		s := &subscriber{conn: c, broker: c.host.(broker)}
 		s.Client, s.Hub().Databases = s, c.server.Tables
-		s.Memory, s.memory = c.server.Memory.Account(membudget.Subscribers), c.server.Memory.Account(membudget.Subscribers)
+		s.Memory = c.server.Memory.Account(membudget.Subscribers, c.owner)
+		s.memory = s.Memory
 		c.subscribed = s
 	}
 	return c.subscribed
@@ -65,6 +66,14 @@ func (s *subscriber) counts() (channels, patterns, shards int) {
 		return 0, 0, 0
 	}
 	return s.Count(pubsub.Channel), s.Count(pubsub.Pattern), s.Count(pubsub.ShardChannel)
+}
+
+// outboxBytes returns the memory of the unread messages. s may be nil.
+func (s *subscriber) outboxBytes() int {
+	if s == nil {
+		return 0
+	}
+	return s.memory.Held()
 }
 
 // clear ends all subscriptions. s may be nil.

@@ -66,7 +66,7 @@ func (s *scriptCache) get(id scriptID) (entry cachedScript, ok bool) {
 // use gives the cache its share of a budget, which may be nil. Only the first call has an effect.
 func (s *scriptCache) use(b *membudget.Budget) {
 	s.once.Do(func() {
-		s.memory, s.limit = b.Account(membudget.Scripts), maxCachedScriptBytes
+		s.memory, s.limit = b.Account(membudget.Scripts, nil), maxCachedScriptBytes
 		if b != nil {
 			s.limit = min(s.limit, b.ScriptCacheLimit())
 		}

@@ -98,6 +98,7 @@ func selectTable(c *Conn, words [][]byte, w *resp.Writer) {
 			c.stores.changeTable()
 		}
 		c.db.use(number, table)
+		c.followTenant()
 		w.Status("OK")
 	} else {
 		w.Error(c.server.noDatabase(words[1]))

@@ -46,7 +46,7 @@ type redirection struct {
 func (c *Conn) localCache() *cache {
 	if c.cache == nil {
 		t := &cache{conn: c}
-		t.own = invalidations{conn: c, memory: c.server.Memory.Account(membudget.Tracking)}
+		t.own = invalidations{conn: c, memory: c.server.Memory.Account(membudget.Tracking, c.owner)}
 		t.other = t.own
 		c.cache = t
 	}

@@ -225,7 +225,7 @@ func TestPipelineSlowsDownWhenMemoryIsShort(t *testing.T) {
 	t.Parallel()
 	h := newQueueHost(t, time.Millisecond)
 	budget := membudget.New(membudget.Limits{Total: 64 << 10})
-	h.conn.calls.memory = budget.Account(membudget.Requests)
+	h.conn.calls.memory = budget.Account(membudget.Requests, nil)
 	h.expectInOrder("append k "+strings.Repeat("v", 10<<10), 50)
 	if held := budget.Usage(membudget.Requests).Held; held != 0 || h.longest > 3 {
 		t.Errorf("%d commands were in flight, and %d bytes are still held", h.longest, held)

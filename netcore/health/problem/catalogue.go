@@ -124,7 +124,7 @@ var (
 			"For cpu, look at the named table's requests. For gc, give the server more memory. For disk, check the disks and turn off swap."})
 	MemoryExhausted = define(Kind{Name: "memory_exhausted", Severity: warning,
 		Meaning: "For several seconds, requests on a replica server have waited or been refused because a part of its memory budget is used up.",
-		Remedy: "Look for clients that read replies slowly or send large requests; the server's page `/clients` lists the connected hosts. " +
+		Remedy: "Look at the table or user that the entry names, which is refused first. `CLIENT LIST` and the server's page `/clients` show the memory of each client. " +
 			"Otherwise raise `limits.max_memory` (for replies, `limits.max_replies`), or add servers and `rebalance`."})
 )
 

@@ -42,6 +42,8 @@ type Account struct {
 	Reads, Writes Flow
 	// Table is the table's ID; 0 stands for background work.
 	Table int32
+	// Owner counts the table's memory on all loops.
+	Owner *Owner
 
 	ledger *Ledger
 	listed bool // in Ledger.active

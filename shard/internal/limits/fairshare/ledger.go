@@ -1,7 +1,8 @@
-// Package fairshare divides the time of a loop and its lanes among tables, and counts each
-// table's time, queue delays and shed requests.
+// Package fairshare divides the resources of a server among their owners: the time of a loop and
+// its lanes (Ledger), workers (Workers), bounded queues (Pool) and memory (Owner). It counts each
+// table's time, queue delays and shed requests. The manual's page "Bounded resources" lists them all.
 //
-// Shares are equal and measured in time, because requests differ in cost by a factor of a million.
+// Shares of time are equal, and not measured in requests, whose costs differ by a factor of a million.
 // No capacity is left idle: a table that is alone gets all of it. When a table sends expensive
 // requests beside another table, it is restricted: turns of the loop become short, and its
 // computations move to threads of lower priority. That costs some throughput, so cheap requests
@@ -11,10 +12,8 @@
 package fairshare
 
 import (
-	"maps"
 	"sync"
 	"time"
-	"weak"
 )
 
 // The time that a flow may use in one turn of the loop.
@@ -49,11 +48,12 @@ const (
 type Ledger struct {
 	// ExtraTime is added to every quantum. Tests that drive a loop by hand set it.
 	ExtraTime time.Duration
+	// Owners are those of the server's memory, or nil.
+	Owners *Owners
 
 	server *Activity
 	// accounts are kept alive by the replicas and the queued work of their tables.
-	accounts map[int32]weak.Pointer[Account]
-	pruneAt  int
+	accounts weakMap[int32, Account]
 	active   []*Account // those with recent use
 
 	turn      int64
@@ -66,21 +66,17 @@ type Ledger struct {
 
 // NewLedger returns the ledger of a loop. The loops of a server share an Activity.
 func NewLedger(server *Activity) *Ledger {
-	return &Ledger{server: server, accounts: map[int32]weak.Pointer[Account]{}, turn: 1, quantum: LongQuantum}
+	return &Ledger{server: server, turn: 1, quantum: LongQuantum}
 }
 
 // Account returns the account of a table.
 func (l *Ledger) Account(table int32) *Account {
-	if a := l.accounts[table].Value(); a != nil {
+	if a := l.accounts.get(table); a != nil {
 		return a
 	}
-	if len(l.accounts) >= l.pruneAt {
-		maps.DeleteFunc(l.accounts, func(_ int32, a weak.Pointer[Account]) bool { return a.Value() == nil })
-		l.pruneAt = 2 * len(l.accounts)
-	}
-	a := &Account{Table: table, ledger: l}
+	a := &Account{Table: table, Owner: l.Owners.Table(table), ledger: l}
 	a.Reads.Account, a.Writes.Account = a, a
-	l.accounts[table] = weak.Make(a)
+	l.accounts.put(table, a)
 	return a
 }
 

@@ -1,14 +1,18 @@
 // Package membudget limits the memory that a server holds for its clients. Memory is reserved from
 // one Budget before it is used, and released afterwards. The package only counts: it allocates
-// nothing, and does not know protocols or tables.
+// nothing, and does not know protocols.
 //
 // Replies have a share of their own (replies.go), because queued requests can only finish by
 // becoming replies. The other kinds share the rest, and each may take half of it. The last quarter
-// of both limits is kept for accounts that hold little, so greedy clients are refused first.
-// Replication and the admin plane never wait for memory.
+// of both limits is kept for accounts and owners that hold little, so the greedy connections of the
+// heaviest table or user are refused first. Replication and the admin plane never wait for memory.
 package membudget
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"pegasus/shard/internal/limits/fairshare"
+)
 
 // Kind is a use of memory.
 type Kind uint8
@@ -24,6 +28,8 @@ const (
 	Tracking                 // keys that clients cache, and unsent invalidations
 	Kinds                    // the number of kinds
 )
+
+const _ = uint(fairshare.MaxKinds - Kinds) // an Owner counts every kind
 
 // String returns the name of a kind in metrics.
 func (k Kind) String() string {
@@ -46,9 +52,12 @@ type Budget struct {
 
 	total  int64
 	shared int64 // limit of all kinds but Replies together
+	owners fairshare.Owners
 	used   atomic.Int64
+	excess atomic.Int64 // the sum over the kinds
 	kinds  [Kinds]struct {
 		held      atomic.Int64
+		excess    atomic.Int64 // the part of held that is beyond the shares of its owners
 		refused   atomic.Uint64
 		overdraft atomic.Int64  // see Claim
 		waiting   atomic.Int64  // claims
@@ -68,6 +77,14 @@ func New(l Limits) *Budget {
 // Limit returns the size of the whole budget in bytes.
 func (b *Budget) Limit() int64 { return b.total }
 
+// Owners returns the tables and users that hold the memory. b may be nil.
+func (b *Budget) Owners() *fairshare.Owners {
+	if b == nil {
+		return nil
+	}
+	return &b.owners
+}
+
 // ScriptCacheLimit returns the size in bytes of each of the two caches of scripts, for sources and
 // for compiled code. It leaves most of the memory of that kind to running scripts.
 func (b *Budget) ScriptCacheLimit() int { return int(b.shared / 2 / 6) }
@@ -75,6 +92,7 @@ func (b *Budget) ScriptCacheLimit() int { return int(b.shared / 2 / 6) }
 // Usage reports on one kind of memory.
 type Usage struct {
 	Held, Limit int64  // bytes
+	Waiting     int    // requests that wait for it now
 	Refused     uint64 // reservations so far
 }
 
@@ -82,73 +100,9 @@ type Usage struct {
 func (b *Budget) Usage(k Kind) Usage {
 	if k == Replies {
 		s := b.Stats()
-		return Usage{Held: s.Held, Limit: s.Limit, Refused: s.Refused}
+		return Usage{Held: s.Held, Limit: s.Limit, Waiting: s.Waiting, Refused: s.Refused}
 	}
 	kind := &b.kinds[k]
 	held := kind.held.Load() + kind.overdraft.Load() + kind.borrowed.Load()
-	return Usage{Held: held, Limit: b.shared / 2, Refused: kind.refused.Load()}
+	return Usage{Held: held, Limit: b.shared / 2, Waiting: int(kind.waiting.Load()), Refused: kind.refused.Load()}
 }
-
-// Account is the memory of one kind that one holder has reserved, such as a connection or the queue
-// of a table. It belongs to one goroutine at a time, takes no lock and allocates nothing. The zero
-// Account has no limit.
-type Account struct {
-	budget *Budget
-	kind   Kind
-	held   int64
-}
-
-// Account returns an empty account for any kind but Replies. b may be nil.
-func (b *Budget) Account(k Kind) Account { return Account{budget: b, kind: k} }
-
-// Held returns the reserved bytes.
-func (a *Account) Held() int { return int(a.held) }
-
-// Reserve reserves more bytes, and reports whether they were available. While a kind holds nothing,
-// any size is available, so that no valid request is refused for ever.
-func (a *Account) Reserve(bytes int) bool {
-	b, n := a.budget, int64(bytes)
-	if b == nil {
-		a.held += n
-		return true
-	}
-	limit := b.shared
-	if a.held+n > Little {
-		limit -= limit / 4
-	}
-	kind := &b.kinds[a.kind]
-	ofKind, used := kind.held.Add(n), b.used.Add(n)
-	a.held += n
-	if ofKind <= limit/2 && used <= limit || ofKind == n {
-		return true
-	}
-	a.Release(bytes)
-	kind.refused.Add(1)
-	return false
-}
-
-// Force counts bytes that are in use already, even beyond the limit.
-func (a *Account) Force(bytes int) {
-	n := int64(bytes)
-	a.held += n
-	if b := a.budget; b != nil && n != 0 {
-		b.kinds[a.kind].held.Add(n)
-		b.used.Add(n)
-	}
-}
-
-// Release returns bytes to the budget.
-func (a *Account) Release(bytes int) { a.Force(-bytes) }
-
-// Resize reserves or releases the difference to a new size. It reports false, and changes nothing,
-// if the memory is not available.
-func (a *Account) Resize(bytes int) bool {
-	if more := bytes - a.Held(); more > 0 {
-		return a.Reserve(more)
-	}
-	a.Release(a.Held() - bytes)
-	return true
-}
-
-// Clear releases everything. The account remains usable.
-func (a *Account) Clear() { a.Release(a.Held()) }

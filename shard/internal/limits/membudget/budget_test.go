@@ -9,7 +9,7 @@ func newBudget() *Budget {
 }
 
 func fill(b *Budget, k Kind) Account {
-	a := b.Account(k)
+	a := b.Account(k, nil)
 	for a.Reserve(mib) {
 	}
 	return a
@@ -21,7 +21,7 @@ func TestGreedyAccountsLeaveRoomForOthers(t *testing.T) {
 	if requests.Held() != 48*mib || subscribers.Held() != 48*mib {
 		t.Fatalf("greedy accounts hold %d and %d bytes", requests.Held(), subscribers.Held())
 	}
-	quiet := b.Account(Requests)
+	quiet := b.Account(Requests, nil)
 	if !quiet.Reserve(Little) || quiet.Reserve(1) {
 		t.Errorf("a quiet account holds %d bytes, want %d", quiet.Held(), Little)
 	}
@@ -37,7 +37,7 @@ func TestGreedyAccountsLeaveRoomForOthers(t *testing.T) {
 func TestOneClaimAtATimeMayOverdraw(t *testing.T) {
 	b := newBudget()
 	fill(b, Input)
-	first, second, small := b.Claim(Input), b.Claim(Input), b.Claim(Input)
+	first, second, small := b.Claim(Input, nil), b.Claim(Input, nil), b.Claim(Input, nil)
 	if !first.Resize(30*mib) || !first.Resize(90*mib) || second.Resize(30*mib) || !first.Contended() {
 		t.Fatalf("the claims hold %d and %d bytes", first.Held(), second.Held())
 	}
@@ -54,7 +54,7 @@ func TestOneClaimAtATimeMayOverdraw(t *testing.T) {
 
 func TestCreditsShareTheirLimit(t *testing.T) {
 	b := newBudget()
-	first, second, quiet := b.Credit(Requests, 100*mib), b.Credit(Requests, 100*mib), b.Account(Requests)
+	first, second, quiet := b.Credit(Requests, nil, 100*mib), b.Credit(Requests, nil, 100*mib), b.Account(Requests, nil)
 	if !first.Reserve(48*mib) || !first.Reserve(60*mib) || !second.Reserve(40*mib) || second.Reserve(10*mib) {
 		t.Fatalf("the credits hold %d and %d bytes", first.Held(), second.Held())
 	}

@@ -1,6 +1,6 @@
 package membudget
 
-import "pegasus/netcore/loop"
+import "pegasus/shard/internal/limits/fairshare"
 
 // Claim is an account for a holder that needs all of its memory in order to finish, such as a
 // request that is being received. Holders that each had a part could wait for each other for ever,
@@ -14,15 +14,17 @@ type Claim struct {
 	modest    bool  // see ModestClaim
 }
 
-// Claim returns an empty claim for any kind but Replies. b may be nil.
-func (b *Budget) Claim(k Kind) Claim { return Claim{account: b.Account(k)} }
+// Claim is Account for a claim.
+func (b *Budget) Claim(k Kind, owner *fairshare.Owner) Claim {
+	return Claim{account: b.Account(k, owner)}
+}
 
 // ModestClaim is Claim for a holder that needs further memory of the same kind in order to finish.
-// Such claims fit only while the kind uses less than half of the limit for large accounts.
-func (b *Budget) ModestClaim(k Kind) Claim { return Claim{account: b.Account(k), modest: true} }
-
-// InputClaim returns a claim for the input of a connection.
-func (b *Budget) InputClaim() loop.InputClaim { return &Claim{account: b.Account(Input)} }
+// Such claims fit only while the kind uses less than half of the limit for large accounts, or while
+// their owner holds a small part of the rest.
+func (b *Budget) ModestClaim(k Kind, owner *fairshare.Owner) Claim {
+	return Claim{account: b.Account(k, owner), modest: true}
+}
 
 // Held returns the reserved bytes.
 func (c *Claim) Held() int { return c.account.Held() + int(c.overdraft) }
@@ -38,6 +40,7 @@ func (c *Claim) Resize(bytes int) bool {
 		c.setWaiting(true)
 		return false
 	}
+	a.owner.Overdraw(uint8(a.kind), int64(bytes)-c.overdraft)
 	c.overdraft = int64(bytes)
 	a.Clear()
 	c.setWaiting(false)
@@ -56,14 +59,13 @@ func (c *Claim) ResizeWithin(bytes int) bool {
 // fits reports whether the budget has room for a size. In the last quarter a claim gets an eighth
 // of the free memory, so smaller claims still succeed when larger ones no longer do.
 func (c *Claim) fits(bytes int64) bool {
-	a, b := &c.account, c.account.budget
-	ofKind, used := b.kinds[a.kind].held.Load()+bytes-a.held, b.used.Load()+bytes-a.held
-	free := min(b.shared/2-ofKind, b.shared-used)
-	ample := b.shared - b.shared/4
+	a, shared := &c.account, c.account.budget.shared
+	more := bytes - a.held
+	ofKind, ofAll := a.free(more)
 	if c.modest {
-		return ofKind <= ample/4 && used <= ample
+		return ofKind >= shared/2-shared/16*3 && ofAll >= shared/4 || a.light(more, 4)
 	}
-	return ofKind <= ample/2 && used <= ample || free >= 0 && bytes <= max(Little, free/8)
+	return a.fits(more, bytes <= max(Little, min(ofKind, ofAll)/8))
 }
 
 // Force changes the size even beyond the limit.
@@ -71,6 +73,7 @@ func (c *Claim) Force(bytes int) {
 	a := &c.account
 	a.Force(bytes - a.Held())
 	if c.overdraft > 0 {
+		a.owner.Overdraw(uint8(a.kind), -c.overdraft)
 		c.overdraft = 0
 		a.budget.kinds[a.kind].overdraft.Store(0)
 	}

@@ -1,5 +1,7 @@
 package membudget
 
+import "pegasus/shard/internal/limits/fairshare"
+
 // Credit is an account for admitted work that needs memory in several steps, and on several loops,
 // in order to finish. A Claim would let only one of them overdraw the budget. Instead, the credits
 // of a kind together may borrow a fixed amount beyond it.
@@ -10,10 +12,9 @@ type Credit struct {
 	borrowed, limit int64
 }
 
-// Credit returns an empty credit for any kind but Replies. All credits of a kind must have the same
-// limit in bytes. b may be nil.
-func (b *Budget) Credit(k Kind, limit int) Credit {
-	return Credit{claim: b.Claim(k), limit: int64(limit)}
+// Credit is Account for a credit. All credits of a kind must have the same limit in bytes.
+func (b *Budget) Credit(k Kind, owner *fairshare.Owner, limit int) Credit {
+	return Credit{claim: b.Claim(k, owner), limit: int64(limit)}
 }
 
 // Held returns the reserved bytes.

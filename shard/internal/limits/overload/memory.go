@@ -16,6 +16,9 @@ type Usage struct {
 	// Backpressure is set if clients are slowed down as the memory fills, so that it can be
 	// exhausted without a refusal.
 	Backpressure bool
+	// Owner describes the table or user that holds the most, or is "".
+	Owner     string
+	OwnerHeld int64
 }
 
 // short reports whether clients are held up. With little memory in use, requests only wait for the
@@ -45,9 +48,16 @@ func (w *Memory) Observe(usage []Usage) (list []proto.Problem) {
 		copy(k.refused[:], k.refused[1:])
 		k.refused[window-1] = u.Refused
 		if k.alarm.note(short) {
-			list = append(list, problem.MemoryExhausted.New(u.Kind, fmt.Sprintf(
-				"%d of %d MiB in use, %d requests waiting, %.1f refused per second", u.Held>>20, u.Limit>>20, u.Waiting, float64(recent)/window)))
+			list = append(list, u.describe(float64(recent)/window))
 		}
 	}
 	return list
+}
+
+func (u *Usage) describe(refusedPerSec float64) proto.Problem {
+	detail := fmt.Sprintf("%d of %d MiB in use, %d requests waiting, %.1f refused per second", u.Held>>20, u.Limit>>20, u.Waiting, refusedPerSec)
+	if u.Owner != "" {
+		detail += fmt.Sprintf("; the most, %d MiB, by %s", u.OwnerHeld>>20, u.Owner)
+	}
+	return problem.MemoryExhausted.New(u.Kind, detail)
 }

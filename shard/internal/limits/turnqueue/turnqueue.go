@@ -119,9 +119,9 @@ func (q *Queues) readQueueOf(flow *fairshare.Flow) *readQueue {
 	}
 	queue := q.spare
 	if q.spare = nil; queue == nil {
-		queue = &readQueue{memory: q.Memory.Account(membudget.Requests)}
+		queue = new(readQueue)
 	}
-	queue.flow = flow
+	queue.flow, queue.memory = flow, q.Memory.Account(membudget.Requests, flow.Owner)
 	queue.reads.Assign(flow.Account)
 	q.readers = append(q.readers, queue)
 	return queue

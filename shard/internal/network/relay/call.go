@@ -58,7 +58,7 @@ func (r *Relays) answer(c *call, reply *proto.Reply) {
 	case code != proto.ErrOK:
 		r.fail(c, code)
 	case c.done != nil:
-		c.done(reply.Body, code)
+		c.finish(reply.Body, code)
 	default:
 		r.Replies.Pass(&c.Call, reply.Body)
 		r.release(c, code, len(reply.Body))
@@ -68,7 +68,7 @@ func (r *Relays) answer(c *call, reply *proto.Reply) {
 // fail ends a call with an error.
 func (r *Relays) fail(c *call, code proto.ErrCode) {
 	if c.done != nil {
-		c.done(nil, code)
+		c.finish(nil, code)
 		return
 	}
 	r.Replies.Fail(&c.Call, code)
@@ -78,11 +78,24 @@ func (r *Relays) fail(c *call, code proto.ErrCode) {
 // abandon ends a call whose client has timed out.
 func (r *Relays) abandon(c *call) {
 	if c.done != nil {
-		c.done(nil, proto.ErrTimeout)
+		c.finish(nil, proto.ErrTimeout)
 		return
 	}
 	r.Replies.Silence(&c.Dest)
 	r.release(c, proto.ErrTimeout, 0)
+}
+
+// finish passes the result of a call of this server to its caller.
+func (c *call) finish(result []byte, code proto.ErrCode) {
+	c.uncount()
+	c.done(result, code)
+}
+
+func (c *call) uncount() {
+	c.target.count(c, -1)
+	if c.via != nil {
+		c.via.count(c, -1)
+	}
 }
 
 // Slow describes a relayed request that exceeded the threshold of the slow log.
@@ -99,9 +112,7 @@ type Slow struct {
 
 // release reports a client's call if it was slow, and keeps it for reuse.
 func (r *Relays) release(c *call, code proto.ErrCode, bytes int) {
-	if c.target.countWrite(c, -1); c.via != nil {
-		c.via.countWrite(c, -1)
-	}
+	c.uncount()
 	took, unread := r.loop.Now()-c.began, c.At-c.Arrived()
 	if after := r.SlowAfter.Load(); after > 0 && unread+took >= after && (c.To.Code.IsWrite() || c.To.Code.IsRead()) {
 		slow := Slow{Code: c.To.Code, GPID: c.gpid, Server: c.target.address, Nanos: took, Unread: unread, Result: code, Bytes: bytes}

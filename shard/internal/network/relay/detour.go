@@ -108,7 +108,7 @@ func (r *Relays) Forward(d session.Dest, req *proto.Request) {
 	switch l := r.to(*req.Target); {
 	case l == nil:
 		r.Replies.Fail(&c, proto.ErrInvalidState)
-	case l.full(req.Code):
+	case l.full(req):
 		r.Replies.Fail(&c, proto.ErrBusy)
 	default:
 		forwarded := r.newCall(d, req)

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/loop/timer"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/timelimit"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -167,6 +168,7 @@ func newFixture(t *testing.T) *fixture {
 	}
 	f.Relays = New(Config{
 		Replies:  &replies,
+		Ledger:   fairshare.NewLedger(new(fairshare.Activity)),
 		MaxWait:  timelimit.Default().Relay,
 		Find:     func(id proto.NodeID) (proto.PeerNode, bool) { return f.target.PeerNode, id == next },
 		Identify: func(address string) (proto.NodeID, bool) { return at(address).Node, true },

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 )
 
 // link is the connection to another node, with its pending requests. It uses the client protocol,
@@ -27,28 +28,35 @@ type link struct {
 	unsent  int       // bytes of the queue
 	used    int64     // loop time
 
-	background int // calls and queued calls that have this flag
-	writes     int // unanswered writes for this server, and detoured writes on this connection
+	// These count the unanswered requests for this server, and the detoured ones on this connection.
+	writes, reads fairshare.Pool
 
 	health
 	detour   detour
 	download download
 }
 
-// full reports whether a further request must be rejected. Writes are counted apart, so that
-// stalled writes leave room for reads.
-func (l *link) full(code proto.Code) bool {
-	pending := l.writes
-	if !code.IsWrite() {
-		pending = l.calls.len + len(l.queue) - l.background + l.detour.pending - l.writes
+// full reports whether a further request must be rejected, and counts that. Writes have a pool of
+// their own, so that stalled writes leave room for reads.
+func (l *link) full(req *proto.Request) bool {
+	if !l.pool(req.Code).Admits(req.GPID.App, 1, maxWaiting) {
+		l.relays.Ledger.Account(req.GPID.App).Shed(fairshare.QueueFull)
+		return true
 	}
-	return pending >= maxWaiting || l.unsent > l.relays.Replies.MaxOutbound/4
+	return l.unsent > l.relays.Replies.MaxOutbound/4
 }
 
-// countWrite adds to the link's writes if the call is the write of a client.
-func (l *link) countWrite(c *call, by int) {
-	if c.To.Code.IsWrite() {
-		l.writes += by
+func (l *link) pool(code proto.Code) *fairshare.Pool {
+	if code.IsWrite() {
+		return &l.writes
+	}
+	return &l.reads
+}
+
+// count adds to the link's unanswered requests if a call is load.
+func (l *link) count(c *call, by int) {
+	if !c.background && c.To.Code != proto.CodeClearScanner { // which has no answer
+		l.pool(c.To.Code).Add(c.gpid.App, by)
 	}
 }
 
@@ -61,7 +69,7 @@ func (l *link) submit(c *call, req *proto.Request) {
 	}
 	c.target, c.gpid, c.began, c.until, l.used = l, req.GPID, now, now+int64(wait), now
 	l.relays.startWatching()
-	l.countWrite(c, 1)
+	l.count(c, 1)
 	if req.Code.IsWrite() {
 		l.verifyIfIdle(now)
 	}
@@ -76,9 +84,6 @@ func (l *link) submit(c *call, req *proto.Request) {
 		c.unsent = &proto.Request{Code: req.Code, GPID: req.GPID, TimeoutMS: req.TimeoutMS, Hash: req.Hash, ID: req.ID, Args: largebuf.Keep(req.Args)}
 		l.queue = append(l.queue, c)
 		l.unsent += len(c.prefix) + len(req.Args)
-		if c.background {
-			l.background++
-		}
 	}
 }
 
@@ -116,9 +121,6 @@ func (l *link) dequeued(c *call) *proto.Request {
 	req := c.unsent
 	c.unsent = nil
 	l.unsent -= len(c.prefix) + len(req.Args)
-	if c.background {
-		l.background--
-	}
 	return req
 }
 
@@ -159,20 +161,16 @@ func (l *link) send(c *call, req *proto.Request) {
 	}
 	if c.target != l {
 		c.via, l.used = l, c.began
-		l.countWrite(c, 1)
+		l.count(c, 1)
 	}
-	if c.background {
-		l.background++
-	} else if c.via != nil {
+	if c.via != nil && !c.background {
 		c.target.detour.pending++
 	}
 }
 
 // remove ends a call that was sent.
 func (l *link) remove(c *call) {
-	if c.background {
-		l.background--
-	} else if c.via != nil {
+	if c.via != nil && !c.background {
 		c.target.detour.pending--
 	}
 	l.calls.remove(c)

@@ -28,6 +28,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/peer"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/request/session"
 )
 
@@ -39,12 +40,13 @@ const (
 	idle          = time.Minute // after which a connection is closed
 	cancelDelay   = 10 * time.Millisecond
 	successorTTL  = 10 * time.Minute
-	maxWaiting    = 10000 // pending reads, and writes, per server; further ones are rejected
+	maxWaiting    = 14000 // pending reads, and writes, per server; see fairshare.Pool
 )
 
 // Config holds the parts of a shard that relays use.
 type Config struct {
 	Replies     *session.Replies
+	Ledger      *fairshare.Ledger
 	Server      []byte // advertised host:port, as replies carry it
 	EachSession func(func(*loop.Session))
 	// Find returns the address of a server.
@@ -131,7 +133,7 @@ func (r *Relays) Pass(d session.Dest, req *proto.Request, quietly bool) bool {
 		return false
 	}
 	l := r.to(h.node)
-	if l == nil || l.full(req.Code) {
+	if l == nil || l.full(req) {
 		return false
 	}
 	switch req.Code {
@@ -184,7 +186,7 @@ func (r *Relays) dueForRejection(d session.Dest, g proto.GPID, now int64) bool {
 // Ask relays a request to the server at an address, regardless of which server has its partition.
 func (r *Relays) Ask(address string, d session.Dest, req *proto.Request) {
 	l := r.at(address)
-	if l == nil || l.full(req.Code) {
+	if l == nil || l.full(req) {
 		r.Replies.Fail(&session.Call{Dest: d, To: req.ReplyTo()}, proto.ErrBusy)
 		return
 	}
@@ -202,7 +204,7 @@ func (r *Relays) Call(address string, alive bool, req *proto.Request, done func(
 // retains the prefix.
 func (r *Relays) CallWithPrefix(address string, alive bool, prefix []byte, req *proto.Request, done func(result []byte)) {
 	l := r.at(address)
-	if l == nil || l.full(req.Code) {
+	if l == nil || l.full(req) {
 		done(nil)
 		return
 	}
@@ -270,7 +272,7 @@ func (r *Relays) tick() {
 // Waiting reports whether any request is pending that a stopping server should wait for.
 func (r *Relays) Waiting() bool {
 	for _, l := range r.links {
-		if l.calls.len+len(l.queue) > l.background {
+		if l.reads.Used()+l.writes.Used() > 0 {
 			return true
 		}
 	}

@@ -31,6 +31,7 @@ import (
 	"pegasus/netcore/metric"
 	"pegasus/netcore/metric/export"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/transport"
 	"pegasus/shard/internal/observability/hotkey"
@@ -83,6 +84,8 @@ type Snapshot struct {
 	Links    transport.Health // of shard 0
 	Replicas map[proto.GPID]*Replica
 	Accounts map[int32]Account // by the ID of the table
+	// Replies has the unread replies of each tenant, in bytes, while their memory is scarce.
+	Replies map[fairshare.Name]int64
 	// Last marks the end of a period, which resets the hot key counters.
 	Last bool
 
@@ -252,6 +255,7 @@ func NewSnapshot(shard int, back chan *Snapshot) *Snapshot {
 // Renew prepares the snapshot to be filled in once more.
 func (s *Snapshot) Renew(last bool) {
 	s.round, s.Last = s.round+1, last
+	s.Replies = nil
 	clear(s.Accounts)
 }
 

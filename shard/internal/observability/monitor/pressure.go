@@ -151,9 +151,12 @@ func (p *Pressure) observe(snapshots []*Snapshot, budget *membudget.Budget, logg
 	var usage [membudget.Kinds]overload.Usage
 	for k := range membudget.Kinds {
 		u := budget.Usage(k)
-		usage[k] = overload.Usage{Kind: k.String(), Held: u.Held, Limit: u.Limit, Refused: u.Refused}
+		usage[k] = overload.Usage{Kind: k.String(), Held: u.Held, Limit: u.Limit, Waiting: u.Waiting, Refused: u.Refused}
+		if u.Refused > 0 || k == membudget.Replies {
+			usage[k].Owner, usage[k].OwnerHeld = heaviestOwner(snapshots, budget, k)
+		}
 	}
-	usage[membudget.Replies].Waiting, usage[membudget.Replies].Backpressure = budget.Stats().Waiting, true
+	usage[membudget.Replies].Backpressure = true
 	problems = append(problems, p.memory.Observe(usage[:])...)
 
 	before := p.Problems()

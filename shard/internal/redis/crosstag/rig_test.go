@@ -17,6 +17,7 @@ import (
 	"pegasus/netcore/clusterversion"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/limits/fairshare"
 )
 
 const partitions = 4
@@ -32,7 +33,8 @@ type rig struct {
 	clock      int64
 	roundTime  time.Duration
 	memory     int // 0: no limit
-	workers    *Workers
+	workers    *fairshare.Workers
+	account    *fairshare.Account
 	timers     []func()
 	dropped    uint32 // engine.Upkeep.DroppedExpiry
 	tracker    proto.Tracker
@@ -52,7 +54,7 @@ func testEnv() rrdb.Env {
 }
 
 func newRig(t testing.TB) *rig {
-	r := &rig{t: t}
+	r := &rig{t: t, account: fairshare.NewLedger(new(fairshare.Activity)).Account(1)}
 	for i := range partitions {
 		r.stores[i], r.envs[i] = mem.New(mem.Options{}), testEnv()
 		r.envs[i].RedisSpread, r.envs[i].GPID.Part = true, int32(i)
@@ -80,7 +82,7 @@ func (r *rig) Reserve(bytes int) bool { return r.memory == 0 || bytes <= r.memor
 
 func (r *rig) After(_ time.Duration, fn func()) { r.timers = append(r.timers, fn) }
 
-func (r *rig) Run(work, done func()) {
+func (r *rig) Run(_ bool, work, done func()) {
 	work()
 	done()
 }
@@ -105,7 +107,7 @@ func (r *rig) do(lines ...string) string { return r.run(encode(lines...), len(li
 
 func (r *rig) run(commands []byte, together bool) string {
 	r.t.Helper()
-	x := &Transaction{Host: r, Write: true, Workers: r.workers}
+	x := &Transaction{Host: r, Write: true, Workers: r.workers, Account: r.account}
 	x.Request = proto.RedisRequest{HashKey: []byte("home"), Commands: commands, Together: together, CrossTag: true, Tracker: r.tracker}
 	r.rounds, r.tracked, r.writers = 0, [partitions][]string{}, nil
 	var parts []txn.Part

@@ -13,6 +13,7 @@ import (
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/fairshare"
 )
 
 // The limits of a request.
@@ -44,8 +45,9 @@ type Host interface {
 	// Now reads a monotonic clock, in nanoseconds.
 	Now() int64
 	After(d time.Duration, fn func())
-	// Run calls work on a goroutine that is not locked to a thread, and then done on the loop.
-	Run(work, done func())
+	// Run calls work on a goroutine that is not locked to a thread, and then done on the loop. Work
+	// that has one of Transaction.Workers, or that only frees memory, starts at once.
+	Run(atOnce bool, work, done func())
 	// Reserve sets the memory of the transaction, and returns false if there is none.
 	Reserve(bytes int) bool
 }
@@ -55,8 +57,10 @@ type Transaction struct {
 	Host    Host
 	Request proto.RedisRequest
 	Write   bool
-	// Workers is nil if there is no limit.
-	Workers *Workers
+	// Workers limits the scripts that compute for long, for the table of Account; nil: no limit. A
+	// script that waits for one occupies no goroutine of a lane.
+	Workers *fairshare.Workers
+	Account *fairshare.Account
 	// Result is valid when the transaction is decided.
 	Result Result
 
@@ -81,7 +85,7 @@ func (t *Transaction) Bytes() int { return 4*len(t.Request.Commands) + len(t.Req
 type attempt struct {
 	evaluation
 	running, concluded bool
-	worker             *worker // nil unless it has or awaits one
+	worker             *fairshare.Job // nil unless it has or awaits one
 
 	began        int64
 	rounds       int
@@ -109,21 +113,21 @@ func (t *Transaction) abandon(a *attempt) {
 	if a.stop != nil && !txn.Planted(txn.KeepPausedEvaluation) {
 		stop := a.stop
 		a.stop = nil
-		t.Host.Run(stop, func() {})
+		t.Host.Run(true, stop, func() {})
 	}
 }
 
 func (t *Transaction) releaseWorker(a *attempt) {
 	if w := a.worker; w != nil {
 		a.worker = nil
-		t.Workers.release(w)
+		t.Workers.Release(w, t.Host.Now())
 	}
 }
 
 // offLoop runs a part of an attempt, and continues unless that has ended meanwhile.
 func (t *Transaction) offLoop(a *attempt, work, then func()) {
 	a.running = true
-	t.Host.Run(work, func() {
+	t.Host.Run(a.worker != nil, work, func() {
 		if a.running = false; t.attempt == a {
 			then()
 		} else {
@@ -184,13 +188,13 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 // compute continues an evaluation off the loop, until it ends or has a question.
 func (t *Transaction) compute(a *attempt, conclude func()) {
 	if a.needsWorker && a.worker == nil {
-		a.worker = t.Workers.request()
+		a.worker = t.Workers.Request(t.Account, t.Host.Now())
 	}
-	if w := a.worker; w != nil && !w.granted {
-		w.wake = func() { t.compute(a, conclude) }
+	if w := a.worker; w != nil && !w.Granted() {
+		w.Wake = func() { t.compute(a, conclude) }
 		t.Host.After(workerWait, func() {
-			if w.wake != nil {
-				w.wake = nil
+			if w.Wake != nil {
+				w.Wake = nil
 				a.setQuestion(a.order[0])
 				conclude()
 			}

@@ -14,6 +14,7 @@ import (
 	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
+	"pegasus/shard/internal/limits/fairshare"
 )
 
 func numbered(format string, n int) string {
@@ -197,24 +198,24 @@ func TestScriptMayUseTheTagsOfItsKeys(t *testing.T) {
 
 func TestLongScriptTakesAWorker(t *testing.T) {
 	r := newRig(t)
-	r.workers, r.envs[0].ScriptTime = &Workers{Free: 1}, time.Hour
+	r.workers, r.envs[0].ScriptTime = &fairshare.Workers{Shared: 1}, time.Hour
 	busy := 0
 	r.afterRound = func(*Transaction) bool {
-		busy = max(busy, 1-r.workers.Free)
+		busy = max(busy, r.workers.Running())
 		return true
 	}
 	r.direct("SET a 1")
 	source := "local n = 0 for i = 1, 1e6 do n = n + 1 end return redis.call('incrby', '{a}n', n)"
-	if got := r.run(script(source, "a", "b"), false); got != ":1000000\r\n" || busy != 1 || r.workers.Free != 1 {
-		t.Errorf("got %q; workers in use: %d at its read, %d afterwards", got, busy, 1-r.workers.Free)
+	if got := r.run(script(source, "a", "b"), false); got != ":1000000\r\n" || busy != 1 || r.workers.Running() != 0 {
+		t.Errorf("got %q; workers in use: %d at its read, %d afterwards", got, busy, r.workers.Running())
 	}
 }
 
 func TestLongScriptWaitsForAWorker(t *testing.T) {
 	for name, cancelled := range map[string]bool{"granted": false, "cancelled": true} {
 		r := newRig(t)
-		r.workers, r.envs[0].ScriptTime = &Workers{Free: 1}, time.Hour
-		other := r.workers.request()
+		r.workers, r.envs[0].ScriptTime = &fairshare.Workers{Shared: 1}, time.Hour
+		other := r.workers.Request(r.account, 0)
 		const checks = 3 // of its locks, while it waits
 		r.afterRound = func(x *Transaction) bool {
 			if r.rounds != 1+checks {
@@ -223,15 +224,15 @@ func TestLongScriptWaitsForAWorker(t *testing.T) {
 			if cancelled {
 				x.Cancel()
 			}
-			r.workers.release(other)
+			r.workers.Release(other, 0)
 			return !cancelled
 		}
 		got, want := r.run(script("local n = 0 for i = 1, 1e6 do n = n + 1 end return n", "a", "b"), false), ":1000000\r\n"
 		if cancelled {
 			want = ""
 		}
-		if got != want || r.rounds != 1+checks || r.workers.Free != 1 {
-			t.Errorf("%s: got %q after %d rounds, with %d free workers", name, got, r.rounds, r.workers.Free)
+		if got != want || r.rounds != 1+checks || r.workers.Running() != 0 {
+			t.Errorf("%s: got %q after %d rounds, with %d workers in use", name, got, r.rounds, r.workers.Running())
 		}
 	}
 }

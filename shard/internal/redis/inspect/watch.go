@@ -96,7 +96,8 @@ func (l *Loop) Record(o Origin, format func() Line) {
 func (l *Loop) poll(q *Watch) *Feed {
 	i := slices.IndexFunc(l.watchers, func(w *watcher) bool { return w.Monitor == q.Monitor })
 	if i < 0 {
-		w := &watcher{feed: rand.Int64(), memory: l.Server.Memory.Account(membudget.Subscribers)}
+		budget := l.Server.Memory
+		w := &watcher{feed: rand.Int64(), memory: budget.Account(membudget.Subscribers, budget.Owners().Clients(q.User, ""))}
 		i, l.watchers = len(l.watchers), append(l.watchers, w)
 		l.timers.After(WatchLease, func() { l.expire(w) })
 	}

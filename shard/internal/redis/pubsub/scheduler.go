@@ -92,7 +92,8 @@ func (h *Hub) Handle(r *Request, done func(*Result)) {
 			done(j.result)
 			return
 		}
-		q := &tableQueue{name: r.Table, account: h.Loop.Account(r.App), memory: h.Memory.Account(membudget.Requests)}
+		q := &tableQueue{name: r.Table, account: h.Loop.Account(r.App)}
+		q.memory = h.Memory.Account(membudget.Requests, q.account.Owner)
 		i, h.queues = len(h.queues), append(h.queues, q)
 	}
 	h.queues[i].add(j, r.size())

@@ -12,6 +12,7 @@ import (
 	"pegasus/netcore/access/audit"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/redis/inspect"
 	"pegasus/shard/internal/redis/pubsub"
@@ -149,6 +150,12 @@ func (r *Client) Crowded() bool {
 // Queued counts more or fewer bytes of replies that wait for their turn.
 func (r *Client) Queued(bytes int) { r.replies.Queued(r.State, bytes) }
 
+// Owner counts the connection's memory, apart from replies.
+func (r *Client) Owner() *fairshare.Owner { return &r.State.Memory }
+
+// ReplyBytes returns the memory of the replies that the client has not read.
+func (r *Client) ReplyBytes() int { return r.State.ReplyBytes(r.Session) }
+
 // MayKeep reports whether there is memory for a reply that has arrived.
 func (r *Client) MayKeep(bytes int, next bool) bool {
 	return r.replies.MayKeep(r.Session, r.State, bytes, next)
@@ -165,12 +172,7 @@ func (r *Client) MayMonitor() bool {
 }
 
 // User returns the authenticated user, or "".
-func (r *Client) User() string {
-	if r.State.Who == nil {
-		return ""
-	}
-	return r.State.Who.Name
-}
+func (r *Client) User() string { return r.State.User() }
 
 var (
 	errNoLogins          = errors.New("ERR AUTH called, but authentication is off in this cluster")

@@ -5,6 +5,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/netcore/access"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/redis/tracking"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -26,7 +27,7 @@ func TestExpiryBeforeCommitIsReported(t *testing.T) {
 		"tombstone":                  {func(b *engine.BatchBuilder) { b.Tombstone(key, 0) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			caches := Caches{tracking.NewTable(&access.Table{}, nil)}
+			caches := Caches{tracking.NewTable(&access.Table{}, membudget.Account{})}
 			poll, invalidations := tracking.Request{Operation: tracking.Poll}, 0
 			caches.Serve(&tracking.Request{Operation: tracking.Open, Prefixes: []string{"k"}}, 0, func(r *tracking.Response) { poll.Session = r.Session })
 			count := func(r *tracking.Response) { poll.Received, invalidations = poll.Received+1, len(r.Keys) }

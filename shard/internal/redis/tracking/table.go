@@ -22,7 +22,7 @@ const (
 // clock, and deadlines Unix milliseconds. No callback may call the Table.
 type Table struct {
 	acl    *access.Table
-	budget *membudget.Budget
+	unused membudget.Account // the model for the accounts of sessions
 
 	keys         keySet
 	sessions     map[int64]*session // by subscription
@@ -35,10 +35,10 @@ type Table struct {
 	changedAt [1024]uint64
 }
 
-// NewTable returns the state of a primary of a table. budget may be nil.
-func NewTable(acl *access.Table, budget *membudget.Budget) *Table {
-	t := &Table{acl: acl, budget: budget, sessions: map[int64]*session{}}
-	t.keys.memory = budget.Account(membudget.Tracking)
+// NewTable returns the state of a primary of a table. memory is an empty account of that table.
+func NewTable(acl *access.Table, memory membudget.Account) *Table {
+	t := &Table{acl: acl, unused: memory, sessions: map[int64]*session{}}
+	t.keys.memory = memory
 	return t
 }
 
@@ -56,8 +56,7 @@ func (t *Table) Serve(r *Request, now int64, reply func(*Response)) {
 		if s != nil {
 			t.end(s)
 		}
-		s = &session{subscription: r.Subscription, id: rand.Int64() | 1, polledAt: now, version: -1}
-		s.memory = t.budget.Account(membudget.Tracking)
+		s = &session{subscription: r.Subscription, id: rand.Int64() | 1, polledAt: now, version: -1, memory: t.unused}
 		t.sessions[r.Subscription] = s
 		t.setPrefixes(s, r)
 		reply(&Response{Session: s.id})
@@ -271,7 +270,8 @@ func (t *Table) Sweep(now, nowMillis int64, leased bool) {
 		}
 		t.evict(t.keys.expired(nowMillis))
 	}
-	if t.crowded() {
+	// Otherwise a partition with old keys could keep the memory from one with new keys.
+	if t.keys.memory.Crowds() {
 		for range min((len(t.keys.byName)+63)/64, maxSweptKeys) {
 			t.evict(t.keys.oldest())
 		}
@@ -285,14 +285,4 @@ func (t *Table) Sweep(now, nowMillis int64, leased bool) {
 			s.answer(t.acl.Allowed)
 		}
 	}
-}
-
-// crowded reports whether the server's tracked keys have taken half of their memory. All partitions
-// then give up some, so that one with old keys cannot keep the memory from one with new keys.
-func (t *Table) crowded() bool {
-	if t.budget == nil {
-		return false
-	}
-	usage := t.budget.Usage(membudget.Tracking)
-	return usage.Held > usage.Limit/2
 }

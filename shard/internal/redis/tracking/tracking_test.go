@@ -55,7 +55,7 @@ func (w *world) Call(_ string, _ proto.GPID, r *Request, done func(*Response)) {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, leased: true, budget: membudget.New(membudget.Limits{Total: 64 << 20})}
-	w.primary = NewTable(&access.Table{Name: "t"}, w.budget)
+	w.primary = NewTable(&access.Table{Name: "t"}, w.budget.Account(membudget.Tracking, nil))
 	w.table = routes.New(t.Context(), func(context.Context, string) (*proto.QueryCfgResponse, error) {
 		primary := proto.NewRPCAddress(netip.MustParseAddrPort("127.0.0.1:1"))
 		return &proto.QueryCfgResponse{AppID: 1, PartitionCount: 1, Partitions: []proto.PartitionConfiguration{{PID: proto.GPID{App: 1}, Ballot: 1, Primary: primary}}}, nil
@@ -105,7 +105,7 @@ func TestCacheIsFlushedWhenAnInvalidationMayBeLost(t *testing.T) {
 	for name, fault := range map[string]func(*world){
 		"lost answer":    func(w *world) { w.drops = func(r *Request) bool { return r.Operation == Poll }; w.write("k") },
 		"lost lease":     func(w *world) { w.leased = false },
-		"new primary":    func(w *world) { w.primary = NewTable(&access.Table{}, nil) },
+		"new primary":    func(w *world) { w.primary = NewTable(&access.Table{}, membudget.Account{}) },
 		"unknown change": func(w *world) { w.primary.ChangedAll() },
 		"full queue": func(w *world) {
 			for i := range 100 {

@@ -41,11 +41,12 @@ func (q *queue) join(flow *fairshare.Flow, memory *membudget.Budget) *flowQueue 
 		return f
 	}
 	if len(q.free) == 0 {
-		q.free = append(q.free, &flowQueue{memory: memory.Account(membudget.Requests)})
+		q.free = append(q.free, new(flowQueue))
 	}
 	f := q.free[len(q.free)-1]
 	q.free = q.free[:len(q.free)-1]
 	f.flow, f.used, f.typical = flow, 0, 0
+	f.memory = memory.Account(membudget.Requests, flow.Owner)
 	f.reads.Assign(flow.Account)
 	for i, other := range q.flows {
 		if i == 0 || other.used < f.used {

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"pegasus/netcore/loop"
 	"pegasus/shard/internal/limits/membudget"
 )
@@ -16,6 +18,9 @@ type flow struct {
 	reads, writes replySize
 	promised      int // expected bytes of the replies in flight
 	held          bool
+	heldAt        int64
+	// stalled counts the requests in flight that are left out of the estimate; see discountStalled.
+	stalled struct{ reads, writes int }
 }
 
 // replySize is the expected size of a reply in bytes: the largest recent size.
@@ -26,6 +31,9 @@ const (
 	fewReplies   = 16        // may be under way however large they are
 	mostPromised = 1 << 20   // per reply; larger ones reserve their memory when they are made
 	flowPart     = 8         // replies in flight may total Limits.MaxOutbound/flowPart
+
+	// maxRelayPause is how long the connection of a relay waits for replies while its output is idle.
+	maxRelayPause = 20 * time.Millisecond
 )
 
 // full reports whether another request has to wait for replies.
@@ -60,15 +68,17 @@ func (r *Replies) promise(st *State, reads, writes int) {
 // crowded reports whether a multiple of a session's replies exceeds its limits. A session with no
 // request in flight and no unsent output is never crowded, so it always makes progress.
 func (r *Replies) crowded(s *loop.Session, st *State, times int) bool {
-	f, reads := &st.flow, st.Load()
-	r.promise(st, reads, st.writes)
-	if f.reads.full(times*reads, r.MaxOutbound) || f.writes.full(times*st.writes, r.MaxOutbound) {
+	f := &st.flow
+	f.stalled.reads, f.stalled.writes = min(f.stalled.reads, st.Load()), min(f.stalled.writes, st.writes)
+	reads, writes := st.Load()-f.stalled.reads, st.writes-f.stalled.writes
+	r.promise(st, reads, writes)
+	if f.reads.full(times*reads, r.MaxOutbound) || f.writes.full(times*writes, r.MaxOutbound) {
 		return true
 	}
 	if r.Memory == nil || st.Relays {
 		return false
 	}
-	active := reads*int(f.reads) + st.writes*int(f.writes) + st.unsent(s)
+	active := reads*int(f.reads) + writes*int(f.writes) + st.unsent(s)
 	bytes := times * (active + st.queued)
 	return active > 0 && bytes > membudget.Guaranteed && bytes > r.Memory.Window()
 }
@@ -83,6 +93,9 @@ func (r *Replies) Waits(s *loop.Session, st *State) bool {
 		return false
 	}
 	st.flow.held = true
+	if st.Relays {
+		st.flow.heldAt = r.Clock()
+	}
 	s.Hold()
 	if r.Memory != nil {
 		r.poll(s, st)
@@ -90,8 +103,24 @@ func (r *Replies) Waits(s *loop.Session, st *State) bool {
 	return true
 }
 
+// discountStalled keeps the connection of a relay from waiting for requests that wait themselves,
+// for a lock or a throttle. It carries the requests of all tables, and the releases of those locks.
+// They count again as soon as output backs up.
+func (r *Replies) discountStalled(s *loop.Session, st *State) {
+	switch f := &st.flow; {
+	case st.unsent(s) > r.MaxOutbound/flowPart:
+		f.stalled.reads, f.stalled.writes = 0, 0
+	case f.held && r.Clock()-f.heldAt >= int64(maxRelayPause):
+		f.stalled.reads, f.stalled.writes = st.Load(), st.writes
+		f.reads, f.writes = f.reads/2, f.writes/2 // more such requests may follow in the input
+	}
+}
+
 // resume resumes a paused session once half of its room is free.
 func (r *Replies) resume(s *loop.Session, st *State) {
+	if st.Relays {
+		r.discountStalled(s, st)
+	}
 	if st.flow.held && !r.crowded(s, st, 2) {
 		st.flow.held = false
 		s.Release()

@@ -14,6 +14,7 @@ import (
 	"pegasus/netcore/login"
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
+	"pegasus/shard/internal/limits/fairshare"
 	"time"
 )
 
@@ -34,6 +35,8 @@ type State struct {
 	Front Front
 	// Pushed is the part of the unsent output that is counted as the memory of a subscriber.
 	Pushed int
+	// Memory counts the connection's reservations, apart from replies.
+	Memory fairshare.Owner
 	// Relays marks the connection of a server that relays for its clients. It gets no window of
 	// memory, because each of those clients has one there.
 	Relays bool
@@ -71,6 +74,14 @@ type Identity struct {
 	// Unnamed: requests came before a login, which counts; Visit is that of another server.
 	Unnamed bool
 	Visit   login.UnauthenticatedPeer
+}
+
+// User returns the name of the authenticated user, or "".
+func (id *Identity) User() string {
+	if id.Who == nil {
+		return ""
+	}
+	return id.Who.Name
 }
 
 // New is the state of a connection that was just accepted.
@@ -117,6 +128,9 @@ func (st *State) LoadOfClass(d *Dest) int {
 
 // unsent returns the bytes of replies in a session's output.
 func (st *State) unsent(s *loop.Session) int { return max(s.Unsent()-st.Pushed, 0) }
+
+// ReplyBytes returns the memory of the replies that the client has not read.
+func (st *State) ReplyBytes(s *loop.Session) int { return st.unsent(s) + st.queued }
 
 // Dest is where a reply goes: a session of the shard that accepted the request.
 type Dest struct {

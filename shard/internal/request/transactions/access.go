@@ -33,7 +33,7 @@ func (t *Primary) holds(d session.Dest, req *proto.Request) bool {
 	}
 	a, w := t.accessOf(&d, req, nil) // only a request that waits needs a copy on the heap
 	size := len(req.Args) + requestBytes + txn.LockBytes*len(a.Locks)
-	if !t.shard.Memory.Reserve(size) {
+	if !t.memory.Reserve(size) {
 		t.refuse(d, req)
 		return true
 	}
@@ -50,7 +50,7 @@ func (t *Primary) wait(a *txn.Access, w walk, d session.Dest, req *proto.Request
 		deadline = t.walkDeadline(&d, a)
 	}
 	t.state.Wait(a, deadline, func(v txn.Verdict) {
-		t.shard.Memory.Release(size)
+		t.memory.Release(size)
 		switch v {
 		case txn.GiveUp:
 			if !walks || !t.explainDoubt(d, req, a, w) {

@@ -31,7 +31,7 @@ type decider interface {
 }
 
 func (t *Primary) newClient(d session.Dest, req *proto.Request) client {
-	return client{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID, claim: t.shard.Budget.Claim(membudget.Requests)}
+	return client{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID, claim: t.shard.Budget.Claim(membudget.Requests, t.account.Owner)}
 }
 
 func (c *client) caller() *client { return c }
@@ -43,7 +43,7 @@ func (c *client) Reserve(bytes int) bool {
 	case more <= 0:
 	case bytes > membudget.Little:
 		return c.claim.Resize(bytes - c.reserved)
-	case c.t.shard.Memory.Reserve(more):
+	case c.t.memory.Reserve(more):
 		c.reserved += more
 	default:
 		return false
@@ -52,7 +52,7 @@ func (c *client) Reserve(bytes int) bool {
 }
 
 func (c *client) release() {
-	c.t.shard.Memory.Release(c.reserved)
+	c.t.memory.Release(c.reserved)
 	c.reserved = 0
 	c.claim.Clear()
 }

@@ -8,6 +8,7 @@ import (
 	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/network/relay"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/request/session"
@@ -31,8 +32,9 @@ const (
 	// stepTimeout is generous, because probes detect a failover.
 	stepTimeout  = 20 * time.Second
 	checkTimeout = time.Second
-	// maxLockCalls leaves room on the links for the messages that release locks.
-	maxLockCalls = 4 * txn.MaxLockRound
+	// maxLockCalls leaves room on the links for the messages that release locks. A whole round fits
+	// into the part that one table cannot take.
+	maxLockCalls = 6 * txn.MaxLockRound
 )
 
 // fits reports whether a connection can carry a message. A larger one would fail in every attempt,
@@ -108,12 +110,14 @@ func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(
 	case txn.KindQuery, txn.KindProbe, txn.KindAbort:
 		timeout = checkTimeout
 	case txn.KindLock:
-		if locks = 1; s.lockCalls >= maxLockCalls {
+		if !s.lockCalls.Admits(g.App, 1, maxLockCalls) {
+			s.Ledger.Account(g.App).Shed(fairshare.QueueFull)
 			respond(&txn.Response{Status: txn.Refused, Err: proto.ErrBusy, Count: r.Count})
 			return
 		}
+		locks = 1
 	}
-	s.lockCalls += locks
+	s.lockCalls.Add(g.App, locks)
 	req := proto.Request{
 		Code: proto.CodeTransactionStep, GPID: g, TimeoutMS: int32(min(timeout, time.Hour).Milliseconds()),
 		Args: r.Payload,
@@ -121,7 +125,7 @@ func (s *Shard) call(address string, g proto.GPID, r *txn.Request, respond func(
 	head := *r
 	head.Payload = nil // it ends the message, and may be too large to copy on the loop
 	s.Relays.CallWithPrefix(address, true, head.Append(make([]byte, 0, headBytes(r))), &req, func(result []byte) {
-		s.lockCalls -= locks
+		s.lockCalls.Add(g.App, -locks)
 		resp := new(txn.Response)
 		if resp.Decode(result) != nil {
 			resp = nil

@@ -7,7 +7,6 @@
 package transactions
 
 import (
-	"math"
 	"math/rand/v2"
 	"time"
 
@@ -16,10 +15,10 @@ import (
 	"pegasus/netcore/lane"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/txnwire"
+	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/network/routes"
 	"pegasus/shard/internal/observability/meter"
-	"pegasus/shard/internal/redis/crosstag"
 	"pegasus/shard/internal/request/session"
 	"pegasus/shard/internal/request/writepath"
 )
@@ -33,9 +32,9 @@ type Loop interface {
 	Post(fn func())
 }
 
-// MaxStepBytes bounds the memory that the steps of one transaction take on a server: the keys to
+// maxStepBytes bounds the memory that the steps of one transaction take on a server: the keys to
 // read, the writes and their effects, and the locks.
-const MaxStepBytes = 4 * txnwire.MaxBytes
+const maxStepBytes = 4 * txnwire.MaxBytes
 
 // Shard holds the state that the primaries of a loop share.
 type Shard struct {
@@ -43,10 +42,8 @@ type Shard struct {
 	Lane    *lane.Lane // from NewLane; shared by all loops
 	Replies *session.Replies
 	Budget  *membudget.Budget
-	// Memory has the small transactions and the waiting requests. StepMemory has the locks, records
-	// and intents of admitted transactions, and must be able to borrow MaxStepBytes.
-	Memory     membudget.Account
-	StepMemory membudget.Credit
+	Ledger  *fairshare.Ledger
+	Workers Workers // from NewWorkers
 	Network
 	// MaxWrite bounds a record; 0: no limit.
 	MaxWrite int
@@ -56,8 +53,7 @@ type Shard struct {
 	Unpack func(args []byte) []byte
 
 	deferred  []func()
-	workers   *crosstag.Workers
-	lockCalls int // requests for locks that other servers have not answered
+	lockCalls fairshare.Pool // requests for locks that other servers have not answered
 }
 
 // later has Resume call fn. The protocol thus never runs inside the write path, or inside itself.
@@ -65,6 +61,11 @@ func (s *Shard) later(fn func()) { s.deferred = append(s.deferred, fn) }
 
 // Pending reports whether the turn must call Resume.
 func (s *Shard) Pending() bool { return len(s.deferred) > 0 }
+
+// Idle reports whether no transaction holds a worker or asks another server for locks.
+func (s *Shard) Idle() bool {
+	return s.lockCalls.Used()+s.Workers.scripts.Running()+s.Workers.jobs.Running() == 0
+}
 
 // Resume continues the transactions whose steps have ended, or whose messages have arrived.
 func (s *Shard) Resume() {
@@ -75,35 +76,12 @@ func (s *Shard) Resume() {
 	s.deferred = s.deferred[:0]
 }
 
-// NewLane returns the lane for the large work of the transactions of some loops. Long scripts leave
-// a worker per loop to the others. The memory budget bounds its queue, since a transaction reserves
-// memory before it submits a job.
-func NewLane(loops int) *lane.Lane {
-	return lane.New("transactions", loops*(longScripts+1), math.MaxInt32)
-}
-
-// run calls work and then done. Large work runs in the lane.
-func (s *Shard) run(bytes int, work, done func()) {
-	const largeWork = 32 << 10 // takes up to a millisecond
-	if bytes <= largeWork {
-		work()
-		done()
-		return
-	}
-	s.runInLane(work, done)
-}
-
-func (s *Shard) runInLane(work, done func()) {
-	_ = s.Lane.Submit(func() { // it refuses a job only after the loop has ended
-		work()
-		s.Loop.Post(done)
-	})
-}
-
 // Replica is the replica of a Primary.
 type Replica interface {
 	GPID() proto.GPID
 	TableName() string
+	// TableAccount returns the share of its table in the loop.
+	TableAccount() *fairshare.Account
 	// Partitions returns the partition count by which it divides keys, or at most 0 if unknown.
 	Partitions() int32
 	// Writable reports whether it is the primary, and Leased whether it may also answer reads.
@@ -141,6 +119,12 @@ type Primary struct {
 	stats   *Stats
 	ended   bool
 
+	account *fairshare.Account
+	// memory has the small transactions and the waiting requests. stepMemory has the locks, records
+	// and intents of admitted transactions.
+	memory     membudget.Account
+	stepMemory membudget.Credit
+
 	table    *routes.Table
 	observed int64   // see Observe
 	held     []*step // for a split
@@ -167,16 +151,24 @@ func (s *Stats) Counters() meter.Transactions {
 
 // Lead returns the state of a new primary, which serves once it has loaded its records.
 func (s *Shard) Lead(r Replica, stats *Stats) *Primary {
-	t := &Primary{shard: s, replica: r, stats: stats}
+	t := s.newPrimary(r, stats)
 	t.open(txn.Open)
 	return t
 }
 
 // Join returns the state of a primary whose partition has no record of a transaction.
 func (s *Shard) Join(r Replica, stats *Stats) *Primary {
-	t := &Primary{shard: s, replica: r, stats: stats}
+	t := s.newPrimary(r, stats)
 	t.open(txn.OpenEmpty)
 	return t
+}
+
+func (s *Shard) newPrimary(r Replica, stats *Stats) *Primary {
+	a := r.TableAccount()
+	return &Primary{
+		shard: s, replica: r, stats: stats, account: a,
+		memory: s.Budget.Account(membudget.Requests, a.Owner), stepMemory: s.Budget.Credit(membudget.Requests, a.Owner, maxStepBytes),
+	}
 }
 
 func (t *Primary) open(open func(txn.Host, *txn.Stats, txn.Range, uint64) *txn.Partition) {
@@ -263,8 +255,8 @@ func (h *host) Skewed(timestamp int64) bool {
 
 func (h *host) Reserve(bytes int) bool {
 	if bytes > 0 {
-		return h.shard.StepMemory.Reserve(bytes)
+		return h.stepMemory.Reserve(bytes)
 	}
-	h.shard.StepMemory.Release(-bytes)
+	h.stepMemory.Release(-bytes)
 	return true
 }

@@ -17,10 +17,6 @@ func IsCrossTag(req *proto.Request, env *rrdb.Env) bool {
 	return env.RedisSpread && (req.Code == proto.CodeRedisWrite || req.Code == proto.CodeRedisRead) && proto.IsCrossTag(req.Args)
 }
 
-// longScripts is the number of scripts across hash tags that may compute for long on a Shard's
-// behalf at a time. Each also keeps its place while it waits for records.
-const longScripts = 2
-
 // commands is a Redis request across hash tags.
 type commands struct {
 	client
@@ -28,11 +24,9 @@ type commands struct {
 }
 
 func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
-	s, x := t.shard, &commands{client: t.newClient(d, req)}
-	if s.workers == nil {
-		s.workers = &crosstag.Workers{Free: longScripts}
-	}
-	x.Host, x.Write, x.Workers = x, req.Code == proto.CodeRedisWrite, s.workers
+	x := &commands{client: t.newClient(d, req)}
+	x.Host, x.Write = x, req.Code == proto.CodeRedisWrite
+	x.Workers, x.Account = &t.shard.Workers.scripts, t.account
 	switch {
 	case x.Request.DecodeArgs(largebuf.Keep(req.Args)) != nil:
 		x.Fail(proto.ErrInvalidData)
@@ -63,9 +57,16 @@ func (x *commands) Fail(code proto.ErrCode) {
 func (x *commands) Lifetime() (time.Duration, bool) { return x.lifetime(x.Result.LiveUntil) }
 
 // FreshEnv and the following methods implement crosstag.Host.
-func (x *commands) FreshEnv() *rrdb.Env   { return x.t.replica.FreshEnv() }
-func (x *commands) Now() int64            { return x.t.shard.Loop.Recent() }
-func (x *commands) Run(work, done func()) { x.t.shard.runInLane(work, done) }
+func (x *commands) FreshEnv() *rrdb.Env { return x.t.replica.FreshEnv() }
+func (x *commands) Now() int64          { return x.t.shard.Loop.Recent() }
+
+func (x *commands) Run(atOnce bool, work, done func()) {
+	if atOnce {
+		x.t.runInLane(work, done)
+	} else {
+		x.t.runInTurn(work, done)
+	}
+}
 
 func (x *commands) After(d time.Duration, fn func()) { x.t.shard.Loop.After(d, fn) }
 

@@ -55,7 +55,7 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 		return
 	}
 	err := x.ops.DecodeArgs(largebuf.Keep(req.Args))
-	s.run(len(req.Args), func() {
+	t.run(len(req.Args), func() {
 		if err == nil {
 			err = transaction.Validate(&x.ops, code, s.MaxWrite)
 		}
@@ -213,7 +213,7 @@ func (p *partIndex) of(hash uint64) *txn.Part {
 func (x *request) Divide(l txn.Layout, done func([]txn.Part)) {
 	index, reads := partIndex{layout: l, parts: make([]txn.Part, 0, 2)}, new(transaction.Reads)
 	x.reads, x.layout = reads, l
-	x.t.shard.run(x.ops.Size(), func() {
+	x.t.run(x.ops.Size(), func() {
 		for _, lock := range x.access.Locks {
 			part := index.of(lock.Hash)
 			part.Locks = append(part.Locks, lock)
@@ -233,10 +233,10 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 		bytes += len(parts[i].Result)
 	}
 	if more := bytes - x.replyRoom; more > 0 { // the attempt's reservation ends with the evaluation
-		x.t.shard.Memory.Force(more)
+		x.t.memory.Force(more)
 		x.reserved, x.replyRoom = x.reserved+more, bytes
 	}
-	x.t.shard.run(x.ops.Size()+bytes, func() {
+	x.t.run(x.ops.Size()+bytes, func() {
 		// The partitions were read at different times, so a record may have expired since.
 		if x.liveUntil = setReads(reads, parts); x.liveUntil != 0 && x.liveUntil <= now.UnixMilli() {
 			for i := range parts {

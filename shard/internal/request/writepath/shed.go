@@ -59,7 +59,7 @@ func (w *Writer) watch() {
 	if q.review == nil {
 		q.replies, q.clock, q.review = w.Shard.Replies, w.Shard.Now, w.review
 		q.list.Assign(w.Flow.Account)
-		q.memory = w.Shard.Memory.Account(membudget.Requests)
+		q.memory = w.Shard.Memory.Account(membudget.Requests, w.Flow.Owner)
 	}
 	if !q.watched {
 		q.watched = true
