@@ -11,6 +11,7 @@
 //	queue.go, walker.go         blocking commands; SCAN, KEYS, DBSIZE and FLUSHDB
 //	pushes.go, collections.go   client caches, messages and notifications; large keys
 //	records.go, dialogues.txt   the other native operations and Redis commands, with known results
+//	hoarder.go                  idle connections that hold memory, beside a small budget
 //	faults.go, operations.go    faults of servers, links and disks; changes of tables
 //
 // To add a feature, add a command to commandKinds, or a function to otherWorkloads, allFaults or

@@ -110,6 +110,7 @@ func (w *world) run() {
 	}
 	startFaults(w)
 	startOperations(w)
+	startHoarder(w)
 	w.sleep(w.storm)
 	w.enter(recovering, &w.troublemakers)
 	w.sleep(settleTime)
