@@ -78,7 +78,7 @@ func (w *Work) confineScript(cmd *Command, words [][]byte, p *Placement) {
 
 // Rehearse runs a command only for the records that it reads. It must be called within Native.
 func (w *Work) Rehearse(words [][]byte) {
-	w.Out.B = w.Out.B[:0]
+	w.Out.B, w.rehearsing = w.Out.B[:0], true
 	w.run(words)
 	w.CloseKeys()
 	if text, ok := w.Err.(aborted); ok {

@@ -23,25 +23,22 @@ func init() {
 
 func dump(c *call) {
 	e := rdb.Encoder{Body: new(bytes.Buffer), Newest: rdb.Newest}
-	exists, tooLarge := false, false
+	exists := false
 	err := c.ReadAll(c.words[1], func(p *keystore.Piece) bool {
 		if p.Kind == keystore.KindString && p.Extended {
-			// The head has the length, before the zeros are spelled out.
-			if tooLarge = p.First && c.Open(p.Key).Str().Len() > keystore.MaxReply; tooLarge {
-				return false
+			if p.First { // the head has the length, before the zeros are spelled out
+				c.ChargeReply(len(c.Out.B) + int(c.Open(p.Key).Str().Len()))
 			}
 			c.Charge(int(p.StringLength()) / keystore.BytesPerUnit)
 		}
 		_ = e.Add(p) // a bytes.Buffer does not fail
 		exists = p.Kind != keystore.KindNone
-		return e.Size() <= keystore.MaxReply
+		c.ChargeReply(len(c.Out.B) + int(e.Size()))
+		return true
 	})
 	switch {
 	case err != nil:
 		c.fail("ERR " + err.Error())
-		return
-	case tooLarge || e.Size() > keystore.MaxReply:
-		c.Stop(keystore.ErrReplyTooLarge)
 		return
 	case !exists:
 		c.Out.Null()

@@ -96,7 +96,7 @@ func askPort(c *call) {
 		if _, err := resp.Decode(reply); err != nil { // native clients can send any answer
 			c.fail(syntaxError)
 		} else {
-			c.Out.B = append(c.Out.B, reply...)
+			c.Out.Append(reply)
 		}
 	}
 }

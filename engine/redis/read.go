@@ -157,12 +157,12 @@ func (r *read) Close() {
 	}
 	r.readState = nil
 	w := &s.work
-	args, out, parser, buffers := s.args, w.Out, w.parser, w.Buffers()
-	if max(cap(args), cap(out.B), cap(parser.Words), buffers.Largest()) > maxKept {
+	args, out, parser, buffers := s.args, w.Out.B, w.parser, w.Buffers()
+	if max(cap(args), cap(out), cap(parser.Words), buffers.Largest()) > maxKept {
 		return
 	}
 	*s = readState{} // a literal with fields would be built aside and copied
-	s.args, w.Out, w.parser = args, out, parser
+	s.args, w.Out.B, w.parser = args, out, parser
 	w.Reuse(&buffers)
 	readStates.Put(s)
 }

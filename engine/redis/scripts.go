@@ -24,8 +24,6 @@ const (
 	// scriptTrialTime allows for some reads from storage; see Work.Trial.
 	scriptTrialTime    = 10 * time.Millisecond
 	scriptSourceOnLoop = 1 << 10
-	// compileBytes is the memory that the compiler needs for a byte of dense source.
-	compileBytes = 100
 )
 
 // Errors of scripts.
@@ -87,16 +85,25 @@ func (c *call) compiled(source []byte, kind script.Kind) *script.Program {
 	if !c.Spend(len(source)) {
 		return nil
 	}
-	if !c.memory.reserveScript(compileBytes * min(len(source), script.MaxSource)) {
-		c.abort(NoMemory)
-		return nil
-	}
-	p, err := script.Compile(source, kind)
+	p, err := script.Compile(source, kind, c.reserveCompiler)
 	c.memory.reserveScript(0)
-	if err != nil {
+	if errors.Is(err, script.ErrMemory) || errors.Is(err, script.ErrReserve) {
+		c.scriptStopped(err)
+	} else if err != nil {
 		c.fail("ERR " + err.Error())
 	}
 	return p
+}
+
+// reserveCompiler applies the memory limits of a running script to compiling one.
+func (w *Work) reserveCompiler(bytes int) error {
+	switch {
+	case bytes > w.scriptMemoryLimit():
+		return script.ErrMemory
+	case !w.memory.reserveScript(bytes):
+		return script.ErrReserve
+	}
+	return nil
 }
 
 // withProgram compiles a source and, if that succeeds, passes the program to use. Both count
@@ -159,12 +166,13 @@ func (c *call) runScript(run func(*scriptHost, script.Invocation, *resp.Writer) 
 	}
 	in := c.invocation()
 	in.Keys, in.Args, in.Host = c.words[3:3+count], c.words[3+count:], host
-	out := c.Out // the script's commands reply into c.Out
+	// The script's commands reply into c.Out. Its own reply counts as its memory.
+	out := resp.Writer{B: c.Out.B, V3: c.Out.V3}
 	c.Out.B = nil
 	c.scriptDeadline = time.Now().Add(in.Time)
 	err := run(host, in, &out)
 	c.scriptDeadline = time.Time{}
-	c.Out = out
+	c.Out.B, c.Out.V3 = out.B, out.V3
 	c.scriptStopped(err)
 }
 

@@ -28,6 +28,7 @@ type Work struct {
 	outermost    call // saves an allocation for each command that is not nested
 	together     bool // the request is a transaction
 	wholeSeconds bool // every expiry is rounded up
+	rehearsing   bool // the reply is not needed
 }
 
 // Errors for requests that cannot run in one transaction.
@@ -46,7 +47,8 @@ func (w *Work) begin(hash []byte) {
 	w.Begin(hash)
 	w.Reply, w.ExpiryNotices, w.CrossTag = &w.Out.B, w.notifiesExpiry(), w.Locked != nil
 	w.Out.B, w.wholeSeconds, w.Writing = w.Out.B[:0], false, !w.ReadOnly
-	w.skipped = nil
+	w.Out.Limit((*replyRoom)(w), replyStep)
+	w.skipped, w.rehearsing = nil, false
 	w.scriptState.reset()
 	w.eventState.reset()
 }
@@ -67,7 +69,7 @@ func (w *Work) end() {
 	if w.Blocked {
 		return
 	}
-	if w.Err == keystore.ErrNoRoom && !w.ReadOnly { // a read waits for memory instead
+	if w.Err == keystore.ErrNoRoom && !w.waitsForMemory() {
 		w.Err = aborted(NoMemory)
 	}
 	switch err := w.Err.(type) {
@@ -77,6 +79,10 @@ func (w *Work) end() {
 		w.Refuse("ERR " + string(err))
 	}
 }
+
+// waitsForMemory reports whether the request is repeated when there is room for its reply. The
+// others keep writes or locks waiting, so they fail instead.
+func (w *Work) waitsForMemory() bool { return w.ReadOnly && !w.CrossTag }
 
 // Refuse discards the evaluation and replies with an error instead.
 func (w *Work) Refuse(text string) {

@@ -1,11 +1,9 @@
 package rrdb
 
+import "pegasus/netcore/resp"
+
 // Room provides memory for the results of a running evaluation.
-type Room interface {
-	// Grow asks for a total size in bytes, and returns the size that may be used. That is less if
-	// the memory is not available.
-	Grow(bytes int) (granted int)
-}
+type Room = resp.Room
 
 // Claim is memory that an evaluation has reserved from the budget of its server.
 type Claim interface {

@@ -10,6 +10,7 @@ import (
 type Writer struct {
 	B  []byte
 	V3 bool
+	limit
 }
 
 func (w *Writer) head(kind byte, n int64) {
@@ -25,6 +26,9 @@ func (w *Writer) head(kind byte, n int64) {
 
 // Bulk appends a string of any bytes.
 func (w *Writer) Bulk(s []byte) {
+	if !w.fits(len(s)) {
+		return
+	}
 	w.head('$', int64(len(s)))
 	w.B = append(w.B, s...)
 	w.B = append(w.B, '\r', '\n')
@@ -32,6 +36,9 @@ func (w *Writer) Bulk(s []byte) {
 
 // Text is Bulk for a string.
 func (w *Writer) Text(s string) {
+	if !w.fits(len(s)) {
+		return
+	}
 	w.head('$', int64(len(s)))
 	w.B = append(w.B, s...)
 	w.B = append(w.B, '\r', '\n')
@@ -130,6 +137,9 @@ func (w *Writer) Decimal(text []byte) {
 func (w *Writer) Verbatim(s string) {
 	if !w.V3 {
 		w.Text(s)
+		return
+	}
+	if !w.fits(len(s)) {
 		return
 	}
 	w.head('=', int64(len(s)+4))

@@ -25,6 +25,9 @@ const (
 // page faults cost more than BytesPerUnit says.
 const maxLoopBytes = 1 << 20
 
+// maxLoopReply limits a reply on a loop, where an evaluation has no Room.
+const maxLoopReply = 4 << 20
+
 // LimitError is the Err of a transaction that exceeds a limit, as opposed to a failure of the
 // store.
 type LimitError string
@@ -100,7 +103,19 @@ func (s *Stored) retained() int {
 	if s.Reply == nil {
 		return s.bytes
 	}
-	return max(s.bytes, len(*s.Reply))
+	return max(s.bytes, len(*s.Reply), s.replying)
+}
+
+// ChargeReply is Charge for a reply that is about to reach a size. A command may repeat one record
+// in its reply any number of times, so the charges for its reads do not bound that.
+func (s *Stored) ChargeReply(bytes int) {
+	if bytes > MaxReply {
+		s.Stop(ErrReplyTooLarge)
+	} else if bytes > maxLoopReply {
+		s.LeaveLoop()
+	}
+	s.replying = bytes
+	s.Charge(0)
 }
 
 func (s *Stored) askForRoom() {

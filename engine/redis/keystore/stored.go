@@ -59,6 +59,7 @@ type Stored struct {
 	buffered int   // the memory of the writes
 	searched int64 // see maxSearched
 	granted  int   // by Room
+	replying int   // the size of the reply with the string that is being added
 	one      engine.GetBatch
 	rows     engine.Rows
 	scratch  []byte // holds the first records of an evaluation, so that a short one allocates none
@@ -79,7 +80,7 @@ type part struct {
 func (s *Stored) reset() {
 	s.Blocked, s.Long, s.Err = false, false, nil
 	s.Spent, s.running, s.walked, s.kept, s.bytes, s.buffered, s.granted = 0, 0, 0, 0, 0, 0, 0
-	s.scratch, s.searched, s.liveUntil = s.scratch[:0], 0, 0
+	s.scratch, s.searched, s.liveUntil, s.replying = s.scratch[:0], 0, 0, 0
 }
 
 const scratchBytes = 8 << 10

@@ -241,7 +241,11 @@ func (m *machine) loadChunk(source, name string) int {
 		name = `[string "` + line + `"]`
 	}
 	var p Program
-	if err := p.compile(source, name); err != nil {
+	err := p.compile(source, name, func(bytes int) error {
+		m.reserve(bytes) // or it stops the script
+		return nil
+	})
+	if err != nil {
 		return m.results(lua.LNil, m.newString(err.Error()))
 	}
 	m.charge(p.size)

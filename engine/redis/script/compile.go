@@ -73,14 +73,15 @@ func Cached(source []byte, kind Kind) *Program {
 }
 
 // Compile compiles a source and caches the result. The error's text is that of Redis, without the
-// error code.
-func Compile(source []byte, kind Kind) (*Program, error) {
+// error code. reserve, unless nil, is first asked for the memory that compiling needs, and its error
+// is wrapped in the result.
+func Compile(source []byte, kind Kind, reserve func(bytes int) error) (*Program, error) {
 	p, key := new(Program), programKey{string(source), kind}
 	compile := p.compileScript
 	if kind == Library {
 		compile = p.compileLibrary
 	}
-	if err := compile(key.source); err != nil {
+	if err := compile(key.source, reserve); err != nil {
 		return nil, err
 	}
 	programs.Lock()
@@ -100,23 +101,23 @@ func Compile(source []byte, kind Kind) (*Program, error) {
 	return p, nil
 }
 
-func (p *Program) compileScript(source string) error {
+func (p *Program) compileScript(source string, reserve func(bytes int) error) error {
 	body, err := p.readShebang(source)
 	if err != nil {
 		return err
 	}
-	if err := p.compile(body, "user_script"); err != nil {
+	if err := p.compile(body, "user_script", reserve); err != nil {
 		return fmt.Errorf("%s: %w", "Error compiling script (new function)", err)
 	}
 	p.Name = SHA([]byte(source))
 	return nil
 }
 
-func (p *Program) compileLibrary(source string) (err error) {
+func (p *Program) compileLibrary(source string, reserve func(bytes int) error) (err error) {
 	if p.Name, err = LibraryName(source); err != nil {
 		return err
 	}
-	if err := p.compile(source[strings.IndexByte(source, '\n'):], "user_function"); err != nil {
+	if err := p.compile(source[strings.IndexByte(source, '\n'):], "user_function", reserve); err != nil {
 		return fmt.Errorf("%s: %w", "Error compiling function", err)
 	}
 	return nil
@@ -158,9 +159,19 @@ func (p *Program) readShebang(source string) (body string, err error) {
 // functionBytes is the memory that gopher-lua reserves for each compiled function.
 const functionBytes = 16 << 10
 
-func (p *Program) compile(source, name string) (err error) {
+func (p *Program) compile(source, name string, reserve func(bytes int) error) (err error) {
 	if len(source) > MaxSource {
 		return errors.New(name + ": the script is longer than 1 MiB")
+	}
+	bytes, tooDeep := measureSource(source)
+	if tooDeep != 0 {
+		return fmt.Errorf("%s:%d: %s", name, tooDeep, tooManyLevels)
+	}
+	if reserve != nil {
+		err = reserve(bytes)
+	}
+	if err != nil {
+		return err
 	}
 	defer func() {
 		switch problem := recover().(type) {

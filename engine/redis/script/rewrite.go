@@ -40,7 +40,7 @@ const (
 func (r *rewriter) enter(node ast.PositionHolder) {
 	r.nodes++
 	if r.depth++; r.depth > maxSyntaxDepth {
-		panic(syntaxError{node.Line(), "chunk has too many syntax levels"})
+		panic(syntaxError{node.Line(), tooManyLevels})
 	}
 }
 

@@ -23,7 +23,7 @@ func (h *echoHost) Call(words [][]byte, _ bool) ([]byte, bool) {
 
 func execute(t testing.TB, source string, in Invocation) (string, error) {
 	t.Helper()
-	p, err := Compile([]byte(source), Script)
+	p, err := Compile([]byte(source), Script, nil)
 	if err != nil {
 		t.Errorf("%.80s: %v", source, err)
 		return "", err
@@ -142,7 +142,7 @@ func TestCompilerLimits(t *testing.T) {
 		"return 1\nreturn (":                                              "user_script:2:",
 		"local function f() return function() return ... end end":         "cannot use '...'",
 	} {
-		if _, err := Compile([]byte(source), Script); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Compile([]byte(source), Script, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", source, err, want)
 		}
 	}
@@ -200,7 +200,7 @@ func BenchmarkRun(b *testing.B) {
 		"loop":    `local t = {} for i = 1, 1000 do t[i] = i * 2 end return t[1000]`,
 	} {
 		b.Run(name, func(b *testing.B) {
-			p, err := Compile([]byte(source), Script)
+			p, err := Compile([]byte(source), Script, nil)
 			if err != nil {
 				b.Fatal(err)
 			}
