@@ -14,6 +14,7 @@ import (
 	"pegasus/clientlib/route"
 	"pegasus/engine/geoindex"
 	"pegasus/engine/redis/keystore"
+	"pegasus/netcore/largebuf"
 	"pegasus/netcore/proto"
 	"pegasus/netcore/resp"
 	"pegasus/netcore/timelimit"
@@ -140,6 +141,7 @@ type Conn struct {
 
 	replies replyQueue
 	writer  resp.Writer // saves an allocation in say
+	room    replyRoom
 	calls   calls
 	stores  stores
 	tags    tagSet // of the current command, in the spread layout
@@ -174,6 +176,7 @@ type Conn struct {
 func New(s *Server, h Host, id int64, seed uint64) *Conn {
 	c := &Conn{server: s, host: h, owner: h.Owner(), id: id, db: database{server: s}, tally: tally{Loop: h.Inspection()}}
 	c.replies = replyQueue{host: h, tally: &c.tally}
+	c.room.Reservation = h.Reservation()
 	c.calls = calls{conn: c, rand: route.Rand(seed), window: window{limit: firstWindow}}
 	c.calls.memory = s.Memory.Account(membudget.Requests, c.owner)
 	c.scripts, c.points = scriptFinder{conn: c, cache: &s.scripts, in: &c.db.scope}, points{conn: c}
@@ -195,6 +198,7 @@ func (c *Conn) Closed() {
 	c.points.stop()
 	c.calls.close()
 	c.large.clear()
+	c.room.Release()
 	c.blocked.leave()
 	c.txMemory.Clear()
 	c.subscribed.clear()
@@ -234,20 +238,23 @@ func (c *Conn) end(why error) {
 // say answers a command at once.
 func (c *Conn) say(with func(*resp.Writer)) {
 	w := &c.writer
-	w.B, w.V3 = c.replies.buffer(), c.v3
-	start := len(w.B)
+	before := c.replies.buffer()
+	*w = c.newReply(before)
 	with(w)
-	c.addReady(w.B, start)
+	if w.Refused() {
+		w.B = before // the output must not keep the buffer that has grown
+	}
+	c.addReady(c.endReply(w), len(before))
 	w.B = nil
 }
 
 func (c *Conn) sayText(text []byte) {
-	if string(text) != timedOut && string(text) != unknownOutcome {
+	if string(text) != timedOut && string(text) != unknownOutcome && !largebuf.Is(text) {
 		buffer := c.replies.buffer()
 		c.addReady(append(buffer, text...), len(buffer))
 		return
 	}
-	c.answered(c.replies.reserve(), 0, text) // the queue turns it into a signal
+	c.answered(c.replies.reserve(), 0, text) // the queue turns it into a signal, or sends it without a copy
 }
 
 // addReady sends or queues the reply that begins at an offset of replyQueue.buffer.
@@ -258,6 +265,7 @@ func (c *Conn) addReady(buffer []byte, start int) {
 	if !c.replies.mutes {
 		c.replies.addReady(buffer)
 	}
+	c.settleReply()
 }
 
 func (c *Conn) fail(text string) {
@@ -312,6 +320,7 @@ func (c *Conn) flushReplies() {
 		c.host.Soon()
 	}
 	c.large.release()
+	c.settleReply()
 	c.unstall()
 }
 

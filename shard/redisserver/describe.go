@@ -1,8 +1,11 @@
 package redisserver
 
 import (
+	"cmp"
+	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"pegasus/engine/redis"
 	"pegasus/netcore/resp"
@@ -13,9 +16,11 @@ func Commands() []redis.Command {
 	return slices.DeleteFunc(slices.Clone(redis.Commands()), func(c redis.Command) bool { return c.Group == "" })
 }
 
+var describedCommands = sync.OnceValue(Commands)
+
 // describe answers COMMAND.
 func describe(_ *Conn, words [][]byte, w *resp.Writer) {
-	all := Commands()
+	all := describedCommands()
 	sub := "INFO"
 	if len(words) > 1 {
 		sub = strings.ToUpper(string(words[1]))
@@ -45,23 +50,21 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 			w.Text(all[i].Name)
 		}
 	case "DOCS":
-		some := all
-		if len(words) > 2 {
-			some = nil
-			for _, name := range words[2:] {
-				if d := redis.FindPublic(name); d != nil {
-					some = append(some, *d)
-				}
-			}
+		some, count := namedCommands(words[2:]), 0
+		for range some {
+			count++
 		}
-		w.Map(len(some))
-		for i := range some {
-			w.Text(some[i].Name)
+		w.Map(count)
+		for d := range some {
+			w.Text(d.Name)
+			if w.Refused() {
+				return
+			}
 			w.Map(2)
 			w.Text("summary")
-			w.Text(some[i].Note)
+			w.Text(d.Note)
 			w.Text("group")
-			w.Text(some[i].Group)
+			w.Text(d.Group)
 		}
 	case "GETKEYS":
 		getkeys(words[2:], w)
@@ -70,8 +73,29 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 	}
 }
 
+// namedCommands yields the known commands among some names, or all commands without names.
+func namedCommands(names [][]byte) iter.Seq[*redis.Command] {
+	return func(yield func(*redis.Command) bool) {
+		all := describedCommands()
+		for i := range cmp.Or(len(names), len(all)) {
+			var d *redis.Command
+			if len(names) == 0 {
+				d = &all[i]
+			} else {
+				d = redis.FindPublic(names[i])
+			}
+			if d != nil && !yield(d) {
+				return
+			}
+		}
+	}
+}
+
 // commandInfo writes the ten fields of COMMAND INFO.
 func commandInfo(d *redis.Command, w *resp.Writer) {
+	if w.Refused() {
+		return
+	}
 	w.Array(10)
 	w.Text(d.Name)
 	w.Int(int64(d.Arity))

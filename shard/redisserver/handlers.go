@@ -89,9 +89,9 @@ func init() {
 		"subscribe":    {run: subscribe(pubsub.Channel)},
 		"psubscribe":   {run: subscribe(pubsub.Pattern)},
 		"ssubscribe":   {run: subscribe(pubsub.ShardChannel)},
-		"unsubscribe":  {respond: unsubscribe(pubsub.Channel)},
-		"punsubscribe": {respond: unsubscribe(pubsub.Pattern)},
-		"sunsubscribe": {respond: unsubscribe(pubsub.ShardChannel)},
+		"unsubscribe":  {run: unsubscribe(pubsub.Channel)},
+		"punsubscribe": {run: unsubscribe(pubsub.Pattern)},
+		"sunsubscribe": {run: unsubscribe(pubsub.ShardChannel)},
 		"pubsub":       {run: queryPubSub, queue: queryPubSub},
 
 		"multi":   {run: multi},

@@ -77,9 +77,9 @@ func (in *inquiry) ask(q *inspect.Query, done func([]inspect.Report)) {
 // reply ends the command.
 func (in *inquiry) reply(write func(*resp.Writer)) {
 	if c := in.conn; !c.closed {
-		w := resp.Writer{V3: c.v3}
+		w := c.newReply(nil)
 		write(&w)
-		in.answer(c.transaction.hold(w.B))
+		in.answer(c.transaction.hold(c.endReply(&w)))
 	}
 }
 

@@ -3,7 +3,9 @@ package redisserver
 import (
 	"time"
 
+	"pegasus/engine/redis/keystore"
 	"pegasus/netcore/proto"
+	"pegasus/netcore/resp"
 	"pegasus/shard/internal/limits/fairshare"
 	"pegasus/shard/internal/limits/membudget"
 )
@@ -20,6 +22,59 @@ type ReplyMemory interface {
 	// MayKeep reports whether there is memory for more bytes of replies. next says that they wait
 	// for no earlier reply.
 	MayKeep(bytes int, next bool) bool
+	// Reservation returns an empty reservation for the replies that the port builds.
+	Reservation() membudget.Reservation
+	// CountOutput counts the unsent output, which then needs no reservation any more.
+	CountOutput()
+}
+
+// The errors that take the place of a reply that the port builds. They say nothing of effects,
+// because only commands without any have such replies.
+const (
+	noReplyMemory = "OOM the server has no memory for this reply now, see limits.max_replies"
+	replyTooLarge = "ERR " + string(keystore.ErrReplyTooLarge)
+)
+
+// replyRoom is the memory of the reply that the port is building for a connection. There is one at
+// a time, because a command that builds its reply later runs alone.
+type replyRoom struct {
+	membudget.Reservation
+	earlier int    // bytes of the elements of an EXEC that the port has built so far
+	refusal string // the reason for the latest refusal
+}
+
+// Grow implements resp.Room.
+func (r *replyRoom) Grow(bytes int) (granted int) {
+	if r.earlier+bytes > keystore.MaxReply {
+		r.refusal = replyTooLarge
+		return 0
+	}
+	r.refusal = noReplyMemory
+	return min(r.Reservation.Grow(r.earlier+bytes), keystore.MaxReply) - r.earlier
+}
+
+// newReply returns the writer for a reply whose size depends on the request or on the server's
+// state. The reply follows the bytes of buffer, and must be passed to endReply.
+func (c *Conn) newReply(buffer []byte) resp.Writer {
+	w := resp.Writer{B: buffer, V3: c.v3}
+	w.Limit(&c.room, membudget.Free)
+	return w
+}
+
+// endReply returns the bytes of w, with an error in place of a reply that has got no memory.
+func (c *Conn) endReply(w *resp.Writer) []byte {
+	if w.Refused() {
+		w.Replace(c.room.refusal)
+	}
+	return w.B
+}
+
+// settleReply ends the reservation of a reply that is complete, and counted as output or as queued.
+func (c *Conn) settleReply() {
+	if c.room.Held() > 0 && c.alone == 0 {
+		c.host.CountOutput()
+		c.room.Release()
+	}
 }
 
 // followTenant gives the connection's memory to its user within its selected table.

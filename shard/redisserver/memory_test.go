@@ -18,6 +18,9 @@ func (h *fakeHost) MayKeep(int, bool) bool { return true }
 func (h *fakeHost) ReplyBytes() int        { return 0 }
 
 func (h *fakeHost) Owner() *fairshare.Owner { return new(fairshare.Owner) }
+func (h *fakeHost) CountOutput()            {}
+
+func (h *fakeHost) Reservation() membudget.Reservation { return membudget.Reservation{} }
 
 // countingHost records the memory of the replies that wait for their turn.
 type countingHost struct {

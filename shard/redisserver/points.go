@@ -24,12 +24,12 @@ type points struct {
 
 // read replies with the output of query, or with its error.
 func (p *points) read(query func(*geoindex.Tables, *resp.Writer) error) verdict {
-	w := resp.Writer{V3: p.conn.v3}
+	w := p.conn.newReply(nil)
 	p.runTasks(1, p.conn.host.Now()+int64(p.conn.server.Limits.Reply), func(t *geoindex.Tables) {
 		if err := query(t, &w); err != nil {
-			w.B = errorReply(err)
+			w = resp.Writer{B: errorReply(err)}
 		}
-	}, func() []byte { return w.B })
+	}, func() []byte { return p.conn.endReply(&w) })
 	return proceed
 }
 

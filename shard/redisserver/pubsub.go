@@ -95,8 +95,15 @@ func subscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
 	return func(c *Conn, cmd *command) verdict { return c.subscriber().subscribe(kind, texts(cmd.words[1:])) }
 }
 
-func unsubscribe(kind pubsub.Kind) func(*Conn, [][]byte, *resp.Writer) {
-	return func(c *Conn, words [][]byte, w *resp.Writer) { c.subscriber().unsubscribe(kind, texts(words[1:]), w) }
+// unsubscribe has effects, so its confirmations cannot be refused. Their memory is that of a large
+// command, or that of the subscriptions which end.
+func unsubscribe(kind pubsub.Kind) func(*Conn, *command) verdict {
+	return func(c *Conn, cmd *command) verdict {
+		w := resp.Writer{V3: c.v3}
+		c.subscriber().unsubscribe(kind, texts(cmd.words[1:]), &w)
+		c.sayText(w.B)
+		return proceed
+	}
 }
 
 func (s *subscriber) subscribe(kind pubsub.Kind, names []string) verdict {
@@ -296,11 +303,15 @@ func (c *Conn) broadcastQuery(q *pubsub.Query, reply func([]byte)) {
 	if host.Restricted() {
 		req.Table = c.db.table.Name
 	}
-	host.Broadcast(req, func(r *pubsub.Result) { reply(queryReply(q, r)) })
+	host.Broadcast(req, func(r *pubsub.Result) {
+		if !c.closed {
+			reply(c.queryReply(q, r))
+		}
+	})
 }
 
-func queryReply(q *pubsub.Query, r *pubsub.Result) []byte {
-	var w resp.Writer
+func (c *Conn) queryReply(q *pubsub.Query, r *pubsub.Result) []byte {
+	w := c.newReply(nil)
 	names := slices.Compact(slices.Sorted(slices.Values(r.Names)))
 	switch {
 	case r.Incomplete && r.Behind:
@@ -321,5 +332,5 @@ func queryReply(q *pubsub.Query, r *pubsub.Result) []byte {
 			w.Int(r.Count(i))
 		}
 	}
-	return w.B
+	return c.endReply(&w)
 }

@@ -191,12 +191,12 @@ const maxScan = 10_000
 const tooManyKeys = "-ERR there are more keys than a reply may have; use SCAN\r\n"
 
 func keys(c *Conn, cmd *command) verdict {
-	var found []byte
+	var found resp.Writer
 	var total int
 	count, pattern := strconv.AppendInt(nil, maxScan, 10), bytes.Clone(redis.ScanPattern(cmd.words[1]))
 	c.calls.startAlone(c.walk(c.replies.reserve(), false, walker{
 		begin: func(m *route.Map) []int32 {
-			found, total = nil, 0
+			found, total = c.newReply(nil), 0
 			return c.db.listed(m)
 		},
 		request: func(from []byte) [][]byte { return [][]byte{[]byte(keystore.KeyScan), from, count, pattern, nil} },
@@ -205,15 +205,19 @@ func keys(c *Conn, cmd *command) verdict {
 			if total += n; !ok {
 				return nil, text
 			}
-			if found = append(found, rest...); len(found) > keystore.MaxReply {
+			if len(found.B)+len(rest) > keystore.MaxReply {
 				return nil, []byte(tooManyKeys)
+			}
+			found.Append(rest)
+			if found.Refused() {
+				return nil, c.endReply(&found)
 			}
 			return next, nil
 		},
 		end: func() []byte {
 			var w resp.Writer
 			w.Array(total)
-			return append(w.B, found...)
+			return append(w.B, found.B...)
 		},
 	}))
 	return proceed

@@ -24,8 +24,8 @@ var sentinelHandlers = map[string]*handler{
 
 	"subscribe":    {run: subscribe(pubsub.Channel)},
 	"psubscribe":   {run: subscribe(pubsub.Pattern)},
-	"unsubscribe":  {respond: unsubscribe(pubsub.Channel)},
-	"punsubscribe": {respond: unsubscribe(pubsub.Pattern)},
+	"unsubscribe":  {run: unsubscribe(pubsub.Channel)},
+	"punsubscribe": {run: unsubscribe(pubsub.Pattern)},
 }
 
 var notForSentinel = &handler{check: refuseOnSentinel}

@@ -213,7 +213,7 @@ func exec(c *Conn, _ *command) verdict {
 	case t.bad:
 		return "EXECABORT Transaction discarded because of previous errors."
 	case t.count == 0 && len(watched) == 0:
-		c.sayText(t.withLocal(nil, c.v3))
+		c.sayText(c.withLocal(t, nil))
 		return proceed
 	case misplaced != proceed:
 		return misplaced
@@ -238,7 +238,7 @@ func exec(c *Conn, _ *command) verdict {
 		head, replies, _ := resp.Cut(text)
 		outcome := cmp.Or(string(head.Text), "aborted")
 		if head.Kind == '*' && head.Len == t.count {
-			text, outcome = t.withLocal(replies, c.v3), "ok"
+			text, outcome = c.withLocal(t, replies), "ok"
 		}
 		if t.flushes {
 			auditFlush(c, call.table, outcome)
@@ -263,18 +263,24 @@ func (c *Conn) checkWatched(t *transaction) verdict {
 }
 
 // withLocal runs the local commands, and returns the reply to EXEC for the primary's replies.
-func (t *transaction) withLocal(replies []byte, v3 bool) []byte {
-	w := resp.Writer{V3: v3}
+// The transaction has been executed, so only the long reply of a local command can be left out for
+// lack of memory, and an error then takes its place in the list.
+func (c *Conn) withLocal(t *transaction, replies []byte) []byte {
+	w := resp.Writer{V3: c.v3}
 	w.Array(t.count + len(t.local))
 	local := t.local
 	for i := 0; i <= t.count; i++ {
 		for ; len(local) > 0 && local[0].at == i; local = local[1:] {
+			start := len(w.B)
+			w.Limit(&c.room, membudget.Tiny)
 			local[0].respond(&w)
+			c.room.earlier += len(c.endReply(&w)) - start
 		}
 		n := resp.Size(replies)
 		w.B = append(w.B, replies[:n]...)
 		replies = replies[n:]
 	}
+	c.room.earlier = 0
 	return w.B
 }
 

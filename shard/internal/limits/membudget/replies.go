@@ -178,11 +178,32 @@ func (m *replyShare) RoomForOne(c Conn, bytes int) bool {
 	if a := m.conns[c]; a != nil {
 		held = a.held
 	}
-	if m.roomForOne(held, int64(bytes)) {
+	return m.admit(held, int64(bytes))
+}
+
+// resize is RoomForOne and Hold for a reply that holds own bytes, which it keeps if it cannot grow.
+func (m *replyShare) resize(c Conn, own, bytes int) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := m.account(c)
+	m.add(a, -int64(own))
+	admitted := m.admit(a.held, int64(bytes))
+	if admitted {
+		own = bytes
+	}
+	m.add(a, int64(own))
+	m.forget(a)
+	return admitted
+}
+
+// admit is roomForOne that records a refusal.
+func (m *replyShare) admit(held, bytes int64) bool {
+	if m.roomForOne(held, bytes) {
 		return true
 	}
-	if m.stats.Refused++; held == 0 {
-		m.needed = int64(bytes)
+	m.stats.Refused++
+	if held == 0 {
+		m.needed = bytes
 	}
 	return false
 }

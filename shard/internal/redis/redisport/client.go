@@ -13,6 +13,7 @@ import (
 	"pegasus/netcore/loop"
 	"pegasus/netcore/proto"
 	"pegasus/shard/internal/limits/fairshare"
+	"pegasus/shard/internal/limits/membudget"
 	"pegasus/shard/internal/observability/readiness"
 	"pegasus/shard/internal/redis/inspect"
 	"pegasus/shard/internal/redis/pubsub"
@@ -160,6 +161,12 @@ func (r *Client) ReplyBytes() int { return r.State.ReplyBytes(r.Session) }
 func (r *Client) MayKeep(bytes int, next bool) bool {
 	return r.replies.MayKeep(r.Session, r.State, bytes, next)
 }
+
+// Reservation returns an empty reservation for the connection's replies.
+func (r *Client) Reservation() membudget.Reservation { return r.replies.Reservation(r.Session) }
+
+// CountOutput counts the unsent output as the memory of replies now, and not when the turn ends.
+func (r *Client) CountOutput() { r.replies.Behind(r.Session) }
 
 // NeedsLogin reports whether the client must authenticate first.
 func (r *Client) NeedsLogin() bool {

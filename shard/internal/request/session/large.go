@@ -45,6 +45,11 @@ func (r *Replies) connOf(s *loop.Session) membudget.Conn {
 	return membudget.Conn{Ref: s.Ref(), Shard: r.Shard}
 }
 
+// Reservation returns an empty reservation for the replies that the front of a session builds.
+func (r *Replies) Reservation(s *loop.Session) membudget.Reservation {
+	return r.Memory.Reservation(r.connOf(s))
+}
+
 // countOutput counts bytes that were just added to a session's output.
 func (r *Replies) countOutput(s *loop.Session, st *State, bytes int) {
 	if bytes > membudget.Tiny {
