@@ -25,7 +25,7 @@ func (c *Cluster) transact(t *table, env *rrdb.Env, req *proto.Request) ([]byte,
 			return txnwire.Record{}
 		}
 		return txnwire.Record{Exists: true, Expire: v.Expire, Value: v.User}
-	})
+	}, nil)
 	batches := map[*partition]*engine.BatchBuilder{}
 	if req.Code.IsWrite() {
 		batches[t.parts[req.GPID.Part]] = &engine.BatchBuilder{} // the receipt needs a decree

@@ -84,11 +84,19 @@ func (n *NativeWrite) Flush(w *Work, b *engine.BatchBuilder, copies *keystore.Ra
 func (w *Work) Native(size int, fn func() (keep bool)) (limited bool) {
 	w.begin(nil)
 	w.AllowWrites(size)
+	defer w.memory.release()
 	keep := w.Spend(size/keystore.BytesPerUnit) && w.guarded(fn)
 	if _, limited = w.Err.(keystore.LimitError); !w.Blocked && (limited || w.Err == nil && !keep) {
 		w.discard()
 	}
 	return limited
+}
+
+// NativeRoom returns the memory for the records that a function of Native reads. It is released when
+// that function returns.
+func (w *Work) NativeRoom() rrdb.Room {
+	w.memory.newClaim = w.Env.NewClaim
+	return &w.memory
 }
 
 func (w *Work) guarded(fn func() bool) bool {

@@ -58,7 +58,7 @@ func RevealsData(r *txnwire.Request) bool {
 }
 
 // evaluate runs a request. read returns a record as it was before the transaction.
-func evaluate(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Record) (reply txnwire.Reply, writes txnwire.Ops) {
+func evaluate(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Record, out *results) (reply txnwire.Reply, writes txnwire.Ops) {
 	branch := r.Then
 	reply.Outcome = txnwire.Then
 	var op txnwire.Op
@@ -87,16 +87,16 @@ func evaluate(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Reco
 			if record, failure = incremented(record, op.Increment); failure != 0 {
 				return txnwire.Reply{Outcome: failure, Key: op.Key}, nil
 			}
-			reply.Results = reply.Results.Append(record)
+			out.add(record)
 			op = txnwire.Op{Kind: txnwire.Put, Key: op.Key, Value: record.Value, Expire: record.Expire}
 		case txnwire.Get:
-			reply.Results = reply.Results.Append(record)
+			out.add(record)
 		case txnwire.Put:
 			if !engine.Expired(op.Expire, now) {
 				record = txnwire.Record{Exists: true, Expire: op.Expire, Value: op.Value}
 			}
 		}
-		if len(reply.Results) > txnwire.MaxBytes {
+		if out.size > txnwire.MaxBytes {
 			return txnwire.Reply{Outcome: txnwire.ReadsTooLarge}, nil
 		}
 		if op.Kind.Writes() {
@@ -104,7 +104,21 @@ func evaluate(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Reco
 			writes = writes.Append(&op)
 		}
 	}
+	reply.Results = out.list
 	return reply, writes
+}
+
+// results collects the records of a reply up to a size, and beyond it only measures them.
+type results struct {
+	list       txnwire.Records
+	size, room int // bytes
+}
+
+func (r *results) add(record txnwire.Record) {
+	r.size += record.Size()
+	if r.size <= r.room {
+		r.list = r.list.Append(record)
+	}
 }
 
 // incremented follows INCR: a missing or empty record counts as 0, and an expiry is kept.

@@ -106,7 +106,7 @@ func TestRun(t *testing.T) {
 				t.Errorf("%s: %q is read again", name, key)
 			}
 			return stored[string(key[2:])]
-		})
+		}, nil)
 		key, _, _ := engine.SplitKey(reply.Key)
 		if results := describe(reply.Results); reply.Outcome != tc.outcome || string(key) != tc.key || results != tc.results {
 			t.Errorf("%s: outcome %d, key %q, results %.80q", name, reply.Outcome, key, results)

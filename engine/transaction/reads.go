@@ -1,6 +1,10 @@
 package transaction
 
-import "pegasus/netcore/txnwire"
+import (
+	"pegasus/engine/rrdb"
+	"pegasus/netcore/largebuf"
+	"pegasus/netcore/txnwire"
+)
 
 // Reads is the set of records that a request may read, whichever branch runs. All of them are read
 // before the evaluation, and count against the limit, however the keys are divided among
@@ -33,25 +37,39 @@ func (s *Reads) Set(key []byte, r txnwire.Record) {
 // TooLarge reports whether the records so far exceed the limit.
 func (s *Reads) TooLarge() bool { return s.bytes > txnwire.MaxBytes }
 
-// Evaluate runs the request on the records, once all of them are set.
-func (s *Reads) Evaluate(r *txnwire.Request, now uint32) (txnwire.Reply, txnwire.Ops) {
+// freeResults is the size in bytes up to which results are built without asking for memory.
+const freeResults = 64 << 10
+
+// Evaluate runs the request on the records, once all of them are set. A request may repeat a record
+// any number of times, so large results are measured first, and built only if room has memory for
+// them. Otherwise the outcome is ReadsTooLarge. room may be nil.
+func (s *Reads) Evaluate(r *txnwire.Request, now uint32, room rrdb.Room) (txnwire.Reply, txnwire.Ops) {
 	if s.TooLarge() {
 		return txnwire.Reply{Outcome: txnwire.ReadsTooLarge}, nil
 	}
-	return evaluate(r, now, func(key []byte) txnwire.Record {
+	read := func(key []byte) txnwire.Record {
 		record, _ := s.records.get(key)
 		return record
-	})
+	}
+	out := results{room: freeResults}
+	reply, writes := evaluate(r, now, read, &out)
+	switch {
+	case out.size <= out.room, reply.Failed():
+		return reply, writes
+	case room != nil && room.Grow(out.size) < out.size:
+		return txnwire.Reply{Outcome: txnwire.ReadsTooLarge}, nil
+	}
+	return evaluate(r, now, read, &results{list: largebuf.Make(out.size), room: out.size})
 }
 
 // Run evaluates a valid request at a time, in seconds since engine.EpochOffset, on records that are
 // all at hand. The writes are puts and deletes, in order.
-func Run(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Record) (reply txnwire.Reply, writes txnwire.Ops) {
+func Run(r *txnwire.Request, now uint32, read func(key []byte) txnwire.Record, room rrdb.Room) (reply txnwire.Reply, writes txnwire.Ops) {
 	var s Reads
 	s.List(r, func(get txnwire.Op) {
 		if !s.TooLarge() {
 			s.Set(get.Key, read(get.Key))
 		}
 	})
-	return s.Evaluate(r, now)
+	return s.Evaluate(r, now, room)
 }

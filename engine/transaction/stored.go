@@ -6,6 +6,7 @@ import (
 
 	"pegasus/engine"
 	"pegasus/engine/redis/keystore"
+	"pegasus/engine/rrdb"
 	"pegasus/netcore/txnwire"
 )
 
@@ -14,23 +15,34 @@ import (
 type Stored struct {
 	Tx     *keystore.Tx
 	Copies *keystore.RawCopies
+	// Room is asked for the memory of the records that are read. NoRoom says that it had none, which
+	// makes the evaluation invalid.
+	Room   rrdb.Room
+	NoRoom bool
+
+	bytes int // of the values so far
 }
 
 // Read returns a record, whose value is valid during the evaluation.
-func (s Stored) Read(key []byte) txnwire.Record {
-	if v, exist := s.Tx.ReadNative(key, s.Copies); exist {
-		return txnwire.Record{Exists: true, Expire: v.Expire, Value: v.User}
+func (s *Stored) Read(key []byte) txnwire.Record {
+	if s.NoRoom {
+		return txnwire.Record{}
 	}
-	return txnwire.Record{}
+	v, exist := s.Tx.ReadNative(key, s.Copies)
+	if !exist {
+		return txnwire.Record{}
+	}
+	s.bytes += len(v.User)
+	s.NoRoom = s.Room.Grow(s.bytes) < s.bytes
+	return txnwire.Record{Exists: true, Expire: v.Expire, Value: v.User}
 }
 
 // ReadAll returns the records of a list of gets, and the time until which they hold. ok is false if
 // their values exceed the limit.
-func (s Stored) ReadAll(gets txnwire.Ops) (records txnwire.Records, ok bool) {
-	size := 0
+func (s *Stored) ReadAll(gets txnwire.Ops) (records txnwire.Records, ok bool) {
 	for op := (txnwire.Op{}); gets.Next(&op); {
 		r := s.Read(op.Key)
-		if size += len(r.Value); size > txnwire.MaxBytes {
+		if s.bytes > txnwire.MaxBytes {
 			return nil, false
 		}
 		records = records.Append(r)
@@ -40,7 +52,7 @@ func (s Stored) ReadAll(gets txnwire.Ops) (records txnwire.Records, ok bool) {
 
 // Write buffers puts and deletes. If they conflict with a Redis collection, it returns the first of
 // their keys under its hash key.
-func (s Stored) Write(writes txnwire.Ops) (conflict []byte, ok bool) {
+func (s *Stored) Write(writes txnwire.Ops) (conflict []byte, ok bool) {
 	if len(writes) == 0 {
 		return nil, true
 	}

@@ -44,6 +44,15 @@ func (l Records) Append(r Record) Records {
 	return appendBytes(binary.AppendUvarint(l, uint64(r.Expire)+1), r.Value)
 }
 
+// Size returns the number of bytes that Records.Append adds for a record.
+func (r Record) Size() int {
+	if !r.Exists {
+		return 1
+	}
+	var b [binary.MaxVarintLen64]byte
+	return binary.PutUvarint(b[:], uint64(r.Expire)+1) + binary.PutUvarint(b[:], uint64(len(r.Value))) + len(r.Value)
+}
+
 // Next moves the first record of the list into r, as a view. It returns false at the end, and at a
 // malformed record.
 func (l *Records) Next(r *Record) bool {

@@ -30,7 +30,8 @@ type request struct {
 	outcome txnwire.Outcome
 
 	liveUntil int64 // see setReads
-	replyRoom int   // the part of client.reserved that is for the reply
+	readBytes int   // the part of client.reserved that is for the records and a small reply
+	room      replyRoom
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.
@@ -50,6 +51,7 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 		return
 	}
 	x := &request{client: t.newClient(d, req)}
+	x.room.memory = s.Budget.Reservation(d.Conn())
 	if !x.Reserve(argumentCopies*len(req.Args) + requestBytes) {
 		x.Fail(proto.ErrBusy)
 		return
@@ -125,11 +127,20 @@ func (x *request) end(evaluated bool) {
 	if evaluated && x.outcome == txnwire.Else {
 		x.t.stats.conditionsFailed++
 	}
+	x.room.close()
 	x.release()
 }
 
+// Fail implements txn.Transaction.
+func (x *request) Fail(code proto.ErrCode) {
+	x.room.close()
+	x.client.Fail(code)
+}
+
 // complete implements decider.
-func (x *request) complete(r *writepath.TaskResult) { r.Reply = x.reply }
+func (x *request) complete(r *writepath.TaskResult) {
+	r.Reply, r.Reserved, r.NoRoom = x.reply, x.room.reserved, x.room.refused
+}
 
 func (x *request) setReply(r txnwire.Reply) {
 	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
@@ -145,10 +156,14 @@ func (s *Shard) limitReply(reply txnwire.Reply, writes txnwire.Ops) (txnwire.Rep
 
 // Evaluate implements writepath.Task.
 func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
-	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
+	stored := transaction.Stored{Tx: &work.Tx, Copies: copies, Room: work.NativeRoom()}
+	x.room.begin(work)
 	reply := txnwire.Reply{Outcome: txnwire.ReadsTooLarge} // if a read exceeds a limit
 	work.Native(x.ops.Size(), func() (keep bool) {
-		result, writes := x.t.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read))
+		result, writes := x.t.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read, &x.room))
+		if stored.NoRoom {
+			return false
+		}
 		reply.Outcome = txnwire.RedisConflict
 		if reply.Key, keep = stored.Write(writes); keep && !work.Stopped() {
 			reply = result
@@ -156,7 +171,7 @@ func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) wr
 		return keep
 	})
 	(*request)(x).setReply(reply)
-	return writepath.TaskResult{Reply: x.reply}
+	return writepath.TaskResult{Reply: x.reply, Reserved: x.room.reserved, NoRoom: x.room.refused || stored.NoRoom}
 }
 
 // localRequest is a transaction within one partition.
@@ -232,10 +247,11 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 	for i := range parts {
 		bytes += len(parts[i].Result)
 	}
-	if more := bytes - x.replyRoom; more > 0 { // the attempt's reservation ends with the evaluation
+	if more := bytes - x.readBytes; more > 0 { // the attempt's reservation ends with the evaluation
 		x.t.memory.Force(more)
-		x.reserved, x.replyRoom = x.reserved+more, bytes
+		x.reserved, x.readBytes = x.reserved+more, bytes
 	}
+	x.room.begin(nil)
 	x.t.run(x.ops.Size()+bytes, func() {
 		// The partitions were read at different times, so a record may have expired since.
 		if x.liveUntil = setReads(reads, parts); x.liveUntil != 0 && x.liveUntil <= now.UnixMilli() {
@@ -244,7 +260,7 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 			}
 			return
 		}
-		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, engine.EpochSeconds(now.UnixMicro())))
+		reply, writes := x.t.shard.limitReply(reads.Evaluate(&x.ops, engine.EpochSeconds(now.UnixMicro()), &x.room))
 		x.setReply(reply)
 		x.reads = nil
 		for op := (txnwire.Op{}); writes.Next(&op); {
@@ -276,6 +292,7 @@ func (x *request) Reject(r *txn.Response) {
 	if r.Status == txn.Skewed {
 		outcome = txnwire.ClockSkew
 	}
+	x.room.begin(nil)
 	x.setReply(txnwire.Reply{Outcome: outcome})
 	if r.Status == txn.Failed {
 		x.reply = r.Result

@@ -26,6 +26,7 @@ type step struct {
 	request decider // of a Decide
 	after   int64
 	invalid bool // the last evaluation has failed; Result says why
+	noRoom  bool // it has got no memory for the records that it reads
 	code    proto.ErrCode
 }
 
@@ -89,6 +90,9 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 	} else {
 		s.evaluateNative(work, copies)
 	}
+	if s.noRoom {
+		return writepath.TaskResult{NoRoom: true}
+	}
 	if s.invalid {
 		if s.request != nil {
 			r.Reply = s.Result
@@ -134,7 +138,7 @@ func (s *step) evaluateRedis(work *redis.Work) (access *redis.Access) {
 }
 
 func (s *step) evaluateNative(work *redis.Work, copies *keystore.RawCopies) {
-	stored := transaction.Stored{Tx: &work.Tx, Copies: copies}
+	stored := transaction.Stored{Tx: &work.Tx, Copies: copies, Room: work.NativeRoom()}
 	failure := txnwire.Reply{Outcome: txnwire.RedisConflict}
 	if s.Kind == txn.Read {
 		failure.Outcome = txnwire.ReadsTooLarge
@@ -161,6 +165,7 @@ func (s *step) evaluateNative(work *redis.Work, copies *keystore.RawCopies) {
 		}
 		return ok && s.Kind != txn.Prepare
 	})
+	s.noRoom = stored.NoRoom
 	if s.invalid = limited || !ok; s.invalid {
 		s.Result = failure.Append(nil)
 	}

@@ -33,6 +33,9 @@ type TaskResult struct {
 	// Recovery gives it a mutation of its own, which a group that lacks members commits too. The
 	// evaluation must not depend on the writes in flight.
 	Recovery bool
+	// Reserved says that the task holds the memory of Reply until it ends. NoRoom says that the
+	// evaluation has got no memory, so the task is refused without an effect.
+	Reserved, NoRoom bool
 
 	// The following are those of Redis commands, and may be nil.
 
@@ -128,6 +131,13 @@ func (j *commandJob) runTask() {
 
 // addTask is addCommand for a task. uncommitted says that it has seen a mutation in flight.
 func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted bool, e *encoded, result []byte) {
+	if r.NoRoom {
+		if r.Reply != nil {
+			w.Shard.Replies.Fail(&q.Call, proto.ErrCapacityExceeded)
+		}
+		q.endTask(proto.ErrBusy)
+		return
+	}
 	// It may have seen an expiry, which no client may learn of before an overdue write is visible.
 	uncommitted = uncommitted || w.overdue(work.Now())
 	idle := work.Idle() && r.Records == 0 && !r.Mutates
@@ -143,7 +153,7 @@ func (w *Writer) addTask(q *Queued, work *redis.Work, r TaskResult, uncommitted 
 		if answer = rrdb.CommandReply(r.Reply); result != nil {
 			answer.Prepare(result)
 		}
-		if !w.Shard.Replies.Reserve(&q.Call, len(r.Reply)) {
+		if !r.Reserved && !w.Shard.Replies.Reserve(&q.Call, len(r.Reply)) {
 			q.endTask(proto.ErrBusy)
 			return
 		}
