@@ -100,8 +100,11 @@ func (k *Key) namesAt(ranks []int64, size int64) (names [][]byte, passed int64) 
 	}
 	p.expect = int(ranks[len(ranks)-1] + 1)
 	k.walkElements(nil, p, func(name []byte, _ engine.Value) bool {
+		if ranks[0] == passed {
+			name = k.w.retain(name) // its repeats share the copy
+		}
 		for len(ranks) > 0 && ranks[0] == passed {
-			names, ranks = append(names, k.w.retain(name)), ranks[1:]
+			names, ranks = append(names, name), ranks[1:]
 		}
 		passed++
 		return len(ranks) > 0
