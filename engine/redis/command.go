@@ -37,7 +37,7 @@ func (w *Work) Evaluate(req *proto.RedisRequest) {
 	w.begin(req.HashKey)
 	w.beginAccess(req.Tracker)
 	w.Out.V3 = req.V3
-	if w.memory.newClaim = w.Env.NewClaim; w.Env.NewClaim != nil && !w.waitsForMemory() && !w.OnLoop() {
+	if w.memory.newClaim = w.Env.NewClaim; w.Env.NewClaim != nil && !w.ReadOnly && !w.OnLoop() {
 		w.Room = &w.memory
 	}
 	defer w.memory.release()

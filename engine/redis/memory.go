@@ -30,8 +30,7 @@ func (r *replyRoom) Grow(bytes int) (granted int) {
 }
 
 // workMemory reserves the memory of a running evaluation: that of its scripts, and the records and
-// the reply of a write or of a request across hash tags. Those of other reads are reply memory; see
-// read.
+// the reply of a write. The records and the reply of a read are reply memory; see read.
 type workMemory struct {
 	newClaim        func() rrdb.Claim // nil: no limit
 	claim           rrdb.Claim

@@ -69,7 +69,7 @@ func (w *Work) end() {
 	if w.Blocked {
 		return
 	}
-	if w.Err == keystore.ErrNoRoom && !w.waitsForMemory() {
+	if w.Err == keystore.ErrNoRoom && !w.ReadOnly { // a read waits for memory instead
 		w.Err = aborted(NoMemory)
 	}
 	switch err := w.Err.(type) {
@@ -79,10 +79,6 @@ func (w *Work) end() {
 		w.Refuse("ERR " + string(err))
 	}
 }
-
-// waitsForMemory reports whether the request is repeated when there is room for its reply. The
-// others keep writes or locks waiting, so they fail instead.
-func (w *Work) waitsForMemory() bool { return w.ReadOnly && !w.CrossTag }
 
 // Refuse discards the evaluation and replies with an error instead.
 func (w *Work) Refuse(text string) {

@@ -1,5 +1,7 @@
 package resp
 
+import "pegasus/netcore/largebuf"
+
 // Room provides the memory of a reply while it is built.
 type Room interface {
 	// Grow asks for a total size in bytes, and returns the size that may be used. That is less if
@@ -41,6 +43,9 @@ func (w *Writer) ask(n int) bool {
 	bytes := len(w.B) + n - w.start
 	granted := w.room.Grow(bytes)
 	w.end, w.refused = max(w.end, w.start+granted), granted < bytes
+	if !w.refused && w.end > cap(w.B) && len(w.B) > largebuf.Above { // append would copy it twice as often
+		w.B = append(largebuf.Make(max(w.end, len(w.B)+len(w.B)/2)), w.B...)
+	}
 	return !w.refused
 }
 

@@ -39,6 +39,7 @@ const (
 	ErrTooManyElements LimitError = "the key has too many elements for this command"
 	ErrTooLarge        LimitError = "the command would write too much data at once"
 	ErrReplyTooLarge   LimitError = "the reply would have more than 65 MiB"
+	errNoReplyRoom     LimitError = "the server has no memory for the reply now"
 )
 
 // ErrNoRoom stops an evaluation for which Stored.Room has no memory.
@@ -109,10 +110,13 @@ func (s *Stored) retained() int {
 // ChargeReply is Charge for a reply that is about to reach a size. A command may repeat one record
 // in its reply any number of times, so the charges for its reads do not bound that.
 func (s *Stored) ChargeReply(bytes int) {
-	if bytes > MaxReply {
+	switch {
+	case bytes > MaxReply:
 		s.Stop(ErrReplyTooLarge)
-	} else if bytes > maxLoopReply {
+	case bytes > maxLoopReply && s.OnLoop():
 		s.LeaveLoop()
+	case s.ReplyRoom != nil && s.ReplyRoom.Grow(bytes) < bytes:
+		s.Stop(errNoReplyRoom)
 	}
 	s.replying = bytes
 	s.Charge(0)

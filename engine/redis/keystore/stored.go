@@ -39,6 +39,8 @@ type Stored struct {
 	// Room, if set, is asked for memory as the reply or the retained records grow. If it has none,
 	// the evaluation stops with ErrNoRoom.
 	Room rrdb.Room
+	// ReplyRoom, if set, is asked for the memory of the reply alone.
+	ReplyRoom rrdb.Room
 
 	// Spent is the work done so far, in units of about a microsecond.
 	Spent int

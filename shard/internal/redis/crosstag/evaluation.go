@@ -109,7 +109,7 @@ func (e *evaluation) runOnLoop() bool {
 	}
 	e.collect()
 	e.result.Reply, e.result.Lookups = bytes.Clone(e.result.Reply), e.result.Lookups.Clone()
-	w.Env, w.Store, w.Locked, w.Reply = nil, nil, nil, nil
+	w.Env, w.Store, w.Locked, w.Reply, w.ReplyRoom = nil, nil, nil, nil, nil
 	w.Begin(nil)
 	smallWorks.Put(w)
 	return true

@@ -61,6 +61,8 @@ type Transaction struct {
 	// script that waits for one occupies no goroutine of a lane.
 	Workers *fairshare.Workers
 	Account *fairshare.Account
+	// ReplyRoom, unless nil, provides the memory of the reply. Any goroutine may call it.
+	ReplyRoom rrdb.Room
 	// Result is valid when the transaction is decided.
 	Result Result
 
@@ -177,6 +179,7 @@ func (t *Transaction) Evaluate(parts []txn.Part, done func()) {
 	}
 	if a.next == nil {
 		a.begin(t.Host.FreshEnv(), a.now, a.tracksExpiry)
+		a.work.ReplyRoom = t.ReplyRoom
 		if len(t.Request.Commands)+a.fetched <= maxLoopBytes && a.runOnLoop() {
 			conclude()
 			return

@@ -18,7 +18,8 @@ type client struct {
 	id       proto.WriteID
 	reserved int
 	claim    membudget.Claim // of a large transaction
-	delayed  bool            // it has waited for a split or for the records of a new primary
+	room     replyRoom
+	delayed  bool // it has waited for a split or for the records of a new primary
 }
 
 // decider is a transaction as its Decide step sees it.
@@ -31,7 +32,10 @@ type decider interface {
 }
 
 func (t *Primary) newClient(d session.Dest, req *proto.Request) client {
-	return client{t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID, claim: t.shard.Budget.Claim(membudget.Requests, t.account.Owner)}
+	return client{
+		t: t, call: session.Call{Dest: d, To: req.ReplyTo()}, id: req.ID, claim: t.shard.Budget.Claim(membudget.Requests, t.account.Owner),
+		room: replyRoom{memory: t.shard.Budget.Reservation(d.Conn())},
+	}
 }
 
 func (c *client) caller() *client { return c }
@@ -55,6 +59,7 @@ func (c *client) release() {
 	c.t.memory.Release(c.reserved)
 	c.reserved = 0
 	c.claim.Clear()
+	c.room.close()
 }
 
 // Fail implements txn.Transaction.

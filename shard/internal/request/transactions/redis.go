@@ -25,7 +25,7 @@ type commands struct {
 
 func (t *Primary) takeCommands(d session.Dest, req *proto.Request) {
 	x := &commands{client: t.newClient(d, req)}
-	x.Host, x.Write = x, req.Code == proto.CodeRedisWrite
+	x.Host, x.Write, x.ReplyRoom = x, req.Code == proto.CodeRedisWrite, &x.room
 	x.Workers, x.Account = &t.shard.Workers.scripts, t.account
 	switch {
 	case x.Request.DecodeArgs(largebuf.Keep(req.Args)) != nil:

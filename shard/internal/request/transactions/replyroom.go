@@ -6,36 +6,44 @@ import (
 	"pegasus/engine/redis"
 	"pegasus/netcore/largebuf"
 	"pegasus/shard/internal/limits/membudget"
+	"pegasus/shard/internal/request/writepath"
 )
 
-// replyRoom is the memory of a native transaction's reply, from its evaluation until the client is
-// answered. A refusal comes before any write is prepared, so the transaction has no effect.
+// replyRoom is the memory of a transaction's reply, from its evaluation until the client is answered.
 type replyRoom struct {
-	// These describe the latest evaluation. work is nil if that is across partitions.
-	work              *redis.Work
-	reserved, refused bool
+	work *redis.Work // of the latest evaluation, if that is within one partition
 
-	mu     sync.Mutex // the transaction may end while a lane evaluates it
-	memory membudget.Reservation
-	closed bool
+	mu      sync.Mutex // the transaction may end while a lane evaluates it
+	memory  membudget.Reservation
+	refused bool // an evaluation has got no memory, so the client has to try again
+	closed  bool
 }
-
-// begin is called before each evaluation.
-func (r *replyRoom) begin(work *redis.Work) { r.work, r.reserved, r.refused = work, false, false }
 
 // Grow implements rrdb.Room.
 func (r *replyRoom) Grow(bytes int) (granted int) {
-	if r.work != nil && r.work.OnLoop() && bytes > largebuf.Above {
+	if bytes > largebuf.Above && r.work != nil && r.work.OnLoop() {
 		r.work.LeaveLoop()
 		return 0
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.closed {
+	return r.grow(bytes)
+}
+
+func (r *replyRoom) grow(bytes int) (granted int) {
+	if !r.closed && !r.refused {
 		granted = r.memory.Grow(bytes)
 	}
-	r.reserved, r.refused = r.memory.Held() >= bytes, granted < bytes
+	r.refused = r.refused || granted < bytes
 	return granted
+}
+
+// complete records in a result whether its reply has memory.
+func (r *replyRoom) complete(result *writepath.TaskResult) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.grow(len(result.Reply))
+	result.Reserved, result.NoRoom = r.memory.Held() > 0, result.NoRoom || r.refused
 }
 
 // close releases the memory for good.

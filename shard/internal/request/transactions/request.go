@@ -31,7 +31,6 @@ type request struct {
 
 	liveUntil int64 // see setReads
 	readBytes int   // the part of client.reserved that is for the records and a small reply
-	room      replyRoom
 }
 
 // A transaction takes about this memory: its arguments, the parts and the writes, and its state.
@@ -51,7 +50,6 @@ func (t *Primary) Take(d session.Dest, req *proto.Request) {
 		return
 	}
 	x := &request{client: t.newClient(d, req)}
-	x.room.memory = s.Budget.Reservation(d.Conn())
 	if !x.Reserve(argumentCopies*len(req.Args) + requestBytes) {
 		x.Fail(proto.ErrBusy)
 		return
@@ -127,20 +125,11 @@ func (x *request) end(evaluated bool) {
 	if evaluated && x.outcome == txnwire.Else {
 		x.t.stats.conditionsFailed++
 	}
-	x.room.close()
 	x.release()
 }
 
-// Fail implements txn.Transaction.
-func (x *request) Fail(code proto.ErrCode) {
-	x.room.close()
-	x.client.Fail(code)
-}
-
 // complete implements decider.
-func (x *request) complete(r *writepath.TaskResult) {
-	r.Reply, r.Reserved, r.NoRoom = x.reply, x.room.reserved, x.room.refused
-}
+func (x *request) complete(r *writepath.TaskResult) { r.Reply = x.reply }
 
 func (x *request) setReply(r txnwire.Reply) {
 	x.reply, x.outcome = r.Append(make([]byte, 0, 8+len(r.Key)+len(r.Results))), r.Outcome
@@ -157,7 +146,7 @@ func (s *Shard) limitReply(reply txnwire.Reply, writes txnwire.Ops) (txnwire.Rep
 // Evaluate implements writepath.Task.
 func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) writepath.TaskResult {
 	stored := transaction.Stored{Tx: &work.Tx, Copies: copies, Room: work.NativeRoom()}
-	x.room.begin(work)
+	x.room.work = work
 	reply := txnwire.Reply{Outcome: txnwire.ReadsTooLarge} // if a read exceeds a limit
 	work.Native(x.ops.Size(), func() (keep bool) {
 		result, writes := x.t.shard.limitReply(transaction.Run(&x.ops, work.Env.NowEpoch, stored.Read, &x.room))
@@ -171,7 +160,9 @@ func (x *localRequest) Evaluate(work *redis.Work, copies *keystore.RawCopies) wr
 		return keep
 	})
 	(*request)(x).setReply(reply)
-	return writepath.TaskResult{Reply: x.reply, Reserved: x.room.reserved, NoRoom: x.room.refused || stored.NoRoom}
+	r := writepath.TaskResult{Reply: x.reply, NoRoom: stored.NoRoom}
+	x.room.complete(&r)
+	return r
 }
 
 // localRequest is a transaction within one partition.
@@ -251,7 +242,6 @@ func (x *request) Evaluate(parts []txn.Part, done func()) {
 		x.t.memory.Force(more)
 		x.reserved, x.readBytes = x.reserved+more, bytes
 	}
-	x.room.begin(nil)
 	x.t.run(x.ops.Size()+bytes, func() {
 		// The partitions were read at different times, so a record may have expired since.
 		if x.liveUntil = setReads(reads, parts); x.liveUntil != 0 && x.liveUntil <= now.UnixMilli() {
@@ -292,7 +282,6 @@ func (x *request) Reject(r *txn.Response) {
 	if r.Status == txn.Skewed {
 		outcome = txnwire.ClockSkew
 	}
-	x.room.begin(nil)
 	x.setReply(txnwire.Reply{Outcome: outcome})
 	if r.Status == txn.Failed {
 		x.reply = r.Result

@@ -111,6 +111,7 @@ func (s *step) Evaluate(work *redis.Work, copies *keystore.RawCopies) (r writepa
 	}
 	if s.request != nil {
 		s.request.complete(&r)
+		s.request.caller().room.complete(&r)
 	}
 	return r
 }
