@@ -46,6 +46,9 @@ func (o *Options) listenAvoiding(address string, reserved []string) (net.Listene
 	return loop.ListenAvoiding(address, reserved, o.Logger)
 }
 
+// Memory returns the server's budget, so that a test can exhaust it.
+func (n *Node) Memory() *membudget.Budget { return n.opts.Limits.memory }
+
 // Leftovers lists the locks, requests and memory that the server still holds for clients. It is
 // empty soon after the last client has left.
 func (n *Node) Leftovers(ctx context.Context) (all []string) {
