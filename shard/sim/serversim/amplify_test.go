@@ -47,8 +47,8 @@ const (
 
 var largeText = bytes.Repeat([]byte("x"), largeValue)
 
-// amplifier is a server with one table.
-type amplifier struct {
+// memoryRig is a server with one table.
+type memoryRig struct {
 	*testing.T
 	cluster *simcluster.Cluster
 	server  *simcluster.Server
@@ -56,7 +56,7 @@ type amplifier struct {
 	buffer  []byte
 }
 
-func withAmplifier(t *testing.T, layout string, test func(*amplifier)) {
+func withMemoryRig(t *testing.T, layout string, test func(*memoryRig)) {
 	o := simcluster.Options{ReplicaCount: 1, Replica: func(o *shard.Options) {
 		o.Redis.Tables, o.Limits.MaxReplies, o.Limits.MaxMemory, o.Limits.MaxOutbound = []string{"temp"}, 64<<20, 256<<20, 256<<20
 		o.Limits.ScannerExpiry = time.Second
@@ -71,14 +71,14 @@ func withAmplifier(t *testing.T, layout string, test func(*amplifier)) {
 		id, err := c.Client.CreateTable(t.Context(), spec)
 		testenv.Must(t, err)
 		testenv.Must(t, c.Client.WaitHealthy(t.Context(), "temp", 1))
-		a := &amplifier{T: t, cluster: c, server: c.Replicas[0], table: id, buffer: make([]byte, 64<<10)}
+		a := &memoryRig{T: t, cluster: c, server: c.Replicas[0], table: id, buffer: make([]byte, 64<<10)}
 		test(a)
 		a.awaitRest(0)
 	})
 }
 
 // exhaust takes the memory of replies and evaluations until the returned function is called.
-func (a *amplifier) exhaust() (release func()) {
+func (a *memoryRig) exhaust() (release func()) {
 	b := a.server.Node.Memory()
 	others, half := []membudget.Conn{{Shard: 98}, {Shard: 99}}, int(b.Stats().Limit/2)
 	for _, c := range others {
@@ -99,7 +99,7 @@ func (a *amplifier) exhaust() (release func()) {
 }
 
 // awaitRest waits until the server has no request, and holds only so many kinds of memory.
-func (a *amplifier) awaitRest(kinds int) {
+func (a *memoryRig) awaitRest(kinds int) {
 	testenv.Must(a, simcluster.Await(time.Minute, func(ctx context.Context) error {
 		left, waiting := a.server.Node.Leftovers(ctx), a.server.Node.Memory().Stats().Waiting
 		if len(left) > kinds || waiting > 0 {
@@ -129,7 +129,7 @@ func largeBuffers() map[[32]uintptr]int64 {
 }
 
 // expectNoLargeBuffer fails for each place at which requests allocate one.
-func (a *amplifier) expectNoLargeBuffer(requests func()) {
+func (a *memoryRig) expectNoLargeBuffer(requests func()) {
 	before := largeBuffers()
 	requests()
 	for stack, bytes := range largeBuffers() {
@@ -144,7 +144,7 @@ func (a *amplifier) expectNoLargeBuffer(requests func()) {
 }
 
 // checkSuccess runs an exchange with a free budget. The exchange returns the size of its reply.
-func (a *amplifier) checkSuccess(name string, exchange func() int) {
+func (a *memoryRig) checkSuccess(name string, exchange func() int) {
 	var before, after runtime.MemStats
 	b := a.server.Node.Memory()
 	b.Peak()
@@ -157,7 +157,7 @@ func (a *amplifier) checkSuccess(name string, exchange func() int) {
 	}
 }
 
-func (a *amplifier) dial(address string) *simcluster.RedisConn {
+func (a *memoryRig) dial(address string) *simcluster.RedisConn {
 	conn, err := a.cluster.DialRedis(address)
 	testenv.Must(a, err)
 	testenv.Must(a, conn.SetDeadline(time.Now().Add(time.Minute)))
@@ -165,7 +165,7 @@ func (a *amplifier) dial(address string) *simcluster.RedisConn {
 }
 
 // send sends Redis commands on a new connection, and returns the size of the replies.
-func (a *amplifier) send(commands []byte) (received int) {
+func (a *memoryRig) send(commands []byte) (received int) {
 	conn := a.dial(a.server.RedisAddress())
 	defer conn.Close()
 	written := make(chan struct{})
@@ -188,7 +188,7 @@ func (a *amplifier) send(commands []byte) (received int) {
 }
 
 // do runs commands until one fails, and returns the last reply.
-func (a *amplifier) do(lines ...string) (reply resp.Reply, err error) {
+func (a *memoryRig) do(lines ...string) (reply resp.Reply, err error) {
 	conn := a.dial(a.server.RedisAddress())
 	defer conn.Close()
 	for _, line := range lines {
@@ -260,7 +260,7 @@ func withRepeatedArguments(words [][]byte, times int) (commands [][]byte) {
 }
 
 // amplify checks all forms of a command. In the spread layout, each also uses a second hash tag.
-func (a *amplifier) amplify(words [][]byte, layout string, repeatsArguments bool) {
+func (a *memoryRig) amplify(words [][]byte, layout string, repeatsArguments bool) {
 	cmd, times := redis.FindPublic(words[0]), repeats
 	if cmd.Route == redis.ToConnection { // its replies have no large value
 		times *= 20
@@ -295,7 +295,7 @@ func (a *amplifier) amplify(words [][]byte, layout string, repeatsArguments bool
 }
 
 // fill creates the data of the samples. It starts again while the log is full.
-func (a *amplifier) fill() {
+func (a *memoryRig) fill() {
 	lines := redistest.CommandList("del @s @d @h @e @l @z @p @g @x;"+redistest.SampleData+";"+largeData, "t")
 	testenv.Must(a, simcluster.Await(time.Minute, func(context.Context) error {
 		_, err := a.do(lines...)
@@ -305,7 +305,7 @@ func (a *amplifier) fill() {
 
 func TestRedisCommandsReserveWhatTheyAllocate(t *testing.T) {
 	for _, layout := range []string{none, proto.LayoutSpread} {
-		withAmplifier(t, layout, func(a *amplifier) {
+		withMemoryRig(t, layout, func(a *memoryRig) {
 			a.fill()
 			a.expectNoLargeBuffer(func() {
 				for _, line := range redistest.CommandList(optionForms, "t") {
@@ -322,7 +322,7 @@ func TestRedisCommandsReserveWhatTheyAllocate(t *testing.T) {
 }
 
 func TestLargeRedisRepliesArriveWithinTheirReservation(t *testing.T) {
-	withAmplifier(t, proto.LayoutSpread, func(a *amplifier) {
+	withMemoryRig(t, proto.LayoutSpread, func(a *memoryRig) {
 		a.fill()
 		for _, line := range redistest.CommandList("hmget @h [f]; srandmember @e -N; mget {other}s [@s]", "t") {
 			commands := encodeLines(expand(line))
@@ -334,7 +334,7 @@ func TestLargeRedisRepliesArriveWithinTheirReservation(t *testing.T) {
 }
 
 func TestExecReportsItsWritesWithoutMemoryForALocalReply(t *testing.T) {
-	withAmplifier(t, none, func(a *amplifier) {
+	withMemoryRig(t, none, func(a *memoryRig) {
 		release := a.exhaust()
 		reply, err := a.do("multi", "incr n", "command", "command", "command", "echo short", "client setname ann", "incr n", "exec")
 		release()
@@ -366,7 +366,7 @@ func rawKey(hashKey string, sortKey int) []byte {
 }
 
 // call returns the error and the size of the reply.
-func (a *amplifier) call(code proto.Code, args func([]byte) []byte) (proto.ErrCode, int) {
+func (a *memoryRig) call(code proto.Code, args func([]byte) []byte) (proto.ErrCode, int) {
 	conn, hash := a.dial(a.server.Address()), proto.KeyHash([]byte(hashKey))
 	defer conn.Close()
 	request, mark := proto.AppendRequest(nil, code, proto.GPID{App: a.table, Part: int32(hash % partitions)}, 1, 10_000, hash)
@@ -451,7 +451,7 @@ func TestNativeRequestsReserveWhatTheyAllocate(t *testing.T) {
 			t.Errorf("nativeRequests lacks %v", code)
 		}
 	}
-	withAmplifier(t, none, func(a *amplifier) {
+	withMemoryRig(t, none, func(a *memoryRig) {
 		for i := range nativeRecords {
 			code, _ := a.call(proto.CodePut, (&proto.PutRequest{Key: rawKey(hashKey, i), Value: largeText}).AppendArgs)
 			if code != proto.ErrOK {

@@ -60,7 +60,8 @@ func TestFixedSeeds(t *testing.T) {
 	t.Log(c.counts)
 	for _, name := range []string{
 		"broken watches", "intact watches", "collections", "empty pops", "popped jobs", "executed writes without a reply", "flushes", "scans",
-		"half-closes", "timeouts", "vanished clients", "invalidations", "messages", "pmessages", "reads of ended leases", "transfers", "hoards",
+		"half-closes", "timeouts", "vanished clients", "invalidations", "messages", "pmessages", "reads of ended leases", "transfers",
+		"amplifying transactions", "hoards",
 	} {
 		if c.counts[name] == 0 {
 			t.Errorf("the runs have no %s", name)

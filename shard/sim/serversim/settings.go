@@ -95,6 +95,9 @@ func drawSettings(seed uint64) *settings {
 	if len(s.faults) == 0 || r.oneIn(2) {
 		s.operations = some(r, 1+r.IntN(3), allOperations)
 	}
+	if r.oneIn(5) { // rarer than the other workloads, because its replies are large
+		s.workloads = append(s.workloads, startAmplifier)
+	}
 	return s
 }
 
