@@ -2,7 +2,6 @@ package transaction
 
 import (
 	"pegasus/engine/rrdb"
-	"pegasus/netcore/largebuf"
 	"pegasus/netcore/txnwire"
 )
 
@@ -59,7 +58,7 @@ func (s *Reads) Evaluate(r *txnwire.Request, now uint32, room rrdb.Room) (txnwir
 	case room != nil && room.Grow(out.size) < out.size:
 		return txnwire.Reply{Outcome: txnwire.ReadsTooLarge}, nil
 	}
-	return evaluate(r, now, read, &results{list: largebuf.Make(out.size), room: out.size})
+	return evaluate(r, now, read, &results{list: make(txnwire.Records, 0, out.size), room: out.size})
 }
 
 // Run evaluates a valid request at a time, in seconds since engine.EpochOffset, on records that are

@@ -1,7 +1,5 @@
 package resp
 
-import "pegasus/netcore/largebuf"
-
 // Room provides the memory of a reply while it is built.
 type Room interface {
 	// Grow asks for a total size in bytes, and returns the size that may be used. That is less if
@@ -33,6 +31,9 @@ func (w *Writer) Replace(text string) {
 	w.Error(text)
 }
 
+// largeReply is the length of B from which it grows by half, and not by a quarter as with append.
+const largeReply = 1 << 20
+
 // fits reports whether a string of n bytes may be appended.
 func (w *Writer) fits(n int) bool { return w.room == nil || len(w.B)+n <= w.end || w.ask(n) }
 
@@ -43,8 +44,8 @@ func (w *Writer) ask(n int) bool {
 	bytes := len(w.B) + n - w.start
 	granted := w.room.Grow(bytes)
 	w.end, w.refused = max(w.end, w.start+granted), granted < bytes
-	if !w.refused && w.end > cap(w.B) && len(w.B) > largebuf.Above { // append would copy it twice as often
-		w.B = append(largebuf.Make(max(w.end, len(w.B)+len(w.B)/2)), w.B...)
+	if !w.refused && w.end > cap(w.B) && len(w.B) > largeReply {
+		w.B = append(make([]byte, 0, max(w.end, len(w.B)+len(w.B)/2)), w.B...)
 	}
 	return !w.refused
 }
