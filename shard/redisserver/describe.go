@@ -1,8 +1,6 @@
 package redisserver
 
 import (
-	"cmp"
-	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +14,13 @@ func Commands() []redis.Command {
 	return slices.DeleteFunc(slices.Clone(redis.Commands()), func(c redis.Command) bool { return c.Group == "" })
 }
 
-var describedCommands = sync.OnceValue(Commands)
+// describedCommands is Commands without a copy for each call.
+var describedCommands = sync.OnceValue(func() (all []*redis.Command) {
+	for _, c := range Commands() {
+		all = append(all, &c)
+	}
+	return all
+})
 
 // describe answers COMMAND.
 func describe(_ *Conn, words [][]byte, w *resp.Writer) {
@@ -40,7 +44,7 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 		}
 		w.Array(len(all))
 		for i := range all {
-			commandInfo(&all[i], w)
+			commandInfo(all[i], w)
 		}
 	case "COUNT":
 		w.Int(int64(len(all)))
@@ -50,44 +54,31 @@ func describe(_ *Conn, words [][]byte, w *resp.Writer) {
 			w.Text(all[i].Name)
 		}
 	case "DOCS":
-		some, count := namedCommands(words[2:]), 0
-		for range some {
-			count++
+		some := all
+		if len(words) > 2 {
+			some = nil
+			for _, name := range words[2:] {
+				if d := redis.FindPublic(name); d != nil {
+					some = append(some, d)
+				}
+			}
 		}
-		w.Map(count)
-		for d := range some {
-			w.Text(d.Name)
+		w.Map(len(some))
+		for i := range some {
 			if w.Refused() {
 				return
 			}
+			w.Text(some[i].Name)
 			w.Map(2)
 			w.Text("summary")
-			w.Text(d.Note)
+			w.Text(some[i].Note)
 			w.Text("group")
-			w.Text(d.Group)
+			w.Text(some[i].Group)
 		}
 	case "GETKEYS":
 		getkeys(words[2:], w)
 	default:
 		w.Error("ERR unknown subcommand '" + string(words[1]) + "'")
-	}
-}
-
-// namedCommands yields the known commands among some names, or all commands without names.
-func namedCommands(names [][]byte) iter.Seq[*redis.Command] {
-	return func(yield func(*redis.Command) bool) {
-		all := describedCommands()
-		for i := range cmp.Or(len(names), len(all)) {
-			var d *redis.Command
-			if len(names) == 0 {
-				d = &all[i]
-			} else {
-				d = redis.FindPublic(names[i])
-			}
-			if d != nil && !yield(d) {
-				return
-			}
-		}
 	}
 }
 
